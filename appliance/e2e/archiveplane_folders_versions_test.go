@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonhost"
 	"signalbox/transport/api/shape"
 )
@@ -140,4 +141,29 @@ func TestASourceIsRestoredAfterItsDiskDied(t *testing.T) {
 	r.from.put("music/00.jpg", "edited on the new disk")
 	r.plans("old met", "music met", "papers met", "photos met")
 	r.has(r.to, "music/00.jpg", "edited on the new disk")
+}
+
+func TestVersionsAreListedWhileTheCopyIsHashed(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("photos", 5)
+	r.keeps(refreshing)
+	r.plans("photos met")
+	r.from.put("photos/00.jpg", "edited")
+	r.plans("photos met")
+	r.rest()
+
+	hashed := make(chan struct{})
+	defer close(hashed)
+	r.to.beforeFiles(func(_ string, op beneath.Op, name string) error {
+		if op == beneath.OpRead && name == "photos/thumbnail" {
+			<-hashed
+		}
+		return nil
+	})
+	r.to.put("photos/thumbnail", "made by the NAS")
+	r.copiesNow(r.to.machine)
+	if n := r.versions("photos").Total; n != 1 {
+		t.Errorf("%d versions, want 1", n)
+	}
+	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "photos", From: shape.UUID(r.to.ID.String())}, 202, nil)
 }

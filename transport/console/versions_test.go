@@ -31,11 +31,15 @@ func TestAVersionIsListedAndRestored(t *testing.T) {
 		return strings.Contains(r.get("/versions?path=holiday").text(), "1 old version")
 	})
 	r.until("/jobs", "Refresh attic from nas completed")
+	r.s.Eventually("the refreshed copy to be listed", func() bool {
+		return r.s.Count(`SELECT count(*) FROM daemon_resources a JOIN daemon_resources b USING (tree)
+			WHERE a.daemon_no < b.daemon_no AND NOT a.absent AND NOT b.absent AND instr(a.summary, CAST('holiday' AS BLOB))`) > 0
+	})
 	r.get("/versions?path=nothing").shows("No listed folder")
 	ask := r.get("/versions?path=holiday").shows(photo, "Replaced").leads("Restore…")
 	r.get(ask).shows("The preview changes no file")
 	r.post("/versions/restore", "path", photo, "as_of", "last week").is(http.StatusUnprocessableEntity)
-	preview := r.post(ask)
+	preview := r.post(ask).is(http.StatusOK)
 	r.until(preview.path, "1 changed")
 	r.post(r.get(preview.path).shows("holiday as of").leads("Refresh…"))
 	r.s.Eventually("the restored file", func() bool {

@@ -57,6 +57,9 @@ func (s *Service) Keepers(ctx context.Context, typed string, daemon uuid.UUID) (
 			return nil
 		}
 		folders, _, origins, err := selectFolders(tx)
+		if err == nil {
+			err = addUnhashed(tx, machines, folders)
+		}
 		for at, f := range folders {
 			k := &Keeper{Daemon: machine(at.daemonNo), Summary: f.summary}
 			k.Path, k.byName = pathIn(f.summary, typed)
@@ -91,6 +94,20 @@ func (s *Service) Keepers(ctx context.Context, typed string, daemon uuid.UUID) (
 		return cmp.Or(a.rank-b.rank, cmp.Compare(a.Daemon.Name, b.Daemon.Name), cmp.Compare(FolderPath(a.Summary), FolderPath(b.Summary)))
 	})
 	return list, err
+}
+
+// addUnhashed adds the folders that have just changed. No list has them until they are hashed, but their versions are there.
+func addUnhashed(tx store.Reader, machines []*Machine, folders map[place]*listedFolder) error {
+	for _, m := range machines {
+		unhashed, err := inventory.SelectUnhashed(tx, m.No)
+		if err != nil {
+			return err
+		}
+		for _, summary := range unhashed.Named {
+			folders[place{m.No, summary.GetResource().GetResourceId()}] = &listedFolder{summary: summary}
+		}
+	}
+	return nil
 }
 
 // origin follows the policies back to the original. Of two folders that jobs have copied in both directions, neither is known to be it.
