@@ -18,11 +18,14 @@ type Probe struct {
 	Key   string // of its concern, where a release has made it differ from "trouble-" and the name
 }
 
+// Urgent is the stage at which what was only foreseen has come.
+const Urgent = "urgent"
+
 // Finding is the result of a probe. The zero value says that all is well.
 type Finding struct {
 	Text, Remedy  string    // sentences; Text may hold the remedy
 	Since, LastAt time.Time // may be zero
-	Urgent        bool      // what was only foreseen has come, which notifies again
+	Stage         string    // a change to any value but "" notifies again
 	Off           bool      // the part is not running, so the absence of trouble is no recovery
 }
 
@@ -44,8 +47,6 @@ func (v survey) addFinding(row *condition.Condition, key string, f Finding) {
 	first, _ := v.began.LoadOrStore(row, v.src.Clock.Now())
 	text := strings.TrimSpace(f.Text + " " + f.Remedy)
 	c := Concern{Key: cmp.Or(key, "trouble-"+row.Name), Detail: text, Next: text, Since: cmp.Or(f.Since, first.(time.Time)), LastAt: f.LastAt, Finding: f}
-	if f.Urgent {
-		c.stage = "urgent"
-	}
+	c.stage = f.Stage
 	v.add(row, c)
 }

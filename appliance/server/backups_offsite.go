@@ -98,5 +98,13 @@ func (p *backups) checkOffsite(context.Context) (attention.Finding, error) {
 		return attention.Finding{Off: true}, nil
 	}
 	status := p.offsite.Status()
-	return attention.Finding{Text: status.Trouble, Urgent: p.ownership.Cloned(), Off: status.Stopped}, nil
+	f := attention.Finding{Text: status.Trouble, Off: status.Stopped}
+	// Each of these is worse than a failing upload, whose notification must not stand for it.
+	if p.ownership.Cloned() {
+		f.Stage = attention.Urgent
+	}
+	if status.Lost {
+		f.Stage += "+lost"
+	}
+	return f, nil
 }

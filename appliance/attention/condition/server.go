@@ -91,7 +91,7 @@ var (
 		Name: "offsite", Level: AtRisk, Scope: Server, AllClear: true,
 		Title:  "off-site backups are failing",
 		Remedy: "signalbox backups list",
-		Cause:  "[off-site backups](../backups.md#send-backups-off-site) fail; notifies again if a [clone](../backups.md#choose-between-two-servers) uploads too",
+		Cause:  "[off-site backups](../backups.md#send-backups-off-site) fail; notifies again if the bucket loses backups or a [clone](../backups.md#choose-between-two-servers) uploads too",
 		Doctor: Doctor{Check: "offsite", Level: "problem"},
 		Gauge:  Gauge{"signalbox_offsite_failing", "1 while uploads, pruning or the restore test of off-site backups fail, or a clone uploads too."},
 	})

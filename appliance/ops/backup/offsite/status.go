@@ -16,6 +16,7 @@ type Status struct {
 	Backups      []Backup  // as last listed
 	Last, Tested time.Time // when the server's newest was made; when a restore test last passed
 	Pending      int
+	Lost         bool   // the bucket has lost backups or the claim
 	Stopped      bool   // another server has taken over
 	Trouble      string // "" if there is none, or if Stopped
 }
@@ -57,6 +58,7 @@ func (s state) status() Status {
 		b.Foreign = s.isForeign(b)
 		out.Backups = append(out.Backups, b)
 	}
+	out.Lost = s.Loss != loss{}
 	last := "No off-site backup is known."
 	if !out.Last.IsZero() {
 		last = "The newest off-site backup is from " + out.Last.Format(timeLayout) + "."
