@@ -129,6 +129,7 @@ func restoreCopy(ctx context.Context, opts *cli.Options, u *localUpkeep, confirm
 	if len(due.Due) > 0 && !due.CanHold {
 		opts.Out.Say("the version that wrote this backup cannot hold work and would run it again: start this version, not that one")
 	}
+	sayRevived(ctx, opts, r)
 	sayAfterRestore(opts, u, fit != nil)
 	for _, path := range from.AttachmentsOf {
 		if err := restoreAttachments(ctx, opts, u, path); err != nil {
@@ -209,7 +210,6 @@ func refuseDirectory(path string) error {
 
 // sayAfterRestore tells what a restored database still needs.
 func sayAfterRestore(o *cli.Options, u *localUpkeep, secretCompared bool) {
-	o.Out.Say("keys, agents and users that were revoked or disabled after the backup work again: revoke or disable them once more")
 	if secretCompared {
 		return
 	}

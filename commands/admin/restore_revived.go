@@ -1,0 +1,32 @@
+package admin
+
+import (
+	"context"
+
+	"signalbox/appliance/ops/recovery"
+	"signalbox/commands/cli"
+	"signalbox/store"
+)
+
+var revokeCommands = map[string]string{
+	"user":             "users disable",
+	"api_key":          "apikeys revoke",
+	"agent":            "agents revoke",
+	"registration_key": "roomagents keys revoke",
+}
+
+// sayRevived names what works again after a restore. It revokes nothing, since a revocation may be the mistake that is being undone.
+func sayRevived(ctx context.Context, o *cli.Options, r store.Restored) {
+	o.Out.Say("keys, agents and users that were revoked or disabled after the backup work again: revoke or disable them once more")
+	if r.Kept == "" {
+		return
+	}
+	revived, err := recovery.RevivedBy(ctx, r)
+	if err != nil {
+		o.Out.Say("they cannot be listed from the former database: %v", err)
+		return
+	}
+	for _, one := range revived {
+		o.Out.Say("  signalbox %s %s   # %s", revokeCommands[one.Kind], one.ID, cli.OneLine(one.Name))
+	}
+}
