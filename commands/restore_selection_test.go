@@ -100,8 +100,8 @@ func TestARestoreNamesWhatWorksAgain(t *testing.T) {
 	if strings.Count(out, "signalbox apikeys revoke") != 1 {
 		t.Fatalf("want one command in %s", out)
 	}
-	_, rest, _ := strings.Cut(out, "  signalbox ")
-	command, _, _ := strings.Cut(rest, "   #")
+	_, rest, _ := strings.Cut(out, "once more signalbox ")
+	command, _, _ := strings.Cut(rest, " #")
 	s.Restart()
 	s.says(command+" --yes", "revoked", "late")
 }
