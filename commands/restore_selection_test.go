@@ -53,6 +53,8 @@ func TestAnyOffsiteBackupCanBeRestored(t *testing.T) {
 	testkit.NoError(t, os.RemoveAll(s.Config.BackupDir()))
 	s.Restart()
 	s.lastProjectIs("tuesday")
+	s.says("backups verify --offsite", id["tuesday"])
+	s.says("backups list", "abandoned "+id["wednesday"])
 	s.Stop()
 
 	recovers(t, kit, "tuesday", "it was abandoned")
@@ -80,7 +82,10 @@ func TestAbandonedBackupsOnADisk(t *testing.T) {
 	recovers(t, kit, "good", "skipped "+bad+": it was abandoned")
 	recovers(t, kit+" --include-abandoned", "mistake")
 
+	s.says("backups list", "abandoned "+bad)
 	s.Restart()
+	s.says("backups verify", good+" restores")
+	s.says("backups verify "+bad, bad+" restores")
 	s.NewProject("afterwards")
 	s.newBackup()
 	recovers(t, kit, "afterwards")

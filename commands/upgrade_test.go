@@ -72,6 +72,9 @@ func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 		runJSON(t, r, cli.ExitOK, &struct{}{}, "agents", "mint", "lost-1")
 		runJSON(t, r, cli.ExitOK, &struct{}{}, "agents", "mint", "lost-2")
 		runJSON(t, r, cli.ExitOK, &struct{}{}, "apikeys", "narrow", "admin", "--scope", "tasks:read", "--yes")
+		for range 2 { // the first may be dated to the snapshot's second
+			runJSON(t, r, cli.ExitOK, &struct{}{}, "backups", "create")
+		}
 		expect(t, "", cli.ExitOK, "nothing to migrate", "upgrade", "rehearse")
 		expect(t, "y\n", cli.ExitConflict, loss+".*stop the server first", back...)
 	})
@@ -79,6 +82,7 @@ func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 	expect(t, "n\n", cli.ExitFailed, loss+".*nothing changed", back...)
 	expect(t, "y\n", cli.ExitOK, loss+`.*Roll back\?.*"schema_version": 7\s.*"before_upgrade":.*"agents": 2,`, append(back, "--json")...)
 	expect(t, "y\n", cli.ExitNotFound, "no snapshot of an earlier schema", back...)
+	expect(t, "", cli.ExitOK, "manual, abandoned", "backups", "list")
 }
 
 func TestADryRunNamesTheRulesThatTheUpgradeChanges(t *testing.T) {

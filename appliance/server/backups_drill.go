@@ -38,6 +38,10 @@ func (b *base) drill(ctx context.Context, d backup.Directory, path string) (foun
 	if found.File, err = d.Find(cmp.Or(path, d.Path())); err != nil {
 		return found, err
 	}
+	if found.Abandoned {
+		return found, fault.New(fault.NotFound, "a restore has abandoned the backups in %s; create a new one, or name the one to test",
+			filepath.Dir(found.Path))
+	}
 	cfg, err := b.drillConfig()
 	if err != nil {
 		return found, err

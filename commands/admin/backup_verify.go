@@ -27,6 +27,7 @@ func newBackupVerifyCommand(opts *cli.Options, parent string) *cobra.Command {
 		Long: `Restore a backup into a temporary directory, start it, check database, audit chain and attachments, and remove it again.
 FILE is a backup or a directory of them; without it, the newest one in backup.dir is taken. The server runs this restore test
 once a month. A backup named by its ID from "signalbox backups list" is fetched and tested by this command, in TMPDIR.
+A backup that a restore has abandoned is tested only if you name it.
 
 The started copy opens no port, sends no notification and runs no schedule. It needs the master secret, and as much space in
 backup.dir as the backup takes. A running server does the work itself, as its own user.`,

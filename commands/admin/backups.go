@@ -63,16 +63,20 @@ func showBackups(o *cli.Options, all shape.Backups) error {
 	}
 	var rows [][]string
 	for _, b := range all.Items {
-		rows = append(rows, []string{o.Out.When(&b.CreatedAt), cli.BytesText(b.SizeBytes), backupKind(b.Scheduled), b.Path})
+		rows = append(rows, []string{o.Out.When(&b.CreatedAt), cli.BytesText(b.SizeBytes), backupKind(b.Scheduled, b.Abandoned), b.Path})
 	}
 	return o.Out.Table([]string{"CREATED", "SIZE", "KIND", "FILE"}, rows)
 }
 
-func backupKind(scheduled bool) string {
+func backupKind(scheduled, abandoned bool) string {
+	kind := "manual"
 	if scheduled {
-		return "scheduled"
+		kind = "scheduled"
 	}
-	return "manual"
+	if abandoned {
+		kind += ", abandoned"
+	}
+	return kind
 }
 
 // fetchBackups also works while this machine's server is down, which is when a backup is chosen for a restore.

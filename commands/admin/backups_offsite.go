@@ -82,7 +82,7 @@ func showOffsiteBackups(o *cli.Options, all *shape.OffsiteBackups) error {
 	}
 	var rows [][]string
 	for _, b := range all.Items {
-		kind := backupKind(b.Scheduled)
+		kind := backupKind(b.Scheduled, b.Abandoned)
 		if b.Damaged {
 			kind = "damaged"
 		} else if b.Foreign {

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/ops/recovery/rebuild"
 	"signalbox/appliance/server"
 	"signalbox/commands/cli"
 	"signalbox/store"
@@ -104,6 +105,7 @@ func rollBack(o *cli.Options, cmd *cobra.Command, confirm cli.Confirmation) erro
 	if err != nil {
 		return err
 	}
+	noteRestore(ctx, o, u, rebuild.Source{Name: w.Snapshot.Path, At: w.Snapshot.Taken})
 	if err := o.ShowRestored(r, cli.Doc("before_upgrade", wayBackResult{Snapshot: w.Snapshot.Path,
 		LostSince: shape.Time(w.Snapshot.Taken), Lost: lost, Dropped: cli.NonNil(w.Drops)}), due.doc()); err != nil {
 		return err

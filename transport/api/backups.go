@@ -50,7 +50,7 @@ func BackupsIn(d backup.Directory, sent offsite.Status) (shape.Backups, error) {
 	all, err := d.List()
 	return shape.Backups{Directory: d.Path(), Offsite: offsiteBackupsOf(sent), Items: each(all, func(f *backup.File) shape.StoredBackup {
 		return shape.StoredBackup{Name: filepath.Base(f.Path), Path: f.Path, SizeBytes: f.Size, CreatedAt: shape.Time(f.At),
-			Scheduled: f.Scheduled()}
+			Scheduled: f.Scheduled(), Abandoned: f.Abandoned}
 	})}, err
 }
 

@@ -48,6 +48,6 @@ func offsiteBackupsOf(s offsite.Status) *shape.OffsiteBackups {
 	}
 	return &shape.OffsiteBackups{Location: s.Location, Status: *offsiteStatusOf(s), Items: each(s.Backups, func(b *offsite.Backup) shape.OffsiteBackup {
 		return shape.OffsiteBackup{ID: b.ID, Name: cmp.Or(b.Name, b.ID), SizeBytes: b.Size, CreatedAt: instant(b.At), Scheduled: b.Epoch != "",
-			Damaged: b.Problem != "", Foreign: b.Foreign}
+			Damaged: b.Problem != "", Foreign: b.Foreign, Abandoned: b.Abandoned}
 	})}
 }

@@ -65,6 +65,7 @@ type File struct {
 	Size int64 // of the database
 	At   time.Time
 	Mark
+	Abandoned bool // a restore went back to before it
 }
 
 // Scheduled reports whether the backup is a schedule's, which thins it out in time.
@@ -104,11 +105,13 @@ func (d Directory) List() ([]File, error) {
 			}
 		}
 	}
-	return append(files, future...), nil
+	files = append(files, future...)
+	d.markAbandoned(files)
+	return files, nil
 }
 
 // Find returns the backup at path, which may have any name, or the newest one of the directory at path. It passes over
-// those of other servers if it can. NotFound when there is none.
+// those of other servers, and then abandoned ones, if it can. NotFound when there is none.
 func (d Directory) Find(path string) (File, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -127,7 +130,12 @@ func (d Directory) Find(path string) (File, error) {
 	if len(files) == 0 {
 		return File{}, fault.New(fault.NotFound, "there is no backup in %s", path)
 	}
-	return files[max(slices.IndexFunc(files, func(f File) bool { return f.Owner == "" || f.Owner == d.Owner }), 0)], nil
+	own := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return f.Owner != "" && f.Owner != d.Owner })
+	if len(own) > 0 {
+		files = own
+	}
+	wanted := slices.IndexFunc(files, func(f File) bool { return !f.Abandoned })
+	return files[max(wanted, 0)], nil
 }
 
 // Add copies the database and its attachments, checks all of the copy, and only then gives it its name. Conflict when the

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -11,7 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fsync"
+	"signalbox/store"
 )
 
 // Restore records that a server went back to earlier data, and so abandoned the copies made in between.
@@ -35,6 +38,38 @@ func InEffect(all []Restore) (kept []Restore) {
 		kept = append(kept, r)
 	}
 	return kept
+}
+
+// Covers reports whether a backup of that time lies between the restored data and the restore.
+func (r Restore) Covers(at time.Time) bool { return at.After(r.To) && !at.After(r.Until) }
+
+// Abandoned reports whether a server's restores have abandoned its backup of that time.
+func Abandoned(restores []Restore, at time.Time) bool {
+	return slices.ContainsFunc(InEffect(restores), func(r Restore) bool { return r.Covers(at) })
+}
+
+// markAbandoned opens the backups that a restore covers: servers may share a directory, and only the master secret tells whose
+// a manual backup is.
+func (d Directory) markAbandoned(files []File) {
+	all, _ := d.Restores() // a recovery reports the unreadable ones
+	for i, f := range files {
+		if !slices.ContainsFunc(all, func(r Restore) bool { return r.Covers(f.At) }) {
+			continue
+		}
+		fingerprint := fingerprintOf(f)
+		foreign := func(r Restore) bool { return fingerprint != "" && r.Fingerprint != "" && r.Fingerprint != fingerprint }
+		own := slices.DeleteFunc(slices.Clone(all), foreign)
+		files[i].Abandoned = Abandoned(own, f.At)
+	}
+}
+
+// fingerprintOf is "" for a backup that cannot be read.
+func fingerprintOf(f File) (fingerprint string) {
+	_ = store.ReadCopy(context.Background(), f.Path, func(tx store.Reader) (err error) {
+		fingerprint, err = audit.HeadFingerprint(tx)
+		return err
+	})
+	return fingerprint
 }
 
 // NoteRestore puts the record beside the backups, so that it outlasts the machine if they do.

@@ -88,3 +88,19 @@ func TestOnlyTheSchedulesOwnAreThinned(t *testing.T) {
 		t.Errorf("thinnable: %s", got)
 	}
 }
+
+func TestAbandonedBackupsDisplaceNoOthers(t *testing.T) {
+	t.Parallel()
+	made := dated(t, "2027-03-12")[0]
+	made.Mark = Mark{Epoch: "restored", Owner: "me"}
+	files := dated(t, "2027-03-09 2027-03-08 2027-03-07T09 2027-03-07T02 2027-03-06 2027-03-05")
+	for i := range files {
+		files[i].Mark, files[i].Abandoned = Mark{Epoch: "former", Owner: "me"}, i < 3
+	}
+	for spare, want := range map[int64]string{1000: "2027-03-07T09 2027-03-05", 0: "2027-03-07T09 2027-03-05 2027-03-08"} {
+		drop, _ := Keep{Daily: 2}.Thin(made, thinnable(files, made.Mark), spare)
+		if paths(drop) != want {
+			t.Errorf("with %d bytes spare: dropped %s, want %s", spare, paths(drop), want)
+		}
+	}
+}

@@ -23,6 +23,7 @@ type OffsiteBackup struct {
 	SizeBytes int64  `json:"size_bytes" doc:"Of the database, uncompressed"`
 	CreatedAt *Time  `json:"created_at"`
 	Scheduled bool   `json:"scheduled" doc:"Subject to retention"`
+	Abandoned bool   `json:"abandoned" doc:"A restore went back to before it, so a recovery skips it"`
 	Damaged   bool   `json:"damaged" doc:"Its manifest cannot be read, so only its id is known"`
 	Foreign   bool   `json:"foreign" doc:"Not of this server's history, such as a clone's"`
 }

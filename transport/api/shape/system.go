@@ -198,6 +198,7 @@ type StoredBackup struct {
 	SizeBytes int64  `json:"size_bytes"`
 	CreatedAt Time   `json:"created_at"`
 	Scheduled bool   `json:"scheduled" doc:"Subject to retention"`
+	Abandoned bool   `json:"abandoned" doc:"A restore went back to before it, so a recovery skips it"`
 }
 
 // BackupStatus is how the schedule of backups stands.

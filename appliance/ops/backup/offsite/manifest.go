@@ -21,6 +21,7 @@ type Backup struct {
 	Epoch           string    `json:"epoch,omitempty"`   // of the database; "" for a manual backup
 	Problem         string    `json:"problem,omitempty"` // with the manifest, and then only ID is known; in a Status, also a missing part
 	Foreign         bool      `json:"-"`                 // in a Status: it is not of this server's history
+	Abandoned       bool      `json:"-"`                 // in a Status: a restore went back to before it
 }
 
 type manifest struct {

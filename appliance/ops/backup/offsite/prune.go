@@ -62,7 +62,7 @@ func (u *Uploader) expired(p plan) (names []string) {
 	var others []backup.File
 	for _, b := range s.Backups {
 		keptForGood := slices.ContainsFunc(p.local, func(f backup.File) bool { return nameOf(f) == b.Name && !f.Scheduled() })
-		f := backup.File{Path: b.ID, At: b.At, Mark: backup.Mark{Epoch: b.Epoch, Owner: s.KeyID}}
+		f := backup.File{Path: b.ID, At: b.At, Mark: backup.Mark{Epoch: b.Epoch, Owner: s.KeyID}, Abandoned: s.isAbandoned(b)}
 		if f.Scheduled() && !keptForGood && b.ID != s.History.UploadOf(made.At) {
 			others = append(others, f)
 		}

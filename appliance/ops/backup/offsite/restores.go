@@ -16,3 +16,7 @@ func NoteRestore(dataDir string, r backup.Restore) error {
 	defer backup.GiveToOwnerOfDir(filepath.Join(dataDir, StateFile))
 	return newStateFile(dataDir, s).save()
 }
+
+func (s state) isAbandoned(b Backup) bool {
+	return !s.isForeign(b) && backup.Abandoned(s.History.Restores, b.At)
+}

@@ -42,20 +42,25 @@ func SavedStatus(dataDir string) (Status, error) {
 
 func (s state) isForeign(b Backup) bool { return s.History.ID != "" && !s.History.HasBackup(b.ID) }
 
-// newest is the first good backup of the server's history; zero if there is none.
+// newest is the first good backup of the server's history, an abandoned one only for want of others; zero if there is none.
 func (s state) newest() Backup {
+	var abandoned Backup
 	for _, b := range s.Backups {
-		if b.Problem == "" && !s.isForeign(b) {
+		switch {
+		case b.Problem != "" || s.isForeign(b):
+		case s.isAbandoned(b):
+			abandoned = cmp.Or(abandoned, b)
+		default:
 			return b
 		}
 	}
-	return Backup{}
+	return abandoned
 }
 
 func (s state) status() Status {
 	out := Status{Location: s.Location, Last: s.newest().At, Tested: s.Test.Passed, Pending: s.Pending, Stopped: s.ReplacedBy.ID != ""}
 	for _, b := range s.Backups {
-		b.Foreign = s.isForeign(b)
+		b.Foreign, b.Abandoned = s.isForeign(b), s.isAbandoned(b)
 		out.Backups = append(out.Backups, b)
 	}
 	out.Lost = s.Loss != loss{}

@@ -15,7 +15,7 @@ import (
 // the same would fail again.
 func (u *Uploader) dueTest() (Backup, bool) {
 	s, now := u.own.state.get(), u.own.clock.Now()
-	i := slices.IndexFunc(s.Backups, func(b Backup) bool { return b.Problem == "" && b.ID == s.History.UploadOf(b.At) })
+	i := slices.IndexFunc(s.Backups, func(b Backup) bool { return b.Problem == "" && b.ID == s.History.UploadOf(b.At) && !s.isAbandoned(b) })
 	if i < 0 || u.o.Every == 0 || now.Sub(s.Test.Began).Abs() < idleEvery {
 		return Backup{}, false
 	}
@@ -42,8 +42,12 @@ func (u *Uploader) Verify(ctx context.Context) (found backup.Drilled, err error)
 		if len(s.Backups) == 0 {
 			return fault.New(fault.NotFound, "there is no backup in %s", u.own.store)
 		}
-		newest := slices.IndexFunc(s.Backups, func(b Backup) bool { return !b.At.IsZero() && !s.isForeign(b) })
-		found, err = u.test(ctx, s.Backups[max(newest, 0)])
+		current := slices.DeleteFunc(slices.Clone(s.Backups), s.isAbandoned)
+		if len(current) == 0 {
+			return fault.New(fault.NotFound, "a restore has abandoned the backups in %s", u.own.store)
+		}
+		newest := slices.IndexFunc(current, func(b Backup) bool { return !b.At.IsZero() && !s.isForeign(b) })
+		found, err = u.test(ctx, current[max(newest, 0)])
 		u.own.update(func(s *state) {
 			if err == nil && found.Problem == "" && s.Loss == reported {
 				s.Loss = loss{}

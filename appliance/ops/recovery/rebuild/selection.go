@@ -125,11 +125,11 @@ const clockSkew = 5 * time.Minute
 // abandoning returns the restore that has abandoned s, or nil.
 func abandoning(restores []backup.Restore, s Source) *backup.Restore {
 	for _, restore := range restores {
-		madeBefore := !s.At.After(restore.Until)
+		covered := restore.Covers(s.At)
 		if s.Kind == Litestream {
-			madeBefore = s.generation <= restore.Generation && s.At.Sub(restore.Until) <= clockSkew
+			covered = s.At.After(restore.To) && s.generation <= restore.Generation && s.At.Sub(restore.Until) <= clockSkew
 		}
-		if madeBefore && s.At.After(restore.To) {
+		if covered {
 			return &restore
 		}
 	}
