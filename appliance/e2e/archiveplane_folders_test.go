@@ -205,6 +205,33 @@ func TestACopySeededByRsyncIsAdopted(t *testing.T) {
 	}
 }
 
+func TestRotInASeededCopyIsNotBlamedOnTheSource(t *testing.T) {
+	r := newFolderRig(t)
+	for _, h := range r.holders {
+		for _, name := range []string{"music", "photos"} {
+			h.fill(name, 5)
+			must(t, os.Chtimes(h.at(name+"/00.jpg"), time.Time{}, time.Unix(1_700_000_000, 0)))
+		}
+	}
+	r.keeps(refreshing)
+	r.plans("music met", "photos met")
+	r.atOnce(func() {
+		r.to.retag(t, "music/00.jpg")
+		r.from.retag(t, "photos/00.jpg")
+	})
+	r.plans("no checksum says which is right", "no checksum says which is right")
+
+	must(t, os.Remove(r.to.at("music/00.jpg")))
+	r.restore(shape.RestoreRequest{Path: "photos/00.jpg"})
+	r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+	r.Do("POST", keepPolicy+"/retry", map[string]any{}, 200, nil)
+	r.plans("music met", "photos met")
+	for _, h := range r.holders {
+		r.has(h, "music/00.jpg", "the picture music0")
+		r.has(h, "photos/00.jpg", "the picture photos0")
+	}
+}
+
 func TestAFolderThatRefillsIsEvictedAgain(t *testing.T) {
 	r := newFolderRig(t)
 	r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.Refresh, rule.GiveUp = 1, true, &shape.PolicyGiveUp{} })

@@ -26,9 +26,13 @@ func (p *collector) checkSilentChanges(ctx context.Context, f *Facts) (*pb.Error
 	}
 	source, target := f.SourceTree.Header.GetResource(), f.compared.tree.Header.GetResource()
 	var report *pb.CopyReport
-	var copiesBack bool
+	var copiesBack, filled bool
 	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
 		if report, err = known.Report(tx, f.Target.Ref.No, target.GetResourceId()); err != nil {
+			return err
+		}
+		filled, err = known.FilledFrom(tx, f.Source.Ref.No, source.GetResourceId(), f.Target.Ref.No, target.GetResourceId())
+		if err != nil {
 			return err
 		}
 		copiesBack, err = known.CopiedFrom(tx, f.Source.Ref.No, source, f.Target.Ref.No, target.GetResourceId())
@@ -46,6 +50,9 @@ func (p *collector) checkSilentChanges(ctx context.Context, f *Facts) (*pb.Error
 	case report != nil && !archive.IdentityMatch(recorded, target.GetIdentity()):
 		next = "the copy has changed too and is being scrubbed; repair it if it is corrupt " + term.Repair + ", then try again"
 		err = p.o.Suspect(ctx, f.Target.Ref, target.GetResourceId(), nil)
+	case !filled: // a copy that rsync has made may have been corrupt for years
+		next = "no checksum says which is right, so open both: if the source's is, delete the file at the copy; if not, get it back with " +
+			"`signalbox versions restore PATH`"
 	case f.Source.Has(archive.CapAccept):
 		err = p.o.Suspect(ctx, f.Source.Ref, source.GetResourceId(), files)
 	default:
