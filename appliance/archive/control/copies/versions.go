@@ -11,12 +11,14 @@ import (
 
 	"github.com/google/uuid"
 	"golang.org/x/text/unicode/norm"
+	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 
@@ -158,16 +160,26 @@ func (s *Service) Versions(ctx context.Context, k *Keeper) (list []*pb.FileVersi
 	})
 }
 
-func (s *Service) askKeeper(ctx context.Context, k *Keeper, q *pb.InventoryQuery) (result inventory.Result, err error) {
+// askKeeper waits a little for a daemon that is hashing the folder, as it does just after a job.
+func (s *Service) askKeeper(ctx context.Context, k *Keeper, q *pb.InventoryQuery) (inventory.Result, error) {
 	q.ResourceIds = []string{k.ResourceID()}
-	_, wait, err := s.o.Inventory.Query(ctx, k.Daemon.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
-	if err == nil {
-		result, err = wait(ctx)
+	waiting, cancel := context.WithTimeout(ctx, restorePatience)
+	defer cancel()
+	for {
+		_, wait, err := s.o.Inventory.Query(ctx, k.Daemon.ID, proto.CloneOf(q), pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
+		if err != nil {
+			return inventory.Result{}, err
+		}
+		result, err := wait(ctx)
+		refused, ok := errors.AsType[*inventory.QueryError](err)
+		if !ok {
+			return result, err
+		}
+		if refused.Detail.GetCode() != pb.ErrorCode_ERROR_CODE_BUSY || waiting.Err() != nil {
+			return result, fault.New(fault.Unavailable, "daemon %s: %s", k.Daemon.Name, refused.Detail.GetMessage())
+		}
+		loop.Sleep(waiting, s.o.Clock, askAgain.Initial)
 	}
-	if refused, ok := errors.AsType[*inventory.QueryError](err); ok {
-		err = fault.New(fault.Unavailable, "daemon %s: %s", k.Daemon.Name, refused.Detail.GetMessage())
-	}
-	return result, err
 }
 
 // Before is the last time as of which a folder has the version that was retired at a time.
