@@ -271,6 +271,11 @@ func TestUpgradeMakesNobodyAGuestAndMarksWhoCameByARoom(t *testing.T) {
 	r.Write(`ALTER TABLE people DROP COLUMN guest; ALTER TABLE people DROP COLUMN by_room_invitation;
 		ALTER TABLE sign_in_links DROP COLUMN guest; ALTER TABLE sign_in_links DROP COLUMN identity_no;` + string(script) +
 		`ALTER TABLE sign_in_links ADD COLUMN identity_no INTEGER REFERENCES sso_identities (identity_no) ON DELETE CASCADE`)
+	// The columns of later migrations must come last again.
+	for _, column := range []string{`suspension TEXT NOT NULL DEFAULT '' CHECK (suspension IN ('', 'not_allowed', 'unconfirmed'))`,
+		`enabled_at INTEGER`, `unverified_email TEXT`} {
+		r.Write(`ALTER TABLE people DROP COLUMN ` + strings.Fields(column)[0] + `; ALTER TABLE people ADD COLUMN ` + column)
+	}
 	r.Restart()
 	r.accept("early", open)
 	list := r.want(200, "local", "GET /api/v1/people?by_room_invitation=true")

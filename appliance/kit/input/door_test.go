@@ -36,7 +36,7 @@ var ownReaders = map[string][]string{
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink"},
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive:IsRestoredDir", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
 		"appliance/daemonhost:readMeasurements",
-		"appliance/ops/recovery/litestream:ReadState",
+		"appliance/ops/recovery/litestream:ReadState", "appliance/ops/backup:Restores", "appliance/ops/recovery/rebuild:newRestore",
 		"appliance/server:readStamp", "commands/cli:ReadAddress", "commands/admin:take", "appliance/ops/backup:List", "transport/console:phrases",
 		"appliance/agent/task/eventblock:expand",
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands/rooms:readRoomExport",
