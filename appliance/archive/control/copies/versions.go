@@ -33,10 +33,11 @@ type Keeper struct {
 	// KeepsVersions: its daemon has archive.CapVersions.
 	KeepsVersions bool
 
-	parent   *Machine // that it is a copy of
-	ofPolicy bool     // a policy keeps it up to date; after a restore, its source is a copy of it too
-	rank     int      // lower is better
-	byName   bool     // the path fits only without the folder's directory
+	root     *pb.StorageEntry // set by Nearest
+	parent   *Machine         // that it is a copy of
+	ofPolicy bool             // a policy keeps it up to date; after a restore, its source is a copy of it too
+	rank     int              // lower is better
+	byName   bool             // the path fits only without the folder's directory
 }
 
 // ResourceID is that of the folder.
@@ -162,7 +163,9 @@ func (s *Service) Versions(ctx context.Context, k *Keeper) (list []*pb.FileVersi
 
 // askKeeper waits a little for a daemon that is hashing the folder, as it does just after a job.
 func (s *Service) askKeeper(ctx context.Context, k *Keeper, q *pb.InventoryQuery) (inventory.Result, error) {
-	q.ResourceIds = []string{k.ResourceID()}
+	if q.ResourceIds == nil {
+		q.ResourceIds = []string{k.ResourceID()}
+	}
 	waiting, cancel := context.WithTimeout(ctx, restorePatience)
 	defer cancel()
 	for {

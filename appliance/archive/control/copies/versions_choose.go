@@ -14,7 +14,8 @@ import (
 )
 
 // Nearest picks, of the keepers that are as good as the first, the one that a job had updated last by a time. Another may have been
-// full or in a drawer. The time that it returns is the one to restore; for the zero time, the latest at which the path had files.
+// full or in a drawer. Of those with the same files, it picks the one whose disk keeps modes and links.
+// The time that it returns is the one to restore; for the zero time, the latest at which the path had files.
 func (s *Service) Nearest(ctx context.Context, keepers []*Keeper, at time.Time) (*Keeper, time.Time, error) {
 	first := keepers[0]
 	keepers = slices.DeleteFunc(slices.Clone(keepers), func(k *Keeper) bool {
@@ -26,21 +27,44 @@ func (s *Service) Nearest(ctx context.Context, keepers []*Keeper, at time.Time) 
 	}
 	updated := map[*Keeper]time.Time{}
 	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
-		for i := 0; err == nil && i < len(keepers); i++ {
-			updated[keepers[i]], err = selectUpdatedAt(tx, keepers[i], by)
+		for _, k := range keepers {
+			if updated[k], err = selectUpdatedAt(tx, k, by); err != nil {
+				return err
+			}
+			if k.root, err = selectRoot(tx, k.Daemon.No, k.Summary.GetContentRootId()); err != nil {
+				return err
+			}
 		}
-		return err
+		return nil
 	}); err != nil {
 		return nil, at, err
 	}
 	slices.SortStableFunc(keepers, func(a, b *Keeper) int { return updated[b].Compare(updated[a]) })
-	if !at.IsZero() || !strings.Contains(first.Path, "/") {
-		return keepers[0], by, nil
-	}
-	for _, k := range keepers {
-		if last, err := s.lastSeen(ctx, k); err != nil || !last.IsZero() {
-			return k, last, err
+	timeFor := func(k *Keeper) (time.Time, error) {
+		if !at.IsZero() || !strings.Contains(first.Path, "/") {
+			return by, nil
 		}
+		return s.lastSeen(ctx, k)
+	}
+	for i, k := range keepers {
+		last, err := timeFor(k)
+		if err != nil {
+			return nil, at, err
+		}
+		if last.IsZero() {
+			continue
+		}
+		for _, other := range keepers[i+1:] {
+			if DiskLosses(other.root) >= DiskLosses(k.root) {
+				continue
+			}
+			// A copy that cannot be asked is not known to be as current, and must not stop the restore.
+			then, err := timeFor(other)
+			if err == nil && !then.IsZero() && s.asCurrent(ctx, other, then, k, last) {
+				k, last = other, then
+			}
+		}
+		return k, last, nil
 	}
 	return nil, at, fault.New(fault.NotFound, "the copy at %s has no %q, and no version of it", first.Daemon.Name, archive.Clip(first.Path, 200)).At("path")
 }

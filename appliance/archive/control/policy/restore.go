@@ -83,6 +83,18 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 	return r, nil
 }
 
+func (w *world) diskLosses(x *copies.Copy) int {
+	if x == nil {
+		return 0
+	}
+	for _, root := range w.roots[x.DaemonNo] {
+		if root.GetRootId() == x.Summary.GetContentRootId() {
+			return copies.DiskLosses(root)
+		}
+	}
+	return 0
+}
+
 // gaps goes by the last comparison of a member with its copy.
 func (pl *planner) gaps(m member, x *copies.Copy) (list []string) {
 	for _, r := range pl.folders.byCopy[spotOf(x)] {
@@ -94,15 +106,22 @@ func (pl *planner) gaps(m member, x *copies.Copy) (list []string) {
 	return list
 }
 
-// restoreFrom is the best copy of a member; nil if there is none. Of a folder's copies, the one that lacked least counts.
+// restoreFrom is the best copy of a member; nil if there is none. Of a folder's copies, the one that lacked least counts, and
+// then the one whose disk keeps modes and links.
 func (pl *planner) restoreFrom(own *copies.Content, m member, targetNo int64) *copies.Copy {
 	rows := slices.Clone(pl.folders.bySource[sourceResource{pl.p.No, m.resourceID}])
-	slices.SortStableFunc(rows, func(a, b *copies.Comparison) int { return a.Lacking() - b.Lacking() })
+	copyOf := func(r *copies.Comparison) *copies.Copy {
+		return pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy
+	}
+	byDisk := func(a, b *copies.Copy) int { return pl.diskLosses(a) - pl.diskLosses(b) }
+	slices.SortStableFunc(rows, func(a, b *copies.Comparison) int {
+		return cmp.Or(a.Lacking()-b.Lacking(), byDisk(copyOf(a), copyOf(b)))
+	})
 	var all []*copies.Copy
 	for _, r := range rows {
-		all = append(all, pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy)
+		all = append(all, copyOf(r))
 	}
-	for _, x := range append(all, own.Copies...) {
+	for _, x := range append(all, slices.SortedStableFunc(slices.Values(own.Copies), byDisk)...) {
 		if x != nil && x.Online && x.Sound() && x.DaemonNo != targetNo && x.DaemonID != pl.p.Rule.Source {
 			return x
 		}

@@ -22,7 +22,7 @@ type ownership struct {
 // published foresees the ownership that the target gives an entry; setting names the key that decides its mode, if any.
 func (f *Facts) published(s *File) (o ownership, setting string) {
 	p := f.contentRoot().GetPublishing()
-	if o = s.Ownership; !f.WithTree || !o.known || !p.GetKeepsModes() {
+	if o = s.Ownership; !f.WithTree || !o.known || !p.GetKeepsModes() || f.restoresWithoutModes() {
 		return ownership{}, ""
 	}
 	if !p.GetSetsOwner() {
@@ -97,6 +97,9 @@ func timesDiffer(source, target int64, keepsModes bool) bool {
 
 // attributesDiffer reports whether t lacks a mode, owner or time of s that the target can keep.
 func (f *Facts) attributesDiffer(s, t *File) bool {
+	if f.restoresWithoutModes() {
+		return false
+	}
 	p := f.contentRoot().GetPublishing()
 	if timesDiffer(s.Mtime, t.Mtime, p.GetKeepsModes()) {
 		return true

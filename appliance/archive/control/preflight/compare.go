@@ -18,6 +18,7 @@ type comparison struct {
 	present archive.IndexSet // of the source
 	// again says why files of the source are made anew although the copy has their bytes.
 	again   map[uint32]string
+	unfit   map[string]bool  // of the copy, in a restore: what the source's disk could not have held
 	gone    []*File          // of the copy, in a refresh
 	retired archive.IndexSet // of the copy: what is gone or changed
 
@@ -66,7 +67,7 @@ func compare(f *Facts, there *Tree) *comparison {
 			same = append(same, s)
 		}
 	}
-	if f.Refresh {
+	if f.Refresh && !f.restoresWithoutHardLinks() {
 		same = c.reusable(f, same)
 	}
 	var present []uint32
@@ -75,6 +76,7 @@ func compare(f *Facts, there *Tree) *comparison {
 	}
 	c.present = archive.Indices(present...)
 	if f.Refresh {
+		c.unfit = f.unfitForSource(there)
 		c.retire(f)
 		c.findMoved(f)
 	}
@@ -230,7 +232,7 @@ func (c *comparison) outlived(f *Facts, t *File, source *paths) bool {
 			return f.takes(s)
 		}
 	}
-	return f.Choice.covers(t.Path) && f.follows(t)
+	return f.Choice.covers(t.Path) && f.follows(t) && !c.unfit[t.Path]
 }
 
 // has reports whether the job uses what the copy has under the name of an entry of the source.

@@ -68,6 +68,11 @@ func losses(f *Facts) (out term.Sentences) {
 			t.addLosses(f, s, linked.Contains(s.Index))
 		}
 	}
+	if f.restoresWithoutModes() {
+		out.Addf("source_no_modes", "the file system of daemon %s keeps neither modes nor owners, so existing files and directories "+
+			"keep theirs and new ones get the default mode", f.Source.Name)
+	}
+	t.addSpared(f)
 	t.addUnkept(f)
 	t.addClosed(f)
 	for _, r := range t {

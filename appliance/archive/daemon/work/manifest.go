@@ -68,6 +68,7 @@ func (s *staging) describe(ctx context.Context) error {
 	if err := s.omitChanged(); err != nil {
 		return err
 	}
+	s.omitMountModes(ctx)
 	s.groupLinks()
 	s.manifest.Directories = s.directories()
 	s.meter = newMeter(s.t, len(s.manifest.Files), total, data)

@@ -53,7 +53,7 @@ func (w *Worker) proveShape(ctx context.Context, job *daemon.Job, root *beneath.
 		return err
 	}
 	p := &shapeProof{w, job, root, known, map[linkedAs]linkedName{}, map[sampleOf]beneath.Stat{}}
-	if err := p.directories(ctx, m.GetDirectories()); err != nil {
+	if err := p.directories(ctx, m.GetDirectories(), !modeless(job, m)); err != nil {
 		return err
 	}
 	adopted := map[uint32]bool{} // link groups whose inode was there before the job
@@ -97,7 +97,7 @@ func (p *shapeProof) stat(name string, kind fs.FileMode, what string) (beneath.S
 	return st, err
 }
 
-func (p *shapeProof) directories(ctx context.Context, dirs []*pb.ManifestDirectory) error {
+func (p *shapeProof) directories(ctx context.Context, dirs []*pb.ManifestDirectory, withModes bool) error {
 	seen := map[uint64]bool{} // where letter case does not count, two may be one, with the attributes of the first
 	for _, d := range dirs {
 		if err := ctx.Err(); err != nil {
@@ -105,7 +105,7 @@ func (p *shapeProof) directories(ctx context.Context, dirs []*pb.ManifestDirecto
 		}
 		name := finalName(p.job, d.GetPath())
 		st, err := p.stat(name, fs.ModeDir, "directory")
-		if err == nil && (p.made(name) && p.known[name].Inode == st.Ino || p.refreshed(st)) && !seen[st.Ino] {
+		if err == nil && withModes && (p.made(name) && p.known[name].Inode == st.Ino || p.refreshed(st)) && !seen[st.Ino] {
 			err = p.attributes(name, st, d.GetOwnership(), nil)
 		}
 		if err != nil {
