@@ -20,7 +20,7 @@ import (
 const (
 	defaultSearchBytes = 128 << 20
 	searchRowBytes     = 256  // what a message costs beside its text
-	searchWindow       = 2000 // item numbers in one snapshot
+	searchWindow       = 2000 // items in one snapshot
 	excerptLength      = 240
 )
 
@@ -51,13 +51,13 @@ type SearchResult struct {
 
 // Search scans the rooms whose messages the user may read. There is no index, because one would be a second copy of the text to erase.
 func (t *Timeline) Search(ctx context.Context, by room.Actor, q SearchQuery) (SearchResult, error) {
-	s := search{SearchQuery: q, by: by, words: strings.Fields(fold(q.Text)), budget: t.searchBytes}
+	s := search{SearchQuery: q, scope: scopeOf(by, q.RoomNo), words: strings.Fields(fold(q.Text)), budget: t.searchBytes}
 	if len(s.words) == 0 {
 		return s.out, fault.Field("q", "must not be empty")
 	}
 	s.Limit = max(s.Limit, 1)
 	err := t.store.View(ctx, func(tx store.Reader) (err error) {
-		s.below, err = selectSearchStart(tx, by, q)
+		s.below, err = selectSearchStart(tx, s.scope, q)
 		return err
 	})
 	if fault.Is(err, fault.NotFound) {
@@ -71,9 +71,9 @@ func (t *Timeline) Search(ctx context.Context, by room.Actor, q SearchQuery) (Se
 
 type search struct {
 	SearchQuery
-	by     room.Actor
+	scope  searchScope
 	words  []string
-	below  int64 // the items from this number up are done
+	below  int64 // the items from this key up are done
 	budget int
 	out    SearchResult
 }
@@ -81,7 +81,7 @@ type search struct {
 func (s *search) scanWindow(tx store.Reader) error {
 	from, to, read := s.below-searchWindow, s.below-1, 0
 	s.below = from
-	return eachSearchable(tx, s.by, s.RoomNo, from, to, func(itemNo int64, text string) error {
+	return eachSearchable(tx, s.scope, from, to, func(key, itemNo int64, text string) error {
 		if err := s.match(tx, itemNo, text); err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func (s *search) scanWindow(tx store.Reader) error {
 			return store.ErrStop
 		}
 		if read += len(text); read >= MaxReadBytes {
-			s.below = itemNo
+			s.below = key
 			return store.ErrStop
 		}
 		return nil

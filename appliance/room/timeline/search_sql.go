@@ -7,35 +7,51 @@ import (
 	"signalbox/store"
 )
 
-// sqlSearchable holds for the items of a room (0: any) that a user may read. The plus keeps SQLite on the item numbers.
-const sqlSearchable = `+room_no IN (SELECT r.room_no FROM rooms r WHERE r.deleted_at IS NULL AND ` + room.MessagesReadableSQL + `
-	AND ? IN (0, r.room_no))`
+const sqlReadableRooms = `SELECT r.room_no FROM rooms r WHERE r.deleted_at IS NULL AND ` + room.MessagesReadableSQL
 
-// selectSearchStart is the item number below which a search begins.
-func selectSearchStart(tx store.Reader, by room.Actor, q SearchQuery) (no int64, err error) {
-	if q.Before == uuid.Nil {
-		err = tx.QueryRow(`SELECT coalesce(max(item_no), 0) + 1 FROM room_items`).Scan(&no)
-	} else {
-		err = tx.QueryRow(`SELECT item_no FROM room_items WHERE `+sqlSearchable+` AND id = ?`,
-			by.PublicOnly, by.Admin, by.No, q.RoomNo, q.Before).Scan(&no)
-	}
-	return no, err
+// searchScope is the items that a search covers.
+type searchScope struct {
+	key   string // the column by which it goes back
+	where string
+	args  []any
 }
 
-// eachSearchable gives the texts and file names of a range of item numbers, newest first.
-func eachSearchable(tx store.Reader, by room.Actor, roomNo, from, to int64, fn func(itemNo int64, text string) error) error {
-	var no int64
+// scopeOf follows the positions of one room, or for room 0 the item numbers of all that the user may read.
+func scopeOf(by room.Actor, roomNo int64) searchScope {
+	args := []any{by.PublicOnly, by.Admin, by.No}
+	if roomNo == 0 { // the plus keeps SQLite on the item numbers
+		return searchScope{key: "item_no", where: `+room_no IN (` + sqlReadableRooms + `)`, args: args}
+	}
+	return searchScope{key: "position", where: `room_no = (` + sqlReadableRooms + ` AND r.room_no = ?)`, args: append(args, roomNo)}
+}
+
+// selectSearchStart is the key below which a search begins.
+func selectSearchStart(tx store.Reader, in searchScope, q SearchQuery) (key int64, err error) {
+	switch {
+	case q.Before != uuid.Nil:
+		err = tx.QueryRow(`SELECT `+in.key+` FROM room_items WHERE `+in.where+` AND id = ?`, append(in.args, q.Before)...).Scan(&key)
+	case q.RoomNo != 0:
+		err = tx.QueryRow(`SELECT coalesce(max(position), 0) + 1 FROM room_items WHERE `+in.where, in.args...).Scan(&key)
+	default:
+		err = tx.QueryRow(`SELECT coalesce(max(item_no), 0) + 1 FROM room_items`).Scan(&key)
+	}
+	return key, err
+}
+
+// eachSearchable gives the texts and file names of a range of keys, newest first.
+func eachSearchable(tx store.Reader, in searchScope, from, to int64, fn func(key, itemNo int64, text string) error) error {
+	var key, no int64
 	var sender room.ActorKind
 	var text string
 	return store.Each(tx, func(row *store.Row) error {
-		if err := row.Scan(&no, &sender, &text); err != nil {
+		if err := row.Scan(&key, &no, &sender, &text); err != nil {
 			return err
 		}
-		return fn(no, room.ShownBody(sender, text))
-	}, `SELECT item_no, sender_kind, iif(attachments IS NULL, body,
+		return fn(key, no, room.ShownBody(sender, text))
+	}, `SELECT `+in.key+`, item_no, sender_kind, iif(attachments IS NULL, body,
 			concat(body, ' ', (SELECT group_concat(value ->> 'filename', ' ') FROM json_each(attachments))))
-		FROM room_items WHERE `+sqlSearchable+` AND item_no BETWEEN ? AND ? AND kind <> 'room_join' AND deleted_at IS NULL
-		ORDER BY item_no DESC`, by.PublicOnly, by.Admin, by.No, roomNo, from, to)
+		FROM room_items WHERE `+in.where+` AND `+in.key+` BETWEEN ? AND ? AND kind <> 'room_join' AND deleted_at IS NULL
+		ORDER BY `+in.key+` DESC`, append(in.args, from, to)...)
 }
 
 func selectHit(tx store.Reader, itemNo int64) (h Hit, err error) {

@@ -32,6 +32,15 @@ func TestSearchMatchesWordsLiterallyInAnyCase(t *testing.T) {
 	}
 }
 
+func TestSearchInARoomNeedsThePermission(t *testing.T) {
+	r := newRunRig(t)
+	r.say(r.in, r.ann, "needle")
+	got, err := r.log.Search(ctx, r.person("Eve"), timeline.SearchQuery{Text: "needle", RoomNo: r.in.No})
+	if err != nil || len(got.Hits) != 0 {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
 // withHistory stores messages as releases without search did.
 func withHistory(r *rig, n int, body string) room.Actor {
 	ann := r.person("ann")
@@ -43,9 +52,12 @@ func withHistory(r *rig, n int, body string) room.Actor {
 
 func TestSearchAnnouncesEveryCutAndMissesNothing(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ budget, limit, pages int }{{0, 5000, 1}, {0, 1050, 2}, {200_000, 5000, 3}} {
+	for _, c := range []struct{ budget, limit, pages, roomNo int }{{0, 5000, 1, 0}, {0, 1050, 2, 0}, {200_000, 5000, 3, 0},
+		{0, 5000, 1, 2}, {0, 1050, 2, 2}, {200_000, 5000, 3, 2}} {
 		r := newRig(t, timeline.Options{SearchBytes: c.budget})
-		ann, next, q := withHistory(r, 2100, "line "), int64(2100), timeline.SearchQuery{Text: "line", Limit: c.limit}
+		ben := r.person("ben")
+		r.say(r.room(room.ChannelPublic, ben), ben, "line of another room") // so that positions and item numbers differ
+		ann, next, q := withHistory(r, 2100, "line "), int64(2100), timeline.SearchQuery{Text: "line", Limit: c.limit, RoomNo: int64(c.roomNo)}
 		for left := c.pages - 1; left >= 0; left-- {
 			got, err := r.log.Search(ctx, ann, q)
 			if err != nil || (got.Next == uuid.Nil) != (left == 0) || got.SearchedBackTo.IsZero() != (left == 0 || c.budget == 0) {
@@ -74,13 +86,6 @@ func BenchmarkLongHistory(b *testing.B) {
 		for b.Loop() {
 			if got, err := r.log.Search(ctx, ann, timeline.SearchQuery{Text: "absent"}); err != nil || got.Next != uuid.Nil {
 				b.Fatal(got, err)
-			}
-		}
-	})
-	b.Run("wipe", func(b *testing.B) {
-		for b.Loop() {
-			if err := r.db.Wipe(ctx, "room_items"); err != nil {
-				b.Fatal(err)
 			}
 		}
 	})
