@@ -700,13 +700,25 @@ CREATE TABLE room_items (
 CREATE UNIQUE INDEX room_items_request ON room_items (room_no, sender_kind, sender_no, request_id) WHERE request_id IS NOT NULL;
 CREATE INDEX room_items_thread ON room_items (thread_root_no, item_no) WHERE thread_root_no IS NOT NULL;
 CREATE INDEX room_items_revised ON room_items (room_no, revision) WHERE revision > 0;
-CREATE INDEX room_items_with_files ON room_items (room_no) WHERE attachments IS NOT NULL;
+
+-- The keys in room_items.attachments, to find the messages that name a file.
+CREATE TABLE room_attachments (
+  item_no INTEGER NOT NULL REFERENCES room_items (item_no) ON DELETE CASCADE,
+  media   TEXT    NOT NULL,                 -- room_media.id as text
+  PRIMARY KEY (item_no, media)
+) STRICT, WITHOUT ROWID;
+
+CREATE INDEX room_attachments_by_media ON room_attachments (media);
 
 -- Edits and deletions whose old content may still be on the disk.
 CREATE TABLE room_erasures (
   erasure_no INTEGER PRIMARY KEY,
-  sha256     BLOB CHECK (length(sha256) = 32) -- of a file to remove; NULL: a text
+  sha256     BLOB CHECK (length(sha256) = 32), -- of a file to remove; NULL: a text
+  item_no    INTEGER NOT NULL DEFAULT 0,    -- also when that is gone; 0: unknown
+  waits      INTEGER NOT NULL DEFAULT 0     -- how often a reader of the log held it up, as the oldest
 ) STRICT;
+
+CREATE INDEX room_erasures_by_item ON room_erasures (item_no);
 
 -- The root of the thread that takes the notifications about one thing, such as a failure group.
 CREATE TABLE room_topics (

@@ -18,7 +18,7 @@ import (
 const lookEvery = 100 * time.Millisecond
 
 // frameBytes is a page in the log, with its header.
-const frameBytes = pageBytes + 24
+const frameBytes = pageBytes + frameHeaderBytes
 
 // The longest pauses while a reader pins the log, which Litestream does for as long as it runs.
 const (

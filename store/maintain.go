@@ -52,10 +52,11 @@ func (db *DB) Slices(ctx context.Context, op string, fn func(*Tx) (more bool, er
 // vacuumPages is what one slice of Vacuum gives back: 1 MiB.
 const vacuumPages = 256
 
-// Vacuum gives pages freed by deletions back to the file system, in slices like those of Slices.
-func (db *DB) Vacuum(ctx context.Context) error {
+// Vacuum gives pages freed by deletions back to the file system, in slices like those of Slices. The files shrink only when
+// the log is emptied, so it reports false if a reader kept it from that.
+func (db *DB) Vacuum(ctx context.Context) (shrunk bool, err error) {
 	last := int64(-1)
-	return db.Slices(ctx, "vacuum", func(tx *Tx) (bool, error) {
+	err = db.Slices(ctx, "vacuum", func(tx *Tx) (bool, error) {
 		free, err := vacuumSlice(tx, vacuumPages)
 		if err != nil {
 			return false, err
@@ -64,6 +65,10 @@ func (db *DB) Vacuum(ctx context.Context) error {
 		last = free
 		return free > 0 && !stuck, nil
 	})
+	if err != nil {
+		return false, err
+	}
+	return db.emptyLog(ctx)
 }
 
 // vacuumSlice returns how many unused pages are left.

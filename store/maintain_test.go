@@ -265,8 +265,12 @@ func TestVacuumGivesPagesBack(t *testing.T) {
 		return n
 	}
 	before := pages()
-	if err := db.Vacuum(context.Background()); err != nil {
-		t.Fatal(err)
+	if shrunk, err := db.Vacuum(context.Background()); !shrunk || err != nil {
+		t.Fatalf("shrunk: %t, %v", shrunk, err)
+	}
+	onDisk := fileSize(db.path) + fileSize(db.check.wal)
+	if onDisk != pages()*pageBytes {
+		t.Errorf("%d bytes on the disk for %d pages", onDisk, pages())
 	}
 	if after := pages(); after > before/10 {
 		t.Fatalf("%d pages of %d left", after, before)

@@ -28,6 +28,8 @@ func (p *readPool) put(c *conn) {
 	p.slots <- struct{}{}
 }
 
+func (p *readPool) inUse() bool { return len(p.slots) < p.size }
+
 // pop is for who has taken a slot.
 func (p *readPool) pop() *conn {
 	p.mu.Lock()

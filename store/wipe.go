@@ -7,59 +7,119 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 )
+
+// wipePages is what one transaction of Wipe rewrites: 1 MiB.
+const wipePages = 256
+
+// ErrTooManyPages ends a Wipe at a table above its limit. Interior pages show that, so it takes few reads.
+var ErrTooManyPages = errors.New("the table has too many pages")
 
 // Wipe zeroes the unused space in the pages of the tables, not in those of their indexes. secure_delete overwrites a row where it is,
 // but not the copies that SQLite left behind when it moved the row between pages. See "Erasing" in DESIGN.md.
-func (db *DB) Wipe(ctx context.Context, tables ...string) error {
+func (db *DB) Wipe(ctx context.Context, maxPages int, tables ...string) error {
 	c, err := openConn(ctx, db.path, roleWipe)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.close() }() // also rolls back
 	for _, table := range tables {
-		if err := db.wipeTable(ctx, c, table); err != nil {
+		w := tableWipe{db: db, conn: c, table: table}
+		err := w.search(ctx, maxPages)
+		if err == nil {
+			err = w.rewrite(ctx)
+		}
+		if err != nil {
 			return fmt.Errorf("wipe %s: %w", table, mapError(err))
 		}
 	}
 	return nil
 }
 
-// wipeTable searches beside the writer, and holds it up only to write what it found.
-func (db *DB) wipeTable(ctx context.Context, c *conn, table string) error {
-	found := map[uint32][sha256.Size]byte{}
-	err := c.transact("BEGIN DEFERRED", func() error {
-		return c.eachStalePage(ctx, table, func(no uint32, page, _ []byte) error {
-			found[no] = sha256.Sum256(page)
-			return nil
+// tableWipe searches beside the writer, and holds it up only to write what it found.
+type tableWipe struct {
+	db    *DB
+	conn  *conn
+	table string
+
+	stale    map[uint32][sha256.Size]byte // the pages still to wipe, as found
+	interior map[uint32][sha256.Size]byte // all pages with children, as if wiped
+}
+
+func (w *tableWipe) search(ctx context.Context, maxPages int) error {
+	w.stale = map[uint32][sha256.Size]byte{}
+	w.interior = map[uint32][sha256.Size]byte{}
+	pages := 1
+	return w.conn.transact("BEGIN DEFERRED", func() error {
+		return w.conn.walkTable(ctx, w.table, func(p treePage) (bool, error) {
+			pages += len(p.children)
+			if pages > maxPages {
+				return false, ErrTooManyPages
+			}
+			if p.isStale() {
+				w.stale[p.no] = sha256.Sum256(p.data)
+			}
+			if p.children != nil {
+				w.interior[p.no] = sha256.Sum256(p.clean)
+			}
+			return true, nil
 		})
-	})
-	if err != nil || len(found) == 0 {
-		return err
-	}
-	return db.maintain(ctx, "wipe", func(*conn) error {
-		db.writer.resets.Add(2)
-		return c.transact(sqlBegin, func() error { return c.wipePages(ctx, table, found) })
 	})
 }
 
-func (c *conn) wipePages(ctx context.Context, table string, found map[uint32][sha256.Size]byte) error {
-	for no, sum := range found {
-		page, err := c.readPage(no)
+func (w *tableWipe) rewrite(ctx context.Context) error {
+	for pages := range slices.Chunk(slices.Sorted(maps.Keys(w.stale)), wipePages) {
+		if err := w.update(ctx, func() error { return w.wipeUnchanged(pages) }); err != nil {
+			return err
+		}
+	}
+	if len(w.stale) == 0 {
+		return nil
+	}
+	return w.update(ctx, func() error { return w.conn.walkTable(ctx, w.table, w.wipeChanged) })
+}
+
+func (w *tableWipe) update(ctx context.Context, fn func() error) error {
+	return w.db.maintain(ctx, "wipe", func(*conn) error {
+		w.db.writer.resets.Add(2)
+		return w.conn.transact(sqlBegin, fn)
+	})
+}
+
+func (w *tableWipe) wipeUnchanged(pages []uint32) error {
+	for _, no := range pages {
+		page, err := w.conn.readPage(no)
 		if err != nil {
 			return err
 		}
-		if sha256.Sum256(page) != sum { // it may have moved, and its number may be that of another kind of page
-			return c.eachStalePage(ctx, table, func(no uint32, _, clean []byte) error { return c.writePage(no, clean) })
+		if sha256.Sum256(page) != w.stale[no] { // it may have moved, and its number may be that of another kind of page
+			continue
 		}
 		if _, err := zeroUnused(page); err != nil {
 			return err
 		}
-		if err := c.writePage(no, page); err != nil {
+		if err := w.conn.writePage(no, page); err != nil {
 			return err
 		}
+		delete(w.stale, no)
 	}
 	return nil
+}
+
+// wipeChanged looks for the pages that changed after the search. A leaf is still below its parent, or below one that has changed,
+// so all other leaves are skipped.
+func (w *tableWipe) wipeChanged(p treePage) (descend bool, err error) {
+	if p.isStale() {
+		err = w.conn.writePage(p.no, p.clean)
+	}
+	needsVisit := func(child uint32) bool {
+		_, stale := w.stale[child]
+		_, interior := w.interior[child]
+		return stale || interior
+	}
+	return slices.ContainsFunc(p.children, needsVisit) || sha256.Sum256(p.clean) != w.interior[p.no], err
 }
 
 func (c *conn) transact(begin string, fn func() error) error {
@@ -73,8 +133,17 @@ func (c *conn) transact(begin string, fn func() error) error {
 	return c.script(sqlCommit)
 }
 
-// eachStalePage walks a table's b-tree and calls fn for the pages whose unused space is not zero.
-func (c *conn) eachStalePage(ctx context.Context, table string, fn func(no uint32, page, clean []byte) error) error {
+// treePage is a page of a b-tree.
+type treePage struct {
+	no          uint32
+	data, clean []byte // as stored, and with its unused space zeroed
+	children    []uint32
+}
+
+func (p treePage) isStale() bool { return !bytes.Equal(p.data, p.clean) }
+
+// walkTable visits a table's b-tree level by level.
+func (c *conn) walkTable(ctx context.Context, table string, visit func(treePage) (descend bool, err error)) error {
 	root, err := c.int64("SELECT rootpage FROM sqlite_schema WHERE type = 'table' AND name = ?", table)
 	if err != nil {
 		return err
@@ -92,11 +161,13 @@ func (c *conn) eachStalePage(ctx context.Context, table string, fn func(no uint3
 		if err != nil || seen[no] {
 			return fmt.Errorf("page %d: %w", no, errMalformedPage)
 		}
-		seen[no], todo = true, append(todo, children...)
-		if !bytes.Equal(page, clean) {
-			if err := fn(no, page, clean); err != nil {
-				return err
-			}
+		seen[no] = true
+		descend, err := visit(treePage{no: no, data: page, clean: clean, children: children})
+		if err != nil {
+			return err
+		}
+		if descend {
+			todo = append(todo, children...)
 		}
 	}
 	return ctx.Err()
@@ -164,17 +235,4 @@ func zeroUnused(page []byte) (children []uint32, err error) {
 		clear(page[block+4 : end])
 	}
 	return children, nil
-}
-
-// EmptyLog checkpoints until the write-ahead log is empty, so that no file holds an older version of a page. It reports false if
-// a reader was in the way of every attempt. Each holds up the writer, for checkpointBusyTimeout if it fails.
-func (db *DB) EmptyLog(ctx context.Context, attempts int) (empty bool, err error) {
-	for ; attempts > 0 && !empty && err == nil; attempts-- {
-		err = db.maintain(ctx, "empty the log", func(*conn) error {
-			err := db.Checkpoint(ctx)
-			empty = err == nil && fileSize(db.check.wal) == 0
-			return err
-		})
-	}
-	return empty, err
 }

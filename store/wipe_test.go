@@ -1,9 +1,9 @@
 package store
 
 import (
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -26,7 +26,7 @@ func secretsOnDisk(t *testing.T, db *DB) (n int) {
 
 func mustEmptyLog(t *testing.T, db *DB) {
 	t.Helper()
-	if empty, err := db.EmptyLog(t.Context(), 1); !empty || err != nil {
+	if empty, err := db.emptyLog(t.Context()); !empty || err != nil {
 		t.Fatalf("empty: %t, %v", empty, err)
 	}
 }
@@ -35,6 +35,9 @@ func mustEmptyLog(t *testing.T, db *DB) {
 func withStaleCopies(t *testing.T) *DB {
 	db, random := openTest(t, nil), rand.New(rand.NewPCG(1, 2))
 	mustUpdate(t, db, func(tx *Tx) error {
+		if _, err := tx.Exec("CREATE TABLE ballast AS SELECT zeroblob(500000) AS data"); err != nil {
+			return err
+		}
 		for i := range 3000 {
 			id, words := random.IntN(1000), 1+random.IntN(60)
 			if i%100 == 0 {
@@ -55,17 +58,48 @@ func withStaleCopies(t *testing.T) *DB {
 	return db
 }
 
+// wipeAround runs a script between the search and the rewrite.
+func wipeAround(t *testing.T, script string) func(*DB) error {
+	return func(db *DB) error {
+		c, err := openConn(t.Context(), db.path, roleWipe)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = c.close() }()
+		w := tableWipe{db: db, conn: c, table: "items"}
+		if err := w.search(t.Context(), math.MaxInt); err != nil {
+			return err
+		}
+		if err := db.maintain(t.Context(), "test", func(c *conn) error { return c.script(script) }); err != nil {
+			return err
+		}
+		if err := w.rewrite(t.Context()); err != nil {
+			return err
+		}
+		if len(w.stale) == 0 {
+			return fmt.Errorf("%s changed no stale page", script)
+		}
+		return nil
+	}
+}
+
+func TestWipeFindsChangedPagesInADeepTree(t *testing.T) {
+	db := withStaleCopies(t)
+	fill(t, db, 5000)
+	if err := wipeAround(t, "UPDATE items SET at = 2 WHERE id < 1000 AND id % 5 = 0")(db); err != nil {
+		t.Fatal(err)
+	}
+	mustEmptyLog(t, db)
+	if secretsOnDisk(t, db) != 0 {
+		t.Error("copies are left")
+	}
+}
+
 func TestWipeRemovesStaleCopiesAndNothingElse(t *testing.T) {
 	for name, wipe := range map[string]func(*DB) error{
-		"undisturbed": func(db *DB) error { return db.Wipe(t.Context(), "items", "parts") },
-		"a page changed after the search": func(db *DB) error {
-			c, err := openConn(t.Context(), db.path, roleWipe)
-			if err != nil {
-				return err
-			}
-			defer func() { _ = c.close() }()
-			return c.transact(sqlBegin, func() error { return c.wipePages(t.Context(), "items", map[uint32][sha256.Size]byte{1 << 20: {}}) })
-		},
+		"undisturbed":                    func(db *DB) error { return db.Wipe(t.Context(), math.MaxInt, "items", "parts") },
+		"pages changed after the search": wipeAround(t, "UPDATE items SET at = 2 WHERE id % 5 = 0"),
+		"pages moved after the search":   wipeAround(t, "DROP TABLE ballast; PRAGMA incremental_vacuum"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			db := withStaleCopies(t)
@@ -94,7 +128,7 @@ func TestWipeIsNoForeignWrite(t *testing.T) {
 		if written, err := db.WrittenByOthers(t.Context()); written || err != nil {
 			t.Fatalf("written by others: %t, %v", written, err)
 		}
-		if err := db.Wipe(t.Context(), "items"); err != nil {
+		if err := db.Wipe(t.Context(), math.MaxInt, "items"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -116,7 +150,7 @@ func TestWipeLosesNoConcurrentWrite(t *testing.T) {
 	}()
 	for last := false; !last; {
 		last = len(written) > 0
-		if err := db.Wipe(t.Context(), "items"); err != nil {
+		if err := db.Wipe(t.Context(), math.MaxInt, "items"); err != nil {
 			t.Fatal(err)
 		}
 	}

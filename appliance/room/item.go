@@ -137,6 +137,7 @@ type Item struct {
 	OverTurnLimit bool // an agent posted it after the room's last allowed turn, so it addresses nobody
 
 	EditedAt, DeletedAt time.Time // zero: never
+	Erasing             bool      // what an edit or the deletion replaced may still be on the disk
 }
 
 // DeletedBody is the text of a deleted item, so that clients that know nothing of deletion show something sensible.

@@ -73,6 +73,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 		runners: []runner{
 			{"room connections", p.sweepConnections},
 			{"saving room connections", p.saveConnections},
+			{"erasing messages", p.eraseMessages},
 		},
 		workers: []worker{
 			{"stamp", stampEvery, p.stamp.raise},
@@ -80,7 +81,6 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 			{"room runs", timeline.RunSweepEvery, p.timeline.SweepRuns},
 			{"deleted rooms", retentionEvery, p.directory.PurgeDeleted},
 			{"room files", retentionEvery, p.pruning.Guard(p.sweepMedia)},
-			{"erasing messages", revision.SweepEvery, p.editor.Sweep},
 		},
 		start:           p.startLiveness,
 		halt:            p.connections.Stopping,
@@ -207,6 +207,13 @@ func (p *rooms) saveConnections(ctx context.Context) error {
 			loop.Sleep(ctx, p.clock, saveAgainAfter)
 		}
 	}
+}
+
+func (p *rooms) eraseMessages(ctx context.Context) error {
+	p.editor.Run(ctx, p.clock, func(err error) {
+		p.log.Warn().Err(err).Msg("cannot erase the old content of messages; retrying")
+	})
+	return nil
 }
 
 func (p *rooms) sweepMedia(ctx context.Context) (int, error) {

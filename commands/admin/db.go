@@ -110,6 +110,9 @@ wanted for something else.`,
 			if err != nil {
 				return err
 			}
+			if r.Pending {
+				opts.Out.Say("a reader such as Litestream holds the write-ahead log, so the file shrinks at a later checkpoint")
+			}
 			return opts.Print(cli.Doc("vacuum", r), opts.Out.Line("%s before, %s now", cli.BytesText(r.BytesBefore), cli.BytesText(r.BytesAfter)))
 		},
 	}

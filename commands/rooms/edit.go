@@ -41,7 +41,7 @@ func newRoomsDeleteMessageCommand(opts *cli.Options) *cobra.Command {
 		Use:   "delete-message MESSAGE",
 		Short: "Delete a message and its files",
 		Long: `Delete a message and erase its text and files from the server. Its position and its replies stay.
-Agents that already have it and existing backups keep it.
+Agents that already have it, existing backups and the history of a replica keep it.
 
 MESSAGE is its id, or ROOM:POSITION as rooms tail shows it.`,
 		Example: `  signalbox rooms delete-message plaza:12
@@ -95,6 +95,9 @@ func reviseMessage(ctx context.Context, o *cli.Options, c *cli.Client, method, p
 	}
 	for _, warning := range done.V.Warnings() {
 		o.Out.Say("warning: %s", warning)
+	}
+	if !done.V.Erased {
+		o.Out.Say("The old content is being erased in the background; repeat this command to see whether that is done.")
 	}
 	return o.Print(cli.Doc("message", done), o.Out.Line("%s", itemLine(o, &done.V.Item)))
 }

@@ -37,6 +37,9 @@ func itemLine(o *cli.Options, i *shape.Item) string {
 	if i.EditedAt != nil {
 		who += " (edited)"
 	}
+	if i.Erasing {
+		who += " (erasing)"
+	}
 	// Lines after the first are set off, so that no body can pass for the lines of others.
 	body := strings.ReplaceAll(cli.Printable(i.Body), "\n", "\n    | ")
 	var attachments []struct {

@@ -43,7 +43,7 @@ func (a *API) reviseMessage(c *call, action string,
 	if done.EraseErr != nil {
 		a.logTrouble(c.Request, done.EraseErr, "cannot erase the old content of a message; it will be tried again")
 	}
-	return shape.RevisedMessage{Item: showItem(r.ID, &done.Item), Erased: done.Erased, FilesKept: done.FilesKept}, nil
+	return shape.RevisedMessage{Item: showItem(r.ID, &done.Item), Erased: !done.Item.Erasing, FilesKept: done.FilesKept}, nil
 }
 
 func (a *API) listMessageRecipients(c *call) (out shape.MessageRecipients, err error) {

@@ -165,7 +165,7 @@ func showItem(roomID uuid.UUID, i *room.Item) shape.Item {
 	out := shape.Item{ID: i.ID.String(), RoomID: roomID.String(), Position: i.Position, Kind: string(i.Kind),
 		Sender: shape.Sender{Kind: string(i.SenderKind), ID: i.SenderID, Name: i.SenderName}, OnBehalfOf: optional.Of(i.OnBehalfOf), Body: i.Body,
 		Attachments: raw(i.Attachments), Automatic: i.Automatic, At: shape.Time(i.At),
-		EditedAt: maybe(optional.Of(i.EditedAt)), DeletedAt: maybe(optional.Of(i.DeletedAt))}
+		EditedAt: maybe(optional.Of(i.EditedAt)), DeletedAt: maybe(optional.Of(i.DeletedAt)), Erasing: i.Erasing}
 	if i.ThreadID != uuid.Nil {
 		id := i.ThreadID.String()
 		out.ThreadID = &id

@@ -142,7 +142,7 @@ type Upkeep interface {
 	// IntegrityCheck returns what is wrong with the database.
 	IntegrityCheck(ctx context.Context, quick bool) ([]string, error)
 	// Vacuum gives free pages back to the file system.
-	Vacuum(ctx context.Context) error
+	Vacuum(ctx context.Context) (shrunk bool, err error)
 	// Space is the size of the database and how much of it is free.
 	Space(ctx context.Context) (size, free int64, err error)
 	SchemaVersion() int

@@ -104,9 +104,11 @@ func (a *API) vacuumDatabase(c *call) (out shape.Vacuum, err error) {
 		if out.BytesBefore, _, err = a.Upkeep.Space(ctx); err != nil {
 			return err
 		}
-		if err = a.Upkeep.Vacuum(ctx); err != nil {
+		shrunk, err := a.Upkeep.Vacuum(ctx)
+		if err != nil {
 			return err
 		}
+		out.Pending = !shrunk
 		out.BytesAfter, _, err = a.Upkeep.Space(ctx)
 		return err
 	})

@@ -2,6 +2,7 @@ package console_test
 
 import (
 	"bytes"
+	"database/sql"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sample"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/console"
 )
@@ -234,4 +236,21 @@ func TestRoomSettings(t *testing.T) {
 	r.ada.post(r.support+"/edit", "name", "help desk", "read_visibility", "private").shows("help desk", "Its members and admins")
 	r.ada.post(r.support+"/delete", "confirm", "support").is(422)
 	r.ada.post(r.support+"/delete", "confirm", "help desk").shows("Room deleted").lacks("help desk")
+}
+
+func TestAMessageIsMarkedUntilItIsErased(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	r := newRoomRig(t)
+	const mark = "erasing old content"
+	id := r.mia.get(r.support).first(`data-id="([^"]+)"`)
+	r.mia.post("/messages/"+id+"/edit", "body", "never mind").shows("Message edited.")
+
+	other := testkit.Must(sql.Open("sqlite", "file:"+r.s.DatabasePath()+"?mode=ro&_pragma=busy_timeout(60000)"))
+	defer other.Close()
+	reading := testkit.Must(other.Begin())
+	testkit.NoError(t, reading.QueryRow(`SELECT count(*) FROM room_items`).Scan(new(int)))
+	r.mia.post("/messages/"+id+"/delete").shows("Message deleted.", mark)
+	testkit.NoError(t, reading.Rollback())
+	testkit.Eventually(t, "the mark goes", func() bool { return !strings.Contains(r.ben.get(r.support).html, mark) })
 }

@@ -23,12 +23,15 @@ func Detach(tx *store.Tx, it room.Item) (unused [][32]byte, kept int, err error)
 	if err := store.FromJSON(string(it.Attachments), &files); err != nil {
 		return nil, 0, err
 	}
+	if err := deleteAttachments(tx, it.No); err != nil {
+		return nil, 0, err
+	}
 	contents := map[[32]byte]bool{}
 	for _, f := range files {
 		rec, err := findRecord(tx, it.RoomNo, f.Media)
 		if err == nil {
 			contents[rec.Digest] = true
-			err = deleteUnlessNamed(tx, rec, it.No)
+			err = deleteUnlessNamed(tx, rec)
 		}
 		if err := store.NoRowIsZero(err); err != nil {
 			return nil, 0, err

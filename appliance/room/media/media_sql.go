@@ -117,11 +117,15 @@ func deleteRecord(tx *store.Tx, no int64) error {
 	return err
 }
 
-// deleteUnlessNamed removes the row of a file that no item but this one names.
-func deleteUnlessNamed(tx *store.Tx, m Record, itemNo int64) error {
-	_, err := tx.Exec(`DELETE FROM room_media WHERE room_media_no = ? AND NOT EXISTS (SELECT 1 FROM room_items INDEXED BY room_items_with_files
-		WHERE room_no = ? AND attachments IS NOT NULL AND item_no <> ? AND instr(attachments, ?))`,
-		m.No, m.RoomNo, itemNo, `"mxc":"`+m.ID.String())
+func deleteAttachments(tx *store.Tx, itemNo int64) error {
+	_, err := tx.Exec(`DELETE FROM room_attachments WHERE item_no = ?`, itemNo)
+	return err
+}
+
+// deleteUnlessNamed removes the row of a file that no item names.
+func deleteUnlessNamed(tx *store.Tx, m Record) error {
+	_, err := tx.Exec(`DELETE FROM room_media WHERE room_media_no = ? AND NOT EXISTS (SELECT 1 FROM room_attachments WHERE media = ?)`,
+		m.No, m.ID.String())
 	return err
 }
 

@@ -1,14 +1,12 @@
 // Package revision edits and deletes messages, and erases their old content from the data directory.
 //
-// The change is one transaction, which also records that an erasure is due. Erasing follows before the caller gets its response;
-// what a crash or a long reader leaves undone, Sweep finishes.
+// The change is one transaction, which also records that an erasure is due. Where that is quick, it follows before the caller gets
+// its response. Run finishes the others, many at once.
 package revision
 
 import (
 	"context"
-	"errors"
 	"sync"
-	"time"
 
 	"github.com/google/uuid"
 
@@ -21,34 +19,27 @@ import (
 	"signalbox/store"
 )
 
-// SweepEvery is how often Sweep should run.
-const SweepEvery = 5 * time.Minute
-
-// logAttempts lets a request wait about two seconds for the readers of the write-ahead log.
-const logAttempts = 40
-
-// contentTables hold texts, file names and the arguments of commands. None of these is in an index.
-var contentTables = []string{"room_items", "room_media", "room_events", "room_proposals"}
-
 // Editor is safe for concurrent use.
 type Editor struct {
-	db      *store.DB
-	log     *timeline.Timeline
-	media   *media.Media
+	db    *store.DB
+	log   *timeline.Timeline
+	media *media.Media
+	due   chan struct{} // wakes Run
+
 	erasing sync.Mutex
+	wiped   *batch // nil unless one waits for the log
 }
 
 // New returns the Editor of a database.
 func New(db *store.DB, log *timeline.Timeline, files *media.Media) *Editor {
-	return &Editor{db: db, log: log, media: files}
+	return &Editor{db: db, log: log, media: files, due: make(chan struct{}, 1)}
 }
 
 // Result is a change that was committed.
 type Result struct {
 	Item      room.Item
 	FilesKept int   // files that another message or upload has too
-	Erased    bool  // the old content is off the disk
-	EraseErr  error // why not; nil if a reader was in the way
+	EraseErr  error // why Item.Erasing is still set; nil if erasing would only have taken long
 }
 
 // Edit replaces the text of the user's own message.
@@ -87,7 +78,7 @@ func (e *Editor) Delete(ctx context.Context, by room.Actor, id uuid.UUID) (Resul
 			return false, err
 		}
 		for _, digest := range unused {
-			if err := insertErasure(tx, digest[:]); err != nil {
+			if err := insertFileErasure(tx, out.Item.No, digest[:]); err != nil {
 				return false, err
 			}
 		}
@@ -111,47 +102,18 @@ func (e *Editor) change(ctx context.Context, by room.Actor, id uuid.UUID,
 		if changed, err := apply(tx, r, &out); err != nil || !changed {
 			return err
 		}
-		if err := insertErasure(tx, nil); err != nil {
-			return err
-		}
 		return audit.RecordAct(ctx, tx, id.String())
 	})
 	if err != nil {
 		return Result{}, err
 	}
-	_, out.Erased, out.EraseErr = e.erase(context.WithoutCancel(ctx), logAttempts)
+	if !out.Item.Erasing {
+		return out, nil
+	}
+	done, err := e.eraseIfQuick(context.WithoutCancel(ctx))
+	if !done {
+		e.wakeBackground()
+	}
+	out.Item.Erasing, out.EraseErr = !done, err
 	return out, nil
-}
-
-// Sweep finishes the erasures that are still due, and counts them.
-func (e *Editor) Sweep(ctx context.Context) (int, error) {
-	n, _, err := e.erase(ctx, 1)
-	return n, err
-}
-
-func (e *Editor) erase(ctx context.Context, attempts int) (n int, done bool, err error) {
-	e.erasing.Lock()
-	defer e.erasing.Unlock()
-	var due []erasure
-	err = e.db.View(ctx, func(tx store.Reader) error {
-		due, err = selectErasures(tx)
-		return err
-	})
-	if err != nil || len(due) == 0 {
-		return 0, err == nil, err
-	}
-	var fileErr error // a file that cannot be removed must not keep texts on the disk
-	for _, d := range due {
-		if d.digest != nil {
-			fileErr = errors.Join(fileErr, e.media.Erase(ctx, [32]byte(d.digest)))
-		}
-	}
-	if err = e.db.Wipe(ctx, contentTables...); err == nil {
-		done, err = e.db.EmptyLog(ctx, attempts)
-	}
-	if err = errors.Join(fileErr, err); err != nil || !done {
-		return 0, false, err
-	}
-	err = e.db.Update(ctx, "room_erased", func(tx *store.Tx) error { return deleteErasures(tx, due[len(due)-1].no) })
-	return len(due), true, err
 }

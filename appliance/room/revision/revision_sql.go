@@ -3,23 +3,34 @@ package revision
 import "signalbox/store"
 
 type erasure struct {
-	no     int64
-	digest []byte // of a file; nil for a text
+	no, itemNo int64
+	digest     []byte // of a file; nil for a text
 }
 
-func insertErasure(tx *store.Tx, digest []byte) error {
-	_, err := tx.Exec(`INSERT INTO room_erasures (sha256) VALUES (nullif(?, x''))`, digest)
+func insertFileErasure(tx *store.Tx, itemNo int64, digest []byte) error {
+	_, err := tx.Exec(`INSERT INTO room_erasures (item_no, sha256) VALUES (?, ?)`, itemNo, digest)
 	return err
 }
 
-func selectErasures(tx store.Reader) ([]erasure, error) {
-	return store.All(tx, func(row *store.Row) (e erasure, err error) {
-		err = row.Scan(&e.no, &e.digest)
-		return e, err
-	}, `SELECT erasure_no, sha256 FROM room_erasures ORDER BY erasure_no`)
+// selectLastErasure is 0 if none is due.
+func selectLastErasure(tx store.Reader) (no int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(max(erasure_no), 0) FROM room_erasures`).Scan(&no)
+	return no, err
 }
 
-func deleteErasures(tx *store.Tx, through int64) error {
-	_, err := tx.Exec(`DELETE FROM room_erasures WHERE erasure_no <= ?`, through)
+func selectErasures(tx store.Reader, through int64) ([]erasure, error) {
+	return store.All(tx, func(row *store.Row) (e erasure, err error) {
+		err = row.Scan(&e.no, &e.itemNo, &e.digest)
+		return e, err
+	}, `SELECT erasure_no, item_no, sha256 FROM room_erasures WHERE erasure_no <= ? ORDER BY erasure_no`, through)
+}
+
+func countWait(tx *store.Tx) error {
+	_, err := tx.Exec(`UPDATE room_erasures SET waits = waits + 1 WHERE erasure_no = (SELECT min(erasure_no) FROM room_erasures)`)
+	return err
+}
+
+func deleteErasure(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`DELETE FROM room_erasures WHERE erasure_no = ?`, no)
 	return err
 }

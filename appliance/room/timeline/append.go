@@ -58,6 +58,9 @@ func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, 
 	if it.No, err = insertItem(tx, it, n.Digest); err != nil {
 		return room.Item{}, err
 	}
+	if err := insertAttachments(tx, it.No, n.Attachments); err != nil {
+		return room.Item{}, err
+	}
 	receivers := audience(it)
 	if err := t.feed.Queue(tx, cast, it, receivers); err != nil {
 		return room.Item{}, err

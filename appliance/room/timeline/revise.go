@@ -39,7 +39,7 @@ func (t *Timeline) Edit(tx *store.Tx, it room.Item, body string) (room.Item, err
 		return it, err
 	}
 	it.Body, it.EditedAt = body, tx.Now()
-	return it, t.revise(tx, it)
+	return t.revise(tx, it)
 }
 
 // Delete leaves a tombstone, so that positions, threads and agents' sequence numbers stay whole. The caller checks permissions.
@@ -48,7 +48,8 @@ func (t *Timeline) Delete(tx *store.Tx, it room.Item) (room.Item, error) {
 		return it, fault.New(fault.Conflict, "a join cannot be deleted")
 	}
 	it.Body, it.Attachments, it.EditedAt, it.DeletedAt = room.DeletedBody, nil, time.Time{}, tx.Now()
-	if err := t.revise(tx, it); err != nil {
+	it, err := t.revise(tx, it)
+	if err != nil {
 		return it, err
 	}
 	if it.Kind == room.ItemCommand {
@@ -63,12 +64,27 @@ func (t *Timeline) Delete(tx *store.Tx, it room.Item) (room.Item, error) {
 	return it, t.cancelRuns(tx, it)
 }
 
-func (t *Timeline) revise(tx *store.Tx, it room.Item) error {
+// revise stores the item and records that its old content is due to be erased.
+func (t *Timeline) revise(tx *store.Tx, it room.Item) (room.Item, error) {
 	if err := updateItem(tx, it); err != nil {
-		return err
+		return it, err
 	}
+	if err := insertErasure(tx, it.No); err != nil {
+		return it, err
+	}
+	it.Erasing = true
 	tx.Hint(func() { t.hub.Wake(RoomKey{it.RoomNo}) })
-	return t.feed.Revised(tx, it)
+	return it, t.feed.Revised(tx, it)
+}
+
+// Erased has open pages read an item again after one of its erasures has finished. The item may be gone with its room.
+func (t *Timeline) Erased(tx *store.Tx, itemNo int64) error {
+	roomNo, err := raiseRevision(tx, itemNo)
+	if err != nil {
+		return store.NoRowIsZero(err)
+	}
+	tx.Hint(func() { t.hub.Wake(RoomKey{roomNo}) })
+	return nil
 }
 
 // deleteAnswers deletes the server's answers to a command, which may quote it.

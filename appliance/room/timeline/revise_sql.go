@@ -15,6 +15,19 @@ func updateItem(tx *store.Tx, it room.Item) error {
 	return err
 }
 
+func insertErasure(tx *store.Tx, itemNo int64) error {
+	_, err := tx.Exec(`INSERT INTO room_erasures (item_no) VALUES (?)`, itemNo)
+	return err
+}
+
+func raiseRevision(tx *store.Tx, itemNo int64) (roomNo int64, err error) {
+	if err := tx.QueryRow(`SELECT room_no FROM room_items WHERE item_no = ?`, itemNo).Scan(&roomNo); err != nil {
+		return 0, err
+	}
+	_, err = tx.Exec(`UPDATE room_items SET revision = (`+sqlRevision+`) + 1 WHERE item_no = ?2`, roomNo, itemNo)
+	return roomNo, err
+}
+
 // selectRevised returns the items edited or deleted after a revision, if one is given, and the revision to continue from.
 func selectRevised(tx store.Reader, roomNo int64, after *int64, limit int) (items []room.Item, revision int64, err error) {
 	if err := tx.QueryRow(sqlRevision, roomNo).Scan(&revision); err != nil || after == nil || *after >= revision {

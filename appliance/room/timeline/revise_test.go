@@ -1,15 +1,22 @@
 package timeline_test
 
 import (
+	"context"
+	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/revision"
@@ -46,7 +53,7 @@ func (r *editRig) must(err error) {
 
 func (r *editRig) erased(out revision.Result, err error) revision.Result {
 	r.t.Helper()
-	if err != nil || !out.Erased {
+	if err != nil || out.Item.Erasing {
 		r.t.Fatalf("%+v, %v", out, err)
 	}
 	return out
@@ -162,17 +169,103 @@ func TestAnErasureThatAReaderBlocksIsReportedAndFinishedLater(t *testing.T) {
 	r.must(r.db.View(ctx, func(tx store.Reader) error {
 		r.must(tx.QueryRow(`SELECT count(*) FROM room_items`).Scan(new(int)))
 		out, err := r.editor.Delete(ctx, r.ann, id)
-		if out.Erased || out.EraseErr != nil {
+		if !out.Item.Erasing || out.EraseErr != nil {
 			t.Errorf("%+v", out)
 		}
 		return err
 	}))
-	for _, want := range []int{1, 0} {
-		if n, err := revision.New(r.db, r.log, r.files).Sweep(ctx); n != want || err != nil {
-			t.Errorf("swept %d, %v; want %d", n, err, want)
+	r.editor = revision.New(r.db, r.log, r.files) // as after a restart
+	r.eraseInBackground()
+	r.awaitErased(0)
+	r.onDisk(pasted, false)
+}
+
+func (r *editRig) eraseInBackground() {
+	running, stop := context.WithCancel(ctx)
+	var background sync.WaitGroup
+	background.Go(func() { r.editor.Run(running, stoppedWatch{clock.System()}, func(err error) { r.t.Error(err) }) })
+	r.t.Cleanup(background.Wait)
+	r.t.Cleanup(stop)
+}
+
+// stoppedWatch makes work seem to take no time, so that no rest follows it.
+type stoppedWatch struct{ clock.Clock }
+
+func (stoppedWatch) Elapsed() time.Duration { return 0 }
+
+func (r *editRig) awaitErased(index int) {
+	r.t.Helper()
+	testkit.Eventually(r.t, "the erasure", func() bool { return !r.items(r.in)[index].Erasing })
+}
+
+func TestALongHistoryIsErasedInTheBackgroundOnceForMany(t *testing.T) {
+	r := newEditRig(t)
+	other := r.room(room.ChannelPublic, r.ann)
+	r.exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 600)
+		INSERT INTO room_items (room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name, body, automatic, created_at)
+		SELECT ?, i, randomblob(16), 'message', 'person', 1, '', 'Ann', hex(zeroblob(1500)), 0, i FROM n`, other.No)
+	postAndDelete := func() {
+		id := r.post(timeline.Draft{Actor: r.ann, RoomID: r.in.ID, Body: pasted, Attachments: r.upload("file", pasted)}).Item.ID
+		for range 2 {
+			testkit.Must(r.editor.Delete(ctx, r.ann, id))
+		}
+	}
+	var seen int64
+	openPageGets := func(erasing bool) {
+		p := testkit.Must(r.log.Page(ctx, r.in.No, timeline.Range{Forward: true, From: 8, Limit: 20, RevisedAfter: &seen}))
+		if len(p.Revised) != 8 || slices.ContainsFunc(p.Revised, func(it room.Item) bool { return it.Erasing != erasing }) {
+			t.Fatalf("want erasing %t: %+v", erasing, p.Revised)
+		}
+		seen = p.Revision
+		r.onDisk(pasted, erasing)
+	}
+	for range 8 {
+		postAndDelete()
+	}
+	openPageGets(true)
+	testkit.Must(r.editor.Sweep(ctx))
+	openPageGets(false)
+	r.erased(r.editor.Delete(ctx, r.ann, r.items(r.in)[0].ID))
+
+	r.eraseInBackground()
+	for i := range 3 {
+		postAndDelete()
+		r.awaitErased(8 + i)
+		r.onDisk(pasted, false)
+	}
+}
+
+func TestAnEditDuringAnErasureGetsItsOwn(t *testing.T) {
+	r := newEditRig(t)
+	id := r.say(r.in, r.ann, "typo").Item.ID
+	r.must(r.db.View(ctx, func(tx store.Reader) error {
+		r.must(tx.QueryRow(`SELECT count(*) FROM room_items`).Scan(new(int)))
+		_, err := r.editor.Edit(ctx, r.ann, id, pasted)
+		return err
+	}))
+	testkit.Must(r.editor.Edit(ctx, r.ann, id, "never mind"))
+	for _, want := range []bool{true, false} {
+		testkit.Must(r.editor.Sweep(ctx))
+		if r.items(r.in)[0].Erasing != want {
+			t.Fatalf("want erasing %t", want)
 		}
 	}
 	r.onDisk(pasted, false)
+}
+
+func TestAFileThatCannotBeRemovedStaysDueAndKeepsNoText(t *testing.T) {
+	r := newEditRig(t)
+	id := r.post(timeline.Draft{Actor: r.ann, RoomID: r.in.ID, Body: pasted, Attachments: r.upload("file", "content")}).Item.ID
+	digest := sha256.Sum256([]byte("content"))
+	path := fmt.Sprintf("%s/media/%x/%x", r.dir, digest[:1], digest[1:])
+	testkit.NoError(t, os.Remove(path), os.MkdirAll(path+"/obstacle", 0o700))
+	out := testkit.Must(r.editor.Delete(ctx, r.ann, id))
+	if out.EraseErr == nil || !out.Item.Erasing || !r.items(r.in)[0].Erasing {
+		t.Errorf("%+v", out)
+	}
+	r.onDisk(pasted, false)
+	r.must(os.Remove(path + "/obstacle"))
+	r.erased(r.editor.Delete(ctx, r.ann, id))
 }
 
 func TestDeletingAMessageEndsItsRun(t *testing.T) {

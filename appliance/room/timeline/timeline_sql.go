@@ -133,7 +133,8 @@ func selectPeople(tx store.Reader, roomNo int64) ([]string, error) {
 
 const itemColumns = `i.item_no, i.room_no, i.position, i.id, i.kind, i.sender_kind, i.sender_no, i.sender_id,
 	i.sender_name, i.on_behalf_of, i.body, i.thread_root_no, t.id, i.attachments, i.automatic, i.request_id, i.created_at,
-	i.over_turn_limit, i.edited_at, i.deleted_at`
+	i.over_turn_limit, i.edited_at, i.deleted_at,
+	CASE WHEN i.revision > 0 THEN EXISTS (SELECT 1 FROM room_erasures x WHERE x.item_no = i.item_no) ELSE 0 END`
 
 // A root that does not exist any more cannot be: the join finds one for every item in a thread.
 const fromItems = ` FROM room_items i LEFT JOIN room_items t ON t.item_no = i.thread_root_no `
@@ -150,7 +151,7 @@ func (w *itemRow) dest(more ...any) []any {
 	i := &w.item
 	return append([]any{&i.No, &i.RoomNo, &i.Position, &i.ID, &i.Kind, &i.SenderKind, &i.SenderNo, &i.SenderID, &i.SenderName,
 		&w.onBehalf, &i.Body, &w.threadNo, &w.threadID, &w.attachments, &i.Automatic, &w.requestID, &i.At, &i.OverTurnLimit,
-		&i.EditedAt, &i.DeletedAt}, more...)
+		&i.EditedAt, &i.DeletedAt, &i.Erasing}, more...)
 }
 
 func (w *itemRow) get() room.Item {
@@ -271,4 +272,13 @@ func insertItem(tx *store.Tx, i room.Item, digest []byte) (int64, error) {
 		i.RoomNo, i.Position, i.ID, i.Kind, i.SenderKind, i.SenderNo, i.SenderID, i.SenderName, i.OnBehalfOf, i.Body,
 		threadNo, attachments, i.Automatic, i.RequestID, sum, i.At, i.At.Sub(tx.Now()).Microseconds(), i.OverTurnLimit)
 	return res.LastInsertID(), err
+}
+
+func insertAttachments(tx *store.Tx, itemNo int64, files []room.Attachment) error {
+	for _, f := range files {
+		if _, err := tx.Exec(`INSERT OR IGNORE INTO room_attachments (item_no, media) VALUES (?, ?)`, itemNo, f.Media); err != nil {
+			return err
+		}
+	}
+	return nil
 }

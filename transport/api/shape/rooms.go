@@ -250,6 +250,7 @@ type Item struct {
 	At          Time            `json:"at"`
 	EditedAt    *Time           `json:"edited_at,omitempty"`
 	DeletedAt   *Time           `json:"deleted_at,omitempty"`
+	Erasing     bool            `json:"erasing,omitempty" doc:"True until what an edit or the deletion replaced is erased from the server's disk"`
 }
 
 // Sender is who wrote an item.

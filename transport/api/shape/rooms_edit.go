@@ -14,15 +14,12 @@ type MessagePatch struct {
 // RevisedMessage is a message after an edit or a deletion.
 type RevisedMessage struct {
 	Item      Item `json:"item"`
-	Erased    bool `json:"erased" doc:"False if the old content is still on the server's disk; the server keeps trying"`
+	Erased    bool `json:"erased" doc:"False if the server erases the old content in the background; the item has erasing until then"`
 	FilesKept int  `json:"files_kept" doc:"Files that stay because another message or upload has the same content"`
 }
 
-// Warnings say what is left of the old content.
+// Warnings say what stays of the old content.
 func (m *RevisedMessage) Warnings() (out []string) {
-	if !m.Erased {
-		out = append(out, "The old content could not be erased from the server's disk yet; the server keeps trying.")
-	}
 	if m.FilesKept > 0 {
 		out = append(out, "The server keeps "+human.Count(m.FilesKept, "file")+" that another message or upload has too.")
 	}
@@ -54,5 +51,6 @@ func (r *MessageRecipients) Warnings() (out []string) {
 	if len(r.Others) > 0 {
 		out = append(out, "Agents that may have read it, though no delivery is on record: "+names(r.Others)+".")
 	}
-	return append(out, "Existing backups keep the original, as do replies that quote it. If it held a secret, rotate that secret.")
+	return append(out, "Existing backups keep the original, as do replicas until their history expires, and replies that quote it. "+
+		"If it held a secret, rotate that secret.")
 }

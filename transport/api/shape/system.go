@@ -239,4 +239,5 @@ type Vacuum struct {
 	BytesBefore int64   `json:"bytes_before"`
 	BytesAfter  int64   `json:"bytes_after"`
 	Seconds     float64 `json:"seconds"`
+	Pending     bool    `json:"pending,omitempty" doc:"A reader such as Litestream holds the write-ahead log, so the file shrinks at a later checkpoint"`
 }
