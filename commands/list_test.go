@@ -36,7 +36,7 @@ func TestListsSearchTheWholeHistory(t *testing.T) {
 			t.Errorf("%s: want %d rows, short %v: %s%s", line, rows, short, out, talk)
 		}
 	}
-	for _, line := range []string{"tasks list --queue rare", "events list --kind task.revoked", "commands list --state failed"} {
+	for _, line := range []string{"tasks list --search rare", "events list --kind task.revoked", "commands list --state failed"} {
 		want(line, appliancetest.RareRows, false)
 		want(line+" --partial", appliancetest.RareRows-1, true)
 		_, talk := run(false, line+" --partial")

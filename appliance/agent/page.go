@@ -17,8 +17,8 @@ type Page struct {
 	Among int
 }
 
-// StretchRows is how many rows of a large table one read looks at. Filters have no indexes, which ingest would pay for, so this
-// is what keeps a read short when few rows pass.
+// StretchRows is how many rows of a large table one read looks at. It keeps a read short when few rows pass a filter that no
+// index answers.
 const StretchRows = 2500
 
 // Stretch is what one read of a large list has found.

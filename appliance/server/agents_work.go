@@ -24,7 +24,16 @@ func (p *agents) runners(own *offsite.Ownership) []runner {
 		{"brokers", p.brokers.Run},
 		{"scheduler", own.While(p.scheduler.Run)},
 		{"deleted schedules", p.upkeep.schedules.RunPurge},
+		{"task indexing", p.indexTasks},
 	}
+}
+
+// indexTasks begins sooner than other workers, since searches are slow until it has caught up.
+func (p *agents) indexTasks(ctx context.Context) error {
+	w := worker{"task indexing", time.Minute, func(ctx context.Context) (int, error) {
+		return sliced.Paced(ctx, p.clock, p.upkeep.records.IndexTasks)
+	}}
+	return w.runAfter(ctx, p.clock, p.log, time.Second)
 }
 
 func (p *agents) workers(own *offsite.Ownership) []worker {

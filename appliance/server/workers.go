@@ -37,7 +37,11 @@ type worker struct {
 // all start at once. Trouble is logged and tried again at the next turn; a damaged database ends the appliance by the
 // store's own alarm.
 func (w worker) run(ctx context.Context, c clock.Clock, log zerolog.Logger) error {
-	loop.Every(ctx, c, rand.N(min(w.every, time.Minute)), w.every, func() {
+	return w.runAfter(ctx, c, log, rand.N(min(w.every, time.Minute)))
+}
+
+func (w worker) runAfter(ctx context.Context, c clock.Clock, log zerolog.Logger, first time.Duration) error {
+	loop.Every(ctx, c, first, w.every, func() {
 		n, err := w.once(ctx)
 		switch {
 		case err != nil && ctx.Err() == nil:

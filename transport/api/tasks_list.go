@@ -117,6 +117,9 @@ func (a *API) slowest(c *call, f task.Filter, after task.Rank, n int) (top []tas
 				return cmp.Or(cmp.Compare(y.RuntimeMS, x.RuntimeMS), bytes.Compare(y.ID[:], x.ID[:]))
 			})
 			top = top[:min(n, len(top))]
+			if len(top) == n { // the remaining tasks are older, so they lose a tie
+				f.MinRuntimeMS = top[n-1].RuntimeMS + 1
+			}
 		}
 		if s.Reached.IsZero() {
 			return top, nil

@@ -18,8 +18,8 @@ func TestSearchSaysHowFarBackItWent(t *testing.T) {
 		t.Helper()
 		return v.get(p.shows("Searched back to", "Search older").target("cursor=")).lacks("Searched back to")
 	}
-	older(v.get(tasksAt + "?state=revoked").shows("The latest 3 matching tasks")).shows("1 older matching task")
-	older(v.get(tasksAt + "?queue=none").shows("No recent tasks match")).shows("No more tasks match")
+	older(v.get(tasksAt + "?search=rare").shows("The latest 3 matching tasks")).shows("1 older matching task")
+	older(v.get(tasksAt + "?search=none").shows("No recent tasks match")).shows("No more tasks match")
 	older(v.get("/p/default/commands?status=failed").lacks("00000000-0000")).shows("00000000-0000")
 	older(v.get("/p/default/commands?status=timeout").shows("No recent commands match")).shows("No more commands match")
 	v.get(tasksAt + "?queue=default").shows("Next page").lacks("Searched back to")

@@ -98,12 +98,12 @@ func TestSearchTotalsOrderAndExportOfTasks(t *testing.T) {
 		INSERT INTO tasks (id, project_no, engine, task_id, name, state, priority, runtime_ms, created_at, updated_at)
 		SELECT unhex(printf('%012x%020x', ?2 / 1000 + 1000, i)), 1, 'celery', i, 'bulk', 'success', 'normal', i % 1000, ?2, ?2 FROM n`, many, r.s.Now().UnixMicro())
 	r.s.Restart()
-	r.get(tasksAt).shows("Counted back to").lacks("Failure 1")
-	r.get(tasksAt + "?totals=all").shows("Failure 1").lacks("Counted back to")
+	r.get(tasksAt + "?search=l").shows("Counted back to").lacks("Failure 1")
+	r.get(tasksAt + "?search=l&totals=all").shows("Failure 1").lacks("Counted back to")
 	var first, rest shape.TaskCounts
-	r.s.Do("GET", "/projects/default/task-counts?partial=true", nil, http.StatusOK, &first)
-	r.s.Do("GET", "/projects/default/task-counts?partial=true&cursor="+*first.NextCursor, nil, http.StatusOK, &rest)
-	if first.Total+rest.Total != many+2 || rest.NextCursor != nil {
+	r.s.Do("GET", "/projects/default/task-counts?search=l&partial=true", nil, http.StatusOK, &first)
+	r.s.Do("GET", "/projects/default/task-counts?search=l&partial=true&cursor="+*first.NextCursor, nil, http.StatusOK, &rest)
+	if first.Total+rest.Total != many+1 || rest.NextCursor != nil {
 		t.Errorf("counts: %+v, then %+v", first, rest)
 	}
 	r.s.Do("GET", "/projects/default/tasks?sort=slowest", nil, http.StatusUnprocessableEntity, nil)

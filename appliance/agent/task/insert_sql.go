@@ -26,6 +26,9 @@ func InsertEvents(tx *store.Tx, events ...*NewEvent) error {
 		if err := insertAlike(tx, events[:n]); err != nil {
 			return err
 		}
+		if err := outdateFailed(tx, events[:n]); err != nil {
+			return err
+		}
 		events = events[n:]
 	}
 	return nil
@@ -80,6 +83,9 @@ worker_name, parent_task_id, root_task_id, priority_reported, tags, history`, 3,
 
 // insertTasks stores tasks that began in this transaction, each under its No.
 func insertTasks(tx *store.Tx, projectNo int64, tasks []*Task) error {
+	if err := outdateAround(tx, projectNo, tasks); err != nil {
+		return err
+	}
 	now := tx.Now().UnixMicro()
 	return store.ExecMany(tx, sqlInsertTasks, []any{projectNo, now, now}, tasks, func(args []any, t *Task) []any {
 		return append(args, t.No, t.ID[:], t.Engine, t.TaskID, t.Name, t.Queue, t.State, t.Priority,

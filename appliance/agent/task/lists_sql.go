@@ -1,9 +1,13 @@
 package task
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
@@ -18,6 +22,13 @@ const (
 	// groupCost is how many plain rows can be tried in the time that it takes to find the group of one.
 	groupCost = 3
 
+	// A LIMIT that is a bare parameter has SQLite compile its statement again at each use, so those of tasks have a plus.
+	sqlNewestFirst  = ` ORDER BY t.id DESC`
+	sqlCountedState = `CASE WHEN t.state <> 'started' THEN t.state WHEN ` + SQLLost + ` THEN 'lost' WHEN ` + sqlOrphaned + ` THEN 'orphaned'
+ELSE t.state END`
+	// A cursor carries the run time as a time, which ends with the year 9999.
+	sqlRankedRuntime = `min(` + sqlRuntime + `, 100000000000000)`
+
 	sqlStarted  = `SELECT id FROM tasks INDEXED BY tasks_started WHERE state = 'started'`
 	sqlOnceLost = `SELECT id FROM tasks INDEXED BY tasks_lost WHERE project_no = ? AND lost_at IS NOT NULL`
 	sqlOfGroup  = `SELECT x.id FROM failures f CROSS JOIN events e ON e.event_no = f.event_no
@@ -30,75 +41,56 @@ func edgeOf(tx store.Reader, query string, args []any) (edge agent.Cursor, err e
 	return edge, store.NoRowIsZero(err)
 }
 
-// stretchOf finds the edge of the page's stretch. few says that the filter starts from a short list of tasks, and so needs none.
-func stretchOf(tx store.Reader, projectNo int64, f Filter, page agent.Page) (few bool, edge agent.Cursor, err error) {
-	switch {
-	case f.ID != uuid.Nil:
-		return false, edge, nil
-	case f.Failure != uuid.Nil:
-		few, err = store.AtMost(tx, smallGroup, `SELECT 1 FROM failures WHERE failure_group_no = `+sqlGroupNo, f.Failure)
-		page.Among = page.EdgeOffset()/groupCost + 1
-	case f.State == Started:
-		few, err = store.AtMost(tx, fewRows, sqlStarted)
-	case IsMissing(f.State):
-		few, err = store.AtMost(tx, fewRows, sqlOnceLost, projectNo)
-	}
-	if err == nil && !few {
-		text, args := taskEdgeQuery(projectNo, f, page)
-		edge, err = edgeOf(tx, text, args)
-	}
-	return few, edge, err
-}
-
 // listTasks reads a stretch of tasks, newest first by id. head is the statement up to its conditions.
 func listTasks[R any](tx store.Reader, head string, scan func(*store.Row) (R, error), projectNo int64, f Filter,
 	page agent.Page) (s agent.Stretch[R], err error) {
-	few, edge, err := stretchOf(tx, projectNo, f, page)
-	if err != nil {
-		return s, err
+	search := taskSearch{tx: tx, projectNo: projectNo, filter: f, page: page, enough: page.Limit}
+	search.read = func(q store.Where) error {
+		rows, err := store.All(tx, scan, q.Text(head)+sqlNewestFirst+` LIMIT +?`, append(q.Args, page.Limit-len(s.Rows))...)
+		s.Rows = append(s.Rows, rows...)
+		if err == nil && len(s.Rows) == page.Limit {
+			return store.ErrStop
+		}
+		return err
 	}
-	if f, err = f.withoutMaskedMatches(tx, tasksOfStretch(projectNo, f, few, page, edge)); err != nil {
-		return s, err
-	}
-	text, args := tasksQuery(head, projectNo, f, few, page, edge)
-	rows, err := store.All(tx, scan, text, args...)
-	return agent.StretchTo(edge, rows, page), err
+	s.Reached, err = search.run()
+	return s, err
 }
 
 func countTasks(tx store.Reader, projectNo int64, f Filter, page agent.Page) (s agent.Stretch[StateCount], err error) {
-	few, edge, err := stretchOf(tx, projectNo, f, page)
-	if err != nil {
-		return s, err
+	search := taskSearch{tx: tx, projectNo: projectNo, filter: f, page: page, totals: map[string]int64{}}
+	search.read = func(q store.Where) error {
+		return store.Each(tx, func(row *store.Row) error {
+			var c StateCount
+			err := row.Scan(&c.State, &c.Tasks)
+			search.totals[c.State] += c.Tasks
+			return err
+		}, q.Text(`SELECT `+sqlCountedState+`, count(*) FROM tasks t`)+` GROUP BY 1`, q.Args...)
 	}
-	q := tasksOfStretch(projectNo, f, few, page, edge)
-	rows, err := store.All(tx, func(row *store.Row) (c StateCount, err error) {
-		err = row.Scan(&c.State, &c.Tasks)
-		return c, err
-	}, q.Text(`SELECT CASE WHEN t.state <> 'started' THEN t.state WHEN `+SQLLost+` THEN 'lost' WHEN `+sqlOrphaned+` THEN 'orphaned'
-ELSE t.state END, count(*) FROM tasks t`)+` GROUP BY 1`, q.Args...)
-	return agent.Stretch[StateCount]{Rows: rows, Reached: edge}, err
+	s.Reached, err = search.run()
+	for _, state := range slices.Sorted(maps.Keys(search.totals)) {
+		s.Rows = append(s.Rows, StateCount{state, search.totals[state]})
+	}
+	return s, err
 }
 
 func slowestTasks(tx store.Reader, projectNo int64, f Filter, after Rank, page agent.Page) (s agent.Stretch[Rank], err error) {
-	few, edge, err := stretchOf(tx, projectNo, f, page)
-	if err != nil {
-		return s, err
+	search := taskSearch{tx: tx, projectNo: projectNo, filter: f, page: page}
+	search.read = func(q store.Where) error {
+		if after.ID == uuid.Nil {
+			q.And(sqlRankedRuntime + ` IS NOT NULL`)
+		} else {
+			q.And(`(`+sqlRankedRuntime+`, t.id) < (?, ?)`, after.RuntimeMS, after.ID)
+		}
+		rows, err := store.All(tx, func(row *store.Row) (k Rank, err error) {
+			err = row.Scan(&k.RuntimeMS, &k.ID)
+			return k, err
+		}, q.Text(`SELECT `+sqlRankedRuntime+`, t.id FROM tasks t`)+` ORDER BY 1 DESC, 2 DESC LIMIT +?`, append(q.Args, page.Limit)...)
+		s.Rows = append(s.Rows, rows...)
+		return err
 	}
-	if f, err = f.withoutMaskedMatches(tx, tasksOfStretch(projectNo, f, few, page, edge)); err != nil {
-		return s, err
-	}
-	const runtime = `min(` + sqlRuntime + `, 100000000000000)` // a cursor carries it as a time, which ends with the year 9999
-	q := tasksOfStretch(projectNo, f, few, page, edge)
-	if after.ID == uuid.Nil {
-		q.And(runtime + ` IS NOT NULL`)
-	} else {
-		q.And(`(`+runtime+`, t.id) < (?, ?)`, after.RuntimeMS, after.ID)
-	}
-	rows, err := store.All(tx, func(row *store.Row) (k Rank, err error) {
-		err = row.Scan(&k.RuntimeMS, &k.ID)
-		return k, err
-	}, q.Text(`SELECT `+runtime+`, t.id FROM tasks t`)+` ORDER BY 1 DESC, 2 DESC LIMIT ?`, append(q.Args, page.Limit)...)
-	return agent.Stretch[Rank]{Rows: rows, Reached: edge}, err
+	s.Reached, err = search.run()
+	return s, err
 }
 
 // indexed is the part of a filter that an index answers. A stretch counts the rows of that index.
@@ -107,46 +99,6 @@ func (f Filter) indexed() Filter {
 		return Filter{State: Failure}
 	}
 	return Filter{}
-}
-
-func taskEdgeQuery(projectNo int64, f Filter, page agent.Page) (string, []any) {
-	q := store.Where{}
-	MatchTasks(&q, projectNo, f.indexed())
-	boundTasks(&q, f, page, agent.Cursor{})
-	return q.Text(`SELECT t.created_at, t.id FROM tasks t`) + ` ORDER BY t.id DESC LIMIT 1 OFFSET ?`, append(q.Args, page.EdgeOffset())
-}
-
-func tasksQuery(head string, projectNo int64, f Filter, few bool, page agent.Page, edge agent.Cursor) (string, []any) {
-	q := tasksOfStretch(projectNo, f, few, page, edge)
-	return q.Text(head) + ` ORDER BY t.id DESC LIMIT ?`, append(q.Args, page.Limit)
-}
-
-// tasksOfStretch starts from the tasks of the filter's group, or from those that are lost or run, when they are few.
-func tasksOfStretch(projectNo int64, f Filter, few bool, page agent.Page, edge agent.Cursor) (q store.Where) {
-	MatchTasks(&q, projectNo, f)
-	switch {
-	case few && f.Failure != uuid.Nil:
-		q.And(`t.id IN (`+sqlOfGroup+`)`, f.Failure)
-	case few && IsMissing(f.State):
-		q.And(`t.id IN (`+sqlOnceLost+`)`, projectNo)
-	case few:
-		q.And(`t.id IN (` + sqlStarted + `)`)
-	}
-	boundTasks(&q, f, page, edge)
-	return q
-}
-
-// boundTasks keeps a walk between the page's beginning and the edge. An id is never earlier than its task, so Since bounds ids
-// too. Until does not: after the clock was set back, ids are later than their tasks.
-func boundTasks(q *store.Where, f Filter, page agent.Page, edge agent.Cursor) {
-	if !page.After.IsZero() {
-		q.And("t.id "+page.Below()+" ?", page.After.ID)
-	}
-	if !edge.IsZero() {
-		q.And("t.id >= ?", edge.ID)
-	} else if !f.Since.IsZero() {
-		q.And("t.id >= ?", firstTaskID(f.Since))
-	}
 }
 
 // StretchAbove returns the id that ends the next stretch of a walk from old tasks to new ones; uuid.Max for the last stretch.
@@ -163,6 +115,13 @@ func StretchAbove(tx store.Reader, projectNo int64, f Filter, after uuid.UUID) (
 func listEvents(tx store.Reader, projectNo int64, f EventFilter, page agent.Page) (s agent.Stretch[Event], err error) {
 	var taskNo int64
 	var few bool
+	if f.Engine == "" && f.TaskID != "" {
+		ref, err := Resolve(tx, projectNo, "", f.TaskID)
+		if err != nil && !fault.Is(err, fault.Invalid) { // an id that several engines have matches in all of them
+			return s, err
+		}
+		f.Engine = ref.Engine
+	}
 	if f.Engine != "" && f.TaskID != "" {
 		// The events of one task have their own index, but only while the task's row exists.
 		h, err := findTask(tx, projectNo, f.Engine, f.TaskID)

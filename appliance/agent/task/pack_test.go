@@ -71,17 +71,21 @@ func (g *ingestRig) store(frames []agent.Frame, atOnce int) {
 	}
 }
 
-func TestASettledSmallTaskTakesAtMost500Bytes(t *testing.T) {
-	const tasks = 2 * eventblock.MaxEvents
+func TestASettledSmallTaskTakesAtMost550BytesWithItsIndex(t *testing.T) {
+	const tasks = 4 * eventblock.MaxEvents
 	g := newIngestRig(t)
 	empty := g.usedBytes()
-	g.store(g.smallTasks(tasks, 20*time.Millisecond), 100)
+	g.store(g.smallTasks(tasks, 10*time.Millisecond), 100)
 	g.clock.Advance(4 * time.Minute)
 	g.want("packed before they have settled", fmt.Sprint(g.pack()), "0")
 	g.clock.Advance(2 * time.Minute)
 	g.want("packed", fmt.Sprint(g.pack()), fmt.Sprint(3*tasks))
-	if each := (g.usedBytes() - empty) / tasks; each > 500 {
-		t.Errorf("%d bytes a task", each)
+	without := (g.usedBytes() - empty) / tasks
+	g.want("indexed", fmt.Sprint(g.index()), fmt.Sprint(tasks))
+	with := (g.usedBytes() - empty) / tasks
+	t.Logf("%d bytes a task, %d without its index", with, without)
+	if without > 500 || with > 550 {
+		t.Fail()
 	}
 }
 

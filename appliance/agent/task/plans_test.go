@@ -24,7 +24,16 @@ func TestPlansOfRecords(t *testing.T) {
 		return queryText(eventsQuery(1, taskNo, f, false, after, after.After))
 	}
 	tasks := func(f Filter, few bool) string {
-		return queryText(tasksQuery(sqlTaskSelect, 1, f, few, after, after.After))
+		s := taskSearch{projectNo: 1, filter: f}
+		q := s.inRange(idRange{})
+		if few {
+			q = s.amongFew()
+		}
+		return q.Text(sqlTaskSelect) + sqlNewestFirst
+	}
+	candidates := func(f Filter) string {
+		q := (&taskSearch{filter: f}).amongCandidates(nil)
+		return q.Text(sqlTaskSelect) + sqlNewestFirst
 	}
 	for _, c := range []struct {
 		name, query string
@@ -39,8 +48,8 @@ func TestPlansOfRecords(t *testing.T) {
 		{"few events of a task", queryText(eventsQuery(1, 7, EventFilter{}, true, after, agent.Cursor{})), "e USING INDEX events_of_task (task_no=?)", true},
 		{"failures of a task", sqlFailuresOfTask, "events USING INDEX events_of_task (task_no=?)", false},
 		{"stream", queryText(streamQuery(1, 0, 1, EventFilter{Engine: "e", TaskID: "t"}, 1)), "e USING INTEGER PRIMARY KEY (rowid>? AND rowid<?)", false},
-		{"edge of tasks", queryText(taskEdgeQuery(1, Filter{Since: time.Now()}, after)), "sqlite_autoindex_tasks_1 " + taskStretch, false},
-		{"edge of failures", queryText(taskEdgeQuery(1, Filter{Failure: uuid.New()}, after)), "tasks_failed (project_no=? AND id<?)", false},
+		{"edge of tasks", queryText(taskEdgeQuery(1, Filter{}, idRange{}, 1)), "sqlite_autoindex_tasks_1 " + taskStretch, false},
+		{"edge of failures", queryText(taskEdgeQuery(1, Filter{Failure: uuid.New()}, idRange{}, 1)), "tasks_failed " + taskStretch, false},
 		{"tasks", tasks(Filter{Search: "s"}, false), "sqlite_autoindex_tasks_1 " + taskStretch, false},
 		{"failures", tasks(Filter{State: Failure}, false), "tasks_failed " + taskStretch, false},
 		{"many that run", tasks(Filter{State: Started}, false), "sqlite_autoindex_tasks_1 " + taskStretch, false},
@@ -50,6 +59,9 @@ func TestPlansOfRecords(t *testing.T) {
 		{"started on a worker", sqlStartedOn, "t USING INDEX tasks_started", false},
 		{"a small group", tasks(Filter{Failure: uuid.New(), Since: time.Now()}, true), "(project_no=? AND id=?)", false},
 		{"a large group", tasks(Filter{Failure: uuid.New()}, false), "tasks_failed " + taskStretch, false},
+		{"candidates", candidates(Filter{State: Failure}), "t USING INTEGER PRIMARY KEY (rowid=?)", true},
+		{"candidates that are lost", candidates(Filter{State: Lost}), "t USING INTEGER PRIMARY KEY (rowid=?)", true},
+		{"tasks to index", sqlTasksToIndex, "failures_of_event (event_no=?)", false},
 		{"retries", sqlRetriesOf, "commands_retries (project_no=? AND target_id=?)", false},
 		{"original of a retry", sqlRetryThatMade, "commands_new_task (project_no=? AND <expr>=?)", false},
 		{"prune events", sqlPruneEvents, "events USING COVERING INDEX events_identity (project_no=? AND occurred_at<?)", false},

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task/words"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -57,8 +59,10 @@ type Filter struct {
 	Since      time.Time // row created at or after
 	Until      time.Time // row created before
 
-	MaskedBy *redact.Redactor // in lists, Containing does not find what this masks; nil: it finds all that is stored
-	excluded string           // JSON list of task numbers; see withoutMaskedMatches
+	// These apply to lists, totals and ranks, but not to MatchTasks.
+	Words        string // whole words of the name, arguments, result or exceptions; see words.Parse
+	MinRuntimeMS int64
+	MaskedBy     *redact.Redactor // Words and Containing do not find what this masks; nil: they find all that is stored
 }
 
 func (f *Filter) check() error {
@@ -67,6 +71,9 @@ func (f *Filter) check() error {
 	}
 	if f.Priority != "" && !slices.Contains(Priorities(), f.Priority) {
 		return fault.Field("priority", "must be one of %v", Priorities())
+	}
+	if f.Words != "" && len(words.Parse(f.Words)) == 0 {
+		return fault.Field("words", "must contain a letter or a digit")
 	}
 	return nil
 }
@@ -147,6 +154,7 @@ type RecordsOptions struct {
 	Audit         *audit.Log  // needed by BulkDeleteTasks
 	OnDelete      DeleteHook  // nil: none
 	Backlog       *Backlog    // nil: none
+	SegmentTasks  int         // tasks in a segment of the index; 0: the default
 }
 
 // Records reads and retires what the Router stored. Safe for concurrent use.
@@ -160,6 +168,8 @@ type Records struct {
 
 	mu    sync.Mutex
 	tasks pruneCursor // where the walk over old tasks stands
+
+	indexer indexer
 }
 
 // NewRecords builds Records.
@@ -168,6 +178,7 @@ func NewRecords(st store.Lane, opts RecordsOptions) (*Records, error) {
 		return nil, fault.Field("event_retention_days", "must be at least 1, got %d", opts.RetentionDays)
 	}
 	r := &Records{st: st, log: opts.Audit, backlog: opts.Backlog, days: opts.RetentionDays, clock: opts.Clock, onDelete: opts.OnDelete}
+	r.indexer.segmentTasks = cmp.Or(opts.SegmentTasks, segmentTasks)
 	if r.clock == nil {
 		r.clock = clock.System()
 	}

@@ -29,6 +29,8 @@ func (r *Records) BulkDeleteTasks(ctx context.Context, projectNo int64, d BulkDe
 		return 0, fault.Field("task_ids", "at most %d are allowed, got %d", maxBulkDeleteIDs, len(d.IDs))
 	case len(d.IDs) > 0 && filtered:
 		return 0, fault.Field("task_ids", "must not stand beside a filter")
+	case d.Filter.Words != "" || d.Filter.MinRuntimeMS != 0:
+		return 0, fault.Field("filter", "tasks cannot be deleted by words or run time")
 	case len(d.IDs) == 0 && !filtered:
 		return 0, fault.Field("task_ids", "needed when no filter is given")
 	}

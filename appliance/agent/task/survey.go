@@ -10,8 +10,7 @@ import (
 	"signalbox/store"
 )
 
-// Totals and the slowest tasks have no index, which ingest would pay for. Like a filter, each reads one stretch of the list at a
-// time, and the caller puts the stretches together.
+// Totals and the slowest tasks are read like a list, one stretch at a time, and the caller puts the stretches together.
 
 // StateCount is how many tasks of a stretch have a state. Lost and orphaned tasks are counted apart from the other started ones.
 type StateCount struct {
@@ -45,8 +44,8 @@ func (k Rank) Cursor() agent.Cursor {
 // RankAt is the reverse of Cursor.
 func RankAt(c agent.Cursor) Rank { return Rank{c.At.UnixMilli(), c.ID} }
 
-// SlowestTasks ranks the tasks of a stretch that pass the filter and have a run time, and returns the first page.Limit behind
-// after. A rank without an id is the top.
+// SlowestTasks ranks the tasks of a stretch that pass the filter and have a run time, and returns at least the first page.Limit
+// behind after, in no order. A rank without an id is the top. Raise the filter's MinRuntimeMS between stretches to skip most tasks.
 func (r *Records) SlowestTasks(ctx context.Context, projectNo int64, f Filter, after Rank, page agent.Page) (s agent.Stretch[Rank], err error) {
 	if err := f.check(); err != nil {
 		return s, err

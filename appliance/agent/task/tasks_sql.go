@@ -134,6 +134,10 @@ FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
 // MatchTasks adds the conditions of a filter.
 func MatchTasks(q *store.Where, projectNo int64, f Filter) {
 	q.And("t.project_no = ?", projectNo)
+	matchColumns(q, f)
+}
+
+func matchColumns(q *store.Where, f Filter) {
 	switch f.State {
 	case Failure:
 		q.And("t.state = 'failure'") // as a literal it may use the index of failures
@@ -161,9 +165,6 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 		} else {
 			q.And(`(`+part+`)`, like, like)
 		}
-	}
-	if f.excluded != "" {
-		q.And("t.task_no NOT IN (SELECT value FROM json_each(?))", f.excluded)
 	}
 	if f.Containing != "" {
 		var conds []string

@@ -1,0 +1,213 @@
+package task
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task/words"
+	"signalbox/store"
+)
+
+// idRange is the task ids in (after, upTo].
+type idRange struct{ after, upTo uuid.UUID }
+
+func idLess(a, b uuid.UUID) bool { return bytes.Compare(a[:], b[:]) < 0 }
+
+// idBefore returns the highest id below one. Nothing is below uuid.Nil, which no task has.
+func idBefore(id uuid.UUID) uuid.UUID {
+	for i := range slices.Backward(id[:]) {
+		id[i]--
+		if id[i] != 0xff {
+			return id
+		}
+	}
+	return uuid.Nil
+}
+
+func (r idRange) within(outer idRange) idRange {
+	if idLess(r.after, outer.after) {
+		r.after = outer.after
+	}
+	if idLess(outer.upTo, r.upTo) {
+		r.upTo = outer.upTo
+	}
+	return r
+}
+
+// candidates are the tasks of a segment that may pass a filter, by their offsets from its baseNo. Unless complete, any task may.
+type candidates struct {
+	offsets  []int64
+	complete bool
+}
+
+func (c *candidates) none() bool { return c.complete && len(c.offsets) == 0 }
+
+func (c *candidates) intersect(other candidates) {
+	switch {
+	case !c.complete:
+		*c = other
+	case other.complete:
+		c.offsets = slices.DeleteFunc(c.offsets, func(offset int64) bool { return !slices.Contains(other.offsets, offset) })
+	}
+}
+
+// taskSearch reads one stretch of a project's tasks, newest first. Only the rows that it reads count towards the stretch, not
+// those that the index rules out or has totals for. Every row that it reads must pass the whole filter.
+type taskSearch struct {
+	tx        store.Reader
+	projectNo int64
+	filter    Filter
+	page      agent.Page
+	read      func(store.Where) error // gets the conditions for each part of the matches, until it returns store.ErrStop
+	enough    int                     // read takes only so many of a part's newest; 0: all
+	totals    map[string]int64        // if set, the index's totals are added here in place of a read, where it has them
+
+	ids     idRange
+	labels  []string
+	phrases words.Query
+	hashes  []uint32
+	budget  int // rows
+	reached agent.Cursor
+}
+
+// run returns where the next stretch begins; zero when the list has ended or read has stopped.
+func (s *taskSearch) run() (agent.Cursor, error) {
+	s.prepare()
+	few, err := s.startsFromFew()
+	switch {
+	case err != nil:
+	case few:
+		err = s.readMatches(s.amongFew())
+	default:
+		err = eachSegment(s.tx, s.projectNo, s.ids, s.searchSegment)
+	}
+	if errors.Is(err, store.ErrStop) {
+		err = nil
+	}
+	return s.reached, err
+}
+
+func (s *taskSearch) prepare() {
+	f := &s.filter
+	switch {
+	case s.page.After.IsZero():
+		s.ids.upTo = uuid.Max
+	case s.page.Inclusive:
+		s.ids.upTo = s.page.After.ID
+	default:
+		s.ids.upTo = idBefore(s.page.After.ID)
+	}
+	// An id is never earlier than its task, so Since bounds ids too. Until does not: after the clock was set back, ids are later.
+	if !f.Since.IsZero() {
+		s.ids.after = idBefore(firstTaskID(f.Since))
+	}
+	s.budget = s.page.EdgeOffset() + 1
+	if f.Failure != uuid.Nil {
+		s.budget = s.page.EdgeOffset()/groupCost + 1
+	}
+	s.labels = f.labels()
+	if len(s.labels) == 0 && (f.Words == "" || f.MinRuntimeMS > 0) {
+		s.labels = []string{allTasks}
+	}
+	s.phrases = words.Parse(f.Words)
+	for _, phrase := range s.phrases {
+		s.hashes = slices.AppendSeq(s.hashes, phrase.Hashes())
+	}
+}
+
+func (s *taskSearch) searchSegment(seg *segment) error {
+	f, ids := &s.filter, seg.ids.within(s.ids)
+	switch {
+	case !seg.indexed:
+		return s.scan(ids)
+	case idLess(ids.upTo, seg.firstID), seg.newestAt.Before(f.Since), !f.Until.IsZero() && !seg.oldestAt.Before(f.Until):
+		return nil
+	case s.totals != nil && s.hasTotals() && s.covers(seg):
+		return s.addTotals(seg)
+	}
+	c, err := s.candidatesIn(seg)
+	if err != nil || c.none() {
+		return err
+	}
+	if !c.complete {
+		return s.scan(ids)
+	}
+	numbers := make([]int64, len(c.offsets))
+	for i, offset := range c.offsets {
+		numbers[i] = seg.baseNo + offset
+	}
+	return s.spend(s.amongCandidates(numbers), len(numbers), agent.Cursor{At: seg.oldestAt, ID: seg.firstID})
+}
+
+// scan reads as much of a range as the budget allows.
+func (s *taskSearch) scan(ids idRange) error {
+	rows, edge, err := s.measure(ids)
+	if err != nil || rows == 0 {
+		return err
+	}
+	if !edge.IsZero() {
+		ids.after = idBefore(edge.ID)
+	}
+	return s.spend(s.inRange(ids), rows, edge)
+}
+
+// spend reads so many rows, and ends the stretch at end if that uses up the budget.
+func (s *taskSearch) spend(q store.Where, rows int, end agent.Cursor) error {
+	if err := s.readMatches(q); err != nil {
+		return err
+	}
+	s.budget -= rows
+	if s.budget > 0 {
+		return nil
+	}
+	s.reached = end
+	return store.ErrStop
+}
+
+func (s *taskSearch) candidatesIn(seg *segment) (c candidates, err error) {
+	for i, hash := range s.hashes {
+		found, err := tasksOfWord(s.tx, seg, hash)
+		c.intersect(found)
+		if err != nil || c.none() {
+			s.hashes[0], s.hashes[i] = hash, s.hashes[0] // a rare word will rule out the next segment too
+			return c, err
+		}
+	}
+	for _, label := range s.labels {
+		found, err := tasksOfLabel(s.tx, seg, label, max(s.filter.MinRuntimeMS, 0))
+		c.intersect(found)
+		if err != nil || c.none() {
+			return c, err
+		}
+	}
+	return c, nil
+}
+
+// hasTotals reports whether the filter is no more than one label, a state and a time range.
+func (s *taskSearch) hasTotals() bool {
+	f := &s.filter
+	oneLabel := len(s.labels) == 1 || len(s.labels) == 2 && f.State != ""
+	return oneLabel && f.Search == "" && f.Containing == "" && f.Words == "" && f.MinRuntimeMS == 0
+}
+
+// covers reports whether the whole segment is within the page and the time range.
+func (s *taskSearch) covers(seg *segment) bool {
+	f := &s.filter
+	return !idLess(s.ids.upTo, seg.ids.upTo) && idLess(s.ids.after, seg.firstID) &&
+		!seg.oldestAt.Before(f.Since) && (f.Until.IsZero() || seg.newestAt.Before(f.Until))
+}
+
+func (s *taskSearch) addTotals(seg *segment) error {
+	states, err := totalsOfLabel(s.tx, seg, s.labels[0])
+	wanted := s.filter.State
+	for state, n := range states {
+		if wanted == "" || wanted == state || wanted == Started && IsMissing(state) {
+			s.totals[state] += n
+		}
+	}
+	return err
+}

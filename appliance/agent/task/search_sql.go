@@ -1,0 +1,126 @@
+package task
+
+import (
+	"encoding/json"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+// startsFromFew reports whether the filter names a short list of tasks, which needs neither stretches nor segments.
+func (s *taskSearch) startsFromFew() (bool, error) {
+	f := &s.filter
+	switch {
+	case f.ID != uuid.Nil:
+		return true, nil
+	case f.Failure != uuid.Nil:
+		return store.AtMost(s.tx, smallGroup, `SELECT 1 FROM failures WHERE failure_group_no = `+sqlGroupNo, f.Failure)
+	case f.State == Started:
+		return store.AtMost(s.tx, fewRows, sqlStarted)
+	case IsMissing(f.State):
+		return store.AtMost(s.tx, fewRows, sqlOnceLost, s.projectNo)
+	}
+	return false, nil
+}
+
+func (s *taskSearch) amongFew() store.Where {
+	f, q := &s.filter, s.inRange(s.ids)
+	switch {
+	case f.Failure != uuid.Nil:
+		q.And(`t.id IN (`+sqlOfGroup+`)`, f.Failure)
+	case f.State == Started:
+		q.And(`t.id IN (` + sqlStarted + `)`)
+	case IsMissing(f.State):
+		q.And(`t.id IN (`+sqlOnceLost+`)`, s.projectNo)
+	}
+	return q
+}
+
+func (s *taskSearch) inRange(ids idRange) (q store.Where) {
+	q.And("t.project_no = ?", s.projectNo)
+	s.match(&q, ids)
+	return q
+}
+
+func (s *taskSearch) amongCandidates(numbers []int64) store.Where {
+	q := tasksNumbered(numbers)
+	q.And("+t.project_no = ?", s.projectNo) // the plus keeps the planner off the project's indexes
+	s.match(&q, s.ids)
+	return q
+}
+
+func (s *taskSearch) match(q *store.Where, ids idRange) {
+	q.And("t.id > ? AND t.id <= ?", ids.after, ids.upTo)
+	matchColumns(q, s.filter)
+	if s.filter.MinRuntimeMS > 0 {
+		q.And(sqlRankedRuntime+" >= ?", s.filter.MinRuntimeMS)
+	}
+}
+
+func tasksNumbered(numbers []int64) (q store.Where) {
+	list, _ := json.Marshal(numbers) // numbers cannot fail
+	q.And("t.task_no IN (SELECT value FROM json_each(?))", string(list))
+	return q
+}
+
+// measure counts the rows of a range, up to the budget. edge is the row that uses it up; zero if there are fewer.
+func (s *taskSearch) measure(ids idRange) (rows int, edge agent.Cursor, err error) {
+	text, args := taskEdgeQuery(s.projectNo, s.filter, ids, s.budget)
+	edge, err = edgeOf(s.tx, text, args)
+	if err != nil || !edge.IsZero() {
+		return s.budget, edge, err
+	}
+	q := scannedTasks(s.projectNo, s.filter, ids)
+	err = s.tx.QueryRow(q.Text(`SELECT count(*) FROM tasks t`), q.Args...).Scan(&rows)
+	return rows, edge, err
+}
+
+func scannedTasks(projectNo int64, f Filter, ids idRange) (q store.Where) {
+	MatchTasks(&q, projectNo, f.indexed())
+	q.And("t.id > ? AND t.id <= ?", ids.after, ids.upTo)
+	return q
+}
+
+func taskEdgeQuery(projectNo int64, f Filter, ids idRange, rows int) (string, []any) {
+	q := scannedTasks(projectNo, f, ids)
+	return q.Text(`SELECT t.created_at, t.id FROM tasks t`) + sqlNewestFirst + ` LIMIT 1 OFFSET ?`, append(q.Args, rows-1)
+}
+
+const (
+	// sqlMessages has the messages of all failures of a task that has an exception. Like sqlMessage it skips huge events.
+	sqlMessages = `CASE WHEN t.exception IS NULL THEN '' ELSE (SELECT coalesce(group_concat(CASE WHEN octet_length(e.payload) <= 32768
+AND json_valid(e.payload) THEN e.payload ->> 'exception_message' END, char(10)), '') FROM events e
+WHERE e.task_no = t.task_no AND e.kind = 'task.failed') END`
+	// sqlTaskText reads a taskText.
+	sqlTaskText = `t.task_no, t.name, coalesce(t.args, ''), coalesce(t.kwargs, ''), coalesce(t.result, ''),
+concat_ws(': ', t.exception, ` + sqlMessages + `)`
+	sqlTextBytes = `coalesce(octet_length(t.args), 0) + coalesce(octet_length(t.kwargs), 0) + coalesce(octet_length(t.result), 0)
++ coalesce(octet_length(t.exception), 0) + octet_length(` + sqlMessages + `)`
+)
+
+// readMatches applies the conditions that SQL cannot, and passes the rest of the tasks on to read.
+func (s *taskSearch) readMatches(q store.Where) error {
+	f := &s.filter
+	if f.Words == "" && (f.Containing == "" || f.MaskedBy == nil) {
+		return s.read(q)
+	}
+	var numbers []int64
+	var t taskText
+	matcher := textMatcher{phrases: s.phrases, containing: f.Containing, maskedBy: f.MaskedBy}
+	err := store.Each(s.tx, func(row *store.Row) error {
+		if err := row.Scan(t.columns()...); err != nil || !matcher.matches(t) {
+			return err
+		}
+		numbers = append(numbers, t.no)
+		if len(numbers) == s.enough {
+			return store.ErrStop
+		}
+		return nil
+	}, q.Text(`SELECT `+sqlTaskText+` FROM tasks t`)+sqlNewestFirst, q.Args...)
+	if err != nil || len(numbers) == 0 {
+		return err
+	}
+	return s.read(tasksNumbered(numbers))
+}

@@ -1,0 +1,116 @@
+// Package words splits text into the words that a search finds: runs of letters and digits, in lower case.
+// The index of tasks stores their hashes, so a change to these rules needs a migration that makes all its segments stale.
+package words
+
+import (
+	"bytes"
+	"hash/crc32"
+	"iter"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// Text is words with one space on either side of each. A second space separates fields, so that no phrase spans two.
+type Text []byte
+
+// Append adds a field of plain text.
+func (t Text) Append(field string) Text { return t.append(field, false) }
+
+// AppendJSON adds a field of JSON, whose escapes stand for their characters.
+func (t Text) AppendJSON(field string) Text { return t.append(field, true) }
+
+func (t Text) append(field string, isJSON bool) Text {
+	t = append(t, ' ')
+	for field != "" {
+		r, size := utf8.DecodeRuneInString(field)
+		if r == '\\' {
+			r, size = unescape(field, isJSON)
+		}
+		field = field[size:]
+		switch {
+		case r >= utf8.RuneSelf && unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai):
+			// These scripts have no spaces, so each character is a word and a search for several is a phrase.
+			t = utf8.AppendRune(t.endWord(), r)
+			t = t.endWord()
+		case unicode.IsLetter(r) || unicode.IsDigit(r) || r >= utf8.RuneSelf && unicode.IsMark(r):
+			t = utf8.AppendRune(t, unicode.ToLower(unicode.ToUpper(r)))
+		default:
+			t = t.endWord()
+		}
+	}
+	return t.endWord()
+}
+
+func (t Text) endWord() Text {
+	if t[len(t)-1] == ' ' {
+		return t
+	}
+	return append(t, ' ')
+}
+
+// unescape reads text that begins with a backslash. Every escape but \uXXXX separates words.
+func unescape(text string, isJSON bool) (r rune, size int) {
+	r, size = codeUnit(text)
+	switch {
+	case utf16.IsSurrogate(r):
+		low, more := codeUnit(text[size:])
+		return utf16.DecodeRune(r, low), size + more
+	case size > 0:
+		return r, size
+	case isJSON:
+		return ' ', min(2, len(text))
+	}
+	return ' ', 1
+}
+
+// codeUnit reads \uXXXX; size is 0 for anything else. The backslash may be doubled, as agents send JSON inside JSON strings.
+func codeUnit(text string) (r rune, size int) {
+	for _, prefix := range []string{`\u`, `\\u`} {
+		digits, ok := strings.CutPrefix(text, prefix)
+		if !ok || len(digits) < 4 {
+			continue
+		}
+		if unit, err := strconv.ParseUint(digits[:4], 16, 16); err == nil {
+			return rune(unit), len(prefix) + 4
+		}
+	}
+	return 0, 0
+}
+
+// Hashes yields the hash of each word. Different words may have the same.
+func (t Text) Hashes() iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		for word := range bytes.FieldsSeq(t) {
+			if !yield(crc32.ChecksumIEEE(word)) {
+				return
+			}
+		}
+	}
+}
+
+// Query is phrases that must all occur.
+type Query []Text
+
+// Parse splits a search at white space. The words of each part, such as ada@example.com, must follow each other.
+func Parse(search string) (q Query) {
+	for part := range strings.FieldsSeq(search) {
+		phrase := Text(nil).Append(part)
+		if len(phrase) > 1 {
+			q = append(q, phrase)
+		}
+	}
+	return q
+}
+
+// Matches reports whether the text has all phrases.
+func (q Query) Matches(t Text) bool {
+	for _, phrase := range q {
+		if !bytes.Contains(t, phrase) {
+			return false
+		}
+	}
+	return true
+}
