@@ -43,6 +43,14 @@ func TestListsSearchTheWholeHistory(t *testing.T) {
 		_, cursor, _ := strings.Cut(talk, "; continue with --cursor ")
 		want(line+" --cursor "+cursor, 1, false)
 	}
+	want("tasks list --words rare", appliancetest.RareRows, false)
+	var screen bytes.Buffer
+	stdio := cli.Stdio{Out: &screen, Err: &screen, IsTerminal: true, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}
+	Execute(t.Context(), strings.Fields("tasks list --search rare"), stdio, cli.Assets{})
+	early, late, _ := strings.Cut(screen.String(), "searched back to")
+	if strings.Count(early, "app.rare") != 3 || strings.Count(late, "app.rare") != 1 || strings.Contains(late, "NAME") {
+		t.Errorf("hits were not printed as they came:\n%s", &screen)
+	}
 	const oldest = "00000000-0000-4000-8000-00000000cafe"
 	for _, terminal := range []bool{false, true} { // the first answer is empty
 		out, talk := run(terminal, "tasks list --search "+oldest)

@@ -103,6 +103,10 @@ func TestSecretsOfOlderRowsDoNotReachMCP(t *testing.T) {
 		`read_tasks {"containing":"bob","sort":"slowest","since":"$start"}`} {
 		wantMasked(t, call, h.reads(call, "bob"))
 	}
+	h.reads(`read_tasks {"words":"sync bob","since":"7d"}`, `"task_id":"old"`)
+	h.reads(`read_tasks {"words":"sync bob","until":"7d"}`, `"items":[]`)
+	h.reads(`read_tasks {"words":"hunter2"}`, `"items":[]`)
+	r.contains("local", "GET /api/v1/projects/default/tasks?words=hunter2", leakyTexts[1])
 	h.reads(`read_tasks {"containing":"bob:h"}`, `"items":[]`)
 	h.reads(`read_tasks {"containing":"bob:h","sort":"slowest","since":"$start"}`, `"items":[]`)
 	r.contains("local", "GET /api/v1/projects/default/tasks?containing=bob:h", leakyTexts[1]) // a retry needs it whole

@@ -11,10 +11,12 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"signalbox/appliance/kit/input"
@@ -251,6 +253,7 @@ func (c *Client) Post(ctx context.Context, path string, body, out any) error {
 func (c *Client) Do(ctx context.Context, method, path string, query url.Values, body, out any) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, ErrAnswerTimeout)
 	defer cancel()
+	ctx = notingConnection(ctx)
 	resp, err := c.Send(ctx, method, path, query, body)
 	if err != nil {
 		return err
@@ -273,6 +276,15 @@ func (c *Client) Do(ctx context.Context, method, path string, query url.Values, 
 		return fmt.Errorf("%s %s: unexpected response; is %s a Signalbox server? %w", method, path, c.Target, err)
 	}
 	return nil
+}
+
+type connectedKey struct{}
+
+// notingConnection lets TransportError distinguish a slow server from one that was never reached.
+func notingConnection(ctx context.Context) context.Context {
+	connected := new(atomic.Bool)
+	ctx = context.WithValue(ctx, connectedKey{}, connected)
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 }
 
 // ErrAnswerTimeout is the cause of a request that ran out of time.
@@ -373,7 +385,11 @@ func (c *Client) TransportError(ctx context.Context, err error) error {
 	}
 	hint := c.Hint
 	var authority x509.UnknownAuthorityError
+	connected, _ := ctx.Value(connectedKey{}).(*atomic.Bool)
 	switch {
+	case errors.Is(err, ErrAnswerTimeout) && connected != nil && connected.Load():
+		return &UnreachableError{Target: c.Target, Err: err, connected: true,
+			Hint: "the server may still be working; raise --request-timeout, or narrow a search with --since"}
 	case errors.As(err, &authority):
 		hint = hintAuthority
 	case errors.Is(err, http.ErrSchemeMismatch):

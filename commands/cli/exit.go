@@ -51,9 +51,17 @@ type UnreachableError struct {
 	Target string
 	Hint   string
 	Err    error
+
+	connected bool
 }
 
-func (e *UnreachableError) Error() string { return "cannot reach " + e.Target + ": " + e.Err.Error() }
+func (e *UnreachableError) Error() string {
+	if e.connected {
+		return "connected to " + e.Target + ", but got " + e.Err.Error()
+	}
+	return "cannot reach " + e.Target + ": " + e.Err.Error()
+}
+
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
 // ExitError chooses the exit code itself, for outcomes that are not failures of the request: a command that failed on

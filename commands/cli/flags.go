@@ -24,6 +24,7 @@ type Filters struct {
 	Cursor string
 
 	partial bool
+	table   any // the *growingTable of an incremental Listing
 }
 
 // AddState adds --state, which takes one of states.

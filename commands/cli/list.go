@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/url"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +19,8 @@ type Listing[T any] struct {
 	Header  []string
 	Row     func(T) []string
 	Show    func([]T) error // in place of Header and Row, for a table that is shared or has remarks
+	// Incremental prints rows at a terminal as SearchPages finds them, so they must need nothing that Fetch does afterwards.
+	Incremental bool
 }
 
 // Page is the rows that a list command prints, and the cursor behind them.
@@ -31,15 +34,47 @@ func RunList[T any](o *Options, l Listing[T]) func(*cobra.Command, []string) err
 				return err
 			}
 		}
+		table := growingTable[T]{listing: l, options: o}
+		if l.Incremental && o.Stdio.IsTerminal && !o.JSON {
+			l.Filters.table = &table
+		}
 		p, err := l.Fetch(cmd, args)
 		if err != nil {
 			return err
 		}
-		if err := o.Print(PageDoc(p), func() error { return l.table(o, p) }); err != nil {
+		if err := o.Print(PageDoc(p), func() error { return table.print(p.Items) }); err != nil {
 			return err
 		}
 		SayMore(o, cmd, p)
 		return nil
+	}
+}
+
+// growingTable prints a list in parts.
+type growingTable[T any] struct {
+	listing Listing[T]
+	options *Options
+	printed int
+}
+
+// print takes all rows so far, and prints the new ones.
+func (t *growingTable[T]) print(rows []Record[T]) error {
+	if t.printed > 0 && t.printed == len(rows) {
+		return nil
+	}
+	err := t.listing.table(t.options, &Page[T]{Items: rows[t.printed:]})
+	t.printed, t.listing.Header = len(rows), nil
+	return err
+}
+
+// ScanProgress returns a function that reports to a terminal, every two seconds, how far back a scan has come.
+func (o *Options) ScanProgress(verb string) func(backTo *shape.Time) {
+	var last time.Time
+	return func(backTo *shape.Time) {
+		if o.Stdio.IsTerminal && !o.JSON && o.Now().Sub(last) >= 2*time.Second {
+			last = o.Now()
+			o.Out.Say("%s back to %s; continuing (Ctrl-C stops)", verb, o.Out.Stamp(backTo))
+		}
 	}
 }
 
@@ -87,18 +122,21 @@ func PageDoc[T any](p *Page[T], more ...Document) Document {
 }
 
 // SearchPages is FetchPages for a list that takes partial=true: however long the search, no request of it runs out of time.
-// Without --partial it goes on to the end, and tells somebody at a terminal why that takes a while.
+// Without --partial it goes on to the end, and shows its progress at a terminal.
 func SearchPages[T any](ctx context.Context, o *Options, c Getter, path string, query url.Values, f *Filters) (*Page[T], error) {
 	paging := shape.SearchQuery{Partial: true}
 	paging.Cursor = f.Cursor
 	maps.Copy(query, bind.Values(paging))
-	tell := o.Stdio.IsTerminal && !o.JSON
-	return readPages[T](ctx, c, path, query, f.Limit, func(searchedBackTo *shape.Time) bool {
-		if tell && !f.partial {
-			o.Out.Say("searched back to %s; continuing with older rows (--partial stops here)", o.Out.Stamp(searchedBackTo))
+	progress := o.ScanProgress("searched")
+	return readPages(ctx, c, path, query, f.Limit, func(soFar *Page[T]) (goOn bool, err error) {
+		if f.partial {
+			return false, nil
 		}
-		tell = false
-		return !f.partial
+		if table, ok := f.table.(*growingTable[T]); ok && len(soFar.Items) > 0 {
+			err = table.print(soFar.Items)
+		}
+		progress(soFar.SearchedBackTo)
+		return true, err
 	})
 }
 
@@ -125,12 +163,12 @@ type Getter interface {
 
 // List pages through a route until limit rows are there or no more exist. It returns the cursor after the last page.
 func List[T any](ctx context.Context, c Getter, path string, query url.Values, limit int) ([]Record[T], *string, error) {
-	p, err := readPages[T](ctx, c, path, query, limit, func(*shape.Time) bool { return true })
+	p, err := readPages[T](ctx, c, path, query, limit, func(*Page[T]) (bool, error) { return true, nil })
 	return p.Items, p.NextCursor, err
 }
 
 // readPages is List, and asks goOn after each page that the server has cut short. With an error the page is empty.
-func readPages[T any](ctx context.Context, c Getter, path string, query url.Values, limit int, goOn func(*shape.Time) bool) (*Page[T], error) {
+func readPages[T any](ctx context.Context, c Getter, path string, query url.Values, limit int, goOn func(*Page[T]) (bool, error)) (*Page[T], error) {
 	const largestPage = 500
 	all := &Page[T]{Items: []Record[T]{}}
 	for len(all.Items) < limit {
@@ -144,7 +182,10 @@ func readPages[T any](ctx context.Context, c Getter, path string, query url.Valu
 		all.Items, all.NextCursor, all.SearchedBackTo = append(all.Items, p.Items...), p.NextCursor, p.SearchedBackTo
 		more := len(p.Items) > 0
 		if p.SearchedBackTo != nil {
-			more = goOn(p.SearchedBackTo)
+			var err error
+			if more, err = goOn(all); err != nil {
+				return &Page[T]{}, err
+			}
 		}
 		if p.NextCursor == nil || repeated || !more {
 			break

@@ -26,7 +26,7 @@ func TestKillLoopIndexing(t *testing.T) {
 	m := p.mint("worker")
 	event := func(kind string, task int) agentclient.Event {
 		return agentclient.Event{ID: uuid.New(), Kind: kind, Engine: "celery", TaskID: fmt.Sprint(task), OccurredAt: time.Now().UTC(),
-			Data: fmt.Sprintf(`{"args":[%d],"task_name":"job%d","result":"late"}`, task, task%50)}
+			Data: fmt.Sprintf(`{"args":[%d],"result":"late","task_name":"job%d"}`, task, task%50)}
 	}
 	var events []agentclient.Event
 	for i := range tasks {
@@ -52,7 +52,8 @@ func TestKillLoopIndexing(t *testing.T) {
 		}
 	}
 	check := func(late int) {
-		for filter, want := range map[string]int{"--since=1d": tasks, "--name=job7": tasks / 50, "--state=success": late} {
+		for filter, want := range map[string]int{"--since=1d": tasks, "--name=job7": tasks / 50, "--state=success": late,
+			"--words=late": late, "--words=1234": 1} {
 			var counts shape.TaskCounts
 			testkit.NoError(t, json.Unmarshal(testkit.Must(p.cli("tasks", "count", filter)), &counts))
 			if counts.Total != int64(want) {

@@ -19,7 +19,7 @@ import (
 type bulkFilter struct {
 	engine, state, queue, name, since, until string
 	worker, search, priority, failure        string
-	containing                               string
+	containing, words                        string
 	taskIDs                                  []string
 }
 
@@ -31,20 +31,22 @@ func (f *bulkFilter) add(cmd *cobra.Command) {
 	fs.StringVar(&f.name, "name", "", "only tasks of this name")
 	fs.StringVar(&f.worker, "worker", "", "only tasks that ran on this worker")
 	fs.StringVar(&f.search, "search", "", "only tasks whose id or name contains this")
+	fs.StringVar(&f.words, "words", "", "only tasks with these whole words in their name, arguments, result or exception")
 	fs.StringVar(&f.containing, "containing", "", "only tasks whose arguments or result contain this")
 	fs.StringVar(&f.priority, "priority", "", "only tasks of this priority: critical, high, normal, low")
 	fs.StringVar(&f.failure, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
 	fs.StringVar(&f.since, "since", "", "only tasks first seen since: an age (90s, 15m, 2h, 7d) or an ISO 8601 time (UTC without an offset)")
 	fs.StringVar(&f.until, "until", "", "only tasks first seen before this; same format as --since (default: now)")
 	fs.StringArrayVar(&f.taskIDs, "task-id", nil, "only the task with this full id, or ENGINE:TASK_ID; repeat for more")
-	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id", "worker", "search", "containing", "priority", "failure")
+	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id", "worker", "search", "containing",
+		"words", "priority", "failure")
 }
 
 func (f *bulkFilter) body(now time.Time) (shape.BulkRetryFilter, error) {
 	since, badSince := cli.TimeBound("--since", f.since, now)
 	until, badUntil := cli.TimeBound("--until", f.until, now)
 	engine, ids, badIDs := bareTaskIDs(f.engine, f.taskIDs)
-	return shape.BulkRetryFilter{TaskIDs: ids, Worker: f.worker, Search: f.search, Containing: f.containing, Priority: f.priority,
+	return shape.BulkRetryFilter{TaskIDs: ids, Worker: f.worker, Search: f.search, Containing: f.containing, Words: f.words, Priority: f.priority,
 		RetryFilter: shape.RetryFilter{Engine: engine, State: f.state, Queue: f.queue, Name: f.name,
 			Since: shape.Timestamp(since), Until: shape.Timestamp(until)}}, cmp.Or(badSince, badUntil, badIDs)
 }

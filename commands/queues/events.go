@@ -61,7 +61,8 @@ func newEventsListCommand(opts *cli.Options) *cobra.Command {
 				}
 				return cli.SearchPages[shape.Event](cmd.Context(), opts, s, s.Path("events"), query, &f.Filters)
 			},
-			Show: func(rows []shape.Event) error { return eventTable(opts, rows) },
+			Incremental: true,
+			Show:        func(rows []shape.Event) error { return eventTable(opts, rows) },
 		}),
 	}
 	f.add(cmd, opts)

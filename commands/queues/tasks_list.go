@@ -30,8 +30,9 @@ func (f *taskFilters) add(cmd *cobra.Command) {
 	f.AddSince(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&f.text.Name, "name", "", "only this task name")
+	fs.StringVar(&f.text.Words, "words", "", "only tasks with these whole words in their name, arguments, result or exception")
 	fs.StringVar(&f.text.Search, "search", "", "only tasks whose id or name contains this")
-	fs.StringVar(&f.text.Containing, "containing", "", "only tasks whose arguments or result contain this")
+	fs.StringVar(&f.text.Containing, "containing", "", "only tasks whose arguments or result contain this; slower than --words")
 	fs.StringVar(&f.text.Queue, "queue", "", "only this queue")
 	fs.StringVar(&f.text.Worker, "worker", "", "only this worker")
 	fs.StringVar(&f.text.Priority, "priority", "", "only this priority: critical, high, normal, low")
@@ -69,11 +70,12 @@ func newTasksListCommand(opts *cli.Options) *cobra.Command {
 		Use:   "list",
 		Short: "List tasks, newest or slowest first",
 		Example: `  signalbox tasks list --state failure --since 1h
-  signalbox tasks list --containing order-4711
+  signalbox tasks list --words 81723 --since 7d
   signalbox tasks list --sort slowest --since 6h
   signalbox tasks list --queue mail --limit 500 --json`,
 		RunE: cli.RunList(opts, cli.Listing[shape.Task]{
-			Filters: &f.Filters,
+			Filters:     &f.Filters,
+			Incremental: true,
 			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Task], error) {
 				s, q, err := f.query(cmd.Context(), opts)
 				if err != nil {
@@ -149,6 +151,7 @@ func newTasksCountCommand(opts *cli.Options) *cobra.Command {
 				return err
 			}
 			total, states := int64(0), map[string]int64{}
+			progress := opts.ScanProgress("counted")
 			// In parts, so that no request runs out of time.
 			for next := (shape.TaskCountsQuery{TaskFilter: q.TaskFilter, Partial: true}); ; {
 				var part shape.TaskCounts
@@ -162,6 +165,7 @@ func newTasksCountCommand(opts *cli.Options) *cobra.Command {
 				if next.Cursor = cli.Text(part.NextCursor); next.Cursor == "" {
 					break
 				}
+				progress(part.SearchedBackTo)
 			}
 			return opts.Print(cli.Doc("total", total).With("states", states), func() error {
 				var rows [][]string

@@ -16,7 +16,7 @@ const exportRanks = 50000
 
 func (c *call) taskFilter(q shape.TaskFilter) task.Filter {
 	return task.Filter{State: q.State, Priority: q.Priority, Name: q.Name, Search: q.Search, Containing: q.Containing, Queue: q.Queue,
-		Worker: q.Worker, Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID(), MaskedBy: c.redactor()}
+		Words: q.Words, Worker: q.Worker, Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID(), MaskedBy: c.redactor()}
 }
 
 func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[shape.Task], err error) {

@@ -114,6 +114,9 @@ func (k toolKind) arguments(rt route) map[string]*openapi.Schema {
 				Maximum: new(float64(maxToolRows)), Default: json.RawMessage(strconv.Itoa(defaultToolRows))}
 		case slices.Contains(strings.Fields(k.filters), f.Name):
 			s := openapi.NewSchemas().OfField(f, openapi.InRequest)
+			if slices.Contains(timeArguments, f.Name) {
+				s = &openapi.Schema{Type: "string", Description: strings.TrimSpace("An ISO 8601 time, or an age such as 2h or 7d. " + f.Doc)}
+			}
 			if k.name != "" {
 				s.Description = strings.TrimSpace("For kind " + k.name + ". " + s.Description)
 			}

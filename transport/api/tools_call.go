@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/room/grant"
 	"signalbox/transport/api/shape"
@@ -21,6 +22,9 @@ import (
 
 // maxToolBytes bounds a result, so that it fits into a model's context.
 const maxToolBytes = 32 << 10
+
+// timeArguments also take an age, since a model seldom knows the time.
+var timeArguments = []string{"since", "until"}
 
 // ToolResult is a route's response, and what was left out of it.
 type ToolResult struct {
@@ -114,6 +118,11 @@ func (t Tool) parse(args json.RawMessage) (q toolRequest, err error) {
 		if takes[name] == nil {
 			return q, fault.Field("arguments", "%.80q does not apply to this call, which can take: %s", name,
 				cmp.Or(strings.Join(slices.Sorted(maps.Keys(takes)), ", "), "nothing else"))
+		}
+	}
+	for _, name := range timeArguments {
+		if age, err := input.Duration(q.query.Get(name)); err == nil && age > 0 {
+			q.query.Set(name, string(shape.At(t.api.opts.Clock.Now().Add(-age))))
 		}
 	}
 	if q.route.where == inProject {

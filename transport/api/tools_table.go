@@ -17,11 +17,12 @@ func toolTable() []Tool {
 	}, {
 		Name: "read_tasks",
 		Description: "List a project's tasks, newest first. With id (the task_id), get one with its arguments, result and traceback. " +
+			"To find an order id or a task name in all history, use words. " +
 			"Kind attempts with a task's id shows its attempts, retries and failure group. Kind command lists or gets what was sent " +
 			"to workers, such as retries and cancels.",
 		kinds: []toolKind{
 			{name: "task", list: "listTasks", get: "findTask", flag: "brief",
-				filters: "state name search containing queue worker since until failure sort"},
+				filters: "state name words search containing queue worker since until failure sort"},
 			{name: "attempts", get: "getTaskRelated"},
 			{name: "command", list: "listCommands", get: "getCommand", filters: "status action"}},
 	}, {

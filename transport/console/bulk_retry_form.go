@@ -92,7 +92,7 @@ func (v *visit) bulkRetryFilter(chosen url.Values, counted time.Time) shape.Bulk
 		}
 		return shape.Timestamp(chosen.Get(name))
 	}
-	return shape.BulkRetryFilter{TaskIDs: v.Form["task"], UpdatedBefore: shape.At(counted), Worker: chosen.Get("worker"),
+	return shape.BulkRetryFilter{TaskIDs: v.Form["task"], UpdatedBefore: shape.At(counted), Worker: chosen.Get("worker"), Words: chosen.Get("words"),
 		Priority: chosen.Get("priority"), Search: chosen.Get("search"), Containing: chosen.Get("containing"), Failure: shape.UUID(chosen.Get("failure")),
 		RetryFilter: shape.RetryFilter{Engine: chosen.Get("engine"), State: chosen.Get("state"), Queue: chosen.Get("queue"),
 			Name: chosen.Get("name"), Since: at("since"), Until: at("until")}}
@@ -197,7 +197,8 @@ func describeTaskFilter(value func(name string) string) string {
 	if group := value("failure"); group != "" {
 		text = "Tasks of failure " + short(group)
 	}
-	for _, part := range [][2]string{{"engine", "of"}, {"name", "named"}, {"search", "matching"}, {"containing", "containing"}, {"queue", "in queue"}, {"worker", "on"},
+	for _, part := range [][2]string{{"engine", "of"}, {"name", "named"}, {"search", "matching"}, {"containing", "containing"},
+		{"words", "with the words"}, {"queue", "in queue"}, {"worker", "on"},
 		{"priority", "with priority"}, {"since", "since"}, {"until", "before"}} {
 		if s := value(part[0]); s != "" {
 			text += " " + part[1] + " " + clip(80, s)

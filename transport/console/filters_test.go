@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"strings"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
@@ -22,6 +23,10 @@ func TestSearchSaysHowFarBackItWent(t *testing.T) {
 	older(v.get(tasksAt + "?search=none").shows("No recent tasks match")).shows("No more tasks match")
 	older(v.get("/p/default/commands?status=failed").lacks("00000000-0000")).shows("00000000-0000")
 	older(v.get("/p/default/commands?status=timeout").shows("No recent commands match")).shows("No more commands match")
+	scanning := v.get(tasksAt+"?search=rare").shows("All 3+", "Revoked 3+")
+	if strings.Contains(scanning.html, `id="live"`) {
+		t.Error("a live page would repeat the scan")
+	}
 	v.get(tasksAt + "?queue=default").shows("Next page").lacks("Searched back to")
 
 	v.get("/search?q=00000002-0000-4000-8000-00000000cafe").shows("1 result", "app.task2").lacks("searched back to")

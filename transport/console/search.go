@@ -39,10 +39,11 @@ type search struct {
 	v   *visit
 	err error
 
-	Text, Action string
-	Hits         []searchHit
-	InTasks      string   // URL of the tasks that match
-	Gaps         []string // what was not searched or is not shown
+	Text, Action  string
+	Hits          []searchHit
+	InTasks       string   // URL of the tasks that match
+	MoreWithWords string   // URL, if more tasks may have the words than are shown
+	Gaps          []string // what was not searched or is not shown
 
 	SearchedBackTo *shape.Time // for a part of a task's id, when older tasks were not looked at
 	OlderTasks     string      // URL that searches them
@@ -62,6 +63,7 @@ func searchPage(v *visit) (*page, error) {
 	s.names()
 	s.message()
 	s.ids()
+	s.tasksWithWords()
 	slices.SortStableFunc(s.Hits, func(a, b searchHit) int { return b.rank - a.rank })
 	if v.may(http.MethodGet, v.api("tasks")) {
 		s.InTasks = query(v.projectURL("tasks"), "search", s.Text)
@@ -71,7 +73,7 @@ func searchPage(v *visit) (*page, error) {
 }
 
 const (
-	matchMessage = iota + 1 // of a failure
+	matchMessage = iota + 1 // of a failure, or a word of a task
 	matchInside
 	matchStart
 	matchWhole
@@ -267,6 +269,27 @@ func (s *search) ids() {
 				s.addTask(v.project, t)
 			}
 		}
+	}
+}
+
+// tasksWithWords finds an order id or a rare task name in the present project's whole history.
+func (s *search) tasksWithWords() {
+	v := s.v
+	var tasks shape.Page[shape.TaskBrief]
+	q := shape.TasksQuery{TaskFilter: shape.TaskFilter{Words: s.Text}, Brief: true}
+	q.Partial, q.Limit = true, hitsOfKind
+	s.get(apiQuery(v.api("tasks"), q), &tasks)
+	for _, t := range tasks.Items {
+		byName := s.rank(t.Name)
+		if byName > 0 {
+			s.add(byName, "Tasks", "list-checks", t.Name, query(v.projectURL("tasks"), "name", t.Name))
+			continue
+		}
+		label := t.Name + " · " + shownState(t.State, t.LostAt, t.Orphaned, t.Expired) + " · " + cmp.Or(readable(t.Arguments), short(t.TaskID))
+		s.add(matchMessage, "Task", "list-checks", label, v.projectURL("tasks", t.Engine, t.TaskID))
+	}
+	if tasks.NextCursor != nil {
+		s.MoreWithWords = query(v.projectURL("tasks"), "words", s.Text)
 	}
 }
 

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
@@ -50,9 +51,25 @@ func TestSearchFindsErrorMessagesAndInvitations(t *testing.T) {
 	t.Parallel()
 	r := newTaskRig(t)
 	r.report("failed", "celery:t-1", map[string]any{"task_name": "charge", "exception": "Refused", "exception_message": "the gateway is down"})
-	r.get("/search?q=Gateway").shows("1 result", "charge · Refused")
+	r.get("/search?q=Gateway").shows("2 results", "charge · Refused", "charge · failure")
 	r.get(tasksAt+"?search=1003").shows("No tasks match", "have their own filter")
 	signedIn(t, r.s, "viewer").get("/search?q=invite").shows("0 results")
 	admin := signedIn(t, r.s, "admin")
 	admin.get(admin.get("/search?q=invite").target("/invitations")).shows("No open invitations")
+}
+
+func TestWordsFindAnOrderAndARareName(t *testing.T) {
+	t.Parallel()
+	r := newTaskRig(t)
+	for _, order := range []string{"81723", "817230"} {
+		r.report("received", "celery:t"+order, map[string]any{"task_name": "charge", "args": []string{order}})
+		r.report("failed", "celery:t"+order, map[string]any{"exception": "Refused"})
+	}
+	r.report("sent", "celery:rare", map[string]any{"task_name": "books.close_year"})
+	r.get("/search?q=81723").shows("1 result").target("/tasks/celery/t81723")
+	r.get("/search?q=close_year").shows("1 result").target("name=books.close_year")
+	r.get(tasksAt+"?words=81723").shows("1 matching task", "All 1", "--words 81723").target(`bulk-retries/new\?words=81723`)
+	r.get(tasksAt+"?words=8172").shows("No tasks match", "whole words")
+	r.confirm(r.get("/p/default/bulk-retries/new?words=81723").shows("Retry 1 task?", "with the words"))
+	r.s.Do("GET", "/projects/default/tasks?words=--", nil, http.StatusUnprocessableEntity, nil)
 }

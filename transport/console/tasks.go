@@ -11,7 +11,6 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -29,7 +28,7 @@ func taskRoutes() []route {
 }
 
 // taskFilterNames are the same in the URL, in the API's query, in a bulk retry and on the command line.
-var taskFilterNames = []string{"state", "search", "containing", "name", "queue", "worker", "priority", "failure", "since", "until"}
+var taskFilterNames = []string{"state", "words", "search", "containing", "name", "queue", "worker", "priority", "failure", "since", "until"}
 
 type tasksView struct {
 	Filters  filters
@@ -40,6 +39,7 @@ type tasksView struct {
 	Connect  []action
 	Mint     string
 	Totals   taskTotals
+	Scan     taskScan
 	Exports  []link
 	Errors   bool // some row has one
 
@@ -57,17 +57,13 @@ type taskRow struct {
 }
 
 func tasksPage(v *visit) (*page, error) {
+	step := v.takeScanStep()
 	f, err := v.taskFilters()
 	if err != nil {
 		return nil, err
 	}
 	view := tasksView{Filters: f, State: cmp.Or(f.Query.Get("state"), task.Failure), Mint: v.cli("agents", "create", "web-1", "--out", "web-1.env")}
-	q := bind.Values(shape.TasksQuery{Brief: true})
-	maps.Copy(q, f.Query)
-	if view.List, err = searchOf[shape.TaskBrief](v, v.api("tasks"), q); err != nil {
-		return nil, err
-	}
-	if view.Totals, err = v.taskTotals(f.Query); err != nil {
+	if err := v.readTasks(&view, step); err != nil {
 		return nil, err
 	}
 	view.Exports = v.taskExports()
@@ -78,6 +74,9 @@ func tasksPage(v *visit) (*page, error) {
 	noAgent, err := v.withoutAgent()
 	if err != nil {
 		return nil, err
+	}
+	if mayRetry && noAgent == nil && (view.Scan.Next != "" || step.part == scanRows) { // all steps of a scan need the same columns
+		view.Selected = v.projectURL("bulk-retries", "new")
 	}
 	failed := 0
 	for _, t := range view.List.Items {
@@ -99,9 +98,7 @@ func tasksPage(v *visit) (*page, error) {
 	if view.slowest() {
 		line = append(line, "--sort", "slowest")
 	}
-	// A page that reads a whole time range is not read again at every commit.
-	p := &page{View: "tasks", Data: &view, Title: "Tasks", Lead: view.lead(failed), CLI: v.cli(line...),
-		Live: !view.slowest() && v.value("totals") != "all"}
+	p := &page{View: "tasks", Data: &view, Title: "Tasks", Lead: view.lead(failed), CLI: v.cli(line...), Live: !view.Scan.Costly}
 	if view.Selected != "" {
 		label := "Retry all that match…"
 		if len(chosen) == 0 {
@@ -188,8 +185,9 @@ func (v *visit) taskFilters() (filters, error) {
 		return out
 	}
 	fields := []field{
-		{Name: "search", Label: "Search", Kind: "search", Placeholder: "Name or ID"},
-		{Name: "containing", Label: "Args or result", Kind: "search", Placeholder: "Any text"},
+		{Name: "words", Label: "Search", Kind: "search", Placeholder: "Any word"},
+		{Name: "search", Label: "Name or ID", Kind: "search", Placeholder: "Any part"},
+		{Name: "containing", Label: "Args or result", Kind: "search", Placeholder: "Any part"},
 		oneOf("state", "State", task.Failure, task.Lost, task.Orphaned, task.Success, task.Started, task.Received, task.Retry, task.Revoked,
 			task.Pending, task.Unknown),
 		{Name: "name", Label: "Task", Placeholder: "Any", Options: options(names...)},

@@ -1,10 +1,12 @@
 package console
 
 import (
+	"encoding/json"
 	"maps"
 	"net/url"
 
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -14,29 +16,46 @@ type taskTotals struct {
 	Links    []link
 	Since    *shape.Time // older tasks were not counted
 	CountAll string      // URL
+	NextStep string      // URL that counts some more
 }
 
-func (v *visit) taskTotals(filters url.Values) (t taskTotals, err error) {
-	q := bind.Values(shape.TaskCountsQuery{Partial: v.value("totals") != "all"})
+// taskTotals adds to what earlier steps have counted.
+func (v *visit) taskTotals(filters url.Values, before shape.TaskCounts) (t taskTotals, err error) {
+	q := bind.Values(shape.TaskCountsQuery{Partial: v.value("totals") != "all", Cursor: optional.Value(before.NextCursor)})
 	maps.Copy(q, filters)
 	q.Del("state")
 	q.Del("sort")
 	var counts shape.TaskCounts
-	if err := v.get(withQuery(v.api("task-counts"), q), &counts); err != nil || counts.Total == 0 && counts.SearchedBackTo == nil {
+	if err := v.get(withQuery(v.api("task-counts"), q), &counts); err != nil {
 		return t, err
 	}
+	counts.Total += before.Total
+	for state, n := range before.States {
+		counts.States[state] += n
+	}
+	var orMore string
+	switch {
+	case counts.SearchedBackTo != nil:
+		soFar, err := json.Marshal(counts)
+		if err != nil {
+			return t, err
+		}
+		orMore = "+"
+		t.Since, t.CountAll = counts.SearchedBackTo, v.hereWith("totals", "all")
+		t.NextStep = v.hereWith("scan", scanTotals, "counted", string(soFar))
+	case counts.Total == 0:
+		return t, nil
+	}
 	links := v.URL.Query()
-	links.Set("totals", "all")
-	t.Since, t.CountAll = counts.SearchedBackTo, withQuery(v.here(), links)
-	links = v.URL.Query()
 	links.Del("cursor")
 	links.Del("state")
 	chosen := filters.Get("state")
-	t.Links = []link{{Label: "All " + number(counts.Total), URL: withQuery(v.here(), links), Current: chosen == ""}}
+	t.Links = []link{{Label: "All " + number(counts.Total) + orMore, URL: withQuery(v.here(), links), Current: chosen == ""}}
 	for _, state := range task.FilterStates() {
 		if n := counts.States[state]; n > 0 || state == chosen {
 			links.Set("state", state)
-			t.Links = append(t.Links, link{Label: capitalized(state) + " " + number(n), URL: withQuery(v.here(), links), Current: state == chosen})
+			t.Links = append(t.Links, link{Label: capitalized(state) + " " + number(n) + orMore, URL: withQuery(v.here(), links),
+				Current: state == chosen})
 		}
 	}
 	return t, nil

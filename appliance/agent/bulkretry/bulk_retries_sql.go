@@ -12,7 +12,7 @@ import (
 	"signalbox/store"
 )
 
-// bulkTasksQuery adds the conditions of a bulk retry's filter, apart from the ids of tasks.
+// bulkTasksQuery adds the conditions of a bulk retry's filter, apart from its words and the ids of tasks.
 func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 	q := store.Where{}
 	task.MatchTasks(&q, projectNo, task.Filter{State: f.State, Queue: f.Queue, Name: f.Name, Since: f.Since, Until: f.Until,
@@ -42,8 +42,18 @@ func bulkRetryCandidates(tx store.Reader, projectNo int64, f Filter, after uuid.
 		return nil, next, err
 	}
 	text, args := bulkCandidatesQuery(projectNo, f, after, next)
-	if list, err = bulkTasks(tx, text, append(args, limit)...); len(list) == limit {
-		next = list[limit-1].ID
+	found, err := bulkTasks(tx, text, append(args, limit)...)
+	if len(found) == limit {
+		next = found[limit-1].ID
+	}
+	for _, t := range found {
+		matches, err := task.HasWords(tx, projectNo, t.ID, f.Words)
+		if err != nil {
+			return nil, next, err
+		}
+		if matches {
+			list = append(list, t)
+		}
 	}
 	return list, next, err
 }
@@ -62,7 +72,10 @@ func bulkRetryMatches(tx store.Reader, projectNo int64, f Filter, id uuid.UUID) 
 	q := bulkTasksQuery(projectNo, f)
 	q.And("t.id = ?", id)
 	err = tx.QueryRow(q.Text(`SELECT count(*) FROM tasks t`), q.Args...).Scan(&matches)
-	return matches, err
+	if err != nil || !matches {
+		return false, err
+	}
+	return task.HasWords(tx, projectNo, id, f.Words)
 }
 
 // WitnessOf finds the agent that last told of a task; the nil UUID when all that did are revoked.

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/task/words"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/rawjson"
@@ -33,6 +34,7 @@ type Filter struct {
 	Priority   string
 	Search     string    // part of the name or of the task id
 	Containing string    // part of the arguments or of the result
+	Words      string    // see task.Filter
 	Failure    uuid.UUID // a group of failures
 	Since      time.Time // first heard of at or after
 	Until      time.Time // first heard of before; in a request the zero time is the moment of the start
@@ -159,7 +161,8 @@ func (r *Request) filter(v rawjson.Value) error {
 	for key, m := range v.EachMember() {
 		name := string(key)
 		into, known := map[string]*string{"engine": &f.Engine, "state": &state, "status": &status, "queue": &f.Queue, "name": &f.Name,
-			"worker": &f.Worker, "priority": &f.Priority, "search": &f.Search, "containing": &f.Containing, "failure": &failure}[name]
+			"worker": &f.Worker, "priority": &f.Priority, "search": &f.Search, "containing": &f.Containing, "failure": &failure,
+			"words": &f.Words}[name]
 		times, isTime := map[string]*time.Time{"since": &f.Since, "until": &f.Until, "updated_before": &f.UpdatedBefore}[name]
 		switch {
 		case name != "task_ids" && !known && !isTime:
@@ -194,7 +197,7 @@ func (r *Request) filter(v rawjson.Value) error {
 	slices.Sort(r.RejectedKeys)
 	if !some {
 		return fault.Field("filter", "must hold at least one of task_ids, engine, state, status, queue, name, since, until, "+
-			"worker, priority, search, containing, failure")
+			"worker, priority, search, containing, words, failure")
 	}
 	return f.settle(state, status, failure)
 }
@@ -208,6 +211,9 @@ func (f *Filter) settle(state, status, failure string) (err error) {
 	}
 	if f.Priority != "" && !slices.Contains(task.Priorities(), f.Priority) {
 		return fault.Field("filter.priority", "must be one of %v", task.Priorities())
+	}
+	if f.Words != "" && len(words.Parse(f.Words)) == 0 {
+		return fault.Field("filter.words", "must contain a letter or a digit")
 	}
 	if state != "" && status != "" && state != status {
 		return fault.Field("filter.status", "is another word for state and must agree with it")
@@ -279,6 +285,7 @@ func (f *Filter) appendFilter(dst []byte, ids bool) []byte {
 	}
 	instant(`"until":`, f.Until)
 	instant(`"updated_before":`, f.UpdatedBefore)
+	text(`"words":`, f.Words)
 	text(`"worker":`, f.Worker)
 	if dst[len(dst)-1] == ',' {
 		dst = dst[:len(dst)-1]

@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task/words"
 	"signalbox/store"
 )
 
@@ -123,4 +124,14 @@ func (s *taskSearch) readMatches(q store.Where) error {
 		return err
 	}
 	return s.read(tasksNumbered(numbers))
+}
+
+// HasWords reports whether a task passes a Filter's Words, which MatchTasks leaves out.
+func HasWords(tx store.Reader, projectNo int64, id uuid.UUID, search string) (bool, error) {
+	if search == "" {
+		return true, nil
+	}
+	var t taskText
+	err := tx.QueryRow(`SELECT `+sqlTaskText+` FROM tasks t WHERE t.project_no = ? AND t.id = ?`, projectNo, id).Scan(t.columns()...)
+	return err == nil && words.Parse(search).Matches(t.appendWords(nil)), err
 }

@@ -51,7 +51,7 @@ function expectPing() {
 
 async function connect() {
   if (!liveSwitch) return;
-  if (tab.signalboxPaused) return stop('paused');
+  if (tab.signalboxPaused || $('#scan[data-costly]')) return stop('paused');
   if (document.hidden) return stop('connecting');
   disconnect();
   expectPing();
