@@ -311,3 +311,25 @@ func TestLargeTasksEndASegmentSooner(t *testing.T) {
 	g.want("indexed", fmt.Sprint(g.index()), "4")
 	g.want("found", fmt.Sprint(g.totals(task.Filter{Words: "end"}, agent.Page{})), "map[success:5]")
 }
+
+func TestTheIndexMissesNoChange(t *testing.T) {
+	g := newIngestRig(t)
+	g.store(g.smallTasks(32, time.Second), 100)
+	found := func(word string) string {
+		return fmt.Sprint(len(g.firstPage(task.Filter{Words: word}, agent.Page{Limit: 5})))
+	}
+	writes := 0
+	testkit.Must(g.indexBy(interrupted{g.db, func() error {
+		writes++
+		g.exec(`UPDATE tasks SET result = json_quote(?) WHERE task_no = 1`, fmt.Sprint("write", writes))
+		return nil
+	}}, 32))
+	g.want("changed while its segment was built", found("write2"), "1")
+	g.want("indexed in the next round", fmt.Sprint(testkit.Must(g.indexBy(g.db, 32))), "32")
+
+	g.clock.Step(-time.Hour)
+	g.router = testkit.Must(task.NewRouter(g.db, g.cmds, g.hub, task.RouterOptions{Clock: g.clock, Observer: g.seen, Backlog: g.backlog}))
+	g.one(batch(t, event("task.received", "new", -time.Hour, `{"args":["early"]}`)))
+	g.want("added after a restart with the clock set back", found("early"), "1")
+	g.want("indexed as two segments", fmt.Sprint(testkit.Must(g.indexBy(g.db, 32))), "33")
+}
