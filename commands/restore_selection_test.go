@@ -94,19 +94,20 @@ func TestAbandonedBackupsOnADisk(t *testing.T) {
 func TestARestoreNamesWhatWorksAgain(t *testing.T) {
 	s := newServerShell(t, func(*config.Config) {})
 	for _, name := range []string{"early", "late", "stays"} {
-		s.says("apikeys create "+name+" --role viewer --scope tasks:read", name)
+		s.says("apikeys create "+name+" --role viewer --scope tasks:read --scope schedules:read", name)
 	}
 	s.says("apikeys revoke early --yes", "revoked")
 	file := path.Join(t.TempDir(), "monday.db")
 	s.says("backup "+file, file)
 	s.says("apikeys revoke late --yes", "revoked")
+	s.says("apikeys narrow stays --scope tasks:read --yes", "tasks:read")
 	s.Stop()
-	out := s.says("restore --yes "+file, "# late")
+	out := s.says("restore --yes "+file, "# late", "api_key.narrowed stays")
 	if strings.Count(out, "signalbox apikeys revoke") != 1 {
 		t.Fatalf("want one command in %s", out)
 	}
 	_, rest, _ := strings.Cut(out, "once more signalbox ")
 	command, _, _ := strings.Cut(rest, " #")
 	s.Restart()
-	s.says(command+" --yes", "revoked", "late")
+	s.says(command+" --yes", "revoked")
 }

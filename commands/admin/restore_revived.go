@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"time"
 
 	"signalbox/appliance/ops/recovery"
 	"signalbox/commands/cli"
@@ -28,5 +29,12 @@ func sayRevived(ctx context.Context, o *cli.Options, r store.Restored) {
 	}
 	for _, one := range revived {
 		o.Out.Say("  signalbox %s %s   # %s", revokeCommands[one.Kind], one.ID, cli.OneLine(one.Name))
+	}
+	undone, err := recovery.UndoneBy(ctx, r)
+	if err != nil {
+		o.Out.Say("other changes of access are undone too, and cannot be listed: %v", err)
+	}
+	for _, c := range undone {
+		o.Out.Say("also undone, so repeat it if it is still wanted: %s %s (%s)", c.Action, cli.OneLine(c.Target), c.At.UTC().Format(time.RFC3339))
 	}
 }

@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -60,4 +61,35 @@ func readRevocable(ctx context.Context, path, test string) (all []Revived, err e
 		return nil
 	})
 	return all, err
+}
+
+// AccessChange is an audited act that may have taken a permission away, or replaced a credential.
+type AccessChange struct {
+	At             time.Time
+	Action, Target string
+}
+
+// accessActions leaves out those whose effect RevivedBy finds.
+const accessActions = `'api_key.narrowed', 'membership.revoked', 'membership.updated', 'person.role.changed', 'person.password.set',
+	'person.sso.unlinked', 'person.two_factor.enabled', 'room_agent.rotated', 'room_agent.deleted', 'room_grant.revoked',
+	'room.agent_removed', 'room.person_removed', 'notification.channel.deleted', 'mention_channel.deleted'`
+
+// UndoneBy lists the changes of access in the replaced database that are later than the restored one's audit log.
+func UndoneBy(ctx context.Context, r store.Restored) (changes []AccessChange, err error) {
+	var last int64
+	err = store.ReadCopy(ctx, r.Path, func(tx store.Reader) error {
+		return tx.QueryRow(`SELECT coalesce(max(occurred_at), 0) FROM audit_log`).Scan(&last)
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = store.ReadCopy(ctx, r.Kept, func(tx store.Reader) (err error) {
+		changes, err = store.All(tx, func(row *store.Row) (c AccessChange, err error) {
+			err = row.Scan(&c.At, &c.Action, &c.Target)
+			return c, err
+		}, `SELECT occurred_at, action, coalesce(metadata ->> 'name', target_id, '') FROM audit_log
+			WHERE occurred_at > ? AND outcome = 'allow' AND action IN (`+accessActions+`) ORDER BY audit_no`, last)
+		return err
+	})
+	return changes, err
 }
