@@ -146,3 +146,15 @@ func TestCredentialsAndGroupsWithLeftoversAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestADroppedPreviousSecretIsReported(t *testing.T) {
+	first, second := strings.Repeat("hush", 8), strings.Repeat("mute", 8)
+	for list, warnings := range map[string]int{second: 1, second + "," + first: 0} {
+		l := newLoader([]string{"SIGNALBOX_PREVIOUS_SECRETS=" + first})
+		l.applyEnv(nil)
+		l.applyFlags(map[string]string{"secret.previous_secrets_file": write(t, "previous.keys", list)})
+		if len(l.warnings) != warnings || strings.Contains(fmt.Sprint(l.warnings), "hush") {
+			t.Errorf("want %d warnings without a secret, got %v", warnings, l.warnings)
+		}
+	}
+}

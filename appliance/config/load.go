@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/kit/input"
@@ -117,6 +118,7 @@ func (l *loader) addFindings(problems []Problem, warnings []Warning) {
 // assign lays a value over the present one. Two variables that name the same key and differ are worth a warning.
 func (l *loader) assign(b *binding, org Origin, set func() error) {
 	before, prior := b.plain(), l.origins.Of(b.Path)
+	previousSecrets := slices.Clone(l.cfg.Secret.PreviousSecrets)
 	if err := set(); err != nil {
 		l.unread[b.Path] = true
 		l.problem(b.Path, org.String(), "%s", err)
@@ -125,7 +127,21 @@ func (l *loader) assign(b *binding, org Origin, set func() error) {
 	if prior.Kind == FromEnv && org.Kind == FromEnv && before != b.plain() {
 		l.warn(b.Path, "%s wins over %s, and they differ", org.Name, prior.Name)
 	}
+	// A recovery writes them into the configuration file, where whoever rotates next does not expect them.
+	if dropsSecret(previousSecrets, l.cfg.Secret.PreviousSecrets) {
+		l.warn(b.Path, "%s replaces the list of %s and lacks a secret from it; tokens and API keys made under that one are refused "+
+			"until you add it", org.Name, prior)
+	}
 	l.origins.byPath[b.Path] = org
+}
+
+func dropsSecret(before, after []Secret) bool {
+	for _, old := range before {
+		if !slices.ContainsFunc(after, func(s Secret) bool { return s.Reveal() == old.Reveal() }) {
+			return true
+		}
+	}
+	return false
 }
 
 // variable returns the value of the variable name for b; for a secret, name with _FILE may name a file instead.

@@ -93,6 +93,7 @@ func showSecret(o *cli.Options, s shape.MasterSecret, ifMatches string) error {
 		if len(s.Lost) == 0 {
 			return nil
 		}
+		o.Out.Say("if you still have an earlier master secret, add it to secret.previous_secrets before you replace anything")
 		return o.Out.Table([]string{"LOST", "PROJECT", "NAME", "WHAT TO DO"}, lostRows(s))
 	})
 }
