@@ -51,8 +51,7 @@ func (p *collector) checkSilentChanges(ctx context.Context, f *Facts) (*pb.Error
 		next = "the copy has changed too and is being scrubbed; repair it if it is corrupt " + term.Repair + ", then try again"
 		err = p.o.Suspect(ctx, f.Target.Ref, target.GetResourceId(), nil)
 	case !filled: // a copy that rsync has made may have been corrupt for years
-		next = "no checksum says which is right, so open both: if the source's is, delete the file at the copy; if not, get it back with " +
-			"`signalbox versions restore PATH`"
+		next = "no checksum says which is right, so open both: if the source's is, delete the file at the copy; if not, restore it from the copy"
 	case f.Source.Has(archive.CapAccept):
 		err = p.o.Suspect(ctx, f.Source.Ref, source.GetResourceId(), files)
 	default:
