@@ -19,6 +19,7 @@ const (
 	restTime = time.Minute
 	// maxStrikes is how often in a row hashing may be overtaken by writes. Once is an edit.
 	maxStrikes    = 2
+	maxStates     = 8
 	maxWatched    = 1000
 	keepsChanging = folder.NoteBusy + " it keeps changing, and is copied after a minute without changes, or captured after 10 minutes"
 )
@@ -33,8 +34,9 @@ type unrest struct {
 }
 
 type folderUnrest struct {
-	hashed   [sha256.Size]byte // the state that the last pass has read, as snapshot.written names it
-	hashedAt time.Time         // zero: no pass has ended since the last look
+	// states are the latest that were read or got a strike, as snapshot.written names them. Several readers may be overtaken by one edit.
+	states   [][sha256.Size]byte
+	hashedAt time.Time // zero: no pass has ended since the last look
 	strikes  int
 	written  map[string]bool      // the paths that the last strike found unhashed
 	aside    map[string]lastWrite // by path
@@ -63,7 +65,20 @@ func (u *unrest) passEnded(s *snapshot, now time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	f := u.folder(s.res.id)
-	f.hashed, f.hashedAt = written, now
+	f.hashedAt = now
+	f.addState(written)
+}
+
+// addState reports whether the state is new.
+func (f *folderUnrest) addState(state [sha256.Size]byte) bool {
+	if slices.Contains(f.states, state) {
+		return false
+	}
+	if len(f.states) == maxStates {
+		f.states = f.states[1:]
+	}
+	f.states = append(f.states, state)
+	return true
 }
 
 // settle is given each look at a folder, with its unhashed files. If writes have overtaken the last passes, it takes the files
@@ -78,7 +93,10 @@ func (u *unrest) settle(s *snapshot, missing []int, now time.Time) bool {
 	case len(missing) == 0 && len(f.aside) == 0:
 		delete(u.of, s.res.id)
 		return false
-	case len(missing) == 0 || f.hashedAt.IsZero() || f.hashed == s.written():
+	case len(missing) == 0 || f.hashedAt.IsZero():
+		return false
+	}
+	if !f.addState(s.written()) {
 		return false
 	}
 	if now.Sub(f.hashedAt) > restTime {

@@ -57,3 +57,24 @@ func TestRestoredFilesAreTakenBack(t *testing.T) {
 		t.Errorf("%d files, want %d", files, len(names))
 	}
 }
+
+func TestOneEditUnderTwoReadersSetsNothingAside(t *testing.T) {
+	t.Parallel()
+	d := setup(t, nil)
+	write(t, d.root+"/t/photo", []byte("before"))
+	var readers []*snapshot
+	for range maxStrikes {
+		s, err := d.current(t.Context(), treeID("main", "t"), true)
+		must(t, err)
+		readers = append(readers, s)
+	}
+	write(t, d.root+"/t/photo", []byte("after"))
+	for _, s := range readers {
+		if d.complete(t.Context(), s, backend.TreeOptions{}) == nil {
+			t.Fatal("the reader has missed the edit")
+		}
+		if r := d.only(t); r.UncarriedCount != 0 {
+			t.Fatalf("the file is set aside: %v", r)
+		}
+	}
+}
