@@ -64,7 +64,7 @@ func TestRestorePrefersACurrentCopyWithModes(t *testing.T) {
 	r := newDrawerRig(t, beneathtest.ExFAT)
 	r.from.Stop()
 	r.usb.Stop()
-	r.holders = nil // over a shared directory, its copy would be hard links
+	r.holders = nil               // over a shared directory, its copy would be hard links
 	ext4 := r.holder("zeta", nil) // sorts after usb
 	r.holders = append(r.holders, r.from, r.usb)
 	ext4.Options.Dialer = mounting{ext4.Options.Dialer}
@@ -100,7 +100,6 @@ func TestRestorePrefersACurrentCopyWithModes(t *testing.T) {
 	comesFrom("photos/b.jpg", "zeta")
 
 	r.must(os.RemoveAll(r.from.at("photos")))
-	r.from.put("other/file", "the disk is still there")
 	var plan shape.SourceRestore
 	r.Do("POST", keepPolicy+"/restore", map[string]any{}, 200, &plan)
 	if len(plan.Batches) != 1 || plan.Batches[0].From.Name != "zeta" {

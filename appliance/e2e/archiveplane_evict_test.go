@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,10 +17,19 @@ import (
 func trash(t *testing.T, m *machine) map[string]string {
 	t.Helper()
 	dir := m.Path("content", ".archive-control/trash")
-	if _, err := os.Stat(dir); os.IsNotExist(err) {
-		return nil
+	for {
+		if _, err := os.Stat(dir); os.IsNotExist(err) {
+			return nil
+		}
+		files, err := readListing(dir)
+		if gone, ok := errors.AsType[*fs.PathError](err); ok {
+			if _, err := os.Lstat(gone.Path); os.IsNotExist(err) {
+				continue // a purge is at work
+			}
+		}
+		must(t, err)
+		return files
 	}
-	return listing(t, dir)
 }
 
 // evict is what is asked for to give up what a job has copied from nas to vault.

@@ -25,6 +25,12 @@ func noise(seed uint64, n int) []byte {
 // listing describes every file below a directory that is no control directory of the product: name, size and content.
 func listing(t *testing.T, dir string) map[string]string {
 	t.Helper()
+	files, err := readListing(dir)
+	must(t, err)
+	return files
+}
+
+func readListing(dir string) (map[string]string, error) {
 	out := map[string]string{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -41,10 +47,7 @@ func listing(t *testing.T, dir string) map[string]string {
 		out[filepath.ToSlash(name)] = string(content)
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
+	return out, err
 }
 
 // sameListing compares two listings.
