@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"io/fs"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -144,7 +145,24 @@ func (r *Root) removeDir(ctx context.Context, name string, depth int) error {
 	if err != nil {
 		return ignoreNotFound(err)
 	}
-	return ignoreNotFound(r.Rmdir(name))
+	return r.removeEmptied(ctx, name)
+}
+
+// removeEmptied removes a directory whose names were all unlinked, and keeps trying for about four seconds while it is not empty.
+// FUSE and network file systems keep an unlinked file until they learn of its last close, which can be after close has returned.
+func (r *Root) removeEmptied(ctx context.Context, name string) error {
+	const longestPause = 3 * time.Second
+	for pause := time.Millisecond; ; pause *= 2 {
+		err := r.Rmdir(name)
+		if CodeOf(err) != PathConflict || pause > longestPause {
+			return ignoreNotFound(err)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 func ignoreNotFound(err error) error {

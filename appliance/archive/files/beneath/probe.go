@@ -75,6 +75,9 @@ func (r *Root) probe(ctx context.Context) (m *Measured, err error) {
 	}
 	defer func() {
 		clean := r.RemoveAll(context.WithoutCancel(ctx), dir)
+		if CodeOf(clean) == PathConflict {
+			return // another program has one of the files open; a later probe removes the directory
+		}
 		if clean == nil && len(made) > 0 {
 			if e := r.Rmdir(ControlDir); CodeOf(e) != PathConflict { // somebody else may use it by now
 				clean = ignoreNotFound(e)
