@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -51,6 +52,18 @@ func TestListsSearchTheWholeHistory(t *testing.T) {
 	if strings.Count(early, "app.rare") != 3 || strings.Count(late, "app.rare") != 1 || strings.Contains(late, "NAME") {
 		t.Errorf("hits were not printed as they came:\n%s", &screen)
 	}
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	pipe := &interruptingPipe{interrupt: interrupt}
+	stdio.Out, stdio.IsTerminal = pipe, false
+	Execute(ctx, strings.Fields("tasks list --search rare"), stdio, cli.Assets{})
+	if strings.Count(pipe.text, "app.rare") != 3 {
+		t.Errorf("a pipe did not get the early hits first:\n%s", pipe.text)
+	}
+	events, _ := run(false, "events list --kind task.revoked")
+	if strings.Count(events, "OCCURRED") != 1 {
+		t.Errorf("want one header:\n%s", events)
+	}
 	const oldest = "00000000-0000-4000-8000-00000000cafe"
 	for _, terminal := range []bool{false, true} { // the first answer is empty
 		out, talk := run(terminal, "tasks list --search "+oldest)
@@ -58,4 +71,16 @@ func TestListsSearchTheWholeHistory(t *testing.T) {
 			t.Errorf("terminal %v: %s%s", terminal, out, talk)
 		}
 	}
+}
+
+// interruptingPipe stops a command at its first output.
+type interruptingPipe struct {
+	text      string
+	interrupt func()
+}
+
+func (p *interruptingPipe) Write(b []byte) (int, error) {
+	p.text += string(b)
+	p.interrupt()
+	return len(b), nil
 }

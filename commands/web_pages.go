@@ -40,7 +40,7 @@ func webPages() []webPage {
 		{"failures list", "failures?state=any", nil, []webFilter{state, since, same("engine"), {"name", "task_name", nil}}},
 		{"failures show", "failures", idInProject("failure"), nil},
 		{"tasks list", "tasks", nil, []webFilter{state, since, webTime("until"), same("name"), same("search"), same("containing"),
-			same("words"), same("sort"), same("queue"),
+			same("words"), same("time"), same("sort"), same("queue"),
 			same("worker"), same("priority"), {"failure", "failure", idInProject("failure")}}},
 		{"tasks show, tasks tree, tasks explain", "tasks", webTask, nil},
 		{"events list, events tail", "tasks#events", webTaskOfEvents, []webFilter{{flag: "task-id"}, {flag: "engine"}}},

@@ -19,7 +19,7 @@ type Listing[T any] struct {
 	Header  []string
 	Row     func(T) []string
 	Show    func([]T) error // in place of Header and Row, for a table that is shared or has remarks
-	// Incremental prints rows at a terminal as SearchPages finds them, so they must need nothing that Fetch does afterwards.
+	// Incremental prints rows as SearchPages finds them, so they must need nothing that Fetch does afterwards.
 	Incremental bool
 }
 
@@ -35,7 +35,7 @@ func RunList[T any](o *Options, l Listing[T]) func(*cobra.Command, []string) err
 			}
 		}
 		table := growingTable[T]{listing: l, options: o}
-		if l.Incremental && o.Stdio.IsTerminal && !o.JSON {
+		if l.Incremental && !o.JSON {
 			l.Filters.table = &table
 		}
 		p, err := l.Fetch(cmd, args)

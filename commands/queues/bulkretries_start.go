@@ -19,7 +19,7 @@ import (
 type bulkFilter struct {
 	engine, state, queue, name, since, until string
 	worker, search, priority, failure        string
-	containing, words                        string
+	containing, words, time                  string
 	taskIDs                                  []string
 }
 
@@ -38,6 +38,7 @@ func (f *bulkFilter) add(cmd *cobra.Command) {
 	fs.StringVar(&f.since, "since", "", "only tasks first seen since: an age (90s, 15m, 2h, 7d) or an ISO 8601 time (UTC without an offset)")
 	fs.StringVar(&f.until, "until", "", "only tasks first seen before this; same format as --since (default: now)")
 	fs.StringArrayVar(&f.taskIDs, "task-id", nil, "only the task with this full id, or ENGINE:TASK_ID; repeat for more")
+	addTimeFlag(cmd, &f.time)
 	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id", "worker", "search", "containing",
 		"words", "priority", "failure")
 }
@@ -47,6 +48,7 @@ func (f *bulkFilter) body(now time.Time) (shape.BulkRetryFilter, error) {
 	until, badUntil := cli.TimeBound("--until", f.until, now)
 	engine, ids, badIDs := bareTaskIDs(f.engine, f.taskIDs)
 	return shape.BulkRetryFilter{TaskIDs: ids, Worker: f.worker, Search: f.search, Containing: f.containing, Words: f.words, Priority: f.priority,
+		Time: f.time,
 		RetryFilter: shape.RetryFilter{Engine: engine, State: f.state, Queue: f.queue, Name: f.name,
 			Since: shape.Timestamp(since), Until: shape.Timestamp(until)}}, cmp.Or(badSince, badUntil, badIDs)
 }

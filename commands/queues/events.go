@@ -62,7 +62,8 @@ func newEventsListCommand(opts *cli.Options) *cobra.Command {
 				return cli.SearchPages[shape.Event](cmd.Context(), opts, s, s.Path("events"), query, &f.Filters)
 			},
 			Incremental: true,
-			Show:        func(rows []shape.Event) error { return eventTable(opts, rows) },
+			Header:      eventHeader,
+			Row:         func(e shape.Event) []string { return eventRow(opts, e) },
 		}),
 	}
 	f.add(cmd, opts)
@@ -73,12 +74,18 @@ func newEventsListCommand(opts *cli.Options) *cobra.Command {
 	return cmd
 }
 
+var eventHeader = []string{"OCCURRED", "KIND", "ENGINE", "TASK", "DATA"}
+
+func eventRow(o *cli.Options, e shape.Event) []string {
+	return []string{o.Out.When(&e.OccurredAt), e.Kind, e.Engine, cli.Dash(e.TaskID), truncate.FitRunes(string(e.Payload), 100)}
+}
+
 func eventTable(o *cli.Options, rows []shape.Event) error {
 	table := make([][]string, 0, len(rows))
 	for _, r := range rows {
-		table = append(table, []string{o.Out.When(&r.OccurredAt), r.Kind, r.Engine, cli.Dash(r.TaskID), truncate.FitRunes(string(r.Payload), 100)})
+		table = append(table, eventRow(o, r))
 	}
-	return o.Out.Table([]string{"OCCURRED", "KIND", "ENGINE", "TASK", "DATA"}, table)
+	return o.Out.Table(eventHeader, table)
 }
 
 func newEventsTailCommand(opts *cli.Options) *cobra.Command {

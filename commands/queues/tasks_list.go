@@ -38,6 +38,12 @@ func (f *taskFilters) add(cmd *cobra.Command) {
 	fs.StringVar(&f.text.Priority, "priority", "", "only this priority: critical, high, normal, low")
 	fs.StringVar(&f.group, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
 	fs.StringVar(&f.until, "until", "", "only older than this; same format as --since")
+	addTimeFlag(cmd, &f.text.Time)
+}
+
+func addTimeFlag(cmd *cobra.Command, into *string) {
+	cmd.Flags().Var(&cli.OneOf{Into: into, Words: []string{task.TimeSeen, task.TimeFinished}}, "time",
+		"what --since and --until apply to: seen (default), or finished for tasks that succeeded or failed")
 }
 
 func (f *taskFilters) addSort(cmd *cobra.Command) {

@@ -19,6 +19,9 @@ const listChunk = 50
 // partialStretches is how many stretches without a full page a request with partial=true waits for.
 const partialStretches = 6
 
+// longStretches replaces it where a step costs more than a request: a model's turn, or a ranking that shows no rows until it ends.
+const longStretches = 100
+
 // newerStretches is how many it waits for to count the rows above its pin, which may have been at the far end of a partial page.
 const newerStretches = 2 * partialStretches
 
@@ -89,6 +92,9 @@ func (l lister[R, T]) write(a *API, c *call, q shape.SearchQuery) error {
 	r, above := whole(), whole()
 	if q.Partial {
 		r.stretches, above.stretches = partialStretches, newerStretches
+		if c.isTool() {
+			r.stretches = longStretches
+		}
 	}
 	first := page
 	first.Limit = min(page.Limit, listChunk)

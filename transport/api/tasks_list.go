@@ -1,10 +1,6 @@
 package api
 
 import (
-	"bytes"
-	"cmp"
-	"slices"
-
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/optional"
@@ -14,9 +10,14 @@ import (
 // exportRanks is how many of the slowest tasks one pass over the time range finds for an export.
 const exportRanks = 50000
 
+// rangeStretches replaces partialStretches for the totals of a period. They scan the segments at both of its ends, besides the tail
+// and any stale ones, and should be exact all the same.
+const rangeStretches = 3 * partialStretches
+
 func (c *call) taskFilter(q shape.TaskFilter) task.Filter {
 	return task.Filter{State: q.State, Priority: q.Priority, Name: q.Name, Search: q.Search, Containing: q.Containing, Queue: q.Queue,
-		Words: q.Words, Worker: q.Worker, Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID(), MaskedBy: c.redactor()}
+		Words: q.Words, Worker: q.Worker, Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID(), MaskedBy: c.redactor(),
+		Finished: q.Time == task.TimeFinished}
 }
 
 func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[shape.Task], err error) {
@@ -64,22 +65,39 @@ func serveTasks[R, T any](a *API, c *call, q shape.TasksQuery, form *exportSpec,
 	if q.Sort != "slowest" {
 		return newest(c, f).writeOrExport(a, c, q, form)
 	}
-	batch := a.pageOf(q.PageQuery).Limit
-	if form != nil {
-		batch = exportRanks
+	scan := ranking{size: exportRanks}
+	if form == nil {
+		var err error
+		if scan, err = resumeRanking(q.Cursor, a.pageOf(q.PageQuery).Limit); err != nil {
+			return err
+		}
+	}
+	r := whole()
+	if q.Partial {
+		r.stretches = longStretches
 	}
 	// A page is read in chunks, and all of them come from one pass over the time range.
-	var ranks []task.Rank
-	more := true
+	if err := a.rank(c, f, &scan, r); err != nil {
+		return err
+	}
+	if !scan.reached.IsZero() { // any older task may be the slowest, so no row is certain yet
+		c.respond(shape.Page[T]{Items: []T{}, NextCursor: new(scan.cursor()), SearchedBackTo: maybe(&scan.reached.At)})
+		return nil
+	}
+	q.Limit = scan.size
+	ranks := scan.top
 	return lister[rankedTask[T], T]{
 		read: func(p agent.Page) (rows []rankedTask[T], err error) {
 			for after := task.RankAt(p.After); len(rows) < p.Limit; after, ranks = ranks[0], ranks[1:] {
-				if len(ranks) == 0 && more {
-					ranks, err = a.slowest(c, f, after, batch)
-					more = len(ranks) == batch
+				if len(ranks) == 0 && len(scan.top) == scan.size {
+					scan = ranking{size: scan.size, after: after}
+					if err := a.rank(c, f, &scan, whole()); err != nil {
+						return nil, err
+					}
+					ranks = scan.top
 				}
 				if len(ranks) == 0 {
-					return rows, err
+					return rows, nil
 				}
 				one := newest(c, task.Filter{ID: ranks[0].ID})
 				found, err := one.search(agent.Page{Limit: 1})
@@ -104,32 +122,13 @@ func (l lister[R, T]) writeOrExport(a *API, c *call, q shape.TasksQuery, form *e
 	return l.write(a, c, q.SearchQuery)
 }
 
-// slowest goes through all stretches of the filter's time range and keeps the n slowest tasks behind a rank.
-func (a *API) slowest(c *call, f task.Filter, after task.Rank, n int) (top []task.Rank, err error) {
-	for page := (agent.Page{Limit: n, Among: a.opts.Stretch}); ; {
-		s, err := a.Records.SlowestTasks(c.Context(), c.project.No, f, after, page)
-		if err != nil {
-			return nil, err
-		}
-		top, page.After = append(top, s.Rows...), s.Reached
-		if len(top) >= 2*n || s.Reached.IsZero() {
-			slices.SortFunc(top, func(x, y task.Rank) int {
-				return cmp.Or(cmp.Compare(y.RuntimeMS, x.RuntimeMS), bytes.Compare(y.ID[:], x.ID[:]))
-			})
-			top = top[:min(n, len(top))]
-			if len(top) == n { // the remaining tasks are older, so they lose a tie
-				f.MinRuntimeMS = top[n-1].RuntimeMS + 1
-			}
-		}
-		if s.Reached.IsZero() {
-			return top, nil
-		}
-	}
-}
-
 func (a *API) countTasks(c *call, q shape.TaskCountsQuery) (shape.TaskCounts, error) {
 	out := shape.TaskCounts{States: map[string]int64{}}
 	page := agent.Page{Among: a.opts.Stretch, After: decodeCursor(q.Cursor)}
+	most := partialStretches
+	if q.Until != "" || q.Time == task.TimeFinished {
+		most = rangeStretches
+	}
 	for stretches := 1; ; stretches++ {
 		s, err := a.Records.CountTasks(c.Context(), c.project.No, c.taskFilter(q.TaskFilter), page)
 		if err != nil {
@@ -145,7 +144,7 @@ func (a *API) countTasks(c *call, q shape.TaskCountsQuery) (shape.TaskCounts, er
 		if page.After = s.Reached; s.Reached.IsZero() {
 			return out, nil
 		}
-		if q.Partial && stretches == partialStretches {
+		if q.Partial && stretches == most {
 			out.SearchedBackTo, out.NextCursor = maybe(&s.Reached.At), optional.Of(encodeCursor(s.Reached))
 			return out, nil
 		}

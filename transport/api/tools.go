@@ -37,7 +37,7 @@ type toolKind struct {
 	name      string // "" if it is the tool's only one
 	list, get string // the operations without and with an id; one may be ""
 	filters   string // the query parameters that become arguments, separated by spaces
-	flag      string // a query parameter that the list is always given
+	flags     string // the query parameters that the list is always given
 }
 
 // Tools returns the read-only tools.

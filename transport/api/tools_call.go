@@ -54,6 +54,11 @@ func (t Tool) Call(ctx context.Context, who access.Principal, args json.RawMessa
 	if who.Kind == access.KindRoomAgent && fault.Is(err, fault.Forbidden) { // the routes speak of roles and scopes
 		err = grant.ErrMissing
 	}
+	var page shape.Page[struct{}]
+	if json.Unmarshal(out.Result, &page) == nil && page.SearchedBackTo != nil {
+		out.Cut = append(out.Cut, "The search is incomplete: it stopped at searched_back_to. Repeat the call with next_cursor to continue, "+
+			"or narrow it with words, since or until.")
+	}
 	return out, err
 }
 
@@ -128,8 +133,10 @@ func (t Tool) parse(args json.RawMessage) (q toolRequest, err error) {
 	if q.route.where == inProject {
 		q.project = take("project")
 	}
-	if k.flag != "" && q.id == "" {
-		q.query.Set(k.flag, "true")
+	if q.id == "" {
+		for flag := range strings.FieldsSeq(k.flags) {
+			q.query.Set(flag, "true")
+		}
 	}
 	return q, nil
 }
@@ -184,6 +191,8 @@ func (a *API) readBounded(ctx context.Context, q toolRequest) (out ToolResult, e
 }
 
 type redactorKey struct{}
+
+func (c *call) isTool() bool { return c.Context().Value(redactorKey{}) != nil }
 
 // redactor returns what will mask the response; nil unless the caller is a tool.
 func (c *call) redactor() *redact.Redactor {

@@ -21,18 +21,18 @@ func toolTable() []Tool {
 			"Kind attempts with a task's id shows its attempts, retries and failure group. Kind command lists or gets what was sent " +
 			"to workers, such as retries and cancels.",
 		kinds: []toolKind{
-			{name: "task", list: "listTasks", get: "findTask", flag: "brief",
-				filters: "state name words search containing queue worker since until failure sort"},
+			{name: "task", list: "listTasks", get: "findTask", flags: "brief partial",
+				filters: "state name words search containing queue worker since until time failure sort"},
 			{name: "attempts", get: "getTaskRelated"},
 			{name: "command", list: "listCommands", get: "getCommand", filters: "status action"}},
 	}, {
 		Name:        "read_workers",
 		Description: "List a project's workers with their state and queues, those online first. With id, get one in detail.",
-		kinds:       []toolKind{{list: "listWorkers", get: "getWorker", flag: "paged", filters: "state queue search"}},
+		kinds:       []toolKind{{list: "listWorkers", get: "getWorker", flags: "paged", filters: "state queue search"}},
 	}, {
 		Name:        "read_queues",
 		Description: "List a project's queues, with the number of waiting tasks where that is known.",
-		kinds:       []toolKind{{list: "listQueues", flag: "paged", filters: "search"}},
+		kinds:       []toolKind{{list: "listQueues", flags: "paged", filters: "search"}},
 	}, {
 		Name: "read_schedules",
 		Description: "List a project's schedules by name, or with kind scheduled_run their runs, newest first. With id, get one. " +

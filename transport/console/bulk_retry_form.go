@@ -94,6 +94,7 @@ func (v *visit) bulkRetryFilter(chosen url.Values, counted time.Time) shape.Bulk
 	}
 	return shape.BulkRetryFilter{TaskIDs: v.Form["task"], UpdatedBefore: shape.At(counted), Worker: chosen.Get("worker"), Words: chosen.Get("words"),
 		Priority: chosen.Get("priority"), Search: chosen.Get("search"), Containing: chosen.Get("containing"), Failure: shape.UUID(chosen.Get("failure")),
+		Time: chosen.Get("time"),
 		RetryFilter: shape.RetryFilter{Engine: chosen.Get("engine"), State: chosen.Get("state"), Queue: chosen.Get("queue"),
 			Name: chosen.Get("name"), Since: at("since"), Until: at("until")}}
 }
@@ -203,6 +204,9 @@ func describeTaskFilter(value func(name string) string) string {
 		if s := value(part[0]); s != "" {
 			text += " " + part[1] + " " + clip(80, s)
 		}
+	}
+	if value("time") == task.TimeFinished {
+		text += ", by finish time"
 	}
 	return text
 }

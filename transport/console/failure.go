@@ -20,7 +20,8 @@ type failureView struct {
 	Slug      string
 	Problem   *exceptionView
 	LastDay   int64
-	Upgraded  bool // within that day, from a version without trends
+	DayFrom   string // when LastDay begins
+	Upgraded  bool   // within that day, from a version without trends
 	Spark     spark
 	Common    []failureTrait
 	Connected string // how the beginning relates to the agent's last start
@@ -73,6 +74,7 @@ func (view *failureView) describe(v *visit) error {
 		return err
 	}
 	view.Spark, view.Upgraded = failureSpark(hours.Groups[view.ID]), hours.CountedSince != nil
+	view.DayFrom = instant(hours.From).ISO
 	for _, n := range hours.Groups[view.ID] {
 		view.LastDay += n
 	}

@@ -27,6 +27,8 @@ func TestSearchSaysHowFarBackItWent(t *testing.T) {
 	if strings.Contains(scanning.html, `id="live"`) {
 		t.Error("a live page would repeat the scan")
 	}
+	v.get(tasksAt+"?queue=default&worker=web@vm").shows("All 14,997+", "Count all")
+	v.get(tasksAt+"?words=receipt").shows("All 15,000+", "Count all")
 	v.get(tasksAt + "?queue=default").shows("Next page").lacks("Searched back to")
 
 	v.get("/search?q=00000002-0000-4000-8000-00000000cafe").shows("1 result", "app.task2").lacks("searched back to")

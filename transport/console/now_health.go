@@ -1,6 +1,11 @@
 package console
 
-import "signalbox/transport/api/shape"
+import (
+	"time"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/transport/api/shape"
+)
 
 // projectHealth is the four figures of a project. One that the visitor may not read is zero.
 type projectHealth struct {
@@ -30,9 +35,11 @@ func (v *visit) projectHealth(p shape.ProjectSummary) projectHealth {
 		h.Queues.URL = url("queues")
 	}
 	if t := p.LastHour; t != nil {
-		h.Throughput = nowCard{ID: "tasks", Label: "Throughput", URL: query(url("tasks"), "since", "1h"), Value: count(t.Finished, "task"),
+		from := v.c.Clock.Now().Truncate(time.Minute).Add(time.Minute - time.Hour) // trends count whole minutes
+		finished := query(url("tasks"), "since", instant(from).ISO, "time", task.TimeFinished)
+		h.Throughput = nowCard{ID: "tasks", Label: "Throughput", URL: finished, Value: count(t.Finished, "task"),
 			Meaning: "in the last hour"}
-		h.FailureRate = nowCard{ID: "failed", Label: "Failure rate", URL: query(url("tasks"), "state", "failure", "since", "1h"),
+		h.FailureRate = nowCard{ID: "failed", Label: "Failure rate", URL: finished + "&state=failure",
 			Value: percentText(t.FailureRate()), Meaning: number(t.Failed) + " failed in the last hour"}
 		if t.Failed > 0 {
 			h.FailureRate.Tone = "bad"

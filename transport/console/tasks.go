@@ -28,7 +28,7 @@ func taskRoutes() []route {
 }
 
 // taskFilterNames are the same in the URL, in the API's query, in a bulk retry and on the command line.
-var taskFilterNames = []string{"state", "words", "search", "containing", "name", "queue", "worker", "priority", "failure", "since", "until"}
+var taskFilterNames = []string{"state", "words", "search", "containing", "name", "queue", "worker", "priority", "failure", "since", "until", "time"}
 
 type tasksView struct {
 	Filters  filters
@@ -201,7 +201,9 @@ func (v *visit) taskFilters() (filters, error) {
 	}
 	group := oneOf("failure", "Failure")
 	group.Options = append(group.Options, option{Value: v.value("failure"), Label: short(v.value("failure"))})
-	for _, rare := range []field{oneOf("until", "Before"), oneOf("priority", "Priority", task.Priorities()...), group} {
+	timeOf := field{Name: "time", Label: "Time", Kind: "select",
+		Options: []option{{Label: "First seen"}, {Value: task.TimeFinished, Label: "Finished"}}}
+	for _, rare := range []field{oneOf("until", "Before"), timeOf, oneOf("priority", "Priority", task.Priorities()...), group} {
 		if v.value(rare.Name) != "" {
 			fields = append(fields, rare)
 		}

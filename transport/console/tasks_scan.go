@@ -3,6 +3,7 @@ package console
 import (
 	"encoding/json"
 	"maps"
+	"slices"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/bind"
@@ -70,7 +71,7 @@ func (v *visit) readTasks(view *tasksView, step scanStep) (err error) {
 	if step.part == scanRows {
 		view.List.First = "" // the rows join the page that is shown
 	}
-	scansText := view.Totals.Since != nil && (filters.Has("search") || filters.Has("containing") || filters.Has("words"))
-	view.Scan.Costly = scansText || view.Scan.Next != "" || step.part != "" || view.slowest() || v.value("totals") == "all"
+	scansMuch := view.Totals.Since != nil && slices.ContainsFunc([]string{"search", "containing", "words", "until", "time"}, filters.Has)
+	view.Scan.Costly = scansMuch || view.Scan.Next != "" || step.part != "" || view.slowest() || v.value("totals") == "all"
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/input"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -183,7 +184,7 @@ func (d *trendsData) table(v *visit) {
 }
 
 func (v *visit) trendRow(t *shape.Trend, by string, s *shape.TrendSeries) trendRow {
-	q := url.Values{"since": {instant(t.From).ISO}}
+	q := url.Values{"since": {instant(t.From).ISO}, "time": {task.TimeFinished}}
 	if t.Until.Std().Before(v.c.Clock.Now()) {
 		q.Set("until", instant(t.Until).ISO)
 	}

@@ -15,8 +15,7 @@ import (
 // bulkTasksQuery adds the conditions of a bulk retry's filter, apart from its words and the ids of tasks.
 func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 	q := store.Where{}
-	task.MatchTasks(&q, projectNo, task.Filter{State: f.State, Queue: f.Queue, Name: f.Name, Since: f.Since, Until: f.Until,
-		Worker: f.Worker, Search: f.Search, Containing: f.Containing, Priority: f.Priority, Failure: f.Failure})
+	task.MatchTasks(&q, projectNo, f.ofTasks())
 	if !f.UpdatedBefore.IsZero() {
 		q.And("t.updated_at < ?", f.UpdatedBefore)
 	}
@@ -27,35 +26,25 @@ func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, t.finished_at, ` +
 	task.SQLRetriedByBulkOrRule + `, ` + task.SQLRetried + `, ` + task.SQLRetryUnconfirmed + `, ` + task.SQLIsStep + ` FROM tasks t`
 
-func bulkCandidatesQuery(projectNo int64, f Filter, after, end uuid.UUID) (string, []any) {
+func bulkCandidateQuery(projectNo int64, f Filter, id uuid.UUID) (string, []any) {
 	q := bulkTasksQuery(projectNo, f)
-	q.And("t.id > ? AND t.id <= ?", after, end)
-	return q.Text(sqlBulkTask) + ` ORDER BY t.id LIMIT ?`, q.Args
+	q.And("t.id = ?", id)
+	return q.Text(sqlBulkTask), q.Args
 }
 
 const sqlBulkNamed = sqlBulkTask + ` WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?`
 
-// bulkRetryCandidates lists tasks that pass the filter, its task ids apart, in the stretch after a row's id, oldest first. next is
-// the id to go on after; uuid.Max when no task is left.
-func bulkRetryCandidates(tx store.Reader, projectNo int64, f Filter, after uuid.UUID, limit int) (list []Task, next uuid.UUID, err error) {
-	if next, err = task.StretchAbove(tx, projectNo, task.Filter{State: f.State, Failure: f.Failure}, after); err != nil {
-		return nil, next, err
-	}
-	text, args := bulkCandidatesQuery(projectNo, f, after, next)
-	found, err := bulkTasks(tx, text, append(args, limit)...)
-	if len(found) == limit {
-		next = found[limit-1].ID
-	}
-	for _, t := range found {
-		matches, err := task.HasWords(tx, projectNo, t.ID, f.Words)
+// bulkRetryCandidates reads those of a search's hits that pass bulkTasksQuery.
+func bulkRetryCandidates(tx store.Reader, projectNo int64, f Filter, ids []uuid.UUID) (list []Task, err error) {
+	for _, id := range ids {
+		text, args := bulkCandidateQuery(projectNo, f, id)
+		found, err := bulkTasks(tx, text, args...)
 		if err != nil {
-			return nil, next, err
+			return nil, err
 		}
-		if matches {
-			list = append(list, t)
-		}
+		list = append(list, found...)
 	}
-	return list, next, err
+	return list, nil
 }
 
 // TaskNamed finds the tasks with an id of an engine.

@@ -38,8 +38,15 @@ type Filter struct {
 	Failure    uuid.UUID // a group of failures
 	Since      time.Time // first heard of at or after
 	Until      time.Time // first heard of before; in a request the zero time is the moment of the start
+	Time       string    // task.TimeFinished: Since and Until apply to when a task succeeded or failed
 	// UpdatedBefore set to the moment of a count keeps out the tasks that were known then and have failed since.
 	UpdatedBefore time.Time
+}
+
+// ofTasks is the part of the filter that a search of tasks takes.
+func (f *Filter) ofTasks() task.Filter {
+	return task.Filter{State: f.State, Queue: f.Queue, Name: f.Name, Since: f.Since, Until: f.Until, Finished: f.Time == task.TimeFinished,
+		Worker: f.Worker, Search: f.Search, Containing: f.Containing, Words: f.Words, Priority: f.Priority, Failure: f.Failure}
 }
 
 // Request asks for a bulk retry.
@@ -162,7 +169,7 @@ func (r *Request) filter(v rawjson.Value) error {
 		name := string(key)
 		into, known := map[string]*string{"engine": &f.Engine, "state": &state, "status": &status, "queue": &f.Queue, "name": &f.Name,
 			"worker": &f.Worker, "priority": &f.Priority, "search": &f.Search, "containing": &f.Containing, "failure": &failure,
-			"words": &f.Words}[name]
+			"words": &f.Words, "time": &f.Time}[name]
 		times, isTime := map[string]*time.Time{"since": &f.Since, "until": &f.Until, "updated_before": &f.UpdatedBefore}[name]
 		switch {
 		case name != "task_ids" && !known && !isTime:
@@ -173,7 +180,7 @@ func (r *Request) filter(v rawjson.Value) error {
 		case m.IsNull():
 			continue
 		}
-		some = true
+		some = some || name != "time"
 		if name == "task_ids" {
 			if err := f.taskIDs(m); err != nil {
 				return err
@@ -211,6 +218,9 @@ func (f *Filter) settle(state, status, failure string) (err error) {
 	}
 	if f.Priority != "" && !slices.Contains(task.Priorities(), f.Priority) {
 		return fault.Field("filter.priority", "must be one of %v", task.Priorities())
+	}
+	if f.Time != "" && f.Time != task.TimeSeen && f.Time != task.TimeFinished {
+		return fault.Field("filter.time", "must be seen or finished")
 	}
 	if f.Words != "" && len(words.Parse(f.Words)) == 0 {
 		return fault.Field("filter.words", "must contain a letter or a digit")
@@ -283,6 +293,7 @@ func (f *Filter) appendFilter(dst []byte, ids bool) []byte {
 		}
 		dst = append(dst, `],`...)
 	}
+	text(`"time":`, f.Time)
 	instant(`"until":`, f.Until)
 	instant(`"updated_before":`, f.UpdatedBefore)
 	text(`"words":`, f.Words)

@@ -56,10 +56,13 @@ func (s *Service) resolve(ctx context.Context, r Request) (found resolved, err e
 		}
 		return found, err
 	}
-	for after := uuid.Nil; after != uuid.Max; {
+	for ids, err := range task.OldestFirst(ctx, s.st, r.ProjectNo, r.Filter.ofTasks(), readSlice) {
+		if err != nil {
+			return resolved{}, err
+		}
 		var page []Task
 		err := s.st.View(ctx, func(tx store.Reader) (err error) {
-			page, after, err = bulkRetryCandidates(tx, r.ProjectNo, r.Filter, after, readSlice)
+			page, err = bulkRetryCandidates(tx, r.ProjectNo, r.Filter, ids)
 			if err != nil {
 				return err
 			}
@@ -179,7 +182,11 @@ func resolveID(tx store.Reader, r Request, id string) (t Task, reason string, er
 	case f.Name != "" && t.Name != f.Name:
 		return t, "is not of the name " + f.Name, nil
 	}
-	if at := t.CreatedAt; !f.Since.IsZero() && at.Before(f.Since) || !f.Until.IsZero() && !at.Before(f.Until) {
+	at := t.CreatedAt
+	if f.Time == task.TimeFinished && t.FinishedAt != nil {
+		at = *t.FinishedAt
+	}
+	if !f.Since.IsZero() && at.Before(f.Since) || !f.Until.IsZero() && !at.Before(f.Until) {
 		return t, "does not lie between since and until", nil
 	}
 	if matches, err := bulkRetryMatches(tx, r.ProjectNo, *f, t.ID); !matches {

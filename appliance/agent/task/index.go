@@ -32,10 +32,11 @@ type segment struct {
 	ids           idRange
 	indexed       bool
 
-	firstID            uuid.UUID
-	oldestAt, newestAt time.Time
-	tasks              int
-	baseNo             int64
+	firstID                         uuid.UUID
+	oldestAt, newestAt              time.Time
+	firstFinishedAt, lastFinishedAt time.Time // zero if no task has succeeded or failed
+	tasks                           int
+	baseNo                          int64
 }
 
 // indexer is where a round stands. It passes each segment once, so one that keeps changing cannot hold up the others.
@@ -45,6 +46,7 @@ type indexer struct {
 	mu        sync.Mutex
 	projectNo int64
 	after     uuid.UUID
+	rebuilds  rebuildLimiter
 }
 
 // IndexTasks builds the next segment that is stale or new, and returns the number of its tasks. more is false at the end of a
@@ -60,6 +62,7 @@ func (r *Records) IndexTasks(ctx context.Context) (indexed int, more bool, err e
 	})
 	if err != nil || seg == nil {
 		x.projectNo, x.after = 0, uuid.Nil
+		x.rebuilds.endRound()
 		return 0, false, err
 	}
 	x.projectNo, x.after = seg.projectNo, seg.ids.upTo
@@ -93,6 +96,9 @@ func (x *indexer) next(tx store.Reader) (*segment, error) {
 			after = x.after
 		}
 		ids, err := unindexedRange(tx, p.ProjectNo, after)
+		for err == nil && ids.upTo != uuid.Max && !x.rebuilds.allow(ids.upTo) {
+			ids, err = unindexedRange(tx, p.ProjectNo, ids.upTo)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -129,16 +135,21 @@ func (f *Filter) labels() (labels []string) {
 
 const stateLabel = "state:"
 
+// lastFinished is the label that ranks tasks by when they finished, in microseconds, in place of their run time. With it, a few
+// tasks that waited for days do not make searches of those days scan their segment.
+const lastFinished = "finished"
+
 func groupLabel(id uuid.UUID) string { return "failure:" + id.String() }
 
 // indexedTask is what the index takes from a task.
 type indexedTask struct {
 	taskText
-	id        uuid.UUID
-	createdAt time.Time
-	runtimeMS int64
-	state     string // as totals count it
-	labels    []string
+	id         uuid.UUID
+	createdAt  time.Time
+	finishedAt time.Time
+	runtimeMS  int64
+	state      string // as totals count it
+	labels     []string
 }
 
 type labelSummary struct {
@@ -169,13 +180,14 @@ func (b *segmentBuilder) add(t *indexedTask) {
 	b.newestAt = later(b.newestAt, t.createdAt)
 	offset := t.no - b.baseNo
 	for _, label := range t.labels {
-		summary := b.labels[label]
-		if summary == nil {
-			summary = &labelSummary{states: map[string]int64{}}
-			b.labels[label] = summary
+		b.addLabel(label, t.state, postings.Run{Task: offset, RuntimeMS: t.runtimeMS})
+	}
+	if !t.finishedAt.IsZero() {
+		if b.firstFinishedAt.IsZero() || t.finishedAt.Before(b.firstFinishedAt) {
+			b.firstFinishedAt = t.finishedAt
 		}
-		summary.states[t.state]++
-		summary.runs = append(summary.runs, postings.Run{Task: offset, RuntimeMS: t.runtimeMS})
+		b.lastFinishedAt = later(b.lastFinishedAt, t.finishedAt)
+		b.addLabel(lastFinished, t.state, postings.Run{Task: offset, RuntimeMS: t.finishedAt.UnixMicro()})
 	}
 	b.text = t.appendWords(b.text[:0])
 	for hash := range b.text.Hashes() {
@@ -183,6 +195,16 @@ func (b *segmentBuilder) add(t *indexedTask) {
 	}
 	b.offsets = append(b.offsets, offset)
 	b.tasks++
+}
+
+func (b *segmentBuilder) addLabel(label, state string, run postings.Run) {
+	summary := b.labels[label]
+	if summary == nil {
+		summary = &labelSummary{states: map[string]int64{}}
+		b.labels[label] = summary
+	}
+	summary.states[state]++
+	summary.runs = append(summary.runs, run)
 }
 
 func (b *segmentBuilder) encode() {

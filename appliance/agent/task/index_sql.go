@@ -56,7 +56,7 @@ ON CONFLICT (project_no, last_id) DO UPDATE SET state = 'building' RETURNING seg
 }
 
 const sqlTasksToIndex = `SELECT ` + sqlTaskText + `, t.id, t.created_at, coalesce(max(` + sqlRankedRuntime + `, 0), 0), ` + sqlCountedState + `,
-t.priority, coalesce(t.queue, ''), coalesce(t.worker_name, ''),
+t.priority, coalesce(t.queue, ''), coalesce(t.worker_name, ''), ` + sqlFinishedAt + `,
 CASE WHEN t.state <> 'failure' THEN '' ELSE (SELECT coalesce(group_concat(hex(g.id), ' '), '') FROM events e
 CROSS JOIN failures f ON f.event_no = e.event_no AND +f.occurred_at = e.occurred_at
 CROSS JOIN failure_groups g ON g.failure_group_no = f.failure_group_no WHERE e.task_no = t.task_no) END` + sqlOfSegment
@@ -66,7 +66,8 @@ func eachTaskToIndex(tx store.Reader, seg *segment, add func(*indexedTask)) erro
 	var own Filter // the one that names all of the task's values
 	var groups string
 	return store.Each(tx, func(row *store.Row) error {
-		err := row.Scan(append(t.columns(), &t.id, &t.createdAt, &t.runtimeMS, &t.state, &own.Priority, &own.Queue, &own.Worker, &groups)...)
+		err := row.Scan(append(t.columns(), &t.id, &t.createdAt, &t.runtimeMS, &t.state, &own.Priority, &own.Queue, &own.Worker,
+			&t.finishedAt, &groups)...)
 		if err != nil {
 			return err
 		}
@@ -97,8 +98,9 @@ func storeSegment(tx *store.Tx, b *segmentBuilder) (indexed int, err error) {
 		_, err := tx.Exec(`DELETE FROM task_segments WHERE segment_no = ? AND state = 'building'`, b.no)
 		return 0, err
 	}
-	res, err := tx.Exec(`UPDATE task_segments SET state = 'indexed', first_id = ?, oldest_at = ?, newest_at = ?, tasks = ?, base_no = ?
-WHERE segment_no = ? AND state = 'building'`, b.firstID, b.oldestAt, b.newestAt, b.tasks, b.baseNo, b.no)
+	res, err := tx.Exec(`UPDATE task_segments SET state = 'indexed', first_id = ?, oldest_at = ?, newest_at = ?, tasks = ?, base_no = ?,
+first_finished_at = ?, last_finished_at = ? WHERE segment_no = ? AND state = 'building'`,
+		b.firstID, b.oldestAt, b.newestAt, b.tasks, b.baseNo, b.firstFinishedAt, b.lastFinishedAt, b.no)
 	if err != nil || res.RowsAffected() == 0 {
 		return 0, err
 	}
@@ -143,28 +145,31 @@ AND segment_no = (SELECT segment_no FROM segment_of_task WHERE task_no = ?)`, e.
 	return nil
 }
 
+const sqlSegments = `SELECT segment_no, last_id, state = 'indexed', first_id, oldest_at, newest_at, first_finished_at, last_finished_at,
+tasks, base_no FROM task_segments WHERE project_no = ?`
+
+func (s *segment) scan(row *store.Row) error {
+	return row.Scan(&s.no, &s.ids.upTo, &s.indexed, &s.firstID, &s.oldestAt, &s.newestAt, &s.firstFinishedAt, &s.lastFinishedAt, &s.tasks, &s.baseNo)
+}
+
 // eachSegment calls fn for the tail and the segments that overlap the range, newest first, and returns its error, store.ErrStop included.
 func eachSegment(tx store.Reader, projectNo int64, ids idRange, fn func(*segment) error) error {
-	const head = `SELECT segment_no, last_id, state = 'indexed', first_id, oldest_at, newest_at, tasks, base_no FROM task_segments WHERE project_no = ?`
 	seg := segment{ids: idRange{upTo: uuid.Max}}
-	scan := func(row *store.Row, s *segment) error {
-		return row.Scan(&s.no, &s.ids.upTo, &s.indexed, &s.firstID, &s.oldestAt, &s.newestAt, &s.tasks, &s.baseNo)
-	}
-	err := scan(tx.QueryRow(head+` AND last_id >= ? ORDER BY last_id LIMIT 1`, projectNo, ids.upTo), &seg)
+	err := seg.scan(tx.QueryRow(sqlSegments+` AND last_id >= ? ORDER BY last_id LIMIT 1`, projectNo, ids.upTo))
 	if err = store.NoRowIsZero(err); err != nil {
 		return err
 	}
 	var stopped error
 	err = store.Each(tx, func(row *store.Row) error {
 		var older segment
-		if err := scan(row, &older); err != nil {
+		if err := older.scan(row); err != nil {
 			return err
 		}
 		seg.ids.after = older.ids.upTo
 		stopped = fn(&seg)
 		seg = older
 		return stopped
-	}, head+` AND last_id > ? AND last_id < ? ORDER BY last_id DESC`, projectNo, ids.after, ids.upTo)
+	}, sqlSegments+` AND last_id > ? AND last_id < ? ORDER BY last_id DESC`, projectNo, ids.after, ids.upTo)
 	if err != nil || stopped != nil {
 		return cmp.Or(err, stopped)
 	}

@@ -176,6 +176,9 @@ func (m *month) filter() (f task.Filter) {
 		func() { f.Failure = m.group },
 		func() { f.Since = past() },
 		func() { f.Until = past() },
+		func() { f.Finished = true },
+		func() { f.Finished, f.Since = true, past() },
+		func() { f.Finished, f.Until = true, past() },
 	}
 	for range m.IntN(4) {
 		conditions[m.IntN(len(conditions))]()
@@ -220,6 +223,14 @@ func (m *month) compare(f task.Filter) {
 	if !slices.Equal(got, want) {
 		m.t.Fatalf("%+v: listed %d tasks, a scan finds %d", f, len(got), len(want))
 	}
+	got = nil
+	for ids, err := range task.OldestFirst(m.t.Context(), m.db, 1, f, 7) {
+		got = append(got, testkit.Must(ids, err)...)
+	}
+	slices.Reverse(got)
+	if !slices.Equal(got, want) {
+		m.t.Fatalf("%+v: %d tasks oldest first, a scan finds %d", f, len(got), len(want))
+	}
 }
 
 // addLargeGroup adds failure group 1, with enough failures of no task that lists do not start from them.
@@ -260,6 +271,8 @@ func TestIndexedAnswersEqualAScan(t *testing.T) {
 				m.disturb()
 				m.compare(task.Filter{})
 				m.compare(task.Filter{Failure: m.group})
+				until := m.clock.Now().Add(-time.Duration(m.IntN(48)) * time.Hour)
+				m.compare(task.Filter{Finished: true, Since: until.Add(-72 * time.Hour), Until: until})
 				for range 10 {
 					m.compare(m.filter())
 				}
@@ -332,4 +345,48 @@ func TestTheIndexMissesNoChange(t *testing.T) {
 	g.one(batch(t, event("task.received", "new", -time.Hour, `{"args":["early"]}`)))
 	g.want("added after a restart with the clock set back", found("early"), "1")
 	g.want("indexed as two segments", fmt.Sprint(testkit.Must(g.indexBy(g.db, 32))), "33")
+}
+
+func TestLateFinishersCauseNoScan(t *testing.T) {
+	g := newIngestRig(t)
+	g.store(g.smallTasks(256, time.Second), 100)
+	tomorrow := ingestStart.AddDate(0, 0, 1)
+	g.exec(`UPDATE tasks SET finished_at = ? WHERE task_no % 32 = 5`, tomorrow)
+	testkit.Must(g.indexBy(g.db, 32))
+	for f, want := range map[task.Filter]string{{Finished: true, Since: tomorrow}: "[{success 8}] true",
+		{Finished: true, Until: tomorrow}: "[{success 248}] true"} {
+		s := testkit.Must(g.records.CountTasks(t.Context(), 1, f, agent.Page{Among: 10}))
+		g.want(fmt.Sprintf("%+v", f), fmt.Sprint(s.Rows, s.Reached.IsZero()), want)
+	}
+}
+
+func TestEventsOfAnIDInSeveralEngines(t *testing.T) {
+	g := newIngestRig(t)
+	g.one(batch(t, event("task.received", "shared", 0, `{}`), strings.Replace(event("task.started", "shared", time.Second, `{}`), "celery", "rq", 1)))
+	g.want("tasks", g.text(`SELECT count(*) FROM tasks`), "2")
+	g.clock.Advance(time.Hour)
+	g.store(g.smallTasks(20, time.Second), 100)
+	page := agent.Page{Limit: 1, Among: 10}
+	for _, engine := range []string{"rq", "celery"} {
+		s := testkit.Must(g.records.ListEvents(t.Context(), 1, task.EventFilter{TaskID: "shared"}, page))
+		if len(s.Rows) != 1 || s.Rows[0].Engine != engine {
+			t.Fatalf("got %+v, want the event of %s", s, engine)
+		}
+		page.After = task.EventCursor(&s.Rows[0])
+	}
+}
+
+func TestASegmentThatKeepsChangingWaits(t *testing.T) {
+	g := newIngestRig(t)
+	g.records = testkit.Must(task.NewRecords(g.db, task.RecordsOptions{RetentionDays: 1, SegmentTasks: 4}))
+	g.store(g.smallTasks(8, time.Second), 100)
+	g.index()
+	var built []string
+	for round := range 70 {
+		g.exec(`UPDATE tasks SET result = '1' WHERE task_no = 1 AND ?1 < 40 OR task_no = 8 AND ?1 = 20`, round)
+		if g.index() > 0 {
+			built = append(built, fmt.Sprint(round))
+		}
+	}
+	g.want("rounds with a rebuild", strings.Join(built, " "), "0 1 3 7 15 20 31 47")
 }

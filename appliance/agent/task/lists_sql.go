@@ -59,19 +59,23 @@ func listTasks[R any](tx store.Reader, head string, scan func(*store.Row) (R, er
 
 func countTasks(tx store.Reader, projectNo int64, f Filter, page agent.Page) (s agent.Stretch[StateCount], err error) {
 	search := taskSearch{tx: tx, projectNo: projectNo, filter: f, page: page, totals: map[string]int64{}}
-	search.read = func(q store.Where) error {
-		return store.Each(tx, func(row *store.Row) error {
-			var c StateCount
-			err := row.Scan(&c.State, &c.Tasks)
-			search.totals[c.State] += c.Tasks
-			return err
-		}, q.Text(`SELECT `+sqlCountedState+`, count(*) FROM tasks t`)+` GROUP BY 1`, q.Args...)
-	}
+	search.read = func(q store.Where) error { return search.count(q, 1) }
 	s.Reached, err = search.run()
+	maps.DeleteFunc(search.totals, func(_ string, n int64) bool { return n == 0 })
 	for _, state := range slices.Sorted(maps.Keys(search.totals)) {
 		s.Rows = append(s.Rows, StateCount{state, search.totals[state]})
 	}
 	return s, err
+}
+
+// count adds tasks to the totals, or subtracts them if sign is -1.
+func (s *taskSearch) count(q store.Where, sign int64) error {
+	return store.Each(s.tx, func(row *store.Row) error {
+		var c StateCount
+		err := row.Scan(&c.State, &c.Tasks)
+		s.totals[c.State] += sign * c.Tasks
+		return err
+	}, q.Text(`SELECT `+sqlCountedState+`, count(*) FROM tasks t`)+` GROUP BY 1`, q.Args...)
 }
 
 func slowestTasks(tx store.Reader, projectNo int64, f Filter, after Rank, page agent.Page) (s agent.Stretch[Rank], err error) {
@@ -101,14 +105,27 @@ func (f Filter) indexed() Filter {
 	return Filter{}
 }
 
-// StretchAbove returns the id that ends the next stretch of a walk from old tasks to new ones; uuid.Max for the last stretch.
-func StretchAbove(tx store.Reader, projectNo int64, f Filter, after uuid.UUID) (uuid.UUID, error) {
-	q := store.Where{}
-	MatchTasks(&q, projectNo, f.indexed())
-	q.And("t.id > ?", after)
-	end := uuid.Max
-	err := tx.QueryRow(q.Text(`SELECT t.id FROM tasks t`)+` ORDER BY t.id LIMIT 1 OFFSET ?`, append(q.Args, agent.StretchRows-1)...).Scan(&end)
-	return end, store.NoRowIsZero(err)
+// eventsInEngines merges the events of the tasks that share an id. ok is false if one has too many to read without stretches.
+func eventsInEngines(tx store.Reader, projectNo int64, f EventFilter, page agent.Page) (rows []Event, ok bool, err error) {
+	engines, err := Engines(tx, projectNo)
+	if err != nil {
+		return nil, false, err
+	}
+	for _, f.Engine = range engines {
+		ref, err := taskRefOf(tx, projectNo, f.Engine, f.TaskID)
+		if err != nil {
+			return nil, false, err
+		}
+		if !ref.Stored() {
+			continue
+		}
+		s, err := listEvents(tx, projectNo, f, page)
+		if err != nil || !s.Reached.IsZero() {
+			return nil, false, err
+		}
+		rows = append(rows, s.Rows...)
+	}
+	return firstOf(rows, page.Limit, newestEventFirst), true, nil
 }
 
 // listEvents reads a stretch of events, newest first by (occurred_at, id).
@@ -117,7 +134,11 @@ func listEvents(tx store.Reader, projectNo int64, f EventFilter, page agent.Page
 	var few bool
 	if f.Engine == "" && f.TaskID != "" {
 		ref, err := Resolve(tx, projectNo, "", f.TaskID)
-		if err != nil && !fault.Is(err, fault.Invalid) { // an id that several engines have matches in all of them
+		var merged bool
+		if fault.Is(err, fault.Invalid) { // an id that several engines have matches in all of them
+			s.Rows, merged, err = eventsInEngines(tx, projectNo, f, page)
+		}
+		if err != nil || merged {
 			return s, err
 		}
 		f.Engine = ref.Engine

@@ -130,6 +130,10 @@ func newestFirst(a, b place) int {
 	return bytes.Compare(b.id[:], a.id[:])
 }
 
+func newestEventFirst(a, b Event) int {
+	return newestFirst(placeAt(EventCursor(&a)), placeAt(EventCursor(&b)))
+}
+
 func firstOf[T any](list []T, n int, order func(a, b T) int) []T {
 	slices.SortFunc(list, order)
 	return list[:min(n, len(list))]
@@ -172,7 +176,7 @@ func (s *blockSearch) list(rows []Event, edge agent.Cursor, few bool, page agent
 		if len(seen) >= among {
 			seen = firstOf(seen, among, newestFirst)
 		}
-		rows = firstOf(rows, page.Limit, func(a, b Event) int { return newestFirst(placeAt(EventCursor(&a)), placeAt(EventCursor(&b))) })
+		rows = firstOf(rows, page.Limit, newestEventFirst)
 		return err
 	}, query, of, later(edge.At, s.filter.Since).Unix(), top.at/1e6)
 	if err != nil || len(seen) == 0 {

@@ -58,12 +58,19 @@ type Filter struct {
 	Failure    uuid.UUID // it failed in this group of failures, and is failed still
 	Since      time.Time // row created at or after
 	Until      time.Time // row created before
+	Finished   bool      // it succeeded or failed, and Since and Until apply to that time, as in trends
 
 	// These apply to lists, totals and ranks, but not to MatchTasks.
 	Words        string // whole words of the name, arguments, result or exceptions; see words.Parse
 	MinRuntimeMS int64
 	MaskedBy     *redact.Redactor // Words and Containing do not find what this masks; nil: they find all that is stored
 }
+
+// The times of a task that a request's range can apply to.
+const (
+	TimeSeen     = "seen"
+	TimeFinished = "finished"
+)
 
 func (f *Filter) check() error {
 	if f.State != "" && !slices.Contains(FilterStates(), f.State) {

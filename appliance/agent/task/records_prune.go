@@ -1,10 +1,10 @@
 package task
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -46,28 +46,11 @@ func (r *Records) BulkDeleteTasks(ctx context.Context, projectNo int64, d BulkDe
 // deleteFiltered searches on snapshots, so that only the deletes themselves keep the writer, and walks through the tasks
 // once. What has changed since it was found is checked again.
 func (r *Records) deleteFiltered(ctx context.Context, projectNo int64, d BulkDelete) (deleted int, err error) {
-	var after uuid.UUID
 	newest := firstTaskID(r.clock.Now().Add(time.Second))
-	for after != newest {
-		var ids []uuid.UUID
-		var end uuid.UUID
-		err := r.st.View(ctx, func(tx store.Reader) (err error) {
-			if end, err = StretchAbove(tx, projectNo, d.Filter, after); err != nil {
-				return err
-			}
-			if bytes.Compare(end[:], newest[:]) > 0 {
-				end = newest
-			}
-			ids, err = taskIDs(tx, projectNo, d.Filter, after, end, pruneSlice)
-			return err
-		})
-		if err != nil {
+	for ids, err := range OldestFirst(ctx, r.st, projectNo, d.Filter, pruneSlice) {
+		ids = slices.DeleteFunc(ids, func(id uuid.UUID) bool { return idLess(newest, id) })
+		if err != nil || len(ids) == 0 {
 			return deleted, err
-		}
-		if after = end; len(ids) == 0 {
-			continue
-		} else if len(ids) == pruneSlice {
-			after = ids[len(ids)-1]
 		}
 		n := 0
 		err = r.st.Update(ctx, "bulk delete tasks", func(tx *store.Tx) (err error) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -45,6 +46,14 @@ type candidates struct {
 }
 
 func (c *candidates) none() bool { return c.complete && len(c.offsets) == 0 }
+
+func (c *candidates) numbers(seg *segment) []int64 {
+	numbers := make([]int64, len(c.offsets))
+	for i, offset := range c.offsets {
+		numbers[i] = seg.baseNo + offset
+	}
+	return numbers
+}
 
 func (c *candidates) intersect(other candidates) {
 	switch {
@@ -102,7 +111,7 @@ func (s *taskSearch) prepare() {
 		s.ids.upTo = idBefore(s.page.After.ID)
 	}
 	// An id is never earlier than its task, so Since bounds ids too. Until does not: after the clock was set back, ids are later.
-	if !f.Since.IsZero() {
+	if !f.Since.IsZero() && !f.Finished {
 		s.ids.after = idBefore(firstTaskID(f.Since))
 	}
 	s.budget = s.page.EdgeOffset() + 1
@@ -121,13 +130,20 @@ func (s *taskSearch) prepare() {
 
 func (s *taskSearch) searchSegment(seg *segment) error {
 	f, ids := &s.filter, seg.ids.within(s.ids)
+	first, last := s.timesOf(seg)
 	switch {
 	case !seg.indexed:
 		return s.scan(ids)
-	case idLess(ids.upTo, seg.firstID), seg.newestAt.Before(f.Since), !f.Until.IsZero() && !seg.oldestAt.Before(f.Until):
+	case idLess(ids.upTo, seg.firstID), last.IsZero(), last.Before(f.Since), !f.Until.IsZero() && !first.Before(f.Until):
 		return nil
-	case s.totals != nil && s.hasTotals() && s.covers(seg):
-		return s.addTotals(seg)
+	case s.totals != nil && s.hasTotals() && s.covers(seg) && !first.Before(f.Since):
+		late, err := s.afterRange(seg)
+		if err != nil {
+			return err
+		}
+		if late.complete {
+			return s.addTotals(seg, late)
+		}
 	}
 	c, err := s.candidatesIn(seg)
 	if err != nil || c.none() {
@@ -136,11 +152,7 @@ func (s *taskSearch) searchSegment(seg *segment) error {
 	if !c.complete {
 		return s.scan(ids)
 	}
-	numbers := make([]int64, len(c.offsets))
-	for i, offset := range c.offsets {
-		numbers[i] = seg.baseNo + offset
-	}
-	return s.spend(s.amongCandidates(numbers), len(numbers), agent.Cursor{At: seg.oldestAt, ID: seg.firstID})
+	return s.spend(s.amongCandidates(c.numbers(seg)), len(c.offsets), agent.Cursor{At: seg.oldestAt, ID: seg.firstID})
 }
 
 // scan reads as much of a range as the budget allows.
@@ -169,6 +181,11 @@ func (s *taskSearch) spend(q store.Where, rows int, end agent.Cursor) error {
 }
 
 func (s *taskSearch) candidatesIn(seg *segment) (c candidates, err error) {
+	if s.filter.Finished && seg.firstFinishedAt.Before(s.filter.Since) {
+		if c, err = tasksOfLabel(s.tx, seg, lastFinished, s.filter.Since.UnixMicro()); err != nil {
+			return c, err
+		}
+	}
 	for i, hash := range s.hashes {
 		found, err := tasksOfWord(s.tx, seg, hash)
 		c.intersect(found)
@@ -194,20 +211,47 @@ func (s *taskSearch) hasTotals() bool {
 	return oneLabel && f.Search == "" && f.Containing == "" && f.Words == "" && f.MinRuntimeMS == 0
 }
 
-// covers reports whether the whole segment is within the page and the time range.
+// covers reports whether the whole segment is within the page.
 func (s *taskSearch) covers(seg *segment) bool {
-	f := &s.filter
-	return !idLess(s.ids.upTo, seg.ids.upTo) && idLess(s.ids.after, seg.firstID) &&
-		!seg.oldestAt.Before(f.Since) && (f.Until.IsZero() || seg.newestAt.Before(f.Until))
+	return !idLess(s.ids.upTo, seg.ids.upTo) && idLess(s.ids.after, seg.firstID)
 }
 
-func (s *taskSearch) addTotals(seg *segment) error {
+// timesOf returns the bounds of the time that the filter's range applies to.
+func (s *taskSearch) timesOf(seg *segment) (first, last time.Time) {
+	if s.filter.Finished {
+		return seg.firstFinishedAt, seg.lastFinishedAt
+	}
+	return seg.oldestAt, seg.newestAt
+}
+
+// afterRange returns exactly the tasks that are too late for the filter, if the index lists them.
+func (s *taskSearch) afterRange(seg *segment) (candidates, error) {
+	_, last := s.timesOf(seg)
+	switch until := s.filter.Until; {
+	case until.IsZero() || last.UnixMicro() < until.UnixMicro():
+		return candidates{complete: true}, nil
+	case s.filter.Finished:
+		return tasksOfLabel(s.tx, seg, lastFinished, until.UnixMicro())
+	}
+	return candidates{}, nil
+}
+
+// addTotals adds the segment's totals, less the late tasks.
+func (s *taskSearch) addTotals(seg *segment, late candidates) error {
 	states, err := totalsOfLabel(s.tx, seg, s.labels[0])
 	wanted := s.filter.State
 	for state, n := range states {
+		if s.filter.Finished && state != Success && state != Failure {
+			continue
+		}
 		if wanted == "" || wanted == state || wanted == Started && IsMissing(state) {
 			s.totals[state] += n
 		}
 	}
-	return err
+	if err != nil || len(states) == 0 || late.none() {
+		return err
+	}
+	unbounded := *s
+	unbounded.filter.Until = time.Time{}
+	return s.count(unbounded.amongCandidates(late.numbers(seg)), -1)
 }

@@ -175,13 +175,20 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 		}
 		q.And(`(`+strings.Join(conds, " OR ")+`)`, likes...)
 	}
+	at := "t.created_at"
+	if f.Finished {
+		at = sqlFinishedAt
+		q.And(at + " IS NOT NULL")
+	}
 	if !f.Since.IsZero() {
-		q.And("t.created_at >= ?", f.Since.UnixMicro())
+		q.And(at+" >= ?", f.Since.UnixMicro())
 	}
 	if !f.Until.IsZero() {
-		q.And("t.created_at < ?", f.Until.UnixMicro())
+		q.And(at+" < ?", f.Until.UnixMicro())
 	}
 }
+
+const sqlFinishedAt = `CASE WHEN t.state IN ('success', 'failure') THEN coalesce(t.finished_at, t.created_at) END`
 
 const sqlContaining = `t.args LIKE ? ESCAPE '\' OR t.kwargs LIKE ? ESCAPE '\' OR t.result LIKE ? ESCAPE '\'`
 
@@ -204,14 +211,6 @@ UNION SELECT * FROM tasks WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3
 		n.ReceivedAt, n.StartedAt, n.FinishedAt = optionalTime(received), optionalTime(started), optionalTime(finished)
 		return n, err
 	}, text, projectNo, engine, rootID, limit)
-}
-
-// taskIDs lists tasks that pass the filter with ids in (after, upTo], oldest first.
-func taskIDs(tx store.Reader, projectNo int64, f Filter, after, upTo uuid.UUID, limit int) ([]uuid.UUID, error) {
-	q := store.Where{}
-	MatchTasks(&q, projectNo, f)
-	q.And("t.id > ? AND t.id <= ?", after, upTo)
-	return store.Column[uuid.UUID](tx, q.Text(`SELECT t.id FROM tasks t`)+` ORDER BY t.id LIMIT ?`, append(q.Args, limit)...)
 }
 
 const sqlPruneTasksScan = `SELECT t.task_no, t.id, t.updated_at,

@@ -57,6 +57,7 @@ type TaskFilter struct {
 	Worker     string    `json:"worker" check:"min=1,max=200"`
 	Since      Timestamp `json:"since"`
 	Until      Timestamp `json:"until"`
+	Time       string    `json:"time" check:"enum=seen|finished" doc:"What since and until apply to. Default: seen. finished selects only tasks that succeeded or failed, as trends do"`
 	Failure    UUID      `json:"failure" doc:"Id of a failure group"`
 }
 
