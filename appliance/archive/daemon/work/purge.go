@@ -15,11 +15,15 @@ import (
 
 // purge removes the trash of the job, file by file, and only what is proven to be what was copied (archive 3.2).
 func (w *Worker) purge(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
-	if err := w.until(ctx, t); err != nil {
+	released, err := t.Job.Evidence(ctx, pb.JobStep_JOB_STEP_RELEASE)
+	if err != nil {
 		return nil, err
 	}
-	var files []daemon.JournalEntry
-	err := t.Job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
+	if err := w.until(ctx, t, released.GetRelease()); err != nil {
+		return nil, err
+	}
+	files := make([]daemon.JournalEntry, 0, released.GetRelease().GetTrashEntries()) // growing would hold a large list twice
+	err = t.Job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
 		if e.State == daemon.Trashed || e.State == daemon.Removed {
 			files = append(files, e)
 		}
@@ -56,12 +60,8 @@ func (w *Worker) purge(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, e
 // until waits for the end of the retention by this machine's clock: for not_before, and for the whole retention after the
 // RELEASE that this daemon itself made. Control sends PURGE when it is over by its own clock; whichever of the two clocks is
 // behind, or was put forward, makes this wait, and never fail (archive 3.2 and 9 row 8).
-func (w *Worker) until(ctx context.Context, t *daemon.Task) error {
-	released, err := t.Job.Evidence(ctx, pb.JobStep_JOB_STEP_RELEASE)
-	if err != nil {
-		return err
-	}
-	left := retained(t, released.GetRelease(), w.o.Clock.Now())
+func (w *Worker) until(ctx context.Context, t *daemon.Task, released *pb.ReleaseEvidence) error {
+	left := retained(t, released, w.o.Clock.Now())
 	if left <= 0 {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (w *Worker) until(ctx context.Context, t *daemon.Task) error {
 			return nil
 		case <-look.C():
 			look.Reset(lookAtClock)
-			if retained(t, released.GetRelease(), w.o.Clock.Now()) <= 0 {
+			if retained(t, released, w.o.Clock.Now()) <= 0 {
 				return nil
 			}
 		case <-ctx.Done():

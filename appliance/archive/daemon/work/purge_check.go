@@ -3,6 +3,7 @@ package work
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend/disk"
@@ -71,6 +72,7 @@ func (w *Worker) touchedInTrash(ctx context.Context, t *daemon.Task, files []dae
 			return nil, err
 		}
 		if there && !untouched(*f, st) {
+			due = slices.Grow(due, len(files)-i) // only once: in the first pass, all are due
 			due = append(due, touchedFile{f, r, st})
 		}
 	}

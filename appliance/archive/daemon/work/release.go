@@ -20,13 +20,6 @@ import (
 	"signalbox/appliance/archive/files/layout"
 )
 
-// released is one file that RELEASE moves. The journal keeps in Detail how many names of it stay elsewhere.
-type released struct {
-	entry daemon.JournalEntry
-	inode uint64
-	names uint32 // of the inode, all of them
-}
-
 // release gives up the source copy (archive 3.2): everything is checked first, then the flag is set, then the
 // torrent is forgotten without its data, and the data is renamed into the trash area of the same file system.
 func (w *Worker) release(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
@@ -195,7 +188,10 @@ func (w *Worker) intend(ctx context.Context, job *daemon.Job, root *beneath.Root
 	if err != nil {
 		return err
 	}
-	return putAll(ctx, job, append(dirs, files...))
+	if err := putAll(ctx, job, dirs); err != nil {
+		return err
+	}
+	return putAll(ctx, job, files)
 }
 
 // describeDirs makes the entries about the directories that hold the files, and about the others that are part of the job.
@@ -240,7 +236,7 @@ func (w *Worker) begun(ctx context.Context, t *daemon.Task) (int64, error) {
 }
 
 // toRelease lists what is to be moved. Names that the files have elsewhere, in a library for one, stay and are counted, or
-// stop the step when the job does not allow them.
+// stop the step when the job does not allow them. The journal keeps the count in Detail.
 func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree, g group) ([]daemon.JournalEntry, error) {
 	want, err := requestedSet(job)
 	if err != nil {
@@ -250,7 +246,8 @@ func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree, g group) ([
 	if err != nil {
 		return nil, err
 	}
-	var list []released
+	files := make([]daemon.JournalEntry, 0, min(want.Count(), uint64(tree.Files.Len())))
+	var links []uint32           // of each file, all names of its inode
 	moved := map[uint64]uint32{} // names of an inode that are moved
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)
@@ -281,25 +278,23 @@ func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree, g group) ([
 		if inGroup(job) && f.GetLinkCount() == 1 {
 			st.Nlink = 1 // a name that is newer than the tree is that of a member's trash
 		}
-		list = append(list, released{inode: st.Ino, names: st.Nlink, entry: identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_RELEASE,
+		files = append(files, identify(daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_RELEASE,
 			Index: int64(f.GetIndex()), RootID: tree.Location.RootID, Name: name, TempName: trashed,
-			Method: pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME, State: daemon.Intent}, st)})
+			Method: pb.MaterializeMethod_MATERIALIZE_METHOD_RENAME, State: daemon.Intent}, st))
+		links = append(links, st.Nlink)
 		moved[st.Ino]++
 	}
-	files := make([]daemon.JournalEntry, len(list))
-	for i, f := range list {
-		files[i] = f.entry
-		kept := f.names - min(f.names, moved[f.inode])
+	for i, f := range files {
+		kept := links[i] - min(links[i], moved[f.Inode])
 		if kept == 0 {
 			continue
 		}
-		if !job.Definition.GetEviction().GetAllowLibraryLinks() && !inside.Contains(uint32(f.entry.Index)) {
+		if !job.Definition.GetEviction().GetAllowLibraryLinks() && !inside.Contains(uint32(f.Index)) {
 			return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, fmt.Sprintf("%s has another name outside this content, in a "+
-				"library or as the copy itself on one file system, and the job does not allow library links; nothing was evicted", f.entry.Name), "path", f.entry.Name)
+				"library or as the copy itself on one file system, and the job does not allow library links; nothing was evicted", f.Name), "path", f.Name)
 		}
 		files[i].Detail = strconv.AppendUint(nil, uint64(kept), 10)
-		delete(moved, f.inode) // counted once
-		moved[f.inode] = f.names
+		moved[f.Inode] = links[i] // counted once
 	}
 	return files, nil
 }

@@ -18,12 +18,23 @@ import (
 type copiedFile struct {
 	sha256 [sha256.Size]byte
 	key    hashcache.Key // of the file when this step read it; zero if the backend did
+	known  bool
+}
+
+// copiedList has the files of a tree by index. A map would take twice the memory.
+type copiedList []copiedFile
+
+func (l copiedList) at(index int64) copiedFile {
+	if index >= int64(len(l)) {
+		return copiedFile{}
+	}
+	return l[index]
 }
 
 // copiedFiles finds, by index, the digests of the versions that the copy has. Without a torrent they are part of the content
 // revision, which the server has compared with the copy. A torrent's files must match its piece hashes, as those of the copy
 // did in VERIFY. A client's word is no proof of that, since it does not notice writes; read reports that they were read here.
-func (w *Worker) copiedFiles(ctx context.Context, t *daemon.Task, tree *backend.Tree) (files map[int64]copiedFile, read bool, err error) {
+func (w *Worker) copiedFiles(ctx context.Context, t *daemon.Task, tree *backend.Tree) (files copiedList, read bool, err error) {
 	about, err := w.o.Backend.Describe(ctx)
 	if err != nil {
 		return nil, false, err
@@ -32,7 +43,7 @@ func (w *Worker) copiedFiles(ctx context.Context, t *daemon.Task, tree *backend.
 	if err != nil {
 		return nil, false, err
 	}
-	files = map[int64]copiedFile{}
+	files = make(copiedList, tree.Files.Len())
 	proven := !about.Client && tree.Digest != nil
 	for i := 0; proven && i < tree.Files.Len(); i++ {
 		f := tree.Files.Entry(i)
@@ -40,7 +51,8 @@ func (w *Worker) copiedFiles(ctx context.Context, t *daemon.Task, tree *backend.
 			continue
 		}
 		digest, known := tree.Digest(i)
-		files[int64(f.GetIndex())], proven = copiedFile{sha256: digest}, known && f.GetCompletedBytes() == f.GetLogicalBytes()
+		files[i] = copiedFile{sha256: digest, known: known}
+		proven = known && f.GetCompletedBytes() == f.GetLogicalBytes()
 	}
 	if proven {
 		return files, false, nil
@@ -50,7 +62,7 @@ func (w *Worker) copiedFiles(ctx context.Context, t *daemon.Task, tree *backend.
 }
 
 // readTorrent proves the requested files of the source by the torrent's piece hashes.
-func (w *Worker) readTorrent(ctx context.Context, t *daemon.Task, tree *backend.Tree) (map[int64]copiedFile, error) {
+func (w *Worker) readTorrent(ctx context.Context, t *daemon.Task, tree *backend.Tree) (copiedList, error) {
 	root, err := w.root(tree.Location.RootID, "content root of the resource")
 	if err != nil {
 		return nil, err
@@ -78,10 +90,10 @@ func (w *Worker) readTorrent(ctx context.Context, t *daemon.Task, tree *backend.
 	if err != nil {
 		return nil, err
 	}
-	files := map[int64]copiedFile{}
+	files := make(copiedList, len(result.Files))
 	for i := range result.Files {
 		if f := &result.Files[i]; f.State == verify.Complete && f.Digested {
-			files[int64(i)] = copiedFile{f.SHA256, hashcache.KeyOf(f.Stat)}
+			files[i] = copiedFile{sha256: f.SHA256, key: hashcache.KeyOf(f.Stat), known: true}
 		}
 	}
 	return files, nil
@@ -89,7 +101,7 @@ func (w *Worker) readTorrent(ctx context.Context, t *daemon.Task, tree *backend.
 
 // asCopied makes sure that the files which are about to be released are the copied versions, and gives each entry the digest
 // that PURGE compares. A file that was touched since it was read is read again.
-func (w *Worker) asCopied(ctx context.Context, r *beneath.Root, files []daemon.JournalEntry, copied map[int64]copiedFile) error {
+func (w *Worker) asCopied(ctx context.Context, r *beneath.Root, files []daemon.JournalEntry, copied copiedList) error {
 	if err := w.recall(ctx, files, copied); err != nil {
 		return err
 	}
@@ -100,8 +112,8 @@ func (w *Worker) asCopied(ctx context.Context, r *beneath.Root, files []daemon.J
 		if err != nil {
 			return err
 		}
-		want, known := copied[f.Index]
-		if !known {
+		want := copied.at(f.Index)
+		if !want.known {
 			want.sha256 = sha256.Sum256(nil) // only empty files have no digest
 		}
 		ok := there && same(*f, st)
@@ -122,7 +134,7 @@ func (w *Worker) asCopied(ctx context.Context, r *beneath.Root, files []daemon.J
 }
 
 // recall notes which files the backend has read in their present state.
-func (w *Worker) recall(ctx context.Context, files []daemon.JournalEntry, copied map[int64]copiedFile) error {
+func (w *Worker) recall(ctx context.Context, files []daemon.JournalEntry, copied copiedList) error {
 	if w.o.Cache == nil {
 		return nil
 	}
@@ -132,8 +144,9 @@ func (w *Worker) recall(ctx context.Context, files []daemon.JournalEntry, copied
 			keys[i] = keyOf(f)
 		}
 		err := w.o.Cache.Get(ctx, keys, func(i int, v hashcache.Value) {
-			if f, known := copied[some[i].Index]; known && v.Digested && v.SHA256 == f.sha256 {
-				copied[some[i].Index] = copiedFile{f.sha256, keys[i]}
+			f := copied.at(some[i].Index)
+			if f.known && v.Digested && v.SHA256 == f.sha256 {
+				copied[some[i].Index].key = keys[i]
 			}
 		})
 		if err != nil {

@@ -297,6 +297,7 @@ func (w *Worker) heldContent(ctx context.Context, job *daemon.Job, resource stri
 	// Bytes that rot leave size and times alone, so the backend still has the digest from before: it tells the file.
 	content := verify.Content{Want: tree.Digest}
 	if !tree.Header.GetMetainfoAvailable() {
+		content.Files = make([]verify.Entry, 0, tree.Files.Len())
 		for i := range tree.Files.Len() {
 			f := tree.Files.Entry(i)
 			content.Files = append(content.Files, verify.Entry{Path: f.GetPath(), Bytes: int64(f.GetLogicalBytes()),
@@ -330,16 +331,23 @@ func sameTree(job *daemon.Job, root *beneath.Root, tree *backend.Tree, r *verify
 	if want == "" || undoes(job) { // the definition of an undo names the content that it replaces
 		return nil
 	}
-	var files []*pb.ManifestFile
+	fingerprint := torrent.NewTreeFingerprint()
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)
 		if isCaptured(f) && job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT {
 			return fileInUse(f.GetPath(), "the copy cannot be verified")
 		}
-		files = append(files, &pb.ManifestFile{Path: f.GetPath(), Kind: f.GetKind(), Action: pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET,
-			LogicalBytes: f.GetLogicalBytes(), SymlinkTarget: f.GetSymlinkTarget(), LinkText: f.GetLinkText(), Sha256: fmt.Sprintf("%x", r.Files[i].SHA256)})
+		if f.GetKind() == pb.FileKind_FILE_KIND_SYMLINK {
+			fingerprint.Symlink(f.GetPath(), archive.LinkIdentity(f.GetSymlinkTarget(), f.GetLinkText()))
+		} else {
+			fingerprint.File(f.GetPath(), f.GetLogicalBytes(), r.Files[i].SHA256)
+		}
 	}
-	if got := layout.TreeFingerprint(files); got != want {
+	got, err := fingerprint.Sum()
+	if err != nil {
+		return err
+	}
+	if got != want || tree.Files.Len() == 0 {
 		name, clause := sinceProven(job, root, tree, r)
 		return failure(pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, "the content as read is not the content of the job"+clause, "path", name, "expected", want, "found", got)
 	}
