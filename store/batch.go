@@ -31,6 +31,12 @@ func (w *writer) more(start time.Time) *request {
 		b.bytes >= w.limits.BatchBytes || time.Since(start) >= w.limits.BatchTime {
 		return nil
 	}
+	if len(w.due) > 0 {
+		if w.due[0].raw != nil {
+			return nil
+		}
+		return w.takeDue()
+	}
 	select {
 	case r := <-w.queue:
 		return r

@@ -37,7 +37,7 @@ type Options struct {
 	ApplicationID uint32
 	// Clock gives transactions their timestamps; nil means the system's.
 	Clock clock.Clock
-	// Upkeep runs the timers of the checkpointer and of Migrating; nil means the system's clock. It is apart from Clock so
+	// Upkeep runs the timers of the checkpointer, Defer and Migrating; nil means the system's clock. It is apart from Clock so
 	// that a test of domain time does not meet the store's timers.
 	Upkeep clock.Clock
 	// Log takes what an operator should know; the zero value is silent.

@@ -45,6 +45,7 @@ type request struct {
 	op    string
 	fn    func(*Tx) error
 	raw   func(*conn) error // maintenance outside any transaction; then fn is nil
+	delay time.Duration     // how long it may wait for a shared commit; see DB.Defer
 	state atomic.Int32
 	done  chan error // one reply
 }
@@ -53,6 +54,7 @@ type request struct {
 type writer struct {
 	conn    *conn
 	clock   clock.Clock
+	timers  clock.Clock
 	log     zerolog.Logger
 	hooks   Hooks
 	limits  Limits
@@ -75,8 +77,9 @@ type writer struct {
 	resets   atomic.Int64                  // any goroutine; counts what moves data_version by our own doing, and is odd meanwhile
 	onCommit func()
 
-	lost     bool // SQLite rolled the open transaction back by itself; set by the rollback hook
-	unserved int  // commits of callers since maintenance had its turn
+	lost     bool       // SQLite rolled the open transaction back by itself; set by the rollback hook
+	unserved int        // commits of callers since maintenance had its turn
+	due      []*request // taken from the lanes by collect, and served before them
 	batch    batch
 	foreign  foreignWatch
 	stopOnce sync.Once
@@ -86,7 +89,7 @@ type writer struct {
 
 func newWriter(c *conn, o *Options) (*writer, error) {
 	w := &writer{
-		conn: c, clock: o.Clock, log: o.Log, hooks: o.Hooks, limits: o.Limits, onFatal: o.OnFatal,
+		conn: c, clock: o.Clock, timers: o.Upkeep, log: o.Log, hooks: o.Hooks, limits: o.Limits, onFatal: o.OnFatal,
 		queue:    make(chan *request, o.Limits.Queue),
 		bg:       make(chan *request),
 		stopping: make(chan struct{}),
@@ -114,7 +117,7 @@ func (w *writer) do(ctx context.Context, lane chan *request, op string, fn func(
 		return canceled(op, context.Cause(ctx))
 	}
 	r := w.pool.Get().(*request)
-	r.op, r.fn, r.raw = op, fn, raw
+	r.op, r.fn, r.raw, r.delay = op, fn, raw, 0
 	r.state.Store(queued)
 	suspect := *w.suspect.Load()
 	if w.slow.Load() && w.isSelf() { // the suspicion came before: it does not come twice in a batch
@@ -218,9 +221,9 @@ func (w *writer) run() {
 	ended = true
 }
 
-// next returns the request to serve: callers first, then maintenance, and maintenance first once in fairShare
-// commits. It returns nil when the writer stops and the queue is empty.
-func (w *writer) next() *request {
+// receive waits for a request: callers first, then maintenance, and maintenance first once in fairShare
+// commits. It returns nil at the timeout, or when the writer stops and the queue is empty.
+func (w *writer) receive(timeout <-chan time.Time) *request {
 	if w.unserved >= fairShare {
 		w.unserved = 0
 		select {
@@ -240,6 +243,8 @@ func (w *writer) next() *request {
 	case r := <-w.bg:
 		w.unserved = 0
 		return r
+	case <-timeout:
+		return nil
 	case <-w.stopping:
 		select {
 		case r := <-w.queue:

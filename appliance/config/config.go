@@ -185,6 +185,8 @@ type Agent struct {
 	WSFirstFrameTimeout Duration `toml:"ws_first_frame_timeout"`
 	// WSIngestQueue is the most frames of one socket that wait to be stored.
 	WSIngestQueue int `toml:"ws_ingest_queue"`
+	// CommitDelay is how long routine frames may wait for a shared commit.
+	CommitDelay Duration `toml:"commit_delay"`
 	// RateLimits turns the rate buckets on.
 	RateLimits bool `toml:"rate_limits"`
 	// ConnectRateLimit is WS connects and long-poll requests per client address and 60 s (agents I.1).
@@ -278,6 +280,7 @@ func defaultAgent() Agent {
 		WSPerAgentCap:             64,
 		WSIdleTimeout:             Duration(90 * time.Second),
 		WSFirstFrameTimeout:       Duration(10 * time.Second),
+		CommitDelay:               Duration(time.Second),
 		WSIngestQueue:             2000,
 		RateLimits:                true,
 		ConnectRateLimit:          600,

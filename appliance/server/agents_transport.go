@@ -51,6 +51,7 @@ func (p *agents) buildTransports() error {
 		IdleTimeout:   g.WSIdleTimeout.Std(),
 		FirstFrame:    g.WSFirstFrameTimeout.Std(),
 		PerAgentCap:   g.WSPerAgentCap,
+		CommitDelay:   g.CommitDelay.Std(),
 		IngestQueue:   g.WSIngestQueue,
 		Dropped:       p.notices.Dropped,
 		ProjectSecret: p.projectSecret,

@@ -142,6 +142,8 @@ func (b *base) openData(ctx context.Context, o Options, onFatal func(error), mig
 		Log:     b.logOf("store"),
 		Readers: s.Readers,
 		Limits: store.Limits{
+			// The pause between two shared commits is no idleness: a checkpoint in each would write every page twice.
+			IdleAfter:    2*time.Second + b.cfg.Agent.CommitDelay.Std(),
 			Queue:        s.QueueMaxWrites,
 			BatchCallers: s.BatchMaxWrites,
 			BatchRows:    s.BatchMaxRows,

@@ -40,6 +40,11 @@ type Directory interface {
 // Router takes authentic frames and returns one outcome for each, when what it says is durable.
 type Router interface {
 	Dispatch(ctx context.Context, p agent.Peer, frames []agent.Frame) []agent.Outcome
+	// Defer lets routine frames wait for a shared commit, and returns nil for others. Each wait is called once, in order, and before
+	// the peer's next Dispatch.
+	Defer(p agent.Peer, frames []agent.Frame, delay time.Duration) (wait func() []agent.Outcome)
+	// Flush commits what is deferred.
+	Flush()
 }
 
 // Commands hands out commands and takes note of what became of them.

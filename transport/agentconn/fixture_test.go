@@ -37,6 +37,11 @@ type oneAgent struct {
 	group    *session.Group
 	revoked  atomic.Bool
 
+	commitDelay time.Duration
+	deferred    atomic.Int64 // frames
+	flushed     chan struct{}
+	flushOnce   sync.Once
+
 	mu      sync.Mutex
 	hellos  int
 	pending []command.Claimed // handed to whoever asks first
@@ -175,7 +180,7 @@ func (o *oneAgent) serve(t *testing.T) agentclient.Config {
 	services := Services{Directory: o, Router: o, Commands: o, BulkRetries: o, Hub: wake.New(), Clock: clock.System(), Metrics: metrics}
 	secretOf := func(uuid.UUID) secret.Bytes { return key }
 	ws := NewWebSocket(group, gate, services, WebSocketOptions{Version: "1.13.0", Heartbeat: 10 * time.Second, MaxFrame: 1 << 20, IdleTimeout: time.Minute, FirstFrame: time.Minute,
-		IngestQueue: 16, ProjectSecret: secretOf})
+		IngestQueue: 16, CommitDelay: o.commitDelay, ProjectSecret: secretOf})
 	o.ws, o.group = ws, group
 	mux := http.NewServeMux()
 	mux.Handle(WebSocketPath, ws)

@@ -47,6 +47,7 @@ type WebSocketOptions struct {
 	FirstFrame    time.Duration // deadline of the hello
 	PerAgentCap   int           // most worker slots of one agent; 0: none
 	IngestQueue   int           // most frames waiting for the database, per connection
+	CommitDelay   time.Duration // how long routine frames may wait for a shared commit; 0: not at all
 	ProjectSecret func(project uuid.UUID) secret.Bytes
 	// Dropped, when set, is told the age of each connection that broke without a close frame.
 	Dropped func(agent uuid.UUID, age time.Duration)

@@ -32,7 +32,8 @@ const (
 const featureRetry = "retry_by_reference_v1"
 
 // wsConn is one connected worker slot. The session's reader goroutine verifies and queues; a second goroutine, alive
-// only while frames wait, takes them in order to the router and sends the acknowledgements.
+// only while frames wait, takes them in order to the router and sends the acknowledgements. A deferred group has a goroutine of
+// its own for those.
 type wsConn struct {
 	ws           *WebSocket
 	session      *session.Session
@@ -45,6 +46,7 @@ type wsConn struct {
 	serves       []command.Need
 	epoch        int64 // of its scheduler adapters' activation
 	verifier     *agentwire.Verifier
+	opened       time.Time // see age
 	connectedAt  time.Time
 	rowAt        time.Time    // latest connect time in the slot's row that we answer for; see followedBy
 	lastFrame    atomic.Int64 // nanoseconds
@@ -53,17 +55,20 @@ type wsConn struct {
 	signing sync.Mutex // a frame is sent in the order it was signed
 	signer  *agentwire.Signer
 
-	mu      sync.Mutex // guards all below
-	queue   []agentwire.Frame
-	bytes   int
-	working bool
-	space   chan struct{}              // receives when the worker has taken frames
-	idle    chan struct{}              // closed when the worker ends; non-nil while it works
-	unacked map[string]command.Claimed // redeliverable commands handed over and not acked, by frame id
+	mu       sync.Mutex // guards all below
+	queue    []agentwire.Frame
+	bytes    int
+	working  bool
+	acks     ackPolicy
+	deferred deferredFrames
+	space    chan struct{}              // receives when the worker has taken frames
+	idle     chan struct{}              // closed when the worker ends; non-nil while it works
+	unacked  map[string]command.Claimed // redeliverable commands handed over and not acked, by frame id
 }
 
 func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *agentwire.Hello, sessionID uuid.UUID) *wsConn {
 	c := &wsConn{ws: w, session: s, name: id.Agent.Name, space: make(chan struct{}, 1)}
+	c.opened, c.acks.delay = time.Now(), w.opts.CommitDelay
 	worker := ""
 	if h.WorkerID != nil {
 		worker = *h.WorkerID
@@ -154,6 +159,9 @@ func (c *wsConn) enqueue(ctx context.Context, f agentwire.Frame) error {
 		if len(c.queue) == 0 || (len(c.queue) < c.ws.opts.IngestQueue && c.bytes+size <= maxQueuedBytes) {
 			c.queue = append(c.queue, f)
 			c.bytes += size
+			if isEventBatch(f) {
+				c.acks.received(c.age())
+			}
 			if !c.working {
 				c.working = true
 				c.idle = make(chan struct{})
@@ -213,20 +221,35 @@ func (c *wsConn) work() {
 }
 
 func (c *wsConn) dispatch(group []agentwire.Frame) {
-	defer func() {
-		for i := range group {
-			group[i].Release()
+	defer c.containPanic()
+	if c.tryDefer(group) {
+		return
+	}
+	c.flushDeferred()
+	c.answerAll(group, c.ws.router.Dispatch(context.Background(), c.peer, domainFrames(group)))
+}
+
+// containPanic has a panic in a frame's handling end this session, and nothing else.
+func (c *wsConn) containPanic() {
+	if v := recover(); v != nil {
+		c.ws.log.Error().Interface("panic", v).Str(fieldAgent, c.peer.AgentID.String()).Msg("panic while frames were dispatched")
+		c.session.CloseErr(session.Fail(session.Panic, fmt.Errorf("panic: %v", v)))
+	}
+}
+
+// answerAll answers the frames and releases them.
+func (c *wsConn) answerAll(group []agentwire.Frame, outcomes []agent.Outcome) {
+	now := c.age()
+	c.mu.Lock()
+	for i := range group { // before the acknowledgements leave, or the reply to one could seem to have overtaken it
+		if isEventBatch(group[i]) {
+			c.acks.answered(now)
 		}
-	}()
-	defer func() { // a panic in a frame's handling ends this session, nothing else
-		if v := recover(); v != nil {
-			c.ws.log.Error().Interface("panic", v).Str(fieldAgent, c.peer.AgentID.String()).Msg("panic while frames were dispatched")
-			c.session.CloseErr(session.Fail(session.Panic, fmt.Errorf("panic: %v", v)))
-		}
-	}()
-	outcomes := c.ws.router.Dispatch(context.Background(), c.peer, domainFrames(group))
+	}
+	c.mu.Unlock()
 	for i, o := range outcomes {
 		c.answer(&group[i], o)
+		group[i].Release()
 		if o.Reconnect {
 			c.session.Close(session.Evicted)
 		}
@@ -323,6 +346,7 @@ func (c *wsConn) OnClose(ctx context.Context, closed session.Closed) {
 	if idle != nil {
 		select {
 		case <-idle:
+			c.flushDeferred()
 		case <-ctx.Done():
 		}
 	}

@@ -28,6 +28,15 @@ func (s *streams) set(process uint32, at int64) {
 	s.newest[process] = at
 }
 
+// rewind takes back what was set for frames that could not be stored.
+func (s *streams) rewind(process uint32, to int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.newest[process] > to {
+		s.newest[process] = to
+	}
+}
+
 // checkOrder gives a sighting that is out of its sender's order to another process: the sender has heard the same step itself.
 func (d *eventDecoder) checkOrder(s *sighting) {
 	if s.at >= d.newest {

@@ -136,7 +136,7 @@ func (w *ingest) findMissing(h *Heartbeat) error {
 	if err != nil {
 		return err
 	}
-	age := ageOf(w.now, h.frame.At, h.frame.Payload.Get("last_flush_at"), connected)
+	age := ageOf(w.g.receivedAt, h.frame.At, h.frame.Payload.Get("last_flush_at"), connected)
 	processes := processFinder{tx: w.tx}
 	for i := range tasks {
 		t := &tasks[i]
@@ -150,7 +150,7 @@ func (w *ingest) findMissing(h *Heartbeat) error {
 			if err != nil {
 				return err
 			}
-			mark = t.unlisted(s, age, p, processOf(peer), w.now)
+			mark = t.unlisted(s, age, p, processOf(peer), w.g.receivedAt)
 		}
 		if mark == t.mark {
 			continue

@@ -135,7 +135,7 @@ type RouterOptions struct {
 // Router stores what verified frames say and answers one outcome each. Safe for concurrent use; the frames of one peer
 // must come from one goroutine, or their order is lost.
 type Router struct {
-	st        store.Lane
+	st        *store.DB
 	cmds      ResultApplier
 	hub       *wake.Hub
 	clock     clock.Clock
@@ -156,7 +156,7 @@ type Router struct {
 }
 
 // NewRouter builds a Router. It fails on a redaction pattern that does not compile.
-func NewRouter(st store.Lane, cmds ResultApplier, hub *wake.Hub, opts RouterOptions) (*Router, error) {
+func NewRouter(st *store.DB, cmds ResultApplier, hub *wake.Hub, opts RouterOptions) (*Router, error) {
 	redactor, err := redact.New(opts.ExtraPatterns)
 	if err != nil {
 		return nil, err
@@ -184,7 +184,7 @@ func (r *Router) Dispatch(ctx context.Context, p agent.Peer, frames []agent.Fram
 	out, reconnect := r.backlog.screen(p, frames)
 	dec := newEventDecoder(p, r.clock.Now(), r.redact)
 	for from := 0; from < len(frames); {
-		g := group{peer: p}
+		g := group{peer: p, receivedAt: dec.now}
 		next := from
 		dec.newest = r.streams.get(dec.process)
 		for events := 0; next < len(frames); next++ {
@@ -202,7 +202,7 @@ func (r *Router) Dispatch(ctx context.Context, p agent.Peer, frames []agent.Fram
 		r.run(ctx, &g)
 		if g.revoked() {
 			for i := from; i < len(frames); i++ {
-				out[i] = agent.Outcome{Verdict: agent.Revoked, Archived: g.standing.Archived && !g.standing.Revoked}
+				out[i] = g.revocation()
 			}
 			return out
 		}
@@ -232,7 +232,11 @@ func (r *Router) run(ctx context.Context, g *group) {
 		r.checkOnly(ctx, g)
 		return
 	}
-	err := r.storeRetrying(ctx, g)
+	r.settle(ctx, g, r.storeRetrying(ctx, g))
+}
+
+// settle gives the frames their outcomes after the group's transaction has ended with err.
+func (r *Router) settle(ctx context.Context, g *group, err error) {
 	switch {
 	case err == nil:
 	case isTransient(err):
@@ -250,7 +254,7 @@ func (r *Router) run(ctx context.Context, g *group) {
 // runApart gives each frame a transaction of its own, so that each gets the verdict it deserves.
 func (r *Router) runApart(ctx context.Context, g *group) {
 	for i := range g.frames {
-		one := group{peer: g.peer, frames: g.frames[i : i+1 : i+1]}
+		one := group{peer: g.peer, receivedAt: g.receivedAt, frames: g.frames[i : i+1 : i+1]}
 		r.run(ctx, &one)
 		if one.revoked() {
 			g.standing = one.standing
@@ -275,29 +279,37 @@ func (r *Router) storeRetrying(ctx context.Context, g *group) error {
 
 // store runs the group's transaction once.
 func (r *Router) store(ctx context.Context, g *group) error {
-	var w *ingest
-	err := r.st.Update(ctx, "dispatch frames", func(tx *store.Tx) error {
-		var err error
-		if g.standing, err = peerStanding(tx, g.peer.AgentNo); fault.Is(err, fault.NotFound) {
-			g.standing, err = PeerStanding{Revoked: true}, nil // gone altogether: a restored database, for one
-		}
-		if err != nil {
-			return err
-		}
-		if g.revoked() {
-			return nil
-		}
-		w = newIngest(r, tx, g)
-		return w.apply()
-	})
-	if err != nil {
-		g.standing = PeerStanding{}
+	write := groupWrite{r: r, g: g}
+	return write.finish(r.st.Update(ctx, "dispatch frames", write.apply))
+}
+
+// groupWrite is one attempt at a group's transaction.
+type groupWrite struct {
+	r      *Router
+	g      *group
+	ingest *ingest // nil: nothing was applied
+}
+
+func (w *groupWrite) apply(tx *store.Tx) (err error) {
+	g := w.g
+	if g.standing, err = peerStanding(tx, g.peer.AgentNo); fault.Is(err, fault.NotFound) {
+		g.standing, err = PeerStanding{Revoked: true}, nil // gone altogether: a restored database, for one
+	}
+	if err != nil || g.revoked() {
 		return err
 	}
-	if w != nil {
-		w.report(r.obs)
+	w.ingest = newIngest(w.r, tx, g)
+	return w.ingest.apply()
+}
+
+// finish takes the transaction's outcome, and returns it.
+func (w *groupWrite) finish(err error) error {
+	if err != nil {
+		w.g.standing = PeerStanding{}
+	} else if w.ingest != nil {
+		w.ingest.report(w.r.obs)
 	}
-	return nil
+	return err
 }
 
 // checkOnly settles a group without anything to persist. That the standing cannot be read makes nothing less durable.

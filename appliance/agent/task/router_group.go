@@ -2,6 +2,7 @@ package task
 
 import (
 	"slices"
+	"time"
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/fault"
@@ -10,12 +11,17 @@ import (
 
 // group is the frames of one transaction.
 type group struct {
-	peer     agent.Peer
-	frames   []preparedFrame
-	standing PeerStanding
+	peer       agent.Peer
+	receivedAt time.Time // the transaction may run a commit delay later
+	frames     []preparedFrame
+	standing   PeerStanding
 }
 
 func (g *group) revoked() bool { return g.standing.Revoked || g.standing.Archived }
+
+func (g *group) revocation() agent.Outcome {
+	return agent.Outcome{Verdict: agent.Revoked, Archived: g.standing.Archived && !g.standing.Revoked}
+}
 
 func (g *group) isRefusedForNow() bool {
 	return slices.ContainsFunc(g.frames, func(pf preparedFrame) bool { return pf.out.Verdict == agent.Transient })

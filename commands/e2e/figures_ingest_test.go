@@ -1,0 +1,99 @@
+package e2e
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/commands/bench"
+	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
+)
+
+// BenchmarkServeQuietFleet is all that the server writes for five tasks a second. Eight connections send each event in a frame of
+// its own, at random times and without waiting. With -benchtime 10x it runs for ten minutes, and so includes packing.
+func BenchmarkServeQuietFleet(b *testing.B) {
+	p := figureProcess(b)
+	cfg := p.mint("agent").cfg
+	var fleet []*agentclient.WS
+	for i := range 8 {
+		cfg.WorkerID = fmt.Sprint("w", i)
+		ws := testkit.Must(agentclient.DialWS(b.Context(), cfg))
+		defer ws.Close()
+		go receiveAcks(ws, func(string) {})
+		fleet = append(fleet, ws)
+	}
+	var sent uint64
+	runTasks := func(n int) {
+		for range n {
+			id, ws := uuid.NewString(), fleet[rand.IntN(len(fleet))]
+			for _, kind := range []string{"task.received", "task.started", "task.succeeded"} {
+				<-time.After(time.Duration(rand.ExpFloat64() * float64(time.Second) / 15))
+				sent++
+				payload := agentclient.AppendEventBatch(nil, []agentclient.Event{{ID: uuid.New(), Kind: kind, Engine: "celery",
+					TaskID: id, OccurredAt: time.Now().UTC(), Data: agentclient.DefaultData}})
+				testkit.NoError(b, ws.Send(agentwire.TypeEventBatch, agentclient.BatchID(sent), payload))
+			}
+			if rand.IntN(50) < len(fleet) { // each connection about every 10 s
+				testkit.NoError(b, ws.SendJSON(agentwire.TypeHeartbeat, "hb", agentclient.Heartbeat))
+			}
+		}
+	}
+	runTasks(300) // the server learns that nobody waits
+	events, bytes := sent, writtenBy(b, p.cmd.Process.Pid)
+	for b.Loop() {
+		runTasks(300)
+	}
+	bytes = writtenBy(b, p.cmd.Process.Pid) - bytes
+	b.ReportMetric(bytes/float64(sent-events), "written_B/event")
+	b.ReportMetric(bytes/1e9/b.Elapsed().Hours()*24, "written_GB/day")
+	b.ReportMetric(0, "ns/op")
+}
+
+// BenchmarkServeBesideBaseline compares the CPU time for an event at full load with that of the binary in SIGNALBOX_BASELINE, in
+// short turns. The total also has the background work between the turns.
+func BenchmarkServeBesideBaseline(b *testing.B) {
+	baseline := os.Getenv("SIGNALBOX_BASELINE")
+	if baseline == "" {
+		b.Skip("SIGNALBOX_BASELINE names no binary")
+	}
+	var pids [2]int
+	var agents [2][]agentclient.Config
+	for side, binary := range []string{buildBinary(b), baseline} {
+		p := newProcess(b, binary)
+		p.args = []string{"--agent-rate-limits=false"}
+		p.env = []string{"SIGNALBOX_AGENT_COMMIT_DELAY=10ms"}[side:] // so that a turn outlasts the warm-up
+		p.start()
+		b.Cleanup(p.stop)
+		pids[side] = p.cmd.Process.Pid
+		for i := range 4 {
+			agents[side] = append(agents[side], p.mint(fmt.Sprint("agent-", i)).cfg)
+		}
+	}
+	const turns = 61
+	load := &bench.AgentOptions{Transport: "ws", Duration: 700 * time.Millisecond, Batch: 1, Window: 256}
+	cpu := func(side int) float64 { return usageOf(b, pids[side]).cpu.Seconds() }
+	var ratios []float64
+	var events, cost [2]float64
+	for turn := range turns {
+		for _, side := range []int{turn % 2, 1 - turn%2} {
+			before := cpu(side)
+			acked := float64(testkit.Must(load.Ingest(b.Context(), agents[side])).Acked)
+			cost[side] = (cpu(side) - before) / acked
+			events[side] += acked
+		}
+		ratios = append(ratios, cost[0]/cost[1])
+	}
+	slices.Sort(ratios)
+	b.ReportMetric(ratios[turns/4], "cpu/baseline_p25")
+	b.ReportMetric(ratios[turns/2], "cpu/baseline_p50")
+	b.ReportMetric(ratios[3*turns/4], "cpu/baseline_p75")
+	b.ReportMetric(cpu(0)/events[0]/(cpu(1)/events[1]), "cpu/baseline_total")
+	b.ReportMetric(0, "ns/op")
+}
