@@ -1903,7 +1903,7 @@ CREATE TRIGGER task_segment_outdated AFTER UPDATE OF state ON task_segments WHEN
 END;
 
 CREATE TRIGGER indexed_task_changed AFTER UPDATE OF name, queue, state, priority, args, kwargs, result, exception, started_at, finished_at,
-  runtime_ms, worker_name, lost_run, lost_at, lost_reason ON tasks
+  traceback, runtime_ms, worker_name, lost_run, lost_at, lost_reason ON tasks
 WHEN EXISTS (SELECT 1 FROM task_segments WHERE project_no = NEW.project_no AND last_id >= NEW.id) BEGIN
   UPDATE task_segments SET state = 'stale' WHERE state <> 'stale' AND segment_no =
     (SELECT segment_no FROM task_segments WHERE project_no = NEW.project_no AND last_id >= NEW.id ORDER BY last_id LIMIT 1);
@@ -1914,12 +1914,12 @@ CREATE TRIGGER indexed_task_removed AFTER DELETE ON tasks BEGIN
     (SELECT segment_no FROM task_segments WHERE project_no = OLD.project_no AND last_id >= OLD.id ORDER BY last_id LIMIT 1);
 END;
 
-CREATE TRIGGER indexed_event_changed AFTER UPDATE OF task_no, payload ON events WHEN NEW.kind = 'task.failed' BEGIN
+CREATE TRIGGER indexed_event_changed AFTER UPDATE OF task_no, payload ON events WHEN NEW.kind IN ('task.failed', 'task.retried') BEGIN
   UPDATE task_segments SET state = 'stale' WHERE state <> 'stale' AND segment_no =
     (SELECT segment_no FROM segment_of_task WHERE task_no = NEW.task_no);
 END;
 
-CREATE TRIGGER indexed_event_removed AFTER DELETE ON events WHEN OLD.kind = 'task.failed' BEGIN
+CREATE TRIGGER indexed_event_removed AFTER DELETE ON events WHEN OLD.kind IN ('task.failed', 'task.retried') BEGIN
   UPDATE task_segments SET state = 'stale' WHERE state <> 'stale' AND segment_no =
     (SELECT segment_no FROM segment_of_task WHERE task_no = OLD.task_no);
 END;

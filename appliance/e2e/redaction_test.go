@@ -105,6 +105,11 @@ func TestSecretsOfOlderRowsDoNotReachMCP(t *testing.T) {
 	}
 	h.reads(`read_tasks {"words":"sync bob","since":"7d"}`, `"task_id":"old"`)
 	h.reads(`read_tasks {"words":"sync bob","until":"7d"}`, `"items":[]`)
+	h.reads(`read_tasks {"words":"-hunt*"}`, `"task_id":"old"`)
+	h.reads(`read_tasks {"words":"ann@example.com"}`, "addresses are masked")
+	h.reads(`read_tasks {"kind":"attempts","id":"celery:old"}`, `"error":"OSError: `)
+	r.contains("local", "GET /api/v1/projects/default/tasks?format=json&fields=exception,runtime_ms,error",
+		`"exception":"OSError","runtime_ms":0,"error":"OSError: `)
 	h.reads(`read_tasks {"words":"hunter2"}`, `"items":[]`)
 	r.contains("local", "GET /api/v1/projects/default/tasks?words=hunter2", leakyTexts[1])
 	h.reads(`read_tasks {"containing":"bob:h"}`, `"items":[]`)

@@ -31,7 +31,7 @@ func (f *bulkFilter) add(cmd *cobra.Command) {
 	fs.StringVar(&f.name, "name", "", "only tasks of this name")
 	fs.StringVar(&f.worker, "worker", "", "only tasks that ran on this worker")
 	fs.StringVar(&f.search, "search", "", "only tasks whose id or name contains this")
-	fs.StringVar(&f.words, "words", "", "only tasks with these whole words in their name, arguments, result or exception")
+	fs.StringVar(&f.words, "words", "", wordsUsage)
 	fs.StringVar(&f.containing, "containing", "", "only tasks whose arguments or result contain this")
 	fs.StringVar(&f.priority, "priority", "", "only tasks of this priority: critical, high, normal, low")
 	fs.StringVar(&f.failure, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
@@ -114,6 +114,7 @@ when some were not, 7 when it timed out.`,
 			if most < 1 || most > 10000 {
 				return cli.Usagef("--max: must be between 1 and 10000, got %d", most)
 			}
+			noteMaskedSearch(opts, filter.words, filter.containing)
 			s := opts.Scope(cmd.Context())
 			body := shape.NewBulkRetry{Filter: chosen, Max: most, DryRun: true, SkipRetried: skip, SkipUnconfirmed: careful,
 				RecordedArguments: recorded}

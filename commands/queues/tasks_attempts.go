@@ -17,9 +17,9 @@ func showAttempts(o *cli.Options, r *shape.TaskRelated) error {
 			runtime = cli.Itoa(*a.RuntimeMS) + " ms"
 		}
 		rows[i] = []string{cli.Itoa(a.Number), a.State, cli.Dash(cli.Text(a.WorkerName)), o.Out.When(a.StartedAt), o.Out.When(a.FinishedAt),
-			cli.Dash(runtime)}
+			cli.Dash(runtime), cli.Dash(a.Error)}
 	}
-	if err := o.Out.Table([]string{"ATTEMPT", "STATE", "WORKER", "STARTED", "FINISHED", "RUNTIME"}, rows); err != nil {
+	if err := o.Out.Table([]string{"ATTEMPT", "STATE", "WORKER", "STARTED", "FINISHED", "RUNTIME", "ERROR"}, rows); err != nil {
 		return err
 	}
 	if note := r.AttemptsNote(); note != "" {

@@ -30,7 +30,7 @@ func (f *taskFilters) add(cmd *cobra.Command) {
 	f.AddSince(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&f.text.Name, "name", "", "only this task name")
-	fs.StringVar(&f.text.Words, "words", "", "only tasks with these whole words in their name, arguments, result or exception")
+	fs.StringVar(&f.text.Words, "words", "", wordsUsage)
 	fs.StringVar(&f.text.Search, "search", "", "only tasks whose id or name contains this")
 	fs.StringVar(&f.text.Containing, "containing", "", "only tasks whose arguments or result contain this; slower than --words")
 	fs.StringVar(&f.text.Queue, "queue", "", "only this queue")
@@ -39,6 +39,15 @@ func (f *taskFilters) add(cmd *cobra.Command) {
 	fs.StringVar(&f.group, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
 	fs.StringVar(&f.until, "until", "", "only older than this; same format as --since")
 	addTimeFlag(cmd, &f.text.Time)
+}
+
+const wordsUsage = `only tasks with these words in their name, arguments, result, errors or tracebacks; takes -word, OR, "a phrase", prefix*`
+
+func noteMaskedSearch(o *cli.Options, words, containing string) {
+	note := task.MaskedSearchNote(words, containing)
+	if note != "" {
+		o.Out.Say("%s", note)
+	}
 }
 
 func addTimeFlag(cmd *cobra.Command, into *string) {
@@ -63,6 +72,7 @@ func (f *taskFilters) query(ctx context.Context, o *cli.Options) (s *cli.Scope, 
 	if err := cmp.Or(badSince, badUntil); err != nil {
 		return nil, q, err
 	}
+	noteMaskedSearch(o, f.text.Words, f.text.Containing)
 	s = o.Scope(ctx)
 	q.TaskFilter, q.Sort = f.text, f.sort
 	q.State, q.Since, q.Until = f.State, shape.Timestamp(since), shape.Timestamp(until)

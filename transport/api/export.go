@@ -20,7 +20,7 @@ const exportBuffer = 32 << 10
 type exportSpec struct {
 	format  string // csv, json or xlsx
 	columns []string
-	index   []int // of the columns in the row's struct
+	index   [][]int // of the columns in the row's struct
 	bom     bool
 }
 
@@ -30,16 +30,19 @@ type pages func() ([]any, error)
 // columns are the JSON names of a row type, in order.
 type columns struct {
 	names []string
-	index map[string]int
+	index map[string][]int
 }
 
 func columnsOf(row any) columns {
 	t := reflect.TypeOf(row)
-	c := columns{index: map[string]int{}}
-	for i := range t.NumField() {
-		name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
+	c := columns{index: map[string][]int{}}
+	for _, field := range reflect.VisibleFields(t) {
+		if field.Anonymous {
+			continue
+		}
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		c.names = append(c.names, name)
-		c.index[name] = i
+		c.index[name] = field.Index
 	}
 	return c
 }
@@ -51,7 +54,7 @@ func (c columns) onRequest(name string) columns {
 }
 
 var (
-	taskColumns = columnsOf(shape.Task{}).onRequest("lost_at").onRequest("lost_reason").onRequest("worker_offline").onRequest("expired").
+	taskColumns = columnsOf(exportedTask{}).onRequest("lost_at").onRequest("lost_reason").onRequest("worker_offline").onRequest("expired").
 			onRequest("orphaned")
 	auditColumns = columnsOf(shape.AuditEntry{}).onRequest("user_name")
 )
@@ -153,7 +156,7 @@ func writeRows(out exportWriter, form *exportSpec, rows []any) error {
 		v := reflect.ValueOf(row)
 		cells := make([]json.RawMessage, len(form.index))
 		for i, at := range form.index {
-			cell, err := exportCell(v.Field(at).Interface())
+			cell, err := exportCell(v.FieldByIndex(at).Interface())
 			if err != nil {
 				return err
 			}

@@ -19,7 +19,7 @@ func TestExportsAreWhole(t *testing.T) {
 	for format, end := range map[string]string{"csv": "\n50001\n", "json": `{"n":50001}]` + "\n"} {
 		n := 0
 		w := httptest.NewRecorder()
-		g.must(g.api.export(&call{w: w}, "numbers", &exportSpec{format: format, columns: []string{"n"}, index: []int{0}}, func() (page []any, _ error) {
+		g.must(g.api.export(&call{w: w}, "numbers", &exportSpec{format: format, columns: []string{"n"}, index: [][]int{{0}}}, func() (page []any, _ error) {
 			for ; n < rows && len(page) < listChunk; n++ {
 				page = append(page, struct{ N int }{n + 1})
 			}

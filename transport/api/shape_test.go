@@ -340,7 +340,7 @@ func TestExport(t *testing.T) {
 	}
 	var tasks []map[string]json.RawMessage
 	a = g.ok(http.StatusOK, "GET", "/projects/one/tasks?format=json&state=received", "", &tasks)
-	if len(tasks) != len(ids) || keys(t, a.body) != taskKeys {
+	if len(tasks) != len(ids) || keys(t, a.body) != taskKeys+" error" {
 		t.Errorf("%d tasks of %s", len(tasks), keys(t, a.body))
 	}
 	checkSheet(t, g.ok(http.StatusOK, "GET", "/projects/one/tasks?format=xlsx&fields=task_id,args,exception,retry_count", "", nil), len(ids)+1)
@@ -375,7 +375,7 @@ func TestAuditRoutes(t *testing.T) {
 // TestExportColumns keeps the export's columns to the fields of the shapes.
 func TestExportColumns(t *testing.T) {
 	t.Parallel()
-	if got := strings.Join(taskColumns.names, " "); got != taskKeys {
+	if got := strings.Join(taskColumns.names, " "); got != taskKeys+" error" {
 		t.Errorf("tasks: %s", got)
 	}
 	if got := strings.Join(auditColumns.names, " "); got != strings.Replace(auditKeys, " user_name", "", 1) {

@@ -44,7 +44,7 @@ func (a *API) taskRelated(c *call) (out shape.TaskRelated, err error) {
 		AttemptsAmbiguous: rel.Attempts.Ambiguous, IsStep: rel.IsStep, Expired: rel.Expired}
 	for _, a := range rel.Attempts.List {
 		out.Attempts = append(out.Attempts, shape.TaskAttempt{Number: a.Number, State: a.State, WorkerName: optional.Of(a.Worker),
-			StartedAt: maybe(a.StartedAt), FinishedAt: maybe(a.FinishedAt), RuntimeMS: a.RuntimeMS})
+			StartedAt: maybe(a.StartedAt), FinishedAt: maybe(a.FinishedAt), RuntimeMS: a.RuntimeMS, Error: a.Error})
 	}
 	for i := range rel.Retries {
 		if r := c.showRetry(&rel.Retries[i]); r != nil {

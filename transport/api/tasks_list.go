@@ -42,7 +42,10 @@ func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[sh
 	if q.Brief {
 		return out, serveTasks(a, c, q, nil, a.briefs)
 	}
-	return out, serveTasks(a, c, q, form, a.tasks)
+	if form != nil {
+		return out, serveTasks(a, c, q, form, a.exportedTasks)
+	}
+	return out, serveTasks(a, c, q, nil, a.tasks)
 }
 
 func (a *API) tasks(c *call, f task.Filter) lister[task.Task, shape.Task] {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/agent/task"
+	taskwords "signalbox/appliance/agent/task/words"
 	"signalbox/appliance/kit/fault"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -287,6 +289,13 @@ func (s *search) tasksWithWords() {
 		}
 		label := t.Name + " · " + shownState(t.State, t.LostAt, t.Orphaned, t.Expired) + " · " + cmp.Or(readable(t.Arguments), short(t.TaskID))
 		s.add(matchMessage, "Task", "list-checks", label, v.projectURL("tasks", t.Engine, t.TaskID))
+	}
+	note := task.MaskedSearchNote(s.Text, "")
+	if _, err := taskwords.Parse(s.Text); err != nil {
+		note = "Task search: " + err.Error() + "."
+	}
+	if note != "" && len(s.Hits) == 0 {
+		s.Gaps = append(s.Gaps, note)
 	}
 	if tasks.NextCursor != nil {
 		s.MoreWithWords = query(v.projectURL("tasks"), "words", s.Text)

@@ -58,6 +58,22 @@ func TestSearchFindsErrorMessagesAndInvitations(t *testing.T) {
 	admin.get(admin.get("/search?q=invite").target("/invitations")).shows("No open invitations")
 }
 
+func TestWordsExplainThemselves(t *testing.T) {
+	t.Parallel()
+	r := newTaskRig(t)
+	for _, why := range []string{"expired", "stolen", "blocked"} {
+		r.report("received", "celery:"+why, map[string]any{"task_name": "charge"})
+		r.report("retried", "celery:"+why, map[string]any{"reason": "Busy: throttled"})
+		r.report("failed", "celery:"+why, map[string]any{"exception": "Declined", "exception_message": why})
+	}
+	r.get(tasksAt + "/celery/stolen").shows("Busy: throttled")
+	r.get("/p/default/bulk-retries/new?words=Declined+-expired").shows("Retry 2 tasks?")
+	r.get(tasksAt + "?words=ann@example.com").shows("addresses are masked")
+	r.get("/search?q=ann@example.com").shows("addresses are masked")
+	r.get("/search?q=code+-9").shows("ambiguous")
+	r.s.Do("GET", "/projects/default/tasks?words=code+-9", nil, http.StatusUnprocessableEntity, nil)
+}
+
 func TestWordsFindAnOrderAndARareName(t *testing.T) {
 	t.Parallel()
 	r := newTaskRig(t)

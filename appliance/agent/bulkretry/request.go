@@ -222,8 +222,8 @@ func (f *Filter) settle(state, status, failure string) (err error) {
 	if f.Time != "" && f.Time != task.TimeSeen && f.Time != task.TimeFinished {
 		return fault.Field("filter.time", "must be seen or finished")
 	}
-	if f.Words != "" && len(words.Parse(f.Words)) == 0 {
-		return fault.Field("filter.words", "must contain a letter or a digit")
+	if _, err := words.Parse(f.Words); err != nil {
+		return fault.Field("filter.words", "%v", err)
 	}
 	if state != "" && status != "" && state != status {
 		return fault.Field("filter.status", "is another word for state and must agree with it")

@@ -16,6 +16,30 @@ type Attempt struct {
 	StartedAt  *time.Time
 	FinishedAt *time.Time
 	RuntimeMS  *int64
+	Error      string // why it failed or was retried, in one line; "": not reported
+
+	end *step
+}
+
+// endKey is the identity of an event within its task.
+type endKey struct {
+	kind   stepKind
+	second int64
+}
+
+type attemptErrors map[endKey]string
+
+// take returns the error of an end. Of two ends in one second the log has only the first, whose error the second must not get.
+func (e attemptErrors) take(end *step) (text string) {
+	if end == nil {
+		return ""
+	}
+	for _, r := range end.reports {
+		key := endKey{end.kind, time.UnixMicro(r.at).Unix()}
+		text = cmp.Or(text, e[key])
+		delete(e, key)
+	}
+	return text
 }
 
 // Attempts are the runs of a task, oldest first. Of a long series only the last hundred or so are listed.
@@ -46,7 +70,14 @@ func attemptsOf(tx store.Reader, projectNo int64, engine, taskID string) (Attemp
 	if !Terminal(t.State) && t.State != Started && t.State != Unknown {
 		unused-- // it waits for its turn
 	}
+	reported, err := errorsOfAttempts(tx, t.No)
+	if err != nil {
+		return Attempts{}, err
+	}
 	list := h.attempts()
+	for i := range list {
+		list[i].Error = reported.take(list[i].end)
+	}
 	if t.State == Unknown && len(list) > 0 {
 		list[len(list)-1].State = Unknown
 	}
@@ -143,7 +174,7 @@ func (h *history) attempts() []Attempt {
 }
 
 func (h *history) attemptOf(number int, start, end *step) Attempt {
-	a := Attempt{Number: number, State: Started}
+	a := Attempt{Number: number, State: Started, end: end}
 	date := func(r *report) *time.Time { return new(time.UnixMicro(r.at).UTC()) }
 	if start != nil {
 		a.Worker, a.StartedAt = start.worker, date(h.dating(start))

@@ -131,10 +131,10 @@ AND last_id <= (SELECT coalesce(min(last_id), ?3) FROM task_segments WHERE proje
 	return err
 }
 
-// outdateFailed makes the segments of new task.failed events stale, since their messages are indexed. A trigger would cost every event.
+// outdateFailed makes the segments of new failures and retries stale, since their errors are indexed. A trigger would cost every event.
 func outdateFailed(tx *store.Tx, events []*NewEvent) error {
 	for _, e := range events {
-		if e.Kind != kindFailed || e.No == 0 {
+		if e.Kind != kindFailed && e.Kind != kindRetried || e.No == 0 {
 			continue
 		}
 		if _, err := tx.Exec(`UPDATE task_segments SET state = 'stale' WHERE state <> 'stale'

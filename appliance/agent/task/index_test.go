@@ -112,9 +112,9 @@ func (m *month) report(tasks ...int) {
 			if m.IntN(5) >= 2 {
 				continue
 			}
-			data := fmt.Sprintf(`{"task_name":%q,"queue":%q,"worker":%q,"args":[%q],"kwargs":{"a":%q},"result":%q,"runtime_ms":%d,`+
-				`"exception":%q,"exception_message":%q}`, m.skewed("n"), m.skewed("q"), m.skewed("w"), m.skewed("x"), m.skewed("x"),
-				m.skewed("x"), m.IntN(40), m.skewed("x"), m.skewed("x"))
+			data := fmt.Sprintf(`{"task_name":%q,"queue":%q,"worker":%q,"args":[%q],"kwargs":{"a" : %q},"result":%q,"runtime_ms":%d,`+
+				`"exception":%q,"exception_message":%q,"reason":%q,"traceback":%q}`, m.skewed("n"), m.skewed("q"), m.skewed("w"), m.skewed("x"), m.skewed("x"),
+				m.skewed("x"), m.IntN(40), m.skewed("x"), m.skewed("x"), m.skewed("ü"), m.skewed("at f"))
 			events = append(events, event("task."+kind, fmt.Sprint("t", n), m.clock.Now().Sub(ingestStart), data))
 		}
 	}
@@ -160,6 +160,14 @@ func (m *month) disturb() {
 	}
 }
 
+func (m *month) expression() string {
+	term := func() string {
+		terms := []string{m.skewed("u"), m.skewed("f"), m.skewed("-x"), m.skewed("u")[:3] + "*", m.skewed(`"at f`) + `"`}
+		return terms[m.IntN(len(terms))]
+	}
+	return []string{term(), term() + " OR " + term(), term() + " " + term()}[m.IntN(3)]
+}
+
 func (m *month) filter() (f task.Filter) {
 	past := func() time.Time { return m.clock.Now().Add(-time.Duration(m.IntN(250)) * time.Hour) }
 	conditions := []func(){
@@ -169,6 +177,8 @@ func (m *month) filter() (f task.Filter) {
 		func() { f.Words += " " + m.skewed("x") },
 		func() { f.Words += " " + m.skewed("X") },
 		func() { f.Words += " " + m.skewed("n") },
+		func() { f.Words += " " + m.expression() },
+		func() { f.Containing = m.skewed(`"a": "x`) },
 		func() { f.Containing = m.skewed("") },
 		func() { f.Search = fmt.Sprint(m.IntN(20)) },
 		func() { f.State = task.FilterStates()[m.IntN(len(task.FilterStates()))] },
@@ -190,9 +200,16 @@ func (m *month) filter() (f task.Filter) {
 func (m *month) compare(f task.Filter) {
 	var q store.Where
 	task.MatchTasks(&q, 1, f)
-	for word := range strings.FieldsSeq(f.Words) {
-		q.And(`concat_ws(' ', name, args, kwargs, result, exception, (SELECT group_concat(payload ->> 'exception_message') FROM events e
-			WHERE e.task_no = t.task_no AND kind = 'task.failed' AND exception IS NOT NULL)) LIKE ?`, "%"+word+"%")
+	const has = `(replace(concat_ws(' ', name, args, kwargs, result, exception, traceback,
+		(SELECT group_concat(json_extract(payload, '$.exception', '$.exception_message', '$.reason', '$.traceback')) FROM events e
+		WHERE e.task_no = t.task_no AND kind IN ('task.failed', 'task.retried'))), 'ü', 'u') LIKE ?) = ?`
+	for clause := range strings.FieldsSeq(strings.NewReplacer(" OR ", "|", "at f", "at_f").Replace(f.Words)) {
+		either, args := "0", []any{}
+		for term := range strings.SplitSeq(clause, "|") {
+			either += " OR " + has
+			args = append(args, "%"+strings.Trim(term, `-"*`)+"%", term[0] != '-')
+		}
+		q.And("("+either+")", args...)
 	}
 	var want, got []uuid.UUID
 	var ranks []task.Rank
@@ -270,6 +287,7 @@ func TestIndexedAnswersEqualAScan(t *testing.T) {
 				m.disturb()
 				m.disturb()
 				m.compare(task.Filter{})
+				m.compare(task.Filter{Words: m.expression()})
 				m.compare(task.Filter{Failure: m.group})
 				until := m.clock.Now().Add(-time.Duration(m.IntN(48)) * time.Hour)
 				m.compare(task.Filter{Finished: true, Since: until.Add(-72 * time.Hour), Until: until})
@@ -301,6 +319,7 @@ func TestIndexedSearchesEndInOneStretch(t *testing.T) {
 	testkit.Must(g.indexBy(g.db, 32))
 	page := agent.Page{Limit: 5, Among: 100}
 	for f, hits := range map[task.Filter]int{{Name: "app.yearly"}: 1, {Words: "yearly"}: 1, {Words: "order 8172300"}: 1, {Words: "declined expired"}: 1,
+		{Words: "8172300 OR 8172301"}: 1, {Words: "declined -expired"}: 0, {Words: `"card exp"*`}: 1,
 		{Until: ingestStart.Add(time.Minute)}: 1, {Failure: group}: 1, {Words: "hunter2"}: 0, {Words: "817230"}: 0, {MinRuntimeMS: 256}: 0} {
 		s := testkit.Must(g.records.ListTasks(t.Context(), 1, f, page))
 		g.want(fmt.Sprintf("%+v", f), fmt.Sprint(len(s.Rows), s.Reached.IsZero()), fmt.Sprint(hits, true))

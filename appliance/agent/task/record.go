@@ -54,6 +54,10 @@ type Task struct {
 	// PriorityReported tells a "normal" that an event carried from the one that stands for no priority.
 	PriorityReported bool
 
+	// Derived when the task is read, as for a Brief.
+	Error     string // one line with class and message
+	ElapsedMS *int64 // RuntimeMS, or else from start to end
+
 	history []byte // encoded; only ingest sets it
 	Expired bool   // it was revoked because its time had passed
 	Running

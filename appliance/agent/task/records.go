@@ -61,7 +61,7 @@ type Filter struct {
 	Finished   bool      // it succeeded or failed, and Since and Until apply to that time, as in trends
 
 	// These apply to lists, totals and ranks, but not to MatchTasks.
-	Words        string // whole words of the name, arguments, result or exceptions; see words.Parse
+	Words        string // whole words of the name, arguments, result, errors or tracebacks; see words.Parse
 	MinRuntimeMS int64
 	MaskedBy     *redact.Redactor // Words and Containing do not find what this masks; nil: they find all that is stored
 }
@@ -79,8 +79,8 @@ func (f *Filter) check() error {
 	if f.Priority != "" && !slices.Contains(Priorities(), f.Priority) {
 		return fault.Field("priority", "must be one of %v", Priorities())
 	}
-	if f.Words != "" && len(words.Parse(f.Words)) == 0 {
-		return fault.Field("words", "must contain a letter or a digit")
+	if _, err := words.Parse(f.Words); err != nil {
+		return fault.Field("words", "%v", err)
 	}
 	return nil
 }
@@ -90,15 +90,19 @@ func (f *Filter) check() error {
 func jsonSpellings(text string) []string {
 	quoted := string(rawjson.AppendString(nil, text))
 	escaped := quoted[1 : len(quoted)-1]
+	return slices.Compact([]string{text, escaped, escapeToASCII(escaped)})
+}
+
+func escapeToASCII(text string) string {
 	var ascii []byte
-	for _, unit := range utf16.Encode([]rune(escaped)) {
+	for _, unit := range utf16.Encode([]rune(text)) {
 		if unit < utf8.RuneSelf {
 			ascii = append(ascii, byte(unit))
 		} else {
 			ascii = fmt.Appendf(ascii, `\u%04x`, unit)
 		}
 	}
-	return slices.Compact([]string{text, escaped, string(ascii)})
+	return string(ascii)
 }
 
 // EventBounds are the ends of a project's log of events.

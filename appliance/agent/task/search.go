@@ -77,15 +77,17 @@ type taskSearch struct {
 
 	ids     idRange
 	labels  []string
-	phrases words.Query
-	hashes  []uint32
+	query   words.Query
+	clauses [][]termHashes
 	budget  int // rows
 	reached agent.Cursor
 }
 
 // run returns where the next stretch begins; zero when the list has ended or read has stopped.
 func (s *taskSearch) run() (agent.Cursor, error) {
-	s.prepare()
+	if err := s.prepare(); err != nil {
+		return agent.Cursor{}, err
+	}
 	few, err := s.startsFromFew()
 	switch {
 	case err != nil:
@@ -100,7 +102,7 @@ func (s *taskSearch) run() (agent.Cursor, error) {
 	return s.reached, err
 }
 
-func (s *taskSearch) prepare() {
+func (s *taskSearch) prepare() (err error) {
 	f := &s.filter
 	switch {
 	case s.page.After.IsZero():
@@ -122,10 +124,15 @@ func (s *taskSearch) prepare() {
 	if len(s.labels) == 0 && (f.Words == "" || f.MinRuntimeMS > 0) {
 		s.labels = []string{allTasks}
 	}
-	s.phrases = words.Parse(f.Words)
-	for _, phrase := range s.phrases {
-		s.hashes = slices.AppendSeq(s.hashes, phrase.Hashes())
+	s.query, err = words.Parse(f.Words)
+	for _, clause := range s.query {
+		var terms []termHashes
+		for _, term := range clause {
+			terms = append(terms, term.Hashes())
+		}
+		s.clauses = append(s.clauses, terms)
 	}
+	return err
 }
 
 func (s *taskSearch) searchSegment(seg *segment) error {
@@ -186,11 +193,11 @@ func (s *taskSearch) candidatesIn(seg *segment) (c candidates, err error) {
 			return c, err
 		}
 	}
-	for i, hash := range s.hashes {
-		found, err := tasksOfWord(s.tx, seg, hash)
+	for i, clause := range s.clauses {
+		found, err := tasksOfClause(s.tx, seg, clause)
 		c.intersect(found)
 		if err != nil || c.none() {
-			s.hashes[0], s.hashes[i] = hash, s.hashes[0] // a rare word will rule out the next segment too
+			s.clauses[0], s.clauses[i] = clause, s.clauses[0] // a rare word will rule out the next segment too
 			return c, err
 		}
 	}
@@ -198,6 +205,34 @@ func (s *taskSearch) candidatesIn(seg *segment) (c candidates, err error) {
 		found, err := tasksOfLabel(s.tx, seg, label, max(s.filter.MinRuntimeMS, 0))
 		c.intersect(found)
 		if err != nil || c.none() {
+			return c, err
+		}
+	}
+	return c, nil
+}
+
+// termHashes are the words that a term of a search needs. Without any, it may match every task.
+type termHashes []uint32
+
+func tasksOfClause(tx store.Reader, seg *segment, terms []termHashes) (candidates, error) {
+	var offsets []int64
+	for _, term := range terms {
+		c, err := tasksOfTerm(tx, seg, term)
+		if err != nil || !c.complete {
+			return c, err
+		}
+		offsets = append(offsets, c.offsets...)
+	}
+	slices.Sort(offsets)
+	return candidates{offsets: slices.Compact(offsets), complete: true}, nil
+}
+
+func tasksOfTerm(tx store.Reader, seg *segment, term termHashes) (c candidates, err error) {
+	for i, hash := range term {
+		found, err := tasksOfWord(tx, seg, hash)
+		c.intersect(found)
+		if err != nil || c.none() {
+			term[0], term[i] = hash, term[0] // the rare word first, as with clauses
 			return c, err
 		}
 	}

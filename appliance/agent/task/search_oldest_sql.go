@@ -44,7 +44,9 @@ func stretchAfter(tx store.Reader, projectNo int64, f Filter, after uuid.UUID) (
 		ids = append(ids, found...)
 		return err
 	}
-	s.prepare()
+	if err := s.prepare(); err != nil {
+		return nil, next, err
+	}
 	s.ids, s.budget = s.ids.within(idRange{after, uuid.Max}), unlimited
 	for s.ids.after != uuid.Max && unlimited-s.budget < agent.StretchRows {
 		seg, err := s.oldestSegment()

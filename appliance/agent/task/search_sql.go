@@ -90,15 +90,14 @@ func taskEdgeQuery(projectNo int64, f Filter, ids idRange, rows int) (string, []
 }
 
 const (
-	// sqlMessages has the messages of all failures of a task that has an exception. Like sqlMessage it skips huge events.
-	sqlMessages = `CASE WHEN t.exception IS NULL THEN '' ELSE (SELECT coalesce(group_concat(CASE WHEN octet_length(e.payload) <= 32768
-AND json_valid(e.payload) THEN e.payload ->> 'exception_message' END, char(10)), '') FROM events e
-WHERE e.task_no = t.task_no AND e.kind = 'task.failed') END`
+	// sqlErrors has the errors and tracebacks of a task's attempts, also if it succeeded in the end.
+	sqlErrors = `concat_ws(char(10), t.exception, t.traceback, (SELECT group_concat(
+concat_ws(char(10), concat_ws(': ', class, message), reason, nullif(trace, t.traceback)), char(10))
+FROM (` + sqlErrorsOf + `t.task_no` + sqlLatestErrors + `)))`
 	// sqlTaskText reads a taskText.
-	sqlTaskText = `t.task_no, t.name, coalesce(t.args, ''), coalesce(t.kwargs, ''), coalesce(t.result, ''),
-concat_ws(': ', t.exception, ` + sqlMessages + `)`
+	sqlTaskText  = `t.task_no, t.name, coalesce(t.args, ''), coalesce(t.kwargs, ''), coalesce(t.result, ''), ` + sqlErrors
 	sqlTextBytes = `coalesce(octet_length(t.args), 0) + coalesce(octet_length(t.kwargs), 0) + coalesce(octet_length(t.result), 0)
-+ coalesce(octet_length(t.exception), 0) + octet_length(` + sqlMessages + `)`
++ octet_length(` + sqlErrors + `)`
 )
 
 // readMatches applies the conditions that SQL cannot, and passes the rest of the tasks on to read.
@@ -109,7 +108,7 @@ func (s *taskSearch) readMatches(q store.Where) error {
 	}
 	var numbers []int64
 	var t taskText
-	matcher := textMatcher{phrases: s.phrases, containing: f.Containing, maskedBy: f.MaskedBy}
+	matcher := textMatcher{query: s.query, containing: f.Containing, maskedBy: f.MaskedBy}
 	err := store.Each(s.tx, func(row *store.Row) error {
 		if err := row.Scan(t.columns()...); err != nil || !matcher.matches(t) {
 			return err
@@ -131,7 +130,11 @@ func HasWords(tx store.Reader, projectNo int64, id uuid.UUID, search string) (bo
 	if search == "" {
 		return true, nil
 	}
+	query, err := words.Parse(search)
+	if err != nil {
+		return false, err
+	}
 	var t taskText
-	err := tx.QueryRow(`SELECT `+sqlTaskText+` FROM tasks t WHERE t.project_no = ? AND t.id = ?`, projectNo, id).Scan(t.columns()...)
-	return err == nil && words.Parse(search).Matches(t.appendWords(nil)), err
+	err = tx.QueryRow(`SELECT `+sqlTaskText+` FROM tasks t WHERE t.project_no = ? AND t.id = ?`, projectNo, id).Scan(t.columns()...)
+	return err == nil && query.Matches(t.appendWords(nil)), err
 }

@@ -3,6 +3,7 @@ package task
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"signalbox/appliance/agent/task/words"
 	"signalbox/appliance/kit/rawjson"
@@ -14,7 +15,7 @@ type taskText struct {
 	no        int64
 	name      string
 	json      [3]string // arguments, keyword arguments, result
-	exception string    // with its messages
+	exception string    // of all attempts, with messages and tracebacks
 }
 
 func (t *taskText) columns() []any {
@@ -42,29 +43,37 @@ func (t *taskText) mask(r *redact.Redactor) {
 // textMatcher finds words, and rejects what matches only inside a secret. Otherwise a reader who is shown masks could guess a
 // password letter by letter.
 type textMatcher struct {
-	phrases    words.Query
+	query      words.Query
 	containing string // SQL has found it in the stored text
 	maskedBy   *redact.Redactor
 	buffer     words.Text
 }
 
 func (m *textMatcher) matches(t taskText) bool {
-	if !m.hasWords(&t) {
-		return false
-	}
+	m.buffer = t.appendWords(m.buffer[:0])
 	if m.maskedBy == nil {
-		return true
+		return m.query.Matches(m.buffer)
 	}
-	t.mask(m.maskedBy)
-	return m.hasWords(&t) && slices.ContainsFunc(t.json[:], m.contains)
+	return m.matchesMasked(t)
 }
 
-func (m *textMatcher) hasWords(t *taskText) bool {
-	m.buffer = t.appendWords(m.buffer[:0])
-	return m.phrases.Matches(m.buffer)
+func (m *textMatcher) matchesMasked(t taskText) bool {
+	mask := sync.OnceValue(func() words.Text {
+		t.mask(m.maskedBy)
+		return t.appendWords(nil)
+	})
+	if !m.query.MatchesMasked(m.buffer, mask) {
+		return false
+	}
+	mask()
+	return m.containing == "" || slices.ContainsFunc(t.json[:], m.contains)
 }
 
 func (m *textMatcher) contains(field string) bool {
+	return containsAnyFold(field, jsonSpellings(m.containing)) || containsAnyFold(compactJSON(field), compactSpellings(m.containing))
+}
+
+func containsAnyFold(field string, texts []string) bool {
 	field = strings.ToLower(field)
-	return slices.ContainsFunc(jsonSpellings(m.containing), func(text string) bool { return strings.Contains(field, strings.ToLower(text)) })
+	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(field, strings.ToLower(text)) })
 }

@@ -128,7 +128,8 @@ func relinkEvents(tx *store.Tx, from, to int64) error {
 
 const sqlTaskSelect = `SELECT t.task_no, t.id, p.id, t.engine, t.task_id, t.name, t.queue, t.state, t.priority, t.priority_reported,
 t.args, t.kwargs, t.result, t.exception, t.traceback, t.retry_count, t.eta, t.received_at, t.started_at, t.finished_at, t.runtime_ms,
-t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at, ` + sqlRunning + `, ` + SQLIsExpired + `
+t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at, ` + sqlRunning + `, ` + SQLIsExpired + `,
+` + sqlException + `, ` + sqlRuntime + `
 FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
 
 // MatchTasks adds the conditions of a filter.
@@ -173,6 +174,10 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 			like := "%" + likeEscaper.Replace(text) + "%"
 			conds, likes = append(conds, sqlContaining), append(likes, like, like, like)
 		}
+		for _, text := range compactSpellings(f.Containing) {
+			loose, like := anyPunctuation(text), "%"+likeEscaper.Replace(text)+"%"
+			conds, likes = append(conds, sqlContainingCompact), append(likes, loose, like, loose, like, loose, like)
+		}
 		q.And(`(`+strings.Join(conds, " OR ")+`)`, likes...)
 	}
 	at := "t.created_at"
@@ -191,6 +196,11 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 const sqlFinishedAt = `CASE WHEN t.state IN ('success', 'failure') THEN coalesce(t.finished_at, t.created_at) END`
 
 const sqlContaining = `t.args LIKE ? ESCAPE '\' OR t.kwargs LIKE ? ESCAPE '\' OR t.result LIKE ? ESCAPE '\'`
+
+// sqlContainingCompact parses only the JSON that passes a cheaper test.
+const sqlContainingCompact = `CASE WHEN t.args LIKE ? AND json_valid(t.args) THEN json(t.args) LIKE ? ESCAPE '\' END
+OR CASE WHEN t.kwargs LIKE ? AND json_valid(t.kwargs) THEN json(t.kwargs) LIKE ? ESCAPE '\' END
+OR CASE WHEN t.result LIKE ? AND json_valid(t.result) THEN json(t.result) LIKE ? ESCAPE '\' END`
 
 var likeEscaper = strings.NewReplacer(`\`, `\\`, `%`, `\%`, `_`, `\_`)
 
@@ -252,10 +262,12 @@ func pruneTasks(tx *store.Tx, projectNo int64, cutoff time.Time, after, before u
 
 func scanTask(row *store.Row) (t Task, err error) {
 	var eta, received, started, finished sql.NullInt64
+	var class, message string
 	err = row.Scan(&t.No, &t.ID, &t.ProjectID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.Priority, &t.PriorityReported, &t.Args,
 		&t.Kwargs, &t.Result, &t.Exception, &t.Traceback, &t.RetryCount, &eta, &received, &started, &finished, &t.RuntimeMS,
 		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt, &t.LostAt, &t.LostReason, &t.Orphaned,
-		&t.WorkerOffline, &t.Expired)
+		&t.WorkerOffline, &t.Expired, &class, &message, &t.ElapsedMS)
+	t.Error = Headline(WithMessage(class, message))
 	t.ETA, t.ReceivedAt, t.StartedAt, t.FinishedAt = optionalTime(eta), optionalTime(received), optionalTime(started),
 		optionalTime(finished)
 	return t, err

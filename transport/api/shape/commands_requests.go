@@ -147,7 +147,7 @@ type BulkRetryFilter struct {
 	Priority      string    `json:"priority,omitzero" limit:"enum=critical|high|normal|low"`
 	Search        string    `json:"search,omitzero" limit:"min=1,max=500" doc:"Part of the name or task id"`
 	Containing    string    `json:"containing,omitzero" limit:"min=1,max=500" doc:"Part of the arguments or result"`
-	Words         string    `json:"words,omitzero" limit:"min=1,max=500" doc:"Whole words of the name, arguments, result or exception, such as an order id"`
+	Words         string    `json:"words,omitzero" limit:"min=1,max=500" doc:"Words of the name, arguments, result, errors or tracebacks. Takes -word, OR, \"a phrase\", prefix*"`
 	Failure       UUID      `json:"failure,omitzero" doc:"Id of a failure group"`
 	Time          string    `json:"time,omitzero" limit:"enum=seen|finished" doc:"What since and until apply to. Default: seen. finished selects only tasks that succeeded or failed, as trends do"`
 	UpdatedBefore Timestamp `json:"updated_before,omitzero" doc:"Set to the time of a dry run to skip tasks that have failed since"`

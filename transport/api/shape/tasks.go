@@ -190,6 +190,7 @@ type TaskAttempt struct {
 	StartedAt  *Time   `json:"started_at"`
 	FinishedAt *Time   `json:"finished_at"`
 	RuntimeMS  *int64  `json:"runtime_ms"`
+	Error      string  `json:"error,omitempty" doc:"Why it failed or was retried, in one line"`
 }
 
 // AttemptsNote explains what the list of attempts cannot show; it is empty for most tasks.

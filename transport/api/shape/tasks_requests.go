@@ -52,7 +52,7 @@ type TaskFilter struct {
 	Name       string    `json:"name" check:"min=1,max=500"`
 	Search     string    `json:"search" check:"min=1,max=500" doc:"Part of the name or task id"`
 	Containing string    `json:"containing" check:"min=1,max=500" doc:"Part of the arguments or result"`
-	Words      string    `json:"words" check:"min=1,max=500" doc:"Whole words of the name, arguments, result or exception, such as an order id. Indexed, unlike search and containing"`
+	Words      string    `json:"words" check:"min=1,max=500" doc:"Words of the name, arguments, result, errors or tracebacks. Takes -word, OR, \"a phrase\", prefix*. Indexed, unlike search and containing"`
 	Queue      string    `json:"queue" check:"min=1,max=200"`
 	Worker     string    `json:"worker" check:"min=1,max=200"`
 	Since      Timestamp `json:"since"`

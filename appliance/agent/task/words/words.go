@@ -1,4 +1,4 @@
-// Package words splits text into the words that a search finds: runs of letters and digits, in lower case.
+// Package words splits text into the words that a search finds: runs of letters and digits, in lower case and without accents.
 // The index of tasks stores their hashes, so a change to these rules needs a migration that makes all its segments stale.
 package words
 
@@ -11,6 +11,8 @@ import (
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 // Text is words with one space on either side of each. A second space separates fields, so that no phrase spans two.
@@ -36,12 +38,31 @@ func (t Text) append(field string, isJSON bool) Text {
 			t = utf8.AppendRune(t.endWord(), r)
 			t = t.endWord()
 		case unicode.IsLetter(r) || unicode.IsDigit(r) || r >= utf8.RuneSelf && unicode.IsMark(r):
-			t = utf8.AppendRune(t, unicode.ToLower(unicode.ToUpper(r)))
+			t = t.appendPlain(unicode.ToLower(unicode.ToUpper(r)))
 		default:
 			t = t.endWord()
 		}
 	}
 	return t.endWord()
+}
+
+// plainLetters are those that Unicode does not decompose.
+var plainLetters = map[rune]string{'ß': "ss", 'æ': "ae", 'œ': "oe", 'ø': "o", 'ł': "l", 'đ': "d"}
+
+// appendPlain drops accents. It keeps the marks of scripts in which they are vowels.
+func (t Text) appendPlain(letter rune) Text {
+	if letter < utf8.RuneSelf {
+		return append(t, byte(letter))
+	}
+	for _, r := range norm.NFD.String(string(letter)) {
+		isAccent := r >= 0x300 && r <= 0x36f
+		if plain, ok := plainLetters[r]; ok {
+			t = append(t, plain...)
+		} else if !isAccent {
+			t = utf8.AppendRune(t, r)
+		}
+	}
+	return t
 }
 
 func (t Text) endWord() Text {
@@ -89,28 +110,4 @@ func (t Text) Hashes() iter.Seq[uint32] {
 			}
 		}
 	}
-}
-
-// Query is phrases that must all occur.
-type Query []Text
-
-// Parse splits a search at white space. The words of each part, such as ada@example.com, must follow each other.
-func Parse(search string) (q Query) {
-	for part := range strings.FieldsSeq(search) {
-		phrase := Text(nil).Append(part)
-		if len(phrase) > 1 {
-			q = append(q, phrase)
-		}
-	}
-	return q
-}
-
-// Matches reports whether the text has all phrases.
-func (q Query) Matches(t Text) bool {
-	for _, phrase := range q {
-		if !bytes.Contains(t, phrase) {
-			return false
-		}
-	}
-	return true
 }

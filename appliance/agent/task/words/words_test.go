@@ -2,6 +2,7 @@ package words
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -23,11 +24,52 @@ func TestMatches(t *testing.T) {
 		{`"ΟΔΟΣ"`, "οδος", true},
 		{`"新订单81723"`, "订单 81723", true},
 		{`"\ud842\udfb7"`, "𠮷", true},
+		{`"Müller"`, `Muller`, true},
+		{`"Mu\u0308ller"`, `MÜLLER`, true},
+		{`"Łódź Straße"`, `lodz strasse`, true},
+		{`"काम"`, `कम`, false},
+		{`"card expired"`, `card -expired`, false},
+		{`"card stolen"`, `card -expired`, true},
+		{`"card stolen"`, `-"card expired"`, true},
+		{`"card stolen"`, `"stolen card"`, false},
+		{`"card stolen"`, `“stolen card”`, false},
+		{`"card stolen"`, `stolen AND card`, true},
+		{`[169501]`, `169500 OR 169501`, true},
+		{`[169501]`, `card 169500 OR 169501`, false},
+		{`[169501]`, `16950*`, true},
+		{`[169501]`, `6950*`, false},
+		{`[169501]`, `"16950*"`, false},
+		{`[-5]`, `"-5"`, true},
+		{`[5]`, `-"5"`, false},
+		{`{"a":"","b":"c d"}`, `{"a": "", "b": "c d"}`, true},
+		{`"push --force - a -> b (1)"`, `push --force - a -> b (1)`, true},
+		{`"NOT NULL"`, `"NOT NULL"`, true},
 		{`[7]`, "name-7", false},
 	} {
 		text := Text(nil).Append("name").AppendJSON(c.json)
-		if Parse(c.search).Matches(text) != c.want {
+		q, err := Parse(c.search)
+		if err != nil || q.Matches(text) != c.want {
 			t.Errorf("%s in %s (%q): want %v", c.search, c.json, text, c.want)
+		}
+	}
+}
+
+func TestUnsupportedSyntax(t *testing.T) {
+	for search, want := range map[string]string{`"a b`: "not closed", "code -9": "ambiguous", "a NOT b": "-word", "a|b": "use OR", "*a": "end of a word",
+		"a*b": "end of a word", "a OR": "each side", "OR a": "each side", "(a b) OR c": "parentheses", "-(a b)": "one word", "n>5": "comparisons",
+		"state:failure": "filters", "*": "a letter", " ": "a letter"} {
+		if _, err := Parse(search); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", search, err, want)
+		}
+	}
+}
+
+func TestNoSearchRevealsMaskedWords(t *testing.T) {
+	masked := func() Text { return Text(nil).Append("redacted") }
+	for _, search := range []string{"hun*", "-hun*", "redacted OR hun*"} {
+		q, err := Parse(search)
+		if err != nil || q.MatchesMasked(Text(nil).Append("hunter2"), masked) != q.MatchesMasked(Text(nil).Append("other"), masked) {
+			t.Errorf("%s depends on the secret (%v)", search, err)
 		}
 	}
 }
@@ -41,13 +83,15 @@ func TestStoredHashesDoNotChange(t *testing.T) {
 
 func FuzzAMatchHasItsHashes(f *testing.F) {
 	f.Add(`"J\u00f6rg \ud842\udfb7 a-b\`, "a-b")
+	f.Add("a bü cd", `-x "a bu" OR bu-c* -"y"*`)
 	f.Fuzz(func(t *testing.T, field, search string) {
 		text := Text(nil).AppendJSON(field)
 		stored := slices.Collect(text.Hashes())
-		for _, phrase := range Parse(search) {
-			for hash := range phrase.Hashes() {
-				if (Query{phrase}).Matches(text) && !slices.Contains(stored, hash) {
-					t.Fatalf("the index would miss %q in %q", phrase, text)
+		q, _ := Parse(search) // empty after an error
+		for _, term := range slices.Concat(q...) {
+			for _, hash := range term.Hashes() {
+				if (Query{{term}}).Matches(text) && !slices.Contains(stored, hash) {
+					t.Fatalf("the index would miss %q in %q", term.phrase, text)
 				}
 			}
 		}

@@ -1,0 +1,35 @@
+package task
+
+import (
+	"cmp"
+
+	"signalbox/appliance/kit/truncate"
+	"signalbox/store"
+)
+
+// sqlErrorsOf, followed by a task number, reads its failures and retries.
+// A retry has a reason from Celery, an exception from Dramatiq, and may have neither.
+const sqlErrorsOf = `SELECT e.kind, e.occurred_at, e.payload ->> 'exception' AS class, e.payload ->> 'exception_message' AS message,
+e.payload ->> 'reason' AS reason, e.payload ->> 'traceback' AS trace FROM events e WHERE e.task_no = `
+
+// sqlLatestErrors keeps a task that is retried for ever cheap to read.
+const sqlLatestErrors = `
+AND CASE WHEN e.kind IN ('task.failed', 'task.retried') AND octet_length(e.payload) <= 131072 THEN json_valid(e.payload) END
+ORDER BY e.event_no DESC LIMIT 200`
+
+// errorsOfAttempts returns one line for each of the task's latest failures and retries.
+func errorsOfAttempts(tx store.Reader, taskNo int64) (attemptErrors, error) {
+	found := attemptErrors{}
+	err := store.Each(tx, func(row *store.Row) error {
+		var kind, class, message, reason, traceback string
+		var second int64
+		if err := row.Scan(&kind, &second, &class, &message, &reason, &traceback); err != nil {
+			return err
+		}
+		text := cmp.Or(ExceptionText(class, message, traceback), reason)
+		found[endKey{stepKindOf(kind), second}] = truncate.Excerpt(Headline(text), briefChars)
+		return nil
+	}, `SELECT kind, occurred_at / 1000000, concat(class), concat(message), concat(reason), concat(trace) FROM (`+
+		sqlErrorsOf+`?`+sqlLatestErrors+`)`, taskNo)
+	return found, err
+}
