@@ -59,6 +59,7 @@ type wsConn struct {
 	queue    []agentwire.Frame
 	bytes    int
 	working  bool
+	busy     bool // see busyGroup
 	acks     ackPolicy
 	deferred deferredFrames
 	space    chan struct{}              // receives when the worker has taken frames

@@ -13,6 +13,10 @@ const (
 	maxDeferredBytes  = 1 << 20
 )
 
+// busyGroup is the size of a group from which its connection fills commits by itself. The group after it is not deferred: the next
+// burst would be taken frame by frame, which costs more than letting it queue behind a commit.
+const busyGroup = 32
+
 // deferredFrames are those of a connection that the router has, and that are not answered yet.
 type deferredFrames struct {
 	frames, bytes int
@@ -60,7 +64,9 @@ func (c *wsConn) tryDefer(group []agentwire.Frame) bool {
 func (c *wsConn) mayDefer(group []agentwire.Frame, size int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.deferred.frames+len(group) > maxDeferredFrames || c.deferred.bytes+size > maxDeferredBytes {
+	wasBusy := c.busy
+	c.busy = len(group) >= busyGroup
+	if wasBusy || c.deferred.frames+len(group) > maxDeferredFrames || c.deferred.bytes+size > maxDeferredBytes {
 		return false
 	}
 	if slices.ContainsFunc(group, isEventBatch) {
