@@ -1868,8 +1868,8 @@ CREATE TABLE task_segments (
   newest_at  INTEGER,
   tasks      INTEGER NOT NULL DEFAULT 0,
   base_no    INTEGER NOT NULL DEFAULT 0,    -- task numbers in labels and words are relative to this
-  first_finished_at INTEGER,                -- the bounds of when its tasks succeeded or failed; NULL if none has
-  last_finished_at  INTEGER,
+  first_active_at INTEGER,                  -- the bounds of task.SQLActiveAt
+  last_active_at  INTEGER,
   UNIQUE (project_no, last_id)
 ) STRICT;
 

@@ -31,12 +31,13 @@ func TestFailureScripts(t *testing.T) {
 		data, err := json.Marshal(map[string]string{"task_name": args[1], "exception": args[2],
 			"traceback": "Traceback (most recent call last):\n  File \"/srv/app/billing/tasks.py\", line 12, in charge\n    pay()\n" + args[2] + "\n"})
 		ts.Check(err)
+		late, _ := time.ParseDuration(ts.Getenv("LATE")) // unset: on time
 		var events []agentclient.Event
 		if len(args) > 3 {
 			events = append(events, agentclient.Event{Kind: "task.received", Engine: "celery", TaskID: args[0], OccurredAt: time.Now(),
 				Data: `{"args":[7],"parent_task_id":"` + args[3] + `","tags":["eu"],"task_name":"` + args[1] + `"}`})
 		}
-		events = append(events, agentclient.Event{Kind: "task.failed", Engine: "celery", TaskID: args[0], OccurredAt: time.Now(), Data: string(data)})
+		events = append(events, agentclient.Event{Kind: "task.failed", Engine: "celery", TaskID: args[0], OccurredAt: time.Now().Add(-late), Data: string(data)})
 		ts.Check(a.Send(agentwire.TypeEventBatch, "batch-"+args[0], agentclient.AppendEventBatch(nil, events)))
 		for {
 			f, err := a.Receive()

@@ -42,8 +42,8 @@ group as regressed; an ignored group stays ignored, but its failures are still c
 
 func newFailuresListCommand(opts *cli.Options) *cobra.Command {
 	var (
-		f            cli.Filters
-		engine, name string
+		f                    cli.Filters
+		engine, name, before string
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -57,8 +57,13 @@ func newFailuresListCommand(opts *cli.Options) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
+				until, err := cli.TimeBound("--until", before, opts.Now())
+				if err != nil {
+					return nil, err
+				}
 				s := opts.Scope(cmd.Context())
-				query := bind.Values(shape.FailuresQuery{State: f.State, Engine: engine, TaskName: name, Since: shape.Timestamp(since)})
+				query := bind.Values(shape.FailuresQuery{State: f.State, Engine: engine, TaskName: name, Since: shape.Timestamp(since),
+					Until: shape.Timestamp(until)})
 				return cli.FetchPages[shape.Failure](cmd.Context(), s, s.Path("failures"), query, &f)
 			},
 			Header: []string{"GROUP", "STATE", "FAILURES", "LAST SEEN", "TASK", "EXCEPTION", "WHERE"},
@@ -70,13 +75,18 @@ func newFailuresListCommand(opts *cli.Options) *cobra.Command {
 				if g.CatchAll {
 					task = otherFailures
 				}
-				return []string{cli.ShortID(g.ID), g.State, cli.Itoa(g.Failures), opts.Out.When(&g.LastSeenAt), task,
+				failures := cli.Itoa(g.Failures)
+				if p := g.InPeriod; p != nil && p.Failures != g.Failures {
+					failures = fmt.Sprintf("%d (%d in all)", p.Failures, g.Failures)
+				}
+				return []string{cli.ShortID(g.ID), g.State, failures, opts.Out.When(&g.LastSeenAt), task,
 					cli.Dash(g.ExceptionClass), truncate.FitRunes(where, 60)}
 			},
 		}),
 	}
 	f.AddState(cmd, "open", "resolved", "ignored")
 	f.AddSince(cmd)
+	cmd.Flags().StringVar(&before, "until", "", "only failures before this; same format as --since")
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "next_cursor of an earlier page")
 	cmd.Flags().StringVar(&engine, "engine", "", "only this engine, such as celery")

@@ -51,8 +51,8 @@ func noteMaskedSearch(o *cli.Options, words, containing string) {
 }
 
 func addTimeFlag(cmd *cobra.Command, into *string) {
-	cmd.Flags().Var(&cli.OneOf{Into: into, Words: []string{task.TimeSeen, task.TimeFinished}}, "time",
-		"what --since and --until apply to: seen (default), or finished for tasks that succeeded or failed")
+	cmd.Flags().Var(&cli.OneOf{Into: into, Words: task.Times()}, "time",
+		"what --since and --until apply to: seen (arrival; default), activity (when the task ran) or finished (succeeded or failed)")
 }
 
 func (f *taskFilters) addSort(cmd *cobra.Command) {
@@ -77,6 +77,9 @@ func (f *taskFilters) query(ctx context.Context, o *cli.Options) (s *cli.Scope, 
 	q.TaskFilter, q.Sort = f.text, f.sort
 	q.State, q.Since, q.Until = f.State, shape.Timestamp(since), shape.Timestamp(until)
 	q.Failure, err = resolveFlag(ctx, s, "failure", f.group)
+	if err == nil {
+		noteTimeMismatch(ctx, o, s, q.TaskFilter)
+	}
 	return s, q, err
 }
 

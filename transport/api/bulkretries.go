@@ -75,9 +75,24 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 			plan.Warning = strings.TrimSpace(plan.Warning + " " + human.Plural(started.Plan.Retried, "task was", "tasks were") +
 				" already retried individually and would run again; --skip-retried (API: skip_retried) skips such tasks.")
 		}
+		plan.Warning = strings.TrimSpace(plan.Warning + " " + mismatchWarning(started.Plan.Mismatch))
 		return out, c.respondOrBadFilter(plan, err)
 	}
 	return out, c.respondOrBadFilter(showBulkRetry(&started.BulkRetry), err)
+}
+
+func mismatchWarning(m bulkretry.TimeMismatch) string {
+	if m.Outside+m.Missed == 0 {
+		return ""
+	}
+	text := "The period selects tasks by when their first event arrived. "
+	if m.Outside > 0 {
+		text += "It includes " + human.Count(m.Outside, "task") + " that ran outside it. "
+	}
+	if m.Missed > 0 {
+		text += "It misses at least " + human.Count(m.Missed, "task") + " that ran in it. "
+	}
+	return text + "--time activity (API: time) selects by the tasks' own times."
 }
 
 func showBulkPlan(p *bulkretry.Plan) shape.BulkPlan {

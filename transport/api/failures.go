@@ -32,7 +32,17 @@ func showFailure(g *failure.Group) shape.Failure {
 		Engine: g.Engine, TaskName: g.TaskName, ExceptionClass: g.Class, Frames: texts(g.Frames), State: string(g.State),
 		StateBy: optional.Of(g.StateBy), StateAt: shape.Time(g.StateAt), Reopened: g.Reopened, Failures: g.Failures,
 		FirstSeenAt: shape.Time(g.FirstSeen), LastSeenAt: shape.Time(g.LastSeen), SampleTaskID: g.Sample.TaskID,
-		SampleException: g.Sample.Exception}
+		SampleException: g.Sample.Exception, InPeriod: showFailurePeriod(g.InPeriod)}
+}
+
+func showFailurePeriod(p *failure.Period) *shape.FailurePeriod {
+	switch {
+	case p == nil:
+		return nil
+	case p.Failures == 0:
+		return &shape.FailurePeriod{}
+	}
+	return &shape.FailurePeriod{Failures: p.Failures, FirstAt: maybe(&p.First), LastAt: maybe(&p.Last)}
 }
 
 func (c *call) showFailedTask(f *failure.Failure) shape.FailedTask {
@@ -45,7 +55,7 @@ func (c *call) showFailedTask(f *failure.Failure) shape.FailedTask {
 }
 
 func (a *API) listFailures(c *call, q shape.FailuresQuery) (paged[shape.Failure], error) {
-	f := failure.Filter{State: q.State, Engine: q.Engine, TaskName: q.TaskName, Since: q.Since.Time()}
+	f := failure.Filter{State: q.State, Engine: q.Engine, TaskName: q.TaskName, Since: q.Since.Time(), Until: q.Until.Time()}
 	return lister[failure.Group, shape.Failure]{
 		read: func(p agent.Page) ([]failure.Group, error) { return a.Failures.List(c.Context(), c.project.No, f, p) },
 		show: showFailure, place: failure.Cursor,

@@ -26,7 +26,8 @@ func (a *API) briefs(c *call, f task.Filter) lister[task.Brief, shape.TaskBrief]
 		show: func(b *task.Brief) shape.TaskBrief {
 			return shape.TaskBrief{ID: b.ID.String(), Engine: b.Engine, TaskID: b.TaskID, Name: b.Name, Queue: optional.Of(b.Queue),
 				State: b.State, WorkerName: optional.Of(b.Worker), Exception: optional.Of(b.Exception), RuntimeMS: b.RuntimeMS,
-				ReceivedAt: maybe(b.ReceivedAt), CreatedAt: shape.Time(b.CreatedAt), Retry: c.showRetry(b.Retry),
+				ReceivedAt: maybe(b.ReceivedAt), CreatedAt: shape.Time(b.CreatedAt),
+				ActiveAt: shape.Time(b.ActiveAt), Retry: c.showRetry(b.Retry),
 				Arguments: optional.Of(b.Arguments), StartedAt: maybe(b.StartedAt), LostAt: maybe(optional.Of(b.LostAt)),
 				LostReason: optional.Of(b.LostReason), WorkerOffline: b.WorkerOffline, Orphaned: b.Orphaned, Expired: b.Expired}
 		},

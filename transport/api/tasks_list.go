@@ -17,7 +17,7 @@ const rangeStretches = 3 * partialStretches
 func (c *call) taskFilter(q shape.TaskFilter) task.Filter {
 	return task.Filter{State: q.State, Priority: q.Priority, Name: q.Name, Search: q.Search, Containing: q.Containing, Queue: q.Queue,
 		Words: q.Words, Worker: q.Worker, Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID(), MaskedBy: c.redactor(),
-		Finished: q.Time == task.TimeFinished}
+		Time: q.Time}
 }
 
 func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[shape.Task], err error) {
@@ -129,7 +129,7 @@ func (a *API) countTasks(c *call, q shape.TaskCountsQuery) (shape.TaskCounts, er
 	out := shape.TaskCounts{States: map[string]int64{}}
 	page := agent.Page{Among: a.opts.Stretch, After: decodeCursor(q.Cursor)}
 	most := partialStretches
-	if q.Until != "" || q.Time == task.TimeFinished {
+	if q.Until != "" || task.IsOwnTime(q.Time) {
 		most = rangeStretches
 	}
 	for stretches := 1; ; stretches++ {

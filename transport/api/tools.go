@@ -77,6 +77,10 @@ func (t Tool) describe() map[string]any {
 	all := map[string]any{}
 	for _, k := range t.kinds {
 		for name, s := range k.arguments(t.routes[cmp.Or(k.list, k.get)]) {
+			kinds := t.kindsWithFilter(name)
+			if kinds != "" {
+				s.Description = strings.TrimSpace("For kind " + kinds + ". " + s.Description)
+			}
 			all[name] = s
 		}
 		if k.get != "" {
@@ -91,6 +95,16 @@ func (t Tool) describe() map[string]any {
 		all["kind"] = kind
 	}
 	return all
+}
+
+func (t Tool) kindsWithFilter(filter string) string {
+	var names []string
+	for _, k := range t.kinds {
+		if slices.Contains(strings.Fields(k.filters), filter) {
+			names = append(names, k.name)
+		}
+	}
+	return strings.Join(names, " or ")
 }
 
 // arguments returns what one of the kind's routes takes, besides kind and id.
@@ -116,9 +130,6 @@ func (k toolKind) arguments(rt route) map[string]*openapi.Schema {
 			s := openapi.NewSchemas().OfField(f, openapi.InRequest)
 			if slices.Contains(timeArguments, f.Name) {
 				s = &openapi.Schema{Type: "string", Description: strings.TrimSpace("An ISO 8601 time, or an age such as 2h or 7d. " + f.Doc)}
-			}
-			if k.name != "" {
-				s.Description = strings.TrimSpace("For kind " + k.name + ". " + s.Description)
 			}
 			args[f.Name] = s
 		}

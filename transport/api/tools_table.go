@@ -12,17 +12,20 @@ func toolTable() []Tool {
 	}, {
 		Name: "read_failures",
 		Description: "List a project's failure groups, most recently seen first. A group is the tasks that failed in the same way. " +
+			"With since or until, in_period counts that period. " +
 			"With id, get one with its latest failed tasks. Next: read_tasks with a task's id for its traceback.",
-		kinds: []toolKind{{list: "listFailures", get: "getFailure", filters: "state task_name since"}},
+		kinds: []toolKind{{list: "listFailures", get: "getFailure", filters: "state task_name since until"}},
 	}, {
 		Name: "read_tasks",
 		Description: "List a project's tasks, newest first. With id (the task_id), get one with its arguments, result and traceback. " +
 			"To find an order id or a task name in all history, use words. " +
+			"Kind count gives totals by state. For what ran on a day, give since, until and time activity. " +
 			"Kind attempts with a task's id shows its attempts, retries and failure group. Kind command lists or gets what was sent " +
 			"to workers, such as retries and cancels.",
 		kinds: []toolKind{
 			{name: "task", list: "listTasks", get: "findTask", flags: "brief partial",
 				filters: "state name words search containing queue worker since until time failure sort"},
+			{name: "count", list: "countTasks", flags: "partial", filters: "state name words search containing queue worker since until time failure"},
 			{name: "attempts", get: "getTaskRelated"},
 			{name: "command", list: "listCommands", get: "getCommand", filters: "status action"}},
 	}, {

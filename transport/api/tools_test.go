@@ -14,7 +14,7 @@ func TestToolsNameReadingRoutesAndEveryExplain(t *testing.T) {
 	t.Parallel()
 	used := map[string]bool{}
 	for _, tool := range New(Services{}, Options{}).Tools() {
-		filters := map[string]bool{}
+		filters := map[string]string{}
 		for _, k := range tool.kinds {
 			for id := range strings.FieldsSeq(k.list + " " + k.get) {
 				if used[id] = true; tool.routes[id].method != http.MethodGet {
@@ -22,10 +22,11 @@ func TestToolsNameReadingRoutesAndEveryExplain(t *testing.T) {
 				}
 			}
 			for name := range strings.FieldsSeq(k.filters) {
-				if k.arguments(tool.routes[cmp.Or(k.list, k.get)])[name] == nil || filters[name] {
-					t.Errorf("%s: the filter %s is not in its route, or two kinds have it", tool.Name, name)
+				schema := string(encoded(k.arguments(tool.routes[cmp.Or(k.list, k.get)])[name]))
+				if schema == "null" || schema != cmp.Or(filters[name], schema) {
+					t.Errorf("%s: the filter %s is not in its route, or differs between two kinds", tool.Name, name)
 				}
-				filters[name] = true
+				filters[name] = schema
 			}
 		}
 	}

@@ -60,11 +60,11 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 		return v.cannotRetryInBulk(err, back)
 	}
 	f := &form{Title: "Nothing to retry", Text: bulkPlanText(plan, about), Cancel: back}
-	if plan.Count == 0 {
-		return f, nil
-	}
 	if plan.Warning != "" {
 		f.Text = append(f.Text, plan.Warning)
+	}
+	if plan.Count == 0 {
+		return f, nil
 	}
 	f.Verb = "Retry " + count(plan.Count, "task")
 	f.Title, f.CLI = f.Verb+"?", v.bulkRetryCLI(chosen, plan)
@@ -205,7 +205,10 @@ func describeTaskFilter(value func(name string) string) string {
 			text += " " + part[1] + " " + clip(80, s)
 		}
 	}
-	if value("time") == task.TimeFinished {
+	switch value("time") {
+	case task.TimeActivity:
+		text += ", by time of activity"
+	case task.TimeFinished:
 		text += ", by finish time"
 	}
 	return text

@@ -35,6 +35,7 @@ type failuresView struct {
 type failureRow struct {
 	shape.Failure
 	URL, Title, Message string
+	TasksInPeriod       string
 	Spark               spark
 	Actions             []action
 }
@@ -46,10 +47,15 @@ func failuresPage(v *visit) (*page, error) {
 	}
 	state := field{Name: "state", Label: "State", Kind: "select", Options: []option{{Label: "Open"}, {Value: "resolved", Label: "Resolved"},
 		{Value: "ignored", Label: "Ignored"}, {Value: "any", Label: "Any"}}}
-	if v.value("state") == string(failure.Open) {
+	past := v.value("until") != ""
+	if past && v.value("state") == "" { // that day's outage has probably been resolved since
+		v.Form.Set("state", "any")
+	}
+	if past || v.value("state") == string(failure.Open) {
 		state.Options[0].Value = string(failure.Open)
 	}
-	fields := []field{state, {Name: "task_name", Label: "Task", Placeholder: "Any", Options: options(names...)}, sinceFilter()}
+	fields := []field{state, {Name: "task_name", Label: "Task", Placeholder: "Any", Options: options(names...)}}
+	fields = append(fields, v.periodFilter(sinceFilter())...)
 	if v.value("engine") != "" {
 		fields = append(fields, oneOf("engine", "Engine"))
 	}
@@ -70,9 +76,11 @@ func failuresPage(v *visit) (*page, error) {
 	for _, g := range view.List.Items {
 		message := firstLine(strings.TrimPrefix(task.Headline(g.SampleException), g.ExceptionClass+": "))
 		view.Rows = append(view.Rows, failureRow{g, v.projectURL("failures", g.ID), failureTitle(g), message,
+			query(view.Tasks, "failure", g.ID, "since", v.value("since"), "until", v.value("until"), "time", task.TimeActivity),
 			failureSpark(hours.Groups[g.ID]), v.failureStateActions(g)})
 	}
-	line := withFlags("failures list", "state", view.State, "name", v.value("task_name"), "since", v.value("since"), "engine", v.value("engine"))
+	line := withFlags("failures list", "state", view.State, "name", v.value("task_name"), "since", v.value("since"), "until", v.value("until"),
+		"engine", v.value("engine"))
 	p := &page{View: "failures", Data: view, Title: "Failures", Live: true, CLI: v.cli(line...), Lead: "Failed tasks, grouped by cause."}
 	if n := len(view.Rows); n > 0 && view.List.Next == "" && view.List.First == "" {
 		p.Lead = count(n, strings.TrimSpace(view.State+" failure")) + ". Tasks that fail for the same reason are grouped."

@@ -41,10 +41,12 @@ type search struct {
 	v   *visit
 	err error
 
+	onlyInContent bool // tasks have the words, but not in their names
+
 	Text, Action  string
 	Hits          []searchHit
-	InTasks       string   // URL of the tasks that match
-	MoreWithWords string   // URL, if more tasks may have the words than are shown
+	InTasks       string   // URL that searches parts of names and ids, unless only words found tasks
+	MoreWithWords string   // URL, if tasks have the words or older ones may
 	Gaps          []string // what was not searched or is not shown
 
 	SearchedBackTo *shape.Time // for a part of a task's id, when older tasks were not looked at
@@ -67,7 +69,7 @@ func searchPage(v *visit) (*page, error) {
 	s.ids()
 	s.tasksWithWords()
 	slices.SortStableFunc(s.Hits, func(a, b searchHit) int { return b.rank - a.rank })
-	if v.may(http.MethodGet, v.api("tasks")) {
+	if !s.onlyInContent && v.may(http.MethodGet, v.api("tasks")) {
 		s.InTasks = query(v.projectURL("tasks"), "search", s.Text)
 	}
 	p.Lead = count(len(s.Hits), "result") + " for “" + s.Text + "”."
@@ -297,7 +299,8 @@ func (s *search) tasksWithWords() {
 	if note != "" && len(s.Hits) == 0 {
 		s.Gaps = append(s.Gaps, note)
 	}
-	if tasks.NextCursor != nil {
+	s.onlyInContent = len(tasks.Items) > 0 && !slices.ContainsFunc(tasks.Items, func(t shape.TaskBrief) bool { return s.rank(t.Name) > 0 })
+	if len(tasks.Items) > 0 || tasks.NextCursor != nil {
 		s.MoreWithWords = query(v.projectURL("tasks"), "words", s.Text)
 	}
 }

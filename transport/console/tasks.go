@@ -43,6 +43,10 @@ type tasksView struct {
 	Exports  []link
 	Errors   bool // some row has one
 
+	OwnTimes   bool   // the rows show the time of activity
+	ClockTimes bool   // in place of ages
+	ByActivity string // URL, if the range is by arrival
+
 	Events     eventNotes
 	NeedsAgent *agentOffer
 }
@@ -66,6 +70,10 @@ func tasksPage(v *visit) (*page, error) {
 	if err := v.readTasks(&view, step); err != nil {
 		return nil, err
 	}
+	view.OwnTimes, view.ClockTimes = task.IsOwnTime(v.value("time")), f.Period() != nil
+	if f.HasRange() && !view.OwnTimes {
+		view.ByActivity = v.hereWith("time", task.TimeActivity)
+	}
 	view.Exports = v.taskExports()
 	mayRetry := (task.Terminal(view.State) || task.IsMissing(view.State)) && v.may(http.MethodPost, v.api("bulk-retry-requests"))
 	if view.Events, err = v.eventNotes(); err != nil {
@@ -81,6 +89,9 @@ func tasksPage(v *visit) (*page, error) {
 	failed := 0
 	for _, t := range view.List.Items {
 		row := v.taskRow(t)
+		if view.OwnTimes {
+			row.At = instant(t.ActiveAt)
+		}
 		if row.Selectable = mayRetry && noAgent == nil && row.State == view.State && engine.Of(t.Engine).RetriesInBulk(); row.Selectable {
 			view.Selected = v.projectURL("bulk-retries", "new")
 		}
@@ -198,7 +209,6 @@ func (v *visit) taskFilters() (filters, error) {
 		{Name: "name", Label: "Task", Placeholder: "Any", Options: options(names...)},
 		{Name: "queue", Label: "Queue", Placeholder: "Any", Options: suggest(queues)},
 		{Name: "worker", Label: "Worker", Placeholder: "Any", Options: suggest(workers)},
-		sinceFilter(),
 		{Name: "sort", Label: "Order", Kind: "select", Options: []option{{Label: "Newest"}, {Value: "slowest", Label: "Slowest"}}},
 	}
 	if v.value("sort") == "slowest" && v.value("since") == "" {
@@ -206,9 +216,14 @@ func (v *visit) taskFilters() (filters, error) {
 	}
 	group := oneOf("failure", "Failure")
 	group.Options = append(group.Options, option{Value: v.value("failure"), Label: short(v.value("failure"))})
-	timeOf := field{Name: "time", Label: "Time", Kind: "select",
-		Options: []option{{Label: "First seen"}, {Value: task.TimeFinished, Label: "Finished"}}}
-	for _, rare := range []field{oneOf("until", "Before"), timeOf, oneOf("priority", "Priority", task.Priorities()...), group} {
+	timeOf := field{Name: "time", Label: "Time of", Kind: "select",
+		Options: []option{{Label: "Arrival"}, {Value: task.TimeActivity, Label: "Activity"}, {Value: task.TimeFinished, Label: "Finish"}}}
+	if v.value("since")+v.value("until")+v.value("time") == "" {
+		timeOf.Kind = "hidden"
+	}
+	fields = append(fields, v.periodFilter(sinceFilter())...)
+	fields = append(fields, timeOf)
+	for _, rare := range []field{oneOf("priority", "Priority", task.Priorities()...), group} {
 		if v.value(rare.Name) != "" {
 			fields = append(fields, rare)
 		}

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"signalbox/appliance/agent/task"
@@ -24,22 +25,23 @@ const (
 	liveTrendPoints = 300
 )
 
-var trendRanges = []option{{"1h", "1 h", "hour"}, {"6h", "6 h", "6 hours"}, {"24h", "24 h", "24 hours"}, {"7d", "7 d", "7 days"},
-	{"30d", "30 d", "30 days"}, {"90d", "90 d", "90 days"}}
+var trendRanges = []option{{Value: "1h", Label: "Last hour"}, {Value: "6h", Label: "Last 6 hours"}, {Value: "24h", Label: "Last 24 hours"},
+	{Value: "7d", Label: "Last 7 days"}, {Value: "30d", Label: "Last 30 days"}, {Value: "90d", Label: "Last 90 days"}}
 
 type trendsData struct {
 	*shape.Trend
-	Ranges, Breakdowns []link
-	Custom, Empty      bool // the range is none of Ranges; it has no numbers
-	Cards              []trendCard
-	Charts             []chart
-	Steps              list[trendStep] // in place of charts and rows
-	Switch             link            // between the two
-	By                 string
-	Sorts              map[string]link
-	Rows               []trendRow
-	More               string
-	Start              firstAgent
+	Filters       filters
+	Breakdowns    []link
+	Custom, Empty bool // the range is none of trendRanges; it has no numbers
+	Cards         []trendCard
+	Charts        []chart
+	Steps         list[trendStep] // in place of charts and rows
+	Switch        link            // between the two
+	By            string
+	Sorts         map[string]link
+	Rows          []trendRow
+	More          string
+	Start         firstAgent
 }
 
 type trendCard struct{ ID, Label, Value, Meaning, Tone, URL string }
@@ -146,15 +148,24 @@ func (v *visit) hereWith(pairs ...string) string {
 	return withQuery(v.here(), q)
 }
 
-// choices makes the links to other ranges and breakdowns, and returns the present range in words.
+// choices makes the range control and the links to breakdowns, and returns the present range in words.
 func (d *trendsData) choices(v *visit, by, name string) (period string) {
 	d.Custom, period = true, "this period"
 	for _, r := range trendRanges {
 		current := v.value("since")+v.value("until") == "" && cmp.Or(v.value("last"), "24h") == r.Value
 		if current {
-			d.Custom, period = false, "the last "+r.Help
+			d.Custom, period = false, "the "+strings.ToLower(r.Label)
 		}
-		d.Ranges = append(d.Ranges, link{Label: r.Label, Current: current, URL: v.hereWith("last", r.Value, "since", "", "until", "", "step", "")})
+	}
+	fields := v.periodFilter(field{Name: "since", Label: "Time", Kind: "select", Options: trendRanges, Value: cmp.Or(v.value("last"), "24h")})
+	for _, kept := range []string{"by", "name", "engine", "sort", "limit", "as"} {
+		if v.value(kept) != "" {
+			fields = append(fields, field{Name: kept, Kind: "hidden"})
+		}
+	}
+	d.Filters = v.filters(fields...)
+	if v.URL.RawQuery == "" { // nothing to clear or save
+		d.Filters.Query = nil
 	}
 	if name == "" {
 		d.Breakdowns = []link{{Label: "Total", Current: by == "", URL: v.hereWith("by", "", "sort", "")}}

@@ -23,7 +23,8 @@ func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 	return q
 }
 
-const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, t.finished_at, ` +
+const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, ` + task.SQLActiveAt + `,
+t.finished_at, ` +
 	task.SQLRetriedByBulkOrRule + `, ` + task.SQLRetried + `, ` + task.SQLRetryUnconfirmed + `, ` + task.SQLIsStep + ` FROM tasks t`
 
 func bulkCandidateQuery(projectNo int64, f Filter, id uuid.UUID) (string, []any) {
@@ -76,7 +77,7 @@ func WitnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid
 func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 	return store.All(tx, func(row *store.Row) (t Task, err error) {
 		var finished time.Time
-		if err := row.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &finished, &t.RetriedByBulkOrRule,
+		if err := row.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished, &t.RetriedByBulkOrRule,
 			&t.Retried, &t.Unconfirmed, &t.IsStep); err != nil {
 			return t, err
 		}

@@ -78,9 +78,10 @@ type Task struct {
 
 	Retried             bool // see task.SQLRetried
 	RetriedByBulkOrRule bool
-	Unconfirmed         bool // see task.SQLRetryUnconfirmed
-	IsStep              bool // see task.SQLIsStep
-	superseded          bool // see markSuperseded
+	Unconfirmed         bool      // see task.SQLRetryUnconfirmed
+	IsStep              bool      // see task.SQLIsStep
+	superseded          bool      // see markSuperseded
+	activeAt            time.Time // see task.SQLActiveAt
 }
 
 // TaskRow is one task of a bulk retry.

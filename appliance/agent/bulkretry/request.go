@@ -38,14 +38,14 @@ type Filter struct {
 	Failure    uuid.UUID // a group of failures
 	Since      time.Time // first heard of at or after
 	Until      time.Time // first heard of before; in a request the zero time is the moment of the start
-	Time       string    // task.TimeFinished: Since and Until apply to when a task succeeded or failed
+	Time       string    // one of task.Times, for Since and Until to apply to instead
 	// UpdatedBefore set to the moment of a count keeps out the tasks that were known then and have failed since.
 	UpdatedBefore time.Time
 }
 
 // ofTasks is the part of the filter that a search of tasks takes.
 func (f *Filter) ofTasks() task.Filter {
-	return task.Filter{State: f.State, Queue: f.Queue, Name: f.Name, Since: f.Since, Until: f.Until, Finished: f.Time == task.TimeFinished,
+	return task.Filter{State: f.State, Queue: f.Queue, Name: f.Name, Since: f.Since, Until: f.Until, Time: f.Time,
 		Worker: f.Worker, Search: f.Search, Containing: f.Containing, Words: f.Words, Priority: f.Priority, Failure: f.Failure}
 }
 
@@ -219,8 +219,8 @@ func (f *Filter) settle(state, status, failure string) (err error) {
 	if f.Priority != "" && !slices.Contains(task.Priorities(), f.Priority) {
 		return fault.Field("filter.priority", "must be one of %v", task.Priorities())
 	}
-	if f.Time != "" && f.Time != task.TimeSeen && f.Time != task.TimeFinished {
-		return fault.Field("filter.time", "must be seen or finished")
+	if f.Time != "" && !slices.Contains(task.Times(), f.Time) {
+		return fault.Field("filter.time", "must be seen, activity or finished")
 	}
 	if _, err := words.Parse(f.Words); err != nil {
 		return fault.Field("filter.words", "%v", err)

@@ -183,10 +183,10 @@ func resolveID(tx store.Reader, r Request, id string) (t Task, reason string, er
 		return t, "is not of the name " + f.Name, nil
 	}
 	at := t.CreatedAt
-	if f.Time == task.TimeFinished && t.FinishedAt != nil {
-		at = *t.FinishedAt
+	if task.IsOwnTime(f.Time) {
+		at = t.activeAt
 	}
-	if !f.Since.IsZero() && at.Before(f.Since) || !f.Until.IsZero() && !at.Before(f.Until) {
+	if f.excludes(at) {
 		return t, "does not lie between since and until", nil
 	}
 	if matches, err := bulkRetryMatches(tx, r.ProjectNo, *f, t.ID); !matches {

@@ -40,6 +40,8 @@ type Plan struct {
 	Steps        int       // of Count: see Task.IsStep
 	Until        time.Time // tasks first heard of at or after it do not match
 	WaitReason   string    // why nothing could be issued now; "": nothing keeps it
+
+	Mismatch TimeMismatch // of a dry run
 }
 
 // Started is the answer to a request: the bulk retry, or for a dry run the plan alone.
@@ -101,7 +103,8 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 		}
 	}
 	if r.DryRun {
-		return Started{Plan: plan}, nil
+		plan.Mismatch, err = s.timeMismatch(ctx, r, tasks)
+		return Started{Plan: plan}, err
 	}
 	if n := r.ConfirmCount; n != nil && *n != plan.Count || n == nil && plan.MustConfirm {
 		why := fmt.Sprintf(": say so with confirm_count to retry them (needed above %d, agent.bulk_retry_confirm_above)", s.opts.ConfirmAbove)

@@ -133,11 +133,26 @@ func failureGroups(tx store.Reader, projectNo int64, f Filter, page agent.Page) 
 	if !f.Since.IsZero() {
 		q.And("g.last_seen_at >= ?", f.Since.UnixMicro())
 	}
+	if !f.Until.IsZero() {
+		q.And(`EXISTS (SELECT 1 FROM failures f WHERE f.failure_group_no = g.failure_group_no AND f.occurred_at >= ? AND f.occurred_at < ?)`,
+			f.Since.UnixMicro(), f.Until.UnixMicro())
+	}
 	if !page.After.IsZero() {
 		q.And("(g.last_seen_at, g.id) < (?, ?)", page.After.At.UnixMicro(), page.After.ID)
 	}
 	return store.All(tx, scanFailureGroup, q.Text(`SELECT `+failureGroupColumns+`, ''`+fromFailureGroups)+
 		` ORDER BY g.last_seen_at DESC, g.id DESC LIMIT ?`, append(q.Args, page.Limit)...)
+}
+
+func failuresInPeriod(tx store.Reader, groupNo int64, f Filter) (*Period, error) {
+	q := store.Where{}
+	q.And("failure_group_no = ? AND occurred_at >= ?", groupNo, f.Since.UnixMicro())
+	if !f.Until.IsZero() {
+		q.And("occurred_at < ?", f.Until.UnixMicro())
+	}
+	var p Period
+	err := tx.QueryRow(q.Text(`SELECT count(*), min(occurred_at), max(occurred_at) FROM failures`), q.Args...).Scan(&p.Failures, &p.First, &p.Last)
+	return &p, err
 }
 
 // failureGroup finds a group of the project; NotFound when there is none.

@@ -42,6 +42,7 @@ type Group struct {
 	FirstSeen time.Time
 	LastSeen  time.Time
 	Sample    Sample
+	InPeriod  *Period // set by List if the filter has a time
 
 	// IsNews is set by a Recorder alone: the failures began the group, reopened it, or ended a quiet day.
 	IsNews bool
@@ -104,4 +105,11 @@ type Filter struct {
 	Engine   string
 	TaskName string
 	Since    time.Time // last seen at or after
+	Until    time.Time // it has a failure from Since to before this
+}
+
+// Period is a group's stored failures between a Filter's times.
+type Period struct {
+	Failures    int64
+	First, Last time.Time // zero if there are none
 }

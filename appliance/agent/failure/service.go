@@ -60,6 +60,12 @@ func (s *Service) List(ctx context.Context, projectNo int64, f Filter, page agen
 	}
 	err = s.st.View(ctx, func(tx store.Reader) (err error) {
 		groups, err = failureGroups(tx, projectNo, f, page)
+		if f.Since.IsZero() && f.Until.IsZero() {
+			return err
+		}
+		for i := 0; i < len(groups) && err == nil; i++ {
+			groups[i].InPeriod, err = failuresInPeriod(tx, groups[i].No, f)
+		}
 		return err
 	})
 	return groups, err

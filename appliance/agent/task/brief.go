@@ -34,6 +34,7 @@ type Brief struct {
 	ReceivedAt *time.Time
 	StartedAt  *time.Time
 	CreatedAt  time.Time
+	ActiveAt   time.Time     // see SQLActiveAt
 	Retry      *RetryCommand // of a failed or lost task: see LatestRetry
 	Expired    bool          // see Task
 	Running

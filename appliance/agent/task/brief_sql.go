@@ -24,14 +24,15 @@ THEN CAST(e.payload ->> 'exception_message' AS TEXT) END FROM events e WHERE e.t
 	sqlRuntime = `coalesce(t.runtime_ms, CASE WHEN t.finished_at >= t.started_at THEN (t.finished_at - t.started_at) / 1000 END)`
 
 	sqlBrief = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, coalesce(t.worker_name, ''), ` + sqlException + `,
-` + sqlRuntime + `, t.received_at, t.started_at, t.created_at, ` + SQLArguments + `, ` + sqlRunning + `, ` + SQLIsExpired + ` FROM tasks t`
+` + sqlRuntime + `, t.received_at, t.started_at, t.created_at, ` + SQLActiveAt + `,
+` + SQLArguments + `, ` + sqlRunning + `, ` + SQLIsExpired + ` FROM tasks t`
 )
 
 func scanBrief(row *store.Row) (b Brief, err error) {
 	var class, message string
 	var received, started sql.NullInt64
 	err = row.Scan(&b.ID, &b.Engine, &b.TaskID, &b.Name, &b.Queue, &b.State, &b.Worker, &class, &message, &b.RuntimeMS, &received, &started,
-		&b.CreatedAt, &b.Arguments, &b.LostAt, &b.LostReason, &b.Orphaned, &b.WorkerOffline, &b.Expired)
+		&b.CreatedAt, &b.ActiveAt, &b.Arguments, &b.LostAt, &b.LostReason, &b.Orphaned, &b.WorkerOffline, &b.Expired)
 	b.Exception, b.Arguments = truncate.Runes(Headline(WithMessage(class, message)), briefChars), truncate.Excerpt(b.Arguments, briefChars)
 	b.ReceivedAt, b.StartedAt = optionalTime(received), optionalTime(started)
 	return b, err

@@ -43,3 +43,18 @@ func (d *eventDecoder) processName() string {
 	const maxHostChars = 200
 	return fmt.Sprintf("%s@%d-%06x", truncate.Runes(d.peer.Host, maxHostChars), d.peer.PID, d.process&0xffffff)
 }
+
+// adoptWorkerOfEnd files a task under the worker that its end names, as trends do, in case the start was never reported. Who sent
+// the event is no evidence: agents report other workers' events, and every worker reports a revocation.
+func (row *taskRow) adoptWorkerOfEnd(known string) {
+	t := &row.task
+	end := row.log.last(func(s *step) bool { return s.kind.ends() })
+	if end == nil || end.kind == stepRevoked || end.worker == "" || end.worker == known || t.State == Started {
+		return
+	}
+	// The known worker may be that of an earlier attempt. So may the one that RQ names in an end.
+	if known == "" || hasCopies(t.Engine) && end.kind.terminal() {
+		t.WorkerName = new(end.worker)
+		row.set |= FieldStarted
+	}
+}

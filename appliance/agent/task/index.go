@@ -32,11 +32,11 @@ type segment struct {
 	ids           idRange
 	indexed       bool
 
-	firstID                         uuid.UUID
-	oldestAt, newestAt              time.Time
-	firstFinishedAt, lastFinishedAt time.Time // zero if no task has succeeded or failed
-	tasks                           int
-	baseNo                          int64
+	firstID                     uuid.UUID
+	oldestAt, newestAt          time.Time
+	firstActiveAt, lastActiveAt time.Time
+	tasks                       int
+	baseNo                      int64
 }
 
 // indexer is where a round stands. It passes each segment once, so one that keeps changing cannot hold up the others.
@@ -135,21 +135,21 @@ func (f *Filter) labels() (labels []string) {
 
 const stateLabel = "state:"
 
-// lastFinished is the label that ranks tasks by when they finished, in microseconds, in place of their run time. With it, a few
+// lastActive is the label that ranks tasks by SQLActiveAt, in microseconds, in place of their run time. With it, a few
 // tasks that waited for days do not make searches of those days scan their segment.
-const lastFinished = "finished"
+const lastActive = "active"
 
 func groupLabel(id uuid.UUID) string { return "failure:" + id.String() }
 
 // indexedTask is what the index takes from a task.
 type indexedTask struct {
 	taskText
-	id         uuid.UUID
-	createdAt  time.Time
-	finishedAt time.Time
-	runtimeMS  int64
-	state      string // as totals count it
-	labels     []string
+	id        uuid.UUID
+	createdAt time.Time
+	activeAt  time.Time
+	runtimeMS int64
+	state     string // as totals count it
+	labels    []string
 }
 
 type labelSummary struct {
@@ -182,13 +182,11 @@ func (b *segmentBuilder) add(t *indexedTask) {
 	for _, label := range t.labels {
 		b.addLabel(label, t.state, postings.Run{Task: offset, RuntimeMS: t.runtimeMS})
 	}
-	if !t.finishedAt.IsZero() {
-		if b.firstFinishedAt.IsZero() || t.finishedAt.Before(b.firstFinishedAt) {
-			b.firstFinishedAt = t.finishedAt
-		}
-		b.lastFinishedAt = later(b.lastFinishedAt, t.finishedAt)
-		b.addLabel(lastFinished, t.state, postings.Run{Task: offset, RuntimeMS: t.finishedAt.UnixMicro()})
+	if b.firstActiveAt.IsZero() || t.activeAt.Before(b.firstActiveAt) {
+		b.firstActiveAt = t.activeAt
 	}
+	b.lastActiveAt = later(b.lastActiveAt, t.activeAt)
+	b.addLabel(lastActive, t.state, postings.Run{Task: offset, RuntimeMS: t.activeAt.UnixMicro()})
 	b.text = t.appendWords(b.text[:0])
 	for hash := range b.text.Hashes() {
 		b.occurrences = append(b.occurrences, uint64(hash)<<32|uint64(b.tasks))

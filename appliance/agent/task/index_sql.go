@@ -56,7 +56,7 @@ ON CONFLICT (project_no, last_id) DO UPDATE SET state = 'building' RETURNING seg
 }
 
 const sqlTasksToIndex = `SELECT ` + sqlTaskText + `, t.id, t.created_at, coalesce(max(` + sqlRankedRuntime + `, 0), 0), ` + sqlCountedState + `,
-t.priority, coalesce(t.queue, ''), coalesce(t.worker_name, ''), ` + sqlFinishedAt + `,
+t.priority, coalesce(t.queue, ''), coalesce(t.worker_name, ''), ` + SQLActiveAt + `,
 CASE WHEN t.state <> 'failure' THEN '' ELSE (SELECT coalesce(group_concat(hex(g.id), ' '), '') FROM events e
 CROSS JOIN failures f ON f.event_no = e.event_no AND +f.occurred_at = e.occurred_at
 CROSS JOIN failure_groups g ON g.failure_group_no = f.failure_group_no WHERE e.task_no = t.task_no) END` + sqlOfSegment
@@ -67,7 +67,7 @@ func eachTaskToIndex(tx store.Reader, seg *segment, add func(*indexedTask)) erro
 	var groups string
 	return store.Each(tx, func(row *store.Row) error {
 		err := row.Scan(append(t.columns(), &t.id, &t.createdAt, &t.runtimeMS, &t.state, &own.Priority, &own.Queue, &own.Worker,
-			&t.finishedAt, &groups)...)
+			&t.activeAt, &groups)...)
 		if err != nil {
 			return err
 		}
@@ -99,8 +99,8 @@ func storeSegment(tx *store.Tx, b *segmentBuilder) (indexed int, err error) {
 		return 0, err
 	}
 	res, err := tx.Exec(`UPDATE task_segments SET state = 'indexed', first_id = ?, oldest_at = ?, newest_at = ?, tasks = ?, base_no = ?,
-first_finished_at = ?, last_finished_at = ? WHERE segment_no = ? AND state = 'building'`,
-		b.firstID, b.oldestAt, b.newestAt, b.tasks, b.baseNo, b.firstFinishedAt, b.lastFinishedAt, b.no)
+first_active_at = ?, last_active_at = ? WHERE segment_no = ? AND state = 'building'`,
+		b.firstID, b.oldestAt, b.newestAt, b.tasks, b.baseNo, b.firstActiveAt, b.lastActiveAt, b.no)
 	if err != nil || res.RowsAffected() == 0 {
 		return 0, err
 	}
@@ -145,11 +145,11 @@ AND segment_no = (SELECT segment_no FROM segment_of_task WHERE task_no = ?)`, e.
 	return nil
 }
 
-const sqlSegments = `SELECT segment_no, last_id, state = 'indexed', first_id, oldest_at, newest_at, first_finished_at, last_finished_at,
+const sqlSegments = `SELECT segment_no, last_id, state = 'indexed', first_id, oldest_at, newest_at, first_active_at, last_active_at,
 tasks, base_no FROM task_segments WHERE project_no = ?`
 
 func (s *segment) scan(row *store.Row) error {
-	return row.Scan(&s.no, &s.ids.upTo, &s.indexed, &s.firstID, &s.oldestAt, &s.newestAt, &s.firstFinishedAt, &s.lastFinishedAt, &s.tasks, &s.baseNo)
+	return row.Scan(&s.no, &s.ids.upTo, &s.indexed, &s.firstID, &s.oldestAt, &s.newestAt, &s.firstActiveAt, &s.lastActiveAt, &s.tasks, &s.baseNo)
 }
 
 // eachSegment calls fn for the tail and the segments that overlap the range, newest first, and returns its error, store.ErrStop included.

@@ -186,9 +186,9 @@ func (m *month) filter() (f task.Filter) {
 		func() { f.Failure = m.group },
 		func() { f.Since = past() },
 		func() { f.Until = past() },
-		func() { f.Finished = true },
-		func() { f.Finished, f.Since = true, past() },
-		func() { f.Finished, f.Until = true, past() },
+		func() { f.Time = task.TimeFinished },
+		func() { f.Time, f.Since = task.Times()[1+m.IntN(2)], past() },
+		func() { f.Time, f.Until = task.Times()[1+m.IntN(2)], past() },
 	}
 	for range m.IntN(4) {
 		conditions[m.IntN(len(conditions))]()
@@ -290,7 +290,8 @@ func TestIndexedAnswersEqualAScan(t *testing.T) {
 				m.compare(task.Filter{Words: m.expression()})
 				m.compare(task.Filter{Failure: m.group})
 				until := m.clock.Now().Add(-time.Duration(m.IntN(48)) * time.Hour)
-				m.compare(task.Filter{Finished: true, Since: until.Add(-72 * time.Hour), Until: until})
+				m.compare(task.Filter{Time: task.TimeActivity, Since: until.Add(-72 * time.Hour), Until: until})
+				m.compare(task.Filter{Time: task.TimeFinished, Since: until.Add(-72 * time.Hour), Until: until})
 				for range 10 {
 					m.compare(m.filter())
 				}
@@ -372,8 +373,8 @@ func TestLateFinishersCauseNoScan(t *testing.T) {
 	tomorrow := ingestStart.AddDate(0, 0, 1)
 	g.exec(`UPDATE tasks SET finished_at = ? WHERE task_no % 32 = 5`, tomorrow)
 	testkit.Must(g.indexBy(g.db, 32))
-	for f, want := range map[task.Filter]string{{Finished: true, Since: tomorrow}: "[{success 8}] true",
-		{Finished: true, Until: tomorrow}: "[{success 248}] true"} {
+	for f, want := range map[task.Filter]string{{Time: task.TimeFinished, Since: tomorrow}: "[{success 8}] true",
+		{Time: task.TimeFinished, Until: tomorrow}: "[{success 248}] true"} {
 		s := testkit.Must(g.records.CountTasks(t.Context(), 1, f, agent.Page{Among: 10}))
 		g.want(fmt.Sprintf("%+v", f), fmt.Sprint(s.Rows, s.Reached.IsZero()), want)
 	}

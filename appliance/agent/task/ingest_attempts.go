@@ -261,6 +261,7 @@ func (row *taskRow) settle() {
 			s.unlabeled &^= learned
 		}
 	}
+	row.adoptWorkerOfEnd(now.Worker)
 	h.trim()
 	row.task.history = h.encode()
 }

@@ -56,9 +56,9 @@ type Filter struct {
 	Queue      string
 	Worker     string
 	Failure    uuid.UUID // it failed in this group of failures, and is failed still
-	Since      time.Time // row created at or after
-	Until      time.Time // row created before
-	Finished   bool      // it succeeded or failed, and Since and Until apply to that time, as in trends
+	Since      time.Time // inclusive
+	Until      time.Time // exclusive
+	Time       string    // what Since and Until apply to; "" is TimeSeen
 
 	// These apply to lists, totals and ranks, but not to MatchTasks.
 	Words        string // whole words of the name, arguments, result, errors or tracebacks; see words.Parse
@@ -68,9 +68,16 @@ type Filter struct {
 
 // The times of a task that a request's range can apply to.
 const (
-	TimeSeen     = "seen"
-	TimeFinished = "finished"
+	TimeSeen     = "seen"     // when its first event arrived
+	TimeActivity = "activity" // see SQLActiveAt
+	TimeFinished = "finished" // the same, but only tasks that succeeded or failed, as in trends
 )
+
+// Times lists them, for filters and help texts.
+func Times() []string { return []string{TimeSeen, TimeActivity, TimeFinished} }
+
+// IsOwnTime reports whether one of Times is reported by workers, and so does not depend on when events arrive.
+func IsOwnTime(name string) bool { return name == TimeActivity || name == TimeFinished }
 
 func (f *Filter) check() error {
 	if f.State != "" && !slices.Contains(FilterStates(), f.State) {

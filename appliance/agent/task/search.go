@@ -113,7 +113,7 @@ func (s *taskSearch) prepare() (err error) {
 		s.ids.upTo = idBefore(s.page.After.ID)
 	}
 	// An id is never earlier than its task, so Since bounds ids too. Until does not: after the clock was set back, ids are later.
-	if !f.Since.IsZero() && !f.Finished {
+	if !f.Since.IsZero() && !IsOwnTime(f.Time) {
 		s.ids.after = idBefore(firstTaskID(f.Since))
 	}
 	s.budget = s.page.EdgeOffset() + 1
@@ -141,7 +141,7 @@ func (s *taskSearch) searchSegment(seg *segment) error {
 	switch {
 	case !seg.indexed:
 		return s.scan(ids)
-	case idLess(ids.upTo, seg.firstID), last.IsZero(), last.Before(f.Since), !f.Until.IsZero() && !first.Before(f.Until):
+	case idLess(ids.upTo, seg.firstID), last.Before(f.Since), !f.Until.IsZero() && !first.Before(f.Until):
 		return nil
 	case s.totals != nil && s.hasTotals() && s.covers(seg) && !first.Before(f.Since):
 		late, err := s.afterRange(seg)
@@ -188,8 +188,8 @@ func (s *taskSearch) spend(q store.Where, rows int, end agent.Cursor) error {
 }
 
 func (s *taskSearch) candidatesIn(seg *segment) (c candidates, err error) {
-	if s.filter.Finished && seg.firstFinishedAt.Before(s.filter.Since) {
-		if c, err = tasksOfLabel(s.tx, seg, lastFinished, s.filter.Since.UnixMicro()); err != nil {
+	if IsOwnTime(s.filter.Time) && seg.firstActiveAt.Before(s.filter.Since) {
+		if c, err = tasksOfLabel(s.tx, seg, lastActive, s.filter.Since.UnixMicro()); err != nil {
 			return c, err
 		}
 	}
@@ -253,8 +253,8 @@ func (s *taskSearch) covers(seg *segment) bool {
 
 // timesOf returns the bounds of the time that the filter's range applies to.
 func (s *taskSearch) timesOf(seg *segment) (first, last time.Time) {
-	if s.filter.Finished {
-		return seg.firstFinishedAt, seg.lastFinishedAt
+	if IsOwnTime(s.filter.Time) {
+		return seg.firstActiveAt, seg.lastActiveAt
 	}
 	return seg.oldestAt, seg.newestAt
 }
@@ -265,8 +265,8 @@ func (s *taskSearch) afterRange(seg *segment) (candidates, error) {
 	switch until := s.filter.Until; {
 	case until.IsZero() || last.UnixMicro() < until.UnixMicro():
 		return candidates{complete: true}, nil
-	case s.filter.Finished:
-		return tasksOfLabel(s.tx, seg, lastFinished, until.UnixMicro())
+	case IsOwnTime(s.filter.Time):
+		return tasksOfLabel(s.tx, seg, lastActive, until.UnixMicro())
 	}
 	return candidates{}, nil
 }
@@ -276,7 +276,7 @@ func (s *taskSearch) addTotals(seg *segment, late candidates) error {
 	states, err := totalsOfLabel(s.tx, seg, s.labels[0])
 	wanted := s.filter.State
 	for state, n := range states {
-		if s.filter.Finished && state != Success && state != Failure {
+		if s.filter.Time == TimeFinished && state != Success && state != Failure {
 			continue
 		}
 		if wanted == "" || wanted == state || wanted == Started && IsMissing(state) {

@@ -181,9 +181,11 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 		q.And(`(`+strings.Join(conds, " OR ")+`)`, likes...)
 	}
 	at := "t.created_at"
-	if f.Finished {
-		at = sqlFinishedAt
-		q.And(at + " IS NOT NULL")
+	if IsOwnTime(f.Time) {
+		at = SQLActiveAt
+	}
+	if f.Time == TimeFinished {
+		q.And("+t.state IN ('success', 'failure')")
 	}
 	if !f.Since.IsZero() {
 		q.And(at+" >= ?", f.Since.UnixMicro())
@@ -193,7 +195,8 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 	}
 }
 
-const sqlFinishedAt = `CASE WHEN t.state IN ('success', 'failure') THEN coalesce(t.finished_at, t.created_at) END`
+// SQLActiveAt is when the task t ended, else started, else was received, else was first seen.
+const SQLActiveAt = `coalesce(t.finished_at, t.started_at, t.received_at, t.created_at)`
 
 const sqlContaining = `t.args LIKE ? ESCAPE '\' OR t.kwargs LIKE ? ESCAPE '\' OR t.result LIKE ? ESCAPE '\'`
 

@@ -149,7 +149,7 @@ type BulkRetryFilter struct {
 	Containing    string    `json:"containing,omitzero" limit:"min=1,max=500" doc:"Part of the arguments or result"`
 	Words         string    `json:"words,omitzero" limit:"min=1,max=500" doc:"Words of the name, arguments, result, errors or tracebacks. Takes -word, OR, \"a phrase\", prefix*"`
 	Failure       UUID      `json:"failure,omitzero" doc:"Id of a failure group"`
-	Time          string    `json:"time,omitzero" limit:"enum=seen|finished" doc:"What since and until apply to. Default: seen. finished selects only tasks that succeeded or failed, as trends do"`
+	Time          string    `json:"time,omitzero" limit:"enum=seen|activity|finished" doc:"What since and until apply to. seen (default): arrival at the server. activity: when the task ended, else started, else was received. finished: only successes and failures, as in trends"`
 	UpdatedBefore Timestamp `json:"updated_before,omitzero" doc:"Set to the time of a dry run to skip tasks that have failed since"`
 }
 

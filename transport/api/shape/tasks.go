@@ -26,6 +26,15 @@ type Failure struct {
 	LastSeenAt      Time     `json:"last_seen_at"`
 	SampleTaskID    string   `json:"sample_task_id"`
 	SampleException string   `json:"sample_exception"`
+
+	InPeriod *FailurePeriod `json:"in_period,omitempty" doc:"In lists with since or until. The other fields cover all time"`
+}
+
+// FailurePeriod is a group's stored failures between since and until.
+type FailurePeriod struct {
+	Failures int64 `json:"failures"`
+	FirstAt  *Time `json:"first_at"`
+	LastAt   *Time `json:"last_at"`
 }
 
 // CameBack reports whether a failure, and not a person, has opened the group again.
@@ -152,6 +161,7 @@ type TaskBrief struct {
 	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
 	Orphaned      bool    `json:"orphaned,omitempty" doc:"It is started, its worker went away, and its outcome is unknown"`
 	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
+	ActiveAt      Time    `json:"active_at" doc:"When it ended, else started, else was received"`
 }
 
 // TaskRetry is a command to run a task again, with the task that it made.

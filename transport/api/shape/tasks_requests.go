@@ -57,7 +57,7 @@ type TaskFilter struct {
 	Worker     string    `json:"worker" check:"min=1,max=200"`
 	Since      Timestamp `json:"since"`
 	Until      Timestamp `json:"until"`
-	Time       string    `json:"time" check:"enum=seen|finished" doc:"What since and until apply to. Default: seen. finished selects only tasks that succeeded or failed, as trends do"`
+	Time       string    `json:"time" check:"enum=seen|activity|finished" doc:"What since and until apply to. seen (default): arrival at the server. activity: when the task ended, else started, else was received. finished: only successes and failures, as in trends"`
 	Failure    UUID      `json:"failure" doc:"Id of a failure group"`
 }
 
@@ -93,6 +93,7 @@ type FailuresQuery struct {
 	Engine   string    `json:"engine" check:"min=1,max=40"`
 	TaskName string    `json:"task_name" check:"min=1,max=500"`
 	Since    Timestamp `json:"since" doc:"Compared with last_seen_at"`
+	Until    Timestamp `json:"until" doc:"Only groups with a failure before this, and not before since"`
 	PageQuery
 }
 

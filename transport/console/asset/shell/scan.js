@@ -56,7 +56,9 @@ async function runScan(url) {
     $('#scan .muted').replaceWith($('#scan .muted', step));
     scan.next = $('#scan', step).dataset.next;
   }
-  $('#scan').hidden = true;
+  const uncounted = $('#totals a[data-scan]');
+  if (uncounted) runScan(uncounted.dataset.scan);
+  else $('#scan').hidden = true;
 }
 
 function startScan() {
