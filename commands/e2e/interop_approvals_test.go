@@ -33,10 +33,6 @@ func TestInteropFailureToApprovedRetry(t *testing.T) {
 	env := []string{"HOME=" + r.dir, "TMPDIR=" + r.dir, "SIGNALBOX_DATA_DIR=" + r.server.dir,
 		"PATH=" + filepath.Dir(r.server.binary) + ":" + filepath.Dir(r.tools.python) + ":" + os.Getenv("PATH")}
 	setup, runner, _ := strings.Cut(strings.ReplaceAll(string(block("console")), "$ ", ""), "signalbox roomagents run")
-	if out, err := runProgram(t.Context(), env, "sh", "-ec", "cd\n"+setup); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	r.startDaemon("runner", "sh", env, "-c", "cd\nexec signalbox roomagents run"+runner)
 
 	var worker *daemon
 	logged := func(pattern string) int {
@@ -47,6 +43,13 @@ func TestInteropFailureToApprovedRetry(t *testing.T) {
 	var link map[string]any
 	r.cli(&link, "console", "link")
 	browser.Run(t, "room-approvals.js", map[string]any{"link": link["link"], "pictures": os.Getenv("SIGNALBOX_SCREENSHOTS")}, browser.Favours{
+		"set up": func([]string) any {
+			if out, err := runProgram(t.Context(), env, "sh", "-ec", "cd\n"+setup); err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+			r.startDaemon("runner", "sh", env, "-c", "cd\nexec signalbox roomagents run"+runner)
+			return nil
+		},
 		"paste": func(args []string) any { // Celery is installed already; TestInteropNewcomer runs those lines
 			example := strings.NewReplacer("python3 -m venv", ":", ".venv/bin/pip", ":", ".venv/bin/", "").Replace(args[0])
 			worker = r.startDaemon("worker", "sh", env, "-c", example)

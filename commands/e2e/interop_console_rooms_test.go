@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
 	"regexp"
 	"sync"
 	"testing"
@@ -58,7 +59,7 @@ func (s *consoleSite) playRooms(t *testing.T, whole bool) {
 	running.Go(func() { client.Run(ctx) })
 	<-connected
 
-	given := map[string]any{"room": yard.ID}
+	given := map[string]any{"room": yard.ID, "pictures": os.Getenv("SIGNALBOX_SCREENSHOTS")}
 	play := func(scripts ...string) {
 		for _, script := range scripts {
 			t.Run(script, func(t *testing.T) { s.play(t, script, given, nil) })
@@ -68,7 +69,7 @@ func (s *consoleSite) playRooms(t *testing.T, whole bool) {
 	if !whole {
 		return
 	}
-	play("rooms.js#typing", "rooms.js#mentions", "rooms.js#invitedPhone", "rooms.js#longAnswer", "rooms.js#secondThoughts")
+	play("rooms.js#typing", "rooms.js#mentions", "rooms.js#invitedPhone", "rooms.js#threads", "rooms.js#longAnswer", "rooms.js#secondThoughts")
 
 	s.shop.Call("POST", "/rooms", map[string]any{"name": "long", "person_ids": ids}, &long)
 	var writers sync.WaitGroup

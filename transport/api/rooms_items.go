@@ -29,7 +29,7 @@ const maxItemPage = 200
 func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape.ItemPage, err error) {
 	q, checks := query.decode()
 	want := timeline.Range{Thread: q.Thread.ID(), Forward: checks.Has("after"), From: max(optional.Value(q.After), optional.Value(q.Before)),
-		Limit: int(min(cmp.Or(q.Limit, int64(a.opts.DefaultPage)), maxItemPage)), RevisedAfter: q.RevisedAfter}
+		Limit: int(min(cmp.Or(q.Limit, int64(a.opts.DefaultPage)), maxItemPage)), RevisedAfter: q.RevisedAfter, Folded: q.Folded}
 	wait := shape.WaitSeconds(q.Wait)
 	if err := wait.Check(); err != nil { // the binder would zero it, which hides "needs after"
 		checks.Bad("wait", "%v", err)
@@ -47,6 +47,7 @@ func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape
 	if err != nil {
 		return out, err
 	}
+	want.ReaderNo = by.No
 	var p timeline.Page
 	err = a.awaitNews(c, wait.Duration(), func(watch func(any)) (news bool, err error) {
 		watch(timeline.RoomKey{RoomNo: r.No})
@@ -73,9 +74,12 @@ func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape
 	}
 	return shape.ItemPage{Head: p.Head, More: p.More, Epoch: a.epoch, Items: each(p.Items, show),
 		Revision: p.Revision, Revised: each(p.Revised, show),
-		Threads: each(p.Threads, func(t *timeline.Thread) shape.Thread {
-			return shape.Thread{ID: t.ID.String(), Position: t.Position, SenderName: t.SenderName, Excerpt: t.Excerpt, Replies: t.Replies}
-		})}, nil
+		Threads: each(p.Threads, showThread), Waiting: each(p.Waiting, showThread)}, nil
+}
+
+func showThread(t *timeline.Thread) shape.Thread {
+	return shape.Thread{ID: t.ID.String(), Position: t.Position, SenderName: t.SenderName, Excerpt: t.Excerpt, Replies: t.Replies,
+		LastSenderName: t.LastSenderName, LastExcerpt: t.LastExcerpt, Read: t.Read, Unread: t.Unread, Proposals: t.Proposals}
 }
 
 // say posts as the caller, or for an admin key as somebody else.

@@ -94,7 +94,12 @@ func (a *API) markRead(c *call, body deferred[shape.ReadMarker]) (none, error) {
 	if err != nil {
 		return none{}, err
 	}
-	return none{}, a.Rooms.Timeline.MarkRead(ctx, by.No, r.No, in.Position)
+	if in.Thread != "" { // an outsider must learn nothing of the room's threads
+		if err := a.mayHear(ctx, by, r); err != nil {
+			return none{}, err
+		}
+	}
+	return none{}, a.Rooms.Timeline.MarkRead(ctx, by.No, r.No, timeline.Seen{Position: in.Position, Thread: in.Thread.ID(), Folded: in.Folded})
 }
 
 // standing is what the caller is to a room.

@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/transport/api/shape"
@@ -48,23 +46,16 @@ func (v *visit) room() (r shape.RoomDetail, err error) {
 
 type roomView struct {
 	shape.RoomDetail
-	Agents []hearing
-	Runs   []roomRun
-	Others []shape.UnreadRoom // the visitor's rooms
-	Add    []action           // ways to bring an agent in
+	Agents    []hearing
+	Runs      []roomRun
+	Others    []shape.UnreadRoom // the visitor's rooms
+	Add       []action           // ways to bring an agent in
+	Waiting   []shape.Thread     // other than the open one
+	HasUnread bool
+	Thread    string // id of the open one
 
-	// The rest is not made for updates of an open page: its script keeps the log and what is typed.
-	Kept          bool
-	Log           roomLog
-	MembersOnly   bool   // and the visitor is none
-	Thread        string // id of the one that is shown
-	Read          int64
-	Older, Newer  string // URLs
-	Visitor       string
-	RequestID     string
-	MaySay, Marks bool
-	Join          []action
-	Commands      []room.TypedCommand
+	// Panes are not made for updates of an open page: its script keeps the logs and what is typed.
+	Panes []roomPane
 }
 
 func roomPage(v *visit) (*page, error) {
@@ -72,7 +63,7 @@ func roomPage(v *visit) (*page, error) {
 	if id == "" {
 		return redirect, err
 	}
-	r := roomView{Kept: v.scripted, Thread: v.value("thread")}
+	var r roomView
 	if r.RoomDetail, err = v.room(); err != nil {
 		return nil, err
 	}
@@ -80,7 +71,7 @@ func roomPage(v *visit) (*page, error) {
 	if err := v.get("/unread", &unread); err != nil {
 		return nil, err
 	}
-	r.Read, r.Others = unreadIn(unread, id).Read, nearest(unread.Rooms)
+	r.Others = nearest(unread.Rooms)
 	for _, m := range r.Members {
 		r.Agents = append(r.Agents, hearing{ID: m.AgentID, Name: m.Name, URL: v.url("room-agents", m.AgentID), Alias: m.Alias, Role: m.Role,
 			ReactsTo: m.ReactsTo, Reasons: m.Deaf})
@@ -91,8 +82,12 @@ func roomPage(v *visit) (*page, error) {
 	if r.Runs, err = v.roomRuns(); err != nil {
 		return nil, err
 	}
-	if !r.Kept {
-		if err := r.readLog(v); err != nil {
+	markWorking(r.Agents, r.Runs)
+	if err := r.readThreads(v); err != nil {
+		return nil, err
+	}
+	if !v.scripted {
+		if err := r.readPanes(v, unreadIn(unread, id).Read); err != nil {
 			return nil, err
 		}
 	}
@@ -130,26 +125,6 @@ func nearest(rooms []shape.UnreadRoom) (out []shape.UnreadRoom) {
 	return out
 }
 
-func (r *roomView) readLog(v *visit) (err error) {
-	r.Log, err = v.roomLog(r.RoomDetail, messagesShown, 0)
-	if r.MembersOnly = fault.Is(err, fault.Forbidden); err != nil && !r.MembersOnly {
-		return err
-	}
-	if len(r.Log.Messages) > 0 && r.Log.Earlier {
-		r.Older = query(v.here(), "thread", r.Thread, "before", r.Log.Messages[0].Position)
-	}
-	if r.Log.Through < r.Log.Head {
-		r.Newer = query(v.here(), "thread", r.Thread, "after", r.Log.Through)
-	}
-	r.Visitor, r.RequestID, r.Commands = v.who.ID, uuid.NewString(), room.TypedCommands
-	r.MaySay = v.maySay(r.RoomDetail)
-	r.Marks = r.MaySay && r.Thread == ""
-	if !r.You.Member && v.mayChange(r.RoomDetail) {
-		r.Join = []action{{Label: "Join this room", URL: v.roomURL("join"), Post: true, Tone: "primary"}}
-	}
-	return nil
-}
-
 func (v *visit) maySay(r shape.RoomDetail) bool {
 	return r.You.Member && r.ArchivedAt == nil && v.may(http.MethodPost, v.roomAPI("messages"))
 }
@@ -182,6 +157,9 @@ func say(v *visit) (*page, error) {
 		return &page{View: "room-said", Data: posted}, nil
 	}
 	back := query(v.roomURL(), "thread", v.value("thread_id"))
+	if posted.Item.Kind == string(room.ItemCommand) { // its answer is in the thread
+		back = query(v.roomURL(), "thread", cmp.Or(v.value("thread_id"), posted.Item.ID))
+	}
 	if len(posted.Unreached) > 0 {
 		return done(back, "Sent. "+strings.Join(posted.Unreached, " ")), nil
 	}
@@ -200,7 +178,8 @@ func markRead(v *visit) (*page, error) {
 	if err != nil {
 		return nil, fault.Field("position", "must be a whole number")
 	}
-	if err := v.call(http.MethodPut, v.roomAPI("read"), shape.ReadMarker{Position: position}, nil); err != nil || !v.scripted {
+	mark := shape.ReadMarker{Position: position, Thread: shape.UUID(v.value("thread_id")), Folded: v.value("folded") == "true"}
+	if err := v.call(http.MethodPut, v.roomAPI("read"), mark, nil); err != nil || !v.scripted {
 		return goTo(v.roomURL()), err
 	}
 	v.w.WriteHeader(http.StatusNoContent)

@@ -13,11 +13,27 @@ type hearing struct {
 	Alias, Role   *string
 	ReactsTo      string
 	Reasons       []shape.DeafReason
+	Working       bool
+}
+
+// markWorking gives each agent one state. A runner takes runs whether or not its stream is connected, so a run outranks the stream.
+func markWorking(agents []hearing, runs []roomRun) {
+	for i := range agents {
+		h := &agents[i]
+		h.Working = slices.ContainsFunc(runs, func(r roomRun) bool { return r.Agent.ID == h.ID })
+		if h.Working {
+			h.Reasons = slices.DeleteFunc(slices.Clone(h.Reasons), func(r shape.DeafReason) bool {
+				return r.Code != explain.DeafOwnerOnly && r.Code != explain.DeafPolicy && r.Code != explain.DeafSuspended
+			})
+		}
+	}
 }
 
 // State tells an agent that is gone from one that is connected and still hears nothing.
 func (h hearing) State() string {
 	switch {
+	case h.Working:
+		return "working"
 	case h.ReactsTo != explain.ByNobody:
 		return "listening"
 	case slices.ContainsFunc(h.Reasons, func(r shape.DeafReason) bool {

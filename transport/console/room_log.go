@@ -3,8 +3,10 @@ package console
 import (
 	"cmp"
 	"encoding/json"
+	"html"
 	"html/template"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -28,13 +30,18 @@ const (
 
 // roomLog is a piece of a room's log, or of one thread.
 type roomLog struct {
-	Messages []roomMessage
-	Earlier  bool  // there may be messages before these
-	Through  int64 // nothing is missing from the first of them up to this position
-	Head     int64
-	Epoch    string
-	Revision int64
-	Thread   string
+	Messages  []roomMessage
+	Earlier   bool  // there may be messages before these
+	Through   int64 // nothing is missing from the first of them up to this position
+	Head      int64
+	Epoch     string
+	Revision  int64
+	Thread    string
+	Root      shape.Thread   // of that thread
+	Folds     bool           // replies are shown only in their threads
+	Summaries []shape.Thread // for the script, which updates the first messages that the page has
+
+	threads []shape.Thread
 }
 
 type roomMessage struct {
@@ -47,8 +54,8 @@ type roomMessage struct {
 	Partial  bool // Text is only the beginning
 	Files    []roomFile
 	Card     *proposalCard
-	Root     *shape.Thread // of a reply that is shown outside its thread
-	Replies  int
+	Root     *shape.Thread // of a reply in a direct chat
+	Replies  *shape.Thread
 	Own      bool
 	ForMe    bool
 	MayReply bool
@@ -66,20 +73,24 @@ func logPiece(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	var q shape.WaitQuery
-	if err := v.readQuery(&q, "wait"); err != nil {
+	var wait shape.WaitQuery
+	if err := v.readQuery(&wait, "wait"); err != nil {
 		return nil, err
 	}
-	log, err := v.roomLog(r, messagesInLoad, int64(q.Wait))
+	q := shape.MessagesQuery{Limit: messagesInLoad, Wait: int64(wait.Wait)}
+	if err := v.readQuery(&q, "thread", "folded", "before", "after", "revised_after"); err != nil {
+		return nil, err
+	}
+	if v.value("all") != "" { // one request feeds both panes; "thread" then only says where buttons lead back to
+		q.Thread = ""
+	}
+	log, err := v.roomLog(r, q)
+	log.Summaries = log.threads
 	return &page{View: "room-log", Data: log, Title: r.Name}, err
 }
 
-// roomLog reads what the query's "thread", "before" and "after" ask for; with "whole", one message at its full length.
-func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) {
-	q := shape.MessagesQuery{Limit: limit, Wait: wait}
-	if err := v.readQuery(&q, "thread", "before", "after", "revised_after"); err != nil {
-		return roomLog{}, err
-	}
+// roomLog reads a piece; with "whole" in the address, one message at its full length.
+func (v *visit) roomLog(r shape.RoomDetail, q shape.MessagesQuery) (roomLog, error) {
 	whole := v.value("whole") != ""
 	if whole {
 		q.Limit = 1
@@ -90,15 +101,19 @@ func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) 
 		return roomLog{}, err
 	}
 	log := roomLog{Earlier: p.More || forward && *q.After != 0, Through: p.Head, Head: p.Head, Epoch: p.Epoch,
-		Revision: p.Revision, Thread: string(thread)}
-	if n := len(p.Items); n > 0 && (forward && p.More || q.Before != nil) {
+		Revision: p.Revision, Thread: string(thread), Folds: foldsThreads(r), threads: p.Threads}
+	if n := len(p.Items); n > 0 && forward && p.More {
 		log.Through = p.Items[n-1].Position
-	} else if q.Before != nil { // all messages come later
+	} else if q.Before != nil {
 		log.Through = min(*q.Before-1, p.Head)
 	}
 	threads := map[string]*shape.Thread{}
 	for i := range p.Threads {
 		threads[p.Threads[i].ID] = &p.Threads[i]
+	}
+	if thread != "" && len(p.Items) > 0 { // the address may name any message of the thread
+		log.Thread = cmp.Or(plain(p.Items[0].ThreadID), p.Items[0].ID)
+		log.Root = *cmp.Or(threads[log.Thread], &shape.Thread{Position: p.Items[0].Position})
 	}
 	mayReply := v.maySay(r)
 	mayWrite := v.may(http.MethodPost, v.roomAPI("messages"))
@@ -117,10 +132,11 @@ func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) 
 		}
 		m.Folded = strings.Count(text, "\n") >= foldLines || utf8.RuneCountInString(text) > foldLength
 		m.ForMe = !m.Own && room.ReadMentions(item.Body).Person(r.You.Name)
-		if t := threads[cmp.Or(plain(item.ThreadID), item.ID)]; t != nil && thread == "" {
-			if m.Root = t; item.ThreadID == nil {
-				m.Root, m.Replies = nil, t.Replies
-			}
+		switch {
+		case !log.Folds:
+			m.Root = threads[plain(item.ThreadID)]
+		case thread == "":
+			m.Replies = threads[item.ID]
 		}
 		if item.Sender.Kind == string(room.KindPlatform) && item.OnBehalfOf == nil {
 			m.fromServer(text)
@@ -139,6 +155,18 @@ func (v *visit) roomLog(r shape.RoomDetail, limit, wait int64) (roomLog, error) 
 		log.Messages = append(log.Messages, m)
 	}
 	return log, nil
+}
+
+var (
+	blockEnd = regexp.MustCompile(`<br ?/?>|</(p|li|pre|t[dh])>`)
+	anyTag   = regexp.MustCompile(`<[^>]*>`)
+)
+
+// excerpt is the beginning of a message as one line of plain text, which templates escape.
+func excerpt(body string) string {
+	spaced := blockEnd.ReplaceAllString(string(markdown(body)), " ")
+	text := html.UnescapeString(anyTag.ReplaceAllString(spaced, ""))
+	return clip(120, strings.Join(strings.Fields(text), " "))
 }
 
 // browserPictures are the kinds of file that every browser draws, and that hold no script.

@@ -79,8 +79,8 @@ func TestTalkingInARoom(t *testing.T) {
 	}
 
 	root := r.ben.get(r.support).first(`data-id="([^"]+)"`)
-	r.ben.post(r.support+"/say", "body", "in the thread", "thread_id", root).shows("Thread", "Two customers", "in the thread").lacks("@Mia")
-	r.ben.get(r.support).shows("1 reply", "Reply to Mia Lindqvist : Two customers")
+	r.ben.post(r.support+"/say", "body", "in the thread", "thread_id", root).shows("Thread", "Two customers", "in the thread", "@Mia")
+	r.ben.get(r.support).shows("1 reply Ben Okafor : in the thread")
 	r.ben.get(r.support + "/log?before=2&thread=" + root).first(`(data-through="1")`) // an empty piece vouches for nothing later
 	r.ben.get(r.ada.get("/rooms/releases").path + "?thread=" + root).is(404)
 	r.ben.post(r.support+"/say", "body", "!!! prod is down, @Adda").shows("Did you mean @Ada?").lacks("automatic")

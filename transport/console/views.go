@@ -20,6 +20,7 @@ func (c *Console) parseViews() *template.Template {
 		"count":        count,
 		"rehearsal":    func() bool { return c.Rehearsal != nil },
 		"demo":         func() *Demo { return c.Demo },
+		"excerpt":      excerpt,
 		"firstLine":    firstLine,
 		"hasSuffix":    strings.HasSuffix,
 		"icon":         icon,
@@ -75,7 +76,7 @@ func tone(state any) string {
 	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "deaf", "stale", "draining", "stalled", "not listening",
 		"no help", "single", "shared", "unread", "unproven", "unlisted", "needs consent", "orphaned", "suspended":
 		return "waits"
-	case "started", "running", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting", "previewing", "due",
+	case "started", "running", "working", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting", "previewing", "due",
 		"downloading":
 		return "runs"
 	}

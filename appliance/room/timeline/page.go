@@ -15,10 +15,12 @@ import (
 // Range selects items of a room's log for a person to read.
 type Range struct {
 	Thread  uuid.UUID // any message of a thread: only that thread's
+	Folded  bool      // without Thread: no replies
 	Forward bool      // those above From; otherwise the newest below it, where 0 is the end of the log
 	From    int64
 	Limit   int // as in Since
 
+	ReaderNo     int64  // the user whose unread replies are counted
 	RevisedAfter *int64 // the Revision of an earlier page
 }
 
@@ -28,6 +30,7 @@ type Page struct {
 	Head    int64       // position of the room's newest item
 	More    bool        // in the direction of the Range
 	Threads []Thread    // that the items begin or belong to
+	Waiting []Thread    // if Folded: those with a pending proposal or unread replies, anywhere in the room
 
 	Revised  []room.Item // edited or deleted since RevisedAfter, anywhere in the room
 	Revision int64
@@ -40,6 +43,11 @@ type Thread struct {
 	SenderName string
 	Excerpt    string // the beginning of its body
 	Replies    int
+
+	LastSenderName, LastExcerpt string // of the newest reply
+	Read                        int64  // the reader's mark
+	Unread                      int    // replies, at most MaxUnread
+	Proposals                   int    // that are pending
 }
 
 // Page reads a range. Rights as in Since.
@@ -63,7 +71,17 @@ func (t *Timeline) Page(ctx context.Context, roomNo int64, r Range) (p Page, err
 		if p.Revised, p.Revision, err = selectRevised(tx, roomNo, r.RevisedAfter, r.Limit); err != nil {
 			return err
 		}
-		p.Threads, err = selectThreads(tx, slices.Concat(p.Items, p.Revised))
+		var roots []int64
+		for _, it := range slices.Concat(p.Items, p.Revised) {
+			roots = append(roots, cmp.Or(it.ThreadNo, it.No))
+		}
+		if p.Threads, err = selectThreads(tx, roomNo, r.ReaderNo, roots); err != nil || !r.Folded {
+			return err
+		}
+		if roots, err = selectWaitingRoots(tx, roomNo, r.ReaderNo); err != nil {
+			return err
+		}
+		p.Waiting, err = selectThreads(tx, roomNo, r.ReaderNo, roots)
 		return err
 	})
 	if !r.Forward {

@@ -1,41 +1,71 @@
 package timeline
 
 import (
-	"cmp"
-
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
 
-// selectRange returns items in the direction of the range, of all the room or of the thread of a root.
-func selectRange(tx store.Reader, roomNo, root int64, r Range) ([]room.Item, bool, error) {
-	side := `i.position < ?2 ORDER BY i.position DESC`
-	if r.Forward {
-		side = `i.position > ?2 ORDER BY i.position`
-	}
-	if root == 0 {
-		return queryPage(tx, r.Limit, `WHERE i.room_no = ?1 AND `+side, roomNo, r.From)
-	}
-	return queryPage(tx, r.Limit, `WHERE (i.item_no = ?1 OR i.thread_root_no = ?1) AND `+side, root, r.From)
+// itemNoAt is SQL for the number of the last item of room ?1 up to a position, or 0. The index of threads is ordered by number.
+func itemNoAt(position string) string {
+	return `coalesce((SELECT b.item_no FROM room_items b WHERE b.room_no = ?1 AND b.position <= ` + position + `
+		ORDER BY b.position DESC LIMIT 1), 0)`
 }
 
-// selectThreads finds the threads that items begin or belong to.
-func selectThreads(tx store.Reader, items []room.Item) ([]Thread, error) {
-	roots := make([]int64, len(items))
-	for i := range items {
-		roots[i] = cmp.Or(items[i].ThreadNo, items[i].No)
+// selectRange returns items in the direction of the range, of the room or of the thread of a root.
+func selectRange(tx store.Reader, roomNo, root int64, r Range) ([]room.Item, bool, error) {
+	side := `i.position < ?2 ORDER BY i.position DESC`
+	replies := `item_no <= ` + itemNoAt("?2 - 1") + ` ORDER BY item_no DESC`
+	if r.Forward {
+		side = `i.position > ?2 ORDER BY i.position`
+		replies = `item_no > ` + itemNoAt("?2") + ` ORDER BY item_no`
 	}
+	switch {
+	case root != 0:
+		return queryPage(tx, r.Limit, `WHERE i.item_no IN (SELECT ?3 UNION ALL
+			SELECT item_no FROM (SELECT item_no FROM room_items WHERE thread_root_no = ?3 AND `+replies+` LIMIT ?4)) AND `+side,
+			roomNo, r.From, root, r.Limit+1)
+	case r.Folded:
+		return queryPage(tx, r.Limit, `WHERE i.item_no IN (SELECT i.item_no FROM room_items i INDEXED BY room_items_roots
+			WHERE i.room_no = ?1 AND i.thread_root_no IS NULL AND `+side+` LIMIT ?3) AND `+side, roomNo, r.From, r.Limit+1)
+	}
+	return queryPage(tx, r.Limit, `WHERE i.room_no = ?1 AND `+side, roomNo, r.From)
+}
+
+// sqlProposalThreads has a row for each pending proposal in a thread of room ?1.
+const sqlProposalThreads = `SELECT c.thread_root_no FROM room_proposals p CROSS JOIN room_items c ON c.item_no = p.item_no
+	WHERE p.state IN ('pending', 'running') AND p.state = 'pending' AND c.room_no = ?1 AND c.thread_root_no IS NOT NULL`
+
+// selectThreads sums up for a reader those of the roots that have replies.
+func selectThreads(tx store.Reader, roomNo, readerNo int64, roots []int64) ([]Thread, error) {
 	list, err := store.JSONText(roots)
 	if err != nil {
 		return nil, err
 	}
+	const read = `coalesce(k.read_position, max(m.read_position, m.joined_position))` // NULL unless the reader is a member
 	return store.List(tx, func(row *store.Row) (t Thread, err error) {
-		var sender room.ActorKind
-		err = row.Scan(&t.ID, &t.Position, &sender, &t.SenderName, &t.Excerpt, &t.Replies)
+		var sender, lastSender room.ActorKind
+		err = row.Scan(&t.ID, &t.Position, &sender, &t.SenderName, &t.Excerpt, &lastSender, &t.LastSenderName, &t.LastExcerpt,
+			&t.Replies, &t.Read, &t.Unread, &t.Proposals)
 		t.Excerpt = room.ShownBody(sender, t.Excerpt)
+		t.LastExcerpt = room.ShownBody(lastSender, t.LastExcerpt)
 		return t, err
-	}, `SELECT i.id, i.position, i.sender_kind, i.sender_name, substr(i.body, 1, 200), t.replies
-		FROM (SELECT thread_root_no, count(*) AS replies FROM room_items
-			WHERE thread_root_no IN (SELECT value FROM json_each(?)) GROUP BY thread_root_no) t
-		JOIN room_items i ON i.item_no = t.thread_root_no ORDER BY i.item_no`, list)
+	}, `SELECT t.id, t.position, t.sender_kind, t.sender_name, substr(t.body, 1, 200), l.sender_kind, l.sender_name, substr(l.body, 1, 200),
+			(SELECT count(*) FROM room_items WHERE thread_root_no = t.item_no), coalesce(`+read+`, 0),
+			iif(m.person_no IS NULL, 0, (SELECT count(*) FROM (SELECT 1 FROM room_items i
+				WHERE i.thread_root_no = t.item_no AND i.item_no > `+itemNoAt(read)+` AND `+sqlCountsAsUnread+` LIMIT ?4))),
+			(SELECT count(*) FROM (`+sqlProposalThreads+`) WHERE thread_root_no = t.item_no)
+		FROM room_items t
+		CROSS JOIN room_items l ON l.item_no = (SELECT max(item_no) FROM room_items WHERE thread_root_no = t.item_no)
+		LEFT JOIN room_people m ON m.room_no = ?1 AND m.person_no = ?2
+		LEFT JOIN room_thread_marks k ON k.room_no = ?1 AND k.person_no = ?2 AND k.thread_no = t.item_no
+		WHERE t.item_no IN (SELECT value FROM json_each(?3)) ORDER BY t.item_no`, roomNo, readerNo, list, MaxUnread)
+}
+
+// selectWaitingRoots finds the threads with a pending proposal, and those of the reader's newest unread replies.
+func selectWaitingRoots(tx store.Reader, roomNo, readerNo int64) ([]int64, error) {
+	return store.List(tx, func(row *store.Row) (no int64, err error) {
+		err = row.Scan(&no)
+		return no, err
+	}, sqlProposalThreads+` UNION SELECT thread_root_no FROM room_items WHERE item_no IN (`+sqlUnreadItems+`) AND +thread_root_no IS NOT NULL`,
+		roomNo, readerNo, MaxUnread)
 }

@@ -22,7 +22,7 @@ type Unread struct {
 	RoomID   uuid.UUID
 	RoomName string
 	Head     int64 // position of the newest item
-	Read     int64 // up to here it is read, or was said before they joined
+	Read     int64 // up to here it is read, or was said before they joined; threads have their own marks
 	Count    int
 	Mentions int
 	Mention  *room.Item // the newest that mentions them
@@ -45,11 +45,8 @@ func (t *Timeline) Unread(ctx context.Context, p room.Actor) (all []Unread, err 
 }
 
 func (u *Unread) count(tx store.Reader, p room.Actor) error {
-	if u.Read >= u.Head {
-		return nil
-	}
 	var newest int64
-	err := eachUnread(tx, u.RoomNo, u.Read, p.No, func(itemNo int64, body string) {
+	err := eachUnread(tx, u.RoomNo, p.No, func(itemNo int64, body string) {
 		u.Count++
 		if room.ReadMentions(body).Person(p.Name) {
 			u.Mentions, newest = u.Mentions+1, max(newest, itemNo)
@@ -65,12 +62,13 @@ func (u *Unread) count(tx store.Reader, p room.Actor) error {
 	return err
 }
 
-// MarkRead notes that the person has read the room up to a position. The mark never goes back, nor beyond the newest item.
+// MarkRead notes what the person has read. A mark never goes back, nor beyond the newest item.
 // Forbidden when they are not in the room.
-func (t *Timeline) MarkRead(ctx context.Context, personNo, roomNo, position int64) error {
+func (t *Timeline) MarkRead(ctx context.Context, personNo, roomNo int64, seen Seen) error {
 	return t.store.Update(ctx, "mark room read", func(tx *store.Tx) error {
-		err := raiseMark(tx, roomNo, personNo, position)
-		if fault.Is(err, fault.NotFound) {
+		err := seen.save(tx, roomNo, personNo)
+		field, _ := fault.FieldOf(err)
+		if fault.Is(err, fault.NotFound) && field == "" {
 			return fault.New(fault.Forbidden, "only people in a room have a read mark there")
 		}
 		tx.Hint(func() { t.hub.Wake(ReadKey{PersonNo: personNo}) })

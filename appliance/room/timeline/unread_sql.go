@@ -15,8 +15,8 @@ func selectMarks(tx store.Reader, p room.Actor) ([]Unread, error) {
 		ORDER BY r.name COLLATE NOCASE, r.room_no`, p.No, p.PublicOnly)
 }
 
-// eachUnread gives the newest messages of others above a position. A body that can mention nobody is given as "".
-func eachUnread(tx store.Reader, roomNo, read, personNo int64, fn func(itemNo int64, body string)) error {
+// eachUnread gives the newest unread messages of others. A body that can mention nobody is given as "".
+func eachUnread(tx store.Reader, roomNo, personNo int64, fn func(itemNo int64, body string)) error {
 	return store.Each(tx, func(row *store.Row) error {
 		var no int64
 		var body string
@@ -26,8 +26,7 @@ func eachUnread(tx store.Reader, roomNo, read, personNo int64, fn func(itemNo in
 		fn(no, body)
 		return nil
 	}, `SELECT item_no, iif(instr(body, '@') AND (sender_kind <> 'platform' OR on_behalf_of IS NOT NULL), body, '') FROM room_items
-		WHERE room_no = ? AND position > ? AND kind <> 'room_join' AND deleted_at IS NULL AND NOT (sender_kind = 'person' AND sender_no = ?)
-		ORDER BY position DESC LIMIT ?`, roomNo, read, personNo, MaxUnread)
+		WHERE item_no IN (`+sqlUnreadItems+`) ORDER BY item_no DESC LIMIT ?3`, roomNo, personNo, MaxUnread)
 }
 
 // raiseMark is NotFound when the person is not in the room.

@@ -109,6 +109,7 @@ type ItemPage struct {
 	Head    int64    `json:"head"`
 	More    bool     `json:"more"`
 	Threads []Thread `json:"threads" doc:"The threads that the items start or belong to"`
+	Waiting []Thread `json:"waiting,omitempty" doc:"With folded: the threads of the room's pending proposals and of the caller's newest 100 or more unread messages"`
 	Epoch   string   `json:"epoch" doc:"Identifies the database; positions are valid within one epoch"`
 
 	Revision int64  `json:"revision" doc:"Counts the room's edits and deletions; pass it as revised_after"`
@@ -122,6 +123,12 @@ type Thread struct {
 	SenderName string `json:"sender_name"`
 	Excerpt    string `json:"excerpt"`
 	Replies    int    `json:"replies"`
+
+	LastSenderName string `json:"last_sender_name" doc:"Of the newest reply"`
+	LastExcerpt    string `json:"last_excerpt"`
+	Read           int64  `json:"read" doc:"The position up to which the caller has read the replies"`
+	Unread         int    `json:"unread" doc:"Replies that the caller has not read, counted up to 100"`
+	Proposals      int    `json:"pending_proposals"`
 }
 
 // Uploads are files that wait for a message.

@@ -84,6 +84,7 @@ type NewRoomLink struct {
 // MessagesQuery selects a page of a room's messages.
 type MessagesQuery struct {
 	Thread UUID   `json:"thread" doc:"Only the thread of this message"`
+	Folded bool   `json:"folded" doc:"Without thread: leave out replies"`
 	After  *int64 `json:"after" check:"min=0" doc:"A position"`
 	Before *int64 `json:"before" check:"min=1" doc:"A position; excludes after"`
 	Limit  int64  `json:"limit" check:"min=1" doc:"Clamped to 200"`
@@ -126,6 +127,8 @@ type UnreadQuery struct {
 // ReadMarker is how far the caller has read a room.
 type ReadMarker struct {
 	Position int64 `json:"position" check:"required,min=0"`
+	Thread   UUID  `json:"thread,omitzero" doc:"Mark only the thread of this message"`
+	Folded   bool  `json:"folded,omitzero" doc:"Without thread: leave replies unread"`
 }
 
 // ExplainMessageQuery names the agent that a message's delivery is explained for.

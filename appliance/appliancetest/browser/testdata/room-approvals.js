@@ -7,10 +7,11 @@ module.exports = async (browser, { link, pictures }) => {
   const page = await openTab(browser, link.url);
   await page.goto(link.url);
   await page.getByLabel('Your name').fill('Ada');
-  await page.locator('main [name=email]').fill('ada@example.org');
+  await page.locator('main [name=email]').fill('ada@example.com');
   await page.locator('main [name=password]').fill('long enough');
   await page.locator('main [name=password]').press('Enter');
   await page.waitForURL((url) => !url.pathname.endsWith('/account/new'));
+  await ask('set up');
   await page.goto(new URL('/console/p/default/tasks', link.url).href);
   await click(page, 'Connect a worker');
   await page.locator('#dialog [name=current_password]').fill('long enough');
@@ -18,10 +19,13 @@ module.exports = async (browser, { link, pictures }) => {
   const example = await page.locator('#example pre').textContent();
   await page.goto(new URL('/console/rooms/ops', link.url).href);
   await liveState(page, 'live');
+  await see(page.locator('h1'), 'private');
+  await see(page.locator('#room-people'), 'Ada');
 
   await ask('paste', example);
   await see(page.locator('#messages'), 'I proposed a retry');
   await see(page.locator('#messages'), 'the payment gateway did not answer');
+  await click(page.locator('#messages'), 'needs approval');
   const card = page.locator('.proposal');
   await see(card, 'shop.charge');
   assert.equal(await ask('payments'), 0);
@@ -29,7 +33,7 @@ module.exports = async (browser, { link, pictures }) => {
 
   // This tab shows the failure's thread, and is never reloaded.
   const onlooker = await page.context().newPage();
-  await onlooker.goto(await page.locator('#messages > li:has(.proposal) .root').evaluate((root) => root.href));
+  await onlooker.goto(page.url());
   await see(onlooker.locator('.proposal'), 'pending');
   if (pictures) await onlooker.screenshot({ path: `${pictures}/proposal-pending.png` });
 

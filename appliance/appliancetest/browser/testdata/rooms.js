@@ -6,6 +6,7 @@ const { ask, click, launch, liveState, openTab, see, submit, visit } = require('
 const down = /net::ERR_|status of 50\d|network error|Failed to fetch/;
 const box = (page) => page.getByRole('textbox', { name: 'Message' });
 const said = (page, text) => page.locator('#messages > li', { has: page.locator('.said', { hasText: text }) });
+const replied = (page, text) => page.locator('#thread-messages > li', { has: page.locator('.said', { hasText: text }) });
 const settled = (page) => page.locator('#outbox:empty').waitFor({ state: 'attached' });
 
 async function say(page, text) {
@@ -109,19 +110,19 @@ exports.typing = async (browser, { base, room }) => {
   await click(said(page, 'pong 3'), 'Reply');
   await page.keyboard.type('thank you');
   await page.keyboard.press('Enter');
-  await see(said(page, '@echo-bot thank you'), 'echo-bot: pong 3');
-  await click(said(page, 'pong 3'), '1 reply');
-  await page.getByRole('heading', { name: 'Thread' }).waitFor();
-  await say(page, 'and again');
-  await said(page, 'and again').waitFor();
-  assert.equal(await page.locator('#messages > li').count(), 3);
-  await click(page, 'Back to the room');
+  await replied(page, '@echo-bot thank you').waitFor();
+  await see(said(page, 'pong 3'), '1 reply');
+  await page.keyboard.type('and again');
+  await page.keyboard.press('Enter');
+  await replied(page, 'and again').waitFor();
+  assert.equal(await page.locator('#thread-messages > li').count(), 3);
+  await click(page, 'Close thread');
   await see(said(page, 'pong 3'), '2 replies');
 
   await box(page).pressSequentially('!list');
   await page.keyboard.press('Enter');
   await page.keyboard.press('Enter');
-  await page.locator('#messages > li:has(.badge)', { hasText: 'echo-bot' }).waitFor();
+  await page.locator('#messages .answer', { hasText: 'echo-bot' }).waitFor();
 
   await ask('call', 'POST', `/rooms/${room}/archive`);
   await say(page, 'too late');
@@ -145,6 +146,53 @@ exports.typing = async (browser, { base, room }) => {
   await see(page, 'Chat with review-bot');
   await say(page, 'without a mention');
   await see(said(page, 'without a mention'), 'review-bot was not listening');
+};
+
+// Threads fold, open beside the room or on a phone in its place, and are unread until then.
+exports.threads = async (browser, { base, room, pictures }) => {
+  const post = async (as, body, thread_id) =>
+    (await ask('call', 'POST', `/rooms/${room}/messages`, JSON.stringify({ body, request_id: body, as: `${as}@shop.example`, thread_id }))).item;
+  const marked = (page, position) => page.waitForResponse((r) => r.url().endsWith('/read') && r.request().postData().startsWith(`position=${position}&`));
+  const root = await post('mia', 'Checkout has been slow since the **14:00** deploy');
+  const page = await visit(browser, base, 'ben', `/rooms/${room}#${root.position}`, { viewport: { width: 1440, height: 900 } });
+  const passed = marked(page, root.position + 2);
+  const reply = await post('ada', 'The payment gateway times out for one order in ten.', root.id);
+  await post('mia', 'Shall we roll back?', root.id);
+  await see(said(page, 'Checkout'), '2 replies');
+  assert.equal(await said(page, 'gateway').count(), 0);
+  await passed;
+  await page.reload();
+  await see(page.locator(`#waiting-${root.id}`), '2 new');
+
+  await click(said(page, 'Checkout'), '2 new');
+  await replied(page, 'gateway').waitFor();
+  await said(page, 'Checkout').locator('.unread').waitFor({ state: 'detached' });
+  const [rooms, chat, thread] = await Promise.all(['#other-rooms', '#chat', '#thread-chat'].map((id) => page.locator(id).boundingBox()));
+  assert.ok(rooms.x + rooms.width <= chat.x && chat.x + chat.width <= thread.x);
+  await say(page, 'Stand-up moves to 15:00');
+  await said(page, 'Stand-up').waitFor();
+  await post('ada', 'Rolling back now.', root.id);
+  await replied(page, 'Rolling back').waitFor();
+  assert.equal(await replied(page, 'Stand-up').count(), 0);
+  await examine(page, { axe: true });
+  if (pictures) await page.screenshot({ path: `${pictures}/wide.png` });
+  await page.close();
+
+  const hidden = await post('mia', 'Support has been told.');
+  const phone = await visit(browser, base, 'ben', null, { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true });
+  const read = marked(phone, hidden.position);
+  await phone.goto(`${base}/rooms/${room}#${reply.position}`, { waitUntil: 'commit' });
+  await see(phone.locator('#thread-chat .sought'), 'gateway');
+  await read;
+  await phone.reload();
+  assert.ok(await phone.locator('#chat').getAttribute('data-read') < hidden.position, 'the room under the thread stays unread');
+  const send = await phone.getByRole('button', { name: 'Send' }).boundingBox();
+  assert.ok(send.y + send.height <= 844 && await phone.evaluate(() => document.documentElement.scrollWidth) === 390);
+  if (pictures) await phone.screenshot({ path: `${pictures}/phone-thread.png` });
+  await click(phone, 'Close thread');
+  await post('ada', 'Orders go through again.', root.id);
+  await see(phone.locator(`#waiting-${root.id}`), '1 new');
+  if (pictures) await phone.screenshot({ path: `${pictures}/phone.png` });
 };
 
 // A long answer unfolds in place, and its code is copied whole.
@@ -176,9 +224,10 @@ exports.secondThoughts = async (browser, { base, room }) => {
   const id = await said(ada, 'hunter2').getAttribute('data-id');
   await post('ben', 'Größter <b>Fehler</b>', id);
   const ben = await visit(browser, base, 'ben', newest);
-  await see(said(ben, 'Fehler'), 'hunter2');
+  await click(said(ben, 'hunter2'), '1 reply');
+  await replied(ben, 'hunter2').waitFor();
   const open = async (name) => {
-    await said(ada, 'Fehler').waitFor();
+    await see(ada.locator('#messages'), 'Fehler');
     await ada.locator(`[data-id="${id}"] .tools a`, { hasText: name }).press('Enter');
     await see(ada.locator('#dialog'), 'backups keep');
   };
@@ -201,7 +250,7 @@ exports.secondThoughts = async (browser, { base, room }) => {
   await ben.getByLabel('Words').press('Enter');
   await see(ben.locator('#message-hits'), '<b>Fehler</b>');
   await ben.locator('#message-hits a').click();
-  await see(ben.locator(`#chat[data-thread="${id}"] .sought`), 'Fehler');
+  await see(ben.locator(`#thread-chat[data-thread="${id}"] .sought`), 'Fehler');
 };
 
 // The headless shell shows no notification, whatever is granted. Without a whole Chromium, a stand-in shows them.
@@ -245,6 +294,7 @@ async function mentions(browser, { base, room }, standIn) {
   await page.locator('.first-unread').waitFor();
   await page.locator('.for-me', { hasText: 'lunch' }).scrollIntoViewIfNeeded();
   await page.locator('.log').evaluate((log) => log.scrollTop = log.scrollHeight);
+  await click(page, 'Mark all read'); // the threads of earlier scenes
   await page.locator(`#other-rooms #room-${room}:not(:has(.unread))`).waitFor();
 
   await page.goto(`${base}/room-agents`);

@@ -3,6 +3,7 @@ serve
 
 before() {
   case $1 in
+  *'register triage'*) signalbox users create ada@example.com --name Ada ;; # Ada would create her account in a browser.
   *'grants add triage --archive'*) await_output '^triage .* live ' signalbox roomagents list ;;
   esac
 }

@@ -43,18 +43,21 @@ function hideRow(id) {
   rows.delete(id);
 }
 
+const logFor = entry => logs.find(log => entry.room === chat.dataset.room && (!folded || log.thread === entry.thread));
+
 // tell shows a message that waits for this room. One that was refused shows in every room: its own may be archived or gone.
 function tell(entry, state) {
   const here = entry.room === chat.dataset.room;
   if (!here && !entry.refused || !outbox.includes(entry)) return;
   if (!rows.has(entry.id)) {
+    const log = logFor(entry) ?? logs.at(-1);
     const row = $('#pending').content.firstElementChild.cloneNode(true);
     $('.typed', row).textContent = [entry.body, ...entry.files.map(file => `Attached: ${file.name}`)].join('\n').trim();
     const drop = () => { forget(entry); hideRow(entry.id); };
     $('[data-discard]', row).onclick = drop;
-    $('[data-edit]', row).onclick = () => { takeBack(entry); drop(); };
-    $('[data-edit]', row).hidden = !here || Boolean(chat.dataset.thread) && chat.dataset.thread !== entry.thread; // it would go astray
-    rows.set(entry.id, $('#outbox').appendChild(row));
+    $('[data-edit]', row).onclick = () => { log.takeBack(entry); drop(); };
+    $('[data-edit]', row).hidden = !here || Boolean(log.thread) && log.thread !== entry.thread; // it would go astray
+    rows.set(entry.id, log.part('outbox').appendChild(row));
   }
   rows.get(entry.id).classList.toggle('refused', Boolean(entry.refused));
   $('small', rows.get(entry.id)).textContent = entry.refused ? `Not sent${here ? '' : ', to another room'}. ${entry.refused}` : state;
@@ -102,8 +105,9 @@ async function flush() {
       tell(entry, 'Sent');
       forget(entry);
       if (entry.room === chat.dataset.room && said.children.length) remarks.set(said.dataset.position, [...said.children]);
-      if (chat.dataset.thread && chat.dataset.thread !== entry.thread) hideRow(entry.id); // it will not show here
-      settle([...messages.children]);
+      withdrawRemarks();
+      if (!logFor(entry)) hideRow(entry.id); // it will not show here
+      settle();
     } else if (outbox.includes(entry)) {
       entry.refused = reason || `The server responded with status ${status}.`;
       tell(entry);
@@ -114,13 +118,19 @@ async function flush() {
 }
 
 // settle takes out of the outbox what stands in the log: that is proof too, when the answer to a post was lost.
-function settle(items) {
+function settle(items = $$('.messages > li')) {
   for (const item of items.filter(item => item.dataset.own)) {
     const entry = outbox.find(entry => entry.id === item.dataset.own);
     if (entry) forget(entry);
     hideRow(item.dataset.own);
     if (remarks.has(item.id)) $('.grow', item).append(...remarks.get(item.id));
   }
+}
+
+// withdrawRemarks takes back "was not listening" once that agent works or speaks.
+function withdrawRemarks(speakers = []) {
+  const active = [...speakers, ...$$('#room-runs [data-agent]').map(run => run.dataset.agent)];
+  for (const remark of [...remarks.values()].flat()) remark.hidden ||= active.includes(remark.dataset.agent);
 }
 
 // randomUUID needs HTTPS, which a server at home may not have.
@@ -132,7 +142,7 @@ function newID() {
 const restored = composer && stored(store => store.getAll()).catch(() => {}).then((all = []) => {
   outbox.unshift(...all.filter(entry => entry.visitor === visitor && !outbox.some(({id}) => id === entry.id)).sort((a, b) => a.at - b.at));
   outbox.forEach(entry => tell(entry, 'Sending…'));
-  settle([...messages.children]);
+  settle();
   flush();
 });
 
@@ -146,6 +156,8 @@ async function send({body, files, thread}) {
 
 if (composer) {
   addEventListener('room:heard', ({detail}) => settle(detail));
-  addEventListener('room:arranged', () => (rows.size || remarks.size) && settle([...messages.children]));
+  addEventListener('room:heard', ({detail}) => withdrawRemarks(detail.filter(item => !$('.from .badge', item)).flatMap(item => item.dataset.sender ?? [])));
+  document.addEventListener('console:updated', () => withdrawRemarks());
+  addEventListener('room:arranged', () => (rows.size || remarks.size) && settle());
   addEventListener('beforeunload', event => unsaved.size && event.preventDefault());
 }

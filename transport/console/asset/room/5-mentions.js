@@ -18,7 +18,7 @@ function showBell() {
 }
 
 function notify({room_id: room, name, last_mention: message}) {
-  if (!notifying() || kept.signalboxLookingAt === room) return;
+  if (!notifying() || kept.signalboxLookingAt === room && !message.thread_id) return; // a reply may be folded away
   try {
     const notification = new Notification(`${message.sender.name} in ${name}`, {body: message.body.slice(0, 200), tag: room});
     notification.onclick = () => { focus(); location.assign(roomURL(room, `#${message.position}`)); };
@@ -46,7 +46,7 @@ async function watchMentions() {
 }
 
 function noteLooking({type} = {}) {
-  if (type !== 'pagehide' && !document.hidden && document.hasFocus()) keep('signalboxLookingAt', log && chat.dataset.room);
+  if (type !== 'pagehide' && !document.hidden && document.hasFocus()) keep('signalboxLookingAt', roomLog && chat.dataset.room);
   else if (kept.signalboxLookingAt === chat?.dataset.room) keep('signalboxLookingAt', '');
 }
 

@@ -8,7 +8,7 @@ async function toggleFold(button, said) {
   const unfold = said.classList.contains('folded');
   if (said.classList.contains('partial')) {
     button.textContent = 'Loading…';
-    const {items} = await load({after: positionOf(said.closest('li')) - 1, whole: true});
+    const {items} = await loadPiece({after: positionOf(said.closest('li')) - 1, whole: true});
     if (!items?.length) {
       button.textContent = 'Could not load the full message. Try again';
       return;
@@ -20,9 +20,9 @@ async function toggleFold(button, said) {
   button.ariaExpanded = String(unfold);
   button.textContent = unfold ? 'Show less' : 'Show full message';
   if (!unfold) button.scrollIntoView({block: 'nearest'});
-  scrolled(); // or a log that was at its end would jump to the end of the message
+  logs.find(log => log.chat.contains(said))?.scrolled(); // or a log that was at its end would jump to the end of the message
 }
 
-messages?.addEventListener('click', (/** @type {{target: Element}} */ {target}) => {
+$('#room')?.addEventListener('click', (/** @type {{target: Element}} */ {target}) => {
   if (target.matches('[data-fold]') && target.previousElementSibling) toggleFold(target, target.previousElementSibling);
 });

@@ -2,14 +2,16 @@
 
 /** @param {HTMLElement[]} items */
 function showRevised(items) {
-  if (!items.length) return;
-  $('#announce').textContent = '';
-  steadily(() => {
-    for (const item of items) {
-      const excerpt = item.querySelector('.said')?.textContent?.trim().slice(0, 200);
-      for (const quote of $$(`[data-root="${item.id}"] bdi:last-child`)) quote.textContent = excerpt;
-      if ($('#composer [name=thread_id]')?.value === item.dataset.id) $('#replying span').textContent = excerpt;
-      document.getElementById(item.id)?.replaceWith(item);
-    }
-  });
+  for (const log of items.length ? logs : []) {
+    log.part('announce').textContent = '';
+    log.steadily(() => {
+      for (const item of items) {
+        const excerpt = item.querySelector('.said')?.textContent?.trim().slice(0, 200);
+        for (const quote of $$(`[data-root="${item.id}"] bdi:last-child`, log.chat)) quote.textContent = excerpt;
+        if (log.part('composer')?.elements.thread_id.value === item.dataset.id) $('span', log.part('replying')).textContent = excerpt;
+        const shown = log.itemAt(positionOf(item));
+        shown?.replaceWith(Object.assign(item.cloneNode(true), {id: shown.id}));
+      }
+    });
+  }
 }

@@ -2,6 +2,7 @@
 
 /** @param {Element} item */
 async function refreshProposal(item) {
+  const {load, steadily} = threadLog?.chat.contains(item) ? threadLog : roomLog;
   for (let failures = 0; item.isConnected; await pause(failures++)) {
     const {items, status} = await load({after: positionOf(item) - 1, whole: true});
     const shown = item.querySelector('.proposal'), fresh = items?.[0]?.id === item.id && $('.proposal', items[0]);
@@ -16,7 +17,7 @@ addEventListener('room:heard', event => {
   const heard = /** @type {CustomEvent<Element[]>} */ (event).detail;
   if (!heard.some(item => item.matches('[data-sender=signalbox]:has(.from .badge)'))) return;
   refreshingProposals = refreshingProposals.then(async () => {
-    const open = $$('#messages > li:has(.proposal:is([data-state=pending], [data-state=running]))');
+    const open = $$('.messages > li:has(.proposal:is([data-state=pending], [data-state=running]))');
     for (const item of open.reverse()) await refreshProposal(item);
   });
 });

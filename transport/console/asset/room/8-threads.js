@@ -1,0 +1,54 @@
+// A thread is folded to a summary under its first message. A link to a reply, which has only its position, opens the thread.
+
+/**
+ * @param {Element} list
+ * @param {HTMLElement[]} summaries
+ */
+function putSummaries(list, summaries) {
+  for (const summary of summaries) {
+    const root = list.querySelector(`:scope > [data-position="${summary.dataset.of}"] > .grow`);
+    const shown = root?.querySelector('.replies');
+    if (shown) shown.replaceChildren(...summary.cloneNode(true).childNodes); // the link keeps the focus
+    else root?.append(summary.cloneNode(true));
+  }
+}
+
+/** @param {number} position of a thread's first message */
+async function refreshSummary(position) {
+  if (!roomLog.itemAt(position)?.querySelector('.replies .unread')) return;
+  const {items} = await roomLog.load({after: position - 1, whole: true});
+  if (items?.length) roomLog.steadily(() => putSummaries(roomLog.messages, $$('.replies', items[0])));
+}
+
+const soughtPosition = () => Number(/^#([1-9]\d{0,14})$/.exec(location.hash)?.[1] ?? 0);
+
+/**
+ * logWith returns the pane that shows a message. If none does, it goes to the page that has one and returns nothing.
+ * @param {number} position
+ */
+async function logWith(position) {
+  if (!folded || position === Number(threadLog?.chat.dataset.rootPosition)) return threadLog ?? roomLog;
+  let item = threadLog?.itemAt(position) ?? roomLog.itemAt(position);
+  for (let failures = 0; !item; failures++) {
+    const {items, status} = await loadPiece({after: position - 1, whole: true});
+    item = items?.[0];
+    if (items || !passing(status)) break;
+    await pause(failures);
+  }
+  const thread = item?.dataset.thread ?? '';
+  const log = logs.find(log => log.thread === thread && log.chat.offsetParent);
+  if (!log) location.replace(roomURL(chat.dataset.room, `${thread && `?thread=${thread}`}#${position}`));
+  return log;
+}
+
+async function startLogs() {
+  addEventListener('hashchange', async () => {
+    const position = soughtPosition();
+    if (position) (await logWith(position))?.show(position, {mark: true});
+  });
+  const position = soughtPosition();
+  const sought = position ? await logWith(position) : undefined;
+  if (position && !sought) return;
+  roomLog.start(sought === roomLog ? position : Number(threadLog?.chat.dataset.rootPosition));
+  threadLog?.start(sought === threadLog ? position : 0);
+}
