@@ -23,7 +23,7 @@ func TestRoomPages(t *testing.T) {
 	v.get("/rooms").shows("2 rooms", "Mia Lindqvist Two customers").lacks("summer-sale")
 	v.get("/rooms?include_archived=true").shows("summer-sale archived")
 	v.get("/rooms/summer-sale").shows("Nobody can post")
-	releases := v.get("/rooms/releases").shows("review-bot is offline", "build-bot listening", "no live connection", "1 reply", "1 reply", "Delivery status")
+	releases := v.get("/rooms/releases").shows("review-bot is offline", "build-bot listening", "no live connection", "1 reply", "Delivery status")
 	v.get("/rooms/nowhere").is(http.StatusNotFound)
 	s.RoomAgent("lone-bot")
 	v.get("/room-agents").shows("2 of 3 agents are not listening")

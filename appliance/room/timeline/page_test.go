@@ -1,6 +1,7 @@
 package timeline_test
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -84,5 +85,27 @@ func TestAReplyIsUnreadUntilItsThreadIsRead(t *testing.T) {
 	err := r.log.MarkRead(ctx, r.person("Eve").No, in.No, timeline.Seen{Thread: roots[0], Position: 1})
 	if !fault.Is(err, fault.Forbidden) {
 		t.Errorf("the mark of an outsider: %v", err)
+	}
+}
+
+// The reader has passed the whole history in the room, and opened none of its threads.
+func BenchmarkFoldedPage(b *testing.B) {
+	for _, c := range []struct{ messages, perThread int64 }{{2000, 10}, {100_000, 10}, {100_000, 100_000}} {
+		b.Run(fmt.Sprintf("%d in threads of %d", c.messages, c.perThread), func(b *testing.B) {
+			r := newRig(b, timeline.Options{})
+			ada := r.person("Ada")
+			in := r.room("channel_public", ada)
+			r.exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?2)
+				INSERT INTO room_items (item_no, room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name, body,
+					thread_root_no, automatic, created_at)
+				SELECT i, ?1, i, randomblob(16), 'message', 'agent', 1, 'bot', 'bot', 'text', nullif(i - (i - 1) % ?3, i), 0, i FROM n`,
+				in.No, c.messages, c.perThread)
+			r.exec(`UPDATE rooms SET last_position = ?`, c.messages)
+			testkit.NoError(b, r.log.MarkRead(ctx, ada.No, in.No, timeline.Seen{Position: c.messages, Folded: true}))
+			for b.Loop() {
+				testkit.Must(r.log.Page(ctx, in.No, timeline.Range{Folded: true, Limit: 50, ReaderNo: ada.No}))
+				testkit.Must(r.log.Unread(ctx, ada))
+			}
+		})
 	}
 }

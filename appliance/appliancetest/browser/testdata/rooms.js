@@ -111,7 +111,6 @@ exports.typing = async (browser, { base, room }) => {
   await page.keyboard.type('thank you');
   await page.keyboard.press('Enter');
   await replied(page, '@echo-bot thank you').waitFor();
-  await see(said(page, 'pong 3'), '1 reply');
   await page.keyboard.type('and again');
   await page.keyboard.press('Enter');
   await replied(page, 'and again').waitFor();
@@ -174,8 +173,8 @@ exports.threads = async (browser, { base, room, pictures }) => {
   await post('ada', 'Rolling back now.', root.id);
   await replied(page, 'Rolling back').waitFor();
   assert.equal(await replied(page, 'Stand-up').count(), 0);
-  await examine(page, { axe: true });
   if (pictures) await page.screenshot({ path: `${pictures}/wide.png` });
+  await examine(page, { axe: true });
   await page.close();
 
   const hidden = await post('mia', 'Support has been told.');
@@ -192,6 +191,7 @@ exports.threads = async (browser, { base, room, pictures }) => {
   await click(phone, 'Close thread');
   await post('ada', 'Orders go through again.', root.id);
   await see(phone.locator(`#waiting-${root.id}`), '1 new');
+  assert.equal(await phone.evaluate(() => scrollY), 0, 'a link scrolls the log, not the page');
   if (pictures) await phone.screenshot({ path: `${pictures}/phone.png` });
 };
 

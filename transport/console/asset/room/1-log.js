@@ -122,6 +122,7 @@ function openLog(chat) {
     const item = position && near();
     $('.sought', messages)?.classList.remove('sought');
     if (item && mark) item.classList.add('sought');
+    if (mark) scrollTo(0, 0); // the browser follows a fragment by scrolling the whole page too
     scroller.scrollTop = item ? scroller.scrollTop + item.getBoundingClientRect().top - scroller.getBoundingClientRect().top -
       (block === 'center' ? scroller.clientHeight / 3 : 48) : scroller.scrollHeight;
     scrolled();
@@ -173,6 +174,7 @@ function openLog(chat) {
   function fit() {
     const margin = innerWidth > 640 ? 16 : 0;
     chat.style.height = `${visualViewport.height * visualViewport.scale - chat.getBoundingClientRect().top - scrollY - margin}px`;
+    if (log.pinned) scroller.scrollTop = scroller.scrollHeight;
   }
 
   // hear takes its share of what was said in the room after a position.

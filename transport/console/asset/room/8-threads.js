@@ -49,6 +49,8 @@ async function startLogs() {
   const position = soughtPosition();
   const sought = position ? await logWith(position) : undefined;
   if (position && !sought) return;
+  // Until the page has loaded, the browser may still scroll to the fragment.
+  if (position && document.readyState !== 'complete') await new Promise(resolve => addEventListener('load', resolve));
   roomLog.start(sought === roomLog ? position : Number(threadLog?.chat.dataset.rootPosition));
   threadLog?.start(sought === threadLog ? position : 0);
 }
