@@ -157,7 +157,7 @@ func (s *Service) speakBatch(tx *store.Tx) error {
 	return nil
 }
 
-// addToOutbox stores a message as due now, or as dead if its channel is full.
+// addToOutbox stores a message as pending, by default due now, or as dead if its channel is full.
 func addToOutbox(tx *store.Tx, n Notification, ruleNo, channelNo int64) error {
 	waiting, err := pendingOf(tx, channelNo)
 	if err != nil {
@@ -168,8 +168,9 @@ func addToOutbox(tx *store.Tx, n Notification, ruleNo, channelNo int64) error {
 	if waiting >= maxPending {
 		reason := fmt.Sprintf("not sent: %d messages are already queued for this channel", waiting)
 		n.State, n.EndedAt, n.LastError = Dead, &now, &reason
+		n.NextAttemptAt = nil
 	} else {
-		n.State, n.NextAttemptAt = Pending, &now
+		n.State, n.NextAttemptAt = Pending, cmp.Or(n.NextAttemptAt, &now)
 	}
 	return insertNotification(tx, n, ruleNo, channelNo)
 }
@@ -177,8 +178,13 @@ func addToOutbox(tx *store.Tx, n Notification, ruleNo, channelNo int64) error {
 // launch begins the attempt of the channel's first message.
 func (d *dispatcher) launch(ctx context.Context, channelNo int64) error {
 	var out Outgoing
+	var obsolete bool
 	err := d.st.View(ctx, func(tx store.Reader) (err error) {
 		out, err = nextOf(tx, channelNo)
+		if err != nil {
+			return err
+		}
+		obsolete, err = out.isObsolete(tx)
 		if err != nil {
 			return err
 		}
@@ -189,6 +195,12 @@ func (d *dispatcher) launch(ctx context.Context, channelNo int64) error {
 	}
 	if err != nil {
 		return err
+	}
+	if obsolete {
+		return d.st.Update(ctx, "drop notification", func(tx *store.Tx) error {
+			tx.Hint(d.wakeDue)
+			return deleteNotification(tx, out.No)
+		})
 	}
 	d.busy[channelNo] = true
 	d.turn++

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"encoding/json"
 	"strings"
+	"unicode"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 )
 
@@ -32,7 +34,7 @@ type Post struct {
 	Trigger  Trigger
 	Project  uuid.UUID
 	Topic    string // the same for all messages about one thing; "": it stands alone
-	Headline string // holds no text of tasks, files or users
+	Headline string // Markdown; names and errors are in code spans
 	Quote    string
 	Page     string // path below the console
 }
@@ -59,8 +61,36 @@ func (m Message) Post() (Post, error) {
 	}
 	t := Trigger(b.Type)
 	project, err := uuid.Parse(b.Project.ID)
-	return Post{Trigger: t, Project: project, Topic: b.topic(), Headline: cmp.Or(headlines[t], "Notification") + " (" + b.Project.Name + ")",
+	return Post{Trigger: t, Project: project, Topic: b.topic(), Headline: b.headline() + " (" + b.Project.Name + ")",
 		Quote: strings.TrimSuffix(m.Text, m.URL+"\n"), Page: cmp.Or(Page(t, b.Project.Name, b.Data), deliveryPage(b.Project.Name, m.ID))}, err
+}
+
+// headline tells one thread from the next.
+func (b *body) headline() string {
+	t := Trigger(b.Type)
+	title := cmp.Or(headlines[t], "Notification")
+	switch t {
+	case TaskFailed:
+		return title + codeSpan(": ", b.Name) + codeSpan(" with ", task.Headline(b.Detail))
+	case Automation:
+		return title + codeSpan(": ", cmp.Or(b.Data["task_name"], b.Name))
+	case TaskLost, AgentOffline, WorkerOffline, QueueUnserved, QueueDeep, FireBuffered, FireExpired, CircuitBreaker, ScheduleOverdue,
+		CommandTimeout, AutomationStopped:
+		return title + codeSpan(": ", b.Name)
+	}
+	return title
+}
+
+// maxSpan keeps a name and an error within a thread's excerpt, in characters.
+const maxSpan = 70
+
+// codeSpan quotes anybody's text on one line after a prefix. It returns "" for a blank text.
+func codeSpan(prefix, text string) string {
+	words := strings.FieldsFunc(text, func(r rune) bool { return r == '`' || r == ' ' || !unicode.IsPrint(r) })
+	if len(words) == 0 {
+		return ""
+	}
+	return prefix + "`" + cut(strings.Join(words, " "), maxSpan) + "`"
 }
 
 // topic goes by ids where there are any, so that a job which is held and then fails stays in one thread.

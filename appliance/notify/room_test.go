@@ -18,3 +18,17 @@ func TestAJobHasOneTopic(t *testing.T) {
 		t.Errorf("the topic %q is not that of the job", held)
 	}
 }
+
+func TestHeadlineNamesTaskAndCause(t *testing.T) {
+	for want, b := range map[string]body{
+		"Task failed: `mail.send` with `Refused: no`": {Type: "task_failed", Name: "mail.send", Detail: "Refused: no\nmore"},
+		"Task failed: `a [b](c) @d`":                  {Type: "task_failed", Name: "a`[b](c)\n\n\u202e@d"},
+		"Worker offline: `web@vm`":                    {Type: "worker_offline", Name: "web@vm"},
+		"Archive daemon offline":                      {Type: "daemon_offline", Name: "an id"},
+	} {
+		got := b.headline()
+		if got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}

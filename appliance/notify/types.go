@@ -35,7 +35,15 @@ const (
 	Automation        Trigger = "automation"
 	Test              Trigger = "test"
 	Custom            Trigger = "custom"
-	Mentioned         Trigger = "mention"
+)
+
+// Why a user's own channel gets a message.
+const (
+	Mentioned       Trigger = "mention"
+	DirectMessage   Trigger = "direct_message"
+	Answered        Trigger = "answer"
+	Proposed        Trigger = "proposal"
+	ProposalOutcome Trigger = "proposal_outcome"
 )
 
 // Triggers lists what a rule can be about.

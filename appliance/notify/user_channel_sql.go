@@ -31,17 +31,49 @@ func newestNotification(tx store.Reader, channelNo int64) (*Notification, error)
 	return &all[0], err
 }
 
-// subscriber is a member of a room who has a channel and is not disabled.
-type subscriber struct {
-	channelNo, personNo int64
-	name                string
+// Subscriber is a member of a room who has a channel and is not disabled.
+type Subscriber struct {
+	PersonID uuid.UUID
+	PersonNo int64
+	Name     string
 }
 
-func selectSubscribers(tx store.Reader, roomID uuid.UUID) ([]subscriber, error) {
-	return store.All(tx, func(row *store.Row) (u subscriber, err error) {
-		err = row.Scan(&u.channelNo, &u.personNo, &u.name)
+// Subscribers lists those of a room.
+func Subscribers(tx store.Reader, roomID uuid.UUID) ([]Subscriber, error) {
+	return store.All(tx, func(row *store.Row) (u Subscriber, err error) {
+		err = row.Scan(&u.PersonID, &u.PersonNo, &u.Name)
 		return u, err
-	}, `SELECT c.channel_no, p.person_no, p.name FROM rooms r CROSS JOIN room_people m ON m.room_no = r.room_no
+	}, `SELECT p.id, p.person_no, p.name FROM rooms r CROSS JOIN room_people m ON m.room_no = r.room_no
 		CROSS JOIN notification_channels c ON c.person_no = m.person_no CROSS JOIN people p ON p.person_no = m.person_no
 		WHERE r.id = ? AND r.deleted_at IS NULL AND p.disabled_at IS NULL`, roomID)
+}
+
+func selectChannelNoOf(tx store.Reader, personID uuid.UUID) (no int64, err error) {
+	err = tx.QueryRow(`SELECT c.channel_no FROM people p CROSS JOIN notification_channels c ON c.person_no = p.person_no
+		WHERE p.id = ? AND p.disabled_at IS NULL`, personID).Scan(&no)
+	return no, err
+}
+
+// messageAwaits reports whether a member has yet to read a message that is neither deleted nor the card of a closed proposal.
+func messageAwaits(tx store.Reader, messageID string, personNo int64) (waits bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items i CROSS JOIN room_people m ON m.room_no = i.room_no AND m.person_no = ?2
+		LEFT JOIN room_thread_marks k ON k.room_no = i.room_no AND k.person_no = ?2 AND k.thread_no = coalesce(i.thread_root_no, i.item_no)
+		WHERE i.id = unhex(?1, '-') AND i.deleted_at IS NULL AND coalesce(k.read_position, m.read_position) < i.position
+		AND NOT EXISTS (SELECT 1 FROM room_proposals p WHERE p.item_no = i.item_no AND p.state <> 'pending'))`,
+		messageID, personNo).Scan(&waits)
+	return waits, err
+}
+
+// conversationNotified reports whether the channel got a notification about the same conversation while this one waited.
+func conversationNotified(tx store.Reader, out *Outgoing, b *body) (notified bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM notifications INDEXED BY notifications_ended
+		WHERE ended_at > ? AND channel_no = ? AND state = 'delivered' AND trigger = ?
+		AND body ->> '$.data.room_id' = ? AND coalesce(body ->> '$.data.thread_id', '') = ?)`,
+		out.CreatedAt, out.Channel.No, b.Type, b.Data["room_id"], b.Data["thread_id"]).Scan(&notified)
+	return notified, err
+}
+
+func deleteNotification(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`DELETE FROM notifications WHERE notification_no = ?`, no)
+	return err
 }

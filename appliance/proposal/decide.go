@@ -3,6 +3,7 @@ package proposal
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -30,7 +31,7 @@ func (s *Service) Approve(ctx context.Context, who access.Principal, p Proposal,
 	}
 	p, err := s.change(ctx, p.ID, func(tx *store.Tx, p *Proposal) error {
 		if p.State != Pending {
-			return nil
+			return s.noteLate(tx, p, who, "approval")
 		}
 		if err := s.check(tx, p); err != nil { // an operation may refuse before its precondition runs, in terms of its own request
 			refusal = err
@@ -82,7 +83,7 @@ func (s *Service) approve(tx *store.Tx, who access.Principal, id uuid.UUID, key 
 func (s *Service) Decline(ctx context.Context, who access.Principal, id uuid.UUID) error {
 	p, err := s.change(ctx, id, func(tx *store.Tx, p *Proposal) error {
 		if p.State != Pending {
-			return nil
+			return s.noteLate(tx, p, who, "decline")
 		}
 		p.State = Declined
 		return s.decide(tx, p, who, "declined")
@@ -111,15 +112,33 @@ func (s *Service) decide(tx *store.Tx, p *Proposal, who access.Principal, verb s
 	return s.save(tx, p, fmt.Sprintf("%s %s %s's proposal to %s. %s", who.Name, verb, p.AgentName, p.Title, p.Outcome))
 }
 
-// save stores a new state and announces it in the thread, which is how clients and open pages learn of it.
-func (s *Service) save(tx *store.Tx, p *Proposal, notice string) error {
-	if err := updateProposal(tx, p); err != nil || p.deleted {
-		return err
+// noteLate says on the card that a user's decision lost to an earlier one. A double click is no race.
+func (s *Service) noteLate(tx *store.Tx, p *Proposal, who access.Principal, decision string) error {
+	note := fmt.Sprintf("%s's %s came too late and changed nothing.", who.Name, decision)
+	isRepeat := p.decidedBy == who.ID && (p.State == Declined) == (decision == "decline")
+	if p.decidedBy == "" || isRepeat || slices.Contains(p.Late, note) {
+		return nil
 	}
-	return s.Timeline.NoticeAbout(tx, p.ID, strings.TrimSpace(notice))
+	p.Late = append(p.Late, note)
+	return s.revise(tx, p)
 }
 
-func (s *Service) end(tx *store.Tx, p *Proposal, state State, outcome string) error {
+func (s *Service) revise(tx *store.Tx, p *Proposal) error {
+	if err := updateProposal(tx, p); err != nil {
+		return err
+	}
+	return s.Timeline.ReviseCard(tx, p.ID, s.card(p))
+}
+
+// save stores a new state. Users see the card change, and agents get the notice.
+func (s *Service) save(tx *store.Tx, p *Proposal, notice string) error {
+	if err := s.revise(tx, p); err != nil {
+		return err
+	}
+	return s.Timeline.PostCardNotice(tx, p.ID, strings.TrimSpace(notice))
+}
+
+func (s *Service) advance(tx *store.Tx, p *Proposal, state State, outcome string) error {
 	p.State, p.Outcome = state, outcome
 	return s.save(tx, p, fmt.Sprintf("%s's proposal to %s: %s. %s", p.AgentName, p.Title, state, outcome))
 }
@@ -130,9 +149,9 @@ func (s *Service) close(tx *store.Tx, p *Proposal, reason error) error {
 	case !isFinal(reason):
 		return reason
 	case p.epoch == s.Epoch && !tx.Now().Before(p.ExpiresAt):
-		return s.end(tx, p, Expired, "Nobody approved it in time.")
+		return s.advance(tx, p, Expired, "Nobody approved it in time.")
 	}
-	return s.end(tx, p, Outdated, "It can no longer be approved: "+fault.Message(reason)+".")
+	return s.advance(tx, p, Outdated, "It can no longer be approved: "+s.Redactor.Text(fault.Message(reason))+".")
 }
 
 func (p *Proposal) closed() error {

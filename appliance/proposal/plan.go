@@ -53,7 +53,9 @@ type Plan struct {
 
 	Title   string `json:"title"`   // follows "proposes to"
 	Effect  string `json:"effect"`  // like Title, only the server's words
-	Subject string `json:"subject"` // lines with names from tasks and files
+	Subject string `json:"subject"` // lines with names, arguments and errors from tasks and files
+
+	Late []string `json:"late,omitzero"` // a sentence for each decision that lost a race
 }
 
 func (r *Request) validate() error {
@@ -115,8 +117,15 @@ func line(text string) string {
 	if short := truncate.Runes(text, 200); short != text {
 		text = short + "…"
 	}
-	quoted := strconv.Quote(text)
-	return quoted[1 : len(quoted)-1]
+	var out strings.Builder
+	for _, r := range text {
+		if strconv.IsPrint(r) {
+			out.WriteRune(r)
+		} else {
+			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return out.String()
 }
 
 func planTasks(tx store.Reader, in Project, action Action, engine string, ids []string) (p Plan, err error) {

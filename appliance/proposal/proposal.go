@@ -6,7 +6,6 @@ package proposal
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/google/uuid"
@@ -17,6 +16,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/wake"
+	"signalbox/appliance/notify"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/timeline"
@@ -35,7 +35,7 @@ type State string
 // The states. Only Pending and Running change.
 const (
 	Pending  State = "pending"
-	Running  State = "running" // approved; its command has not ended
+	Running  State = "running" // approved; its command or its tasks have not ended
 	Done     State = "done"
 	Failed   State = "failed"
 	Declined State = "declined"
@@ -60,6 +60,9 @@ type Proposal struct {
 	itemNo, roomNo, agentNo int64
 	epoch, decidedBy        string
 	deleted                 bool // its card is
+	roomName                string
+	position                int64
+	threadID                uuid.UUID
 }
 
 // Project is where a proposal acts. The zero value is the archive.
@@ -76,6 +79,7 @@ type Service struct {
 	Audit    *audit.Log
 	Hub      *wake.Hub
 	Timeline *timeline.Timeline
+	Notify   *notify.Service
 	Redactor *redact.Redactor
 	Jobs     *job.Engine // nil: the archive is turned off
 	RoomsURL string      // of the console, up to a room's id
@@ -166,16 +170,20 @@ func (p *Proposal) checkGrant(tx store.Reader) error {
 
 func (s *Service) post(tx *store.Tx, p *Proposal, who access.Principal, by room.Actor, threadID string) error {
 	p.ExpiresAt = tx.Now().Add(Lifetime)
-	p.Subject = s.Redactor.Text(p.Subject)
-	card, err := s.Timeline.PostCard(tx, by, threadID, timeline.Notification{RoomID: p.RoomID, Quote: p.Subject,
-		Link: s.RoomsURL + p.RoomID.String(),
-		Headline: fmt.Sprintf("%s proposes to %s. %s\n\nAn operator can approve or decline this in the console until %s.", p.AgentName,
-			p.Title, p.Effect, p.ExpiresAt.UTC().Format("2006-01-02 15:04 MST"))})
+	details, err := s.taskDetails(tx, p)
+	if err != nil {
+		return err
+	}
+	p.Subject = s.Redactor.Text(p.Subject) + details
+	card, err := s.Timeline.PostCard(tx, by, threadID, s.card(p))
 	if err != nil {
 		return err
 	}
 	p.itemNo, p.ID = card.No, card.ID
 	if err := insertProposal(tx, p); err != nil {
+		return err
+	}
+	if err := s.notifyApprovers(tx, p.ID); err != nil {
 		return err
 	}
 	s.hint(tx)

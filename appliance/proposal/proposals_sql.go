@@ -1,6 +1,8 @@
 package proposal
 
 import (
+	"time"
+
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/task"
@@ -10,7 +12,8 @@ import (
 const (
 	sqlProposal = `SELECT o.item_no, i.id, i.deleted_at IS NOT NULL, r.room_no, r.id, o.room_agent_no, o.agent_id, o.agent_name,
 	coalesce(o.project_no, 0), p.id, coalesce(p.slug, ''), o.epoch, o.expires_at, o.state, o.decided_by, o.decider_name, o.command_id,
-	o.outcome, o.plan FROM room_proposals o CROSS JOIN room_items i ON i.item_no = o.item_no CROSS JOIN rooms r ON r.room_no = i.room_no
+	o.outcome, o.plan, r.name, i.position, (SELECT id FROM room_items WHERE item_no = i.thread_root_no)
+	FROM room_proposals o CROSS JOIN room_items i ON i.item_no = o.item_no CROSS JOIN rooms r ON r.room_no = i.room_no
 	LEFT JOIN projects p ON p.project_no = o.project_no`
 	sqlOpen = sqlProposal + ` WHERE o.state IN ('pending', 'running')`
 )
@@ -18,7 +21,8 @@ const (
 func scanProposal(row *store.Row) (p Proposal, err error) {
 	var plan string
 	if err := row.Scan(&p.itemNo, &p.ID, &p.deleted, &p.roomNo, &p.RoomID, &p.agentNo, &p.AgentID, &p.AgentName, &p.Project.No, &p.Project.ID,
-		&p.Project.Slug, &p.epoch, &p.ExpiresAt, &p.State, &p.decidedBy, &p.DeciderName, &p.CommandID, &p.Outcome, &plan); err != nil {
+		&p.Project.Slug, &p.epoch, &p.ExpiresAt, &p.State, &p.decidedBy, &p.DeciderName, &p.CommandID, &p.Outcome, &plan,
+		&p.roomName, &p.position, &p.threadID); err != nil {
 		return p, err
 	}
 	err = store.FromJSON(plan, &p.Plan)
@@ -47,8 +51,13 @@ func insertProposal(tx *store.Tx, p *Proposal) error {
 }
 
 func updateProposal(tx *store.Tx, p *Proposal) error {
-	_, err := tx.Exec(`UPDATE room_proposals SET state = ?, decided_by = ?, decider_name = ?, command_id = ?, outcome = ? WHERE item_no = ?`,
-		string(p.State), p.decidedBy, p.DeciderName, store.IDOrNull(p.CommandID), p.Outcome, p.itemNo)
+	plan, err := store.JSONText(p.Plan)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`UPDATE room_proposals SET state = ?, decided_by = ?, decider_name = ?, command_id = ?, outcome = ?, plan = ?
+		WHERE item_no = ?`,
+		string(p.State), p.decidedBy, p.DeciderName, store.IDOrNull(p.CommandID), p.Outcome, plan, p.itemNo)
 	return err
 }
 
@@ -73,4 +82,22 @@ func policyEvicts(tx store.Reader, id uuid.UUID) (evicts bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_batches b CROSS JOIN archive_policies p ON p.batch_no = b.batch_no
 		WHERE b.id = ? AND p.rule -> 'give_up' IS NOT NULL)`, id).Scan(&evicts)
 	return evicts, err
+}
+
+// queuedRetry is a retry that an agent has confirmed.
+type queuedRetry struct {
+	oldID, newID string    // of the task; newID is "" if the agent named none
+	failedAt     time.Time // of the failure that was retried
+}
+
+// selectQueued lists the confirmed retries of a command: itself, or the children of a bulk retry.
+func selectQueued(tx store.Reader, commandNo int64) ([]queuedRetry, error) {
+	return store.All(tx, func(row *store.Row) (r queuedRetry, err error) {
+		err = row.Scan(&r.oldID, &r.newID, &r.failedAt)
+		return r, err
+	}, `SELECT coalesce(c.payload ->> 'task_id', ''),
+		coalesce(CAST(iif(json_valid(c.result), c.result ->> 'new_task_id', NULL) AS TEXT), ''), c.task_finished_at
+		FROM (SELECT ?1 AS command_no UNION ALL SELECT t.command_no FROM bulk_retries b
+			CROSS JOIN bulk_retry_tasks t ON t.bulk_retry_no = b.bulk_retry_no WHERE b.command_no = ?1) n
+		CROSS JOIN commands c ON c.command_no = n.command_no WHERE c.action = 'retry_task' AND c.status = 'completed'`, commandNo)
 }

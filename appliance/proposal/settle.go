@@ -2,13 +2,10 @@ package proposal
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"time"
+	"errors"
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
@@ -29,53 +26,70 @@ func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
 // CommandAnswered implements command.Hook.
 func (*Service) CommandAnswered(*store.Tx, command.Command, bool, *string) error { return nil }
 
-// Settle ends the proposals whose command has ended or that have lost their standing. It returns the next expiry; zero for none.
-func (s *Service) Settle(ctx context.Context) (next time.Time, err error) {
-	var due []Proposal
-	err = s.Store.View(ctx, func(tx store.Reader) error {
-		open, err := selectOpen(tx)
-		for _, p := range open {
-			if s.isDue(tx, &p) {
-				due = append(due, p)
-			}
-			if p.State == Pending && (next.IsZero() || p.ExpiresAt.Before(next)) {
-				next = p.ExpiresAt
-			}
-		}
+// Settle brings the open proposals up to date with their targets, and reports whether there were any.
+func (s *Service) Settle(ctx context.Context) (anyOpen bool, err error) {
+	var open []Proposal
+	err = s.Store.View(ctx, func(tx store.Reader) (err error) {
+		open, err = selectOpen(tx)
 		return err
 	})
-	for i := 0; i < len(due) && err == nil; i++ {
-		_, err = s.change(ctx, due[i].ID, s.settle)
+	for i := range open { // one that fails must not hold up the others
+		err = errors.Join(err, s.settleIfDue(ctx, &open[i]))
 	}
-	return next, err
+	return len(open) > 0, err
 }
 
-// isDue leaves errors for settle to report.
-func (s *Service) isDue(tx store.Reader, p *Proposal) bool {
-	if p.State == Pending {
-		return s.checkStanding(tx, p) != nil
+// settleIfDue reads first, so that waiting costs the writer nothing.
+func (s *Service) settleIfDue(ctx context.Context, p *Proposal) error {
+	var due bool
+	err := s.Store.View(ctx, func(tx store.Reader) error {
+		if p.State == Pending {
+			due = s.checkVoid(tx, p) != nil
+			return nil
+		}
+		now, err := p.progress(tx)
+		due = now.differsFrom(p)
+		return err
+	})
+	if err == nil && due {
+		_, err = s.change(ctx, p.ID, s.settle)
 	}
-	cmd, err := p.command(tx)
-	return err != nil || cmd.Status.Terminal()
+	return err
+}
+
+// checkVoid is check, except that an unchanged job keeps its proposal: what prevents resuming it may pass.
+func (s *Service) checkVoid(tx store.Reader, p *Proposal) error {
+	if p.Action == Resume {
+		now, _ := s.planResume(tx, p.IDs[0]) // check returns the error
+		if now.Version == p.Version {
+			return s.checkStanding(tx, p)
+		}
+	}
+	return s.check(tx, p)
 }
 
 func (s *Service) settle(tx *store.Tx, p *Proposal) error {
 	if p.State == Pending {
-		return s.close(tx, p, s.checkStanding(tx, p))
+		return s.close(tx, p, s.checkVoid(tx, p))
 	}
 	if p.State != Running {
 		return nil
 	}
-	cmd, err := p.command(tx)
-	if fault.Is(err, fault.NotFound) {
-		return s.end(tx, p, Failed, "Its command is no longer stored, so the result is unknown.")
-	}
-	if err != nil || !cmd.Status.Terminal() {
+	now, err := p.progress(tx)
+	if err != nil || !now.differsFrom(p) {
 		return err
 	}
-	p.CommandID = cmd.ID
-	state, text := p.outcome(cmd)
-	return s.end(tx, p, state, text)
+	err = p.checkGrant(tx)
+	if err != nil && !fault.Is(err, fault.Forbidden) {
+		return err
+	}
+	if err == nil && !p.deleted { // the room may still read the project's tasks
+		p.Subject += s.detail("error of the retry", now.taskError)
+	}
+	if err := s.advance(tx, p, now.state, now.text); err != nil || p.State == Running {
+		return err
+	}
+	return s.notifyOutcome(tx, p)
 }
 
 // command is the approved command, or the one with recorded arguments that has replaced it.
@@ -89,28 +103,4 @@ func (p *Proposal) command(tx store.Reader) (command.Command, error) {
 		return cmd, store.NoRowIsZero(err)
 	}
 	return command.ByNo(tx, no)
-}
-
-// outcome leaves a worker's error text to the command's page, which checks who reads it.
-func (p *Proposal) outcome(cmd command.Command) (State, string) {
-	var counts struct{ Completed int }
-	switch {
-	case p.Action == BulkRetry && json.Unmarshal(cmd.Result, &counts) == nil:
-		text := fmt.Sprintf("%d of %s queued again.", counts.Completed, human.Count(len(p.IDs), "task"))
-		if counts.Completed < len(p.IDs) {
-			return Failed, text
-		}
-		return Done, text
-	case cmd.Status == command.Completed && p.Action == Cancel:
-		return Done, "The workers were asked to cancel the task."
-	case cmd.Status == command.Completed:
-		return Done, "The task was queued again."
-	case command.LacksArguments(optional.Value(cmd.Error)):
-		return Failed, "The task's arguments are not stored in full. Retry it on its own page, where you can enter them."
-	case cmd.Status == command.Failed:
-		return Failed, "The command failed. Its page has the error."
-	case cmd.DispatchedAt == nil && !cmd.OnHold:
-		return Failed, "The command ended before a worker took it."
-	}
-	return Failed, "No worker confirmed the command. It may have run."
 }

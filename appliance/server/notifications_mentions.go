@@ -3,14 +3,45 @@ package server
 import (
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/timeline"
 	"signalbox/store"
 )
 
-// mentioning notifies the users that an item mentions, other than its sender.
-func (p *notifications) mentioning(tx *store.Tx, r *room.Room, it room.Item) error {
+// notifyMembers notifies the users that a new item is meant for, other than its sender.
+func (p *notifications) notifyMembers(tx *store.Tx, r *room.Room, it room.Item) error {
+	isAlertOrCard := it.IsNotice() && !it.Automatic
+	if it.Kind == room.ItemJoin || isAlertOrCard || timeline.IsCardNotice(it) {
+		return nil
+	}
+	users, err := notify.Subscribers(tx, r.ID)
+	if err != nil || len(users) == 0 {
+		return err
+	}
+	answered, err := timeline.Answered(tx, it)
+	if err != nil {
+		return err
+	}
 	mentions := room.ReadMentions(it.Body)
-	return p.service.NotifyMentioned(tx, notify.RoomMessage{ID: it.ID, RoomID: r.ID, Position: it.Position, Room: r.Name, Sender: it.SenderName,
-		Mentions: func(personNo int64, name string) bool {
-			return mentions.Person(name) && (it.SenderKind != room.KindPerson || it.SenderNo != personNo)
-		}})
+	m := notify.RoomMessage{ID: it.ID, RoomID: r.ID, ThreadID: it.ThreadID, Anchor: timeline.Anchor(it.ThreadID, it.Position),
+		Room: r.Name, Sender: it.SenderName}
+	for _, u := range users {
+		switch {
+		case it.SenderKind == room.KindPerson && it.SenderNo == u.PersonNo:
+			continue
+		case !it.Automatic && mentions.Person(u.Name):
+			m.Reason = notify.Mentioned
+		case it.Kind != room.ItemMessage:
+			continue
+		case !it.Automatic && r.Channel == room.ChannelDirect:
+			m.Reason = notify.DirectMessage
+		case answered[u.PersonNo]:
+			m.Reason = notify.Answered
+		default:
+			continue
+		}
+		if err := p.service.NotifyUser(tx, u.PersonID, m); err != nil {
+			return err
+		}
+	}
+	return nil
 }

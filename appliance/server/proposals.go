@@ -15,16 +15,31 @@ import (
 	"signalbox/transport/roommcp"
 )
 
+// Open proposals are checked on a timer, because nearly any commit can change their targets and ingest must not pay for that.
+const (
+	settleEvery = 2 * time.Second
+	settleRest  = 20 // times as long as the last check took, if that is longer
+)
+
 // buildProposals joins rooms to the planes that agents can propose actions on.
 func buildProposals(_ context.Context, b *base, s *services) (plane, error) {
 	s.proposals = &proposal.Service{Store: b.db, Epoch: b.db.Epoch(), Audit: b.auditLog, Hub: b.hub, Timeline: s.rooms.timeline,
-		Jobs: s.archive.jobs, Redactor: b.redactor, RoomsURL: b.cfg.Server.PublicURL + console.Prefix + "/rooms/"}
+		Notify: s.notifications.service,
+		Jobs:   s.archive.jobs, Redactor: b.redactor, RoomsURL: b.cfg.Server.PublicURL + console.Prefix + "/rooms/"}
 	s.agents.commands.AddHook(s.proposals)
 	settle := func(ctx context.Context) error {
 		changed := b.hub.Watch(proposal.Changed{})
 		defer changed.Stop()
 		loop.Loop{Clock: b.clock, Hint: changed.C(), Pause: time.Second, MaxPause: time.Minute,
-			Turn:    func(ctx context.Context, _ bool) (time.Time, error) { return s.proposals.Settle(ctx) },
+			Turn: func(ctx context.Context, _ bool) (time.Time, error) {
+				began := b.clock.Elapsed()
+				anyOpen, err := s.proposals.Settle(ctx)
+				if !anyOpen {
+					return time.Time{}, err
+				}
+				pause := max(settleEvery, settleRest*(b.clock.Elapsed()-began))
+				return b.clock.Now().Add(min(pause, time.Minute)), err
+			},
 			Trouble: func(err error) { b.log.Warn().Err(err).Msg("proposals not updated; it will be tried again") },
 		}.Run(ctx)
 		return nil

@@ -132,7 +132,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 		return fmt.Errorf("connections of room agents: %w", err)
 	}
 	p.timeline = timeline.New(p.db, p.feed, p.connections, p.hub, timeline.Options{MaxBody: int(c.MessageSize.Bytes()), Appended: p.metrics.appended,
-		Mentioning: p.notifications.mentioning})
+		Appending: p.notifications.notifyMembers})
 	p.directory = directory.New(directory.Parts{
 		Store:   p.db,
 		Upkeep:  p.db.Upkeep(),

@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -30,6 +31,7 @@ func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape
 	q, checks := query.decode()
 	want := timeline.Range{Thread: q.Thread.ID(), Forward: checks.Has("after"), From: max(optional.Value(q.After), optional.Value(q.Before)),
 		Limit: int(min(cmp.Or(q.Limit, int64(a.opts.DefaultPage)), maxItemPage)), RevisedAfter: q.RevisedAfter, Folded: q.Folded}
+	want.SkipCardNotices = c.isConsole()
 	wait := shape.WaitSeconds(q.Wait)
 	if err := wait.Check(); err != nil { // the binder would zero it, which hides "needs after"
 		checks.Bad("wait", "%v", err)
@@ -60,7 +62,7 @@ func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape
 	if err != nil {
 		return out, err
 	}
-	proposals, err := a.Proposals.Among(ctx, p.Items)
+	proposals, err := a.Proposals.Among(ctx, slices.Concat(p.Items, p.Revised))
 	if err != nil {
 		return out, err
 	}

@@ -83,13 +83,14 @@ func proposedRequest(p *proposal.Proposal, key string) (path string, body any) {
 	return "", nil
 }
 
+func (c *call) isConsole() bool { return c.Context().Value(proofKey{}) != nil && !c.isTool() }
+
 func (a *API) showProposal(c *call, p *proposal.Proposal) *shape.Proposal {
 	if p == nil {
 		return nil
 	}
-	inProcess := c.Context().Value(proofKey{}) != nil
 	return &shape.Proposal{Action: string(p.Action), Agent: shape.Named{ID: p.AgentID.String(), Name: p.AgentName},
 		Project: optional.Of(p.Project.Slug), Engine: optional.Of(p.Engine), IDs: p.IDs, Title: p.Title, Effect: p.Effect, Subject: p.Subject,
 		State: string(p.State), ExpiresAt: shape.Time(p.ExpiresAt), DecidedBy: optional.Of(p.DeciderName), CommandID: idOrNull(p.CommandID),
-		Outcome: optional.Of(p.Outcome), MayDecide: inProcess && p.State == proposal.Pending && a.client.mayDecide(c.who, p) == nil}
+		Outcome: optional.Of(p.Result()), MayDecide: c.isConsole() && p.State == proposal.Pending && a.client.mayDecide(c.who, p) == nil}
 }

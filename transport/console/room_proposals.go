@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 
@@ -25,7 +26,8 @@ func (v *visit) proposalCard(item shape.Item) *proposalCard {
 	card := &proposalCard{Proposal: p}
 	if p.MayDecide {
 		url := func(verb string) string {
-			return query(v.roomURL("proposals", item.ID, verb), "thread", v.value("thread"), "position", strconv.FormatInt(item.Position, 10))
+			return query(v.roomURL("proposals", item.ID, verb), "thread", cmp.Or(v.value("thread"), plain(item.ThreadID)),
+				"position", strconv.FormatInt(item.Position, 10))
 		}
 		card.Actions = []action{{Label: "Approve", URL: url("approve"), Post: true, Tone: "primary"}, {Label: "Decline", URL: url("decline"), Post: true}}
 	}
@@ -61,6 +63,10 @@ func decideProposal(approve bool) handler {
 		if position, err := strconv.Atoi(v.value("position")); err == nil {
 			back += "#" + strconv.Itoa(position)
 		}
-		return goTo(back), v.c.client().DecideProposal(v.Context(), v.prove, roomID, id, approve)
+		err := v.c.client().DecideProposal(v.Context(), v.prove, roomID, id, approve)
+		if fault.Is(err, fault.Conflict) { // the proposal is closed, and its card says why
+			err = nil
+		}
+		return goTo(back), err
 	}
 }

@@ -31,28 +31,26 @@ func TestProposalRunsOnceAsItsApprover(t *testing.T) {
 
 	otto := r.user("Otto", "", "operator", true)
 	var clicks sync.WaitGroup
-	var accepted atomic.Int32
 	for _, v := range []*visitor{r.olga, otto, r.olga, otto} {
 		clicks.Go(func() {
-			if p := v.post(card + "/approve"); p.status == http.StatusOK {
-				accepted.Add(1)
-			} else if !strings.Contains(p.text(), "has already approved") {
+			p := v.post(card + "/approve")
+			if p.status != http.StatusOK {
 				t.Errorf("%d: %s", p.status, p.text())
 			}
 		})
 	}
 	clicks.Wait()
-	if n := accepted.Load(); n != 2 {
-		t.Errorf("%d clicks succeeded, want the two of one user", n)
-	}
 	r.has(1, "commands")
 	winner := r.s.Text(`SELECT p.name FROM commands c JOIN people p ON p.id = unhex(c.issued_by, '-')`)
 	r.has(1, `audit_log WHERE action = 'proposal.approved' AND metadata ->> 'proposed_by' = 'bot' AND metadata ->> 'decided_by' = '`+winner+`'`)
-	r.olga.post(card+"/decline").is(409, winner+" has already approved")
+	loser := map[string]string{"Olga": "Otto", "Otto": "Olga"}[winner]
+	r.olga.get(r.room).shows(loser + "'s approval came too late").lacks(winner + "'s approval")
+	r.has(1, `room_proposals WHERE json_array_length(plan, '$.late') = 1`)
+	r.olga.post(card+"/decline").shows("Approved by "+winner, "Olga's decline came too late")
 
 	r.answer("retry_task", "", celeryLacks)
 	r.answer(`"override_args":[7]`, "b", "")
-	r.roomSays("done. The task was queued again.")
+	r.roomSays("running. The task was queued again.")
 	p := r.olga.get(r.room).shows("Approved by " + winner).lacks("Decline")
 	r.olga.get(p.leads("View command")).shows("completed")
 	r.refuses("retried already", "retry", "a")
@@ -112,7 +110,7 @@ func TestProposalPermissionMatrix(t *testing.T) {
 	r.has(4, `room_proposals WHERE state = 'pending'`)
 
 	r.user("Ada", "/projects/default", "admin", true).post(cards[0] + "/decline").shows("Declined by Ada")
-	r.olga.post(cards[0]+"/approve").is(409, "Ada has already declined")
+	r.olga.post(cards[0] + "/approve").shows("Declined by Ada", "Olga's approval came too late")
 	r.has(1, `audit_log WHERE action = 'proposal.declined'`)
 	r.has(0, "commands")
 }
@@ -131,17 +129,21 @@ func TestProposalIsFrozenAndCheckedAgain(t *testing.T) {
 	r.olga.post(bulk+"/approve").shows("retry 2 tasks", "2 × mail.send")
 	r.answer("retry_task", "new", "")
 	r.answer("retry_task", "", "the broker is down")
-	r.roomSays("failed. 1 of 2 tasks queued again.")
+	r.roomSays("running. 1 of 2 tasks queued again.")
+	r.report("succeeded", "celery:new", map[string]any{})
+	r.roomSays("failed. Of 2 tasks: 1 succeeded, 1 not confirmed as queued.")
 	r.has(2, `commands WHERE action = 'retry_task'`)
 	r.has(0, `commands WHERE target_id = 'celery:later'`)
 	r.olga.post(r.propose("bulk_retry", group) + "/approve").shows()
 	r.answer("retry_task", "new2", "")
 	r.answer("retry_task", "new3", "")
-	r.roomSays("done. 2 of 2 tasks queued again.")
-	r.olga.post(single+"/approve").is(409, "retried already")
-	r.olga.post(overlapping+"/approve").is(409, "retried already")
+	r.report("succeeded", "celery:new2", map[string]any{})
+	r.report("succeeded", "celery:new3", map[string]any{})
+	r.roomSays("done. Of 2 tasks: 2 succeeded.")
+	r.olga.post(single + "/approve").shows("retried already")
+	r.olga.post(overlapping + "/approve").shows("retried already")
 
-	r.olga.post(resolve+"/approve").is(409, "failed again")
+	r.olga.post(resolve + "/approve").shows("failed again")
 	r.olga.post(r.propose("resolve", group) + "/approve").shows("The failure group is resolved.")
 	r.has(1, `failure_groups WHERE state = 'resolved' AND state_by = 'Olga'`)
 
@@ -150,7 +152,7 @@ func TestProposalIsFrozenAndCheckedAgain(t *testing.T) {
 	}
 	late := r.propose("cancel", "quick")
 	r.report("succeeded", "celery:quick", map[string]any{})
-	r.olga.post(late+"/approve").is(409, "has ended")
+	r.olga.post(late + "/approve").shows("has ended")
 	r.olga.post(r.propose("cancel", "slow") + "/approve").shows()
 	r.answer("cancel_task", "", "")
 	r.roomSays("asked to cancel")
@@ -164,6 +166,8 @@ func TestProposalIsFrozenAndCheckedAgain(t *testing.T) {
 	r.refuses("id: is required", "retry", "")
 	r.refuses("override_args", "retry", "a", "override_args", []int{1})
 	r.refuses("thread_id", "cancel", "slow", "thread_id", "none")
+	r.report("revoked", "celery:slow", map[string]any{})
+	r.roomSays("done. The task was cancelled.")
 }
 
 func TestProposalCardCannotBeForged(t *testing.T) {
@@ -224,7 +228,8 @@ func TestProposalLosesItsStanding(t *testing.T) {
 			card := r.proposeRetry("a")
 			r.disconnect()
 			lose(r, card)
-			signedInAs(t, r.s, "Olga@example.org", "long enough").post(card+"/approve").is(409, why)
+			signedInAs(t, r.s, "Olga@example.org", "long enough").post(card + "/approve").shows()
+			r.has(1, `room_proposals WHERE instr(outcome, '`+why+`')`)
 			r.has(0, "commands")
 		})
 	}
@@ -302,7 +307,7 @@ func TestProposalRetriesAWaitingCopyButNoMove(t *testing.T) {
 			}
 			r.s.Eventually("an approval between two of the job's own attempts", func() bool {
 				card, _ := r.try("resume", job)
-				return card != "" && otto.post(r.room+"/proposals/"+card+"/approve").status == http.StatusOK
+				return card != "" && strings.Contains(otto.post(r.room+"/proposals/"+card+"/approve").text(), "The copy was resumed.")
 			})
 			r.has(1, `room_proposals WHERE state = 'done' AND plan ->> 'held' IS NULL`)
 		})

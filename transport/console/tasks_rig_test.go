@@ -26,8 +26,8 @@ type taskRig struct {
 	ws *agentclient.WS
 }
 
-func newTaskRig(t testing.TB) *taskRig {
-	s := appliancetest.Start(t)
+func newTaskRig(t testing.TB, options ...appliancetest.Option) *taskRig {
+	s := appliancetest.Start(t, options...)
 	ws := appliancetest.Connect(t, s.With(s.Mint("web-1"), func(c *agentclient.Config) {
 		offers := []string{"retry_task", "cancel_task", "retry_by_reference_v1"}
 		c.Engines, c.Capabilities = []string{"celery", "huey"}, map[string][]string{"celery": offers, "huey": offers}

@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"encoding/json"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -68,8 +67,8 @@ func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, 
 	if err := queueRuns(tx, cast, it, receivers); err != nil {
 		return room.Item{}, err
 	}
-	if t.mentioning != nil && !it.IsNotice() && strings.Contains(it.Body, "@") {
-		if err := t.mentioning(tx, &cast.Room, it); err != nil {
+	if t.appending != nil {
+		if err := t.appending(tx, &cast.Room, it); err != nil {
 			return room.Item{}, err
 		}
 	}

@@ -1,6 +1,10 @@
 package timeline
 
 import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
 	"github.com/google/uuid"
 
 	"signalbox/appliance/room"
@@ -9,27 +13,62 @@ import (
 )
 
 // PostCard posts a message of the server where the actor could post one. It has the form of a notification, and addresses nobody.
+// n.Link is the room's page.
 func (t *Timeline) PostCard(tx *store.Tx, by room.Actor, threadID string, n Notification) (room.Item, error) {
 	s, err := t.enter(tx, Draft{Actor: by, RoomID: n.RoomID, ThreadID: threadID})
 	if err != nil {
 		return room.Item{}, err
 	}
+	n.Link += Anchor(s.root.id, s.spot.Position+1)
 	return t.Append(tx, s.cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: n.body(t.maxBody), ThreadNo: s.root.no,
 		ThreadID: s.root.id}, feed.Audience{})
 }
 
-// NoticeAbout is Notice in the thread of a message. It does nothing if the room is archived or deleted.
-func (t *Timeline) NoticeAbout(tx *store.Tx, messageID uuid.UUID, text string) error {
-	it, err := selectItem(tx, messageID)
-	if err != nil {
+// Anchor follows the URL of a room's page to lead to one message.
+func Anchor(threadID uuid.UUID, position int64) string {
+	if threadID == uuid.Nil {
+		return fmt.Sprintf("#%d", position)
+	}
+	return fmt.Sprintf("?thread=%s#%d", threadID, position)
+}
+
+// ReviseCard replaces the text of a card, unless it is deleted. The old text is no secret, so it is not erased from the disk.
+func (t *Timeline) ReviseCard(tx *store.Tx, id uuid.UUID, n Notification) error {
+	it, err := selectItem(tx, id)
+	if err != nil || it.Deleted() {
+		return store.NoRowIsZero(err)
+	}
+	n.Link += Anchor(it.ThreadID, it.Position)
+	it.Body = n.body(t.maxBody)
+	it.EditedAt = tx.Now()
+	if err := updateItem(tx, it); err != nil {
+		return err
+	}
+	tx.Hint(func() { t.hub.Wake(RoomKey{it.RoomNo}) })
+	return t.feed.Revised(tx, it)
+}
+
+// cardNoticePrefix begins the request id of a card notice.
+const cardNoticePrefix = "card:"
+
+// IsCardNotice reports whether an item only repeats a change of a card. Readers that follow revisions leave it out.
+func IsCardNotice(it room.Item) bool {
+	return it.Automatic && strings.HasPrefix(it.RequestID, cardNoticePrefix)
+}
+
+// PostCardNotice reports a change in a card's thread, for agents and streams, which have no event for a revision. It does nothing
+// if the card is deleted or the room is archived.
+func (t *Timeline) PostCardNotice(tx *store.Tx, id uuid.UUID, text string) error {
+	it, err := selectItem(tx, id)
+	if err != nil || it.Deleted() {
 		return store.NoRowIsZero(err)
 	}
 	cast, err := t.Cast(tx, it.RoomNo)
 	if err != nil || cast.Room.ArchivedAt != nil {
-		return err
+		return store.NoRowIsZero(err)
 	}
 	root := rootOf(it)
 	_, err = t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: text, Automatic: true, ThreadNo: root.no,
-		ThreadID: root.id}, feed.Audience{})
+		ThreadID: root.id, RequestID: cardNoticePrefix + uuid.NewString(), Digest: make([]byte, sha256.Size)}, feed.Audience{})
 	return err
 }

@@ -20,7 +20,7 @@ type Notification struct {
 	RoomID   uuid.UUID
 	Topic    string    // notifications of one topic share a thread; "": a thread of its own
 	Mention  uuid.UUID // the only agent that it addresses; uuid.Nil: none
-	Headline string    // the server's own words
+	Headline string    // Markdown that the server wrote
 	Quote    string    // anybody's words
 	Link     string
 }

@@ -7,6 +7,9 @@ import (
 	"signalbox/store"
 )
 
+// sqlNoCardNotice is the opposite of IsCardNotice for the item i.
+const sqlNoCardNotice = `NOT (i.automatic AND coalesce(i.request_id, '') GLOB '` + cardNoticePrefix + `*')`
+
 // MessagesReadable reports whether a user may read the messages of a room.
 func MessagesReadable(tx store.Reader, by room.Actor, roomID uuid.UUID) (readable bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM rooms r WHERE r.id = ? AND r.deleted_at IS NULL AND `+room.MessagesReadableSQL+`)`,

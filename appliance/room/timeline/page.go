@@ -22,6 +22,8 @@ type Range struct {
 
 	ReaderNo     int64  // the user whose unread replies are counted
 	RevisedAfter *int64 // the Revision of an earlier page
+
+	SkipCardNotices bool // the reader shows cards changing in place
 }
 
 // Page is a piece of a room's log, from one snapshot.

@@ -19,10 +19,14 @@ func selectRange(tx store.Reader, roomNo, root int64, r Range) ([]room.Item, boo
 		side = `i.position > ?2 ORDER BY i.position`
 		replies = `item_no > ` + itemNoAt("?2") + ` ORDER BY item_no`
 	}
+	if r.SkipCardNotices {
+		side = sqlNoCardNotice + ` AND ` + side
+		replies = sqlNoCardNotice + ` AND ` + replies
+	}
 	switch {
 	case root != 0:
 		return queryPage(tx, r.Limit, `WHERE i.item_no IN (SELECT ?3 UNION ALL
-			SELECT item_no FROM (SELECT item_no FROM room_items WHERE thread_root_no = ?3 AND `+replies+` LIMIT ?4)) AND `+side,
+			SELECT item_no FROM (SELECT item_no FROM room_items i WHERE thread_root_no = ?3 AND `+replies+` LIMIT ?4)) AND `+side,
 			roomNo, r.From, root, r.Limit+1)
 	case r.Folded:
 		return queryPage(tx, r.Limit, `WHERE i.item_no IN (SELECT i.item_no FROM room_items i INDEXED BY room_items_roots
@@ -50,12 +54,13 @@ func selectThreads(tx store.Reader, roomNo, readerNo int64, roots []int64) ([]Th
 		t.LastExcerpt = room.ShownBody(lastSender, t.LastExcerpt)
 		return t, err
 	}, `SELECT t.id, t.position, t.sender_kind, t.sender_name, substr(t.body, 1, 200), l.sender_kind, l.sender_name, substr(l.body, 1, 200),
-			(SELECT count(*) FROM room_items WHERE thread_root_no = t.item_no), coalesce(`+read+`, 0),
+			(SELECT count(*) FROM room_items i WHERE thread_root_no = t.item_no AND `+sqlNoCardNotice+`), coalesce(`+read+`, 0),
 			iif(m.person_no IS NULL, 0, (SELECT count(*) FROM (SELECT 1 FROM room_items i
 				WHERE i.thread_root_no = t.item_no AND i.item_no > `+itemNoAt(read)+` AND `+sqlCountsAsUnread+` LIMIT ?4))),
 			(SELECT count(*) FROM (`+sqlProposalThreads+`) WHERE thread_root_no = t.item_no)
 		FROM room_items t
-		CROSS JOIN room_items l ON l.item_no = (SELECT max(item_no) FROM room_items WHERE thread_root_no = t.item_no)
+		CROSS JOIN room_items l ON l.item_no = (SELECT max(item_no) FROM room_items i
+			WHERE thread_root_no = t.item_no AND `+sqlNoCardNotice+`)
 		LEFT JOIN room_people m ON m.room_no = ?1 AND m.person_no = ?2
 		LEFT JOIN room_thread_marks k ON k.room_no = ?1 AND k.person_no = ?2 AND k.thread_no = t.item_no
 		WHERE t.item_no IN (SELECT value FROM json_each(?3)) ORDER BY t.item_no`, roomNo, readerNo, list, MaxUnread)

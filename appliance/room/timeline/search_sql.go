@@ -50,8 +50,8 @@ func eachSearchable(tx store.Reader, in searchScope, from, to int64, fn func(key
 		return fn(key, no, room.ShownBody(sender, text))
 	}, `SELECT `+in.key+`, item_no, sender_kind, iif(attachments IS NULL, body,
 			concat(body, ' ', (SELECT group_concat(value ->> 'filename', ' ') FROM json_each(attachments))))
-		FROM room_items WHERE `+in.where+` AND `+in.key+` BETWEEN ? AND ? AND kind <> 'room_join' AND deleted_at IS NULL
-		ORDER BY `+in.key+` DESC`, append(in.args, from, to)...)
+		FROM room_items i WHERE `+in.where+` AND `+in.key+` BETWEEN ? AND ? AND kind <> 'room_join' AND deleted_at IS NULL
+		AND `+sqlNoCardNotice+` ORDER BY `+in.key+` DESC`, append(in.args, from, to)...)
 }
 
 func selectHit(tx store.Reader, itemNo int64) (h Hit, err error) {

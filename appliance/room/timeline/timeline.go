@@ -48,8 +48,8 @@ type Options struct {
 	SearchBytes int // most text that one search scans
 	// Appended is told of each item after its COMMIT, on the writer's goroutine, and must be brief. nil: nobody is told.
 	Appended func(kind room.ItemKind, sender room.ActorKind)
-	// Mentioning is called in the transaction of each new item that may mention users. It may be nil.
-	Mentioning func(*store.Tx, *room.Room, room.Item) error
+	// Appending is called in the transaction of each new item. It may be nil.
+	Appending func(*store.Tx, *room.Room, room.Item) error
 }
 
 // Timeline is the log of all rooms. Safe for concurrent use.
@@ -64,7 +64,7 @@ type Timeline struct {
 	leases    runLeases
 	appended  func(room.ItemKind, room.ActorKind)
 
-	mentioning  func(*store.Tx, *room.Room, room.Item) error
+	appending   func(*store.Tx, *room.Room, room.Item) error
 	searchBytes int
 }
 
@@ -79,7 +79,7 @@ func New(st store.Lane, f *feed.Feed, p Presence, hub *wake.Hub, o Options) *Tim
 	if o.Appended == nil {
 		o.Appended = func(room.ItemKind, room.ActorKind) {}
 	}
-	t := &Timeline{store: st, feed: f, presence: p, hub: hub, maxBody: o.MaxBody, appended: o.Appended, mentioning: o.Mentioning}
+	t := &Timeline{store: st, feed: f, presence: p, hub: hub, maxBody: o.MaxBody, appended: o.Appended, appending: o.Appending}
 	t.searchBytes = cmp.Or(o.SearchBytes, defaultSearchBytes)
 	t.casts.init(o.CastMembers)
 	return t

@@ -75,3 +75,31 @@ func (t *Timeline) MarkRead(ctx context.Context, personNo, roomNo int64, seen Se
 		return err
 	})
 }
+
+// answerWindow is for how many messages a user stays part of a conversation, so that agents in a loop do not notify them for ever.
+const answerWindow = 20
+
+// Answered returns the users whom a new item answers, in its transaction. A reply answers those who wrote in its thread. An agent's
+// message outside a thread answers those who mentioned it since it last spoke.
+func Answered(tx store.Reader, it room.Item) (map[int64]bool, error) {
+	inThread := it.ThreadNo != 0
+	if !inThread && it.SenderKind != room.KindAgent {
+		return nil, nil
+	}
+	earlier, err := selectEarlier(tx, it, answerWindow)
+	if err != nil {
+		return nil, err
+	}
+	users := map[int64]bool{}
+	for _, m := range earlier {
+		switch {
+		case it.Automatic && m.sameCommit: // the poster gets it in the response, unlike the notice of a failed run
+			return nil, nil
+		case !inThread && it.SentBy(m.sender):
+			return users, nil
+		case m.sender.Kind == room.KindPerson && (inThread || room.ReadMentions(m.body).Name(it.SenderName)):
+			users[m.sender.No] = true
+		}
+	}
+	return users, nil
+}

@@ -34,3 +34,26 @@ func raiseMark(tx *store.Tx, roomNo, personNo, position int64) error {
 	return tx.QueryRow(`UPDATE room_people SET read_position = max(read_position, min(?3, (SELECT last_position FROM rooms WHERE room_no = ?1)))
 		WHERE room_no = ?1 AND person_no = ?2 RETURNING read_position`, roomNo, personNo, position).Scan(&position)
 }
+
+// earlierMessage is what Answered needs of a message.
+type earlierMessage struct {
+	sender     room.Actor
+	body       string // "" if it mentions nobody
+	sameCommit bool
+}
+
+// selectEarlier returns the messages before an item, newest first: those of its thread, or else of its room.
+func selectEarlier(tx store.Reader, it room.Item, limit int) ([]earlierMessage, error) {
+	const columns = `SELECT sender_kind, sender_no, iif(sender_kind = 'person' AND instr(body, '@'), body, ''), created_at - ahead = ?4
+		FROM room_items WHERE NOT automatic AND item_no IN `
+	scan := func(row *store.Row) (m earlierMessage, err error) {
+		err = row.Scan(&m.sender.Kind, &m.sender.No, &m.body, &m.sameCommit)
+		return m, err
+	}
+	if it.ThreadNo == 0 {
+		return store.All(tx, scan, columns+`(SELECT item_no FROM room_items WHERE room_no = ?1 AND position < ?2
+			ORDER BY position DESC LIMIT ?3) ORDER BY item_no DESC`, it.RoomNo, it.Position, limit, tx.Now())
+	}
+	return store.All(tx, scan, columns+`(SELECT item_no FROM room_items WHERE thread_root_no = ?1 AND item_no < ?2
+		UNION ALL SELECT ?1 ORDER BY 1 DESC LIMIT ?3) ORDER BY item_no DESC`, it.ThreadNo, it.No, limit, tx.Now())
+}

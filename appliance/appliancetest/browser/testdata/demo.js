@@ -31,7 +31,7 @@ module.exports = async (browser, { link, pictures }) => {
   await see(card, 'billing.charge');
   await check('room');
   await click(card, 'Approve');
-  await see(card, 'The task was queued again.');
+  await see(card, 'The task succeeded.');
   await ask('await the retry');
   await check('approved');
 

@@ -39,8 +39,8 @@ module.exports = async (browser, { link, pictures }) => {
 
   await page.bringToFront();
   await click(card, 'Approve');
-  await see(card, 'Approved by Ada. The task was queued again.');
+  await see(card, 'Approved by Ada. The task succeeded.');
   if (pictures) await page.screenshot({ path: `${pictures}/proposal-phone.png` });
   await onlooker.bringToFront();
-  await see(onlooker.locator('.proposal'), 'Approved by Ada. The task was queued again.');
+  await see(onlooker.locator('.proposal'), 'Approved by Ada. The task succeeded.');
 };

@@ -1,0 +1,34 @@
+package timeline_test
+
+import (
+	"testing"
+	"time"
+
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/timeline"
+	"signalbox/store"
+)
+
+func TestAFailedRunAnswersButALoopStops(t *testing.T) {
+	r := newRunRig(t)
+	answers := 0
+	r.log = timeline.New(r.db, r.feed, r.presence, r.hub, timeline.Options{Appending: func(tx *store.Tx, _ *room.Room, it room.Item) error {
+		users, err := timeline.Answered(tx, it)
+		answers += len(users)
+		return err
+	}})
+	r.say(r.in, r.ann, "@bot why?")
+	run := r.poll(room.RunPoll{TokenHash: secret.RoomKeyHash("token")}).Run
+	r.clock.Advance(time.Second)
+	err := r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: run.ID, Reason: room.RunFailed})
+	if err != nil || answers != 1 {
+		t.Fatalf("%d answers after a failed run: %v", answers, err)
+	}
+	for range 30 {
+		r.post(timeline.Draft{Actor: r.peer, RoomID: r.in.ID, ThreadID: run.ThreadID.String(), Body: "more"})
+	}
+	if answers < 2 || answers > 20 {
+		t.Errorf("%d of 31 replies count as answers", answers)
+	}
+}
