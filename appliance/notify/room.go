@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/redact"
 )
 
 // RoomKind declares the kind that posts in a room of this server. The composition root adds Target, Send and Guard.
@@ -86,11 +87,16 @@ const maxSpan = 70
 
 // codeSpan quotes anybody's text on one line after a prefix. It returns "" for a blank text.
 func codeSpan(prefix, text string) string {
-	words := strings.FieldsFunc(text, func(r rune) bool { return r == '`' || r == ' ' || !unicode.IsPrint(r) })
-	if len(words) == 0 {
-		return ""
+	words := strings.FieldsFunc(cut(text, maxSpan), func(r rune) bool { return r == '`' || r == ' ' || !unicode.IsPrint(r) })
+	// Messages are masked again when read. After a word such as "Authorization:", that would swallow the end of the span.
+	var redactor redact.Redactor
+	for n := len(words); n > 0; n-- {
+		span := prefix + "`" + strings.Join(words[:n], " ") + "`"
+		if strings.HasSuffix(redactor.Text(span+" next"), "` next") {
+			return span
+		}
 	}
-	return prefix + "`" + cut(strings.Join(words, " "), maxSpan) + "`"
+	return ""
 }
 
 // topic goes by ids where there are any, so that a job which is held and then fails stays in one thread.

@@ -1,6 +1,11 @@
 package notify
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"signalbox/appliance/kit/redact"
+)
 
 func TestEveryTriggerHasAHeadline(t *testing.T) {
 	for _, trigger := range Triggers() {
@@ -29,6 +34,17 @@ func TestHeadlineNamesTaskAndCause(t *testing.T) {
 		got := b.headline()
 		if got != want {
 			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestMaskingLeavesAHeadlineQuoted(t *testing.T) {
+	var r redact.Redactor
+	for _, text := range []string{"password='a", `{"token": "a`, "password=a", "Authorization: Basic a", "https://a:b"} {
+		b := body{Type: "task_failed", Name: "mail.send", Detail: r.Text("[a](b) " + text)}
+		got := r.Text(b.headline() + " (default)")
+		if strings.Count(got, "`") != 4 {
+			t.Errorf("%s: %s", text, got)
 		}
 	}
 }
