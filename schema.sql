@@ -809,6 +809,10 @@ CREATE TABLE room_runs (
   token_hash    TEXT    UNIQUE CHECK (length(token_hash) = 64),
   started_at    INTEGER,
   is_failing    INTEGER NOT NULL DEFAULT 0 CHECK (is_failing IN (0, 1)), -- it failed, and the agent has had no success since
+  merged_into   INTEGER,                    -- item number of the run that took this message along
+  is_edited     INTEGER NOT NULL DEFAULT 0 CHECK (is_edited IN (0, 1)), -- its question was edited while it ran
+  context_from  INTEGER,                    -- first and last item number of what it got from other threads
+  context_to    INTEGER,
   PRIMARY KEY (item_no, room_agent_no),
   FOREIGN KEY (room_no, room_agent_no) REFERENCES room_members (room_no, room_agent_no) ON DELETE CASCADE,
   CHECK ((id IS NULL) = (started_at IS NULL))
@@ -816,8 +820,26 @@ CREATE TABLE room_runs (
 CREATE INDEX room_runs_by_member ON room_runs (room_no, room_agent_no, item_no);
 CREATE INDEX room_runs_by_thread ON room_runs (thread_no, item_no);
 CREATE INDEX room_runs_failing ON room_runs (room_agent_no, room_no, item_no) WHERE is_failing = 1;
+CREATE INDEX room_runs_merged ON room_runs (merged_into, room_agent_no) WHERE merged_into IS NOT NULL;
 CREATE INDEX room_runs_queued ON room_runs (room_agent_no, item_no) WHERE state = 'queued';
 CREATE UNIQUE INDEX room_runs_running ON room_runs (room_agent_no, thread_no) WHERE state = 'running';
+
+-- Where a user last had an agent's runner start afresh. Runs get no message from before.
+CREATE TABLE room_resets (
+  room_no       INTEGER NOT NULL REFERENCES rooms (room_no) ON DELETE CASCADE,
+  room_agent_no INTEGER NOT NULL,
+  thread_no     INTEGER NOT NULL,           -- 0: the whole room
+  position      INTEGER NOT NULL,
+  id            BLOB    NOT NULL CHECK (length(id) = 16), -- random; part of the conversation id
+  PRIMARY KEY (room_no, room_agent_no, thread_no)
+) STRICT, WITHOUT ROWID;
+
+-- The agents that any version of an edited message was meant for. No further edit addresses them.
+CREATE TABLE room_edit_recipients (
+  item_no       INTEGER NOT NULL REFERENCES room_items (item_no) ON DELETE CASCADE,
+  room_agent_no INTEGER NOT NULL,
+  PRIMARY KEY (item_no, room_agent_no)
+) STRICT, WITHOUT ROWID;
 
 -- How far deleted agents were numbered: a new agent of the name begins above. The name '' stands for all agents that a
 -- restore has lost.

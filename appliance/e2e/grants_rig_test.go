@@ -74,11 +74,12 @@ type toolHost struct {
 }
 
 // host speaks a version of MCP; "" is the newest.
-func (r *accessRig) host(caller, version string) toolHost {
+func (r *accessRig) host(caller, version string, query ...string) toolHost {
 	r.t.Helper()
 	line := mcpLine{r.Server, strings.TrimPrefix(r.headers[caller].Get("Authorization"), "Bearer ")}
 	session, err := mcp.NewClient(&mcp.Implementation{Name: "host", Version: "1"}, nil).Connect(limit(r.t),
-		&mcp.StreamableClientTransport{Endpoint: r.URL(), HTTPClient: &http.Client{Transport: line}, DisableStandaloneSSE: true},
+		&mcp.StreamableClientTransport{Endpoint: r.URL() + "?" + strings.Join(query, "&"), HTTPClient: &http.Client{Transport: line},
+			DisableStandaloneSSE: true},
 		&mcp.ClientSessionOptions{ProtocolVersion: version})
 	must(r.t, err)
 	r.t.Cleanup(func() { _ = session.Close() })

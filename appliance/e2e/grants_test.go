@@ -134,7 +134,7 @@ func TestGrantsStayOutOfARunInAnotherRoom(t *testing.T) {
 	h := r.host(run, "")
 	h.isRefused("read_tasks", noGrant)
 	for _, room := range []string{"ops", "$ops", "$absent"} {
-		for _, call := range []string{"read_tasks {", "read_context {", "list_references {", `post_message {"body":"x",`} {
+		for _, call := range []string{"read_tasks {", "read_context {", "list_references {", `post_message {"body":"x",`, `search_messages {"q":"x",`} {
 			h.isRefused(call+`"room_id":"`+room+`"}`, "only in its own room")
 		}
 	}
@@ -143,7 +143,7 @@ func TestGrantsStayOutOfARunInAnotherRoom(t *testing.T) {
 	}
 	unlisted := r.operations("bot")
 	for _, tool := range h.lists("") {
-		if unlisted[tool.Name].Input.Properties["room_id"] == nil && tool.Name != "list_rooms" {
+		if unlisted[tool.Name].Input.Properties["room_id"] == nil && tool.Name != "list_rooms" && tool.Name != "search_messages" {
 			t.Errorf("a run has %s, which is not confined to a room", tool.Name)
 		}
 		delete(unlisted, tool.Name)

@@ -20,7 +20,7 @@ type mcpLine struct {
 
 func (l mcpLine) RoundTrip(q *http.Request) (_ *http.Response, err error) {
 	q = q.Clone(q.Context())
-	if q.URL, err = q.URL.Parse(l.s.URL() + "/mcp"); err != nil {
+	if q.URL, err = q.URL.Parse(l.s.URL() + "/mcp?" + q.URL.RawQuery); err != nil {
 		return nil, err
 	}
 	q.Close = true

@@ -44,9 +44,17 @@ type RunInput struct {
 	RoomName     string       `json:"room_name"`
 	Instructions string       `json:"instructions"`
 	ThreadID     uuid.UUID    `json:"thread_id"`
-	Thread       []RunMessage `json:"thread"`    // without Message, oldest first
-	Truncated    bool         `json:"truncated"` // replies are missing after the first message
-	Message      RunMessage   `json:"message"`
+	Thread       []RunMessage `json:"thread"`    // without Message, oldest first; in a direct chat, of all its threads
+	Truncated    bool         `json:"truncated"` // older messages are missing from Thread
+	Message      RunMessage   `json:"message"`   // the last of MessageIDs, with the texts and files of them all
+
+	MessageIDs       []uuid.UUID  `json:"message_ids"`
+	ConversationID   uuid.UUID    `json:"conversation_id"` // of the agent in this thread or direct chat, until a reset
+	Earlier          []RunMessage `json:"earlier"`         // what the room said before the thread began
+	EarlierTruncated bool         `json:"earlier_truncated"`
+	Withheld         int          `json:"withheld"` // requests in other threads that the agent's policy refuses
+	MaxReplyBytes    int          `json:"max_reply_bytes"`
+	MaxFileBytes     int64        `json:"max_file_bytes"`
 }
 
 // RunMessage is a message of a RunInput.
@@ -58,6 +66,7 @@ type RunMessage struct {
 	Body        string    `json:"body"`
 	At          time.Time `json:"at"`
 	Attachments []RunFile `json:"attachments"`
+	Untrusted   bool      `json:"untrusted"` // from the server, or from a sender who may not address the agent
 }
 
 // RunFile is an attachment of a RunMessage.
@@ -83,4 +92,5 @@ const (
 type RunReport struct {
 	ID     uuid.UUID  `json:"run_id"`
 	Reason RunFailure `json:"reason"`
+	Detail string     `json:"detail,omitempty"` // for the agent's owner
 }

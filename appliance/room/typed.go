@@ -25,7 +25,7 @@ type TypedCommand struct{ Name, Arguments, Help string }
 
 // TypedCommands are those that !help names.
 var TypedCommands = []TypedCommand{
-	{CommandReset, "@agent", "Start its session anew"},
+	{CommandReset, "@agent", "Start a new conversation"},
 	{CommandCompact, "@agent", "Have it shorten its context"},
 	{CommandInterrupt, "@agent", "Stop what it is doing"},
 	{CommandReset + allAgents, "", "Reset every agent here"},

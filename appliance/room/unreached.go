@@ -19,8 +19,12 @@ const maxUnreached = 5
 
 var (
 	// An @ in code is usually a decorator, and after a word or a slash it is part of an address.
-	codeInMessage = regexp.MustCompile("(?s)```.*?(?:```|$)|`[^`\n]+`")
-	mentionWord   = regexp.MustCompile(`(?:^|[^\w.@/=-])@([\pL\pN_][\pL\pN._-]*)`)
+	codeInMessage = regexp.MustCompile(strings.Join([]string{
+		"(?s:````.*?(?:````|$))", "(?s:```.*?(?:```|$))", `(?ms:^ {0,3}~~~[^~\n]*\n.*?(?:^ {0,3}~~~|\z))`, // fenced
+		`\n\r?\n(?: {4}|\t)[ \t]*[^-*+\d\s].*(?:\n(?: {4}|\t).*)*`, // indented, unless it is a nested list
+		"``.+?``", "`[^`\n]+`",
+	}, "|"))
+	mentionWord = regexp.MustCompile(`(?:^|[^\w.@/=-])@([\pL\pN_][\pL\pN._-]*)`)
 )
 
 // Unreached returns a warning for each mention that reaches nobody. It is advice for the sender and decides no delivery.
@@ -69,7 +73,30 @@ func (m Mentionable) spellings() []string {
 	return known
 }
 
-func proseOf(body string) string { return emphasis.Replace(codeInMessage.ReplaceAllString(body, " ")) }
+func proseOf(body string) string { return emphasis.Replace(WithoutCode(body)) }
+
+// WithoutCode replaces the code spans and blocks of a message with spaces.
+func WithoutCode(body string) string {
+	if !strings.ContainsAny(body, "`~\n") {
+		return body
+	}
+	return codeInMessage.ReplaceAllString(body, " ")
+}
+
+var salutation = regexp.MustCompile(`^\s*(?:@([\pL\pN_][\pL\pN._-]*)|([\pL\pN._ -]+)[,:]\s)`)
+
+// OpensToOther reports whether a text begins by turning to somebody other than the member: with any other @name, or with one
+// of the names and a comma or colon.
+func (m Mentionable) OpensToOther(body string, member *Member) bool {
+	match := salutation.FindStringSubmatch(body)
+	switch {
+	case match == nil:
+		return false
+	case match[1] != "":
+		return likelyName(match[1], []string{member.Agent.Name, member.Alias}) == ""
+	}
+	return slices.ContainsFunc(m.spellings(), func(name string) bool { return strings.EqualFold(name, match[2]) })
+}
 
 // likelyName finds the name that the word is without its closing punctuation, or else with one typo corrected.
 func likelyName(word string, names []string) (likely string) {

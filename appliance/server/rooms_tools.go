@@ -14,5 +14,5 @@ func grantedTools(s *services) (tools []roommcp.GrantedTool) {
 			Effect: operation.Reads, Offered: t.Offered,
 			Run: func(ctx context.Context, c roommcp.GrantedCall) (any, error) { return t.Call(ctx, c.Who, c.Args) }})
 	}
-	return append(tools, proposeTool(s))
+	return append(tools, proposeTool(s), listProposalsTool(s), searchMessagesTool(s))
 }

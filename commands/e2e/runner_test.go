@@ -23,11 +23,13 @@ func TestJourneyOfAMention(t *testing.T) {
 		*big) head -c 1100000 /dev/zero > "$ROOM_OUTPUT_DIR/big"; echo text;;
 		*fail) echo some detail >&2; exit 3;;
 		*silent) ;;
-		*flood) yes;;
+		*flood) yes "$PATH";;
+		*long) seq 60000;;
+		*redraw) printf 'sum 12\033[2D\033[Kis 1250';;
 		*) printf '%s\n' "$in"; env;;
 		esac`, "--env", "SHARED")
 	got := r.reply(early, 1, "Be brief.", "> @bot $(echo expanded)", "ROOM_NAME=plaza", "ROOM_THREAD_ID="+early, "ROOM_SENDER=Operator",
-		"ROOM_MCP_URL="+r.server.baseURL()+"/mcp", "ROOM_TOKEN=[redacted]", "SHARED=passed")
+		"ROOM_MCP_URL="+r.server.baseURL()+"/mcp", "ROOM_TOKEN=[redacted]", "SHARED=passed", "ROOM_CONVERSATION_ID=")
 	if strings.Contains(got.Body, "PRIVATE") || strings.Contains(got.Body, "SWITCH_") {
 		t.Errorf("the environment is not small: %s", got.Body)
 	}
@@ -38,12 +40,17 @@ func TestJourneyOfAMention(t *testing.T) {
 	r.reply(thread, 3, "1-a_b__c.txt\ncontent")
 
 	for ask, want := range map[string]string{"big": "text\n\n(1 file could not", "fail": "bot failed.", "silent": "without output",
-		"flood": "too long"} {
+		"flood": "too long", "long": "The full output is attached", "redraw": "sum is 1250"} {
 		r.reply(r.say("@bot "+ask, ""), 1, want)
 	}
 	if log := r.file("log"); !strings.Contains(log, "some detail") || !strings.Contains(log, "exit status 3") {
 		t.Error("the log lacks the failure")
 	}
+	if shown, err := r.server.cli("roomagents", "show", "bot"); err != nil || !strings.Contains(string(shown), "some detail") {
+		t.Errorf("the owner sees %s, %v", shown, err)
+	}
+	r.say("KeyError: 7", "")
+	r.reply(r.say("@bot what is that?", ""), 1, "# Earlier in the room", "> KeyError: 7")
 }
 
 func TestRunnerEndsItsCommands(t *testing.T) {

@@ -118,6 +118,13 @@ func showRoomAgent(o *cli.Options, a shape.RoomAgentDetail) error {
 			return err
 		}
 	}
+	for _, f := range a.Failures {
+		o.Out.Text("")
+		o.Out.Text("Last failed run in %s, %s: %s", cli.OneLine(f.RoomName), o.Out.When(&f.At), f.Reason)
+		for line := range strings.SplitSeq(f.Detail, "\n") {
+			o.Out.Text("  %s", cli.OneLine(line))
+		}
+	}
 	adviseDeaf(o, a.Name, a.Deaf)
 	warnOfPolicy(o, a.Name, a.PolicyWarnings...)
 	for _, r := range a.Rooms {

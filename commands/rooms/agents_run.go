@@ -43,12 +43,12 @@ func newRoomAgentsRunCommand(opts *cli.Options) *cobra.Command {
 		Use:   "run COMMAND [ARGS...]",
 		Short: "Run a program for each message that addresses an agent",
 		Long: `Make any program a room agent. For each message that addresses the agent, COMMAND starts with the room's instructions and
-the thread on stdin. Its standard output is posted as the reply, with the files that it leaves in $ROOM_OUTPUT_DIR.
+the conversation on stdin. Its standard output is posted as the reply, with the files that it leaves in $ROOM_OUTPUT_DIR.
 
 The agent's SWITCH_ variables come from --env-file or the environment. COMMAND gets a token for its run instead ($ROOM_TOKEN,
 for $ROOM_MCP_URL), and runs as you, in the current directory.`,
 		Example: `  signalbox roomagents run --env-file bot.env -- ./answer.sh
-  signalbox roomagents run --env-file bot.env --concurrency 1 -- ollama run llama3.2`,
+  signalbox roomagents run --env-file bot.env --concurrency 1 -- ollama run --nowordwrap llama3.2`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.Command = args
@@ -69,7 +69,7 @@ for $ROOM_MCP_URL), and runs as you, in the current directory.`,
 	f.StringVar(&r.envFile, "env-file", "", "file with the agent's variables, as written by roomagents register --out")
 	f.StringArrayVar(&r.pass, "env", nil, "name of a variable to pass on to the command (repeatable)")
 	f.StringVar(&r.input, "input", "text", "format of the command's stdin: text or json")
-	f.IntVar(&r.Concurrency, "concurrency", 4, "most commands running at once; a thread has one at a time")
+	f.IntVar(&r.Concurrency, "concurrency", 4, "most commands running at once; a thread or direct chat has one at a time")
 	f.IntVar(&r.MaxTurns, "max-turns", 10, "most runs that other agents can start in a room until a user posts there")
 	cli.DurationVar(f, &r.Timeout, "timeout", 10*time.Minute, "time limit of one run")
 	cli.DurationVar(f, &r.MaxAge, "max-age", 24*time.Hour, "a message that has waited longer gets a notice instead of a run")

@@ -93,6 +93,10 @@ func (a *API) agentDetail(c *call, g *room.Agent) (shape.RoomAgentDetail, error)
 		if !seen.sees(ref.ID) {
 			continue
 		}
+		if f, ok := a.Rooms.Timeline.LastFailure(g.ID, ref.No); ok && seen.manages(g) && !seen.by.PublicOnly {
+			out.Failures = append(out.Failures, shape.FailedRun{RoomID: ref.ID.String(), RoomName: ref.Name, MessageID: f.MessageID.String(),
+				At: shape.Time(f.At), Reason: string(f.Reason), Detail: f.Detail})
+		}
 		members, _, err := a.Rooms.Directory.Members(ctx, ref.ID)
 		if fault.Is(err, fault.NotFound) {
 			continue

@@ -98,7 +98,7 @@ const mcpHello = `{"jsonrpc":"2.0","id":1,"method":"initialize","params":{"proto
 	`"clientInfo":{"name":"curl","version":"1"}}}`
 
 func (d *roomAgentSetup) writeLines() error {
-	url, bearer := d.Reach.URL+"/mcp", "Bearer "+d.Key
+	url, bearer := d.Reach.URL+"/mcp?tools=conversation", "Bearer "+d.Key
 	type server struct {
 		Type    string            `json:"type"`
 		URL     string            `json:"url"`

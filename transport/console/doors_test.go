@@ -70,7 +70,7 @@ func TestDoorsOfferTheAddressThatTheBrowserUsed(t *testing.T) {
 		copied("https://nas.lan:7700/daemon/v2/join#name=nas,ca=" + s.Appliance().Authority().SHA256)
 	agent := admin.post("/room-agents/new", "name", "ada", "room", "plaza", "address", "https://nas.lan:7700")
 	for _, lines := range []string{worker.copied("rq worker"), worker.copied("-A mysite"), worker.copied("docker compose run"),
-		agent.copied("NODE_EXTRA_CA_CERTS"), agent.copied("https://nas.lan:7700/mcp --cacert")} {
+		agent.copied("NODE_EXTRA_CA_CERTS"), agent.copied("https://nas.lan:7700/mcp?tools=conversation' --cacert")} {
 		if !strings.Contains(lines, s.Appliance().Authority().PEM) {
 			t.Errorf("the authority is not in\n%s", lines)
 		}

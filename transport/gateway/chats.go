@@ -368,7 +368,7 @@ func (s *Server) mention(ctx context.Context, r room.Room, body, agentID string)
 }
 
 func mentioning(body, name string) string {
-	if room.Mentions(body, name) {
+	if room.Mentions(room.WithoutCode(body), name) {
 		return body
 	}
 	if _, _, command := room.ParseTyped(body); command {

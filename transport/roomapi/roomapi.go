@@ -46,6 +46,7 @@ type Timeline interface {
 
 // Media keeps files; *media.Media is one.
 type Media interface {
+	MaxFile() int64
 	Begin(ctx context.Context, by room.Actor, roomID uuid.UUID) (*media.Upload, error)
 	Open(ctx context.Context, by room.Actor, roomID uuid.UUID, key string) (*media.File, error)
 	// Member is the number of the room when the actor is in it.

@@ -26,6 +26,9 @@ func (s *Server) pollRuns(w http.ResponseWriter, r *http.Request, a room.Agent) 
 	if err != nil {
 		return err
 	}
+	if out.Run != nil {
+		out.Run.MaxFileBytes = s.svc.Media.MaxFile()
+	}
 	return answer(w, r, out)
 }
 

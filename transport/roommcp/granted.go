@@ -21,6 +21,7 @@ type GrantedTool struct {
 	Properties        map[string]any // JSON schemas of the arguments, without room_id
 	Required          []string
 	Effect            operation.Effect
+	NeedsNoGrant      bool                            // it reads only the room
 	Offered           func(who access.Principal) bool // whether it is listed, and may be called
 	Run               func(ctx context.Context, c GrantedCall) (any, error)
 }
@@ -37,7 +38,7 @@ type GrantedCall struct {
 func (c GrantedCall) Prove(context.Context) (access.Principal, error) { return c.Who, nil }
 
 func (t GrantedTool) offeredTo(who access.Principal) bool {
-	return (who.Kind != access.KindRoomAgent || len(who.Grants) > 0) && t.Offered(who)
+	return (t.NeedsNoGrant || who.Kind != access.KindRoomAgent || len(who.Grants) > 0) && t.Offered(who)
 }
 
 func (t GrantedTool) describe(withRoom bool) *mcp.Tool {
@@ -89,7 +90,11 @@ func (s *Server) hideUnoffered(ctx context.Context, req mcp.Request, list *mcp.L
 	who, err := s.principal(ctx, c, grant.AnyRoom)
 	list.CacheScope = "private"
 	list.Tools = slices.DeleteFunc(list.Tools, func(listed *mcp.Tool) bool {
-		return slices.ContainsFunc(tools, func(t GrantedTool) bool { return t.Name == listed.Name && !t.offeredTo(who) })
+		i := slices.IndexFunc(tools, func(t GrantedTool) bool { return t.Name == listed.Name })
+		if i >= 0 {
+			return !tools[i].offeredTo(who)
+		}
+		return c.fewTools && !slices.Contains(conversationTools, listed.Name)
 	})
 	return err
 }

@@ -37,6 +37,7 @@ type caller struct {
 	authorization secret.Text      // the header that proved the agent
 	kept          *connection.Info // of a call that Revive makes
 	sessionless   bool             // it speaks a version of the protocol that has no sessions
+	fewTools      bool             // it asked for conversationTools
 	budget        int              // bytes of text that a result may have
 	request       context.Context  // ends when the answer is written or the host hangs up, which the SDK does not pass on
 
@@ -76,6 +77,9 @@ func (s *Server) pass(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer done()
 	if c.budget, err = resultBudget(r); err != nil {
+		return err
+	}
+	if c.fewTools, err = wantsConversationTools(r); err != nil {
 		return err
 	}
 	if r.Method == http.MethodPost {

@@ -1,6 +1,7 @@
 package roomrunner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -28,6 +29,8 @@ type job struct {
 	in    *room.RunInput
 	token secret.Text
 	log   zerolog.Logger
+
+	diagnostics string // the end of a failed command's output
 }
 
 // failure is an error for which the room has its own notice.
@@ -62,14 +65,18 @@ func (j *job) execute(ctx context.Context) (out reply, err error) {
 	if stderr != "" {
 		j.log.Info().Str("stderr", j.clean(stderr)).Msg("command output")
 	}
-	if err != nil {
+	flooded := errors.Is(err, failure(room.RunTooLong))
+	stdout = j.clean(stdout)
+	if err != nil && (!flooded || stdout == "") {
+		j.diagnostics = j.clean(stderr) + "\n" + lastBytes(stdout)
 		if stdout != "" { // some programs print their errors there
-			j.log.Info().Str("stdout", lastBytes(j.clean(stdout))).Msg("command output")
+			j.log.Info().Str("stdout", lastBytes(stdout)).Msg("command output")
 		}
 		return out, err
 	}
 	out = j.collect(outDir)
-	if out.text = j.clean(stdout); out.body() == "" && len(out.files) == 0 {
+	out.text, out.flooded = stdout, flooded
+	if out.body() == "" && len(out.files) == 0 {
 		return out, failure(room.RunNoOutput)
 	}
 	return out, nil
@@ -82,6 +89,7 @@ func (j *job) variables() []string {
 		"ROOM_ID=" + in.RoomID.String(),
 		"ROOM_NAME=" + in.RoomName,
 		"ROOM_THREAD_ID=" + in.ThreadID.String(),
+		"ROOM_CONVERSATION_ID=" + cmp.Or(in.ConversationID, in.ThreadID).String(), // older servers send none
 		"ROOM_MESSAGE_ID=" + m.ID.String(),
 		"ROOM_SENDER=" + m.Sender,
 		"ROOM_SENDER_ID=" + m.SenderID,
@@ -92,14 +100,25 @@ func (j *job) variables() []string {
 	}
 }
 
-// escapeSequence matches what programs write for a terminal: colours and cursor moves (CSI), titles and links (OSC), and the short forms.
-var escapeSequence = regexp.MustCompile(`\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\a\x1b\n]*(?:\a|\x1b\\)|[ -/]*[0-~])?`)
-
-// clean makes output plain text without credentials. They are redacted last, since removing something may join their parts.
+// clean makes output plain text without credentials. They are redacted twice, since rendering may split them or join their parts.
 func (j *job) clean(output string) string {
-	output = escapeSequence.ReplaceAllString(strings.ReplaceAll(output, "\x00", ""), "")
-	output = strings.NewReplacer(j.token.Reveal(), "[redacted]", j.Client.Token.Reveal(), "[redacted]").Replace(output)
-	return strings.TrimLeft(strings.TrimRight(strings.ToValidUTF8(output, "\uFFFD"), " \t\r\n"), "\r\n")
+	credentials := strings.NewReplacer(j.token.Reveal(), "[redacted]", j.Client.Token.Reveal(), "[redacted]")
+	output = credentials.Replace(render(credentials.Replace(output)))
+	return strings.TrimLeft(strings.TrimRight(output, " \t\n"), "\n")
+}
+
+var secretVariable = regexp.MustCompile(`(?is)^[^=]*(?:key|token|secret|pass)[^=]*=(.{6,})`)
+
+// detail tells the agent's owner why the run failed. Programs tend to quote the API key that was refused.
+func (j *job) detail(err error) string {
+	text := j.clean(err.Error() + "\n" + j.diagnostics)
+	for _, variable := range j.Env {
+		match := secretVariable.FindStringSubmatch(variable)
+		if match != nil {
+			text = strings.ReplaceAll(text, match[1], "[redacted]")
+		}
+	}
+	return text
 }
 
 // report gives the server the one outcome of the run.
@@ -127,7 +146,7 @@ func (j *job) report(serving context.Context, out reply, err error) {
 		reason = failure(room.RunInterrupted)
 	}
 	j.log.Warn().Err(err).Str("reason", string(reason)).Msg("run ended without a reply")
-	report := room.RunReport{ID: j.in.ID, Reason: room.RunFailure(reason)}
+	report := room.RunReport{ID: j.in.ID, Reason: room.RunFailure(reason), Detail: j.detail(err)}
 	if err := j.call(ctx, http.MethodPost, j.agentPath("/runs/fail"), report, nil, nil); err != nil && !hasEnded(err) {
 		j.log.Warn().Err(err).Msg("cannot report the run; the server will report it as interrupted")
 	}

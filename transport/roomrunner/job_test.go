@@ -1,6 +1,7 @@
 package roomrunner
 
 import (
+	"strings"
 	"testing"
 
 	"signalbox/appliance/kit/secret"
@@ -17,5 +18,27 @@ func TestOutputLosesEscapeSequences(t *testing.T) {
 		if got := j.clean(output); got != want {
 			t.Errorf("%q became %q, want %q", output, got, want)
 		}
+	}
+}
+
+func TestLongOutputIsAttachedWhole(t *testing.T) {
+	text := strings.Repeat("é", 1000)
+	out := reply{text: text}.withTextAttached(10, 333)
+	joined := ""
+	for _, f := range out.files {
+		joined += string(f.content)
+	}
+	if joined != text || out.body() != "ééééé\n\n(The full output is attached.)" {
+		t.Errorf("%d bytes attached to %q", len(joined), out.body())
+	}
+}
+
+func TestFailureDetailHasNoKeys(t *testing.T) {
+	j := job{runner: &runner{}, token: secret.NewText("run-token"), diagnostics: "hunter22 refused in /home/ann"}
+	j.Client.Token = secret.NewText("agent-key")
+	j.Env = []string{"HOME=/home/ann", "MODEL_API_KEY=hunter22"}
+	got := j.detail(failure("failed"))
+	if got != "failed\n[redacted] refused in /home/ann" {
+		t.Error(got)
 	}
 }

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	maxStdout = 250 << 10 // bytes; leaves room for a note within the default of room.message_size
-	maxLogged = 8 << 10   // bytes of output in the log
+	maxStdout = 8 << 20 // bytes; stops a program that prints for ever
+	maxLogged = 8 << 10 // bytes of output in the log
 	killAfter = 3 * time.Second
 )
 

@@ -2,6 +2,7 @@ package roomrunner
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/media"
 )
@@ -24,10 +26,17 @@ import (
 // maxAttached bounds the bytes of a reply's files, which wait in memory until the server has them.
 const maxAttached = 64 << 20
 
+const (
+	maxMessage   = 256 << 10 // the most that the caption of an upload may have
+	noteBytes    = 320       // kept free for notes
+	previewBytes = 4000      // of output that is attached
+)
+
 type reply struct {
 	text    string
 	files   []outputFile
-	refused int // files that are not attached
+	refused int  // files that are not attached
+	flooded bool // the program was stopped at maxStdout
 }
 
 type outputFile struct {
@@ -36,11 +45,55 @@ type outputFile struct {
 }
 
 func (r reply) body() string {
-	if r.refused == 0 {
-		return r.text
+	text := r.text
+	if r.flooded {
+		text += "\n\n(The program was stopped after " + human.Size(maxStdout) + ": its output is too long.)"
 	}
-	return strings.TrimLeft(r.text+"\n\n("+human.Count(r.refused, "file")+" could not be attached; see the runner's log.)", "\n")
+	if r.refused > 0 {
+		text += "\n\n(" + human.Count(r.refused, "file") + " could not be attached; see the runner's log.)"
+	}
+	return strings.TrimLeft(text, "\n")
 }
+
+// cutText keeps the start of a text, and closes a code block that would swallow the note.
+func cutText(text string, size int, note string) string {
+	text = truncate.Bytes(text, size)
+	if strings.Count(text, "```")%2 == 1 {
+		text += "\n```"
+	}
+	return text + "\n\n(" + note + ")"
+}
+
+// withTextAttached moves the text into files, which go before the program's own.
+func (r reply) withTextAttached(preview, maxFile int) reply {
+	var parts []outputFile
+	rest := r.text
+	for rest != "" && len(parts) < media.DefaultMaxFiles {
+		name := "output.txt"
+		if len(r.text) > maxFile {
+			name = fmt.Sprintf("output-%02d.txt", len(parts)+1)
+		}
+		part := truncate.Bytes(rest, maxFile)
+		parts = append(parts, outputFile{name, []byte(part)})
+		rest = rest[len(part):]
+	}
+	note := "The full output is attached."
+	if rest != "" {
+		note = "The output is attached, except for its last " + human.Size(uint64(len(rest))) + "."
+	}
+	kept := min(len(r.files), media.DefaultMaxFiles-len(parts))
+	r.refused += len(r.files) - kept
+	r.files = append(parts, r.files[:kept]...)
+	r.text = cutText(r.text, preview, note)
+	return r
+}
+
+// maxText and maxFile are the server's limits. Older servers do not send them.
+func (j *job) maxText() int {
+	return max(0, min(cmp.Or(j.in.MaxReplyBytes, maxMessage), maxMessage)-noteBytes)
+}
+
+func (j *job) maxFile() int { return int(min(cmp.Or(j.in.MaxFileBytes, maxAttached), maxAttached)) }
 
 // collect reads the files that the command has left. It follows no link: a sandboxed command could otherwise have the runner
 // post a file that the command itself cannot read.
@@ -67,6 +120,8 @@ func (j *job) collect(path string) (out reply) {
 			refuse(name, fmt.Errorf("a reply has at most %d files", media.DefaultMaxFiles))
 		} else if content, err := readRegular(dir, name, left); err != nil {
 			refuse(name, err)
+		} else if len(content) > j.maxFile() { // the server would refuse the others with it
+			refuse(name, fmt.Errorf("must be at most %d bytes (room.media_size)", j.maxFile()))
 		} else {
 			out.files, left = append(out.files, outputFile{name, content}), left-int64(len(content))
 		}
@@ -104,8 +159,13 @@ func readRegular(dir *os.File, name string, limit int64) ([]byte, error) {
 
 // post sends the reply, and its text alone if the server does not take the files.
 func (j *job) post(ctx context.Context, out reply) error {
-	if len(out.files) > 0 {
-		err := j.upload(ctx, out)
+	full := out
+	if len(out.text) > j.maxText() {
+		full = out.withTextAttached(min(previewBytes, j.maxText()), j.maxFile())
+		out.text = cutText(out.text, j.maxText(), "The rest of the output could not be attached.")
+	}
+	if len(full.files) > 0 {
+		err := j.upload(ctx, full)
 		if err == nil || hasEnded(err) {
 			return err
 		}

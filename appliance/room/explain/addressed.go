@@ -61,6 +61,8 @@ func (e *explanation) addressed() Addressed {
 		switch rule {
 		case RuleChannel:
 			return Addressed{true, rule, fmt.Sprintf("It was addressed: its notification channel mentions %s.", name)}
+		case RuleNotice:
+			return Addressed{true, rule, fmt.Sprintf("It was addressed: it reports an edit that mentions %s.", name)}
 		case RuleDirect:
 			return Addressed{true, rule, "It was addressed: the room is direct, so every line is for the agent."}
 		case RuleName:
@@ -94,6 +96,11 @@ func (e *explanation) addressed() Addressed {
 	case !admitted:
 		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed, although it is meant for %s: its policy does not allow %s. "+
 			"`signalbox roomagents policy %s` shows the policy.", name, e.Item.SenderName, name)}
+	case e.Member != nil && !room.Addressed(e.Room.Channel, room.ReadMentions(room.WithoutCode(e.Item.Body)), e.Member, e.Role):
+		return Addressed{false, RuleNone, "It was not addressed: a mention inside code starts no run."}
+	case !e.Item.EditedAt.IsZero():
+		return Addressed{false, RuleEarlier, "It was not addressed when it was posted. If an edit has reached the agent, " +
+			"a notice in its thread says so."}
 	}
 	return Addressed{false, RuleEarlier, fmt.Sprintf("It was not addressed. Today it would be: a name, a role or the policy of %s has changed since.", name)}
 }

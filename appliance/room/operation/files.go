@@ -132,6 +132,9 @@ func (r *request) sendFile() (_ any, err error) {
 		return nil, err
 	}
 	d := r.draft()
+	if d.ThreadID == "" && r.Agent.Run != nil {
+		d.ThreadID = r.Agent.Run.ThreadID.String()
+	}
 	d.TxnID = "" // each upload gets a new media key, so a repeat would never match
 	if d.Attachments, err = up.Save(r.ctx); err != nil {
 		return nil, err

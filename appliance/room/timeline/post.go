@@ -82,7 +82,7 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 			return err
 		}
 		out.cast = s.cast
-		if s.follower, err = follower(tx, &s, d.Body, held); err != nil {
+		if err := s.readAddressees(tx, d.Body, held); err != nil {
 			return err
 		}
 		if s.first != nil {
@@ -91,7 +91,8 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 			addressed, out.refused = withinTurnLimit(out.Item, a)
 			return nil
 		}
-		if err := answerRun(tx, &s, d); err != nil {
+		d := d // the transaction may be repeated
+		if err := answerRun(tx, &s, &d); err != nil {
 			return err
 		}
 		var a room.Addressing
@@ -151,7 +152,8 @@ type scene struct {
 	digest []byte     // of the draft, when it has a request id
 	first  *answered  // the request is known
 
-	follower int64 // the agent that the draft addresses as a follow-up; 0: none
+	follower int64   // the agent that the draft addresses as a follow-up; 0: none
+	quoted   []int64 // see meantBy
 }
 
 type thread struct {

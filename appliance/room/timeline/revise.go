@@ -27,7 +27,7 @@ func (t *Timeline) ItemFor(tx store.Reader, by room.Actor, id uuid.UUID) (room.I
 	return it, cast.Room.Ref(), err
 }
 
-// Edit replaces the text of a message. Whom it addresses stays as decided when it was posted. The caller checks permissions.
+// Edit replaces the text of a message, and addresses the agents that it newly mentions. The caller checks permissions.
 func (t *Timeline) Edit(tx *store.Tx, it room.Item, body string) (room.Item, error) {
 	d := Draft{Body: body}
 	if it.Attachments != nil {
@@ -38,8 +38,16 @@ func (t *Timeline) Edit(tx *store.Tx, it room.Item, body string) (room.Item, err
 	if err := t.check(d); err != nil {
 		return it, err
 	}
+	oldBody := it.Body
 	it.Body, it.EditedAt = body, tx.Now()
-	return t.revise(tx, it)
+	it, err := t.revise(tx, it)
+	if err != nil {
+		return it, err
+	}
+	if err := markRunsEdited(tx, it.No); err != nil {
+		return it, err
+	}
+	return it, t.addressEdit(tx, it, oldBody)
 }
 
 // Delete leaves a tombstone, so that positions, threads and agents' sequence numbers stay whole. The caller checks permissions.
@@ -73,6 +81,9 @@ func (t *Timeline) revise(tx *store.Tx, it room.Item) (room.Item, error) {
 		return it, err
 	}
 	it.Erasing = true
+	if it.SenderKind != room.KindPlatform || it.Deleted() {
+		tx.AfterCommit(func() { t.failures.forget(it) })
+	}
 	tx.Hint(func() { t.hub.Wake(RoomKey{it.RoomNo}) })
 	return it, t.feed.Revised(tx, it)
 }
@@ -109,7 +120,7 @@ func (t *Timeline) cancelRuns(tx *store.Tx, it room.Item) error {
 	return err
 }
 
-// RunnersGiven lists the agents whose runners were started for the item, or for a later message of its thread.
+// RunnersGiven lists the agents whose runners were started for the item, or with it as context.
 func (t *Timeline) RunnersGiven(ctx context.Context, it room.Item) (agents []int64, err error) {
 	err = t.store.View(ctx, func(tx store.Reader) error {
 		agents, err = selectRunnersGiven(tx, it)

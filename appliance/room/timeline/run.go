@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -13,7 +12,7 @@ import (
 	"signalbox/store"
 )
 
-// Run is one execution of a runner's command, for one message. It is queued in the transaction of that message and ends in the
+// Run is one execution of a runner's command, for one or more messages. It is queued with a message and ends in the
 // transaction of its reply or notice, so no crash loses or doubles an outcome.
 type Run struct {
 	ID, AgentID, MessageID, ThreadID uuid.UUID
@@ -25,18 +24,19 @@ type Run struct {
 	askedAt                           time.Time
 	askedBy                           room.ActorKind
 	running, restored, archived       bool
+	direct, edited                    bool
 }
 
 var errRunEnded = room.Refuse(room.CodeRunEnded, "this run has already ended")
 
 // failureNotices follow the agent's name.
 var failureNotices = map[room.RunFailure]string{
-	room.RunFailed:      "failed. The details are in its runner's log.",
-	room.RunTimedOut:    "timed out. The details are in its runner's log.",
+	room.RunFailed:      "failed. Its owner can see why on the agent's page or in the runner's log.",
+	room.RunTimedOut:    "timed out. Its owner can see why on the agent's page or in the runner's log.",
 	room.RunInterrupted: "was interrupted and may have done part of the work. Mention it again to retry.",
 	room.RunNoOutput:    "finished without output.",
 	room.RunTooLong:     "was stopped because its output is too long for a message.",
-	room.RunRefused:     "finished, but the server refused its reply. The details are in its runner's log.",
+	room.RunRefused:     "finished, but the server refused its reply. Its owner can see why on the agent's page or in the runner's log.",
 }
 
 // queueRuns queues a run for each agent with a runner that a new message addresses.
@@ -53,53 +53,10 @@ func queueRuns(tx *store.Tx, cast *room.Cast, it room.Item, a feed.Audience) err
 	return insertRuns(tx, it, agents)
 }
 
-// follower is the agent that a user's reply addresses without a mention: the last whose runner answered in the thread, or is
-// at work there. 0 if there is none, or the reply mentions somebody in the room or misspells another's name. Replies of
-// agents never count, or two runners would answer each other.
-func follower(tx store.Reader, s *scene, body string, held map[int64]string) (int64, error) {
-	threadNo := s.root.no
-	if s.first != nil {
-		threadNo = s.first.item.ThreadNo
-	}
-	if threadNo == 0 || s.actor.Kind != room.KindPerson {
-		return 0, nil
-	}
-	no, err := selectThreadAgent(tx, threadNo)
-	m := memberOf(s.cast, no)
-	if err != nil || m == nil {
-		return 0, err
-	}
-	mentions := room.ReadMentions(body)
-	means := func(m room.Member) bool { return room.Addressed(s.cast.Room.Channel, mentions, &m, held[m.Agent.No]) }
-	people, err := selectPeople(tx, s.cast.Room.No)
-	if err != nil || slices.ContainsFunc(people, mentions.Person) || slices.ContainsFunc(s.cast.Members, means) {
-		return 0, err
-	}
-	others := room.Mentionable{Users: people, VacantRoles: s.cast.Roles}
-	for _, other := range s.cast.Members {
-		if other.Agent.No != no {
-			others.Agents = append(others.Agents, other.Agent.Name, other.Alias)
-		}
-	}
-	if others.LikelyMeant(body) {
-		return 0, nil
-	}
-	return no, nil
-}
+const editedMark = "*(The question was edited after work on this answer began.)*\n\n"
 
-// address is room.Address with follow-ups.
-func (s *scene) address(it room.Item, held map[int64]string) room.Addressing {
-	if s.follower == 0 {
-		return room.Address(s.cast, it, s.actor, held)
-	}
-	if a := &memberOf(s.cast, s.follower).Agent; !a.Policy.Admits(&s.cast.Room, s.actor, a) {
-		return room.Addressing{Refused: []int64{s.follower}}
-	}
-	return room.Addressing{Addressed: map[int64]bool{s.follower: true}}
-}
-
-// answerRun ends the run whose reply a draft is, if any.
-func answerRun(tx *store.Tx, s *scene, d Draft) error {
+// answerRun ends the run whose reply a draft is, if any. It marks the text itself, so that every client shows the mark.
+func answerRun(tx *store.Tx, s *scene, d *Draft) error {
 	if d.RunID == uuid.Nil {
 		return nil
 	}
@@ -112,6 +69,9 @@ func answerRun(tx *store.Tx, s *scene, d Draft) error {
 	}
 	if err := clearFailing(tx, r.agentNo); err != nil {
 		return err
+	}
+	if r.edited {
+		d.Body = editedMark + d.Body
 	}
 	return finishRun(tx, r, "answered")
 }
@@ -148,6 +108,7 @@ func (t *Timeline) FailRun(ctx context.Context, agentNo int64, report room.RunRe
 	if !known {
 		return fault.Field("reason", "must be failed, timed_out, interrupted, no_output, too_long or refused")
 	}
+	detail := maskDetail(report.Detail)
 	return t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error {
 		r, err := openRun(tx, agentNo, report.ID)
 		if err != nil {
@@ -159,6 +120,8 @@ func (t *Timeline) FailRun(ctx context.Context, agentNo int64, report room.RunRe
 			err = clearFailing(tx, agentNo)
 		default:
 			err = markFailing(tx, r)
+			failure := Failure{At: tx.Now(), MessageID: r.MessageID, Reason: report.Reason, Detail: detail}
+			tx.AfterCommit(func() { t.failures.put(r, failure) })
 		}
 		if err != nil {
 			return err

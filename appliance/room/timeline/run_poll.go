@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 
@@ -14,12 +13,8 @@ import (
 	"signalbox/store"
 )
 
-const (
-	// MaxRunning is how many runs one runner may have in progress.
-	MaxRunning = 64
-	// runReplies is how many replies of a thread a command gets, beside MaxReadBytes.
-	runReplies = 100
-)
+// MaxRunning is how many runs one runner may have in progress.
+const MaxRunning = 64
 
 // PollRuns serves a runner: it says which of its runs have ended, and starts at most one. An idle poll writes nothing.
 func (t *Timeline) PollRuns(ctx context.Context, a room.Actor, p room.RunPoll) (out room.RunPolled, err error) {
@@ -84,7 +79,7 @@ func (t *Timeline) polled(tx store.Reader, agentNo int64, p room.RunPoll) (out r
 	r, err := selectRunByToken(tx, p.TokenHash)
 	if out.TokenUsed, err = store.Found(err); out.TokenUsed && r.running && r.agentNo == agentNo {
 		t.leases.renew(r.ID)
-		out.Run, err = runInput(tx, r)
+		out.Run, err = t.runInput(tx, r)
 	}
 	return out, err
 }
@@ -104,7 +99,31 @@ func (t *Timeline) enrol(tx *store.Tx, a room.Actor) error {
 			return err
 		}
 	}
-	return insertRetainedRuns(tx, a.No)
+	if err := insertRetainedRuns(tx, a.No); err != nil {
+		return err
+	}
+	runs, err := selectQueuedOf(tx, a.No)
+	for i := 0; i < len(runs) && err == nil; i++ {
+		err = t.dropIfQuoted(tx, runs[i])
+	}
+	return err
+}
+
+// dropIfQuoted ends a run for a mention inside code, which counted while the agent had no runner.
+func (t *Timeline) dropIfQuoted(tx *store.Tx, r Run) error {
+	cast, err := t.Cast(tx, r.roomNo)
+	if err != nil {
+		return err
+	}
+	it, err := selectItem(tx, r.MessageID)
+	if err != nil {
+		return err
+	}
+	_, quoted, err := meantBy(tx, cast, it.Body, nil)
+	if err != nil || !slices.Contains(quoted, r.agentNo) {
+		return err
+	}
+	return finishRun(tx, r, "ended")
 }
 
 func (t *Timeline) interruptRuns(tx *store.Tx, agentNo int64) error {
@@ -120,7 +139,7 @@ func (t *Timeline) interruptRuns(tx *store.Tx, agentNo int64) error {
 	return nil
 }
 
-// takeNextRun starts the oldest run whose thread is free, or ends it with the reason why it must not start.
+// takeNextRun starts the oldest run whose conversation is free, or ends it with the reason why it must not start.
 func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll) error {
 	if _, err := selectRunByToken(tx, p.TokenHash); !fault.Is(err, fault.NotFound) {
 		return err // nil: a repeat of this poll came first
@@ -145,39 +164,15 @@ func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll) erro
 	case turns >= p.MaxTurns:
 		return t.endRun(tx, r, "paused after "+human.Count(turns, "turn")+" with other agents. It answers them again once a user posts here.")
 	}
-	return startRun(tx, r, uuid.New(), p.TokenHash)
-}
-
-func runInput(tx store.Reader, r Run) (*room.RunInput, error) {
-	in := &room.RunInput{ID: r.ID, Agent: r.AgentName, ThreadID: r.ThreadID, Thread: []room.RunMessage{}}
-	if err := selectRunRoom(tx, r.roomNo, in); err != nil {
-		return nil, err
+	if r, err = mergeWaiting(tx, r); err != nil {
+		return err
 	}
-	items, more, err := selectRunReplies(tx, r)
-	if err != nil {
-		return nil, err
+	if err := startRun(tx, r, uuid.New(), p.TokenHash); err != nil {
+		return err
 	}
-	for _, id := range slices.Compact([]uuid.UUID{r.MessageID, r.ThreadID}) {
-		it, err := selectItem(tx, id)
-		if err != nil {
-			return nil, err
-		}
-		items = append(items, it)
+	c, err := t.readContext(tx, r)
+	if err != nil || len(c.others) == 0 {
+		return err
 	}
-	in.Truncated = more
-	for _, it := range slices.Backward(items) {
-		m := room.RunMessage{ID: it.ID, Sender: it.SenderName, SenderID: it.SenderID, SenderKind: it.SenderKind, Body: it.Body, At: it.At,
-			Attachments: []room.RunFile{}}
-		if it.Attachments != nil {
-			if err := json.Unmarshal(it.Attachments, &m.Attachments); err != nil {
-				return nil, fault.Wrap(fault.Internal, err, "read the attachments of message %s", it.ID)
-			}
-		}
-		if it.No == r.itemNo {
-			in.Message = m
-		} else {
-			in.Thread = append(in.Thread, m)
-		}
-	}
-	return in, nil
+	return storeContextRange(tx, r, c.others[len(c.others)-1].No, c.others[0].No)
 }

@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	runColumns = `SELECT u.id, a.id, i.id, t.id, a.name, u.started_at, u.item_no, u.room_agent_no, u.room_no, u.thread_no, i.created_at,
-		i.sender_kind, u.state = 'running', u.floor <> a.floor, r.archived_at IS NOT NULL FROM room_runs u`
+	runColumns = `SELECT u.id, a.id, i.id, t.id, a.name, u.started_at, u.item_no, u.room_agent_no, u.room_no, u.thread_no,
+		coalesce(i.edited_at, i.created_at), i.sender_kind, u.state = 'running', u.floor <> a.floor, r.archived_at IS NOT NULL,
+		r.channel_type = 'direct', u.is_edited FROM room_runs u`
 	runJoins = ` CROSS JOIN room_agents a ON a.room_agent_no = u.room_agent_no CROSS JOIN rooms r ON r.room_no = u.room_no
 		CROSS JOIN room_items i ON i.item_no = u.item_no CROSS JOIN room_items t ON t.item_no = u.thread_no `
 	runningRuns = runColumns + ` INDEXED BY room_runs_running` + runJoins + `WHERE u.state = 'running'`
@@ -18,7 +19,7 @@ const (
 func scanRun(row *store.Row) (r Run, err error) {
 	var id uuid.NullUUID
 	err = row.Scan(&id, &r.AgentID, &r.MessageID, &r.ThreadID, &r.AgentName, &r.StartedAt, &r.itemNo, &r.agentNo, &r.roomNo, &r.threadNo,
-		&r.askedAt, &r.askedBy, &r.running, &r.restored, &r.archived)
+		&r.askedAt, &r.askedBy, &r.running, &r.restored, &r.archived, &r.direct, &r.edited)
 	r.ID = id.UUID
 	return r, err
 }
@@ -47,10 +48,10 @@ func selectStoppableRuns(tx store.Reader, roomNo, agentNo, threadNo int64) ([]Ru
 		AND u.state IN ('queued', 'running') ORDER BY u.thread_no, u.item_no`, roomNo, agentNo, threadNo)
 }
 
-// hasEndedRunSince reports whether the run, or a later one of its agent in its thread, ended without an answer.
+// hasEndedRunSince reports whether the run, or a later one of its agent in its conversation, ended without an answer.
 func hasEndedRunSince(tx store.Reader, r Run) (ended bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_runs WHERE thread_no = ? AND item_no >= ? AND room_agent_no = ? AND state = 'ended')`,
-		r.threadNo, r.itemNo, r.agentNo).Scan(&ended)
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_runs WHERE room_no = ? AND ? IN (0, thread_no) AND item_no >= ?
+		AND room_agent_no = ? AND state = 'ended' AND merged_into IS NULL)`, r.roomNo, r.conversationNo(), r.itemNo, r.agentNo).Scan(&ended)
 	return ended, err
 }
 
@@ -60,16 +61,17 @@ func selectBusyAgents(tx store.Reader, threadNo int64) ([]int64, error) {
 		threadNo)
 }
 
-// selectNextRun finds the agent's oldest queued run in a thread where it has none in progress.
+// selectNextRun finds the agent's oldest queued run in a conversation where it has none in progress.
 func selectNextRun(tx store.Reader, agentNo int64) (Run, error) {
 	return scanRun(tx.QueryRow(runColumns+` INDEXED BY room_runs_queued`+runJoins+`WHERE u.state = 'queued' AND u.room_agent_no = ?1
-		AND NOT EXISTS (SELECT 1 FROM room_runs WHERE state = 'running' AND room_agent_no = ?1 AND thread_no = u.thread_no)
+		AND NOT EXISTS (SELECT 1 FROM room_runs INDEXED BY room_runs_running WHERE state = 'running' AND room_agent_no = ?1
+			AND (thread_no = u.thread_no OR room_no = u.room_no AND r.channel_type = 'direct'))
 		ORDER BY u.item_no LIMIT 1`, agentNo))
 }
 
 // selectThreadAgent finds the agent of the thread's latest run that has answered or still may; 0 for none.
 func selectThreadAgent(tx store.Reader, threadNo int64) (no int64, err error) {
-	err = tx.QueryRow(`SELECT room_agent_no FROM room_runs WHERE thread_no = ? AND state IN ('running', 'answered')
+	err = tx.QueryRow(`SELECT room_agent_no FROM room_runs WHERE thread_no = ? AND state <> 'ended'
 		ORDER BY item_no DESC LIMIT 1`, threadNo).Scan(&no)
 	return no, store.NoRowIsZero(err)
 }
@@ -85,12 +87,6 @@ func countTurns(tx store.Reader, r Run) (n int, err error) {
 
 func selectRunRoom(tx store.Reader, roomNo int64, in *room.RunInput) error {
 	return tx.QueryRow(`SELECT id, name, instructions FROM rooms WHERE room_no = ?`, roomNo).Scan(&in.RoomID, &in.RoomName, &in.Instructions)
-}
-
-// selectRunReplies returns the replies before the run's message, and what its agent has said while the run waited; newest first.
-func selectRunReplies(tx store.Reader, r Run) ([]room.Item, bool, error) {
-	return queryPage(tx, runReplies, `WHERE i.thread_root_no = ? AND i.kind = 'message'
-		AND (i.item_no < ? OR i.sender_kind = 'agent' AND i.sender_no = ?) ORDER BY i.item_no DESC`, r.threadNo, r.itemNo, r.agentNo)
 }
 
 func hasRunner(tx store.Reader, agentNo int64) (has bool, err error) {

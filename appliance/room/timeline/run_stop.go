@@ -18,7 +18,7 @@ func mayStop(cast *room.Cast, by room.Actor, agentNo int64) bool {
 	return m != nil && (by.Admin || m.Agent.OwnerNo == by.No || m.Agent.Policy.Admits(&cast.Room, by, &m.Agent))
 }
 
-// StopRun ends a run, and drops those queued behind it in its thread, for a user who may read the room. The notice's event makes
+// StopRun ends a run, and drops those queued behind it in its conversation, for a user who may read the room. The notice's event makes
 // the runner poll and kill the command. A run may answer just before the button is pressed, so Stop then reaches its successors,
 // but a repeated request does not reach what was asked since.
 func (t *Timeline) StopRun(ctx context.Context, by room.Actor, roomNo int64, id uuid.UUID) error {
@@ -43,7 +43,7 @@ func (t *Timeline) StopRun(ctx context.Context, by room.Actor, roomNo int64, id 
 		if !mayStop(cast, by, r.agentNo) {
 			return fault.New(fault.Forbidden, "only users who may address %s, its owner and admins can stop it", r.AgentName)
 		}
-		stopped, err := stopRuns(tx, roomNo, r.agentNo, r.threadNo)
+		stopped, err := stopRuns(tx, roomNo, r.agentNo, r.conversationNo())
 		if err != nil || r.archived {
 			return err
 		}
@@ -61,11 +61,11 @@ func stopRuns(tx *store.Tx, roomNo, agentNo, threadNo int64) ([]Run, error) {
 	return runs, err
 }
 
-// announceStops posts one notice for each agent and thread, whose runs must be adjacent.
+// announceStops posts one notice for each agent and conversation, whose runs must be adjacent.
 func (t *Timeline) announceStops(tx *store.Tx, by room.Actor, runs []Run) error {
 	for len(runs) > 0 {
 		first := runs[0]
-		n := slices.IndexFunc(runs, func(r Run) bool { return r.agentNo != first.agentNo || r.threadNo != first.threadNo })
+		n := slices.IndexFunc(runs, func(r Run) bool { return r.agentNo != first.agentNo || r.conversationNo() != first.conversationNo() })
 		if n < 0 {
 			n = len(runs)
 		}
@@ -102,13 +102,13 @@ func (o *outcome) interruptRunner(tx *store.Tx, s *scene, agentNo int64) (runner
 	if err != nil || !runner {
 		return false, false, err
 	}
-	runs, err := stopRuns(tx, s.cast.Room.No, agentNo, s.root.no)
+	runs, err := stopRuns(tx, s.cast.Room.No, agentNo, s.conversationNo())
 	if err != nil || len(runs) == 0 {
 		return true, false, err
 	}
 	// The platform replies, because an agent gets no event of its own message and its runner would not wake up.
 	o.replies = append(o.replies, reply{body: stopNotice(s.actor, runs), short: "were stopped"})
-	if s.root.no == 0 {
+	if s.root.no == 0 && s.cast.Room.Channel != room.ChannelDirect {
 		o.stoppedElsewhere = append(o.stoppedElsewhere, runs...)
 	}
 	return true, true, nil

@@ -75,7 +75,7 @@ func TestInterruptOutsideAThreadStopsTheRoom(t *testing.T) {
 	}{
 		{r.ben, "!interrupt @bot", "Ben may not direct bot", false},
 		{r.ann, "!interrupt", "Say whom", false},
-		{r.ann, "!reset @bot", "bot does not support", false},
+		{r.ann, "!compact @bot", "bot does not support", false},
 		{r.ann, "!interrupt @bot", "bot was stopped by Ann. 2 queued messages were dropped.", true},
 		{r.ann, "!interrupt @bot", "bot has nothing running or queued here.", true},
 	} {
@@ -95,7 +95,8 @@ func TestStopThatCrossesTheAnswerReachesTheNextRun(t *testing.T) {
 	r.follow(first, r.ann, "and restart the workers")
 	r.follow(first, r.ann, "no wait, stop")
 	r.post(r.replyOf(first))
-	second := r.next("and restart the workers")
+	second := r.next("and restart the workers\nno wait, stop")
+	r.follow(first, r.ann, "please")
 	stop := func() {
 		if err := r.log.StopRun(ctx, r.ann, r.in.No, first.ID); err != nil {
 			t.Fatal(err)

@@ -18,6 +18,10 @@ type searchScope struct {
 
 // scopeOf follows the positions of one room, or for room 0 the item numbers of all that the user may read.
 func scopeOf(by room.Actor, roomNo int64) searchScope {
+	if by.Kind == room.KindAgent { // one room at a time, and none of its owner's
+		return searchScope{key: "position", args: []any{roomNo, by.No},
+			where: `kind = 'message' AND room_no = (SELECT m.room_no FROM room_members m WHERE m.room_no = ? AND m.room_agent_no = ?)`}
+	}
 	args := []any{by.PublicOnly, by.Admin, by.No}
 	if roomNo == 0 { // the plus keeps SQLite on the item numbers
 		return searchScope{key: "item_no", where: `+room_no IN (` + sqlReadableRooms + `)`, args: args}

@@ -62,6 +62,7 @@ type Timeline struct {
 	maxBody   int
 	casts     casts
 	leases    runLeases
+	failures  runFailures
 	appended  func(room.ItemKind, room.ActorKind)
 
 	appending   func(*store.Tx, *room.Room, room.Item) error

@@ -128,14 +128,14 @@ func (t *Timeline) planAgentCommand(s *scene, command string, everyAgent bool, a
 	}
 	return func(tx *store.Tx, s *scene) (o outcome, err error) {
 		o.told = map[int64]room.Command{}
-		var busy []int64 // a bare !interrupt means the agents at work in its thread
-		if command == room.CommandInterrupt && target.Nobody() {
-			busy, err = selectBusyAgents(tx, s.root.no)
+		var implied []int64
+		if target.Nobody() {
+			implied, err = s.impliedRunners(tx, command)
 		}
 		for i := 0; i < len(s.cast.Members) && err == nil; i++ {
 			m := &s.cast.Members[i]
 			no := m.Agent.No
-			if meant(m) || slices.Contains(busy, no) {
+			if meant(m) || slices.Contains(implied, no) {
 				err = o.direct(tx, s, m, room.Command{Name: command, Args: commandArgs(command, args, held[no])}, ready[no])
 			}
 		}
@@ -149,11 +149,15 @@ func (t *Timeline) planAgentCommand(s *scene, command string, everyAgent bool, a
 // direct adds what a command does for one agent. ready says that a live session of the agent obeys it.
 func (o *outcome) direct(tx *store.Tx, s *scene, m *room.Member, c room.Command, ready bool) (err error) {
 	a := &m.Agent
-	var runner, stopped bool
-	if c.Name == room.CommandInterrupt {
-		if runner, stopped, err = o.interruptRunner(tx, s, a.No); err != nil {
-			return err
-		}
+	var runner, done bool
+	switch c.Name {
+	case room.CommandInterrupt:
+		runner, done, err = o.interruptRunner(tx, s, a.No)
+	case room.CommandReset:
+		done, err = o.resetRunner(tx, s, m)
+	}
+	if err != nil {
+		return err
 	}
 	admitted := a.Policy.Admits(&s.cast.Room, s.actor, a)
 	capability := a.Profile.Commands.Of(c.Name)
@@ -162,7 +166,7 @@ func (o *outcome) direct(tx *store.Tx, s *scene, m *room.Member, c room.Command,
 	case admitted && (capability == room.CapabilityAlways || capability == room.CapabilitySessionDependent && ready):
 		o.told[a.No] = c
 		r = reply{m, fmt.Sprintf("%s: %s requested by %s.", a.Name, c.Name, s.actor.Name), "got the request to " + c.Name}
-	case stopped:
+	case done:
 		return nil
 	case runner:
 		r = reply{m, a.Name + " has nothing running or queued here.", "have nothing running or queued here"}

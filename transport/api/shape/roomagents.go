@@ -74,6 +74,18 @@ type RoomAgentDetail struct {
 	RoomAgent
 	Rooms []AgentRoom `json:"rooms"`
 	Notes []string    `json:"notes,omitempty" doc:"Why its recent requests were rejected"`
+
+	Failures []FailedRun `json:"failures,omitempty" doc:"Its last failed run in each room since the server started; for its owner and admins"`
+}
+
+// FailedRun is why a runner's program gave no reply.
+type FailedRun struct {
+	RoomID    string `json:"room_id"`
+	RoomName  string `json:"room_name"`
+	MessageID string `json:"message_id"`
+	At        Time   `json:"at"`
+	Reason    string `json:"reason"`
+	Detail    string `json:"detail" doc:"The exit status and the end of the output, with secrets masked; older runners send none"`
 }
 
 // AgentRoom is a room of an agent, and what the agent hears there.

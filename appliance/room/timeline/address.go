@@ -1,0 +1,206 @@
+package timeline
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/feed"
+	"signalbox/store"
+)
+
+// meantBy lists the agents that a text means, before their policies are asked. Those that have a runner and are mentioned only
+// inside code are listed as quoted instead; for other clients the protocol counts such a mention (rooms D.8).
+func meantBy(tx store.Reader, cast *room.Cast, body string, held map[int64]string) (meant, quoted []int64, err error) {
+	anywhere := room.ReadMentions(body)
+	if anywhere.Nobody() && cast.Room.Channel != room.ChannelDirect {
+		return nil, nil, nil
+	}
+	inProse := room.ReadMentions(room.WithoutCode(body))
+	for i := range cast.Members {
+		m := &cast.Members[i]
+		no := m.Agent.No
+		if !room.Addressed(cast.Room.Channel, anywhere, m, held[no]) {
+			continue
+		}
+		isQuoted := false
+		if !room.Addressed(cast.Room.Channel, inProse, m, held[no]) {
+			if isQuoted, err = hasRunner(tx, no); err != nil {
+				return nil, nil, err
+			}
+		}
+		if isQuoted {
+			quoted = append(quoted, no)
+		} else {
+			meant = append(meant, no)
+		}
+	}
+	return meant, quoted, nil
+}
+
+// readAddressees finds what address needs from the database.
+func (s *scene) readAddressees(tx store.Reader, body string, held map[int64]string) error {
+	meant, quoted, err := meantBy(tx, s.cast, body, held)
+	s.quoted = quoted
+	if err != nil || len(meant) > 0 {
+		return err
+	}
+	s.follower, err = follower(tx, s, body)
+	return err
+}
+
+// follower is the agent that a user's reply addresses without a mention: the last whose runner answered in the thread, or still
+// may. 0 if there is none, or the reply is for somebody else. Replies of agents never count, or two runners would answer each other.
+func follower(tx store.Reader, s *scene, body string) (int64, error) {
+	threadNo := s.root.no
+	if s.first != nil {
+		threadNo = s.first.item.ThreadNo
+	}
+	if threadNo == 0 || s.actor.Kind != room.KindPerson {
+		return 0, nil
+	}
+	no, err := selectThreadAgent(tx, threadNo)
+	m := memberOf(s.cast, no)
+	if err != nil || m == nil {
+		return 0, err
+	}
+	other, err := s.isForOther(tx, body, m)
+	if err != nil || other {
+		return 0, err
+	}
+	return no, nil
+}
+
+func (s *scene) isForOther(tx store.Reader, body string, m *room.Member) (bool, error) {
+	names, err := selectPeople(tx, s.cast.Room.No)
+	if err != nil {
+		return false, err
+	}
+	others := room.Mentionable{Users: names, VacantRoles: s.cast.Roles}
+	for _, other := range s.cast.Members {
+		if other.Agent.No != m.Agent.No {
+			others.Agents = append(others.Agents, other.Agent.Name, other.Alias)
+		}
+	}
+	if others.LikelyMeant(body) || others.OpensToOther(body, m) {
+		return true, nil
+	}
+	mentions := room.ReadMentions(room.WithoutCode(body))
+	if !mentions.Nobody() && !s.actor.Guest { // a guest must not learn who exists outside the room
+		names, err = selectNamesExcept(tx, m.Agent.No)
+	}
+	return slices.ContainsFunc(names, mentions.Person), err
+}
+
+// address is room.Address with the rules of runners.
+func (s *scene) address(it room.Item, held map[int64]string) room.Addressing {
+	if s.follower == 0 {
+		a := room.Address(s.cast, it, s.actor, held)
+		for _, no := range s.quoted {
+			delete(a.Addressed, no)
+		}
+		a.Refused = slices.DeleteFunc(a.Refused, func(no int64) bool { return slices.Contains(s.quoted, no) })
+		return a
+	}
+	a := &memberOf(s.cast, s.follower).Agent
+	if !a.Policy.Admits(&s.cast.Room, s.actor, a) {
+		return room.Addressing{Refused: []int64{s.follower}}
+	}
+	return room.Addressing{Addressed: map[int64]bool{s.follower: true}}
+}
+
+// senderOf is the sender of an item, as far as policies look at it.
+func senderOf(cast *room.Cast, it room.Item) room.Actor {
+	id, _ := uuid.Parse(it.SenderID) // the platform has none
+	sender := room.Actor{Kind: it.SenderKind, No: it.SenderNo, ID: id, Name: it.SenderName}
+	m := memberOf(cast, it.SenderNo)
+	if it.SenderKind == room.KindPerson {
+		sender.OwnerNo = it.SenderNo
+	} else if m != nil {
+		sender.OwnerNo = m.Agent.OwnerNo
+	}
+	return sender
+}
+
+// addressEdit addresses the agents that a user's edited message means for the first time.
+func (t *Timeline) addressEdit(tx *store.Tx, it room.Item, oldBody string) error {
+	isMember, err := hasPerson(tx, it.RoomNo, it.SenderNo)
+	if err != nil {
+		return err
+	}
+	cast, err := t.Cast(tx, it.RoomNo)
+	if err != nil {
+		return err
+	}
+	held := t.presence.RoleHolders(it.RoomNo)
+	before, _, err := meantBy(tx, cast, oldBody, held)
+	if err != nil {
+		return err
+	}
+	if err := insertPastRecipients(tx, it, before); err != nil || !isMember || it.SenderKind != room.KindPerson {
+		return err
+	}
+	meant, _, err := meantBy(tx, cast, it.Body, held)
+	if err != nil {
+		return err
+	}
+	var added []*room.Member
+	for _, no := range meant {
+		isNew, err := insertRecipient(tx, it.No, no)
+		if err != nil {
+			return err
+		}
+		if isNew {
+			added = append(added, memberOf(cast, no))
+		}
+	}
+	if len(added) == 0 {
+		return nil
+	}
+	return t.deliverEdit(tx, cast, it, added)
+}
+
+// deliverEdit queues the message itself for runners. Other clients have had its event, so a notice addresses them. It does not
+// quote the text, which must stay erasable.
+func (t *Timeline) deliverEdit(tx *store.Tx, cast *room.Cast, it room.Item, to []*room.Member) error {
+	sender := senderOf(cast, it)
+	audience := feed.Audience{Flagged: map[int64]bool{}}
+	var admitted, refused []int64
+	names := ""
+	for _, m := range to {
+		a := &m.Agent
+		if !a.Policy.Admits(&cast.Room, sender, a) {
+			refused = append(refused, a.No)
+			continue
+		}
+		runner, err := hasRunner(tx, a.No)
+		if err != nil {
+			return err
+		}
+		if !runner {
+			audience.Flagged[a.No] = true
+		}
+		admitted = append(admitted, a.No)
+		names += " @" + a.Name
+	}
+	spot, err := spotOf(tx, it.RoomNo)
+	if err != nil {
+		return err
+	}
+	if _, err := t.answer(tx, &scene{cast: cast, spot: spot}, it, refusals(cast, refused, sender)); err != nil || len(admitted) == 0 {
+		return err
+	}
+	if err := insertRuns(tx, it, admitted); err != nil {
+		return err
+	}
+	body := fmt.Sprintf("%s added%s to their message.", it.SenderName, names)
+	if len(audience.Flagged) > 0 {
+		body += fmt.Sprintf(" Read message %s in this thread and answer it.", it.ID)
+	}
+	root := rootOf(it)
+	_, err = t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: body,
+		ThreadNo: root.no, ThreadID: root.id, Automatic: true}, audience)
+	return err
+}

@@ -1,0 +1,65 @@
+package timeline
+
+import (
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/redact"
+	"signalbox/appliance/kit/truncate"
+	"signalbox/appliance/room"
+)
+
+const maxFailureDetail = 20 << 10
+
+// Failure is why a run had no reply.
+type Failure struct {
+	At        time.Time
+	MessageID uuid.UUID
+	Reason    room.RunFailure
+	Detail    string
+}
+
+// runFailures has the last failure of each agent in each room. They stay in memory, because a program's errors may hold secrets
+// that no pattern finds.
+type runFailures struct {
+	mu     sync.Mutex
+	byRoom map[int64]map[uuid.UUID]Failure
+}
+
+func maskDetail(detail string) string {
+	var redactor redact.Redactor
+	return redactor.Text(truncate.FitBytes(detail, maxFailureDetail))
+}
+
+func (f *runFailures) put(r Run, failure Failure) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.byRoom == nil {
+		f.byRoom = map[int64]map[uuid.UUID]Failure{}
+	}
+	if f.byRoom[r.roomNo] == nil {
+		f.byRoom[r.roomNo] = map[uuid.UUID]Failure{}
+	}
+	f.byRoom[r.roomNo][r.AgentID] = failure
+}
+
+// forget drops the failures that may quote an item which was edited or deleted.
+func (f *runFailures) forget(it room.Item) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for id, failure := range f.byRoom[it.RoomNo] {
+		if it.At.Sub(failure.At) <= maxAhead {
+			delete(f.byRoom[it.RoomNo], id)
+		}
+	}
+}
+
+// LastFailure returns the agent's last failed run in a room since the server started. The caller checks permissions.
+func (t *Timeline) LastFailure(agentID uuid.UUID, roomNo int64) (Failure, bool) {
+	t.failures.mu.Lock()
+	defer t.failures.mu.Unlock()
+	failure, ok := t.failures.byRoom[roomNo][agentID]
+	return failure, ok
+}
