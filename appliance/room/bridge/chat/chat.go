@@ -1,0 +1,130 @@
+// Package chat is what a bridge needs of a chat service. An adapter implements Service and keeps no state on disk.
+package chat
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/google/uuid"
+)
+
+// Service is one account at a chat service. Its methods can be called concurrently, and its errors contain no token.
+// Making one contacts nobody.
+type Service interface {
+	// Identify checks the credentials.
+	Identify(ctx context.Context) (User, error)
+	// Join finds a channel by id, name or link, and joins it. It refuses one that cannot be bridged, with the reason.
+	Join(ctx context.Context, name string) (Channel, error)
+	// Receive delivers what follows each subscription's cursor, until ctx ends or the connection fails. It may deliver an event
+	// twice, and never delivers the account's own.
+	Receive(ctx context.Context, subscriptions []Subscription, inbox Inbox) error
+	// Send posts one message, and returns its id.
+	Send(ctx context.Context, m Outgoing) (id string, err error)
+	// Edit replaces the text of a message that the account sent. It can be repeated.
+	Edit(ctx context.Context, id string, m Outgoing) error
+	// Delete removes all versions of a message. One that is gone already is no error.
+	Delete(ctx context.Context, channelID, id string) error
+	// Download opens the file of an event.
+	Download(ctx context.Context, f File) (io.ReadCloser, error)
+}
+
+// User is an account at the service. Only its ID proves anything.
+type User struct {
+	ID, Name string
+	Bot      bool
+}
+
+// Channel is a Matrix room or a Slack channel.
+type Channel struct {
+	ID, Name string
+	Private  bool
+	Members  int
+	Cursor   string // the present, by the service's own clock or order
+}
+
+// Subscription is a paired channel.
+type Subscription struct {
+	ChannelID string
+	Cursor    string
+}
+
+// Inbox stores what Receive delivers.
+type Inbox interface {
+	// Store commits the events before or with the cursor. Only then may the adapter acknowledge them.
+	Store(ctx context.Context, b Batch) error
+	// Threads lists the roots of a channel's recent threads, newest first, for services whose history omits replies.
+	Threads(ctx context.Context, channelID string, limit int) ([]string, error)
+	// Connected reports that the service has responded and all subscriptions have caught up.
+	Connected()
+}
+
+// Batch is news of one channel, oldest first.
+type Batch struct {
+	ChannelID string
+	Events    []Event
+	Cursor    string // "": unchanged
+	Gap       string // what the service could not replay, as a sentence
+	Broken    string // why the channel can no longer be bridged, such as encryption or the account's removal
+}
+
+// EventKind says what happened to a message.
+type EventKind string
+
+// The kinds of events.
+const (
+	Posted  EventKind = "posted"
+	Edited  EventKind = "edited"
+	Deleted EventKind = "deleted"
+)
+
+// Event is something that a user did in a channel.
+type Event struct {
+	Kind      EventKind
+	MessageID string // of the original message, also for an edit or a deletion
+	ThreadID  string // the thread's root, or the message that it replies to
+	Sender    User   // who did it: the bridge must check that an edit is the author's
+	At        time.Time
+	Text      string // Markdown
+	Mentions  []Mention
+	Files     []File
+}
+
+// Mention ties a piece of a text, such as "@ann", to an account.
+type Mention struct{ Text, UserID string }
+
+// File is an attachment at the service.
+type File struct {
+	Handle, Name, MediaType string
+	Size                    int64
+}
+
+// Outgoing is a text or one file. A text that is too long for the service is cut, and says so.
+type Outgoing struct {
+	// Key is the same in every attempt, and new for each edit.
+	Key uuid.UUID
+	// FirstAttempt is set if an earlier attempt may have arrived. Send then returns that message's id and posts no second one.
+	FirstAttempt time.Time
+
+	ChannelID, ThreadID string
+	SenderName          string
+	Text                string    // Markdown
+	Mentions            []Mention // the only accounts that the text may notify
+	Upload              *Upload
+}
+
+// Upload is a file to send.
+type Upload struct {
+	Name, MediaType string
+	Size            int64
+	Open            func() (io.ReadCloser, error)
+}
+
+// ErrRejected marks an error about one message or file, which no retry will fix. All other errors are retried.
+var ErrRejected = errors.New("the service rejected it")
+
+// RateLimitError says that the service did nothing, and when to try again.
+type RateLimitError struct{ RetryAfter time.Duration }
+
+func (e *RateLimitError) Error() string { return "rate limited for " + e.RetryAfter.String() }
