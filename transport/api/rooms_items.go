@@ -31,7 +31,10 @@ func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape
 	q, checks := query.decode()
 	want := timeline.Range{Thread: q.Thread.ID(), Forward: checks.Has("after"), From: max(optional.Value(q.After), optional.Value(q.Before)),
 		Limit: int(min(cmp.Or(q.Limit, int64(a.opts.DefaultPage)), maxItemPage)), RevisedAfter: q.RevisedAfter, Folded: q.Folded}
-	want.SkipCardNotices = c.isConsole()
+	if c.isConsole() {
+		want.SkipCardNotices = true
+		want.MaxReplies = 1000 // it shows "999+", and asks after every message
+	}
 	wait := shape.WaitSeconds(q.Wait)
 	if err := wait.Check(); err != nil { // the binder would zero it, which hides "needs after"
 		checks.Bad("wait", "%v", err)

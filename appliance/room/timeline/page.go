@@ -23,6 +23,7 @@ type Range struct {
 	ReaderNo     int64  // the user whose unread replies are counted
 	RevisedAfter *int64 // the Revision of an earlier page
 
+	MaxReplies      int  // where the count of a thread stops; 0 for nowhere
 	SkipCardNotices bool // the reader shows cards changing in place
 }
 
@@ -77,13 +78,13 @@ func (t *Timeline) Page(ctx context.Context, roomNo int64, r Range) (p Page, err
 		for _, it := range slices.Concat(p.Items, p.Revised) {
 			roots = append(roots, cmp.Or(it.ThreadNo, it.No))
 		}
-		if p.Threads, err = selectThreads(tx, roomNo, r.ReaderNo, roots); err != nil || !r.Folded {
+		if p.Threads, err = selectThreads(tx, roomNo, r, roots); err != nil || !r.Folded {
 			return err
 		}
 		if roots, err = selectWaitingRoots(tx, roomNo, r.ReaderNo); err != nil {
 			return err
 		}
-		p.Waiting, err = selectThreads(tx, roomNo, r.ReaderNo, roots)
+		p.Waiting, err = selectThreads(tx, roomNo, r, roots)
 		return err
 	})
 	if !r.Forward {

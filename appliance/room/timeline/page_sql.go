@@ -1,6 +1,8 @@
 package timeline
 
 import (
+	"cmp"
+
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
@@ -40,7 +42,7 @@ const sqlProposalThreads = `SELECT c.thread_root_no FROM room_proposals p CROSS 
 	WHERE p.state IN ('pending', 'running') AND p.state = 'pending' AND c.room_no = ?1 AND c.thread_root_no IS NOT NULL`
 
 // selectThreads sums up for a reader those of the roots that have replies.
-func selectThreads(tx store.Reader, roomNo, readerNo int64, roots []int64) ([]Thread, error) {
+func selectThreads(tx store.Reader, roomNo int64, r Range, roots []int64) ([]Thread, error) {
 	list, err := store.JSONText(roots)
 	if err != nil {
 		return nil, err
@@ -54,7 +56,8 @@ func selectThreads(tx store.Reader, roomNo, readerNo int64, roots []int64) ([]Th
 		t.LastExcerpt = room.ShownBody(lastSender, t.LastExcerpt)
 		return t, err
 	}, `SELECT t.id, t.position, t.sender_kind, t.sender_name, substr(t.body, 1, 200), l.sender_kind, l.sender_name, substr(l.body, 1, 200),
-			(SELECT count(*) FROM room_items i WHERE thread_root_no = t.item_no AND `+sqlNoCardNotice+`), coalesce(`+read+`, 0),
+			(SELECT count(*) FROM (SELECT 1 FROM room_items i WHERE thread_root_no = t.item_no AND `+sqlNoCardNotice+` LIMIT ?5)),
+			coalesce(`+read+`, 0),
 			iif(m.person_no IS NULL, 0, (SELECT count(*) FROM (SELECT 1 FROM room_items i
 				WHERE i.thread_root_no = t.item_no AND i.item_no > `+itemNoAt(read)+` AND `+sqlCountsAsUnread+` LIMIT ?4))),
 			(SELECT count(*) FROM (`+sqlProposalThreads+`) WHERE thread_root_no = t.item_no)
@@ -63,7 +66,7 @@ func selectThreads(tx store.Reader, roomNo, readerNo int64, roots []int64) ([]Th
 			WHERE thread_root_no = t.item_no AND `+sqlNoCardNotice+`)
 		LEFT JOIN room_people m ON m.room_no = ?1 AND m.person_no = ?2
 		LEFT JOIN room_thread_marks k ON k.room_no = ?1 AND k.person_no = ?2 AND k.thread_no = t.item_no
-		WHERE t.item_no IN (SELECT value FROM json_each(?3)) ORDER BY t.item_no`, roomNo, readerNo, list, MaxUnread)
+		WHERE t.item_no IN (SELECT value FROM json_each(?3)) ORDER BY t.item_no`, roomNo, r.ReaderNo, list, MaxUnread, cmp.Or(r.MaxReplies, -1))
 }
 
 // selectWaitingRoots finds the threads with a pending proposal, and those of the reader's newest unread replies.

@@ -103,7 +103,7 @@ func BenchmarkFoldedPage(b *testing.B) {
 			r.exec(`UPDATE rooms SET last_position = ?`, c.messages)
 			testkit.NoError(b, r.log.MarkRead(ctx, ada.No, in.No, timeline.Seen{Position: c.messages, Folded: true}))
 			for b.Loop() {
-				testkit.Must(r.log.Page(ctx, in.No, timeline.Range{Folded: true, Limit: 50, ReaderNo: ada.No}))
+				testkit.Must(r.log.Page(ctx, in.No, timeline.Range{Folded: true, Limit: 50, MaxReplies: 1000, ReaderNo: ada.No}))
 				testkit.Must(r.log.Unread(ctx, ada))
 			}
 		})

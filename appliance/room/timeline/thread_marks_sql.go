@@ -14,10 +14,12 @@ var sqlUnreadItems = `SELECT item_no FROM (SELECT i.item_no FROM room_items i
 		LEFT JOIN room_thread_marks k ON k.room_no = ?1 AND k.person_no = ?2 AND k.thread_no = coalesce(i.thread_root_no, i.item_no)
 		WHERE i.room_no = ?1 AND i.position > ` + sqlRoomMark + ` AND i.position > coalesce(k.read_position, 0) AND ` + sqlCountsAsUnread + `
 		ORDER BY i.position DESC LIMIT ?3)
-	UNION ALL SELECT item_no FROM (SELECT i.item_no FROM room_thread_marks k INDEXED BY room_thread_marks_unread
-		CROSS JOIN room_items i ON i.thread_root_no = k.thread_no AND i.item_no > ` + itemNoAt("k.read_position") + `
-		WHERE k.room_no = ?1 AND k.person_no = ?2 AND k.read_position < k.skipped_position AND ` + sqlCountsAsUnread + `
-		ORDER BY k.skipped_position DESC, k.thread_no DESC, i.item_no DESC LIMIT ?3)`
+	UNION ALL SELECT item_no FROM (SELECT u.item_no FROM room_thread_marks k INDEXED BY room_thread_marks_unread
+		CROSS JOIN room_items u ON u.item_no IN (SELECT i.item_no FROM room_items i
+			WHERE i.thread_root_no = k.thread_no AND i.item_no > ` + itemNoAt("k.read_position") + ` AND ` + sqlCountsAsUnread + `
+			ORDER BY i.item_no DESC LIMIT ?3)
+		WHERE k.room_no = ?1 AND k.person_no = ?2 AND k.read_position < k.skipped_position
+		ORDER BY k.skipped_position DESC, u.item_no DESC LIMIT ?3)`
 
 // skipReplies keeps the replies unread that the room's mark is about to pass.
 func skipReplies(tx *store.Tx, roomNo, personNo, position int64) error {
