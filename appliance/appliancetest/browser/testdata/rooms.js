@@ -189,6 +189,7 @@ exports.threads = async (browser, { base, room, pictures }) => {
   assert.ok(send.y + send.height <= 844 && await phone.evaluate(() => document.documentElement.scrollWidth) === 390);
   if (pictures) await phone.screenshot({ path: `${pictures}/phone-thread.png` });
   await click(phone, 'Close thread');
+  await see(phone.locator('#chat .sought'), 'Checkout');
   await post('ada', 'Orders go through again.', root.id);
   await see(phone.locator(`#waiting-${root.id}`), '1 new');
   assert.equal(await phone.evaluate(() => scrollY), 0, 'a link scrolls the log, not the page');

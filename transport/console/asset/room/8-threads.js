@@ -49,8 +49,9 @@ async function startLogs() {
   const position = soughtPosition();
   const sought = position ? await logWith(position) : undefined;
   if (position && !sought) return;
-  // Until the page has loaded, the browser may still scroll to the fragment.
+  // The browser may scroll to the fragment as late as the first frame after loading.
   if (position && document.readyState !== 'complete') await new Promise(resolve => addEventListener('load', resolve));
+  if (position) await new Promise(resolve => requestAnimationFrame(() => setTimeout(resolve)));
   roomLog.start(sought === roomLog ? position : Number(threadLog?.chat.dataset.rootPosition));
   threadLog?.start(sought === threadLog ? position : 0);
 }
