@@ -37,8 +37,8 @@ func webPages() []webPage {
 	contents := []webFilter{{"daemon", "daemon", idInArchive(archive.KindDaemon)}, {"verdict", "verdict", webVerdicts}, same("unsafe")}
 	return []webPage{
 		{"status", "/", nil, nil},
-		{"failures list", "failures?state=any", nil, []webFilter{state, since, same("engine"), {"name", "task_name", nil}}},
-		{"failures show", "failures", idInProject("failure"), nil},
+		{"failures list", "failures?state=any", nil, []webFilter{state, since, webTime("until"), same("engine"), {"name", "task_name", nil}}},
+		{"failures show", "failures", idInProject("failure"), []webFilter{since, webTime("until")}},
 		{"tasks list", "tasks", nil, []webFilter{state, since, webTime("until"), same("name"), same("search"), same("containing"),
 			same("words"), same("time"), same("sort"), same("queue"),
 			same("worker"), same("priority"), {"failure", "failure", idInProject("failure")}}},

@@ -40,8 +40,11 @@ func newProjectsListCommand(opts *cli.Options) *cobra.Command {
 			},
 			Header: []string{"SLUG", "NAME", "ENVIRONMENT", "STATE", "RETENTION", "CREATED", "ID"},
 			Row: func(p shape.Project) []string {
-				return []string{p.Slug, p.Name, p.Environment, projectState(p),
-					fmt.Sprintf("%dd", p.RetentionDays), opts.Out.When(&p.CreatedAt), p.ID}
+				retention := fmt.Sprintf("%dd", p.KeptDays())
+				if p.KeptDays() < p.RetentionDays {
+					retention += " (capped by agent.event_retention_days)"
+				}
+				return []string{p.Slug, p.Name, p.Environment, projectState(p), retention, opts.Out.When(&p.CreatedAt), p.ID}
 			},
 		}),
 	}
@@ -83,7 +86,8 @@ func showProject(o *cli.Options, p cli.Record[shape.Project]) error {
 		return o.Out.Facts(
 			[2]string{"slug", p.V.Slug}, [2]string{"name", p.V.Name}, [2]string{"id", p.V.ID},
 			[2]string{"description", cli.Text(p.V.Description)}, [2]string{"environment", p.V.Environment},
-			[2]string{"timezone", p.V.Timezone}, [2]string{"retention", fmt.Sprintf("%d days", p.V.RetentionDays)},
+			[2]string{"timezone", p.V.Timezone}, [2]string{"retention", fmt.Sprintf("%d days", p.V.KeptDays())},
+			[2]string{"note", p.V.RetentionNote()},
 			[2]string{"state", projectState(p.V)}, [2]string{"created", o.Out.When(&p.V.CreatedAt)},
 			[2]string{"updated", o.Out.When(&p.V.UpdatedAt)})
 	})
@@ -100,7 +104,7 @@ func (f *projectFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.description, "description", "", "description, up to 2000 characters")
 	cmd.Flags().StringVar(&f.environment, "environment", "", "environment label, such as production or staging")
 	cmd.Flags().StringVar(&f.timezone, "timezone", "", "IANA time zone, such as Europe/Oslo")
-	cmd.Flags().IntVar(&f.retentionDays, "retention-days", 0, "days to keep events, 1 to 3650")
+	cmd.Flags().IntVar(&f.retentionDays, "retention-days", 0, "days to keep events, 1 to 3650; the server's agent.event_retention_days caps it")
 }
 
 // patch has the fields whose flags were given.

@@ -114,7 +114,8 @@ when some were not, 7 when it timed out.`,
 			if most < 1 || most > 10000 {
 				return cli.Usagef("--max: must be between 1 and 10000, got %d", most)
 			}
-			noteMaskedSearch(opts, filter.words, filter.containing)
+			noteSearch(opts, filter.words, filter.containing)
+			noteEmptyPeriod(opts, chosen.Since, chosen.Until)
 			s := opts.Scope(cmd.Context())
 			body := shape.NewBulkRetry{Filter: chosen, Max: most, DryRun: true, SkipRetried: skip, SkipUnconfirmed: careful,
 				RecordedArguments: recorded}

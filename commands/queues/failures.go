@@ -53,17 +53,12 @@ func newFailuresListCommand(opts *cli.Options) *cobra.Command {
 		RunE: cli.RunList(opts, cli.Listing[shape.Failure]{
 			Filters: &f,
 			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Failure], error) {
-				since, err := f.SinceTime(opts.Now())
-				if err != nil {
-					return nil, err
-				}
-				until, err := cli.TimeBound("--until", before, opts.Now())
+				since, until, err := parsePeriod(opts, f.Since, before)
 				if err != nil {
 					return nil, err
 				}
 				s := opts.Scope(cmd.Context())
-				query := bind.Values(shape.FailuresQuery{State: f.State, Engine: engine, TaskName: name, Since: shape.Timestamp(since),
-					Until: shape.Timestamp(until)})
+				query := bind.Values(shape.FailuresQuery{State: f.State, Engine: engine, TaskName: name, Since: since, Until: until})
 				return cli.FetchPages[shape.Failure](cmd.Context(), s, s.Path("failures"), query, &f)
 			},
 			Header: []string{"GROUP", "STATE", "FAILURES", "LAST SEEN", "TASK", "EXCEPTION", "WHERE"},
@@ -75,11 +70,7 @@ func newFailuresListCommand(opts *cli.Options) *cobra.Command {
 				if g.CatchAll {
 					task = otherFailures
 				}
-				failures := cli.Itoa(g.Failures)
-				if p := g.InPeriod; p != nil && p.Failures != g.Failures {
-					failures = fmt.Sprintf("%d (%d in all)", p.Failures, g.Failures)
-				}
-				return []string{cli.ShortID(g.ID), g.State, failures, opts.Out.When(&g.LastSeenAt), task,
+				return []string{cli.ShortID(g.ID), g.State, failureCount(&g), opts.Out.When(&g.LastSeenAt), task,
 					cli.Dash(g.ExceptionClass), truncate.FitRunes(where, 60)}
 			},
 		}),
@@ -94,6 +85,13 @@ func newFailuresListCommand(opts *cli.Options) *cobra.Command {
 	return cmd
 }
 
+func failureCount(g *shape.Failure) string {
+	if g.InPeriod == nil || g.InPeriod.Failures == g.Failures {
+		return cli.Itoa(g.Failures)
+	}
+	return fmt.Sprintf("%d (%d in all)", g.InPeriod.Failures, g.Failures)
+}
+
 // resolveFailure makes the scope and finds the group that an argument means.
 func resolveFailure(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, string, error) {
 	s := o.Scope(ctx)
@@ -103,6 +101,8 @@ func resolveFailure(ctx context.Context, o *cli.Options, arg string) (*cli.Scope
 
 func newFailuresShowCommand(opts *cli.Options) *cobra.Command {
 	var latest int
+	var f cli.Filters
+	var before string
 	cmd := &cobra.Command{
 		Use:   "show GROUP",
 		Short: "Show a group with its newest failures",
@@ -113,18 +113,24 @@ func newFailuresShowCommand(opts *cli.Options) *cobra.Command {
 			if latest < 0 || latest > 500 {
 				return cli.Usagef("--latest: must be between 0 and 500, got %d", latest)
 			}
+			since, until, err := parsePeriod(opts, f.Since, before)
+			if err != nil {
+				return err
+			}
 			s, id, err := resolveFailure(cmd.Context(), opts, args[0])
 			if err != nil {
 				return err
 			}
 			var g cli.Record[shape.FailureDetail]
-			query := bind.Values(shape.FailureQuery{Latest: &latest})
+			query := bind.Values(shape.FailureQuery{Latest: &latest, Since: since, Until: until})
 			if err := s.Get(cmd.Context(), s.Path("failures", id), query, &g); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("failure", g), func() error { return showFailure(opts, &g.V) })
 		},
 	}
+	f.AddSince(cmd)
+	cmd.Flags().StringVar(&before, "until", "", "only failures before this; same format as --since")
 	cmd.Flags().IntVar(&latest, "latest", 20, "number of failures to show, newest first; 0 for none")
 	return cmd
 }
@@ -153,7 +159,7 @@ func showFailure(o *cli.Options, g *shape.FailureDetail) error {
 	}
 	if err := o.Out.Facts([2]string{"group", g.ID}, [2]string{"task", task}, [2]string{"exception", g.ExceptionClass},
 		[2]string{"where", strings.Join(g.Frames, ", called by ")}, [2]string{"state", state},
-		[2]string{"since", o.Out.When(&g.StateAt)}, [2]string{"reopened", reopened}, [2]string{"failures", cli.Itoa(g.Failures)},
+		[2]string{"since", o.Out.When(&g.StateAt)}, [2]string{"reopened", reopened}, [2]string{"failures", failureCount(&g.Failure)},
 		[2]string{"first seen", o.Out.When(&g.FirstSeenAt)}, [2]string{"last seen", o.Out.When(&g.LastSeenAt)},
 		[2]string{"workers", sharesText(g.InCommon.Workers)}, [2]string{"queues", sharesText(g.InCommon.Queues)},
 		[2]string{"newest", g.SampleTaskID}, [2]string{"message", g.SampleException}); err != nil {

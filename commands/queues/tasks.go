@@ -131,7 +131,8 @@ func showTask(o *cli.Options, t shape.Task, related shape.TaskRelated, events []
 		[2]string{"retries", cli.Itoa(t.RetryCount)}, [2]string{"parent", cli.Text(t.ParentTaskID)}, [2]string{"root", cli.Text(t.RootTaskID)},
 		[2]string{"received", o.Out.When(t.ReceivedAt)}, [2]string{"started", o.Out.When(t.StartedAt)},
 		[2]string{"finished", o.Out.When(t.FinishedAt)}, [2]string{"runtime", runtime},
-		[2]string{"exception", cli.Text(t.Exception)}, [2]string{"cause", task.Diagnosis(cli.Text(t.Exception), cli.Text(t.Traceback))})
+		[2]string{"exception", cli.Text(t.Exception)}, [2]string{"cause", task.Diagnosis(cli.Text(t.Exception), cli.Text(t.Traceback))},
+		[2]string{"note", t.MaskedNote(related.Attempts)})
 	if err != nil {
 		return err
 	}

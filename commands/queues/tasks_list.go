@@ -41,10 +41,10 @@ func (f *taskFilters) add(cmd *cobra.Command) {
 	addTimeFlag(cmd, &f.text.Time)
 }
 
-const wordsUsage = `only tasks with these words in their name, arguments, result, errors or tracebacks; takes -word, OR, "a phrase", prefix*`
+const wordsUsage = `only tasks with these words in their name, arguments, result, errors or tracebacks; takes -word, OR, "a phrase", prefix*, *part*`
 
-func noteMaskedSearch(o *cli.Options, words, containing string) {
-	note := task.MaskedSearchNote(words, containing)
+func noteSearch(o *cli.Options, words, containing string) {
+	note := task.SearchNote(words, containing)
 	if note != "" {
 		o.Out.Say("%s", note)
 	}
@@ -72,10 +72,11 @@ func (f *taskFilters) query(ctx context.Context, o *cli.Options) (s *cli.Scope, 
 	if err := cmp.Or(badSince, badUntil); err != nil {
 		return nil, q, err
 	}
-	noteMaskedSearch(o, f.text.Words, f.text.Containing)
+	noteSearch(o, f.text.Words, f.text.Containing)
 	s = o.Scope(ctx)
 	q.TaskFilter, q.Sort = f.text, f.sort
 	q.State, q.Since, q.Until = f.State, shape.Timestamp(since), shape.Timestamp(until)
+	noteEmptyPeriod(o, q.Since, q.Until)
 	q.Failure, err = resolveFlag(ctx, s, "failure", f.group)
 	if err == nil {
 		noteTimeMismatch(ctx, o, s, q.TaskFilter)

@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 
 	"signalbox/appliance/agent/task"
@@ -34,4 +35,18 @@ func noteTimeMismatch(ctx context.Context, o *cli.Options, s *cli.Scope, f shape
 		o.Out.Say("note: --since and --until select by arrival: %d arrived in this period, but %d ran in it; --time activity selects those",
 			seen, active)
 	}
+}
+
+func noteEmptyPeriod(o *cli.Options, since, until shape.Timestamp) {
+	if since != "" && until != "" && !since.Time().Before(until.Time()) {
+		o.Out.Say("note: the period is empty, as --until is not after --since; a date means its start, so for one day give the next as --until")
+	}
+}
+
+func parsePeriod(o *cli.Options, sinceFlag, untilFlag string) (since, until shape.Timestamp, err error) {
+	from, badSince := cli.TimeBound("--since", sinceFlag, o.Now())
+	to, badUntil := cli.TimeBound("--until", untilFlag, o.Now())
+	since, until = shape.Timestamp(from), shape.Timestamp(to)
+	noteEmptyPeriod(o, since, until)
+	return since, until, cmp.Or(badSince, badUntil)
 }

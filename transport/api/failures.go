@@ -40,9 +40,10 @@ func showFailurePeriod(p *failure.Period) *shape.FailurePeriod {
 	case p == nil:
 		return nil
 	case p.Failures == 0:
-		return &shape.FailurePeriod{}
+		return &shape.FailurePeriod{SampleException: p.Sample.Exception}
 	}
-	return &shape.FailurePeriod{Failures: p.Failures, FirstAt: maybe(&p.First), LastAt: maybe(&p.Last)}
+	return &shape.FailurePeriod{Failures: p.Failures, FirstAt: maybe(&p.First), LastAt: maybe(&p.Last),
+		SampleTaskID: p.Sample.TaskID, SampleException: p.Sample.Exception}
 }
 
 func (c *call) showFailedTask(f *failure.Failure) shape.FailedTask {
@@ -66,13 +67,17 @@ func (a *API) listFailures(c *call, q shape.FailuresQuery) (paged[shape.Failure]
 const shownFailures = 20
 
 func (a *API) getFailure(c *call, q shape.FailureQuery) (out shape.FailureDetail, err error) {
-	g, latest, err := a.Failures.Show(c.Context(), c.project.No, c.id("id"), *cmp.Or(q.Latest, new(shownFailures)))
+	period := failure.Filter{Since: q.Since.Time(), Until: q.Until.Time()}
+	g, latest, err := a.Failures.Show(c.Context(), c.project.No, c.id("id"), period, *cmp.Or(q.Latest, new(shownFailures)))
 	if err != nil {
 		return out, err
 	}
-	common, err := a.Failures.InCommon(c.Context(), &g)
+	common, err := a.Failures.InCommon(c.Context(), &g, period)
 	if err != nil {
 		return out, err
+	}
+	if g.InPeriod != nil {
+		g.Sample = g.InPeriod.Sample
 	}
 	return shape.FailureDetail{Failure: showFailure(&g), SampleTraceback: optional.Of(g.Sample.Traceback),
 		Latest: each(latest, c.showFailedTask), InCommon: showInCommon(&common)}, nil

@@ -24,11 +24,12 @@ func projectRoutes() []route {
 	)
 }
 
-func showProject(p *access.Project) shape.Project {
+func (a *API) showProject(p *access.Project) shape.Project {
 	return shape.Project{ID: p.ID.String(), Slug: p.Slug, Name: p.Name, Description: p.Description,
 		Environment: p.Environment, Timezone: p.Timezone, RetentionDays: p.RetentionDays, IsActive: p.IsActive,
 		DefaultSchedulerOwner: p.DefaultSchedulerOwner, AllowedSchedulers: p.AllowedSchedulers,
-		CreatedAt: shape.Time(p.CreatedAt), UpdatedAt: shape.Time(p.UpdatedAt)}
+		CreatedAt: shape.Time(p.CreatedAt), UpdatedAt: shape.Time(p.UpdatedAt),
+		EffectiveRetentionDays: min(p.RetentionDays, a.Records.RetentionDays())}
 }
 
 func (a *API) listProjects(c *call, q shape.ProjectsQuery) ([]shape.Project, error) {
@@ -41,15 +42,15 @@ func (a *API) listProjects(c *call, q shape.ProjectsQuery) ([]shape.Project, err
 	hidden := func(p access.Project) bool {
 		return access.Authorize(c.who, "projects", false, access.Viewer, &p.ID) != nil
 	}
-	return each(slices.DeleteFunc(all, hidden), showProject), err
+	return each(slices.DeleteFunc(all, hidden), a.showProject), err
 }
 
 func (a *API) createProject(c *call, in shape.NewProject) (shape.Project, error) {
 	p, err := a.Access.CreateProject(c.Context(), c.who, access.NewProject(in))
-	return showProject(&p), err
+	return a.showProject(&p), err
 }
 
-func (a *API) getProject(c *call) (shape.Project, error) { return showProject(&c.project), nil }
+func (a *API) getProject(c *call) (shape.Project, error) { return a.showProject(&c.project), nil }
 
 // patchProject changes fields, or restores an archived project.
 func (a *API) patchProject(c *call, body deferred[shape.ProjectPatch]) (out shape.Project, err error) {
@@ -76,7 +77,7 @@ func (a *API) patchProject(c *call, body deferred[shape.ProjectPatch]) (out shap
 		Description:       access.Change[*string]{Set: in.Description.Set, To: in.Description.Value},
 		AllowedSchedulers: access.Change[[]string]{Set: in.AllowedSchedulers.Set, To: optional.Value(in.AllowedSchedulers.Value)},
 	})
-	return showProject(&p), err
+	return a.showProject(&p), err
 }
 
 func setIfGiven[T any](v *T) access.Change[T] {
@@ -88,7 +89,7 @@ func (a *API) activateProject(c *call) (shape.Project, error) {
 		return shape.Project{}, err
 	}
 	p, err := a.Access.ActivateProject(c.Context(), c.who, c.project.Slug)
-	return showProject(&p), err
+	return a.showProject(&p), err
 }
 
 func (a *API) archiveProject(c *call) (none, error) {

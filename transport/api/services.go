@@ -61,6 +61,7 @@ type BulkRetries interface {
 
 // Records reads and deletes what agents reported; *task.Records is one.
 type Records interface {
+	RetentionDays() int
 	ListEvents(ctx context.Context, projectNo int64, f task.EventFilter, page agent.Page) (agent.Stretch[task.Event], error)
 	StreamEvents(ctx context.Context, projectNo, after int64, f task.EventFilter, limit int) (task.EventStream, error)
 	EventBounds(ctx context.Context, projectNo int64) (task.EventBounds, error)

@@ -61,7 +61,7 @@ func keys(t testing.TB, text string) string {
 
 const (
 	projectKeys = "id slug name description environment timezone retention_days is_active default_scheduler_owner " +
-		"allowed_schedulers created_at updated_at"
+		"allowed_schedulers created_at updated_at effective_retention_days"
 	agentKeys = "id project_id name state protocol_version framework_adapter engine_adapters scheduler_adapters capabilities " +
 		"last_seen_at last_connect_at created_at is_outdated host_name agent_version version_status"
 	commandKeys = "id project_id agent_id issued_by issued_by_name action target_type target_id payload status result error issued_at " +

@@ -36,7 +36,11 @@ func retryFailureForm(v *visit) (*form, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v.bulkRetryForm(url.Values{"failure": {g.ID}}, failureTitle(g), v.projectURL("failures", g.ID))
+	chosen, about := v.tasksOfFailure(g.ID), failureTitle(g)
+	if chosen.Has("time") {
+		about += ", in the selected period"
+	}
+	return v.bulkRetryForm(chosen, about, v.keepPeriod(v.projectURL("failures", g.ID)))
 }
 
 // bulkRetryForm counts first. The form carries the count and its moment, so what fails while it is open is not retried, and the API

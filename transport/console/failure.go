@@ -2,12 +2,14 @@ package console
 
 import (
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 )
@@ -18,6 +20,8 @@ const failureLatestStep = 20
 type failureView struct {
 	shape.FailureDetail
 	Slug      string
+	Filters   filters // the period
+	Tasks     string  // URL of its tasks in the period
 	Problem   *exceptionView
 	LastDay   int64
 	DayFrom   string // when LastDay begins
@@ -49,12 +53,15 @@ func failurePage(v *visit) (*page, error) {
 	}
 	latest, _ := strconv.Atoi(v.value("latest"))
 	latest = min(max(latest, failureLatestStep), pageRows)
-	view := &failureView{Slug: v.project.Slug}
-	if err := v.get(apiQuery(v.api("failures", id), shape.FailureQuery{Latest: new(latest + 1)}), &view.FailureDetail); err != nil {
+	view := &failureView{Slug: v.project.Slug, Filters: v.filters(field{Name: "since"}, field{Name: "until"}),
+		Tasks: withQuery(v.projectURL("tasks"), v.tasksOfFailure(id))}
+	times := view.Filters.Query
+	q := shape.FailureQuery{Latest: new(latest + 1), Since: shape.Timestamp(times.Get("since")), Until: shape.Timestamp(times.Get("until"))}
+	if err := v.get(apiQuery(v.api("failures", id), q), &view.FailureDetail); err != nil {
 		return nil, err
 	}
 	if len(view.Latest) > latest && latest < pageRows {
-		view.More = query(v.here(), "latest", latest+failureLatestStep) + "#event-" + view.Latest[latest].EventID
+		view.More = v.keepPeriod(v.here(), "latest", latest+failureLatestStep) + "#event-" + view.Latest[latest].EventID
 	}
 	for _, t := range view.Latest[:min(len(view.Latest), latest)] {
 		view.Rows = append(view.Rows, failureTaskRow{t, retryLabel(t.Retry)})
@@ -63,7 +70,20 @@ func failurePage(v *visit) (*page, error) {
 		return nil, err
 	}
 	return &page{View: "failure", Data: view, Title: failureTitle(view.Failure), State: view.State, Lead: view.lead(), Live: true,
-		Crumbs: []link{{Label: "Failures", URL: v.projectURL("failures")}}, Actions: view.actions(v), CLI: v.cli("failures", "show", short(id))}, nil
+		Crumbs: []link{{Label: "Failures", URL: v.keepPeriod(v.projectURL("failures"))}}, Actions: view.actions(v),
+		CLI: v.cli(withFlags("failures show "+short(id), "since", v.value("since"), "until", v.value("until"))...)}, nil
+}
+
+// tasksOfFailure is the filter for a group's tasks in the period of this page.
+func (v *visit) tasksOfFailure(id string) url.Values {
+	filter := url.Values{"failure": {id}}
+	for _, end := range []string{"since", "until"} {
+		if v.value(end) != "" {
+			filter.Set(end, v.value(end))
+			filter.Set("time", task.TimeActivity)
+		}
+	}
+	return filter
 }
 
 func (view *failureView) describe(v *visit) error {
@@ -136,7 +156,7 @@ func (view *failureView) actions(v *visit) (actions []action) {
 		if c.More { // only the dialog counts them all
 			label = "Retry failed tasks…"
 		}
-		actions = append(actions, action{Label: label, Icon: "rotate-cw", Tone: "primary", URL: v.here() + "/retry"})
+		actions = append(actions, action{Label: label, Icon: "rotate-cw", Tone: "primary", URL: v.keepPeriod(v.here() + "/retry")})
 	}
 	actions = append(actions, v.failureStateActions(view.Failure)...)
 	if view.State != string(failure.Ignored) && v.may(http.MethodPost, v.api("notifications", "rules")) {
@@ -148,4 +168,9 @@ func (view *failureView) actions(v *visit) (actions []action) {
 			URL: query(v.projectURL("automation", "new"), "task", view.TaskName, "exception", view.ExceptionClass)})
 	}
 	return actions
+}
+
+// TasksWith narrows Tasks by one more filter.
+func (view *failureView) TasksWith(filter, value string) string {
+	return view.Tasks + "&" + url.Values{filter: {value}}.Encode()
 }

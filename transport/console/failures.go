@@ -74,8 +74,11 @@ func failuresPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	for _, g := range view.List.Items {
+		if g.InPeriod != nil {
+			g.SampleException = g.InPeriod.SampleException
+		}
 		message := firstLine(strings.TrimPrefix(task.Headline(g.SampleException), g.ExceptionClass+": "))
-		view.Rows = append(view.Rows, failureRow{g, v.projectURL("failures", g.ID), failureTitle(g), message,
+		view.Rows = append(view.Rows, failureRow{g, v.keepPeriod(v.projectURL("failures", g.ID)), failureTitle(g), message,
 			query(view.Tasks, "failure", g.ID, "since", v.value("since"), "until", v.value("until"), "time", task.TimeActivity),
 			failureSpark(hours.Groups[g.ID]), v.failureStateActions(g)})
 	}

@@ -37,3 +37,14 @@ func (f filters) Period() *period {
 
 // HasRange reports whether any time is filtered out.
 func (f filters) HasRange() bool { return f.Query.Has("since") || f.Query.Has("until") }
+
+// IsEmptyRange reports whether no time lies between since and until.
+func (f filters) IsEmptyRange() bool {
+	since, until := shape.Timestamp(f.Query.Get("since")).Time(), shape.Timestamp(f.Query.Get("until")).Time()
+	return !until.IsZero() && !since.Before(until)
+}
+
+// keepPeriod is query with the period of this page.
+func (v *visit) keepPeriod(path string, pairs ...any) string {
+	return query(path, append(pairs, "since", v.value("since"), "until", v.value("until"))...)
+}

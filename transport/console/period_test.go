@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -37,4 +38,36 @@ func TestAPastDayAfterABacklog(t *testing.T) {
 		t.Errorf("the count is not that of the day, or its link drops the dates: %s", failures.html)
 	}
 	v.get("/search?q=169500").shows("Show all tasks that mention").lacks("Search all task names")
+}
+
+func TestAFailureKeepsItsPeriod(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	v := signedIn(t, s, "operator")
+	d := deploy(t, s, s.Mint("web").Config)
+	fail := func(message string, ago time.Duration) (taskPage string) {
+		e := d.ended("failed", "charge", "a@vm", ago)
+		e.Data = `{"exception":"CardDeclined","exception_message":"` + message + `","task_name":"charge"}`
+		d.report(e)
+		return "/p/default/tasks/celery/" + e.TaskID
+	}
+	follow := func(html, path string) string {
+		t.Helper()
+		link := regexp.MustCompile(`/p/default/failures/` + path + `\?[^"]+`).FindString(html)
+		if link == "" {
+			t.Fatalf("no link with the period: %s", html)
+		}
+		return strings.ReplaceAll(link, "&amp;", "&")
+	}
+	v.get(fail("[REDACTED]", 96*time.Hour)).shows("before sending")
+	v.get(fail("card expired for bob@example.com", 48*time.Hour)).lacks("before sending")
+	fail("insufficient funds", 0)
+
+	list := v.get("/p/default/failures?since=60h&until=36h")
+	list.shows("card expired").lacks("insufficient")
+	group := v.get(follow(list.html, `[0-9a-f-]+`))
+	group.shows("card expired", "Retry 1 failed task", "Show all time").lacks("insufficient")
+	v.get(follow(group.html, `[0-9a-f-]+/retry`)).shows("Retry 1 task", "selected period")
+	v.get("/p/default/tasks?words=declined").shows("All 3 ")
+	v.get("/p/default/tasks?since=36h&until=60h").shows("period is empty")
 }

@@ -1,8 +1,10 @@
 package console
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
@@ -78,7 +80,7 @@ func projectFields(p shape.Project) []field {
 			Advanced: isNew, Required: !isNew},
 		{Name: "timezone", Label: "Time zone", Value: p.Timezone, Help: "Such as UTC or Europe/Berlin.", Advanced: isNew, Required: !isNew},
 		{Name: "retention_days", Label: "Days of history", Kind: "number", Value: days, Advanced: isNew, Required: !isNew,
-			Help: "Older tasks and events are permanently deleted."},
+			Help: "Older tasks and events are permanently deleted. " + cmp.Or(p.RetentionNote(), "The server’s agent.event_retention_days caps this.")},
 	}
 }
 
@@ -98,7 +100,7 @@ func (v *visit) saveProject(method, api, verb string) (*page, error) {
 	if err := v.call(method, api, body, &p); err != nil {
 		return nil, err
 	}
-	return done(v.url("projects"), verb+" "+p.Name+"."), nil
+	return done(v.url("projects"), strings.TrimSpace(verb+" "+p.Name+". "+p.RetentionNote())), nil
 }
 
 // wholeDays reads a number of days; nil if the field is empty.
@@ -126,10 +128,10 @@ func editProjectForm(v *visit) (*form, error) {
 		CLI: cli("projects", "update", p.Slug, "--name", p.Name),
 		Do:  func() (*page, error) { return v.saveProject(http.MethodPatch, v.api(), "Saved") }}
 	// The form comes back with this question when it is sent with fewer days.
-	if days, _ := strconv.Atoi(v.PostForm.Get("retention_days")); days > 0 && days < p.RetentionDays {
+	if days, _ := strconv.Atoi(v.PostForm.Get("retention_days")); days > 0 && days < p.KeptDays() {
 		f.Confirm, f.Danger = p.Slug, true
 		f.Text = []string{"Tasks and events older than " + count(days, "day") + " will be permanently deleted. So far they are kept for " +
-			count(p.RetentionDays, "day") + "."}
+			count(p.KeptDays(), "day") + "."}
 	}
 	return f, v.need(http.MethodPatch, v.api())
 }

@@ -52,7 +52,7 @@ func TestSearchFindsErrorMessagesAndInvitations(t *testing.T) {
 	r := newTaskRig(t)
 	r.report("failed", "celery:t-1", map[string]any{"task_name": "charge", "exception": "Refused", "exception_message": "the gateway is down"})
 	r.get("/search?q=Gateway").shows("2 results", "charge · Refused", "charge · failure")
-	r.get(tasksAt+"?search=1003").shows("No tasks match", "have their own filter")
+	r.get(tasksAt+"?search=1003").shows("No tasks match", "errors, arguments and results at once")
 	signedIn(t, r.s, "viewer").get("/search?q=invite").shows("0 results")
 	admin := signedIn(t, r.s, "admin")
 	admin.get(admin.get("/search?q=invite").target("/invitations")).shows("No open invitations")

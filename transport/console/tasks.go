@@ -155,9 +155,9 @@ func shownState(state string, lostAt *shape.Time, orphaned, expired bool) string
 	return state
 }
 
-// MaskedNote explains a search for something that is not stored.
-func (view *tasksView) MaskedNote() string {
-	return task.MaskedSearchNote(view.Filters.Query.Get("words"), view.Filters.Query.Get("containing"))
+// SearchNote explains a search for something that is not stored.
+func (view *tasksView) SearchNote() string {
+	return task.SearchNote(view.Filters.Query.Get("words"), view.Filters.Query.Get("containing"))
 }
 
 func (view *tasksView) slowest() bool { return view.Filters.Query.Get("sort") == "slowest" }

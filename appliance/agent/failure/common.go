@@ -34,11 +34,11 @@ type trait struct {
 	retryable                    bool
 }
 
-// InCommon sums up the latest failures of a group.
-func (s *Service) InCommon(ctx context.Context, g *Group) (c Common, err error) {
+// InCommon sums up the latest failures of a group between the times of period.
+func (s *Service) InCommon(ctx context.Context, g *Group, period Filter) (c Common, err error) {
 	var traits []trait
 	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		traits, err = traitsOf(tx, g.No, commonAmong+1)
+		traits, err = traitsOf(tx, g.No, period, commonAmong+1)
 		return err
 	})
 	c.More = len(traits) > commonAmong

@@ -144,14 +144,19 @@ func failureGroups(tx store.Reader, projectNo int64, f Filter, page agent.Page) 
 		` ORDER BY g.last_seen_at DESC, g.id DESC LIMIT ?`, append(q.Args, page.Limit)...)
 }
 
-func failuresInPeriod(tx store.Reader, groupNo int64, f Filter) (*Period, error) {
-	q := store.Where{}
-	q.And("failure_group_no = ? AND occurred_at >= ?", groupNo, f.Since.UnixMicro())
-	if !f.Until.IsZero() {
-		q.And("occurred_at < ?", f.Until.UnixMicro())
+// failuresInPeriod returns nil if the filter has no time.
+func failuresInPeriod(tx store.Reader, g *Group, f Filter) (*Period, error) {
+	if f.Since.IsZero() && f.Until.IsZero() {
+		return nil, nil
 	}
 	var p Period
-	err := tx.QueryRow(q.Text(`SELECT count(*), min(occurred_at), max(occurred_at) FROM failures`), q.Args...).Scan(&p.Failures, &p.First, &p.Last)
+	since, until := f.bounds()
+	err := tx.QueryRow(`SELECT count(*), min(occurred_at), max(occurred_at) FROM failures
+WHERE failure_group_no = ? AND occurred_at >= ? AND occurred_at < ?`, g.No, since, until).Scan(&p.Failures, &p.First, &p.Last)
+	if err != nil {
+		return nil, err
+	}
+	p.Sample, err = newestSample(tx, g, f)
 	return &p, err
 }
 
@@ -181,28 +186,32 @@ func failureGroupIDs(tx store.Reader, projectNo int64, from, to uuid.UUID, limit
 const sqlFailuresOf = `SELECT e.id, e.engine, e.task_id, f.occurred_at, coalesce(t.name, ''), coalesce(t.state, ''), ` + task.SQLArguments + `
 FROM failures f CROSS JOIN events e ON e.event_no = f.event_no
 LEFT JOIN tasks t ON t.project_no = e.project_no AND t.engine = e.engine AND t.task_id = e.task_id
-WHERE f.failure_group_no = ? ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT ?`
+WHERE f.failure_group_no = ? AND f.occurred_at >= ? AND f.occurred_at < ?
+ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT ?`
 
 // failuresOf returns the latest failures of a group, newest first.
-func failuresOf(tx store.Reader, groupNo int64, limit int) ([]Failure, error) {
+func failuresOf(tx store.Reader, groupNo int64, period Filter, limit int) ([]Failure, error) {
+	since, until := period.bounds()
 	return store.All(tx, func(row *store.Row) (f Failure, err error) {
 		err = row.Scan(&f.EventID, &f.Engine, &f.TaskID, &f.OccurredAt, &f.TaskName, &f.TaskState, &f.Arguments)
 		f.Arguments = truncate.Excerpt(f.Arguments, maxArgumentChars)
 		return f, err
-	}, sqlFailuresOf, groupNo, limit)
+	}, sqlFailuresOf, groupNo, since, until, limit)
 }
 
 const sqlTraitsOf = `SELECT coalesce(t.task_no, 0), e.engine, coalesce(t.worker_name, ''), coalesce(t.queue, ''), iif(a.is_stream, '', a.name),
 t.state IS 'failure' AND NOT ` + task.SQLRetried + `
 FROM failures f CROSS JOIN events e ON e.event_no = f.event_no CROSS JOIN agents a ON a.agent_no = e.agent_no
-LEFT JOIN tasks t ON t.task_no = e.task_no WHERE f.failure_group_no = ? ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT ?`
+LEFT JOIN tasks t ON t.task_no = e.task_no WHERE f.failure_group_no = ? AND f.occurred_at >= ? AND f.occurred_at < ?
+ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT ?`
 
 // traitsOf returns where the latest failures of a group happened.
-func traitsOf(tx store.Reader, groupNo int64, limit int) ([]trait, error) {
+func traitsOf(tx store.Reader, groupNo int64, period Filter, limit int) ([]trait, error) {
+	since, until := period.bounds()
 	return store.All(tx, func(row *store.Row) (t trait, err error) {
 		err = row.Scan(&t.taskNo, &t.engine, &t.worker, &t.queue, &t.agent, &t.retryable)
 		return t, err
-	}, sqlTraitsOf, groupNo, limit)
+	}, sqlTraitsOf, groupNo, since, until, limit)
 }
 
 // setFailureState sets the state of a group as of the transaction's time.

@@ -30,22 +30,25 @@ func ForgetTasks(tx *store.Tx, projectNo int64, deleted []task.Ref) error {
 
 // The inner limit bounds the search in a large group whose tasks were all deleted.
 const sqlNewestOfStoredTask = `SELECT f.event_no FROM (SELECT occurred_at, event_no FROM failures WHERE failure_group_no = ?
-ORDER BY occurred_at DESC, event_no DESC LIMIT 2000) f CROSS JOIN events e ON e.event_no = f.event_no
+AND occurred_at >= ? AND occurred_at < ? ORDER BY occurred_at DESC, event_no DESC LIMIT 2000) f CROSS JOIN events e ON e.event_no = f.event_no
 CROSS JOIN tasks t ON t.task_no = e.task_no ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT 1`
 
-// resample takes the newest failure whose task is still stored, or else only the exception class.
 func resample(tx *store.Tx, g *Group) error {
-	var eventNo int64
-	found, err := store.Found(tx.QueryRow(sqlNewestOfStoredTask, g.No).Scan(&eventNo))
+	sample, err := newestSample(tx, g, Filter{})
 	if err != nil {
 		return err
 	}
-	if !found {
-		return setSample(tx, g.No, Sample{Exception: g.Class})
+	return setSample(tx, g.No, sample)
+}
+
+// newestSample takes the period's newest failure whose task is still stored, or else only the exception class.
+func newestSample(tx store.Reader, g *Group, period Filter) (Sample, error) {
+	var eventNo int64
+	since, until := period.bounds()
+	found, err := store.Found(tx.QueryRow(sqlNewestOfStoredTask, g.No, since, until).Scan(&eventNo))
+	if err != nil || !found {
+		return Sample{Exception: g.Class}, err
 	}
 	newest, err := task.StoredFailure(tx, eventNo)
-	if err != nil {
-		return err
-	}
-	return setSample(tx, g.No, sampleOf(&newest))
+	return sampleOf(&newest), err
 }

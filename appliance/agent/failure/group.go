@@ -1,6 +1,7 @@
 package failure
 
 import (
+	"math"
 	"time"
 
 	"github.com/google/uuid"
@@ -42,7 +43,7 @@ type Group struct {
 	FirstSeen time.Time
 	LastSeen  time.Time
 	Sample    Sample
-	InPeriod  *Period // set by List if the filter has a time
+	InPeriod  *Period // set by List and Show if the filter has a time
 
 	// IsNews is set by a Recorder alone: the failures began the group, reopened it, or ended a quiet day.
 	IsNews bool
@@ -108,8 +109,17 @@ type Filter struct {
 	Until    time.Time // it has a failure from Since to before this
 }
 
+// bounds returns the period in microseconds.
+func (f Filter) bounds() (since, until int64) {
+	if f.Until.IsZero() {
+		return f.Since.UnixMicro(), math.MaxInt64
+	}
+	return f.Since.UnixMicro(), f.Until.UnixMicro()
+}
+
 // Period is a group's stored failures between a Filter's times.
 type Period struct {
 	Failures    int64
 	First, Last time.Time // zero if there are none
+	Sample      Sample    // the newest whose task is still stored, or else only the exception class
 }

@@ -105,7 +105,7 @@ func (g *rig) recordAll(failed ...task.FailedTask) (out []*failure.Group) {
 
 func (g *rig) show(id uuid.UUID) (failure.Group, []failure.Failure) {
 	g.t.Helper()
-	group, latest, err := g.service.Show(ctx, 1, id, 100)
+	group, latest, err := g.service.Show(ctx, 1, id, failure.Filter{}, 100)
 	g.must(err)
 	return group, latest
 }

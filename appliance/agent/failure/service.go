@@ -60,11 +60,8 @@ func (s *Service) List(ctx context.Context, projectNo int64, f Filter, page agen
 	}
 	err = s.st.View(ctx, func(tx store.Reader) (err error) {
 		groups, err = failureGroups(tx, projectNo, f, page)
-		if f.Since.IsZero() && f.Until.IsZero() {
-			return err
-		}
 		for i := 0; i < len(groups) && err == nil; i++ {
-			groups[i].InPeriod, err = failuresInPeriod(tx, groups[i].No, f)
+			groups[i].InPeriod, err = failuresInPeriod(tx, &groups[i], f)
 		}
 		return err
 	})
@@ -84,13 +81,16 @@ func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (g Gro
 }
 
 // Show returns a group with its latest failures, newest first: limit of them, at most MaxShown. NotFound when there is no
-// such group.
-func (s *Service) Show(ctx context.Context, projectNo int64, id uuid.UUID, limit int) (g Group, latest []Failure, err error) {
+// such group. Only the times of period apply.
+func (s *Service) Show(ctx context.Context, projectNo int64, id uuid.UUID, period Filter, limit int) (g Group, latest []Failure, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) (err error) {
 		if g, err = GroupByID(tx, projectNo, id); err != nil {
 			return err
 		}
-		latest, err = failuresOf(tx, g.No, min(limit, MaxShown))
+		if g.InPeriod, err = failuresInPeriod(tx, &g, period); err != nil {
+			return err
+		}
+		latest, err = failuresOf(tx, g.No, period, min(limit, MaxShown))
 		for i := 0; i < len(latest) && err == nil; i++ {
 			latest[i].Retry, err = task.LatestRetry(tx, projectNo, latest[i].Engine, latest[i].TaskID)
 		}

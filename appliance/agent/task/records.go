@@ -315,3 +315,6 @@ func (r *Records) CountWorkersOnline(ctx context.Context) (n int, err error) {
 	})
 	return n, err
 }
+
+// RetentionDays is the server's limit on every project's retention.
+func (r *Records) RetentionDays() int { return r.days }

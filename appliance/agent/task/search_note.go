@@ -1,6 +1,30 @@
 package task
 
-import "signalbox/appliance/kit/redact"
+import (
+	"regexp"
+	"strings"
+
+	"signalbox/appliance/kit/redact"
+)
+
+var (
+	quotedPhrase = regexp.MustCompile(`"[^"]*"`)
+	pastedTaskID = regexp.MustCompile(`(?i)\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`)
+)
+
+// SearchNote explains why a search may not find what was meant. It is empty for most.
+func SearchNote(words, containing string) string {
+	masked := MaskedSearchNote(words, containing)
+	switch {
+	case masked != "":
+		return masked
+	case pastedTaskID.MatchString(words):
+		return "A word search does not cover task IDs. For those, use the search filter (--search, or “Name or ID” in the console)."
+	case strings.Contains(quotedPhrase.ReplaceAllString(words, "_"), " or "):
+		return "A lowercase “or” is searched as a word. To find either term, write OR."
+	}
+	return ""
+}
 
 // MaskedSearchNote explains why a search for words or for part of the arguments misses tasks, if it names something that the
 // built-in rules mask. Otherwise it is empty.

@@ -26,7 +26,7 @@ func (t *taskText) appendWords(text words.Text) words.Text {
 	for _, field := range t.json {
 		text = text.AppendJSON(field)
 	}
-	return text.Append(t.name).Append(t.exception)
+	return text.Append(t.name).Append(t.exception).AppendCamelParts(t.name).AppendCamelParts(t.exception)
 }
 
 func (t *taskText) mask(r *redact.Redactor) {

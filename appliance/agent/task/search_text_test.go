@@ -25,6 +25,7 @@ func TestErrorsBehindASuccess(t *testing.T) {
 	testkit.Must(g.indexBy(g.db, 1))
 	found := func(search string) string { return fmt.Sprint(g.totals(task.Filter{Words: search}, agent.Page{})) }
 	g.want("indexed", found(`throttled slow vendorlib "Declined: no funds"`), "map[success:1]")
+	g.want("parts of words", found(`busy gatewaybusy "gateway busy" *hrottl*`), "map[success:1]")
 	g.one(batch(t, event("task.retried", "t", 0, `{"reason":"late"}`)))
 	g.want("a late retry", found("late"), "map[success:1]")
 	testkit.Must(g.indexBy(g.db, 1))

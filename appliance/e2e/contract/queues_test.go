@@ -94,7 +94,7 @@ var queueRoutes = []route{
 		fields: "task_ids filter_name filter_queue filter_since filter_until", also: []string{`{"task_ids":["{unknown}"]}`,
 			`{"task_ids":["celery:t3"]}`, `{"task_ids":["x"],"filter_name":""}`}},
 	{request: "GET /projects/{slug}/failures", query: "state engine task_name since partial cursor limit"},
-	{request: "GET /projects/{slug}/failures/{failure}", query: "latest"},
+	{request: "GET /projects/{slug}/failures/{failure}", query: "latest since until"},
 	{request: "GET /projects/{slug}/trends", query: "last step by name engine sort limit since until"},
 	{request: "GET /projects/{slug}/trends/failures?id={failure}", query: "id last step since until"},
 	{request: "GET /projects/{slug}/schedules", query: "engine scheduler source enabled cursor limit"},

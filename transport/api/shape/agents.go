@@ -2,6 +2,7 @@ package shape
 
 import (
 	"encoding/json"
+	"fmt"
 
 	"github.com/google/uuid"
 )
@@ -122,6 +123,24 @@ type Project struct {
 	AllowedSchedulers     []string `json:"allowed_schedulers" limit:"nullable" doc:"null: any"`
 	CreatedAt             Time     `json:"created_at"`
 	UpdatedAt             Time     `json:"updated_at"`
+
+	EffectiveRetentionDays int `json:"effective_retention_days" doc:"retention_days, capped by the server's agent.event_retention_days"`
+}
+
+// KeptDays is the retention that applies, as far as the server reports it.
+func (p Project) KeptDays() int {
+	if p.EffectiveRetentionDays == 0 {
+		return p.RetentionDays
+	}
+	return p.EffectiveRetentionDays
+}
+
+// RetentionNote names the setting to raise if the server keeps less than the project asks for.
+func (p Project) RetentionNote() string {
+	if p.KeptDays() == p.RetentionDays {
+		return ""
+	}
+	return fmt.Sprintf("The server caps retention at %dd. To keep %dd, raise agent.event_retention_days and restart it.", p.KeptDays(), p.RetentionDays)
 }
 
 // APIKey is an API key without the key.

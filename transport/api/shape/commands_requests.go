@@ -147,7 +147,7 @@ type BulkRetryFilter struct {
 	Priority      string    `json:"priority,omitzero" limit:"enum=critical|high|normal|low"`
 	Search        string    `json:"search,omitzero" limit:"min=1,max=500" doc:"Part of the name or task id"`
 	Containing    string    `json:"containing,omitzero" limit:"min=1,max=500" doc:"Part of the arguments or result"`
-	Words         string    `json:"words,omitzero" limit:"min=1,max=500" doc:"Words of the name, arguments, result, errors or tracebacks. Takes -word, OR, \"a phrase\", prefix*"`
+	Words         string    `json:"words,omitzero" limit:"min=1,max=500" doc:"Words of the name, arguments, result, errors or tracebacks. Takes -word, OR, \"a phrase\", prefix*, *part*"`
 	Failure       UUID      `json:"failure,omitzero" doc:"Id of a failure group"`
 	Time          string    `json:"time,omitzero" limit:"enum=seen|activity|finished" doc:"What since and until apply to. seen (default): arrival at the server. activity: when the task ended, else started, else was received. finished: only successes and failures, as in trends"`
 	UpdatedBefore Timestamp `json:"updated_before,omitzero" doc:"Set to the time of a dry run to skip tasks that have failed since"`

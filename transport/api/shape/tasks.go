@@ -27,7 +27,7 @@ type Failure struct {
 	SampleTaskID    string   `json:"sample_task_id"`
 	SampleException string   `json:"sample_exception"`
 
-	InPeriod *FailurePeriod `json:"in_period,omitempty" doc:"In lists with since or until. The other fields cover all time"`
+	InPeriod *FailurePeriod `json:"in_period,omitempty" doc:"With since or until. In lists, the other fields cover all time"`
 }
 
 // FailurePeriod is a group's stored failures between since and until.
@@ -35,6 +35,9 @@ type FailurePeriod struct {
 	Failures int64 `json:"failures"`
 	FirstAt  *Time `json:"first_at"`
 	LastAt   *Time `json:"last_at"`
+
+	SampleTaskID    string `json:"sample_task_id" doc:"Of the newest in the period; empty if its tasks were deleted"`
+	SampleException string `json:"sample_exception"`
 }
 
 // CameBack reports whether a failure, and not a person, has opened the group again.

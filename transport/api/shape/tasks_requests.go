@@ -52,7 +52,7 @@ type TaskFilter struct {
 	Name       string    `json:"name" check:"min=1,max=500"`
 	Search     string    `json:"search" check:"min=1,max=500" doc:"Part of the name or task id"`
 	Containing string    `json:"containing" check:"min=1,max=500" doc:"Part of the arguments or result"`
-	Words      string    `json:"words" check:"min=1,max=500" doc:"Words of the name, arguments, result, errors or tracebacks. Takes -word, OR, \"a phrase\", prefix*. Indexed, unlike search and containing"`
+	Words      string    `json:"words" check:"min=1,max=500" doc:"Words of the name, arguments, result, errors or tracebacks. Takes -word, OR, \"a phrase\", prefix*, *part*. Indexed, unlike search and containing"`
 	Queue      string    `json:"queue" check:"min=1,max=200"`
 	Worker     string    `json:"worker" check:"min=1,max=200"`
 	Since      Timestamp `json:"since"`
@@ -99,7 +99,9 @@ type FailuresQuery struct {
 
 // FailureQuery says how much of a failure group to return.
 type FailureQuery struct {
-	Latest *int `json:"latest" check:"min=0,max=500" doc:"Number of failures to include; default 20"`
+	Latest *int      `json:"latest" check:"min=0,max=500" doc:"Number of failures to include; default 20"`
+	Since  Timestamp `json:"since" doc:"Narrows the sample, latest and in_common"`
+	Until  Timestamp `json:"until" doc:"Likewise; exclusive"`
 }
 
 // TrendSpan is a positive duration such as 10m or 7d.

@@ -16,7 +16,7 @@ type Clause []Term
 
 // Term is words that follow each other.
 type Term struct {
-	phrase   Text // without its final space if the last word is a prefix
+	phrase   Text // without the space at an end that has a wildcard
 	excluded bool
 }
 
@@ -34,7 +34,7 @@ var unsupported = []struct {
 	{regexp.MustCompile(`^-\.?\d`), `a minus before a number is ambiguous; write "-5" with the double quotes to find it, or -"5" to exclude it`},
 	{regexp.MustCompile(`^NOT$|^![\pL\d"]`), `use -word in place of NOT or !` + orQuote},
 	{regexp.MustCompile(`\|`), `use OR in place of |` + orQuote},
-	{regexp.MustCompile(`\*.*[\pL\d]|[\pL\d]\.\*`), `* is supported only at the end of a word` + orQuote},
+	{regexp.MustCompile(`[^-].*\*.*[\pL\d]|[\pL\d]\.\*`), `* is supported only at the start or end of a word` + orQuote},
 	{regexp.MustCompile(`^-[(']`), `a minus excludes one word or one "phrase"` + orQuote},
 	{regexp.MustCompile(`^\w*:?[<>]=?\d`), `comparisons are not supported` + orQuote},
 	{regexp.MustCompile(`^-?(state|queue|worker):.`), `state, queue and worker have their own filters` + orQuote},
@@ -44,7 +44,7 @@ const orQuote = "; to find the text itself, put it in double quotes"
 
 var errLoneOperator = errors.New("OR and AND need a word on each side" + orQuote)
 
-// Parse reads a search: words, "a phrase", prefix*, -excluded, and OR between neighbours. The words of a part such as order-81723
+// Parse reads a search: words, "a phrase", prefix*, *part*, -excluded, and OR between neighbours. The words of a part such as order-81723
 // are a phrase too. The empty search matches everything. Errors do not repeat the search, which may hold a secret.
 func Parse(search string) (q Query, err error) {
 	var operator string
@@ -62,7 +62,7 @@ func Parse(search string) (q Query, err error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case len(term.phrase) <= 1:
+		case len(bytes.TrimSpace(term.phrase)) == 0:
 			continue
 		case operator == "OR":
 			hasOr = true
@@ -70,6 +70,7 @@ func Parse(search string) (q Query, err error) {
 		default:
 			q = append(q, Clause{term})
 		}
+		q[len(q)-1] = append(q[len(q)-1], equalDecimals(m[0])...)
 		operator = ""
 	}
 	switch {
@@ -93,15 +94,36 @@ func parseTerm(text string, quoted bool) (Term, error) {
 	if strings.HasSuffix(text, "*") {
 		t.phrase = t.phrase[:len(t.phrase)-1]
 	}
+	if strings.HasPrefix(strings.TrimPrefix(text, "-"), "*") {
+		t.phrase = bytes.TrimPrefix(t.phrase, []byte(" "))
+	}
 	return t, nil
+}
+
+var decimal = regexp.MustCompile(`^((?:\p{Sc}|\w+[=:])?\d+\.)(\d+?)0*$`)
+
+// equalDecimals returns the other spellings of an amount: a float is stored as 129.9, a Decimal as 129.90.
+func equalDecimals(text string) (terms []Term) {
+	m := decimal.FindStringSubmatch(text)
+	if m == nil {
+		return nil
+	}
+	shortest := m[1] + m[2]
+	for _, spelling := range []string{shortest, shortest + "0"} {
+		if spelling != text {
+			terms = append(terms, Term{phrase: Text(nil).Append(spelling)})
+		}
+	}
+	return terms
 }
 
 // Hashes are those of the words that every match of the term has.
 func (t Term) Hashes() []uint32 {
-	if t.excluded {
+	first, last := bytes.IndexByte(t.phrase, ' '), bytes.LastIndexByte(t.phrase, ' ')
+	if t.excluded || first == last {
 		return nil
 	}
-	wholeWords := t.phrase[:bytes.LastIndexByte(t.phrase, ' ')]
+	wholeWords := t.phrase[first:last]
 	return slices.Collect(wholeWords.Hashes())
 }
 

@@ -24,6 +24,30 @@ func (t Text) Append(field string) Text { return t.append(field, false) }
 // AppendJSON adds a field of JSON, whose escapes stand for their characters.
 func (t Text) AppendJSON(field string) Text { return t.append(field, true) }
 
+// AppendCamelParts adds a field with the parts of each name such as CardDeclined or SMTPError.
+func (t Text) AppendCamelParts(field string) Text {
+	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	for name := range strings.FieldsFuncSeq(field, isSeparator) {
+		var parts []string
+		start := 0
+		for i := 1; i < len(name); i++ {
+			if startsPart(name, i) {
+				parts = append(parts, name[start:i])
+				start = i
+			}
+		}
+		if start > 0 {
+			t = t.Append(strings.Join(parts, " ") + " " + name[start:])
+		}
+	}
+	return t
+}
+
+func startsPart(name string, i int) bool {
+	isLower := func(at int) bool { return at < len(name) && 'a' <= name[at] && name[at] <= 'z' }
+	return 'A' <= name[i] && name[i] <= 'Z' && (isLower(i-1) || isLower(i+1))
+}
+
 func (t Text) append(field string, isJSON bool) Text {
 	t = append(t, ' ')
 	for field != "" {

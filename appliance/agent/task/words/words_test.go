@@ -44,6 +44,16 @@ func TestMatches(t *testing.T) {
 		{`{"a":"","b":"c d"}`, `{"a": "", "b": "c d"}`, true},
 		{`"push --force - a -> b (1)"`, `push --force - a -> b (1)`, true},
 		{`"NOT NULL"`, `"NOT NULL"`, true},
+		{`[169501]`, `*695*`, true},
+		{`[169501]`, `*9*`, true},
+		{`[169501]`, `*695`, false},
+		{`[169501]`, `-*501`, false},
+		{`[129.9]`, `129.90`, true},
+		{`[129.0]`, `129.00`, true},
+		{`"129.90"`, `129.9`, true},
+		{`[129.09]`, `129.90`, false},
+		{`[3.1]`, `"3.10"`, false},
+		{`"10.0.0.1"`, `10.0.0.10`, false},
 		{`[7]`, "name-7", false},
 	} {
 		text := Text(nil).Append("name").AppendJSON(c.json)
@@ -55,7 +65,7 @@ func TestMatches(t *testing.T) {
 }
 
 func TestUnsupportedSyntax(t *testing.T) {
-	for search, want := range map[string]string{`"a b`: "not closed", "code -9": "ambiguous", "a NOT b": "-word", "a|b": "use OR", "*a": "end of a word",
+	for search, want := range map[string]string{`"a b`: "not closed", "code -9": "ambiguous", "a NOT b": "-word", "a|b": "use OR", ".*a": "end of a word",
 		"a*b": "end of a word", "a OR": "each side", "OR a": "each side", "(a b) OR c": "parentheses", "-(a b)": "one word", "n>5": "comparisons",
 		"state:failure": "filters", "*": "a letter", " ": "a letter"} {
 		if _, err := Parse(search); err == nil || !strings.Contains(err.Error(), want) {
@@ -66,7 +76,7 @@ func TestUnsupportedSyntax(t *testing.T) {
 
 func TestNoSearchRevealsMaskedWords(t *testing.T) {
 	masked := func() Text { return Text(nil).Append("redacted") }
-	for _, search := range []string{"hun*", "-hun*", "redacted OR hun*"} {
+	for _, search := range []string{"hun*", "-hun*", "*unt*", "redacted OR hun*"} {
 		q, err := Parse(search)
 		if err != nil || q.MatchesMasked(Text(nil).Append("hunter2"), masked) != q.MatchesMasked(Text(nil).Append("other"), masked) {
 			t.Errorf("%s depends on the secret (%v)", search, err)
@@ -84,6 +94,7 @@ func TestStoredHashesDoNotChange(t *testing.T) {
 func FuzzAMatchHasItsHashes(f *testing.F) {
 	f.Add(`"J\u00f6rg \ud842\udfb7 a-b\`, "a-b")
 	f.Add("a bü cd", `-x "a bu" OR bu-c* -"y"*`)
+	f.Add("ab cd ef", "*b-cd-e* *d *c* **")
 	f.Fuzz(func(t *testing.T, field, search string) {
 		text := Text(nil).AppendJSON(field)
 		stored := slices.Collect(text.Hashes())
