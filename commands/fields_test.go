@@ -105,6 +105,7 @@ var ownOf = map[string][]string{
 	"copies dismiss":                      {"missing"}, // for --all
 	"schedules show":                      {"status"},  // it lists the unfinished runs
 	"tasks count":                         {"partial"}, // it adds up the parts
+	"tasks export":                        {"partial"}, // it compares the totals by arrival and by activity
 	"roomagents keys mint":                {"kind"},
 	"people password":                     {"password"}, // asked for, or read from stdin
 	"notifications channels enable":       {"is_enabled"},
