@@ -1,0 +1,196 @@
+package matrix
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/room/bridge/chat"
+)
+
+const (
+	pollTime  = 25 * time.Second // below the idle timeouts of common proxies
+	syncLimit = 20
+	pageLimit = "100"
+)
+
+type syncResponse struct {
+	Next  string `json:"next_batch"`
+	Rooms struct{ Join, Leave map[string]*roomUpdate }
+}
+
+type roomUpdate struct {
+	Timeline struct {
+		Events  []event
+		Limited bool
+	}
+}
+
+func (r *syncResponse) room(id string) *roomUpdate {
+	return cmp.Or(r.Rooms.Join[id], r.Rooms.Leave[id])
+}
+
+func (s *Service) sync(ctx context.Context, rooms []string, since string, wait time.Duration) (*syncResponse, error) {
+	// The random type matches nothing. It defeats Synapse's cache, which repeats a response for two minutes.
+	none := object{"not_types": []string{"*"}}
+	filter := object{"presence": none, "account_data": object{"types": []string{uuid.NewString()}},
+		"room": object{"rooms": rooms, "include_leave": true, "ephemeral": none, "account_data": none,
+			"state": object{"lazy_load_members": true}, "timeline": object{"limit": syncLimit}}}
+	query := url.Values{"filter": {string(encode(filter))}, "timeout": {fmt.Sprint(wait.Milliseconds())}}
+	if since != "" {
+		query.Set("since", since)
+	}
+	var resp syncResponse
+	err := s.get(ctx, api+"/sync?"+query.Encode(), &resp)
+	if err == nil && resp.Next == "" {
+		err = errNotMatrix
+	}
+	return &resp, err
+}
+
+// pages visits a list of events until it ends, or visit returns false or an error. It waits out rate limits, because a long
+// list that started again after each would never end.
+func (s *Service) pages(ctx context.Context, path string, query url.Values, visit func([]event) (more bool, err error)) error {
+	query.Set("limit", pageLimit)
+	for {
+		var page struct {
+			Chunk []event
+			End   string
+			Next  string `json:"next_batch"`
+		}
+		err := s.get(ctx, path+"?"+query.Encode(), &page)
+		if limit, ok := errors.AsType[*chat.RateLimitError](err); ok {
+			select {
+			case <-time.After(limit.RetryAfter):
+				continue
+			case <-ctx.Done():
+			}
+		}
+		if err != nil {
+			return err
+		}
+		more, err := visit(page.Chunk)
+		next := cmp.Or(page.End, page.Next)
+		if err != nil || !more || next == "" || next == query.Get("from") {
+			return err
+		}
+		query.Set("from", next)
+	}
+}
+
+type receiver struct {
+	*Service
+	inbox     chat.Inbox
+	accountID string
+}
+
+// Receive implements chat.Service. Each room catches up from its own cursor. Then one long poll serves them all, from the
+// earliest position that any of them reached.
+func (s *Service) Receive(ctx context.Context, subscriptions []chat.Subscription, inbox chat.Inbox) error {
+	self, err := s.Identify(ctx)
+	if err != nil {
+		return err
+	}
+	r := receiver{s, inbox, self.ID}
+	rooms, since := []string{}, ""
+	for _, sub := range subscriptions {
+		reached, err := r.catchUp(ctx, sub)
+		if err != nil {
+			return err
+		}
+		rooms = append(rooms, sub.ChannelID)
+		since = cmp.Or(since, reached)
+	}
+	inbox.Connected()
+	for {
+		resp, err := s.sync(ctx, rooms, since, pollTime)
+		if err != nil {
+			return err
+		}
+		for _, id := range rooms {
+			update := resp.room(id)
+			if update == nil {
+				continue // its old cursor stays valid, so an idle bridge writes nothing
+			}
+			if err := r.deliver(ctx, chat.Batch{ChannelID: id, Cursor: resp.Next}, since, update); err != nil {
+				return err
+			}
+		}
+		since = resp.Next
+	}
+}
+
+func (r receiver) catchUp(ctx context.Context, sub chat.Subscription) (reached string, err error) {
+	rooms := []string{sub.ChannelID}
+	last := chat.Batch{ChannelID: sub.ChannelID}
+	resp, err := r.sync(ctx, rooms, sub.Cursor, 0)
+	if refused(err, http.StatusBadRequest) {
+		last.Gap = "The homeserver no longer knows where the bridge stopped reading, so messages from Matrix may be missing."
+		sub.Cursor = ""
+		resp, err = r.sync(ctx, rooms, "", 0)
+	}
+	if err != nil {
+		return "", err
+	}
+	update := resp.room(sub.ChannelID)
+	if update == nil || sub.Cursor == "" {
+		update = new(roomUpdate)
+	}
+	last.Cursor = resp.Next
+	return resp.Next, r.deliver(ctx, last, sub.Cursor, update)
+}
+
+// deliver stores a room's news. Only the last batch has a cursor, since /sync cannot resume from a page of /messages.
+func (r receiver) deliver(ctx context.Context, last chat.Batch, since string, update *roomUpdate) (err error) {
+	events := update.Timeline.Events
+	// After a join, a timeline can reach back before the cursor. So a limited one is not used at all.
+	if update.Timeline.Limited {
+		query := url.Values{"dir": {"f"}, "from": {since}, "to": {last.Cursor}}
+		err = r.pages(ctx, api+roomPath(last.ChannelID, "messages"), query, func(page []event) (bool, error) {
+			return true, r.store(ctx, chat.Batch{ChannelID: last.ChannelID}, page)
+		})
+		switch {
+		case refused(err, http.StatusForbidden):
+			last.Gap = "The homeserver refused to show the room's history, so messages from Matrix may be missing."
+		case err != nil:
+			return err
+		default:
+			events = nil
+		}
+	}
+	onlyMessages := len(events) > 0 && !slices.ContainsFunc(events, func(e event) bool { return e.StateKey != nil })
+	if !onlyMessages || last.Gap != "" {
+		if last.Broken, err = r.whyBroken(ctx, last.ChannelID); err != nil {
+			return err
+		}
+	}
+	return r.store(ctx, last, events)
+}
+
+func (r receiver) store(ctx context.Context, b chat.Batch, events []event) error {
+	names := map[string]string{}
+	for _, raw := range events {
+		b.Gap = cmp.Or(b.Gap, raw.gap(r.accountID))
+		e, ok := raw.convert()
+		if !ok || raw.Sender == r.accountID {
+			continue
+		}
+		if names[raw.Sender] == "" {
+			name, err := r.state(ctx, b.ChannelID, "m.room.member", raw.Sender, "displayname")
+			if err != nil && !refused(err, http.StatusForbidden) {
+				return err
+			}
+			names[raw.Sender] = cmp.Or(name, localpart(raw.Sender))
+		}
+		e.Sender.Name = names[raw.Sender]
+		b.Events = append(b.Events, e)
+	}
+	return r.inbox.Store(ctx, b)
+}
