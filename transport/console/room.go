@@ -3,11 +3,13 @@ package console
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/timeline"
 	"signalbox/transport/api/shape"
 )
 
@@ -52,6 +54,7 @@ type roomView struct {
 	Add       []action           // ways to bring an agent in
 	Waiting   []shape.Thread     // other than the open one
 	HasUnread bool
+	IsCut     bool   // Waiting covers only the newest unread messages
 	Thread    string // id of the open one
 
 	// Panes are not made for updates of an open page: its script keeps the logs and what is typed.
@@ -71,6 +74,7 @@ func roomPage(v *visit) (*page, error) {
 	if err := v.get("/unread", &unread); err != nil {
 		return nil, err
 	}
+	r.IsCut = slices.ContainsFunc(unread.Rooms, func(u shape.UnreadRoom) bool { return u.RoomID == r.ID && u.Unread >= timeline.MaxUnread })
 	r.Others = nearest(unread.Rooms)
 	for _, m := range r.Members {
 		r.Agents = append(r.Agents, hearing{ID: m.AgentID, Name: m.Name, URL: v.url("room-agents", m.AgentID), Alias: m.Alias, Role: m.Role,

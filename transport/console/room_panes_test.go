@@ -30,7 +30,11 @@ func TestWhatWaitsInAFoldedThreadShowsInTheRoom(t *testing.T) {
 	r.olga.post(proposal + "/decline").shows().lacks("needs approval")
 
 	say("a late reply", root)
-	r.olga.get(r.room).shows("Mark all read")
+	r.olga.get(r.room).shows("Mark all read").lacks("Older unread")
+	for n := range 100 {
+		say(strings.Repeat("y", n+1), root)
+	}
+	r.olga.get(r.room).shows("Older unread threads")
 	r.olga.post(r.room+"/read", "position", "999").shows().lacks("mail is")
 }
 
