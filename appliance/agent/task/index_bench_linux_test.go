@@ -76,6 +76,8 @@ func benchmarkHistory(b *testing.B, tasks int) {
 		{"past_group", list, task.Filter{Failure: group}, 100},
 		{"totals_range", count, task.Filter{Since: daysAgo(29), Until: daysAgo(1)}, 2},
 		{"totals_name", count, task.Filter{Name: "shop.tasks.job7"}, 2},
+		{"active_day", list, task.Filter{Since: daysAgo(29), Until: daysAgo(28), Time: task.TimeActivity}, 100},
+		{"totals_active", count, task.Filter{Since: daysAgo(29), Until: daysAgo(1), Time: task.TimeActivity}, 2},
 		{"word_order", list, task.Filter{Words: "order 81723"}, 1},
 		{"word_customer", list, task.Filter{Words: "c77@example.com"}, 100},
 		{"word_exception", list, task.Filter{Words: "ch54"}, 1},
