@@ -1,0 +1,173 @@
+package slack
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	api "github.com/slack-go/slack"
+
+	"signalbox/appliance/room/bridge/chat"
+)
+
+const (
+	// catchUpInterval bounds the delay of a message whose event was lost, or went to another socket of the app.
+	catchUpInterval = 2 * time.Minute
+	// overlap is read again, since a message enters the history a little after its timestamp.
+	overlap = 10 * time.Second
+	// retryWindow is how long Slack retries an event.
+	retryWindow = 5 * time.Minute
+	// minRetention is below the shortest that a workspace can set. An older message can vanish without anybody deleting it.
+	minRetention = 23 * time.Hour
+	maxThreads   = 25
+	batchSize    = 100
+)
+
+// catchUp delivers what the history of each channel has after its cursor.
+func (r *receiver) catchUp(ctx context.Context, wasOffline bool) error {
+	self, err := r.account(ctx)
+	if err != nil {
+		return err
+	}
+	r.self = self
+	for id := range r.cursors {
+		err := r.catchUpChannel(ctx, id, wasOffline)
+		if hasCode(err, channelCodes...) {
+			err = r.inbox.Store(ctx, chat.Batch{ChannelID: id, Broken: err.Error()})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *receiver) catchUpChannel(ctx context.Context, id string, wasOffline bool) error {
+	if _, err := r.channel(ctx, id); err != nil {
+		return err
+	}
+	c := r.cursors[id]
+	c.Recent = slices.DeleteFunc(c.Recent, func(d delivered) bool { return r.self.now.Sub(timeOf(d.ID)) > minRetention })
+	history, cut, err := r.history(ctx, id, c.Read)
+	if err != nil {
+		return err
+	}
+	messages, err := r.withReplies(ctx, id, history, wasOffline)
+	if err != nil {
+		return err
+	}
+	events, err := r.changes(ctx, messages, c.Read)
+	if err != nil {
+		return err
+	}
+	deletions, err := r.deletions(ctx, id, messages, wasOffline)
+	if err != nil {
+		return err
+	}
+	for some := range slices.Chunk(append(events, deletions...), batchSize) {
+		if err := r.store(ctx, chat.Batch{ChannelID: id, Events: some}); err != nil {
+			return err
+		}
+	}
+	last := chat.Batch{ChannelID: id}
+	since := timeOf(c.Read).Format("2006-01-02 15:04 UTC")
+	switch {
+	case cut:
+		last.Gap = fmt.Sprintf("Only the last %d messages since %s were fetched from Slack.", len(history), since)
+	case wasOffline && len(history) > 0 && r.self.now.Sub(timeOf(c.Read)) > retryWindow:
+		last.Gap = "New messages since " + since + " were fetched, but Slack cannot replay edits, deletions and replies that concern older messages."
+	}
+	c.Read = max(c.Read, timestamp(r.self.now.Add(-overlap)))
+	return r.store(ctx, last)
+}
+
+// withReplies adds the threads that have new replies, and returns all messages by id. After an outage it also reads the recent
+// threads: their roots may be too old for the history, and a root does not show that a reply was edited.
+func (r *receiver) withReplies(ctx context.Context, id string, history []*api.Msg, wasOffline bool) (map[string]*api.Msg, error) {
+	c := r.cursors[id]
+	messages := map[string]*api.Msg{}
+	roots := map[string]bool{}
+	for _, m := range history {
+		messages[m.Timestamp] = m
+		if m.LatestReply > c.Read {
+			roots[m.Timestamp] = true
+		}
+	}
+	if wasOffline {
+		recent, err := r.inbox.Threads(ctx, id, maxThreads)
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range c.Recent {
+			recent = append(recent, cmp.Or(d.Thread, d.ID))
+		}
+		for _, root := range recent {
+			if messages[root] == nil || messages[root].ReplyCount > 0 {
+				roots[root] = true
+			}
+		}
+	}
+	for root := range roots {
+		thread, err := r.thread(ctx, id, root)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range thread {
+			messages[m.Timestamp] = m
+		}
+	}
+	return messages, nil
+}
+
+// changes lists the posts and edits after a timestamp. A message can be both, as its first form may have been delivered.
+func (r *receiver) changes(ctx context.Context, messages map[string]*api.Msg, after string) ([]chat.Event, error) {
+	var events []chat.Event
+	for _, id := range slices.Sorted(maps.Keys(messages)) {
+		m := messages[id]
+		if !r.relays(m) {
+			continue
+		}
+		if id > after {
+			e, err := r.event(ctx, chat.Posted, m, id)
+			if err != nil {
+				return nil, err
+			}
+			events = append(events, e)
+		}
+		if m.Edited == nil {
+			continue
+		}
+		// The history has an edit's time only to the second.
+		edited := timestamp(timeOf(m.Edited.Timestamp).Add(time.Second - time.Microsecond))
+		if edited > after {
+			e, err := r.event(ctx, chat.Edited, m, edited)
+			if err != nil {
+				return nil, err
+			}
+			events = append(events, e)
+		}
+	}
+	return events, nil
+}
+
+// deletions lists the recent messages that are gone. Absence from a list is not enough: Slack is asked for each one.
+func (r *receiver) deletions(ctx context.Context, id string, messages map[string]*api.Msg, withReplies bool) ([]chat.Event, error) {
+	var events []chat.Event
+	for _, d := range r.cursors[id].Recent {
+		listed := messages[d.ID]
+		if listed != nil && listed.SubType != tombstone || d.Thread != "" && !withReplies {
+			continue
+		}
+		m, err := r.message(ctx, id, d.ID)
+		if err != nil {
+			return nil, err
+		}
+		if m == nil {
+			events = append(events, chat.Event{Kind: chat.Deleted, MessageID: d.ID, ThreadID: d.Thread, Sender: chat.User{ID: d.User}, At: r.self.now})
+		}
+	}
+	return events, nil
+}

@@ -1,0 +1,52 @@
+package slack
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"signalbox/appliance/room/bridge/chat"
+)
+
+const maxRecent = 20
+
+// cursor is how far a channel has been delivered.
+type cursor struct {
+	// Read is the timestamp up to which the history has been read. Events do not move it: they come in any order, or not at all.
+	Read string `json:"read"`
+	// Recent has the last delivered messages. The history shows no deletions, so these are looked up.
+	Recent []delivered `json:"recent,omitempty"`
+}
+
+type delivered struct {
+	ID     string `json:"id"`
+	Thread string `json:"thread,omitempty"`
+	User   string `json:"user"`
+}
+
+func (c cursor) String() string {
+	text, _ := json.Marshal(c) // strings always encode
+	return string(text)
+}
+
+func (c *cursor) note(e chat.Event) {
+	if e.Kind == chat.Edited {
+		return
+	}
+	c.Recent = slices.DeleteFunc(c.Recent, func(d delivered) bool { return d.ID == e.MessageID })
+	if e.Kind == chat.Posted {
+		c.Recent = append(c.Recent, delivered{e.MessageID, e.ThreadID, e.Sender.ID})
+		c.Recent = c.Recent[max(0, len(c.Recent)-maxRecent):]
+	}
+}
+
+// timestamp writes a time as Slack does. The width is fixed, so timestamps compare as strings.
+func timestamp(t time.Time) string { return fmt.Sprintf("%010d.%06d", t.Unix(), t.Nanosecond()/1000) }
+
+func timeOf(timestamp string) time.Time {
+	micros, _ := strconv.ParseInt(strings.Replace(timestamp, ".", "", 1), 10, 64) // a malformed one counts as old
+	return time.UnixMicro(micros).UTC()
+}

@@ -1,0 +1,125 @@
+package slack
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"time"
+
+	api "github.com/slack-go/slack"
+
+	"signalbox/appliance/room/bridge/chat"
+	"signalbox/transport/neterr"
+)
+
+const (
+	findBotToken = "copy it from the app's page OAuth & Permissions"
+	findAppToken = "create one with the scope connections:write on the app's page Basic Information"
+	reinstall    = "update the app from the manifest and reinstall it"
+
+	defaultRetryAfter = 30 * time.Second
+	maxRateLimitWaits = 5
+)
+
+var (
+	errNotSlack = errors.New("the response is not that of Slack's API")
+
+	codeForm     = regexp.MustCompile(`^[a-z_]{1,64}$`)
+	tokenCodes   = []string{"invalid_auth", "not_authed", "token_revoked", "token_expired", "account_inactive", "not_allowed_token_type"}
+	channelCodes = []string{"not_in_channel", "channel_not_found", "is_archived"}
+	// messageCodes concern one message or file, so the next one may pass.
+	messageCodes = []string{"msg_too_long", "no_text", "message_not_found", "cant_update_message", "cant_delete_message", "cant_delete_file",
+		"edit_window_closed", "cannot_reply_to_message", "invalid_thread_ts", "thread_not_found", "restricted_action_thread_locked",
+		"restricted_action_non_threadable_channel", "compliance_exports_prevent_deletion", "invalid_arguments", "invalid_blocks",
+		"msg_blocks_too_long", "file_upload_size_restricted", "file_uploads_disabled", "file_uploads_except_images_disabled",
+		"file_type_not_allowed", "storage_limit_reached", "file_deleted", "file_not_found"}
+)
+
+// refusal is an error code of the Web API.
+type refusal string
+
+func (r refusal) Error() string {
+	code := string(r)
+	switch {
+	case slices.Contains(tokenCodes, code):
+		return "Slack refused the bot token (" + code + "); " + findBotToken
+	case code == "missing_scope":
+		return "the bot token lacks a scope; " + reinstall
+	case code == "not_in_channel":
+		return "the bot is not in the channel; add it there with /invite"
+	case code == "channel_not_found":
+		return "the channel does not exist, or it is private and the bot is not in it; add the bot there with /invite"
+	case code == "is_archived":
+		return "the channel is archived"
+	}
+	return "Slack responded with " + code
+}
+
+func (r refusal) Is(target error) bool {
+	return target == chat.ErrRejected && slices.Contains(messageCodes, string(r))
+}
+
+func hasCode(err error, codes ...string) bool {
+	code, ok := errors.AsType[refusal](err)
+	return ok && slices.Contains(codes, string(code))
+}
+
+// explain rewords an error of the library, whose own text may quote an address with a ticket, or the peer.
+func explain(err error) error {
+	var limited *api.RateLimitedError
+	var refused api.SlackErrorResponse
+	var status api.StatusCodeError
+	var network *url.Error
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, context.Canceled):
+		return context.Canceled
+	case errors.As(err, &limited):
+		return &chat.RateLimitError{RetryAfter: limited.RetryAfter}
+	case errors.As(err, &refused) && (refused.Err == "ratelimited" || refused.Err == "rate_limited"),
+		errors.As(err, &status) && status.Code == http.StatusTooManyRequests:
+		return &chat.RateLimitError{RetryAfter: defaultRetryAfter}
+	case codeForm.MatchString(refused.Err):
+		return refusal(refused.Err)
+	case status.Code != 0:
+		return fmt.Errorf("the Slack server responded with status %d", status.Code)
+	case errors.As(err, &network), errors.Is(err, context.DeadlineExceeded):
+		return unreachable(err)
+	}
+	return errNotSlack
+}
+
+func unreachable(err error) error { return errors.New("the Slack server " + neterr.Describe(err)) }
+
+// patiently waits out rate limits, for work of many calls that might never finish if it began again at each one. It returns no
+// RateLimitError, since that would promise that the work as a whole had no effect.
+func patiently[T any](ctx context.Context, call func() (T, error)) (T, error) {
+	for waits := 0; ; waits++ {
+		result, err := call()
+		err = explain(err)
+		limit, ok := errors.AsType[*chat.RateLimitError](err)
+		if !ok {
+			return result, err
+		}
+		if waits == maxRateLimitWaits {
+			return result, refusal("ratelimited")
+		}
+		if err := pause(ctx, limit.RetryAfter); err != nil {
+			return result, err
+		}
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}

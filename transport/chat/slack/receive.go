@@ -1,0 +1,203 @@
+package slack
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gorilla/websocket"
+	api "github.com/slack-go/slack"
+
+	"signalbox/appliance/room/bridge/chat"
+)
+
+// tombstone is the subtype of a deleted message that has replies.
+const tombstone = "tombstone"
+
+// spoken has the subtypes of what somebody wrote, as opposed to joins, topics and the like.
+var spoken = []string{"", "bot_message", "file_share", "me_message", "thread_broadcast"}
+
+// receiver is the state of one call of Receive.
+type receiver struct {
+	*Service
+	inbox   chat.Inbox
+	self    account
+	cursors map[string]*cursor // by channel
+	socket  *websocket.Conn    // the newest
+	frames  chan frame
+	readers sync.WaitGroup
+}
+
+// Receive implements chat.Service. It outlasts Slack's rotations of the socket.
+func (s *Service) Receive(ctx context.Context, subscriptions []chat.Subscription, inbox chat.Inbox) error {
+	// The buffer lets a reader go on responding to pings during a catch-up.
+	r := &receiver{Service: s, inbox: inbox, cursors: map[string]*cursor{}, frames: make(chan frame, 256)}
+	for _, sub := range subscriptions {
+		c := &cursor{}
+		if err := json.Unmarshal([]byte(sub.Cursor), c); err != nil {
+			return errors.New("the cursor of channel " + sub.ChannelID + " is invalid; pair its room again")
+		}
+		r.cursors[sub.ChannelID] = c
+	}
+	defer r.readers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	err := r.run(ctx)
+	return cmp.Or(ctx.Err(), err)
+}
+
+func (r *receiver) run(ctx context.Context) error {
+	if err := r.connect(ctx); err != nil {
+		return err
+	}
+	r.inbox.Connected()
+	ticker := time.NewTicker(catchUpInterval)
+	defer ticker.Stop()
+	for {
+		var err error
+		select {
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-ticker.C:
+			err = r.catchUp(ctx, false)
+		case f := <-r.frames:
+			err = r.handle(ctx, f)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// connect opens a socket before it reads the history, so that nothing falls between them. An earlier socket is read until
+// Slack closes it.
+func (r *receiver) connect(ctx context.Context) error {
+	socket, err := r.dial(ctx)
+	if err != nil {
+		return err
+	}
+	wasOffline := r.socket == nil
+	r.socket = socket
+	r.readers.Go(func() { readFrames(ctx, socket, r.frames) })
+	return r.catchUp(ctx, wasOffline)
+}
+
+func (r *receiver) handle(ctx context.Context, f frame) error {
+	switch {
+	case f.err != nil && f.socket == r.socket:
+		return f.err
+	case f.Type == "disconnect" && f.socket == r.socket:
+		return r.connect(ctx)
+	case f.EnvelopeID != "":
+		if err := r.handleEvent(ctx, f); err != nil {
+			return err
+		}
+		f.acknowledge()
+	}
+	return nil
+}
+
+func (r *receiver) handleEvent(ctx context.Context, f frame) error {
+	var e api.Message
+	err := json.Unmarshal(f.Payload.Event, &e)
+	if err != nil || r.cursors[e.Channel] == nil {
+		return nil // of another kind or channel
+	}
+	if e.Type != "message" {
+		return r.catchUp(ctx, false) // finds out what became of the channel
+	}
+	kind, m := classify(&e)
+	if m == nil || !r.relays(m) {
+		return nil
+	}
+	at := cmp.Or(e.EventTimestamp, e.Timestamp)
+	if f.Retry > 0 && kind != chat.Deleted {
+		// A retry is minutes old, and must not undo a later edit or deletion.
+		m, err = r.message(ctx, e.Channel, m.Timestamp)
+		if err != nil && !hasCode(err, channelCodes...) {
+			return err
+		}
+		if m == nil {
+			return nil
+		}
+	}
+	event, err := r.event(ctx, kind, m, at)
+	if err != nil {
+		return err
+	}
+	return r.store(ctx, chat.Batch{ChannelID: e.Channel, Events: []chat.Event{event}})
+}
+
+// classify says what happened to which message. The message is nil if nothing did.
+func classify(e *api.Message) (chat.EventKind, *api.Msg) {
+	changed, previous := e.SubMessage, e.PreviousMessage
+	switch {
+	case e.SubType == "message_deleted":
+		return chat.Deleted, cmp.Or(previous, &api.Msg{Timestamp: e.DeletedTimestamp})
+	case e.SubType != "message_changed" || changed == nil:
+		return chat.Posted, &e.Msg
+	case changed.SubType == tombstone:
+		return chat.Deleted, cmp.Or(previous, &api.Msg{Timestamp: changed.Timestamp})
+	case previous != nil && textOf(previous) == textOf(changed):
+		return "", nil // a link's preview, or the count of replies
+	}
+	return chat.Edited, changed
+}
+
+func (r *receiver) relays(m *api.Msg) bool {
+	return slices.Contains(spoken, m.SubType) && !r.self.wrote(m)
+}
+
+func (r *receiver) store(ctx context.Context, b chat.Batch) error {
+	c := r.cursors[b.ChannelID]
+	for _, e := range b.Events {
+		c.note(e)
+	}
+	b.Cursor = c.String()
+	return r.inbox.Store(ctx, b)
+}
+
+// textOf falls back on attachments, where many integrations put all that they say.
+func textOf(m *api.Msg) string {
+	if m.Text != "" {
+		return m.Text
+	}
+	var parts []string
+	for _, a := range m.Attachments {
+		parts = append(parts, cmp.Or(strings.TrimSpace(a.Title+"\n"+a.Text), a.Fallback))
+	}
+	return strings.Join(parts, "\n")
+}
+
+func (r *receiver) event(ctx context.Context, kind chat.EventKind, m *api.Msg, at string) (chat.Event, error) {
+	e := chat.Event{Kind: kind, MessageID: m.Timestamp, At: timeOf(at)}
+	if m.ThreadTimestamp != m.Timestamp {
+		e.ThreadID = m.ThreadTimestamp
+	}
+	var err error
+	lookUp := func(id string) (user chat.User) {
+		if err == nil {
+			user, err = r.user(ctx, id)
+		}
+		return user
+	}
+	e.Sender = chat.User{ID: m.BotID, Name: cmp.Or(m.Username, m.BotID), Bot: m.BotID != ""}
+	if m.User != "" {
+		e.Sender = lookUp(m.User)
+	}
+	if kind == chat.Deleted {
+		return e, err
+	}
+	e.Text, e.Mentions = toMarkdown(textOf(m), lookUp)
+	for _, f := range m.Files {
+		if kind == chat.Posted && f.Mode != tombstone {
+			e.Files = append(e.Files, chat.File{Handle: f.ID, Name: cmp.Or(f.Name, f.ID), MediaType: f.Mimetype, Size: int64(f.Size)})
+		}
+	}
+	return e, err
+}

@@ -1,0 +1,107 @@
+package slack
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	api "github.com/slack-go/slack"
+
+	"signalbox/appliance/kit/truncate"
+	"signalbox/appliance/room/bridge/chat"
+)
+
+const (
+	metadataType = "signalbox_message"
+	// clockMargin allows for a local clock that is ahead of Slack's.
+	clockMargin = time.Hour
+	maxName     = 80
+)
+
+// Send implements chat.Service. Slack has no idempotency key, so the message carries ours, and a retry looks for it first.
+func (s *Service) Send(ctx context.Context, m chat.Outgoing) (string, error) {
+	if !m.FirstAttempt.IsZero() {
+		id, err := s.findSent(ctx, m)
+		if id != "" || err != nil {
+			return id, err
+		}
+	}
+	if m.Upload != nil {
+		return s.upload(ctx, m)
+	}
+	metadata := api.SlackMetadata{EventType: metadataType, EventPayload: map[string]any{"key": m.Key.String()}}
+	options := append(textOptions(m), api.MsgOptionMetadata(metadata))
+	if m.SenderName != "" {
+		options = append(options, api.MsgOptionUsername(truncate.FitRunes(m.SenderName, maxName)))
+	}
+	if m.ThreadID != "" {
+		options = append(options, api.MsgOptionTS(m.ThreadID))
+	}
+	_, id, err := s.api.PostMessageContext(ctx, m.ChannelID, options...)
+	if err == nil && id == "" {
+		return "", errNotSlack
+	}
+	return id, explain(err)
+}
+
+// textOptions keep Slack from finding names in the text, and from fetching its links.
+func textOptions(m chat.Outgoing) []api.MsgOption {
+	return []api.MsgOption{api.MsgOptionText(toMrkdwn(m.Text, m.Mentions), false), api.MsgOptionParse(false),
+		api.MsgOptionDisableLinkUnfurl(), api.MsgOptionDisableMediaUnfurl()}
+}
+
+// findSent returns the id that an earlier attempt got, or "".
+func (s *Service) findSent(ctx context.Context, m chat.Outgoing) (string, error) {
+	self, err := s.account(ctx)
+	if err != nil {
+		return "", err
+	}
+	var messages []*api.Msg
+	if m.ThreadID != "" {
+		messages, err = s.thread(ctx, m.ChannelID, m.ThreadID)
+	}
+	// A reply to a deleted message lands in the channel.
+	if err == nil && len(messages) == 0 {
+		messages, _, err = s.history(ctx, m.ChannelID, timestamp(m.FirstAttempt.Add(-clockMargin)))
+	}
+	if err != nil {
+		return "", err
+	}
+	for _, sent := range messages {
+		hasFile := slices.ContainsFunc(sent.Files, func(f api.File) bool { return isUploadOf(m, f) })
+		if self.wrote(sent) && (hasFile || sent.Metadata.EventPayload["key"] == m.Key.String()) {
+			return sent.Timestamp, nil
+		}
+	}
+	if m.Upload != nil {
+		return s.findUpload(ctx, self, m)
+	}
+	return "", nil
+}
+
+// Edit implements chat.Service. The message keeps its metadata and its sender's name.
+func (s *Service) Edit(ctx context.Context, id string, m chat.Outgoing) error {
+	_, _, _, err := s.api.UpdateMessageContext(ctx, m.ChannelID, id, textOptions(m)...)
+	return explain(err)
+}
+
+// Delete implements chat.Service. Slack lets a bot delete only its own messages.
+func (s *Service) Delete(ctx context.Context, channelID, id string) error {
+	m, err := s.message(ctx, channelID, id)
+	if m == nil {
+		return err
+	}
+	// Files outlive their message, and only the message leads to them.
+	for _, f := range m.Files {
+		err := explain(s.api.DeleteFileContext(ctx, f.ID))
+		if err != nil && !hasCode(err, "file_deleted", "file_not_found") {
+			return err
+		}
+	}
+	_, _, err = s.api.DeleteMessageContext(ctx, channelID, id)
+	err = explain(err)
+	if hasCode(err, "message_not_found") {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,119 @@
+package slack
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/gorilla/websocket"
+)
+
+// The library's Socket Mode client is not used: it closes a connection before it opens the next, and logs on its own.
+
+const (
+	// silenceLimit is many times the interval of Slack's pings.
+	silenceLimit = 2 * time.Minute
+	maxFrame     = 4 << 20
+)
+
+// frame is an envelope or a notice from a socket, or the socket's end.
+type frame struct {
+	Type       string `json:"type"`
+	Reason     string `json:"reason"`
+	EnvelopeID string `json:"envelope_id"`
+	Retry      int    `json:"retry_attempt"`
+	Payload    struct {
+		Event json.RawMessage `json:"event"`
+	} `json:"payload"`
+
+	socket *websocket.Conn
+	err    error
+}
+
+// acknowledge ignores errors: Slack sends the envelope again, and the reader reports the socket's end.
+func (f frame) acknowledge() {
+	_ = f.socket.SetWriteDeadline(time.Now().Add(callTimeout))
+	_ = f.socket.WriteJSON(map[string]string{"envelope_id": f.EnvelopeID})
+}
+
+func (s *Service) socketURL(ctx context.Context) (string, error) {
+	_, address, err := s.api.StartSocketModeContext(ctx)
+	err = explain(err)
+	if hasCode(err, tokenCodes...) || hasCode(err, "missing_scope") {
+		return "", errors.New("the app-level token was refused by Slack; " + findAppToken)
+	}
+	if err != nil {
+		return "", err
+	}
+	u, err := url.Parse("http" + strings.TrimPrefix(address, "ws"))
+	if err != nil || !s.isSlack(u) {
+		return "", errNotSlack
+	}
+	return address, nil
+}
+
+// dial returns a socket on which Slack has said hello.
+func (s *Service) dial(ctx context.Context) (*websocket.Conn, error) {
+	address, err := s.socketURL(ctx)
+	if err != nil {
+		return nil, err
+	}
+	dialer := websocket.Dialer{Proxy: http.ProxyFromEnvironment, HandshakeTimeout: callTimeout}
+	if transport, ok := s.transfers.Transport.(*http.Transport); ok {
+		dialer.Proxy = transport.Proxy
+		dialer.NetDialContext = transport.DialContext
+		dialer.TLSClientConfig = transport.TLSClientConfig.Clone()
+	}
+	if dialer.TLSClientConfig != nil {
+		dialer.TLSClientConfig.NextProtos = nil // the transport may have added HTTP/2
+	}
+	socket, _, err := dialer.DialContext(ctx, address, nil)
+	if err != nil {
+		return nil, unreachable(err)
+	}
+	defer context.AfterFunc(ctx, func() { socket.Close() })()
+	socket.SetReadLimit(maxFrame)
+	pong := socket.PingHandler()
+	socket.SetPingHandler(func(data string) error {
+		return errors.Join(socket.SetReadDeadline(time.Now().Add(silenceLimit)), pong(data))
+	})
+	hello := readFrame(socket)
+	if hello.err != nil {
+		socket.Close()
+		return nil, hello.err
+	}
+	return socket, nil
+}
+
+func readFrame(socket *websocket.Conn) frame {
+	f := frame{socket: socket}
+	_ = socket.SetReadDeadline(time.Now().Add(silenceLimit)) // if this fails, so does the read
+	if err := socket.ReadJSON(&f); err != nil {
+		f.err = errors.New("the connection to Slack was lost")
+	}
+	if f.Reason == "link_disabled" {
+		f.err = errors.New("the Slack app has Socket Mode turned off; turn it on in the app's settings")
+	}
+	return f
+}
+
+// readFrames passes on a socket's frames and its end, and closes it.
+func readFrames(ctx context.Context, socket *websocket.Conn, frames chan<- frame) {
+	defer socket.Close()
+	defer context.AfterFunc(ctx, func() { socket.Close() })()
+	for {
+		f := readFrame(socket)
+		select {
+		case frames <- f:
+		case <-ctx.Done():
+			return
+		}
+		if f.err != nil {
+			return
+		}
+	}
+}
