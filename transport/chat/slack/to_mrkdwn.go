@@ -33,6 +33,8 @@ var (
 	escape     = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace
 	userID     = regexp.MustCompile(`^[UW][A-Z0-9]+$`)
 	linkTarget = regexp.MustCompile(`^(?i:https?://|mailto:)\S+$`)
+	// bareURL also matches an IP address or a host without a domain, which the console's address may be.
+	bareURL = regexp.MustCompile("^https?://[^\\s<>`\"]+")
 )
 
 // markdown knows no HTML and no definitions of links, so that both stay text, as in the console.
@@ -43,7 +45,8 @@ var markdown = sync.OnceValue(func() parser.Parser {
 			at(parser.NewATXHeadingParser(), 4), at(parser.NewFencedCodeBlockParser(), 5), at(parser.NewBlockquoteParser(), 6),
 			at(parser.NewParagraphParser(), 7)),
 		parser.WithInlineParsers(at(parser.NewCodeSpanParser(), 1), at(parser.NewLinkParser(), 2), at(parser.NewAutoLinkParser(), 3),
-			at(parser.NewEmphasisParser(), 4), at(extension.NewStrikethroughParser(), 5), at(extension.NewLinkifyParser(), 6)),
+			at(parser.NewEmphasisParser(), 4), at(extension.NewStrikethroughParser(), 5),
+			at(extension.NewLinkifyParser(extension.WithLinkifyURLRegexp(bareURL)), 6)),
 		parser.WithParagraphTransformers(at(extension.NewTableParagraphTransformer(), 1)))
 })
 
