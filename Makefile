@@ -140,7 +140,7 @@ interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) \
 	  $(REPORT) $(GOTEST) -json -tags interop -count=1 -parallel 8 -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' \
 	  ./commands/e2e ./commands ./appliance/e2e/... ./appliance/archive/backend/client ./appliance/ops/backup/offsite \
-	  ./transport/agentwire ./transport/rsync ./transport/sso
+	  ./transport/agentwire ./transport/chat/matrix ./transport/rsync ./transport/sso
 
 ## trials: interop at full length: long outages, a library of 2,000 torrents, every page for every role; takes hours
 trials:

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/browser"
+	"signalbox/appliance/appliancetest/usercache"
 )
 
 // TestInteropNewcomer pastes the console's example into a shell. That installs the published Celery agent anew each time, as
@@ -19,7 +20,7 @@ func TestInteropNewcomer(t *testing.T) {
 	r.server.start()
 	var link any
 	(&proxied{t: t, server: r.server}).cli(&link, "console", "link")
-	python, err := basePython()
+	python, err := usercache.BasePython()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,22 +4,17 @@ package e2e
 
 import (
 	"cmp"
-	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/sha256"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/hex"
 	"encoding/pem"
-	"fmt"
 	"math/big"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
@@ -52,45 +47,13 @@ func findTools(t testing.TB) tools {
 	return tools{binary: buildBinary(t), python: python, redis: redis, source: source}
 }
 
-// basePython is the distribution's Python if that will do: it is optimised more, and so faster, than one that a version
-// manager has compiled.
-var basePython = sync.OnceValues(func() (string, error) {
-	const system = "/usr/bin/python3"
-	if exec.Command(system, "-c", "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))").Run() == nil {
-		return system, nil
-	}
-	return exec.LookPath("python3")
-})
-
-// virtualEnvironment returns the Python of an environment with the requirements. It is kept in the user's cache under a
-// name made of the requirements and the Python version.
+// virtualEnvironment returns the Python of an environment with the requirements in that file.
 func virtualEnvironment(requirements string) (string, error) {
-	base, err := basePython()
-	if err != nil {
-		return "", fmt.Errorf("install Python 3: %w", err)
-	}
 	content, err := os.ReadFile(requirements)
 	if err != nil {
 		return "", err
 	}
-	ctx := context.Background()
-	version, err := runProgram(ctx, os.Environ(), base, "-c", "import sys; print(sys.executable, sys.version)")
-	if err != nil {
-		return "", fmt.Errorf("%s: %w\n%s", base, err, version)
-	}
-	sum := sha256.Sum256(append(content, version...))
-	dir, err := usercache.Dir(hex.EncodeToString(sum[:8]), func(dir string) error {
-		if out, err := runProgram(ctx, os.Environ(), base, "-m", "venv", dir); err != nil {
-			return fmt.Errorf("make a virtual environment (Debian: install python3-venv): %w\n%s", err, out)
-		}
-		out, err := runProgram(ctx, os.Environ(), filepath.Join(dir, "bin", "python"), "-m", "pip", "install", "--quiet",
-			"--disable-pip-version-check", "--requirement", requirements)
-		if err != nil {
-			return fmt.Errorf("pip install: %w\n%s", err, out)
-		}
-		return nil
-	})
-	return filepath.Join(dir, "bin", "python"), err
+	return usercache.Python(content)
 }
 
 // newCertificate makes an authority and a certificate of 127.0.0.1 that it signed. It sets r.caFile.

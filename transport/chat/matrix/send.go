@@ -65,8 +65,7 @@ func (s *Service) prepare(ctx context.Context, m chat.Outgoing) (id string, err 
 	if err != nil {
 		return "", err
 	}
-	query := url.Values{"dir": {"b"}, "filter": {string(encode(object{"senders": []string{self}}))}}
-	err = s.pages(ctx, api+roomPath(m.ChannelID, "messages"), query, func(page []event) (bool, error) {
+	err = s.pages(ctx, api+roomPath(m.ChannelID, "messages"), newestOf(self), func(page []event) (bool, error) {
 		more := true
 		for _, e := range page {
 			if e.Sender == self && e.Content.Key == m.Key.String() {
@@ -135,16 +134,12 @@ func (s *Service) Delete(ctx context.Context, channelID, id string) error {
 	if err != nil || original.ID == "" {
 		return err
 	}
-	var versions []event
-	err = s.pages(ctx, "/client/v1"+roomPath(channelID, "relations", id, relReplace), url.Values{}, func(page []event) (bool, error) {
-		versions = append(versions, page...)
-		return true, nil
-	})
+	edits, err := s.edits(ctx, channelID, original)
 	if err != nil {
 		return err
 	}
-	for _, v := range append(versions, original) {
-		if v.Sender != original.Sender || v.Unsigned.Redacted != nil {
+	for _, v := range append(edits, original) {
+		if v.Unsigned.Redacted != nil {
 			continue
 		}
 		err := s.call(ctx, "PUT", api+roomPath(channelID, "redact", v.ID, "redact-"+v.ID), object{}, new(event))
@@ -156,4 +151,28 @@ func (s *Service) Delete(ctx context.Context, channelID, id string) error {
 		}
 	}
 	return nil
+}
+
+func (s *Service) edits(ctx context.Context, roomID string, original event) (edits []event, err error) {
+	path, query := "/client/v1"+roomPath(roomID, "relations", original.ID, relReplace), url.Values{}
+	if original.Unsigned.Redacted != nil { // its edits are no longer listed, but still readable
+		path, query = api+roomPath(roomID, "messages"), newestOf(original.Sender)
+	}
+	err = s.pages(ctx, path, query, func(page []event) (bool, error) {
+		for _, e := range page {
+			if e.ID == original.ID {
+				return false, nil
+			}
+			if e.Sender == original.Sender && e.Content.Relation.Type == relReplace && e.Content.Relation.ID == original.ID {
+				edits = append(edits, e)
+			}
+		}
+		return true, nil
+	})
+	return edits, err
+}
+
+// newestOf asks /messages for one account's events, newest first.
+func newestOf(sender string) url.Values {
+	return url.Values{"dir": {"b"}, "filter": {string(encode(object{"senders": []string{sender}}))}}
 }
