@@ -141,9 +141,8 @@ func (r *receiver) changes(ctx context.Context, messages map[string]*api.Msg, af
 			continue
 		}
 		// The history has an edit's time only to the second.
-		edited := timestamp(timeOf(m.Edited.Timestamp).Add(time.Second - time.Microsecond))
-		if edited > after {
-			e, err := r.event(ctx, chat.Edited, m, edited)
+		if timeOf(m.Edited.Timestamp).Unix() >= timeOf(after).Unix() {
+			e, err := r.event(ctx, chat.Edited, m, m.Edited.Timestamp)
 			if err != nil {
 				return nil, err
 			}

@@ -118,12 +118,18 @@ func (r *receiver) handleEvent(ctx context.Context, f frame) error {
 	at := cmp.Or(e.EventTimestamp, e.Timestamp)
 	if f.Retry > 0 && kind != chat.Deleted {
 		// A retry is minutes old, and must not undo a later edit or deletion.
-		m, err = r.message(ctx, e.Channel, m.Timestamp)
-		if err != nil && !hasCode(err, channelCodes...) {
-			return err
-		}
-		if m == nil {
+		current, err := r.message(ctx, e.Channel, m.Timestamp)
+		switch {
+		case hasCode(err, channelCodes...):
 			return nil
+		case err != nil:
+			return err
+		case current != nil:
+			m = current
+		case r.self.now.Sub(timeOf(m.Timestamp)) > minRetention:
+			return nil
+		default:
+			kind = chat.Deleted
 		}
 	}
 	event, err := r.event(ctx, kind, m, at)
@@ -176,6 +182,9 @@ func textOf(m *api.Msg) string {
 
 func (r *receiver) event(ctx context.Context, kind chat.EventKind, m *api.Msg, at string) (chat.Event, error) {
 	e := chat.Event{Kind: kind, MessageID: m.Timestamp, At: timeOf(at)}
+	if kind == chat.Edited {
+		e.At = e.At.Truncate(time.Second) // as in the history, so that edits from both sources compare
+	}
 	if m.ThreadTimestamp != m.Timestamp {
 		e.ThreadID = m.ThreadTimestamp
 	}

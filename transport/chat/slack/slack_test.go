@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -283,4 +284,34 @@ func TestDownloadsStayAtSlack(t *testing.T) {
 			t.Errorf("%+v: got %v", f, err)
 		}
 	}
+}
+
+// A bridge ignores an edit that is older than the last one, so the history and the socket must agree on their order.
+func TestEditsKeepTheirOrder(t *testing.T) {
+	r := newRig(t)
+	id := r.Post("", "first")
+	r.Edit(id, "from the history")
+	stop := r.inbox.Listen(t, r.service)
+	r.Edit(id, "from the socket")
+	r.inbox.Await(t, chat.Posted, r.Post("", "end"))
+	stop()
+	r.Edit(id, "from the history again")
+	r.inbox.Listen(t, r.service)
+	edits := slices.DeleteFunc(slices.Clone(r.inbox.All().Events), func(e chat.Event) bool { return e.Kind != chat.Edited })
+	if len(edits) != 3 || !slices.IsSortedFunc(edits, func(a, b chat.Event) int { return a.At.Compare(b.At) }) {
+		t.Errorf("got %+v", edits)
+	}
+}
+
+// A crash can fall between storing a message and storing the cursor that names it.
+func TestRetryOfADeletedMessage(t *testing.T) {
+	r := newRig(t)
+	var id string
+	err := r.service.Receive(t.Context(), r.inbox.Subscriptions(), failingInbox{r.inbox, func() { id = r.Post("", "oops") }})
+	wantError(t, err, "disk is full")
+	testkit.Eventually(t, "the socket has closed", func() bool { return r.mock.Sockets() == 0 })
+	r.Delete(id)
+	r.inbox.Listen(t, r.service)
+	r.mock.Retry()
+	r.inbox.Await(t, chat.Deleted, id)
 }
