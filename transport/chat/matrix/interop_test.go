@@ -162,12 +162,13 @@ func (s *scene) redaction() {
 	}
 	s.ann.Edit(foreign, "hunter2 edited")
 	s.ann.Delete(moderated)
+	s.inbox.Listen(s, s.service)
 	err := s.service.Delete(ctx, room, foreign)
 	s.check("another's message needs a moderator", errors.Is(err, chat.ErrRejected), err)
 	levels := s.ann.InRoom("GET", "/state/m.room.power_levels", nil)
 	levels["redact"] = 0
 	s.ann.InRoom("PUT", "/state/m.room.power_levels", levels)
-	for _, id := range []string{own, moderated, foreign, "$purged"} {
+	for _, id := range []string{own, foreign, "$purged"} {
 		testkit.NoError(s, s.service.Delete(ctx, room, id))
 	}
 	err = s.service.Edit(ctx, own, s.text("", "hunter2 too late"))

@@ -65,14 +65,7 @@ func (s *Service) pages(ctx context.Context, path string, query url.Values, visi
 			End   string
 			Next  string `json:"next_batch"`
 		}
-		err := s.get(ctx, path+"?"+query.Encode(), &page)
-		if limit, ok := errors.AsType[*chat.RateLimitError](err); ok {
-			select {
-			case <-time.After(limit.RetryAfter):
-				continue
-			case <-ctx.Done():
-			}
-		}
+		err := waitOutRateLimits(ctx, func() error { return s.get(ctx, path+"?"+query.Encode(), &page) })
 		if err != nil {
 			return err
 		}
@@ -82,6 +75,21 @@ func (s *Service) pages(ctx context.Context, path string, query url.Values, visi
 			return err
 		}
 		query.Set("from", next)
+	}
+}
+
+func waitOutRateLimits(ctx context.Context, try func() error) error {
+	for {
+		err := try()
+		limit, ok := errors.AsType[*chat.RateLimitError](err)
+		if !ok {
+			return err
+		}
+		select {
+		case <-time.After(limit.RetryAfter):
+		case <-ctx.Done():
+			return err
+		}
 	}
 }
 
@@ -182,6 +190,11 @@ func (r receiver) store(ctx context.Context, b chat.Batch, events []event) error
 		if !ok || raw.Sender == r.accountID {
 			continue
 		}
+		if e.Kind == chat.Deleted {
+			if err := r.redactOwnEdits(ctx, b.ChannelID, e.MessageID); err != nil {
+				return err
+			}
+		}
 		if names[raw.Sender] == "" {
 			name, err := r.state(ctx, b.ChannelID, "m.room.member", raw.Sender, "displayname")
 			if err != nil && !refused(err, http.StatusForbidden) {
@@ -193,4 +206,16 @@ func (r receiver) store(ctx context.Context, b chat.Batch, events []event) error
 		b.Events = append(b.Events, e)
 	}
 	return r.inbox.Store(ctx, b)
+}
+
+// redactOwnEdits completes a moderator's deletion of the account's message: clients redact only the first version.
+func (r receiver) redactOwnEdits(ctx context.Context, roomID, id string) error {
+	original, err := r.event(ctx, roomID, id)
+	if err == nil && original.Sender == r.accountID && original.Unsigned.Redacted != nil {
+		err = waitOutRateLimits(ctx, func() error { return r.redact(ctx, roomID, original) })
+	}
+	if errors.Is(err, chat.ErrRejected) || refused(err, http.StatusForbidden) || refused(err, http.StatusBadRequest) {
+		return nil // no retry would help, and the room must go on
+	}
+	return err
 }

@@ -105,7 +105,7 @@ func (s *Service) checkRoom(ctx context.Context, roomID string) error {
 		return err
 	}
 	if membership != "join" {
-		return unusable(self + " was removed from the Matrix room; invite it, then pair the room again")
+		return unusable(self + " was removed from the Matrix room and needs a new invitation")
 	}
 	algorithm, algorithmErr := s.state(ctx, roomID, "m.room.encryption", "", "algorithm")
 	successor, err := s.state(ctx, roomID, "m.room.tombstone", "", "replacement_room")

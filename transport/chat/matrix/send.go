@@ -123,8 +123,7 @@ func (s *Service) put(ctx context.Context, m chat.Outgoing, c content) (string, 
 	return sent.ID, err
 }
 
-// Delete implements chat.Service. Each edit is an event with its own copy of the text. Edits go first, because they are found
-// through the original.
+// Delete implements chat.Service.
 func (s *Service) Delete(ctx context.Context, channelID, id string) error {
 	// To an account that was removed, a message only seems to be gone.
 	if err := s.checkRoom(ctx, channelID); err != nil && !errors.Is(err, errEncrypted) {
@@ -134,6 +133,11 @@ func (s *Service) Delete(ctx context.Context, channelID, id string) error {
 	if err != nil || original.ID == "" {
 		return err
 	}
+	return s.redact(ctx, channelID, original)
+}
+
+// redact also removes the edits, each of which has its own copy of the text. They go first, while they are cheap to find.
+func (s *Service) redact(ctx context.Context, channelID string, original event) error {
 	edits, err := s.edits(ctx, channelID, original)
 	if err != nil {
 		return err
