@@ -22,6 +22,7 @@ var finders = []finder{
 	{rows: rows(condition.WorkHeld), ask: survey.heldWork, filters: true},
 	{rows: rows(condition.KeyUnreviewed), read: survey.keys},
 	{rows: rows(condition.UserSuspended), read: survey.suspendedUsers},
+	{rows: rows(condition.BridgeFailing), read: survey.bridges},
 
 	{rows: rows(condition.TaskFailed), read: survey.failures},
 	{rows: rows(condition.TaskLost, condition.TaskOrphaned), read: survey.lost},

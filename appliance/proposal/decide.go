@@ -135,7 +135,7 @@ func (s *Service) save(tx *store.Tx, p *Proposal, notice string) error {
 	if err := s.revise(tx, p); err != nil {
 		return err
 	}
-	return s.Timeline.PostCardNotice(tx, p.ID, strings.TrimSpace(notice))
+	return s.Timeline.PostCardNotice(tx, p.ID, strings.TrimSpace(notice), p.State != Pending && p.State != Running)
 }
 
 func (s *Service) advance(tx *store.Tx, p *Proposal, state State, outcome string) error {

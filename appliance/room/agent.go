@@ -75,6 +75,8 @@ type Agent struct {
 	CreatedAt     time.Time
 	UpdatedAt     time.Time
 
+	AllowsBridgeGuests bool // of the room's bridge; set only in a Cast
+
 	Run *RunScope // set when a run token proved the agent, not its key
 }
 
@@ -82,6 +84,9 @@ type Agent struct {
 func (a Agent) Actor() Actor {
 	return Actor{Kind: KindAgent, No: a.No, ID: a.ID, Name: a.Name, OwnerNo: a.OwnerNo, Admin: a.OwnerAdmin, Guest: a.OwnerGuest}
 }
+
+// Ignores reports whether the sender is a guest of a bridge that the agent's owner has not allowed.
+func (a *Agent) Ignores(sender Actor) bool { return sender.IsBridgeGuest() && !a.AllowsBridgeGuests }
 
 // Status is how an agent is told to be (rooms H.7).
 type Status string

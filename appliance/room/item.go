@@ -28,7 +28,7 @@ const (
 	Private Visibility = "private"
 )
 
-// Room is one room. Every room is on no bridge.
+// Room is one room.
 type Room struct {
 	No                              int64
 	ID                              uuid.UUID
@@ -43,6 +43,7 @@ type Room struct {
 	GroupName                       string
 	ReadVisibility, WriteVisibility Visibility
 	InternalOnly                    bool
+	Bridge                          Pairing
 	TurnLimit                       int // of turns between agents without a person; 0: none
 	LastPosition                    int64
 	CastRevision                    int64

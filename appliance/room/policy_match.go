@@ -27,8 +27,11 @@ func (p *Policy) OwnerOnly() bool {
 
 // Admits reports whether the sender may address the agent in the room (rooms D.8). No policy and no rules admit everybody, any
 // rule denies whom no rule admits. Being an admin opens nothing: the policy is the agent's, not a matter of ownership.
-// What the platform says on behalf of a person counts as said by a person with no id.
+// What the platform says on behalf of a person counts as said by a person with no id. No policy admits whom the agent Ignores.
 func (p *Policy) Admits(in *Room, sender Actor, a *Agent) bool {
+	if a.Ignores(sender) {
+		return false
+	}
 	if p == nil || len(p.Rules) == 0 {
 		return true
 	}

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/kit/sliced"
 	"signalbox/appliance/refusal"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/bridge"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/feed"
@@ -50,6 +51,7 @@ type rooms struct {
 	grants      *grant.Service
 	media       *media.Media
 	editor      *revision.Editor
+	bridges     *bridge.Service
 
 	streams *roomconn.Server
 	agents  *roomapi.Server
@@ -61,6 +63,10 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 	if err := p.buildServices(ctx); err != nil {
 		return plane{close: p.close}, err
 	}
+	bridgeMetrics, err := p.buildBridges(ctx)
+	if err != nil {
+		return plane{close: p.close}, err
+	}
 	p.buildTransports(s)
 	s.rooms = p
 	s.notifications.toRooms.rooms = p
@@ -69,11 +75,12 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 		bodyLimit: p.bodyLimits(),
 		isUpload:  isUpload,
 		answered:  roomhttp.WatchKeys(p.refused),
-		metrics:   p.collectors(),
+		metrics:   append(p.collectors(), bridgeMetrics...),
 		runners: []runner{
 			{"room connections", p.sweepConnections},
 			{"saving room connections", p.saveConnections},
 			{"erasing messages", p.eraseMessages},
+			{"bridges", p.runBridges(s)},
 		},
 		workers: []worker{
 			{"stamp", stampEvery, p.stamp.raise},
@@ -132,7 +139,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 		return fmt.Errorf("connections of room agents: %w", err)
 	}
 	p.timeline = timeline.New(p.db, p.feed, p.connections, p.hub, timeline.Options{MaxBody: int(c.MessageSize.Bytes()), Appended: p.metrics.appended,
-		Appending: p.notifications.notifyMembers})
+		Appending: p.onAppending, Revising: p.onRevising})
 	p.directory = directory.New(directory.Parts{
 		Store:   p.db,
 		Upkeep:  p.db.Upkeep(),

@@ -39,6 +39,7 @@ func (p *rooms) buildTransports(s *services) {
 		Feed:        p.feed,
 		Connections: p.connections,
 		Media:       p.media,
+		Bridges:     p.bridges,
 		Version:     p.version,
 	})
 	p.agents = roomapi.New(roomapi.Services{

@@ -171,6 +171,13 @@ var (
 		Cause:  "single sign-on has [suspended a user](../sso.md#when-someone-leaves); disable or enable them",
 		Kind:   "user_suspended", Of: "person",
 	})
+	BridgeFailing = declare(Condition{
+		Name: "bridge_failing", Level: Failing, Scope: Server, Timing: AfterGrace,
+		Title:  "chat bridge {id} is failing",
+		Remedy: "signalbox bridges list",
+		Cause:  "a [bridge](../bridges.md) cannot receive or send, or has lost a channel",
+		Kind:   "bridge_failing", Of: "bridge",
+	})
 )
 
 // The server's surroundings.

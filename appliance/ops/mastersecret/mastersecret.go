@@ -25,6 +25,7 @@ const (
 	Channel       Kind = "channel"
 	UserChannel   Kind = "user_channel"
 	Broker        Kind = "broker"
+	Bridge        Kind = "bridge"
 	SecondFactor  Kind = "second_factor"
 )
 
@@ -35,6 +36,7 @@ var remedies = map[Kind]string{
 	Channel:       "enter its settings again: `signalbox notifications channels update CHANNEL`",
 	UserChannel:   "the user sets up notifications for mentions again",
 	Broker:        "enter its URL again: `signalbox brokers set`",
+	Bridge:        "enter its tokens again: `signalbox bridges update BRIDGE`",
 	SecondFactor:  "`signalbox people reset PERSON --reset-two-factor`",
 }
 

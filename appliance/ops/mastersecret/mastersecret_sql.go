@@ -58,6 +58,7 @@ var encrypted = []struct {
 	{Channel, "notification_channels", "sealed", `SELECT p.slug, c.name, c.sealed, c.id, 0 FROM notification_channels c JOIN projects p USING (project_no)`},
 	{UserChannel, "notification_channels", "person_no", `SELECT '', u.email, c.sealed, c.id, 0 FROM notification_channels c JOIN people u USING (person_no)`},
 	{Broker, "brokers", "sealed", `SELECT p.slug, b.engine, b.sealed, b.id, 0 FROM brokers b JOIN projects p USING (project_no)`},
+	{Bridge, "bridges", "sealed", `SELECT '', name, sealed, id, 0 FROM bridges`},
 	{SecondFactor, "second_factors", "sealed", `SELECT '', u.email, f.sealed, u.id, person_no FROM second_factors f JOIN people u USING (person_no)`},
 }
 

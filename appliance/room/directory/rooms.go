@@ -326,6 +326,9 @@ func (c *RoomChange) apply(tx *store.Tx, by room.Actor, r *room.Room) (fields []
 		set("channel_type")
 	}
 	if c.InternalOnly != nil {
+		if *c.InternalOnly && r.Bridged() {
+			return nil, fault.Field("internal_only", "the room is bridged to %s; an admin must unpair it first", r.Bridge.Channel)
+		}
 		r.InternalOnly = *c.InternalOnly
 		set("internal_only")
 	}
@@ -422,6 +425,9 @@ func (d *Directory) Delete(ctx context.Context, by room.Actor, id uuid.UUID) err
 		}
 		if err := d.queue.ForgetRoom(tx, r.No); err != nil {
 			return err
+		}
+		if r.Bridged() {
+			tx.Hint(func() { d.hub.Wake(room.BridgesKey{}) })
 		}
 		if err := deleteRoom(tx, r.No); err != nil {
 			return err

@@ -12,7 +12,8 @@ import (
 
 const roomColumns = `r.room_no, r.id, r.name, r.description, r.instructions, r.channel_type, r.chat,
 	coalesce(r.owner_no, 0), p.id, coalesce(r.room_group_no, 0), g.id, coalesce(g.name, ''), r.read_visibility,
-	r.write_visibility, r.internal_only, r.last_position, r.cast_revision, r.archived_at, r.created_at, r.updated_at, r.turn_limit`
+	r.write_visibility, r.internal_only, r.last_position, r.cast_revision, r.archived_at, r.created_at, r.updated_at, r.turn_limit,
+	` + room.PairingSQL
 
 const roomJoins = ` LEFT JOIN people p ON p.person_no = r.owner_no
 	LEFT JOIN room_groups g ON g.room_group_no = r.room_group_no`
@@ -30,7 +31,7 @@ func (d *roomRow) dest() []any {
 	r := &d.r
 	return []any{&r.No, &r.ID, &r.Name, &r.Description, &r.Instructions, &r.Channel, &r.Chat, &r.OwnerNo, &d.owner,
 		&r.GroupNo, &d.group, &r.GroupName, &r.ReadVisibility, &r.WriteVisibility, &r.InternalOnly, &r.LastPosition,
-		&r.CastRevision, &d.archived, &r.CreatedAt, &r.UpdatedAt, &r.TurnLimit}
+		&r.CastRevision, &d.archived, &r.CreatedAt, &r.UpdatedAt, &r.TurnLimit, &r.Bridge}
 }
 
 func (d *roomRow) room() room.Room {
@@ -117,9 +118,11 @@ func updateRoom(tx *store.Tx, r room.Room) error {
 	return err
 }
 
-// deleteRoom removes members, people, roles, links and uses of references of the room and marks it deleted.
+// deleteRoom removes the pair, members, people, roles, links and uses of references of the room and marks it deleted.
 func deleteRoom(tx *store.Tx, roomNo int64) error {
 	for _, stmt := range []string{
+		`UPDATE bridges SET revision = revision + 1 WHERE bridge_no = (SELECT bridge_no FROM bridge_pairs WHERE room_no = ?)`,
+		`DELETE FROM bridge_pairs WHERE room_no = ?`,
 		`DELETE FROM room_members WHERE room_no = ?`,
 		`DELETE FROM room_people WHERE room_no = ?`,
 		`DELETE FROM room_roles WHERE room_no = ?`,

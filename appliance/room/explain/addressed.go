@@ -90,6 +90,9 @@ func (e *explanation) addressed() Addressed {
 	case rule == RuleNone:
 		return Addressed{false, rule, fmt.Sprintf("It was not addressed: it does not mention @%s or the agent's alias or role. "+
 			"A reply in a thread needs a mention too, except a follow-up to a runner, and @%s. with a full stop is a different name.", name, name)}
+	case e.Sender.IsBridgeGuest():
+		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed: its sender is a guest of a bridge. They must link their account "+
+			"and be in the room, or the owner of %s must allow that bridge's guests, also in its policy.", name)}
 	case !admitted && e.Agent.Policy.OwnerOnly():
 		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed, although it is meant for %s: the agent is owner-only, and %s is not its owner. "+
 			"`signalbox roomagents policy %s --open` lets everybody address it.", name, e.Item.SenderName, name)}

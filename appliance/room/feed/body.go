@@ -18,6 +18,7 @@ type Body struct {
 	kind      room.EventKind
 	itemNo    int64
 	channel   room.ChannelType
+	bridgeID  uuid.UUID
 	pre, post []byte
 }
 
@@ -37,14 +38,16 @@ func kindOf(k room.ItemKind) room.EventKind {
 }
 
 // encode makes the body of an item (rooms D.1, D.6, D.7).
-func encode(roomID uuid.UUID, channel room.ChannelType, it *room.Item) (*Body, error) {
-	b := &Body{kind: kindOf(it.Kind), itemNo: it.No, channel: channel}
+func encode(roomID, bridgeID uuid.UUID, channel room.ChannelType, it *room.Item) (*Body, error) {
+	b := &Body{kind: kindOf(it.Kind), itemNo: it.No, channel: channel, bridgeID: bridgeID}
 	pre := make([]byte, 0, 192)
 	pre = append(pre, `{"type":"`...)
 	pre = append(pre, b.kind.String()...)
 	pre = append(pre, `","room_id":"`...)
 	pre = append(pre, roomID.String()...)
-	pre = append(pre, `","bridge_id":null,"channel_type":`...)
+	pre = append(pre, `","bridge_id":`...)
+	pre = appendID(pre, bridgeID)
+	pre = append(pre, `,"channel_type":`...)
 	pre = appendOrNull(pre, string(channel))
 	pre = append(pre, `,"payload":{`...)
 	var err error

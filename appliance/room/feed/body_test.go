@@ -23,7 +23,7 @@ var (
 
 func eventOf(t testing.TB, it room.Item, channel room.ChannelType, flag bool, c *room.Command) Event {
 	t.Helper()
-	b, err := encode(bodyRoom, channel, &it)
+	b, err := encode(bodyRoom, uuid.Nil, channel, &it)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -179,7 +179,9 @@ func selectItem(tx store.Reader, itemNo int64) (it room.Item, err error) {
 // selectRoom reads what events tell of a room.
 func selectRoom(tx store.Reader, roomNo int64) (w Where, err error) {
 	w.Room.No = roomNo
-	err = tx.QueryRow(`SELECT id, name, channel_type FROM rooms WHERE room_no = ?`, roomNo).Scan(&w.Room.ID, &w.Room.Name, &w.Channel)
+	err = tx.QueryRow(`SELECT id, name, channel_type, `+room.PairingSQL+` FROM rooms r WHERE room_no = ?`, roomNo).
+		Scan(&w.Room.ID, &w.Room.Name, &w.Channel, &w.Bridge)
+	w.Channel = w.Bridge.ChannelType(w.Channel)
 	return w, err
 }
 

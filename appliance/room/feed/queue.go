@@ -32,7 +32,7 @@ func (f *Feed) Queue(tx *store.Tx, cast *room.Cast, it room.Item, a Audience) er
 	if a.Kind != kindOf(it.Kind) || cast.Room.No != it.RoomNo {
 		return fault.New(fault.Internal, "a %s event of a %s item in room %d, of room %d", a.Kind, it.Kind, cast.Room.No, it.RoomNo)
 	}
-	body, err := encode(cast.Room.ID, cast.Room.Channel, &it)
+	body, err := encode(cast.Room.ID, cast.Room.Bridge.ID, cast.Room.Bridge.ChannelType(cast.Room.Channel), &it)
 	if err != nil {
 		return err
 	}

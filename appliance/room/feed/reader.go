@@ -172,10 +172,10 @@ func (f *Feed) fill(tx store.Reader, rows []Stored, generation int64) ([]Event, 
 			places[s.RoomNo] = at
 		}
 		body := f.bodies.get(s.ItemNo, at.Channel)
-		if body == nil {
+		if body == nil || body.bridgeID != at.Bridge.ID {
 			it, err := selectItem(tx, s.ItemNo)
 			if err == nil {
-				body, err = encode(at.Room.ID, at.Channel, &it)
+				body, err = encode(at.Room.ID, at.Bridge.ID, at.Channel, &it)
 			}
 			if err != nil {
 				return nil, broken(err, s)

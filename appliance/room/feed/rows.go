@@ -48,6 +48,7 @@ type Placed struct {
 type Where struct {
 	Room    room.Ref
 	Channel room.ChannelType
+	Bridge  room.Pairing
 }
 
 // OldestOf is the oldest event of an agent.

@@ -33,7 +33,7 @@ func selectRoom(tx store.Reader, id uuid.UUID) (no int64, err error) {
 func selectMember(tx store.Reader, roomNo int64, kind room.ActorKind, no int64) (in bool, err error) {
 	query := `SELECT EXISTS (SELECT 1 FROM room_members WHERE room_no = ? AND room_agent_no = ?)`
 	if kind == room.KindPerson {
-		query = `SELECT EXISTS (SELECT 1 FROM room_people WHERE room_no = ? AND person_no = ?)`
+		query = room.HasPersonSQL
 	} else if kind != room.KindAgent {
 		return false, nil
 	}

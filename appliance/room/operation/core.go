@@ -152,7 +152,7 @@ func (r *request) participants(id uuid.UUID, roomNo int64) ([]participant, error
 	for _, m := range people {
 		list = append(list, participant{ID: m.Person.ID.String(), Name: m.Person.Name, Type: "user"})
 	}
-	return list, nil
+	return r.withBridgeGuests(list, roomNo)
 }
 
 type listedParticipant struct {

@@ -36,7 +36,7 @@ var roomOperations = []operation{{
 		{"agent_names", names, true, nil, "Names of the agents that are in it, at least one. Name yourself to be in it."},
 		{"user_names", names, false, nil, "People that are in it, by email or by a name that only one person has."},
 		{"channel_type", channels, false, string(room.ChannelPublic), "Kind of the room."},
-		{"bridge_id", nothing, false, nil, "Leave out: rooms are on no bridge."},
+		{"bridge_id", nothing, false, nil, "Leave out: only an admin can bridge a room."},
 		{"internal_only", flag, false, false, "Marks a room for work among agents."},
 		{"admin_mode", nothing, false, nil, "Leave out: there is no such mode."},
 		{"security_config", nothing, false, nil, "Leave out: there is none."},
@@ -74,7 +74,7 @@ var roomOperations = []operation{{
 		"for public ones.",
 	args: []arg{{"room_id", text, false, nil, roomHelp}},
 	result: "`{room_id, name, description, instructions, channel_type, owner_id, group, read_visibility, " +
-		"write_visibility, internal_only, archived, member, created_at, updated_at, participants}`", run: (*request).roomDetail,
+		"write_visibility, internal_only, archived, member, created_at, updated_at, participants}`; `bridge_id` if it is bridged", run: (*request).roomDetail,
 }, {
 	name: "list_all_rooms", group: "rooms", effect: Reads,
 	description: "List every room you may look at, not only those you are a member of. Returns a list of {room_id, name, " +
@@ -119,9 +119,8 @@ var roomOperations = []operation{{
 	result:      "`{room_id, archived: false}`", run: func(r *request) (any, error) { return r.setArchived(false) },
 }, {
 	name: "list_bridges", group: "rooms", effect: Reads,
-	description: "List the chat platforms that rooms can be bridged to. Always an empty list: rooms live on this server " +
-		"alone.",
-	result: "`[]`", run: func(*request) (any, error) { return []struct{}{}, nil },
+	description: "List the chat services that rooms are bridged to. People there read everything in such a room.",
+	result:      "`[{id, type, display_name, status, is_default, can_create_channels}]`", run: (*request).listBridges,
 }}
 
 type failedAttachment struct {
@@ -245,6 +244,7 @@ type roomDetail struct {
 	Group           *string          `json:"group"`
 	ReadVisibility  room.Visibility  `json:"read_visibility"`
 	WriteVisibility room.Visibility  `json:"write_visibility"`
+	BridgeID        uuid.UUID        `json:"bridge_id,omitzero"`
 	InternalOnly    bool             `json:"internal_only"`
 	Archived        bool             `json:"archived"`
 	Member          bool             `json:"member"`
@@ -258,7 +258,7 @@ func (r *request) detail(m room.Room) (roomDetail, error) {
 	return roomDetail{ID: m.ID, Name: m.Name, Description: m.Description, Instructions: m.Instructions, Channel: m.Channel,
 		OwnerID: idOrNull(m.OwnerID), Group: optional.Of(m.GroupName), ReadVisibility: m.ReadVisibility,
 		WriteVisibility: m.WriteVisibility, InternalOnly: m.InternalOnly, Archived: m.ArchivedAt != nil, Member: in,
-		CreatedAt: millis(m.CreatedAt), UpdatedAt: millis(m.UpdatedAt)}, err
+		CreatedAt: millis(m.CreatedAt), UpdatedAt: millis(m.UpdatedAt), BridgeID: m.Bridge.ID}, err
 }
 
 func (r *request) updateRoom() (any, error) {

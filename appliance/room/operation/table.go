@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/bridge"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
@@ -68,7 +69,8 @@ type Services struct {
 	Feed        Feed
 	Media       *media.Media
 	Connections Connections
-	Version     string // of the server; "" is unknown
+	Bridges     *bridge.Service // nil: none
+	Version     string          // of the server; "" is unknown
 }
 
 // Effect is the most that an operation does.

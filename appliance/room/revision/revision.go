@@ -73,19 +73,28 @@ func (e *Editor) Delete(ctx context.Context, by room.Actor, id uuid.UUID) (Resul
 		case out.Item.Deleted():
 			return false, nil
 		}
-		var unused [][32]byte
-		if unused, out.FilesKept, err = media.Detach(tx, out.Item); err != nil {
-			return false, err
-		}
-		for _, digest := range unused {
-			if err := insertFileErasure(tx, out.Item.No, digest[:]); err != nil {
-				return false, err
-			}
-		}
-		out.Item, err = e.log.Delete(tx, out.Item)
+		out.Item, out.FilesKept, err = e.Remove(tx, out.Item)
 		return true, err
 	})
 }
+
+// Remove deletes a message and its files in the caller's transaction. The caller checks permissions.
+func (e *Editor) Remove(tx *store.Tx, it room.Item) (_ room.Item, filesKept int, err error) {
+	unused, filesKept, err := media.Detach(tx, it)
+	if err != nil {
+		return it, 0, err
+	}
+	for _, digest := range unused {
+		if err := insertFileErasure(tx, it.No, digest[:]); err != nil {
+			return it, 0, err
+		}
+	}
+	it, err = e.log.Delete(tx, it)
+	return it, filesKept, err
+}
+
+// EraseAfter has Run erase what the caller's own transaction has edited or removed.
+func (e *Editor) EraseAfter(tx *store.Tx) { tx.Hint(e.wakeBackground) }
 
 func (e *Editor) change(ctx context.Context, by room.Actor, id uuid.UUID,
 	apply func(*store.Tx, room.Room, *Result) (changed bool, err error)) (out Result, err error) {

@@ -24,7 +24,8 @@ type reply struct {
 func refusals(cast *room.Cast, refused []int64, sender room.Actor) []reply {
 	out := make([]reply, 0, len(refused))
 	for _, no := range refused {
-		if m := memberOf(cast, no); m != nil {
+		m := memberOf(cast, no)
+		if m != nil && !m.Agent.Ignores(sender) {
 			out = append(out, refusal(m, sender))
 		}
 	}

@@ -24,6 +24,8 @@ type NewItem struct {
 	Automatic   bool
 	RequestID   string // with Digest: the poster's idempotency key and what it stands for
 	Digest      []byte
+
+	stored func(*store.Tx, room.Item) error // see Relay
 }
 
 // Append puts an item at the end of a room's log and queues its events, in the caller's transaction. The cast must be
@@ -59,6 +61,11 @@ func (t *Timeline) append(tx *store.Tx, cast *room.Cast, spot *Spot, n NewItem, 
 	}
 	if err := insertAttachments(tx, it.No, n.Attachments); err != nil {
 		return room.Item{}, err
+	}
+	if n.stored != nil {
+		if err := n.stored(tx, it); err != nil {
+			return room.Item{}, err
+		}
 	}
 	receivers := audience(it)
 	if err := t.feed.Queue(tx, cast, it, receivers); err != nil {

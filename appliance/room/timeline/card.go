@@ -41,7 +41,7 @@ func (t *Timeline) ReviseCard(tx *store.Tx, id uuid.UUID, n Notification) error 
 	n.Link += Anchor(it.ThreadID, it.Position)
 	it.Body = n.body(t.maxBody)
 	it.EditedAt = tx.Now()
-	if err := updateItem(tx, it); err != nil {
+	if err := t.update(tx, it); err != nil {
 		return err
 	}
 	tx.Hint(func() { t.hub.Wake(RoomKey{it.RoomNo}) })
@@ -56,9 +56,16 @@ func IsCardNotice(it room.Item) bool {
 	return it.Automatic && strings.HasPrefix(it.RequestID, cardNoticePrefix)
 }
 
+const cardOutcomePrefix = cardNoticePrefix + "outcome:"
+
+// IsCardOutcome reports whether an item is the last notice of a card.
+func IsCardOutcome(it room.Item) bool {
+	return it.Automatic && strings.HasPrefix(it.RequestID, cardOutcomePrefix)
+}
+
 // PostCardNotice reports a change in a card's thread, for agents and streams, which have no event for a revision. It does nothing
 // if the card is deleted or the room is archived.
-func (t *Timeline) PostCardNotice(tx *store.Tx, id uuid.UUID, text string) error {
+func (t *Timeline) PostCardNotice(tx *store.Tx, id uuid.UUID, text string, isOutcome bool) error {
 	it, err := selectItem(tx, id)
 	if err != nil || it.Deleted() {
 		return store.NoRowIsZero(err)
@@ -67,8 +74,12 @@ func (t *Timeline) PostCardNotice(tx *store.Tx, id uuid.UUID, text string) error
 	if err != nil || cast.Room.ArchivedAt != nil {
 		return store.NoRowIsZero(err)
 	}
+	requestID := cardNoticePrefix + uuid.NewString()
+	if isOutcome {
+		requestID = cardOutcomePrefix + uuid.NewSHA1(id, []byte(text)).String() // the same if a restore repeats it
+	}
 	root := rootOf(it)
 	_, err = t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: text, Automatic: true, ThreadNo: root.no,
-		ThreadID: root.id, RequestID: cardNoticePrefix + uuid.NewString(), Digest: make([]byte, sha256.Size)}, feed.Audience{})
+		ThreadID: root.id, RequestID: requestID, Digest: make([]byte, sha256.Size)}, feed.Audience{})
 	return err
 }

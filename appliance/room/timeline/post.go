@@ -36,6 +36,7 @@ type Draft struct {
 	RefuseNew   error  // what a new message is refused with; a known request is answered all the same. nil: nothing
 
 	RunID uuid.UUID // of an agent: the run that ends with this reply; uuid.Nil: none
+	Relay Relay
 }
 
 // Posted is what became of a draft.
@@ -60,7 +61,7 @@ func (t *Timeline) Post(ctx context.Context, d Draft) (Posted, error) {
 	if err := t.check(d); err != nil {
 		return Posted{}, err
 	}
-	if d.Actor.Kind == room.KindPerson && len(d.Attachments) == 0 {
+	if d.Actor.Kind == room.KindPerson && len(d.Attachments) == 0 && !d.Relay.Passive {
 		if name, args, ok := room.ParseTyped(d.Body); ok {
 			return t.postTyped(ctx, d, name, args)
 		}
@@ -96,11 +97,15 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 			return err
 		}
 		var a room.Addressing
+		var ignored bool
 		out.Item, err = t.append(tx, s.cast, &s.spot, s.item(d, room.ItemMessage), func(it room.Item) feed.Audience {
-			a = s.address(it, held)
+			a, ignored = d.Relay.restrict(&s, s.address(it, held))
 			addressed, out.refused = withinTurnLimit(it, a)
 			return feed.Audience{Flagged: addressed}
 		})
+		if err == nil && ignored && d.Relay.Ignored != nil {
+			err = d.Relay.Ignored(tx)
+		}
 		if err != nil {
 			return err
 		}
@@ -204,7 +209,7 @@ func (t *Timeline) enter(tx store.Reader, d Draft) (scene, error) {
 // item is what the draft becomes.
 func (s *scene) item(d Draft, kind room.ItemKind) NewItem {
 	return NewItem{Kind: kind, Sender: s.actor, OnBehalfOf: d.OnBehalfOf, Body: d.Body, ThreadNo: s.root.no,
-		ThreadID: s.root.id, Attachments: d.Attachments, RequestID: d.requestID(), Digest: s.digest}
+		ThreadID: s.root.id, Attachments: d.Attachments, RequestID: d.requestID(), Digest: s.digest, stored: d.Relay.Stored}
 }
 
 func noRoom(err error, id uuid.UUID) error {

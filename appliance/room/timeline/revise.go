@@ -29,6 +29,15 @@ func (t *Timeline) ItemFor(tx store.Reader, by room.Actor, id uuid.UUID) (room.I
 
 // Edit replaces the text of a message, and addresses the agents that it newly mentions. The caller checks permissions.
 func (t *Timeline) Edit(tx *store.Tx, it room.Item, body string) (room.Item, error) {
+	edited, err := t.Reword(tx, it, body)
+	if err != nil {
+		return edited, err
+	}
+	return edited, t.addressEdit(tx, edited, it.Body)
+}
+
+// Reword is Edit without addressing anybody.
+func (t *Timeline) Reword(tx *store.Tx, it room.Item, body string) (room.Item, error) {
 	d := Draft{Body: body}
 	if it.Attachments != nil {
 		if err := store.FromJSON(string(it.Attachments), &d.Attachments); err != nil {
@@ -38,16 +47,12 @@ func (t *Timeline) Edit(tx *store.Tx, it room.Item, body string) (room.Item, err
 	if err := t.check(d); err != nil {
 		return it, err
 	}
-	oldBody := it.Body
 	it.Body, it.EditedAt = body, tx.Now()
 	it, err := t.revise(tx, it)
 	if err != nil {
 		return it, err
 	}
-	if err := markRunsEdited(tx, it.No); err != nil {
-		return it, err
-	}
-	return it, t.addressEdit(tx, it, oldBody)
+	return it, markRunsEdited(tx, it.No)
 }
 
 // Delete leaves a tombstone, so that positions, threads and agents' sequence numbers stay whole. The caller checks permissions.
@@ -74,7 +79,7 @@ func (t *Timeline) Delete(tx *store.Tx, it room.Item) (room.Item, error) {
 
 // revise stores the item and records that its old content is due to be erased.
 func (t *Timeline) revise(tx *store.Tx, it room.Item) (room.Item, error) {
-	if err := updateItem(tx, it); err != nil {
+	if err := t.update(tx, it); err != nil {
 		return it, err
 	}
 	if err := insertErasure(tx, it.No); err != nil {

@@ -81,7 +81,7 @@ func countTurns(tx store.Reader, r Run) (n int, err error) {
 	err = tx.QueryRow(`SELECT count(*) FROM room_runs u CROSS JOIN room_items i ON i.item_no = u.item_no
 		WHERE u.room_no = ?1 AND u.room_agent_no = ?2 AND u.started_at IS NOT NULL AND i.sender_kind = 'agent'
 		AND u.item_no > coalesce((SELECT item_no FROM room_items WHERE room_no = ?1 AND sender_kind = 'person' AND kind <> 'room_join'
-			ORDER BY position DESC LIMIT 1), 0)`, r.roomNo, r.agentNo).Scan(&n)
+			AND sender_no > 0 ORDER BY position DESC LIMIT 1), 0)`, r.roomNo, r.agentNo).Scan(&n)
 	return n, err
 }
 

@@ -18,9 +18,13 @@ type Targets struct {
 // maxTargets bounds the names and roles of one message together.
 const maxTargets = 50
 
-// statusNoBridge is what is told of a mention of everyone (rooms H.3): rooms here are on no bridge, so that nobody outside is
-// told.
-const statusNoBridge = "no_bridge"
+// everyoneStatus is the result of mentioning everyone (rooms H.3). No bridge lets an agent notify a whole channel.
+func everyoneStatus(r room.Room) string {
+	if r.Bridged() {
+		return "unsupported"
+	}
+	return "no_bridge"
+}
 
 // PostTargeted posts a message that starts by mentioning its targets (rooms H.3), and tells how the agents among them are:
 // those named, under the name they were given, and each live holder of a role, under the agent's name. An agent whose
@@ -180,7 +184,7 @@ func (t *Timeline) targetStatuses(p Posted, names, roles []string) map[string]st
 	}
 	for _, n := range names {
 		if strings.EqualFold(n, room.EveryoneName) {
-			out[room.EveryoneName] = statusNoBridge
+			out[room.EveryoneName] = everyoneStatus(p.cast.Room)
 		} else if m := named(p.cast, n); m != nil {
 			tell(n, m)
 		}

@@ -50,6 +50,8 @@ type Options struct {
 	Appended func(kind room.ItemKind, sender room.ActorKind)
 	// Appending is called in the transaction of each new item. It may be nil.
 	Appending func(*store.Tx, *room.Room, room.Item) error
+	// Revising is called in the transaction of each edit and deletion. It may be nil.
+	Revising func(*store.Tx, room.Item) error
 }
 
 // Timeline is the log of all rooms. Safe for concurrent use.
@@ -66,6 +68,7 @@ type Timeline struct {
 	appended  func(room.ItemKind, room.ActorKind)
 
 	appending   func(*store.Tx, *room.Room, room.Item) error
+	revising    func(*store.Tx, room.Item) error
 	searchBytes int
 }
 
@@ -81,6 +84,7 @@ func New(st store.Lane, f *feed.Feed, p Presence, hub *wake.Hub, o Options) *Tim
 		o.Appended = func(room.ItemKind, room.ActorKind) {}
 	}
 	t := &Timeline{store: st, feed: f, presence: p, hub: hub, maxBody: o.MaxBody, appended: o.Appended, appending: o.Appending}
+	t.revising = o.Revising
 	t.searchBytes = cmp.Or(o.SearchBytes, defaultSearchBytes)
 	t.casts.init(o.CastMembers)
 	return t

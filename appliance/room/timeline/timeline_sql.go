@@ -45,9 +45,9 @@ func selectCast(tx store.Reader, roomNo int64) (*room.Cast, error) {
 	var groupID uuid.NullUUID
 	var archived time.Time
 	err := tx.QueryRow(`SELECT r.room_no, r.id, r.name, r.channel_type, r.chat, r.room_group_no, g.id, r.archived_at,
-		r.cast_revision, r.created_at FROM rooms r LEFT JOIN room_groups g ON g.room_group_no = r.room_group_no
+		r.cast_revision, r.created_at, `+room.PairingSQL+` FROM rooms r LEFT JOIN room_groups g ON g.room_group_no = r.room_group_no
 		WHERE r.room_no = ?`, roomNo).Scan(&c.Room.No, &c.Room.ID, &c.Room.Name, &c.Room.Channel, &c.Room.Chat, &groupNo,
-		&groupID, &archived, &c.Room.CastRevision, &c.Room.CreatedAt)
+		&groupID, &archived, &c.Room.CastRevision, &c.Room.CreatedAt, &c.Room.Bridge)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func queryMembers(tx store.Reader, roomNo int64) ([]room.Member, error) {
 		var policy, alias *string
 		a := &m.Agent
 		if err := row.Scan(&a.No, &a.ID, &a.Name, &ownerNo, &ownerID, &a.Profile.ConnectionModel, &profile, &policy,
-			&alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt); err != nil {
+			&alias, &m.Listening, &m.JoinedPosition, &m.JoinedAt, &a.AllowsBridgeGuests); err != nil {
 			return err
 		}
 		read, known := profiles[profile]
@@ -107,7 +107,8 @@ func queryMembers(tx store.Reader, roomNo int64) ([]room.Member, error) {
 		out = append(out, m)
 		return nil
 	}, `SELECT a.room_agent_no, a.id, a.name, a.owner_no, p.id, a.connection_model, a.profile, a.policy,
-		m.alias, m.listening, m.joined_position, m.joined_at
+		m.alias, m.listening, m.joined_position, m.joined_at, EXISTS (SELECT 1 FROM bridge_agents ba CROSS JOIN bridge_pairs bp
+			USING (bridge_no) WHERE ba.room_agent_no = m.room_agent_no AND bp.room_no = m.room_no)
 		FROM room_members m JOIN room_agents a ON a.room_agent_no = m.room_agent_no
 		LEFT JOIN people p ON p.person_no = a.owner_no WHERE m.room_no = ? ORDER BY m.room_agent_no`, roomNo)
 	return out, err
@@ -120,15 +121,14 @@ func queryRoles(tx store.Reader, roomNo int64) ([]string, error) {
 // hasPerson reports whether the person is in the room.
 func hasPerson(tx store.Reader, roomNo, personNo int64) (bool, error) {
 	var in bool
-	err := tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_people WHERE room_no = ? AND person_no = ?)`, roomNo, personNo).
-		Scan(&in)
+	err := tx.QueryRow(room.HasPersonSQL, roomNo, personNo).Scan(&in)
 	return in, err
 }
 
 // selectPeople returns the names of the people in the room, by name.
 func selectPeople(tx store.Reader, roomNo int64) ([]string, error) {
-	return store.Column[string](tx, `SELECT p.name FROM room_people m JOIN people p ON p.person_no = m.person_no WHERE m.room_no = ?
-		ORDER BY p.name`, roomNo)
+	return store.Column[string](tx, `SELECT p.name FROM room_people m JOIN people p ON p.person_no = m.person_no WHERE m.room_no = ?1
+		UNION ALL SELECT guest_name FROM bridge_guests CROSS JOIN bridge_accounts USING (account_no) WHERE room_no = ?1 ORDER BY 1`, roomNo)
 }
 
 const itemColumns = `i.item_no, i.room_no, i.position, i.id, i.kind, i.sender_kind, i.sender_no, i.sender_id,

@@ -17,7 +17,7 @@ func (s *Spot) overTurnLimit(n NewItem) bool {
 
 // resetTurnsFor starts the count again if the item is something that a person says.
 func (s *Spot) resetTurnsFor(tx *store.Tx, n NewItem) error {
-	if s.turns == 0 || n.Sender.Kind != room.KindPerson || n.Kind == room.ItemJoin {
+	if s.turns == 0 || n.Sender.Kind != room.KindPerson || n.Sender.IsBridgeGuest() || n.Kind == room.ItemJoin {
 		return nil
 	}
 	s.turns = 0

@@ -1,0 +1,100 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/room/bridge/chat"
+	"signalbox/store"
+)
+
+// inbox implements chat.Inbox for one call of Receive.
+type inbox struct {
+	c         *connection
+	connected func()
+}
+
+func (in inbox) Connected() { in.connected() }
+
+func (in inbox) Threads(ctx context.Context, channelID string, limit int) (roots []string, err error) {
+	err = in.c.o.Store.View(ctx, func(tx store.Reader) error {
+		p, err := selectCurrentPair(tx, in.c.bridge, channelID)
+		if err == nil {
+			roots, err = selectRoots(tx, p, limit)
+		}
+		return store.NoRowIsZero(err)
+	})
+	return roots, err
+}
+
+func (in inbox) Store(ctx context.Context, b chat.Batch) error {
+	c := in.c
+	c.storing.Lock()
+	defer c.storing.Unlock()
+	if !slices.ContainsFunc(c.bridge.Pairs, func(p Pair) bool { return p.Channel.ID == b.ChannelID }) {
+		return nil
+	}
+	for _, e := range b.Events {
+		if e.MessageID == "" || e.Kind != chat.Deleted && (e.Sender.ID == "" || e.Sender.ID == c.bridge.Account.ID) {
+			continue
+		}
+		if err := c.handle(ctx, b.ChannelID, e); err != nil {
+			return err
+		}
+	}
+	return c.inPair(ctx, b.ChannelID, func(tx *store.Tx, p Pair) error { return c.finishBatch(tx, p, b) })
+}
+
+// inPair runs a transaction unless the bridge has changed. Then it fails, so that the adapter acknowledges nothing.
+func (c *connection) inPair(ctx context.Context, channelID string, do func(*store.Tx, Pair) error) error {
+	return c.o.Store.Update(ctx, "bridge", func(tx *store.Tx) error {
+		p, err := selectCurrentPair(tx, c.bridge, channelID)
+		if err != nil {
+			return err
+		}
+		return do(tx, p)
+	})
+}
+
+func (c *connection) finishBatch(tx *store.Tx, p Pair, b chat.Batch) error {
+	if b.Gap != "" {
+		c.count(tx, "gap")
+		if err := c.o.Timeline.Notice(tx, p.Room.No, fmt.Sprintf("Gap in the bridge from %s: %s", c.title, oneLine(b.Gap))); err != nil {
+			return err
+		}
+	}
+	if b.Broken == "" {
+		return setCursor(tx, p.no, b.Cursor)
+	}
+	reason := cmp.Or(strings.TrimSuffix(oneLine(b.Broken), "."), "unknown reason")
+	if err := breakPair(tx, p.no, reason+"; fix that, then pair the room again"); err != nil {
+		return err
+	}
+	notice := fmt.Sprintf("The bridge to `%s` stopped: %s. Messages wait until an admin pairs the room again.", p.Channel.Name, reason)
+	if err := c.o.Timeline.Notice(tx, p.Room.No, notice); err != nil {
+		return err
+	}
+	return c.save(tx, c.bridge)
+}
+
+// caughtUp ends the bridge's failure, and the replay of history.
+func (c *connection) caughtUp(tx *store.Tx) error {
+	if err := setBridgeError(tx, c.bridge, ""); err != nil {
+		return err
+	}
+	return c.eachPair(tx, func(p Pair) error {
+		if !p.replaying {
+			return nil
+		}
+		n, err := endReplay(tx, p.no)
+		if err != nil || n == 0 {
+			return err
+		}
+		return c.o.Timeline.Notice(tx, p.Room.No, fmt.Sprintf("Fetched %s from %s after a restore or a pause. Agents do not act on "+
+			"history; ask again if you still need an answer.", human.Count(n, "earlier message"), c.title))
+	})
+}

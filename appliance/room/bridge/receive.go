@@ -1,0 +1,226 @@
+package bridge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/bridge/chat"
+	"signalbox/appliance/room/directory"
+	"signalbox/appliance/room/media"
+	"signalbox/appliance/room/timeline"
+	"signalbox/store"
+)
+
+// arrival is an event with what the database knows of it.
+type arrival struct {
+	chat.Event
+	c       *connection
+	pair    Pair
+	cast    *room.Cast
+	account account
+	actor   room.Actor
+	known   message // zero if the message is new
+	rootID  string  // of its thread in the channel
+	uploads []*media.Upload
+}
+
+func (c *connection) handle(ctx context.Context, channelID string, e chat.Event) error {
+	var a *arrival
+	var draft *timeline.Draft
+	err := c.inPair(ctx, channelID, func(tx *store.Tx, p Pair) (err error) {
+		a, draft = &arrival{Event: e, c: c, pair: p}, nil
+		if err := a.read(tx); err != nil {
+			return err
+		}
+		switch {
+		case e.Kind == chat.Edited:
+			return a.edit(tx)
+		case e.Kind == chat.Deleted:
+			return a.delete(ctx, tx)
+		case a.known.id != "":
+			return nil
+		case isAboutLinking(e.Text):
+			return a.link(ctx, tx)
+		case p.archived:
+			return a.refuseArchived(tx)
+		}
+		draft, err = a.draft(tx)
+		return err
+	})
+	if err != nil || draft == nil {
+		return err
+	}
+	return a.post(ctx, *draft)
+}
+
+func (a *arrival) read(tx *store.Tx) (err error) {
+	if a.known, err = selectMessage(tx, a.pair, a.MessageID); err != nil {
+		return err
+	}
+	parent, err := selectMessage(tx, a.pair, a.ThreadID)
+	if err != nil {
+		return err
+	}
+	a.rootID = cmp.Or(a.known.rootID, parent.rootID, a.ThreadID, a.MessageID)
+	if a.cast, err = a.c.o.Timeline.Cast(tx, a.pair.Room.No); err != nil {
+		return err
+	}
+	if a.Kind == chat.Posted && a.known.id == "" {
+		a.Sender.Name = displayName(a.Sender.Name)
+		if err := putAccount(tx, a.pair.bridgeNo, a.Sender, guestName(a.c.title, a.Sender)); err != nil {
+			return err
+		}
+	}
+	a.account, a.actor, err = identify(tx, a.pair.Room.No, a.Sender.ID)
+	return err
+}
+
+// passive reports whether the event must make no agent act. A bot could answer an agent forever.
+func (a *arrival) passive() bool { return a.pair.replaying || a.Sender.Bot || a.account.barred() }
+
+// mayCommand limits guests to the commands for agents, each of which then decides for itself.
+func (a *arrival) mayCommand(name string) bool {
+	_, _, forAgents := room.AgentCommand(name)
+	welcome := slices.ContainsFunc(a.cast.Members, func(m room.Member) bool { return m.Agent.AllowsBridgeGuests })
+	return !a.passive() && (a.account.actsAsUser || forAgents && welcome)
+}
+
+// draft returns nil if there is nothing to post.
+func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
+	body, err := a.body(tx)
+	if err != nil || body == "" && len(a.Files) == 0 {
+		return nil, err
+	}
+	if err := setGuest(tx, a.pair.Room.No, a.account.no, !a.account.actsAsUser); err != nil {
+		return nil, err
+	}
+	d := &timeline.Draft{Actor: a.actor, RoomID: a.pair.Room.ID, Body: body,
+		Relay: timeline.Relay{Passive: a.passive(), Stored: a.stored, Ignored: a.adviseGuest}}
+	sibling, err := selectInOutsideThread(tx, a.pair, a.rootID)
+	if err != nil {
+		return nil, err
+	}
+	if sibling.itemID.Valid {
+		d.ThreadID = sibling.itemID.UUID.String()
+	}
+	name, _, isCommand := room.ParseTyped(body)
+	if isCommand && !a.mayCommand(name) {
+		d.Relay.Passive = true
+		err = a.adviseGuest(tx)
+	}
+	return d, err
+}
+
+func (a *arrival) post(ctx context.Context, d timeline.Draft) error {
+	files, missing, err := a.copyFiles(ctx)
+	if err != nil {
+		return err
+	}
+	d.Attachments = files
+	d.Body = fit(missing+d.Body, a.c.o.Timeline.MaxBody())
+	_, err = a.c.o.Timeline.Post(ctx, d)
+	return err
+}
+
+// stored runs in the item's transaction. Files may have taken long, so it checks again who the sender is.
+func (a *arrival) stored(tx *store.Tx, it room.Item) error {
+	if _, err := selectCurrentPair(tx, a.c.bridge, a.pair.Channel.ID); err != nil {
+		return err
+	}
+	account, actor, err := identify(tx, it.RoomNo, a.Sender.ID)
+	if err != nil {
+		return err
+	}
+	if account != a.account || actor != a.actor {
+		return errors.New("a sender's permissions changed while their message was stored")
+	}
+	if err := countReplayed(tx, a.pair.no); err != nil {
+		return err
+	}
+	a.c.count(tx, "received")
+	return putMessage(tx, a.pair, message{id: a.MessageID, rootID: a.rootID, itemNo: it.No, threadNo: cmp.Or(it.ThreadNo, it.No),
+		authorID: a.Sender.ID, history: a.pair.replaying})
+}
+
+func (a *arrival) edit(tx *store.Tx) error {
+	m := a.known
+	if m.itemNo == 0 || m.authorID != a.Sender.ID || a.At.Before(m.editedAt) || a.pair.archived || linkCode.MatchString(a.Text) {
+		return nil
+	}
+	it, err := timeline.ItemByID(tx, m.itemID.UUID)
+	if err != nil {
+		return err
+	}
+	body, err := a.body(tx)
+	if err != nil {
+		return err
+	}
+	isAuthor := it.SentBy(a.actor) || it.SentBy(a.account.guest())
+	if !isAuthor || it.Deleted() || it.Kind != room.ItemMessage || body == it.Body || body == "" && it.Attachments == nil {
+		return nil
+	}
+	edit := a.c.o.Timeline.Edit
+	if a.passive() || m.history {
+		edit = a.c.o.Timeline.Reword
+	}
+	if _, err := edit(tx, it, body); err != nil {
+		return err
+	}
+	a.c.o.Editor.EraseAfter(tx)
+	a.c.count(tx, "received")
+	m.editedAt = a.At
+	if err := putMessage(tx, a.pair, m); err != nil {
+		return err
+	}
+	copies, err := selectCopies(tx, a.pair, it.No)
+	if err != nil || len(copies) > 1 { // the bridge's own copy follows the edit
+		return err
+	}
+	return deleteUnsent(tx, it.No, actionEdit)
+}
+
+func (a *arrival) delete(ctx context.Context, tx *store.Tx) error {
+	m := a.known
+	if m.deleted {
+		return nil
+	}
+	// An unknown message is recorded too, in case the service delivers it after its deletion.
+	m.id, m.rootID, m.deleted = a.MessageID, a.rootID, true
+	if err := putMessage(tx, a.pair, m); err != nil || m.itemNo == 0 {
+		return err
+	}
+	it, err := timeline.ItemByID(tx, m.itemID.UUID)
+	if err != nil || it.Deleted() {
+		return err
+	}
+	allowed, err := a.mayDelete(tx, it)
+	if err != nil || !allowed {
+		return err
+	}
+	if _, _, err := a.c.o.Editor.Remove(tx, it); err != nil {
+		return err
+	}
+	a.c.o.Editor.EraseAfter(tx)
+	a.c.count(tx, "received")
+	return a.c.record(ctx, tx, room.Platform(), "bridge.message.deleted", a.c.bridge, map[string]any{"account": a.Sender.ID, "message_id": it.ID})
+}
+
+// mayDelete leaves what was written in the channel to the channel's moderation, and what was written in the room to the room's.
+func (a *arrival) mayDelete(tx store.Reader, it room.Item) (bool, error) {
+	switch {
+	case a.known.authorID != "":
+		return !a.account.barred() || it.SentBy(a.actor), nil
+	case !a.account.actsAsUser:
+		return false, nil
+	case it.SentBy(a.actor):
+		return true, nil
+	}
+	r, err := directory.Readable(tx, a.actor, a.pair.Room.ID)
+	if err != nil {
+		return false, err
+	}
+	return directory.MayManage(tx, a.actor, r)
+}

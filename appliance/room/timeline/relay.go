@@ -1,0 +1,42 @@
+package timeline
+
+import (
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// Relay is what a bridge adds to a draft from outside. Its functions run in the post's transaction, and may be nil.
+type Relay struct {
+	// Passive makes the text address nobody and be no command.
+	Passive bool
+	// Stored is called before Options.Appending.
+	Stored func(*store.Tx, room.Item) error
+	// Ignored is called if the text means an agent that it cannot address because it is passive or a guest's.
+	Ignored func(*store.Tx) error
+}
+
+// restrict applies the relay to whom a text means, and reports whether an agent is left out without a refusal of its own.
+func (r Relay) restrict(s *scene, a room.Addressing) (_ room.Addressing, ignored bool) {
+	if r.Passive {
+		return room.Addressing{}, len(a.Addressed)+len(a.Refused) > 0
+	}
+	return a, slices.ContainsFunc(a.Refused, func(no int64) bool { return memberOf(s.cast, no).Agent.Ignores(s.actor) })
+}
+
+// ItemByID finds an item for a caller that checks permissions itself.
+func ItemByID(tx store.Reader, id uuid.UUID) (room.Item, error) { return selectItem(tx, id) }
+
+// MaxBody is the size limit of a message, in bytes.
+func (t *Timeline) MaxBody() int { return t.maxBody }
+
+// update stores a new version of an item.
+func (t *Timeline) update(tx *store.Tx, it room.Item) error {
+	if err := updateItem(tx, it); err != nil || t.revising == nil {
+		return err
+	}
+	return t.revising(tx, it)
+}
