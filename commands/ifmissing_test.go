@@ -13,12 +13,12 @@ import (
 
 // otherVerbs create nothing that has a name. Any verb that is not listed counts as creating.
 var otherVerbs = strings.Fields(`
-accept accept-loss activate adopt approve archive backup bundle ca cancel chat check completion count declare-engines delete
+accept accept-loss activate adopt allow approve archive backup bundle ca cancel chat check completion count declare-engines delete
 delete-message demo diff disable dismiss doctor dry-run edit edit-message enable end evict exit-codes explain export forget
-healthcheck ignore import items limit link list mend move narrow order password pause policy preview purge queue recover refresh
+healthcheck ignore import items limit link list manifest mend move narrow order password pause policy preview purge queue recover refresh
 rehearse remove reopen replicate requeue reset resolve resources restore resume resync retry revoke role rollback rooms rotate
 routes run runs say scrub search secret send serve set setups show skip start status storage tail take-over test transfer tree
-trends trigger unarchive unlink update vacuum verify version watch`)
+trends trigger unarchive unlink unpair update vacuum verify version watch`)
 
 // repeatable are the commands that sound as if they needed --if-missing, with the reason why they do not.
 var repeatable = map[string]string{

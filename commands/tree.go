@@ -55,6 +55,7 @@ var topCommands = map[string]struct {
 
 	"rooms":       {roomsGroup, rooms.NewCommand},
 	"roomagents":  {roomsGroup, rooms.NewAgentsCommand},
+	"bridges":     {roomsGroup, rooms.NewBridgesCommand},
 	"connections": {roomsGroup, rooms.NewConnectionsCommand},
 
 	"daemon":    {archiveGroup, archive.NewDaemonCommand},

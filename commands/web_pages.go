@@ -76,6 +76,7 @@ func webPages() []webPage {
 		{"rooms explain", "/messages", webMessage, []webFilter{{"agent", "agent", idInRooms(cli.KindRoomAgent)}}},
 		{"roomagents list", "/room-agents", nil, []webFilter{{"room", "room", idInRooms(cli.KindRoom)}}},
 		{"roomagents show", "/room-agents", idInRooms(cli.KindRoomAgent), nil},
+		{"bridges list", "/bridges", nil, nil},
 		{"connections list", "/room-agents", webConnections, []webFilter{{flag: "agent"}}},
 		{"connections show", "/room-agents#connections", webConnection, nil},
 

@@ -36,6 +36,7 @@ var makerEffects = map[string]makerEffect{
 	"archive.policy.create": creates, "archive.policy.update": changes, "archive.policy.enable": changes,
 	"route.create": creates, "route.remove": ends,
 	"room_agent.registered": rekeys, "room_agent.rotated": rekeys, "room_agent.deleted": ends,
+	"bridge.created": creates, "bridge.updated": changes, "bridge.paired": changes, "bridge.deleted": ends,
 	"invitation.created": creates, "invitation.accepted": accepts, "invitation.revoked": ends,
 	"person.created": creates, "person.enabled": changes, "person.role.changed": changes,
 	"person.password.set": changes, "person.password_link.created": changes, "person.sso.linked": changes,

@@ -34,6 +34,7 @@ const (
 	Worker           Kind = "worker"
 	RoomAgent        Kind = "room_agent"
 	RoomGrant        Kind = "room_grant"
+	Bridge           Kind = "bridge"
 	Person           Kind = "person"
 )
 

@@ -73,6 +73,7 @@ var sources = []source{
 	{Route, Remove, `SELECT id, name, '', NULL, NULL, id, NULL, created_at FROM archive_routes WHERE removed_at IS NULL`},
 
 	{Worker, Revoke, `SELECT id, name, '', project_no, NULL, id, NULL, created_at FROM agents WHERE revoked_at IS NULL`},
+	{Bridge, Disable, `SELECT id, name, kind, NULL, NULL, id, NULL, created_at FROM bridges WHERE is_enabled`},
 	{RoomGrant, Revoke, `SELECT g.id, a.name, iif(g.project_no IS NULL, 'reads the archive', 'reads the project'), g.project_no, NULL, NULL,
 		g.created_by, g.created_at FROM room_grants g JOIN room_agents a USING (room_agent_no)`},
 	{RoomAgent, Rotate, `SELECT id, name, '', NULL, owner_no, id, NULL, created_at FROM room_agents`},

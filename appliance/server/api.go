@@ -96,6 +96,7 @@ func apiServices(b *base, s *services) api.Services {
 			Connections: s.rooms.connections,
 			Media:       s.rooms.media,
 			Editor:      s.rooms.editor,
+			Bridges:     s.rooms.bridges,
 		},
 	}
 	if b.cfg.Archive.Enabled {

@@ -267,6 +267,7 @@ var setupGroups = map[maker.Kind]string{
 	maker.Broker: "brokers", maker.Schedule: "schedules", maker.BulkRetry: "bulk-retries", maker.Command: "commands",
 	maker.Policy: "policies", maker.Batch: "batches", maker.Job: "jobs", maker.Route: "routes",
 	maker.Worker: "agents", maker.RoomAgent: "roomagents", maker.RoomGrant: "roomagents grants", maker.Person: "people",
+	maker.Bridge: "bridges",
 }
 
 // EndCommand is the command that ends one thing.

@@ -99,7 +99,8 @@ func addGrants(ctx context.Context, o *cli.Options, agent string, rooms []string
 		for _, g := range grants {
 			o.Out.Text("%s can read %s in %s (grant %s)", g.V.Agent.Name, g.V.Target(), cli.OneLine(g.V.RoomName()), g.V.ID)
 		}
-		o.Out.Say("Members of these rooms can learn whatever the agent can read. A connected MCP host must reconnect to see new tools.")
+		o.Out.Say("Members of these rooms can learn whatever the agent can read, and so can those of a bridged channel. " +
+			"A connected MCP host must reconnect to see new tools.")
 		return nil
 	})
 }

@@ -109,7 +109,7 @@ func showRoom(o *cli.Options, r cli.Record[shape.RoomDetail]) error {
 			[2]string{"name", r.V.Name}, [2]string{"id", r.V.ID}, [2]string{"description", r.V.Description},
 			[2]string{"state", roomState(r.V.Room)}, [2]string{"type", r.V.ChannelType}, [2]string{"visible to", visibility(r.V.Room)},
 			[2]string{"owner", nameOf(r.V.Owner)}, [2]string{"group", nameOf(r.V.Group)}, [2]string{"items", cli.Itoa(r.V.Head)},
-			[2]string{"turn limit", turnLimit}, [2]string{"created", o.Out.When(&r.V.CreatedAt)})
+			[2]string{"turn limit", turnLimit}, [2]string{"bridged to", bridgedTo(r.V.Room)}, [2]string{"created", o.Out.When(&r.V.CreatedAt)})
 		if err != nil {
 			return err
 		}

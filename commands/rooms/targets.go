@@ -108,3 +108,33 @@ func grantsTarget(o *cli.Options, agent string, rooms []string, archive bool) cl
 	}
 	return cli.Target{Kind: "grant to", Name: agent, Field: "grants", Find: find}
 }
+
+func bridgeTarget(o *cli.Options, name, room string) cli.Target {
+	find := func(ctx context.Context) ([]cli.Existing, error) {
+		c, roomID, err := o.Find(ctx, cli.KindRoom, room)
+		if err != nil {
+			return nil, err
+		}
+		return cli.FindListed(ctx, c, "/bridges", nil, func(b shape.Bridge) (cli.Existing, bool) {
+			found := cli.Existing{ID: b.ID}.WarnIf(!b.Enabled, "is disabled")
+			return found.WarnIf(pairOf(b, roomID) == nil, "is not paired with that room"), cli.SameName(b.Name, name)
+		})
+	}
+	return cli.Target{Kind: "bridge", Name: name, Field: "bridge", Find: find}
+}
+
+func pairTarget(o *cli.Options, bridge, room string) cli.Target {
+	find := func(ctx context.Context) ([]cli.Existing, error) {
+		c, roomID, err := o.Find(ctx, cli.KindRoom, room)
+		if err != nil {
+			return nil, err
+		}
+		b, err := findBridge(ctx, c, bridge)
+		pair := pairOf(b.V, roomID)
+		if err != nil || pair == nil {
+			return nil, err
+		}
+		return []cli.Existing{cli.Existing{Record: b}.WarnIf(pair.Broken, "is broken")}, nil
+	}
+	return cli.Target{Kind: "pair of room", Name: room, Field: "bridge", Find: find}
+}

@@ -88,7 +88,7 @@ func New(s Services, o Options) *API {
 	l := newLane()
 	a := &API{Services: s.inLane(l), lane: l, opts: o, epoch: o.Epoch[:min(len(o.Epoch), shape.EpochLen)], streams: newPlaces(o.MaxStreams)}
 	a.openAPI = a.describeOnce()
-	a.client = Client{table: sync.OnceValue(a.clientTable), proposals: s.Proposals}
+	a.client = Client{table: sync.OnceValue(a.clientTable), proposals: s.Proposals, api: a}
 	return a
 }
 

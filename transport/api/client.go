@@ -26,6 +26,7 @@ type Client struct {
 	table func() clientTable // made at the first call, so that a start does not wait for it
 
 	proposals *proposal.Service
+	api       *API
 }
 
 type clientTable struct {

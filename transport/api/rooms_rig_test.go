@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/bridge"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/feed"
@@ -55,7 +56,7 @@ func (g *rig) buildRooms(log *audit.Log) RoomServices {
 	files, err := media.New(context.Background(), g.db, media.Options{Dir: g.t.TempDir(), Clock: g.clock, Reserve: -1})
 	g.must(err)
 	return RoomServices{Identity: r.identity, Directory: r.dir, Timeline: r.timeline, Feed: r.feed, Connections: r.conns, Media: files,
-		Grants: grant.New(g.db, log),
+		Grants: grant.New(g.db, log), Bridges: bridge.New(bridge.Options{Store: g.db}),
 		Editor: revision.New(g.db, r.timeline, files)}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/bridge"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/feed"
@@ -27,6 +28,7 @@ type RoomServices struct {
 	Connections *connection.Registry
 	Media       *media.Media
 	Editor      *revision.Editor
+	Bridges     *bridge.Service
 }
 
 // inRoom finds the room of the path.

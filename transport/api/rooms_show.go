@@ -28,7 +28,8 @@ func showRoom(r *room.Room) shape.Room {
 	return shape.Room{ID: r.ID.String(), Name: r.Name, Description: r.Description, Instructions: r.Instructions,
 		ChannelType: string(r.Channel), Chat: r.Chat, Owner: showNamed(r.OwnerID, ""), Group: showNamed(r.GroupID, r.GroupName),
 		ReadVisibility: string(r.ReadVisibility), WriteVisibility: string(r.WriteVisibility), InternalOnly: r.InternalOnly, Head: r.LastPosition,
-		TurnLimit: r.TurnLimit, ArchivedAt: maybe(r.ArchivedAt), CreatedAt: shape.Time(r.CreatedAt), UpdatedAt: shape.Time(r.UpdatedAt)}
+		Bridge: showRoomBridge(r), TurnLimit: r.TurnLimit,
+		ArchivedAt: maybe(r.ArchivedAt), CreatedAt: shape.Time(r.CreatedAt), UpdatedAt: shape.Time(r.UpdatedAt)}
 }
 
 func showReason(r *explain.Reason) shape.DeafReason {

@@ -101,6 +101,7 @@ var setupKinds = map[maker.Kind]setupRoute{
 	maker.Worker:    {"/projects/{slug}/agents/", "agents", access.Viewer, access.Admin, nil},
 	maker.RoomAgent: {"/room-agents/", roomsResource, access.Viewer, access.Admin, nil},
 	maker.RoomGrant: {"/room-grants/", "memberships", access.Admin, access.Admin, nil},
+	maker.Bridge:    {"/bridges/", roomsResource, access.Viewer, access.Admin, shape.BridgePatch{Enabled: new(false)}},
 	maker.Person:    {"/people/", "users", access.Viewer, access.Admin, nil},
 }
 

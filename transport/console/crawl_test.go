@@ -50,6 +50,7 @@ func TestEveryPageForEveryRole(t *testing.T) {
 			}
 			missed := slices.DeleteFunc(browser.Unvisited(all), isHeldPage) // only a restored server leads there: see TestHeldWorkIsRunAndSkipped
 			missed = slices.DeleteFunc(missed, func(page string) bool { return slices.Contains(pagesOfOtherTrouble, page) })
+			missed = slices.DeleteFunc(missed, needsBridge)
 			if everyRole && c.data != "empty" && len(missed) > 0 {
 				t.Errorf("nothing leads to %q: link them, or add what they show to the sample shop", missed)
 			}

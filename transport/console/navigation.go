@@ -51,6 +51,7 @@ var (
 	roomPlaces = []place{
 		{"Rooms", "messages-square", "rooms", "rooms"},
 		{"Room agents", "bot", "room-agents", "room-agents"},
+		{"Bridges", "arrow-left-right", "bridges", "bridges"},
 	}
 	archivePlaces = []place{
 		{"Copies", "shield-check", "copies", "copies"},

@@ -221,6 +221,10 @@ func (v *visit) leadElsewhere(l *concernLine) {
 	case l.Key == pruningConcern && v.may(http.MethodPost, resumePruningPath):
 		l.URL = v.url("system")
 		l.Actions = append(l.Actions, v.resumePruningAction())
+	case of == "bridge":
+		if v.may(http.MethodGet, "/bridges") {
+			l.leadTo("View bridges", v.url("bridges"))
+		}
 	case of == "":
 		l.leadTo("View system", v.url("system"))
 	case of == "person":

@@ -57,6 +57,8 @@ type roomView struct {
 	IsCut     bool   // Waiting covers only the newest unread messages
 	Thread    string // id of the open one
 
+	BridgeStatus string // empty if the visitor may not read bridges
+
 	// Panes are not made for updates of an open page: its script keeps the logs and what is typed.
 	Panes []roomPane
 }
@@ -87,6 +89,13 @@ func roomPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	markWorking(r.Agents, r.Runs)
+	if r.Bridge != nil && v.may(http.MethodGet, "/bridges") {
+		b, err := v.bridge(r.Bridge.ID)
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return nil, err
+		}
+		r.BridgeStatus = b.Status
+	}
 	if err := r.readThreads(v); err != nil {
 		return nil, err
 	}

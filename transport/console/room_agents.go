@@ -52,6 +52,7 @@ func roomAgentPage(v *visit) (*page, error) {
 		Invite   string
 		Grants   []shape.RoomGrant
 		MayGrant bool
+		Bridges  []agentBridge
 	}
 	if err := v.get(path("room-agents", id), &a.RoomAgentDetail); err != nil {
 		return nil, err
@@ -63,6 +64,9 @@ func roomAgentPage(v *visit) (*page, error) {
 		if err := v.get(apiQuery("/room-grants", shape.RoomGrantsQuery{Agent: shape.UUID(id)}), &a.Grants); err != nil {
 			return nil, err
 		}
+	}
+	if a.Bridges, err = v.agentBridges(a.RoomAgent); err != nil {
+		return nil, err
 	}
 	for _, r := range a.Rooms {
 		a.Hears = append(a.Hears, hearing{ID: r.ID, Name: r.Name, URL: v.url("rooms", r.ID), Alias: r.Alias, ReactsTo: r.ReactsTo, Reasons: r.Deaf})

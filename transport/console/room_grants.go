@@ -46,7 +46,7 @@ func grantForm(v *visit) (*form, error) {
 	f.Text = []string{"The agent gets read-only tools for a project’s tasks, failures, workers, queues and schedules, or for the archive’s jobs and copies. " +
 		"It can also propose actions, which run only if a user approves them.",
 		"Members of these rooms can learn whatever the agent can read, including task arguments, results and file names. So can " +
-			"anybody who joins later, the agent’s owner, and whoever has its key."}
+			"anybody who joins later, the members of a bridged channel, the agent’s owner, and whoever has its key."}
 	f.Fields = []field{{Name: "project", Label: "What it can read", Kind: "select", Options: v.grantChoices(), Value: v.project.Slug}, rooms}
 	f.Verb, f.CLI = "Grant access", cli("roomagents", "grants", "add", a.Name, "--project", v.project.Slug, "--room", a.Rooms[0].ID)
 	f.Do = func() (*page, error) {

@@ -76,6 +76,9 @@ func roomSettingsPage(v *visit) (*page, error) {
 	case r.You.MayChange && data.MayLeave:
 		p.Actions = []action{{Label: "Unarchive", URL: v.roomURL("unarchive"), Post: true}}
 	}
+	if v.managesBridges() && pairable(r.Room) {
+		p.Actions = append(p.Actions, action{Label: "Bridge…", URL: query(v.url("bridges", "new"), "room", r.ID)})
+	}
 	if r.You.MayDelete && data.MayLeave {
 		p.Actions = append(p.Actions, action{Label: "Delete…", URL: v.roomURL("delete"), Tone: "danger"})
 	}

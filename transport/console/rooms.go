@@ -29,6 +29,8 @@ func roomState(r shape.Room) string {
 	switch {
 	case r.ArchivedAt != nil:
 		return "archived"
+	case r.Bridge != nil:
+		return "bridged"
 	case r.Chat || r.ReadVisibility == "private":
 		return "private"
 	}

@@ -23,7 +23,7 @@ func routes() []route {
 		bulkRetryRoutes(),
 		waitingRoutes(), heldRoutes(),
 		commandRoutes(),
-		roomRoutes(),
+		roomRoutes(), bridgeRoutes(),
 		archiveRoutes(),
 		scheduleRoutes(),
 		automationRoutes(),

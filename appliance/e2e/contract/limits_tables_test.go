@@ -40,6 +40,7 @@ var bodies = fieldTable{
 var formats = fieldTable{
 	{"/rules", "engine", ""},
 	{"/room-agents", "name", "*"},
+	{"/bridges", "name url", "*"},
 	{"/daemon-invitations", "address", "https://localhost/*"},
 	{"/daemon-invitations", "name", "*"},
 	{"/brokers", "url", "redis://{receiver}/0?a=*"},

@@ -48,6 +48,11 @@ var roomRoutes = []route{
 		fields: under("policy.rules.0", "rooms room_groups users agents owner_agents")},
 	{request: "GET /room-grants", query: "agent"},
 	{request: "POST /room-grants", body: `{"agent_id":"{agent}","room_ids":["{room}"],"project":"default"}`, fields: "archive"},
+	// The unknown room and bridge keep every probe from contacting a chat service.
+	{request: "POST /bridges", body: `{"name":"b","kind":"matrix","room_id":"{unknown}","channel":"c"}`,
+		fields: "url token app_token user password", refused: 404},
+	{request: "PATCH /bridges/{unknown}", body: `{}`, refused: 404},
+	{request: "PUT /bridges/{unknown}/rooms/{room}", body: `{"channel":"c"}`, refused: 404},
 	{request: "GET /registration-keys", query: "include_revoked person_id"},
 	{request: "POST /registration-keys", body: `{}`, fields: "kind label person_id"},
 	{request: "POST /registration-keys/{key}/setups/disable", body: `{"ids":["{unknown}"]}`},

@@ -170,6 +170,8 @@ type Room struct {
 	ArchivedAt      *Time  `json:"archived_at"`
 	CreatedAt       Time   `json:"created_at"`
 	UpdatedAt       Time   `json:"updated_at"`
+
+	Bridge *RoomBridge `json:"bridge,omitempty" doc:"Absent unless the room is paired with a chat channel"`
 }
 
 // RoomDetail is a room with all that belongs to it.
