@@ -20,6 +20,7 @@ import (
 var mayMatchText = map[string]string{
 	"appliance/term/released.go":                "the table of released sentences",
 	"appliance/appliancetest/":                  "test tools",
+	"transport/chat/chattest/":                  "a test suite",
 	"transport/sim/":                            "test clients check the texts that protocols specify",
 	"transport/rsync/explain.go":                "errors of rsync and ssh",
 	"transport/s3/errors.go":                    "errors of S3 stores",
