@@ -21,7 +21,7 @@ func TestBridgesInTheConsole(t *testing.T) {
 	bot := s.RoomAgent("bot")
 	ops := s.Room("ops", bot).String()
 	admin := adminAccount(t, s, "ada@example.com")
-	newAccount(s, "ben@example.com")
+	benID := newAccount(s, "ben@example.com")
 	ben := signedInAs(t, s, "ben@example.com", goodPassword)
 	await := func(v *visitor, text string) seen {
 		t.Helper()
@@ -52,7 +52,9 @@ func TestBridgesInTheConsole(t *testing.T) {
 
 	allow := bridge + "/agents/" + bot.AgentID.String()
 	ben.post(allow, "allowed", "true").is(http.StatusForbidden)
-	admin.post(allow, "allowed", "true").shows("unlinked people may address it")
+	s.Do("POST", "/room-agents", map[string]any{"name": "bens", "owner_id": benID, "open": true}, http.StatusCreated, nil)
+	allow = ben.get("/room-agents/bens").first(`href="/console(/bridges/[^"]+)"`)
+	ben.post(allow, "allowed", "true").shows("unlinked people may address it")
 	admin.post(allow).shows("only linked users")
 
 	workspace.Kick(channel)
