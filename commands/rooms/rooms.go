@@ -55,7 +55,11 @@ func newRoomsListCommand(opts *cli.Options) *cobra.Command {
 			},
 			Header: []string{"NAME", "STATE", "TYPE", "VISIBLE TO", "ITEMS", "CREATED", "ID"},
 			Row: func(r shape.Room) []string {
-				return []string{r.Name, roomState(r), r.ChannelType, visibility(r), cli.Itoa(r.Head),
+				readers := visibility(r)
+				if r.Bridge != nil {
+					readers += ", bridged"
+				}
+				return []string{r.Name, roomState(r), r.ChannelType, readers, cli.Itoa(r.Head),
 					opts.Out.When(&r.CreatedAt), r.ID}
 			},
 		}),

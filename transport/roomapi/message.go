@@ -70,7 +70,7 @@ func (s *Server) message(w http.ResponseWriter, r *http.Request, a room.Agent) e
 	return answer(w, r, map[string]any{"ok": true, "event_id": posted.Item.ID})
 }
 
-// typing has nobody to tell: no room is on a bridge (rooms H.8).
+// typing has nobody to tell: bridges do not relay it (rooms H.8).
 func (s *Server) typing(w http.ResponseWriter, r *http.Request, a room.Agent) error {
 	var in struct {
 		RoomID *string `json:"room_id"`

@@ -208,8 +208,5 @@ func (s *Service) Preview(ctx context.Context, by room.Actor, roomID uuid.UUID) 
 		e.Sentences = append(e.Sentences, fmt.Sprintf("Notification channel %s posts alerts here, with task names and errors.", name))
 	}
 	e.Sentences = append(e.Sentences, "Earlier messages are not copied, but agents can quote them and the room's documents.")
-	if strings.HasPrefix(s.o.ConsoleURL, "/") {
-		e.Sentences = append(e.Sentences, "server.public_url is not set, so links to proposals will not open from the channel.")
-	}
 	return e, err
 }
