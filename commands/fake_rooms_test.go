@@ -506,6 +506,10 @@ func (f *fakeServer) saidRoutes(locked lockedRoute, one oneRoute) {
 		f.stream(w, req, func() {}, func() []object { return r.items[req.PathValue("id")] }, func(object) bool { return true })
 	})
 	locked("GET /rooms/messages/{id}/explain", func(w http.ResponseWriter, req *http.Request) {
+		if req.URL.Query().Get("agent") == "" {
+			f.fail(w, reply{status: 422, code: "validation_error", message: "agent: is required", details: object{"field": "agent"}})
+			return
+		}
 		agent := find(r.agents, "id", req.URL.Query().Get("agent"))
 		for _, all := range r.items {
 			for _, rec := range all {

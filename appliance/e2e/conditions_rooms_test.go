@@ -31,6 +31,7 @@ var roomCases = map[*condition.Condition]conditionCase{
 		}
 		return func() { r.pass(proposal.Lifetime) }
 	},
+	condition.BridgeFailing:    bridgeDown,
 	condition.RoomAgentLoop:    agentsTalk(0),
 	condition.TurnLimit:        agentsTalk(2),
 	condition.RoomAgentDeaf:    deadRunner,

@@ -1,6 +1,8 @@
 package rooms
 
 import (
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"signalbox/commands/cli"
@@ -17,22 +19,23 @@ func newRoomsExplainCommand(opts *cli.Options) *cobra.Command {
 and over which connection it was delivered. If it was not, the reason is shown: the agent had not joined yet or sent it itself,
 or the message was filtered, not covered by a connection, still pending, dropped by retention or denied by the agent's policy.
 
+In a bridged room it also shows whether the message reached the channel, and --agent is optional.
+
 MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Only recent deliveries are recorded, in memory.`,
 		Example: `  signalbox rooms explain plaza:12 --agent build-bot
   signalbox rooms explain 01932d1f-0000-7000-8000-000000000001 --agent build-bot --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if agent == "" {
-				return cli.Usagef("--agent: name the agent to check")
-			}
 			c := opts.Client()
 			id, err := FindItem(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
-			agentID, err := c.Find(cmd.Context(), cli.KindRoomAgent, agent)
-			if err != nil {
-				return err
+			var agentID string
+			if agent != "" {
+				if agentID, err = c.Find(cmd.Context(), cli.KindRoomAgent, agent); err != nil {
+					return err
+				}
 			}
 			query := bind.Values(shape.ExplainMessageQuery{Agent: shape.UUID(agentID)})
 			var e cli.Record[shape.ItemExplanation]
@@ -40,7 +43,7 @@ MESSAGE is its id, or ROOM:POSITION as rooms tail shows it. Only recent deliveri
 				return err
 			}
 			return opts.Print(cli.Doc("explanation", e), func() error {
-				opts.SaySentences(e.V.Summary, e.V.Sentences)
+				opts.SaySentences(e.V.Summary, slices.DeleteFunc(e.V.Sentences, func(s string) bool { return s == e.V.Summary }))
 				return nil
 			})
 		},

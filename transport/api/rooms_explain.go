@@ -33,6 +33,10 @@ func (a *API) getItem(c *call) (out shape.Item, err error) {
 }
 
 func (a *API) explainItem(c *call, q shape.ExplainMessageQuery) (out shape.ItemExplanation, err error) {
+	atBridge, err := a.explainAtBridge(c, q)
+	if err != nil || q.Agent == "" {
+		return atBridge, err
+	}
 	f, queued, err := a.explainFacts(c, c.id("id"), q.Agent.ID())
 	if err != nil {
 		return out, err
@@ -40,7 +44,7 @@ func (a *API) explainItem(c *call, q shape.ExplainMessageQuery) (out shape.ItemE
 	e := explain.Explain(f)
 	out = shape.ItemExplanation{Item: showItem(f.Room.ID, &f.Item), Agent: shape.Named{ID: f.Agent.ID.String(), Name: f.Agent.Name},
 		Code:    string(e.Code),
-		Summary: e.Summary, Sentences: e.Sentences, Queued: queued, DroppedThrough: f.Dropped,
+		Summary: e.Summary, Sentences: append(e.Sentences, atBridge.Sentences...), Queued: queued, DroppedThrough: f.Dropped,
 		Deliveries: each(f.Deliveries, func(d *explain.Delivery) shape.RoomDelivery {
 			return shape.RoomDelivery{ConnectionID: d.Connection, Generation: d.Generation, Transport: d.Transport, Outcome: d.Outcome,
 				At: shape.Time(d.At)}
@@ -52,6 +56,27 @@ func (a *API) explainItem(c *call, q shape.ExplainMessageQuery) (out shape.ItemE
 		out.Addressed = &shape.Addressed{Value: e.Addressed.Value, Rule: string(e.Addressed.Rule), Text: e.Addressed.Text}
 	}
 	return out, nil
+}
+
+// explainAtBridge has no sentences if the item's room is not bridged.
+func (a *API) explainAtBridge(c *call, q shape.ExplainMessageQuery) (out shape.ItemExplanation, err error) {
+	ctx, by, err := a.actor(c)
+	if err != nil {
+		return out, err
+	}
+	item, r, err := a.roomOfItem(ctx, by, c.id("id"))
+	if q.Agent == "" && (fault.Is(err, fault.NotFound) || err == nil && !r.Bridged()) {
+		return out, fault.Field("agent", "is required, except for a message in a bridged room")
+	}
+	if err != nil || !r.Bridged() {
+		return out, err
+	}
+	x, err := a.Rooms.Bridges.Explain(ctx, by, item)
+	if err != nil {
+		return out, err
+	}
+	return shape.ItemExplanation{Item: showItem(r.ID, &item), Code: x.Code, Summary: x.Sentences[len(x.Sentences)-1], Sentences: x.Sentences,
+		Deliveries: []shape.RoomDelivery{}, Connections: []shape.DeliveryPath{}}, nil
 }
 
 // explainFacts gathers what an explanation looks at. The parts are read one after the other: an answer is of a moment.

@@ -109,7 +109,8 @@ func saidRoutes() []route {
 		route{at: "GET /rooms/messages/{id:uuid}/explain", id: "explainMessage",
 			op: withQuery[shape.ExplainMessageQuery, shape.ItemExplanation]((*API).explainItem),
 			about: "Explain whether a message reached an agent. `code` is delivered, waiting, filtered, not_covered, gap, passed, " +
-				"offline, own_post, not_member, joined_late, not_for_it, dropped or not_kept."},
+				"offline, own_post, not_member, joined_late, not_for_it, dropped or not_kept. Without `agent`, it explains the room's bridge: " +
+				"sent, waiting, rejected, received or not_sent."},
 	)
 }
 

@@ -17,6 +17,7 @@ type account struct {
 	externalID, name, guestName string
 	userID                      uuid.NullUUID // of the linked user
 	userName                    string
+	userDisabled                bool
 	actsAsUser                  bool // that user is enabled and in the room
 }
 

@@ -10,13 +10,13 @@ import (
 )
 
 // accountsInRoom takes the room as ?1.
-const accountsInRoom = `SELECT a.account_no, a.id, a.external_id, a.name, a.guest_name, u.id, coalesce(u.name, ''),
+const accountsInRoom = `SELECT a.account_no, a.id, a.external_id, a.name, a.guest_name, u.id, coalesce(u.name, ''), u.disabled_at IS NOT NULL,
 	m.person_no IS NOT NULL AND u.disabled_at IS NULL FROM bridge_pairs p CROSS JOIN bridge_accounts a USING (bridge_no)
 	LEFT JOIN people u ON u.person_no = a.person_no LEFT JOIN room_people m ON m.room_no = ?1 AND m.person_no = a.person_no
 	WHERE p.room_no = ?1 AND `
 
 func scanAccount(row *store.Row) (a account, err error) {
-	err = row.Scan(&a.no, &a.id, &a.externalID, &a.name, &a.guestName, &a.userID, &a.userName, &a.actsAsUser)
+	err = row.Scan(&a.no, &a.id, &a.externalID, &a.name, &a.guestName, &a.userID, &a.userName, &a.userDisabled, &a.actsAsUser)
 	return a, err
 }
 

@@ -54,8 +54,11 @@ func (a *arrival) skip(tx *store.Tx) error {
 	return putMessage(tx, a.pair, message{id: a.MessageID, rootID: a.rootID, authorID: a.Sender.ID})
 }
 
+// unquoted removes the code formatting that copying a command can bring along.
+func unquoted(text string) string { return strings.Trim(text, "` \n") }
+
 func isAboutLinking(text string) bool {
-	name, _, _ := room.ParseTyped(text)
+	name, _, _ := room.ParseTyped(unquoted(text))
 	return name == "link" || name == "unlink" || linkCode.MatchString(text)
 }
 
@@ -64,14 +67,14 @@ func (a *arrival) link(ctx context.Context, tx *store.Tx) error {
 	if err := a.skip(tx); err != nil {
 		return err
 	}
-	name, _, _ := room.ParseTyped(strings.Trim(a.Text, "` \n"))
+	name, _, _ := room.ParseTyped(unquoted(a.Text))
 	if name == "unlink" {
 		return a.unlink(ctx, tx)
 	}
 	hash := secret.RoomKeyHash(strings.ToLower(linkCode.FindString(a.Text)))
 	reply := "That is not a valid link code, or it has expired or been used. Confirm only your own account. " + a.howToLink()
 	// A code that is merely quoted claims nothing.
-	isClaim := name == "link" || strings.Trim(a.Text, "` \n") == linkCode.FindString(a.Text)
+	isClaim := name == "link" || unquoted(a.Text) == linkCode.FindString(a.Text)
 	if a.account.userID.Valid {
 		reply = "Your account is already linked. Send `!unlink` first to link it to another user."
 	} else if isClaim && !a.passive() {
@@ -90,14 +93,15 @@ func (a *arrival) link(ctx context.Context, tx *store.Tx) error {
 }
 
 func (a *arrival) unlink(ctx context.Context, tx *store.Tx) error {
-	if a.account.barred() { // as a plain guest they could address more agents
-		return a.advise(tx, "Your Signalbox user is not an active member of this room. Unlink in the console, or ask an admin.")
+	if a.account.userDisabled { // as a plain guest they could address more agents
+		return a.advise(tx, "Your Signalbox user is disabled, so only an admin can unlink your account.")
 	}
 	if err := setLink(tx, a.account.no, 0); err != nil {
 		return err
 	}
-	if err := a.advise(tx, "Your account is not linked any more."); err != nil || !a.account.actsAsUser {
+	if err := a.advise(tx, "Your account is not linked any more."); err != nil || !a.account.userID.Valid {
 		return err
 	}
-	return a.c.record(ctx, tx, a.actor, "bridge.link.removed", a.c.bridge, map[string]any{"account": a.Sender.ID, "user_id": a.actor.ID})
+	user := room.Actor{Kind: room.KindPerson, ID: a.account.userID.UUID}
+	return a.c.record(ctx, tx, user, "bridge.link.removed", a.c.bridge, map[string]any{"account": a.Sender.ID, "user_id": user.ID})
 }

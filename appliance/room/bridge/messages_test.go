@@ -78,9 +78,13 @@ func TestConsoleChangesAMessageFromTheChannel(t *testing.T) {
 		r.link("U1", r.ann)
 		id := r.write("U1", "port 80")
 		it := r.last()
+		edit := chat.Event{Kind: chat.Edited, MessageID: id, Text: "port 80, hunter2", At: time.Now()}
+		r.event("U1", edit)
 		must(r.o.Editor.Edit(ctx, r.ann, it.ID, "port 81"))
 		r.want(r.inChannel(), "port 81 <"+id)
 		must(r.o.Editor.Edit(ctx, r.ann, it.ID, "port 82"))
+		r.event("U1", edit)
+		r.want(r.inRoom(), "port 82")
 		r.want(r.inChannel(), "port 82")
 		must(r.o.Editor.Delete(ctx, r.ann, it.ID))
 		r.want(r.inChannel(), "Chat rejected the deletion")

@@ -65,7 +65,6 @@ func TestBarredUserCanDoNothing(t *testing.T) {
 			r.exec(bar, r.bob.No)
 			r.edit("U1", earlier, "@helper")
 			r.remove("U1", earlier)
-			r.write("U1", "!unlink")
 			r.write("U1", "@helper go")
 			r.write("U1", "!compact @helper")
 			r.edit("U1", r.write("U1", "plain"), "@helper")
@@ -121,6 +120,17 @@ func TestUnlinkFromEitherSide(t *testing.T) {
 		ok(r.Unlink(ctx, r.admin, must(r.Links(ctx, r.ann))[0].ID))
 		r.write("U1", "@helper three")
 		r.want(r.acts(), "two")
+
+		r.link("U2", r.bob)
+		r.exec(`UPDATE people SET disabled_at = 1 WHERE name = 'Bob'`)
+		r.write("U2", "!unlink")
+		const linked = `SELECT external_id FROM bridge_accounts WHERE person_no NOT NULL`
+		r.want(r.column(linked), "U2")
+		// Whoever tricked them into a link cannot keep it by leaving the room.
+		r.exec(`UPDATE people SET disabled_at = NULL`)
+		ok(r.rooms.RemovePerson(ctx, r.bob, r.room.ID, r.bob.ID))
+		r.write("U2", "`!unlink`")
+		r.want(r.column(linked))
 	})
 }
 

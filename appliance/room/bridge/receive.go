@@ -162,6 +162,10 @@ func (a *arrival) edit(tx *store.Tx) error {
 	if !isAuthor || it.Deleted() || it.Kind != room.ItemMessage || body == it.Body || body == "" && it.Attachments == nil {
 		return nil
 	}
+	editedHere, err := a.editedInRoom(tx)
+	if err != nil || editedHere && a.At.Equal(m.editedAt) { // a repeated event must not bring erased text back
+		return err
+	}
 	edit := a.c.o.Timeline.Edit
 	if a.passive() || m.history {
 		edit = a.c.o.Timeline.Reword
@@ -172,14 +176,20 @@ func (a *arrival) edit(tx *store.Tx) error {
 	a.c.o.Editor.EraseAfter(tx)
 	a.c.count(tx, "received")
 	m.editedAt = a.At
-	if err := putMessage(tx, a.pair, m); err != nil {
-		return err
-	}
-	copies, err := selectCopies(tx, a.pair, it.No)
-	if err != nil || len(copies) > 1 { // the bridge's own copy follows the edit
+	if err := putMessage(tx, a.pair, m); err != nil || editedHere { // the bridge's own copy follows the edit
 		return err
 	}
 	return deleteUnsent(tx, it.No, actionEdit)
+}
+
+// editedInRoom reports whether the bridge has posted, or will post, another version of a message from the channel.
+func (a *arrival) editedInRoom(tx store.Reader) (bool, error) {
+	copies, err := selectCopies(tx, a.pair, a.known.itemNo)
+	if err != nil {
+		return false, err
+	}
+	entries, err := selectEntries(tx, a.known.itemNo)
+	return len(copies)+len(entries) > 1, err
 }
 
 func (a *arrival) delete(ctx context.Context, tx *store.Tx) error {

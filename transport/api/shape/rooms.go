@@ -38,7 +38,7 @@ func (p Person) HasSignIn() bool { return p.HasPassword || p.HasSSO }
 // ItemExplanation says what became of an item for an agent.
 type ItemExplanation struct {
 	Item           Item           `json:"item"`
-	Agent          Named          `json:"agent"`
+	Agent          Named          `json:"agent,omitzero"`
 	Code           string         `json:"code"`
 	Summary        string         `json:"summary"`
 	Sentences      []string       `json:"sentences"`

@@ -133,5 +133,5 @@ type ReadMarker struct {
 
 // ExplainMessageQuery names the agent that a message's delivery is explained for.
 type ExplainMessageQuery struct {
-	Agent UUID `json:"agent" check:"required"`
+	Agent UUID `json:"agent,omitzero" doc:"Required unless the room is bridged"`
 }

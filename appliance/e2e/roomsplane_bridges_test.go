@@ -1,0 +1,151 @@
+package e2e
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/config"
+	"signalbox/transport/api/shape"
+	"signalbox/transport/chat/slack/slacktest"
+	"signalbox/transport/s3/s3test"
+	"signalbox/transport/sim/roomclient"
+)
+
+// pairedSlack is a private channel of the mock that is paired with a room.
+type pairedSlack struct {
+	*slacktest.Server
+	s           *appliancetest.Server
+	id, channel string
+}
+
+func pairSlack(t *testing.T, s *appliancetest.Server, roomID any) pairedSlack {
+	p := pairedSlack{Server: slacktest.Start(t), s: s}
+	p.channel = p.AddChannel("ops", true)
+	p.Invite(p.channel)
+	var b shape.Bridge
+	s.Do("POST", "/bridges", map[string]any{"name": "team", "kind": "slack", "url": p.URL, "token": p.Options().BotToken,
+		"app_token": p.Options().AppToken, "room_id": roomID, "channel": p.channel}, 201, &b)
+	p.id = b.ID
+	p.awaitStatus("connected")
+	return p
+}
+
+func (p pairedSlack) status() string {
+	var all []shape.Bridge
+	p.s.Do("GET", "/bridges", nil, 200, &all)
+	return all[0].Status
+}
+
+func (p pairedSlack) awaitStatus(status string) {
+	p.s.Eventually("the bridge is "+status, func() bool { return p.status() == status })
+}
+
+func (p pairedSlack) copies(text string) int {
+	return len(slices.DeleteFunc(p.Messages(p.channel), func(m slacktest.Message) bool { return !strings.Contains(m.Text, text) }))
+}
+
+func (p pairedSlack) awaitOutbox() {
+	p.s.Eventually("the outbox is empty", func() bool { return p.s.Metric("signalbox_bridge_outbox") == 0 })
+}
+
+func bridgeDown(r *conditionRig) func() {
+	r.start()
+	p := pairSlack(r.t, r.Server, r.Room("ops", r.RoomAgent("bot")))
+	p.SetDown(true)
+	p.awaitStatus("failing")
+	return func() {
+		p.SetDown(false)
+		r.Do("PATCH", "/bridges/"+p.id, `{"is_enabled":true}`, 200, nil) // ends the pause between attempts
+		p.awaitStatus("connected")
+	}
+}
+
+func TestAgentsSeeTheBridge(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	bot := s.RoomAgent("bot")
+	ops := s.Room("ops", bot)
+	p := pairSlack(t, s, ops)
+	open := roomclient.Current(uuid.NewString())
+	open.Scope = "all"
+	stream := testkit.Must(roomclient.Dial(limit(t), &bot, open))
+	defer stream.Drop()
+	appliancetest.Attach(limit(t), t, &bot, stream)
+	p.Post(p.channel, slacktest.Message{UserID: p.AddUser("eve"), Text: "@bot hello"})
+	contains := func(got json.RawMessage, parts ...string) {
+		t.Helper()
+		for _, part := range parts {
+			if !strings.Contains(string(got), part) {
+				t.Errorf("%s lacks %s", got, part)
+			}
+		}
+	}
+	contains(testkit.Must(stream.NextEvent(limit(t))).Data, `"bridge_id":"`+p.id, `"channel_type":"channel_private"`, `"addressed":false`)
+	var got json.RawMessage
+	must(t, bot.Op(limit(t), roomclient.Caller{}, "list_bridges", struct{}{}, &got))
+	contains(got, p.id+`","type":"slack","display_name":"team","status":"connected","is_default":false,"can_create_channels":false`)
+	must(t, bot.Op(limit(t), roomclient.Caller{}, "get_room_detail", map[string]any{"room_id": ops}, &got))
+	contains(got, p.id, "eve (Slack guest")
+	s.Do("DELETE", "/bridges/"+p.id, nil, 204, nil)
+	contains(testkit.Must(stream.NextEvent(limit(t))).Data, `"bridge_id":null,"channel_type":"channel_public"`)
+}
+
+func TestBridgeIsPreviewedExplainedAndCounted(t *testing.T) {
+	t.Parallel()
+	r := newTeamRig(t)
+	r.create("team", "ann", teamChannel)
+	r.want(201, "local", `POST /api/v1/room-grants {"agent_id":"$ann_bot","room_ids":["$ops"],"project":"default"}`)
+	r.contains("local", "GET /api/v1/rooms/$ops/bridge-preview", "ann_bot can quote tasks, arguments and errors of project default", "default/team")
+	p := pairSlack(t, r.Server, r.ids["ops"])
+	r.create("said", "ann", `POST /api/v1/rooms/$ops/messages {"body":"hello","request_id":"1"}`)
+	p.awaitOutbox()
+	r.responds(200, "ann", "GET /api/v1/rooms/messages/$said/explain", `"code":"sent"`)
+	r.responds(200, "ann", "GET /api/v1/rooms/messages/$said/explain?agent=$ann_bot", "Sent the text to")
+	r.alike("ben", "GET /api/v1/rooms/messages/$it/explain", "said")
+	r.Eventually("it is counted", func() bool { return r.Metric(`signalbox_bridge_events_total{kind="slack",outcome="sent"}`) == 1 })
+}
+
+func TestRestoredBridgeSendsNothingTwice(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	ops := s.Room("ops", s.RoomAgent("bot"))
+	p := pairSlack(t, s, ops)
+	p.RateLimit("chat.postMessage", time.Hour)
+	testkit.Must(s.Say(ops, "backlog 1"))
+	testkit.Must(s.Say(ops, "backlog 2"))
+	s.Eventually("the first attempt", func() bool { return p.Calls("chat.postMessage") == 1 })
+	backup := backUpServer(t, s)
+	s.Restart()
+	p.awaitOutbox()
+	p.Post(p.channel, slacktest.Message{UserID: p.AddUser("eve"), Text: "since the backup"})
+	restoreServer(t, s, backup)
+	p.awaitStatus("connected")
+	p.awaitOutbox()
+	if p.copies("backlog") != 2 || p.copies("Fetched 1 earlier message") != 1 {
+		t.Errorf("the channel: %+v", p.Messages(p.channel))
+	}
+}
+
+func TestReplacedServerDoesNotBridge(t *testing.T) {
+	t.Parallel()
+	bucket := s3test.Mock(t)
+	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) { c.Offsite = bucket.Config() }))
+	ops := s.Room("ops", s.RoomAgent("bot"))
+	p := pairSlack(t, s, ops)
+	claimElsewhere(t, s)
+	advanceUntil(s, time.Second, "the bridge stops", func() bool { return p.status() == "stopped" && p.Sockets() == 0 })
+	testkit.Must(s.Say(ops, "meanwhile"))
+	p.Post(p.channel, slacktest.Message{UserID: p.AddUser("eve"), Text: "for the other server"})
+	if s.Metric("signalbox_bridge_outbox") != 1 {
+		t.Error("the message does not wait")
+	}
+	s.Do("POST", takeOverPath, nil, 200, nil)
+	s.Eventually("both sides catch up", func() bool { return p.copies("meanwhile") == 1 && p.copies("Fetched 1 earlier message") == 1 })
+}
