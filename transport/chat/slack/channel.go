@@ -53,7 +53,7 @@ func (s *Service) Join(ctx context.Context, name string) (chat.Channel, error) {
 		present = max(present, m.Timestamp, m.LatestReply)
 	}
 	return chat.Channel{ID: id, Name: "#" + channel.Name, Private: channel.IsPrivate, Members: channel.NumMembers,
-		Cursor: cursor{Read: present}.String()}, nil
+		Cursor: cursor{Read: present, Paired: present}.String()}, nil
 }
 
 func (s *Service) findChannel(ctx context.Context, name string) (string, error) {

@@ -17,6 +17,8 @@ const maxRecent = 20
 type cursor struct {
 	// Read is the timestamp up to which the history has been read. Events do not move it: they come in any order, or not at all.
 	Read string `json:"read"`
+	// Paired is where Read began. Slack may still retry the events of earlier messages.
+	Paired string `json:"paired"`
 	// Recent has the last delivered messages. The history shows no deletions, so these are looked up.
 	Recent []delivered `json:"recent,omitempty"`
 }

@@ -112,7 +112,7 @@ func (r *receiver) handleEvent(ctx context.Context, f frame) error {
 		return r.catchUp(ctx, false) // finds out what became of the channel
 	}
 	kind, m := classify(&e)
-	if m == nil || !r.relays(m) {
+	if m == nil || !r.relays(m) || kind == chat.Posted && m.Timestamp <= r.cursors[e.Channel].Paired {
 		return nil
 	}
 	at := cmp.Or(e.EventTimestamp, e.Timestamp)

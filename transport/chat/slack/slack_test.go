@@ -315,3 +315,17 @@ func TestRetryOfADeletedMessage(t *testing.T) {
 	r.mock.Retry()
 	r.inbox.Await(t, chat.Deleted, id)
 }
+
+func TestRetryFromBeforePairing(t *testing.T) {
+	r := newRig(t)
+	err := r.service.Receive(t.Context(), r.inbox.Subscriptions(), failingInbox{r.inbox, func() { r.Post("", "@helper deploy") }})
+	wantError(t, err, "disk is full")
+	testkit.Eventually(t, "the socket has closed", func() bool { return r.mock.Sockets() == 0 })
+	inbox := chattest.NewInbox(testkit.Must(r.service.Join(t.Context(), r.inbox.All().ChannelID)))
+	inbox.Listen(t, r.service)
+	r.mock.Retry()
+	testkit.Eventually(t, "the retry is acknowledged", func() bool { return r.mock.Unacknowledged() == 0 })
+	if len(inbox.All().Events) > 0 {
+		t.Errorf("got %+v", inbox.All().Events)
+	}
+}
