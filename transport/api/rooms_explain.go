@@ -66,7 +66,7 @@ func (a *API) explainAtBridge(c *call, q shape.ExplainMessageQuery) (out shape.I
 	}
 	item, r, err := a.roomOfItem(ctx, by, c.id("id"))
 	if q.Agent == "" && (fault.Is(err, fault.NotFound) || err == nil && !r.Bridged()) {
-		return out, fault.Field("agent", "is required, except for a message in a bridged room")
+		return out, invalid(inQuery, "agent", "is required, except for a message in a bridged room")
 	}
 	if err != nil || !r.Bridged() {
 		return out, err
