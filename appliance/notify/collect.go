@@ -46,6 +46,8 @@ type sample struct {
 	Label    string   `json:"label,omitempty"`
 	Skip     []int64  `json:"skip,omitempty"`   // channels that do not get it
 	Titles   []string `json:"titles,omitempty"` // of the first problems since the last message
+
+	unretried string // set by refresh
 }
 
 // index finds the rules of an occurrence without reading the database.

@@ -77,6 +77,11 @@ func (s *Service) bodyOf(g *Group, newest sample, id uuid.UUID, now time.Time) *
 		title = fmt.Sprintf("%s in other groups of rule %s", human.Count(g.Collected, "occurrence"), g.RuleName)
 		intro = fmt.Sprintf("Rule %s: and %s in other groups, too many to report separately. The newest: %s", g.RuleName,
 			human.Count(g.Collected, "occurrence"), newest.Title)
+	case newest.Trigger == proposalPending: // refresh has counted those that still wait
+		if g.Collected > 1 {
+			title = fmt.Sprintf("%d proposals wait for approval", g.Collected)
+			intro = title
+		}
 	case g.Trigger == NeedsAttention && trigger.Of(string(newest.Trigger)).Bursts: // these are different things, not repeats
 		if g.Collected > 1 {
 			title = fmt.Sprintf("%s, and %d more like it", newest.Title, g.Collected-1)
@@ -94,6 +99,9 @@ func (s *Service) bodyOf(g *Group, newest sample, id uuid.UUID, now time.Time) *
 	case g.Collected > 1:
 		title = fmt.Sprintf("%s (%d times)", newest.Title, g.Collected)
 		intro = title
+	}
+	if newest.unretried != "" {
+		intro += "\n" + newest.unretried
 	}
 	subject := cut(oneLine("["+g.ProjectSlug+"] "+title), maxSubject)
 	b := body{SchemaVersion: 1, ID: id.String(), Type: string(newest.Trigger), Timestamp: now.UTC(),

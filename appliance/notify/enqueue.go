@@ -21,13 +21,17 @@ func (s *Service) enqueue(tx *store.Tx, g *Group) error {
 		}
 		g.ProjectID, g.ProjectSlug = p.ID, p.Slug
 	}
+	needed, err := g.refresh(tx, &newest)
+	if err != nil || !needed {
+		return err
+	}
 	channels, err := ruleChannels(tx, g.RuleNo)
 	if err != nil {
 		return err
 	}
 	for i := range channels {
 		// The overflow group holds occurrences for any of the channels.
-		if g.Key != "" && slices.Contains(newest.Skip, channels[i].No) {
+		if g.Key != "" && (slices.Contains(newest.Skip, channels[i].No) || s.repeatsCard(g, &newest, &channels[i])) {
 			continue
 		}
 		if err := s.enqueueFor(tx, g, newest, &channels[i]); err != nil {

@@ -48,7 +48,7 @@ var headlines = map[Trigger]string{
 	JobFailed: "Archive job failed", JobHeld: "Archive job needs a decision", DaemonOffline: "Archive daemon offline",
 	RouteBroken: "Archive route problem", AutomationStopped: "Automation rule stopped", BrokerUnreachable: "Broker unreachable",
 	"command_waiting": "Command waiting", "channel_failing": "Notifications not delivered", "automation_review": "Automation rule needs review",
-	"room_agent_deaf": "Room agent not listening", "room_agent_loop": "Room agents in a loop", "proposal_pending": "Proposal awaits approval",
+	"room_agent_deaf": "Room agent not listening", "room_agent_loop": "Room agents in a loop", proposalPending: "Proposal awaits approval",
 	"worker_events_off": "Worker sends no task events",
 	NeedsAttention:      "Something needs attention",
 	QueueDeep:           "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message", Resolved: "Resolved",
@@ -72,7 +72,7 @@ func (b *body) headline() string {
 	title := cmp.Or(headlines[t], "Notification")
 	switch t {
 	case TaskFailed:
-		return title + codeSpan(": ", b.Name) + codeSpan(" with ", task.Headline(b.Detail))
+		return title + codeSpan(": ", b.Name) + codeSpan(" with ", task.Headline(b.Detail)) + retryNote(b.Data)
 	case Automation:
 		return title + codeSpan(": ", cmp.Or(b.Data["task_name"], b.Name))
 	case TaskLost, AgentOffline, WorkerOffline, QueueUnserved, QueueDeep, FireBuffered, FireExpired, CircuitBreaker, ScheduleOverdue,

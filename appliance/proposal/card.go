@@ -41,7 +41,7 @@ func (s *Service) card(p *Proposal) timeline.Notification {
 		Link: s.RoomsURL + p.RoomID.String()}
 }
 
-// taskDetails returns lines with the arguments and error of the first task, masked as the agent's tools mask them.
+// taskDetails returns lines with the tasks' arguments and the first error, masked as the agent's tools mask them.
 func (s *Service) taskDetails(tx store.Reader, p *Proposal) (string, error) {
 	if p.Action == Resolve || p.Action == Resume {
 		return "", nil
@@ -50,11 +50,15 @@ func (s *Service) taskDetails(tx store.Reader, p *Proposal) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	details := s.detail("args", s.maskedJSON(t.Args)) + s.detail("kwargs", s.maskedJSON(t.Kwargs)) + s.detail("error", t.Error)
-	if len(p.IDs) > 1 && details != "" {
-		details = "\nThe first task:" + details
+	if len(p.IDs) == 1 {
+		return s.arguments(&t) + s.detail("error", t.Error), nil
 	}
-	return details, nil
+	list, err := s.listTasks(tx, p, nil)
+	return "\n" + list + s.detail("first error", t.Error), err
+}
+
+func (s *Service) arguments(t *task.Task) string {
+	return s.detail("args", s.maskedJSON(t.Args)) + s.detail("kwargs", s.maskedJSON(t.Kwargs))
 }
 
 // detail masks before it cuts, because half a secret may not be recognized.

@@ -138,9 +138,13 @@ func (s *Service) save(tx *store.Tx, p *Proposal, notice string) error {
 	return s.Timeline.PostCardNotice(tx, p.ID, strings.TrimSpace(notice), p.State != Pending && p.State != Running)
 }
 
-func (s *Service) advance(tx *store.Tx, p *Proposal, state State, outcome string) error {
-	p.State, p.Outcome = state, outcome
-	return s.save(tx, p, fmt.Sprintf("%s's proposal to %s: %s. %s", p.AgentName, p.Title, state, outcome))
+func (s *Service) advance(tx *store.Tx, p *Proposal, now progress) error {
+	p.State, p.Outcome = now.state, now.text
+	notice := fmt.Sprintf("%s's proposal to %s: %s. %s", p.AgentName, p.Title, p.State, p.Outcome)
+	if now.tasks != "" {
+		notice += "\n\n```\n" + now.tasks + "\n```"
+	}
+	return s.save(tx, p, notice)
 }
 
 // close ends a pending proposal for a final reason, and returns any other.
@@ -149,9 +153,9 @@ func (s *Service) close(tx *store.Tx, p *Proposal, reason error) error {
 	case !isFinal(reason):
 		return reason
 	case p.epoch == s.Epoch && !tx.Now().Before(p.ExpiresAt):
-		return s.advance(tx, p, Expired, "Nobody approved it in time.")
+		return s.advance(tx, p, progress{state: Expired, text: "Nobody approved it in time."})
 	}
-	return s.advance(tx, p, Outdated, "It can no longer be approved: "+s.Redactor.Text(fault.Message(reason))+".")
+	return s.advance(tx, p, progress{state: Outdated, text: "It can no longer be approved: " + s.Redactor.Text(fault.Message(reason)) + "."})
 }
 
 func (p *Proposal) closed() error {

@@ -17,11 +17,16 @@ import (
 // followFor bounds the wait for a task's end after its command has ended.
 const followFor = 24 * time.Hour
 
-// progress is how far an approved proposal has come.
+// dispatchGrace keeps a card from reporting the moment that a connected worker needs to take a command.
+const dispatchGrace = 3 * time.Second
+
+// progress is how far a proposal has come.
 type progress struct {
 	state     State
 	text      string // only the server's words, since it goes to the approver's channel
 	taskError string
+	ends      map[string]ending // of a finished retry, by task id
+	tasks     string            // lines for the notice in the room
 }
 
 func (now progress) differsFrom(p *Proposal) bool {
@@ -34,8 +39,12 @@ func (p *Proposal) progress(tx store.Reader) (progress, error) {
 	if fault.Is(err, fault.NotFound) {
 		return progress{state: Failed, text: "Its command is no longer stored, so the result is unknown."}, nil
 	}
-	if err != nil || !cmd.Status.Terminal() {
-		return progress{state: Running}, err
+	if err != nil {
+		return progress{}, err
+	}
+	if !cmd.Status.Terminal() {
+		text, err := commandWait(tx, cmd)
+		return progress{state: Running, text: text}, err
 	}
 	p.CommandID = cmd.ID
 	overdue := tx.Now().Sub(optional.Value(cmd.CompletedAt)) >= followFor
@@ -46,6 +55,20 @@ func (p *Proposal) progress(tx store.Reader) (progress, error) {
 		return p.cancelProgress(tx, overdue)
 	}
 	return p.retryProgress(tx, cmd.No, overdue)
+}
+
+// commandWait says why an open command has not started, or returns "".
+func commandWait(tx store.Reader, cmd command.Command) (string, error) {
+	taken, err := wasDispatched(tx, cmd.No)
+	switch {
+	case err != nil || taken || tx.Now().Sub(cmd.IssuedAt) < dispatchGrace:
+		return "", err
+	case cmd.OnHold:
+		return "Its command is on hold after a restore.", nil
+	case cmd.Action == "bulk_retry": // its children have their own deadlines
+		return "No worker has taken it yet: check that one is online.", nil
+	}
+	return "No worker has taken it yet. It runs only if one is online by " + cmd.TimeoutAt.UTC().Format("15:04 MST") + ".", nil
 }
 
 // commandFailure leaves a worker's error text to the command's page, which checks who reads it.
@@ -104,7 +127,10 @@ func (p *Proposal) retryProgress(tx store.Reader, commandNo int64, overdue bool)
 	if err != nil {
 		return progress{}, err
 	}
-	now := progress{state: Failed}
+	now := progress{state: Failed, ends: map[string]ending{}}
+	for _, id := range p.IDs {
+		now.ends[id] = unconfirmed
+	}
 	var counts [len(endings)]int
 	counts[unconfirmed] = len(p.IDs) - len(queued)
 	for _, r := range queued {
@@ -120,6 +146,7 @@ func (p *Proposal) retryProgress(tx store.Reader, commandNo int64, overdue bool)
 			now.taskError = cmp.Or(now.taskError, t.Error)
 		}
 		counts[end]++
+		now.ends[r.oldID] = end
 	}
 	if counts[succeeded] == len(p.IDs) {
 		now.state = Done

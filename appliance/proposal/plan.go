@@ -90,6 +90,9 @@ func (s *Service) planRequest(tx store.Reader, in Project, r Request) (Plan, err
 	if len(ids) == 0 {
 		return Plan{}, fault.New(fault.Conflict, "the failure group has no failed task that is not retried already")
 	}
+	if len(ids) == 1 {
+		return planTasks(tx, in, Retry, g.Engine, ids)
+	}
 	p, err := planTasks(tx, in, BulkRetry, g.Engine, ids[:min(len(ids), MaxTasks)])
 	if len(ids) > MaxTasks {
 		p.Effect += " These are the oldest of the failure group, which has more."

@@ -174,7 +174,11 @@ func (s *Service) post(tx *store.Tx, p *Proposal, who access.Principal, by room.
 	if err != nil {
 		return err
 	}
-	p.Subject = s.Redactor.Text(p.Subject) + details
+	decline, err := p.earlierDecline(tx)
+	if err != nil {
+		return err
+	}
+	p.Subject = s.Redactor.Text(p.Subject) + details + decline
 	card, err := s.Timeline.PostCard(tx, by, threadID, s.card(p))
 	if err != nil {
 		return err

@@ -90,6 +90,11 @@ type queuedRetry struct {
 	failedAt     time.Time // of the failure that was retried
 }
 
+// sqlCommands selects as c the command ?1 and, of a bulk retry, its children.
+const sqlCommands = `(SELECT ?1 AS command_no UNION ALL SELECT t.command_no FROM bulk_retries b
+	CROSS JOIN bulk_retry_tasks t ON t.bulk_retry_no = b.bulk_retry_no WHERE b.command_no = ?1) n
+	CROSS JOIN commands c ON c.command_no = n.command_no`
+
 // selectQueued lists the confirmed retries of a command: itself, or the children of a bulk retry.
 func selectQueued(tx store.Reader, commandNo int64) ([]queuedRetry, error) {
 	return store.All(tx, func(row *store.Row) (r queuedRetry, err error) {
@@ -97,7 +102,12 @@ func selectQueued(tx store.Reader, commandNo int64) ([]queuedRetry, error) {
 		return r, err
 	}, `SELECT coalesce(c.payload ->> 'task_id', ''),
 		coalesce(CAST(iif(json_valid(c.result), c.result ->> 'new_task_id', NULL) AS TEXT), ''), c.task_finished_at
-		FROM (SELECT ?1 AS command_no UNION ALL SELECT t.command_no FROM bulk_retries b
-			CROSS JOIN bulk_retry_tasks t ON t.bulk_retry_no = b.bulk_retry_no WHERE b.command_no = ?1) n
-		CROSS JOIN commands c ON c.command_no = n.command_no WHERE c.action = 'retry_task' AND c.status = 'completed'`, commandNo)
+		FROM `+sqlCommands+` WHERE c.action = 'retry_task' AND c.status = 'completed'`, commandNo)
+}
+
+// wasDispatched reports whether a worker has taken the command, or any child of a bulk retry.
+func wasDispatched(tx store.Reader, commandNo int64) (taken bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM `+sqlCommands+` WHERE c.action <> 'bulk_retry' AND c.dispatched_at IS NOT NULL)`,
+		commandNo).Scan(&taken)
+	return taken, err
 }

@@ -3,6 +3,7 @@ package proposal
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/fault"
@@ -83,13 +84,27 @@ func (s *Service) settle(tx *store.Tx, p *Proposal) error {
 	if err != nil && !fault.Is(err, fault.Forbidden) {
 		return err
 	}
-	if err == nil && !p.deleted { // the room may still read the project's tasks
-		p.Subject += s.detail("error of the retry", now.taskError)
+	if err == nil && !p.deleted && now.state != Running { // the room may still read the project's tasks
+		if err := s.describeEnd(tx, p, &now); err != nil {
+			return err
+		}
 	}
-	if err := s.advance(tx, p, now.state, now.text); err != nil || p.State == Running {
+	if err := s.advance(tx, p, now); err != nil || p.State == Running {
 		return err
 	}
 	return s.notifyOutcome(tx, p)
+}
+
+// describeEnd adds to an outcome what only a room with a grant may learn.
+func (s *Service) describeEnd(tx store.Reader, p *Proposal, end *progress) error {
+	p.Subject += s.detail("error of the retry", end.taskError)
+	left, err := p.unretried(tx)
+	if err != nil {
+		return err
+	}
+	end.text = strings.TrimSpace(end.text + " " + left)
+	end.tasks, err = s.listTasks(tx, p, end.ends)
+	return err
 }
 
 // command is the approved command, or the one with recorded arguments that has replaced it.

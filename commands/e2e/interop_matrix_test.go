@@ -56,17 +56,19 @@ func TestInteropMatrixOnAPhone(t *testing.T) {
 			r.server.start()
 			hear(alert.ID, "I proposed a retry")
 			proposal = hear(alert.ID, "/console/rooms/")
+			ada.Post(alert.ID, "approve")
+			hear(alert.ID, "A reply approves nothing")
 			r.eventually("the worker is back", func() (bool, any) { return r.logged("agent connected to") > 1, nil })
 			return proposal.Text
 		},
 	})
-	hear(alert.ID, "Approved by Ada. The task succeeded") // the proposal, edited
-	hear(alert.ID, "proposal .* The task succeeded")      // and a new message, since an edit notifies nobody
+	hear(alert.ID, "Approved by Ada. The task succeeded")                    // the proposal, edited
+	hear(alert.ID, "proposal .* The task succeeded(?s:.*)shop.charge.*1003") // and a new message, since an edit notifies nobody
 
 	// Both directions keep their order, so whatever a crash repeats arrives before this answer.
 	r.server.kill(0)
 	r.server.start()
-	hear(ada.Mention(bot.ID, "thanks"), "^triage: ")
+	hear(ada.Mention(bot.ID, "thanks"), "^triage: I only triage") // the failure above is not in this thread
 	seen := map[string]bool{}
 	for _, m := range ada.Messages() {
 		if seen[m.ThreadID+m.Text] || m.SenderID == bot.ID && strings.Contains(m.Text, "can we retry") {
@@ -90,7 +92,7 @@ func (r *triageRig) checkConversation(roomPath string) {
 		}
 	}
 	want := []string{"Task failed", "guest ada:chat.test): @triage are you there?", "Ada: @triage can we retry this?", "I proposed a retry",
-		"Ada: @triage: thanks", "triage: "}
+		"Ada: approve", "A reply approves nothing", "Ada: @triage: thanks", "triage: "}
 	if !slices.EqualFunc(got, want, strings.Contains) {
 		r.t.Errorf("the room has %q, want %q", got, want)
 	}

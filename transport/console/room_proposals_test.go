@@ -62,7 +62,7 @@ func TestProposalPermissionMatrix(t *testing.T) {
 	r := newProposalRig(t)
 	r.s.NewProject("other")
 	r.report("started", "celery:slow", map[string]any{"task_name": "mail.digest"})
-	cards := []string{r.proposeRetry("a"), r.propose("bulk_retry", r.idOf("failure_groups")), r.propose("cancel", "slow"),
+	cards := []string{r.proposeRetry("a"), r.propose("bulk_retry", "", "task_ids", []string{"a"}), r.propose("cancel", "slow"),
 		r.propose("resolve", r.idOf("failure_groups"))}
 	adminKey := signedIn(t, r.s, "admin")
 	bearer := func(token string) *visitor {
@@ -132,6 +132,8 @@ func TestProposalIsFrozenAndCheckedAgain(t *testing.T) {
 	r.roomSays("running. 1 of 2 tasks queued again.")
 	r.report("succeeded", "celery:new", map[string]any{})
 	r.roomSays("failed. Of 2 tasks: 1 succeeded, 1 not confirmed as queued.")
+	r.roomSays("\n- succeeded: mail.send")
+	r.roomSays("```\n- not confirmed as queued: mail.send")
 	r.has(2, `commands WHERE action = 'retry_task'`)
 	r.has(0, `commands WHERE target_id = 'celery:later'`)
 	r.olga.post(r.propose("bulk_retry", group) + "/approve").shows()

@@ -58,6 +58,21 @@ func IsCardNotice(it room.Item) bool {
 
 const cardOutcomePrefix = cardNoticePrefix + "outcome:"
 
+func outcomePrefixOf(card uuid.UUID) string { return cardOutcomePrefix + card.String() + ":" }
+
+// deleteOutcome deletes a card's last notice, which repeats its tasks' arguments and which the console does not show.
+func (t *Timeline) deleteOutcome(tx *store.Tx, card room.Item) error {
+	id, err := selectOutcomeID(tx, card)
+	if err != nil {
+		return store.NoRowIsZero(err)
+	}
+	notice, err := selectItem(tx, id)
+	if err == nil {
+		_, err = t.Delete(tx, notice)
+	}
+	return err
+}
+
 // IsCardOutcome reports whether an item is the last notice of a card.
 func IsCardOutcome(it room.Item) bool {
 	return it.Automatic && strings.HasPrefix(it.RequestID, cardOutcomePrefix)
@@ -76,7 +91,7 @@ func (t *Timeline) PostCardNotice(tx *store.Tx, id uuid.UUID, text string, isOut
 	}
 	requestID := cardNoticePrefix + uuid.NewString()
 	if isOutcome {
-		requestID = cardOutcomePrefix + uuid.NewSHA1(id, []byte(text)).String() // the same if a restore repeats it
+		requestID = outcomePrefixOf(id) + uuid.NewSHA1(id, []byte(text)).String() // the same if a restore repeats it
 	}
 	root := rootOf(it)
 	_, err = t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: text, Automatic: true, ThreadNo: root.no,

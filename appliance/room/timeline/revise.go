@@ -74,6 +74,9 @@ func (t *Timeline) Delete(tx *store.Tx, it room.Item) (room.Item, error) {
 	if err := clearCard(tx, it.No); err != nil {
 		return it, err
 	}
+	if err := t.deleteOutcome(tx, it); err != nil {
+		return it, err
+	}
 	return it, t.cancelRuns(tx, it)
 }
 

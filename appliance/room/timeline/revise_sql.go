@@ -1,6 +1,8 @@
 package timeline
 
 import (
+	"github.com/google/uuid"
+
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
@@ -61,6 +63,12 @@ func deleteTopic(tx *store.Tx, itemNo int64) error {
 func clearCard(tx *store.Tx, itemNo int64) error {
 	_, err := tx.Exec(`UPDATE room_proposals SET plan = json_set(plan, '$.subject', '') WHERE item_no = ?`, itemNo)
 	return err
+}
+
+func selectOutcomeID(tx store.Reader, card room.Item) (id uuid.UUID, err error) {
+	err = tx.QueryRow(`SELECT id FROM room_items WHERE room_no = ?1 AND sender_kind = 'platform' AND sender_no = 0
+		AND request_id > ?2 AND request_id < ?2 || '~' AND deleted_at IS NULL`, card.RoomNo, outcomePrefixOf(card.ID)).Scan(&id)
+	return id, err
 }
 
 // sqlRunsOfItem holds for the runs u that answer item ?1, alone or with others.

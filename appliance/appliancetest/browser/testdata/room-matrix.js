@@ -23,7 +23,7 @@ async function setUp(browser, url) {
 
 module.exports = async (browser, { link, pictures }) => {
   await ask('paste', await setUp(browser, link.url));
-  const phone = await openTab(browser, link.url, { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true });
+  const phone = await openTab(browser, link.url, { viewport: { width: 390, height: 760 }, isMobile: true, hasTouch: true });
 
   const advice = await ask('hear of the failure');
   await phone.goto(advice.match(/http:\S+\/console\/bridges/)[0]);
@@ -47,6 +47,10 @@ module.exports = async (browser, { link, pictures }) => {
   await see(card, 'shop.charge');
   assert.equal(await ask('payments'), 0);
   if (pictures) await phone.screenshot({ path: `${pictures}/matrix-proposal.png` });
+  const log = await phone.locator('#thread-chat .log').boundingBox();
+  const buttons = await card.getByText('Approve', { exact: true }).boundingBox();
+  assert.ok(buttons.y >= log.y && buttons.y + buttons.height <= log.y + log.height, 'Approve is off screen');
+  assert.ok(await phone.locator('#thread-to-newest').isHidden(), 'Newest covers the card');
   await click(card, 'Approve');
   await see(card, 'Approved by Ada');
 };

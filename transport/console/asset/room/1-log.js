@@ -4,6 +4,8 @@ const mostInWindow = 300;
 const loadWithin = 2000; // pixels from an end of the window
 const sameBreath = 5 * 60000; // a sender's messages within this time stand under one name
 const folded = chat?.dataset.folded === 'true'; // replies show only in their thread
+const pillSpace = 56; // pixels at the log's lower edge that "Newest" floats over
+const pendingCard = '.proposal[data-state="pending"]';
 const positionOf = item => Number(item?.dataset.position ?? 0);
 const loads = new Set(); // for each request under way, the summaries of threads that arrived meanwhile
 let revisionShown = Number($('#messages')?.dataset.revision); // of edits and deletions
@@ -124,8 +126,19 @@ function openLog(chat) {
     if (item && mark) item.classList.add('sought');
     if (mark) scrollTo(0, 0); // the browser follows a fragment by scrolling the whole page too
     scroller.scrollTop = item ? scroller.scrollTop + item.getBoundingClientRect().top - scroller.getBoundingClientRect().top -
-      (block === 'center' ? scroller.clientHeight / 3 : 48) : scroller.scrollHeight;
+      (block === 'center' ? spaceAbove(item) : 48) : scroller.scrollHeight;
     scrolled();
+  }
+
+  // spaceAbove shrinks so that a tall message fits. A card that is taller than the log shows its end, which has the buttons.
+  function spaceAbove(item) {
+    const space = Math.min(scroller.clientHeight / 3, scroller.clientHeight - item.offsetHeight);
+    return $(pendingCard, item) ? space : Math.max(space, 0);
+  }
+
+  function pillCoversCard() {
+    const edge = scroller.getBoundingClientRect().bottom;
+    return $$(pendingCard, messages).map(card => card.getBoundingClientRect()).some(box => box.top < edge && box.bottom > edge - pillSpace);
   }
 
   function scrolled() {
@@ -136,7 +149,7 @@ function openLog(chat) {
   // look does what follows from the reader's place.
   function look() {
     if (log.pinned && log.through >= log.head) log.unseen = 0;
-    part('to-newest').hidden = log.pinned || !log.unseen && log.through >= log.head && belowView() < scroller.clientHeight / 2;
+    part('to-newest').hidden = log.pinned || pillCoversCard() || !log.unseen && log.through >= log.head && belowView() < scroller.clientHeight / 2;
     $('span', part('to-newest')).textContent = log.unseen ? `${log.unseen} new` : 'Newest';
     markRead.timer ||= setTimeout(markRead, 500);
     fill();

@@ -1,0 +1,98 @@
+package console_test
+
+import (
+	"path"
+	"testing"
+	"time"
+
+	"signalbox/appliance/appliancetest/needs"
+	"signalbox/transport/api/shape"
+)
+
+func (r *phoneRig) notifyRoom(trigger, room string) {
+	var channel shape.Named
+	r.s.Do("POST", "/projects/default/notifications/channels",
+		map[string]any{"name": room, "kind": "room", "settings": map[string]string{"room": room}}, 201, &channel)
+	r.s.Do("POST", "/projects/default/notifications/rules",
+		map[string]any{"name": room, "trigger": trigger, "channels": []string{channel.ID}}, 201, nil)
+}
+
+// summarize ends the wait of every notification group.
+func (r *phoneRig) summarize() {
+	r.s.Stop()
+	r.s.Write(`UPDATE notification_groups SET due_at = 1`)
+	r.s.Restart()
+}
+
+func TestOutcomeAndSummarySayWhatIsLeft(t *testing.T) {
+	t.Parallel()
+	r := newPhoneRig(t)
+	r.notifyRoom("task_failed", "ops")
+	for _, id := range []string{"a", "b", "c"} {
+		r.fail("celery:"+id, "mail.send", id)
+		r.roomSays("Task failed")
+	}
+	card := r.propose("retry", "c")
+	r.olga.post(card + "/approve").shows()
+	r.answer("retry_task", "c2", "")
+	r.report("succeeded", "celery:c2", map[string]any{})
+	const left = "2 tasks with this failure were still not retried."
+	r.roomSays("The task succeeded. " + left + "\n\n```\n" + `- mail.send, args: [7], kwargs: {"c":1}`)
+	r.s.Do("DELETE", "/room-messages/"+path.Base(card), nil, 200, nil)
+	r.has(0, `room_items WHERE instr(body, '{"c":1}')`)
+
+	r.olga.post(r.propose("retry", "a") + "/decline").shows()
+	r.propose("retry", "a")
+	r.propose("bulk_retry", r.idOf("failure_groups"))
+	r.olga.get(r.room).shows("Olga declined this earlier.", "Olga declined a retry of 1 of these tasks earlier.", `{"b":1}`)
+
+	r.disconnect()
+	r.summarize()
+	r.roomSays("`; its retry has since succeeded (default)")
+	r.roomSays("its retry has since succeeded\n" + left)
+}
+
+func TestProposalAlertsSkipDecidedCardsAndTheirOwnRoom(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	r := newPhoneRig(t)
+	r.s.Room("alerts", r.bot)
+	for _, id := range []string{"a", "b", "c", "d"} {
+		r.fail("celery:"+id, "mail.send", id)
+	}
+	r.disconnect()
+	r.notifyRoom("needs_attention", "ops")
+	r.notifyRoom("needs_attention", "alerts")
+	collected := func(n int) {
+		r.clock.By(time.Minute)
+		r.s.Eventually("both rules have the proposals", func() bool {
+			return r.s.Count(`SELECT count(*) FROM notification_conditions WHERE condition = 'proposal_pending'`) == 2*n
+		})
+	}
+	first := r.propose("retry", "a")
+	collected(1)
+	r.roomSays("Proposal awaits approval")
+	r.propose("retry", "b")
+	r.propose("retry", "c")
+	last := r.propose("retry", "d")
+	collected(4)
+	r.olga.post(first + "/decline").shows()
+	r.olga.post(last + "/decline").shows()
+	r.summarize()
+	r.roomSays("2 proposals wait for approval")
+	r.has(0, `notifications JOIN notification_channels USING (channel_no) WHERE name = 'ops' AND trigger = 'proposal_pending'`)
+}
+
+func TestCardSaysThatNoWorkerHasTakenIt(t *testing.T) {
+	t.Parallel()
+	r := newPhoneRig(t)
+	single := r.proposeRetry("a")
+	r.fail("celery:b", "mail.send", "to")
+	bulk := r.propose("bulk_retry", "", "task_ids", []string{"b"})
+	r.disconnect()
+	r.olga.post(single + "/approve").shows()
+	r.olga.post(bulk + "/approve").shows()
+	r.clock.By(10 * time.Second)
+	r.roomSays("a task in project default: running. No worker has taken it yet")
+	r.roomSays("1 task in project default: running. No worker has taken it yet")
+}
