@@ -2340,8 +2340,16 @@ CREATE TABLE bridge_accounts (
 CREATE TABLE bridge_guests (
   room_no    INTEGER NOT NULL REFERENCES bridge_pairs (room_no) ON DELETE CASCADE,
   account_no INTEGER NOT NULL REFERENCES bridge_accounts (account_no) ON DELETE CASCADE,
-  is_advised INTEGER NOT NULL DEFAULT 0 CHECK (is_advised IN (0, 1)), -- of why agents do not respond
   PRIMARY KEY (room_no, account_no)
+) STRICT, WITHOUT ROWID;
+
+-- Recent explanations of why no agent responds, kept so that they are not repeated.
+CREATE TABLE bridge_advice (
+  account_no INTEGER NOT NULL REFERENCES bridge_accounts (account_no) ON DELETE CASCADE,
+  root_id    TEXT    NOT NULL,              -- of the thread in the channel
+  advice     TEXT    NOT NULL,
+  created_at INTEGER NOT NULL,
+  PRIMARY KEY (account_no, root_id, advice)
 ) STRICT, WITHOUT ROWID;
 
 CREATE TABLE bridge_link_codes (

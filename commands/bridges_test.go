@@ -6,9 +6,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/server"
 	"signalbox/commands/cli"
 	"signalbox/transport/chat/slack/slacktest"
 )
@@ -78,4 +80,87 @@ func TestBridgeCommands(t *testing.T) {
 	testkit.Eventually(t, "the backlog is sent", func() bool { return len(workspace.Messages(channel)) == 1 })
 	runJSON(t, r, cli.ExitOK, &struct{}{}, "bridges", "delete", "team", "--yes")
 	testkit.Eventually(t, "the bridge disconnects", func() bool { return workspace.Sockets() == 0 })
+}
+
+// bridgedServer has the bridge team, which pairs the room ops with a channel of the mock.
+type bridgedServer struct {
+	*appliancetest.Server
+	t       *testing.T
+	slack   *slacktest.Server
+	channel string
+}
+
+func newBridgedServer(t *testing.T) bridgedServer {
+	s := bridgedServer{Server: appliancetest.Start(t), t: t, slack: slacktest.Start(t)}
+	s.channel = s.slack.AddChannel("alerts", false)
+	s.Do("POST", "/bridges", map[string]any{"name": "team", "kind": "slack", "url": s.slack.URL, "token": slacktest.BotToken,
+		"app_token": slacktest.AppToken, "room_id": s.Room("ops", s.RoomAgent("bot")), "channel": s.channel}, 201, nil)
+	s.await("connected")
+	return s
+}
+
+// cli returns the first match of want in a command's output.
+func (s bridgedServer) cli(line, want string) string {
+	s.t.Helper()
+	r := &run{dir: s.Config.DataDir}
+	opts, out, talk := r.options(slacktest.BotToken, false)
+	execute(s.t.Context(), opts, strings.Fields(line))
+	match := regexp.MustCompile(want).FindStringSubmatch(out.String() + talk.String())
+	if match == nil {
+		s.t.Fatalf("%s: want %q in:\n%s%s", line, want, out, talk)
+	}
+	return match[0]
+}
+
+func (s bridgedServer) await(state string) {
+	s.Eventually(state, func() bool { return strings.Contains(s.cli("bridges list", "team .*"), state) })
+}
+
+func TestBridgeHintMovesABrokenPair(t *testing.T) {
+	t.Parallel()
+	s := newBridgedServer(t)
+	s.slack.Kick(s.channel)
+	s.await("failing")
+	s.cli("rooms say ops waits", "")
+	s.cli("bridges unpair team ops", "move the pair instead")
+	next := s.slack.AddChannel("next", false)
+	hint := s.cli("bridges show team", "bridges pair .* CHANNEL")
+	s.cli(strings.Replace(hint, "CHANNEL", "next --yes", 1), "backlog")
+	s.Eventually("the message and both notices arrive", func() bool { return len(s.slack.Messages(next)) == 3 })
+}
+
+func TestBridgeUnlink(t *testing.T) {
+	t.Parallel()
+	s := newBridgedServer(t)
+	account := s.slack.AddUser("ann")
+	s.slack.Post(s.channel, slacktest.Message{UserID: account, Text: "hello"})
+	s.Eventually("the account is known", func() bool { return s.Count("SELECT count(*) FROM bridge_accounts") == 1 })
+	for flag, want := range map[string]string{"": "is a guest again", " --json": `"deleted":true`} {
+		s.Stop()
+		s.Write("UPDATE bridge_accounts SET person_no = (SELECT min(person_no) FROM people), linked_at = 1")
+		s.Restart()
+		s.cli("bridges show team", account)
+		s.cli("bridges unlink team "+account+flag, want)
+		s.cli("bridges show team --json", `"links":\[\]`)
+	}
+}
+
+func TestBridgeOfARehearsalContactsNobody(t *testing.T) {
+	t.Parallel()
+	s := newBridgedServer(t)
+	s.slack.RateLimit("chat.postMessage", time.Hour)
+	s.cli("rooms say ops waits", "")
+	s.Eventually("the first attempt", func() bool { return s.slack.Calls("chat.postMessage") == 1 })
+	s.Stop()
+	before := s.slack.AllCalls()
+	testkit.NoError(t, server.MarkRehearsal(s.Config.DataDir))
+	s.Restart()
+	for _, line := range []string{"enable team", "pair team ops alerts --yes", "update team --token-file -"} {
+		s.cli("bridges "+line, "rehearsal")
+	}
+	s.cli("bridges list", "stopped +1 +1 ")
+	s.Stop()
+	if s.slack.AllCalls() != before {
+		t.Errorf("the rehearsal made %d requests", s.slack.AllCalls()-before)
+	}
 }

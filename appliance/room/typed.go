@@ -28,6 +28,7 @@ var TypedCommands = []TypedCommand{
 	{CommandReset, "@agent", "Start a new conversation"},
 	{CommandCompact, "@agent", "Have it shorten its context"},
 	{CommandInterrupt, "@agent", "Stop what it is doing"},
+	{"stop", "@agent", "The same as !interrupt"},
 	{CommandReset + allAgents, "", "Reset every agent here"},
 	{CommandCompact + allAgents, "", "Compact every agent here"},
 	{CommandInterrupt + allAgents, "", "Interrupt every agent here"},
@@ -53,6 +54,8 @@ func AgentCommand(name string) (command string, everyAgent, ok bool) {
 	switch command {
 	case CommandReset, CommandCompact, CommandInterrupt:
 		return command, everyAgent, true
+	case "stop": // the word on the console's button
+		return CommandInterrupt, everyAgent, true
 	}
 	return "", false, false
 }

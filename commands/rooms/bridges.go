@@ -123,8 +123,10 @@ func showBridge(o *cli.Options, b shape.Bridge) error {
 	for _, p := range b.Pairs {
 		rows = append(rows, []string{p.Room.Name, p.Channel, cli.Itoa(p.Waiting), cli.Itoa(p.Rejected), cli.Dash(p.Error)})
 		if p.Broken {
-			o.Out.Say("%s is not retried; fix the cause, then run `signalbox bridges pair %s %s %s`", cli.OneLine(p.Room.Name),
-				b.ID, p.Room.ID, cli.ShellQuote(cli.OneLine(p.ChannelID)))
+			command := "signalbox bridges pair " + b.ID + " " + p.Room.ID
+			o.Out.Say("The pair of %s is broken. To move it to another channel with its backlog, run `%s CHANNEL`", cli.OneLine(p.Room.Name), command)
+			o.Out.Say("If the channel was upgraded or the bridge's account was removed, invite the account, then run `%s %s`",
+				command, cli.ShellQuote(cli.OneLine(p.ChannelID)))
 		}
 	}
 	o.Out.Text("")

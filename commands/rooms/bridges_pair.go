@@ -95,7 +95,7 @@ func newBridgesPairCommand(opts *cli.Options) *cobra.Command {
 	var confirm cli.Confirmation
 	cmd := &cobra.Command{
 		Use:   "pair BRIDGE ROOM CHANNEL",
-		Short: "Pair another room with a channel, or repair a broken pair",
+		Short: "Pair another room with a channel, or repair or move a broken pair",
 		Example: `  signalbox bridges pair team releases '#releases:example.com'
   signalbox bridges pair team releases C024BE91L --yes --if-missing`,
 	}
@@ -137,6 +137,9 @@ func newBridgesUnpairCommand(opts *cli.Options) *cobra.Command {
 		pair := pairOf(b.V, room)
 		if pair == nil {
 			return cli.NotFound("bridge %s is not paired with room %s", b.V.Name, args[0])
+		}
+		if pair.Broken {
+			opts.Out.Say("To keep the backlog, move the pair instead: `signalbox bridges pair %s %s CHANNEL`", b.V.ID, room)
 		}
 		if err := confirm.Ask(opts, fmt.Sprintf("Unpair %s from %s?%s", pair.Room.Name, pair.Channel, unsent(pair.Waiting))); err != nil {
 			return err

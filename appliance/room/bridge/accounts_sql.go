@@ -50,8 +50,14 @@ func setGuest(tx *store.Tx, roomNo, accountNo int64, isGuest bool) error {
 	return exec(tx, `DELETE FROM bridge_guests WHERE room_no = ? AND account_no = ?`, roomNo, accountNo)
 }
 
-func markAdvised(tx *store.Tx, roomNo, accountNo int64) (first bool, err error) {
-	res, err := tx.Exec(`UPDATE bridge_guests SET is_advised = 1 WHERE room_no = ? AND account_no = ? AND NOT is_advised`, roomNo, accountNo)
+// markAdvised reports whether the advice is new in its thread and within the account's limit.
+func markAdvised(tx *store.Tx, accountNo int64, rootID, advice string) (due bool, err error) {
+	err = exec(tx, `DELETE FROM bridge_advice WHERE account_no = ? AND created_at <= ?`, accountNo, tx.Now().Add(-advicePeriod))
+	if err != nil {
+		return false, err
+	}
+	res, err := tx.Exec(`INSERT OR IGNORE INTO bridge_advice (account_no, root_id, advice, created_at) SELECT ?1, ?2, ?3, ?4
+		WHERE (SELECT count(*) FROM bridge_advice WHERE account_no = ?1) < ?5`, accountNo, rootID, advice, tx.Now(), maxAdvice)
 	return res.RowsAffected() > 0, err
 }
 

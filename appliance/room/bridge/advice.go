@@ -3,11 +3,15 @@ package bridge
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/bridge/chat"
+	"signalbox/appliance/room/timeline"
 	"signalbox/store"
 )
 
@@ -23,19 +27,61 @@ func (a *arrival) howToLink() string {
 	return fmt.Sprintf("To link your %s account, open [Bridges in the console](%s/bridges).", a.c.title, a.c.o.ConsoleURL)
 }
 
-// adviseGuest explains once why agents do not respond.
-func (a *arrival) adviseGuest(tx *store.Tx) error {
+// An account gets at most maxAdvice explanations in an advicePeriod, since it may be a program that responds to each.
+const (
+	advicePeriod = time.Hour
+	maxAdvice    = 10
+)
+
+// explainSilence says why no agent responds, unless the sender has recently read that in this thread.
+func (a *arrival) explainSilence(tx *store.Tx, text string) error {
 	if a.pair.replaying {
 		return nil
 	}
-	first, err := markAdvised(tx, a.pair.Room.No, a.account.no)
-	switch {
-	case err != nil || !first:
+	due, err := markAdvised(tx, a.account.no, a.rootID, text)
+	if err != nil || !due {
 		return err
-	case a.account.barred():
-		return a.advise(tx, "Agents did not act on this: your Signalbox user is not an active member of this room. Ask an admin.")
 	}
-	return a.advise(tx, "Agents did not act on this, because you are a guest here. "+a.howToLink()+" Then ask again.")
+	return a.advise(tx, text)
+}
+
+func (a *arrival) adviseGuest(tx *store.Tx) error {
+	if a.account.barred() {
+		return a.explainSilence(tx, "Agents did not act on this: your Signalbox user is not an active member of this room. Ask an admin.")
+	}
+	return a.explainSilence(tx, "Agents did not act on this, because you are a guest here. "+a.howToLink()+" Then ask again.")
+}
+
+// whyUnanswered is what the console would show beside a stored message; "" if there is nothing to explain.
+func (a *arrival) whyUnanswered(ctx context.Context, p timeline.Posted) (string, error) {
+	if len(p.Statuses) > 0 {
+		offline, err := a.c.o.Timeline.Offline(ctx, p)
+		if err != nil || len(offline) == 0 {
+			return "", err
+		}
+		return "Offline right now: " + listAgents(offline) + ". Your message is queued.", nil
+	}
+	mentionsBridge := slices.ContainsFunc(a.Mentions, func(m chat.Mention) bool { return m.UserID == a.c.bridge.Account.ID })
+	if !mentionsBridge || len(a.cast.Members) == 1 || len(p.Answers) > 0 {
+		return "", nil
+	}
+	var names []string
+	for _, m := range a.cast.Members {
+		names = append(names, m.Agent.Name)
+	}
+	if len(names) == 0 {
+		return "There is no agent in this room.", nil
+	}
+	return "This room has several agents. Ask again and type the name of one: " + listAgents(names) + ".", nil
+}
+
+func listAgents(names []string) string {
+	const limit = 20
+	list := "`@" + strings.Join(names[:min(len(names), limit)], "`, `@") + "`"
+	if len(names) > limit {
+		list += fmt.Sprintf(" and %d more", len(names)-limit)
+	}
+	return list
 }
 
 func (a *arrival) refuseArchived(tx *store.Tx) error {

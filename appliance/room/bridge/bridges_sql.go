@@ -89,6 +89,18 @@ func putPair(tx *store.Tx, bridgeNo, roomNo int64, c chat.Channel) error {
 		replayed = NULL, is_broken = 0, error = '', failing_since = NULL`, bridgeNo, roomNo, c.ID, c.Name, c.Private, c.Members, c.Cursor, tx.Now())
 }
 
+// movePair keeps the backlog, which can be in the new channel already only after a restore. Advice belongs to threads of the old one.
+func movePair(tx *store.Tx, pairNo int64, channelID string) error {
+	if err := exec(tx, `DELETE FROM bridge_outbox WHERE pair_no = ? AND action = 'advise'`, pairNo); err != nil {
+		return err
+	}
+	if err := exec(tx, `UPDATE bridge_outbox SET first_attempt_at = NULL WHERE pair_no = ? AND rejection = ''
+		AND pair_no NOT IN (SELECT pair_no FROM bridge_pairs WHERE doubt_until IS NOT NULL)`, pairNo); err != nil {
+		return err
+	}
+	return exec(tx, `UPDATE bridge_pairs SET channel_id = ? WHERE pair_no = ?`, channelID, pairNo)
+}
+
 func deletePair(tx *store.Tx, p Pair) error {
 	if err := invalidateCasts(tx, p.bridgeNo); err != nil {
 		return err

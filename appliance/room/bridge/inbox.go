@@ -71,10 +71,10 @@ func (c *connection) finishBatch(tx *store.Tx, p Pair, b chat.Batch) error {
 		return setCursor(tx, p.no, b.Cursor)
 	}
 	reason := cmp.Or(strings.TrimSuffix(oneLine(b.Broken), "."), "unknown reason")
-	if err := breakPair(tx, p.no, reason+"; fix that, then pair the room again"); err != nil {
+	if err := breakPair(tx, p.no, reason+"; messages wait until you pair the room again"); err != nil {
 		return err
 	}
-	notice := fmt.Sprintf("The bridge to `%s` stopped: %s. Messages wait until an admin pairs the room again.", p.Channel.Name, reason)
+	notice := fmt.Sprintf("The bridge to %s stopped: %s. Messages wait until an admin pairs the room again.", c.title, reason)
 	if err := c.o.Timeline.Notice(tx, p.Room.No, notice); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/room/bridge"
 	"signalbox/appliance/room/bridge/chat"
 	"signalbox/appliance/room/directory"
+	"signalbox/appliance/room/timeline"
 )
 
 func TestPairingRefusals(t *testing.T) {
@@ -92,5 +93,27 @@ func TestArchivedAndDeletedRooms(t *testing.T) {
 		r.want(r.inChannel(), "archived")
 		r.want(r.status(), "idle")
 		r.want(r.column(`SELECT action FROM bridge_outbox UNION ALL SELECT external_id FROM bridge_messages WHERE item_no NOT NULL`))
+	})
+}
+
+func TestBrokenPairMovesWithItsBacklog(t *testing.T) {
+	scenario(t, func(r *rig) {
+		old := r.say(r.bob, "old")
+		r.fail(errDown)
+		r.write("U1", "@helper advice for this waits")
+		r.deliver(chat.Batch{Broken: "the room was upgraded"})
+		failure := r.say(r.bob, "failure")
+		r.post(timeline.Draft{Actor: r.helper, ThreadID: failure.ID.String(), Body: "proposal"})
+		r.post(timeline.Draft{Actor: r.bob, ThreadID: old.ID.String(), Body: "late"})
+		must(r.Pair(ctx, r.admin, r.id, r.newRoom(directory.NewRoom{Name: "other"}).ID, "#taken"))
+		r.refused(errOf(r.Pair(ctx, r.admin, r.id, r.room.ID, "#taken")), `"other" is already paired`)
+		must(r.Pair(ctx, r.admin, r.id, r.room.ID, "#new"))
+		r.want(r.inChannel(), "old", "upgraded", "failure <>", "proposal <2>", "late <>", "moved the bridge to #new")
+		r.want(r.explain(failure), "Sent the text to #new")
+		r.write("U1", "hello")
+		r.want(r.explain(r.last()), "came from U1 in #new")
+		r.want(r.status(), "connected")
+		// The console shows notices as plain text.
+		r.want(r.column("SELECT body FROM room_items WHERE instr(body, '`')"))
 	})
 }

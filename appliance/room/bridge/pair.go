@@ -16,7 +16,8 @@ import (
 	"signalbox/store"
 )
 
-// Pair bridges a room from now on; neither side gets the other's history. Pairing the same two again repairs a broken pair.
+// Pair bridges a room from now on; neither side gets the other's history. Pairing the room of a broken pair again, with
+// any channel, resumes it with its backlog.
 func (s *Service) Pair(ctx context.Context, by room.Actor, id, roomID uuid.UUID, channelName string) (Bridge, error) {
 	if !isAdmin(by) {
 		return Bridge{}, errNotAdmin
@@ -95,12 +96,20 @@ func (s *Service) storePair(ctx context.Context, tx *store.Tx, by room.Actor, b 
 	if err != nil || old != nil && !old.Broken {
 		return err
 	}
-	notice := fmt.Sprintf("%s paired this room with `%s` on %s. Its members can read what is posted here from now on.",
+	notice := fmt.Sprintf("%s paired this room with %s on %s. Its members can read what is posted here from now on.",
 		by.Name, channel.Name, s.o.Adapters[b.Kind].Title)
-	if old != nil {
+	switch {
+	case old == nil:
+	case old.Channel.ID == channel.ID:
 		notice = "The bridge was repaired. Messages posted in the channel while it was broken are missing here."
+	default:
+		notice = fmt.Sprintf("%s moved the bridge to %s, with the messages that were waiting. Earlier messages of that channel are "+
+			"not copied, and edits and deletions no longer reach the old one.", by.Name, channel.Name)
+		if err := movePair(tx, old.no, channel.ID); err != nil {
+			return err
+		}
 	}
-	// Before the pair, so that a new channel does not get it.
+	// Before the pair, so that the channel of a new pair does not get it.
 	if err := s.o.Timeline.Notice(tx, r.No, notice); err != nil {
 		return err
 	}
@@ -113,22 +122,21 @@ func (s *Service) storePair(ctx context.Context, tx *store.Tx, by room.Actor, b 
 	return s.record(ctx, tx, by, "bridge.paired", b, map[string]any{"room_id": r.ID, "channel": channel.ID})
 }
 
-// existingPair returns the pair if it exists, and an error if its room or channel is in another.
-func existingPair(tx store.Reader, b Bridge, roomNo int64, channelID string) (*Pair, error) {
+// existingPair returns the room's pair if it has this channel or is broken, and an error if the room or channel is in another.
+func existingPair(tx store.Reader, b Bridge, roomNo int64, channelID string) (found *Pair, err error) {
 	all, err := selectBridges(tx)
 	for _, other := range all {
 		for _, p := range other.Pairs {
 			sameRoom := p.Room.No == roomNo
 			sameChannel := other.Kind == b.Kind && other.URL == b.URL && p.Channel.ID == channelID
-			if sameRoom && sameChannel && other.ID == b.ID {
-				return &p, nil
-			}
-			if sameRoom || sameChannel {
+			if sameRoom && other.ID == b.ID && (sameChannel || p.Broken) {
+				found = &p
+			} else if sameRoom || sameChannel {
 				return nil, errPaired(p.Room.Name, p.Channel.Name)
 			}
 		}
 	}
-	return nil, err
+	return found, err
 }
 
 // Unpair ends a pair and drops its outbox. The room is notified of both.
@@ -154,7 +162,7 @@ func (s *Service) removePair(tx *store.Tx, by room.Actor, b Bridge, p Pair) erro
 	if err := deletePair(tx, p); err != nil {
 		return err
 	}
-	notice := fmt.Sprintf("%s unpaired this room from `%s`.", by.Name, p.Channel.Name)
+	notice := fmt.Sprintf("%s unpaired this room from %s.", by.Name, p.Channel.Name)
 	if p.Waiting > 0 {
 		notice += " " + human.Plural(p.Waiting, "message or change was", "messages or changes were") + " still waiting and will not be sent."
 	}
@@ -183,12 +191,13 @@ func (s *Service) Preview(ctx context.Context, by room.Actor, roomID uuid.UUID) 
 	if !isAdmin(by) {
 		return e, errNotAdmin
 	}
+	var paired bool
 	err = s.o.Store.View(ctx, func(tx store.Reader) error {
 		r, err := pairable(tx, by, roomID)
 		if err != nil {
 			return err
 		}
-		e.Room = r.Ref()
+		e.Room, paired = r.Ref(), r.Bridged()
 		if e.Grants, err = selectGrants(tx, r.No); err != nil {
 			return err
 		}
@@ -208,5 +217,8 @@ func (s *Service) Preview(ctx context.Context, by room.Actor, roomID uuid.UUID) 
 		e.Sentences = append(e.Sentences, fmt.Sprintf("Notification channel %s posts alerts here, with task names and errors.", name))
 	}
 	e.Sentences = append(e.Sentences, "Earlier messages are not copied, but agents can quote them and the room's documents.")
+	if paired {
+		e.Sentences = append(e.Sentences, "The exception is the backlog of the room's present pair, which the channel gets too.")
+	}
 	return e, err
 }

@@ -23,7 +23,7 @@ func TestGuestsStartNothingUnlessAllowed(t *testing.T) {
 		}
 		try()
 		r.want(r.acts(), "hers")
-		r.want(r.inChannel(), "hers", "To link your Chat account")
+		r.want(r.inChannel(), "hers", "To link your Chat account", "ask again. <0>", "guest", "guest")
 		r.want(r.column(`SELECT name FROM people WHERE kind = 'person' ORDER BY 1`), "Ann", "Bob")
 
 		r.refused(r.AllowGuests(ctx, r.bob, r.id, r.helper.ID, true), "only the owner")

@@ -121,8 +121,16 @@ func (a *arrival) post(ctx context.Context, d timeline.Draft) error {
 	}
 	d.Attachments = files
 	d.Body = fit(missing+d.Body, a.c.o.Timeline.MaxBody())
-	_, err = a.c.o.Timeline.Post(ctx, d)
-	return err
+	posted, err := a.c.o.Timeline.Post(ctx, d)
+	if err != nil {
+		return err
+	}
+	// Connections cannot be read inside the message's transaction, so a crash here loses the advice.
+	advice, err := a.whyUnanswered(ctx, posted)
+	if err != nil || advice == "" {
+		return err
+	}
+	return a.c.inPair(ctx, a.pair.Channel.ID, func(tx *store.Tx, _ Pair) error { return a.explainSilence(tx, advice) })
 }
 
 // stored runs in the item's transaction. Files may have taken long, so it checks again who the sender is.

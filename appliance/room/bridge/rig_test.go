@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,10 +45,21 @@ type rig struct {
 	rooms   *directory.Directory
 	outside *service
 	stop    func()
+	people  *identity.Identity
+	offline atomic.Bool // of all agents
 
 	admin, ann, bob, helper room.Actor
 	room                    room.Room
 	id                      uuid.UUID
+}
+
+type presence struct {
+	timeline.Presence
+	offline *atomic.Bool
+}
+
+func (p presence) Status(_ int64, m room.ConnectionModel, _ int64) room.Status {
+	return room.AgentStatus(m, room.Presence{AnyLive: !p.offline.Load()})
 }
 
 func must[T any](v T, err error) T {
@@ -82,7 +94,7 @@ func (r *rig) build(options ...storetest.Option) *identity.Identity {
 	people := identity.New(r.db, audits, identity.Keys{Current: master("a")}, identity.Options{Clock: clk, CheapHashes: true})
 	events := feed.New(r.db, feed.Options{Clock: clk})
 	connections := connection.New(people, connection.Options{Clock: clk})
-	log := timeline.New(r.db, events, connections, hub, timeline.Options{MaxBody: 1000,
+	log := timeline.New(r.db, events, presence{connections, &r.offline}, hub, timeline.Options{MaxBody: 1000,
 		Appending: func(tx *store.Tx, in *room.Room, it room.Item) error { return r.Appending(tx, in, it) },
 		Revising:  func(tx *store.Tx, it room.Item) error { return r.Revising(tx, it) }})
 	r.rooms = directory.New(directory.Parts{Store: r.db, Upkeep: r.db, Audit: audits, Log: log, Queue: events, Changes: connections, Hub: hub})
@@ -99,6 +111,7 @@ func (r *rig) build(options ...storetest.Option) *identity.Identity {
 }
 
 func (r *rig) populate(people *identity.Identity) {
+	r.people = people
 	r.admin = must(people.Operator(ctx)).Actor()
 	r.admin.Admin = true
 	ann := must(people.CreatePerson(ctx, r.admin, identity.NewPerson{Name: "Ann Lee", Email: "ann@example.org"}))

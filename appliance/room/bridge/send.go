@@ -195,7 +195,7 @@ func (c *connection) deleteCopies(ctx context.Context, d *delivery) (rejected er
 // settle stores the result of an attempt.
 func (c *connection) settle(tx *store.Tx, d *delivery, id string, result error) error {
 	p, err := selectPairOfRoom(tx, d.pair.Room.No)
-	if err != nil || p.no != d.pair.no {
+	if err != nil || p.no != d.pair.no || p.Channel.ID != d.pair.Channel.ID {
 		return store.NoRowIsZero(err)
 	}
 	switch {
@@ -242,6 +242,6 @@ func (c *connection) reject(tx *store.Tx, d *delivery, reason error) error {
 		return nil
 	}
 	link := fmt.Sprintf("%s/rooms/%s%s", c.o.ConsoleURL, d.pair.Room.ID, timeline.Anchor(d.item.ThreadID, d.item.Position))
-	return c.o.Timeline.Notice(tx, d.item.RoomNo, fmt.Sprintf("%s rejected %s of [a message](%s). `signalbox rooms explain %s` has the reason.",
+	return c.o.Timeline.Notice(tx, d.item.RoomNo, fmt.Sprintf("%s rejected %s of the message at %s\nFor the reason, run: signalbox rooms explain %s",
 		c.title, d.subject(), link, d.item.ID))
 }

@@ -87,7 +87,7 @@ func (s *service) Receive(ctx context.Context, subscriptions []chat.Subscription
 		}
 		for _, b := range batches {
 			next++
-			b.ChannelID, b.Cursor, b.Events = "#ops", strconv.Itoa(next), slices.Repeat(b.Events, 2)
+			b.ChannelID, b.Cursor, b.Events = subscriptions[0].ChannelID, strconv.Itoa(next), slices.Repeat(b.Events, 2)
 			if err := inbox.Store(ctx, b); err != nil {
 				return err
 			}

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"context"
 	"slices"
 
 	"github.com/google/uuid"
@@ -25,6 +26,21 @@ func (r Relay) restrict(s *scene, a room.Addressing) (_ room.Addressing, ignored
 		return room.Addressing{}, len(a.Addressed)+len(a.Refused) > 0
 	}
 	return a, slices.ContainsFunc(a.Refused, func(no int64) bool { return memberOf(s.cast, no).Agent.Ignores(s.actor) })
+}
+
+// Offline names the agents that a new message addressed, and that are neither connected nor working in its room.
+func (t *Timeline) Offline(ctx context.Context, p Posted) (names []string, err error) {
+	runs, err := t.Runs(ctx, room.Platform(), p.Item.RoomNo)
+	for no, status := range p.Statuses {
+		// A runner works without a session, whatever model its agent declares.
+		connected := status == room.StatusLive || t.presence.Status(no, room.AlwaysOn, p.Item.RoomNo) == room.StatusLive
+		working := slices.ContainsFunc(runs, func(r Run) bool { return r.agentNo == no })
+		if !connected && !working {
+			names = append(names, memberOf(p.cast, no).Agent.Name)
+		}
+	}
+	slices.Sort(names)
+	return names, err
 }
 
 // ItemByID finds an item for a caller that checks permissions itself.

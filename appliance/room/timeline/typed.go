@@ -202,6 +202,7 @@ func nobodyText(command string, everyAgent bool, target room.Target) string {
 
 const helpText = `Commands:
 !reset @agent, !compact @agent, !interrupt @agent: an agent by its name, alias or role
+!stop @agent: the same as interrupt
 !reset-all-agents, !compact-all-agents, !interrupt-all-agents
 !list-agents: the agents of this room and how they are
 !roles: the roles of this room and who holds them

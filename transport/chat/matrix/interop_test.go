@@ -224,6 +224,14 @@ func (s *scene) kicked() {
 
 func (s *scene) upgraded() {
 	s.breaks("upgraded", func() { s.ann.InRoom("POST", "/upgrade", object{"new_version": "11"}) })
+	old := s.ann.RoomID
+	_, err := s.service.Join(s.Context(), old)
+	s.check("the new room needs an invitation", strings.Contains(fmt.Sprint(err), "invite it first"), err)
+	s.ann.RoomID, _, _ = strings.Cut(strings.TrimPrefix(fmt.Sprint(err), "upgraded to "), ": ")
+	s.ann.InRoom("POST", "/invite", object{"user_id": s.bot.ID})
+	moved := s.join(old)
+	s.check("the old id leads to the new room", moved.ID == s.ann.RoomID && moved.ID != old, moved)
+	s.send(s.text("", "backlog"))
 }
 
 // To a new device, transaction ids are as unknown as they are to any after 24 hours.

@@ -20,8 +20,32 @@ func (u unusable) Error() string { return string(u) }
 const errEncrypted unusable = "the Matrix room is end-to-end encrypted, so the bridge cannot read it; " +
 	"encryption cannot be turned off, so pair a room that was created without it"
 
-// Join implements chat.Service.
+const errUpgraded unusable = "the Matrix room was upgraded; invite the bridge's account to the room that replaces it"
+
+// maxUpgrades ends a chain of rooms that replace each other.
+const maxUpgrades = 10
+
+// Join implements chat.Service. An upgraded room stands for the one that replaces it, as it does in Matrix clients.
 func (s *Service) Join(ctx context.Context, name string) (chat.Channel, error) {
+	c, err := s.join(ctx, name)
+	for n := 0; n < maxUpgrades && errors.Is(err, errUpgraded); n++ {
+		if name, err = s.successor(ctx, c.ID); err != nil {
+			return chat.Channel{}, err
+		}
+		if c, err = s.join(ctx, name); err != nil {
+			err = fmt.Errorf("upgraded to %s: %w", name, err)
+		}
+	}
+	return c, err
+}
+
+// successor returns the id of the room that replaces an upgraded one, or "".
+func (s *Service) successor(ctx context.Context, roomID string) (string, error) {
+	return s.state(ctx, roomID, "m.room.tombstone", "", "replacement_room")
+}
+
+// join returns the id of an unusable room too.
+func (s *Service) join(ctx context.Context, name string) (chat.Channel, error) {
 	self, err := s.userID(ctx)
 	if err != nil {
 		return chat.Channel{}, err
@@ -47,7 +71,7 @@ func (s *Service) Join(ctx context.Context, name string) (chat.Channel, error) {
 		return chat.Channel{}, err
 	}
 	if err := s.checkRoom(ctx, joined.ID); err != nil {
-		return chat.Channel{}, err
+		return chat.Channel{ID: joined.ID}, err
 	}
 	return s.describe(ctx, chat.Channel{ID: joined.ID, Name: address, Cursor: present.Next})
 }
@@ -108,12 +132,12 @@ func (s *Service) checkRoom(ctx context.Context, roomID string) error {
 		return unusable(self + " was removed from the Matrix room and needs a new invitation")
 	}
 	algorithm, algorithmErr := s.state(ctx, roomID, "m.room.encryption", "", "algorithm")
-	successor, err := s.state(ctx, roomID, "m.room.tombstone", "", "replacement_room")
+	successor, err := s.successor(ctx, roomID)
 	switch {
 	case algorithm != "":
 		return errEncrypted
 	case successor != "":
-		return unusable("the Matrix room was upgraded; pair the room that replaces it")
+		return errUpgraded
 	}
 	return cmp.Or(algorithmErr, err)
 }

@@ -3,9 +3,11 @@ package slack
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	api "github.com/slack-go/slack"
@@ -56,7 +58,8 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, wasOffline boo
 		return err
 	}
 	messages, err := r.withReplies(ctx, id, history, wasOffline)
-	if err != nil {
+	noThreads := errors.Is(err, errNoThreads)
+	if err != nil && !noThreads {
 		return err
 	}
 	events, err := r.changes(ctx, messages, c.Read)
@@ -64,7 +67,9 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, wasOffline boo
 		return err
 	}
 	deletions, err := r.deletions(ctx, id, messages, wasOffline)
-	if err != nil {
+	if errors.Is(err, errNoThreads) {
+		noThreads = true
+	} else if err != nil {
 		return err
 	}
 	for some := range slices.Chunk(append(events, deletions...), batchSize) {
@@ -80,12 +85,17 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, wasOffline boo
 	case wasOffline && len(history) > 0 && r.self.now.Sub(timeOf(c.Read)) > retryWindow:
 		last.Gap = "New messages since " + since + " were fetched, but Slack cannot replay edits, deletions and replies that concern older messages."
 	}
+	if noThreads && !c.threadGapAnnounced {
+		c.threadGapAnnounced = true
+		last.Gap = strings.TrimSpace(last.Gap + " Replies and deletions since " + since + " may be missing: " + errNoThreads.Error() + ".")
+	}
 	c.Read = max(c.Read, timestamp(r.self.now.Add(-overlap)))
 	return r.store(ctx, last)
 }
 
 // withReplies adds the threads that have new replies, and returns all messages by id. After an outage it also reads the recent
 // threads: their roots may be too old for the history, and a root does not show that a reply was edited.
+// With errNoThreads, the messages of the history are still returned.
 func (r *receiver) withReplies(ctx context.Context, id string, history []*api.Msg, wasOffline bool) (map[string]*api.Msg, error) {
 	c := r.cursors[id]
 	messages := map[string]*api.Msg{}
@@ -113,7 +123,7 @@ func (r *receiver) withReplies(ctx context.Context, id string, history []*api.Ms
 	for root := range roots {
 		thread, err := r.thread(ctx, id, root)
 		if err != nil {
-			return nil, err
+			return messages, err
 		}
 		for _, m := range thread {
 			messages[m.Timestamp] = m

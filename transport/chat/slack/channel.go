@@ -133,6 +133,9 @@ func (s *Service) thread(ctx context.Context, channelID, id string) ([]*api.Msg,
 			page, _, next, err = s.api.GetConversationRepliesContext(ctx, &query)
 			return page, err
 		})
+		if hasCode(err, methodCodes...) {
+			return nil, errNoThreads
+		}
 		if hasCode(err, "thread_not_found") {
 			return nil, nil
 		}

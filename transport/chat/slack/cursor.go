@@ -21,6 +21,8 @@ type cursor struct {
 	Paired string `json:"paired"`
 	// Recent has the last delivered messages. The history shows no deletions, so these are looked up.
 	Recent []delivered `json:"recent,omitempty"`
+
+	threadGapAnnounced bool // not stored, since each outage is a new gap
 }
 
 type delivered struct {

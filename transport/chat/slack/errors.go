@@ -27,10 +27,14 @@ const (
 
 var (
 	errNotSlack = errors.New("the response is not that of Slack's API")
+	// errNoThreads means that the token, which may work otherwise, cannot read a thread or look up a message.
+	errNoThreads = errors.New("the bot token may not call conversations.replies")
 
 	codeForm     = regexp.MustCompile(`^[a-z_]{1,64}$`)
 	tokenCodes   = []string{"invalid_auth", "not_authed", "token_revoked", "token_expired", "account_inactive", "not_allowed_token_type"}
 	channelCodes = []string{"not_in_channel", "channel_not_found", "is_archived"}
+	// methodCodes refuse one method to a valid token.
+	methodCodes = []string{"not_allowed_token_type", "missing_scope", "no_permission", "access_denied", "restricted_action"}
 	// messageCodes concern one message or file, so the next one may pass.
 	messageCodes = []string{"msg_too_long", "no_text", "message_not_found", "cant_update_message", "cant_delete_message", "cant_delete_file",
 		"edit_window_closed", "cannot_reply_to_message", "invalid_thread_ts", "thread_not_found", "restricted_action_thread_locked",

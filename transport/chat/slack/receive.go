@@ -120,6 +120,7 @@ func (r *receiver) handleEvent(ctx context.Context, f frame) error {
 		// A retry is minutes old, and must not undo a later edit or deletion.
 		current, err := r.message(ctx, e.Channel, m.Timestamp)
 		switch {
+		case errors.Is(err, errNoThreads): // the event is all there is
 		case hasCode(err, channelCodes...):
 			return nil
 		case err != nil:

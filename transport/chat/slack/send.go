@@ -2,6 +2,8 @@ package slack
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -60,8 +62,8 @@ func (s *Service) findSent(ctx context.Context, m chat.Outgoing) (string, error)
 	if m.ThreadID != "" {
 		messages, err = s.thread(ctx, m.ChannelID, m.ThreadID)
 	}
-	// A reply to a deleted message lands in the channel.
-	if err == nil && len(messages) == 0 {
+	// A reply to a deleted message lands in the channel. If threads cannot be read, a doubled reply is better than a stuck outbox.
+	if err == nil && len(messages) == 0 || errors.Is(err, errNoThreads) {
 		messages, _, err = s.history(ctx, m.ChannelID, timestamp(m.FirstAttempt.Add(-clockMargin)))
 	}
 	if err != nil {
@@ -88,6 +90,12 @@ func (s *Service) Edit(ctx context.Context, id string, m chat.Outgoing) error {
 // Delete implements chat.Service. Slack lets a bot delete only its own messages.
 func (s *Service) Delete(ctx context.Context, channelID, id string) error {
 	m, err := s.message(ctx, channelID, id)
+	if errors.Is(err, errNoThreads) {
+		if err := s.deleteMessage(ctx, channelID, id); err != nil {
+			return err
+		}
+		return fmt.Errorf("%w: the message was deleted, but any file of it remains, because %w", chat.ErrRejected, err)
+	}
 	if m == nil {
 		return err
 	}
@@ -98,7 +106,11 @@ func (s *Service) Delete(ctx context.Context, channelID, id string) error {
 			return err
 		}
 	}
-	_, _, err = s.api.DeleteMessageContext(ctx, channelID, id)
+	return s.deleteMessage(ctx, channelID, id)
+}
+
+func (s *Service) deleteMessage(ctx context.Context, channelID, id string) error {
+	_, _, err := s.api.DeleteMessageContext(ctx, channelID, id)
 	err = explain(err)
 	if hasCode(err, "message_not_found") {
 		return nil

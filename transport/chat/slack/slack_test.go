@@ -329,3 +329,22 @@ func TestRetryFromBeforePairing(t *testing.T) {
 		t.Errorf("got %+v", inbox.All().Events)
 	}
 }
+
+func TestRefusedThreadsAreAGap(t *testing.T) {
+	r := newRig(t)
+	r.mock.Refuse("conversations.replies")
+	root := r.Post("", "root")
+	r.Post(root, "missed")
+	r.inbox.Listen(t, r.service)
+	r.inbox.Await(t, chat.Posted, root)
+	r.inbox.Await(t, chat.Posted, r.Post(root, "live"))
+	if !strings.Contains(r.inbox.All().Gap, "conversations.replies") {
+		t.Errorf("got %+v", r.inbox.All())
+	}
+	m := r.outgoing(root, false)
+	m.FirstAttempt = time.Now()
+	err := r.service.Delete(t.Context(), r.channel, testkit.Must(r.service.Send(t.Context(), m)))
+	if !errors.Is(err, chat.ErrRejected) || len(r.Messages()) != 3 {
+		t.Errorf("got %v and %+v", err, r.Messages())
+	}
+}

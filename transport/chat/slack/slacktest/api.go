@@ -89,7 +89,7 @@ func (s *Server) dispatch(name, token string, c call) object {
 		return failure("unknown_method")
 	case token != BotToken && token != AppToken && token != OtherAppToken:
 		return failure("invalid_auth")
-	case (token == BotToken) == (name == "apps.connections.open"):
+	case (token == BotToken) == (name == "apps.connections.open"), slices.Contains(s.refused, name):
 		return failure("not_allowed_token_type")
 	}
 	scope := method.scope

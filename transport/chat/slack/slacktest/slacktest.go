@@ -34,6 +34,7 @@ type Server struct {
 
 	mu             sync.Mutex
 	scopes, events []string
+	refused        []string          // methods
 	users          map[string]string // names by id
 	channels       []*channel
 	files          []*File
@@ -140,6 +141,21 @@ func (s *Server) Advance(d time.Duration) {
 func (s *Server) RevokeScope(scope string) {
 	defer s.lock()()
 	s.scopes = slices.DeleteFunc(s.scopes, func(granted string) bool { return granted == scope })
+}
+
+// Refuse closes a method to the app's tokens.
+func (s *Server) Refuse(method string) {
+	defer s.lock()()
+	s.refused = append(s.refused, method)
+}
+
+// AllCalls counts the requests for all methods.
+func (s *Server) AllCalls() (n int) {
+	defer s.lock()()
+	for _, calls := range s.calls {
+		n += calls
+	}
+	return n
 }
 
 // Calls counts the requests for a method.
