@@ -217,6 +217,7 @@ func (r *accessRig) checkRoute(pattern, list string, needs []string, has map[str
 
 func TestDocsNameTheScopesThatExist(t *testing.T) {
 	t.Parallel()
+	const slackScope = "connections:write"
 	scope := regexp.MustCompile(`[a-z-]+:(read\b|write\b|\*)`)
 	pages := []string{"../../README.md"}
 	for _, dir := range []string{"docs", "docs/reference", "docs/dev"} {
@@ -228,7 +229,7 @@ func TestDocsNameTheScopesThatExist(t *testing.T) {
 		text, err := os.ReadFile(page)
 		must(t, err)
 		for _, named := range scope.FindAllString(strings.ReplaceAll(string(text), "**", ""), -1) {
-			if !slices.Contains(access.AllScopes(), named) {
+			if named != slackScope && !slices.Contains(access.AllScopes(), named) {
 				t.Errorf("%s names the scope %s, which no key can have", page, named)
 			}
 		}

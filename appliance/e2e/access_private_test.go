@@ -72,9 +72,12 @@ func (r *accessRig) privateOverHTTP() {
 	for _, pattern := range r.Appliance().Patterns() {
 		for _, member := range []string{"$ann_bot", "$bob_bot", "$absent"} {
 			line := strings.NewReplacer("{room}", "$it", "{room_id}", "$it", "{agent}", member, "{agent_id}", "$bob_bot", "{role}", "x").Replace(pattern)
-			if strings.Contains(pattern, "{room}") {
+			switch {
+			case strings.Contains(pattern, "/bridges/{id}/rooms/"): // refused for all but admins, before the room is looked up
+				r.alike("bob", line, "room")
+			case strings.Contains(pattern, "{room}"):
 				notFound("bob", line)
-			} else if strings.Contains(pattern, "{room_id}") {
+			case strings.Contains(pattern, "{room_id}"):
 				notFound("bob_bot", line)
 			}
 		}
