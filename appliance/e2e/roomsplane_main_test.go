@@ -44,6 +44,8 @@ const (
 	aliveStep = 250 * time.Millisecond
 	// dueAfter is how long a stream may go without a sign of life: one interval and the spread of pings.
 	dueAfter = 2*time.Second + aliveStep
+	// evictedAfter is when a silent stream must have ended. The clock waits there, or it would outrun the eviction.
+	evictedAfter = 8 * time.Second
 	// lostAfter is how long, in the system's time, is waited for a stream that is due.
 	lostAfter = 5 * time.Second
 )
@@ -72,7 +74,7 @@ func (k *keepAlive) pass(ctx context.Context, d time.Duration, streams []*roomcl
 	return nil
 }
 
-// due reports whether a stream owes a sign of life. Those that do are lost from now on when it is over.
+// due reports whether a stream owes a sign of life, or its end. Those that do are lost from now on when it is over.
 func (k *keepAlive) due(streams []*roomclient.Stream, over bool) (due bool) {
 	now := k.clock.Now()
 	for _, s := range streams {
@@ -85,7 +87,11 @@ func (k *keepAlive) due(streams []*roomclient.Stream, over bool) (due bool) {
 		if n := s.Beats(); !known || n != last.count {
 			last = sign{count: n, at: now}
 		}
-		if !s.Silent() && !last.lost && now.Sub(last.at) > dueAfter {
+		patience := dueAfter
+		if s.Silent() {
+			patience = evictedAfter
+		}
+		if !last.lost && now.Sub(last.at) > patience {
 			last.lost = over
 			due = due || !over
 		}
