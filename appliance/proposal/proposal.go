@@ -174,7 +174,7 @@ func (s *Service) post(tx *store.Tx, p *Proposal, who access.Principal, by room.
 	if err != nil {
 		return err
 	}
-	decline, err := p.earlierDecline(tx)
+	decline, err := s.earlierDecline(tx, p)
 	if err != nil {
 		return err
 	}

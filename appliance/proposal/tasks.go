@@ -55,8 +55,8 @@ func (p *Proposal) unretried(tx store.Reader) (string, error) {
 
 func (p *Plan) retries() bool { return p.Action == Retry || p.Action == BulkRetry }
 
-// earlierDecline returns a line about the room's last decline of the same action on any of the targets, or "".
-func (p *Proposal) earlierDecline(tx store.Reader) (string, error) {
+// earlierDecline returns lines about the room's last decline of the same action on any of the targets, or "".
+func (s *Service) earlierDecline(tx store.Reader, p *Proposal) (string, error) {
 	declined, err := selectPageOf(tx, p.roomNo, uuid.Nil, Declined, maxDeclines)
 	targets := map[string]bool{}
 	for _, id := range p.IDs {
@@ -64,13 +64,15 @@ func (p *Proposal) earlierDecline(tx store.Reader) (string, error) {
 	}
 	for _, old := range declined {
 		sameAction := old.Action == p.Action || old.retries() && p.retries()
-		shared := len(slices.DeleteFunc(old.IDs, func(id string) bool { return !targets[id] }))
+		old.IDs = slices.DeleteFunc(old.IDs, func(id string) bool { return !targets[id] })
+		shared := len(old.IDs)
 		switch {
 		case !sameAction || old.Project.No != p.Project.No || old.Engine != p.Engine || shared == 0:
 		case shared == len(p.IDs):
 			return "\n" + line(old.DeciderName) + " declined this earlier.", nil
 		default:
-			return fmt.Sprintf("\n%s declined a retry of %d of these tasks earlier.", line(old.DeciderName), shared), nil
+			list, err := s.listTasks(tx, &old, nil)
+			return fmt.Sprintf("\n%s declined a retry of %d of these tasks earlier:\n%s", line(old.DeciderName), shared, list), err
 		}
 	}
 	return "", err

@@ -44,7 +44,8 @@ func TestOutcomeAndSummarySayWhatIsLeft(t *testing.T) {
 	r.olga.post(r.propose("retry", "a") + "/decline").shows()
 	r.propose("retry", "a")
 	r.propose("bulk_retry", r.idOf("failure_groups"))
-	r.olga.get(r.room).shows("Olga declined this earlier.", "Olga declined a retry of 1 of these tasks earlier.", `{"b":1}`)
+	r.olga.get(r.room).shows("Olga declined this earlier.", `{"b":1}`)
+	r.roomSays("Olga declined a retry of 1 of these tasks earlier:\n" + `- mail.send, args: [7], kwargs: {"a":1}`)
 
 	r.disconnect()
 	r.summarize()
