@@ -28,7 +28,16 @@ var (
 )
 
 // Unreached returns a warning for each mention that reaches nobody. It is advice for the sender and decides no delivery.
-func (m Mentionable) Unreached(body string) (warnings []string) {
+func (m Mentionable) Unreached(body string) []string {
+	return m.unreached(body, func(word string) string { return "@" + truncate.Excerpt(word, 80) })
+}
+
+// UnreachedUnquoted is Unreached for warnings that are stored, and would keep a quote after its message is erased.
+func (m Mentionable) UnreachedUnquoted(body string) []string {
+	return slices.Compact(m.unreached(body, func(string) string { return "A mention" }))
+}
+
+func (m Mentionable) unreached(body string, subject func(word string) string) (warnings []string) {
 	known, body := m.spellings(), proseOf(body)
 	seen := map[string]bool{}
 	for _, at := range mentionWord.FindAllStringSubmatchIndex(body, -1) {
@@ -43,7 +52,7 @@ func (m Mentionable) Unreached(body string) (warnings []string) {
 		if len(warnings) == maxUnreached {
 			return append(warnings, "More mentions match nobody.")
 		}
-		warning := "@" + truncate.Excerpt(word, 80) + " matches nobody in this room."
+		warning := subject(word) + " matches nobody in this room."
 		if i := slices.IndexFunc(m.VacantRoles, mentioned); i >= 0 {
 			warning = "No agent holds the role " + m.VacantRoles[i] + "."
 		} else if name := likelyName(word, known); name != "" {

@@ -50,14 +50,14 @@ func setGuest(tx *store.Tx, roomNo, accountNo int64, isGuest bool) error {
 	return exec(tx, `DELETE FROM bridge_guests WHERE room_no = ? AND account_no = ?`, roomNo, accountNo)
 }
 
-// markAdvised reports whether the advice is new in its thread and within the account's limit.
-func markAdvised(tx *store.Tx, accountNo int64, rootID, advice string) (due bool, err error) {
+// markAdvised reports whether the advice is new for its thread or message, and within the account's limit.
+func markAdvised(tx *store.Tx, accountNo int64, rootID, advice string, limit int) (due bool, err error) {
 	err = exec(tx, `DELETE FROM bridge_advice WHERE account_no = ? AND created_at <= ?`, accountNo, tx.Now().Add(-advicePeriod))
 	if err != nil {
 		return false, err
 	}
 	res, err := tx.Exec(`INSERT OR IGNORE INTO bridge_advice (account_no, root_id, advice, created_at) SELECT ?1, ?2, ?3, ?4
-		WHERE (SELECT count(*) FROM bridge_advice WHERE account_no = ?1) < ?5`, accountNo, rootID, advice, tx.Now(), maxAdvice)
+		WHERE (SELECT count(*) FROM bridge_advice WHERE account_no = ?1) < ?5`, accountNo, rootID, advice, tx.Now(), limit)
 	return res.RowsAffected() > 0, err
 }
 

@@ -27,18 +27,28 @@ func (a *arrival) howToLink() string {
 	return fmt.Sprintf("To link your %s account, open [Bridges in the console](%s/bridges).", a.c.title, a.c.o.ConsoleURL)
 }
 
-// An account gets at most maxAdvice explanations in an advicePeriod, since it may be a program that responds to each.
+// An account gets a limited number of explanations in an advicePeriod, since it may be a program that responds to each.
 const (
-	advicePeriod = time.Hour
-	maxAdvice    = 10
+	advicePeriod   = time.Hour
+	maxGuestAdvice = 10
+	maxUserAdvice  = 60
 )
 
 // explainSilence says why no agent responds, unless the sender has recently read that in this thread.
 func (a *arrival) explainSilence(tx *store.Tx, text string) error {
-	if a.pair.replaying {
+	return a.adviseOnce(tx, a.rootID, text)
+}
+
+// adviseOnce gives advice about a thread or a single message.
+func (a *arrival) adviseOnce(tx *store.Tx, aboutID, text string) error {
+	if a.pair.replaying || text == "" {
 		return nil
 	}
-	due, err := markAdvised(tx, a.account.no, a.rootID, text)
+	limit := maxGuestAdvice
+	if a.account.actsAsUser {
+		limit = maxUserAdvice
+	}
+	due, err := markAdvised(tx, a.account.no, aboutID, text, limit)
 	if err != nil || !due {
 		return err
 	}
@@ -73,6 +83,28 @@ func (a *arrival) whyUnanswered(ctx context.Context, p timeline.Posted) (string,
 		return "There is no agent in this room.", nil
 	}
 	return "This room has several agents. Ask again and type the name of one: " + listAgents(names) + ".", nil
+}
+
+// whomMissed warns of a mention or a reply that reaches nobody; "" if there is none.
+func (a *arrival) whomMissed(ctx context.Context, p timeline.Posted) (string, error) {
+	if a.passive() {
+		return "", nil
+	}
+	outside := []string{"room", "channel", "here"}
+	for _, m := range a.Mentions[:min(len(a.Mentions), maxMentions)] {
+		outside = append(outside, strings.TrimPrefix(m.Text, "@"))
+	}
+	warnings, err := a.c.o.Timeline.Missed(ctx, p, outside)
+	return strings.Join(warnings, " "), err
+}
+
+// adviseLateEdit takes the message as it was before the edit.
+func (a *arrival) adviseLateEdit(tx *store.Tx, it room.Item) error {
+	answered, err := a.c.o.Timeline.Answered(tx, a.cast, it)
+	if err != nil || !answered || a.passive() {
+		return err
+	}
+	return a.adviseOnce(tx, a.MessageID, "The answer is to the text before your edit. For a new answer, ask again in a new message.")
 }
 
 func listAgents(names []string) string {

@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
 	"signalbox/appliance/room/identity"
+	"signalbox/appliance/room/timeline"
 )
 
 func TestGuestIsAdvisedInEachThreadWithinALimit(t *testing.T) {
@@ -47,5 +48,55 @@ func TestMentionOfTheBridgeNamesTheAgents(t *testing.T) {
 			r.event("U1", chat.Event{Text: text, Mentions: []chat.Mention{{Text: "@box", UserID: "bot"}}})
 		}
 		r.want(r.inChannel(), "`@helper`, `@second`")
+	})
+}
+
+func TestFullStopEndsAnAgentsName(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("U1", r.ann)
+		for _, text := range []string{"There @helper.", "Thanks @Helper. Now 32?", "`a @helper. b`", "me@helper.", "@here @Bob."} {
+			r.write("U1", text)
+		}
+		r.want(r.acts(), "There @helper .", "Thanks @Helper . Now 32?")
+		r.want(r.inChannel())
+	})
+}
+
+func TestEachTypoIsReportedWithinALimit(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("U1", r.ann)
+		root := r.write("U1", "plain")
+		for range 61 {
+			r.event("U1", chat.Event{ThreadID: root, Text: "@hepler hi"})
+		}
+		r.want(r.inChannel(), slices.Repeat([]string{"A mention matches nobody in this room. Did you mean @helper? <" + root}, 60)...)
+	})
+}
+
+func TestReplyAndEditThatMissAnAgentWithoutARunner(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.exec(`DELETE FROM room_runners`)
+		r.link("U1", r.ann)
+		root := r.write("U1", "@helper look it up")
+		question := timeline.Draft{Actor: r.helper, ThreadID: r.last().ID.String(), Body: "which order?"}
+		for _, text := range []string{"@Bob do you know?", "order 99"} {
+			r.post(question)
+			r.event("U1", chat.Event{ThreadID: root, Text: text})
+		}
+		r.want(r.acts(), "look it up")
+		r.edit("U1", root, "@helper look up 99")
+		r.want(r.inChannel(), "which", "which", "again with `@helper`. <"+root, "before your edit")
+	})
+}
+
+func TestEditAfterTheAnswerIsReported(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("U1", r.ann)
+		root := r.write("U1", "@helper order 29")
+		r.edit("U1", root, "@helper order 30")
+		r.want(r.inChannel())
+		r.exec(`UPDATE room_runs SET state = 'answered'`)
+		r.edit("U1", root, "@helper order 31")
+		r.want(r.inChannel(), "ask again in a new message. <"+root)
 	})
 }

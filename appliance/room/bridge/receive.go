@@ -127,10 +127,19 @@ func (a *arrival) post(ctx context.Context, d timeline.Draft) error {
 	}
 	// Connections cannot be read inside the message's transaction, so a crash here loses the advice.
 	advice, err := a.whyUnanswered(ctx, posted)
-	if err != nil || advice == "" {
+	if err != nil {
 		return err
 	}
-	return a.c.inPair(ctx, a.pair.Channel.ID, func(tx *store.Tx, _ Pair) error { return a.explainSilence(tx, advice) })
+	warning, err := a.whomMissed(ctx, posted)
+	if err != nil || advice == "" && warning == "" {
+		return err
+	}
+	return a.c.inPair(ctx, a.pair.Channel.ID, func(tx *store.Tx, _ Pair) error {
+		if err := a.explainSilence(tx, advice); err != nil {
+			return err
+		}
+		return a.adviseOnce(tx, a.MessageID, warning)
+	})
 }
 
 // stored runs in the item's transaction. Files may have taken long, so it checks again who the sender is.
@@ -179,6 +188,9 @@ func (a *arrival) edit(tx *store.Tx) error {
 		edit = a.c.o.Timeline.Reword
 	}
 	if _, err := edit(tx, it, body); err != nil {
+		return err
+	}
+	if err := a.adviseLateEdit(tx, it); err != nil {
 		return err
 	}
 	a.c.o.Editor.EraseAfter(tx)

@@ -67,7 +67,35 @@ func (a *arrival) body(tx store.Reader) (string, error) {
 			text = mentionPattern(m.Text).ReplaceAllString(text, strings.NewReplacer("$", "$$", "@", "\x00").Replace(name)+"${2}")
 		}
 	}
-	return fit(strings.ReplaceAll(text, "\x00", "@"), a.c.o.Timeline.MaxBody()), nil
+	text = a.detachFullStops(strings.ReplaceAll(text, "\x00", "@"))
+	return fit(text, a.c.o.Timeline.MaxBody()), nil
+}
+
+// mentionAtFullStop has a name with its closing dots as group 1, and without them as group 2.
+var mentionAtFullStop = regexp.MustCompile(`(?:^|[\s(])@(([\w.-]*[\w-])\.+)(?:$|[\s)])`)
+
+// detachFullStops puts a space between an agent's name and a full stop, which the protocol would read as part of the name.
+func (a *arrival) detachFullStops(text string) string {
+	if _, _, ok := room.ParseTyped(text); ok {
+		return text
+	}
+	for _, at := range slices.Backward(mentionAtFullStop.FindAllStringSubmatchIndex(text, maxMentions)) {
+		if a.isAgent(text[at[2]:at[3]]) || !a.isAgent(text[at[4]:at[5]]) {
+			continue
+		}
+		before, after := text[:at[5]], text[at[5]:]
+		inProse := strings.Contains(room.WithoutCode(before+"\x00"+after), "\x00")
+		if inProse {
+			text = before + " " + after
+		}
+	}
+	return text
+}
+
+func (a *arrival) isAgent(name string) bool {
+	return slices.ContainsFunc(a.cast.Members, func(m room.Member) bool {
+		return strings.EqualFold(name, m.Agent.Name) || strings.EqualFold(name, m.Alias)
+	})
 }
 
 // inwardMention spells a mention for the room. That of an unlinked person loses its @, since a user or an agent may share their

@@ -48,6 +48,12 @@ func selectStoppableRuns(tx store.Reader, roomNo, agentNo, threadNo int64) ([]Ru
 		AND u.state IN ('queued', 'running') ORDER BY u.thread_no, u.item_no`, roomNo, agentNo, threadNo)
 }
 
+// selectRunsAskedBy lists the running and queued runs for one sender's messages in a room.
+func selectRunsAskedBy(tx store.Reader, roomNo int64, by room.Actor) ([]Run, error) {
+	return store.List(tx, scanRun, runColumns+runJoins+`WHERE u.room_no = ? AND u.state IN ('queued', 'running')
+		AND i.sender_kind = ? AND i.sender_no = ? ORDER BY u.item_no`, roomNo, string(by.Kind), by.No)
+}
+
 // hasEndedRunSince reports whether the run, or a later one of its agent in its conversation, ended without an answer.
 func hasEndedRunSince(tx store.Reader, r Run) (ended bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_runs WHERE room_no = ? AND ? IN (0, thread_no) AND item_no >= ?

@@ -113,3 +113,28 @@ func (o *outcome) interruptRunner(tx *store.Tx, s *scene, agentNo int64) (runner
 	}
 	return true, true, nil
 }
+
+// interruptOwn carries out a bare !interrupt outside a thread, if the sender waits for just one agent in one thread. The runs of
+// other senders go on.
+func (o *outcome) interruptOwn(tx *store.Tx, s *scene) error {
+	if s.root.no != 0 || s.cast.Room.Channel == room.ChannelDirect {
+		return nil
+	}
+	runs, err := selectRunsAskedBy(tx, s.cast.Room.No, s.actor)
+	if err != nil || len(runs) == 0 {
+		return err
+	}
+	first := runs[0]
+	ambiguous := slices.ContainsFunc(runs, func(r Run) bool { return r.agentNo != first.agentNo || r.threadNo != first.threadNo })
+	if ambiguous || !mayStop(s.cast, s.actor, first.agentNo) {
+		return nil
+	}
+	for _, r := range runs {
+		if err := finishRun(tx, r, "ended"); err != nil {
+			return err
+		}
+	}
+	o.replies = append(o.replies, reply{body: stopNotice(s.actor, runs)})
+	o.stoppedElsewhere = runs
+	return nil
+}

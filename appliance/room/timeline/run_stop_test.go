@@ -112,3 +112,19 @@ func TestStopThatCrossesTheAnswerReachesTheNextRun(t *testing.T) {
 	stop()
 	r.next("@bot now deploy")
 }
+
+func TestBareStopOutsideAThreadStopsTheSendersOnlyRun(t *testing.T) {
+	r := newRunRig(t)
+	bens := r.ask(r.ben, "@bot report")
+	anns := r.ask(r.ann, "@bot deploy it")
+	r.follow(anns, r.ann, "and restart the workers")
+	for _, want := range []string{"bot was stopped by Ann. 1 queued", "Say whom"} {
+		got := r.post(timeline.Draft{Actor: r.ann, RoomID: r.in.ID, Body: "!stop"}).Answers
+		if len(got) != 1 || !strings.HasPrefix(got[0].Body, want) {
+			t.Fatalf("got %+v, want %q", got, want)
+		}
+	}
+	if r.hasEnded(bens) || !r.hasEnded(anns) {
+		t.Fatal("the wrong run was stopped")
+	}
+}

@@ -132,6 +132,9 @@ func (t *Timeline) planAgentCommand(s *scene, command string, everyAgent bool, a
 		if target.Nobody() {
 			implied, err = s.impliedRunners(tx, command)
 		}
+		if err == nil && command == room.CommandInterrupt && !everyAgent && args == "" {
+			err = o.interruptOwn(tx, s)
+		}
 		for i := 0; i < len(s.cast.Members) && err == nil; i++ {
 			m := &s.cast.Members[i]
 			no := m.Agent.No

@@ -1,0 +1,73 @@
+package timeline
+
+import (
+	"context"
+	"slices"
+
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// Missed returns warnings about whom a user's new message seems to mean but does not address. They do not quote it. The names in
+// outside mean something where it was written.
+func (t *Timeline) Missed(ctx context.Context, p Posted, outside []string) (warnings []string, err error) {
+	if p.Item.Kind != room.ItemMessage || len(p.Answers) > 0 || len(p.cast.Members) == 0 {
+		return nil, nil
+	}
+	err = t.store.View(ctx, func(tx store.Reader) error {
+		meant, _, err := meantBy(tx, p.cast, p.Item.Body, p.held)
+		if err != nil || len(meant) == 0 && len(p.Statuses) > 0 { // a follow-up arrives despite a typo
+			return err
+		}
+		users, err := selectPeople(tx, p.Item.RoomNo)
+		if err != nil {
+			return err
+		}
+		names := room.Mentionable{Users: append(users, outside...), VacantRoles: p.cast.Roles}
+		for _, m := range p.cast.Members {
+			names.Agents = append(names.Agents, m.Agent.Name, m.Alias, p.held[m.Agent.No])
+		}
+		warnings = names.UnreachedUnquoted(p.Item.Body)
+		if len(warnings)+len(meant) == 0 {
+			warnings, err = missedReply(tx, p)
+		}
+		return err
+	})
+	return warnings, err
+}
+
+// missedReply warns of a reply without a mention right after a message of an agent that has no runner.
+func missedReply(tx store.Reader, p Posted) ([]string, error) {
+	if p.Item.ThreadNo == 0 {
+		return nil, nil
+	}
+	no, err := selectPrecedingAgent(tx, p.Item)
+	m := memberOf(p.cast, no)
+	if err != nil || m == nil {
+		return nil, err
+	}
+	runner, err := hasRunner(tx, no)
+	if err != nil || runner {
+		return nil, err
+	}
+	s := scene{cast: p.cast, actor: room.Actor{Guest: true}} // the warning must not reveal who exists outside the room
+	other, err := s.isForOther(tx, p.Item.Body, m)
+	if err != nil || other {
+		return nil, err
+	}
+	return []string{"This reply addresses no agent. If it is for " + m.Agent.Name + ", send it again with `@" + m.Agent.Name + "`."}, nil
+}
+
+// Answered reports whether a run has answered a message, or an agent without a runner that it mentions has replied since.
+func (t *Timeline) Answered(tx store.Reader, cast *room.Cast, it room.Item) (bool, error) {
+	answered, err := hasAnsweredRun(tx, it.No)
+	if err != nil || answered {
+		return answered, err
+	}
+	meant, _, err := meantBy(tx, cast, it.Body, t.presence.RoleHolders(it.RoomNo))
+	if err != nil || len(meant) == 0 {
+		return false, err
+	}
+	replied, err := selectRepliersWithoutRunner(tx, it)
+	return slices.ContainsFunc(replied, func(no int64) bool { return slices.Contains(meant, no) }), err
+}

@@ -1,0 +1,25 @@
+package timeline
+
+import (
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// selectPrecedingAgent finds the agent that wrote the message before a reply in its thread; 0 if no agent did.
+func selectPrecedingAgent(tx store.Reader, reply room.Item) (no int64, err error) {
+	err = tx.QueryRow(`SELECT iif(sender_kind = 'agent', sender_no, 0) FROM room_items WHERE item_no = coalesce(
+		(SELECT item_no FROM room_items WHERE thread_root_no = ?1 AND item_no < ?2 AND kind = 'message' AND NOT automatic
+			ORDER BY item_no DESC LIMIT 1), ?1)`, reply.ThreadNo, reply.No).Scan(&no)
+	return no, store.NoRowIsZero(err)
+}
+
+func hasAnsweredRun(tx store.Reader, itemNo int64) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_runs u WHERE `+sqlRunsOfItem+` AND u.state = 'answered')`, itemNo).Scan(&has)
+	return has, err
+}
+
+func selectRepliersWithoutRunner(tx store.Reader, to room.Item) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT DISTINCT sender_no FROM room_items WHERE thread_root_no = ? AND item_no > ?
+		AND sender_kind = 'agent' AND NOT automatic AND NOT EXISTS (SELECT 1 FROM room_runners WHERE room_agent_no = sender_no)`,
+		rootOf(to).no, to.No)
+}
