@@ -110,7 +110,7 @@ func TestProposalPermissionMatrix(t *testing.T) {
 	r.has(4, `room_proposals WHERE state = 'pending'`)
 
 	r.user("Ada", "/projects/default", "admin", true).post(cards[0] + "/decline").shows("Declined by Ada")
-	r.olga.post(cards[0] + "/approve").shows("Declined by Ada", "Olga's approval came too late")
+	r.olga.post(cards[0]+"/approve").shows("Declined by Ada", "Olga's approval came too late")
 	r.has(1, `audit_log WHERE action = 'proposal.declined'`)
 	r.has(0, "commands")
 }
