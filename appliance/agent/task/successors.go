@@ -63,6 +63,8 @@ func (s succession) isPlausible() bool {
 		return false
 	case !next.leftAt.IsZero() && !next.leftAt.After(old.leftAt): // it did not outlive the old one
 		return false
+	case old.isDown && !next.leftAt.IsZero() && !next.isDown: // one that was shut down since ends no outage
+		return false
 	case !afterEnd && next.arrivedAt.Sub(old.arrivedAt) < siblingsWithin:
 		return false
 	case s.distance() > overlapWithin && !(afterEnd && old.isDown):
@@ -80,8 +82,8 @@ func successions(fleet []member, now time.Time) (matched []succession) {
 			continue
 		}
 		for j := range fleet {
-			next := &fleet[j]
-			if s := (succession{old, next}); !next.replaces && (next.leftAt.IsZero() || next.isDown) && s.isPlausible() {
+			s := succession{old, &fleet[j]}
+			if !s.next.replaces && s.isPlausible() {
 				candidates = append(candidates, s)
 			}
 		}

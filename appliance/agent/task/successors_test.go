@@ -29,6 +29,7 @@ func TestDeploysAreNoOutages(t *testing.T) {
 		"a crash loop ends":               {"+a 20s !a 4s +a 20s !a 4s +a 20s !a 4s +a 10m", "", ""},
 		"three deploys by SIGKILL":        {"+a 3m !a 10s +b 3m !b 10s +c 3m !c 10s +d", "", ""},
 		"quick deploys that overlap":      {"+a 30s +b 10s !a 20s +c 10s !b 20s +d 10s !c", "", ""},
+		"a release is rolled back":        {"+a 5m +b 4s -a 20s -b 8s +c 20s +d 60s !c", "", ""},
 	} {
 		t.Run(name+", agents", func(t *testing.T) {
 			g := newFleetRig(t)
