@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -141,16 +140,7 @@ func TestRenamesAndMovesSendNothing(t *testing.T) {
 		r.plans("inbox met", "summer met")
 		sameListing(t, listing(t, r.to.at("")), listing(t, r.from.at("")))
 	}
-	var jobs shape.Page[shape.Job]
-	r.Do("GET", "/jobs?state=completed&operation=transfer", nil, 200, &jobs)
-	reused := 0
-	for _, listed := range jobs.Items {
-		j := r.job(listed.ID)
-		if _, evidence := j.step("transfer"); strings.Contains(fmt.Sprint(evidence), "the target had them: 10 files") {
-			reused++
-		}
-	}
-	if reused != 2 {
+	if reused := r.jobsThatReused(10); reused != 2 {
 		t.Errorf("%d of both moves sent nothing; the last job says %s", reused, r.lastSent())
 	}
 	r.quiet()

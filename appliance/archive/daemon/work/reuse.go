@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/arrival"
@@ -13,13 +12,8 @@ import (
 	"signalbox/appliance/archive/files/copyfile"
 )
 
-// localFile is a file of the target that has the bytes of a payload.
-type localFile struct {
-	backend.Located
-	// retired: it is an old version, or the job makes it one. Only such a file is linked, so that two files of the archive never
-	// come to share their bytes.
-	retired bool
-}
+// reuseRounds bounds the searches for files that another job moves meanwhile: to its trash, and back if it is rolled back.
+const reuseRounds = 3
 
 // reuse makes the payloads that this machine has already, so that a file which was renamed or moved at the source is not sent.
 // Whatever fails here is fetched as usual.
@@ -28,21 +22,34 @@ func (f *fetching) reuse(ctx context.Context) error {
 	if !ok || f.got.Manifest.GetTorrent() != nil || mends(f.t.Job) {
 		return nil
 	}
+	linked := inodes{cache: f.w.o.Cache, readings: f.w.o.Readings}
+	for range reuseRounds {
+		local := f.locate(ctx, folders, f.wanted())
+		f.w.o.Reached("transfer: located")
+		moved, err := f.reuseAll(ctx, local, &linked)
+		if err != nil {
+			return err
+		}
+		if !moved {
+			break
+		}
+	}
+	return linked.flush(ctx)
+}
+
+// wanted lists the digests of the payloads that are missing.
+func (f *fetching) wanted() map[[sha256.Size]byte]bool {
 	wanted := map[[sha256.Size]byte]bool{}
 	for i, file := range f.files.Files() {
 		if digest := digestOf(file.SHA256); digest != nil && file.Bytes > 0 && file.Data >= file.Bytes && !f.files.Whole(i) {
 			wanted[*digest] = true
 		}
 	}
-	local, retired := map[[sha256.Size]byte]localFile{}, f.toBeRetired()
-	offer := func(at backend.Located, retired bool) {
-		if !local[at.SHA256].retired {
-			local[at.SHA256] = localFile{at, retired}
-		}
-	}
-	_ = folders.Locate(ctx, wanted, func(at backend.Located) { offer(at, retired[[2]string{at.RootID, at.Name}]) })
-	f.w.locateVersions(wanted, func(at backend.Located) { offer(at, true) })
-	linked := inodes{cache: f.w.o.Cache, readings: f.w.o.Readings}
+	return wanted
+}
+
+// reuseAll reports whether a local file was moved or changed after it had been found.
+func (f *fetching) reuseAll(ctx context.Context, local map[[sha256.Size]byte]localFile, linked *inodes) (moved bool, err error) {
 	for i, file := range f.files.Files() {
 		digest := digestOf(file.SHA256)
 		if digest == nil || local[*digest].Name == "" || file.Data < file.Bytes { // the local file may lack its holes
@@ -50,12 +57,15 @@ func (f *fetching) reuse(ctx context.Context) error {
 		}
 		from := local[*digest]
 		local[*digest] = localFile{Located: from.Located}
-		_ = f.files.Place(i, func(root *beneath.Root, name string) error { return f.reuseOne(ctx, from, root, name, file, &linked) })
+		err := f.files.Place(i, func(root *beneath.Root, name string) error { return f.reuseOne(ctx, from, root, name, file, linked) })
 		if ctx.Err() != nil {
-			return context.Cause(ctx)
+			return false, context.Cause(ctx)
+		}
+		if beneath.IsNotFound(err) || codeOf(err) == pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT {
+			moved = true
 		}
 	}
-	return linked.flush(ctx)
+	return moved, nil
 }
 
 // reuseOne reads the local file, because bit rot in it would otherwise fail every attempt of the job.
@@ -82,22 +92,6 @@ func (f *fetching) reuseOne(ctx context.Context, from localFile, to *beneath.Roo
 		_ = linked.changed(ctx, r.Source, r.Target) // a loss costs one more reading
 	}
 	return nil
-}
-
-// toBeRetired lists, by root and name, what a live job is going to move to its trash.
-func (f *fetching) toBeRetired() map[[2]string]bool {
-	tree := f.w.pinnedCopy(f.t.Job, backend.NeededLater)
-	retired, err := archive.ReadIndexSet("retired", refreshOf(f.t.Job).GetRetired())
-	if tree == nil || err != nil {
-		return nil
-	}
-	names := map[[2]string]bool{}
-	for index := range retired.All() {
-		if int(index) < tree.Files.Len() {
-			names[[2]string{tree.Location.RootID, tree.Files.DiskPath(int(index))}] = true
-		}
-	}
-	return names
 }
 
 // reusedText ends the detail of the evidence.

@@ -2,16 +2,13 @@ package work
 
 import (
 	"context"
-	"crypto/sha256"
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/versions"
 )
 
@@ -94,31 +91,4 @@ func changesOf(ctx context.Context, job *daemon.Job, folder string) (changes []v
 	}
 	slices.SortFunc(changes, func(a, b versions.Change) int { return strings.Compare(a.Path, b.Path) })
 	return changes, err
-}
-
-// movedWithin is how long after its removal from one folder a file is looked for when it arrives in another.
-const movedWithin = 30 * 24 * time.Hour
-
-// locateVersions reports the recent versions that had one of the digests.
-func (w *Worker) locateVersions(wanted map[[sha256.Size]byte]bool, found func(backend.Located)) {
-	for _, id := range w.o.Roots.ContentRoots() {
-		root, err := w.o.Roots.Root(id)
-		if err != nil {
-			continue
-		}
-		versions.Recent(root, w.o.Clock.Now().Add(-movedWithin), func(l *versions.Log) { locateIn(root, id, l, wanted, found) })
-	}
-}
-
-func locateIn(root *beneath.Root, rootID string, l *versions.Log, wanted map[[sha256.Size]byte]bool, found func(backend.Located)) {
-	for _, c := range l.Changes {
-		digest := digestOf(c.SHA256)
-		if digest == nil || !wanted[*digest] {
-			continue
-		}
-		// A version with another name is part of a folder again, and must not tie a further file to that one.
-		if st, err := root.Lstat(l.Trashed(c)); err == nil && st.Nlink == 1 {
-			found(backend.Located{RootID: rootID, Name: l.Trashed(c), SHA256: *digest})
-		}
-	}
 }

@@ -133,7 +133,7 @@ func History(ctx context.Context, root *beneath.Root, folder string) ([]*Log, er
 		}
 		logs, logged[l.Job] = append(logs, l), true
 	}
-	more, err := unlogged(ctx, root, folder, logged)
+	more, err := logsFromTrash(ctx, root, folder, logged)
 	logs = append(logs, more...)
 	slices.SortStableFunc(logs, func(a, b *Log) int { return a.At.Compare(b.At) })
 	return logs, err
