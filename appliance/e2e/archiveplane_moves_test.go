@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"signalbox/transport/api/shape"
 )
@@ -27,13 +28,6 @@ func TestAMoveSendsNothingWhereverTheOtherJobIs(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newFolderRig(t)
-			hooks := newReins(t)
-			r.to.Stop()
-			dialer := r.to.Options.Dialer
-			hooks.take(r.to.Machine)
-			r.to.Options.Dialer = dialer
-			r.to.Start()
-			r.online(r.to.machine)
 			r.from.fill("inbox/day", 5)
 			r.from.fill("inbox/rest", 20) // enough that the removal is not held
 			r.from.fill("summer", 2)
@@ -47,7 +41,7 @@ func TestAMoveSendsNothingWhereverTheOtherJobIs(t *testing.T) {
 			released := make(chan struct{})
 			release := sync.OnceFunc(func() { close(released) })
 			defer release()
-			hooks.on(c.stopAt, func() {
+			r.to.on(c.stopAt, func() {
 				if !stopped.Swap(true) {
 					<-released
 				}
@@ -60,8 +54,8 @@ func TestAMoveSendsNothingWhereverTheOtherJobIs(t *testing.T) {
 			})
 			if c.goesOn {
 				retired := make(chan struct{})
-				hooks.on("refresh: retired", sync.OnceFunc(func() { close(retired) }))
-				hooks.on("transfer: located", func() {
+				r.to.on("refresh: retired", sync.OnceFunc(func() { close(retired) }))
+				r.to.on("transfer: located", func() {
 					release()
 					select {
 					case <-retired:
@@ -97,4 +91,29 @@ func (r folderRig) jobsThatReused(files int) (n int) {
 		}
 	}
 	return n
+}
+
+// By the time that a scrub looks for the old name, the inventory has forgotten that it ever listed it.
+func TestACopyRenamedByHandIsNotMissedMonthsLater(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("holiday", 3)
+	r.keeps(refreshing)
+	r.plans("holiday met")
+	r.shows("holiday safe")
+	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
+	const made = `SELECT count(*) FROM archive_copies WHERE verified_job_no IS NOT NULL AND outdated = 0`
+	r.Eventually("the report of the copy", func() bool { return r.Count(made+` AND report IS NOT NULL`) == 1 })
+	r.rest()
+	for _, h := range r.holders {
+		r.rename(h, "holiday", "summer")
+	}
+	r.shows("summer")
+	r.later(48 * time.Hour)
+	r.Eventually("the old name to be pruned", func() bool { return r.Count(`SELECT count(*) FROM daemon_resources WHERE absent`) == 0 })
+
+	r.later(100 * 24 * time.Hour)
+	r.Eventually("the scrub of the old name", func() bool { return r.Count(made+` AND report IS NULL`) == 1 })
+	if n := r.Count(`SELECT count(*) FROM archive_absences`); n > 0 {
+		t.Errorf("%d copies are missed: %+v", n, r.copiesNow(r.from.machine, r.to.machine).Items)
+	}
 }

@@ -63,10 +63,7 @@ func (s *Service) take(tx *store.Tx, d archive.DaemonRef, r *pb.CopyReport) erro
 		return err
 	}
 	if r.GetGone() {
-		if err := dropReport(tx, at); err != nil {
-			return err
-		}
-		return s.outdate(tx, at)
+		return s.takeGone(tx, at)
 	}
 	var readAt time.Time
 	if r.GetReadAt() != nil {
@@ -91,6 +88,19 @@ func (s *Service) take(tx *store.Tx, d archive.DaemonRef, r *pb.CopyReport) erro
 		return s.o.OnRot(tx, d, r)
 	}
 	return nil
+}
+
+// takeGone follows a scrub that did not find its copy. One that left the inventory earlier was judged then, and asking again
+// would take a folder that was renamed months ago for a new copy that never arrived.
+func (s *Service) takeGone(tx *store.Tx, at place) error {
+	if err := dropReport(tx, at); err != nil {
+		return err
+	}
+	_, listed, err := selectSummary(tx, at)
+	if err != nil || !listed {
+		return err
+	}
+	return s.outdate(tx, at)
 }
 
 // Unable is the refusal of a daemon without archive.CapScrub.
