@@ -345,13 +345,25 @@ func (h *Host) runEngines(ctx context.Context) error {
 			return err
 		}
 		h.log.Info().Msg("a disk is back")
-		h.rebuilding.Lock()
-		h.dismantle()
-		err = h.build(context.WithoutCancel(ctx), true)
-		h.rebuilding.Unlock()
-		if err != nil {
+		if err := h.rebuild(context.WithoutCancel(ctx)); err != nil {
 			return err
 		}
+	}
+}
+
+const rebuildAttempts = 3
+
+// rebuild tries again after a failure: a disk that dropped while it was being opened is simply away for the next attempt.
+func (h *Host) rebuild(ctx context.Context) error {
+	h.rebuilding.Lock()
+	defer h.rebuilding.Unlock()
+	for attempt := 1; ; attempt++ {
+		h.dismantle()
+		err := h.build(ctx, true)
+		if err == nil || attempt == rebuildAttempts {
+			return err
+		}
+		h.log.Warn().Err(err).Msg("the roots could not be opened; trying again")
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -218,6 +219,31 @@ func TestPulledDiskFailsNoJob(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A loose cable drops the disk again while the daemon measures it.
+func TestDiskThatDropsAsItReturnsEndsNoDaemon(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	r := newDrawerRig(t, beneathtest.Ext4)
+	r.unplug()
+	var probing atomic.Bool
+	pulled, release := context.WithCancel(t.Context())
+	defer release()
+	r.usb.beforeFiles(func(_ string, _ beneath.Op, name string) error {
+		if !strings.Contains(name, "probe") || probing.Swap(true) {
+			return nil
+		}
+		<-pulled.Done()
+		return syscall.EIO
+	})
+	r.disk.Plug(r.mount)
+	r.Eventually("the probe", probing.Load)
+	r.disk.Pull()
+	release()
+	r.diskIs(daemonhost.DiskAway, "")
+	r.plug()
+	r.copyOver("photos")
 }
 
 func TestAnotherDiskIsNotTaken(t *testing.T) {
