@@ -38,8 +38,8 @@ type folderUnrest struct {
 	states   [][sha256.Size]byte
 	hashedAt time.Time // zero: no pass has ended since the last look
 	strikes  int
-	written  map[string]bool      // the paths that the last strike found unhashed
-	aside    map[string]lastWrite // by path
+	written  map[string]hashcache.Key // by path, the files that the last strike found unhashed
+	aside    map[string]lastWrite     // by path
 }
 
 type lastWrite struct {
@@ -105,12 +105,15 @@ func (u *unrest) settle(s *snapshot, missing []int, now time.Time) bool {
 	f.hashedAt = time.Time{}
 	f.strikes++
 	before := f.written
-	f.written = map[string]bool{}
+	f.written = map[string]hashcache.Key{}
 	for _, i := range missing[:min(len(missing), maxWatched)] {
-		f.written[s.files[i].path] = true
+		f.written[s.files[i].path] = writeKey(s.files[i].stat)
 	}
 	if f.strikes < 2*maxStrikes { // after that, new files keep arriving, and they wait too
-		missing = slices.DeleteFunc(slices.Clone(missing), func(i int) bool { return !before[s.files[i].path] })
+		missing = slices.DeleteFunc(slices.Clone(missing), func(i int) bool {
+			was, struck := before[s.files[i].path]
+			return !struck || was == writeKey(s.files[i].stat)
+		})
 	}
 	if f.strikes < maxStrikes || len(missing) == 0 {
 		return false
@@ -121,6 +124,13 @@ func (u *unrest) settle(s *snapshot, missing []int, now time.Time) bool {
 	}
 	s.setAside(missing, keepsChanging)
 	return true
+}
+
+// writeKey leaves out the ctime, which also moves when a file is linked or its mode changes.
+func writeKey(st beneath.Stat) hashcache.Key {
+	key := hashcache.KeyOf(st)
+	key.CtimeNS = 0
+	return key
 }
 
 // setAside moves files, given by their ascending places, to the entries that are not carried.

@@ -4,6 +4,7 @@ package plain
 
 import (
 	"fmt"
+	"os"
 	"testing"
 
 	"signalbox/appliance/archive/backend"
@@ -76,5 +77,20 @@ func TestOneEditUnderTwoReadersSetsNothingAside(t *testing.T) {
 		if r := d.only(t); r.UncarriedCount != 0 {
 			t.Fatalf("the file is set aside: %v", r)
 		}
+	}
+}
+
+// A snapshot made of hard links has every file hashed again.
+func TestALinkAfterAnEditSetsNothingAside(t *testing.T) {
+	t.Parallel()
+	d := setup(t, nil)
+	for _, text := range []string{"before", "after"} {
+		write(t, d.root+"/t/photo", []byte(text))
+		d.read(t, "t")
+	}
+	must(t, os.Link(d.root+"/t/photo", t.TempDir()+"/photo"))
+	write(t, d.root+"/t/other", []byte("new"))
+	if files := d.read(t, "t").Files.Len(); files != 2 {
+		t.Errorf("%d files, want 2", files)
 	}
 }
