@@ -1,6 +1,7 @@
 package scrub
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -75,15 +76,23 @@ func (s *Scrubber) compareListed(ctx context.Context, m *pb.ResourceSummary) err
 			return false, nil
 		}
 		find := tree.Places()
-		if err := s.access(ctx).edit(c, func(f *file) {
+		renames := swaps{stored: s.access(ctx).parts(c), tree: tree}
+		var failed error
+		err = s.access(ctx).edit(c, func(f *file) {
 			var now file
 			if i, found := find(f.Path); found {
 				if e := tree.Files.Entry(i); isRead(e) {
 					now = file{Size: int64(e.GetLogicalBytes()), Mtime: e.GetMtime().AsTime().UnixNano(), SHA256: e.GetSha256()}
 				}
 			}
+			swapped, err := renames.explain(f, &now)
+			failed = cmp.Or(failed, err)
+			if swapped {
+				now = file{} // an edit, which the next job or scrub records
+			}
 			news = c.compareDigest(root, f, &now) || news
-		}); err != nil {
+		})
+		if err := cmp.Or(err, failed); err != nil {
 			return false, err
 		}
 		if news {

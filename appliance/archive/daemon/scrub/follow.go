@@ -29,6 +29,7 @@ type follower struct {
 	visit func(*file)
 
 	next                    int // place in the tree
+	swaps                   swaps
 	sum                     *torrent.TreeFingerprint
 	count, unread, unlisted int
 }
@@ -39,6 +40,7 @@ func (f *follower) follow(stored parts) (unread int, err error) {
 	f.V1, f.V2, f.Name = id.GetInfohashV1(), id.GetInfohashV2(), id.GetDisplayName()
 	f.Root, f.Dir, f.Selection = f.tree.Location.RootID, f.tree.Location.Dir, f.tree.SelectionToken()
 	f.Partial, f.Bytes, f.sum = false, 0, torrent.NewTreeFingerprint()
+	f.swaps = swaps{stored: stored, tree: f.tree}
 	if err := stored(f.part); err != nil {
 		return 0, err
 	}
@@ -135,6 +137,14 @@ func (f *follower) file(e *pb.FileEntry, was file, recorded bool) (out file, kee
 	now, whole, err := describe(f.root, f.tree, f.next, e)
 	if err != nil {
 		return out, false, err
+	}
+	swapped, err := f.swaps.explain(&was, &now)
+	if err != nil {
+		return out, false, err
+	}
+	if swapped {
+		f.note(&was, pb.FindingKind_FINDING_KIND_EDITED)
+		was, recorded = file{}, false
 	}
 	out = now
 	switch {
