@@ -44,12 +44,6 @@ func LoadMirror(tx store.Reader, sourceNo int64, sourceID string, daemonNo int64
 	return m, err
 }
 
-// FilledFrom reports whether a job has made or updated a copy from a folder.
-func FilledFrom(tx store.Reader, sourceNo int64, sourceID string, daemonNo int64, copyID string) (bool, error) {
-	made, _, err := selectEarlierJobs(tx, place{sourceNo, sourceID}, place{daemonNo, copyID})
-	return made, err
-}
-
 // DisksOf lists what a folder is stored on.
 func DisksOf(tree *pb.ContentTree) []string {
 	d := tree.GetDisks()

@@ -44,6 +44,13 @@ func selectEarlierJobs(tx store.Reader, source, copied place) (made, unlistedEvi
 	return made, unlistedEviction, err
 }
 
+// FilledFrom reports whether a job has made or updated a copy from a daemon. The folder's ID there changes with its name.
+func FilledFrom(tx store.Reader, sourceNo, daemonNo int64, copyID string) (filled bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c LEFT JOIN archive_jobs j ON j.job_no = c.verified_job_no
+		WHERE c.daemon_no = ? AND c.resource_id = ? AND ? IN (c.origin_daemon_no, j.source_daemon_no))`, daemonNo, copyID, sourceNo).Scan(&filled)
+	return filled, err
+}
+
 // sqlReleased selects the evictions, as j, that have released their files and were not restored.
 const sqlReleased = `j.` + jobsql.Evict + ` AND j.committed = 1 AND NOT j.` + jobsql.Cancelled
 

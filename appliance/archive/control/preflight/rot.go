@@ -31,7 +31,7 @@ func (p *collector) checkSilentChanges(ctx context.Context, f *Facts) (*pb.Error
 		if report, err = known.Report(tx, f.Target.Ref.No, target.GetResourceId()); err != nil {
 			return err
 		}
-		filled, err = known.FilledFrom(tx, f.Source.Ref.No, source.GetResourceId(), f.Target.Ref.No, target.GetResourceId())
+		filled, err = known.FilledFrom(tx, f.Source.Ref.No, f.Target.Ref.No, target.GetResourceId())
 		if err != nil {
 			return err
 		}
