@@ -24,8 +24,10 @@ type comparison struct {
 
 	// By digest: the gone or replaced files that the source has under another name, and the other gone ones.
 	moved, unexplained map[[32]byte]bool
-	local              archive.IndexSet // of the source: what the target takes from its own files
-	deferred           uint64           // gone files that are left for the next job
+	// alteredAway are the removed files that other folders of the source seem to have with other bytes.
+	alteredAway []Alteration
+	local       archive.IndexSet // of the source: what the target takes from its own files
+	deferred    uint64           // gone files that are left for the next job
 
 	// Of a repair: the files whose inodes may be overwritten, the room for the backups of those with hard links, and the links' fate.
 	inPlace      archive.IndexSet

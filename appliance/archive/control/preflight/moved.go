@@ -16,7 +16,7 @@ import (
 // A file that was renamed or moved at the source is no loss, so it does not count towards the limit of a policy's refreshes.
 
 const (
-	// fewGone is the most files that are taken for deleted without a look at the source's other folders.
+	// fewGone is the most small files that are taken for deleted without a look at the source's other folders.
 	fewGone = 3
 	// maxMovedTo is the most folders that are searched, and movedWithin how lately they must have changed.
 	maxMovedTo  = 20
@@ -73,7 +73,11 @@ func (c *comparison) explain(digest [32]byte) bool {
 // findMovedAway looks for the removed files in the source's other folders.
 func (p *collector) findMovedAway(ctx context.Context, f *Facts) error {
 	c := f.compared
-	if !f.OfPolicy || c == nil || len(c.unexplained) <= fewGone && len(c.unexplained)*10 < len(c.tree.Files) || len(c.unexplained) == 0 {
+	if !f.OfPolicy || c == nil || len(c.unexplained) == 0 {
+		return nil
+	}
+	few := len(c.unexplained) <= fewGone && len(c.unexplained)*10 < len(c.tree.Files)
+	if few && !slices.ContainsFunc(c.gone, c.mayBeAltered) {
 		return nil
 	}
 	ids, err := p.changedLately(ctx, f)
@@ -83,11 +87,15 @@ func (p *collector) findMovedAway(ctx context.Context, f *Facts) error {
 		}
 		var tree *Tree
 		tree, _, err = p.tree(ctx, &f.Source, id) // one that cannot be read explains nothing
-		for i := 0; tree.plain() && i < len(tree.Files); i++ {
+		if !tree.plain() {
+			continue
+		}
+		for i := range tree.Files {
 			if !f.ignores(&tree.Files[i]) {
 				c.explain(tree.Files[i].SHA256)
 			}
 		}
+		c.findAlteredIn(tree)
 	}
 	return err
 }
@@ -100,14 +108,19 @@ func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, 
 	}
 	var unhashed inventory.Unhashed
 	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
+		// However long ago these have changed, or waiting would end a hold.
+		if ids, err = selectHeldFor(tx, f.Resource.GetResource().GetResourceId()); err != nil {
+			return err
+		}
 		unhashed, err = inventory.SelectUnhashed(tx, f.Source.Ref.No)
 		return err
 	}); err != nil {
 		return nil, err
 	}
+	searched := append([]string{f.Resource.GetResource().GetResourceId()}, ids...)
 	other := func(s *pb.ResourceSummary) bool {
 		id := s.GetResource().GetIdentity()
-		return id.GetInfohashV1()+id.GetInfohashV2() == "" && !known.IsLitter(s) && s.GetResource().GetResourceId() != f.Resource.GetResource().GetResourceId()
+		return id.GetInfohashV1()+id.GetInfohashV2() == "" && !known.IsLitter(s) && !slices.Contains(searched, s.GetResource().GetResourceId())
 	}
 	for _, s := range unhashed.Named {
 		if other(s) {

@@ -307,3 +307,10 @@ func prunePreviews(tx *store.Tx, before time.Time, limit int) (int64, error) {
 			AND preview_no NOT IN (SELECT preview_no FROM archive_held_refreshes) ORDER BY preview_no LIMIT ?)`, before, limit)
 	return res.RowsAffected(), err
 }
+
+// selectHeldFor returns the other folders in which the held refreshes of a resource have found its files altered.
+func selectHeldFor(tx store.Reader, resourceID string) ([]string, error) {
+	return store.Column[string](tx, `SELECT DISTINCT a.value ->> 'folder'
+		FROM archive_held_refreshes h CROSS JOIN archive_previews p USING (preview_no), json_each(p.summary, '$.baseline.altered') a
+		WHERE h.resource_id = ? AND a.value ->> 'folder' IS NOT NULL`, resourceID)
+}
