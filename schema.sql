@@ -1624,7 +1624,8 @@ CREATE TABLE archive_policies (
   unmet_since INTEGER,
   told_at     INTEGER,                      -- when people were last told of that
   updated_at  INTEGER NOT NULL,
-  restored_at INTEGER                       -- of a restore of the database, until the source has listed its content since
+  restored_at INTEGER,                      -- of a restore of the database, until the source has listed its content since
+  troubles    TEXT    NOT NULL DEFAULT '{}' -- JSON: the unmet content and the last notification, by kind of reason
 ) STRICT;
 
 -- The content, by name, that a policy has reported as unmet and has not met since.

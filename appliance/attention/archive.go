@@ -3,7 +3,9 @@ package attention
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -62,7 +64,12 @@ func (v survey) jobs(ctx context.Context) error {
 func (v survey) policies(ctx context.Context) error {
 	unmet, err := v.src.Archive.Policies.Unmet(ctx)
 	for _, p := range unmet {
-		v.add(condition.PolicyUnmet, Concern{ID: p.ID, Name: p.Name, Detail: p.UnmetWhy, Count: int64(p.Unmet), Since: p.UnmetSince})
+		row, open := condition.PolicyUnmet, p.OpenTroubles()
+		for _, kind := range slices.Sorted(maps.Keys(open)) {
+			t := open[kind]
+			v.add(row, Concern{Key: strings.TrimSuffix(row.Kind+"-"+p.ID.String()+"-"+string(kind), "-"), Title: row.TitleOf(p.ID) + kind.Suffix(),
+				ID: p.ID, Name: p.Name, Detail: t.Why, Count: int64(t.Count), Since: t.Since})
+		}
 	}
 	return err
 }

@@ -47,12 +47,14 @@ func (p *archiveControl) reportSetback(tx *store.Tx, s batch.Setback) error {
 	return p.notify.Began(tx, o)
 }
 
-func (p *archiveControl) reportUnmet(tx *store.Tx, unmet *policy.Policy, failures []batch.Failure) error {
+func (p *archiveControl) reportUnmet(tx *store.Tx, unmet *policy.Policy, kind policy.TroubleKind, failures []batch.Failure) error {
 	storage, err := registry.StorageAlerts(tx)
 	if err != nil {
 		return err
 	}
 	o := labelled(condition.PolicyUnmet, unmet.ID, unmet.Name)
+	o.Title += kind.Suffix()
+	o.GroupKey += string(kind)
 	o.Causes = causesOfFailures(failures, storage)
 	return p.notify.Began(tx, o)
 }

@@ -89,7 +89,7 @@ type Resource struct {
 	FileCount              uint32          `json:"file_count"`
 	UncarriedCount         uint32          `json:"uncarried_count" doc:"Entries that cannot be transferred"`
 	NotedCount             uint32          `json:"noted_count" doc:"Those, and others with a note"`
-	Problem                *string         `json:"problem" doc:"Why its state is error"`
+	Problem                *string         `json:"problem" doc:"Why its state is error, or that all of its files are busy"`
 	BackendState           string          `json:"backend_state"`
 	Root                   string          `json:"root"`
 	RelativeDir            string          `json:"relative_dir"`

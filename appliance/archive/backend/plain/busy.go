@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/capture"
@@ -69,6 +70,16 @@ func (s *snapshot) units() (list []unit) {
 		}
 	}
 	return list
+}
+
+// busyNote is that of the first file that is left out as busy; "" if none is. It tells a folder of logs from an emptied one.
+func (s *snapshot) busyNote() string {
+	for _, f := range s.others {
+		if f.rare != nil && strings.HasPrefix(f.rare.reason, folder.NoteBusy) {
+			return archive.Clip(f.rare.reason, 512)
+		}
+	}
+	return ""
 }
 
 func (u unit) parts() []string {

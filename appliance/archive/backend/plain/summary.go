@@ -101,6 +101,9 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	m.Footprint = backend.NewFootprint(m.ContentRootId, r.top(), t.Selected, largest)
 	m.NewestMtime = newest.Message()
 	m.NotedCount, m.UncarriedCount = s.countNotes()
+	if sum.known && t.Logical == 0 {
+		m.Problem = s.busyNote()
+	}
 	sum.shape, sum.odd = s.shape(), s.odd() != nil
 	if sum.known {
 		m.ContentRevision = sum.revision

@@ -54,6 +54,8 @@ type sighting struct {
 	listed  *pb.ResourceSummary // nil: it is not listed
 	hashing bool                // it is left out of the list until it is hashed
 	trace   *pb.Trace           // nil: the daemon was not asked about the disk
+	// asCommitted: it is listed with the files that the last transfer left there.
+	asCommitted bool
 }
 
 // intact reports a resource that has all of its selected files.
@@ -93,10 +95,11 @@ func (a *absence) judge(see sighting) (finding, due) {
 	case now == nil, broken:
 	case outside(now) && now.GetCompletedSelectedBytes() >= now.GetSelectedBytes(): // its old place says nothing about it
 		return unlisted, notDue
-	case a.isTree() && now.GetLogicalBytes() > 0:
+	case a.isTree() && (now.GetLogicalBytes() > 0 || AllBusy(now)):
 		// An edit makes other content of a folder. Only an archived one is expected to keep its files.
 		// That the files which were read are still as they were shows that only litter is gone.
-		if a.archived && now.GetReadState() != stateAsRead && (now.GetFileCount() < a.was.GetFileCount() || now.GetLogicalBytes() < a.was.GetLogicalBytes()) {
+		shrunk := now.GetFileCount() < a.was.GetFileCount() || now.GetLogicalBytes() < a.was.GetLogicalBytes()
+		if a.archived && shrunk && !see.asCommitted && now.GetReadState() != stateAsRead && now.GetReadState() != stateTouched {
 			return lacking, notDue
 		}
 		return noLoss, notDue

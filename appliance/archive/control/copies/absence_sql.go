@@ -154,6 +154,14 @@ func replacedByUndo(tx store.Reader, p place, key string) (is bool, err error) {
 	return is, err
 }
 
+// leftByTransfer reports whether the last job to verify a copy was a transfer that committed it with this key.
+func leftByTransfer(tx store.Reader, p place, key string) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c JOIN archive_jobs j ON j.job_no = c.verified_job_no
+		WHERE c.daemon_no = ? AND c.resource_id = ? AND c.verified_key = nullif(?, '') AND j.operation = ?)`,
+		p.daemonNo, p.resource, key, int32(pb.JobOperation_JOB_OPERATION_TRANSFER)).Scan(&is)
+	return is, err
+}
+
 // committedCopy is a copy that a job has verified, and that its daemon has not listed as such yet.
 type committedCopy struct {
 	place

@@ -154,6 +154,9 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 	}
 	if listed {
 		see.listed = now
+		if see.asCommitted, err = leftByTransfer(tx, a.place, keyOfSummary(now)); err != nil {
+			return err
+		}
 	}
 	able, err := hasCapability(tx, a.daemonNo, archive.CapTrace)
 	if err != nil {

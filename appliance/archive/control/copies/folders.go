@@ -66,13 +66,13 @@ func (x *Copy) place() place { return place{x.DaemonNo, x.ResourceID} }
 
 // Under is the content with the copies that hold it by the patterns of a policy. One under another name is still to be renamed.
 func (c *Content) Under(policyNo int64) *Content {
-	return c.Own().with(func(r *Relation) bool { return (r.PolicyNo == policyNo || r.JobNo != 0) && !r.Renamed })
+	return c.Own().with(func(r *Relation) bool { return (r.PolicyNo == policyNo || r.JobNo != 0) && !r.Renamed && r.counts() })
 }
 
 // Own is the content with only the copies of its own identity.
 func (c *Content) Own() *Content { return cmp.Or(c.own, c) }
 
-// with adds the holders among the chosen relations to the copies.
+// with adds the copies of the chosen relations.
 func (c *Content) with(chosen func(*Relation) bool) *Content {
 	if len(c.Relations) == 0 {
 		return c
@@ -80,7 +80,7 @@ func (c *Content) with(chosen func(*Relation) bool) *Content {
 	view := *c
 	view.own, view.Copies, view.Pairs, view.Held = c, slices.Clone(c.Copies), nil, nil
 	for _, r := range c.Relations {
-		if !chosen(r) || !r.counts() || slices.ContainsFunc(view.Held, func(other *Relation) bool { return other.Copy == r.Copy }) {
+		if !chosen(r) || slices.ContainsFunc(view.Held, func(other *Relation) bool { return other.Copy == r.Copy }) {
 			continue
 		}
 		view.Held = append(view.Held, r)
@@ -116,7 +116,7 @@ func (c *Content) Skipped() (n int) {
 
 // asShown is the content as lists show it: a copy counts if it does for any policy, or but for system litter.
 func (c *Content) asShown() *Content {
-	view := c.with(func(r *Relation) bool { return r.JobNo == 0 })
+	view := c.with(func(r *Relation) bool { return r.JobNo == 0 && (r.counts() || r.keepsBusy()) })
 	view.Reason += view.Ages() + view.Exceptions()
 	settled := view.Verdict == Safe || view.Verdict == Rotten
 	for _, r := range c.Relations {

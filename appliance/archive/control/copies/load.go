@@ -145,6 +145,7 @@ func loadShown(tx store.Reader, only string, now time.Time, maxAge time.Duration
 		return nil, err
 	}
 	list = slices.DeleteFunc(list, func(c *Content) bool { return len(c.Copies) == 0 })
+	list = splitBusy(list)
 	for i, c := range list {
 		list[i] = c.asShown()
 	}

@@ -10,11 +10,25 @@ import (
 
 // vanished reports that a daemon has listed the copy which an attempt read or made there, and has lost it since.
 func (w *world) vanished(a attempt, daemonNo int64) bool {
-	id := a.resourceID
+	id, key := a.resourceID, a.key
 	if commit := w.commits.OfJob(a.jobNo); commit != nil && daemonNo == a.targetNo {
 		id = commit.Copy.GetResourceId()
+		if isFolderKey(key) { // the copy may have more files than its source
+			key = copies.KeyOf(commit.Copy.GetIdentity())
+		}
 	}
-	return slices.ContainsFunc(w.absent[a.key], func(x copies.Absence) bool { return x.DaemonNo == daemonNo && x.ResourceID == id && x.State != "" })
+	return slices.ContainsFunc(w.absent[key], func(x copies.Absence) bool { return x.DaemonNo == daemonNo && x.ResourceID == id && x.State != "" })
+}
+
+// alteredSince reports that the folder which a transfer left at its target was listed with other files afterwards. An emptied
+// one does not count: it may be a mount point.
+func (w *world) alteredSince(a attempt) bool {
+	commit := w.commits.OfJob(a.jobNo)
+	if commit == nil {
+		return false
+	}
+	now := w.folders.byID[spot{a.targetNo, commit.Copy.GetResourceId()}]
+	return now.Copy != nil && now.Content.Bytes > 0 && !now.Copy.SeenAt.Before(a.endedAt) && now.Content.Key != copies.KeyOf(commit.Copy.GetIdentity())
 }
 
 // misplaced is the advice for a copy whose torrent client now looks in another folder; "" if the daemon has no such copy.

@@ -165,6 +165,14 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 		if m := pl.machines[targetNo]; operation == transfer && pl.vanished(last, targetNo) {
 			o = problemf("the copy at %s is made again after a pause, or at once with "+term.RetryPolicy, m.Name)
 		}
+		if operation == transfer && pl.alteredSince(last) {
+			if n <= promptRepairs {
+				return outcome{}, false
+			}
+			n -= promptRepairs
+			o = problemf("something at %s keeps changing or removing its files; they are copied again after a pause, or at once with "+
+				term.RetryPolicy, pl.machines[targetNo].Name)
+		}
 		o.retryAt = last.endedAt.Add(afterSuccess.Delay(n-1, 1))
 	}
 	return o, pl.now.Before(o.retryAt)

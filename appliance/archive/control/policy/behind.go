@@ -80,10 +80,16 @@ func (s *Service) Absentees(ctx context.Context) (all map[int64]copies.Away, err
 // trackBacklog notes since when each member has waited for a copy, and returns what is to be stored. Unmet content is left to
 // its own alert.
 func (w *world) trackBacklog(p *Policy, plan Plan) (changes []memberChange) {
+	lacking := map[string]bool{} // folders of only busy files share their key with the empty ones
+	for i := range plan.Decisions {
+		if d := &plan.Decisions[i]; d.lacksCopy && d.Verdict != Unmet {
+			lacking[d.Key] = true
+		}
+	}
 	for i := range plan.Decisions {
 		d := &plan.Decisions[i]
 		m, member := w.members[heldKey{p.No, d.Key}]
-		behind := d.lacksCopy && d.Verdict != Unmet
+		behind := lacking[d.Key]
 		if !member || behind != m.behindAt.IsZero() || d.comparing && behind {
 			continue
 		}

@@ -235,10 +235,17 @@ func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decis
 	case copies.NoContent(source.Summary):
 	case len(rows) > 0 && !slices.ContainsFunc(rows, func(r *copies.Relation) bool { return !r.Pointless() }):
 		r := rows[0]
+		if r.Busy.Count > 0 {
+			d.Verdict, d.Why = Waiting, r.Exceptions(d.Name, r.Copy.Daemon)
+			break
+		}
 		if r.Skipped.Count+r.Unfit.Count > 0 && r.Evicted.Count == 0 {
 			return d, false
 		}
 		d.Why = "nothing to copy: " + cmp.Or(r.Exceptions(d.Name, r.Copy.Daemon), "it has only system litter")
+	case copies.AllBusy(source.Summary) && source.Summary.GetFileCount() == 0:
+		d.Verdict, d.Why = Waiting, "not copied: "+problem
+		d.lacksCopy = len(pl.folders.byName[d.Name]) == 1
 	case skipped && len(pl.folders.byName[d.Name]) == 1 && source.Summary.GetUncarriedCount() == 0:
 		d.Why = "nothing to copy: all of its files are ignored"
 	default:

@@ -85,7 +85,9 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 
 // note keeps the first problem and the earliest retry.
 func (o *outcome) note(other outcome) {
-	o.problem = cmp.Or(o.problem, other.problem)
+	if o.problem == "" {
+		o.problem, o.noSpace = other.problem, other.noSpace
+	}
 	o.retryAt = batch.Earlier(o.retryAt, other.retryAt)
 }
 
@@ -108,7 +110,7 @@ func (pl *planner) furtherCopy(c *copies.Content, out outcome) outcome {
 	}
 	var (
 		best    *Step
-		refusal string
+		refusal outcome
 	)
 	for _, p := range pl.others {
 		m := pl.machine(p.Daemon)
@@ -119,16 +121,18 @@ func (pl *planner) furtherCopy(c *copies.Content, out outcome) outcome {
 		if o.step == nil && o.why != "" {
 			return o
 		}
-		refusal, out.retryAt = cmp.Or(refusal, o.problem), batch.Earlier(out.retryAt, o.retryAt)
+		refusal.note(o)
+		out.retryAt = batch.Earlier(out.retryAt, o.retryAt)
 		if o.step != nil && (best == nil || pl.better(c, o.step, best)) {
 			best = o.step
 		}
 	}
 	if best == nil {
-		if i := slices.IndexFunc(c.Copies, func(x *copies.Copy) bool { return x.Damaged > 0 }); i >= 0 && refusal == "" {
-			refusal = rotten(c.Copies[i].Daemon).problem
+		if i := slices.IndexFunc(c.Copies, func(x *copies.Copy) bool { return x.Damaged > 0 }); i >= 0 && refusal.problem == "" {
+			refusal = rotten(c.Copies[i].Daemon)
 		}
-		out.note(problemf("%s; %s", why, cmp.Or(refusal, pl.noOtherDaemon())))
+		refusal.problem = why + "; " + cmp.Or(refusal.problem, pl.noOtherDaemon())
+		out.note(refusal)
 		return out
 	}
 	out.step, out.why = best, why+pl.lack(c, best)
@@ -320,8 +324,10 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		return outcome{problem: hold.problem()}
 	}
 	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {
-		return problemf("daemon %s has no space for %s below root %s, where %s must stay free", target.Name, human.Size(s.Bytes), s.Root,
+		o := problemf("daemon %s has no space for %s below root %s, where %s must stay free", target.Name, human.Size(s.Bytes), s.Root,
 			human.Size(cmp.Or(pl.p.Rule.KeepFree, archive.DefaultKeepFreeBytes)))
+		o.noSpace = true
+		return o
 	}
 	return outcome{step: s}
 }

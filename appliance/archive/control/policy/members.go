@@ -77,13 +77,17 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 		if len(c.Copies) > 0 {
 			listed[c.Key] = c
 		}
+		source := p.source(c)
 		for _, x := range c.Copies {
+			if x.DaemonNo == sourceNo && copies.AllBusy(x.Summary) && p.selects(x) { // not an empty folder, which has the same key
+				source = x
+			}
 			if x.DaemonNo == sourceNo && p.stillAt(x) {
 				atSource[x.ResourceID] = true
 			}
 		}
-		if x := p.source(c); x != nil && p.Enabled && !copies.NoContent(x.Summary) {
-			set(c.Key, member{resourceID: x.ResourceID, behindAt: behind[x.ResourceID]})
+		if source != nil && p.Enabled && !copies.NoContent(source.Summary) {
+			set(c.Key, member{resourceID: source.ResourceID, behindAt: behind[source.ResourceID]})
 		}
 	}
 	hashing := false // a copy that is being hashed is in no list

@@ -59,6 +59,7 @@ type Decision struct {
 
 	comparing bool // it waits for its comparisons
 	lacksCopy bool
+	noSpace   bool
 	corrupt   bool         // one of its copies is
 	seeder    *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
 }
@@ -74,6 +75,8 @@ const (
 	settling = time.Hour
 	// patientTries is how often a step may be put off before a person is told.
 	patientTries = 5
+	// promptRepairs is how often a copy of one state of a folder gets files back before afterSuccess applies.
+	promptRepairs = 2
 
 	forgetAdvice = "; " + term.ForgetContent + " stops keeping it"
 )
@@ -218,6 +221,7 @@ type outcome struct {
 	retryAt time.Time
 
 	calledOff bool
+	noSpace   bool // is the problem
 }
 
 func problemf(format string, args ...any) outcome {
@@ -266,6 +270,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		d.Why = fmt.Sprintf("deleted or renamed at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
 	case o.problem != "":
 		d.Verdict, d.Why = Unmet, o.problem
+		d.noSpace = o.noSpace
 		if cause := pl.cause(c); cause != "" {
 			d.Why = cause + ": " + d.Why
 		}

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/google/uuid"
@@ -22,14 +23,14 @@ func IsUnmet(tx store.Reader, id uuid.UUID) (unmet bool, err error) {
 // selectPolicies reads all of them, oldest first.
 func selectPolicies(tx store.Reader) ([]*Policy, error) {
 	return store.All(tx, func(row *store.Row) (*Policy, error) {
-		p, rule := &Policy{}, ""
+		p, rule, troubles := &Policy{}, "", ""
 		if err := row.Scan(&p.No, &p.ID, &p.Name, &rule, &p.Revision, &p.Enabled, &p.Unmet, &p.UnmetWhy, &p.UnmetSince, &p.ToldAt, &p.CreatedAt,
-			&p.UpdatedAt, &p.CreatedBy); err != nil {
+			&p.UpdatedAt, &p.CreatedBy, &troubles); err != nil {
 			return nil, err
 		}
-		return p, store.FromJSON(rule, &p.Rule)
+		return p, cmp.Or(store.FromJSON(rule, &p.Rule), store.FromJSON(troubles, &p.troubles))
 	}, `SELECT batch_no, b.id, p.name, p.rule, p.revision, p.enabled, p.unmet, p.unmet_why, p.unmet_since, p.told_at, b.created_at, p.updated_at,
-		b.created_by FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
+		b.created_by, p.troubles FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
 }
 
 func anyEnabled(tx store.Reader) (found bool, err error) {
@@ -42,10 +43,14 @@ func putPolicy(tx *store.Tx, p *Policy) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, told_at, updated_at)
-		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
-		unmet_why = ?7, unmet_since = ?8, told_at = ?9, updated_at = ?10`,
-		p.No, p.Name, rule, p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.ToldAt, p.UpdatedAt)
+	troubles, err := store.JSONText(p.troubles)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, told_at, updated_at, troubles)
+		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
+		unmet_why = ?7, unmet_since = ?8, told_at = ?9, updated_at = ?10, troubles = ?11`,
+		p.No, p.Name, rule, p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.ToldAt, p.UpdatedAt, troubles)
 	if err != nil || p.Unmet > 0 {
 		return err
 	}

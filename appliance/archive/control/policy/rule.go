@@ -92,6 +92,8 @@ type Policy struct {
 	CreatedBy  string // id of a principal
 	CreatedAt  time.Time
 	UpdatedAt  time.Time
+
+	troubles map[TroubleKind]Trouble
 }
 
 // nameRule is made at its first use: it takes 2 MiB.

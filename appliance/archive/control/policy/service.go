@@ -33,7 +33,7 @@ type Options struct {
 	Routes        batch.Routes
 	Copies        *copies.Service
 	// Tell has people told of a policy that cannot be met, once the transaction has committed.
-	Tell func(tx *store.Tx, p *Policy, failures []batch.Failure) error
+	Tell func(tx *store.Tx, p *Policy, kind TroubleKind, failures []batch.Failure) error
 	// NotifyHeld is Tell for a refresh that waits for approval.
 	NotifyHeld func(tx *store.Tx, p *Policy, folder string) error
 	Trouble    func(error)

@@ -1,0 +1,1 @@
+ALTER TABLE archive_policies ADD COLUMN troubles TEXT NOT NULL DEFAULT '{}';
