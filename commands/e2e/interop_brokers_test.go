@@ -188,7 +188,7 @@ func (r *rig) startRabbitMQ() (server *daemon, address string) {
 }
 
 func (r *rig) awaitPort(address string) {
-	r.within(3*patience, address+" is open", func() (bool, any) {
+	r.within(5*patience, address+" is open", func() (bool, any) {
 		conn, err := net.Dial("tcp", address)
 		return err == nil && conn.Close() == nil, err
 	})
