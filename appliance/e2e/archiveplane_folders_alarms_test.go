@@ -41,7 +41,7 @@ func TestFolderOfOnlyBusyFilesIsNotMissing(t *testing.T) {
 	r.appendLine("web/app.log")
 	for range 2 {
 		r.plans("logs waiting: not copied: 1 file (logs/app.log", "web waiting: not copied: 1 file (web/app.log", "empty met")
-		r.shows("logs safe: 2 copies", "web safe: 2 copies")
+		r.shows("logs unproven: only earlier versions", "web unproven: only earlier versions")
 		r.shows("not copied: 1 file (logs/app.log", "not copied: 1 file (web/app.log")
 		r.from.Restart()
 		r.online(r.from.machine)

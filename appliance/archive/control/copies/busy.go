@@ -14,8 +14,8 @@ func AllBusy(s *pb.ResourceSummary) bool {
 	return s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && strings.HasPrefix(s.GetProblem(), folder.NoteBusy)
 }
 
-// keepsBusy reports a copy with earlier versions of a folder that has only busy files. Lists count it, as they do beside other
-// files. Policies do not.
+// keepsBusy reports a copy with earlier versions of a folder that has only busy files. Lists show it in the folder's row.
+// Policies do not count it.
 func (r *Relation) keepsBusy() bool {
 	return r.Pointless() && r.Busy.Count > 0 && r.follows() && r.Copy.Complete && int(r.Copy.Summary.GetFileCount()) > r.Others()+r.Litter.Count
 }

@@ -69,6 +69,11 @@ func (c *Content) Under(policyNo int64) *Content {
 	return c.Own().with(func(r *Relation) bool { return (r.PolicyNo == policyNo || r.JobNo != 0) && !r.Renamed && r.counts() })
 }
 
+// WithWholeCopies is the content with the copies that, by any comparison, lack nothing of it but system litter.
+func (c *Content) WithWholeCopies() *Content {
+	return c.Own().with(func(r *Relation) bool { return r.Ignored.Count == 0 && !r.Renamed && r.counts() })
+}
+
 // Own is the content with only the copies of its own identity.
 func (c *Content) Own() *Content { return cmp.Or(c.own, c) }
 
@@ -117,6 +122,9 @@ func (c *Content) Skipped() (n int) {
 // asShown is the content as lists show it: a copy counts if it does for any policy, or but for system litter.
 func (c *Content) asShown() *Content {
 	view := c.with(func(r *Relation) bool { return r.JobNo == 0 && (r.counts() || r.keepsBusy()) })
+	if view.Verdict == Safe && slices.ContainsFunc(view.Held, (*Relation).keepsBusy) {
+		view.Verdict, view.Reason = Unproven, "only earlier versions of its files have a copy"
+	}
 	view.Reason += view.Ages() + view.Exceptions()
 	settled := view.Verdict == Safe || view.Verdict == Rotten
 	for _, r := range c.Relations {

@@ -164,7 +164,7 @@ func (w *world) mayCopyTo(p *Policy, m *batch.Machine) bool {
 // followDeletions is the refresh of a copy that counts, but still has files which were deleted at the source.
 func (pl *planner) followDeletions(c *copies.Content) (out outcome) {
 	for _, r := range c.Held {
-		if !pl.p.Rule.Refresh || r.JobNo != 0 || r.Deleted.Count == 0 || !pl.mayCopyTo(pl.p, pl.machines[r.CopyDaemonNo]) {
+		if !pl.p.Rule.Refresh || r.PolicyNo != pl.p.No || r.Deleted.Count == 0 || !pl.mayCopyTo(pl.p, pl.machines[r.CopyDaemonNo]) {
 			continue
 		}
 		if !pl.p.Rule.names(r.Copy.DaemonID) && pl.rival(pl.folders.byID[spotOf(r.Copy)], true) != nil {

@@ -130,6 +130,9 @@ func (w *world) evicted(p *Policy, c *copies.Content) bool {
 // scope is the content as the policy counts it: of a torrent the files that its source selects. An evicted source had them all.
 // A folder has the copies that hold it by the policy's patterns.
 func (w *world) scope(p *Policy, c *copies.Content) *copies.Content {
+	if w.dropped(p, c.Own()) && !w.evicted(p, c) { // the policy compares copies only with its source
+		return c.WithWholeCopies()
+	}
 	c = c.Under(p.No)
 	if source := p.source(c); source != nil || w.evicted(p, c) {
 		return c.For(source)
