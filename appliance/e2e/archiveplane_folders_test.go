@@ -336,24 +336,7 @@ func TestADiskMayBeAwayAsLongAsItsPolicyAllows(t *testing.T) {
 
 func TestAChainOfPoliciesKeepsItsDirection(t *testing.T) {
 	r := newSharedFolderRig(t)
-	usb := r.holder("usb", nil)
-	usb.Options.Dialer, usb.Config.Roots[0].Disk = mounting{mounting{usb.Options.Dialer}}, "usb"
-	for _, h := range r.holders {
-		h.fill("photos", 10)
-	}
-	r.from.Restart()
-	r.to.Restart()
-	usb.Start()
-	r.between(r.to, usb)
-	r.between(r.from, r.to)
-	for i, pair := range [][2]*holder{{r.from, r.to}, {r.to, usb}} {
-		name := []string{"keep", "drawer"}[i]
-		rule := shape.PolicyRule{Source: shape.UUID(pair[0].ID.String()), Copies: 2, Refresh: true, KeepFreeBytes: 1,
-			On: []shape.PolicyPlace{{Daemon: shape.UUID(pair[1].ID.String())}}}
-		rule.Select.All = true
-		r.Do("POST", "/archive/policies", shape.NewArchivePolicy{Name: name, Rule: rule}, 201, nil)
-		r.Do("POST", "/archive/policies/"+name+"/enable", `{"revision":1}`, 200, nil)
-	}
+	usb := r.chainTo("photos")
 	arrives := func(text string) {
 		r.Eventually(text+" at the end of the chain", func() bool {
 			r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)

@@ -104,8 +104,10 @@ func (a attempt) ofOtherSelection(c *copies.Content) bool {
 	return x != nil && backend.SelectionToken(x.Summary) != a.selection
 }
 
-// outdated reports an attempt that was made without refreshing, which the rule allows by now.
-func (pl *planner) outdated(a attempt) bool { return a.addOnly && pl.p.Rule.Refresh }
+// outdated reports an attempt that was made without refreshing, which the rule has allowed since.
+func (pl *planner) outdated(a attempt) bool {
+	return a.addOnly && pl.p.Rule.Refresh && !a.endedAt.After(pl.p.UpdatedAt)
+}
 
 // lastTrouble is what went wrong last, for as long as nothing has gone right since: a new try does not end the alarm.
 func (pl *planner) lastTrouble(key string) (last *attempt) {

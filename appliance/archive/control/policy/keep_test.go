@@ -80,3 +80,19 @@ func TestAnUpgradedTorrentGoesBesideTheOldOne(t *testing.T) {
 		t.Errorf("the old one: %s, %s", d.Verdict, d.Why)
 	}
 }
+
+// A job from another copy than the source only adds, also under a rule that refreshes.
+func TestAFailedJobThatOnlyAddsIsNotRepeatedAtOnce(t *testing.T) {
+	s := newScene()
+	p := s.policies[0]
+	p.Rule.Refresh, p.Rule.Copies = true, 1
+	s.attempts[s.film.Key] = []attempt{{policyNo: p.No, key: s.film.Key, operation: transfer, sourceNo: cellar, targetNo: attic,
+		state: batch.Failed, addOnly: true, endedAt: s.now}}
+	if d := s.plan(p).Decisions[0]; d.Step != nil || d.Verdict != Unmet {
+		t.Errorf("after the failure: %+v", d)
+	}
+	p.UpdatedAt = s.now
+	if d := s.plan(p).Decisions[0]; d.Step == nil {
+		t.Errorf("after a change of the rule: %+v", d)
+	}
+}

@@ -46,6 +46,12 @@ func (pl *planner) deleted(c *copies.Content) bool {
 	return pl.dropped(pl.p, c) && pl.members[heldKey{pl.p.No, c.Key}].fate == deleted
 }
 
+// wiped reports a folder that has left the source with most of the rest. Its owner must hear of that however many copies remain.
+// Torrents are left out, because clients and cleaners empty a seedbox routinely.
+func (pl *planner) wiped(c *copies.Content) bool {
+	return !isTorrent(c) && pl.dropped(pl.p, c) && pl.members[heldKey{pl.p.No, c.Key}].fate == suspect
+}
+
 // stillAt reports whether the source has content as this copy, which may be nil. A torrent that the rule would still choose,
 // had it not left the content roots, is as good as dropped.
 func (p *Policy) stillAt(x *copies.Copy) bool {

@@ -264,6 +264,9 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	if source := pl.p.source(c); o.step != nil || o.why != "" && (source == nil || !source.Downloading()) {
 		o.problem = cmp.Or(o.problem, pl.trouble(c))
 	}
+	if o == (outcome{}) && pl.wiped(c) {
+		o.problem = "most of its other content has vanished too"
+	}
 	switch {
 	case o.step == nil && o.why == "" && pl.trouble(c) == "" && pl.deleted(c) && d.Copies > 0 && !d.corrupt:
 		d.Verdict = Met
