@@ -49,7 +49,16 @@ func (pl *planner) deleted(c *copies.Content) bool {
 // wiped reports a folder that has left the source with most of the rest. Its owner must hear of that however many copies remain.
 // Torrents are left out, because clients and cleaners empty a seedbox routinely.
 func (pl *planner) wiped(c *copies.Content) bool {
-	return !isTorrent(c) && pl.dropped(pl.p, c) && pl.members[heldKey{pl.p.No, c.Key}].fate == suspect
+	m := pl.members[heldKey{pl.p.No, c.Key}]
+	if isTorrent(c) || !pl.dropped(pl.p, c) || m.fate != suspect {
+		return false
+	}
+	for k, other := range pl.members {
+		if k.policyNo == pl.p.No && other.fate == suspect && other.resourceID != m.resourceID {
+			return true
+		}
+	}
+	return false
 }
 
 // stillAt reports whether the source has content as this copy, which may be nil. A torrent that the rule would still choose,
