@@ -95,6 +95,7 @@ func TestScaleOfDaemons(t *testing.T) {
 		t.Fatal(err)
 	}
 	watch := &heapWatch{Dialer: dialer}
+	s.Do("GET", "/daemons", nil, 200, nil) // the first request loads the schemas that responses are checked against
 	before := liveHeap()
 	all := make([]*archivesim.Daemon, daemons)
 	failed := make([]error, daemons)
