@@ -157,7 +157,7 @@ func (v survey) routes(ctx context.Context) error {
 	for _, r := range routes {
 		quarantined := quarantinedSide(&r)
 		switch {
-		case away[r.Source.Ref.No].Disk:
+		case away[r.Source.Ref.No].Disk && !r.Failed():
 		case r.OutOfOrder():
 			v.add(condition.RouteBroken, Concern{ID: r.ID, Name: r.Name, Detail: r.Error.GetMessage(), Since: r.UpdatedAt})
 		case quarantined != nil:

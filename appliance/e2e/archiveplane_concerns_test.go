@@ -77,3 +77,21 @@ func TestArchiveConcerns(t *testing.T) {
 		t.Errorf("a project was told the name %s", name)
 	}
 }
+
+func TestARouteThatFailsWhileADiskIsAwayIsReported(t *testing.T) {
+	t.Parallel()
+	r := newArchiveRig(t)
+	alerts := alertsOf(t, r.Server)
+	alerts.channel("routes", "local", "route_broken")
+	r.start()
+	r.nas.Stop()
+	moveAway(t, r.nas.Path("content", ""))
+	r.nas.Start()
+	r.Eventually("the disk to be away", func() bool { return r.Count(`SELECT count(*) FROM meta WHERE key LIKE 'archive_disk_away:%'`) == 1 })
+
+	var route struct{ ID string }
+	r.Do("POST", "/routes", map[string]any{"name": "astray", "source": r.nas.ID, "target": r.vault.ID, "source_root": "nas-outbox",
+		"target_root": "vault-receive", "shared_marker": "unknown"}, 201, &route)
+	alerts.got("routes", "is broken")
+	r.listed("route_broken", route.ID, true)
+}

@@ -80,9 +80,9 @@ func (p *archiveControl) clientLost(tx *store.Tx, d archive.DaemonRef, kind arch
 	return p.beganAt(tx, d.ID, notify.About(row, d.ID))
 }
 
-// routeBroke is silent about a route whose source's disk is away, which has an alert of its own.
+// routeBroke is silent about a route that may only be waiting for its source's disk, which has an alert of its own.
 func (p *archiveControl) routeBroke(tx *store.Tx, r *route.Route) error {
-	if away, err := copies.Absentees(tx); err != nil || away[r.Source.Ref.No].Disk {
+	if away, err := copies.Absentees(tx); err != nil || away[r.Source.Ref.No].Disk && !r.Failed() {
 		return err
 	}
 	return p.notify.Began(tx, labelled(condition.RouteBroken, r.ID, r.Name))

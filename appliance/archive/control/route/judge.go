@@ -68,12 +68,14 @@ func Judge(f Facts) Verdict {
 	return v
 }
 
+// Failed reports a route that does not recover by itself.
+func (r *Route) Failed() bool { return r.State == pb.RouteState_ROUTE_STATE_FAILED }
+
 // OutOfOrder reports whether the route has failed, or a daemon finds that it does not work. An offline daemon is no fault of
 // the route, and a quarantine ends by itself or in a failure.
 func (r *Route) OutOfOrder() bool {
 	// The error decides, not DEGRADED: that state is hidden while the other side has not probed.
-	return r.State == pb.RouteState_ROUTE_STATE_FAILED ||
-		r.RemovedAt.IsZero() && r.Error != nil && r.Error.GetCode() != pb.ErrorCode_ERROR_CODE_ROUTE_GAP
+	return r.Failed() || r.RemovedAt.IsZero() && r.Error != nil && r.Error.GetCode() != pb.ErrorCode_ERROR_CODE_ROUTE_GAP
 }
 
 // rank orders states by how much they say: a failure hides a probe that is under way.
