@@ -204,9 +204,8 @@ func (p *checkpointer) watch() bool {
 // filled reports whether the log has passed its size. The file cannot tell, for it keeps its length when the log starts over. A
 // checkpoint before its time costs two syncs, and the next commit a third, for the log's new header.
 func (p *checkpointer) filled() bool {
-	var busy, logged, copied int64
-	err := p.conn.sc.QueryRowContext(background, "PRAGMA wal_checkpoint(NOOP)").Scan(&busy, &logged, &copied)
-	return err != nil || busy != 0 || logged*frameBytes >= p.limits.CheckpointBytes // trouble is the checkpoint's to report
+	logged, err := p.conn.liveFrames()
+	return err != nil || logged*frameBytes >= p.limits.CheckpointBytes // trouble is the checkpoint's to report
 }
 
 // size is the length of the log file, 0 when there is none.

@@ -81,3 +81,56 @@ func TestVacuumReportsAReaderInItsWay(t *testing.T) {
 
 // withoutUpkeep keeps the checkpointer from emptying the log by itself.
 func withoutUpkeep(o *Options) { o.Limits.IdleAfter = time.Hour }
+
+func flipBit(t *testing.T, path string, offset int64) {
+	t.Helper()
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var b [1]byte
+	_, readErr := f.ReadAt(b[:], offset)
+	b[0] ^= 4
+	_, err = f.WriteAt(b[:], offset)
+	if err := errors.Join(readErr, err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestScrubLogKeepsLivePagesWhateverBitIsWrong(t *testing.T) {
+	t.Parallel()
+	db := openTest(t, withoutUpkeep)
+	holdLog(t, db)
+	mustUpdate(t, db, insert("acknowledged"))
+	mark, err := db.MarkLog()
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, _ := os.ReadFile(db.check.wal)
+	for offset := int64(2); offset < logHeaderBytes+frameHeaderBytes; offset += 4 { // each field of both headers
+		if offset > logHeaderBytes {
+			mark = LogMark{1} // of an earlier pass, so that the frames are visited
+		}
+		flipBit(t, db.check.wal, offset)
+		done, err := db.ScrubLog(t.Context(), mark)
+		flipBit(t, db.check.wal, offset)
+		if got, _ := os.ReadFile(db.check.wal); !slices.Equal(got, want) {
+			t.Fatalf("byte %d: live frames were overwritten", offset)
+		}
+		if offset < logHeaderBytes && (done || err == nil) {
+			t.Errorf("byte %d: a corrupt header gave %t, %v", offset, done, err)
+		}
+	}
+}
+
+func TestScrubLogReplacesACorruptHeader(t *testing.T) {
+	db := openTest(t, withoutUpkeep)
+	mustUpdate(t, db, insert("acknowledged"))
+	flipBit(t, db.check.wal, 16)
+	if done, err := db.ScrubLog(t.Context(), LogMark{}); !done || err != nil {
+		t.Fatalf("%t, %v", done, err)
+	}
+	if got := itemNames(t, db); len(got) != 1 || fileSize(db.check.wal) != 0 {
+		t.Errorf("%q, and %d bytes of log", got, fileSize(db.check.wal))
+	}
+}
