@@ -78,8 +78,11 @@ type fileState struct {
 	version int
 }
 
-// inspect decides whether the file is ours to open, without changing it.
+// inspect decides whether the file is ours to open. It changes nothing that was committed.
 func inspect(ctx context.Context, file string, id uint32, newest int) (fileState, error) {
+	if err := rollBackJournal(ctx, file, id); err != nil {
+		return fileState{}, err
+	}
 	empty, err := checkHeader(file, id)
 	if err != nil || empty {
 		return fileState{fresh: true}, err
@@ -140,7 +143,7 @@ func checkHeader(file string, id uint32) (empty bool, err error) {
 		return false, foreign(file, "no SQLite header")
 	}
 	// A header of zero may lag behind the log; a value of somebody else never does.
-	if app := binary.BigEndian.Uint32(head[68:]); app != 0 && app != id {
+	if app := binary.BigEndian.Uint32(head[applicationIDOffset:]); app != 0 && app != id {
 		return false, foreign(file, fmt.Sprintf("application id %#x instead of %#x", app, id))
 	}
 	return false, nil
