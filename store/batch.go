@@ -294,7 +294,7 @@ func (w *writer) failBatch(err error) {
 	if b.open && !w.lost {
 		if _, e := w.conn.exec(sqlRollback); e != nil && !w.lost {
 			err = fmt.Errorf("%w; rollback: %w", err, e)
-			w.fail(fault.Wrap(fault.Corrupt, err, "%s", codeMessage(fault.Corrupt)))
+			w.fail(diagnose(w.path, err))
 		}
 	}
 	if unsure {
@@ -308,7 +308,7 @@ func (w *writer) failBatch(err error) {
 	w.resets.Add(2)
 	w.log.Warn().Err(err).Int("callers", len(b.applied)+len(b.refused)).Msg("batch failed")
 	if isFatal(err) {
-		w.fail(fault.Wrap(fault.Corrupt, err, "%s", codeMessage(fault.Corrupt)))
+		w.fail(diagnose(w.path, err))
 	}
 	for _, r := range b.applied {
 		w.reply(r, err, "failed")

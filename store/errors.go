@@ -62,6 +62,9 @@ func mapError(err error) error {
 	}
 	var s *sqlite.Error
 	if errors.As(err, &s) {
+		if isIOError(s.Code()) {
+			return diskFailure(err)
+		}
 		code := faultCode(s.Code())
 		return fault.Wrap(code, err, "%s", codeMessage(code))
 	}

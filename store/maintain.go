@@ -106,9 +106,14 @@ func (db *DB) IntegrityCheck(ctx context.Context, quick bool) ([]string, error) 
 }
 
 // checkFile reads a database through a connection of its own that cannot write. Damage that keeps the check from going on
-// is a finding as well.
+// is a finding as well. A disk that has failed is an error, since it says nothing about the file.
 func checkFile(ctx context.Context, path string, quick bool) ([]string, error) {
 	problems, err := findProblems(ctx, path, quick)
+	if isFatal(err) || len(problems) > 0 {
+		if f := diagnose(path, err); DiskFailed(f) {
+			return nil, f
+		}
+	}
 	if isFatal(err) {
 		return append(problems, err.Error()), nil
 	}

@@ -172,6 +172,12 @@ func Open(ctx context.Context, o Options) (db *DB, err error) {
 		if err != nil {
 			lock.release()
 		}
+		if !isFatal(err) {
+			return
+		}
+		if f := diagnose(o.Path, err); DiskFailed(f) {
+			err = f
+		}
 	}()
 	reserveOf(o.Path).releaseIfNeeded()
 	if err := finishRestore(o.Path); err != nil {

@@ -134,7 +134,11 @@ func (db *DB) readNow() time.Time {
 // noticeFatal stops writing when a reader found the file damaged.
 func (db *DB) noticeFatal(err error) error {
 	if err != nil && isFatal(err) {
-		db.writer.fail(fault.Wrap(fault.Corrupt, err, "%s", codeMessage(fault.Corrupt)))
+		f := diagnose(db.path, err)
+		db.writer.fail(f)
+		if DiskFailed(f) {
+			return f
+		}
 	}
 	return err
 }

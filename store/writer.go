@@ -52,6 +52,7 @@ type request struct {
 
 // writer owns the only connection that writes. Everything below is touched by its goroutine alone, except where said.
 type writer struct {
+	path    string
 	conn    *conn
 	clock   clock.Clock
 	timers  clock.Clock
@@ -89,6 +90,7 @@ type writer struct {
 
 func newWriter(c *conn, o *Options) (*writer, error) {
 	w := &writer{
+		path: o.Path,
 		conn: c, clock: o.Clock, timers: o.Upkeep, log: o.Log, hooks: o.Hooks, limits: o.Limits, onFatal: o.OnFatal,
 		queue:    make(chan *request, o.Limits.Queue),
 		bg:       make(chan *request),
@@ -286,7 +288,7 @@ func (w *writer) runRaw(r *request) {
 	}
 	err := mapError(r.raw(w.conn))
 	if isFatal(err) {
-		w.fail(fault.Wrap(fault.Corrupt, err, "%s", codeMessage(fault.Corrupt)))
+		w.fail(diagnose(w.path, err))
 	}
 	result := "ok"
 	if err != nil {

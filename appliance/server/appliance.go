@@ -140,10 +140,15 @@ func (a *Appliance) build(ctx context.Context, o Options, builders []builder) er
 	return a.bind()
 }
 
-// databaseFailed ends the appliance after its database was damaged, and tells of it: nothing else will.
+// databaseFailed ends the appliance after its database or the disk has failed, and sends the alert: nothing else will.
 func (a *Appliance) databaseFailed(err error) {
-	if n := a.services.notifications; n != nil {
-		n.service.Direct(condition.Damage, "The server stops. Check its log, and restore a backup once the disk is healthy.")
+	switch n := a.services.notifications; {
+	case n == nil:
+	case store.DiskFailed(err):
+		n.service.Direct(condition.Database, "The server stops: its disk has failed or is disconnected. Reconnect or repair the disk, "+
+			"start the server and run `signalbox db check`.")
+	default:
+		n.service.Direct(condition.Damage, "The server stops. Check the disk and run `signalbox db check`. Restore a backup only if that finds damage.")
 	}
 	a.group.fail(err)
 }

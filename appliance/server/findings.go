@@ -20,6 +20,9 @@ func (b *base) unrecorded(err error) {
 
 // noteDamage keeps the inner of two faults: the store wraps one in another with the same message.
 func (b *base) noteDamage(cause error) {
+	if store.DiskFailed(cause) {
+		return
+	}
 	if outer, ok := errors.AsType[*fault.Error](cause); ok && fault.Is(outer.Err, fault.Corrupt) {
 		cause = outer.Err
 	}

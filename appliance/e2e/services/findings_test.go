@@ -32,7 +32,7 @@ func (w *watched) knows(want bool, remedy, metric string) {
 
 func TestDamageStaysKnown(t *testing.T) {
 	t.Parallel()
-	const remedy, metric = "If that fails, stop the server and restore", "signalbox_database_damaged"
+	const remedy, metric = "If that finds damage, stop the server and restore", "signalbox_database_damaged"
 	for name, find := range map[string]func(*watched){
 		"check":  func(w *watched) { w.Do("POST", "/db/check", nil, http.StatusOK, nil) },
 		"backup": func(w *watched) { w.Do("POST", "/backups", nil, http.StatusServiceUnavailable, nil) },

@@ -11,7 +11,7 @@ const noDetail = "see the server's log"
 // Damaged is the result for a database in which damage was found.
 func Damaged(f store.Finding) Result {
 	return Integrity.Is(Problem, "Damage was found in the database, and no full check has passed since (%s).", cmp.Or(f.Detail, noDetail)).
-		Do("Check the disk and run `signalbox db check`. If that fails, stop the server and restore a backup with `signalbox restore FILE`.")
+		Do("Check the disk and run `signalbox db check`. If that finds damage, stop the server and restore a backup with `signalbox restore FILE`.")
 }
 
 // AuditBroken is the result for an audit log in which a break was found.

@@ -333,6 +333,9 @@ func (r *run) checkSecret(ctx context.Context, file string) error {
 
 // blame marks the store's errors about a damaged, foreign or empty file.
 func blame(err error) error {
+	if store.DiskFailed(err) { // an older backup would not help
+		return err
+	}
 	if fault.Is(err, fault.Corrupt) || fault.Is(err, fault.Conflict) || fault.Is(err, fault.NotFound) {
 		return unusable{err}
 	}
