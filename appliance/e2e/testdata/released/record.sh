@@ -5,6 +5,8 @@ set -euo pipefail
 binary=$(realpath "$1")
 out=$(realpath -m "$2")
 listen=127.0.0.1:${PORT:-17741}
+chat_port=${CHAT_PORT:-17742}
+top=$(git -C "$(dirname "$0")" rev-parse --show-toplevel)
 work=/tmp/signalbox-example # ends up in the databases
 mkdir "$work"
 cd "$work"
@@ -143,6 +145,57 @@ refreshed() { sb inventory tree nas slides --refresh && cmp {nas,attic}/media/sl
 await refreshed
 await shows 'completed.*refresh|refresh.*completed' jobs list
 venv/bin/python -c 'from tasks import add; [add.delay(n, 1) for n in range(400)]'
+
+# What 0.4.0 added: conditions, Celery's events, ignore patterns, versions, evicted files and bridges.
+sb notifications rules create attention --trigger needs_attention --channel ops
+sb projects create staging
+sb brokers set --project staging --events --url "redis+socket://$work/redis.sock"
+heard() { venv/bin/python -c 'from tasks import add; add.delay(1, 1)' && shows success tasks list --project staging; }
+await heard
+mkdir nas/media/{code,camera}
+echo 'first draft' | tee nas/media/code/{a.txt,b.tmp}
+echo 'a picture' >nas/media/camera/1.jpg
+printf '*.tmp\nIcon\r\r\n' >ignore
+await sb inventory tree nas code --refresh
+sb policies create code --from nas --path media/code --copies 2 --on attic --keep-free 1KiB --refresh --keep-versions 90d \
+  --ignore-file ignore --enable --yes
+sb policies create camera --from nas --path media/camera --copies 1 --on attic --keep-free 1KiB --evict --enable --yes
+await test -e attic/media/code/a.txt
+echo 'the second draft' >nas/media/code/a.txt
+versioned() { sb inventory tree nas code --refresh && cmp {nas,attic}/media/code/a.txt; }
+await versioned
+await test ! -e nas/media/camera/1.jpg
+
+python3 -m venv synapse
+synapse/bin/pip install --quiet --no-compile -r "$top/transport/chat/matrix/matrixtest/requirements.txt"
+cat >synapse.yaml <<YAML
+server_name: chat.test
+report_stats: false
+listeners: [{port: $chat_port, bind_addresses: [127.0.0.1], type: http, resources: [{names: [client]}]}]
+federation_domain_whitelist: []
+send_federation: false
+trusted_key_servers: []
+database: {name: sqlite3, args: {database: synapse.db}}
+signing_key: ed25519 test AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA
+macaroon_secret_key: test
+enable_registration: true
+enable_registration_without_verification: true
+YAML
+synapse/bin/python -m synapse.app.homeserver --config-path synapse.yaml &>synapse.log &
+matrix() { curl -fsS "http://127.0.0.1:$chat_port/_matrix/client/$1" "${@:2}"; }
+field() { python3 -c 'import json, sys; print(json.load(sys.stdin)[sys.argv[1]])' "$1"; }
+register() { matrix v3/register -d '{"username": "'"$1"'", "password": "example", "auth": {"type": "m.login.dummy"}}' | field access_token; }
+await matrix versions
+(umask 077 && register signalbox >bridge.token)
+ann="Authorization: Bearer $(register ann)"
+channel=$(matrix v3/createRoom -H "$ann" -d '{"name": "plaza", "invite": ["@signalbox:chat.test"]}' | field room_id)
+sb bridges create team --kind matrix --url "http://127.0.0.1:$chat_port" --token-file bridge.token --room plaza --channel "$channel" --yes
+sb bridges allow team build-bot
+matrix "v3/rooms/$channel/send/m.room.message/1" -X PUT -H "$ann" -d '{"msgtype": "m.text", "body": "@build-bot hello from Matrix"}'
+await shows 'hello from Matrix' rooms tail plaza --last 3 --follow=false
+sb bridges disable team
+sb rooms say plaza 'This waits for the bridge.'
+
 packed() {
   python3 -c '
 import sqlite3, sys
