@@ -16,7 +16,7 @@ import (
 func TestInteropFoldersWithAReleasedDaemon(t *testing.T) {
 	releases := []string{"a70228d"}
 	if os.Getenv("SIGNALBOX_LONG") != "" {
-		releases = append(releases, "1194db88")
+		releases = append(releases, "1194db88", "4ac1d0cb")
 	}
 	for _, release := range releases {
 		for _, end := range []string{"box", "nas"} {
