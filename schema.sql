@@ -813,6 +813,7 @@ CREATE TABLE room_runs (
   is_edited     INTEGER NOT NULL DEFAULT 0 CHECK (is_edited IN (0, 1)), -- its question was edited while it ran
   context_from  INTEGER,                    -- first and last item number of what it got from other threads
   context_to    INTEGER,
+  written_at    INTEGER,                    -- of a bridged message or its last edit; NULL: it was written here
   PRIMARY KEY (item_no, room_agent_no),
   FOREIGN KEY (room_no, room_agent_no) REFERENCES room_members (room_no, room_agent_no) ON DELETE CASCADE,
   CHECK ((id IS NULL) = (started_at IS NULL))
@@ -2301,7 +2302,8 @@ CREATE TABLE bridges (
   revision      INTEGER NOT NULL DEFAULT 1, -- grows with each change that needs a new connection
   error         TEXT    NOT NULL DEFAULT '',
   failing_since INTEGER,
-  created_at    INTEGER NOT NULL
+  created_at    INTEGER NOT NULL,
+  is_behind     INTEGER NOT NULL DEFAULT 0 CHECK (is_behind IN (0, 1)) -- its channels may have news that it has not read
 ) STRICT;
 
 CREATE TABLE bridge_pairs (

@@ -44,7 +44,7 @@ func (p *rooms) buildBridges(ctx context.Context) ([]prometheus.Collector, error
 	}
 	events := counter("signalbox_bridge_events_total", "Messages and changes that bridges have handled, and gaps.", "kind", "outcome")
 	for kind := range chatAdapters {
-		for _, outcome := range []string{"received", "sent", "rejected", "gap"} {
+		for _, outcome := range []string{"received", "sent", "rejected", "unreadable", "gap"} {
 			events.WithLabelValues(kind, outcome)
 		}
 	}

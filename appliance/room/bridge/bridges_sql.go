@@ -83,6 +83,10 @@ func setBridgeError(tx *store.Tx, b Bridge, text string) error {
 		WHERE bridge_no = ?3 AND revision = ?4 AND error <> ?1`, text, tx.Now(), b.no, b.revision)
 }
 
+func setBehind(tx *store.Tx, b Bridge, behind bool) error {
+	return exec(tx, `UPDATE bridges SET is_behind = ?1 WHERE bridge_no = ?2 AND is_behind <> ?1`, behind, b.no)
+}
+
 func putPair(tx *store.Tx, bridgeNo, roomNo int64, c chat.Channel) error {
 	return exec(tx, `INSERT INTO bridge_pairs (bridge_no, room_no, channel_id, channel_name, is_private, members, cursor, created_at)
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT DO UPDATE SET channel_name = ?4, is_private = ?5, members = ?6, cursor = ?7,

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/timeline"
 	"signalbox/store"
 )
 
@@ -43,6 +44,13 @@ func (x *Explanation) read(tx store.Reader, b Bridge, p Pair, it room.Item) erro
 	}
 	for _, m := range copies {
 		x.addCopy(p.Channel.Name, m)
+	}
+	waits, err := timeline.WaitsForBridge(tx, it.No)
+	if err != nil {
+		return err
+	}
+	if waits {
+		x.say("received", "No run starts for it until the bridge has caught up, since it may have been corrected in %s.", p.Channel.Name)
 	}
 	entries, err := selectEntries(tx, it.No)
 	for _, e := range entries {

@@ -38,11 +38,16 @@ func (in inbox) Store(ctx context.Context, b chat.Batch) error {
 	if !slices.ContainsFunc(c.bridge.Pairs, func(p Pair) bool { return p.Channel.ID == b.ChannelID }) {
 		return nil
 	}
-	for _, e := range b.Events {
-		if e.MessageID == "" || e.Kind != chat.Deleted && (e.Sender.ID == "" || e.Sender.ID == c.bridge.Account.ID) {
-			continue
-		}
-		if err := c.handle(ctx, b.ChannelID, e); err != nil {
+	events := settle(slices.DeleteFunc(slices.Clone(b.Events), func(e chat.Event) bool {
+		return e.MessageID == "" || e.Kind != chat.Deleted && (e.Sender.ID == "" || e.Sender.ID == c.bridge.Account.ID)
+	}))
+	stops, err := c.findStops(ctx, b.ChannelID, events)
+	if err != nil {
+		return err
+	}
+	for i, e := range events {
+		stops = slices.DeleteFunc(stops, func(s laterStop) bool { return s.index < i })
+		if err := c.handle(ctx, b.ChannelID, e, stops); err != nil {
 			return err
 		}
 	}
@@ -84,6 +89,9 @@ func (c *connection) finishBatch(tx *store.Tx, p Pair, b chat.Batch) error {
 // caughtUp ends the bridge's failure, and the replay of history.
 func (c *connection) caughtUp(tx *store.Tx) error {
 	if err := setBridgeError(tx, c.bridge, ""); err != nil {
+		return err
+	}
+	if err := setBehind(tx, c.bridge, false); err != nil {
 		return err
 	}
 	return c.eachPair(tx, func(p Pair) error {

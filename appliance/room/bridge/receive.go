@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"signalbox/appliance/room"
@@ -25,13 +26,14 @@ type arrival struct {
 	known   message // zero if the message is new
 	rootID  string  // of its thread in the channel
 	uploads []*media.Upload
+	stops   []laterStop // of its batch, from this event on
 }
 
-func (c *connection) handle(ctx context.Context, channelID string, e chat.Event) error {
+func (c *connection) handle(ctx context.Context, channelID string, e chat.Event, stops []laterStop) error {
 	var a *arrival
 	var draft *timeline.Draft
 	err := c.inPair(ctx, channelID, func(tx *store.Tx, p Pair) (err error) {
-		a, draft = &arrival{Event: e, c: c, pair: p}, nil
+		a, draft = &arrival{Event: e, c: c, pair: p, stops: stops}, nil
 		if err := a.read(tx); err != nil {
 			return err
 		}
@@ -91,6 +93,9 @@ func (a *arrival) mayCommand(name string) bool {
 // draft returns nil if there is nothing to post.
 func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 	body, err := a.body(tx)
+	if a.Unreadable != "" {
+		body = fmt.Sprintf("*(This message was not copied from %s: %s.)*", a.c.title, a.Unreadable)
+	}
 	if err != nil || body == "" && len(a.Files) == 0 {
 		return nil, err
 	}
@@ -98,7 +103,10 @@ func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 		return nil, err
 	}
 	d := &timeline.Draft{Actor: a.actor, RoomID: a.pair.Room.ID, Body: body,
-		Relay: timeline.Relay{Passive: a.passive(), Stored: a.stored, Ignored: a.adviseGuest}}
+		Relay: timeline.Relay{Passive: a.passive(), Delay: a.delay(tx), Answered: a.stoppedEarlier(), Stored: a.stored, Ignored: a.adviseGuest}}
+	if a.Unreadable != "" {
+		d.Relay = timeline.Relay{Passive: true, Stored: a.stored}
+	}
 	sibling, err := selectInOutsideThread(tx, a.pair, a.rootID)
 	if err != nil {
 		return nil, err
@@ -157,7 +165,11 @@ func (a *arrival) stored(tx *store.Tx, it room.Item) error {
 	if err := countReplayed(tx, a.pair.no); err != nil {
 		return err
 	}
-	a.c.count(tx, "received")
+	outcome := "received"
+	if a.Unreadable != "" {
+		outcome = "unreadable"
+	}
+	a.c.count(tx, outcome)
 	return putMessage(tx, a.pair, message{id: a.MessageID, rootID: a.rootID, itemNo: it.No, threadNo: cmp.Or(it.ThreadNo, it.No),
 		authorID: a.Sender.ID, history: a.pair.replaying})
 }
@@ -176,18 +188,23 @@ func (a *arrival) edit(tx *store.Tx) error {
 		return err
 	}
 	isAuthor := it.SentBy(a.actor) || it.SentBy(a.account.guest())
-	if !isAuthor || it.Deleted() || it.Kind != room.ItemMessage || body == it.Body || body == "" && it.Attachments == nil {
+	if !isAuthor || it.Deleted() || it.Kind != room.ItemMessage || body == "" && it.Attachments == nil {
 		return nil
+	}
+	if body == it.Body {
+		m.editedAt = a.At // so that an older edit cannot replace it
+		return putMessage(tx, a.pair, m)
 	}
 	editedHere, err := a.editedInRoom(tx)
 	if err != nil || editedHere && a.At.Equal(m.editedAt) { // a repeated event must not bring erased text back
 		return err
 	}
-	edit := a.c.o.Timeline.Edit
 	if a.passive() || m.history {
-		edit = a.c.o.Timeline.Reword
+		_, err = a.c.o.Timeline.Reword(tx, it, body)
+	} else {
+		_, err = a.c.o.Timeline.EditDelayed(tx, it, body, a.delay(tx))
 	}
-	if _, err := edit(tx, it, body); err != nil {
+	if err != nil {
 		return err
 	}
 	if err := a.adviseLateEdit(tx, it); err != nil {

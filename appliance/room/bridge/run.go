@@ -29,6 +29,9 @@ func (s *Service) Start(ctx context.Context, epoch string) error {
 			return err
 		}
 		for _, b := range all {
+			if err := setBehind(tx, b, true); err != nil {
+				return err
+			}
 			c, current, err := s.unseal(b)
 			if err != nil || current { // its connection reports the error
 				continue
@@ -136,7 +139,9 @@ func (c *connection) receiveAll(ctx context.Context) {
 			pause = firstPause
 		}
 		if err != nil && ctx.Err() == nil {
-			_ = c.update(ctx, func(tx *store.Tx) error { return setBridgeError(tx, c.bridge, describe(err)) }) // the next attempt repeats it
+			_ = c.update(ctx, func(tx *store.Tx) error { // the next attempt repeats it
+				return errors.Join(setBehind(tx, c.bridge, true), setBridgeError(tx, c.bridge, describe(err)))
+			})
 		}
 		loop.Sleep(ctx, c.o.Clock, max(pause, retryAfter(err)))
 	}

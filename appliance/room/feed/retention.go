@@ -262,3 +262,6 @@ func (f *Feed) retain(tx *store.Tx, agentNo int64) (st State, n int64, err error
 	st, err = selectState(tx, agentNo)
 	return st, n, err
 }
+
+// RetainedAge is how long an event is kept.
+func (f *Feed) RetainedAge() time.Duration { return f.age }

@@ -125,7 +125,7 @@ func senderOf(cast *room.Cast, it room.Item) room.Actor {
 }
 
 // addressEdit addresses the agents that a user's edited message means for the first time.
-func (t *Timeline) addressEdit(tx *store.Tx, it room.Item, oldBody string) error {
+func (t *Timeline) addressEdit(tx *store.Tx, it room.Item, oldBody string, d Delay) error {
 	isMember, err := hasPerson(tx, it.RoomNo, it.SenderNo)
 	if err != nil {
 		return err
@@ -146,31 +146,42 @@ func (t *Timeline) addressEdit(tx *store.Tx, it room.Item, oldBody string) error
 	if err != nil {
 		return err
 	}
-	var added []*room.Member
+	added := map[int64]bool{}
 	for _, no := range meant {
 		isNew, err := insertRecipient(tx, it.No, no)
 		if err != nil {
 			return err
 		}
 		if isNew {
-			added = append(added, memberOf(cast, no))
+			added[no] = true
 		}
 	}
 	if len(added) == 0 {
 		return nil
 	}
-	return t.deliverEdit(tx, cast, it, added)
+	s := &scene{cast: cast, actor: senderOf(cast, it)}
+	withheld, err := t.withhold(tx, s, d, added, held)
+	if err != nil {
+		return err
+	}
+	if s.spot, err = spotOf(tx, it.RoomNo); err != nil {
+		return err
+	}
+	if _, err := t.answer(tx, s, it, withheld); err != nil {
+		return err
+	}
+	return t.deliverEdit(tx, s, it, slices.DeleteFunc(meant, func(no int64) bool { return !added[no] }))
 }
 
 // deliverEdit queues the message itself for runners. Other clients have had its event, so a notice addresses them. It does not
 // quote the text, which must stay erasable.
-func (t *Timeline) deliverEdit(tx *store.Tx, cast *room.Cast, it room.Item, to []*room.Member) error {
-	sender := senderOf(cast, it)
+func (t *Timeline) deliverEdit(tx *store.Tx, s *scene, it room.Item, to []int64) error {
+	cast, sender := s.cast, s.actor
 	audience := feed.Audience{Flagged: map[int64]bool{}}
 	var admitted, refused []int64
 	names := ""
-	for _, m := range to {
-		a := &m.Agent
+	for _, no := range to {
+		a := &memberOf(cast, no).Agent
 		if !a.Policy.Admits(&cast.Room, sender, a) {
 			refused = append(refused, a.No)
 			continue
@@ -185,11 +196,7 @@ func (t *Timeline) deliverEdit(tx *store.Tx, cast *room.Cast, it room.Item, to [
 		admitted = append(admitted, a.No)
 		names += " @" + a.Name
 	}
-	spot, err := spotOf(tx, it.RoomNo)
-	if err != nil {
-		return err
-	}
-	if _, err := t.answer(tx, &scene{cast: cast, spot: spot}, it, refusals(cast, refused, sender)); err != nil || len(admitted) == 0 {
+	if _, err := t.answer(tx, s, it, refusals(cast, refused, sender)); err != nil || len(admitted) == 0 {
 		return err
 	}
 	if err := insertRuns(tx, it, admitted); err != nil {
@@ -200,7 +207,7 @@ func (t *Timeline) deliverEdit(tx *store.Tx, cast *room.Cast, it room.Item, to [
 		body += fmt.Sprintf(" Read message %s in this thread and answer it.", it.ID)
 	}
 	root := rootOf(it)
-	_, err = t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: body,
+	_, err := t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: body,
 		ThreadNo: root.no, ThreadID: root.id, Automatic: true}, audience)
 	return err
 }

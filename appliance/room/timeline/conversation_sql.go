@@ -39,14 +39,15 @@ func selectQueuedOf(tx store.Reader, agentNo int64) ([]Run, error) {
 
 // selectQueuedBehind lists the next runs of r's conversation.
 func selectQueuedBehind(tx store.Reader, r Run, limit int) ([]Run, error) {
-	return store.List(tx, scanRun, queuedRuns+` AND u.item_no > ? AND u.room_no = ? AND ? IN (0, u.thread_no) ORDER BY u.item_no LIMIT ?`,
+	return store.List(tx, scanRun, queuedRuns+` AND u.item_no > ? AND u.room_no = ? AND ? IN (0, u.thread_no)
+		AND NOT `+waitsForBridge+` ORDER BY u.item_no LIMIT ?`,
 		r.agentNo, r.itemNo, r.roomNo, r.conversationNo(), limit)
 }
 
 // mergeRuns has last take along the queued runs of its conversation from first on.
 func mergeRuns(tx *store.Tx, first, last Run) error {
-	_, err := tx.Exec(`UPDATE room_runs SET state = 'ended', merged_into = ?1 WHERE room_no = ?2 AND room_agent_no = ?3
-		AND item_no >= ?4 AND item_no < ?1 AND ?5 IN (0, thread_no) AND state = 'queued'`,
+	_, err := tx.Exec(`UPDATE room_runs AS u SET state = 'ended', merged_into = ?1 WHERE room_no = ?2 AND room_agent_no = ?3
+		AND item_no >= ?4 AND item_no < ?1 AND ?5 IN (0, thread_no) AND state = 'queued' AND NOT `+waitsForBridge,
 		last.itemNo, last.roomNo, last.agentNo, first.itemNo, last.conversationNo())
 	return err
 }

@@ -1,10 +1,12 @@
 package timeline
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/json"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -98,15 +100,22 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		}
 		var a room.Addressing
 		var ignored bool
+		var withheld []reply
+		var withholdErr error
 		out.Item, err = t.append(tx, s.cast, &s.spot, s.item(d, room.ItemMessage), func(it room.Item) feed.Audience {
 			a, ignored = d.Relay.restrict(&s, s.address(it, held))
+			withheld, withholdErr = t.withhold(tx, &s, d.Relay.Delay, a.Addressed, held)
 			addressed, out.refused = withinTurnLimit(it, a)
 			return feed.Audience{Flagged: addressed}
 		})
+		err = cmp.Or(err, withholdErr)
 		if err == nil && ignored && d.Relay.Ignored != nil {
 			err = d.Relay.Ignored(tx)
 		}
 		if err != nil {
+			return err
+		}
+		if err := dateRuns(tx, out.Item.No, d.Relay.Delay.WrittenAt); err != nil {
 			return err
 		}
 		paused, err := s.spot.countTurn(tx, out.Item, a)
@@ -116,7 +125,7 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		if err := audit.RecordAct(ctx, tx, out.Item.ID.String()); err != nil {
 			return err
 		}
-		out.Answers, err = t.answer(tx, &s, out.Item, append(paused, refusals(s.cast, a.Refused, s.actor)...))
+		out.Answers, err = t.answer(tx, &s, out.Item, slices.Concat(paused, withheld, refusals(s.cast, a.Refused, s.actor)))
 		return err
 	})
 	if err != nil {

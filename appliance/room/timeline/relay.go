@@ -14,6 +14,9 @@ import (
 type Relay struct {
 	// Passive makes the text address nobody and be no command.
 	Passive bool
+	Delay   Delay
+	// Answered says that a command has taken effect as the Stop of an earlier message, so it need not ask whom it means.
+	Answered bool
 	// Stored is called before Options.Appending.
 	Stored func(*store.Tx, room.Item) error
 	// Ignored is called if the text means an agent that it cannot address because it is passive or a guest's.

@@ -29,11 +29,19 @@ func (t *Timeline) ItemFor(tx store.Reader, by room.Actor, id uuid.UUID) (room.I
 
 // Edit replaces the text of a message, and addresses the agents that it newly mentions. The caller checks permissions.
 func (t *Timeline) Edit(tx *store.Tx, it room.Item, body string) (room.Item, error) {
+	return t.EditDelayed(tx, it, body, Delay{})
+}
+
+// EditDelayed is Edit for a bridge.
+func (t *Timeline) EditDelayed(tx *store.Tx, it room.Item, body string, d Delay) (room.Item, error) {
 	edited, err := t.Reword(tx, it, body)
 	if err != nil {
 		return edited, err
 	}
-	return edited, t.addressEdit(tx, edited, it.Body)
+	if err := t.addressEdit(tx, edited, it.Body, d); err != nil {
+		return edited, err
+	}
+	return edited, dateRuns(tx, it.No, d.WrittenAt)
 }
 
 // Reword is Edit without addressing anybody.

@@ -160,7 +160,7 @@ func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll) erro
 	case r.restored:
 		return t.endRun(tx, r, "may have handled this before the server was restored from a backup. Mention it again to retry.")
 	case tx.Now().Sub(r.askedAt).Seconds() > float64(p.MaxAgeSeconds):
-		return t.endRun(tx, r, "did not get to this message in time. Mention it again to retry.")
+		return t.endRun(tx, r, expiredNotice)
 	case turns >= p.MaxTurns:
 		return t.endRun(tx, r, "paused after "+human.Count(turns, "turn")+" with other agents. It answers them again once a user posts here.")
 	}

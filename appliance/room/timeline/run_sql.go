@@ -1,6 +1,8 @@
 package timeline
 
 import (
+	"time"
+
 	"github.com/google/uuid"
 
 	"signalbox/appliance/room"
@@ -9,11 +11,14 @@ import (
 
 const (
 	runColumns = `SELECT u.id, a.id, i.id, t.id, a.name, u.started_at, u.item_no, u.room_agent_no, u.room_no, u.thread_no,
-		coalesce(i.edited_at, i.created_at), i.sender_kind, u.state = 'running', u.floor <> a.floor, r.archived_at IS NOT NULL,
+		coalesce(u.written_at, i.edited_at, i.created_at), i.sender_kind, u.state = 'running', u.floor <> a.floor, r.archived_at IS NOT NULL,
 		r.channel_type = 'direct', u.is_edited FROM room_runs u`
 	runJoins = ` CROSS JOIN room_agents a ON a.room_agent_no = u.room_agent_no CROSS JOIN rooms r ON r.room_no = u.room_no
 		CROSS JOIN room_items i ON i.item_no = u.item_no CROSS JOIN room_items t ON t.item_no = u.thread_no `
 	runningRuns = runColumns + ` INDEXED BY room_runs_running` + runJoins + `WHERE u.state = 'running'`
+	// A run for a bridged message waits while its bridge is behind, because the channel may have a correction or a stop.
+	waitsForBridge = `(u.written_at IS NOT NULL AND EXISTS (SELECT 1 FROM bridge_pairs p CROSS JOIN bridges b USING (bridge_no)
+		WHERE p.room_no = u.room_no AND NOT p.is_broken AND b.is_enabled AND b.is_behind))`
 )
 
 func scanRun(row *store.Row) (r Run, err error) {
@@ -72,7 +77,23 @@ func selectNextRun(tx store.Reader, agentNo int64) (Run, error) {
 	return scanRun(tx.QueryRow(runColumns+` INDEXED BY room_runs_queued`+runJoins+`WHERE u.state = 'queued' AND u.room_agent_no = ?1
 		AND NOT EXISTS (SELECT 1 FROM room_runs INDEXED BY room_runs_running WHERE state = 'running' AND room_agent_no = ?1
 			AND (thread_no = u.thread_no OR room_no = u.room_no AND r.channel_type = 'direct'))
-		ORDER BY u.item_no LIMIT 1`, agentNo))
+		AND NOT `+waitsForBridge+` ORDER BY u.item_no LIMIT 1`, agentNo))
+}
+
+// WaitsForBridge reports whether a run for the item cannot start until its bridge has caught up.
+func WaitsForBridge(tx store.Reader, itemNo int64) (waits bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_runs u WHERE u.item_no = ? AND u.state = 'queued' AND `+waitsForBridge+`)`,
+		itemNo).Scan(&waits)
+	return waits, err
+}
+
+// dateRuns records when a bridged message was written or edited. The zero time changes nothing.
+func dateRuns(tx *store.Tx, itemNo int64, writtenAt time.Time) error {
+	if writtenAt.IsZero() {
+		return nil
+	}
+	_, err := tx.Exec(`UPDATE room_runs SET written_at = ? WHERE item_no = ?`, writtenAt, itemNo)
+	return err
 }
 
 // selectThreadAgent finds the agent of the thread's latest run that has answered or still may; 0 for none.

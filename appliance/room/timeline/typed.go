@@ -18,6 +18,7 @@ import (
 type outcome struct {
 	told    map[int64]room.Command // agents that get an event
 	replies []reply
+	expired bool // the command is too old to be sent to clients
 
 	stoppedElsewhere []Run // runs of other threads, which get their own notices
 }
@@ -92,7 +93,7 @@ func (t *Timeline) postTyped(ctx context.Context, d Draft, name, args string) (P
 // plan prepares the outcome outside the transaction.
 func (t *Timeline) plan(ctx context.Context, d Draft, s *scene, name, args string) (decision, error) {
 	if command, everyAgent, ok := room.AgentCommand(name); ok {
-		return t.planAgentCommand(s, command, everyAgent, args), nil
+		return t.planAgentCommand(s, d.Relay, command, everyAgent, args), nil
 	}
 	var text string
 	var err error
@@ -114,7 +115,7 @@ func (t *Timeline) plan(ctx context.Context, d Draft, s *scene, name, args strin
 }
 
 // planAgentCommand samples what the live connections say about a command for agents.
-func (t *Timeline) planAgentCommand(s *scene, command string, everyAgent bool, args string) decision {
+func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, everyAgent bool, args string) decision {
 	held := t.presence.RoleHolders(s.cast.Room.No)
 	target := room.ParseTarget(args)
 	meant := func(m *room.Member) bool { return everyAgent || target.Is(m, held[m.Agent.No]) }
@@ -128,6 +129,7 @@ func (t *Timeline) planAgentCommand(s *scene, command string, everyAgent bool, a
 	}
 	return func(tx *store.Tx, s *scene) (o outcome, err error) {
 		o.told = map[int64]room.Command{}
+		o.expired = command != room.CommandInterrupt && t.expired(tx, relay.Delay) // a late stop is safer than none
 		var implied []int64
 		if target.Nobody() {
 			implied, err = s.impliedRunners(tx, command)
@@ -142,7 +144,7 @@ func (t *Timeline) planAgentCommand(s *scene, command string, everyAgent bool, a
 				err = o.direct(tx, s, m, room.Command{Name: command, Args: commandArgs(command, args, held[no])}, ready[no])
 			}
 		}
-		if len(o.replies) == 0 {
+		if len(o.replies) == 0 && !relay.Answered {
 			o.replies = []reply{{body: nobodyText(command, everyAgent, target)}}
 		}
 		return o, err
@@ -164,9 +166,12 @@ func (o *outcome) direct(tx *store.Tx, s *scene, m *room.Member, c room.Command,
 	}
 	admitted := a.Policy.Admits(&s.cast.Room, s.actor, a)
 	capability := a.Profile.Commands.Of(c.Name)
+	obeys := admitted && (capability == room.CapabilityAlways || capability == room.CapabilitySessionDependent && ready)
 	var r reply
 	switch {
-	case admitted && (capability == room.CapabilityAlways || capability == room.CapabilitySessionDependent && ready):
+	case obeys && o.expired && !done:
+		r = reply{m, fmt.Sprintf("%s did not get !%s in time. Type it again to retry.", a.Name, c.Name), "did not get it in time"}
+	case obeys && !o.expired:
 		o.told[a.No] = c
 		r = reply{m, fmt.Sprintf("%s: %s requested by %s.", a.Name, c.Name, s.actor.Name), "got the request to " + c.Name}
 	case done:

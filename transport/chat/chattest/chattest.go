@@ -55,6 +55,7 @@ const BadToken = "not-the-token"
 type Inbox struct {
 	mu        sync.Mutex
 	all       chat.Batch
+	batches   []chat.Batch
 	connected bool
 }
 
@@ -67,6 +68,7 @@ func NewInbox(c chat.Channel) *Inbox {
 func (in *Inbox) Store(_ context.Context, b chat.Batch) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	in.batches = append(in.batches, b)
 	for _, e := range b.Events {
 		if e.Kind != chat.Posted || !slices.ContainsFunc(in.all.Events, is(chat.Posted, e.MessageID)) {
 			in.all.Events = append(in.all.Events, e)
@@ -106,6 +108,14 @@ func (in *Inbox) All() chat.Batch {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return in.all
+}
+
+// CameTogether reports whether the first batch with one post also had another.
+func (in *Inbox) CameTogether(id, otherID string) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	at := slices.IndexFunc(in.batches, func(b chat.Batch) bool { return slices.ContainsFunc(b.Events, is(chat.Posted, id)) })
+	return at >= 0 && slices.ContainsFunc(in.batches[at].Events, is(chat.Posted, otherID))
 }
 
 // Subscriptions continues after what is stored.

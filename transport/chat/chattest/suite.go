@@ -151,7 +151,7 @@ func (s *scene) catchUp() {
 	want := []string{s.Peer.Post("", "before the outage")}
 	s.inbox.Await(s, chat.Posted, want[0])
 	stop()
-	for i := range 25 {
+	for i := range 101 { // more than a page
 		want = append(want, s.Peer.Post("", fmt.Sprint("missed ", i)))
 	}
 	want = append(want, s.Peer.Post(want[0], "missed in an old thread"))
@@ -161,6 +161,7 @@ func (s *scene) catchUp() {
 		got = append(got, e.MessageID)
 	}
 	s.check(fmt.Sprint("want ", want), slices.Equal(got, want), got)
+	s.check("the backlog is one batch", s.inbox.CameTogether(want[1], want[len(want)-1]), got)
 }
 
 // fullDisk can store no event.

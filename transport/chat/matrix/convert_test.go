@@ -37,13 +37,13 @@ func TestMessagesAsClientsSendThem(t *testing.T) {
 		`"body":"deployed","msgtype":"m.notice"`:                               {Text: "deployed", Sender: chat.User{Bot: true}},
 		`"info":"odd","m.mentions":7,"m.relates_to":[],"body":"still read"`:    {Text: "still read"},
 		`"body":"* x","m.relates_to":{"rel_type":"m.replace","event_id":"$q"}`: {},
-		``: {},
+		`"body":7`: {Unreadable: "it has no text or file that the bridge can read"},
 	} {
 		var e event
 		testkit.NoError(t, json.Unmarshal([]byte(`{"type":"m.room.message","content":{`+content+`}}`), &e))
 		got, ok := e.convert()
-		got.Kind, got.At = "", time.Time{}
-		if !reflect.DeepEqual(got, want) || ok != (want.Text != "" || want.Files != nil) {
+		got.Kind, got.At, got.Age = "", time.Time{}, 0
+		if !reflect.DeepEqual(got, want) || ok != (want.Text+want.Unreadable != "" || want.Files != nil) {
 			t.Errorf("%s: got %+v, %v", content, got, ok)
 		}
 	}

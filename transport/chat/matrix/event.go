@@ -82,7 +82,7 @@ func (e event) gap(self string) string {
 // convert is not ok for what a room has no equivalent of, such as a reaction, nor for a message that is deleted already.
 func (e event) convert() (out chat.Event, ok bool) {
 	c := e.Content
-	out = chat.Event{Kind: chat.Posted, MessageID: e.ID, At: time.UnixMilli(e.Timestamp),
+	out = chat.Event{Kind: chat.Posted, MessageID: e.ID, At: time.UnixMilli(e.Timestamp), Age: e.age(),
 		Sender: chat.User{ID: e.Sender, Bot: c.MsgType == "m.notice"}}
 	switch {
 	case e.StateKey != nil:
@@ -90,6 +90,11 @@ func (e event) convert() (out chat.Event, ok bool) {
 	case e.Type == "m.room.redaction":
 		out.Kind, out.MessageID = chat.Deleted, cmp.Or(e.Redacts, c.Redacts)
 		return out, out.MessageID != ""
+	case e.Unsigned.Redacted != nil:
+		return out, false
+	case unreadableTypes[e.Type] != "":
+		out.Unreadable = unreadableTypes[e.Type]
+		return out, c.Relation.Type != relReplace
 	case e.Type != "m.room.message" && e.Type != "m.sticker":
 		return out, false
 	case c.Relation.Type == relReplace:
@@ -108,7 +113,24 @@ func (e event) convert() (out chat.Event, ok bool) {
 	if c.URL != "" {
 		out.Files = []chat.File{{Handle: c.URL, Name: cmp.Or(c.Filename, c.Body, "file"), MediaType: c.Info.MediaType, Size: max(c.Info.Size, 0)}}
 	}
-	return out, out.Text != "" || out.Files != nil
+	if out.Text == "" && out.Files == nil {
+		out.Unreadable = "it has no text or file that the bridge can read"
+	}
+	return out, true
+}
+
+var unreadableTypes = map[string]string{
+	"m.room.encrypted":              "it is encrypted",
+	"m.poll.start":                  "it is a poll",
+	"org.matrix.msc3381.poll.start": "it is a poll",
+}
+
+// age prefers the homeserver's own measure, which is optional.
+func (e event) age() time.Duration {
+	if e.Unsigned.Age != 0 {
+		return time.Duration(e.Unsigned.Age) * time.Millisecond
+	}
+	return time.Since(time.UnixMilli(e.Timestamp))
 }
 
 // replyFallback is the quotation that older clients put before a reply. Its mentions are not the sender's.

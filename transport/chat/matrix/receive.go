@@ -119,6 +119,10 @@ func (s *Service) Receive(ctx context.Context, subscriptions []chat.Subscription
 	inbox.Connected()
 	for {
 		resp, err := s.sync(ctx, rooms, since, pollTime)
+		if err == nil && len(resp.Rooms.Join) > 0 {
+			// The response may have waited in the network or for a paused server, and a correction may have followed it.
+			resp, err = s.sync(ctx, rooms, since, 0)
+		}
 		if err != nil {
 			return err
 		}
@@ -137,10 +141,10 @@ func (s *Service) Receive(ctx context.Context, subscriptions []chat.Subscription
 
 func (r receiver) catchUp(ctx context.Context, sub chat.Subscription) (reached string, err error) {
 	rooms := []string{sub.ChannelID}
-	last := chat.Batch{ChannelID: sub.ChannelID}
+	batch := chat.Batch{ChannelID: sub.ChannelID}
 	resp, err := r.sync(ctx, rooms, sub.Cursor, 0)
 	if refused(err, http.StatusBadRequest) {
-		last.Gap = "The homeserver no longer knows where the bridge stopped reading, so messages from Matrix may be missing."
+		batch.Gap = "The homeserver no longer knows where the bridge stopped reading, so messages from Matrix may be missing."
 		sub.Cursor = ""
 		resp, err = r.sync(ctx, rooms, "", 0)
 	}
@@ -151,22 +155,22 @@ func (r receiver) catchUp(ctx context.Context, sub chat.Subscription) (reached s
 	if update == nil || sub.Cursor == "" {
 		update = new(roomUpdate)
 	}
-	last.Cursor = resp.Next
-	return resp.Next, r.deliver(ctx, last, sub.Cursor, update)
+	batch.Cursor = resp.Next
+	return resp.Next, r.deliver(ctx, batch, sub.Cursor, update)
 }
 
-// deliver stores a room's news. Only the last batch has a cursor, since /sync cannot resume from a page of /messages.
-func (r receiver) deliver(ctx context.Context, last chat.Batch, since string, update *roomUpdate) (err error) {
+// deliver stores a room's news as one batch.
+func (r receiver) deliver(ctx context.Context, batch chat.Batch, since string, update *roomUpdate) (err error) {
 	events := update.Timeline.Events
 	// After a join, a timeline can reach back before the cursor. So a limited one is not used at all.
 	if update.Timeline.Limited {
-		query := url.Values{"dir": {"f"}, "from": {since}, "to": {last.Cursor}}
-		err = r.pages(ctx, api+roomPath(last.ChannelID, "messages"), query, func(page []event) (bool, error) {
-			return true, r.store(ctx, chat.Batch{ChannelID: last.ChannelID}, page)
+		query := url.Values{"dir": {"f"}, "from": {since}, "to": {batch.Cursor}}
+		err = r.pages(ctx, api+roomPath(batch.ChannelID, "messages"), query, func(page []event) (bool, error) {
+			return true, r.add(ctx, &batch, page)
 		})
 		switch {
 		case refused(err, http.StatusForbidden):
-			last.Gap = "The homeserver refused to show the room's history, so messages from Matrix may be missing."
+			batch.Gap = "The homeserver refused to show the room's history, so messages from Matrix may be missing."
 		case err != nil:
 			return err
 		default:
@@ -174,15 +178,18 @@ func (r receiver) deliver(ctx context.Context, last chat.Batch, since string, up
 		}
 	}
 	onlyMessages := len(events) > 0 && !slices.ContainsFunc(events, func(e event) bool { return e.StateKey != nil })
-	if !onlyMessages || last.Gap != "" {
-		if last.Broken, err = r.whyBroken(ctx, last.ChannelID); err != nil {
+	if !onlyMessages || batch.Gap != "" {
+		if batch.Broken, err = r.whyBroken(ctx, batch.ChannelID); err != nil {
 			return err
 		}
 	}
-	return r.store(ctx, last, events)
+	if err := r.add(ctx, &batch, events); err != nil {
+		return err
+	}
+	return r.inbox.Store(ctx, batch)
 }
 
-func (r receiver) store(ctx context.Context, b chat.Batch, events []event) error {
+func (r receiver) add(ctx context.Context, b *chat.Batch, events []event) error {
 	names := map[string]string{}
 	for _, raw := range events {
 		b.Gap = cmp.Or(b.Gap, raw.gap(r.accountID))
@@ -205,7 +212,7 @@ func (r receiver) store(ctx context.Context, b chat.Batch, events []event) error
 		e.Sender.Name = names[raw.Sender]
 		b.Events = append(b.Events, e)
 	}
-	return r.inbox.Store(ctx, b)
+	return nil
 }
 
 // redactOwnEdits completes a moderator's deletion of the account's message: clients redact only the first version.

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	api "github.com/slack-go/slack"
-
 	"signalbox/appliance/room/bridge/chat"
 )
 
@@ -25,8 +23,14 @@ const (
 	// minRetention is below the shortest that a workspace can set. An older message can vanish without anybody deleting it.
 	minRetention = 23 * time.Hour
 	maxThreads   = 25
-	batchSize    = 100
 )
+
+// reading says what a catch-up covers.
+type reading struct {
+	after      string // a timestamp; the cursor's counts if it is earlier
+	thread     string // to read even if the history does not lead to it; "": none
+	wasOffline bool
+}
 
 // catchUp delivers what the history of each channel has after its cursor.
 func (r *receiver) catchUp(ctx context.Context, wasOffline bool) error {
@@ -35,8 +39,8 @@ func (r *receiver) catchUp(ctx context.Context, wasOffline bool) error {
 		return err
 	}
 	r.self = self
-	for id := range r.cursors {
-		err := r.catchUpChannel(ctx, id, wasOffline)
+	for id, c := range r.cursors {
+		err := r.catchUpChannel(ctx, id, reading{after: c.Read, wasOffline: wasOffline})
 		if hasCode(err, channelCodes...) {
 			err = r.inbox.Store(ctx, chat.Batch{ChannelID: id, Broken: err.Error()})
 		}
@@ -47,66 +51,73 @@ func (r *receiver) catchUp(ctx context.Context, wasOffline bool) error {
 	return nil
 }
 
-func (r *receiver) catchUpChannel(ctx context.Context, id string, wasOffline bool) error {
+func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) error {
 	if _, err := r.channel(ctx, id); err != nil {
 		return err
 	}
 	c := r.cursors[id]
 	c.Recent = slices.DeleteFunc(c.Recent, func(d delivered) bool { return r.self.now.Sub(timeOf(d.ID)) > minRetention })
-	history, cut, err := r.history(ctx, id, c.Read)
+	from.after = min(from.after, c.Read)
+	history, cut, err := r.history(ctx, id, from.after)
 	if err != nil {
 		return err
 	}
-	messages, err := r.withReplies(ctx, id, history, wasOffline)
+	messages, err := r.withReplies(ctx, id, history, from)
 	noThreads := errors.Is(err, errNoThreads)
 	if err != nil && !noThreads {
 		return err
 	}
-	events, err := r.changes(ctx, messages, c.Read)
+	events, err := r.changes(ctx, messages, from.after)
 	if err != nil {
 		return err
 	}
-	deletions, err := r.deletions(ctx, id, messages, wasOffline)
+	deletions, err := r.deletions(ctx, id, messages, from.wasOffline)
 	if errors.Is(err, errNoThreads) {
 		noThreads = true
 	} else if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(append(events, deletions...), batchSize) {
-		if err := r.store(ctx, chat.Batch{ChannelID: id, Events: some}); err != nil {
-			return err
+	if len(r.fetched) > maxHistory {
+		clear(r.fetched)
+	}
+	for _, e := range events {
+		if e.Kind == chat.Posted {
+			r.fetched[id+e.MessageID] = true
 		}
 	}
-	last := chat.Batch{ChannelID: id}
+	batch := chat.Batch{ChannelID: id, Events: append(events, deletions...)}
 	since := timeOf(c.Read).Format("2006-01-02 15:04 UTC")
 	switch {
 	case cut:
-		last.Gap = fmt.Sprintf("Only the last %d messages since %s were fetched from Slack.", len(history), since)
-	case wasOffline && len(history) > 0 && r.self.now.Sub(timeOf(c.Read)) > retryWindow:
-		last.Gap = "New messages since " + since + " were fetched, but Slack cannot replay edits, deletions and replies that concern older messages."
+		batch.Gap = fmt.Sprintf("Only the last %d messages since %s were fetched from Slack.", len(history), since)
+	case from.wasOffline && len(history) > 0 && r.self.now.Sub(timeOf(c.Read)) > retryWindow:
+		batch.Gap = "New messages since " + since + " were fetched, but Slack cannot replay edits, deletions and replies that concern older messages."
 	}
 	if noThreads && !c.threadGapAnnounced {
 		c.threadGapAnnounced = true
-		last.Gap = strings.TrimSpace(last.Gap + " Replies and deletions since " + since + " may be missing: " + errNoThreads.Error() + ".")
+		batch.Gap = strings.TrimSpace(batch.Gap + " Replies and deletions since " + since + " may be missing: " + errNoThreads.Error() + ".")
 	}
 	c.Read = max(c.Read, timestamp(r.self.now.Add(-overlap)))
-	return r.store(ctx, last)
+	return r.store(ctx, batch)
 }
 
 // withReplies adds the threads that have new replies, and returns all messages by id. After an outage it also reads the recent
 // threads: their roots may be too old for the history, and a root does not show that a reply was edited.
 // With errNoThreads, the messages of the history are still returned.
-func (r *receiver) withReplies(ctx context.Context, id string, history []*api.Msg, wasOffline bool) (map[string]*api.Msg, error) {
+func (r *receiver) withReplies(ctx context.Context, id string, history []*message, from reading) (map[string]*message, error) {
 	c := r.cursors[id]
-	messages := map[string]*api.Msg{}
+	messages := map[string]*message{}
 	roots := map[string]bool{}
 	for _, m := range history {
 		messages[m.Timestamp] = m
-		if m.LatestReply > c.Read {
+		if m.LatestReply > from.after {
 			roots[m.Timestamp] = true
 		}
 	}
-	if wasOffline {
+	if from.thread != "" {
+		roots[from.thread] = true
+	}
+	if from.wasOffline {
 		recent, err := r.inbox.Threads(ctx, id, maxThreads)
 		if err != nil {
 			return nil, err
@@ -133,7 +144,7 @@ func (r *receiver) withReplies(ctx context.Context, id string, history []*api.Ms
 }
 
 // changes lists the posts and edits after a timestamp. A message can be both, as its first form may have been delivered.
-func (r *receiver) changes(ctx context.Context, messages map[string]*api.Msg, after string) ([]chat.Event, error) {
+func (r *receiver) changes(ctx context.Context, messages map[string]*message, after string) ([]chat.Event, error) {
 	var events []chat.Event
 	for _, id := range slices.Sorted(maps.Keys(messages)) {
 		m := messages[id]
@@ -163,7 +174,7 @@ func (r *receiver) changes(ctx context.Context, messages map[string]*api.Msg, af
 }
 
 // deletions lists the recent messages that are gone. Absence from a list is not enough: Slack is asked for each one.
-func (r *receiver) deletions(ctx context.Context, id string, messages map[string]*api.Msg, withReplies bool) ([]chat.Event, error) {
+func (r *receiver) deletions(ctx context.Context, id string, messages map[string]*message, withReplies bool) ([]chat.Event, error) {
 	var events []chat.Event
 	for _, d := range r.cursors[id].Recent {
 		listed := messages[d.ID]

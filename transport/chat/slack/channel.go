@@ -3,7 +3,9 @@ package slack
 import (
 	"context"
 	"errors"
+	"net/url"
 	"regexp"
+	"strconv"
 	"strings"
 
 	api "github.com/slack-go/slack"
@@ -94,29 +96,28 @@ func (s *Service) channel(ctx context.Context, id string) (*api.Channel, error) 
 	return channel, err
 }
 
+func pageQuery(channelID string) url.Values {
+	return url.Values{"channel": {channelID}, "limit": {strconv.Itoa(pageSize)}, "include_all_metadata": {"1"}}
+}
+
 // history returns the messages after a timestamp, newest first and without replies. A page of older ones follows, since these
 // show whether they have been edited or replied to. cut says that maxHistory came before the timestamp.
-func (s *Service) history(ctx context.Context, channelID, after string) (messages []*api.Msg, cut bool, err error) {
-	query := api.GetConversationHistoryParameters{ChannelID: channelID, Limit: pageSize, IncludeAllMetadata: true}
+func (s *Service) history(ctx context.Context, channelID, after string) (messages []*message, cut bool, err error) {
+	query := pageQuery(channelID)
 	older := 0
 	for len(messages) < maxHistory {
-		page, err := patiently(ctx, func() (*api.GetConversationHistoryResponse, error) {
-			return s.api.GetConversationHistoryContext(ctx, &query)
-		})
+		page, err := s.read(ctx, "conversations.history", query)
 		if err != nil {
 			return nil, false, err
 		}
-		if !page.Ok {
-			return nil, false, errNotSlack
-		}
-		for i, m := range page.Messages {
-			messages = append(messages, &page.Messages[i].Msg)
+		for _, m := range page.Messages {
+			messages = append(messages, &m)
 			if m.Timestamp <= after {
 				older++
 			}
 		}
-		query.Cursor = page.ResponseMetaData.NextCursor
-		if query.Cursor == "" || older >= pageSize {
+		query.Set("cursor", page.Metadata.NextCursor)
+		if page.Metadata.NextCursor == "" || older >= pageSize {
 			return messages, false, nil
 		}
 	}
@@ -124,15 +125,12 @@ func (s *Service) history(ctx context.Context, channelID, after string) (message
 }
 
 // thread returns a message and its replies, or nothing if Slack says that it does not exist.
-func (s *Service) thread(ctx context.Context, channelID, id string) ([]*api.Msg, error) {
-	query := api.GetConversationRepliesParameters{ChannelID: channelID, Timestamp: id, Limit: pageSize, IncludeAllMetadata: true}
-	var messages []*api.Msg
+func (s *Service) thread(ctx context.Context, channelID, id string) ([]*message, error) {
+	query := pageQuery(channelID)
+	query.Set("ts", id)
+	var messages []*message
 	for {
-		var next string
-		page, err := patiently(ctx, func() (page []api.Message, err error) {
-			page, _, next, err = s.api.GetConversationRepliesContext(ctx, &query)
-			return page, err
-		})
+		page, err := s.read(ctx, "conversations.replies", query)
 		if hasCode(err, methodCodes...) {
 			return nil, errNoThreads
 		}
@@ -142,21 +140,22 @@ func (s *Service) thread(ctx context.Context, channelID, id string) ([]*api.Msg,
 		if err != nil {
 			return nil, err
 		}
-		for i := range page {
-			messages = append(messages, &page[i].Msg)
+		for _, m := range page.Messages {
+			messages = append(messages, &m)
 		}
+		next := page.Metadata.NextCursor
 		if next == "" && len(messages) == 0 {
 			return nil, errNotSlack
 		}
 		if next == "" {
 			return messages, nil
 		}
-		query.Cursor = next
+		query.Set("cursor", next)
 	}
 }
 
 // message returns the present form of a message, or nil if it is gone.
-func (s *Service) message(ctx context.Context, channelID, id string) (*api.Msg, error) {
+func (s *Service) message(ctx context.Context, channelID, id string) (*message, error) {
 	messages, err := s.thread(ctx, channelID, id)
 	for _, m := range messages {
 		if m.Timestamp == id && m.SubType != tombstone {

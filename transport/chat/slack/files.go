@@ -26,7 +26,7 @@ func uploadMark(m chat.Outgoing) string {
 	return fmt.Sprintf(" (%x)", digest[:5])
 }
 
-func isUploadOf(m chat.Outgoing, f api.File) bool { return strings.HasSuffix(f.Title, uploadMark(m)) }
+func isUploadOf(m chat.Outgoing, title string) bool { return strings.HasSuffix(title, uploadMark(m)) }
 
 func (s *Service) upload(ctx context.Context, m chat.Outgoing) (string, error) {
 	if m.Upload.Size == 0 {
@@ -68,7 +68,7 @@ func (s *Service) findUpload(ctx context.Context, self account, m chat.Outgoing)
 		if err != nil {
 			return "", explain(err)
 		}
-		i := slices.IndexFunc(files, func(f api.File) bool { return isUploadOf(m, f) })
+		i := slices.IndexFunc(files, func(f api.File) bool { return isUploadOf(m, f.Title) })
 		switch {
 		case i >= 0 && self.now.Sub(files[i].Created.Time()) > shareLimit:
 			return "", fmt.Errorf("%w: Slack accepted the file but did not post it", chat.ErrRejected)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/gorilla/websocket"
-	api "github.com/slack-go/slack"
 
 	"signalbox/appliance/room/bridge/chat"
 )
@@ -28,6 +27,7 @@ type receiver struct {
 	inbox   chat.Inbox
 	self    account
 	cursors map[string]*cursor // by channel
+	fetched map[string]bool    // channel and id of the recent posts that were read from the history
 	socket  *websocket.Conn    // the newest
 	frames  chan frame
 	readers sync.WaitGroup
@@ -36,7 +36,7 @@ type receiver struct {
 // Receive implements chat.Service. It outlasts Slack's rotations of the socket.
 func (s *Service) Receive(ctx context.Context, subscriptions []chat.Subscription, inbox chat.Inbox) error {
 	// The buffer lets a reader go on responding to pings during a catch-up.
-	r := &receiver{Service: s, inbox: inbox, cursors: map[string]*cursor{}, frames: make(chan frame, 256)}
+	r := &receiver{Service: s, inbox: inbox, cursors: map[string]*cursor{}, fetched: map[string]bool{}, frames: make(chan frame, 256)}
 	for _, sub := range subscriptions {
 		c := &cursor{}
 		if err := json.Unmarshal([]byte(sub.Cursor), c); err != nil {
@@ -103,9 +103,8 @@ func (r *receiver) handle(ctx context.Context, f frame) error {
 }
 
 func (r *receiver) handleEvent(ctx context.Context, f frame) error {
-	var e api.Message
-	err := json.Unmarshal(f.Payload.Event, &e)
-	if err != nil || r.cursors[e.Channel] == nil {
+	e := f.Payload.Event
+	if r.cursors[e.Channel] == nil {
 		return nil // of another kind or channel
 	}
 	if e.Type != "message" {
@@ -116,8 +115,19 @@ func (r *receiver) handleEvent(ctx context.Context, f frame) error {
 		return nil
 	}
 	at := cmp.Or(e.EventTimestamp, e.Timestamp)
-	if f.Retry > 0 && kind != chat.Deleted {
-		// A retry is minutes old, and must not undo a later edit or deletion.
+	late := f.Retry > 0 || r.self.age(timeOf(at)) > overlap
+	if late && kind == chat.Posted && !r.fetched[e.Channel+m.Timestamp] {
+		// It must arrive together with what followed it, such as a stop.
+		from := reading{after: timestamp(timeOf(m.Timestamp).Add(-time.Microsecond)), thread: m.ThreadTimestamp}
+		if err := r.catchUpChannel(ctx, e.Channel, from); err != nil && !hasCode(err, channelCodes...) {
+			return err
+		}
+	}
+	if late && kind == chat.Posted && r.fetched[e.Channel+m.Timestamp] {
+		return nil
+	}
+	if late && kind != chat.Deleted {
+		// It must not undo a later edit or deletion.
 		current, err := r.message(ctx, e.Channel, m.Timestamp)
 		switch {
 		case errors.Is(err, errNoThreads): // the event is all there is
@@ -141,22 +151,22 @@ func (r *receiver) handleEvent(ctx context.Context, f frame) error {
 }
 
 // classify says what happened to which message. The message is nil if nothing did.
-func classify(e *api.Message) (chat.EventKind, *api.Msg) {
+func classify(e *message) (chat.EventKind, *message) {
 	changed, previous := e.SubMessage, e.PreviousMessage
 	switch {
 	case e.SubType == "message_deleted":
-		return chat.Deleted, cmp.Or(previous, &api.Msg{Timestamp: e.DeletedTimestamp})
+		return chat.Deleted, cmp.Or(previous, &message{Timestamp: e.DeletedTimestamp})
 	case e.SubType != "message_changed" || changed == nil:
-		return chat.Posted, &e.Msg
+		return chat.Posted, e
 	case changed.SubType == tombstone:
-		return chat.Deleted, cmp.Or(previous, &api.Msg{Timestamp: changed.Timestamp})
+		return chat.Deleted, cmp.Or(previous, &message{Timestamp: changed.Timestamp})
 	case previous != nil && textOf(previous) == textOf(changed):
 		return "", nil // a link's preview, or the count of replies
 	}
 	return chat.Edited, changed
 }
 
-func (r *receiver) relays(m *api.Msg) bool {
+func (r *receiver) relays(m *message) bool {
 	return slices.Contains(spoken, m.SubType) && !r.self.wrote(m)
 }
 
@@ -170,7 +180,7 @@ func (r *receiver) store(ctx context.Context, b chat.Batch) error {
 }
 
 // textOf falls back on attachments, where many integrations put all that they say.
-func textOf(m *api.Msg) string {
+func textOf(m *message) string {
 	if m.Text != "" {
 		return m.Text
 	}
@@ -181,8 +191,8 @@ func textOf(m *api.Msg) string {
 	return strings.Join(parts, "\n")
 }
 
-func (r *receiver) event(ctx context.Context, kind chat.EventKind, m *api.Msg, at string) (chat.Event, error) {
-	e := chat.Event{Kind: kind, MessageID: m.Timestamp, At: timeOf(at)}
+func (r *receiver) event(ctx context.Context, kind chat.EventKind, m *message, at string) (chat.Event, error) {
+	e := chat.Event{Kind: kind, MessageID: m.Timestamp, At: timeOf(at), Age: r.self.age(timeOf(at))}
 	if kind == chat.Edited {
 		e.At = e.At.Truncate(time.Second) // as in the history, so that edits from both sources compare
 	}
@@ -206,8 +216,14 @@ func (r *receiver) event(ctx context.Context, kind chat.EventKind, m *api.Msg, a
 	e.Text, e.Mentions = toMarkdown(textOf(m), lookUp)
 	for _, f := range m.Files {
 		if kind == chat.Posted && f.Mode != tombstone {
-			e.Files = append(e.Files, chat.File{Handle: f.ID, Name: cmp.Or(f.Name, f.ID), MediaType: f.Mimetype, Size: int64(f.Size)})
+			e.Files = append(e.Files, chat.File{Handle: f.ID, Name: cmp.Or(f.Name, f.ID), MediaType: f.Mimetype, Size: f.Size})
 		}
+	}
+	if e.Sender.ID == "" {
+		e.Sender = chat.User{ID: "unknown", Name: m.Username, Bot: true}
+	}
+	if kind == chat.Posted && e.Text == "" && len(m.Files) == 0 {
+		e.Unreadable = "it has no text or file that the bridge can read"
 	}
 	return e, err
 }

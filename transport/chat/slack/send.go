@@ -58,7 +58,7 @@ func (s *Service) findSent(ctx context.Context, m chat.Outgoing) (string, error)
 	if err != nil {
 		return "", err
 	}
-	var messages []*api.Msg
+	var messages []*message
 	if m.ThreadID != "" {
 		messages, err = s.thread(ctx, m.ChannelID, m.ThreadID)
 	}
@@ -70,8 +70,8 @@ func (s *Service) findSent(ctx context.Context, m chat.Outgoing) (string, error)
 		return "", err
 	}
 	for _, sent := range messages {
-		hasFile := slices.ContainsFunc(sent.Files, func(f api.File) bool { return isUploadOf(m, f) })
-		if self.wrote(sent) && (hasFile || sent.Metadata.EventPayload["key"] == m.Key.String()) {
+		hasFile := slices.ContainsFunc(sent.Files, func(f sharedFile) bool { return isUploadOf(m, f.Title) })
+		if self.wrote(sent) && (hasFile || sent.Metadata.Payload.Key == m.Key.String()) {
 			return sent.Timestamp, nil
 		}
 	}

@@ -37,6 +37,7 @@ type Options struct {
 type Service struct {
 	base      *url.URL
 	api       *api.Client
+	calls     *http.Client
 	transfers *http.Client
 	botToken  string
 	appID     string // as the app-level token names it, if it does
@@ -76,8 +77,8 @@ func New(o Options) (*Service, error) {
 	}
 	transport := cmp.Or(o.Client, http.DefaultClient).Transport
 	s.transfers = &http.Client{Transport: transport, Timeout: transferTimeout, CheckRedirect: s.checkRedirect}
-	calls := &http.Client{Transport: transport, Timeout: callTimeout, CheckRedirect: s.checkRedirect}
-	s.api = api.New(o.BotToken, api.OptionAppLevelToken(o.AppToken), api.OptionAPIURL(base.String()), api.OptionHTTPClient(calls))
+	s.calls = &http.Client{Transport: transport, Timeout: callTimeout, CheckRedirect: s.checkRedirect}
+	s.api = api.New(o.BotToken, api.OptionAppLevelToken(o.AppToken), api.OptionAPIURL(base.String()), api.OptionHTTPClient(s.calls))
 	return s, nil
 }
 
@@ -101,10 +102,14 @@ func (s *Service) checkRedirect(next *http.Request, via []*http.Request) error {
 // account is the bot, and Slack's clock when it was asked for.
 type account struct {
 	*api.AuthTestResponse
-	now time.Time
+	now     time.Time
+	askedAt time.Time // by the local clock
 }
 
-func (a account) wrote(m *api.Msg) bool {
+// age is how long ago a time of Slack's was.
+func (a account) age(at time.Time) time.Duration { return a.now.Sub(at) + time.Since(a.askedAt) }
+
+func (a account) wrote(m *message) bool {
 	return m.User == a.UserID || m.BotID != "" && m.BotID == a.BotID
 }
 
@@ -117,7 +122,7 @@ func (s *Service) account(ctx context.Context) (account, error) {
 	if err != nil || response.UserID == "" {
 		return account{}, errNotSlack
 	}
-	return account{response, now}, nil
+	return account{response, now, time.Now()}, nil
 }
 
 // Identify checks both tokens, the bot's scopes, and that the tokens belong to one app.
@@ -154,8 +159,9 @@ func (s *Service) user(ctx context.Context, id string) (chat.User, error) {
 		return cached.User, nil
 	}
 	user := chat.User{ID: id, Name: id}
-	found, err := patiently(ctx, func() (*api.User, error) { return s.api.GetUserInfoContext(ctx, id) })
+	info, err := s.read(ctx, "users.info", url.Values{"user": {id}})
 	if err == nil {
+		found := info.User
 		user.Name = cmp.Or(found.Profile.DisplayName, found.RealName, found.Name, id)
 		user.Bot = found.IsBot || id == "USLACKBOT"
 	} else if !hasCode(err, "user_not_found", "user_not_visible") {

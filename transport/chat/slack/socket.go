@@ -2,7 +2,6 @@ package slack
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -27,7 +26,7 @@ type frame struct {
 	EnvelopeID string `json:"envelope_id"`
 	Retry      int    `json:"retry_attempt"`
 	Payload    struct {
-		Event json.RawMessage `json:"event"`
+		Event message `json:"event"`
 	} `json:"payload"`
 
 	socket *websocket.Conn
@@ -92,7 +91,8 @@ func (s *Service) dial(ctx context.Context) (*websocket.Conn, error) {
 func readFrame(socket *websocket.Conn) frame {
 	f := frame{socket: socket}
 	_ = socket.SetReadDeadline(time.Now().Add(silenceLimit)) // if this fails, so does the read
-	if err := socket.ReadJSON(&f); err != nil {
+	_, raw, err := socket.ReadMessage()
+	if err != nil || decode(raw, &f) != nil {
 		f.err = errors.New("the connection to Slack was lost")
 	}
 	if f.Reason == "link_disabled" {

@@ -60,7 +60,7 @@ type Inbox interface {
 	Connected()
 }
 
-// Batch is news of one channel, oldest first.
+// Batch is news of one channel, oldest first. What has piled up must come as one batch, since its end may correct its beginning.
 type Batch struct {
 	ChannelID string
 	Events    []Event
@@ -82,13 +82,16 @@ const (
 // Event is something that a user did in a channel.
 type Event struct {
 	Kind      EventKind
-	MessageID string // of the original message, also for an edit or a deletion
-	ThreadID  string // the thread's root, or the message that it replies to
-	Sender    User   // who did it: the bridge must check that an edit is the author's
-	At        time.Time
-	Text      string // Markdown
+	MessageID string        // of the original message, also for an edit or a deletion
+	ThreadID  string        // the thread's root, or the message that it replies to
+	Sender    User          // who did it: the bridge must check that an edit is the author's
+	At        time.Time     // by the service's clock
+	Age       time.Duration // how long ago that was, measured so that the two clocks need not agree
+	Text      string        // Markdown
 	Mentions  []Mention
 	Files     []File
+	// Unreadable says why a post's content cannot be carried. It quotes nothing of it.
+	Unreadable string
 }
 
 // Mention ties a piece of a text, such as "@ann", to an account.

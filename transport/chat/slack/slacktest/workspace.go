@@ -12,8 +12,9 @@ type Message struct {
 	Username     string // the name that the bot chose for this message
 	Text         string // mrkdwn
 	Files        []File
-	Pings        []string // ids of users, and "channel", "here", "everyone" or "subteam"
-	Unfurls      bool     // Slack would fetch its links
+	Pings        []string       // ids of users, and "channel", "here", "everyone" or "subteam"
+	Unfurls      bool           // Slack would fetch its links
+	Fields       map[string]any // further ones, as another app sends them
 
 	edited   string
 	deleted  bool
@@ -177,6 +178,7 @@ func (s *Server) delete(c *channel, m *Message) {
 
 func (s *Server) encode(c *channel, m *Message, allMetadata bool) object {
 	o := object{"type": "message", "ts": m.ID, "user": m.UserID, "text": m.Text}
+	maps.Copy(o, m.Fields)
 	replies := c.replies(m)
 	if len(replies) > 0 {
 		maps.Copy(o, object{"thread_ts": m.ID, "reply_count": len(replies), "latest_reply": replies[len(replies)-1].ID})

@@ -1,0 +1,115 @@
+package bridge
+
+import (
+	"context"
+	"slices"
+
+	"signalbox/appliance/room/bridge/chat"
+	"signalbox/appliance/room/timeline"
+	"signalbox/store"
+)
+
+// settle rewrites a batch so that no text is ever stored that its sender has replaced or deleted in the same batch. A crash halfway
+// does no harm, since the cursor moves last and the whole batch comes again.
+func settle(events []chat.Event) []chat.Event {
+	type version struct{ messageID, senderID string }
+	lastEdit := map[version]int{}
+	var settled []chat.Event
+	for i, e := range events {
+		switch e.Kind {
+		case chat.Deleted:
+			settled = append(settled, e) // first, because a message that is known to be deleted is not posted
+		case chat.Edited:
+			v := version{e.MessageID, e.Sender.ID}
+			if last, found := lastEdit[v]; !found || replaces(e, events[last]) {
+				lastEdit[v] = i
+			}
+		}
+	}
+	parents := map[string]string{}
+	for i, e := range events {
+		last, edited := lastEdit[version{e.MessageID, e.Sender.ID}]
+		_, repeated := parents[e.MessageID]
+		switch {
+		case e.Kind == chat.Edited && i == last: // the first version may be stored already
+			settled = append(settled, e)
+		case e.Kind == chat.Posted && !repeated:
+			if edited && !isAboutLinking(e.Text) { // a link code must be used up once the channel has seen it
+				edit := events[last]
+				e.Text, e.Mentions, e.Age = edit.Text, edit.Mentions, edit.Age
+			}
+			if root := parents[e.ThreadID]; root != "" {
+				e.ThreadID = root
+			}
+			parents[e.MessageID] = e.ThreadID
+			settled = append(settled, e)
+		}
+	}
+	return settled
+}
+
+// replaces reports whether an edit is newer than one that was delivered before it. Slack dates edits only to the second.
+func replaces(edit, earlier chat.Event) bool {
+	return edit.At.After(earlier.At) || edit.At.Equal(earlier.At) && edit.Text != earlier.Text
+}
+
+// laterStop is a command such as !stop at its place in a batch.
+type laterStop struct {
+	*timeline.Stop
+	index             int
+	messageID, rootID string
+}
+
+// findStops reads ahead for the commands that stop agents.
+func (c *connection) findStops(ctx context.Context, channelID string, events []chat.Event) (stops []laterStop, err error) {
+	for i, e := range events {
+		if i == 0 || e.Kind != chat.Posted || len(e.Files) > 0 || timeline.ParseStop(e.Text) == nil {
+			continue
+		}
+		found := laterStop{index: i, messageID: e.MessageID}
+		err := c.inPair(ctx, channelID, func(tx *store.Tx, p Pair) (err error) {
+			a := &arrival{Event: e, c: c, pair: p}
+			found.Stop, err = a.readStop(tx)
+			found.rootID = a.rootID
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		if found.Stop != nil {
+			stops = append(stops, found)
+		}
+	}
+	return stops, nil
+}
+
+// readStop returns nil unless the message is a stop that its sender may type.
+func (a *arrival) readStop(tx *store.Tx) (*timeline.Stop, error) {
+	if err := a.read(tx); err != nil {
+		return nil, err
+	}
+	body, err := a.body(tx)
+	stop := timeline.ParseStop(body)
+	if err != nil || stop == nil || !a.mayCommand(stop.Command) {
+		return nil, err
+	}
+	stop.By = a.actor
+	stop.InThread = a.ThreadID != ""
+	return stop, nil
+}
+
+// delay describes what happened between the writing of the event and now.
+func (a *arrival) delay(tx *store.Tx) timeline.Delay {
+	d := timeline.Delay{WrittenAt: tx.Now().Add(-max(a.Age, 0))}
+	for _, stop := range a.stops {
+		if !stop.InThread || stop.rootID == a.rootID {
+			d.Stops = append(d.Stops, stop.Stop)
+		}
+	}
+	return d
+}
+
+// stoppedEarlier reports whether the message is a stop that has already withheld a message of its batch.
+func (a *arrival) stoppedEarlier() bool {
+	return slices.ContainsFunc(a.stops, func(s laterStop) bool { return s.messageID == a.MessageID && s.Applied })
+}

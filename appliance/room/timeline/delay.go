@@ -1,0 +1,85 @@
+package timeline
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+const expiredNotice = "did not get to this message in time. Mention it again to retry."
+
+// Delay is what happened to a bridged text before it reached the room. It is zero for a text that was written here.
+type Delay struct {
+	WrittenAt time.Time // by the server's clock
+	Stops     []*Stop   // typed after it, in its thread or outside any thread
+}
+
+// Stop is a command that ends agents' work, and that is still on its way to the room.
+type Stop struct {
+	Command  string
+	By       room.Actor
+	InThread bool
+	Applied  bool // set once it has withheld a message from an agent
+
+	everyAgent bool
+	target     room.Target
+}
+
+// ParseStop returns nil unless the text is such a command.
+func ParseStop(text string) *Stop {
+	name, args, _ := room.ParseTyped(text)
+	command, everyAgent, _ := room.AgentCommand(name)
+	if command != room.CommandInterrupt && command != room.CommandReset {
+		return nil
+	}
+	return &Stop{Command: command, everyAgent: everyAgent, target: room.ParseTarget(args)}
+}
+
+func (s *Stop) covers(sender room.Actor, m *room.Member, role string) bool {
+	switch {
+	case s.everyAgent:
+		return true
+	case !s.target.Nobody():
+		return s.target.Is(m, role)
+	}
+	// Nobody could ask the sender which of their messages they meant, so it means all of them.
+	return s.InThread || s.Command == room.CommandInterrupt && s.By.No == sender.No
+}
+
+// expired reports whether a client that had been offline since the text was written would have lost its event.
+func (t *Timeline) expired(tx *store.Tx, d Delay) bool {
+	return !d.WrittenAt.IsZero() && tx.Now().Sub(d.WrittenAt) > t.feed.RetainedAge()
+}
+
+// withhold removes the agents that a delayed text must no longer address, and returns a notice for each.
+func (t *Timeline) withhold(tx *store.Tx, s *scene, d Delay, addressed map[int64]bool, roles map[int64]string) (notices []reply, err error) {
+	if d.WrittenAt.IsZero() {
+		return nil, nil
+	}
+	for i := range s.cast.Members {
+		m := &s.cast.Members[i]
+		no := m.Agent.No
+		if !addressed[no] {
+			continue
+		}
+		runner, err := hasRunner(tx, no)
+		if err != nil {
+			return nil, err
+		}
+		at := slices.IndexFunc(d.Stops, func(stop *Stop) bool { return stop.covers(s.actor, m, roles[no]) && mayStop(s.cast, stop.By, no) })
+		switch {
+		case at >= 0:
+			d.Stops[at].Applied = true
+			body := fmt.Sprintf("%s was stopped by %s before it began. Mention it again to continue.", m.Agent.Name, d.Stops[at].By.Name)
+			notices = append(notices, reply{body: body, short: "were stopped"})
+			delete(addressed, no)
+		case !runner && t.expired(tx, d): // a runner applies its own limit when it takes the run
+			notices = append(notices, reply{body: m.Agent.Name + " " + expiredNotice, short: "did not get to it in time"})
+			delete(addressed, no)
+		}
+	}
+	return notices, nil
+}
