@@ -1723,6 +1723,8 @@ CREATE TABLE schedules (
   seen_task_no    INTEGER NOT NULL DEFAULT 0, -- the task of that run, if another scheduler sent it
   due_at          INTEGER,                  -- when the next run should have come; NULL: none is expected
   overdue_at      INTEGER,                  -- when the alert for due_at was raised
+  active_since    INTEGER,                  -- when it was last created, enabled, retimed or restored; no earlier slot counts as missed
+  fired           TEXT    NOT NULL DEFAULT '', -- JSON: ranges [first, last] that cover every fired slot, also after its run was pruned
   CHECK (is_enabled = 1 OR next_run_at IS NULL),
   CHECK (is_enabled = 0 OR deleted_at IS NULL)
 ) STRICT;

@@ -14,6 +14,7 @@ type Jump struct {
 
 	mu     sync.Mutex
 	ahead  time.Duration
+	step   time.Duration // of the date alone
 	timers map[*jumpTimer]struct{}
 }
 
@@ -28,7 +29,14 @@ func NewJump(ahead time.Duration) *Jump {
 func (j *Jump) Now() time.Time {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.now()
+	return j.now().Add(j.step)
+}
+
+// Step sets the date by d. No time passes, and timers run on.
+func (j *Jump) Step(d time.Duration) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.step += d
 }
 
 func (j *Jump) now() time.Time { return time.Now().UTC().Add(j.ahead) }
@@ -92,7 +100,7 @@ func (t *jumpTimer) Reset(d time.Duration) bool {
 func (t *jumpTimer) ResetAt(at time.Time) bool {
 	t.jump.mu.Lock()
 	defer t.jump.mu.Unlock()
-	return t.arm(at)
+	return t.arm(at.Add(-t.jump.step))
 }
 
 // arm, disarm and check run under the clock's lock.

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/notify"
 )
 
@@ -45,6 +46,9 @@ func (v survey) daemonAlerts(ctx context.Context) error {
 	}
 	since := v.src.Clock.Now().Add(-overFor)
 	alerts = slices.DeleteFunc(alerts, func(a registry.Alert) bool {
+		if a.Kind == archive.AlertClockSkew {
+			return date.Behind(v.src.Clock) // the server's clock is no measure then, and has its own alert
+		}
 		return alertRows[a.Kind] == condition.StateMismatch && a.LastAt.Before(since)
 	})
 	if len(alerts) == 0 {

@@ -1,7 +1,6 @@
 package daemonhost
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -100,7 +99,7 @@ func (h *Host) openClient() (*content, error) {
 	}
 	h.driver = d
 	o := clientOptions(&c.Backend, d, h.roots.list)
-	o.Cache, o.Clock, o.Verify = h.hashCache(), cmp.Or(h.o.QuietWith, h.o.Clock), verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}
+	o.Cache, o.Clock, o.Verify = h.hashCache(), h.o.QuietWith, verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}
 	b, err := client.New(o)
 	if err != nil {
 		return nil, fmt.Errorf("backend: %w", err)

@@ -30,6 +30,7 @@ import (
 	"signalbox/appliance/archive/files/verify"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/date"
 	"signalbox/store"
 	"signalbox/transport/archiveclient"
 	"signalbox/transport/rsync"
@@ -63,6 +64,7 @@ type Options struct {
 type Host struct {
 	o      Options
 	log    zerolog.Logger
+	date   *date.Clock // also in o.Clock
 	db     *store.DB
 	rsync  *rsync.Client
 	status *statusServer
@@ -87,6 +89,11 @@ func New(ctx context.Context, o Options) (*Host, error) {
 		o.Clock = clock.System()
 	}
 	h := &Host{o: o, log: o.Log, rsync: newRsync(o.Config), fatal: make(chan error, 1), diskDoubt: make(chan struct{}, 1)}
+	if o.QuietWith == nil {
+		h.o.QuietWith = o.Clock // file times come from the machine's clock, right or wrong
+	}
+	h.date = date.New(o.Clock)
+	h.o.Clock = h.date
 	if err := h.open(ctx); err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
@@ -102,6 +109,7 @@ func (h *Host) open(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("client_id: %w", err)
 	}
+	h.loadDate()
 	h.db, err = daemon.OpenDatabase(ctx, id, store.Options{Path: filepath.Join(c.DataDir, DatabaseFile), Clock: h.o.Clock,
 		Log: h.log.With().Str("part", "store").Logger(), Hooks: h.o.Store, OnFatal: h.fail, Migrating: h.o.Migrating})
 	if err != nil {
@@ -166,10 +174,6 @@ var roles = map[string]pb.ClientRole{
 // backend makes the directory backend.
 func (h *Host) backend() (*plain.Backend, error) {
 	c := h.o.Config
-	quiet := h.o.QuietWith
-	if quiet == nil {
-		quiet = h.o.Clock
-	}
 	mode, err := bits("backend.library_mode", c.Backend.LibraryMode)
 	if err != nil {
 		return nil, err
@@ -178,7 +182,7 @@ func (h *Host) backend() (*plain.Backend, error) {
 	if depth == 0 {
 		depth = -1 // only the root itself
 	}
-	o := plain.Options{Cache: h.hashCache(), Clock: quiet, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
+	o := plain.Options{Cache: h.hashCache(), Clock: h.o.QuietWith, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
 		SearchDepth: depth, CheckOpenFiles: c.Backend.CheckOpenFiles, Verify: verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}}
 	for _, r := range h.roots.list {
 		if r.Kind == daemonconfig.Content {
@@ -313,8 +317,10 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 	if err := h.db.Started(); err != nil {
 		return err
 	}
-	if _, err := h.db.PruneSnapshots(ctx, time.Time{}); err != nil {
-		h.log.Warn().Err(err).Msg("snapshots of earlier upgrades were not removed")
+	if !date.Behind(h.date) {
+		if _, err := h.db.PruneSnapshots(ctx, time.Time{}); err != nil {
+			h.log.Warn().Err(err).Msg("snapshots of earlier upgrades were not removed")
+		}
 	}
 	go func() {
 		select {
@@ -327,6 +333,7 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 	defer keeper.Wait()
 	defer cancel(nil)
 	keeper.Go(func() { h.db.KeepSpace(ctx, nil) })
+	keeper.Go(func() { h.keepDate(ctx) })
 	if ready != nil {
 		ready()
 	}

@@ -54,6 +54,11 @@ var serverCases = map[*condition.Condition]conditionCase{
 		r.whileDown(func() { r.Clock.Step(365 * 24 * time.Hour) })
 		return r.calling("POST", "/pruning/resume", nil)
 	},
+	condition.ClockBehind: func(r *conditionRig) func() {
+		r.start()
+		r.whileDown(func() { r.Clock.Step(-200 * oneDay) })
+		return func() { r.Clock.Step(200 * oneDay) }
+	},
 	condition.LimitUnset: func(r *conditionRig) func() {
 		r.start()
 		r.editDatabase(`DELETE FROM meta WHERE key = 'history_limit'`) // as before the limit existed

@@ -33,7 +33,7 @@ func TestAWrongDateDeletesNoHistory(t *testing.T) {
 	s.Restart()
 	wantPaused("after six days off", false)
 	s.Clock.Step(-year)
-	wantPaused("with the clock behind", false)
+	wantPaused("with the clock behind", true)
 	s.Clock.Step(2 * year)
 	wantPaused("with the clock ahead", true)
 	s.Clock.Step(-year)

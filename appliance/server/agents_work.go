@@ -7,6 +7,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/sliced"
@@ -56,7 +57,7 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 		{"started tasks", g.ReconcileSweep.Std(), p.sweepStarted},
 		{"circuit breakers", s.CircuitBreakerInterval.Std(), p.fires.TripBreakers},
 		{"overdue schedules", p.overdue.Interval(), func(ctx context.Context) (int, error) {
-			if own.Replaced() { // they run on the other server
+			if own.Replaced() || date.Behind(p.clock) { // they run on the other server, or are paused
 				return 0, nil
 			}
 			return p.overdue.Check(ctx)

@@ -132,7 +132,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"overdue scrubs", retentionEvery, p.copies.OrderOverdue},
 			{"preview retention", retentionEvery, p.pruning.Guard(p.preflight.Prune)},
 			{"batch retention", retentionEvery, p.pruning.Guard(p.batches.Prune)},
-			{"comparison retention", retentionEvery, p.copies.Prune},
+			{"comparison retention", retentionEvery, p.pruning.Guard(p.copies.Prune)},
 			{"version retention", retentionEvery, p.pruning.Guard(p.policies.ExpireVersions)},
 			{"policy item retention", retentionEvery, p.pruning.Guard(p.policies.Prune)},
 			{"daemon command retention", retentionEvery, p.pruning.Guard(p.pruneCommands)},

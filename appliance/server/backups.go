@@ -56,7 +56,7 @@ func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
 			Clock:     b.clock,
 			Log:       b.logOf("backup"),
 
-			PruningPaused: b.pruning.Paused,
+			PruningPaused: b.pruning.RotationPaused,
 		})
 		p.directory.Owner = p.schedule.Owner()
 		out.runners = append(out.runners, runner{"backups", own.While(p.schedule.Run)})

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"signalbox/appliance/attention"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/ops/recovery"
 	"signalbox/appliance/ops/recovery/litestream"
 )
@@ -15,7 +16,7 @@ func (p *backups) replica() (state recovery.ReplicaState, trouble string) {
 		return "", ""
 	}
 	const next = " Check that `signalbox backups replicate` runs, and read its log: `journalctl -u signalbox-litestream`."
-	r, now := litestream.ReadReport(p.cfg.DataDir, p.db.Epoch(), url), p.clock.Now()
+	r, now := litestream.ReadReport(p.cfg.DataDir, p.db.Epoch(), url), date.Machine(p.clock).Now()
 	switch {
 	case r.Problem != "":
 		return recovery.ReplicaFailing, "The Litestream replica is failing: " + r.Problem + "." + next

@@ -16,7 +16,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/config"
-	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/secret"
@@ -38,7 +38,7 @@ type base struct {
 	start     time.Time
 	first     FirstRun
 	log       zerolog.Logger
-	clock     clock.Clock
+	clock     *date.Clock
 	hub       *wake.Hub
 	registry  *prometheus.Registry // for transports, which register their own metrics
 	master    access.SecretSet
@@ -73,7 +73,7 @@ func newBase(o Options) *base {
 		schema:    o.Schema,
 		start:     o.Clock.Now(),
 		log:       o.Log,
-		clock:     o.Clock,
+		clock:     date.New(o.Clock),
 		hub:       wake.New(),
 		registry:  prometheus.NewRegistry(),
 		findings:  store.NewFindings(filepath.Join(o.Config.DataDir, DatabaseFile)),
@@ -103,9 +103,12 @@ func (b *base) open(ctx context.Context, o Options, onFatal func(error), migrati
 	if err != nil {
 		return err
 	}
-	b.pruning.Date, err = pruning.OpenDateCheck(ctx, b.db, b.clock)
-	if err != nil {
+	if err := pruning.LoadDate(ctx, b.db, b.clock); err != nil {
 		return err
+	}
+	b.pruning.Date = b.clock
+	if date.Behind(b.clock) {
+		b.start = b.clock.Now()
 	}
 	b.auditLog = audit.New(b.master.AuditKeys())
 	if err := errors.Join(b.checkSecret(ctx), b.checkAuditEnd(ctx)); err != nil {
@@ -202,7 +205,10 @@ func (b *base) loadSecrets() error {
 	return nil
 }
 
-func (b *base) daysAgo(days int) time.Time { return b.clock.Now().AddDate(0, 0, -days) }
+func (b *base) daysAgo(days int) time.Time {
+	const longest = 100_000 // a Duration overflows after 292 years
+	return date.Cutoff(b.clock, time.Duration(min(days, longest))*24*time.Hour)
+}
 
 func (b *base) checkDatabase(ctx context.Context) error {
 	if err := b.db.Trouble(); err != nil { // it can be read and not written: a full disk

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/attention"
 	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/ops/doctor"
 	"signalbox/store"
@@ -57,6 +58,7 @@ func probes(b *base, s *services) []attention.Probe {
 		{Condition: condition.Ingest, Check: sentence(b.ingestTrouble)},
 		{Condition: condition.Damage, Check: b.recorded(store.Damaged, doctor.Damaged)},
 		{Condition: condition.Pruning, Check: sentence(s.settings.pauseTrouble)},
+		{Condition: condition.ClockBehind, Check: sentence(func() string { return clockTrouble(b.clock.Read()) })},
 		{Condition: condition.LimitUnset, Check: sentence(func() string { return s.capacity.Latest().Question() }), Key: "history-limit"},
 		{Condition: condition.Backup, Check: s.backups.checkSchedule},
 		{Condition: condition.Drill, Check: s.backups.checkDrill},
@@ -118,7 +120,7 @@ func (b *base) noticed(c doctor.Check) probeFunc {
 // checkClocks reads the refusals, which forget a wrong clock as soon as its agent gets in.
 func (p *agents) checkClocks(context.Context) (attention.Finding, error) {
 	r, at, found := p.refused.Latest(agentconn.CauseClock, doctor.NoticeLasts)
-	if !found {
+	if !found || date.Behind(p.clock) { // then the fault is the server's, which has its own alert
 		return attention.Finding{}, nil
 	}
 	return attention.Finding{Text: fmt.Sprintf("Agent %s is refused: %s.", r.Name, r.Why), Remedy: r.Remedy, LastAt: at}, nil

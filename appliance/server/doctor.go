@@ -15,6 +15,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/config"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/ops/backup/offsite"
@@ -47,7 +48,7 @@ func buildDoctor(_ context.Context, b *base, s *services) (plane, error) {
 	p := &examiner{base: b, services: s, trusted: transport.NewNetworks(b.cfg.Server.TrustedProxies),
 		requests: b.rateBucket("doctor", doctorRequests), proofs: b.rateBucket("notices", noticeProofs)}
 	routes := doctorapi.New(b.sessions, doctorapi.Options{Admit: p.admit, Trusted: p.trusted, BehindProxy: b.cfg.Server.BehindProxy,
-		Version: b.version, Clock: b.clock})
+		Version: b.version, Clock: date.Machine(b.clock)})
 	isUpload := func(r *http.Request) bool { return r.URL.Path == doctorapi.SinkPath }
 	return plane{
 		rehearsable: true,

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"signalbox/appliance/config"
+	"signalbox/appliance/kit/date"
+	"signalbox/appliance/ops/pruning"
 	"signalbox/appliance/ops/recovery"
 	"signalbox/store"
 )
@@ -24,23 +26,42 @@ func buildSettings(_ context.Context, b *base, s *services) (plane, error) {
 	p := &settings{base: b}
 	s.settings = p
 	return plane{
-		workers: []worker{{"stored settings", time.Minute, p.save}}, // for renewed files, and after a write that failed
+		workers: []worker{{"stored settings", time.Minute, p.saveSettings}}, // for renewed files, and after a write that failed
+		runners: []runner{{"date", p.keepDate}},
 		start: func() {
 			p.saveNow()
-			if b.pruning.RetentionPaused() {
-				b.log.Warn().Msg(p.pauseTrouble())
+			if trouble := p.pauseTrouble(); trouble != "" {
+				b.log.Warn().Msg(trouble)
 			}
 		},
 		close: func(ctx context.Context) {
-			if err := b.pruning.Date.Save(ctx); err != nil {
+			if err := b.clock.SaveAtExit(ctx); err != nil {
 				b.log.Warn().Err(err).Msg("the date of this shutdown was not stored")
 			}
 		},
 	}, nil
 }
 
+func (p *settings) keepDate(ctx context.Context) error {
+	p.clock.Run(ctx, func(r date.Reading) { p.log.Warn().Msg(clockTrouble(r)) },
+		func(err error) { p.log.Warn().Err(err).Msg("the date was not stored; it will be tried again") })
+	return nil
+}
+
+func clockTrouble(r date.Reading) string {
+	if !r.Behind {
+		return ""
+	}
+	text := pruning.DateReason(r) + " Schedules and deletion by age are paused, and task-queue agents with another date are refused. "
+	if r.Unset() {
+		return text + "Set the clock."
+	}
+	return text + "Correct the clock or, if it is right, run `signalbox pruning resume`."
+}
+
+// pauseTrouble leaves a clock that is behind to clockTrouble.
 func (p *settings) pauseTrouble() string {
-	if !p.pruning.RetentionPaused() {
+	if !p.pruning.Paused() && !p.clock.Read().Ahead {
 		return ""
 	}
 	if !p.pruning.Paused() {
@@ -52,14 +73,12 @@ func (p *settings) pauseTrouble() string {
 
 // saveNow only logs a failure: a server must start on a full disk.
 func (p *settings) saveNow() {
-	if _, err := p.save(context.Background()); err != nil {
+	ctx := context.Background()
+	_, err := p.saveSettings(ctx)
+	err = errors.Join(err, p.clock.Save(ctx))
+	if err != nil {
 		p.log.Warn().Err(err).Msg("the settings were not stored for backups; it will be tried again")
 	}
-}
-
-func (p *settings) save(ctx context.Context) (int, error) {
-	n, err := p.saveSettings(ctx)
-	return n, errors.Join(err, p.pruning.Date.Save(ctx))
 }
 
 // saveSettings writes the settings if they have changed.
@@ -121,7 +140,17 @@ func (p *settings) State() (paused bool, reason string, toConfirm []config.Entry
 
 // Resume implements api.Pruning.
 func (p *settings) Resume(audit func(reason string) error) error {
-	if err := p.pruning.Resume(audit); err != nil {
+	err := p.pruning.Resume(func(reason string) error {
+		if err := audit(reason); err != nil {
+			return err
+		}
+		r := p.clock.Read()
+		if !r.Behind {
+			return nil
+		}
+		return p.db.Update(context.Background(), "backdate credentials", func(tx *store.Tx) error { return pruning.BackdateCredentials(tx, r) })
+	})
+	if err != nil {
 		return err
 	}
 	p.saveNow()

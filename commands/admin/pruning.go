@@ -16,7 +16,8 @@ func NewPruningCommand(opts *cli.Options) *cobra.Command {
 		Use:   "pruning",
 		Short: "Confirm the settings and resume paused pruning",
 		Long: `If the settings may be stale after a recovery or restore, the server prunes no history and no backups until an admin
-has confirmed them. After the date has jumped ahead by over a week, it likewise deletes no history by age.`,
+has confirmed them. After the date has jumped ahead by over a week, it likewise deletes no history by age. While the
+clock is over a week behind, schedules are paused too. Correct the clock, or confirm its date with "pruning resume".`,
 		Example: "  signalbox pruning show",
 	}
 	cmd.AddCommand(newPruningResumeCommand(opts), &cobra.Command{
@@ -52,10 +53,17 @@ server first. History and backups that the settings do not keep are then permane
 			if !state.Paused {
 				return showPruning(opts, state)
 			}
+			if state.Reason != nil {
+				opts.Out.Say("%s", cli.OneLine(*state.Reason))
+			}
 			for _, s := range state.Settings {
 				opts.Out.Say("%s = %s", cli.OneLine(s.Key), cli.OneLine(s.Value))
 			}
-			if err := confirm.Ask(opts, "Resume pruning, and permanently delete what these settings do not keep?"); err != nil {
+			question := "Resume pruning, and permanently delete what these settings do not keep?"
+			if state.ClockBehind {
+				question = "Confirm that the clock is right, and resume schedules and pruning from its date?"
+			}
+			if err := confirm.Ask(opts, question); err != nil {
 				return err
 			}
 			if err := c.Post(cmd.Context(), "/pruning/resume", nil, &state); err != nil {

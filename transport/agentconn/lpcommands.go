@@ -165,7 +165,7 @@ func interrupted(ctx context.Context) error {
 // sign makes the frames of claimed commands. A command that cannot be signed ends as failed, so that the trouble is
 // visible instead of a timeout.
 func (l *LongPoll) sign(s *lpSession[*lpState], claimed []command.Claimed) (frames [][]byte, sent []int64) {
-	now := l.clock.Now()
+	now := frameTime(l.clock)
 	for _, c := range claimed {
 		payload, err := command.WirePayload(c.Command, c.TimeoutSeconds)
 		if err != nil {

@@ -171,7 +171,7 @@ func (l *LongPoll) verify(s *lpSession[*lpState], frames [][]byte, answer *uploa
 	if err := s.Err(); err != nil {
 		return nil, err
 	}
-	now := l.clock.Now()
+	now := frameTime(l.clock)
 	size := 0
 	for _, text := range frames {
 		f, err := agentwire.ParseFrame(text)

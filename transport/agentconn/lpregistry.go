@@ -237,7 +237,7 @@ func (r *lpRegistry[S]) expire(a *lpAgent[S], now time.Time) {
 			r.remove(a, s)
 		}
 	}
-	a.spent.expire(now)
+	a.spent.expire(frameTime(r.clock))
 	for len(a.retired) > 0 && now.Sub(a.retired[0].at) >= retiredFor {
 		a.retired = a.retired[1:]
 	}

@@ -181,7 +181,7 @@ func (w *WebSocket) handshake(ctx context.Context, s *session.Session, c caller)
 		return nil, closeFor(err)
 	}
 	conn.rowAt = conn.connectedAt
-	ack := agentwire.AppendHelloAck(nil, w.clock.Now(), agentwire.HelloAck{BrainVersion: w.opts.Version, AgentID: id.Agent.ID,
+	ack := agentwire.AppendHelloAck(nil, frameTime(w.clock), agentwire.HelloAck{BrainVersion: w.opts.Version, AgentID: id.Agent.ID,
 		ProjectID: id.Project.ID, SessionID: sessionID, Heartbeat: w.opts.Heartbeat, MaxFrameBytes: w.opts.MaxFrame})
 	if err := w.enter(ctx, conn, ack); err != nil {
 		return nil, err

@@ -130,7 +130,7 @@ func (c *wsConn) OnMessage(ctx context.Context, _ session.MessageType, data []by
 		f.Release()
 		return nil
 	}
-	if err := c.verifier.Verify(&f, now); err != nil {
+	if err := c.verifier.Verify(&f, frameTime(c.ws.clock)); err != nil {
 		f.Release()
 		if agentwire.IsSignatureClass(err) {
 			c.ws.metrics.verifyFailures.WithLabelValues(string(agent.WebSocket)).Inc()
@@ -298,7 +298,7 @@ func (c *wsConn) awaitProof() {
 func (c *wsConn) send(typ agentwire.Type, id string, payload []byte) error {
 	c.signing.Lock()
 	defer c.signing.Unlock()
-	return c.session.Send(c.signer.Sign(c.ws.clock.Now(), typ, id, payload))
+	return c.session.Send(c.signer.Sign(frameTime(c.ws.clock), typ, id, payload))
 }
 
 // pruneUnacked is after how many unacknowledged commands those whose time is over are forgotten.

@@ -3,6 +3,7 @@ package api
 import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/config"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
@@ -18,14 +19,14 @@ func pruningRoutes() []route {
 		route{at: "GET /pruning", id: "getPruning", op: noInput[shape.Pruning]((*API).getPruning),
 			about: "Show whether pruning is [paused](backups.md#confirm-the-settings), and the settings to confirm."},
 		route{at: "POST /pruning/resume", id: "resumePruning", op: noInput[shape.Pruning]((*API).resumePruning),
-			about: "Confirm the settings in effect and resume pruning. 409 if it is not paused."},
+			about: "Confirm the settings in effect and the server's date, and resume pruning. 409 if it is not paused, or the date is before 2000."},
 	)
 }
 
 func (a *API) getPruning(*call) (shape.Pruning, error) {
 	paused, reason, toConfirm := a.Pruning.State()
 	settings := each(toConfirm, func(e *config.Entry) shape.Setting { return shape.Setting{Key: e.Key, Value: e.Value} })
-	return shape.Pruning{Paused: paused, Reason: optional.Of(reason), Settings: settings}, nil
+	return shape.Pruning{Paused: paused, Reason: optional.Of(reason), ClockBehind: date.Behind(a.opts.Clock), Settings: settings}, nil
 }
 
 func (a *API) resumePruning(c *call) (shape.Pruning, error) {

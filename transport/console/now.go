@@ -218,6 +218,9 @@ func (v *visit) leadElsewhere(l *concernLine) {
 	case l.Trigger == "history_limit_unset" && v.may(http.MethodPut, "/disk/limit"):
 		l.URL = v.url("system")
 		l.Actions = append(l.Actions, action{Label: "Choose…", URL: v.url("system", "limit")})
+	case l.Key == clockConcern && v.may(http.MethodPost, resumePruningPath):
+		l.URL = v.url("system")
+		l.Actions = append(l.Actions, action{Label: "Confirm date…", URL: v.url("system", "pruning")})
 	case l.Key == pruningConcern && v.may(http.MethodPost, resumePruningPath):
 		l.URL = v.url("system")
 		l.Actions = append(l.Actions, v.resumePruningAction())

@@ -8,6 +8,7 @@ import (
 
 const (
 	pruningConcern    = "trouble-pruning"
+	clockConcern      = "trouble-clock_behind"
 	resumePruningPath = "/pruning/resume"
 )
 
@@ -34,6 +35,10 @@ func resumePruningForm(v *visit) (*form, error) {
 	f.Verb, f.Danger = "Resume pruning", true
 	f.Text = []string{plain(state.Reason), "History and backups that these settings do not keep will be permanently deleted. " +
 		"If one is wrong, correct the configuration and restart the server first."}
+	if state.ClockBehind {
+		f.Title, f.Verb = "Confirm the date", "The clock is right"
+		f.Text[1] = "If the clock is wrong, correct it instead. Confirming resumes schedules from its date, and pruning with these settings."
+	}
 	for _, s := range state.Settings {
 		f.Text = append(f.Text, s.Key+" = "+s.Value)
 	}

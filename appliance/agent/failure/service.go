@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 	"signalbox/store/precondition"
@@ -195,7 +196,7 @@ func (s *Service) cutoff(p task.ProjectRetention) time.Time {
 	if p.Days > 0 {
 		days = min(days, p.Days)
 	}
-	return s.clock.Now().Add(-time.Duration(days) * 24 * time.Hour)
+	return date.Cutoff(s.clock, time.Duration(days)*24*time.Hour)
 }
 
 // GroupByID finds a group in the caller's transaction.

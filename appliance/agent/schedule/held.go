@@ -17,10 +17,11 @@ func (s *Scheduler) DecideMissed(tx *store.Tx, keep func(*store.Tx, NewFire) (Fi
 	lim := limits{grace: s.opts.Grace, most: s.opts.CatchUpMost, fires: math.MaxInt32, scan: max(batchScan, 2*s.opts.CatchUpMost)}
 	for _, d := range due {
 		row := d.Schedule
-		t, err := row.Timing()
+		t, err := row.unfiredSlots()
 		if err != nil || !d.ProjectActive { // Step starts no run of these
 			continue
 		}
+		row.skipInactive(s.opts.Clock, tx.Now(), s.opts.Grace)
 		how := row.CatchUp
 		if how == Skip {
 			how = FireOne
@@ -35,5 +36,6 @@ func (s *Scheduler) DecideMissed(tx *store.Tx, keep func(*store.Tx, NewFire) (Fi
 			}
 		}
 	}
-	return nil
+	// If the clock is behind, further slots will look missed once it is corrected. The lost server may have run those too.
+	return setAllActiveSince(tx, tx.Now())
 }

@@ -250,7 +250,7 @@ func (in *Import) compare(tx store.Reader, p access.Project, st *step) error {
 	switch {
 	case fault.Is(err, fault.NotFound), before.Reported():
 		st.Action, st.Schedule = ImportCreate, row
-		return cmp.Or(allowed(p, row.Scheduler), row.settle(nil, tx.Now()))
+		return cmp.Or(allowed(p, row.Scheduler), row.settle(nil, nil, tx.Now()))
 	case err != nil:
 		return err
 	case before.Source != row.Source && !in.Adopt:
@@ -284,5 +284,5 @@ func (st *step) update(before Schedule, tx store.Reader) error {
 		return nil
 	}
 	st.Action = ImportUpdate
-	return next.settle(&before, tx.Now())
+	return next.settle(&before, nil, tx.Now())
 }

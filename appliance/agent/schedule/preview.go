@@ -34,10 +34,10 @@ func PreviewTiming(d Spec, stored *Schedule, now time.Time, n int) (Preview, err
 	if err := checkText("expression", s.Expression, 1, maxExpression); err != nil {
 		return Preview{}, err
 	}
-	if err := s.settle(stored, now); err != nil {
+	if err := s.settle(stored, nil, now); err != nil {
 		return Preview{}, err
 	}
-	t, err := s.Timing()
+	t, err := s.unfiredSlots()
 	if err != nil {
 		return Preview{}, err
 	}

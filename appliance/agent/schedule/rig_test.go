@@ -63,7 +63,7 @@ func (r *rig) restart() {
 	log := audit.New(audit.NewKeys(secret.NewBytes([]byte("0123456789abcdef0123456789abcdef"))))
 	st := &counted{Lane: r.db}
 	r.st = st
-	r.sched = schedule.NewSchedules(st, r.starter, r.issuer, log, r.hub, schedule.Options{Clock: r.clock, TriggerEvery: 5 * time.Second,
+	r.sched = schedule.NewSchedules(st, r.starter, r.issuer, log, r.hub, schedule.Options{Clock: r.opts.Clock, TriggerEvery: 5 * time.Second,
 		Trouble: func(op string, err error) {
 			if r.purged != nil {
 				r.purged(op, err)

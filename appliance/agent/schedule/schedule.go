@@ -53,6 +53,10 @@ type Schedule struct {
 	UpdatedAt           time.Time
 	ReportedBy          *uuid.UUID // the agent that reports it; nil: a user made it
 	Expectation
+
+	// activeSince is when it was last created, enabled, given a new timing or restored. No earlier slot counts as missed.
+	activeSince time.Time
+	fired       string // firedRanges as JSON; empty before the first run
 }
 
 // Reported reports whether the schedule mirrors what an agent reports, and so is read-only.

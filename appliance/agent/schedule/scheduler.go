@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/wake"
@@ -146,6 +147,10 @@ func (s *Scheduler) wentBack(now time.Time) bool {
 // the zero time when there is no further slot. Slots on time go before missed ones. For use by Run and by tests; not
 // concurrently.
 func (s *Scheduler) Step(ctx context.Context) (next time.Time, err error) {
+	if date.Behind(s.opts.Clock) {
+		s.looked = false
+		return s.opts.Clock.Now().Add(clockLook), nil
+	}
 	if s.wentBack(s.opts.Clock.Now()) {
 		if err := s.rewind(ctx); err != nil {
 			return time.Time{}, err
@@ -206,7 +211,7 @@ func (s *Scheduler) nextTime(ctx context.Context) (next time.Time, err error) {
 }
 
 // rewind lets schedules that were decided ahead of the clock begin again now: the clock was wrong then, and nothing of them
-// is held up until it comes there again. Slots that were fired are not fired twice: their fires are there.
+// is held up until it comes there again. Slots that were fired are not fired twice: see firedRanges.
 func (s *Scheduler) rewind(ctx context.Context) error {
 	for after := int64(0); ; {
 		var found []Schedule
@@ -222,11 +227,11 @@ func (s *Scheduler) rewind(ctx context.Context) error {
 				return err
 			}
 			for _, row := range found {
-				t, err := row.Timing()
+				t, err := row.unfiredSlots()
 				if err != nil {
 					continue // the decision on its next slot will say so
 				}
-				row.DecidedAt = tx.Now()
+				row.rewind(s.opts.Clock, tx.Now())
 				row.NextRunAt = following(t, row.DecidedAt)
 				if err := setDecided(tx, row); err != nil {
 					return err

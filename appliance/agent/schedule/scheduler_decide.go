@@ -122,7 +122,7 @@ func (s *Scheduler) decideOne(tx *store.Tx, no int64, active bool, left *room) (
 	if row.NextRunAt == nil || row.NextRunAt.After(now) { // changed since it was found
 		return 0, nil
 	}
-	t, err := row.Timing()
+	t, err := row.unfiredSlots()
 	if err != nil {
 		return 0, s.disable(tx, row, err)
 	}
@@ -130,6 +130,7 @@ func (s *Scheduler) decideOne(tx *store.Tx, no int64, active bool, left *room) (
 		row.DecidedAt, row.NextRunAt = now, following(t, now)
 		return 0, setDecided(tx, row)
 	}
+	row.skipInactive(s.opts.Clock, now, s.opts.Grace)
 	p := decide(t, row.CatchUp, row.DecidedAt, now,
 		limits{grace: s.opts.Grace, most: s.opts.CatchUpMost, fires: left.fires, scan: max(left.scan, 2*s.opts.CatchUpMost)})
 	left.fires -= len(p.fires)
@@ -162,6 +163,9 @@ func (s *Scheduler) carryOut(tx *store.Tx, row *Schedule, p plan, start func(*st
 		row.LastRunAt = &f.slot
 		row.TotalRuns++
 		tx.AfterCommit(func() { s.opts.Observer.Fired(row.ProjectID, f.origin, now.Sub(f.slot), fired.Buffered) })
+	}
+	if err := row.recordFired(p); err != nil {
+		return 0, err
 	}
 	row.DecidedAt, row.NextRunAt = p.decidedAt, p.next
 	return late, setDecided(tx, *row)

@@ -34,7 +34,7 @@ func (s *Schedules) create(tx *store.Tx, who access.Principal, p access.Project,
 		return row, fault.Wrap(fault.Internal, err, "make an id")
 	}
 	row.ID, row.ProjectNo, row.ProjectID, row.CreatedAt, row.UpdatedAt = id, p.No, p.ID, tx.Now(), tx.Now()
-	if err := row.settle(nil, tx.Now()); err != nil {
+	if err := row.settle(nil, s.opts.Clock, tx.Now()); err != nil {
 		return row, err
 	}
 	if err := s.makeWay(tx, &row); err != nil {
@@ -114,7 +114,7 @@ func (s *Schedules) change(tx *store.Tx, who access.Principal, before Schedule, 
 	if err := row.validate(); err != nil {
 		return err
 	}
-	if err := row.settle(&before, tx.Now()); err != nil {
+	if err := row.settle(&before, s.opts.Clock, tx.Now()); err != nil {
 		return err
 	}
 	row.UpdatedAt = tx.Now()

@@ -10,12 +10,12 @@ import (
 func insertSchedule(tx *store.Tx, s Schedule) (int64, error) {
 	res, err := tx.Exec(`INSERT INTO schedules (id, project_no, engine, scheduler, name, task_name, kind, expression, timezone, queue,
 		priority, args, kwargs, is_enabled, catch_up, external_id, source, source_hash, anchor_at, decided_at, next_run_at, last_run_at,
-		total_runs, consecutive_failures, disabled_reason, created_at, updated_at, day_rule)
-		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+		total_runs, consecutive_failures, disabled_reason, created_at, updated_at, day_rule, active_since)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 		s.ID, s.ProjectNo, s.Engine, s.Scheduler, s.Name, s.TaskName, string(s.Kind), s.Expression, s.Timezone, s.Queue,
 		s.Priority, string(s.Args), string(s.Kwargs), s.IsEnabled, string(s.CatchUp), s.ExternalID, s.Source, s.SourceHash, s.AnchorAt,
 		s.DecidedAt, store.TimeOrNull(s.NextRunAt), store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.ConsecutiveFailures, s.DisabledReason, s.CreatedAt, s.UpdatedAt,
-		string(s.DayRule))
+		string(s.DayRule), s.activeSince)
 	return res.LastInsertID(), err
 }
 
@@ -24,11 +24,11 @@ func updateSchedule(tx *store.Tx, s Schedule) error {
 	_, err := tx.Exec(`UPDATE schedules SET engine = ?, name = ?, task_name = ?, kind = ?, expression = ?, timezone = ?, queue = ?,
 		priority = ?, args = ?, kwargs = ?, is_enabled = ?, catch_up = ?, external_id = ?, source = ?, source_hash = ?, anchor_at = ?,
 		decided_at = ?, next_run_at = ?, last_run_at = ?, total_runs = ?, consecutive_failures = ?, disabled_reason = ?, updated_at = ?,
-		day_rule = ?, seen_at = ?, due_at = ?, overdue_at = ? WHERE schedule_no = ?`,
+		day_rule = ?, seen_at = ?, due_at = ?, overdue_at = ?, active_since = ?, created_at = ? WHERE schedule_no = ?`,
 		s.Engine, s.Name, s.TaskName, string(s.Kind), s.Expression, s.Timezone, s.Queue, s.Priority, string(s.Args), string(s.Kwargs),
 		s.IsEnabled, string(s.CatchUp), s.ExternalID, s.Source, s.SourceHash, s.AnchorAt, s.DecidedAt, store.TimeOrNull(s.NextRunAt),
 		store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.ConsecutiveFailures, s.DisabledReason, s.UpdatedAt, string(s.DayRule),
-		store.TimeOrNull(s.SeenAt), store.TimeOrNull(s.DueAt), store.TimeOrNull(s.OverdueAt), s.No)
+		store.TimeOrNull(s.SeenAt), store.TimeOrNull(s.DueAt), store.TimeOrNull(s.OverdueAt), s.activeSince, s.CreatedAt, s.No)
 	return err
 }
 
@@ -63,12 +63,18 @@ func purgeSchedule(tx *store.Tx, no int64, limit int) (removed int, gone bool, e
 	return removed, err == nil, err
 }
 
-// setDecided stores what a decision changes: DecidedAt, NextRunAt, LastRunAt and TotalRuns. A schedule that was disabled
+// setDecided stores what a decision or a rewind changes. A schedule that was disabled
 // stays without a next slot. A new run is awaited, unless an older one still is.
 func setDecided(tx *store.Tx, s Schedule) error {
 	_, err := tx.Exec(`UPDATE schedules SET decided_at = ?1, next_run_at = CASE WHEN is_enabled = 1 THEN ?2 END, last_run_at = ?3, total_runs = ?4,
-		due_at = iif(due_at IS NULL AND is_enabled = 1 AND total_runs < ?4, ?5, due_at) WHERE schedule_no = ?6`,
-		s.DecidedAt, store.TimeOrNull(s.NextRunAt), store.TimeOrNull(s.LastRunAt), s.TotalRuns, tx.Now(), s.No)
+		due_at = iif(due_at IS NULL AND is_enabled = 1 AND total_runs < ?4, ?5, due_at), fired = ?7, created_at = ?8 WHERE schedule_no = ?6`,
+		s.DecidedAt, store.TimeOrNull(s.NextRunAt), store.TimeOrNull(s.LastRunAt), s.TotalRuns, tx.Now(), s.No, s.fired, s.CreatedAt)
+	return err
+}
+
+// setAllActiveSince keeps every schedule from catching up on slots before the time.
+func setAllActiveSince(tx *store.Tx, since time.Time) error {
+	_, err := tx.Exec(`UPDATE schedules SET active_since = ? WHERE is_enabled = 1`, since)
 	return err
 }
 

@@ -9,6 +9,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
 )
@@ -219,19 +221,22 @@ func checkArgument(name, rule string, v rawjson.Value, kind rawjson.Kind) error 
 }
 
 // settle gives the schedule its next slot after the change from before, nil for a new one: slots count from now on when it
-// is new, its timing changed or it was enabled.
-func (s *Schedule) settle(before *Schedule, now time.Time) error {
+// is new, its timing changed or it was enabled. c is nil for a preview.
+func (s *Schedule) settle(before *Schedule, c clock.Clock, now time.Time) error {
 	if err := s.checkTiming(before); err != nil {
 		return err
 	}
 	anew := before == nil || s.timingDiffers(before)
-	now = now.Truncate(time.Second)
 	if anew {
-		s.AnchorAt, s.DecidedAt = now, now
+		s.AnchorAt = now.Truncate(time.Second)
 	}
 	enabled := s.IsEnabled && (before == nil || !before.IsEnabled)
 	if enabled {
-		s.DecidedAt, s.ConsecutiveFailures = now, 0
+		s.ConsecutiveFailures = 0
+	}
+	if anew || enabled {
+		s.countFrom(c, now)
+		s.activeSince = date.AtLeastTrusted(c, now)
 	}
 	if s.IsEnabled || before != nil && before.IsEnabled {
 		s.DisabledReason = nil
@@ -240,7 +245,7 @@ func (s *Schedule) settle(before *Schedule, now time.Time) error {
 	if !s.Ours() {
 		return nil
 	}
-	t, err := s.Timing()
+	t, err := s.unfiredSlots()
 	if err != nil || !s.IsEnabled && !anew {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/redact"
 )
@@ -101,6 +103,7 @@ type eventDecoder struct {
 	peer    agent.Peer
 	project string // text of the project id, as identities spell it
 	now     time.Time
+	clock   clock.Clock // nil: always believed
 	redact  *redact.Redactor
 	scratch []byte
 	name    []byte
@@ -114,6 +117,12 @@ type eventDecoder struct {
 func newEventDecoder(p agent.Peer, now time.Time, r *redact.Redactor) *eventDecoder {
 	return &eventDecoder{peer: p, project: p.ProjectID.String(), now: now.UTC().Truncate(time.Microsecond), redact: r,
 		process: processOf(p)}
+}
+
+func (r *Router) newDecoder(p agent.Peer, now time.Time) *eventDecoder {
+	d := newEventDecoder(p, now, r.redact)
+	d.clock = r.clock
+	return d
 }
 
 // decode reads one event (agents D.5, steps 1 to 4). ok is false when the event is to be skipped.
@@ -176,11 +185,16 @@ func (d *eventDecoder) decode(v rawjson.Value) (ev ingestEvent, ok bool) {
 func (d *eventDecoder) when(ev *ingestEvent, v rawjson.Value) {
 	text, _ := v.Str()
 	at, ok := ParseTime(text)
-	if !ok || at.Before(d.now.Add(-maxEventAge)) || at.After(d.now.Add(maxEventLead)) {
+	if !ok || at.Before(d.now.Add(-maxEventAge)) || at.After(d.now.Add(maxEventLead)) || d.sharesWrongClock(at) {
 		ev.at, ev.OccurredAt, ev.TimeReplaced = d.now, d.now, true
 		return
 	}
 	ev.at, ev.OccurredAt = at, at
+}
+
+// sharesWrongClock reports whether a reported time is as far behind as the machine's clock. Retention would take it for old.
+func (d *eventDecoder) sharesWrongClock(at time.Time) bool {
+	return d.now.Sub(at) > date.MaxGap && date.Behind(d.clock)
 }
 
 // identify gives the event its identity (agents D.5 step 4), and returns the id that the agent gave it.

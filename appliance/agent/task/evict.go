@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
 )
@@ -150,7 +151,7 @@ func (r *Records) Evicted(ctx context.Context) (e Evicted, err error) {
 // PruneSuccessful returns one walk that deletes the successful tasks, with their events, that have not changed for so many
 // days. With 0 days it deletes nothing.
 func (r *Records) PruneSuccessful(days int) sliced.Slice[int] {
-	cutoff := r.clock.Now().Add(-time.Duration(days) * day)
+	cutoff := date.Cutoff(r.clock, time.Duration(days)*day)
 	w := evictionWalk{class: finishedTasks{onlySuccessful: true, changedBefore: &cutoff, lastEvent: math.MaxInt64}}
 	return func(ctx context.Context) (int, bool, error) {
 		if days == 0 {

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/date"
 )
 
 // heartbeat stores the gauges of a heartbeat (agents D.3).
@@ -63,7 +65,7 @@ func (w *ingest) status(pf *preparedFrame) error {
 		}
 	}
 	captured := pf.frame.At
-	if captured.IsZero() {
+	if captured.IsZero() || w.now.Sub(captured) > date.MaxGap { // only a wrong clock of the server lets such a frame in
 		captured = w.now
 	}
 	return addAgentStatus(w.tx, AgentStatusSample{AgentNo: w.g.peer.AgentNo, CapturedAt: captured, ReceivedAt: w.now,

@@ -38,7 +38,7 @@ func (r *Router) RecordEnd(tx *store.Tx, p agent.Peer, end End) error {
 		return fault.Wrap(fault.Internal, err, "read a reconciled end")
 	}
 	defer doc.Release()
-	ev, ok := newEventDecoder(p, tx.Now(), r.redact).decode(doc.Root())
+	ev, ok := r.newDecoder(p, tx.Now()).decode(doc.Root())
 	if !ok {
 		return fault.Field("task_id", "must be that of a stored task")
 	}

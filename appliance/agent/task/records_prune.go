@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/audit"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/sliced"
 	"signalbox/store"
@@ -112,7 +113,7 @@ func (r *Records) cutoff(p ProjectRetention) time.Time {
 	if p.Days > 0 {
 		days = min(days, p.Days)
 	}
-	return r.clock.Now().Add(-time.Duration(days) * day)
+	return date.Cutoff(r.clock, time.Duration(days)*day)
 }
 
 // PruneEvents removes one slice of events that are past their retention. more tells that another call has work to do; the

@@ -182,7 +182,7 @@ func NewRouter(st *store.DB, cmds ResultApplier, hub *wake.Hub, opts RouterOptio
 // the others along: they then get a transaction each. Storage trouble makes the whole group Transient.
 func (r *Router) Dispatch(ctx context.Context, p agent.Peer, frames []agent.Frame) []agent.Outcome {
 	out, reconnect := r.backlog.screen(p, frames)
-	dec := newEventDecoder(p, r.clock.Now(), r.redact)
+	dec := r.newDecoder(p, r.clock.Now())
 	for from := 0; from < len(frames); {
 		g := group{peer: p, receivedAt: dec.now}
 		next := from

@@ -18,7 +18,7 @@ func (r *Router) Defer(p agent.Peer, frames []agent.Frame, delay time.Duration) 
 	if !areRoutine(frames) || r.backlog.Pending() {
 		return nil
 	}
-	dec := newEventDecoder(p, r.clock.Now(), r.redact)
+	dec := r.newDecoder(p, r.clock.Now())
 	before := r.streams.get(dec.process)
 	dec.newest = before
 	g := &group{peer: p, receivedAt: dec.now}

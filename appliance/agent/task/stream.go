@@ -52,7 +52,7 @@ func (r *Router) Subscribed(ctx context.Context, projectNo int64, projectID uuid
 		s.peer.AgentNo, err = setStreamListening(tx, projectNo, now)
 		return err
 	})
-	s.decoder = newEventDecoder(s.peer, now, r.redact)
+	s.decoder = r.newDecoder(s.peer, now)
 	s.decoder.fromStream = true
 	return s, err
 }

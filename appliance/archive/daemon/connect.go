@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/store"
@@ -89,6 +90,7 @@ func (d *Daemon) connect(ctx context.Context) ended {
 		d.tell(Notice{What: WhatRefused, Code: r.GetError().GetCode(), Err: errors.New(r.GetError().GetMessage())})
 		return ended{retryAfter: max(r.GetRetryAfter().AsDuration(), r.GetError().GetRetryAfter().AsDuration())}
 	}
+	date.Corroborate(d.o.Clock, answer.GetSentAt().AsTime())
 	s, err := d.registered(ctx, conn, answer)
 	if err != nil {
 		d.tell(Notice{What: WhatDisconnected, Err: err})
@@ -136,8 +138,15 @@ func (d *Daemon) register(ctx context.Context, conn Conn) (*pb.Envelope, error) 
 			c.ActiveStep = pb.JobStep_JOB_STEP_UNSPECIFIED
 		}
 	}
-	return conn.Register(ctx, &pb.Envelope{EnvelopeId: uuid.NewString(), Version: ownVersion(), SentAt: timestamppb.New(d.o.Clock.Now()),
+	return conn.Register(ctx, &pb.Envelope{EnvelopeId: uuid.NewString(), Version: ownVersion(), SentAt: d.sentAt(),
 		ClientId: d.machine.ClientID, Payload: &pb.Envelope_RegisterRequest{RegisterRequest: q}})
+}
+
+// sentAt is the machine's own time, so that the server can report a wrong clock. The protocol allows none before EarliestClock.
+func (d *Daemon) sentAt() *timestamppb.Timestamp {
+	at := timestamppb.New(date.Machine(d.o.Clock).Now())
+	at.Seconds = max(at.Seconds, archive.EarliestClock)
+	return at
 }
 
 func ownVersion() *pb.ProtocolVersion { return &pb.ProtocolVersion{Major: 2, Minor: OwnMinor} }

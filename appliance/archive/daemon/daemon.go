@@ -16,6 +16,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/sliced"
@@ -222,9 +223,12 @@ const (
 // housekeeping expires what is kept only for repetitions.
 func (d *Daemon) housekeeping() {
 	loop.Every(d.ctx, d.o.Clock, 0, expireEvery, func() {
+		if date.Behind(d.o.Clock) {
+			return
+		}
 		_, err := sliced.Run(d.ctx, func(ctx context.Context) (_ int, more bool, err error) {
 			err = d.update(ctx, "daemon.expire", func(tx *store.Tx) (err error) {
-				more, err = deleteExpired(tx, tx.Now().Add(-keepEnded), expireBatch)
+				more, err = deleteExpired(tx, date.Cutoff(d.o.Clock, keepEnded), expireBatch)
 				return err
 			})
 			return 0, more, err

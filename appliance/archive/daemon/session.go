@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 	"signalbox/store"
@@ -75,7 +75,7 @@ func (s *session) send(ctx context.Context, e *pb.Envelope, lane Lane, correlati
 	if s.d.dead.Load() {
 		return errKilled
 	}
-	e.EnvelopeId, e.Version, e.SentAt = uuid.NewString(), ownVersion(), timestamppb.New(s.d.o.Clock.Now())
+	e.EnvelopeId, e.Version, e.SentAt = uuid.NewString(), ownVersion(), s.d.sentAt()
 	e.ClientId, e.ConnectionGeneration, e.CorrelationId = s.d.machine.ClientID, s.generation, correlation
 	return s.conn.Send(ctx, e, lane)
 }
@@ -93,6 +93,7 @@ func (s *session) read() error {
 		if f.Envelope.GetConnectionGeneration() != s.generation {
 			continue // of a replaced connection: dropped
 		}
+		date.Corroborate(s.d.o.Clock, f.Envelope.GetSentAt().AsTime())
 		if err := s.handle(f); err != nil {
 			return err
 		}
@@ -132,7 +133,13 @@ const missedBeats = 2
 
 // beat sends heartbeats and ends the connection when two were not acknowledged.
 func (s *session) beat() error {
+	wasBehind := date.Behind(s.d.o.Clock)
 	for loop.Sleep(s.ctx, s.d.o.Clock, s.heartbeat) {
+		isBehind := date.Behind(s.d.o.Clock)
+		if isBehind && !wasBehind { // the server raises its alert at a registration
+			return fault.New(fault.Unavailable, "the clock was set back by over 7 days")
+		}
+		wasBehind = isBehind
 		s.mu.Lock()
 		missing := s.beats - s.acked
 		s.mu.Unlock()
@@ -151,7 +158,7 @@ func (s *session) beat() error {
 
 // sendHeartbeat needs s.beating.
 func (s *session) sendHeartbeat() error {
-	hb := &pb.Heartbeat{SentAt: timestamppb.New(s.d.o.Clock.Now()), OutboxDepth: s.d.outboxDepth(s.ctx), BusyWorkers: s.d.busyWorkers()}
+	hb := &pb.Heartbeat{SentAt: s.d.sentAt(), OutboxDepth: s.d.outboxDepth(s.ctx), BusyWorkers: s.d.busyWorkers()}
 	s.mu.Lock()
 	s.beats++
 	hb.Sequence = s.beats

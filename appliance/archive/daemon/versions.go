@@ -11,6 +11,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/kit/date"
 	"signalbox/store"
 )
 
@@ -35,12 +36,15 @@ func (d *Daemon) expireVersions(c *pb.Command) {
 		return
 	}
 	// A version must be old enough by both clocks, so that one wrong date deletes nothing.
-	behind := max(0, c.GetIssuedAt().AsTime().Sub(d.o.Clock.Now()))
 	limit := func(t *timestamppb.Timestamp) time.Time {
 		if t == nil {
 			return time.Time{}
 		}
-		return t.AsTime().Add(-behind)
+		own := date.Cutoff(d.o.Clock, c.GetIssuedAt().AsTime().Sub(t.AsTime()))
+		if own.Before(t.AsTime()) {
+			return own
+		}
+		return t.AsTime()
 	}
 	d.group.Go(func() {
 		select {

@@ -43,6 +43,13 @@ var (
 		Doctor: Doctor{Check: "server", Level: "problem"},
 		Gauge:  Gauge{"signalbox_pruning_paused", "1 while pruning waits for `signalbox pruning resume`."},
 	})
+	ClockBehind = declare(Condition{
+		Name: "clock_behind", Level: AtRisk, Scope: Server, AllClear: true,
+		Title:  "the server's clock is behind, so schedules are paused",
+		Remedy: "signalbox pruning show",
+		Cause:  "the server's clock is [over 7 days behind](server.md#a-wrong-clock) the last trusted date",
+		Doctor: Doctor{Check: "server", Level: "problem"},
+	})
 	LimitUnset = declare(Condition{
 		Name: "history_limit_unset", Level: Waiting, Scope: Server, Kind: "history_limit_unset",
 		Title:  "choose a size limit for history",

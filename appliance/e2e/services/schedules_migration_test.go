@@ -2,6 +2,7 @@ package services
 
 import (
 	"testing"
+	"time"
 
 	"signalbox/appliance/agent/schedule"
 	"signalbox/store"
@@ -57,5 +58,36 @@ func TestUpgradeLinksRunsToTheirTasks(t *testing.T) {
 	})
 	if err != nil || got != "4 t-1" {
 		t.Errorf("runs and their tasks: %q, %v", got, err)
+	}
+}
+
+func TestUpgradeRemembersWhichSlotsHaveFired(t *testing.T) {
+	t.Parallel()
+	created := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	ran := created.AddDate(0, 0, 10)
+	old := storetest.Open(t, storetest.AtSchema7(t))
+	if err := old.Update(t.Context(), "fill", func(tx *store.Tx) error {
+		if _, err := tx.Exec(storetest.TasksOfSchema7); err != nil {
+			return err
+		}
+		_, err := tx.Exec(`INSERT INTO schedules (id, project_no, engine, name, task_name, kind, expression, timezone, priority, args, kwargs,
+				is_enabled, catch_up, source, scheduler, anchor_at, created_at, updated_at, decided_at, last_run_at)
+			VALUES (randomblob(16), 1, 'celery', 'n', 't', 'cron', '@daily', 'UTC', 'normal', '[]', '{}', 1, 'skip', '', 'signalbox',
+				?1, ?1, ?1, ?2, ?2)`, created, ran)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	var s schedule.Schedule
+	if err := storetest.Reopen(t, old).View(t.Context(), func(tx store.Reader) (err error) {
+		s, err = schedule.ByName(tx, 1, schedule.Own, "n")
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	s.DecidedAt = created // as after the clock was set back
+	p, err := schedule.PreviewTiming(schedule.Spec{}, &s, created, 1)
+	if err != nil || !p.Runs[0].Equal(ran.AddDate(0, 0, 1)) {
+		t.Errorf("next runs %v, %v", p.Runs, err)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/fsync"
 )
@@ -25,7 +25,7 @@ const File = "pruning.paused"
 // Gate is safe for concurrent use.
 type Gate struct {
 	// Date, if set before the first use, also pauses what Guard wraps. Limits of size and count need no date, so they go on.
-	Date *DateCheck
+	Date *date.Clock
 
 	path   string
 	change sync.Mutex
@@ -51,13 +51,7 @@ func (g *Gate) Paused() bool { return g != nil && g.reason.Load() != nil }
 
 // Reason has a sentence for each cause of the pause.
 func (g *Gate) Reason() string {
-	reason := g.storedReason()
-	gap := g.dateGap()
-	if gap > 0 {
-		reason += fmt.Sprintf(" The date has jumped ahead by %.0f days: the clock is wrong, the server was off, or an old backup was restored.",
-			gap.Hours()/24)
-	}
-	return strings.TrimSpace(reason)
+	return strings.TrimSpace(g.storedReason() + " " + DateReason(g.readDate()))
 }
 
 func (g *Gate) storedReason() string {
@@ -69,13 +63,19 @@ func (g *Gate) storedReason() string {
 }
 
 // RetentionPaused reports whether deleting by age must wait, because of the settings or of the date.
-func (g *Gate) RetentionPaused() bool { return g.Paused() || g.dateGap() > 0 }
+func (g *Gate) RetentionPaused() bool {
+	r := g.readDate()
+	return g.Paused() || r.Ahead || r.Behind
+}
 
-func (g *Gate) dateGap() time.Duration {
+// RotationPaused reports whether old backups must stay. Rotation counts backups, so a date that is ahead does not hasten it.
+func (g *Gate) RotationPaused() bool { return g.Paused() || g.readDate().Behind }
+
+func (g *Gate) readDate() date.Reading {
 	if g == nil || g.Date == nil {
-		return 0
+		return date.Reading{}
 	}
-	return g.Date.Gap()
+	return g.Date.Read()
 }
 
 // Guard returns prune, skipped while retention is paused.
@@ -100,12 +100,15 @@ func (g *Gate) Pause(cause string) error {
 	return fsync.Replace(g.path, []byte(reason+"\n"))
 }
 
-// Resume ends the pause, unless audit fails. Conflict if there is none.
+// Resume ends the pause and confirms the machine's date, unless audit fails. Conflict if there is none.
 func (g *Gate) Resume(audit func(reason string) error) error {
 	g.change.Lock()
 	defer g.change.Unlock()
 	if !g.RetentionPaused() {
 		return fault.New(fault.Conflict, "pruning is not paused")
+	}
+	if r := g.readDate(); r.Behind && r.Unset() {
+		return fault.New(fault.Conflict, "the server's clock says %d, which cannot be right; set the clock", r.Machine.Year())
 	}
 	if err := audit(g.Reason()); err != nil {
 		return err
@@ -115,7 +118,7 @@ func (g *Gate) Resume(audit func(reason string) error) error {
 	}
 	g.reason.Store(nil)
 	if g.Date != nil {
-		g.Date.confirm()
+		g.Date.Confirm()
 	}
 	return fsync.Path(filepath.Dir(g.path))
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -71,7 +72,11 @@ func (f *Feed) ageLimit(now time.Time) (time.Time, bool) {
 	if now.Sub(f.start) <= f.age || f.pruning.Paused() {
 		return time.Time{}, false
 	}
-	return now.Add(-f.age), true
+	limit := now.Add(-f.age)
+	if certain := date.Cutoff(f.clock, f.age); certain.Before(limit) {
+		limit = certain
+	}
+	return limit, true
 }
 
 func (f *Feed) isAged(now time.Time) func(Event) bool {

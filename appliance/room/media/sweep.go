@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -61,7 +62,7 @@ func (m *Media) sweepRows(ctx context.Context, done *Swept) (more bool, err erro
 			return err
 		}
 		for i, r := range page {
-			if tx.Now().Sub(r.CreatedAt) < UnusedAge {
+			if tx.Now().Sub(date.Latest(m.o.Clock, r.CreatedAt)) < UnusedAge {
 				page = page[:i]
 				break
 			}

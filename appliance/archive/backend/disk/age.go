@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/loop"
 )
 
@@ -32,7 +33,7 @@ func Youth(k hashcache.Key, now time.Time) time.Duration {
 // for it does not follow when the clock is set.
 func WaitForAge(ctx context.Context, c clock.Clock, files int, key func(int) hashcache.Key) (stood bool, err error) {
 	var wait time.Duration
-	now := c.Now()
+	now := date.Machine(c).Now()
 	for i := range files {
 		wait = max(wait, Youth(key(i), now))
 	}

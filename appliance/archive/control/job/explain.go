@@ -11,6 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/term"
 )
@@ -213,6 +214,9 @@ func (jt *jobTx) explainWait(x *telling, d Detail, now time.Time) {
 		x.Summary, x.waitsFor = term.Say("The job waits for a user."), "a person"
 	case waitRetention:
 		x.Summary, x.waitsFor = term.Say("The evicted copy stays in the trash until the retention is over."), "time"
+		if date.Behind(jt.e.clock) {
+			x.say("No retention ends while the server's clock is behind.")
+		}
 	}
 	if j.WaitDetail != "" && (d.Error == nil || d.Error.GetMessage() != j.WaitDetail) {
 		x.sayAs(term.CodeWaitDetail, "%s.", strings.TrimSuffix(j.WaitDetail, "."))

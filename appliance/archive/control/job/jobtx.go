@@ -198,7 +198,7 @@ func (jt *jobTx) lookUp(v *decide.Job) error {
 		return err
 	}
 	now := jt.rtx.Now()
-	v.RetentionOver = !jt.row.RetainUntil.IsZero() && !now.Before(jt.row.RetainUntil)
+	v.RetentionOver = !jt.row.RetainUntil.IsZero() && !now.Before(jt.row.RetainUntil) && jt.retentionExtension() == 0
 	verified, ok, err := selectProof(jt.rtx, jt.row.No, int32(pb.JobStep_JOB_STEP_VERIFY))
 	age := now.Sub(verified.At)
 	v.VerifyFresh = ok && age >= 0 && age < verifyAge(jt.def) // of the future: by a clock that was set back since

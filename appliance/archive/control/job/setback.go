@@ -5,6 +5,7 @@ import (
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/date"
 	"signalbox/store"
 )
 
@@ -45,6 +46,26 @@ func (e *Engine) boundWaits(ctx context.Context, longest time.Duration) error {
 			}
 		}
 	}
+}
+
+// retentionExtension is how long the trash must still stay after RetainUntil, because the clock is or was behind.
+func (jt *jobTx) retentionExtension() time.Duration {
+	keep := retention(jt.def)
+	return date.Extension(jt.e.clock, jt.row.RetainUntil.Add(-keep), keep)
+}
+
+// retentionDue ends the wait for a retention, unless that is extended.
+func (e *Engine) retentionDue(tx *store.Tx, row Job) error {
+	jt, err := e.load(tx, row)
+	if err != nil {
+		return err
+	}
+	extension := jt.retentionExtension()
+	if extension == 0 {
+		return e.cleared(tx, row, "its wait has ended")
+	}
+	row.RetryAt = tx.Now().Add(extension)
+	return updateJob(tx, &row)
 }
 
 // boundRetention lets a job wait for its retention from now, when it would wait for longer than that: the content was

@@ -326,6 +326,9 @@ func (e *Engine) due(ctx context.Context, jobNo int64) error {
 				return updateJob(tx, &row)
 			}
 		}
+		if row.Wait == waitRetention {
+			return e.retentionDue(tx, row)
+		}
 		if row.Wait == waitReconcile {
 			return e.askAgain(tx, row)
 		}

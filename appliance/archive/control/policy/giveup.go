@@ -77,6 +77,11 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	if o, held := pl.heldAfterRestore(c); held {
 		return o
 	}
+	if pl.clockBehind {
+		o := waitf("the source stays while the server's clock is behind")
+		o.retryAt = pl.now.Add(afterFailedLook)
+		return o
+	}
 	obstacle, unread := pl.spare(c, source)
 	if obstacle != (outcome{}) {
 		return obstacle

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/kit/date"
 	"signalbox/store"
 )
 
@@ -64,6 +65,7 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if w, err = loadPolicies(tx); err != nil {
 			return err
 		}
+		w.clockBehind = date.Behind(s.o.Clock)
 		if err := first(tx, w); err != nil {
 			return err
 		}

@@ -34,6 +34,9 @@ type world struct {
 	open     map[string]openJob          // by each identity of the content
 	absent   map[string][]copies.Absence // by the key of the content
 	restore  restoreHolds
+
+	clockBehind bool // see date.Behind
+
 	members  map[heldKey]member
 	unstored map[int64][]memberChange // by policy: how members differs from the database
 

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/kit/date"
 	"signalbox/store"
 )
 
@@ -119,7 +120,7 @@ func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backen
 				return err
 			}
 		}
-		return deleteMissing(tx, tx.Now().Add(-keepMissing))
+		return deleteMissing(tx, date.Cutoff(s.o.Clock, keepMissing))
 	})
 }
 

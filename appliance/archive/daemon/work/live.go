@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/kit/date"
 )
 
 // A live job copies a folder that is in use (archive 10.5). It answers only for its own files.
@@ -96,7 +97,7 @@ func (s *staging) inUse() map[uint32]bool {
 		return nil
 	}
 	var recent []*pb.ManifestFile
-	since := s.w.o.Clock.Now().Add(-inUseFor)
+	since := date.Machine(s.w.o.Clock).Now().Add(-inUseFor)
 	for _, f := range s.manifest.Files {
 		if f.GetPayload() != "" && f.GetLogicalBytes() <= maxInUseBytes && f.GetMtime().AsTime().After(since) {
 			recent = append(recent, f)

@@ -11,6 +11,8 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/kit/date"
+	"signalbox/appliance/kit/loop"
 )
 
 // purge removes the trash of the job, file by file, and only what is proven to be what was copied (archive 3.2).
@@ -20,6 +22,9 @@ func (w *Worker) purge(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, e
 		return nil, err
 	}
 	if err := w.until(ctx, t, released.GetRelease()); err != nil {
+		return nil, err
+	}
+	if err := w.awaitExtension(ctx, t, released.GetRelease()); err != nil {
 		return nil, err
 	}
 	files := make([]daemon.JournalEntry, 0, released.GetRelease().GetTrashEntries()) // growing would hold a large list twice
@@ -95,11 +100,25 @@ func retained(t *daemon.Task, e *pb.ReleaseEvidence, now time.Time) time.Duratio
 	if e.GetReleasedAt() == nil {
 		return left
 	}
-	keep := archive.DefaultTrashRetention
+	return max(left, trashRetention(t)-max(now.Sub(e.ReleasedAt.AsTime()), 0))
+}
+
+func trashRetention(t *daemon.Task) time.Duration {
 	if d := t.Job.Definition.GetPolicies().GetTrashRetention(); d != nil {
-		keep = d.AsDuration()
+		return d.AsDuration()
 	}
-	return max(left, keep-max(now.Sub(e.ReleasedAt.AsTime()), 0))
+	return archive.DefaultTrashRetention
+}
+
+// awaitExtension keeps the trash while this machine's clock is far behind, and longer if it was at the release.
+func (w *Worker) awaitExtension(ctx context.Context, t *daemon.Task, released *pb.ReleaseEvidence) error {
+	for date.Extension(w.o.Clock, released.GetReleasedAt().AsTime(), trashRetention(t)) > 0 {
+		w.o.Reached("purge: waiting")
+		if !loop.Sleep(ctx, w.o.Clock, lookAtClock) {
+			return context.Cause(ctx)
+		}
+	}
+	return nil
 }
 
 // purging is the detail of an entry that PURGE is about to remove.

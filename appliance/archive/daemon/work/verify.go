@@ -21,6 +21,7 @@ import (
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/verify"
 	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/kit/date"
 )
 
 // verify reads every byte once for all digests, then has the backend hold the content, stopped (archive 3.2).
@@ -135,7 +136,7 @@ func (w *Worker) awaitAge(ctx context.Context, final func(string) string, root *
 			return nil, context.Cause(ctx)
 		}
 		// Of an error the reading tells.
-		if st, err := root.Lstat(final(f.GetPath())); err == nil && disk.Youth(hashcache.KeyOf(st), w.o.Clock.Now()) > 0 {
+		if st, err := root.Lstat(final(f.GetPath())); err == nil && disk.Youth(hashcache.KeyOf(st), date.Machine(w.o.Clock).Now()) > 0 {
 			young = append(young, hashcache.KeyOf(st))
 		}
 	}

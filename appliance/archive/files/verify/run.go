@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 )
 
@@ -258,7 +259,7 @@ func (r *reader) file(ctx context.Context, i int) error {
 		return nil
 	}
 	defer f.Close()
-	res.OpenedAt = r.options.Clock.Now()
+	res.OpenedAt = date.Machine(r.options.Clock).Now()
 	if res.Stat, err = f.Stat(); err != nil {
 		return readFailed(r.content.path(i), err)
 	}

@@ -13,7 +13,7 @@ import (
 
 // prune runs only when every upload is finished, because it takes parts without a manifest for leftovers.
 func (u *Uploader) prune(ctx context.Context, p plan) error {
-	if u.o.Pruning.Paused() {
+	if u.o.Pruning.RotationPaused() {
 		return nil
 	}
 	if err := u.removeExpired(ctx, p); err != nil {
