@@ -188,7 +188,7 @@ func TestPlan(t *testing.T) {
 		{"downloading", func(s *scene) { s.film.At(box).Complete = false }, Waiting, "-", "not complete"},
 		{"a copy that nobody read", func(s *scene) { s.seeded(); s.copied(attic); s.put(s.film, cellar) }, Due, "adopt cellar>cellar", "verified first"},
 		{"or not for long", func(s *scene) { s.ripe(); s.film.At(attic).ReadAt = s.now.Add(-91 * day) }, Due, "adopt attic>attic", "verified first"},
-		{"the clock is behind", func(s *scene) { s.ripe(); s.clockBehind = true }, Waiting, "", "clock is behind"},
+		{"the clock is behind", func(s *scene) { s.ripe(); s.clockBehind = true }, Waiting, "-", "clock is behind"},
 		{"an offline copy keeps", func(s *scene) { s.copied(attic); s.offline(attic) }, Met, "-", ""},
 		{"an offline copy frees nothing", func(s *scene) { s.ripe(); s.offline(cellar) }, Waiting, "-", "cellar is offline"},
 
