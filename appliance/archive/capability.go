@@ -40,7 +40,7 @@ const CapTorrentState = "backend.torrent_state"
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse, CapDisks, CapUndoRefresh,
 	CapAccept, CapExtendSelection, CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
-	CapAddVerified, CapVerifyPieces, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
+	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
 	CapFolders, CapVersions, CapSplitPool}
 
@@ -70,6 +70,9 @@ const CapExtendSelection = "content.extend_selection"
 func ExtendsSelection(def *pb.JobDefinition) bool {
 	return def.GetTree().GetRefresh() != nil && slices.Contains(def.GetRequiredCapabilities(), CapExtendSelection)
 }
+
+// CapVerifyFromDisk says that VERIFY syncs the files and reads them past the cache, and gates what its evidence says of that.
+const CapVerifyFromDisk = "verify.from_disk"
 
 // CapSourceCheck says that RELEASE and PURGE prove the source's files to be those that were copied.
 const CapSourceCheck = "resource.source_check"

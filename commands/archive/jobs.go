@@ -165,6 +165,11 @@ func showJob(o *cli.Options, j *shape.JobDetail) error {
 		if err := o.Out.Table([]string{"STEP", "STATE", "BY", "ATTEMPTS", "EVIDENCE"}, rows); err != nil {
 			return err
 		}
+		for _, s := range j.StepList {
+			if s.Warning != "" {
+				o.Out.Text("Warning: %s.", cli.Printable(s.Warning))
+			}
+		}
 	}
 	if len(j.Participants) > 0 {
 		rows := make([][]string, 0, len(j.Participants))

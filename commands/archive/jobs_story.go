@@ -141,7 +141,7 @@ func evidenceText(raw json.RawMessage) string {
 	var parts []string
 	for _, facts := range kinds {
 		for name, value := range facts {
-			if text := factText(name, value); text != "" {
+			if text := factText(name, value); text != "" && name != "cache_warning" { // that gets a line of its own
 				parts = append(parts, words(name)+" "+text)
 			}
 		}

@@ -81,7 +81,7 @@ func showParticipant(s *job.Side) shape.Participant {
 
 func showStep(s *job.Step) shape.JobStep {
 	out := shape.JobStep{Step: enumText(s.Step), Weight: s.Weight, State: string(s.State), Role: enumText(s.Role), Daemon: optional.Of(s.Daemon),
-		Attempts: s.Attempts}
+		Attempts: s.Attempts, Warning: s.Warning()}
 	if s.Evidence != nil {
 		out.Evidence = shape.Opaque{Value: showMessage(s.Evidence.Message)}
 		out.EvidenceSHA, out.EvidenceFrom = optional.Of(s.Evidence.SHA256), instant(s.Evidence.At)

@@ -28,3 +28,10 @@ func SetThreadUser(id uintptr) error {
 	}
 	return nil
 }
+
+// ShutDownFileSystem stops the whole ext4 or XFS that holds the file, without flushing its log. Use it only through
+// beneathtest.Disk, which first proves that the file system is the test's own.
+func ShutDownFileSystem(f *os.File) error {
+	const shutdown, noLogFlush = 0x8004587d, 2
+	return unix.IoctlSetPointerInt(int(f.Fd()), shutdown, noLogFlush)
+}

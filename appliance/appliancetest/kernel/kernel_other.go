@@ -15,3 +15,5 @@ func MakeReadOnly(string) error    { return errors.ErrUnsupported }
 func Detach(string) error          { return errors.ErrUnsupported }
 func SetThreadUser(uintptr) error  { return errors.ErrUnsupported }
 func Fdatasync(f *os.File) error   { return f.Sync() }
+
+func ShutDownFileSystem(*os.File) error { return errors.ErrUnsupported }

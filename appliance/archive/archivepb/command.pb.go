@@ -944,7 +944,9 @@ type VerifyParams struct {
 	MaterializeEvidenceSha256 string `protobuf:"bytes,2,opt,name=materialize_evidence_sha256,json=materializeEvidenceSha256,proto3" json:"materialize_evidence_sha256,omitempty"`
 	// The source has released its files, and control compares them with the copy one by one: the copy may have another identity by
 	// now. Only in an EVICT that requires content.folders.
-	Released      bool `protobuf:"varint,60,opt,name=released,proto3" json:"released,omitempty"`
+	Released bool `protobuf:"varint,60,opt,name=released,proto3" json:"released,omitempty"`
+	// The evidence is to say whether the disk was read. Set only for a client with verify.from_disk.
+	TakesFromDisk bool `protobuf:"varint,61,opt,name=takes_from_disk,json=takesFromDisk,proto3" json:"takes_from_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -996,6 +998,13 @@ func (x *VerifyParams) GetMaterializeEvidenceSha256() string {
 func (x *VerifyParams) GetReleased() bool {
 	if x != nil {
 		return x.Released
+	}
+	return false
+}
+
+func (x *VerifyParams) GetTakesFromDisk() bool {
+	if x != nil {
+		return x.TakesFromDisk
 	}
 	return false
 }
@@ -1538,11 +1547,12 @@ const file_archive_control_v1_command_proto_rawDesc = "" +
 	"\x11MaterializeParams\x12'\n" +
 	"\x0fmanifest_sha256\x18\x01 \x01(\tR\x0emanifestSha256\x124\n" +
 	"\x16adopt_content_revision\x18\x02 \x01(\tR\x14adoptContentRevision\x12\x17\n" +
-	"\ajob_dir\x18\x03 \x01(\tR\x06jobDirJ\x06\b\x84\a\x10\xe8\a\"\x9b\x01\n" +
+	"\ajob_dir\x18\x03 \x01(\tR\x06jobDirJ\x06\b\x84\a\x10\xe8\a\"\xc3\x01\n" +
 	"\fVerifyParams\x12'\n" +
 	"\x0fmanifest_sha256\x18\x01 \x01(\tR\x0emanifestSha256\x12>\n" +
 	"\x1bmaterialize_evidence_sha256\x18\x02 \x01(\tR\x19materializeEvidenceSha256\x12\x1a\n" +
-	"\breleased\x18< \x01(\bR\breleasedJ\x06\b\x84\a\x10\xe8\a\"L\n" +
+	"\breleased\x18< \x01(\bR\breleased\x12&\n" +
+	"\x0ftakes_from_disk\x18= \x01(\bR\rtakesFromDiskJ\x06\b\x84\a\x10\xe8\a\"L\n" +
 	"\fCommitParams\x124\n" +
 	"\x16verify_evidence_sha256\x18\x01 \x01(\tR\x14verifyEvidenceSha256J\x06\b\x84\a\x10\xe8\a\"\xd6\x01\n" +
 	"\rReleaseParams\x12G\n" +

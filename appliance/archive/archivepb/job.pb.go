@@ -1825,7 +1825,12 @@ type VerifyEvidence struct {
 	// Revision of the content that was verified: empty or 64 lowercase hex digits.
 	ContentRevision string `protobuf:"bytes,9,opt,name=content_revision,json=contentRevision,proto3" json:"content_revision,omitempty"`
 	// When.
-	VerifiedAt    *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=verified_at,json=verifiedAt,proto3" json:"verified_at,omitempty"`
+	VerifiedAt *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=verified_at,json=verifiedAt,proto3" json:"verified_at,omitempty"`
+	// The files and their directories were synced, and then read past every cache of the operating system. This and the next field
+	// are set only if the parameters say takes_from_disk; an EVICT then has exactly one of them.
+	FromDisk bool `protobuf:"varint,11,opt,name=from_disk,json=fromDisk,proto3" json:"from_disk,omitempty"`
+	// Why the file system cannot promise that, at most 1024 bytes.
+	CacheWarning  string `protobuf:"bytes,12,opt,name=cache_warning,json=cacheWarning,proto3" json:"cache_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1928,6 +1933,20 @@ func (x *VerifyEvidence) GetVerifiedAt() *timestamppb.Timestamp {
 		return x.VerifiedAt
 	}
 	return nil
+}
+
+func (x *VerifyEvidence) GetFromDisk() bool {
+	if x != nil {
+		return x.FromDisk
+	}
+	return false
+}
+
+func (x *VerifyEvidence) GetCacheWarning() string {
+	if x != nil {
+		return x.CacheWarning
+	}
+	return ""
 }
 
 // CommitEvidence proves that a job's result is effective at the target.
@@ -2711,7 +2730,7 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\awarning\x18\x14 \x01(\tR\awarning\x1a:\n" +
 	"\fMethodsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01J\x06\b\x84\a\x10\xe8\a\"\xd5\x03\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01J\x06\b\x84\a\x10\xe8\a\"\x97\x04\n" +
 	"\x0eVerifyEvidence\x125\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x1f.archive_control.v1.VerifyLevelR\x05level\x12#\n" +
 	"\rfiles_checked\x18\x02 \x01(\rR\ffilesChecked\x12\x1d\n" +
@@ -2726,7 +2745,9 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x10content_revision\x18\t \x01(\tR\x0fcontentRevision\x12;\n" +
 	"\vverified_at\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"verifiedAtJ\x06\b\x84\a\x10\xe8\a\"\x93\x03\n" +
+	"verifiedAt\x12\x1b\n" +
+	"\tfrom_disk\x18\v \x01(\bR\bfromDisk\x12#\n" +
+	"\rcache_warning\x18\f \x01(\tR\fcacheWarningJ\x06\b\x84\a\x10\xe8\a\"\x93\x03\n" +
 	"\x0eCommitEvidence\x12\x1b\n" +
 	"\tcommit_id\x18\x01 \x01(\tR\bcommitId\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12\x1b\n" +

@@ -140,6 +140,7 @@ type JobStep struct {
 	Evidence     Opaque  `json:"evidence" doc:"Null until the step is done"`
 	EvidenceSHA  *string `json:"evidence_sha256"`
 	EvidenceFrom *Time   `json:"evidence_at"`
+	Warning      string  `json:"warning,omitempty" doc:"Why a verification may have read a cache instead of the disk"`
 }
 
 // DaemonDelivery is one hand-over of a command to a daemon.

@@ -126,6 +126,10 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 			return nil, err
 		}
 	}
+	// The scan passes over what it cannot read, so the content of a disk that has dropped out meanwhile would count as deleted.
+	if err := b.verifyRoots(); err != nil {
+		return nil, err
+	}
 	sort.Slice(ix.order, func(i, j int) bool { return ix.order[i].id < ix.order[j].id })
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -340,7 +340,7 @@ func (a *actor) evidence(jobID uuid.UUID, step pb.JobStep) *pb.StepEvidence {
 	case pb.JobStep_JOB_STEP_MATERIALIZE:
 		e.Evidence = &pb.StepEvidence_Materialize{Materialize: &pb.MaterializeEvidence{ProvenanceSha256: hex64, FilesCreated: 3}}
 	case pb.JobStep_JOB_STEP_VERIFY:
-		e.Evidence = &pb.StepEvidence_Verify{Verify: &pb.VerifyEvidence{Level: pb.VerifyLevel_VERIFY_LEVEL_STANDARD, FilesChecked: 3}}
+		e.Evidence = &pb.StepEvidence_Verify{Verify: &pb.VerifyEvidence{Level: pb.VerifyLevel_VERIFY_LEVEL_STANDARD, FilesChecked: 3, BytesRead: 100}}
 	case pb.JobStep_JOB_STEP_COMMIT:
 		e.Evidence = &pb.StepEvidence_Commit{Commit: &pb.CommitEvidence{CommitId: uuid.NewString(), JobId: jobID.String(), ClientId: a.id.String(),
 			Resource: &pb.ResourceRef{ClientId: a.id.String(), ResourceId: "film-copy", Identity: &pb.ResourceIdentity{

@@ -334,6 +334,11 @@ func (jt *jobTx) execute(a decide.Execute) error {
 	if err != nil {
 		return err
 	}
+	if verify := step.GetVerify(); verify != nil {
+		if verify.TakesFromDisk, err = peerHas(jt.rtx, jt.row.TargetNo, archive.CapVerifyFromDisk); err != nil {
+			return err
+		}
+	}
 	if restore := step.GetRestore(); restore != nil {
 		if restore.TakesWarning, err = peerHas(jt.rtx, jt.row.SourceNo, archive.CapRestoreWarning); err != nil {
 			return err

@@ -205,6 +205,11 @@ func (jt *jobTx) lookUp(v *decide.Job) error {
 	if v.Step() == pb.JobStep_JOB_STEP_PURGE && jt.doubted(verified) {
 		v.VerifyFresh = false
 	}
+	if err == nil && v.VerifyFresh {
+		var outdated bool
+		outdated, err = jt.verifyOutdated()
+		v.VerifyFresh = !outdated
+	}
 	if err == nil && v.RetentionOver {
 		_, v.CopyLent, err = selectBorrower(jt.rtx, jt.row.No, jt.row.TargetNo)
 	}

@@ -86,6 +86,10 @@ func (jt *jobTx) targetChecked(found *pb.ErrorDetail, revision string) error {
 	if err != nil {
 		return err
 	}
+	outdated, err := jt.verifyOutdated()
+	if err != nil {
+		return err
+	}
 	var ev decide.TargetChecked
 	reread := found.GetDetails()[DetailReread] != ""
 	switch lost := found != nil && !archive.Retryable(found.GetCode()) && !reread; {
@@ -94,7 +98,7 @@ func (jt *jobTx) targetChecked(found *pb.ErrorDetail, revision string) error {
 		found, ev.Unwanted = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_CANCELLED, Message: "the trash is not purged: " + hold.Why}, true
 	case hold.Why != "":
 		found = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: hold.Why}
-	case reread:
+	case reread, found == nil && outdated:
 		ev.Reread = true
 	case found == nil:
 		if held, err := jt.holdUnchecked(); held || err != nil {

@@ -23,6 +23,7 @@ type pass struct {
 	*record
 	storing   context.Context // outlives an interruption
 	root      *beneath.Root
+	disk      *beneath.ReadBack
 	buf       []byte
 	savedAt   time.Time
 	alarmed   bool
@@ -75,6 +76,7 @@ func (p *pass) run(ctx context.Context) (err error) {
 		return err
 	}
 	p.Problem, p.buf = "", beneath.UncachedBuffer(chunkBytes)
+	p.disk = p.root.ReadBack()
 	var ofTorrent []file
 	if !p.plain() {
 		if ofTorrent, err = p.access(ctx).filter(p.record, everyFile); err != nil {

@@ -35,7 +35,7 @@ func (o *opened) close() {
 }
 
 func (p *pass) open(ctx context.Context, f *file) (*opened, error) {
-	u, err := p.root.OpenUncached(f.Disk)
+	u, err := p.disk.Open(f.Disk)
 	if err != nil {
 		return nil, p.failed(ctx, f, err)
 	}

@@ -46,22 +46,23 @@ func (e edges) isFragment(p torrent.Part) bool {
 	return e.meta.Files[p.File].Kind == torrent.Regular && !e.requested(p.File)
 }
 
-// lying is where a backend keeps the bytes of a torrent.
+// lying is where a backend keeps the bytes of a torrent or a folder.
 type lying struct {
 	root *beneath.Root
 	dir  string // the save directory, which may have a partfile
 	name func(index int) string
+	disk *beneath.ReadBack // nil: reads may come from the cache
 }
 
 func lyingAt(root *beneath.Root, tree *backend.Tree) lying {
-	return lying{root, tree.Location.Dir, tree.Files.DiskPath}
+	return lying{root: root, dir: tree.Location.Dir, name: tree.Files.DiskPath}
 }
 
 // fromFile reports whether a file has the bytes, under its name or with the ending that a client gives to what it has only
 // parts of. Why it has not is of no use: the piece's hash decides.
 func (l lying) fromFile(p torrent.Part, into []byte) bool {
 	return slices.ContainsFunc([]string{"", ".part", ".!qB"}, func(ending string) bool {
-		f, err := l.root.Open(l.name(p.File) + ending)
+		f, err := l.open(l.name(p.File) + ending)
 		if err != nil {
 			return false
 		}
@@ -115,7 +116,7 @@ func (e edges) each(ctx context.Context, l lying, code pb.ErrorCode, fn func(tor
 	if len(e.list) == 0 {
 		return nil
 	}
-	part, _ := partfile.Open(l.root, l.dir, e.meta) // one that cannot be read has no fragments
+	part, _ := partfile.OpenWith(l.open, l.dir, e.meta) // one that cannot be read has no fragments
 	if part != nil {
 		defer func() { _ = part.Close() }()
 	}

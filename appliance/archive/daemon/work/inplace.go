@@ -187,7 +187,7 @@ func (f *inPlace) repair(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if digest, err := c.digest(ctx, f.root, f.old.TempName, st); err != nil || digest != f.good.SHA256 {
+	if digest, err := c.digestOnDisk(ctx, f.root, f.old.TempName, st); err != nil || digest != f.good.SHA256 {
 		return cmp.Or(err, editedDuringRepair("a link"))
 	}
 	if now, err := f.root.Lstat(f.old.Name); err != nil || hashcache.KeyOf(now) != hashcache.KeyOf(good) {

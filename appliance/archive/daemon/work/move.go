@@ -115,7 +115,7 @@ func (w *Worker) twins(ctx context.Context, r *beneath.Root, from, to string) (b
 		return false, nil
 	}
 	c := checker{w: w}
-	want, err := c.digest(ctx, r, to, b)
+	want, err := c.digestOnDisk(ctx, r, to, b)
 	if err != nil || want == "" {
 		return false, err
 	}

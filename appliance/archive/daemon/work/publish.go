@@ -56,7 +56,7 @@ func (m *build) publish(ctx context.Context) error {
 	if err := m.finishRefresh(ctx); err != nil {
 		return err
 	}
-	return m.flush()
+	return m.to.SyncChanges(ctx) // here, so that a failure is rolled back
 }
 
 // publishWhole renames a top-level directory. It reports false where there is none to rename: for a single, renamed or deferred
@@ -292,21 +292,6 @@ func (m *build) syncBelow(files []*target) error {
 		}
 		for _, f := range files {
 			for d := path.Dir(f.built); d != "." && len(d) >= len(m.work); d = path.Dir(d) {
-				each(d)
-			}
-		}
-	})
-}
-
-// flush makes the final names durable.
-func (m *build) flush() error {
-	return syncDirs(m.to, func(each func(string)) {
-		each(".")
-		for name := range m.dirs {
-			each(name)
-		}
-		for _, f := range m.files {
-			for d := path.Dir(f.final); d != "." && d != "/"; d = path.Dir(d) {
 				each(d)
 			}
 		}

@@ -9,7 +9,6 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
-	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/loop"
@@ -37,6 +36,9 @@ func (w *Worker) purge(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, e
 	if err != nil {
 		return nil, err
 	}
+	if err := w.findReturned(files); err != nil {
+		return nil, err
+	}
 	byInode(files)
 	if err := w.checkTrash(ctx, t, files); err != nil {
 		return nil, err
@@ -44,14 +46,11 @@ func (w *Worker) purge(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, e
 	e := &pb.PurgeEvidence{}
 	meter := newMeter(t, len(files), total(files), 0)
 	for rest := files; len(rest) > 0; {
-		n := 1
-		for n < len(rest) && rest[n].Device == rest[0].Device && rest[n].Inode == rest[0].Inode {
+		n := min(batch, len(rest))
+		for n < len(rest) && oneFile(rest[n-1], rest[n]) {
 			n++
 		}
-		if err := t.Confirmed(ctx); err != nil {
-			return nil, err
-		}
-		if err := w.purgeFile(ctx, t.Job, rest[:n], e); err != nil {
+		if err := w.purgeBatch(ctx, t, rest[:n], e); err != nil {
 			return nil, err
 		}
 		for _, f := range rest[:n] {
@@ -124,13 +123,70 @@ func (w *Worker) awaitExtension(ctx context.Context, t *daemon.Task, released *p
 // purging is the detail of an entry that PURGE is about to remove.
 const purging = "purging"
 
-// purgeFile removes the names that one file has in the trash. They go together, because removing one changes the ctime of all.
-func (w *Worker) purgeFile(ctx context.Context, job *daemon.Job, names []daemon.JournalEntry, e *pb.PurgeEvidence) error {
-	r, err := w.root(names[0].RootID, "content root of the trash")
-	if err != nil {
+// findReturned takes up the files again that are journaled as removed and are back in the trash. A power cut does that on a file
+// system that cannot sync directories, and did on any under version 0.4.0.
+func (w *Worker) findReturned(files []daemon.JournalEntry) error {
+	for i, f := range files {
+		if f.State != daemon.Removed {
+			continue
+		}
+		r, err := w.root(f.RootID, "content root of the trash")
+		if err != nil {
+			return err
+		}
+		_, there, err := found(r, f.TempName)
+		if err != nil {
+			return err
+		}
+		if there {
+			files[i].State = daemon.Trashed
+		}
+	}
+	return nil
+}
+
+func oneFile(a, b daemon.JournalEntry) bool { return a.Device == b.Device && a.Inode == b.Inode }
+
+// purgeBatch removes files that share two writes of the journal, and so the syncs of their directories. The names of one file go
+// together, because removing one changes the ctime of all.
+func (w *Worker) purgeBatch(ctx context.Context, t *daemon.Task, names []daemon.JournalEntry, e *pb.PurgeEvidence) error {
+	if err := t.Confirmed(ctx); err != nil {
 		return err
 	}
-	var due []daemon.JournalEntry
+	var files [][]daemon.JournalEntry
+	for len(names) > 0 {
+		n := 1
+		for n < len(names) && oneFile(names[0], names[n]) {
+			n++
+		}
+		due, err := w.dueNames(names[:n], e)
+		if err != nil {
+			return err
+		}
+		if len(due) > 0 {
+			files = append(files, due)
+		}
+		names = names[n:]
+	}
+	// Said before it is done, so that a process that dies between the two is not taken for somebody else's hand.
+	if err := putAll(ctx, t.Job, slices.Concat(files...)); err != nil {
+		return err
+	}
+	for i, due := range files {
+		if err := w.unlinkChecked(ctx, t, due); err != nil {
+			_ = putAll(ctx, t.Job, slices.Concat(files[:i]...)) // or else the next PURGE finds them gone
+			return err
+		}
+	}
+	return putAll(ctx, t.Job, slices.Concat(files...))
+}
+
+// dueNames returns the names of one file that are yet to be removed, and counts the file in the evidence.
+func (w *Worker) dueNames(names []daemon.JournalEntry, e *pb.PurgeEvidence) (due []daemon.JournalEntry, err error) {
+	r, err := w.root(names[0].RootID, "content root of the trash")
+	if err != nil {
+		return nil, err
+	}
 	removed := 0
 	for _, f := range names {
 		if f.State == daemon.Removed {
@@ -140,7 +196,7 @@ func (w *Worker) purgeFile(ctx context.Context, job *daemon.Job, names []daemon.
 		st, there, err := found(r, f.TempName)
 		switch {
 		case err != nil:
-			return err
+			return nil, err
 		case there && f.Index == thing && !same(f, st), !there && string(f.Detail) != purging:
 			// No longer the backend's own file, or somebody took it out of the trash: not ours to remove, and not removed by us.
 			e.EntriesSkippedChanged++
@@ -149,20 +205,20 @@ func (w *Worker) purgeFile(ctx context.Context, job *daemon.Job, names []daemon.
 			due = append(due, f)
 		}
 	}
-	if err := w.unlinkChecked(ctx, job, r, due); err != nil {
-		return err
-	}
 	if removed += len(due); removed > 0 {
 		e.EntriesRemoved += uint32(removed)
 		e.BytesFreed += names[0].Size
 	}
-	return nil
+	return due, nil
 }
 
 // unlinkChecked removes the names of one file right after a last check of it.
-func (w *Worker) unlinkChecked(ctx context.Context, job *daemon.Job, r *beneath.Root, names []daemon.JournalEntry) error {
-	// Said before it is done, so that a process that dies between the two is not taken for somebody else's hand.
-	if err := putAll(ctx, job, names); err != nil {
+func (w *Worker) unlinkChecked(ctx context.Context, t *daemon.Task, names []daemon.JournalEntry) error {
+	if err := t.Confirmed(ctx); err != nil {
+		return err
+	}
+	r, err := w.root(names[0].RootID, "content root of the trash")
+	if err != nil {
 		return err
 	}
 	c := checker{w: w}
@@ -175,7 +231,7 @@ func (w *Worker) unlinkChecked(ctx context.Context, job *daemon.Job, r *beneath.
 			if ok, err := c.unchanged(ctx, r, f.TempName, f, st); err != nil {
 				return err
 			} else if !ok {
-				return w.holdEdited(ctx, job, slices.Clone(names[i:i+1]), "the purge has stopped, and the files that it deleted are in the copy. "+
+				return w.holdEdited(ctx, t.Job, slices.Clone(names[i:i+1]), "the purge has stopped, and the files that it deleted are in the copy. "+
 					"Restore the job to get the rest back")
 			}
 		}
@@ -187,7 +243,7 @@ func (w *Worker) unlinkChecked(ctx context.Context, job *daemon.Job, r *beneath.
 		w.o.Reached("purge: effect")
 		names[i].State = daemon.Removed
 	}
-	return putAll(ctx, job, names)
+	return nil
 }
 
 // purgeDirs removes the emptied directories of the trash area.

@@ -119,7 +119,8 @@ func (o *olderTrash) proveByPieces(ctx context.Context, meta *torrent.Metainfo) 
 		return path.Join(o.saveDir, meta.Files[i].Path) // a neighbour with fragments
 	}
 	content := verify.Content{Torrent: meta, Selected: func(i int) bool { return trashed[i] != "" }}
-	result, err := o.w.read(ctx, o.t, content, opener{o.root, name})
+	files := lying{root: o.root, dir: o.saveDir, name: name}
+	result, err := o.w.read(ctx, o.t, content, files)
 	if result == nil {
 		return err
 	}
@@ -131,7 +132,7 @@ func (o *olderTrash) proveByPieces(ctx context.Context, meta *torrent.Metainfo) 
 		return o.w.holdEdited(ctx, o.t.Job, []daemon.JournalEntry{*o.files[bad].entry}, nothingDeleted)
 	}
 	shared := edges{meta: meta, requested: content.Selected, list: meta.Edges(content.Selected)}
-	whole := shared.each(ctx, lying{o.root, o.saveDir, name}, pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH,
+	whole := shared.each(ctx, files, pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH,
 		func(torrent.Edge, []byte) error { return nil }) == nil
 	for _, f := range o.files {
 		switch got := &result.Files[f.entry.Index]; {

@@ -387,18 +387,7 @@ func (w *Worker) trash(ctx context.Context, t *daemon.Task, r *beneath.Root, sav
 	if err := removeEmpty(r, dirs); err != nil {
 		return err
 	}
-	if err := w.leaveDirs(ctx, t.Job, own); err != nil {
-		return err
-	}
-	return syncDirs(r, func(each func(string)) {
-		each(".")
-		each(path.Join(layout.TrashDir(t.Job.ID.String()), saveDir))
-		for d := range dirs {
-			each(d)
-			each(path.Dir(d))
-			each(path.Join(layout.TrashDir(t.Job.ID.String()), d))
-		}
-	})
+	return w.leaveDirs(ctx, t.Job, own)
 }
 
 // mirrorDirs gives the trash every directory, the empty ones too, with its attributes: they outlive the database there. Only

@@ -77,7 +77,7 @@ func (w *Worker) readTorrent(ctx context.Context, t *daemon.Task, tree *backend.
 	}
 	requested := content.Selected
 	content.Want, content.Selected = nil, func(i int) bool { return requested(i) && !neverMade(tree.Files.Entry(i)) }
-	result, err := w.read(ctx, t, content, opener{root, tree.Files.DiskPath})
+	result, err := w.read(ctx, t, content, lyingAt(root, tree))
 	if err == nil {
 		err = w.proveEdges(ctx, t.Job, content.Torrent, lyingAt(root, tree), pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, result)
 	}

@@ -15,7 +15,7 @@ import (
 // Undo implements daemon.Steps: it takes back what the job made and nobody else has edited since (archive 3.5,
 // 7.6). Names of others stay.
 func (w *Worker) Undo(ctx context.Context, job *daemon.Job, cleanup pb.CleanupPolicy) error {
-	return outcome(w.undo(ctx, job, cleanup))
+	return w.durably(ctx, job, func(w *Worker, job *daemon.Job) error { return w.undo(ctx, job, cleanup) })
 }
 
 func (w *Worker) undo(ctx context.Context, job *daemon.Job, cleanup pb.CleanupPolicy) error {
@@ -45,17 +45,21 @@ func (w *Worker) undo(ctx context.Context, job *daemon.Job, cleanup pb.CleanupPo
 
 // Close implements daemon.Steps: the job's own directories go, by journal; content and trash stay.
 func (w *Worker) Close(ctx context.Context, job *daemon.Job) error {
+	return w.durably(ctx, job, func(w *Worker, job *daemon.Job) error { return w.closeJob(ctx, job) })
+}
+
+func (w *Worker) closeJob(ctx context.Context, job *daemon.Job) error {
 	if err := w.wake(ctx, job); err != nil {
-		return outcome(err)
+		return err
 	}
 	if err := w.removeTrees(ctx, job, "", pb.JobStep_JOB_STEP_STAGE, pb.JobStep_JOB_STEP_TRANSFER, pb.JobStep_JOB_STEP_MATERIALIZE,
 		pb.JobStep_JOB_STEP_VERIFY); err != nil {
-		return outcome(err)
+		return err
 	}
 	if err := w.removeEmptiedTrash(ctx, job); err != nil {
-		return outcome(err)
+		return err
 	}
-	return outcome(w.followSourceLinks(ctx, job))
+	return w.followSourceLinks(ctx, job)
 }
 
 // removeTrees removes the directories that the steps made for the job alone: the one of that name, or all when it is

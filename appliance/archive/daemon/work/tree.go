@@ -76,21 +76,6 @@ func (w *Worker) targetResource(ctx context.Context, job *daemon.Job) (string, e
 	return string(e.Detail), nil
 }
 
-// opener opens the files of content by their index.
-type opener struct {
-	root *beneath.Root
-	name func(index int) string
-}
-
-// OpenFile implements verify.Opener.
-func (o opener) OpenFile(_ context.Context, index int) (verify.File, error) {
-	f, err := o.root.Open(o.name(index))
-	if err != nil {
-		return nil, err
-	}
-	return f, nil
-}
-
 // isFolder reports a job on content without a torrent.
 func isFolder(job *daemon.Job) bool {
 	id := job.Definition.GetSource().GetIdentity()

@@ -68,10 +68,17 @@ func (c *checker) digest(ctx context.Context, r *beneath.Root, name string, st b
 	default:
 		return "", nil
 	}
-	if now, there, failed := found(r, name); failed != nil {
-		return "", failed
-	} else if !there || hashcache.KeyOf(now) != hashcache.KeyOf(st) {
-		return "", failure(pb.ErrorCode_ERROR_CODE_BUSY, name+" changed while it was read; stop the program that writes to it", "path", name)
+	if err := stillAs(r, name, st); err != nil {
+		return "", err
 	}
 	return fmt.Sprintf("%x", got.SHA256), err
+}
+
+// stillAs fails with BUSY if a file that was just read is no longer as st describes it.
+func stillAs(r *beneath.Root, name string, st beneath.Stat) error {
+	now, there, err := found(r, name)
+	if err == nil && (!there || hashcache.KeyOf(now) != hashcache.KeyOf(st)) {
+		return failure(pb.ErrorCode_ERROR_CODE_BUSY, name+" changed while it was read; stop the program that writes to it", "path", name)
+	}
+	return err
 }

@@ -43,6 +43,11 @@ func (w *Worker) verify(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, 
 	if err != nil {
 		return nil, err
 	}
+	if t.Execute.GetVerify().GetTakesFromDisk() {
+		e.FromDisk = e.CacheWarning == "" && !renames(t.Job)
+	} else {
+		e.CacheWarning = ""
+	}
 	e.Level, e.VerifiedAt = t.Job.Definition.GetPolicies().GetVerifyLevel(), timestamppb.New(w.o.Clock.Now())
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Verify{Verify: e}}, nil
 }
@@ -77,7 +82,8 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 		return nil, err
 	}
 	content, name := manifestContent(t.Job, got.Manifest, meta, final)
-	result, err := w.read(ctx, t, content, opener{to, name})
+	files := lying{root: to, dir: t.Job.Definition.GetDestination().GetRelativeDir(), name: name}.fromDisk(len(got.Manifest.GetFiles()))
+	result, err := w.read(ctx, t, content, files)
 	if err != nil {
 		return nil, explained(err, got.Manifest)
 	}
@@ -85,8 +91,7 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 		result.Files[i].Stood = stood[hashcache.KeyOf(result.Files[i].Stat)]
 	}
 	if explodes(t.Job) {
-		l := lying{to, t.Job.Definition.GetDestination().GetRelativeDir(), name}
-		if err := w.proveEdges(ctx, t.Job, meta, l, pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, result); err != nil {
+		if err := w.proveEdges(ctx, t.Job, meta, files, pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE, result); err != nil {
 			return nil, err
 		}
 	}
@@ -107,7 +112,7 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	if err != nil {
 		return nil, err
 	}
-	e := evidenceOf(result)
+	e := evidenceOf(result, files.disk)
 	e.ManifestSha256 = got.ManifestSHA256
 	if meta == nil {
 		if err := listed(tree, got.Manifest); err != nil {
@@ -252,7 +257,11 @@ func (w *Worker) verifyTree(ctx context.Context, t *daemon.Task, resource string
 	if err != nil {
 		return nil, err
 	}
-	result, err := w.read(ctx, t, content, opener{root, tree.Files.DiskPath})
+	files := lyingAt(root, tree).fromDisk(tree.Files.Len())
+	result, err := w.read(ctx, t, content, files)
+	if err == nil {
+		err = syncUnread(ctx, files.disk, tree)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -261,7 +270,7 @@ func (w *Worker) verifyTree(ctx context.Context, t *daemon.Task, resource string
 	case content.Torrent == nil:
 		err = sameTree(t.Job, root, tree, result)
 	case explodes(t.Job) || t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT:
-		err = w.proveEdges(ctx, t.Job, content.Torrent, lyingAt(root, tree), pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, result)
+		err = w.proveEdges(ctx, t.Job, content.Torrent, files, pb.ErrorCode_ERROR_CODE_PARTFILE_MISMATCH, result)
 	}
 	if err != nil {
 		return nil, err
@@ -278,7 +287,7 @@ func (w *Worker) verifyTree(ctx context.Context, t *daemon.Task, resource string
 	if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT && again.Header.GetDeletedAtLimit() {
 		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, deletedAtLimit)
 	}
-	e := evidenceOf(result)
+	e := evidenceOf(result, files.disk)
 	if err := w.confirm(ctx, t, again, result, content.Torrent != nil, e); err != nil {
 		return nil, err
 	}
@@ -366,9 +375,9 @@ func (w *Worker) read(ctx context.Context, t *daemon.Task, c verify.Content, ope
 	return r, r.Err(c)
 }
 
-func evidenceOf(r *verify.Result) *pb.VerifyEvidence {
+func evidenceOf(r *verify.Result, from *beneath.ReadBack) *pb.VerifyEvidence {
 	return &pb.VerifyEvidence{FilesChecked: uint32(r.FilesChecked), BytesRead: uint64(r.BytesRead), PiecesChecked: uint32(r.PiecesChecked),
-		PiecesGood: uint32(r.PiecesGood), PiecesUnselectedSkipped: uint32(r.PiecesSkipped)}
+		PiecesGood: uint32(r.PiecesGood), PiecesUnselectedSkipped: uint32(r.PiecesSkipped), CacheWarning: from.Warning()}
 }
 
 // readMetainfo reads the torrent file of a job directory, if there is one.

@@ -90,9 +90,17 @@ func New(o Options) *Worker {
 }
 
 // Run implements daemon.Steps.
-func (w *Worker) Run(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
-	var e *pb.StepEvidence
-	var err error
+func (w *Worker) Run(ctx context.Context, t *daemon.Task) (e *pb.StepEvidence, err error) {
+	err = w.durably(ctx, t.Job, func(w *Worker, job *daemon.Job) (err error) {
+		task := *t
+		task.Job = job
+		e, err = w.runStep(ctx, &task)
+		return err
+	})
+	return e, w.advise(t, err)
+}
+
+func (w *Worker) runStep(ctx context.Context, t *daemon.Task) (e *pb.StepEvidence, err error) {
 	switch step := t.Execute.GetStep(); step {
 	case pb.JobStep_JOB_STEP_STAGE:
 		e, err = w.stage(ctx, t)
@@ -113,7 +121,7 @@ func (w *Worker) Run(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, err
 	default:
 		err = failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, fmt.Sprintf("step %v is not known here", step))
 	}
-	return e, w.advise(t, outcome(err))
+	return e, err
 }
 
 // root opens a root of the job.

@@ -164,6 +164,9 @@ func (r *Root) fail(op Op, name string, err error) error {
 	if err == nil {
 		return nil
 	}
+	if errors.Is(err, syscall.EIO) && r.diskGone() {
+		return r.goneError(op, name)
+	}
 	e := &Error{Code: codeOf(op, err), Op: op, Path: name, Err: err, root: r}
 	if e.Code == PermissionDenied {
 		e.UID = os.Geteuid()

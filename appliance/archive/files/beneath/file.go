@@ -53,6 +53,7 @@ func (r *Root) open(op Op, name string, flags int, mode uint32) (*File, error) {
 		return nil, r.fail(op, name, err)
 	}
 	if op == OpCreate { // what we have just made is a regular file
+		r.unsynced.note(op, name)
 		return &File{root: r, name: name, f: os.NewFile(uintptr(fd), name), fd: fd}, nil
 	}
 	var st unix.Stat_t
@@ -129,7 +130,12 @@ func (f *File) Sync() error {
 	if err := f.root.before(OpSync, f.name); err != nil {
 		return f.wrap(OpSync, err)
 	}
-	return f.wrap(OpSync, f.f.Sync())
+	change := f.root.unsynced.latest(f.name)
+	if err := f.f.Sync(); err != nil {
+		return f.wrap(OpSync, err)
+	}
+	f.root.unsynced.synced(f.name, change)
+	return nil
 }
 
 // Stat describes the open file.

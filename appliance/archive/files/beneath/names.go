@@ -1,6 +1,7 @@
 package beneath
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -161,6 +162,12 @@ func (r *Root) pair(op Op, old string, dst *Root, name string, call func(fd int,
 	if e, ok := err.(*Error); ok {
 		e.From = old
 	}
+	if err == nil && op == OpRename {
+		if r.unsynced.latest(old) != 0 {
+			dst.unsynced.note(OpChmod, name) // what was due under the old name is due under the new one
+		}
+		r.unsynced.note(OpUnlink, old)
+	}
 	return err
 }
 
@@ -284,11 +291,17 @@ func (r *Root) SyncDir(name string) (supported bool, err error) {
 		}
 		defer unix.Close(fd)
 	}
-	err = r.fail(OpSyncDir, name, retryErr(func() error { return unix.Fsync(fd) }))
-	if IsUnsupported(err) {
-		return false, nil
+	change := r.unsynced.latest(path.Clean(name))
+	err = r.fail(OpSyncDir, name, cmp.Or(fsync(fd), r.onBranches(name, fsync)))
+	if err != nil && !IsUnsupported(err) {
+		return false, err
 	}
-	return err == nil, err
+	r.unsynced.synced(path.Clean(name), change)
+	return err == nil, nil
+}
+
+func fsync(fd int) error {
+	return retryErr(func() error { return unix.Fsync(fd) })
 }
 
 // Space returns the size of the file system and the bytes that this process may still write, without quotas.

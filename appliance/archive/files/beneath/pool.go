@@ -46,6 +46,31 @@ func (r *Root) poolOption(name string) string {
 	return ""
 }
 
+// onBranches calls do for a name on each disk of a mergerfs pool that has it, as far as those are in sight. mergerfs passes on
+// neither the sync of a directory nor the request to bypass the cache.
+func (r *Root) onBranches(name string, do func(fd int) error) error {
+	if !r.pooled {
+		return nil
+	}
+	buf := make([]byte, 64<<10)
+	n, err := unix.Getxattr(pathrule.Raw(r.Path(name)), "user.mergerfs.allpaths", buf)
+	if err != nil {
+		return nil
+	}
+	for onBranch := range strings.SplitSeq(string(buf[:n]), "\x00") {
+		fd, err := unix.Open(onBranch, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+		if err != nil {
+			continue
+		}
+		err = do(fd)
+		unix.Close(fd)
+		if err != nil && !cannotSync(err) {
+			return err
+		}
+	}
+	return nil
+}
+
 func deviceOf(dir string) uint64 {
 	var st unix.Stat_t
 	_ = unix.Stat(dir, &st) // 0 is no device of a mount

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -29,6 +30,10 @@ type Root struct {
 
 	fsType       uint32 // statfs's magic number
 	numbersNames bool
+	pooled       bool // it lies on mergerfs
+
+	unsynced unsynced
+	wasGone  atomic.Bool // the last answer of diskGone
 
 	state  *Root // stands for ControlDir; nil: that lies in the directory
 	inside *Root // the same directory without state
@@ -71,6 +76,7 @@ func Open(dir string, o Options) (*Root, error) {
 		r.fsType = uint32(fs.Type)
 	}
 	r.numbersNames = slices.Contains(fat, r.fsType) || r.countsLookups()
+	r.pooled = r.poolOption("srcmounts") != ""
 	if r.inside = r; o.StateDir == "" {
 		return r, nil
 	}
@@ -79,7 +85,7 @@ func Open(dir string, o Options) (*Root, error) {
 		return nil, errors.Join(err, r.Close())
 	}
 	outer := &Root{dir: dir, handle: r.handle, fd: fd, dev: r.dev, ino: r.ino, walk: r.walk, hook: r.hook, fsType: r.fsType,
-		numbersNames: r.numbersNames, state: state, inside: r}
+		numbersNames: r.numbersNames, pooled: r.pooled, state: state, inside: r}
 	if state.dev != r.dev { // the owner file would then outlive an unmount of the root
 		return nil, errors.Join(&Error{Code: Unavailable, Op: OpOpen, Path: o.StateDir,
 			Err: fmt.Errorf("the state directory is on another file system than %s; is that mounted?", dir)}, outer.Close())
@@ -143,6 +149,9 @@ func (r *Root) Verify() error {
 	}
 	if st.Dev != held.Dev || st.Ino != held.Ino {
 		return &Error{Code: Unavailable, Op: OpVerify, Err: fmt.Errorf("root %s is now another directory: mount the file system that belongs there", r.dir)}
+	}
+	if r.wasGone.Load() && r.diskGone() { // the cache would still have the owner file
+		return r.goneError(OpVerify, "")
 	}
 	r.mu.Lock()
 	owner := r.owner
@@ -301,7 +310,11 @@ func (r *Root) named(op Op, name string, call func(fd int, base string) error) e
 		return r.resolveFailed(op, name, err)
 	}
 	defer done()
-	return r.fail(op, name, retryErr(func() error { return call(fd, base) }))
+	if err := retryErr(func() error { return call(fd, base) }); err != nil {
+		return r.fail(op, name, err)
+	}
+	r.unsynced.note(op, name)
+	return nil
 }
 
 // resolveFailed is the failure of the walk to a name, where EXDEV and EINVAL are no answers about op.

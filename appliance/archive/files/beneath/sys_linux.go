@@ -2,6 +2,7 @@ package beneath
 
 import (
 	"io/fs"
+	"slices"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -64,10 +65,27 @@ func futimens(fd int, times []unix.Timespec) error {
 	return nil
 }
 
-func prepareToDropPages(fd int) {
-	_ = unix.Fdatasync(fd) // pages that are not written yet cannot be dropped
-	_ = unix.Fadvise(fd, 0, 0, unix.FADV_RANDOM)
+// ownCache names the cache of a file's file system that no read can be shown to bypass; "" if it has none.
+func ownCache(fd int) string {
+	const zfsMagic, vboxsfMagic = 0x2fc12fc1, 0x786f4256
+	var st unix.Statfs_t
+	if unix.Fstatfs(fd, &st) != nil {
+		return "the file system is of an unknown type"
+	}
+	switch kind := uint32(st.Type); {
+	case kind == unix.TMPFS_MAGIC, kind == unix.RAMFS_MAGIC:
+		return "the file system is a RAM disk"
+	case kind == zfsMagic:
+		return "ZFS may answer from its own cache"
+	case kind == fuseMagic, kind == unix.ECRYPTFS_SUPER_MAGIC:
+		return "a FUSE or stacked file system may answer from its own cache"
+	case kind == vboxsfMagic, slices.Contains(remote, kind):
+		return "a file server may answer from its own cache"
+	}
+	return ""
 }
+
+func stopReadahead(fd int) { _ = unix.Fadvise(fd, 0, 0, unix.FADV_RANDOM) }
 
 func dropPages(fd int, off, n int64) { _ = unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) }
 

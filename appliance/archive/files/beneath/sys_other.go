@@ -23,7 +23,8 @@ func cloneFile(int, int) error                          { return unix.ENOSYS }
 func fragmentSize(*unix.Statfs_t) uint64                { return 0 }
 func copyFileRange(int, int, int64, int) (int, error)   { return 0, unix.ENOSYS }
 func futimens(int, []unix.Timespec) error               { return unix.ENOSYS }
-func prepareToDropPages(int)                            {}
+func ownCache(int) string                               { return "" }
+func stopReadahead(int)                                 {}
 func dropPages(int, int64, int64)                       {}
 func freshStat(int, string) (Stat, error)               { return Stat{}, unix.ENOSYS }
 

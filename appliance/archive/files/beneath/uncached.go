@@ -2,6 +2,7 @@ package beneath
 
 import (
 	"io"
+	"sync"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -13,29 +14,75 @@ const block = 4096
 // Uncached reads what the medium holds of a file, and not what the kernel remembers of it. It belongs to one goroutine.
 type Uncached struct {
 	*File
-	direct bool
+	reading *ReadBack
+	size    int64 // when it was opened
+	direct  bool
+
+	buf      *[]byte // of windows; nil before the first ReadAt
+	window   []byte  // what ReadAt has read ahead
+	windowAt int64
 }
 
-// OpenUncached is Open for reads that pass the page cache by. Where the file system has no direct reads, the cached pages
-// are dropped before each read, which misses those that another process has mapped.
-func (r *Root) OpenUncached(name string) (*Uncached, error) {
-	f, err := r.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	u := &Uncached{File: f}
-	if _, err := unix.FcntlInt(uintptr(f.fd), unix.F_SETFL, oDirect); err == nil {
-		u.direct = true
-	} else {
+// bypassCache also drops the cached pages, because some file systems accept O_DIRECT and use them all the same: btrfs for compressed
+// files, ext4 with data=journal.
+func (u *Uncached) bypassCache() {
+	dropPages(u.fd, 0, 0)
+	_ = u.root.onBranches(u.name, func(fd int) error {
+		dropPages(fd, 0, 0)
+		return nil
+	})
+	u.direct = true
+	if _, err := unix.FcntlInt(uintptr(u.fd), unix.F_SETFL, oDirect); err != nil {
 		u.buffered()
 	}
-	return u, nil
 }
 
+// buffered falls back on dropping the cached pages before each read, which misses those that another process has mapped.
 func (u *Uncached) buffered() {
 	u.direct = false
+	u.reading.warn("the file system has no direct reads")
 	_, _ = unix.FcntlInt(uintptr(u.fd), unix.F_SETFL, 0)
-	prepareToDropPages(u.fd)
+	stopReadahead(u.fd)
+}
+
+// windowBytes is how far ReadAt reads ahead, since the kernel does not for direct reads.
+const windowBytes = 1 << 20
+
+var windows = sync.Pool{New: func() any { return new(UncachedBuffer(windowBytes)) }}
+
+// ReadAt implements io.ReaderAt, up to the size that the file had when it was opened.
+func (u *Uncached) ReadAt(p []byte, off int64) (n int, err error) {
+	for n < len(p) {
+		at := off + int64(n)
+		if at < u.windowAt || at >= u.windowAt+int64(len(u.window)) {
+			if err := u.moveWindow(at); err != nil {
+				return n, err
+			}
+		}
+		n += copy(p[n:], u.window[at-u.windowAt:])
+	}
+	return n, nil
+}
+
+func (u *Uncached) moveWindow(to int64) (err error) {
+	if to >= u.size {
+		return io.EOF
+	}
+	if u.buf == nil {
+		u.buf = windows.Get().(*[]byte)
+	}
+	u.windowAt = to
+	u.window, err = u.Read(*u.buf, to, int(min(windowBytes, u.size-to)))
+	return err
+}
+
+// Close closes the file.
+func (u *Uncached) Close() error {
+	if u.buf != nil {
+		windows.Put(u.buf)
+		u.buf, u.window = nil, nil
+	}
+	return u.File.Close()
 }
 
 // UncachedBuffer makes room for reads of up to n bytes.

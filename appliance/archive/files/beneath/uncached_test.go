@@ -31,7 +31,7 @@ func TestUncachedReads(t *testing.T) {
 	readAll := func(t *testing.T, dir string) {
 		r := beneathtest.Open(t, dir)
 		beneathtest.Write(t, r, "a", data)
-		f, err := r.OpenUncached("a")
+		f, err := r.ReadBack().Open("a")
 		if err != nil {
 			t.Fatal(err)
 		}

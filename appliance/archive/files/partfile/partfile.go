@@ -14,11 +14,12 @@ import (
 
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/archive/files/verify"
 )
 
 // File is an open partfile.
 type File struct {
-	*beneath.File
+	verify.File
 	slots      map[int]int64 // by piece: where its slot begins
 	pieceBytes int64
 }
@@ -36,8 +37,13 @@ func Names(m *torrent.Metainfo) (names []string) {
 
 // Open opens the partfile in a save directory; it is nil if there is none. One that does not fit the torrent holds no pieces.
 func Open(root *beneath.Root, dir string, m *torrent.Metainfo) (*File, error) {
+	return OpenWith(func(name string) (verify.File, error) { return root.Open(name) }, dir, m)
+}
+
+// OpenWith is Open with the caller's way to open a file.
+func OpenWith(open func(name string) (verify.File, error), dir string, m *torrent.Metainfo) (*File, error) {
 	for _, name := range Names(m) {
-		f, err := root.Open(path.Join(dir, name))
+		f, err := open(path.Join(dir, name))
 		if beneath.IsNotFound(err) {
 			continue
 		}

@@ -103,6 +103,7 @@ func (c *checker) verifyEvidence(m *pb.VerifyEvidence) {
 	c.hashOrEmpty("manifest_sha256", m.ManifestSha256)
 	c.hashOrEmpty("content_revision", m.ContentRevision)
 	c.time("verified_at", m.VerifiedAt)
+	c.size("cache_warning", m.CacheWarning, 0, MaxDetailValue)
 }
 
 // CommitEvidence checks the evidence of COMMIT.

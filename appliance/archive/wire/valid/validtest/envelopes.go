@@ -83,7 +83,7 @@ func Executes() []*pb.ExecuteStepCommand {
 		{Step: pb.JobStep_JOB_STEP_MATERIALIZE, Params: &pb.ExecuteStepCommand_Materialize{Materialize: &pb.MaterializeParams{ManifestSha256: Hash(10), JobDir: dir}}},
 		{Step: pb.JobStep_JOB_STEP_MATERIALIZE, Params: &pb.ExecuteStepCommand_Materialize{Materialize: &pb.MaterializeParams{AdoptContentRevision: Hash(9)}}},
 		{Step: pb.JobStep_JOB_STEP_VERIFY, Params: &pb.ExecuteStepCommand_Verify{Verify: &pb.VerifyParams{ManifestSha256: Hash(10), MaterializeEvidenceSha256: Hash(14),
-			Released: true}}},
+			Released: true, TakesFromDisk: true}}},
 		{Step: pb.JobStep_JOB_STEP_COMMIT, Params: &pb.ExecuteStepCommand_Commit{Commit: &pb.CommitParams{VerifyEvidenceSha256: Hash(8)}}},
 		{Step: pb.JobStep_JOB_STEP_RELEASE, Params: &pb.ExecuteStepCommand_Release{Release: &pb.ReleaseParams{TargetCommit: commit(), ReverifyEvidenceSha256: Hash(8), ExpectedContentRevision: Hash(7)}}},
 		{Step: pb.JobStep_JOB_STEP_PURGE, Params: &pb.ExecuteStepCommand_Purge{Purge: &pb.PurgeParams{ReleaseEvidenceSha256: Hash(15), NotBefore: at(10), AllowUnchecked: true}}},

@@ -123,7 +123,7 @@ func Evidence() map[pb.JobStep]*pb.StepEvidence {
 			FilesCreated: 3, FilesAlreadyPresent: 1, PaddingSynthesized: 1, PartfileResult: pb.PartfileMode_PARTFILE_MODE_DROP, SparseKept: 1, SparseLost: 1}}},
 		pb.JobStep_JOB_STEP_VERIFY: {Evidence: &pb.StepEvidence_Verify{Verify: &pb.VerifyEvidence{Level: pb.VerifyLevel_VERIFY_LEVEL_STRICT, FilesChecked: 4,
 			BytesRead: 100, PiecesChecked: 10, PiecesGood: 10, PiecesUnselectedSkipped: 1, BackendConfirmed: true, ManifestSha256: Hash(10),
-			ContentRevision: Hash(9), VerifiedAt: at(3)}}},
+			ContentRevision: Hash(9), VerifiedAt: at(3), FromDisk: true, CacheWarning: "a file server may answer from its own cache"}}},
 		pb.JobStep_JOB_STEP_COMMIT: {Evidence: &pb.StepEvidence_Commit{Commit: commit()}},
 		pb.JobStep_JOB_STEP_RELEASE: {Evidence: &pb.StepEvidence_Release{Release: &pb.ReleaseEvidence{ReleasedResourceId: "torrent:1", TrashEntries: 4,
 			TrashBytes: 100, SharedNamesKept: 1, ReleasedAt: at(4)}}},
