@@ -92,6 +92,7 @@ type archiveCase struct {
 	job     string
 	evict   bool
 	cancels bool
+	seeded  bool // the target had the files before the job
 	state   string
 	loses   bool // the target is to lose its copy of a move
 	lost    bool // it has; guarded by the loop's mu
@@ -102,12 +103,17 @@ func (a *archiveLoop) String() string {
 		a.lost.Load(), a.onlyInTrash.Load())
 }
 
+// quickArchive are the flags of a server that soon notices a daemon's end and return.
+func quickArchive() []string {
+	return []string{"--archive-heartbeat-interval=1s", "--archive-offline-threshold=3s", "--archive-stable-reset=1s",
+		"--archive-reconnect-initial=10ms", "--archive-reconnect-cap=100ms", "--archive-command-retry=1s", "--archive-command-attempts=100"}
+}
+
 func newArchiveLoop(t *testing.T) *archiveLoop {
 	t.Helper()
 	binary := buildBinary(t)
 	a := &archiveLoop{t: t, control: newProcess(t, binary)}
-	a.control.args = []string{"--archive-heartbeat-interval=1s", "--archive-offline-threshold=3s", "--archive-stable-reset=1s",
-		"--archive-reconnect-initial=10ms", "--archive-reconnect-cap=100ms", "--archive-command-retry=1s", "--archive-command-attempts=100"}
+	a.control.args = quickArchive()
 	a.control.start()
 	a.nas = newDaemonProcess(t, a.control, "nas", nil)
 	a.vault = newDaemonProcess(t, a.control, "vault", a.nas)
@@ -192,7 +198,7 @@ func (a *archiveLoop) check() {
 			}
 		case c.state == "failed" || c.state == "cancelled":
 			a.same(c, a.nas, "source, "+c.state)
-			if there, err := os.Stat(a.vault.path("content", c.name)); err == nil {
+			if there, err := os.Stat(a.vault.path("content", c.name)); err == nil && !c.seeded {
 				a.t.Errorf("%s: the job is %s and %s is at the target", c.name, c.state, there.Name())
 			}
 		default: // held: nothing of the source is lost

@@ -22,21 +22,12 @@ const defaultKills = 8
 func TestKillLoop(t *testing.T) {
 	kills := killCount(t)
 	p := newProcess(t, buildBinary(t))
-	p.args = []string{"--agent-rate-limits=false", "--agent-command-timeout=20s", "--agent-redispatch-min-interval=1s",
-		"--agent-redispatch-window=10s"}
+	p.args = quickCommands()
 	p.start()
 	led := newLedger()
 	ctx, cancel := context.WithCancel(context.Background())
 	var clients, issuers sync.WaitGroup
-	for i := range 4 {
-		c := p.mint(fmt.Sprintf("agent-%d", i))
-		a := &killAgent{p: p, led: led, cfg: c.cfg, id: c.id, name: fmt.Sprintf("a%d", i)}
-		clients.Go(func() { a.ingest(ctx, i%2 == 0) })
-		b := p.mint(fmt.Sprintf("worker-%d", i))
-		w := &killAgent{p: p, led: led, cfg: b.cfg, id: b.id, name: fmt.Sprintf("w%d", i)}
-		clients.Go(func() { w.execute(ctx, i%2 == 0) })
-		issuers.Go(func() { w.issue(ctx) })
-	}
+	p.runAgents(ctx, 4, led, &clients, &issuers)
 	var restarts []time.Duration
 	for n := range kills {
 		p.kill(time.Duration(rand.Int64N(int64(250 * time.Millisecond))))
@@ -60,6 +51,25 @@ func TestKillLoop(t *testing.T) {
 	t.Logf("%d kills, %s; restart to ready: median %v, slowest %v", kills, led, restarts[len(restarts)/2], restarts[len(restarts)-1])
 	checkLedger(t, filepath.Join(p.dir, "signalbox.db"), led)
 	p.checkOffline()
+}
+
+// quickCommands are the flags of a server that soon repeats and ends commands.
+func quickCommands() []string {
+	return []string{"--agent-rate-limits=false", "--agent-command-timeout=20s", "--agent-redispatch-min-interval=1s",
+		"--agent-redispatch-window=10s"}
+}
+
+// runAgents starts pairs of agents that keep the ledger: one reports events, the other executes commands.
+func (p *process) runAgents(ctx context.Context, pairs int, led *ledger, clients, issuers *sync.WaitGroup) {
+	for i := range pairs {
+		c := p.mint(fmt.Sprintf("agent-%d", i))
+		a := &killAgent{p: p, led: led, cfg: c.cfg, id: c.id, name: fmt.Sprintf("a%d", i)}
+		clients.Go(func() { a.ingest(ctx, i%2 == 0) })
+		b := p.mint(fmt.Sprintf("worker-%d", i))
+		w := &killAgent{p: p, led: led, cfg: b.cfg, id: b.id, name: fmt.Sprintf("w%d", i)}
+		clients.Go(func() { w.execute(ctx, i%2 == 0) })
+		issuers.Go(func() { w.issue(ctx) })
+	}
 }
 
 // settle lets the clients run against a server that stays up until every command has ended.
