@@ -339,8 +339,8 @@ CREATE TABLE event_streams (
   since       INTEGER NOT NULL,             -- of the state
   heard_until INTEGER,                      -- what was published before this has been read; NULL: it has never listened
   cause       TEXT    NOT NULL,             -- why the open gap began
-  problem     TEXT    NOT NULL,             -- why the last attempt to subscribe failed
-  unreadable  INTEGER NOT NULL DEFAULT 0    -- messages of this subscription that were no JSON
+  problem     TEXT    NOT NULL,             -- why the last attempt to subscribe failed, or what the subscription misses
+  unreadable  INTEGER NOT NULL DEFAULT 0    -- the skipped messages and events that problem counts
 ) STRICT;
 
 -- The times in which it did not listen, but for one that is still going on.

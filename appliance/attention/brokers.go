@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
 )
@@ -41,8 +42,13 @@ func (v survey) eventStream() error {
 	if b == nil || b.Error != "" || !v.outlastsRestart(b.Stream.Since) {
 		return err
 	}
-	if trouble := b.StreamTrouble(); trouble != "" {
-		v.add(condition.EventsInterrupted, Concern{ID: b.ID, Name: b.Target, Detail: trouble, Since: b.Stream.Since})
+	c := Concern{ID: b.ID, Name: b.Target, Detail: b.Stream.Problem, Since: b.Stream.Since}
+	switch {
+	case b.Stream.State == task.StreamInterrupted:
+		v.add(condition.EventsInterrupted, c)
+	case b.Stream.State == task.StreamListening && b.Stream.Unreadable > 0:
+		c.Title = "some of Celery's events were skipped"
+		v.add(condition.EventsInterrupted, c)
 	}
 	return nil
 }

@@ -41,9 +41,10 @@ func (r *rig) produce(env []string, tasks ...string) {
 }
 
 // consume starts a worker with one process, which holds its first task for ever, and returns what kills it.
-func (r *rig) consume(env []string, queue string) (kill func()) {
+func (r *rig) consume(env []string, queue string, flags ...string) (kill func()) {
+	args := []string{"-A", "brokers", "worker", "--concurrency", "1", "--hostname", "w1@test", "--queues", queue, "--without-mingle", "--without-gossip"}
 	d := r.startDaemon("worker", filepath.Join(filepath.Dir(r.tools.python), "celery"), append(r.agentEnv(r.agent, "agent"), env...),
-		"-A", "brokers", "worker", "--concurrency", "1", "--hostname", "w1@test", "--queues", queue, "--without-mingle", "--without-gossip")
+		append(args, flags...)...)
 	kill = func() {
 		_ = syscall.Kill(-d.cmd.Process.Pid, syscall.SIGKILL)
 		<-d.done

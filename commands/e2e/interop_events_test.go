@@ -56,7 +56,26 @@ func (r *rig) showsTasksWithoutAnAgent(env []string) *daemon {
 	r.says(cli.ExitOK, "KeyError", "failures list")
 	r.awaitOutput(`"liveness":"heartbeats"`, "workers --search plain --state online")
 	r.expectNotStored("ada@example.com", "hunter2")
+	r.showsOddValues(env)
 	return worker
+}
+
+// showsOddValues needs a worker of the queue orders.
+func (r *rig) showsOddValues(env []string) {
+	if out, err := runProgram(r.t.Context(), append(r.pythonEnv(), env...), r.tools.python, filepath.Join(r.tools.source, "odd_values.py")); err != nil {
+		r.t.Fatalf("%v: %s", err, out)
+	}
+	r.eventually("33 tasks have failed", func() (bool, any) {
+		var page shape.Page[shape.Task]
+		r.look(&page, "tasks", "list", "--name", "read", "--state", "failure")
+		return len(page.Items) == 33, len(page.Items)
+	})
+	r.says(cli.ExitOK, `ValueError: caf\\udce9.pdf`, "tasks show celery:read-15")
+	r.says(cli.ExitOK, "no pages", "tasks show celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10")
+	r.says(cli.ExitOK, `"task_id":"child"`, "tasks tree celery:4711")
+	if out := r.says(cli.ExitOK, "listening", "brokers show"); strings.Contains(string(out), "skipped") {
+		r.t.Errorf("%s", out)
+	}
 }
 
 func TestInteropCeleryEventsOnRedis(t *testing.T) {
@@ -78,6 +97,7 @@ func TestInteropCeleryEventsOnRedis(t *testing.T) {
 	env := []string{"INTEROP_BROKER=" + url, `INTEROP_OPTIONS={"global_keyprefix":"shop:"}`}
 	r.startPlainWorker(env, "mute", "--queues", "mute")
 	worker := r.showsTasksWithoutAnAgent(env)
+	r.awaitOutput(`"scheduled_count":2`, "queues") // the id of one is a number
 	r.says(cli.ExitNotFound, "has no agent", "tasks retry celery:deep")
 	r.says(cli.ExitOK, `"items":[]`, "agents list")
 	r.awaitOutput("worker mute@vm sends no task events", "status")
@@ -86,6 +106,9 @@ func TestInteropCeleryEventsOnRedis(t *testing.T) {
 	if denied := testkit.Must(redis.Values(admin.Do("ACL", "LOG"))); len(denied) > 0 {
 		t.Errorf("Redis has denied commands: %s", denied)
 	}
+
+	testkit.Must(admin.Do("PUBLISH", "shop:/2.celeryev/task.multi", "{"))
+	r.awaitOutput("1 message was skipped: malformed", "status")
 
 	testkit.NoError(t, worker.cmd.Process.Signal(syscall.SIGSTOP))
 	r.awaitWorkers("heartbeats offline missed_heartbeats", "heartbeats online")
@@ -110,4 +133,17 @@ func TestInteropCeleryEventsOnRedis(t *testing.T) {
 	r.awaitWorkers("heartbeats offline shutdown", "heartbeats online")
 	r.says(cli.ExitOK, `"events":null`, "brokers set --events=false")
 	r.awaitWorkers("last_seen offline shutdown", "last_seen unknown")
+}
+
+func TestInteropCancelOfANumericIDFails(t *testing.T) {
+	t.Parallel()
+	r := newBrokerRig(t)
+	url := r.startRedisOnPort()
+	r.says(cli.ExitOK, "listening", "brokers set --events --url %s", url)
+	env := []string{"INTEROP_BROKER=" + url}
+	r.consume(env, "mail", "-E")
+	r.awaitWorkers("connection online")
+	r.produce(env, `{"queue":"mail","task_id":4711}`)
+	r.awaitOutput(`"state":"started"`, "tasks show celery:4711")
+	r.says(cli.ExitFailed, "nothing was cancelled", "tasks cancel celery:4711 --yes --wait")
 }

@@ -4,7 +4,9 @@ package e2e
 
 import (
 	"fmt"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/gomodule/redigo/redis"
@@ -60,4 +62,38 @@ func TestInteropBrokerSentinel(t *testing.T) {
 	r.startPlainWorker(app, "plain")
 	r.awaitWorkers("heartbeats online")
 	r.expectNotStored("s3cret", "guard3d")
+}
+
+func TestInteropCelery53OnSentinel(t *testing.T) {
+	t.Parallel()
+	r := newBrokerRig(t)
+	master := r.startRedisOnPort()
+	admin := testkit.Must(redis.DialURL(master))
+	defer admin.Close()
+	testkit.Must(admin.Do("ACL", redis.Args{"SETUSER"}.AddFlat(manualCommand(t, "redis-cli ACL SETUSER"))...))
+	port, masterPort := testkit.FreePort(t), strings.TrimSuffix(strings.TrimPrefix(master, "redis://127.0.0.1:"), "/0")
+	r.startDaemon("sentinel", r.tools.redis, nil, r.writeFile("sentinel.conf",
+		fmt.Sprintf("bind 127.0.0.1\nport %d\nsentinel monitor shop 127.0.0.1 %s 1\n", port, masterPort)), "--sentinel")
+	address := fmt.Sprint("127.0.0.1:", port)
+	r.awaitPort(address)
+
+	r.says(cli.ExitOK, "listening", "brokers set --events --url sentinel://signalbox:PASSWORD@%s/0", address)
+	r.awaitOutput("/{db}.celeryev/*", "brokers show")
+	testkit.Must(admin.Do("ACL", "SETUSER", "signalbox", "&/{db}.celeryev/*"))
+	r.says(cli.ExitOK, `"problem":null`, "brokers set")
+
+	// A newer Celery that publishes on both channels is read once.
+	broker := "INTEROP_BROKER=sentinel://" + address + "/0"
+	both := r.startPlainWorker([]string{broker, `INTEROP_OPTIONS={"master_name":"shop","sentinel_fanout_compat":true}`}, "both")
+	r.awaitWorkers("heartbeats online")
+	both.stop()
+	r.awaitWorkers("heartbeats offline shutdown")
+	r.says(cli.ExitOK, `"problem":null`, "brokers show")
+
+	r.tools.python = testkit.Must(virtualEnvironment(filepath.Join(r.tools.source, "requirements-celery53.txt")))
+	env := []string{broker, `INTEROP_OPTIONS={"master_name":"shop"}`}
+	r.startPlainWorker(env, "old", "-E", "--queues", "orders")
+	r.showsOddValues(env)
+	r.awaitWorkers("heartbeats offline shutdown", "heartbeats online")
+	r.awaitOutput("one channel for all databases", "brokers show")
 }

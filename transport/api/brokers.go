@@ -32,7 +32,7 @@ func showBroker(b *broker.Broker) shape.Broker {
 	}
 	if b.Events {
 		out.Events = &shape.BrokerEvents{State: task.StreamInterrupted, Since: maybe(optional.Of(b.Stream.Since)),
-			Problem: optional.Of(b.StreamTrouble()), Gaps: showGaps(b.Gaps)}
+			Problem: optional.Of(b.Stream.Problem), Gaps: showGaps(b.Gaps)}
 		if b.Stream.State == task.StreamListening {
 			out.Events.State = task.StreamListening
 		}

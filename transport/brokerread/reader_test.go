@@ -67,3 +67,11 @@ func TestSeparatorOf(t *testing.T) {
 		}
 	}
 }
+
+func TestOddQueueNamesAreReported(t *testing.T) {
+	t.Parallel()
+	names, warnings := firstQueues(map[string]bool{"mail": true, "caf\xe9": true})
+	if len(names) != 1 || len(warnings) != 1 || !strings.HasPrefix(warnings[0], "1 queue is not counted") {
+		t.Errorf("%q, %q", names, warnings)
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/secret"
 )
 
@@ -138,6 +139,9 @@ func (r *redisSession) scan(command string, args ...any) (cursor string, items [
 	return cursor, items, err
 }
 
+// maxFoundName bounds the memory of a search. Shorter names that are invalid are kept, so that firstQueues reports them.
+const maxFoundName = 4096
+
 // search adds the names that some more keys stand for to those found.
 func (r *redisSession) search(pattern string, nameOf func(key string) string) error {
 	for range scanSteps {
@@ -147,7 +151,7 @@ func (r *redisSession) search(pattern string, nameOf func(key string) string) er
 			return err
 		}
 		for _, key := range keys {
-			if name := nameOf(string(key)); broker.IsQueueName(name) && len(r.found) <= broker.MaxQueues {
+			if name := nameOf(string(key)); name != "" && len(name) <= maxFoundName && len(r.found) <= broker.MaxQueues {
 				r.found[name] = true
 			}
 		}
@@ -164,10 +168,13 @@ func keysOf[V any](m map[string]V) []string { return slices.Collect(maps.Keys(m)
 // firstQueues sorts the names and cuts them to what is counted.
 func firstQueues[T any](queues map[string]T) (names, warnings []string) {
 	names = slices.DeleteFunc(slices.Sorted(maps.Keys(queues)), func(name string) bool { return !broker.IsQueueName(name) })
-	if len(names) > broker.MaxQueues {
-		return names[:broker.MaxQueues], []string{tooManyQueues}
+	if n := len(queues) - len(names); n > 0 {
+		warnings = append(warnings, human.Plural(n, "queue is", "queues are")+" not counted: a name must be 1 to 255 bytes of printable UTF-8.")
 	}
-	return names, nil
+	if len(names) > broker.MaxQueues {
+		return names[:broker.MaxQueues], append(warnings, tooManyQueues)
+	}
+	return names, warnings
 }
 
 func (r *redisSession) countRQ() (counts []broker.Count, warnings []string, err error) {

@@ -2,7 +2,6 @@ package brokerread
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -15,6 +14,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/agent/celeryevent"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
 )
 
@@ -83,7 +84,11 @@ func (r *redisSession) countCelery(known []string) (counts []broker.Count, warni
 	case !r.searched:
 		warnings = append(warnings, "The search for queues is still going on, so some may be missing.")
 	}
-	if err = r.countUnacked(counts, bound.queues); errors.Is(err, errTooMuch) {
+	malformed, err := r.countUnacked(counts, bound.queues)
+	if malformed > 0 {
+		warnings = append(warnings, human.Plural(malformed, "reserved message is", "reserved messages are")+" malformed and not counted.")
+	}
+	if errors.Is(err, errTooMuch) {
 		return counts, append(warnings, fmt.Sprintf("Reserved and scheduled tasks are not counted: there are more than %d, or %d MiB.",
 			maxUnacked, maxReplyBytes>>20)), nil
 	}
@@ -150,39 +155,40 @@ func separatorOf(binding, exchange string) string {
 }
 
 // countUnacked adds the tasks that workers hold. Their ids, queues and times are only in the messages, which are read and dropped.
-func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]string) error {
+func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]string) (malformed int, err error) {
 	r.unacked = nil
 	n, err := redis.Int(r.conn.Do("HLEN", r.KeyPrefix+unackedKey))
 	if err != nil {
-		return err
+		return malformed, err
 	}
 	if n > maxUnacked {
-		return errTooMuch
+		return malformed, errTooMuch
 	}
 	reserved, scheduled, seen, now := map[string]int64{}, map[string]int64{}, map[string]bool{}, time.Now()
 	checksums := map[string]uint32{}
 	for cursor := "0"; n > 0; {
 		var items [][]byte
 		if cursor, items, err = r.scan("HSCAN", r.KeyPrefix+unackedKey, cursor, "COUNT", 200); err != nil {
-			return err
+			return malformed, err
 		}
 		for i := 0; i+1 < len(items); i += 2 {
-			var (
-				message struct{ Headers struct{ ID, ETA string } }
-				to      route
-			)
-			if seen[string(items[i])] || json.Unmarshal(items[i+1], &[]any{&message, &to.exchange, &to.key}) != nil {
+			if seen[string(items[i])] {
 				continue
 			}
 			seen[string(items[i])] = true // a scan may return a field twice
-			queue := cmp.Or(queues[to], to.key)
-			if due, err := rawjson.ParseTimeOrUTC(message.Headers.ETA); err == nil && due.After(now) {
+			message, ok := readUnacked(items[i+1])
+			if !ok {
+				malformed++
+				continue
+			}
+			queue := cmp.Or(queues[message.to], message.to.key)
+			if due, err := rawjson.ParseTimeOrUTC(message.eta); err == nil && due.After(now) {
 				scheduled[queue]++
 			} else {
 				reserved[queue]++
 				checksums[queue] ^= crc32.ChecksumIEEE(items[i])
 			}
-			r.unacked = append(r.unacked, message.Headers.ID)
+			r.unacked = append(r.unacked, message.taskID)
 		}
 		if cursor == "0" {
 			break
@@ -194,5 +200,26 @@ func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]stri
 		c.Moving = r.reservedBefore != nil && checksums[c.Queue] != r.reservedBefore[c.Queue]
 	}
 	r.reservedBefore = checksums
-	return nil
+	return malformed, nil
+}
+
+// unackedMessage is what is read of a message that a worker holds.
+type unackedMessage struct {
+	taskID, eta string
+	to          route
+}
+
+// readUnacked reads a list of message, exchange and routing key.
+func readUnacked(text []byte) (m unackedMessage, ok bool) {
+	doc, err := celeryevent.ParseJSON(text)
+	if err != nil {
+		return m, false
+	}
+	defer doc.Release()
+	list := doc.Root()
+	headers := list.Index(0).Get("headers")
+	m.taskID = celeryevent.Text(headers.Get("id"))
+	m.eta = celeryevent.Text(headers.Get("eta"))
+	m.to = route{celeryevent.Text(list.Index(1)), celeryevent.Text(list.Index(2))}
+	return m, list.Index(0).Kind() == rawjson.Object
 }

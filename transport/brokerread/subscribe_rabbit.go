@@ -11,6 +11,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/agent/celeryevent"
 )
 
 const (
@@ -134,10 +135,10 @@ func (e *rabbitEvents) take(d *amqp.Delivery, ok bool) (m broker.Message, err er
 		return m, errClosed
 	}
 	_ = d.Ack(false) // if that fails, the deliveries end too
-	if d.ContentType == "application/json" {
-		m.Body = d.Body
+	if d.ContentType != "application/json" {
+		return broker.Message{Skip: celeryevent.NotJSON}, nil
 	}
-	return m, nil
+	return broker.Message{Body: d.Body}, nil
 }
 
 // Close says goodbye, without which RabbitMQ logs a warning.

@@ -23,19 +23,29 @@ type redisEvents struct {
 	limit   *limitedConn
 	conn    redis.Conn
 	pattern string
+	legacy  legacyChannel
 	probing atomic.Bool
 	failure atomic.Value // the refusal for which it was closed
 	stop    context.CancelFunc
 }
 
+func eventPattern(keyPrefix, database string) string {
+	return globEscaper.Replace(keyPrefix) + "/" + database + ".celeryev/*"
+}
+
 func subscribeRedis(r *reader) (*redisEvents, error) {
-	e := &redisEvents{socket: r.conn, limit: newLimitedConn(r.conn),
-		pattern: globEscaper.Replace(r.settings.KeyPrefix) + "/" + r.address.Database + ".celeryev/*"}
+	e := &redisEvents{socket: r.conn, limit: newLimitedConn(r.conn), pattern: eventPattern(r.settings.KeyPrefix, r.address.Database)}
 	e.conn = redis.NewConn(e.limit, 0, 0)
 	if err := logIn(e.conn, r.address.User, r.address.Password); err != nil {
 		return nil, refusedAs(err, errLogin)
 	}
-	_, err := e.conn.Do("PSUBSCRIBE", e.pattern)
+	var err error
+	if r.address.Sentinel != nil {
+		e.legacy.pattern = eventPattern(r.settings.KeyPrefix, "{db}")
+		err = e.legacy.subscribe(e.conn, e.pattern)
+	} else {
+		_, err = e.conn.Do("PSUBSCRIBE", e.pattern)
+	}
 	if code, _ := errorCode(err); code == "NOPERM" {
 		return nil, refusal("refuses the subscription: the user needs +psubscribe and &" + e.pattern)
 	} else if err != nil {
@@ -76,23 +86,28 @@ func (e *redisEvents) Probe() error {
 
 // Next implements broker.Subscription.
 func (e *redisEvents) Next() (broker.Message, error) {
-	if e.probing.Load() { // the time that our caller took is not the broker's
-		_ = e.socket.SetReadDeadline(time.Now().Add(probeTimeout))
+	for {
+		if e.probing.Load() { // the time that our caller took is not the broker's
+			_ = e.socket.SetReadDeadline(time.Now().Add(probeTimeout))
+		}
+		e.limit.budget = 2 * celeryevent.MaxMessage
+		reply, err := redis.Values(e.conn.Receive())
+		if err != nil {
+			return broker.Message{}, e.explain(err)
+		}
+		const messageParts = 4 // "pmessage", pattern, channel, payload
+		if len(reply) != messageParts {
+			e.probing.Store(false)
+			_ = e.socket.SetDeadline(time.Time{})
+			return broker.Message{Probed: true, Warning: e.legacy.warning}, nil
+		}
+		pattern, _ := reply[1].([]byte)
+		envelope, _ := reply[messageParts-1].([]byte)
+		if e.legacy.admit(pattern, envelope) {
+			body, skip := celeryevent.Unwrap(envelope)
+			return broker.Message{Body: body, Skip: skip}, nil
+		}
 	}
-	e.limit.budget = 2 * celeryevent.MaxMessage
-	reply, err := redis.Values(e.conn.Receive())
-	if err != nil {
-		return broker.Message{}, e.explain(err)
-	}
-	const messageParts = 4 // "pmessage", pattern, channel, payload
-	if len(reply) != messageParts {
-		e.probing.Store(false)
-		_ = e.socket.SetDeadline(time.Time{})
-		return broker.Message{Probed: true}, nil
-	}
-	envelope, _ := reply[messageParts-1].([]byte)
-	body, _ := celeryevent.Unwrap(envelope)
-	return broker.Message{Body: body}, nil
 }
 
 func (e *redisEvents) explain(err error) refusal {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/celeryevent"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
@@ -29,9 +29,12 @@ type Subscription interface {
 
 // Message is what a Subscription receives.
 type Message struct {
-	Body []byte // nil: it is not JSON
+	Body []byte
+	Skip celeryevent.Skip // why it has no body
 	// Probed marks the response to Probe. All that was published before the probe has come before it, unless Behind is set.
 	Probed, Behind bool
+	// Warning comes with Probed, and names a limitation of the subscription.
+	Warning string
 }
 
 // listeners are the goroutines that keep subscriptions, by project.
@@ -68,17 +71,6 @@ func Listened(tx store.Reader, projectNo int64) (*Broker, error) {
 	}
 	b.Stream, err = task.SelectStream(tx, projectNo)
 	return &b, err
-}
-
-// StreamTrouble says why events are missing; "" if none are.
-func (b *Broker) StreamTrouble() string {
-	if b.Stream.State == task.StreamInterrupted {
-		return b.Stream.Problem
-	}
-	if n := b.Stream.Unreadable; n > 0 {
-		return human.Plural(n, "message was", "messages were") + " skipped: only JSON is read, so set event_serializer = 'json'"
-	}
-	return ""
 }
 
 // Prepare records that the server has not been listening. It runs before anything is served.

@@ -116,7 +116,7 @@ func (s *Service) Set(ctx context.Context, who access.Principal, p access.Projec
 // tryEvents subscribes at once, so that a missing permission shows as soon as a mistake in the URL does.
 func (s *Service) tryEvents(ctx context.Context, b *Broker) error {
 	var retry int64
-	if b.Stream.State == task.StreamInterrupted {
+	if b.Stream.State == task.StreamInterrupted || b.Stream.Problem != "" {
 		retry = b.ProjectNo
 	}
 	if err := s.syncListeners(ctx, retry); err != nil {

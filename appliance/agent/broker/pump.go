@@ -46,6 +46,22 @@ type arrival struct {
 	Message
 	at  time.Time
 	err error
+
+	events  []celeryevent.Event
+	skipped celeryevent.Skipped
+	bytes   int
+}
+
+// parse replaces the body, which can be far larger than its events, before the arrival is queued.
+func (a *arrival) parse() {
+	switch {
+	case a.err != nil || a.Probed:
+	case a.Skip != 0:
+		a.skipped[a.Skip]++
+	default:
+		a.events, a.skipped = celeryevent.Parse(a.Body)
+		a.bytes, a.Body = len(a.Body), nil
+	}
 }
 
 func newPump(c clock.Clock, sub Subscription, stream *task.Stream) *pump {
@@ -90,7 +106,9 @@ func (p *pump) receive(arrivals chan<- arrival) {
 	defer close(arrivals)
 	for {
 		m, err := p.sub.Next()
-		arrivals <- arrival{m, p.clock.Now(), err}
+		a := arrival{Message: m, at: p.clock.Now(), err: err}
+		a.parse()
+		arrivals <- a
 		if err != nil {
 			return
 		}
@@ -120,19 +138,17 @@ func (p *pump) take(ctx context.Context, a arrival) error {
 	if p.probing = false; a.Behind {
 		return nil
 	}
+	p.stream.Warn(a.Warning)
 	return p.stream.CaughtUp(ctx, p.probedAt, p.probedElapsed)
 }
 
 func (p *pump) add(ctx context.Context, a arrival) error {
-	events, err := celeryevent.Parse(a.Body)
-	if err != nil {
-		p.stream.Unreadable()
-	}
-	for _, e := range events {
+	p.stream.Skip(a.skipped)
+	for _, e := range a.events {
 		p.batch = append(p.batch, task.Heard{Event: e, Arrived: a.at})
 		p.hasFailure = p.hasFailure || e.Type == celeryevent.TaskFailed
 	}
-	p.bytes += len(a.Body)
+	p.bytes += a.bytes
 	if len(p.batch) >= maxBatchEvents || p.bytes >= maxBatchBytes {
 		return p.flush(ctx)
 	}
@@ -142,7 +158,7 @@ func (p *pump) add(ctx context.Context, a arrival) error {
 func (p *pump) flush(ctx context.Context) error {
 	err := p.stream.Hear(ctx, p.batch)
 	if len(p.batch) >= maxBatchEvents {
-		loop.Sleep(ctx, p.clock, p.batchBegan+time.Second*maxBatchEvents/maxEventRate-p.clock.Elapsed())
+		loop.Sleep(ctx, p.clock, p.batchBegan+time.Second*time.Duration(len(p.batch))/maxEventRate-p.clock.Elapsed())
 	}
 	clear(p.batch)
 	p.batch, p.bytes, p.hasFailure = p.batch[:0], 0, false

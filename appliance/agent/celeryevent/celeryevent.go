@@ -4,21 +4,23 @@ package celeryevent
 
 import (
 	"encoding/base64"
-	"errors"
 	"math"
+	"strings"
 	"time"
 
 	"signalbox/appliance/kit/rawjson"
 )
 
-// MaxMessage is the size of the largest message that is read. Celery puts up to 24 events into one, and cuts no traceback.
-const MaxMessage = 4 << 20
+// MaxMessage is the size of the largest message that is read, and by default the most that Redis buffers for a subscriber. Celery puts up
+// to 24 events into one, and cuts no traceback.
+const MaxMessage = 32 << 20
 
-// maxEvents bounds the events of one message.
-const maxEvents = 1000
-
-// ErrNotJSON is the error for a message in any other form, such as pickle.
-var ErrNotJSON = errors.New("not a Celery event in JSON")
+const (
+	// maxEvents bounds the events of one message.
+	maxEvents = 10000
+	// keptAtEachEnd is how many bytes of a huge text wait in memory. Less than that is stored.
+	keptAtEachEnd = 64 << 10
+)
 
 // Type is the type of an event.
 type Type string
@@ -61,74 +63,93 @@ type Event struct {
 	Runtime              *time.Duration
 
 	Terminated, Expired, Requeued bool
+	NonStringID                   bool // TaskID was a number or an object
 
 	Interval          time.Duration // between heartbeats
 	Active, Processed *int64        // tasks that run now, and that the process has ever started
 }
 
 // Unwrap returns the body of a message as Kombu publishes it in Redis.
-func Unwrap(message []byte) (body []byte, err error) {
-	doc, err := parse(message)
-	if err != nil {
-		return nil, err
+func Unwrap(message []byte) (body []byte, skip Skip) {
+	doc, skip := parse(message)
+	if skip != 0 {
+		return nil, skip
 	}
 	defer doc.Release()
 	envelope := doc.Root()
 	text, ok := envelope.Get("body").AppendStr(nil)
-	if !ok || !envelope.Get("content-type").StrEqual("application/json") {
-		return nil, ErrNotJSON
+	switch {
+	case !ok:
+		return nil, Malformed
+	case !envelope.Get("content-type").StrEqual("application/json"):
+		return nil, NotJSON
+	case !envelope.Get("properties").Get("body_encoding").StrEqual("base64"):
+		return text, 0
 	}
-	if !envelope.Get("properties").Get("body_encoding").StrEqual("base64") {
-		return text, nil
-	}
-	body, err = base64.StdEncoding.AppendDecode(nil, text)
+	body, err := base64.StdEncoding.AppendDecode(nil, text)
 	if err != nil {
-		return nil, ErrNotJSON
+		return nil, Malformed
 	}
-	return body, nil
+	return body, 0
 }
 
-// Parse reads a body, which is one event or a list of them.
-func Parse(body []byte) ([]Event, error) {
-	doc, err := parse(body)
-	if err != nil {
-		return nil, err
+// Parse reads a body, which is one event or a list of them. An event that cannot be read does not affect the others.
+func Parse(body []byte) (events []Event, skipped Skipped) {
+	doc, skip := parse(body)
+	if skip != 0 {
+		skipped[skip]++
+		return nil, skipped
 	}
 	defer doc.Release()
 	root := doc.Root()
-	switch {
-	case root.Kind() == rawjson.Object:
-		return appendEvent(nil, root), nil
-	case root.Kind() != rawjson.Array || root.Len() > maxEvents:
-		return nil, ErrNotJSON
+	if root.Kind() != rawjson.Array {
+		events = appendEvent(nil, root, &skipped)
 	}
-	var events []Event
 	for _, v := range root.Each() {
-		events = appendEvent(events, v)
+		events = appendEvent(events, v, &skipped)
 	}
-	return events, nil
+	return events, skipped
 }
 
-func parse(text []byte) (*rawjson.Doc, error) {
+func parse(text []byte) (*rawjson.Doc, Skip) {
 	if len(text) > MaxMessage {
-		return nil, ErrNotJSON
+		return nil, TooLarge
 	}
-	doc, err := rawjson.Parse(text)
+	doc, err := ParseJSON(text)
 	if err != nil {
-		return nil, ErrNotJSON
+		return nil, Malformed
 	}
-	return doc, nil
+	return doc, 0
 }
 
-func appendEvent(events []Event, v rawjson.Value) []Event {
+func appendEvent(events []Event, v rawjson.Value, skipped *Skipped) []Event {
 	var e Event
 	for key, member := range v.EachRawMember() {
 		e.read(key, member)
 	}
-	if e.Type == "" || e.Hostname == "" || !e.Type.OfWorker() && e.TaskID == "" {
-		return events
+	switch {
+	case e.Type == "" && v.Get("type").Kind() == rawjson.String: // an application's own
+	case e.Type == "":
+		skipped[NoType]++
+	case e.Hostname == "":
+		skipped[BadHostname]++
+	case e.TaskID == "" && !e.Type.OfWorker():
+		skipped[BadTaskID]++
+	case len(events) == maxEvents:
+		skipped[TooMany]++
+	default:
+		events = append(events, e)
 	}
-	return append(events, e)
+	return events
+}
+
+// boundedText leaves out the middle of a huge text.
+func boundedText(v rawjson.Value) string {
+	text := Text(v)
+	if len(text) <= 2*keptAtEachEnd {
+		return text
+	}
+	return strings.ToValidUTF8(text[:keptAtEachEnd]+text[len(text)-keptAtEachEnd:], "")
 }
 
 // read ignores utcoffset, because timestamp is true epoch time whatever the worker's zone.
@@ -137,7 +158,7 @@ func (e *Event) read(key []byte, v rawjson.Value) {
 	case "type":
 		e.Type = typeOf(v)
 	case "hostname":
-		e.Hostname, _ = v.Str()
+		e.Hostname = boundedText(v)
 	case "pid":
 		e.PID, _ = v.Int64()
 	case "clock":
@@ -147,29 +168,30 @@ func (e *Event) read(key []byte, v rawjson.Value) {
 			e.At = time.Unix(0, 0).Add(*sinceEpoch).Round(time.Microsecond).UTC()
 		}
 	case "uuid":
-		e.TaskID, _ = v.Str()
+		e.TaskID = boundedText(v)
+		e.NonStringID = v.Kind() != rawjson.String
 	case "name":
-		e.Name, _ = v.Str()
+		e.Name = boundedText(v)
 	case "queue":
-		e.Queue, _ = v.Str()
+		e.Queue = boundedText(v)
 	case "root_id":
-		e.RootID, _ = v.Str()
+		e.RootID = boundedText(v)
 	case "parent_id":
-		e.ParentID, _ = v.Str()
+		e.ParentID = boundedText(v)
 	case "args":
-		e.Args, _ = v.Str()
+		e.Args = boundedText(v)
 	case "kwargs":
-		e.Kwargs, _ = v.Str()
+		e.Kwargs = boundedText(v)
 	case "result":
-		e.Result, _ = v.Str()
+		e.Result = boundedText(v)
 	case "exception":
-		e.Exception, _ = v.Str()
+		e.Exception = boundedText(v)
 	case "traceback":
-		e.Traceback, _ = v.Str()
+		e.Traceback = boundedText(v)
 	case "eta":
-		e.ETA, _ = v.Str()
+		e.ETA = boundedText(v)
 	case "expires":
-		e.Expires, _ = v.Str()
+		e.Expires = boundedText(v)
 	case "retries":
 		e.Retries, _ = v.Int64()
 	case "runtime":

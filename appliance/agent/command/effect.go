@@ -93,9 +93,15 @@ func judgeCancel(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error
 	if fault.Is(err, fault.NotFound) {
 		return effect{}, nil // most engines tell of a task only once a worker has fetched it
 	}
+	if err != nil {
+		return effect{}, err
+	}
+	unmatched, err := task.HasNonStringID(tx, cmd.ProjectNo, &t)
 	switch state := latestRunState(&t); {
 	case err != nil:
 		return effect{}, err
+	case unmatched:
+		return noEffect("nothing was cancelled: the agent can cancel only tasks whose task_id is a string"), nil
 	// Outside Celery a failed task may wait for another attempt under its id.
 	case state == task.Success, terminates && state == task.Failure && t.UpdatedAt.Before(cmd.IssuedAt):
 		return noEffect("nothing was cancelled: the task had already ended with %s", t.State), nil

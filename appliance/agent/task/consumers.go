@@ -25,7 +25,7 @@ func consumersOf(workers []Worker, engine, queue string) (c consumers) {
 		lists, open := slices.Contains(w.Queues, queue), len(w.Queues) == 0 || queue == ""
 		switch {
 		case w.Engine != engine:
-		case w.reconnecting() && (lists || open):
+		case w.Reconnecting() && (lists || open):
 			c.maybe = append(c.maybe, w)
 		case w.State != "online":
 			if (lists || open) && !w.Replaced {
@@ -44,8 +44,8 @@ func consumersOf(workers []Worker, engine, queue string) (c consumers) {
 
 func (c consumers) none() bool { return len(c.taking)+len(c.maybe) == 0 }
 
-// reconnecting reports whether the worker was there when the server stopped listening, and still has time to be heard again.
-func (w *Worker) reconnecting() bool {
+// Reconnecting reports whether the worker was there when the server stopped listening, and still has time to be heard again.
+func (w *Worker) Reconnecting() bool {
 	return w.OfflineReason == agent.EndServerRestart || w.OfflineReason == agent.EndNotListening
 }
 
@@ -87,7 +87,7 @@ func surveyQueues(tx store.Reader, projectNo int64, b *Backlog) (found []Unserve
 		}
 		for _, name := range w.Queues {
 			key := rowKey{w.Engine, name}
-			if w.State == "online" || w.reconnecting() {
+			if w.State == "online" || w.Reconnecting() {
 				served[key] = later(served[key], w.CreatedAt)
 			} else {
 				left[key] = later(left[key], *cmp.Or(w.OfflineSince, &w.CreatedAt))
@@ -142,7 +142,7 @@ type unlisted struct {
 func unlistedWorkers(workers []Worker) map[string]unlisted {
 	byEngine := map[string]unlisted{}
 	for _, w := range workers {
-		if len(w.Queues) > 0 || w.State != "online" && !w.reconnecting() {
+		if len(w.Queues) > 0 || w.State != "online" && !w.Reconnecting() {
 			continue
 		}
 		u, known := byEngine[w.Engine]

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/celeryevent"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
@@ -129,10 +130,11 @@ func readHeartbeat(p rawjson.Value) Heartbeat {
 	return h
 }
 
-// inner parses the JSON text inside a string and hands it to read; unparseable text is ignored.
+// inner parses the JSON text inside a string and hands it to read; unparseable text is ignored. It has the arguments of running
+// tasks, so it is not always strict JSON.
 func inner(v rawjson.Value, read func(rawjson.Value)) {
 	text, _ := v.AppendStr(nil)
-	doc, err := rawjson.Parse(text)
+	doc, err := celeryevent.ParseJSON(text)
 	if err != nil {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/celeryevent"
 	"signalbox/appliance/kit/rawjson"
 )
 
@@ -37,8 +38,8 @@ func readSnapshot(details rawjson.Value) *snapshot {
 	if active := details.Get("active"); active.Kind() == rawjson.Array {
 		s.active = map[string]ackMode{}
 		for _, entry := range active.Each() {
-			id, ok := entry.Get("id").Str()
-			if !ok { // an entry that cannot be read may be any task
+			id := celeryevent.Text(entry.Get("id"))
+			if id == "" { // an entry that cannot be read may be any task
 				s.active = nil
 				break
 			}

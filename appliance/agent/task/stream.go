@@ -35,7 +35,7 @@ type Stream struct {
 
 	began, savedAt time.Duration // by Clock.Elapsed
 	heardUntil     time.Time
-	unreadable     int64
+	problems       streamProblems
 	settled        bool // the workers from before the gap have had their time to be heard
 	waiting        waitingTasks
 }
@@ -67,14 +67,12 @@ func (r *Router) Interrupted(ctx context.Context, projectNo int64, heardUntil ti
 // HeardUntil is the time before which all that was published has been stored.
 func (s *Stream) HeardUntil() time.Time { return s.heardUntil }
 
-// Unreadable counts a message that was no event.
-func (s *Stream) Unreadable() { s.unreadable++ }
-
 // Hear stores events in their order. A heartbeat that changes nothing costs no commit.
 func (s *Stream) Hear(ctx context.Context, heard []Heard) error {
 	var steps []streamStep
 	for i := range heard {
 		e := &heard[i]
+		s.problems.heardAny = true
 		if e.Type.OfWorker() {
 			steps = append(steps, s.workerEvent(e)...)
 			continue
@@ -82,6 +80,8 @@ func (s *Stream) Hear(ctx context.Context, heard []Heard) error {
 		steps = append(steps, s.workerIsBusy(e)...)
 		if ev, ok := s.decode(e); ok {
 			steps = append(steps, streamStep{event: &ev})
+		} else {
+			s.Skip(celeryevent.Skipped{celeryevent.BadTaskID: 1})
 		}
 	}
 	return s.store(ctx, steps)
@@ -90,7 +90,7 @@ func (s *Stream) Hear(ctx context.Context, heard []Heard) error {
 // CaughtUp says that Hear has had all that was published before a moment, which is given by both of the clock's scales. Only then
 // does the silence of a worker mean something.
 func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Duration) error {
-	steps := s.silences(at)
+	steps := append(s.silences(at), s.saveProblems(elapsed)...)
 	if !s.settled && elapsed-s.began >= agent.ReconnectWithin {
 		s.settled = true
 		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return giveUpUnheardWorkers(tx, s.peer.ProjectNo) }})
@@ -104,7 +104,7 @@ func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Durati
 		}
 		steps = append(steps, s.heartbeats()...)
 		steps = append(steps, streamStep{change: s.settleWaitingTasks},
-			streamStep{change: func(tx *store.Tx) error { return setStreamProgress(tx, s.peer.ProjectNo, at, s.unreadable) }})
+			streamStep{change: func(tx *store.Tx) error { return setStreamProgress(tx, s.peer.ProjectNo, at) }})
 	}
 	if err := s.store(ctx, steps); err != nil {
 		return err

@@ -1,15 +1,19 @@
 package task
 
 import (
+	"encoding/json"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/celeryevent"
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/truncate"
+	"signalbox/store"
 )
 
 // maxReprChars is well above where Celery cuts arguments and results by default.
@@ -19,6 +23,7 @@ const maxReprChars = 8192
 var raisedClass = regexp.MustCompile(`^(?:[A-Za-z_]\w*\.)*([A-Za-z_]\w*)\(`)
 
 // decode gives a task event the form in which an agent reports it. Arguments stay text, which no retry accepts for the real ones.
+// It fails if the task id is too long.
 func (s *Stream) decode(e *Heard) (ingestEvent, bool) {
 	identity := e.Hostname + " " + strconv.FormatInt(e.PID, 10) + " " + strconv.FormatInt(e.Clock, 10) + " " + e.At.String()
 	event := jsonObject(s.scratch[:0])
@@ -44,6 +49,9 @@ func (s *Stream) dataOf(e *celeryevent.Event) []byte {
 	var data jsonObject
 	if e.Type != celeryevent.TaskSent {
 		data.text("worker", short(e.Hostname))
+	}
+	if e.NonStringID {
+		data.raw("non_string_id", "true")
 	}
 	switch e.Type {
 	case celeryevent.TaskSent, celeryevent.TaskReceived:
@@ -80,6 +88,18 @@ func (s *Stream) dataOf(e *celeryevent.Event) []byte {
 		data.raw("requeue", strconv.FormatBool(e.Requeued))
 	}
 	return data.close()
+}
+
+// HasNonStringID reports whether the task's latest events show that Celery knows it by a number or an object. Agents send ids as
+// strings, which a worker does not match with those.
+func HasNonStringID(tx store.Reader, projectNo int64, t *Task) (bool, error) {
+	events, err := listEvents(tx, projectNo, EventFilter{Engine: t.Engine, TaskID: t.TaskID}, agent.Page{Limit: 3})
+	return slices.ContainsFunc(events.Rows, func(e Event) bool {
+		var data struct {
+			NonStringID bool `json:"non_string_id"`
+		}
+		return json.Unmarshal(e.Payload, &data) == nil && data.NonStringID
+	}), err
 }
 
 // fitTraceback drops lines from the middle of one that is too long, since its end says what went wrong. Masking may lengthen it.

@@ -25,8 +25,8 @@ const (
 type StreamStatus struct {
 	State      string
 	Since      time.Time
-	Problem    string // while it is interrupted
-	Unreadable int64  // messages of this subscription that were no JSON
+	Problem    string // why it is interrupted, or what it misses while it listens
+	Unreadable int64  // the skipped messages and events that Problem counts
 
 	agentNo    int64
 	heardUntil time.Time // zero: it has never listened

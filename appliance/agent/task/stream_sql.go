@@ -54,8 +54,13 @@ WHERE project_no = ?1`, projectNo, since)
 	return s.agentNo, err
 }
 
-func setStreamProgress(tx *store.Tx, projectNo int64, heardUntil time.Time, unreadable int64) error {
-	_, err := tx.Exec(`UPDATE event_streams SET heard_until = ?, unreadable = ? WHERE project_no = ?`, heardUntil, unreadable, projectNo)
+func setStreamProgress(tx *store.Tx, projectNo int64, heardUntil time.Time) error {
+	_, err := tx.Exec(`UPDATE event_streams SET heard_until = ? WHERE project_no = ?`, heardUntil, projectNo)
+	return err
+}
+
+func setStreamProblem(tx *store.Tx, projectNo int64, problem string, skipped int64) error {
+	_, err := tx.Exec(`UPDATE event_streams SET problem = ?, unreadable = ? WHERE project_no = ?`, problem, skipped, projectNo)
 	return err
 }
 

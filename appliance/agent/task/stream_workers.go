@@ -62,7 +62,10 @@ func (w *streamWorker) isOther(e *Heard) bool {
 func (s *Stream) workerEvent(e *Heard) []streamStep {
 	w := s.workers[e.Hostname]
 	switch {
-	case w == nil && (len(s.workers) >= maxStreamWorkers || utf8.RuneCountInString(e.Hostname) > maxRowNameChars):
+	case utf8.RuneCountInString(e.Hostname) > maxRowNameChars:
+		s.Skip(celeryevent.Skipped{celeryevent.BadHostname: 1})
+		return nil
+	case w == nil && len(s.workers) >= maxStreamWorkers:
 		return nil
 	case w == nil, w.isOther(e) && (w.gone != "" || e.Type == celeryevent.WorkerOnline):
 		return s.newProcess(w, e)

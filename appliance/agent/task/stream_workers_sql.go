@@ -60,6 +60,6 @@ func giveUpUnheardWorkers(tx *store.Tx, projectNo int64) error {
 func WorkersWithoutEvents(tx store.Reader, projectNo int64) ([]Worker, error) {
 	workers, err := recentWorkers(tx, projectNo)
 	return slices.DeleteFunc(workers, func(w Worker) bool {
-		return w.EventsOffSince.IsZero() || w.OfflineSince != nil && !w.reconnecting()
+		return w.EventsOffSince.IsZero() || w.OfflineSince != nil && !w.Reconnecting()
 	}), err
 }

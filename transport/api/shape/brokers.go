@@ -34,7 +34,7 @@ type Broker struct {
 type BrokerEvents struct {
 	State   string    `json:"state" limit:"enum=listening|interrupted"`
 	Since   *Time     `json:"since"`
-	Problem *string   `json:"problem" doc:"Why it is interrupted, or why messages are skipped"`
+	Problem *string   `json:"problem" doc:"Why it is interrupted, or what it skips or may miss while listening"`
 	Gaps    EventGaps `json:"gaps"`
 }
 

@@ -20,6 +20,11 @@ def flaky(task: Any, **_arguments: str) -> None:
         raise task.retry(countdown=0)
 
 
+@app.task(name="read")
+def read(n: float) -> None:
+    raise ValueError(os.fsdecode(b"caf\xe9.pdf") if n == 15 else "no pages")
+
+
 def descend(depth: int, address: str) -> None:
     if depth == 0:
         raise KeyError("no order of " + address)
