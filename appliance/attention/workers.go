@@ -2,6 +2,7 @@ package attention
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"signalbox/appliance/agent/task"
@@ -38,6 +39,18 @@ func (v survey) workersWithoutEvents() error {
 	workers, err := task.WorkersWithoutEvents(v.tx, v.project.No)
 	v.addByEngine(condition.WorkerEventsOff, workers, func(w *task.Worker) (string, time.Time) {
 		return task.EventsOffAdvice, w.EventsOffSince
+	})
+	return err
+}
+
+// workersAtForkRisk keeps a worker that is restarting, or every deploy would notify again.
+func (v survey) workersAtForkRisk() error {
+	workers, err := task.WorkersAtForkRisk(v.tx, v.project.No)
+	workers = slices.DeleteFunc(workers, func(w task.Worker) bool {
+		return w.OfflineSince != nil && !w.Reconnecting() && v.outlastsRestart(*w.OfflineSince)
+	})
+	v.addByEngine(condition.WorkerForkRisk, workers, func(w *task.Worker) (string, time.Time) {
+		return task.ForkRiskAdvice, w.CreatedAt
 	})
 	return err
 }

@@ -48,6 +48,18 @@ var projectCases = map[*condition.Condition]conditionCase{
 		}
 		return func() { b.Publish("w@vm", "task-started", map[string]any{"uuid": "t"}) }
 	},
+	condition.WorkerForkRisk: func(r *conditionRig) func() {
+		r.start()
+		m := r.Mint("web")
+		report := func(uptime int, safe bool) {
+			details := fmt.Sprintf(`{"w@vm":{"active":[],"registered":[],"stats":{"pid":1,"uptime":%d,"fork_safe":%t,"broker":{"transport":"redis"},
+				"pool":{"implementation":"celery.concurrency.prefork:TaskPool","max-tasks-per-child":5}}}}`, uptime, safe)
+			heartbeat := fmt.Sprintf(`{"adapter_health":{"celery.worker_details":%q}}`, details)
+			must(r.t, dial(r.t, r.With(m, nil)).SendJSON(agentwire.TypeHeartbeat, batchID(), heartbeat))
+		}
+		r.repeat = func() { report(60, false) }
+		return func() { r.repeat = func() { report(1, true) } }
+	},
 	condition.EventsInterrupted: func(r *conditionRig) func() {
 		r.start()
 		b := r.ListenToCelery()

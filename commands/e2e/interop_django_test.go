@@ -74,6 +74,9 @@ func TestInteropAKilledDjangoWorkerIsOffline(t *testing.T) {
 	start("survivor")
 	await("online online")
 	r.says(cli.ExitOK, `"worker_role":"web"`, "agents show %s", agentName)
+	if out := r.says(cli.ExitOK, "killed@vm", "workers show killed@vm"); strings.Contains(string(out), "fork_unsafe") {
+		t.Errorf("the recipe has no effect in settings.py: %s", out)
+	}
 	r.retriesWithRecordedArguments()
 
 	testkit.NoError(t, syscall.Kill(-killed.cmd.Process.Pid, syscall.SIGKILL))

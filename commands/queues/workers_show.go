@@ -101,6 +101,14 @@ func showWorker(o *cli.Options, w shape.WorkerDetail, running []shape.Task, more
 			return err
 		}
 	}
+	for _, a := range w.Advice {
+		if a.Snippet != "" {
+			o.Out.Text("")
+		}
+		for line := range strings.Lines(a.Snippet) {
+			o.Out.Text("%s", strings.TrimSuffix(line, "\n"))
+		}
+	}
 	if more {
 		o.Out.Say("there may be more started tasks: `signalbox tasks list --state started --worker %s` lists all", cli.ShellQuote(w.Name))
 	}

@@ -14,6 +14,12 @@ app.conf.broker_transport_options = {"polling_interval": 0.1}
 app.conf.worker_send_task_events = True
 app.conf.result_extended = True
 
+@signals.worker_init.connect
+def fork_safely(sender, **_):  # or new pool processes can hang on the agent's Redis connection
+    sender.app.pool.collect_resource = lambda *_: None
+    stats = sender.stats
+    sender.stats = lambda: {**stats(), "fork_safe": True}  # shows Signalbox that this has run
+
 @app.task
 def charge(order):
     tried = pathlib.Path("tried")

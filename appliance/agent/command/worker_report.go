@@ -21,6 +21,7 @@ func (c *Commands) ApplyWorkerReport(tx *store.Tx, projectNo int64, worker strin
 		if last.PID == report.PID && last.Uptime == report.Uptime {
 			return nil
 		}
+		report.NoteForks(last)
 		if err := c.settleRestarts(tx, projectNo, worker, last, report); err != nil {
 			return err
 		}

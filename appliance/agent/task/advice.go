@@ -13,6 +13,7 @@ type Advice struct {
 	Code    string
 	Setting string
 	Text    string
+	Snippet string // Python to add to the application, where no setting helps
 }
 
 // Advice reviews the settings of a Celery worker that GetWorker returned, the gravest first. It sees the worker's defaults, which
@@ -24,7 +25,7 @@ func (w *Worker) Advice() (advice []Advice) {
 	}
 	add := func(applies bool, code, setting, text string) {
 		if applies {
-			advice = append(advice, Advice{code, setting, text})
+			advice = append(advice, Advice{Code: code, Setting: setting, Text: text})
 		}
 	}
 	off := func(setting string) bool {
@@ -41,6 +42,11 @@ func (w *Worker) Advice() (advice []Advice) {
 
 	add(slices.Contains(accepted, "pickle") || slices.Contains(accepted, "application/x-python-serialize"), "pickle", "accept_content",
 		"The worker accepts pickle, so anyone who can write to the broker can run code on it. Accept only json.")
+	if report.ForkUnsafe && w.poolsConnections() {
+		advice = append(advice, Advice{Code: "fork_unsafe", Setting: "worker_init", Snippet: ForkSafeRecipe,
+			Text: "A new pool process can hang on the agent's Redis connection, which stalls the worker. Task, memory and time limits and " +
+				"autoscaling all start new processes. Add the lines below to the module that imports z4j_celery, and restart the worker."})
+	}
 	add(off("task_acks_late"), "early_ack", "task_acks_late",
 		"Tasks are acknowledged before they run, so a running task is lost when the worker dies. Turn this on for tasks that can safely run twice.")
 	add(acksLate && off("task_reject_on_worker_lost"), "no_requeue", "task_reject_on_worker_lost",

@@ -27,6 +27,9 @@ type WorkerReport struct {
 	Churns     bool     `json:"churns"` // processes may be replaced before the next report even without a restart
 	Tasks      []string `json:"tasks"`  // nil: not known
 
+	ForkUnsafe bool `json:"fork_unsafe,omitempty"` // a prefork pool on Redis, without ForkSafeRecipe
+	HasForked  bool `json:"has_forked,omitempty"`  // a worker of this name has started a pool process while it ran
+
 	// What is in effect, which differs from the configuration where the command line overrides it.
 	Prefetch      int64   `json:"prefetch,omitempty"`        // tasks that the worker reserves at most; 0: no limit, or not known
 	SoftTimeLimit float64 `json:"soft_time_limit,omitempty"` // seconds; 0: none
@@ -57,6 +60,7 @@ func readWorkerReport(details rawjson.Value) *WorkerReport {
 			r.Pool = kind
 		}
 	}
+	r.ForkUnsafe = r.Pool == "prefork" && lacksForkSafety(stats)
 	if processes := pool.Get("processes"); processes.Len() <= maxReportList {
 		for _, v := range processes.Each() {
 			if pid, ok := v.Int64(); ok {

@@ -95,6 +95,13 @@ func recentWorkers(tx store.Reader, projectNo int64) ([]Worker, error) {
 		sqlWorkerSelect+` AND w.offline_since > ?2 ORDER BY 3, 4`, projectNo, tx.Now().Add(-outageShown))
 }
 
+// forkingUnsafeWorkers returns those of recentWorkers that their reports show to fork without ForkSafeRecipe.
+func forkingUnsafeWorkers(tx store.Reader, projectNo int64) ([]Worker, error) {
+	const forking = sqlWorkerSelect + ` AND w.report ->> 'fork_unsafe' AND (w.report ->> 'churns' OR w.report ->> 'has_forked')`
+	return store.All(tx, scanWorker, forking+` AND w.offline_since IS NULL UNION ALL `+
+		forking+` AND w.offline_since > ?2 ORDER BY 3, 4`, projectNo, tx.Now().Add(-outageShown))
+}
+
 // selectWorkerNamed returns the zero value for an unknown worker.
 func selectWorkerNamed(tx store.Reader, projectNo int64, engine, name string) (Worker, error) {
 	w, err := scanWorker(tx.QueryRow(sqlWorkerSelect+` AND w.engine = ?2 AND w.name = ?3`, projectNo, engine, name))

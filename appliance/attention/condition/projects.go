@@ -51,11 +51,17 @@ var (
 		Remedy: "signalbox workers show {id}",
 		Cause:  "a Celery worker's heartbeats count tasks of which [no event](task-queues.md#celerys-events) comes",
 	})
+	WorkerForkRisk = declare(Condition{
+		Name: "worker_fork_risk", Trigger: "worker_offline", Level: Waiting, Scope: Project, Resource: "workers", Of: "worker",
+		Title:  "worker {id} can stall when it starts a pool process",
+		Remedy: "signalbox workers show {id}",
+		Cause:  "a Celery worker with an agent on Redis starts new pool processes, and lacks [`fork_safely`](task-queues.md#forking-workers-on-redis)",
+	})
 	EventsInterrupted = declare(Condition{
 		Name: "events_interrupted", Trigger: "broker_unreachable", Level: Failing, Scope: Project, Resource: "queues", Of: "broker",
 		Title:  "Celery's events are not being read",
 		Remedy: "signalbox brokers show",
-		Cause:  "the broker is reachable, but for the grace period its [events](task-queues.md#celerys-events) have not been, or some are no JSON",
+		Cause:  "the broker is reachable, but for the grace period its [events](task-queues.md#celerys-events) have not been, or some were skipped in the last 24 hours",
 	})
 	QueueUnserved = declare(Condition{
 		Name: "queue_unserved", Level: Waiting, Scope: Project, Resource: "queues", Of: "queue", Timing: WithCause,

@@ -1,9 +1,17 @@
 import z4j_celery  # noqa: F401  connects the worker, as the Z4J_* environment says
 from celery import Celery
+from celery.signals import worker_init
 
 app = Celery("tasks", broker="redis://redis:6379/0", backend="redis://redis:6379/1")
 app.conf.worker_send_task_events = True  # started, succeeded, failed
 app.conf.result_extended = True  # keeps arguments, which a retry needs
+
+
+@worker_init.connect
+def fork_safely(sender, **_):  # or new pool processes can hang on the agent's Redis connection
+    sender.app.pool.collect_resource = lambda *_: None
+    stats = sender.stats
+    sender.stats = lambda: {**stats(), "fork_safe": True}  # shows Signalbox that this has run
 
 
 @app.task

@@ -95,4 +95,5 @@ type WorkerAdvice struct {
 	Code    string `json:"code"`
 	Setting string `json:"setting"`
 	Text    string `json:"text"`
+	Snippet string `json:"snippet,omitempty" doc:"Python to add to the application"`
 }

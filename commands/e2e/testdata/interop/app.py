@@ -15,6 +15,7 @@ gc.set_threshold(100_000)  # or a fifth of each worker's start goes into collect
 import z4j_celery  # noqa: F401  starts the agent once a worker is ready
 from celery import Celery
 from celery.exceptions import Ignore
+from celery.signals import worker_init
 from celery.worker.control import control_command
 from z4j_celery.engine import CeleryEngineAdapter
 
@@ -31,6 +32,13 @@ if os.environ.get("INTEROP_EXTENDED"):
     app.conf.result_extended = True  # keeps the arguments of a task, so that it can be run again without being told them
 # The agent tells of the first of equal failures only, unless it is asked for more.
 logging.getLogger("z4j").setLevel(logging.DEBUG)
+
+
+@worker_init.connect
+def fork_safely(sender, **_):  # or new pool processes can hang on the agent's Redis connection
+    sender.app.pool.collect_resource = lambda *_: None
+    stats = sender.stats
+    sender.stats = lambda: {**stats(), "fork_safe": True}  # shows Signalbox that this has run
 
 
 def get_health(self, get_health=CeleryEngineAdapter.get_health):
