@@ -107,9 +107,6 @@ func TestInteropCeleryEventsOnRedis(t *testing.T) {
 		t.Errorf("Redis has denied commands: %s", denied)
 	}
 
-	testkit.Must(admin.Do("PUBLISH", "shop:/2.celeryev/task.multi", "{"))
-	r.awaitOutput("1 message was skipped: malformed", "status")
-
 	testkit.NoError(t, worker.cmd.Process.Signal(syscall.SIGSTOP))
 	r.awaitWorkers("heartbeats offline missed_heartbeats", "heartbeats online")
 	testkit.NoError(t, worker.cmd.Process.Signal(syscall.SIGCONT))
@@ -131,6 +128,9 @@ func TestInteropCeleryEventsOnRedis(t *testing.T) {
 	r.says(cli.ExitOK, `"gaps":{"count":2`, "trends")
 	worker.stop()
 	r.awaitWorkers("heartbeats offline shutdown", "heartbeats online")
+	testkit.Must(admin.Do("PUBLISH", "shop:/2.celeryev/task.multi", "{"))
+	r.awaitOutput("1 message was skipped: malformed", "status")
+	r.says(cli.ExitOK, `"problem":null`, "brokers set")
 	r.says(cli.ExitOK, `"events":null`, "brokers set --events=false")
 	r.awaitWorkers("last_seen offline shutdown", "last_seen unknown")
 }
