@@ -187,7 +187,7 @@ func TestInteropPowerCutOfTheContentDisk(t *testing.T) {
 		status, _ := w.run("status")
 		said += status
 		t.Log(said)
-		if callsItDamage.MatchString(said) || !strings.Contains(said, "does not respond") {
+		if callsItDamage.MatchString(said) || !strings.Contains(said, "(unavailable)") {
 			t.Fatal("the disk is not reported as gone")
 		}
 		w.targetContent.Remount()
