@@ -392,10 +392,9 @@ CREATE TABLE commands (
   source_ip       TEXT,
   parent_no INTEGER, -- the bulk retry that a child belongs to; not a foreign key: retention removes both
   timeout_seconds INTEGER CHECK (timeout_seconds > 0), -- NULL: agent.command_timeout
-  task_finished_at INTEGER, -- of a retry: its task's finished_at when it was issued, which tells that failure from the next
-  succeeded_late  INTEGER NOT NULL DEFAULT 0 CHECK (succeeded_late IN (0, 1)), -- the agent reported success after a timeout or cancel
   on_hold         INTEGER NOT NULL DEFAULT 0, -- it was open at a restore, and nobody has chosen to run it
   probe_no        INTEGER, -- of the retry of a missing task: the reconcile_task command that must end first
+  skipped         TEXT,    -- JSON: the tasks that it does not retry because of an earlier retry
   CHECK ((status IN ('completed', 'failed', 'timeout', 'cancelled')) = (completed_at IS NOT NULL)),
   CHECK (status <> 'dispatched' OR dispatched_at IS NOT NULL)
 ) STRICT;
@@ -405,12 +404,32 @@ CREATE UNIQUE INDEX commands_idempotency ON commands (project_no, idempotency_ke
 CREATE INDEX commands_open ON commands (agent_no, issued_at, command_no) WHERE status IN ('pending', 'dispatched');
 CREATE INDEX commands_deadline ON commands (timeout_at) WHERE status IN ('pending', 'dispatched');
 CREATE INDEX commands_by_project ON commands (project_no, command_no);
--- From a task to its retries, and from the task that a retry made back to the original.
 CREATE INDEX commands_retries ON commands (project_no, target_id) WHERE action = 'retry_task';
-CREATE INDEX commands_new_task ON commands (project_no, iif(json_valid(result), result ->> 'new_task_id', NULL))
-  WHERE action = 'retry_task' AND status = 'completed';
 -- Children of a bulk retry are claimed before anything else.
 CREATE INDEX commands_children ON commands (agent_no, issued_at, command_no) WHERE parent_no IS NOT NULL AND status = 'pending';
+
+-- What became of each retry of a task (task/retry_status.go). A row stays until both its task and its command are gone.
+CREATE TABLE task_retries (
+  project_no       INTEGER NOT NULL,
+  engine           TEXT    NOT NULL,
+  task_id          TEXT    NOT NULL,
+  command_no       INTEGER NOT NULL,        -- 0: the retries that a restore may have lost
+  named_task_id    TEXT    NOT NULL,        -- in the command: this task, or one whose earlier retry led to it
+  task_finished_at INTEGER,                 -- tells this failure of the task from its next
+  state            TEXT    NOT NULL CHECK (state IN ('in_progress', 'retried', 'none', 'unconfirmed', 'held', 'unknown')),
+  new_task_id      TEXT,
+  PRIMARY KEY (project_no, engine, task_id, command_no)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX task_retries_by_command ON task_retries (command_no, named_task_id);
+CREATE INDEX task_retries_by_new_task ON task_retries (project_no, engine, new_task_id) WHERE new_task_id IS NOT NULL;
+CREATE TRIGGER task_retries_task_deleted AFTER DELETE ON tasks BEGIN
+  DELETE FROM task_retries WHERE project_no = old.project_no AND engine = old.engine AND task_id = old.task_id
+    AND NOT EXISTS (SELECT 1 FROM commands c WHERE c.command_no = task_retries.command_no);
+END;
+CREATE TRIGGER task_retries_command_deleted AFTER DELETE ON commands BEGIN
+  DELETE FROM task_retries WHERE command_no = old.command_no AND NOT EXISTS (SELECT 1 FROM tasks t
+    WHERE t.project_no = task_retries.project_no AND t.engine = task_retries.engine AND t.task_id = task_retries.task_id);
+END;
 
 -- The delivery ledger: one row per attempt to hand a command over.
 CREATE TABLE deliveries (
@@ -2063,6 +2082,7 @@ CREATE TABLE automation_runs (
   ended_at   INTEGER,
   on_hold    INTEGER NOT NULL DEFAULT 0,    -- it was due at a restore, and nobody has chosen to run it
   failure_id TEXT    NOT NULL DEFAULT '',   -- the failure group of its cause; '': none
+  released   INTEGER NOT NULL DEFAULT 0,    -- a user chose to run it after the last restore
   CHECK ((state IN ('waiting', 'acting')) = (due_at IS NOT NULL)),
   CHECK ((due_at IS NULL) = (ended_at IS NOT NULL))
 ) STRICT;

@@ -104,3 +104,19 @@ func TestRollbackStopsWhatTheOldVersionWouldRepeat(t *testing.T) {
 		t.Errorf("%d things are still due", due)
 	}
 }
+
+// The old version notices the rollback itself and keeps no record of it, so the next upgrade must find ours.
+func TestRollbackLeavesRetriesUnknown(t *testing.T) {
+	t.Parallel()
+	r := &run{dir: appliancetest.ShortDir(t)}
+	releasedDataDir(t, r.dir)
+	database := filepath.Join(r.dir, "signalbox.db")
+	inDatabase(t, database, `INSERT INTO tasks (id, project_no, engine, task_id, name, state, priority, finished_at, created_at, updated_at)
+		VALUES (randomblob(16), 1, 'celery', 'order', 'charge', 'failure', 'normal', 1, 1, unixepoch() * 1000000)`)
+	t.Run("upgraded", func(t *testing.T) { serveAgain(t, r.dir) })
+	printed(t, r, cli.ExitOK, "Retries since the snapshot are forgotten", "upgrade", "rollback", "--yes")
+	t.Run("upgraded again", func(t *testing.T) { serveAgain(t, r.dir) })
+	inDatabase(t, database, `DELETE FROM meta WHERE key LIKE 'restored_at%'; DELETE FROM task_retries`)
+	serveAgain(t, r.dir)
+	printed(t, r, cli.ExitOK, "skipping 1 task from before a restore", "bulk-retries", "start", "--task-id", "order", "--dry-run")
+}

@@ -26,8 +26,12 @@ func (v survey) missing(state string, c *condition.Condition) error {
 		}
 		return one
 	}
+	detail := andOthers(s.Name, s.Names) + ", on " + andOthers(s.Worker, s.Workers)
+	if s.BeforeRestore > 0 {
+		detail += ". " + task.UnknownAfterRestore(s.BeforeRestore)
+	}
 	v.add(c, Concern{Key: state + "-" + v.project.ID.String(), ID: v.project.ID,
-		Title: human.Plural(s.Tasks, "task was", "tasks were") + " " + state, Detail: andOthers(s.Name, s.Names) + ", on " + andOthers(s.Worker, s.Workers),
+		Title: human.Plural(s.Tasks, "task was", "tasks were") + " " + state, Detail: detail,
 		Count: s.Tasks, Since: s.First, LastAt: s.Last})
 	return nil
 }

@@ -54,8 +54,8 @@ func TestEveryRouteTakesEveryFormOfATaskID(t *testing.T) {
 		}
 		expect("GET", base+"/tasks?search=celery:"+id, nil, named)
 		filter := fields{"task_ids": forms}
-		expect("POST", bulkPath, fields{"filter": filter, "dry_run": true}, `"count":1`)
-		expect("POST", base+"/commands", fields{"agent_id": one.ID, "action": "bulk_retry", "payload": fields{"filter": filter}},
+		expect("POST", bulkPath, fields{"filter": filter, "dry_run": true, "skip_retried": false}, `"count":1`)
+		expect("POST", base+"/commands", fields{"agent_id": one.ID, "action": "bulk_retry", "payload": fields{"filter": filter, "skip_retried": false}},
 			`{"engine":"celery","task_ids":["`+id+`"]}`)
 		command(t, ws)
 		expect("POST", base+"/tasks/bulk-delete", fields{"task_ids": []string{forms[i]}}, `"deleted_count":1`)

@@ -260,7 +260,7 @@ func TestBulkRetryRefusals(t *testing.T) {
 	if status != 410 || !strings.Contains(string(answer), "bulk-retry-requests") {
 		t.Errorf("answered %d %s", status, answer)
 	}
-	s.Issue(m, "bulk-retry", fields{"filter": fields{"engine": "celery", "state": "failure"}})
+	s.Issue(m, "bulk-retry", fields{"filter": fields{"engine": "celery", "queue": "other"}})
 	if c := command(t, ws); c.Action != "bulk_retry" {
 		t.Errorf("got %s", c.Action)
 	}
@@ -279,7 +279,7 @@ func TestBulkRetryRefusals(t *testing.T) {
 		t.Errorf("the next plan %+v", next)
 	}
 	if status, answer := s.Admin("POST", bulkPath, fields{"filter": fields{"queue": "mail"}}); status != 400 ||
-		!strings.Contains(string(answer), "150 tasks whose retry is under way") {
+		!strings.Contains(string(answer), "150 tasks whose retry is in progress") {
 		t.Errorf("the same again: %d %s", status, answer)
 	}
 	for path, body := range map[string]fields{

@@ -37,6 +37,9 @@ const (
 		INSERT INTO _litestream_seq VALUES (1, 42)`
 )
 
+// released_retries_test.go checks that these values arrive.
+const movedToTaskRetries = `ALTER TABLE commands DROP COLUMN task_finished_at; ALTER TABLE commands DROP COLUMN succeeded_late`
+
 // intendedChanges says, for each fixture and in its own schema, which values migrations change on purpose.
 var intendedChanges = map[string][]string{
 	releasedServer: {
@@ -47,6 +50,8 @@ var intendedChanges = map[string][]string{
 		// An enabled policy's jobs run in the name of whoever enabled it.
 		`UPDATE archive_batches SET started_by = created_by WHERE operation = 'policy'`,
 	},
+	"schema-56/server.db.gz": {movedToTaskRetries},
+	"schema-79/server.db.gz": {movedToTaskRetries},
 }
 
 func TestReleasedDatabasesOpenWhole(t *testing.T) {

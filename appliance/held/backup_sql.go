@@ -1,6 +1,7 @@
 package held
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -24,11 +25,17 @@ type inBackup struct {
 
 const (
 	sqlOpen       = ` status IN ('pending', 'dispatched')`
-	sqlDueRuns    = ` state = 'waiting' AND action <> 'tell' AND due_at <= NOW`
+	sqlDueRuns    = ` state = 'waiting' AND action <> 'tell' AND (due_at <= NOW OR action = 'retry')`
 	sqlEvicting   = ` enabled AND rule ->> 'give_up' IS NOT NULL`
 	sqlDuePurges  = ` retain_until <= NOW AND ` + jobsql.Evict + ` AND ` + jobsql.Open
 	rollbackWords = `'skipped by a rollback: it may have run already'`
 )
+
+// SQLHoldRuleRetries holds the retries that wait for their backoff, which 0.4.0 would send after a rollback.
+const SQLHoldRuleRetries = `UPDATE automation_runs SET on_hold = 1, outcome = '` + RunOutcome + `' WHERE state = 'waiting' AND action = 'retry'`
+
+// RunOutcome is what a held run of a rule shows.
+const RunOutcome = "held after a restore, until a user runs or skips it"
 
 var backupWork = []inBackup{
 	{ScheduledRun, "schedules", `SELECT name, task_name || ', and any later runs', next_run_at FROM schedules WHERE next_run_at <= NOW`,
@@ -78,6 +85,8 @@ type Due struct {
 // Forecast is what a start on a backup would find due.
 type Forecast struct {
 	Due []Due
+	// HasFailures says that the backup has failed tasks, which may have been retried since.
+	HasFailures bool
 	// CanHold says that the version which wrote the backup holds work after a restore.
 	CanHold bool
 	// Stop are statements that keep a version which cannot from doing the work again, as far as that is possible.
@@ -94,6 +103,11 @@ func ForecastOf(tx store.Reader, now time.Time) (f Forecast, err error) {
 		return f, err
 	}
 	at := strings.NewReplacer("NOW", strconv.FormatInt(now.UnixMicro(), 10))
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM tasks WHERE state = 'failure')`).Scan(&f.HasFailures)
+	if err != nil {
+		return f, err
+	}
+	f.Stop = []string{fmt.Sprintf(`INSERT OR REPLACE INTO meta (key, value) VALUES ('%s', CAST('%d' AS BLOB))`, metaRolledBack, now.UnixMicro())}
 	for _, w := range backupWork {
 		if found, err := has(w.table); err != nil {
 			return f, err

@@ -10,3 +10,6 @@ const (
 	// SQLBulkRetryName is the engine and the filter of a row b of bulk_retries.
 	SQLBulkRetryName = `b.engine || coalesce(' ' || (SELECT group_concat(key || '=' || value, ' ') FROM json_each(b.filter) WHERE key <> 'engine'), '')`
 )
+
+// SQLLostUntil is the end of the time that the last restore or rollback has lost; NULL if there was none.
+const SQLLostUntil = `(SELECT max(CAST(value AS INTEGER)) FROM meta WHERE key IN ('` + metaRestored + `', '` + metaRolledBack + `'))`

@@ -75,6 +75,9 @@ const metaRestored = "restored_at"
 // metaBackup is the key of the time at which the backup of the last restore was made; 0 if that is not known.
 const metaBackup = "restored_backup_at"
 
+// metaRolledBack is the key of the time of a rollback to a version that records no restores. It is read after the next upgrade.
+const metaRolledBack = "rolled_back_at"
+
 // NoteRestore records that the database was restored. Until every source has held its work, each start tries again.
 func NoteRestore(tx *store.Tx) error {
 	last, _, err := store.MetaNumber(tx, metaRestored)

@@ -192,6 +192,8 @@ func (s *Service) check(tx store.Reader, p *Proposal) error {
 	}
 	now, err := s.plan(tx, p.Project, p.Action, p.Engine, p.IDs)
 	switch {
+	case err == nil && now.BeforeRestore > p.BeforeRestore:
+		return fault.New(fault.Conflict, "its card does not warn that tasks from before a restore may have been retried")
 	case err != nil || now.Version == p.Version:
 		return err
 	case p.Action == Resolve:

@@ -74,6 +74,8 @@ func commandWait(tx store.Reader, cmd command.Command) (string, error) {
 // commandFailure leaves a worker's error text to the command's page, which checks who reads it.
 func commandFailure(cmd command.Command) string {
 	switch {
+	case len(cmd.Skipped) > 0:
+		return "Skipped " + cmd.Skipped.String() + "."
 	case command.LacksArguments(optional.Value(cmd.Error)):
 		return "The task's arguments are not stored in full. Retry it on its own page, where you can enter them."
 	case cmd.Status == command.Failed:

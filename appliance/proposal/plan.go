@@ -51,6 +51,9 @@ type Plan struct {
 	Held    bool      `json:"held,omitzero"`    // the job waits for a decision, not for more attempts
 	Version string    `json:"version"`          // digest of the targets' identity and state
 
+	BeforeRestore int          `json:"before_restore,omitzero"` // how many of the tasks may have been retried: see task.RetryUnknown
+	skipped       task.Skipped // known only while the card is made
+
 	Title   string `json:"title"`   // follows "proposes to"
 	Effect  string `json:"effect"`  // like Title, only the server's words
 	Subject string `json:"subject"` // lines with names, arguments and errors from tasks and files
@@ -77,27 +80,9 @@ func (s *Service) planRequest(tx store.Reader, in Project, r Request) (Plan, err
 	case r.Action != BulkRetry:
 		return s.plan(tx, in, r.Action, "", []string{r.ID})
 	case r.ID == "":
-		return planTasks(tx, in, BulkRetry, "", r.TaskIDs)
+		return planNamedRetries(tx, in, r.TaskIDs)
 	}
-	g, err := findGroup(tx, in, r.ID)
-	if err != nil {
-		return Plan{}, err
-	}
-	ids, err := selectRetryable(tx, in.No, g.ID, MaxTasks+1)
-	if err != nil {
-		return Plan{}, err
-	}
-	if len(ids) == 0 {
-		return Plan{}, fault.New(fault.Conflict, "the failure group has no failed task that is not retried already")
-	}
-	if len(ids) == 1 {
-		return planTasks(tx, in, Retry, g.Engine, ids)
-	}
-	p, err := planTasks(tx, in, BulkRetry, g.Engine, ids[:min(len(ids), MaxTasks)])
-	if len(ids) > MaxTasks {
-		p.Effect += " These are the oldest of the failure group, which has more."
-	}
-	return p, err
+	return planGroupRetry(tx, in, r.ID)
 }
 
 // plan checks that the action applies to the targets now. It runs for the proposal and again for the approval.
@@ -136,7 +121,10 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 	var names []string
 	counts := map[string]int{}
 	for _, id := range ids {
-		t, err := findTask(tx, in, action, engine, id)
+		t, err := findTask(tx, in, engine, id)
+		if err == nil {
+			err = checkTask(t, action, id)
+		}
 		switch {
 		case err != nil:
 			return p, err
@@ -146,8 +134,11 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 			continue
 		}
 		p.Engine, p.IDs, p.Version = t.Engine, append(p.IDs, t.TaskID), version(p.Version, t.ID)
-		if action != Cancel && t.Engine != "celery" && t.FinishedAt != nil { // see task.SQLOfThisFailure
+		if action != Cancel && t.Engine != "celery" && t.FinishedAt != nil { // a job that keeps its id can fail again
 			p.Version = version(p.Version, t.FinishedAt.UnixMicro())
+		}
+		if action != Cancel && t.Retries.BeforeRestore {
+			p.BeforeRestore++
 		}
 		if counts[t.Name]++; counts[t.Name] == 1 {
 			names = append(names, t.Name)
@@ -175,27 +166,33 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 	return p, err
 }
 
-func findTask(tx store.Reader, in Project, action Action, engine, id string) (bulkretry.Task, error) {
+func findTask(tx store.Reader, in Project, engine, id string) (bulkretry.Task, error) {
 	ref, err := task.Resolve(tx, in.No, engine, id)
 	if err != nil {
 		return bulkretry.Task{}, err
 	}
 	t, found, err := bulkretry.TaskNamed(tx, in.No, ref.Engine, ref.TaskID)
-	switch {
-	case err != nil:
-	case !found:
+	if err == nil && !found {
 		err = fault.New(fault.NotFound, "task %.80q not found", id)
-	case action == Cancel && task.Terminal(t.State):
-		err = fault.New(fault.Conflict, "task %.80q has ended", id)
-	case action == Cancel:
-	case t.Retried:
-		err = fault.New(fault.Conflict, "task %.80q has been retried already", id)
-	case t.Unconfirmed:
-		err = fault.New(fault.Conflict, "task %.80q has an unconfirmed retry, which may have run", id)
-	case t.State != task.Failure:
-		err = fault.New(fault.Conflict, "task %.80q is in the state %s, not failure", id, t.State)
 	}
 	return t, err
+}
+
+func checkTask(t bulkretry.Task, action Action, id string) error {
+	switch retries := t.Retries.State(); {
+	case action == Cancel && task.Terminal(t.State):
+		return fault.New(fault.Conflict, "task %.80q has ended", id)
+	case action == Cancel:
+	case retries == task.Retried, retries == task.RetryInProgress:
+		return fault.New(fault.Conflict, "task %.80q has been retried already", id)
+	case retries == task.RetryHeld:
+		return fault.New(fault.Conflict, "task %.80q has a retry that was held after a restore, which may have run", id)
+	case retries == task.RetryUnconfirmed:
+		return fault.New(fault.Conflict, "task %.80q has an unconfirmed retry, which may have run", id)
+	case t.State != task.Failure:
+		return fault.New(fault.Conflict, "task %.80q is in the state %s, not failure", id, t.State)
+	}
+	return nil
 }
 
 func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) {
@@ -216,6 +213,10 @@ func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) 
 			lines = append(lines, fmt.Sprintf("%d × %s", counts[name], line(name)))
 		}
 		p.Subject = strings.Join(lines, "\n")
+	}
+	if p.BeforeRestore > 0 {
+		p.Title += ", possibly for the second time" // a push notification has only the title
+		p.Effect = task.UnknownAfterRestore(p.BeforeRestore) + " Check your application's records before you approve. " + p.Effect
 	}
 	if p.RecordedArguments() {
 		p.Effect += " If Celery no longer has them, Signalbox's copy is used, which has dates and decimals as text. " +

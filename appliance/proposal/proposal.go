@@ -178,7 +178,7 @@ func (s *Service) post(tx *store.Tx, p *Proposal, who access.Principal, by room.
 	if err != nil {
 		return err
 	}
-	p.Subject = s.Redactor.Text(p.Subject) + details + decline
+	p.Subject = s.Redactor.Text(p.Subject) + details + s.skippedLines(&p.Plan) + decline
 	card, err := s.Timeline.PostCard(tx, by, threadID, s.card(p))
 	if err != nil {
 		return err

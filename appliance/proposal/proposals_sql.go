@@ -61,12 +61,23 @@ func updateProposal(tx *store.Tx, p *Proposal) error {
 	return err
 }
 
-// selectRetryable lists the failed tasks of a failure group that nobody has retried, oldest first.
-func selectRetryable(tx store.Reader, projectNo int64, group uuid.UUID, limit int) ([]string, error) {
+// selectFailed sorts the failed tasks of a failure group, oldest first, until more than MaxTasks can be retried.
+func selectFailed(tx store.Reader, projectNo int64, group uuid.UUID) (found candidates, err error) {
 	var q store.Where
 	task.MatchTasks(&q, projectNo, task.Filter{State: task.Failure, Failure: group})
-	q.And(`NOT ` + task.SQLRetried + ` AND NOT ` + task.SQLRetryUnconfirmed)
-	return store.Column[string](tx, q.Text(`SELECT t.task_id FROM tasks t`)+` ORDER BY t.id LIMIT ?`, append(q.Args, limit)...)
+	err = store.Each(tx, func(row *store.Row) error {
+		var id string
+		var status task.RetryStatus
+		if err := row.Scan(status.Columns(&id)...); err != nil {
+			return err
+		}
+		found.add(id, status.State())
+		if len(found.unretried) > MaxTasks {
+			return store.ErrStop
+		}
+		return nil
+	}, q.Text(`SELECT t.task_id, `+task.SQLRetryStatus+` FROM tasks t`)+` ORDER BY t.id`, q.Args...)
+	return found, err
 }
 
 // selectFallback finds the retry of the same task that was issued in the transaction in which a retry failed.
@@ -100,9 +111,8 @@ func selectQueued(tx store.Reader, commandNo int64) ([]queuedRetry, error) {
 	return store.All(tx, func(row *store.Row) (r queuedRetry, err error) {
 		err = row.Scan(&r.oldID, &r.newID, &r.failedAt)
 		return r, err
-	}, `SELECT coalesce(c.payload ->> 'task_id', ''),
-		coalesce(CAST(iif(json_valid(c.result), c.result ->> 'new_task_id', NULL) AS TEXT), ''), c.task_finished_at
-		FROM `+sqlCommands+` WHERE c.action = 'retry_task' AND c.status = 'completed'`, commandNo)
+	}, `SELECT x.task_id, coalesce(x.new_task_id, ''), x.task_finished_at
+		FROM `+sqlCommands+` CROSS JOIN task_retries x ON x.command_no = c.command_no WHERE x.state = 'retried' AND `+task.SQLNamedRetry, commandNo)
 }
 
 // wasDispatched reports whether a worker has taken the command, or any child of a bulk retry.

@@ -71,6 +71,9 @@ func sayHeld(o *cli.Options, w dueWork) error {
 		o.Out.Say("the work that will be held cannot be listed (%s); %s", cli.OneLine(w.err.Error()), next)
 		return nil
 	}
+	if w.HasFailures {
+		o.Out.Say("Whether the backup's failed tasks were retried since is unknown. Check your application's records before you retry them.")
+	}
 	if len(w.Due) == 0 {
 		return nil
 	}
@@ -98,7 +101,11 @@ func prepareRollback(ctx context.Context, o *cli.Options, w *store.WayBack) (due
 	if due.err != nil {
 		return due, due.err
 	}
+	if due.HasFailures {
+		o.Out.Say("Retries since the snapshot are forgotten. Versions up to 0.4.0 show their tasks as not retried, and a bulk retry runs them again.")
+	}
 	if due.CanHold {
+		w.Adapt = []string{held.SQLHoldRuleRetries}
 		return due, sayHeld(o, due)
 	}
 	due.stopped, w.Adapt = true, due.Stop

@@ -82,14 +82,16 @@ func TestInteropEffectsOnRQ(t *testing.T) {
 	r := newRigOf(t, &rig{transport: overWS, tools: findTools(t), engine: "rq"}, true)
 	const queue = "--queue interop"
 	bad := r.submitWork("rq", "bad", queue)
-	for i, line := range []string{"tasks retry %s --delay 0s", "dead-letters requeue %s", "commands issue bulk-retry --task-id %s --yes"} {
+	// The server may not have heard of the job's latest failure yet, and would skip it as retried.
+	const bulk = "commands issue bulk-retry --skip-retried=false --yes"
+	for i, line := range []string{"tasks retry %s --delay 0s", "dead-letters requeue %s", bulk + " --task-id %s"} {
 		r.awaitOutput(strings.TrimPrefix(bad, "rq:"), "commands issue dlq-list --engine rq --wait")
 		r.says(cli.ExitOK, "completed", line+" --wait", bad)
 		r.awaitRuns("bad", i+2)
 		r.says(cli.ExitFailed, `"status":"failed"`, line+" --wait", "rq:nobody")
 	}
 	r.says(cli.ExitFailed, "job not found", "tasks cancel rq:nobody --yes --wait")
-	r.says(cli.ExitFailed, "no task was retried", "commands issue bulk-retry --engine rq --state failure --yes --wait")
+	r.says(cli.ExitFailed, "no task was retried", bulk+" --engine rq --state failure --wait")
 	r.says(cli.ExitUsage, "it offers bulk_retry, cancel_task", "commands issue rate-limit --task t --rate 1")
 	r.cancelsOnlyWhatWaits("rq", queue)
 	r.submitWork("rq", "purged", "--queue unserved")

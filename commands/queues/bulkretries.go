@@ -92,7 +92,8 @@ func showBulkRetry(o *cli.Options, b cli.Record[shape.BulkRetry]) error {
 		return o.Out.Facts([2]string{"id", v.ID}, [2]string{"state", v.Status}, [2]string{"engine", v.Engine}, [2]string{"agent", cli.Text(v.AgentID)},
 			[2]string{"progress", bulkProgress(&v)}, [2]string{"issued by", cli.PrincipalText(cli.Text(v.IssuedBy), v.IssuedByName)},
 			[2]string{"started", o.Out.When(&v.CreatedAt)},
-			[2]string{"ended", o.Out.When(v.EndedAt)}, [2]string{"error", cli.Text(v.Error)}, [2]string{"caveat", v.Caveat})
+			[2]string{"ended", o.Out.When(v.EndedAt)}, [2]string{"error", cli.Text(v.Error)}, [2]string{"caveat", v.Caveat},
+			[2]string{"skipped", skippedText(v.Skipped)})
 	})
 }
 
@@ -103,7 +104,8 @@ func newBulkRetriesShowCommand(opts *cli.Options) *cobra.Command {
 		Use:   "show BULK_RETRY",
 		Short: "Show one bulk retry with its counts, or its tasks",
 		Long: `Show one bulk retry with its counts; with --tasks, its tasks and their states. A cancelled task was never sent to an agent
-and is safe to retry. A task that timed out was sent and may have run: check before you retry it.`,
+and is safe to retry, unless it was skipped after a restore.
+A task that timed out was sent and may have run: check before you retry it.`,
 		Example: `  signalbox bulk-retries show 7d2a
   signalbox bulk-retries show 7d2a --tasks --state timeout --json`,
 		Args: cobra.ExactArgs(1),

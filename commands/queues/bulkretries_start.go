@@ -82,8 +82,7 @@ func newBulkRetriesStartCommand(opts *cli.Options) *cobra.Command {
 		exactly   int
 		dryRun    bool
 		wait      bool
-		skip      bool
-		careful   bool
+		skip      skipFlags
 		recorded  bool
 	)
 	cmd := &cobra.Command{
@@ -96,9 +95,9 @@ The tasks are first counted and listed, oldest first; --dry-run stops there. For
 N tasks match.
 
 Each task is retried at most once: if an agent receives the command and does not respond, the task is reported as timeout.
-A retry creates a new task, and the original keeps its state. A task is skipped if its retry by another bulk retry is in
-progress or has succeeded, so the same filter retries nothing twice. Only a job that keeps its id, as in RQ, can fail and
-be retried again. Tasks first seen after the count are not included: see --until.
+A retry creates a new task, and the original keeps its state. Tasks that were retried, or may have been, are skipped and
+listed, and each task is checked again when it is sent. Only a job that keeps its id, as in RQ, can fail and be retried
+again. Tasks first seen after the count are not included: see --until.
 
 If no agent is eligible, the bulk retry waits and reports why. With --wait the exit code is 0 when every task was retried, 1
 when some were not, 7 when it timed out.`,
@@ -117,8 +116,7 @@ when some were not, 7 when it timed out.`,
 			noteSearch(opts, filter.words, filter.containing)
 			noteEmptyPeriod(opts, chosen.Since, chosen.Until)
 			s := opts.Scope(cmd.Context())
-			body := shape.NewBulkRetry{Filter: chosen, Max: most, DryRun: true, SkipRetried: skip, SkipUnconfirmed: careful,
-				RecordedArguments: recorded}
+			body := shape.NewBulkRetry{Filter: chosen, Max: most, DryRun: true, SkipOptions: skip.given(cmd), RecordedArguments: recorded}
 			if body.Filter.Failure, err = resolveFlag(cmd.Context(), s, "failure", filter.failure); err != nil {
 				return err
 			}
@@ -133,8 +131,7 @@ when some were not, 7 when it timed out.`,
 				return cli.Usagef("--%s: this server does not support this filter; nothing is retried", cli.OneLine(keys[0]))
 			}
 			if n := plan.V.Unconfirmed; n > 0 {
-				opts.Out.Say("warning: an earlier retry of %s was never confirmed and may have run; --skip-unconfirmed skips such tasks",
-					human.Plural(n, "task", "tasks"))
+				opts.Out.Say("warning: an earlier retry of %s was never confirmed and may have run", human.Plural(n, "task", "tasks"))
 			}
 			if n := plan.V.Steps; n > 0 {
 				opts.Out.Say("warning: %s of a workflow, and %s", human.Plural(n, "task is a step", "tasks are steps"), task.StepRunsAlone)
@@ -146,6 +143,9 @@ when some were not, 7 when it timed out.`,
 			}
 			if dryRun {
 				return opts.Print(cli.Doc("plan", plan), func() error { return showPlan(opts, plan.V) })
+			}
+			for _, line := range skippedLines(plan.V.Skipped) {
+				opts.Out.Say("%s", line)
 			}
 			if cmd.Flags().Changed("count") && exactly != plan.V.Count {
 				return cli.Exitf(cli.ExitConflict, "%s, not %d: nothing is retried", matching(plan.V.Count), exactly)
@@ -187,8 +187,7 @@ when some were not, 7 when it timed out.`,
 	fs.StringVar(&key, "idempotency-key", "", "key that makes the request safe to repeat; 1 to 200 characters, unique in the project")
 	fs.IntVar(&most, "max", 1000, "maximum number of tasks, 1 to 10000; oldest first")
 	fs.IntVar(&exactly, "count", 0, "start only when exactly this many tasks match")
-	fs.BoolVar(&skip, "skip-retried", false, "also skip tasks that were retried individually")
-	fs.BoolVar(&careful, "skip-unconfirmed", false, "also skip tasks whose retry was sent but never confirmed")
+	skip.add(cmd)
 	fs.BoolVar(&recorded, "recorded-arguments", false, "where Celery has not kept a task's arguments, use the recorded ones unless they are masked or truncated")
 	fs.BoolVar(&dryRun, "dry-run", false, "count and show the tasks, without retrying them")
 	fs.BoolVar(&wait, "wait", false, "show the progress and wait until it finishes")
@@ -224,6 +223,9 @@ func showPlan(o *cli.Options, p shape.BulkPlan) error {
 	o.Out.Text("would retry %s%s", human.Plural(p.Count, "task", "tasks"), more)
 	if p.LeftOut > 0 {
 		o.Out.Text("%s", leftOutText(&p))
+	}
+	for _, line := range skippedLines(p.Skipped) {
+		o.Out.Text("  %s", line)
 	}
 	if p.WaitingFor != nil {
 		o.Out.Text("they would wait: %s", cli.OneLine(*p.WaitingFor))

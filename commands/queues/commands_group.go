@@ -168,7 +168,8 @@ func showCommand(ctx context.Context, o *cli.Options, s *cli.Scope, c cli.Record
 			[2]string{"issued", o.Out.When(&v.IssuedAt)}, [2]string{"dispatched", o.Out.When(v.DispatchedAt)},
 			[2]string{"completed", o.Out.When(v.CompletedAt)}, [2]string{"times out", timeoutText(o, v)},
 			[2]string{"payload", string(v.Payload)}, [2]string{"result", cli.JSONText(v.Result)}, [2]string{"error", cli.Text(v.Error)},
-			[2]string{"rule", cli.Text(v.RuleName)}, [2]string{"caveat", v.Caveat}, [2]string{"warning", v.Warning})
+			[2]string{"rule", cli.Text(v.RuleName)}, [2]string{"caveat", v.Caveat}, [2]string{"warning", v.Warning},
+			[2]string{"skipped", skippedText(v.Skipped)})
 	})
 }
 

@@ -159,14 +159,14 @@ func issue(ctx context.Context, o *cli.Options, req issueRequest, f issueFlags) 
 			return err
 		}
 		if req.route == "retry-task" {
-			warnBeforeRetry(ctx, s, o, task)
+			warnBeforeRetry(ctx, s, o, &shape.RetryTask{}, task)
 		}
 	}
 	c, offline, err := postCommand(ctx, s, agentID, req, f)
 	if err != nil {
 		return err
 	}
-	if f.wait {
+	if f.wait || wasSkipped(c.V) {
 		if offline {
 			o.Out.Say("the agent is offline; waiting for it to receive command %s", c.V.ID)
 		}

@@ -130,11 +130,12 @@ func bulkRetryVerb() issueVerb {
 		most   int
 
 		taskIDs []string
+		skip    skipFlags
 	)
 	return issueVerb{
 		use: "bulk-retry", short: "Retry several tasks with one command; the z4j adapters need their ids",
 		long: `Retry several tasks with one command, which one agent executes as a whole. See bulk-retries for a command per task that
-survives restarts and shows progress.`,
+survives restarts and shows progress. Tasks that were retried, or may have been, are skipped and listed.`,
 		example: `  signalbox commands issue bulk-retry --agent web-1 --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --task-id 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --yes
   signalbox commands issue bulk-retry --agent web-1 --filter '{"engine":"celery","task_ids":["3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10","77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b"]}' --yes`,
 		question: "Retry every matching task?",
@@ -146,12 +147,13 @@ survives restarts and shows progress.`,
 			cmd.Flags().StringVar(&queue, "queue", "", "only tasks of this queue; needs an adapter that supports filters")
 			cmd.Flags().StringVar(&name, "name", "", "only tasks of this name; needs an adapter that supports filters")
 			cmd.Flags().IntVar(&most, "max", 1000, "maximum number of tasks, 1 to 10000")
+			skip.add(cmd)
 			for _, other := range []string{"engine", "task-id", "state", "queue", "name"} {
 				cmd.MarkFlagsMutuallyExclusive("filter", other)
 			}
 			cmd.MarkFlagsOneRequired("filter", "engine", "task-id")
 		},
-		request: func(*cobra.Command) (issueRequest, error) {
+		request: func(cmd *cobra.Command) (issueRequest, error) {
 			if most < 1 || most > 10000 {
 				return issueRequest{}, cli.Usagef("--max: must be between 1 and 10000, got %d", most)
 			}
@@ -160,7 +162,11 @@ survives restarts and shows progress.`,
 				value = shape.BulkRetryFilter{TaskIDs: taskIDs, RetryFilter: shape.RetryFilter{Engine: engine, State: state, Queue: queue, Name: name}}
 			}
 			// Its own route takes no task ids any more (agents E.9); this one is for what the published adapters want.
-			return genericRequest("bulk_retry", "bulk", "", map[string]any{"filter": value, "max": most})
+			return genericRequest("bulk_retry", "bulk", "", struct {
+				Filter any `json:"filter"`
+				Max    int `json:"max"`
+				shape.SkipOptions
+			}{value, most, skip.given(cmd)})
 		},
 	}
 }

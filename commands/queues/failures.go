@@ -162,6 +162,7 @@ func showFailure(o *cli.Options, g *shape.FailureDetail) error {
 		[2]string{"since", o.Out.When(&g.StateAt)}, [2]string{"reopened", reopened}, [2]string{"failures", failureCount(&g.Failure)},
 		[2]string{"first seen", o.Out.When(&g.FirstSeenAt)}, [2]string{"last seen", o.Out.When(&g.LastSeenAt)},
 		[2]string{"workers", sharesText(g.InCommon.Workers)}, [2]string{"queues", sharesText(g.InCommon.Queues)},
+		[2]string{"retries", g.InCommon.RetryWarning},
 		[2]string{"newest", g.SampleTaskID}, [2]string{"message", g.SampleException}); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/optional"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -33,16 +34,20 @@ not end in time; 8 when an agent is offline and its commands stay pending.`
 func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 	b := taskBatch{action: "retry_task", things: "tasks", done: "retried"}
 	var retry retryFlags
+	var skip skipFlags
 	var confirm cli.Confirmation
 	b.check = func(ctx context.Context, s *cli.Scope, tasks []taskOutcome) error {
 		if slices.ContainsFunc(tasks, func(t taskOutcome) bool { return t.lost }) {
 			opts.Out.Say("warning: %s", task.LostRetryWarning)
 		}
+		if len(tasks) > 1 && b.retry.OverrideArgs == nil {
+			b.retry.SkipRetried, b.retry.SkipUnconfirmed = skip.Retried, skip.Unconfirmed
+		}
 		refs := make([]TaskRef, len(tasks))
 		for i, t := range tasks {
 			refs[i] = TaskRef{t.Engine, t.TaskID}
 		}
-		again, steps := warnBeforeRetry(ctx, s, opts, refs...)
+		again, steps := warnBeforeRetry(ctx, s, opts, b.retry, refs...)
 		switch {
 		case again+steps == 0 || !opts.Stdio.InIsTerminal:
 			return nil
@@ -55,12 +60,14 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 		Use:   "retry TASK...",
 		Short: "Run tasks again",
 		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A Celery retry runs the task alone, without the rest\n" +
-			"of its chain or chord. A known step, or a task that was retried already, gets a warning, and on a terminal you are asked." + taskBatchLong,
+			"of its chain or chord. A known step, or a task that was retried already, gets a warning, and on a terminal you are asked.\n" +
+			"Of several tasks without --args, those that were retried or may have been are skipped by default." + taskBatchLong,
 		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			b.retry = &shape.RetryTask{}
+			given := skip.given(cmd)
+			b.retry = &shape.RetryTask{SkipRetried: optional.Value(given.SkipRetried), SkipUnconfirmed: optional.Value(given.SkipUnconfirmed)}
 			if err := retry.fill(cmd, b.retry); err != nil {
 				return err
 			}
@@ -69,6 +76,7 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 	}
 	b.add(cmd, opts)
 	retry.add(cmd)
+	skip.add(cmd)
 	confirm.Add(cmd)
 	return cmd
 }
@@ -80,11 +88,11 @@ func fetchRelated(ctx context.Context, s *cli.Scope, task TaskRef) (related shap
 }
 
 // warnBeforeRetry says what a retry of the tasks would run twice or leave undone, and counts those that got a warning.
-func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, refs ...TaskRef) (again, steps int) {
+func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *shape.RetryTask, refs ...TaskRef) (again, steps int) {
 	caveat := ""
 	for _, ref := range refs {
 		related := fetchRelated(ctx, s, ref)
-		if warnIfRetried(o, ref, related.Retries) {
+		if !retry.SkipRetried && warnIfRetried(o, ref, related) || warnIfInDoubt(o, ref, retry, task.RetryState(related.RetryState)) {
 			again++
 		}
 		if related.IsStep {
@@ -101,16 +109,35 @@ func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, refs ...
 
 // warnIfRetried reports a retry of the task that is under way or has made a new task. One that kept the id says nothing about the
 // failure that the task has now.
-func warnIfRetried(o *cli.Options, task TaskRef, retries []*shape.TaskRetry) bool {
-	for _, r := range retries {
-		if made := cli.Text(r.NewTaskID); made != "" && made != task.TaskID {
-			o.Out.Say("warning: %s was retried already, as %s; this runs it once more", cli.OneLine(task.String()), cli.OneLine(made))
+func warnIfRetried(o *cli.Options, ref TaskRef, related shape.TaskRelated) bool {
+	for _, r := range related.Retries {
+		if made := cli.Text(r.NewTaskID); made != "" && made != ref.TaskID {
+			o.Out.Say("warning: %s was retried already, as %s; this runs it once more", cli.OneLine(ref.String()), cli.OneLine(made))
 			return true
 		}
 		if !command.Status(r.Status).Terminal() {
-			o.Out.Say("warning: a retry of %s is in progress; with this one it runs twice", cli.OneLine(task.String()))
+			o.Out.Say("warning: a retry of %s is in progress; with this one it runs twice", cli.OneLine(ref.String()))
 			return true
 		}
+	}
+	if task.RetryState(related.RetryState) == task.Retried {
+		o.Out.Say("warning: %s was retried already; this runs it once more", cli.OneLine(ref.String()))
+		return true
+	}
+	return false
+}
+
+// warnIfInDoubt reports a task that may have been retried, unless the retry will skip it.
+func warnIfInDoubt(o *cli.Options, ref TaskRef, retry *shape.RetryTask, state task.RetryState) bool {
+	switch {
+	case retry.SkipUnconfirmed:
+		return false
+	case state.LostByRestore():
+		o.Out.Say("warning: %s: %s", cli.OneLine(ref.String()), task.RestoreWarning)
+		return true
+	case state == task.RetryUnconfirmed:
+		o.Out.Say("warning: an earlier retry of %s was never confirmed and may have run", cli.OneLine(ref.String()))
+		return true
 	}
 	return false
 }
@@ -343,6 +370,7 @@ func (b *taskBatch) exit(out []taskOutcome, offline bool) error {
 	failed, open := 0, 0
 	for _, t := range out {
 		switch {
+		case t.Command != nil && wasSkipped(t.Command.V) && !mayBeUndone(t.Command.V.Skipped[0]):
 		case t.Command == nil || t.Command.V.Status == "failed" || t.Command.V.Status == "cancelled":
 			failed++
 		case t.Command.V.Status != "completed":

@@ -19,8 +19,8 @@ func bulkRetryRoutes() []route {
 	return section{title: "Commands", resource: "commands", readers: access.Viewer, writers: access.Operator}.of(
 		route{at: "POST " + base, id: "startBulkRetry", status: 202, also: []int{200, 400, 429}, forms: []content{asJSON[shape.BulkPlan]()},
 			op: withBody[deferred[shape.NewBulkRetry], written[shape.BulkRetry]]((*API).startBulkRetry),
-			about: "Start a bulk retry. In the filter, `state` defaults to failure and `until` to now. A task is skipped if its retry by " +
-				"another bulk retry is in progress or has succeeded since it failed. A dry run changes nothing and returns a BulkPlan (200); " +
+			about: "Start a bulk retry. In the filter, `state` defaults to failure and `until` to now. Tasks that were retried, or may " +
+				"have been, are skipped and listed, and each task is checked again when it is sent. A dry run changes nothing and returns a BulkPlan (200); " +
 				"other requests count towards the bulk rate limit. `confirm_count` is required above `agent.bulk_retry_confirm_above` tasks. " +
 				"400 if the filter matches nothing or names tasks that cannot be retried; 409 with `count` if confirmation is needed or " +
 				"another request has taken some of the tasks."},
@@ -45,7 +45,14 @@ func showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
 		Filter: b.Filter, Total: b.Total, Waiting: b.Waiting(), InFlight: b.InFlight, Completed: b.Completed, Failed: b.Failed,
 		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: optional.Of(b.WaitReason), Error: p.Error,
 		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName, PausedAt: maybe(b.PausedAt), Caveat: task.RetryCaveat(b.Engine),
-		CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt)}
+		CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt), Skipped: showSkipped(p.Skipped)}
+}
+
+func showSkipped(skipped task.Skipped) (out []shape.SkippedTasks) {
+	for _, g := range skipped {
+		out = append(out, shape.SkippedTasks{Reason: string(g.Reason), Count: g.Count, TaskIDs: g.TaskIDs, Summary: g.String()})
+	}
+	return out
 }
 
 func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out written[shape.BulkRetry], err error) {
@@ -71,9 +78,12 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 		if task.IsMissing(req.Filter.State) && plan.Count > 0 {
 			plan.Warning = task.LostRetryWarning
 		}
-		if started.Plan.Retried > 0 {
-			plan.Warning = strings.TrimSpace(plan.Warning + " " + human.Plural(started.Plan.Retried, "task was", "tasks were") +
-				" already retried individually and would run again; --skip-retried (API: skip_retried) skips such tasks.")
+		taken := started.Plan.Taken
+		if n := taken[task.Retried] + taken[task.RetryInProgress]; n > 0 {
+			plan.Warning += " " + human.Plural(n, "task was", "tasks were") + " already retried individually and would run again."
+		}
+		if n := taken[task.RetryUnknown]; n > 0 {
+			plan.Warning += " " + task.UnknownAfterRestore(n) + " Such a task may run twice."
 		}
 		plan.Warning = strings.TrimSpace(plan.Warning + " " + mismatchWarning(started.Plan.Mismatch))
 		return out, c.respondOrBadFilter(plan, err)
@@ -97,7 +107,8 @@ func mismatchWarning(m bulkretry.TimeMismatch) string {
 
 func showBulkPlan(p *bulkretry.Plan) shape.BulkPlan {
 	return shape.BulkPlan{DryRun: true, Count: p.Count, More: p.More, MustConfirm: p.MustConfirm,
-		Engine: optional.Of(p.Engine), RejectedKeys: texts(p.RejectedKeys), LeftOut: p.LeftOut, Unconfirmed: p.Unconfirmed,
+		Engine: optional.Of(p.Engine), RejectedKeys: texts(p.RejectedKeys),
+		LeftOut: p.Skipped.Count(), Skipped: showSkipped(p.Skipped), Unconfirmed: p.Taken[task.RetryUnconfirmed],
 		Until: shape.Time(p.Until), WaitingFor: optional.Of(p.WaitReason), Steps: p.Steps, Caveat: task.RetryCaveat(p.Engine),
 		Tasks: each(p.Tasks, func(t *bulkretry.Task) shape.PlannedTask {
 			return shape.PlannedTask{TaskID: t.TaskID, TaskName: t.Name, Engine: t.Engine, Queue: optional.Of(t.Queue), State: t.State,

@@ -85,7 +85,7 @@ func (a *API) getFailure(c *call, q shape.FailureQuery) (out shape.FailureDetail
 
 func showInCommon(c *failure.Common) shape.InCommon {
 	share := func(s *failure.Share) shape.TaskShare { return shape.TaskShare(*s) }
-	return shape.InCommon{Tasks: c.Tasks, More: c.More, Retryable: c.Retryable, Workers: each(c.Workers, share),
+	return shape.InCommon{Tasks: c.Tasks, More: c.More, Retryable: c.Retryable, RetryWarning: c.Retries.Doubts(), Workers: each(c.Workers, share),
 		Queues: each(c.Queues, share), Agents: each(c.Agents, share)}
 }
 

@@ -64,14 +64,17 @@ func proposedRequest(p *proposal.Proposal, key string) (path string, body any) {
 	project, id := "/projects/"+p.Project.Slug, p.IDs[0]
 	command := shape.TaskCommand{TaskTarget: shape.TaskTarget{Engine: p.Engine, TaskID: id}, CommandOptions: shape.CommandOptions{
 		AgentID: shape.UUID(p.Through.String()), IdempotencyKey: key, TimeoutSeconds: int(approvedTimeout.Seconds())}}
+	skipUnconfirmed := p.BeforeRestore == 0 // otherwise the approver has accepted the card's warning
 	switch p.Action {
 	case proposal.Retry:
-		return project + "/commands/retry-task", shape.RetryTask{TaskCommand: command, RecordedArguments: p.RecordedArguments()}
+		return project + "/commands/retry-task", shape.RetryTask{TaskCommand: command, RecordedArguments: p.RecordedArguments(),
+			SkipRetried: true, SkipUnconfirmed: skipUnconfirmed}
 	case proposal.Cancel:
 		return project + "/commands/cancel-task", command
 	case proposal.BulkRetry:
 		return project + "/bulk-retry-requests", shape.NewBulkRetry{IdempotencyKey: key, Max: len(p.IDs), ConfirmCount: new(len(p.IDs)),
-			Filter: shape.BulkRetryFilter{RetryFilter: shape.RetryFilter{Engine: p.Engine}, TaskIDs: p.IDs}, RecordedArguments: p.RecordedArguments()}
+			Filter: shape.BulkRetryFilter{RetryFilter: shape.RetryFilter{Engine: p.Engine}, TaskIDs: p.IDs}, RecordedArguments: p.RecordedArguments(),
+			SkipOptions: shape.SkipOptions{SkipUnconfirmed: &skipUnconfirmed}}
 	case proposal.Resolve:
 		return project + "/failures/" + id + "/resolve", nil
 	case proposal.Resume:

@@ -58,16 +58,24 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 	if engine := v.URL.Query().Get("engine"); engine != "" {
 		chosen.Set("engine", engine)
 	}
-	body := shape.NewBulkRetry{Filter: v.bulkRetryFilter(chosen, counted), Max: bulkretry.MaxTasks, SkipRetried: true, DryRun: true}
+	body := shape.NewBulkRetry{Filter: v.bulkRetryFilter(chosen, counted), Max: bulkretry.MaxTasks, DryRun: true}
+	body.SkipRetried = new(true)
+	if v.includesDoubtful() {
+		body.SkipUnconfirmed = new(false)
+	}
 	var plan shape.BulkPlan
 	if err := v.call(http.MethodPost, route, body, &plan); err != nil {
 		return v.cannotRetryInBulk(err, back)
 	}
-	f := &form{Title: "Nothing to retry", Text: bulkPlanText(plan, about), Cancel: back}
+	f := &form{Title: "Nothing to retry", Text: bulkPlanText(plan, about), Cancel: back, Alternative: v.includeDoubtfulLink(plan)}
 	if plan.Warning != "" {
 		f.Text = append(f.Text, plan.Warning)
 	}
 	if plan.Count == 0 {
+		if f.Alternative != nil {
+			f.Title = "These tasks may have been retried"
+			f.Text[0] = about + ": check your application’s records before you retry them."
+		}
 		return f, nil
 	}
 	f.Verb = "Retry " + count(plan.Count, "task")
@@ -87,6 +95,24 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 		return goTo(v.projectURL("bulk-retries", b.ID)), err
 	}
 	return f, nil
+}
+
+func (v *visit) includesDoubtful() bool { return v.URL.Query().Get("skip_unconfirmed") == "false" }
+
+// includeDoubtfulLink leads to the same dialog with the tasks that may have been retried; nil if it skips none.
+func (v *visit) includeDoubtfulLink(plan shape.BulkPlan) *link {
+	n := 0
+	for _, group := range plan.Skipped {
+		if task.RetryState(group.Reason).InDoubt() {
+			n += group.Count
+		}
+	}
+	if n == 0 {
+		return nil
+	}
+	q := v.URL.Query()
+	q.Set("skip_unconfirmed", "false")
+	return &link{Label: "Include " + count(n, "task") + " that may run twice…", URL: withQuery(v.here(), q)}
 }
 
 func (v *visit) bulkRetryFilter(chosen url.Values, counted time.Time) shape.BulkRetryFilter {
@@ -127,7 +153,10 @@ func (v *visit) bulkRetryCLI(chosen url.Values, plan shape.BulkPlan) string {
 	if len(v.Form["task"]) > fewIDs {
 		return ""
 	}
-	line := append([]any{"bulk-retries", "start", "--skip-retried"}, taskFilterFlags(chosen)...)
+	line := append([]any{"bulk-retries", "start"}, taskFilterFlags(chosen)...)
+	if v.includesDoubtful() {
+		line = append(line, "--skip-unconfirmed=false")
+	}
 	for _, id := range v.Form["task"] {
 		line = append(line, "--task-id", id)
 	}
@@ -156,8 +185,8 @@ func bulkPlanText(plan shape.BulkPlan, about string) []string {
 	if plan.More {
 		text = append(text, "More tasks match. These are the oldest; retry again for the rest.")
 	}
-	if plan.LeftOut > 0 {
-		text = append(text, "Skipping "+count(plan.LeftOut, "task")+" already retried or about to be.")
+	for _, group := range plan.Skipped {
+		text = append(text, "Skipping "+group.Summary+".")
 	}
 	if plan.Unconfirmed > 0 {
 		text = append(text, "An earlier retry of "+count(plan.Unconfirmed, "task")+" was never confirmed. Where it did go through, the task runs twice.")

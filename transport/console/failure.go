@@ -150,10 +150,10 @@ func (view *failureView) RetryAdvice() string { return sentence(engine.Of(view.E
 
 func (view *failureView) actions(v *visit) (actions []action) {
 	can := engine.Of(view.Engine)
-	if c := view.InCommon; (c.Retryable > 0 || c.More) && (view.CatchAll || can.RetriesInBulk()) && view.NeedsAgent == nil &&
+	if c := view.InCommon; (c.Retryable > 0 || c.More || c.RetryWarning != "") && (view.CatchAll || can.RetriesInBulk()) && view.NeedsAgent == nil &&
 		v.may(http.MethodPost, v.api("bulk-retry-requests")) {
 		label := "Retry " + count(c.Retryable, "failed task") + "…"
-		if c.More { // only the dialog counts them all
+		if c.More || c.Retryable == 0 { // only the dialog counts them all
 			label = "Retry failed tasks…"
 		}
 		actions = append(actions, action{Label: label, Icon: "rotate-cw", Tone: "primary", URL: v.keepPeriod(v.here() + "/retry")})

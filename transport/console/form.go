@@ -23,6 +23,8 @@ type form struct {
 	Cancel  string // URL to go back to
 	CLI     string
 
+	Alternative *link // a riskier variant of the form
+
 	// Do acts on what was sent. If it fails, the form is shown again as it was filled in, with the error at its field.
 	Do func() (*page, error)
 

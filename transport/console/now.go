@@ -123,12 +123,16 @@ func (c concernLines) countRetries(v *visit) error {
 		if err := v.getIfAllowed(path("projects", *l.Project, "agents"), &agents); err != nil {
 			return err
 		}
+		if warning := g.InCommon.RetryWarning; warning != "" {
+			l.Detail = new(plain(l.Detail) + " · " + warning)
+		}
 		switch failures -= g.InCommon.Tasks; {
 		case !g.CatchAll && !engine.Of(g.Engine).RetriesInBulk(), agents != nil && len(*agents) == 0: // its page says why
 			l.Actions = slices.Delete(l.Actions, retry, retry+1)
 		case g.InCommon.More: // only the dialog counts them all
 		case g.InCommon.Retryable > 0:
 			l.Actions[retry].Label = "Retry " + count(g.InCommon.Retryable, "task") + "…"
+		case g.InCommon.RetryWarning != "": // the dialog offers to include them
 		default:
 			l.Actions = slices.Delete(l.Actions, retry, retry+1)
 			l.Detail = new(plain(l.Detail) + " · nothing left to retry")

@@ -209,6 +209,8 @@ func (view *taskView) RetriedBy() string { return retrier(view.Related.RetryOf) 
 func (view *taskView) RetryCaveat() string {
 	retried := slices.ContainsFunc(view.Retries, func(r taskRetryView) bool { return r.NewTaskID != nil })
 	switch of := view.Related.RetryOf; {
+	case task.RetryState(view.Related.RetryState).LostByRestore():
+		return task.RestoreWarning
 	case of != nil && of.OfStep:
 		return "This is the retry of a step of a workflow, and " + task.StepRunsAlone + "."
 	case retried:

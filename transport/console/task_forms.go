@@ -153,7 +153,7 @@ func retryTaskForm(v *visit) (*form, error) {
 		last = related.Retries[0]
 	}
 	arguments := retryArgumentsOf(t, command.LacksArguments(plain(last.Error)))
-	f.Verb, f.Text, f.Fields = "Retry task", []string{retryEffect(t, last), arguments.advice}, arguments.fields()
+	f.Verb, f.Text, f.Fields = "Retry task", []string{retryEffect(t, last, task.RetryState(related.RetryState)), arguments.advice}, arguments.fields()
 	if caveat := retryCaveat(t.Engine, related.IsStep); caveat != "" {
 		f.Text = slices.Insert(f.Text, 1, caveat)
 	}
@@ -168,14 +168,20 @@ func retryTaskForm(v *visit) (*form, error) {
 	return f, nil
 }
 
-func retryEffect(t shape.Task, last *shape.TaskRetry) string {
+func retryEffect(t shape.Task, last *shape.TaskRetry, state task.RetryState) string {
 	switch status := command.Status(last.Status); {
+	case state.LostByRestore():
+		return task.RestoreWarning
 	case status == command.Completed:
 		return "This task was already retried by " + retrier(last) + ". Retrying runs it once more."
 	case status == command.Pending || status == command.Dispatched:
 		return "A retry by " + retrier(last) + " is already on its way. With another one the task runs twice."
 	case status == command.TimedOut:
 		return "The last retry timed out. If it did go through, the task runs twice."
+	case state == task.Retried:
+		return "This task was already retried. Retrying runs it once more."
+	case state == task.RetryUnconfirmed:
+		return "An earlier retry was never confirmed. If it did go through, the task runs twice."
 	case t.State == task.Unknown:
 		return "This task ended without a result. Retrying does its work a second time."
 	case t.LostAt != nil, t.Orphaned:

@@ -24,8 +24,7 @@ func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 }
 
 const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, ` + task.SQLActiveAt + `,
-t.finished_at, ` +
-	task.SQLRetriedByBulkOrRule + `, ` + task.SQLRetried + `, ` + task.SQLRetryUnconfirmed + `, ` + task.SQLIsStep + ` FROM tasks t`
+t.finished_at, ` + task.SQLIsStep + `, ` + task.SQLRetryStatus + ` FROM tasks t`
 
 func bulkCandidateQuery(projectNo int64, f Filter, id uuid.UUID) (string, []any) {
 	q := bulkTasksQuery(projectNo, f)
@@ -77,8 +76,8 @@ func WitnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid
 func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 	return store.All(tx, func(row *store.Row) (t Task, err error) {
 		var finished time.Time
-		if err := row.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished, &t.RetriedByBulkOrRule,
-			&t.Retried, &t.Unconfirmed, &t.IsStep); err != nil {
+		columns := t.Retries.Columns(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished, &t.IsStep)
+		if err := row.Scan(columns...); err != nil {
 			return t, err
 		}
 		t.FinishedAt = store.TimeOrNil(finished)
@@ -158,6 +157,7 @@ func listBulkRetries(tx store.Reader, projectNo int64, open bool, page agent.Pag
 const sqlBulkRow = `SELECT t.bulk_retry_no, t.position, t.task_id, t.task_name, coalesce(t.command_no, 0), c.id, a.id, t.status,
 	t.is_late, t.error, c.issued_at, c.completed_at, t.lacks_arguments, ` + task.SQLNewTask + `
 	FROM bulk_retry_tasks t LEFT JOIN commands c ON c.command_no = t.command_no
+	LEFT JOIN task_retries x ON x.command_no = t.command_no AND ` + task.SQLNamedRetry + `
 	LEFT JOIN agents a ON a.agent_no = c.agent_no`
 
 func scanBulkRow(row *store.Row) (t TaskRow, err error) {
@@ -223,13 +223,20 @@ func insertBulkRetryTasks(tx *store.Tx, no int64, position int, tasks []Task) er
 	return nil
 }
 
-const sqlBulkTaken = `SELECT count(*) FROM bulk_retry_tasks m JOIN bulk_retries o ON o.bulk_retry_no = m.bulk_retry_no
+const sqlBulkTaken = `SELECT ` + task.SQLRetryStatus + ` FROM bulk_retry_tasks m JOIN bulk_retries o ON o.bulk_retry_no = m.bulk_retry_no
 	CROSS JOIN tasks t ON t.project_no = o.project_no AND t.engine = o.engine AND t.task_id = m.task_id
-	WHERE m.bulk_retry_no = ? AND ` + task.SQLRetriedByBulkOrRule
+	WHERE m.bulk_retry_no = ?`
 
 // bulkRetryTaken counts the tasks of a bulk retry, not yet opened, that another one or a rule has taken since they were chosen.
 func bulkRetryTaken(tx store.Reader, no int64) (n int, err error) {
-	err = tx.QueryRow(sqlBulkTaken, no).Scan(&n)
+	err = store.Each(tx, func(row *store.Row) error {
+		var status task.RetryStatus
+		err := row.Scan(status.Columns()...)
+		if status.Reserved() {
+			n++
+		}
+		return err
+	}, sqlBulkTaken, no)
 	return n, err
 }
 

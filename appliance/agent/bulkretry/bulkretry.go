@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 )
 
 // TaskStatus is where one task of a bulk retry stands.
@@ -76,12 +77,10 @@ type Task struct {
 	CreatedAt  time.Time
 	FinishedAt *time.Time
 
-	Retried             bool // see task.SQLRetried
-	RetriedByBulkOrRule bool
-	Unconfirmed         bool      // see task.SQLRetryUnconfirmed
-	IsStep              bool      // see task.SQLIsStep
-	superseded          bool      // see markSuperseded
-	activeAt            time.Time // see task.SQLActiveAt
+	Retries    task.RetryStatus
+	IsStep     bool      // see task.SQLIsStep
+	superseded bool      // see markSuperseded
+	activeAt   time.Time // see task.SQLActiveAt
 }
 
 // TaskRow is one task of a bulk retry.

@@ -63,12 +63,14 @@ func TestFiltersNarrowTheCount(t *testing.T) {
 	r.clock.Advance(time.Minute)
 	r.fail("t-4")
 	for body, want := range map[string]int{ // -1: refused
-		`{"state":"failure"}`:                       4,
+		`{"state":"failure"}`:                       3,
+		`{"state":"failure"},"skip_retried":null`:   3,
+		`{"state":"failure"},"skip_retried":false`:  4,
 		`{"state":"failure"},"skip_retried":true`:   3,
 		`{"worker":"w"}`:                            1,
 		`{"priority":"high"}`:                       1,
 		`{"search":"T-3"}`:                          1,
-		`{"updated_before":"2026-03-01T12:00:30Z"}`: 3,
+		`{"updated_before":"2026-03-01T12:00:30Z"}`: 2,
 		`{"failure":"` + uuid.NewString() + `"}`:    0,
 		`{"failure":"` + uuid.Nil.String() + `"}`:   -1,
 		`{"priority":"soon"}`:                       -1,

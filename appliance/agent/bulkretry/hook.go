@@ -2,6 +2,7 @@ package bulkretry
 
 import (
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/truncate"
@@ -62,7 +63,14 @@ func (s *Service) childEnded(tx *store.Tx, cmd command.Command) error {
 	case command.Failed:
 		row.Status = Failed
 	case command.Cancelled:
+		targets, err := task.RetryTargets(tx, cmd.No)
+		if err != nil {
+			return err
+		}
 		row.Status = Cancelled
+		if len(targets) == 0 { // the check before sending took its task away
+			row.Status = Refused
+		}
 	default:
 		row.Status = TimedOut
 	}
@@ -109,6 +117,9 @@ func (s *Service) parentEnded(tx *store.Tx, cmd command.Command) error {
 		return err
 	}
 	reason := "never sent to an agent: the bulk retry " + endedAs(cmd.Status)
+	if cmd.OnHold {
+		reason = "skipped after a restore: whether it was retried since the backup is unknown"
+	}
 	if b.IsOpen {
 		if err := closeBulkRetry(tx, b.No, reason); err != nil {
 			return err

@@ -78,7 +78,7 @@ func TestLateAnswers(t *testing.T) {
 		}
 	}
 	// The next bulk retry knows what the agent said late: only t-2 is left.
-	if p := r.plan(r.request("")); p.Count != 1 || p.LeftOut != 3 || p.Tasks[0].TaskID != "t-2" {
+	if p := r.plan(r.request("")); p.Count != 1 || p.Skipped.Count() != 3 || p.Tasks[0].TaskID != "t-2" {
 		t.Errorf("the next plan: %+v", p)
 	}
 }

@@ -20,7 +20,7 @@ func TestPlansOfBulkRetries(t *testing.T) {
 	}{
 		"failures": {queryText(bulkCandidateQuery(1, Filter{State: "failure", Name: "n", Engine: "e"}, uuid.Max)),
 			[]string{"(project_no=? AND id=?)", "r USING INDEX bulk_retry_tasks_of_task (task_id=?)",
-				"c USING INDEX commands_retries (project_no=? AND target_id=?)", "b USING INTEGER PRIMARY KEY"}},
+				"x USING PRIMARY KEY (project_no=? AND engine=? AND task_id=?)", "b USING INTEGER PRIMARY KEY"}},
 		"other tasks": {queryText(bulkCandidateQuery(1, Filter{State: "retry"}, uuid.Max)),
 			[]string{"t USING INDEX sqlite_autoindex_tasks_1 (project_no=? AND id=?)", "r USING INDEX bulk_retry_tasks_of_task"}},
 		"a named task": {sqlBulkNamed, []string{"t USING INDEX tasks_identity (project_no=? AND engine=? AND task_id=?)",

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/agent/task/words"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 )
@@ -61,10 +62,8 @@ type Request struct {
 	// ConfirmCount is the number of tasks that the caller means to retry; nil says nothing.
 	ConfirmCount *int
 	DryRun       bool
-	// SkipRetried also leaves out the tasks that were retried by a command of their own.
-	SkipRetried bool
-	// SkipUnconfirmed also leaves out the tasks whose retry an agent took and never confirmed.
-	SkipUnconfirmed bool
+	// SkipRetried and SkipUnconfirmed are the fields of task.Skip; nil is true.
+	SkipRetried, SkipUnconfirmed *bool
 	// RecordedArguments gives a task a second child with its recorded arguments when its agent lacks the original ones.
 	RecordedArguments bool
 
@@ -127,9 +126,9 @@ func (r *Request) member(name string, v rawjson.Value) error {
 	case "dry_run":
 		return boolMember(name, v, &r.DryRun)
 	case "skip_retried":
-		return boolMember(name, v, &r.SkipRetried)
+		return optionalBoolMember(name, v, &r.SkipRetried)
 	case "skip_unconfirmed":
-		return boolMember(name, v, &r.SkipUnconfirmed)
+		return optionalBoolMember(name, v, &r.SkipUnconfirmed)
 	case "recorded_arguments":
 		return boolMember(name, v, &r.RecordedArguments)
 	default:
@@ -145,6 +144,14 @@ func boolMember(name string, v rawjson.Value, into *bool) error {
 	}
 	*into = b
 	return nil
+}
+
+func optionalBoolMember(name string, v rawjson.Value, into **bool) error {
+	if v.IsNull() {
+		return nil
+	}
+	*into = new(bool)
+	return boolMember(name, v, *into)
 }
 
 func intMember(name string, v rawjson.Value, least, most int, set func(int)) error {
@@ -304,15 +311,25 @@ func (f *Filter) appendFilter(dst []byte, ids bool) []byte {
 	return append(dst, '}')
 }
 
+func (r *Request) skip() task.Skip {
+	return task.Skip{Retried: r.SkipRetried == nil || *r.SkipRetried, Unconfirmed: r.SkipUnconfirmed == nil || *r.SkipUnconfirmed}
+}
+
+// repeats reports whether a stored digest is of this request. Up to 0.4.0, an option that was left out was stored as false.
+func (r *Request) repeats(stored []byte) bool {
+	former := task.Skip{Retried: optional.Value(r.SkipRetried), Unconfirmed: optional.Value(r.SkipUnconfirmed)}
+	return slices.Equal(stored, r.digest(r.skip())) || slices.Equal(stored, r.digest(former))
+}
+
 // digest identifies what is asked for: a repeat under one key must ask for the same.
-func (r *Request) digest() []byte {
+func (r *Request) digest(skip task.Skip) []byte {
 	text := r.Filter.appendFilter(nil, true)
 	text = strconv.AppendInt(append(text, " max "...), int64(r.Max), 10)
 	text = append(append(text, " agent "...), r.AgentID.String()...)
-	if r.SkipRetried {
+	if skip.Retried {
 		text = append(text, " skip_retried"...)
 	}
-	if r.SkipUnconfirmed {
+	if skip.Unconfirmed {
 		text = append(text, " skip_unconfirmed"...)
 	}
 	if r.RecordedArguments {

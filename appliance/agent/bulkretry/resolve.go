@@ -16,29 +16,26 @@ import (
 type resolved struct {
 	tasks   []Task
 	more    bool // further ones match
-	leftOut int  // others match and are retried already
-	// unconfirmed counts the tasks that may have been retried already.
-	unconfirmed int
-	retried     int // individually, and taken all the same
-	steps       int // of workflows
+	skipped task.Skipped
+	taken   task.RetryCounts
+	steps   int // of workflows
 }
 
 // add takes a task unless it is retried already; it is false when there is no room for it.
 func (f *resolved) add(t Task, r *Request) bool {
+	reason := t.Retries.SkipReason(r.skip())
+	if t.Retries.Reserved() || t.superseded {
+		reason = t.Retries.State()
+	}
 	switch {
-	case t.RetriedByBulkOrRule, t.superseded, t.Retried && r.SkipRetried, t.Unconfirmed && r.SkipUnconfirmed:
-		f.leftOut++
+	case reason != task.NotRetried:
+		f.skipped.Add(reason, t.TaskID)
 	case len(f.tasks) == r.Max:
 		f.more = true
 		return false
 	default:
 		f.tasks = append(f.tasks, t)
-		if t.Unconfirmed {
-			f.unconfirmed++
-		}
-		if t.Retried {
-			f.retried++
-		}
+		f.taken[t.Retries.State()]++
 		if t.IsStep {
 			f.steps++
 		}
@@ -49,6 +46,7 @@ func (f *resolved) add(t Task, r *Request) bool {
 // resolve finds the tasks of a request.
 func (s *Service) resolve(ctx context.Context, r Request) (found resolved, err error) {
 	r.Filter.Until = r.until
+	found.taken = task.RetryCounts{}
 	if len(r.Filter.TaskIDs) > 0 {
 		tasks, err := s.resolveIDs(ctx, r)
 		for _, t := range tasks {
@@ -84,7 +82,7 @@ func (s *Service) resolve(ctx context.Context, r Request) (found resolved, err e
 // retrying both would do it twice.
 func markSuperseded(tx store.Reader, r Request, tasks []Task, selects func(uuid.UUID) (bool, error)) error {
 	for i, t := range tasks {
-		if !t.Retried || t.RetriedByBulkOrRule || r.SkipRetried {
+		if !t.Retries.Retried || t.Retries.Reserved() || r.skip().Retried {
 			continue
 		}
 		retry, err := task.LatestRetry(tx, r.ProjectNo, t.Engine, t.TaskID)

@@ -1,7 +1,6 @@
 package bulkretry
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/command"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
@@ -34,12 +34,11 @@ type Plan struct {
 	Tasks        []Task // the first 20
 	MustConfirm  bool   // a start needs confirm_count
 	RejectedKeys []string
-	LeftOut      int       // tasks that match too and are left out: see Task.Retried
-	Unconfirmed  int       // of Count: see Task.Unconfirmed
-	Retried      int       // of Count: retried individually before
-	Steps        int       // of Count: see Task.IsStep
-	Until        time.Time // tasks first heard of at or after it do not match
-	WaitReason   string    // why nothing could be issued now; "": nothing keeps it
+	Skipped      task.Skipped     // tasks that match too
+	Taken        task.RetryCounts // Count, by earlier retries
+	Steps        int              // of Count: see Task.IsStep
+	Until        time.Time        // tasks first heard of at or after it do not match
+	WaitReason   string           // why nothing could be issued now; "": nothing keeps it
 
 	Mismatch TimeMismatch // of a dry run
 }
@@ -55,8 +54,7 @@ type Started struct {
 // bulk retry is stored: its tasks are written in slices of 500, and with the last of them it appears as a whole; a crash
 // before that leaves nothing that anybody sees, and Recover removes it.
 //
-// What is retried is what matches at the moment of the start, but for tasks whose retry by another bulk retry is under way or
-// has succeeded: see task.SQLRetriedByBulkOrRule.
+// What is retried is what matches at the moment of the start, except the tasks that task.RetryStatus skips or reserves.
 //
 // Errors: Forbidden below operator; Invalid naming filter or a part of it for a filter that matches nothing, for tasks of
 // several engines and for task ids that are unknown or in another state (audited as command.bulk_retry.refused);
@@ -90,8 +88,7 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 		return Started{}, s.refused(ctx, p, r, err)
 	}
 	plan := Plan{Count: len(tasks), More: found.more, Tasks: tasks[:min(len(tasks), planShown)], MustConfirm: len(tasks) > s.opts.ConfirmAbove,
-		RejectedKeys: r.RejectedKeys, LeftOut: found.leftOut, Unconfirmed: found.unconfirmed, Steps: found.steps,
-		Retried: found.retried, Until: r.until}
+		RejectedKeys: r.RejectedKeys, Skipped: found.skipped, Taken: found.taken, Steps: found.steps, Until: r.until}
 	if len(tasks) > 0 {
 		plan.Engine = tasks[0].Engine
 		b := BulkRetry{ProjectNo: r.ProjectNo, Engine: plan.Engine}
@@ -114,7 +111,7 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 		return Started{}, fault.New(fault.Conflict, "the filter matches %d tasks%s", plan.Count, why).
 			With("error", "confirm_count_required").With("count", plan.Count)
 	}
-	b, replayed, err := s.write(ctx, p, r, tasks, target, plan.WaitReason)
+	b, replayed, err := s.write(ctx, p, r, found, target, plan.WaitReason)
 	if err != nil {
 		return Started{}, err
 	}
@@ -146,7 +143,7 @@ func underKey(tx store.Reader, r Request) (b BulkRetry, ok bool, err error) {
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return b, false, err
 	}
-	if err != nil || !bytes.Equal(b.Request, r.digest()) {
+	if err != nil || !r.repeats(b.Request) {
 		return b, false, fault.New(fault.Conflict, "idempotency_key already in use").With("command_id", cmd.ID.String())
 	}
 	b.Parent = cmd
@@ -176,9 +173,9 @@ func (s *Service) admit(found resolved, target *command.Agent, r Request) error 
 		switch {
 		case r.DryRun:
 			return nil
-		case found.leftOut > 0:
-			return fault.Field("filter", "matches no task but %s whose retry is under way, has succeeded or may have run",
-				human.Count(found.leftOut, "task")).With("left_out", found.leftOut)
+		case len(found.skipped) > 0:
+			return fault.Field("filter", "matches no task but %s", found.skipped).
+				With("left_out", found.skipped.Count()).With("skipped", found.skipped)
 		}
 		return fault.Field("filter", "matches no task")
 	}
@@ -220,11 +217,12 @@ func (s *Service) refused(ctx context.Context, p access.Principal, r Request, wh
 }
 
 // write stores a bulk retry: its tasks in slices, its parent with the last of them.
-func (s *Service) write(ctx context.Context, p access.Principal, r Request, tasks []Task, target *command.Agent, waits string) (
+func (s *Service) write(ctx context.Context, p access.Principal, r Request, chosen resolved, target *command.Agent, waits string) (
 	b BulkRetry, replayed bool, err error) {
+	tasks := chosen.tasks
 	f := r.Filter
 	f.Until = r.until
-	b = BulkRetry{ProjectNo: r.ProjectNo, Engine: tasks[0].Engine, Filter: f.appendFilter(nil, false), Request: r.digest(),
+	b = BulkRetry{ProjectNo: r.ProjectNo, Engine: tasks[0].Engine, Filter: f.appendFilter(nil, false), Request: r.digest(r.skip()),
 		Total: len(tasks), WaitReason: waits, RecordedArguments: r.RecordedArguments}
 	if target != nil {
 		b.AgentNo, b.AgentID = target.No, target.ID
@@ -252,7 +250,7 @@ func (s *Service) write(ctx context.Context, p access.Principal, r Request, task
 			if err := insertBulkRetryTasks(tx, made, at+1, slice); err != nil || !last {
 				return err
 			}
-			return s.open(tx, p, r, &b, made)
+			return s.open(tx, p, r, &b, made, chosen.skipped)
 		})
 		if err != nil || replayed {
 			s.discard(ctx, no)
@@ -272,7 +270,7 @@ func wrapStart(err error) error {
 }
 
 // open gives a bulk retry its parent.
-func (s *Service) open(tx *store.Tx, p access.Principal, r Request, b *BulkRetry, no int64) error {
+func (s *Service) open(tx *store.Tx, p access.Principal, r Request, b *BulkRetry, no int64, skipped task.Skipped) error {
 	project, err := command.SelectProject(tx, r.ProjectNo, "")
 	if err == nil && !project.Active {
 		err = fault.New(fault.NotFound, "project not found")
@@ -282,9 +280,12 @@ func (s *Service) open(tx *store.Tx, p access.Principal, r Request, b *BulkRetry
 	}
 	payload := append([]byte(`{"filter":`), b.Filter...)
 	payload = strconv.AppendInt(append(payload, `,"max":`...), int64(r.Max), 10)
+	if skip := r.skip(); skip != task.SkipAll { // for the check before each child is sent
+		payload = fmt.Appendf(payload, `,"skip_retried":%t,"skip_unconfirmed":%t`, skip.Retried, skip.Unconfirmed)
+	}
 	payload = append(strconv.AppendInt(append(payload, `,"total":`...), int64(b.Total), 10), '}')
 	cmd := command.Command{ID: uuid.New(), ProjectNo: r.ProjectNo, ProjectID: project.ID, Payload: payload, RetryEngine: b.Engine,
-		IdempotencyKey: r.IdempotencyKey, TimeoutAt: tx.Now().Add(s.opts.ParentTimeout)}
+		IdempotencyKey: r.IdempotencyKey, TimeoutAt: tx.Now().Add(s.opts.ParentTimeout), Skipped: skipped}
 	if cmd, err = s.commands.InsertParent(tx, p, cmd, r.RejectedKeys); err != nil {
 		return err
 	}

@@ -41,8 +41,8 @@ func TestTheSameFilterTwice(t *testing.T) {
 	r.fail(taskIDs(5)...)
 	r.refuse["t-2"] = true
 	first := r.start(r.request(""))
-	r.refused(r.request(""), fault.Invalid, "no task but 5 tasks whose retry is under way")
-	if p := r.plan(r.request("")); p.Count != 0 || p.LeftOut != 5 {
+	r.refused(r.request(""), fault.Invalid, "no task but 5 tasks whose retry is in progress")
+	if p := r.plan(r.request("")); p.Count != 0 || p.Skipped.Count() != 5 {
 		t.Errorf("while all wait: %+v", p)
 	}
 	r.turn()
@@ -53,7 +53,7 @@ func TestTheSameFilterTwice(t *testing.T) {
 		t.Fatal(err)
 	}
 	// t-4 and t-5 are given up, the others still under way.
-	if p := r.plan(r.request("")); p.Count != 2 || p.LeftOut != 3 || p.Tasks[0].TaskID != "t-4" {
+	if p := r.plan(r.request("")); p.Count != 2 || p.Skipped.Count() != 3 || p.Tasks[0].TaskID != "t-4" {
 		t.Errorf("after the cancel: %+v", p)
 	}
 	for len(r.owed) > 0 {
@@ -75,7 +75,7 @@ func TestTheSameFilterTwice(t *testing.T) {
 	r.fail("t-1", "t-6") // another worker's report of the first failure, and a new task
 	named := r.request("")
 	named.Filter.TaskIDs = []string{"t-1", "t-6"}
-	if p := r.plan(named); p.Count != 1 || p.LeftOut != 1 || p.Tasks[0].TaskID != "t-6" {
+	if p := r.plan(named); p.Count != 1 || p.Skipped.Count() != 1 || p.Tasks[0].TaskID != "t-6" {
 		t.Errorf("named tasks: %+v", p)
 	}
 	if third := r.start(r.request("")); third.Total != 1 {

@@ -201,6 +201,9 @@ func (c *Commands) claim(tx *store.Tx, p agent.Peer, no int64) (cl Claimed, ok b
 // claimAsRead is claim for a command that the transaction has read or written.
 func (c *Commands) claimAsRead(tx *store.Tx, p agent.Peer, cmd Command) (cl Claimed, ok bool, err error) {
 	no, now := cmd.No, tx.Now()
+	if err := c.skipRetried(tx, &cmd, atClaim); err != nil {
+		return Claimed{}, false, err
+	}
 	event := EventClaimed
 	var next Command
 	if cmd.Status == Pending {
@@ -219,6 +222,9 @@ func (c *Commands) claimAsRead(tx *store.Tx, p agent.Peer, cmd Command) (cl Clai
 	}
 	detail := describePeer(p)
 	if err := c.put(tx, cmd, next, event, &detail); err != nil {
+		return Claimed{}, false, err
+	}
+	if next.Payload, err = withoutSkipped(tx, next); err != nil {
 		return Claimed{}, false, err
 	}
 	transport := p.Transport

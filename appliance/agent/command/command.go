@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 )
 
 // Status is the state of a command (agents E.3).
@@ -59,6 +60,7 @@ type Command struct {
 	SourceIP       *string
 	OnHold         bool // it was open at a restore, and nobody has chosen to run it
 	OfLostTask     bool // it retries a task that is lost now
+	Skipped        task.Skipped
 }
 
 // DeliveryOutcome is how one attempt to hand a command over stands or ended.

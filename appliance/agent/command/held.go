@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/term"
@@ -15,7 +16,12 @@ func (c *Commands) HeldWork() held.Source { return heldCommands{c} }
 
 type heldCommands struct{ *Commands }
 
-func (heldCommands) Hold(tx *store.Tx) error { return holdCommands(tx) }
+func (heldCommands) Hold(tx *store.Tx) error {
+	if err := task.MarkRetriesUnknown(tx); err != nil {
+		return err
+	}
+	return holdCommands(tx)
+}
 
 func (heldCommands) Held(tx store.Reader) ([]held.Item, error) { return selectHeld(tx) }
 

@@ -18,6 +18,9 @@ type Hook interface {
 func (c *Commands) AddHook(h Hook) { c.hooks = append(c.hooks, h) }
 
 func (c *Commands) ended(tx *store.Tx, cmd Command) error {
+	if err := endRetries(tx, cmd); err != nil {
+		return err
+	}
 	if cmd.Action == "reconcile_task" {
 		if err := c.probeEnded(tx, cmd); err != nil {
 			return err

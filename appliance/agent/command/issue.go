@@ -78,7 +78,7 @@ func (c *Commands) Issue(ctx context.Context, p access.Principal, r IssueRequest
 		if target, err = c.admitted(tx, d); err != nil {
 			return err
 		}
-		if out, err = c.issue(tx, p, d, target); err != nil || out.Replayed || target.State != agent.Online {
+		if out, err = c.issue(tx, p, d, target); err != nil || out.Replayed || out.Command.Status != Pending || target.State != agent.Online {
 			return err
 		}
 		return direct.claim(tx, out.Command)
@@ -87,7 +87,7 @@ func (c *Commands) Issue(ctx context.Context, p access.Principal, r IssueRequest
 	if err != nil {
 		return Issued{}, fmt.Errorf("issue %s: %w", d.spec.Name, err)
 	}
-	if !out.Replayed && target.State != agent.Online && !c.connected(target.ID) {
+	if !out.Replayed && out.Command.Status == Pending && target.State != agent.Online && !c.connected(target.ID) {
 		return out, fault.New(fault.AgentOffline, "agent %s is offline: the command stays pending until %s", target.Name,
 			rawjson.FormatTime(out.Command.TimeoutAt)).
 			With("agent_id", target.ID.String()).With("command_id", out.Command.ID.String())
@@ -196,7 +196,15 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	if err := c.record(tx, cmd, EventIssued, nil); err != nil {
 		return Issued{}, err
 	}
-	if cmd.OfLostTask && !d.req.Probed {
+	if err := beginRetries(tx, cmd, d.doc.Root()); err != nil {
+		return Issued{}, err
+	}
+	if cmd.ParentNo == 0 { // a child has passed refuseSecondRetry
+		if err := c.skipRetried(tx, &cmd, atIssue); err != nil {
+			return Issued{}, err
+		}
+	}
+	if cmd.Status == Pending && cmd.OfLostTask && !d.req.Probed {
 		taskID, _ := d.doc.Root().Get("task_id").Str()
 		if err := c.probeBefore(tx, cmd, taskID); err != nil {
 			return Issued{}, err

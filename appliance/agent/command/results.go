@@ -2,14 +2,12 @@ package command
 
 import (
 	"bytes"
-	"strings"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
@@ -111,14 +109,14 @@ func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, paylo
 	r.err = withAdvice(r.err)
 	withResult := cmd
 	withResult.Result = r.stored(cmd)
+	if err := reportRetries(tx, cmd, r); err != nil {
+		return err
+	}
 	if err := c.answered(tx, withResult, r.success, r.err); err != nil {
 		return err
 	}
 	if cmd.Status.Terminal() {
 		tx.AfterCommit(func() { c.opts.Observer.CommandLateResult(cmd.Status) })
-		if r.success {
-			return markSucceededLate(tx, cmd.No)
-		}
 		return nil
 	}
 	if len(seen.restarting) > 0 {
@@ -134,16 +132,14 @@ func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, paylo
 }
 
 // stored is the result as it is kept. The agents of Dramatiq and RQ call the task that a retry made task_id. It is added as
-// new_task_id, by which chains of retries are followed: without it a rule would count every link as the first, and never end.
+// new_task_id, so that clients need only one name.
 func (r resultFrame) stored(cmd Command) []byte {
 	if r.result.IsAbsent() {
 		return nil
 	}
-	made := r.result.Get("task_id")
-	id, _ := made.Str()
-	_, retried, _ := strings.Cut(optional.Value(cmd.TargetID), ":")
-	if r.success && cmd.Action == "retry_task" && id != "" && id != retried && r.result.Get("new_task_id").IsAbsent() {
-		return rawjson.AppendCanonicalObject(nil, r.result, "", []rawjson.Member{{Key: "new_task_id", Value: made.Raw()}})
+	id := r.newTaskID(cmd)
+	if r.success && cmd.Action == "retry_task" && id != "" && r.result.Get("new_task_id").IsAbsent() {
+		return rawjson.AppendCanonicalObject(nil, r.result, "", []rawjson.Member{{Key: "new_task_id", Value: rawjson.AppendString(nil, id)}})
 	}
 	return bytes.Clone(r.result.Raw())
 }

@@ -2,36 +2,27 @@ package command
 
 import (
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
-// ?4 is the parent of a bulk retry's command, or NULL. Single retries from before the bulk retry were considered at its start.
-const sqlSecondRetry = `SELECT (SELECT u.rule_name FROM commands c CROSS JOIN automation_commands uc ON uc.command_no = c.command_no
-CROSS JOIN automation_runs u ON u.run_no = uc.run_no WHERE ` + task.SQLRetriedBy + `),
-?4 IS NOT NULL AND EXISTS (SELECT 1 FROM commands c WHERE ` + task.SQLRetriedBy + ` AND (c.parent_no IS NOT NULL OR c.command_no > ?4)),
-t.state = 'success' AND EXISTS (SELECT 1 FROM bulk_retries b WHERE b.command_no = ?4 AND b.filter ->> 'state' IS NOT 'success')
-FROM tasks t WHERE t.project_no = ?1 AND t.engine = ?2 AND t.task_id = ?3`
+// selectSkip reads a command's options from its payload. They are on by default in a bulk_retry.
+func selectSkip(tx store.Reader, no int64) (skip task.Skip, err error) {
+	err = tx.QueryRow(`SELECT coalesce(payload ->> '`+fieldSkipRetried+`', action = 'bulk_retry'),
+coalesce(payload ->> '`+fieldSkipUnconfirmed+`', action = 'bulk_retry') FROM commands WHERE command_no = ? AND json_valid(payload)`, no).
+		Scan(&skip.Retried, &skip.Unconfirmed)
+	return skip, store.NoRowIsZero(err)
+}
 
-// refuseSecondRetry refuses a retry whose author could not know that it is no longer needed: a rule may act at any moment, and a
-// bulk retry chose its tasks when it started. A single retry with arguments of its own is other work, and passes.
-func (d *draft) refuseSecondRetry(tx store.Reader, projectNo int64) error {
-	root := d.doc.Root()
-	if d.spec.Name != "retry_task" || !root.Get("override_args").IsAbsent() && d.req.ParentNo == 0 {
-		return nil
-	}
-	taskID, _ := root.Get("task_id").Str()
-	var rule *string
-	var retried, succeeded bool
-	err := tx.QueryRow(sqlSecondRetry, projectNo, payloadEngine(root), taskID, store.OrNull(d.req.ParentNo)).Scan(&rule, &retried, &succeeded)
-	switch {
-	case rule != nil:
-		return fault.New(fault.Conflict, "automation rule %s has retried this failure already: retry the task that it made, or give arguments", *rule).
-			With("error", "retried_by_rule")
-	case retried:
-		return fault.New(fault.Conflict, "the task was retried while it waited in this bulk retry")
-	case succeeded:
-		return fault.New(fault.Conflict, "the task succeeded while it waited in this bulk retry")
-	}
-	return store.NoRowIsZero(err)
+// succeededMeanwhile reports whether a task has succeeded that a bulk retry chose in another state.
+func succeededMeanwhile(tx store.Reader, t task.RetryTarget, parentNo int64) (succeeded bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM tasks t, bulk_retries b WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?
+AND t.state = 'success' AND b.command_no = ? AND b.filter ->> 'state' IS NOT 'success')`, t.ProjectNo, t.Engine, t.TaskID, parentNo).Scan(&succeeded)
+	return succeeded, err
+}
+
+func selectTaskIDs(tx store.Reader, projectNo int64, engine string, f task.Filter) ([]string, error) {
+	var q store.Where
+	task.MatchTasks(&q, projectNo, f)
+	q.Equal("+t.engine", engine)
+	return store.Column[string](tx, q.Text(`SELECT t.task_id FROM tasks t`)+` ORDER BY t.id LIMIT ?`, append(q.Args, maxBulkTaskIDs)...)
 }

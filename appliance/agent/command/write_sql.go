@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -17,13 +18,16 @@ func textOrNull(b []byte) any {
 
 // insertCommand stores a new command and returns its number.
 func insertCommand(tx *store.Tx, c Command) (int64, error) {
+	skipped, err := encodeSkipped(c.Skipped)
+	if err != nil {
+		return 0, err
+	}
 	res, err := tx.Exec(`INSERT INTO commands (id, project_no, agent_no, issued_by, action, target_type, target_id, payload,
-		retry_engine, idempotency_key, status, issued_at, timeout_at, source_ip, parent_no, timeout_seconds, task_finished_at)
-		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, CASE WHEN ?5 = 'retry_task' THEN
-		(SELECT finished_at FROM tasks WHERE project_no = ?2 AND engine = ?9 AND task_id = ?8 ->> 'task_id') END)`,
+		retry_engine, idempotency_key, status, issued_at, timeout_at, source_ip, parent_no, timeout_seconds, skipped)
+		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)`,
 		c.ID, c.ProjectNo, store.OrNull(c.AgentNo), c.IssuedBy, c.Action, c.TargetType, c.TargetID, string(c.Payload),
 		store.OrNull(c.RetryEngine), c.IdempotencyKey, string(c.Status), c.IssuedAt, c.TimeoutAt, c.SourceIP,
-		store.OrNull(c.ParentNo), store.OrNull(int64(c.Timeout/time.Second)))
+		store.OrNull(c.ParentNo), store.OrNull(int64(c.Timeout/time.Second)), skipped)
 	return res.LastInsertID(), err
 }
 
@@ -39,9 +43,19 @@ func updateCommand(tx *store.Tx, before, c Command) (bool, error) {
 	return res.RowsAffected() == 1, err
 }
 
-// markSucceededLate records that an agent reported success for a command that had timed out or been cancelled.
-func markSucceededLate(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE commands SET succeeded_late = 1 WHERE command_no = ? AND status IN ('timeout', 'cancelled')`, no)
+func encodeSkipped(s task.Skipped) (any, error) {
+	if len(s) == 0 {
+		return nil, nil
+	}
+	return store.JSONText(s)
+}
+
+func updateSkipped(tx *store.Tx, c *Command) error {
+	skipped, err := encodeSkipped(c.Skipped)
+	if err != nil {
+		return err
+	}
+	_, err = tx.Exec(`UPDATE commands SET skipped = ? WHERE command_no = ?`, skipped, c.No)
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -14,9 +15,10 @@ const commonAmong = 500
 
 // Common is what the tasks of a group's latest failures have in common.
 type Common struct {
-	Tasks     int  // how many were looked at
-	More      bool // the group has older failures too
-	Retryable int  // those that are failed still, and whose retry is neither under way nor has succeeded
+	Tasks     int              // how many were looked at
+	More      bool             // the group has older failures too
+	Retryable int              // those that are failed still, and that a bulk retry takes by default
+	Retries   task.RetryCounts // of those that are failed still
 
 	Workers, Queues, Agents []Share // the most frequent first
 }
@@ -31,7 +33,8 @@ type Share struct {
 type trait struct {
 	taskNo                       int64 // 0: the task is gone
 	engine, worker, queue, agent string
-	retryable                    bool
+	failed                       bool
+	retries                      task.RetryStatus
 }
 
 // InCommon sums up the latest failures of a group between the times of period.
@@ -42,6 +45,7 @@ func (s *Service) InCommon(ctx context.Context, g *Group, period Filter) (c Comm
 		return err
 	})
 	c.More = len(traits) > commonAmong
+	c.Retries = task.RetryCounts{}
 	seen := map[int64]bool{0: true}
 	workers, queues, agents := map[string]int{}, map[string]int{}, map[string]int{}
 	for _, t := range traits[:min(len(traits), commonAmong)] {
@@ -53,7 +57,12 @@ func (s *Service) InCommon(ctx context.Context, g *Group, period Filter) (c Comm
 		workers[t.worker]++
 		queues[t.queue]++
 		agents[t.agent]++
-		if t.retryable && engine.Of(t.engine).RetriesInBulk() {
+		if !t.failed {
+			continue
+		}
+		state := t.retries.State()
+		c.Retries[state]++
+		if state == task.NotRetried && engine.Of(t.engine).RetriesInBulk() {
 			c.Retryable++
 		}
 	}

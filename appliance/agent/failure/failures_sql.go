@@ -200,7 +200,7 @@ func failuresOf(tx store.Reader, groupNo int64, period Filter, limit int) ([]Fai
 }
 
 const sqlTraitsOf = `SELECT coalesce(t.task_no, 0), e.engine, coalesce(t.worker_name, ''), coalesce(t.queue, ''), iif(a.is_stream, '', a.name),
-t.state IS 'failure' AND NOT ` + task.SQLRetried + `
+t.state IS 'failure', ` + task.SQLRetryStatus + `
 FROM failures f CROSS JOIN events e ON e.event_no = f.event_no CROSS JOIN agents a ON a.agent_no = e.agent_no
 LEFT JOIN tasks t ON t.task_no = e.task_no WHERE f.failure_group_no = ? AND f.occurred_at >= ? AND f.occurred_at < ?
 ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT ?`
@@ -209,7 +209,7 @@ ORDER BY f.occurred_at DESC, f.event_no DESC LIMIT ?`
 func traitsOf(tx store.Reader, groupNo int64, period Filter, limit int) ([]trait, error) {
 	since, until := period.bounds()
 	return store.All(tx, func(row *store.Row) (t trait, err error) {
-		err = row.Scan(&t.taskNo, &t.engine, &t.worker, &t.queue, &t.agent, &t.retryable)
+		err = row.Scan(t.retries.Columns(&t.taskNo, &t.engine, &t.worker, &t.queue, &t.agent, &t.failed)...)
 		return t, err
 	}, sqlTraitsOf, groupNo, since, until, limit)
 }

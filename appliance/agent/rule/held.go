@@ -5,13 +5,10 @@ import (
 	"signalbox/store"
 )
 
-// HeldWork holds the runs that are due after a restore and would issue a command. Notifications go out as usual.
+// HeldWork holds all waiting retries after a restore, and other due runs that would issue a command. Notifications go out as usual.
 func (s *Service) HeldWork() held.Source { return heldRuns{s} }
 
 type heldRuns struct{ *Service }
-
-// heldOutcome is what a held run shows.
-const heldOutcome = "held after a restore, until a user runs or skips it"
 
 func (heldRuns) Hold(tx *store.Tx) error { return holdDueRuns(tx) }
 
@@ -47,4 +44,17 @@ func holdIfBeforeRestore(tx *store.Tx, u *Run) error {
 		return err
 	}
 	return holdRun(tx, u.No)
+}
+
+// holdIfUnknown leaves the retry of a task from before a restore to a user. Every retry passes it just before it is issued.
+func (t turn) holdIfUnknown() (isHeld bool, err error) {
+	status, err := t.retryStatus()
+	if err != nil || !status.BeforeRestore {
+		return false, err
+	}
+	released, err := wasReleased(t.tx, t.run.No)
+	if err != nil || released {
+		return false, err
+	}
+	return true, holdRun(t.tx, t.run.No)
 }

@@ -40,7 +40,7 @@ func (r *rig) issueRetry(ref string) {
 
 func (r *rig) bulkRequest(ref string) bulkretry.Request {
 	engine, _, _ := strings.Cut(ref, ":")
-	return bulkretry.Request{ProjectNo: r.project.No, ProjectID: r.project.ID, Max: 10, SkipRetried: true,
+	return bulkretry.Request{ProjectNo: r.project.No, ProjectID: r.project.ID, Max: 10,
 		Filter: bulkretry.Filter{Engine: engine, State: task.Failure}}
 }
 
@@ -50,13 +50,13 @@ func (r *rig) startBulk(ref string) bulkretry.BulkRetry {
 
 func (r *rig) supply() { r.bulk.Supply(r.t.Context(), r.peer(), []string{"celery", "rq"}) }
 
-// expectRetried asks a dry run with --skip-retried about the only failed task.
+// expectRetried asks a dry run about the only failed task.
 func (r *rig) expectRetried(ref string, want bool, when string) {
 	r.t.Helper()
 	q := r.bulkRequest(ref)
 	q.DryRun = true
-	if p := testkit.Must(r.bulk.Start(r.t.Context(), admin, q)).Plan; p.Count+p.LeftOut != 1 || p.LeftOut == 1 != want {
-		r.t.Errorf("%s: a bulk retry takes %d and leaves out %d, want retried = %v", when, p.Count, p.LeftOut, want)
+	if p := testkit.Must(r.bulk.Start(r.t.Context(), admin, q)).Plan; p.Count+p.Skipped.Count() != 1 || p.Skipped.Count() == 1 != want {
+		r.t.Errorf("%s: a bulk retry takes %d and leaves out %d, want retried = %v", when, p.Count, p.Skipped.Count(), want)
 	}
 }
 
@@ -122,13 +122,12 @@ func TestARetryThatIsConfirmedAfterItsTimeoutCounts(t *testing.T) {
 			taken := r.claim(1)[0]
 			r.clock.Advance(2 * time.Minute)
 			testkit.Must(r.o.Commands.SweepTimeouts(t.Context()))
-			r.expectRetried(ref, false, "without an answer")
+			r.expectRetried(ref, true, "without an answer")
 			q := r.bulkRequest(ref)
 			q.DryRun = true
-			warned := testkit.Must(r.bulk.Start(t.Context(), admin, q)).Plan
-			q.SkipUnconfirmed = true
-			if careful := testkit.Must(r.bulk.Start(t.Context(), admin, q)).Plan; warned.Unconfirmed != 1 || careful.Count != 0 {
-				t.Errorf("without an answer: %+v; skipping such tasks: %+v", warned, careful)
+			q.SkipUnconfirmed = new(false)
+			if p := testkit.Must(r.bulk.Start(t.Context(), admin, q)).Plan; p.Taken[task.RetryUnconfirmed] != 1 {
+				t.Errorf("without an answer, and not skipping such tasks: %+v", p)
 			}
 			r.answer(taken, "t2")
 			r.expectRetried(ref, true, "after the late answer")
@@ -221,7 +220,7 @@ func TestABulkRetryDoesNotTakeATaskAndItsRetry(t *testing.T) {
 			r.answer(r.claim(1)[0], "t2")
 			r.report(r.failure("t2", "mail.send", "other", "SMTPError", "421")...)
 			q := r.bulkRequest(ref)
-			q.SkipRetried, q.Filter.Queue, q.Filter.TaskIDs = false, tt.queue, tt.ids
+			q.SkipRetried, q.Filter.Queue, q.Filter.TaskIDs = new(false), tt.queue, tt.ids
 			plan := testkit.Must(r.bulk.Start(t.Context(), admin, q)).Plan
 			if plan.Count != 1 || plan.Tasks[0].TaskID != tt.want {
 				t.Fatalf("took %+v, want only %s", plan.Tasks, tt.want)

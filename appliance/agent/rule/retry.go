@@ -49,6 +49,9 @@ func (t turn) retry() error {
 	if before >= t.rule.Times {
 		return t.end(Skipped, "rules have retried it "+human.Plural(before, "time", "times")+" already")
 	}
+	if isHeld, err := t.holdIfUnknown(); err != nil || isHeld {
+		return err
+	}
 	run.step = before + 1
 	what, due := fmt.Sprintf("retry %d of %d", run.step, t.rule.Times), run.CreatedAt.Add(t.rule.wait(run.step))
 	if now.Before(due) {
@@ -75,6 +78,10 @@ func (t turn) retry() error {
 	return t.issue("retry_task", payload, recorded || ofLostTask, due, "issued "+what)
 }
 
+func (t turn) retryStatus() (task.RetryStatus, error) {
+	return task.RetryTarget{ProjectNo: t.run.ProjectNo, Engine: t.run.Engine, TaskID: t.run.Target}.Status(t.tx)
+}
+
 // settled says why the failure needs no retry any more; "" while it does.
 func (t turn) settled() (string, error) {
 	now, err := selectTask(t.tx, t.run.ProjectNo, t.run.Engine, t.run.Target)
@@ -94,8 +101,12 @@ func (t turn) settled() (string, error) {
 	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // a Celery id is retried once, for its first failure
 		return "the task has failed again since", nil
 	}
-	if retried, err := retriedSince(t.tx, now.no); err != nil || retried {
-		return "somebody else has retried it", err
+	status, err := t.retryStatus()
+	if err != nil {
+		return "", err
+	}
+	if state := status.State(); state != task.NotRetried && state != task.RetryUnknown { // see holdIfUnknown
+		return "somebody else has retried it", nil
 	}
 	if again, err := task.RunsAgain(t.tx, t.run.ProjectNo, t.run.Engine, t.run.Target); err != nil || again {
 		return "its engine is running it again", err
@@ -153,6 +164,9 @@ func (t turn) retryRefused(cmd command.Command) error {
 		return err
 	} else if n > 1 || payload == nil {
 		return t.fail(lacks + ", and they were not fully recorded")
+	}
+	if isHeld, err := t.holdIfUnknown(); err != nil || isHeld {
+		return err
 	}
 	who, err := maker(t.tx, t.rule)
 	if err != nil {

@@ -382,7 +382,7 @@ func TestImportIsAllOrNothing(t *testing.T) {
 func TestPlans(t *testing.T) {
 	t.Parallel()
 	db := storetest.Open(t)
-	for _, query := range []string{sqlDueRun, sqlOpenRuns, sqlBeyond, sqlAdmitted, sqlActed, sqlRetryUnanswered, sqlRetriedSince, sqlLastStep,
+	for _, query := range []string{sqlDueRun, sqlOpenRuns, sqlBeyond, sqlAdmitted, sqlActed, sqlRetryUnanswered, sqlLastStep,
 		sqlStepOfUnanswered, sqlFailuresOf} {
 		for _, step := range storetest.Plan(t, db, query) {
 			if strings.HasPrefix(step, "SCAN") && !strings.Contains(step, "CONSTANT") && !strings.Contains(step, "commands_deadline") ||

@@ -40,17 +40,6 @@ func retryUnanswered(tx store.Reader, u *Run) (open bool, err error) {
 	return open, err
 }
 
-// A rule is more careful than task.SQLRetried: a retry that an agent has taken and not answered may have been carried out.
-const sqlRetriedSince = `SELECT ` + task.SQLReserved + ` OR EXISTS (SELECT 1 FROM commands c WHERE ` + task.SQLRetriesOfTask + `
-AND (c.` + command.OpenCommands + ` OR c.status <> 'failed' AND c.dispatched_at IS NOT NULL AND ` + task.SQLOfThisFailure + `))
-FROM tasks t WHERE t.task_no = ?1`
-
-// retriedSince reports whether a command or a bulk retry has taken up the task's failure.
-func retriedSince(tx store.Reader, taskNo int64) (retried bool, err error) {
-	err = tx.QueryRow(sqlRetriedSince, taskNo).Scan(&retried)
-	return retried, err
-}
-
 const sqlLastStep = `SELECT coalesce(max(run_no), 0), coalesce(step, 0) FROM automation_runs WHERE project_no = ? AND engine = ? AND target = ?
 AND action = 'retry' AND acted_at IS NOT NULL`
 

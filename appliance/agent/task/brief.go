@@ -59,13 +59,14 @@ type RetryCommand struct {
 
 // Related is what other records say about a task.
 type Related struct {
-	Exception string         // class and message
-	Failure   uuid.UUID      // group of its last failure; the nil UUID: none
-	RetryOf   *RetryCommand  // the retry that made it
-	Retries   []RetryCommand // newest first
-	Attempts  Attempts
-	IsStep    bool  // see SQLIsStep
-	Expired   *bool // of a revoked task, if its agent reports that
+	Exception   string         // class and message
+	Failure     uuid.UUID      // group of its last failure; the nil UUID: none
+	RetryOf     *RetryCommand  // the retry that made it
+	Retries     []RetryCommand // newest first
+	RetryStatus RetryStatus
+	Attempts    Attempts
+	IsStep      bool  // see SQLIsStep
+	Expired     *bool // of a revoked task, if its agent reports that
 }
 
 // ListBriefs is ListTasks without the large columns.
@@ -108,6 +109,10 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 			return err
 		}
 		if rel.RetryOf, err = RetryThatMade(tx, projectNo, t.Engine, t.TaskID); err != nil {
+			return err
+		}
+		rel.RetryStatus, err = RetryTarget{projectNo, t.Engine, t.TaskID}.Status(tx)
+		if err != nil {
 			return err
 		}
 		rel.Retries, err = retriesOf(tx, projectNo, t.Engine, t.TaskID, maxRetries)

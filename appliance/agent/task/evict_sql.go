@@ -11,10 +11,10 @@ import (
 
 // sqlNeeded holds when open work reads the finished task t, or when a second retry of it could not be refused without it.
 // Whether a root may be retried depends on its having steps.
-const sqlNeeded = `(` + SQLReserved + `
-OR EXISTS (SELECT 1 FROM commands c WHERE ` + SQLRetriesOfTask + `)
-OR EXISTS (SELECT 1 FROM commands c INDEXED BY commands_new_task WHERE c.project_no = t.project_no AND c.action = 'retry_task'
-	AND c.status = 'completed' AND ` + sqlNewTaskID + ` = +t.task_id)
+const sqlNeeded = `(` + sqlWaiting + ` OR ` + sqlHeld + `
+OR EXISTS (SELECT 1 FROM task_retries x CROSS JOIN commands c ON c.command_no = x.command_no WHERE ` + sqlRetryOfTask + `)
+OR EXISTS (SELECT 1 FROM task_retries x INDEXED BY task_retries_by_new_task CROSS JOIN commands c ON c.command_no = x.command_no
+	WHERE x.project_no = t.project_no AND x.engine = t.engine AND x.new_task_id = t.task_id)
 OR EXISTS (SELECT 1 FROM automation_runs u WHERE u.project_no = t.project_no AND u.engine = t.engine AND u.target = t.task_id
 	AND u.ended_at IS NULL)
 OR EXISTS (SELECT 1 FROM tasks s WHERE s.project_no = t.project_no AND s.root_task_id = t.task_id AND s.state NOT IN ` + sqlFinished + `)

@@ -64,6 +64,7 @@ type explanation struct {
 	expired    *bool
 	missing    LostTask
 	holder     holder
+	retries    RetryStatus
 	gap        *Gap // in Celery's events, since the task's last one
 }
 
@@ -72,6 +73,10 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 	var e explanation
 	err := r.st.View(ctx, func(tx store.Reader) (err error) {
 		if e.Task, err = storedTask(tx, projectNo, engine, taskID); err != nil {
+			return err
+		}
+		e.retries, err = RetryTarget{projectNo, e.Task.Engine, e.Task.TaskID}.Status(tx)
+		if err != nil {
 			return err
 		}
 		if Terminal(e.Task.State) {
@@ -110,6 +115,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		return Explanation{}, err
 	}
 	e.history()
+	if e.retries.State().LostByRestore() {
+		e.say("%s", RestoreWarning)
+	}
 	if e.gap != nil {
 		e.say("%s", e.gap.Sentence())
 	}

@@ -172,13 +172,15 @@ type LostSummary struct {
 	Tasks, Names, Workers int64
 	Name, Worker          string // one of each
 	First, Last           time.Time
+	BeforeRestore         int // of Tasks: see RetryUnknown
 }
 
 // UnretriedLost sums up the tasks that became Lost or Orphaned since the time, still are, and have not been retried.
 func UnretriedLost(tx store.Reader, projectNo int64, state string, since time.Time) (s LostSummary, err error) {
 	err = tx.QueryRow(`SELECT count(*), count(DISTINCT t.name), count(DISTINCT t.worker_name), coalesce(min(t.name), ''),
-coalesce(min(t.worker_name), ''), min(t.lost_at), max(t.lost_at) FROM tasks t `+sqlJudgedSince+sqlMissingAs[state]+` AND NOT `+SQLRetried,
+coalesce(min(t.worker_name), ''), min(t.lost_at), max(t.lost_at), coalesce(sum(`+sqlBeforeRestore+`), 0)
+FROM tasks t `+sqlJudgedSince+sqlMissingAs[state]+` AND NOT `+sqlTakenUp,
 		projectNo, since).
-		Scan(&s.Tasks, &s.Names, &s.Workers, &s.Name, &s.Worker, &s.First, &s.Last)
+		Scan(&s.Tasks, &s.Names, &s.Workers, &s.Name, &s.Worker, &s.First, &s.Last, &s.BeforeRestore)
 	return s, err
 }

@@ -60,7 +60,7 @@ var queueRoutes = []route{
 		fields: "idempotency_key timeout_seconds", refused: 503},
 	{request: "POST /projects/{slug}/commands/requeue-dead-letter", body: `{"agent_id":"{agent}","engine":"celery","task_id":"t1"}`,
 		fields: "idempotency_key timeout_seconds", refused: 503},
-	{request: "POST /projects/{slug}/commands/bulk-retry", body: `{"agent_id":"{agent}","filter":{"engine":"celery"}}`,
+	{request: "POST /projects/{slug}/commands/bulk-retry", body: `{"agent_id":"{agent}","filter":{"engine":"celery"},"skip_retried":false}`,
 		fields: "idempotency_key timeout_seconds max filter.task_ids filter.state", refused: 503},
 	{request: "POST /projects/{slug}/commands/purge-queue", body: `{"agent_id":"{agent}","queue":"q","force":true}`,
 		fields: "idempotency_key timeout_seconds confirm_token observed_depth engine", refused: 503},
@@ -74,8 +74,8 @@ var queueRoutes = []route{
 		fields: "idempotency_key timeout_seconds engine", refused: 503},
 	{request: "POST /projects/{slug}/commands/rate-limit", body: `{"agent_id":"{agent}","task_name":"app.run","rate":"1/s"}`,
 		fields: "idempotency_key timeout_seconds worker_name engine", refused: 503},
-	{request: "POST /projects/{slug}/bulk-retry-requests", body: `{"filter":{"engine":"celery"},"dry_run":true}`,
-		fields: "max confirm_count agent_id idempotency_key skip_retried skip_unconfirmed recorded_arguments" +
+	{request: "POST /projects/{slug}/bulk-retry-requests", body: `{"filter":{"engine":"celery"},"dry_run":true,"skip_retried":false}`,
+		fields: "max confirm_count agent_id idempotency_key skip_unconfirmed recorded_arguments" +
 			under("filter", "task_ids state status queue name worker priority search failure since until updated_before")},
 	{request: "GET /projects/{slug}/bulk-retry-requests", query: "open partial cursor limit"},
 	{request: "GET /projects/{slug}/bulk-retry-requests/{bulk_retry}/tasks", query: "status partial cursor limit"},

@@ -27,26 +27,36 @@ type BulkRetry struct {
 	EndedAt      *Time           `json:"ended_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
 	PausedAt     *Time           `json:"paused_at"`
+	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out because of an earlier retry"`
 }
 
 func (b *BulkRetry) Terminal() bool { return Command{Status: b.Status}.Terminal() }
 
 // BulkPlan is what a dry run answers.
 type BulkPlan struct {
-	DryRun       bool          `json:"dry_run"`
-	Count        int           `json:"count"`
-	More         bool          `json:"more" doc:"More than max tasks match"`
-	MustConfirm  bool          `json:"must_confirm"`
-	Engine       *string       `json:"engine"`
-	RejectedKeys []string      `json:"rejected_keys" doc:"Ignored filter keys"`
-	LeftOut      int           `json:"left_out" doc:"Tasks skipped because of an earlier retry"`
-	Unconfirmed  int           `json:"unconfirmed" doc:"Counted tasks whose earlier retry was never confirmed"`
-	Steps        int           `json:"steps,omitempty" doc:"Counted tasks that are known steps of a Celery workflow"`
-	Warning      string        `json:"warning,omitempty" doc:"Set for lost or already retried tasks, which may run twice"`
-	Caveat       string        `json:"caveat,omitempty" doc:"What a retry on this engine leaves undone"`
-	Until        Time          `json:"until"`
-	WaitingFor   *string       `json:"waiting_for"`
-	Tasks        []PlannedTask `json:"tasks" doc:"The first 20"`
+	DryRun       bool           `json:"dry_run"`
+	Count        int            `json:"count"`
+	More         bool           `json:"more" doc:"More than max tasks match"`
+	MustConfirm  bool           `json:"must_confirm"`
+	Engine       *string        `json:"engine"`
+	RejectedKeys []string       `json:"rejected_keys" doc:"Ignored filter keys"`
+	LeftOut      int            `json:"left_out" doc:"Tasks skipped because of an earlier retry"`
+	Unconfirmed  int            `json:"unconfirmed" doc:"Counted tasks whose earlier retry was never confirmed"`
+	Steps        int            `json:"steps,omitempty" doc:"Counted tasks that are known steps of a Celery workflow"`
+	Warning      string         `json:"warning,omitempty" doc:"Set if counted tasks may run twice: lost, already retried, or from before a restore"`
+	Caveat       string         `json:"caveat,omitempty" doc:"What a retry on this engine leaves undone"`
+	Until        Time           `json:"until"`
+	WaitingFor   *string        `json:"waiting_for"`
+	Tasks        []PlannedTask  `json:"tasks" doc:"The first 20"`
+	Skipped      []SkippedTasks `json:"skipped,omitempty" doc:"Tasks left out because of an earlier retry"`
+}
+
+// SkippedTasks are the tasks that a retry leaves out for one reason.
+type SkippedTasks struct {
+	Reason  string   `json:"reason" doc:"retried, in_progress, unconfirmed, or after a restore held or unknown"`
+	Count   int      `json:"count"`
+	TaskIDs []string `json:"task_ids" doc:"The first 100"`
+	Summary string   `json:"summary"`
 }
 
 // PlannedTask is a task that a bulk retry would take.
@@ -114,6 +124,7 @@ type Command struct {
 	TimeoutAt    Time            `json:"timeout_at"`
 	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed"`
 	Warning      string          `json:"warning,omitempty" doc:"On the retry of a task that is lost: it may run twice"`
+	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out because of an earlier retry"`
 }
 
 // Terminal reports whether nothing more happens to the command, except a late result, which changes nothing.

@@ -68,6 +68,8 @@ type RetryTask struct {
 	ETA               *float64        `json:"eta,omitzero" limit:"min=0,max=100000000000" doc:"When to run, in POSIX seconds"`
 	ETASeconds        *int            `json:"eta_seconds,omitzero" limit:"min=0,max=86400" doc:"A delay, instead of eta"`
 	Priority          string          `json:"priority,omitzero" limit:"max=40" doc:"Default: the task's reported priority"`
+	SkipRetried       bool            `json:"skip_retried,omitzero" doc:"Cancel the command if another retry is in progress or was confirmed"`
+	SkipUnconfirmed   bool            `json:"skip_unconfirmed,omitzero" doc:"Cancel the command if the task may have been retried"`
 }
 
 // BulkRetryCommand makes one agent select and retry tasks.
@@ -75,6 +77,13 @@ type BulkRetryCommand struct {
 	CommandOptions
 	Filter RetryFilter `json:"filter" limit:"required" doc:"Needs engine. Unknown keys are ignored and audited"`
 	Max    int         `json:"max,omitzero" limit:"min=1,max=10000" doc:"Default 1000"`
+	SkipOptions
+}
+
+// SkipOptions say which tasks a retry of many leaves out.
+type SkipOptions struct {
+	SkipRetried     *bool `json:"skip_retried,omitzero" doc:"Skip tasks whose retry is in progress or was confirmed. Default true"`
+	SkipUnconfirmed *bool `json:"skip_unconfirmed,omitzero" doc:"Skip tasks whose retry was never confirmed, or that are from before a restore. Default true"`
 }
 
 // RetryFilter holds the filters that agents understand (agents E.9).
@@ -128,15 +137,14 @@ type RateLimit struct {
 
 // NewBulkRetry retries many tasks, with one command for each.
 type NewBulkRetry struct {
-	Filter            BulkRetryFilter `json:"filter" limit:"required" doc:"Needs at least one key. Unknown keys are ignored and audited"`
-	Max               int             `json:"max,omitzero" limit:"min=1,max=10000" doc:"Default 1000; the oldest come first"`
-	AgentID           UUID            `json:"agent_id,omitzero" doc:"Default: any eligible agent"`
-	IdempotencyKey    string          `json:"idempotency_key,omitzero" limit:"min=1,max=200"`
-	DryRun            bool            `json:"dry_run,omitzero"`
-	SkipRetried       bool            `json:"skip_retried,omitzero" doc:"Also skip tasks that were retried individually"`
-	SkipUnconfirmed   bool            `json:"skip_unconfirmed,omitzero" doc:"Also skip tasks whose retry was never confirmed"`
-	RecordedArguments bool            `json:"recorded_arguments,omitzero" doc:"Use the recorded arguments if Celery has not kept them"`
-	ConfirmCount      *int            `json:"confirm_count,omitzero" limit:"min=0,max=10000" doc:"The expected number of tasks"`
+	Filter         BulkRetryFilter `json:"filter" limit:"required" doc:"Needs at least one key. Unknown keys are ignored and audited"`
+	Max            int             `json:"max,omitzero" limit:"min=1,max=10000" doc:"Default 1000; the oldest come first"`
+	AgentID        UUID            `json:"agent_id,omitzero" doc:"Default: any eligible agent"`
+	IdempotencyKey string          `json:"idempotency_key,omitzero" limit:"min=1,max=200"`
+	DryRun         bool            `json:"dry_run,omitzero"`
+	SkipOptions
+	RecordedArguments bool `json:"recorded_arguments,omitzero" doc:"Use the recorded arguments if Celery has not kept them"`
+	ConfirmCount      *int `json:"confirm_count,omitzero" limit:"min=0,max=10000" doc:"The expected number of tasks"`
 }
 
 // BulkRetryFilter selects the tasks of a bulk retry.

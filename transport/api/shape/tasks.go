@@ -73,12 +73,13 @@ type FailureDetail struct {
 
 // InCommon is what the tasks of a group's latest failures have in common.
 type InCommon struct {
-	Tasks     int         `json:"tasks"`
-	More      bool        `json:"more"`
-	Retryable int         `json:"retryable"`
-	Workers   []TaskShare `json:"workers"`
-	Queues    []TaskShare `json:"queues"`
-	Agents    []TaskShare `json:"agents"`
+	Tasks        int         `json:"tasks"`
+	More         bool        `json:"more"`
+	Retryable    int         `json:"retryable"`
+	RetryWarning string      `json:"retry_warning,omitempty" doc:"Counts the failed tasks that may have been retried, which retryable leaves out"`
+	Workers      []TaskShare `json:"workers"`
+	Queues       []TaskShare `json:"queues"`
+	Agents       []TaskShare `json:"agents"`
 }
 
 // TaskShare is how many tasks belong to a worker, queue or agent.
@@ -189,6 +190,8 @@ type TaskRelated struct {
 	Retries   []*TaskRetry `json:"retries"`
 	IsStep    bool         `json:"is_step" doc:"Another Celery task sent it, or it has sent one; a retry runs it alone"`
 	Expired   *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
+
+	RetryState string `json:"retry_state" doc:"Of its present failure: none, in_progress, retried, unconfirmed, or after a restore held or unknown"`
 
 	Attempts          []TaskAttempt `json:"attempts"`           // oldest first; of a long series the last hundred
 	Receipts          int           `json:"receipts"`           // how often a worker took the task

@@ -1,0 +1,143 @@
+package command
+
+import (
+	"cmp"
+	"strings"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/rawjson"
+	"signalbox/store"
+)
+
+// rerunsTasks reports whether the command counts as a retry of its tasks.
+func (c Command) rerunsTasks() bool { return c.RetryEngine != "" || c.Action == "requeue_dead_letter" }
+
+// beginRetries records which tasks a new command retries.
+func beginRetries(tx *store.Tx, cmd Command, payload rawjson.Value) error {
+	if !cmd.rerunsTasks() {
+		return nil
+	}
+	ids, err := retriedIDs(tx, cmd.ProjectNo, payload)
+	if err != nil {
+		return err
+	}
+	engine := payloadEngine(payload)
+	for _, id := range ids {
+		target := task.RetryTarget{ProjectNo: cmd.ProjectNo, Engine: engine, TaskID: id}
+		if err := target.Begin(tx, cmd.No); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// retriedIDs returns the tasks that a payload names or, if the agent is to choose, the failed tasks that match its filter.
+func retriedIDs(tx store.Reader, projectNo int64, payload rawjson.Value) (ids []string, err error) {
+	if id, ok := payload.Get("task_id").Str(); ok {
+		return []string{id}, nil
+	}
+	filter := payload.Get("filter")
+	for _, v := range filter.Get("task_ids").Each() {
+		ids = append(ids, stringOf(v))
+	}
+	state := cmp.Or(stringOf(filter.Get("state")), stringOf(filter.Get("status")), task.Failure)
+	if len(ids) > 0 || state != task.Failure {
+		return ids, nil
+	}
+	f := task.Filter{State: state, Queue: stringOf(filter.Get("queue")), Name: stringOf(filter.Get("name")), Time: task.TimeActivity}
+	f.Since, _ = input.Time(stringOf(filter.Get("since"))) // zero if absent
+	f.Until, _ = input.Time(stringOf(filter.Get("until")))
+	return selectTaskIDs(tx, projectNo, payloadEngine(payload), f)
+}
+
+func stringOf(v rawjson.Value) string {
+	s, _ := v.Str()
+	return s
+}
+
+// endRetries settles the tasks of a command that has ended without a result.
+func endRetries(tx *store.Tx, cmd Command) error {
+	switch {
+	case !cmd.rerunsTasks():
+		return nil
+	case cmd.OnHold:
+		return task.EndRetries(tx, cmd.No, task.RetryHeld)
+	case cmd.DispatchedAt != nil && cmd.Status != Failed:
+		return task.EndRetries(tx, cmd.No, task.RetryUnconfirmed)
+	}
+	return task.EndRetries(tx, cmd.No, task.NotRetried)
+}
+
+// retryOutcome is what a result says about one task.
+type retryOutcome struct {
+	state     task.RetryState
+	newTaskID string
+}
+
+// reportRetries records what an agent's result says about each task of its command.
+func reportRetries(tx *store.Tx, cmd Command, r resultFrame) error {
+	if !cmd.rerunsTasks() {
+		return nil
+	}
+	targets, err := task.RetryTargets(tx, cmd.No)
+	if err != nil {
+		return err
+	}
+	named := outcomesByTask(r.result)
+	others := r.outcomeOfUnnamed(cmd)
+	for _, t := range targets {
+		outcome := cmp.Or(named[t.TaskID], others)
+		if err := t.Report(tx, cmd.No, outcome.state, outcome.newTaskID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// outcomesByTask reads the result of a bulk_retry. Celery's agent maps old ids to new ones; RQ's lists the jobs, which keep their ids.
+func outcomesByTask(result rawjson.Value) map[string]retryOutcome {
+	named := map[string]retryOutcome{}
+	for _, key := range []string{"failures", "errors"} {
+		for id, reason := range result.Get(key).EachMember() {
+			state := task.NotRetried
+			if strings.Contains(stringOf(reason), "INDETERMINATE") { // the agents' only sign of a call to the broker that timed out
+				state = task.RetryUnconfirmed
+			}
+			named[string(id)] = retryOutcome{state: state}
+		}
+	}
+	for id, made := range result.Get("new_task_ids").EachMember() {
+		named[string(id)] = retryOutcome{task.Retried, stringOf(made)}
+	}
+	for _, id := range result.Get("new_task_ids").Each() {
+		named[stringOf(id)] = retryOutcome{task.Retried, stringOf(id)}
+	}
+	return named
+}
+
+func (r resultFrame) outcomeOfUnnamed(cmd Command) retryOutcome {
+	made := r.result.Get("new_task_ids").Kind()
+	switch {
+	case r.success && cmd.Action != "bulk_retry":
+		return retryOutcome{task.Retried, r.newTaskID(cmd)}
+	case isTrue(r.result.Get("indeterminate")):
+		return retryOutcome{state: task.RetryUnconfirmed}
+	case !r.success, made == rawjson.Object, made == rawjson.Array && cmd.RetryEngine == "rq":
+		return retryOutcome{state: task.NotRetried}
+	}
+	return retryOutcome{state: task.RetryUnconfirmed} // the agent does not say which tasks it retried
+}
+
+// newTaskID is the task that a single retry made; "" if the agent names none. Dramatiq's and RQ's agents call it task_id.
+func (r resultFrame) newTaskID(cmd Command) string {
+	if made := r.result.Get("new_task_id"); !made.IsAbsent() {
+		return stringOf(made)
+	}
+	_, retried, _ := strings.Cut(optional.Value(cmd.TargetID), ":")
+	if id := stringOf(r.result.Get("task_id")); id != retried {
+		return id
+	}
+	return ""
+}

@@ -1,0 +1,197 @@
+package command
+
+import (
+	"bytes"
+	"slices"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/rawjson"
+	"signalbox/store"
+)
+
+// The fields of a payload that make up its task.Skip.
+const (
+	fieldSkipRetried     = "skip_retried"
+	fieldSkipUnconfirmed = "skip_unconfirmed"
+)
+
+// Why a bulk retry does not send a child.
+const (
+	retriedWhileWaiting   = "the task was retried while it waited in this bulk retry"
+	doubtfulWhileWaiting  = "another retry of the task is unconfirmed and may have run"
+	succeededWhileWaiting = "the task succeeded while it waited in this bulk retry"
+)
+
+// refuseSecondRetry refuses a retry whose author could not know that it is no longer needed: a rule may act at any moment, and a
+// bulk retry chose its tasks when it started. A single retry with arguments of its own is other work, and passes.
+func (d *draft) refuseSecondRetry(tx store.Reader, projectNo int64) error {
+	root := d.doc.Root()
+	isOtherWork := !root.Get("override_args").IsAbsent() && d.req.ParentNo == 0
+	if d.spec.Name != "retry_task" || isOtherWork || isTrue(root.Get(fieldSkipRetried)) {
+		return nil
+	}
+	taskID, _ := root.Get("task_id").Str()
+	target := task.RetryTarget{ProjectNo: projectNo, Engine: payloadEngine(root), TaskID: taskID}
+	rule, err := target.RetryingRule(tx)
+	if rule != "" {
+		return fault.New(fault.Conflict, "automation rule %s has retried this failure already: retry the task that it made, or give arguments", rule).
+			With("error", "retried_by_rule")
+	}
+	if err != nil || d.req.ParentNo == 0 {
+		return err
+	}
+	why, err := childObstacle(tx, target, d.req.ParentNo, 0)
+	if err != nil || why == "" {
+		return err
+	}
+	return fault.New(fault.Conflict, "%s", why)
+}
+
+// childObstacle says why a bulk retry must not send the retry of a task now; "" if it may. Its options cover only the retries from
+// before its start, since nobody has accepted later ones.
+func childObstacle(tx store.Reader, t task.RetryTarget, parentNo, childNo int64) (string, error) {
+	skip, err := selectSkip(tx, parentNo)
+	if err != nil {
+		return "", err
+	}
+	all, err := t.StatusAmong(tx, 0, childNo)
+	if err != nil {
+		return "", err
+	}
+	later, err := t.StatusAmong(tx, parentNo, childNo)
+	switch {
+	case err != nil:
+		return "", err
+	case all.ByBulkOrRule, later.Retried, later.InProgress, skip.Retried && (all.Retried || all.InProgress):
+		return retriedWhileWaiting, nil
+	case later.Unconfirmed, skip.Unconfirmed && all.Unconfirmed:
+		return doubtfulWhileWaiting, nil
+	}
+	succeeded, err := succeededMeanwhile(tx, t, parentNo)
+	if succeeded {
+		return succeededWhileWaiting, nil
+	}
+	return "", err
+}
+
+// checkpoint is when a retry is compared with the other retries of its tasks.
+type checkpoint int
+
+const (
+	atIssue checkpoint = iota
+	atClaim
+)
+
+// skipRetried takes those tasks out of a pending retry that its options skip. It cancels a command that has nothing left to do.
+func (c *Commands) skipRetried(tx *store.Tx, cmd *Command, at checkpoint) error {
+	if cmd.RetryEngine == "" || cmd.Status != Pending {
+		return nil
+	}
+	targets, err := task.RetryTargets(tx, cmd.No)
+	if err != nil || len(targets) == 0 {
+		return err
+	}
+	if cmd.ParentNo != 0 {
+		why, err := childObstacle(tx, targets[0], cmd.ParentNo, cmd.No)
+		if err != nil || why == "" {
+			return err
+		}
+		return c.cancelUnsent(tx, cmd, targets, why)
+	}
+	left, err := withdrawSkipped(tx, cmd, targets, at)
+	switch {
+	case err != nil || len(left) == len(targets):
+		return err
+	case len(left) == 0:
+		return c.cancelUnsent(tx, cmd, left, "skipped "+cmd.Skipped.String())
+	case !namesTasks(cmd.Payload):
+		return c.cancelUnsent(tx, cmd, left, "not sent, because the agent cannot skip "+cmd.Skipped.String()+": start a bulk retry instead")
+	}
+	return nil
+}
+
+// withdrawSkipped returns the targets that remain.
+func withdrawSkipped(tx *store.Tx, cmd *Command, targets []task.RetryTarget, at checkpoint) (left []task.RetryTarget, err error) {
+	skip, err := selectSkip(tx, cmd.No)
+	if err != nil || skip == (task.Skip{}) {
+		return targets, err
+	}
+	for _, t := range targets {
+		status, err := t.StatusAmong(tx, 0, cmd.No)
+		if err != nil {
+			return nil, err
+		}
+		if at == atClaim { // after a restore, only a user's decision lets an older command get here
+			status.BeforeRestore, status.Held = false, false
+		}
+		reason := status.SkipReason(skip)
+		if reason == task.NotRetried {
+			left = append(left, t)
+			continue
+		}
+		cmd.Skipped.Add(reason, t.TaskID)
+		if err := t.Withdraw(tx, cmd.No); err != nil {
+			return nil, err
+		}
+	}
+	return left, updateSkipped(tx, cmd)
+}
+
+// cancelUnsent cancels a retry and takes it off its tasks, where it would hide the retry that counts.
+func (c *Commands) cancelUnsent(tx *store.Tx, cmd *Command, targets []task.RetryTarget, why string) error {
+	for _, t := range targets {
+		if err := t.Withdraw(tx, cmd.No); err != nil {
+			return err
+		}
+	}
+	before := *cmd
+	next, err := before.Cancel(tx.Now())
+	if err != nil {
+		return err
+	}
+	next.Error = &why
+	*cmd = next
+	tx.Hint(func() { c.hub.Wake(agent.AgentKey(before.AgentNo)) }) // a session that claimed nothing would not look behind it
+	return c.put(tx, before, next, EventCancelled, &why)
+}
+
+func namesTasks(payload []byte) bool {
+	doc, err := rawjson.Parse(payload)
+	if err != nil {
+		return false
+	}
+	defer doc.Release()
+	return !doc.Root().Get("filter").Get("task_ids").IsAbsent()
+}
+
+// withoutSkipped is the payload that the agent gets. The stored one stays as it was requested, for its idempotency key.
+func withoutSkipped(tx store.Reader, cmd Command) ([]byte, error) {
+	if cmd.Action != "bulk_retry" || !namesTasks(cmd.Payload) {
+		return cmd.Payload, nil
+	}
+	targets, err := task.RetryTargets(tx, cmd.No)
+	if err != nil {
+		return nil, err
+	}
+	remains := map[string]bool{}
+	for _, t := range targets {
+		remains[t.TaskID] = true
+	}
+	doc, err := rawjson.Parse(cmd.Payload)
+	if err != nil {
+		return nil, fault.Wrap(fault.Internal, err, "stored payload of command %s is not JSON", cmd.ID)
+	}
+	defer doc.Release()
+	filter := doc.Root().Get("filter")
+	var ids [][]byte
+	for _, v := range filter.Get("task_ids").Each() {
+		if id, _ := v.Str(); remains[id] {
+			ids = append(ids, v.Raw())
+		}
+	}
+	list := slices.Concat([]byte("["), bytes.Join(ids, []byte(",")), []byte("]"))
+	narrowed := rawjson.AppendCanonicalObject(nil, filter, "", []rawjson.Member{{Key: "task_ids", Value: list}})
+	return rawjson.AppendCanonicalObject(nil, doc.Root(), "", []rawjson.Member{{Key: "filter", Value: narrowed}}), nil
+}

@@ -1,0 +1,77 @@
+package task
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/kit/human"
+)
+
+const (
+	maxSkippedIDs   = 100 // that are kept for each reason
+	maxSkippedNamed = 10  // in a sentence
+)
+
+// SkippedTasks are the tasks that a request leaves out for one reason.
+type SkippedTasks struct {
+	Reason  RetryState `json:"reason"`
+	Count   int        `json:"count"`
+	TaskIDs []string   `json:"task_ids"`
+}
+
+// Skipped lists what a request leaves out because of earlier retries.
+type Skipped []SkippedTasks
+
+// Add counts and lists a task.
+func (s *Skipped) Add(reason RetryState, taskID string) {
+	i := slices.IndexFunc(*s, func(g SkippedTasks) bool { return g.Reason == reason })
+	if i < 0 {
+		i = len(*s)
+		*s = append(*s, SkippedTasks{Reason: reason})
+	}
+	group := &(*s)[i]
+	group.Count++
+	if len(group.TaskIDs) < maxSkippedIDs {
+		group.TaskIDs = append(group.TaskIDs, taskID)
+	}
+}
+
+// Count is the number of tasks.
+func (s Skipped) Count() (n int) {
+	for _, group := range s {
+		n += group.Count
+	}
+	return n
+}
+
+// String gives the counts and reasons, without ids.
+func (s Skipped) String() string {
+	var parts []string
+	for _, group := range s {
+		parts = append(parts, group.label())
+	}
+	return strings.Join(parts, "; ")
+}
+
+var skipReasons = map[RetryState]string{
+	Retried:          "already retried",
+	RetryInProgress:  "whose retry is in progress",
+	RetryUnconfirmed: "whose retry is unconfirmed and may have run",
+	RetryHeld:        "whose retry was held after a restore and may have run",
+	RetryUnknown:     "from before a restore, whose retries since the backup are unknown",
+}
+
+func (g SkippedTasks) label() string {
+	return human.Count(g.Count, "task") + " " + skipReasons[g.Reason]
+}
+
+// String gives the count, the reason and the first ids.
+func (g SkippedTasks) String() string {
+	named := g.TaskIDs[:min(len(g.TaskIDs), maxSkippedNamed)]
+	text := g.label() + ": " + strings.Join(named, ", ")
+	if g.Count > len(named) {
+		text += fmt.Sprintf(" and %d more", g.Count-len(named))
+	}
+	return text
+}

@@ -1,0 +1,94 @@
+package task
+
+import (
+	"strings"
+
+	"signalbox/appliance/kit/human"
+)
+
+// RetryState says what became of one retry, or of all retries of a task's present failure.
+type RetryState string
+
+// The states. They are stored, and appear in the API.
+const (
+	NotRetried       RetryState = "none"
+	RetryInProgress  RetryState = "in_progress"
+	Retried          RetryState = "retried"     // an agent queued the task again, whatever became of that run
+	RetryUnconfirmed RetryState = "unconfirmed" // an agent took the command and may have carried it out
+	RetryHeld        RetryState = "held"        // open at a restore, and no user has chosen to run it
+	RetryUnknown     RetryState = "unknown"     // a restore may have lost the record of a retry
+)
+
+// RestoreWarning explains RetryUnknown for one task.
+const RestoreWarning = "The task is from before a restore of the database. Whether it was retried since the backup is unknown, " +
+	"so a retry may run it twice."
+
+// RetryStatus is all that is known about the retries of a task's present failure. Whatever counts, previews or sends retries asks it.
+type RetryStatus struct {
+	Waiting       bool // for its turn in a bulk retry
+	Held          bool
+	InProgress    bool
+	Retried       bool
+	Unconfirmed   bool
+	ByBulkOrRule  bool // InProgress or Retried, and not by a user's own command
+	BeforeRestore bool
+}
+
+// Skip says which tasks a request leaves out.
+type Skip struct {
+	Retried     bool // those whose retry is in progress or was confirmed
+	Unconfirmed bool // those that may have been retried
+}
+
+// SkipAll is the default of every way to retry in bulk.
+var SkipAll = Skip{Retried: true, Unconfirmed: true}
+
+// State sums the status up.
+func (s RetryStatus) State() RetryState { return s.SkipReason(SkipAll) }
+
+// SkipReason returns why a request leaves the task out, or NotRetried if it takes it.
+func (s RetryStatus) SkipReason(skip Skip) RetryState {
+	switch {
+	case skip.Retried && s.Retried:
+		return Retried
+	case skip.Retried && s.Held:
+		return RetryHeld
+	case skip.Retried && (s.InProgress || s.Waiting):
+		return RetryInProgress
+	case skip.Unconfirmed && s.Unconfirmed:
+		return RetryUnconfirmed
+	case skip.Unconfirmed && s.BeforeRestore:
+		return RetryUnknown
+	}
+	return NotRetried
+}
+
+// Reserved reports whether a bulk retry, a rule or held work has the task. No option lets another bulk retry take it.
+func (s RetryStatus) Reserved() bool { return s.Waiting || s.Held || s.ByBulkOrRule }
+
+// LostByRestore reports whether a retry may have run in the time that a restore has lost.
+func (s RetryState) LostByRestore() bool { return s == RetryUnknown || s == RetryHeld }
+
+// InDoubt reports whether Skip.Unconfirmed decides about a task in this state.
+func (s RetryState) InDoubt() bool { return s == RetryUnknown || s == RetryUnconfirmed }
+
+// RetryCounts counts failed tasks by their state.
+type RetryCounts map[RetryState]int
+
+// Doubts returns sentences about the tasks that may or may not have been retried, or "".
+func (c RetryCounts) Doubts() string {
+	var parts []string
+	if n := c[RetryUnconfirmed]; n > 0 {
+		parts = append(parts, human.Count(n, "task")+" with this failure had an unconfirmed retry.")
+	}
+	if n := c[RetryUnknown] + c[RetryHeld]; n > 0 {
+		parts = append(parts, UnknownAfterRestore(n))
+	}
+	return strings.Join(parts, " ")
+}
+
+// UnknownAfterRestore explains RetryUnknown for a number of tasks.
+func UnknownAfterRestore(n int) string {
+	return "It is unknown whether " + human.Plural(n, "task from before a restore was", "tasks from before a restore were") +
+		" retried since the backup."
+}

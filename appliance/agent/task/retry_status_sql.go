@@ -1,0 +1,82 @@
+package task
+
+import (
+	"signalbox/appliance/held"
+	"signalbox/store"
+)
+
+// In these fragments t is a task, and x one of its rows in task_retries.
+const (
+	sqlRetryOfTask = `x.project_no = t.project_no AND x.engine = t.engine AND x.task_id = t.task_id`
+
+	// A retry that gets a new id, as Celery's always does, leaves nothing that could fail again under the old one: later reports are
+	// other workers' copies, whatever their times. A job that keeps its id, as RQ's does, has failed again when its finished_at changes.
+	sqlOfThisFailure = sqlRetryOfTask + ` AND (x.state = 'in_progress' OR t.engine = 'celery' OR x.new_task_id <> t.task_id
+OR x.task_finished_at IS t.finished_at)`
+
+	sqlHasRetry = `EXISTS (SELECT 1 FROM task_retries x WHERE ` + sqlOfThisFailure + ` AND `
+	sqlSent     = `x.state IN ('in_progress', 'retried')`
+
+	sqlInBulkRetry = `EXISTS (SELECT 1 FROM bulk_retry_tasks r CROSS JOIN bulk_retries b ON b.bulk_retry_no = r.bulk_retry_no
+CROSS JOIN commands p ON p.command_no = b.command_no WHERE r.task_id = t.task_id AND r.status IN ('waiting', 'cancelled')
+AND b.project_no = t.project_no AND b.engine = t.engine AND `
+	sqlWaiting = sqlInBulkRetry + `r.status = 'waiting')`
+
+	// A held retry may have run in the time that the database has lost, so skipping it does not free the task.
+	sqlHeld = `(` + sqlInBulkRetry + `p.on_hold AND (t.engine = 'celery' OR r.finished_at IS t.finished_at))
+OR ` + sqlHasRetry + `(x.state = 'held' OR x.state = 'in_progress' AND (SELECT on_hold FROM commands WHERE command_no = x.command_no)))
+OR EXISTS (SELECT 1 FROM automation_runs u WHERE u.project_no = t.project_no AND u.engine = t.engine AND u.target = t.task_id
+AND u.on_hold AND u.action = 'retry' AND (t.engine = 'celery' OR u.failed_at IS t.finished_at)))`
+
+	sqlByBulkOrRule = sqlHasRetry + sqlSent + ` AND ((SELECT parent_no FROM commands WHERE command_no = x.command_no)
+OR EXISTS (SELECT 1 FROM automation_commands uc WHERE uc.command_no = x.command_no)))`
+
+	// The failures in the backup are marked, so no clock matters for them. Those reported later go by their own time or, since a
+	// result backend may give none, by their start.
+	sqlBeforeRestore = `((t.state IN ('failure', 'revoked') OR ` + SQLMissing + `) AND (` + sqlHasRetry + `x.state = 'unknown')
+OR iif(t.backend_state IS 'failure', coalesce(t.started_at, t.created_at), ` + SQLActiveAt + `) < ` + held.SQLLostUntil + `)) IS TRUE`
+
+	// sqlTakenUp holds when the state is neither none nor in doubt.
+	sqlTakenUp = `(` + sqlWaiting + ` OR ` + sqlHeld + ` OR ` + sqlHasRetry + sqlSent + `))`
+)
+
+// SQLRetryStatus selects the RetryStatus of the task t, for RetryStatus.Columns.
+const SQLRetryStatus = sqlWaiting + `, ` + sqlHeld + `, ` + sqlHasRetry + `x.state = 'in_progress'), ` + sqlHasRetry + `x.state = 'retried'), ` +
+	sqlHasRetry + `x.state = 'unconfirmed'), ` + sqlByBulkOrRule + `, ` + sqlBeforeRestore
+
+// Columns returns what to scan a row into that ends with SQLRetryStatus.
+func (s *RetryStatus) Columns(before ...any) []any {
+	return append(before, &s.Waiting, &s.Held, &s.InProgress, &s.Retried, &s.Unconfirmed, &s.ByBulkOrRule, &s.BeforeRestore)
+}
+
+// A command can retry a task that no event has reported, so this has a row for any id.
+const sqlFromAnyTask = ` FROM (SELECT ?1 AS project_no, ?2 AS engine, ?3 AS task_id, s.state, s.created_at, s.received_at, s.started_at,
+s.finished_at, s.backend_state, s.lost_run, s.lost_at, s.missing_at
+FROM (SELECT 1) LEFT JOIN tasks s ON s.project_no = ?1 AND s.engine = ?2 AND s.task_id = ?3) t`
+
+// The WITH clause hides the other rows from every fragment.
+const sqlRetryStatusAmong = `WITH task_retries AS NOT MATERIALIZED
+(SELECT * FROM main.task_retries WHERE +command_no >= ?4 AND command_no IS NOT ?5) SELECT ` + SQLRetryStatus + sqlFromAnyTask
+
+// RetryTarget names a task that may be retried.
+type RetryTarget struct {
+	ProjectNo      int64
+	Engine, TaskID string
+}
+
+// Status reads the task's RetryStatus.
+func (t RetryTarget) Status(tx store.Reader) (RetryStatus, error) { return t.StatusAmong(tx, 0, 0) }
+
+// StatusAmong is Status by the commands from a number on, except one.
+func (t RetryTarget) StatusAmong(tx store.Reader, from, except int64) (s RetryStatus, err error) {
+	err = tx.QueryRow(sqlRetryStatusAmong, t.ProjectNo, t.Engine, t.TaskID, from, store.OrNull(except)).Scan(s.Columns()...)
+	return s, err
+}
+
+// RetryingRule names the automation rule that is retrying the task's failure or has retried it; "" for none.
+func (t RetryTarget) RetryingRule(tx store.Reader) (name string, err error) {
+	err = tx.QueryRow(`SELECT u.rule_name FROM tasks t CROSS JOIN task_retries x ON `+sqlOfThisFailure+`
+CROSS JOIN automation_commands uc ON uc.command_no = x.command_no CROSS JOIN automation_runs u ON u.run_no = uc.run_no
+WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ? AND `+sqlSent+` LIMIT 1`, t.ProjectNo, t.Engine, t.TaskID).Scan(&name)
+	return name, store.NoRowIsZero(err)
+}

@@ -1,0 +1,60 @@
+package queues
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+// skipFlags say which tasks a retry of many leaves out.
+type skipFlags struct{ task.Skip }
+
+func (f *skipFlags) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.Retried, "skip-retried", true, "skip tasks whose retry is in progress or was confirmed")
+	cmd.Flags().BoolVar(&f.Unconfirmed, "skip-unconfirmed", true, "skip tasks whose retry was never confirmed, or that are from before a restore")
+}
+
+// given has only the flags that were typed, so that a request still matches the idempotency key that an earlier version stored.
+func (f *skipFlags) given(cmd *cobra.Command) (o shape.SkipOptions) {
+	if cmd.Flags().Changed("skip-retried") {
+		o.SkipRetried = &f.Retried
+	}
+	if cmd.Flags().Changed("skip-unconfirmed") {
+		o.SkipUnconfirmed = &f.Unconfirmed
+	}
+	return o
+}
+
+// skippedLines lists what a bulk retry would leave out, and how to include the tasks in doubt.
+func skippedLines(skipped []shape.SkippedTasks) (lines []string) {
+	inDoubt := false
+	for _, group := range skipped {
+		lines = append(lines, "skipping "+cli.OneLine(group.Summary))
+		inDoubt = inDoubt || task.RetryState(group.Reason).InDoubt()
+	}
+	if inDoubt {
+		lines = append(lines, "if your application's records show that they did not run, add --skip-unconfirmed=false")
+	}
+	return lines
+}
+
+func skippedText(skipped []shape.SkippedTasks) string {
+	var parts []string
+	for _, group := range skipped {
+		parts = append(parts, group.Summary)
+	}
+	return strings.Join(parts, "; ")
+}
+
+// wasSkipped reports whether a retry was cancelled because of earlier ones.
+func wasSkipped(c shape.Command) bool { return c.Status == "cancelled" && len(c.Skipped) > 0 }
+
+// mayBeUndone reports whether skipped tasks may still need their retry.
+func mayBeUndone(group shape.SkippedTasks) bool {
+	reason := task.RetryState(group.Reason)
+	return reason != task.Retried && reason != task.RetryInProgress
+}
