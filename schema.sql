@@ -1516,7 +1516,7 @@ CREATE TABLE archive_comparisons (
 CREATE INDEX archive_comparisons_by_content ON archive_comparisons (content);
 CREATE INDEX archive_comparisons_by_copy ON archive_comparisons (copy_daemon_no, copy_resource_id);
 
--- The paths that the copy of a folder has from a source. A row also says that the copy is adopted.
+-- The paths that the copy of a folder has from a source. A row also says that the copy is adopted; the lowest rowid owns it.
 CREATE TABLE archive_mirrors (
   daemon_no        INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
   path             TEXT    NOT NULL, -- root, directory and name
@@ -1524,8 +1524,17 @@ CREATE TABLE archive_mirrors (
   revision         INTEGER NOT NULL,
   disks            TEXT    NOT NULL, -- the source's root mark and mounts when both last had the same files, one to a line
   paths            BLOB    NOT NULL, -- folder.PathSet
-  PRIMARY KEY (daemon_no, path, source_daemon_no)
+  source_dir       TEXT    NOT NULL, -- root and directory of the source, which has the copy's name; '': 0.4.0 did not store them
+  PRIMARY KEY (daemon_no, path, source_daemon_no, source_dir)
 ) STRICT;
+
+-- Copies that several source folders have written to. Their versions never expire.
+CREATE TABLE archive_mixed_copies (
+  daemon_no INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
+  path      TEXT    NOT NULL,
+  sources   TEXT    NOT NULL, -- their names, for messages
+  PRIMARY KEY (daemon_no, path)
+) STRICT, WITHOUT ROWID;
 
 -- What the eviction of a folder releases. The purge and later refreshes go by it.
 CREATE TABLE archive_evicted_files (
@@ -1645,7 +1654,9 @@ CREATE TABLE archive_policies (
   told_at     INTEGER,                      -- when people were last told of that
   updated_at  INTEGER NOT NULL,
   restored_at INTEGER,                      -- of a restore of the database, until the source has listed its content since
-  troubles    TEXT    NOT NULL DEFAULT '{}' -- JSON: the unmet content and the last notification, by kind of reason
+  troubles    TEXT    NOT NULL DEFAULT '{}', -- JSON: the unmet content and the last notification, by kind of reason
+  interrupted_at INTEGER,                   -- when an update disabled it, until a user enables or disables it
+  review_ignore  INTEGER NOT NULL DEFAULT 0 -- it has a pattern that 0.4.0 may have misread
 ) STRICT;
 
 -- The content, by name, that a policy has reported as unmet and has not met since.

@@ -74,6 +74,20 @@ func (v survey) policies(ctx context.Context) error {
 	return err
 }
 
+func (v survey) policiesToReview(ctx context.Context) error {
+	list, err := v.src.Archive.Policies.ToReview(ctx)
+	for _, p := range list {
+		switch {
+		case !p.InterruptedAt.IsZero():
+			v.add(condition.PolicyInterrupted, Concern{Key: "interrupted-" + p.ID.String(), ID: p.ID, Name: p.Name, Since: p.InterruptedAt,
+				Detail: "enable it again, or disable it to confirm that it stays off"})
+		case p.Enabled:
+			v.add(condition.PolicyIgnoresIcon, Concern{Key: "icon-" + p.ID.String(), ID: p.ID, Name: p.Name, Detail: policy.IconAdvice})
+		}
+	}
+	return err
+}
+
 func (v survey) backlogs(ctx context.Context) error {
 	list, err := v.src.Archive.Policies.Behind(ctx)
 	for _, b := range list {

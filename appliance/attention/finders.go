@@ -53,6 +53,7 @@ var finders = []finder{
 	{rows: rows(condition.JobHeld, condition.JobFailed), ask: survey.jobs},
 	{rows: rows(condition.BatchFailed), ask: survey.batches},
 	{rows: rows(condition.PolicyUnmet), ask: survey.policies},
+	{rows: rows(condition.PolicyInterrupted, condition.PolicyIgnoresIcon), ask: survey.policiesToReview},
 	{rows: rows(condition.PolicyBehind), ask: survey.backlogs},
 	{rows: rows(condition.PolicyMissing), ask: survey.unkeptCopies},
 	{rows: rows(condition.DaemonOffline, condition.AwayTooLong, condition.DaemonPaused), ask: survey.daemons},

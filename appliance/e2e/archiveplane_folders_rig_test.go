@@ -29,7 +29,7 @@ func newSharedFolderRig(t *testing.T) folderRig {
 	return r
 }
 
-func startFolderRig(t *testing.T, shared bool) folderRig {
+func startFolderRig(t *testing.T, shared bool, prepare ...func(*folderRig)) folderRig {
 	t.Parallel()
 	r := folderRig{&safeRig{clientRig: newClientRig(t)}}
 	r.from = r.holder("from", nil)
@@ -42,6 +42,9 @@ func startFolderRig(t *testing.T, shared bool) folderRig {
 	r.to.Options.Dialer = mounting{r.to.Options.Dialer}
 	for _, h := range r.holders {
 		h.Config.Roots[0].Disk = h.Name
+	}
+	for _, change := range prepare {
+		change(&r)
 	}
 	r.startAll()
 	r.online(r.nas)

@@ -54,6 +54,21 @@ var archiveCases = map[*condition.Condition]conditionCase{
 			a.Do("POST", path+"/enable", `{"revision":2}`, 200, nil)
 		}
 	}),
+	condition.PolicyInterrupted: withFilms(func(a *archiveRig) func() {
+		a.keepsNothing()
+		a.updatePolicy(nil)
+		return func() { a.Do("POST", keepPolicy+"/disable", "{}", 200, nil) }
+	}),
+	condition.PolicyIgnoresIcon: withFilms(func(a *archiveRig) func() {
+		a.keepsNothing()
+		a.restartWith(func() { a.Write(`UPDATE archive_policies SET review_ignore = 1`) })
+		a.updatePolicy([]string{"Icon", "*.tmp"})
+		a.Do("POST", keepPolicy+"/enable", `{"revision":2}`, 200, nil)
+		return func() {
+			a.updatePolicy([]string{"Icon", "!Icon"})
+			a.Do("POST", keepPolicy+"/enable", `{"revision":3}`, 200, nil)
+		}
+	}),
 	condition.PolicyBehind: withFilms(func(a *archiveRig) func() {
 		a.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
 		a.keepsOnVault(nil)

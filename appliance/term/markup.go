@@ -38,7 +38,7 @@ const (
 	Restore            = "(signalbox jobs restore)"
 	Scrub              = "(signalbox copies scrub)"
 	RetryPolicy        = "`signalbox policies retry NAME`"
-	RefreshPolicy      = "`signalbox policies update NAME --refresh`"
+	RefreshPolicy      = "`signalbox policies update NAME --refresh --enable`"
 	ApproveRefresh     = "`signalbox policies approve NAME`"
 	ForgetContent      = "`signalbox policies forget NAME`"
 	Repair             = "(signalbox copies repair)"

@@ -21,7 +21,9 @@ var (
 		`has (?:only|stored|confirmed)|holds|knows|runs an older|was restarted))` +
 		`|(?:unknown to|sequence than|that of) (?P<server>control)\b`)
 	serverNames = map[string]string{"control": "the server", "Control": "The server"}
-	quotedNames = regexp.MustCompile(quoted)
+	// Without --enable, this hint disabled the policy.
+	releasedRefresh = regexp.MustCompile("(`signalbox policies update " + policyName + " --refresh)`")
+	quotedNames     = regexp.MustCompile(quoted)
 )
 
 // UpdateWording rewrites a stored text of the archive in today's words and markup. It leaves today's texts as they are.
@@ -29,6 +31,7 @@ func UpdateWording(text string) string {
 	if daemon, ok := strings.CutSuffix(text, " must have a copy"); ok && !strings.Contains(daemon, " ") {
 		return "there must be a copy on " + daemon // as a sentence, the old text would give the daemon's name a capital
 	}
+	text = releasedRefresh.ReplaceAllString(text, "$1 --enable`")
 	return replace(releasedHintParts, replace(controlParts, text, serverNames), releasedHints)
 }
 

@@ -59,7 +59,7 @@ func TestTimeIsReadBack(t *testing.T) {
 
 func TestAHintThatNamesItsPolicyStaysAHint(t *testing.T) {
 	named := NamePolicy(`"NAME": use `+RefreshPolicy, "fotos.2")
-	if want := "\"NAME\": use `signalbox policies update fotos.2 --refresh`"; named != want {
+	if want := "\"NAME\": use `signalbox policies update fotos.2 --refresh --enable`"; named != want {
 		t.Errorf("got %s, want %s", named, want)
 	}
 	if got := ReplaceHints(named, map[string]string{RefreshPolicy: "the button"}); got != `"NAME": use the button` {

@@ -31,7 +31,7 @@ func (v *copiesView) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&v.fresh.refresh, "refresh", false, "refresh the inventory of all online daemons")
 	cli.DurationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "how long to wait for each daemon, up to 2m")
 	cli.DurationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a verification stays valid; default archive.scrub_days")
-	cmd.Flags().BoolVar(&v.check, "check", false, "refresh, then exit with 1 unless all selected content is safe, kept or still downloading and its daemons respond")
+	cmd.Flags().BoolVar(&v.check, "check", false, "refresh, then exit with 1 unless all selected content is safe or still downloading and its daemons respond; kept content fails if you name it")
 }
 
 func (v *copiesView) query() (q shape.CopiesQuery, _ error) {
@@ -76,7 +76,7 @@ its verification no longer counts. It is "touched" when only an inode or ctime d
 it. Both are read again by a scrub.
 
 Content is "lost" when the files of its last copy are gone. It stays listed until it is back or you dismiss it. It is "kept"
-when you have deleted it at a policy's source, and one copy stays.
+when you have deleted it at a policy's source, and one copy stays; that is unsafe only if you ask for it by name.
 
 A folder's copy counts if it has every file intact, whatever else is in it. The reason names the exceptions.
 
@@ -96,6 +96,10 @@ a new one. A missing inventory is requested automatically.`,
 			}
 			if verdicts, err = ChosenVerdicts(verdicts, unsafe); err != nil {
 				return err
+			}
+			named := len(args) == 1 && args[0] != ""
+			if named && unsafe {
+				verdicts = append(verdicts, string(copies.Kept))
 			}
 			query.Verdict = shape.VerdictList(strings.Join(verdicts, ","))
 			query.Missing = missing
@@ -118,7 +122,7 @@ a new one. A missing inventory is requested automatically.`,
 			if err := printContents(opts, p, &pages.totals); err != nil || !view.check {
 				return err
 			}
-			return cmp.Or(view.checkAsked(&pages.totals), checkCounts(&pages.totals, verdicts, unsafe))
+			return cmp.Or(view.checkAsked(&pages.totals), checkCounts(&pages.totals, verdicts, named))
 		},
 	}
 	view.add(cmd)
@@ -140,9 +144,10 @@ func verdictWords() (words []string) {
 	return words
 }
 
-// passesCheck reports the verdicts that call for no action.
-func passesCheck(verdict string) bool {
-	return verdict == string(copies.Safe) || verdict == string(copies.Downloading) || verdict == string(copies.Kept)
+// passesCheck reports the verdicts that call for no action. A deleted folder with one copy left is not safe for whoever names it,
+// but must not fail every later check of the whole archive.
+func passesCheck(verdict string, named bool) bool {
+	return verdict == string(copies.Safe) || verdict == string(copies.Downloading) || verdict == string(copies.Kept) && !named
 }
 
 // ChosenVerdicts turns --verdict and --unsafe into the verdicts that the API takes.
@@ -161,7 +166,7 @@ func ChosenVerdicts(named []string, unsafe bool) ([]string, error) {
 	case len(named) > 0:
 		return nil, cli.Usagef("--unsafe: cannot be combined with --verdict")
 	}
-	return slices.DeleteFunc(verdictWords(), passesCheck), nil
+	return slices.DeleteFunc(verdictWords(), func(v string) bool { return passesCheck(v, false) }), nil
 }
 
 // checkAsked fails --check when the verdicts rest on a report that its daemon cannot renew.
@@ -190,10 +195,10 @@ func (v *copiesView) checkAsked(t *shape.ContentTotals) error {
 }
 
 // checkCounts is the exit of --check. Finding nothing at all is no proof of safety.
-func checkCounts(t *shape.ContentTotals, verdicts []string, unsafe bool) error {
+func checkCounts(t *shape.ContentTotals, verdicts []string, named bool) error {
 	all, bad := 0, 0
 	for v, n := range t.Counts {
-		if all += n; !passesCheck(v) && (len(verdicts) == 0 || unsafe || slices.Contains(verdicts, v)) {
+		if all += n; !passesCheck(v, named) && (len(verdicts) == 0 || slices.Contains(verdicts, v)) {
 			bad += n
 		}
 	}

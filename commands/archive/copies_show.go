@@ -43,7 +43,7 @@ func newCopiesShowCommand(opts *cli.Options) *cobra.Command {
 			if err := showCopies(opts, content); err != nil || !view.check {
 				return err
 			}
-			if !passesCheck(content.V.Verdict) {
+			if !passesCheck(content.V.Verdict, true) {
 				return cli.Exitf(cli.ExitFailed, "not safe: %s", content.V.Reason)
 			}
 			var totals shape.ContentTotals

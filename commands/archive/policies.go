@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/commands/cli"
@@ -120,7 +121,8 @@ func newPoliciesWriteCommand(opts *cli.Options, create bool) *cobra.Command {
 		verb, short, example = "create", "Create a policy and the routes that it needs, and show its dry run", " --from seedbox --path media/finished --copies 2 --on attic"
 	}
 	cmd := policyCommand(opts, verb, short, example, func(ctx context.Context, c *cli.Client, name string) error {
-		if enable && !confirm.Yes && !opts.Stdio.InIsTerminal {
+		unconfirmed := enable && !confirm.Yes && !opts.Stdio.InIsTerminal
+		if unconfirmed && create {
 			return cli.Usagef("--enable: without a terminal, confirm with --yes")
 		}
 		var p shape.ArchivePolicy
@@ -129,9 +131,14 @@ func newPoliciesWriteCommand(opts *cli.Options, create bool) *cobra.Command {
 				return err
 			}
 		}
+		was := p
 		if err := flags.apply(ctx, c, &p.Rule); err != nil {
 			return err
 		}
+		if unconfirmed && mayRemoveMore(&was, p.Rule) {
+			return cli.Usagef("--enable: the changed policy could evict or expire more, so nothing was changed; confirm its dry run in a terminal, or with --yes")
+		}
+		confirm.Yes = confirm.Yes || unconfirmed
 		method, path, body := http.MethodPut, policyPath(p.ID), any(shape.ArchivePolicyChange{Rule: p.Rule})
 		if create {
 			method, path, body = http.MethodPost, policiesPath, shape.NewArchivePolicy{Name: name, Rule: p.Rule}
@@ -141,17 +148,11 @@ func newPoliciesWriteCommand(opts *cli.Options, create bool) *cobra.Command {
 		}
 		if !noRoutes {
 			if err := routePolicy(ctx, opts, c, p.ID); err != nil {
+				sayDisabled(opts, &p)
 				return err
 			}
 		}
-		if enable {
-			return enablePolicy(ctx, opts, c, p.Name, &confirm)
-		}
-		if _, err := policyPlan(ctx, opts, c, p.ID, true, shape.PolicyPlanQuery{}, true); err != nil {
-			return err
-		}
-		opts.Out.Say("nothing happens until `signalbox policies enable %s`", p.Name)
-		return nil
+		return reviewSavedPolicy(ctx, opts, c, &p, enable, &confirm)
 	})
 	flags.add(cmd, opts)
 	cmd.Flags().BoolVar(&noRoutes, "no-routes", false, "do not create the routes that the policy lacks")
@@ -210,30 +211,6 @@ func newPoliciesShowCommand(opts *cli.Options) *cobra.Command {
 	return cmd
 }
 
-func newPoliciesEnableCommand(opts *cli.Options) *cobra.Command {
-	var confirm cli.Confirmation
-	cmd := policyCommand(opts, "enable", "Show a fresh dry run, then let the policy queue jobs automatically", " --yes",
-		func(ctx context.Context, c *cli.Client, name string) error {
-			return enablePolicy(ctx, opts, c, name, &confirm)
-		})
-	confirm.Add(cmd)
-	return cmd
-}
-
-func enablePolicy(ctx context.Context, o *cli.Options, c *cli.Client, name string, confirm *cli.Confirmation) error {
-	plan, err := policyPlan(ctx, o, c, name, true, shape.PolicyPlanQuery{}, !o.JSON)
-	if err != nil {
-		return err
-	}
-	if err := confirm.Ask(o, fmt.Sprintf("From now on, and without asking again: %s?", plan.Policy.Text)); err != nil {
-		if !plan.Policy.Enabled {
-			o.Out.Say("nothing happens until `signalbox policies enable %s`", plan.Policy.Name)
-		}
-		return err
-	}
-	return changePolicy(ctx, o, c, plan.Policy.ID, "enable", shape.PolicyRevision{Revision: plan.Policy.Revision})
-}
-
 // dryRunPatience is how long the server may wait for daemons.
 const dryRunPatience = 3 * time.Minute
 
@@ -256,7 +233,7 @@ func showPolicyPlan(o *cli.Options, v *shape.PolicyPlan) error {
 	facts := [][2]string{{"policy", p.Name}, {"is", archiveLabel(o, policyState(p))}, {"rule", p.Text}, {"hours", p.Rule.Hours},
 		{"content", fmt.Sprintf("%d unmet, %d due, %d waiting, %d met", v.Counts["unmet"], v.Counts["due"], v.Counts["waiting"], v.Counts["met"])}}
 	if p.Rule.Ignore != nil {
-		facts = append(facts, [2]string{"ignores", strings.Join(*p.Rule.Ignore, "  ")})
+		facts = append(facts, [2]string{"ignores", folder.ShowPattern(strings.Join(*p.Rule.Ignore, "  "))})
 	}
 	for _, w := range v.Work {
 		facts = append(facts, [2]string{"to " + w.Operation,

@@ -11,11 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
-	"signalbox/appliance/kit/input"
-	"signalbox/appliance/kit/optional"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -157,50 +154,6 @@ func (r *policyFlags) applyRefresh(rule *shape.PolicyRule) error {
 	}
 	rule.RefreshLimitPercent = percent
 	return nil
-}
-
-// applyIgnore adds to the patterns. A rule that has no source yet is a new one.
-func (r *policyFlags) applyIgnore(rule *shape.PolicyRule) error {
-	if !r.given("ignore") && !r.given("ignore-file") {
-		return nil
-	}
-	list, more := optional.Value(rule.Ignore), r.ignore
-	if rule.Source == "" {
-		list = folder.LitterPatterns()
-	}
-	if slices.Contains(more, "") {
-		list = nil
-	}
-	if r.given("ignore-file") {
-		text, err := r.options.ReadText("--ignore-file", r.ignoreFile, 1<<20)
-		if err != nil {
-			return err
-		}
-		more = append(more, ignorePatterns(r.options, text)...)
-	}
-	for _, pattern := range more {
-		if strings.TrimSpace(pattern) != "" && pattern[0] != '#' { // the last pattern that matches decides, so a repeated one moves to the end
-			list = append(slices.DeleteFunc(list, func(p string) bool { return p == pattern }), pattern)
-		}
-	}
-	rule.Ignore = new(append([]string{}, list...))
-	return nil
-}
-
-// ignorePatterns reads lines as git does, and warns of those that probably match nothing for that reason.
-func ignorePatterns(o *cli.Options, text string) []string {
-	lines := strings.FieldsFunc(text, func(c rune) bool { return c == '\n' || c == '\r' })
-	for i := range lines {
-		lines[i] = input.WithoutMark(lines[i]) // of a second file that was appended
-		trimmed := strings.TrimSpace(lines[i])
-		if trimmed == "" || trimmed[0] == '#' {
-			continue
-		}
-		if err := input.Bare(strings.TrimRight(lines[i], " ")); err != nil {
-			o.Out.Say("warning: --ignore-file: %q %s; that counts as part of the pattern", lines[i], err)
-		}
-	}
-	return lines
 }
 
 func (r *policyFlags) applyRetention(rule *shape.PolicyRule) error {

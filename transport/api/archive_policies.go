@@ -28,7 +28,8 @@ func policyRoutes() []route {
 			about: "Get a policy by id or name."},
 		route{at: "PUT /archive/policies/{id}", id: "replaceArchivePolicy",
 			op: withBody[deferred[shape.ArchivePolicyChange], shape.ArchivePolicy]((*API).replacePolicy), bodyOptional: true,
-			about: "Replace the rule of a policy. This disables it and increments its revision."},
+			about: "Replace the rule of a policy. This disables it and increments its revision. If it was enabled, it needs attention " +
+				"until it is enabled or disabled."},
 		route{at: "DELETE /archive/policies/{id}", id: "removeArchivePolicy", op: noInput[none]((*API).removePolicy),
 			about: "Remove a policy. Copies stay. Its evictions are cancelled, or held if their content is already in the trash."},
 		route{at: "GET /archive/policies/{id}/plan", id: "getArchivePolicyPlan",
@@ -109,7 +110,7 @@ func showPolicyRule(r *policy.Rule) shape.PolicyRule {
 func showArchivePolicy(v *policy.View) shape.ArchivePolicy {
 	out := shape.ArchivePolicy{ID: v.ID.String(), Name: v.Name, Enabled: v.Enabled, Paused: v.Paused, Revision: v.Revision, Text: v.Text, Rule: showPolicyRule(&v.Rule),
 		Daemons: map[string]string{}, Unmet: v.Unmet, UnmetWhy: optional.Of(v.UnmetWhy), UnmetSince: instant(v.UnmetSince), CreatedAt: shape.Time(v.CreatedAt),
-		UpdatedAt: shape.Time(v.UpdatedAt), CreatedBy: v.CreatedBy}
+		UpdatedAt: shape.Time(v.UpdatedAt), CreatedBy: v.CreatedBy, InterruptedAt: instant(v.InterruptedAt)}
 	for id, name := range v.Names {
 		out.Daemons[id.String()] = name
 	}
@@ -238,7 +239,7 @@ func planPolicy(fresh bool) func(*API, *call, shape.PolicyPlanQuery) (shape.Poli
 
 func sumPlan(v *policy.View, plan policy.Plan) shape.PolicyPlan {
 	out := shape.PolicyPlan{Policy: showArchivePolicy(v), Counts: map[string]int{}, Work: []shape.PolicyWork{}, Notes: plan.Notes.Texts(),
-		MarkedNotes: plan.Notes}
+		MarkedNotes: plan.Notes, Problems: plan.Problems}
 	for _, verdict := range policy.Verdicts {
 		out.Counts[string(verdict)] = 0
 	}

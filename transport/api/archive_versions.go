@@ -91,8 +91,11 @@ func (a *API) previewRestore(c *call, in shape.RestoreRequest) (out shape.Restor
 		return out, err
 	}
 	d := &pb.Destination{ContentRootId: in.Root, RelativeDir: from.Summary.GetRelativeDir(), PreserveLayout: true}
-	if i := slices.IndexFunc(there, func(k *copies.Keeper) bool { return k.Daemon.ID == to.ID }); i >= 0 && in.Root == "" {
-		d.ContentRootId, d.RelativeDir = there[i].Summary.GetContentRootId(), there[i].Summary.GetRelativeDir()
+	if in.Root == "" {
+		d.ContentRootId, d.RelativeDir, err = a.Archive.Copies.RestoreDir(c.Context(), from, there, to.No, in.Beside)
+		if err != nil {
+			return out, err
+		}
 	}
 	if in.Beside {
 		d.RelativeDir = path.Join(d.RelativeDir, archive.RestoredDir(at))

@@ -258,6 +258,8 @@ func (v *visit) leadElsewhere(l *concernLine) {
 		l.leadTo("View copies", query(v.url("copies"), "missing", "true", "daemon", l.ID))
 	case of == "batch":
 		l.leadTo("See why", query(v.url("batches", l.ID), "state", "failed"))
+	case l.Condition == condition.PolicyInterrupted.Name, l.Condition == condition.PolicyIgnoresIcon.Name:
+		l.leadTo("Review", v.url("policies", l.ID))
 	case of == "policy":
 		l.leadTo("See why", query(v.url("policies", l.ID), "verdict", "unmet"))
 	case l.Trigger == "job_held" && v.operates():

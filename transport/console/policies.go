@@ -94,6 +94,9 @@ func policyPage(v *visit) (*page, error) {
 	if p.Enabled {
 		actions[0] = action{Label: "Disable", Icon: "pause", URL: here + "/disable", Post: true}
 	}
+	if p.InterruptedAt != nil {
+		actions = append(actions, action{Label: "Keep disabled", Icon: "pause", URL: here + "/disable", Post: true})
+	}
 	actions = append(actions, action{Label: "Refresh inventory", Icon: "rotate-cw", URL: here + "/dry-run", Post: true},
 		action{Label: "Edit…", Icon: "pencil", URL: here + "/edit"}, action{Label: "Remove…", Icon: "trash-2", URL: here + "/remove"})
 	var remedies []action
@@ -146,6 +149,15 @@ func enablePolicyForm(v *visit) (*form, error) {
 	f := &form{Title: "Enable " + p.Name + "?", Text: append([]string{"From now on, and without asking again: " + p.Text + "."}, policyWork(plan)...),
 		Fields: []field{{Name: "revision", Kind: "hidden", Value: plain(p.Revision)}}, Verb: "Enable policy", Cancel: v.url("policies", p.ID),
 		CLI: cli("policies", "enable", p.Name)}
+	for _, note := range plan.MarkedNotes {
+		f.Text = append(f.Text, sentence(inPageWords(note)))
+	}
+	if p.InterruptedAt != nil {
+		f.Links = []link{{Label: "View the whole dry run", URL: f.Cancel}}
+	}
+	if len(plan.Problems) > 0 {
+		f.Verb = "Enable anyway"
+	}
 	if p.Rule.GiveUp != nil {
 		f.Danger, f.Confirm = true, nameToType(p.Name)
 	}

@@ -40,6 +40,11 @@ func policyEditor(v *visit) (*form, error) {
 		if err != nil {
 			return nil, err
 		}
+		warning := ""
+		if v.PostForm.Has("rule.ignore") {
+			rule.Ignore = new([]string)
+			*rule.Ignore, warning = typedPatterns(v.PostForm.Get("rule.ignore"), optional.Value(p.Rule.Ignore))
+		}
 		var body any = shape.ArchivePolicyChange{Rule: rule}
 		if method == http.MethodPost {
 			body = shape.NewArchivePolicy{Name: v.value("name"), Rule: rule}
@@ -50,7 +55,10 @@ func policyEditor(v *visit) (*form, error) {
 		// The policy is saved in any case, and its page then shows the plan by what the daemons told last.
 		routes, _ := v.createPolicyRoutes(p.ID)
 		_ = v.call(http.MethodPost, apiQuery(path("archive", "policies", p.ID, "dry-run"), shape.PolicyPlanQuery{Limit: 1}), nil, nil)
-		return done(v.url("policies", p.ID), "Saved. "+routes+"Review the dry run, then enable the policy."), nil
+		if p.InterruptedAt != nil {
+			return done(v.url("policies", p.ID, "enable"), "Saved. "+warning+routes+"The policy copies nothing until you enable it again."), nil
+		}
+		return done(v.url("policies", p.ID), "Saved. "+warning+routes+"Review the dry run, then enable the policy."), nil
 	}
 	return f, nil
 }
@@ -103,8 +111,8 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 				Value: span(r.KeepVersionsSeconds), Advanced: true},
 			{Name: "rule.keep_deleted_seconds", Label: "Keep deleted files for", Help: "Such as 365d. Leave empty to keep their last version forever.",
 				Value: span(r.KeepDeletedSeconds), Advanced: true},
-			{Name: "rule.ignore", Label: "Ignore these files inside folders", Kind: "textarea", Help: "One pattern per line, as in a .gitignore file.",
-				Value: strings.Join(optional.Value(r.Ignore), "\n"), Advanced: true},
+			{Name: "rule.ignore", Label: "Ignore these files inside folders", Kind: "textarea", Help: "One pattern per line, as in a .gitignore file. ␍ is a carriage return.",
+				Value: folder.ShowPattern(strings.Join(optional.Value(r.Ignore), "\n")), Advanced: true},
 			{Name: "rule.max_away_seconds", Label: "The chosen machines or their disks may be away for", Help: "Such as 30d, for a disk in a drawer.",
 				Value: span(r.MaxAwaySeconds), Advanced: true},
 			{Name: "rule.keep_free_bytes", Label: "Space to keep free at targets", Placeholder: "1GiB", Value: typedSize(uint64(r.KeepFreeBytes)), Advanced: true},
@@ -134,9 +142,6 @@ func (v *visit) policyRule(was shape.PolicyRule) (r shape.PolicyRule, err error)
 		r.KeepVersionsSeconds, r.KeepDeletedSeconds = a.seconds("rule.keep_versions_seconds"), a.seconds("rule.keep_deleted_seconds")
 	}
 	r.MaxAwaySeconds = a.seconds("rule.max_away_seconds")
-	if v.PostForm.Has("rule.ignore") {
-		r.Ignore = new(append([]string{}, v.lineValues("rule.ignore")...))
-	}
 	if r.Refresh && r.RefreshLimitPercent == 0 && v.value("rule.refresh_limit_percent") != "" {
 		return r, fault.Field("rule.refresh_limit_percent", "must be 1 to 100")
 	}

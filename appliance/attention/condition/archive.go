@@ -66,6 +66,18 @@ var (
 		Remedy: "signalbox policies show {id}",
 		Cause:  "a [policy cannot be met](../archive-policies.md#fix-an-unmet-policy)",
 	})
+	PolicyInterrupted = declare(Condition{
+		Name: "policy_interrupted", Level: Held, Scope: Archive, Of: "policy", Timing: AfterGrace,
+		Title:  "archive policy {id} was disabled by an update, and copies nothing",
+		Remedy: "signalbox policies enable {id}",
+		Cause:  "an [update](../archive-policies.md#disable-change-or-remove-a-policy) disabled a policy, and nobody has enabled or disabled it since",
+	})
+	PolicyIgnoresIcon = declare(Condition{
+		Name: "policy_ignores_icon", Level: Failing, Scope: Archive, Of: "policy",
+		Title:  "archive policy {id} does not copy files and directories named Icon",
+		Remedy: "signalbox policies update {id} --ignore '!Icon' --enable",
+		Cause:  "an enabled policy has a pattern that 0.4.0 [may have misread](upgrade-notes.md#policies-and-copies)",
+	})
 	PolicyBehind = declare(Condition{
 		Name: "policy_behind", Level: Waiting, Scope: Archive, Of: "policy",
 		Title:  "archive policy {id} is behind: some content has waited too long for its copy",

@@ -32,7 +32,7 @@ type PolicyRule struct {
 
 	RefreshLimitPercent int `json:"refresh_limit_percent,omitempty" check:"min=1,max=100" doc:"Share of a copy that refreshes may remove or replace within a week without approval; default 30"`
 
-	Ignore              *[]string `json:"ignore,omitempty" check:"max=500" limit:"eachbytes=4096" doc:"Patterns for files inside folders, in gitignore's syntax; absent: system litter in a new policy, otherwise unchanged"`
+	Ignore              *[]string `json:"ignore,omitempty" check:"max=10000" limit:"eachbytes=4096,reserve=12582912" doc:"Patterns for files inside folders, in gitignore's syntax; absent: system litter in a new policy, otherwise unchanged"`
 	MaxAwaySeconds      int64     `json:"max_away_seconds,omitempty" check:"min=1" limit:"min=60" doc:"How long the daemons of on and to may be offline or without their disks before an alert"`
 	KeepVersionsSeconds int64     `json:"keep_versions_seconds,omitempty" check:"min=1" limit:"min=86400" doc:"How long replaced files are kept; absent: for ever"`
 	KeepDeletedSeconds  int64     `json:"keep_deleted_seconds,omitempty" check:"min=1" limit:"min=86400" doc:"How long the last version of a deleted file is kept; absent: for ever"`
@@ -54,6 +54,8 @@ type ArchivePolicy struct {
 	CreatedBy  string            `json:"created_by"`
 	CreatedAt  Time              `json:"created_at"`
 	UpdatedAt  Time              `json:"updated_at"`
+
+	InterruptedAt *Time `json:"interrupted_at,omitempty" doc:"When an update disabled it; absent once it is enabled or disabled"`
 }
 
 // JobPolicy is the policy that made a job. The job's own created_by is whoever had enabled the policy.
@@ -130,6 +132,7 @@ type PolicyPlan struct {
 	Work        []PolicyWork     `json:"work"`
 	Notes       []string         `json:"notes"`
 	MarkedNotes []term.Sentence  `json:"marked_notes,omitempty" doc:"The notes in parts"`
+	Problems    []string         `json:"problems,omitempty" doc:"The notes about paths and roots that cannot work"`
 	Items       []PolicyDecision `json:"items"`
 	NextCursor  *string          `json:"next_cursor"`
 }

@@ -43,6 +43,21 @@ func IdentityNames(id *pb.ResourceIdentity) []string {
 // OfJob is nil for a job that made no copy which is still kept.
 func (x Commits) OfJob(jobNo int64) *Commit { return x.byJob[jobNo] }
 
+// Overwritten reports whether a later job has written another resource to the copy of a job.
+func (x Commits) Overwritten(jobNo int64) bool {
+	first := x.byJob[jobNo]
+	if first == nil {
+		return false
+	}
+	for _, c := range x.byJob {
+		sameCopy := c.TargetNo == first.TargetNo && c.Copy.GetResourceId() == first.Copy.GetResourceId()
+		if sameCopy && c.JobNo > jobNo && (c.SourceNo != first.SourceNo || c.From != first.From) {
+			return true
+		}
+	}
+	return false
+}
+
 // From lists the commits whose source had the resource id, at any daemon.
 func (x Commits) From(resourceID string) []*Commit { return x.byName[resourceID] }
 

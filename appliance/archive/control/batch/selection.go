@@ -75,7 +75,7 @@ func PathOf(r *pb.ResourceSummary) string {
 // Fits reports whether the resource fits all but the names. A torrent whose content is in no root fits nothing.
 func (s Selection) Fits(r *pb.ResourceSummary) bool {
 	return r.GetContentRootId() != "" && s.FitsTorrent(r) &&
-		(len(s.Paths) == 0 || below(PathOf(r), s.Paths...)) && !s.Excludes(r) && (!copies.IsLitter(r) && !copies.IsSideRestore(r) || s.names(r))
+		(len(s.Paths) == 0 || Below(PathOf(r), s.Paths...)) && !s.Excludes(r) && (!copies.IsLitter(r) && !copies.IsSideRestore(r) || s.names(r))
 }
 
 // names reports a resource that the selection chooses by its own name, as system litter and a restore beside a folder must be.
@@ -110,8 +110,8 @@ func (s Selection) FitsTorrent(r *pb.ResourceSummary) bool {
 // literal leaves * alone special: brackets and question marks are common in the names of releases.
 var literal = strings.NewReplacer(`\`, `\\`, `[`, `\[`, `?`, `\?`)
 
-// below reports whether the place is at or below any of the patterns.
-func below(place string, patterns ...string) bool {
+// Below reports whether the place is at or below any of the patterns.
+func Below(place string, patterns ...string) bool {
 	have := segments(place)
 	return slices.ContainsFunc(patterns, func(p string) bool { return matchesPrefix(have, segments(p)) })
 }

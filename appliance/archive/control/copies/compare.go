@@ -195,16 +195,24 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		terms.AddOnly = !d.rule.Refresh
 	}
 	var mirror *Mirror
+	var contested bool
 	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
 		if terms.Root, err = selectRoot(tx, d.CopyDaemonNo, d.copy.summary.GetContentRootId()); err != nil {
 			return err
 		}
-		mirror, err = LoadMirror(tx, d.DaemonNo, d.ResourceID, d.CopyDaemonNo, FolderPath(d.copy.summary), d.CopyResourceID)
+		if contested, err = selectContested(tx, d.Wish); err != nil {
+			return err
+		}
+		mirror, err = LoadMirror(tx, d.DaemonNo, d.folder.summary, Location{d.CopyDaemonNo, FolderPath(d.copy.summary)}, d.CopyResourceID)
 		return err
 	}); err != nil {
 		return err
 	}
+	wasAdopted := mirror.Adopted
 	difference := folder.Compare(&source.Listing, &copied.Listing, terms, &mirror.History)
+	if contested && !wasAdopted && !difference.Alike && difference.Others() > 0 { // a few common files do not show whose copy it is
+		difference.Adopted, mirror.Adopted = false, false
+	}
 	difference.Renamed = inventory.NameOf(d.folder.summary) != inventory.NameOf(d.copy.summary)
 	if difference.Busy.Count > 0 {
 		difference.BusySince = cmp.Or(d.busySince, c.o.Clock.Now())

@@ -17,9 +17,9 @@ type Mirror struct {
 	// Disks are the source's when the copy was made, or last had the same files; nil: not known.
 	Disks []string
 
-	daemonNo, sourceNo int64
-	path               string
-	revision           int64 // 0: it is not stored
+	Copy, Source Location
+
+	revision int64 // 0: it is not stored
 }
 
 // FolderPath is where a resource lies: its root, its directory and its name.
@@ -27,19 +27,22 @@ func FolderPath(s *pb.ResourceSummary) string {
 	return path.Join(s.GetContentRootId(), s.GetRelativeDir(), inventory.NameOf(s))
 }
 
-// LoadMirror reads the history of the copy at a path of a daemon. copyID is "" if nothing is there yet.
-func LoadMirror(tx store.Reader, sourceNo int64, sourceID string, daemonNo int64, copyPath, copyID string) (*Mirror, error) {
-	m := &Mirror{daemonNo: daemonNo, sourceNo: sourceNo, path: copyPath}
+// LoadMirror reads the history of a folder's copy. copyID is "" if nothing is there yet.
+func LoadMirror(tx store.Reader, sourceNo int64, of *pb.ResourceSummary, at Location, copyID string) (*Mirror, error) {
+	m := &Mirror{Copy: at, Source: Location{sourceNo, FolderPath(of)}}
 	err := selectMirror(tx, m)
 	if err != nil {
 		return nil, err
 	}
-	source := place{sourceNo, sourceID}
+	source := place{sourceNo, of.GetResource().GetResourceId()}
 	if m.Evicted, err = selectEvictedFrom(tx, source); err != nil || m.revision > 0 || copyID == "" {
 		return m, err
 	}
+	if recorded, err := selectAnyMirror(tx, at, sourceNo); err != nil || recorded { // the copy may have files of a folder in another root
+		return m, err
+	}
 	// Jobs of earlier versions recorded no paths, and mirrored the whole folder unless they evicted files to it.
-	made, unlistedEviction, err := selectEarlierJobs(tx, source, place{daemonNo, copyID})
+	made, unlistedEviction, err := selectEarlierJobs(tx, source, place{at.DaemonNo, copyID})
 	m.Adopted, m.MirrorsAll = made, made && !unlistedEviction
 	return m, err
 }

@@ -2,6 +2,7 @@ package copies
 
 import (
 	"cmp"
+	"path"
 	"strings"
 
 	"signalbox/appliance/archive"
@@ -14,8 +15,9 @@ import (
 func selectMirror(tx store.Reader, m *Mirror) (err error) {
 	var disks string
 	var paths []byte
-	m.Adopted, err = store.Found(tx.QueryRow(`SELECT revision, disks, paths FROM archive_mirrors WHERE daemon_no = ? AND path = ? AND source_daemon_no = ?`,
-		m.daemonNo, m.path, m.sourceNo).Scan(&m.revision, &disks, &paths))
+	m.Adopted, err = store.Found(tx.QueryRow(`SELECT revision, disks, paths FROM archive_mirrors
+		WHERE daemon_no = ? AND path = ? AND source_daemon_no = ? AND source_dir = ?`,
+		m.Copy.DaemonNo, m.Copy.Path, m.Source.DaemonNo, path.Dir(m.Source.Path)).Scan(&m.revision, &disks, &paths))
 	m.Mirrored = folder.ParsePathSet(paths)
 	if disks != "" {
 		m.Disks = strings.Split(disks, "\n")
@@ -23,10 +25,17 @@ func selectMirror(tx store.Reader, m *Mirror) (err error) {
 	return err
 }
 
+func selectAnyMirror(tx store.Reader, at Location, sourceNo int64) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_mirrors WHERE daemon_no = ? AND path = ? AND source_daemon_no = ?)`,
+		at.DaemonNo, at.Path, sourceNo).Scan(&found)
+	return found, err
+}
+
 func putMirror(tx *store.Tx, m *Mirror, disks string) (bool, error) {
-	res, err := tx.Exec(`INSERT INTO archive_mirrors (daemon_no, path, source_daemon_no, revision, disks, paths) VALUES (?1, ?2, ?3, ?4 + 1, ?5, coalesce(?6, x''))
+	res, err := tx.Exec(`INSERT INTO archive_mirrors (daemon_no, path, source_daemon_no, revision, disks, paths, source_dir)
+		VALUES (?1, ?2, ?3, ?4 + 1, ?5, coalesce(?6, x''), ?7)
 		ON CONFLICT DO UPDATE SET revision = ?4 + 1, disks = ?5, paths = excluded.paths WHERE revision = ?4`,
-		m.daemonNo, m.path, m.sourceNo, m.revision, disks, m.Mirrored.Bytes())
+		m.Copy.DaemonNo, m.Copy.Path, m.Source.DaemonNo, m.revision, disks, m.Mirrored.Bytes(), path.Dir(m.Source.Path))
 	return err == nil && res.RowsAffected() == 1, err
 }
 
@@ -98,6 +107,8 @@ func moveFolder(tx *store.Tx, from, to place, fromPath, toPath string) error {
 			SELECT daemon_no, ?, whole_at, verified_job_no, origin_daemon_no, origin_resource, linked FROM archive_copies
 			WHERE daemon_no = ? AND resource_id = ?`, []any{to.resource, from.daemonNo, from.resource}},
 		{`UPDATE OR REPLACE archive_mirrors SET path = ? WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
+		{`INSERT OR IGNORE INTO archive_mixed_copies (daemon_no, path, sources) SELECT daemon_no, ?, sources FROM archive_mixed_copies
+			WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
 		{`DELETE FROM archive_comparisons WHERE copy_daemon_no = ? AND copy_resource_id = ?`, []any{from.daemonNo, from.resource}},
 		{`DELETE FROM archive_copies WHERE daemon_no = ? AND resource_id = ?`, []any{from.daemonNo, from.resource}},
 	} {
@@ -125,8 +136,10 @@ func noteWholeJob(tx *store.Tx, p place, j *proven) error {
 // selectKeeper completes a keeper, and returns the daemon that it is a copy of; 0 if none is known.
 func selectKeeper(tx store.Reader, k *Keeper) (sourceNo int64, err error) {
 	var policySource int64
-	err = tx.QueryRow(`SELECT coalesce((SELECT daemon_no FROM archive_comparisons WHERE copy_daemon_no = ?1 AND copy_resource_id = ?4 AND policy_no <> 0
-				AND difference ->> 'adopted' ORDER BY compared_at DESC LIMIT 1), 0),
+	err = tx.QueryRow(`SELECT coalesce((SELECT daemon_no FROM archive_comparisons c WHERE copy_daemon_no = ?1 AND copy_resource_id = ?4 AND policy_no <> 0
+				AND difference ->> 'adopted'
+				ORDER BY (SELECT min(m.rowid) FROM archive_mirrors m WHERE m.daemon_no = ?1 AND m.path = ?2 AND m.source_daemon_no = c.daemon_no)
+					NULLS LAST, compared_at DESC LIMIT 1), 0),
 			coalesce((SELECT source_daemon_no FROM archive_mirrors WHERE daemon_no = ?1 AND path = ?2 ORDER BY rowid DESC LIMIT 1), 0),
 			EXISTS (SELECT 1 FROM daemon_capabilities WHERE daemon_no = ?1 AND name = ?3)`,
 		k.Daemon.No, FolderPath(k.Summary), archive.CapVersions, k.ResourceID()).Scan(&policySource, &sourceNo, &k.KeepsVersions)

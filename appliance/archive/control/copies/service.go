@@ -70,8 +70,11 @@ func New(store store.Lane, o Options) *Service {
 	return &Service{store: store, o: o, comparing: make(chan struct{}, 1), fetches: map[place]listingAttempts{}}
 }
 
-// Start learns from the jobs of a database that kept nothing about copies.
+// Start learns from the jobs of a database that kept less about copies.
 func (s *Service) Start(ctx context.Context) error {
+	if err := s.upgradeClaims(ctx); err != nil {
+		return err
+	}
 	var steps []done
 	err := s.store.View(ctx, func(tx store.Reader) (err error) {
 		steps, err = selectUnlearnt(tx)

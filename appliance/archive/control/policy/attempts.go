@@ -104,9 +104,9 @@ func (a attempt) ofOtherSelection(c *copies.Content) bool {
 	return x != nil && backend.SelectionToken(x.Summary) != a.selection
 }
 
-// outdated reports an attempt that was made without refreshing, which the rule has allowed since.
+// outdated reports an attempt that was made with other ignore patterns, or without refreshing, which the rule has allowed since.
 func (pl *planner) outdated(a attempt) bool {
-	return a.addOnly && pl.p.Rule.Refresh && !a.endedAt.After(pl.p.UpdatedAt)
+	return a.otherPatterns || a.addOnly && pl.p.Rule.Refresh && !a.endedAt.After(pl.p.UpdatedAt)
 }
 
 // lastTrouble is what went wrong last, for as long as nothing has gone right since: a new try does not end the alarm.
@@ -157,7 +157,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 			last, n = a, n+1
 		}
 	}
-	if n == 0 {
+	if n == 0 || pl.displaced(c, last) {
 		return outcome{}, false
 	}
 	o := problemf("its last %s failed: %s", archive.Word(operation), last.detail)

@@ -170,6 +170,9 @@ func (pl *planner) followDeletions(c *copies.Content) (out outcome) {
 		if !pl.p.Rule.names(r.Copy.DaemonID) && pl.rival(pl.folders.byID[spotOf(r.Copy)], true) != nil {
 			continue
 		}
+		if _, found := pl.collision(c, r.Copy.Location()); found && pl.claims.Mixed[r.Copy.Location()] == "" { // the files are its owner's
+			continue
+		}
 		o := pl.copyTo(c, Place{Daemon: r.Copy.DaemonID})
 		if o.step != nil && (out.step == nil || !out.step.Target.Online) {
 			out.step, out.why = o.step, fmt.Sprintf("the copy at %s still has %s, deleted at the source", r.Copy.Daemon, r.Deleted.Text(c.Name))
@@ -188,7 +191,7 @@ func (pl *planner) formerNames(source *copies.Copy, daemonNo int64) (list []*cop
 	for _, r := range pl.folders.orphans[pl.p.No] {
 		x := pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy
 		if x.DaemonNo == daemonNo && x.Sound() && r.Evicted.Count == 0 && x.Summary.GetRelativeDir() == source.Summary.GetRelativeDir() &&
-			pl.can(daemonNo, archive.CapFolders) {
+			pl.can(daemonNo, archive.CapFolders) && !pl.stillOwned(x.Location()) {
 			list = append(list, x)
 		}
 	}
@@ -228,7 +231,7 @@ func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decis
 			rows = append(rows, r)
 		}
 	}
-	skipped := slices.ContainsFunc(pl.attempts[c.Key], func(a attempt) bool { return a.key == c.Key && a.state == batch.Skipped })
+	skipped := slices.ContainsFunc(pl.attempts[c.Key], func(a attempt) bool { return a.key == c.Key && a.state == batch.Skipped && !a.otherPatterns })
 	switch problem := source.Summary.GetProblem(); {
 	case copies.NoContent(source.Summary) && problem != "":
 		d.Why = "not copied: " + problem

@@ -82,6 +82,9 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 		o.retryAt = pl.now.Add(afterFailedLook)
 		return o
 	}
+	if o, found := pl.borrowedCopy(c, source); found {
+		return o
+	}
 	obstacle, unread := pl.spare(c, source)
 	if obstacle != (outcome{}) {
 		return obstacle

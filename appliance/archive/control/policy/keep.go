@@ -86,7 +86,7 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 // note keeps the first problem and the earliest retry.
 func (o *outcome) note(other outcome) {
 	if o.problem == "" {
-		o.problem, o.noSpace = other.problem, other.noSpace
+		o.problem, o.kind = other.problem, other.kind
 	}
 	o.retryAt = batch.Earlier(o.retryAt, other.retryAt)
 }
@@ -238,6 +238,22 @@ func (w *world) hasClient(daemonNo int64) bool {
 	return slices.ContainsFunc(w.roots[daemonNo], func(e *pb.StorageEntry) bool { return e.GetBackend() != nil })
 }
 
+// targetRoot is the root that a policy names, or else the one called as the source's, or else the only one.
+func (w *world) targetRoot(target *batch.Machine, named, sourceRoot string) (root, problem string) {
+	roots, want := w.roots[target.No], cmp.Or(named, sourceRoot)
+	switch {
+	case len(roots) == 0: // it has not reported them yet
+		return named, ""
+	case slices.ContainsFunc(roots, func(e *pb.StorageEntry) bool { return e.GetRootId() == want }):
+		return want, ""
+	case named != "":
+		return "", fmt.Sprintf("daemon %s has no content root %s", target.Name, named)
+	case len(roots) > 1:
+		return "", fmt.Sprintf("daemon %s has %d content roots; name one in the policy, as %s:%s", target.Name, len(roots), target.Name, roots[0].GetRootId())
+	}
+	return roots[0].GetRootId(), ""
+}
+
 // copyTo is the transfer to a place, or what stands in its way.
 func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	target := pl.machine(p.Daemon)
@@ -281,17 +297,11 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	d := batch.Destination(from.Summary, &pb.Destination{ContentRootId: p.Root}, nil)
 	if there != nil && there.Summary.GetContentRootId() != "" { // a part that is there is completed where it lies
 		d.ContentRootId, d.RelativeDir = there.Summary.GetContentRootId(), there.Summary.GetRelativeDir()
-	} else if roots := pl.roots[target.No]; len(roots) > 0 {
-		want := cmp.Or(p.Root, from.Summary.GetContentRootId())
-		switch {
-		case slices.ContainsFunc(roots, func(e *pb.StorageEntry) bool { return e.GetRootId() == want }):
-			d.ContentRootId = want
-		case p.Root != "":
-			return problemf("daemon %s has no content root %s", target.Name, p.Root)
-		case len(roots) > 1:
-			return problemf("daemon %s has %d content roots; name one in the policy, as %s:%s", target.Name, len(roots), target.Name, roots[0].GetRootId())
-		default:
-			d.ContentRootId = roots[0].GetRootId()
+	} else {
+		var problem string
+		d.ContentRootId, problem = pl.targetRoot(target, p.Root, from.Summary.GetContentRootId())
+		if problem != "" {
+			return outcome{problem: problem}
 		}
 	}
 	s := &Step{Source: pl.machines[from.DaemonNo], Target: target, Root: d.ContentRootId, Bytes: max(c.Bytes, copies.OwnBytes(from.Summary)),
@@ -302,6 +312,10 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		s.Request.Ignore, s.Request.LeaveOut = pl.p.Rule.Ignore, true
 	}
 	place := path.Join(d.ContentRootId, d.RelativeDir, inventory.NameOf(from.Summary))
+	s.into = copies.Location{DaemonNo: target.No, Path: place}
+	if o, found := pl.collision(c, s.into); found {
+		return o
+	}
 	switch old := pl.occupant(target.No, place); {
 	case old.Copy != nil && old.Content.Key == c.Key:
 		s.Bytes -= min(s.Bytes, there.Summary.GetCompletedSelectedBytes())
@@ -326,7 +340,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {
 		o := problemf("daemon %s has no space for %s below root %s, where %s must stay free", target.Name, human.Size(s.Bytes), s.Root,
 			human.Size(cmp.Or(pl.p.Rule.KeepFree, archive.DefaultKeepFreeBytes)))
-		o.noSpace = true
+		o.kind = noSpace
 		return o
 	}
 	return outcome{step: s}

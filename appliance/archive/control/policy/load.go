@@ -103,6 +103,9 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 			return err
 		}
 		w.indexFolders(rows)
+		if w.claims, err = copies.LoadClaims(tx); err != nil {
+			return err
+		}
 		if w.commits, err = batch.SelectCommits(tx); err != nil {
 			return err
 		}

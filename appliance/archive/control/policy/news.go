@@ -23,17 +23,20 @@ const (
 type TroubleKind string
 
 const (
-	otherTrouble TroubleKind = ""
-	noSpace      TroubleKind = "space"
-	jobFailed    TroubleKind = "failed"
-	jobBlocked   TroubleKind = "blocked"
+	otherTrouble  TroubleKind = ""
+	noSpace       TroubleKind = "space"
+	jobFailed     TroubleKind = "failed"
+	jobBlocked    TroubleKind = "blocked"
+	nameCollision TroubleKind = "collision"
+	wrongPath     TroubleKind = "path"
 	// These two have alerts of their own, which reach the same rules.
 	refreshHeld TroubleKind = "held"
 	copyDamaged TroubleKind = "damaged"
 )
 
 var troubleTexts = map[TroubleKind]string{noSpace: ": a target has no space", jobFailed: ": a job has failed", jobBlocked: ": a job cannot start",
-	refreshHeld: ": a refresh is held", copyDamaged: ": a copy is missing or corrupt"}
+	refreshHeld: ": a refresh is held", copyDamaged: ": a copy is missing or corrupt",
+	nameCollision: ": two folders have the same name", wrongPath: ": a path or root in its rule is wrong"}
 
 // Suffix ends the title of an alert. It names nothing private.
 func (k TroubleKind) Suffix() string { return troubleTexts[k] }
@@ -60,8 +63,8 @@ func (p *Policy) OpenTroubles() map[TroubleKind]Trouble {
 func (pl *planner) kindOf(d *Decision) (TroubleKind, *attempt) {
 	a := pl.lastTrouble(d.Key)
 	switch {
-	case d.noSpace:
-		return noSpace, nil
+	case d.kind != otherTrouble:
+		return d.kind, nil
 	case a != nil && a.state == batch.Failed:
 		return jobFailed, a
 	case a != nil:
@@ -133,6 +136,9 @@ func (d *Decision) summary() string {
 // recovered names the reported content that is met again, or gone. Waiting, as during a retry, is no recovery.
 func (pl *planner) recovered(plan Plan) []string {
 	names := maps.Clone(pl.reported[pl.p.No])
+	if len(plan.Problems) > 0 { // these are reported without a name
+		delete(names, "")
+	}
 	for i := range plan.Decisions {
 		if plan.Decisions[i].Verdict != Met {
 			delete(names, plan.Decisions[i].Name)
@@ -147,6 +153,11 @@ func (s *Service) recordUnmet(w *world, p *Policy, plan Plan, write func(func(*s
 		plan.Decisions = append([]Decision{{Verdict: Unmet, Why: "its source is forgotten"}}, plan.Decisions...)
 	}
 	unmet := slices.DeleteFunc(slices.Clone(plan.Decisions), func(d Decision) bool { return d.Verdict != Unmet })
+	for _, problem := range plan.Problems {
+		if !slices.ContainsFunc(unmet, func(d Decision) bool { return strings.HasSuffix(d.Why, problem) }) {
+			unmet = append(unmet, Decision{Verdict: Unmet, Why: problem, kind: wrongPath})
+		}
+	}
 	why := ""
 	if len(unmet) > 0 {
 		why = unmet[0].summary()

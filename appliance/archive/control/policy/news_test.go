@@ -25,7 +25,7 @@ func TestTroublesAreLimitedByKind(t *testing.T) {
 	} {
 		p := &Policy{No: 1, Unmet: 1, UnmetSince: ago(2 * day), ToldAt: ago(day), troubles: c.before}
 		s.reported = map[int64]map[string]bool{1: {"reported": true}}
-		_, due := s.planner(p).troubles([]Decision{{Name: c.content, noSpace: true}})
+		_, due := s.planner(p).troubles([]Decision{{Name: c.content, kind: noSpace}})
 		if (len(due) > 0) != c.want {
 			t.Errorf("%s: due %v", c.name, due)
 		}

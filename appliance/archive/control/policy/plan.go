@@ -39,6 +39,8 @@ type Step struct {
 	Root           string // that it fills at the target; may be empty
 	Bytes          uint64 // by so much
 	Shared         uint64 // bytes of the content that the job of another member of its group accounts for; an estimate
+
+	into copies.Location // of a transfer
 }
 
 // Decision is what a policy makes of one piece of content.
@@ -59,7 +61,7 @@ type Decision struct {
 
 	comparing bool // it waits for its comparisons
 	lacksCopy bool
-	noSpace   bool
+	kind      TroubleKind  // if its problem says so
 	corrupt   bool         // one of its copies is
 	seeder    *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
 }
@@ -68,6 +70,7 @@ type Decision struct {
 type Plan struct {
 	Decisions []Decision     // by verdict, then those with the fewest copies first
 	Notes     term.Sentences // about the policy as a whole
+	Problems  []string       // the notes that make it unmet
 }
 
 const (
@@ -97,11 +100,13 @@ type planner struct {
 	promised map[spot]uint64 // by the steps so far; the path is the id of a root
 	bringing map[spot]bool   // likewise; the path is the key of the content
 	evicting map[string]bool // likewise: the keys of members of groups
+
+	claiming map[copies.Location]copies.Claim // by the steps so far
 }
 
 func (w *world) planner(p *Policy) *planner {
 	return &planner{world: w, p: p, others: w.others(&p.Rule), daemons: w.daemonsOf(&p.Rule), using: map[spot]bool{},
-		promised: map[spot]uint64{}, bringing: map[spot]bool{}, evicting: map[string]bool{}}
+		promised: map[spot]uint64{}, bringing: map[spot]bool{}, evicting: map[string]bool{}, claiming: map[copies.Location]copies.Claim{}}
 }
 
 func (w *world) plan(p *Policy) Plan {
@@ -152,6 +157,11 @@ func (w *world) plan(p *Policy) Plan {
 	})
 	plan.Notes = append(pl.notes(len(plan.Decisions)), append(privateNotes(plan.Decisions), sharedNotes(plan.Decisions)...)...)
 	plan.Notes.Add(append(hours.Warnings(pl.p.Rule.Hours), archive.KeepFreeWarnings(pl.p.Rule.KeepFree)...)...)
+	plan.Problems = pl.badPaths()
+	plan.Notes.Add(plan.Problems...)
+	if p.ReviewIgnore {
+		plan.Notes.Add(IconAdvice)
+	}
 	return plan
 }
 
@@ -221,7 +231,7 @@ type outcome struct {
 	retryAt time.Time
 
 	calledOff bool
-	noSpace   bool // is the problem
+	kind      TroubleKind // of the problem
 }
 
 func problemf(format string, args ...any) outcome {
@@ -252,6 +262,9 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		} else {
 			pl.using[use] = true
 		}
+		if source := pl.p.source(c); source != nil && s.Request.Operation == transfer {
+			pl.claiming[s.into] = copies.Claim{Copy: s.into, Source: source.Location(), SourceDaemon: source.Daemon}
+		}
 	}
 	d.Step, d.RetryAt, d.CalledOff = o.step, o.retryAt, o.calledOff
 	if d.Step != nil {
@@ -273,7 +286,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		d.Why = fmt.Sprintf("deleted or renamed at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
 	case o.problem != "":
 		d.Verdict, d.Why = Unmet, o.problem
-		d.noSpace = o.noSpace
+		d.kind = o.kind
 		if cause := pl.cause(c); cause != "" {
 			d.Why = cause + ": " + d.Why
 		}
@@ -302,6 +315,11 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		}
 		if _, why := pl.due(c); why != "" {
 			d.Why += "; the source stays: " + why
+		}
+	}
+	for _, x := range c.Copies {
+		if note := pl.mixedNote(x); note != "" {
+			d.Why += "; " + note
 		}
 	}
 	d.hold(pl.heldRefreshes(c))

@@ -25,12 +25,12 @@ func selectPolicies(tx store.Reader) ([]*Policy, error) {
 	return store.All(tx, func(row *store.Row) (*Policy, error) {
 		p, rule, troubles := &Policy{}, "", ""
 		if err := row.Scan(&p.No, &p.ID, &p.Name, &rule, &p.Revision, &p.Enabled, &p.Unmet, &p.UnmetWhy, &p.UnmetSince, &p.ToldAt, &p.CreatedAt,
-			&p.UpdatedAt, &p.CreatedBy, &troubles); err != nil {
+			&p.UpdatedAt, &p.CreatedBy, &troubles, &p.InterruptedAt, &p.ReviewIgnore); err != nil {
 			return nil, err
 		}
 		return p, cmp.Or(store.FromJSON(rule, &p.Rule), store.FromJSON(troubles, &p.troubles))
 	}, `SELECT batch_no, b.id, p.name, p.rule, p.revision, p.enabled, p.unmet, p.unmet_why, p.unmet_since, p.told_at, b.created_at, p.updated_at,
-		b.created_by, p.troubles FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
+		b.created_by, p.troubles, p.interrupted_at, p.review_ignore FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
 }
 
 func anyEnabled(tx store.Reader) (found bool, err error) {
@@ -49,8 +49,8 @@ func putPolicy(tx *store.Tx, p *Policy) error {
 	}
 	_, err = tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, told_at, updated_at, troubles)
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
-		unmet_why = ?7, unmet_since = ?8, told_at = ?9, updated_at = ?10, troubles = ?11`,
-		p.No, p.Name, rule, p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.ToldAt, p.UpdatedAt, troubles)
+		unmet_why = ?7, unmet_since = ?8, told_at = ?9, updated_at = ?10, troubles = ?11, interrupted_at = ?12, review_ignore = ?13`,
+		p.No, p.Name, rule, p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.ToldAt, p.UpdatedAt, troubles, p.InterruptedAt, p.ReviewIgnore)
 	if err != nil || p.Unmet > 0 {
 		return err
 	}
@@ -84,13 +84,14 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 	return all, store.Each(tx, func(row *store.Row) error {
 		var a attempt
 		err := row.Scan(&a.key, &a.policyNo, &a.itemNo, &a.operation, &a.sourceNo, &a.targetNo, &a.resourceID, &a.state, &a.detail, &a.tries, &a.jobNo, &a.endedAt,
-			&a.addOnly, &a.refresh, &a.selection, &a.deferred)
+			&a.addOnly, &a.refresh, &a.selection, &a.deferred, &a.otherPatterns)
 		all[a.key] = append(all[a.key], a)
 		return err
 	}, `SELECT i.content, i.batch_no, i.item_no, i.operation, i.source_daemon_no, i.target_daemon_no, i.request ->> 'resource_id',
 			iif(i.state = 'done' AND j.`+jobsql.Cancelled+`, 'cancelled', i.state), i.detail, i.tries, coalesce(i.job_no, 0), i.ended_at,
 			coalesce(i.request ->> 'add_only', 0), coalesce(i.request ->> 'refresh', 0), coalesce(i.request ->> 'selection', ''),
-			i.content LIKE 'tree:%' AND EXISTS (SELECT 1 FROM archive_previews v WHERE v.job_no = i.job_no AND v.summary ->> 'deferred')
+			i.content LIKE 'tree:%' AND EXISTS (SELECT 1 FROM archive_previews v WHERE v.job_no = i.job_no AND v.summary ->> 'deferred'),
+			i.content LIKE 'tree:%' AND i.`+jobsql.Transfer+` AND i.ended_at IS NOT NULL AND i.request -> 'ignore' IS NOT p.rule -> 'ignore'
 		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
 		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) AND NOT `+job.SQLUndone+only+`
 			AND NOT (i.state = 'failed' AND i.job_no IS NULL AND EXISTS (SELECT 1 FROM archive_copies c

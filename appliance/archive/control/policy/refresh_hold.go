@@ -110,6 +110,10 @@ func (w *world) endObsoleteHolds(p *Policy) (ended []*HeldRefresh) {
 		case c == nil:
 			return !members[h.sourceResource] && !mayBeHashing(w.unhashed[w.machine(p.Rule.Source).No], h.resourceID)
 		}
+		at := w.destination(p, p.source(c).Location(), w.machines[h.targetNo])
+		if _, found := w.planner(p).collision(c, at); found { // no approval would let it run
+			return true
+		}
 		if _, pending := w.comparing[c.Key]; pending {
 			return c.At(h.targetNo) != nil
 		}
@@ -135,8 +139,8 @@ func (w *world) endObsoleteHolds(p *Policy) (ended []*HeldRefresh) {
 
 // Review implements batch.Warden.
 func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight.Preview) (held bool, err error) {
-	if !it.Request.Refresh {
-		return false, nil
+	if dropped, err := s.dropIfColliding(ctx, it, preview); err != nil || dropped || !it.Request.Refresh {
+		return dropped, err
 	}
 	h := &HeldRefresh{sourceResource: sourceResource{it.BatchNo, it.Request.ResourceID}, targetNo: it.TargetNo, Since: s.o.Clock.Now()}
 	var judged *Policy

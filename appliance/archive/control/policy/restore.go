@@ -97,6 +97,9 @@ func (w *world) diskLosses(x *copies.Copy) int {
 
 // gaps goes by the last comparison of a member with its copy.
 func (pl *planner) gaps(m member, x *copies.Copy) (list []string) {
+	if note := pl.mixedNote(x); note != "" {
+		list = append(list, note)
+	}
 	for _, r := range pl.folders.byCopy[spotOf(x)] {
 		text := r.Gaps(inventory.NameOf(x.Summary))
 		if r.PolicyNo == pl.p.No && r.ResourceID == m.resourceID && text != "" {

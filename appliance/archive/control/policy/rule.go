@@ -93,6 +93,11 @@ type Policy struct {
 	CreatedAt  time.Time
 	UpdatedAt  time.Time
 
+	// InterruptedAt is when an update disabled it; zero once a user has enabled or disabled it.
+	InterruptedAt time.Time
+	// ReviewIgnore: it has a pattern that version 0.4.0 may have misread, see IconAdvice.
+	ReviewIgnore bool
+
 	troubles map[TroubleKind]Trouble
 }
 

@@ -160,6 +160,16 @@ func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) 
 			return err
 		}
 	}
+	for claims := range slices.Chunk(w.planner(p).supersededClaims(), slice) {
+		if err := write(func(tx *store.Tx, _ *Policy) (err error) {
+			for _, c := range claims {
+				err = cmp.Or(err, copies.DeleteClaim(tx, c))
+			}
+			return err
+		}); err != nil {
+			return err
+		}
+	}
 	for _, h := range w.endedHolds[p.No] {
 		if err := write(func(tx *store.Tx, _ *Policy) error { return deleteRefreshHold(tx, h) }); err != nil {
 			return err

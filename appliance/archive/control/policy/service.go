@@ -211,6 +211,10 @@ func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 	if err := s.o.Copies.RenewComparisons(tx, p.No); err != nil {
 		return err
 	}
+	if p.Enabled {
+		p.InterruptedAt = tx.Now()
+	}
+	p.ReviewIgnore = p.ReviewIgnore && ignoresIcon(r.Ignore)
 	p.Rule, p.Enabled = r, false
 	p.Revision++
 	return batch.ResetStanding(tx, p.No, "policy "+p.Name, r.Hours)
@@ -274,6 +278,7 @@ func (s *Service) Enable(ctx context.Context, ref string, revision int64, by str
 			return fault.New(fault.Conflict, "the policy is at revision %d, not %d: look at its dry run again", p.Revision, revision)
 		}
 		p.Enabled, p.Rule.Groups = true, true
+		p.InterruptedAt = time.Time{}
 		return batch.RunAs(tx, p.No, by)
 	})
 }
@@ -283,6 +288,7 @@ func (s *Service) Enable(ctx context.Context, ref string, revision int64, by str
 func (s *Service) Disable(ctx context.Context, ref string) error {
 	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
 		p.Enabled = false
+		p.InterruptedAt = time.Time{}
 		return s.o.Queue.StopStanding(tx, p.No, "its policy was disabled")
 	})
 }

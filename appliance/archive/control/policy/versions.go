@@ -56,6 +56,7 @@ func (p *Policy) expires() bool { return p.Enabled && p.Rule.KeepVersions > 0 }
 
 // expiries leaves out every folder about which there is any doubt.
 func (w *world) expiries() (list []expiry) {
+	contested := w.contested()
 	for _, own := range w.contents {
 		covering := slices.DeleteFunc(slices.Clone(w.policies), func(p *Policy) bool { return !p.Rule.Refresh || p.source(own) == nil })
 		if _, busy := w.jobOn(own); busy || isTorrent(own) || len(covering) == 0 {
@@ -76,7 +77,7 @@ func (w *world) expiries() (list []expiry) {
 		for _, x := range w.scope(p, own).Copies {
 			verified := x.Sound() && !x.Claimed && x.SinceRead == "" && w.now.Sub(x.ReadAt) <= copies.DefaultMaxAge
 			adopted := slices.ContainsFunc(w.folders.byCopy[spotOf(x)], func(r *copies.Comparison) bool { return r.PolicyNo == p.No })
-			if versions == 0 || !verified || !adopted || !x.Online || !w.can(x.DaemonNo, archive.CapVersions) {
+			if versions == 0 || !verified || !adopted || contested[x.Location()] || !x.Online || !w.can(x.DaemonNo, archive.CapVersions) {
 				continue
 			}
 			order := &pb.ExpireVersions{ResourceId: x.ResourceID, TreeFingerprint: x.Summary.GetResource().GetIdentity().GetTreeFingerprint(),

@@ -46,6 +46,7 @@ type world struct {
 
 	capabilities map[int64][]string
 	folders      folders
+	claims       copies.Claims
 	comparing    map[string]time.Time // by key: since when the latest of its pending comparisons has been
 	unwished     []copies.Wish        // those that are still to be asked for
 
@@ -80,6 +81,7 @@ type attempt struct {
 	state              batch.ItemState // Cancelled also for an eviction that a person took back
 	selection          string          // as in job.Request
 	addOnly, refresh   bool
+	otherPatterns      bool // it copied a folder by other ignore patterns than its policy has now
 	deferred           bool // its job has left files for the next one
 	detail             string
 	tries              int

@@ -10,6 +10,8 @@ type Baseline struct {
 	Disks     *Disks `json:"disks,omitempty"` // of the source; nil: its daemon is too old to report them
 	CopyFiles int64  `json:"copy_files,omitempty"`
 	CopyBytes int64  `json:"copy_bytes,omitempty"`
+	// SourcePath is the root, directory and name of the source.
+	SourcePath string `json:"source_path,omitempty"`
 	// KnownRoot: the source has had the same files as the copy on this root, as after it was restored onto a new disk.
 	KnownRoot bool `json:"known_root,omitempty"`
 	// Truncated lists the first files that are shorter at the source than in the copy, but have the same mtime.
@@ -35,6 +37,9 @@ type Disks struct {
 }
 
 func baselineOf(f *Facts) (b Baseline) {
+	if f.mirror != nil {
+		b.SourcePath = f.mirror.Source.Path
+	}
 	d := f.SourceTree.Header.GetDisks()
 	if d != nil {
 		b.Disks = &Disks{RootMark: d.GetRootMark(), RootFingerprint: d.GetRootFingerprint(), Mounts: d.GetMounts()}

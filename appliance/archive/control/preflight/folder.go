@@ -20,6 +20,7 @@ type folderFacts struct {
 
 	ignoredDirectories archive.IndexSet
 	mirror             *known.Mirror // of the copy at the destination; nil unless a folder is transferred
+	claims             []known.Claim // to that copy
 	verified           bool          // every file of that copy was read at some time, and is unchanged
 	parentChangesOnly  bool          // the job that an eviction rests on has requested only what had changed
 	narrowed           bool          // the definition requests only what has changed
@@ -93,9 +94,11 @@ func (p *collector) history(ctx context.Context, f *Facts) error {
 		if err != nil || f.AsOf {
 			return err
 		}
-		place := f.Destination.GetContentRootId() + "/" + f.destinationPath(f.SourceTree.top())
-		f.mirror, err = known.LoadMirror(tx, f.Source.Ref.No, f.Resource.GetResource().GetResourceId(), f.Target.Ref.No, place,
-			there.GetResource().GetResourceId())
+		at := known.Location{DaemonNo: f.Target.Ref.No, Path: f.Destination.GetContentRootId() + "/" + f.destinationPath(f.SourceTree.top())}
+		if f.claims, err = known.ClaimsTo(tx, at); err != nil {
+			return err
+		}
+		f.mirror, err = known.LoadMirror(tx, f.Source.Ref.No, f.Resource, at, there.GetResource().GetResourceId())
 		return err
 	})
 }
@@ -187,6 +190,9 @@ func (p *Preflight) remember(ctx context.Context, f *Facts) error {
 		m.Disks = known.DisksOf(f.SourceTree.Header)
 	}
 	return p.store.Update(ctx, "history of a copy", func(tx *store.Tx) error {
+		if err := f.settleClaims(tx); err != nil {
+			return err
+		}
 		_, err := m.Store(tx) // if a comparison was faster, the one after the job adds the paths
 		return err
 	})

@@ -1,8 +1,8 @@
 package folder
 
 import (
+	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -12,7 +12,7 @@ import (
 )
 
 // MaxPatterns bounds the work for each file.
-const MaxPatterns = 500
+const MaxPatterns = 10_000
 
 // litterPatterns are what file managers, NAS software and file systems put into folders by themselves.
 var litterPatterns = []string{".DS_Store", "._*", ".AppleDouble/", ".Spotlight-V100/", ".Trashes/", ".fseventsd/", ".TemporaryItems/",
@@ -31,27 +31,27 @@ func Litter() Ignore { return litter }
 type Ignore struct{ rules []ignoreRule }
 
 type ignoreRule struct {
-	parts    []string
-	anchored bool // it is about the whole path, and not about a name at any depth
-	literal  bool // its one part has no wildcard or escape
+	parts    []namePattern
+	suffix   string // of every name that it matches; this rules most names out cheaply
+	anchored bool   // it is about the whole path, and not about a name at any depth
 	dirOnly  bool
 	negated  bool
 }
 
-// ParseIgnore reads the lines of a gitignore file. Comments and empty lines match nothing.
+// ParseIgnore compiles patterns. It skips comments and empty lines, and refuses other lines that can match nothing.
 func ParseIgnore(lines []string) (Ignore, error) {
 	if len(lines) > MaxPatterns {
 		return Ignore{}, fmt.Errorf("at most %d patterns, got %d", MaxPatterns, len(lines))
 	}
 	var g Ignore
 	for _, line := range lines {
-		text := trimSpaces(norm.NFC.String(line))
+		text := trimSpaces(unescapeBytes(norm.NFC.String(line)))
 		if text == "" || text[0] == '#' {
 			continue
 		}
-		rule, ok := parseRule(text)
-		if !ok {
-			return Ignore{}, fmt.Errorf("%q is not a valid pattern in gitignore's syntax", line)
+		rule, err := parseRule(text)
+		if err != nil {
+			return Ignore{}, fmt.Errorf("%.100q is not a valid pattern: %w", line, err)
 		}
 		g.rules = append(g.rules, rule)
 	}
@@ -68,67 +68,25 @@ func trimSpaces(line string) string {
 	return text
 }
 
-func parseRule(text string) (rule ignoreRule, ok bool) {
+func parseRule(text string) (rule ignoreRule, err error) {
 	text, rule.negated = strings.CutPrefix(text, "!")
 	text, rule.dirOnly = strings.CutSuffix(text, "/")
 	rule.anchored = strings.Contains(text, "/")
 	text = strings.TrimPrefix(text, "/")
-	if len(text) > pathrule.MaxPath || strings.ContainsAny(text, "\x00\r\n") {
-		return rule, false
+	switch {
+	case len(text) > pathrule.MaxPath:
+		return rule, fmt.Errorf("it is longer than %d bytes", pathrule.MaxPath)
+	case strings.ContainsAny(text, "\x00\n"):
+		return rule, errors.New("it has a line feed or NUL")
 	}
-	for part := range strings.SplitSeq(text, "/") {
-		part, ok = goClasses(part)
-		if _, err := path.Match(part, ""); !ok || err != nil || part == "" || part == "." || part == ".." {
-			return rule, false
-		}
-		rule.parts = append(rule.parts, part)
+	if rule.parts, err = compile(text); err != nil {
+		return rule, err
 	}
-	if rule.anchored && rule.parts[len(rule.parts)-1] == "**" { // "a/**" is what lies in a, and not a itself
-		rule.parts = append(rule.parts, "*")
+	if rule.anchored && rule.parts[len(rule.parts)-1].anyDepth { // "a/**" is what lies in a, and not a itself
+		rule.parts = append(rule.parts, namePattern{tokens: []token{{star: true}}})
 	}
-	rule.literal = !rule.anchored && !strings.ContainsAny(text, `*?[\`)
-	return rule, true
-}
-
-var namedClasses = map[string]string{"digit": "0-9", "lower": "a-z", "upper": "A-Z", "alpha": "a-zA-Z", "alnum": "a-zA-Z0-9",
-	"xdigit": "0-9a-fA-F", "space": " \t-\r", "blank": " \t"}
-
-// goClasses rewrites the bracket expressions of fnmatch for path.Match, which has no "[!", no named classes, and no bare "]" or "-".
-func goClasses(part string) (string, bool) {
-	var b strings.Builder
-	first := -1 // where the members of the open class begin
-	for i := 0; i < len(part); i++ {
-		c := part[i]
-		switch rest := part[i+1:]; {
-		case c == '\\' && rest != "":
-			b.WriteString(part[i : i+2])
-			i++
-		case first < 0 && c == '[':
-			b.WriteByte(c)
-			if strings.HasPrefix(rest, "!") || strings.HasPrefix(rest, "^") {
-				b.WriteByte('^')
-				i++
-			}
-			first = i + 1
-		case first < 0:
-			b.WriteByte(c)
-		case c == '[' && strings.HasPrefix(rest, ":") && strings.Contains(rest[1:], ":]"):
-			name, _, _ := strings.Cut(rest[1:], ":]")
-			if namedClasses[name] == "" {
-				return "", false
-			}
-			b.WriteString(namedClasses[name])
-			i += len(name) + len("::]")
-		case i == first && (c == ']' || c == '-'), c == '-' && strings.HasPrefix(rest, "]"):
-			b.WriteString(`\` + string(c))
-		case c == ']':
-			b.WriteByte(c)
-			first = -1
-		default:
-			b.WriteByte(c)
-		}
-	}
-	return b.String(), true
+	rule.suffix = text[strings.LastIndexAny(text, `*?]\/`)+1:]
+	return rule, nil
 }
 
 // Empty reports a list without patterns.
@@ -153,17 +111,15 @@ func IsLitter(name string) bool { return litter.Ignores(name, true) }
 
 // decides goes by the last pattern that matches.
 func (g Ignore) decides(names []string, dir bool) bool {
-	last := names[len(names)-1:]
+	last := names[len(names)-1]
 	for i := len(g.rules) - 1; i >= 0; i-- {
 		var matches bool
 		switch r := &g.rules[i]; {
-		case r.dirOnly && !dir:
-		case r.literal:
-			matches = r.parts[0] == last[0]
+		case r.dirOnly && !dir, !strings.HasSuffix(last, r.suffix):
 		case r.anchored:
-			matches = Matches(r.parts, names)
+			matches = matchesPath(r.parts, names)
 		default:
-			matches = Matches(r.parts, last)
+			matches = r.parts[0].matches(last)
 		}
 		if matches {
 			return !g.rules[i].negated

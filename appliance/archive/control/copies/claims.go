@@ -1,0 +1,63 @@
+package copies
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	pb "signalbox/appliance/archive/archivepb"
+)
+
+// Location is the FolderPath of a folder at a daemon.
+type Location struct {
+	DaemonNo int64
+	Path     string
+}
+
+// Location is where the copy lies.
+func (x *Copy) Location() Location { return Location{x.DaemonNo, FolderPath(x.Summary)} }
+
+// Dir returns the content root, and the directory below it that has the folder.
+func (l Location) Dir() (root, dir string) {
+	root, dir, _ = strings.Cut(path.Dir(l.Path), "/")
+	return root, dir
+}
+
+// Summary describes a folder at the location, whether or not one is there.
+func (l Location) Summary() *pb.ResourceSummary {
+	root, dir := l.Dir()
+	name := &pb.ResourceIdentity{DisplayName: path.Base(l.Path)}
+	return &pb.ResourceSummary{ContentRootId: root, RelativeDir: dir, Resource: &pb.ResourceRef{Identity: name}}
+}
+
+// Label names the location in a message.
+func (l Location) Label(daemon string) string { return fmt.Sprintf("%q", daemon+":"+l.Path) }
+
+// Claim says that a source folder has made or adopted a copy. Of several claims to one copy, the oldest owns it.
+type Claim struct {
+	Copy, Source Location
+	SourceDaemon string
+}
+
+// Label names the source in a message.
+func (c Claim) Label() string { return c.Source.Label(c.SourceDaemon) }
+
+// Claims say whose copies are where.
+type Claims struct {
+	To map[Location][]Claim // by copy, oldest first
+	// Mixed names the sources of each copy that several folders have written to. Its versions may be the last files of any of them.
+	Mixed map[Location]string
+}
+
+// Chained reports whether one of two folders is a copy of the other, so that either may update a third.
+func (c Claims) Chained(a, b Location) bool { return c.Has(a, b) || c.Has(b, a) }
+
+// Has reports whether a source has a claim to a copy.
+func (c Claims) Has(copied, source Location) bool {
+	for _, claim := range c.To[copied] {
+		if claim.Source == source {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,97 @@
+package policy
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/store"
+)
+
+// ToReview lists the policies that an update has disabled, and those with a misread pattern.
+func (s *Service) ToReview(ctx context.Context) (list []*Policy, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		list, err = selectPolicies(tx)
+		return err
+	})
+	return slices.DeleteFunc(list, func(p *Policy) bool { return p.InterruptedAt.IsZero() && !p.ReviewIgnore }), err
+}
+
+// IconAdvice explains Policy.ReviewIgnore.
+const IconAdvice = "the pattern `Icon` leaves everything of that name without a copy, and is probably the rule for macOS icon files " +
+	"as version 0.4.0 misread it; add the pattern `!Icon` to undo it, or `[I]con` to confirm it"
+
+// ignoresIcon reports a pattern that 0.4.0 made of "Icon\r", unless a later one undoes or confirms it.
+func ignoresIcon(patterns []string) bool {
+	for _, pattern := range slices.Backward(patterns) {
+		switch pattern {
+		case "!Icon", "[I]con":
+			return false
+		case "Icon", "/Icon", "**/Icon":
+			return true
+		}
+	}
+	return false
+}
+
+// badPaths explains the paths and roots of the rule that cannot work. No content would otherwise be unmet for them.
+func (pl *planner) badPaths() (problems []string) {
+	r := &pl.p.Rule
+	for _, pattern := range r.Selection.Paths {
+		problems = append(problems, pl.badPath(pl.machine(r.Source), pattern))
+	}
+	for _, place := range slices.Concat(r.On, r.To) {
+		if place.Root != "" {
+			_, problem := pl.targetRoot(pl.machine(place.Daemon), place.Root, "")
+			problems = append(problems, problem)
+		}
+	}
+	return slices.DeleteFunc(problems, func(text string) bool { return text == "" })
+}
+
+// badPath is "" for a path that selects something, or may later.
+func (pl *planner) badPath(source *batch.Machine, pattern string) string {
+	var roots []string
+	for _, e := range pl.roots[source.No] {
+		roots = append(roots, e.GetRootId())
+	}
+	first, _, _ := strings.Cut(pattern, "/")
+	if len(roots) == 0 || slices.ContainsFunc(roots, func(root string) bool { return batch.Below(root, first) }) {
+		return pl.insideFolder(source, pattern)
+	}
+	text := fmt.Sprintf("the path %q selects nothing, because it does not begin with a content root of daemon %s", pattern, source.Name)
+	for _, root := range roots {
+		if meant := path.Join(root, pattern); pl.listsBelow(source, meant) {
+			return fmt.Sprintf("%s; did you mean %q?", text, meant)
+		}
+	}
+	return text + "; its roots are " + strings.Join(roots, ", ")
+}
+
+// insideFolder explains a path that names a part of a folder. Where torrents come and go, their directory is a folder only between them.
+func (pl *planner) insideFolder(source *batch.Machine, pattern string) string {
+	for dir := path.Dir(path.Clean(pattern)); strings.Contains(dir, "/"); dir = path.Dir(dir) {
+		m := pl.occupant(source.No, dir)
+		if m.Copy == nil || m.Content.Bytes == 0 || pl.hasClient(source.No) || pl.listsBelow(source, pattern) {
+			continue
+		}
+		return fmt.Sprintf("the path %q selects nothing, because it lies inside the folder %q; select that, and ignore what you do not want", pattern, dir)
+	}
+	return ""
+}
+
+func (w *world) listsBelow(m *batch.Machine, pattern string) bool {
+	below := func(r *pb.ResourceSummary) bool { return batch.Below(batch.PathOf(r), pattern) }
+	for _, c := range w.contents {
+		for _, x := range c.Copies {
+			if x.DaemonNo == m.No && below(x.Summary) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(w.unhashed[m.No].Named, below)
+}

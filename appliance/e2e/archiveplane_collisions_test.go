@@ -1,0 +1,289 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/daemonconfig"
+	"signalbox/transport/api/shape"
+)
+
+// newTwoRootRig has the further roots docs and pics at the source, and one root at the target.
+func newTwoRootRig(t *testing.T) folderRig {
+	needs.Time(t)
+	r := startFolderRig(t, true, func(r *folderRig) { r.from.addRoots(t) })
+	r.between(r.to, r.from)
+	r.between(r.from, r.to)
+	return r
+}
+
+func (h *holder) addRoots(t *testing.T) {
+	for _, id := range []string{"docs", "pics"} {
+		must(t, os.Mkdir(h.Path(id, ""), 0o755))
+		h.Config.Roots = append(h.Config.Roots, daemonconfig.Root{ID: id, Kind: daemonconfig.Content, Path: h.Path(id, ""), Disk: h.Name})
+	}
+}
+
+// year makes the folder 2025 in a root. All have one file in common, which would be enough to adopt a copy.
+func (h *holder) year(root string) {
+	h.Put("new", "LICENSE", []byte("free"))
+	for i := range 3 {
+		h.Put("new", fmt.Sprint(h.Name, root, i), fmt.Append(nil, "a file of ", h.Name, root, i))
+	}
+	if err := os.Rename(h.Path("new", ""), h.Path(root, "2025")); err != nil {
+		panic(err)
+	}
+}
+
+func (r folderRig) copyEquals(root, name string) {
+	r.t.Helper()
+	sameListing(r.t, listing(r.t, r.to.at(name)), listing(r.t, r.from.Path(root, name)))
+}
+
+func (r folderRig) needsAttention(text string) {
+	r.t.Helper()
+	r.Eventually("the status to say "+text, func() bool {
+		_, status := r.Admin("GET", "/status", nil)
+		return strings.Contains(string(status), text)
+	})
+}
+
+func expiring(rule *shape.PolicyRule) {
+	rule.Refresh, rule.RefreshLimitPercent = true, 100
+	rule.KeepVersionsSeconds, rule.KeepDeletedSeconds = 86400, 86400
+}
+
+// onlyOtherVersionsExpire lets days pass until a new version in the folder "other" has expired.
+func (r folderRig) onlyOtherVersionsExpire(plan ...string) {
+	r.t.Helper()
+	r.from.put("other/00.jpg", "edited")
+	r.plans(plan...)
+	had := r.versions("2025").Total
+	r.Eventually("versions to expire", func() bool {
+		r.later(25 * time.Hour)
+		r.plans(plan...)
+		r.anHourPasses()
+		return r.versions("other").Total == 0
+	})
+	if n := r.versions("2025").Total; n != had || n == 0 {
+		r.t.Errorf("%d of %d versions are left", n, had)
+	}
+}
+
+func TestCollisionOfTwoRootsIsHeld(t *testing.T) {
+	r := newTwoRootRig(t)
+	r.from.year("pics")
+	r.from.fill("other", 3)
+	r.from.Put("pics", "notes.txt", []byte("on pictures"))
+	r.keeps(expiring)
+	r.plans("2025 met", "notes.txt met", "other met")
+
+	r.from.year("docs")
+	r.from.Put("docs", "notes.txt", []byte("on documents"))
+	r.from.Put("pics", "2025/frompics0", []byte("edited"))
+	held := []string{`"from:docs/2025" collides with "from:pics/2025"`, `"from:docs/notes.txt" collides`, "2025 met", "notes.txt met", "other met"}
+	r.plans(held...)
+	r.needsAttention("two folders have the same name")
+	r.copyEquals("pics", "2025")
+	r.has(r.to, "notes.txt", "on pictures")
+	r.onlyOtherVersionsExpire(held...)
+
+	// The last copy of a deleted folder stays, and returns to its own root.
+	pics, docs := listing(t, r.from.Path("pics", "2025")), listing(t, r.from.Path("docs", "2025"))
+	must(t, os.RemoveAll(r.from.Path("pics", "2025")))
+	r.plans(held[0], held[1], "2025 met: deleted", "notes.txt met", "other met")
+	r.restore(shape.RestoreRequest{Path: "2025"})
+	sameListing(t, listing(t, r.from.Path("pics", "2025")), pics)
+	sameListing(t, listing(t, r.from.Path("docs", "2025")), docs)
+	r.plans(held...)
+
+	// Either of the two can be renamed.
+	must(t, os.Rename(r.from.Path("pics", "2025"), r.from.Path("pics", "2025-pics")))
+	must(t, os.Rename(r.from.Path("docs", "notes.txt"), r.from.Path("docs", "notes2.txt")))
+	r.plans("2025 met", "2025-pics met", "notes.txt met", "notes2.txt met", "other met")
+	r.copyEquals("docs", "2025")
+	r.copyEquals("pics", "2025-pics")
+}
+
+func TestCollisionOfTwoPoliciesThatStartTogether(t *testing.T) {
+	for _, machines := range []int{1, 2} {
+		t.Run(fmt.Sprint(machines, " machines"), func(t *testing.T) {
+			r := newTwoRootRig(t)
+			second, root, rootID := r.from, "pics", "pics"
+			if machines == 2 {
+				r.holders = nil
+				second, root, rootID = r.holder("laptop", nil), "content", "laptop-content"
+				second.Config.Roots[0].Disk = "laptop"
+				second.Start()
+			}
+			r.from.year("docs")
+			second.year(root)
+			r.atOnce(func() {
+				var rule shape.PolicyRule
+				r.keeps(func(first *shape.PolicyRule) {
+					expiring(first)
+					first.Select.All, first.Select.Paths = false, []string{"docs"}
+					rule = *first
+				})
+				rule.Source, rule.Select.Paths = shape.UUID(second.ID.String()), []string{rootID}
+				r.Do("POST", "/archive/policies", shape.NewArchivePolicy{Name: "second", Rule: rule}, 201, nil)
+				r.Do("POST", "/archive/policies/second/routes", "{}", 200, nil)
+				r.Do("POST", "/archive/policies/second/enable", `{"revision":1}`, 200, nil)
+				r.Eventually("both transfers to be queued", func() bool {
+					r.copiesNow(r.from.machine, second.machine)
+					return r.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'queued'`) == 2
+				})
+			})
+			r.needsAttention("collides with")
+			r.Eventually("the queue to be empty", func() bool {
+				return r.Count(`SELECT count(*) FROM archive_batch_items WHERE state <> 'done'`) == 0
+			})
+			if got := listing(t, r.to.at("2025")); len(got) != 4 || r.Count(`SELECT count(*) FROM archive_jobs`) != 1 {
+				t.Errorf("both were copied: %v", got)
+			}
+		})
+	}
+}
+
+func TestAFolderThatMovesToAnotherRootKeepsItsCopy(t *testing.T) {
+	r := newTwoRootRig(t)
+	r.from.year("docs")
+	r.keeps(expiring)
+	r.plans("2025 met")
+	must(t, os.Rename(r.from.Path("docs", "2025"), r.from.Path("pics", "2025")))
+	r.plans("2025 met")
+	must(t, os.Remove(r.from.Path("pics", "2025/fromdocs0")))
+	r.plans("2025 met")
+	r.copyEquals("pics", "2025")
+	r.restore(shape.RestoreRequest{Path: "2025/fromdocs0"})
+	if got := listing(t, r.from.Path("pics", "2025")); len(got) != 4 {
+		t.Errorf("restored elsewhere: %v", got)
+	}
+	r.quiet()
+}
+
+// displaceByHand refreshes the copy of docs/2025 from pics/2025, and returns the warnings of the preview.
+func (r folderRig) displaceByHand() string {
+	r.from.year("docs")
+	r.from.fill("other", 3)
+	r.keeps(expiring)
+	r.plans("2025 met", "other met")
+	r.Do("POST", keepPolicy+"/disable", "{}", 200, nil)
+	docs := r.resource(r.from.machine, "2025")
+	r.from.year("pics")
+	pics := ""
+	r.Eventually("the pictures", func() bool {
+		for _, c := range r.copiesNow(r.from.machine).Items {
+			if x := c.Copies[0]; c.Name == "2025" && x.Daemon == "from" && x.ResourceID != docs {
+				pics = x.ResourceID
+			}
+		}
+		return pics != ""
+	})
+	p := r.preview(r.transfer("2025", map[string]any{"refresh": true, "source": map[string]any{"daemon": r.from.ID, "resource": pics},
+		"destination": map[string]any{"root": "to-content"}, "policies": map[string]any{"keep_free_bytes": 1, "stage_methods": []string{"copy"}}}))
+	r.await(r.startJob(p).ID, "completed")
+	r.rest()
+	return strings.Join(p.Warnings, "\n")
+}
+
+func TestCollisionByAManualJobIsNamed(t *testing.T) {
+	r := newTwoRootRig(t)
+	if warnings := r.displaceByHand(); !strings.Contains(warnings, `is the copy of "from:docs/2025"`) {
+		t.Errorf("warnings: %s", warnings)
+	}
+	r.keeps(expiring)
+	r.plans("collides with", "no version expires", "other met")
+	r.copyEquals("pics", "2025")
+
+	must(t, os.Rename(r.from.Path("pics", "2025"), r.from.Path("pics", "2025-pics")))
+	r.plans("2025 met", "no version expires", "other met")
+	r.copyEquals("docs", "2025")
+	r.copyEquals("pics", "2025-pics")
+}
+
+// asReleased restarts the server with the histories as 0.4.0 kept them: one for each source daemon.
+func (r folderRig) asReleased(more string) {
+	r.restartWith(func() {
+		onDatabase(r.t, r.DatabasePath(), `UPDATE OR REPLACE archive_mirrors SET source_dir = ''; DELETE FROM archive_mixed_copies;`+more)
+	})
+	r.online(r.from.machine)
+	r.online(r.to.machine)
+}
+
+func TestCollisionFromBeforeTheUpgrade(t *testing.T) {
+	r := newTwoRootRig(t)
+	r.displaceByHand()
+	r.asReleased("")
+	r.keeps(expiring)
+	r.plans("may have files of both", "no version expires", "other met")
+	r.from.Put("pics", "2025/new", []byte("new"))
+	r.plans("may have files of both", "may have files of both", "other met")
+	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "2025"}, 422, nil)
+
+	must(t, os.Rename(r.from.Path("docs", "2025"), r.from.Path("docs", "2025-docs")))
+	r.onlyOtherVersionsExpire("2025 met", "2025-docs met", "other met")
+	r.copyEquals("pics", "2025")
+	r.copyEquals("docs", "2025-docs")
+}
+
+func TestCollisionWithAFolderThatWasDeletedBeforeTheUpgrade(t *testing.T) {
+	r := newTwoRootRig(t)
+	r.from.fill("other", 3)
+	r.from.year("docs")
+	must(t, os.CopyFS(r.to.at("2025"), os.DirFS(r.from.Path("docs", "2025")))) // so no job says whose it is
+	r.keeps(expiring)
+	r.plans("2025 met", "other met")
+	must(t, os.RemoveAll(r.from.Path("docs", "2025")))
+	r.plans("2025 met: deleted", "other met")
+	r.asReleased(`DELETE FROM daemon_resources WHERE absent`)
+	r.from.year("pics")
+	r.plans(`collides with "from:docs/2025"`, "2025 met: deleted", "other met")
+
+	r.rename(r.to, "2025", "2025-old")
+	r.Eventually("a copy of the pictures", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		_, err := os.Stat(r.to.at("2025/frompics0"))
+		return err == nil
+	})
+	r.has(r.to, "2025-old/fromdocs0", "a file of fromdocs0")
+}
+
+func TestCollisionEndsWithARootForEachSource(t *testing.T) {
+	r := newTwoRootRig(t)
+	r.from.year("docs")
+	r.from.year("pics")
+	r.keeps(expiring)
+	r.plans("collides with", "2025 met")
+	r.to.Stop()
+	r.to.addRoots(t)
+	r.to.Start()
+	r.plans("2025 met", "2025 met")
+	for _, root := range []string{"docs", "pics"} {
+		r.from.Put(root, "2025/LICENSE", []byte("only for "+root))
+	}
+	r.plans("2025 met", "2025 met")
+	for _, root := range []string{"docs", "pics"} {
+		sameListing(t, listing(t, r.to.Path(root, "2025")), listing(t, r.from.Path(root, "2025")))
+	}
+}
+
+func TestCollisionOfEqualFoldersEvictsNothing(t *testing.T) {
+	r := newTwoRootRig(t)
+	r.from.year("docs")
+	r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Select.Exclude = true, []string{"pics"} })
+	r.plans("2025 met")
+	r.from.Put("pics", "2025/LICENSE", []byte("free")) // which the copy of docs has only until it is edited there
+	rule := shape.PolicyRule{Source: shape.UUID(r.from.ID.String()), Copies: 1, KeepFreeBytes: 1, GiveUp: &shape.PolicyGiveUp{}}
+	rule.Select.Paths = []string{"pics"}
+	r.Do("POST", "/archive/policies", shape.NewArchivePolicy{Name: "second", Rule: rule}, 201, nil)
+	r.Eventually("the collision", func() bool {
+		var plan shape.PolicyPlan
+		r.Do("POST", "/archive/policies/second/dry-run", nil, 200, &plan)
+		return len(plan.Items) == 1 && plan.Items[0].Step == nil && strings.Contains(plan.Items[0].Why, "collides with")
+	})
+}

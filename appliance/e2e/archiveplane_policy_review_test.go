@@ -1,0 +1,88 @@
+package e2e
+
+import (
+	"database/sql"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
+	"signalbox/transport/api/shape"
+)
+
+func TestAPolicyThatCanCopyNothingNeedsAttention(t *testing.T) {
+	needs.Time(t)
+	r := newFolderRig(t)
+	r.from.fill("photos/2025", 2)
+	for path, want := range map[string]string{
+		"nowhere":                  "its roots are from-content",
+		"photos":                   `did you mean \"from-content/photos\"`,
+		"from-content/photos/2025": "lies inside the folder",
+	} {
+		r.keeps(func(rule *shape.PolicyRule) { rule.Select.All, rule.Select.Paths = false, []string{path} })
+		r.resource(r.from.machine, "photos")
+		r.needsAttention(want)
+	}
+	r.keeps(func(rule *shape.PolicyRule) {
+		rule.Select.All, rule.Select.Paths = false, []string{"from-*/later"}
+		rule.To[0].Root = "nowhere"
+	})
+	r.needsAttention("daemon to has no content root nowhere")
+	r.keeps(refreshing)
+	r.plans("photos met")
+	if _, status := r.Admin("GET", "/status", nil); strings.Contains(string(status), "policy_") {
+		t.Errorf("%s", status)
+	}
+}
+
+// keepsNothing enables a policy that starts no job.
+func (r *archiveRig) keepsNothing() {
+	r.keepsOnVault(map[string]any{"select": map[string]any{"labels": []string{"none"}}})
+}
+
+func (r *archiveRig) updatePolicy(ignore []string) {
+	var p shape.ArchivePolicy
+	r.Do("GET", keepPolicy, nil, 200, &p)
+	if ignore != nil {
+		p.Rule.Ignore = &ignore
+	}
+	r.Do("PUT", keepPolicy, shape.ArchivePolicyChange{Rule: p.Rule}, 200, nil)
+}
+
+func TestReleasedPoliciesAreMarkedForReview(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	const fixture = "schema-56/server.db.gz"
+	const updated = `UPDATE archive_policies SET enabled = 0, rule = json_remove(rule, '$.groups') WHERE name = 'slides';`
+	for _, c := range []struct{ change, want string }{
+		{`SELECT 1`, "0 0"},
+		{updated, "1 0"},
+		{updated + `DELETE FROM audit_log`, "1 0"},
+		{updated + `UPDATE audit_log SET action = 'archive.policy.disable' WHERE action = 'archive.policy.enable'`, "0 0"},
+		{`UPDATE archive_policies SET rule = json_set(rule, '$.ignore', json_array('*.tmp', 'Icon')) WHERE name = 'slides'`, "0 1"},
+	} {
+		path := unpackReleased(t, fixture, t.TempDir(), c.change)
+		upgradeReleased(t, fixture, path)
+		db, err := sql.Open("sqlite", path)
+		must(t, err)
+		var got string
+		must(t, db.QueryRow(`SELECT count(interrupted_at) || ' ' || sum(review_ignore) FROM archive_policies`).Scan(&got))
+		must(t, db.Close())
+		if got != c.want {
+			t.Errorf("%s: got %s, want %s", c.change, got, c.want)
+		}
+	}
+}
+
+func TestFilesThatAreNoLongerIgnoredAreCopiedAtOnce(t *testing.T) {
+	needs.Time(t)
+	r := newFolderRig(t)
+	for _, name := range []string{"app/a.txt", "app/src/Icon/index.js", "theme/Icon/a.svg"} {
+		r.from.put(name, "text")
+	}
+	r.keeps(func(rule *shape.PolicyRule) { rule.Ignore = &[]string{"Icon"} })
+	r.plans(" met", " met")
+	r.keeps(func(rule *shape.PolicyRule) { rule.Ignore = &[]string{"Icon", "!Icon"} })
+	r.plans("app met: 2 copies", "theme met: 2 copies")
+	r.has(r.to, "app/src/Icon/index.js", "text")
+	r.has(r.to, "theme/Icon/a.svg", "text")
+}
