@@ -17,6 +17,7 @@ func TestAPolicyThatCanCopyNothingNeedsAttention(t *testing.T) {
 		"nowhere":                  "its roots are from-content",
 		"photos":                   `did you mean \"from-content/photos\"`,
 		"from-content/photos/2025": "lies inside the folder",
+		"from-content/fotos":       "lists no such folder",
 	} {
 		r.keeps(func(rule *shape.PolicyRule) { rule.Select.All, rule.Select.Paths = false, []string{path} })
 		r.resource(r.from.machine, "photos")

@@ -157,7 +157,7 @@ func (w *world) plan(p *Policy) Plan {
 	})
 	plan.Notes = append(pl.notes(len(plan.Decisions)), append(privateNotes(plan.Decisions), sharedNotes(plan.Decisions)...)...)
 	plan.Notes.Add(append(hours.Warnings(pl.p.Rule.Hours), archive.KeepFreeWarnings(pl.p.Rule.KeepFree)...)...)
-	plan.Problems = pl.badPaths()
+	plan.Problems = pl.badPaths(plan.Decisions)
 	plan.Notes.Add(plan.Problems...)
 	if p.ReviewIgnore {
 		plan.Notes.Add(IconAdvice)

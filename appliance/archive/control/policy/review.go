@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -39,10 +40,11 @@ func ignoresIcon(patterns []string) bool {
 }
 
 // badPaths explains the paths and roots of the rule that cannot work. No content would otherwise be unmet for them.
-func (pl *planner) badPaths() (problems []string) {
+func (pl *planner) badPaths(decisions []Decision) (problems []string) {
 	r := &pl.p.Rule
+	source := pl.machine(r.Source)
 	for _, pattern := range r.Selection.Paths {
-		problems = append(problems, pl.badPath(pl.machine(r.Source), pattern))
+		problems = append(problems, cmp.Or(pl.badPath(source, pattern), pl.unknownFolder(source, pattern, decisions)))
 	}
 	for _, place := range slices.Concat(r.On, r.To) {
 		if place.Root != "" {
@@ -82,6 +84,21 @@ func (pl *planner) insideFolder(source *batch.Machine, pattern string) string {
 		return fmt.Sprintf("the path %q selects nothing, because it lies inside the folder %q; select that, and ignore what you do not want", pattern, dir)
 	}
 	return ""
+}
+
+// unknownFolder explains a path that is probably misspelled: the policy has never seen its folder, and the source does not list it.
+// Patterns, torrents and evicted folders are expected to come and go.
+func (pl *planner) unknownFolder(source *batch.Machine, pattern string, decisions []Decision) string {
+	isFolder := strings.Contains(strings.Trim(pattern, "/"), "/") && !strings.Contains(pattern, "*")
+	if !isFolder || pl.hasClient(source.No) || pl.p.Rule.GiveUp != nil {
+		return ""
+	}
+	isListed := !pl.listed[source.No].IsZero() && pl.unhashed[source.No].Others == 0 && !source.Away.Disk
+	wasSeen := slices.ContainsFunc(decisions, func(d Decision) bool { return d.Name == path.Base(pattern) })
+	if !isListed || wasSeen || pl.listsBelow(source, pattern) {
+		return ""
+	}
+	return fmt.Sprintf("the path %q selects nothing, because daemon %s lists no such folder; correct the path, or create the folder", pattern, source.Name)
 }
 
 func (w *world) listsBelow(m *batch.Machine, pattern string) bool {
