@@ -1,17 +1,16 @@
 package proposal
 
 import (
-	"slices"
-
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
-// candidates sorts the tasks of a proposed bulk retry by their earlier retries.
+// candidates sorts the tasks of a proposed bulk retry by their earlier retries. One tap on a phone must not repeat
+// hundreds of tasks, so those that may have been retried are never offered in bulk.
 type candidates struct {
-	unretried, unknown []string
-	skipped            task.Skipped // all but the unretried
+	unretried []string
+	skipped   task.Skipped // all but the unretried
 }
 
 func (c *candidates) add(id string, state task.RetryState) {
@@ -20,17 +19,6 @@ func (c *candidates) add(id string, state task.RetryState) {
 		return
 	}
 	c.skipped.Add(state, id)
-	if state == task.RetryUnknown && len(c.unknown) <= MaxTasks {
-		c.unknown = append(c.unknown, id)
-	}
-}
-
-// choose offers tasks from before a restore only when no other is left, so that approving safe retries never means accepting those.
-func (c *candidates) choose() ([]string, task.Skipped) {
-	if len(c.unretried) > 0 {
-		return c.unretried, c.skipped
-	}
-	return c.unknown, slices.DeleteFunc(c.skipped, func(g task.SkippedTasks) bool { return g.Reason == task.RetryUnknown })
 }
 
 func planNamedRetries(tx store.Reader, in Project, named []string) (Plan, error) {
@@ -51,12 +39,12 @@ func planNamedRetries(tx store.Reader, in Project, named []string) (Plan, error)
 		}
 		seen[t.TaskID] = true
 	}
-	ids, skipped := found.choose()
+	ids := found.unretried
 	if len(ids) == 0 {
-		return Plan{}, fault.New(fault.Conflict, "each task has been retried already, or may have been: %s", skipped)
+		return Plan{}, fault.New(fault.Conflict, "each task has been retried already, or may have been: %s", found.skipped)
 	}
 	p, err := planTasks(tx, in, BulkRetry, engine, ids)
-	p.skipped = skipped
+	p.skipped = found.skipped
 	return p, err
 }
 
@@ -69,13 +57,13 @@ func planGroupRetry(tx store.Reader, in Project, id string) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	ids, skipped := found.choose()
+	ids := found.unretried
 	action := BulkRetry
 	switch len(ids) {
 	case 0:
 		why := "the failure group has no failed task that is not retried already"
-		if len(skipped) > 0 {
-			why += ", or may have been: " + skipped.String()
+		if len(found.skipped) > 0 {
+			why += ", or may have been: " + found.skipped.String()
 		}
 		return Plan{}, fault.New(fault.Conflict, "%s", why)
 	case 1:
@@ -85,7 +73,7 @@ func planGroupRetry(tx store.Reader, in Project, id string) (Plan, error) {
 	if len(ids) > MaxTasks {
 		p.Effect += " These are the oldest of the failure group, which has more."
 	}
-	p.skipped = skipped
+	p.skipped = found.skipped
 	return p, err
 }
 

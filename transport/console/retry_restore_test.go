@@ -42,9 +42,11 @@ func TestPagesAndCardsSayThatRetriesAreUnknownAfterARestore(t *testing.T) {
 	dialog := olga.get("/p/default/failures/" + group + "/retry").shows("Skipping 2 tasks from before a restore").lacks("Retry 2")
 	olga.get(dialog.leads("Include 2 tasks that may run twice…")).shows(unknown, "Retry 2 tasks", "--skip-unconfirmed=false")
 
-	card := r.propose("bulk_retry", group)
-	olga.get(r.room).shows(unknown, "possibly for the second time")
-	r.roomSays(unknown)
+	r.refuses("from before a restore", "bulk_retry", group)
+	r.refuses("from before a restore", "bulk_retry", "", "task_ids", []string{"a", "b"})
+	card := r.propose("retry", "a")
+	const warning = "It is unknown whether 1 task from before a restore was retried"
+	olga.get(r.room).shows(warning, "possibly for the second time")
+	r.roomSays(warning)
 	olga.post(card + "/approve").shows("Approved by Olga")
-	r.has(2, "bulk_retry_tasks")
 }

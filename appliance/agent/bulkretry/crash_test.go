@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -181,6 +182,9 @@ func (m *mortal) check(s scene, total int) {
 		b.Cancelled, b.Completed, b.Failed, b.TimedOut, total); string(b.Parent.Result) != want && b.Parent.Status != command.Cancelled &&
 		b.Parent.Status != command.TimedOut {
 		m.t.Errorf("result %s, want %s", b.Parent.Result, want)
+	}
+	if b.TimedOut > 0 && b.Parent.Status == command.Failed && !strings.Contains(*b.Parent.Error, "may have run") {
+		m.t.Errorf("retries that timed out are described as %q", *b.Parent.Error)
 	}
 	rows, err := m.service.Tasks(context.Background(), m.project.No, b.Parent.ID, "", 0, 100)
 	if err != nil {

@@ -401,8 +401,12 @@ func (s *Service) finish(tx *store.Tx, b BulkRetry) error {
 		}
 		return s.commands.PutParent(tx, before, next, command.EventCompleted, nil)
 	}
-	text := fmt.Sprintf("%d of %s were not retried: %d failed, %d timed out, %d refused, %d cancelled", b.Total-b.Completed,
-		human.Count(b.Total, "task"), b.Failed, b.TimedOut, b.Refused, b.Cancelled)
+	outcome := "were not retried"
+	if b.TimedOut > 0 { // the agent may have acted without responding
+		outcome = "have no confirmed retry, but those that timed out may have run"
+	}
+	text := fmt.Sprintf("%d of %s %s: %d failed, %d timed out, %d refused, %d cancelled", b.Total-b.Completed,
+		human.Count(b.Total, "task"), outcome, b.Failed, b.TimedOut, b.Refused, b.Cancelled)
 	next, err := before.Fail(&text, b.result(), now)
 	if err != nil {
 		return nil
