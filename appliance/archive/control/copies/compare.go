@@ -234,16 +234,16 @@ func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
 	if err != nil {
 		return err
 	}
-	var files []folder.File
+	var away, restored []folder.File
 	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
-		files, err = EvictedBy(tx, d.JobNo)
+		away, restored, err = eviction{d.JobNo, d.source()}.files(tx)
 		return err
 	}); err != nil {
 		return err
 	}
-	files = slices.DeleteFunc(files, func(f folder.File) bool { return f.Kind == folder.Directory })
-	difference := folder.Difference{Missing: folder.Lacks(files, &copied.Listing), Adopted: true, Blind: copied.Blind || len(files) == 0}
-	difference.Same = len(files) - difference.Missing.Count
+	released := len(away) + len(restored)
+	difference := folder.Difference{Missing: folder.Lacks(away, &copied.Listing), Adopted: true, Blind: copied.Blind || released == 0}
+	difference.Same = released - difference.Missing.Count
 	return c.put(ctx, d, "evicted", &difference, nil)
 }
 

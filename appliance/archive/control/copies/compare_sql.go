@@ -218,14 +218,16 @@ func pruneComparisons(tx *store.Tx, before time.Time) (int64, error) {
 	return res.RowsAffected(), err
 }
 
-// selectDeleted reads, by key, the daemons at which the owner has deleted content that a policy keeps.
+// selectDeleted says, by key, how and where the owner has removed content that a policy keeps.
 func selectDeleted(tx store.Reader) (map[string]string, error) {
 	all := map[string]string{}
 	return all, store.Each(tx, func(row *store.Row) error {
-		var key, source string
-		err := row.Scan(&key, &source)
-		all[key] = source
+		var key, how string
+		err := row.Scan(&key, &how)
+		all[key] = how
 		return err
-	}, `SELECT k.content, d.name FROM archive_policy_content k CROSS JOIN archive_policies p USING (batch_no)
-		CROSS JOIN daemons d ON d.id = unhex(p.rule ->> 'source', '-') WHERE k.fate = 'deleted'`)
+	}, `SELECT k.content, 'deleted or renamed at ' || d.name FROM archive_policy_content k CROSS JOIN archive_policies p USING (batch_no)
+		CROSS JOIN daemons d ON d.id = unhex(p.rule ->> 'source', '-') WHERE k.fate = 'deleted'
+		UNION ALL SELECT g.content, 'evicted at ' || d.name FROM archive_given_up g CROSS JOIN archive_jobs j USING (job_no)
+		CROSS JOIN daemons d ON d.daemon_no = j.source_daemon_no WHERE `+sqlReleased+` AND `+SQLByHand)
 }

@@ -56,7 +56,7 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 			whole := j.def.GetTree().GetRefresh() == nil && j.present() == 0 && !fromMembers
 			if plain(made.GetIdentity()) {
 				whole = whole && !j.def.GetBaseline().GetBackendHasResource()
-				if err := cmp.Or(noteWholeJob(tx, at, j), renewComparisonsWith(tx, at), renewComparisonsOf(tx, at)); err != nil {
+				if err := cmp.Or(noteWholeJob(tx, at, j), renewComparisonsWith(tx, at), renewComparisonsOf(tx, at), learnRestored(tx, j.no, at)); err != nil {
 					return err
 				}
 			}
@@ -77,7 +77,7 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 		return setChanged(tx, source, restored)
 	case pb.JobStep_JOB_STEP_RELEASE:
 		if news {
-			if err := markGone(tx, source); err != nil {
+			if err := cmp.Or(markGone(tx, source), watchEviction(tx, j.no, KeyOf(j.def.GetSource().GetIdentity()))); err != nil {
 				return err
 			}
 		}

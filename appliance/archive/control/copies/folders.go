@@ -162,8 +162,8 @@ func shown(list []*Content, deleted map[string]string) []*Content {
 	list = slices.DeleteFunc(list, isHidden)
 	for _, c := range list {
 		c.unasked = len(c.Absent) == 0 && !slices.ContainsFunc(c.Copies, func(x *Copy) bool { return !NoContent(x.Summary) && !IsLitter(x.Summary) })
-		if source := deleted[c.Key]; source != "" && c.Verdict == Single && len(c.Absent) == 0 {
-			c.Verdict, c.Reason = Kept, fmt.Sprintf("it was deleted or renamed at %s; %s", source, c.Reason)
+		if how := deleted[c.Key]; how != "" && c.Verdict == Single && len(c.Absent) == 0 {
+			c.Verdict, c.Reason = Kept, fmt.Sprintf("it was %s; %s", how, c.Reason)
 		}
 	}
 	qualify(list)

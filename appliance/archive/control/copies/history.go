@@ -35,7 +35,11 @@ func LoadMirror(tx store.Reader, sourceNo int64, of *pb.ResourceSummary, at Loca
 		return nil, err
 	}
 	source := place{sourceNo, of.GetResource().GetResourceId()}
-	if m.Evicted, err = selectEvictedFrom(tx, source); err != nil || m.revision > 0 || copyID == "" {
+	evictions, err := selectEvictionsFrom(tx, source)
+	if err != nil {
+		return nil, err
+	}
+	if m.Evicted, m.Restored, err = filesOfEvictions(tx, evictions); err != nil || m.revision > 0 || copyID == "" {
 		return m, err
 	}
 	if recorded, err := selectAnyMirror(tx, at, sourceNo); err != nil || recorded { // the copy may have files of a folder in another root

@@ -78,17 +78,13 @@ func queryEvicted(tx store.Reader, query string, args ...any) (files []folder.Fi
 	return files, err
 }
 
-func selectEvictedFrom(tx store.Reader, source place) ([]folder.File, error) {
-	return queryEvicted(tx, `SELECT f.files FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
-		WHERE f.daemon_no = ? AND f.resource_id = ? AND `+sqlReleased, source.daemonNo, source.resource)
-}
-
 // EvictedBy reads what the eviction of a folder releases, sorted by path; nothing for a torrent, or a job of an earlier version.
 func EvictedBy(tx store.Reader, jobNo int64) ([]folder.File, error) {
 	return queryEvicted(tx, `SELECT files FROM archive_evicted_files WHERE job_no = ? ORDER BY part`, jobNo)
 }
 
 // StoreEvicted stores one of the EvictedParts. The first replaces what an earlier preflight of the job has stored.
+// A transfer stores the evicted files that it brings back, without a resourceID.
 func StoreEvicted(tx *store.Tx, jobNo int64, part int, daemonNo int64, resourceID string, files []folder.File) error {
 	if err := exec(tx, `DELETE FROM archive_evicted_files WHERE job_no = ? AND part >= ?`, jobNo, part); err != nil {
 		return err

@@ -153,7 +153,11 @@ func loadShown(tx store.Reader, only string, now time.Time, maxAge time.Duration
 		return nil, err
 	}
 	deleted, err := selectDeleted(tx)
-	return shown(list, deleted), err
+	if err != nil {
+		return nil, err
+	}
+	list = shown(list, deleted)
+	return list, markLostEvictions(tx, list, now)
 }
 
 func (c *Content) compare(name, key string) int {

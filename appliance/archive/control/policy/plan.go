@@ -61,6 +61,7 @@ type Decision struct {
 
 	comparing bool // it waits for its comparisons
 	lacksCopy bool
+	byHand    bool         // a user has evicted it
 	kind      TroubleKind  // if its problem says so
 	corrupt   bool         // one of its copies is
 	seeder    *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
@@ -280,8 +281,13 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	if o == (outcome{}) && pl.wiped(c) {
 		o.problem = "most of its other content has vanished too"
 	}
+	d.byHand = pl.evictedByHand(pl.p, c)
+	settled := o.step == nil && o.why == "" && d.Copies > 0 && !d.corrupt && pl.trouble(c) == ""
 	switch {
-	case o.step == nil && o.why == "" && pl.trouble(c) == "" && pl.deleted(c) && d.Copies > 0 && !d.corrupt:
+	case settled && d.byHand && !pl.lacksEvicted(c): // the user has chosen to have one copy less
+		d.Verdict = Met
+		d.Why = fmt.Sprintf("evicted at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
+	case settled && pl.deleted(c):
 		d.Verdict = Met
 		d.Why = fmt.Sprintf("deleted or renamed at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
 	case o.problem != "":
@@ -293,7 +299,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		if pl.members[heldKey{pl.p.No, c.Key}].fate == suspect {
 			d.Why += fmt.Sprintf("; if its disk has failed, `signalbox policies restore %s` copies it back", pl.p.Name)
 		}
-		if d.Dropped {
+		if d.Dropped || d.byHand && d.Copies > 0 {
 			d.Why += forgetAdvice
 		}
 	case o.step != nil:
@@ -324,6 +330,13 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	}
 	d.hold(pl.heldRefreshes(c))
 	return d
+}
+
+// lacksEvicted reports that one of the policy's copies of a folder lacks some of its evicted files.
+func (pl *planner) lacksEvicted(c *copies.Content) bool {
+	return slices.ContainsFunc(c.Relations, func(r *copies.Relation) bool {
+		return r.JobNo != 0 && r.Lacking() > 0 && (r.Same > 0 || pl.p.Rule.names(r.Copy.DaemonID))
+	})
 }
 
 // next finds the one next step: copies first, and only then the source.

@@ -9,7 +9,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
-	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
@@ -93,7 +93,7 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 			i.content LIKE 'tree:%' AND EXISTS (SELECT 1 FROM archive_previews v WHERE v.job_no = i.job_no AND v.summary ->> 'deferred'),
 			i.content LIKE 'tree:%' AND i.`+jobsql.Transfer+` AND i.ended_at IS NOT NULL AND i.request -> 'ignore' IS NOT p.rule -> 'ignore'
 		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
-		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) AND NOT `+job.SQLUndone+only+`
+		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) AND NOT `+jobsql.Undone+only+`
 			AND NOT (i.state = 'failed' AND i.job_no IS NULL AND EXISTS (SELECT 1 FROM archive_copies c
 				WHERE c.daemon_no = i.source_daemon_no AND c.resource_id = i.request ->> 'resource_id' AND c.verified_at > i.ended_at))
 		ORDER BY i.item_no`, args...)
@@ -107,11 +107,11 @@ func selectGivenUp(tx store.Reader, key string) (map[string][]givenUp, error) {
 			g   givenUp
 			key string
 		)
-		err := row.Scan(&key, &g.policyNo, &g.daemonNo, &g.name, &g.at, &g.jobNo, &g.resourceID, &g.listed)
+		err := row.Scan(&key, &g.policyNo, &g.daemonNo, &g.name, &g.at, &g.jobNo, &g.resourceID, &g.listed, &g.byHand)
 		all[key] = append(all[key], g)
 		return err
 	}, `SELECT g.content, g.batch_no, j.source_daemon_no, j.title, j.created_at, j.job_no, j.request ->> 'resource_id',
-			EXISTS (SELECT 1 FROM archive_evicted_files f WHERE f.job_no = j.job_no)
+			EXISTS (SELECT 1 FROM archive_evicted_files f WHERE f.job_no = j.job_no), `+copies.SQLByHand+`
 		FROM archive_given_up g CROSS JOIN archive_jobs j USING (job_no)
 		WHERE j.committed = 1 AND NOT j.`+jobsql.Cancelled+only, args...)
 }
@@ -128,7 +128,8 @@ func selectEviction(tx store.Reader, jobNo int64) (e eviction, err error) {
 		err := row.Scan(&e.key, &e.sourceNo, &no)
 		e.policies = append(e.policies, no)
 		return err
-	}, `SELECT g.content, j.source_daemon_no, g.batch_no FROM archive_given_up g CROSS JOIN archive_jobs j USING (job_no) WHERE g.job_no = ?`, jobNo)
+	}, `SELECT g.content, j.source_daemon_no, g.batch_no FROM archive_given_up g CROSS JOIN archive_jobs j USING (job_no)
+		WHERE g.job_no = ? AND NOT `+copies.SQLByHand, jobNo)
 	return e, err
 }
 

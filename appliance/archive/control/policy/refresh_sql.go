@@ -6,7 +6,6 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
@@ -73,7 +72,7 @@ func selectTransfers(tx store.Reader, sourceNo int64, h *HeldRefresh, to *pb.Des
 	}, `SELECT j.job_no, v.preview_no, j.ended_at,
 			j.request -> 'refresh' IS NOT NULL AND v.summary -> 'patterns' IS NULL AND v.summary -> 'by_index' IS NULL,
 			`+sqlUnattended+`,
-			`+job.SQLUndone+`
+			`+jobsql.Undone+`
 		FROM archive_jobs j CROSS JOIN archive_previews v ON v.job_no = j.job_no
 		WHERE j.`+jobsql.Transfer+` AND j.`+jobsql.Completed+` AND j.source_daemon_no = ? AND j.target_daemon_no = ?
 			AND j.request ->> 'resource_id' = ?
@@ -98,6 +97,6 @@ func selectSettledChanges(tx store.Reader, sourceNo int64, h *HeldRefresh, baseJ
 			CROSS JOIN archive_preview_files f INDEXED BY archive_preview_files_changed ON f.preview_no = v.preview_no
 		WHERE j.job_no > ?4 AND j.`+jobsql.Transfer+` AND j.`+jobsql.Completed+`
 			AND (j.target_daemon_no = ?1 OR j.source_daemon_no = ?1 AND j.target_daemon_no <> ?2 AND j.request ->> 'resource_id' = ?3)
-			AND (j.ended_at < ?5 OR NOT `+sqlUnattended+`) AND NOT `+job.SQLUndone+`
+			AND (j.ended_at < ?5 OR NOT `+sqlUnattended+`) AND NOT `+jobsql.Undone+`
 			AND f.change <> '' AND (f.change = 'gone' OR f.sha256 IS NOT NULL)`, sourceNo, h.targetNo, h.resourceID, baseJobNo, before)
 }

@@ -323,7 +323,7 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 					return err
 				}
 			}
-			if d.Copies > 0 {
+			if dismissed := d.byHand && d.Verdict == Unmet; d.Copies > 0 && !dismissed {
 				continue
 			}
 			if err := deleteGivenUp(tx, p.No, d.Key); err != nil {

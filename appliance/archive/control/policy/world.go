@@ -69,6 +69,7 @@ type givenUp struct {
 	jobNo              int64
 	resourceID         string
 	listed             bool // the job has stored which files it released
+	byHand             bool // no policy has made the job
 }
 
 // attempt is an item of a policy.
@@ -130,6 +131,11 @@ func (w *world) covers(p *Policy, c *copies.Content) bool {
 // evicted reports content that the policy covered when a copy of it was evicted.
 func (w *world) evicted(p *Policy, c *copies.Content) bool {
 	return slices.ContainsFunc(w.givenUp[c.Key], func(g givenUp) bool { return g.policyNo == p.No })
+}
+
+// evictedByHand reports such content that is not back at the source, and that only users have evicted.
+func (w *world) evictedByHand(p *Policy, c *copies.Content) bool {
+	return w.evicted(p, c) && p.source(c) == nil && !slices.ContainsFunc(w.givenUp[c.Key], func(g givenUp) bool { return !g.byHand })
 }
 
 // scope is the content as the policy counts it: of a torrent the files that its source selects. An evicted source had them all.

@@ -209,9 +209,33 @@ func (p *Preflight) rememberEvicted(ctx context.Context, f *Facts, jobNo int64) 
 			files = append(files, s.inFolder())
 		}
 	}
+	return p.storeEvicted(ctx, jobNo, f.Source.Ref.No, f.Resource.GetResource().GetResourceId(), files)
+}
+
+// rememberRestored stores the evicted files that a transfer brings back. A policy's job does not count, since it may omit files.
+func (p *Preflight) rememberRestored(ctx context.Context, f *Facts, jobNo int64) error {
+	if f.Operation != transfer || !f.byDigest() || f.OfPolicy {
+		return nil
+	}
+	var evicted, files []folder.File
+	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
+		evicted, err = known.StillEvicted(tx, f.Target.Ref.No, f.SourceTree.top())
+		return err
+	}); err != nil || len(evicted) == 0 {
+		return err
+	}
+	for s := range f.requestedFiles {
+		if _, omitted := f.leftOut[s.Index]; !omitted && folder.Contains(evicted, s.inFolder()) {
+			files = append(files, s.inFolder())
+		}
+	}
+	return p.storeEvicted(ctx, jobNo, f.Target.Ref.No, "", files)
+}
+
+func (p *Preflight) storeEvicted(ctx context.Context, jobNo, daemonNo int64, resourceID string, files []folder.File) error {
 	for i, part := range known.EvictedParts(files) {
 		if err := p.store.Update(ctx, "files of an eviction", func(tx *store.Tx) error {
-			return known.StoreEvicted(tx, jobNo, i, f.Source.Ref.No, f.Resource.GetResource().GetResourceId(), part)
+			return known.StoreEvicted(tx, jobNo, i, daemonNo, resourceID, part)
 		}); err != nil {
 			return err
 		}

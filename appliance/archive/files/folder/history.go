@@ -17,13 +17,18 @@ type History struct {
 	MirrorsAll bool
 	// Evicted are the files that left the source for its copies, sorted by path.
 	Evicted []File
+	// Restored are those that a job has brought back since, sorted by path. They follow the source again.
+	Restored []File
 }
 
 // IsEvicted reports whether a file of the copy is one that the source has evicted.
-func (h *History) IsEvicted(f File) bool {
-	i, _ := slices.BinarySearchFunc(h.Evicted, f.Path, comparePath)
-	for ; i < len(h.Evicted) && h.Evicted[i].Path == f.Path; i++ {
-		if h.Evicted[i].Same(f) {
+func (h *History) IsEvicted(f File) bool { return Contains(h.Evicted, f) }
+
+// Contains reports whether a list has a file with the same path and content. It may have several versions of a path.
+func Contains(sorted []File, f File) bool {
+	i, _ := slices.BinarySearchFunc(sorted, f.Path, comparePath)
+	for ; i < len(sorted) && sorted[i].Path == f.Path; i++ {
+		if sorted[i].Same(f) {
 			return true
 		}
 	}
@@ -32,7 +37,7 @@ func (h *History) IsEvicted(f File) bool {
 
 // Follows reports whether a file of the copy follows the source, so that a policy may replace or remove it.
 func (h *History) Follows(f File) bool {
-	return (h.MirrorsAll || h.Mirrored.Has(f.Path)) && !h.IsEvicted(f)
+	return (h.MirrorsAll || h.Mirrored.Has(f.Path) || Contains(h.Restored, f)) && !h.IsEvicted(f)
 }
 
 // PathSet holds paths by the first eight bytes of their SHA-256, sorted: a million take 8 MB.

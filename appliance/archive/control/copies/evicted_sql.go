@@ -1,0 +1,64 @@
+package copies
+
+import (
+	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/archive/jobsql"
+	"signalbox/store"
+)
+
+// SQLByHand selects the jobs, as j, that no policy has made.
+const SQLByHand = `(j.request ->> '$.origin.policy' IS NULL)`
+
+const sqlEvictionsAt = `SELECT f.job_no, f.daemon_no, f.resource_id FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
+	WHERE f.daemon_no = ? AND f.part = 0 AND ` + sqlReleased
+
+func scanEviction(row *store.Row) (e eviction, err error) {
+	err = row.Scan(&e.jobNo, &e.source.daemonNo, &e.source.resource)
+	return e, err
+}
+
+func selectEvictionsFrom(tx store.Reader, source place) ([]eviction, error) {
+	return store.All(tx, scanEviction, sqlEvictionsAt+` AND f.resource_id = ?`, source.daemonNo, source.resource)
+}
+
+func selectEvictionsNamed(tx store.Reader, daemonNo int64, name string) ([]eviction, error) {
+	return store.All(tx, scanEviction, sqlEvictionsAt+` AND j.title = ?`, daemonNo, name)
+}
+
+// selectRestoredAfter reads the evicted files that later transfers have brought back to the folder of an eviction.
+func selectRestoredAfter(tx store.Reader, e eviction) ([]folder.File, error) {
+	return queryEvicted(tx, `SELECT f.files FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
+		WHERE f.daemon_no = ? AND f.resource_id = ? AND f.job_no > ? AND j.`+jobsql.Transfer+` AND NOT j.`+jobsql.Cancelled+` AND NOT `+jobsql.Undone,
+		e.source.daemonNo, e.source.resource, e.jobNo)
+}
+
+// placeRestored gives the files that a transfer has stored to the folder that it has committed. Until then they count for none.
+func placeRestored(tx *store.Tx, jobNo int64, at place) (found bool, err error) {
+	res, err := tx.Exec(`UPDATE archive_evicted_files SET resource_id = ? WHERE job_no = ?`, at.resource, jobNo)
+	return err == nil && res.RowsAffected() > 0, err
+}
+
+// watchEviction has the policies that select a folder go on checking the files that a user has evicted from it.
+func watchEviction(tx *store.Tx, jobNo int64, key string) error {
+	return exec(tx, `INSERT OR IGNORE INTO archive_given_up (batch_no, content, job_no)
+		SELECT p.batch_no, ?2, ?1 FROM archive_evicted_files f CROSS JOIN daemons d USING (daemon_no)
+			CROSS JOIN archive_policies p ON d.id = unhex(p.rule ->> 'source', '-')
+		WHERE f.job_no = ?1 AND f.part = 0 AND NOT EXISTS (SELECT 1 FROM archive_given_up WHERE job_no = ?1)
+			AND EXISTS (SELECT 1 FROM archive_policy_content k WHERE k.batch_no = p.batch_no AND k.resource_id = f.resource_id)`, jobNo, key)
+}
+
+func unwatchEviction(tx *store.Tx, jobNo int64) error {
+	if err := exec(tx, `DELETE FROM archive_given_up WHERE job_no = ?`, jobNo); err != nil {
+		return err
+	}
+	return exec(tx, `DELETE FROM archive_comparisons WHERE job_no = ?`, jobNo)
+}
+
+// selectLackingEvictions reads the keys of the evictions that a policy checks, and of which some copy lacks files.
+func selectLackingEvictions(tx store.Reader) ([]string, error) {
+	return store.All(tx, func(row *store.Row) (key string, err error) {
+		err = row.Scan(&key)
+		return key, err
+	}, `SELECT DISTINCT g.content FROM archive_given_up g CROSS JOIN archive_comparisons c USING (content, job_no)
+		CROSS JOIN archive_jobs j USING (job_no) WHERE c.behind_since IS NOT NULL AND `+sqlReleased)
+}

@@ -1,0 +1,90 @@
+package e2e
+
+import (
+	"os"
+	"testing"
+
+	"signalbox/transport/api/shape"
+)
+
+// evictedByHand has a policy copy the folder Camera, and then evicts and purges the named files, or all.
+func evictedByHand(t *testing.T, files ...string) folderRig {
+	r := newFolderRig(t)
+	r.from.fill("Camera", 5)
+	r.keeps(refreshing)
+	r.plans("Camera met")
+	request := fields{"policies": fields{"trash_retention_seconds": 0}}
+	if len(files) > 0 {
+		request["files"] = files
+	}
+	r.await(r.startJob(r.preview(r.evict(mirrorRig(r).lastJob(), "Camera", request))).ID, "completed")
+	return r
+}
+
+const lostEvictedFile = "Camera unmet: its source was evicted, and the copy at to lacks 1 file (Camera/01.jpg)"
+
+func TestEvictedFilesOfAWholeFolderAreChecked(t *testing.T) {
+	r := evictedByHand(t)
+	r.plans("Camera met: evicted at from; it stays at to")
+	r.shows("Camera kept")
+	r.quiet()
+
+	must(t, os.Remove(r.to.at("Camera/01.jpg")))
+	r.plans(lostEvictedFile)
+	r.shows("Camera incomplete: no copy has all of its evicted files")
+	r.Eventually("the attention entry", func() bool {
+		var status shape.Status
+		r.Do("GET", "/status", nil, 200, &status)
+		return len(status.Attention) > 0
+	})
+
+	r.Do("POST", keepPolicy+"/forget", fields{}, 200, nil)
+	r.plans()
+	r.shows("Camera single")
+}
+
+func TestEvictedFilesOfPartOfAFolderAreChecked(t *testing.T) {
+	r := evictedByHand(t, "01.jpg")
+	r.plans("Camera met: evicted at from", "Camera met: 2 copies")
+
+	must(t, os.Remove(r.to.at("Camera/01.jpg")))
+	r.plans(lostEvictedFile, "Camera met")
+	r.shows("Camera incomplete")
+
+	r.Do("POST", keepPolicy+"/forget", fields{}, 200, nil)
+	r.plans("Camera met")
+	r.shows(": 2 copies")
+}
+
+func TestEvictedFilesFollowTheSourceOnceRestored(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("project", 5)
+	r.keeps(func(rule *shape.PolicyRule) {
+		rule.Copies, rule.GiveUp = 1, &shape.PolicyGiveUp{RetentionSeconds: new(int64(0))}
+	})
+	r.plans("project met: 1 copy")
+	r.rest()
+	r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.Refresh, rule.GiveUp = 2, true, nil })
+
+	r.restore(shape.RestoreRequest{Path: "project"})
+	r.from.put("project/01.jpg", "edited")
+	r.plans("project met: 2 copies")
+	r.has(r.to, "project/01.jpg", "edited")
+	if n := r.versions("project").Total; n != 1 {
+		t.Errorf("%d versions, want 1", n)
+	}
+}
+
+func TestEvictedFilesStayProtectedUnlessRestoredInPlace(t *testing.T) {
+	r := evictedByHand(t, "01.jpg", "02.jpg")
+	r.plans("Camera met", "Camera met")
+	r.restore(shape.RestoreRequest{Path: "Camera/01.jpg"})
+	r.from.put("Camera/01.jpg", "edited")
+	r.plans("Camera met: evicted at from", "Camera met: 2 copies")
+	r.has(r.to, "Camera/01.jpg", "edited")
+
+	r.restore(shape.RestoreRequest{Path: "Camera/02.jpg", Beside: true})
+	r.from.put("Camera/02.jpg", "another picture")
+	r.plans("has evicted files under the names of 1 file (Camera/02.jpg)", "Camera met")
+	r.has(r.to, "Camera/02.jpg", "the picture Camera2")
+}
