@@ -157,11 +157,15 @@ func (r folderRig) later(by time.Duration) {
 		h.Stop()
 	}
 	r.Eventually("the daemons to be offline", func() bool {
-		r.clock.By(min(by, 2*time.Hour))
-		for _, h := range r.holders {
-			h.clock.By(min(by, 2*time.Hour))
+		step := min(by, 2*time.Hour)
+		by -= step
+		if step == 0 { // a registration that was on its way has counted from after the jump
+			step = 2 * time.Hour
 		}
-		by -= min(by, 2*time.Hour)
+		r.clock.By(step)
+		for _, h := range r.holders {
+			h.clock.By(step)
+		}
 		return r.Count(`SELECT count(*) FROM daemons WHERE online`) == 0
 	})
 	r.clock.By(by)

@@ -23,6 +23,11 @@ func TestBriefTasksWithGroupAndRetry(t *testing.T) {
 		}
 		_, err := tx.Exec(`UPDATE commands SET action = 'retry_task', retry_engine = 'celery', status = 'completed', completed_at = 1,
 			result = '{"new_task_id":"t-3"}' WHERE target_id = 'celery:t-1'`)
+		if err != nil {
+			return err
+		}
+		_, err = tx.Exec(`INSERT INTO task_retries (project_no, engine, task_id, command_no, named_task_id, state, new_task_id)
+			SELECT project_no, 'celery', 't-1', command_no, 't-1', 'retried', 't-3' FROM commands`)
 		return err
 	}))
 	const base = "/projects/one"

@@ -31,6 +31,7 @@ var ownReaders = map[string][]string{
 	"keeps what older versions stored working":            {"appliance/agent/schedule:zone"},
 	"hands PATH on to the programs it starts":             {"transport/rsync:environment"},
 	"carries files byte for byte":                         {"appliance/ops/recovery:unpack", "appliance/ops/recovery/rebuild:contentOf"},
+	"git reads these files as bytes":                      {"commands/archive:readIgnoreFile"},
 	"copies files into a release":                         {"commands/release/image:newImage", "commands/release/notices:write"},
 	"a protocol fixes the bytes": {"transport/agentconn", "transport/agentwire", "transport/sim/roomclient", "transport/brokerread",
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink",
@@ -43,7 +44,7 @@ var ownReaders = map[string][]string{
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands/rooms:readRoomExport",
 		"transport/certs", "appliance/ops/backup:readState", "appliance/ops/backup:readMark", "appliance/ops/backup:HomeOf", "appliance/ops/capacity:readState",
 		"appliance/ops/backup/offsite:readState", "appliance/ops/backup/offsite:Get", "appliance/archive/files/beneath:Mounts",
-		"appliance/ops/pruning:Open", "appliance/ops/pruning:selectTrustedDate"},
+		"appliance/ops/pruning:Open", "appliance/ops/pruning:selectDate", "appliance/daemonhost:loadDate"},
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {
