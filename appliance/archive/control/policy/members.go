@@ -2,6 +2,7 @@ package policy
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -115,7 +116,7 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 			continue
 		}
 		switch c := listed[k.content]; {
-		case c == nil && (hashing || len(w.absent[k.content]) > 0), c != nil && p.source(c) != nil:
+		case c == nil && (hashing || len(w.absent[k.content]) > 0 || w.beingEvicted(k.content)), c != nil && p.source(c) != nil:
 			continue
 		case c == nil, atSource[m.resourceID], p.stillAt(c.At(sourceNo)), w.wasGivenUp(c, sourceNo):
 			m = member{} // it is gone everywhere and dismissed, edited into other content, no longer selected, or evicted
@@ -132,6 +133,12 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 	return changes
 }
 
+// beingEvicted reports a folder whose eviction the server has not seen commit. The source's inventory may already lack it.
+func (w *world) beingEvicted(key string) bool {
+	j := w.open[strings.TrimPrefix(key, "tree:")]
+	return j.evicts && !j.trash
+}
+
 // inherit makes members of the copies of a folder that has left the source, where they differ from its last state.
 func (w *world) inherit(p *Policy, listed map[string]*copies.Content, set func(string, member)) {
 	if len(w.folders.orphans[p.No]) == 0 {
@@ -139,7 +146,7 @@ func (w *world) inherit(p *Policy, listed map[string]*copies.Content, set func(s
 	}
 	keys := map[string][]string{} // by resource
 	for k, m := range w.members {
-		if k.policyNo == p.No && len(w.givenUp[k.content]) == 0 {
+		if k.policyNo == p.No && len(w.givenUp[k.content]) == 0 && !w.beingEvicted(k.content) {
 			keys[m.resourceID] = append(keys[m.resourceID], k.content)
 		}
 	}

@@ -146,10 +146,10 @@ func selectOpenJobs(tx store.Reader) (map[string]openJob, error) {
 			j    openJob
 			name string
 		)
-		err := row.Scan(&name, &j.id, &j.trash, &j.sourceNo)
+		err := row.Scan(&name, &j.id, &j.evicts, &j.trash, &j.sourceNo)
 		all[name] = j
 		return err
-	}, `SELECT r.name, j.id, j.`+jobsql.Evict+` AND j.committed = 1 AS trash, coalesce(j.source_daemon_no, 0)
+	}, `SELECT r.name, j.id, j.`+jobsql.Evict+`, j.`+jobsql.Evict+` AND j.committed = 1 AS trash, coalesce(j.source_daemon_no, 0)
 		FROM archive_reservations r JOIN archive_jobs j USING (job_no)
 		WHERE r.released_at IS NULL AND r.kind IN ('infohash_v1', 'infohash_v2', 'tree') ORDER BY trash DESC`)
 }

@@ -93,6 +93,7 @@ type attempt struct {
 // openJob is a job that has reserved content.
 type openJob struct {
 	id       uuid.UUID
+	evicts   bool
 	trash    bool // an eviction whose content lies in the trash
 	sourceNo int64
 }
