@@ -38,7 +38,7 @@ const SQLHoldRuleRetries = `UPDATE automation_runs SET on_hold = 1, outcome = '`
 const RunOutcome = "held after a restore, until a user runs or skips it"
 
 var backupWork = []inBackup{
-	{ScheduledRun, "schedules", `SELECT name, task_name || ', and any later runs', next_run_at FROM schedules WHERE next_run_at <= NOW`,
+	{ScheduledRun, "schedules", `SELECT name, task_name || ', and its runs until the start', next_run_at FROM schedules WHERE next_run_at <= NOW`,
 		[]string{`UPDATE schedules SET decided_at = NOW WHERE next_run_at <= NOW`}, "skipped"},
 	{ScheduledRun, "pending_fires", `SELECT s.name, s.task_name || ', runs waiting for an agent: ' || count(*), min(p.scheduled_for)
 		FROM pending_fires p JOIN schedules s USING (schedule_no) WHERE s.deleted_at IS NULL GROUP BY schedule_no`,

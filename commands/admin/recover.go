@@ -141,6 +141,7 @@ func showRecovered(ctx context.Context, o *cli.Options, plan rebuild.Options, r 
 	})
 	err = cmp.Or(err, sayHeld(o, due))
 	o.Out.Say("keys, agents and users that were revoked or disabled since then work again: revoke or disable them once more")
+	o.Out.Say(asInTheBackup)
 	if !r.Claimed {
 		o.Out.Say("keep the old server off: nothing tells it of this one, and both would run the schedules")
 	}

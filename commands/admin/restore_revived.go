@@ -16,9 +16,12 @@ var revokeCommands = map[string]string{
 	"registration_key": "roomagents keys revoke",
 }
 
+const asInTheBackup = "schedules, rules, policies and bridges run as in the backup from the start, also those that you have changed or deleted since"
+
 // sayRevived names what works again after a restore. It revokes nothing, since a revocation may be the mistake that is being undone.
 func sayRevived(ctx context.Context, o *cli.Options, r store.Restored) {
 	o.Out.Say("keys, agents and users that were revoked or disabled after the backup work again: revoke or disable them once more")
+	o.Out.Say(asInTheBackup)
 	if r.Kept == "" {
 		return
 	}
@@ -32,7 +35,7 @@ func sayRevived(ctx context.Context, o *cli.Options, r store.Restored) {
 	}
 	undone, err := recovery.UndoneBy(ctx, r)
 	if err != nil {
-		o.Out.Say("other changes of access are undone too, and cannot be listed: %v", err)
+		o.Out.Say("other changes are undone too, and cannot be listed: %v", err)
 	}
 	for _, c := range undone {
 		o.Out.Say("also undone, so repeat it if it is still wanted: %s %s (%s)", c.Action, cli.OneLine(c.Target), c.At.UTC().Format(time.RFC3339))

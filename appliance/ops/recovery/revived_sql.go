@@ -63,8 +63,8 @@ func readRevocable(ctx context.Context, path, test string) (all []Revived, err e
 	return all, err
 }
 
-// AccessChange is an audited act that may have taken a permission away, or replaced a credential.
-type AccessChange struct {
+// Change is an audited act that may have taken a permission away, replaced a credential or changed what runs unattended.
+type Change struct {
 	At             time.Time
 	Action, Target string
 }
@@ -72,10 +72,15 @@ type AccessChange struct {
 // accessActions leaves out those whose effect RevivedBy finds.
 const accessActions = `'api_key.narrowed', 'membership.revoked', 'membership.updated', 'person.role.changed', 'person.password.set',
 	'person.sso.unlinked', 'person.two_factor.enabled', 'room_agent.rotated', 'room_agent.deleted', 'room_grant.revoked',
-	'room.agent_removed', 'room.person_removed', 'notification.channel.deleted', 'mention_channel.deleted'`
+	'room.agent_removed', 'room.person_removed', 'notification.channel.deleted', 'mention_channel.deleted',
+	'bridge.guests.set', 'bridge.link.removed', 'bridge.unpaired', 'bridge.updated', 'bridge.deleted'`
 
-// UndoneBy lists the changes of access in the replaced database that are later than the restored one's audit log.
-func UndoneBy(ctx context.Context, r store.Restored) (changes []AccessChange, err error) {
+const unattendedActions = `'schedule.created', 'schedule.updated', 'schedule.enabled', 'schedule.disabled', 'schedule.deleted',
+	'rule.created', 'rule.updated', 'rule.disabled', 'rule.deleted',
+	'archive.policy.create', 'archive.policy.update', 'archive.policy.enable', 'archive.policy.disable', 'archive.policy.remove'`
+
+// UndoneBy lists the changes in the replaced database that are later than the restored one's audit log.
+func UndoneBy(ctx context.Context, r store.Restored) (changes []Change, err error) {
 	var last int64
 	err = store.ReadCopy(ctx, r.Path, func(tx store.Reader) error {
 		return tx.QueryRow(`SELECT coalesce(max(occurred_at), 0) FROM audit_log`).Scan(&last)
@@ -84,11 +89,11 @@ func UndoneBy(ctx context.Context, r store.Restored) (changes []AccessChange, er
 		return nil, err
 	}
 	err = store.ReadCopy(ctx, r.Kept, func(tx store.Reader) (err error) {
-		changes, err = store.All(tx, func(row *store.Row) (c AccessChange, err error) {
+		changes, err = store.All(tx, func(row *store.Row) (c Change, err error) {
 			err = row.Scan(&c.At, &c.Action, &c.Target)
 			return c, err
 		}, `SELECT occurred_at, action, coalesce(metadata ->> 'name', target_id, '') FROM audit_log
-			WHERE occurred_at > ? AND outcome = 'allow' AND action IN (`+accessActions+`) ORDER BY audit_no`, last)
+			WHERE occurred_at > ? AND outcome = 'allow' AND action IN (`+accessActions+`, `+unattendedActions+`) ORDER BY audit_no`, last)
 		return err
 	})
 	return changes, err

@@ -39,6 +39,16 @@ var failureNotices = map[room.RunFailure]string{
 	room.RunRefused:     "finished, but the server refused its reply. Its owner can see why on the agent's page or in the runner's log.",
 }
 
+const restoredNotice = "may have handled this before the server was restored from a backup. Check that before you ask again."
+
+// failureNotice does not call a run interrupted whose end a restore may have lost.
+func (r Run) failureNotice(reason room.RunFailure) string {
+	if r.restored && reason == room.RunInterrupted {
+		return restoredNotice
+	}
+	return failureNotices[reason]
+}
+
 // queueRuns queues a run for each agent with a runner that a new message addresses.
 func queueRuns(tx *store.Tx, cast *room.Cast, it room.Item, a feed.Audience) error {
 	if it.Kind != room.ItemMessage || len(a.Flagged) == 0 && !a.FlagAll {
@@ -104,8 +114,7 @@ func (t *Timeline) postRunNotice(tx *store.Tx, r Run, body string) error {
 
 // FailRun ends a run of the agent with a notice. A run that has ended is refused with room.CodeRunEnded.
 func (t *Timeline) FailRun(ctx context.Context, agentNo int64, report room.RunReport) error {
-	notice, known := failureNotices[report.Reason]
-	if !known {
+	if _, known := failureNotices[report.Reason]; !known {
 		return fault.Field("reason", "must be failed, timed_out, interrupted, no_output, too_long or refused")
 	}
 	detail := maskDetail(report.Detail)
@@ -126,7 +135,7 @@ func (t *Timeline) FailRun(ctx context.Context, agentNo int64, report room.RunRe
 		if err != nil {
 			return err
 		}
-		return t.endRun(tx, r, notice)
+		return t.endRun(tx, r, r.failureNotice(report.Reason))
 	})
 }
 

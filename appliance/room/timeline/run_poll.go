@@ -132,7 +132,7 @@ func (t *Timeline) interruptRuns(tx *store.Tx, agentNo int64) error {
 		return err
 	}
 	for _, r := range runs {
-		if err := t.endRun(tx, r, failureNotices[room.RunInterrupted]); err != nil {
+		if err := t.endRun(tx, r, r.failureNotice(room.RunInterrupted)); err != nil {
 			return err
 		}
 	}
@@ -158,7 +158,7 @@ func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll) erro
 	case r.archived:
 		return finishRun(tx, r, "ended")
 	case r.restored:
-		return t.endRun(tx, r, "may have handled this before the server was restored from a backup. Mention it again to retry.")
+		return t.endRun(tx, r, restoredNotice)
 	case tx.Now().Sub(r.askedAt).Seconds() > float64(p.MaxAgeSeconds):
 		return t.endRun(tx, r, expiredNotice)
 	case turns >= p.MaxTurns:

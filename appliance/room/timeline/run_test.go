@@ -180,6 +180,17 @@ func TestRunIsNotRepeatedAfterARestore(t *testing.T) {
 	r.notices(1, "restored from a backup")
 }
 
+func TestRunInProgressInABackupIsNotCalledInterrupted(t *testing.T) {
+	r := newRunRig(t)
+	r.ask(r.ann, "@bot deploy")
+	if err := r.feed.Recover(ctx, true); err != nil {
+		t.Fatal(err)
+	}
+	r.poll(room.RunPoll{Starting: true})
+	r.notices(1, "restored from a backup")
+	r.notices(0, "interrupted")
+}
+
 func TestRunBudgetSpansThreadsAndRunners(t *testing.T) {
 	r := newRunRig(t)
 	for range 2 {

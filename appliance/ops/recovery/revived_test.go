@@ -1,0 +1,40 @@
+package recovery_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/access"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/audit"
+	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/ops/recovery"
+	"signalbox/store"
+	"signalbox/store/storetest"
+)
+
+func TestARestoreNamesWhatWillRunAsBefore(t *testing.T) {
+	db := storetest.Open(t)
+	log := audit.New(audit.NewKeys(secret.NewBytes([]byte(strings.Repeat("a", 32)))))
+	record := func(action, name string) {
+		testkit.NoError(t, db.Update(t.Context(), "test", func(tx *store.Tx) error {
+			return access.Record(tx, log, access.Principal{ID: "local"}, action, 0, "thing", "id", map[string]any{"name": name})
+		}))
+	}
+	record("schedule.created", "billing")
+	r := store.Restored{Path: db.Path() + ".backup", Kept: db.Path()}
+	testkit.NoError(t, db.Backup(t.Context(), r.Path))
+	record("schedule.triggered", "billing")
+	record("schedule.deleted", "billing")
+	record("bridge.guests.set", "team")
+	record("archive.policy.disable", "move")
+
+	var got []string
+	for _, c := range testkit.Must(recovery.UndoneBy(t.Context(), r)) {
+		got = append(got, c.Action+" "+c.Target)
+	}
+	if want := []string{"schedule.deleted billing", "bridge.guests.set team", "archive.policy.disable move"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
