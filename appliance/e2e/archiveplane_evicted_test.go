@@ -67,9 +67,11 @@ func TestEvictedFilesFollowTheSourceOnceRestored(t *testing.T) {
 	r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.Refresh, rule.GiveUp = 2, true, nil })
 
 	r.restore(shape.RestoreRequest{Path: "project"})
+	must(t, os.Remove(r.from.at("project/02.jpg")))
 	r.from.put("project/01.jpg", "edited")
 	r.plans("project met: 2 copies")
 	r.has(r.to, "project/01.jpg", "edited")
+	r.has(r.to, "project/02.jpg", "the picture project2")
 	if n := r.versions("project").Total; n != 1 {
 		t.Errorf("%d versions, want 1", n)
 	}

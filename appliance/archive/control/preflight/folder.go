@@ -134,7 +134,13 @@ func (f *Facts) omitProtected() {
 
 // follows reports whether a refresh removes a file of the copy that the source lacks.
 func (f *Facts) follows(t *File) bool {
-	return !f.KeepOthers && !f.ignores(t) && (!f.guarded() || t.Kind == kindDirectory || f.mirror.Follows(t.inFolder()))
+	switch {
+	case f.KeepOthers || f.ignores(t):
+		return false
+	case !f.guarded() || t.Kind == kindDirectory:
+		return true
+	}
+	return f.mirror.Follows(t.inFolder()) && !f.mirror.Stays(t.inFolder())
 }
 
 // conflicts are the files of unknown origin that a policy's refresh would replace.

@@ -160,7 +160,7 @@ func (c *comparison) onlyInCopy(f File) {
 	database, _ := DatabaseOf(f.Path)
 	switch {
 	case skips(c.source.Skipped, f.Path), skips(c.source.Skipped, database): // an earlier version, which stays
-	case c.history.IsEvicted(f):
+	case c.history.Stays(f):
 		c.Evicted.Add(f.Path, f.Size)
 	case follows && !c.terms.Ignore.Ignores(f.Path, false):
 		c.Deleted.Add(f.Path, f.Size)

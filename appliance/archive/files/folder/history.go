@@ -17,12 +17,16 @@ type History struct {
 	MirrorsAll bool
 	// Evicted are the files that left the source for its copies, sorted by path.
 	Evicted []File
-	// Restored are those that a job has brought back since, sorted by path. They follow the source again.
+	// Restored are those that a job has brought back since, sorted by path. Edits may replace them again.
 	Restored []File
 }
 
 // IsEvicted reports whether a file of the copy is one that the source has evicted.
 func (h *History) IsEvicted(f File) bool { return Contains(h.Evicted, f) }
+
+// Stays reports whether a file of the copy is kept although the source lacks it. Whoever restores an evicted file to look at it, and
+// then deletes it, does not mean to delete its last copy.
+func (h *History) Stays(f File) bool { return h.IsEvicted(f) || Contains(h.Restored, f) }
 
 // Contains reports whether a list has a file with the same path and content. It may have several versions of a path.
 func Contains(sorted []File, f File) bool {
@@ -35,7 +39,7 @@ func Contains(sorted []File, f File) bool {
 	return false
 }
 
-// Follows reports whether a file of the copy follows the source, so that a policy may replace or remove it.
+// Follows reports whether a file of the copy follows the source, so that a policy may replace it, or remove it unless it Stays.
 func (h *History) Follows(f File) bool {
 	return (h.MirrorsAll || h.Mirrored.Has(f.Path) || Contains(h.Restored, f)) && !h.IsEvicted(f)
 }
