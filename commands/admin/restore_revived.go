@@ -20,8 +20,8 @@ const asInTheBackup = "schedules, rules, policies and bridges run as in the back
 
 // sayRevived names what works again after a restore. It revokes nothing, since a revocation may be the mistake that is being undone.
 func sayRevived(ctx context.Context, o *cli.Options, r store.Restored) {
-	o.Out.Say("keys, agents and users that were revoked or disabled after the backup work again: revoke or disable them once more")
 	o.Out.Say(asInTheBackup)
+	o.Out.Say("keys, agents and users that were revoked or disabled after the backup work again: revoke or disable them once more")
 	if r.Kept == "" {
 		return
 	}
