@@ -13,3 +13,6 @@ WHERE NOT enabled AND revision > 1 AND rule -> 'groups' IS NULL AND coalesce(
 
 UPDATE archive_policies SET review_ignore = 1
 WHERE EXISTS (SELECT 1 FROM json_each(rule, '$.ignore') WHERE value IN ('Icon', '/Icon', '**/Icon'));
+
+-- Ignore patterns now select other files, so what they left out is compared again.
+UPDATE archive_comparisons SET copy_state = '' WHERE policy_no <> 0 AND job_no = 0 AND difference -> 'ignored' IS NOT NULL;

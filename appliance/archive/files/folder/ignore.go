@@ -36,7 +36,11 @@ type ignoreRule struct {
 	anchored bool   // it is about the whole path, and not about a name at any depth
 	dirOnly  bool
 	negated  bool
+	inGit    bool // it also applies to gitDir and below
 }
+
+// gitDir is exempt from a repository's ignore rules, as in git: "*.idx" or "logs" would leave a copy that git cannot open.
+const gitDir = ".git"
 
 // ParseIgnore compiles patterns. It skips comments and empty lines, and refuses other lines that can match nothing.
 func ParseIgnore(lines []string) (Ignore, error) {
@@ -69,6 +73,7 @@ func trimSpaces(line string) string {
 }
 
 func parseRule(text string) (rule ignoreRule, err error) {
+	rule.inGit = text[0] == '!' || slices.Contains(strings.Split(text, "/"), gitDir) || slices.Contains(litterPatterns, text)
 	text, rule.negated = strings.CutPrefix(text, "!")
 	text, rule.dirOnly = strings.CutSuffix(text, "/")
 	rule.anchored = strings.Contains(text, "/")
@@ -112,10 +117,11 @@ func IsLitter(name string) bool { return litter.Ignores(name, true) }
 // decides goes by the last pattern that matches.
 func (g Ignore) decides(names []string, dir bool) bool {
 	last := names[len(names)-1]
+	inGit := slices.Contains(names, gitDir)
 	for i := len(g.rules) - 1; i >= 0; i-- {
 		var matches bool
 		switch r := &g.rules[i]; {
-		case r.dirOnly && !dir, !strings.HasSuffix(last, r.suffix):
+		case r.dirOnly && !dir, inGit && !r.inGit, !strings.HasSuffix(last, r.suffix):
 		case r.anchored:
 			matches = matchesPath(r.parts, names)
 		default:

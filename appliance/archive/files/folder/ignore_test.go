@@ -107,3 +107,27 @@ func FuzzIgnore(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyPatternsThatNameItApplyToARepository(t *testing.T) {
+	for _, c := range []struct {
+		pattern, path string
+		ignored       bool
+	}{
+		{"*.idx", "paper.idx", true},
+		{"*.idx", ".git/objects/pack/pack-1.idx", false},
+		{"*.idx", "vendor/lib/.git/objects/pack/pack-1.idx", false},
+		{"logs", ".git/refs/heads/fix/logs", false},
+		{"/*", ".git/HEAD", false},
+		{".*", ".git/HEAD", false},
+		{"vendor/", "vendor/lib/.git/HEAD", true},
+		{".git", ".git/HEAD", true},
+		{".git/", "lib/.git/HEAD", true},
+		{"**/.git/logs/", "lib/.git/logs/HEAD", true},
+		{".DS_Store", ".git/.DS_Store", true},
+	} {
+		g, err := ParseIgnore([]string{c.pattern})
+		if got := g.Ignores(c.path, false); err != nil || got != c.ignored {
+			t.Errorf("%q ignores %q: %v, %v", c.pattern, c.path, got, err)
+		}
+	}
+}
