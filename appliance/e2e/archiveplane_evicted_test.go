@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"testing"
 
@@ -89,4 +90,32 @@ func TestEvictedFilesStayProtectedUnlessRestoredInPlace(t *testing.T) {
 	r.from.put("Camera/02.jpg", "another picture")
 	r.plans("has evicted files under the names of 1 file (Camera/02.jpg)", "Camera met")
 	r.has(r.to, "Camera/02.jpg", "the picture Camera2")
+}
+
+func TestAScrubDoesNotEndTheAlertAboutAMovedFolder(t *testing.T) {
+	for _, scrubFirst := range []bool{false, true} {
+		t.Run(fmt.Sprint("scrub first: ", scrubFirst), func(t *testing.T) {
+			r := evictedByHand(t)
+			r.Do("DELETE", keepPolicy, nil, 204, nil)
+			key := r.settles("Camera single", r.nas, r.vault).Items[0].Key
+
+			must(t, os.Remove(r.to.at("Camera/01.jpg")))
+			listed := key
+			if !scrubFirst {
+				r.shows("Camera single", "Camera incomplete")
+				listed = r.copiesNow(r.vault).Items[0].Key
+			}
+			r.Do("POST", "/copies/"+listed+"/scrub", fields{}, 202, nil)
+			r.Eventually("the scrub", func() bool {
+				return r.Count(`SELECT count(*) FROM archive_copies WHERE instr(report, CAST('01.jpg' AS BLOB))`) > 0
+			})
+			r.copiesNow(r.vault)
+			r.shows("Camera single", "Camera incomplete")
+			r.alarms(0, 1)
+
+			r.Do("POST", "/copies/"+key+"/dismiss", nil, 204, nil)
+			r.shows("Camera single")
+			r.alarms(0, 0)
+		})
+	}
 }

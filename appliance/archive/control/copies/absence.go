@@ -56,6 +56,10 @@ type sighting struct {
 	trace   *pb.Trace           // nil: the daemon was not asked about the disk
 	// asCommitted: it is listed with the files that the last transfer left there.
 	asCommitted bool
+	// lastCopy: it has files whose source was evicted, and no policy checks those.
+	lastCopy bool
+	// scrubMissed: its last scrub found files removed.
+	scrubMissed bool
 }
 
 // intact reports a resource that has all of its selected files.
@@ -97,9 +101,8 @@ func (a *absence) judge(see sighting) (finding, due) {
 		return unlisted, notDue
 	case a.isTree() && (now.GetLogicalBytes() > 0 || AllBusy(now)):
 		// An edit makes other content of a folder. Only an archived one is expected to keep its files.
-		// That the files which were read are still as they were shows that only litter is gone.
 		shrunk := now.GetFileCount() < a.was.GetFileCount() || now.GetLogicalBytes() < a.was.GetLogicalBytes()
-		if a.archived && shrunk && !see.asCommitted && now.GetReadState() != stateAsRead && now.GetReadState() != stateTouched {
+		if a.archived && shrunk && !see.asCommitted && a.lacksFiles(see) {
 			return lacking, notDue
 		}
 		return noLoss, notDue
@@ -110,6 +113,15 @@ func (a *absence) judge(see sighting) (finding, due) {
 		return lacking, notDue
 	}
 	return a.judgeByDisk(now, broken, see.trace)
+}
+
+// lacksFiles reports that more than litter is gone from a folder that has shrunk. A scrub records the remaining files as read, which
+// must not end the alert about files that exist nowhere else.
+func (a *absence) lacksFiles(see sighting) bool {
+	if state := see.listed.GetReadState(); state != stateAsRead && state != stateTouched {
+		return true
+	}
+	return see.lastCopy && (a.state == lacking || see.scrubMissed)
 }
 
 // judgeByDisk is for a copy that is not listed, or listed without anything usable.

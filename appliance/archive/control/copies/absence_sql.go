@@ -162,6 +162,15 @@ func leftByTransfer(tx store.Reader, p place, key string) (is bool, err error) {
 	return is, err
 }
 
+// keepsUnwatchedEviction reports whether an eviction that no policy checks rests on the last verification of a copy.
+func keepsUnwatchedEviction(tx store.Reader, p place) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c
+		CROSS JOIN archive_jobs j ON j.job_no = c.verified_job_no OR j.parent_job_no = c.verified_job_no
+		WHERE c.daemon_no = ? AND c.resource_id = ? AND `+sqlReleased+` AND NOT EXISTS (SELECT 1 FROM archive_given_up WHERE job_no = j.job_no))`,
+		p.daemonNo, p.resource).Scan(&is)
+	return is, err
+}
+
 // committedCopy is a copy that a job has verified, and that its daemon has not listed as such yet.
 type committedCopy struct {
 	place

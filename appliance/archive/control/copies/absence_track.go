@@ -157,6 +157,16 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 		if see.asCommitted, err = leftByTransfer(tx, a.place, keyOfSummary(now)); err != nil {
 			return err
 		}
+		if see.lastCopy, err = keepsUnwatchedEviction(tx, a.place); err != nil {
+			return err
+		}
+		report, err := Report(tx, a.daemonNo, a.resource)
+		if err != nil {
+			return err
+		}
+		see.scrubMissed = slices.ContainsFunc(report.GetFindings(), func(f *pb.FileFinding) bool {
+			return f.GetKind() == pb.FindingKind_FINDING_KIND_REMOVED
+		})
 	}
 	able, err := hasCapability(tx, a.daemonNo, archive.CapTrace)
 	if err != nil {
