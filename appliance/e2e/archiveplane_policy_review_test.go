@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"database/sql"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -86,4 +88,52 @@ func TestFilesThatAreNoLongerIgnoredAreCopiedAtOnce(t *testing.T) {
 	r.plans("app met: 2 copies", "theme met: 2 copies")
 	r.has(r.to, "app/src/Icon/index.js", "text")
 	r.has(r.to, "theme/Icon/a.svg", "text")
+}
+
+func TestARenamedFolderThatAPathNamesNeedsAttention(t *testing.T) {
+	needs.Time(t)
+	r := newFolderRig(t)
+	r.from.fill("paper", 3)
+	r.from.fill("photos", 3)
+	keeps := func(paths ...string) {
+		r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Select.All, rule.Select.Paths = true, false, paths })
+	}
+	keeps("from-content/paper", "from-content/photos")
+	r.plans("paper met", "photos met")
+	r.rename(r.from, "paper", "paper-final")
+	r.plans("paper met: deleted or renamed", "photos met")
+	r.needsAttention("no longer has that folder")
+
+	keeps("from-content/paper-final", "from-content/photos")
+	r.Eventually("the copy", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		_, status := r.Admin("GET", "/status", nil)
+		_, err := os.Stat(r.to.at("paper-final/00.jpg"))
+		return err == nil && !strings.Contains(string(status), "policy_")
+	})
+}
+
+func TestARepositoryIsCopiedWholeWhateverItsIgnoreFileSays(t *testing.T) {
+	needs.Time(t)
+	r := newFolderRig(t)
+	git := func(dir string, args ...string) {
+		t.Helper()
+		c := exec.Command("git", append([]string{"-c", "user.name=t", "-c", "user.email=t@example.com"}, args...)...)
+		c.Dir, c.Env = dir, []string{"GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_NOSYSTEM=1"}
+		if out, err := c.CombinedOutput(); err != nil {
+			t.Fatalf("git %s: %v: %s", args[0], err, out)
+		}
+	}
+	r.atOnce(func() {
+		r.from.put("paper/a.tex", "text")
+		for _, args := range []string{"init", "add .", "commit -m first", "gc", "branch fix/logs"} {
+			git(r.from.at("paper"), strings.Fields(args)...)
+		}
+		r.from.put("paper/a.idx", "index")
+	})
+	r.keeps(func(rule *shape.PolicyRule) { rule.Ignore = &[]string{"*.idx", "logs"} })
+	r.plans("paper met: 2 copies")
+	r.has(r.to, "paper/a.idx", "")
+	git(r.to.at("paper"), "fsck")
+	git(r.to.at("paper"), "log", "fix/logs")
 }

@@ -86,19 +86,26 @@ func (pl *planner) insideFolder(source *batch.Machine, pattern string) string {
 	return ""
 }
 
-// unknownFolder explains a path that is probably misspelled: the policy has never seen its folder, and the source does not list it.
-// Patterns, torrents and evicted folders are expected to come and go.
+// unknownFolder explains a path whose folder the source does not list: it is misspelled, or the folder was renamed and its edits are
+// no longer copied. Patterns, torrents and evicted folders are expected to come and go.
 func (pl *planner) unknownFolder(source *batch.Machine, pattern string, decisions []Decision) string {
 	isFolder := strings.Contains(strings.Trim(pattern, "/"), "/") && !strings.Contains(pattern, "*")
 	if !isFolder || pl.hasClient(source.No) || pl.p.Rule.GiveUp != nil {
 		return ""
 	}
 	isListed := !pl.listed[source.No].IsZero() && pl.unhashed[source.No].Others == 0 && !source.Away.Disk
-	wasSeen := slices.ContainsFunc(decisions, func(d Decision) bool { return d.Name == path.Base(pattern) })
-	if !isListed || wasSeen || pl.listsBelow(source, pattern) {
+	if !isListed || pl.listsBelow(source, pattern) {
 		return ""
 	}
-	return fmt.Sprintf("the path %q selects nothing, because daemon %s lists no such folder; correct the path, or create the folder", pattern, source.Name)
+	text := fmt.Sprintf("the path %q selects nothing, because daemon %s", pattern, source.Name)
+	i := slices.IndexFunc(decisions, func(d Decision) bool { return d.Name == path.Base(pattern) })
+	switch {
+	case i < 0:
+		return text + " lists no such folder; correct the path, or create the folder"
+	case decisions[i].Verdict == Met && len(pl.givenUp[decisions[i].Key]) == 0:
+		return text + " no longer has that folder; give the policy its new path if you renamed it, or else remove the path or the policy"
+	}
+	return ""
 }
 
 func (w *world) listsBelow(m *batch.Machine, pattern string) bool {
