@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bytes"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -41,6 +42,8 @@ func runArchiveScripts(t *testing.T, dir string, commands map[string]func(*tests
 			m.Start()
 		case "stop":
 			m.Stop()
+		case "root":
+			addContentRoot(ts, m, args[2])
 		case "role":
 			giveRole(m, args[2], of(ts).roots[m.Name])
 		default:
@@ -86,4 +89,10 @@ func giveRole(m *appliancetest.Machine, role string, roots []daemonconfig.Root) 
 	needless := map[string]daemonconfig.RootKind{"source": daemonconfig.Receive, "target": daemonconfig.Outbox}[role]
 	m.Config.Role = role
 	m.Config.Roots = slices.DeleteFunc(slices.Clone(roots), func(r daemonconfig.Root) bool { return r.Kind == needless })
+}
+
+// addContentRoot is `machine root NAME ID`: from its next start on the daemon also serves the directory ID.
+func addContentRoot(ts *testscript.TestScript, m *appliancetest.Machine, id string) {
+	ts.Check(os.Mkdir(m.Path(id, ""), 0o755))
+	m.Config.Roots = append(m.Config.Roots, daemonconfig.Root{ID: id, Kind: daemonconfig.Content, Path: m.Path(id, "")})
 }

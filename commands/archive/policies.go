@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"strings"
 	"time"
@@ -75,6 +76,11 @@ func policyVerb(o *cli.Options, verb, short, question string) *cobra.Command {
 		if err := c.Get(ctx, policyPath(name), nil, &p); err != nil {
 			return err
 		}
+		if verb == "forget" {
+			if err := nameLostContent(ctx, o, c, p.V.ID); err != nil {
+				return err
+			}
+		}
 		if err := confirm.Ask(o, strings.Replace(question, "%s", p.V.Name, 1)); err != nil {
 			return err
 		}
@@ -90,6 +96,16 @@ func policyVerb(o *cli.Options, verb, short, question string) *cobra.Command {
 		confirm.Add(cmd)
 	}
 	return cmd
+}
+
+func nameLostContent(ctx context.Context, o *cli.Options, c *cli.Client, id string) error {
+	plan, _, err := cli.List[shape.PolicyDecision](ctx, c, policyPath(id, "plan"), bind.Values(shape.PolicyPlanQuery{}), math.MaxInt)
+	for _, d := range cli.Values(plan) {
+		if d.Lost {
+			o.Out.Say("the policy stops checking %q, including the files that are left", d.Name)
+		}
+	}
+	return err
 }
 
 func changePolicy(ctx context.Context, o *cli.Options, c *cli.Client, id, verb string, body any) error {

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -188,10 +189,10 @@ func newPoliciesRestoreCommand(opts *cli.Options) *cobra.Command {
 				return r, err
 			})
 		})
-	cmd.Long = `Copy back what a policy's source has lost, in one batch for each daemon that has copies. The routes back are created. What was
+	cmd.Long = `Copy back what a policy's source has lost, each folder to the root that it came from. The routes back are created. What was
 evicted, or deleted at the source on purpose, is left out; versions restore brings back such a folder.` + confirmLong
 	cmd.Flags().StringVar(&to, "to", "", "the daemon to restore to (default: the policy's source)")
-	cmd.Flags().StringVar(&root, "root", "", "content root there (default: its only one)")
+	cmd.Flags().StringVar(&root, "root", "", "content root there (default: the one that each folder came from)")
 	_ = cmd.RegisterFlagCompletionFunc("to", completeDaemons(opts))
 	run.add(cmd)
 	return cmd
@@ -214,8 +215,12 @@ func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batch
 			body.Policies = &shape.JobPolicies{StageMethods: []shape.MaterializeMethod{"copy_sparse"}}
 		}
 		body.Select.Names = bind.Set(&s.Resources)
-		if root != "" {
-			body.Destination = &shape.BatchDestination{Root: root}
+		into := destinationRoot(plan, s, root)
+		if root != "" && into != root {
+			o.Warn([]string{fmt.Sprintf("some folders did not come from root %s, and return to their own root %s", root, into)})
+		}
+		if into != "" {
+			body.Destination = &shape.BatchDestination{Root: into}
 		}
 		err := runBatch(ctx, o, c, run, nil, "/batches", body)
 		if exit, ok := errors.AsType[*cli.ExitError](err); ok && exit.Code == cli.ExitFailed && ctx.Err() == nil { // the other copies can still come
@@ -225,6 +230,15 @@ func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batch
 		}
 	}
 	return failures, nil
+}
+
+// destinationRoot follows --root, unless that would mix the folders of one root with those of another.
+func destinationRoot(plan shape.SourceRestore, s shape.Shipment, asked string) string {
+	isHome := slices.ContainsFunc(plan.Batches, func(other shape.Shipment) bool { return other.Root == asked })
+	if isHome {
+		return cmp.Or(s.Root, asked)
+	}
+	return cmp.Or(asked, s.Root)
 }
 
 // restoreSource plans again after a failure, which may have shown that a copy is corrupt while another is intact.

@@ -194,7 +194,8 @@ func (a *API) planSourceRestore(c *call, in shape.SourceRestoreRequest) (out sha
 		if err != nil {
 			return out, err
 		}
-		out.Batches = append(out.Batches, shape.Shipment{From: *showMachine(s.Daemon), Resources: s.Resources, Gaps: texts(s.Gaps), MayLink: links})
+		out.Batches = append(out.Batches, shape.Shipment{From: *showMachine(s.Daemon), Root: s.Root, Resources: s.Resources,
+			Gaps: texts(s.Gaps), MayLink: links})
 	}
 	return out, nil
 }

@@ -128,9 +128,9 @@ func policyPage(v *visit) (*page, error) {
 		}{p, policyWork(plan), notes, v.ifOperates(remedies...), pageUpTo(v, plan.Items, plan.NextCursor)}}, nil
 }
 
-// lost reports content of which a policy knows no sound copy, or that lacks a copy since its source dropped it.
+// lost reports content that needs attention until the policy forgets it.
 func lost(d shape.PolicyDecision) bool {
-	return d.Verdict == "unmet" && len(d.Held) == 0 && (d.Copies == 0 || d.Dropped)
+	return d.Verdict == "unmet" && d.Lost
 }
 
 func changePolicy(verb, said string) handler {
@@ -213,7 +213,8 @@ func policyDecisionForm(v *visit) (*form, error) {
 		}
 	case "forget":
 		f.Title, f.Verb = "Forget what "+p.Name+" has lost?", "Forget it"
-		f.Text = []string{"The policy stops tracking evicted content that has no intact copy left, and content that lacks a copy since the source dropped it. No copy is removed."}
+		f.Text = []string{"The policy stops tracking evicted content that has no intact copy left, and content that lacks a copy since the source dropped it. " +
+			"That includes the files that are left of it. No copy is removed."}
 		var names []string
 		if err := eachPage(v, v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet"}, func(unmet []shape.PolicyDecision) bool {
 			for _, d := range unmet {

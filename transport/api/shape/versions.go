@@ -64,6 +64,7 @@ type SourceRestore struct {
 // Shipment is the selection of a transfer batch.
 type Shipment struct {
 	From      JobPeer  `json:"from"`
+	Root      string   `json:"root,omitempty" doc:"The content root that these folders came from; absent if it is not known or no longer exists"`
 	Resources []string `json:"resources"`
 	Gaps      []string `json:"gaps" doc:"Sentences that name the files which are stale in these copies, or were never copied"`
 	MayLink   bool     `json:"may_link" doc:"The route could deliver hard links, so the batch should stage by copy_sparse"`

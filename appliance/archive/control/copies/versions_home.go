@@ -8,8 +8,8 @@ import (
 	"signalbox/store"
 )
 
-// original follows the claims from a copy back to its folder at a daemon; zero if they lead to none.
-func (c Claims) original(at Location, daemonNo int64) Location {
+// Original follows the claims from a copy back to its folder at a daemon; zero if they lead to none.
+func (c Claims) Original(at Location, daemonNo int64) Location {
 	queue := []Location{at}
 	for i := 0; i < len(queue); i++ {
 		for _, claim := range c.To[queue[i]] {
@@ -35,7 +35,7 @@ func (s *Service) RestoreDir(ctx context.Context, from *Keeper, all []*Keeper, d
 		if claims, err = LoadClaims(tx); err != nil {
 			return err
 		}
-		root, dir = claims.original(from.location(), daemonNo).Dir()
+		root, dir = claims.Original(from.location(), daemonNo).Dir()
 		entry, err := selectRoot(tx, daemonNo, root)
 		rootExists = entry != nil
 		return err

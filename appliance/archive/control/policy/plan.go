@@ -56,6 +56,7 @@ type Decision struct {
 	RetryAt   time.Time // when time alone changes it; may be zero
 	CalledOff bool      // a person has cancelled its step, which only a retry of the policy allows again
 	Dropped   bool      // the source no longer has it, and no policy has evicted it
+	Lost      bool      // Service.Forget would stop keeping it
 
 	Held []*HeldRefresh
 
@@ -152,6 +153,7 @@ func (w *world) plan(p *Policy) Plan {
 	for i := range plan.Decisions {
 		d := &plan.Decisions[i]
 		d.Why = term.NamePolicy(d.Why, p.Name)
+		d.Lost = pl.isLost(d)
 	}
 	slices.SortFunc(plan.Decisions, func(a, b Decision) int {
 		return cmp.Or(slices.Index(Verdicts, a.Verdict)-slices.Index(Verdicts, b.Verdict), a.Copies-b.Copies, cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key))
@@ -164,6 +166,13 @@ func (w *world) plan(p *Policy) Plan {
 		plan.Notes.Add(IconAdvice)
 	}
 	return plan
+}
+
+func (pl *planner) isLost(d *Decision) bool {
+	if d.Verdict == Unmet && (d.Dropped || d.byHand) {
+		return true
+	}
+	return d.Copies == 0 && pl.evicted(pl.p, &copies.Content{Key: d.Key})
 }
 
 // missed is the decision about content that no daemon lists any more, as after its source was evicted.

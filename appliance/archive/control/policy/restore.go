@@ -3,10 +3,12 @@ package policy
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/google/uuid"
 
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -22,9 +24,11 @@ type Restoration struct {
 	Unavailable []string
 }
 
-// Shipment is what one daemon sends.
+// Shipment is what one daemon sends to one root.
 type Shipment struct {
-	Daemon    *batch.Machine
+	Daemon *batch.Machine
+	// Root is where the folders came from; "" if that is not known, or the target has no such root.
+	Root      string
 	Resources []string
 	// Gaps name the files that its copies do not have as the source last had them.
 	Gaps []string
@@ -58,6 +62,7 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 		return r, err
 	}
 	pl, chosen := w.planner(p), map[string]bool{}
+	unavailable := map[string]string{} // by resource, because a folder is a member once for each state that a copy has
 	for _, own := range w.contents {
 		m, member := w.members[heldKey{p.No, own.Key}]
 		there := own.At(r.Target.No)
@@ -66,21 +71,33 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 		}
 		x := pl.restoreFrom(own, m, r.Target.No)
 		if x == nil {
-			r.Unavailable = append(r.Unavailable, own.Name)
+			unavailable[m.resourceID] = own.Name
 			continue
 		}
 		chosen[m.resourceID] = true
-		r.Unavailable = slices.DeleteFunc(r.Unavailable, func(name string) bool { return name == inventory.NameOf(x.Summary) })
-		i := slices.IndexFunc(r.From, func(s Shipment) bool { return s.Daemon.No == x.DaemonNo })
+		delete(unavailable, m.resourceID)
+		root := pl.homeRoot(x, r.Target)
+		i := slices.IndexFunc(r.From, func(s Shipment) bool { return s.Daemon.No == x.DaemonNo && s.Root == root })
 		if i < 0 {
-			i, r.From = len(r.From), append(r.From, Shipment{Daemon: w.machines[x.DaemonNo]})
+			i, r.From = len(r.From), append(r.From, Shipment{Daemon: w.machines[x.DaemonNo], Root: root})
 		}
 		r.From[i].Resources = append(r.From[i].Resources, x.ResourceID)
 		r.From[i].Gaps = append(r.From[i].Gaps, pl.gaps(m, x)...)
 	}
-	slices.Sort(r.Unavailable)
-	r.Unavailable = slices.Compact(r.Unavailable) // a folder is a member once for each state that a copy has
+	// Folders without a root of their own come last, so that they cannot take the place of another.
+	slices.SortStableFunc(r.From, func(a, b Shipment) int { return cmp.Compare(b.Root, a.Root) })
+	r.Unavailable = slices.Sorted(maps.Values(unavailable))
 	return r, nil
+}
+
+// homeRoot is the Root of the shipment for a copy. One that several folders have written to has none.
+func (pl *planner) homeRoot(x *copies.Copy, target *batch.Machine) string {
+	root, _ := pl.claims.Original(x.Location(), pl.machine(pl.p.Rule.Source).No).Dir()
+	exists := slices.ContainsFunc(pl.roots[target.No], func(e *pb.StorageEntry) bool { return e.GetRootId() == root })
+	if !exists || pl.claims.Mixed[x.Location()] != "" {
+		return ""
+	}
+	return root
 }
 
 func (w *world) diskLosses(x *copies.Copy) int {

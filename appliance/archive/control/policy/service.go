@@ -318,12 +318,15 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 	}
 	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
 		for _, d := range plan.Decisions {
-			if d.Dropped && d.Verdict == Unmet {
+			if !d.Lost {
+				continue
+			}
+			if d.Dropped {
 				if err := putMember(tx, p.No, memberChange{key: d.Key}); err != nil {
 					return err
 				}
 			}
-			if dismissed := d.byHand && d.Verdict == Unmet; d.Copies > 0 && !dismissed {
+			if d.Copies > 0 && !d.byHand {
 				continue
 			}
 			if err := deleteGivenUp(tx, p.No, d.Key); err != nil {
