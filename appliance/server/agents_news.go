@@ -120,8 +120,12 @@ func (x fireNews) BreakerTripped(tx *store.Tx, s schedule.Schedule, reason strin
 }
 
 func (x fireNews) overdue(tx *store.Tx, s schedule.Schedule) error {
-	return x.n.ScheduleOverdue(tx, notify.Fire{ProjectNo: s.ProjectNo, ScheduleID: s.ID, ScheduleName: s.Name, ScheduledFor: *s.DueAt,
-		Reason: s.WhyOverdue()})
+	overdue, err := fire.ExplainOverdue(tx, &s)
+	if err != nil {
+		return err
+	}
+	return x.n.ScheduleOverdue(tx, notify.Fire{ProjectNo: s.ProjectNo, ScheduleID: s.ID, ScheduleName: s.Name,
+		ScheduledFor: overdue.ScheduledFor, Reason: overdue.String()})
 }
 
 // onSnapshot is a method because the router is built before the schedules.

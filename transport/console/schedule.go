@@ -66,9 +66,11 @@ func (s *scheduleView) trimWhy() {
 		s.Why.Summary, s.Why.Next = "It has runs that are held after a restore.", shape.NextStep{}
 	case state == "waiting":
 		s.Why.Summary, s.Why.Next = "Its runs are waiting for an agent.", shape.NextStep{}
+	case state == "overdue" && s.Ours(): // the server knows whether the task was submitted
+		s.Why.Tone, s.Why.Next = "bad", shape.NextStep{}
 	case state == "overdue":
 		s.Why.Summary, s.Why.Tone, s.Why.Next = "Its runs have stopped coming.", "bad", shape.NextStep{}
-		s.Why.Advice = cmp.Or(s.Why.Advice, "Check that "+s.sender()+" is running and that a worker consumes the queue.")
+		s.Why.Advice = cmp.Or(s.Why.Advice, "Check that "+s.Scheduler+" is running and that a worker consumes the queue.")
 	case state == "failing" && s.ConsecutiveFailures == 0:
 		s.Why.Summary, s.Why.Tone = "The task of its last finished run failed.", "bad"
 	case state == "failing":
@@ -76,13 +78,6 @@ func (s *scheduleView) trimWhy() {
 	case state == "enabled" && s.Ours() && len(s.Why.Story) == 0:
 		s.Why = nil
 	}
-}
-
-func (s *scheduleView) sender() string {
-	if s.Ours() {
-		return "an agent"
-	}
-	return s.Scheduler
 }
 
 func (s *scheduleView) lead() string {

@@ -264,6 +264,9 @@ func (e *explanation) settled() Explanation {
 	case e.fire.CommandID != nil:
 		e.say("Retention has removed %s.", id)
 	}
+	if e.fire.Status.Bad() && !e.fire.Sent || e.fire.Status == BufferExpired {
+		e.say("Signalbox does not repeat this run. To run the task now: `signalbox schedules trigger %s`.", e.fire.ScheduleID)
+	}
 	if e.fire.Status.Finished() {
 		e.out.Next = command.NextStep{Code: term.CodeNothing, What: "nothing: it has ended"}
 	}

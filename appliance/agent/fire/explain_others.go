@@ -42,11 +42,17 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		last    []Fire
 		buffers []Buffer
 		agents  []agentView
+		overdue Overdue
 	)
 	err := f.st.View(ctx, func(tx store.Reader) (err error) {
 		now = tx.Now()
 		if e.Schedule, err = schedule.ByID(tx, projectNo, id); err != nil {
 			return named(err, "schedule not found")
+		}
+		if e.Schedule.OverdueAt != nil {
+			if overdue, err = ExplainOverdue(tx, &e.Schedule); err != nil {
+				return err
+			}
 		}
 		if last, err = firesOfSchedule(tx, projectNo, id, lastFires); err != nil {
 			return err
@@ -77,7 +83,7 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	case !s.IsEnabled:
 		e.Summary = "It is disabled and does not run."
 	case s.OverdueAt != nil:
-		e.Summary = "It is overdue. " + s.WhyOverdue()
+		e.Summary = "It is overdue. " + overdue.String()
 	case !s.Ours():
 		e.Summary = "It belongs to the scheduler " + s.Scheduler + ", so Signalbox does not run it."
 	case s.NextRunAt == nil:

@@ -48,6 +48,12 @@ func (f *Fires) save(tx *store.Tx, from Status, next Fire) error {
 	if !ok {
 		return fault.New(fault.Stale, "fire was changed by somebody else")
 	}
+	// A restore or a clock step may have reset the expectation since the run was made.
+	if next.Status != AckedSuccess && optional.Value(next.ErrorCode) != CodeSkipped {
+		if err := schedule.ExpectRun(tx, next.ScheduleNo, next.FiredAt); err != nil {
+			return err
+		}
+	}
 	return f.became(tx, from, next)
 }
 

@@ -19,6 +19,7 @@ func TestPlansOfFires(t *testing.T) {
 	type statement struct{ name, query, index string }
 	statements := []statement{
 		{"fires of a schedule", sqlFiresOfSchedule, "fires_of_schedule (schedule_no=?)"},
+		{"last run that has ended", sqlLastEndedRun, "fires_of_schedule (schedule_no=? AND fired_at>?)"},
 		{"replay", sqlPendingToReplay, "pending_fires_replay (project_no=? AND engine=? AND scheduled_for>?)"},
 	}
 	for _, bySchedule := range []bool{false, true} {

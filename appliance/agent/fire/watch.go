@@ -24,7 +24,8 @@ type WatchOptions struct {
 }
 
 // Watch finds schedules whose runs have stopped coming, whichever scheduler sends them. A run has come when a worker has
-// reported its task. A schedule is watched from its first such run on: until then nothing shows that its workers report at all.
+// reported its task. Before its first such run nothing shows that a schedule's workers report at all, so until then one of ours is
+// judged by whether its task was submitted, and another scheduler's is not judged.
 type Watch struct {
 	fires *Fires
 	opts  WatchOptions
@@ -83,7 +84,11 @@ func (w *Watch) Check(ctx context.Context) (changed int, err error) {
 			if err != nil {
 				return err
 			}
-			if raised := w.judge(tx.Now(), &after, late); moved || raised {
+			judged, err := w.judge(tx, &after, late)
+			if err != nil {
+				return err
+			}
+			if moved || judged {
 				changed++
 				if err := keep(&watched[i].Schedule, &after); err != nil {
 					return err
@@ -113,7 +118,7 @@ func (w *Watch) Check(ctx context.Context) (changed int, err error) {
 func (w *Watch) followClock(ctx context.Context) error {
 	date, elapsed := w.fires.opts.Clock.Now(), w.fires.opts.Clock.Elapsed()
 	if step := date.Sub(w.date) - (elapsed - w.elapsed); step > w.opts.Grace/2 || step < -24*time.Hour {
-		if err := w.fires.st.Update(ctx, "follow the clock", schedule.ResetExpectations); err != nil {
+		if err := w.fires.st.Update(ctx, "follow the clock", schedule.ResetAfterClockStep); err != nil {
 			return err
 		}
 	}
@@ -139,11 +144,27 @@ func (w *Watch) expect(tx store.Reader, s *schedule.Schedule, excused bool) (mov
 	return moved, nil
 }
 
-// judge notes in late a schedule whose run should have come, and makes it overdue when the grace is over.
-func (w *Watch) judge(now time.Time, s *schedule.Schedule, late map[int64]*lateness) (raised bool) {
-	if s.DueAt == nil || s.OverdueAt != nil || now.Before(*s.DueAt) || s.Ours() && s.SeenAt == nil {
-		return false
+// judge raises or clears the alert of a schedule whose run should have come, and reports whether it did.
+func (w *Watch) judge(tx store.Reader, s *schedule.Schedule, late map[int64]*lateness) (changed bool, err error) {
+	now := tx.Now()
+	if s.DueAt == nil || now.Before(*s.DueAt) {
+		return false, nil
 	}
+	if s.Ours() && s.SeenAt == nil {
+		last, err := lastSubmission(tx, s)
+		if last.succeeded && s.OverdueAt != nil {
+			s.OverdueAt = nil
+			return true, err
+		}
+		if err != nil || !last.failed() || now.Sub(last.endedAt) > alertWithin {
+			return false, err
+		}
+	}
+	return s.OverdueAt == nil && w.raiseAfterGrace(now, s, late), nil
+}
+
+// raiseAfterGrace notes a schedule in late, and makes it overdue when the grace is over.
+func (w *Watch) raiseAfterGrace(now time.Time, s *schedule.Schedule, late map[int64]*lateness) (raised bool) {
 	l := w.late[s.No]
 	if l == nil || !l.dueAt.Equal(*s.DueAt) || w.opts.Backlog.Pending() {
 		l = &lateness{dueAt: *s.DueAt, since: w.elapsed}

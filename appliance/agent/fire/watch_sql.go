@@ -23,6 +23,36 @@ func newestRunThatCame(tx store.Reader, s *schedule.Schedule) (came, next time.T
 	return came, next, err
 }
 
+// A delivered run has ended once its command has. A run that a user has dropped says nothing about the schedule.
+const sqlLastEndedRun = `SELECT f.scheduled_for, coalesce(f.finished_at, c.timeout_at, f.fired_at), f.status = 'acked_success',
+	f.status IN ('delivered', 'failed') AND iif(c.command_no IS NULL, f.command_no IS NOT NULL,
+		c.dispatched_at IS NOT NULL OR EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = c.command_no)),
+	coalesce(f.error_message, 'its command timed out')
+	FROM fires f INDEXED BY fires_of_schedule LEFT JOIN commands c ON c.command_no = f.command_no
+	WHERE f.schedule_no = ? AND f.fired_at >= ? AND coalesce(f.error_code, '') NOT IN ('` + CodeSkipped + `', '` + CodeDisabled + `')
+	AND (f.finished_at IS NOT NULL OR f.status = 'delivered' AND coalesce(c.status, '') NOT IN ('pending', 'dispatched'))
+	ORDER BY f.fired_at DESC, f.fire_no DESC LIMIT 1`
+
+// lastSubmission is for one of our schedules that awaits a run. A skipped slot counts only if no other will follow it.
+func lastSubmission(tx store.Reader, s *schedule.Schedule) (last submission, err error) {
+	err = tx.QueryRow(sqlLastEndedRun, s.No, *s.DueAt).Scan(&last.scheduledFor, &last.endedAt, &last.succeeded, &last.unconfirmed, &last.reason)
+	if store.NoRowIsZero(err) != nil || s.NextRunAt != nil {
+		return last, store.NoRowIsZero(err)
+	}
+	missed := submission{reason: "the server missed its time, and the schedule's catch_up is skip"}
+	err = tx.QueryRow(`SELECT last_slot, at FROM schedule_misfires WHERE schedule_no = ? AND at >= ? ORDER BY misfire_no DESC LIMIT 1`,
+		s.No, *s.DueAt).Scan(&missed.scheduledFor, &missed.endedAt)
+	if missed.scheduledFor.After(last.scheduledFor) {
+		last = missed
+	}
+	return last, store.NoRowIsZero(err)
+}
+
+func projectSlug(tx store.Reader, projectNo int64) (slug string, err error) {
+	err = tx.QueryRow(`SELECT slug FROM projects WHERE project_no = ?`, projectNo).Scan(&slug)
+	return slug, err
+}
+
 func newestTaskNo(tx store.Reader) (no int64, err error) {
 	err = tx.QueryRow(`SELECT coalesce(max(task_no), 0) FROM tasks`).Scan(&no)
 	return no, err

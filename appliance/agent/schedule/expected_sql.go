@@ -48,10 +48,24 @@ func SetExpectation(tx *store.Tx, no int64, e Expectation) error {
 	return err
 }
 
-// ResetExpectations lets every schedule without an alert count from now: after a restore, or when the clock was set, a run
-// that seems to be missing may never have been due, or may have come.
+// ExpectRun makes an enabled schedule await the run of that time, unless it awaits one already.
+func ExpectRun(tx *store.Tx, no int64, at time.Time) error {
+	_, err := tx.Exec(`UPDATE schedules SET due_at = ? WHERE schedule_no = ? AND due_at IS NULL AND is_enabled = 1`, at, no)
+	return err
+}
+
+const sqlResetExpectations = `UPDATE schedules SET due_at = NULL WHERE due_at IS NOT NULL AND overdue_at IS NULL`
+
+// ResetExpectations lets every schedule without an alert count from now: after a restore, a run that seems to be missing may have come.
 func ResetExpectations(tx *store.Tx) error {
-	_, err := tx.Exec(`UPDATE schedules SET due_at = NULL WHERE due_at IS NOT NULL AND overdue_at IS NULL`)
+	_, err := tx.Exec(sqlResetExpectations)
+	return err
+}
+
+// ResetAfterClockStep is ResetExpectations for runs that may never have been due. It spares those of our schedules that have used up
+// their last slot, since no later run would reveal the loss.
+func ResetAfterClockStep(tx *store.Tx) error {
+	_, err := tx.Exec(sqlResetExpectations+` AND NOT (scheduler = ? AND next_run_at IS NULL AND due_at <= ?)`, Own, tx.Now())
 	return err
 }
 

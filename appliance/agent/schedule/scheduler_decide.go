@@ -147,6 +147,11 @@ func (s *Scheduler) carryOut(tx *store.Tx, row *Schedule, p plan, start func(*st
 			return 0, err
 		}
 		tx.AfterCommit(func() { s.opts.Observer.Misfired(row.ProjectID, m.Reason, m.Slots) })
+		if p.next == nil { // no later slot makes up for it
+			if err := ExpectRun(tx, row.No, now); err != nil {
+				return 0, err
+			}
+		}
 	}
 	for _, f := range p.fires {
 		fired, err := start(tx, NewFire{Schedule: *row, Origin: f.origin, SlotAt: &f.slot, ScheduledFor: f.slot,
