@@ -11,11 +11,15 @@ func (v survey) lost() error {
 	if err := v.missing(task.Lost, condition.TaskLost); err != nil {
 		return err
 	}
-	return v.missing(task.Orphaned, condition.TaskOrphaned)
+	if err := v.missing(task.Orphaned, condition.TaskOrphaned); err != nil {
+		return err
+	}
+	return v.missing(task.Unknown, condition.TaskLost)
 }
 
-// missing makes one line of the project's lost or orphaned tasks. One that nobody retries stays so, and is listed for a day.
-func (v survey) missing(state string, c *condition.Condition) error {
+// missing makes one line of the project's tasks in a state. One that nobody retries stays so, and is listed for a day.
+// The key begins with the state, by which the console links to the tasks.
+func (v survey) missing(state string, row *condition.Condition) error {
 	s, err := task.UnretriedLost(v.tx, v.project.No, state, v.tx.Now().Add(-overFor))
 	if err != nil || s.Tasks == 0 {
 		return err
@@ -26,13 +30,19 @@ func (v survey) missing(state string, c *condition.Condition) error {
 		}
 		return one
 	}
-	detail := andOthers(s.Name, s.Names) + ", on " + andOthers(s.Worker, s.Workers)
-	if s.BeforeRestore > 0 {
-		detail += ". " + task.UnknownAfterRestore(s.BeforeRestore)
+	c := Concern{Key: state + "-" + v.project.ID.String(), ID: v.project.ID, Next: "signalbox tasks list --state " + state,
+		Count: s.Tasks, Since: s.First, LastAt: s.Last}
+	if state == task.Unknown {
+		c.Title = human.Plural(s.Tasks, "task", "tasks") + " may not have run"
+		c.Detail = andOthers(s.Name, s.Names) + ": never seen starting, and gone from the queue after a gap in Celery's events"
+	} else {
+		c.Title = human.Plural(s.Tasks, "task was", "tasks were") + " " + state
+		c.Detail = andOthers(s.Name, s.Names) + ", on " + andOthers(s.Worker, s.Workers)
 	}
-	v.add(c, Concern{Key: state + "-" + v.project.ID.String(), ID: v.project.ID,
-		Title: human.Plural(s.Tasks, "task was", "tasks were") + " " + state, Detail: detail,
-		Count: s.Tasks, Since: s.First, LastAt: s.Last})
+	if s.BeforeRestore > 0 {
+		c.Detail += ". " + task.UnknownAfterRestore(s.BeforeRestore)
+	}
+	v.add(row, c)
 	return nil
 }
 

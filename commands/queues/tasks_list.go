@@ -124,6 +124,8 @@ func taskState(t shape.Task) string {
 		return t.State + " (lost)"
 	case t.Orphaned:
 		return t.State + " (orphaned)"
+	case t.State == task.Unknown && t.StartedAt == nil:
+		return t.State + " (may not have run)"
 	case t.State == task.Unknown:
 		return t.State + " (ended without a result)"
 	case t.Expired:

@@ -199,8 +199,9 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 		if l.Trigger == "circuit_breaker" { // an overdue schedule is enabled already
 			offer(action{Label: "Enable", URL: l.URL + "/enable", Post: true}, "schedules", l.ID, "enable")
 		}
-	case "project": // its lost or orphaned tasks
-		l.leadTo("View tasks", query(url("tasks"), "state", strings.TrimPrefix(l.Trigger, "task_")))
+	case "project": // its lost, orphaned or unknown tasks
+		state, _, _ := strings.Cut(l.Key, "-")
+		l.leadTo("View tasks", query(url("tasks"), "state", state))
 	case "rule":
 		l.leadTo("See why", url("automation", l.ID))
 	case "worker":

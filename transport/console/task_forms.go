@@ -182,6 +182,8 @@ func retryEffect(t shape.Task, last *shape.TaskRetry, state task.RetryState) str
 		return "This task was already retried. Retrying runs it once more."
 	case state == task.RetryUnconfirmed:
 		return "An earlier retry was never confirmed. If it did go through, the task runs twice."
+	case t.State == task.Unknown && t.StartedAt == nil:
+		return task.NeverStartedWarning + " If it did run, retrying does its work a second time."
 	case t.State == task.Unknown:
 		return "This task ended without a result. Retrying does its work a second time."
 	case t.LostAt != nil, t.Orphaned:

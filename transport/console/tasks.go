@@ -133,6 +133,9 @@ func (v *visit) taskRow(t shape.TaskBrief) taskRow {
 		Exception: plain(t.Exception), Arguments: readable(t.Arguments), Note: retryLabel(t.Retry), At: instant(cmp.Or(t.ReceivedAt, &t.CreatedAt))}
 	if state == task.Unknown {
 		row.Note = "Ended without a result"
+		if t.StartedAt == nil {
+			row.Note = "May not have run"
+		}
 	}
 	if state == task.Started {
 		if row.Running = instant(t.StartedAt); t.WorkerOffline {

@@ -45,6 +45,9 @@ const (
 const LostRetryWarning = "A lost or orphaned task may have done some or all of its work, and the broker may deliver it again by itself, " +
 	"as with Celery's acks_late. Retry it only if it is safe to run twice."
 
+// NeverStartedWarning goes with a task that is Unknown and has no start.
+const NeverStartedWarning = "It was never seen starting, so it may not have run at all."
+
 // LostTask is a task that is lost or orphaned.
 type LostTask struct {
 	Engine, TaskID, Name, Queue, Worker string
@@ -135,7 +138,25 @@ func (e *explanation) lost() {
 	e.Advice = LostRetryWarning
 }
 
+// neverStarted explains an unknown task of which no start was reported.
+func (e *explanation) neverStarted() {
+	e.conclude(WaitsForNothing, "%s", NeverStartedWarning)
+	e.Advice = "Check your application's log or result backend. If it did not run, send it again."
+	switch {
+	case e.gap != nil:
+		e.say("It has left its queue. Signalbox cannot know whether it ran while no events were read, or whether the broker lost it.")
+	case e.Task.Engine == engine.Celery:
+		e.say("It has left its queue. It ran on a worker without `-E`, the queue was purged, or the broker lost it.")
+	default:
+		e.say("The agent reported that it is gone, but not how it ended.")
+	}
+}
+
 func (e *explanation) withoutResult() {
+	if e.Task.StartedAt == nil {
+		e.neverStarted()
+		return
+	}
 	if e.gap != nil {
 		e.conclude(WaitsForNothing, "Its outcome is unknown: it may have ended while Signalbox was not listening to Celery's events.")
 		e.Advice = "Check your application's log or result backend before you run it again."
@@ -147,11 +168,6 @@ func (e *explanation) withoutResult() {
 		if e.Task.Engine == engine.RQ {
 			e.say("RQ's agent also cannot tell how a job ended whose record is gone, as with `result_ttl=0`.")
 		}
-		return
-	}
-	if e.Task.StartedAt == nil {
-		e.conclude(WaitsForNothing, "Its outcome is unknown: it has left its queue, and no worker has reported it.")
-		e.say("It ran on a worker without `-E`, or the queue was purged.")
 		return
 	}
 	e.conclude(WaitsForNothing, "It ended without a result: it left its worker while that was still running.")

@@ -173,7 +173,7 @@ WHERE task_no > ? AND project_no = ? AND engine = 'celery' AND state IN ('pendin
 // endUnheard changes nothing if there has been news of the task. With ask, LossWatch looks for its result.
 func endUnheard(tx *store.Tx, t waitingTask, ask bool) (changed bool, err error) {
 	res, err := tx.Exec(`UPDATE tasks SET state = 'unknown', updated_at = ?1, lost_run = started_at, missing_at = iif(?4, ?1, NULL),
-lost_at = iif(?4, ?1, NULL), lost_reason = iif(?4, 'in_gap', NULL), probed_at = NULL WHERE task_no = ?2 AND updated_at = ?3`,
-		tx.Now(), t.no, t.updatedAt, ask)
+lost_at = iif(?5, ?1, NULL), lost_reason = iif(?5, 'in_gap', NULL), probed_at = NULL WHERE task_no = ?2 AND updated_at = ?3`,
+		tx.Now(), t.no, t.updatedAt, ask, t.beforeGap)
 	return res.RowsAffected() > 0, err
 }

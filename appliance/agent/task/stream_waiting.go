@@ -9,8 +9,8 @@ import (
 	"signalbox/store"
 )
 
-// A waiting task can leave its queue without an event: in a gap, through a worker without -E, or by a purge. It gets the state Unknown
-// once the broker shows that the queue is empty.
+// A waiting task can leave its queue without an event: in a gap, through a worker without -E, by a purge, or because the broker lost its
+// data. It gets the state Unknown once the broker shows that the queue is empty.
 
 const (
 	// waitingWindow is how many of the newest tasks are searched, and how many waiting ones are followed. No index finds them.
@@ -30,6 +30,7 @@ type waitingTask struct {
 	isReceived       bool
 	updatedAt, dueAt time.Time
 	inGap            bool // it was due when the subscription began
+	beforeGap        bool // it was waiting then, due or not, so a broker that failed may have lost it
 }
 
 // waitingTasks are those that a subscription follows.
@@ -50,7 +51,8 @@ func (s *Stream) findWaitingTasks(ctx context.Context) error {
 		}
 		w.searchedTo, err = eachWaitingTask(tx, s.peer.ProjectNo, w.searchedTo, func(t waitingTask, stored []byte) {
 			h := historyOf(streamEngine, &Head{History: stored})
-			t.inGap = gaps.Count > 0 && t.dueAt.Before(began)
+			t.beforeGap = gaps.Count > 0 && t.updatedAt.Before(began)
+			t.inGap = t.beforeGap && t.dueAt.Before(began)
 			if len(h.steps) == 0 && !t.isReceived || t.inGap && h.restsOnStream() {
 				w.list = append(w.list, t)
 			}

@@ -260,7 +260,7 @@ func TestATaskThatLeavesItsQueueUnheardIsUnknown(t *testing.T) {
 	r.counted("full", 0, 1)
 	r.run(2 * time.Minute)
 	r.wantTasks("states", "held received | in empty unknown | in full pending | in uncounted pending")
-	r.want("why", r.summary("in empty"), "Its outcome is unknown: it has left its queue, and no worker has reported it.")
+	r.want("why", r.summary("in empty"), "It was never seen starting, so it may not have run at all.")
 	w.shutsDown()
 	r.worker("next")
 	r.want("stranded", r.summary("held"), "The worker that had taken it, w, has gone away.")

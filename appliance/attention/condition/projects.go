@@ -12,7 +12,8 @@ var (
 		Name: "task_lost", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,
 		Title:  "tasks were lost",
 		Remedy: "signalbox tasks list --state lost",
-		Cause:  "tasks that were [lost](task-queues.md#lost-tasks) in the last 24 hours have not been retried",
+		Cause: "tasks that were [lost](task-queues.md#lost-tasks) in the last 24 hours have not been retried; " +
+			"an entry of its own, which does not notify, counts those that [may not have run](task-queues.md#tasks-that-may-not-have-run)",
 	})
 	TaskOrphaned = declare(Condition{
 		Name: "task_orphaned", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,
@@ -89,7 +90,7 @@ var (
 		Name: "schedule_overdue", Level: Failing, Scope: Project, Resource: "schedules", Of: "schedule", Timing: WithCause,
 		Title:  "schedule {id} is overdue",
 		Remedy: "signalbox schedules explain {id}",
-		Cause:  "a schedule is [overdue](schedules.md#overdue-schedules); one entry per scheduler",
+		Cause:  "a schedule is [overdue](schedules.md#overdue-schedules), or its latest run was not submitted; one entry per scheduler and per one-time schedule",
 	})
 	CircuitBreaker = declare(Condition{
 		Name: "circuit_breaker", Level: Held, Scope: Project, Resource: "schedules", Of: "schedule", Timing: WithCause,
