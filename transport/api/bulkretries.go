@@ -83,7 +83,7 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 			plan.Warning += " " + human.Plural(n, "task was", "tasks were") + " already retried individually and would run again."
 		}
 		if n := taken[task.RetryUnknown]; n > 0 {
-			plan.Warning += " " + task.UnknownAfterRestore(n) + " Such a task may run twice."
+			plan.Warning += " " + task.UnknownAfterRestore(n) + " Such a task may have run already, and would run twice."
 		}
 		plan.Warning = strings.TrimSpace(plan.Warning + " " + mismatchWarning(started.Plan.Mismatch))
 		return out, c.respondOrBadFilter(plan, err)

@@ -249,6 +249,9 @@ func (e *explanation) unstarted() {
 	case e.broker.depth > 1:
 		e.conclude(WaitsForBacklog, "There may be a backlog: %s held %d tasks when it was last counted.", queue, e.broker.depth)
 		e.Advice = "Wait, or add a worker for " + queue + "."
+	case e.retries.BeforeRestore:
+		e.conclude(WaitsForUnknown, "It may have run already: it was unfinished in the restored backup, and no event has arrived since.")
+		e.Advice = "Check your application's records before you retry it."
 	default:
 		e.conclude(WaitsForUnknown, "No start has been reported, and the cause is unknown.")
 		e.say("A countdown or a rate limit may hold it back: most agents report neither.")

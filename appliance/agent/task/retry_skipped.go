@@ -59,7 +59,7 @@ var skipReasons = map[RetryState]string{
 	RetryInProgress:  "whose retry is in progress",
 	RetryUnconfirmed: "whose retry is unconfirmed and may have run",
 	RetryHeld:        "whose retry was held after a restore and may have run",
-	RetryUnknown:     "from before a restore, whose retries since the backup are unknown",
+	RetryUnknown:     "from before a restore, which may have run or been retried since the backup",
 }
 
 func (g SkippedTasks) label() string {

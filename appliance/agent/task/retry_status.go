@@ -20,8 +20,8 @@ const (
 )
 
 // RestoreWarning explains RetryUnknown for one task.
-const RestoreWarning = "The task is from before a restore of the database. Whether it was retried since the backup is unknown, " +
-	"so a retry may run it twice."
+const RestoreWarning = "The task is from before a restore of the database. Whether it has run or was retried since the backup " +
+	"is unknown, so a retry may run it twice."
 
 // RetryStatus is all that is known about the retries of a task's present failure. Whatever counts, previews or sends retries asks it.
 type RetryStatus struct {

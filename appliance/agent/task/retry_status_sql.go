@@ -33,8 +33,18 @@ OR EXISTS (SELECT 1 FROM automation_commands uc WHERE uc.command_no = x.command_
 
 	// The failures in the backup are marked, so no clock matters for them. Those reported later go by their own time or, since a
 	// result backend may give none, by their start.
-	sqlBeforeRestore = `((t.state IN ('failure', 'revoked') OR ` + SQLMissing + `) AND (` + sqlHasRetry + `x.state = 'unknown')
-OR iif(t.backend_state IS 'failure', coalesce(t.started_at, t.created_at), ` + SQLActiveAt + `) < ` + held.SQLLostUntil + `)) IS TRUE`
+	sqlEndedBeforeRestore = `((t.state IN ('failure', 'revoked') OR ` + SQLMissing + `) AND (` + sqlHasRetry + `x.state = 'unknown')
+OR iif(t.backend_state IS 'failure', coalesce(t.started_at, t.created_at), ` + SQLActiveAt + `) < ` + held.SQLLostUntil + `))`
+
+	sqlNotEnded = `t.state IN ('pending', 'received', 'started', 'retry', 'rejected')`
+
+	// An unfinished task may have ended in the lost time, until an event from after it shows otherwise. updated_at covers a worker whose
+	// clock is ahead, and the events' own times cover older events that arrive late. An engine's retry has no column for its time.
+	sqlSilentSinceRestore = `(` + sqlNotEnded + ` AND (t.updated_at < ` + held.SQLLostUntil + `
+OR coalesce(max(t.received_at, t.started_at), t.started_at, t.received_at, t.created_at) < ` + held.SQLLostUntil + `
+AND NOT EXISTS (SELECT 1 FROM events v WHERE v.task_no = t.task_no AND v.kind = 'task.retried' AND v.occurred_at >= ` + held.SQLLostUntil + `)))`
+
+	sqlBeforeRestore = `(` + sqlEndedBeforeRestore + ` OR ` + sqlSilentSinceRestore + `) IS TRUE`
 
 	// sqlTakenUp holds when the state is neither none nor in doubt.
 	sqlTakenUp = `(` + sqlWaiting + ` OR ` + sqlHeld + ` OR ` + sqlHasRetry + sqlSent + `))`
@@ -51,7 +61,7 @@ func (s *RetryStatus) Columns(before ...any) []any {
 
 // A command can retry a task that no event has reported, so this has a row for any id.
 const sqlFromAnyTask = ` FROM (SELECT ?1 AS project_no, ?2 AS engine, ?3 AS task_id, s.state, s.created_at, s.received_at, s.started_at,
-s.finished_at, s.backend_state, s.lost_run, s.lost_at, s.missing_at
+s.finished_at, s.updated_at, s.task_no, s.backend_state, s.lost_run, s.lost_at, s.missing_at
 FROM (SELECT 1) LEFT JOIN tasks s ON s.project_no = ?1 AND s.engine = ?2 AND s.task_id = ?3) t`
 
 // The WITH clause hides the other rows from every fragment.

@@ -1,0 +1,64 @@
+package rule
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/appliancetest/testkit"
+)
+
+func (r *rig) receive(ids ...string) {
+	for _, id := range ids {
+		r.report(r.event("task.received", id, object{"task_name": "mail.send", "queue": "mail"}))
+	}
+}
+
+func (r *rig) reach(id string, kinds ...string) {
+	for _, kind := range kinds {
+		r.report(r.event("task."+kind, id, object{"worker": "celery@a"}))
+	}
+}
+
+func (r *rig) explain(id string) string {
+	records := testkit.Must(task.NewRecords(r.db, task.RecordsOptions{RetentionDays: 30}))
+	return strings.Join(testkit.Must(records.ExplainTask(r.t.Context(), r.project.No, "celery", id)).Sentences, " ")
+}
+
+func (r *rig) expectSays(text, part string, want bool) {
+	r.t.Helper()
+	if strings.Contains(text, part) != want {
+		r.t.Errorf("%q in %q: want %t", part, text, want)
+	}
+}
+
+func TestRestoreLeavesUnfinishedTasksUnknown(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.receive("waits", "ahead", "runs", "backs-off", "received-again", "retried-since", "fails-since")
+	r.reach("runs", "started")
+	r.reach("backs-off", "started", "retried")
+	r.reach("retried-since", "started")
+	r.exec(`UPDATE tasks SET received_at = ? WHERE task_id = 'ahead'`, r.clock.Now().Add(time.Hour)) // the clocks disagree
+	r.clock.Advance(time.Minute)
+	r.restore()
+	r.clock.Advance(time.Minute)
+	r.receive("received-again", "fresh")
+	r.reach("retried-since", "retried")
+	r.reach("fails-since", "started", "failed")
+
+	for id, unknown := range map[string]bool{"waits": true, "ahead": true, "runs": true, "backs-off": true,
+		"received-again": false, "retried-since": false, "fails-since": false, "fresh": false} {
+		r.expectSays(id+": "+r.explain(id), "retried since the backup is unknown", unknown)
+	}
+	r.expectSays(r.explain("waits"), "the cause is unknown", false)
+	r.expectPlanned(``, "fails-since")
+	r.expectPlanned(`,"filter":{"state":"received"}`, "received-again fresh")
+	r.expectPlanned(`,"filter":{"state":"received"},"skip_unconfirmed":false`, "waits ahead received-again fresh")
+
+	const named = `{"filter":{"engine":"celery","task_ids":["waits"]}`
+	r.expectSays(r.issueOnce("bulk_retry", named+`}`).Command.Skipped.String(), "1 task from before a restore", true)
+	r.issueOnce("bulk_retry", named+`,"skip_unconfirmed":false}`)
+	r.claim(1)
+}
