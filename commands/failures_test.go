@@ -22,12 +22,34 @@ import (
 // TestFailureScripts runs testdata/failures against a real server with a connected agent: `fail TASK_ID NAME EXCEPTION [PARENT]`
 // reports a failure and returns when it is stored, `group VAR` sets a variable to the beginning of the id of the one group that
 // the last command listed, and `until PATTERN ARGS` repeats a command until it prints that. $HOOK takes webhooks.
+// `report TASK_ID KIND...` reports other events, and `respond COMMAND_ID JSON` sends a command's result.
 func TestFailureScripts(t *testing.T) {
 	t.Parallel()
 	type agentKey struct{}
 	commands := scriptCommands()
-	commands["fail"] = func(ts *testscript.TestScript, _ bool, args []string) {
+	report := func(ts *testscript.TestScript, events ...agentclient.Event) {
 		a := ts.Value(agentKey{}).(*agentclient.WS)
+		ts.Check(a.Send(agentwire.TypeEventBatch, "batch-"+events[0].TaskID, agentclient.AppendEventBatch(nil, events)))
+		for {
+			f, err := a.Receive()
+			ts.Check(err)
+			acked := f.Type == agentwire.TypeEventBatchAck
+			f.Release()
+			if acked {
+				return
+			}
+		}
+	}
+	commands["report"] = func(ts *testscript.TestScript, _ bool, args []string) {
+		for _, kind := range args[1:] {
+			report(ts, agentclient.Event{Kind: "task." + kind, Engine: "celery", TaskID: args[0], OccurredAt: time.Now(), Data: `{"task_name":"mail.send"}`})
+		}
+	}
+	commands["respond"] = func(ts *testscript.TestScript, _ bool, args []string) {
+		a := ts.Value(agentKey{}).(*agentclient.WS)
+		ts.Check(a.SendJSON(agentwire.TypeCommandResult, args[0], args[1]))
+	}
+	commands["fail"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		data, err := json.Marshal(map[string]string{"task_name": args[1], "exception": args[2],
 			"traceback": "Traceback (most recent call last):\n  File \"/srv/app/billing/tasks.py\", line 12, in charge\n    pay()\n" + args[2] + "\n"})
 		ts.Check(err)
@@ -38,16 +60,7 @@ func TestFailureScripts(t *testing.T) {
 				Data: `{"args":[7],"parent_task_id":"` + args[3] + `","tags":["eu"],"task_name":"` + args[1] + `"}`})
 		}
 		events = append(events, agentclient.Event{Kind: "task.failed", Engine: "celery", TaskID: args[0], OccurredAt: time.Now().Add(-late), Data: string(data)})
-		ts.Check(a.Send(agentwire.TypeEventBatch, "batch-"+args[0], agentclient.AppendEventBatch(nil, events)))
-		for {
-			f, err := a.Receive()
-			ts.Check(err)
-			acked := f.Type == agentwire.TypeEventBatchAck
-			f.Release()
-			if acked {
-				return
-			}
-		}
+		report(ts, events...)
 	}
 	commands["group"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		var doc struct {

@@ -135,7 +135,8 @@ func bulkRetryVerb() issueVerb {
 	return issueVerb{
 		use: "bulk-retry", short: "Retry several tasks with one command; the z4j adapters need their ids",
 		long: `Retry several tasks with one command, which one agent executes as a whole. See bulk-retries for a command per task that
-survives restarts and shows progress. Tasks that were retried, or may have been, are skipped and listed.`,
+survives restarts and shows progress. Tasks that are unfinished, have succeeded, or were or may have been retried are
+skipped and listed.`,
 		example: `  signalbox commands issue bulk-retry --agent web-1 --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --task-id 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --yes
   signalbox commands issue bulk-retry --agent web-1 --filter '{"engine":"celery","task_ids":["3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10","77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b"]}' --yes`,
 		question: "Retry every matching task?",
@@ -147,7 +148,7 @@ survives restarts and shows progress. Tasks that were retried, or may have been,
 			cmd.Flags().StringVar(&queue, "queue", "", "only tasks of this queue; needs an adapter that supports filters")
 			cmd.Flags().StringVar(&name, "name", "", "only tasks of this name; needs an adapter that supports filters")
 			cmd.Flags().IntVar(&most, "max", 1000, "maximum number of tasks, 1 to 10000")
-			skip.add(cmd)
+			skip.addForIDs(cmd)
 			for _, other := range []string{"engine", "task-id", "state", "queue", "name"} {
 				cmd.MarkFlagsMutuallyExclusive("filter", other)
 			}

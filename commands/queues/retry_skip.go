@@ -18,6 +18,12 @@ func (f *skipFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.Unconfirmed, "skip-unconfirmed", true, "skip tasks whose retry was never confirmed, or that are from before a restore")
 }
 
+// addForIDs is add for a command that takes tasks in any state.
+func (f *skipFlags) addForIDs(cmd *cobra.Command) {
+	f.add(cmd)
+	cmd.Flags().Lookup("skip-retried").Usage += ", and unfinished or successful ones"
+}
+
 // given has only the flags that were typed, so that a request still matches the idempotency key that an earlier version stored.
 func (f *skipFlags) given(cmd *cobra.Command) (o shape.SkipOptions) {
 	if cmd.Flags().Changed("skip-retried") {
@@ -50,11 +56,11 @@ func skippedText(skipped []shape.SkippedTasks) string {
 	return strings.Join(parts, "; ")
 }
 
-// wasSkipped reports whether a retry was cancelled because of earlier ones.
+// wasSkipped reports whether a retry was cancelled so that its tasks do not run twice.
 func wasSkipped(c shape.Command) bool { return c.Status == "cancelled" && len(c.Skipped) > 0 }
 
 // mayBeUndone reports whether skipped tasks may still need their retry.
 func mayBeUndone(group shape.SkippedTasks) bool {
 	reason := task.RetryState(group.Reason)
-	return reason != task.Retried && reason != task.RetryInProgress
+	return reason != task.Retried && reason != task.RetryInProgress && !reason.NeedsNoRetry()
 }

@@ -47,21 +47,18 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 		for i, t := range tasks {
 			refs[i] = TaskRef{t.Engine, t.TaskID}
 		}
-		again, steps := warnBeforeRetry(ctx, s, opts, b.retry, refs...)
-		switch {
-		case again+steps == 0 || !opts.Stdio.InIsTerminal:
+		question := warnBeforeRetry(ctx, s, opts, b.retry, refs...).question()
+		if question == "" || !opts.Stdio.InIsTerminal {
 			return nil
-		case again == 0:
-			return confirm.Ask(opts, fmt.Sprintf("Run %s alone?", human.Plural(steps, "step", "steps")))
 		}
-		return confirm.Ask(opts, fmt.Sprintf("Run %s once more?", human.Plural(again, "retried task", "retried tasks")))
+		return confirm.Ask(opts, question)
 	}
 	cmd := &cobra.Command{
 		Use:   "retry TASK...",
 		Short: "Run tasks again",
 		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A Celery retry runs the task alone, without the rest\n" +
-			"of its chain or chord. A known step, or a task that was retried already, gets a warning, and on a terminal you are asked.\n" +
-			"Of several tasks without --args, those that were retried or may have been are skipped by default." + taskBatchLong,
+			"of its chain or chord. A known step gets a warning, and on a terminal you are asked. So does a task that is unfinished,\n" +
+			"has succeeded, or was or may have been retried; of several tasks without --args, those are skipped by default." + taskBatchLong,
 		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
 		Args: cobra.MinimumNArgs(1),
@@ -76,7 +73,7 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 	}
 	b.add(cmd, opts)
 	retry.add(cmd)
-	skip.add(cmd)
+	skip.addForIDs(cmd)
 	confirm.Add(cmd)
 	return cmd
 }
@@ -87,24 +84,43 @@ func fetchRelated(ctx context.Context, s *cli.Scope, task TaskRef) (related shap
 	return related
 }
 
+// warnedTasks counts the tasks that got a warning before their retry.
+type warnedTasks struct{ retried, others, steps int }
+
+// question is what a terminal asks about them; "" is nothing.
+func (w warnedTasks) question() string {
+	switch {
+	case w.others > 0:
+		return fmt.Sprintf("Run %s once more?", human.Count(w.retried+w.others, "task"))
+	case w.retried > 0:
+		return fmt.Sprintf("Run %s once more?", human.Count(w.retried, "retried task"))
+	case w.steps > 0:
+		return fmt.Sprintf("Run %s alone?", human.Count(w.steps, "step"))
+	}
+	return ""
+}
+
 // warnBeforeRetry says what a retry of the tasks would run twice or leave undone, and counts those that got a warning.
-func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *shape.RetryTask, refs ...TaskRef) (again, steps int) {
+func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *shape.RetryTask, refs ...TaskRef) (warned warnedTasks) {
 	caveat := ""
 	for _, ref := range refs {
 		related := fetchRelated(ctx, s, ref)
-		if !retry.SkipRetried && warnIfRetried(o, ref, related) || warnIfInDoubt(o, ref, retry, task.RetryState(related.RetryState)) {
-			again++
+		switch {
+		case !retry.SkipRetried && warnIfRetried(o, ref, related):
+			warned.retried++
+		case warnUnlessSkipped(o, ref, retry, task.RetryState(related.RetryState)):
+			warned.others++
 		}
 		if related.IsStep {
-			steps++
+			warned.steps++
 			o.Out.Say("warning: %s is a step of a workflow, and %s", cli.OneLine(ref.String()), task.StepRunsAlone)
 		}
 		caveat = cmp.Or(caveat, task.RetryCaveat(ref.Engine))
 	}
-	if steps == 0 && caveat != "" {
+	if warned.steps == 0 && caveat != "" {
 		o.Out.Say("note: %s", caveat)
 	}
-	return again, steps
+	return warned
 }
 
 // warnIfRetried reports a retry of the task that is under way or has made a new task. One that kept the id says nothing about the
@@ -127,19 +143,17 @@ func warnIfRetried(o *cli.Options, ref TaskRef, related shape.TaskRelated) bool 
 	return false
 }
 
-// warnIfInDoubt reports a task that may have been retried, unless the retry will skip it.
-func warnIfInDoubt(o *cli.Options, ref TaskRef, retry *shape.RetryTask, state task.RetryState) bool {
-	switch {
-	case retry.SkipUnconfirmed:
-		return false
-	case state.LostByRestore():
-		o.Out.Say("warning: %s: %s", cli.OneLine(ref.String()), task.RestoreWarning)
-		return true
-	case state == task.RetryUnconfirmed:
-		o.Out.Say("warning: an earlier retry of %s was never confirmed and may have run", cli.OneLine(ref.String()))
-		return true
+// warnUnlessSkipped reports any other reason why the task may run twice.
+func warnUnlessSkipped(o *cli.Options, ref TaskRef, retry *shape.RetryTask, state task.RetryState) bool {
+	skipped := retry.SkipRetried
+	if state.InDoubt() {
+		skipped = retry.SkipUnconfirmed
 	}
-	return false
+	if skipped || state.Warning() == "" {
+		return false
+	}
+	o.Out.Say("warning: %s: %s", cli.OneLine(ref.String()), state.Warning())
+	return true
 }
 
 func newTasksCancelCommand(opts *cli.Options) *cobra.Command {

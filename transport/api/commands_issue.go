@@ -117,5 +117,7 @@ func (a *API) issueAny(c *call, body deferred[shape.NewCommand]) (out shape.Comm
 func (a *API) issue(c *call, req command.IssueRequest) (shape.Command, error) {
 	req.ProjectNo = c.project.No
 	issued, err := a.Commands.Issue(c.Context(), c.who, req)
-	return showCommand(&issued.Command), err
+	out := showCommand(&issued.Command)
+	out.Warning = issued.Warning()
+	return out, err
 }

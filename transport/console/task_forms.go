@@ -178,20 +178,14 @@ func retryEffect(t shape.Task, last *shape.TaskRetry, state task.RetryState) str
 		return "A retry by " + retrier(last) + " is already on its way. With another one the task runs twice."
 	case status == command.TimedOut:
 		return "The last retry timed out. If it did go through, the task runs twice."
-	case state == task.Retried:
-		return "This task was already retried. Retrying runs it once more."
-	case state == task.RetryUnconfirmed:
-		return "An earlier retry was never confirmed. If it did go through, the task runs twice."
+	case state.Warning() != "":
+		return state.Warning()
 	case t.State == task.Unknown && t.StartedAt == nil:
 		return task.NeverStartedWarning + " If it did run, retrying does its work a second time."
 	case t.State == task.Unknown:
 		return "This task ended without a result. Retrying does its work a second time."
 	case t.LostAt != nil, t.Orphaned:
 		return task.LostRetryWarning
-	case !task.Terminal(t.State):
-		return "This task has not ended. Retry it only if it is lost, or it runs twice."
-	case t.State == task.Success:
-		return "This task succeeded. Retrying does its work a second time."
 	}
 	return "The task is queued again and runs from the start."
 }

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
@@ -44,8 +45,12 @@ const MaxTimeout = 24 * time.Hour
 // Issued is a command as it was stored, or found under its idempotency key.
 type Issued struct {
 	Command  Command
-	Replayed bool // found, not stored
+	Replayed bool            // found, not stored
+	Risk     task.RetryState // of a new retry of one task, which is sent all the same
 }
+
+// Warning is the risk that the command carries; "" is none.
+func (i Issued) Warning() string { return cmp.Or(i.Command.Warning(), i.Risk.Warning()) }
 
 // Issue stores a command for an agent and wakes the agent's sessions (agents E.5, E.8). Checks come in the
 // order of agents E.5 and leave no row; the audit row command.issue.<action> is written with the command. So is the claim
@@ -210,8 +215,12 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 			return Issued{}, err
 		}
 	}
+	risk, err := riskOfRetry(tx, cmd, d.doc.Root())
+	if err != nil {
+		return Issued{}, err
+	}
 	tx.AfterCommit(func() { c.opts.Observer.CommandIssued(cmd.ProjectID, cmd.Action) })
-	return Issued{Command: cmd}, nil
+	return Issued{Command: cmd, Risk: risk}, nil
 }
 
 func (c *Commands) auditIssue(tx *store.Tx, p access.Principal, d *draft, cmd Command) error {

@@ -126,7 +126,7 @@ func withdrawSkipped(tx *store.Tx, cmd *Command, targets []task.RetryTarget, at 
 		if at == atClaim { // after a restore, only a user's decision lets an older command get here
 			status.BeforeRestore, status.Held = false, false
 		}
-		reason := status.SkipReason(skip)
+		reason := status.SkipReasonByID(skip)
 		if reason == task.NotRetried {
 			left = append(left, t)
 			continue
@@ -137,6 +137,16 @@ func withdrawSkipped(tx *store.Tx, cmd *Command, targets []task.RetryTarget, at 
 		}
 	}
 	return left, updateSkipped(tx, cmd)
+}
+
+// riskOfRetry says why a new retry of one task may run it twice.
+func riskOfRetry(tx store.Reader, cmd Command, payload rawjson.Value) (task.RetryState, error) {
+	if cmd.Action != "retry_task" || cmd.Status != Pending || cmd.ParentNo != 0 {
+		return task.NotRetried, nil
+	}
+	target := task.RetryTarget{ProjectNo: cmd.ProjectNo, Engine: cmd.RetryEngine, TaskID: stringOf(payload.Get("task_id"))}
+	status, err := target.StatusAmong(tx, 0, cmd.No)
+	return status.Risk(), err
 }
 
 // cancelUnsent cancels a retry and takes it off its tasks, where it would hide the retry that counts.

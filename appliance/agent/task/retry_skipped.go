@@ -20,7 +20,7 @@ type SkippedTasks struct {
 	TaskIDs []string   `json:"task_ids"`
 }
 
-// Skipped lists what a request leaves out because of earlier retries.
+// Skipped lists what a request leaves out so that nothing runs twice.
 type Skipped []SkippedTasks
 
 // Add counts and lists a task.
@@ -60,6 +60,8 @@ var skipReasons = map[RetryState]string{
 	RetryUnconfirmed: "whose retry is unconfirmed and may have run",
 	RetryHeld:        "whose retry was held after a restore and may have run",
 	RetryUnknown:     "from before a restore, which may have run or been retried since the backup",
+	TaskUnfinished:   "still waiting or running",
+	TaskSucceeded:    "that succeeded",
 }
 
 func (g SkippedTasks) label() string {

@@ -19,6 +19,12 @@ const (
 	RetryUnknown     RetryState = "unknown"     // a restore may have lost the record of a retry
 )
 
+// Why a task needs no retry. These are not stored: see RetryStatus.SkipReasonByID.
+const (
+	TaskUnfinished RetryState = "unfinished" // it waits or runs, or its engine is retrying it
+	TaskSucceeded  RetryState = "succeeded"
+)
+
 // RestoreWarning explains RetryUnknown for one task.
 const RestoreWarning = "The task is from before a restore of the database. Whether it has run or was retried since the backup " +
 	"is unknown, so a retry may run it twice."
@@ -32,11 +38,13 @@ type RetryStatus struct {
 	Unconfirmed   bool
 	ByBulkOrRule  bool // InProgress or Retried, and not by a user's own command
 	BeforeRestore bool
+	Unfinished    bool
+	Succeeded     bool
 }
 
 // Skip says which tasks a request leaves out.
 type Skip struct {
-	Retried     bool // those whose retry is in progress or was confirmed
+	Retried     bool // those whose retry is in progress or was confirmed, and those that need none
 	Unconfirmed bool // those that may have been retried
 }
 
@@ -62,6 +70,38 @@ func (s RetryStatus) SkipReason(skip Skip) RetryState {
 	}
 	return NotRetried
 }
+
+// SkipReasonByID is SkipReason for a request that names the task. Unlike a filter, an id does not show that the user knows its state.
+func (s RetryStatus) SkipReasonByID(skip Skip) RetryState {
+	switch reason := s.SkipReason(skip); {
+	case reason != NotRetried, !skip.Retried:
+		return reason
+	case s.Unfinished:
+		return TaskUnfinished
+	case s.Succeeded:
+		return TaskSucceeded
+	}
+	return NotRetried
+}
+
+// Risk says why a retry of the task may run it twice, or is NotRetried.
+func (s RetryStatus) Risk() RetryState { return s.SkipReasonByID(SkipAll) }
+
+var retryWarnings = map[RetryState]string{
+	Retried:          "This task was already retried. Retrying runs it once more.",
+	RetryInProgress:  "A retry of this task is in progress. With another one the task runs twice.",
+	RetryUnconfirmed: "An earlier retry was never confirmed. If it did go through, the task runs twice.",
+	RetryHeld:        RestoreWarning,
+	RetryUnknown:     RestoreWarning,
+	TaskUnfinished:   "This task has not ended. Retry it only if it is lost, or it runs twice.",
+	TaskSucceeded:    "This task succeeded. Retrying does its work a second time.",
+}
+
+// Warning goes with the retry of a task in this state; "" for NotRetried.
+func (s RetryState) Warning() string { return retryWarnings[s] }
+
+// NeedsNoRetry reports whether the task itself has done its work, or is still to do it.
+func (s RetryState) NeedsNoRetry() bool { return s == TaskUnfinished || s == TaskSucceeded }
 
 // Reserved reports whether a bulk retry, a rule or held work has the task. No option lets another bulk retry take it.
 func (s RetryStatus) Reserved() bool { return s.Waiting || s.Held || s.ByBulkOrRule }

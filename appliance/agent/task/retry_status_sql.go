@@ -46,17 +46,21 @@ AND NOT EXISTS (SELECT 1 FROM events v WHERE v.task_no = t.task_no AND v.kind = 
 
 	sqlBeforeRestore = `(` + sqlEndedBeforeRestore + ` OR ` + sqlSilentSinceRestore + `) IS TRUE`
 
+	// A lost task, or one from before a restore, is not known to wait or run, whatever its state says.
+	sqlUnfinished = `(` + sqlNotEnded + ` AND (` + sqlJudged + `) IS NOT TRUE AND NOT (` + sqlBeforeRestore + `)) IS TRUE`
+
 	// sqlTakenUp holds when the state is neither none nor in doubt.
 	sqlTakenUp = `(` + sqlWaiting + ` OR ` + sqlHeld + ` OR ` + sqlHasRetry + sqlSent + `))`
 )
 
 // SQLRetryStatus selects the RetryStatus of the task t, for RetryStatus.Columns.
 const SQLRetryStatus = sqlWaiting + `, ` + sqlHeld + `, ` + sqlHasRetry + `x.state = 'in_progress'), ` + sqlHasRetry + `x.state = 'retried'), ` +
-	sqlHasRetry + `x.state = 'unconfirmed'), ` + sqlByBulkOrRule + `, ` + sqlBeforeRestore
+	sqlHasRetry + `x.state = 'unconfirmed'), ` + sqlByBulkOrRule + `, ` + sqlBeforeRestore + `, ` + sqlUnfinished + `, t.state IS 'success'`
 
 // Columns returns what to scan a row into that ends with SQLRetryStatus.
 func (s *RetryStatus) Columns(before ...any) []any {
-	return append(before, &s.Waiting, &s.Held, &s.InProgress, &s.Retried, &s.Unconfirmed, &s.ByBulkOrRule, &s.BeforeRestore)
+	return append(before, &s.Waiting, &s.Held, &s.InProgress, &s.Retried, &s.Unconfirmed, &s.ByBulkOrRule, &s.BeforeRestore,
+		&s.Unfinished, &s.Succeeded)
 }
 
 // A command can retry a task that no event has reported, so this has a row for any id.

@@ -53,7 +53,7 @@ type BulkPlan struct {
 
 // SkippedTasks are the tasks that a retry leaves out for one reason.
 type SkippedTasks struct {
-	Reason  string   `json:"reason" doc:"retried, in_progress, unconfirmed, or after a restore held or unknown"`
+	Reason  string   `json:"reason" doc:"retried, in_progress, unconfirmed, unfinished, succeeded, or after a restore held or unknown"`
 	Count   int      `json:"count"`
 	TaskIDs []string `json:"task_ids" doc:"The first 100"`
 	Summary string   `json:"summary"`
@@ -123,8 +123,8 @@ type Command struct {
 	CompletedAt  *Time           `json:"completed_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
 	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed"`
-	Warning      string          `json:"warning,omitempty" doc:"On the retry of a task that is lost: it may run twice"`
-	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out because of an earlier retry"`
+	Warning      string          `json:"warning,omitempty" doc:"Why a retry may run its task twice. Unless the task is lost, only the response that issues it has this"`
+	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out so that they do not run twice"`
 }
 
 // Terminal reports whether nothing more happens to the command, except a late result, which changes nothing.
