@@ -405,6 +405,7 @@ CREATE INDEX commands_open ON commands (agent_no, issued_at, command_no) WHERE s
 CREATE INDEX commands_deadline ON commands (timeout_at) WHERE status IN ('pending', 'dispatched');
 CREATE INDEX commands_by_project ON commands (project_no, command_no);
 CREATE INDEX commands_retries ON commands (project_no, target_id) WHERE action = 'retry_task';
+CREATE INDEX commands_cancels ON commands (project_no, target_id) WHERE action = 'cancel_task';
 -- Children of a bulk retry are claimed before anything else.
 CREATE INDEX commands_children ON commands (agent_no, issued_at, command_no) WHERE parent_no IS NOT NULL AND status = 'pending';
 
@@ -1867,6 +1868,7 @@ CREATE TABLE bulk_retries (
   ended_at      INTEGER,
   paused_at     INTEGER,                    -- NULL: not paused
   recorded_arguments INTEGER NOT NULL DEFAULT 0 CHECK (recorded_arguments IN (0, 1)), -- they may stand in for the original ones
+  unconfirmed   INTEGER NOT NULL DEFAULT 0, -- of failed: the agent cannot say whether it has queued the task
   CHECK (CASE WHEN command_no IS NULL THEN is_open = 0 AND ended_at IS NULL ELSE is_open = (ended_at IS NULL) END)
 ) STRICT;
 CREATE INDEX bulk_retries_open ON bulk_retries (bulk_retry_no) WHERE is_open = 1;

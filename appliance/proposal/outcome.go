@@ -78,6 +78,8 @@ func commandFailure(cmd command.Command) string {
 		return "Skipped " + cmd.Skipped.String() + "."
 	case command.LacksArguments(optional.Value(cmd.Error)):
 		return "The task's arguments are not stored in full. Retry it on its own page, where you can enter them."
+	case cmd.Unconfirmed() > 0:
+		return endings[unconfirmed].single
 	case cmd.Status == command.Failed:
 		return "The command failed. Its page has the error."
 	case cmd.DispatchedAt == nil && !cmd.OnHold:
@@ -111,6 +113,7 @@ const (
 	lost
 	unfinished
 	untraceable
+	notQueued
 	unconfirmed
 )
 
@@ -121,7 +124,8 @@ var endings = [...]struct{ single, counted string }{
 	lost:        {"The retry was lost with its worker.", "lost"},
 	unfinished:  {"The task reported no end within 24 hours, so the result is unknown.", "with no result after 24 hours"},
 	untraceable: {"The task was queued again, but the worker did not report its id, so the result is unknown.", "with an unknown result"},
-	unconfirmed: {"No worker confirmed the retry.", "not confirmed as queued"},
+	notQueued:   {"No worker confirmed the retry.", "not confirmed as queued"},
+	unconfirmed: {"The retry is " + task.MayHaveRun + ".", task.MayHaveRun},
 }
 
 func (p *Proposal) retryProgress(tx store.Reader, commandNo int64, overdue bool) (progress, error) {
@@ -129,12 +133,20 @@ func (p *Proposal) retryProgress(tx store.Reader, commandNo int64, overdue bool)
 	if err != nil {
 		return progress{}, err
 	}
+	inDoubt, err := selectUnconfirmed(tx, commandNo)
+	if err != nil {
+		return progress{}, err
+	}
 	now := progress{state: Failed, ends: map[string]ending{}}
 	for _, id := range p.IDs {
+		now.ends[id] = notQueued
+	}
+	for _, id := range inDoubt {
 		now.ends[id] = unconfirmed
 	}
 	var counts [len(endings)]int
-	counts[unconfirmed] = len(p.IDs) - len(queued)
+	counts[unconfirmed] = len(inDoubt)
+	counts[notQueued] = len(p.IDs) - len(queued) - len(inDoubt)
 	for _, r := range queued {
 		t, err := task.Select(tx, p.Project.No, p.Engine, cmp.Or(r.newID, r.oldID))
 		if store.NoRowIsZero(err) != nil {

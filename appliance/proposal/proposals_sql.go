@@ -115,6 +115,12 @@ func selectQueued(tx store.Reader, commandNo int64) ([]queuedRetry, error) {
 		FROM `+sqlCommands+` CROSS JOIN task_retries x ON x.command_no = c.command_no WHERE x.state = 'retried' AND `+task.SQLNamedRetry, commandNo)
 }
 
+// selectUnconfirmed lists the tasks of a command whose retry may have run.
+func selectUnconfirmed(tx store.Reader, commandNo int64) ([]string, error) {
+	return store.Column[string](tx, `SELECT x.task_id FROM `+sqlCommands+` CROSS JOIN task_retries x ON x.command_no = c.command_no
+		WHERE x.state = 'unconfirmed' AND `+task.SQLNamedRetry, commandNo)
+}
+
 // wasDispatched reports whether a worker has taken the command, or any child of a bulk retry.
 func wasDispatched(tx store.Reader, commandNo int64) (taken bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM `+sqlCommands+` WHERE c.action <> 'bulk_retry' AND c.dispatched_at IS NOT NULL)`,

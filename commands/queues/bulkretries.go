@@ -22,8 +22,8 @@ func bulkProgress(b *shape.BulkRetry) string {
 	for _, part := range []struct {
 		n    int
 		word string
-	}{{b.Failed, "failed"}, {b.TimedOut, "timed out"}, {b.Refused, "refused"}, {b.Cancelled, "cancelled"}, {b.InFlight, "under way"},
-		{b.Waiting, "waiting"}} {
+	}{{b.Unconfirmed, "unconfirmed"}, {b.Failed - b.Unconfirmed, "failed"}, {b.TimedOut, "timed out"}, {b.Refused, "refused"},
+		{b.Cancelled, "cancelled"}, {b.InFlight, "under way"}, {b.Waiting, "waiting"}} {
 		if part.n > 0 {
 			s += fmt.Sprintf(", %d %s", part.n, part.word)
 		}
@@ -35,6 +35,14 @@ func bulkProgress(b *shape.BulkRetry) string {
 		s += ": " + *b.WaitingFor
 	}
 	return s
+}
+
+// retryStatusText keeps "failed" from reading as if the task had not been queued.
+func retryStatusText(status string, unconfirmed bool) string {
+	if unconfirmed && status == "failed" {
+		return "failed (unconfirmed)"
+	}
+	return status
 }
 
 // NewBulkRetriesCommand builds `signalbox bulk-retries`.
@@ -105,7 +113,7 @@ func newBulkRetriesShowCommand(opts *cli.Options) *cobra.Command {
 		Short: "Show one bulk retry with its counts, or its tasks",
 		Long: `Show one bulk retry with its counts; with --tasks, its tasks and their states. A cancelled task was never sent to an agent
 and is safe to retry, unless it was skipped after a restore.
-A task that timed out was sent and may have run: check before you retry it.`,
+A task that timed out or is unconfirmed was sent and may have run: check before you retry it.`,
 		Example: `  signalbox bulk-retries show 7d2a
   signalbox bulk-retries show 7d2a --tasks --state timeout --json`,
 		Args: cobra.ExactArgs(1),
@@ -132,7 +140,8 @@ A task that timed out was sent and may have run: check before you retry it.`,
 			return opts.Print(cli.PageDoc(p), func() error {
 				table := make([][]string, 0, len(p.Items))
 				for _, r := range p.Items {
-					table = append(table, []string{cli.Itoa(r.V.Position), r.V.TaskID, r.V.TaskName, r.V.Status, cli.Dash(cli.Text(r.V.CommandID)),
+					state := retryStatusText(r.V.Status, r.V.Unconfirmed)
+					table = append(table, []string{cli.Itoa(r.V.Position), r.V.TaskID, r.V.TaskName, state, cli.Dash(cli.Text(r.V.CommandID)),
 						truncate.FitRunes(cli.Text(r.V.Error), 80)})
 				}
 				defer cli.SayMore(opts, cmd, p)
@@ -152,7 +161,8 @@ func newBulkRetriesWatchCommand(opts *cli.Options) *cobra.Command {
 		Use:   "watch BULK_RETRY",
 		Short: "Follow a bulk retry until it finishes",
 		Long: `Follow a bulk retry until it finishes, printing a line whenever its counts change. The exit code is 0 if every task was
-retried, 1 if some were not, 7 if it timed out. Ctrl-C stops watching; the bulk retry continues.`,
+retried, 1 if some were not or are unconfirmed, 7 if it timed out.
+Ctrl-C stops watching; the bulk retry continues.`,
 		Example: `  signalbox bulk-retries watch 7d2a
   signalbox bulk-retries watch 7d2a --json`,
 		Args: cobra.ExactArgs(1),

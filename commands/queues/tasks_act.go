@@ -364,7 +364,7 @@ func showOutcomes(o *cli.Options, out []taskOutcome) error {
 				continue
 			}
 			c := t.Command.V
-			rows = append(rows, []string{task, c.Status, c.ID, cli.Text(c.Error)})
+			rows = append(rows, []string{task, retryStatusText(c.Status, c.Unconfirmed > 0), c.ID, cli.Text(c.Error)})
 			var result struct {
 				NewTaskID string `json:"new_task_id"`
 			}
@@ -381,10 +381,12 @@ func showOutcomes(o *cli.Options, out []taskOutcome) error {
 
 // exit is the worst of what became of the tasks.
 func (b *taskBatch) exit(out []taskOutcome, offline bool) error {
-	failed, open := 0, 0
+	failed, unconfirmed, open := 0, 0, 0
 	for _, t := range out {
 		switch {
 		case t.Command != nil && wasSkipped(t.Command.V) && !mayBeUndone(t.Command.V.Skipped[0]):
+		case t.Command != nil && t.Command.V.Unconfirmed > 0:
+			unconfirmed++
 		case t.Command == nil || t.Command.V.Status == "failed" || t.Command.V.Status == "cancelled":
 			failed++
 		case t.Command.V.Status != "completed":
@@ -392,6 +394,10 @@ func (b *taskBatch) exit(out []taskOutcome, offline bool) error {
 		}
 	}
 	switch {
+	case unconfirmed > 0 && failed > 0:
+		return cli.Exitf(cli.ExitFailed, "%s; %d of %d %s were not %s", task.UnconfirmedRetries(unconfirmed), failed, len(out), b.things, b.done)
+	case unconfirmed > 0:
+		return cli.Exitf(cli.ExitFailed, "%s", task.UnconfirmedRetries(unconfirmed))
 	case failed > 0:
 		return cli.Exitf(cli.ExitFailed, "%d of %d %s were not %s", failed, len(out), b.things, b.done)
 	case b.wait && open > 0 && offline:

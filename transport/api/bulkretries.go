@@ -45,7 +45,8 @@ func showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
 		Filter: b.Filter, Total: b.Total, Waiting: b.Waiting(), InFlight: b.InFlight, Completed: b.Completed, Failed: b.Failed,
 		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: optional.Of(b.WaitReason), Error: p.Error,
 		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName, PausedAt: maybe(b.PausedAt), Caveat: task.RetryCaveat(b.Engine),
-		CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt), Skipped: showSkipped(p.Skipped)}
+		CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt), Skipped: showSkipped(p.Skipped),
+		Unconfirmed: b.Unconfirmed}
 }
 
 func showSkipped(skipped task.Skipped) (out []shape.SkippedTasks) {
@@ -146,7 +147,7 @@ func pauseBulkRetry(paused bool) func(*API, *call) (shape.BulkRetry, error) {
 func showBulkTask(t *bulkretry.TaskRow) shape.BulkTask {
 	return shape.BulkTask{Position: t.Position, TaskID: t.TaskID, TaskName: t.TaskName, Status: string(t.Status), CommandID: idOrNull(t.CommandID),
 		AgentID: idOrNull(t.AgentID), Error: t.Error, IssuedAt: maybe(t.IssuedAt), EndedAt: maybe(t.EndedAt),
-		NewTaskID: optional.Of(t.NewTaskID), NewTaskState: optional.Of(t.NewTaskState)}
+		NewTaskID: optional.Of(t.NewTaskID), NewTaskState: optional.Of(t.NewTaskState), Unconfirmed: t.Unconfirmed}
 }
 
 // bulkRetryTasks pages by position, which the cursor carries as a time of so many microseconds.

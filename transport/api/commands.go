@@ -34,7 +34,7 @@ func showCommand(c *command.Command) shape.Command {
 		Action: c.Action, TargetType: c.TargetType, TargetID: c.TargetID, Payload: raw(c.Payload),
 		Status: string(c.Status), Result: raw(c.Result), Error: c.Error, IssuedAt: shape.Time(c.IssuedAt),
 		DispatchedAt: maybe(c.DispatchedAt), CompletedAt: maybe(c.CompletedAt), TimeoutAt: shape.Time(c.TimeoutAt), Caveat: c.Caveat(),
-		Warning: c.Warning(), Skipped: showSkipped(c.Skipped)}
+		Warning: c.Warning(), Skipped: showSkipped(c.Skipped), Unconfirmed: c.Unconfirmed()}
 }
 
 func (a *API) listCommands(c *call, query deferred[shape.CommandsQuery]) (out paged[shape.Command], err error) {

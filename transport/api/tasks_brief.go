@@ -15,7 +15,7 @@ func (c *call) showRetry(r *task.RetryCommand) *shape.TaskRetry {
 	}
 	return &shape.TaskRetry{CommandID: r.ID.String(), TaskID: r.TaskID, Status: r.Status, Error: optional.Of(r.Error), IssuedByName: r.By,
 		IssuedAt: shape.Time(r.IssuedAt), NewTaskID: optional.Of(r.NewTaskID), NewTaskState: optional.Of(r.NewTaskState),
-		RuleName: r.Rule, OfStep: r.OfStep}
+		RuleName: r.Rule, OfStep: r.OfStep, Unconfirmed: r.Unconfirmed}
 }
 
 func (a *API) briefs(c *call, f task.Filter) lister[task.Brief, shape.TaskBrief] {

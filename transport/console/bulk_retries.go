@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/transport/api/shape"
 )
 
@@ -91,6 +92,24 @@ type bulkTaskRow struct {
 // bulkTaskLabels replace the words that would read as states of the task itself.
 var bulkTaskLabels = map[string]string{"completed": "retried", "failed": "not retried", "issued": "in progress", "timeout": "timed out"}
 
+func bulkTaskLabel(t shape.BulkTask) string {
+	if t.Status == "failed" && t.Unconfirmed {
+		return "unconfirmed"
+	}
+	return cmp.Or(bulkTaskLabels[t.Status], t.Status)
+}
+
+// failedTabLabel names the tasks with the status failed, which include the unconfirmed ones.
+func failedTabLabel(b shape.BulkRetry) string {
+	switch b.Unconfirmed {
+	case 0:
+		return "Not retried"
+	case b.Failed:
+		return "Unconfirmed"
+	}
+	return "Not retried or unconfirmed"
+}
+
 func bulkRetryPage(v *visit) (*page, error) {
 	id, redirect, err := v.wholeIDInProject("command")
 	if redirect != nil || err != nil {
@@ -106,13 +125,13 @@ func bulkRetryPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	for _, t := range view.List.Items {
-		view.Rows = append(view.Rows, bulkTaskRow{t, cmp.Or(bulkTaskLabels[t.Status], t.Status), clip(400, retryError(t.Error))})
+		view.Rows = append(view.Rows, bulkTaskRow{t, bulkTaskLabel(t), clip(400, retryError(t.Error))})
 	}
 	for _, c := range []struct {
 		status, label string
 		n             int
 	}{{"", "All", b.Total}, {"completed", "Retried", b.Completed}, {"issued", "In progress", b.InFlight}, {"waiting", "Waiting", b.Waiting},
-		{"failed", "Not retried", b.Failed}, {"timeout", "Timed out", b.TimedOut}, {"refused", "Refused", b.Refused}, {"cancelled", "Cancelled", b.Cancelled}} {
+		{"failed", failedTabLabel(b), b.Failed}, {"timeout", "Timed out", b.TimedOut}, {"refused", "Refused", b.Refused}, {"cancelled", "Cancelled", b.Cancelled}} {
 		if current := c.status == v.value("status"); c.n > 0 || current {
 			view.Counts = append(view.Counts, link{Label: c.label + " " + number(c.n), URL: query(view.URL, "status", c.status), Current: current})
 		}
@@ -132,7 +151,10 @@ func bulkRetryPage(v *visit) (*page, error) {
 
 func (b bulkRetryRow) lead() string {
 	text := number(b.Completed) + " of " + count(b.Total, "task") + " queued again."
-	if n := b.Failed + b.Refused; n > 0 {
+	if b.Unconfirmed > 0 {
+		text += " " + number(b.Unconfirmed) + " " + task.MayHaveRun + "."
+	}
+	if n := b.Failed - b.Unconfirmed + b.Refused; n > 0 {
 		text += " " + number(n) + " could not be retried."
 	}
 	switch b.State {

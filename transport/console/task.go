@@ -245,6 +245,9 @@ func taskRetries(retries []*shape.TaskRetry) (out []taskRetryView) {
 		if r.NewTaskState != nil {
 			shown.Tone = tone(r.NewTaskState)
 		}
+		if r.Unconfirmed { // "bad" would invite another retry
+			shown.Tone = "waits"
+		}
 		out = append(out, shown)
 	}
 	return out

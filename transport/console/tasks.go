@@ -267,5 +267,8 @@ func retryLabel(r *shape.TaskRetry) string {
 	case command.TimedOut:
 		return "Retry timed out"
 	}
+	if r.Unconfirmed {
+		return "Retry unconfirmed"
+	}
 	return "Could not be retried"
 }

@@ -88,14 +88,16 @@ func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 const sqlBulkRetry = `SELECT b.bulk_retry_no, coalesce(b.command_no, 0), b.project_no, coalesce(b.agent_no, 0), a.id, b.engine, b.filter,
 	b.request, b.total, b.completed, b.failed, b.timed_out, b.refused, b.cancelled, b.is_open, coalesce(b.wait_reason, ''), b.created_at,
 	b.ended_at, (SELECT count(*) FROM bulk_retry_tasks t WHERE t.bulk_retry_no = b.bulk_retry_no AND ` + command.OpenBulkTasks + `
-	AND t.status = 'issued'), b.paused_at, b.recorded_arguments FROM bulk_retries b LEFT JOIN agents a ON a.agent_no = b.agent_no`
+	AND t.status = 'issued'), b.paused_at, b.recorded_arguments, b.unconfirmed
+	FROM bulk_retries b LEFT JOIN agents a ON a.agent_no = b.agent_no`
 
 func scanBulkRetry(row *store.Row) (b BulkRetry, err error) {
 	var id uuid.NullUUID
 	var ended, paused time.Time
 	var filter string
 	err = row.Scan(&b.No, &b.CommandNo, &b.ProjectNo, &b.AgentNo, &id, &b.Engine, &filter, &b.Request, &b.Total, &b.Completed, &b.Failed,
-		&b.TimedOut, &b.Refused, &b.Cancelled, &b.IsOpen, &b.WaitReason, &b.CreatedAt, &ended, &b.InFlight, &paused, &b.RecordedArguments)
+		&b.TimedOut, &b.Refused, &b.Cancelled, &b.IsOpen, &b.WaitReason, &b.CreatedAt, &ended, &b.InFlight, &paused, &b.RecordedArguments,
+		&b.Unconfirmed)
 	b.PausedAt = store.TimeOrNil(paused)
 	b.Filter, b.EndedAt, b.AgentID = json.RawMessage(filter), store.TimeOrNil(ended), id.UUID
 	return b, err
@@ -155,7 +157,7 @@ func listBulkRetries(tx store.Reader, projectNo int64, open bool, page agent.Pag
 }
 
 const sqlBulkRow = `SELECT t.bulk_retry_no, t.position, t.task_id, t.task_name, coalesce(t.command_no, 0), c.id, a.id, t.status,
-	t.is_late, t.error, c.issued_at, c.completed_at, t.lacks_arguments, ` + task.SQLNewTask + `
+	t.is_late, t.error, c.issued_at, c.completed_at, t.lacks_arguments, x.state IS 'unconfirmed', ` + task.SQLNewTask + `
 	FROM bulk_retry_tasks t LEFT JOIN commands c ON c.command_no = t.command_no
 	LEFT JOIN task_retries x ON x.command_no = t.command_no AND ` + task.SQLNamedRetry + `
 	LEFT JOIN agents a ON a.agent_no = c.agent_no`
@@ -164,7 +166,7 @@ func scanBulkRow(row *store.Row) (t TaskRow, err error) {
 	var command, agentID uuid.NullUUID
 	var issued, ended time.Time
 	err = row.Scan(&t.BulkRetryNo, &t.Position, &t.TaskID, &t.TaskName, &t.CommandNo, &command, &agentID, &t.Status, &t.Late, &t.Error, &issued,
-		&ended, &t.LacksArguments, &t.NewTaskID, &t.NewTaskState)
+		&ended, &t.LacksArguments, &t.Unconfirmed, &t.NewTaskID, &t.NewTaskState)
 	t.CommandID, t.AgentID, t.IssuedAt, t.EndedAt = command.UUID, agentID.UUID, store.TimeOrNil(issued), store.TimeOrNil(ended)
 	return t, err
 }
@@ -283,6 +285,12 @@ func countBulkRetryTask(tx *store.Tx, no int64, status TaskStatus) error {
 		return nil
 	}
 	_, err := tx.Exec(`UPDATE bulk_retries SET `+column+` = `+column+` + 1 WHERE bulk_retry_no = ?`, no)
+	return err
+}
+
+// countUnconfirmed counts a failed task that may have been retried all the same.
+func countUnconfirmed(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`UPDATE bulk_retries SET unconfirmed = unconfirmed + 1 WHERE bulk_retry_no = ?`, no)
 	return err
 }
 

@@ -25,7 +25,7 @@ const (
 	Waiting   TaskStatus = "waiting"   // no child, or none that anybody took
 	Issued    TaskStatus = "issued"    // its child is pending or dispatched
 	Completed TaskStatus = "completed" // the agent retried it
-	Failed    TaskStatus = "failed"    // the agent says that it could not
+	Failed    TaskStatus = "failed"    // the agent says that it could not, or cannot confirm it
 	TimedOut  TaskStatus = "timeout"   // an agent took the child and did not answer: it may have been retried
 	Refused   TaskStatus = "refused"   // no command could be issued for it
 	Cancelled TaskStatus = "cancelled" // given up before any agent took it
@@ -51,6 +51,8 @@ type BulkRetry struct {
 	RecordedArguments bool // see Request
 
 	InFlight, Completed, Failed, TimedOut, Refused, Cancelled int
+
+	Unconfirmed int // of Failed: see command.Command.Unconfirmed
 
 	IsOpen     bool
 	WaitReason string // why nothing is issued at present; "": nothing keeps it
@@ -94,6 +96,7 @@ type TaskRow struct {
 	AgentID        uuid.UUID
 	Status         TaskStatus
 	Late           bool // timeout, and later its agent said that it had retried the task
+	Unconfirmed    bool // it may have been retried
 	Error          *string
 	LacksArguments bool // its agent said so: the next child has the recorded ones
 	IssuedAt       *time.Time

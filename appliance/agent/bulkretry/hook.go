@@ -98,6 +98,11 @@ func (s *Service) childEnded(tx *store.Tx, cmd command.Command) error {
 	if err := countBulkRetryTask(tx, row.BulkRetryNo, row.Status); err != nil {
 		return err
 	}
+	if row.Status == Failed && row.Unconfirmed {
+		if err := countUnconfirmed(tx, row.BulkRetryNo); err != nil {
+			return err
+		}
+	}
 	no := row.BulkRetryNo
 	tx.Hint(func() { s.mark(no) })
 	if !b.IsOpen || row.Status == Waiting {

@@ -401,17 +401,26 @@ func (s *Service) finish(tx *store.Tx, b BulkRetry) error {
 		}
 		return s.commands.PutParent(tx, before, next, command.EventCompleted, nil)
 	}
-	outcome := "were not retried"
-	if b.TimedOut > 0 { // the agent may have acted without responding
-		outcome = "have no confirmed retry, but those that timed out may have run"
-	}
-	text := fmt.Sprintf("%d of %s %s: %d failed, %d timed out, %d refused, %d cancelled", b.Total-b.Completed,
-		human.Count(b.Total, "task"), outcome, b.Failed, b.TimedOut, b.Refused, b.Cancelled)
+	text := b.shortfall()
 	next, err := before.Fail(&text, b.result(), now)
 	if err != nil {
 		return nil
 	}
 	return s.commands.PutParent(tx, before, next, command.EventFailed, &text)
+}
+
+// shortfall sums up the tasks without a confirmed retry.
+func (b *BulkRetry) shortfall() string {
+	outcome := "were not retried"
+	counts := fmt.Sprintf("%d failed, %d timed out, %d refused, %d cancelled", b.Failed-b.Unconfirmed, b.TimedOut, b.Refused, b.Cancelled)
+	switch {
+	case b.Unconfirmed > 0:
+		outcome = "have no confirmed retry, but those that are unconfirmed or timed out may have run"
+		counts = fmt.Sprintf("%d unconfirmed, %s", b.Unconfirmed, counts)
+	case b.TimedOut > 0: // the agent may have acted without responding
+		outcome = "have no confirmed retry, but those that timed out may have run"
+	}
+	return fmt.Sprintf("%d of %s %s: %s", b.Total-b.Completed, human.Count(b.Total, "task"), outcome, counts)
 }
 
 // expire ends a parent none of whose children ended for the whole of its time.

@@ -167,5 +167,8 @@ func (b *BulkRetry) result() []byte {
 		out = append(append(append(out, `,"`...), m.name...), `":`...)
 		out = strconv.AppendInt(out, int64(m.n), 10)
 	}
+	if b.Unconfirmed > 0 {
+		out = strconv.AppendInt(append(out, `,"unconfirmed":`...), int64(b.Unconfirmed), 10)
+	}
 	return append(out, '}')
 }

@@ -92,10 +92,10 @@ func selectAgents(tx store.Reader, projectNo int64) ([]Agent, error) {
 func bulkOfCommand(tx store.Reader, commandNo int64) (b BulkStanding, err error) {
 	const columns = `SELECT b.command_no, c.id, c.status, b.total, b.completed, b.failed, b.timed_out, b.refused, b.cancelled,
 		(SELECT count(*) FROM bulk_retry_tasks w WHERE w.bulk_retry_no = b.bulk_retry_no AND ` + OpenBulkTasks + ` AND w.status = 'issued'),
-		coalesce(b.wait_reason, ''), b.paused_at IS NOT NULL, `
+		coalesce(b.wait_reason, ''), b.paused_at IS NOT NULL, b.unconfirmed, `
 	const from = ` FROM bulk_retries b JOIN commands c ON c.command_no = b.command_no`
 	dest := []any{&b.ParentNo, &b.ParentID, &b.ParentStatus, &b.Total, &b.Completed, &b.Failed, &b.TimedOut, &b.Refused, &b.Cancelled,
-		&b.InFlight, &b.WaitReason, &b.Paused, &b.Position}
+		&b.InFlight, &b.WaitReason, &b.Paused, &b.Unconfirmed, &b.Position}
 	err = store.NoRowIsZero(tx.QueryRow(columns+`0`+from+` WHERE b.command_no = ?`, commandNo).Scan(dest...))
 	if err != nil || b.ParentNo != 0 {
 		return b, err

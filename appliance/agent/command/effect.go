@@ -73,6 +73,9 @@ func judgeBulkRetry(result rawjson.Value) effect {
 	if result.Get("source").StrEqual("no_explicit_ids") {
 		return noEffect("no task was retried: %s", bulkNeedsIDs)
 	}
+	if n := countUnconfirmed(result); n > 0 {
+		return noEffect("%s: the agent's call to the broker timed out", task.UnconfirmedRetries(n))
+	}
 	for id, v := range reasons.EachMember() {
 		if reason, ok := v.Str(); ok {
 			return noEffect("no task was retried; task %s: %s", id, reason)

@@ -96,6 +96,31 @@ func reportRetries(tx *store.Tx, cmd Command, r resultFrame) error {
 	return nil
 }
 
+// Unconfirmed counts the retries that the agent reports as failed although it may have queued them, as when its broker hangs.
+func (c Command) Unconfirmed() int {
+	if !c.rerunsTasks() || c.Result == nil {
+		return 0
+	}
+	doc, err := rawjson.Parse(c.Result)
+	if err != nil {
+		return 0
+	}
+	defer doc.Release()
+	return countUnconfirmed(doc.Root())
+}
+
+func countUnconfirmed(result rawjson.Value) (n int) {
+	for _, outcome := range outcomesByTask(result) {
+		if outcome.state == task.RetryUnconfirmed {
+			n++
+		}
+	}
+	if n == 0 && isTrue(result.Get("indeterminate")) {
+		return 1
+	}
+	return n
+}
+
 // outcomesByTask reads the result of a bulk_retry. Celery's agent maps old ids to new ones; RQ's lists the jobs, which keep their ids.
 func outcomesByTask(result rawjson.Value) map[string]retryOutcome {
 	named := map[string]retryOutcome{}

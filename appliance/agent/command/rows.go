@@ -53,6 +53,7 @@ type BulkStanding struct {
 	InFlight     int // children that are issued and not ended
 	Completed    int
 	Failed       int
+	Unconfirmed  int // of Failed
 	TimedOut     int
 	Refused      int
 	Cancelled    int

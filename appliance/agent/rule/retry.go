@@ -144,6 +144,9 @@ func retriesBefore(tx store.Reader, run *Run) (int, error) {
 // arguments any would queue the task, also one on the broker of another application.
 func (t turn) retryRefused(cmd command.Command) error {
 	text := optional.Value(cmd.Error)
+	if cmd.Unconfirmed() > 0 {
+		return t.fail("the retry is " + task.MayHaveRun + clause(": ", text))
+	}
 	if !command.LacksArguments(text) {
 		return t.fail("the agent could not retry it" + clause(": ", text))
 	}

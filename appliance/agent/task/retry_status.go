@@ -29,6 +29,14 @@ const (
 const RestoreWarning = "The task is from before a restore of the database. Whether it has run or was retried since the backup " +
 	"is unknown, so a retry may run it twice."
 
+// MayHaveRun describes RetryUnconfirmed after a count or a verb.
+const MayHaveRun = "unconfirmed and may have run"
+
+// UnconfirmedRetries says that a number of retries may have run.
+func UnconfirmedRetries(n int) string {
+	return human.Plural(n, "retry is", "retries are") + " " + MayHaveRun
+}
+
 // RetryStatus is all that is known about the retries of a task's present failure. Whatever counts, previews or sends retries asks it.
 type RetryStatus struct {
 	Waiting       bool // for its turn in a bulk retry

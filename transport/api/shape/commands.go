@@ -15,6 +15,7 @@ type BulkRetry struct {
 	InFlight     int             `json:"in_flight"`
 	Completed    int             `json:"completed"`
 	Failed       int             `json:"failed"`
+	Unconfirmed  int             `json:"unconfirmed,omitempty" doc:"How many of the failed retries may have run all the same"`
 	TimedOut     int             `json:"timeout"`
 	Refused      int             `json:"refused"`
 	Cancelled    int             `json:"cancelled"`
@@ -81,6 +82,7 @@ type BulkTask struct {
 	IssuedAt  *Time   `json:"issued_at"`
 	EndedAt   *Time   `json:"ended_at"`
 
+	Unconfirmed  bool    `json:"unconfirmed,omitempty" doc:"The retry may have run, whatever its status"`
 	NewTaskID    *string `json:"new_task_id"`
 	NewTaskState *string `json:"new_task_state"`
 }
@@ -125,6 +127,7 @@ type Command struct {
 	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed"`
 	Warning      string          `json:"warning,omitempty" doc:"Why a retry may run its task twice. Unless the task is lost, only the response that issues it has this"`
 	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out so that they do not run twice"`
+	Unconfirmed  int             `json:"unconfirmed,omitempty" doc:"Retries that the agent reports as failed, but that may have run"`
 }
 
 // Terminal reports whether nothing more happens to the command, except a late result, which changes nothing.

@@ -177,6 +177,7 @@ type TaskRetry struct {
 	IssuedByName string  `json:"issued_by_name"`
 	RuleName     string  `json:"rule_name,omitempty" doc:"Automation rule that issued it"`
 	OfStep       bool    `json:"of_step,omitempty" doc:"The original is a known step of a Celery workflow, which the retry does not continue"`
+	Unconfirmed  bool    `json:"unconfirmed,omitempty" doc:"The retry may have run, whatever its status"`
 	IssuedAt     Time    `json:"issued_at"`
 	NewTaskID    *string `json:"new_task_id"`
 	NewTaskState *string `json:"new_task_state"`
