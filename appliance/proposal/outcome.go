@@ -52,7 +52,7 @@ func (p *Proposal) progress(tx store.Reader) (progress, error) {
 	case p.Action != BulkRetry && cmd.Status != command.Completed:
 		return progress{state: Failed, text: commandFailure(cmd)}, nil
 	case p.Action == Cancel:
-		return p.cancelProgress(tx, overdue)
+		return p.cancelProgress(tx, cmd, overdue)
 	}
 	return p.retryProgress(tx, cmd.No, overdue)
 }
@@ -88,7 +88,7 @@ func commandFailure(cmd command.Command) string {
 	return "No worker confirmed the command. It may have run."
 }
 
-func (p *Proposal) cancelProgress(tx store.Reader, overdue bool) (progress, error) {
+func (p *Proposal) cancelProgress(tx store.Reader, cmd command.Command, overdue bool) (progress, error) {
 	t, err := task.Select(tx, p.Project.No, p.Engine, p.IDs[0])
 	switch {
 	case store.NoRowIsZero(err) != nil:
@@ -100,7 +100,11 @@ func (p *Proposal) cancelProgress(tx store.Reader, overdue bool) (progress, erro
 	case overdue:
 		return progress{state: Failed, text: endings[unfinished].single}, nil
 	}
-	return progress{state: Running, text: "The workers were asked to cancel the task."}, nil
+	text := "The workers were asked to cancel the task."
+	if caveat := task.CancelCaveat(p.Engine); caveat != "" && cmd.OfWaitingTask {
+		text += " However, " + caveat + "."
+	}
+	return progress{state: Running, text: text}, nil
 }
 
 // ending is what became of one retried task.

@@ -202,6 +202,9 @@ func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) 
 		p.Title = "cancel a task in project " + in.Slug
 		p.Effect = "If the task is waiting, it will not run. If it is running, it is stopped where the worker supports that. " +
 			"Work it has already done is not undone."
+		if caveat := task.CancelCaveat(p.Engine); caveat != "" {
+			p.Effect += " While it waits, " + caveat + "."
+		}
 		return
 	case Retry:
 		p.Title, p.Effect = "retry a task in project "+in.Slug, "The task runs once more, with the same arguments."

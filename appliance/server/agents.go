@@ -129,6 +129,7 @@ func (p *agents) buildServices() (err error) {
 		OnNamedLate:   p.onNamedLate,
 		OnDepths:      p.onDepths,
 		OnSnapshot:    p.onSnapshot,
+		OnReceipts:    p.commands.RepeatCancels,
 		OnBrokers:     p.onBrokerHealth,
 		Backlog:       p.backlog,
 		Trends:        true,

@@ -49,6 +49,7 @@ type rig struct {
 	dir         string // of all that is not the server's
 	caFile      string // what signed the server's certificate, when it has one
 	worker      *daemon
+	redis       *daemon
 	driver      *driver
 }
 
@@ -111,7 +112,7 @@ func (r *rig) redisURL() string { return "redis+socket://" + filepath.Join(r.dir
 func (r *rig) startRedis() {
 	r.t.Helper()
 	socket := filepath.Join(r.dir, "redis.sock")
-	r.startDaemon("redis", r.tools.redis, nil, "--port", "0", "--unixsocket", socket, "--save", "", "--appendonly", "no",
+	r.redis = r.startDaemon("redis", r.tools.redis, nil, "--port", "0", "--unixsocket", socket, "--save", "", "--appendonly", "no",
 		"--dir", r.dir)
 	r.eventually("redis listens", func() (bool, any) {
 		_, err := os.Stat(socket)
@@ -382,6 +383,8 @@ type celeryTask struct {
 	Name  string `json:"name"`
 	Args  []any  `json:"args"`
 	Queue string `json:"queue,omitempty"`
+
+	Countdown int `json:"countdown,omitempty"` // in seconds
 }
 
 func newTask(name string, args ...any) celeryTask {

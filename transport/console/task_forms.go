@@ -127,6 +127,9 @@ func cancelTaskForm(v *visit) (*form, error) {
 	f.Verb, f.Danger = "Cancel this task", true
 	f.Text = []string{"If the task is waiting, it will not run. If it is running, it is stopped where the worker supports that. " +
 		"Work it has already done is not undone."}
+	if caveat := task.CancelCaveat(o.task.Engine); caveat != "" && o.task.State != task.Started {
+		f.Text = append(f.Text, sentence(caveat))
+	}
 	o.offerAgents()
 	f.Do = func() (*page, error) {
 		id, err := o.issue(new(o.command()))

@@ -60,6 +60,7 @@ type Command struct {
 	SourceIP       *string
 	OnHold         bool // it was open at a restore, and nobody has chosen to run it
 	OfLostTask     bool // it retries a task that is lost now
+	OfWaitingTask  bool // it cancels a task that is not known to have started or ended by now
 	Skipped        task.Skipped
 }
 

@@ -14,7 +14,7 @@ import (
 	"signalbox/store"
 )
 
-// byServer issues the reconcile_task commands that nobody asked for.
+// byServer issues the commands that nobody asked for: reconcile_task, and the repeats of a cancel.
 var byServer = access.Principal{Kind: "sweep", Name: "the appliance", Role: access.Operator}
 
 // ProbeRequest asks an agent for a task's state in the result backend.

@@ -72,14 +72,6 @@ func retryBehind(tx store.Reader, probe Command) (no int64, err error) {
 	return no, store.NoRowIsZero(err)
 }
 
-// wasCancelled reports whether an agent has cancelled the task. No index finds that, so only the latest commands are searched.
-func wasCancelled(tx store.Reader, projectNo int64, engine, taskID string) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM (SELECT action, target_id, status FROM commands WHERE project_no = ?
-		ORDER BY command_no DESC LIMIT 5000) WHERE action = 'cancel_task' AND target_id = ? AND status = 'completed')`,
-		projectNo, engine+":"+taskID).Scan(&found)
-	return found, err
-}
-
 // askedTask finds the task that a reconcile_task command asks about; NotFound when it is not stored.
 func askedTask(tx store.Reader, projectNo int64, engine, taskID string) (t AskedTask, err error) {
 	err = tx.QueryRow(`SELECT task_no, state, started_at, updated_at, reconcile_run, reconcile_answers, reconcile_next_at,

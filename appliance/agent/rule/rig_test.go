@@ -85,6 +85,7 @@ func (r *rig) build() {
 	r.missing = task.NewLossWatch(r.db, r.clock, cmds, nil, r.OnLost)
 	recorder := failure.NewRecorder(failure.RecorderOptions{})
 	r.router = testkit.Must(task.NewRouter(r.db, cmds, hub, task.RouterOptions{Clock: r.clock, Trends: true, OnDepths: r.OnDepths,
+		OnReceipts: cmds.RepeatCancels,
 		OnNamedLate: func(tx *store.Tx, again []task.FailedTask) error {
 			failed, groups, err := recorder.Recall(tx, again)
 			if err != nil || len(failed) == 0 {

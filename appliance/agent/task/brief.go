@@ -65,6 +65,7 @@ type Related struct {
 	RetryOf     *RetryCommand  // the retry that made it
 	Retries     []RetryCommand // newest first
 	RetryStatus RetryStatus
+	CancelNote  string // what came of a cancel; "" without one
 	Attempts    Attempts
 	IsStep      bool  // see SQLIsStep
 	Expired     *bool // of a revoked task, if its agent reports that
@@ -116,6 +117,11 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 		if err != nil {
 			return err
 		}
+		cancel, err := CancelOf(tx, projectNo, t.Engine, t.TaskID)
+		if err != nil {
+			return err
+		}
+		rel.CancelNote = cancel.note(&t)
 		rel.Retries, err = retriesOf(tx, projectNo, t.Engine, t.TaskID, maxRetries)
 		return err
 	})

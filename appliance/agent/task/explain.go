@@ -65,6 +65,7 @@ type explanation struct {
 	missing    LostTask
 	holder     holder
 	retries    RetryStatus
+	cancel     Cancel
 	gap        *Gap // in Celery's events, since the task's last one
 }
 
@@ -76,6 +77,10 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 			return err
 		}
 		e.retries, err = RetryTarget{projectNo, e.Task.Engine, e.Task.TaskID}.Status(tx)
+		if err != nil {
+			return err
+		}
+		e.cancel, err = CancelOf(tx, projectNo, e.Task.Engine, e.Task.TaskID)
 		if err != nil {
 			return err
 		}
@@ -115,6 +120,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		return Explanation{}, err
 	}
 	e.history()
+	if note := e.cancel.note(&e.Task); note != "" {
+		e.say("%s", note)
+	}
 	if e.retries.State().LostByRestore() {
 		e.say("%s", RestoreWarning)
 	}
@@ -252,6 +260,8 @@ func (e *explanation) unstarted() {
 	case e.retries.BeforeRestore:
 		e.conclude(WaitsForUnknown, "It may have run already: it was unfinished in the restored backup, and no event has arrived since.")
 		e.Advice = "Check your application's records before you retry it."
+	case e.cancel.CommandNo != 0:
+		e.conclude(WaitsForUnknown, "It is cancelled, and no worker has reported discarding it yet.")
 	default:
 		e.conclude(WaitsForUnknown, "No start has been reported, and the cause is unknown.")
 		e.say("A countdown or a rate limit may hold it back: most agents report neither.")

@@ -183,6 +183,9 @@ func (w *ingest) flushTasks() error {
 	if err := insertTasks(w.tx, w.g.peer.ProjectNo, fresh); err != nil {
 		return err
 	}
+	if err := w.reportReceipts(); err != nil {
+		return err
+	}
 	if err := w.count(); err != nil {
 		return err
 	}

@@ -128,6 +128,7 @@ type RouterOptions struct {
 	OnDepths      DepthHook    // nil: none
 	OnBrokers     BrokerHook   // nil: none
 	OnSnapshot    SnapshotHook // nil: none
+	OnReceipts    ReceiptHook  // nil: none
 	Backlog       *Backlog     // nil: none
 	Trends        bool         // writes the journal of package trend, which somebody must fold
 }
@@ -144,6 +145,7 @@ type Router struct {
 	namedLate FailureHook
 	depths    DepthHook
 	snapshot  SnapshotHook
+	receipts  ReceiptHook
 	brokers   BrokerHook
 	backlog   *Backlog
 	trends    bool
@@ -162,7 +164,7 @@ func NewRouter(st *store.DB, cmds ResultApplier, hub *wake.Hub, opts RouterOptio
 		return nil, err
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redactor,
-		namedLate: opts.OnNamedLate, depths: opts.OnDepths, trends: opts.Trends,
+		namedLate: opts.OnNamedLate, depths: opts.OnDepths, trends: opts.Trends, receipts: opts.OnReceipts,
 		snapshot: opts.OnSnapshot, brokers: opts.OnBrokers, backlog: opts.Backlog,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
 		notes:  touchNotes{at: map[touchKey]touchNote{}}}

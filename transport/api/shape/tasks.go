@@ -193,6 +193,7 @@ type TaskRelated struct {
 	Expired   *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
 
 	RetryState string `json:"retry_state" doc:"Why a retry may run it twice: none, in_progress, retried, unconfirmed, unfinished, succeeded, or after a restore held or unknown"`
+	CancelNote string `json:"cancel_note,omitempty" doc:"When the task was cancelled, and whether it ran all the same"`
 
 	Attempts          []TaskAttempt `json:"attempts"`           // oldest first; of a long series the last hundred
 	Receipts          int           `json:"receipts"`           // how often a worker took the task

@@ -13,7 +13,8 @@ app.conf.task_default_queue = "interop"
 
 def send(request):
     for task in request["tasks"]:
-        app.send_task(task["name"], args=task["args"], task_id=task["id"], queue=task.get("queue"))
+        options = {"task_id": task["id"], "queue": task.get("queue"), "countdown": task.get("countdown")}
+        app.send_task(task["name"], args=task["args"], **options)
     return {}
 
 

@@ -1,0 +1,28 @@
+package command
+
+import (
+	"time"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/store"
+)
+
+// A task that no event has reported may wait in its queue.
+const sqlCancelsWaitingTask = `iif(c.action = 'cancel_task', NOT EXISTS (SELECT 1 FROM tasks t WHERE t.project_no = c.project_no
+	AND t.engine = substr(c.target_id, 1, instr(c.target_id, ':') - 1) AND t.task_id = substr(c.target_id, instr(c.target_id, ':') + 1)
+	AND ` + task.SQLNotWaiting + `), 0)`
+
+const sqlCancelsOf = `SELECT 1 FROM commands INDEXED BY commands_cancels WHERE project_no = ?1 AND action = 'cancel_task' AND target_id = ?2`
+
+// wasCancelled reports whether an agent has cancelled the task.
+func wasCancelled(tx store.Reader, projectNo int64, engine, taskID string) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (`+sqlCancelsOf+` AND status = 'completed')`, projectNo, engine+":"+taskID).Scan(&found)
+	return found, err
+}
+
+// cancelFollows reports whether a cancel of the same task was sent after a time, or still waits for the agent.
+func cancelFollows(tx store.Reader, cancel Command, agentNo int64, at time.Time) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (`+sqlCancelsOf+` AND (status = 'pending' AND agent_no = ?3
+		OR status IN ('dispatched', 'completed') AND dispatched_at > ?4))`, cancel.ProjectNo, cancel.TargetID, agentNo, at).Scan(&found)
+	return found, err
+}

@@ -1,0 +1,27 @@
+package task
+
+import "signalbox/store"
+
+// SQLNotWaiting holds for a task t that has started or ended.
+const SQLNotWaiting = `t.state NOT IN ('pending', 'received', 'retry')`
+
+// The server's repeats have no issuer. A retry under a new id is another task, and leaves the cancel in force.
+const sqlCancel = `SELECT c.command_no, c.agent_no, c.completed_at, (SELECT count(*) FROM commands r INDEXED BY commands_cancels
+  WHERE r.project_no = ?1 AND r.action = 'cancel_task' AND r.target_id = c.target_id AND r.command_no > c.command_no AND r.issued_by IS NULL)
+FROM commands c INDEXED BY commands_cancels
+WHERE c.project_no = ?1 AND c.action = 'cancel_task' AND c.target_id = ?2 || ':' || ?3 AND c.status = 'completed' AND c.issued_by IS NOT NULL
+AND NOT EXISTS (SELECT 1 FROM task_retries x WHERE x.project_no = ?1 AND x.engine = ?2 AND x.task_id = ?3 AND x.command_no > c.command_no
+  AND x.state <> 'none' AND coalesce(x.new_task_id, ?3) = ?3)
+ORDER BY c.command_no DESC LIMIT 1`
+
+// CancelOf finds the Cancel of a task.
+func CancelOf(tx store.Reader, projectNo int64, engine, taskID string) (c Cancel, err error) {
+	err = tx.QueryRow(sqlCancel, projectNo, engine, taskID).Scan(&c.CommandNo, &c.AgentNo, &c.CompletedAt, &c.Repeats)
+	return c, store.NoRowIsZero(err)
+}
+
+func hasCancels(tx store.Reader, projectNo int64) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM commands INDEXED BY commands_cancels WHERE project_no = ? AND action = 'cancel_task')`,
+		projectNo).Scan(&found)
+	return found, err
+}
