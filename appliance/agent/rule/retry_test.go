@@ -174,7 +174,7 @@ func TestIndeterminateRetryStillCounts(t *testing.T) {
 	r.send(task.FrameCommandResult, r.claim(1)[0].ID.String(), object{"status": "failed", "error": "slow", "result": object{"indeterminate": true}})
 	r.fail("t1")
 	r.pass(time.Minute)
-	r.expect("failed: the agent could not retry it: slow", "skipped: rules have retried it 1 time already")
+	r.expect("failed: the retry is unconfirmed and may have run: slow", "skipped: rules have retried it 1 time already")
 }
 
 func TestRetryThatHelpsIsExplainedAndAudited(t *testing.T) {
