@@ -65,7 +65,8 @@ func TestRunnerEndsItsCommands(t *testing.T) {
 	}
 	r.say("and restart the workers", stopped)
 	r.api("POST", r.room+"/runs/"+runs[0].ID+"/stop", nil, nil, nil)
-	r.reply(stopped, 2, "bot was stopped by Operator. 1 queued message was dropped.")
+	r.reply(stopped, 2, "bot was asked to stop by Operator.", "1 queued message was dropped.")
+	r.reply(stopped, 3, "bot has stopped.")
 	r.childEnds(stopped)
 
 	testkit.Eventually(t, "the next run starts", func() bool { return r.file(waiting) != "" })

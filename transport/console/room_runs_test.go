@@ -26,7 +26,7 @@ func TestRoomShowsARunAndStopsIt(t *testing.T) {
 	s.Do("POST", "/rooms/"+plaza.String()+"/messages", followUp, 201, nil)
 	admin, page := signedIn(t, s, "admin"), "/rooms/"+plaza.String()
 	stop := admin.get(page).shows("bot is working.", "bot working").lacks("offline", "not listening", "no live connection").first(`formaction="/console([^"]+/stop)"`)
-	if after := admin.post(stop).shows("bot was stopped by").shows("1 queued message was dropped"); strings.Contains(after.html, "room-runs") {
+	if after := admin.post(stop).shows("bot was asked to stop by").shows("1 queued message was dropped"); strings.Contains(after.html, "room-runs") {
 		t.Error("the stopped run is still shown")
 	}
 }

@@ -138,15 +138,22 @@ func (j *job) report(serving context.Context, out reply, err error) {
 	case err == nil:
 		j.log.Info().Msg("run answered")
 		return
-	case hasEnded(err), errors.Is(err, errEnded):
+	case hasEnded(err):
 		j.log.Info().Msg("run was stopped, or already has its outcome")
+		return
+	case errors.Is(err, errEnded):
+		j.log.Info().Msg("run was stopped, or already has its outcome")
+		j.fail(ctx, room.RunReport{ID: j.in.ID, Reason: room.RunInterrupted}) // confirms that the command is gone
 		return
 	case errors.As(err, &reason):
 	case serving.Err() != nil:
 		reason = failure(room.RunInterrupted)
 	}
 	j.log.Warn().Err(err).Str("reason", string(reason)).Msg("run ended without a reply")
-	report := room.RunReport{ID: j.in.ID, Reason: room.RunFailure(reason), Detail: j.detail(err)}
+	j.fail(ctx, room.RunReport{ID: j.in.ID, Reason: room.RunFailure(reason), Detail: j.detail(err)})
+}
+
+func (j *job) fail(ctx context.Context, report room.RunReport) {
 	if err := j.call(ctx, http.MethodPost, j.agentPath("/runs/fail"), report, nil, nil); err != nil && !hasEnded(err) {
 		j.log.Warn().Err(err).Msg("cannot report the run; the server will report it as interrupted")
 	}

@@ -50,7 +50,7 @@ func TestDirectChatIsOneConversation(t *testing.T) {
 	second := r.next("which\nport\nwas it?")
 	r.given(second.Thread, "port 81|done")
 	r.say(r.in, r.ann, "!reset")
-	r.notices(1, "was stopped by Ann")
+	r.notices(1, "was asked to stop by Ann")
 	third := r.ask(r.ann, "hello")
 	r.given(third.Thread, "")
 	if first.ConversationID != second.ConversationID || third.ConversationID == first.ConversationID || len(second.MessageIDs) != 3 {

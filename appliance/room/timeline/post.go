@@ -68,7 +68,8 @@ func (t *Timeline) Post(ctx context.Context, d Draft) (Posted, error) {
 			return t.postTyped(ctx, d, name, args)
 		}
 	}
-	return t.postMessage(ctx, d)
+	posted, err := t.postMessage(ctx, d)
+	return posted, t.confirmStop(ctx, err, d.Actor.No, d.RunID, finishedNotice)
 }
 
 func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {

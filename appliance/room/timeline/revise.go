@@ -127,10 +127,11 @@ func (t *Timeline) deleteAnswers(tx *store.Tx, command room.Item) error {
 func (t *Timeline) cancelRuns(tx *store.Tx, it room.Item) error {
 	runs, err := selectOpenRuns(tx, it.No)
 	for i := 0; i < len(runs) && err == nil; i++ {
-		if runs[i].running {
-			err = t.endRun(tx, runs[i], "was stopped because the message was deleted.")
-		} else {
-			err = finishRun(tx, runs[i], "ended")
+		r := runs[i]
+		err = finishRun(tx, r, "ended")
+		if err == nil && r.running {
+			body := r.AgentName + " was asked to stop because the message was deleted. " + unconfirmedNotice
+			err = t.postInThread(tx, r.roomNo, r.thread(), NewItem{Body: body})
 		}
 	}
 	return err

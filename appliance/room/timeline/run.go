@@ -24,8 +24,10 @@ type Run struct {
 	askedAt                           time.Time
 	askedBy                           room.ActorKind
 	running, restored, archived       bool
-	direct, edited                    bool
+	direct, edited, ended             bool
 }
+
+func (r Run) thread() thread { return thread{r.threadNo, r.ThreadID} }
 
 var errRunEnded = room.Refuse(room.CodeRunEnded, "this run has already ended")
 
@@ -99,21 +101,29 @@ func (t *Timeline) endRun(tx *store.Tx, r Run, notice string) error {
 	if err := finishRun(tx, r, "ended"); err != nil || r.archived {
 		return err
 	}
-	return t.postRunNotice(tx, r, r.AgentName+" "+notice)
+	return t.postOutcome(tx, r, notice)
 }
 
-func (t *Timeline) postRunNotice(tx *store.Tx, r Run, body string) error {
-	cast, err := t.Cast(tx, r.roomNo)
-	if err != nil {
+// postInThread posts the text of n as an automatic notice.
+func (t *Timeline) postInThread(tx *store.Tx, roomNo int64, root thread, n NewItem) error {
+	cast, err := t.Cast(tx, roomNo)
+	if err != nil || cast.Room.ArchivedAt != nil {
 		return err
 	}
-	_, err = t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: body,
-		ThreadNo: r.threadNo, ThreadID: r.ThreadID, Automatic: true}, feed.Audience{})
+	n.Kind, n.Sender, n.Automatic = room.ItemMessage, room.Platform(), true
+	n.ThreadNo, n.ThreadID = root.no, root.id
+	_, err = t.Append(tx, cast, n, feed.Audience{})
 	return err
 }
 
-// FailRun ends a run of the agent with a notice. A run that has ended is refused with room.CodeRunEnded.
+// FailRun ends a run of the agent with a notice. A run that has ended is refused with room.CodeRunEnded; if it was stopped, its
+// thread still learns what became of it.
 func (t *Timeline) FailRun(ctx context.Context, agentNo int64, report room.RunReport) error {
+	err := t.failRun(ctx, agentNo, report)
+	return t.confirmStop(ctx, err, agentNo, report.ID, lateNotice(report.Reason))
+}
+
+func (t *Timeline) failRun(ctx context.Context, agentNo int64, report room.RunReport) error {
 	if _, known := failureNotices[report.Reason]; !known {
 		return fault.Field("reason", "must be failed, timed_out, interrupted, no_output, too_long or refused")
 	}

@@ -54,7 +54,7 @@ func (t *Timeline) SweepRuns(ctx context.Context) (int, error) {
 	}
 	expired := t.leases.sweep(running)
 	for i, r := range expired {
-		err := t.FailRun(ctx, r.agentNo, room.RunReport{ID: r.ID, Reason: room.RunInterrupted})
+		err := t.failRun(ctx, r.agentNo, room.RunReport{ID: r.ID, Reason: room.RunInterrupted})
 		if err != nil && room.RefusedCode(err) != room.CodeRunEnded {
 			return i, err
 		}

@@ -12,7 +12,7 @@ import (
 const (
 	runColumns = `SELECT u.id, a.id, i.id, t.id, a.name, u.started_at, u.item_no, u.room_agent_no, u.room_no, u.thread_no,
 		coalesce(u.written_at, i.edited_at, i.created_at), i.sender_kind, u.state = 'running', u.floor <> a.floor, r.archived_at IS NOT NULL,
-		r.channel_type = 'direct', u.is_edited FROM room_runs u`
+		r.channel_type = 'direct', u.is_edited, u.state = 'ended' FROM room_runs u`
 	runJoins = ` CROSS JOIN room_agents a ON a.room_agent_no = u.room_agent_no CROSS JOIN rooms r ON r.room_no = u.room_no
 		CROSS JOIN room_items i ON i.item_no = u.item_no CROSS JOIN room_items t ON t.item_no = u.thread_no `
 	runningRuns = runColumns + ` INDEXED BY room_runs_running` + runJoins + `WHERE u.state = 'running'`
@@ -24,7 +24,7 @@ const (
 func scanRun(row *store.Row) (r Run, err error) {
 	var id uuid.NullUUID
 	err = row.Scan(&id, &r.AgentID, &r.MessageID, &r.ThreadID, &r.AgentName, &r.StartedAt, &r.itemNo, &r.agentNo, &r.roomNo, &r.threadNo,
-		&r.askedAt, &r.askedBy, &r.running, &r.restored, &r.archived, &r.direct, &r.edited)
+		&r.askedAt, &r.askedBy, &r.running, &r.restored, &r.archived, &r.direct, &r.edited, &r.ended)
 	r.ID = id.UUID
 	return r, err
 }

@@ -69,7 +69,7 @@ func (t *Timeline) announceStops(tx *store.Tx, by room.Actor, runs []Run) error 
 		if n < 0 {
 			n = len(runs)
 		}
-		if err := t.postRunNotice(tx, first, stopNotice(by, runs[:n])); err != nil {
+		if err := t.postInThread(tx, first.roomNo, first.thread(), NewItem{Body: stopNotice(by, runs[:n])}); err != nil {
 			return err
 		}
 		runs = runs[n:]
@@ -77,7 +77,7 @@ func (t *Timeline) announceStops(tx *store.Tx, by room.Actor, runs []Run) error 
 	return nil
 }
 
-// stopNotice describes the stopped runs of one agent.
+// stopNotice describes the stopped runs of one agent. It calls them stopped only if none can have begun.
 func stopNotice(by room.Actor, runs []Run) string {
 	queued := 0
 	for _, r := range runs {
@@ -86,6 +86,9 @@ func stopNotice(by room.Actor, runs []Run) string {
 		}
 	}
 	notice := fmt.Sprintf("%s was stopped by %s.", runs[0].AgentName, by.Name)
+	if slices.ContainsFunc(runs, func(r Run) bool { return r.running || r.restored }) {
+		notice = fmt.Sprintf("%s was asked to stop by %s. %s", runs[0].AgentName, by.Name, unconfirmedNotice)
+	}
 	if queued > 0 {
 		notice += " " + human.Plural(queued, "queued message was", "queued messages were") + " dropped. Mention it again to continue."
 	}
@@ -107,7 +110,7 @@ func (o *outcome) interruptRunner(tx *store.Tx, s *scene, agentNo int64) (runner
 		return true, false, err
 	}
 	// The platform replies, because an agent gets no event of its own message and its runner would not wake up.
-	o.replies = append(o.replies, reply{body: stopNotice(s.actor, runs), short: "were stopped"})
+	o.replies = append(o.replies, reply{body: stopNotice(s.actor, runs), short: "were asked to stop"})
 	if s.root.no == 0 && s.cast.Room.Channel != room.ChannelDirect {
 		o.stoppedElsewhere = append(o.stoppedElsewhere, runs...)
 	}

@@ -6,9 +6,11 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/timeline"
+	"signalbox/store"
 )
 
 func (r *runRig) hasEnded(run *room.RunInput) bool {
@@ -40,7 +42,7 @@ func TestStopDropsWhatIsQueuedInItsThread(t *testing.T) {
 			r.follow(run, r.ann, "@bot now deploy")
 			stop() // a repeated request must not reach what was asked since
 			r.next("@bot now deploy")
-			r.notices(1, "bot was stopped by Ann. 2 queued messages were dropped.")
+			r.notices(1, "bot was asked to stop by Ann. It may still be working, or may have finished already. 2 queued messages were dropped.")
 		})
 	}
 }
@@ -76,7 +78,7 @@ func TestInterruptOutsideAThreadStopsTheRoom(t *testing.T) {
 		{r.ben, "!interrupt @bot", "Ben may not direct bot", false},
 		{r.ann, "!interrupt", "Say whom", false},
 		{r.ann, "!compact @bot", "bot does not support", false},
-		{r.ann, "!interrupt @bot", "bot was stopped by Ann. 2 queued messages were dropped.", true},
+		{r.ann, "!interrupt @bot", "bot was asked to stop by Ann. It may still be working, or may have finished already. 2 queued messages were dropped.", true},
 		{r.ann, "!interrupt @bot", "bot has nothing running or queued here.", true},
 	} {
 		got := r.post(timeline.Draft{Actor: step.by, RoomID: r.in.ID, Body: step.typed}).Answers
@@ -118,7 +120,7 @@ func TestBareStopOutsideAThreadStopsTheSendersOnlyRun(t *testing.T) {
 	bens := r.ask(r.ben, "@bot report")
 	anns := r.ask(r.ann, "@bot deploy it")
 	r.follow(anns, r.ann, "and restart the workers")
-	for _, want := range []string{"bot was stopped by Ann. 1 queued", "Say whom"} {
+	for _, want := range []string{"bot was asked to stop by Ann.", "Say whom"} {
 		got := r.post(timeline.Draft{Actor: r.ann, RoomID: r.in.ID, Body: "!stop"}).Answers
 		if len(got) != 1 || !strings.HasPrefix(got[0].Body, want) {
 			t.Fatalf("got %+v, want %q", got, want)
@@ -127,4 +129,59 @@ func TestBareStopOutsideAThreadStopsTheSendersOnlyRun(t *testing.T) {
 	if r.hasEnded(bens) || !r.hasEnded(anns) {
 		t.Fatal("the wrong run was stopped")
 	}
+}
+
+func TestAStopIsReportedAsTheRunnerConfirmsIt(t *testing.T) {
+	stops := map[string]func(*runRig, *room.RunInput){
+		"typed": func(r *runRig, run *room.RunInput) { r.follow(run, r.ann, "!stop") },
+		"deleted": func(r *runRig, run *room.RunInput) {
+			r.update(func(tx *store.Tx) error {
+				_, err := r.log.Delete(tx, testkit.Must(timeline.ItemByID(tx, run.Message.ID)))
+				return err
+			})
+		},
+	}
+	for how, stop := range stops {
+		for reason, want := range map[room.RunFailure]string{
+			"":                  "bot had already finished",
+			room.RunNoOutput:    "bot had already finished",
+			room.RunFailed:      "bot has stopped",
+			room.RunInterrupted: "bot has stopped",
+		} {
+			t.Run(how+"/"+string(reason), func(t *testing.T) {
+				r := newRunRig(t)
+				run := r.ask(r.ann, "@bot deploy it")
+				stop(r, run)
+				r.notices(0, "was stopped")
+				r.notices(1, "bot was asked to stop")
+				for range 2 {
+					var err error
+					if reason == "" {
+						_, err = r.log.Post(ctx, r.replyOf(run))
+					} else {
+						err = r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: run.ID, Reason: reason})
+					}
+					if room.RefusedCode(err) != room.CodeRunEnded {
+						t.Fatalf("got %v", err)
+					}
+				}
+				r.notices(1, want)
+				r.follow(run, r.ann, "never mind")
+				r.next("")
+			})
+		}
+	}
+}
+
+func TestOnlyTheRunnerOfAStoppedRunConfirmsAStop(t *testing.T) {
+	r := newRunRig(t)
+	stopped := r.ask(r.ann, "@bot one")
+	r.follow(stopped, r.ann, "!stop")
+	failed := r.ask(r.ann, "@bot two")
+	_ = r.log.FailRun(ctx, r.peer.No, room.RunReport{ID: stopped.ID, Reason: room.RunInterrupted})
+	for range 2 {
+		_ = r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: failed.ID, Reason: room.RunFailed})
+	}
+	r.poll(room.RunPoll{Starting: true})
+	r.notices(0, "has stopped")
 }

@@ -234,7 +234,7 @@ func TestRunIsStoppedWithinThePolicy(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.notices(1, "bot was stopped by Ann.")
+	r.notices(1, "bot was asked to stop by Ann.")
 	r.follow(run, r.ann, "never mind")
 	r.next("")
 }

@@ -31,6 +31,6 @@ module.exports = async (browser, { link, pictures }) => {
   await examine(page, { axe: true });
   if (pictures) await page.screenshot({ path: `${pictures}/runner.png` });
   await click(page.locator('#room-runs'), 'Stop');
-  await see(page.locator('#messages'), 'assistant was stopped by');
+  await see(page.locator('#messages'), 'assistant was asked to stop by');
   await page.locator('#room-runs').waitFor({ state: 'detached' });
 };
