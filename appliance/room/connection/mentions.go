@@ -37,6 +37,22 @@ func (r *Registry) Handled(agentNo int64, sequences ...int64) {
 	}
 }
 
+// Delivered reports whether a client has got a mention, or is getting it, although the database may not know that yet.
+func (r *Registry) Delivered(agentNo, sequence int64) bool {
+	a := r.agentOf(agentNo)
+	if a == nil {
+		return false
+	}
+	a.mu.Lock()
+	defer a.unlock()
+	for _, c := range a.conns {
+		if c.sending == sequence || slices.Contains(c.offered, sequence) {
+			return true
+		}
+	}
+	return a.handled[sequence] || a.offers[sequence] > 0
+}
+
 func (a *agent) handle(sequence int64) {
 	if a.handled == nil {
 		a.handled = map[int64]bool{}

@@ -102,11 +102,12 @@ func (e *explanation) addressed() Addressed {
 	case e.Member != nil && !room.Addressed(e.Room.Channel, room.ReadMentions(room.WithoutCode(e.Item.Body)), e.Member, e.Role):
 		return Addressed{false, RuleNone, "It was not addressed: a mention inside code starts no run."}
 	case e.Room.Bridged() && e.Item.SenderKind == room.KindPerson && e.Item.EditedAt.IsZero():
-		return Addressed{false, RuleEarlier, "It was not addressed. If a bridge delivered it too late, or after it was stopped, a notice " +
+		return Addressed{false, RuleEarlier, "It was not addressed. If a bridge delivered it too late, or a stop withdrew it, a notice " +
 			"in the room says so. Otherwise a name, a role or the agent's policy has changed since."}
 	case !e.Item.EditedAt.IsZero():
 		return Addressed{false, RuleEarlier, "It was not addressed when it was posted. If an edit has reached the agent, " +
 			"a notice in its thread says so."}
 	}
-	return Addressed{false, RuleEarlier, fmt.Sprintf("It was not addressed. Today it would be: a name, a role or the policy of %s has changed since.", name)}
+	return Addressed{false, RuleEarlier, fmt.Sprintf("It was not addressed. Today it would be: a name, a role or the policy of %s has changed since, "+
+		"unless a notice in its thread says that a stop withdrew it.", name)}
 }

@@ -23,5 +23,16 @@ func (f *Feed) Revised(tx *store.Tx, it room.Item) error {
 	return retractEvents(tx, it)
 }
 
-// Stale reports whether an item was edited or deleted since Next was last called. Events not yet sent must then be read again.
+// Stale reports whether an item was edited, deleted or withdrawn since Next was last called. Events not yet sent must then be read again.
 func (r *Reader) Stale() bool { return r.generation != r.feed.bodies.generation.Load() }
+
+// Withdraw makes a mention an event that does not address the agent. It keeps its number, so no client sees a hole.
+func (f *Feed) Withdraw(tx *store.Tx, agentNo, sequence int64) error {
+	itemNo, err := clearFlag(tx, agentNo, sequence)
+	if err != nil {
+		return err
+	}
+	f.resetAfter(tx, agentNo)
+	tx.Hint(func() { f.bodies.invalidate(itemNo) }) // makes the readers stale
+	return nil
+}

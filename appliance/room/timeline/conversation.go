@@ -37,6 +37,11 @@ func (s *scene) conversationNo() int64 {
 	return s.root.no
 }
 
+// coversAllThreads reports whether a typed command applies to threads in which its replies do not appear.
+func (s *scene) coversAllThreads() bool {
+	return s.root.no == 0 && s.cast.Room.Channel != room.ChannelDirect
+}
+
 // mergeWaiting joins a run with those of the same sender that wait right behind it, and returns the one that answers them all.
 func mergeWaiting(tx *store.Tx, first Run) (Run, error) {
 	waiting, err := selectQueuedBehind(tx, first, maxMerged-1)

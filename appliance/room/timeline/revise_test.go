@@ -92,8 +92,9 @@ func TestWaitingEventsLoseTheOldTextAndKeepTheirNumbers(t *testing.T) {
 		return frames
 	}
 	draft := timeline.Draft{Actor: r.ann, RoomID: r.in.ID, Body: "@bot " + pasted, RequestID: "1"}
+	interrupt := r.say(r.in, r.ann, "!interrupt @bot "+pasted) // first, or it would withdraw the mentions
 	edited := r.say(r.in, r.ann, "@bot "+strings.Repeat(pasted, 1000))
-	doomed := []timeline.Posted{r.post(draft), r.say(r.in, r.ann, "!interrupt @bot "+pasted), r.say(r.in, r.ann, "!"+pasted)}
+	doomed := []timeline.Posted{r.post(draft), interrupt, r.say(r.in, r.ann, "!"+pasted)}
 	if n := strings.Count(read(), pasted); n != 1003 || reader.Stale() {
 		t.Fatalf("%d copies wait", n)
 	}
@@ -111,7 +112,7 @@ func TestWaitingEventsLoseTheOldTextAndKeepTheirNumbers(t *testing.T) {
 	if again := r.post(draft); !again.Repeated || again.Item.Body != room.DeletedBody {
 		t.Errorf("a late repeat: %+v", again)
 	}
-	if mentions, _, err := r.feed.Unhandled(ctx, r.bot.No); err != nil || len(mentions) != 1 || mentions[0].Sequence != 1 {
+	if mentions, _, err := r.feed.Unhandled(ctx, r.bot.No); err != nil || len(mentions) != 1 || mentions[0].Sequence != 2 {
 		t.Errorf("unhandled: %+v, %v", mentions, err)
 	}
 	r.onDisk(pasted, false)

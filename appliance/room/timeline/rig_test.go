@@ -28,7 +28,11 @@ type presence struct {
 	holders  map[int64]string
 	live     map[int64]room.Status
 	controls map[int64]map[string]bool
+
+	delivered map[int64]bool // to every agent
 }
+
+func (p *presence) Delivered(_, sequence int64) bool { return p.delivered[sequence] }
 
 func (p *presence) RoleHolders(int64) map[int64]string { return p.holders }
 

@@ -111,7 +111,7 @@ func (o *outcome) interruptRunner(tx *store.Tx, s *scene, agentNo int64) (runner
 	}
 	// The platform replies, because an agent gets no event of its own message and its runner would not wake up.
 	o.replies = append(o.replies, reply{body: stopNotice(s.actor, runs), short: "were asked to stop"})
-	if s.root.no == 0 && s.cast.Room.Channel != room.ChannelDirect {
+	if s.coversAllThreads() {
 		o.stoppedElsewhere = append(o.stoppedElsewhere, runs...)
 	}
 	return true, true, nil
@@ -120,9 +120,6 @@ func (o *outcome) interruptRunner(tx *store.Tx, s *scene, agentNo int64) (runner
 // interruptOwn carries out a bare !interrupt outside a thread, if the sender waits for just one agent in one thread. The runs of
 // other senders go on.
 func (o *outcome) interruptOwn(tx *store.Tx, s *scene) error {
-	if s.root.no != 0 || s.cast.Room.Channel == room.ChannelDirect {
-		return nil
-	}
 	runs, err := selectRunsAskedBy(tx, s.cast.Room.No, s.actor)
 	if err != nil || len(runs) == 0 {
 		return err
@@ -130,6 +127,7 @@ func (o *outcome) interruptOwn(tx *store.Tx, s *scene) error {
 	first := runs[0]
 	ambiguous := slices.ContainsFunc(runs, func(r Run) bool { return r.agentNo != first.agentNo || r.threadNo != first.threadNo })
 	if ambiguous || !mayStop(s.cast, s.actor, first.agentNo) {
+		o.needsTarget = true
 		return nil
 	}
 	for _, r := range runs {

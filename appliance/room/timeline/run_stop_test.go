@@ -13,6 +13,8 @@ import (
 	"signalbox/store"
 )
 
+const unconfirmed = "It may still be working, or may have finished already."
+
 func (r *runRig) hasEnded(run *room.RunInput) bool {
 	return len(r.poll(room.RunPoll{Running: []uuid.UUID{run.ID}}).Ended) == 1
 }
@@ -42,7 +44,7 @@ func TestStopDropsWhatIsQueuedInItsThread(t *testing.T) {
 			r.follow(run, r.ann, "@bot now deploy")
 			stop() // a repeated request must not reach what was asked since
 			r.next("@bot now deploy")
-			r.notices(1, "bot was asked to stop by Ann. It may still be working, or may have finished already. 2 queued messages were dropped.")
+			r.notices(1, "bot was asked to stop by Ann. "+unconfirmed+" 2 queued messages were dropped.")
 		})
 	}
 }
@@ -78,7 +80,7 @@ func TestInterruptOutsideAThreadStopsTheRoom(t *testing.T) {
 		{r.ben, "!interrupt @bot", "Ben may not direct bot", false},
 		{r.ann, "!interrupt", "Say whom", false},
 		{r.ann, "!compact @bot", "bot does not support", false},
-		{r.ann, "!interrupt @bot", "bot was asked to stop by Ann. It may still be working, or may have finished already. 2 queued messages were dropped.", true},
+		{r.ann, "!interrupt @bot", "bot was asked to stop by Ann. " + unconfirmed + " 2 queued messages were dropped.", true},
 		{r.ann, "!interrupt @bot", "bot has nothing running or queued here.", true},
 	} {
 		got := r.post(timeline.Draft{Actor: step.by, RoomID: r.in.ID, Body: step.typed}).Answers

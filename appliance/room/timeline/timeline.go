@@ -22,7 +22,7 @@ const (
 // MaxReadBytes ends a read of items early: hundreds of the largest bodies must not be in memory for one request.
 const MaxReadBytes = 4 << 20
 
-// Presence is what the live connections know. Its methods are not called inside a transaction.
+// Presence is what the live connections know. Only Delivered is called inside a transaction.
 type Presence interface {
 	// RoleHolders are the agents that live-hold a role in the room, with its name.
 	RoleHolders(roomNo int64) map[int64]string
@@ -30,6 +30,8 @@ type Presence interface {
 	Status(agentNo int64, m room.ConnectionModel, roomNo int64) room.Status
 	// ControlCapabilities are the commands that the agent's session in the room last said it obeys.
 	ControlCapabilities(agentNo, roomNo int64) map[string]bool
+	// Delivered reports whether a client has got a mention that the database may still list as unhandled. It reads only memory.
+	Delivered(agentNo, sequence int64) bool
 }
 
 // Directory does what some typed commands ask for, with the rights of the person who typed them. Each method is one

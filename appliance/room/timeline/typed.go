@@ -3,6 +3,7 @@ package timeline
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -20,7 +21,16 @@ type outcome struct {
 	replies []reply
 	expired bool // the command is too old to be sent to clients
 
+	needsTarget bool // runs go on because the command did not say whose to stop
+
 	stoppedElsewhere []Run // runs of other threads, which get their own notices
+	elsewhere        []threadNotice
+}
+
+// threadNotice tells another thread what a command did there.
+type threadNotice struct {
+	root thread
+	body string
 }
 
 // decision works out an outcome in the command's transaction.
@@ -81,6 +91,11 @@ func (t *Timeline) postTyped(ctx context.Context, d Draft, name, args string) (P
 		if err != nil {
 			return err
 		}
+		for _, n := range o.elsewhere {
+			if err := t.postInThread(tx, s.cast.Room.No, n.root, NewItem{Body: n.body}); err != nil {
+				return err
+			}
+		}
 		return t.announceStops(tx, s.actor, o.stoppedElsewhere)
 	})
 	if err != nil {
@@ -122,7 +137,7 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 	ready := map[int64]bool{}
 	for i := range s.cast.Members {
 		m := &s.cast.Members[i]
-		if a := &m.Agent; meant(m) && a.Profile.Commands.Of(command) == room.CapabilitySessionDependent {
+		if a := &m.Agent; (meant(m) || target.Nobody()) && a.Profile.Commands.Of(command) == room.CapabilitySessionDependent {
 			ready[a.No] = t.presence.Status(a.No, a.Profile.ConnectionModel, s.cast.Room.No) == room.StatusLive &&
 				t.presence.ControlCapabilities(a.No, s.cast.Room.No)[command]
 		}
@@ -130,35 +145,54 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 	return func(tx *store.Tx, s *scene) (o outcome, err error) {
 		o.told = map[int64]room.Command{}
 		o.expired = command != room.CommandInterrupt && t.expired(tx, relay.Delay) // a late stop is safer than none
+		var covered map[int64][]queuedMention
+		if command == room.CommandInterrupt {
+			if covered, err = t.coveredMentions(tx, s); err != nil {
+				return o, err
+			}
+		}
 		var implied []int64
 		if target.Nobody() {
-			implied, err = s.impliedRunners(tx, command)
+			if implied, err = s.impliedRunners(tx, command); err != nil {
+				return o, err
+			}
+			if !s.coversAllThreads() {
+				implied = slices.AppendSeq(implied, maps.Keys(covered))
+			}
 		}
-		if err == nil && command == room.CommandInterrupt && !everyAgent && args == "" {
-			err = o.interruptOwn(tx, s)
+		if command == room.CommandInterrupt && !everyAgent && args == "" && s.coversAllThreads() {
+			if err := o.interruptOwn(tx, s); err != nil {
+				return o, err
+			}
+			if err := t.withdrawOwn(tx, s, &o, covered); err != nil {
+				return o, err
+			}
 		}
 		for i := 0; i < len(s.cast.Members) && err == nil; i++ {
 			m := &s.cast.Members[i]
 			no := m.Agent.No
 			if meant(m) || slices.Contains(implied, no) {
-				err = o.direct(tx, s, m, room.Command{Name: command, Args: commandArgs(command, args, held[no])}, ready[no])
+				c := room.Command{Name: command, Args: commandArgs(command, args, held[no])}
+				err = t.direct(tx, s, &o, m, c, covered[no], ready[no])
 			}
 		}
-		if len(o.replies) == 0 && !relay.Answered {
-			o.replies = []reply{{body: nobodyText(command, everyAgent, target)}}
+		if (len(o.replies) == 0 || o.needsTarget) && !relay.Answered {
+			o.replies = append(o.replies, reply{body: nobodyText(command, everyAgent, target), short: "were not named"})
 		}
 		return o, err
 	}
 }
 
-// direct adds what a command does for one agent. ready says that a live session of the agent obeys it.
-func (o *outcome) direct(tx *store.Tx, s *scene, m *room.Member, c room.Command, ready bool) (err error) {
+// direct adds what a command does for one agent, and to the mentions that it covers. ready says that a live session of the agent obeys it.
+func (t *Timeline) direct(tx *store.Tx, s *scene, o *outcome, m *room.Member, c room.Command, covered []queuedMention, ready bool) (err error) {
 	a := &m.Agent
-	var runner, done bool
-	switch c.Name {
-	case room.CommandInterrupt:
+	var runner, done, received bool
+	switch {
+	case len(covered) > 0:
+		done, received, err = t.withdraw(tx, s, o, a, covered)
+	case c.Name == room.CommandInterrupt:
 		runner, done, err = o.interruptRunner(tx, s, a.No)
-	case room.CommandReset:
+	case c.Name == room.CommandReset:
 		done, err = o.resetRunner(tx, s, m)
 	}
 	if err != nil {
@@ -167,6 +201,9 @@ func (o *outcome) direct(tx *store.Tx, s *scene, m *room.Member, c room.Command,
 	admitted := a.Policy.Admits(&s.cast.Room, s.actor, a)
 	capability := a.Profile.Commands.Of(c.Name)
 	obeys := admitted && (capability == room.CapabilityAlways || capability == room.CapabilitySessionDependent && ready)
+	if received && !obeys {
+		o.replies = append(o.replies, receivedReply(a))
+	}
 	var r reply
 	switch {
 	case obeys && o.expired && !done:
@@ -174,7 +211,7 @@ func (o *outcome) direct(tx *store.Tx, s *scene, m *room.Member, c room.Command,
 	case obeys && !o.expired:
 		o.told[a.No] = c
 		r = reply{m, fmt.Sprintf("%s: %s requested by %s.", a.Name, c.Name, s.actor.Name), "got the request to " + c.Name}
-	case done:
+	case done && !received:
 		return nil
 	case runner:
 		r = reply{m, a.Name + " has nothing running or queued here.", "have nothing running or queued here"}

@@ -1,0 +1,102 @@
+package timeline
+
+import (
+	"fmt"
+	"slices"
+
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/feed"
+	"signalbox/store"
+)
+
+// An agent without a runner has no runs to stop. What waits for it are the mentions among its retained events.
+
+// queuedMention is a retained message that addresses an agent without a runner.
+type queuedMention struct {
+	agentNo, sequence, roomNo int64
+	thread                    thread
+	senderKind                room.ActorKind
+	senderNo                  int64
+	delivered                 bool
+	answered                  bool // the agent has since posted in its thread
+}
+
+// coveredMentions lists by agent the open mentions in the conversation of a stop, or in its whole room.
+func (t *Timeline) coveredMentions(tx store.Reader, s *scene) (map[int64][]queuedMention, error) {
+	all, err := selectMentions(tx, s.cast.Room.No, s.conversationNo())
+	byAgent := map[int64][]queuedMention{}
+	for _, m := range all {
+		m.delivered = m.delivered || t.presence.Delivered(m.agentNo, m.sequence)
+		if !m.delivered || !m.answered {
+			byAgent[m.agentNo] = append(byAgent[m.agentNo], m)
+		}
+	}
+	return byAgent, err
+}
+
+// withdraw takes back those of an agent's mentions that no client has got, and reports whether there were any, and any others.
+func (t *Timeline) withdraw(tx *store.Tx, s *scene, o *outcome, a *room.Agent, mentions []queuedMention) (withdrawn, received bool, err error) {
+	if !mayStop(s.cast, s.actor, a.No) {
+		return false, false, nil
+	}
+	var threads []thread
+	counts, total := map[thread]int{}, 0
+	for _, m := range mentions {
+		if m.delivered {
+			received = true
+			// An MCP host that dies now must not get it a second time.
+			if err := feed.MarkHandled(tx, a.No, []int64{m.sequence}); err != nil {
+				return false, false, err
+			}
+			continue
+		}
+		if err := t.feed.Withdraw(tx, a.No, m.sequence); err != nil {
+			return false, false, err
+		}
+		if counts[m.thread] == 0 {
+			threads = append(threads, m.thread)
+		}
+		counts[m.thread]++
+		total++
+	}
+	if total == 0 {
+		return false, received, nil
+	}
+	o.replies = append(o.replies, reply{body: withdrawnNotice(s.actor, a, total), short: "had queued messages withdrawn"})
+	if s.coversAllThreads() {
+		for _, root := range threads {
+			o.elsewhere = append(o.elsewhere, threadNotice{root, withdrawnNotice(s.actor, a, counts[root])})
+		}
+	}
+	return true, received, nil
+}
+
+// withdrawOwn carries out a bare !interrupt outside a thread for the sender's own mentions. It commands no client, because that
+// may be working for somebody else.
+func (t *Timeline) withdrawOwn(tx *store.Tx, s *scene, o *outcome, covered map[int64][]queuedMention) error {
+	for i := range s.cast.Members {
+		a := &s.cast.Members[i].Agent
+		own := slices.DeleteFunc(covered[a.No], func(m queuedMention) bool { return m.senderKind != s.actor.Kind || m.senderNo != s.actor.No })
+		_, received, err := t.withdraw(tx, s, o, a, own)
+		if err != nil {
+			return err
+		}
+		if received {
+			o.replies = append(o.replies, receivedReply(a))
+		}
+	}
+	return nil
+}
+
+func withdrawnNotice(by room.Actor, a *room.Agent, n int) string {
+	them := "them"
+	if n == 1 {
+		them = "it"
+	}
+	return fmt.Sprintf("%s withdrew %s before %s got %s. Mention it again to continue.", by.Name, human.Count(n, "queued message"), a.Name, them)
+}
+
+func receivedReply(a *room.Agent) reply {
+	return reply{body: a.Name + " has already received the message, and may still act on it.", short: "have already received the message"}
+}

@@ -1,0 +1,25 @@
+package timeline
+
+import "signalbox/store"
+
+const (
+	mentionColumns = `SELECT e.room_agent_no, e.sequence, e.room_no, t.item_no, t.id, i.sender_kind, i.sender_no,
+		EXISTS (SELECT 1 FROM room_handled h WHERE h.room_agent_no = e.room_agent_no AND h.sequence = e.sequence),
+		EXISTS (SELECT 1 FROM room_items a WHERE a.thread_root_no = t.item_no AND a.item_no > i.item_no AND a.sender_kind = 'agent'
+			AND a.sender_no = e.room_agent_no AND NOT a.automatic)`
+	fromMentions = ` FROM room_events_unrolled e CROSS JOIN room_items i ON i.item_no = e.item_no
+		CROSS JOIN room_items t ON t.item_no = coalesce(i.thread_root_no, i.item_no)
+		WHERE e.kind = 1 AND e.flag = 1 AND i.deleted_at IS NULL
+		AND NOT EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = e.room_agent_no)`
+)
+
+func scanMention(row *store.Row) (m queuedMention, err error) {
+	err = row.Scan(&m.agentNo, &m.sequence, &m.roomNo, &m.thread.no, &m.thread.id, &m.senderKind, &m.senderNo, &m.delivered, &m.answered)
+	return m, err
+}
+
+// selectMentions lists the mentions in a thread, or with threadNo 0 in the whole room.
+func selectMentions(tx store.Reader, roomNo, threadNo int64) ([]queuedMention, error) {
+	return store.All(tx, scanMention, mentionColumns+fromMentions+` AND e.room_no = ?1 AND ?2 IN (0, t.item_no)
+		AND e.room_agent_no IN (SELECT room_agent_no FROM room_members WHERE room_no = ?1) ORDER BY i.item_no`, roomNo, threadNo)
+}
