@@ -120,11 +120,14 @@ type Service struct {
 
 	mu        sync.Mutex
 	running   bool
-	connected map[int64]int64 // the revision with which each bridge has caught up
+	connected map[int64]int64    // the revision with which each bridge has caught up
+	checkers  map[int64]*checker // by bridge
 }
 
 // New returns the service. It contacts nobody.
-func New(o Options) *Service { return &Service{o: o, connected: map[int64]int64{}} }
+func New(o Options) *Service {
+	return &Service{o: o, connected: map[int64]int64{}, checkers: map[int64]*checker{}}
+}
 
 // outboxKey is woken when a pair has a new entry.
 type outboxKey struct{ pairNo int64 }

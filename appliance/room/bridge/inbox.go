@@ -15,8 +15,11 @@ import (
 // inbox implements chat.Inbox for one call of Receive.
 type inbox struct {
 	c         *connection
+	checker   *checker
 	connected func()
 }
+
+func (in inbox) Checks() <-chan func() { return in.checker.queue }
 
 func (in inbox) Connected() { in.connected() }
 

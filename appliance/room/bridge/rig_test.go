@@ -96,7 +96,10 @@ func (r *rig) build(options ...storetest.Option) *identity.Identity {
 	connections := connection.New(people, connection.Options{Clock: clk})
 	log := timeline.New(r.db, events, presence{connections, &r.offline}, hub, timeline.Options{MaxBody: 1000,
 		Appending: func(tx *store.Tx, in *room.Room, it room.Item) error { return r.Appending(tx, in, it) },
-		Revising:  func(tx *store.Tx, it room.Item) error { return r.Revising(tx, it) }})
+		CaughtUp: func(ctx context.Context, agentNo, roomNo int64) (bool, error) {
+			return r.CaughtUp(ctx, agentNo, roomNo)
+		},
+		Revising: func(tx *store.Tx, it room.Item) error { return r.Revising(tx, it) }})
 	r.rooms = directory.New(directory.Parts{Store: r.db, Upkeep: r.db, Audit: audits, Log: log, Queue: events, Changes: connections, Hub: hub})
 	log.UseDirectory(r.rooms)
 	files := must(media.New(ctx, r.db, media.Options{Dir: r.t.TempDir(), MaxFile: 100, Reserve: -1}))

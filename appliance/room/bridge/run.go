@@ -168,8 +168,10 @@ func (c *connection) receive(ctx context.Context) (connected bool, err error) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	checker, closeChecker := c.openChecker()
+	defer closeChecker()
 	var caughtUp atomic.Bool
-	err = c.service.Receive(ctx, subscriptions, inbox{c, sync.OnceFunc(func() {
+	err = c.service.Receive(ctx, subscriptions, inbox{c, checker, sync.OnceFunc(func() {
 		if err := c.update(ctx, c.caughtUp); err != nil {
 			cancel()
 			return

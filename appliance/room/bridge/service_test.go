@@ -27,6 +27,7 @@ type service struct {
 	posts   []chat.Outgoing // by id; the text of a file is its content
 	faults  []error         // of the next calls
 	down    bool
+	stalled bool // nothing arrives, not even an error
 	changed chan struct{}
 }
 
@@ -78,12 +79,16 @@ func (s *service) Join(_ context.Context, name string) (c chat.Channel, err erro
 
 func (s *service) Receive(ctx context.Context, subscriptions []chat.Subscription, inbox chat.Inbox) error {
 	next, _ := strconv.Atoi(subscriptions[0].Cursor)
+	var confirm []func()
 	for {
 		s.mu.Lock()
-		batches, down, changed := s.batches[next:], s.down, s.changed
+		batches, down, stalled, changed := s.batches[next:], s.down, s.stalled, s.changed
 		s.mu.Unlock()
 		if down {
 			return errDown
+		}
+		if stalled {
+			batches = nil
 		}
 		for _, b := range batches {
 			next++
@@ -93,7 +98,12 @@ func (s *service) Receive(ctx context.Context, subscriptions []chat.Subscription
 			}
 		}
 		inbox.Connected()
+		for ; len(confirm) > 0 && !stalled; confirm = confirm[1:] {
+			confirm[0]()
+		}
 		select {
+		case done := <-inbox.Checks():
+			confirm = append(confirm, done)
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()

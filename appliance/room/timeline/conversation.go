@@ -43,7 +43,7 @@ func (s *scene) coversAllThreads() bool {
 }
 
 // mergeWaiting joins a run with those of the same sender that wait right behind it, and returns the one that answers them all.
-func mergeWaiting(tx *store.Tx, first Run) (Run, error) {
+func mergeWaiting(tx *store.Tx, first Run, g *gate) (Run, error) {
 	waiting, err := selectQueuedBehind(tx, first, maxMerged-1)
 	if err != nil || len(waiting) == 0 {
 		return first, err
@@ -54,6 +54,9 @@ func mergeWaiting(tx *store.Tx, first Run) (Run, error) {
 	}
 	last, size := first, len(opening.Body)
 	for _, next := range waiting {
+		if !g.admits(next, tx.Now()) {
+			break
+		}
 		it, err := selectItem(tx, next.MessageID)
 		if err != nil {
 			return first, err

@@ -24,7 +24,7 @@ type Run struct {
 	askedAt                           time.Time
 	askedBy                           room.ActorKind
 	running, restored, archived       bool
-	direct, edited, ended             bool
+	direct, edited, ended, bridged    bool
 }
 
 func (r Run) thread() thread { return thread{r.threadNo, r.ThreadID} }

@@ -21,7 +21,9 @@ func (t *Timeline) PollRuns(ctx context.Context, a room.Actor, p room.RunPoll) (
 	if err := checkPoll(p); err != nil {
 		return out, err
 	}
-	var enrolled, due bool
+	var enrolled, due, admitted bool
+	var next Run
+	g := &gate{caughtUp: map[int64]bool{}}
 	read := func(tx store.Reader) (err error) {
 		if out, err = t.polled(tx, a.No, p); err != nil {
 			return err
@@ -29,7 +31,8 @@ func (t *Timeline) PollRuns(ctx context.Context, a room.Actor, p room.RunPoll) (
 		if enrolled, err = hasRunner(tx, a.No); err != nil {
 			return err
 		}
-		_, err = selectNextRun(tx, a.No)
+		next, err = selectNextRun(tx, a.No, g.behind)
+		admitted = g.admits(next, tx.Now())
 		due, err = store.Found(err)
 		return err
 	}
@@ -41,10 +44,12 @@ func (t *Timeline) PollRuns(ctx context.Context, a room.Actor, p room.RunPoll) (
 		case p.Starting:
 			err = t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error { return t.interruptRuns(tx, a.No) })
 			p.Starting = false
-		case due && p.TokenHash != "" && !out.TokenUsed:
-			err = t.store.Update(ctx, "room_run_start", func(tx *store.Tx) error { return t.takeNextRun(tx, a.No, p) })
-		default:
+		case !due || p.TokenHash == "" || out.TokenUsed:
 			return out, nil
+		case !admitted:
+			err = t.checkChannel(ctx, g, next)
+		default:
+			err = t.store.Update(ctx, "room_run_start", func(tx *store.Tx) error { return t.takeNextRun(tx, a.No, p, g) })
 		}
 	}
 	return room.RunPolled{}, err
@@ -140,12 +145,12 @@ func (t *Timeline) interruptRuns(tx *store.Tx, agentNo int64) error {
 }
 
 // takeNextRun starts the oldest run whose conversation is free, or ends it with the reason why it must not start.
-func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll) error {
+func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll, g *gate) error {
 	if _, err := selectRunByToken(tx, p.TokenHash); !fault.Is(err, fault.NotFound) {
 		return err // nil: a repeat of this poll came first
 	}
-	r, err := selectNextRun(tx, agentNo)
-	if found, err := store.Found(err); !found {
+	r, err := selectNextRun(tx, agentNo, g.behind)
+	if found, err := store.Found(err); !found || !g.admits(r, tx.Now()) {
 		return err
 	}
 	turns := 0
@@ -164,7 +169,7 @@ func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll) erro
 	case turns >= p.MaxTurns:
 		return t.endRun(tx, r, "paused after "+human.Count(turns, "turn")+" with other agents. It answers them again once a user posts here.")
 	}
-	if r, err = mergeWaiting(tx, r); err != nil {
+	if r, err = mergeWaiting(tx, r, g); err != nil {
 		return err
 	}
 	if err := startRun(tx, r, uuid.New(), p.TokenHash); err != nil {

@@ -12,7 +12,7 @@ import (
 const (
 	runColumns = `SELECT u.id, a.id, i.id, t.id, a.name, u.started_at, u.item_no, u.room_agent_no, u.room_no, u.thread_no,
 		coalesce(u.written_at, i.edited_at, i.created_at), i.sender_kind, u.state = 'running', u.floor <> a.floor, r.archived_at IS NOT NULL,
-		r.channel_type = 'direct', u.is_edited, u.state = 'ended' FROM room_runs u`
+		r.channel_type = 'direct', u.is_edited, u.state = 'ended', u.written_at IS NOT NULL FROM room_runs u`
 	runJoins = ` CROSS JOIN room_agents a ON a.room_agent_no = u.room_agent_no CROSS JOIN rooms r ON r.room_no = u.room_no
 		CROSS JOIN room_items i ON i.item_no = u.item_no CROSS JOIN room_items t ON t.item_no = u.thread_no `
 	runningRuns = runColumns + ` INDEXED BY room_runs_running` + runJoins + `WHERE u.state = 'running'`
@@ -24,7 +24,7 @@ const (
 func scanRun(row *store.Row) (r Run, err error) {
 	var id uuid.NullUUID
 	err = row.Scan(&id, &r.AgentID, &r.MessageID, &r.ThreadID, &r.AgentName, &r.StartedAt, &r.itemNo, &r.agentNo, &r.roomNo, &r.threadNo,
-		&r.askedAt, &r.askedBy, &r.running, &r.restored, &r.archived, &r.direct, &r.edited, &r.ended)
+		&r.askedAt, &r.askedBy, &r.running, &r.restored, &r.archived, &r.direct, &r.edited, &r.ended, &r.bridged)
 	r.ID = id.UUID
 	return r, err
 }
@@ -72,12 +72,18 @@ func selectBusyAgents(tx store.Reader, threadNo int64) ([]int64, error) {
 		threadNo)
 }
 
-// selectNextRun finds the agent's oldest queued run in a conversation where it has none in progress.
-func selectNextRun(tx store.Reader, agentNo int64) (Run, error) {
+// selectNextRun finds the agent's oldest queued run in a conversation where it has none in progress. It skips the bridged runs
+// of the rooms that are behind.
+func selectNextRun(tx store.Reader, agentNo int64, behind []int64) (Run, error) {
+	rooms, err := store.JSONText(append([]int64{}, behind...))
+	if err != nil {
+		return Run{}, err
+	}
 	return scanRun(tx.QueryRow(runColumns+` INDEXED BY room_runs_queued`+runJoins+`WHERE u.state = 'queued' AND u.room_agent_no = ?1
 		AND NOT EXISTS (SELECT 1 FROM room_runs INDEXED BY room_runs_running WHERE state = 'running' AND room_agent_no = ?1
 			AND (thread_no = u.thread_no OR room_no = u.room_no AND r.channel_type = 'direct'))
-		AND NOT `+waitsForBridge+` ORDER BY u.item_no LIMIT 1`, agentNo))
+		AND NOT `+waitsForBridge+` AND (u.written_at IS NULL OR u.room_no NOT IN (SELECT value FROM json_each(?2)))
+		ORDER BY u.item_no LIMIT 1`, agentNo, rooms))
 }
 
 // WaitsForBridge reports whether a run for the item cannot start until its bridge has caught up.

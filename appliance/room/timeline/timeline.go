@@ -54,6 +54,8 @@ type Options struct {
 	Appending func(*store.Tx, *room.Room, room.Item) error
 	// Revising is called in the transaction of each edit and deletion. It may be nil.
 	Revising func(*store.Tx, room.Item) error
+	// CaughtUp is asked outside transactions before a bridged run starts that has waited. It may take a moment. nil: there are no bridges.
+	CaughtUp func(ctx context.Context, agentNo, roomNo int64) (bool, error)
 }
 
 // Timeline is the log of all rooms. Safe for concurrent use.
@@ -71,6 +73,7 @@ type Timeline struct {
 
 	appending   func(*store.Tx, *room.Room, room.Item) error
 	revising    func(*store.Tx, room.Item) error
+	caughtUp    func(ctx context.Context, agentNo, roomNo int64) (bool, error)
 	searchBytes int
 }
 
@@ -85,8 +88,12 @@ func New(st store.Lane, f *feed.Feed, p Presence, hub *wake.Hub, o Options) *Tim
 	if o.Appended == nil {
 		o.Appended = func(room.ItemKind, room.ActorKind) {}
 	}
+	if o.CaughtUp == nil {
+		o.CaughtUp = func(context.Context, int64, int64) (bool, error) { return true, nil }
+	}
 	t := &Timeline{store: st, feed: f, presence: p, hub: hub, maxBody: o.MaxBody, appended: o.Appended, appending: o.Appending}
 	t.revising = o.Revising
+	t.caughtUp = o.CaughtUp
 	t.searchBytes = cmp.Or(o.SearchBytes, defaultSearchBytes)
 	t.casts.init(o.CastMembers)
 	return t

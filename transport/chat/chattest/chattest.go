@@ -57,11 +57,12 @@ type Inbox struct {
 	all       chat.Batch
 	batches   []chat.Batch
 	connected bool
+	checks    chan func()
 }
 
 // NewInbox starts at the channel's cursor.
 func NewInbox(c chat.Channel) *Inbox {
-	return &Inbox{all: chat.Batch{ChannelID: c.ID, Cursor: c.Cursor}}
+	return &Inbox{all: chat.Batch{ChannelID: c.ID, Cursor: c.Cursor}, checks: make(chan func(), 1)}
 }
 
 // Store implements chat.Inbox.
@@ -102,6 +103,9 @@ func (in *Inbox) Connected() {
 	defer in.mu.Unlock()
 	in.connected = true
 }
+
+// Checks implements chat.Inbox.
+func (in *Inbox) Checks() <-chan func() { return in.checks }
 
 // All joins the batches so far.
 func (in *Inbox) All() chat.Batch {

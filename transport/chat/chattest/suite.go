@@ -24,6 +24,7 @@ func Run(t *testing.T, open func(*testing.T) World) {
 		"inbound":       (*scene).inbound,
 		"outbound":      (*scene).outbound,
 		"catch up":      (*scene).catchUp,
+		"check":         (*scene).answersChecks,
 		"failed commit": (*scene).failedCommit,
 		"send once":     (*scene).sendOnce,
 		"mentions":      (*scene).mentions,
@@ -162,6 +163,25 @@ func (s *scene) catchUp() {
 	}
 	s.check(fmt.Sprint("want ", want), slices.Equal(got, want), got)
 	s.check("the backlog is one batch", s.inbox.CameTogether(want[1], want[len(want)-1]), got)
+}
+
+func (s *scene) answersChecks() {
+	s.inbox.Listen(s, s.Service)
+	confirmed := func() chat.Batch {
+		stored := make(chan chat.Batch, 1)
+		s.inbox.checks <- func() { stored <- s.inbox.All() }
+		select {
+		case all := <-stored:
+			return all
+		case <-time.After(20 * time.Second): // less than a long poll
+			s.Fatal("the check was not confirmed")
+			return chat.Batch{}
+		}
+	}
+	confirmed()
+	id := s.Peer.Post("", "!stop")
+	all := confirmed()
+	s.check("what was posted before the check is stored", slices.ContainsFunc(all.Events, is(chat.Posted, id)), all)
 }
 
 // fullDisk can store no event.

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -118,8 +119,8 @@ func (s *Service) Receive(ctx context.Context, subscriptions []chat.Subscription
 	}
 	inbox.Connected()
 	for {
-		resp, err := s.sync(ctx, rooms, since, pollTime)
-		if err == nil && len(resp.Rooms.Join) > 0 {
+		resp, confirm, err := r.poll(ctx, rooms, since)
+		if confirm != nil || err == nil && len(resp.Rooms.Join) > 0 {
 			// The response may have waited in the network or for a paused server, and a correction may have followed it.
 			resp, err = s.sync(ctx, rooms, since, 0)
 		}
@@ -136,7 +137,27 @@ func (s *Service) Receive(ctx context.Context, subscriptions []chat.Subscription
 			}
 		}
 		since = resp.Next
+		if confirm != nil {
+			confirm()
+		}
 	}
+}
+
+// poll waits for news. A check ends the wait, which on a stalled link would last until the request times out, and is returned as confirm.
+func (r receiver) poll(ctx context.Context, rooms []string, since string) (resp *syncResponse, confirm func(), err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		select {
+		case confirm = <-r.inbox.Checks():
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	resp, err = r.sync(ctx, rooms, since, pollTime)
+	cancel()
+	watcher.Wait()
+	return resp, confirm, err
 }
 
 func (r receiver) catchUp(ctx context.Context, sub chat.Subscription) (reached string, err error) {

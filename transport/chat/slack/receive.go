@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/gorilla/websocket"
 
 	"signalbox/appliance/room/bridge/chat"
@@ -31,12 +32,14 @@ type receiver struct {
 	socket  *websocket.Conn    // the newest
 	frames  chan frame
 	readers sync.WaitGroup
+	checks  map[string]func() // by the payload of their pings
 }
 
 // Receive implements chat.Service. It outlasts Slack's rotations of the socket.
 func (s *Service) Receive(ctx context.Context, subscriptions []chat.Subscription, inbox chat.Inbox) error {
 	// The buffer lets a reader go on responding to pings during a catch-up.
 	r := &receiver{Service: s, inbox: inbox, cursors: map[string]*cursor{}, fetched: map[string]bool{}, frames: make(chan frame, 256)}
+	r.checks = map[string]func(){}
 	for _, sub := range subscriptions {
 		c := &cursor{}
 		if err := json.Unmarshal([]byte(sub.Cursor), c); err != nil {
@@ -65,6 +68,8 @@ func (r *receiver) run(ctx context.Context) error {
 			err = ctx.Err()
 		case <-ticker.C:
 			err = r.catchUp(ctx, false)
+		case confirm := <-r.inbox.Checks():
+			err = r.ping(confirm)
 		case f := <-r.frames:
 			err = r.handle(ctx, f)
 		}
@@ -84,7 +89,30 @@ func (r *receiver) connect(ctx context.Context) error {
 	wasOffline := r.socket == nil
 	r.socket = socket
 	r.readers.Go(func() { readFrames(ctx, socket, r.frames) })
-	return r.catchUp(ctx, wasOffline)
+	if err := r.catchUp(ctx, wasOffline); err != nil {
+		return err
+	}
+	for id := range r.checks { // the old socket may close before its pongs
+		r.confirm(id)
+	}
+	return nil
+}
+
+// ping begins a check. Its pong follows all that Slack has sent on the socket, and unlike the history it has no rate limit.
+func (r *receiver) ping(confirm func()) error {
+	id := uuid.NewString()
+	r.checks[id] = confirm
+	if r.socket.WriteControl(websocket.PingMessage, []byte(id), time.Now().Add(callTimeout)) != nil {
+		return errLost
+	}
+	return nil
+}
+
+func (r *receiver) confirm(id string) {
+	if done := r.checks[id]; done != nil {
+		delete(r.checks, id)
+		done()
+	}
 }
 
 func (r *receiver) handle(ctx context.Context, f frame) error {
@@ -93,6 +121,8 @@ func (r *receiver) handle(ctx context.Context, f frame) error {
 		return f.err
 	case f.Type == "disconnect" && f.socket == r.socket:
 		return r.connect(ctx)
+	case f.pong != "":
+		r.confirm(f.pong)
 	case f.EnvelopeID != "":
 		if err := r.handleEvent(ctx, f); err != nil {
 			return err

@@ -19,7 +19,9 @@ const (
 	maxFrame     = 4 << 20
 )
 
-// frame is an envelope or a notice from a socket, or the socket's end.
+var errLost = errors.New("the connection to Slack was lost")
+
+// frame is an envelope, a notice or a pong from a socket, or the socket's end.
 type frame struct {
 	Type       string `json:"type"`
 	Reason     string `json:"reason"`
@@ -30,6 +32,7 @@ type frame struct {
 	} `json:"payload"`
 
 	socket *websocket.Conn
+	pong   string // its payload
 	err    error
 }
 
@@ -93,7 +96,7 @@ func readFrame(socket *websocket.Conn) frame {
 	_ = socket.SetReadDeadline(time.Now().Add(silenceLimit)) // if this fails, so does the read
 	_, raw, err := socket.ReadMessage()
 	if err != nil || decode(raw, &f) != nil {
-		f.err = errors.New("the connection to Slack was lost")
+		f.err = errLost
 	}
 	if f.Reason == "link_disabled" {
 		f.err = errors.New("the Slack app has Socket Mode turned off; turn it on in the app's settings")
@@ -105,6 +108,13 @@ func readFrame(socket *websocket.Conn) frame {
 func readFrames(ctx context.Context, socket *websocket.Conn, frames chan<- frame) {
 	defer socket.Close()
 	defer context.AfterFunc(ctx, func() { socket.Close() })()
+	socket.SetPongHandler(func(payload string) error {
+		select {
+		case frames <- frame{socket: socket, pong: payload}:
+		case <-ctx.Done():
+		}
+		return nil
+	})
 	for {
 		f := readFrame(socket)
 		select {

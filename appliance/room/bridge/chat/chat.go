@@ -58,6 +58,9 @@ type Inbox interface {
 	Threads(ctx context.Context, channelID string, limit int) ([]string, error)
 	// Connected reports that the service has responded and all subscriptions have caught up.
 	Connected()
+	// Checks asks for proof that the link is alive. The adapter calls each function once, when it has stored all that the service had
+	// for it at the time when it took the function. If Receive ends first, it calls none.
+	Checks() <-chan func()
 }
 
 // Batch is news of one channel, oldest first. What has piled up must come as one batch, since its end may correct its beginning.
