@@ -98,6 +98,17 @@ func (a *arrival) readStop(tx *store.Tx) (*timeline.Stop, error) {
 	return stop, nil
 }
 
+// stopFromHistory applies a stop that was typed while the bridge was disabled to the runs that were held meanwhile.
+func (a *arrival) stopFromHistory(tx *store.Tx, body string, threadNo int64) error {
+	stop := timeline.ParseStop(body)
+	if stop == nil || len(a.Files) > 0 || !a.senderMayCommand(stop.Command) {
+		return nil
+	}
+	stop.By = a.actor
+	stop.InThread = a.ThreadID != ""
+	return a.c.o.Timeline.StopBridgedRuns(tx, a.cast, threadNo, stop)
+}
+
 // delay describes what happened between the writing of the event and now.
 func (a *arrival) delay(tx *store.Tx) timeline.Delay {
 	d := timeline.Delay{WrittenAt: tx.Now().Add(-max(a.Age, 0))}

@@ -70,6 +70,7 @@ type Bridge struct {
 
 	no, revision int64
 	sealed       []byte
+	behind       bool // its channels may have news that it has not read
 }
 
 // Agent names a room agent.

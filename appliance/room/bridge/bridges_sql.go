@@ -11,10 +11,10 @@ import (
 func selectBridges(tx store.Reader) ([]Bridge, error) {
 	all, err := store.All(tx, func(row *store.Row) (b Bridge, err error) {
 		err = row.Scan(&b.no, &b.ID, &b.Name, &b.Kind, &b.URL, &b.Account.ID, &b.Account.Name, &b.sealed, &b.Enabled, &b.revision,
-			&b.Error, &b.FailingSince, &b.CreatedAt)
+			&b.Error, &b.FailingSince, &b.CreatedAt, &b.behind)
 		return b, err
-	}, `SELECT bridge_no, id, name, kind, url, account_id, account_name, sealed, is_enabled, revision, error, failing_since, created_at
-		FROM bridges ORDER BY name`)
+	}, `SELECT bridge_no, id, name, kind, url, account_id, account_name, sealed, is_enabled, revision, error, failing_since, created_at,
+		is_behind FROM bridges ORDER BY name`)
 	for i := 0; i < len(all) && err == nil; i++ {
 		all[i].Pairs, err = store.All(tx, scanPair, pairColumns+outboxCounts+fromPairs+`WHERE p.bridge_no = ? ORDER BY r.name`, all[i].no)
 	}
@@ -59,8 +59,8 @@ func insertBridge(tx *store.Tx, b Bridge) (int64, error) {
 }
 
 func updateBridge(tx *store.Tx, b Bridge) error {
-	err := exec(tx, `UPDATE bridges SET name = ?, sealed = ?, is_enabled = ?, revision = revision + 1 WHERE bridge_no = ?`,
-		b.Name, b.sealed, b.Enabled, b.no)
+	err := exec(tx, `UPDATE bridges SET name = ?1, sealed = ?2, is_enabled = ?3, is_behind = is_behind OR NOT ?3, revision = revision + 1
+		WHERE bridge_no = ?4`, b.Name, b.sealed, b.Enabled, b.no)
 	if err == nil && !b.Enabled { // what is asked meanwhile must not run days later
 		err = exec(tx, `UPDATE bridge_pairs SET replayed = coalesce(replayed, 0) WHERE bridge_no = ?`, b.no)
 	}
@@ -83,8 +83,10 @@ func setBridgeError(tx *store.Tx, b Bridge, text string) error {
 		WHERE bridge_no = ?3 AND revision = ?4 AND error <> ?1`, text, tx.Now(), b.no, b.revision)
 }
 
+// setBehind does not let the old connection of a changed bridge call it caught up.
 func setBehind(tx *store.Tx, b Bridge, behind bool) error {
-	return exec(tx, `UPDATE bridges SET is_behind = ?1 WHERE bridge_no = ?2 AND is_behind <> ?1`, behind, b.no)
+	return exec(tx, `UPDATE bridges SET is_behind = ?1 WHERE bridge_no = ?2 AND is_behind <> ?1 AND (?1 OR revision = ?3)`,
+		behind, b.no, b.revision)
 }
 
 func putPair(tx *store.Tx, bridgeNo, roomNo int64, c chat.Channel) error {

@@ -93,6 +93,22 @@ func (s *Service) CaughtUp(ctx context.Context, agentNo, roomNo int64) (bool, er
 	return k.take(key, c), nil
 }
 
+// awaitsCheck reports whether a check of the bridge is unanswered, as on a link that has stalled.
+func (s *Service) awaitsCheck(bridgeNo int64) bool {
+	k := s.checkerOf(bridgeNo)
+	if k == nil {
+		return false
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, c := range k.checks {
+		if !c.isDone() {
+			return true
+		}
+	}
+	return false
+}
+
 // ask returns the check that is under way or still counts, or else begins one. It returns nil if too many are waiting.
 func (k *checker) ask(key checkKey, now time.Duration) *check {
 	k.mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"signalbox/appliance/room/bridge"
 	"signalbox/appliance/room/bridge/chat"
 )
 
@@ -76,4 +77,78 @@ func TestAHealthyBridgeDelaysNoRun(t *testing.T) {
 			t.Error("a run was delayed")
 		}
 	})
+}
+
+func (r *rig) enable(enabled bool) {
+	must(r.Update(ctx, r.admin, r.id, bridge.Change{Enabled: &enabled}))
+	synctest.Wait()
+}
+
+func (r *rig) notices(part string) []string {
+	return r.column(`SELECT body FROM room_items WHERE automatic AND instr(body, '` + part + `')`)
+}
+
+func TestRunsAreHeldWhileTheirBridgeIsDisabled(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		stopped := r.write("ann", "@helper drop table orders")
+		kept := r.write("ann", "@helper count orders")
+		r.enable(false)
+		r.event("ann", chat.Event{ThreadID: stopped, Text: "!stop"})
+		r.event("eve", chat.Event{ThreadID: kept, Text: "!stop"})
+		r.want(r.startRuns())
+		r.say(r.bob, "@helper from the console")
+		r.write("ann", "!stop @other")
+		r.enable(true)
+		r.want(r.startRuns(), "count orders", "from the console")
+		r.want(r.notices("stopped"), "helper was stopped by Ann Lee. 1 queued message was dropped.")
+	})
+}
+
+func TestHeldRunsExpire(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		r.write("ann", "@helper drop table orders")
+		r.enable(false)
+		r.want(r.startRuns())
+		pass(25 * time.Hour)
+		r.want(r.startRuns())
+		r.want(r.notices("in time"), "helper did not get to this message in time")
+	})
+}
+
+func TestUnpairingEndsHeldRuns(t *testing.T) {
+	removals := map[string]func(*rig) error{
+		"unpaired": func(r *rig) error { return r.Unpair(ctx, r.admin, r.id, r.room.ID) },
+		"removed":  func(r *rig) error { return r.Delete(ctx, r.admin, r.id) },
+	}
+	states := map[string]func(*rig){
+		"healthy":  func(*rig) {},
+		"failing":  func(r *rig) { r.outside.set(func() { r.outside.down = true }) },
+		"disabled": func(r *rig) { r.enable(false) },
+		"stalled": func(r *rig) {
+			r.stall(true)
+			pass(time.Minute)
+			r.want(r.startRuns())
+		},
+	}
+	for removal, remove := range removals {
+		for state, enter := range states {
+			t.Run(removal+"/"+state, func(t *testing.T) {
+				scenario(t, func(r *rig) {
+					r.link("ann", r.ann)
+					r.write("ann", "@helper drop table orders")
+					enter(r)
+					r.say(r.bob, "@helper from the console")
+					ok(remove(r))
+					if state == "healthy" {
+						r.want(r.startRuns(), "drop table orders", "from the console")
+						return
+					}
+					r.want(r.startRuns(), "from the console")
+					r.want(r.notices("did not start"), "helper did not start")
+				})
+			})
+		}
+	}
 }

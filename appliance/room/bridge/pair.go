@@ -162,6 +162,11 @@ func (s *Service) removePair(tx *store.Tx, by room.Actor, b Bridge, p Pair) erro
 	if err := deletePair(tx, p); err != nil {
 		return err
 	}
+	if !p.Broken && (b.behind || s.awaitsCheck(b.no)) {
+		if err := s.o.Timeline.DropBridgedRuns(tx, p.Room.No); err != nil {
+			return err
+		}
+	}
 	notice := fmt.Sprintf("%s unpaired this room from %s.", by.Name, p.Channel.Name)
 	if p.Waiting > 0 {
 		notice += " " + human.Plural(p.Waiting, "message or change was", "messages or changes were") + " still waiting and will not be sent."

@@ -85,9 +85,13 @@ func (a *arrival) passive() bool { return a.pair.replaying || a.Sender.Bot || a.
 
 // mayCommand limits guests to the commands for agents, each of which then decides for itself.
 func (a *arrival) mayCommand(name string) bool {
+	return !a.pair.replaying && a.senderMayCommand(name)
+}
+
+func (a *arrival) senderMayCommand(name string) bool {
 	_, _, forAgents := room.AgentCommand(name)
 	welcome := slices.ContainsFunc(a.cast.Members, func(m room.Member) bool { return m.Agent.AllowsBridgeGuests })
-	return !a.passive() && (a.account.actsAsUser || forAgents && welcome)
+	return !a.Sender.Bot && !a.account.barred() && (a.account.actsAsUser || forAgents && welcome)
 }
 
 // draft returns nil if there is nothing to post.
@@ -113,6 +117,11 @@ func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 	}
 	if sibling.itemID.Valid {
 		d.ThreadID = sibling.itemID.UUID.String()
+	}
+	if a.pair.replaying {
+		if err := a.stopFromHistory(tx, body, sibling.threadNo); err != nil {
+			return nil, err
+		}
 	}
 	name, _, isCommand := room.ParseTyped(body)
 	if isCommand && !a.mayCommand(name) {

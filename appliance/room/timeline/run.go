@@ -21,6 +21,7 @@ type Run struct {
 	MayStop                          bool // of whoever listed it
 
 	itemNo, agentNo, roomNo, threadNo int64
+	senderNo                          int64
 	askedAt                           time.Time
 	askedBy                           room.ActorKind
 	running, restored, archived       bool

@@ -3,6 +3,9 @@ package timeline
 import (
 	"context"
 	"time"
+
+	"signalbox/appliance/room"
+	"signalbox/store"
 )
 
 // freshFor is how long after its writing a bridged message starts a run without a check of its channel.
@@ -13,11 +16,25 @@ const freshFor = 3 * time.Second
 type gate struct {
 	caughtUp map[int64]bool // by room
 	behind   []int64
+	maxAge   time.Duration
 }
+
+func newGate(p room.RunPoll) *gate {
+	const century = 100 * 365 * 24 * 3600 // more would overflow
+	return &gate{caughtUp: map[int64]bool{}, maxAge: time.Duration(min(p.MaxAgeSeconds, century)) * time.Second}
+}
+
+// expiry is the time before which a message is too old to run.
+func (g *gate) expiry(now time.Time) time.Time { return now.Add(-g.maxAge) }
 
 // admits reports whether the run may start without a further check.
 func (g *gate) admits(r Run, now time.Time) bool {
 	return !r.bridged || g.caughtUp[r.roomNo] || now.Sub(r.askedAt).Abs() <= freshFor
+}
+
+// needsCheck reports whether the next run must wait for a check. One that has expired only gets its notice.
+func (g *gate) needsCheck(r Run, now time.Time) bool {
+	return !g.admits(r, now) && !r.askedAt.Before(g.expiry(now))
 }
 
 func (t *Timeline) checkChannel(ctx context.Context, g *gate, r Run) error {
@@ -28,4 +45,39 @@ func (t *Timeline) checkChannel(ctx context.Context, g *gate, r Run) error {
 		g.behind = append(g.behind, r.roomNo)
 	}
 	return err
+}
+
+// DropBridgedRuns ends the queued runs for a room's bridged messages, whose channel will not be read again.
+func (t *Timeline) DropBridgedRuns(tx *store.Tx, roomNo int64) error {
+	const notice = "did not start on this message: the room was unpaired while a correction or a stop may have been waiting in the channel. " +
+		"Mention it again to retry."
+	runs, err := selectBridgedRuns(tx, roomNo)
+	for i := 0; i < len(runs) && err == nil; i++ {
+		if !runs[i].running {
+			err = t.endRun(tx, runs[i], notice)
+		}
+	}
+	return err
+}
+
+// StopBridgedRuns applies a stop from a channel's history, typed in the thread or with threadNo 0 outside any. History commands no
+// agent, but the runs that came from the channel earlier must not outlast it.
+func (t *Timeline) StopBridgedRuns(tx *store.Tx, cast *room.Cast, threadNo int64, stop *Stop) error {
+	runs, err := selectBridgedRuns(tx, cast.Room.No)
+	if err != nil {
+		return err
+	}
+	var stopped []Run
+	for _, r := range runs {
+		sender := room.Actor{Kind: r.askedBy, No: r.senderNo}
+		inScope := !stop.InThread || r.threadNo == threadNo
+		if !inScope || !mayStop(cast, stop.By, r.agentNo) || !stop.covers(sender, memberOf(cast, r.agentNo), "") {
+			continue
+		}
+		if err := finishRun(tx, r, "ended"); err != nil {
+			return err
+		}
+		stopped = append(stopped, r)
+	}
+	return t.announceStops(tx, stop.By, stopped)
 }

@@ -21,9 +21,9 @@ func (t *Timeline) PollRuns(ctx context.Context, a room.Actor, p room.RunPoll) (
 	if err := checkPoll(p); err != nil {
 		return out, err
 	}
-	var enrolled, due, admitted bool
+	var enrolled, due, needsCheck bool
 	var next Run
-	g := &gate{caughtUp: map[int64]bool{}}
+	g := newGate(p)
 	read := func(tx store.Reader) (err error) {
 		if out, err = t.polled(tx, a.No, p); err != nil {
 			return err
@@ -31,8 +31,8 @@ func (t *Timeline) PollRuns(ctx context.Context, a room.Actor, p room.RunPoll) (
 		if enrolled, err = hasRunner(tx, a.No); err != nil {
 			return err
 		}
-		next, err = selectNextRun(tx, a.No, g.behind)
-		admitted = g.admits(next, tx.Now())
+		next, err = selectNextRun(tx, a.No, g)
+		needsCheck = g.needsCheck(next, tx.Now())
 		due, err = store.Found(err)
 		return err
 	}
@@ -46,7 +46,7 @@ func (t *Timeline) PollRuns(ctx context.Context, a room.Actor, p room.RunPoll) (
 			p.Starting = false
 		case !due || p.TokenHash == "" || out.TokenUsed:
 			return out, nil
-		case !admitted:
+		case needsCheck:
 			err = t.checkChannel(ctx, g, next)
 		default:
 			err = t.store.Update(ctx, "room_run_start", func(tx *store.Tx) error { return t.takeNextRun(tx, a.No, p, g) })
@@ -149,8 +149,8 @@ func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll, g *g
 	if _, err := selectRunByToken(tx, p.TokenHash); !fault.Is(err, fault.NotFound) {
 		return err // nil: a repeat of this poll came first
 	}
-	r, err := selectNextRun(tx, agentNo, g.behind)
-	if found, err := store.Found(err); !found || !g.admits(r, tx.Now()) {
+	r, err := selectNextRun(tx, agentNo, g)
+	if found, err := store.Found(err); !found || g.needsCheck(r, tx.Now()) {
 		return err
 	}
 	turns := 0
@@ -164,7 +164,7 @@ func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll, g *g
 		return finishRun(tx, r, "ended")
 	case r.restored:
 		return t.endRun(tx, r, restoredNotice)
-	case tx.Now().Sub(r.askedAt).Seconds() > float64(p.MaxAgeSeconds):
+	case r.askedAt.Before(g.expiry(tx.Now())):
 		return t.endRun(tx, r, expiredNotice)
 	case turns >= p.MaxTurns:
 		return t.endRun(tx, r, "paused after "+human.Count(turns, "turn")+" with other agents. It answers them again once a user posts here.")

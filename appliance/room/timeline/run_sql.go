@@ -12,19 +12,20 @@ import (
 const (
 	runColumns = `SELECT u.id, a.id, i.id, t.id, a.name, u.started_at, u.item_no, u.room_agent_no, u.room_no, u.thread_no,
 		coalesce(u.written_at, i.edited_at, i.created_at), i.sender_kind, u.state = 'running', u.floor <> a.floor, r.archived_at IS NOT NULL,
-		r.channel_type = 'direct', u.is_edited, u.state = 'ended', u.written_at IS NOT NULL FROM room_runs u`
+		r.channel_type = 'direct', u.is_edited, u.state = 'ended', u.written_at IS NOT NULL, i.sender_no FROM room_runs u`
 	runJoins = ` CROSS JOIN room_agents a ON a.room_agent_no = u.room_agent_no CROSS JOIN rooms r ON r.room_no = u.room_no
 		CROSS JOIN room_items i ON i.item_no = u.item_no CROSS JOIN room_items t ON t.item_no = u.thread_no `
 	runningRuns = runColumns + ` INDEXED BY room_runs_running` + runJoins + `WHERE u.state = 'running'`
-	// A run for a bridged message waits while its bridge is behind, because the channel may have a correction or a stop.
+	// A run for a bridged message waits while its bridge is behind, which a disabled one always is, because the channel may
+	// have a correction or a stop.
 	waitsForBridge = `(u.written_at IS NOT NULL AND EXISTS (SELECT 1 FROM bridge_pairs p CROSS JOIN bridges b USING (bridge_no)
-		WHERE p.room_no = u.room_no AND NOT p.is_broken AND b.is_enabled AND b.is_behind))`
+		WHERE p.room_no = u.room_no AND NOT p.is_broken AND b.is_behind))`
 )
 
 func scanRun(row *store.Row) (r Run, err error) {
 	var id uuid.NullUUID
 	err = row.Scan(&id, &r.AgentID, &r.MessageID, &r.ThreadID, &r.AgentName, &r.StartedAt, &r.itemNo, &r.agentNo, &r.roomNo, &r.threadNo,
-		&r.askedAt, &r.askedBy, &r.running, &r.restored, &r.archived, &r.direct, &r.edited, &r.ended, &r.bridged)
+		&r.askedAt, &r.askedBy, &r.running, &r.restored, &r.archived, &r.direct, &r.edited, &r.ended, &r.bridged, &r.senderNo)
 	r.ID = id.UUID
 	return r, err
 }
@@ -73,17 +74,23 @@ func selectBusyAgents(tx store.Reader, threadNo int64) ([]int64, error) {
 }
 
 // selectNextRun finds the agent's oldest queued run in a conversation where it has none in progress. It skips the bridged runs
-// of the rooms that are behind.
-func selectNextRun(tx store.Reader, agentNo int64, behind []int64) (Run, error) {
-	rooms, err := store.JSONText(append([]int64{}, behind...))
+// of the rooms that are behind, unless they have expired.
+func selectNextRun(tx store.Reader, agentNo int64, g *gate) (Run, error) {
+	rooms, err := store.JSONText(append([]int64{}, g.behind...))
 	if err != nil {
 		return Run{}, err
 	}
 	return scanRun(tx.QueryRow(runColumns+` INDEXED BY room_runs_queued`+runJoins+`WHERE u.state = 'queued' AND u.room_agent_no = ?1
 		AND NOT EXISTS (SELECT 1 FROM room_runs INDEXED BY room_runs_running WHERE state = 'running' AND room_agent_no = ?1
 			AND (thread_no = u.thread_no OR room_no = u.room_no AND r.channel_type = 'direct'))
-		AND NOT `+waitsForBridge+` AND (u.written_at IS NULL OR u.room_no NOT IN (SELECT value FROM json_each(?2)))
-		ORDER BY u.item_no LIMIT 1`, agentNo, rooms))
+		AND (u.written_at IS NULL OR u.written_at < ?3 OR NOT `+waitsForBridge+` AND u.room_no NOT IN (SELECT value FROM json_each(?2)))
+		ORDER BY u.item_no LIMIT 1`, agentNo, rooms, g.expiry(tx.Now())))
+}
+
+// selectBridgedRuns lists the running and queued runs for a room's bridged messages, by agent and thread.
+func selectBridgedRuns(tx store.Reader, roomNo int64) ([]Run, error) {
+	return store.List(tx, scanRun, runColumns+runJoins+`WHERE u.room_no = ? AND u.state IN ('queued', 'running')
+		AND u.written_at IS NOT NULL ORDER BY u.room_agent_no, u.thread_no, u.item_no`, roomNo)
 }
 
 // WaitsForBridge reports whether a run for the item cannot start until its bridge has caught up.
