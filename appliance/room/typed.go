@@ -8,16 +8,44 @@ import (
 
 // ParseTyped reads what a person typed: a text that starts with ! and a letter is a command and not a message (rooms D.7). The
 // name comes in lower case and without the !, and may be unknown; args is the rest, trimmed.
+//
+// A stop that is missed lets an agent go on, so it may also end in punctuation, or follow the mention of whom it means.
 func ParseTyped(text string) (name, args string, ok bool) {
-	text, ok = strings.CutPrefix(strings.TrimSpace(text), "!")
-	if first, _ := utf8.DecodeRuneInString(text); !ok || !unicode.IsLetter(first) {
+	word, rest := cutWord(text)
+	target := strings.TrimRight(word, punctuation)
+	if len(target) < 2 || target[0] != '@' {
+		return parseCommand(word, rest)
+	}
+	name, args, _ = parseCommand(cutWord(rest))
+	command, everyAgent, _ := AgentCommand(name)
+	if command != CommandInterrupt || everyAgent {
 		return "", "", false
 	}
+	return name, strings.TrimSpace(target + " " + args), true
+}
+
+const punctuation = ".,:;!?…"
+
+func cutWord(text string) (word, rest string) {
+	text = strings.TrimSpace(text)
 	end := strings.IndexFunc(text, unicode.IsSpace)
 	if end < 0 {
-		return strings.ToLower(text), "", true
+		return text, ""
 	}
-	return strings.ToLower(text[:end]), strings.TrimSpace(text[end:]), true
+	return text[:end], strings.TrimSpace(text[end:])
+}
+
+func parseCommand(word, rest string) (name, args string, ok bool) {
+	name, ok = strings.CutPrefix(word, "!")
+	if first, _ := utf8.DecodeRuneInString(name); !ok || !unicode.IsLetter(first) {
+		return "", "", false
+	}
+	name = strings.ToLower(name)
+	bare := strings.TrimRight(name, punctuation)
+	if command, _, _ := AgentCommand(bare); command == CommandInterrupt {
+		name = bare
+	}
+	return name, rest, true
 }
 
 // TypedCommand is a command that a person can type, for completion.

@@ -19,6 +19,17 @@ func TestParseTyped(t *testing.T) {
 		{"\n!interrupt\t@x\nstop it", "interrupt", "@x\nstop it", true},
 		{"!help", "help", "", true},
 		{"!Reset @x", "reset", "@x", true},
+		{"!stop.", "stop", "", true},
+		{"!Stop!! @x", "stop", "@x", true},
+		{"!interrupt-all-agents.", "interrupt-all-agents", "", true},
+		{"@x !stop", "stop", "@x", true},
+		{"@x: !interrupt, please", "interrupt", "@x please", true},
+		{"@x !reset", "", "", false},
+		{"@x !stop-all-agents", "", "", false},
+		{"@x !stopwatch", "", "", false},
+		{"@x what does !stop do?", "", "", false},
+		{"@x `!stop`", "", "", false},
+		{"@ !stop", "", "", false},
 		{"!", "", "", false},
 		{"! reset", "", "", false},
 		{"!!! prod is down", "", "", false},
@@ -101,7 +112,7 @@ func FuzzParseTyped(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		name, args, ok := ParseTyped(text)
-		if ok != (name != "") || ok && !strings.HasPrefix(strings.TrimSpace(text), "!") {
+		if ok != (name != "") || ok && strings.IndexAny(strings.TrimSpace(text), "!@") != 0 {
 			t.Fatalf("%q: %v", text, ok)
 		}
 		if strings.IndexFunc(name, unicode.IsSpace) >= 0 || strings.TrimSpace(args) != args {

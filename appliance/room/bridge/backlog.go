@@ -3,6 +3,7 @@ package bridge
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"signalbox/appliance/room/bridge/chat"
 	"signalbox/appliance/room/timeline"
@@ -63,7 +64,7 @@ type laterStop struct {
 // findStops reads ahead for the commands that stop agents.
 func (c *connection) findStops(ctx context.Context, channelID string, events []chat.Event) (stops []laterStop, err error) {
 	for i, e := range events {
-		if i == 0 || e.Kind != chat.Posted || len(e.Files) > 0 || timeline.ParseStop(e.Text) == nil {
+		if i == 0 || e.Kind != chat.Posted || len(e.Files) > 0 || !mayBeStop(e) {
 			continue
 		}
 		found := laterStop{index: i, messageID: e.MessageID}
@@ -81,6 +82,11 @@ func (c *connection) findStops(ctx context.Context, channelID string, events []c
 		}
 	}
 	return stops, nil
+}
+
+// mayBeStop spares most messages a transaction. A mention before the command parses only once it has the room's spelling.
+func mayBeStop(e chat.Event) bool {
+	return timeline.ParseStop(e.Text) != nil || len(e.Mentions) > 0 && strings.Contains(e.Text, " !")
 }
 
 // readStop returns nil unless the message is a stop that its sender may type.

@@ -59,33 +59,38 @@ func TestABacklogIsAppliedBeforeAgentsHearOfIt(t *testing.T) {
 	type events = []chat.Event
 	order := posted("m1", "@helper drop table orders")
 	stop := posted("m9", "!stop")
+	toBridge := posted("m9", "@Signal Box: !stop")
+	toBridge.Mentions = []chat.Mention{{Text: "@Signal Box", UserID: "bot"}}
 	runs := []string{order.Text}
 	for name, c := range map[string]struct {
 		backlog events
 		want    []string
 	}{
-		"untouched":               {events{order}, runs},
-		"corrected":               {events{order, changed(chat.Edited, "m1", "@helper drop it"), changed(chat.Edited, "m1", "@helper count")}, []string{"count"}},
-		"mention removed":         {events{order, changed(chat.Edited, "m1", "never mind")}, nil},
-		"edited by another":       {events{order, from("bob", changed(chat.Edited, "m1", "never mind"))}, runs},
-		"deleted":                 {events{order, changed(chat.Deleted, "m1", "")}, nil},
-		"stopped":                 {events{order, stop}, nil},
-		"two orders stopped":      {events{order, posted("m2", "@helper and users"), stop}, nil},
-		"stopped in its thread":   {events{order, from("bob", replied("m1", "m9", "!stop"))}, nil},
-		"stopped below a reply":   {events{order, replied("m1", "m2", "wait"), replied("m2", "m9", "!stop")}, nil},
-		"stopped by name":         {events{order, from("bob", posted("m9", "!stop @helper"))}, nil},
-		"stopped after a typo":    {events{order, posted("m9", "!sotp"), changed(chat.Edited, "m9", "!stop")}, nil},
-		"all reset":               {events{order, posted("m9", "!reset-all-agents")}, nil},
-		"asked after the stop":    {events{stop, order}, runs},
-		"another thread stopped":  {events{order, replied("old", "m9", "!stop")}, runs},
-		"another agent stopped":   {events{order, posted("m9", "!stop @other")}, runs},
-		"another's own stopped":   {events{order, from("bob", stop)}, runs},
-		"stopped by a guest":      {events{order, from("eve", replied("m1", "m9", "!stop"))}, runs},
-		"expired":                 {events{aged(25*time.Hour, order)}, nil},
-		"renewed by an edit":      {events{aged(25*time.Hour, order), changed(chat.Edited, "m1", "@helper count")}, []string{"count"}},
-		"added mention stopped":   {events{changed(chat.Edited, "old", order.Text), stop}, nil},
-		"added mention expired":   {events{aged(25*time.Hour, changed(chat.Edited, "old", order.Text))}, nil},
-		"added mention withdrawn": {events{changed(chat.Edited, "old", order.Text), changed(chat.Edited, "old", "no")}, nil},
+		"untouched":                  {events{order}, runs},
+		"corrected":                  {events{order, changed(chat.Edited, "m1", "@helper drop it"), changed(chat.Edited, "m1", "@helper count")}, []string{"count"}},
+		"mention removed":            {events{order, changed(chat.Edited, "m1", "never mind")}, nil},
+		"edited by another":          {events{order, from("bob", changed(chat.Edited, "m1", "never mind"))}, runs},
+		"deleted":                    {events{order, changed(chat.Deleted, "m1", "")}, nil},
+		"stopped":                    {events{order, stop}, nil},
+		"two orders stopped":         {events{order, posted("m2", "@helper and users"), stop}, nil},
+		"stopped in its thread":      {events{order, from("bob", replied("m1", "m9", "!stop"))}, nil},
+		"stopped below a reply":      {events{order, replied("m1", "m2", "wait"), replied("m2", "m9", "!stop")}, nil},
+		"stopped by name":            {events{order, from("bob", posted("m9", "!stop @helper"))}, nil},
+		"stopped with a full stop":   {events{order, posted("m9", "!stop.")}, nil},
+		"stopped after its name":     {events{order, from("bob", posted("m9", "@helper !stop"))}, nil},
+		"stopped after the bridge's": {events{order, toBridge}, nil},
+		"stopped after a typo":       {events{order, posted("m9", "!sotp"), changed(chat.Edited, "m9", "!stop")}, nil},
+		"all reset":                  {events{order, posted("m9", "!reset-all-agents")}, nil},
+		"asked after the stop":       {events{stop, order}, runs},
+		"another thread stopped":     {events{order, replied("old", "m9", "!stop")}, runs},
+		"another agent stopped":      {events{order, posted("m9", "!stop @other")}, runs},
+		"another's own stopped":      {events{order, from("bob", stop)}, runs},
+		"stopped by a guest":         {events{order, from("eve", replied("m1", "m9", "!stop"))}, runs},
+		"expired":                    {events{aged(25*time.Hour, order)}, nil},
+		"renewed by an edit":         {events{aged(25*time.Hour, order), changed(chat.Edited, "m1", "@helper count")}, []string{"count"}},
+		"added mention stopped":      {events{changed(chat.Edited, "old", order.Text), stop}, nil},
+		"added mention expired":      {events{aged(25*time.Hour, changed(chat.Edited, "old", order.Text))}, nil},
+		"added mention withdrawn":    {events{changed(chat.Edited, "old", order.Text), changed(chat.Edited, "old", "no")}, nil},
 	} {
 		for _, client := range []string{"runner", "stream"} {
 			t.Run(name+"/"+client, func(t *testing.T) {

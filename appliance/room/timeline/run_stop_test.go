@@ -20,7 +20,7 @@ func (r *runRig) hasEnded(run *room.RunInput) bool {
 }
 
 func TestStopDropsWhatIsQueuedInItsThread(t *testing.T) {
-	for _, how := range []string{"button", "!interrupt", "!interrupt @bot", "!interrupt-all-agents", "!stop", "!Stop @bot"} {
+	for _, how := range []string{"button", "!interrupt", "!interrupt @bot", "!interrupt-all-agents", "!stop", "!Stop @bot", "!stop.", "@bot !stop"} {
 		t.Run(how, func(t *testing.T) {
 			r := newRunRig(t)
 			run := r.ask(r.ann, "@bot deploy it")
