@@ -2,6 +2,7 @@ package bridge_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,6 +37,44 @@ func TestOfflineAgentIsReportedInTheThread(t *testing.T) {
 		r.event("U1", chat.Event{ThreadID: root, Text: "!stop"})
 		r.want(r.inChannel(), "Offline right now: `@helper`. Your message is queued. <"+root, "2 queued messages were dropped")
 	})
+}
+
+func TestAQueuedMentionThatExpiresGetsANotice(t *testing.T) {
+	const expired = "helper did not get to this message in time. Mention it again to retry. <"
+	for name, c := range map[string]struct {
+		then    func(r *rig, id string)
+		noticed bool
+	}{
+		"undelivered": {func(*rig, string) {}, true},
+		"repeated":    {func(r *rig, id string) { r.event("U1", chat.Event{ThreadID: id, Text: "@helper please"}) }, true},
+		"withdrawn":   {func(r *rig, _ string) { r.write("U1", "!stop") }, false},
+		"deleted":     {func(r *rig, id string) { r.remove("U1", id) }, false},
+		"runner":      {func(r *rig, _ string) { r.startRuns() }, false},
+		"answered": {func(r *rig, _ string) {
+			r.post(timeline.Draft{Actor: r.helper, ThreadID: r.last().ID.String(), Body: "done"})
+		}, false},
+		"delivered": {func(r *rig, _ string) { r.connections.Handled(r.helper.No, must(r.feed.Head(ctx, r.helper.No))) }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(r *rig) {
+				r.exec(`DELETE FROM room_runners`)
+				r.link("U1", r.ann)
+				r.say(r.bob, "@helper from the console")
+				id := r.write("U1", "@helper count orders")
+				c.then(r, id)
+				for range 2 {
+					pass(16 * time.Minute)
+					must(r.feed.Sweep(ctx))
+				}
+				got := slices.DeleteFunc(r.inChannel(), func(line string) bool { return !strings.Contains(line, expired) })
+				if c.noticed {
+					r.want(got, expired+id)
+				} else {
+					r.want(got)
+				}
+			})
+		})
+	}
 }
 
 func TestMentionOfTheBridgeNamesTheAgents(t *testing.T) {

@@ -39,14 +39,16 @@ const token = "bot-s3cr3t-t0ken"
 // rig is a paired room with Ann, Bob and Ann's agent helper, which has a runner and an open policy.
 type rig struct {
 	*bridge.Service
-	t       *testing.T
-	o       bridge.Options
-	db      *store.DB
-	rooms   *directory.Directory
-	outside *service
-	stop    func()
-	people  *identity.Identity
-	offline atomic.Bool // of all agents
+	t           *testing.T
+	o           bridge.Options
+	db          *store.DB
+	rooms       *directory.Directory
+	feed        *feed.Feed
+	connections *connection.Registry
+	outside     *service
+	stop        func()
+	people      *identity.Identity
+	offline     atomic.Bool // of all agents
 
 	admin, ann, bob, helper room.Actor
 	room                    room.Room
@@ -94,6 +96,7 @@ func (r *rig) build(options ...storetest.Option) *identity.Identity {
 	people := identity.New(r.db, audits, identity.Keys{Current: master("a")}, identity.Options{Clock: clk, CheapHashes: true})
 	events := feed.New(r.db, feed.Options{Clock: clk})
 	connections := connection.New(people, connection.Options{Clock: clk})
+	r.feed, r.connections = events, connections
 	log := timeline.New(r.db, events, presence{connections, &r.offline}, hub, timeline.Options{MaxBody: 1000,
 		Appending: func(tx *store.Tx, in *room.Room, it room.Item) error { return r.Appending(tx, in, it) },
 		CaughtUp: func(ctx context.Context, agentNo, roomNo int64) (bool, error) {

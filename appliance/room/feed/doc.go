@@ -76,6 +76,7 @@ type Feed struct {
 	bodies        *cache
 	due           dueTime
 	observer      Observer
+	expiring      func(tx *store.Tx, agentNo, through int64) error
 }
 
 // New makes the feed of a database.

@@ -228,7 +228,7 @@ func (f *Feed) sweepAgents(ctx context.Context, agents []int64) (n int, oldest t
 		err := f.upkeep.Update(ctx, "rooms.sweep_events", func(tx *store.Tx) error {
 			done, removed, left = 0, 0, time.Time{}
 			for done < min(len(agents), sweepAgents) && removed < dropRows {
-				st, n, err := f.retain(tx, agents[done])
+				st, n, err := f.expire(tx, agents[done])
 				if err != nil && !fault.Is(err, fault.NotFound) { // deleted meanwhile
 					return err
 				}
@@ -249,6 +249,22 @@ func (f *Feed) sweepAgents(ctx context.Context, agents []int64) (n int, oldest t
 		}
 	}
 	return n, oldest, nil
+}
+
+// OnExpiry sets a hook that Sweep calls before it removes an agent's events up to a number. The hook may append items. It must be set
+// before the first Sweep.
+func (f *Feed) OnExpiry(hook func(tx *store.Tx, agentNo, through int64) error) { f.expiring = hook }
+
+// expire is retain after the hook. Other callers of retain are in the middle of changing a room, and cannot append to it.
+func (f *Feed) expire(tx *store.Tx, agentNo int64) (State, int64, error) {
+	w, err := f.window(tx, agentNo)
+	if err == nil && w.cutoff > 0 && f.expiring != nil {
+		err = f.expiring(tx, agentNo, w.cutoff)
+	}
+	if err != nil {
+		return State{}, 0, err
+	}
+	return f.retain(tx, agentNo)
 }
 
 // retain removes what counts as dropped, and returns the numbering after that and how many there were. It must run before

@@ -96,6 +96,7 @@ func New(st store.Lane, f *feed.Feed, p Presence, hub *wake.Hub, o Options) *Tim
 	t.caughtUp = o.CaughtUp
 	t.searchBytes = cmp.Or(o.SearchBytes, defaultSearchBytes)
 	t.casts.init(o.CastMembers)
+	f.OnExpiry(t.announceExpired)
 	return t
 }
 

@@ -15,6 +15,7 @@ import (
 // queuedMention is a retained message that addresses an agent without a runner.
 type queuedMention struct {
 	agentNo, sequence, roomNo int64
+	agentName                 string
 	thread                    thread
 	senderKind                room.ActorKind
 	senderNo                  int64
@@ -84,6 +85,26 @@ func (t *Timeline) withdrawOwn(tx *store.Tx, s *scene, o *outcome, covered map[i
 		}
 		if received {
 			o.replies = append(o.replies, receivedReply(a))
+		}
+	}
+	return nil
+}
+
+// announceExpired takes back a bridge's word that a message is queued, once in each thread. It runs in the transaction that removes
+// the events, so no mention is announced twice.
+func (t *Timeline) announceExpired(tx *store.Tx, agentNo, through int64) error {
+	mentions, err := selectBridgedMentions(tx, agentNo, through)
+	if err != nil {
+		return err
+	}
+	announced := map[thread]bool{}
+	for _, m := range mentions {
+		if m.delivered || m.answered || announced[m.thread] || t.presence.Delivered(agentNo, m.sequence) {
+			continue
+		}
+		announced[m.thread] = true
+		if err := t.postInThread(tx, m.roomNo, m.thread, NewItem{Body: m.agentName + " " + expiredNotice}); err != nil {
+			return err
 		}
 	}
 	return nil

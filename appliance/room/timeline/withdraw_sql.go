@@ -4,6 +4,7 @@ import "signalbox/store"
 
 const (
 	mentionColumns = `SELECT e.room_agent_no, e.sequence, e.room_no, t.item_no, t.id, i.sender_kind, i.sender_no,
+		(SELECT name FROM room_agents WHERE room_agent_no = e.room_agent_no),
 		EXISTS (SELECT 1 FROM room_handled h WHERE h.room_agent_no = e.room_agent_no AND h.sequence = e.sequence),
 		EXISTS (SELECT 1 FROM room_items a WHERE a.thread_root_no = t.item_no AND a.item_no > i.item_no AND a.sender_kind = 'agent'
 			AND a.sender_no = e.room_agent_no AND NOT a.automatic)`
@@ -14,7 +15,8 @@ const (
 )
 
 func scanMention(row *store.Row) (m queuedMention, err error) {
-	err = row.Scan(&m.agentNo, &m.sequence, &m.roomNo, &m.thread.no, &m.thread.id, &m.senderKind, &m.senderNo, &m.delivered, &m.answered)
+	err = row.Scan(&m.agentNo, &m.sequence, &m.roomNo, &m.thread.no, &m.thread.id, &m.senderKind, &m.senderNo,
+		&m.agentName, &m.delivered, &m.answered)
 	return m, err
 }
 
@@ -22,4 +24,10 @@ func scanMention(row *store.Row) (m queuedMention, err error) {
 func selectMentions(tx store.Reader, roomNo, threadNo int64) ([]queuedMention, error) {
 	return store.All(tx, scanMention, mentionColumns+fromMentions+` AND e.room_no = ?1 AND ?2 IN (0, t.item_no)
 		AND e.room_agent_no IN (SELECT room_agent_no FROM room_members WHERE room_no = ?1) ORDER BY i.item_no`, roomNo, threadNo)
+}
+
+// selectBridgedMentions lists an agent's mentions up to a number that were written in a bridge's channel.
+func selectBridgedMentions(tx store.Reader, agentNo, through int64) ([]queuedMention, error) {
+	return store.All(tx, scanMention, mentionColumns+fromMentions+` AND e.room_agent_no = ? AND e.sequence <= ?
+		AND EXISTS (SELECT 1 FROM bridge_messages b WHERE b.item_no = i.item_no AND b.author_id <> '') ORDER BY i.item_no`, agentNo, through)
 }
