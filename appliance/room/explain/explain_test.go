@@ -80,6 +80,7 @@ func TestExplain(t *testing.T) {
 			[]string{"retention removed"}},
 		{"not kept", func(f *Facts) { f.Queued = nil }, NotKept, nil},
 		{"offline", func(*Facts) {}, Offline, []string{"no live connection", "resumes from a number below 100"}},
+		{"offline, after its MCP host settled the mention", func(*Facts) {}, Offline, []string{"no MCP session gets it again"}},
 		{"behind", func(f *Facts) { f.Connections = []Connection{with(func(c *Connection) { c.Cursor = 99 })} }, Waiting,
 			[]string{"has read up to 99, 1 event behind it"}},
 		{"detached", func(f *Facts) {
