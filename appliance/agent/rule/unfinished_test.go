@@ -36,7 +36,7 @@ func (r *rig) expectSays(text, part string, want bool) {
 func TestRestoreLeavesUnfinishedTasksUnknown(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.receive("waits", "ahead", "runs", "backs-off", "received-again", "retried-since", "fails-since")
+	r.receive("waits", "ahead", "runs", "backs-off", "received-again", "retried-since", "fails-since", "left-its-queue")
 	r.reach("runs", "started")
 	r.reach("backs-off", "started", "retried")
 	r.reach("retried-since", "started")
@@ -47,8 +47,9 @@ func TestRestoreLeavesUnfinishedTasksUnknown(t *testing.T) {
 	r.receive("received-again", "fresh")
 	r.reach("retried-since", "retried")
 	r.reach("fails-since", "started", "failed")
+	r.exec(`UPDATE tasks SET state = 'unknown', updated_at = ? WHERE task_id = 'left-its-queue'`, r.clock.Now())
 
-	for id, unknown := range map[string]bool{"waits": true, "ahead": true, "runs": true, "backs-off": true,
+	for id, unknown := range map[string]bool{"waits": true, "ahead": true, "runs": true, "backs-off": true, "left-its-queue": true,
 		"received-again": false, "retried-since": false, "fails-since": false, "fresh": false} {
 		r.expectSays(id+": "+r.explain(id), "retried since the backup is unknown", unknown)
 	}

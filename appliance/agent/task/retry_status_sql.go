@@ -40,7 +40,7 @@ OR iif(t.backend_state IS 'failure', coalesce(t.started_at, t.created_at), ` + S
 
 	// An unfinished task may have ended in the lost time, until an event from after it shows otherwise. updated_at covers a worker whose
 	// clock is ahead, and the events' own times cover older events that arrive late. An engine's retry has no column for its time.
-	sqlSilentSinceRestore = `(` + sqlNotEnded + ` AND (t.updated_at < ` + held.SQLLostUntil + `
+	sqlSilentSinceRestore = `((` + sqlNotEnded + ` OR t.state = 'unknown') AND (t.updated_at < ` + held.SQLLostUntil + `
 OR coalesce(max(t.received_at, t.started_at), t.started_at, t.received_at, t.created_at) < ` + held.SQLLostUntil + `
 AND NOT EXISTS (SELECT 1 FROM events v WHERE v.task_no = t.task_no AND v.kind = 'task.retried' AND v.occurred_at >= ` + held.SQLLostUntil + `)))`
 
