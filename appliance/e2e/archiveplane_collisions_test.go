@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/transport/api/shape"
 )
@@ -175,20 +176,25 @@ func (r folderRig) displaceByHand() string {
 	r.Do("POST", keepPolicy+"/disable", "{}", 200, nil)
 	docs := r.resource(r.from.machine, "2025")
 	r.from.year("pics")
-	pics := ""
-	r.Eventually("the pictures", func() bool {
-		for _, c := range r.copiesNow(r.from.machine).Items {
-			if x := c.Copies[0]; c.Name == "2025" && x.Daemon == "from" && x.ResourceID != docs {
-				pics = x.ResourceID
-			}
-		}
-		return pics != ""
-	})
+	pics := r.namesakeOf(docs)
 	p := r.preview(r.transfer("2025", map[string]any{"refresh": true, "source": map[string]any{"daemon": r.from.ID, "resource": pics},
 		"destination": map[string]any{"root": "to-content"}, "policies": map[string]any{"keep_free_bytes": 1, "stage_methods": []string{"copy"}}}))
 	r.await(r.startJob(p).ID, "completed")
 	r.rest()
 	return strings.Join(p.Warnings, "\n")
+}
+
+// namesakeOf waits for the source's other folder 2025, and returns its ID.
+func (r folderRig) namesakeOf(resourceID string) (other string) {
+	r.Eventually("the other folder", func() bool {
+		for _, c := range r.copiesNow(r.from.machine).Items {
+			if x := c.Copies[0]; c.Name == "2025" && x.Daemon == "from" && x.ResourceID != resourceID {
+				other = x.ResourceID
+			}
+		}
+		return other != ""
+	})
+	return other
 }
 
 func TestCollisionByAManualJobIsNamed(t *testing.T) {
@@ -251,6 +257,42 @@ func TestCollisionWithAFolderThatWasDeletedBeforeTheUpgrade(t *testing.T) {
 		return err == nil
 	})
 	r.has(r.to, "2025-old/fromdocs0", "a file of fromdocs0")
+}
+
+// moveIntoCopy has a policy keep docs/2025, and then moves pics/2025 into that copy by hand.
+func (r folderRig) moveIntoCopy() {
+	r.from.year("docs")
+	r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Select.Exclude = true, []string{"pics"} })
+	r.plans("2025 met")
+	docs := r.resource(r.from.machine, "2025")
+	r.from.year("pics")
+	policies := fields{"keep_free_bytes": 1, "stage_methods": []string{"copy"}, "trash_retention_seconds": 0}
+	p := r.preview(r.transfer("2025", fields{"evict_after": true, "source": fields{"daemon": r.from.ID, "resource": r.namesakeOf(docs)},
+		"destination": fields{"root": "to-content"}, "policies": policies}))
+	r.await(r.startJob(p).ID, "completed")
+	r.Eventually("the eviction", func() bool {
+		return r.Count(`SELECT count(*) FROM archive_jobs WHERE `+jobsql.Evict+` AND `+jobsql.Completed) == 1
+	})
+}
+
+const lostMovedFile = "2025 unmet: its source was evicted, and the copy at to lacks 1 file (2025/frompics0)"
+
+func TestFilesMovedIntoTheCopyOfAnotherFolderAreChecked(t *testing.T) {
+	r := newTwoRootRig(t)
+	r.moveIntoCopy()
+	r.plans("2025 met", "2025 met")
+	must(t, os.Remove(r.to.at("2025/frompics0")))
+	r.plans(lostMovedFile, "2025 met")
+	r.needsAttention("cannot be met")
+}
+
+func TestMovedFilesThatWereDisplacedBeforeTheUpgradeAreNamed(t *testing.T) {
+	r := newTwoRootRig(t)
+	r.moveIntoCopy()
+	r.Do("POST", keepPolicy+"/disable", "{}", 200, nil)
+	r.asReleased(`DELETE FROM archive_given_up; DELETE FROM archive_comparisons WHERE job_no <> 0`)
+	must(t, os.Remove(r.to.at("2025/frompics0")))
+	r.plans(lostMovedFile, "2025 met")
 }
 
 func TestCollisionEndsWithARootForEachSource(t *testing.T) {

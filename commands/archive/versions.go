@@ -224,6 +224,9 @@ func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batch
 		}
 		err := runBatch(ctx, o, c, run, nil, "/batches", body)
 		if exit, ok := errors.AsType[*cli.ExitError](err); ok && exit.Code == cli.ExitFailed && ctx.Err() == nil { // the other copies can still come
+			if into == "" {
+				exit.Msg += " (where a content root is asked for, pass --root)"
+			}
 			failures = append(failures, "from "+s.From.Name+": "+exit.Msg)
 		} else if err != nil {
 			return nil, err

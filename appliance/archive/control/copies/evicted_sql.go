@@ -1,6 +1,7 @@
 package copies
 
 import (
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
@@ -38,13 +39,17 @@ func placeRestored(tx *store.Tx, jobNo int64, at place) (found bool, err error) 
 	return err == nil && res.RowsAffected() > 0, err
 }
 
-// watchEviction has the policies that select a folder go on checking the files that a user has evicted from it.
-func watchEviction(tx *store.Tx, jobNo int64, key string) error {
+// watchEviction has policies go on checking the files that a user has evicted: those that select the folder, or keep its copy.
+func watchEviction(tx *store.Tx, jobNo int64, def *pb.JobDefinition) error {
+	copyID := def.GetEviction().GetTargetCommit().GetResource().GetResourceId()
 	return exec(tx, `INSERT OR IGNORE INTO archive_given_up (batch_no, content, job_no)
 		SELECT p.batch_no, ?2, ?1 FROM archive_evicted_files f CROSS JOIN daemons d USING (daemon_no)
 			CROSS JOIN archive_policies p ON d.id = unhex(p.rule ->> 'source', '-')
 		WHERE f.job_no = ?1 AND f.part = 0 AND NOT EXISTS (SELECT 1 FROM archive_given_up WHERE job_no = ?1)
-			AND EXISTS (SELECT 1 FROM archive_policy_content k WHERE k.batch_no = p.batch_no AND k.resource_id = f.resource_id)`, jobNo, key)
+			AND (EXISTS (SELECT 1 FROM archive_policy_content k WHERE k.batch_no = p.batch_no AND k.resource_id = f.resource_id)
+				OR EXISTS (SELECT 1 FROM archive_jobs j CROSS JOIN archive_comparisons m ON m.copy_daemon_no = j.target_daemon_no
+					WHERE j.job_no = ?1 AND m.copy_resource_id = ?3 AND m.policy_no = p.batch_no AND m.difference ->> 'adopted'))`,
+		jobNo, KeyOf(def.GetSource().GetIdentity()), copyID)
 }
 
 func unwatchEviction(tx *store.Tx, jobNo int64) error {
