@@ -275,7 +275,7 @@ func (r folderRig) moveIntoCopy() {
 	})
 }
 
-const lostMovedFile = "2025 unmet: its source was evicted, and the copy at to lacks 1 file (2025/frompics0)"
+const lostMovedFile = "2025 unmet: its source was evicted, and the copy at to lacks 1 file (2025/frompics0); a folder of the same name"
 
 func TestFilesMovedIntoTheCopyOfAnotherFolderAreChecked(t *testing.T) {
 	r := newTwoRootRig(t)

@@ -391,8 +391,13 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 		}
 	}
 	if i := slices.IndexFunc(c.Relations, func(r *copies.Relation) bool { return r.JobNo != 0 && r.Lacking() > 0 }); i >= 0 {
+		r := c.Relations[i]
+		lack := r.Lack(c.Name)
+		if pl.claims.Mixed[r.Copy.Location()] != "" {
+			lack += "; a folder of the same name may have displaced them, so look for them with `signalbox versions list PATH`"
+		}
 		return problemf("its source was evicted, and the copy at %s %s; if you have moved or deleted them yourself, "+term.ForgetContent+" stops keeping them",
-			c.Relations[i].Copy.Daemon, c.Relations[i].Lack(c.Name))
+			r.Copy.Daemon, lack)
 	}
 	if len(pl.givenUp[c.Key]) > 0 {
 		return problemf("its source was evicted, and no copy is complete any more")
