@@ -63,3 +63,29 @@ func TestRestoreLeavesUnfinishedTasksUnknown(t *testing.T) {
 	r.issueOnce("bulk_retry", named+`,"skip_unconfirmed":false}`)
 	r.claim(1)
 }
+
+func TestAFailureThatItsApplicationSentAgainIsNotRetried(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"task.sent", "task.received"} {
+		r := failedFor(t, "rule", "again")
+		r.report(r.event("task.sent", "again", object{})) // its first sending, reported late
+		r.clock.Advance(time.Second)
+		r.report(r.event(kind, "again", object{}))
+		r.expectPlanned(``, "")
+		r.expectPlanned(`,"skip_retried":false`, "again")
+		r.pass(time.Minute)
+		r.claim(0)
+
+		r.fail("again")
+		r.expectPlanned(``, "again")
+	}
+}
+
+func TestAReceiptDatedAfterItsFailureIsNoSecondOne(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.reach("skewed", "started", "failed")
+	r.clock.Advance(time.Second)
+	r.receive("skewed")
+	r.expectPlanned(``, "skewed")
+}

@@ -48,6 +48,7 @@ type RetryStatus struct {
 	BeforeRestore bool
 	Unfinished    bool
 	Succeeded     bool
+	SentAgain     bool // by its application, since it failed
 }
 
 // Skip says which tasks a request leaves out.
@@ -69,7 +70,7 @@ func (s RetryStatus) SkipReason(skip Skip) RetryState {
 		return Retried
 	case skip.Retried && s.Held:
 		return RetryHeld
-	case skip.Retried && (s.InProgress || s.Waiting):
+	case skip.Retried && (s.InProgress || s.Waiting || s.SentAgain):
 		return RetryInProgress
 	case skip.Unconfirmed && s.Unconfirmed:
 		return RetryUnconfirmed

@@ -49,18 +49,25 @@ AND NOT EXISTS (SELECT 1 FROM events v WHERE v.task_no = t.task_no AND v.kind = 
 	// A lost task, or one from before a restore, is not known to wait or run, whatever its state says.
 	sqlUnfinished = `(` + sqlNotEnded + ` AND (` + sqlJudged + `) IS NOT TRUE AND NOT (` + sqlBeforeRestore + `)) IS TRUE`
 
+	// A task stays failed when its application sends it again under the same id. An earlier event of the kind shows that the later
+	// one is not merely dated by another clock.
+	sqlSentAgain = `(t.engine = 'celery' AND t.state = 'failure' AND EXISTS (SELECT 1 FROM events v WHERE v.task_no = t.task_no
+AND v.kind IN ('task.sent', 'task.received') AND v.occurred_at > t.finished_at
+AND EXISTS (SELECT 1 FROM events w WHERE w.task_no = t.task_no AND w.kind = v.kind AND w.occurred_at <= t.finished_at))) IS TRUE`
+
 	// sqlTakenUp holds when the state is neither none nor in doubt.
-	sqlTakenUp = `(` + sqlWaiting + ` OR ` + sqlHeld + ` OR ` + sqlHasRetry + sqlSent + `))`
+	sqlTakenUp = `(` + sqlWaiting + ` OR ` + sqlHeld + ` OR ` + sqlSentAgain + ` OR ` + sqlHasRetry + sqlSent + `))`
 )
 
 // SQLRetryStatus selects the RetryStatus of the task t, for RetryStatus.Columns.
 const SQLRetryStatus = sqlWaiting + `, ` + sqlHeld + `, ` + sqlHasRetry + `x.state = 'in_progress'), ` + sqlHasRetry + `x.state = 'retried'), ` +
-	sqlHasRetry + `x.state = 'unconfirmed'), ` + sqlByBulkOrRule + `, ` + sqlBeforeRestore + `, ` + sqlUnfinished + `, t.state IS 'success'`
+	sqlHasRetry + `x.state = 'unconfirmed'), ` + sqlByBulkOrRule + `, ` + sqlBeforeRestore + `, ` + sqlUnfinished + `, t.state IS 'success', ` +
+	sqlSentAgain
 
 // Columns returns what to scan a row into that ends with SQLRetryStatus.
 func (s *RetryStatus) Columns(before ...any) []any {
 	return append(before, &s.Waiting, &s.Held, &s.InProgress, &s.Retried, &s.Unconfirmed, &s.ByBulkOrRule, &s.BeforeRestore,
-		&s.Unfinished, &s.Succeeded)
+		&s.Unfinished, &s.Succeeded, &s.SentAgain)
 }
 
 // A command can retry a task that no event has reported, so this has a row for any id.
