@@ -76,7 +76,7 @@ const accessActions = `'api_key.narrowed', 'membership.revoked', 'membership.upd
 	'bridge.guests.set', 'bridge.link.removed', 'bridge.unpaired', 'bridge.updated', 'bridge.deleted'`
 
 const unattendedActions = `'schedule.created', 'schedule.updated', 'schedule.enabled', 'schedule.disabled', 'schedule.deleted',
-	'rule.created', 'rule.updated', 'rule.disabled', 'rule.deleted',
+	'rule.created', 'rule.updated', 'rule.disabled', 'rule.deleted', 'command.issue.cancel_task',
 	'archive.policy.create', 'archive.policy.update', 'archive.policy.enable', 'archive.policy.disable', 'archive.policy.remove'`
 
 // UndoneBy lists the changes in the replaced database that are later than the restored one's audit log.
@@ -92,7 +92,7 @@ func UndoneBy(ctx context.Context, r store.Restored) (changes []Change, err erro
 		changes, err = store.All(tx, func(row *store.Row) (c Change, err error) {
 			err = row.Scan(&c.At, &c.Action, &c.Target)
 			return c, err
-		}, `SELECT occurred_at, action, coalesce(metadata ->> 'name', target_id, '') FROM audit_log
+		}, `SELECT occurred_at, action, coalesce(metadata ->> 'name', metadata ->> 'target_id', target_id, '') FROM audit_log
 			WHERE occurred_at > ? AND outcome = 'allow' AND action IN (`+accessActions+`, `+unattendedActions+`) ORDER BY audit_no`, last)
 		return err
 	})

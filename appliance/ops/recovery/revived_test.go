@@ -29,12 +29,16 @@ func TestARestoreNamesWhatWillRunAsBefore(t *testing.T) {
 	record("schedule.deleted", "billing")
 	record("bridge.guests.set", "team")
 	record("archive.policy.disable", "move")
+	testkit.NoError(t, db.Update(t.Context(), "test", func(tx *store.Tx) error {
+		return access.Record(tx, log, access.Principal{ID: "local"}, "command.issue.cancel_task", 0, "command", "id", map[string]any{"target_id": "celery:void"})
+	}))
 
 	var got []string
 	for _, c := range testkit.Must(recovery.UndoneBy(t.Context(), r)) {
 		got = append(got, c.Action+" "+c.Target)
 	}
-	if want := []string{"schedule.deleted billing", "bridge.guests.set team", "archive.policy.disable move"}; !slices.Equal(got, want) {
+	want := []string{"schedule.deleted billing", "bridge.guests.set team", "archive.policy.disable move", "command.issue.cancel_task celery:void"}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
