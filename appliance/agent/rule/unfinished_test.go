@@ -69,7 +69,7 @@ func TestAFailureThatItsApplicationSentAgainIsNotRetried(t *testing.T) {
 	for _, kind := range []string{"task.sent", "task.received"} {
 		r := failedFor(t, "rule", "again")
 		r.report(r.event("task.sent", "again", object{})) // its first sending, reported late
-		r.clock.Advance(time.Second)
+		r.clock.Advance(2 * time.Second)
 		r.report(r.event(kind, "again", object{}))
 		r.expectPlanned(``, "")
 		r.expectPlanned(`,"skip_retried":false`, "again")

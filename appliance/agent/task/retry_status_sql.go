@@ -50,9 +50,9 @@ AND NOT EXISTS (SELECT 1 FROM events v WHERE v.task_no = t.task_no AND v.kind = 
 	sqlUnfinished = `(` + sqlNotEnded + ` AND (` + sqlJudged + `) IS NOT TRUE AND NOT (` + sqlBeforeRestore + `)) IS TRUE`
 
 	// A task stays failed when its application sends it again under the same id. An earlier event of the kind shows that the later
-	// one is not merely dated by another clock.
+	// one is not merely dated by another clock. A sending is dated after the publish, by when a quick task may have ended.
 	sqlSentAgain = `(t.engine = 'celery' AND t.state = 'failure' AND EXISTS (SELECT 1 FROM events v WHERE v.task_no = t.task_no
-AND v.kind IN ('task.sent', 'task.received') AND v.occurred_at > t.finished_at
+AND v.kind IN ('task.sent', 'task.received') AND v.occurred_at > t.finished_at + iif(v.kind = 'task.sent', 1000000, 0)
 AND EXISTS (SELECT 1 FROM events w WHERE w.task_no = t.task_no AND w.kind = v.kind AND w.occurred_at <= t.finished_at))) IS TRUE`
 
 	// sqlTakenUp holds when the state is neither none nor in doubt.
