@@ -145,7 +145,7 @@ func TestAQueuedRunWaitsUntilItsBridgeHasCaughtUp(t *testing.T) {
 				r.stop()
 				r.outside.set(func() { r.outside.down = false })
 				r.start("first")
-				r.want(r.startRuns(), "count orders", "never mind")
+				r.want(r.startRuns(), "count orders")
 			})
 		})
 	}

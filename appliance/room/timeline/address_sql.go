@@ -29,3 +29,8 @@ func insertRecipient(tx *store.Tx, itemNo, agentNo int64) (added bool, err error
 	res, err := tx.Exec(`INSERT OR IGNORE INTO room_edit_recipients (item_no, room_agent_no) VALUES (?, ?)`, itemNo, agentNo)
 	return res.RowsAffected() > 0, err
 }
+
+func deleteRecipient(tx *store.Tx, itemNo, agentNo int64) error {
+	_, err := tx.Exec(`DELETE FROM room_edit_recipients WHERE item_no = ? AND room_agent_no = ?`, itemNo, agentNo)
+	return err
+}

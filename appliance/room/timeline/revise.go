@@ -27,18 +27,22 @@ func (t *Timeline) ItemFor(tx store.Reader, by room.Actor, id uuid.UUID) (room.I
 	return it, cast.Room.Ref(), err
 }
 
-// Edit replaces the text of a message, and addresses the agents that it newly mentions. The caller checks permissions.
+// Edit replaces the text of a message, addresses the agents that it newly mentions, and withdraws it from those that it no longer
+// means. The caller checks permissions.
 func (t *Timeline) Edit(tx *store.Tx, it room.Item, body string) (room.Item, error) {
 	return t.EditDelayed(tx, it, body, Delay{})
 }
 
 // EditDelayed is Edit for a bridge.
 func (t *Timeline) EditDelayed(tx *store.Tx, it room.Item, body string, d Delay) (room.Item, error) {
-	edited, err := t.Reword(tx, it, body)
+	edited, err := t.replaceText(tx, it, body)
 	if err != nil {
 		return edited, err
 	}
 	if err := t.addressEdit(tx, edited, it.Body, d); err != nil {
+		return edited, err
+	}
+	if err := t.withdrawEdit(tx, edited, it.Body); err != nil {
 		return edited, err
 	}
 	return edited, dateRuns(tx, it.No, d.WrittenAt)
@@ -46,6 +50,14 @@ func (t *Timeline) EditDelayed(tx *store.Tx, it room.Item, body string, d Delay)
 
 // Reword is Edit without addressing anybody.
 func (t *Timeline) Reword(tx *store.Tx, it room.Item, body string) (room.Item, error) {
+	edited, err := t.replaceText(tx, it, body)
+	if err != nil {
+		return edited, err
+	}
+	return edited, t.withdrawEdit(tx, edited, it.Body)
+}
+
+func (t *Timeline) replaceText(tx *store.Tx, it room.Item, body string) (room.Item, error) {
 	d := Draft{Body: body}
 	if it.Attachments != nil {
 		if err := store.FromJSON(string(it.Attachments), &d.Attachments); err != nil {

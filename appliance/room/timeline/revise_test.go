@@ -99,7 +99,7 @@ func TestWaitingEventsLoseTheOldTextAndKeepTheirNumbers(t *testing.T) {
 		t.Fatalf("%d copies wait", n)
 	}
 
-	r.erased(r.editor.Edit(ctx, r.ann, edited.Item.ID, "never mind"))
+	r.erased(r.editor.Edit(ctx, r.ann, edited.Item.ID, "@bot never mind"))
 	for _, p := range doomed {
 		r.erased(r.editor.Delete(ctx, r.ann, p.Item.ID))
 	}
@@ -280,8 +280,8 @@ func TestDeletingAMessageEndsItsRun(t *testing.T) {
 		}
 		r.erased(r.editor.Delete(ctx, r.ann, it.ID))
 	}
-	r.erased(r.editor.Edit(ctx, r.ann, edited.ID, "better"))
-	r.next("better")
+	r.erased(r.editor.Edit(ctx, r.ann, edited.ID, "@bot better"))
+	r.next("@bot better")
 	ended, items := r.poll(room.RunPoll{Running: []uuid.UUID{run.ID}}).Ended, r.items(r.in)
 	if len(ended) != 1 || len(items) != 4 || !strings.Contains(items[3].Body, "message was deleted") {
 		t.Errorf("ended: %v; items: %+v", ended, items)

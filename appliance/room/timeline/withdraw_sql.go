@@ -1,6 +1,9 @@
 package timeline
 
-import "signalbox/store"
+import (
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
 
 const (
 	mentionColumns = `SELECT e.room_agent_no, e.sequence, e.room_no, t.item_no, t.id, i.sender_kind, i.sender_no,
@@ -8,10 +11,10 @@ const (
 		EXISTS (SELECT 1 FROM room_handled h WHERE h.room_agent_no = e.room_agent_no AND h.sequence = e.sequence),
 		EXISTS (SELECT 1 FROM room_items a WHERE a.thread_root_no = t.item_no AND a.item_no > i.item_no AND a.sender_kind = 'agent'
 			AND a.sender_no = e.room_agent_no AND NOT a.automatic)`
-	fromMentions = ` FROM room_events_unrolled e CROSS JOIN room_items i ON i.item_no = e.item_no
+	fromAllMentions = ` FROM room_events_unrolled e CROSS JOIN room_items i ON i.item_no = e.item_no
 		CROSS JOIN room_items t ON t.item_no = coalesce(i.thread_root_no, i.item_no)
-		WHERE e.kind = 1 AND e.flag = 1 AND i.deleted_at IS NULL
-		AND NOT EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = e.room_agent_no)`
+		WHERE e.kind = 1 AND e.flag = 1 AND i.deleted_at IS NULL`
+	fromMentions = fromAllMentions + ` AND NOT EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = e.room_agent_no)`
 )
 
 func scanMention(row *store.Row) (m queuedMention, err error) {
@@ -30,4 +33,22 @@ func selectMentions(tx store.Reader, roomNo, threadNo int64) ([]queuedMention, e
 func selectBridgedMentions(tx store.Reader, agentNo, through int64) ([]queuedMention, error) {
 	return store.All(tx, scanMention, mentionColumns+fromMentions+` AND e.room_agent_no = ? AND e.sequence <= ?
 		AND EXISTS (SELECT 1 FROM bridge_messages b WHERE b.item_no = i.item_no AND b.author_id <> '') ORDER BY i.item_no`, agentNo, through)
+}
+
+// selectMentionsOf lists the events by which a message addresses an agent: its own, and that of the notice of an edit, which names it.
+func selectMentionsOf(tx store.Reader, it room.Item, agentNo int64) ([]queuedMention, error) {
+	return store.All(tx, scanMention, mentionColumns+fromAllMentions+` AND e.room_agent_no = ? AND e.room_no = ?
+		AND (i.item_no = ? OR i.automatic AND instr(i.body, ?) > 0) ORDER BY i.item_no`, agentNo, it.RoomNo, it.No, it.ID.String())
+}
+
+// selectThreadAgentBefore is selectThreadAgent for the time before a reply.
+func selectThreadAgentBefore(tx store.Reader, reply room.Item) (no int64, err error) {
+	err = tx.QueryRow(`SELECT room_agent_no FROM room_runs WHERE thread_no = ? AND item_no < ? AND state <> 'ended'
+		ORDER BY item_no DESC LIMIT 1`, reply.ThreadNo, reply.No).Scan(&no)
+	return no, store.NoRowIsZero(err)
+}
+
+func deleteRun(tx *store.Tx, r Run) error {
+	_, err := tx.Exec(`DELETE FROM room_runs WHERE item_no = ? AND room_agent_no = ?`, r.itemNo, r.agentNo)
+	return err
 }
