@@ -15,12 +15,16 @@ import (
 func settle(events []chat.Event) []chat.Event {
 	type version struct{ messageID, senderID string }
 	lastEdit := map[version]int{}
+	deleted := map[string]bool{}
 	var settled []chat.Event
-	for i, e := range events {
-		switch e.Kind {
-		case chat.Deleted:
+	for _, e := range events {
+		if e.Kind == chat.Deleted {
+			deleted[e.MessageID] = true
 			settled = append(settled, e) // first, because a message that is known to be deleted is not posted
-		case chat.Edited:
+		}
+	}
+	for i, e := range events {
+		if e.Kind == chat.Edited && !deleted[e.EditID] {
 			v := version{e.MessageID, e.Sender.ID}
 			if last, found := lastEdit[v]; !found || replaces(e, events[last]) {
 				lastEdit[v] = i
@@ -32,7 +36,7 @@ func settle(events []chat.Event) []chat.Event {
 		last, edited := lastEdit[version{e.MessageID, e.Sender.ID}]
 		_, repeated := parents[e.MessageID]
 		switch {
-		case e.Kind == chat.Edited && i == last: // the first version may be stored already
+		case e.Kind == chat.Edited && edited && i == last: // the first version may be stored already
 			settled = append(settled, e)
 		case e.Kind == chat.Posted && !repeated:
 			if edited && !isAboutLinking(e.Text) { // a link code must be used up once the channel has seen it

@@ -19,6 +19,9 @@ type message struct {
 	editedAt, createdAt time.Time
 }
 
+// editPart marks the record of an edit. It has no item, its rootID is the edited message, and its createdAt is when it was last applied.
+const editPart = -1
+
 // A channel may have been paired with another room before, whose items must stay out of reach.
 const (
 	messageColumns = `SELECT m.external_id, m.root_id, coalesce(i.item_no, 0), m.thread_no, i.id, m.part, m.author_id, m.is_history,
@@ -80,7 +83,8 @@ func selectRoots(tx store.Reader, p Pair, limit int) (roots []string, err error)
 func putMessage(tx *store.Tx, p Pair, m message) error {
 	return exec(tx, `INSERT INTO bridge_messages (bridge_no, channel_id, external_id, root_id, item_no, thread_no, part, author_id,
 		is_history, is_deleted, edited_at, created_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
-		ON CONFLICT DO UPDATE SET is_deleted = max(is_deleted, excluded.is_deleted), edited_at = excluded.edited_at`,
+		ON CONFLICT DO UPDATE SET is_deleted = max(is_deleted, excluded.is_deleted), edited_at = excluded.edited_at,
+			created_at = iif(part < 0, excluded.created_at, created_at)`,
 		p.bridgeNo, p.Channel.ID, m.id, m.rootID, store.OrNull(m.itemNo), m.threadNo, m.part, m.authorID, m.history, m.deleted, m.editedAt, tx.Now())
 }
 

@@ -27,6 +27,8 @@ type arrival struct {
 	rootID  string  // of its thread in the channel
 	uploads []*media.Upload
 	stops   []laterStop // of its batch, from this event on
+
+	moderated bool // the text is back because somebody else deleted an edit
 }
 
 func (c *connection) handle(ctx context.Context, channelID string, e chat.Event, stops []laterStop) error {
@@ -39,7 +41,10 @@ func (c *connection) handle(ctx context.Context, channelID string, e chat.Event,
 		}
 		switch {
 		case e.Kind == chat.Edited:
-			return a.edit(tx)
+			_, err = a.edit(tx)
+			return err
+		case a.deletesEdit():
+			return nil // the service is asked outside the transaction
 		case e.Kind == chat.Deleted:
 			return a.delete(ctx, tx)
 		case a.known.id != "":
@@ -52,10 +57,17 @@ func (c *connection) handle(ctx context.Context, channelID string, e chat.Event,
 		draft, err = a.draft(tx)
 		return err
 	})
+	if err == nil && a.deletesEdit() {
+		return a.undoEdit(ctx)
+	}
 	if err != nil || draft == nil {
 		return err
 	}
 	return a.post(ctx, *draft)
+}
+
+func (a *arrival) deletesEdit() bool {
+	return a.Kind == chat.Deleted && a.known.part == editPart && !a.known.deleted
 }
 
 func (a *arrival) read(tx *store.Tx) (err error) {
@@ -81,7 +93,9 @@ func (a *arrival) read(tx *store.Tx) (err error) {
 }
 
 // passive reports whether the event must make no agent act. A bot could answer an agent forever.
-func (a *arrival) passive() bool { return a.pair.replaying || a.Sender.Bot || a.account.barred() }
+func (a *arrival) passive() bool {
+	return a.pair.replaying || a.Sender.Bot || a.account.barred() || a.moderated
+}
 
 // mayCommand limits guests to the commands for agents, each of which then decides for itself.
 func (a *arrival) mayCommand(name string) bool {
@@ -183,30 +197,34 @@ func (a *arrival) stored(tx *store.Tx, it room.Item) error {
 		authorID: a.Sender.ID, history: a.pair.replaying})
 }
 
-func (a *arrival) edit(tx *store.Tx) error {
+// edit reports whether the room now has the event's text.
+func (a *arrival) edit(tx *store.Tx) (bool, error) {
 	m := a.known
 	if m.itemNo == 0 || m.authorID != a.Sender.ID || a.At.Before(m.editedAt) || a.pair.archived || linkCode.MatchString(a.Text) {
-		return nil
+		return false, nil
+	}
+	earlier, err := selectMessage(tx, a.pair, a.EditID)
+	if err != nil || earlier.deleted {
+		return false, err
 	}
 	it, err := timeline.ItemByID(tx, m.itemID.UUID)
 	if err != nil {
-		return err
+		return false, err
 	}
 	body, err := a.body(tx)
 	if err != nil {
-		return err
+		return false, err
 	}
 	isAuthor := it.SentBy(a.actor) || it.SentBy(a.account.guest())
 	if !isAuthor || it.Deleted() || it.Kind != room.ItemMessage || body == "" && it.Attachments == nil {
-		return nil
+		return false, nil
 	}
 	if body == it.Body {
-		m.editedAt = a.At // so that an older edit cannot replace it
-		return putMessage(tx, a.pair, m)
+		return true, a.recordEdit(tx) // so that an older edit cannot replace it
 	}
-	editedHere, err := a.editedInRoom(tx)
+	editedHere, err := a.editedInRoom(tx, it.No)
 	if err != nil || editedHere && a.At.Equal(m.editedAt) { // a repeated event must not bring erased text back
-		return err
+		return false, err
 	}
 	if a.passive() || m.history {
 		_, err = a.c.o.Timeline.Reword(tx, it, body)
@@ -214,27 +232,36 @@ func (a *arrival) edit(tx *store.Tx) error {
 		_, err = a.c.o.Timeline.EditDelayed(tx, it, body, a.delay(tx))
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	if err := a.adviseLateEdit(tx, it); err != nil {
-		return err
+		return false, err
 	}
 	a.c.o.Editor.EraseAfter(tx)
 	a.c.count(tx, "received")
+	if err := a.recordEdit(tx); err != nil || editedHere { // the bridge's own copy follows the edit
+		return true, err
+	}
+	return true, deleteUnsent(tx, it.No, actionEdit)
+}
+
+// recordEdit also keeps the edit's own id, because its deletion does not name the message.
+func (a *arrival) recordEdit(tx *store.Tx) error {
+	m := a.known
 	m.editedAt = a.At
-	if err := putMessage(tx, a.pair, m); err != nil || editedHere { // the bridge's own copy follows the edit
+	if err := putMessage(tx, a.pair, m); err != nil || a.EditID == "" {
 		return err
 	}
-	return deleteUnsent(tx, it.No, actionEdit)
+	return putMessage(tx, a.pair, message{id: a.EditID, rootID: m.id, part: editPart, authorID: m.authorID, editedAt: a.At})
 }
 
 // editedInRoom reports whether the bridge has posted, or will post, another version of a message from the channel.
-func (a *arrival) editedInRoom(tx store.Reader) (bool, error) {
-	copies, err := selectCopies(tx, a.pair, a.known.itemNo)
+func (a *arrival) editedInRoom(tx store.Reader, itemNo int64) (bool, error) {
+	copies, err := selectCopies(tx, a.pair, itemNo)
 	if err != nil {
 		return false, err
 	}
-	entries, err := selectEntries(tx, a.known.itemNo)
+	entries, err := selectEntries(tx, itemNo)
 	return len(copies)+len(entries) > 1, err
 }
 

@@ -26,6 +26,7 @@ type service struct {
 	batches []chat.Batch
 	posts   []chat.Outgoing // by id; the text of a file is its content
 	faults  []error         // of the next calls
+	current chat.Event      // of any message; zero if it cannot be had
 	down    bool
 	stalled bool // nothing arrives, not even an error
 	changed chan struct{}
@@ -152,4 +153,12 @@ func (s *service) Download(_ context.Context, f chat.File) (io.ReadCloser, error
 		return nil, errDown
 	}
 	return io.NopCloser(strings.NewReader(f.Handle)), s.call(func() {})
+}
+
+func (s *service) Current(context.Context, string, string) (e chat.Event, err error) {
+	err = s.call(func() { e = s.current })
+	if err == nil && e.MessageID == "" {
+		err = chat.ErrRejected
+	}
+	return e, err
 }

@@ -28,6 +28,23 @@ func (t *Timeline) withdrawEdit(tx *store.Tx, it room.Item, oldBody string) erro
 	return t.withdrawMessage(tx, cast, it, removed)
 }
 
+// Retract replaces a text that is no longer valid with a placeholder, and withdraws the message from every agent.
+func (t *Timeline) Retract(tx *store.Tx, it room.Item, placeholder string) error {
+	it, err := t.replaceText(tx, it, placeholder)
+	if err != nil {
+		return err
+	}
+	cast, err := t.Cast(tx, it.RoomNo)
+	if err != nil {
+		return err
+	}
+	var agents []int64
+	for _, m := range cast.Members {
+		agents = append(agents, m.Agent.No)
+	}
+	return t.withdrawMessage(tx, cast, it, agents)
+}
+
 // stillMeant lists the agents that a message would have meant if it had been posted with its present text.
 func stillMeant(tx store.Reader, cast *room.Cast, it room.Item, held map[int64]string) ([]int64, error) {
 	meant, _, err := meantBy(tx, cast, it.Body, held)
@@ -67,6 +84,9 @@ func (t *Timeline) withdrawMessage(tx *store.Tx, cast *room.Cast, it room.Item, 
 				return err
 			}
 		}
+	}
+	if len(replies) == 0 || cast.Room.ArchivedAt != nil {
+		return nil
 	}
 	s := &scene{cast: cast}
 	if s.spot, err = spotOf(tx, it.RoomNo); err != nil {

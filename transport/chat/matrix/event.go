@@ -101,7 +101,7 @@ func (e event) convert() (out chat.Event, ok bool) {
 		if c.New == nil {
 			return out, false
 		}
-		out.Kind, out.MessageID = chat.Edited, c.Relation.ID
+		out.Kind, out.MessageID, out.EditID = chat.Edited, c.Relation.ID, e.ID
 		out.Text, out.Mentions = c.New.markdown(true)
 		return out, out.MessageID != "" && (out.Text != "" || c.New.URL != "")
 	case c.Relation.Type == relThread:

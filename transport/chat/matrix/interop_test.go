@@ -4,6 +4,7 @@ package matrix_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,6 +59,7 @@ func TestInteropSynapse(t *testing.T) {
 	run("unknown cursor", (*scene).unknownCursor)
 	run("threads", (*scene).threads)
 	run("redaction", (*scene).redaction)
+	run("redacted edit", (*scene).redactedEdit)
 	run("media", (*scene).media)
 	run("encrypted", (*scene).encrypted)
 	run("kicked", (*scene).kicked)
@@ -175,6 +177,26 @@ func (s *scene) redaction() {
 	s.check("a deleted message is not edited", errors.Is(err, chat.ErrRejected), err)
 	left := bytes.Count(s.ann.History(), []byte("hunter2"))
 	s.check("no version is readable", left == 0, left)
+}
+
+func (s *scene) redactedEdit() {
+	s.inbox.Listen(s, s.service)
+	id := s.ann.Post("", "dump db")
+	first := s.ann.SendEdit(id, "copy db")
+	edit := s.inbox.Await(s, chat.Edited, id)
+	s.check("an edit has its own id", edit.EditID == first, edit)
+	second := s.ann.SendEdit(id, "drop db")
+	for _, want := range []struct{ text, editID string }{{"drop db", second}, {"copy db", first}, {"dump db", ""}} {
+		got := testkit.Must(s.service.Current(s.Context(), s.ann.RoomID, id))
+		s.check("the channel shows "+want.text, got.Text == want.text && got.EditID == want.editID && got.MessageID == id, got)
+		deleted := cmp.Or(want.editID, id)
+		s.ann.Delete(deleted)
+		s.inbox.Await(s, chat.Deleted, deleted)
+	}
+	for _, gone := range []string{id, "$purged"} {
+		_, err := s.service.Current(s.Context(), s.ann.RoomID, gone)
+		s.check("a message that is gone has no text", errors.Is(err, chat.ErrRejected), err)
+	}
 }
 
 func (s *scene) media() {

@@ -236,6 +236,39 @@ func (r receiver) add(ctx context.Context, b *chat.Batch, events []event) error 
 	return nil
 }
 
+// Current implements chat.EditDeleter.
+func (s *Service) Current(ctx context.Context, channelID, id string) (chat.Event, error) {
+	current, err := s.current(ctx, channelID, id)
+	if refused(err, http.StatusForbidden) || refused(err, http.StatusBadRequest) || refused(err, http.StatusNotFound) {
+		err = rejected(err) // no retry would help, and the room must go on
+	}
+	return current, err
+}
+
+func (s *Service) current(ctx context.Context, roomID, id string) (chat.Event, error) {
+	original, err := s.event(ctx, roomID, id)
+	if err != nil {
+		return chat.Event{}, err
+	}
+	current, ok := original.convert()
+	if !ok || current.Kind != chat.Posted || current.Unreadable != "" {
+		return chat.Event{}, rejected(errors.New("the message cannot be read in Matrix"))
+	}
+	edits, err := s.edits(ctx, roomID, original)
+	if err != nil {
+		return chat.Event{}, err
+	}
+	// Clients show the latest edit, and among equals the one with the greatest id.
+	slices.SortFunc(edits, func(a, b event) int { return cmp.Or(cmp.Compare(a.Timestamp, b.Timestamp), cmp.Compare(a.ID, b.ID)) })
+	for _, raw := range edits {
+		if edit, ok := raw.convert(); ok {
+			current = edit
+		}
+	}
+	current.Kind = chat.Edited
+	return current, nil
+}
+
 // redactOwnEdits completes a moderator's deletion of the account's message: clients redact only the first version.
 func (r receiver) redactOwnEdits(ctx context.Context, roomID, id string) error {
 	original, err := r.event(ctx, roomID, id)

@@ -30,6 +30,12 @@ type Service interface {
 	Download(ctx context.Context, f File) (io.ReadCloser, error)
 }
 
+// EditDeleter is a Service whose users can delete a single edit, which brings back the text before it.
+type EditDeleter interface {
+	// Current returns what the channel shows of a message, as an edit by its author. If that cannot be had, it is ErrRejected.
+	Current(ctx context.Context, channelID, id string) (Event, error)
+}
+
 // User is an account at the service. Only its ID proves anything.
 type User struct {
 	ID, Name string
@@ -86,6 +92,7 @@ const (
 type Event struct {
 	Kind      EventKind
 	MessageID string        // of the original message, also for an edit or a deletion
+	EditID    string        // of an edit at an EditDeleter; the deletion of the edit has it as MessageID
 	ThreadID  string        // the thread's root, or the message that it replies to
 	Sender    User          // who did it: the bridge must check that an edit is the author's
 	At        time.Time     // by the service's clock

@@ -107,8 +107,11 @@ func (p *Person) Upload(name string, content []byte) string {
 }
 
 // Edit implements chattest.Peer.
-func (p *Person) Edit(id, text string) {
-	p.Send(Object{"msgtype": "m.text", "body": "* " + text, "m.new_content": Object{"msgtype": "m.text", "body": text},
+func (p *Person) Edit(id, text string) { p.SendEdit(id, text) }
+
+// SendEdit returns the id of the edit itself.
+func (p *Person) SendEdit(id, text string) string {
+	return p.Send(Object{"msgtype": "m.text", "body": "* " + text, "m.new_content": Object{"msgtype": "m.text", "body": text},
 		"m.relates_to": Object{"rel_type": "m.replace", "event_id": id}})
 }
 

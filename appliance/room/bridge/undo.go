@@ -1,0 +1,82 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/bridge/chat"
+	"signalbox/appliance/room/timeline"
+	"signalbox/store"
+)
+
+// undoEdit handles the deletion of an edit. The room keeps no earlier text, so it asks the service. The deletion is recorded last, so
+// that it is handled again after a failure.
+func (a *arrival) undoEdit(ctx context.Context) error {
+	edit := a.known
+	current, err := chat.Event{}, chat.ErrRejected
+	if service, ok := a.c.service.(chat.EditDeleter); ok {
+		current, err = service.Current(ctx, a.pair.Channel.ID, edit.rootID)
+	}
+	if err != nil && !errors.Is(err, chat.ErrRejected) {
+		return err
+	}
+	return a.c.inPair(ctx, a.pair.Channel.ID, func(tx *store.Tx, p Pair) error {
+		it, inForce, err := a.editedItem(tx)
+		if err != nil {
+			return err
+		}
+		edit.deleted = true
+		if err := putMessage(tx, p, edit); err != nil || !inForce {
+			return err
+		}
+		restored, err := a.restore(tx, p, current)
+		if err != nil || restored {
+			return err
+		}
+		return a.retract(tx, it)
+	})
+}
+
+// retract removes the text of a deleted edit when there is no other.
+func (a *arrival) retract(tx *store.Tx, it room.Item) error {
+	editedHere, err := a.editedInRoom(tx, it.No)
+	if err != nil {
+		return err
+	}
+	body := fmt.Sprintf("*(An edit of this message was deleted in %s, and the earlier text could not be fetched.)*", a.c.title)
+	a.c.o.Editor.EraseAfter(tx)
+	if err := a.c.o.Timeline.Retract(tx, it, fit(body, a.c.o.Timeline.MaxBody())); err != nil || editedHere {
+		return err
+	}
+	return deleteUnsent(tx, it.No, actionEdit) // the channel must not hear of it as an edit in the room
+}
+
+// editedItem finds the item of the edit that is being deleted, and reports whether it still has that edit's text.
+func (a *arrival) editedItem(tx store.Reader) (it room.Item, inForce bool, err error) {
+	edit := a.known
+	m, err := selectMessage(tx, a.pair, edit.rootID)
+	if err != nil || m.itemNo == 0 || m.editedAt.After(edit.editedAt) {
+		return it, false, err
+	}
+	it, err = timeline.ItemByID(tx, m.itemID.UUID)
+	return it, !it.Deleted() && !it.EditedAt.After(edit.createdAt), err
+}
+
+// restore applies what the channel shows after the deletion of an edit, and reports whether the room could take it.
+func (a *arrival) restore(tx *store.Tx, p Pair, current chat.Event) (bool, error) {
+	if current.MessageID == "" {
+		return false, nil
+	}
+	current.Age = a.Age
+	b := &arrival{Event: current, c: a.c, pair: p, stops: a.stops}
+	// A moderator must not revive an order that its author has taken back.
+	b.moderated = a.Sender.ID != current.Sender.ID && !current.At.After(a.known.editedAt)
+	if err := b.read(tx); err != nil {
+		return false, err
+	}
+	b.known.editedAt = time.Time{} // the text is usually older than the deleted one
+	return b.edit(tx)
+}
