@@ -139,3 +139,18 @@ func TestEditAfterTheAnswerIsReported(t *testing.T) {
 		r.want(r.inChannel(), "ask again in a new message. <"+root)
 	})
 }
+
+func TestAnEditThatAddressesAnAgentNeedsNoNewMessage(t *testing.T) {
+	scenario(t, func(r *rig) {
+		owner := identity.RegistrantOf(must(r.people.Operator(ctx)))
+		profile := room.Profile{ConnectionModel: room.AlwaysOn, Commands: identity.NoCommands()}
+		host := must(r.people.Register(ctx, owner, identity.NewAgent{Name: "host", Profile: profile})).Agent
+		r.exec(`UPDATE room_agents SET policy = NULL`)
+		ok(r.rooms.InviteAgent(ctx, r.admin, r.room.ID, host.Name))
+		r.link("U1", r.ann)
+		root := r.write("U1", "@helper order 29")
+		r.exec(`UPDATE room_runs SET state = 'answered'`)
+		r.edit("U1", root, "@host order 29")
+		r.want(r.inChannel(), "added @host")
+	})
+}

@@ -226,16 +226,19 @@ func (a *arrival) edit(tx *store.Tx) (bool, error) {
 	if err != nil || editedHere && a.At.Equal(m.editedAt) { // a repeated event must not bring erased text back
 		return false, err
 	}
+	addressed := false
 	if a.passive() || m.history {
 		_, err = a.c.o.Timeline.Reword(tx, it, body)
 	} else {
-		_, err = a.c.o.Timeline.EditDelayed(tx, it, body, a.delay(tx))
+		_, addressed, err = a.c.o.Timeline.EditDelayed(tx, it, body, a.delay(tx))
 	}
 	if err != nil {
 		return false, err
 	}
-	if err := a.adviseLateEdit(tx, it); err != nil {
-		return false, err
+	if !addressed { // or asking again would give that agent the work twice
+		if err := a.adviseLateEdit(tx, it); err != nil {
+			return false, err
+		}
 	}
 	a.c.o.Editor.EraseAfter(tx)
 	a.c.count(tx, "received")

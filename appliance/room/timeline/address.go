@@ -124,58 +124,58 @@ func senderOf(cast *room.Cast, it room.Item) room.Actor {
 	return sender
 }
 
-// addressEdit addresses the agents that a user's edited message means for the first time.
-func (t *Timeline) addressEdit(tx *store.Tx, it room.Item, oldBody string, d Delay) error {
+// addressEdit addresses the agents that a user's edited message means for the first time, and reports whether there are any.
+func (t *Timeline) addressEdit(tx *store.Tx, it room.Item, oldBody string, d Delay) (bool, error) {
 	isMember, err := hasPerson(tx, it.RoomNo, it.SenderNo)
 	if err != nil {
-		return err
+		return false, err
 	}
 	cast, err := t.Cast(tx, it.RoomNo)
 	if err != nil {
-		return err
+		return false, err
 	}
 	held := t.presence.RoleHolders(it.RoomNo)
 	before, _, err := meantBy(tx, cast, oldBody, held)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if err := insertPastRecipients(tx, it, before); err != nil || !isMember || it.SenderKind != room.KindPerson {
-		return err
+		return false, err
 	}
 	meant, _, err := meantBy(tx, cast, it.Body, held)
 	if err != nil {
-		return err
+		return false, err
 	}
 	added := map[int64]bool{}
 	for _, no := range meant {
 		isNew, err := insertRecipient(tx, it.No, no)
 		if err != nil {
-			return err
+			return false, err
 		}
 		if isNew {
 			added[no] = true
 		}
 	}
 	if len(added) == 0 {
-		return nil
+		return false, nil
 	}
 	s := &scene{cast: cast, actor: senderOf(cast, it)}
 	withheld, err := t.withhold(tx, s, d, added, held)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if s.spot, err = spotOf(tx, it.RoomNo); err != nil {
-		return err
+		return false, err
 	}
 	if _, err := t.answer(tx, s, it, withheld); err != nil {
-		return err
+		return false, err
 	}
 	return t.deliverEdit(tx, s, it, slices.DeleteFunc(meant, func(no int64) bool { return !added[no] }))
 }
 
 // deliverEdit queues the message itself for runners. Other clients have had its event, so a notice addresses them. It does not
 // quote the text, which must stay erasable.
-func (t *Timeline) deliverEdit(tx *store.Tx, s *scene, it room.Item, to []int64) error {
+func (t *Timeline) deliverEdit(tx *store.Tx, s *scene, it room.Item, to []int64) (bool, error) {
 	cast, sender := s.cast, s.actor
 	audience := feed.Audience{Flagged: map[int64]bool{}}
 	var admitted, refused []int64
@@ -188,7 +188,7 @@ func (t *Timeline) deliverEdit(tx *store.Tx, s *scene, it room.Item, to []int64)
 		}
 		runner, err := hasRunner(tx, a.No)
 		if err != nil {
-			return err
+			return false, err
 		}
 		if !runner {
 			audience.Flagged[a.No] = true
@@ -197,10 +197,10 @@ func (t *Timeline) deliverEdit(tx *store.Tx, s *scene, it room.Item, to []int64)
 		names += " @" + a.Name
 	}
 	if _, err := t.answer(tx, s, it, refusals(cast, refused, sender)); err != nil || len(admitted) == 0 {
-		return err
+		return false, err
 	}
 	if err := insertRuns(tx, it, admitted); err != nil {
-		return err
+		return false, err
 	}
 	body := fmt.Sprintf("%s added%s to their message.", it.SenderName, names)
 	if len(audience.Flagged) > 0 {
@@ -209,5 +209,5 @@ func (t *Timeline) deliverEdit(tx *store.Tx, s *scene, it room.Item, to []int64)
 	root := rootOf(it)
 	_, err := t.Append(tx, cast, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: body,
 		ThreadNo: root.no, ThreadID: root.id, Automatic: true}, audience)
-	return err
+	return true, err
 }

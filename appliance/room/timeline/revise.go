@@ -30,22 +30,22 @@ func (t *Timeline) ItemFor(tx store.Reader, by room.Actor, id uuid.UUID) (room.I
 // Edit replaces the text of a message, addresses the agents that it newly mentions, and withdraws it from those that it no longer
 // means. The caller checks permissions.
 func (t *Timeline) Edit(tx *store.Tx, it room.Item, body string) (room.Item, error) {
-	return t.EditDelayed(tx, it, body, Delay{})
+	edited, _, err := t.EditDelayed(tx, it, body, Delay{})
+	return edited, err
 }
 
-// EditDelayed is Edit for a bridge.
-func (t *Timeline) EditDelayed(tx *store.Tx, it room.Item, body string, d Delay) (room.Item, error) {
-	edited, err := t.replaceText(tx, it, body)
-	if err != nil {
-		return edited, err
+// EditDelayed is Edit for a bridge. It also reports whether the edit has addressed an agent.
+func (t *Timeline) EditDelayed(tx *store.Tx, it room.Item, body string, d Delay) (edited room.Item, addressed bool, err error) {
+	if edited, err = t.replaceText(tx, it, body); err != nil {
+		return edited, false, err
 	}
-	if err := t.addressEdit(tx, edited, it.Body, d); err != nil {
-		return edited, err
+	if addressed, err = t.addressEdit(tx, edited, it.Body, d); err != nil {
+		return edited, false, err
 	}
 	if err := t.withdrawEdit(tx, edited, it.Body); err != nil {
-		return edited, err
+		return edited, false, err
 	}
-	return edited, dateRuns(tx, it.No, d.WrittenAt)
+	return edited, addressed, dateRuns(tx, it.No, d.WrittenAt)
 }
 
 // Reword is Edit without addressing anybody.
