@@ -177,7 +177,11 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 			}
 		}
 		if (len(o.replies) == 0 || o.needsTarget) && !relay.Answered {
-			o.replies = append(o.replies, reply{body: nobodyText(command, everyAgent, target), short: "were not named"})
+			body := nobodyText(command, everyAgent, target)
+			if command == room.CommandInterrupt && !everyAgent && target.Nobody() && s.root.no != 0 {
+				body = "Nothing is running or queued in this thread." // there a stop needs no name
+			}
+			o.replies = append(o.replies, reply{body: body, short: "were not named"})
 		}
 		return o, err
 	}

@@ -102,7 +102,7 @@ func TestAStopSaysThatAMentionWasDelivered(t *testing.T) {
 		t.Fatalf("it must stay addressed, and not come again: %v, %v", unhandled, err)
 	}
 	r.replyTo(order, r.peer, "done")
-	r.answered(r.replyTo(order, r.ann, "!stop"), "Say whom")
+	r.answered(r.replyTo(order, r.ann, "!stop"), "Nothing is running or queued in this thread.")
 }
 
 func TestABareStopReachesTheClientThatHasTheMention(t *testing.T) {
