@@ -82,6 +82,10 @@ func (c *connection) finishBatch(tx *store.Tx, p Pair, b chat.Batch) error {
 	if err := breakPair(tx, p.no, reason+"; messages wait until you pair the room again"); err != nil {
 		return err
 	}
+	// Pairing again does not fetch what was typed meanwhile, so there is nothing to wait for.
+	if err := c.o.Timeline.DropBridgedRuns(tx, p.Room.No, "the bridge stopped"); err != nil {
+		return err
+	}
 	notice := fmt.Sprintf("The bridge to %s stopped: %s. Messages wait until an admin pairs the room again.", c.title, reason)
 	if err := c.o.Timeline.Notice(tx, p.Room.No, notice); err != nil {
 		return err

@@ -163,7 +163,7 @@ func (s *Service) removePair(tx *store.Tx, by room.Actor, b Bridge, p Pair) erro
 		return err
 	}
 	if !p.Broken && (b.behind || s.awaitsCheck(b.no)) {
-		if err := s.o.Timeline.DropBridgedRuns(tx, p.Room.No); err != nil {
+		if err := s.o.Timeline.DropBridgedRuns(tx, p.Room.No, "the room was unpaired"); err != nil {
 			return err
 		}
 	}

@@ -47,17 +47,24 @@ func (t *Timeline) checkChannel(ctx context.Context, g *gate, r Run) error {
 	return err
 }
 
-// DropBridgedRuns ends the queued runs for a room's bridged messages, whose channel will not be read again.
-func (t *Timeline) DropBridgedRuns(tx *store.Tx, roomNo int64) error {
-	const notice = "did not start on this message: the room was unpaired while a correction or a stop may have been waiting in the channel. " +
-		"Mention it again to retry."
+// DropBridgedRuns ends the queued runs for a room's bridged messages, whose channel will not be read again, and withdraws
+// those that wait for agents without a runner. The cause is a clause for the notices, such as "the room was unpaired".
+func (t *Timeline) DropBridgedRuns(tx *store.Tx, roomNo int64, cause string) error {
+	reason := cause + " while a correction or a stop may have been waiting in the channel. Mention it again to retry."
 	runs, err := selectBridgedRuns(tx, roomNo)
 	for i := 0; i < len(runs) && err == nil; i++ {
 		if !runs[i].running {
-			err = t.endRun(tx, runs[i], notice)
+			err = t.endRun(tx, runs[i], "did not start on this message: "+reason)
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	mentions, err := selectBridgedMentionsIn(tx, roomNo)
+	if err != nil {
+		return err
+	}
+	return t.withdrawUndelivered(tx, mentions, notDeliveredNotice(reason))
 }
 
 // StopBridgedRuns applies a stop from a channel's history, typed in the thread or with threadNo 0 outside any. History commands no

@@ -90,6 +90,40 @@ func (t *Timeline) withdrawOwn(tx *store.Tx, s *scene, o *outcome, covered map[i
 	return nil
 }
 
+// mentionNotice words the withdrawal of n mentions of one agent in one thread, of which m is the first.
+type mentionNotice func(m queuedMention, n int) string
+
+func notDeliveredNotice(reason string) mentionNotice {
+	return func(m queuedMention, _ int) string { return m.agentName + " did not get this message: " + reason }
+}
+
+// withdrawUndelivered takes back those of the mentions that no client has got, with one notice for each agent and thread.
+func (t *Timeline) withdrawUndelivered(tx *store.Tx, mentions []queuedMention, notice mentionNotice) error {
+	type agentThread struct{ agentNo, threadNo int64 }
+	counts := map[agentThread]int{}
+	var firsts []queuedMention
+	for _, m := range mentions {
+		if m.delivered || t.presence.Delivered(m.agentNo, m.sequence) {
+			continue
+		}
+		if err := t.feed.Withdraw(tx, m.agentNo, m.sequence); err != nil {
+			return err
+		}
+		key := agentThread{m.agentNo, m.thread.no}
+		if counts[key] == 0 {
+			firsts = append(firsts, m)
+		}
+		counts[key]++
+	}
+	for _, m := range firsts {
+		body := notice(m, counts[agentThread{m.agentNo, m.thread.no}])
+		if err := t.postInThread(tx, m.roomNo, m.thread, NewItem{Body: body}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // announceExpired takes back a bridge's word that a message is queued, once in each thread. It runs in the transaction that removes
 // the events, so no mention is announced twice.
 func (t *Timeline) announceExpired(tx *store.Tx, agentNo, through int64) error {

@@ -14,7 +14,8 @@ const (
 	fromAllMentions = ` FROM room_events_unrolled e CROSS JOIN room_items i ON i.item_no = e.item_no
 		CROSS JOIN room_items t ON t.item_no = coalesce(i.thread_root_no, i.item_no)
 		WHERE e.kind = 1 AND e.flag = 1 AND i.deleted_at IS NULL`
-	fromMentions = fromAllMentions + ` AND NOT EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = e.room_agent_no)`
+	fromMentions     = fromAllMentions + ` AND NOT EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = e.room_agent_no)`
+	writtenInChannel = `EXISTS (SELECT 1 FROM bridge_messages b WHERE b.item_no = i.item_no AND b.author_id <> '')`
 )
 
 func scanMention(row *store.Row) (m queuedMention, err error) {
@@ -32,7 +33,13 @@ func selectMentions(tx store.Reader, roomNo, threadNo int64) ([]queuedMention, e
 // selectBridgedMentions lists an agent's mentions up to a number that were written in a bridge's channel.
 func selectBridgedMentions(tx store.Reader, agentNo, through int64) ([]queuedMention, error) {
 	return store.All(tx, scanMention, mentionColumns+fromMentions+` AND e.room_agent_no = ? AND e.sequence <= ?
-		AND EXISTS (SELECT 1 FROM bridge_messages b WHERE b.item_no = i.item_no AND b.author_id <> '') ORDER BY i.item_no`, agentNo, through)
+		AND `+writtenInChannel+` ORDER BY i.item_no`, agentNo, through)
+}
+
+// selectBridgedMentionsIn lists a room's mentions that were written in a bridge's channel.
+func selectBridgedMentionsIn(tx store.Reader, roomNo int64) ([]queuedMention, error) {
+	return store.All(tx, scanMention, mentionColumns+fromMentions+` AND e.room_no = ?1 AND `+writtenInChannel+`
+		AND e.room_agent_no IN (SELECT room_agent_no FROM room_members WHERE room_no = ?1) ORDER BY i.item_no`, roomNo)
 }
 
 // selectMentionsOf lists the events by which a message addresses an agent: its own, and that of the notice of an edit, which names it.
