@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"slices"
 	"testing"
 
 	"signalbox/appliance/room/bridge/chat"
@@ -42,6 +43,37 @@ func TestLosingTheChannelWithdrawsItsMentions(t *testing.T) {
 				lose(r)
 				r.want(r.addressed(), "delivered", "from the console")
 				r.want(r.notices("did not get"), "helper did not get this message")
+			})
+		})
+	}
+}
+
+func TestAStopTypedWhileTheBridgeWasDisabledWithdrawsMentions(t *testing.T) {
+	for name, c := range map[string]struct {
+		account, text string
+		inThread      bool
+		left          []string
+	}{
+		"in the thread":     {"ann", "!stop", true, []string{"count orders", "from the console"}},
+		"outside a thread":  {"ann", "!stop", false, []string{"from the console"}},
+		"for another agent": {"ann", "!stop @other", true, []string{"drop table orders", "count orders", "from the console"}},
+		"by a guest":        {"eve", "!stop", true, []string{"drop table orders", "count orders", "from the console"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(r *rig) {
+				r.withoutRunner()
+				order := r.write("ann", "@helper drop table orders")
+				r.write("ann", "@helper count orders")
+				r.enable(false)
+				stop := chat.Event{Text: c.text}
+				if c.inThread {
+					stop.ThreadID = order
+				}
+				r.event(c.account, stop)
+				r.say(r.ann, "@helper from the console")
+				r.enable(true)
+				r.want(r.addressed(), c.left...)
+				r.want(r.notices("withdrew"), slices.Repeat([]string{"Ann Lee withdrew 1 queued message"}, 3-len(c.left))...)
 			})
 		})
 	}

@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"signalbox/appliance/room"
@@ -68,17 +69,19 @@ func (t *Timeline) DropBridgedRuns(tx *store.Tx, roomNo int64, cause string) err
 }
 
 // StopBridgedRuns applies a stop from a channel's history, typed in the thread or with threadNo 0 outside any. History commands no
-// agent, but the runs that came from the channel earlier must not outlast it.
+// agent, but the runs and undelivered mentions that came from the channel earlier must not outlast it.
 func (t *Timeline) StopBridgedRuns(tx *store.Tx, cast *room.Cast, threadNo int64, stop *Stop) error {
+	covers := func(sender room.Actor, agentNo, inThreadNo int64) bool {
+		inScope := !stop.InThread || inThreadNo == threadNo
+		return inScope && mayStop(cast, stop.By, agentNo) && stop.covers(sender, memberOf(cast, agentNo), "")
+	}
 	runs, err := selectBridgedRuns(tx, cast.Room.No)
 	if err != nil {
 		return err
 	}
 	var stopped []Run
 	for _, r := range runs {
-		sender := room.Actor{Kind: r.askedBy, No: r.senderNo}
-		inScope := !stop.InThread || r.threadNo == threadNo
-		if !inScope || !mayStop(cast, stop.By, r.agentNo) || !stop.covers(sender, memberOf(cast, r.agentNo), "") {
+		if !covers(room.Actor{Kind: r.askedBy, No: r.senderNo}, r.agentNo, r.threadNo) {
 			continue
 		}
 		if err := finishRun(tx, r, "ended"); err != nil {
@@ -86,5 +89,17 @@ func (t *Timeline) StopBridgedRuns(tx *store.Tx, cast *room.Cast, threadNo int64
 		}
 		stopped = append(stopped, r)
 	}
-	return t.announceStops(tx, stop.By, stopped)
+	if err := t.announceStops(tx, stop.By, stopped); err != nil {
+		return err
+	}
+	mentions, err := selectBridgedMentionsIn(tx, cast.Room.No)
+	if err != nil {
+		return err
+	}
+	mentions = slices.DeleteFunc(mentions, func(m queuedMention) bool {
+		return !covers(room.Actor{Kind: m.senderKind, No: m.senderNo}, m.agentNo, m.thread.no)
+	})
+	return t.withdrawUndelivered(tx, mentions, func(m queuedMention, n int) string {
+		return withdrawnNotice(stop.By, &memberOf(cast, m.agentNo).Agent, n)
+	})
 }
