@@ -81,6 +81,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 			{"saving room connections", p.saveConnections},
 			{"erasing messages", p.eraseMessages},
 			{"bridges", p.runBridges(s)},
+			{"mentions that wait for bridges", p.runHolds},
 		},
 		workers: []worker{
 			{"stamp", stampEvery, p.stamp.raise},

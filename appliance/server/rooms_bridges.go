@@ -100,6 +100,14 @@ func (p *rooms) runBridges(s *services) func(context.Context) error {
 	}
 }
 
+// runHolds also runs on a server that has been replaced, whose bridges stay behind.
+func (p *rooms) runHolds(ctx context.Context) error {
+	p.timeline.RunHolds(ctx, p.clock, func(err error) {
+		p.log.Warn().Err(err).Msg("cannot withdraw the mentions that wait for a bridge; retrying")
+	})
+	return nil
+}
+
 func (p *rooms) onAppending(tx *store.Tx, r *room.Room, it room.Item) error {
 	if err := p.bridges.Appending(tx, r, it); err != nil {
 		return err

@@ -220,7 +220,9 @@ func (c *session) fill(ctx context.Context, held *right.Right, w *walk) error {
 			}
 		}
 		if len(page.Events) == 0 {
-			w.Cursor = max(w.Cursor, w.head)
+			if !page.Held {
+				w.Cursor = max(w.Cursor, w.head)
+			}
 			return nil
 		}
 		for i := range page.Events {
@@ -288,7 +290,8 @@ func (w *walk) add(e *feed.Event, frame json.RawMessage) {
 // wants reports whether the event belongs in the answer: a mention that is due, or something new in the session's room to react
 // to (rooms J.7). It counts what it passes over there.
 func (c *session) wants(ctx context.Context, w *walk, e *feed.Event) (bool, error) {
-	if w.due[e.Sequence] || e.Sequence == w.resumed {
+	due := w.due[e.Sequence] && e.IsMention() // it may have been withdrawn since the walk was planned
+	if due || e.Sequence == w.resumed {
 		return true, nil
 	}
 	if e.Sequence <= w.from || e.IsMention() && e.Sequence > c.replayTo {

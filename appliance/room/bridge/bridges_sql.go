@@ -89,6 +89,11 @@ func setBehind(tx *store.Tx, b Bridge, behind bool) error {
 		behind, b.no, b.revision)
 }
 
+func isBehind(tx store.Reader, bridgeNo int64) (behind bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM bridges WHERE bridge_no = ? AND is_behind)`, bridgeNo).Scan(&behind)
+	return behind, err
+}
+
 func putPair(tx *store.Tx, bridgeNo, roomNo int64, c chat.Channel) error {
 	return exec(tx, `INSERT INTO bridge_pairs (bridge_no, room_no, channel_id, channel_name, is_private, members, cursor, created_at)
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT DO UPDATE SET channel_name = ?4, is_private = ?5, members = ?6, cursor = ?7,

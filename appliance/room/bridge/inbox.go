@@ -98,7 +98,7 @@ func (c *connection) caughtUp(tx *store.Tx) error {
 	if err := setBridgeError(tx, c.bridge, ""); err != nil {
 		return err
 	}
-	if err := setBehind(tx, c.bridge, false); err != nil {
+	if err := c.markBehind(tx, c.bridge, false); err != nil {
 		return err
 	}
 	return c.eachPair(tx, func(p Pair) error {

@@ -247,7 +247,10 @@ func (s *Service) change(ctx context.Context, id uuid.UUID, apply func(*store.Tx
 // save stores a bridge and has it reconnect.
 func (s *Service) save(tx *store.Tx, b Bridge) error {
 	s.wake(tx, room.BridgesKey{})
-	return updateBridge(tx, b)
+	if err := updateBridge(tx, b); err != nil {
+		return err
+	}
+	return s.reportBehind(tx, b) // a disabled bridge is behind
 }
 
 func (s *Service) record(ctx context.Context, tx *store.Tx, by room.Actor, action string, b Bridge, more map[string]any) error {

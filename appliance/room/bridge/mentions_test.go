@@ -2,9 +2,14 @@ package bridge_test
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
+	"signalbox/appliance/room/feed"
 )
 
 // withoutRunner makes helper an agent whose clients read its events, and links Ann's account.
@@ -74,6 +79,137 @@ func TestAStopTypedWhileTheBridgeWasDisabledWithdrawsMentions(t *testing.T) {
 				r.enable(true)
 				r.want(r.addressed(), c.left...)
 				r.want(r.notices("withdrew"), slices.Repeat([]string{"Ann Lee withdrew 1 queued message"}, 3-len(c.left))...)
+			})
+		})
+	}
+}
+
+// client reads helper's events as a stream does: at once, and then whenever it is woken.
+type client struct {
+	r      *rig
+	reader *feed.Reader
+	woken  atomic.Bool
+	cursor int64
+}
+
+func (r *rig) newClient() *client {
+	c := &client{r: r}
+	c.woken.Store(true)
+	c.reader = r.feed.NewReader(r.helper.No, func() { c.woken.Store(true) })
+	r.t.Cleanup(c.reader.Close)
+	return c
+}
+
+// mentions returns the data of the new events that address the agent.
+func (c *client) mentions() (got []string) {
+	synctest.Wait()
+	for more := c.woken.Swap(false); more; {
+		page := must(c.reader.Next(ctx, c.cursor, 100))
+		for _, e := range page.Events {
+			if c.cursor++; e.Sequence != c.cursor {
+				c.r.t.Fatalf("got event %d, want %d", e.Sequence, c.cursor)
+			}
+			if e.IsMention() {
+				c.r.connections.Handled(c.r.helper.No, e.Sequence)
+				got = append(got, string(e.AppendData(nil, nil)))
+			}
+		}
+		if more = len(page.Events) > 0; !more {
+			c.cursor = page.Head
+		}
+	}
+	return got
+}
+
+func (r *rig) setDown(down bool) {
+	r.outside.set(func() { r.outside.down = down })
+	synctest.Wait()
+}
+
+func TestAMentionWaitsUntilItsBridgeHasCaughtUp(t *testing.T) {
+	for name, outage := range map[string]func(*rig){
+		"of the service": func(r *rig) { r.setDown(true) },
+		"of the server": func(r *rig) {
+			r.stop()
+			ok(r.Start(ctx, "first"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(r *rig) {
+				r.withoutRunner()
+				r.say(r.bob, "@helper from the console")
+				edited := r.write("ann", "@helper drop table orders")
+				deleted := r.write("ann", "@helper drop table users")
+				stopped := r.write("ann", "@helper drop table items")
+				outage(r)
+				r.edit("ann", edited, "@helper count orders")
+				r.remove("ann", deleted)
+				r.event("ann", chat.Event{ThreadID: stopped, Text: "!stop"})
+				c := r.newClient()
+				r.want(c.mentions(), "from the console")
+				r.stop()
+				r.setDown(false)
+				r.start("first")
+				r.want(c.mentions(), "count orders", room.DeletedBody)
+				pass(time.Minute)
+				r.want(r.notices("did not get"))
+			})
+		})
+	}
+}
+
+func TestCatchingUpWakesAClientThatWaits(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.withoutRunner()
+		r.write("ann", "@helper count orders")
+		r.setDown(true)
+		c := r.newClient()
+		r.want(c.mentions())
+		r.setDown(false)
+		pass(2 * time.Second)
+		r.want(c.mentions(), "count orders")
+	})
+}
+
+func TestADeadBridgeDelaysOtherEventsOnlyBriefly(t *testing.T) {
+	for name, outage := range map[string]func(*rig){
+		"failing":  func(r *rig) { r.setDown(true) },
+		"disabled": func(r *rig) { r.enable(false) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(r *rig) {
+				r.withoutRunner()
+				r.write("ann", "@helper drop table orders")
+				outage(r)
+				r.say(r.bob, "@helper from the console")
+				pass(time.Minute) // the wait begins when a client asks
+				c := r.newClient()
+				r.want(c.mentions())
+				pass(9 * time.Second)
+				r.want(c.mentions())
+				pass(time.Second)
+				r.want(c.mentions(), "from the console")
+				r.want(r.notices("did not get"), "helper did not get this message: the bridge had not caught up")
+			})
+		})
+	}
+}
+
+func TestADeadBridgeHoldsBackNothingElse(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(r *rig, id string)
+		want    string
+	}{
+		"delivered before": {func(r *rig, _ string) { r.newClient().mentions() }, "count orders"},
+		"deleted":          {func(r *rig, id string) { r.remove("ann", id) }, room.DeletedBody},
+		"for a runner":     {func(r *rig, _ string) { r.exec(`INSERT INTO room_runners VALUES (?)`, r.helper.No) }, "count orders"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(r *rig) {
+				r.withoutRunner()
+				c.prepare(r, r.write("ann", "@helper count orders"))
+				r.setDown(true)
+				r.want(r.newClient().mentions(), c.want)
 			})
 		})
 	}

@@ -145,6 +145,7 @@ func (r *rig) start(epoch string) {
 	running, cancel := context.WithCancel(ctx)
 	var work sync.WaitGroup
 	work.Go(func() { r.Run(running) })
+	work.Go(func() { r.o.Timeline.RunHolds(running, r.o.Clock, r.o.Trouble) })
 	work.Go(func() { r.o.Editor.Run(running, r.o.Clock, r.o.Trouble) })
 	r.stop = func() {
 		cancel()

@@ -29,7 +29,7 @@ func (s *Service) Start(ctx context.Context, epoch string) error {
 			return err
 		}
 		for _, b := range all {
-			if err := setBehind(tx, b, true); err != nil {
+			if err := s.markBehind(tx, b, true); err != nil {
 				return err
 			}
 			c, current, err := s.unseal(b)
@@ -47,6 +47,22 @@ func (s *Service) Start(ctx context.Context, epoch string) error {
 		}
 		return markAllInDoubt(tx, tx.Now().Add(doubtLasts))
 	})
+}
+
+func (s *Service) markBehind(tx *store.Tx, b Bridge, behind bool) error {
+	if err := setBehind(tx, b, behind); err != nil {
+		return err
+	}
+	return s.reportBehind(tx, b)
+}
+
+// reportBehind passes on what is stored, since an outdated connection cannot change that.
+func (s *Service) reportBehind(tx *store.Tx, b Bridge) error {
+	behind, err := isBehind(tx, b.no)
+	if err == nil {
+		s.o.Timeline.SetBridgeBehind(tx, b.ID, behind)
+	}
+	return err
 }
 
 // Replaced records that another server may bridge in place of this one. Should this one take over again, that is like a restore.
@@ -140,7 +156,7 @@ func (c *connection) receiveAll(ctx context.Context) {
 		}
 		if err != nil && ctx.Err() == nil {
 			_ = c.update(ctx, func(tx *store.Tx) error { // the next attempt repeats it
-				return errors.Join(setBehind(tx, c.bridge, true), setBridgeError(tx, c.bridge, describe(err)))
+				return errors.Join(c.markBehind(tx, c.bridge, true), setBridgeError(tx, c.bridge, describe(err)))
 			})
 		}
 		loop.Sleep(ctx, c.o.Clock, max(pause, retryAfter(err)))

@@ -19,6 +19,7 @@ type Body struct {
 	itemNo    int64
 	channel   room.ChannelType
 	bridgeID  uuid.UUID
+	deleted   bool
 	pre, post []byte
 }
 
@@ -39,7 +40,7 @@ func kindOf(k room.ItemKind) room.EventKind {
 
 // encode makes the body of an item (rooms D.1, D.6, D.7).
 func encode(roomID, bridgeID uuid.UUID, channel room.ChannelType, it *room.Item) (*Body, error) {
-	b := &Body{kind: kindOf(it.Kind), itemNo: it.No, channel: channel, bridgeID: bridgeID}
+	b := &Body{kind: kindOf(it.Kind), itemNo: it.No, channel: channel, bridgeID: bridgeID, deleted: it.Deleted()}
 	pre := make([]byte, 0, 192)
 	pre = append(pre, `{"type":"`...)
 	pre = append(pre, b.kind.String()...)

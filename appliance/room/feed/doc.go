@@ -15,6 +15,7 @@ package feed
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"signalbox/appliance/kit/clock"
@@ -77,6 +78,8 @@ type Feed struct {
 	due           dueTime
 	observer      Observer
 	expiring      func(tx *store.Tx, agentNo, through int64) error
+	behind        atomic.Value // bridgeSet
+	mustWait      func(ctx context.Context, agentNo int64, e *Event) (bool, error)
 }
 
 // New makes the feed of a database.

@@ -158,10 +158,10 @@ func selectItem(tx store.Reader, itemNo int64) (it room.Item, err error) {
 	var onBehalfOf, attachments *string
 	var thread uuid.NullUUID
 	err = tx.QueryRow(`SELECT i.item_no, i.room_no, i.position, i.id, i.kind, i.sender_kind, i.sender_no, i.sender_id, i.sender_name,
-			i.on_behalf_of, i.body, t.id, i.attachments, i.created_at
+			i.on_behalf_of, i.body, t.id, i.attachments, i.created_at, i.deleted_at
 		FROM room_items i LEFT JOIN room_items t ON t.item_no = i.thread_root_no WHERE i.item_no = ?`, itemNo).
 		Scan(&it.No, &it.RoomNo, &it.Position, &it.ID, &it.Kind, &it.SenderKind, &it.SenderNo, &it.SenderID, &it.SenderName,
-			&onBehalfOf, &it.Body, &thread, &attachments, &it.At)
+			&onBehalfOf, &it.Body, &thread, &attachments, &it.At, &it.DeletedAt)
 	if err != nil {
 		return it, err
 	}

@@ -41,6 +41,7 @@ type Page struct {
 	Gap    *Gap    // to be written before the events; reading goes on from its ResumedAt
 	Events []Event // oldest first; none: the cursor may move to Head
 	Head   int64   // last number issued, as this read saw it
+	Held   bool    // a mention waits for its bridge: the page and Head end before it, and the reader is woken when that changes
 }
 
 // Reader reads the events of one agent. It is for one goroutine; Close may come from any.
@@ -115,8 +116,25 @@ func (f *Feed) open(tx store.Reader, agentNo int64, s Start) (Opening, error) {
 
 // Next reads up to limit events above after, from memory where it can, else from one snapshot. Retention is looked at in the
 // same read: what it took above after is told as a gap, and no event above a dropped one comes before that (rooms E.5, case
-// 3). A page may be shorter than what waits; only one without events means that there are none. limit is at least 1.
+// 3). A page may be shorter than what waits; only one without events means that there are none for now. limit is at least 1.
 func (r *Reader) Next(ctx context.Context, after int64, limit int) (Page, error) {
+	for {
+		behind := r.feed.bridgesBehind() // before the read, or a bridge that catches up meanwhile would release an outdated page
+		p, err := r.read(ctx, after, limit)
+		if err != nil {
+			return Page{}, err
+		}
+		passed, err := r.hold(ctx, &p, behind)
+		if err != nil {
+			return Page{}, err
+		}
+		if !passed || !r.Stale() { // else the bridge may have caught up with an edit that the page lacks
+			return p, nil
+		}
+	}
+}
+
+func (r *Reader) read(ctx context.Context, after int64, limit int) (Page, error) {
 	after, limit = max(after, 0), max(limit, 1)
 	r.generation = r.feed.bodies.generation.Load()
 	if p, ok := r.tail.page(r, after, limit, r.feed.isAged(r.feed.clock.Now())); ok {

@@ -36,6 +36,19 @@ func (t *tails) get(agentNo int64) *tail {
 	return s.tail[agentNo]
 }
 
+// readers lists the readers of all agents.
+func (t *tails) readers() (all []*Reader) {
+	for i := range t.shards {
+		s := &t.shards[i]
+		s.mu.RLock()
+		for _, one := range s.tail {
+			all = append(all, one.readers...) // they change only under the shard's lock
+		}
+		s.mu.RUnlock()
+	}
+	return all
+}
+
 func (t *tails) attach(r *Reader) *tail {
 	s := &t.shards[uint64(r.agentNo)%tailShards]
 	s.mu.Lock()

@@ -69,6 +69,7 @@ type Timeline struct {
 	casts     casts
 	leases    runLeases
 	failures  runFailures
+	holds     holds
 	appended  func(room.ItemKind, room.ActorKind)
 
 	appending   func(*store.Tx, *room.Room, room.Item) error
@@ -96,7 +97,9 @@ func New(st store.Lane, f *feed.Feed, p Presence, hub *wake.Hub, o Options) *Tim
 	t.caughtUp = o.CaughtUp
 	t.searchBytes = cmp.Or(o.SearchBytes, defaultSearchBytes)
 	t.casts.init(o.CastMembers)
+	t.holds.init()
 	f.OnExpiry(t.announceExpired)
+	f.OnHold(t.mustWait)
 	return t
 }
 

@@ -16,6 +16,7 @@ const (
 		WHERE e.kind = 1 AND e.flag = 1 AND i.deleted_at IS NULL`
 	fromMentions     = fromAllMentions + ` AND NOT EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = e.room_agent_no)`
 	writtenInChannel = `EXISTS (SELECT 1 FROM bridge_messages b WHERE b.item_no = i.item_no AND b.author_id <> '')`
+	bridgeIsBehind   = `EXISTS (SELECT 1 FROM bridge_pairs p CROSS JOIN bridges b USING (bridge_no) WHERE p.room_no = i.room_no AND b.is_behind)`
 )
 
 func scanMention(row *store.Row) (m queuedMention, err error) {
@@ -58,4 +59,21 @@ func selectThreadAgentBefore(tx store.Reader, reply room.Item) (no int64, err er
 func deleteRun(tx *store.Tx, r Run) error {
 	_, err := tx.Exec(`DELETE FROM room_runs WHERE item_no = ? AND room_agent_no = ?`, r.itemNo, r.agentNo)
 	return err
+}
+
+// selectMentionsBehind lists an agent's mentions from the channels of bridges that are behind.
+func selectMentionsBehind(tx store.Reader, agentNo int64) ([]queuedMention, error) {
+	return store.All(tx, scanMention, mentionColumns+fromMentions+` AND e.room_agent_no = ? AND `+writtenInChannel+`
+		AND `+bridgeIsBehind+` ORDER BY i.item_no`, agentNo)
+}
+
+// isMentionHeld reports whether a mention that a reader has just read must not be delivered. That includes one that has been
+// deleted or withdrawn since: the reader is about to be woken for that.
+func isMentionHeld(tx store.Reader, agentNo, sequence, itemNo int64) (held bool, err error) {
+	err = tx.QueryRow(`SELECT i.deleted_at IS NOT NULL OR NOT e.flag OR `+writtenInChannel+` AND `+bridgeIsBehind+`
+			AND NOT EXISTS (SELECT 1 FROM room_runners WHERE room_agent_no = ?1)
+			AND NOT EXISTS (SELECT 1 FROM room_handled WHERE room_agent_no = ?1 AND sequence = ?2)
+		FROM room_events e CROSS JOIN room_items i ON i.item_no = ?3
+		WHERE e.room_agent_no = ?1 AND e.sequence <= ?2 ORDER BY e.sequence DESC LIMIT 1`, agentNo, sequence, itemNo).Scan(&held)
+	return held, store.NoRowIsZero(err)
 }
