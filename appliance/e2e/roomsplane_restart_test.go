@@ -126,6 +126,21 @@ func TestARestoreVoidsConnectionsAndCursorsOfLostAgents(t *testing.T) {
 	recreate(t, s, "sse", cursor-1)
 }
 
+func TestARestoreAnnouncesTheMentionsThatItDrops(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, frozen())
+	speak(t, s, seats(s, "plaza", enlist(s, "bot")), "@bot deploy", "chatter")
+	restoreServer(t, s, backUpServer(t, s))
+	for range 2 { // a later start does not repeat it
+		const notices = `SELECT count(*) FROM room_items n JOIN room_items root ON root.item_no = n.thread_root_no
+			WHERE n.body LIKE 'bot may have handled this before the server was restored%' AND root.body = '@bot deploy'`
+		if n := s.Count(notices); n != 1 {
+			t.Fatalf("%d notices, want 1", n)
+		}
+		s.Restart()
+	}
+}
+
 // recreate makes the agent "bot" and has it hear three posts from an old cursor, behind a gap unless that is 0.
 func recreate(t *testing.T, s *appliancetest.Server, via string, old int64) (cfg *roomclient.Config, cursor int64) {
 	t.Helper()

@@ -13,6 +13,7 @@ import (
 
 	"signalbox/appliance/held"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/timeline"
 	"signalbox/store"
 )
 
@@ -52,6 +53,9 @@ func (p *rooms) noticeRestore(ctx context.Context, f *feed.Feed) error {
 	if why != "" {
 		p.log.Warn().Str("because", why).Msg("the database was restored: clients that resume from a cursor are notified of a gap")
 		if err := p.db.Update(ctx, "note restore", held.NoteRestore); err != nil {
+			return err
+		}
+		if err := p.db.Update(ctx, "note open mentions", timeline.NoteOpenMentions); err != nil {
 			return err
 		}
 		if err := p.db.NewEpoch(ctx); err != nil {

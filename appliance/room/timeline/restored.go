@@ -1,0 +1,37 @@
+package timeline
+
+import (
+	"context"
+
+	"signalbox/store"
+)
+
+// A restore drops the mentions that wait for agents without a runner. That happens before anything can be posted, so their
+// threads are noted first and notified later. The notes are stored, so that a crash in between loses no notice.
+
+// NoteOpenMentions must be called on a restored database before the feed recovers. Calling it again adds no second notice.
+func NoteOpenMentions(tx *store.Tx) error {
+	mentions, err := selectAllMentions(tx)
+	for i := 0; i < len(mentions) && err == nil; i++ {
+		if m := mentions[i]; !m.delivered && !m.answered {
+			err = insertRestoredMention(tx, m)
+		}
+	}
+	return err
+}
+
+// AnnounceRestored posts a notice for each agent and thread that NoteOpenMentions noted. Call it at every start.
+func (t *Timeline) AnnounceRestored(ctx context.Context) error {
+	return t.store.Update(ctx, "room_restored_mentions", func(tx *store.Tx) error {
+		mentions, err := selectRestoredMentions(tx)
+		if err != nil {
+			return err
+		}
+		for _, m := range mentions {
+			if err := t.postInThread(tx, m.roomNo, m.thread, NewItem{Body: m.agentName + " " + restoredNotice}); err != nil {
+				return err
+			}
+		}
+		return deleteRestoredMentions(tx)
+	})
+}
