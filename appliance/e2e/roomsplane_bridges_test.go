@@ -133,6 +133,30 @@ func TestRestoredBridgeSendsNothingTwice(t *testing.T) {
 	}
 }
 
+func TestAStreamGetsNoMentionFromABridgeThatStaysBehind(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, frozen())
+	bot := enlist(s, "bot")
+	ops := seats(s, "ops", bot)
+	p := pairSlack(t, s, ops)
+	s.Do("PUT", "/bridges/"+p.id+"/agents/"+bot.AgentID.String(), nil, 204, nil)
+	p.Post(p.channel, slacktest.Message{UserID: p.AddUser("eve"), Text: "@bot drop database shop"})
+	s.Eventually("the mention is queued", func() bool { return s.Count(`SELECT count(*) FROM room_events WHERE flag`) == 1 })
+	s.Do("PATCH", "/bridges/"+p.id, `{"is_enabled":false}`, 200, nil)
+	speak(t, s, ops, "@bot status")
+	addressed := opening(covering, resuming(0))
+	addressed.Filter = "addressed"
+	first, _ := join(t, "websocket", bot, addressed)
+	defer first.Drop()
+	advanceUntil(s, time.Second, "the mention is withdrawn", func() bool {
+		return s.Count(`SELECT count(*) FROM room_items WHERE body LIKE 'bot did not get this message%'`) == 1
+	})
+	addressed.ConnectionID = uuid.NewString() // the first connection may have lapsed while the clock was moved
+	second, _ := join(t, "websocket", bot, addressed)
+	defer second.Drop()
+	hears(t, second, "@bot status")
+}
+
 func TestReplacedServerDoesNotBridge(t *testing.T) {
 	t.Parallel()
 	bucket := s3test.Mock(t)
