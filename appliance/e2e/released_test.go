@@ -51,7 +51,11 @@ var intendedChanges = map[string][]string{
 		`UPDATE archive_batches SET started_by = created_by WHERE operation = 'policy'`,
 	},
 	"schema-56/server.db.gz": {movedToTaskRetries},
-	"schema-79/server.db.gz": {movedToTaskRetries},
+	"schema-79/server.db.gz": {
+		movedToTaskRetries,
+		// Ignore patterns select other files now, so these comparisons are made again.
+		`UPDATE archive_comparisons SET copy_state = '' WHERE policy_no <> 0 AND job_no = 0 AND difference -> 'ignored' IS NOT NULL`,
+	},
 }
 
 func TestReleasedDatabasesOpenWhole(t *testing.T) {
