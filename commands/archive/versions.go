@@ -278,8 +278,8 @@ func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batc
 		return nil
 	}
 	return o.Print(cli.Doc("restore", r), func() error {
-		o.Out.Text("nothing to restore: %s has all that the policy keeps", cli.OneLine(r.V.To.Name))
-		o.Out.Say("for an earlier state of a folder, use `signalbox versions restore PATH`; for another machine, pass --to")
+		o.Out.Text("nothing to restore: %s lacks no whole folder or torrent, except any that count as deleted or evicted", cli.OneLine(r.V.To.Name))
+		o.Out.Say("for those, for missing files or for an earlier state, use `signalbox versions restore PATH`; for another machine, pass --to")
 		return nil
 	})
 }
