@@ -31,6 +31,6 @@ module.exports = async (browser, { link, pictures }) => {
   await examine(page, { axe: true });
   if (pictures) await page.screenshot({ path: `${pictures}/runner.png` });
   await click(page.locator('#room-runs'), 'Stop');
-  await see(page.locator('#messages'), 'assistant was asked to stop by');
+  await see(page.locator('#messages'), 'assistant has stopped'); // a folded thread shows only its last reply
   await page.locator('#room-runs').waitFor({ state: 'detached' });
 };
