@@ -71,8 +71,8 @@ func (s *Session) quiet() {
 func (s *Session) ReadFirst(timeout time.Duration) (MessageType, []byte, error) {
 	due := s.plane.group.sweep.now() + int64(timeout)
 	s.firstDue.Store(due)
+	s.busy.Store(false) // before the sweep can look, because it drops the deadline of a busy session
 	s.plane.group.sweep.schedule(s, due)
-	s.busy.Store(false)
 	typ, buf, err := s.read()
 	s.firstDue.Store(0)
 	s.busy.Store(true)

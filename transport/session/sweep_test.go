@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,14 @@ func roundTrip(t *testing.T, c *websocket.Conn) {
 	t.Helper()
 	send(t, c, "sync")
 	wantMessage(t, c, "sync")
+}
+
+// awaitHandler returns when the handshake or the handler has returned. The idle time counts from then, so a clock that
+// moves sooner never reaches its end.
+func awaitHandler(s *Session) {
+	for s.busy.Load() {
+		runtime.Gosched()
+	}
 }
 
 // ping sends a ping and waits for the pong.
@@ -42,11 +51,14 @@ func TestIdleCountsMessagesOnly(t *testing.T) {
 	r := newRig(t, Options{IdleTimeout: 90 * time.Second, Codes: agentCodes}, open)
 	c := r.dial()
 	s := <-sessions
+	awaitHandler(s)
 	r.clock.BlockUntil(1)
 	r.clock.Advance(60 * time.Second)
 	roundTrip(t, c) // the idle time begins anew
+	awaitHandler(s)
 	r.clock.Advance(60 * time.Second)
 	roundTrip(t, c)
+	awaitHandler(s)
 	r.clock.Advance(89 * time.Second)
 	if s.Reason() != None {
 		t.Fatalf("closed as %v after 89 s", s.Reason())
@@ -64,6 +76,7 @@ func TestSettingTheClockNeitherEndsNorSparesASession(t *testing.T) {
 	r := newRig(t, Options{IdleTimeout: 90 * time.Second, Codes: agentCodes}, open)
 	r.dial()
 	s := <-sessions
+	awaitHandler(s)
 	r.clock.BlockUntil(1)
 	r.clock.Step(time.Hour)
 	if s.plane.group.sweep.round(); s.Reason() != None {
@@ -81,7 +94,7 @@ func TestIdleTellsThePeer(t *testing.T) {
 	open, sessions := capture(echo)
 	r := newRig(t, Options{IdleTimeout: 90 * time.Second, Codes: agentCodes}, open)
 	c := r.dial()
-	<-sessions
+	awaitHandler(<-sessions)
 	r.clock.Advance(90 * time.Second)
 	wantClose(t, c, 4408, "idle timeout")
 }
@@ -143,6 +156,7 @@ func TestPingsAreAnsweredOrTheSessionEnds(t *testing.T) {
 			return answer(data)
 		})
 		for range 5 {
+			awaitHandler(s)
 			r.clock.Advance(60 * time.Second)
 			for len(pings) == 0 { // the ping precedes some echo
 				roundTrip(t, c)
