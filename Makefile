@@ -47,10 +47,13 @@ endif
 # REPORT prints the failures and a summary. vet has its own target. Many tests wait, so two run per core.
 REPORT := $(GO) run ./appliance/appliancetest/report
 GOTEST := $(GO) test -vet=off
-SUITE  := -json -timeout 60m -parallel $$((2 * $$(nproc 2>/dev/null || sysctl -n hw.ncpu || echo 2))) -run '$(RUN)' -skip ^TestKillLoop
+SUITE  := -json -parallel $$((2 * $$(nproc 2>/dev/null || sysctl -n hw.ncpu || echo 2))) -run '$(RUN)' -skip ^TestKillLoop
+
+# No package's quick tests take two minutes. One that hangs must end soon, with its stacks, and not use up CI's hour in silence.
+patience = -timeout $(if $(filter -short,$1),10m,60m)
 
 # $(call suite,PACKAGES,FLAGS OF GO TEST,FLAGS OF THE REPORT)
-suite = $(if $1,,$(error found no package with tests))$(IN_MEMORY) $(REPORT) -packages $(words $1) $3 $(GOTEST) $(SUITE) $2 $1
+suite = $(if $1,,$(error found no package with tests))$(IN_MEMORY) $(REPORT) -packages $(words $1) $3 $(GOTEST) $(SUITE) $(call patience,$2) $2 $1
 
 # SQLite is translated C with its own memory: the race detector finds nothing there and makes tests three to five times slower.
 # The pointer checks that come with -race apply to our own code only. The last matching -gcflags wins.
@@ -111,9 +114,10 @@ stress:
 
 ## race: the packages of `make test` under the race detector, or those of PKG; without the slow tests unless PLAIN=None; needs a C compiler
 race: slow = $(if $(PLAIN)$(PKG),,$(call with_tests,$(SLOW_PACKAGES)))
+race: length = $(if $(PLAIN),,-short)
 race:
 	@$(IN_MEMORY) SIGNALBOX_SAMPLE=$(SAMPLE) GORACE=atexit_sleep_ms=0 \
-	  $(REPORT) env CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) $(if $(PLAIN),,-short) $(SUITE) $(filter-out $(slow),$(PACKAGES))
+	  $(REPORT) env CGO_ENABLED=1 $(GOTEST) $(RACEFLAGS) $(length) $(call patience,$(if $(PKG),,$(length))) $(SUITE) $(filter-out $(slow),$(PACKAGES))
 
 ## kill: kill -9 the real binary KILLS times under load and compare it with the clients' ledgers
 kill:
