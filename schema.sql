@@ -1696,6 +1696,8 @@ CREATE TABLE archive_policy_content (
   dropped     INTEGER NOT NULL CHECK (dropped IN (0, 1)), -- and it is not merely being hashed
   fate        TEXT    NOT NULL DEFAULT '' CHECK (fate IN ('', 'deleted', 'suspect')), -- why the source has dropped it
   behind_at   INTEGER,          -- since when it has waited for a copy
+  successor   TEXT    NOT NULL DEFAULT '', -- the resource at the source that has its files now, and that no policy selected
+  searched    INTEGER NOT NULL DEFAULT 0 CHECK (searched IN (0, 1)), -- for a successor
   PRIMARY KEY (content, batch_no)
 ) STRICT, WITHOUT ROWID;
 

@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/daemonhost"
 	"signalbox/commands/cli"
 )
 
@@ -44,6 +45,9 @@ func runArchiveScripts(t *testing.T, dir string, commands map[string]func(*tests
 			m.Stop()
 		case "root":
 			addContentRoot(ts, m, args[2])
+		case "accept": // accept NAME ROOT: as `daemon accept ROOT --empty` does
+			_, err := daemonhost.Accept(m.Config, args[2], true)
+			ts.Check(err)
 		case "role":
 			giveRole(m, args[2], of(ts).roots[m.Name])
 		default:

@@ -42,7 +42,7 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
-	CapFolders, CapVersions, CapSplitPool}
+	CapFolders, CapVersions, CapSplitPool, CapRootMark}
 
 // CapFolders gates jobs on folders that are in use, renames, folders of more than 200,000 files, and purges that are proven file
 // by file.
@@ -89,6 +89,9 @@ const CapReadState = "content.read_state"
 
 // CapUnhashed gates what a list of resources says of those that it leaves out.
 const CapUnhashed = "inventory.unhashed"
+
+// CapRootMark gates the mark of a root in the inventory, which shows a replaced disk even if that is empty.
+const CapRootMark = "inventory.root_mark"
 
 // CapDisks gates what a content tree says about its root and mounts.
 const CapDisks = "content.disks"

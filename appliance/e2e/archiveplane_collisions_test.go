@@ -215,7 +215,8 @@ func TestCollisionByAManualJobIsNamed(t *testing.T) {
 // asReleased restarts the server with the histories as 0.4.0 kept them: one for each source daemon.
 func (r folderRig) asReleased(more string) {
 	r.restartWith(func() {
-		onDatabase(r.t, r.DatabasePath(), `UPDATE OR REPLACE archive_mirrors SET source_dir = ''; DELETE FROM archive_mixed_copies;`+more)
+		onDatabase(r.t, r.DatabasePath(), `UPDATE OR REPLACE archive_mirrors SET source_dir = ''; DELETE FROM archive_mixed_copies;
+			INSERT INTO meta VALUES ('watch_past_evictions', x'');`+more)
 	})
 	r.online(r.from.machine)
 	r.online(r.to.machine)

@@ -101,8 +101,8 @@ func TestARenamedFolderThatAPathNamesNeedsAttention(t *testing.T) {
 	keeps("from-content/paper", "from-content/photos")
 	r.plans("paper met", "photos met")
 	r.rename(r.from, "paper", "paper-final")
-	r.plans("paper met: deleted or renamed", "photos met")
-	r.needsAttention("no longer has that folder")
+	r.plans(`paper unmet: from no longer has it: "from-content/paper-final" has its files`, "photos met")
+	r.needsAttention("cannot be met")
 
 	keeps("from-content/paper-final", "from-content/photos")
 	r.Eventually("the copy", func() bool {
@@ -111,6 +111,10 @@ func TestARenamedFolderThatAPathNamesNeedsAttention(t *testing.T) {
 		_, err := os.Stat(r.to.at("paper-final/00.jpg"))
 		return err == nil && !strings.Contains(string(status), "policy_")
 	})
+
+	must(t, os.RemoveAll(r.from.at("photos")))
+	r.plans("paper-final met", "photos met: deleted or renamed")
+	r.needsAttention("no longer has that folder")
 }
 
 func TestARepositoryIsCopiedWholeWhateverItsIgnoreFileSays(t *testing.T) {

@@ -271,6 +271,7 @@ func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batc
 	if len(r.V.Unavailable) > 0 {
 		failures = append(failures, "no daemon that is online has an intact copy of "+strings.Join(r.V.Unavailable, ", "))
 	}
+	failures = append(failures, r.V.Partial...)
 	if len(failures) > 0 {
 		return cli.Exitf(cli.ExitFailed, "not everything is restored: %s", cli.OneLine(strings.Join(failures, "; ")))
 	}

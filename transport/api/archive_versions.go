@@ -188,7 +188,8 @@ func (a *API) planSourceRestore(c *call, in shape.SourceRestoreRequest) (out sha
 	if err != nil {
 		return out, err
 	}
-	out = shape.SourceRestore{To: *showMachine(r.Target), Unavailable: texts(r.Unavailable), Batches: []shape.Shipment{}}
+	out = shape.SourceRestore{To: *showMachine(r.Target), Unavailable: texts(r.Unavailable), Partial: texts(r.Partial),
+		Batches: []shape.Shipment{}}
 	for _, s := range r.From {
 		_, links, err := a.awaitRoute(c, s.Daemon, r.Target)
 		if err != nil {

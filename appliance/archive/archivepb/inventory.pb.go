@@ -1716,7 +1716,9 @@ type StorageEntry struct {
 	// For a content root. Sent only to a control that accepts content.tree.
 	Publishing *Publishing `protobuf:"bytes,10,opt,name=publishing,proto3" json:"publishing,omitempty"`
 	// For a content root of a torrent client. Sent only to a control that accepts backend.torrent_state.
-	Backend       *BackendTraits `protobuf:"bytes,11,opt,name=backend,proto3" json:"backend,omitempty"`
+	Backend *BackendTraits `protobuf:"bytes,11,opt,name=backend,proto3" json:"backend,omitempty"`
+	// For a content root, as in Disks. Sent only to a control that accepts inventory.root_mark.
+	RootMark      string `protobuf:"bytes,12,opt,name=root_mark,json=rootMark,proto3" json:"root_mark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1826,6 +1828,13 @@ func (x *StorageEntry) GetBackend() *BackendTraits {
 		return x.Backend
 	}
 	return nil
+}
+
+func (x *StorageEntry) GetRootMark() string {
+	if x != nil {
+		return x.RootMark
+	}
+	return ""
 }
 
 // Publishing is what becomes of ownership and links in a content root.
@@ -2962,7 +2971,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"limit_mode\x18\r \x01(\bR\tlimitMode\x12/\n" +
 	"\x13deleting_categories\x18\" \x03(\tR\x12deletingCategories\x12-\n" +
-	"\x12keeping_categories\x18# \x03(\tR\x11keepingCategoriesJ\x06\b\x84\a\x10\xe8\a\"\x8c\x04\n" +
+	"\x12keeping_categories\x18# \x03(\tR\x11keepingCategoriesJ\x06\b\x84\a\x10\xe8\a\"\xa9\x04\n" +
 	"\fStorageEntry\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x129\n" +
 	"\troot_kind\x18\x02 \x01(\x0e2\x1c.archive_control.v1.RootKindR\brootKind\x12\x1f\n" +
@@ -2979,7 +2988,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"publishing\x18\n" +
 	" \x01(\v2\x1e.archive_control.v1.PublishingR\n" +
 	"publishing\x12;\n" +
-	"\abackend\x18\v \x01(\v2!.archive_control.v1.BackendTraitsR\abackendJ\x06\b\x84\a\x10\xe8\a\"\x8a\x02\n" +
+	"\abackend\x18\v \x01(\v2!.archive_control.v1.BackendTraitsR\abackend\x12\x1b\n" +
+	"\troot_mark\x18\f \x01(\tR\brootMarkJ\x06\b\x84\a\x10\xe8\a\"\x8a\x02\n" +
 	"\n" +
 	"Publishing\x12\x1b\n" +
 	"\tfile_mode\x18\x01 \x01(\rR\bfileMode\x12%\n" +

@@ -68,6 +68,9 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapNotes) {
 			m.CannotStart = ""
 		}
+		if !s.accepts(archive.CapRootMark) {
+			m.RootMark = ""
+		}
 		if !s.accepts(archive.CapTree) {
 			m.Publishing = nil
 		}

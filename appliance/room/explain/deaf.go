@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/room"
 )
 
@@ -91,7 +92,7 @@ func Deaf(h Hearing, advice Advice) (reasons []Reason, reactsTo string) {
 	if !h.Member {
 		reactsTo = ByNobody
 		if h.Room != nil {
-			add(DeafNotMember, "it is not in room %s; add it with: signalbox rooms invite %s %s", h.Room.Name, shellWord(h.Room.Name), h.Agent.Name)
+			add(DeafNotMember, "it is not in room %s; add it with: signalbox rooms invite %s %s", h.Room.Name, human.ShellWord(h.Room.Name), h.Agent.Name)
 		} else {
 			add(DeafNotMember, "it is in no room; add it to one with: signalbox rooms invite ROOM %s", h.Agent.Name)
 		}

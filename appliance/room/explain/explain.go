@@ -6,7 +6,6 @@ package explain
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"signalbox/appliance/kit/human"
@@ -120,7 +119,7 @@ func Explain(f Facts) Explanation {
 		e.end(NotMember, "%s is not in the room now.", f.Agent.Name)
 		e.say("If it was a member at the time, its events from the room were removed when it left.")
 		e.say("`signalbox rooms invite %s %s` adds it; it can read earlier messages in the history, but gets no events for them.",
-			shellWord(f.Room.Name), f.Agent.Name)
+			human.ShellWord(f.Room.Name), f.Agent.Name)
 	case f.Member.JoinedPosition >= f.Item.Position:
 		e.end(JoinedLate, "%s joined the room later, at %s.", f.Agent.Name, stamp(f.Member.JoinedAt))
 		e.say("Items from before an agent joined are never queued for it; they are in the history that it can read.")
@@ -326,14 +325,3 @@ func (e *explanation) missing() {
 
 // stamp is a time in a sentence.
 func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
-
-// shellWord quotes a name for a command line when it needs it.
-func shellWord(s string) string {
-	plain := strings.IndexFunc(s, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("._-", r))
-	}) < 0
-	if s != "" && plain {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}

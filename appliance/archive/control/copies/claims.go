@@ -37,6 +37,14 @@ func (l Location) Label(daemon string) string { return fmt.Sprintf("%q", daemon+
 type Claim struct {
 	Copy, Source Location
 	SourceDaemon string
+
+	disks string // as in Mirror.Disks, one to a line
+}
+
+// MadeBefore reports that the source's root is known to have been accepted anew since the copy last had the same files.
+func (c Claim) MadeBefore(root *pb.StorageEntry) bool {
+	was, _, _ := strings.Cut(c.disks, "\n")
+	return was != "" && root.GetRootMark() != "" && was != rootDisk(root.GetRootMark())
 }
 
 // Label names the source in a message.

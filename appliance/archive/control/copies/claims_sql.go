@@ -6,13 +6,13 @@ import (
 	"signalbox/store"
 )
 
-const selectClaim = `SELECT m.daemon_no, m.path, m.source_daemon_no, m.source_dir, d.name
+const selectClaim = `SELECT m.daemon_no, m.path, m.source_daemon_no, m.source_dir, d.name, m.disks
 	FROM archive_mirrors m CROSS JOIN daemons d ON d.daemon_no = m.source_daemon_no`
 
 // scanClaim leaves the source's path empty if it is not known.
 func scanClaim(row *store.Row) (c Claim, err error) {
 	var dir string
-	err = row.Scan(&c.Copy.DaemonNo, &c.Copy.Path, &c.Source.DaemonNo, &dir, &c.SourceDaemon)
+	err = row.Scan(&c.Copy.DaemonNo, &c.Copy.Path, &c.Source.DaemonNo, &dir, &c.SourceDaemon, &c.disks)
 	if dir != "" {
 		c.Source.Path = path.Join(dir, path.Base(c.Copy.Path))
 	}
@@ -27,7 +27,7 @@ func ClaimsTo(tx store.Reader, at Location) ([]Claim, error) {
 // LoadClaims reads all of them.
 func LoadClaims(tx store.Reader) (Claims, error) {
 	all := Claims{To: map[Location][]Claim{}, Mixed: map[Location]string{}}
-	// The plus makes SQLite read the index instead of the rows, which hold megabytes of paths.
+	// The plus makes SQLite take source_dir from the index. In the rows, it lies behind megabytes of paths.
 	list, err := store.All(tx, scanClaim, selectClaim+` WHERE m.source_dir <> '' ORDER BY +m.rowid`)
 	if err != nil {
 		return all, err

@@ -70,26 +70,7 @@ func upgradeClaim(tx *store.Tx, c Claim, writers []pastWriter) error {
 	if err := renewContestedComparisons(tx, copied); err != nil || len(ids) == 1 {
 		return err
 	}
-	for _, id := range ids {
-		if err := watchPastEvictions(tx, place{c.Source.DaemonNo, id}); err != nil {
-			return err
-		}
-	}
 	return MarkMixed(tx, c.Copy, strings.Join(labels, " and "))
-}
-
-// watchPastEvictions has the files checked that a user has moved into a mixed copy, since a refresh may have displaced them.
-func watchPastEvictions(tx *store.Tx, source place) error {
-	definitions, err := selectEvictionsByHand(tx, source)
-	if err != nil {
-		return err
-	}
-	for jobNo, def := range definitions {
-		if err := watchEviction(tx, jobNo, def); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // pastSources are the IDs of the folders at a daemon whose files a copy has, or may have had.

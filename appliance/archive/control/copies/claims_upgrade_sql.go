@@ -4,7 +4,6 @@ import (
 	"path"
 
 	"signalbox/appliance/archive"
-	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
@@ -53,22 +52,6 @@ func selectAdopters(tx store.Reader, sourceNo int64, copied place) ([]string, er
 			AND NOT EXISTS (SELECT 1 FROM archive_comparisons o WHERE o.daemon_no = c.daemon_no AND o.resource_id = c.resource_id
 				AND o.copy_daemon_no = c.copy_daemon_no AND o.policy_no = c.policy_no AND o.difference ->> 'same' > coalesce(c.difference ->> 'same', 0))
 		GROUP BY c.resource_id ORDER BY max(c.difference ->> 'same') DESC`, copied.daemonNo, copied.resource, sourceNo)
-}
-
-// selectEvictionsByHand reads the definitions of those from a folder, by job.
-func selectEvictionsByHand(tx store.Reader, source place) (map[int64]*pb.JobDefinition, error) {
-	all := map[int64]*pb.JobDefinition{}
-	return all, store.Each(tx, func(row *store.Row) error {
-		var jobNo int64
-		var stored []byte
-		if err := row.Scan(&jobNo, &stored); err != nil {
-			return err
-		}
-		all[jobNo] = &pb.JobDefinition{}
-		_, err := archive.ReadStored(stored, all[jobNo])
-		return err
-	}, `SELECT j.job_no, j.definition FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
-		WHERE f.daemon_no = ? AND f.resource_id = ? AND f.part = 0 AND `+sqlReleased+` AND `+SQLByHand, source.daemonNo, source.resource)
 }
 
 // splitHistory gives a history without a source path to each of the paths.

@@ -57,8 +57,10 @@ func DisksOf(tree *pb.ContentTree) []string {
 	if d == nil {
 		return nil
 	}
-	return append([]string{"root " + d.GetRootMark() + d.GetRootFingerprint()}, d.GetMounts()...)
+	return append([]string{rootDisk(d.GetRootMark() + d.GetRootFingerprint())}, d.GetMounts()...)
 }
+
+func rootDisk(mark string) string { return "root " + mark }
 
 // SameDisks reports that each of those is known to be there still.
 func (m *Mirror) SameDisks(now []string) bool {

@@ -75,6 +75,9 @@ func (s *Service) Start(ctx context.Context) error {
 	if err := s.upgradeClaims(ctx); err != nil {
 		return err
 	}
+	if err := s.watchPastEvictions(ctx); err != nil {
+		return err
+	}
 	var steps []done
 	err := s.store.View(ctx, func(tx store.Reader) (err error) {
 		steps, err = selectUnlearnt(tx)

@@ -56,7 +56,8 @@ func (pl *planner) cause(c *copies.Content) string {
 		}
 	}
 	if pl.dropped(pl.p, c) && !said[sourceNo] {
-		say(sourceNo, pl.nameOf(pl.p.Rule.Source)+" no longer has it")
+		said[sourceNo] = true
+		parts = append(parts, pl.nameOf(pl.p.Rule.Source)+" no longer has it")
 	}
 	for _, a := range pl.absent[c.Key] {
 		if m := pl.machines[a.DaemonNo]; m != nil && a.State != "" {

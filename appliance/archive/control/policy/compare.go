@@ -78,6 +78,9 @@ func (w *world) pendingWishes() (pending []copies.Wish) {
 				add(pl.wishes(m.Content, x))
 			}
 		}
+		for _, s := range w.searches(p) {
+			add(s.wishes(pl))
+		}
 	}
 	for key, list := range w.givenUp {
 		if back := w.folders.byID[spot{list[0].daemonNo, list[0].resourceID}].Content; back == nil || back.Key != key {

@@ -19,16 +19,9 @@ type member struct {
 	dropped    bool
 	fate       fate
 	behindAt   time.Time // since when it has waited for a copy; zero: it does not
+	successor  string    // the resource that has its files now, and that no policy selected
+	searched   bool      // for a successor
 }
-
-// fate is why content was dropped.
-type fate string
-
-const (
-	undecided fate = ""
-	deleted   fate = "deleted" // by its owner
-	suspect   fate = "suspect" // with so much else that it may be a disaster
-)
 
 // memberChange is the new record of the content of a key.
 type memberChange struct {
@@ -39,27 +32,14 @@ type memberChange struct {
 
 // dropped reports content that the policy selected, that its source no longer has, and that another daemon has.
 func (w *world) dropped(p *Policy, c *copies.Content) bool {
-	return w.members[heldKey{p.No, c.Key}].dropped && len(c.Copies) > 0 && !p.stillAt(c.At(w.machine(p.Rule.Source).No))
+	m := w.members[heldKey{p.No, c.Key}]
+	return m.dropped && len(c.Copies) > 0 && !w.stillHas(p, m, c)
 }
 
-// deleted reports dropped content that its owner has deleted, so that fewer copies of it are no problem.
-func (pl *planner) deleted(c *copies.Content) bool {
-	return pl.dropped(pl.p, c) && pl.members[heldKey{pl.p.No, c.Key}].fate == deleted
-}
-
-// wiped reports a folder that has left the source with most of the rest. Its owner must hear of that however many copies remain.
-// Torrents are left out, because clients and cleaners empty a seedbox routinely.
-func (pl *planner) wiped(c *copies.Content) bool {
-	m := pl.members[heldKey{pl.p.No, c.Key}]
-	if isTorrent(c) || !pl.dropped(pl.p, c) || m.fate != suspect {
-		return false
-	}
-	for k, other := range pl.members {
-		if k.policyNo == pl.p.No && other.fate == suspect && other.resourceID != m.resourceID {
-			return true
-		}
-	}
-	return false
+// stillHas reports whether the source has a member's content, other than in its successor.
+func (w *world) stillHas(p *Policy, m member, c *copies.Content) bool {
+	x := c.At(w.machine(p.Rule.Source).No)
+	return p.stillAt(x) && (x.ResourceID != m.successor || w.successor(p, m) == "")
 }
 
 // stillAt reports whether the source has content as this copy, which may be nil. A torrent that the rule would still choose,
@@ -111,6 +91,7 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 		hashing = hashing || u.Count() > 0
 	}
 	w.inherit(p, listed, set)
+	w.findSuccessors(p, set)
 	for k, m := range w.members {
 		if k.policyNo != p.No {
 			continue
@@ -118,7 +99,7 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 		switch c := listed[k.content]; {
 		case c == nil && (hashing || len(w.absent[k.content]) > 0 || w.beingEvicted(k.content)), c != nil && p.source(c) != nil:
 			continue
-		case c == nil, atSource[m.resourceID], p.stillAt(c.At(sourceNo)), w.wasGivenUp(c, sourceNo):
+		case c == nil, atSource[m.resourceID], w.stillHas(p, m, c), w.wasGivenUp(c, sourceNo):
 			m = member{} // it is gone everywhere and dismissed, edited into other content, no longer selected, or evicted
 		default:
 			if m.missingAt.IsZero() {
@@ -165,40 +146,6 @@ func (w *world) inherit(p *Policy, listed map[string]*copies.Content, set func(s
 				set(key, member{})
 			}
 		}
-	}
-}
-
-// decideFates tells deletions from disasters. Content is suspect if it has left within a day or two with most of the rest.
-func (w *world) decideFates(p *Policy, listed map[string]*copies.Content, atSource int, set func(string, member)) {
-	sourceNo := w.machine(p.Rule.Source).No
-	if sourceNo == 0 || slices.ContainsFunc(w.roots[sourceNo], func(e *pb.StorageEntry) bool { return e.GetError() != nil }) {
-		return
-	}
-	dayOf := func(m member) int64 { return m.missingAt.Unix() / int64(day/time.Second) }
-	present, left := w.unhashed[sourceNo].Count(), map[int64]map[string]bool{}
-	for k, m := range w.members {
-		switch {
-		case k.policyNo != p.No:
-		case m.missingAt.IsZero():
-			present++
-		default:
-			for _, d := range []int64{dayOf(m) - 1, dayOf(m), dayOf(m) + 1} {
-				if left[d] == nil {
-					left[d] = map[string]bool{}
-				}
-				left[d][m.resourceID] = true
-			}
-		}
-	}
-	for k, m := range w.members {
-		if c := listed[k.content]; k.policyNo != p.No || !m.dropped || m.fate != undecided || c == nil || c.At(sourceNo) != nil {
-			continue
-		}
-		m.fate = deleted
-		if gone := len(left[dayOf(m)]); gone > present && (gone > 1 || atSource == 0) {
-			m.fate = suspect
-		}
-		set(k.content, m)
 	}
 }
 

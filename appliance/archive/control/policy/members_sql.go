@@ -14,10 +14,10 @@ func selectMembers(tx store.Reader, key string) (map[heldKey]member, error) {
 			k heldKey
 			m member
 		)
-		err := row.Scan(&k.policyNo, &k.content, &m.resourceID, &m.missingAt, &m.dropped, &m.fate, &m.behindAt)
+		err := row.Scan(&k.policyNo, &k.content, &m.resourceID, &m.missingAt, &m.dropped, &m.fate, &m.behindAt, &m.successor, &m.searched)
 		all[k] = m
 		return err
-	}, `SELECT batch_no, content, resource_id, missing_at, dropped, fate, behind_at FROM archive_policy_content WHERE true`+only, args...)
+	}, `SELECT batch_no, content, resource_id, missing_at, dropped, fate, behind_at, successor, searched FROM archive_policy_content WHERE true`+only, args...)
 }
 
 // putMember stores a change. Only content that the source lists is added, or its heir, so a plan made before a Forget does not undo it.
@@ -26,11 +26,12 @@ func putMember(tx *store.Tx, policyNo int64, m memberChange) (err error) {
 	case m.resourceID == "":
 		_, err = tx.Exec(`DELETE FROM archive_policy_content WHERE content = ? AND batch_no = ?`, m.key, policyNo)
 	case m.missingAt.IsZero(), m.inherited:
-		_, err = tx.Exec(`INSERT OR REPLACE INTO archive_policy_content (batch_no, content, resource_id, missing_at, dropped, fate, behind_at)
-			VALUES (?, ?, ?, ?, ?, ?, ?)`, policyNo, m.key, m.resourceID, m.missingAt, m.dropped, string(m.fate), m.behindAt)
+		_, err = tx.Exec(`INSERT OR REPLACE INTO archive_policy_content (batch_no, content, resource_id, missing_at, dropped, fate, behind_at,
+			successor, searched) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+			policyNo, m.key, m.resourceID, m.missingAt, m.dropped, string(m.fate), m.behindAt, m.successor, m.searched)
 	default:
-		_, err = tx.Exec(`UPDATE archive_policy_content SET missing_at = ?, dropped = ?, fate = ? WHERE content = ? AND batch_no = ?`,
-			m.missingAt, m.dropped, string(m.fate), m.key, policyNo)
+		_, err = tx.Exec(`UPDATE archive_policy_content SET missing_at = ?, dropped = ?, fate = ?, successor = ?, searched = ?
+			WHERE content = ? AND batch_no = ?`, m.missingAt, m.dropped, string(m.fate), m.successor, m.searched, m.key, policyNo)
 	}
 	return err
 }

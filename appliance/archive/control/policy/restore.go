@@ -3,7 +3,9 @@ package policy
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
+	"path"
 	"slices"
 
 	"github.com/google/uuid"
@@ -13,6 +15,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
 
@@ -22,6 +25,8 @@ type Restoration struct {
 	From   []Shipment
 	// Unavailable names the content of which no daemon that is online has an intact copy.
 	Unavailable []string
+	// Partial tells of the folders that exist at the target and have lost files. A batch cannot write into those.
+	Partial []string
 }
 
 // Shipment is what one daemon sends to one root.
@@ -58,7 +63,7 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 		return r, fault.New(fault.Conflict, "daemon %s could not list its content: %s; if its disk was replaced, run "+
 			"`signalbox daemon accept ROOT --empty` there and start it again", r.Target.Name, fault.Message(err))
 	}
-	if w, err = s.load(ctx, find); err != nil {
+	if w, err = s.loadCompared(ctx, find); err != nil {
 		return r, err
 	}
 	pl, chosen := w.planner(p), map[string]bool{}
@@ -66,7 +71,7 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 	for _, own := range w.contents {
 		m, member := w.members[heldKey{p.No, own.Key}]
 		there := own.At(r.Target.No)
-		if !member || m.fate == deleted || there != nil && there.Sound() || chosen[m.resourceID] {
+		if !member || m.fate == deleted || w.successor(p, m) != "" && r.Target.ID == p.Rule.Source || there != nil && there.Sound() || chosen[m.resourceID] {
 			continue
 		}
 		x := pl.restoreFrom(own, m, r.Target.No)
@@ -87,7 +92,34 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 	// Folders without a root of their own come last, so that they cannot take the place of another.
 	slices.SortStableFunc(r.From, func(a, b Shipment) int { return cmp.Compare(b.Root, a.Root) })
 	r.Unavailable = slices.Sorted(maps.Values(unavailable))
+	if r.Target.ID == p.Rule.Source {
+		r.Partial = pl.partialFolders()
+	}
 	return r, nil
+}
+
+// partialFolders finds the folders whose lost files nobody is known to have deleted, such as one that was created again on a new disk.
+func (pl *planner) partialFolders() (list []string) {
+	sourceNo := pl.machine(pl.p.Rule.Source).No
+	for at, m := range pl.folders.byID {
+		if at.daemonNo != sourceNo || !pl.p.selects(m.Copy) {
+			continue
+		}
+		held := len(pl.awaitingApproval(sourceResource{pl.p.No, at.path})) > 0
+		if !held && !pl.onNewDisk(pl.p, at.path) {
+			continue
+		}
+		for _, r := range m.Content.Relations {
+			if r.PolicyNo == pl.p.No && r.ResourceID == at.path && !r.Renamed && r.Deleted.Count > 0 {
+				name := inventory.NameOf(m.Copy.Summary)
+				list = append(list, fmt.Sprintf("%s exists at %s, but lacks %s; `signalbox versions restore %s` adds them from %s",
+					batch.PathOf(m.Copy.Summary), m.Copy.Daemon, r.Deleted.Text(name), human.ShellWord(path.Join(m.Copy.Summary.GetRelativeDir(), name)), r.Copy.Daemon))
+				break
+			}
+		}
+	}
+	slices.Sort(list)
+	return list
 }
 
 // homeRoot is the Root of the shipment for a copy. One that several folders have written to has none.

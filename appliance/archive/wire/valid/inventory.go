@@ -127,6 +127,7 @@ func StorageEntry(m *pb.StorageEntry) error { return run(m, (*checker).storage) 
 func (c *checker) storage(m *pb.StorageEntry) {
 	c.must(m.RootId != "", "root_id", "is required")
 	chosen(c, "root_kind", m.RootKind, pb.RootKind_name)
+	c.size("root_mark", m.RootMark, 0, 512)
 	optional(c, "publishing", m.Publishing, (*checker).publishing)
 	optional(c, "backend", m.Backend, (*checker).traits)
 	optional(c, "error", m.Error, (*checker).detail)

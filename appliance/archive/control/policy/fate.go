@@ -1,0 +1,172 @@
+package policy
+
+import (
+	"slices"
+	"time"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/copies"
+)
+
+// fate is why content was dropped.
+type fate string
+
+const (
+	undecided fate = ""
+	deleted   fate = "deleted" // by its owner
+	suspect   fate = "suspect" // with its disk, or with so much else that it may be a disaster
+)
+
+// deleted reports dropped content that its owner has deleted, so that fewer copies of it are no problem.
+func (pl *planner) deleted(c *copies.Content) bool {
+	return pl.dropped(pl.p, c) && pl.members[heldKey{pl.p.No, c.Key}].fate == deleted
+}
+
+// lostWithDisk is the problem of a folder that its source's new disk lacks; "" for any other content.
+func (pl *planner) lostWithDisk(c *copies.Content) string {
+	m := pl.members[heldKey{pl.p.No, c.Key}]
+	if m.fate != suspect || !pl.dropped(pl.p, c) || !pl.onNewDisk(pl.p, m.resourceID) {
+		return ""
+	}
+	return "its root was accepted anew, so it may be another disk"
+}
+
+// wiped reports a folder that has left the source with most of the rest. Its owner must hear of that however many copies remain.
+// Torrents are left out, because clients and cleaners empty a seedbox routinely.
+func (pl *planner) wiped(c *copies.Content) bool {
+	m := pl.members[heldKey{pl.p.No, c.Key}]
+	if isTorrent(c) || !pl.dropped(pl.p, c) || m.fate != suspect {
+		return false
+	}
+	for k, other := range pl.members {
+		if k.policyNo == pl.p.No && other.fate == suspect && other.resourceID != m.resourceID {
+			return true
+		}
+	}
+	return false
+}
+
+// claimsOf are the claims of one of the policy's folders to its copies. They outlast the folder, and say where it was.
+func (w *world) claimsOf(p *Policy, resourceID string) (list []copies.Claim) {
+	for _, r := range w.folders.bySource[sourceResource{p.No, resourceID}] {
+		x := w.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy
+		if x == nil {
+			continue
+		}
+		claims := w.claims.To[x.Location()]
+		if i := slices.IndexFunc(claims, func(c copies.Claim) bool { return c.Source.DaemonNo == r.DaemonNo }); i >= 0 {
+			list = append(list, claims[i])
+		}
+	}
+	return list
+}
+
+// onNewDisk reports that a folder's root has been accepted anew since any of its copies last had the same files.
+func (w *world) onNewDisk(p *Policy, resourceID string) bool {
+	claims := w.claimsOf(p, resourceID)
+	for _, c := range claims {
+		id, _ := c.Source.Dir()
+		roots := w.roots[c.Source.DaemonNo]
+		i := slices.IndexFunc(roots, func(e *pb.StorageEntry) bool { return e.GetRootId() == id })
+		if i < 0 || !c.MadeBefore(roots[i]) {
+			return false
+		}
+	}
+	return len(claims) > 0
+}
+
+// losses counts what a source, or one of its roots, has and has lost.
+type losses struct {
+	present int
+	left    map[int64]map[string]bool // the resources that have left, by that day and the two next to it
+}
+
+func dayOf(m member) int64 { return m.missingAt.Unix() / int64(day/time.Second) }
+
+func (l *losses) add(m member) {
+	if m.missingAt.IsZero() || m.successor != "" {
+		l.present++
+		return
+	}
+	if l.left == nil {
+		l.left = map[int64]map[string]bool{}
+	}
+	for _, d := range []int64{dayOf(m) - 1, dayOf(m), dayOf(m) + 1} {
+		if l.left[d] == nil {
+			l.left[d] = map[string]bool{}
+		}
+		l.left[d][m.resourceID] = true
+	}
+}
+
+// tookMost reports whether more has left with a member than remains, and at least so many.
+func (l *losses) tookMost(m member, atLeast int) bool {
+	gone := len(l.left[dayOf(m)])
+	return gone > l.present && gone >= atLeast
+}
+
+// rootOf is the content root that a member's folder is or was in; "" if that is not known.
+func (w *world) rootOf(p *Policy, m member) (root string) {
+	if x := w.folders.byID[spot{w.machine(p.Rule.Source).No, m.resourceID}].Copy; x != nil {
+		return x.Summary.GetContentRootId()
+	}
+	if claims := w.claimsOf(p, m.resourceID); len(claims) > 0 {
+		root, _ = claims[0].Source.Dir()
+	}
+	return root
+}
+
+// decideFates tells deletions from disasters. Content is suspect if its disk was replaced, or if it has left within a day or two
+// with most of the source or of its root.
+func (w *world) decideFates(p *Policy, listed map[string]*copies.Content, atSource int, set func(string, member)) {
+	sourceNo := w.machine(p.Rule.Source).No
+	if sourceNo == 0 || slices.ContainsFunc(w.roots[sourceNo], func(e *pb.StorageEntry) bool { return e.GetError() != nil }) {
+		return
+	}
+	var due []string
+	for k, m := range w.members {
+		if c := listed[k.content]; k.policyNo == p.No && m.dropped && m.fate == undecided && c != nil && c.At(sourceNo) == nil {
+			due = append(due, k.content)
+		}
+	}
+	if len(due) == 0 {
+		return
+	}
+	all, byRoot := w.countLosses(p, sourceNo)
+	enough := 2
+	if atSource == 0 {
+		enough = 1
+	}
+	for _, key := range due {
+		m := w.members[heldKey{p.No, key}]
+		m.fate = deleted
+		inRoot := byRoot[w.rootOf(p, m)]
+		if all.tookMost(m, enough) || inRoot != nil && inRoot.tookMost(m, 2) || w.onNewDisk(p, m.resourceID) {
+			m.fate = suspect
+		}
+		set(key, m)
+	}
+}
+
+func (w *world) countLosses(p *Policy, sourceNo int64) (all *losses, byRoot map[string]*losses) {
+	unhashed := w.unhashed[sourceNo]
+	all, byRoot = &losses{present: unhashed.Count()}, map[string]*losses{}
+	for _, e := range w.roots[sourceNo] {
+		byRoot[e.GetRootId()] = &losses{present: int(unhashed.Others)}
+	}
+	for _, r := range unhashed.Named {
+		if l := byRoot[r.GetContentRootId()]; l != nil {
+			l.present++
+		}
+	}
+	for k, m := range w.members {
+		if k.policyNo != p.No {
+			continue
+		}
+		all.add(m)
+		if l := byRoot[w.rootOf(p, m)]; l != nil {
+			l.add(m)
+		}
+	}
+	return all, byRoot
+}

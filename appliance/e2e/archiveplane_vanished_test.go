@@ -1,0 +1,159 @@
+package e2e
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/archive/jobsql"
+	"signalbox/appliance/daemonhost"
+	"signalbox/transport/api/shape"
+)
+
+// replaceDisk empties a root of the source and accepts it anew, with whatever prepare has put there.
+func (r folderRig) replaceDisk(dir, root string, prepare func()) {
+	r.from.Stop()
+	must(r.t, os.RemoveAll(r.from.Path(dir, "")))
+	must(r.t, os.Mkdir(r.from.Path(dir, ""), 0o755))
+	prepare()
+	_, err := daemonhost.Accept(r.from.Config, root, true)
+	must(r.t, err)
+	r.from.Start()
+	r.online(r.from.machine)
+}
+
+func (r folderRig) restoration() (plan shape.SourceRestore) {
+	r.Do("POST", keepPolicy+"/restore", shape.SourceRestoreRequest{}, 200, &plan)
+	return plan
+}
+
+func (r folderRig) restoresOneFolderTo(root string) {
+	r.t.Helper()
+	if plan := r.restoration(); len(plan.Batches) != 1 || len(plan.Batches[0].Resources) != 1 || plan.Batches[0].Root != root {
+		r.t.Errorf("the restore is %+v", plan)
+	}
+}
+
+func TestAFolderThatANewDiskLacksIsNotTakenForDeleted(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("letters", 3)
+	r.from.fill("photos", 3)
+	r.keeps(func(rule *shape.PolicyRule) {
+		rule.Refresh, rule.Copies = true, 1
+		rule.On, rule.To = rule.To, nil
+	})
+	r.plans("letters met", "photos met")
+	r.replaceDisk("content", "from-content", func() { r.from.put("letters/new.txt", "written before the restore") })
+	r.plans("letters unmet", "photos unmet: from no longer has it: its root was accepted anew")
+	r.restoresOneFolderTo("from-content")
+	partial := r.restoration().Partial
+	if len(partial) != 1 || !strings.Contains(partial[0], "lacks 3 files") || !strings.Contains(partial[0], "signalbox versions restore letters") {
+		t.Errorf("of the folder that exists again, the restore says %q", partial)
+	}
+}
+
+func TestTheDeadDiskOfASmallRootIsNoticed(t *testing.T) {
+	r := newTwoRootRig(t)
+	r.from.fill("letters", 3)
+	r.from.fill("photos", 3)
+	r.from.year("docs")
+	r.keeps(refreshing)
+	r.plans("2025 met", "letters met", "photos met")
+	r.replaceDisk("docs", "docs", func() {})
+	r.plans("2025 unmet: from no longer has it: its root was accepted anew", "letters met", "photos met")
+	r.needsAttention("cannot be met")
+	r.restoresOneFolderTo("docs")
+}
+
+func TestAnEmptiedRootIsNoticedBesideAFullOne(t *testing.T) {
+	r := newTwoRootRig(t)
+	for _, name := range []string{"a", "b", "c"} {
+		r.from.fill(name, 1)
+	}
+	r.from.Put("pics", "x/1", []byte("one"))
+	r.from.Put("pics", "y/2", []byte("two"))
+	r.keeps(refreshing)
+	r.plans("a met", "b met", "c met", "x met", "y met")
+	r.whileStopped(func() {
+		must(t, os.RemoveAll(r.from.Path("pics", "x")))
+		must(t, os.RemoveAll(r.from.Path("pics", "y")))
+	})
+	r.plans("x unmet", "y unmet", "a met", "b met", "c met")
+}
+
+func TestAFolderRenamedOutOfTheSelectionNeedsAttention(t *testing.T) {
+	needs.Time(t)
+	r := newFolderRig(t)
+	for _, name := range []string{"2024", "2025", "2026", "misc"} {
+		r.from.fill(name, 4)
+	}
+	keeps := func(paths ...string) {
+		r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Select.All, rule.Select.Paths = true, false, paths })
+	}
+	keeps("from-content/20*")
+	r.plans("2024 met", "2025 met", "2026 met")
+	must(t, os.RemoveAll(r.from.at("2024")))
+	r.plans("2024 met: deleted", "2025 met", "2026 met")
+	r.quiet()
+
+	r.whileStopped(func() {
+		r.rename(r.from, "2026", "year-2026")
+		r.from.put("year-2026/new.jpg", "a new picture")
+	})
+	const renamed = `2026 unmet: from no longer has it: "from-content/year-2026" has its files, and no policy selects that`
+	r.plans(renamed, "2024 met: deleted", "2025 met")
+	r.needsAttention("cannot be met")
+	r.from.fill("year-2026/more", 20)
+	r.Eventually("the successor to be stored", func() bool {
+		return r.Count(`SELECT count(*) FROM archive_policy_content WHERE successor <> ''`) > 0
+	})
+	r.plans(renamed, "2024 met: deleted", "2025 met")
+
+	keeps("from-content/20*", "from-content/year-*")
+	r.plans("2024 met: deleted", "2025 met", "year-2026 met")
+	r.has(r.to, "year-2026/new.jpg", "a new picture")
+}
+
+func TestAFolderMovedToARootThatIsNotSelectedNeedsAttention(t *testing.T) {
+	r := newTwoRootRig(t)
+	r.from.year("docs")
+	r.from.Put("docs", "other/1", []byte("one"))
+	r.keeps(func(rule *shape.PolicyRule) { rule.Select.All, rule.Select.Paths = false, []string{"docs"} })
+	r.plans("2025 met", "other met")
+	must(t, os.Rename(r.from.Path("docs", "2025"), r.from.Path("pics", "2025")))
+	r.plans(`2025 unmet: from no longer has it: "pics/2025" has its files`, "other met")
+	r.Do("POST", keepPolicy+"/forget", "{}", 200, nil)
+	r.plans("other met")
+}
+
+func TestFilesEvictedByHandBeforeTheUpgradeAreChecked(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("camera", 3)
+	r.keeps(refreshing)
+	r.plans("camera met")
+	r.from.put("camera/late.jpg", "the last picture")
+	r.Do("POST", keepPolicy+"/disable", "{}", 200, nil)
+	policies := fields{"keep_free_bytes": 1, "stage_methods": []string{"copy"}, "trash_retention_seconds": 0}
+	request := r.transfer("camera", fields{"evict_after": true, "destination": fields{"root": "to-content"}, "policies": policies})
+	r.await(r.startJob(r.preview(request)).ID, "completed")
+	r.Eventually("the eviction", func() bool {
+		return r.Count(`SELECT count(*) FROM archive_jobs WHERE `+jobsql.Evict+` AND `+jobsql.Completed) == 1
+	})
+	r.from.put("camera/next.jpg", "the folder refills")
+	r.asReleased(`DELETE FROM archive_given_up; DELETE FROM archive_comparisons WHERE job_no <> 0`)
+	r.keeps(refreshing)
+	r.Eventually("the new file", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		_, err := os.Stat(r.to.at("camera/next.jpg"))
+		return err == nil
+	})
+	must(t, os.Remove(r.to.at("camera/late.jpg")))
+	r.plans("camera unmet: its source was evicted, and the copy at to lacks 1 file (camera/late.jpg)", "camera met")
+
+	r.Do("POST", keepPolicy+"/forget", "{}", 200, nil)
+	r.restartWith(func() {})
+	r.online(r.from.machine)
+	r.online(r.to.machine)
+	r.plans("camera met")
+}
