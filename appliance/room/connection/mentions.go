@@ -133,6 +133,7 @@ func (s *Stream) free() func(feed.Mention) bool {
 		if n >= maxOffers && !taken[sequence] { // its last offer has ended
 			taken[sequence] = true
 			a.handle(sequence)
+			a.reg.keeper.touch(a.no)
 		}
 	}
 	sending := s.conn.sending

@@ -12,12 +12,21 @@ import (
 // NoteOpenMentions must be called on a restored database before the feed recovers. Calling it again adds no second notice.
 func NoteOpenMentions(tx *store.Tx) error {
 	mentions, err := selectAllMentions(tx)
-	for i := 0; i < len(mentions) && err == nil; i++ {
-		if m := mentions[i]; !m.delivered && !m.answered {
-			err = insertRestoredMention(tx, m)
+	if err != nil {
+		return err
+	}
+	for _, m := range mentions {
+		if m.delivered || m.answered {
+			continue
+		}
+		if err := insertRestoredMention(tx, m); err != nil {
+			return err
+		}
+		if err := forgetReceipt(tx, m); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // AnnounceRestored posts a notice for each agent and thread that NoteOpenMentions noted. Call it at every start.

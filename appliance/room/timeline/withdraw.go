@@ -46,13 +46,12 @@ func (t *Timeline) withdraw(tx *store.Tx, s *scene, o *outcome, a *room.Agent, m
 	for _, m := range mentions {
 		if m.delivered {
 			received = true
-			// An MCP host that dies now must not get it a second time.
-			if err := feed.MarkHandled(tx, a.No, []int64{m.sequence}); err != nil {
+			if err := closeDelivered(tx, m); err != nil {
 				return false, false, err
 			}
 			continue
 		}
-		if err := t.feed.Withdraw(tx, a.No, m.sequence); err != nil {
+		if err := t.withdrawMention(tx, m); err != nil {
 			return false, false, err
 		}
 		if counts[m.thread] == 0 {
@@ -71,6 +70,23 @@ func (t *Timeline) withdraw(tx *store.Tx, s *scene, o *outcome, a *room.Agent, m
 		}
 	}
 	return true, received, nil
+}
+
+// withdrawMention takes back a mention that counts as undelivered. It can have a receipt from before a restart.
+func (t *Timeline) withdrawMention(tx *store.Tx, m queuedMention) error {
+	if err := t.feed.Withdraw(tx, m.agentNo, m.sequence); err != nil {
+		return err
+	}
+	return forgetReceipt(tx, m)
+}
+
+// closeDelivered is for a delivered mention that its sender has taken back. If its MCP host dies now, no other must get it, and
+// nobody needs a notice.
+func closeDelivered(tx *store.Tx, m queuedMention) error {
+	if err := feed.MarkHandled(tx, m.agentNo, []int64{m.sequence}); err != nil {
+		return err
+	}
+	return forgetReceipt(tx, m)
 }
 
 // withdrawOwn carries out a bare !interrupt outside a thread for the sender's own mentions. It commands no client, because that
@@ -106,7 +122,7 @@ func (t *Timeline) withdrawUndelivered(tx *store.Tx, mentions []queuedMention, n
 		if m.delivered || t.presence.Delivered(m.agentNo, m.sequence) {
 			continue
 		}
-		if err := t.feed.Withdraw(tx, m.agentNo, m.sequence); err != nil {
+		if err := t.withdrawMention(tx, m); err != nil {
 			return err
 		}
 		key := agentThread{m.agentNo, m.thread.no}
@@ -134,6 +150,13 @@ func (t *Timeline) announceExpired(tx *store.Tx, agentNo, through int64) error {
 	announced := map[thread]bool{}
 	for _, m := range mentions {
 		if m.delivered || m.answered || announced[m.thread] || t.presence.Delivered(agentNo, m.sequence) {
+			continue
+		}
+		received, err := hasReceipt(tx, m)
+		if err != nil {
+			return err
+		}
+		if received { // before a restart, which the connections have forgotten; SweepReceipts announces it
 			continue
 		}
 		announced[m.thread] = true

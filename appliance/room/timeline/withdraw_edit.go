@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"signalbox/appliance/room"
-	"signalbox/appliance/room/feed"
 	"signalbox/store"
 )
 
@@ -114,11 +113,11 @@ func (t *Timeline) withdrawFrom(tx *store.Tx, it room.Item, agentNo int64) (with
 		// A runner gets the message by its run, whatever has become of the event.
 		if !runner && (m.delivered || t.presence.Delivered(agentNo, m.sequence)) {
 			received = received || !m.answered
-			err = feed.MarkHandled(tx, agentNo, []int64{m.sequence}) // an MCP host that dies now must not get it a second time
+			err = closeDelivered(tx, m)
 			continue
 		}
 		withdrawn = true
-		err = t.feed.Withdraw(tx, agentNo, m.sequence)
+		err = t.withdrawMention(tx, m)
 	}
 	return withdrawn, received, err
 }
