@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -90,6 +91,7 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 			{"stamp", stampEvery, p.stamp.raise},
 			{"room event retention", eventSweepEvery, p.feed.Sweep},
 			{"room runs", timeline.RunSweepEvery, p.timeline.SweepRuns},
+			{"unanswered mentions", timeline.RunSweepEvery, p.sweepReceipts},
 			{"deleted rooms", retentionEvery, p.directory.PurgeDeleted},
 			{"room files", retentionEvery, p.pruning.Guard(p.sweepMedia)},
 		},
@@ -193,6 +195,13 @@ func (p *rooms) roomExists(ctx context.Context, agentNo int64, id uuid.UUID) (bo
 func (p *rooms) sweepConnections(ctx context.Context) error {
 	loop.Every(ctx, p.clock, connection.SweepEvery, connection.SweepEvery, p.connections.Sweep)
 	return nil
+}
+
+// sweepReceipts runs with MCP turned off too, because hosts of an earlier run may have left mentions open.
+func (p *rooms) sweepReceipts(ctx context.Context) (int, error) {
+	return p.timeline.SweepReceipts(ctx, func(h timeline.Host) bool {
+		return slices.ContainsFunc(p.connections.List(h.AgentNo), func(c connection.Info) bool { return c.ConnectionID == h.ConnectionID })
+	})
 }
 
 // startLiveness starts the liveness of connections.

@@ -57,6 +57,7 @@ func (p *rooms) buildTransports(s *services) {
 			Operations:  table,
 			Connections: p.connections,
 			Feed:        p.feed,
+			Receipts:    p.timeline,
 			Grants:      p.grants,
 			// Closures, because the REST API is built later.
 			Granted: func() []roommcp.GrantedTool { return grantedTools(s) },

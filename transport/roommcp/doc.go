@@ -7,8 +7,9 @@
 //
 // MCP has no way to hand a model an event, so a host asks: wait_for_messages returns what is addressed to the agent in any
 // of its rooms, or waits for it up to 50 seconds, less than the time after which hosts and proxies give up.
-// Mentions go to one session of the agent (connection.Stream.Offer); other events follow the session's cursor. A host that
-// sets a log level and keeps its GET stream open is told of the same events as log notifications as they come.
+// Mentions go to one session of the agent (connection.Stream.Offer); other events follow the session's cursor. If a host leaves
+// a mention open, its sender gets a notice (receipts.go). A host that sets a log level and keeps its GET stream open
+// is told of the same events as log notifications as they come.
 //
 // Each MCP session owns a connection in the registry: scope single, transport mcp. It is opened with the session and
 // beaten here, by the server, for as long as the host is there: a request or the GET stream is open, or the last one

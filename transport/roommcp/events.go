@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/appliance/room/feed"
+	"signalbox/appliance/room/timeline"
 )
 
 // Bounds of one answer and of one read.
@@ -44,7 +45,8 @@ type delivery struct {
 	Redelivered []int64    `json:"redelivered,omitempty"` // ids of events that an earlier answer had
 	Part        *eventPart `json:"part,omitempty"`        // the only event is a piece of a larger one
 
-	mentions []int64 // that it offers, as events or in the gap
+	mentions []int64             // that it offers, as events or in the gap
+	received []timeline.Received // the due mentions among its events, whole or in part
 }
 
 // empty tells that there is nothing worth an answer yet.
@@ -279,6 +281,9 @@ func (c *session) visit(ctx context.Context, w *walk, e *feed.Event) error {
 func (w *walk) add(e *feed.Event, frame json.RawMessage) {
 	w.Events, w.Names[e.Room.ID] = append(w.Events, frame), e.Room.Name
 	w.space -= len(frame) + 1
+	if w.due[e.Sequence] && e.IsMention() {
+		w.received = append(w.received, timeline.Received{Sequence: e.Sequence, ItemNo: e.ItemNo})
+	}
 	if w.Notice == "" && !slices.Contains(w.Rooms, e.Room.ID) {
 		w.Notice = "you are not connected to the room of every event: give the event's room_id when you answer"
 	}
@@ -356,7 +361,7 @@ func (c *session) wait(ctx context.Context, held *right.Right, q waitQuery, limi
 		return nil, fault.New(fault.Conflict, "another wait_for_messages of this session is under way")
 	}
 	defer c.listen()()
-	c.settle(ctx, c.byWait(q.after))
+	c.acknowledge(ctx, c.byWait(q.after))
 	unread := 0
 	timer := c.srv.opts.Clock.NewTimer(limit)
 	defer timer.Stop()
@@ -368,6 +373,7 @@ func (c *session) wait(ctx context.Context, held *right.Right, q waitQuery, limi
 		unread += d.Unread
 		d.Unread, q.after = unread, -1
 		if !d.empty() {
+			c.noteReceived(ctx, d)
 			return d, nil
 		}
 		select {

@@ -42,7 +42,8 @@ func (c *session) byWait(after int64) func(int64) connection.OfferOutcome {
 	}
 }
 
-// confirmAnswered confirms the mentions in the thread of a post, or in its whole room if it is in no thread.
+// confirmAnswered confirms the mentions in the thread of a post, or in its whole room if it is in no thread. The post may answer
+// any of them, so none must come again. Whether it was enough for all of them is for countPost to say.
 func (c *session) confirmAnswered(ctx context.Context, post operation.Posted) {
 	unhandled, _, err := c.srv.svc.Feed.Unhandled(ctx, c.agentNo)
 	if err != nil { // the post is stored; at worst a mention comes again

@@ -20,6 +20,7 @@ import (
 	"signalbox/appliance/room/feed"
 	"signalbox/appliance/room/grant"
 	"signalbox/appliance/room/operation"
+	"signalbox/appliance/room/timeline"
 	"signalbox/transport"
 )
 
@@ -46,6 +47,15 @@ type Feed interface {
 	NewReader(agentNo int64, wake func()) *feed.Reader
 	Unhandled(ctx context.Context, agentNo int64) (list []feed.Mention, head int64, err error)
 	CountMissed(ctx context.Context, agentNo, roomNo, base, through int64) (n int64, floor bool, err error)
+}
+
+// Receipts knows the mentions that hosts have received and neither answered nor acknowledged; *timeline.Timeline is one.
+type Receipts interface {
+	NoteReceived(ctx context.Context, h timeline.Host, mentions []timeline.Received) error
+	Receipts(ctx context.Context, h timeline.Host) (sequences []int64, err error)
+	SettleReceipts(ctx context.Context, h timeline.Host, acknowledged, abandoned []int64) error
+	EndReceipts(ctx context.Context, h timeline.Host) error
+	CountPost(ctx context.Context, h timeline.Host, roomNo, threadNo int64) error
 }
 
 // Operations is the table of operations; *operation.Table is one.
@@ -76,6 +86,7 @@ type Services struct {
 	Operations  Operations
 	Connections Connections
 	Feed        Feed
+	Receipts    Receipts
 	Grants      *grant.Service
 	Granted     func() []GrantedTool // not called before Revive or the first request
 	APIKey      func(*http.Request) (access.Principal, error)

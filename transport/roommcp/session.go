@@ -235,6 +235,7 @@ func (c *session) run() {
 
 func (c *session) end() {
 	if errors.Is(context.Cause(c.ctx), errGone) {
+		c.logUnsaved(c.srv.svc.Receipts.EndReceipts(context.Background(), c.host()))
 		c.settle(context.Background(), func(int64) connection.OfferOutcome { return connection.Confirmed })
 	}
 	c.mu.Lock()

@@ -47,6 +47,7 @@ func (s *Server) addTools(to *mcp.Server) {
 			s.tool(func(ctx context.Context, c *session, who caller, p *mcp.CallToolParamsRaw) (any, error) {
 				v, err := s.call(ctx, op, who, c.callBy(who), p)
 				if post, ok := v.value.(operation.Posted); ok && err == nil {
+					c.countPost(ctx, post)
 					c.confirmAnswered(ctx, post)
 				}
 				return v, err
