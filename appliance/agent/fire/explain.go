@@ -87,6 +87,9 @@ func (f *Fires) Explain(ctx context.Context, projectNo int64, fireID uuid.UUID) 
 			return named(err, "fire not found")
 		}
 		e.now = tx.Now()
+		if e.project, err = projectSlug(tx, projectNo); err != nil {
+			return err
+		}
 		if e.fire.Status != Buffered {
 			return nil
 		}
@@ -151,6 +154,7 @@ func (f *Fires) attach(agents []agentView) {
 // explanation collects the sentences about one fire.
 type explanation struct {
 	now     time.Time
+	project string // slug
 	fire    Fire
 	pending *Pending
 	command *command.Explanation
@@ -187,7 +191,7 @@ func (e *explanation) buffered(agents []agentView) Explanation {
 	}
 	e.out.WaitingFor = WaitsForAgent
 	e.out.ExpiresAt = &p.ExpiresAt
-	w := waitFor(p.Engine, agents)
+	w := waitFor(e.project, p.Engine, agents)
 	e.out.Summary = "It is waiting for an online agent that lists the engine " + p.Engine + ": " + w.why + "."
 	if w.ready != "" {
 		e.out.Summary = "Agent " + w.ready + " is online and can take it: it will be sent as soon as that agent has capacity."
@@ -256,16 +260,17 @@ func (e *explanation) settled() Explanation {
 		switch {
 		case e.fire.Status != Delivered || e.command.Command.Status != command.TimedOut:
 		case e.untaken():
-			e.say("The run stays delivered. To run it again: `signalbox schedules trigger %s`.", e.fire.ScheduleName)
+			e.say("The run stays delivered. To run it again: `signalbox schedules trigger %s --project %s`.", e.fire.ScheduleName, e.project)
 		default:
 			e.say("A late result still ends the run; without one it stays delivered.")
 		}
-		e.say("Details: `signalbox commands explain %s`.", e.fire.CommandID)
+		e.say("Details: `signalbox commands explain %s --project %s`.", e.fire.CommandID, e.project)
 	case e.fire.CommandID != nil:
 		e.say("Retention has removed %s.", id)
 	}
 	if e.fire.Status.Bad() && !e.fire.Sent || e.fire.Status == BufferExpired {
-		e.say("Signalbox does not repeat this run. To run the task now: `signalbox schedules trigger %s`.", e.fire.ScheduleID)
+		e.say("Signalbox does not repeat this run. To run the task now: `signalbox schedules trigger %s --project %s`.",
+			e.fire.ScheduleID, e.project)
 	}
 	if e.fire.Status.Finished() {
 		e.out.Next = command.NextStep{Code: term.CodeNothing, What: "nothing: it has ended"}
@@ -325,7 +330,7 @@ type wait struct {
 }
 
 // waitFor finds what fires of an engine wait for among the agents of a project. It is pure.
-func waitFor(engine string, agents []agentView) wait {
+func waitFor(project, engine string, agents []agentView) wait {
 	w := wait{candidates: []Candidate{}}
 	var others, silent []string
 	online := 0
@@ -368,8 +373,8 @@ func waitFor(engine string, agents []agentView) wait {
 	}
 	if w.ready == "" && len(silent) > 0 {
 		w.hints = append(w.hints, fmt.Sprintf("Online without an inventory: %s. Long-poll agents report no inventory, so they get no scheduled runs: "+
-			"connect an agent over WebSocket that lists %s, or declare it with `signalbox agents declare-engines %s %s`.",
-			few(silent), engine, silent[0], engine))
+			"connect an agent over WebSocket that lists %s, or declare it with `signalbox agents declare-engines %s %s --project %s`.",
+			few(silent), engine, silent[0], engine, project))
 	}
 	return w
 }

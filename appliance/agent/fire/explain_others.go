@@ -39,6 +39,7 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	var (
 		e       ScheduleExplanation
 		now     time.Time
+		project string
 		last    []Fire
 		buffers []Buffer
 		agents  []agentView
@@ -48,6 +49,9 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		now = tx.Now()
 		if e.Schedule, err = schedule.ByID(tx, projectNo, id); err != nil {
 			return named(err, "schedule not found")
+		}
+		if project, err = projectSlug(tx, projectNo); err != nil {
+			return err
 		}
 		if e.Schedule.OverdueAt != nil {
 			if overdue, err = ExplainOverdue(tx, &e.Schedule); err != nil {
@@ -79,7 +83,8 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	case stopped != "" && s.IsEnabled:
 		e.Summary = "It does not run here. " + stopped
 	case !s.IsEnabled && s.DisabledReason != nil:
-		e.Summary = "It is disabled: " + *s.DisabledReason + ". `signalbox schedules enable " + s.Name + "` enables it again."
+		e.Summary = "It is disabled: " + *s.DisabledReason + ". `signalbox schedules enable " + s.Name + " --project " + project +
+			"` enables it again."
 	case !s.IsEnabled:
 		e.Summary = "It is disabled and does not run."
 	case s.OverdueAt != nil:
@@ -128,7 +133,7 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 			e.say("%s buffered, which this server does not send.", human.Count(b.Fires, "run"))
 			continue
 		}
-		w := waitFor(b.Engine, agents)
+		w := waitFor(project, b.Engine, agents)
 		if w.ready != "" {
 			e.say("%s buffered, and agent %s is online to take those that catch_up (%s) keeps.", human.Count(b.Fires, "run"), w.ready, s.CatchUp)
 			continue

@@ -272,7 +272,7 @@ func TestExplainOfEveryStatus(t *testing.T) {
 	}
 	ok := r.slot(s, start)
 	explain(ok.FireID, fire.Delivered, "Schedule report was triggered for the slot 2026-03-01T12:00:00Z at",
-		"It was sent as command "+ok.CommandID.String(), "It is waiting for agent a", "signalbox commands explain "+ok.CommandID.String())
+		"It was sent as command "+ok.CommandID.String(), "It is waiting for agent a", "`signalbox commands explain "+ok.CommandID.String()+" --project plant`")
 	r.clock.Advance(3 * time.Second)
 	r.answer(*ok.CommandID, `{"status":"success"}`)
 	explain(ok.FireID, fire.AckedSuccess, "submitted the task at 2026-03-01T12:00:03Z (in 0 ms), 3 s after the run was created")

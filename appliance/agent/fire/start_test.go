@@ -178,7 +178,7 @@ func TestWithALongPollAgentAlone(t *testing.T) { // agents F.8
 	}
 	text := strings.Join(e.Sentences.Texts(), "\n")
 	if e.WaitingFor != fire.WaitsForAgent || !strings.Contains(text, "Long-poll agents report no inventory, so they get no scheduled runs") ||
-		!strings.Contains(text, "signalbox agents declare-engines lp celery") || !e.ExpiresAt.Equal(start.Add(retention)) ||
+		!strings.Contains(text, "signalbox agents declare-engines lp celery --project plant") || !e.ExpiresAt.Equal(start.Add(retention)) ||
 		len(e.Candidates) != 1 || e.Candidates[0].Eligible || e.Candidates[0].Reason != "it is connected over long-poll, where agents report no inventory" {
 		t.Errorf("%+v\n%s", e, text)
 	}
