@@ -162,7 +162,8 @@ func newTasksCancelCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cancel TASK...",
 		Short: "Cancel queued or running tasks",
-		Long:  "Cancel queued or running tasks. Not every engine can stop a running task; the command then fails." + taskBatchLong,
+		Long: "Cancel queued or running tasks. Not every engine can stop a running task; the command then fails.\n" +
+			"Cancelling a failed or lost task withdraws an automation rule's pending retry of it." + taskBatchLong,
 		Example: `  signalbox tasks cancel celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks cancel 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --yes --json`,
 		Args: cobra.MinimumNArgs(1),

@@ -12,6 +12,10 @@ const sqlCancelsWaitingTask = `iif(c.action = 'cancel_task', NOT EXISTS (SELECT 
 	AND t.engine = substr(c.target_id, 1, instr(c.target_id, ':') - 1) AND t.task_id = substr(c.target_id, instr(c.target_id, ':') + 1)
 	AND ` + task.SQLNotWaiting + `), 0)`
 
+// The note is the detail of the first entry in the command's timeline.
+const sqlRetryNote = `coalesce(iif(c.action = 'cancel_task', (SELECT n.detail FROM command_transitions n
+	WHERE n.command_no = c.command_no AND n.event = 'issued' LIMIT 1), NULL), '')`
+
 const sqlCancelsOf = `SELECT 1 FROM commands INDEXED BY commands_cancels WHERE project_no = ?1 AND action = 'cancel_task' AND target_id = ?2`
 
 // wasCancelled reports whether an agent has cancelled the task.
@@ -24,5 +28,12 @@ func wasCancelled(tx store.Reader, projectNo int64, engine, taskID string) (foun
 func cancelFollows(tx store.Reader, cancel Command, agentNo int64, at time.Time) (found bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (`+sqlCancelsOf+` AND (status = 'pending' AND agent_no = ?3
 		OR status IN ('dispatched', 'completed') AND dispatched_at > ?4))`, cancel.ProjectNo, cancel.TargetID, agentNo, at).Scan(&found)
+	return found, err
+}
+
+// withdrewRetry reports whether the transaction that issued a cancel has ended a rule's retry of its task.
+func withdrewRetry(tx store.Reader, cancel Command, engine, taskID string) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM automation_runs WHERE project_no = ? AND engine = ? AND target = ?
+		AND action = 'retry' AND state = 'skipped' AND ended_at = ?)`, cancel.ProjectNo, engine, taskID, cancel.IssuedAt).Scan(&found)
 	return found, err
 }

@@ -58,9 +58,10 @@ type Command struct {
 	TimeoutAt      time.Time
 	Timeout        time.Duration // from the issue, and again from the claim, to TimeoutAt; 0: the setting
 	SourceIP       *string
-	OnHold         bool // it was open at a restore, and nobody has chosen to run it
-	OfLostTask     bool // it retries a task that is lost now
-	OfWaitingTask  bool // it cancels a task that is not known to have started or ended by now
+	OnHold         bool   // it was open at a restore, and nobody has chosen to run it
+	OfLostTask     bool   // it retries a task that is lost now
+	OfWaitingTask  bool   // it cancels a task that is not known to have started or ended by now
+	RetryNote      string // of a cancel: what became of the retries that automation rules had begun for its task
 	Skipped        task.Skipped
 }
 

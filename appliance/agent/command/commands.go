@@ -79,6 +79,7 @@ type Commands struct {
 	// deadline is what the sweep sleeps until, in Unix microseconds; 0: until something comes.
 	deadline atomic.Int64
 	hooks    []Hook
+	onCancel CancelHook // may be nil
 	flight   flight
 	parked   parking
 	started  startedPlace

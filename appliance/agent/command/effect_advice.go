@@ -44,8 +44,17 @@ func checkDelay(engine string, payload rawjson.Value) error {
 	return nil
 }
 
-// Caveat says what a completed command's effect depends on where no agent tells; "" when there is nothing to add.
+// Caveat says what a completed command's effect depends on where no agent tells, and what a cancel in any state means for a
+// rule's retry. It is "" when there is nothing to add.
 func (c Command) Caveat() string {
+	caveat := c.resultCaveat()
+	if caveat != "" && c.RetryNote != "" {
+		return caveat + "; " + c.RetryNote
+	}
+	return caveat + c.RetryNote
+}
+
+func (c Command) resultCaveat() string {
 	if c.Status != Completed {
 		return ""
 	}

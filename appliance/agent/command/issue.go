@@ -198,7 +198,10 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	if err := c.auditIssue(tx, p, d, cmd); err != nil {
 		return Issued{}, err
 	}
-	if err := c.record(tx, cmd, EventIssued, nil); err != nil {
+	if cmd.RetryNote, err = c.withdrawRetries(tx, p, cmd); err != nil {
+		return Issued{}, err
+	}
+	if err := c.record(tx, cmd, EventIssued, optional.Of(cmd.RetryNote)); err != nil {
 		return Issued{}, err
 	}
 	if err := beginRetries(tx, cmd, d.doc.Root()); err != nil {

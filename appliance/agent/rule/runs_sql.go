@@ -46,6 +46,11 @@ func openRuns(tx store.Reader, ruleNo int64) ([]Run, error) {
 	return store.All(tx, scanRun, sqlOpenRuns, ruleNo)
 }
 
+func openRetriesOf(tx store.Reader, projectNo int64, engine, taskID string) ([]Run, error) {
+	return store.All(tx, scanRun, sqlRuns+` INDEXED BY automation_runs_of_target WHERE u.project_no = ? AND u.engine = ? AND u.target = ?
+AND u.action = 'retry' AND u.due_at IS NOT NULL`, projectNo, engine, taskID)
+}
+
 // listRuns lists the runs of a rule, or with 0 of the project.
 func listRuns(tx store.Reader, projectNo, ruleNo int64, state string, page agent.Page) ([]Run, error) {
 	query, args := runsQuery(projectNo, ruleNo, state, page)

@@ -83,6 +83,7 @@ type (
 func New(ctx context.Context, o Options) (*Service, error) {
 	s := &Service{o: o, start: o.Clock.Elapsed()}
 	o.Commands.AddHook(s)
+	o.Commands.OnCancel(s.withdrawRetries)
 	s.noteDowntime(ctx, endDowntime)
 	return s, o.Store.View(ctx, func(tx store.Reader) error {
 		all, err := selectWatched(tx)

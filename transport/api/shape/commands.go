@@ -124,7 +124,7 @@ type Command struct {
 	DispatchedAt *Time           `json:"dispatched_at"`
 	CompletedAt  *Time           `json:"completed_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
-	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed"`
+	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed, or if a cancel met a rule's retry of its task"`
 	Warning      string          `json:"warning,omitempty" doc:"Why a retry may run its task twice. Unless the task is lost, only the response that issues it has this"`
 	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out so that they do not run twice"`
 	Unconfirmed  int             `json:"unconfirmed,omitempty" doc:"Retries that the agent reports as failed, but that may have run"`
