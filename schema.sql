@@ -164,7 +164,8 @@ CREATE TABLE tasks (
   reconcile_next_at INTEGER,                    -- it is not asked about before this
   history           BLOB,                       -- receipts, starts and ends (task/history_encoding.go); NULL: stored before this column
   lost_run    INTEGER,                      -- the started_at that the next seven hold for (task/lost.go)
-  missed_by   TEXT,                         -- pid/uptime of the first list of its worker's active tasks that lacked it
+  missed_by   TEXT,                         -- pid/uptime of the first list of its worker's active tasks that lacked it;
+                                            -- if it never started, the end of the gap in which the broker lost it
   lost_at     INTEGER,
   lost_reason TEXT,
   missing_at    INTEGER,                    -- set while its result backend is being asked about it

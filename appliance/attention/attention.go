@@ -57,8 +57,10 @@ type Concern struct {
 	LastAt   time.Time // the latest failure; may be zero
 	Until    time.Time // when the first thing that waits is given up; may be zero
 
-	Finding   Finding // of a probe
-	stage     string  // see notify.Case
+	Finding   Finding           // of a probe
+	stage     string            // see notify.Case
+	incidents []string          // keys of what notifies, if the row HasIncidents
+	links     map[string]string // further data of its message
 	causes    []notify.Cause
 	projectNo int64
 	notTo     uuid.UUID // see notify.Occurrence

@@ -1,6 +1,8 @@
 package attention
 
 import (
+	"fmt"
+
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/attention/condition"
@@ -20,7 +22,8 @@ func (v survey) lost() error {
 // missing makes one line of the project's tasks in a state. One that nobody retries stays so, and is listed for a day.
 // The key begins with the state, by which the console links to the tasks.
 func (v survey) missing(state string, row *condition.Condition) error {
-	s, err := task.UnretriedLost(v.tx, v.project.No, state, v.tx.Now().Add(-overFor))
+	since := v.tx.Now().Add(-overFor)
+	s, err := task.UnretriedLost(v.tx, v.project.No, state, since)
 	if err != nil || s.Tasks == 0 {
 		return err
 	}
@@ -35,6 +38,14 @@ func (v survey) missing(state string, row *condition.Condition) error {
 	if state == task.Unknown {
 		c.Title = human.Plural(s.Tasks, "task", "tasks") + " may not have run"
 		c.Detail = andOthers(s.Name, s.Names) + ": never seen starting, and gone from the queue after a gap in Celery's events"
+		c.links = map[string]string{"state": state}
+		losses, err := task.BrokerLosses(v.tx, v.project.No, since)
+		if err != nil {
+			return err
+		}
+		for _, loss := range losses {
+			c.incidents = append(c.incidents, fmt.Sprintf("%s-%d", c.Key, loss.UnixMicro()))
+		}
 	} else {
 		c.Title = human.Plural(s.Tasks, "task was", "tasks were") + " " + state
 		c.Detail = andOthers(s.Name, s.Names) + ", on " + andOthers(s.Worker, s.Workers)

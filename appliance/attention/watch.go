@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -106,7 +107,8 @@ func (w *Watcher) isDue(row *condition.Condition, reads bool) bool {
 	if slices.ContainsFunc(src.Probes, func(p Probe) bool { return p.Condition == row && !p.Reads }) {
 		return true
 	}
-	return reads && row.Timing != condition.WithCause && src.Notifications.Covers(row)
+	isWatched := row.Timing != condition.WithCause || row.HasIncidents
+	return reads && isWatched && src.Notifications.Covers(row)
 }
 
 func (w *Watcher) record(row *condition.Condition, found *Result, now time.Duration) {
@@ -116,7 +118,7 @@ func (w *Watcher) record(row *condition.Condition, found *Result, now time.Durat
 	}
 	state := notify.Standing{Off: found.off[row]}
 	seen := map[string]time.Duration{}
-	for _, c := range found.Of(row) {
+	for _, c := range watchedCases(row, found) {
 		first, known := w.firstSeen[row][c.Key]
 		if !known {
 			first = now
@@ -132,12 +134,26 @@ func (w *Watcher) record(row *condition.Condition, found *Result, now time.Durat
 	w.latest[row] = state
 }
 
+// watchedCases returns what notifies of a row. An entry with several incidents is one case for each.
+func watchedCases(row *condition.Condition, found *Result) (cases []Concern) {
+	if !row.HasIncidents {
+		return found.Of(row)
+	}
+	for _, c := range found.Of(row) {
+		for _, key := range c.incidents {
+			c.Key = key
+			cases = append(cases, c)
+		}
+	}
+	return cases
+}
+
 // delay is at least one turn: a write that fails once, for example, is no trouble.
 func (w *Watcher) delay(row *condition.Condition) time.Duration {
-	switch row.Timing {
-	case condition.AfterGrace:
+	switch {
+	case row.Timing == condition.AfterGrace, row.HasIncidents:
 		return max(checkEvery, w.service.src.OfflineGrace)
-	case condition.AfterAnHour:
+	case row.Timing == condition.AfterAnHour:
 		return time.Hour
 	}
 	return checkEvery
@@ -159,6 +175,8 @@ func (c *Concern) message() notify.Occurrence {
 	}
 	o := notify.About(c.Condition, c.ID)
 	o.Causes = c.causes
+	o.CatchAllsOnly = c.Condition.HasIncidents
+	maps.Copy(o.Links, c.links)
 	switch c.Condition.Scope {
 	case condition.Project:
 		o.ProjectNo, o.Name, o.Title = c.projectNo, c.Name, c.Title

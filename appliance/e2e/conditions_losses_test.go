@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
@@ -35,12 +36,92 @@ func TestAOneTimeScheduleThatWasNotSubmittedNeedsAttention(t *testing.T) {
 	var run shape.FireExplanation
 	fireID := r.Text(`SELECT payload ->> 'fire_id' FROM commands`)
 	r.Do("GET", "/projects/default/fires/"+fireID+"/explain", nil, http.StatusOK, &run)
-	if text := strings.Join(run.Sentences, " "); !strings.Contains(text, "signalbox schedules trigger") {
+	if text := strings.Join(run.Sentences, " "); !strings.Contains(text, remedy) {
 		t.Errorf("the run is explained with %s", text)
 	}
 
 	r.Do("POST", "/projects/default/schedules/"+id+"/disable", nil, http.StatusOK, nil)
 	r.awaitListed(false)
+}
+
+// awaitStream waits until the subscription to Celery's events has the state.
+func (r *conditionRig) awaitStream(state string) {
+	r.t.Helper()
+	r.step = time.Second
+	r.until("the stream is "+state, func() bool { return r.Count(`SELECT count(*) FROM event_streams WHERE state = ?`, state) == 1 })
+}
+
+// loseTasks sends tasks that are gone from their queue after a gap.
+func (r *conditionRig) loseTasks(b *appliancetest.CeleryBroker, ids ...string) {
+	r.t.Helper()
+	r.awaitStream("listening")
+	for _, id := range ids {
+		b.Publish("app", "task-sent", map[string]any{"uuid": id, "name": "shop.charge", "queue": "celery"})
+	}
+	waiting := func() int { return r.Count(`SELECT count(*) FROM tasks WHERE state = 'pending'`) }
+	r.until("the tasks", func() bool { return waiting() == len(ids) })
+	r.pass(time.Second)
+	r.restart()
+	r.awaitStream("listening")
+	r.step = 5 * time.Second
+	r.until("the verdict", func() bool { return waiting() == 0 })
+}
+
+func TestEachLossOfWaitingTasksNotifiesTheCatchAllOnce(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.TaskLost}
+	r.start()
+	channel := r.create("/notifications/channels", map[string]any{"name": "both", "kind": "webhook", "settings": map[string]any{"url": newHook(t).URL}})
+	for name, trigger := range map[string]string{"both-own": "task_lost", "both-all": "needs_attention"} {
+		r.create("/notifications/rules", map[string]any{"name": name, "trigger": trigger, "channels": []string{channel}})
+		r.create("/rules", map[string]any{"name": name, "trigger": trigger, "action": "notify", "channels": []string{channel}})
+	}
+	r.create("/rules", `{"name":"again","trigger":"task_lost","action":"retry","unknown_outcome":true}`)
+	wantMessages := func(want int) {
+		t.Helper()
+		r.wantAlerts(0)
+		for _, rule := range []string{"all", "both-all"} {
+			if n := r.collected(rule, "task_lost"); n != want {
+				t.Fatalf("rule %s has %d messages, want %d", rule, n, want)
+			}
+		}
+	}
+	b := r.ListenToCelery()
+
+	r.loseTasks(b, "a", "b", "c")
+	wantMessages(1)
+	r.until("the message", func() bool { return r.Count(`SELECT count(*) FROM notifications WHERE trigger = 'task_lost'`) > 0 })
+	text := r.Text(`SELECT body ->> 'text' FROM notifications WHERE trigger = 'task_lost' LIMIT 1`)
+	for _, want := range []string{"3 tasks may not have run", "signalbox tasks list --state unknown --project default", "state: unknown"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q lacks %q", text, want)
+		}
+	}
+
+	r.restart()
+	wantMessages(1)
+
+	r.loseTasks(b, "d")
+	wantMessages(2)
+	if n := r.gauge(); n != 1 {
+		t.Errorf("the metric counts %v entries", n)
+	}
+	if n := r.Count(`SELECT count(*) FROM automation_runs WHERE reason LIKE '%may not have run%' OR action = 'retry'`); n != 0 {
+		t.Errorf("automation rules have run %d times", n)
+	}
+}
+
+func TestTasksThatAnEarlierVersionMarkedDoNotNotify(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.TaskLost}
+	r.start()
+	r.editDatabase(fmt.Sprintf(`INSERT INTO tasks (id, project_no, engine, task_id, name, state, priority, lost_reason, lost_at, created_at, updated_at)
+		VALUES (randomblob(16), 1, 'celery', 't', 'n', 'unknown', 'normal', 'in_gap', %[1]d, %[1]d, %[1]d)`, r.Now().UnixMicro()))
+	r.awaitListed(true)
+	r.wantAlerts(0)
+	if n := r.collected("all", "task_lost"); n != 0 {
+		t.Errorf("%d messages", n)
+	}
 }
 
 func TestTasksThatMayNotHaveRunNeedAttention(t *testing.T) {
@@ -49,19 +130,7 @@ func TestTasksThatMayNotHaveRunNeedAttention(t *testing.T) {
 	r.start()
 	r.create("/rules", `{"name":"again","trigger":"task_lost","action":"retry","unknown_outcome":true}`)
 	b := r.ListenToCelery()
-	awaitStream := func(state string) {
-		r.until("the stream is "+state, func() bool { return r.Count(`SELECT count(*) FROM event_streams WHERE state = ?`, state) == 1 })
-	}
-	r.step = time.Second
-	awaitStream("listening")
-	b.Publish("app", "task-sent", map[string]any{"uuid": "t", "name": "shop.charge", "queue": "celery"})
-	r.until("the task", func() bool { return r.Count(`SELECT count(*) FROM tasks`) == 1 })
-	r.pass(time.Second)
-	r.restart()
-	awaitStream("listening")
-
-	r.step = 5 * time.Second
-	r.until("the verdict", func() bool { return r.Count(`SELECT count(*) FROM tasks WHERE state = 'unknown'`) == 1 })
+	r.loseTasks(b, "t")
 	c := r.entry()
 	if c == nil || c.Title != "1 task may not have run" || c.Next != "signalbox tasks list --state unknown --project default" {
 		t.Fatalf("listed as %+v", c)
@@ -87,8 +156,24 @@ func TestTasksThatMayNotHaveRunNeedAttention(t *testing.T) {
 		}
 	}
 
-	r.step = time.Second
-	awaitStream("listening")
+	r.awaitStream("listening")
 	r.repeat = func() { b.Publish("w@vm", "task-succeeded", map[string]any{"uuid": "t"}) }
 	r.awaitListed(false)
+}
+
+func TestOldWaitingTasksThatAStartFindsDoNotNotify(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.TaskLost}
+	r.start()
+	r.ListenToCelery()
+	r.awaitStream("listening")
+	r.editDatabase(fmt.Sprintf(`INSERT INTO tasks (id, project_no, engine, task_id, name, state, priority, created_at, updated_at)
+		VALUES (randomblob(16), 1, 'celery', 't', 'n', 'pending', 'normal', %[1]d, %[1]d)`, r.Now().Add(-48*time.Hour).UnixMicro()))
+	r.awaitStream("listening")
+	r.step = 5 * time.Second
+	r.awaitListed(true)
+	r.wantAlerts(0)
+	if n := r.collected("all", "task_lost"); n != 0 {
+		t.Errorf("%d messages", n)
+	}
 }

@@ -70,6 +70,9 @@ func (m Message) Post() (Post, error) {
 func (b *body) headline() string {
 	t := Trigger(b.Type)
 	title := cmp.Or(headlines[t], "Notification")
+	if t == TaskLost && b.Data["state"] == task.Unknown {
+		return "Tasks may not have run"
+	}
 	switch t {
 	case TaskFailed:
 		return title + codeSpan(": ", b.Name) + codeSpan(" with ", task.Headline(b.Detail)) + retryNote(b.Data)

@@ -45,6 +45,9 @@ func (s *Service) collectForRules(tx *store.Tx, o *Occurrence) error {
 
 // fitting returns the rules that an occurrence fits: those of its own trigger first, then the catch-alls of all projects.
 func (set ruleSet) fitting(o *Occurrence) (out []IndexRow) {
+	if o.CatchAllsOnly {
+		return slices.Clone(set[indexKey{0, NeedsAttention}])
+	}
 	for _, r := range set[indexKey{o.ProjectNo, o.Trigger}] {
 		collected := o.FormerName != "" && pattern.Matches(r.Pattern, o.FormerName)
 		if !collected && pattern.Matches(r.Pattern, o.Name) {

@@ -105,7 +105,7 @@ func (s *Service) begun(found map[*condition.Condition]Standing) (changes []chan
 		for _, c := range found[row].Cases {
 			c.Message.At = s.opts.Clock.Now()
 			rules := s.index.current().fitting(&c.Message)
-			if s.automates(row.Trigger) {
+			if s.automates(row.Trigger) && !c.Message.CatchAllsOnly {
 				rules = append(rules, IndexRow{RuleNo: automationRules})
 			}
 			for _, r := range rules {

@@ -155,6 +155,8 @@ type Occurrence struct {
 	Routine   bool      // it needs nobody, or continues what was reported: catch-alls leave it out
 	Causes    []Cause   // a channel that is alerted of all these gets this one only if it outlasts them
 
+	CatchAllsOnly bool `json:",omitempty"` // neither the rules of its trigger nor automation rules get it
+
 	sentTo []string // ids of the channels that an automation rule has notified itself
 	onlyTo int64    // if set, the number of the one channel that has yet to get it
 }

@@ -38,6 +38,8 @@ type Stream struct {
 	problems       streamProblems
 	settled        bool // the workers from before the gap have had their time to be heard
 	waiting        waitingTasks
+	starts         *startCounter
+	isFirst        bool // of the project since the server started
 }
 
 // Subscribed records that the server listens from now on, which closes the open gap.
@@ -52,6 +54,8 @@ func (r *Router) Subscribed(ctx context.Context, projectNo int64, projectID uuid
 		s.peer.AgentNo, err = setStreamListening(tx, projectNo, now)
 		return err
 	})
+	s.starts, s.isFirst = r.startCounterOf(projectNo)
+	s.starts.subscribed(now)
 	s.decoder = r.newDecoder(s.peer, now)
 	s.decoder.fromStream = true
 	return s, err
@@ -74,8 +78,12 @@ func (s *Stream) Hear(ctx context.Context, heard []Heard) error {
 		e := &heard[i]
 		s.problems.heardAny = true
 		if e.Type.OfWorker() {
+			s.starts.hearWorker(e)
 			steps = append(steps, s.workerEvent(e)...)
 			continue
+		}
+		if e.Type == celeryevent.TaskStarted {
+			s.starts.hearStart(e)
 		}
 		steps = append(steps, s.workerIsBusy(e)...)
 		if ev, ok := s.decode(e); ok {
@@ -98,6 +106,7 @@ func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Durati
 	if elapsed-s.savedAt >= streamSaveEvery {
 		s.savedAt = elapsed
 		if s.settled { // by now the agents have sent what they had buffered
+			s.starts.forgetSilent(at.Add(-forgetWorkerAfter))
 			if err := s.findWaitingTasks(ctx); err != nil {
 				return err
 			}

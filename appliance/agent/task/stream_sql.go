@@ -163,10 +163,11 @@ func eachWaitingTask(tx store.Reader, projectNo, after int64, visit func(t waiti
 	return last, store.Each(tx, func(row *store.Row) error {
 		var t waitingTask
 		var history []byte
-		err := row.Scan(&t.no, &t.queue, &t.isReceived, &t.updatedAt, &t.dueAt, &history)
+		err := row.Scan(&t.no, &t.queue, &t.isReceived, &t.hasStarted, &t.updatedAt, &t.dueAt, &history)
 		visit(t, history)
 		return err
-	}, `SELECT task_no, coalesce(queue, ''), state <> 'pending', updated_at, max(updated_at, coalesce(eta, 0)), history FROM tasks NOT INDEXED
+	}, `SELECT task_no, coalesce(queue, ''), state <> 'pending', started_at IS NOT NULL, updated_at, max(updated_at, coalesce(eta, 0)), history
+FROM tasks NOT INDEXED
 WHERE task_no > ? AND project_no = ? AND engine = 'celery' AND state IN ('pending', 'received', 'retry')`, max(after, last-waitingWindow), projectNo)
 }
 
@@ -176,4 +177,20 @@ func endUnheard(tx *store.Tx, t waitingTask, ask bool) (changed bool, err error)
 lost_at = iif(?5, ?1, NULL), lost_reason = iif(?5, 'in_gap', NULL), probed_at = NULL WHERE task_no = ?2 AND updated_at = ?3`,
 		tx.Now(), t.no, t.updatedAt, ask, t.beforeGap)
 	return res.RowsAffected() > 0, err
+}
+
+// setBrokerLoss stores the loss in missed_by, which a task that has never started does not otherwise use.
+func setBrokerLoss(tx *store.Tx, taskNo int64, loss time.Time) error {
+	_, err := tx.Exec(`UPDATE tasks SET missed_by = CAST(? AS TEXT) WHERE task_no = ?`, loss, taskNo)
+	return err
+}
+
+// BrokerLosses lists the gaps after which more tasks were gone than the workers had started, each by its end and the latest first.
+// Like UnretriedLost, it looks at the tasks that became Unknown since the time, still are, and have not been retried.
+func BrokerLosses(tx store.Reader, projectNo int64, since time.Time) ([]time.Time, error) {
+	return store.All(tx, func(row *store.Row) (loss time.Time, err error) {
+		err = row.Scan(&loss)
+		return loss, err
+	}, `SELECT DISTINCT CAST(t.missed_by AS INTEGER) FROM tasks t `+sqlJudgedSince+sqlUnstartedInGap+`
+AND t.missed_by IS NOT NULL AND NOT `+sqlTakenUp+` ORDER BY 1 DESC`, projectNo, since)
 }

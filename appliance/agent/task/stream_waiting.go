@@ -21,6 +21,8 @@ const (
 	settledAtOnce = 1000
 	// maxAskedAfterGap bounds the tasks about which the result backend is asked after one gap.
 	maxAskedAfterGap = 1000
+	// staleAtStart is how long before the server's start a task must have been due to be taken for a leftover, such as an upgrade finds.
+	staleAtStart = 24 * time.Hour
 )
 
 // waitingTask is a task that only the event stream has told of, and that has not started.
@@ -28,6 +30,7 @@ type waitingTask struct {
 	no               int64
 	queue            string // "": not known
 	isReceived       bool
+	hasStarted       bool // in an earlier attempt
 	updatedAt, dueAt time.Time
 	inGap            bool // it was due when the subscription began
 	beforeGap        bool // it was waiting then, due or not, so a broker that failed may have lost it
@@ -74,11 +77,14 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 	}
 	queues = slices.DeleteFunc(queues, func(q Queue) bool { return q.Engine != streamEngine || q.CountedAt.IsZero() })
 	empty, allEmpty := map[string]bool{}, true
+	countsReserved := map[string]bool{}
 	for _, q := range queues {
+		countsReserved[q.Name] = q.ReservedCount != nil
 		empty[q.Name] = optional.Value(q.PendingCount)+optional.Value(q.ReservedCount) == 0
 		allEmpty = allEmpty && empty[q.Name]
 	}
-	var remaining []waitingTask
+	var remaining, missing []waitingTask
+	unheard := s.starts.snapshot()
 	ended := 0
 	for _, t := range w.list {
 		isEmpty, isCounted := empty[t.queue]
@@ -95,8 +101,45 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 		if ended++; changed && ask {
 			w.asked++
 		}
+		mayBeHeld := t.isReceived && !countsReserved[t.queue] // by a busy worker, which an empty queue does not rule out
+		if !changed || !t.beforeGap || mayBeHeld {
+			continue
+		}
+		mayHaveRun := unheard.take(t.dueAt)
+		if !mayHaveRun && !t.hasStarted && !s.isLeftover(t) {
+			missing = append(missing, t)
+		}
 	}
 	w.list = remaining
-	tx.AfterCommit(func() { s.waiting = w })
+	tx.AfterCommit(func() {
+		s.waiting = w
+		s.starts.keep(unheard)
+	})
+	return s.markBrokerLoss(tx, missing)
+}
+
+func (s *Stream) isLeftover(t waitingTask) bool {
+	return s.isFirst && s.peer.SessionStartedAt.Sub(t.dueAt) > staleAtStart
+}
+
+// markBrokerLoss marks the tasks that no unheard start accounts for. A loss is known by the end of its gap. A task that was already
+// waiting at the previous loss belongs to that one, because a task with an ETA is missed only when it is due, perhaps several gaps later.
+func (s *Stream) markBrokerLoss(tx *store.Tx, missing []waitingTask) error {
+	if len(missing) == 0 {
+		return nil
+	}
+	earlier, err := BrokerLosses(tx, s.peer.ProjectNo, tx.Now().Add(-followMissingFor))
+	if err != nil {
+		return err
+	}
+	for _, t := range missing {
+		loss := s.peer.SessionStartedAt
+		if len(earlier) > 0 && t.updatedAt.Before(earlier[0]) {
+			loss = earlier[0]
+		}
+		if err := setBrokerLoss(tx, t.no, loss); err != nil {
+			return err
+		}
+	}
 	return nil
 }

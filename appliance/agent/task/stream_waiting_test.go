@@ -45,3 +45,93 @@ func TestTasksThatTheBrokerLosesInAGapMayNotHaveRun(t *testing.T) {
 	r.want("never started", r.summary("waited"), "It was never seen starting, so it may not have run at all.")
 	r.want("started", r.summary("ran"), "Its outcome is unknown: it may have ended while Signalbox was not listening to Celery's events.")
 }
+
+func (r *streamRig) wantLosses(when string, want int) {
+	r.t.Helper()
+	testkit.NoError(r.t, r.db.View(r.t.Context(), func(tx store.Reader) error {
+		losses, err := task.BrokerLosses(tx, 1, ingestStart)
+		r.want(when, fmt.Sprint(len(losses)), fmt.Sprint(want))
+		return err
+	}))
+}
+
+func (r *streamRig) sendsForLater(taskID string, countdown time.Duration) {
+	e := taskEvent("sent", taskID, "producer")
+	e.Queue = "celery"
+	e.ETA = r.clock.Now().Add(countdown).Format(time.RFC3339)
+	r.hear(e)
+}
+
+func (p *heardWorker) runs(taskIDs ...string) {
+	for _, id := range taskIDs {
+		p.starts(id)
+		p.finishes(id)
+	}
+}
+
+// gap lets the worker run some tasks unheard. Afterwards the queue holds so many for two minutes.
+func (p *heardWorker) gap(waiting int, taskIDs ...string) {
+	p.r.run(2 * time.Second)
+	p.r.interrupt()
+	p.runs(taskIDs...)
+	p.r.run(4 * time.Second)
+	p.r.resume()
+	p.r.counted("celery", waiting, 0)
+	p.r.run(2 * time.Minute)
+}
+
+func TestOnlyTasksThatNoWorkerHasStartedAreALoss(t *testing.T) {
+	for name, c := range map[string]struct {
+		play func(r *streamRig, w *heardWorker)
+		want int
+	}{
+		"both are gone":         {func(_ *streamRig, w *heardWorker) { w.gap(0) }, 1},
+		"one ran, one is gone":  {func(_ *streamRig, w *heardWorker) { w.gap(0, "a") }, 1},
+		"both ran in the gap":   {func(_ *streamRig, w *heardWorker) { w.gap(0, "a", "b") }, 0},
+		"both are in the queue": {func(_ *streamRig, w *heardWorker) { w.gap(2) }, 0},
+		"a backlog drains over two gaps": {func(_ *streamRig, w *heardWorker) {
+			w.gap(1, "a")
+			w.gap(1)
+			w.runs("b")
+			w.r.counted("celery", 0, 0)
+		}, 0},
+		"a countdown outlasts the gap": {func(r *streamRig, w *heardWorker) {
+			r.sendsForLater("c", 4*time.Minute)
+			w.gap(0, "a", "b")
+			r.run(2 * time.Minute)
+			w.runs("c")
+		}, 0},
+		"a countdown of the same loss is missed after another gap": {func(r *streamRig, w *heardWorker) {
+			r.sendsForLater("c", 4*time.Minute)
+			w.gap(0)
+			w.gap(0)
+		}, 1},
+		"a busy worker holds them, and the broker does not count those": {func(r *streamRig, w *heardWorker) {
+			r.hear(taskEvent("received", "a", w.name))
+			r.hear(taskEvent("received", "b", w.name))
+			w.gap(2)
+			r.exec(`UPDATE queues SET pending_count = 0, reserved_count = NULL`)
+		}, 0},
+		"two losses": {func(r *streamRig, w *heardWorker) {
+			w.gap(0)
+			r.sends("c", "celery")
+			w.gap(0)
+		}, 2},
+		"the starts of an earlier gap hide no later loss": {func(r *streamRig, w *heardWorker) {
+			w.gap(0, "a", "b", "x", "y")
+			r.sends("c", "celery")
+			w.gap(0)
+		}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newStreamRig(t)
+			w := r.worker("w")
+			w.runs("earlier 1", "earlier 2", "earlier 3")
+			r.sends("a", "celery")
+			r.sends("b", "celery")
+			c.play(r, w)
+			r.run(3 * time.Minute)
+			r.wantLosses("losses", c.want)
+		})
+	}
+}

@@ -74,6 +74,9 @@ type Condition struct {
 	Trigger string // of the rules that it reaches; the default is SystemTrouble, or the name in projects and rooms
 	Kind    string // the field `trigger` in lists, where a release has made it differ from Trigger
 	Timing  Timing
+	// HasIncidents is set for a WithCause row that also has causes which no transaction reports. The watcher notifies of those after
+	// the grace period. They are not what the row's trigger stands for, so only needs_attention notification rules get them.
+	HasIncidents bool
 	// AllClear is set if the end of the condition proves a recovery. One that merely expires, or that a person dismisses, does not.
 	AllClear bool
 

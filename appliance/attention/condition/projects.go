@@ -10,10 +10,12 @@ var (
 	})
 	TaskLost = declare(Condition{
 		Name: "task_lost", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,
-		Title:  "tasks were lost",
-		Remedy: "signalbox tasks list --state lost",
+		HasIncidents: true,
+		Title:        "tasks were lost",
+		Remedy:       "signalbox tasks list --state lost",
 		Cause: "tasks that were [lost](task-queues.md#lost-tasks) in the last 24 hours have not been retried; " +
-			"an entry of its own, which does not notify, counts those that [may not have run](task-queues.md#tasks-that-may-not-have-run)",
+			"an entry of its own, which only `needs_attention` rules report, counts those that " +
+			"[may not have run](task-queues.md#tasks-that-may-not-have-run)",
 	})
 	TaskOrphaned = declare(Condition{
 		Name: "task_orphaned", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,
