@@ -22,7 +22,7 @@ func (b *Backend) FindResources(ctx context.Context, w backend.Wanted) (*backend
 		return nil, err
 	}
 	b.mu.Lock()
-	memo := b.memo
+	memo, corrections := b.memo, b.corrections
 	b.mu.Unlock()
 	out, fresh := &backend.Listing{Odd: map[string]bool{}}, map[string]summary{}
 	for _, r := range ix.order {
@@ -45,7 +45,7 @@ func (b *Backend) FindResources(ctx context.Context, w backend.Wanted) (*backend
 		}
 		fresh[r.id], out.Odd[r.id], out.Resources = sum, sum.odd, append(out.Resources, sum.message)
 	}
-	out.Former = b.remember(fresh, false)
+	out.Former = b.remember(fresh, corrections, false)
 	return out, nil
 }
 

@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 
+	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/verify"
@@ -73,5 +75,46 @@ func TestOtherBytesInTheSameStateChangeTheListing(t *testing.T) {
 	listed, tree := d.only(t).GetResource().GetIdentity().GetTreeFingerprint(), d.read(t, "t")
 	if digest, _ := tree.Digest(0); digest != read.SHA256 || listed == before || listed != tree.Header.GetResource().GetIdentity().GetTreeFingerprint() {
 		t.Errorf("it is listed as %s and was %s; the file is %v", listed, before, tree.Files.Entry(0))
+	}
+}
+
+// interruptedCache calls a function at its next lookup.
+type interruptedCache struct {
+	hashcache.Cache
+	once func()
+}
+
+func (c *interruptedCache) Get(ctx context.Context, keys []hashcache.Key, found func(int, hashcache.Value)) error {
+	if once := c.once; once != nil {
+		c.once = nil
+		once()
+	}
+	return c.Cache.Get(ctx, keys, found)
+}
+
+func TestAListingUnderWayDoesNotBringBackACorrectedDigest(t *testing.T) {
+	t.Parallel()
+	cache := &interruptedCache{Cache: hashcache.NewMemory()}
+	d := setup(t, func(o *Options) { o.Cache = cache })
+	write(t, filepath.Join(d.root, "t/a"), []byte("old"))
+	d.read(t, "t")
+	listed := func() string {
+		list := d.list(t)
+		i := slices.IndexFunc(list, func(r *archivepb.ResourceSummary) bool { return r.GetResource().GetIdentity().GetDisplayName() == "t" })
+		return list[i].GetResource().GetIdentity().GetTreeFingerprint()
+	}
+	before := listed()
+	st, err := d.o.Roots[0].Dir.Lstat("t/a")
+	must(t, err)
+	write(t, filepath.Join(d.root, "u/a"), []byte("a new folder, for which the listing asks the cache"))
+	cache.once = func() {
+		read := verify.FileResult{State: verify.Complete, Stat: st, Digested: true, SHA256: sha256.Sum256([]byte("new")), Stood: true}
+		_, err := d.AddStopped(t.Context(), backend.Addition{Name: "t", Location: backend.Location{RootID: "main"},
+			Proven: &verify.Result{Files: []verify.FileResult{read}}})
+		must(t, err)
+	}
+	d.list(t)
+	if listed() == before {
+		t.Error("the folder is still listed with its old digest")
 	}
 }

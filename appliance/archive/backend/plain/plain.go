@@ -93,6 +93,8 @@ type Backend struct {
 	memo      map[string]summary // by resource
 	refused   []error
 	listedAll bool // memo has every resource
+
+	corrections int // counts the calls of forgetDigests
 }
 
 const (

@@ -300,7 +300,7 @@ func (b *Backend) ambiguous(t *torrentRef, ties []place) error {
 func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	out := &backend.Listing{Odd: map[string]bool{}}
 	b.mu.Lock()
-	memo := b.memo
+	memo, corrections := b.memo, b.corrections
 	b.mu.Unlock()
 	fresh := map[string]summary{}
 	owners, files := backend.Owners{}, map[string][]backend.FileKey{}
@@ -329,7 +329,7 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	for id, sum := range fresh {
 		sum.message.GroupMembers = owners.Members(files[id], id)
 	}
-	out.Former = b.remember(fresh, true)
+	out.Former = b.remember(fresh, corrections, true)
 	h := sha256.New()
 	var n [8]byte
 	for _, m := range out.Resources {

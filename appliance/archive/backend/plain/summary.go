@@ -122,6 +122,7 @@ func (b *Backend) forgetDigests(id string) {
 	b.lineages.forget()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.corrections++
 	b.memo = maps.Clone(b.memo) // a listing under way may be reading it
 	if sum, listed := b.memo[id]; listed {
 		sum.known, sum.former = false, nil
@@ -129,14 +130,19 @@ func (b *Backend) forgetDigests(id string) {
 	}
 }
 
-// remember keeps the summaries for the next listing, and returns backend.Listing.Former.
-func (b *Backend) remember(fresh map[string]summary, all bool) map[string]*archivepb.ResourceSummary {
+// remember keeps the summaries for the next listing, and returns backend.Listing.Former. corrections is that count when this
+// listing began: after a later one, its summaries may have the old digests, and must not be used again.
+func (b *Backend) remember(fresh map[string]summary, corrections int, all bool) map[string]*archivepb.ResourceSummary {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	former := map[string]*archivepb.ResourceSummary{}
 	for id, sum := range fresh {
 		if last := b.memo[id]; !sum.known && last.former != nil && last.written == sum.written {
 			sum.former, former[id] = last.former, last.former
+			fresh[id] = sum
+		}
+		if corrections != b.corrections {
+			sum.stamp = [sha256.Size]byte{}
 			fresh[id] = sum
 		}
 	}
