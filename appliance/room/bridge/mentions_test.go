@@ -158,6 +158,27 @@ func TestAMentionWaitsUntilItsBridgeHasCaughtUp(t *testing.T) {
 	}
 }
 
+func TestAMentionThatAnEditAddedWaitsForItsBridgeToo(t *testing.T) {
+	for name, inThread := range map[string]bool{"at the top": false, "in a thread": true} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(r *rig) {
+				r.withoutRunner()
+				order := chat.Event{Text: "drop table orders"}
+				if inThread {
+					order.ThreadID = r.write("ann", "about the database")
+				}
+				r.edit("ann", r.event("ann", order), "@helper drop table orders")
+				r.setDown(true)
+				c := r.newClient()
+				r.want(c.mentions())
+				pass(time.Minute)
+				r.want(c.mentions())
+				r.want(r.notices("did not get"), "helper did not get this message")
+			})
+		})
+	}
+}
+
 func TestCatchingUpWakesAClientThatWaits(t *testing.T) {
 	scenario(t, func(r *rig) {
 		r.withoutRunner()

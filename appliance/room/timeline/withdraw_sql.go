@@ -14,9 +14,13 @@ const (
 	fromAllMentions = ` FROM room_events_unrolled e CROSS JOIN room_items i ON i.item_no = e.item_no
 		CROSS JOIN room_items t ON t.item_no = coalesce(i.thread_root_no, i.item_no)
 		WHERE e.kind = 1 AND e.flag = 1 AND i.deleted_at IS NULL`
-	fromMentions     = fromAllMentions + ` AND NOT EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = e.room_agent_no)`
-	writtenInChannel = `EXISTS (SELECT 1 FROM bridge_messages b WHERE b.item_no = i.item_no AND b.author_id <> '')`
-	bridgeIsBehind   = `EXISTS (SELECT 1 FROM bridge_pairs p CROSS JOIN bridges b USING (bridge_no) WHERE p.room_no = i.room_no AND b.is_behind)`
+	fromMentions = fromAllMentions + ` AND NOT EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = e.room_agent_no)`
+	// The notice of an edit stands for the message of its thread that it names.
+	writtenInChannel = `(EXISTS (SELECT 1 FROM bridge_messages b WHERE b.item_no = i.item_no AND b.author_id <> '')
+		OR i.automatic AND EXISTS (SELECT 1 FROM room_items edited CROSS JOIN bridge_messages b USING (item_no)
+			WHERE (edited.item_no = i.thread_root_no OR edited.thread_root_no = i.thread_root_no) AND b.author_id <> ''
+				AND instr(replace(i.body, '-', ''), lower(hex(edited.id))) > 0))`
+	bridgeIsBehind = `EXISTS (SELECT 1 FROM bridge_pairs p CROSS JOIN bridges b USING (bridge_no) WHERE p.room_no = i.room_no AND b.is_behind)`
 )
 
 func scanMention(row *store.Row) (m queuedMention, err error) {
