@@ -3,9 +3,11 @@ package e2e
 import (
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/daemonhost"
 	"signalbox/transport/api/shape"
@@ -156,4 +158,94 @@ func TestFilesEvictedByHandBeforeTheUpgradeAreChecked(t *testing.T) {
 	r.online(r.from.machine)
 	r.online(r.to.machine)
 	r.plans("camera met")
+}
+
+// newTwinRootRig has the roots docs and pics on both machines.
+func newTwinRootRig(t *testing.T) folderRig {
+	needs.Time(t)
+	r := startFolderRig(t, true, func(r *folderRig) {
+		r.from.addRoots(t)
+		r.to.addRoots(t)
+	})
+	r.between(r.to, r.from)
+	r.between(r.from, r.to)
+	return r
+}
+
+func (r folderRig) awaitClaims(n int, sourceDir string) {
+	r.Eventually("the claims", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return r.Count(`SELECT count(*) FROM archive_mirrors WHERE path LIKE '%/2025'`) == n &&
+			r.Count(`SELECT count(*) FROM archive_mirrors WHERE path LIKE '%/2025' AND source_dir = '`+sourceDir+`'`) == 1
+	})
+}
+
+func TestAFolderThatWasMovedUneditedBelongsToItsNewRoot(t *testing.T) {
+	r := newTwinRootRig(t)
+	r.from.Put("docs", "other/1", []byte("one"))
+	r.from.year("docs")
+	r.keeps(refreshing)
+	r.plans("2025 met", "other met")
+	r.whileStopped(func() { must(t, os.Rename(r.from.Path("docs", "2025"), r.from.Path("pics", "2025"))) })
+	r.awaitClaims(1, "pics")
+	had := listing(t, r.from.Path("pics", "2025"))
+
+	r.replaceDisk("pics", "pics", func() {})
+	r.plans("2025 unmet: from no longer has it: its root was accepted anew", "other met")
+	r.restoresOneFolderTo("pics")
+	r.restore(shape.RestoreRequest{Path: "2025"})
+	sameListing(t, listing(t, r.from.Path("pics", "2025")), had)
+}
+
+func TestARestoreNamesAFolderWhoseTwinHasSurvived(t *testing.T) {
+	r := newTwinRootRig(t)
+	r.from.year("docs")
+	r.keeps(refreshing)
+	r.plans("2025 met")
+	r.whileStopped(func() { must(t, os.CopyFS(r.from.Path("pics", "2025"), os.DirFS(r.from.Path("docs", "2025")))) })
+	r.awaitClaims(2, "pics")
+	r.replaceDisk("pics", "pics", func() {})
+	r.plans("2025 met")
+	if partial := r.restoration().Partial; len(partial) != 1 || !strings.Contains(partial[0], "signalbox versions restore 2025 --root pics") {
+		t.Errorf("the restore says %q", partial)
+	}
+	r.restore(shape.RestoreRequest{Path: "2025", Root: "pics"})
+	sameListing(t, listing(t, r.from.Path("pics", "2025")), listing(t, r.from.Path("docs", "2025")))
+	if partial := r.restoration().Partial; len(partial) != 0 {
+		t.Errorf("afterwards it says %q", partial)
+	}
+}
+
+func TestAFolderReplacedByALinkNeedsAttention(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("music", 3)
+	r.from.fill("photos", 3)
+	r.keeps(refreshing)
+	r.plans("music met", "photos met")
+	r.whileStopped(func() {
+		must(t, os.Rename(r.from.at("music"), r.from.Path("elsewhere", "")))
+		must(t, os.Symlink(r.from.Path("elsewhere", ""), r.from.at("music")))
+	})
+	r.plans("music unmet: from no longer has it: music at the top of root from-content is a symbolic link", "music met: not copied", "photos met")
+	r.needsAttention("cannot be met")
+	r.Do("POST", keepPolicy+"/forget", "{}", 200, nil)
+	r.plans("music met: not copied", "photos met")
+}
+
+func TestFilesThatCannotBeReadNeedAttentionUntilTheyAreIgnored(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("photos", 3)
+	r.from.fill("photos/private", 2)
+	r.from.beforeFiles(func(root string, op beneath.Op, name string) error {
+		if root == "from-content" && op == beneath.OpOpen && strings.HasSuffix(name, "private/00.jpg") {
+			return syscall.EACCES
+		}
+		return nil
+	})
+	r.keeps(refreshing)
+	r.plans("photos unmet: daemon from cannot read photos/private/00.jpg")
+	r.has(r.to, "photos/private/01.jpg", "the picture photos/private1")
+	r.needsAttention("cannot be met")
+	r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Ignore = true, &[]string{"private/"} })
+	r.plans("photos met")
 }

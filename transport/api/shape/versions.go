@@ -59,7 +59,7 @@ type SourceRestore struct {
 	To          JobPeer    `json:"to"`
 	Batches     []Shipment `json:"batches"`
 	Unavailable []string   `json:"unavailable" doc:"Content of which no daemon that is online has an intact copy"`
-	Partial     []string   `json:"partial" doc:"Sentences that name the folders which exist there, but have lost files that the batches do not bring back"`
+	Partial     []string   `json:"partial" doc:"Sentences that name what the batches do not bring back, such as the lost files of a folder that exists again"`
 }
 
 // Shipment is the selection of a transfer batch.

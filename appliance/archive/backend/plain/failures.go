@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/backend/hashcache"
+	"signalbox/appliance/archive/files/folder"
 )
 
 // readAgainAfter is the age from which a preview has unreadable files tried again. A file that was mended has another key
@@ -92,9 +93,9 @@ func (m *failures) keepOnly(ix *index) {
 
 // whyUnreadable is the note of an entry that the file system does not give.
 func whyUnreadable(f *diskFile, err error) string {
-	why := "cannot be read"
+	why := folder.NoteUnreadable
 	if f.stat.Mode.IsDir() {
-		why = "a directory that cannot be read"
+		why = folder.NoteUnreadableDirectory
 	}
 	var errno syscall.Errno
 	if errors.As(err, &errno) {

@@ -41,6 +41,11 @@ type Claim struct {
 	disks string // as in Mirror.Disks, one to a line
 }
 
+// IsOf reports the claim of a resource.
+func (c Claim) IsOf(daemonNo int64, resourceID string) bool {
+	return c.Source.DaemonNo == daemonNo && releasedFolderID(c.Source.Path) == resourceID
+}
+
 // MadeBefore reports that the source's root is known to have been accepted anew since the copy last had the same files.
 func (c Claim) MadeBefore(root *pb.StorageEntry) bool {
 	was, _, _ := strings.Cut(c.disks, "\n")

@@ -205,7 +205,39 @@ func (pl *planner) supersededClaims() (list []copies.Claim) {
 			}
 		}
 	}
+	return append(list, pl.movedClaims()...)
+}
+
+// movedClaims are those that a folder has left behind in its former root. It keeps its copy although that is not its destination, and
+// a restore must take it to its new root. A folder that has vanished with its disk has not moved.
+func (pl *planner) movedClaims() (list []copies.Claim) {
+	sourceNo := pl.machine(pl.p.Rule.Source).No
+	for at, claims := range pl.claims.To {
+		for _, c := range claims {
+			if len(claims) < 2 || c.Source.DaemonNo != sourceNo || pl.claims.Mixed[at] != "" || pl.exists(c.Source) {
+				continue
+			}
+			if root := pl.rootAt(c.Source); root.GetError() != nil || c.MadeBefore(root) {
+				continue
+			}
+			if pl.twinOf(c) != nil {
+				list = append(list, c)
+			}
+		}
+	}
 	return list
+}
+
+// twinOf is another of the policy's folders that has a claim to the same copy, and equals it; nil if there is none.
+func (pl *planner) twinOf(c copies.Claim) *copies.Copy {
+	copied := pl.occupant(c.Copy.DaemonNo, c.Copy.Path)
+	for _, other := range pl.claims.To[c.Copy] {
+		m := pl.occupant(other.Source.DaemonNo, other.Source.Path)
+		if other.Source != c.Source && m.Copy != nil && m.Content == copied.Content && m.Copy.DaemonID == pl.p.Rule.Source && pl.p.selects(m.Copy) {
+			return m.Copy
+		}
+	}
+	return nil
 }
 
 // contested are the copies whose versions may have the only backup of a colliding folder.

@@ -54,7 +54,7 @@ func (w *world) claimsOf(p *Policy, resourceID string) (list []copies.Claim) {
 			continue
 		}
 		claims := w.claims.To[x.Location()]
-		if i := slices.IndexFunc(claims, func(c copies.Claim) bool { return c.Source.DaemonNo == r.DaemonNo }); i >= 0 {
+		if i := slices.IndexFunc(claims, func(c copies.Claim) bool { return c.IsOf(r.DaemonNo, resourceID) }); i >= 0 {
 			list = append(list, claims[i])
 		}
 	}
@@ -65,14 +65,22 @@ func (w *world) claimsOf(p *Policy, resourceID string) (list []copies.Claim) {
 func (w *world) onNewDisk(p *Policy, resourceID string) bool {
 	claims := w.claimsOf(p, resourceID)
 	for _, c := range claims {
-		id, _ := c.Source.Dir()
-		roots := w.roots[c.Source.DaemonNo]
-		i := slices.IndexFunc(roots, func(e *pb.StorageEntry) bool { return e.GetRootId() == id })
-		if i < 0 || !c.MadeBefore(roots[i]) {
+		if !c.MadeBefore(w.rootAt(c.Source)) {
 			return false
 		}
 	}
 	return len(claims) > 0
+}
+
+// rootAt is nil if the daemon does not report the location's root.
+func (w *world) rootAt(at copies.Location) *pb.StorageEntry {
+	id, _ := at.Dir()
+	for _, e := range w.roots[at.DaemonNo] {
+		if e.GetRootId() == id {
+			return e
+		}
+	}
+	return nil
 }
 
 // losses counts what a source, or one of its roots, has and has lost.

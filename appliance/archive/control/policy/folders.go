@@ -266,6 +266,18 @@ func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decis
 	return d, true
 }
 
+// unreadable is the problem of a folder whose copies count without entries that its daemon cannot read; "" for any other.
+func (pl *planner) unreadable(c *copies.Content) string {
+	source := pl.p.source(c)
+	for _, r := range c.Held {
+		if source != nil && r.PolicyNo == pl.p.No && r.Unreadable.Count > 0 {
+			return fmt.Sprintf("daemon %s cannot read %s, so that has no current copy; give the daemon access, or add an ignore pattern to the policy",
+				source.Daemon, r.Unreadable.Names(c.Name))
+		}
+	}
+	return ""
+}
+
 // foldEvicted leaves one of the rows that tell of the evictions of a folder which refills, unless they say different things.
 func (pl *planner) foldEvicted(list []Decision) (folded []Decision) {
 	first := map[[2]string]int{}

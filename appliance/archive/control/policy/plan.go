@@ -289,7 +289,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	}
 	if o.step == nil && o.why == "" {
 		if d.Copies > 0 && !d.corrupt { // these tell more than the number of copies does
-			o.problem = cmp.Or(pl.movedOut(c), pl.lostWithDisk(c), o.problem)
+			o.problem = cmp.Or(pl.livesOn(c), pl.lostWithDisk(c), o.problem, pl.unreadable(c))
 		}
 		if o.problem == "" && pl.wiped(c) {
 			o.problem = "most of its other content has vanished too"
@@ -301,7 +301,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	case settled && d.byHand && !pl.lacksEvicted(c): // the user has chosen to have one copy less
 		d.Verdict = Met
 		d.Why = fmt.Sprintf("evicted at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
-	case settled && pl.deleted(c) && pl.movedOut(c) == "":
+	case settled && pl.deleted(c) && pl.livesOn(c) == "":
 		d.Verdict = Met
 		d.Why = fmt.Sprintf("deleted or renamed at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
 	case o.problem != "":
@@ -310,7 +310,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		if cause := pl.cause(c); cause != "" {
 			d.Why = cause + ": " + d.Why
 		}
-		if pl.members[heldKey{pl.p.No, c.Key}].fate == suspect && pl.movedOut(c) == "" {
+		if pl.members[heldKey{pl.p.No, c.Key}].fate == suspect && pl.livesOn(c) == "" {
 			d.Why += fmt.Sprintf("; if its disk has failed, `signalbox policies restore %s` copies it back", pl.p.Name)
 		}
 		if d.Dropped || d.byHand && d.Copies > 0 {

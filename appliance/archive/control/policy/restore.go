@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -25,7 +26,7 @@ type Restoration struct {
 	From   []Shipment
 	// Unavailable names the content of which no daemon that is online has an intact copy.
 	Unavailable []string
-	// Partial tells of the folders that exist at the target and have lost files. A batch cannot write into those.
+	// Partial tells of what the target has lost and a batch cannot bring back, such as the files of a folder that exists again.
 	Partial []string
 }
 
@@ -93,7 +94,7 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 	slices.SortStableFunc(r.From, func(a, b Shipment) int { return cmp.Compare(b.Root, a.Root) })
 	r.Unavailable = slices.Sorted(maps.Values(unavailable))
 	if r.Target.ID == p.Rule.Source {
-		r.Partial = pl.partialFolders()
+		r.Partial = append(pl.partialFolders(), pl.lostTwins()...)
 	}
 	return r, nil
 }
@@ -120,6 +121,24 @@ func (pl *planner) partialFolders() (list []string) {
 	}
 	slices.Sort(list)
 	return list
+}
+
+// lostTwins finds the folders that a new disk lacks while an equal one has survived in another root. They count as one content.
+func (pl *planner) lostTwins() (list []string) {
+	for _, claims := range pl.claims.To {
+		for _, c := range claims {
+			if len(claims) < 2 || pl.exists(c.Source) || !c.MadeBefore(pl.rootAt(c.Source)) {
+				continue
+			}
+			if twin := pl.twinOf(c); twin != nil && twin.DaemonNo == c.Source.DaemonNo {
+				root, below, _ := strings.Cut(c.Source.Path, "/")
+				list = append(list, fmt.Sprintf("%s is missing at %s, where %s has the same files; `signalbox versions restore %s --root %s` brings it back",
+					c.Source.Path, twin.Daemon, batch.PathOf(twin.Summary), human.ShellWord(below), root))
+			}
+		}
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
 }
 
 // homeRoot is the Root of the shipment for a copy. One that several folders have written to has none.

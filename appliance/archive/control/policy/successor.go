@@ -129,11 +129,20 @@ func (w *world) successor(p *Policy, m member) string {
 	return ""
 }
 
-// movedOut is the problem of content that has a successor; "" for any other.
-func (pl *planner) movedOut(c *copies.Content) string {
-	path := pl.successor(pl.p, pl.members[heldKey{pl.p.No, c.Key}])
-	if path == "" || !pl.dropped(pl.p, c) {
+// livesOn is the problem of a folder that has left the selection rather than been deleted; "" for any other content.
+func (pl *planner) livesOn(c *copies.Content) string {
+	m := pl.members[heldKey{pl.p.No, c.Key}]
+	if !pl.dropped(pl.p, c) {
 		return ""
 	}
-	return fmt.Sprintf("%q has its files, and no policy selects that; to go on copying them, add that path to the policy", path)
+	if path := pl.successor(pl.p, m); path != "" {
+		return fmt.Sprintf("%q has its files, and no policy selects that; to go on copying them, add that path to the policy", path)
+	}
+	for _, claim := range pl.claimsOf(pl.p, m.resourceID) {
+		x := pl.occupant(claim.Source.DaemonNo, claim.Source.Path).Copy
+		if x != nil && copies.NoContent(x.Summary) { // such as a link to its new place
+			return x.Summary.GetProblem()
+		}
+	}
+	return ""
 }

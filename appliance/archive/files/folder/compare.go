@@ -70,6 +70,9 @@ func (c *comparison) skip(s Skip) {
 	if strings.HasPrefix(s.Why, NoteBusy) {
 		c.Busy.Add(s.Path, 0)
 	}
+	if strings.HasPrefix(s.Why, NoteUnreadable) || strings.HasPrefix(s.Why, NoteUnreadableDirectory) {
+		c.Unreadable.Add(s.Path, 0)
+	}
 }
 
 // ignores counts an ignored file of the source.

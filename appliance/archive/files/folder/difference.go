@@ -30,6 +30,11 @@ func (g *Group) Add(name string, size uint64) {
 
 // Text counts the files and names the first, as in "3 files (photos/a.jpg, photos/b.jpg and 1 more)".
 func (g Group) Text(top string) string {
+	return fmt.Sprintf("%s (%s)", human.Count(g.Count, "file"), g.Names(top))
+}
+
+// Names is Text without the count, as in "photos/a.jpg, photos/b.jpg and 1 more".
+func (g Group) Names(top string) string {
 	const shown = 2
 	var names []string
 	for _, name := range g.First[:min(len(g.First), shown)] {
@@ -39,7 +44,7 @@ func (g Group) Text(top string) string {
 	if g.Count > len(names) {
 		list += fmt.Sprintf(" and %d more", g.Count-len(names))
 	}
-	return fmt.Sprintf("%s (%s)", human.Count(g.Count, "file"), list)
+	return list
 }
 
 // Difference is how a copy stands to its source. It is stored as JSON.
@@ -60,6 +65,8 @@ type Difference struct {
 
 	// Captured are those of the same files that are in use, each with the time of its capture.
 	Captured Group `json:"captured,omitzero"`
+	// Unreadable are those of the skipped entries that the source's daemon is denied, or that its disk fails to read.
+	Unreadable Group `json:"unreadable,omitzero"`
 	// Busy are those of the skipped files that are being written. BusySince is since when the copy has lacked such files.
 	Busy      Group     `json:"busy,omitzero"`
 	BusySince time.Time `json:"busy_since,omitzero"`

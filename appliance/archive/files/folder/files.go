@@ -37,6 +37,12 @@ func (f File) Same(other File) bool {
 	return f.Kind == other.Kind && f.Size == other.Size && f.Digest == other.Digest
 }
 
+// These begin the note of an entry that cannot be read. Released daemons send them too, so they cannot change.
+const (
+	NoteUnreadable          = "cannot be read"
+	NoteUnreadableDirectory = "a directory that cannot be read"
+)
+
 // Skip is an entry that its daemon cannot copy.
 type Skip struct{ Path, Why string }
 
