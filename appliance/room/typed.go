@@ -9,9 +9,13 @@ import (
 // ParseTyped reads what a person typed: a text that starts with ! and a letter is a command and not a message (rooms D.7). The
 // name comes in lower case and without the !, and may be unknown; args is the rest, trimmed.
 //
-// A stop that is missed lets an agent go on, so it may also end in punctuation, or follow the mention of whom it means.
+// A stop that is missed lets an agent go on, so it may also end in punctuation, follow the mention of whom it means, or have the space
+// that a phone adds after the !.
 func ParseTyped(text string) (name, args string, ok bool) {
 	word, rest := cutWord(text)
+	if word == "!" && strings.EqualFold(strings.TrimRight(rest, punctuation), "stop") {
+		return "stop", "", true
+	}
 	target := strings.TrimRight(word, punctuation)
 	if len(target) < 2 || target[0] != '@' {
 		return parseCommand(word, rest)

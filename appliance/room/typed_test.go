@@ -20,6 +20,8 @@ func TestParseTyped(t *testing.T) {
 		{"!help", "help", "", true},
 		{"!Reset @x", "reset", "@x", true},
 		{"!stop.", "stop", "", true},
+		{"! Stop", "stop", "", true},
+		{"! stop by at noon", "", "", false},
 		{"!Stop!! @x", "stop", "@x", true},
 		{"!interrupt-all-agents.", "interrupt-all-agents", "", true},
 		{"@x !stop", "stop", "@x", true},

@@ -92,6 +92,11 @@ func WithoutCode(body string) string {
 	return codeInMessage.ReplaceAllString(body, " ")
 }
 
+var quotedLine = regexp.MustCompile(`(?m)^ {0,3}>.*$`)
+
+// OwnWords is WithoutCode, also without the lines of block quotes.
+func OwnWords(body string) string { return quotedLine.ReplaceAllString(WithoutCode(body), " ") }
+
 var salutation = regexp.MustCompile(`^\s*(?:@([\pL\pN_][\pL\pN._-]*)|([\pL\pN._ -]+)[,:]\s)`)
 
 // OpensToOther reports whether a text begins by turning to somebody other than the member: with any other @name, or with one

@@ -216,6 +216,11 @@ func (a *arrival) edit(tx *store.Tx) (bool, error) {
 		return false, err
 	}
 	isAuthor := it.SentBy(a.actor) || it.SentBy(a.account.guest())
+	if isAuthor && !it.Deleted() && !a.passive() && body != it.Body && timeline.ParseStop(body) != nil {
+		if err := a.adviseOnce(tx, a.MessageID, "A command in an edit stops nothing. Send it as a new message."); err != nil {
+			return false, err
+		}
+	}
 	if !isAuthor || it.Deleted() || it.Kind != room.ItemMessage || body == "" && it.Attachments == nil {
 		return false, nil
 	}

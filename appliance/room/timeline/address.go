@@ -12,13 +12,13 @@ import (
 )
 
 // meantBy lists the agents that a text means, before their policies are asked. Those that have a runner and are mentioned only
-// inside code are listed as quoted instead; for other clients the protocol counts such a mention (rooms D.8).
+// inside code or a quote are listed as quoted instead; for other clients the protocol counts such a mention (rooms D.8).
 func meantBy(tx store.Reader, cast *room.Cast, body string, held map[int64]string) (meant, quoted []int64, err error) {
 	anywhere := room.ReadMentions(body)
 	if anywhere.Nobody() && cast.Room.Channel != room.ChannelDirect {
 		return nil, nil, nil
 	}
-	inProse := room.ReadMentions(room.WithoutCode(body))
+	inProse := room.ReadMentions(room.OwnWords(body))
 	for i := range cast.Members {
 		m := &cast.Members[i]
 		no := m.Agent.No

@@ -80,6 +80,9 @@ func (t *Timeline) Delete(tx *store.Tx, it room.Item) (room.Item, error) {
 	if it.Kind == room.ItemJoin {
 		return it, fault.New(fault.Conflict, "a join cannot be deleted")
 	}
+	if err := t.warnOfDeletion(tx, it); err != nil {
+		return it, err
+	}
 	it.Body, it.Attachments, it.EditedAt, it.DeletedAt = room.DeletedBody, nil, time.Time{}, tx.Now()
 	it, err := t.revise(tx, it)
 	if err != nil {

@@ -19,6 +19,7 @@ type queuedMention struct {
 	thread                    thread
 	senderKind                room.ActorKind
 	senderNo                  int64
+	byEdit                    bool // the event is that of the notice of an edit
 	delivered                 bool
 	answered                  bool // the agent has since posted in its thread
 }

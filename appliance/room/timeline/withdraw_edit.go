@@ -23,6 +23,12 @@ func (t *Timeline) withdrawEdit(tx *store.Tx, it room.Item, oldBody string) erro
 	if err != nil {
 		return err
 	}
+	if it.Body != oldBody && it.SenderKind == room.KindPerson {
+		kept := slices.DeleteFunc(slices.Clone(before), func(no int64) bool { return !slices.Contains(after, no) })
+		if err := t.warnOfEdit(tx, cast, it, kept); err != nil {
+			return err
+		}
+	}
 	removed := slices.DeleteFunc(before, func(no int64) bool { return slices.Contains(after, no) })
 	return t.withdrawMessage(tx, cast, it, removed)
 }

@@ -6,25 +6,25 @@ import (
 )
 
 const (
-	mentionColumns = `SELECT e.room_agent_no, e.sequence, e.room_no, t.item_no, t.id, i.sender_kind, i.sender_no,
+	mentionColumns = `SELECT e.room_agent_no, e.sequence, e.room_no, t.item_no, t.id, o.sender_kind, o.sender_no, o.item_no <> i.item_no,
 		(SELECT name FROM room_agents WHERE room_agent_no = e.room_agent_no),
 		EXISTS (SELECT 1 FROM room_handled h WHERE h.room_agent_no = e.room_agent_no AND h.sequence = e.sequence),
 		EXISTS (SELECT 1 FROM room_items a WHERE a.thread_root_no = t.item_no AND a.item_no > i.item_no AND a.sender_kind = 'agent'
 			AND a.sender_no = e.room_agent_no AND NOT a.automatic)`
-	fromAllMentions = ` FROM room_events_unrolled e CROSS JOIN room_items i ON i.item_no = e.item_no
+	// The order o is what its sender wrote: the item i itself, or the message of its thread that the notice of an edit names.
+	joinOrder = ` CROSS JOIN room_items o ON o.item_no = coalesce(iif(i.automatic, (SELECT edited.item_no FROM room_items edited
+		WHERE (edited.item_no = i.thread_root_no OR edited.thread_root_no = i.thread_root_no)
+			AND instr(replace(i.body, '-', ''), lower(hex(edited.id))) > 0), NULL), i.item_no)`
+	fromAllMentions = ` FROM room_events_unrolled e CROSS JOIN room_items i ON i.item_no = e.item_no` + joinOrder + `
 		CROSS JOIN room_items t ON t.item_no = coalesce(i.thread_root_no, i.item_no)
 		WHERE e.kind = 1 AND e.flag = 1 AND i.deleted_at IS NULL`
-	fromMentions = fromAllMentions + ` AND NOT EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = e.room_agent_no)`
-	// The notice of an edit stands for the message of its thread that it names.
-	writtenInChannel = `(EXISTS (SELECT 1 FROM bridge_messages b WHERE b.item_no = i.item_no AND b.author_id <> '')
-		OR i.automatic AND EXISTS (SELECT 1 FROM room_items edited CROSS JOIN bridge_messages b USING (item_no)
-			WHERE (edited.item_no = i.thread_root_no OR edited.thread_root_no = i.thread_root_no) AND b.author_id <> ''
-				AND instr(replace(i.body, '-', ''), lower(hex(edited.id))) > 0))`
-	bridgeIsBehind = `EXISTS (SELECT 1 FROM bridge_pairs p CROSS JOIN bridges b USING (bridge_no) WHERE p.room_no = i.room_no AND b.is_behind)`
+	fromMentions     = fromAllMentions + ` AND NOT EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = e.room_agent_no)`
+	writtenInChannel = `EXISTS (SELECT 1 FROM bridge_messages b WHERE b.item_no = o.item_no AND b.author_id <> '')`
+	bridgeIsBehind   = `EXISTS (SELECT 1 FROM bridge_pairs p CROSS JOIN bridges b USING (bridge_no) WHERE p.room_no = i.room_no AND b.is_behind)`
 )
 
 func scanMention(row *store.Row) (m queuedMention, err error) {
-	err = row.Scan(&m.agentNo, &m.sequence, &m.roomNo, &m.thread.no, &m.thread.id, &m.senderKind, &m.senderNo,
+	err = row.Scan(&m.agentNo, &m.sequence, &m.roomNo, &m.thread.no, &m.thread.id, &m.senderKind, &m.senderNo, &m.byEdit,
 		&m.agentName, &m.delivered, &m.answered)
 	return m, err
 }
@@ -50,7 +50,7 @@ func selectBridgedMentionsIn(tx store.Reader, roomNo int64) ([]queuedMention, er
 // selectMentionsOf lists the events by which a message addresses an agent: its own, and that of the notice of an edit, which names it.
 func selectMentionsOf(tx store.Reader, it room.Item, agentNo int64) ([]queuedMention, error) {
 	return store.All(tx, scanMention, mentionColumns+fromAllMentions+` AND e.room_agent_no = ? AND e.room_no = ?
-		AND (i.item_no = ? OR i.automatic AND instr(i.body, ?) > 0) ORDER BY i.item_no`, agentNo, it.RoomNo, it.No, it.ID.String())
+		AND o.item_no = ? ORDER BY i.item_no`, agentNo, it.RoomNo, it.No)
 }
 
 // selectThreadAgentBefore is selectThreadAgent for the time before a reply.
@@ -77,7 +77,7 @@ func isMentionHeld(tx store.Reader, agentNo, sequence, itemNo int64) (held bool,
 	err = tx.QueryRow(`SELECT i.deleted_at IS NOT NULL OR NOT e.flag OR `+writtenInChannel+` AND `+bridgeIsBehind+`
 			AND NOT EXISTS (SELECT 1 FROM room_runners WHERE room_agent_no = ?1)
 			AND NOT EXISTS (SELECT 1 FROM room_handled WHERE room_agent_no = ?1 AND sequence = ?2)
-		FROM room_events e CROSS JOIN room_items i ON i.item_no = ?3
+		FROM room_events e CROSS JOIN room_items i ON i.item_no = ?3`+joinOrder+`
 		WHERE e.room_agent_no = ?1 AND e.sequence <= ?2 ORDER BY e.sequence DESC LIMIT 1`, agentNo, sequence, itemNo).Scan(&held)
 	return held, store.NoRowIsZero(err)
 }
