@@ -1,6 +1,8 @@
 package attention
 
 import (
+	"slices"
+
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/fire"
@@ -18,8 +20,52 @@ func overdueGroup(s *schedule.Schedule) string {
 	return s.Scheduler
 }
 
+func (v survey) overdueKey(group string) string {
+	return "overdue-" + uuid.NewSHA1(v.project.ID, []byte(group)).String()
+}
+
+// unconfirmedRuns adds an entry for each schedule with an unconfirmed run, and returns those schedules. They share no entry, because
+// each run has to be checked.
+func (v survey) unconfirmedRuns() (listed map[int64]bool, err error) {
+	unconfirmed, err := fire.ListUnconfirmed(v.tx, v.project.No)
+	if err != nil {
+		return nil, err
+	}
+	listed = map[int64]bool{}
+	for i := range unconfirmed {
+		s := &unconfirmed[i]
+		listed[s.No] = true
+		entry := Concern{Key: v.overdueKey(s.ID.String()), ID: s.ID, Name: s.Name, Title: unconfirmedTitle(s.Name), Detail: s.Run.Why(),
+			Count: 1, Since: s.Run.Since()}
+		if s.OverdueAt != nil {
+			explained, err := fire.ExplainOverdue(v.tx, &s.Schedule)
+			if err != nil {
+				return nil, err
+			}
+			entry.Title = overdueTitle(s.Name, explained)
+			entry.Detail = explained.Why
+		}
+		v.add(condition.ScheduleOverdue, entry)
+	}
+	return listed, nil
+}
+
+func unconfirmedTitle(name string) string { return "a run of schedule " + name + " is unconfirmed" }
+
+func overdueTitle(name string, explained fire.Overdue) string {
+	if explained.Unconfirmed {
+		return unconfirmedTitle(name)
+	}
+	return "schedule " + name + " is overdue"
+}
+
 func (v survey) overdueSchedules() error {
+	listed, err := v.unconfirmedRuns()
+	if err != nil {
+		return err
+	}
 	overdue, err := schedule.ListOverdue(v.tx, v.project.No)
+	overdue = slices.DeleteFunc(overdue, func(s schedule.Schedule) bool { return listed[s.No] })
 	counts := map[string]int64{}
 	for i := range overdue {
 		counts[overdueGroup(&overdue[i])]++
@@ -36,11 +82,11 @@ func (v survey) overdueSchedules() error {
 		if err != nil {
 			return err
 		}
-		title := "schedule " + s.Name + " is overdue"
+		title := overdueTitle(s.Name, explained)
 		if n > 1 {
 			title = "schedule " + s.Name + " and " + human.Plural(n-1, "other", "others") + " are overdue"
 		}
-		v.add(condition.ScheduleOverdue, Concern{Key: "overdue-" + uuid.NewSHA1(v.project.ID, []byte(group)).String(),
+		v.add(condition.ScheduleOverdue, Concern{Key: v.overdueKey(group),
 			ID: s.ID, Name: s.Name, Title: title, Detail: explained.Why, Next: explained.Trigger,
 			Count: n, Since: *s.OverdueAt})
 	}

@@ -108,6 +108,7 @@ type Fire struct {
 	FireID       uuid.UUID // uuid.Nil: it is about the schedule as a whole
 	ScheduledFor time.Time // zero: not told
 	Reason       string    // a sentence
+	Unconfirmed  bool      // the run may have run
 }
 
 // FireBuffered collects a fire that waits for an agent.
@@ -127,6 +128,9 @@ func (s *Service) BreakerTripped(tx *store.Tx, f Fire) error {
 
 // ScheduleOverdue collects a schedule whose runs have stopped coming.
 func (s *Service) ScheduleOverdue(tx *store.Tx, f Fire) error {
+	if f.Unconfirmed {
+		return s.fire(tx, ScheduleOverdue, "a run of schedule "+f.ScheduleName+" is unconfirmed", f)
+	}
 	return s.fire(tx, ScheduleOverdue, "schedule "+f.ScheduleName+" is overdue", f)
 }
 

@@ -125,7 +125,7 @@ func (x fireNews) overdue(tx *store.Tx, s schedule.Schedule) error {
 		return err
 	}
 	return x.n.ScheduleOverdue(tx, notify.Fire{ProjectNo: s.ProjectNo, ScheduleID: s.ID, ScheduleName: s.Name,
-		ScheduledFor: overdue.ScheduledFor, Reason: overdue.String()})
+		ScheduledFor: overdue.ScheduledFor, Reason: overdue.String(), Unconfirmed: overdue.Unconfirmed})
 }
 
 // onSnapshot is a method because the router is built before the schedules.

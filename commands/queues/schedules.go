@@ -179,12 +179,13 @@ func showSchedule(o *cli.Options, v *shape.ScheduleDetail, open []shape.Fire) er
 		[2]string{"created", o.Out.When(&v.CreatedAt)}, [2]string{"updated", o.Out.When(&v.UpdatedAt)}); err != nil {
 		return err
 	}
+	showNotes(o, v.Warnings)
 	showNotes(o, v.Notes)
 	if len(open) > 0 {
 		o.Out.Text("\nUnfinished runs, newest first; they do not block later runs:")
 		table := make([][]string, 0, len(open))
 		for _, f := range open[:min(len(open), 20)] {
-			table = append(table, []string{f.FireID, f.Status, o.Out.When(&f.ScheduledFor)})
+			table = append(table, []string{f.FireID, f.StatusText(), o.Out.When(&f.ScheduledFor)})
 		}
 		if err := o.Out.Table([]string{"FIRE", "STATE", "SCHEDULED FOR"}, table); err != nil {
 			return err

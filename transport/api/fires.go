@@ -50,7 +50,8 @@ func (c *call) showFire(f *fire.Fire) shape.Fire {
 	out := shape.Fire{ID: f.ID.String(), FireID: f.FireID.String(), ScheduleID: f.ScheduleID.String(), ScheduleName: f.ScheduleName,
 		Engine: f.Engine, Origin: string(f.Origin), SlotAt: maybe(f.SlotAt), Status: string(f.Status), ScheduledFor: shape.Time(f.ScheduledFor),
 		FiredAt: shape.Time(f.FiredAt), AckedAt: maybe(f.AckedAt), LatencyMS: f.LatencyMS, FinishedAt: maybe(f.FinishedAt),
-		ErrorCode: f.ErrorCode, ErrorMessage: f.ErrorMessage, Held: f.OnHold, Sent: f.Sent, TaskID: f.TaskID, TaskState: f.TaskState, TaskLost: f.TaskLost,
+		ErrorCode: f.ErrorCode, ErrorMessage: f.ErrorMessage, Held: f.OnHold, Sent: f.Sent, Unconfirmed: f.Unconfirmed,
+		TaskID: f.TaskID, TaskState: f.TaskState, TaskLost: f.TaskLost,
 		TaskExpired: f.TaskExpired}
 	if f.TaskError != nil && c.mayHere("tasks", false, access.Viewer) == nil {
 		out.TaskError = f.TaskError

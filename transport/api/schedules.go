@@ -166,7 +166,12 @@ func (a *API) getSchedule(c *call) (out shape.ScheduleDetail, err error) {
 	if err != nil {
 		return out, err
 	}
-	return shape.ScheduleDetail{Schedule: showSchedule(&s), Notes: s.Notes(s.At).Texts(), Misfires: each(misfires, showMisfire)}, nil
+	out = shape.ScheduleDetail{Schedule: showSchedule(&s), Notes: s.Notes(s.At).Texts(), Misfires: each(misfires, showMisfire)}
+	explained, err := a.Fires.ExplainSchedule(c.Context(), c.project.No, s.ID)
+	if explained.Unconfirmed != "" {
+		out.Warnings = []string{explained.Unconfirmed}
+	}
+	return out, err
 }
 
 const previewRuns = 5

@@ -47,7 +47,7 @@ func schedulePage(v *visit) (*page, error) {
 	if d.Why, err = v.whySchedule(d.Slug, id); err != nil {
 		return nil, err
 	}
-	d.trimWhy()
+	d.trimWhy(s.Warnings)
 	if !s.IsEnabled {
 		d.Next.Instead = "None while the schedule is disabled."
 	} else if s.ExpectedBy != nil {
@@ -60,7 +60,7 @@ func schedulePage(v *visit) (*page, error) {
 }
 
 // trimWhy fits the explanation to the schedule's state. A schedule that simply works needs none.
-func (s *scheduleView) trimWhy() {
+func (s *scheduleView) trimWhy(warnings []string) {
 	switch state := s.State(); {
 	case s.Why.Held:
 		s.Why.Summary, s.Why.Next = "It has runs that are held after a restore.", shape.NextStep{}
@@ -71,6 +71,10 @@ func (s *scheduleView) trimWhy() {
 	case state == "overdue":
 		s.Why.Summary, s.Why.Tone, s.Why.Next = "Its runs have stopped coming.", "bad", shape.NextStep{}
 		s.Why.Advice = cmp.Or(s.Why.Advice, "Check that "+s.Scheduler+" is running and that a worker consumes the queue.")
+	case len(warnings) > 0:
+		s.Why.Summary, s.Why.Tone = "It has an unconfirmed run, which may have run.", "bad"
+	case state == "failing" && len(s.Runs) > 0 && s.Runs[0].Unconfirmed:
+		s.Why.Summary = "Its last run is unconfirmed and may have run."
 	case state == "failing" && s.ConsecutiveFailures == 0:
 		s.Why.Summary, s.Why.Tone = "The task of its last finished run failed.", "bad"
 	case state == "failing":
@@ -147,7 +151,12 @@ func runScheduleForm(v *visit) (*form, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &form{Title: "Run " + s.Name + " now?", Text: []string{"This submits " + s.TaskName + " once, in addition to its scheduled runs."},
+	var detail shape.ScheduleDetail
+	if err := v.get(v.api("schedules", s.ID), &detail); err != nil {
+		return nil, err
+	}
+	text := append([]string{"This submits " + s.TaskName + " once, in addition to its scheduled runs."}, detail.Warnings...)
+	return &form{Title: "Run " + s.Name + " now?", Text: text,
 		Verb: "Run now", Cancel: v.projectURL("schedules", s.ID), CLI: v.cli("schedules", "trigger", short(s.ID)),
 		Do: func() (*page, error) {
 			var made shape.TriggeredSchedule

@@ -23,6 +23,8 @@ type scheduleRun struct{ shape.Fire }
 
 func (r scheduleRun) State() runState {
 	switch {
+	case r.Unconfirmed && r.TaskID != nil:
+		return runState{Word: "probably submitted"}
 	case r.TaskLost:
 		return runState{Word: task.Lost}
 	case r.TaskExpired:
@@ -31,7 +33,7 @@ func (r scheduleRun) State() runState {
 		return runState{Word: cmp.Or(taskOutcomes[*r.TaskState], *r.TaskState)}
 	case r.Held:
 		return runState{Word: "held"}
-	case r.Sent:
+	case r.Sent, r.Unconfirmed:
 		return runState{Word: "may have run"}
 	}
 	for _, state := range runStates {

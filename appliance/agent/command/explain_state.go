@@ -233,6 +233,8 @@ func (e *explanation) afterwards(d *Delivery) {
 		return
 	}
 	switch {
+	case e.cmd.Action == "schedule.fire" && d != nil: // only the process that got it would recognize a repeat
+		e.say("Check whether the task ran before you run it again.")
 	case Redeliverable(e.cmd.Action) && e.cmd.IdempotencyKey != nil:
 		e.say("Repeating the request under its idempotency key puts it back into the queue.")
 	case Redeliverable(e.cmd.Action):

@@ -1,6 +1,7 @@
 package fire
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -245,13 +246,13 @@ func (e *explanation) settled() Explanation {
 		e.out.Summary = fmt.Sprintf("The agent reported a failure at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
 	case Failed:
 		e.out.Summary = fmt.Sprintf("It failed at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
-		if e.fire.Sent {
-			e.out.Summary += " A result from the agent would still correct that."
-		}
 	case BufferExpired:
 		e.out.Summary = fmt.Sprintf("It was dropped without being sent at %s%s.", when(e.now, end), because(e.fire.ErrorMessage))
 	default:
 		e.out.Summary = "It was created and has not been sent yet."
+	}
+	if e.fire.Unconfirmed {
+		e.out.Summary = e.fire.unconfirmedSummary()
 	}
 	e.say("%s", e.out.Summary)
 	switch {
@@ -268,7 +269,10 @@ func (e *explanation) settled() Explanation {
 	case e.fire.CommandID != nil:
 		e.say("Retention has removed %s.", id)
 	}
-	if e.fire.Status.Bad() && !e.fire.Sent || e.fire.Status == BufferExpired {
+	switch {
+	case e.fire.Unconfirmed:
+		e.say("Signalbox does not repeat this run.")
+	case e.fire.Status.Bad() || e.fire.Status == BufferExpired:
 		e.say("Signalbox does not repeat this run. To run the task now: `signalbox schedules trigger %s --project %s`.",
 			e.fire.ScheduleID, e.project)
 	}
@@ -276,6 +280,19 @@ func (e *explanation) settled() Explanation {
 		e.out.Next = command.NextStep{Code: term.CodeNothing, What: "nothing: it has ended"}
 	}
 	return e.out
+}
+
+// unconfirmedSummary says why the run is unconfirmed, and what is known of its task.
+func (f *Fire) unconfirmedSummary() string {
+	why := whyUnconfirmed(cmp.Or(optional.Value(f.ErrorMessage), "its command timed out"))
+	summary := "It is unconfirmed and may have run: " + why + ". "
+	if f.Status == Failed {
+		summary += "A result from the agent would still correct that. "
+	}
+	if f.TaskID == nil {
+		return summary + checkFirst
+	}
+	return summary + "A task with its name and arguments was reported after it was sent, so it probably was submitted. " + f.outcome()
 }
 
 // outcome says what became of the run's task.
@@ -300,7 +317,7 @@ func (f *Fire) outcome() string {
 
 // untaken tells that the time of the command was over before any session took it.
 func (e *explanation) untaken() bool {
-	return e.command != nil && e.command.Command.Status == command.TimedOut && e.command.Command.DispatchedAt == nil
+	return e.command != nil && e.command.Command.Status == command.TimedOut && !e.fire.Unconfirmed
 }
 
 func latency(f Fire) string {

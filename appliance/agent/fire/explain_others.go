@@ -28,6 +28,8 @@ type ScheduleExplanation struct {
 	Held      int        // after a restore; they are not among the buffered
 	ExpiresAt *time.Time // when the first of the buffered fires expires
 	Next      command.NextStep
+	// Unconfirmed warns of a run that may have run; it is empty if none needs attention.
+	Unconfirmed string
 }
 
 // lastFires is how many fires an explanation of a schedule looks back at.
@@ -58,6 +60,15 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 				return err
 			}
 		}
+		unconfirmed, err := newestUnconfirmed(tx, e.Schedule.No)
+		if err != nil {
+			return err
+		}
+		if unconfirmed.found() {
+			e.Unconfirmed = unconfirmed.Why()
+		} else if overdue.Unconfirmed {
+			e.Unconfirmed = overdue.Why
+		}
 		if last, err = firesOfSchedule(tx, projectNo, id, lastFires); err != nil {
 			return err
 		}
@@ -87,6 +98,8 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 			"` enables it again."
 	case !s.IsEnabled:
 		e.Summary = "It is disabled and does not run."
+	case overdue.Unconfirmed:
+		e.Summary = overdue.Why
 	case s.OverdueAt != nil:
 		e.Summary = "It is overdue. " + overdue.String()
 	case !s.Ours():
@@ -98,6 +111,9 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		e.Next = command.NextStep{What: "it runs", At: s.NextRunAt}
 	}
 	e.say("%s", e.Summary)
+	if !strings.Contains(e.Summary, e.Unconfirmed) {
+		e.say("%s", e.Unconfirmed)
+	}
 	e.Sentences = append(e.Sentences, s.Notes(now)...)
 	switch {
 	case s.Ours() || !s.IsEnabled || s.DueAt != nil:
@@ -156,12 +172,14 @@ func (e *ScheduleExplanation) say(format string, args ...any) {
 
 // tally counts fires by how their task ended or else by status, in the order of a fire's life.
 func tally(fires []Fire) string {
-	const held, succeeded, failed = "held", "succeeded", "ran and failed"
+	const held, unconfirmed, succeeded, failed = "held", "unconfirmed", "succeeded", "ran and failed"
 	counts := map[Status]int{}
 	for i := range fires {
 		switch state := optional.Value(fires[i].TaskState); {
 		case fires[i].OnHold:
 			counts[held]++
+		case fires[i].Unconfirmed:
+			counts[unconfirmed]++
 		case fires[i].TaskLost:
 			counts[task.Lost]++
 		case state == task.Success:
@@ -173,7 +191,7 @@ func tally(fires []Fire) string {
 		}
 	}
 	var parts []string
-	for _, s := range slices.Concat([]Status{held}, Statuses(), []Status{succeeded, failed, task.Lost}) {
+	for _, s := range slices.Concat([]Status{held}, Statuses(), []Status{unconfirmed, succeeded, failed, task.Lost}) {
 		if n := counts[s]; n > 0 {
 			parts = append(parts, itoa(n)+" "+string(s))
 		}

@@ -38,7 +38,8 @@ type Fire struct {
 	ErrorMessage *string
 	OnHold       bool    // it is buffered, and held after a restore
 	Sent         bool    // it has failed, and its command had been sent to an agent: it may have run all the same
-	TaskID       *string // of the task that was submitted; nil: not known
+	Unconfirmed  bool    // an agent got it, and nothing says whether the task was submitted
+	TaskID       *string // of the task that was submitted, or probably was if Unconfirmed; nil: not known
 	// TaskState and TaskError are that task's; nil until a worker has reported it, and after its retention.
 	TaskState, TaskError  *string
 	TaskLost, TaskExpired bool

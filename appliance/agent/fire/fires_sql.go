@@ -17,6 +17,7 @@ const fireColumns = `f.fire_no, f.id, f.fire_id, f.schedule_no, s.id, s.name, f.
 	f.error_code, f.error_message,
 	f.status = 'buffered' AND EXISTS (SELECT 1 FROM pending_fires h WHERE h.fire_no = f.fire_no AND h.on_hold),
 	f.status = 'failed' AND EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = f.command_no),
+	` + sqlUnconfirmed + `,
 	f.task_id, (SELECT t.state` + taskOfFire + `), (SELECT substr(t.exception, 1, 500)` + taskOfFire + `),
 	EXISTS (SELECT 1` + taskOfFire + ` AND ` + task.SQLLost + `), EXISTS (SELECT 1` + taskOfFire + ` AND ` + task.SQLIsExpired + `)`
 
@@ -38,7 +39,7 @@ func (r *fireRow) dest() []any {
 	f := &r.f
 	return []any{&f.No, &f.ID, &f.FireID, &f.ScheduleNo, &f.ScheduleID, &f.ScheduleName, &f.ProjectNo, &f.Engine, &f.Origin, &r.slot,
 		&f.CommandNo, &r.command, &f.Status, &f.ScheduledFor, &f.FiredAt, &r.acked, &f.LatencyMS, &r.finished,
-		&f.ErrorCode, &f.ErrorMessage, &f.OnHold, &f.Sent, &f.TaskID, &f.TaskState, &f.TaskError, &f.TaskLost, &f.TaskExpired}
+		&f.ErrorCode, &f.ErrorMessage, &f.OnHold, &f.Sent, &f.Unconfirmed, &f.TaskID, &f.TaskState, &f.TaskError, &f.TaskLost, &f.TaskExpired}
 }
 
 func (r *fireRow) fire() Fire {

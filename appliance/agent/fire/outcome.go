@@ -2,6 +2,7 @@ package fire
 
 import (
 	"encoding/json"
+	"strings"
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/schedule"
@@ -106,19 +107,36 @@ func (f *Fires) CommandAnswered(tx *store.Tx, cmd command.Command, success bool,
 	if err != nil || !ok {
 		return err
 	}
+	var result struct {
+		TaskID        string `json:"task_id"`
+		Indeterminate bool   `json:"indeterminate"`
+	}
+	_ = json.Unmarshal(cmd.Result, &result) // agents may answer with anything
 	if success {
-		var result struct {
-			TaskID string `json:"task_id"`
-		}
-		_ = json.Unmarshal(cmd.Result, &result) // agents may answer with anything
 		fire.TaskID = optional.Of(truncate.Runes(result.TaskID, maxTaskID))
+		if fire.Status.May(AckedSuccess) {
+			if err := claimTask(tx, fire.ProjectNo, result.TaskID); err != nil {
+				return err
+			}
+		}
 		return f.move(tx, fire, AckedSuccess, nil)
 	}
 	why := Trouble{Code: CodeAgent, Message: "the agent gave no reason"}
 	if errText != nil && *errText != "" {
 		why.Message = *errText
 	}
-	return f.move(tx, fire, AckedFailed, &why)
+	// A run outlives its command's result, so its own message must carry the mark.
+	marked := strings.Contains(truncate.Runes(why.Message, maxErrorMessage), indeterminate)
+	if result.Indeterminate && !marked {
+		why.Message = indeterminate + ": " + why.Message
+	}
+	if !result.Indeterminate && !marked {
+		fire.TaskID = nil // a task that was taken for this run's is not
+	}
+	if err := f.move(tx, fire, AckedFailed, &why); err != nil || fire.Unconfirmed || fire.Status.Finished() {
+		return err
+	}
+	return awaitAgain(tx, fire.No)
 }
 
 // CommandEnded ends the fire of a command that ended without a result. A command that timed out leaves it to a later
@@ -143,12 +161,16 @@ func (f *Fires) CommandEnded(tx *store.Tx, cmd command.Command) error {
 		} else if cmd.Error != nil {
 			why.Message = "its command was " + *cmd.Error
 		}
+	case command.TimedOut:
 	default:
 		return nil
 	}
 	fire, ok, err := fireOf(tx, cmd)
 	if err != nil || !ok {
 		return err
+	}
+	if cmd.Status == command.TimedOut {
+		return awaitAgain(tx, fire.No)
 	}
 	// If a result came first, the fire is settled and move leaves it as it is.
 	return f.move(tx, fire, Failed, &why)

@@ -286,7 +286,7 @@ func TestExplainOfEveryStatus(t *testing.T) {
 	explain(late.FireID, fire.Delivered, "No agent took command "+late.CommandID.String()+" in time", "It timed out at",
 		"no task was submitted", "stays delivered")
 	r.exec(`UPDATE commands SET dispatched_at = issued_at`)
-	explain(late.FireID, fire.Delivered, "It was sent as command", "It timed out at", "A late result still ends the run")
+	explain(late.FireID, fire.Delivered, "unconfirmed and may have run", "It timed out at", "A late result still ends the run")
 	r.exec(`DELETE FROM command_transitions`)
 	r.exec(`DELETE FROM commands`)
 	explain(late.FireID, fire.Delivered, "Retention has removed command "+late.CommandID.String())

@@ -19,10 +19,10 @@ const (
 
 // submission is how the latest awaited run that has ended went. It is zero if there is none.
 type submission struct {
-	scheduledFor, endedAt time.Time
-	succeeded             bool
-	unconfirmed           bool // an agent got the command and gave no result, so the task may have run
-	reason                string
+	scheduledFor, firedAt, endedAt time.Time
+	succeeded                      bool
+	unconfirmed                    bool // the task may have run
+	reason                         string
 }
 
 func (s submission) found() bool { return !s.endedAt.IsZero() }
@@ -33,7 +33,8 @@ func (s submission) failed() bool { return s.found() && !s.succeeded }
 type Overdue struct {
 	ScheduledFor time.Time // of the run that it is about
 	Why          string
-	// Trigger is the command that submits the task, without --project. It is empty unless the submission is what went wrong.
+	Unconfirmed  bool // that run may have run
+	// Trigger is the command that submits the task, without --project. It is empty unless the task is known not to be submitted.
 	Trigger string
 	project string
 }
@@ -56,13 +57,31 @@ func ExplainOverdue(tx store.Reader, s *schedule.Schedule) (o Overdue, err error
 	if err != nil {
 		return o, err
 	}
+	unconfirmed, err := newestUnconfirmed(tx, s.No)
+	if err != nil {
+		return o, err
+	}
+	came, _, err := newestRunThatCame(tx, s)
+	if err != nil {
+		return o, err
+	}
+	if unconfirmed.found() && !last.failed() && (s.SeenAt == nil || !came.IsZero()) {
+		last = unconfirmed.submission // later runs went well, so the alert is for this one
+	}
 	switch {
 	case last.failed():
 		o.ScheduledFor = last.scheduledFor
 		o.Why = last.failure()
+		o.Unconfirmed = last.unconfirmed
 	case !last.found() && s.SeenAt == nil:
-		o.Why = "Its last run was not confirmed as submitted, and retention has removed the details. Check whether the task ran."
-	default:
+		o.Why = "Its last run is unconfirmed and may have run: retention has removed the details. " + checkFirst
+		o.Unconfirmed = true
+	}
+	if unconfirmed.found() && !o.Unconfirmed {
+		o.Why += " " + unconfirmed.Why()
+		return o, nil
+	}
+	if !last.failed() || o.Unconfirmed {
 		return o, nil
 	}
 	o.Trigger = "signalbox schedules trigger " + s.ID.String()
@@ -72,9 +91,20 @@ func ExplainOverdue(tx store.Reader, s *schedule.Schedule) (o Overdue, err error
 
 func (s submission) failure() string {
 	run := "The run of " + s.scheduledFor.UTC().Format(time.RFC3339)
-	reason := strings.TrimRight(truncate.Runes(s.reason, maxReason), ". \n")
 	if s.unconfirmed {
-		return run + " may not have been submitted: " + reason + ". Check whether the task ran."
+		return run + " is unconfirmed and may have run: " + whyUnconfirmed(s.reason) + ". " + checkFirst
 	}
-	return run + " was not submitted: " + reason + "."
+	return run + " was not submitted: " + quoteReason(s.reason) + "."
+}
+
+// whyUnconfirmed shortens the agents' long message about a broker that hangs.
+func whyUnconfirmed(reason string) string {
+	if strings.Contains(reason, indeterminate) {
+		return "the agent's call to the broker timed out"
+	}
+	return quoteReason(reason)
+}
+
+func quoteReason(reason string) string {
+	return strings.TrimRight(truncate.Runes(reason, maxReason), ". \n")
 }

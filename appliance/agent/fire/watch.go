@@ -33,6 +33,7 @@ type Watch struct {
 	date    time.Time // at the last check
 	elapsed time.Duration
 	tail    taskTail
+	search  taskSearch
 	late    map[int64]*lateness // by schedule
 }
 
@@ -56,6 +57,9 @@ func (w *Watch) Interval() time.Duration { return min(10*time.Second, w.opts.Gra
 // nothing while nothing changes. One caller at a time.
 func (w *Watch) Check(ctx context.Context) (changed int, err error) {
 	if err := w.followClock(ctx); err != nil {
+		return 0, err
+	}
+	if err := w.findUnconfirmedTasks(ctx); err != nil {
 		return 0, err
 	}
 	var watched []schedule.Watched
@@ -136,6 +140,12 @@ func (w *Watch) expect(tx store.Reader, s *schedule.Schedule, excused bool) (mov
 		if err != nil || came.IsZero() {
 			return false, err
 		}
+		// Later runs must not hide an unconfirmed one, so they count only once its alert is raised.
+		if s.OverdueAt == nil {
+			if awaits, err := awaitsUnconfirmed(tx, s); err != nil || awaits {
+				return false, err
+			}
+		}
 		moved, s.SeenAt, s.DueAt, s.OverdueAt = true, &came, store.TimeOrNil(next), nil
 	case s.DueAt == nil && s.SeenAt != nil:
 		s.DueAt = s.ExpectedAfter(tx.Now())
@@ -152,12 +162,17 @@ func (w *Watch) judge(tx store.Reader, s *schedule.Schedule, late map[int64]*lat
 	}
 	if s.Ours() && s.SeenAt == nil {
 		last, err := lastSubmission(tx, s)
-		if last.succeeded && s.OverdueAt != nil {
-			s.OverdueAt = nil
-			return true, err
-		}
-		if err != nil || !last.failed() || now.Sub(last.endedAt) > alertWithin {
+		if err != nil {
 			return false, err
+		}
+		if last.succeeded && s.OverdueAt != nil {
+			s.DueAt, s.OverdueAt = &last.firedAt, nil
+			return true, nil
+		}
+		if !last.failed() || now.Sub(last.endedAt) > alertWithin {
+			if awaits, err := awaitsUnconfirmed(tx, s); err != nil || !awaits {
+				return false, err
+			}
 		}
 	}
 	return s.OverdueAt == nil && w.raiseAfterGrace(now, s, late), nil

@@ -31,7 +31,8 @@ type sighting struct {
 	no, projectNo        int64
 	engine, name, taskID string
 	args, kwargs         []byte
-	at                   time.Time
+	at                   time.Time // by its worker's clock
+	storedAt             time.Time
 }
 
 func (w *Watch) recordForeignRuns(ctx context.Context, watched []schedule.Watched) error {
@@ -55,18 +56,25 @@ func (w *Watch) recordForeignRuns(ctx context.Context, watched []schedule.Watche
 		from := max(0, newest-tailSlice)
 		*t = taskTail{begun: true, read: from, settled: from, mark: newest, markedAt: w.elapsed}
 	}
+	return w.followTasks(ctx, t, newest, names, func(seen []sighting) error {
+		return w.fires.st.Update(ctx, "record runs of other schedulers", func(tx *store.Tx) error { return recordRuns(tx, seen, byTask) })
+	})
+}
+
+// followTasks passes the new tasks with one of the names to found, and moves the tail.
+func (w *Watch) followTasks(ctx context.Context, t *taskTail, newest int64, names []string, found func([]sighting) error) error {
 	// Two of these periods fit into the grace, so a run that got its name late is found before it is missed.
 	if w.elapsed-t.markedAt >= w.opts.Grace*2/5 {
-		if err := w.readTasks(ctx, &t.settled, t.mark, names, byTask); err != nil {
+		if err := w.readTasks(ctx, &t.settled, t.mark, names, found); err != nil {
 			return err
 		}
 		t.mark, t.markedAt = newest, w.elapsed
 	}
-	return w.readTasks(ctx, &t.read, newest, names, byTask)
+	return w.readTasks(ctx, &t.read, newest, names, found)
 }
 
-// readTasks records the runs among the tasks after the cursor, and moves it.
-func (w *Watch) readTasks(ctx context.Context, cursor *int64, upTo int64, names []string, byTask map[string][]*schedule.Schedule) error {
+// readTasks passes the tasks after the cursor to found, and moves the cursor.
+func (w *Watch) readTasks(ctx context.Context, cursor *int64, upTo int64, names []string, found func([]sighting) error) error {
 	for *cursor < upTo {
 		end := min(*cursor+tailSlice, upTo)
 		var seen []sighting
@@ -75,7 +83,7 @@ func (w *Watch) readTasks(ctx context.Context, cursor *int64, upTo int64, names 
 			return err
 		})
 		if err == nil && len(seen) > 0 {
-			err = w.fires.st.Update(ctx, "record runs of other schedulers", func(tx *store.Tx) error { return recordRuns(tx, seen, byTask) })
+			err = found(seen)
 		}
 		if err != nil {
 			return err

@@ -15,19 +15,25 @@ import (
 func newestRunThatCame(tx store.Reader, s *schedule.Schedule) (came, next time.Time, err error) {
 	// The limit keeps a schedule cheap that has been overdue for weeks.
 	err = tx.QueryRow(`SELECT came, (SELECT min(fired_at) FROM fires WHERE schedule_no = ?1 AND fired_at > came) FROM (SELECT (
-		SELECT f.fired_at FROM (SELECT fired_at, task_id FROM fires WHERE schedule_no = ?1 AND status = 'acked_success' AND fired_at >= ?2
-			ORDER BY fired_at DESC LIMIT 500) f
+		SELECT f.fired_at FROM (SELECT * FROM (SELECT fired_at, task_id FROM fires WHERE schedule_no = ?1 AND status = 'acked_success'
+				AND fired_at >= ?2 ORDER BY fired_at DESC LIMIT 500)
+			UNION ALL SELECT fired_at, task_id FROM fires INDEXED BY fires_of_schedule_by_status WHERE schedule_no = ?1
+				AND status IN ('delivered', 'acked_failed') AND fired_at >= ?2 AND task_id IS NOT NULL) f
 		WHERE f.task_id IS NULL OR EXISTS (SELECT 1 FROM tasks t WHERE t.project_no = ?3 AND t.engine = ?4 AND t.task_id = f.task_id
 			AND t.state <> 'pending')
 		ORDER BY f.fired_at DESC LIMIT 1) AS came)`, s.No, *s.DueAt, s.ProjectNo, s.Engine).Scan(&came, &next)
 	return came, next, err
 }
 
+// These take a run f and its command c.
+const (
+	sqlEndedAt = `coalesce(f.finished_at, c.timeout_at, f.fired_at)`
+	sqlReason  = `coalesce(f.error_message, 'its command timed out')`
+)
+
 // A delivered run has ended once its command has. A run that a user has dropped says nothing about the schedule.
-const sqlLastEndedRun = `SELECT f.scheduled_for, coalesce(f.finished_at, c.timeout_at, f.fired_at), f.status = 'acked_success',
-	f.status IN ('delivered', 'failed') AND iif(c.command_no IS NULL, f.command_no IS NOT NULL,
-		c.dispatched_at IS NOT NULL OR EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = c.command_no)),
-	coalesce(f.error_message, 'its command timed out')
+const sqlLastEndedRun = `SELECT f.scheduled_for, f.fired_at, ` + sqlEndedAt + `,
+	f.status = 'acked_success' OR f.task_id IS NOT NULL, ` + sqlUnconfirmed + `, ` + sqlReason + `
 	FROM fires f INDEXED BY fires_of_schedule LEFT JOIN commands c ON c.command_no = f.command_no
 	WHERE f.schedule_no = ? AND f.fired_at >= ? AND coalesce(f.error_code, '') NOT IN ('` + CodeSkipped + `', '` + CodeDisabled + `')
 	AND (f.finished_at IS NOT NULL OR f.status = 'delivered' AND coalesce(c.status, '') NOT IN ('pending', 'dispatched'))
@@ -35,7 +41,8 @@ const sqlLastEndedRun = `SELECT f.scheduled_for, coalesce(f.finished_at, c.timeo
 
 // lastSubmission is for one of our schedules that awaits a run. A skipped slot counts only if no other will follow it.
 func lastSubmission(tx store.Reader, s *schedule.Schedule) (last submission, err error) {
-	err = tx.QueryRow(sqlLastEndedRun, s.No, *s.DueAt).Scan(&last.scheduledFor, &last.endedAt, &last.succeeded, &last.unconfirmed, &last.reason)
+	err = tx.QueryRow(sqlLastEndedRun, s.No, *s.DueAt).
+		Scan(&last.scheduledFor, &last.firedAt, &last.endedAt, &last.succeeded, &last.unconfirmed, &last.reason)
 	if store.NoRowIsZero(err) != nil || s.NextRunAt != nil {
 		return last, store.NoRowIsZero(err)
 	}
@@ -65,9 +72,9 @@ func tasksNamed(tx store.Reader, after, upTo int64, names []string) ([]sighting,
 		return nil, err
 	}
 	return store.All(tx, func(row *store.Row) (t sighting, err error) {
-		err = row.Scan(&t.no, &t.projectNo, &t.engine, &t.name, &t.taskID, &t.args, &t.kwargs, &t.at)
+		err = row.Scan(&t.no, &t.projectNo, &t.engine, &t.name, &t.taskID, &t.args, &t.kwargs, &t.at, &t.storedAt)
 		return t, err
-	}, `SELECT task_no, project_no, engine, name, task_id, args, kwargs, coalesce(received_at, started_at, created_at) FROM tasks
+	}, `SELECT task_no, project_no, engine, name, task_id, args, kwargs, coalesce(received_at, started_at, created_at), created_at FROM tasks
 		WHERE task_no > ? AND task_no <= ? AND name IN (SELECT value FROM json_each(?)) ORDER BY task_no`, after, upTo, list)
 }
 

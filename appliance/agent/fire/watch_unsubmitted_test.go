@@ -92,7 +92,7 @@ func TestAOneTimeScheduleWhoseTaskWasNotSubmitted(t *testing.T) {
 			r.exec(`UPDATE commands SET status = 'dispatched', dispatched_at = issued_at`)
 			r.clock.Advance(2 * time.Minute)
 			testkit.Must(r.cmds.SweepTimeouts(r.t.Context()))
-		}, "may not have been submitted: its command timed out."},
+		}, "is unconfirmed and may have run: its command timed out."},
 		"its command is cancelled": {func(r *watchRig) {
 			r.agent("web", agent.Online, "celery")
 			r.decideAfter(time.Minute)
@@ -128,14 +128,18 @@ func TestAOneTimeScheduleWhoseTaskWasNotSubmitted(t *testing.T) {
 			c.cause(r)
 			r.pass(grace + time.Minute)
 			r.expect(1, 1)
-			r.wantExplained(c.says, "`signalbox schedules trigger "+r.id.String()+" --project plant`")
+			advice := "`signalbox schedules trigger " + r.id.String() + " --project plant`"
+			if strings.Contains(c.says, "unconfirmed") {
+				advice = "Check whether the task ran"
+			}
+			r.wantExplained(c.says, advice)
 
 			r.clock.Advance(60 * 24 * time.Hour)
 			testkit.Must(r.fires.Prune(t.Context(), r.clock.Now()))
 			testkit.Must(r.schedules.PruneMisfires(t.Context(), r.clock.Now()))
 			r.pass(time.Minute)
 			r.expect(1, 1)
-			r.wantExplained("schedules trigger")
+			r.wantExplained("Check whether the task ran")
 
 			r.agent("repaired", agent.Online, "celery")
 			testkit.Must(r.schedules.Trigger(t.Context(), access.Principal{}, r.project.No, r.id, uuid.Nil))

@@ -54,6 +54,13 @@ func ExpectRun(tx *store.Tx, no int64, at time.Time) error {
 	return err
 }
 
+// ExpectRunAgain is ExpectRun for a run that later ones may have overtaken. An alert that is raised already stands for it too.
+func ExpectRunAgain(tx *store.Tx, no int64, at time.Time) error {
+	_, err := tx.Exec(`UPDATE schedules SET due_at = min(?1, coalesce(due_at, ?1)) WHERE schedule_no = ?2 AND overdue_at IS NULL AND is_enabled = 1`,
+		at, no)
+	return err
+}
+
 const sqlResetExpectations = `UPDATE schedules SET due_at = NULL WHERE due_at IS NOT NULL AND overdue_at IS NULL`
 
 // ResetExpectations lets every schedule without an alert count from now: after a restore, a run that seems to be missing may have come.

@@ -92,7 +92,8 @@ var (
 		Name: "schedule_overdue", Level: Failing, Scope: Project, Resource: "schedules", Of: "schedule", Timing: WithCause,
 		Title:  "schedule {id} is overdue",
 		Remedy: "signalbox schedules explain {id}",
-		Cause:  "a schedule is [overdue](schedules.md#overdue-schedules), or its latest run was not submitted; one entry per scheduler and per one-time schedule",
+		Cause: "a schedule is [overdue](schedules.md#overdue-schedules), its latest run was not submitted, or a run is " +
+			"[unconfirmed](schedules.md#unconfirmed-runs); one entry per scheduler, per one-time schedule and per schedule with an unconfirmed run",
 	})
 	CircuitBreaker = declare(Condition{
 		Name: "circuit_breaker", Level: Held, Scope: Project, Resource: "schedules", Of: "schedule", Timing: WithCause,

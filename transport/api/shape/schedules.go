@@ -27,7 +27,8 @@ type Fire struct {
 	ErrorMessage *string `json:"error_message"`
 	Held         bool    `json:"held,omitempty" doc:"Buffered, and held after a restore"`
 	Sent         bool    `json:"sent,omitempty" doc:"It failed after it was sent to an agent, so it may have run"`
-	TaskID       *string `json:"task_id" doc:"The task that it submitted"`
+	Unconfirmed  bool    `json:"unconfirmed,omitempty" doc:"An agent got it and did not confirm the submission, so it may have run"`
+	TaskID       *string `json:"task_id" doc:"The task that it submitted; for an unconfirmed run, a task with its name and arguments"`
 	TaskState    *string `json:"task_state" doc:"How the run went: that task's state. Null without a report from a worker"`
 	TaskLost     bool    `json:"task_lost,omitempty" doc:"That task is lost; its state stays started"`
 	TaskExpired  bool    `json:"task_expired,omitempty" doc:"That task was revoked because it expired"`
@@ -41,6 +42,8 @@ func (f Fire) StatusText() string {
 		return f.Status + " (held)"
 	case f.Sent:
 		return f.Status + " (sent)"
+	case f.Unconfirmed:
+		return f.Status + " (unconfirmed)"
 	}
 	return f.Status
 }
@@ -141,6 +144,7 @@ type ScheduleDetail struct {
 	Schedule
 	Notes    []string  `json:"notes"`
 	Misfires []Misfire `json:"misfires" doc:"At most 20, newest first"`
+	Warnings []string  `json:"warnings,omitempty" doc:"That a run is unconfirmed and may have run"`
 }
 
 // ImportChange is what an import does to one schedule.
