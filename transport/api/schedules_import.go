@@ -62,6 +62,13 @@ func (a *API) showImport(c *call, changes []schedule.ImportChange) shape.Importe
 		}
 	}
 	out.Warnings = a.scheduleWarnings(c, kept...)
+	for i := range changes {
+		ch := &changes[i]
+		runs := shape.WrittenSchedule{WaitingRuns: ch.OpenRuns.Waiting, SentRuns: ch.OpenRuns.Sent, WithdrawnRuns: ch.OpenRuns.Withdrawn}
+		for _, warning := range append(runs.RunWarnings(), howToStopRuns(c.project.Slug, &ch.Schedule, ch.OpenRuns)...) {
+			out.Warnings = append(out.Warnings, ch.Name+": "+warning)
+		}
+	}
 	return out
 }
 

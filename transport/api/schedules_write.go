@@ -41,7 +41,7 @@ func (a *API) showWrittenSchedule(c *call, s schedule.Shown, warnings ...string)
 		return out, err
 	}
 	out = shape.WrittenSchedule{Notes: s.Notes(s.At).Texts(), Warnings: append(a.scheduleWarnings(c, s.Schedule), warnings...),
-		Asked: asked, WaitingRuns: s.OpenRuns.Waiting, SentRuns: s.OpenRuns.Sent}
+		Asked: asked, WaitingRuns: s.OpenRuns.Waiting, SentRuns: s.OpenRuns.Sent, WithdrawnRuns: s.OpenRuns.Withdrawn}
 	out.Warnings = append(out.Warnings, out.RunWarnings()...)
 	if s.Asked != nil {
 		s, _, err = a.Schedules.Get(c.Context(), c.project.No, s.ID)
@@ -91,7 +91,29 @@ func (a *API) patchSchedule(c *call, body deferred[shape.SchedulePatch]) (out sh
 	if !s.Ours() && slices.ContainsFunc(checks.Given, affectsRuns) {
 		warnings = []string{"Only the record here has changed: " + s.Scheduler + " keeps running the schedule as it is defined there."}
 	}
-	return a.showWrittenSchedule(c, s, warnings...)
+	out, err = a.showWrittenSchedule(c, s, warnings...)
+	out.Warnings = append(out.Warnings, howToStopRuns(c.project.Slug, &s.Schedule, s.OpenRuns)...)
+	return out, err
+}
+
+// howToStopRuns advises on the runs that a change of their schedule has left as they were.
+func howToStopRuns(project string, s *schedule.Schedule, open schedule.OpenRuns) (advice []string) {
+	if open.Waiting > 0 || open.Sent > 0 {
+		stop := "To stop the runs that no agent has acknowledged: `signalbox schedules disable " + s.ID.String() +
+			" --withdraw --project " + project + "`"
+		if s.IsEnabled {
+			stop += ", then enable the schedule again"
+		}
+		advice = append(advice, stop+".")
+	}
+	if open.Unfinished != uuid.Nil {
+		advice = append(advice, "An earlier run may be queued or under way, and this change does not stop it: `signalbox fires explain "+
+			open.Unfinished.String()+" --project "+project+"`.")
+	}
+	if open.Sent > 0 || open.Unfinished != uuid.Nil {
+		advice = append(advice, "To stop a task that was submitted: `signalbox tasks cancel TASK --project "+project+"`.")
+	}
+	return advice
 }
 
 // affectsRuns reports whether a field says when or what a schedule runs. No command passes such a change to another scheduler.

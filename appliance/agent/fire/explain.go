@@ -272,6 +272,8 @@ func (e *explanation) settled() Explanation {
 	switch {
 	case e.fire.Unconfirmed:
 		e.say("Signalbox does not repeat this run.")
+	case optional.Value(e.fire.ErrorCode) == CodeMoved:
+		e.say("The run at the schedule's new time replaces it.")
 	case e.fire.Status.Bad() || e.fire.Status == BufferExpired:
 		e.say("Signalbox does not repeat this run. To run the task now: `signalbox schedules trigger %s --project %s`.",
 			e.fire.ScheduleID, e.project)

@@ -16,10 +16,10 @@ import (
 
 // became follows every stored change of a fire: it counts, and a finish moves the circuit breaker.
 func (f *Fires) became(tx *store.Tx, from Status, fire Fire) error {
-	status := fire.Status
+	status, code := fire.Status, optional.Value(fire.ErrorCode)
 	tx.AfterCommit(func() { f.opts.Observer.FireBecame(status) })
 	switch {
-	case !status.Finished(), optional.Value(fire.ErrorCode) == CodeSkipped:
+	case !status.Finished(), code == CodeSkipped, code == CodeMoved, code == CodeChanged:
 		return nil
 	case !status.Bad():
 		return schedule.CountFailure(tx, fire.ScheduleNo, 0)
@@ -50,7 +50,7 @@ func (f *Fires) save(tx *store.Tx, from Status, next Fire) error {
 		return fault.New(fault.Stale, "fire was changed by somebody else")
 	}
 	// A restore or a clock step may have reset the expectation since the run was made.
-	if next.Status != AckedSuccess && optional.Value(next.ErrorCode) != CodeSkipped {
+	if code := optional.Value(next.ErrorCode); next.Status != AckedSuccess && code != CodeSkipped && code != CodeMoved {
 		if err := schedule.ExpectRun(tx, next.ScheduleNo, next.FiredAt); err != nil {
 			return err
 		}

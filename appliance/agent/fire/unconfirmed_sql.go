@@ -9,6 +9,7 @@ import (
 const sqlUnconfirmed = `CASE
 	WHEN f.status = 'acked_failed' THEN instr(coalesce(f.error_message, ''), '` + indeterminate + `') > 0
 	WHEN f.status NOT IN ('delivered', 'failed') OR f.command_no IS NULL THEN 0
+	WHEN f.error_code IN ('` + CodeMoved + `', '` + CodeChanged + `') THEN 0
 	ELSE coalesce((SELECT u.status NOT IN ('pending', 'dispatched')
 		AND (u.dispatched_at IS NOT NULL OR EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = u.command_no))
 		FROM commands u WHERE u.command_no = f.command_no), 1) END`

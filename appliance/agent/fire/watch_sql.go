@@ -35,7 +35,8 @@ const (
 const sqlLastEndedRun = `SELECT f.scheduled_for, f.fired_at, ` + sqlEndedAt + `,
 	f.status = 'acked_success' OR f.task_id IS NOT NULL, ` + sqlUnconfirmed + `, ` + sqlReason + `
 	FROM fires f INDEXED BY fires_of_schedule LEFT JOIN commands c ON c.command_no = f.command_no
-	WHERE f.schedule_no = ? AND f.fired_at >= ? AND coalesce(f.error_code, '') NOT IN ('` + CodeSkipped + `', '` + CodeDisabled + `')
+	WHERE f.schedule_no = ? AND f.fired_at >= ?
+	AND coalesce(f.error_code, '') NOT IN ('` + CodeSkipped + `', '` + CodeDisabled + `', '` + CodeMoved + `')
 	AND (f.finished_at IS NOT NULL OR f.status = 'delivered' AND coalesce(c.status, '') NOT IN ('pending', 'dispatched'))
 	ORDER BY f.fired_at DESC, f.fire_no DESC LIMIT 1`
 

@@ -51,6 +51,7 @@ type ImportChange struct {
 	Schedule Schedule   // as it is afterwards; zero for ImportDelete and ImportFail
 	Notes    []string   // see Schedule.Notes
 	Err      error      // of ImportFail
+	OpenRuns OpenRuns   // of an ImportUpdate that was applied
 }
 
 // Diff tells what Apply would do, in the order of the set, deletions last. Errors are those of Apply, and that of the first
@@ -120,7 +121,11 @@ func (s *Schedules) apply(tx *store.Tx, who access.Principal, p access.Project, 
 		st.ID = &row.ID
 		return err
 	case ImportUpdate:
-		return s.change(tx, who, st.before, &st.Schedule, "schedule.updated")
+		err := s.change(tx, who, st.before, &st.Schedule, "schedule.updated")
+		if err == nil {
+			st.OpenRuns, err = s.followUpdate(tx, who, &st.before, &st.Schedule)
+		}
+		return err
 	case ImportDelete:
 		return s.delete(tx, who, &st.before)
 	}

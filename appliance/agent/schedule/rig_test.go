@@ -192,6 +192,10 @@ func (*ledger) DropBuffered(*store.Tx, int64) error { return nil }
 
 func (*ledger) OpenRuns(store.Reader, int64) (open schedule.OpenRuns, _ error) { return open, nil }
 
+func (*ledger) FollowUpdate(*store.Tx, *schedule.Schedule, *schedule.Schedule) (open schedule.OpenRuns, _ error) {
+	return open, nil
+}
+
 func (*ledger) CancelUnacknowledged(*store.Tx, int64, string) error { return nil }
 
 func (l *ledger) TriggeredAs(tx *store.Tx, scheduleNo int64, fireID uuid.UUID) (*schedule.Fired, error) {

@@ -76,7 +76,7 @@ type Shown struct {
 	At              time.Time // when it was read
 	// Asked is the command that a call has just sent to the schedule's own scheduler, for Await; nil: none.
 	Asked *uuid.UUID
-	// OpenRuns are those that may still happen after a call has disabled the schedule.
+	// OpenRuns are those that may still happen after a call has disabled the schedule, or changed when or what it runs.
 	OpenRuns OpenRuns
 }
 

@@ -89,11 +89,16 @@ func (s *Schedules) update(ctx context.Context, who access.Principal, projectNo 
 		if err := s.change(tx, who, before, &row, action); err != nil {
 			return err
 		}
-		var open OpenRuns
+		open, err := s.followUpdate(tx, who, &before, &row)
+		if err != nil {
+			return err
+		}
 		if patch.IsEnabled != nil && !row.IsEnabled {
-			if open, err = s.leaveRuns(tx, who, &row, patch.withdraw); err != nil {
+			left, err := s.leaveRuns(tx, who, &row, patch.withdraw)
+			if err != nil {
 				return err
 			}
+			open.Waiting, open.Sent = left.Waiting, left.Sent
 		}
 		if out, err = show(tx, row); err == nil && !row.Ours() && patch.IsEnabled != nil {
 			out.Asked, err = s.askToSwitch(tx, who, &row, *patch.IsEnabled)
@@ -127,6 +132,18 @@ func (s *Schedules) change(tx *store.Tx, who access.Principal, before Schedule, 
 	}
 	s.wakeAfter(tx)
 	return s.record(tx, who, action, row, map[string]any{"fields": fields})
+}
+
+// followUpdate deals with the runs that came due before a stored change of when or what a schedule runs.
+func (s *Schedules) followUpdate(tx *store.Tx, who access.Principal, before, row *Schedule) (OpenRuns, error) {
+	if !row.Ours() || !row.timingDiffers(before) && row.SendsSameAs(before) {
+		return OpenRuns{}, nil
+	}
+	open, err := s.starter.FollowUpdate(tx, before, row)
+	if err != nil || open.Withdrawn == 0 {
+		return open, err
+	}
+	return open, s.record(tx, who, "schedule.runs_withdrawn", row, map[string]any{"waiting": open.Withdrawn, "sent": 0})
 }
 
 // leaveRuns returns the runs of a disabled schedule that may still happen. withdraw first drops those that no agent has acknowledged.

@@ -49,6 +49,9 @@ type Starter interface {
 	DropBuffered(tx *store.Tx, scheduleNo int64) error
 	// OpenRuns counts the schedule's fires that may still run.
 	OpenRuns(tx store.Reader, scheduleNo int64) (OpenRuns, error)
+	// FollowUpdate keeps the runs that no agent has received from going out at a one-time schedule's old time, or with a task or
+	// arguments that were replaced. It returns what it withdrew and what may still run.
+	FollowUpdate(tx *store.Tx, before, after *Schedule) (OpenRuns, error)
 	// CancelUnacknowledged cancels the commands of the schedule's fires that no agent has acknowledged.
 	CancelUnacknowledged(tx *store.Tx, scheduleNo int64, why string) error
 }
@@ -66,4 +69,7 @@ func SlotFireID(schedule uuid.UUID, slot time.Time) uuid.UUID {
 type OpenRuns struct {
 	Waiting int // no agent has them
 	Sent    int
+	// The rest is set only after an update.
+	Withdrawn  int
+	Unfinished uuid.UUID // the newest run that was or may have been submitted, unless its task has finished
 }

@@ -267,6 +267,16 @@ func (s *Schedule) timingDiffers(before *Schedule) bool {
 		s.Kind == Cron && before.DayRule != s.DayRule
 }
 
+// MovedFrom reports whether a one-time schedule has got another time.
+func (s *Schedule) MovedFrom(before *Schedule) bool {
+	return before.Kind == Clocked && s.Kind == Clocked && s.timingDiffers(before)
+}
+
+// SendsSameAs reports whether two schedules submit the same task, with the same arguments, to the same queue.
+func (s *Schedule) SendsSameAs(other *Schedule) bool {
+	return s.Engine == other.Engine && s.TaskName == other.TaskName && same(s.Queue, other.Queue) && s.SendsArguments(other.Args, other.Kwargs)
+}
+
 // differing names the defined fields in which two schedules differ. JSON is compared by its meaning.
 func differing(a, b *Schedule) (out []string) {
 	for _, f := range []struct {

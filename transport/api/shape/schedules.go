@@ -185,13 +185,14 @@ type (
 type WrittenSchedule struct {
 	Schedule
 	Asked
-	Notes       []string `json:"notes" doc:"How its cron expression is interpreted"`
-	Warnings    []string `json:"warnings" doc:"For example, that no agent lists its engine or scheduler"`
-	WaitingRuns int      `json:"waiting_runs,omitempty" doc:"Due before it was disabled, and still waiting for an agent"`
-	SentRuns    int      `json:"sent_runs,omitempty" doc:"Sent to an agent before it was disabled"`
+	Notes         []string `json:"notes" doc:"How its cron expression is interpreted"`
+	Warnings      []string `json:"warnings" doc:"For example, that no agent lists its engine or scheduler"`
+	WaitingRuns   int      `json:"waiting_runs,omitempty" doc:"Due before it was disabled or changed, and still waiting for an agent"`
+	SentRuns      int      `json:"sent_runs,omitempty" doc:"Sent to an agent before it was disabled or changed"`
+	WithdrawnRuns int      `json:"withdrawn_runs,omitempty" doc:"Withdrawn by the change before an agent received them"`
 }
 
-// RunWarnings are the sentences about WaitingRuns and SentRuns.
+// RunWarnings are the sentences about WithdrawnRuns, WaitingRuns and SentRuns.
 func (s WrittenSchedule) RunWarnings() (list []string) {
 	say := func(n int, one, many, rest string) {
 		if n > 1 {
@@ -200,6 +201,7 @@ func (s WrittenSchedule) RunWarnings() (list []string) {
 			list = append(list, one+rest)
 		}
 	}
+	say(s.WithdrawnRuns, "1 run was", " runs were", " already due and withdrawn before reaching an agent.")
 	say(s.WaitingRuns, "1 run came", " runs came", " due already and may still go to an agent.")
 	say(s.SentRuns, "1 run was", " runs were", " sent to an agent already and may still run.")
 	return list
