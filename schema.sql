@@ -396,6 +396,7 @@ CREATE TABLE commands (
   on_hold         INTEGER NOT NULL DEFAULT 0, -- it was open at a restore, and nobody has chosen to run it
   probe_no        INTEGER, -- of the retry of a missing task: the reconcile_task command that must end first
   skipped         TEXT,    -- JSON: the tasks that it does not retry because of an earlier retry
+  withdrew_retry  INTEGER NOT NULL DEFAULT 0, -- of a cancel: it has kept a pending retry from being sent
   CHECK ((status IN ('completed', 'failed', 'timeout', 'cancelled')) = (completed_at IS NOT NULL)),
   CHECK (status <> 'dispatched' OR dispatched_at IS NOT NULL)
 ) STRICT;
@@ -431,6 +432,25 @@ END;
 CREATE TRIGGER task_retries_command_deleted AFTER DELETE ON commands BEGIN
   DELETE FROM task_retries WHERE command_no = old.command_no AND NOT EXISTS (SELECT 1 FROM tasks t
     WHERE t.project_no = task_retries.project_no AND t.engine = task_retries.engine AND t.task_id = task_retries.task_id);
+END;
+
+-- The tasks that a user has cancelled and not retried since, whether or not the cancel stopped anything. A row stays until both its
+-- task and its command are deleted.
+CREATE TABLE cancelled_tasks (
+  project_no INTEGER NOT NULL,
+  engine     TEXT    NOT NULL,
+  task_id    TEXT    NOT NULL,
+  command_no INTEGER NOT NULL, -- the latest cancel of this task, or of one whose retries led to it
+  PRIMARY KEY (project_no, engine, task_id)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX cancelled_tasks_by_command ON cancelled_tasks (command_no);
+CREATE TRIGGER cancelled_tasks_task_deleted AFTER DELETE ON tasks BEGIN
+  DELETE FROM cancelled_tasks WHERE project_no = old.project_no AND engine = old.engine AND task_id = old.task_id
+    AND NOT EXISTS (SELECT 1 FROM commands c WHERE c.command_no = cancelled_tasks.command_no);
+END;
+CREATE TRIGGER cancelled_tasks_command_deleted AFTER DELETE ON commands BEGIN
+  DELETE FROM cancelled_tasks WHERE command_no = old.command_no AND NOT EXISTS (SELECT 1 FROM tasks t
+    WHERE t.project_no = cancelled_tasks.project_no AND t.engine = cancelled_tasks.engine AND t.task_id = cancelled_tasks.task_id);
 END;
 
 -- The delivery ledger: one row per attempt to hand a command over.

@@ -41,7 +41,7 @@ func planNamedRetries(tx store.Reader, in Project, named []string) (Plan, error)
 	}
 	ids := found.unretried
 	if len(ids) == 0 {
-		return Plan{}, fault.New(fault.Conflict, "each task has been retried already, or may have been: %s", found.skipped)
+		return Plan{}, fault.New(fault.Conflict, "each task was cancelled or has been retried already, or may have been: %s", found.skipped)
 	}
 	p, err := planTasks(tx, in, BulkRetry, engine, ids)
 	p.skipped = found.skipped

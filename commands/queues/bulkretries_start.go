@@ -69,7 +69,7 @@ func bareTaskIDs(engine string, args []string) (string, []string, error) {
 }
 
 func leftOutText(p *shape.BulkPlan) string {
-	return fmt.Sprintf("%d skipped: their retry is in progress, has succeeded or may have run", p.LeftOut)
+	return fmt.Sprintf("%d skipped: they were cancelled, or their retry is in progress, has succeeded or may have run", p.LeftOut)
 }
 
 func newBulkRetriesStartCommand(opts *cli.Options) *cobra.Command {
@@ -95,9 +95,9 @@ The tasks are first counted and listed, oldest first; --dry-run stops there. For
 N tasks match.
 
 Each task is retried at most once: if an agent receives the command and does not respond, the task is reported as timeout.
-A retry creates a new task, and the original keeps its state. Tasks that were retried, or may have been, are skipped and
-listed, and each task is checked again when it is sent. Only a job that keeps its id, as in RQ, can fail and be retried
-again. Tasks first seen after the count are not included: see --until.
+A retry creates a new task, and the original keeps its state. Tasks that were cancelled or retried, or may have been
+retried, are skipped and listed, and each task is checked again when it is sent. Only a job that keeps its id, as in RQ, can
+fail and be retried again. Tasks first seen after the count are not included: see --until.
 
 If no agent is eligible, the bulk retry waits and reports why. With --wait the exit code is 0 when every task was retried, 1
 when some were not, 7 when it timed out.`,
@@ -152,7 +152,7 @@ when some were not, 7 when it timed out.`,
 			}
 			if plan.V.Count == 0 && key == "" {
 				if n := plan.V.LeftOut; n > 0 {
-					return cli.NotFound("no task matches except %d whose retry is in progress, has succeeded or may have run", n)
+					return cli.NotFound("no task matches except %d that a user cancelled or whose retry is in progress, has succeeded or may have run", n)
 				}
 				return cli.NotFound("no task matches")
 			}

@@ -135,8 +135,8 @@ func bulkRetryVerb() issueVerb {
 	return issueVerb{
 		use: "bulk-retry", short: "Retry several tasks with one command; the z4j adapters need their ids",
 		long: `Retry several tasks with one command, which one agent executes as a whole. See bulk-retries for a command per task that
-survives restarts and shows progress. Tasks that are unfinished, have succeeded, or were or may have been retried are
-skipped and listed.`,
+survives restarts and shows progress. Tasks that are unfinished, have succeeded, were cancelled, or were or may have been
+retried are skipped and listed.`,
 		example: `  signalbox commands issue bulk-retry --agent web-1 --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --task-id 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --yes
   signalbox commands issue bulk-retry --agent web-1 --filter '{"engine":"celery","task_ids":["3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10","77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b"]}' --yes`,
 		question: "Retry every matching task?",

@@ -14,7 +14,7 @@ import (
 type skipFlags struct{ task.Skip }
 
 func (f *skipFlags) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.Retried, "skip-retried", true, "skip tasks whose retry is in progress or was confirmed")
+	cmd.Flags().BoolVar(&f.Retried, "skip-retried", true, "skip tasks that a user cancelled or whose retry is in progress or was confirmed")
 	cmd.Flags().BoolVar(&f.Unconfirmed, "skip-unconfirmed", true, "skip tasks whose retry was never confirmed, or that are from before a restore")
 }
 

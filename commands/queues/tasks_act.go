@@ -58,7 +58,8 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 		Short: "Run tasks again",
 		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A Celery retry runs the task alone, without the rest\n" +
 			"of its chain or chord. A known step gets a warning, and on a terminal you are asked. So does a task that is unfinished,\n" +
-			"has succeeded, or was or may have been retried; of several tasks without --args, those are skipped by default." + taskBatchLong,
+			"has succeeded, was cancelled, or was or may have been retried; of several tasks without --args, those are skipped\n" +
+			"by default." + taskBatchLong,
 		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
 		Args: cobra.MinimumNArgs(1),
@@ -163,7 +164,7 @@ func newTasksCancelCommand(opts *cli.Options) *cobra.Command {
 		Use:   "cancel TASK...",
 		Short: "Cancel queued or running tasks",
 		Long: "Cancel queued or running tasks. Not every engine can stop a running task; the command then fails.\n" +
-			"Cancelling a failed or lost task withdraws an automation rule's pending retry of it." + taskBatchLong,
+			"Either way, pending retries are withdrawn, and rules and bulk retries skip the task and its retries until you retry it." + taskBatchLong,
 		Example: `  signalbox tasks cancel celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks cancel 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 77ab0c5e-6b1d-4f0a-8a3e-1c2d3e4f5a6b --yes --json`,
 		Args: cobra.MinimumNArgs(1),

@@ -83,6 +83,9 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 		if n := taken[task.Retried] + taken[task.RetryInProgress]; n > 0 {
 			plan.Warning += " " + human.Plural(n, "task was", "tasks were") + " already retried individually and would run again."
 		}
+		if n := taken[task.TaskCancelled]; n > 0 {
+			plan.Warning += " " + human.Plural(n, "task was", "tasks were") + " cancelled by a user and would run all the same."
+		}
 		if n := taken[task.RetryUnknown]; n > 0 {
 			plan.Warning += " " + task.UnknownAfterRestore(n) + " Such a task may have run already, and would run twice."
 		}

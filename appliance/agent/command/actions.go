@@ -86,7 +86,7 @@ var actionTable = []ActionSpec{
 			{Name: "override_args", Kind: KindList, Default: "null", Doc: "positional arguments instead of the original ones, at most 64 KiB; needs override_kwargs"},
 			{Name: "override_kwargs", Kind: KindObject, Default: "null", Doc: "keyword arguments instead of the original ones, at most 64 KiB; needs override_args"},
 			{Name: fieldRecorded, Kind: KindBool, Doc: "if Celery has not kept the original arguments, issue a second command with the recorded ones"},
-			{Name: fieldSkipRetried, Kind: KindBool, Doc: "skip the task if its retry is in progress or was confirmed"},
+			{Name: fieldSkipRetried, Kind: KindBool, Doc: "skip the task if a user cancelled it, or its retry is in progress or was confirmed"},
 			{Name: fieldSkipUnconfirmed, Kind: KindBool, Doc: "skip the task if it may have been retried"},
 			{Name: "original_had_args", Kind: KindBool, Default: "null", Doc: "whether the original had arguments; taken from the stored task when absent"},
 			{Name: "eta", Kind: KindNumber, Default: "null", Doc: "POSIX seconds at which to run it; computed from eta_seconds when that is given"},
@@ -105,7 +105,7 @@ var actionTable = []ActionSpec{
 		Fields: []ActionField{
 			{Name: "filter", Kind: KindObject, Required: true, Doc: "engine (required), task_ids, state, status, queue, name, since, until; other keys are dropped"},
 			{Name: "max", Kind: KindInt, Default: "1000", Min: 1, Max: 10000, Doc: "most tasks to retry"},
-			{Name: fieldSkipRetried, Kind: KindBool, Doc: "skip tasks whose retry is in progress or was confirmed; true when absent"},
+			{Name: fieldSkipRetried, Kind: KindBool, Doc: "skip tasks that a user cancelled or whose retry is in progress or was confirmed; true when absent"},
 			{Name: fieldSkipUnconfirmed, Kind: KindBool, Doc: "skip tasks that may have been retried; true when absent"},
 		}},
 	{Name: "purge_queue", TargetType: "queue", TargetField: "queue", Route: "purge-queue", Role: access.Admin, Bulk: true, EnginePath: "engine",

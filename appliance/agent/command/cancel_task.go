@@ -2,30 +2,11 @@ package command
 
 import (
 	"cmp"
-	"strings"
 
-	"signalbox/appliance/access"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
-
-// CancelHook withdraws the pending retries of a task, in the transaction that issues a user's cancel of it. Its note says what
-// became of them, and is "" if there were none.
-type CancelHook func(tx *store.Tx, projectNo int64, engine, taskID string) (note string, err error)
-
-// OnCancel sets the hook. It must be called before the first command is issued.
-func (c *Commands) OnCancel(h CancelHook) { c.onCancel = h }
-
-// withdrawRetries returns the RetryNote of a new command. The server's repeats of a cancel withdraw nothing.
-func (c *Commands) withdrawRetries(tx *store.Tx, p access.Principal, cmd Command) (string, error) {
-	if cmd.Action != "cancel_task" || c.onCancel == nil || p.Kind == byServer.Kind {
-		return "", nil
-	}
-	engine, taskID, _ := strings.Cut(optional.Value(cmd.TargetID), ":")
-	return c.onCancel(tx, cmd.ProjectNo, engine, taskID)
-}
 
 // RepeatCancels is a task.ReceiptHook. Celery keeps cancels in its workers' memory, so it sends a cancel again when a worker
 // that does not know of it has received the task.

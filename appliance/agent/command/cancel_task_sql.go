@@ -31,9 +31,12 @@ func cancelFollows(tx store.Reader, cancel Command, agentNo int64, at time.Time)
 	return found, err
 }
 
-// withdrewRetry reports whether the transaction that issued a cancel has ended a rule's retry of its task.
-func withdrewRetry(tx store.Reader, cancel Command, engine, taskID string) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM automation_runs WHERE project_no = ? AND engine = ? AND target = ?
-		AND action = 'retry' AND state = 'skipped' AND ended_at = ?)`, cancel.ProjectNo, engine, taskID, cancel.IssuedAt).Scan(&found)
-	return found, err
+func setWithdrewRetry(tx *store.Tx, cancelNo int64) error {
+	_, err := tx.Exec(`UPDATE commands SET withdrew_retry = 1 WHERE command_no = ?`, cancelNo)
+	return err
+}
+
+func selectSlug(tx store.Reader, projectNo int64) (slug string, err error) {
+	err = tx.QueryRow(`SELECT slug FROM projects WHERE project_no = ?`, projectNo).Scan(&slug)
+	return slug, err
 }

@@ -61,7 +61,8 @@ type Command struct {
 	OnHold         bool   // it was open at a restore, and nobody has chosen to run it
 	OfLostTask     bool   // it retries a task that is lost now
 	OfWaitingTask  bool   // it cancels a task that is not known to have started or ended by now
-	RetryNote      string // of a cancel: what became of the retries that automation rules had begun for its task
+	RetryNote      string // of a cancel: what became of the retries of its task
+	WithdrewRetry  bool   // of a cancel: it has kept a pending retry from being sent
 	Skipped        task.Skipped
 }
 

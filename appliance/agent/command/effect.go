@@ -99,12 +99,8 @@ func judgeCancel(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error
 	if err != nil {
 		return effect{}, err
 	}
-	if cmd.RetryNote != "" && latestRunState(&t) == task.Failure {
-		// The agent had nothing to stop, but the cancel has kept the task from running again.
-		withdrew, err := withdrewRetry(tx, cmd, engine, taskID)
-		if err != nil || withdrew {
-			return effect{}, err
-		}
+	if cmd.WithdrewRetry && latestRunState(&t) == task.Failure {
+		return effect{}, nil // the agent had nothing to stop, but the cancel has kept the task from running again
 	}
 	unmatched, err := task.HasNonStringID(tx, cmd.ProjectNo, &t)
 	switch state := latestRunState(&t); {

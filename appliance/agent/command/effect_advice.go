@@ -44,8 +44,8 @@ func checkDelay(engine string, payload rawjson.Value) error {
 	return nil
 }
 
-// Caveat says what a completed command's effect depends on where no agent tells, and what a cancel in any state means for a
-// rule's retry. It is "" when there is nothing to add.
+// Caveat says what a completed command's effect depends on where no agent tells, and what a cancel in any state means for the
+// retries of its task. It is "" when there is nothing to add.
 func (c Command) Caveat() string {
 	caveat := c.resultCaveat()
 	if caveat != "" && c.RetryNote != "" {

@@ -198,8 +198,10 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	if err := c.auditIssue(tx, p, d, cmd); err != nil {
 		return Issued{}, err
 	}
-	if cmd.RetryNote, err = c.withdrawRetries(tx, p, cmd); err != nil {
-		return Issued{}, err
+	if cmd.Action == "cancel_task" && p.Kind != byServer.Kind { // the server only repeats a user's cancel
+		if err := c.cancelRetries(tx, &cmd, d.doc.Root()); err != nil {
+			return Issued{}, err
+		}
 	}
 	if err := c.record(tx, cmd, EventIssued, optional.Of(cmd.RetryNote)); err != nil {
 		return Issued{}, err
@@ -221,6 +223,11 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	risk, err := riskOfRetry(tx, cmd, d.doc.Root())
 	if err != nil {
 		return Issued{}, err
+	}
+	if cmd.rerunsTasks() { // only a user's choice gets this far with a cancelled task
+		if err := task.LiftCancels(tx, cmd.No); err != nil {
+			return Issued{}, err
+		}
 	}
 	tx.AfterCommit(func() { c.opts.Observer.CommandIssued(cmd.ProjectID, cmd.Action) })
 	return Issued{Command: cmd, Risk: risk}, nil

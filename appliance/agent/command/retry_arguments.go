@@ -84,6 +84,10 @@ func (c *Commands) retryAsRecorded(tx *store.Tx, cmd Command) error {
 	if root := doc.Root(); !isTrue(root.Get(fieldRecorded)) || !root.Get("override_args").IsAbsent() {
 		return nil
 	}
+	status, err := taskOf(cmd, doc.Root()).Status(tx)
+	if err != nil || status.Cancelled {
+		return err
+	}
 	payload, err := WithRecordedArguments(tx, cmd.ProjectNo, cmd.Payload)
 	if payload == nil {
 		return err

@@ -49,8 +49,8 @@ func (d *draft) refuseSecondRetry(tx store.Reader, projectNo int64) error {
 	return fault.New(fault.Conflict, "%s", why)
 }
 
-// childObstacle says why a bulk retry must not send the retry of a task now; "" if it may. Its options cover only the retries from
-// before its start, since nobody has accepted later ones.
+// childObstacle says why a bulk retry must not send the retry of a task now; "" if it may. Its options cover only the retries and
+// cancels from before its start, since nobody has accepted later ones.
 func childObstacle(tx store.Reader, t task.RetryTarget, parentNo, childNo int64) (string, error) {
 	skip, err := selectSkip(tx, parentNo)
 	if err != nil {
@@ -68,6 +68,8 @@ func childObstacle(tx store.Reader, t task.RetryTarget, parentNo, childNo int64)
 		return retriedWhileWaiting, nil
 	case later.Unconfirmed, skip.Unconfirmed && all.Unconfirmed:
 		return doubtfulWhileWaiting, nil
+	case later.Cancelled, skip.Retried && all.Cancelled:
+		return CancelledByUser, nil
 	}
 	succeeded, err := succeededMeanwhile(tx, t, parentNo)
 	if succeeded {
@@ -115,7 +117,7 @@ func (c *Commands) skipRetried(tx *store.Tx, cmd *Command, at checkpoint) error 
 // withdrawSkipped returns the targets that remain.
 func withdrawSkipped(tx *store.Tx, cmd *Command, targets []task.RetryTarget, at checkpoint) (left []task.RetryTarget, err error) {
 	skip, err := selectSkip(tx, cmd.No)
-	if err != nil || skip == (task.Skip{}) {
+	if err != nil || skip == (task.Skip{}) && at == atIssue {
 		return targets, err
 	}
 	for _, t := range targets {
@@ -127,6 +129,9 @@ func withdrawSkipped(tx *store.Tx, cmd *Command, targets []task.RetryTarget, at 
 			status.BeforeRestore, status.Held = false, false
 		}
 		reason := status.SkipReasonByID(skip)
+		if reason == task.NotRetried && at == atClaim && status.Cancelled { // no option covers a cancel that came after the command
+			reason = task.TaskCancelled
+		}
 		if reason == task.NotRetried {
 			left = append(left, t)
 			continue
@@ -136,6 +141,9 @@ func withdrawSkipped(tx *store.Tx, cmd *Command, targets []task.RetryTarget, at 
 			return nil, err
 		}
 	}
+	if len(left) == len(targets) {
+		return left, nil
+	}
 	return left, updateSkipped(tx, cmd)
 }
 
@@ -144,8 +152,7 @@ func riskOfRetry(tx store.Reader, cmd Command, payload rawjson.Value) (task.Retr
 	if cmd.Action != "retry_task" || cmd.Status != Pending || cmd.ParentNo != 0 {
 		return task.NotRetried, nil
 	}
-	target := task.RetryTarget{ProjectNo: cmd.ProjectNo, Engine: cmd.RetryEngine, TaskID: stringOf(payload.Get("task_id"))}
-	status, err := target.StatusAmong(tx, 0, cmd.No)
+	status, err := taskOf(cmd, payload).StatusAmong(tx, 0, cmd.No)
 	return status.Risk(), err
 }
 

@@ -105,6 +105,9 @@ func (t turn) settled() (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if status.Cancelled {
+		return command.CancelledByUser, nil
+	}
 	if state := status.State(); state != task.NotRetried && state != task.RetryUnknown { // see holdIfUnknown
 		return "somebody else has retried it", nil
 	}

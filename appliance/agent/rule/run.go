@@ -422,7 +422,7 @@ func (t turn) follow() error {
 	case !cmd.Status.Terminal(), t.o.Backlog.Pending(): // what came of it may be held back
 		return t.wait(t.tx.Now().Add(lookAgain), t.run.Outcome)
 	case cmd.Status == command.Cancelled:
-		return t.end(Skipped, "somebody cancelled its command")
+		return t.endCancelled()
 	case cmd.Status == command.TimedOut:
 		return t.fail("the agent did not respond to its command in time")
 	case cmd.Status == command.Failed && t.run.Action == Retry:

@@ -1,96 +1,60 @@
 package rule
 
 import (
-	"encoding/json"
-	"strings"
-
 	"signalbox/appliance/agent/command"
-	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
 
-// withdrawRetries is a command.CancelHook. It does not wait for the agent's result, because the retry could go out first.
-func (s *Service) withdrawRetries(tx *store.Tx, projectNo int64, engine, taskID string) (string, error) {
-	runs, err := openRetriesOf(tx, projectNo, engine, taskID)
+// withdrawRetries is a command.CancelHook.
+func (s *Service) withdrawRetries(tx *store.Tx, target task.RetryTarget) (rules []string, err error) {
+	runs, err := openRetriesOf(tx, target.ProjectNo, target.Engine, target.TaskID)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	var notes []string
 	for i := range runs {
 		r, err := ruleByNo(tx, runs[i].RuleNo)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		note, err := turn{s, tx, &r, &runs[i]}.withdraw()
+		t := turn{s, tx, &r, &runs[i]}
+		pending, err := t.hasRetryToIssue()
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		if note != "" {
-			notes = append(notes, note)
+		if !pending {
+			continue
 		}
+		if err := t.end(Skipped, command.CancelledByUser); err != nil {
+			return nil, err
+		}
+		rules = append(rules, r.Name)
 	}
-	return strings.Join(notes, "; "), nil
+	return rules, nil
 }
 
-// withdraw ends a run whose retry no agent has received, and says what became of the retry.
-func (t turn) withdraw() (note string, err error) {
+// hasRetryToIssue reports whether the run's next step is a retry: its first, or a second one with the recorded arguments.
+func (t turn) hasRetryToIssue() (bool, error) {
 	if t.run.State == Waiting {
-		return t.endWithdrawn()
+		return true, nil
 	}
 	retry, err := command.ByID(t.tx, t.run.ProjectNo, t.run.CommandID)
-	if fault.Is(err, fault.NotFound) {
-		return "", nil
-	}
 	if err != nil {
-		return "", err
+		return false, store.NoRowIsZero(err)
 	}
-	switch {
-	case retry.Status == command.Pending:
-		return t.withdrawCommand(retry)
-	case retry.Status == command.Dispatched:
-		return t.sentNote(retry), nil
-	case retry.Status == command.Completed:
-		return t.queuedNote(retry), nil
-	case retry.Status == command.Failed && command.LacksArguments(optional.Value(retry.Error)) && t.rule.RecordedArguments:
-		return t.endWithdrawn() // its next step would be a second retry, with the recorded arguments
-	}
-	return "", nil
+	lacksArguments := retry.Status == command.Failed && command.LacksArguments(optional.Value(retry.Error))
+	return lacksArguments && t.rule.RecordedArguments, nil
 }
 
-func (t turn) withdrawCommand(retry command.Command) (note string, err error) {
-	if err := t.o.Commands.CancelIn(t.tx, retry.No, "together with its task"); err != nil {
-		return "", err
-	}
-	retry, err = command.ByNo(t.tx, retry.No)
+// endCancelled ends a run whose command was cancelled, by itself or together with its task.
+func (t turn) endCancelled() error {
+	status, err := t.retryStatus()
 	if err != nil {
-		return "", err
+		return err
 	}
-	if optional.Value(retry.Error) == command.SentBeforeCancel {
-		return t.sentNote(retry), nil
+	if t.run.Action == Retry && status.Cancelled {
+		return t.end(Skipped, command.CancelledByUser)
 	}
-	return t.endWithdrawn()
-}
-
-func (t turn) endWithdrawn() (note string, err error) {
-	err = t.end(Skipped, "a user cancelled the task")
-	return "the pending retry by automation rule " + t.rule.Name + " was withdrawn", err
-}
-
-func (t turn) sentNote(retry command.Command) string {
-	show := "signalbox commands show " + retry.ID.String() + " --project " + t.rule.project.Slug
-	return "automation rule " + t.rule.Name + " has already sent a retry, which may still run: to stop it, cancel the task that `" + show + "` names"
-}
-
-// queuedNote is empty for a retry that has kept the task's id, because the cancel then applies to it.
-func (t turn) queuedNote(retry command.Command) string {
-	var result struct {
-		NewTaskID string `json:"new_task_id"`
-	}
-	_ = json.Unmarshal(retry.Result, &result) // an agent that names no new task has kept the id
-	if result.NewTaskID == "" || result.NewTaskID == t.run.Target {
-		return ""
-	}
-	cancel := "signalbox tasks cancel " + t.run.Engine + ":" + result.NewTaskID + " --project " + t.rule.project.Slug
-	return "automation rule " + t.rule.Name + " has already queued a retry, which this cancel does not stop: to stop it, run `" + cancel + "`"
+	return t.end(Skipped, "somebody cancelled its command")
 }

@@ -123,6 +123,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 	if note := e.cancel.note(&e.Task); note != "" {
 		e.say("%s", note)
 	}
+	if e.retries.Cancelled && e.Task.State == Failure {
+		e.say("A user cancelled it, or the task that it is a retry of, so rules and bulk retries skip it.")
+	}
 	if e.retries.State().LostByRestore() {
 		e.say("%s", RestoreWarning)
 	}

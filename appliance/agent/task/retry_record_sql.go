@@ -28,7 +28,10 @@ func (t RetryTarget) Withdraw(tx *store.Tx, commandNo int64) error {
 func (t RetryTarget) Report(tx *store.Tx, commandNo int64, state RetryState, newTaskID string) error {
 	_, err := tx.Exec(`UPDATE task_retries SET state = ?, new_task_id = ? WHERE command_no = ? AND named_task_id = ? AND state <> 'retried'`,
 		string(state), store.OrNull(newTaskID), commandNo, t.TaskID)
-	return err
+	if err != nil || newTaskID == "" {
+		return err
+	}
+	return t.passOnCancel(tx, newTaskID)
 }
 
 // EndRetries gives a state to the tasks of a command for which no result has come.

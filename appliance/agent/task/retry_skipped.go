@@ -62,6 +62,7 @@ var skipReasons = map[RetryState]string{
 	RetryUnknown:     "from before a restore, which may have run or been retried since the backup",
 	TaskUnfinished:   "still waiting or running",
 	TaskSucceeded:    "that succeeded",
+	TaskCancelled:    "that a user cancelled",
 }
 
 func (g SkippedTasks) label() string {

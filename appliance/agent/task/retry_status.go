@@ -23,6 +23,7 @@ const (
 const (
 	TaskUnfinished RetryState = "unfinished" // it waits or runs, or its engine is retrying it
 	TaskSucceeded  RetryState = "succeeded"
+	TaskCancelled  RetryState = "cancelled" // by a user, who may have named a task whose retries led to it
 )
 
 // RestoreWarning explains RetryUnknown for one task.
@@ -49,6 +50,7 @@ type RetryStatus struct {
 	Unfinished    bool
 	Succeeded     bool
 	SentAgain     bool // by its application, since it failed
+	Cancelled     bool // see RetryTarget.MarkCancelled
 }
 
 // Skip says which tasks a request leaves out.
@@ -76,24 +78,27 @@ func (s RetryStatus) SkipReason(skip Skip) RetryState {
 		return RetryUnconfirmed
 	case skip.Unconfirmed && s.BeforeRestore:
 		return RetryUnknown
+	case skip.Retried && s.Cancelled:
+		return TaskCancelled
 	}
 	return NotRetried
 }
 
 // SkipReasonByID is SkipReason for a request that names the task. Unlike a filter, an id does not show that the user knows its state.
 func (s RetryStatus) SkipReasonByID(skip Skip) RetryState {
-	switch reason := s.SkipReason(skip); {
-	case reason != NotRetried, !skip.Retried:
+	reason := s.SkipReason(skip)
+	switch {
+	case !skip.Retried, reason != NotRetried && reason != TaskCancelled: // that it would run twice matters more than a cancel
 		return reason
 	case s.Unfinished:
 		return TaskUnfinished
 	case s.Succeeded:
 		return TaskSucceeded
 	}
-	return NotRetried
+	return reason
 }
 
-// Risk says why a retry of the task may run it twice, or is NotRetried.
+// Risk says why a retry of the task may run it twice or against a cancel, or is NotRetried.
 func (s RetryStatus) Risk() RetryState { return s.SkipReasonByID(SkipAll) }
 
 var retryWarnings = map[RetryState]string{
@@ -104,13 +109,16 @@ var retryWarnings = map[RetryState]string{
 	RetryUnknown:     RestoreWarning,
 	TaskUnfinished:   "This task has not ended. Retry it only if it is lost, or it runs twice.",
 	TaskSucceeded:    "This task succeeded. Retrying does its work a second time.",
+	TaskCancelled:    "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
 }
 
 // Warning goes with the retry of a task in this state; "" for NotRetried.
 func (s RetryState) Warning() string { return retryWarnings[s] }
 
-// NeedsNoRetry reports whether the task itself has done its work, or is still to do it.
-func (s RetryState) NeedsNoRetry() bool { return s == TaskUnfinished || s == TaskSucceeded }
+// NeedsNoRetry reports whether the task itself has done its work, is still to do it, or is no longer wanted.
+func (s RetryState) NeedsNoRetry() bool {
+	return s == TaskUnfinished || s == TaskSucceeded || s == TaskCancelled
+}
 
 // Reserved reports whether a bulk retry, a rule or held work has the task. No option lets another bulk retry take it.
 func (s RetryStatus) Reserved() bool { return s.Waiting || s.Held || s.ByBulkOrRule }

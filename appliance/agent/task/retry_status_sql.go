@@ -55,19 +55,21 @@ AND NOT EXISTS (SELECT 1 FROM events v WHERE v.task_no = t.task_no AND v.kind = 
 AND v.kind IN ('task.sent', 'task.received') AND v.occurred_at > t.finished_at + iif(v.kind = 'task.sent', 1000000, 0)
 AND EXISTS (SELECT 1 FROM events w WHERE w.task_no = t.task_no AND w.kind = v.kind AND w.occurred_at <= t.finished_at))) IS TRUE`
 
+	sqlCancelled = `EXISTS (SELECT 1 FROM cancelled_tasks k WHERE k.project_no = t.project_no AND k.engine = t.engine AND k.task_id = t.task_id)`
+
 	// sqlTakenUp holds when the state is neither none nor in doubt.
-	sqlTakenUp = `(` + sqlWaiting + ` OR ` + sqlHeld + ` OR ` + sqlSentAgain + ` OR ` + sqlHasRetry + sqlSent + `))`
+	sqlTakenUp = `(` + sqlWaiting + ` OR ` + sqlHeld + ` OR ` + sqlSentAgain + ` OR ` + sqlCancelled + ` OR ` + sqlHasRetry + sqlSent + `))`
 )
 
 // SQLRetryStatus selects the RetryStatus of the task t, for RetryStatus.Columns.
 const SQLRetryStatus = sqlWaiting + `, ` + sqlHeld + `, ` + sqlHasRetry + `x.state = 'in_progress'), ` + sqlHasRetry + `x.state = 'retried'), ` +
 	sqlHasRetry + `x.state = 'unconfirmed'), ` + sqlByBulkOrRule + `, ` + sqlBeforeRestore + `, ` + sqlUnfinished + `, t.state IS 'success', ` +
-	sqlSentAgain
+	sqlSentAgain + `, ` + sqlCancelled
 
 // Columns returns what to scan a row into that ends with SQLRetryStatus.
 func (s *RetryStatus) Columns(before ...any) []any {
 	return append(before, &s.Waiting, &s.Held, &s.InProgress, &s.Retried, &s.Unconfirmed, &s.ByBulkOrRule, &s.BeforeRestore,
-		&s.Unfinished, &s.Succeeded, &s.SentAgain)
+		&s.Unfinished, &s.Succeeded, &s.SentAgain, &s.Cancelled)
 }
 
 // A command can retry a task that no event has reported, so this has a row for any id.
@@ -77,7 +79,8 @@ FROM (SELECT 1) LEFT JOIN tasks s ON s.project_no = ?1 AND s.engine = ?2 AND s.t
 
 // The WITH clause hides the other rows from every fragment.
 const sqlRetryStatusAmong = `WITH task_retries AS NOT MATERIALIZED
-(SELECT * FROM main.task_retries WHERE +command_no >= ?4 AND command_no IS NOT ?5) SELECT ` + SQLRetryStatus + sqlFromAnyTask
+(SELECT * FROM main.task_retries WHERE +command_no >= ?4 AND command_no IS NOT ?5),
+cancelled_tasks AS NOT MATERIALIZED (SELECT * FROM main.cancelled_tasks WHERE +command_no >= ?4) SELECT ` + SQLRetryStatus + sqlFromAnyTask
 
 // RetryTarget names a task that may be retried.
 type RetryTarget struct {

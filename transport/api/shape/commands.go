@@ -44,7 +44,7 @@ type BulkPlan struct {
 	LeftOut      int            `json:"left_out" doc:"Tasks skipped because of an earlier retry"`
 	Unconfirmed  int            `json:"unconfirmed" doc:"Counted tasks whose earlier retry was never confirmed"`
 	Steps        int            `json:"steps,omitempty" doc:"Counted tasks that are known steps of a Celery workflow"`
-	Warning      string         `json:"warning,omitempty" doc:"Set if counted tasks may run twice: lost, already retried, or from before a restore"`
+	Warning      string         `json:"warning,omitempty" doc:"Set if counted tasks may run twice: lost, already retried, or from before a restore; or if a user cancelled them"`
 	Caveat       string         `json:"caveat,omitempty" doc:"What a retry on this engine leaves undone"`
 	Until        Time           `json:"until"`
 	WaitingFor   *string        `json:"waiting_for"`
@@ -54,7 +54,7 @@ type BulkPlan struct {
 
 // SkippedTasks are the tasks that a retry leaves out for one reason.
 type SkippedTasks struct {
-	Reason  string   `json:"reason" doc:"retried, in_progress, unconfirmed, unfinished, succeeded, or after a restore held or unknown"`
+	Reason  string   `json:"reason" doc:"retried, in_progress, unconfirmed, unfinished, succeeded, cancelled, or after a restore held or unknown"`
 	Count   int      `json:"count"`
 	TaskIDs []string `json:"task_ids" doc:"The first 100"`
 	Summary string   `json:"summary"`
@@ -124,7 +124,7 @@ type Command struct {
 	DispatchedAt *Time           `json:"dispatched_at"`
 	CompletedAt  *Time           `json:"completed_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
-	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed, or if a cancel met a rule's retry of its task"`
+	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed, or if a cancel met a retry of its task"`
 	Warning      string          `json:"warning,omitempty" doc:"Why a retry may run its task twice. Unless the task is lost, only the response that issues it has this"`
 	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out so that they do not run twice"`
 	Unconfirmed  int             `json:"unconfirmed,omitempty" doc:"Retries that the agent reports as failed, but that may have run"`

@@ -68,7 +68,7 @@ type RetryTask struct {
 	ETA               *float64        `json:"eta,omitzero" limit:"min=0,max=100000000000" doc:"When to run, in POSIX seconds"`
 	ETASeconds        *int            `json:"eta_seconds,omitzero" limit:"min=0,max=86400" doc:"A delay, instead of eta"`
 	Priority          string          `json:"priority,omitzero" limit:"max=40" doc:"Default: the task's reported priority"`
-	SkipRetried       bool            `json:"skip_retried,omitzero" doc:"Cancel the command if another retry is in progress or was confirmed, or the task is unfinished or has succeeded"`
+	SkipRetried       bool            `json:"skip_retried,omitzero" doc:"Cancel the command if another retry is in progress or was confirmed, or the task is unfinished, has succeeded or was cancelled"`
 	SkipUnconfirmed   bool            `json:"skip_unconfirmed,omitzero" doc:"Cancel the command if the task may have been retried"`
 }
 
@@ -82,7 +82,7 @@ type BulkRetryCommand struct {
 
 // SkipOptions say which tasks a retry of many leaves out.
 type SkipOptions struct {
-	SkipRetried     *bool `json:"skip_retried,omitzero" doc:"Skip tasks whose retry is in progress or was confirmed; in a bulk_retry command, also unfinished and successful ones. Default true"`
+	SkipRetried     *bool `json:"skip_retried,omitzero" doc:"Skip tasks that a user cancelled or whose retry is in progress or was confirmed; in a bulk_retry command, also unfinished and successful ones. Default true"`
 	SkipUnconfirmed *bool `json:"skip_unconfirmed,omitzero" doc:"Skip tasks whose retry was never confirmed, or that are from before a restore. Default true"`
 }
 

@@ -1,0 +1,56 @@
+package task
+
+import "signalbox/store"
+
+// sqlChain defines chain as the task ?3 and the tasks that were made by retrying it, or by retrying those.
+const sqlChain = `WITH RECURSIVE chain (id) AS (SELECT ?3 UNION SELECT x.new_task_id FROM chain
+CROSS JOIN task_retries x ON x.project_no = ?1 AND x.engine = ?2 AND x.task_id = chain.id
+WHERE +x.new_task_id IS NOT NULL AND ` + SQLNamedRetry + `) `
+
+// ChainTask is a task in a chain of retries.
+type ChainTask struct {
+	RetryTarget
+	State string // "" if no event has reported it
+}
+
+// Chain lists the task itself, and then the tasks that were made by retrying it, or by retrying those.
+func (t RetryTarget) Chain(tx store.Reader) ([]ChainTask, error) {
+	return store.All(tx, func(row *store.Row) (ChainTask, error) {
+		link := ChainTask{RetryTarget: t}
+		err := row.Scan(&link.TaskID, &link.State)
+		return link, err
+	}, sqlChain+`SELECT chain.id, coalesce((SELECT state FROM tasks WHERE project_no = ?1 AND engine = ?2 AND task_id = chain.id), '')
+FROM chain`, t.ProjectNo, t.Engine, t.TaskID)
+}
+
+// MarkCancelled records that a user no longer wants the task or the rest of its Chain, whether or not the command stops anything.
+func (t RetryTarget) MarkCancelled(tx *store.Tx, commandNo int64) error {
+	_, err := tx.Exec(sqlChain+`INSERT INTO cancelled_tasks (project_no, engine, task_id, command_no) SELECT ?1, ?2, id, ?4 FROM chain
+WHERE true ON CONFLICT DO UPDATE SET command_no = max(command_no, ?4)`, t.ProjectNo, t.Engine, t.TaskID, commandNo)
+	return err
+}
+
+// passOnCancel extends a cancel to the task that a retry has made, if the cancel came while an agent had that retry.
+func (t RetryTarget) passOnCancel(tx *store.Tx, newTaskID string) error {
+	var cancelNo int64
+	err := tx.QueryRow(`SELECT command_no FROM cancelled_tasks WHERE project_no = ? AND engine = ? AND task_id = ?`,
+		t.ProjectNo, t.Engine, t.TaskID).Scan(&cancelNo)
+	if err != nil {
+		return store.NoRowIsZero(err)
+	}
+	return RetryTarget{t.ProjectNo, t.Engine, newTaskID}.MarkCancelled(tx, cancelNo)
+}
+
+// LiftCancels forgets the cancels of the tasks that a new command retries. A cancel that is found later is therefore newer than it.
+func LiftCancels(tx *store.Tx, commandNo int64) error {
+	_, err := tx.Exec(`DELETE FROM cancelled_tasks WHERE (project_no, engine, task_id) IN
+(SELECT project_no, engine, task_id FROM task_retries x WHERE command_no = ? AND `+SQLNamedRetry+`)`, commandNo)
+	return err
+}
+
+// UnsettledRetries lists the commands that retry the task and are open or unconfirmed.
+func (t RetryTarget) UnsettledRetries(tx store.Reader) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT x.command_no FROM task_retries x CROSS JOIN commands c ON c.command_no = x.command_no
+WHERE x.project_no = ? AND x.engine = ? AND x.task_id = ? AND x.state IN ('in_progress', 'unconfirmed') AND `+SQLNamedRetry,
+		t.ProjectNo, t.Engine, t.TaskID)
+}
