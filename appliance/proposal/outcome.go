@@ -101,7 +101,7 @@ func (p *Proposal) cancelProgress(tx store.Reader, cmd command.Command, overdue 
 		return progress{state: Failed, text: endings[unfinished].single}, nil
 	}
 	text := "The workers were asked to cancel the task."
-	if caveat := task.CancelCaveat(p.Engine); caveat != "" && cmd.OfWaitingTask {
+	if caveat := task.CancelCaveat(p.Engine); caveat != "" && cmd.OfWaitingTask() {
 		text += " However, " + caveat + "."
 	}
 	return progress{state: Running, text: text}, nil

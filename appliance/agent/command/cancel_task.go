@@ -2,9 +2,12 @@ package command
 
 import (
 	"cmp"
+	"strings"
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 
@@ -42,4 +45,27 @@ func (c *Commands) repeatCancel(tx *store.Tx, projectNo int64, r task.Receipt) e
 		return nil // the agent cannot take it, which must not cost the events
 	}
 	return err
+}
+
+// OfWaitingTask reports whether the command cancels a task that is not known to have started or ended by now.
+func (c Command) OfWaitingTask() bool {
+	return c.Action == "cancel_task" && (c.TaskState == "" || task.IsWaiting(c.TaskState))
+}
+
+// cancelCaveat is the caveat of a completed cancel. Celery's agent reports "terminated" as soon as it has sent a broadcast.
+func (c Command) cancelCaveat(result rawjson.Value) string {
+	engine, _, _ := strings.Cut(optional.Value(c.TargetID), ":")
+	switch {
+	case isTrue(result.Get("soft")):
+		return "the worker was asked to stop the job, but has not confirmed it"
+	case c.OfWaitingTask():
+		return task.CancelCaveat(engine)
+	case !isTrue(result.Get("terminated")), c.TaskState == task.Revoked:
+		return ""
+	case c.TaskState == task.Failure && c.WithdrewRetry:
+		return task.RevokedIDCaveat(engine)
+	case task.Terminal(c.TaskState):
+		return "the stop is not confirmed: no worker has reported the task as revoked, and its state is " + c.TaskState
+	}
+	return "the stop is not confirmed: no worker has reported the task as revoked yet, and one that is shutting down lets it run to its end"
 }

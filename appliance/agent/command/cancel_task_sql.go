@@ -3,14 +3,12 @@ package command
 import (
 	"time"
 
-	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
-// A task that no event has reported may wait in its queue.
-const sqlCancelsWaitingTask = `iif(c.action = 'cancel_task', NOT EXISTS (SELECT 1 FROM tasks t WHERE t.project_no = c.project_no
-	AND t.engine = substr(c.target_id, 1, instr(c.target_id, ':') - 1) AND t.task_id = substr(c.target_id, instr(c.target_id, ':') + 1)
-	AND ` + task.SQLNotWaiting + `), 0)`
+// sqlStateOfCancelledTask is "" for another action, and for a task that no event has reported.
+const sqlStateOfCancelledTask = `coalesce(iif(c.action = 'cancel_task', (SELECT t.state FROM tasks t WHERE t.project_no = c.project_no
+	AND t.engine = substr(c.target_id, 1, instr(c.target_id, ':') - 1) AND t.task_id = substr(c.target_id, instr(c.target_id, ':') + 1)), NULL), '')`
 
 // The note is the detail of the first entry in the command's timeline.
 const sqlRetryNote = `coalesce(iif(c.action = 'cancel_task', (SELECT n.detail FROM command_transitions n

@@ -60,7 +60,7 @@ type Command struct {
 	SourceIP       *string
 	OnHold         bool   // it was open at a restore, and nobody has chosen to run it
 	OfLostTask     bool   // it retries a task that is lost now
-	OfWaitingTask  bool   // it cancels a task that is not known to have started or ended by now
+	TaskState      string // of a cancel: the state of its task now; "" if no event has reported it
 	RetryNote      string // of a cancel: what became of the retries of its task
 	WithdrewRetry  bool   // of a cancel: it has kept a pending retry from being sent
 	Skipped        task.Skipped

@@ -110,7 +110,7 @@ func judgeCancel(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error
 		return noEffect("nothing was cancelled: the agent can cancel only tasks whose task_id is a string"), nil
 	// Outside Celery a failed task may wait for another attempt under its id.
 	case state == task.Success, terminates && state == task.Failure && t.UpdatedAt.Before(cmd.IssuedAt):
-		return noEffect("nothing was cancelled: the task had already ended with %s", t.State), nil
+		return alreadyEnded(&t), nil
 	case state != task.Started:
 		return effect{}, nil
 	case waitingOnly:
@@ -126,6 +126,15 @@ func judgeCancel(tx *store.Tx, cmd Command, result rawjson.Value) (effect, error
 		return noEffect("the task is still running: a %s pool cannot stop a task; that needs --pool prefork", worker.Report.Pool), nil
 	}
 	return effect{}, noteChurn(tx, cmd.ProjectNo, *t.WorkerName, worker.Report)
+}
+
+// alreadyEnded is the effect of a cancel that came after the end of its task.
+func alreadyEnded(t *task.Task) effect {
+	text := "nothing was cancelled: the task had already ended with " + t.State
+	if caveat := task.RevokedIDCaveat(t.Engine); caveat != "" {
+		text += "; " + caveat
+	}
+	return effect{missing: text}
 }
 
 // latestRunState sees through an id that is used again, whose record keeps the end of the earlier run as its state. Times within a

@@ -5,7 +5,6 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 )
 
@@ -66,11 +65,8 @@ func (c Command) resultCaveat() string {
 	switch result := doc.Root(); {
 	case isBroadcast(c, result) && !isTrue(result.Get("confirmed")):
 		return "broadcast, but not confirmed by the worker: " + broadcastCondition(c.Action)
-	case c.Action == "cancel_task" && isTrue(result.Get("soft")):
-		return "the worker was asked to stop the job, but has not confirmed it"
-	case c.OfWaitingTask:
-		engine, _, _ := strings.Cut(optional.Value(c.TargetID), ":")
-		return task.CancelCaveat(engine)
+	case c.Action == "cancel_task":
+		return c.cancelCaveat(result)
 	case c.Action == "restart_worker" && result.Get("restarted_via").StrEqual("self_exit"):
 		return "the agent's own process exits, whichever worker was named; its supervisor has to start it again"
 	case c.Action == "submit_task" || c.Action == "retry_task" || c.Action == "bulk_retry":

@@ -188,3 +188,38 @@ func TestRetryByHandWarnsOfACancelAndLiftsIt(t *testing.T) {
 	r.pass(5 * time.Minute)
 	r.claim(1)
 }
+
+func TestCancelOfARunningTaskIsUnconfirmedUntilItIsRevoked(t *testing.T) {
+	t.Parallel()
+	for end, want := range map[string]bool{"revoked": false, "succeeded": true} {
+		t.Run(end, func(t *testing.T) {
+			t.Parallel()
+			r := newRigThatCancels(t)
+			r.receive("t")
+			r.reach("t", "started")
+			r.cancelTask("t")
+			cancel := r.confirmCancel()
+			if cancel.Status != command.Completed {
+				t.Errorf("the cancel is %s", cancel.Status)
+			}
+			r.expectSays(cancel.Caveat(), "the stop is not confirmed", true)
+
+			r.reach("t", end)
+			cancel = testkit.Must(r.o.Commands.Get(t.Context(), r.project.No, cancel.ID))
+			r.expectSays(cancel.Caveat(), "the stop is not confirmed", want)
+		})
+	}
+}
+
+func TestCancelOfAFailedCeleryTaskSaysThatItsIDIsRevoked(t *testing.T) {
+	t.Parallel()
+	const discards = "discard the task if it is sent again under this id"
+	r := newRigThatCancels(t)
+	r.fail("t")
+	r.cancelTask("t")
+	r.expectSays(*r.confirmCancel().Error, discards, true)
+
+	r = newRigWithPendingRetry(t)
+	r.cancelTask("t")
+	r.expectSays(r.confirmCancel().Caveat(), discards, true)
+}

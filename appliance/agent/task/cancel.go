@@ -20,6 +20,14 @@ func CancelCaveat(engineName string) string {
 	return "the task can still run if the workers restart and it is due at once, unless they run with --statedb"
 }
 
+// RevokedIDCaveat says what a cancel of an ended task leaves behind in the engine's workers; "" if nothing is known.
+func RevokedIDCaveat(engineName string) string {
+	if engineName != engine.Celery {
+		return ""
+	}
+	return "the workers now remember the id as revoked, and discard the task if it is sent again under this id"
+}
+
 // Cancel is a user's latest completed cancel of a task; zero if there is none, or a retry has put the same task back since.
 type Cancel struct {
 	CommandNo   int64
@@ -50,7 +58,7 @@ func (c Cancel) note(t *Task) string {
 	switch {
 	case t.State == Success, startedSince && !stoppedByIt:
 		text = fmt.Sprintf("It ran although it was cancelled%s.", at)
-	case !isWaiting(t.State):
+	case !IsWaiting(t.State):
 		text = fmt.Sprintf("A command to cancel it completed%s.", at)
 	case CancelCaveat(t.Engine) != "":
 		text = fmt.Sprintf("It was cancelled%s, but %s.", at, CancelCaveat(t.Engine))
@@ -60,13 +68,14 @@ func (c Cancel) note(t *Task) string {
 	if c.Repeats > 0 {
 		text += fmt.Sprintf(" A worker received it afterwards, so Signalbox sent the cancel again (%s).", human.Count(c.Repeats, "time"))
 	}
-	if c.Repeats >= MaxCancelRepeats && isWaiting(t.State) {
+	if c.Repeats >= MaxCancelRepeats && IsWaiting(t.State) {
 		text += " It will not be sent again unless you cancel the task once more."
 	}
 	return text
 }
 
-func isWaiting(state string) bool { return state == Pending || state == Received || state == Retry }
+// IsWaiting reports whether a task in this state has yet to start its next attempt.
+func IsWaiting(state string) bool { return state == Pending || state == Received || state == Retry }
 
 // reportReceipts passes on the new receipts of Celery tasks that still wait. A worker that knows of a cancel discards the task without
 // a receipt, so each one shows a worker that does not.
@@ -78,7 +87,7 @@ func (w *ingest) reportReceipts() error {
 			continue
 		}
 		row := w.tasks[taskKey{ev.Engine, ev.TaskID}]
-		if row == nil || !isWaiting(row.task.State) {
+		if row == nil || !IsWaiting(row.task.State) {
 			continue
 		}
 		r := Receipt{Engine: ev.Engine, TaskID: ev.TaskID, At: time.UnixMicro(ev.sighting.heard)}

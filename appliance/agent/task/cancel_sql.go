@@ -2,9 +2,6 @@ package task
 
 import "signalbox/store"
 
-// SQLNotWaiting holds for a task t that has started or ended.
-const SQLNotWaiting = `t.state NOT IN ('pending', 'received', 'retry')`
-
 // The server's repeats have no issuer. A retry under a new id is another task, and leaves the cancel in force.
 const sqlCancel = `SELECT c.command_no, c.agent_no, c.completed_at, (SELECT count(*) FROM commands r INDEXED BY commands_cancels
   WHERE r.project_no = ?1 AND r.action = 'cancel_task' AND r.target_id = c.target_id AND r.command_no > c.command_no AND r.issued_by IS NULL)
