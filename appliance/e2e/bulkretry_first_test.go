@@ -37,8 +37,8 @@ func TestBulkRetryChildrenComeWithTheFirstClaim(t *testing.T) {
 	}
 	other := session("rq")
 	online(t, other)
-	s.Issue(m, "cancel-task", cancelFields("t-0"))
-	s.Issue(m, "cancel-task", cancelFields("t-1"))
+	s.Issue(m, "cancel-task", cancelFields("other-0"))
+	s.Issue(m, "cancel-task", cancelFields("other-1"))
 	s.Do("POST", bulkPath, map[string]any{"filter": map[string]any{"engine": "celery"}}, http.StatusAccepted, nil)
 	finish(other, first("a poll for another engine", other, "cancel_task"))
 
@@ -62,7 +62,7 @@ func TestBulkRetryChildrenComeWithTheFirstClaim(t *testing.T) {
 
 	lp = session("celery")
 	online(t, lp)
-	s.Issue(m, "cancel-task", cancelFields("t-2"))
+	s.Issue(m, "cancel-task", cancelFields("other-2"))
 	first("while the only place is taken", lp, "cancel_task")
 	finish(lp, child.ID)
 	s.Eventually("the last child", func() bool { return s.Count("SELECT count(*) FROM commands WHERE parent_no IS NOT NULL") == 5 })

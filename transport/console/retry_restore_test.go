@@ -50,3 +50,18 @@ func TestPagesAndCardsSayThatRetriesAreUnknownAfterARestore(t *testing.T) {
 	r.roomSays(warning)
 	olga.post(card + "/approve").shows("Approved by Olga")
 }
+
+func TestProposalSkipsAndListsCancelledTasks(t *testing.T) {
+	t.Parallel()
+	r := newProposalRig(t)
+	r.report("received", "celery:a", map[string]any{})
+	r.confirm(r.get(tasksAt + "/celery/a/cancel")).shows()
+	r.answer("cancel_task", "", "")
+	r.fail("celery:a", "mail.send", "to")
+	r.fail("celery:b", "mail.send", "to")
+
+	r.get(tasksAt + "/celery/a/retry").shows("A user cancelled this task")
+	card := r.propose("bulk_retry", "", "task_ids", []string{"a", "b"})
+	r.olga.post(card+"/approve").shows("retry 1 task", "Skipping 1 task that a user cancelled: a")
+	r.answer(`"task_id":"b"`, "new", "")
+}
