@@ -54,10 +54,10 @@ func TestPagesAndCardsSayThatRetriesAreUnknownAfterARestore(t *testing.T) {
 func TestProposalSkipsAndListsCancelledTasks(t *testing.T) {
 	t.Parallel()
 	r := newProposalRig(t)
-	r.report("received", "celery:a", map[string]any{})
+	r.report("started", "celery:a", map[string]any{"task_name": "mail.send"})
 	r.confirm(r.get(tasksAt + "/celery/a/cancel")).shows()
 	r.answer("cancel_task", "", "")
-	r.fail("celery:a", "mail.send", "to")
+	r.report("failed", "celery:a", map[string]any{"exception": "Refused"})
 	r.fail("celery:b", "mail.send", "to")
 
 	r.get(tasksAt + "/celery/a/retry").shows("A user cancelled this task")
