@@ -855,6 +855,7 @@ CREATE TABLE room_runs (
   context_from  INTEGER,                    -- first and last item number of what it got from other threads
   context_to    INTEGER,
   written_at    INTEGER,                    -- of a bridged message or its last edit; NULL: it was written here
+  is_unreachable INTEGER NOT NULL DEFAULT 0 CHECK (is_unreachable IN (0, 1)), -- contact with its runner is lost; a stop does not clear it
   PRIMARY KEY (item_no, room_agent_no),
   FOREIGN KEY (room_no, room_agent_no) REFERENCES room_members (room_no, room_agent_no) ON DELETE CASCADE,
   CHECK ((id IS NULL) = (started_at IS NULL))
@@ -865,6 +866,7 @@ CREATE INDEX room_runs_failing ON room_runs (room_agent_no, room_no, item_no) WH
 CREATE INDEX room_runs_merged ON room_runs (merged_into, room_agent_no) WHERE merged_into IS NOT NULL;
 CREATE INDEX room_runs_queued ON room_runs (room_agent_no, item_no) WHERE state = 'queued';
 CREATE UNIQUE INDEX room_runs_running ON room_runs (room_agent_no, thread_no) WHERE state = 'running';
+CREATE INDEX room_runs_unreachable ON room_runs (room_agent_no) WHERE is_unreachable = 1;
 
 -- Where a user last had an agent's runner start afresh. Runs get no message from before.
 CREATE TABLE room_resets (

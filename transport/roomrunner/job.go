@@ -20,7 +20,7 @@ import (
 	"signalbox/appliance/room"
 )
 
-// reportGrace is how long a stopping runner tries to deliver outcomes. The server reports the rest as interrupted.
+// reportGrace is how long a stopping runner tries to deliver outcomes. The rest count as interrupted at its next start.
 const reportGrace = 5 * time.Second
 
 // job is one run on this machine.
@@ -155,6 +155,6 @@ func (j *job) report(serving context.Context, out reply, err error) {
 
 func (j *job) fail(ctx context.Context, report room.RunReport) {
 	if err := j.call(ctx, http.MethodPost, j.agentPath("/runs/fail"), report, nil, nil); err != nil && !hasEnded(err) {
-		j.log.Warn().Err(err).Msg("cannot report the run; the server will report it as interrupted")
+		j.log.Warn().Err(err).Msg("cannot report the run; the server will post that it has no result")
 	}
 }

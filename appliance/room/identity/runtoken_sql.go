@@ -5,14 +5,16 @@ import (
 	"signalbox/store"
 )
 
-// agentByRunToken finds the agent of a run in progress. A restore does not revive a token.
+// agentByRunToken finds the agent of a run in progress. A restore does not revive a token. A token is refused while its runner
+// is unreachable, since that run may never end.
 func agentByRunToken(tx store.Reader, hash string) (room.Agent, error) {
 	var no int64
 	var run room.RunScope
 	err := tx.QueryRow(`SELECT u.room_agent_no, r.room_no, r.id, r.name, t.id FROM room_runs u
 		CROSS JOIN room_agents a ON a.room_agent_no = u.room_agent_no AND a.floor = u.floor
 		CROSS JOIN rooms r ON r.room_no = u.room_no CROSS JOIN room_items t ON t.item_no = u.thread_no
-		WHERE u.token_hash = ? AND u.state = 'running'`, hash).Scan(&no, &run.Room.No, &run.Room.ID, &run.Room.Name, &run.ThreadID)
+		WHERE u.token_hash = ? AND u.state = 'running' AND NOT u.is_unreachable`, hash).
+		Scan(&no, &run.Room.No, &run.Room.ID, &run.Room.Name, &run.ThreadID)
 	if err != nil {
 		return room.Agent{}, err
 	}

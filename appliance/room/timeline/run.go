@@ -26,6 +26,7 @@ type Run struct {
 	askedBy                           room.ActorKind
 	running, restored, archived       bool
 	direct, edited, ended, bridged    bool
+	unreachable                       bool // contact with its runner is lost
 }
 
 func (r Run) thread() thread { return thread{r.threadNo, r.ThreadID} }
@@ -36,7 +37,7 @@ var errRunEnded = room.Refuse(room.CodeRunEnded, "this run has already ended")
 var failureNotices = map[room.RunFailure]string{
 	room.RunFailed:      "failed. Its owner can see why on the agent's page or in the runner's log.",
 	room.RunTimedOut:    "timed out. Its owner can see why on the agent's page or in the runner's log.",
-	room.RunInterrupted: "was interrupted and may have done part of the work. Mention it again to retry.",
+	room.RunInterrupted: "was interrupted and may have done some or all of the work. Check that before you ask again.",
 	room.RunNoOutput:    "finished without output.",
 	room.RunTooLong:     "was stopped because its output is too long for a message.",
 	room.RunRefused:     "finished, but the server refused its reply. Its owner can see why on the agent's page or in the runner's log.",
@@ -81,6 +82,9 @@ func answerRun(tx *store.Tx, s *scene, d *Draft) error {
 		return fault.Field("thread_id", "must be %s, the thread of the run", r.ThreadID)
 	}
 	if err := clearFailing(tx, r.agentNo); err != nil {
+		return err
+	}
+	if err := setUnreachable(tx, r, false); err != nil {
 		return err
 	}
 	if r.edited {
@@ -150,7 +154,7 @@ func (t *Timeline) failRun(ctx context.Context, agentNo int64, report room.RunRe
 	})
 }
 
-// Runs lists the runs in progress in a room, oldest first. Rights as in Since.
+// Runs lists the runs in progress in a room, oldest first, without those whose runner is unreachable. Rights as in Since.
 func (t *Timeline) Runs(ctx context.Context, by room.Actor, roomNo int64) (runs []Run, err error) {
 	err = t.store.View(ctx, func(tx store.Reader) error {
 		cast, err := t.Cast(tx, roomNo)

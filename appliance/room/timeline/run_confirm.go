@@ -26,6 +26,9 @@ func (r Run) outcomeID() string { return "run-outcome:" + r.ID.String() }
 
 // postOutcome posts what became of a run. One that never started has no runner to hear from again, and needs no request id.
 func (t *Timeline) postOutcome(tx *store.Tx, r Run, notice string) error {
+	if err := setUnreachable(tx, r, false); err != nil {
+		return err
+	}
 	n := NewItem{Body: r.AgentName + " " + notice}
 	if r.ID != uuid.Nil {
 		n.RequestID = r.outcomeID()

@@ -2,6 +2,8 @@ package timeline
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,10 +19,20 @@ const (
 	leaseSweeps   = 3
 )
 
+// An expired lease shows only that contact is lost. So the run stays open, and its runner can still report what became of it.
+const (
+	contactLostNotice = "Contact with the runner of %s was lost. The work may have finished or may still be running. " +
+		"Wait for the runner to come back, or check what was done before you ask again."
+	contactBackNotice = "The runner of %s is back. The result will follow here."
+	noResultNotice    = "has no result for this message, and its runner is not working on it. " +
+		"It may have done some or all of the work. Check that before you ask again."
+)
+
 // runLeases counts the sweeps since the runner of each run last listed it.
 type runLeases struct {
 	mu     sync.Mutex
 	missed map[uuid.UUID]int
+	polled map[int64]bool // the agents whose runners have polled since the last sweep
 }
 
 func (l *runLeases) renew(id uuid.UUID) {
@@ -29,20 +41,33 @@ func (l *runLeases) renew(id uuid.UUID) {
 	delete(l.missed, id)
 }
 
-func (l *runLeases) sweep(running []Run) (expired []Run) {
+func (l *runLeases) notePoll(agentNo int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.polled == nil {
+		l.polled = map[int64]bool{}
+	}
+	l.polled[agentNo] = true
+}
+
+// sweep returns the runs whose lease has expired, and the agents whose runners are in contact.
+func (l *runLeases) sweep(running []Run) (expired []Run, polled map[int64]bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	missed := make(map[uuid.UUID]int, len(running))
 	for _, r := range running {
-		if missed[r.ID] = l.missed[r.ID] + 1; missed[r.ID] >= leaseSweeps {
+		missed[r.ID] = l.missed[r.ID] + 1
+		if missed[r.ID] >= leaseSweeps && !r.unreachable {
 			expired = append(expired, r)
 		}
 	}
+	polled = l.polled
 	l.missed = missed
-	return expired
+	l.polled = nil
+	return expired, polled
 }
 
-// SweepRuns reports the runs whose lease has expired as interrupted, and returns how many. Call it every RunSweepEvery.
+// SweepRuns posts a notice for each run whose lease has expired, and returns how many. Call it every RunSweepEvery.
 func (t *Timeline) SweepRuns(ctx context.Context) (int, error) {
 	var running []Run
 	err := t.store.View(ctx, func(tx store.Reader) (err error) {
@@ -52,12 +77,60 @@ func (t *Timeline) SweepRuns(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	expired := t.leases.sweep(running)
+	expired, polled := t.leases.sweep(running)
 	for i, r := range expired {
-		err := t.failRun(ctx, r.agentNo, room.RunReport{ID: r.ID, Reason: room.RunInterrupted})
+		err := t.store.Update(ctx, "room_run_contact", func(tx *store.Tx) error { return t.expireLease(tx, r, polled[r.agentNo]) })
 		if err != nil && room.RefusedCode(err) != room.CodeRunEnded {
 			return i, err
 		}
 	}
 	return len(expired), nil
+}
+
+// expireLease ends a run only if its runner is in contact, and so has shown that it does not have the run.
+func (t *Timeline) expireLease(tx *store.Tx, r Run, inContact bool) error {
+	r, err := openRun(tx, r.agentNo, r.ID)
+	if err != nil {
+		return err
+	}
+	if inContact {
+		return t.endRun(tx, r, r.unlistedNotice())
+	}
+	if err := setUnreachable(tx, r, true); err != nil {
+		return err
+	}
+	return t.postInThread(tx, r.roomNo, r.thread(), NewItem{Body: fmt.Sprintf(contactLostNotice, r.AgentName)})
+}
+
+// unlistedNotice is the outcome of a run that its runner does not have.
+func (r Run) unlistedNotice() string {
+	if r.restored {
+		return restoredNotice
+	}
+	return noResultNotice
+}
+
+// regainContact tells the threads of an agent's unreachable runs what the first poll of its runner shows.
+func (t *Timeline) regainContact(tx *store.Tx, agentNo int64, p room.RunPoll) error {
+	runs, err := selectUnreachableOf(tx, agentNo)
+	if err != nil {
+		return err
+	}
+	for _, r := range runs {
+		if err := setUnreachable(tx, r, false); err != nil {
+			return err
+		}
+		switch {
+		case p.Starting:
+			err = t.endRun(tx, r, r.failureNotice(room.RunInterrupted))
+		case !slices.Contains(p.Running, r.ID):
+			err = t.endRun(tx, r, r.unlistedNotice())
+		case r.running: // a stopped one gets its notice when the runner confirms the stop
+			err = t.postInThread(tx, r.roomNo, r.thread(), NewItem{Body: fmt.Sprintf(contactBackNotice, r.AgentName)})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

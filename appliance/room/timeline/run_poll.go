@@ -23,12 +23,16 @@ func (t *Timeline) PollRuns(ctx context.Context, a room.Actor, p room.RunPoll) (
 	}
 	var enrolled, due, needsCheck bool
 	var next Run
+	var unreachable []Run
 	g := newGate(p)
 	read := func(tx store.Reader) (err error) {
 		if out, err = t.polled(tx, a.No, p); err != nil {
 			return err
 		}
 		if enrolled, err = hasRunner(tx, a.No); err != nil {
+			return err
+		}
+		if unreachable, err = selectUnreachableOf(tx, a.No); err != nil {
 			return err
 		}
 		next, err = selectNextRun(tx, a.No, g)
@@ -41,6 +45,8 @@ func (t *Timeline) PollRuns(ctx context.Context, a room.Actor, p room.RunPoll) (
 		case err != nil:
 		case !enrolled:
 			err = t.store.Update(ctx, "room_runner", func(tx *store.Tx) error { return t.enrol(tx, a) })
+		case len(unreachable) > 0:
+			err = t.store.Update(ctx, "room_run_contact", func(tx *store.Tx) error { return t.regainContact(tx, a.No, p) })
 		case p.Starting:
 			err = t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error { return t.interruptRuns(tx, a.No) })
 			p.Starting = false
@@ -86,6 +92,7 @@ func (t *Timeline) polled(tx store.Reader, agentNo int64, p room.RunPoll) (out r
 		t.leases.renew(r.ID)
 		out.Run, err = t.runInput(tx, r)
 	}
+	t.leases.notePoll(agentNo) // last, so that a sweep never sees the poll without its renewals
 	return out, err
 }
 

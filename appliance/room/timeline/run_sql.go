@@ -12,7 +12,8 @@ import (
 const (
 	runColumns = `SELECT u.id, a.id, i.id, t.id, a.name, u.started_at, u.item_no, u.room_agent_no, u.room_no, u.thread_no,
 		coalesce(u.written_at, i.edited_at, i.created_at), i.sender_kind, u.state = 'running', u.floor <> a.floor, r.archived_at IS NOT NULL,
-		r.channel_type = 'direct', u.is_edited, u.state = 'ended', u.written_at IS NOT NULL, i.sender_no FROM room_runs u`
+		r.channel_type = 'direct', u.is_edited, u.state = 'ended', u.written_at IS NOT NULL, i.sender_no,
+		u.is_unreachable FROM room_runs u`
 	runJoins = ` CROSS JOIN room_agents a ON a.room_agent_no = u.room_agent_no CROSS JOIN rooms r ON r.room_no = u.room_no
 		CROSS JOIN room_items i ON i.item_no = u.item_no CROSS JOIN room_items t ON t.item_no = u.thread_no `
 	runningRuns = runColumns + ` INDEXED BY room_runs_running` + runJoins + `WHERE u.state = 'running'`
@@ -25,7 +26,8 @@ const (
 func scanRun(row *store.Row) (r Run, err error) {
 	var id uuid.NullUUID
 	err = row.Scan(&id, &r.AgentID, &r.MessageID, &r.ThreadID, &r.AgentName, &r.StartedAt, &r.itemNo, &r.agentNo, &r.roomNo, &r.threadNo,
-		&r.askedAt, &r.askedBy, &r.running, &r.restored, &r.archived, &r.direct, &r.edited, &r.ended, &r.bridged, &r.senderNo)
+		&r.askedAt, &r.askedBy, &r.running, &r.restored, &r.archived, &r.direct, &r.edited, &r.ended, &r.bridged, &r.senderNo,
+		&r.unreachable)
 	r.ID = id.UUID
 	return r, err
 }
@@ -45,13 +47,29 @@ func selectRunningOf(tx store.Reader, agentNo int64) ([]Run, error) {
 }
 
 func selectRunningIn(tx store.Reader, roomNo int64) ([]Run, error) {
-	return store.List(tx, scanRun, runningRuns+` AND u.room_no = ? ORDER BY u.item_no, u.room_agent_no`, roomNo)
+	return store.List(tx, scanRun, runningRuns+` AND u.room_no = ? AND NOT u.is_unreachable
+		ORDER BY u.item_no, u.room_agent_no`, roomNo)
 }
 
-// selectStoppableRuns lists an agent's running and queued runs by thread. With threadNo 0 it covers the whole room.
+// selectUnreachableOf includes the runs that were stopped while their runner was unreachable.
+func selectUnreachableOf(tx store.Reader, agentNo int64) ([]Run, error) {
+	return store.List(tx, scanRun, runColumns+` INDEXED BY room_runs_unreachable`+runJoins+`WHERE u.is_unreachable = 1
+		AND u.room_agent_no = ?`, agentNo)
+}
+
+func setUnreachable(tx *store.Tx, r Run, unreachable bool) error {
+	if r.unreachable == unreachable {
+		return nil
+	}
+	_, err := tx.Exec(`UPDATE room_runs SET is_unreachable = ? WHERE item_no = ? AND room_agent_no = ?`, unreachable, r.itemNo, r.agentNo)
+	return err
+}
+
+// selectStoppableRuns lists an agent's running and queued runs by thread, and those that an earlier stop has not reached. With
+// threadNo 0 it covers the whole room.
 func selectStoppableRuns(tx store.Reader, roomNo, agentNo, threadNo int64) ([]Run, error) {
 	return store.List(tx, scanRun, runColumns+runJoins+`WHERE u.room_no = ? AND u.room_agent_no = ? AND ? IN (0, u.thread_no)
-		AND u.state IN ('queued', 'running') ORDER BY u.thread_no, u.item_no`, roomNo, agentNo, threadNo)
+		AND (u.state IN ('queued', 'running') OR u.is_unreachable) ORDER BY u.thread_no, u.item_no`, roomNo, agentNo, threadNo)
 }
 
 // selectRunsAskedBy lists the running and queued runs for one sender's messages in a room.
@@ -67,10 +85,10 @@ func hasEndedRunSince(tx store.Reader, r Run) (ended bool, err error) {
 	return ended, err
 }
 
-// selectBusyAgents lists the agents with a running or queued run in a thread.
+// selectBusyAgents lists the agents with a running, queued or unreachable run in a thread.
 func selectBusyAgents(tx store.Reader, threadNo int64) ([]int64, error) {
-	return store.Column[int64](tx, `SELECT DISTINCT room_agent_no FROM room_runs WHERE thread_no = ? AND state IN ('queued', 'running')`,
-		threadNo)
+	return store.Column[int64](tx, `SELECT DISTINCT room_agent_no FROM room_runs WHERE thread_no = ?
+		AND (state IN ('queued', 'running') OR is_unreachable)`, threadNo)
 }
 
 // selectNextRun finds the agent's oldest queued run in a conversation where it has none in progress. It skips the bridged runs

@@ -81,13 +81,17 @@ func (t *Timeline) announceStops(tx *store.Tx, by room.Actor, runs []Run) error 
 func stopNotice(by room.Actor, runs []Run) string {
 	queued := 0
 	for _, r := range runs {
-		if !r.running {
+		if !r.running && !r.unreachable {
 			queued++
 		}
 	}
 	notice := fmt.Sprintf("%s was stopped by %s.", runs[0].AgentName, by.Name)
 	if slices.ContainsFunc(runs, func(r Run) bool { return r.running || r.restored }) {
 		notice = fmt.Sprintf("%s was asked to stop by %s. %s", runs[0].AgentName, by.Name, unconfirmedNotice)
+	}
+	if slices.ContainsFunc(runs, func(r Run) bool { return r.unreachable }) {
+		notice = fmt.Sprintf("%s was asked to stop by %s, but its runner cannot be reached. The program may still be running, or may "+
+			"have finished already. The runner gets the request when it is back.", runs[0].AgentName, by.Name)
 	}
 	if queued > 0 {
 		notice += " " + human.Plural(queued, "queued message was", "queued messages were") + " dropped. Mention it again to continue."

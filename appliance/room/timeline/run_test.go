@@ -213,7 +213,8 @@ func TestRunLeaseExpiresUnlessRenewed(t *testing.T) {
 		}
 		r.poll(room.RunPoll{Running: []uuid.UUID{kept.ID}})
 	}
-	r.notices(1, "bot was interrupted")
+	r.notices(1, noResult)
+	r.notices(0, contactLost)
 	if ended := r.poll(room.RunPoll{Running: []uuid.UUID{kept.ID, lost.ID}}).Ended; len(ended) != 1 || ended[0] != lost.ID {
 		t.Fatalf("ended: %v", ended)
 	}
