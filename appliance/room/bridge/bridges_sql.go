@@ -163,6 +163,12 @@ func countReplayed(tx *store.Tx, pairNo int64) error {
 	return exec(tx, `UPDATE bridge_pairs SET replayed = replayed + 1 WHERE pair_no = ? AND replayed IS NOT NULL`, pairNo)
 }
 
+// wasRestored reports whether the pair has ever been through a restore or a takeover.
+func wasRestored(tx store.Reader, pairNo int64) (restored bool, err error) {
+	err = tx.QueryRow(`SELECT doubt_until IS NOT NULL FROM bridge_pairs WHERE pair_no = ?`, pairNo).Scan(&restored)
+	return restored, err
+}
+
 func endReplay(tx *store.Tx, pairNo int64) (replayed int, err error) {
 	if err := tx.QueryRow(`SELECT replayed FROM bridge_pairs WHERE pair_no = ?`, pairNo).Scan(&replayed); err != nil {
 		return 0, err

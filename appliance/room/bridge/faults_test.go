@@ -124,6 +124,7 @@ func TestRestoreRunsAndDoublesNothing(t *testing.T) {
 		r.write("U1", "@helper new")
 		r.want(r.acts(), "new")
 		r.want(r.inChannel(), "outbox", "alert", "compact requested", "added @helper", "Fetched 2 earlier messages")
+		r.want(r.column(`SELECT body FROM room_items WHERE body LIKE 'Fetched%'`), "an agent may already have handled them")
 		r.want(r.column(`SELECT code_hash FROM bridge_link_codes`))
 	})
 }
@@ -136,12 +137,12 @@ func TestNothingRunsLateAfterAPauseOrATakeover(t *testing.T) {
 		r.write("U1", "@helper one")
 		r.want(r.inChannel())
 		must(r.Update(ctx, r.admin, r.id, bridge.Change{Enabled: new(true)}))
-		r.want(r.inChannel(), "waits", "Fetched 1")
+		r.want(r.inChannel(), "waits", "after a pause. Agents do not act on history; ask again")
 		r.stop()
 		ok(r.Replaced(ctx))
 		r.write("U1", "@helper two")
 		r.start("first")
-		r.want(r.inRoom(), "waits", "one", "Fetched 1", "two", "Fetched 1")
+		r.want(r.inRoom(), "waits", "one", "Fetched 1", "two", "an agent may already have handled it")
 		r.want(r.acts())
 	})
 }

@@ -109,7 +109,25 @@ func (c *connection) caughtUp(tx *store.Tx) error {
 		if err != nil || n == 0 {
 			return err
 		}
-		return c.o.Timeline.Notice(tx, p.Room.No, fmt.Sprintf("Fetched %s from %s after a restore or a pause. Agents do not act on "+
-			"history; ask again if you still need an answer.", human.Count(n, "earlier message"), c.title))
+		restored, err := wasRestored(tx, p.no)
+		if err != nil {
+			return err
+		}
+		return c.o.Timeline.Notice(tx, p.Room.No, historyNotice(c.title, n, restored))
 	})
+}
+
+// historyNotice announces n fetched messages. A pair does not record which restore or pause they are from, so one that was ever
+// restored gets the careful wording.
+func historyNotice(service string, n int, restored bool) string {
+	fetched := fmt.Sprintf("Fetched %s from %s", human.Count(n, "earlier message"), service)
+	if !restored {
+		return fetched + " after a pause. Agents do not act on history; ask again if you still need an answer."
+	}
+	them := "them"
+	if n == 1 {
+		them = "it"
+	}
+	return fetched + " after a restore or a pause. Agents do not act on history, but an agent may already have handled " + them +
+		" before the restore. Check that before you ask again."
 }
