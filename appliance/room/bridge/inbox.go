@@ -79,14 +79,15 @@ func (c *connection) finishBatch(tx *store.Tx, p Pair, b chat.Batch) error {
 		return setCursor(tx, p.no, b.Cursor)
 	}
 	reason := cmp.Or(strings.TrimSuffix(oneLine(b.Broken), "."), "unknown reason")
-	if err := breakPair(tx, p.no, reason+"; messages wait until you pair the room again"); err != nil {
+	if err := breakPair(tx, p.no, reason+"; outgoing messages wait until you pair the room again, and incoming ones are not copied"); err != nil {
 		return err
 	}
 	// Pairing again does not fetch what was typed meanwhile, so there is nothing to wait for.
 	if err := c.o.Timeline.DropBridgedRuns(tx, p.Room.No, "the bridge stopped"); err != nil {
 		return err
 	}
-	notice := fmt.Sprintf("The bridge to %s stopped: %s. Messages wait until an admin pairs the room again.", c.title, reason)
+	notice := fmt.Sprintf("The bridge to %s stopped: %s. Messages to %[1]s wait until an admin pairs the room again. "+
+		"What people write in %[1]s before then, also in a new room or channel, does not arrive and must be sent again.", c.title, reason)
 	if err := c.o.Timeline.Notice(tx, p.Room.No, notice); err != nil {
 		return err
 	}

@@ -109,6 +109,7 @@ func TestBrokenPairMovesWithItsBacklog(t *testing.T) {
 		r.refused(errOf(r.Pair(ctx, r.admin, r.id, r.room.ID, "#taken")), `"other" is already paired`)
 		must(r.Pair(ctx, r.admin, r.id, r.room.ID, "#new"))
 		r.want(r.inChannel(), "old", "upgraded", "failure <>", "proposal <2>", "late <>", "moved the bridge to #new")
+		r.want(r.column(`SELECT body FROM room_items WHERE body LIKE '%must be sent again%' ORDER BY item_no`), "stopped", "moved the bridge")
 		r.want(r.explain(failure), "Sent the text to #new")
 		r.write("U1", "hello")
 		r.want(r.explain(r.last()), "came from U1 in #new")

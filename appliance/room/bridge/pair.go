@@ -101,10 +101,11 @@ func (s *Service) storePair(ctx context.Context, tx *store.Tx, by room.Actor, b 
 	switch {
 	case old == nil:
 	case old.Channel.ID == channel.ID:
-		notice = "The bridge was repaired. Messages posted in the channel while it was broken are missing here."
+		notice = "The bridge was repaired. Messages posted in the channel while it was broken are missing here and must be sent again."
 	default:
-		notice = fmt.Sprintf("%s moved the bridge to %s, with the messages that were waiting. Earlier messages of that channel are "+
-			"not copied, and edits and deletions no longer reach the old one.", by.Name, channel.Name)
+		notice = fmt.Sprintf("%s moved the bridge to %s. Messages that were waiting in Signalbox are sent there. "+
+			"What people wrote in %[2]s before this pairing did not arrive and must be sent again. "+
+			"Edits and deletions no longer reach the old channel.", by.Name, channel.Name)
 		if err := movePair(tx, old.no, channel.ID); err != nil {
 			return err
 		}
