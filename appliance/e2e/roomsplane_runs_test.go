@@ -97,3 +97,31 @@ func TestRunTokenOnlyReadsAndPosts(t *testing.T) {
 		}
 	}
 }
+
+func TestDisablingAUserDropsTheirQueuedMessages(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, frozen())
+	r := newAccessRig(t, s)
+	r.person("ann", "user")
+	bot, host := s.RoomAgent("bot"), s.RoomAgent("host")
+	r.ids["plaza"] = s.Room("plaza", bot, host).String()
+	poll := func() *room.RunInput {
+		var out room.RunPolled
+		request := room.RunPoll{TokenHash: secret.RoomKeyHash("token"), MaxTurns: 1, MaxAgeSeconds: 60}
+		must(t, bot.Do(limit(t), "POST", "/agents/"+bot.AgentID.String()+"/runs/poll", request, nil, &out))
+		return out.Run
+	}
+	poll()
+	r.want(200, "local", `POST /api/v1/rooms/$plaza/people {"person_ids":["$ann"]}`)
+	if status, body := r.try("ann", `POST /gateway/chats/$plaza/messages {"body":"@bot @host pay","requestId":"1"}`); status/100 != 2 {
+		t.Fatalf("post: %d %s", status, body)
+	}
+	r.want(200, "local", "POST /api/v1/people/$ann/disable")
+	r.want(200, "local", "POST /api/v1/people/$ann/enable")
+	if run := poll(); run != nil {
+		t.Errorf("started %q", run.Message.Body)
+	}
+	if n := s.Count(`SELECT count(*) FROM room_items WHERE body LIKE '%account was disabled.'`); n != 2 {
+		t.Errorf("%d notices, want one for each agent", n)
+	}
+}

@@ -125,7 +125,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 		NoPasswords:    !p.cfg.SignIn.Passwords,
 		CheapHashes:    p.cheapHashes,
 		OnDelete:       p.forgetRoomAgent,
-		OnDisable:      endLinksOf,
+		OnDisable:      p.userDisabled,
 		MayActAs:       mayActAs,
 		Trouble:        p.trouble,
 		RightsChanging: func(tx *store.Tx) { right.Changing(tx, p.hub, access.AccessKey{}) },
@@ -168,6 +168,14 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 	})
 	p.editor = revision.New(p.db, p.timeline, p.media)
 	return err
+}
+
+// userDisabled ends what would still act for a user, in the transaction that disables them.
+func (p *rooms) userDisabled(tx *store.Tx, user room.Person) error {
+	if err := endLinksOf(tx, user); err != nil {
+		return err
+	}
+	return p.timeline.DropRequestsOf(tx, user.No)
 }
 
 // forgetRoomAgent removes what the parts keep of an agent, in the transaction that deletes it.

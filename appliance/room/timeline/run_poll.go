@@ -166,11 +166,17 @@ func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll, g *g
 			return err
 		}
 	}
+	disabled, err := isSenderDisabled(tx, r)
+	if err != nil {
+		return err
+	}
 	switch {
 	case r.archived:
 		return finishRun(tx, r, "ended")
 	case r.restored:
 		return t.endRun(tx, r, restoredNotice)
+	case disabled:
+		return t.endRun(tx, r, senderDisabledNotice)
 	case r.askedAt.Before(g.expiry(tx.Now())):
 		return t.endRun(tx, r, expiredNotice)
 	case turns >= p.MaxTurns:
