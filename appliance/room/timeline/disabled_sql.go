@@ -8,13 +8,9 @@ func selectQueuedBy(tx store.Reader, personNo int64) ([]Run, error) {
 		AND i.sender_kind = 'person' AND i.sender_no = ? ORDER BY u.item_no`, personNo)
 }
 
-// selectMentionsBy lists a user's mentions in all rooms. The notice of an edit stands for the message of its thread that it names.
+// selectMentionsBy lists a user's mentions in all rooms.
 func selectMentionsBy(tx store.Reader, personNo int64) ([]queuedMention, error) {
-	return store.All(tx, scanMention, mentionColumns+fromMentions+`
-		AND (i.sender_kind = 'person' AND i.sender_no = ?1 OR i.automatic AND EXISTS (SELECT 1 FROM room_items edited
-			WHERE (edited.item_no = i.thread_root_no OR edited.thread_root_no = i.thread_root_no)
-				AND edited.sender_kind = 'person' AND edited.sender_no = ?1
-				AND instr(replace(i.body, '-', ''), lower(hex(edited.id))) > 0))
+	return store.All(tx, scanMention, mentionColumns+fromMentions+` AND o.sender_kind = 'person' AND o.sender_no = ?
 		AND EXISTS (SELECT 1 FROM rooms WHERE room_no = e.room_no AND deleted_at IS NULL) ORDER BY i.item_no`, personNo)
 }
 
