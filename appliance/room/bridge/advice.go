@@ -98,13 +98,24 @@ func (a *arrival) whomMissed(ctx context.Context, p timeline.Posted) (string, er
 	return strings.Join(warnings, " "), err
 }
 
-// adviseLateEdit takes the message as it was before the edit.
-func (a *arrival) adviseLateEdit(tx *store.Tx, it room.Item) error {
+// adviseLateEdit takes the message as it was before the edit, and its new text.
+func (a *arrival) adviseLateEdit(tx *store.Tx, it room.Item, body string) error {
 	answered, err := a.c.o.Timeline.Answered(tx, a.cast, it)
-	if err != nil || !answered || a.passive() {
+	if err != nil || a.passive() {
 		return err
 	}
-	return a.adviseOnce(tx, a.MessageID, "The answer is to the text before your edit. For a new answer, ask again in a new message.")
+	if answered {
+		return a.adviseOnce(tx, a.MessageID, "The answer is to the text before your edit. For a new answer, ask again in a new message.")
+	}
+	if a.known.history || !a.account.actsAsUser { // these were told why they addressed nobody
+		return nil
+	}
+	it.Body = body
+	dropped, err := a.c.o.Timeline.Dropped(tx, a.cast, it)
+	if err != nil || !dropped {
+		return err
+	}
+	return a.adviseOnce(tx, a.MessageID, "An edit does not start an agent again. If you still want it done, ask again in a new message.")
 }
 
 func listAgents(names []string) string {

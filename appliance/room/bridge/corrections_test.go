@@ -69,7 +69,7 @@ func TestAnEditIntoAStopSaysThatItStopsNothing(t *testing.T) {
 				r.link("ann", r.ann)
 				order := r.write("ann", "@helper deploy prod")
 				r.edit("ann", r.event("ann", chat.Event{ThreadID: order, Text: typo}), "!stop")
-				r.want(slices.DeleteFunc(r.inChannel(), func(line string) bool { return !strings.Contains(line, "stops nothing") }), "Send it as a new message")
+				r.want(r.saidInChannel("stops nothing"), "Send it as a new message")
 			})
 		})
 	}
@@ -82,4 +82,53 @@ func TestQuotingAnOrderDoesNotRunItAgain(t *testing.T) {
 		r.write("ann", "> the disk is full\n\n@helper look at that")
 		r.want(r.startRuns(), "look at that")
 	})
+}
+
+func TestEditingAStoppedOrderSaysThatItStaysStopped(t *testing.T) {
+	for name, prepare := range map[string]func(*rig){
+		"runner": func(r *rig) { r.link("ann", r.ann) },
+		"client": (*rig).withoutRunner,
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(r *rig) {
+				prepare(r)
+				order := r.write("ann", "@helper restart db")
+				r.edit("ann", order, "@helper restart db1")
+				r.want(r.saidInChannel("does not start"))
+				r.event("ann", chat.Event{ThreadID: order, Text: "!stop"})
+				r.edit("ann", order, "@helper restart db2")
+				r.want(r.saidInChannel("does not start"), "ask again in a new message")
+			})
+		})
+	}
+}
+
+func TestABareStopInABacklogSaysWhichOrdersItLeaves(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		r.write("ann", "@helper deploy web1")
+		r.write("ann", "@helper deploy web2")
+		r.deliver(chat.Batch{Events: []chat.Event{aged(time.Minute, posted("m3", "@helper deploy web3")), posted("m4", "!stop")}})
+		r.want(r.notices("Say whom"), "Your other orders go on. Say whom")
+	})
+}
+
+func TestRemovingAnAgentSaysWhatItLeavesUndone(t *testing.T) {
+	for name, prepare := range map[string]func(*rig){
+		"runner": func(r *rig) { r.link("ann", r.ann) },
+		"client": (*rig).withoutRunner,
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(r *rig) {
+				prepare(r)
+				r.write("ann", "@helper renew certs")
+				ok(r.rooms.Remove(ctx, r.admin, r.room.ID, r.helper.ID))
+				r.want(r.notices("removed from the room"), "helper did not")
+			})
+		})
+	}
+}
+
+func (r *rig) saidInChannel(text string) []string {
+	return slices.DeleteFunc(r.inChannel(), func(line string) bool { return !strings.Contains(line, text) })
 }

@@ -241,7 +241,7 @@ func (a *arrival) edit(tx *store.Tx) (bool, error) {
 		return false, err
 	}
 	if !addressed { // or asking again would give that agent the work twice
-		if err := a.adviseLateEdit(tx, it); err != nil {
+		if err := a.adviseLateEdit(tx, it, body); err != nil {
 			return false, err
 		}
 	}

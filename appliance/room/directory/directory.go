@@ -29,6 +29,8 @@ import (
 type Log interface {
 	// Joined appends the items and queues their events for the other members. The rows of all who join are there already.
 	Joined(tx *store.Tx, roomNo int64, who ...room.Actor) error
+	// Leaving ends what waits for an agent, and says so. It is called before the member's row goes.
+	Leaving(tx *store.Tx, roomNo, agentNo int64) error
 	// Notice appends a message of the server, which addresses nobody.
 	Notice(tx *store.Tx, roomNo int64, text string) error
 }

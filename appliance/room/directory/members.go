@@ -222,6 +222,9 @@ func (d *Directory) Remove(ctx context.Context, by room.Actor, id, agentID uuid.
 		if err != nil {
 			return err
 		}
+		if err := d.log.Leaving(tx, r.No, m.Agent.No); err != nil {
+			return err
+		}
 		if err := d.leave(tx, m.Agent.No, r.No); err != nil {
 			return err
 		}

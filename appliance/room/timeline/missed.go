@@ -71,3 +71,25 @@ func (t *Timeline) Answered(tx store.Reader, cast *room.Cast, it room.Item) (boo
 	replied, err := selectRepliersWithoutRunner(tx, it)
 	return slices.ContainsFunc(replied, func(no int64) bool { return slices.Contains(meant, no) }), err
 }
+
+// Dropped reports whether a message mentions an agent for which it no longer waits, as after a stop. An edit does not queue it again.
+func (t *Timeline) Dropped(tx store.Reader, cast *room.Cast, it room.Item) (bool, error) {
+	meant, _, err := meantBy(tx, cast, it.Body, t.presence.RoleHolders(it.RoomNo))
+	if err != nil || len(meant) == 0 {
+		return false, err
+	}
+	runs, err := selectOpenRuns(tx, it.No)
+	if err != nil {
+		return false, err
+	}
+	for _, no := range meant {
+		mentions, err := t.clientMentions(tx, it, no)
+		if err != nil {
+			return false, err
+		}
+		if len(mentions) == 0 && !slices.ContainsFunc(runs, func(r Run) bool { return r.agentNo == no }) {
+			return true, nil
+		}
+	}
+	return false, nil
+}

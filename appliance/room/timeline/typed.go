@@ -176,10 +176,13 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 				err = t.direct(tx, s, &o, m, c, covered[no], ready[no])
 			}
 		}
-		if (len(o.replies) == 0 || o.needsTarget) && !relay.Answered {
+		if len(o.replies) == 0 && !relay.Answered || o.needsTarget {
 			body := nobodyText(command, everyAgent, target)
 			if command == room.CommandInterrupt && !everyAgent && target.Nobody() && s.root.no != 0 {
 				body = "Nothing is running or queued in this thread." // there a stop needs no name
+			}
+			if o.needsTarget && (relay.Answered || len(o.replies) > 0) {
+				body = "Your other orders go on. " + body
 			}
 			o.replies = append(o.replies, reply{body: body, short: "were not named"})
 		}

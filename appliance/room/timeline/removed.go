@@ -1,0 +1,31 @@
+package timeline
+
+import (
+	"slices"
+
+	"signalbox/store"
+)
+
+// Leaving ends what waits for an agent that is about to be removed from a room, with a notice in each thread. Its sender has been
+// told that it is queued.
+func (t *Timeline) Leaving(tx *store.Tx, roomNo, agentNo int64) error {
+	runs, err := selectStoppableRuns(tx, roomNo, agentNo, 0)
+	if err != nil {
+		return err
+	}
+	for _, r := range runs {
+		notice := "did not start on this message: it was removed from the room."
+		if r.running || r.restored || r.unreachable {
+			notice = "was removed from the room, and may have done some or all of the work."
+		}
+		if err := t.endRun(tx, r, notice); err != nil {
+			return err
+		}
+	}
+	mentions, err := selectMentions(tx, roomNo, 0)
+	if err != nil {
+		return err
+	}
+	mentions = slices.DeleteFunc(mentions, func(m queuedMention) bool { return m.agentNo != agentNo || m.answered })
+	return t.withdrawUndelivered(tx, mentions, notDeliveredNotice("it was removed from the room."))
+}
