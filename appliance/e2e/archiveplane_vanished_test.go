@@ -103,7 +103,8 @@ func TestAFolderRenamedOutOfTheSelectionNeedsAttention(t *testing.T) {
 		r.rename(r.from, "2026", "year-2026")
 		r.from.put("year-2026/new.jpg", "a new picture")
 	})
-	const renamed = `2026 unmet: from no longer has it: "from-content/year-2026" has its files, and no policy selects that`
+	const renamed = `2026 unmet: from no longer has it: "from-content/year-2026" has its files, and no policy selects that; ` +
+		"to go on copying them, run `signalbox policies update keep --path 'from-content/20*' --path from-content/year-2026 --enable`"
 	r.plans(renamed, "2024 met: deleted", "2025 met")
 	r.needsAttention("cannot be met")
 	r.from.fill("year-2026/more", 20)
@@ -248,4 +249,37 @@ func TestFilesThatCannotBeReadNeedAttentionUntilTheyAreIgnored(t *testing.T) {
 	r.needsAttention("cannot be met")
 	r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Ignore = true, &[]string{"private/"} })
 	r.plans("photos met")
+}
+
+func TestTheRestOfAPartlyEvictedFolderIsMissedOnANewDisk(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("shoot", 4)
+	r.keeps(refreshing)
+	r.plans("shoot met")
+	var jobs shape.Page[shape.Job]
+	r.Do("GET", "/jobs?state=completed&operation=transfer", nil, 200, &jobs)
+	request := r.evict(jobs.Items[0].ID, "shoot", fields{"indices": "0-1", "policies": fields{"trash_retention_seconds": 0}})
+	r.await(r.startJob(r.preview(request)).ID, "completed")
+	r.plans("shoot met", "shoot met")
+	r.replaceDisk("content", "from-content", func() {})
+	const lost = "from-content/shoot had 2 files that were not evicted, and the new disk of from lacks them; `signalbox versions restore shoot`"
+	r.plans("shoot unmet: " + lost)
+	if partial := r.restoration().Partial; len(partial) != 1 || !strings.Contains(partial[0], lost) {
+		t.Errorf("the restore says %q", partial)
+	}
+	r.restore(shape.RestoreRequest{Path: "shoot"})
+	r.has(r.from, "shoot/03.jpg", "the picture shoot3")
+	r.plans("shoot met")
+}
+
+func TestMovingFilesOutOfTheSelectionIsHeldLikeADeletion(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("2026/wedding", 18)
+	r.from.fill("2026/misc", 2)
+	r.keeps(func(rule *shape.PolicyRule) {
+		rule.Refresh, rule.Select.All, rule.Select.Paths = true, false, []string{"from-content/2026"}
+	})
+	r.plans("2026 met")
+	r.whileStopped(func() { r.rename(r.from, "2026/wedding", "archive/wedding") })
+	r.plans("2026 unmet: the refresh of the copy at to is held: it would remove or replace 18 of 20 files")
 }

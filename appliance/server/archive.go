@@ -216,6 +216,7 @@ func (p *archiveControl) buildServices(log zerolog.Logger, replaced func() bool)
 		Alert:        p.alertQuarantine,
 	})
 	p.preflight = preflight.New(p.db, preflight.Options{
+		Selected:  policy.Selected,
 		Suspect:   p.copies.Suspect,
 		Inventory: p.inventory,
 		Routes:    p.routes,

@@ -155,6 +155,7 @@ func newPoliciesWriteCommand(opts *cli.Options, create bool) *cobra.Command {
 			return cli.Usagef("--enable: the changed policy could evict or expire more, so nothing was changed; confirm its dry run in a terminal, or with --yes")
 		}
 		confirm.Yes = confirm.Yes || unconfirmed
+		opts.Warn(droppedPaths(was.Rule, p.Rule))
 		method, path, body := http.MethodPut, policyPath(p.ID), any(shape.ArchivePolicyChange{Rule: p.Rule})
 		if create {
 			method, path, body = http.MethodPost, policiesPath, shape.NewArchivePolicy{Name: name, Rule: p.Rule}

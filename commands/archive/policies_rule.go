@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -240,4 +241,18 @@ func policyPlaces(ctx context.Context, c *cli.Client, args []string) (places []s
 		places = append(places, shape.PolicyPlace{Daemon: shape.UUID(d.ID), Root: root})
 	}
 	return places, nil
+}
+
+// droppedPaths warns of the paths that an update leaves out, since --path is easily taken to add one.
+func droppedPaths(was, now shape.PolicyRule) (warnings []string) {
+	if len(now.Select.Paths) == 0 {
+		return nil
+	}
+	for _, old := range was.Select.Paths {
+		covers := func(path string) bool { return strings.HasPrefix(old+"/", strings.TrimSuffix(path, "/")+"/") }
+		if !slices.ContainsFunc(now.Select.Paths, covers) {
+			warnings = append(warnings, fmt.Sprintf("--path replaces the policy's paths, which no longer include %q; repeat it to go on copying that", old))
+		}
+	}
+	return warnings
 }

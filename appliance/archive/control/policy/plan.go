@@ -104,6 +104,8 @@ type planner struct {
 	evicting map[string]bool // likewise: the keys of members of groups
 
 	claiming map[copies.Location]copies.Claim // by the steps so far
+
+	remainders map[string]string // of lostRemainders; made by the first look
 }
 
 func (w *world) planner(p *Policy) *planner {
@@ -289,7 +291,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	}
 	if o.step == nil && o.why == "" {
 		if d.Copies > 0 && !d.corrupt { // these tell more than the number of copies does
-			o.problem = cmp.Or(pl.livesOn(c), pl.lostWithDisk(c), o.problem, pl.unreadable(c))
+			o.problem = cmp.Or(pl.livesOn(c), pl.lostWithDisk(c), pl.lostRemainder(c), o.problem, pl.unreadable(c))
 		}
 		if o.problem == "" && pl.wiped(c) {
 			o.problem = "most of its other content has vanished too"
@@ -298,7 +300,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	d.byHand = pl.evictedByHand(pl.p, c)
 	settled := o.step == nil && o.why == "" && d.Copies > 0 && !d.corrupt && pl.trouble(c) == ""
 	switch {
-	case settled && d.byHand && !pl.lacksEvicted(c): // the user has chosen to have one copy less
+	case settled && d.byHand && !pl.lacksEvicted(c) && pl.lostRemainder(c) == "": // the user has chosen to have one copy less
 		d.Verdict = Met
 		d.Why = fmt.Sprintf("evicted at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
 	case settled && pl.deleted(c) && pl.livesOn(c) == "":

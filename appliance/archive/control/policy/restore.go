@@ -94,7 +94,7 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 	slices.SortStableFunc(r.From, func(a, b Shipment) int { return cmp.Compare(b.Root, a.Root) })
 	r.Unavailable = slices.Sorted(maps.Values(unavailable))
 	if r.Target.ID == p.Rule.Source {
-		r.Partial = append(pl.partialFolders(), pl.lostTwins()...)
+		r.Partial = slices.Concat(pl.partialFolders(), pl.lostTwins(), slices.Sorted(maps.Values(pl.lostRemainders())))
 	}
 	return r, nil
 }
@@ -139,6 +139,37 @@ func (pl *planner) lostTwins() (list []string) {
 	}
 	slices.Sort(list)
 	return slices.Compact(list)
+}
+
+// lostRemainders tells, by resource, of the partly evicted folders that a new disk lacks. Their copy counts as the evicted content, so
+// no member stands for the files that had stayed.
+func (pl *planner) lostRemainders() map[string]string {
+	lost := map[string]string{}
+	for _, r := range pl.folders.orphans[pl.p.No] {
+		copied := pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Content
+		isRemainder := r.Same > 0 && len(pl.givenUp[r.Key]) == 0 && pl.evictedByHand(pl.p, copied)
+		if !isRemainder || !pl.onNewDisk(pl.p, r.ResourceID) {
+			continue
+		}
+		source := pl.claimsOf(pl.p, r.ResourceID)[0]
+		_, below, _ := strings.Cut(source.Source.Path, "/")
+		lost[r.ResourceID] = fmt.Sprintf("%s had %s not evicted, and the new disk of %s lacks them; `signalbox versions restore %s` brings back "+
+			"the whole folder", source.Source.Path, human.Plural(r.Same, "file that was", "files that were"), source.SourceDaemon, human.ShellWord(below))
+	}
+	return lost
+}
+
+// lostRemainder is that problem for the evicted content; "" if it has none.
+func (pl *planner) lostRemainder(c *copies.Content) string {
+	if pl.remainders == nil {
+		pl.remainders = pl.lostRemainders()
+	}
+	for _, g := range pl.givenUp[c.Key] {
+		if text := pl.remainders[g.resourceID]; text != "" {
+			return text
+		}
+	}
+	return ""
 }
 
 // homeRoot is the Root of the shipment for a copy. One that several folders have written to has none.

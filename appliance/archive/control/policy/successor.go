@@ -8,6 +8,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/kit/human"
 )
 
 // A folder that is renamed or moved out of a policy's selection looks deleted, although its owner goes on editing it. The
@@ -18,7 +19,7 @@ func (w *world) overlooked(p *Policy, r *pb.ResourceSummary) bool {
 	if p.Rule.Selection.Excludes(r) || copies.IsLitter(r) || copies.IsSideRestore(r) {
 		return false
 	}
-	return !slices.ContainsFunc(w.policies, func(q *Policy) bool { return q.Rule.Source == p.Rule.Source && q.Rule.Selection.Fits(r) })
+	return !anySelects(w.policies, p.Rule.Source, r)
 }
 
 func (w *world) overlookedFolders(p *Policy) (list []copies.Member) {
@@ -136,7 +137,7 @@ func (pl *planner) livesOn(c *copies.Content) string {
 		return ""
 	}
 	if path := pl.successor(pl.p, m); path != "" {
-		return fmt.Sprintf("%q has its files, and no policy selects that; to go on copying them, add that path to the policy", path)
+		return fmt.Sprintf("%q has its files, and no policy selects that; to go on copying them, %s", path, pl.p.adviseAdding(path))
 	}
 	for _, claim := range pl.claimsOf(pl.p, m.resourceID) {
 		x := pl.occupant(claim.Source.DaemonNo, claim.Source.Path).Copy
@@ -145,4 +146,16 @@ func (pl *planner) livesOn(c *copies.Content) string {
 		}
 	}
 	return ""
+}
+
+// adviseAdding repeats the policy's paths, because an update replaces them.
+func (p *Policy) adviseAdding(path string) string {
+	if len(p.Rule.Selection.Paths) == 0 {
+		return "change what the policy selects"
+	}
+	command := "signalbox policies update " + p.Name
+	for _, each := range append(slices.Clone(p.Rule.Selection.Paths), path) {
+		command += " --path " + human.ShellWord(each)
+	}
+	return "run `" + command + " --enable`"
 }

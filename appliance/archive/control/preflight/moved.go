@@ -80,7 +80,7 @@ func (p *collector) findMovedAway(ctx context.Context, f *Facts) error {
 	if few && !slices.ContainsFunc(c.gone, c.mayBeAltered) {
 		return nil
 	}
-	ids, err := p.changedLately(ctx, f)
+	ids, unselected, err := p.changedLately(ctx, f)
 	for _, id := range ids[:min(len(ids), maxMovedTo)] {
 		if err != nil || len(c.unexplained) == 0 {
 			break
@@ -91,7 +91,7 @@ func (p *collector) findMovedAway(ctx context.Context, f *Facts) error {
 			continue
 		}
 		for i := range tree.Files {
-			if !f.ignores(&tree.Files[i]) {
+			if !unselected[id] && !f.ignores(&tree.Files[i]) {
 				c.explain(tree.Files[i].SHA256)
 			}
 		}
@@ -100,29 +100,37 @@ func (p *collector) findMovedAway(ctx context.Context, f *Facts) error {
 	return err
 }
 
-// changedLately lists the source's other folders that may have got files, the likeliest first.
-func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, err error) {
+// changedLately lists the source's other folders that may have got files, the likeliest first, and which of them get no copy.
+func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, unselected map[string]bool, err error) {
 	listed, _, err := p.seen(ctx, &f.Source, nil, inventory.Filter{})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var unhashed inventory.Unhashed
+	selected := func(*pb.ResourceSummary) bool { return true }
 	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
 		// However long ago these have changed, or waiting would end a hold.
 		if ids, err = selectHeldFor(tx, f.Resource.GetResource().GetResourceId()); err != nil {
 			return err
 		}
+		if p.o.Selected != nil {
+			if selected, err = p.o.Selected(tx, f.Source.Ref.ID); err != nil {
+				return err
+			}
+		}
 		unhashed, err = inventory.SelectUnhashed(tx, f.Source.Ref.No)
 		return err
 	}); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	searched := append([]string{f.Resource.GetResource().GetResourceId()}, ids...)
 	other := func(s *pb.ResourceSummary) bool {
 		id := s.GetResource().GetIdentity()
 		return id.GetInfohashV1()+id.GetInfohashV2() == "" && !known.IsLitter(s) && !slices.Contains(searched, s.GetResource().GetResourceId())
 	}
+	unselected = map[string]bool{}
 	for _, s := range unhashed.Named {
+		unselected[s.GetResource().GetResourceId()] = !selected(s)
 		if other(s) {
 			ids = append(ids, s.GetResource().GetResourceId())
 		}
@@ -137,9 +145,10 @@ func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, 
 			continue
 		}
 		ref := r.Summary.GetResource()
+		unselected[ref.GetResourceId()] = !selected(r.Summary)
 		switch stored, err := p.o.Inventory.Tree(ctx, f.Source.Ref.ID, ref.GetResourceId()); {
 		case err != nil && !fault.Is(err, fault.NotFound):
-			return nil, err
+			return nil, nil, err
 		case err != nil || !archive.IdentityMatch(stored.Header.GetResource().GetIdentity(), ref.GetIdentity()):
 			ids = append(ids, ref.GetResourceId())
 		case p.o.Clock.Now().Sub(stored.FetchedAt) < movedWithin:
@@ -150,7 +159,7 @@ func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, 
 	for _, r := range fetched {
 		ids = append(ids, r.id)
 	}
-	return ids, nil
+	return ids, unselected, nil
 }
 
 // local are the files of the delta that are not sent.

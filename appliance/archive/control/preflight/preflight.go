@@ -42,6 +42,8 @@ type Options struct {
 	Upkeep store.Lane
 	// Suspect has a folder scrubbed whose files differ from another copy's under the same size and mtime.
 	Suspect func(ctx context.Context, d archive.DaemonRef, resourceID string, files []*pb.FileFinding) error
+	// Selected tells which folders of a source get copies, so that files which were moved there are no loss. nil: all do.
+	Selected func(tx store.Reader, source uuid.UUID) (func(*pb.ResourceSummary) bool, error)
 	// Trouble is told of a preview that could not be stored. May be nil.
 	Trouble func(error)
 }
