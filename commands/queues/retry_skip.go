@@ -15,7 +15,8 @@ type skipFlags struct{ task.Skip }
 
 func (f *skipFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.Retried, "skip-retried", true, "skip tasks that a user cancelled or whose retry is in progress or was confirmed")
-	cmd.Flags().BoolVar(&f.Unconfirmed, "skip-unconfirmed", true, "skip tasks whose retry was never confirmed, or that are from before a restore")
+	cmd.Flags().BoolVar(&f.Unconfirmed, "skip-unconfirmed", true,
+		"skip tasks whose retry was never confirmed, that are from before a restore, or that are lost and use acks_late")
 }
 
 // addForIDs is add for a command that takes tasks in any state.
@@ -37,13 +38,20 @@ func (f *skipFlags) given(cmd *cobra.Command) (o shape.SkipOptions) {
 
 // skippedLines lists what a bulk retry would leave out, and how to include the tasks in doubt.
 func skippedLines(skipped []shape.SkippedTasks) (lines []string) {
-	inDoubt := false
+	inDoubt, redelivered := false, false
 	for _, group := range skipped {
 		lines = append(lines, "skipping "+cli.OneLine(group.Summary))
-		inDoubt = inDoubt || task.RetryState(group.Reason).InDoubt()
+		if reason := task.RetryState(group.Reason); reason == task.TaskRedelivered {
+			redelivered = true
+		} else if reason.InDoubt() {
+			inDoubt = true
+		}
 	}
 	if inDoubt {
 		lines = append(lines, "if your application's records show that they did not run, add --skip-unconfirmed=false")
+	}
+	if redelivered {
+		lines = append(lines, "if the broker no longer holds the tasks with acks_late, or they are safe to run twice, add --skip-unconfirmed=false")
 	}
 	return lines
 }

@@ -56,6 +56,8 @@ func (c Command) OfWaitingTask() bool {
 func (c Command) cancelCaveat(result rawjson.Value) string {
 	engine, _, _ := strings.Cut(optional.Value(c.TargetID), ":")
 	switch {
+	case c.TaskState == task.Revoked && c.TaskStarted:
+		return "the task " + task.PartlyDone
 	case isTrue(result.Get("soft")):
 		return "the worker was asked to stop the job, but has not confirmed it"
 	case c.OfWaitingTask():

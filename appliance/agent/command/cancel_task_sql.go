@@ -6,9 +6,13 @@ import (
 	"signalbox/store"
 )
 
+const sqlFromCancelledTask = ` FROM tasks t WHERE t.project_no = c.project_no
+	AND t.engine = substr(c.target_id, 1, instr(c.target_id, ':') - 1) AND t.task_id = substr(c.target_id, instr(c.target_id, ':') + 1)`
+
+const sqlCancelledTaskStarted = `iif(c.action = 'cancel_task', EXISTS (SELECT 1` + sqlFromCancelledTask + ` AND t.started_at IS NOT NULL), 0)`
+
 // sqlStateOfCancelledTask is "" for another action, and for a task that no event has reported.
-const sqlStateOfCancelledTask = `coalesce(iif(c.action = 'cancel_task', (SELECT t.state FROM tasks t WHERE t.project_no = c.project_no
-	AND t.engine = substr(c.target_id, 1, instr(c.target_id, ':') - 1) AND t.task_id = substr(c.target_id, instr(c.target_id, ':') + 1)), NULL), '')`
+const sqlStateOfCancelledTask = `coalesce(iif(c.action = 'cancel_task', (SELECT t.state` + sqlFromCancelledTask + `), NULL), '')`
 
 // The note is the detail of the first entry in the command's timeline.
 const sqlRetryNote = `coalesce(iif(c.action = 'cancel_task', (SELECT n.detail FROM command_transitions n

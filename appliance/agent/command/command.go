@@ -62,6 +62,7 @@ type Command struct {
 	OfLostTask     bool   // it retries a task that is lost now
 	TaskState      string // of a cancel: the state of its task now; "" if no event has reported it
 	RetryNote      string // of a cancel: what became of the retries of its task
+	TaskStarted    bool   // of a cancel: its task has a start
 	WithdrewRetry  bool   // of a cancel: it has kept a pending retry from being sent
 	Skipped        task.Skipped
 }

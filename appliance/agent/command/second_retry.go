@@ -21,6 +21,7 @@ const (
 const (
 	retriedWhileWaiting   = "the task was retried while it waited in this bulk retry"
 	doubtfulWhileWaiting  = "another retry of the task is unconfirmed and may have run"
+	redeliveredByBroker   = "the task uses acks_late, so the broker delivers it again"
 	succeededWhileWaiting = "the task succeeded while it waited in this bulk retry"
 )
 
@@ -70,6 +71,8 @@ func childObstacle(tx store.Reader, t task.RetryTarget, parentNo, childNo int64)
 		return doubtfulWhileWaiting, nil
 	case later.Cancelled, skip.Retried && all.Cancelled:
 		return CancelledByUser, nil
+	case skip.Unconfirmed && all.Redelivered:
+		return redeliveredByBroker, nil
 	}
 	succeeded, err := succeededMeanwhile(tx, t, parentNo)
 	if succeeded {

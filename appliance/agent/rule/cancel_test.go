@@ -30,6 +30,7 @@ func TestCancelIsSentAgainWhenAWorkerReceivesItsTaskAgain(t *testing.T) {
 	r.issueCancel("t")
 	r.expectSays(r.confirmCancel().Caveat(), "--statedb", true)
 	r.expectSays(r.explain("t"), "It was cancelled at", true)
+	r.expectSays(r.explain("t"), "down or shutting down misses the cancel", true)
 	r.restart()
 	for range 20 {
 		r.receive("t")
@@ -42,7 +43,7 @@ func TestCancelIsSentAgainWhenAWorkerReceivesItsTaskAgain(t *testing.T) {
 	r.expectSays(r.explain("t"), "It ran although it was cancelled", true)
 }
 
-func TestCancelOfARunningTaskHasNoCaveat(t *testing.T) {
+func TestCancelOfARunningTaskIsNotCalledTooLate(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.receive("t")
@@ -90,4 +91,47 @@ func TestFailedCancelIsNotSentAgain(t *testing.T) {
 	r.clock.Advance(time.Second)
 	r.receive("t")
 	r.claim(0)
+}
+
+func TestRevokedTaskSaysThatItHadStarted(t *testing.T) {
+	t.Parallel()
+	const partly, although = "may have done part of its work", "It ran although it was cancelled"
+	for name, c := range map[string]struct {
+		before, pending []string // what the task reaches before the cancel is issued, and before it completes
+		late            bool     // its start is reported after its end
+		started, ran    bool
+	}{
+		"never started":            {},
+		"started before":           {before: []string{"started"}, started: true},
+		"started while it is open": {pending: []string{"started"}, started: true, ran: true},
+		"its start arrives last":   {late: true, started: true, ran: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t)
+			r.receive("t")
+			r.reach("t", c.before...)
+			r.issueCancel("t")
+			r.clock.Advance(time.Second)
+			r.reach("t", c.pending...)
+			start := r.event("task.started", "t", object{"worker": "celery@a"})
+			r.clock.Advance(time.Second)
+			cancel := r.confirmCancel()
+			r.reach("t", "revoked")
+			if c.late {
+				r.report(start)
+			}
+			r.expectSays(testkit.Must(r.o.Commands.Get(t.Context(), r.project.No, cancel.ID)).Caveat(), partly, c.started)
+			r.expectSays(r.explain("t"), partly, c.started)
+			r.expectSays(r.explain("t"), although, c.ran)
+		})
+	}
+}
+
+func TestTaskThatItsApplicationRevokedSaysThatItHadStarted(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.receive("t")
+	r.reach("t", "started", "revoked")
+	r.expectSays(r.explain("t"), "may have done part of its work", true)
 }

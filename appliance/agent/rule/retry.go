@@ -108,6 +108,8 @@ func (t turn) settled() (string, error) {
 	if status.Cancelled {
 		return command.CancelledByUser, nil
 	}
+	// confirmLost objects to acks_late, and notifies the rule's channels.
+	status.Redelivered = false
 	if state := status.State(); state != task.NotRetried && state != task.RetryUnknown { // see holdIfUnknown
 		return "somebody else has retried it", nil
 	}

@@ -65,7 +65,7 @@ type Related struct {
 	RetryOf     *RetryCommand  // the retry that made it
 	Retries     []RetryCommand // newest first
 	RetryStatus RetryStatus
-	CancelNote  string // what came of a cancel; "" without one
+	CancelNote  string // see Cancel.note
 	Attempts    Attempts
 	IsStep      bool  // see SQLIsStep
 	Expired     *bool // of a revoked task, if its agent reports that

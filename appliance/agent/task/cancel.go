@@ -2,6 +2,7 @@ package task
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"signalbox/appliance/agent/engine"
@@ -17,8 +18,11 @@ func CancelCaveat(engineName string) string {
 	if engineName != engine.Celery {
 		return ""
 	}
-	return "the task can still run if the workers restart and it is due at once, unless they run with --statedb"
+	return "the task can still run: a worker that is down or shutting down misses the cancel, and one that restarts without --statedb forgets it"
 }
+
+// PartlyDone completes a sentence that begins with a revoked task that has a start.
+const PartlyDone = "had started and may have done part of its work"
 
 // RevokedIDCaveat says what a cancel of an ended task leaves behind in the engine's workers; "" if nothing is known.
 func RevokedIDCaveat(engineName string) string {
@@ -32,6 +36,7 @@ func RevokedIDCaveat(engineName string) string {
 type Cancel struct {
 	CommandNo   int64
 	AgentNo     int64
+	IssuedAt    time.Time
 	CompletedAt time.Time
 	Repeats     int // that the server has issued since
 }
@@ -46,18 +51,25 @@ type Receipt struct {
 // ReceiptHook gets the receipts of a project that has cancels, in the transaction that stores their events.
 type ReceiptHook func(tx *store.Tx, projectNo int64, receipts []Receipt) error
 
-// note says what came of the cancel; "" without one.
+// note says what came of the cancel, and whether a revoked task had started, whoever revoked it; "" if there is nothing to say.
 func (c Cancel) note(t *Task) string {
+	if t.State == Revoked && t.StartedAt != nil {
+		return strings.TrimSpace(c.outcome(t) + " It " + PartlyDone + ".")
+	}
+	return c.outcome(t)
+}
+
+func (c Cancel) outcome(t *Task) string {
 	if c.CommandNo == 0 {
 		return ""
 	}
 	at := atTime(&c.CompletedAt)
-	startedSince := t.StartedAt != nil && t.StartedAt.After(c.CompletedAt)
-	stoppedByIt := t.State == Revoked && c.Repeats == 0 // so a later start is only another clock's
+	// A cancel waits while the workers are down, and a new worker may start the task before its agent takes the command.
+	startedSince := t.StartedAt != nil && t.StartedAt.After(c.IssuedAt)
 	var text string
 	switch {
-	case t.State == Success, startedSince && !stoppedByIt:
-		text = fmt.Sprintf("It ran although it was cancelled%s.", at)
+	case t.State == Success, startedSince:
+		text = fmt.Sprintf("It ran although it was cancelled%s.", atTime(&c.IssuedAt))
 	case !IsWaiting(t.State):
 		text = fmt.Sprintf("A command to cancel it completed%s.", at)
 	case CancelCaveat(t.Engine) != "":

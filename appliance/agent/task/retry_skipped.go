@@ -63,6 +63,7 @@ var skipReasons = map[RetryState]string{
 	TaskUnfinished:   "still waiting or running",
 	TaskSucceeded:    "that succeeded",
 	TaskCancelled:    "that a user cancelled",
+	TaskRedelivered:  "with acks_late, which the broker delivers again",
 }
 
 func (g SkippedTasks) label() string {

@@ -26,6 +26,9 @@ const (
 	TaskCancelled  RetryState = "cancelled" // by a user, who may have named a task whose retries led to it
 )
 
+// TaskRedelivered is a lost or orphaned task that may still run without a retry, because it uses acks_late. It is not stored.
+const TaskRedelivered RetryState = "redelivered"
+
 // RestoreWarning explains RetryUnknown for one task.
 const RestoreWarning = "The task is from before a restore of the database. Whether it has run or was retried since the backup " +
 	"is unknown, so a retry may run it twice."
@@ -51,12 +54,13 @@ type RetryStatus struct {
 	Succeeded     bool
 	SentAgain     bool // by its application, since it failed
 	Cancelled     bool // see RetryTarget.MarkCancelled
+	Redelivered   bool // see TaskRedelivered
 }
 
 // Skip says which tasks a request leaves out.
 type Skip struct {
 	Retried     bool // those whose retry is in progress or was confirmed, and those that need none
-	Unconfirmed bool // those that may have been retried
+	Unconfirmed bool // those that may have been retried, or that the broker delivers again
 }
 
 // SkipAll is the default of every way to retry in bulk.
@@ -80,6 +84,8 @@ func (s RetryStatus) SkipReason(skip Skip) RetryState {
 		return RetryUnknown
 	case skip.Retried && s.Cancelled:
 		return TaskCancelled
+	case skip.Unconfirmed && s.Redelivered:
+		return TaskRedelivered
 	}
 	return NotRetried
 }
@@ -110,6 +116,7 @@ var retryWarnings = map[RetryState]string{
 	TaskUnfinished:   "This task has not ended. Retry it only if it is lost, or it runs twice.",
 	TaskSucceeded:    "This task succeeded. Retrying does its work a second time.",
 	TaskCancelled:    "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
+	TaskRedelivered:  "This task uses acks_late, so the broker delivers it again. With a retry it may run twice.",
 }
 
 // Warning goes with the retry of a task in this state; "" for NotRetried.
@@ -127,7 +134,9 @@ func (s RetryStatus) Reserved() bool { return s.Waiting || s.Held || s.ByBulkOrR
 func (s RetryState) LostByRestore() bool { return s == RetryUnknown || s == RetryHeld }
 
 // InDoubt reports whether Skip.Unconfirmed decides about a task in this state.
-func (s RetryState) InDoubt() bool { return s == RetryUnknown || s == RetryUnconfirmed }
+func (s RetryState) InDoubt() bool {
+	return s == RetryUnknown || s == RetryUnconfirmed || s == TaskRedelivered
+}
 
 // RetryCounts counts failed tasks by their state.
 type RetryCounts map[RetryState]int

@@ -69,7 +69,7 @@ type RetryTask struct {
 	ETASeconds        *int            `json:"eta_seconds,omitzero" limit:"min=0,max=86400" doc:"A delay, instead of eta"`
 	Priority          string          `json:"priority,omitzero" limit:"max=40" doc:"Default: the task's reported priority"`
 	SkipRetried       bool            `json:"skip_retried,omitzero" doc:"Cancel the command if another retry is in progress or was confirmed, or the task is unfinished, has succeeded or was cancelled"`
-	SkipUnconfirmed   bool            `json:"skip_unconfirmed,omitzero" doc:"Cancel the command if the task may have been retried"`
+	SkipUnconfirmed   bool            `json:"skip_unconfirmed,omitzero" doc:"Cancel the command if the task may have been retried, or is lost and uses acks_late"`
 }
 
 // BulkRetryCommand makes one agent select and retry tasks.
@@ -83,7 +83,7 @@ type BulkRetryCommand struct {
 // SkipOptions say which tasks a retry of many leaves out.
 type SkipOptions struct {
 	SkipRetried     *bool `json:"skip_retried,omitzero" doc:"Skip tasks that a user cancelled or whose retry is in progress or was confirmed; in a bulk_retry command, also unfinished and successful ones. Default true"`
-	SkipUnconfirmed *bool `json:"skip_unconfirmed,omitzero" doc:"Skip tasks whose retry was never confirmed, or that are from before a restore. Default true"`
+	SkipUnconfirmed *bool `json:"skip_unconfirmed,omitzero" doc:"Skip tasks whose retry was never confirmed, that are from before a restore, or that are lost and use acks_late. Default true"`
 }
 
 // RetryFilter holds the filters that agents understand (agents E.9).
