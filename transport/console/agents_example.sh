@@ -5,6 +5,7 @@ ENVIRONMENT
 END
 cat > shop.py <<'END'
 import pathlib, threading
+from copy import deepcopy
 import z4j_celery  # connects the worker to Signalbox
 from celery import Celery, signals
 
@@ -19,6 +20,13 @@ def fork_safely(sender, **_):  # or new pool processes can hang on the agent's R
     sender.app.pool.collect_resource = lambda *_: None
     stats = sender.stats
     sender.stats = lambda: {**stats(), "fork_safe": True}  # shows Signalbox that this has run
+
+@signals.task_prerun.connect
+def keep_arguments(task, args, kwargs, **_):  # or a retry gets the arguments as the task changed them
+    try:
+        task.request.args, task.request.kwargs = deepcopy((args, kwargs))
+    except Exception:
+        pass  # a task whose arguments cannot be copied still runs
 
 @app.task
 def charge(order):

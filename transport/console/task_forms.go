@@ -214,7 +214,7 @@ func retryArgumentsOf(t shape.Task, refused bool) retryArguments {
 	case e.Retry == engine.ByReference && !e.ReportsArgs:
 	case e.Retry != engine.ByReference:
 		a.needed, a.advice = true, "The agent of "+t.Engine+" cannot look up the original arguments. Check or enter them here."
-	case command.WholeArguments(t.Args, t.Kwargs):
+	case task.WholeArguments(t.Args, t.Kwargs):
 		a.fallback = true
 	case refused:
 		a.needed, a.advice = true, argumentsGone

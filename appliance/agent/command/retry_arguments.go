@@ -28,31 +28,15 @@ func LacksArguments(errText string) bool {
 	return strings.Contains(errText, "did not store the original arguments")
 }
 
-// maskPrefix begins our mask and those of agents, such as [REDACTED:truncated].
-const maskPrefix = "[REDACTED"
-
 // checkUnmasked refuses a retry whose arguments were copied from a masked record. Every retry passes it, whoever issues it.
 func checkUnmasked(payload rawjson.Value) error {
 	for _, field := range [...]string{"override_args", "override_kwargs"} {
 		given := payload.Get(field)
-		if !given.IsAbsent() && bytes.Contains(rawjson.AppendCanonical(nil, given), []byte(maskPrefix)) {
+		if !given.IsAbsent() && bytes.Contains(rawjson.AppendCanonical(nil, given), []byte(task.MaskPrefix)) {
 			return fault.Field(field, "replace [REDACTED] with the real value")
 		}
 	}
 	return nil
-}
-
-// lossMarks are left by redaction, by the agent's limit on strings, and by Celery's limits on the length and depth of a repr.
-var lossMarks = [...]string{maskPrefix, " more bytes truncated]", `..."`, `"Ellipsis"`}
-
-// WholeArguments reports whether both parts were recorded and show no sign of having been masked or cut.
-func WholeArguments(args, kwargs []byte) bool {
-	for _, mark := range lossMarks {
-		if bytes.Contains(args, []byte(mark)) || bytes.Contains(kwargs, []byte(mark)) {
-			return false
-		}
-	}
-	return bytes.HasPrefix(args, []byte("[")) && bytes.HasPrefix(kwargs, []byte("{"))
 }
 
 // WithRecordedArguments adds the task's recorded arguments to the payload of a retry; nil when they are not whole.
@@ -64,7 +48,7 @@ func WithRecordedArguments(tx store.Reader, projectNo int64, payload []byte) ([]
 	defer doc.Release()
 	taskID, _ := doc.Root().Get("task_id").Str()
 	t, err := task.Select(tx, projectNo, payloadEngine(doc.Root()), taskID)
-	if err != nil || !WholeArguments(t.Args, t.Kwargs) {
+	if err != nil || !task.WholeArguments(t.Args, t.Kwargs) {
 		return nil, store.NoRowIsZero(err)
 	}
 	set := map[string][]byte{"override_args": t.Args, "override_kwargs": t.Kwargs}

@@ -66,7 +66,8 @@ type explanation struct {
 	holder     holder
 	retries    RetryStatus
 	cancel     Cancel
-	gap        *Gap // in Celery's events, since the task's last one
+	changed    []string // see changedArguments
+	gap        *Gap     // in Celery's events, since the task's last one
 }
 
 // ExplainTask tells why a task has not ended, or how it did; NotFound when there is none.
@@ -82,6 +83,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		}
 		e.cancel, err = CancelOf(tx, projectNo, e.Task.Engine, e.Task.TaskID)
 		if err != nil {
+			return err
+		}
+		if e.changed, err = changedArguments(tx, projectNo, &e.Task); err != nil {
 			return err
 		}
 		if Terminal(e.Task.State) {
@@ -120,6 +124,7 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		return Explanation{}, err
 	}
 	e.history()
+	e.Sentences = append(e.Sentences, e.changed...)
 	if note := e.cancel.note(&e.Task); note != "" {
 		e.say("%s", note)
 	}

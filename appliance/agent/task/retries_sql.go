@@ -1,6 +1,10 @@
 package task
 
-import "signalbox/store"
+import (
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
 
 // SQLIssuerName is the name of the person or key that issued the command c; NULL for anybody else.
 const SQLIssuerName = `coalesce((SELECT name FROM people WHERE id = unhex(c.issued_by, '-')),
@@ -39,6 +43,12 @@ func LatestRetry(tx store.Reader, projectNo int64, engine, taskID string) (*Retr
 // RetryThatMade finds the retry of another task that made this one; nil when there is none.
 func RetryThatMade(tx store.Reader, projectNo int64, engine, taskID string) (*RetryCommand, error) {
 	return firstRetry(store.All(tx, scanRetry, sqlRetryThatMade, projectNo, engine, taskID))
+}
+
+// retryGaveArguments reports whether a retry command carried arguments, instead of leaving it to the agent to find them.
+func retryGaveArguments(tx store.Reader, commandID uuid.UUID) (given bool, err error) {
+	err = tx.QueryRow(`SELECT payload ->> '$.override_args' IS NOT NULL FROM commands WHERE id = ?`, commandID).Scan(&given)
+	return given, err
 }
 
 func firstRetry(list []RetryCommand, err error) (*RetryCommand, error) {

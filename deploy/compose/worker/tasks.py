@@ -1,6 +1,8 @@
+from copy import deepcopy
+
 import z4j_celery  # noqa: F401  connects the worker, as the Z4J_* environment says
 from celery import Celery
-from celery.signals import worker_init
+from celery.signals import task_prerun, worker_init
 
 app = Celery("tasks", broker="redis://redis:6379/0", backend="redis://redis:6379/1")
 app.conf.worker_send_task_events = True  # started, succeeded, failed
@@ -12,6 +14,14 @@ def fork_safely(sender, **_):  # or new pool processes can hang on the agent's R
     sender.app.pool.collect_resource = lambda *_: None
     stats = sender.stats
     sender.stats = lambda: {**stats(), "fork_safe": True}  # shows Signalbox that this has run
+
+
+@task_prerun.connect
+def keep_arguments(task, args, kwargs, **_):  # or a retry gets the arguments as the task changed them
+    try:
+        task.request.args, task.request.kwargs = deepcopy((args, kwargs))
+    except Exception:
+        pass  # a task whose arguments cannot be copied still runs
 
 
 @app.task

@@ -9,13 +9,14 @@ import json
 import logging
 import os
 import time
+from copy import deepcopy
 
 gc.set_threshold(100_000)  # or a fifth of each worker's start goes into collecting among imports, which leave no garbage
 
 import z4j_celery  # noqa: F401  starts the agent once a worker is ready
 from celery import Celery
 from celery.exceptions import Ignore
-from celery.signals import worker_init
+from celery.signals import task_prerun, worker_init
 from celery.worker.control import control_command
 from z4j_celery.engine import CeleryEngineAdapter
 
@@ -39,6 +40,14 @@ def fork_safely(sender, **_):  # or new pool processes can hang on the agent's R
     sender.app.pool.collect_resource = lambda *_: None
     stats = sender.stats
     sender.stats = lambda: {**stats(), "fork_safe": True}  # shows Signalbox that this has run
+
+
+@task_prerun.connect
+def keep_arguments(task, args, kwargs, **_):  # or a retry gets the arguments as the task changed them
+    try:
+        task.request.args, task.request.kwargs = deepcopy((args, kwargs))
+    except Exception:
+        pass  # a task whose arguments cannot be copied still runs
 
 
 def get_health(self, get_health=CeleryEngineAdapter.get_health):
