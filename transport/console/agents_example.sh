@@ -22,11 +22,15 @@ def fork_safely(sender, **_):  # or new pool processes can hang on the agent's R
     sender.stats = lambda: {**stats(), "fork_safe": True}  # shows Signalbox that this has run
 
 @signals.task_prerun.connect
-def keep_arguments(task, args, kwargs, **_):  # or a retry gets the arguments as the task changed them
-    try:
-        task.request.args, task.request.kwargs = deepcopy((args, kwargs))
-    except Exception:
-        pass  # a task whose arguments cannot be copied still runs
+def keep_arguments(task, args, kwargs, **_):
+    task.request.original = deepcopy((args, kwargs))
+
+@signals.task_failure.connect
+def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets the arguments as the task changed them
+    request = sender.request
+    if request.get("original") and request.original != (request.args, request.kwargs):
+        request.args, request.kwargs = request.original
+        sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, request)
 
 @app.task
 def charge(order):

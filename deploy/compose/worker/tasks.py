@@ -2,7 +2,7 @@ from copy import deepcopy
 
 import z4j_celery  # noqa: F401  connects the worker, as the Z4J_* environment says
 from celery import Celery
-from celery.signals import task_prerun, worker_init
+from celery.signals import task_failure, task_prerun, worker_init
 
 app = Celery("tasks", broker="redis://redis:6379/0", backend="redis://redis:6379/1")
 app.conf.worker_send_task_events = True  # started, succeeded, failed
@@ -17,11 +17,16 @@ def fork_safely(sender, **_):  # or new pool processes can hang on the agent's R
 
 
 @task_prerun.connect
-def keep_arguments(task, args, kwargs, **_):  # or a retry gets the arguments as the task changed them
-    try:
-        task.request.args, task.request.kwargs = deepcopy((args, kwargs))
-    except Exception:
-        pass  # a task whose arguments cannot be copied still runs
+def keep_arguments(task, args, kwargs, **_):
+    task.request.original = deepcopy((args, kwargs))
+
+
+@task_failure.connect
+def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets the arguments as the task changed them
+    request = sender.request
+    if request.get("original") and request.original != (request.args, request.kwargs):
+        request.args, request.kwargs = request.original
+        sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, request)
 
 
 @app.task

@@ -16,7 +16,7 @@ gc.set_threshold(100_000)  # or a fifth of each worker's start goes into collect
 import z4j_celery  # noqa: F401  starts the agent once a worker is ready
 from celery import Celery
 from celery.exceptions import Ignore
-from celery.signals import task_prerun, worker_init
+from celery.signals import task_failure, task_prerun, worker_init
 from celery.worker.control import control_command
 from z4j_celery.engine import CeleryEngineAdapter
 
@@ -43,11 +43,16 @@ def fork_safely(sender, **_):  # or new pool processes can hang on the agent's R
 
 
 @task_prerun.connect
-def keep_arguments(task, args, kwargs, **_):  # or a retry gets the arguments as the task changed them
-    try:
-        task.request.args, task.request.kwargs = deepcopy((args, kwargs))
-    except Exception:
-        pass  # a task whose arguments cannot be copied still runs
+def keep_arguments(task, args, kwargs, **_):
+    task.request.original = deepcopy((args, kwargs))
+
+
+@task_failure.connect
+def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets the arguments as the task changed them
+    request = sender.request
+    if request.get("original") and request.original != (request.args, request.kwargs):
+        request.args, request.kwargs = request.original
+        sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, request)
 
 
 def get_health(self, get_health=CeleryEngineAdapter.get_health):
