@@ -125,3 +125,20 @@ func TestDisablingAUserDropsTheirQueuedMessages(t *testing.T) {
 		t.Errorf("%d notices, want one for each agent", n)
 	}
 }
+
+func TestDeletingAnAgentSaysWhatItLeavesUndone(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t, frozen())
+	r := newAccessRig(t, s)
+	r.person("ann", "user")
+	host := s.RoomAgent("host")
+	r.ids["plaza"] = s.Room("plaza", host).String()
+	r.want(200, "local", `POST /api/v1/rooms/$plaza/people {"person_ids":["$ann"]}`)
+	if status, body := r.try("ann", `POST /gateway/chats/$plaza/messages {"body":"@host pay","requestId":"1"}`); status/100 != 2 {
+		t.Fatalf("post: %d %s", status, body)
+	}
+	r.want(204, "local", "DELETE /api/v1/room-agents/"+host.AgentID.String())
+	if n := s.Count(`SELECT count(*) FROM room_items WHERE body LIKE 'host did not get this message%'`); n != 1 {
+		t.Errorf("%d notices, want one", n)
+	}
+}

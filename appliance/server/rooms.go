@@ -180,6 +180,9 @@ func (p *rooms) userDisabled(tx *store.Tx, user room.Person) error {
 
 // forgetRoomAgent removes what the parts keep of an agent, in the transaction that deletes it.
 func (p *rooms) forgetRoomAgent(tx *store.Tx, deleted room.Agent) error {
+	if err := p.timeline.LeavingAll(tx, deleted.No); err != nil {
+		return err
+	}
 	if err := p.feed.ForgetAgent(tx, deleted.No); err != nil {
 		return err
 	}

@@ -29,3 +29,12 @@ func (t *Timeline) Leaving(tx *store.Tx, roomNo, agentNo int64) error {
 	mentions = slices.DeleteFunc(mentions, func(m queuedMention) bool { return m.agentNo != agentNo || m.answered })
 	return t.withdrawUndelivered(tx, mentions, notDeliveredNotice("it was removed from the room."))
 }
+
+// LeavingAll is Leaving for every room of an agent that is about to be deleted.
+func (t *Timeline) LeavingAll(tx *store.Tx, agentNo int64) error {
+	rooms, err := selectRoomsOf(tx, agentNo)
+	for i := 0; i < len(rooms) && err == nil; i++ {
+		err = t.Leaving(tx, rooms[i], agentNo)
+	}
+	return err
+}
