@@ -102,6 +102,7 @@ func TestARenamedFolderThatAPathNamesNeedsAttention(t *testing.T) {
 	r.plans("paper met", "photos met")
 	r.rename(r.from, "paper", "paper-final")
 	r.plans(`paper unmet: from no longer has it: "from-content/paper-final" has its files`, "photos met")
+	r.plans("update keep --path from-content/photos --path from-content/paper-final --enable", "photos met")
 	r.needsAttention("cannot be met")
 
 	keeps("from-content/paper-final", "from-content/photos")
@@ -113,7 +114,7 @@ func TestARenamedFolderThatAPathNamesNeedsAttention(t *testing.T) {
 	})
 
 	must(t, os.RemoveAll(r.from.at("photos")))
-	r.plans("paper-final met", "photos met: deleted or renamed")
+	r.plans("photos met: deleted or renamed", "paper-final met")
 	r.needsAttention("no longer has that folder")
 }
 

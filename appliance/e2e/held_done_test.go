@@ -133,7 +133,7 @@ func TestHeldWorkSaysWhatItIs(t *testing.T) {
 	ws := dial(t, s.With(m, retrier))
 	failTasks(t, ws, "task", 1, s.Now())
 	s.Issue(m, "cancel-task", cancelFields("task-0"))
-	s.Do("POST", bulkPath, map[string]any{"filter": map[string]any{"engine": "celery", "queue": "mail"}}, 202, nil)
+	s.Do("POST", bulkPath, map[string]any{"filter": map[string]any{"engine": "celery", "queue": "mail"}, "skip_retried": false}, 202, nil)
 	var once struct{ ID string }
 	s.Do("POST", "/projects/default/schedules", map[string]any{"name": "once", "engine": "rq", "kind": "clocked",
 		"expression": s.Now().Add(time.Hour), "task_name": "a.b"}, 201, &once)

@@ -136,10 +136,11 @@ func (pl *planner) livesOn(c *copies.Content) string {
 	if !pl.dropped(pl.p, c) {
 		return ""
 	}
+	claims := pl.claimsOf(pl.p, m.resourceID)
 	if path := pl.successor(pl.p, m); path != "" {
-		return fmt.Sprintf("%q has its files, and no policy selects that; to go on copying them, %s", path, pl.p.adviseAdding(path))
+		return fmt.Sprintf("%q has its files, and no policy selects that; to go on copying them, %s", path, pl.p.adviseAdding(path, claims))
 	}
-	for _, claim := range pl.claimsOf(pl.p, m.resourceID) {
+	for _, claim := range claims {
 		x := pl.occupant(claim.Source.DaemonNo, claim.Source.Path).Copy
 		if x != nil && copies.NoContent(x.Summary) { // such as a link to its new place
 			return x.Summary.GetProblem()
@@ -148,14 +149,16 @@ func (pl *planner) livesOn(c *copies.Content) string {
 	return ""
 }
 
-// adviseAdding repeats the policy's paths, because an update replaces them.
-func (p *Policy) adviseAdding(path string) string {
+// adviseAdding repeats the policy's paths, because an update replaces them, except for the one that the folder had.
+func (p *Policy) adviseAdding(path string, former []copies.Claim) string {
 	if len(p.Rule.Selection.Paths) == 0 {
 		return "change what the policy selects"
 	}
 	command := "signalbox policies update " + p.Name
 	for _, each := range append(slices.Clone(p.Rule.Selection.Paths), path) {
-		command += " --path " + human.ShellWord(each)
+		if !slices.ContainsFunc(former, func(c copies.Claim) bool { return c.Source.Path == each }) {
+			command += " --path " + human.ShellWord(each)
+		}
 	}
 	return "run `" + command + " --enable`"
 }
