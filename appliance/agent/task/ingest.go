@@ -178,6 +178,7 @@ func (w *ingest) event(ev *ingestEvent, row *taskRow) {
 		w.list(row, ev)
 	}
 	if row != nil && ev.known {
+		row.noteArguments(ev)
 		w.project(row, ev)
 	}
 	if ev.No != 0 {

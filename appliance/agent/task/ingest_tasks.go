@@ -73,6 +73,8 @@ type taskRow struct {
 	log      *history         // nil: not decoded yet
 	labeled  []labeledAttempt // counted earlier, and named by this transaction
 	presumed []workerEnd      // changes to workers' counters for ends that named no worker
+
+	args, kwargs reportedArguments
 }
 
 func (row *taskRow) history() *history {
@@ -170,6 +172,9 @@ func (w *ingest) takeTaskNo() (int64, error) {
 func (w *ingest) flushTasks() error {
 	var fresh []*Task
 	for _, row := range w.order {
+		if err := w.completeArguments(row); err != nil {
+			return err
+		}
 		if err := w.updateStored(row); err != nil {
 			return err
 		}
@@ -188,6 +193,11 @@ func (w *ingest) flushTasks() error {
 	}
 	if err := w.count(); err != nil {
 		return err
+	}
+	for _, row := range w.order { // after count, which stores an agent's copy of an event
+		if err := w.hideArguments(row); err != nil {
+			return err
+		}
 	}
 	// A command's result may change a task row: what comes after it reads again.
 	w.order = w.order[:0]
@@ -233,7 +243,7 @@ func (w *ingest) startOver(row *taskRow) error {
 		return err
 	}
 	events, no := row.events, row.task.No
-	*row = taskRow{task: Task{No: no, Engine: row.task.Engine, TaskID: row.task.TaskID}}
+	*row = taskRow{task: Task{No: no, Engine: row.task.Engine, TaskID: row.task.TaskID}, args: row.args, kwargs: row.kwargs}
 	switch {
 	case h.No == 0:
 		// Events that the log had already belong to the deleted task.
