@@ -172,6 +172,7 @@ CREATE TABLE tasks (
   probed_at     INTEGER,
   backend_state TEXT,                       -- the last response to reconcile_task
   ack_mode      INTEGER,                    -- 1: its message was acknowledged at its start; 2: acks_late
+  expires_at    INTEGER,                    -- its sender does not want it to start later
   UNIQUE (project_no, id)
 ) STRICT;
 

@@ -51,8 +51,9 @@ type Plan struct {
 	Held    bool      `json:"held,omitzero"`    // the job waits for a decision, not for more attempts
 	Version string    `json:"version"`          // digest of the targets' identity and state
 
-	BeforeRestore int          `json:"before_restore,omitzero"` // how many of the tasks may have been retried: see task.RetryUnknown
-	skipped       task.Skipped // known only while the card is made
+	BeforeRestore int              `json:"before_restore,omitzero"` // how many of the tasks may have been retried: see task.RetryUnknown
+	skipped       task.Skipped     // known only while the card is made
+	doubts        task.RetryDoubts // likewise
 
 	Title   string `json:"title"`   // follows "proposes to"
 	Effect  string `json:"effect"`  // like Title, only the server's words
@@ -140,6 +141,7 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 		if action != Cancel && t.Retries.BeforeRestore {
 			p.BeforeRestore++
 		}
+		p.doubts.Add(t.Terms, tx.Now())
 		if counts[t.Name]++; counts[t.Name] == 1 {
 			names = append(names, t.Name)
 		}
@@ -202,17 +204,16 @@ func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) 
 	switch p.Action {
 	case Cancel:
 		p.Title = "cancel a task in project " + in.Slug
-		p.Effect = "If the task is waiting, it will not run. If it is running, it is stopped where the worker supports that. " +
-			"Work it has already done is not undone."
+		p.Effect = task.CancelEffect
 		if caveat := task.CancelCaveat(p.Engine); caveat != "" {
 			p.Effect += " While it waits, " + caveat + "."
 		}
 		return
 	case Retry:
-		p.Title, p.Effect = "retry a task in project "+in.Slug, "The task runs once more, with the same arguments."
+		p.Title, p.Effect = "retry a task in project "+in.Slug, "The task runs once more, with its stored arguments."
 	default:
 		p.Title = "retry " + human.Count(len(p.IDs), "task") + " in project " + in.Slug
-		p.Effect = "Each task runs once more, with the same arguments. Tasks that fail later are not included."
+		p.Effect = "Each task runs once more, with its stored arguments. Tasks that fail later are not included."
 		var lines []string
 		for _, name := range names {
 			lines = append(lines, fmt.Sprintf("%d × %s", counts[name], line(name)))
@@ -226,6 +227,9 @@ func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) 
 	if p.RecordedArguments() {
 		p.Effect += " If Celery no longer has them, Signalbox's copy is used, which has dates and decimals as text. " +
 			"The rest of a chain or chord does not run."
+	}
+	for _, warning := range p.doubts.Warnings() {
+		p.Effect += " " + warning
 	}
 }
 

@@ -384,7 +384,8 @@ type celeryTask struct {
 	Args  []any  `json:"args"`
 	Queue string `json:"queue,omitempty"`
 
-	Countdown int `json:"countdown,omitempty"` // in seconds
+	Countdown int            `json:"countdown,omitempty"` // in seconds
+	Options   map[string]any `json:"options,omitempty"`   // of send_task
 }
 
 func newTask(name string, args ...any) celeryTask {

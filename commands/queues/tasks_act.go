@@ -86,7 +86,7 @@ func fetchRelated(ctx context.Context, s *cli.Scope, task TaskRef) (related shap
 }
 
 // warnedTasks counts the tasks that got a warning before their retry.
-type warnedTasks struct{ retried, others, steps int }
+type warnedTasks struct{ retried, others, doubtful, steps int }
 
 // question is what a terminal asks about them; "" is nothing.
 func (w warnedTasks) question() string {
@@ -95,6 +95,8 @@ func (w warnedTasks) question() string {
 		return fmt.Sprintf("Run %s once more?", human.Count(w.retried+w.others, "task"))
 	case w.retried > 0:
 		return fmt.Sprintf("Run %s once more?", human.Count(w.retried, "retried task"))
+	case w.doubtful > 0:
+		return fmt.Sprintf("Retry %s anyway?", human.Count(w.doubtful, "task"))
 	case w.steps > 0:
 		return fmt.Sprintf("Run %s alone?", human.Count(w.steps, "step"))
 	}
@@ -111,6 +113,13 @@ func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *s
 			warned.retried++
 		case warnUnlessSkipped(o, ref, retry, task.RetryState(related.RetryState)):
 			warned.others++
+		}
+		warnings := task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk && retry.OverrideArgs == nil)
+		for _, warning := range warnings {
+			o.Out.Say("warning: %s: %s", cli.OneLine(ref.String()), cli.OneLine(warning))
+		}
+		if len(warnings) > 0 {
+			warned.doubtful++
 		}
 		if related.IsStep {
 			warned.steps++

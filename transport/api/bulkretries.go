@@ -89,6 +89,9 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 		if n := taken[task.RetryUnknown]; n > 0 {
 			plan.Warning += " " + task.UnknownAfterRestore(n) + " Such a task may have run already, and would run twice."
 		}
+		for _, warning := range started.Plan.Doubts.Warnings() {
+			plan.Warning += " " + warning
+		}
 		plan.Warning = strings.TrimSpace(plan.Warning + " " + mismatchWarning(started.Plan.Mismatch))
 		return out, c.respondOrBadFilter(plan, err)
 	}

@@ -125,8 +125,7 @@ func cancelTaskForm(v *visit) (*form, error) {
 		return f, nil
 	}
 	f.Verb, f.Danger = "Cancel this task", true
-	f.Text = []string{"If the task is waiting, it will not run. If it is running, it is stopped where the worker supports that. " +
-		"Work it has already done is not undone."}
+	f.Text = []string{task.CancelEffect}
 	if caveat := task.CancelCaveat(o.task.Engine); caveat != "" && o.task.State != task.Started {
 		f.Text = append(f.Text, sentence(caveat))
 	}
@@ -157,6 +156,7 @@ func retryTaskForm(v *visit) (*form, error) {
 	}
 	arguments := retryArgumentsOf(t, command.LacksArguments(plain(last.Error)))
 	f.Verb, f.Text, f.Fields = "Retry task", []string{retryEffect(t, last, task.RetryState(related.RetryState)), arguments.advice}, arguments.fields()
+	f.Text = append(f.Text, task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk)...)
 	if caveat := retryCaveat(t.Engine, related.IsStep); caveat != "" {
 		f.Text = slices.Insert(f.Text, 1, caveat)
 	}

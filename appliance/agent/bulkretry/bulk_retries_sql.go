@@ -24,7 +24,7 @@ func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 }
 
 const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, ` + task.SQLActiveAt + `,
-t.finished_at, ` + task.SQLIsStep + `, ` + task.SQLRetryStatus + ` FROM tasks t`
+t.finished_at, ` + task.SQLIsStep + `, ` + task.SQLRetryTerms + `, ` + task.SQLRetryStatus + ` FROM tasks t`
 
 func bulkCandidateQuery(projectNo int64, f Filter, id uuid.UUID) (string, []any) {
 	q := bulkTasksQuery(projectNo, f)
@@ -76,7 +76,8 @@ func WitnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid
 func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 	return store.All(tx, func(row *store.Row) (t Task, err error) {
 		var finished time.Time
-		columns := t.Retries.Columns(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished, &t.IsStep)
+		columns := t.Retries.Columns(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished, &t.IsStep,
+			&t.Terms.ExpiresAt, &t.Terms.ArgumentsAtRisk)
 		if err := row.Scan(columns...); err != nil {
 			return t, err
 		}

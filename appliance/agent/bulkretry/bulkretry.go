@@ -80,6 +80,7 @@ type Task struct {
 	FinishedAt *time.Time
 
 	Retries    task.RetryStatus
+	Terms      task.RetryTerms
 	IsStep     bool      // see task.SQLIsStep
 	superseded bool      // see markSuperseded
 	activeAt   time.Time // see task.SQLActiveAt

@@ -37,6 +37,7 @@ type Plan struct {
 	Skipped      task.Skipped     // tasks that match too
 	Taken        task.RetryCounts // Count, by earlier retries
 	Steps        int              // of Count: see Task.IsStep
+	Doubts       task.RetryDoubts // of Count
 	Until        time.Time        // tasks first heard of at or after it do not match
 	WaitReason   string           // why nothing could be issued now; "": nothing keeps it
 
@@ -89,6 +90,9 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 	}
 	plan := Plan{Count: len(tasks), More: found.more, Tasks: tasks[:min(len(tasks), planShown)], MustConfirm: len(tasks) > s.opts.ConfirmAbove,
 		RejectedKeys: r.RejectedKeys, Skipped: found.skipped, Taken: found.taken, Steps: found.steps, Until: r.until}
+	for _, t := range tasks {
+		plan.Doubts.Add(t.Terms, s.opts.Clock.Now())
+	}
 	if len(tasks) > 0 {
 		plan.Engine = tasks[0].Engine
 		b := BulkRetry{ProjectNo: r.ProjectNo, Engine: plan.Engine}

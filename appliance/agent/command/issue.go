@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -47,10 +48,14 @@ type Issued struct {
 	Command  Command
 	Replayed bool            // found, not stored
 	Risk     task.RetryState // of a new retry of one task, which is sent all the same
+	Doubts   []string        // likewise: see task.RetryWarnings
 }
 
 // Warning is the risk that the command carries; "" is none.
-func (i Issued) Warning() string { return cmp.Or(i.Command.Warning(), i.Risk.Warning()) }
+func (i Issued) Warning() string {
+	risk := cmp.Or(i.Command.Warning(), i.Risk.Warning())
+	return strings.TrimSpace(risk + " " + strings.Join(i.Doubts, " "))
+}
 
 // Issue stores a command for an agent and wakes the agent's sessions (agents E.5, E.8). Checks come in the
 // order of agents E.5 and leave no row; the audit row command.issue.<action> is written with the command. So is the claim
@@ -224,13 +229,17 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	if err != nil {
 		return Issued{}, err
 	}
+	doubts, err := doubtsOfRetry(tx, cmd, d.doc.Root())
+	if err != nil {
+		return Issued{}, err
+	}
 	if cmd.rerunsTasks() { // only a user's choice gets this far with a cancelled task
 		if err := task.LiftCancels(tx, cmd.No); err != nil {
 			return Issued{}, err
 		}
 	}
 	tx.AfterCommit(func() { c.opts.Observer.CommandIssued(cmd.ProjectID, cmd.Action) })
-	return Issued{Command: cmd, Risk: risk}, nil
+	return Issued{Command: cmd, Risk: risk, Doubts: doubts}, nil
 }
 
 func (c *Commands) auditIssue(tx *store.Tx, p access.Principal, d *draft, cmd Command) error {

@@ -159,6 +159,16 @@ func riskOfRetry(tx store.Reader, cmd Command, payload rawjson.Value) (task.Retr
 	return status.Risk(), err
 }
 
+// doubtsOfRetry says how a new retry of one task may differ from what the task's sender asked for.
+func doubtsOfRetry(tx store.Reader, cmd Command, payload rawjson.Value) ([]string, error) {
+	if cmd.Action != "retry_task" || cmd.Status != Pending || cmd.ParentNo != 0 {
+		return nil, nil
+	}
+	terms, err := taskOf(cmd, payload).Terms(tx)
+	usesStoredArguments := payload.Get("override_args").IsAbsent()
+	return task.RetryWarnings(terms.HasExpired(tx.Now()), terms.ArgumentsAtRisk && usesStoredArguments), err
+}
+
 // cancelUnsent cancels a retry and takes it off its tasks, where it would hide the retry that counts.
 func (c *Commands) cancelUnsent(tx *store.Tx, cmd *Command, targets []task.RetryTarget, why string) error {
 	for _, t := range targets {

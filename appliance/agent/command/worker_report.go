@@ -26,5 +26,6 @@ func (c *Commands) ApplyWorkerReport(tx *store.Tx, projectNo int64, worker strin
 			return err
 		}
 	}
+	report.NoteKeptArguments(known.Report, tx.Now())
 	return setWorkerReport(tx, projectNo, worker, report)
 }

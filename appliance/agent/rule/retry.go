@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"signalbox/appliance/agent/command"
@@ -78,8 +79,13 @@ func (t turn) retry() error {
 	return t.issue("retry_task", payload, recorded || ofLostTask, due, "issued "+what)
 }
 
+// task names a task of the run's project and engine.
+func (t turn) task(id string) task.RetryTarget {
+	return task.RetryTarget{ProjectNo: t.run.ProjectNo, Engine: t.run.Engine, TaskID: id}
+}
+
 func (t turn) retryStatus() (task.RetryStatus, error) {
-	return task.RetryTarget{ProjectNo: t.run.ProjectNo, Engine: t.run.Engine, TaskID: t.run.Target}.Status(t.tx)
+	return t.task(t.run.Target).Status(t.tx)
 }
 
 // settled says why the failure needs no retry any more; "" while it does.
@@ -115,6 +121,18 @@ func (t turn) settled() (string, error) {
 	}
 	if again, err := task.RunsAgain(t.tx, t.run.ProjectNo, t.run.Engine, t.run.Target); err != nil || again {
 		return "its engine is running it again", err
+	}
+	return t.unwanted()
+}
+
+// unwanted says why a retry is known not to be the run that the task's sender asked for; "" if it is not.
+func (t turn) unwanted() (string, error) {
+	target := t.task(t.run.Target)
+	if terms, err := target.Terms(t.tx); err != nil || terms.HasExpired(t.tx.Now()) {
+		return "the `expires` time that its sender set has passed", err
+	}
+	if changed, err := target.GotChangedArguments(t.tx); err != nil || changed {
+		return "it is a retry that got different arguments than the original", err
 	}
 	return "", nil
 }
@@ -204,6 +222,11 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	} else if made.finishedAt.Equal(run.failedAt) {
 		made.state = task.Pending
 	}
+	if changed, err := t.task(id).GotChangedArguments(t.tx); err != nil {
+		return err
+	} else if changed {
+		return t.reportChangedArguments(what)
+	}
 	failed := " failed"
 	if id != run.Target && made.isLost { // a task that kills its worker must reach the circuit breaker
 		made.state, failed = task.Failure, " was lost"
@@ -234,4 +257,13 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	default:
 		return t.wait(t.tx.Now().Add(min(max(age/2, time.Second), longestPoll)), what+" is queued")
 	}
+}
+
+// reportChangedArguments ends a run whose retry may do harm even if it succeeds, so a person has to look at it.
+func (t turn) reportChangedArguments(what string) error {
+	why := what + " got different arguments than the original"
+	if err := t.giveUp(why + ". " + strings.TrimSuffix(task.ChangedArgumentsAdvice, ".")); err != nil {
+		return err
+	}
+	return t.fail(why)
 }

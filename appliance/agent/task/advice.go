@@ -47,6 +47,11 @@ func (w *Worker) Advice() (advice []Advice) {
 			Text: "A new pool process can hang on the agent's Redis connection, which stalls the worker. Task, memory and time limits and " +
 				"autoscaling all start new processes. Add the lines below to the module that imports z4j_celery, and restart the worker."})
 	}
+	if w.Report != nil && !report.KeepsArguments {
+		advice = append(advice, Advice{Code: "changed_arguments", Setting: "task_failure", Snippet: KeepArgumentsRecipe,
+			Text: "With result_extended, a task that changes a list or dict argument and then fails is retried with the changed value. " +
+				"Add the lines below to the module that imports z4j_celery, and restart the worker."})
+	}
 	add(off("task_acks_late"), "early_ack", "task_acks_late",
 		"Tasks are acknowledged before they run, so a running task is lost when the worker dies. Turn this on for tasks that can safely run twice.")
 	add(acksLate && off("task_reject_on_worker_lost"), "no_requeue", "task_reject_on_worker_lost",

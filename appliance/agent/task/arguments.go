@@ -2,7 +2,9 @@ package task
 
 import (
 	"bytes"
+	"time"
 
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
@@ -23,13 +25,45 @@ func WholeArguments(args, kwargs []byte) bool {
 	return bytes.HasPrefix(args, []byte("[")) && bytes.HasPrefix(kwargs, []byte("{"))
 }
 
-const changedArgumentsAdvice = "The likely cause: the task changed its arguments before Celery stored them. " +
-	"Check what the retry did, and add `keep_arguments` from the agent's setup instructions to your Celery app."
+// KeepArgumentsRecipe is part of every recipe with result_extended. Celery's agent takes a retry's arguments from the result backend,
+// which is written after the task has had the chance to change them.
+const KeepArgumentsRecipe = `from copy import deepcopy
+from celery.signals import task_failure, task_prerun, worker_init
 
-// changedArguments has sentences about the retries, to or from t, whose arguments are not those of their original although nobody gave
-// others. Celery's agent takes them from the result backend, which is written after the task has had the chance to change them.
+@task_prerun.connect
+def keep_arguments(task, args, kwargs, **_):
+    task.request.original = deepcopy((args, kwargs))
+
+@task_failure.connect
+def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets the arguments as the task changed them
+    request = sender.request
+    if request.get("original") and request.original != (request.args, request.kwargs):
+        request.args, request.kwargs = request.original
+        sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, request)
+
+@worker_init.connect
+def report_kept_arguments(sender, **_):  # or Signalbox warns before each such retry
+    stats = sender.stats
+    sender.stats = lambda: {**stats(), "keeps_arguments": True}`
+
+// NoteKeptArguments dates the worker's use of KeepArgumentsRecipe, because tasks that failed earlier do not benefit. last may be nil.
+func (r *WorkerReport) NoteKeptArguments(last *WorkerReport, now time.Time) {
+	switch {
+	case !r.KeepsArguments:
+	case last != nil && last.KeepsArgumentsSince != 0:
+		r.KeepsArgumentsSince = last.KeepsArgumentsSince
+	default:
+		r.KeepsArgumentsSince = now.Add(-time.Duration(r.Uptime) * time.Second).UnixMicro()
+	}
+}
+
+// ChangedArgumentsAdvice follows the news that a retry got different arguments.
+const ChangedArgumentsAdvice = "The likely cause: the task changed its arguments before Celery stored them. " +
+	"Check what the retry did, and add keep_arguments from `signalbox workers show` to your Celery app."
+
+// changedArguments has sentences about the retries, to or from t, for which hasChangedArguments holds.
 func changedArguments(tx store.Reader, projectNo int64, t *Task) (sentences []string, err error) {
-	if t.Engine != "celery" || !WholeArguments(t.Args, t.Kwargs) {
+	if t.Engine != engine.Celery {
 		return nil, nil
 	}
 	retries, err := retriesOf(tx, projectNo, t.Engine, t.TaskID, maxRetries)
@@ -44,29 +78,48 @@ func changedArguments(tx store.Reader, projectNo int64, t *Task) (sentences []st
 		retries = append(retries, *made)
 	}
 	for _, r := range retries {
-		otherID, sentence := r.NewTaskID, "Its retry celery:"+r.NewTaskID+" got different arguments, although none were given."
-		if r.TaskID != t.TaskID {
-			otherID, sentence = r.TaskID, "It is a retry of celery:"+r.TaskID+", but got different arguments, although none were given."
-		}
-		other, err := Select(tx, projectNo, t.Engine, otherID)
-		if store.NoRowIsZero(err) != nil {
+		switch changed, err := r.hasChangedArguments(tx, projectNo); {
+		case err != nil:
 			return nil, err
-		}
-		if !WholeArguments(other.Args, other.Kwargs) || !differ(t.Args, other.Args) && !differ(t.Kwargs, other.Kwargs) {
-			continue
-		}
-		given, err := retryGaveArguments(tx, r.ID)
-		if err != nil {
-			return nil, err
-		}
-		if !given {
-			sentences = append(sentences, sentence)
+		case changed && r.TaskID == t.TaskID:
+			sentences = append(sentences, "Its retry celery:"+r.NewTaskID+" got different arguments, although none were given.")
+		case changed:
+			sentences = append(sentences, "It is a retry of celery:"+r.TaskID+", but got different arguments, although none were given.")
 		}
 	}
 	if len(sentences) > 0 {
-		sentences = append(sentences, changedArgumentsAdvice)
+		sentences = append(sentences, ChangedArgumentsAdvice)
 	}
 	return sentences, nil
+}
+
+// GotChangedArguments reports whether the task is a retry for which hasChangedArguments holds.
+func (t RetryTarget) GotChangedArguments(tx store.Reader) (bool, error) {
+	if t.Engine != engine.Celery {
+		return false, nil
+	}
+	made, err := RetryThatMade(tx, t.ProjectNo, t.Engine, t.TaskID)
+	if made == nil || err != nil {
+		return false, err
+	}
+	return made.hasChangedArguments(tx, t.ProjectNo)
+}
+
+// hasChangedArguments reports whether the Celery task that a retry made has other arguments than the original, although nobody gave any.
+func (r *RetryCommand) hasChangedArguments(tx store.Reader, projectNo int64) (bool, error) {
+	var tasks [2]Task
+	for i, id := range [...]string{r.TaskID, r.NewTaskID} {
+		t, err := Select(tx, projectNo, engine.Celery, id)
+		if err != nil || !WholeArguments(t.Args, t.Kwargs) {
+			return false, store.NoRowIsZero(err)
+		}
+		tasks[i] = t
+	}
+	if !differ(tasks[0].Args, tasks[1].Args) && !differ(tasks[0].Kwargs, tasks[1].Kwargs) {
+		return false, nil
+	}
+	given, err := retryGaveArguments(tx, r.ID)
+	return !given, err
 }
 
 // differ ignores the order of keys, which a result backend need not keep.

@@ -69,6 +69,9 @@ type Related struct {
 	Attempts    Attempts
 	IsStep      bool  // see SQLIsStep
 	Expired     *bool // of a revoked task, if its agent reports that
+
+	PastExpiry      bool // see RetryTerms
+	ArgumentsAtRisk bool
 }
 
 // ListBriefs is ListTasks without the large columns.
@@ -117,6 +120,11 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 		if err != nil {
 			return err
 		}
+		terms, err := RetryTarget{projectNo, t.Engine, t.TaskID}.Terms(tx)
+		if err != nil {
+			return err
+		}
+		rel.PastExpiry, rel.ArgumentsAtRisk = terms.HasExpired(tx.Now()), terms.ArgumentsAtRisk
 		cancel, err := CancelOf(tx, projectNo, t.Engine, t.TaskID)
 		if err != nil {
 			return err

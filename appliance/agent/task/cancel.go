@@ -13,6 +13,10 @@ import (
 // MaxCancelRepeats is how often the server sends a user's cancel again.
 const MaxCancelRepeats = 20
 
+// CancelEffect is what a person reads before a cancel.
+const CancelEffect = "The workers are told not to start the task, and to stop it if it is running and they support that. " +
+	"Work it has already done is not undone."
+
 // CancelCaveat says why a waiting task of the engine may run despite a cancel; "" if nothing is known.
 func CancelCaveat(engineName string) string {
 	if engineName != engine.Celery {

@@ -30,6 +30,9 @@ type WorkerReport struct {
 	ForkUnsafe bool `json:"fork_unsafe,omitempty"` // a prefork pool on Redis, without ForkSafeRecipe
 	HasForked  bool `json:"has_forked,omitempty"`  // a worker of this name has started a pool process while it ran
 
+	KeepsArguments      bool  `json:"keeps_arguments,omitempty"`       // it runs KeepArgumentsRecipe
+	KeepsArgumentsSince int64 `json:"keeps_arguments_since,omitempty"` // the start of the first of this name that did, in microseconds
+
 	// What is in effect, which differs from the configuration where the command line overrides it.
 	Prefetch      int64   `json:"prefetch,omitempty"`        // tasks that the worker reserves at most; 0: no limit, or not known
 	SoftTimeLimit float64 `json:"soft_time_limit,omitempty"` // seconds; 0: none
@@ -61,6 +64,7 @@ func readWorkerReport(details rawjson.Value) *WorkerReport {
 		}
 	}
 	r.ForkUnsafe = r.Pool == "prefork" && lacksForkSafety(stats)
+	r.KeepsArguments, _ = stats.Get("keeps_arguments").Bool()
 	if processes := pool.Get("processes"); processes.Len() <= maxReportList {
 		for _, v := range processes.Each() {
 			if pid, ok := v.Int64(); ok {

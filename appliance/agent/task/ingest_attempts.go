@@ -133,8 +133,8 @@ func (w *ingest) advance(row *taskRow, ev *ingestEvent) {
 	}
 }
 
-// complete adds what a copy knows better. Only an agent has a task's queue and exact arguments, and only the stream its ETA and
-// the whole traceback.
+// complete adds what a copy knows better. Only an agent has a task's queue and exact arguments, and only the stream its ETA, its
+// expiry and the whole traceback.
 func (row *taskRow) complete(s *step, ev *ingestEvent) {
 	t := &row.task
 	switch {

@@ -316,6 +316,7 @@ func TestAdvice(t *testing.T) {
 	const safe = `"task_acks_late":true,"task_reject_on_worker_lost":true,"task_time_limit":60`
 	for name, c := range map[string]struct{ conf, pool, want string }{
 		"nothing reported": {``, ``, ""},
+		"an old recipe":    {``, ``, "changed_arguments"},
 		"defaults":         {`"task_acks_late":false,"task_time_limit":null,"accept_content":["json"]`, ``, "early_ack no_time_limit"},
 		"safe":             {safe, `"max-concurrency":8`, ""},
 		"--time-limit":     {`"task_time_limit":null`, `"timeouts":[0,30]`, ""},
@@ -331,7 +332,8 @@ func TestAdvice(t *testing.T) {
 				_, err := tx.Exec(`UPDATE workers SET report = ?`, string(must[[]byte](t)(json.Marshal(r))))
 				return err
 			}
-			g.start(1).reports(`{"w":{"active":[],"registered":[],"conf":{` + c.conf + `},"stats":{"uptime":1,"prefetch_count":8,"pool":{` + c.pool + `}}}}`)
+			g.start(1).reports(fmt.Sprintf(`{"w":{"active":[],"registered":[],"conf":{%s},"stats":{"uptime":1,"prefetch_count":8,`+
+				`"keeps_arguments":%t,"pool":{%s}}}}`, c.conf, c.want != "changed_arguments", c.pool))
 			listed := must[[]task.Worker](t)(g.records.ListWorkers(t.Context(), 1, task.FleetQuery{Limit: 1}))
 			w := must[task.Worker](t)(g.records.GetWorker(t.Context(), 1, listed[0].ID))
 			var codes []string

@@ -67,6 +67,7 @@ type TaskEvent struct {
 	RetryCount int // 0: not reported, as by all published agents
 	RuntimeMS  *int64
 	ETA        *time.Time
+	ExpiresAt  *time.Time
 	Order      Order
 }
 
@@ -86,7 +87,7 @@ type Fields uint16
 // The groups of columns.
 const (
 	FieldState     Fields = 1 << iota // state
-	FieldReceived                     // received_at, args, kwargs, tags, queue, name, parent_task_id, root_task_id, eta
+	FieldReceived                     // received_at, args, kwargs, tags, queue, name, parent_task_id, root_task_id, eta, expires_at
 	FieldStarted                      // started_at, worker_name
 	FieldFinished                     // finished_at
 	FieldOutcome                      // result, runtime_ms
@@ -198,6 +199,9 @@ func projectReceived(t *Task, e *TaskEvent) {
 	if e.ETA != nil {
 		t.ETA = e.ETA
 	}
+	if e.ExpiresAt != nil {
+		t.ExpiresAt = e.ExpiresAt
+	}
 }
 
 // keepString sets *p unless s is empty.
@@ -261,6 +265,11 @@ func readTaskEvent(kind, taskID string, at time.Time, data rawjson.Value) TaskEv
 			text, _ := v.Str()
 			if at, ok := ParseTime(text); ok && describes {
 				e.ETA = &at
+			}
+		case "expires":
+			text, _ := v.Str()
+			if at, ok := ParseTime(text); ok && describes {
+				e.ExpiresAt = &at
 			}
 		case "tags":
 			e.Tags = keepJSON(kind == kindReceived && v.Kind() == rawjson.Array && len(v.Raw()) <= maxTagsBytes, v)

@@ -40,6 +40,7 @@ type Task struct {
 	Traceback    *string
 	RetryCount   int
 	ETA          *time.Time
+	ExpiresAt    *time.Time // only written: RetryTerms reads it
 	ReceivedAt   *time.Time
 	StartedAt    *time.Time
 	FinishedAt   *time.Time

@@ -59,10 +59,10 @@ var taskColumns = []taskColumn{
 	{FieldState, "state = ?", func(t *Task, a []any) []any { return append(a, t.State) }},
 	{FieldReceived, `received_at = ?, args = coalesce(?, args), kwargs = coalesce(?, kwargs), tags = coalesce(?, tags),
 queue = coalesce(?, queue), name = ?, parent_task_id = coalesce(?, parent_task_id), root_task_id = coalesce(?, root_task_id),
-eta = coalesce(?, eta)`,
+eta = coalesce(?, eta), expires_at = coalesce(?, expires_at)`,
 		func(t *Task, a []any) []any {
 			return append(a, store.TimeOrNull(t.ReceivedAt), taskJSON(t.Args), taskJSON(t.Kwargs), taskJSON(t.Tags), t.Queue, t.Name,
-				t.ParentTaskID, t.RootTaskID, store.TimeOrNull(t.ETA))
+				t.ParentTaskID, t.RootTaskID, store.TimeOrNull(t.ETA), store.TimeOrNull(t.ExpiresAt))
 		}},
 	{FieldStarted, "started_at = ?, worker_name = coalesce(?, worker_name)",
 		func(t *Task, a []any) []any { return append(a, store.TimeOrNull(t.StartedAt), t.WorkerName) }},

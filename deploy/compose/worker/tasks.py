@@ -29,6 +29,12 @@ def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets 
         sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, request)
 
 
+@worker_init.connect
+def report_kept_arguments(sender, **_):  # or Signalbox warns before each such retry
+    stats = sender.stats
+    sender.stats = lambda: {**stats(), "keeps_arguments": True}
+
+
 @app.task
 def add(a, b):
     return a + b

@@ -44,7 +44,7 @@ type BulkPlan struct {
 	LeftOut      int            `json:"left_out" doc:"Tasks skipped because of an earlier retry"`
 	Unconfirmed  int            `json:"unconfirmed" doc:"Counted tasks whose earlier retry was never confirmed"`
 	Steps        int            `json:"steps,omitempty" doc:"Counted tasks that are known steps of a Celery workflow"`
-	Warning      string         `json:"warning,omitempty" doc:"Set if counted tasks may run twice: lost, already retried, or from before a restore; or if a user cancelled them"`
+	Warning      string         `json:"warning,omitempty" doc:"Set if counted tasks may run twice: lost, already retried, or from before a restore; if a user cancelled them; or if they have expired or may have changed their arguments"`
 	Caveat       string         `json:"caveat,omitempty" doc:"What a retry on this engine leaves undone"`
 	Until        Time           `json:"until"`
 	WaitingFor   *string        `json:"waiting_for"`
@@ -125,7 +125,7 @@ type Command struct {
 	CompletedAt  *Time           `json:"completed_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
 	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed, or if a cancel met a retry of its task"`
-	Warning      string          `json:"warning,omitempty" doc:"Why a retry may run its task twice. Unless the task is lost, only the response that issues it has this"`
+	Warning      string          `json:"warning,omitempty" doc:"Why a retry may run its task twice, late or with changed arguments. Unless the task is lost, only the response that issues it has this"`
 	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out so that they do not run twice"`
 	Unconfirmed  int             `json:"unconfirmed,omitempty" doc:"Retries that the agent reports as failed, but that may have run"`
 }

@@ -195,6 +195,9 @@ type TaskRelated struct {
 	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, unfinished, succeeded, cancelled, or after a restore held or unknown"`
 	CancelNote string `json:"cancel_note,omitempty" doc:"When the task was cancelled, and whether it ran all the same"`
 
+	PastExpiry      bool `json:"past_expiry" doc:"A retry would run after the expires time of this Celery task, or of the one that it is a retry of"`
+	ArgumentsAtRisk bool `json:"arguments_at_risk" doc:"A retry gets a list or dict argument as this Celery task left it, which may be changed"`
+
 	Attempts          []TaskAttempt `json:"attempts"`           // oldest first; of a long series the last hundred
 	Receipts          int           `json:"receipts"`           // how often a worker took the task
 	AttemptsAmbiguous bool          `json:"attempts_ambiguous"` // the reports also fit another number of attempts

@@ -55,6 +55,12 @@ def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets 
         sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, request)
 
 
+@worker_init.connect
+def report_kept_arguments(sender, **_):  # or Signalbox warns before each such retry
+    stats = sender.stats
+    sender.stats = lambda: {**stats(), "keeps_arguments": True}
+
+
 def get_health(self, get_health=CeleryEngineAdapter.get_health):
     with self.celery_app.connection_for_read() as broker:
         queues = self.celery_app.amqp.queues.items()
@@ -115,6 +121,13 @@ def count(self, key):
 def once(self, key):
     if app.backend.client.hincrby("runs", key, 1) == 1:
         raise ValueError(f"the first time of {key}")
+
+
+@app.task(name="app.charge")
+def charge(order):
+    order["amount"] *= 100
+    if app.backend.client.hincrby("runs", f"charged {order['amount']}", 1) == 1:
+        raise ConnectionError("the gateway did not answer")
 
 
 @app.task(name="app.slow", bind=True)

@@ -14,6 +14,7 @@ app.conf.task_default_queue = "interop"
 def send(request):
     for task in request["tasks"]:
         options = {"task_id": task["id"], "queue": task.get("queue"), "countdown": task.get("countdown")}
+        options |= task.get("options", {})
         app.send_task(task["name"], args=task["args"], **options)
     return {}
 

@@ -1,0 +1,127 @@
+package rule
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/kit/rawjson"
+)
+
+// failWith lets a task fail whose receipt has the data.
+func (r *rig) failWith(id string, data object) {
+	data["task_name"] = "pay"
+	r.report(r.event("task.received", id, data),
+		r.event("task.started", id, object{"worker": "celery@a"}),
+		r.event("task.failed", id, object{"exception": "ConnectionError"}))
+}
+
+func (r *rig) doubts() task.RetryDoubts {
+	return testkit.Must(r.requestBulk(`,"dry_run":true`)).Plan.Doubts
+}
+
+func (r *rig) expiresIn(d time.Duration) object {
+	return object{"expires": rawjson.FormatTime(r.clock.Now().Add(d))}
+}
+
+const skippedAsExpired = "skipped: the `expires` time that its sender set has passed"
+
+func TestRuleDoesNotRetryAnExpiredTask(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule("backoff", "1m")
+	r.failWith("late", r.expiresIn(30*time.Second))
+	r.pass(0)
+	r.pass(time.Minute)
+	r.claim(0)
+	r.expect(skippedAsExpired)
+	if got := r.doubts(); got != (task.RetryDoubts{Expired: 1}) {
+		t.Errorf("a bulk retry has the doubts %+v", got)
+	}
+}
+
+func TestARetryInheritsItsTasksExpiry(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule("backoff", "1m", "times", 3)
+	r.failWith("first", r.expiresIn(90*time.Second))
+	r.pass(0)
+	r.pass(time.Minute)
+	r.answer(r.claim(1)[0], "second")
+	r.failWith("second", object{})
+	r.pass(0)
+	r.pass(10 * time.Minute)
+	r.claim(0)
+	r.expectSays(fmt.Sprint(r.runs()), skippedAsExpired, true)
+}
+
+func TestRuleReportsARetryWithChangedArguments(t *testing.T) {
+	t.Parallel()
+	order := func(amount int) object { return object{"args": []object{{"amount": amount}}, "kwargs": object{}} }
+	r := newRig(t)
+	r.rule("backoff", "1m", "times", 3, "channels", []string{"ops"})
+	r.failWith("first", order(20))
+	r.pass(0)
+	r.pass(time.Minute)
+	r.answer(r.claim(1)[0], "second")
+	r.failWith("second", order(2000))
+	r.pass(0)
+	r.pass(10 * time.Minute)
+	r.claim(0)
+	r.expect("failed: retry 1 of 3, task second, got different arguments than the original",
+		"skipped: it is a retry that got different arguments than the original")
+	r.expectTold("automation rule r has stopped trying for pay")
+}
+
+func TestOnlyNestedArgumentsAreAtRisk(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		args, kwargs any
+		want         int
+	}{
+		"plain values":        {[]any{1, "[a]"}, object{"b": "{}"}, 0},
+		"a dict":              {[]any{object{}}, object{}, 1},
+		"a list by keyword":   {[]any{}, object{"ids": []int{1}}, 1},
+		"plain text":          {"(1, '[REDACTED]')", "{'a': 2}", 0},
+		"a dict in the text":  {"({'amount': 20},)", "{}", 1},
+		"masked by the agent": {"[REDACTED]", object{}, 0},
+		"not reported":        {nil, nil, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t)
+			r.failWith("t", object{"args": c.args, "kwargs": c.kwargs})
+			if got := r.doubts().ArgumentsAtRisk; got != c.want {
+				t.Errorf("%d tasks are at risk", got)
+			}
+		})
+	}
+}
+
+func TestKeptArgumentsCoverOnlyLaterFailures(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	start := func(pid int, keeps bool) {
+		r.pass(time.Minute)
+		details := fmt.Sprintf(`{"celery@a":{"active":[],"registered":[],"stats":{"pid":%d,"uptime":5,"keeps_arguments":%t}}}`, pid, keeps)
+		r.send(task.FrameHeartbeat, "h", object{"last_flush_at": rawjson.FormatTime(r.clock.Now()),
+			"adapter_health": object{"celery.worker_details": details}})
+	}
+	failAndExpect := func(id string, want int) {
+		t.Helper()
+		r.failWith(id, object{"args": []object{{"amount": 20}}})
+		if got := r.doubts().ArgumentsAtRisk; got != want {
+			t.Errorf("after %s, %d tasks are at risk, want %d", id, got, want)
+		}
+	}
+	start(1, false)
+	failAndExpect("without", 1)
+	start(2, true)
+	failAndExpect("with", 1)
+	start(3, true)
+	failAndExpect("restarted", 1)
+	start(4, false)
+	failAndExpect("rolled-back", 4)
+}

@@ -1,0 +1,33 @@
+package task
+
+import "signalbox/store"
+
+const (
+	// A retry has no expiry of its own, so it inherits that of the tasks before it.
+	sqlExpiresAt = `iif(t.engine = 'celery', (WITH RECURSIVE earlier (task_id) AS (SELECT t.task_id UNION SELECT x.task_id FROM earlier
+CROSS JOIN task_retries x INDEXED BY task_retries_by_new_task ON x.project_no = t.project_no AND x.engine = t.engine AND x.new_task_id = earlier.task_id)
+SELECT max(o.expires_at) FROM earlier CROSS JOIN tasks o ON o.project_no = t.project_no AND o.engine = t.engine AND o.task_id = earlier.task_id), NULL)`
+
+	// A task gets copies of the outermost list and dict, so only what is nested in them can change. Without a key, the value is
+	// the text from Celery's events.
+	sqlIsNested = `type IN ('array', 'object') OR key IS NULL AND replace(substr(value, 2), '` + MaskPrefix + `', '') GLOB '*[[{]*'`
+
+	sqlHasNestedArguments = `(EXISTS (SELECT 1 FROM json_each(iif(json_valid(t.args, 2), t.args, NULL)) WHERE ` + sqlIsNested + `)
+OR EXISTS (SELECT 1 FROM json_each(iif(json_valid(t.kwargs, 2), t.kwargs, NULL)) WHERE ` + sqlIsNested + `))`
+
+	// KeepArgumentsRecipe covers only failures, and only those after the worker was started with it.
+	sqlArgumentsKept = `(t.state = 'failure' AND EXISTS (SELECT 1 FROM workers k WHERE k.project_no = t.project_no AND k.engine = t.engine
+AND k.name = t.worker_name AND k.report ->> 'keeps_arguments_since' <= t.finished_at))`
+
+	sqlArgumentsAtRisk = `(t.engine = 'celery' AND t.state IN ('failure', 'success') AND NOT ` + sqlArgumentsKept + ` AND ` + sqlHasNestedArguments + `)`
+)
+
+// SQLRetryTerms selects the fields of the RetryTerms of the task t, in their order.
+const SQLRetryTerms = sqlExpiresAt + `, ` + sqlArgumentsAtRisk
+
+// Terms reads the task's RetryTerms. They are zero for a task that is not stored.
+func (t RetryTarget) Terms(tx store.Reader) (terms RetryTerms, err error) {
+	err = tx.QueryRow(`SELECT `+SQLRetryTerms+` FROM tasks t WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?`,
+		t.ProjectNo, t.Engine, t.TaskID).Scan(&terms.ExpiresAt, &terms.ArgumentsAtRisk)
+	return terms, store.NoRowIsZero(err)
+}
