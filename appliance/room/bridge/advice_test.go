@@ -154,3 +154,30 @@ func TestAnEditThatAddressesAnAgentNeedsNoNewMessage(t *testing.T) {
 		r.want(r.inChannel(), "added @host")
 	})
 }
+
+func TestUnclearFollowUpIsReportedInTheChannel(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("U1", r.ann)
+		root := r.write("U1", "@helper is web up?")
+		r.event("U1", chat.Event{ThreadID: root, Text: "@Bob can you look at this?"})
+		r.want(r.inChannel())
+		r.event("U1", chat.Event{ThreadID: root, Text: "restart web and tell @Bob"})
+		r.want(r.inChannel(), "send it again with `@helper`. <"+root)
+		r.event("U2", chat.Event{ThreadID: root, Text: "restart db and tell @Bob"})
+		r.want(r.inChannel(), "send it again", "you are a guest")
+		r.want(r.acts(), "is web up?")
+	})
+}
+
+func TestUnclearReplyToAnAgentWithoutARunnerIsReported(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.exec(`DELETE FROM room_runners`)
+		r.link("U1", r.ann)
+		root := r.write("U1", "@helper restart it")
+		r.post(timeline.Draft{Actor: r.helper, ThreadID: r.last().ID.String(), Body: "which one?"})
+		for _, text := range []string{"web, and tell @Bob", "are you there, @Bob?"} {
+			r.event("U1", chat.Event{ThreadID: root, Text: text})
+		}
+		r.want(r.inChannel(), "which", "again with `@helper`. <"+root)
+	})
+}

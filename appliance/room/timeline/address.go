@@ -47,51 +47,7 @@ func (s *scene) readAddressees(tx store.Reader, body string, held map[int64]stri
 	if err != nil || len(meant) > 0 {
 		return err
 	}
-	s.follower, err = follower(tx, s, body)
-	return err
-}
-
-// follower is the agent that a user's reply addresses without a mention: the last whose runner answered in the thread, or still
-// may. 0 if there is none, or the reply is for somebody else. Replies of agents never count, or two runners would answer each other.
-func follower(tx store.Reader, s *scene, body string) (int64, error) {
-	threadNo := s.root.no
-	if s.first != nil {
-		threadNo = s.first.item.ThreadNo
-	}
-	if threadNo == 0 || s.actor.Kind != room.KindPerson {
-		return 0, nil
-	}
-	no, err := selectThreadAgent(tx, threadNo)
-	m := memberOf(s.cast, no)
-	if err != nil || m == nil {
-		return 0, err
-	}
-	other, err := s.isForOther(tx, body, m)
-	if err != nil || other {
-		return 0, err
-	}
-	return no, nil
-}
-
-func (s *scene) isForOther(tx store.Reader, body string, m *room.Member) (bool, error) {
-	names, err := selectPeople(tx, s.cast.Room.No)
-	if err != nil {
-		return false, err
-	}
-	others := room.Mentionable{Users: names, VacantRoles: s.cast.Roles}
-	for _, other := range s.cast.Members {
-		if other.Agent.No != m.Agent.No {
-			others.Agents = append(others.Agents, other.Agent.Name, other.Alias)
-		}
-	}
-	if others.LikelyMeant(body) || others.OpensToOther(body, m) {
-		return true, nil
-	}
-	mentions := room.ReadMentions(room.WithoutCode(body))
-	if !mentions.Nobody() && !s.actor.Guest { // a guest must not learn who exists outside the room
-		names, err = selectNamesExcept(tx, m.Agent.No)
-	}
-	return slices.ContainsFunc(names, mentions.Person), err
+	return s.readFollowUp(tx, body)
 }
 
 // address is room.Address with the rules of runners.

@@ -51,8 +51,8 @@ func missedReply(tx store.Reader, p Posted) ([]string, error) {
 		return nil, err
 	}
 	s := scene{cast: p.cast, actor: room.Actor{Guest: true}} // the warning must not reveal who exists outside the room
-	other, err := s.isForOther(tx, p.Item.Body, m)
-	if err != nil || other {
+	intent, err := s.intentOf(tx, p.Item.Body, m)
+	if err != nil || intent == forOther {
 		return nil, err
 	}
 	return []string{"This reply addresses no agent. If it is for " + m.Agent.Name + ", send it again with `@" + m.Agent.Name + "`."}, nil

@@ -126,7 +126,11 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		if err := audit.RecordAct(ctx, tx, out.Item.ID.String()); err != nil {
 			return err
 		}
-		out.Answers, err = t.answer(tx, &s, out.Item, slices.Concat(paused, withheld, refusals(s.cast, a.Refused, s.actor)))
+		unclear, err := s.unclearNotice(tx, d.Relay)
+		if err != nil {
+			return err
+		}
+		out.Answers, err = t.answer(tx, &s, out.Item, slices.Concat(paused, withheld, unclear, refusals(s.cast, a.Refused, s.actor)))
 		return err
 	})
 	if err != nil {
@@ -167,8 +171,9 @@ type scene struct {
 	digest []byte     // of the draft, when it has a request id
 	first  *answered  // the request is known
 
-	follower int64   // the agent that the draft addresses as a follow-up; 0: none
-	quoted   []int64 // see meantBy
+	follower   int64        // the agent that the draft addresses as a follow-up; 0: none
+	unclearFor *room.Member // the agent that does not get the draft, although it may be a follow-up; nil: none
+	quoted     []int64      // see meantBy
 }
 
 type thread struct {

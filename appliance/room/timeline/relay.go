@@ -25,11 +25,17 @@ type Relay struct {
 
 // restrict applies the relay to whom a text means, and reports whether an agent is left out without a refusal of its own.
 func (r Relay) restrict(s *scene, a room.Addressing) (_ room.Addressing, ignored bool) {
+	if s.unclearFor != nil {
+		return room.Addressing{}, r.ignores(s, s.unclearFor)
+	}
 	if r.Passive {
 		return room.Addressing{}, len(a.Addressed)+len(a.Refused) > 0
 	}
 	return a, slices.ContainsFunc(a.Refused, func(no int64) bool { return memberOf(s.cast, no).Agent.Ignores(s.actor) })
 }
+
+// ignores reports whether the text cannot address the agent, and the room gets no notice of that.
+func (r Relay) ignores(s *scene, m *room.Member) bool { return r.Passive || m.Agent.Ignores(s.actor) }
 
 // Offline names the agents that a new message addressed, and that are neither connected nor working in its room.
 func (t *Timeline) Offline(ctx context.Context, p Posted) (names []string, err error) {

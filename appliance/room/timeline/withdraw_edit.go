@@ -62,8 +62,8 @@ func stillMeant(tx store.Reader, cast *room.Cast, it room.Item, held map[int64]s
 		return nil, err
 	}
 	s := scene{cast: cast, actor: room.Actor{Guest: it.SenderNo <= 0}}
-	other, err := s.isForOther(tx, it.Body, m)
-	if err != nil || other {
+	intent, err := s.intentOf(tx, it.Body, m)
+	if err != nil || intent != forAgent {
 		return nil, err
 	}
 	return []int64{no}, nil

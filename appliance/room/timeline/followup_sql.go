@@ -1,0 +1,23 @@
+package timeline
+
+import (
+	"time"
+
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// sqlSinceLastRun has the replies in thread ?1 after the last message that was queued for a runner.
+const sqlSinceLastRun = `room_items WHERE thread_root_no = ?1 AND item_no > (SELECT max(item_no) FROM room_runs WHERE thread_no = ?1)`
+
+func hasNoticeSinceLastRun(tx store.Reader, threadNo int64, body string, after time.Time) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM `+sqlSinceLastRun+` AND automatic AND body = ?2 AND created_at > ?3)`,
+		threadNo, body, after).Scan(&has)
+	return has, err
+}
+
+func hasOtherWriterSinceLastRun(tx store.Reader, threadNo int64, user room.Actor) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM `+sqlSinceLastRun+` AND sender_kind = 'person' AND sender_no <> ?2)`,
+		threadNo, user.No).Scan(&has)
+	return has, err
+}
