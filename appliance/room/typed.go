@@ -1,6 +1,7 @@
 package room
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -115,6 +116,44 @@ type Target struct{ raw, bare string }
 // ParseTarget finds the target in the arguments of a typed command.
 func ParseTarget(args string) Target {
 	return Target{raw: firstToken(args), bare: firstToken(emphasis.Replace(args))}
+}
+
+// TargetIn is ParseTarget that also takes the name or alias of a member without the @, as the first word. Any other word is
+// no target, so that "!stop now" stays a plain stop.
+func (c *Cast) TargetIn(args string) Target {
+	word, _ := cutWord(args)
+	if m, target := c.memberCalled(word); m != nil {
+		return target
+	}
+	return ParseTarget(args)
+}
+
+// ListedIn returns the members whose names or aliases the arguments begin with, as in "a, b and @c".
+func (c *Cast) ListedIn(args string) (listed []*Member) {
+	for word := range strings.FieldsSeq(args) {
+		m, _ := c.memberCalled(word)
+		if m == nil && !strings.EqualFold(word, "and") {
+			break
+		}
+		if m != nil && !slices.Contains(listed, m) {
+			listed = append(listed, m)
+		}
+	}
+	return listed
+}
+
+// memberCalled returns nil unless the word is a member's name or alias. A name can end in a full stop, so the word is tried as it
+// is before it is tried without formatting and punctuation.
+func (c *Cast) memberCalled(word string) (*Member, Target) {
+	for _, spelling := range []string{word, strings.Trim(word, "*~`"+punctuation)} {
+		target := ParseTarget("@" + spelling)
+		for i := range c.Members {
+			if target.Is(&c.Members[i], "") {
+				return &c.Members[i], target
+			}
+		}
+	}
+	return nil, Target{}
 }
 
 func firstToken(args string) string {

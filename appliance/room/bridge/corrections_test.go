@@ -132,3 +132,12 @@ func TestRemovingAnAgentSaysWhatItLeavesUndone(t *testing.T) {
 func (r *rig) saidInChannel(text string) []string {
 	return slices.DeleteFunc(r.inChannel(), func(line string) bool { return !strings.Contains(line, text) })
 }
+
+func TestStopFromTheChannelTakesANameWithoutAt(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		r.write("ann", "@helper deploy web1")
+		r.write("ann", "!stop helper")
+		r.want(r.inChannel(), "helper was stopped", "helper was stopped")
+	})
+}

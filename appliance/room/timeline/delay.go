@@ -25,7 +25,7 @@ type Stop struct {
 	Applied  bool // set once it has withheld a message from an agent
 
 	everyAgent bool
-	target     room.Target
+	args       string
 }
 
 // ParseStop returns nil unless the text is such a command.
@@ -35,15 +35,16 @@ func ParseStop(text string) *Stop {
 	if command != room.CommandInterrupt && command != room.CommandReset {
 		return nil
 	}
-	return &Stop{Command: command, everyAgent: everyAgent, target: room.ParseTarget(args)}
+	return &Stop{Command: command, everyAgent: everyAgent, args: args}
 }
 
-func (s *Stop) covers(sender room.Actor, m *room.Member, role string) bool {
+func (s *Stop) covers(cast *room.Cast, sender room.Actor, m *room.Member, role string) bool {
+	target := cast.TargetIn(s.args)
 	switch {
 	case s.everyAgent:
 		return true
-	case !s.target.Nobody():
-		return s.target.Is(m, role)
+	case !target.Nobody():
+		return target.Is(m, role)
 	}
 	// Nobody could ask the sender which of their messages they meant, so it means all of them.
 	return s.InThread || s.Command == room.CommandInterrupt && s.By.No == sender.No
@@ -69,7 +70,9 @@ func (t *Timeline) withhold(tx *store.Tx, s *scene, d Delay, addressed map[int64
 		if err != nil {
 			return nil, err
 		}
-		at := slices.IndexFunc(d.Stops, func(stop *Stop) bool { return stop.covers(s.actor, m, roles[no]) && mayStop(s.cast, stop.By, no) })
+		at := slices.IndexFunc(d.Stops, func(stop *Stop) bool {
+			return stop.covers(s.cast, s.actor, m, roles[no]) && mayStop(s.cast, stop.By, no)
+		})
 		switch {
 		case at >= 0:
 			d.Stops[at].Applied = true

@@ -73,7 +73,7 @@ func (t *Timeline) DropBridgedRuns(tx *store.Tx, roomNo int64, cause string) err
 func (t *Timeline) StopBridgedRuns(tx *store.Tx, cast *room.Cast, threadNo int64, stop *Stop) error {
 	covers := func(sender room.Actor, agentNo, inThreadNo int64) bool {
 		inScope := !stop.InThread || inThreadNo == threadNo
-		return inScope && mayStop(cast, stop.By, agentNo) && stop.covers(sender, memberOf(cast, agentNo), "")
+		return inScope && mayStop(cast, stop.By, agentNo) && stop.covers(cast, sender, memberOf(cast, agentNo), "")
 	}
 	runs, err := selectBridgedRuns(tx, cast.Room.No)
 	if err != nil {

@@ -132,7 +132,7 @@ func (t *Timeline) plan(ctx context.Context, d Draft, s *scene, name, args strin
 // planAgentCommand samples what the live connections say about a command for agents.
 func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, everyAgent bool, args string) decision {
 	held := t.presence.RoleHolders(s.cast.Room.No)
-	target := room.ParseTarget(args)
+	target := s.cast.TargetIn(args)
 	meant := func(m *room.Member) bool { return everyAgent || target.Is(m, held[m.Agent.No]) }
 	ready := map[int64]bool{}
 	for i := range s.cast.Members {
@@ -186,8 +186,18 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 			}
 			o.replies = append(o.replies, reply{body: body, short: "were not named"})
 		}
+		for _, m := range s.cast.ListedIn(args) {
+			if !meant(m) && !target.Nobody() {
+				o.replies = append(o.replies, skippedReply(command, &m.Agent))
+			}
+		}
 		return o, err
 	}
+}
+
+func skippedReply(command string, a *room.Agent) reply {
+	body := fmt.Sprintf("A command applies only to its first name. For %s, type `!%s @%s`.", a.Name, command, a.Name)
+	return reply{body: body, short: "need a command of their own"}
 }
 
 // direct adds what a command does for one agent, and to the mentions that it covers. ready says that a live session of the agent obeys it.
