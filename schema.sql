@@ -886,6 +886,18 @@ CREATE TABLE room_edit_recipients (
   PRIMARY KEY (item_no, room_agent_no)
 ) STRICT, WITHOUT ROWID;
 
+-- The mentions that an MCP host has received, and has neither answered nor acknowledged.
+CREATE TABLE room_receipts (
+  room_agent_no INTEGER NOT NULL REFERENCES room_agents (room_agent_no) ON DELETE CASCADE,
+  item_no       INTEGER NOT NULL REFERENCES room_items (item_no) ON DELETE CASCADE,
+  sequence      INTEGER NOT NULL,           -- of the agent's event
+  connection_id TEXT    NOT NULL,           -- of the host; '' once another host may be using the connection
+  thread_posts  INTEGER NOT NULL DEFAULT 0, -- by the host in the mention's thread, since it received the mention
+  room_posts    INTEGER NOT NULL DEFAULT 0, -- the same at the top level of the room
+  PRIMARY KEY (room_agent_no, item_no)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX room_receipts_by_item ON room_receipts (item_no);
+
 -- How far deleted agents were numbered: a new agent of the name begins above. The name '' stands for all agents that a
 -- restore has lost.
 CREATE TABLE room_retired_numbers (

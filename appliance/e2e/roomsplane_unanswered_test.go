@@ -237,7 +237,7 @@ func TestReceiptsOfADeletedAgentAreRemoved(t *testing.T) {
 	t.Parallel()
 	r := newMentionRig(t, mcpWithSessions)
 	r.receives("@bot one")
-	const receipts = `SELECT count(*) FROM meta WHERE key GLOB 'rooms_receipts:*'`
+	const receipts = `SELECT count(*) FROM room_receipts`
 	if r.s.Count(receipts) != 1 {
 		t.Fatal("the mention has no receipt")
 	}
