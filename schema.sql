@@ -164,8 +164,7 @@ CREATE TABLE tasks (
   reconcile_next_at INTEGER,                    -- it is not asked about before this
   history           BLOB,                       -- receipts, starts and ends (task/history_encoding.go); NULL: stored before this column
   lost_run    INTEGER,                      -- the started_at that the next seven hold for (task/lost.go)
-  missed_by   TEXT,                         -- pid/uptime of the first list of its worker's active tasks that lacked it;
-                                            -- if it never started, the end of the gap in which the broker lost it
+  missed_by   TEXT,                         -- pid/uptime of the first list of its worker's active tasks that lacked it
   lost_at     INTEGER,
   lost_reason TEXT,
   missing_at    INTEGER,                    -- set while its result backend is being asked about it
@@ -173,6 +172,7 @@ CREATE TABLE tasks (
   backend_state TEXT,                       -- the last response to reconcile_task
   ack_mode      INTEGER,                    -- 1: its message was acknowledged at its start; 2: acks_late
   expires_at    INTEGER,                    -- its sender does not want it to start later
+  broker_loss   INTEGER,                    -- the end of the gap after which it had left its queue, if no counted start accounts for that
   UNIQUE (project_no, id)
 ) STRICT;
 
@@ -342,7 +342,8 @@ CREATE TABLE event_streams (
   heard_until INTEGER,                      -- what was published before this has been read; NULL: it has never listened
   cause       TEXT    NOT NULL,             -- why the open gap began
   problem     TEXT    NOT NULL,             -- why the last attempt to subscribe failed, or what the subscription misses
-  unreadable  INTEGER NOT NULL DEFAULT 0    -- the skipped messages and events that problem counts
+  unreadable  INTEGER NOT NULL DEFAULT 0,   -- the skipped messages and events that problem counts
+  counting_since INTEGER                    -- event_stream_processes has had every worker since then; NULL: not yet
 ) STRICT;
 
 -- The times in which it did not listen, but for one that is still going on.
@@ -351,7 +352,19 @@ CREATE TABLE event_stream_gaps (
   until      INTEGER NOT NULL,
   since      INTEGER NOT NULL,
   cause      TEXT    NOT NULL,
+  unheard_starts INTEGER NOT NULL DEFAULT 0, -- starts without an event that heartbeats have counted after it, less those that tasks have used up
   PRIMARY KEY (project_no, until, since)
+) STRICT, WITHOUT ROWID;
+
+-- How many tasks each worker process has started, as of the last stored event (task/stream_starts.go).
+CREATE TABLE event_stream_processes (
+  project_no  INTEGER NOT NULL REFERENCES projects (project_no),
+  worker      TEXT    NOT NULL,
+  pid         INTEGER NOT NULL,
+  reported    INTEGER,                      -- the total in its heartbeats; NULL: not known
+  reported_at INTEGER,                      -- by the worker's clock
+  heard_since INTEGER NOT NULL,             -- the starts that were heard after that
+  PRIMARY KEY (project_no, worker, pid)
 ) STRICT, WITHOUT ROWID;
 
 -- Outages of brokers that agents report in their heartbeats. A row ends with evidence that the broker works.

@@ -43,6 +43,10 @@ func (v survey) missing(state string, row *condition.Condition) error {
 		if err != nil {
 			return err
 		}
+		if len(losses) > 0 {
+			c.Detail += ". What happened is unknown: more tasks are gone than the workers are known to have started, " +
+				"so the broker may have lost them"
+		}
 		for _, loss := range losses {
 			c.incidents = append(c.incidents, fmt.Sprintf("%s-%d", c.Key, loss.UnixMicro()))
 		}

@@ -92,7 +92,9 @@ func TestEachLossOfWaitingTasksNotifiesTheCatchAllOnce(t *testing.T) {
 	wantMessages(1)
 	r.until("the message", func() bool { return r.Count(`SELECT count(*) FROM notifications WHERE trigger = 'task_lost'`) > 0 })
 	text := r.Text(`SELECT body ->> 'text' FROM notifications WHERE trigger = 'task_lost' LIMIT 1`)
-	for _, want := range []string{"3 tasks may not have run", "signalbox tasks list --state unknown --project default", "state: unknown"} {
+	for _, want := range []string{
+		"3 tasks may not have run", "What happened is unknown", "may have lost them", "signalbox tasks list --state unknown --project default", "state: unknown",
+	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q lacks %q", text, want)
 		}

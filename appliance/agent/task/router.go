@@ -2,7 +2,6 @@ package task
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -156,8 +155,6 @@ type Router struct {
 	notes     touchNotes
 	hints     taskHints
 	taskID    timeOrderedIDs
-
-	startCounters sync.Map // a *startCounter by the number of its project
 }
 
 // NewRouter builds a Router. It fails on a redaction pattern that does not compile.

@@ -39,7 +39,6 @@ type Stream struct {
 	settled        bool // the workers from before the gap have had their time to be heard
 	waiting        waitingTasks
 	starts         *startCounter
-	isFirst        bool // of the project since the server started
 }
 
 // Subscribed records that the server listens from now on, which closes the open gap.
@@ -52,10 +51,12 @@ func (r *Router) Subscribed(ctx context.Context, projectNo int64, projectID uuid
 		peer: agent.Peer{ProjectNo: projectNo, ProjectID: projectID, SessionStartedAt: now}}
 	err := r.st.Update(ctx, "listen to Celery's events", func(tx *store.Tx) (err error) {
 		s.peer.AgentNo, err = setStreamListening(tx, projectNo, now)
+		if err != nil {
+			return err
+		}
+		s.starts, err = loadStartCounter(tx, projectNo, now)
 		return err
 	})
-	s.starts, s.isFirst = r.startCounterOf(projectNo)
-	s.starts.subscribed(now)
 	s.decoder = r.newDecoder(s.peer, now)
 	s.decoder.fromStream = true
 	return s, err
@@ -102,6 +103,7 @@ func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Durati
 	if !s.settled && elapsed-s.began >= agent.ReconnectWithin {
 		s.settled = true
 		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return giveUpUnheardWorkers(tx, s.peer.ProjectNo) }})
+		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return setCountingSince(tx, s.peer.ProjectNo, s.peer.SessionStartedAt) }})
 	}
 	if elapsed-s.savedAt >= streamSaveEvery {
 		s.savedAt = elapsed
@@ -137,6 +139,9 @@ func (s *Stream) store(ctx context.Context, steps []streamStep) error {
 	}
 	var w *ingest
 	err := s.r.st.Update(ctx, "store Celery's events", func(tx *store.Tx) error {
+		if err := s.starts.save(tx); err != nil {
+			return err
+		}
 		w = newIngest(s.r, tx, &group{peer: s.peer})
 		frame := &preparedFrame{}
 		for _, step := range steps {

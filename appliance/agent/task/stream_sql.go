@@ -174,14 +174,14 @@ WHERE task_no > ? AND project_no = ? AND engine = 'celery' AND state IN ('pendin
 // endUnheard changes nothing if there has been news of the task. With ask, LossWatch looks for its result.
 func endUnheard(tx *store.Tx, t waitingTask, ask bool) (changed bool, err error) {
 	res, err := tx.Exec(`UPDATE tasks SET state = 'unknown', updated_at = ?1, lost_run = started_at, missing_at = iif(?4, ?1, NULL),
-lost_at = iif(?5, ?1, NULL), lost_reason = iif(?5, 'in_gap', NULL), probed_at = NULL WHERE task_no = ?2 AND updated_at = ?3`,
+lost_at = iif(?5, ?1, NULL), lost_reason = iif(?5, 'in_gap', NULL), probed_at = NULL, broker_loss = NULL
+WHERE task_no = ?2 AND updated_at = ?3`,
 		tx.Now(), t.no, t.updatedAt, ask, t.beforeGap)
 	return res.RowsAffected() > 0, err
 }
 
-// setBrokerLoss stores the loss in missed_by, which a task that has never started does not otherwise use.
 func setBrokerLoss(tx *store.Tx, taskNo int64, loss time.Time) error {
-	_, err := tx.Exec(`UPDATE tasks SET missed_by = CAST(? AS TEXT) WHERE task_no = ?`, loss, taskNo)
+	_, err := tx.Exec(`UPDATE tasks SET broker_loss = ? WHERE task_no = ?`, loss, taskNo)
 	return err
 }
 
@@ -191,6 +191,6 @@ func BrokerLosses(tx store.Reader, projectNo int64, since time.Time) ([]time.Tim
 	return store.All(tx, func(row *store.Row) (loss time.Time, err error) {
 		err = row.Scan(&loss)
 		return loss, err
-	}, `SELECT DISTINCT CAST(t.missed_by AS INTEGER) FROM tasks t `+sqlJudgedSince+sqlUnstartedInGap+`
-AND t.missed_by IS NOT NULL AND NOT `+sqlTakenUp+` ORDER BY 1 DESC`, projectNo, since)
+	}, `SELECT DISTINCT t.broker_loss FROM tasks t `+sqlJudgedSince+sqlUnstartedInGap+`
+AND t.broker_loss IS NOT NULL AND NOT `+sqlTakenUp+` ORDER BY 1 DESC`, projectNo, since)
 }

@@ -1,24 +1,31 @@
 package task
 
 import (
-	"maps"
-	"slices"
-	"sync"
+	"math"
 	"time"
+	"unicode/utf8"
+
+	"signalbox/store"
 )
 
 // A task that ran during a gap looks like one that the broker lost. Heartbeats tell the two apart by number: each says how many
-// tasks its process has started, so the starts that were not heard can be counted.
+// tasks its process has started, so the starts that were not heard can be counted. They are stored with the gap. Where the number
+// is in doubt, the lower one is taken, because a start too many would hide a loss.
 
-// maxCountedSubscriptions bounds the subscriptions whose unheard starts are remembered.
-const maxCountedSubscriptions = 20
+// maxUnheardAtOnce keeps an absurd total in a heartbeat from overflowing the stored sum.
+const maxUnheardAtOnce = math.MaxInt32
 
-// startCounter counts the unheard starts of a project's workers. It outlives a subscription, but not the server. After a restart,
-// all that a process has ever started counts as unheard.
+// startCounter counts the unheard starts of a project's workers for one subscription. Its changes are part of the subscription's
+// next commit and cause none of their own. So the stored counts always match the stored events, however the subscription ends.
 type startCounter struct {
-	mu        sync.Mutex
+	projectNo int64
+	gapEnd    time.Time // when the subscription began
 	processes map[countedProcess]*startCount
-	unheard   unheardStarts
+	// knewAll says that the processes from before the gap are all known. Any other has then started its tasks since.
+	knewAll bool
+
+	unsaved map[countedProcess]bool // changed or forgotten
+	unheard int64                   // not yet added to the gap
 }
 
 type countedProcess struct {
@@ -27,101 +34,114 @@ type countedProcess struct {
 }
 
 type startCount struct {
-	reported   int64     // by its latest heartbeat
+	reported   *int64    // by its latest heartbeat; nil: there is nothing to compare the next one with
+	reportedAt time.Time // by the worker's clock
 	heardSince int64     // starts after that heartbeat
-	sentAt     time.Time // of that heartbeat, by the worker's clock
 	heardAt    time.Time
 }
 
-// unheardStarts has an entry for each subscription, the oldest first.
-type unheardStarts []unheardBefore
-
-// unheardBefore is the number of starts that a subscription has found missing, most of them from the gap before it.
-type unheardBefore struct {
-	began  time.Time
-	starts int64
-}
-
-// take uses up a start from a gap in which the task was due, and reports whether there was one.
-func (all unheardStarts) take(dueAt time.Time) bool {
-	for i := range all {
-		if all[i].starts > 0 && dueAt.Before(all[i].began) {
-			all[i].starts--
-			return true
-		}
+// loadStartCounter continues from the last commit of the previous subscription.
+func loadStartCounter(tx store.Reader, projectNo int64, gapEnd time.Time) (*startCounter, error) {
+	countingSince, err := selectCountingSince(tx, projectNo)
+	if err != nil {
+		return nil, err
 	}
-	return false
-}
-
-// startCounterOf returns the project's counter, and whether this is its first use since the server started.
-func (r *Router) startCounterOf(projectNo int64) (c *startCounter, isFirst bool) {
-	stored, found := r.startCounters.LoadOrStore(projectNo, &startCounter{processes: map[countedProcess]*startCount{}})
-	return stored.(*startCounter), !found
-}
-
-func (c *startCounter) subscribed(at time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.unheard = append(c.unheard, unheardBefore{began: at})
-	c.unheard = c.unheard[max(len(c.unheard)-maxCountedSubscriptions, 0):]
+	processes, err := selectStartCounts(tx, projectNo)
+	if err != nil {
+		return nil, err
+	}
+	for _, count := range processes {
+		count.heardAt = gapEnd // Silence during a gap means nothing.
+	}
+	return &startCounter{
+		projectNo: projectNo,
+		gapEnd:    gapEnd,
+		processes: processes,
+		knewAll:   !countingSince.IsZero(),
+		unsaved:   map[countedProcess]bool{},
+	}, nil
 }
 
 // hearStart counts a start that has an event.
 func (c *startCounter) hearStart(e *Heard) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.countOf(e).heardSince++
-}
-
-// hearWorker compares the total in a worker's event with the starts that were heard. A heartbeat can overtake a start that it
-// counts, so the difference may be negative, which corrects the previous one.
-func (c *startCounter) hearWorker(e *Heard) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	count := c.countOf(e)
-	if e.Processed == nil || e.At.Before(count.sentAt) {
+	process, count := c.countOf(e)
+	if count == nil {
 		return
 	}
-	if *e.Processed < count.reported { // a pid repeats in containers, but a new process counts its tasks anew
-		count.reported = 0
-		count.heardSince = 0
-	}
-	c.unheard[len(c.unheard)-1].starts += *e.Processed - count.reported - count.heardSince
-	count.reported = *e.Processed
-	count.heardSince = 0
-	count.sentAt = e.At
+	count.heardSince++
+	c.unsaved[process] = true
 }
 
-// countOf returns the count of the event's process. Beyond the limit of workers, that is not remembered.
-func (c *startCounter) countOf(e *Heard) *startCount {
+// hearWorker compares the total in a worker's event with the starts that were heard.
+func (c *startCounter) hearWorker(e *Heard) {
+	process, count := c.countOf(e)
+	if count == nil || e.Processed == nil || e.At.Before(count.reportedAt) {
+		return
+	}
+	total := *e.Processed
+	isIdle := count.reported != nil && *count.reported == total && count.heardSince == 0
+	if !isIdle {
+		c.unsaved[process] = true
+	}
+	c.unheard += min(count.unheardOf(total), maxUnheardAtOnce)
+	count.reported = &total
+	count.reportedAt = e.At
+	count.heardSince = 0
+}
+
+// unheardOf returns how many starts in a new total had no event. A heartbeat can overtake a start that it counts, so the result
+// may be negative, which corrects the previous one.
+func (count *startCount) unheardOf(total int64) int64 {
+	switch {
+	case count.reported == nil:
+		return 0
+	case total < *count.reported: // A pid repeats in containers and after a reboot, but a new process counts from zero.
+		return max(total-count.heardSince, 0)
+	}
+	return total - *count.reported - count.heardSince
+}
+
+// countOf returns the event's process and its count, which is nil beyond the limits on workers.
+func (c *startCounter) countOf(e *Heard) (countedProcess, *startCount) {
 	process := countedProcess{e.Hostname, e.PID}
 	count := c.processes[process]
 	if count == nil {
+		if len(c.processes) >= maxStreamWorkers || utf8.RuneCountInString(e.Hostname) > maxRowNameChars {
+			return process, nil
+		}
 		count = &startCount{}
-	}
-	count.heardAt = e.Arrived
-	if len(c.processes) < maxStreamWorkers {
+		if c.knewAll {
+			count.reported = new(int64(0))
+		}
 		c.processes[process] = count
 	}
-	return count
+	count.heardAt = e.Arrived
+	return process, count
 }
 
 // forgetSilent drops the processes that have not been heard since the time.
 func (c *startCounter) forgetSilent(since time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	maps.DeleteFunc(c.processes, func(_ countedProcess, count *startCount) bool { return count.heardAt.Before(since) })
+	for process, count := range c.processes {
+		if count.heardAt.Before(since) {
+			delete(c.processes, process)
+			c.unsaved[process] = true
+		}
+	}
 }
 
-// snapshot returns a copy for a transaction to take from. After the commit, keep stores what is left.
-func (c *startCounter) snapshot() unheardStarts {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.unheard)
-}
-
-func (c *startCounter) keep(left unheardStarts) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.unheard = left
+// save writes what has changed since the last commit.
+func (c *startCounter) save(tx *store.Tx) error {
+	for process := range c.unsaved {
+		if err := setStartCount(tx, c.projectNo, process, c.processes[process]); err != nil {
+			return err
+		}
+	}
+	tx.AfterCommit(func() {
+		clear(c.unsaved)
+		c.unheard = 0
+	})
+	if c.unheard == 0 {
+		return nil
+	}
+	return addUnheardStarts(tx, c.projectNo, c.gapEnd, c.unheard)
 }

@@ -21,8 +21,8 @@ const (
 	settledAtOnce = 1000
 	// maxAskedAfterGap bounds the tasks about which the result backend is asked after one gap.
 	maxAskedAfterGap = 1000
-	// staleAtStart is how long before the server's start a task must have been due to be taken for a leftover, such as an upgrade finds.
-	staleAtStart = 24 * time.Hour
+	// leftoverAge is how long a task must have been due when starts were first counted to be taken for a leftover, such as an upgrade finds.
+	leftoverAge = 24 * time.Hour
 )
 
 // waitingTask is a task that only the event stream has told of, and that has not started.
@@ -83,8 +83,11 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 		empty[q.Name] = optional.Value(q.PendingCount)+optional.Value(q.ReservedCount) == 0
 		allEmpty = allEmpty && empty[q.Name]
 	}
+	countingSince, err := selectCountingSince(tx, s.peer.ProjectNo)
+	if err != nil {
+		return err
+	}
 	var remaining, missing []waitingTask
-	unheard := s.starts.snapshot()
 	ended := 0
 	for _, t := range w.list {
 		isEmpty, isCounted := empty[t.queue]
@@ -105,21 +108,18 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 		if !changed || !t.beforeGap || mayBeHeld {
 			continue
 		}
-		mayHaveRun := unheard.take(t.dueAt)
-		if !mayHaveRun && !t.hasStarted && !s.isLeftover(t) {
+		mayHaveRun, err := takeUnheardStart(tx, s.peer.ProjectNo, t.dueAt)
+		if err != nil {
+			return err
+		}
+		isLeftover := countingSince.Sub(t.dueAt) > leftoverAge
+		if !mayHaveRun && !t.hasStarted && !isLeftover {
 			missing = append(missing, t)
 		}
 	}
 	w.list = remaining
-	tx.AfterCommit(func() {
-		s.waiting = w
-		s.starts.keep(unheard)
-	})
+	tx.AfterCommit(func() { s.waiting = w })
 	return s.markBrokerLoss(tx, missing)
-}
-
-func (s *Stream) isLeftover(t waitingTask) bool {
-	return s.isFirst && s.peer.SessionStartedAt.Sub(t.dueAt) > staleAtStart
 }
 
 // markBrokerLoss marks the tasks that no unheard start accounts for. A loss is known by the end of its gap. A task that was already

@@ -25,6 +25,7 @@ type streamRig struct {
 type heardWorker struct {
 	r                 *streamRig
 	name              string
+	pid               int64
 	active, processed int64
 }
 
@@ -41,25 +42,31 @@ func newStreamRig(t *testing.T) *streamRig {
 }
 
 func (r *streamRig) worker(name string) *heardWorker {
-	p := &heardWorker{r: r, name: name}
+	p := &heardWorker{r: r, name: name, pid: 1}
 	r.alive = append(r.alive, p)
 	p.says(celeryevent.WorkerOnline)
 	return p
 }
 
 func (p *heardWorker) says(what celeryevent.Type) {
-	p.r.hear(celeryevent.Event{Type: what, Hostname: p.name, PID: 1, Interval: 2 * time.Second, Active: new(p.active), Processed: new(p.processed)})
+	p.r.hear(celeryevent.Event{Type: what, Hostname: p.name, PID: p.pid, Interval: 2 * time.Second, Active: new(p.active), Processed: new(p.processed)})
 }
 
 func (p *heardWorker) starts(taskID string) {
 	p.active, p.processed = p.active+1, p.processed+1
-	p.r.hear(taskEvent("received", taskID, p.name))
-	p.r.hear(taskEvent("started", taskID, p.name))
+	p.reports("received", taskID)
+	p.reports("started", taskID)
 }
 
 func (p *heardWorker) finishes(taskID string) {
 	p.active--
-	p.r.hear(taskEvent("succeeded", taskID, p.name))
+	p.reports("succeeded", taskID)
+}
+
+func (p *heardWorker) reports(kind, taskID string) {
+	e := taskEvent(kind, taskID, p.name)
+	e.PID = p.pid
+	p.r.hear(e)
 }
 
 func (p *heardWorker) dies() {
