@@ -24,7 +24,8 @@ func TestPlansOfBulkRetries(t *testing.T) {
 		"other tasks": {queryText(bulkCandidateQuery(1, Filter{State: "retry"}, uuid.Max)),
 			[]string{"t USING INDEX sqlite_autoindex_tasks_1 (project_no=? AND id=?)", "r USING INDEX bulk_retry_tasks_of_task"}},
 		"a named task": {sqlBulkNamed, []string{"t USING INDEX tasks_identity (project_no=? AND engine=? AND task_id=?)",
-			"r USING INDEX bulk_retry_tasks_of_task"}},
+			"r USING INDEX bulk_retry_tasks_of_task", "task_retries_by_new_task (project_no=? AND engine=? AND new_task_id=?)",
+			"o USING INDEX tasks_identity (project_no=? AND engine=? AND task_id=?)"}},
 		"tasks that were taken": {sqlBulkTaken, []string{"m USING INDEX", "(bulk_retry_no=?)", "r USING INDEX bulk_retry_tasks_of_task"}},
 		"by parent":             {sqlBulkRetry + ` WHERE b.command_no = ?`, []string{"b USING INDEX", "(command_no=?)", "t USING COVERING INDEX bulk_retry_tasks_open"}},
 		"open ones":             {sqlBulkRetriesOpen, []string{"b USING INDEX bulk_retries_open", "c USING INTEGER PRIMARY KEY"}},
@@ -47,6 +48,10 @@ func TestPlansOfBulkRetries(t *testing.T) {
 			}
 		}
 		for _, step := range steps {
+			// These read one task's arguments, or the tasks whose retries led to it.
+			if step == "SCAN CONSTANT ROW" || step == "SCAN earlier" || strings.HasPrefix(step, "SCAN json_each") {
+				continue
+			}
 			// A scan of a partial index reads what is open alone.
 			whole := strings.HasPrefix(step, "SCAN") && !strings.Contains(step, "_open") && !strings.Contains(step, "commands_deadline")
 			if whole || strings.Contains(step, "TEMP B-TREE") && name != "open list" {
