@@ -143,7 +143,6 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 	slices.SortStableFunc(failures, func(a, b failed) int { return a.at.Compare(b.at) })
 	hours, watches := r.hours(), map[[2]string]watch{}
 	steps, caveat := 0, ""
-	var doubts task.RetryDoubts
 	for i := range failures {
 		f := &failures[i]
 		if !r.fits(f) || !hours.Open(f.at) {
@@ -157,13 +156,6 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 			if f.isStep {
 				steps++
 			}
-			if r.Action == Retry {
-				terms, err := task.RetryTarget{ProjectNo: r.project.No, Engine: f.engine, TaskID: f.taskID}.Terms(tx)
-				if err != nil {
-					return nil, err
-				}
-				doubts.Add(terms, f.at.Add(r.wait(1)))
-			}
 		}
 		watches[key] = w
 	}
@@ -175,10 +167,11 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 		} else if caveat != "" {
 			out.Notes = append(out.Notes, "Note that "+caveat+".")
 		}
-		if doubts.Expired > 0 {
-			out.Notes = append(out.Notes, "The rule would have skipped "+human.Count(doubts.Expired, "task")+" whose `expires` time had passed.")
+		notes, err := notesOnRetryTerms(tx, r, causes)
+		if err != nil {
+			return nil, err
 		}
-		out.Notes = append(out.Notes, task.RetryDoubts{ArgumentsAtRisk: doubts.ArgumentsAtRisk}.Warnings()...)
+		out.Notes = append(out.Notes, notes...)
 	}
 	first, err := task.FirstEventAt(tx, r.project.No)
 	switch {

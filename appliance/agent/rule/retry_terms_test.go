@@ -125,3 +125,19 @@ func TestKeptArgumentsCoverOnlyLaterFailures(t *testing.T) {
 	start(4, false)
 	failAndExpect("rolled-back", 4)
 }
+
+func TestDryRunSaysWhatItKnowsOfExpiryAndArguments(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	notes := func() string {
+		return fmt.Sprint(testkit.Must(r.DryRun(t.Context(), admin, r.project, change())).Notes)
+	}
+	r.failWith("order", object{"args": []object{{"amount": 20}}})
+	r.expectSays(notes(), unknownExpiry, true)
+	r.expectSays(notes(), "1 task had a list or dict", true)
+
+	testkit.Must(r.router.Subscribed(t.Context(), r.project.No, r.project.ID))
+	r.failWith("offer", r.expiresIn(time.Millisecond))
+	r.expectSays(notes(), unknownExpiry, false)
+	r.expectSays(notes(), "would have skipped 1 task", true)
+}

@@ -1,0 +1,45 @@
+package rule
+
+import (
+	"slices"
+
+	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/human"
+	"signalbox/store"
+)
+
+// maxTermsRead bounds the failures whose terms a dry run reads, because the editor asks while one types.
+const maxTermsRead = 1000
+
+const unknownExpiry = "The rule also retries Celery tasks whose `expires` time has passed, because the agent does not report that time. " +
+	"To skip them, read Celery's events too: `signalbox brokers set --events`."
+
+// notesOnRetryTerms says how the retries of the failures, which come oldest first, may differ from what their senders asked for.
+func notesOnRetryTerms(tx store.Reader, r *Rule, failures []Example) (notes []string, err error) {
+	if !slices.ContainsFunc(failures, func(f Example) bool { return f.Engine == engine.Celery }) {
+		return nil, nil
+	}
+	stream, err := task.SelectStream(tx, r.project.No)
+	if err != nil {
+		return nil, err
+	}
+	if stream.State == task.StreamOff {
+		notes = append(notes, unknownExpiry)
+	}
+	var doubts task.RetryDoubts
+	for _, f := range failures[max(0, len(failures)-maxTermsRead):] {
+		terms, err := task.RetryTarget{ProjectNo: r.project.No, Engine: f.Engine, TaskID: f.TaskID}.Terms(tx)
+		if err != nil {
+			return nil, err
+		}
+		doubts.Add(terms, f.At.Add(r.wait(1)))
+	}
+	if len(failures) > maxTermsRead && doubts != (task.RetryDoubts{}) {
+		notes = append(notes, "Expiry and arguments were checked only for the last "+human.Count(maxTermsRead, "failure")+".")
+	}
+	if doubts.Expired > 0 {
+		notes = append(notes, "The rule would have skipped "+human.Count(doubts.Expired, "task")+" whose `expires` time had passed.")
+	}
+	return append(notes, task.RetryDoubts{ArgumentsAtRisk: doubts.ArgumentsAtRisk}.Warnings()...), nil
+}
