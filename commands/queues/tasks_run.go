@@ -53,6 +53,9 @@ warning. The exit code is 0 when the task was queued, however it ends; 1 when th
 			if err != nil {
 				return err
 			}
+			if c.V.Warning != "" {
+				opts.Out.Say("warning: %s", cli.OneLine(c.V.Warning))
+			}
 			if offline {
 				opts.Out.Say("the agent is offline; waiting for it to receive command %s", c.V.ID)
 			}
