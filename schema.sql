@@ -184,6 +184,7 @@ CREATE INDEX tasks_failed ON tasks (project_no, id) WHERE state = 'failure';
 CREATE INDEX tasks_started ON tasks (started_at, task_no, worker_name) WHERE state = 'started';
 CREATE INDEX tasks_lost ON tasks (project_no, lost_at) WHERE lost_at IS NOT NULL;
 CREATE INDEX tasks_missing ON tasks (missing_at) WHERE missing_at IS NOT NULL;
+CREATE INDEX tasks_expiring ON tasks (project_no, name) WHERE expires_at IS NOT NULL;
 CREATE INDEX tasks_root ON tasks (project_no, root_task_id) WHERE root_task_id IS NOT NULL;
 
 -- The log of events, in arrival order. id is the identity of agents D.5; being random it never leads an index.
@@ -435,6 +436,7 @@ CREATE TABLE task_retries (
   task_finished_at INTEGER,                 -- tells this failure of the task from its next
   state            TEXT    NOT NULL CHECK (state IN ('in_progress', 'retried', 'none', 'unconfirmed', 'held', 'unknown')),
   new_task_id      TEXT,
+  task_received_at INTEGER,                 -- a later receipt shows that a Celery task has run again under its id
   PRIMARY KEY (project_no, engine, task_id, command_no)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX task_retries_by_command ON task_retries (command_no, named_task_id);

@@ -191,6 +191,8 @@ func checkTask(t bulkretry.Task, action Action, id string) error {
 		return fault.New(fault.Conflict, "task %.80q has a retry that was held after a restore, which may have run", id)
 	case retries == task.RetryUnconfirmed:
 		return fault.New(fault.Conflict, "task %.80q has an unconfirmed retry, which may have run", id)
+	case retries == task.TaskRanAgain:
+		return fault.New(fault.Conflict, "task %.80q ran again under an id that was retried before; a user can retry it on its page", id)
 	case t.Retries.Cancelled:
 		return fault.New(fault.Conflict, "task %.80q was cancelled by a user", id)
 	case t.State != task.Failure:

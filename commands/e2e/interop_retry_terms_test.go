@@ -44,10 +44,12 @@ func TestInteropARetryKeepsWhatTheSenderAskedFor(t *testing.T) {
 	r.mentions("This task would run after the `expires` time", "tasks retry "+offer.ID)
 
 	r.awaitOutput("hidden", "tasks show "+login.ID)
+	r.says(cli.ExitOK, "completed", "tasks retry %s --wait", login.ID)
+	r.awaitOutput(`"total":2`, "tasks count --name app.add --state success")
 	r.worker.stop()
 	r.server.stop()
 	database := testkit.Must(os.ReadFile(filepath.Join(r.server.dir, "signalbox.db")))
-	if n := bytes.Count(database, []byte(`"`+password)); n > 0 { // the task's result has it too, but not at the start of a string
+	if n := bytes.Count(database, []byte(password)) - bytes.Count(database, []byte("bob"+password)); n > 0 { // the latter is the result
 		t.Errorf("the database has the hidden argument %d times", n)
 	}
 }

@@ -16,7 +16,7 @@ type skipFlags struct{ task.Skip }
 func (f *skipFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.Retried, "skip-retried", true, "skip tasks that a user cancelled or whose retry is in progress or was confirmed")
 	cmd.Flags().BoolVar(&f.Unconfirmed, "skip-unconfirmed", true,
-		"skip tasks whose retry was never confirmed, that are from before a restore, or that are lost and use acks_late")
+		"skip tasks whose retry was never confirmed, that are from before a restore, that ran again after a retry, or that are lost and use acks_late")
 }
 
 // addForIDs is add for a command that takes tasks in any state.

@@ -136,6 +136,9 @@ func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *s
 // warnIfRetried reports a retry of the task that is under way or has made a new task. One that kept the id says nothing about the
 // failure that the task has now.
 func warnIfRetried(o *cli.Options, ref TaskRef, related shape.TaskRelated) bool {
+	if task.RetryState(related.RetryState) == task.TaskRanAgain { // its retries were of another run
+		return false
+	}
 	for _, r := range related.Retries {
 		if made := cli.Text(r.NewTaskID); made != "" && made != ref.TaskID {
 			o.Out.Say("warning: %s was retried already, as %s; this runs it once more", cli.OneLine(ref.String()), cli.OneLine(made))

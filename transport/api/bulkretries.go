@@ -86,6 +86,9 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 		if n := taken[task.TaskCancelled]; n > 0 {
 			plan.Warning += " " + human.Plural(n, "task was", "tasks were") + " cancelled by a user and would run all the same."
 		}
+		if n := taken[task.TaskRanAgain]; n > 0 {
+			plan.Warning += " " + human.Count(n, "task") + " ran again after a retry. Where that was a second delivery, the work would run twice."
+		}
 		if n := taken[task.RetryUnknown]; n > 0 {
 			plan.Warning += " " + task.UnknownAfterRestore(n) + " Such a task may have run already, and would run twice."
 		}

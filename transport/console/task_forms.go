@@ -175,6 +175,8 @@ func retryEffect(t shape.Task, last *shape.TaskRetry, state task.RetryState) str
 	switch status := command.Status(last.Status); {
 	case state.LostByRestore():
 		return task.RestoreWarning
+	case state == task.TaskRanAgain:
+		return state.Warning()
 	case status == command.Completed:
 		return "This task was already retried by " + retrier(last) + ". Retrying runs it once more."
 	case status == command.Pending || status == command.Dispatched:

@@ -22,6 +22,7 @@ const (
 	retriedWhileWaiting   = "the task was retried while it waited in this bulk retry"
 	doubtfulWhileWaiting  = "another retry of the task is unconfirmed and may have run"
 	redeliveredByBroker   = "the task uses acks_late, so the broker delivers it again"
+	ranAgainWhileWaiting  = "the task ran again under an id that was retried before"
 	succeededWhileWaiting = "the task succeeded while it waited in this bulk retry"
 )
 
@@ -73,6 +74,8 @@ func childObstacle(tx store.Reader, t task.RetryTarget, parentNo, childNo int64)
 		return CancelledByUser, nil
 	case skip.Unconfirmed && all.Redelivered:
 		return redeliveredByBroker, nil
+	case skip.Unconfirmed && all.RanAgain:
+		return ranAgainWhileWaiting, nil
 	}
 	succeeded, err := succeededMeanwhile(tx, t, parentNo)
 	if succeeded {

@@ -43,6 +43,11 @@ func (t turn) retry() error {
 	} else if why != "" {
 		return t.end(Skipped, why)
 	}
+	if why, err := t.doubt(); err != nil {
+		return err
+	} else if why != "" {
+		return t.leaveToAPerson(why)
+	}
 	before, err := retriesBefore(t.tx, run)
 	if err != nil {
 		return err
@@ -116,6 +121,7 @@ func (t turn) settled() (string, error) {
 	}
 	// confirmLost objects to acks_late, and notifies the rule's channels.
 	status.Redelivered = false
+	status.RanAgain = false                                                              // see doubt
 	if state := status.State(); state != task.NotRetried && state != task.RetryUnknown { // see holdIfUnknown
 		return "somebody else has retried it", nil
 	}
@@ -123,6 +129,25 @@ func (t turn) settled() (string, error) {
 		return "its engine is running it again", err
 	}
 	return t.unwanted()
+}
+
+// doubt says why only a person can tell whether the task needs its retry; "" if the rule can.
+func (t turn) doubt() (string, error) {
+	if status, err := t.retryStatus(); err != nil || status.RanAgain {
+		return "an earlier failure under its id was retried, and this one may be new work or a second delivery", err
+	}
+	if unheard, err := t.task(t.run.Target).ExpiryWasUnheard(t.tx); err != nil || unheard {
+		return "tasks of this name can expire, and the event with its `expires` time did not arrive", err
+	}
+	return "", nil
+}
+
+// leaveToAPerson ends a run whose task may stay undone, and notifies the rule's channels of that.
+func (t turn) leaveToAPerson(why string) error {
+	if err := t.giveUp("task " + t.run.Target + " was not retried: " + why); err != nil {
+		return err
+	}
+	return t.end(Skipped, why)
 }
 
 // unwanted says why a retry is known not to be the run that the task's sender asked for; "" if it is not.

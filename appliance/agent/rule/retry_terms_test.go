@@ -2,9 +2,11 @@ package rule
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
+	"signalbox/appliance/agent/celeryevent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/rawjson"
@@ -140,4 +142,60 @@ func TestDryRunSaysWhatItKnowsOfExpiryAndArguments(t *testing.T) {
 	r.failWith("offer", r.expiresIn(time.Millisecond))
 	r.expectSays(notes(), unknownExpiry, false)
 	r.expectSays(notes(), "would have skipped 1 task", true)
+}
+
+func TestRuleLeavesATaskWhoseExpiryWasLostInAGap(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule("backoff", "1m", "channels", []string{"ops"})
+	known := r.expiresIn(time.Hour)
+	known["task_name"] = "pay"
+	r.report(r.event("task.received", "earlier", known))
+	r.failWith("in-the-gap", object{})
+
+	stream := testkit.Must(r.router.Subscribed(t.Context(), r.project.No, r.project.ID))
+	receipt := celeryevent.Event{Type: celeryevent.TaskReceived, TaskID: "heard", Name: "pay", Hostname: "celery@a", At: r.clock.Now()}
+	testkit.NoError(t, stream.Hear(t.Context(), []task.Heard{{Event: receipt, Arrived: r.clock.Now()}}))
+	r.failWith("heard", object{})
+
+	r.pass(0)
+	r.pass(time.Minute)
+	r.expectSays(string(r.claim(1)[0].Payload), `"heard"`, true)
+	r.expectSays(fmt.Sprint(r.runs()), "the event with its `expires` time did not arrive", true)
+	r.expectTold("automation rule r has stopped trying for pay")
+}
+
+func TestARetryShowsNoMoreOfItsArgumentsThanTheOriginal(t *testing.T) {
+	t.Parallel()
+	exact := object{"args": []string{"Tr0ub4dor"}, "kwargs": object{"pin": "Tr0ub4dor"}}
+	text := object{"args": "('Tr0ub4dor',)", "kwargs": "{'pin': 'Tr0ub4dor'}"}
+	for name, c := range map[string]struct{ original, retry object }{
+		"argsrepr, by the agent": {object{"args": "('***',)", "kwargs": "{'pin': '***'}"}, exact},
+		"argsrepr, by events":    {object{"args": "('***',)", "kwargs": "{'pin': '***'}"}, text},
+		"keep_kwargs":            {object{"args": "[REDACTED]", "kwargs": object{}}, text},
+		"redact_kwargs":          {object{"args": []int{}, "kwargs": object{"pin": "[REDACTED]"}}, text},
+	} {
+		for _, resultFirst := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, ", result first: ", resultFirst), func(t *testing.T) {
+				t.Parallel()
+				r := newRig(t)
+				r.failWith("old", maps.Clone(c.original))
+				testkit.NoError(t, r.retryByHand("old"))
+				retry := r.claim(1)[0]
+				if resultFirst {
+					r.answer(retry, "new")
+				}
+				r.report(r.event("task.sent", "new", c.retry))
+				r.report(r.event("task.received", "new", c.retry))
+				if !resultFirst {
+					r.answer(retry, "new")
+				}
+				n := r.count(`SELECT count(*) FROM (SELECT args || kwargs AS stored FROM tasks UNION ALL SELECT payload FROM events)
+WHERE instr(stored, 'Tr0ub4dor')`)
+				if n > 0 {
+					t.Errorf("%d rows have the secret", n)
+				}
+			})
+		}
+	}
 }

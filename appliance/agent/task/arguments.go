@@ -107,6 +107,9 @@ func (t RetryTarget) GotChangedArguments(tx store.Reader) (bool, error) {
 
 // hasChangedArguments reports whether the Celery task that a retry made has other arguments than the original, although nobody gave any.
 func (r *RetryCommand) hasChangedArguments(tx store.Reader, projectNo int64) (bool, error) {
+	if r.idWasReused {
+		return false, nil
+	}
 	var tasks [2]Task
 	for i, id := range [...]string{r.TaskID, r.NewTaskID} {
 		t, err := Select(tx, projectNo, engine.Celery, id)

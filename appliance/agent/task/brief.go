@@ -56,6 +56,8 @@ type RetryCommand struct {
 	IssuedAt     time.Time
 	NewTaskID    string // "" until the agent names it
 	NewTaskState string // "" until an event tells of it
+
+	idWasReused bool // the original has been received again, so its stored arguments may be those of other work
 }
 
 // Related is what other records say about a task.

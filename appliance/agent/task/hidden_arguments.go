@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"signalbox/appliance/agent/engine"
+	"signalbox/store"
 )
 
 // A sender can hide arguments from monitors with argsrepr and kwargsrepr. Celery's events obey that, but its agent reports the real
@@ -41,13 +44,21 @@ func (a *reportedArguments) add(value []byte) {
 // areHidden reports whether the agent has a value that Celery's text leaves out.
 func (a *reportedArguments) areHidden() bool {
 	var shown string
-	if a.exact == nil || json.Unmarshal(a.shown, &shown) != nil || len(shown) > maxUncutRepr {
+	if a.exact == nil || a.shown == nil || json.Unmarshal(a.shown, &shown) != nil || len(shown) > maxUncutRepr {
 		return false
 	}
 	var exact any
 	decoder := json.NewDecoder(bytes.NewReader(a.exact))
 	decoder.UseNumber()
 	return decoder.Decode(&exact) == nil && leavesOut(shown, exact, 0)
+}
+
+// hide puts Celery's text in the place of the agent's values, if the sender hid some.
+func (a *reportedArguments) hide(tx *store.Tx, taskNo int64, field string) error {
+	if !a.areHidden() {
+		return nil
+	}
+	return replaceArguments(tx, taskNo, field, a.shown, agentsValues)
 }
 
 // leavesOut compares words, because Python and JSON quote and escape differently.
@@ -106,15 +117,65 @@ func (w *ingest) completeArguments(row *taskRow) error {
 	return err
 }
 
-// hideArguments puts Celery's text in the place of the agent's values where the sender hid some. The task's row must be written.
-func (w *ingest) hideArguments(row *taskRow) error {
-	if row.args.areHidden() {
-		if err := replaceArguments(w.tx, row.task.No, "args", row.args.shown); err != nil {
+// hideArguments overwrites the values that their senders hid. The tasks' rows and events must be written.
+func (w *ingest) hideArguments() error {
+	var described []string
+	for _, row := range w.order {
+		if err := row.args.hide(w.tx, row.task.No, "args"); err != nil {
+			return err
+		}
+		if err := row.kwargs.hide(w.tx, row.task.No, "kwargs"); err != nil {
+			return err
+		}
+		if row.args.shown != nil || row.args.exact != nil || row.kwargs.shown != nil || row.kwargs.exact != nil {
+			described = append(described, row.task.TaskID)
+		}
+	}
+	projectNo := w.g.peer.ProjectNo
+	retries, err := retriesAmong(w.tx, projectNo, described)
+	if err != nil {
+		return err
+	}
+	for _, id := range retries {
+		if err := passOnHiddenArguments(w.tx, projectNo, engine.Celery, id); err != nil {
 			return err
 		}
 	}
-	if row.kwargs.areHidden() {
-		return replaceArguments(w.tx, row.task.No, "kwargs", row.kwargs.shown)
+	return nil
+}
+
+// passOnHiddenArguments lets a Celery retry show no more than its original. The agent sends it without argsrepr and kwargsrepr, so
+// every report of it has the real values. It runs for the agent's result and for each event, because they come in any order.
+func passOnHiddenArguments(tx *store.Tx, projectNo int64, engineName, retryID string) error {
+	if engineName != engine.Celery {
+		return nil
+	}
+	made, err := RetryThatMade(tx, projectNo, engineName, retryID)
+	if made == nil || err != nil {
+		return err
+	}
+	original, err := Select(tx, projectNo, engineName, made.TaskID)
+	if err != nil || WholeArguments(original.Args, original.Kwargs) {
+		return store.NoRowIsZero(err)
+	}
+	retry, err := findTask(tx, projectNo, engineName, retryID)
+	if err != nil || retry.No == 0 {
+		return err
+	}
+	if given, err := retryGaveArguments(tx, made.ID); err != nil || given {
+		return err
+	}
+	for field, value := range map[string][]byte{"args": original.Args, "kwargs": original.Kwargs} {
+		if len(value) == 0 {
+			continue
+		}
+		replaced := celerysText // the agent masks the retry as it masked the original
+		if value[0] == '"' {
+			replaced = anyReport
+		}
+		if err := replaceArguments(tx, retry.No, field, value, replaced); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -194,10 +194,8 @@ func (w *ingest) flushTasks() error {
 	if err := w.count(); err != nil {
 		return err
 	}
-	for _, row := range w.order { // after count, which stores an agent's copy of an event
-		if err := w.hideArguments(row); err != nil {
-			return err
-		}
+	if err := w.hideArguments(); err != nil { // after count, which stores an agent's copy of an event
+		return err
 	}
 	// A command's result may change a task row: what comes after it reads again.
 	w.order = w.order[:0]

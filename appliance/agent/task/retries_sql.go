@@ -24,7 +24,7 @@ const (
 
 	sqlRetry = `SELECT c.id, x.task_id, ` + sqlRetryCommandStatus + `, coalesce(c.error, ''), coalesce(` + SQLIssuerName + `, c.issued_by, ''),
 c.issued_at, ` + SQLNewTask + `, coalesce(` + SQLRuleName + `, ''), EXISTS (SELECT 1 FROM tasks t WHERE ` + sqlRetryOfTask + ` AND ` + SQLIsStep + `),
-x.state = 'unconfirmed' FROM task_retries x `
+x.state = 'unconfirmed', EXISTS (SELECT 1 FROM tasks t WHERE ` + sqlRetryOfTask + ` AND t.received_at > x.task_received_at) FROM task_retries x `
 	sqlWithCommand   = ` CROSS JOIN commands c ON c.command_no = x.command_no WHERE x.project_no = ?1 AND x.engine = ?2 AND ` + SQLNamedRetry
 	sqlRetriesOf     = sqlRetry + sqlWithCommand + ` AND x.task_id = ?3 ORDER BY x.command_no DESC LIMIT ?4`
 	sqlRetryThatMade = sqlRetry + `INDEXED BY task_retries_by_new_task` + sqlWithCommand + ` AND x.new_task_id = ?3 AND x.task_id <> ?3 LIMIT 1`
@@ -60,6 +60,6 @@ func firstRetry(list []RetryCommand, err error) (*RetryCommand, error) {
 
 func scanRetry(row *store.Row) (r RetryCommand, err error) {
 	err = row.Scan(&r.ID, &r.TaskID, &r.Status, &r.Error, &r.By, &r.IssuedAt, &r.NewTaskID, &r.NewTaskState, &r.Rule, &r.OfStep,
-		&r.Unconfirmed)
+		&r.Unconfirmed, &r.idWasReused)
 	return r, err
 }

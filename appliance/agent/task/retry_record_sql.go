@@ -6,10 +6,12 @@ import "signalbox/store"
 const SQLNamedRetry = `x.named_task_id = x.task_id`
 
 const sqlBeginRetry = `WITH RECURSIVE same_work (id) AS (SELECT ?3 UNION SELECT x.new_task_id FROM same_work w
-CROSS JOIN task_retries x ON x.project_no = ?1 AND x.engine = ?2 AND x.task_id = w.id WHERE +x.new_task_id IS NOT NULL)
-INSERT INTO task_retries (project_no, engine, task_id, command_no, named_task_id, state, task_finished_at)
-SELECT ?1, ?2, w.id, ?4, ?3, 'in_progress', (SELECT finished_at FROM tasks WHERE project_no = ?1 AND engine = ?2 AND task_id = w.id)
-FROM same_work w WHERE true ON CONFLICT DO UPDATE SET named_task_id = ?3 WHERE task_id = ?3`
+CROSS JOIN task_retries x ON x.project_no = ?1 AND x.engine = ?2 AND x.task_id = w.id WHERE +x.new_task_id IS NOT NULL
+AND NOT EXISTS (SELECT 1 FROM tasks t WHERE ` + sqlRetryOfTask + ` AND ` + sqlOfEarlierRun + `))
+INSERT INTO task_retries (project_no, engine, task_id, command_no, named_task_id, state, task_finished_at, task_received_at)
+SELECT ?1, ?2, w.id, ?4, ?3, 'in_progress', s.finished_at, s.received_at
+FROM same_work w LEFT JOIN tasks s ON s.project_no = ?1 AND s.engine = ?2 AND s.task_id = w.id
+WHERE true ON CONFLICT DO UPDATE SET named_task_id = ?3 WHERE task_retries.task_id = ?3`
 
 // Begin records that a new command retries the task. It also counts for the tasks that earlier retries made, which are the same work:
 // otherwise a failed first retry would be retried after the second has succeeded.
@@ -29,6 +31,9 @@ func (t RetryTarget) Report(tx *store.Tx, commandNo int64, state RetryState, new
 	_, err := tx.Exec(`UPDATE task_retries SET state = ?, new_task_id = ? WHERE command_no = ? AND named_task_id = ? AND state <> 'retried'`,
 		string(state), store.OrNull(newTaskID), commandNo, t.TaskID)
 	if err != nil || newTaskID == "" {
+		return err
+	}
+	if err := passOnHiddenArguments(tx, t.ProjectNo, t.Engine, newTaskID); err != nil {
 		return err
 	}
 	return t.passOnCancel(tx, newTaskID)

@@ -64,6 +64,7 @@ var skipReasons = map[RetryState]string{
 	TaskSucceeded:    "that succeeded",
 	TaskCancelled:    "that a user cancelled",
 	TaskRedelivered:  "with acks_late, which the broker delivers again",
+	TaskRanAgain:     "that ran again under an id that was retried before, as new work or as a second delivery",
 }
 
 func (g SkippedTasks) label() string {

@@ -29,6 +29,10 @@ const (
 // TaskRedelivered is a lost or orphaned task that may still run without a retry, because it uses acks_late. It is not stored.
 const TaskRedelivered RetryState = "redelivered"
 
+// TaskRanAgain is a Celery task that was retried, and has since run again under its own id. Its application may use the id for new
+// work, or the broker may have delivered the old message twice. It is not stored.
+const TaskRanAgain RetryState = "ran_again"
+
 // RestoreWarning explains RetryUnknown for one task.
 const RestoreWarning = "The task is from before a restore of the database. Whether it has run or was retried since the backup " +
 	"is unknown, so a retry may run it twice."
@@ -55,6 +59,7 @@ type RetryStatus struct {
 	SentAgain     bool // by its application, since it failed
 	Cancelled     bool // see RetryTarget.MarkCancelled
 	Redelivered   bool // see TaskRedelivered
+	RanAgain      bool // see TaskRanAgain
 }
 
 // Skip says which tasks a request leaves out.
@@ -86,6 +91,8 @@ func (s RetryStatus) SkipReason(skip Skip) RetryState {
 		return TaskCancelled
 	case skip.Unconfirmed && s.Redelivered:
 		return TaskRedelivered
+	case skip.Unconfirmed && s.RanAgain:
+		return TaskRanAgain
 	}
 	return NotRetried
 }
@@ -117,6 +124,8 @@ var retryWarnings = map[RetryState]string{
 	TaskSucceeded:    "This task succeeded. Retrying does its work a second time.",
 	TaskCancelled:    "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
 	TaskRedelivered:  "This task uses acks_late, so the broker delivers it again. With a retry it may run twice.",
+	TaskRanAgain: "An earlier failure under this id was retried. If this run was new work, it has had no retry. " +
+		"If the broker delivered the old task again, a retry runs it twice.",
 }
 
 // Warning goes with the retry of a task in this state; "" for NotRetried.
@@ -135,7 +144,7 @@ func (s RetryState) LostByRestore() bool { return s == RetryUnknown || s == Retr
 
 // InDoubt reports whether Skip.Unconfirmed decides about a task in this state.
 func (s RetryState) InDoubt() bool {
-	return s == RetryUnknown || s == RetryUnconfirmed || s == TaskRedelivered
+	return s == RetryUnknown || s == RetryUnconfirmed || s == TaskRedelivered || s == TaskRanAgain
 }
 
 // RetryCounts counts failed tasks by their state.
@@ -146,6 +155,9 @@ func (c RetryCounts) Doubts() string {
 	var parts []string
 	if n := c[RetryUnconfirmed]; n > 0 {
 		parts = append(parts, human.Count(n, "task")+" with this failure had an unconfirmed retry.")
+	}
+	if n := c[TaskRanAgain]; n > 0 {
+		parts = append(parts, human.Count(n, "task")+" with this failure ran again after a retry, and had no new one.")
 	}
 	if n := c[RetryUnknown] + c[RetryHeld]; n > 0 {
 		parts = append(parts, UnknownAfterRestore(n))

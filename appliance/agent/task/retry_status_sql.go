@@ -9,10 +9,16 @@ import (
 const (
 	sqlRetryOfTask = `x.project_no = t.project_no AND x.engine = t.engine AND x.task_id = t.task_id`
 
-	// A retry that gets a new id, as Celery's always does, leaves nothing that could fail again under the old one: later reports are
+	// Since the retry, a worker has received the Celery task's id anew, and that run has ended too.
+	sqlOfEarlierRun = `((t.engine = 'celery' AND x.state IN ('retried', 'unconfirmed') AND t.received_at > x.task_received_at
+AND t.finished_at > x.task_finished_at) IS TRUE)`
+
+	// A retry that gets a new id, as Celery's always does, does not fail under the old one: without a new receipt, later reports are
 	// other workers' copies, whatever their times. A job that keeps its id, as RQ's does, has failed again when its finished_at changes.
 	sqlOfThisFailure = sqlRetryOfTask + ` AND (x.state = 'in_progress' OR t.engine = 'celery' OR x.new_task_id <> t.task_id
-OR x.task_finished_at IS t.finished_at)`
+OR x.task_finished_at IS t.finished_at) AND NOT ` + sqlOfEarlierRun
+
+	sqlRanAgain = `EXISTS (SELECT 1 FROM task_retries x WHERE ` + sqlRetryOfTask + ` AND ` + sqlOfEarlierRun + `)`
 
 	sqlHasRetry = `EXISTS (SELECT 1 FROM task_retries x WHERE ` + sqlOfThisFailure + ` AND `
 	sqlSent     = `x.state IN ('in_progress', 'retried')`
@@ -67,12 +73,12 @@ AND EXISTS (SELECT 1 FROM events w WHERE w.task_no = t.task_no AND w.kind = v.ki
 // SQLRetryStatus selects the RetryStatus of the task t, for RetryStatus.Columns.
 const SQLRetryStatus = sqlWaiting + `, ` + sqlHeld + `, ` + sqlHasRetry + `x.state = 'in_progress'), ` + sqlHasRetry + `x.state = 'retried'), ` +
 	sqlHasRetry + `x.state = 'unconfirmed'), ` + sqlByBulkOrRule + `, ` + sqlBeforeRestore + `, ` + sqlUnfinished + `, t.state IS 'success', ` +
-	sqlSentAgain + `, ` + sqlCancelled + `, ` + sqlRedelivered
+	sqlSentAgain + `, ` + sqlCancelled + `, ` + sqlRedelivered + `, ` + sqlRanAgain
 
 // Columns returns what to scan a row into that ends with SQLRetryStatus.
 func (s *RetryStatus) Columns(before ...any) []any {
 	return append(before, &s.Waiting, &s.Held, &s.InProgress, &s.Retried, &s.Unconfirmed, &s.ByBulkOrRule, &s.BeforeRestore,
-		&s.Unfinished, &s.Succeeded, &s.SentAgain, &s.Cancelled, &s.Redelivered)
+		&s.Unfinished, &s.Succeeded, &s.SentAgain, &s.Cancelled, &s.Redelivered, &s.RanAgain)
 }
 
 // A command can retry a task that no event has reported, so this has a row for any id.

@@ -31,3 +31,22 @@ func (t RetryTarget) Terms(tx store.Reader) (terms RetryTerms, err error) {
 		t.ProjectNo, t.Engine, t.TaskID).Scan(&terms.ExpiresAt, &terms.ArgumentsAtRisk)
 	return terms, store.NoRowIsZero(err)
 }
+
+// ExpiryWasUnheard reports whether the task may have an expiry that is not stored: others of its name have one, and only an agent
+// has reported its receipt, as during a gap in Celery's events. A retry has no expiry of its own.
+func (t RetryTarget) ExpiryWasUnheard(tx store.Reader) (bool, error) {
+	var othersExpire bool
+	err := tx.QueryRow(`SELECT t.expires_at IS NULL
+AND EXISTS (SELECT 1 FROM tasks o INDEXED BY tasks_expiring WHERE o.project_no = t.project_no AND o.name = t.name AND o.expires_at IS NOT NULL)
+AND NOT EXISTS (SELECT 1 FROM task_retries x WHERE x.project_no = t.project_no AND x.engine = t.engine AND x.new_task_id = t.task_id)
+FROM tasks t WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?`, t.ProjectNo, t.Engine, t.TaskID).Scan(&othersExpire)
+	if err != nil || !othersExpire {
+		return false, store.NoRowIsZero(err)
+	}
+	head, err := findTask(tx, t.ProjectNo, t.Engine, t.TaskID)
+	if err != nil {
+		return false, err
+	}
+	heard := historyOf(t.Engine, &head).last(func(s *step) bool { return s.kind == stepReceived && s.reportOf(streamReporter) != nil })
+	return heard == nil, nil
+}

@@ -54,7 +54,7 @@ type BulkPlan struct {
 
 // SkippedTasks are the tasks that a retry leaves out for one reason.
 type SkippedTasks struct {
-	Reason  string   `json:"reason" doc:"retried, in_progress, unconfirmed, redelivered, unfinished, succeeded, cancelled, or after a restore held or unknown"`
+	Reason  string   `json:"reason" doc:"retried, in_progress, unconfirmed, redelivered, ran_again, unfinished, succeeded, cancelled, or after a restore held or unknown"`
 	Count   int      `json:"count"`
 	TaskIDs []string `json:"task_ids" doc:"The first 100"`
 	Summary string   `json:"summary"`
@@ -125,7 +125,7 @@ type Command struct {
 	CompletedAt  *Time           `json:"completed_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
 	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed, or if a cancel met a retry of its task"`
-	Warning      string          `json:"warning,omitempty" doc:"Why a retry may run its task twice, late or with changed arguments. Unless the task is lost, only the response that issues it has this"`
+	Warning      string          `json:"warning,omitempty" doc:"Why a retry may run its task twice, late or with changed arguments, or that an argument looks like a secret. Unless the task is lost, only the response that issues it has this"`
 	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out so that they do not run twice"`
 	Unconfirmed  int             `json:"unconfirmed,omitempty" doc:"Retries that the agent reports as failed, but that may have run"`
 }
