@@ -14,19 +14,31 @@ const drawerPolicy = "/archive/policies/drawer"
 // chainTo adds a third daemon, and policies that copy from the first to the second and from there to the third.
 // All three have the folders already.
 func (r folderRig) chainTo(folders ...string) (usb *holder) {
-	usb = r.holder("usb", nil)
-	usb.Options.Dialer, usb.Config.Roots[0].Disk = mounting{mounting{usb.Options.Dialer}}, "usb"
+	usb = r.addThird("usb", folders...)
+	r.chainOver(r.to, usb)
+	return usb
+}
+
+// addThird starts another daemon, and gives all three the folders.
+func (r folderRig) addThird(name string, folders ...string) *holder {
+	third := r.holder(name, nil)
+	third.Options.Dialer, third.Config.Roots[0].Disk = mounting{mounting{third.Options.Dialer}}, name
 	for _, h := range r.holders {
-		for _, name := range folders {
-			h.fill(name, 10)
+		for _, folder := range folders {
+			h.fill(folder, 10)
 		}
 	}
 	r.from.Restart()
 	r.to.Restart()
-	usb.Start()
-	r.between(r.to, usb)
-	r.between(r.from, r.to)
-	for i, pair := range [][2]*holder{{r.from, r.to}, {r.to, usb}} {
+	third.Start()
+	return third
+}
+
+// chainOver enables the policy keep from the source to nas, and the policy drawer from there to usb.
+func (r folderRig) chainOver(nas, usb *holder) {
+	r.between(nas, usb)
+	r.between(r.from, nas)
+	for i, pair := range [][2]*holder{{r.from, nas}, {nas, usb}} {
 		name := []string{"keep", "drawer"}[i]
 		rule := shape.PolicyRule{Source: shape.UUID(pair[0].ID.String()), Copies: 2, Refresh: true, KeepFreeBytes: 1,
 			On: []shape.PolicyPlace{{Daemon: shape.UUID(pair[1].ID.String())}}}
@@ -34,7 +46,6 @@ func (r folderRig) chainTo(folders ...string) (usb *holder) {
 		r.Do("POST", "/archive/policies", shape.NewArchivePolicy{Name: name, Rule: rule}, 201, nil)
 		r.Do("POST", "/archive/policies/"+name+"/enable", `{"revision":1}`, 200, nil)
 	}
-	return usb
 }
 
 // chainIsMet waits until both policies have recorded so many folders, and are met.

@@ -80,6 +80,7 @@ type Comparison struct {
 	Wish
 	folder.Difference
 	BehindSince            time.Time // zero: the copy lacks nothing
+	ComparedAt             time.Time
 	sourceState, copyState string
 }
 
@@ -95,11 +96,11 @@ func selectComparisons(tx store.Reader, key string) ([]*Comparison, error) {
 	return store.All(tx, func(row *store.Row) (*Comparison, error) {
 		c, text := &Comparison{}, ""
 		if err := row.Scan(&c.DaemonNo, &c.ResourceID, &c.CopyDaemonNo, &c.CopyResourceID, &c.PolicyNo, &c.JobNo, &c.Key, &c.sourceState,
-			&c.copyState, &text, &c.BehindSince); err != nil {
+			&c.copyState, &text, &c.BehindSince, &c.ComparedAt); err != nil {
 			return nil, err
 		}
 		return c, store.FromJSON(text, &c.Difference)
-	}, `SELECT `+wishColumns+`, content, source_state, copy_state, difference, behind_since FROM archive_comparisons`+only, args...)
+	}, `SELECT `+wishColumns+`, content, source_state, copy_state, difference, behind_since, compared_at FROM archive_comparisons`+only, args...)
 }
 
 // Comparisons reads all, also those whose folders are no longer listed.

@@ -75,7 +75,7 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 		if !member || m.fate == deleted || w.successor(p, m) != "" && r.Target.ID == p.Rule.Source || there != nil && there.Sound() || chosen[m.resourceID] {
 			continue
 		}
-		x := pl.restoreFrom(own, m, r.Target.No)
+		x, gaps := pl.restoreFrom(own, m, r.Target.No)
 		if x == nil {
 			unavailable[m.resourceID] = own.Name
 			continue
@@ -88,7 +88,7 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 			i, r.From = len(r.From), append(r.From, Shipment{Daemon: w.machines[x.DaemonNo], Root: root})
 		}
 		r.From[i].Resources = append(r.From[i].Resources, x.ResourceID)
-		r.From[i].Gaps = append(r.From[i].Gaps, pl.gaps(m, x)...)
+		r.From[i].Gaps = append(r.From[i].Gaps, gaps...)
 	}
 	// Folders without a root of their own come last, so that they cannot take the place of another.
 	slices.SortStableFunc(r.From, func(a, b Shipment) int { return cmp.Compare(b.Root, a.Root) })
@@ -180,53 +180,4 @@ func (pl *planner) homeRoot(x *copies.Copy, target *batch.Machine) string {
 		return ""
 	}
 	return root
-}
-
-func (w *world) diskLosses(x *copies.Copy) int {
-	if x == nil {
-		return 0
-	}
-	for _, root := range w.roots[x.DaemonNo] {
-		if root.GetRootId() == x.Summary.GetContentRootId() {
-			return copies.DiskLosses(root)
-		}
-	}
-	return 0
-}
-
-// gaps goes by the last comparison of a member with its copy.
-func (pl *planner) gaps(m member, x *copies.Copy) (list []string) {
-	if note := pl.mixedNote(x); note != "" {
-		list = append(list, note)
-	}
-	for _, r := range pl.folders.byCopy[spotOf(x)] {
-		text := r.Gaps(inventory.NameOf(x.Summary))
-		if r.PolicyNo == pl.p.No && r.ResourceID == m.resourceID && text != "" {
-			list = append(list, "the copy at "+x.Daemon+" "+text)
-		}
-	}
-	return list
-}
-
-// restoreFrom is the best copy of a member; nil if there is none. Of a folder's copies, the one that lacked least counts, and
-// then the one whose disk keeps modes and links.
-func (pl *planner) restoreFrom(own *copies.Content, m member, targetNo int64) *copies.Copy {
-	rows := slices.Clone(pl.folders.bySource[sourceResource{pl.p.No, m.resourceID}])
-	copyOf := func(r *copies.Comparison) *copies.Copy {
-		return pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy
-	}
-	byDisk := func(a, b *copies.Copy) int { return pl.diskLosses(a) - pl.diskLosses(b) }
-	slices.SortStableFunc(rows, func(a, b *copies.Comparison) int {
-		return cmp.Or(a.Lacking()-b.Lacking(), byDisk(copyOf(a), copyOf(b)))
-	})
-	var all []*copies.Copy
-	for _, r := range rows {
-		all = append(all, copyOf(r))
-	}
-	for _, x := range append(all, slices.SortedStableFunc(slices.Values(own.Copies), byDisk)...) {
-		if x != nil && x.Online && x.Sound() && x.DaemonNo != targetNo && x.DaemonID != pl.p.Rule.Source {
-			return x
-		}
-	}
-	return nil
 }
