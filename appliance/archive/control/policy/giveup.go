@@ -151,19 +151,26 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 		step: &Step{Source: pl.machines[source.DaemonNo], Target: pl.machines[keeper.DaemonNo], Request: req}}
 }
 
-// keepers are the copies that an eviction may rest on. It reserves one until its purge, so the policy's own targets come first,
-// and of those the ones that are not allowed to be away.
+// keepers are the copies that an eviction may rest on. It reserves one until its purge, so the daemons that the policy names come
+// first, then its other targets, and of those the ones that are not allowed to be away.
 func (pl *planner) keepers(c *copies.Content, source *copies.Copy) []*copies.Copy {
 	list := slices.DeleteFunc(slices.Clone(c.Copies), func(x *copies.Copy) bool { return x.DaemonNo == source.DaemonNo || !x.Sound() || !x.Online })
 	for _, worse := range []func(*copies.Copy) bool{
+		func(x *copies.Copy) bool { return !pl.p.Rule.names(x.DaemonID) },
 		func(x *copies.Copy) bool { return !isTorrent(c) && !pl.mayCopyTo(pl.p, pl.machines[x.DaemonNo]) },
 		func(x *copies.Copy) bool { return x.Away.Allowed > 0 },
+		pl.mayBeRemovable,
 	} {
 		if better := slices.DeleteFunc(slices.Clone(list), worse); len(better) > 0 {
 			list = better
 		}
 	}
 	return list
+}
+
+// mayBeRemovable reports a copy that any policy lets be away. Disabling that policy does not take the disk out of its drawer.
+func (w *world) mayBeRemovable(x *copies.Copy) bool {
+	return slices.ContainsFunc(w.policies, func(q *Policy) bool { return q.Rule.MaxAway > 0 && q.Rule.names(x.DaemonID) })
 }
 
 // basis is the newest job that has made or verified a copy; nil if there is none.

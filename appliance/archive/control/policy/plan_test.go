@@ -170,7 +170,7 @@ func TestPlan(t *testing.T) {
 		{"seeding unknown", func(s *scene) { s.ripe(); s.film.Copies[0].Summary.Seeding = nil }, Met, "-", "no torrent client"},
 		{"due: another copy first", func(s *scene) { s.seeded(); s.copied(attic) }, Due, "transfer box>cellar", "without box there would be 1 of 2 copies"},
 		{"due, and nowhere to go", func(s *scene) { s.seeded(); s.copied(attic); delete(s.machines, cellar); delete(s.machines, shed) }, Unmet, "-", "no other daemon"},
-		{"due and safe", (*scene).ripe, Due, "evict box>cellar", "2 copies will stay"},
+		{"due and safe", (*scene).ripe, Due, "evict box>attic", "2 copies will stay"},
 		{"the order of To", func(s *scene) { s.rule.On, s.rule.To = nil, at(shed, cellar) }, Due, "transfer box>shed", "1 of 2 copies"},
 		{"online first", func(s *scene) { s.rule.On, s.rule.To = nil, at(shed, cellar); s.offline(shed) }, Due, "transfer box>cellar", ""},
 
