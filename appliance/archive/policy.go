@@ -18,6 +18,10 @@ const (
 	DefaultMaxVerifyAge   time.Duration = 24 * time.Hour
 )
 
+// RestoreKeepFreeBytes is what a restore leaves free. A user who wants files back needs them more than the usual reserve, but the
+// daemon must still be able to write its database and logs.
+const RestoreKeepFreeBytes = 32 << 20
+
 // PurgeDelay is how long a PURGE may wait, to be sent or between two files, before the target's copy has to be proven again.
 const PurgeDelay = time.Minute
 

@@ -124,3 +124,17 @@ func TestRestoreFromExFATNamesAnOpenDatabase(t *testing.T) {
 	r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
 	r.fails(r.await(r.startJob(p).ID, "failed"), "unsafe_state", " is in use")
 }
+
+func TestAFileIsRestoredToANearlyFullDisk(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	r := newDrawerRig(t, beneathtest.Ext4) // smaller than the space that other jobs keep free
+	f := folderRig{&safeRig{clientRig: r.clientRig, from: r.from, to: r.usb}}
+	r.usb.put("docs/kept", "kept")
+	r.from.put("docs/kept", "kept")
+	r.from.put("docs/small", "small")
+	r.copiesNow(r.from.machine, r.usb.machine)
+	request := shape.RestoreRequest{Path: "docs/small", From: shape.UUID(r.from.ID.String()), To: shape.UUID(r.usb.ID.String())}
+	f.restore(request)
+	f.has(r.usb, "docs/small", "small")
+}

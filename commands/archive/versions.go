@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
 	"signalbox/commands/cli"
@@ -211,8 +212,9 @@ func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batch
 		}
 		o.Warn(s.Gaps)
 		body := shape.NewBatch{Operation: "transfer", Source: shape.UUID(s.From.DaemonID), Target: shape.UUID(plan.To.DaemonID), LeaveOut: true}
+		body.Policies = &shape.JobPolicies{KeepFreeBytes: new(int64(archive.RestoreKeepFreeBytes))}
 		if s.MayLink {
-			body.Policies = &shape.JobPolicies{StageMethods: []shape.MaterializeMethod{"copy_sparse"}}
+			body.Policies.StageMethods = []shape.MaterializeMethod{"copy_sparse"}
 		}
 		body.Select.Names = bind.Set(&s.Resources)
 		into := destinationRoot(plan, s, root)

@@ -103,8 +103,9 @@ func (a *API) previewRestore(c *call, in shape.RestoreRequest) (out shape.Restor
 	req := job.Request{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Source: source.ID, Target: to.ID, Route: over, Destination: d,
 		ResourceID: archive.AsOf(from.ResourceID(), at), Refresh: !in.Beside, KeepOthers: !in.Delete, LeaveOut: true,
 		Origin: job.Origin{Reason: archive.Clip("it restores "+from.Path, 400) + " as of " + at.UTC().Format(time.RFC3339)}}
+	req.Policies = &pb.JobPolicies{KeepFreeBytes: archive.RestoreKeepFreeBytes}
 	if links { // a later edit would change the kept version
-		req.Policies = &pb.JobPolicies{StageMethods: []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}}
+		req.Policies.StageMethods = []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_COPY_SPARSE}
 	}
 	id, err := a.Archive.Previews.PreviewFiles(a.audited(c, "preview.create", "preview", nil), req, patternsFor(from.Path), by(c).Principal)
 	if err != nil {
