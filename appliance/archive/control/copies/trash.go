@@ -37,7 +37,7 @@ func (s *Service) noteEmptied(tx *store.Tx, j *proven, at place) error {
 	if !j.retiresAll(was.GetFileCount()) || now.files >= int64(was.GetFileCount()) || uint64(now.bytes) >= was.GetLogicalBytes()/2 {
 		return nil
 	}
-	if meant, err := emptiedOnPurpose(tx, j.no); err != nil || meant {
+	if meant, err := followsPurpose(tx, j.no); err != nil || meant {
 		return err
 	}
 	if err := putEmptied(tx, at, was); err != nil {
@@ -45,6 +45,19 @@ func (s *Service) noteEmptied(tx *store.Tx, j *proven, at place) error {
 	}
 	tx.Hint(func() { s.o.Hub.Wake(AbsencesKey{}) })
 	return s.weighAbsences(tx, keyOfSummary(was))
+}
+
+// followsPurpose reports a refresh that empties a copy on purpose, or passes on such a refresh to a copy of that copy. The daemon in
+// between may not have received the moved files yet, so only the first refresh of a chain can tell.
+func followsPurpose(tx *store.Tx, jobNo int64) (bool, error) {
+	if meant, err := emptiedOnPurpose(tx, jobNo); err != nil || meant {
+		return meant, err
+	}
+	upstreamNo, found, err := selectUpstreamRefresh(tx, jobNo)
+	if err != nil || !found {
+		return false, err
+	}
+	return followsPurpose(tx, upstreamNo)
 }
 
 // retiresAll reports a refresh that moves all files of a copy to the trash. They have the first indices of its tree.

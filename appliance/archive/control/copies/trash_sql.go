@@ -27,9 +27,18 @@ func selectReplacedBy(tx store.Reader, jobNo int64) (*pb.ResourceSummary, error)
 // emptiedOnPurpose reports a refresh that a user has approved after its hold, or whose files have all moved elsewhere in the source.
 func emptiedOnPurpose(tx *store.Tx, jobNo int64) (meant bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_batch_items WHERE job_no = ?1 AND agreed -> 'approved' IS NOT NULL)
-		OR (SELECT count(*) > 0 AND count(f.old_bytes) = 0 FROM archive_previews v CROSS JOIN archive_preview_files f USING (preview_no)
+		OR (SELECT count(*) > 0 AND total(f.old_bytes) = 0 FROM archive_previews v CROSS JOIN archive_preview_files f USING (preview_no)
 			WHERE v.job_no = ?1 AND f.change IN ('gone', 'changed'))`, jobNo).Scan(&meant)
 	return meant, err
+}
+
+// selectUpstreamRefresh finds the last job before this one that replaced the same content at the daemon which this one copies from.
+func selectUpstreamRefresh(tx store.Reader, jobNo int64) (upstreamNo int64, found bool, err error) {
+	found, err = store.Found(tx.QueryRow(`SELECT u.job_no FROM archive_replaced r CROSS JOIN archive_jobs j USING (job_no)
+			CROSS JOIN archive_replaced ur ON ur.content = r.content CROSS JOIN archive_jobs u ON u.job_no = ur.job_no
+		WHERE r.job_no = ?1 AND u.job_no < ?1 AND u.target_daemon_no = j.source_daemon_no AND u.committed
+		ORDER BY u.job_no DESC LIMIT 1`, jobNo).Scan(&upstreamNo))
+	return upstreamNo, found, err
 }
 
 func putEmptied(tx *store.Tx, at place, was *pb.ResourceSummary) error {

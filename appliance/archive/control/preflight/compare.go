@@ -24,6 +24,8 @@ type comparison struct {
 
 	// By digest: the gone or replaced files that the source has under another name, and the other gone ones.
 	moved, unexplained map[[32]byte]bool
+	// replaced has the digests of the files that get other content.
+	replaced map[[32]byte]bool
 	// alteredAway are the removed files that other folders of the source seem to have with other bytes.
 	alteredAway []Alteration
 	local       archive.IndexSet // of the source: what the target takes from its own files

@@ -47,14 +47,14 @@ func (c *comparison) findMoved(f *Facts) {
 
 // findMovedOver notes the replaced files whose bytes the source has under another name, as after a log was rotated.
 func (c *comparison) findMovedOver(f *Facts) {
-	replaced := map[[32]byte]bool{}
+	c.replaced = map[[32]byte]bool{}
 	for s := range f.requestedFiles {
 		if t := c.at.get(s.Path); t != nil && t.Kind == kindRegular && t.SHA256 != [32]byte{} && !sameContent(s, t) {
-			replaced[t.SHA256] = true
+			c.replaced[t.SHA256] = true
 		}
 	}
 	for s := range f.requestedFiles {
-		if replaced[s.SHA256] && s.Logical > 0 && !sameContent(s, c.at.get(s.Path)) {
+		if c.replaced[s.SHA256] && s.Logical > 0 && !sameContent(s, c.at.get(s.Path)) {
 			c.moved[s.SHA256] = true
 		}
 	}
@@ -68,6 +68,15 @@ func (c *comparison) explain(digest [32]byte) bool {
 	delete(c.unexplained, digest)
 	c.moved[digest] = true
 	return true
+}
+
+// foundElsewhere notes that another folder of the source has a file with the digest. That accounts for a replaced file too, as when
+// a folder was renamed and its name is used again.
+func (c *comparison) foundElsewhere(digest [32]byte) {
+	c.explain(digest)
+	if c.replaced[digest] {
+		c.moved[digest] = true
+	}
 }
 
 // findMovedAway looks for the removed files in the source's other folders.
@@ -92,7 +101,7 @@ func (p *collector) findMovedAway(ctx context.Context, f *Facts) error {
 		}
 		for i := range tree.Files {
 			if !unselected[id] && !f.ignores(&tree.Files[i]) {
-				c.explain(tree.Files[i].SHA256)
+				c.foundElsewhere(tree.Files[i].SHA256)
 			}
 		}
 		c.findAlteredIn(tree)
