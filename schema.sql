@@ -1600,6 +1600,17 @@ CREATE TABLE archive_evicted_files (
 
 CREATE INDEX archive_evicted_files_by_source ON archive_evicted_files (daemon_no, resource_id);
 
+-- The evicted files that an approved refresh replaces or removes at a copy. From its commit on, policies no longer expect them.
+CREATE TABLE archive_superseded_files (
+  job_no INTEGER NOT NULL REFERENCES archive_jobs (job_no) ON DELETE CASCADE,
+  part   INTEGER NOT NULL,
+  name   TEXT    NOT NULL, -- of the folder
+  files  BLOB    NOT NULL, -- folder.Encode
+  PRIMARY KEY (job_no, part)
+) STRICT;
+
+CREATE INDEX archive_superseded_files_by_name ON archive_superseded_files (name);
+
 -- Copies that were intact and are no longer listed so. A row stays until its copy is back, turns out to be no loss, or is dismissed.
 CREATE TABLE archive_absences (
   daemon_no   INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,

@@ -234,15 +234,15 @@ func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
 	if err != nil {
 		return err
 	}
-	var away, restored []folder.File
+	var files EvictedFiles
 	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
-		away, restored, err = eviction{d.JobNo, d.source()}.files(tx)
+		files, err = eviction{jobNo: d.JobNo, source: d.source(), name: inventory.NameOf(d.copy.summary)}.files(tx)
 		return err
 	}); err != nil {
 		return err
 	}
-	released := len(away) + len(restored)
-	difference := folder.Difference{Missing: folder.Lacks(away, &copied.Listing), Adopted: true, Blind: copied.Blind || released == 0}
+	released := len(files.Away) + len(files.Superseded) + len(files.Restored)
+	difference := folder.Difference{Missing: folder.Lacks(files.Away, &copied.Listing), Adopted: true, Blind: copied.Blind || released == 0}
 	difference.Same = released - difference.Missing.Count
 	return c.put(ctx, d, "evicted", &difference, nil)
 }

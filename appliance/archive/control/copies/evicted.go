@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
 )
@@ -13,51 +15,107 @@ import (
 type eviction struct {
 	jobNo  int64
 	source place
+	name   string // of the folder
 }
 
-// files splits what it has released into the files that are still away and those that a later job has brought back.
-func (e eviction) files(tx store.Reader) (away, restored []folder.File, err error) {
+// EvictedFiles are the files of evictions, by what has become of them. Each list is sorted by path.
+type EvictedFiles struct {
+	Away []folder.File
+	// Superseded are away too, but a user has approved that a copy replaces or removes them.
+	Superseded []folder.File
+	// Restored are those that a later job has brought back.
+	Restored []folder.File
+}
+
+// notRestored joins Away and Superseded.
+func (e EvictedFiles) notRestored() []folder.File {
+	if len(e.Superseded) == 0 {
+		return e.Away
+	}
+	all := slices.Concat(e.Away, e.Superseded)
+	folder.Sort(all)
+	return all
+}
+
+// MayBeLastCopy reports whether a refresh could take the last copy of a file. A restored file may be edited again, but deleting it
+// after a look does not mean to delete its copies.
+func (e EvictedFiles) MayBeLastCopy(f folder.File, removed bool) bool {
+	return folder.Contains(e.Away, f) || folder.Contains(e.Superseded, f) || removed && folder.Contains(e.Restored, f)
+}
+
+// files reads what it has released.
+func (e eviction) files(tx store.Reader) (files EvictedFiles, err error) {
 	released, err := EvictedBy(tx, e.jobNo)
 	if err != nil {
-		return nil, nil, err
+		return files, err
 	}
 	back, err := selectRestoredAfter(tx, e)
-	away = released[:0]
+	if err != nil {
+		return files, err
+	}
+	superseded, err := selectSupersededAfter(tx, e)
+	files.Away = released[:0]
 	for _, f := range released {
 		switch {
 		case f.Kind == folder.Directory:
 		case folder.Contains(back, f):
-			restored = append(restored, f)
+			files.Restored = append(files.Restored, f)
+		case folder.Contains(superseded, f):
+			files.Superseded = append(files.Superseded, f)
 		default:
-			away = append(away, f)
+			files.Away = append(files.Away, f)
 		}
 	}
-	return away, restored, err
+	return files, err
 }
 
-// filesOfEvictions joins the files of several evictions, sorted by path.
-func filesOfEvictions(tx store.Reader, list []eviction) (away, restored []folder.File, err error) {
+// filesOfEvictions joins the files of several evictions.
+func filesOfEvictions(tx store.Reader, list []eviction) (all EvictedFiles, err error) {
 	for _, e := range list {
-		moreAway, moreRestored, err := e.files(tx)
+		more, err := e.files(tx)
 		if err != nil {
-			return nil, nil, err
+			return all, err
 		}
-		away = append(away, moreAway...)
-		restored = append(restored, moreRestored...)
+		all.Away = append(all.Away, more.Away...)
+		all.Superseded = append(all.Superseded, more.Superseded...)
+		all.Restored = append(all.Restored, more.Restored...)
 	}
-	folder.Sort(away)
-	folder.Sort(restored)
-	return away, restored, nil
+	folder.Sort(all.Away)
+	folder.Sort(all.Superseded)
+	folder.Sort(all.Restored)
+	return all, nil
 }
 
 // StillEvicted returns the files that are evicted from a daemon's folders of a name, sorted by path.
 func StillEvicted(tx store.Reader, daemonNo int64, name string) ([]folder.File, error) {
-	list, err := selectEvictionsNamed(tx, daemonNo, name)
+	list, err := selectEvictionsNamed(tx, name)
 	if err != nil {
 		return nil, err
 	}
-	away, _, err := filesOfEvictions(tx, list)
-	return away, err
+	files, err := filesOfEvictions(tx, slices.DeleteFunc(list, func(e eviction) bool { return e.source.daemonNo != daemonNo }))
+	return files.notRestored(), err
+}
+
+// EvictedElsewhere returns the files that were evicted from the namesakes of a folder. If the folder is a copy, its own copies may
+// be the last ones of these.
+func EvictedElsewhere(tx store.Reader, daemonNo int64, of *pb.ResourceSummary) (EvictedFiles, error) {
+	list, err := selectEvictionsNamed(tx, inventory.NameOf(of))
+	if err != nil {
+		return EvictedFiles{}, err
+	}
+	own := place{daemonNo, of.GetResource().GetResourceId()}
+	return filesOfEvictions(tx, slices.DeleteFunc(list, func(e eviction) bool { return e.source == own }))
+}
+
+// learnSuperseded ends the alerts about evicted files that a user has changed on purpose at the source of a refresh.
+func learnSuperseded(tx *store.Tx, jobNo int64, source place, name string) error {
+	if err := renewSupersededEvictions(tx, name); err != nil {
+		return err
+	}
+	if approved, err := selectSupersedes(tx, jobNo); err != nil || !approved {
+		return err
+	}
+	return deleteSuperseded(tx, source)
 }
 
 // learnRestored notes the folder that a transfer has brought evicted files to, and stops checking evictions that have none left.
@@ -70,8 +128,8 @@ func learnRestored(tx *store.Tx, jobNo int64, at place) error {
 		return err
 	}
 	for _, e := range list {
-		away, _, err := e.files(tx)
-		if err == nil && len(away) == 0 {
+		files, err := e.files(tx)
+		if err == nil && len(files.Away) == 0 {
 			err = unwatchEviction(tx, e.jobNo)
 		}
 		if err != nil {

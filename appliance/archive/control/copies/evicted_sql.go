@@ -11,20 +11,20 @@ import (
 // SQLByHand selects the jobs, as j, that no policy has made.
 const SQLByHand = `(j.request ->> '$.origin.policy' IS NULL)`
 
-const sqlEvictionsAt = `SELECT f.job_no, f.daemon_no, f.resource_id FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
-	WHERE f.daemon_no = ? AND f.part = 0 AND ` + sqlReleased
+const sqlEvictions = `SELECT f.job_no, f.daemon_no, f.resource_id, j.title FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
+	WHERE f.part = 0 AND ` + sqlReleased
 
 func scanEviction(row *store.Row) (e eviction, err error) {
-	err = row.Scan(&e.jobNo, &e.source.daemonNo, &e.source.resource)
+	err = row.Scan(&e.jobNo, &e.source.daemonNo, &e.source.resource, &e.name)
 	return e, err
 }
 
 func selectEvictionsFrom(tx store.Reader, source place) ([]eviction, error) {
-	return store.All(tx, scanEviction, sqlEvictionsAt+` AND f.resource_id = ?`, source.daemonNo, source.resource)
+	return store.All(tx, scanEviction, sqlEvictions+` AND f.daemon_no = ? AND f.resource_id = ?`, source.daemonNo, source.resource)
 }
 
-func selectEvictionsNamed(tx store.Reader, daemonNo int64, name string) ([]eviction, error) {
-	return store.All(tx, scanEviction, sqlEvictionsAt+` AND j.title = ?`, daemonNo, name)
+func selectEvictionsNamed(tx store.Reader, name string) ([]eviction, error) {
+	return store.All(tx, scanEviction, sqlEvictions+` AND j.title = ?`, name)
 }
 
 // selectRestoredAfter reads the evicted files that later transfers have brought back to the folder of an eviction.
@@ -32,6 +32,35 @@ func selectRestoredAfter(tx store.Reader, e eviction) ([]folder.File, error) {
 	return queryEvicted(tx, `SELECT f.files FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
 		WHERE f.daemon_no = ? AND f.resource_id = ? AND f.job_no > ? AND j.`+jobsql.Transfer+` AND NOT j.`+jobsql.Cancelled+` AND NOT `+jobsql.Undone,
 		e.source.daemonNo, e.source.resource, e.jobNo)
+}
+
+// selectSupersededAfter reads the evicted files that later refreshes have replaced or removed with a user's approval.
+func selectSupersededAfter(tx store.Reader, e eviction) ([]folder.File, error) {
+	return queryEvicted(tx, `SELECT s.files FROM archive_superseded_files s CROSS JOIN archive_jobs j USING (job_no)
+			CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
+		WHERE s.name = ? AND s.job_no > ? AND NOT j.`+jobsql.Cancelled+` AND NOT `+jobsql.Undone,
+		int32(pb.JobStep_JOB_STEP_COMMIT), e.name, e.jobNo)
+}
+
+// StoreSuperseded stores one of the EvictedParts that an approved refresh replaces or removes. The first replaces what an earlier
+// preflight of the job has stored.
+func StoreSuperseded(tx *store.Tx, jobNo int64, part int, name string, files []folder.File) error {
+	if err := exec(tx, `DELETE FROM archive_superseded_files WHERE job_no = ? AND part >= ?`, jobNo, part); err != nil {
+		return err
+	}
+	return exec(tx, `INSERT INTO archive_superseded_files (job_no, part, name, files) VALUES (?, ?, ?, ?)`, jobNo, part, name, folder.Encode(files))
+}
+
+func selectSupersedes(tx store.Reader, jobNo int64) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_superseded_files WHERE job_no = ?)`, jobNo).Scan(&found)
+	return found, err
+}
+
+// renewSupersededEvictions has the evictions from the folders of a name checked again, since a job may have superseded some of their
+// files, or undone that.
+func renewSupersededEvictions(tx *store.Tx, name string) error {
+	return exec(tx, `UPDATE archive_comparisons AS c SET copy_state = '' WHERE EXISTS (SELECT 1 FROM archive_superseded_files WHERE name = ?1)
+		AND job_no <> 0 AND EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = c.job_no AND j.title = ?1)`, name)
 }
 
 // placeRestored gives the files that a transfer has stored to the folder that it has committed. Until then they count for none.

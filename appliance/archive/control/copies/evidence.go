@@ -59,6 +59,9 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 				if err := cmp.Or(noteWholeJob(tx, at, j), renewComparisonsWith(tx, at), renewComparisonsOf(tx, at), learnRestored(tx, j.no, at)); err != nil {
 					return err
 				}
+				if err := learnSuperseded(tx, j.no, source, made.GetIdentity().GetDisplayName()); err != nil {
+					return err
+				}
 			}
 			if err := putOrigin(tx, at, source, j.linked(), whole); err != nil {
 				return err

@@ -39,7 +39,9 @@ func LoadMirror(tx store.Reader, sourceNo int64, of *pb.ResourceSummary, at Loca
 	if err != nil {
 		return nil, err
 	}
-	if m.Evicted, m.Restored, err = filesOfEvictions(tx, evictions); err != nil || m.revision > 0 || copyID == "" {
+	files, err := filesOfEvictions(tx, evictions)
+	m.Evicted, m.Restored = files.notRestored(), files.Restored
+	if err != nil || m.revision > 0 || copyID == "" {
 		return m, err
 	}
 	if recorded, err := selectAnyMirror(tx, at, sourceNo); err != nil || recorded { // the copy may have files of a folder in another root

@@ -2,6 +2,7 @@ package copies
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,14 +14,33 @@ import (
 	"signalbox/store"
 )
 
-// Nearest picks, of the keepers that are as good as the first, the one that a job had updated last by a time. Another may have been
-// full or in a drawer. Of those with the same files, it picks the one whose disk keeps modes and links.
-// The time that it returns is the one to restore; for the zero time, the latest at which the path had files.
+// Nearest picks the keeper to restore from. One of a worse rank, such as the copy of a copy, is used if the better ones have neither
+// the path nor a version of it. The time that it returns is the one to restore; for the zero time, the latest at which the path had files.
 func (s *Service) Nearest(ctx context.Context, keepers []*Keeper, at time.Time) (*Keeper, time.Time, error) {
 	first := keepers[0]
-	keepers = slices.DeleteFunc(slices.Clone(keepers), func(k *Keeper) bool {
-		return k.rank != first.rank || !k.KeepsVersions || !k.Daemon.Online || k.Source != first.Source
-	})
+	byRank := map[int][]*Keeper{}
+	unasked := ""
+	for _, k := range keepers {
+		switch {
+		case k.Source != first.Source || !k.KeepsVersions:
+		case !k.Daemon.Online || k.Daemon.Away.Disk && k.rank != first.rank:
+			unasked += "; the copy at " + k.Daemon.Name + " may have it, but is offline"
+		default:
+			byRank[k.rank] = append(byRank[k.rank], k)
+		}
+	}
+	for _, rank := range slices.Sorted(maps.Keys(byRank)) {
+		if k, last, err := s.lastUpdated(ctx, byRank[rank], at); k != nil || err != nil {
+			return k, last, err
+		}
+	}
+	return nil, at, fault.New(fault.NotFound, "the copy at %s has no %q, and no version of it%s", first.Daemon.Name, archive.Clip(first.Path, 200), unasked).At("path")
+}
+
+// lastUpdated picks, of keepers of one rank, the one that a job had updated last by a time. Another may have been full or in a drawer.
+// Of those with the same files, it picks the one whose disk keeps modes and links. It returns nil if none ever had the path.
+func (s *Service) lastUpdated(ctx context.Context, keepers []*Keeper, at time.Time) (*Keeper, time.Time, error) {
+	first := keepers[0]
 	by := at
 	if at.IsZero() {
 		by = s.o.Clock.Now()
@@ -66,7 +86,7 @@ func (s *Service) Nearest(ctx context.Context, keepers []*Keeper, at time.Time) 
 		}
 		return k, last, nil
 	}
-	return nil, at, fault.New(fault.NotFound, "the copy at %s has no %q, and no version of it", first.Daemon.Name, archive.Clip(first.Path, 200)).At("path")
+	return nil, at, nil
 }
 
 // lastSeen is the latest time at which a keeper had files at its path: now, or just before the last of them was deleted. It is zero

@@ -154,6 +154,10 @@ func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight
 			return nil // it was removed with its queue, so the item cannot start
 		}
 		h = cmp.Or(w.refreshHold(h.sourceResource, h.targetNo), h)
+		source, target := w.nameOf(it.Request.Source), w.nameOf(it.Request.Target)
+		if h.Why, err = evictedFiles(tx, h, &preview.Baseline, source, target); err != nil || h.Why != "" {
+			return err
+		}
 		h.Why, err = refreshRisk(tx, &judged.Rule, it.SourceNo, h, preview)
 		return err
 	})

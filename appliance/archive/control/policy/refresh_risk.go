@@ -162,6 +162,22 @@ func foreignFiles(approved, now *preflight.Baseline) string {
 	return ""
 }
 
+// evictedFiles says which evicted files a refresh would take from a copy, unless the hold's approval has covered the same ones.
+func evictedFiles(tx store.Reader, h *HeldRefresh, now *preflight.Baseline, source, target string) (string, error) {
+	if now.Evicted.Count == 0 {
+		return "", nil
+	}
+	if h.approved {
+		approved, _, err := preflight.PreviewByNo(tx, h.previewNo)
+		if err != nil || approved.Baseline.EvictedSHA256 == now.EvictedSHA256 {
+			return "", err
+		}
+	}
+	return fmt.Sprintf("after their eviction, %[1]s changed or vanished at %[2]s, so %[3]s may have the last good copy; "+
+		"if that was not intended, run `signalbox versions restore %[4]s --from %[3]s --to %[2]s` for each file, or for the whole folder",
+		now.Evicted.Text(""), source, target, human.ShellWord(now.Evicted.First[0])), nil
+}
+
 // refreshRisk says why a refresh needs approval; "" if it does not. h is its hold so far, or else the one that it would get.
 func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *preflight.Preview) (string, error) {
 	changes, err := preflight.ChangedFiles(tx, p.No)

@@ -34,6 +34,9 @@ func (s *Service) ExpireVersions(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	due := slices.DeleteFunc(w.expiries(), func(e expiry) bool { return w.now.Sub(s.expired[spotOf(e.copy)]) < day })
+	if due, err = s.spareEvicted(ctx, due); err != nil {
+		return 0, err
+	}
 	for some := range slices.Chunk(due, slice) {
 		if err := s.o.Store.Update(ctx, "expire versions", func(tx *store.Tx) error {
 			for _, e := range some {
@@ -50,6 +53,31 @@ func (s *Service) ExpireVersions(ctx context.Context) (int, error) {
 		}
 	}
 	return len(due), nil
+}
+
+// spareEvicted narrows the orders so that no version of an evicted file expires. It leaves out those for which that is not known.
+func (s *Service) spareEvicted(ctx context.Context, due []expiry) (safe []expiry, err error) {
+	for _, e := range due {
+		from, known, err := s.o.Copies.KeepVersionsFrom(ctx, e.copy)
+		if err != nil {
+			return nil, err
+		}
+		if !known {
+			continue
+		}
+		e.order.ReplacedBefore = notAfter(e.order.ReplacedBefore, from)
+		e.order.DeletedBefore = notAfter(e.order.DeletedBefore, from)
+		safe = append(safe, e)
+	}
+	return safe, nil
+}
+
+// notAfter leaves a limit that is unset, and any limit if latest is zero.
+func notAfter(limit *timestamppb.Timestamp, latest time.Time) *timestamppb.Timestamp {
+	if limit == nil || latest.IsZero() || limit.AsTime().Before(latest) {
+		return limit
+	}
+	return timestamppb.New(copies.Before(latest))
 }
 
 func (p *Policy) expires() bool { return p.Enabled && p.Rule.KeepVersions > 0 }

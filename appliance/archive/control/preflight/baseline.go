@@ -1,6 +1,10 @@
 package preflight
 
 import (
+	"crypto/sha256"
+	"fmt"
+	"path"
+
 	known "signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/files/folder"
 )
@@ -20,6 +24,10 @@ type Baseline struct {
 	Altered []Alteration `json:"altered,omitempty"`
 	// Conflicts are the files of unknown origin that a policy's refresh replaces.
 	Conflicts folder.Group `json:"conflicts,omitzero"`
+	// Evicted are the files that a policy's refresh replaces or removes although they are as they were evicted.
+	Evicted folder.Group `json:"evicted,omitzero"`
+	// EvictedSHA256 covers all of those, so that an approval does not extend to others.
+	EvictedSHA256 string `json:"evicted_sha256,omitempty"`
 	// Unrelated: a policy finds other files under the folder's name, and none that the source has.
 	Unrelated bool `json:"unrelated,omitempty"`
 }
@@ -50,6 +58,12 @@ func baselineOf(f *Facts) (b Baseline) {
 	b.KnownRoot = f.guarded() && f.mirror.SameDisks(known.DisksOf(f.SourceTree.Header))
 	b.Altered = f.alterations()
 	b.Conflicts, b.Unrelated = f.conflicts(), f.unrelated()
+	if evicted := f.retiredEvicted(); len(evicted) > 0 {
+		for _, file := range evicted {
+			b.Evicted.Add(path.Join(f.SourceTree.top(), file.Path), file.Size)
+		}
+		b.EvictedSHA256 = fmt.Sprintf("%x", sha256.Sum256(folder.Encode(evicted)))
+	}
 	for i := range f.compared.tree.Files {
 		// Other people's files would make the same loss look smaller.
 		if t := &f.compared.tree.Files[i]; !f.guarded() || !f.mirror.Adopted || f.follows(t) {

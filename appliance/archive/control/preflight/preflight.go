@@ -346,7 +346,7 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 		if err != nil {
 			return outcome(asDetail(err)), notOfJob(err)
 		}
-		if v.Draft.GetTree().GetLive() && !v.Baseline.foreign() && p.o.Clock.Now().Sub(v.FinishedAt) < freshFor {
+		if v.Draft.GetTree().GetLive() && !v.Baseline.foreign() && v.Baseline.Evicted.Count == 0 && p.o.Clock.Now().Sub(v.FinishedAt) < freshFor {
 			return job.Outcome{Definition: v.Draft}, nil
 		}
 		o.previewed = &v
@@ -364,7 +364,8 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 	if detail := checkDefinitionSize(f, def); detail != nil {
 		return outcome(detail), nil
 	}
-	if err := cmp.Or(p.remember(ctx, f), p.rememberEvicted(ctx, f, c.JobNo), p.rememberRestored(ctx, f, c.JobNo)); err != nil {
+	if err := cmp.Or(p.remember(ctx, f), p.rememberEvicted(ctx, f, c.JobNo), p.rememberRestored(ctx, f, c.JobNo),
+		p.rememberSuperseded(ctx, f, c.JobNo)); err != nil {
 		return job.Outcome{}, err
 	}
 	return job.Outcome{Definition: def}, nil

@@ -25,8 +25,11 @@ type History struct {
 func (h *History) IsEvicted(f File) bool { return Contains(h.Evicted, f) }
 
 // Stays reports whether a file of the copy is kept although the source lacks it. Whoever restores an evicted file to look at it, and
-// then deletes it, does not mean to delete its last copy.
-func (h *History) Stays(f File) bool { return h.IsEvicted(f) || Contains(h.Restored, f) }
+// then deletes it, does not mean to delete its last copy. An evicted file also stays after it was edited at the copy.
+func (h *History) Stays(f File) bool {
+	_, evicted := Find(h.Evicted, f.Path)
+	return evicted || Contains(h.Restored, f)
+}
 
 // Contains reports whether a list has a file with the same path and content. It may have several versions of a path.
 func Contains(sorted []File, f File) bool {
