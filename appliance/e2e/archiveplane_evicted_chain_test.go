@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/archive/jobsql"
 	"signalbox/transport/api/shape"
 )
 
@@ -122,6 +123,26 @@ func TestAnApprovedChangeToEvictedFilesEndsTheAlert(t *testing.T) {
 	r.between(r.usb, r.from)
 	r.restore(shape.RestoreRequest{Path: "old/03.jpg"})
 	r.has(r.from, "old/03.jpg", "the picture old3")
+}
+
+func TestDamageToFilesThatAPolicyEvictedIsHeld(t *testing.T) {
+	r := newChainRig(t)
+	r.between(r.from, r.usb)
+	rule := shape.PolicyRule{Source: shape.UUID(r.from.ID.String()), Copies: 2, KeepFreeBytes: 1, GiveUp: &shape.PolicyGiveUp{RetentionSeconds: new(int64(0))},
+		On: []shape.PolicyPlace{{Daemon: shape.UUID(r.to.ID.String())}, {Daemon: shape.UUID(r.usb.ID.String())}}}
+	rule.Select.Paths = []string{"from-content/old"}
+	r.Do("POST", "/archive/policies", shape.NewArchivePolicy{Name: "cold", Rule: rule}, 201, nil)
+	r.Do("POST", "/archive/policies/cold/enable", `{"revision":1}`, 200, nil)
+	r.Eventually("the eviction", func() bool {
+		return r.Count(`SELECT count(*) FROM archive_jobs WHERE `+jobsql.Evict+` AND `+jobsql.Completed) == 1
+	})
+	r.damageCopy()
+	hold := r.drawerHold()
+	r.has(r.usb, "old/01.jpg", "the picture old1")
+	r.plans("old unmet")
+
+	r.Do("POST", drawerPolicy+"/approve", fields{"previews": []string{hold.PreviewID}}, 200, nil)
+	r.allMet()
 }
 
 func TestEditsBesideEvictedFilesNeedNoApproval(t *testing.T) {

@@ -92,6 +92,7 @@ func (s *Service) OnVanished(tx *store.Tx, daemonNo int64, ids []string, unhashe
 	if !full {
 		return nil
 	}
+	s.mayCompare(tx) // After a restore, comparisons wait for a full list even if it shows no change.
 	// The files of a resource that is not listed can go or come back without a change in the list.
 	all, err := selectAbsencesOf(tx, daemonNo)
 	for _, a := range all {

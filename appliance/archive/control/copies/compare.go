@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
@@ -108,7 +110,8 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 // dueComparison is a wish whose folders are listed in other states than it was made of.
 type dueComparison struct {
 	Wish
-	folder, copy *listedFolder // folder is nil for an eviction
+	folder, copy *listedFolder // folder is nil for an eviction, or if it has left its source
+	settles      bool          // it is the first on current inventories since a restore
 	rule         policyTerms
 	busySince    time.Time // of the last comparison
 	obsolete     bool      // the folder has another name than the copy, and has changed since: whoever needs it wishes again
@@ -174,6 +177,9 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		defer release()
 		defer clear(c.last[:])
 	}
+	if d.folder == nil && d.settles {
+		return c.settleVanished(ctx, d)
+	}
 	if d.folder == nil {
 		return c.compareEvicted(ctx, d)
 	}
@@ -196,6 +202,7 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	}
 	var mirror *Mirror
 	var contested bool
+	var returned []uuid.UUID
 	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
 		if terms.Root, err = selectRoot(tx, d.CopyDaemonNo, d.copy.summary.GetContentRootId()); err != nil {
 			return err
@@ -203,11 +210,15 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		if contested, err = selectContested(tx, d.Wish); err != nil {
 			return err
 		}
+		if returned, err = returnedRemovals(tx, source); err != nil {
+			return err
+		}
 		mirror, err = LoadMirror(tx, d.DaemonNo, d.folder.summary, Location{d.CopyDaemonNo, FolderPath(d.copy.summary)}, d.CopyResourceID)
 		return err
 	}); err != nil {
 		return err
 	}
+	mirror.Outdated = mirror.Outdated && d.rule.Refresh // Only a refresh removes files.
 	wasAdopted := mirror.Adopted
 	difference := folder.Compare(&source.Listing, &copied.Listing, terms, &mirror.History)
 	if contested && !wasAdopted && !difference.Alike && difference.Others() > 0 { // a few common files do not show whose copy it is
@@ -226,7 +237,7 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		mirror.Disks = source.disks
 	}
 	d.Key = keyOfSummary(d.folder.summary)
-	return c.put(ctx, d, source.state, &difference, mirror)
+	return c.put(ctx, d, source.state, &difference, mirror, returned)
 }
 
 func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
@@ -244,15 +255,27 @@ func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
 	released := len(files.Away) + len(files.Superseded) + len(files.Restored)
 	difference := folder.Difference{Missing: folder.Lacks(files.Away, &copied.Listing), Adopted: true, Blind: copied.Blind || released == 0}
 	difference.Same = released - difference.Missing.Count
-	return c.put(ctx, d, "evicted", &difference, nil)
+	return c.put(ctx, d, "evicted", &difference, nil, nil)
 }
 
-// put stores a comparison with the history that it has brought up to date, which may be nil.
-func (c *comparer) put(ctx context.Context, d dueComparison, sourceState string, difference *folder.Difference, mirror *Mirror) error {
+// put stores a comparison with the history that it has brought up to date, which may be nil. It ends the held removals
+// whose files have returned.
+func (c *comparer) put(ctx context.Context, d dueComparison, sourceState string, difference *folder.Difference, mirror *Mirror,
+	returned []uuid.UUID) error {
 	return c.store.Update(ctx, "compare folders", func(tx *store.Tx) error {
 		if mirror != nil {
 			if stored, err := mirror.Store(tx); err != nil || !stored {
 				return firstError(err, errChanged)
+			}
+		}
+		if mirror != nil && d.settles {
+			if err := holdRemoval(tx, d.source(), mirror); err != nil {
+				return err
+			}
+		}
+		for _, id := range returned {
+			if err := deleteHeldRemoval(tx, id); err != nil {
+				return err
 			}
 		}
 		tx.Hint(func() { c.o.Hub.Wake(ComparisonsKey{}) })

@@ -140,17 +140,24 @@ func selectDueComparisons(tx store.Reader) (due []dueComparison, err error) {
 	if err != nil {
 		return nil, err
 	}
+	restored, err := selectRestoredMirrors(tx)
+	if err != nil {
+		return nil, err
+	}
 	covered, current := map[[2]place]bool{}, map[[2]place]bool{}
 	for _, r := range rows {
 		d := dueComparison{Wish: r.Wish, copy: folders[r.copied()], rule: rules[r.PolicyNo], busySince: r.BusySince}
 		if r.JobNo == 0 {
 			d.folder = folders[r.source()]
 		}
-		if d.copy == nil || r.JobNo == 0 && d.folder == nil {
+		if d.settles, err = settlesRestore(tx, r, &d, restored); err != nil {
+			return nil, err
+		}
+		if d.copy == nil || r.JobNo == 0 && d.folder == nil && !d.settles {
 			continue
 		}
 		sourceChanged := d.folder != nil && stateOfFolder(d.folder.summary) != r.sourceState
-		outdated := sourceChanged || stateOfFolder(d.copy.summary) != r.copyState
+		outdated := sourceChanged || d.settles || stateOfFolder(d.copy.summary) != r.copyState
 		d.obsolete = r.Renamed
 		switch pair := [2]place{r.source(), r.copied()}; {
 		case r.PolicyNo == 0 && r.JobNo == 0:
@@ -227,7 +234,10 @@ func selectDeleted(tx store.Reader) (map[string]string, error) {
 		err := row.Scan(&key, &how)
 		all[key] = how
 		return err
-	}, `SELECT k.content, 'deleted or renamed at ' || d.name FROM archive_policy_content k CROSS JOIN archive_policies p USING (batch_no)
+	}, `SELECT k.content, coalesce((SELECT iif(r.state = 'held', 'deleted or evicted', 'evicted') FROM archive_held_removals r
+				WHERE r.daemon_no = d.daemon_no AND r.resource_id = k.resource_id AND r.state <> 'approved' ORDER BY r.state LIMIT 1),
+			'deleted or renamed') || ' at ' || d.name
+		FROM archive_policy_content k CROSS JOIN archive_policies p USING (batch_no)
 		CROSS JOIN daemons d ON d.id = unhex(p.rule ->> 'source', '-') WHERE k.fate = 'deleted'
 		UNION ALL SELECT g.content, 'evicted at ' || d.name FROM archive_given_up g CROSS JOIN archive_jobs j USING (job_no)
 		CROSS JOIN daemons d ON d.daemon_no = j.source_daemon_no WHERE `+sqlReleased+` AND `+SQLByHand)

@@ -319,6 +319,9 @@ func forgetDaemon(tx *store.Tx, daemonNo int64) error {
 	if err := exec(tx, `DELETE FROM archive_mirrors WHERE ? IN (daemon_no, source_daemon_no)`, daemonNo); err != nil {
 		return err
 	}
+	if err := exec(tx, `UPDATE archive_held_removals SET state = 'skipped' WHERE daemon_no = ? AND state = 'held'`, daemonNo); err != nil {
+		return err
+	}
 	return exec(tx, `DELETE FROM daemon_hardware WHERE daemon_no = ?`, daemonNo)
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
@@ -16,6 +18,8 @@ type eviction struct {
 	jobNo  int64
 	source place
 	name   string // of the folder
+	// removal is set if no such job is known, and a Removal stands in for it. jobNo is then the last job before that.
+	removal uuid.UUID
 }
 
 // EvictedFiles are the files of evictions, by what has become of them. Each list is sorted by path.
@@ -43,9 +47,16 @@ func (e EvictedFiles) MayBeLastCopy(f folder.File, removed bool) bool {
 	return folder.Contains(e.Away, f) || folder.Contains(e.Superseded, f) || removed && folder.Contains(e.Restored, f)
 }
 
+func (e eviction) released(tx store.Reader) ([]folder.File, error) {
+	if e.removal != uuid.Nil {
+		return selectRemovalFiles(tx, e.removal)
+	}
+	return EvictedBy(tx, e.jobNo)
+}
+
 // files reads what it has released.
 func (e eviction) files(tx store.Reader) (files EvictedFiles, err error) {
-	released, err := EvictedBy(tx, e.jobNo)
+	released, err := e.released(tx)
 	if err != nil {
 		return files, err
 	}
@@ -129,7 +140,7 @@ func learnRestored(tx *store.Tx, jobNo int64, at place) error {
 	}
 	for _, e := range list {
 		files, err := e.files(tx)
-		if err == nil && len(files.Away) == 0 {
+		if err == nil && len(files.Away) == 0 && e.removal == uuid.Nil {
 			err = unwatchEviction(tx, e.jobNo)
 		}
 		if err != nil {

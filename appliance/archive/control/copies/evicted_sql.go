@@ -20,11 +20,21 @@ func scanEviction(row *store.Row) (e eviction, err error) {
 }
 
 func selectEvictionsFrom(tx store.Reader, source place) ([]eviction, error) {
-	return store.All(tx, scanEviction, sqlEvictions+` AND f.daemon_no = ? AND f.resource_id = ?`, source.daemonNo, source.resource)
+	list, err := store.All(tx, scanEviction, sqlEvictions+` AND f.daemon_no = ? AND f.resource_id = ?`, source.daemonNo, source.resource)
+	if err != nil {
+		return nil, err
+	}
+	removals, err := selectRemovalsFrom(tx, source)
+	return withRemovals(list, removals), err
 }
 
 func selectEvictionsNamed(tx store.Reader, name string) ([]eviction, error) {
-	return store.All(tx, scanEviction, sqlEvictions+` AND j.title = ?`, name)
+	list, err := store.All(tx, scanEviction, sqlEvictions+` AND j.title = ?`, name)
+	if err != nil {
+		return nil, err
+	}
+	removals, err := selectRemovalsNamed(tx, name)
+	return withRemovals(list, removals), err
 }
 
 // selectRestoredAfter reads the evicted files that later transfers have brought back to the folder of an eviction.

@@ -35,6 +35,12 @@ func LoadMirror(tx store.Reader, sourceNo int64, of *pb.ResourceSummary, at Loca
 		return nil, err
 	}
 	source := place{sourceNo, of.GetResource().GetResourceId()}
+	if m.Outdated, err = selectMirrorRestored(tx, m); err != nil {
+		return nil, err
+	}
+	if m.Deleted, err = selectApprovedRemovalFiles(tx, source); err != nil {
+		return nil, err
+	}
 	evictions, err := selectEvictionsFrom(tx, source)
 	if err != nil {
 		return nil, err

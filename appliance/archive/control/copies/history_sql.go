@@ -103,6 +103,7 @@ func moveFolder(tx *store.Tx, from, to place, fromPath, toPath string) error {
 			SELECT daemon_no, ?, whole_at, verified_job_no, origin_daemon_no, origin_resource, linked FROM archive_copies
 			WHERE daemon_no = ? AND resource_id = ?`, []any{to.resource, from.daemonNo, from.resource}},
 		{`UPDATE OR REPLACE archive_mirrors SET path = ? WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
+		{`UPDATE OR REPLACE archive_restored_mirrors SET path = ? WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
 		{`INSERT OR IGNORE INTO archive_mixed_copies (daemon_no, path, sources) SELECT daemon_no, ?, sources FROM archive_mixed_copies
 			WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
 		{`DELETE FROM archive_comparisons WHERE copy_daemon_no = ? AND copy_resource_id = ?`, []any{from.daemonNo, from.resource}},

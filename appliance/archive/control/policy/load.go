@@ -109,6 +109,9 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if w.commits, err = batch.SelectCommits(tx); err != nil {
 			return err
 		}
+		if w.restore.removals, err = loadRemovals(tx); err != nil {
+			return err
+		}
 		if w.reported, err = selectReported(tx); err != nil {
 			return err
 		}

@@ -126,6 +126,7 @@ func (w *world) plan(p *Policy) Plan {
 				continue
 			}
 			if d, ok := pl.withoutFiles(c, x); ok {
+				d.holdRemoval(pl.removal(x.ResourceID, copies.RemovalHeld))
 				plan.Decisions = append(plan.Decisions, d)
 			}
 		}
@@ -300,7 +301,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	d.byHand = pl.evictedByHand(pl.p, c)
 	settled := o.step == nil && o.why == "" && d.Copies > 0 && !d.corrupt && pl.trouble(c) == ""
 	switch {
-	case settled && d.byHand && !pl.lacksEvicted(c) && pl.lostRemainder(c) == "": // the user has chosen to have one copy less
+	case settled && (d.byHand && !pl.lacksEvicted(c) && pl.lostRemainder(c) == "" || pl.keptAsEvicted(c)): // the user has chosen to have one copy less
 		d.Verdict = Met
 		d.Why = fmt.Sprintf("evicted at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
 	case settled && pl.deleted(c) && pl.livesOn(c) == "":
@@ -345,6 +346,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		}
 	}
 	d.hold(pl.heldRefreshes(c))
+	d.holdRemoval(pl.removal(pl.sourceID(c), copies.RemovalHeld))
 	return d
 }
 

@@ -83,7 +83,7 @@ type attempt struct {
 	selection          string          // as in job.Request
 	addOnly, refresh   bool
 	otherPatterns      bool // it copied a folder by other ignore patterns than its policy has now
-	deferred           bool // its job has left files for the next one
+	deferred           bool // its job has left files for the next one, or their removal was approved only later
 	detail             string
 	tries              int
 	jobNo              int64

@@ -236,6 +236,9 @@ func (c *comparison) outlived(f *Facts, t *File, source *paths) bool {
 			return f.takes(s)
 		}
 	}
+	if f.guarded() && f.mirror.MayBeEvicted(t.inFolder()) {
+		return false
+	}
 	return f.Choice.covers(t.Path) && f.follows(t) && !c.unfit[t.Path]
 }
 

@@ -165,6 +165,9 @@ func (c *comparison) onlyInCopy(f File) {
 	case skips(c.source.Skipped, f.Path), skips(c.source.Skipped, database): // an earlier version, which stays
 	case c.history.Stays(f):
 		c.Evicted.Add(f.Path, f.Size)
+	case follows && !c.terms.Ignore.Ignores(f.Path, false) && c.history.MayBeEvicted(f):
+		c.Evicted.Add(f.Path, f.Size)
+		c.history.Unexplained = append(c.history.Unexplained, f)
 	case follows && !c.terms.Ignore.Ignores(f.Path, false):
 		c.Deleted.Add(f.Path, f.Size)
 	case litter.Ignores(f.Path, false):

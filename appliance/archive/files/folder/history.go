@@ -19,6 +19,12 @@ type History struct {
 	Evicted []File
 	// Restored are those that a job has brought back since, sorted by path. Edits may replace them again.
 	Restored []File
+	// Deleted are those that a user has declared deleted rather than evicted, sorted by path.
+	Deleted []File
+	// Outdated: the history is from a backup, so a file that the source lacks may have been evicted since.
+	Outdated bool
+	// Unexplained are the files of which Compare could therefore not tell whether they were deleted, sorted by path.
+	Unexplained []File
 }
 
 // IsEvicted reports whether a file of the copy is one that the source has evicted.
@@ -30,6 +36,9 @@ func (h *History) Stays(f File) bool {
 	_, evicted := Find(h.Evicted, f.Path)
 	return evicted || Contains(h.Restored, f)
 }
+
+// MayBeEvicted reports a file that the source lacks, and whose eviction the history may have missed.
+func (h *History) MayBeEvicted(f File) bool { return h.Outdated && !Contains(h.Deleted, f) }
 
 // Contains reports whether a list has a file with the same path and content. It may have several versions of a path.
 func Contains(sorted []File, f File) bool {
@@ -44,7 +53,7 @@ func Contains(sorted []File, f File) bool {
 
 // Follows reports whether a file of the copy follows the source, so that a policy may replace it, or remove it unless it Stays.
 func (h *History) Follows(f File) bool {
-	return (h.MirrorsAll || h.Mirrored.Has(f.Path) || Contains(h.Restored, f)) && !h.IsEvicted(f)
+	return (h.MirrorsAll || h.Mirrored.Has(f.Path) || Contains(h.Restored, f) || Contains(h.Deleted, f)) && !h.IsEvicted(f)
 }
 
 // PathSet holds paths by the first eight bytes of their SHA-256, sorted: a million take 8 MB.
