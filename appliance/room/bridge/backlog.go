@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
@@ -63,6 +64,7 @@ type laterStop struct {
 	*timeline.Stop
 	index             int
 	messageID, rootID string
+	mayOvertake       bool // the room has its thread, if any, and it has not overtaken a download yet
 }
 
 // findStops reads ahead for the commands that stop agents.
@@ -75,7 +77,12 @@ func (c *connection) findStops(ctx context.Context, channelID string, events []c
 		err := c.inPair(ctx, channelID, func(tx *store.Tx, p Pair) (err error) {
 			a := &arrival{Event: e, c: c, pair: p}
 			found.Stop, err = a.readStop(tx)
+			if err != nil {
+				return err
+			}
 			found.rootID = a.rootID
+			sibling, err := selectInOutsideThread(tx, p, a.rootID)
+			found.mayOvertake = e.ThreadID == "" || sibling.itemID.Valid
 			return err
 		})
 		if err != nil {
@@ -86,6 +93,21 @@ func (c *connection) findStops(ctx context.Context, channelID string, events []c
 		}
 	}
 	return stops, nil
+}
+
+// handleStopsEarly lets a batch's interrupts overtake a download. They still withhold the messages that they overtake, and are
+// skipped as known when their turn comes. A reset keeps its place, because that decides which messages the agent forgets.
+func (c *connection) handleStopsEarly(ctx context.Context, channelID string, events []chat.Event, stops []laterStop) error {
+	for i, stop := range stops {
+		if stop.Command != room.CommandInterrupt || !stop.mayOvertake {
+			continue
+		}
+		if err := c.handle(ctx, channelID, events[stop.index], stops[i:]); err != nil {
+			return err
+		}
+		stops[i].mayOvertake = false
+	}
+	return nil
 }
 
 // mayBeStop spares most messages a transaction. A mention before the command parses only once it has the room's spelling.

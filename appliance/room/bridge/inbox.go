@@ -48,8 +48,14 @@ func (in inbox) Store(ctx context.Context, b chat.Batch) error {
 	if err != nil {
 		return err
 	}
+	c.downloadsFailing = false
 	for i, e := range events {
 		stops = slices.DeleteFunc(stops, func(s laterStop) bool { return s.index < i })
+		if len(e.Files) > 0 {
+			if err := c.handleStopsEarly(ctx, b.ChannelID, events, stops); err != nil {
+				return err
+			}
+		}
 		if err := c.handle(ctx, b.ChannelID, e, stops); err != nil {
 			return err
 		}

@@ -126,12 +126,12 @@ type connection struct {
 	// startSending waits for the first attempt to catch up, which may find that a channel must get nothing more.
 	startSending func()
 
-	storing   sync.Mutex
-	downloads map[string]int // failed attempts by handle
+	storing          sync.Mutex
+	downloadsFailing bool // the last download of this batch failed
 }
 
 func (s *Service) connect(ctx context.Context, b Bridge) *connection {
-	c := &connection{Service: s, bridge: b, title: s.o.Adapters[b.Kind].Title, downloads: map[string]int{}}
+	c := &connection{Service: s, bridge: b, title: s.o.Adapters[b.Kind].Title}
 	ctx, c.cancel = context.WithCancel(ctx)
 	c.startSending = sync.OnceFunc(func() {
 		for _, p := range b.Pairs {

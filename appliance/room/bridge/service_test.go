@@ -148,9 +148,43 @@ func (s *service) Delete(ctx context.Context, _, id string) error {
 	return s.Edit(ctx, id, chat.Outgoing{})
 }
 
-func (s *service) Download(_ context.Context, f chat.File) (io.ReadCloser, error) {
-	if f.Handle == "unreachable" {
+// slowFile yields a byte every five seconds.
+type slowFile struct {
+	ctx    context.Context
+	left   int
+	stalls bool // in place of its end
+}
+
+func (f *slowFile) Read(p []byte) (int, error) {
+	if f.left == 0 && !f.stalls {
+		return 0, io.EOF
+	}
+	var next <-chan time.Time
+	if f.left > 0 {
+		next = time.After(5 * time.Second)
+	}
+	select {
+	case <-next:
+		f.left--
+		return copy(p, "x"), nil
+	case <-f.ctx.Done():
+		return 0, f.ctx.Err()
+	}
+}
+
+func (s *service) Download(ctx context.Context, f chat.File) (io.ReadCloser, error) {
+	switch f.Handle {
+	case "unreachable":
 		return nil, errDown
+	case "limited":
+		return nil, &chat.RateLimitError{RetryAfter: time.Hour}
+	case "hanging":
+		<-ctx.Done()
+		return nil, ctx.Err()
+	case "stalling":
+		return io.NopCloser(&slowFile{ctx: ctx, stalls: true}), nil
+	case "slow":
+		return io.NopCloser(&slowFile{ctx: ctx, left: 10}), nil
 	}
 	return io.NopCloser(strings.NewReader(f.Handle)), s.call(func() {})
 }
