@@ -2,11 +2,14 @@ package timeline
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/feed"
 	"signalbox/store"
@@ -109,6 +112,34 @@ func (t *Timeline) endRun(tx *store.Tx, r Run, notice string) error {
 	return t.postOutcome(tx, r, notice)
 }
 
+// abortRun ends a run whose work may be incomplete. It drops the messages queued in its conversation, because their senders wrote
+// them without knowing that.
+func (t *Timeline) abortRun(tx *store.Tx, r Run, notice string) error {
+	if err := t.endRun(tx, r, notice); err != nil {
+		return err
+	}
+	if !r.running { // a stop has dropped its queue, so what waits now was sent afterwards
+		return nil
+	}
+	open, err := selectStoppableRuns(tx, r.roomNo, r.agentNo, r.conversationNo())
+	if err != nil {
+		return err
+	}
+	// A restored run never starts either, but needs its own notice, since it may have run after the backup was taken.
+	queued := slices.DeleteFunc(open, func(q Run) bool { return q.running || q.ended || q.restored })
+	if len(queued) == 0 {
+		return nil
+	}
+	for _, q := range queued {
+		if err := finishRun(tx, q, "ended"); err != nil {
+			return err
+		}
+	}
+	body := fmt.Sprintf("%s did not start on %s, because the run before did not succeed. Send what you still want done again with `@%[1]s`.",
+		r.AgentName, human.Count(len(queued), "queued message"))
+	return t.postInThread(tx, r.roomNo, queued[0].thread(), NewItem{Body: body})
+}
+
 // postInThread posts the text of n as an automatic notice.
 func (t *Timeline) postInThread(tx *store.Tx, roomNo int64, root thread, n NewItem) error {
 	cast, err := t.Cast(tx, roomNo)
@@ -150,7 +181,10 @@ func (t *Timeline) failRun(ctx context.Context, agentNo int64, report room.RunRe
 		if err != nil {
 			return err
 		}
-		return t.endRun(tx, r, r.failureNotice(report.Reason))
+		if report.Reason == room.RunNoOutput || report.Reason == room.RunRefused { // the program itself succeeded
+			return t.endRun(tx, r, r.failureNotice(report.Reason))
+		}
+		return t.abortRun(tx, r, r.failureNotice(report.Reason))
 	})
 }
 

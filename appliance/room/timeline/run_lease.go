@@ -94,7 +94,7 @@ func (t *Timeline) expireLease(tx *store.Tx, r Run, inContact bool) error {
 		return err
 	}
 	if inContact {
-		return t.endRun(tx, r, r.unlistedNotice())
+		return t.abortRun(tx, r, r.unlistedNotice())
 	}
 	if err := setUnreachable(tx, r, true); err != nil {
 		return err
@@ -122,9 +122,9 @@ func (t *Timeline) regainContact(tx *store.Tx, agentNo int64, p room.RunPoll) er
 		}
 		switch {
 		case p.Starting:
-			err = t.endRun(tx, r, r.failureNotice(room.RunInterrupted))
+			err = t.abortRun(tx, r, r.failureNotice(room.RunInterrupted))
 		case !slices.Contains(p.Running, r.ID):
-			err = t.endRun(tx, r, r.unlistedNotice())
+			err = t.abortRun(tx, r, r.unlistedNotice())
 		case r.running: // a stopped one gets its notice when the runner confirms the stop
 			err = t.postInThread(tx, r.roomNo, r.thread(), NewItem{Body: fmt.Sprintf(contactBackNotice, r.AgentName)})
 		}

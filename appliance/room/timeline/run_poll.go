@@ -144,7 +144,7 @@ func (t *Timeline) interruptRuns(tx *store.Tx, agentNo int64) error {
 		return err
 	}
 	for _, r := range runs {
-		if err := t.endRun(tx, r, r.failureNotice(room.RunInterrupted)); err != nil {
+		if err := t.abortRun(tx, r, r.failureNotice(room.RunInterrupted)); err != nil {
 			return err
 		}
 	}
