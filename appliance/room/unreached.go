@@ -94,8 +94,32 @@ func WithoutCode(body string) string {
 
 var quotedLine = regexp.MustCompile(`(?m)^ {0,3}>.*$`)
 
-// OwnWords is WithoutCode, also without the lines of block quotes.
-func OwnWords(body string) string { return quotedLine.ReplaceAllString(WithoutCode(body), " ") }
+// struckText also matches escaped tildes, which is how a bridge delivers them from a client that does not format them.
+var struckText = regexp.MustCompile(`(?s)(?:\\?~){2}[^\s~](?:.*?\S)??(?:\\?~){2}`)
+
+// maskCode leaves a mark in place of code, because a space before the closing tildes would undo a strike-through.
+func maskCode(body string) string {
+	if !strings.ContainsAny(body, "`~\n") {
+		return body
+	}
+	return codeInMessage.ReplaceAllString(body, "`")
+}
+
+// OwnWords is a message without its code, block quotes and strike-through.
+func OwnWords(body string) string {
+	return struckText.ReplaceAllString(quotedLine.ReplaceAllString(maskCode(body), " "), " ")
+}
+
+// StrikesOut reports whether a message has a mention of the member in strike-through, and none in its own words. That takes an
+// order back, also where the member needs no mention. The role is as in Addressed.
+func StrikesOut(body string, member *Member, role string) bool {
+	if !strings.Contains(body, "~") {
+		return false
+	}
+	mentions := func(text string) bool { return Addressed(ChannelPublic, ReadMentions(text), member, role) }
+	struck := strings.Join(struckText.FindAllString(maskCode(body), -1), " ")
+	return mentions(struck) && !mentions(OwnWords(body))
+}
 
 var salutation = regexp.MustCompile(`^\s*(?:@([\pL\pN_][\pL\pN._-]*)|([\pL\pN._ -]+)[,:]\s)`)
 

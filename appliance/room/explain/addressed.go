@@ -100,7 +100,7 @@ func (e *explanation) addressed() Addressed {
 		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed, although it is meant for %s: its policy does not allow %s. "+
 			"`signalbox roomagents policy %s` shows the policy.", name, e.Item.SenderName, name)}
 	case e.Member != nil && !room.Addressed(e.Room.Channel, room.ReadMentions(room.OwnWords(e.Item.Body)), e.Member, e.Role):
-		return Addressed{false, RuleNone, "It was not addressed: a mention inside code or a quote starts no run."}
+		return Addressed{false, RuleNone, "It was not addressed: a mention inside code, a quote or strike-through starts no run."}
 	case e.Room.Bridged() && e.Item.SenderKind == room.KindPerson && e.Item.EditedAt.IsZero():
 		return Addressed{false, RuleEarlier, "It was not addressed. If a bridge delivered it too late, or a stop withdrew it, a notice " +
 			"in the room says so. Otherwise a name, a role or the agent's policy has changed since."}

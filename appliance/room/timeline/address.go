@@ -12,7 +12,7 @@ import (
 )
 
 // meantBy lists the agents that a text means, before their policies are asked. Those that have a runner and are mentioned only
-// inside code or a quote are listed as quoted instead; for other clients the protocol counts such a mention (rooms D.8).
+// inside code, a quote or strike-through are listed as quoted instead; for other clients the protocol counts such a mention (rooms D.8).
 func meantBy(tx store.Reader, cast *room.Cast, body string, held map[int64]string) (meant, quoted []int64, err error) {
 	anywhere := room.ReadMentions(body)
 	if anywhere.Nobody() && cast.Room.Channel != room.ChannelDirect {
@@ -26,7 +26,7 @@ func meantBy(tx store.Reader, cast *room.Cast, body string, held map[int64]strin
 			continue
 		}
 		isQuoted := false
-		if !room.Addressed(cast.Room.Channel, inProse, m, held[no]) {
+		if !room.Addressed(cast.Room.Channel, inProse, m, held[no]) || room.StrikesOut(body, m, held[no]) {
 			if isQuoted, err = hasRunner(tx, no); err != nil {
 				return nil, nil, err
 			}

@@ -14,7 +14,7 @@ type replyIntent int
 
 const (
 	forAgent      replyIntent = iota // it names nobody else
-	forOther                         // it opens with somebody else's name
+	forOther                         // it opens with somebody else's name, or strikes out the agent's
 	unclearIntent                    // it mentions somebody else further on, as an order and a remark to a colleague both may
 )
 
@@ -61,7 +61,7 @@ func (s *scene) intentOf(tx store.Reader, body string, m *room.Member) (replyInt
 			others.Agents = append(others.Agents, other.Agent.Name, other.Alias)
 		}
 	}
-	if others.OpensToOther(body, m) {
+	if others.OpensToOther(body, m) || room.StrikesOut(body, m, "") {
 		return forOther, nil
 	}
 	if others.LikelyMeant(body) {
