@@ -107,13 +107,17 @@ func (a *arrival) adviseLateEdit(tx *store.Tx, it room.Item, body string) error 
 	if answered {
 		return a.adviseOnce(tx, a.MessageID, "The answer is to the text before your edit. For a new answer, ask again in a new message.")
 	}
-	if a.known.history || !a.account.actsAsUser { // these were told why they addressed nobody
+	if !a.known.history && !a.account.actsAsUser { // a guest has been told why they addressed nobody
 		return nil
 	}
 	it.Body = body
 	dropped, err := a.c.o.Timeline.Dropped(tx, a.cast, it)
 	if err != nil || !dropped {
 		return err
+	}
+	if a.known.history {
+		return a.adviseOnce(tx, a.MessageID, "This message was fetched as history, so an edit starts no agent. "+
+			"If you still want it done, ask again in a new message.")
 	}
 	return a.adviseOnce(tx, a.MessageID, "An edit does not start an agent again. If you still want it done, ask again in a new message.")
 }

@@ -36,18 +36,13 @@ func (t *Timeline) Missed(ctx context.Context, p Posted, outside []string) (warn
 	return warnings, err
 }
 
-// missedReply warns of a reply without a mention right after a message of an agent that has no runner.
+// missedReply warns of a reply without a mention that seems to be for an agent.
 func missedReply(tx store.Reader, p Posted) ([]string, error) {
 	if p.Item.ThreadNo == 0 {
 		return nil, nil
 	}
-	no, err := selectPrecedingAgent(tx, p.Item)
-	m := memberOf(p.cast, no)
+	m, err := likelyAddressee(tx, p)
 	if err != nil || m == nil {
-		return nil, err
-	}
-	runner, err := hasRunner(tx, no)
-	if err != nil || runner {
 		return nil, err
 	}
 	s := scene{cast: p.cast, actor: room.Actor{Guest: true}} // the warning must not reveal who exists outside the room
@@ -56,6 +51,35 @@ func missedReply(tx store.Reader, p Posted) ([]string, error) {
 		return nil, err
 	}
 	return []string{"This reply addresses no agent. If it is for " + m.Agent.Name + ", send it again with `@" + m.Agent.Name + "`."}, nil
+}
+
+// likelyAddressee finds the agent without a runner that wrote right before a reply, or else the one that the thread's fetched
+// history asked last. History has neither runs nor the agent's answers, although the channel may show them. It returns nil for none.
+func likelyAddressee(tx store.Reader, p Posted) (*room.Member, error) {
+	no, err := selectPrecedingAgent(tx, p.Item)
+	if err != nil {
+		return nil, err
+	}
+	if m := memberOf(p.cast, no); m != nil {
+		runner, err := hasRunner(tx, no)
+		if err != nil || !runner {
+			return m, err
+		}
+	}
+	texts, err := selectFetchedHistory(tx, p.Item.ThreadNo)
+	if err != nil {
+		return nil, err
+	}
+	for _, text := range texts {
+		meant, _, err := meantBy(tx, p.cast, text, p.held)
+		if err != nil {
+			return nil, err
+		}
+		if len(meant) > 0 {
+			return memberOf(p.cast, meant[0]), nil
+		}
+	}
+	return nil, nil
 }
 
 // Answered reports whether a run has answered a message, or an agent without a runner that it mentions has replied since.

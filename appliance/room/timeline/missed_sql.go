@@ -13,6 +13,13 @@ func selectPrecedingAgent(tx store.Reader, reply room.Item) (no int64, err error
 	return no, store.NoRowIsZero(err)
 }
 
+// selectFetchedHistory lists the latest texts with an @ that a bridge fetched into a thread as history, newest first.
+func selectFetchedHistory(tx store.Reader, threadNo int64) ([]string, error) {
+	return store.Column[string](tx, `SELECT i.body FROM bridge_messages m INDEXED BY bridge_messages_thread
+		CROSS JOIN room_items i ON i.item_no = m.item_no WHERE m.thread_no = ? AND m.is_history AND instr(i.body, '@') > 0
+		ORDER BY m.item_no DESC LIMIT 20`, threadNo)
+}
+
 func hasAnsweredRun(tx store.Reader, itemNo int64) (has bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_runs u WHERE `+sqlRunsOfItem+` AND u.state = 'answered')`, itemNo).Scan(&has)
 	return has, err
