@@ -70,7 +70,7 @@ for $ROOM_MCP_URL), and runs as you, in the current directory.`,
 	f.StringArrayVar(&r.pass, "env", nil, "name of a variable to pass on to the command (repeatable)")
 	f.StringVar(&r.input, "input", "text", "format of the command's stdin: text or json")
 	f.IntVar(&r.Concurrency, "concurrency", 4, "most commands running at once; a thread or direct chat has one at a time")
-	f.IntVar(&r.MaxTurns, "max-turns", 10, "most runs that other agents can start in a room until a user posts there")
+	f.IntVar(&r.MaxTurns, "max-turns", 10, "most runs that other agents can start in a room until a user addresses the agent or writes in the thread")
 	cli.DurationVar(f, &r.Timeout, "timeout", 10*time.Minute, "time limit of one run")
 	cli.DurationVar(f, &r.MaxAge, "max-age", 24*time.Hour, "a message that has waited longer gets a notice instead of a run")
 	return cmd

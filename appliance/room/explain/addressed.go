@@ -109,5 +109,5 @@ func (e *explanation) addressed() Addressed {
 			"a notice in its thread says so."}
 	}
 	return Addressed{false, RuleEarlier, fmt.Sprintf("It was not addressed. Today it would be: a name, a role or the policy of %s has changed since, "+
-		"unless a notice in its thread says that a stop withdrew it.", name)}
+		"unless a notice in its thread says that a stop withdrew it or that the agent already had the order.", name)}
 }

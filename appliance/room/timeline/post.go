@@ -106,6 +106,7 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		out.Item, err = t.append(tx, s.cast, &s.spot, s.item(d, room.ItemMessage), func(it room.Item) feed.Audience {
 			a, ignored = d.Relay.restrict(&s, s.address(it, held))
 			withheld, withholdErr = t.withhold(tx, &s, d.Relay.Delay, a.Addressed, held)
+			withheld = append(withheld, s.withholdRepeats(a.Addressed)...)
 			addressed, out.refused = withinTurnLimit(it, a)
 			return feed.Audience{Flagged: addressed}
 		})
@@ -174,6 +175,7 @@ type scene struct {
 	follower   int64        // the agent that the draft addresses as a follow-up; 0: none
 	unclearFor *room.Member // the agent that does not get the draft, although it may be a follow-up; nil: none
 	quoted     []int64      // see meantBy
+	fellows    []int64      // of a run's reply: the other agents that got its question
 }
 
 type thread struct {

@@ -90,10 +90,28 @@ func answerRun(tx *store.Tx, s *scene, d *Draft) error {
 	if err := setUnreachable(tx, r, false); err != nil {
 		return err
 	}
+	if s.fellows, err = selectFellowAgents(tx, r); err != nil {
+		return err
+	}
 	if r.edited {
 		d.Body = editedMark + d.Body
 	}
 	return finishRun(tx, r, "answered")
+}
+
+// withholdRepeats removes the agents that a run's reply mentions although they got its question too, and returns a notice for each.
+// A reply often repeats its order, which would have them do the work twice.
+func (s *scene) withholdRepeats(addressed map[int64]bool) (notices []reply) {
+	for _, no := range s.fellows {
+		if !addressed[no] {
+			continue
+		}
+		delete(addressed, no)
+		body := fmt.Sprintf("%s already got the message that %s answered, so this answer does not start it again. Mention it if it has more to do.",
+			memberOf(s.cast, no).Agent.Name, s.actor.Name)
+		notices = append(notices, reply{body: body, short: "already got the message"})
+	}
+	return notices
 }
 
 func openRun(tx store.Reader, agentNo int64, id uuid.UUID) (Run, error) {

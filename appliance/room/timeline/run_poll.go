@@ -180,7 +180,8 @@ func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll, g *g
 	case r.askedAt.Before(g.expiry(tx.Now())):
 		return t.endRun(tx, r, expiredNotice)
 	case turns >= p.MaxTurns:
-		return t.endRun(tx, r, "paused after "+human.Count(turns, "turn")+" with other agents. It answers them again once a user posts here.")
+		return t.endRun(tx, r, "paused after "+human.Count(turns, "turn")+" with other agents. "+
+			"It answers them again once a user addresses it or writes in this thread.")
 	}
 	if r, err = mergeWaiting(tx, r, g); err != nil {
 		return err

@@ -134,13 +134,27 @@ func selectThreadAgent(tx store.Reader, threadNo int64) (no int64, err error) {
 	return no, store.NoRowIsZero(err)
 }
 
-// countTurns counts the runs of r's agent that other agents have started since a user last wrote in the room.
+// countTurns counts the runs of r's agent that other agents have started since a user last addressed it in the room or wrote in r's
+// thread. Other threads count only if an agent opened them: a loop can open a new one each time, while the rest are separate orders.
 func countTurns(tx store.Reader, r Run) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM room_runs u CROSS JOIN room_items i ON i.item_no = u.item_no
-		WHERE u.room_no = ?1 AND u.room_agent_no = ?2 AND u.started_at IS NOT NULL AND i.sender_kind = 'agent'
-		AND u.item_no > coalesce((SELECT item_no FROM room_items WHERE room_no = ?1 AND sender_kind = 'person' AND kind <> 'room_join'
-			AND sender_no > 0 ORDER BY position DESC LIMIT 1), 0)`, r.roomNo, r.agentNo).Scan(&n)
+	const byUser = `i.sender_kind = 'person' AND i.sender_no > 0`
+	err = tx.QueryRow(`SELECT count(*) FROM room_runs u CROSS JOIN room_items q ON q.item_no = u.item_no
+		CROSS JOIN room_items t ON t.item_no = u.thread_no
+		WHERE u.room_no = ?1 AND u.room_agent_no = ?2 AND u.started_at IS NOT NULL AND q.sender_kind = 'agent'
+		AND (u.thread_no = ?3 OR t.sender_kind = 'agent')
+		AND u.item_no > max(
+			coalesce((SELECT a.item_no FROM room_runs a CROSS JOIN room_items i ON i.item_no = a.item_no
+				WHERE a.room_no = ?1 AND a.room_agent_no = ?2 AND `+byUser+` ORDER BY a.item_no DESC LIMIT 1), 0),
+			coalesce((SELECT i.item_no FROM room_items i WHERE i.thread_root_no = ?3 AND `+byUser+` ORDER BY i.item_no DESC LIMIT 1),
+				(SELECT i.item_no FROM room_items i WHERE i.item_no = ?3 AND `+byUser+`), 0))`,
+		r.roomNo, r.agentNo, r.threadNo).Scan(&n)
 	return n, err
+}
+
+// selectFellowAgents lists the other agents for which a run's question was queued.
+func selectFellowAgents(tx store.Reader, r Run) ([]int64, error) {
+	return store.Column[int64](tx, `SELECT DISTINCT room_agent_no FROM room_runs WHERE item_no IN `+sqlQuestion+`
+		AND room_agent_no <> ?2 ORDER BY room_agent_no`, r.itemNo, r.agentNo)
 }
 
 func selectRunRoom(tx store.Reader, roomNo int64, in *room.RunInput) error {

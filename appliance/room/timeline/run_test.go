@@ -200,7 +200,7 @@ func TestRunBudgetSpansThreadsAndRunners(t *testing.T) {
 	r.say(r.in, r.peer, "@bot ping")
 	r.next("")
 	r.notices(1, "bot paused after 2 turns")
-	r.say(r.in, r.ben, "go on")
+	r.ask(r.ben, "@bot go on")
 	r.ask(r.peer, "@bot ping")
 }
 
