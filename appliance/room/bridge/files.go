@@ -18,7 +18,7 @@ import (
 const (
 	downloadAttempts = 5
 	downloadPause    = time.Second
-	stallTimeout     = 8 * time.Second
+	stallTimeout     = 20 * time.Second // a homeserver may fetch a remote file whole before it sends the first byte
 	// Once the service has failed to deliver one file, the others of that batch most likely fail too.
 	shortStallTimeout = time.Second
 )
