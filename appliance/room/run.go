@@ -93,4 +93,6 @@ type RunReport struct {
 	ID     uuid.UUID  `json:"run_id"`
 	Reason RunFailure `json:"reason"`
 	Detail string     `json:"detail,omitempty"` // for the agent's owner
+	// ProcessesGone says that the runner has evidence that no process of the run is left. Older runners never send it.
+	ProcessesGone bool `json:"processes_gone,omitempty"`
 }

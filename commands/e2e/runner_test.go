@@ -66,6 +66,7 @@ func TestRunnerEndsItsCommands(t *testing.T) {
 	r.say("and restart the workers", stopped)
 	r.api("POST", r.room+"/runs/"+runs[0].ID+"/stop", nil, nil, nil)
 	r.reply(stopped, 2, "bot was asked to stop by Operator.", "1 queued message was dropped.")
+	needs.Linux(t)
 	r.reply(stopped, 3, "bot has stopped.")
 	r.childEnds(stopped)
 

@@ -30,7 +30,8 @@ type job struct {
 	token secret.Text
 	log   zerolog.Logger
 
-	diagnostics string // the end of a failed command's output
+	diagnostics  string // the end of a failed command's output
+	mayBeRunning bool   // there is no evidence that all its processes are gone
 }
 
 // failure is an error for which the room has its own notice.
@@ -61,12 +62,17 @@ func (j *job) execute(ctx context.Context) (out reply, err error) {
 		return out, err
 	}
 	env := slices.Concat([]string{"TMPDIR=" + tmpDir}, j.Env, j.variables(), []string{"ROOM_INPUT_DIR=" + inDir, "ROOM_OUTPUT_DIR=" + outDir})
-	stdout, stderr, err := runProcess(ctx, j.Command, env, stdin, scratch)
+	result, err := runProcess(ctx, j.Command, env, stdin, scratch)
+	j.mayBeRunning = result.mayBeRunning
+	if j.mayBeRunning {
+		j.log.Warn().Msg("processes of the run may still be running")
+	}
+	stderr := result.stderr
 	if stderr != "" {
 		j.log.Info().Str("stderr", j.clean(stderr)).Msg("command output")
 	}
 	flooded := errors.Is(err, failure(room.RunTooLong))
-	stdout = j.clean(stdout)
+	stdout := j.clean(result.stdout)
 	if err != nil && (!flooded || stdout == "") {
 		j.diagnostics = j.clean(stderr) + "\n" + lastBytes(stdout)
 		if stdout != "" { // some programs print their errors there
@@ -76,6 +82,7 @@ func (j *job) execute(ctx context.Context) (out reply, err error) {
 	}
 	out = j.collect(outDir)
 	out.text, out.flooded = stdout, flooded
+	out.mayBeRunning = j.mayBeRunning
 	if out.body() == "" && len(out.files) == 0 {
 		return out, failure(room.RunNoOutput)
 	}
@@ -143,7 +150,7 @@ func (j *job) report(serving context.Context, out reply, err error) {
 		return
 	case errors.Is(err, errEnded):
 		j.log.Info().Msg("run was stopped, or already has its outcome")
-		j.fail(ctx, room.RunReport{ID: j.in.ID, Reason: room.RunInterrupted}) // confirms that the command is gone
+		j.fail(ctx, room.RunReport{ID: j.in.ID, Reason: room.RunInterrupted}) // The thread is waiting to hear what the stop did.
 		return
 	case errors.As(err, &reason):
 	case serving.Err() != nil:
@@ -154,6 +161,7 @@ func (j *job) report(serving context.Context, out reply, err error) {
 }
 
 func (j *job) fail(ctx context.Context, report room.RunReport) {
+	report.ProcessesGone = !j.mayBeRunning
 	if err := j.call(ctx, http.MethodPost, j.agentPath("/runs/fail"), report, nil, nil); err != nil && !hasEnded(err) {
 		j.log.Warn().Err(err).Msg("cannot report the run; the server will post that it has no result")
 	}

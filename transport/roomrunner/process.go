@@ -2,8 +2,10 @@ package roomrunner
 
 import (
 	"context"
+	"encoding/gob"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -15,44 +17,99 @@ import (
 const (
 	maxStdout = 8 << 20 // bytes; stops a program that prints for ever
 	maxLogged = 8 << 10 // bytes of output in the log
-	killAfter = 3 * time.Second
+
+	// stopTimeout is how long the runner waits for a supervisor that it has told to stop.
+	stopTimeout = killAfter + killTimeout + 10*time.Second
 )
 
-// watchdog leads the command's process group and waits on a pipe that only the runner holds open. However the runner dies, the
-// whole group follows; Linux's parent-death signal would spare grandchildren. It also keeps the group's id from being reused.
-const watchdog = `trap '' TERM HUP INT; read -r _; kill -s TERM 0; rm -rf -- "$1"; kill -s KILL 0`
+// processResult is what a program leaves behind, whether or not it succeeded.
+type processResult struct {
+	stdout, stderr string
+	mayBeRunning   bool // there is no evidence that all its processes are gone
+}
 
-// runProcess runs a command in a new process group, none of which outlives the call. When ctx ends, the error is its cause.
-func runProcess(ctx context.Context, argv, env []string, stdin, scratch string) (stdout, stderr string, err error) {
-	leader := exec.Command("/bin/sh", "-c", watchdog, "signalbox-watchdog", scratch)
-	leader.Env, leader.SysProcAttr = env, &syscall.SysProcAttr{Setpgid: true}
-	if _, err = leader.StdinPipe(); err == nil { // Wait closes it
-		err = leader.Start()
+// runProcess runs a command under a supervisor. If ctx ends first, its processes are stopped and the error is the cause.
+func runProcess(ctx context.Context, argv, env []string, stdin, scratch string) (processResult, error) {
+	if ctx.Err() != nil {
+		return processResult{}, context.Cause(ctx)
 	}
-	if err != nil {
-		return "", "", fmt.Errorf("start the watchdog: %w", err)
-	}
-	group := leader.Process.Pid
-	defer func() {
-		_ = syscall.Kill(-group, syscall.SIGKILL)
-		_ = leader.Wait()
-	}()
-
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	out, log := &cappedOutput{overflow: cancel}, &outputTail{}
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = env, strings.NewReader(stdin), out, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: group}
-	cmd.Cancel = func() error { return syscall.Kill(-group, syscall.SIGTERM) }
-	cmd.WaitDelay = killAfter
-	switch err = cmd.Run(); {
-	case ctx.Err() != nil:
-		err = context.Cause(ctx)
-	case errors.Is(err, exec.ErrWaitDelay): // it succeeded, and left a child that holds its output open
-		err = nil
+	out := &cappedOutput{overflow: cancel}
+	log := &outputTail{}
+	cmd := &exec.Cmd{Env: env, Stdin: strings.NewReader(stdin), Stdout: out, Stderr: log, WaitDelay: killAfter}
+	s, err := startSupervisor(cmd)
+	if err != nil {
+		return processResult{}, fmt.Errorf("start the supervisor: %w", err)
 	}
-	return out.text.String(), log.text, err
+	exit := s.run(ctx, startRequest{Argv: argv, Scratch: scratch})
+	result := processResult{stdout: out.text.String(), stderr: log.text, mayBeRunning: !exit.Gone}
+	switch {
+	case exit.Stopped, errors.Is(context.Cause(ctx), failure(room.RunTooLong)):
+		return result, context.Cause(ctx)
+	case exit.Failure != "":
+		return result, errors.New(exit.Failure)
+	}
+	return result, nil
+}
+
+// supervisorLink is the runner's end of a supervisor. Only the runner holds requests open, so the supervisor notices its death.
+type supervisorLink struct {
+	cmd            *exec.Cmd
+	requests, exit *os.File
+}
+
+// startSupervisor takes a cmd that has the environment and the streams of the program.
+func startSupervisor(cmd *exec.Cmd) (*supervisorLink, error) {
+	binary, err := ownBinary()
+	if err != nil {
+		return nil, err
+	}
+	theirRequests, requests, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer closeFiles(theirRequests)
+	exit, theirExit, err := os.Pipe()
+	if err != nil {
+		closeFiles(requests)
+		return nil, err
+	}
+	defer closeFiles(theirExit)
+	cmd.Path = binary
+	cmd.Args = []string{supervisorName}
+	cmd.ExtraFiles = []*os.File{theirRequests, theirExit}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := cmd.Start(); err != nil {
+		closeFiles(requests, exit)
+		return nil, err
+	}
+	return &supervisorLink{cmd: cmd, requests: requests, exit: exit}, nil
+}
+
+// run has the program started, has it stopped when ctx ends, and returns once the supervisor has exited.
+func (s *supervisorLink) run(ctx context.Context, request startRequest) (exit programExit) {
+	defer closeFiles(s.requests, s.exit)
+	requests := gob.NewEncoder(s.requests)
+	_ = requests.Encode(request) // If the supervisor has died, reading its result fails too.
+	unwatch := context.AfterFunc(ctx, func() {
+		_ = s.exit.SetReadDeadline(time.Now().Add(stopTimeout))
+		_ = requests.Encode(true)
+	})
+	defer unwatch()
+	if err := gob.NewDecoder(s.exit).Decode(&exit); err != nil {
+		// The supervisor has not been reaped yet, so the id of its group cannot have been reused.
+		_ = syscall.Kill(-s.cmd.Process.Pid, syscall.SIGKILL)
+		exit = programExit{Stopped: ctx.Err() != nil, Failure: "the run's supervisor was lost: " + err.Error()}
+	}
+	_ = s.cmd.Wait()
+	return exit
+}
+
+func closeFiles(files ...*os.File) {
+	for _, f := range files {
+		_ = f.Close()
+	}
 }
 
 // cappedOutput ends the run once it is given more than maxStdout.

@@ -28,7 +28,7 @@ const maxAttached = 64 << 20
 
 const (
 	maxMessage   = 256 << 10 // the most that the caption of an upload may have
-	noteBytes    = 320       // kept free for notes
+	noteBytes    = 384       // kept free for notes
 	previewBytes = 4000      // of output that is attached
 )
 
@@ -37,6 +37,8 @@ type reply struct {
 	files   []outputFile
 	refused int  // files that are not attached
 	flooded bool // the program was stopped at maxStdout
+
+	mayBeRunning bool
 }
 
 type outputFile struct {
@@ -48,6 +50,9 @@ func (r reply) body() string {
 	text := r.text
 	if r.flooded {
 		text += "\n\n(The program was stopped after " + human.Size(maxStdout) + ": its output is too long.)"
+	}
+	if r.flooded && r.mayBeRunning {
+		text += "\n\n(Some of its processes may still be running.)"
 	}
 	if r.refused > 0 {
 		text += "\n\n(" + human.Count(r.refused, "file") + " could not be attached; see the runner's log.)"

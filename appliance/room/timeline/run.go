@@ -56,6 +56,18 @@ func (r Run) failureNotice(reason room.RunFailure) string {
 	return failureNotices[reason]
 }
 
+// reportNotice warns if the runner cut a program short and cannot show that it is gone.
+func (r Run) reportNotice(report room.RunReport) string {
+	notice := r.failureNotice(report.Reason)
+	switch report.Reason {
+	case room.RunTimedOut, room.RunInterrupted, room.RunTooLong:
+		if !report.ProcessesGone {
+			notice += " Some of its processes may still be running."
+		}
+	}
+	return notice
+}
+
 // queueRuns queues a run for each agent with a runner that a new message addresses.
 func queueRuns(tx *store.Tx, cast *room.Cast, it room.Item, a feed.Audience) error {
 	if it.Kind != room.ItemMessage || len(a.Flagged) == 0 && !a.FlagAll {
@@ -174,7 +186,7 @@ func (t *Timeline) postInThread(tx *store.Tx, roomNo int64, root thread, n NewIt
 // thread still learns what became of it.
 func (t *Timeline) FailRun(ctx context.Context, agentNo int64, report room.RunReport) error {
 	err := t.failRun(ctx, agentNo, report)
-	return t.confirmStop(ctx, err, agentNo, report.ID, lateNotice(report.Reason))
+	return t.confirmStop(ctx, err, agentNo, report.ID, lateNotice(report))
 }
 
 func (t *Timeline) failRun(ctx context.Context, agentNo int64, report room.RunReport) error {
@@ -200,9 +212,9 @@ func (t *Timeline) failRun(ctx context.Context, agentNo int64, report room.RunRe
 			return err
 		}
 		if report.Reason == room.RunNoOutput || report.Reason == room.RunRefused { // the program itself succeeded
-			return t.endRun(tx, r, r.failureNotice(report.Reason))
+			return t.endRun(tx, r, r.reportNotice(report))
 		}
-		return t.abortRun(tx, r, r.failureNotice(report.Reason))
+		return t.abortRun(tx, r, r.reportNotice(report))
 	})
 }
 

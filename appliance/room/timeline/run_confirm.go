@@ -18,6 +18,7 @@ const unconfirmedNotice = "It may still be working, or may have finished already
 // These follow the agent's name.
 const (
 	haltedNotice   = "has stopped. It may have done some or all of the work."
+	unprovenNotice = "may still be working: its runner could not confirm that all its processes have ended. Check on its machine."
 	finishedNotice = "had already finished when the request to stop reached it. Its reply was discarded."
 	silentNotice   = "had already finished, without output, when the request to stop reached it."
 )
@@ -39,12 +40,15 @@ func (t *Timeline) postOutcome(tx *store.Tx, r Run, notice string) error {
 }
 
 // lateNotice words a runner's report about a run that was stopped.
-func lateNotice(reason room.RunFailure) string {
-	switch reason {
+func lateNotice(report room.RunReport) string {
+	switch report.Reason {
 	case room.RunNoOutput:
 		return silentNotice
 	case room.RunRefused:
 		return finishedNotice
+	}
+	if !report.ProcessesGone {
+		return unprovenNotice
 	}
 	return haltedNotice
 }

@@ -70,7 +70,7 @@ func TestAStopSaysThatItCannotReachTheRunner(t *testing.T) {
 			if !r.hasEnded(run) {
 				r.t.Fatal("the run goes on")
 			}
-			_ = r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: run.ID, Reason: room.RunInterrupted})
+			_ = r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: run.ID, Reason: room.RunInterrupted, ProcessesGone: true})
 		},
 		"bot had already finished": func(r *runRig, run *room.RunInput) { _, _ = r.log.Post(ctx, r.replyOf(run)) },
 		"bot was interrupted":      func(r *runRig, _ *room.RunInput) { r.poll(room.RunPoll{Starting: true}) },

@@ -161,7 +161,7 @@ func TestAStopIsReportedAsTheRunnerConfirmsIt(t *testing.T) {
 					if reason == "" {
 						_, err = r.log.Post(ctx, r.replyOf(run))
 					} else {
-						err = r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: run.ID, Reason: reason})
+						err = r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: run.ID, Reason: reason, ProcessesGone: true})
 					}
 					if room.RefusedCode(err) != room.CodeRunEnded {
 						t.Fatalf("got %v", err)
@@ -173,6 +173,22 @@ func TestAStopIsReportedAsTheRunnerConfirmsIt(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestStopIsConfirmedOnlyOnEvidence(t *testing.T) {
+	r := newRunRig(t)
+	stopped := r.ask(r.ann, "@bot deploy")
+	r.follow(stopped, r.ann, "!stop")
+	_ = r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: stopped.ID, Reason: room.RunInterrupted})
+	r.notices(0, "has stopped")
+	r.notices(1, "bot may still be working")
+
+	for _, gone := range []bool{true, false} {
+		slow := r.ask(r.ann, "@bot slow")
+		testkit.NoError(t, r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: slow.ID, Reason: room.RunTimedOut, ProcessesGone: gone}))
+	}
+	r.notices(2, "bot timed out")
+	r.notices(1, "processes may still be running")
 }
 
 func TestOnlyTheRunnerOfAStoppedRunConfirmsAStop(t *testing.T) {
