@@ -64,9 +64,7 @@ func (j *job) execute(ctx context.Context) (out reply, err error) {
 	env := slices.Concat([]string{"TMPDIR=" + tmpDir}, j.Env, j.variables(), []string{"ROOM_INPUT_DIR=" + inDir, "ROOM_OUTPUT_DIR=" + outDir})
 	result, err := runProcess(ctx, j.Command, env, stdin, scratch)
 	j.mayBeRunning = result.mayBeRunning
-	if j.mayBeRunning {
-		j.log.Warn().Msg("processes of the run may still be running")
-	}
+	j.logLeftovers(result)
 	stderr := result.stderr
 	if stderr != "" {
 		j.log.Info().Str("stderr", j.clean(stderr)).Msg("command output")
@@ -87,6 +85,18 @@ func (j *job) execute(ctx context.Context) (out reply, err error) {
 		return out, failure(room.RunNoOutput)
 	}
 	return out, nil
+}
+
+func (j *job) logLeftovers(result processResult) {
+	switch {
+	case result.mayBeRunning && result.stopped:
+		j.log.Warn().Msg("the program was stopped, but some of its processes may still be running")
+	case result.mayBeRunning:
+		j.log.Info().Msg("the program has exited; any background processes are left running")
+	}
+	if result.streamErr != nil {
+		j.log.Warn().Err(result.streamErr).Msg("background processes may die when they print; redirect their output to a file")
+	}
 }
 
 func (j *job) variables() []string {

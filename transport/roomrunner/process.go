@@ -25,7 +25,9 @@ const (
 // processResult is what a program leaves behind, whether or not it succeeded.
 type processResult struct {
 	stdout, stderr string
-	mayBeRunning   bool // there is no evidence that all its processes are gone
+	stopped        bool  // it did not exit by itself
+	streamErr      error // why background processes cannot go on printing
+	mayBeRunning   bool  // there is no evidence that all its processes are gone
 }
 
 // runProcess runs a command under a supervisor. If ctx ends first, its processes are stopped and the error is the cause.
@@ -37,16 +39,23 @@ func runProcess(ctx context.Context, argv, env []string, stdin, scratch string) 
 	defer cancel(nil)
 	out := &cappedOutput{overflow: cancel}
 	log := &outputTail{}
-	cmd := &exec.Cmd{Env: env, Stdin: strings.NewReader(stdin), Stdout: out, Stderr: log, WaitDelay: killAfter}
-	s, err := startSupervisor(cmd)
+	pipes, err := openStreams(stdin, out, log)
 	if err != nil {
+		return processResult{}, err
+	}
+	s, err := startSupervisor(&exec.Cmd{Env: env, Stdin: pipes.theirs[0], Stdout: pipes.theirs[1], Stderr: pipes.theirs[2]})
+	if err != nil {
+		_ = pipes.close()
 		return processResult{}, fmt.Errorf("start the supervisor: %w", err)
 	}
 	exit := s.run(ctx, startRequest{Argv: argv, Scratch: scratch})
-	result := processResult{stdout: out.text.String(), stderr: log.text, mayBeRunning: !exit.Gone}
+	streamErr := pipes.close()
+	result := processResult{stdout: out.text.String(), stderr: log.text, stopped: exit.Stopped, mayBeRunning: !exit.Gone, streamErr: streamErr}
 	switch {
-	case exit.Stopped, errors.Is(context.Cause(ctx), failure(room.RunTooLong)):
+	case exit.Stopped:
 		return result, context.Cause(ctx)
+	case out.full:
+		return result, failure(room.RunTooLong)
 	case exit.Failure != "":
 		return result, errors.New(exit.Failure)
 	}
@@ -115,13 +124,15 @@ func closeFiles(files ...*os.File) {
 // cappedOutput ends the run once it is given more than maxStdout.
 type cappedOutput struct {
 	text     strings.Builder
+	full     bool
 	overflow context.CancelCauseFunc
 }
 
 func (c *cappedOutput) Write(p []byte) (int, error) {
-	if c.text.Len()+len(p) > maxStdout {
+	if c.full || c.text.Len()+len(p) > maxStdout {
+		c.full = true
 		c.overflow(failure(room.RunTooLong))
-		return 0, failure(room.RunTooLong)
+		return len(p), nil // A closed pipe could end the program before the stop, which would then spare its other processes.
 	}
 	return c.text.Write(p)
 }

@@ -117,3 +117,31 @@ func TestLostSupervisorIsNoEvidenceOfAnEnd(t *testing.T) {
 		t.Errorf("result: %+v, %v", s.result, s.err)
 	}
 }
+
+func TestBackgroundProcessOutlivesItsRun(t *testing.T) {
+	// The service prints more than a pipe holds once the run is over, which kills or blocks it if nothing reads its output.
+	const service = `sh -c 'echo $$ > "$DIR/pid"; read -r _ < "$DIR/go"; seq 100000 && seq 100000 >&2 && : > "$DIR/alive"'`
+	for name, c := range map[string]struct{ rest, failure string }{
+		"redirected":      {rest: ">/dev/null 2>&1 & echo started"},
+		"inherited":       {rest: "<&3 & echo started"},
+		"after a failure": {rest: "& echo started; exit 3", failure: "exit status 3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startScript(t, `mkfifo "$DIR/go"; exec 3<&0; `+service+c.rest)
+			<-s.done
+			if (s.err == nil) != (c.failure == "") || s.err != nil && s.err.Error() != c.failure {
+				t.Errorf("the run ended with %v", s.err)
+			}
+			if s.result.stdout != "started\n" || !s.result.mayBeRunning {
+				t.Fatalf("result: %+v", s.result)
+			}
+			s.worker()
+			testkit.NoError(t, os.WriteFile(filepath.Join(s.dir, "go"), []byte("\n"), 0o600))
+			testkit.Eventually(t, "the service goes on", func() bool {
+				_, err := os.Stat(filepath.Join(s.dir, "alive"))
+				return err == nil
+			})
+		})
+	}
+}

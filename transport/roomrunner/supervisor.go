@@ -14,6 +14,7 @@ import (
 // Each run has a supervisor: a second process of this binary, which starts the program and leads its process group. On Linux it
 // also adopts the program's orphans. So the processes of a run are exactly the descendants of its supervisor, whichever group or
 // session they move to, and they are gone when it has no children. It also stops them if the runner dies.
+// When the program exits by itself, so does the supervisor, and background processes go on as they would after cron or ssh.
 
 const (
 	supervisorName = "signalbox-run-supervisor"
@@ -79,12 +80,14 @@ func supervise() {
 			s.exit.Stopped = s.program != 0
 		}
 	}
-	s.stopAll()
+	if s.exit.Stopped {
+		s.stopAll()
+	}
 	err := gob.NewEncoder(os.NewFile(exitFD, "exit")).Encode(s.exit)
 	if err != nil || runnerLost != nil {
 		_ = os.RemoveAll(request.Scratch)
 	}
-	if !s.exit.Gone {
+	if s.exit.Stopped && !s.exit.Gone {
 		// This comes last because it kills the supervisor too. Where descendants cannot be listed, nothing else reaches them.
 		_ = syscall.Kill(0, syscall.SIGKILL)
 	}
