@@ -31,7 +31,7 @@ type RunPoll struct {
 
 // RunPolled is the response to a RunPoll.
 type RunPolled struct {
-	Ended     []uuid.UUID `json:"ended"` // of those listed as running
+	Ended     []uuid.UUID `json:"ended"` // of those listed as running; not those that a restore has lost
 	TokenUsed bool        `json:"token_used"`
 	Run       *RunInput   `json:"run"`
 }

@@ -2,6 +2,9 @@ package e2e
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -121,5 +124,43 @@ func TestRunnerRefusesBadSettings(t *testing.T) {
 		if err := r.run("bot", "true", flag).Wait(); err == nil || !strings.Contains(r.file("log"), want) {
 			t.Errorf("%s: %v, want %q", flag, err, want)
 		}
+	}
+}
+
+func TestRunnerFinishesRunsThatARestoreHasLost(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	r := newRunnerRig(t)
+	r.run("bot", `case "$(tail -n 1)" in
+		*deploy) mkfifo "$ROOM_MESSAGE_ID"; echo "$ROOM_MESSAGE_ID" >> started; cat "$ROOM_MESSAGE_ID";;
+		*) echo pong;;
+		esac`)
+	thread := r.say("Release 7", "")
+	testkit.Must(r.server.cli("backups", "create"))
+	backups := testkit.Must(filepath.Glob(filepath.Join(r.server.dir, "backups", "*.db")))
+	inKeptThread := r.say("@bot deploy", thread)
+	inLostThread := r.say("@bot deploy", "")
+	testkit.Eventually(t, "both programs start", func() bool { return strings.Count(r.file("started"), "\n") == 2 })
+	r.server.stop()
+	testkit.Must(r.server.cli("restore", slices.Max(backups), "--yes"))
+	r.server.start()
+	r.reply(r.say("@bot ping", ""), 1, "pong") // So the runner has polled the restored server.
+
+	for _, order := range []string{inKeptThread, inLostThread} {
+		pipe, err := os.OpenFile(filepath.Join(r.dir, order), os.O_WRONLY|syscall.O_NONBLOCK, 0)
+		if err != nil {
+			t.Fatalf("the program is no longer waiting: %v", err)
+		}
+		testkit.Must(pipe.WriteString("deployed " + order))
+		testkit.NoError(t, pipe.Close())
+	}
+	r.reply(thread, 1, "restored from a backup", "deployed "+inKeptThread)
+	testkit.Eventually(t, "the room gets the result whose thread is lost", func() bool {
+		var page shape.ItemPage
+		r.api("GET", r.room+"/messages", nil, nil, &page)
+		return slices.ContainsFunc(page.Items, func(it shape.Item) bool { return strings.Contains(it.Body, "deployed "+inLostThread) })
+	})
+	if !strings.Contains(r.file("log"), "deployed "+inLostThread) {
+		t.Error("the log lacks the result")
 	}
 }

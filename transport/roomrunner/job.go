@@ -147,6 +147,18 @@ func (j *job) report(serving context.Context, out reply, err error) {
 		cancel()
 	})
 	defer stop()
+	if !j.deliver(ctx, serving, out, err) {
+		return
+	}
+	if !errors.Is(err, errEnded) && j.isUnknown(ctx) {
+		j.reportUnknown(ctx, out, err)
+		return
+	}
+	j.log.Info().Msg("run was stopped, or already has its outcome")
+}
+
+// deliver sends the reply or the failure, and reports whether the server refused it because the run is not open.
+func (j *job) deliver(ctx, serving context.Context, out reply, err error) (closed bool) {
 	reason := failure(room.RunFailed)
 	if err == nil {
 		err, reason = j.post(ctx, out), failure(room.RunRefused)
@@ -154,25 +166,24 @@ func (j *job) report(serving context.Context, out reply, err error) {
 	switch {
 	case err == nil:
 		j.log.Info().Msg("run answered")
-		return
+		return false
 	case hasEnded(err):
-		j.log.Info().Msg("run was stopped, or already has its outcome")
-		return
+		return true
 	case errors.Is(err, errEnded):
-		j.log.Info().Msg("run was stopped, or already has its outcome")
-		j.fail(ctx, room.RunReport{ID: j.in.ID, Reason: room.RunInterrupted}) // The thread is waiting to hear what the stop did.
-		return
+		return j.fail(ctx, room.RunReport{ID: j.in.ID, Reason: room.RunInterrupted}) // The thread is waiting to hear what the stop did.
 	case errors.As(err, &reason):
 	case serving.Err() != nil:
 		reason = failure(room.RunInterrupted)
 	}
 	j.log.Warn().Err(err).Str("reason", string(reason)).Msg("run ended without a reply")
-	j.fail(ctx, room.RunReport{ID: j.in.ID, Reason: room.RunFailure(reason), Detail: j.detail(err)})
+	return j.fail(ctx, room.RunReport{ID: j.in.ID, Reason: room.RunFailure(reason), Detail: j.detail(err)})
 }
 
-func (j *job) fail(ctx context.Context, report room.RunReport) {
+func (j *job) fail(ctx context.Context, report room.RunReport) (closed bool) {
 	report.ProcessesGone = !j.mayBeRunning
-	if err := j.call(ctx, http.MethodPost, j.agentPath("/runs/fail"), report, nil, nil); err != nil && !hasEnded(err) {
+	err := j.call(ctx, http.MethodPost, j.agentPath("/runs/fail"), report, nil, nil)
+	if err != nil && !hasEnded(err) {
 		j.log.Warn().Err(err).Msg("cannot report the run; the server will post that it has no result")
 	}
+	return hasEnded(err)
 }

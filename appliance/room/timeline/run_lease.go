@@ -33,6 +33,16 @@ type runLeases struct {
 	mu     sync.Mutex
 	missed map[uuid.UUID]int
 	polled map[int64]bool // the agents whose runners have polled since the last sweep
+
+	held map[int64][]uuid.UUID // by agent, the known runs that its runner has had most recently, oldest first
+}
+
+// wasHeld distinguishes a run that was deleted, as when its agent left the room, from one that a restore has lost. A restore
+// restarts the server, which has then never known the run.
+func (l *runLeases) wasHeld(agentNo int64, id uuid.UUID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Contains(l.held[agentNo], id)
 }
 
 func (l *runLeases) renew(id uuid.UUID) {
@@ -41,13 +51,23 @@ func (l *runLeases) renew(id uuid.UUID) {
 	delete(l.missed, id)
 }
 
-func (l *runLeases) notePoll(agentNo int64) {
+func (l *runLeases) notePoll(agentNo int64, held []uuid.UUID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.polled == nil {
 		l.polled = map[int64]bool{}
 	}
 	l.polled[agentNo] = true
+	if l.held == nil {
+		l.held = map[int64][]uuid.UUID{}
+	}
+	for _, id := range held {
+		others := slices.DeleteFunc(l.held[agentNo], func(other uuid.UUID) bool { return other == id })
+		if len(others) > MaxRunning {
+			others = others[1:]
+		}
+		l.held[agentNo] = append(others, id)
+	}
 }
 
 // sweep returns the runs whose lease has expired, and the agents whose runners are in contact.

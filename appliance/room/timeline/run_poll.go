@@ -77,22 +77,31 @@ func checkPoll(p room.RunPoll) error {
 
 // polled is the response as things stand. It renews the leases.
 func (t *Timeline) polled(tx store.Reader, agentNo int64, p room.RunPoll) (out room.RunPolled, err error) {
+	var held []uuid.UUID
 	for _, id := range p.Running {
-		switch _, err := openRun(tx, agentNo, id); {
-		case err == nil:
-			t.leases.renew(id)
-		case room.RefusedCode(err) == room.CodeRunEnded:
-			out.Ended = append(out.Ended, id)
-		default:
+		r, err := selectRun(tx, id)
+		found, err := store.Found(err)
+		if err != nil {
 			return out, err
+		}
+		found = found && r.agentNo == agentNo
+		if !found && !t.leases.wasHeld(agentNo, id) {
+			continue // A runner kills what has ended, and nobody has stopped a run that a restore has lost.
+		}
+		held = append(held, id)
+		if found && r.running {
+			t.leases.renew(id)
+		} else {
+			out.Ended = append(out.Ended, id)
 		}
 	}
 	r, err := selectRunByToken(tx, p.TokenHash)
 	if out.TokenUsed, err = store.Found(err); out.TokenUsed && r.running && r.agentNo == agentNo {
 		t.leases.renew(r.ID)
+		held = append(held, r.ID)
 		out.Run, err = t.runInput(tx, r)
 	}
-	t.leases.notePoll(agentNo) // last, so that a sweep never sees the poll without its renewals
+	t.leases.notePoll(agentNo, held) // last, so that a sweep never sees the poll without its renewals
 	return out, err
 }
 

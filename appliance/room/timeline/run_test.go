@@ -250,3 +250,13 @@ func TestRunsEndWithTheMembership(t *testing.T) {
 		t.Fatalf("%+v", got)
 	}
 }
+
+func TestUnknownRunIsNotCalledEnded(t *testing.T) {
+	r := newRunRig(t)
+	lostInARestore := &room.RunInput{ID: uuid.New()}
+	for range 2 {
+		if r.hasEnded(lostInARestore) {
+			t.Fatal("the runner is told to kill a program that nobody has stopped")
+		}
+	}
+}
