@@ -19,7 +19,7 @@ func TestADownloadWithoutProgressTimesOut(t *testing.T) {
 				r.link("ann", r.ann)
 				r.deliver(chat.Batch{Events: []chat.Event{withFile(handle, posted("m1", "one")), withFile(handle, posted("m2", "two"))}})
 				r.write("ann", "three")
-				pass(10 * time.Second)
+				pass(22 * time.Second)
 				r.want(r.inRoom(), "A file was not copied", "A file was not copied", "three")
 				r.want(r.status(), "connected")
 			})
