@@ -91,6 +91,9 @@ func (f *Fires) Explain(ctx context.Context, projectNo int64, fireID uuid.UUID) 
 		if e.project, err = projectSlug(tx, projectNo); err != nil {
 			return err
 		}
+		if e.beforeRestore, err = isBeforeRestore(tx, e.fire.ScheduledFor); err != nil {
+			return err
+		}
 		if e.fire.Status != Buffered {
 			return nil
 		}
@@ -160,6 +163,16 @@ type explanation struct {
 	pending *Pending
 	command *command.Explanation
 	out     Explanation
+
+	beforeRestore bool // the run was due before the last restore
+}
+
+// adviseTrigger ends the advice with the command that runs the schedule.
+func (e *explanation) adviseTrigger(advice, scheduleRef string) {
+	if e.beforeRestore {
+		e.say("%s", restoreWarning)
+	}
+	e.say("%s: `signalbox schedules trigger %s --project %s`.", advice, scheduleRef, e.project)
 }
 
 func (e *explanation) say(format string, args ...any) {
@@ -261,7 +274,7 @@ func (e *explanation) settled() Explanation {
 		switch {
 		case e.fire.Status != Delivered || e.command.Command.Status != command.TimedOut:
 		case e.untaken():
-			e.say("The run stays delivered. To run it again: `signalbox schedules trigger %s --project %s`.", e.fire.ScheduleName, e.project)
+			e.adviseTrigger("The run stays delivered. To run it again", e.fire.ScheduleName)
 		default:
 			e.say("A late result still ends the run; without one it stays delivered.")
 		}
@@ -275,8 +288,7 @@ func (e *explanation) settled() Explanation {
 	case optional.Value(e.fire.ErrorCode) == CodeMoved:
 		e.say("The run at the schedule's new time replaces it.")
 	case e.fire.Status.Bad() || e.fire.Status == BufferExpired:
-		e.say("Signalbox does not repeat this run. To run the task now: `signalbox schedules trigger %s --project %s`.",
-			e.fire.ScheduleID, e.project)
+		e.adviseTrigger("Signalbox does not repeat this run. To run the task now", e.fire.ScheduleID.String())
 	}
 	if e.fire.Status.Finished() {
 		e.out.Next = command.NextStep{Code: term.CodeNothing, What: "nothing: it has ended"}

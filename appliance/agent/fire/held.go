@@ -17,6 +17,10 @@ type HeldWork struct {
 // skipped ends a fire that was held. It says nothing about the schedule's health, so the circuit breaker ignores it.
 var skipped = Trouble{Code: CodeSkipped, Message: "a user skipped it after a restore"}
 
+// restoreWarning goes with all advice to repeat a run that was due before a restore.
+const restoreWarning = "The run was due before a restore of the database and may have been run since the backup. " +
+	"Check that first, or the task may run twice."
+
 // Hold implements held.Source.
 func (h HeldWork) Hold(tx *store.Tx) error {
 	err := h.Scheduler.DecideMissed(tx, func(tx *store.Tx, n schedule.NewFire) (schedule.Fired, error) { return h.Fires.start(tx, n, true) })

@@ -33,3 +33,9 @@ func countOnHold(tx store.Reader, scheduleNo int64) (n int, err error) {
 	err = tx.QueryRow(`SELECT count(*) FROM pending_fires WHERE schedule_no = ? AND on_hold`, scheduleNo).Scan(&n)
 	return n, err
 }
+
+// isBeforeRestore reports whether the database has lost some of what happened after the time.
+func isBeforeRestore(tx store.Reader, at time.Time) (before bool, err error) {
+	err = tx.QueryRow(`SELECT coalesce(? < `+held.SQLLostUntil+`, 0)`, at).Scan(&before)
+	return before, err
+}

@@ -35,6 +35,7 @@ type Overdue struct {
 	Why          string
 	Unconfirmed  bool // that run may have run
 	// Trigger is the command that submits the task, without --project. It is empty unless the task is known not to be submitted.
+	// After a restore that is known only up to the backup, and Why says so.
 	Trigger string
 	project string
 }
@@ -83,6 +84,13 @@ func ExplainOverdue(tx store.Reader, s *schedule.Schedule) (o Overdue, err error
 	}
 	if !last.failed() || o.Unconfirmed {
 		return o, nil
+	}
+	beforeRestore, err := isBeforeRestore(tx, last.scheduledFor)
+	if err != nil {
+		return o, err
+	}
+	if beforeRestore {
+		o.Why += " " + restoreWarning
 	}
 	o.Trigger = "signalbox schedules trigger " + s.ID.String()
 	o.project, err = projectSlug(tx, s.ProjectNo)
