@@ -32,6 +32,7 @@ var mayMatchText = map[string]string{
 	"transport/notifysend/mail.go":              "errors of the mail library and of mail servers",
 	"transport/notifysend/service_signal.go":    "errors of signal-cli",
 	"appliance/archive/daemon/steps.go":         "avoids repeating a cause, whatever the wording",
+	"appliance/agent/command/broker_error.go":   "errors of z4j's agents and their broker libraries",
 	"transport/certs/authority.go":              "a file header",
 	"transport/console/pin.go":                  "HTML",
 	"transport/console/views.go":                "names of states",

@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
@@ -65,8 +66,16 @@ func (v survey) fires() error {
 		if f.schedules > 1 {
 			detail += " and " + human.Plural(f.schedules-1, "other", "others")
 		}
+		outage, err := fire.Outage(v.tx, fire.Group{ProjectNo: v.project.No, Engine: engine})
+		if err != nil {
+			return err
+		}
+		title := waiting + " for an online " + engine + " agent"
+		if outage != "" {
+			title = waiting + " for the " + engine + " broker"
+		}
 		v.add(condition.FireBuffered, Concern{Key: "fires-" + uuid.NewSHA1(v.project.ID, []byte(engine)).String(),
-			ID: f.oldest, Name: f.schedule, Title: waiting + " for an online " + engine + " agent", Detail: detail,
+			ID: f.oldest, Name: f.schedule, Title: title, Detail: detail,
 			Count: f.fires, Since: f.since, Until: f.until})
 	}
 }

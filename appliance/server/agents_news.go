@@ -101,12 +101,29 @@ func newsOf(f *fire.Fire, reason string) notify.Fire {
 
 // FireBuffered implements fire.News.
 func (x fireNews) FireBuffered(tx *store.Tx, f fire.Fire) error {
-	return x.n.FireBuffered(tx, newsOf(&f, "No online agent lists the engine "+f.Engine+"."))
+	why, err := outageOr(tx, &f, "No online agent lists the engine "+f.Engine+".")
+	if err != nil {
+		return err
+	}
+	return x.n.FireBuffered(tx, newsOf(&f, why))
 }
 
 // FireExpired implements fire.News.
 func (x fireNews) FireExpired(tx *store.Tx, f fire.Fire) error {
-	return x.n.FireExpired(tx, newsOf(&f, "No online agent listed the engine "+f.Engine+" before the buffer time ran out."))
+	why, err := outageOr(tx, &f, "No online agent listed the engine "+f.Engine+" before the buffer time ran out.")
+	if err != nil {
+		return err
+	}
+	return x.n.FireExpired(tx, newsOf(&f, why))
+}
+
+// outageOr names the broker's outage if that is why no agent takes the run, and returns the other reason if not.
+func outageOr(tx store.Reader, f *fire.Fire, other string) (string, error) {
+	outage, err := fire.Outage(tx, fire.Group{ProjectNo: f.ProjectNo, Engine: f.Engine})
+	if outage == "" {
+		return other, err
+	}
+	return "No agent can submit the task, because " + outage + ".", nil
 }
 
 // BreakerTripped implements fire.News.

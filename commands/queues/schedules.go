@@ -289,7 +289,8 @@ func newSchedulesTriggerCommand(opts *cli.Options) *cobra.Command {
 				case f == nil:
 					opts.Out.Text("%s: the scheduler %s has triggered it", cli.OneLine(r.V.Name), cli.OneLine(r.V.Scheduler))
 				case f.Buffered:
-					opts.Out.Text("%s: run %s is waiting for an online agent that lists the engine %s", cli.OneLine(r.V.Name), f.FireID, cli.OneLine(r.V.Engine))
+					opts.Out.Text("%s: run %s is waiting for an online agent that lists the engine %s and can reach its broker",
+						cli.OneLine(r.V.Name), f.FireID, cli.OneLine(r.V.Engine))
 				default:
 					opts.Out.Text("%s: run %s is command %s", cli.OneLine(r.V.Name), f.FireID, cli.Dash(cli.Text(f.CommandID)))
 				}

@@ -24,7 +24,7 @@ func (f *Fires) inComeback(now time.Time) bool {
 // targets lists the agents that may take a fire of the group, the best first. A crash leaves agents stored as online, and a
 // command for one that does not return would time out, so during the comeback only those count that have said hello again.
 func (f *Fires) targets(tx store.Reader, g Group, limit int) ([]Target, error) {
-	targets, err := fireTargets(tx, g.ProjectNo, g.Engine, limit)
+	targets, err := connectedTargets(tx, g, limit)
 	if f.inComeback(tx.Now()) {
 		targets = slices.DeleteFunc(targets, func(t Target) bool { return !t.Declared && t.SeenAt.Before(f.started) })
 	}

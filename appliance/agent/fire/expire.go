@@ -69,6 +69,13 @@ func (f *Fires) expire(tx *store.Tx, p *Pending) error {
 		return err
 	}
 	why := Trouble{Code: CodeExpired, Message: "no online agent listed the engine " + p.Engine + " before the run expired"}
+	outage, err := Outage(tx, Group{p.ProjectNo, p.Engine})
+	if err != nil {
+		return err
+	}
+	if outage != "" {
+		why.Message = "the run expired, and " + outage
+	}
 	if err := f.leave(tx, p, BufferExpired, &why, nil); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ import (
 // What an open fire can wait for.
 const (
 	WaitsForNothing = ""       // it has ended
-	WaitsForAgent   = "agent"  // an online agent that lists the engine
+	WaitsForAgent   = "agent"  // an online agent that lists the engine and can use its broker
 	WaitsForResult  = "result" // the agent's result
 )
 
@@ -61,7 +61,8 @@ type agentView struct {
 	agent.Agent
 	declared []string
 	sessions []command.SessionInfo
-	refused  []string // why it was turned away lately
+	refused  []string          // why it was turned away lately
+	outages  map[string]string // by engine, why it cannot use the broker; see noteOutages
 }
 
 // engines are the engines that count for the agent.
@@ -102,8 +103,10 @@ func (f *Fires) Explain(ctx context.Context, projectNo int64, fireID uuid.UUID) 
 			return err
 		}
 		e.pending = &p
-		agents, err = views(tx, projectNo)
-		return err
+		if agents, err = views(tx, projectNo); err != nil {
+			return err
+		}
+		return noteOutages(tx, Group{projectNo, p.Engine}, agents)
 	})
 	if err != nil {
 		return Explanation{}, err
@@ -137,6 +140,7 @@ func views(tx store.Reader, projectNo int64) ([]agentView, error) {
 	out := make([]agentView, len(agents))
 	for i := range agents {
 		out[i].Agent = agents[i]
+		out[i].outages = map[string]string{}
 		for _, d := range declared {
 			if d.AgentNo == agents[i].No {
 				out[i].declared = append(out[i].declared, d.Engine)
@@ -206,7 +210,7 @@ func (e *explanation) buffered(agents []agentView) Explanation {
 	e.out.WaitingFor = WaitsForAgent
 	e.out.ExpiresAt = &p.ExpiresAt
 	w := waitFor(e.project, p.Engine, agents)
-	e.out.Summary = "It is waiting for an online agent that lists the engine " + p.Engine + ": " + w.why + "."
+	e.out.Summary = "It is waiting for " + w.what + ": " + w.why + "."
 	if w.ready != "" {
 		e.out.Summary = "Agent " + w.ready + " is online and can take it: it will be sent as soon as that agent has capacity."
 		e.out.Next = command.NextStep{What: "it is sent to agent " + w.ready}
@@ -219,6 +223,8 @@ func (e *explanation) buffered(agents []agentView) Explanation {
 		e.say("A user chose to run it after a restore: it will be sent regardless of catch_up.")
 	} else if p.Held {
 		e.say("The server has just started: if an agent reconnects in time, it will be sent regardless of catch_up.")
+	} else if w.outage != "" {
+		e.say("When the broker is back, the schedule's catch_up decides whether it is sent or dropped.")
 	} else {
 		e.say("When an agent connects, the schedule's catch_up decides whether it is sent or dropped.")
 	}
@@ -355,14 +361,16 @@ func because(reason *string) string {
 // wait is why fires of an engine wait.
 type wait struct {
 	ready      string // the agent that can take them; "" when none can
+	what       string // they wait for
 	why        string // the cause, without a full stop
+	outage     string // of the broker, if that keeps an online agent from taking them
 	hints      []string
 	candidates []Candidate
 }
 
 // waitFor finds what fires of an engine wait for among the agents of a project. It is pure.
 func waitFor(project, engine string, agents []agentView) wait {
-	w := wait{candidates: []Candidate{}}
+	w := wait{what: "an online agent that lists the engine " + engine, candidates: []Candidate{}}
 	var others, silent []string
 	online := 0
 	for i := range agents {
@@ -384,6 +392,8 @@ func waitFor(project, engine string, agents []agentView) wait {
 			if w.ready == "" || (!c.Declared && slices.ContainsFunc(w.candidates, func(o Candidate) bool { return o.Agent == w.ready && o.Declared })) {
 				w.ready = v.Name
 			}
+		case slices.Contains(c.Engines, engine):
+			w.outage = v.outages[engine]
 		case !v.ReportedInventory():
 			silent = append(silent, v.Name)
 		default:
@@ -391,6 +401,8 @@ func waitFor(project, engine string, agents []agentView) wait {
 		}
 	}
 	switch {
+	case w.outage != "":
+		w.what, w.why = "the broker", w.outage
 	case len(agents) == 0:
 		w.why = "the project has no agent"
 	case online == 0:
@@ -423,6 +435,8 @@ func judgeAgent(engine string, v *agentView) Candidate {
 		verb = "is declared to run"
 	}
 	switch {
+	case lists && v.State == agent.Online && v.outages[engine] != "":
+		c.Reason = "it is online, but " + v.outages[engine]
 	case lists && v.State == agent.Online:
 		c.Eligible, c.Reason = true, "it is online and "+verb+" "+engine
 	case lists:

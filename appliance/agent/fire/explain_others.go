@@ -79,6 +79,9 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 			return err
 		}
 		agents, err = views(tx, projectNo)
+		for i := 0; err == nil && i < len(buffers); i++ {
+			err = noteOutages(tx, buffers[i].Group, agents)
+		}
 		return err
 	})
 	if err != nil {
@@ -154,8 +157,8 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 			e.say("%s buffered, and agent %s is online to take those that catch_up (%s) keeps.", human.Count(b.Fires, "run"), w.ready, s.CatchUp)
 			continue
 		}
-		e.say("%s buffered, waiting for an online agent that lists the engine %s: %s. The first expires at %s.",
-			human.Count(b.Fires, "run"), b.Engine, w.why, when(now, b.Expiry))
+		e.say("%s buffered, waiting for %s: %s. The first expires at %s.",
+			human.Count(b.Fires, "run"), w.what, w.why, when(now, b.Expiry))
 		e.Sentences.Add(w.hints...)
 	}
 	if !told {

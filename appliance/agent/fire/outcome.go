@@ -26,6 +26,9 @@ func (f *Fires) became(tx *store.Tx, from Status, fire Fire) error {
 	case from.Bad(): // a result that came after the command had failed: one fire, counted already
 		return nil
 	}
+	if excused, err := failedInOutage(tx, fire); err != nil || excused {
+		return err
+	}
 	if err := schedule.CountFailure(tx, fire.ScheduleNo, 1); err != nil {
 		return err
 	}

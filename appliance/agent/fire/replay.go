@@ -162,7 +162,7 @@ func (f *Fires) replayBatch(tx *store.Tx, g Group, p *pass) (r replayed, err err
 		switch f.judge(w) {
 		case drop:
 			if err := f.leave(tx, &w.Pending, BufferExpired, &Trouble{Code: CodeCatchUp,
-				Message: "an agent connected, and the schedule's catch_up (" + string(w.CatchUp) + ") skips this run"}, nil); err != nil {
+				Message: "it had to wait for an agent or the broker, and the schedule's catch_up (" + string(w.CatchUp) + ") skips this run"}, nil); err != nil {
 				return r, err
 			}
 			r.dropped++

@@ -14,7 +14,7 @@ type Status string
 //
 //   - Pending: it was decided and nothing has become of it. Here a fire leaves it within the transaction that stores it.
 //   - Accepted: named by the protocol, set by nobody.
-//   - Buffered: it waits for an eligible agent. In by start; out by replay, expiry and the schedule's catch_up.
+//   - Buffered: it waits for an agent that can use its broker. In by start; out by replay, expiry and the schedule's catch_up.
 //   - Delivered: its command was issued. Out by the agent's result, and by a command that ends without one. A command that
 //     times out leaves it here: the agent may still answer.
 //   - Failed: it could not be issued, or its command ended without a result. A late result still corrects it.

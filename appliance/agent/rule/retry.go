@@ -193,14 +193,14 @@ func retriesBefore(tx store.Reader, run *Run) (int, error) {
 func (t turn) retryRefused(cmd command.Command) error {
 	text := optional.Value(cmd.Error)
 	if cmd.Unconfirmed() > 0 {
-		return t.fail("the retry is " + task.MayHaveRun + clause(": ", text))
+		return t.failCommand(cmd, "the retry is "+task.MayHaveRun+clause(": ", text))
 	}
 	if !command.LacksArguments(text) {
-		return t.fail("the agent could not retry it" + clause(": ", text))
+		return t.failCommand(cmd, "the agent could not retry it"+clause(": ", text))
 	}
 	const lacks = "Celery has not kept the task's arguments"
 	if !t.rule.RecordedArguments {
-		return t.fail(lacks + ", and the rule does not use recorded_arguments. " + command.WhenArgumentsAreKept)
+		return t.failCommand(cmd, lacks+", and the rule does not use recorded_arguments. "+command.WhenArgumentsAreKept)
 	}
 	if why, err := t.settled(); err != nil {
 		return err
@@ -225,6 +225,13 @@ func (t turn) retryRefused(cmd command.Command) error {
 			return t.fail(fault.Message(err))
 		}
 		return err
+	}
+	outage, err := t.brokerOutage(cmd.AgentNo)
+	if err != nil {
+		return err
+	}
+	if outage != "" {
+		return t.awaitBroker(outage, t.run.ActedAt, t.run.Outcome)
 	}
 	return t.issueTo(who, cmd.AgentID, cmd.Action, payload, t.run.Outcome+", with the recorded arguments")
 }

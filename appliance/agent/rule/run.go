@@ -24,7 +24,7 @@ import (
 const (
 	// runBatch is how many runs one transaction carries on.
 	runBatch = 25
-	// patience is how long a run waits for an agent, and how late it may act at all.
+	// patience is how long a run waits for an agent or the broker, and how late it may act at all.
 	patience = time.Hour
 	// lookAgain is the pause of a run that waits for an agent or a command, in case that no hint comes.
 	lookAgain = 15 * time.Second
@@ -391,6 +391,13 @@ func (t turn) withAgent(action string, onlyWitness bool, since time.Time, do fun
 		case !agents[at].Able:
 			return t.wait(t.tx.Now().Add(lookAgain), "waiting for an agent: "+agents[at].Reason)
 		}
+		outage, err := t.brokerOutage(agents[at].No)
+		if err != nil {
+			return err
+		}
+		if outage != "" {
+			return t.awaitBroker(outage, since, "waiting for the broker: "+outage)
+		}
 		return do(who, agents[at].ID)
 	})
 }
@@ -424,11 +431,11 @@ func (t turn) follow() error {
 	case cmd.Status == command.Cancelled:
 		return t.endCancelled()
 	case cmd.Status == command.TimedOut:
-		return t.fail("the agent did not respond to its command in time")
+		return t.failCommand(cmd, "the agent did not respond to its command in time")
 	case cmd.Status == command.Failed && t.run.Action == Retry:
 		return t.retryRefused(cmd)
 	case cmd.Status == command.Failed:
-		return t.fail("its command failed" + clause(": ", optional.Value(cmd.Error)))
+		return t.failCommand(cmd, "its command failed"+clause(": ", optional.Value(cmd.Error)))
 	case t.run.Action == Retry:
 		return t.judgeRetry(cmd)
 	}

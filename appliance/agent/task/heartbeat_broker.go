@@ -54,6 +54,9 @@ func readBrokerHealth(health rawjson.Value) (all []BrokerHealth) {
 	return all
 }
 
+// UnknownBrokerError is the BrokerHealth.Error of an error that is not known to be about the connection.
+const UnknownBrokerError = "fails with an error; see the worker's log"
+
 // describeBrokerError keeps nothing of the text: it may quote a URL, and the agent may have cut that in mid-password.
 func describeBrokerError(text string) string {
 	for _, known := range [...]struct{ parts, meaning string }{
@@ -70,7 +73,7 @@ func describeBrokerError(text string) string {
 			}
 		}
 	}
-	return "fails with an error; see the worker's log"
+	return UnknownBrokerError
 }
 
 func (w *ingest) brokerHealth(health []BrokerHealth) error {
