@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"signalbox/appliance/agent/schedule"
 	"signalbox/store"
 )
 
@@ -23,8 +24,12 @@ func (f *Fires) inComeback(now time.Time) bool {
 
 // targets lists the agents that may take a fire of the group, the best first. A crash leaves agents stored as online, and a
 // command for one that does not return would time out, so during the comeback only those count that have said hello again.
-func (f *Fires) targets(tx store.Reader, g Group, limit int) ([]Target, error) {
-	targets, err := connectedTargets(tx, g, limit)
+func (f *Fires) targets(tx store.Reader, g Group, catchUp schedule.CatchUp, limit int) ([]Target, error) {
+	find := connectedTargets
+	if catchUp == schedule.Skip { // waiting would drop the run for certain, and the broker may be out of reach only for the server
+		find = onlineTargets
+	}
+	targets, err := find(tx, g, limit)
 	if f.inComeback(tx.Now()) {
 		targets = slices.DeleteFunc(targets, func(t Target) bool { return !t.Declared && t.SeenAt.Before(f.started) })
 	}

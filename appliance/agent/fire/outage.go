@@ -12,16 +12,20 @@ import (
 // allTargets is SQLite's limit for no limit.
 const allTargets = -1
 
-// connectedTargets is fireTargets without the agents that are cut off from their broker. Runs wait for those as for absent ones.
+func onlineTargets(tx store.Reader, g Group, limit int) ([]Target, error) {
+	return fireTargets(tx, g.ProjectNo, g.Engine, limit)
+}
+
+// connectedTargets is onlineTargets without the agents that are cut off from their broker. Runs wait for those as for absent ones.
 func connectedTargets(tx store.Reader, g Group, limit int) ([]Target, error) {
 	reach, err := broker.SelectReach(tx, g.ProjectNo, g.Engine)
 	if err != nil {
 		return nil, err
 	}
 	if !reach.HasOutage() {
-		return fireTargets(tx, g.ProjectNo, g.Engine, limit)
+		return onlineTargets(tx, g, limit)
 	}
-	targets, err := fireTargets(tx, g.ProjectNo, g.Engine, allTargets)
+	targets, err := onlineTargets(tx, g, allTargets)
 	targets = slices.DeleteFunc(targets, func(t Target) bool { return reach.Outage(t.AgentNo) != "" })
 	return targets[:min(limit, len(targets))], err
 }

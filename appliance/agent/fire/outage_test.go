@@ -20,7 +20,6 @@ func TestRunsWaitOutABrokerOutage(t *testing.T) {
 	for catchUp, want := range map[schedule.CatchUp][]fire.Status{
 		schedule.FireAll: {fire.Delivered, fire.Delivered},
 		schedule.FireOne: {fire.BufferExpired, fire.Delivered},
-		schedule.Skip:    {fire.BufferExpired, fire.BufferExpired},
 	} {
 		t.Run(string(catchUp), func(t *testing.T) {
 			t.Parallel()
@@ -47,6 +46,15 @@ func TestRunsWaitOutABrokerOutage(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestARunThatWouldBeSkippedIsTriedDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.agent("web", agent.Online, "celery")
+	r.update(brokertest.Fail(r.project.No))
+	run := r.slot(r.schedule("nightly", "celery", schedule.Skip), r.clock.Now())
+	r.want(run.FireID, fire.Delivered)
 }
 
 func TestWhichOutagesKeepARunWaiting(t *testing.T) {

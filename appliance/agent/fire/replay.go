@@ -134,7 +134,7 @@ func (f *Fires) replayGroup(ctx context.Context, g Group, rest *pass) (outcome, 
 
 // bestTarget is the agent that a fire of the group would go to, and how many more it may have open; nil without one.
 func (f *Fires) bestTarget(tx store.Reader, g Group) (t *Target, room int, err error) {
-	targets, err := f.targets(tx, g, 1)
+	targets, err := f.targets(tx, g, schedule.FireAll, 1)
 	if err != nil || len(targets) == 0 {
 		return nil, 0, err
 	}

@@ -49,7 +49,7 @@ func (f *Fires) start(tx *store.Tx, n schedule.NewFire, toBuffer bool) (schedule
 	var cmd *command.Command
 	var why *Trouble
 	if !behind {
-		if cmd, why, err = f.issue(tx, n.By, fire, s.ID, s.Engine, payload); err != nil {
+		if cmd, why, err = f.issue(tx, n.By, fire, s.ID, s.Engine, s.CatchUp, payload); err != nil {
 			return schedule.Fired{}, err
 		}
 	}
@@ -122,13 +122,14 @@ func (f *Fires) behind(tx *store.Tx, n *schedule.NewFire) (bool, error) {
 	if err != nil || !older {
 		return false, err
 	}
-	targets, err := f.targets(tx, Group{n.Schedule.ProjectNo, n.Schedule.Engine}, 1)
+	targets, err := f.targets(tx, Group{n.Schedule.ProjectNo, n.Schedule.Engine}, n.Schedule.CatchUp, 1)
 	return len(targets) > 0, err
 }
 
 // issue gives the fire to the best agent there is. Neither a command nor a trouble means that no agent is eligible.
-func (f *Fires) issue(tx *store.Tx, by access.Principal, fire Fire, scheduleID uuid.UUID, engine string, payload []byte) (*command.Command, *Trouble, error) {
-	targets, err := f.targets(tx, Group{fire.ProjectNo, engine}, maxTargets)
+func (f *Fires) issue(tx *store.Tx, by access.Principal, fire Fire, scheduleID uuid.UUID, engine string, catchUp schedule.CatchUp,
+	payload []byte) (*command.Command, *Trouble, error) {
+	targets, err := f.targets(tx, Group{fire.ProjectNo, engine}, catchUp, maxTargets)
 	if err != nil {
 		return nil, nil, err
 	}
