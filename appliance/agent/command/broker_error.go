@@ -12,3 +12,11 @@ var brokerError = regexp.MustCompile(`INDETERMINATE|(?i:connection (refused|rese
 // That is no proof that nothing was published, even if the connection was refused. When kombu loses the reply to a message, it
 // connects again and raises only the last error.
 func BlamesBroker(errText string) bool { return brokerError.MatchString(errText) }
+
+// brokenCall matches the errors of redis-py and py-amqp for a connection that was open and then broke.
+var brokenCall = regexp.MustCompile(`Connection reset by peer|Connection closed by server|Broken pipe|Error while reading from|` +
+	`while writing to socket|Timeout (reading from|writing to)|Server unexpectedly closed`)
+
+// BrokeOff reports whether an agent's error says that a call to its broker ended without a reply. The broker may have taken the
+// message, although agents mark only their own timeouts as indeterminate.
+func BrokeOff(errText string) bool { return brokenCall.MatchString(errText) }

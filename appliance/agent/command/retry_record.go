@@ -98,6 +98,9 @@ func reportRetries(tx *store.Tx, cmd Command, r resultFrame) error {
 
 // Unconfirmed counts the retries that the agent reports as failed although it may have queued them, as when its broker hangs.
 func (c Command) Unconfirmed() int {
+	if c.Action == "retry_task" && c.Status == Failed && BrokeOff(optional.Value(c.Error)) {
+		return 1
+	}
 	if !c.rerunsTasks() || c.Result == nil {
 		return 0
 	}
@@ -127,7 +130,8 @@ func outcomesByTask(result rawjson.Value) map[string]retryOutcome {
 	for _, key := range []string{"failures", "errors"} {
 		for id, reason := range result.Get(key).EachMember() {
 			state := task.NotRetried
-			if strings.Contains(stringOf(reason), "INDETERMINATE") { // the agents' only sign of a call to the broker that timed out
+			timedOut := strings.Contains(stringOf(reason), "INDETERMINATE") // the agents' only sign of that
+			if timedOut || BrokeOff(stringOf(reason)) {
 				state = task.RetryUnconfirmed
 			}
 			named[string(id)] = retryOutcome{state: state}
@@ -147,7 +151,7 @@ func (r resultFrame) outcomeOfUnnamed(cmd Command) retryOutcome {
 	switch {
 	case r.success && cmd.Action != "bulk_retry":
 		return retryOutcome{task.Retried, r.newTaskID(cmd)}
-	case isTrue(r.result.Get("indeterminate")):
+	case isTrue(r.result.Get("indeterminate")), !r.success && BrokeOff(optional.Value(r.err)):
 		return retryOutcome{state: task.RetryUnconfirmed}
 	case !r.success, made == rawjson.Object, made == rawjson.Array && cmd.RetryEngine == "rq":
 		return retryOutcome{state: task.NotRetried}

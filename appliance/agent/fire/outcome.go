@@ -128,6 +128,7 @@ func (f *Fires) CommandAnswered(tx *store.Tx, cmd command.Command, success bool,
 	if errText != nil && *errText != "" {
 		why.Message = *errText
 	}
+	result.Indeterminate = result.Indeterminate || command.BrokeOff(why.Message)
 	// A run outlives its command's result, so its own message must carry the mark.
 	marked := strings.Contains(truncate.Runes(why.Message, maxErrorMessage), indeterminate)
 	if result.Indeterminate && !marked {

@@ -21,6 +21,9 @@ var waysToBeUnconfirmed = map[string]func(r *watchRig){
 	"only the result says so": func(r *watchRig) {
 		r.answerNewest(`{"status":"failed","error":"timed out","result":{"indeterminate":true}}`)
 	},
+	"the connection breaks": func(r *watchRig) {
+		r.answerNewest(`{"status":"failed","error":"Connection closed by server."}`)
+	},
 	"the command times out": (*watchRig).timeOut,
 }
 

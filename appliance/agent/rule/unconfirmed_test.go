@@ -61,3 +61,17 @@ func TestRuleCallsAnIndeterminateRetryUnconfirmed(t *testing.T) {
 	r.pass(time.Second)
 	r.expectSays(strings.Join(r.runs(), "\n"), "unconfirmed and may have run", true)
 }
+
+func TestARetryWhoseConnectionBrokeIsUnconfirmed(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.fail("broken", "refused")
+	for id, reason := range map[string]string{
+		"broken":  "send_task failed: Error while reading from cache:6379 : (104, 'Connection reset by peer')",
+		"refused": "send_task failed: Error 111 connecting to cache:6379. Connection refused.",
+	} {
+		testkit.NoError(t, r.retryByHand(id))
+		r.refuse(r.claim(1)[0], reason)
+	}
+	r.expectPlanned(``, "refused")
+}
