@@ -59,7 +59,7 @@ func (r *WorkerReport) NoteKeptArguments(last *WorkerReport, now time.Time) {
 
 // ChangedArgumentsAdvice follows the news that a retry got different arguments.
 const ChangedArgumentsAdvice = "The likely cause: the task changed its arguments before Celery stored them. " +
-	"Check what the retry did, and add keep_arguments from `signalbox workers show` to your Celery app."
+	"Check what the retry did, and add keep_arguments from `signalbox workers show WORKER` to your Celery app."
 
 // changedArguments has sentences about the retries, to or from t, for which hasChangedArguments holds.
 func changedArguments(tx store.Reader, projectNo int64, t *Task) (sentences []string, err error) {
