@@ -15,7 +15,7 @@ func TestInteropCancelOutlastsARestartOfTheWorker(t *testing.T) {
 	t.Parallel()
 	r := newOrdersRig(t)
 	cancelled, other := newTask("app.slow", 0), newTask("app.slow", 0)
-	cancelled.Countdown, other.Countdown = 40, 40 // long enough for a restart on a busy machine
+	cancelled.Countdown, other.Countdown = 80, 80 // long enough for a restart on a busy machine
 	tasks := []celeryTask{cancelled, other}
 	r.send(tasks...)
 	r.eventually("the worker has both tasks", func() (bool, any) {
