@@ -36,7 +36,7 @@ func Outage(tx store.Reader, g Group) (string, error) {
 	if err != nil || !reach.HasOutage() {
 		return "", err
 	}
-	targets, err := fireTargets(tx, g.ProjectNo, g.Engine, allTargets)
+	targets, err := onlineTargets(tx, g, allTargets)
 	isConnected := func(t Target) bool { return reach.Outage(t.AgentNo) == "" }
 	if err != nil || len(targets) == 0 || slices.ContainsFunc(targets, isConnected) {
 		return "", err

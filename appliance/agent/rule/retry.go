@@ -121,7 +121,8 @@ func (t turn) settled() (string, error) {
 	}
 	// confirmLost objects to acks_late, and notifies the rule's channels.
 	status.Redelivered = false
-	status.RanAgain = false                                                              // see doubt
+	// doubt reports a reused id, and notifies them too.
+	status.RanAgain = false
 	if state := status.State(); state != task.NotRetried && state != task.RetryUnknown { // see holdIfUnknown
 		return "somebody else has retried it", nil
 	}
