@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -26,8 +27,18 @@ func TestRenamesReachAUSBDisk(t *testing.T) {
 		f.rename(r.from, "photos", "Photos")
 		f.plans("Photos met")
 		sameListing(r.t, listing(r.t, r.usb.at("")+"/"), listing(r.t, r.from.at("")))
+
+		// The daemon lists its disk after it has renamed the copy, and before the server hears of that.
+		var listedMeanwhile atomic.Bool
+		r.usb.once("commit: renamed", func() {
+			r.copiesNow(r.usb.machine)
+			listedMeanwhile.Store(true)
+		})
 		f.rename(r.from, "Photos", "pictures")
 		f.plans("pictures met")
+		if !listedMeanwhile.Load() {
+			r.t.Error("the copy was not renamed")
+		}
 		sameListing(r.t, listing(r.t, r.usb.at("")+"/"), listing(r.t, r.from.at("")))
 		f.quiet()
 	})

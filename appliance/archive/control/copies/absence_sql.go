@@ -136,10 +136,11 @@ func digestIn(key string) []byte {
 	return []byte(digest)
 }
 
-// changedByJob reports whether an open job evicts the copy, or may still take back what it has put there.
+// changedByJob reports whether an open job evicts or renames the copy, or may still take back what it has put there.
 func changedByJob(tx store.Reader, p place, key string) (is bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE `+jobsql.Open+`
 		AND (operation = ?1 AND source_daemon_no = ?3 AND restore <> 2 AND instr(definition, ?4) > 0
+			OR request -> 'rename_to' IS NOT NULL AND target_daemon_no = ?3 AND committed = 0 AND request ->> 'resource_id' = CAST(?5 AS TEXT)
 			OR (operation = ?2 OR request -> 'undoes' IS NOT NULL) AND target_daemon_no = ?3 AND committed = 0
 				AND (instr(definition, ?4) > 0 OR instr(definition, ?5) > 0)))`,
 		int32(pb.JobOperation_JOB_OPERATION_EVICT), int32(pb.JobOperation_JOB_OPERATION_TRANSFER), p.daemonNo, digestIn(key), []byte(p.resource)).Scan(&is)
