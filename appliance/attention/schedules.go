@@ -35,14 +35,14 @@ func (v survey) unconfirmedRuns() (listed map[int64]bool, err error) {
 	for i := range unconfirmed {
 		s := &unconfirmed[i]
 		listed[s.No] = true
-		entry := Concern{Key: v.overdueKey(s.ID.String()), ID: s.ID, Name: s.Name, Title: unconfirmedTitle(s.Name), Detail: s.Run.Why(),
-			Count: 1, Since: s.Run.Since()}
+		entry := Concern{Key: v.overdueKey(s.ID.String()), ID: s.ID, Name: s.Name, Title: fire.Overdue{Unconfirmed: true}.Title(s.Name),
+			Detail: s.Run.Why(), Count: 1, Since: s.Run.Since()}
 		if s.OverdueAt != nil {
 			explained, err := fire.ExplainOverdue(v.tx, &s.Schedule)
 			if err != nil {
 				return nil, err
 			}
-			entry.Title = overdueTitle(s.Name, explained)
+			entry.Title = explained.Title(s.Name)
 			entry.Detail = explained.Why
 		}
 		v.add(condition.ScheduleOverdue, entry)
@@ -50,18 +50,26 @@ func (v survey) unconfirmedRuns() (listed map[int64]bool, err error) {
 	return listed, nil
 }
 
-func unconfirmedTitle(name string) string { return "a run of schedule " + name + " is unconfirmed" }
-
-func overdueTitle(name string, explained fire.Overdue) string {
-	if explained.Unconfirmed {
-		return unconfirmedTitle(name)
+// schedulesWithGaps adds an entry for each schedule that lacks runs and is neither listed nor overdue.
+func (v survey) schedulesWithGaps(listed map[int64]bool) error {
+	withGaps, err := fire.ListWithGaps(v.tx, v.project.No)
+	for i := range withGaps {
+		s := &withGaps[i]
+		if listed[s.No] || s.OverdueAt != nil {
+			continue
+		}
+		v.add(condition.ScheduleOverdue, Concern{Key: v.overdueKey(s.ID.String()), ID: s.ID, Name: s.Name,
+			Title: fire.Overdue{Overtaken: true}.Title(s.Name), Detail: s.Runs.Why(), Count: s.Runs.Count, Since: s.Runs.Since()})
 	}
-	return "schedule " + name + " is overdue"
+	return err
 }
 
 func (v survey) overdueSchedules() error {
 	listed, err := v.unconfirmedRuns()
 	if err != nil {
+		return err
+	}
+	if err := v.schedulesWithGaps(listed); err != nil {
 		return err
 	}
 	overdue, err := schedule.ListOverdue(v.tx, v.project.No)
@@ -82,7 +90,7 @@ func (v survey) overdueSchedules() error {
 		if err != nil {
 			return err
 		}
-		title := overdueTitle(s.Name, explained)
+		title := explained.Title(s.Name)
 		if n > 1 {
 			title = "schedule " + s.Name + " and " + human.Plural(n-1, "other", "others") + " are overdue"
 		}

@@ -108,7 +108,6 @@ type Fire struct {
 	FireID       uuid.UUID // uuid.Nil: it is about the schedule as a whole
 	ScheduledFor time.Time // zero: not told
 	Reason       string    // a sentence
-	Unconfirmed  bool      // the run may have run
 }
 
 // FireBuffered collects a fire that waits for an agent.
@@ -126,12 +125,9 @@ func (s *Service) BreakerTripped(tx *store.Tx, f Fire) error {
 	return s.fire(tx, CircuitBreaker, "schedule "+f.ScheduleName+" was disabled by its circuit breaker", f)
 }
 
-// ScheduleOverdue collects a schedule whose runs have stopped coming.
-func (s *Service) ScheduleOverdue(tx *store.Tx, f Fire) error {
-	if f.Unconfirmed {
-		return s.fire(tx, ScheduleOverdue, "a run of schedule "+f.ScheduleName+" is unconfirmed", f)
-	}
-	return s.fire(tx, ScheduleOverdue, "schedule "+f.ScheduleName+" is overdue", f)
+// ScheduleOverdue collects a schedule whose runs have stopped coming, or of which one is missing.
+func (s *Service) ScheduleOverdue(tx *store.Tx, title string, f Fire) error {
+	return s.fire(tx, ScheduleOverdue, title, f)
 }
 
 func (s *Service) fire(tx *store.Tx, t Trigger, title string, f Fire) error {

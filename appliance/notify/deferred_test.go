@@ -73,7 +73,7 @@ func (g outageRig) want(informed, other, deferred int) {
 }
 
 func (g outageRig) overdue(tx *store.Tx) error {
-	return g.s.ScheduleOverdue(tx, notify.Fire{ProjectNo: g.project.No, ScheduleID: g.subject, ScheduleName: "s"})
+	return g.s.ScheduleOverdue(tx, "schedule s is overdue", notify.Fire{ProjectNo: g.project.No, ScheduleID: g.subject, ScheduleName: "s"})
 }
 
 func (g outageRig) workerDown(tx *store.Tx) error {

@@ -141,8 +141,8 @@ func (x fireNews) overdue(tx *store.Tx, s schedule.Schedule) error {
 	if err != nil {
 		return err
 	}
-	return x.n.ScheduleOverdue(tx, notify.Fire{ProjectNo: s.ProjectNo, ScheduleID: s.ID, ScheduleName: s.Name,
-		ScheduledFor: overdue.ScheduledFor, Reason: overdue.String(), Unconfirmed: overdue.Unconfirmed})
+	return x.n.ScheduleOverdue(tx, overdue.Title(s.Name), notify.Fire{ProjectNo: s.ProjectNo, ScheduleID: s.ID, ScheduleName: s.Name,
+		ScheduledFor: overdue.ScheduledFor, Reason: overdue.String()})
 }
 
 // onSnapshot is a method because the router is built before the schedules.

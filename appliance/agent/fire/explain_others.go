@@ -46,6 +46,7 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		buffers []Buffer
 		agents  []agentView
 		overdue Overdue
+		missing Unsubmitted
 	)
 	err := f.st.View(ctx, func(tx store.Reader) (err error) {
 		now = tx.Now()
@@ -68,6 +69,9 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 			e.Unconfirmed = unconfirmed.Why()
 		} else if overdue.Unconfirmed {
 			e.Unconfirmed = overdue.Why
+		}
+		if missing, err = unsubmittedOfSchedule(tx, e.Schedule.No, time.Time{}); err != nil {
+			return err
 		}
 		if last, err = firesOfSchedule(tx, projectNo, id, lastFires); err != nil {
 			return err
@@ -101,8 +105,8 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 			"` enables it again."
 	case !s.IsEnabled:
 		e.Summary = "It is disabled and does not run."
-	case overdue.Unconfirmed:
-		e.Summary = overdue.Why
+	case overdue.Unconfirmed, overdue.Overtaken:
+		e.Summary = overdue.String()
 	case s.OverdueAt != nil:
 		e.Summary = "It is overdue. " + overdue.String()
 	case !s.Ours():
@@ -116,6 +120,9 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	e.say("%s", e.Summary)
 	if !strings.Contains(e.Summary, e.Unconfirmed) {
 		e.say("%s", e.Unconfirmed)
+	}
+	if missing.found() && !strings.Contains(e.Summary, missing.failure()) {
+		e.say("%s", missing.Why())
 	}
 	e.Sentences = append(e.Sentences, s.Notes(now)...)
 	switch {

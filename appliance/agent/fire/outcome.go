@@ -177,5 +177,8 @@ func (f *Fires) CommandEnded(tx *store.Tx, cmd command.Command) error {
 		return awaitAgain(tx, fire.No)
 	}
 	// If a result came first, the fire is settled and move leaves it as it is.
-	return f.move(tx, fire, Failed, &why)
+	if err := f.move(tx, fire, Failed, &why); err != nil || cmd.Status == command.Cancelled {
+		return err
+	}
+	return awaitAgain(tx, fire.No)
 }

@@ -34,6 +34,7 @@ type Overdue struct {
 	ScheduledFor time.Time // of the run that it is about
 	Why          string
 	Unconfirmed  bool // that run may have run
+	Overtaken    bool // that run was not submitted, but a later one was
 	// Trigger is the command that submits the task, without --project. It is empty unless the task is known not to be submitted.
 	// After a restore that is known only up to the backup, and Why says so.
 	Trigger string
@@ -46,6 +47,17 @@ func (o Overdue) String() string {
 		return o.Why
 	}
 	return o.Why + " To run it now: `" + o.Trigger + " --project " + o.project + "`."
+}
+
+// Title names the trouble of the schedule with that name.
+func (o Overdue) Title(name string) string {
+	switch {
+	case o.Unconfirmed:
+		return "a run of schedule " + name + " is unconfirmed"
+	case o.Overtaken:
+		return "a run of schedule " + name + " was not submitted"
+	}
+	return "schedule " + name + " is overdue"
 }
 
 // ExplainOverdue says why a schedule is overdue, and what to do.
@@ -66,10 +78,20 @@ func ExplainOverdue(tx store.Reader, s *schedule.Schedule) (o Overdue, err error
 	if err != nil {
 		return o, err
 	}
-	if unconfirmed.found() && !last.failed() && (s.SeenAt == nil || !came.IsZero()) {
-		last = unconfirmed.submission // later runs went well, so the alert is for this one
+	unsubmitted, err := unsubmittedOfSchedule(tx, s.No, time.Time{})
+	if err != nil {
+		return o, err
+	}
+	laterRunsCame := !last.failed() && (s.SeenAt == nil || !came.IsZero())
+	if laterRunsCame && unconfirmed.found() {
+		last = unconfirmed.submission
 	}
 	switch {
+	case laterRunsCame && !unconfirmed.found() && unsubmitted.found():
+		last = unsubmitted.submission
+		o.ScheduledFor = last.scheduledFor
+		o.Why = unsubmitted.Why()
+		o.Overtaken = true
 	case last.failed():
 		o.ScheduledFor = last.scheduledFor
 		o.Why = last.failure()

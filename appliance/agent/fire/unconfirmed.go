@@ -61,18 +61,3 @@ func ListUnconfirmed(tx store.Reader, projectNo int64) ([]UnconfirmedSchedule, e
 	}
 	return list, nil
 }
-
-// awaitsUnconfirmed reports whether an unconfirmed run is among those that the schedule awaits.
-func awaitsUnconfirmed(tx store.Reader, s *schedule.Schedule) (bool, error) {
-	run, err := newestUnconfirmed(tx, s.No)
-	return run.found() && !run.firedAt.Before(*s.DueAt), err
-}
-
-// awaitAgain makes a schedule await a run that has just become unconfirmed, because later runs may have overtaken it.
-func awaitAgain(tx *store.Tx, fireNo int64) error {
-	fire, err := fireByNo(tx, fireNo)
-	if err != nil || !fire.Unconfirmed {
-		return err
-	}
-	return schedule.ExpectRunAgain(tx, fire.ScheduleNo, fire.FiredAt)
-}

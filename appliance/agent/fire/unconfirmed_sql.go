@@ -14,13 +14,15 @@ const sqlUnconfirmed = `CASE
 		AND (u.dispatched_at IS NOT NULL OR EXISTS (SELECT 1 FROM deliveries d WHERE d.command_no = u.command_no))
 		FROM commands u WHERE u.command_no = f.command_no), 1) END`
 
-// An unconfirmed run needs attention from ?2 on, unless its task was reported or a user has dealt with it: by cancelling it, by
-// running the schedule manually, or by disabling or rescheduling that. ?3 only bounds the search.
-const sqlNeedsAttention = ` JOIN schedules s ON s.schedule_no = f.schedule_no JOIN commands c ON c.command_no = f.command_no
-	WHERE f.status IN ('delivered', 'acked_failed') AND f.fired_at >= ?3 AND f.task_id IS NULL AND s.is_enabled = 1
-	AND ` + sqlEndedAt + ` >= max(?2, coalesce(s.active_since, 0)) AND ` + sqlUnconfirmed + `
+// sqlNotDealtWith holds for a run f of the schedule s that ended at ?2 or later, unless a user has since run the schedule manually,
+// or has disabled or rescheduled it. ?3 only bounds the search.
+const sqlNotDealtWith = `f.fired_at >= ?3 AND s.is_enabled = 1 AND ` + sqlEndedAt + ` >= max(?2, coalesce(s.active_since, 0))
 	AND NOT EXISTS (SELECT 1 FROM fires m INDEXED BY fires_of_schedule_by_status WHERE m.schedule_no = f.schedule_no
 		AND m.status = 'acked_success' AND m.fired_at >= ` + sqlEndedAt + ` AND m.origin = 'trigger')`
+
+// An unconfirmed run needs attention unless its task was reported, or a user has cancelled it or dealt with it.
+const sqlNeedsAttention = ` JOIN schedules s ON s.schedule_no = f.schedule_no JOIN commands c ON c.command_no = f.command_no
+	WHERE f.status IN ('delivered', 'acked_failed') AND f.task_id IS NULL AND ` + sqlUnconfirmed + ` AND ` + sqlNotDealtWith
 
 const (
 	selectUnconfirmed = `SELECT f.schedule_no, f.scheduled_for, f.fired_at, ` + sqlEndedAt + `, ` + sqlReason + ` FROM fires f `

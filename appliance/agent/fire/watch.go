@@ -140,9 +140,9 @@ func (w *Watch) expect(tx store.Reader, s *schedule.Schedule, excused bool) (mov
 		if err != nil || came.IsZero() {
 			return false, err
 		}
-		// Later runs must not hide an unconfirmed one, so they count only once its alert is raised.
+		// Later runs must not hide a missing one, so they count only once its alert is raised.
 		if s.OverdueAt == nil {
-			if awaits, err := awaitsUnconfirmed(tx, s); err != nil || awaits {
+			if awaits, err := awaitsMissingRun(tx, s); err != nil || awaits {
 				return false, err
 			}
 		}
@@ -170,7 +170,7 @@ func (w *Watch) judge(tx store.Reader, s *schedule.Schedule, late map[int64]*lat
 			return true, nil
 		}
 		if !last.failed() || now.Sub(last.endedAt) > alertWithin {
-			if awaits, err := awaitsUnconfirmed(tx, s); err != nil || !awaits {
+			if awaits, err := awaitsMissingRun(tx, s); err != nil || !awaits {
 				return false, err
 			}
 		}

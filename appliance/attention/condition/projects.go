@@ -92,8 +92,8 @@ var (
 		Name: "schedule_overdue", Level: Failing, Scope: Project, Resource: "schedules", Of: "schedule", Timing: WithCause,
 		Title:  "schedule {id} is overdue",
 		Remedy: "signalbox schedules explain {id}",
-		Cause: "a schedule is [overdue](schedules.md#overdue-schedules), its latest run was not submitted, or a run is " +
-			"[unconfirmed](schedules.md#unconfirmed-runs); one entry per scheduler, per one-time schedule and per schedule with an unconfirmed run",
+		Cause: "a schedule is [overdue](schedules.md#overdue-schedules), or a run [was not submitted](schedules.md#runs-that-were-not-submitted) or is " +
+			"[unconfirmed](schedules.md#unconfirmed-runs); one entry per scheduler, per one-time schedule and per schedule with such a run",
 	})
 	CircuitBreaker = declare(Condition{
 		Name: "circuit_breaker", Level: Held, Scope: Project, Resource: "schedules", Of: "schedule", Timing: WithCause,
