@@ -15,6 +15,21 @@ const maxTermsRead = 1000
 const unknownExpiry = "The rule also retries Celery tasks whose `expires` time has passed, because the agent does not report that time. " +
 	"To skip them, read Celery's events too: `signalbox brokers set --events`."
 
+const unknownRevoke = "Celery does not report a `revoke` of a task that is running or has failed, so the rule can retry a task that your " +
+	"application has revoked. To prevent that, use `signalbox tasks cancel`."
+
+// revokeWarnings is for the author of a new rule. It is not repeated later, because nothing that they do would end it.
+func revokeWarnings(tx store.Reader, r *Rule) ([]string, error) {
+	if r.Action != Retry || !r.fitsEngine(engine.Celery) {
+		return nil, nil
+	}
+	engines, err := task.Engines(tx, r.project.No)
+	if err != nil || !slices.Contains(engines, engine.Celery) {
+		return nil, err
+	}
+	return []string{unknownRevoke}, nil
+}
+
 // notesOnRetryTerms says how the retries of the failures, which come oldest first, may differ from what their senders asked for.
 func notesOnRetryTerms(tx store.Reader, r *Rule, failures []Example) (notes []string, err error) {
 	if !slices.ContainsFunc(failures, func(f Example) bool { return f.Engine == engine.Celery }) {
@@ -24,6 +39,7 @@ func notesOnRetryTerms(tx store.Reader, r *Rule, failures []Example) (notes []st
 	if err != nil {
 		return nil, err
 	}
+	notes = append(notes, unknownRevoke)
 	if stream.State == task.StreamOff {
 		notes = append(notes, unknownExpiry)
 	}

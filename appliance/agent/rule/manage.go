@@ -195,7 +195,11 @@ func (s *Service) Create(ctx context.Context, who access.Principal, p access.Pro
 		if err := s.save(tx, who, &r, "rule.created"); err != nil {
 			return err
 		}
-		out, err = s.show(tx, r)
+		if out, err = s.show(tx, r); err != nil {
+			return err
+		}
+		once, err := revokeWarnings(tx, &r)
+		out.Warnings = append(out.Warnings, once...)
 		return err
 	})
 	return out, err

@@ -144,6 +144,19 @@ func TestDryRunSaysWhatItKnowsOfExpiryAndArguments(t *testing.T) {
 	r.expectSays(notes(), "would have skipped 1 task", true)
 }
 
+func TestANewRetryRuleSaysThatItCannotSeeARevoke(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.fail("order")
+	dryRun := testkit.Must(r.DryRun(t.Context(), admin, r.project, change()))
+	r.expectSays(fmt.Sprint(dryRun.Notes), unknownRevoke, true)
+
+	made := r.rule()
+	r.expectSays(fmt.Sprint(made.Warnings), unknownRevoke, true)
+	shown := testkit.Must(r.Get(t.Context(), r.project.No, made.ID))
+	r.expectSays(fmt.Sprint(shown.Warnings), unknownRevoke, false)
+}
+
 func TestRuleLeavesATaskWhoseExpiryWasLostInAGap(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
