@@ -1617,6 +1617,7 @@ CREATE TABLE archive_restored_mirrors (
   path             TEXT    NOT NULL,
   source_daemon_no INTEGER NOT NULL,
   restored_at      INTEGER NOT NULL,
+  compared         INTEGER NOT NULL DEFAULT 0 CHECK (compared IN (0, 1)), -- by a policy that does not refresh, so the mark stays
   PRIMARY KEY (daemon_no, path, source_daemon_no)
 ) STRICT, WITHOUT ROWID;
 
@@ -1641,6 +1642,34 @@ CREATE TABLE archive_held_removal_files (
 ) STRICT;
 
 CREATE INDEX archive_held_removals_by_source ON archive_held_removals (daemon_no, resource_id);
+
+-- The files that a job turns into versions although they may be the last copy.
+CREATE TABLE archive_guarded_versions (
+  job_no  INTEGER NOT NULL REFERENCES archive_jobs (job_no) ON DELETE CASCADE,
+  evicted INTEGER NOT NULL CHECK (evicted IN (0, 1)), -- 0: the server cannot tell
+  part    INTEGER NOT NULL,
+  files   BLOB    NOT NULL, -- folder.Encode
+  PRIMARY KEY (job_no, evicted, part)
+) STRICT;
+
+-- Files that only a copy had after a restore, and that no removal lists. They may have been evicted since the backup.
+CREATE TABLE archive_doubtful_files (
+  part  INTEGER PRIMARY KEY,
+  files BLOB    NOT NULL -- folder.Encode
+) STRICT;
+
+-- Versions of a copy that may be the last copy of evicted files. They expire only if a user approves.
+CREATE TABLE archive_held_versions (
+  id          BLOB    PRIMARY KEY NOT NULL CHECK (length(id) = 16),
+  daemon_no   INTEGER NOT NULL REFERENCES daemons (daemon_no) ON DELETE CASCADE,
+  resource_id TEXT    NOT NULL,
+  name        TEXT    NOT NULL, -- of the folder
+  summary     TEXT    NOT NULL, -- folder.Group
+  first_ns    INTEGER NOT NULL, -- when the first and the last of them were retired, exactly as the daemon says
+  last_ns     INTEGER NOT NULL,
+  state       TEXT    NOT NULL CHECK (state IN ('held', 'approved', 'skipped')),
+  held_at     INTEGER NOT NULL
+) STRICT;
 
 -- Copies that were intact and are no longer listed so. A row stays until its copy is back, turns out to be no loss, or is dismissed.
 CREATE TABLE archive_absences (

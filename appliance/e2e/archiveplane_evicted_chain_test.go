@@ -12,11 +12,12 @@ import (
 // chainRig has the folder "old" with 10 files, which policies have copied from "from" to "to", and from there to "usb".
 type chainRig struct {
 	folderRig
-	usb *holder
+	usb  *holder
+	name string // of the folder at the copies
 }
 
 func newChainRig(t *testing.T) chainRig {
-	r := chainRig{folderRig: newSharedFolderRig(t)}
+	r := chainRig{folderRig: newSharedFolderRig(t), name: "old"}
 	r.usb = r.chainTo()
 	r.whileStopped(func() { r.from.fill("old", 10) })
 	r.chainIsMet(1)
@@ -47,8 +48,8 @@ func (r chainRig) changeCopy(change func()) {
 
 func (r chainRig) damageCopy() {
 	r.changeCopy(func() {
-		must(r.t, os.Remove(r.to.at("old/03.jpg")))
-		r.to.put("old/01.jpg", "other bytes than were evicted")
+		must(r.t, os.Remove(r.to.at(r.name+"/03.jpg")))
+		r.to.put(r.name+"/01.jpg", "other bytes than were evicted")
 	})
 }
 
@@ -58,7 +59,7 @@ func (r chainRig) drawerHold() (hold shape.HeldRefresh) {
 	r.Eventually("the hold", func() bool {
 		var plan shape.PolicyPlan
 		r.Do("POST", drawerPolicy+"/dry-run", nil, 200, &plan)
-		if _, err := os.Stat(r.usb.at("old/03.jpg")); err != nil {
+		if _, err := os.Stat(r.usb.at(r.name + "/03.jpg")); err != nil {
 			r.t.Fatalf("the last copy of an evicted file is gone: %v", err)
 		}
 		for _, d := range plan.Items {

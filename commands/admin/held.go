@@ -25,7 +25,7 @@ func NewHeldCommand(opts *cli.Options) *cobra.Command {
 
 A restored server does not know what happened after its backup. Scheduled runs, open commands, retries, evictions and purges that
 came due before its start may have run already, so it holds them until you decide. Files that a source lacks may have been
-evicted, so their removal from the copies is held too. Held work does not expire.
+evicted, so their removal from the copies is held too, as is the expiry of their old versions. Held work does not expire.
 
 These commands cover all projects and the archive, unless you give --project.`,
 		Example: `  signalbox held list

@@ -221,6 +221,9 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	mirror.Outdated = mirror.Outdated && d.rule.Refresh // Only a refresh removes files.
 	wasAdopted := mirror.Adopted
 	difference := folder.Compare(&source.Listing, &copied.Listing, terms, &mirror.History)
+	if d.settles {
+		mirror.findDoubtful(source.Files, copied.Files)
+	}
 	if contested && !wasAdopted && !difference.Alike && difference.Others() > 0 { // a few common files do not show whose copy it is
 		difference.Adopted, mirror.Adopted = false, false
 	}
@@ -269,7 +272,7 @@ func (c *comparer) put(ctx context.Context, d dueComparison, sourceState string,
 			}
 		}
 		if mirror != nil && d.settles {
-			if err := holdRemoval(tx, d.source(), mirror); err != nil {
+			if err := settleRestore(tx, d, mirror); err != nil {
 				return err
 			}
 		}

@@ -7,8 +7,6 @@ import (
 
 	"github.com/google/uuid"
 
-	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
 )
@@ -39,12 +37,6 @@ func (e EvictedFiles) notRestored() []folder.File {
 	all := slices.Concat(e.Away, e.Superseded)
 	folder.Sort(all)
 	return all
-}
-
-// MayBeLastCopy reports whether a refresh could take the last copy of a file. A restored file may be edited again, but deleting it
-// after a look does not mean to delete its copies.
-func (e EvictedFiles) MayBeLastCopy(f folder.File, removed bool) bool {
-	return folder.Contains(e.Away, f) || folder.Contains(e.Superseded, f) || removed && folder.Contains(e.Restored, f)
 }
 
 func (e eviction) released(tx store.Reader) ([]folder.File, error) {
@@ -107,15 +99,52 @@ func StillEvicted(tx store.Reader, daemonNo int64, name string) ([]folder.File, 
 	return files.notRestored(), err
 }
 
-// EvictedElsewhere returns the files that were evicted from the namesakes of a folder. If the folder is a copy, its own copies may
-// be the last ones of these.
-func EvictedElsewhere(tx store.Reader, daemonNo int64, of *pb.ResourceSummary) (EvictedFiles, error) {
-	list, err := selectEvictionsNamed(tx, inventory.NameOf(of))
-	if err != nil {
-		return EvictedFiles{}, err
+// Home is the name with which a file was evicted.
+type Home struct {
+	Name, Path string // of the folder, and below its top
+	// Restored: a later job has brought the file back.
+	Restored bool
+}
+
+// Is reports whether a file in the folder of a name still has this one.
+func (h Home) Is(name string, f folder.File) bool { return h.Name == name && h.Path == f.Path }
+
+func contentOf(files []folder.File) map[folder.File]bool {
+	set := make(map[folder.File]bool, len(files))
+	for _, f := range files {
+		set[f.Content()] = true
 	}
-	own := place{daemonNo, of.GetResource().GetResourceId()}
-	return filesOfEvictions(tx, slices.DeleteFunc(list, func(e eviction) bool { return e.source == own }))
+	return set
+}
+
+// EvictedHomes finds the content of files among all evictions, whatever their names are now. Its keys are folder.File.Content.
+func EvictedHomes(tx store.Reader, files []folder.File) (map[folder.File][]Home, error) {
+	if len(files) == 0 {
+		return nil, nil
+	}
+	list, err := selectEvictions(tx)
+	if err != nil {
+		return nil, err
+	}
+	wanted, homes := contentOf(files), map[folder.File][]Home{}
+	for _, e := range list {
+		released, err := e.released(tx)
+		if err != nil {
+			return nil, err
+		}
+		released = slices.DeleteFunc(released, func(f folder.File) bool { return !wanted[f.Content()] })
+		if len(released) == 0 {
+			continue
+		}
+		back, err := selectRestoredAfter(tx, e)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range released {
+			homes[f.Content()] = append(homes[f.Content()], Home{e.name, f.Path, folder.Contains(back, f)})
+		}
+	}
+	return homes, nil
 }
 
 // learnSuperseded ends the alerts about evicted files that a user has changed on purpose at the source of a refresh.

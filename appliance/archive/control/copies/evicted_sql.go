@@ -19,6 +19,15 @@ func scanEviction(row *store.Row) (e eviction, err error) {
 	return e, err
 }
 
+func selectEvictions(tx store.Reader) ([]eviction, error) {
+	list, err := store.All(tx, scanEviction, sqlEvictions)
+	if err != nil {
+		return nil, err
+	}
+	removals, err := Removals(tx)
+	return withRemovals(list, removals), err
+}
+
 func selectEvictionsFrom(tx store.Reader, source place) ([]eviction, error) {
 	list, err := store.All(tx, scanEviction, sqlEvictions+` AND f.daemon_no = ? AND f.resource_id = ?`, source.daemonNo, source.resource)
 	if err != nil {

@@ -19,7 +19,8 @@ type Mirror struct {
 
 	Copy, Source Location
 
-	revision int64 // 0: it is not stored
+	revision int64         // 0: it is not stored
+	doubtful []folder.File // see findDoubtful
 }
 
 // FolderPath is where a resource lies: its root, its directory and its name.

@@ -63,16 +63,23 @@ func FilledFrom(tx store.Reader, sourceNo, daemonNo int64, copyID string) (fille
 // sqlReleased selects the evictions, as j, that have released their files and were not restored.
 const sqlReleased = `j.` + jobsql.Evict + ` AND j.committed = 1 AND NOT j.` + jobsql.Cancelled
 
+// scanFiles appends a stored part to a list.
+func scanFiles(row *store.Row, files []folder.File) ([]folder.File, error) {
+	var part []byte
+	if err := row.Scan(&part); err != nil {
+		return nil, err
+	}
+	files, err := folder.Decode(files, part)
+	if err != nil {
+		return nil, fault.Wrap(fault.Corrupt, err, "the files of an eviction cannot be read")
+	}
+	return files, nil
+}
+
 func queryEvicted(tx store.Reader, query string, args ...any) (files []folder.File, err error) {
-	err = store.Each(tx, func(row *store.Row) error {
-		var part []byte
-		if err := row.Scan(&part); err != nil {
-			return err
-		}
-		if files, err = folder.Decode(files, part); err != nil {
-			return fault.Wrap(fault.Corrupt, err, "the files of an eviction cannot be read")
-		}
-		return nil
+	err = store.Each(tx, func(row *store.Row) (err error) {
+		files, err = scanFiles(row, files)
+		return err
 	}, query, args...)
 	folder.Sort(files)
 	return files, err
@@ -104,6 +111,7 @@ func moveFolder(tx *store.Tx, from, to place, fromPath, toPath string) error {
 			WHERE daemon_no = ? AND resource_id = ?`, []any{to.resource, from.daemonNo, from.resource}},
 		{`UPDATE OR REPLACE archive_mirrors SET path = ? WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
 		{`UPDATE OR REPLACE archive_restored_mirrors SET path = ? WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
+		{`UPDATE archive_held_versions SET resource_id = ? WHERE daemon_no = ? AND resource_id = ?`, []any{to.resource, from.daemonNo, from.resource}},
 		{`INSERT OR IGNORE INTO archive_mixed_copies (daemon_no, path, sources) SELECT daemon_no, ?, sources FROM archive_mixed_copies
 			WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
 		{`DELETE FROM archive_comparisons WHERE copy_daemon_no = ? AND copy_resource_id = ?`, []any{from.daemonNo, from.resource}},

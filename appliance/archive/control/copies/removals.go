@@ -59,16 +59,22 @@ type restoredMirror struct {
 	sourceNo int64
 }
 
+// restoreMark says when that was, and whether a policy that does not refresh has compared the copy since.
+type restoreMark struct {
+	at       time.Time
+	compared bool
+}
+
 // settlesRestore reports a comparison that is to find out which files have left the source in the time that a restore has lost.
-func settlesRestore(tx store.Reader, r *Comparison, d *dueComparison, restored map[restoredMirror]time.Time) (bool, error) {
+func settlesRestore(tx store.Reader, r *Comparison, d *dueComparison, restored map[restoredMirror]restoreMark) (bool, error) {
 	if len(restored) == 0 || d.copy == nil || r.PolicyNo == 0 || r.JobNo != 0 || r.Renamed || r.Blind || r.Made() && !r.Adopted {
 		return false, nil
 	}
-	at, found := restored[restoredMirror{Location{r.CopyDaemonNo, FolderPath(d.copy.summary)}, r.DaemonNo}]
+	mark, found := restored[restoredMirror{Location{r.CopyDaemonNo, FolderPath(d.copy.summary)}, r.DaemonNo}]
 	if !found || d.folder != nil {
-		return found && d.rule.Refresh, nil
+		return found && (d.rule.Refresh || !mark.compared), nil
 	}
-	if left, err := selectLeftAfter(tx, r.Wish, at); err != nil || !left {
+	if left, err := selectLeftAfter(tx, r.Wish, mark.at); err != nil || !left {
 		return false, err
 	}
 	unhashed, err := inventory.SelectUnhashed(tx, r.DaemonNo)
@@ -100,10 +106,33 @@ func (c *comparer) settleVanished(ctx context.Context, d dueComparison) error {
 	}
 	ignore, _ := folder.ParseIgnore(d.rule.Ignore) // The patterns were checked when the policy was stored.
 	folder.Compare(&folder.Listing{}, &copied.Listing, folder.Terms{Ignore: ignore}, &mirror.History)
+	mirror.findDoubtful(nil, copied.Files)
 	return c.store.Update(ctx, "hold the removal of a folder", func(tx *store.Tx) error {
 		tx.Hint(func() { c.o.Hub.Wake(ComparisonsKey{}) })
-		return holdRemoval(tx, d.source(), mirror)
+		return settleRestore(tx, d, mirror)
 	})
+}
+
+// findDoubtful notes what else only the copy has, after a comparison. A new file may have taken the name of an evicted one, and a
+// file may have been both copied and evicted in the time that was lost.
+func (m *Mirror) findDoubtful(source, copied []folder.File) {
+	for _, f := range copied {
+		explained := folder.Contains(source, f) || folder.Contains(m.Unexplained, f) || folder.Contains(m.Deleted, f) || m.IsEvicted(f)
+		if !explained && f.Distinctive() {
+			m.doubtful = append(m.doubtful, f)
+		}
+	}
+}
+
+// settleRestore stores what the first comparison after a restore has found.
+func settleRestore(tx *store.Tx, d dueComparison, m *Mirror) error {
+	if err := insertDoubtful(tx, m.doubtful); err != nil {
+		return err
+	}
+	if d.folder != nil && !d.rule.Refresh { // Nothing is removed yet, so nothing needs to be held.
+		return markRestoredCompared(tx, m)
+	}
+	return holdRemoval(tx, d.source(), m)
 }
 
 // holdRemoval stores the files that a comparison could not explain. Whatever leaves the source from now on was deleted.
@@ -139,11 +168,14 @@ func returnedRemovals(tx store.Reader, source *loadedFolder) (ids []uuid.UUID, e
 	return ids, nil
 }
 
-// DecideRemoval reports false if the removal is no longer held.
+// DecideRemoval decides about a Removal or HeldVersions. It reports false if that is no longer held.
 func (s *Service) DecideRemoval(tx *store.Tx, id uuid.UUID, state RemovalState) (found bool, err error) {
 	list, err := selectHeldRemoval(tx, id)
-	if err != nil || len(list) == 0 {
+	if err != nil {
 		return false, err
+	}
+	if len(list) == 0 {
+		return decideHeldVersions(tx, id, state)
 	}
 	s.mayCompare(tx)
 	return true, updateRemoval(tx, list[0], state)

@@ -31,17 +31,45 @@ func deleteRestoredMirror(tx *store.Tx, m *Mirror) error {
 	return exec(tx, `DELETE`+isRestoredMirror, m.Copy.DaemonNo, m.Copy.Path, m.Source.DaemonNo)
 }
 
-// selectRestoredMirrors reads those of which both daemons have listed their content since the restore, each with the time of that.
+func markRestoredCompared(tx *store.Tx, m *Mirror) error {
+	return exec(tx, `UPDATE archive_restored_mirrors SET compared = 1 WHERE daemon_no = ? AND path = ? AND source_daemon_no = ?`,
+		m.Copy.DaemonNo, m.Copy.Path, m.Source.DaemonNo)
+}
+
+func insertDoubtful(tx *store.Tx, files []folder.File) error {
+	for _, part := range EvictedParts(files) {
+		if err := exec(tx, `INSERT INTO archive_doubtful_files (files) VALUES (?)`, folder.Encode(part)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DoubtfulAmong finds the content of files among those that only a copy had after a restore. Its keys are folder.File.Content.
+func DoubtfulAmong(tx store.Reader, files []folder.File) (map[folder.File]bool, error) {
+	wanted, found := contentOf(files), map[folder.File]bool{}
+	return found, store.Each(tx, func(row *store.Row) error {
+		part, err := scanFiles(row, nil)
+		for _, f := range part {
+			if wanted[f.Content()] {
+				found[f.Content()] = true
+			}
+		}
+		return err
+	}, `SELECT files FROM archive_doubtful_files`)
+}
+
+// selectRestoredMirrors reads those of which both daemons have listed their content since the restore.
 // The inventories of the backup do not show what has left a source.
-func selectRestoredMirrors(tx store.Reader) (map[restoredMirror]time.Time, error) {
-	all := map[restoredMirror]time.Time{}
+func selectRestoredMirrors(tx store.Reader) (map[restoredMirror]restoreMark, error) {
+	all := map[restoredMirror]restoreMark{}
 	return all, store.Each(tx, func(row *store.Row) error {
 		var m restoredMirror
-		var at time.Time
-		err := row.Scan(&m.copy.DaemonNo, &m.copy.Path, &m.sourceNo, &at)
-		all[m] = at
+		var mark restoreMark
+		err := row.Scan(&m.copy.DaemonNo, &m.copy.Path, &m.sourceNo, &mark.at, &mark.compared)
+		all[m] = mark
 		return err
-	}, `SELECT m.daemon_no, m.path, m.source_daemon_no, m.restored_at FROM archive_restored_mirrors m
+	}, `SELECT m.daemon_no, m.path, m.source_daemon_no, m.restored_at, m.compared FROM archive_restored_mirrors m
 		WHERE 2 = (SELECT count(*) FROM daemon_views v
 			WHERE v.daemon_no IN (m.daemon_no, m.source_daemon_no) AND v.scope = ? AND v.committed_at > m.restored_at)`,
 		int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES))

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"signalbox/appliance/archive/control/copies"
@@ -66,7 +67,11 @@ func (heldEvictions) Held(tx store.Reader) ([]held.Item, error) {
 		return nil, err
 	}
 	removals, err := heldRemovals(tx)
-	return append(evictions, removals...), err
+	if err != nil {
+		return nil, err
+	}
+	versions, err := heldVersions(tx)
+	return slices.Concat(evictions, removals, versions), err
 }
 
 func (s heldEvictions) Decide(tx *store.Tx, it held.Item, d held.Decision) error {

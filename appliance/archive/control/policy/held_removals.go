@@ -21,6 +21,15 @@ func heldRemovals(tx store.Reader) (items []held.Item, err error) {
 	return items, err
 }
 
+func heldVersions(tx store.Reader) (items []held.Item, err error) {
+	list, err := copies.UndecidedVersions(tx)
+	for _, h := range list {
+		detail := fmt.Sprintf("old versions of %s at %s, perhaps evicted; skip keeps them, run lets them expire", h.Files.Text(h.Name), h.Daemon)
+		items = append(items, held.Item{ID: h.ID, Kind: held.Removal, Name: h.Name, Detail: detail, DueAt: h.HeldAt})
+	}
+	return items, err
+}
+
 func (s *Service) decideRemoval(tx *store.Tx, it held.Item, d held.Decision) error {
 	state := copies.RemovalSkipped
 	if d.Run {

@@ -58,7 +58,7 @@ func (s *Service) ExpireVersions(ctx context.Context) (int, error) {
 // spareEvicted narrows the orders so that no version of an evicted file expires. It leaves out those for which that is not known.
 func (s *Service) spareEvicted(ctx context.Context, due []expiry) (safe []expiry, err error) {
 	for _, e := range due {
-		from, known, err := s.o.Copies.KeepVersionsFrom(ctx, e.copy)
+		from, known, err := s.o.Copies.KeepVersionsFrom(ctx, e.copy, e.order.GetReplacedBefore().AsTime())
 		if err != nil {
 			return nil, err
 		}

@@ -28,6 +28,8 @@ type Baseline struct {
 	Evicted folder.Group `json:"evicted,omitzero"`
 	// EvictedSHA256 covers all of those, so that an approval does not extend to others.
 	EvictedSHA256 string `json:"evicted_sha256,omitempty"`
+	// LastCopies: the job retires files that were evicted, or may have been. They are stored when it starts.
+	LastCopies bool `json:"last_copies,omitempty"`
 	// Unrelated: a policy finds other files under the folder's name, and none that the source has.
 	Unrelated bool `json:"unrelated,omitempty"`
 }
@@ -58,6 +60,7 @@ func baselineOf(f *Facts) (b Baseline) {
 	b.KnownRoot = f.guarded() && f.mirror.SameDisks(known.DisksOf(f.SourceTree.Header))
 	b.Altered = f.alterations()
 	b.Conflicts, b.Unrelated = f.conflicts(), f.unrelated()
+	b.LastCopies = len(f.lastCopies.evicted)+len(f.lastCopies.doubtful) > 0
 	if evicted := f.retiredEvicted(); len(evicted) > 0 {
 		for _, file := range evicted {
 			b.Evicted.Add(path.Join(f.SourceTree.top(), file.Path), file.Size)

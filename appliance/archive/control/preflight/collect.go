@@ -102,6 +102,9 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if d := run(contentChecks, f); d != nil {
 		return f, d, nil
 	}
+	if err := p.findLastCopies(ctx, f); err != nil {
+		return f, nil, err
+	}
 	return f, nil, p.findMovedAway(ctx, f)
 }
 

@@ -19,13 +19,13 @@ type folderFacts struct {
 	AsOf       bool // the source is a folder as it was at an earlier time
 
 	ignoredDirectories archive.IndexSet
-	mirror             *known.Mirror      // of the copy at the destination; nil unless a folder is transferred
-	evictedElsewhere   known.EvictedFiles // from namesakes of the source; read only for a policy's refresh
-	claims             []known.Claim      // to that copy
-	verified           bool               // every file of that copy was read at some time, and is unchanged
-	parentChangesOnly  bool               // the job that an eviction rests on has requested only what had changed
-	narrowed           bool               // the definition requests only what has changed
-	deferred           uint64             // files that are left for the next job
+	mirror             *known.Mirror // of the copy at the destination; nil unless a folder is transferred
+	lastCopies         lastCopies    // in that copy
+	claims             []known.Claim // to that copy
+	verified           bool          // every file of that copy was read at some time, and is unchanged
+	parentChangesOnly  bool          // the job that an eviction rests on has requested only what had changed
+	narrowed           bool          // the definition requests only what has changed
+	deferred           uint64        // files that are left for the next job
 }
 
 // withFolders reports a job on a folder between daemons that both have archive.CapFolders.
@@ -99,11 +99,6 @@ func (p *collector) history(ctx context.Context, f *Facts) error {
 		if f.claims, err = known.ClaimsTo(tx, at); err != nil {
 			return err
 		}
-		if f.OfPolicy && f.Refresh {
-			if f.evictedElsewhere, err = known.EvictedElsewhere(tx, f.Source.Ref.No, f.Resource); err != nil {
-				return err
-			}
-		}
 		f.mirror, err = known.LoadMirror(tx, f.Source.Ref.No, f.Resource, at, there.GetResource().GetResourceId())
 		return err
 	})
@@ -167,26 +162,6 @@ func (f *Facts) conflicts() (g folder.Group) {
 		}
 	}
 	return g
-}
-
-// retiredEvicted are the files that a policy's refresh replaces or removes although they are as they were evicted. Its source is
-// then a copy itself, at which they were damaged, edited or deleted.
-func (f *Facts) retiredEvicted() (files []folder.File) {
-	if !f.guarded() || f.compared == nil || f.compared.retired.Empty() {
-		return nil
-	}
-	source := f.SourceTree.byPath()
-	for i := range f.compared.tree.Files {
-		t := &f.compared.tree.Files[i]
-		if !f.compared.retired.Contains(t.Index) {
-			continue
-		}
-		s := source.get(t.Path)
-		if (s == nil || !sameContent(s, t)) && f.evictedElsewhere.MayBeLastCopy(t.inFolder(), s == nil) {
-			files = append(files, t.inFolder())
-		}
-	}
-	return files
 }
 
 // unrelated reports a copy that has files, of which none is known to have come from the source.
@@ -262,18 +237,6 @@ func (p *Preflight) rememberRestored(ctx context.Context, f *Facts, jobNo int64)
 		}
 	}
 	return p.storeEvicted(ctx, jobNo, f.Target.Ref.No, "", files)
-}
-
-// rememberSuperseded stores the evicted files that a policy's refresh retires, which it does only with a user's approval.
-func (p *Preflight) rememberSuperseded(ctx context.Context, f *Facts, jobNo int64) error {
-	for i, part := range known.EvictedParts(f.retiredEvicted()) {
-		if err := p.store.Update(ctx, "superseded files", func(tx *store.Tx) error {
-			return known.StoreSuperseded(tx, jobNo, i, f.SourceTree.top(), part)
-		}); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (p *Preflight) storeEvicted(ctx context.Context, jobNo, daemonNo int64, resourceID string, files []folder.File) error {

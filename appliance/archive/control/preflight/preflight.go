@@ -346,7 +346,7 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 		if err != nil {
 			return outcome(asDetail(err)), notOfJob(err)
 		}
-		if v.Draft.GetTree().GetLive() && !v.Baseline.foreign() && v.Baseline.Evicted.Count == 0 && p.o.Clock.Now().Sub(v.FinishedAt) < freshFor {
+		if v.Draft.GetTree().GetLive() && !v.Baseline.foreign() && !v.Baseline.LastCopies && p.o.Clock.Now().Sub(v.FinishedAt) < freshFor {
 			return job.Outcome{Definition: v.Draft}, nil
 		}
 		o.previewed = &v
@@ -365,7 +365,7 @@ func (p *Preflight) Check(ctx context.Context, c job.Check) (job.Outcome, error)
 		return outcome(detail), nil
 	}
 	if err := cmp.Or(p.remember(ctx, f), p.rememberEvicted(ctx, f, c.JobNo), p.rememberRestored(ctx, f, c.JobNo),
-		p.rememberSuperseded(ctx, f, c.JobNo)); err != nil {
+		p.rememberLastCopies(ctx, f, c.JobNo)); err != nil {
 		return job.Outcome{}, err
 	}
 	return job.Outcome{Definition: def}, nil

@@ -37,6 +37,15 @@ func (f File) Same(other File) bool {
 	return f.Kind == other.Kind && f.Size == other.Size && f.Digest == other.Digest
 }
 
+// Content is the entry without its path, as a key of maps.
+func (f File) Content() File {
+	f.Path = ""
+	return f
+}
+
+// Distinctive reports a file whose content identifies it. Empty files, links and litter are alike in many folders.
+func (f File) Distinctive() bool { return f.Size > 0 && !litter.Ignores(f.Path, false) }
+
 // These begin the note of an entry that cannot be read. Released daemons send them too, so they cannot change.
 const (
 	NoteUnreadable          = "cannot be read"
