@@ -36,6 +36,7 @@ func (in inbox) Threads(ctx context.Context, channelID string, limit int) (roots
 
 func (in inbox) Store(ctx context.Context, b chat.Batch) error {
 	c := in.c
+	fetchedAt := c.o.Clock.Elapsed()
 	c.storing.Lock()
 	defer c.storing.Unlock()
 	if !slices.ContainsFunc(c.bridge.Pairs, func(p Pair) bool { return p.Channel.ID == b.ChannelID }) {
@@ -56,6 +57,7 @@ func (in inbox) Store(ctx context.Context, b chat.Batch) error {
 				return err
 			}
 		}
+		e.Age = max(e.Age, 0) + c.o.Clock.Elapsed() - fetchedAt // it may have waited for downloads
 		if err := c.handle(ctx, b.ChannelID, e, stops); err != nil {
 			return err
 		}
