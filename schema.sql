@@ -851,7 +851,8 @@ CREATE INDEX room_proposals_open ON room_proposals (room_agent_no) WHERE state I
 
 -- Agents for which a runner has started: each message that addresses them queues a run.
 CREATE TABLE room_runners (
-  room_agent_no INTEGER PRIMARY KEY REFERENCES room_agents (room_agent_no) ON DELETE CASCADE
+  room_agent_no INTEGER PRIMARY KEY REFERENCES room_agents (room_agent_no) ON DELETE CASCADE,
+  needs_mention INTEGER NOT NULL DEFAULT 0 CHECK (needs_mention IN (0, 1)) -- its program takes no follow-ups
 ) STRICT;
 
 -- One execution of a runner's command. It is queued with its message and ends with its reply or notice.
@@ -872,10 +873,12 @@ CREATE TABLE room_runs (
   context_to    INTEGER,
   written_at    INTEGER,                    -- of a bridged message or its last edit; NULL: it was written here
   is_unreachable INTEGER NOT NULL DEFAULT 0 CHECK (is_unreachable IN (0, 1)), -- contact with its runner is lost; a stop does not clear it
+  aborted_at    INTEGER,                    -- when it failed or was stopped; in 1970 if that covers no message that a bridge delivers later
   PRIMARY KEY (item_no, room_agent_no),
   FOREIGN KEY (room_no, room_agent_no) REFERENCES room_members (room_no, room_agent_no) ON DELETE CASCADE,
   CHECK ((id IS NULL) = (started_at IS NULL))
 ) STRICT, WITHOUT ROWID;
+CREATE INDEX room_runs_aborted ON room_runs (room_no, room_agent_no, aborted_at) WHERE aborted_at IS NOT NULL;
 CREATE INDEX room_runs_by_member ON room_runs (room_no, room_agent_no, item_no);
 CREATE INDEX room_runs_by_thread ON room_runs (thread_no, item_no);
 CREATE INDEX room_runs_failing ON room_runs (room_agent_no, room_no, item_no) WHERE is_failing = 1;

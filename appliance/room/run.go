@@ -9,6 +9,9 @@ import (
 // HeaderRun makes a post the reply of the run that it names.
 const HeaderRun = "X-Signalbox-Run-Id"
 
+// HeaderNeedsMention, with the value "true", is RunReport.NeedsMention for a reply.
+const HeaderNeedsMention = "X-Signalbox-Needs-Mention"
+
 // CodeRunEnded refuses a second outcome of a run.
 const CodeRunEnded = "run_ended"
 
@@ -27,6 +30,8 @@ type RunPoll struct {
 	TokenHash     string `json:"token_sha256"`
 	MaxTurns      int    `json:"max_turns"`
 	MaxAgeSeconds int64  `json:"max_age_seconds"`
+	// NeedsMention, with Starting, says before any run that the program takes no follow-ups.
+	NeedsMention bool `json:"needs_mention,omitempty"`
 }
 
 // RunPolled is the response to a RunPoll.
@@ -95,4 +100,6 @@ type RunReport struct {
 	Detail string     `json:"detail,omitempty"` // for the agent's owner
 	// ProcessesGone says that the runner has evidence that no process of the run is left. Older runners never send it.
 	ProcessesGone bool `json:"processes_gone,omitempty"`
+	// NeedsMention says that the program takes no follow-ups, as when it has not read its input. Older runners never send it.
+	NeedsMention bool `json:"needs_mention,omitempty"`
 }

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"signalbox/appliance/kit/truncate"
 )
@@ -110,14 +111,20 @@ func OwnWords(body string) string {
 	return struckText.ReplaceAllString(quotedLine.ReplaceAllString(maskCode(body), " "), " ")
 }
 
-// StrikesOut reports whether a message has a mention of the member in strike-through, and none in its own words. That takes an
-// order back, also where the member needs no mention. The role is as in Addressed.
+// StrikesOut reports whether a message has a mention of the member in strike-through and none in its own words, or has nothing but
+// mentions outside strike-through. That takes an order back, also where the member needs no mention. The role is as in Addressed.
 func StrikesOut(body string, member *Member, role string) bool {
 	if !strings.Contains(body, "~") {
 		return false
 	}
 	mentions := func(text string) bool { return Addressed(ChannelPublic, ReadMentions(text), member, role) }
-	struck := strings.Join(struckText.FindAllString(maskCode(body), -1), " ")
+	masked := maskCode(body)
+	struck := strings.Join(struckText.FindAllString(masked, -1), " ")
+	rest := mentionWord.ReplaceAllString(struckText.ReplaceAllString(masked, " "), " ")
+	isContent := func(c rune) bool { return !unicode.IsSpace(c) && !unicode.IsPunct(c) }
+	if struck != "" && !strings.ContainsFunc(rest, isContent) {
+		return true
+	}
 	return mentions(struck) && !mentions(OwnWords(body))
 }
 

@@ -112,7 +112,11 @@ func (c *connection) handleStopsEarly(ctx context.Context, channelID string, eve
 
 // mayBeStop spares most messages a transaction. A mention before the command parses only once it has the room's spelling.
 func mayBeStop(e chat.Event) bool {
-	return timeline.ParseStop(e.Text) != nil || len(e.Mentions) > 0 && strings.Contains(e.Text, " !")
+	rest := e.Text
+	for _, m := range e.Mentions[:min(len(e.Mentions), maxMentions)] {
+		rest = strings.Replace(rest, m.Text, " ", 1)
+	}
+	return timeline.ParseStop(rest) != nil || len(e.Mentions) > 0 && strings.Contains(e.Text, " !")
 }
 
 // readStop returns nil unless the message is a stop that its sender may type.
@@ -145,7 +149,8 @@ func (a *arrival) stopFromHistory(tx *store.Tx, body string, threadNo int64) err
 func (a *arrival) delay(tx *store.Tx) timeline.Delay {
 	d := timeline.Delay{WrittenAt: tx.Now().Add(-max(a.Age, 0))}
 	for _, stop := range a.stops {
-		if !stop.InThread || stop.rootID == a.rootID {
+		isItself := stop.messageID == a.MessageID // a stop in plain words may arrive as a message
+		if !isItself && (!stop.InThread || stop.rootID == a.rootID) {
 			d.Stops = append(d.Stops, stop.Stop)
 		}
 	}

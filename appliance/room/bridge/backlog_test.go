@@ -61,6 +61,8 @@ func TestABacklogIsAppliedBeforeAgentsHearOfIt(t *testing.T) {
 	stop := posted("m9", "!stop")
 	toBridge := posted("m9", "@Signal Box: !stop")
 	toBridge.Mentions = []chat.Mention{{Text: "@Signal Box", UserID: "bot"}}
+	wordToBridge := posted("m9", "@Signal Box: cancel")
+	wordToBridge.Mentions = toBridge.Mentions
 	runs := []string{order.Text}
 	for name, c := range map[string]struct {
 		backlog events
@@ -80,6 +82,12 @@ func TestABacklogIsAppliedBeforeAgentsHearOfIt(t *testing.T) {
 		"stopped after its name":     {events{order, from("bob", posted("m9", "@helper !stop"))}, nil},
 		"stopped after the bridge's": {events{order, toBridge}, nil},
 		"stopped after a typo":       {events{order, posted("m9", "!sotp"), changed(chat.Edited, "m9", "!stop")}, nil},
+		"stopped in plain words":     {events{order, replied("m1", "m9", "Stop, please!")}, nil},
+		"cancelled by name":          {events{order, posted("m9", "@helper cancel")}, nil},
+		"cancelled at the bridge":    {events{order, wordToBridge}, nil},
+		"a word outside its thread":  {events{order, posted("m9", "cancel")}, runs},
+		"a word to a colleague":      {events{order, replied("m1", "m9", "@bob stop")}, runs},
+		"struck out":                 {events{order, changed(chat.Edited, "m1", "~~"+order.Text+"~~")}, nil},
 		"all reset":                  {events{order, posted("m9", "!reset-all-agents")}, nil},
 		"asked after the stop":       {events{stop, order}, runs},
 		"another thread stopped":     {events{order, replied("old", "m9", "!stop")}, runs},
@@ -159,5 +167,17 @@ func TestAnUnreadableMessageIsNamed(t *testing.T) {
 		r.deliver(chat.Batch{Events: []chat.Event{posted("m1", "@helper hello"), odd, posted("m3", "bye")}})
 		r.want(r.inRoom(), "hello", "not copied from Chat: it is a poll", "bye")
 		r.want(r.acts(), "hello")
+	})
+}
+
+func TestAnOrderAfterAStopInTheSameBacklogRuns(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		deploy := r.write("ann", "@helper deploy")
+		r.want(r.startRuns(), "deploy")
+		r.deliver(chat.Batch{Events: []chat.Event{aged(time.Minute, replied(deploy, "m1", "abort")),
+			aged(time.Minute, replied(deploy, "m2", "@helper roll back"))}})
+		r.want(r.inChannel(), "was asked to stop")
+		r.want(r.startRuns(), "roll back")
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
 )
 
@@ -50,5 +51,19 @@ func TestAStopStaysBehindTheStartOfItsThread(t *testing.T) {
 		pass(time.Minute)
 		r.want(r.inChannel(), "before it began")
 		r.want(r.startRuns(), "deploy")
+	})
+}
+
+func TestAMessageBehindADownloadKeepsItsTime(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		migrate := r.write("ann", "@helper migrate")
+		r.want(r.startRuns(), "migrate")
+		r.deliver(chat.Batch{Events: []chat.Event{withFile("slow", posted("m1", "the log")), replied(migrate, "m2", "@helper then switch")}})
+		pass(time.Second)
+		must(r.o.Timeline.PollRuns(ctx, r.helper, room.RunPoll{Starting: true, MaxTurns: 1, MaxAgeSeconds: 60}))
+		pass(time.Minute)
+		r.want(r.startRuns())
+		r.want(r.inChannel(), "was interrupted", "it was written before the last run failed")
 	})
 }

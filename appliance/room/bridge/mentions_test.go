@@ -223,7 +223,7 @@ func TestADeadBridgeHoldsBackNothingElse(t *testing.T) {
 	}{
 		"delivered before": {func(r *rig, _ string) { r.newClient().mentions() }, "count orders"},
 		"deleted":          {func(r *rig, id string) { r.remove("ann", id) }, room.DeletedBody},
-		"for a runner":     {func(r *rig, _ string) { r.exec(`INSERT INTO room_runners VALUES (?)`, r.helper.No) }, "count orders"},
+		"for a runner":     {func(r *rig, _ string) { r.exec(`INSERT INTO room_runners (room_agent_no) VALUES (?)`, r.helper.No) }, "count orders"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, func(r *rig) {

@@ -216,7 +216,8 @@ func (a *arrival) edit(tx *store.Tx) (bool, error) {
 		return false, err
 	}
 	isAuthor := it.SentBy(a.actor) || it.SentBy(a.account.guest())
-	if isAuthor && !it.Deleted() && !a.passive() && body != it.Body && timeline.ParseStop(body) != nil {
+	_, _, isCommand := room.ParseTyped(body)
+	if isAuthor && !it.Deleted() && !a.passive() && body != it.Body && isCommand && timeline.ParseStop(body) != nil {
 		if err := a.adviseOnce(tx, a.MessageID, "A command in an edit stops nothing. Send it as a new message."); err != nil {
 			return false, err
 		}

@@ -127,7 +127,7 @@ func (r *rig) populate(people *identity.Identity) {
 	profile.Commands.Compact = room.CapabilityAlways
 	r.helper = must(people.Register(ctx, identity.RegistrantOf(ann), identity.NewAgent{Name: "helper", Profile: profile})).Agent.Actor()
 	r.exec(`UPDATE room_agents SET policy = NULL`)
-	r.exec(`INSERT INTO room_runners VALUES (?)`, r.helper.No)
+	r.exec(`INSERT INTO room_runners (room_agent_no) VALUES (?)`, r.helper.No)
 	r.room = r.newRoom(directory.NewRoom{Name: "ops", People: []directory.Introduction{{PersonID: r.bob.ID}}})
 }
 

@@ -57,6 +57,7 @@ func (e *explanation) addressed() Addressed {
 	rule := e.means()
 	admitted := e.Agent.Policy.Admits(&e.Room, e.Sender, &e.Agent)
 	name := e.Agent.Name
+	phrase, _ := room.ReadPhrase(e.Item.Body, name)
 	if e.Queued.Flag {
 		switch rule {
 		case RuleChannel:
@@ -89,7 +90,8 @@ func (e *explanation) addressed() Addressed {
 			"so agents could not address each other until a person posted."}
 	case rule == RuleNone:
 		return Addressed{false, rule, fmt.Sprintf("It was not addressed: it does not mention @%s or the agent's alias or role. "+
-			"A reply in a thread needs a mention too, except a follow-up to a runner, and @%s. with a full stop is a different name.", name, name)}
+			"A reply in a thread needs a mention too, except a follow-up to a runner whose program takes them, "+
+			"and @%s. with a full stop is a different name.", name, name)}
 	case e.Sender.IsBridgeGuest():
 		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed: its sender is a guest of a bridge. They must link their account "+
 			"and be in the room, or the owner of %s must allow that bridge's guests, also in its policy.", name)}
@@ -101,6 +103,11 @@ func (e *explanation) addressed() Addressed {
 			"`signalbox roomagents policy %s` shows the policy.", name, e.Item.SenderName, name)}
 	case e.Member != nil && !room.Addressed(e.Room.Channel, room.ReadMentions(room.OwnWords(e.Item.Body)), e.Member, e.Role):
 		return Addressed{false, RuleNone, "It was not addressed: a mention inside code, a quote or strike-through starts no run."}
+	case e.Member != nil && room.StrikesOut(e.Item.Body, e.Member, e.Role):
+		return Addressed{false, RuleNone, "It was not addressed: its text is struck out."}
+	case phrase != room.PhraseNone && e.Item.SenderKind == room.KindPerson:
+		return Addressed{false, RuleNone, "It was not addressed: thanks, praise, emoji and a plain stop start no run. " +
+			"If there is another reason, a notice in its thread gives it."}
 	case e.Room.Bridged() && e.Item.SenderKind == room.KindPerson && e.Item.EditedAt.IsZero():
 		return Addressed{false, RuleEarlier, "It was not addressed. If a bridge delivered it too late, or a stop withdrew it, a notice " +
 			"in the room says so. Otherwise a name, a role or the agent's policy has changed since."}

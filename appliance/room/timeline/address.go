@@ -11,8 +11,9 @@ import (
 	"signalbox/store"
 )
 
-// meantBy lists the agents that a text means, before their policies are asked. Those that have a runner and are mentioned only
-// inside code, a quote or strike-through are listed as quoted instead; for other clients the protocol counts such a mention (rooms D.8).
+// meantBy lists the agents that a text means, before their policies are asked. Those whose order is struck out are listed as
+// quoted instead. So are those that have a runner and are mentioned only inside code or a quote; for other clients the protocol counts
+// such a mention (rooms D.8).
 func meantBy(tx store.Reader, cast *room.Cast, body string, held map[int64]string) (meant, quoted []int64, err error) {
 	anywhere := room.ReadMentions(body)
 	if anywhere.Nobody() && cast.Room.Channel != room.ChannelDirect {
@@ -25,8 +26,8 @@ func meantBy(tx store.Reader, cast *room.Cast, body string, held map[int64]strin
 		if !room.Addressed(cast.Room.Channel, anywhere, m, held[no]) {
 			continue
 		}
-		isQuoted := false
-		if !room.Addressed(cast.Room.Channel, inProse, m, held[no]) || room.StrikesOut(body, m, held[no]) {
+		isQuoted := room.StrikesOut(body, m, held[no])
+		if !isQuoted && !room.Addressed(cast.Room.Channel, inProse, m, held[no]) {
 			if isQuoted, err = hasRunner(tx, no); err != nil {
 				return nil, nil, err
 			}
@@ -41,13 +42,16 @@ func meantBy(tx store.Reader, cast *room.Cast, body string, held map[int64]strin
 }
 
 // readAddressees finds what address needs from the database.
-func (s *scene) readAddressees(tx store.Reader, body string, held map[int64]string) error {
-	meant, quoted, err := meantBy(tx, s.cast, body, held)
+func (s *scene) readAddressees(tx store.Reader, d Draft, held map[int64]string) error {
+	meant, quoted, err := meantBy(tx, s.cast, d.Body, held)
 	s.quoted = quoted
-	if err != nil || len(meant) > 0 {
+	if err == nil && len(meant) == 0 {
+		err = s.readFollowUp(tx, d.Body)
+	}
+	if err != nil {
 		return err
 	}
-	return s.readFollowUp(tx, body)
+	return s.readRemarks(tx, d, meant, held)
 }
 
 // address is room.Address with the rules of runners.
@@ -115,7 +119,7 @@ func (t *Timeline) addressEdit(tx *store.Tx, it room.Item, oldBody string, d Del
 	if len(added) == 0 {
 		return false, nil
 	}
-	s := &scene{cast: cast, actor: senderOf(cast, it)}
+	s := &scene{cast: cast, actor: senderOf(cast, it), root: rootOf(it)}
 	withheld, err := t.withhold(tx, s, d, added, held)
 	if err != nil {
 		return false, err

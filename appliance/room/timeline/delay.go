@@ -3,6 +3,7 @@ package timeline
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"signalbox/appliance/room"
@@ -25,12 +26,16 @@ type Stop struct {
 	Applied  bool // set once it has withheld a message from an agent
 
 	everyAgent bool
+	plain      bool // it is a word such as "cancel", without a !
 	args       string
 }
 
-// ParseStop returns nil unless the text is such a command.
+// ParseStop returns nil unless the text is such a command, or says "stop" in plain words.
 func ParseStop(text string) *Stop {
-	name, args, _ := room.ParseTyped(text)
+	name, args, typed := room.ParseTyped(text)
+	if phrase, mentions := room.ReadPhrase(text); !typed && phrase == room.PhraseStop {
+		return &Stop{Command: room.CommandInterrupt, plain: true, args: strings.Join(mentions, " ")}
+	}
 	command, everyAgent, _ := room.AgentCommand(name)
 	if command != room.CommandInterrupt && command != room.CommandReset {
 		return nil
@@ -45,6 +50,8 @@ func (s *Stop) covers(cast *room.Cast, sender room.Actor, m *room.Member, role s
 		return true
 	case !target.Nobody():
 		return target.Is(m, role)
+	case s.plain:
+		return s.InThread || cast.Room.Channel == room.ChannelDirect
 	}
 	// Nobody could ask the sender which of their messages they meant, so it means all of them.
 	return s.InThread || s.Command == room.CommandInterrupt && s.By.No == sender.No
@@ -70,6 +77,10 @@ func (t *Timeline) withhold(tx *store.Tx, s *scene, d Delay, addressed map[int64
 		if err != nil {
 			return nil, err
 		}
+		aborted, err := hasAbortedRunSince(tx, s, no, d.WrittenAt)
+		if err != nil {
+			return nil, err
+		}
 		at := slices.IndexFunc(d.Stops, func(stop *Stop) bool {
 			return stop.covers(s.cast, s.actor, m, roles[no]) && mayStop(s.cast, stop.By, no)
 		})
@@ -78,6 +89,11 @@ func (t *Timeline) withhold(tx *store.Tx, s *scene, d Delay, addressed map[int64
 			d.Stops[at].Applied = true
 			body := fmt.Sprintf("%s was stopped by %s before it began. Mention it again to continue.", m.Agent.Name, d.Stops[at].By.Name)
 			notices = append(notices, reply{body: body, short: "were stopped"})
+			delete(addressed, no)
+		case aborted:
+			body := fmt.Sprintf("%s did not start on this message, because it was written before the last run failed or was stopped. "+
+				"Send what you still want done again with `@%[1]s`.", m.Agent.Name)
+			notices = append(notices, reply{body: body, short: "did not start on it"})
 			delete(addressed, no)
 		case !runner && t.expired(tx, d): // a runner applies its own limit when it takes the run
 			notices = append(notices, reply{body: m.Agent.Name + " " + expiredNotice, short: "did not get to it in time"})

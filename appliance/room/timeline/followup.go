@@ -24,14 +24,10 @@ const unclearNoticePause = 10 * time.Minute
 // readFollowUp finds the agent that a user's reply may mean without a mention: the last whose runner answered in the thread, or
 // still may. Replies of agents never count, or two runners would answer each other.
 func (s *scene) readFollowUp(tx store.Reader, body string) error {
-	threadNo := s.root.no
-	if s.first != nil {
-		threadNo = s.first.item.ThreadNo
-	}
-	if threadNo == 0 || s.actor.Kind != room.KindPerson {
+	if s.threadNo() == 0 || s.actor.Kind != room.KindPerson {
 		return nil
 	}
-	no, err := selectThreadAgent(tx, threadNo)
+	no, err := selectThreadAgent(tx, s.threadNo(), s.writtenAt)
 	m := memberOf(s.cast, no)
 	if err != nil || m == nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/google/uuid"
@@ -37,8 +38,9 @@ type Draft struct {
 	OnBehalfOf  string // of a platform message: whom it speaks for
 	RefuseNew   error  // what a new message is refused with; a known request is answered all the same. nil: nothing
 
-	RunID uuid.UUID // of an agent: the run that ends with this reply; uuid.Nil: none
-	Relay Relay
+	RunID        uuid.UUID // of an agent: the run that ends with this reply; uuid.Nil: none
+	NeedsMention bool      // with RunID: as in room.RunReport
+	Relay        Relay
 }
 
 // Posted is what became of a draft.
@@ -63,13 +65,48 @@ func (t *Timeline) Post(ctx context.Context, d Draft) (Posted, error) {
 	if err := t.check(d); err != nil {
 		return Posted{}, err
 	}
-	if d.Actor.Kind == room.KindPerson && len(d.Attachments) == 0 && !d.Relay.Passive {
-		if name, args, ok := room.ParseTyped(d.Body); ok {
-			return t.postTyped(ctx, d, name, args)
-		}
+	name, args, isCommand, err := t.readCommand(ctx, d)
+	if err != nil {
+		return Posted{}, err
+	}
+	if isCommand {
+		return t.postTyped(ctx, d, name, args)
 	}
 	posted, err := t.postMessage(ctx, d)
 	return posted, t.confirmStop(ctx, err, d.Actor.No, d.RunID, finishedNotice)
+}
+
+// readCommand is room.ParseTyped for a draft. A stop in plain words is a command while there is something to stop. If work begins
+// before it is stored, it is a remark, and starts no run either.
+func (t *Timeline) readCommand(ctx context.Context, d Draft) (name, args string, isCommand bool, err error) {
+	if d.Actor.Kind != room.KindPerson || len(d.Attachments) > 0 || d.Relay.Passive {
+		return "", "", false, nil
+	}
+	if name, args, isCommand = room.ParseTyped(d.Body); isCommand {
+		return name, args, true, nil
+	}
+	stop := ParseStop(d.Body)
+	if stop == nil {
+		return "", "", false, nil
+	}
+	held, err := t.roleHolders(ctx, d.RoomID)
+	if err != nil {
+		return "", "", false, err
+	}
+	err = t.store.View(ctx, func(tx store.Reader) error {
+		s, err := t.enter(tx, d)
+		switch {
+		case err != nil:
+		case s.first != nil:
+			isCommand = s.first.item.Kind == room.ItemCommand
+		case d.Relay.Answered:
+			isCommand = true
+		default:
+			isCommand, err = t.stopsWork(tx, &s, stop.args, held)
+		}
+		return err
+	})
+	return stop.Command, stop.args, isCommand, err
 }
 
 func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
@@ -86,7 +123,7 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 			return err
 		}
 		out.cast = s.cast
-		if err := s.readAddressees(tx, d.Body, held); err != nil {
+		if err := s.readAddressees(tx, d, held); err != nil {
 			return err
 		}
 		if s.first != nil {
@@ -101,16 +138,17 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		}
 		var a room.Addressing
 		var ignored bool
-		var withheld []reply
-		var withholdErr error
+		var remarks, withheld []reply
+		var remarkErr, withholdErr error
 		out.Item, err = t.append(tx, s.cast, &s.spot, s.item(d, room.ItemMessage), func(it room.Item) feed.Audience {
 			a, ignored = d.Relay.restrict(&s, s.address(it, held))
+			remarks, remarkErr = s.withholdRemarks(tx, a.Addressed)
 			withheld, withholdErr = t.withhold(tx, &s, d.Relay.Delay, a.Addressed, held)
 			withheld = append(withheld, s.withholdRepeats(a.Addressed)...)
 			addressed, out.refused = withinTurnLimit(it, a)
 			return feed.Audience{Flagged: addressed}
 		})
-		err = cmp.Or(err, withholdErr)
+		err = cmp.Or(err, remarkErr, withholdErr)
 		if err == nil && ignored && d.Relay.Ignored != nil {
 			err = d.Relay.Ignored(tx)
 		}
@@ -131,7 +169,7 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		if err != nil {
 			return err
 		}
-		out.Answers, err = t.answer(tx, &s, out.Item, slices.Concat(paused, withheld, unclear, refusals(s.cast, a.Refused, s.actor)))
+		out.Answers, err = t.answer(tx, &s, out.Item, slices.Concat(paused, remarks, withheld, unclear, refusals(s.cast, a.Refused, s.actor)))
 		return err
 	})
 	if err != nil {
@@ -172,10 +210,13 @@ type scene struct {
 	digest []byte     // of the draft, when it has a request id
 	first  *answered  // the request is known
 
-	follower   int64        // the agent that the draft addresses as a follow-up; 0: none
-	unclearFor *room.Member // the agent that does not get the draft, although it may be a follow-up; nil: none
-	quoted     []int64      // see meantBy
-	fellows    []int64      // of a run's reply: the other agents that got its question
+	writtenAt time.Time // of a bridged draft
+
+	follower   int64            // the agent that the draft addresses as a follow-up; 0: none
+	unclearFor *room.Member     // the agent that does not get the draft, although it may be a follow-up; nil: none
+	quoted     []int64          // the agents that the draft only seems to mean; see meantBy
+	remarks    map[int64]remark // by agent
+	fellows    []int64          // of a run's reply: the other agents that got its question
 }
 
 type thread struct {
@@ -191,7 +232,7 @@ type answered struct {
 // enter finds the room and checks that the draft may be posted there, in the order: room, membership, repetition,
 // archived, RefuseNew, thread. A repeated request is returned as such before the last three are looked at.
 func (t *Timeline) enter(tx store.Reader, d Draft) (scene, error) {
-	s := scene{actor: d.Actor}
+	s := scene{actor: d.Actor, writtenAt: d.Relay.Delay.WrittenAt}
 	var err error
 	if d.RoomID, _, err = txnRoom(tx, d); err != nil {
 		return s, err
@@ -221,6 +262,14 @@ func (t *Timeline) enter(tx store.Reader, d Draft) (scene, error) {
 	}
 	s.root, err = threadRoot(tx, s.spot.RoomNo, d.ThreadID)
 	return s, err
+}
+
+// threadNo is the draft's thread, also if its request is known; 0 for none.
+func (s *scene) threadNo() int64 {
+	if s.first != nil {
+		return s.first.item.ThreadNo
+	}
+	return s.root.no
 }
 
 // item is what the draft becomes.

@@ -143,7 +143,7 @@ func (t *Timeline) cancelRuns(tx *store.Tx, it room.Item) error {
 	runs, err := selectOpenRuns(tx, it.No)
 	for i := 0; i < len(runs) && err == nil; i++ {
 		r := runs[i]
-		err = finishRun(tx, r, "ended")
+		err = stopRun(tx, r, longAgo) // a deletion takes back no other message
 		if err == nil && r.running {
 			body := r.AgentName + " was asked to stop because the message was deleted. " + unconfirmedNotice
 			err = t.postInThread(tx, r.roomNo, r.thread(), NewItem{Body: body})

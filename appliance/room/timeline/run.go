@@ -99,6 +99,9 @@ func answerRun(tx *store.Tx, s *scene, d *Draft) error {
 	if err := clearFailing(tx, r.agentNo); err != nil {
 		return err
 	}
+	if err := setNeedsMention(tx, r.agentNo, d.NeedsMention); err != nil {
+		return err
+	}
 	if err := setUnreachable(tx, r, false); err != nil {
 		return err
 	}
@@ -143,13 +146,16 @@ func (t *Timeline) endRun(tx *store.Tx, r Run, notice string) error {
 }
 
 // abortRun ends a run whose work may be incomplete. It drops the messages queued in its conversation, because their senders wrote
-// them without knowing that.
+// them without knowing that. Those that a bridge has not delivered yet are dropped by withhold.
 func (t *Timeline) abortRun(tx *store.Tx, r Run, notice string) error {
 	if err := t.endRun(tx, r, notice); err != nil {
 		return err
 	}
 	if !r.running { // a stop has dropped its queue, so what waits now was sent afterwards
 		return nil
+	}
+	if err := markAborted(tx, r, tx.Now()); err != nil {
+		return err
 	}
 	open, err := selectStoppableRuns(tx, r.roomNo, r.agentNo, r.conversationNo())
 	if err != nil {
@@ -212,6 +218,9 @@ func (t *Timeline) failRun(ctx context.Context, agentNo int64, report room.RunRe
 			return err
 		}
 		if report.Reason == room.RunNoOutput || report.Reason == room.RunRefused { // the program itself succeeded
+			if err := setNeedsMention(tx, agentNo, report.NeedsMention); err != nil {
+				return err
+			}
 			return t.endRun(tx, r, r.reportNotice(report))
 		}
 		return t.abortRun(tx, r, r.reportNotice(report))

@@ -2,8 +2,12 @@ package timeline_test
 
 import (
 	"testing"
+	"time"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/timeline"
+	"signalbox/store"
 )
 
 const droppedAfterFailure = "because the run before"
@@ -64,4 +68,39 @@ func TestAFailedRunDropsTheQueueOfADirectChat(t *testing.T) {
 	r.fail(run, room.RunFailed)
 	r.next("")
 	r.notices(1, droppedAfterFailure)
+}
+
+func TestALateMessageIsJudgedByWhenItWasWritten(t *testing.T) {
+	const late = "because it was written before"
+	for name, end := range map[string]func(*runRig, *room.RunInput){
+		"failed":  func(r *runRig, run *room.RunInput) { r.fail(run, room.RunFailed) },
+		"button":  func(r *runRig, run *room.RunInput) { testkit.NoError(r.t, r.log.StopRun(ctx, r.ann, r.in.No, run.ID)) },
+		"command": func(r *runRig, _ *room.RunInput) { r.say(r.in, r.ann, "!stop") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRunRig(t)
+			other := r.answeredThread()
+			run := r.ask(r.ann, "@bot migrate db")
+			earlier := r.follow(run, r.ann, "@ben look").Item
+			before := timeline.Delay{WrittenAt: r.clock.Now()}
+			r.clock.Advance(time.Second)
+			end(r, run)
+			after := timeline.Delay{WrittenAt: r.clock.Now()}
+			r.clock.Advance(time.Second)
+			deliver := func(to *room.RunInput, body string, d timeline.Delay) timeline.Posted {
+				return r.post(timeline.Draft{Actor: r.ann, RoomID: r.in.ID, ThreadID: to.ThreadID.String(), Body: body, Relay: timeline.Relay{Delay: d}})
+			}
+			r.answered(deliver(run, "@bot and clean up", before), late)
+			r.answered(deliver(run, "then switch traffic", before), late)
+			r.update(func(tx *store.Tx) error {
+				_, _, err := r.log.EditDelayed(tx, earlier, "@bot look", before)
+				return err
+			})
+			r.next("")
+			deliver(other, "and db?", before)
+			r.next("and db?")
+			deliver(run, "@bot try again", after)
+			r.next("@bot try again")
+		})
+	}
 }

@@ -84,7 +84,7 @@ func (t *Timeline) StopBridgedRuns(tx *store.Tx, cast *room.Cast, threadNo int64
 		if !covers(room.Actor{Kind: r.askedBy, No: r.senderNo}, r.agentNo, r.threadNo) {
 			continue
 		}
-		if err := finishRun(tx, r, "ended"); err != nil {
+		if err := stopRun(tx, r, longAgo); err != nil {
 			return err
 		}
 		stopped = append(stopped, r)

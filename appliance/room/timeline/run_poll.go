@@ -48,7 +48,7 @@ func (t *Timeline) PollRuns(ctx context.Context, a room.Actor, p room.RunPoll) (
 		case len(unreachable) > 0:
 			err = t.store.Update(ctx, "room_run_contact", func(tx *store.Tx) error { return t.regainContact(tx, a.No, p) })
 		case p.Starting:
-			err = t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error { return t.interruptRuns(tx, a.No) })
+			err = t.store.Update(ctx, "room_run_end", func(tx *store.Tx) error { return t.startRunner(tx, a.No, p) })
 			p.Starting = false
 		case !due || p.TokenHash == "" || out.TokenUsed:
 			return out, nil
@@ -147,7 +147,13 @@ func (t *Timeline) dropIfQuoted(tx *store.Tx, r Run) error {
 	return finishRun(tx, r, "ended")
 }
 
-func (t *Timeline) interruptRuns(tx *store.Tx, agentNo int64) error {
+// startRunner ends the runs of the runner before. What they have shown of its program holds until the next run.
+func (t *Timeline) startRunner(tx *store.Tx, agentNo int64, p room.RunPoll) error {
+	if p.NeedsMention {
+		if err := setNeedsMention(tx, agentNo, true); err != nil {
+			return err
+		}
+	}
 	runs, err := selectRunningOf(tx, agentNo)
 	if err != nil {
 		return err
@@ -191,6 +197,9 @@ func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll, g *g
 	case turns >= p.MaxTurns:
 		return t.endRun(tx, r, "paused after "+human.Count(turns, "turn")+" with other agents. "+
 			"It answers them again once a user addresses it or writes in this thread.")
+	}
+	if dropped, err := t.dropIfRemark(tx, r); err != nil || dropped {
+		return err
 	}
 	if r, err = mergeWaiting(tx, r, g); err != nil {
 		return err

@@ -127,10 +127,11 @@ func dateRuns(tx *store.Tx, itemNo int64, writtenAt time.Time) error {
 	return err
 }
 
-// selectThreadAgent finds the agent of the thread's latest run that has answered or still may; 0 for none.
-func selectThreadAgent(tx store.Reader, threadNo int64) (no int64, err error) {
-	err = tx.QueryRow(`SELECT room_agent_no FROM room_runs WHERE thread_no = ? AND state <> 'ended'
-		ORDER BY item_no DESC LIMIT 1`, threadNo).Scan(&no)
+// selectThreadAgent finds the agent of the thread's latest run that has answered or still may; 0 for none. For a bridged reply, that
+// is judged by when it was written; others have the zero time.
+func selectThreadAgent(tx store.Reader, threadNo int64, writtenAt time.Time) (no int64, err error) {
+	err = tx.QueryRow(`SELECT room_agent_no FROM room_runs WHERE thread_no = ? AND (state <> 'ended' OR ? AND aborted_at > ?)
+		ORDER BY item_no DESC LIMIT 1`, threadNo, !writtenAt.IsZero(), writtenAt).Scan(&no)
 	return no, store.NoRowIsZero(err)
 }
 
@@ -208,6 +209,20 @@ func startRun(tx *store.Tx, r Run, id uuid.UUID, tokenHash string) error {
 func finishRun(tx *store.Tx, r Run, state string) error {
 	_, err := tx.Exec(`UPDATE room_runs SET state = ? WHERE item_no = ? AND room_agent_no = ?`, state, r.itemNo, r.agentNo)
 	return err
+}
+
+func markAborted(tx *store.Tx, r Run, at time.Time) error {
+	_, err := tx.Exec(`UPDATE room_runs SET aborted_at = max(?, coalesce(aborted_at, 0)) WHERE item_no = ? AND room_agent_no = ?`,
+		at, r.itemNo, r.agentNo)
+	return err
+}
+
+// hasAbortedRunSince reports whether a run of the agent in the scene's conversation has failed or was stopped after a time.
+func hasAbortedRunSince(tx store.Reader, s *scene, agentNo int64, since time.Time) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_runs INDEXED BY room_runs_aborted WHERE room_no = ? AND room_agent_no = ?
+		AND aborted_at > ? AND (? OR thread_no = ?))`,
+		s.cast.Room.No, agentNo, since, s.cast.Room.Channel == room.ChannelDirect, s.root.no).Scan(&has)
+	return has, err
 }
 
 func markFailing(tx *store.Tx, r Run) error {

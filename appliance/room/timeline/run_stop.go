@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -43,7 +44,7 @@ func (t *Timeline) StopRun(ctx context.Context, by room.Actor, roomNo int64, id 
 		if !mayStop(cast, by, r.agentNo) {
 			return fault.New(fault.Forbidden, "only users who may address %s, its owner and admins can stop it", r.AgentName)
 		}
-		stopped, err := stopRuns(tx, roomNo, r.agentNo, r.conversationNo())
+		stopped, err := stopRuns(tx, roomNo, r.agentNo, r.conversationNo(), tx.Now())
 		if err != nil || r.archived {
 			return err
 		}
@@ -53,13 +54,32 @@ func (t *Timeline) StopRun(ctx context.Context, by room.Actor, roomNo int64, id 
 
 // stopRuns ends an agent's running and queued runs in a thread, or with threadNo 0 in the whole room. It returns them as they
 // were, ordered by thread.
-func stopRuns(tx *store.Tx, roomNo, agentNo, threadNo int64) ([]Run, error) {
+func stopRuns(tx *store.Tx, roomNo, agentNo, threadNo int64, at time.Time) ([]Run, error) {
 	runs, err := selectStoppableRuns(tx, roomNo, agentNo, threadNo)
 	for i := 0; i < len(runs) && err == nil; i++ {
-		err = finishRun(tx, runs[i], "ended")
+		err = stopRun(tx, runs[i], at)
 	}
 	return runs, err
 }
+
+// stopRun ends a run for a stop that was given at a time.
+func stopRun(tx *store.Tx, r Run, at time.Time) error {
+	if err := finishRun(tx, r, "ended"); err != nil {
+		return err
+	}
+	return markAborted(tx, r, at)
+}
+
+// stopTime is the time before which a typed stop covers the messages that a bridge has yet to deliver. A stop from a channel covers
+// none that way: the channel's order decides, which is more exact than the times of its messages.
+func (s *scene) stopTime(tx *store.Tx) time.Time {
+	if !s.writtenAt.IsZero() {
+		return longAgo
+	}
+	return tx.Now()
+}
+
+var longAgo = time.Unix(1, 0)
 
 // announceStops posts one notice for each agent and conversation, whose runs must be adjacent.
 func (t *Timeline) announceStops(tx *store.Tx, by room.Actor, runs []Run) error {
@@ -109,7 +129,7 @@ func (o *outcome) interruptRunner(tx *store.Tx, s *scene, agentNo int64) (runner
 	if err != nil || !runner {
 		return false, false, err
 	}
-	runs, err := stopRuns(tx, s.cast.Room.No, agentNo, s.conversationNo())
+	runs, err := stopRuns(tx, s.cast.Room.No, agentNo, s.conversationNo(), s.stopTime(tx))
 	if err != nil || len(runs) == 0 {
 		return true, false, err
 	}
@@ -135,7 +155,7 @@ func (o *outcome) interruptOwn(tx *store.Tx, s *scene) error {
 		return nil
 	}
 	for _, r := range runs {
-		if err := finishRun(tx, r, "ended"); err != nil {
+		if err := stopRun(tx, r, s.stopTime(tx)); err != nil {
 			return err
 		}
 	}

@@ -15,7 +15,9 @@ func (t *Timeline) withdrawEdit(tx *store.Tx, it room.Item, oldBody string) erro
 		return err
 	}
 	held := t.presence.RoleHolders(it.RoomNo)
-	before, _, err := meantBy(tx, cast, oldBody, held)
+	old := it
+	old.Body = oldBody
+	before, err := stillMeant(tx, cast, old, held)
 	if err != nil || len(before) == 0 {
 		return err
 	}
@@ -50,7 +52,7 @@ func (t *Timeline) Retract(tx *store.Tx, it room.Item, placeholder string) error
 	return t.withdrawMessage(tx, cast, it, agents)
 }
 
-// stillMeant lists the agents that a message would have meant if it had been posted with its present text.
+// stillMeant lists the agents that a message would have meant if it had been posted with the text that it has here.
 func stillMeant(tx store.Reader, cast *room.Cast, it room.Item, held map[int64]string) ([]int64, error) {
 	meant, _, err := meantBy(tx, cast, it.Body, held)
 	if err != nil || len(meant) > 0 || it.ThreadNo == 0 || it.SenderKind != room.KindPerson {

@@ -1,0 +1,82 @@
+package room
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Phrase is what a message says if it is only a stock phrase.
+type Phrase int
+
+// The phrases. They are English.
+const (
+	PhraseNone   Phrase = iota // the message says something else, or more
+	PhraseStop                 // "stop", "please cancel"
+	PhraseThanks               // "thank you"
+	PhrasePraise               // "nice", "looks good to me"
+	PhraseEmoji                // no words at all
+)
+
+// maxPhraseBytes spares longer messages the work.
+const maxPhraseBytes = 400
+
+// phraseWords lists the words that make each phrase, and those that may stand beside them. The first that fits applies.
+var phraseWords = []struct {
+	phrase       Phrase
+	keys, beside []string
+}{
+	{PhraseStop, []string{"stop", "cancel", "abort", "halt", "interrupt"},
+		[]string{"please", "pls", "plz", "now", "it", "that", "this", "the", "run", "wait", "thanks"}},
+	{PhraseThanks, thanksWords, []string{"you", "u", "a", "lot", "so", "very", "much", "many", "again"}},
+	{PhrasePraise, []string{"nice", "great", "good", "cool", "perfect", "awesome", "excellent", "lgtm"},
+		append([]string{"you", "looks", "to", "me", "very", "work", "job", "one"}, thanksWords...)},
+}
+
+var thanksWords = []string{"thanks", "thank", "thx", "ty", "cheers"}
+
+// emojiCode is how Slack writes an emoji. A bridge escapes its underscores.
+var emojiCode = regexp.MustCompile(`:(?:[+-]1|100|[a-z][a-z0-9_\\-]*):`)
+
+// ReadPhrase returns the stock phrase that a message is, and the names that it mentions, each with its @. The given names may
+// also occur without one. Case, punctuation and emoji do not matter, but code, a quote or strike-through is no phrase.
+func ReadPhrase(body string, names ...string) (Phrase, []string) {
+	if len(body) > maxPhraseBytes {
+		return PhraseNone, nil
+	}
+	body = emojiCode.ReplaceAllString(body, " ☺ ")
+	var words, mentions []string
+	for _, field := range strings.FieldsFunc(body, separatesWords) {
+		word := strings.TrimFunc(field, func(c rune) bool { return c != '@' && unicode.IsPunct(c) })
+		isName := slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, word) })
+		if strings.HasPrefix(word, "@") {
+			mentions = append(mentions, word)
+		} else if word != "" && !isName {
+			words = append(words, strings.ToLower(word))
+		}
+	}
+	if len(words) == 0 && strings.ContainsFunc(body, isEmoji) {
+		return PhraseEmoji, mentions
+	}
+	for _, p := range phraseWords {
+		isKey := func(word string) bool { return slices.Contains(p.keys, word) }
+		isOther := func(word string) bool { return !isKey(word) && !slices.Contains(p.beside, word) }
+		if slices.ContainsFunc(words, isKey) && !slices.ContainsFunc(words, isOther) {
+			return p.phrase, mentions
+		}
+	}
+	return PhraseNone, nil
+}
+
+func separatesWords(c rune) bool { return unicode.IsSpace(c) || c == ',' || isEmoji(c) }
+
+// isEmoji includes the skin tones, the joiner and the variation selector, which are parts of emoji.
+func isEmoji(c rune) bool {
+	return unicode.Is(unicode.So, c) || c >= 0x1F3FB && c <= 0x1F3FF || c == 0x200D || c == 0xFE0F
+}
+
+var questionMark = regexp.MustCompile(`\?[*_)"']*(?:\s|$)`)
+
+// AsksQuestion reports whether a sentence of a message ends in a question mark.
+func AsksQuestion(body string) bool { return questionMark.MatchString(OwnWords(body)) }

@@ -1,0 +1,214 @@
+package timeline
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// A run can do anything, so a user's message starts one only if it can be meant as the program's input. The others are remarks.
+
+// remark is why a message that reaches an agent with a runner starts no run.
+type remark int
+
+const (
+	noRemark     remark = iota // it starts one
+	courtesy                   // nobody expects a response
+	praise                     // it answers no question, but the sender may have meant it as a go-ahead
+	idleStop                   // it says "stop", and there is nothing to stop
+	unmentioned                // it is a follow-up, and the program takes none
+	withoutOrder               // it is a follow-up, and the message that it follows did not run
+)
+
+// remarkNotices take the agent's name.
+var remarkNotices = map[remark]string{
+	praise:      "%s did not run for this remark. If you want it to go on, say what it should do.",
+	idleStop:    "%s has nothing running or queued here.",
+	unmentioned: "%s does not act on replies without a mention. To run it again, mention `@%[1]s`.",
+	withoutOrder: "%s did not start on this reply, because it follows up on a message that did not run to its end. " +
+		"If you still want it done, mention `@%[1]s`.",
+}
+
+// userMessage is what a user wrote, whether or not it is stored yet.
+type userMessage struct {
+	body             string
+	itemNo, threadNo int64 // threadNo is 0 outside a thread
+	hasFiles         bool
+}
+
+func (u userMessage) mentions(m *room.Member, role string) bool {
+	return room.Addressed(room.ChannelPublic, room.ReadMentions(room.OwnWords(u.body)), m, role)
+}
+
+// remarkTo judges a message that reaches the member.
+func (u userMessage) remarkTo(tx store.Reader, cast *room.Cast, m *room.Member, role string) (remark, error) {
+	runner, needsMention, err := selectRunner(tx, m.Agent.No)
+	if err != nil || !runner {
+		return noRemark, err
+	}
+	phrase := room.PhraseNone
+	if !u.hasFiles {
+		phrase, _ = room.ReadPhrase(u.body, m.Agent.Name, m.Alias)
+	}
+	if !needsMention && (phrase == room.PhraseStop || phrase == room.PhrasePraise) {
+		answer, err := selectLastAnswer(tx, cast, m.Agent.No, u)
+		if err != nil || room.AsksQuestion(answer) {
+			return noRemark, err
+		}
+	}
+	mentioned := u.mentions(m, role)
+	switch {
+	case phrase == room.PhraseStop:
+		return idleStop, nil
+	case phrase == room.PhraseThanks || room.StrikesOut(u.body, m, role):
+		return courtesy, nil
+	case mentioned && u.threadNo == 0: // even "@bot 🚀" is an order
+		return noRemark, nil
+	case phrase == room.PhraseEmoji || phrase == room.PhrasePraise && needsMention:
+		return courtesy, nil
+	case phrase == room.PhrasePraise:
+		return praise, nil
+	case needsMention && !mentioned && u.threadNo != 0:
+		return unmentioned, nil
+	}
+	return noRemark, nil
+}
+
+// notice returns "" for none. Only a stop gets one each time; other remarks get one until the agent is asked again.
+func (r remark) notice(tx store.Reader, threadNo int64, a *room.Agent) (string, error) {
+	if r == courtesy {
+		return "", nil
+	}
+	body := fmt.Sprintf(remarkNotices[r], a.Name)
+	if r == idleStop {
+		return body, nil
+	}
+	notified, err := hasNoticeSinceLastRun(tx, threadNo, body, longAgo)
+	if err != nil || notified {
+		return "", err
+	}
+	return body, nil
+}
+
+// readRemarks finds the agents to which a draft is a remark, among those that it means or may follow up with.
+func (s *scene) readRemarks(tx store.Reader, d Draft, meant []int64, held map[int64]string) error {
+	if s.actor.Kind != room.KindPerson {
+		return nil
+	}
+	if s.follower != 0 {
+		meant = []int64{s.follower}
+	} else if s.unclearFor != nil {
+		meant = []int64{s.unclearFor.Agent.No}
+	}
+	u := userMessage{body: d.Body, itemNo: math.MaxInt64, threadNo: s.threadNo(), hasFiles: len(d.Attachments) > 0}
+	s.remarks = map[int64]remark{}
+	for _, no := range meant {
+		r, err := u.remarkTo(tx, s.cast, memberOf(s.cast, no), held[no])
+		if err != nil {
+			return err
+		}
+		s.remarks[no] = r
+		if r == courtesy { // it must not even get a refusal
+			s.quoted = append(s.quoted, no)
+			s.follower = 0
+			s.unclearFor = nil
+		}
+	}
+	return nil
+}
+
+// withholdRemarks removes the agents to which a draft is a remark, and returns the notices.
+func (s *scene) withholdRemarks(tx store.Reader, addressed map[int64]bool) (notices []reply, err error) {
+	for i := range s.cast.Members {
+		a := &s.cast.Members[i].Agent
+		r := s.remarks[a.No]
+		if r == noRemark || !addressed[a.No] {
+			continue
+		}
+		delete(addressed, a.No)
+		body, err := r.notice(tx, s.root.no, a)
+		if err != nil {
+			return nil, err
+		}
+		if body != "" {
+			notices = append(notices, reply{body: body, short: "did not run"})
+		}
+	}
+	return notices, nil
+}
+
+// dropIfRemark judges a queued message again before it runs, and reports whether it has withdrawn it. It may have been edited, and
+// only the run before it may have shown that the program takes no follow-ups.
+func (t *Timeline) dropIfRemark(tx *store.Tx, run Run) (bool, error) {
+	if run.askedBy != room.KindPerson {
+		return false, nil
+	}
+	cast, err := t.Cast(tx, run.roomNo)
+	if err != nil {
+		return false, err
+	}
+	it, err := selectItem(tx, run.MessageID)
+	if err != nil {
+		return false, err
+	}
+	m := memberOf(cast, run.agentNo)
+	role := t.presence.RoleHolders(run.roomNo)[run.agentNo]
+	u := userMessage{body: it.Body, itemNo: it.No, threadNo: it.ThreadNo, hasFiles: it.Attachments != nil}
+	r, err := u.remarkTo(tx, cast, m, role)
+	if err != nil {
+		return false, err
+	}
+	if r == noRemark && !run.direct && it.ThreadNo != 0 && !u.mentions(m, role) {
+		r = withoutOrder
+		if followsRun, err := hasCompletedRunBefore(tx, run); err != nil || followsRun {
+			return false, err
+		}
+	}
+	if r == noRemark {
+		return false, nil
+	}
+	if _, _, err := t.withdrawFrom(tx, it, run.agentNo); err != nil {
+		return false, err
+	}
+	// So that an edit can add the mention.
+	if err := deleteRecipient(tx, it.No, run.agentNo); err != nil {
+		return false, err
+	}
+	body, err := r.notice(tx, run.threadNo, &m.Agent)
+	if err != nil || body == "" {
+		return true, err
+	}
+	return true, t.postInThread(tx, run.roomNo, run.thread(), NewItem{Body: body})
+}
+
+// stopsWork reports whether a stop in plain words, with the given arguments, has something to stop.
+func (t *Timeline) stopsWork(tx store.Reader, s *scene, args string, held map[int64]string) (bool, error) {
+	target := s.cast.TargetIn(args)
+	if target.Nobody() && s.coversAllThreads() { // there it can be meant for anybody
+		return false, nil
+	}
+	covered, err := t.coveredMentions(tx, s)
+	if err != nil {
+		return false, err
+	}
+	for i := range s.cast.Members {
+		m := &s.cast.Members[i]
+		no := m.Agent.No
+		if !target.Nobody() && !target.Is(m, held[no]) || !mayStop(s.cast, s.actor, no) {
+			continue
+		}
+		runs, err := selectStoppableRuns(tx, s.cast.Room.No, no, s.conversationNo())
+		if err != nil {
+			return false, err
+		}
+		// A client that has its mention and takes no commands can be reached only by a message.
+		obeys := m.Agent.Profile.Commands.Of(room.CommandInterrupt) != room.CapabilityUnsupported
+		if len(runs) > 0 || slices.ContainsFunc(covered[no], func(q queuedMention) bool { return obeys || !q.delivered }) {
+			return true, nil
+		}
+	}
+	return false, nil
+}

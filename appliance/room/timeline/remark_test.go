@@ -1,0 +1,212 @@
+package timeline_test
+
+import (
+	"testing"
+
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/room"
+	"signalbox/appliance/room/timeline"
+)
+
+const (
+	needsMention  = "To run it again, mention `@bot`."
+	nothingToStop = "bot has nothing running or queued here"
+)
+
+// finishAsScript ends a run as a program that has not read its input.
+func (r *runRig) finishAsScript(run *room.RunInput) {
+	r.t.Helper()
+	d := r.replyOf(run)
+	d.NeedsMention = true
+	r.post(d)
+}
+
+func (r *runRig) finishWith(run *room.RunInput, body string) {
+	r.t.Helper()
+	d := r.replyOf(run)
+	d.Body = body
+	r.post(d)
+}
+
+func TestAScriptNeedsAMention(t *testing.T) {
+	for _, channel := range []room.ChannelType{room.ChannelPublic, room.ChannelDirect} {
+		t.Run(string(channel), func(t *testing.T) {
+			r := newRunRig(t)
+			r.in = r.room(channel, r.ann, r.bot)
+			run := r.ask(r.ann, "@bot deploy")
+			r.finishAsScript(run)
+			r.answered(r.follow(run, r.ann, "thanks"))
+			r.answered(r.follow(run, r.ann, "nice work, @bot"))
+			r.answered(r.follow(run, r.ann, "that was fast"), needsMention)
+			r.answered(r.follow(run, r.ann, "yes"))
+			r.next("")
+			r.addresses(r.bot, 1)
+
+			r.follow(run, r.ann, "@bot again")
+			r.finishAsScript(r.next("@bot again"))
+			r.answered(r.follow(run, r.ann, "slower this time"), needsMention)
+
+			// Its owner has replaced the program.
+			r.follow(run, r.ann, "@bot hello")
+			r.post(r.replyOf(r.next("@bot hello")))
+			r.follow(run, r.ann, "go on")
+			r.next("go on")
+		})
+	}
+}
+
+func TestAScriptNeedsNoMentionOutsideTheThreadsOfADirectChat(t *testing.T) {
+	r := newRunRig(t)
+	r.in = r.room(room.ChannelDirect, r.ann, r.bot)
+	r.finishAsScript(r.ask(r.ann, "deploy"))
+	r.answered(r.say(r.in, r.ann, "thanks!"))
+	r.answered(r.say(r.in, r.ann, "stop"), nothingToStop)
+	r.ask(r.ann, "again")
+}
+
+func TestRemarksDuringTheFirstRunOfAScriptStartNoOther(t *testing.T) {
+	for name, finish := range map[string]func(*runRig, *room.RunInput){
+		"with output": (*runRig).finishAsScript,
+		"silent": func(r *runRig, run *room.RunInput) {
+			testkit.NoError(r.t, r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: run.ID, Reason: room.RunNoOutput, NeedsMention: true}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRunRig(t)
+			run := r.ask(r.ann, "@bot deploy")
+			r.follow(run, r.ann, "this takes a while")
+			remark := r.follow(run, r.ben, "as usual").Item
+			finish(r, run)
+			r.next("")
+			r.notices(1, needsMention)
+			r.rewrite(&remark, "@bot as usual")
+			r.next("@bot as usual")
+		})
+	}
+}
+
+func TestARunnerCanAskForMentionsWhenItStarts(t *testing.T) {
+	r := newRunRig(t)
+	run := r.answeredThread()
+	r.follow(run, r.ann, "queued before")
+	r.poll(room.RunPoll{Starting: true, NeedsMention: true})
+	r.next("")
+}
+
+func TestAFailureSaysNothingAboutFollowUps(t *testing.T) {
+	r := newRunRig(t)
+	run := r.answeredThread()
+	crashed := r.ask(r.ann, "@bot other")
+	testkit.NoError(t, r.log.FailRun(ctx, r.bot.No, room.RunReport{ID: crashed.ID, Reason: room.RunFailed, NeedsMention: true}))
+	r.follow(run, r.ann, "go on")
+	r.next("go on")
+}
+
+func TestAFollowUpDoesNotRunInPlaceOfAWithdrawnOrder(t *testing.T) {
+	r := newRunRig(t)
+	r.next("")
+	order := r.say(r.in, r.ann, "@bot deploy")
+	r.replyTo(order, r.ann, "this takes a while")
+	r.rewrite(&order.Item, "never mind")
+	r.next("")
+	r.notices(1, "follows up on a message that did not run")
+}
+
+func TestCourtesyStartsNoRun(t *testing.T) {
+	r := newRunRig(t)
+	run := r.answeredThread()
+	for _, body := range []string{"thanks", "Thank you!", "thanks @bot", "@bot thx 🎉", "thanks, bot", "thanks @ben",
+		"👍", "👍🏽 ❤️", ":+1:", "@bot 👍"} {
+		r.answered(r.follow(run, r.ann, body))
+		r.next("")
+	}
+	for _, body := range []string{"nice", "Looks good to me.", "LGTM, thanks"} {
+		r.follow(run, r.ann, body)
+		r.next("")
+	}
+	r.notices(1, "bot did not run for this remark")
+	r.policy(r.bot, room.OwnerOnly())
+	r.answered(r.follow(run, r.ben, "thanks"))
+	r.addresses(r.bot, 1)
+}
+
+func TestShortAnswersStillReachAnAgent(t *testing.T) {
+	r := newRunRig(t)
+	run := r.answeredThread()
+	for _, body := range []string{"yes", "ok", "no", "2", "?", "@bot", "yes, thanks", "thanks, now db", "stop web", "don't stop", "`stop`"} {
+		r.follow(run, r.ann, body)
+		r.post(r.replyOf(r.next(body)))
+	}
+	for _, body := range []string{"looks good to me", "cancel"} {
+		r.follow(run, r.ann, "plan it")
+		r.finishWith(r.next("plan it"), "**Shall I go ahead or cancel?** It takes an hour.")
+		r.follow(run, r.ann, body)
+		r.post(r.replyOf(r.next(body)))
+	}
+	r.post(timeline.Draft{Actor: r.ann, RoomID: r.in.ID, ThreadID: run.ThreadID.String(), Body: "thanks", Attachments: []room.Attachment{{}}})
+	r.next("thanks")
+	r.ask(r.ann, "@bot 🚀")
+}
+
+func TestAPlainStopIsAStop(t *testing.T) {
+	for _, body := range []string{"stop", "STOP!!", "Cancel.", "please abort", "stop it, please", "@bot stop", "cancel, @bot.", "**stop** 🛑"} {
+		t.Run(body, func(t *testing.T) {
+			r := newRunRig(t)
+			run := r.ask(r.ann, "@bot deploy")
+			r.follow(run, r.ann, "and restart")
+			stop := timeline.Draft{Actor: r.ann, RoomID: r.in.ID, ThreadID: run.ThreadID.String(), Body: body, RequestID: "once"}
+			for range 2 {
+				r.answered(r.post(stop), "bot was asked to stop by Ann")
+			}
+			if !r.hasEnded(run) {
+				t.Fatal("the run goes on")
+			}
+			r.next("")
+		})
+	}
+}
+
+func TestAPlainStopStopsOnlyWhatItMeans(t *testing.T) {
+	r := newRunRig(t)
+	r.policy(r.bot, room.OwnerOnly())
+	run := r.ask(r.ann, "@bot deploy")
+	r.answered(r.follow(run, r.ann, "@ben stop"))
+	r.answered(r.say(r.in, r.ann, "cancel"))
+	r.answered(r.follow(run, r.ben, "stop"), "Ben may not direct bot")
+	if r.hasEnded(run) {
+		t.Fatal("the run was stopped")
+	}
+	r.say(r.in, r.ann, "@bot stop")
+	if !r.hasEnded(run) {
+		t.Fatal("the run goes on")
+	}
+}
+
+func TestAPlainStopWithNothingToStopStartsNoRun(t *testing.T) {
+	r := newRunRig(t)
+	r.next("")
+	r.answered(r.say(r.in, r.ann, "@bot stop"), nothingToStop)
+	r.answered(r.follow(r.answeredThread(), r.ann, "stop"), nothingToStop)
+	r.next("")
+
+	run := r.ask(r.ann, "@bot deploy")
+	d := r.replyOf(run)
+	d.Body, d.NeedsMention = "Deployed. Anything else?", true
+	r.post(d)
+	r.answered(r.follow(run, r.ann, "@bot cancel"), nothingToStop)
+	edited := r.say(r.in, r.ann, "@bot deploy").Item
+	r.rewrite(&edited, "@bot stop")
+	r.next("")
+}
+
+func TestAPlainStopWithdrawsAMention(t *testing.T) {
+	r := newRunRig(t)
+	r.answered(r.replyTo(r.say(r.in, r.ann, "@peer work"), r.ann, "stop"), "Ann withdrew 1 queued message")
+	r.addresses(r.peer, 0)
+
+	// A client that has the mention and takes no commands can be reached only by a message.
+	order := r.say(r.in, r.ann, "@peer work")
+	r.presence.delivered = map[int64]bool{int64(len(r.events(r.peer))): true}
+	r.answered(r.replyTo(order, r.ann, "@peer stop"))
+	r.addresses(r.peer, 2)
+}
