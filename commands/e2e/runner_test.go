@@ -164,3 +164,21 @@ func TestRunnerFinishesRunsThatARestoreHasLost(t *testing.T) {
 		t.Error("the log lacks the result")
 	}
 }
+
+func TestRunnerRepeatsAScriptOnlyForAMention(t *testing.T) {
+	t.Parallel()
+	r := newRunnerRig(t)
+	r.register("files")
+	r.register("reader")
+	r.run("bot", `echo deployed`)
+	r.run("files", `echo log > "$ROOM_OUTPUT_DIR/log"; echo deployed`)
+	r.run("reader", `cat > /dev/null; echo deployed`, "--require-mention")
+	for _, agent := range []string{"bot", "files", "reader"} {
+		thread := r.say("@"+agent+" deploy", "")
+		r.reply(thread, 1, "deployed")
+		r.say("that was fast", thread)
+		r.reply(thread, 3, "To run it again, mention `@"+agent+"`")
+		r.say("@"+agent+" again", thread)
+		r.reply(thread, 5, "deployed")
+	}
+}

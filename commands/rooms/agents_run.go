@@ -45,6 +45,9 @@ func newRoomAgentsRunCommand(opts *cli.Options) *cobra.Command {
 		Long: `Make any program a room agent. For each message that addresses the agent, COMMAND starts with the room's instructions and
 the conversation on stdin. Its standard output is posted as the reply, with the files that it leaves in $ROOM_OUTPUT_DIR.
 
+If COMMAND reads its stdin, replies in its thread start it without a mention. Add --require-mention for a script that must not
+run again by accident, such as a deploy.
+
 The agent's SWITCH_ variables come from --env-file or the environment. COMMAND gets a token for its run instead ($ROOM_TOKEN,
 for $ROOM_MCP_URL), and runs as you, in the current directory.`,
 		Example: `  signalbox roomagents run --env-file bot.env -- ./answer.sh
@@ -69,6 +72,7 @@ for $ROOM_MCP_URL), and runs as you, in the current directory.`,
 	f.StringVar(&r.envFile, "env-file", "", "file with the agent's variables, as written by roomagents register --out")
 	f.StringArrayVar(&r.pass, "env", nil, "name of a variable to pass on to the command (repeatable)")
 	f.StringVar(&r.input, "input", "text", "format of the command's stdin: text or json")
+	f.BoolVar(&r.RequireMention, "require-mention", false, "ignore replies without a mention, even if the command reads its stdin")
 	f.IntVar(&r.Concurrency, "concurrency", 4, "most commands running at once; a thread or direct chat has one at a time")
 	f.IntVar(&r.MaxTurns, "max-turns", 10, "most runs that other agents can start in a room until a user addresses the agent or writes in the thread")
 	cli.DurationVar(f, &r.Timeout, "timeout", 10*time.Minute, "time limit of one run")

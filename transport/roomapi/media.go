@@ -58,7 +58,7 @@ func (s *Server) upload(w http.ResponseWriter, r *http.Request, a room.Agent) er
 	if d.RoomID, err = roomID(r.PathValue("room_id")); err != nil {
 		return closing(w, err)
 	}
-	if d.RunID, err = repliedRun(r); err != nil {
+	if err := readRun(r, &d); err != nil {
 		return closing(w, err)
 	}
 	up, err := s.svc.Media.Begin(r.Context(), d.Actor, d.RoomID)

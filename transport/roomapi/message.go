@@ -60,7 +60,7 @@ func (s *Server) message(w http.ResponseWriter, r *http.Request, a room.Agent) e
 	if in.ThreadID != nil {
 		d.ThreadID = *in.ThreadID
 	}
-	if d.RunID, err = repliedRun(r); err != nil {
+	if err := readRun(r, &d); err != nil {
 		return err
 	}
 	posted, err := s.svc.Timeline.Post(r.Context(), d)

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/timeline"
 	"signalbox/transport/roomhttp"
 )
 
@@ -43,15 +44,17 @@ func (s *Server) failRun(w http.ResponseWriter, r *http.Request, a room.Agent) e
 	return answer(w, r, map[string]bool{"ok": true})
 }
 
-// repliedRun is the run whose reply a post is; uuid.Nil for none.
-func repliedRun(r *http.Request) (uuid.UUID, error) {
+// readRun notes in a draft the run whose reply it is, if any.
+func readRun(r *http.Request, d *timeline.Draft) error {
 	text := r.Header.Get(room.HeaderRun)
 	if text == "" {
-		return uuid.Nil, nil
+		return nil
 	}
 	id, err := uuid.Parse(text)
 	if err != nil {
-		return id, fault.Field(room.HeaderRun, "must be a UUID")
+		return fault.Field(room.HeaderRun, "must be a UUID")
 	}
-	return id, nil
+	d.RunID = id
+	d.NeedsMention = r.Header.Get(room.HeaderNeedsMention) == "true"
+	return nil
 }

@@ -32,7 +32,11 @@ type job struct {
 
 	diagnostics  string // the end of a failed command's output
 	mayBeRunning bool   // there is no evidence that all its processes are gone
+	readInput    bool
 }
+
+// needsMention reports whether a follow-up must not start the program. One that has not read its input would do the same again.
+func (j *job) needsMention() bool { return j.RequireMention || !j.readInput }
 
 // failure is an error for which the room has its own notice.
 type failure room.RunFailure
@@ -64,6 +68,7 @@ func (j *job) execute(ctx context.Context) (out reply, err error) {
 	env := slices.Concat([]string{"TMPDIR=" + tmpDir}, j.Env, j.variables(), []string{"ROOM_INPUT_DIR=" + inDir, "ROOM_OUTPUT_DIR=" + outDir})
 	result, err := runProcess(ctx, j.Command, env, stdin, scratch)
 	j.mayBeRunning = result.mayBeRunning
+	j.readInput = result.readInput
 	j.logLeftovers(result)
 	stderr := result.stderr
 	if stderr != "" {
@@ -181,6 +186,7 @@ func (j *job) deliver(ctx, serving context.Context, out reply, err error) (close
 
 func (j *job) fail(ctx context.Context, report room.RunReport) (closed bool) {
 	report.ProcessesGone = !j.mayBeRunning
+	report.NeedsMention = j.needsMention()
 	err := j.call(ctx, http.MethodPost, j.agentPath("/runs/fail"), report, nil, nil)
 	if err != nil && !hasEnded(err) {
 		j.log.Warn().Err(err).Msg("cannot report the run; the server will post that it has no result")

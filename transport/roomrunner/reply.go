@@ -178,7 +178,15 @@ func (j *job) post(ctx context.Context, out reply) error {
 		out.refused += len(out.files)
 	}
 	message := map[string]any{"room_id": j.in.RoomID, "thread_id": j.in.ThreadID, "content": out.body()}
-	return j.call(ctx, http.MethodPost, j.agentPath("/message"), message, http.Header{room.HeaderRun: {j.in.ID.String()}}, nil)
+	return j.call(ctx, http.MethodPost, j.agentPath("/message"), message, j.replyHeader(), nil)
+}
+
+func (j *job) replyHeader() http.Header {
+	h := http.Header{room.HeaderRun: {j.in.ID.String()}}
+	if j.needsMention() {
+		h.Set(room.HeaderNeedsMention, "true")
+	}
+	return h
 }
 
 func (j *job) upload(ctx context.Context, out reply) error {
@@ -197,7 +205,8 @@ func (j *job) upload(ctx context.Context, out reply) error {
 	if err != nil {
 		return err
 	}
-	h := http.Header{room.HeaderRun: {j.in.ID.String()}, "Content-Type": {form.FormDataContentType()}}
+	h := j.replyHeader()
+	h.Set("Content-Type", form.FormDataContentType())
 	return j.transfer(ctx, func(ctx context.Context) error {
 		return j.Client.Do(ctx, http.MethodPost, j.mediaPath(), body.Bytes(), h, nil)
 	})

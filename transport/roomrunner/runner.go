@@ -29,6 +29,7 @@ type Options struct {
 	Command        []string
 	Env            []string // of the command, beside the variables of its run
 	JSON           bool     // the form of its standard input
+	RequireMention bool     // the command takes no follow-ups, although it may read its input
 	Concurrency    int
 	MaxTurns       int
 	Timeout        time.Duration
@@ -57,7 +58,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	r := &runner{Options: o, hints: make(chan struct{}, 1), running: map[uuid.UUID]context.CancelCauseFunc{}}
 	serving, stop := context.WithCancelCause(ctx)
-	_, err := r.poll(serving, room.RunPoll{Starting: true})
+	_, err := r.poll(serving, room.RunPoll{Starting: true, NeedsMention: o.RequireMention})
 	if err == nil {
 		r.work.Go(func() { stop(r.listen(serving)) })
 		err = r.dispatch(serving)
