@@ -412,6 +412,7 @@ CREATE TABLE commands (
   probe_no        INTEGER, -- of the retry of a missing task: the reconcile_task command that must end first
   skipped         TEXT,    -- JSON: the tasks that it does not retry because of an earlier retry
   withdrew_retry  INTEGER NOT NULL DEFAULT 0, -- of a cancel: it has kept a pending retry from being sent
+  sealed          BLOB,    -- the real arguments, encrypted, if the payload masks a secret
   CHECK ((status IN ('completed', 'failed', 'timeout', 'cancelled')) = (completed_at IS NOT NULL)),
   CHECK (status <> 'dispatched' OR dispatched_at IS NOT NULL)
 ) STRICT;
@@ -1856,8 +1857,8 @@ CREATE TABLE schedules (
   timezone        TEXT    NOT NULL CHECK (length(timezone) BETWEEN 1 AND 64),
   queue           TEXT    CHECK (length(queue) BETWEEN 1 AND 200),
   priority        TEXT    NOT NULL CHECK (priority IN ('critical', 'high', 'normal', 'low')),
-  args            TEXT    NOT NULL,         -- JSON array as it came
-  kwargs          TEXT    NOT NULL,         -- JSON object as it came
+  args            TEXT    NOT NULL,         -- JSON array as it came, with secrets masked
+  kwargs          TEXT    NOT NULL,         -- JSON object, likewise
   is_enabled      INTEGER NOT NULL CHECK (is_enabled IN (0, 1)),
   catch_up        TEXT    NOT NULL CHECK (catch_up IN ('skip', 'fire_one_missed', 'fire_all_missed')),
   external_id     TEXT    CHECK (length(external_id) <= 200),
@@ -1883,6 +1884,7 @@ CREATE TABLE schedules (
   overdue_at      INTEGER,                  -- when the alert for due_at was raised
   active_since    INTEGER,                  -- when it was last created, enabled, retimed or restored; no earlier slot counts as missed
   fired           TEXT    NOT NULL DEFAULT '', -- JSON: ranges [first, last] that cover every fired slot, also after its run was pruned
+  sealed          BLOB,                     -- the real arguments, encrypted, if args or kwargs mask a secret
   CHECK (is_enabled = 1 OR next_run_at IS NULL),
   CHECK (is_enabled = 0 OR deleted_at IS NULL)
 ) STRICT;
@@ -1953,7 +1955,8 @@ CREATE TABLE pending_fires (
   expires_at      INTEGER NOT NULL,
   held            INTEGER NOT NULL DEFAULT 0 CHECK (held IN (0, 1)), -- it only waits for agents to come back after a start
   on_hold         INTEGER NOT NULL DEFAULT 0, -- it was due at a restore, and waits for a person
-  approved        INTEGER NOT NULL DEFAULT 0  -- a person chose to run it: catch_up does not apply
+  approved        INTEGER NOT NULL DEFAULT 0, -- a person chose to run it: catch_up does not apply
+  sealed          BLOB                        -- the real arguments, encrypted, if the payload masks a secret
 ) STRICT;
 CREATE INDEX pending_fires_on_hold ON pending_fires (scheduled_for) WHERE on_hold = 1;
 CREATE INDEX pending_fires_held ON pending_fires (project_no, engine, enqueued_at) WHERE held = 1;

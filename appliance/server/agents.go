@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/command"
@@ -58,6 +59,9 @@ type agents struct {
 		schedules *schedule.Schedules
 	}
 
+	arguments *argument.Sealer
+	resealer  *argument.Resealer
+
 	websocket *agentconn.WebSocket
 	longpoll  *agentconn.LongPoll
 }
@@ -70,6 +74,9 @@ func buildAgents(ctx context.Context, b *base, s *services) (plane, error) {
 		metrics: newAgentMetrics(b.logOf("agent")),
 		refused: b.newRefusalBook("agent", "agent"),
 		backlog: task.NewBacklog(b.clock, b.holdsEventsBack),
+	}
+	if err := p.buildArguments(ctx); err != nil {
+		return plane{}, err
 	}
 	if err := p.buildServices(); err != nil {
 		return plane{}, err
@@ -116,6 +123,7 @@ func (p *agents) buildServices() (err error) {
 		RedispatchWindow:      g.RedispatchWindow.Std(),
 		RedispatchMinInterval: g.RedispatchMinInterval.Std(),
 		Clock:                 p.clock,
+		Arguments:             p.arguments,
 		PurgeToken:            p.purgeToken,
 		RecordEnd:             p.recordEnd,
 		Observer:              p.metrics,
@@ -220,7 +228,7 @@ func (p *agents) buildFires(stopped func() string) {
 // buildSchedules makes the scheduler and the service that people use.
 func (p *agents) buildSchedules() {
 	g := p.cfg.Schedules
-	o := schedule.Options{Clock: p.clock, TriggerEvery: g.TriggerInterval.Std(), Trouble: p.trouble,
+	o := schedule.Options{Clock: p.clock, Arguments: p.arguments, TriggerEvery: g.TriggerInterval.Std(), Trouble: p.trouble,
 		Refresh: func(agentID uuid.UUID) { p.websocket.RefreshSchedules(agentID) },
 		LeftOut: func(scheduler string, why error) {
 			p.log.Warn().Err(why).Str("part", "schedules").Str("scheduler", scheduler).Msg("an agent's report of its schedules was not applied in full")

@@ -51,6 +51,7 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 		{"event packing", time.Minute, func(ctx context.Context) (int, error) {
 			return sliced.Paced(ctx, p.clock, p.upkeep.records.PackEvents)
 		}},
+		{"argument encryption", time.Minute, p.resealArguments},
 		{"command retention", retentionEvery, p.pruning.Guard(func(ctx context.Context) (int, error) {
 			return p.upkeep.commands.PruneCommands(ctx, p.daysAgo(g.EventRetentionDays))
 		})},

@@ -119,8 +119,5 @@ func (a *API) issue(c *call, req command.IssueRequest) (shape.Command, error) {
 	issued, err := a.Commands.Issue(c.Context(), c.who, req)
 	out := showCommand(&issued.Command)
 	out.Warning = issued.Warning()
-	if a.hasSecretArgument(argumentsOf(issued.Command.Payload)...) {
-		out.Warning = strings.TrimSpace(out.Warning + " " + storedSecretWarning)
-	}
 	return out, err
 }

@@ -61,20 +61,14 @@ func (a *API) awaitScheduler(c *call, command *uuid.UUID) (shape.Asked, error) {
 	return shape.Asked{CommandID: maybeID(command)}, nil
 }
 
-// scheduleWarnings warns of engines and schedulers that no agent lists, and of secrets. The change is durable already, so a failure
+// scheduleWarnings warns of engines and schedulers that no agent lists. The change is durable already, so a failure
 // to look is only logged.
 func (a *API) scheduleWarnings(c *call, schedules ...schedule.Schedule) []string {
 	warnings, err := a.Fires.Warnings(c.Context(), c.project.No, schedules...)
 	if err != nil {
 		a.opts.Log.Warn().Err(err).Msg("engines of schedules not looked at")
 	}
-	out := texts(warnings)
-	for i := range schedules {
-		if a.hasSecretArgument(schedules[i].Args, schedules[i].Kwargs) {
-			out = append(out, schedules[i].Name+": "+storedSecretWarning)
-		}
-	}
-	return out
+	return texts(warnings)
 }
 
 func (a *API) patchSchedule(c *call, body deferred[shape.SchedulePatch]) (out shape.WrittenSchedule, err error) {

@@ -215,6 +215,10 @@ func (c *Commands) claimAsRead(tx *store.Tx, p agent.Peer, cmd Command) (cl Clai
 	if err != nil { // lost to another session, or ended meanwhile
 		return Claimed{}, false, nil
 	}
+	payload, err := c.opts.Arguments.OpenPayload(cmd.ProjectID, cmd.Payload, cmd.Sealed)
+	if err != nil {
+		return Claimed{}, false, c.failUnreadable(tx, cmd, fault.Message(err))
+	}
 	delivery, err := insertDelivery(tx, Delivery{CommandNo: no, Transport: p.Transport, Session: p.Session,
 		Worker: p.Worker, ClaimedAt: now, Outcome: DeliveryInFlight})
 	if err != nil {
@@ -224,6 +228,7 @@ func (c *Commands) claimAsRead(tx *store.Tx, p agent.Peer, cmd Command) (cl Clai
 	if err := c.put(tx, cmd, next, event, &detail); err != nil {
 		return Claimed{}, false, err
 	}
+	next.Payload = payload
 	if next.Payload, err = withoutSkipped(tx, next); err != nil {
 		return Claimed{}, false, err
 	}
@@ -236,6 +241,16 @@ func (c *Commands) claimAsRead(tx *store.Tx, p agent.Peer, cmd Command) (cl Clai
 		c.opts.Observer.CommandClaimed(transport, event == EventRedelivered)
 	})
 	return Claimed{Command: next, DeliveryNo: delivery, TimeoutSeconds: c.frameTimeoutSeconds(next)}, true, nil
+}
+
+// failUnreadable ends a command whose real arguments are lost, because the agent must not get the masked ones.
+func (c *Commands) failUnreadable(tx *store.Tx, cmd Command, reason string) error {
+	failed, err := cmd.Fail(&reason, nil, tx.Now())
+	if err != nil {
+		return err
+	}
+	tx.Hint(func() { c.hub.Wake(agent.AgentKey(cmd.AgentNo)) }) // a session that got nothing would not ask for the next command
+	return c.finish(tx, cmd, failed, DeliverySignFailed, &reason)
 }
 
 // describePeer names the session for the timeline.

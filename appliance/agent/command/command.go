@@ -44,7 +44,8 @@ type Command struct {
 	Action         string
 	TargetType     string
 	TargetID       *string
-	Payload        []byte // JSON object
+	Payload        []byte // JSON object; secrets in its arguments are masked, except in a Claimed
+	Sealed         []byte // the real arguments, encrypted; nil if nothing is masked
 	RetryEngine    string // retry family only: engine whose retry contract the receiver must state; "" otherwise
 	IdempotencyKey *string
 	ParentNo       int64 // the bulk_retry command it is a child of; 0: none

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
@@ -64,6 +65,8 @@ type Options struct {
 	PurgeToken func(projectID uuid.UUID, queue string, depth int64) string
 	Observer   Observer      // nil counts nothing
 	Refused    *refusal.Book // for Explain; may be nil
+	// Arguments encrypts the secrets in arguments when a command is issued, and decrypts them when it is claimed.
+	Arguments *argument.Sealer
 	// RecordEnd stores an end that reconcile_task has found: task.Router.RecordEnd.
 	RecordEnd func(tx *store.Tx, from agent.Peer, end task.End) error
 }

@@ -12,7 +12,7 @@ import (
 
 const commandColumns = `c.command_no, c.id, c.project_no, p.id, coalesce(c.agent_no, 0), a.id, c.issued_by,
 	` + task.SQLIssuerName + `, c.action,
-	c.target_type, c.target_id, c.payload, coalesce(c.retry_engine, ''), c.idempotency_key, c.status, c.result, c.error,
+	c.target_type, c.target_id, c.payload, c.sealed, coalesce(c.retry_engine, ''), c.idempotency_key, c.status, c.result, c.error,
 	c.issued_at, c.dispatched_at, c.acked_at, c.completed_at, c.timeout_at, c.source_ip, coalesce(c.parent_no, 0),
 	coalesce(c.timeout_seconds, 0), c.on_hold, c.skipped, ` + task.SQLRuleName + `, ` + sqlOfLostTask + `, ` + sqlStateOfCancelledTask + `,
 	` + sqlRetryNote + `, c.withdrew_retry, ` + sqlCancelledTaskStarted
@@ -72,7 +72,7 @@ type commandRow struct {
 func (r *commandRow) dest() []any {
 	c := &r.c
 	return []any{&c.No, &c.ID, &c.ProjectNo, &c.ProjectID, &c.AgentNo, &r.agentID, &c.IssuedBy, &c.IssuedByName, &c.Action,
-		&c.TargetType, &c.TargetID, &c.Payload, &c.RetryEngine, &c.IdempotencyKey, &c.Status, &c.Result, &c.Error,
+		&c.TargetType, &c.TargetID, &c.Payload, &c.Sealed, &c.RetryEngine, &c.IdempotencyKey, &c.Status, &c.Result, &c.Error,
 		&c.IssuedAt, &r.dispatched, &r.acked, &r.completed, &c.TimeoutAt, &c.SourceIP, &c.ParentNo, &r.timeoutSeconds,
 		&c.OnHold, &r.skipped, &c.RuleName, &c.OfLostTask, &c.TaskState, &c.RetryNote, &c.WithdrewRetry, &c.TaskStarted}
 }

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
@@ -30,6 +31,8 @@ type IssueRequest struct {
 	TargetType  string  // "" is the action's own
 	TargetID    *string // nil: taken from the payload
 	Payload     []byte  // JSON object
+	// Sealed has the real arguments of a Payload that is masked already, as that of a scheduled run is.
+	Sealed []byte
 	// IdempotencyKey makes a repeat of the request return the stored command (agents E.8).
 	IdempotencyKey *string
 	// ParentNo is the bulk_retry command that this one is a child of; 0: none. Children are claimed before anything else.
@@ -76,6 +79,9 @@ func (c *Commands) Issue(ctx context.Context, p access.Principal, r IssueRequest
 	defer d.doc.Release()
 	if p.Role.Rank() < d.spec.Role.Rank() {
 		return Issued{}, fault.New(fault.Forbidden, "%s needs the role %s", d.spec.Name, d.spec.Role)
+	}
+	if err := argument.In(r.Payload).CheckUnmasked(); err != nil {
+		return Issued{}, err
 	}
 	var out Issued
 	var target Agent
@@ -185,11 +191,17 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	if err := d.refuseSecondRetry(tx, target.ProjectNo); err != nil {
 		return Issued{}, err
 	}
+	sealed := d.req.Sealed
+	if sealed == nil {
+		if payload, sealed, err = c.opts.Arguments.SealPayload(target.ProjectID, payload); err != nil {
+			return Issued{}, err
+		}
+	}
 	now := tx.Now()
 	cmd := Command{ID: uuid.New(), ProjectNo: target.ProjectNo, ProjectID: target.ProjectID, AgentNo: target.No,
 		AgentID: target.ID, IssuedBy: optional.Of(truncate.Runes(p.ID, 64)), IssuedByName: issuerName(p),
 		Action: d.spec.Name, TargetType: d.targetType,
-		TargetID: d.targetID, Payload: payload, RetryEngine: d.retryEngine(), IdempotencyKey: d.req.IdempotencyKey,
+		TargetID: d.targetID, Payload: payload, Sealed: sealed, RetryEngine: d.retryEngine(), IdempotencyKey: d.req.IdempotencyKey,
 		ParentNo: d.req.ParentNo, Status: Pending, IssuedAt: now, Timeout: d.req.Timeout,
 		TimeoutAt: now.Add(cmp.Or(d.req.Timeout, c.opts.Timeout)), SourceIP: optional.Of(p.SourceIP)}
 	if cmd.No, err = insertCommand(tx, cmd); err != nil {
@@ -274,7 +286,11 @@ func (c *Commands) auditBy(tx *store.Tx, p access.Principal, cmd Command, action
 
 // replay answers a repeat of an idempotency key (agents E.8, cases 1 to 6).
 func (c *Commands) replay(tx *store.Tx, d *draft, stored Command, payload []byte, target Agent) (Issued, error) {
-	same, err := d.matches(stored, payload, target)
+	whole := stored
+	if opened, err := c.opts.Arguments.OpenPayload(stored.ProjectID, stored.Payload, stored.Sealed); err == nil {
+		whole.Payload = opened // otherwise it stays masked, and matches no request
+	}
+	same, err := d.matches(whole, payload, target)
 	if err != nil {
 		return Issued{}, err
 	}

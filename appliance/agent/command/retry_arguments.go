@@ -1,10 +1,10 @@
 package command
 
 import (
-	"bytes"
 	"strings"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
@@ -30,13 +30,7 @@ func LacksArguments(errText string) bool {
 
 // checkUnmasked refuses a retry whose arguments were copied from a masked record. Every retry passes it, whoever issues it.
 func checkUnmasked(payload rawjson.Value) error {
-	for _, field := range [...]string{"override_args", "override_kwargs"} {
-		given := payload.Get(field)
-		if !given.IsAbsent() && bytes.Contains(rawjson.AppendCanonical(nil, given), []byte(task.MaskPrefix)) {
-			return fault.Field(field, "replace [REDACTED] with the real value")
-		}
-	}
-	return nil
+	return argument.In(payload.Raw()).CheckUnmasked()
 }
 
 // WithRecordedArguments adds the task's recorded arguments to the payload of a retry; nil when they are not whole.

@@ -23,11 +23,11 @@ func insertCommand(tx *store.Tx, c Command) (int64, error) {
 		return 0, err
 	}
 	res, err := tx.Exec(`INSERT INTO commands (id, project_no, agent_no, issued_by, action, target_type, target_id, payload,
-		retry_engine, idempotency_key, status, issued_at, timeout_at, source_ip, parent_no, timeout_seconds, skipped)
-		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)`,
+		retry_engine, idempotency_key, status, issued_at, timeout_at, source_ip, parent_no, timeout_seconds, skipped, sealed)
+		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18)`,
 		c.ID, c.ProjectNo, store.OrNull(c.AgentNo), c.IssuedBy, c.Action, c.TargetType, c.TargetID, string(c.Payload),
 		store.OrNull(c.RetryEngine), c.IdempotencyKey, string(c.Status), c.IssuedAt, c.TimeoutAt, c.SourceIP,
-		store.OrNull(c.ParentNo), store.OrNull(int64(c.Timeout/time.Second)), skipped)
+		store.OrNull(c.ParentNo), store.OrNull(int64(c.Timeout/time.Second)), skipped, c.Sealed)
 	return res.LastInsertID(), err
 }
 

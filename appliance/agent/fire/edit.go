@@ -77,5 +77,5 @@ func (f *Fires) rewrite(tx *store.Tx, run Fire, s *schedule.Schedule) error {
 		tx.Hint(func() { f.buffer.added(Group{s.ProjectNo, s.Engine}, p.ExpiresAt) })
 		tx.AfterCommit(func() { f.buffer.eligible(s.ProjectNo) })
 	}
-	return rewritePending(tx, p.No, s.Engine, commandPayload(s, run))
+	return rewritePending(tx, p.No, s.Engine, commandPayload(s, run), s.Sealed)
 }

@@ -22,8 +22,9 @@ func unreceivedRuns(tx store.Reader, scheduleNo int64) ([]Fire, error) {
 	return runs, err
 }
 
-func rewritePending(tx *store.Tx, no int64, engine string, payload []byte) error {
-	_, err := tx.Exec(`UPDATE pending_fires SET engine = ?, payload = ? WHERE pending_fire_no = ?`, engine, string(payload), no)
+func rewritePending(tx *store.Tx, no int64, engine string, payload, sealed []byte) error {
+	_, err := tx.Exec(`UPDATE pending_fires SET engine = ?, payload = ?, sealed = ? WHERE pending_fire_no = ?`,
+		engine, string(payload), sealed, no)
 	return err
 }
 

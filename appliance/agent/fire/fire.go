@@ -75,6 +75,7 @@ type Pending struct {
 	ProjectNo    int64
 	Engine       string
 	Payload      []byte // of the schedule.fire command
+	Sealed       []byte // its real arguments, if Payload masks a secret
 	ScheduledFor time.Time
 	EnqueuedAt   time.Time
 	ExpiresAt    time.Time

@@ -8,11 +8,11 @@ import (
 )
 
 const pendingColumns = `b.pending_fire_no, b.id, b.fire_no, b.schedule_no, b.project_no, b.engine, b.payload, b.scheduled_for,
-	b.enqueued_at, b.expires_at, b.held, b.on_hold, b.approved`
+	b.enqueued_at, b.expires_at, b.held, b.on_hold, b.approved, b.sealed`
 
 func pendingDest(p *Pending) []any {
 	return []any{&p.No, &p.ID, &p.FireNo, &p.ScheduleNo, &p.ProjectNo, &p.Engine, &p.Payload, &p.ScheduledFor, &p.EnqueuedAt, &p.ExpiresAt,
-		&p.Held, &p.OnHold, &p.Approved}
+		&p.Held, &p.OnHold, &p.Approved, &p.Sealed}
 }
 
 // What a deleted schedule has left in the buffer is nobody's, and what is held after a restore is a person's.

@@ -38,8 +38,8 @@ func updateFire(tx *store.Tx, before Status, f Fire) (bool, error) {
 // insertPending puts a fire into the buffer.
 func insertPending(tx *store.Tx, p Pending) error {
 	_, err := tx.Exec(`INSERT INTO pending_fires (id, fire_no, schedule_no, project_no, engine, payload, scheduled_for, enqueued_at,
-		expires_at, held) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, p.ID, p.FireNo, p.ScheduleNo, p.ProjectNo, p.Engine, string(p.Payload),
-		p.ScheduledFor, p.EnqueuedAt, p.ExpiresAt, p.Held)
+		expires_at, held, sealed) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`, p.ID, p.FireNo, p.ScheduleNo, p.ProjectNo, p.Engine, string(p.Payload),
+		p.ScheduledFor, p.EnqueuedAt, p.ExpiresAt, p.Held, p.Sealed)
 	return err
 }
 

@@ -175,7 +175,7 @@ func (f *Fires) replayBatch(tx *store.Tx, g Group, p *pass) (r replayed, err err
 				continue
 			}
 			fire := Fire{ProjectNo: w.ProjectNo, FireID: w.FireID}
-			cmd, err := f.issueTo(tx, replayer, *t, fire, w.ScheduleID, w.Payload)
+			cmd, err := f.issueTo(tx, replayer, *t, fire, w.ScheduleID, w.Payload, w.Sealed)
 			if refused(err) { // it stays for another turn
 				p.stuck[w.ScheduleNo] = true
 				continue

@@ -49,7 +49,7 @@ func (f *Fires) start(tx *store.Tx, n schedule.NewFire, toBuffer bool) (schedule
 	var cmd *command.Command
 	var why *Trouble
 	if !behind {
-		if cmd, why, err = f.issue(tx, n.By, fire, s.ID, s.Engine, s.CatchUp, payload); err != nil {
+		if cmd, why, err = f.issue(tx, n.By, fire, s.ID, s.Engine, s.CatchUp, payload, s.Sealed); err != nil {
 			return schedule.Fired{}, err
 		}
 	}
@@ -66,7 +66,7 @@ func (f *Fires) start(tx *store.Tx, n schedule.NewFire, toBuffer bool) (schedule
 		return schedule.Fired{}, err
 	}
 	if to == Buffered {
-		if err := f.enqueue(tx, fire, payload, behind); err != nil {
+		if err := f.enqueue(tx, fire, payload, s.Sealed, behind); err != nil {
 			return schedule.Fired{}, err
 		}
 	}
@@ -128,14 +128,14 @@ func (f *Fires) behind(tx *store.Tx, n *schedule.NewFire) (bool, error) {
 
 // issue gives the fire to the best agent there is. Neither a command nor a trouble means that no agent is eligible.
 func (f *Fires) issue(tx *store.Tx, by access.Principal, fire Fire, scheduleID uuid.UUID, engine string, catchUp schedule.CatchUp,
-	payload []byte) (*command.Command, *Trouble, error) {
+	payload, sealed []byte) (*command.Command, *Trouble, error) {
 	targets, err := f.targets(tx, Group{fire.ProjectNo, engine}, catchUp, maxTargets)
 	if err != nil {
 		return nil, nil, err
 	}
 	var why *Trouble
 	for _, t := range targets {
-		cmd, err := f.issueTo(tx, by, t, fire, scheduleID, payload)
+		cmd, err := f.issueTo(tx, by, t, fire, scheduleID, payload, sealed)
 		if err == nil {
 			return cmd, nil, nil
 		}
@@ -150,11 +150,12 @@ func (f *Fires) issue(tx *store.Tx, by access.Principal, fire Fire, scheduleID u
 }
 
 // issueTo issues the schedule.fire command of agents G.3 for one agent.
-func (f *Fires) issueTo(tx *store.Tx, by access.Principal, t Target, fire Fire, scheduleID uuid.UUID, payload []byte) (*command.Command, error) {
+func (f *Fires) issueTo(tx *store.Tx, by access.Principal, t Target, fire Fire, scheduleID uuid.UUID,
+	payload, sealed []byte) (*command.Command, error) {
 	id := scheduleID.String()
 	key := "schedule:" + id + ":fire:" + fire.FireID.String()
 	issued, err := f.cmds.IssueIn(tx, by, command.IssueRequest{ProjectNo: fire.ProjectNo, AgentID: t.AgentID,
-		Action: actionFire, TargetType: "schedule", TargetID: &id, Payload: payload, IdempotencyKey: &key})
+		Action: actionFire, TargetType: "schedule", TargetID: &id, Payload: payload, Sealed: sealed, IdempotencyKey: &key})
 	if err != nil {
 		return nil, err
 	}
@@ -174,13 +175,13 @@ func refused(err error) bool {
 }
 
 // enqueue puts the fire into the buffer. behind says that it waits for older fires, not for an agent.
-func (f *Fires) enqueue(tx *store.Tx, fire Fire, payload []byte, behind bool) error {
+func (f *Fires) enqueue(tx *store.Tx, fire Fire, payload, sealed []byte, behind bool) error {
 	id, err := newID()
 	if err != nil {
 		return err
 	}
 	p := Pending{ID: id, FireNo: fire.No, ScheduleNo: fire.ScheduleNo, ProjectNo: fire.ProjectNo, Engine: fire.Engine,
-		Payload: payload, ScheduledFor: fire.ScheduledFor, EnqueuedAt: tx.Now(), ExpiresAt: tx.Now().Add(f.opts.Retention)}
+		Payload: payload, Sealed: sealed, ScheduledFor: fire.ScheduledFor, EnqueuedAt: tx.Now(), ExpiresAt: tx.Now().Add(f.opts.Retention)}
 	g := Group{p.ProjectNo, p.Engine}
 	if p.Held, err = f.holds(tx, g); err != nil {
 		return err

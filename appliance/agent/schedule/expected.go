@@ -92,8 +92,3 @@ func (s *Schedule) WhyOverdue() string {
 	return "A run was expected by " + due + ", and no worker has reported " + s.TaskName + " since " + s.SeenAt.UTC().Format(time.RFC3339) +
 		". Check that " + s.Scheduler + " is running and that a worker consumes the queue."
 }
-
-// SendsArguments reports whether a task has the arguments that the schedule gives it.
-func (s *Schedule) SendsArguments(args, kwargs []byte) bool {
-	return sameJSON(s.Args, args) && sameJSON(s.Kwargs, kwargs)
-}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -61,7 +62,7 @@ func (s *Schedules) Diff(ctx context.Context, p access.Project, in Import) (out 
 		return nil, err
 	}
 	err = s.st.View(ctx, func(tx store.Reader) error {
-		steps, err := in.plan(tx, p)
+		steps, err := in.plan(tx, p, s.opts.Arguments)
 		for i := range steps {
 			err = cmp.Or(err, steps[i].Err)
 		}
@@ -80,7 +81,7 @@ func (s *Schedules) Apply(ctx context.Context, who access.Principal, p access.Pr
 		return nil, err
 	}
 	err = s.st.Update(ctx, "import schedules", func(tx *store.Tx) error {
-		steps, err := in.plan(tx, p)
+		steps, err := in.plan(tx, p, s.opts.Arguments)
 		if err != nil {
 			return err
 		}
@@ -191,7 +192,7 @@ func (in *Import) confirmed(steps []step) error {
 type setKey struct{ scheduler, name string }
 
 // plan compares the set with what is there.
-func (in *Import) plan(tx store.Reader, p access.Project) ([]step, error) {
+func (in *Import) plan(tx store.Reader, p access.Project, sealer *argument.Sealer) ([]step, error) {
 	out := make([]step, len(in.Schedules))
 	held, prune := map[setKey]int{}, in.Prune
 	for i, d := range in.Schedules {
@@ -207,7 +208,7 @@ func (in *Import) plan(tx store.Reader, p access.Project) ([]step, error) {
 			err = fault.Field("name", "is that of schedules[%d] too", first)
 		} else {
 			held[key] = i
-			err = in.compare(tx, p, st)
+			err = in.compare(tx, p, sealer, st)
 		}
 		switch {
 		case err == nil:
@@ -240,8 +241,9 @@ func (in *Import) plan(tx store.Reader, p access.Project) ([]step, error) {
 }
 
 // compare checks one definition and decides what becomes of it.
-func (in *Import) compare(tx store.Reader, p access.Project, st *step) error {
+func (in *Import) compare(tx store.Reader, p access.Project, sealer *argument.Sealer, st *step) error {
 	row := st.def.schedule()
+	row.ProjectID = p.ID
 	if st.def.Source == "" {
 		return fault.Field("source", "is required where the set names none")
 	}
@@ -254,6 +256,9 @@ func (in *Import) compare(tx store.Reader, p access.Project, st *step) error {
 	before, err := ByName(tx, p.No, row.Scheduler, row.Name)
 	switch {
 	case fault.Is(err, fault.NotFound), before.Reported():
+		if err := row.sealArguments(sealer, &Schedule{}); err != nil {
+			return err
+		}
 		st.Action, st.Schedule = ImportCreate, row
 		return cmp.Or(allowed(p, row.Scheduler), row.settle(nil, nil, tx.Now()))
 	case err != nil:
@@ -269,11 +274,11 @@ func (in *Import) compare(tx store.Reader, p access.Project, st *step) error {
 	if in.Declared {
 		st.def.keepUndeclared(&before)
 	}
-	return st.update(before, tx)
+	return st.update(before, sealer, tx)
 }
 
 // update compares one definition with the schedule that is there.
-func (st *step) update(before Schedule, tx store.Reader) error {
+func (st *step) update(before Schedule, sealer *argument.Sealer, tx store.Reader) error {
 	row := st.def.schedule()
 	if st.def.IsEnabled == nil {
 		row.IsEnabled = before.IsEnabled
@@ -283,6 +288,9 @@ func (st *step) update(before Schedule, tx store.Reader) error {
 	}
 	next := before
 	next.Spec, next.IsEnabled = row.Spec, row.IsEnabled
+	if err := next.sealArguments(sealer, &before); err != nil {
+		return err
+	}
 	st.ID, st.before, st.Schedule = &before.ID, before, next
 	if st.Fields = differing(&before, &next); len(st.Fields) == 0 {
 		st.Action = ImportUnchanged

@@ -40,6 +40,8 @@ type Schedule struct {
 	Scheduler string
 	IsEnabled bool
 	Spec
+	// Sealed has the real arguments, encrypted, if Args or Kwargs mask a secret.
+	Sealed []byte
 	// AnchorAt is where an interval counts from; slots lie strictly after it.
 	AnchorAt time.Time
 	// DecidedAt is the last slot that was decided, or the time from which slots count: the next lies after it.
@@ -56,7 +58,8 @@ type Schedule struct {
 
 	// activeSince is when it was last created, enabled, given a new timing or restored. No earlier slot counts as missed.
 	activeSince time.Time
-	fired       string // firedRanges as JSON; empty before the first run
+	fired       string   // firedRanges as JSON; empty before the first run
+	replaced    []string // the fields whose real arguments an edit changes, which their masks may not show
 }
 
 // Reported reports whether the schedule mirrors what an agent reports, and so is read-only.

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
@@ -25,6 +26,8 @@ type Issuer interface {
 // Options are the settings of Schedules.
 type Options struct {
 	Clock clock.Clock
+	// Arguments encrypts the secrets in a schedule's arguments.
+	Arguments *argument.Sealer
 	// TriggerEvery is the least time between two triggers of one schedule; 0 does not throttle.
 	TriggerEvery time.Duration
 	// Trouble is told of failures of RunPurge, which tries again. nil tells nobody. It must not block.

@@ -34,6 +34,9 @@ func (s *Schedules) create(tx *store.Tx, who access.Principal, p access.Project,
 		return row, fault.Wrap(fault.Internal, err, "make an id")
 	}
 	row.ID, row.ProjectNo, row.ProjectID, row.CreatedAt, row.UpdatedAt = id, p.No, p.ID, tx.Now(), tx.Now()
+	if err := row.sealArguments(s.opts.Arguments, &Schedule{}); err != nil {
+		return row, err
+	}
 	if err := row.settle(nil, s.opts.Clock, tx.Now()); err != nil {
 		return row, err
 	}
@@ -83,6 +86,9 @@ func (s *Schedules) update(ctx context.Context, who access.Principal, projectNo 
 		}
 		row := before
 		patch.apply(&row)
+		if err := row.sealArguments(s.opts.Arguments, &before); err != nil {
+			return err
+		}
 		if !row.Ours() {
 			row.IsEnabled = before.IsEnabled
 		}

@@ -10,12 +10,12 @@ import (
 func insertSchedule(tx *store.Tx, s Schedule) (int64, error) {
 	res, err := tx.Exec(`INSERT INTO schedules (id, project_no, engine, scheduler, name, task_name, kind, expression, timezone, queue,
 		priority, args, kwargs, is_enabled, catch_up, external_id, source, source_hash, anchor_at, decided_at, next_run_at, last_run_at,
-		total_runs, consecutive_failures, disabled_reason, created_at, updated_at, day_rule, active_since)
-		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+		total_runs, consecutive_failures, disabled_reason, created_at, updated_at, day_rule, active_since, sealed)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 		s.ID, s.ProjectNo, s.Engine, s.Scheduler, s.Name, s.TaskName, string(s.Kind), s.Expression, s.Timezone, s.Queue,
 		s.Priority, string(s.Args), string(s.Kwargs), s.IsEnabled, string(s.CatchUp), s.ExternalID, s.Source, s.SourceHash, s.AnchorAt,
 		s.DecidedAt, store.TimeOrNull(s.NextRunAt), store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.ConsecutiveFailures, s.DisabledReason, s.CreatedAt, s.UpdatedAt,
-		string(s.DayRule), s.activeSince)
+		string(s.DayRule), s.activeSince, s.Sealed)
 	return res.LastInsertID(), err
 }
 
@@ -24,11 +24,11 @@ func updateSchedule(tx *store.Tx, s Schedule) error {
 	_, err := tx.Exec(`UPDATE schedules SET engine = ?, name = ?, task_name = ?, kind = ?, expression = ?, timezone = ?, queue = ?,
 		priority = ?, args = ?, kwargs = ?, is_enabled = ?, catch_up = ?, external_id = ?, source = ?, source_hash = ?, anchor_at = ?,
 		decided_at = ?, next_run_at = ?, last_run_at = ?, total_runs = ?, consecutive_failures = ?, disabled_reason = ?, updated_at = ?,
-		day_rule = ?, seen_at = ?, due_at = ?, overdue_at = ?, active_since = ?, created_at = ? WHERE schedule_no = ?`,
+		day_rule = ?, seen_at = ?, due_at = ?, overdue_at = ?, active_since = ?, created_at = ?, sealed = ? WHERE schedule_no = ?`,
 		s.Engine, s.Name, s.TaskName, string(s.Kind), s.Expression, s.Timezone, s.Queue, s.Priority, string(s.Args), string(s.Kwargs),
 		s.IsEnabled, string(s.CatchUp), s.ExternalID, s.Source, s.SourceHash, s.AnchorAt, s.DecidedAt, store.TimeOrNull(s.NextRunAt),
 		store.TimeOrNull(s.LastRunAt), s.TotalRuns, s.ConsecutiveFailures, s.DisabledReason, s.UpdatedAt, string(s.DayRule),
-		store.TimeOrNull(s.SeenAt), store.TimeOrNull(s.DueAt), store.TimeOrNull(s.OverdueAt), s.activeSince, s.CreatedAt, s.No)
+		store.TimeOrNull(s.SeenAt), store.TimeOrNull(s.DueAt), store.TimeOrNull(s.OverdueAt), s.activeSince, s.CreatedAt, s.Sealed, s.No)
 	return err
 }
 

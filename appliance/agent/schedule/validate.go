@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
@@ -181,12 +182,19 @@ func checkText(field, text string, least, most int) error {
 }
 
 func (s *Schedule) checkArguments() error {
+	if s.Sealed != nil {
+		return nil // the real ones were checked, and masks can be longer
+	}
+	return checkArguments(s.arguments())
+}
+
+func checkArguments(values argument.Values) error {
 	for _, f := range []struct {
 		name string
 		text []byte
 		kind rawjson.Kind
 		rule string
-	}{{"args", s.Args, rawjson.Array, "must be a JSON list"}, {"kwargs", s.Kwargs, rawjson.Object, "must be a JSON object"}} {
+	}{{"args", values["args"], rawjson.Array, "must be a JSON list"}, {"kwargs", values["kwargs"], rawjson.Object, "must be a JSON object"}} {
 		if len(f.text) > MaxArguments {
 			return fault.Field(f.name, "must have at most %d KiB of JSON", MaxArguments>>10)
 		}
@@ -274,7 +282,7 @@ func (s *Schedule) MovedFrom(before *Schedule) bool {
 
 // SendsSameAs reports whether two schedules submit the same task, with the same arguments, to the same queue.
 func (s *Schedule) SendsSameAs(other *Schedule) bool {
-	return s.Engine == other.Engine && s.TaskName == other.TaskName && same(s.Queue, other.Queue) && s.SendsArguments(other.Args, other.Kwargs)
+	return s.Engine == other.Engine && s.TaskName == other.TaskName && same(s.Queue, other.Queue) && s.sameArguments(other)
 }
 
 // differing names the defined fields in which two schedules differ. JSON is compared by its meaning.
@@ -289,7 +297,7 @@ func differing(a, b *Schedule) (out []string) {
 		{"catch_up", a.CatchUp == b.CatchUp}, {"is_enabled", a.IsEnabled == b.IsEnabled}, {"external_id", same(a.ExternalID, b.ExternalID)},
 		{"source", a.Source == b.Source}, {"source_hash", same(a.SourceHash, b.SourceHash)}, {"day_rule", a.DayRule == b.DayRule},
 	} {
-		if !f.same {
+		if !f.same || slices.Contains(b.replaced, f.name) {
 			out = append(out, f.name)
 		}
 	}

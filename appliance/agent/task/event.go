@@ -3,6 +3,7 @@ package task
 import (
 	"crypto/rand"
 	"crypto/sha1"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -240,7 +241,11 @@ func (d *eventDecoder) content(ev *ingestEvent, data rawjson.Value) {
 		ev.task = TaskEvent{Kind: ev.Kind, At: ev.at}
 		return
 	}
-	out, changed := d.redact.AppendEvent(d.scratch[:0], data)
+	appendMasked := d.redact.AppendEvent
+	if strings.HasPrefix(ev.Kind, "schedule.") {
+		appendMasked = d.redact.AppendScheduleEvent
+	}
+	out, changed := appendMasked(d.scratch[:0], data)
 	d.scratch = out
 	if changed {
 		ev.Payload = string(out)

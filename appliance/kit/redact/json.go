@@ -31,6 +31,31 @@ func (edit editor) text(v rawjson.Value) string {
 // JSON returns an application's data, masked by key and by value. Every other byte is kept.
 func (r *Redactor) JSON(v rawjson.Value) string { return r.byKeyAndValue().text(v) }
 
+// JSONBytes is JSON for text that is not parsed yet. Text that is not JSON comes back as it is.
+func (r *Redactor) JSONBytes(text []byte) []byte {
+	doc, err := rawjson.Parse(text)
+	if err != nil {
+		return text
+	}
+	defer doc.Release()
+	return []byte(r.JSON(doc.Root()))
+}
+
+// AppendScheduleEvent is AppendEvent for an agent's report of its schedules. Nothing is run with their arguments, so these are
+// also masked by value.
+func (r *Redactor) AppendScheduleEvent(dst []byte, data rawjson.Value) (out []byte, changed bool) {
+	return rawjson.AppendEdited(dst, data, func(key []byte, v rawjson.Value) (string, bool) {
+		if r.hides(key, v) {
+			return maskLiteral, true
+		}
+		switch string(key) {
+		case "args", "kwargs", "result", "exception", "exception_message", "traceback", "reason", "error":
+			return r.byKeyAndValue().apply(v)
+		}
+		return "", false
+	})
+}
+
 // AppendEvent appends the data of a task event, masked by key, and its outcome also by value. Strings in arguments stay whole,
 // because a retry may need them. If changed is false, nothing was appended.
 func (r *Redactor) AppendEvent(dst []byte, data rawjson.Value) (out []byte, changed bool) {

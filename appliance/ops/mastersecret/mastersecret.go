@@ -26,6 +26,7 @@ const (
 	UserChannel   Kind = "user_channel"
 	Broker        Kind = "broker"
 	Bridge        Kind = "bridge"
+	Schedule      Kind = "schedule"
 	SecondFactor  Kind = "second_factor"
 )
 
@@ -37,6 +38,7 @@ var remedies = map[Kind]string{
 	UserChannel:   "the user sets up notifications for mentions again",
 	Broker:        "enter its URL again: `signalbox brokers set`",
 	Bridge:        "enter its tokens again: `signalbox bridges update BRIDGE`",
+	Schedule:      "enter its arguments again: `signalbox schedules update SCHEDULE`",
 	SecondFactor:  "`signalbox people reset PERSON --reset-two-factor`",
 }
 

@@ -59,6 +59,8 @@ var encrypted = []struct {
 	{UserChannel, "notification_channels", "person_no", `SELECT '', u.email, c.sealed, c.id, 0 FROM notification_channels c JOIN people u USING (person_no)`},
 	{Broker, "brokers", "sealed", `SELECT p.slug, b.engine, b.sealed, b.id, 0 FROM brokers b JOIN projects p USING (project_no)`},
 	{Bridge, "bridges", "sealed", `SELECT '', name, sealed, id, 0 FROM bridges`},
+	{Schedule, "schedules", "sealed", `SELECT p.slug, s.name, s.sealed, p.id, 0 FROM schedules s JOIN projects p USING (project_no)
+		WHERE s.sealed IS NOT NULL AND s.deleted_at IS NULL`},
 	{SecondFactor, "second_factors", "sealed", `SELECT '', u.email, f.sealed, u.id, person_no FROM second_factors f JOIN people u USING (person_no)`},
 }
 

@@ -125,7 +125,7 @@ type Command struct {
 	CompletedAt  *Time           `json:"completed_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
 	Caveat       string          `json:"caveat,omitempty" doc:"Set if a completed command's effect is limited or cannot be confirmed, or if a cancel met a retry of its task"`
-	Warning      string          `json:"warning,omitempty" doc:"Why a retry may run its task twice, late or with changed arguments, or that an argument looks like a secret. Unless the task is lost, only the response that issues it has this"`
+	Warning      string          `json:"warning,omitempty" doc:"Why a retry may run its task twice, late or with changed arguments. Unless the task is lost, only the response that issues it has this"`
 	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out so that they do not run twice"`
 	Unconfirmed  int             `json:"unconfirmed,omitempty" doc:"Retries that the agent reports as failed, but that may have run"`
 }

@@ -1,0 +1,57 @@
+package argument
+
+import (
+	"encoding/json"
+
+	"signalbox/store"
+)
+
+// table says how to read the arguments of one table as a command's payload.
+type table struct {
+	name, key         string
+	payload, reported string // expressions
+}
+
+// tables are in the order in which arguments pass through them, so that none slips past the Resealer.
+var tables = []table{
+	{"schedules", "schedule_no", `'{"args":' || args || ',"kwargs":' || kwargs || '}'`, `reported_by IS NOT NULL`},
+	{"pending_fires", "pending_fire_no", `payload`, `0`},
+	{"commands", "command_no", `payload`, `0`},
+}
+
+func (t table) selectBefore(tx store.Reader, before int64, limit int) ([]storedRow, error) {
+	return store.All(tx, func(row *store.Row) (r storedRow, err error) {
+		err = row.Scan(&r.no, &r.project, &r.payload, &r.sealed, &r.reported)
+		return r, err
+	}, `SELECT t.`+t.key+`, (SELECT id FROM projects WHERE project_no = t.project_no), `+t.payload+`, t.sealed, `+t.reported+`
+		FROM `+t.name+` t WHERE t.`+t.key+` < ? ORDER BY t.`+t.key+` DESC LIMIT ?`, before, limit)
+}
+
+func (t table) update(tx *store.Tx, r storedRow) error {
+	if t.name == "schedules" {
+		shown := In(r.payload)
+		_, err := tx.Exec(`UPDATE schedules SET args = ?, kwargs = ?, sealed = ? WHERE schedule_no = ?`,
+			string(shown["args"]), string(shown["kwargs"]), r.sealed, r.no)
+		return err
+	}
+	_, err := tx.Exec(`UPDATE `+t.name+` SET payload = ?, sealed = ? WHERE `+t.key+` = ?`, string(r.payload), r.sealed, r.no)
+	return err
+}
+
+// selectProgress returns the zero progress if there is none that can be used.
+func selectProgress(tx store.Reader) (p progress, err error) {
+	var text []byte
+	err = tx.QueryRow(`SELECT value FROM meta WHERE key = 'sealed_arguments'`).Scan(&text)
+	if err != nil || json.Unmarshal(text, &p) != nil {
+		return progress{}, store.NoRowIsZero(err)
+	}
+	return p, nil
+}
+
+func putProgress(tx *store.Tx, p progress) error {
+	text, err := json.Marshal(p)
+	if err == nil {
+		_, err = tx.Exec(`REPLACE INTO meta (key, value) VALUES ('sealed_arguments', ?)`, text)
+	}
+	return err
+}
