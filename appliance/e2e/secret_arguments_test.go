@@ -100,7 +100,7 @@ func TestSecretArgumentsReachOnlyTheAgent(t *testing.T) {
 		t.Fatalf("%+v", f)
 	}
 	s.Restart()
-	ws := dial(t, s.With(m, func(*agentclient.Config) {}))
+	ws := dial(t, s.With(m, nil))
 	expectSent(t, ws, secretArgs, secretKwargs)
 
 	first := askProject(t, s, http.StatusAccepted, "POST", "/commands", submitWith(m, "k", secretKwargs))
@@ -195,11 +195,25 @@ func TestSecretArgumentsOfAnEarlierReleaseAreSealed(t *testing.T) {
 	s.Restart()
 	expectNoPasswordAnywhere(t, s)
 
-	ws = dial(t, s.With(m, func(*agentclient.Config) {}))
+	ws = dial(t, s.With(m, nil))
 	expectSent(t, ws, secretKwargs)
 	trigger(s, id)
 	expectSent(t, ws, secretArgs, secretKwargs)
 	askProject(t, s, http.StatusAccepted, "POST", "/commands", submitWith(m, "k", secretKwargs))
+}
+
+func TestSecretArgumentsSurviveARestore(t *testing.T) {
+	s := appliancetest.Start(t)
+	m := s.Mint("ws-1")
+	id := createWithSecrets(t, s)
+	s.Stop()
+	file := filepath.Join(t.TempDir(), "backup.db")
+	copyDatabase(t, s.DatabasePath(), file)
+	restoreFile(t, s, file)
+	s.Restart()
+	ws := dial(t, s.With(m, nil))
+	trigger(s, id)
+	expectSent(t, ws, secretArgs, secretKwargs)
 }
 
 func TestSecretArgumentsOverLongPoll(t *testing.T) {

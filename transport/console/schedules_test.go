@@ -81,6 +81,21 @@ func TestEditingAScheduleChangesOnlyWhatWasEdited(t *testing.T) {
 	}
 }
 
+func TestScheduleEditorKeepsAMaskedSecret(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	v := signedIn(t, s, "operator")
+	var made shape.Schedule
+	s.Do("POST", "/projects/default/schedules", map[string]any{"name": "a", "engine": "celery", "task_name": "t", "kind": "interval",
+		"expression": "3600", "kwargs": map[string]string{"password": "hunter2"}}, http.StatusCreated, &made)
+	editor := v.get("/p/default/schedules/" + made.ID + "/edit").shows("[REDACTED]").lacks("hunter2")
+	v.fillIn(editor, "kwargs", `{"token": "[REDACTED]"}`).is(http.StatusUnprocessableEntity, "with the real value")
+	v.fillIn(editor, "kwargs", `{"n": 1, "password": "[REDACTED]"}`).shows("every 3600s").lacks("hunter2")
+	if s.Count(`SELECT count(*) FROM schedules WHERE kwargs ->> 'n' = 1 AND sealed IS NOT NULL`) != 1 {
+		t.Error("the edit or the secret is lost")
+	}
+}
+
 func TestScheduleEditorNamesTheKindOfATiming(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
