@@ -27,20 +27,21 @@ var phraseWords = []struct {
 	phrase       Phrase
 	keys, beside []string
 }{
-	{PhraseStop, []string{"stop", "cancel", "abort", "halt", "interrupt"},
-		[]string{"please", "pls", "plz", "now", "it", "that", "this", "the", "run", "wait", "thanks"}},
+	{PhraseStop, stopWords, []string{"please", "pls", "plz", "now", "it", "that", "this", "the", "run", "wait", "thanks", "no", "oh", "sorry"}},
 	{PhraseThanks, thanksWords, []string{"you", "u", "a", "lot", "so", "very", "much", "many", "again"}},
 	{PhrasePraise, []string{"nice", "great", "good", "cool", "perfect", "awesome", "excellent", "lgtm"},
 		append([]string{"you", "looks", "to", "me", "very", "work", "job", "one"}, thanksWords...)},
 }
+
+var stopWords = []string{"stop", "cancel", "abort", "halt", "interrupt"}
 
 var thanksWords = []string{"thanks", "thank", "thx", "ty", "cheers"}
 
 // emojiCode is how Slack writes an emoji. A bridge escapes its underscores.
 var emojiCode = regexp.MustCompile(`:(?:[+-]1|100|[a-z][a-z0-9_\\-]*):`)
 
-// ReadPhrase returns the stock phrase that a message is, and the names that it mentions, each with its @. The given names may
-// also occur without one. Case, punctuation and emoji do not matter, but code, a quote or strike-through is no phrase.
+// ReadPhrase returns the stock phrase that a message is, and the names that it mentions, each with an @. The given names count
+// without one too. Case, punctuation and emoji do not matter, but code, a quote or strike-through is no phrase.
 func ReadPhrase(body string, names ...string) (Phrase, []string) {
 	if len(body) > maxPhraseBytes {
 		return PhraseNone, nil
@@ -50,9 +51,13 @@ func ReadPhrase(body string, names ...string) (Phrase, []string) {
 	for _, field := range strings.FieldsFunc(body, separatesWords) {
 		word := strings.TrimFunc(field, func(c rune) bool { return c != '@' && unicode.IsPunct(c) })
 		isName := slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, word) })
-		if strings.HasPrefix(word, "@") {
+		switch {
+		case word == "":
+		case strings.HasPrefix(word, "@"):
 			mentions = append(mentions, word)
-		} else if word != "" && !isName {
+		case isName:
+			mentions = append(mentions, "@"+word)
+		default:
 			words = append(words, strings.ToLower(word))
 		}
 	}
@@ -67,6 +72,31 @@ func ReadPhrase(body string, names ...string) (Phrase, []string) {
 		}
 	}
 	return PhraseNone, nil
+}
+
+// HasStopWord is a cheap test that every message passes for which ReadStop is true.
+func HasStopWord(body string) bool {
+	opening := strings.ToLower(body[:min(len(body), maxPhraseBytes)])
+	return slices.ContainsFunc(stopWords, func(word string) bool { return strings.Contains(opening, word) })
+}
+
+// ReadStop is ReadPhrase for a stop, which may go on with its reason, as in "stop, wrong branch".
+func ReadStop(body string, names ...string) (mentions []string, isStop bool) {
+	for end := min(len(body), maxPhraseBytes); end > 0; end = strings.LastIndexAny(body[:end], ",.!;\n") {
+		clauseEnds := end == len(body) || end+1 == len(body) || body[end] == '\n' || body[end+1] == ' '
+		if phrase, mentions := ReadPhrase(body[:end], names...); clauseEnds && phrase == PhraseStop {
+			return mentions, true
+		}
+	}
+	return nil, false
+}
+
+// Names are those by which the members can be called.
+func (c *Cast) Names() (names []string) {
+	for i := range c.Members {
+		names = append(names, c.Members[i].Agent.Name, c.Members[i].Alias)
+	}
+	return names
 }
 
 func separatesWords(c rune) bool { return unicode.IsSpace(c) || c == ',' || isEmoji(c) }

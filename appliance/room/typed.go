@@ -87,7 +87,7 @@ func AgentCommand(name string) (command string, everyAgent, ok bool) {
 	switch command {
 	case CommandReset, CommandCompact, CommandInterrupt:
 		return command, everyAgent, true
-	case "stop": // the word on the console's button
+	case "stop", "cancel", "abort": // the word on the console's button, and those that users guess
 		return CommandInterrupt, everyAgent, true
 	}
 	return "", false, false

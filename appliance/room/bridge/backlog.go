@@ -112,11 +112,7 @@ func (c *connection) handleStopsEarly(ctx context.Context, channelID string, eve
 
 // mayBeStop spares most messages a transaction. A mention before the command parses only once it has the room's spelling.
 func mayBeStop(e chat.Event) bool {
-	rest := e.Text
-	for _, m := range e.Mentions[:min(len(e.Mentions), maxMentions)] {
-		rest = strings.Replace(rest, m.Text, " ", 1)
-	}
-	return timeline.ParseStop(rest) != nil || len(e.Mentions) > 0 && strings.Contains(e.Text, " !")
+	return room.HasStopWord(e.Text) || timeline.ParseStop(e.Text) != nil || len(e.Mentions) > 0 && strings.Contains(e.Text, " !")
 }
 
 // readStop returns nil unless the message is a stop that its sender may type.
@@ -125,7 +121,7 @@ func (a *arrival) readStop(tx *store.Tx) (*timeline.Stop, error) {
 		return nil, err
 	}
 	body, err := a.body(tx)
-	stop := timeline.ParseStop(body)
+	stop := timeline.ParseStop(body, a.cast.Names()...)
 	if err != nil || stop == nil || !a.mayCommand(stop.Command) {
 		return nil, err
 	}
@@ -136,7 +132,7 @@ func (a *arrival) readStop(tx *store.Tx) (*timeline.Stop, error) {
 
 // stopFromHistory applies a stop that was typed while the bridge was disabled to the runs that were held meanwhile.
 func (a *arrival) stopFromHistory(tx *store.Tx, body string, threadNo int64) error {
-	stop := timeline.ParseStop(body)
+	stop := timeline.ParseStop(body, a.cast.Names()...)
 	if stop == nil || len(a.Files) > 0 || !a.senderMayCommand(stop.Command) {
 		return nil
 	}

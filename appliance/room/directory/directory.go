@@ -31,6 +31,8 @@ type Log interface {
 	Joined(tx *store.Tx, roomNo int64, who ...room.Actor) error
 	// Leaving ends what waits for an agent, and says so. It is called before the member's row goes.
 	Leaving(tx *store.Tx, roomNo, agentNo int64) error
+	// DropRequestsIn keeps agents from starting on the messages of a user who is being removed, and says so.
+	DropRequestsIn(tx *store.Tx, roomNo, personNo int64) error
 	// Notice appends a message of the server, which addresses nobody.
 	Notice(tx *store.Tx, roomNo int64, text string) error
 }

@@ -183,6 +183,11 @@ func (d *Directory) RemovePerson(ctx context.Context, by room.Actor, id, personI
 		if err := d.changed(tx, r.No); err != nil { // while the person is still in it
 			return err
 		}
+		if leaves := by.Kind == room.KindPerson && by.ID == personID; !leaves {
+			if err := d.log.DropRequestsIn(tx, r.No, p.No); err != nil {
+				return err
+			}
+		}
 		if err := deletePerson(tx, r.No, p.No); err != nil {
 			return err
 		}

@@ -26,15 +26,14 @@ type Stop struct {
 	Applied  bool // set once it has withheld a message from an agent
 
 	everyAgent bool
-	plain      bool // it is a word such as "cancel", without a !
 	args       string
 }
 
-// ParseStop returns nil unless the text is such a command, or says "stop" in plain words.
-func ParseStop(text string) *Stop {
+// ParseStop returns nil unless the text is such a command, or says "stop" in plain words, which may include the given names of agents.
+func ParseStop(text string, names ...string) *Stop {
 	name, args, typed := room.ParseTyped(text)
-	if phrase, mentions := room.ReadPhrase(text); !typed && phrase == room.PhraseStop {
-		return &Stop{Command: room.CommandInterrupt, plain: true, args: strings.Join(mentions, " ")}
+	if mentions, isStop := room.ReadStop(text, names...); !typed && isStop {
+		return &Stop{Command: room.CommandInterrupt, args: strings.Join(mentions, " ")}
 	}
 	command, everyAgent, _ := room.AgentCommand(name)
 	if command != room.CommandInterrupt && command != room.CommandReset {
@@ -50,8 +49,6 @@ func (s *Stop) covers(cast *room.Cast, sender room.Actor, m *room.Member, role s
 		return true
 	case !target.Nobody():
 		return target.Is(m, role)
-	case s.plain:
-		return s.InThread || cast.Room.Channel == room.ChannelDirect
 	}
 	// Nobody could ask the sender which of their messages they meant, so it means all of them.
 	return s.InThread || s.Command == room.CommandInterrupt && s.By.No == sender.No

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/room"
 	"signalbox/store"
 )
 
@@ -32,6 +33,19 @@ func TestDisablingAUserDropsOnlyTheirWaitingRequests(t *testing.T) {
 	r.next("@bot @peer by Ann")
 	r.next("")
 	r.post(r.replyOf(begun))
+}
+
+func TestRemovingAUserDropsTheirWaitingRequestsInThatRoom(t *testing.T) {
+	r := newRunRig(t)
+	r.next("")
+	other := r.room(room.ChannelPublic, r.ben, r.bot)
+	r.say(r.in, r.ben, "@bot @peer waiting")
+	r.say(other, r.ben, "@bot elsewhere")
+	testkit.NoError(t, r.db.Update(ctx, "test", func(tx *store.Tx) error { return r.log.DropRequestsIn(tx, r.in.No, r.ben.No) }))
+	r.notices(1, "bot did not start on this message: its sender was removed from the room.")
+	r.addresses(r.peer, 0)
+	r.next("@bot elsewhere")
+	r.next("")
 }
 
 // An earlier release left such runs queued.

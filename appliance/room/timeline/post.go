@@ -85,8 +85,7 @@ func (t *Timeline) readCommand(ctx context.Context, d Draft) (name, args string,
 	if name, args, isCommand = room.ParseTyped(d.Body); isCommand {
 		return name, args, true, nil
 	}
-	stop := ParseStop(d.Body)
-	if stop == nil {
+	if !room.HasStopWord(d.Body) {
 		return "", "", false, nil
 	}
 	held, err := t.roleHolders(ctx, d.RoomID)
@@ -95,8 +94,15 @@ func (t *Timeline) readCommand(ctx context.Context, d Draft) (name, args string,
 	}
 	err = t.store.View(ctx, func(tx store.Reader) error {
 		s, err := t.enter(tx, d)
+		if err != nil {
+			return err
+		}
+		stop := ParseStop(d.Body, s.cast.Names()...)
+		if stop == nil {
+			return nil
+		}
+		args = stop.args
 		switch {
-		case err != nil:
 		case s.first != nil:
 			isCommand = s.first.item.Kind == room.ItemCommand
 		case d.Relay.Answered:
@@ -106,7 +112,7 @@ func (t *Timeline) readCommand(ctx context.Context, d Draft) (name, args string,
 		}
 		return err
 	})
-	return stop.Command, stop.args, isCommand, err
+	return room.CommandInterrupt, args, isCommand, err
 }
 
 func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {

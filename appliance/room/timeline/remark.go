@@ -60,8 +60,9 @@ func (u userMessage) remarkTo(tx store.Reader, cast *room.Cast, m *room.Member, 
 		}
 	}
 	mentioned := u.mentions(m, role)
+	_, opensWithStop := room.ReadStop(u.body, m.Agent.Name, m.Alias)
 	switch {
-	case phrase == room.PhraseStop:
+	case phrase == room.PhraseStop, opensWithStop && needsMention && !u.hasFiles:
 		return idleStop, nil
 	case phrase == room.PhraseThanks || room.StrikesOut(u.body, m, role):
 		return courtesy, nil
@@ -77,12 +78,18 @@ func (u userMessage) remarkTo(tx store.Reader, cast *room.Cast, m *room.Member, 
 	return noRemark, nil
 }
 
+// stillOpenNotice replaces the notice of a remark while the agent has work in its thread, because the remark may be an objection.
+const stillOpenNotice = "%s did not get this reply, and **is still running or queued**. To stop it, reply `!stop`."
+
 // notice returns "" for none. Only a stop gets one each time; other remarks get one until the agent is asked again.
-func (r remark) notice(tx store.Reader, threadNo int64, a *room.Agent) (string, error) {
+func (r remark) notice(tx store.Reader, threadNo int64, a *room.Agent, stillOpen bool) (string, error) {
 	if r == courtesy {
 		return "", nil
 	}
 	body := fmt.Sprintf(remarkNotices[r], a.Name)
+	if stillOpen {
+		body = fmt.Sprintf(stillOpenNotice, a.Name)
+	}
 	if r == idleStop {
 		return body, nil
 	}
@@ -129,7 +136,11 @@ func (s *scene) withholdRemarks(tx store.Reader, addressed map[int64]bool) (noti
 			continue
 		}
 		delete(addressed, a.No)
-		body, err := r.notice(tx, s.root.no, a)
+		open, err := selectStoppableRuns(tx, s.cast.Room.No, a.No, s.conversationNo())
+		if err != nil {
+			return nil, err
+		}
+		body, err := r.notice(tx, s.root.no, a, len(open) > 0)
 		if err != nil {
 			return nil, err
 		}
@@ -177,7 +188,7 @@ func (t *Timeline) dropIfRemark(tx *store.Tx, run Run) (bool, error) {
 	if err := deleteRecipient(tx, it.No, run.agentNo); err != nil {
 		return false, err
 	}
-	body, err := r.notice(tx, run.threadNo, &m.Agent)
+	body, err := r.notice(tx, run.threadNo, &m.Agent, false)
 	if err != nil || body == "" {
 		return true, err
 	}
@@ -187,12 +198,12 @@ func (t *Timeline) dropIfRemark(tx *store.Tx, run Run) (bool, error) {
 // stopsWork reports whether a stop in plain words, with the given arguments, has something to stop.
 func (t *Timeline) stopsWork(tx store.Reader, s *scene, args string, held map[int64]string) (bool, error) {
 	target := s.cast.TargetIn(args)
-	if target.Nobody() && s.coversAllThreads() { // there it can be meant for anybody
-		return false, nil
-	}
 	covered, err := t.coveredMentions(tx, s)
 	if err != nil {
 		return false, err
+	}
+	if target.Nobody() && s.coversAllThreads() {
+		return s.hasOwnOrder(tx, covered)
 	}
 	for i := range s.cast.Members {
 		m := &s.cast.Members[i]
@@ -211,4 +222,18 @@ func (t *Timeline) stopsWork(tx store.Reader, s *scene, args string, held map[in
 		}
 	}
 	return false, nil
+}
+
+// hasOwnOrder reports whether the sender has an order that can still be stopped. Outside a thread, a stop without a name means no other.
+func (s *scene) hasOwnOrder(tx store.Reader, covered map[int64][]queuedMention) (bool, error) {
+	isOwn := func(m queuedMention) bool {
+		return !m.delivered && m.senderKind == s.actor.Kind && m.senderNo == s.actor.No
+	}
+	for _, mentions := range covered {
+		if slices.ContainsFunc(mentions, isOwn) {
+			return true, nil
+		}
+	}
+	runs, err := selectRunsAskedBy(tx, s.cast.Room.No, s.actor)
+	return len(runs) > 0, err
 }

@@ -149,7 +149,8 @@ func TestShortAnswersStillReachAnAgent(t *testing.T) {
 }
 
 func TestAPlainStopIsAStop(t *testing.T) {
-	for _, body := range []string{"stop", "STOP!!", "Cancel.", "please abort", "stop it, please", "@bot stop", "cancel, @bot.", "**stop** 🛑"} {
+	for _, body := range []string{"stop", "STOP!!", "Cancel.", "please abort", "stop it, please", "@bot stop", "cancel, @bot.", "**stop** 🛑",
+		"stop the bot", "@bot stop the bot", "no, stop!", "@bot no, stop!", "stop, wrong branch", "Cancel! It is Friday.", "!cancel"} {
 		t.Run(body, func(t *testing.T) {
 			r := newRunRig(t)
 			run := r.ask(r.ann, "@bot deploy")
@@ -171,7 +172,10 @@ func TestAPlainStopStopsOnlyWhatItMeans(t *testing.T) {
 	r.policy(r.bot, room.OwnerOnly())
 	run := r.ask(r.ann, "@bot deploy")
 	r.answered(r.follow(run, r.ann, "@ben stop"))
-	r.answered(r.say(r.in, r.ann, "cancel"))
+	r.answered(r.say(r.in, r.ben, "cancel"))
+	for _, body := range []string{"don't stop", "stop.sh is broken", "when it is done, stop", "Ben, stop"} {
+		r.say(r.in, r.ann, body)
+	}
 	r.answered(r.follow(run, r.ben, "stop"), "Ben may not direct bot")
 	if r.hasEnded(run) {
 		t.Fatal("the run was stopped")
@@ -180,6 +184,25 @@ func TestAPlainStopStopsOnlyWhatItMeans(t *testing.T) {
 	if !r.hasEnded(run) {
 		t.Fatal("the run goes on")
 	}
+}
+
+func TestAPlainStopOutsideAThreadStopsTheSendersOwnOrder(t *testing.T) {
+	r := newRunRig(t)
+	run := r.ask(r.ann, "@bot deploy")
+	r.answered(r.say(r.in, r.ann, "stop"), "bot was asked to stop by Ann")
+	if !r.hasEnded(run) {
+		t.Fatal("the run goes on")
+	}
+}
+
+func TestAnObjectionLearnsThatTheOrderIsStillOpen(t *testing.T) {
+	r := newRunRig(t)
+	r.poll(room.RunPoll{Starting: true, NeedsMention: true})
+	run := r.ask(r.ann, "@bot deploy")
+	r.answered(r.follow(run, r.ann, "wait, don't deploy!"), "is still running or queued**. To stop it, reply `!stop`.")
+	r.finishAsScript(run)
+	r.answered(r.follow(run, r.ann, "@bot stop, wrong branch"), nothingToStop)
+	r.next("")
 }
 
 func TestAPlainStopWithNothingToStopStartsNoRun(t *testing.T) {

@@ -25,7 +25,7 @@ func TestStopDropsWhatIsQueuedInItsThread(t *testing.T) {
 			r := newRunRig(t)
 			run := r.ask(r.ann, "@bot deploy it")
 			r.follow(run, r.ann, "and restart the workers")
-			r.follow(run, r.ann, "no wait, stop")
+			r.follow(run, r.ann, "and clear the cache")
 			r.say(r.in, r.ann, "@bot another thread")
 			stop := func() {
 				if how != "button" {
@@ -97,9 +97,9 @@ func TestStopThatCrossesTheAnswerReachesTheNextRun(t *testing.T) {
 	r := newRunRig(t)
 	first := r.ask(r.ann, "@bot deploy it")
 	r.follow(first, r.ann, "and restart the workers")
-	r.follow(first, r.ann, "no wait, stop")
+	r.follow(first, r.ann, "and clear the cache")
 	r.post(r.replyOf(first))
-	second := r.next("and restart the workers\nno wait, stop")
+	second := r.next("and restart the workers\nand clear the cache")
 	r.follow(first, r.ann, "please")
 	stop := func() {
 		if err := r.log.StopRun(ctx, r.ann, r.in.No, first.ID); err != nil {
