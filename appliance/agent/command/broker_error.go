@@ -5,9 +5,10 @@ import "regexp"
 // brokerError matches what the agents pass on from redis-py, py-amqp and Celery, and their own mark of a call that timed out.
 var brokerError = regexp.MustCompile(`INDETERMINATE|(?i:connection (refused|reset|closed)|broken pipe|no route to host|` +
 	`network is unreachable|name or service not known|name resolution|(error -?\d+|timeout) connecting to|timeout (reading|writing)|` +
-	`loading the dataset|trying to reconnect)`)
+	`loading the dataset|trying to reconnect|used memory > 'maxmemory'|read only replica|not enough good replicas|persist (on|to) disk|` +
+	`errors writing to the AOF)`)
 
-// BlamesBroker reports whether an agent's error says that it had no working connection to its broker.
+// BlamesBroker reports whether an agent's error says that it had no working connection to its broker, or that Redis refused all writes.
 //
 // That is no proof that nothing was published, even if the connection was refused. When kombu loses the reply to a message, it
 // connects again and raises only the last error.

@@ -133,6 +133,8 @@ func TestABrokerOutageDoesNotDisableASchedule(t *testing.T) {
 	}{
 		"refused":            {result: redisRefused},
 		"timed out":          {result: `{"status":"failed","error":"no response","result":{"indeterminate":true}}`},
+		"Redis is full":      {result: `{"status":"failed","error":"Command # 1 (LLEN celery) of pipeline caused error: command not allowed when used memory > 'maxmemory'."}`},
+		"Redis is a replica": {result: `{"status":"failed","error":"You can't write against a read only replica."}`},
 		"an unfamiliar text": {result: `{"status":"failed","error":"oops"}`, known: true},
 	} {
 		t.Run(name, func(t *testing.T) {

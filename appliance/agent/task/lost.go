@@ -171,5 +171,7 @@ func (e *explanation) withoutResult() {
 		return
 	}
 	e.conclude(WaitsForNothing, "It ended without a result: it left its worker while that was still running.")
-	e.say("Celery reports no end for a task that raises `Ignore` or replaces itself. It is not lost, and no rule retries it.")
+	e.say("Celery reports no end for a task that raises `Ignore` or replaces itself. Nor does it report one if it cannot store " +
+		"the result, as when Redis is full, so the task may have failed. No rule retries it.")
+	e.Advice = "Check the worker's log for how it ended."
 }
