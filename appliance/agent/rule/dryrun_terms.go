@@ -16,7 +16,7 @@ const unknownExpiry = "The rule also retries Celery tasks whose `expires` time h
 	"To skip them, read Celery's events too: `signalbox brokers set --events`."
 
 const unknownRevoke = "Celery does not report a `revoke` of a task that is running or has failed, so the rule can retry a task that your " +
-	"application has revoked. To prevent that, use `signalbox tasks cancel`."
+	"application has revoked. To prevent that, use `signalbox tasks cancel TASK`."
 
 // revokeWarnings is for the author of a new rule. It is not repeated later, because nothing that they do would end it.
 func revokeWarnings(tx store.Reader, r *Rule) ([]string, error) {
