@@ -71,7 +71,7 @@ func (s *Service) Create(ctx context.Context, by room.Actor, n NewBridge) (Bridg
 		if err := s.record(ctx, tx, by, "bridge.created", b, map[string]any{"account": b.Account.ID}); err != nil || !pairs {
 			return err
 		}
-		return s.storePair(ctx, tx, by, b, n.RoomID, channel)
+		return s.storePair(ctx, tx, by, b, n.RoomID, channel, corrections{})
 	})
 	if err != nil {
 		return Bridge{}, err

@@ -38,7 +38,11 @@ func (s *Service) Pair(ctx context.Context, by room.Actor, id, roomID uuid.UUID,
 	if err != nil {
 		return Bridge{}, err
 	}
-	err = s.change(ctx, id, func(tx *store.Tx, b Bridge) error { return s.storePair(ctx, tx, by, b, roomID, channel) })
+	missed, err := s.fetchCorrections(ctx, service, b, roomID, channel.ID)
+	if err != nil {
+		return Bridge{}, err
+	}
+	err = s.change(ctx, id, func(tx *store.Tx, b Bridge) error { return s.storePair(ctx, tx, by, b, roomID, channel, missed) })
 	if err != nil {
 		return Bridge{}, err
 	}
@@ -87,7 +91,8 @@ func errPaired(roomName, channel string) error {
 	return fault.New(fault.Conflict, "room %q is already paired with %s; unpair it first", roomName, channel)
 }
 
-func (s *Service) storePair(ctx context.Context, tx *store.Tx, by room.Actor, b Bridge, roomID uuid.UUID, channel chat.Channel) error {
+func (s *Service) storePair(ctx context.Context, tx *store.Tx, by room.Actor, b Bridge, roomID uuid.UUID, channel chat.Channel,
+	missed corrections) error {
 	r, err := pairable(tx, by, roomID)
 	if err != nil {
 		return err
@@ -101,11 +106,15 @@ func (s *Service) storePair(ctx context.Context, tx *store.Tx, by room.Actor, b 
 	switch {
 	case old == nil:
 	case old.Channel.ID == channel.ID:
-		notice = "The bridge was repaired. Messages posted in the channel while it was broken are missing here and must be sent again."
+		notice = repairNotice(s.o.Adapters[b.Kind].Title, missed)
+		if err := s.applyCorrections(ctx, tx, b, *old, missed); err != nil {
+			return err
+		}
 	default:
 		notice = fmt.Sprintf("%s moved the bridge to %s. Messages that were waiting in Signalbox are sent there. "+
 			"What people wrote in %[2]s before this pairing did not arrive and must be sent again. "+
-			"Edits and deletions no longer reach the old channel.", by.Name, channel.Name)
+			"Edits and deletions no longer reach the old channel, and those made there since the pair broke are missing here. %[3]s",
+			by.Name, channel.Name, howToDelete)
 		if err := movePair(tx, old.no, channel.ID); err != nil {
 			return err
 		}

@@ -196,3 +196,13 @@ func (s *service) Current(context.Context, string, string) (e chat.Event, err er
 	}
 	return e, err
 }
+
+// Corrections reaches back to before the cursor, as Matrix does.
+func (s *service) Corrections(context.Context, chat.Subscription) (events []chat.Event, err error) {
+	err = s.call(func() {
+		for _, b := range s.batches {
+			events = append(events, b.Events...)
+		}
+	})
+	return slices.DeleteFunc(events, func(e chat.Event) bool { return e.Kind == chat.Posted }), err
+}

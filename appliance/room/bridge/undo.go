@@ -15,29 +15,32 @@ import (
 // undoEdit handles the deletion of an edit. The room keeps no earlier text, so it asks the service. The deletion is recorded last, so
 // that it is handled again after a failure.
 func (a *arrival) undoEdit(ctx context.Context) error {
-	edit := a.known
 	current, err := chat.Event{}, chat.ErrRejected
 	if service, ok := a.c.service.(chat.EditDeleter); ok {
-		current, err = service.Current(ctx, a.pair.Channel.ID, edit.rootID)
+		current, err = service.Current(ctx, a.pair.Channel.ID, a.known.rootID)
 	}
 	if err != nil && !errors.Is(err, chat.ErrRejected) {
 		return err
 	}
-	return a.c.inPair(ctx, a.pair.Channel.ID, func(tx *store.Tx, p Pair) error {
-		it, inForce, err := a.editedItem(tx)
-		if err != nil {
-			return err
-		}
-		edit.deleted = true
-		if err := putMessage(tx, p, edit); err != nil || !inForce {
-			return err
-		}
-		restored, err := a.restore(tx, p, current)
-		if err != nil || restored {
-			return err
-		}
-		return a.retract(tx, it)
-	})
+	return a.c.inPair(ctx, a.pair.Channel.ID, func(tx *store.Tx, p Pair) error { return a.revertEdit(tx, p, current) })
+}
+
+// revertEdit records the deletion of an edit, and replaces its text. Current is zero if the service could not provide it.
+func (a *arrival) revertEdit(tx *store.Tx, p Pair, current chat.Event) error {
+	edit := a.known
+	it, inForce, err := a.editedItem(tx)
+	if err != nil {
+		return err
+	}
+	edit.deleted = true
+	if err := putMessage(tx, p, edit); err != nil || !inForce {
+		return err
+	}
+	restored, err := a.restore(tx, p, current)
+	if err != nil || restored {
+		return err
+	}
+	return a.retract(tx, it)
 }
 
 // retract removes the text of a deleted edit when there is no other.

@@ -25,8 +25,8 @@ type event struct {
 	Content      content
 	Unsigned     struct {
 		Age      int64
-		Previous content   `json:"prev_content"`
-		Redacted *struct{} `json:"redacted_because"`
+		Previous content                  `json:"prev_content"`
+		Redacted *struct{ Sender string } `json:"redacted_because"`
 	}
 }
 

@@ -63,6 +63,8 @@ func TestInteropSynapse(t *testing.T) {
 	run("media", (*scene).media)
 	run("encrypted", (*scene).encrypted)
 	run("kicked", (*scene).kicked)
+	run("corrections in shared history", func(s *scene) { s.corrections("shared") })
+	run("corrections in hidden history", func(s *scene) { s.corrections("joined") })
 	run("upgraded", (*scene).upgraded)
 	run("outage, new token and rate limit", (*scene).outage) // last: it restores the rate limit
 }
@@ -242,6 +244,27 @@ func (s *scene) kicked() {
 	s.join(s.ann.RoomID)
 	s.inbox.Await(s, chat.Posted, s.ann.Post("", "welcome back"))
 	s.check("the absence is a gap", s.inbox.All().Gap != "", s.inbox.All())
+}
+
+func (s *scene) corrections(visibility string) {
+	s.ann.InRoom("PUT", "/state/m.room.history_visibility", object{"history_visibility": visibility})
+	deleted, edited, kept := s.ann.Post("", "hunter2"), s.ann.Post("", "hunter3"), s.ann.Post("", "kept")
+	s.ann.InRoom("POST", "/kick", object{"user_id": s.bot.ID})
+	s.ann.Delete(deleted)
+	s.ann.Edit(edited, "never mind")
+	for range 105 { // more than a page
+		s.ann.Post("", "meanwhile")
+	}
+	s.ann.InRoom("POST", "/invite", object{"user_id": s.bot.ID})
+	s.join(s.ann.RoomID)
+	events := testkit.Must(s.service.Corrections(s.Context(), s.inbox.Subscriptions()[0]))
+	kinds := map[string]chat.EventKind{}
+	for _, e := range events {
+		kinds[e.MessageID] = e.Kind
+		s.check("who did it", e.Sender.ID == s.ann.ID, e)
+	}
+	s.check("the deletion and no other", kinds[deleted] == chat.Deleted && kinds[kept] == "" && len(kinds) <= 2, events)
+	s.check("the edit, unless it is hidden", (kinds[edited] == chat.Edited) == (visibility == "shared"), events)
 }
 
 func (s *scene) upgraded() {

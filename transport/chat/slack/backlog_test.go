@@ -68,3 +68,20 @@ func TestARetriedEventComesWithWhatFollowedIt(t *testing.T) {
 		t.Errorf("it came alone, or without its age by Slack's clock: %+v", e)
 	}
 }
+
+func TestCorrectionsOfRecentMessages(t *testing.T) {
+	// After two days, the workspace's retention may have removed the message.
+	for away, want := range map[time.Duration]int{time.Hour: 2, 48 * time.Hour: 1} {
+		r := newRig(t)
+		edited, deleted := r.Post("", "edited"), r.Post("", "deleted")
+		r.Post("", "kept")
+		r.inbox.Listen(t, r.service)()
+		r.Edit(edited, "changed")
+		r.Delete(deleted)
+		r.mock.Advance(away)
+		events := testkit.Must(r.service.Corrections(t.Context(), r.inbox.Subscriptions()[0]))
+		if len(events) != want || events[0].Text != "changed" || want == 2 && events[1].MessageID != deleted {
+			t.Errorf("after %v: got %+v", away, events)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package slack
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -187,6 +188,35 @@ func (r *receiver) deletions(ctx context.Context, id string, messages map[string
 		}
 		if m == nil {
 			events = append(events, chat.Event{Kind: chat.Deleted, MessageID: d.ID, ThreadID: d.Thread, Sender: chat.User{ID: d.User}, At: r.self.now})
+		}
+	}
+	return events, nil
+}
+
+// Corrections implements chat.Corrector. The history shows no deletions, so it can only look up the cursor's recent messages.
+func (s *Service) Corrections(ctx context.Context, sub chat.Subscription) (events []chat.Event, err error) {
+	var c cursor
+	if err := json.Unmarshal([]byte(sub.Cursor), &c); err != nil {
+		return nil, err
+	}
+	self, err := s.account(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &receiver{Service: s, self: self}
+	for _, d := range c.Recent {
+		m, err := s.message(ctx, sub.ChannelID, d.ID)
+		switch {
+		case err != nil:
+			return events, err
+		case m == nil && self.now.Sub(timeOf(d.ID)) <= minRetention:
+			events = append(events, chat.Event{Kind: chat.Deleted, MessageID: d.ID, ThreadID: d.Thread, Sender: chat.User{ID: d.User}, At: self.now})
+		case m != nil && m.Edited != nil:
+			e, err := r.event(ctx, chat.Edited, m, m.Edited.Timestamp)
+			if err != nil {
+				return events, err
+			}
+			events = append(events, e)
 		}
 	}
 	return events, nil

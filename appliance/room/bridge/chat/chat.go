@@ -36,6 +36,13 @@ type EditDeleter interface {
 	Current(ctx context.Context, channelID, id string) (Event, error)
 }
 
+// Corrector is a Service that can find deletions and edits that it did not deliver.
+type Corrector interface {
+	// Corrections returns those that the account can see of a channel that it has joined again, oldest first. It may miss some, and
+	// may repeat some from before the cursor. With an error, it returns what it has found so far.
+	Corrections(ctx context.Context, sub Subscription) ([]Event, error)
+}
+
 // User is an account at the service. Only its ID proves anything.
 type User struct {
 	ID, Name string
