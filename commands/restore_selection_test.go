@@ -111,3 +111,30 @@ func TestARestoreNamesWhatWorksAgain(t *testing.T) {
 	s.Restart()
 	s.says(command+" --yes", "revoked")
 }
+
+func TestARestoreNamesTheMessagesThatAreBack(t *testing.T) {
+	s := newServerShell(t, func(*config.Config) {})
+	s.says("rooms create plaza", "plaza")
+	s.says("rooms create attic", "attic")
+	for _, text := range []string{"hunter1", "hunter2", "hunter3", "hunter4"} {
+		s.says("rooms say plaza " + text)
+	}
+	s.says("rooms delete-message plaza:1 --yes", "[deleted]")
+	s.says("rooms edit-message plaza:4 early", "early")
+	file := path.Join(t.TempDir(), "monday.db")
+	s.says("backup "+file, file)
+	s.says("rooms delete-message plaza:2 --yes", "[deleted]")
+	s.says("rooms edit-message plaza:3 hunter5", "edited")
+	s.says("rooms say plaza hunter6")
+	s.says("rooms delete-message plaza:5 --yes", "[deleted]")
+	s.says("rooms delete attic --yes")
+	s.Stop()
+	out := s.says("restore --yes "+file, "# plaza:2", "TEXT # plaza:3", "room.deleted attic")
+	if strings.Count(out, "# plaza:") != 2 || strings.Contains(out, "hunter") {
+		t.Fatalf("want two messages and no text in %s", out)
+	}
+	_, rest, _ := strings.Cut(out, "signalbox rooms delete-message ")
+	id, _, _ := strings.Cut(rest, " #")
+	s.Restart()
+	s.says("rooms delete-message "+id+" --yes", "2 Operator: [deleted]")
+}

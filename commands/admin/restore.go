@@ -130,6 +130,7 @@ func restoreCopy(ctx context.Context, opts *cli.Options, u *localUpkeep, confirm
 		opts.Out.Say("the version that wrote this backup cannot hold work and would run it again: start this version, not that one")
 	}
 	sayRevived(ctx, opts, r)
+	sayRevivedMessages(ctx, opts, r)
 	sayAfterRestore(opts, u, fit != nil)
 	for _, path := range from.AttachmentsOf {
 		if err := restoreAttachments(ctx, opts, u, path); err != nil {

@@ -41,3 +41,28 @@ func sayRevived(ctx context.Context, o *cli.Options, r store.Restored) {
 		o.Out.Say("also undone, so repeat it if it is still wanted: %s %s (%s)", c.Action, cli.OneLine(c.Target), c.At.UTC().Format(time.RFC3339))
 	}
 }
+
+// sayRevivedMessages prints no text of a message, since it may be a secret.
+func sayRevivedMessages(ctx context.Context, o *cli.Options, r store.Restored) {
+	const allAreBack = "messages that were deleted or edited after the backup have their old text again"
+	if r.Kept == "" {
+		o.Out.Say(allAreBack + ": delete or edit them once more")
+		return
+	}
+	messages, err := recovery.RevivedMessages(ctx, r)
+	if err != nil {
+		o.Out.Say(allAreBack+", and cannot be listed: %v", err)
+		return
+	}
+	if len(messages) == 0 {
+		return
+	}
+	o.Out.Say("also undone: these messages have their old text again, and agents can read it; repeat each change right after the start:")
+	for _, m := range messages {
+		command := "edit-message " + m.ID.String() + " TEXT"
+		if m.Deleted {
+			command = "delete-message " + m.ID.String()
+		}
+		o.Out.Say("  signalbox rooms %s   # %s:%d (%s)", command, cli.OneLine(m.Room), m.Position, m.At.UTC().Format(time.RFC3339))
+	}
+}

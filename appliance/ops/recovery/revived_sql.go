@@ -72,7 +72,7 @@ type Change struct {
 // accessActions leaves out those whose effect RevivedBy finds.
 const accessActions = `'api_key.narrowed', 'membership.revoked', 'membership.updated', 'person.role.changed', 'person.password.set',
 	'person.sso.unlinked', 'person.two_factor.enabled', 'room_agent.rotated', 'room_agent.deleted', 'room_grant.revoked',
-	'room.agent_removed', 'room.person_removed', 'notification.channel.deleted', 'mention_channel.deleted',
+	'room.deleted', 'room.agent_removed', 'room.person_removed', 'notification.channel.deleted', 'mention_channel.deleted',
 	'bridge.guests.set', 'bridge.link.removed', 'bridge.unpaired', 'bridge.updated', 'bridge.deleted'`
 
 const unattendedActions = `'schedule.created', 'schedule.updated', 'schedule.enabled', 'schedule.disabled', 'schedule.deleted',

@@ -42,3 +42,15 @@ func TestARestoreNamesWhatWillRunAsBefore(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestMessagesOfADatabaseFromBeforeTheyCouldChange(t *testing.T) {
+	db := storetest.Open(t)
+	testkit.NoError(t, db.Update(t.Context(), "test", func(tx *store.Tx) error {
+		_, err := tx.Exec(`ALTER TABLE room_items RENAME COLUMN deleted_at TO unknown`)
+		return err
+	}))
+	got, err := recovery.RevivedMessages(t.Context(), store.Restored{Path: db.Path(), Kept: db.Path()})
+	if err != nil || len(got) > 0 {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
