@@ -42,6 +42,7 @@ func newRoomsDeleteMessageCommand(opts *cli.Options) *cobra.Command {
 		Short: "Delete a message and its files",
 		Long: `Delete a message and erase its text and files from the server. Its position and its replies stay.
 Agents that already have it, existing backups and the history of a replica keep it.
+If a bridge's chat service rejected the deletion, repeat the command to try again.
 
 MESSAGE is its id, or ROOM:POSITION as rooms tail shows it.`,
 		Example: `  signalbox rooms delete-message plaza:12

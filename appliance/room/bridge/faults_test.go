@@ -74,6 +74,18 @@ func TestRejectionIsAnnouncedOnceAndBlocksNothing(t *testing.T) {
 	})
 }
 
+func TestDeletingAgainRetriesARejectedDeletion(t *testing.T) {
+	scenario(t, func(r *rig) {
+		it := r.say(r.bob, "hunter2")
+		r.fail(chat.ErrRejected)
+		must(r.o.Editor.Delete(ctx, r.bob, it.ID))
+		r.want(r.inChannel(), "hunter2", "signalbox rooms delete-message "+it.ID.String())
+		must(r.o.Editor.Delete(ctx, r.bob, it.ID))
+		r.want(r.inChannel(), "rejected the deletion")
+		r.want(r.explain(it), "Sent the text", "It has been deleted")
+	})
+}
+
 func TestStopAtEveryCommit(t *testing.T) {
 	scenario(t, func(r *rig) {
 		r.link("U1", r.ann)

@@ -242,6 +242,10 @@ func (c *connection) reject(tx *store.Tx, d *delivery, reason error) error {
 		return nil
 	}
 	link := fmt.Sprintf("%s/rooms/%s%s", c.o.ConsoleURL, d.pair.Room.ID, timeline.Anchor(d.item.ThreadID, d.item.Position))
-	return c.o.Timeline.Notice(tx, d.item.RoomNo, fmt.Sprintf("%s rejected %s of the message at %s\nFor the reason, run: signalbox rooms explain %s",
-		c.title, d.subject(), link, d.item.ID))
+	notice := fmt.Sprintf("%s rejected %s of the message at %s\nFor the reason, run: signalbox rooms explain %s",
+		c.title, d.subject(), link, d.item.ID)
+	if d.action == actionDelete {
+		notice += "\nTo try again, run: signalbox rooms delete-message " + d.item.ID.String()
+	}
+	return c.o.Timeline.Notice(tx, d.item.RoomNo, notice)
 }

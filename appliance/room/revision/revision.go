@@ -63,6 +63,7 @@ func (e *Editor) Edit(ctx context.Context, by room.Actor, id uuid.UUID, body str
 }
 
 // Delete deletes the user's own message, or any in a room that they manage, even an archived one. It is idempotent.
+// A repeat has the room's bridge try again, since the chat service may have rejected the deletion.
 func (e *Editor) Delete(ctx context.Context, by room.Actor, id uuid.UUID) (Result, error) {
 	return e.change(ctx, by, id, func(tx *store.Tx, r room.Room, out *Result) (changed bool, err error) {
 		switch manages, err := directory.MayManage(tx, by, r); {
@@ -71,7 +72,7 @@ func (e *Editor) Delete(ctx context.Context, by room.Actor, id uuid.UUID) (Resul
 		case !manages && !out.Item.SentBy(by):
 			return false, fault.New(fault.Forbidden, "only its author, the room's owner, its managers or an admin can delete a message")
 		case out.Item.Deleted():
-			return false, nil
+			return false, e.log.RelayDeletion(tx, out.Item)
 		}
 		out.Item, out.FilesKept, err = e.Remove(tx, out.Item)
 		return true, err

@@ -65,3 +65,11 @@ func (t *Timeline) update(tx *store.Tx, it room.Item) error {
 	}
 	return t.revising(tx, it)
 }
+
+// RelayDeletion passes a deleted item to its room's bridge once more.
+func (t *Timeline) RelayDeletion(tx *store.Tx, it room.Item) error {
+	if t.revising == nil {
+		return nil
+	}
+	return t.revising(tx, it)
+}
