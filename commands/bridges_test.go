@@ -129,6 +129,14 @@ func TestBridgeHintMovesABrokenPair(t *testing.T) {
 	s.Eventually("the message and both notices arrive", func() bool { return len(s.slack.Messages(next)) == 3 })
 }
 
+func TestEditingABridgedMessageNamesTheService(t *testing.T) {
+	t.Parallel()
+	s := newBridgedServer(t)
+	s.cli("rooms say ops hunter2", "")
+	place := s.cli("rooms search hunter2", `ops:\d+`)
+	s.cli("rooms edit-message "+place+" redacted", "alerts on Slack, which can keep the earlier text")
+}
+
 func TestBridgeUnlink(t *testing.T) {
 	t.Parallel()
 	s := newBridgedServer(t)

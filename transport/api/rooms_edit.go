@@ -63,7 +63,7 @@ func (a *API) listMessageRecipients(c *call) (out shape.MessageRecipients, err e
 	if err != nil {
 		return out, err
 	}
-	out = shape.MessageRecipients{Received: []shape.Named{}, Others: []shape.Named{}}
+	out = shape.MessageRecipients{Received: []shape.Named{}, Others: []shape.Named{}, Bridge: showRoomBridge(&r)}
 	for i := range members {
 		agent, list := &members[i].Agent, &out.Others
 		sent, err := a.eventWasSent(ctx, agent.No, &item)

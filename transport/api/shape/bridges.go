@@ -1,5 +1,7 @@
 package shape
 
+import "strings"
+
 // Bridge is one account at a chat service. It never includes tokens.
 type Bridge struct {
 	ID           string       `json:"id"`
@@ -49,6 +51,14 @@ type RoomBridge struct {
 	ID      string `json:"id"`
 	Kind    string `json:"kind"`
 	Channel string `json:"channel"`
+}
+
+// service spells the kind as the service's name.
+func (b *RoomBridge) service() string {
+	if b.Kind == "" {
+		return "a chat service"
+	}
+	return strings.ToUpper(b.Kind[:1]) + b.Kind[1:]
 }
 
 // BridgePreview is what an admin should know before pairing a room.

@@ -30,6 +30,8 @@ func (m *RevisedMessage) Warnings() (out []string) {
 type MessageRecipients struct {
 	Received []Named `json:"received" doc:"Agents that wrote it or are on record as having been sent it"`
 	Others   []Named `json:"others" doc:"The other agents in the room; records expire, and reading the history leaves none"`
+
+	Bridge *RoomBridge `json:"bridge,omitempty" doc:"Absent unless the room is paired with a chat channel"`
 }
 
 // Warnings say what editing or deleting cannot take back.
@@ -50,6 +52,10 @@ func (r *MessageRecipients) Warnings() (out []string) {
 	}
 	if len(r.Others) > 0 {
 		out = append(out, "Agents that may have read it, though no delivery is on record: "+names(r.Others)+".")
+	}
+	if b := r.Bridge; b != nil {
+		out = append(out, "The room is paired with "+b.Channel+" on "+b.service()+
+			", which can keep the earlier text of an edited message, and can reject a deletion.")
 	}
 	return append(out, "Existing backups keep the original, as do replicas until their history expires, and replies that quote it. "+
 		"If it held a secret, rotate that secret.")
