@@ -79,7 +79,8 @@ const unattendedActions = `'schedule.created', 'schedule.updated', 'schedule.ena
 	'rule.created', 'rule.updated', 'rule.disabled', 'rule.deleted', 'command.issue.cancel_task',
 	'archive.policy.create', 'archive.policy.update', 'archive.policy.enable', 'archive.policy.disable', 'archive.policy.remove'`
 
-// UndoneBy lists the changes in the replaced database that are later than the restored one's audit log.
+// UndoneBy lists the changes in the replaced database that are later than the restored one's audit log. It leaves out the
+// cancels that the server repeated by itself, which have no user.
 func UndoneBy(ctx context.Context, r store.Restored) (changes []Change, err error) {
 	var last int64
 	err = store.ReadCopy(ctx, r.Path, func(tx store.Reader) error {
@@ -93,7 +94,8 @@ func UndoneBy(ctx context.Context, r store.Restored) (changes []Change, err erro
 			err = row.Scan(&c.At, &c.Action, &c.Target)
 			return c, err
 		}, `SELECT occurred_at, action, coalesce(metadata ->> 'name', metadata ->> 'target_id', target_id, '') FROM audit_log
-			WHERE occurred_at > ? AND outcome = 'allow' AND action IN (`+accessActions+`, `+unattendedActions+`) ORDER BY audit_no`, last)
+			WHERE occurred_at > ? AND outcome = 'allow' AND action IN (`+accessActions+`, `+unattendedActions+`)
+			AND NOT (action = 'command.issue.cancel_task' AND user_id IS NULL) ORDER BY audit_no`, last)
 		return err
 	})
 	return changes, err

@@ -29,9 +29,12 @@ func TestARestoreNamesWhatWillRunAsBefore(t *testing.T) {
 	record("schedule.deleted", "billing")
 	record("bridge.guests.set", "team")
 	record("archive.policy.disable", "move")
-	testkit.NoError(t, db.Update(t.Context(), "test", func(tx *store.Tx) error {
-		return access.Record(tx, log, access.Principal{ID: "local"}, "command.issue.cancel_task", 0, "command", "id", map[string]any{"target_id": "celery:void"})
-	}))
+	user, server := access.Principal{ID: "local"}, access.Principal{Kind: "sweep"}
+	for _, p := range []access.Principal{user, server} { // the server only repeats a user's cancel
+		testkit.NoError(t, db.Update(t.Context(), "test", func(tx *store.Tx) error {
+			return access.Record(tx, log, p, "command.issue.cancel_task", 0, "command", "id", map[string]any{"target_id": "celery:void"})
+		}))
+	}
 
 	var got []string
 	for _, c := range testkit.Must(recovery.UndoneBy(t.Context(), r)) {
