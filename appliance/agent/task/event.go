@@ -93,10 +93,11 @@ type ingestEvent struct {
 	wrk   string    // data.worker, likewise
 	own   string    // the worker whose connection brought it, where that is needed and known
 
-	fromStream bool // of Celery's own events
-	wasStale   bool // it had the time of the attempt before, which shows that it is of the same job
-	sighting   sighting
-	verdict    verdict
+	fromStream    bool // of Celery's own events
+	ofCeleryRetry bool // one of those that sends or receives a later attempt
+	wasStale      bool // it had the time of the attempt before, which shows that it is of the same job
+	sighting      sighting
+	verdict       verdict
 }
 
 // eventDecoder turns the events of one peer into rows. It is used by one goroutine; it holds scratch memory.

@@ -126,6 +126,9 @@ func (w *ingest) storeEvents() error {
 	if err := w.loadTasks(events); err != nil {
 		return err
 	}
+	if err := w.hideRetryArguments(events); err != nil {
+		return err
+	}
 	if err := w.findOwnWorkers(events); err != nil {
 		return err
 	}

@@ -40,7 +40,9 @@ func (s *Stream) decode(e *Heard) (ingestEvent, bool) {
 	}
 	defer doc.Release()
 	s.decoder.now = e.Arrived
-	return s.decoder.decode(doc.Root())
+	ev, ok := s.decoder.decode(doc.Root())
+	ev.ofCeleryRetry = e.Retries > 0 && (e.Type == celeryevent.TaskSent || e.Type == celeryevent.TaskReceived)
+	return ev, ok
 }
 
 func (s *Stream) dataOf(e *celeryevent.Event) []byte {

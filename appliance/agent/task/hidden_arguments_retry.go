@@ -1,0 +1,76 @@
+package task
+
+import (
+	"bytes"
+	"encoding/json"
+)
+
+// hideRetryArguments rewrites Celery's events of its own retries before they are stored. Celery sends such a retry without argsrepr
+// and kwargsrepr, so they get the arguments that are shown for the task, unless an agent's report proves that nothing was hidden.
+// The agent's reports of a retry are left to hideArguments.
+func (w *ingest) hideRetryArguments(events []waitingEvent) error {
+	for i, e := range events {
+		if !e.ev.ofCeleryRetry || e.row == nil {
+			continue
+		}
+		args, kwargs, err := w.earlierArguments(e.row, events[:i])
+		if err != nil {
+			return err
+		}
+		if WholeArguments(args, kwargs) {
+			continue
+		}
+		if err := e.ev.overwriteArguments(args, kwargs); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// earlierArguments returns what is shown for a task once the events before are stored; nil where nothing has been reported.
+func (w *ingest) earlierArguments(row *taskRow, before []waitingEvent) ([]byte, []byte, error) {
+	storedArgs, storedKwargs, err := storedArguments(w.tx, row.stored.No)
+	if err != nil {
+		return nil, nil, err
+	}
+	args, kwargs := row.args, row.kwargs
+	args.add(storedArgs)
+	kwargs.add(storedKwargs)
+	for _, e := range before {
+		if e.row == row && !e.ev.ofCeleryRetry {
+			args.add(e.ev.task.Args)
+			kwargs.add(e.ev.task.Kwargs)
+		}
+	}
+	return args.visible(), kwargs.visible(), nil
+}
+
+// visible is the report that may be shown.
+func (a *reportedArguments) visible() []byte {
+	if a.exact == nil || a.areHidden() {
+		return a.shown
+	}
+	return a.exact
+}
+
+// overwriteArguments replaces those that are not nil in the payload, and keeps the event from changing them in its task.
+func (ev *ingestEvent) overwriteArguments(args, kwargs []byte) error {
+	var data map[string]json.RawMessage
+	if err := json.Unmarshal([]byte(ev.Payload), &data); err != nil {
+		return err
+	}
+	if json.Valid(args) {
+		data["args"], ev.task.Args = args, nil
+	}
+	if json.Valid(kwargs) {
+		data["kwargs"], ev.task.Kwargs = kwargs, nil
+	}
+	var payload bytes.Buffer
+	encoder := json.NewEncoder(&payload)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(data); err != nil {
+		return err
+	}
+	ev.Payload = string(bytes.TrimSpace(payload.Bytes()))
+	return nil
+}
