@@ -45,6 +45,9 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 		{"worker liveness", time.Minute, p.records.SweepWorkers},
 		{"worker alerts", g.HealthSweep.Std(), task.NewOutageWatch(p.db, p.clock, g.OfflineAlertGrace.Std(), p.notify, p.backlog).Check},
 		{"pending commands", g.RegistryReconcileInterval.Std(), p.commands.WakePending},
+		{"cancels for new workers", g.HealthSweep.Std(), func(ctx context.Context) (int, error) {
+			return p.commands.RepeatCancelsForNewWorkers(ctx, p.router.LastWorkerStart)
+		}},
 		{"agent hygiene", g.HygieneSweep.Std(), p.pruning.Guard(p.hygiene)},
 		{"trends", trend.FoldEvery, p.trends.Fold},
 		{"event retention", retentionEvery, p.pruning.Guard(p.pruneRecords)},

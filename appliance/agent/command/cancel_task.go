@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"strings"
+	"time"
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
@@ -15,36 +16,38 @@ import (
 // that does not know of it has received the task.
 func (c *Commands) RepeatCancels(tx *store.Tx, projectNo int64, receipts []task.Receipt) error {
 	for _, r := range receipts {
-		if err := c.repeatCancel(tx, projectNo, r); err != nil {
+		// The agent that reported the receipt is online and uses the task's broker, while the first one may have been replaced.
+		if _, err := c.repeatCancel(tx, projectNo, r.Engine, r.TaskID, r.AgentNo, r.At); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *Commands) repeatCancel(tx *store.Tx, projectNo int64, r task.Receipt) error {
-	cancel, err := task.CancelOf(tx, projectNo, r.Engine, r.TaskID)
+// repeatCancel sends a user's cancel again, unless one has been sent since the time or too often. With agentNo 0, the agent of the
+// user's cancel sends it.
+func (c *Commands) repeatCancel(tx *store.Tx, projectNo int64, engine, taskID string, agentNo int64, since time.Time) (issued bool, err error) {
+	cancel, err := task.CancelOf(tx, projectNo, engine, taskID)
 	if err != nil || cancel.CommandNo == 0 || cancel.Repeats >= task.MaxCancelRepeats {
-		return err
+		return false, err
 	}
 	original, err := ByNo(tx, cancel.CommandNo)
 	if err != nil {
-		return err
+		return false, err
 	}
-	// The agent that reported the receipt is online and uses the task's broker, while the first one may have been replaced.
-	target, err := agentByNo(tx, cmp.Or(r.AgentNo, cancel.AgentNo))
+	target, err := agentByNo(tx, cmp.Or(agentNo, cancel.AgentNo))
 	if err != nil {
-		return err
+		return false, err
 	}
-	covered, err := cancelFollows(tx, original, target.No, r.At)
+	covered, err := cancelFollows(tx, original, target.No, since)
 	if err != nil || covered {
-		return err
+		return false, err
 	}
 	_, err = c.IssueIn(tx, byServer, IssueRequest{ProjectNo: projectNo, AgentID: target.ID, Action: original.Action, Payload: original.Payload})
 	if fault.Is(err, fault.NotFound) || fault.Is(err, fault.Invalid) {
-		return nil // the agent cannot take it, which must not cost the events
+		return false, nil // the agent cannot take it, which must not cost the rest of the transaction
 	}
-	return err
+	return err == nil, err
 }
 
 // OfWaitingTask reports whether the command cancels a task that is not known to have started or ended by now.

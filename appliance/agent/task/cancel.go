@@ -42,7 +42,8 @@ type Cancel struct {
 	AgentNo     int64
 	IssuedAt    time.Time
 	CompletedAt time.Time
-	Repeats     int // that the server has issued since
+	Repeats     int       // that the server has issued since
+	RepeatedAt  time.Time // of the latest of those
 }
 
 // Receipt says that a worker has taken a waiting task from its queue.
@@ -82,7 +83,7 @@ func (c Cancel) outcome(t *Task) string {
 		text = fmt.Sprintf("It was cancelled%s, but no worker has reported that yet.", at)
 	}
 	if c.Repeats > 0 {
-		text += fmt.Sprintf(" A worker received it afterwards, so Signalbox sent the cancel again (%s).", human.Count(c.Repeats, "time"))
+		text += fmt.Sprintf(" A worker started or received the task afterwards, so Signalbox sent the cancel again (%s).", human.Count(c.Repeats, "time"))
 	}
 	if c.Repeats >= MaxCancelRepeats && IsWaiting(t.State) {
 		text += " It will not be sent again unless you cancel the task once more."

@@ -2,6 +2,7 @@ package task
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -155,6 +156,8 @@ type Router struct {
 	notes     touchNotes
 	hints     taskHints
 	taskID    timeOrderedIDs
+
+	workerStarts sync.Map // project number to time.Time; see LastWorkerStart
 }
 
 // NewRouter builds a Router. It fails on a redaction pattern that does not compile.

@@ -143,6 +143,9 @@ func (s *Stream) newProcess(former *streamWorker, e *Heard) []streamStep {
 		if former != nil || isFresh || stored.pid != nil && *stored.pid != snapshot.pid {
 			mark = replaceMark
 		}
+		if former != nil || !snapshot.startedAt.IsZero() || optional.Value(stored.pid) != snapshot.pid {
+			tx.AfterCommit(func() { s.r.workerStarts.Store(project, snapshot.heardAt) })
+		}
 		if err := s.remark(snapshot.name, mark).change(tx); err != nil {
 			return err
 		}
@@ -157,6 +160,13 @@ func (s *Stream) newProcess(former *streamWorker, e *Heard) []streamStep {
 		return append(steps, s.stops(w)...)
 	}
 	return steps
+}
+
+// LastWorkerStart is when Celery's events last showed a new worker process in the project; zero if none since the server started.
+func (r *Router) LastWorkerStart(projectNo int64) time.Time {
+	stored, _ := r.workerStarts.Load(projectNo)
+	at, _ := stored.(time.Time)
+	return at
 }
 
 // stops handles the beginning of a shutdown. Its tasks run on, and no further heartbeat comes.
