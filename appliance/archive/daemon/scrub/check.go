@@ -185,7 +185,13 @@ func (s *Scrubber) checkedLately(r *reading, m *pb.ResourceSummary) bool {
 	defer s.mu.Unlock()
 	at, checked := s.checked[r.id]
 	return checked && s.o.Clock.Elapsed()-at < checkedFor && !r.relocated(m) && (r.State == changed || !r.reselected(m)) &&
-		(r.State == asRead && whole(m) || r.State == changed && r.Queued != "")
+		(r.State == asRead && whole(m) && !r.otherTree(m) || r.State == changed && r.Queued != "")
+}
+
+// otherTree reports a folder that is listed with other files than at its last check, whose result says nothing about those.
+func (r *reading) otherTree(m *pb.ResourceSummary) bool {
+	id := m.GetResource().GetIdentity()
+	return id.GetInfohashV1() == "" && id.GetInfohashV2() == "" && r.Whole && id.GetTreeFingerprint() != r.Tree
 }
 
 // relocated reports a copy that the backend has in another place now, or was given again.
