@@ -1662,6 +1662,16 @@ CREATE TABLE archive_doubtful_files (
   files BLOB    NOT NULL -- folder.Encode
 ) STRICT;
 
+-- Which files of an eviction its copy lacked when it was last checked, by content.
+CREATE TABLE archive_evicted_checks (
+  job_no      INTEGER PRIMARY KEY REFERENCES archive_jobs (job_no) ON DELETE CASCADE,
+  daemon_no   INTEGER NOT NULL, -- of the copy
+  resource_id TEXT    NOT NULL,
+  copy_state  TEXT    NOT NULL, -- of the folder that was checked; '' if it was not there
+  missing     BLOB    NOT NULL, -- folder.Encode
+  dismissed   BLOB    NOT NULL  -- folder.Encode: those of the missing files that raise no alert
+) STRICT;
+
 -- Versions of a copy that may be the last copy of evicted files. They expire only if a user approves.
 CREATE TABLE archive_held_versions (
   id          BLOB    PRIMARY KEY NOT NULL CHECK (length(id) = 16),

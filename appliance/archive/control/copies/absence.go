@@ -56,7 +56,8 @@ type sighting struct {
 	trace   *pb.Trace           // nil: the daemon was not asked about the disk
 	// asCommitted: it is listed with the files that the last transfer left there.
 	asCommitted bool
-	// lastCopy: it has files whose source was evicted, and no policy checks those.
+	evicted     evictedState
+	// lastCopy: it has files whose source was evicted, no policy checks those, and the server cannot check them by content.
 	lastCopy bool
 	// scrubMissed: its last scrub found files removed.
 	scrubMissed bool
@@ -102,8 +103,13 @@ func (a *absence) judge(see sighting) (finding, due) {
 	case a.isTree() && (now.GetLogicalBytes() > 0 || AllBusy(now)):
 		// An edit makes other content of a folder. Only an archived one is expected to keep its files.
 		shrunk := now.GetFileCount() < a.was.GetFileCount() || now.GetLogicalBytes() < a.was.GetLogicalBytes()
-		if a.archived && shrunk && !see.asCommitted && a.lacksFiles(see) {
+		switch {
+		case see.evicted == evictedMissing, see.evicted == evictedUnchecked && a.state == lacking:
 			return lacking, notDue
+		case a.archived && shrunk && !see.asCommitted && a.lacksFiles(see):
+			return lacking, notDue
+		case see.evicted == evictedUnchecked:
+			return unconfirmed, notDue
 		}
 		return noLoss, notDue
 	case now.GetCompletedSelectedBytes() == 0 && a.relocated(now): // a client that forgets a location forgets the selection too

@@ -158,8 +158,15 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 		if see.asCommitted, err = leftByTransfer(tx, a.place, keyOfSummary(now)); err != nil {
 			return err
 		}
-		if see.lastCopy, err = keepsUnwatchedEviction(tx, a.place); err != nil {
-			return err
+		if a.isTree() {
+			if see.evicted, err = evictedStateOf(tx, a, stateOfFolder(now)); err != nil {
+				return err
+			}
+		}
+		if see.evicted == noneEvicted {
+			if see.lastCopy, err = keepsUnwatchedEviction(tx, a.place); err != nil {
+				return err
+			}
 		}
 		report, err := Report(tx, a.daemonNo, a.resource)
 		if err != nil {
@@ -182,6 +189,11 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 	}
 	if due != notDue && due != a.due {
 		tx.Hint(func() { s.o.Hub.Wake(absenceKey{}) })
+	}
+	if state == noLoss && see.trace.GetMoved() && a.isTree() {
+		if err := expectNoEvicted(tx, a.place); err != nil {
+			return err
+		}
 	}
 	switch {
 	case state == noLoss:
@@ -291,6 +303,9 @@ func (s *Service) Dismiss(ctx context.Context, key string) error {
 		}
 		if !c.dismissible() {
 			return fault.New(fault.Conflict, "no copy of this content is missing, so there is nothing to dismiss")
+		}
+		if err := dismissEvicted(tx, key); err != nil {
+			return err
 		}
 		if err := deleteAbsences(tx, key); err != nil {
 			return err

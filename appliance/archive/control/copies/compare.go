@@ -88,19 +88,33 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 		return 0, fault.Wrap(fault.Canceled, context.Cause(ctx), "stopped waiting for the comparison of folders")
 	}
 	var due []dueComparison
+	var checks []dueCheck
 	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
-		due, err = selectDueComparisons(tx)
+		if due, err = selectDueComparisons(tx); err == nil {
+			checks, err = dueChecks(tx)
+		}
 		return err
 	}); err != nil {
 		return 0, err
 	}
 	c := &comparer{Service: s, awaited: awaited}
-	for _, d := range due {
-		switch err := c.compare(ctx, d); {
+	putOff := func(err error) error {
+		switch {
 		case errors.Is(err, errOffline): // its registration wakes the loop
 		case unanswered(err), fault.Is(err, fault.Stale):
 			left++
-		case err != nil:
+		default:
+			return err
+		}
+		return nil
+	}
+	for _, d := range due {
+		if err := putOff(c.compare(ctx, d)); err != nil {
+			return left, err
+		}
+	}
+	for _, d := range checks {
+		if err := putOff(c.checkEvicted(ctx, d)); err != nil {
 			return left, err
 		}
 	}
@@ -253,6 +267,9 @@ func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
 		files, err = eviction{jobNo: d.JobNo, source: d.source(), name: inventory.NameOf(d.copy.summary)}.files(tx)
 		return err
 	}); err != nil {
+		return err
+	}
+	if err := c.notePolicyReports(ctx, d, files.Away, copied); err != nil {
 		return err
 	}
 	released := len(files.Away) + len(files.Superseded) + len(files.Restored)
