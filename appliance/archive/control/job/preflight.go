@@ -101,6 +101,8 @@ type Request struct {
 	Refresh bool
 	// AddOnly has a TRANSFER leave out the files of which the copy at its destination has another version, instead of refusing.
 	AddOnly bool
+	// FromCopy marks an AddOnly between two copies of a policy, which no refresh of that policy would replace.
+	FromCopy bool
 	// Ignore leaves out the files of a folder that match these patterns, in gitignore's syntax.
 	Ignore []string
 	// KeepOthers has a refresh leave the files that its source lacks.
@@ -145,6 +147,7 @@ type requestJSON struct {
 	LeaveOut          bool            `json:"leave_out,omitempty"`
 	Refresh           bool            `json:"refresh,omitempty"`
 	AddOnly           bool            `json:"add_only,omitempty"`
+	FromCopy          bool            `json:"from_copy,omitempty"`
 	Ignore            []string        `json:"ignore,omitempty"`
 	KeepOthers        bool            `json:"keep_others,omitempty"`
 	RenameTo          string          `json:"rename_to,omitempty"`
@@ -159,7 +162,8 @@ func (r Request) MarshalJSON() ([]byte, error) {
 	out := requestJSON{Operation: r.Operation.String(), Source: r.Source, Target: r.Target, ResourceID: r.ResourceID,
 		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
-		AllowUnchecked: r.AllowUnchecked, AddOnly: r.AddOnly, Selection: r.Selection, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
+		AllowUnchecked: r.AllowUnchecked, AddOnly: r.AddOnly, FromCopy: r.FromCopy,
+		Selection: r.Selection, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
 		Ignore: r.Ignore, KeepOthers: r.KeepOthers, RenameTo: r.RenameTo}
 	var err error
 	if r.Requested != nil {
@@ -192,7 +196,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	}
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowUnchecked: in.AllowUnchecked,
-		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly,
+		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly, FromCopy: in.FromCopy,
 		Ignore: in.Ignore, KeepOthers: in.KeepOthers, RenameTo: in.RenameTo,
 		Selection: in.Selection, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}
 	if in.Route != nil {

@@ -83,7 +83,7 @@ func (pl *planner) updateCopy(c *copies.Content, from *copies.Copy, old copies.M
 		return problemf("%s", other)
 	}
 	if from != source { // whatever the source still has, it cannot say which files are to go
-		s.Request.AddOnly = true
+		s.Request.AddOnly, s.Request.FromCopy = true, true
 		if !copied && !slices.ContainsFunc(c.Relations, func(r *copies.Relation) bool { return r.Copy == old.Copy && r.Same > 0 }) {
 			return problemf("%s", other)
 		}

@@ -2,9 +2,11 @@ package preflight
 
 import (
 	"fmt"
+	"path"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/term"
 )
 
@@ -43,9 +45,14 @@ func checkAdds(f *Facts) *pb.ErrorDetail {
 		return nil
 	}
 	what := "also files that are gone at the source"
-	if _, text := f.omissions(); text != "" {
+	next := "to update it and keep the old versions in its trash, use " + term.NamePolicy(term.RefreshPolicy, f.policy)
+	if first, text := f.omissions(); text != "" {
 		what = "not " + text
+		if f.fromCopy {
+			next = fmt.Sprintf("if that change was not intended, run `signalbox versions restore %s --from %s --to %s` for each file",
+				human.ShellWord(path.Join(f.Resource.GetRelativeDir(), first.Path)), human.ShellWord(f.Source.Name), human.ShellWord(f.Target.Name))
+		}
 	}
-	return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, "to update it and keep the old versions in its trash, use "+term.NamePolicy(term.RefreshPolicy, f.policy),
+	return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, next,
 		fmt.Sprintf("the copy at daemon %s has every new file, but %s", f.Target.Name, what), "daemon", f.Target.Name)
 }

@@ -120,6 +120,7 @@ type Facts struct {
 	// SourceReport and TargetReport are what scrubs found of the two resources; nil: nothing.
 	SourceReport, TargetReport *pb.CopyReport
 
+	fromCopy     bool           // the source is another copy of the policy
 	copiesToMove bool           // copyToMove has changed the policies
 	unheld       term.Sentences // what carryState has left out
 
