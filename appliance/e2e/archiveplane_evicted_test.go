@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"time"
 
 	"signalbox/transport/api/shape"
 )
@@ -30,6 +31,7 @@ func TestEvictedFilesOfAWholeFolderAreChecked(t *testing.T) {
 	r.shows("Camera kept")
 	r.quiet()
 
+	r.to.clock.By(2 * time.Minute) // the scrub of a copy that has shrunk waits for a minute without job steps
 	must(t, os.Remove(r.to.at("Camera/01.jpg")))
 	r.plans(lostEvictedFile)
 	r.shows("Camera incomplete: no copy has all of its evicted files")
@@ -48,6 +50,7 @@ func TestEvictedFilesOfPartOfAFolderAreChecked(t *testing.T) {
 	r := evictedByHand(t, "01.jpg")
 	r.plans("Camera met: evicted at from", "Camera met: 2 copies")
 
+	r.to.clock.By(2 * time.Minute) // the scrub of a copy that has shrunk waits for a minute without job steps
 	must(t, os.Remove(r.to.at("Camera/01.jpg")))
 	r.plans(lostEvictedFile, "Camera met")
 	r.shows("Camera incomplete")
