@@ -158,7 +158,13 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 		if see.asCommitted, err = leftByTransfer(tx, a.place, keyOfSummary(now)); err != nil {
 			return err
 		}
-		if a.isTree() {
+		report, err := Report(tx, a.daemonNo, a.resource)
+		if err != nil {
+			return err
+		}
+		// Other bytes under the same size and mtime are bit rot, which has its own alert.
+		corrupt := report.GetRottenCount() > 0 || now.GetReadState() == stateTouched
+		if a.isTree() && (!corrupt || a.state == lacking) {
 			if see.evicted, err = evictedStateOf(tx, a, stateOfFolder(now)); err != nil {
 				return err
 			}
@@ -167,10 +173,6 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 			if see.lastCopy, err = keepsUnwatchedEviction(tx, a.place); err != nil {
 				return err
 			}
-		}
-		report, err := Report(tx, a.daemonNo, a.resource)
-		if err != nil {
-			return err
 		}
 		see.scrubMissed = slices.ContainsFunc(report.GetFindings(), func(f *pb.FileFinding) bool {
 			return f.GetKind() == pb.FindingKind_FINDING_KIND_REMOVED
