@@ -6,7 +6,6 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/kit/human"
 	"signalbox/appliance/term"
 )
 
@@ -49,8 +48,8 @@ func checkAdds(f *Facts) *pb.ErrorDetail {
 	if first, text := f.omissions(); text != "" {
 		what = "not " + text
 		if f.fromCopy {
-			next = fmt.Sprintf("if that change was not intended, run `signalbox versions restore %s --from %s --to %s` for each file",
-				human.ShellWord(path.Join(f.Resource.GetRelativeDir(), first.Path)), human.ShellWord(f.Source.Name), human.ShellWord(f.Target.Name))
+			restore := term.RestoreFile(path.Join(f.Resource.GetRelativeDir(), first.Path), f.Source.Name, f.Target.Name)
+			next = "if that change was not intended, run " + restore + " for each file"
 		}
 	}
 	return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, next,
