@@ -397,3 +397,16 @@ func TestAJobThatOnlyAddsTiesNoFilesTogether(t *testing.T) {
 		t.Error("two files of the source are one in the copy")
 	}
 }
+
+func TestACopyStaysVerifiedIfItIsListedWhileItIsRenamed(t *testing.T) {
+	f := newFolderRig(t)
+	f.from.fill("photos/party", 5)
+	f.keeps(refreshing)
+	f.plans("photos met")
+	f.shows("photos safe")
+	f.to.once("commit: renamed", func() { f.copiesNow(f.to.machine) })
+	f.rename(f.from, "photos", "pictures")
+	f.plans("pictures met")
+	f.shows("pictures safe")
+	f.quiet()
+}

@@ -69,12 +69,15 @@ func (d *Daemon) accepted(ctx context.Context, tree *backend.Tree) (map[string]s
 	return d.o.Scrubs.Accepted(ctx, tree.Header.GetResource().GetResourceId())
 }
 
-// Refreshing returns the resources in which a job may have exchanged files that it may still put back.
+// Refreshing returns the resources in which a job may have exchanged files that it may still put back, and those that a job is renaming.
 func Refreshing(tx store.Reader) (ids []string, err error) {
 	jobs, err := activeJobs(tx)
 	for _, j := range jobs {
 		if r := j.Definition.GetTree().GetRefresh(); r != nil && j.Role == pb.ParticipantRole_PARTICIPANT_ROLE_TARGET && j.CommitEvidenceSHA256 == "" {
 			ids = append(ids, r.GetResourceId())
+		}
+		if j.Definition.GetTree().GetRenameTo() != "" && j.CommitEvidenceSHA256 == "" {
+			ids = append(ids, j.Definition.GetSource().GetResourceId())
 		}
 	}
 	return ids, err

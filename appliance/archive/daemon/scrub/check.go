@@ -108,7 +108,14 @@ func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backen
 		return l, nil
 	}
 	return l, s.o.Store.Update(ctx, "scrub.missing", func(tx *store.Tx) error {
+		busy, err := daemon.Refreshing(tx)
+		if err != nil {
+			return err
+		}
 		for id, version := range expected {
+			if slices.Contains(busy, id) { // a job that renames it takes its reading along
+				continue
+			}
 			r, err := selectReading(tx, id)
 			if err == nil && r.version == version {
 				r.become(changed, "")
