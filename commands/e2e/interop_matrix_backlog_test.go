@@ -47,7 +47,7 @@ func TestInteropMatrixBacklog(t *testing.T) {
 	ada.Edit(corrected, "@bot count the orders")
 	ada.Delete(deleted)
 	ada.Post(stopped, "!stop")
-	last := ada.Post("", "@bot thanks")
+	last := ada.Post("", "@bot and the invoices")
 	testkit.Eventually(t, "the first order has expired", func() bool { return time.Since(written) > maxAge })
 	r.server.start()
 

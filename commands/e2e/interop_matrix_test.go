@@ -68,7 +68,7 @@ func TestInteropMatrixOnAPhone(t *testing.T) {
 	// Both directions keep their order, so whatever a crash repeats arrives before this answer.
 	r.server.kill(0)
 	r.server.start()
-	hear(ada.Mention(bot.ID, "thanks"), "^triage: I only triage") // the failure above is not in this thread
+	hear(ada.Mention(bot.ID, "what else?"), "^triage: I only triage") // the failure above is not in this thread
 	seen := map[string]bool{}
 	for _, m := range ada.Messages() {
 		if seen[m.ThreadID+m.Text] || m.SenderID == bot.ID && strings.Contains(m.Text, "can we retry") {
@@ -92,7 +92,7 @@ func (r *triageRig) checkConversation(roomPath string) {
 		}
 	}
 	want := []string{"Task failed", "guest ada:chat.test): @triage are you there?", "Ada: @triage can we retry this?", "I proposed a retry",
-		"Ada: approve", "A reply approves nothing", "Ada: @triage: thanks", "triage: "}
+		"Ada: approve", "A reply approves nothing", "Ada: @triage: what else?", "triage: "}
 	if !slices.EqualFunc(got, want, strings.Contains) {
 		r.t.Errorf("the room has %q, want %q", got, want)
 	}
