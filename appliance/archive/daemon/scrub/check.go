@@ -113,7 +113,7 @@ func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backen
 			return err
 		}
 		for id, version := range expected {
-			if slices.Contains(busy, id) { // a job that renames it takes its reading along
+			if slices.Contains(busy, id) { // a job is renaming or refreshing it, and will bring its reading up to date
 				continue
 			}
 			r, err := selectReading(tx, id)
