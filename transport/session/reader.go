@@ -87,6 +87,7 @@ func (s *Session) ReadFirst(timeout time.Duration) (MessageType, []byte, error) 
 }
 
 func (s *Session) readLoop(h Handler) {
+	s.pongs, _ = h.(PongHandler)
 	for {
 		typ, buf, err := s.read()
 		if err != nil {
@@ -248,5 +249,8 @@ func (s *Session) onPing(data string) error {
 
 func (s *Session) onPong(string) error {
 	s.pongDue.Store(0)
+	if s.pongs != nil {
+		s.pongs.OnPong()
+	}
 	return nil
 }

@@ -43,6 +43,9 @@ type Handler interface {
 	OnClose(ctx context.Context, closed Closed)
 }
 
+// PongHandler is a Handler that is told of each pong, on the reader goroutine.
+type PongHandler interface{ OnPong() }
+
 // OpenFunc is the handshake of a plane. It runs on the session's reader goroutine after the HTTP handler has returned,
 // may call ReadFirst and Send, and returns the handler of the messages that follow. An error refuses the peer: a
 // *CloseError with its reason, anything else as Internal. When it returns an error no OnClose follows.
@@ -82,6 +85,7 @@ type Session struct {
 	drainAt  atomic.Int64 // 0: no drain planned
 	busy     atomic.Bool  // a handler runs: pongs wait unread behind it
 	farewell atomic.Bool  // the peer's close frame was read
+	pongs    PongHandler  // owned by the reader; may be nil
 	nextPing int64        // owned by the sweep
 	heapPos  int          // under the sweep's lock; -1 when not in it
 	dueAt    int64        // under the sweep's lock
@@ -193,6 +197,16 @@ func (s *Session) SendAs(typ MessageType, data []byte) error {
 	s.startWriter()
 	s.mu.Unlock()
 	return nil
+}
+
+// Ping sends a ping ahead of what is queued. Unlike those of Options.PingInterval, it sets no deadline for the pong.
+func (s *Session) Ping() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reason == None {
+		s.ping = true
+		s.startWriter()
+	}
 }
 
 // SetLimits gives the session bounds of its own instead of the plane's, as a handshake negotiated them: MaxMessage,

@@ -187,12 +187,7 @@ func (s *Session) maybePing(now int64, next *earliest) {
 		if s.pongDue.CompareAndSwap(0, now+int64(o.PongWait)) {
 			next.passed(now+int64(o.PongWait), now)
 		}
-		s.mu.Lock()
-		if s.reason == None {
-			s.ping = true
-			s.startWriter()
-		}
-		s.mu.Unlock()
+		s.Ping()
 	}
 	next.passed(s.nextPing, now)
 }
