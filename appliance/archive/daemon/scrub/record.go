@@ -42,6 +42,8 @@ type state struct {
 	Place     *place             `json:"place,omitempty"` // of the scrub that has begun
 	// Suspects are the files, by path, that control found different in another copy. The next scrub takes them into the record.
 	Suspects map[string]suspect `json:"suspects,omitempty"`
+	// Source: control has sent suspects, so the folder has a copy that a refresh compares it with.
+	Source bool `json:"source,omitempty"`
 }
 
 type finding struct {

@@ -61,6 +61,8 @@ type Scrubber struct {
 	changes chan struct{} // or to tell
 	process int64         // tells its pending parts from those that a crash has left
 	batches atomic.Int64
+	// departures is raised whenever more files have left their paths.
+	departures atomic.Int64
 
 	mu       sync.Mutex
 	settings *settings     // nil until control has told them
@@ -71,6 +73,7 @@ type Scrubber struct {
 	reads    string                   // the resource of the scrub at work
 	checked  map[string]time.Duration // when, by Clock.Elapsed, each copy was last compared with its reading
 	compared map[string]comparison    // what the digests of each plain tree were last compared for
+	searched map[string]comparison    // for which departures each one was last searched
 	left     map[string]bool          // resources that the daemon hashes for somebody who may wait
 }
 
@@ -102,7 +105,7 @@ const (
 func New(o Options) *Scrubber {
 	return &Scrubber{o: o, process: rand.Int64(), limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
 		calmAt: o.Clock.Elapsed(), stop: func() {}, untold: map[string]bool{}, left: map[string]bool{},
-		checked: map[string]time.Duration{}, compared: map[string]comparison{}}
+		checked: map[string]time.Duration{}, compared: map[string]comparison{}, searched: map[string]comparison{}}
 }
 
 func poke(c chan struct{}) {
