@@ -52,7 +52,6 @@ CREATE TABLE agents (
   revoked_at         INTEGER,
   created_at         INTEGER NOT NULL,
   updated_at         INTEGER NOT NULL,
-  offline_told       INTEGER,               -- the offline_since that notifications have looked at: each period once
   -- No agent, but the reporter of a project's Celery events. It is revoked from the start, so it gets no session and no command.
   is_stream          INTEGER NOT NULL DEFAULT 0 CHECK (is_stream IN (0, 1)),
   CHECK ((state = 'offline') = (offline_since IS NOT NULL))
@@ -62,9 +61,6 @@ CREATE TABLE agents (
 CREATE UNIQUE INDEX agents_name ON agents (project_no, name) WHERE revoked_at IS NULL;
 -- The liveness sweep reads only this.
 CREATE INDEX agents_online ON agents (last_seen_at) WHERE state = 'online';
--- Offline periods that notifications have not looked at.
-CREATE INDEX agents_untold ON agents (offline_since, agent_no)
-  WHERE state = 'offline' AND revoked_at IS NULL AND offline_told IS NOT offline_since;
 
 -- One row per worker slot of an agent (agents B.5). worker_id '' is the legacy slot of agents that send none.
 CREATE TABLE agent_workers (
@@ -173,6 +169,11 @@ CREATE TABLE tasks (
   ack_mode      INTEGER,                    -- 1: its message was acknowledged at its start; 2: acks_late
   expires_at    INTEGER,                    -- its sender does not want it to start later
   broker_loss   INTEGER,                    -- the end of the gap after which it had left its queue, if no counted start accounts for that
+  sealed        BLOB,                       -- args and kwargs, encrypted, if they are whole but for masked secrets
+  argument_facts INTEGER NOT NULL DEFAULT 0, -- what Celery's events have shown of its arguments (task/hidden_arguments.go)
+  repeated_at        INTEGER,               -- its latest start, if its broker keeps delivering it again (task/repeats.go)
+  repeated_starts    INTEGER,
+  repeated_successes INTEGER,
   UNIQUE (project_no, id)
 ) STRICT;
 
@@ -184,7 +185,11 @@ CREATE INDEX tasks_failed ON tasks (project_no, id) WHERE state = 'failure';
 CREATE INDEX tasks_started ON tasks (started_at, task_no, worker_name) WHERE state = 'started';
 CREATE INDEX tasks_lost ON tasks (project_no, lost_at) WHERE lost_at IS NOT NULL;
 CREATE INDEX tasks_missing ON tasks (missing_at) WHERE missing_at IS NOT NULL;
+CREATE INDEX tasks_repeated ON tasks (project_no, repeated_at) WHERE repeated_at IS NOT NULL;
+-- What workers have prefetched, by when it is due.
+CREATE INDEX tasks_held ON tasks (project_no, max(received_at, coalesce(eta, 0))) WHERE state = 'received';
 CREATE INDEX tasks_expiring ON tasks (project_no, name) WHERE expires_at IS NOT NULL;
+CREATE INDEX tasks_sealed ON tasks (task_no) WHERE sealed IS NOT NULL;
 CREATE INDEX tasks_root ON tasks (project_no, root_task_id) WHERE root_task_id IS NOT NULL;
 
 -- The log of events, in arrival order. id is the identity of agents D.5; being random it never leads an index.
@@ -264,7 +269,7 @@ CREATE TABLE workers (
   slot_no          INTEGER REFERENCES agent_workers (agent_worker_no) ON DELETE SET NULL, -- its own connection; NULL: none is known
   offline_since    INTEGER,                 -- set while it is not online
   offline_reason   TEXT,                    -- an agent.EndReason
-  offline_notified INTEGER NOT NULL DEFAULT 0,
+  offline_notified INTEGER NOT NULL DEFAULT 0, -- it has stayed down for the grace period, and is an outage
   replaced_by      INTEGER,                 -- the worker_no of the one that took its place under another name
   by_stream        INTEGER NOT NULL DEFAULT 0 CHECK (by_stream IN (0, 1)), -- it follows its heartbeats among Celery's events
   events_off_since INTEGER,                 -- set while it runs tasks and sends no task events
@@ -304,7 +309,7 @@ CREATE TABLE queues (
   pending_count   INTEGER,
   last_seen_at    INTEGER NOT NULL,
   created_at      INTEGER NOT NULL,
-  unserved_notified INTEGER NOT NULL DEFAULT 0,
+  unserved_notified INTEGER NOT NULL DEFAULT 0, -- it has been without a worker for the grace period
   reserved_count  INTEGER,                  -- taken by workers and not acknowledged
   scheduled_count INTEGER,                  -- not due yet
   consumer_count  INTEGER,
@@ -438,10 +443,13 @@ CREATE TABLE task_retries (
   state            TEXT    NOT NULL CHECK (state IN ('in_progress', 'retried', 'none', 'unconfirmed', 'held', 'unknown')),
   new_task_id      TEXT,
   task_received_at INTEGER,                 -- a later receipt shows that a Celery task has run again under its id
+  task_name        TEXT,                    -- with task_queue, of a named task whose retry has made a new one
+  task_queue       TEXT,
   PRIMARY KEY (project_no, engine, task_id, command_no)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX task_retries_by_command ON task_retries (command_no, named_task_id);
 CREATE INDEX task_retries_by_new_task ON task_retries (project_no, engine, new_task_id) WHERE new_task_id IS NOT NULL;
+CREATE INDEX task_retries_by_name ON task_retries (project_no, engine, task_name, task_queue, command_no) WHERE task_name IS NOT NULL;
 CREATE TRIGGER task_retries_task_deleted AFTER DELETE ON tasks BEGIN
   DELETE FROM task_retries WHERE project_no = old.project_no AND engine = old.engine AND task_id = old.task_id
     AND NOT EXISTS (SELECT 1 FROM commands c WHERE c.command_no = task_retries.command_no);
@@ -451,6 +459,15 @@ CREATE TRIGGER task_retries_command_deleted AFTER DELETE ON commands BEGIN
     WHERE t.project_no = task_retries.project_no AND t.engine = task_retries.engine AND t.task_id = task_retries.task_id);
 END;
 
+-- The names of Celery tasks whose senders have hidden arguments. A row outlives the tasks that showed it.
+CREATE TABLE hiding_task_names (
+  project_no   INTEGER NOT NULL REFERENCES projects (project_no),
+  name         TEXT    NOT NULL,
+  masked_up_to INTEGER NOT NULL, -- how far the masking of earlier tasks has come, by task_no
+  last_task_no INTEGER NOT NULL, -- the last of those
+  PRIMARY KEY (project_no, name)
+) STRICT, WITHOUT ROWID;
+
 -- The tasks that a user has cancelled and not retried since, whether or not the cancel stopped anything. A row stays until both its
 -- task and its command are deleted.
 CREATE TABLE cancelled_tasks (
@@ -458,6 +475,8 @@ CREATE TABLE cancelled_tasks (
   engine     TEXT    NOT NULL,
   task_id    TEXT    NOT NULL,
   command_no INTEGER NOT NULL, -- the latest cancel of this task, or of one whose retries led to it
+  watched_since INTEGER,       -- when the task itself was last cancelled; NULL if it had ended by then, or never was
+  known_start   INTEGER,       -- its started_at at that time
   PRIMARY KEY (project_no, engine, task_id)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX cancelled_tasks_by_command ON cancelled_tasks (command_no);
@@ -887,6 +906,16 @@ CREATE INDEX room_runs_merged ON room_runs (merged_into, room_agent_no) WHERE me
 CREATE INDEX room_runs_queued ON room_runs (room_agent_no, item_no) WHERE state = 'queued';
 CREATE UNIQUE INDEX room_runs_running ON room_runs (room_agent_no, thread_no) WHERE state = 'running';
 CREATE INDEX room_runs_unreachable ON room_runs (room_agent_no) WHERE is_unreachable = 1;
+
+-- The runs that a notice in another thread has told how to stop. While one is open, a stop in that thread covers the run's thread too.
+CREATE TABLE room_stop_hints (
+  item_no       INTEGER NOT NULL,
+  room_agent_no INTEGER NOT NULL,
+  thread_no     INTEGER NOT NULL,           -- item number of the root of the notice's thread
+  PRIMARY KEY (item_no, room_agent_no, thread_no),
+  FOREIGN KEY (item_no, room_agent_no) REFERENCES room_runs (item_no, room_agent_no) ON DELETE CASCADE
+) STRICT, WITHOUT ROWID;
+CREATE INDEX room_stop_hints_by_thread ON room_stop_hints (thread_no);
 
 -- Where a user last had an agent's runner start afresh. Runs get no message from before.
 CREATE TABLE room_resets (
@@ -1485,6 +1514,7 @@ CREATE TABLE daemon_resources (
   first_query  INTEGER NOT NULL,            -- of the request that saw it last
   absent       INTEGER NOT NULL DEFAULT 0 CHECK (absent IN (0, 1)), -- missing from a view that should have shown it
   seen_at      INTEGER NOT NULL,
+  changed_query INTEGER NOT NULL DEFAULT 0, -- first_query of the request that saw it appear, or get its tree
   UNIQUE (daemon_no, resource_id)
 ) STRICT;
 
@@ -1499,6 +1529,7 @@ CREATE TABLE content_trees (
   revision         INTEGER NOT NULL,
   request_no       INTEGER NOT NULL REFERENCES inventory_requests (request_no), -- whose chunks hold the files
   fetched_at       INTEGER NOT NULL,
+  outdated         INTEGER NOT NULL DEFAULT 0 CHECK (outdated IN (0, 1)), -- a job has written the resource since
   UNIQUE (daemon_no, resource_id)
 ) STRICT;
 
@@ -1662,15 +1693,23 @@ CREATE TABLE archive_doubtful_files (
   files BLOB    NOT NULL -- folder.Encode
 ) STRICT;
 
--- Which files of an eviction its copy lacked when it was last checked, by content.
+-- Which files of an eviction a folder is expected to have, and which it lacked when it was last checked, by content. A folder has
+-- several rows of one eviction if more files have come to it since.
 CREATE TABLE archive_evicted_checks (
-  job_no      INTEGER PRIMARY KEY REFERENCES archive_jobs (job_no) ON DELETE CASCADE,
+  job_no      INTEGER NOT NULL REFERENCES archive_jobs (job_no) ON DELETE CASCADE,
   daemon_no   INTEGER NOT NULL, -- of the copy
   resource_id TEXT    NOT NULL,
   copy_state  TEXT    NOT NULL, -- of the folder that was checked; '' if it was not there
+  search_from INTEGER,          -- missing files are looked for in folders with this changed_query or a later one; -1: after a full list
+  past        TEXT    NOT NULL DEFAULT '' CHECK (past IN ('', 'unchecked', 'dismissed')), -- until the first check after an upgrade
   missing     BLOB    NOT NULL, -- folder.Encode
-  dismissed   BLOB    NOT NULL  -- folder.Encode: those of the missing files that raise no alert
+  dismissed   BLOB    NOT NULL, -- folder.Encode: those of the missing files that raise no alert
+  share       BLOB,             -- folder.Encode: the files that belong to this folder; NULL: all
+  edits       BLOB    NOT NULL DEFAULT x'' -- folder.Encode: the files that have taken the places of evicted ones
 ) STRICT;
+
+CREATE INDEX archive_evicted_checks_by_job ON archive_evicted_checks (job_no);
+CREATE INDEX archive_evicted_checks_by_folder ON archive_evicted_checks (daemon_no, resource_id);
 
 -- Versions of a copy that may be the last copy of evicted files. They expire only if a user approves.
 CREATE TABLE archive_held_versions (
@@ -1788,18 +1827,24 @@ CREATE TABLE archive_policies (
   unmet       INTEGER NOT NULL DEFAULT 0,   -- pieces of content for which it cannot be met
   unmet_why   TEXT    NOT NULL DEFAULT '',  -- of the first of them
   unmet_since INTEGER,
-  told_at     INTEGER,                      -- when people were last told of that
   updated_at  INTEGER NOT NULL,
   restored_at INTEGER,                      -- of a restore of the database, until the source has listed its content since
-  troubles    TEXT    NOT NULL DEFAULT '{}', -- JSON: the unmet content and the last notification, by kind of reason
+  troubles    TEXT    NOT NULL DEFAULT '{}', -- JSON: the unmet content, by kind of reason
   interrupted_at INTEGER,                   -- when an update disabled it, until a user enables or disables it
   review_ignore  INTEGER NOT NULL DEFAULT 0 -- it has a pattern that 0.4.0 may have misread
 ) STRICT;
 
--- The content, by name, that a policy has reported as unmet and has not met since.
-CREATE TABLE archive_policy_reported (
-  batch_no INTEGER NOT NULL REFERENCES archive_policies (batch_no) ON DELETE CASCADE,
-  name     TEXT    NOT NULL,
+-- The content, by name, that a policy has found unmet, until a day after it is met again.
+CREATE TABLE archive_policy_shortfalls (
+  batch_no  INTEGER NOT NULL REFERENCES archive_policies (batch_no) ON DELETE CASCADE,
+  name      TEXT    NOT NULL, -- empty: a problem of the whole policy
+  verdict   TEXT    NOT NULL CHECK (verdict IN ('unmet', 'waiting', 'met')),
+  kind      TEXT    NOT NULL, -- of reason
+  why       TEXT    NOT NULL,
+  since     INTEGER NOT NULL,
+  source_no INTEGER NOT NULL, -- these three: of the item that has failed or cannot start, or 0
+  target_no INTEGER NOT NULL,
+  job_no    INTEGER NOT NULL,
   PRIMARY KEY (batch_no, name)
 ) STRICT, WITHOUT ROWID;
 
@@ -1895,6 +1940,7 @@ CREATE TABLE schedules (
   active_since    INTEGER,                  -- when it was last created, enabled, retimed or restored; no earlier slot counts as missed
   fired           TEXT    NOT NULL DEFAULT '', -- JSON: ranges [first, last] that cover every fired slot, also after its run was pruned
   sealed          BLOB,                     -- the real arguments, encrypted, if args or kwargs mask a secret
+  first_run_due   INTEGER NOT NULL DEFAULT 0, -- due_at follows from its timing alone: no run was seen, and none was announced
   CHECK (is_enabled = 1 OR next_run_at IS NULL),
   CHECK (is_enabled = 0 OR deleted_at IS NULL)
 ) STRICT;
@@ -1917,6 +1963,7 @@ CREATE TABLE schedule_misfires (
   reason      TEXT    NOT NULL CHECK (reason IN ('catch_up_skip', 'catch_up_one', 'catch_up_cap'))
 ) STRICT;
 CREATE INDEX schedule_misfires_of_schedule ON schedule_misfires (schedule_no, misfire_no);
+CREATE INDEX schedule_misfires_capped ON schedule_misfires (at) WHERE reason = 'catch_up_cap';
 CREATE INDEX schedule_misfires_by_time ON schedule_misfires (at);
 
 -- Fire history (agents G.5).
@@ -1949,6 +1996,7 @@ CREATE INDEX fires_of_schedule ON fires (schedule_no, fired_at);
 CREATE INDEX fires_of_schedule_by_status ON fires (schedule_no, status, fired_at);
 CREATE INDEX fires_by_time ON fires (project_no, fired_at);
 CREATE INDEX fires_by_status ON fires (project_no, status, fired_at);
+CREATE INDEX fires_expired ON fires (finished_at, fired_at) WHERE error_code = 'expired';
 CREATE INDEX fires_of_command ON fires (command_no) WHERE command_no IS NOT NULL;
 
 -- Fires that wait for an eligible agent (agents G.4).
@@ -2312,31 +2360,18 @@ CREATE TABLE notification_rules (
   UNIQUE (project_no, name)
 ) STRICT;
 
--- The conditions that a rule has reported and that have not ended since.
-CREATE TABLE notification_conditions (
-  rule_no     INTEGER NOT NULL, -- 0: the automation rules
-  condition   TEXT    NOT NULL,
-  key         TEXT    NOT NULL,
-  stage       TEXT    NOT NULL,
-  notified_at INTEGER NOT NULL,
-  PRIMARY KEY (rule_no, condition, key)
-) STRICT, WITHOUT ROWID;
-
--- Alerts that a channel was spared because it got that of their cause. They are sent if the problem outlasts the cause.
-CREATE TABLE notification_deferrals (
-  channel_no INTEGER NOT NULL, -- 0: the automation rules
-  project_no INTEGER NOT NULL, -- 0: the whole server
-  kind       TEXT    NOT NULL,
-  key        TEXT    NOT NULL,
-  occurrence TEXT    NOT NULL, -- JSON
-  PRIMARY KEY (channel_no, project_no, kind, key)
-) STRICT;
-
 CREATE TABLE notification_rule_channels (
   rule_no    INTEGER NOT NULL REFERENCES notification_rules (rule_no) ON DELETE CASCADE,
   channel_no INTEGER NOT NULL REFERENCES notification_channels (channel_no) ON DELETE CASCADE,
   PRIMARY KEY (rule_no, channel_no)
 ) STRICT;
+
+-- The projects that a needs_attention rule leaves out.
+CREATE TABLE notification_rule_exclusions (
+  rule_no    INTEGER NOT NULL REFERENCES notification_rules (rule_no) ON DELETE CASCADE,
+  project_no INTEGER NOT NULL REFERENCES projects (project_no),
+  PRIMARY KEY (rule_no, project_no)
+) STRICT, WITHOUT ROWID;
 
 -- What a rule has collected and not said yet, and until when it stays silent about the same.
 CREATE TABLE notification_groups (
@@ -2388,6 +2423,38 @@ CREATE INDEX notifications_by_project ON notifications (project_no, created_at, 
 CREATE INDEX notifications_by_channel ON notifications (channel_no, created_at, id);
 CREATE INDEX notifications_ended ON notifications (ended_at) WHERE ended_at IS NOT NULL;
 CREATE INDEX notifications_dead ON notifications (channel_no, ended_at) WHERE state = 'dead';
+
+-- The ledger: the last word that each channel has had on each case. An entry is kept for a day after its case has ended.
+CREATE TABLE notification_cases (
+  channel_no      INTEGER NOT NULL, -- 0: automation rules for one trigger; -1: those with needs_attention
+  condition       TEXT    NOT NULL,
+  key             TEXT    NOT NULL,
+  incident_id     BLOB    NOT NULL CHECK (length(incident_id) = 16),
+  is_open         INTEGER NOT NULL CHECK (is_open IN (0, 1)),
+  stage           TEXT    NOT NULL,
+  notified_at     INTEGER NOT NULL,
+  notification_no INTEGER NOT NULL, -- 0: the ledger has written no message
+  is_lost         INTEGER NOT NULL CHECK (is_lost IN (0, 1)), -- that message is dead, and the channel has worked since
+  facts           TEXT    NOT NULL, -- JSON object: the subject, and the words for its end
+  PRIMARY KEY (channel_no, condition, key)
+) STRICT, WITHOUT ROWID;
+CREATE TRIGGER notification_channel_deleted AFTER DELETE ON notification_channels BEGIN
+  DELETE FROM notification_cases WHERE channel_no = old.channel_no;
+END;
+
+-- The cases that a message is about, by which messages about the same stay in order.
+CREATE TABLE notification_subjects (
+  channel_no      INTEGER NOT NULL,
+  subject         TEXT    NOT NULL,
+  notification_no INTEGER NOT NULL REFERENCES notifications (notification_no) ON DELETE CASCADE,
+  PRIMARY KEY (notification_no, subject)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX notification_subjects_by_subject ON notification_subjects (channel_no, subject, notification_no);
+
+-- Has a row from the upgrade to the ledger until the cases from before it are taken over.
+CREATE TABLE notification_upgrade (
+  upgraded_at INTEGER NOT NULL
+) STRICT;
 
 -- Pages of the console that somebody has given a name.
 CREATE TABLE saved_views (

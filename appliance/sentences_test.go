@@ -30,6 +30,7 @@ var mayMatchText = map[string]string{
 	"appliance/archive/files/torrent/":          "keys of torrent files",
 	"transport/roomconn/query.go":               "replaces UUIDs, whatever the wording",
 	"transport/notifysend/mail.go":              "errors of the mail library and of mail servers",
+	"transport/notifysend/heartbeat.go":         "a response of Healthchecks",
 	"transport/notifysend/service_signal.go":    "errors of signal-cli",
 	"appliance/archive/daemon/steps.go":         "avoids repeating a cause, whatever the wording",
 	"appliance/agent/command/broker_error.go":   "errors of z4j's agents and their broker libraries",

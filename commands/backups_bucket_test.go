@@ -39,7 +39,7 @@ func TestAnEmptiedBucketNotifiesAfterAnotherAlert(t *testing.T) {
 	reported := func(stage string) func() bool {
 		return func() bool {
 			s.says("backups list", "off-site")
-			return s.Count(`SELECT count(*) FROM notification_conditions WHERE condition = 'offsite' AND stage = ?`, stage) == 1
+			return s.Count(`SELECT count(*) FROM notification_cases WHERE is_open AND condition = 'offsite' AND stage = ?`, stage) == 1
 		}
 	}
 	bucket.Intercept(func(w http.ResponseWriter, r *http.Request) bool {

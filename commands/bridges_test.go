@@ -52,7 +52,7 @@ func TestBridgeCommands(t *testing.T) {
 		{line: "bridges pair team plaza alerts --yes", exit: cli.ExitConflict},
 		{line: "bridges pair team plaza news --yes", want: "plaza +#?news"},
 		{line: "bridges pair team plaza news --if-missing", want: "already exists"},
-		{line: "bridges allow team bot"},
+		{line: "bridges allow team bot", want: "other agents.*--owner-only"},
 		{line: "bridges show team", want: "guests may address: +bot"},
 		{line: "bridges allow team bot --revoke"},
 		{line: "bridges show team --json", want: `"allowed_agents":\[\]`},

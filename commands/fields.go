@@ -37,6 +37,7 @@ var typedFields = map[string][]string{
 	"eta":               {"--eta", "--delay"},
 	"eta_seconds":       {"--delay"},
 	"every_seconds":     {"--every"},
+	"excluded_projects": {"--exclude-project"},
 	"expression":        {"--cron", "--every", "--at"},
 	"group_seconds":     {"--group"},
 	"include_archived":  {"--archived"},

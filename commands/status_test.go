@@ -26,7 +26,7 @@ func TestStatusListsWhatNeedsAttention(t *testing.T) {
 	}
 }
 
-func TestStatusHasHealthThenOutagesThenFiveGroups(t *testing.T) {
+func TestStatusHasOutagesThenFiveGroupsThenHealth(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"attention":[{"title":"queue mail has no worker"}`+strings.Repeat(`,{"trigger":"task_failed","title":"a fails","weight":3,"count":9}`, 7)+`],
@@ -37,9 +37,27 @@ func TestStatusHasHealthThenOutagesThenFiveGroups(t *testing.T) {
 	defer server.Close()
 	var out strings.Builder
 	code := Execute(t.Context(), []string{"status", "--server", server.URL}, cli.Stdio{Out: &out, Err: &out}, cli.Assets{})
-	want := regexp.MustCompile(`PROJECT.*\nshop +3 online, 1 offline +2, 1 without a worker +at least 7 +200 +2.5%\n\nNEEDS ATTENTION.*\nqueue mail.*\n\n` +
-		`FAILURE GROUP.*\n(a fails +3 +9 .*\n){5}25 more groups are failing.*\nb has recovered.*\n$`)
+	want := regexp.MustCompile(`^NEEDS ATTENTION.*\nqueue mail.*\n\n` +
+		`FAILURE GROUP.*\n(a fails +3 +9 .*\n){5}25 more groups are failing.*\nb has recovered.*\n\n` +
+		`PROJECT.*\nshop +3 online, 1 offline +2, 1 without a worker +at least 7 +200 +2.5%\n\n`)
 	if code != cli.ExitOK || !want.MatchString(out.String()) {
 		t.Errorf("exit code %d:\n%s", code, &out)
+	}
+}
+
+func TestStatusSaysWhatAllClearRestsOn(t *testing.T) {
+	t.Parallel()
+	for response, want := range map[string]string{
+		`{"watched":[{"text":"2 workers"},{"text":"1 queue"}],"not_watched":[{"text":"Celery beat","next":"Give it an agent."}]}`: "All clear.\n\n" +
+			"Watched: 2 workers, 1 queue.\n\nNOT WATCHED  NEXT\nCelery beat  Give it an agent.\n",
+		`{"degraded":["not ready"]}`: "Degraded: not ready\n",
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, response) }))
+		var out strings.Builder
+		Execute(t.Context(), []string{"status", "--server", server.URL}, cli.Stdio{Out: &out, Err: &out}, cli.Assets{})
+		server.Close()
+		if !strings.HasPrefix(out.String(), want) {
+			t.Errorf("got:\n%s", &out)
+		}
 	}
 }

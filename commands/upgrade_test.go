@@ -100,3 +100,23 @@ func TestADryRunNamesTheRulesThatTheUpgradeChanges(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, talk)
 	}
 }
+
+func TestARollbackNamesWhatIsBack(t *testing.T) {
+	t.Parallel()
+	r := &run{dir: appliancetest.ShortDir(t)}
+	releasedDataDir(t, r.dir)
+	database := filepath.Join(r.dir, "signalbox.db")
+	unpackReleased(t, "schema-79/server.db.gz", database)
+	var message string
+	inDatabase(t, database, `SELECT r.name || ':' || i.position FROM room_items i JOIN rooms r USING (room_no)
+		WHERE i.sender_kind = 'person' AND i.deleted_at IS NULL AND r.deleted_at IS NULL`, &message)
+	var agents struct{ Items []struct{ ID string } }
+	t.Run("upgraded", func(t *testing.T) {
+		serveAgain(t, r.dir)
+		runJSON(t, r, cli.ExitOK, &struct{}{}, "rooms", "delete-message", message, "--yes")
+		runJSON(t, r, cli.ExitOK, &agents, "agents", "list")
+		runJSON(t, r, cli.ExitOK, &struct{}{}, "agents", "revoke", agents.Items[0].ID, "--yes")
+	})
+	want := "signalbox agents revoke " + agents.Items[0].ID + ".*signalbox rooms delete-message .*# " + message
+	printed(t, r, cli.ExitOK, want, "upgrade", "rollback", "--yes")
+}

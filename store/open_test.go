@@ -100,7 +100,7 @@ func TestForeignFilesAreRefusedUnchanged(t *testing.T) {
 		"other id":         makeDB("PRAGMA application_id = 77; CREATE TABLE a(b)"),
 		"other id, no row": makeDB("PRAGMA application_id = 77"),
 		"version only":     makeDB("PRAGMA user_version = 3"),
-		"newer":            makeDB(fmt.Sprintf("PRAGMA application_id = %d; PRAGMA user_version = 99; CREATE TABLE a(b)", applicationID)),
+		"newer":            makeDB(fmt.Sprintf("PRAGMA application_id = %d; PRAGMA user_version = 9999; CREATE TABLE a(b)", applicationID)),
 	}
 	for name, make := range tests {
 		path := filepath.Join(t.TempDir(), "x.db")

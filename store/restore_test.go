@@ -191,7 +191,7 @@ func TestRestoreRefusesAndChangesNothing(t *testing.T) {
 		"empty":       {withBytes(func([]byte) []byte { return nil }), fault.Conflict},
 		"text":        {withBytes(func([]byte) []byte { return []byte(strings.Repeat("x", 4096)) }), fault.Conflict},
 		"foreign":     {withBytes(be32(68, 77)), fault.Conflict},
-		"newer":       {withBytes(be32(60, 99)), fault.Conflict},
+		"newer":       {withBytes(be32(60, 9999)), fault.Conflict},
 		"cut":         {withBytes(func(b []byte) []byte { return b[:len(b)/2] }), fault.Corrupt},
 		"broken page": {withBytes(func(b []byte) []byte { return append(b[:4096], make([]byte, len(b)-4096)...) }), fault.Corrupt},
 		"with a log":  {func(t *testing.T, path string) { crashed(t, path, "x") }, fault.Conflict},

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strconv"
+	"time"
 
 	"signalbox/appliance/kit/fault"
 )
@@ -14,20 +15,34 @@ import (
 // of the stamp is the epoch, which a copy made by Backup does not have. Stored databases have the key under this name.
 const metaCount = "rooms_starts"
 
+// metaStampedAt is the key of the time of that count, in microseconds.
+const metaStampedAt = "stamped_at"
+
+// StampedAt is when the count was last raised, and so about when the database last changed; zero if that is not known.
+func StampedAt(tx Reader) (time.Time, error) {
+	micros, found, err := MetaNumber(tx, metaStampedAt)
+	if !found {
+		return time.Time{}, err
+	}
+	return time.UnixMicro(micros).UTC(), nil
+}
+
 // StampCount reads what RaiseStamp stored; 0: never counted.
 func StampCount(tx Reader) (int64, error) {
 	n, _, err := MetaNumber(tx, metaCount)
 	return n, err
 }
 
-// RaiseStamp stores the count and returns how many rows have changed since Open. When that is still seen, it stores nothing.
+// RaiseStamp stores the count and the time, and returns how many rows have changed since Open. When that is still seen, it stores nothing.
 func (db *DB) RaiseStamp(ctx context.Context, count, seen int64) (changes int64, err error) {
 	err = db.maintain(ctx, "stamp", func(c *conn) (err error) {
 		if changes, err = c.int64("SELECT total_changes()"); err != nil || changes == seen {
 			return err
 		}
-		changes++
-		_, err = c.exec(sqlSetMeta, metaCount, strconv.AppendInt(nil, count, 10))
+		changes += 2
+		now := max(db.clock.Now().UnixMicro(), 0)
+		_, err = c.exec(`INSERT INTO meta (key, value) VALUES (?, ?), (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value`,
+			metaCount, strconv.AppendInt(nil, count, 10), metaStampedAt, strconv.AppendInt(nil, now, 10))
 		return err
 	})
 	if err != nil {

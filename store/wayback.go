@@ -117,6 +117,9 @@ func (w *WayBack) choose(ctx context.Context) error {
 	return nil
 }
 
+// retiredObjects belong to the versions up to lastStrictVersion, although today's schema lacks them.
+var retiredObjects = []string{"index agents_untold"}
+
 // objectsOfOthers lists what a snapshot has and schema.sql does not. That takes every name of lastStrictVersion to be still
 // in schema.sql, which the tests of released databases hold.
 func (f Format) objectsOfOthers(ctx context.Context, snapshot, schema string) ([]string, error) {
@@ -130,7 +133,7 @@ func (f Format) objectsOfOthers(ctx context.Context, snapshot, schema string) ([
 	}
 	defer func() { _ = v.close() }()
 	found, err := readSchema(ctx, v.sc)
-	maps.DeleteFunc(found, func(object, _ string) bool { return ours[object] != "" })
+	maps.DeleteFunc(found, func(object, _ string) bool { return ours[object] != "" || slices.Contains(retiredObjects, object) })
 	return slices.Sorted(maps.Keys(found)), err
 }
 

@@ -29,6 +29,12 @@ type CeleryBroker struct {
 // ListenToCelery connects the default project to a new broker, with its events.
 func (s *Server) ListenToCelery() *CeleryBroker {
 	s.t.Helper()
+	return s.ListenToCeleryIn("default")
+}
+
+// ListenToCeleryIn is ListenToCelery for any project.
+func (s *Server) ListenToCeleryIn(project string) *CeleryBroker {
+	s.t.Helper()
 	listener := testkit.Must(net.Listen("tcp", "127.0.0.1:0"))
 	s.t.Cleanup(func() { listener.Close() })
 	b := &CeleryBroker{server: s, subscribers: map[net.Conn]bool{}}
@@ -37,7 +43,7 @@ func (s *Server) ListenToCelery() *CeleryBroker {
 			go b.serve(conn)
 		}
 	}()
-	s.Do("POST", "/projects/default/brokers", map[string]any{"url": "redis://" + listener.Addr().String(), "events": true}, http.StatusOK, nil)
+	s.Do("POST", "/projects/"+project+"/brokers", map[string]any{"url": "redis://" + listener.Addr().String(), "events": true}, http.StatusOK, nil)
 	return b
 }
 
@@ -70,6 +76,17 @@ func (b *CeleryBroker) Publish(worker, kind string, fields map[string]any) {
 	maps.Copy(event, fields)
 	message := testkit.Must(json.Marshal(map[string]any{"body": testkit.Must(json.Marshal(event)), "content-type": "application/json",
 		"properties": map[string]string{"body_encoding": "base64"}}))
+	b.send(string(message))
+}
+
+// PublishRaw sends a message as it is.
+func (b *CeleryBroker) PublishRaw(message string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.send(message)
+}
+
+func (b *CeleryBroker) send(message string) {
 	for conn := range b.subscribers {
 		_, _ = fmt.Fprintf(conn, "*4\r\n+pmessage\r\n+*\r\n+/0.celeryev/event\r\n$%d\r\n%s\r\n", len(message), message)
 	}

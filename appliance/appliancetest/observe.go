@@ -91,7 +91,7 @@ var liveness = map[string][]string{
 // restless are the tables that change by themselves: with a lapse, a timer, a restart or an agent's return. room_media_orphans
 // lists the files to sweep, including those of a refused upload.
 var restless = []string{"room_connections", "room_handled", "trend_journal", "trend_buckets", "agent_absences", "server_downtimes",
-	"notification_conditions", "notification_deferrals", "notification_unnamed", "room_media_orphans"}
+	"notification_cases", "notification_upgrade", "notification_unnamed", "room_media_orphans"}
 
 // State is the content of the database: a digest per table.
 type State map[string]string
@@ -137,7 +137,7 @@ func column(db *sql.DB, query string, args ...any) (values []string, err error) 
 func digest(db *sql.DB, table string) (string, error) {
 	query := "SELECT * FROM " + table
 	if table == "meta" { // the stamp, packing and the date are written by their own timers
-		query += " WHERE key NOT IN ('rooms_starts', 'events_packed', 'trusted_date')"
+		query += " WHERE key NOT IN ('rooms_starts', 'stamped_at', 'server_runs', 'events_packed', 'trusted_date')"
 	}
 	rows, err := db.Query(query)
 	if err != nil {

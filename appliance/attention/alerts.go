@@ -2,7 +2,6 @@ package attention
 
 import (
 	"context"
-	"math"
 	"slices"
 
 	"signalbox/appliance/archive"
@@ -39,13 +38,9 @@ var alertRows = map[archive.AlertKind]*condition.Condition{
 // daemonAlertRows have one entry for each daemon, because one accident can raise an alert for every job.
 var daemonAlertRows = rows(condition.StateMismatch, condition.DaemonClock, condition.MoveUnfinished)
 
-func (v survey) daemonAlerts(ctx context.Context) error {
-	alerts, err := v.src.Archive.Daemons.Alerts(ctx, registry.AlertFilter{Limit: math.MaxInt32})
-	if err != nil {
-		return err
-	}
+func (v survey) daemonAlerts(ctx context.Context, f *archiveFacts) error {
 	since := v.src.Clock.Now().Add(-overFor)
-	alerts = slices.DeleteFunc(alerts, func(a registry.Alert) bool {
+	alerts := slices.DeleteFunc(slices.Clone(f.alerts), func(a registry.Alert) bool {
 		if a.Kind == archive.AlertClockSkew {
 			return date.Behind(v.src.Clock) // the server's clock is no measure then, and has its own alert
 		}
@@ -54,27 +49,41 @@ func (v survey) daemonAlerts(ctx context.Context) error {
 	if len(alerts) == 0 {
 		return nil
 	}
-	daemons, err := v.src.Archive.Daemons.Daemons(ctx)
-	if err != nil {
-		return err
-	}
-	stops, err := v.src.Archive.Jobs.Stops(ctx, since, maxConcerns+1)
+	stops, err := v.src.Archive.Jobs.Stops(ctx, since, v.limit())
 	if err != nil {
 		return err
 	}
 	known := alertFacts{alerts: alerts, stops: stops}
 	var found []Concern
-	for _, d := range daemons {
+	for _, d := range f.daemons {
 		for _, a := range alerts {
-			if a.DaemonNo == d.No && known.needsEntry(a, d.Paused) {
-				found = addUp(found, known.concern(a, d.Name))
+			if a.DaemonNo != d.No || !known.needsEntry(a, d.Paused) {
+				continue
+			}
+			c := known.concern(a, d.Name)
+			found = addUp(found, c)
+			if c.Condition == condition.MoveUnfinished {
+				v.addCase(c.Condition, unfinishedMove(c, a))
 			}
 		}
 	}
 	for _, c := range found {
-		v.add(c.Condition, c)
+		v.addEntry(c.Condition, c)
+		if c.Condition != condition.MoveUnfinished {
+			v.addCase(c.Condition, c)
+		}
 	}
 	return nil
+}
+
+// unfinishedMove is the case of one job in a daemon's entry.
+func unfinishedMove(c Concern, a registry.Alert) Concern {
+	daemon := c.Name
+	c.Key, c.Name, c.reword = "move-"+a.JobID.String(), a.JobTitle, labelledAs(daemon)
+	c.group, c.sharesCause = a.DaemonID.String(), true
+	c.headline = "the move of " + a.JobTitle + " is unfinished: " + daemon + " still has it"
+	c.plural = "{n} moves are unfinished, and " + daemon + " still has their content: {names}"
+	return c
 }
 
 // alertFacts are the open alerts, and the jobs that have entries of their own.
@@ -107,7 +116,7 @@ func (f alertFacts) concern(a registry.Alert, daemon string) Concern {
 	}
 	switch row {
 	case condition.MoveUnfinished:
-		c.causes = []notify.Cause{{Trigger: notify.JobFailed, Name: "evict", Since: a.RaisedAt}}
+		c.causes = []notify.CaseID{caseOf(condition.JobFailed, a.JobID)}
 	case condition.StateMismatch:
 		c.causes = f.stoppedBy(a)
 	}
@@ -115,7 +124,7 @@ func (f alertFacts) concern(a registry.Alert, daemon string) Concern {
 }
 
 // stoppedBy returns the alert of a job that the server has stopped at the same daemon since it found the mismatch.
-func (f alertFacts) stoppedBy(mismatch registry.Alert) []notify.Cause {
+func (f alertFacts) stoppedBy(mismatch registry.Alert) []notify.CaseID {
 	for _, a := range f.alerts {
 		if a.DaemonNo != mismatch.DaemonNo || a.LastAt.Before(mismatch.LastAt) {
 			continue
@@ -124,11 +133,7 @@ func (f alertFacts) stoppedBy(mismatch registry.Alert) []notify.Cause {
 		if stop == nil {
 			continue
 		}
-		cause := notify.Cause{Trigger: notify.JobFailed, Name: stop.Operation, Since: stop.Since}
-		if stop.Held {
-			cause.Trigger = notify.JobHeld
-		}
-		return []notify.Cause{cause}
+		return []notify.CaseID{caseOf(condition.JobFailed, stop.ID), caseOf(condition.JobHeld, stop.ID)}
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/google/uuid"
@@ -11,7 +12,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
-	"signalbox/appliance/notify"
+	"signalbox/appliance/attention/condition"
 )
 
 func TestEveryKindOfAlertHasACondition(t *testing.T) {
@@ -50,7 +51,7 @@ func TestAMismatchIsNoSecondAlert(t *testing.T) {
 		t.Error("a mismatch that stops no job is left out")
 	}
 	causes := f.concern(replaced, "").causes
-	if len(causes) != 1 || causes[0].Trigger != notify.JobHeld {
+	if !slices.Contains(causes, caseOf(condition.JobHeld, held.JobID)) {
 		t.Errorf("a new database that holds a job has the causes %v", causes)
 	}
 }

@@ -57,13 +57,9 @@ type Concern struct {
 	LastAt   time.Time // the latest failure; may be zero
 	Until    time.Time // when the first thing that waits is given up; may be zero
 
-	Finding   Finding           // of a probe
-	stage     string            // see notify.Case
-	incidents []string          // keys of what notifies, if the row HasIncidents
-	links     map[string]string // further data of its message
-	causes    []notify.Cause
+	Finding   Finding // of a probe
 	projectNo int64
-	notTo     uuid.UUID // see notify.Occurrence
+	alerting
 }
 
 // Sources are what a Service looks at.
@@ -87,6 +83,8 @@ type Service struct {
 	src   Sources
 	start time.Time
 	began sync.Map // when each probe first found what it finds now, by its row
+	// asleep is when each source daemon, by number, was last found to have been offline for long.
+	asleep sync.Map
 }
 
 // New makes a Service, at the start of the appliance.
@@ -121,6 +119,7 @@ type List struct {
 	More     bool // outages than are listed
 	Failures Failures
 	Advice   []Concern
+	Coverage Coverage
 }
 
 // cut orders a list of outages and keeps its first n.
@@ -135,7 +134,7 @@ func (l *List) cut(n int) {
 
 // List returns the concerns that the caller may know of.
 func (s *Service) List(ctx context.Context, q Query) (List, error) {
-	found := s.check(ctx, q, func(*condition.Condition) bool { return true })
+	found := s.check(ctx, q, func(*condition.Condition) bool { return true }, false)
 	// A caller who does not get the entry about the failed checks must not take the list for complete.
 	if found.err != nil && (ctx.Err() != nil || len(found.Of(condition.CheckFailed)) == 0) {
 		return List{}, found.err
@@ -161,6 +160,7 @@ func (s *Service) List(ctx context.Context, q Query) (List, error) {
 	all.cut(places)
 	all.Concerns = append(all.Concerns, heaviest(failures, maxConcerns-len(all.Concerns))...)
 	all.Failures.JustRecovered = heaviest(all.Failures.JustRecovered, maxFailures)
+	all.Coverage = s.coverage(ctx, q, found)
 	return all, nil
 }
 

@@ -2,12 +2,19 @@ package attention
 
 import (
 	"cmp"
+	"strings"
+	"time"
 
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
 )
+
+func (v survey) brokerCase(engine string) notify.CaseID {
+	return notify.CaseID{Condition: condition.BrokerUnreachable.Name, Key: "broker-" + v.project.ID.String() + "-" + engine}
+}
 
 // brokers makes one line for each engine, however many have noticed that its broker is down.
 func (v survey) brokers() error {
@@ -16,15 +23,10 @@ func (v survey) brokers() error {
 	for _, o := range outages {
 		engine := cmp.Or(o.Engine, broker.Celery)
 		switch c := byEngine[engine]; {
-		case !o.Alerted:
-		case c != nil:
+		case c == nil, c.pending && o.Alerted:
+			byEngine[engine] = v.brokerOutage(engine, &o)
+		case o.Alerted:
 			c.Count++
-		default:
-			byEngine[engine] = &Concern{Key: "broker-" + v.project.ID.String() + "-" + engine,
-				ID: o.ID, Name: o.Name, Title: o.Title, Detail: o.Detail, Count: 1, Since: o.Since}
-			if o.ByAgent {
-				byEngine[engine].Of = "agent"
-			}
 		}
 	}
 	for _, c := range byEngine {
@@ -36,19 +38,77 @@ func (v survey) brokers() error {
 	return err
 }
 
-// eventStream leaves a broker that cannot be reached at all to brokers.
+func (v survey) brokerOutage(engine string, o *broker.Outage) *Concern {
+	c := &Concern{Key: v.brokerCase(engine).Key, ID: o.ID, Name: o.Name, Title: o.Title, Detail: o.Detail, Count: 1, Since: o.Since}
+	c.pending, c.group = !o.Alerted, engine
+	c.links = map[string]string{"engine": o.Engine, "since": o.Since.UTC().Format(time.RFC3339)}
+	if o.ByAgent {
+		c.Of = "agent"
+		c.links["agent_id"], c.links["agent"] = o.ID.String(), o.Name
+		c.reword = func(x *notify.Occurrence) { delete(x.Links, "broker_id") }
+	} else {
+		c.links["broker"] = o.Name
+	}
+	return c
+}
+
+func (v survey) endOfBrokerOutage(x notify.Subject) (notify.Ending, error) {
+	engine := strings.TrimPrefix(x.Key, v.brokerCase("").Key)
+	b, err := selectBrokerState(v.tx, v.project.No, engine)
+	if err != nil {
+		return notify.Ending{}, err
+	}
+	title := "the " + engine + " broker is back"
+	switch {
+	case b.isRead:
+		return recovered(title, "The server can read it."), nil
+	case b.isConnected, b.reports > 0: // an agent that is offline cannot report that the outage is over
+		return notify.Ending{}, nil
+	case x.Links["agent_id"] == "":
+		return removed("", "The broker has been disconnected from Signalbox."), nil
+	}
+	a, _, err := selectAgentState(v.tx, x.ID)
+	if !a.isOnline || a.isRevoked {
+		return removed("", "The agent that reported it is gone."), err
+	}
+	return recovered(title, "Agent "+a.name+" can reach it."), err
+}
+
+const skippedPrefix = "skipped-"
+
+// eventStream leaves a broker that cannot be reached at all to brokers. Skipped events are a case of their own, because they stay
+// skipped when an interruption ends.
 func (v survey) eventStream() error {
 	b, err := broker.Listened(v.tx, v.project.No)
-	if b == nil || b.Error != "" || !v.outlastsRestart(b.Stream.Since) {
+	if b == nil {
 		return err
 	}
 	c := Concern{ID: b.ID, Name: b.Target, Detail: b.Stream.Problem, Since: b.Stream.Since}
+	c.pending = b.Error != "" || !v.outlastsRestart(b.Stream.Since)
+	c.causes = []notify.CaseID{v.brokerCase(broker.Celery)}
 	switch {
 	case b.Stream.State == task.StreamInterrupted:
 		v.add(condition.EventsInterrupted, c)
 	case b.Stream.State == task.StreamListening && b.Stream.Unreadable > 0:
 		c.Title = "some of Celery's events were skipped"
-		v.add(condition.EventsInterrupted, c)
+		v.addEntry(condition.EventsInterrupted, c)
+		c.Key, c.causes = skippedPrefix+b.ID.String(), nil
+		v.addCase(condition.EventsInterrupted, c)
 	}
 	return nil
+}
+
+func (v survey) endOfStreamTrouble(x notify.Subject) (notify.Ending, error) {
+	b, err := broker.Listened(v.tx, v.project.No)
+	switch {
+	case err != nil:
+		return notify.Ending{}, err
+	case b == nil:
+		return removed("", "Reading Celery's events has been turned off."), nil
+	case b.Stream.State != task.StreamListening:
+		return notify.Ending{}, nil
+	case strings.HasPrefix(x.Key, skippedPrefix):
+		return expired, nil
+	}
+	return recovered("Celery's events are being read again", ""), nil
 }

@@ -65,6 +65,9 @@ func (v survey) failures() error {
 			return err
 		}
 		c := g.concern(weights[g.id])
+		if v.watching && v.tx.Now().Sub(g.lastAt) < overFor && (!r.recovered || r.recent) {
+			v.addCase(condition.TaskFailed, v.failureCase(&g, c, r.recovered))
+		}
 		if !r.recovered {
 			failing = append(failing, c)
 			continue
@@ -80,7 +83,7 @@ func (v survey) failures() error {
 	}
 	all.Failing += len(failing)
 	for _, c := range heaviest(failing, maxFailures) {
-		v.add(condition.TaskFailed, c)
+		v.addEntry(condition.TaskFailed, c)
 	}
 	return nil
 }

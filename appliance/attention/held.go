@@ -44,9 +44,9 @@ func (v survey) heldWork(ctx context.Context) error {
 	})
 	if n := int64(len(items)); n > 0 {
 		v.put(condition.WorkHeld, Concern{Key: condition.WorkHeld.Name, Project: q.Project, Count: n, Since: restoredAt,
-			Title:  human.Plural(n, "item is", "items are") + " held after a restore",
-			Detail: "This work may have run after the backup was made. It waits until you run or skip it.",
-			stage:  restoredAt.UTC().String()})
+			Title:    human.Plural(n, "item is", "items are") + " held after a restore",
+			Detail:   "This work may have run after the backup was made. It waits until you run or skip it.",
+			alerting: alerting{stage: restoredAt.UTC().String()}})
 	}
 	return nil
 }

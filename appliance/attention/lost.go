@@ -1,19 +1,34 @@
 package attention
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"time"
 
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/notify"
+	"signalbox/store"
 )
 
 func (v survey) lost() error {
+	if err := v.lossesByWorker(); err != nil {
+		return err
+	}
 	if err := v.missing(task.Lost, condition.TaskLost); err != nil {
 		return err
 	}
 	if err := v.missing(task.Orphaned, condition.TaskOrphaned); err != nil {
+		return err
+	}
+	if err := v.missing(task.Received, condition.TaskLost); err != nil {
 		return err
 	}
 	return v.missing(task.Unknown, condition.TaskLost)
@@ -27,18 +42,26 @@ func (v survey) missing(state string, row *condition.Condition) error {
 	if err != nil || s.Tasks == 0 {
 		return err
 	}
-	andOthers := func(one string, n int64) string {
-		if n > 1 {
-			return one + " and " + human.Plural(n-1, "other", "others")
-		}
-		return one
-	}
 	c := Concern{Key: state + "-" + v.project.ID.String(), ID: v.project.ID, Next: "signalbox tasks list --state " + state,
 		Count: s.Tasks, Since: s.First, LastAt: s.Last}
-	if state == task.Unknown {
+	c.links = map[string]string{"state": state}
+	c.group, c.catchAllsOnly = state, true
+	isCase := false
+	switch state {
+	case task.Received:
+		c.Title = human.Plural(s.Tasks, "task", "tasks") + " may never run"
+		c.Detail = andOthers(s.Name, s.Names) + ": received by a worker, and then passed over. " +
+			"Signalbox cannot tell whether the broker will deliver them again or has lost them"
+		c.Next += " --until " + rawjson.FormatTime(s.Last) // Leaves out what workers have just received.
+		c.passes, c.delay, isCase = true, v.src.OfflineGrace, true
+		c.causes, err = v.outagesOfEngine(broker.Celery)
+		if err != nil {
+			return err
+		}
+	case task.Unknown:
 		c.Title = human.Plural(s.Tasks, "task", "tasks") + " may not have run"
-		c.Detail = andOthers(s.Name, s.Names) + ": never seen starting, and gone from the queue after a gap in Celery's events"
-		c.links = map[string]string{"state": state}
+		c.Detail = andOthers(s.Name, s.Names) + ": never seen starting, and gone from the queue"
+		c.Next = "signalbox tasks list --state " + task.MayNotHaveRun
 		losses, err := task.BrokerLosses(v.tx, v.project.No, since)
 		if err != nil {
 			return err
@@ -46,19 +69,94 @@ func (v survey) missing(state string, row *condition.Condition) error {
 		if len(losses) > 0 {
 			c.Detail += ". What happened is unknown: more tasks are gone than the workers are known to have started, " +
 				"so the broker may have lost them"
+			c.stage, c.stageGrows, isCase = stageAt(losses[0]), true, true
+			c.causes = []notify.CaseID{v.brokerCase(broker.Celery)}
 		}
-		for _, loss := range losses {
-			c.incidents = append(c.incidents, fmt.Sprintf("%s-%d", c.Key, loss.UnixMicro()))
-		}
-	} else {
+	default:
 		c.Title = human.Plural(s.Tasks, "task was", "tasks were") + " " + state
 		c.Detail = andOthers(s.Name, s.Names) + ", on " + andOthers(s.Worker, s.Workers)
 	}
 	if s.BeforeRestore > 0 {
 		c.Detail += ". " + task.UnknownAfterRestore(s.BeforeRestore)
 	}
-	v.add(row, c)
+	v.addEntry(row, c)
+	if isCase {
+		v.addCase(row, c)
+	}
 	return nil
+}
+
+func andOthers(one string, n int64) string {
+	if n > 1 {
+		return one + " and " + human.Plural(n-1, "other", "others")
+	}
+	return one
+}
+
+// stageAt is a stage that grows with the time.
+func stageAt(t time.Time) string { return fmt.Sprintf("%020d", t.UnixMicro()) }
+
+// outagesOfEngine returns the cases of an engine's broker and of its workers that are down.
+func (v survey) outagesOfEngine(engine string) ([]notify.CaseID, error) {
+	causes := []notify.CaseID{v.brokerCase(engine)}
+	down, err := task.DownWorkers(v.tx, v.project.No)
+	for i := range down {
+		if down[i].Engine == engine {
+			causes = append(causes, caseOf(condition.WorkerOffline, down[i].ID))
+		}
+	}
+	return causes, err
+}
+
+// lossesByWorker makes one case of a worker's lost and orphaned tasks, because its restart turns the second kind into the first.
+func (v survey) lossesByWorker() error {
+	if !v.watching {
+		return nil
+	}
+	projectNo := v.project.No
+	losses, err := task.UnretriedLostByWorker(v.tx, projectNo, v.tx.Now().Add(-overFor))
+	if err != nil || len(losses) == 0 {
+		return err
+	}
+	workers, err := task.RecentWorkers(v.tx, projectNo)
+	if err != nil {
+		return err
+	}
+	for _, loss := range losses {
+		state := task.Orphaned
+		if loss.Lost > 0 {
+			state = task.Lost
+		}
+		c := Concern{Key: "loss-" + uuid.NewSHA1(v.project.ID, []byte(loss.Worker)).String(), ID: v.project.ID, Name: loss.Name,
+			Next: "signalbox tasks list --state " + state, Count: loss.Tasks, Since: loss.First, LastAt: loss.Last}
+		c.Title = human.Plural(loss.Tasks, "task was", "tasks were") + " " + state + " on worker " + loss.Worker + ": " + andOthers(loss.Name, loss.Tasks)
+		c.stage, c.stageGrows = stageAt(loss.Last), true
+		c.links = map[string]string{"engine": loss.Engine, "task_id": loss.TaskID, "task_name": loss.Name, "worker": loss.Worker, "state": state}
+		if i := slices.IndexFunc(workers, func(w task.Worker) bool { return w.Name == loss.Worker }); i >= 0 {
+			loop, err := v.crashLoopKey(&workers[i])
+			if err != nil {
+				return err
+			}
+			c.causes = []notify.CaseID{caseOf(condition.WorkerOffline, workers[i].ID), {Condition: condition.WorkerCrashLoop.Name, Key: loop}}
+		}
+		c.complete = func(tx store.Reader, x *notify.Case) error {
+			t, err := task.SelectMissing(tx, projectNo, loss.Engine, loss.TaskID)
+			if err == nil {
+				x.Wording.Detail, x.Occurrence.Detail = t.Assessment(), t.Assessment()
+			}
+			return store.NoRowIsZero(err)
+		}
+		v.addCase(condition.TaskLost, c)
+	}
+	return nil
+}
+
+// endOfLoss gives no all-clear, since a retry does not show that the work is done.
+func (v survey) endOfLoss(_ context.Context, x notify.Subject) (notify.Ending, error) {
+	if hasLasted(x, overFor, v.src.Clock.Now()) {
+		return expired, nil
+	}
+	return removed("", "Each of the tasks has been heard of again, retried, cancelled or deleted."), nil
 }
 
 func (v survey) rulesToReview() error {

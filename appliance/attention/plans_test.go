@@ -2,24 +2,31 @@ package attention
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"signalbox/store/storetest"
 )
 
-var subquery = regexp.MustCompile(`^SCAN (\(subquery-\d+\)|w|q)$`)
+var subquery = regexp.MustCompile(`^SCAN (\(subquery-\d+\)|w|q|CONSTANT ROW)$`)
 
 func TestNoReadGrowsWithHistory(t *testing.T) {
 	t.Parallel()
 	db := storetest.Open(t)
-	// These two scan the results of their own subqueries, which Indexed would take for tables.
-	for _, step := range append(storetest.Plan(t, db, sqlOpenFailures), storetest.Plan(t, db, sqlCountProject)...) {
+	// These scan the results of their own subqueries, which Indexed would take for tables.
+	for _, step := range slices.Concat(storetest.Plan(t, db, sqlOpenFailures), storetest.Plan(t, db, sqlCountProject),
+		storetest.Plan(t, db, sqlReporters)) {
 		if strings.Contains(step, "TEMP B-TREE") || strings.HasPrefix(step, "SCAN") && !subquery.MatchString(step) {
 			t.Errorf("the plan has %s", step)
 		}
 	}
 	storetest.Indexed(t, db, sqlAwaitedAgents, "agents_name", "commands_open")
+	storetest.Indexed(t, db, sqlWatchedWorkers, "workers_recent")
+	storetest.Indexed(t, db, sqlWatchedSchedules, "schedules_name")
+	if plan := strings.Join(storetest.Plan(t, db, sqlOftenFailing), "\n"); strings.Contains(plan, "SCAN g") || strings.Contains(plan, "SCAN f") {
+		t.Errorf("the plan is %s", plan)
+	}
 	storetest.Indexed(t, db, sqlAgentLoops, "rooms_unattended")
 	storetest.Indexed(t, db, sqlOldestFire, "pending_fires_replay")
 	storetest.Indexed(t, db, sqlBrokenSchedules, "schedules_broken")

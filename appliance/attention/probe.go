@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/notify"
 )
 
 // A Probe checks one of the server's own conditions. The composition root supplies the probes, since it knows the parts.
@@ -27,6 +28,8 @@ type Finding struct {
 	Since, LastAt time.Time // may be zero
 	Stage         string    // a change to any value but "" notifies again
 	Off           bool      // the part is not running, so the absence of trouble is no recovery
+	Unproven      bool      // it is too early to tell that the trouble is over
+	Amount        string    // how much, in a few words for the first line of a message; may be empty
 }
 
 func (v survey) probe(ctx context.Context, p Probe) error {
@@ -47,6 +50,29 @@ func (v survey) addFinding(row *condition.Condition, key string, f Finding) {
 	first, _ := v.began.LoadOrStore(row, v.src.Clock.Now())
 	text := strings.TrimSpace(f.Text + " " + f.Remedy)
 	c := Concern{Key: cmp.Or(key, "trouble-"+row.Name), Detail: text, Next: text, Since: cmp.Or(f.Since, first.(time.Time)), LastAt: f.LastAt, Finding: f}
-	c.stage = f.Stage
+	c.stage, c.causes = f.Stage, v.causesOf(row)
+	if f.Amount != "" {
+		c.headline = "Signalbox: " + row.Title + ": " + f.Amount
+	}
 	v.add(row, c)
+}
+
+// serverCauses says which of the server's conditions explain another. Their probes must come before its own.
+var serverCauses = map[*condition.Condition][]*condition.Condition{
+	condition.Ingest:      {condition.Disk},
+	condition.Database:    {condition.Disk, condition.Ingest},
+	condition.Backup:      {condition.Disk, condition.Ingest, condition.Database},
+	condition.CheckFailed: {condition.Damage},
+}
+
+func (v survey) causesOf(row *condition.Condition) (causes []notify.CaseID) {
+	for _, cause := range serverCauses[row] {
+		for _, c := range v.found.Of(cause) {
+			isForecast := cause == condition.Disk && c.stage != Urgent
+			if !isForecast {
+				causes = append(causes, notify.CaseID{Condition: cause.Name, Key: c.Key})
+			}
+		}
+	}
+	return causes
 }

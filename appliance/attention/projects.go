@@ -2,50 +2,19 @@ package attention
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
 )
 
 // maxFires is where the count of waiting fires stops.
 const maxFires = 1000
-
-// agents makes one line of an agent and the commands that wait for it: they have one cause.
-func (v survey) agents() error {
-	if !v.sees(condition.AgentOffline) { // both conditions name the agent
-		return nil
-	}
-	agents, err := selectAwaitedAgents(v.tx, v.project.No)
-	now := v.tx.Now()
-	for _, a := range agents {
-		// After a start, agents get the whole grace to come back.
-		offline := a.state == agent.Offline && min(now.Sub(a.offlineAt), now.Sub(v.start)) >= v.src.OfflineGrace
-		awaited := a.commands > 0 && (a.state != agent.Online || now.Sub(a.issuedAt) >= patience) && v.sees(condition.CommandWaiting)
-		c := Concern{Key: "agent-" + a.id.String(), Name: a.name}
-		waiting := human.Plural(a.commands, "command waits", "commands wait")
-		if awaited {
-			c.Level, c.Count, c.Until, c.Detail = condition.Expiring, a.commands, a.timeoutAt, waiting+" for it"
-		}
-		switch {
-		case offline:
-			c.ID, c.Since = a.id, a.offlineAt
-			v.add(condition.AgentOffline, c)
-		case awaited:
-			c.ID, c.Since, c.Title = a.oldest, a.issuedAt, waiting+" for agent "+a.name
-			c.Detail = "the agent is " + string(a.state)
-			if a.state == agent.Unknown {
-				c.Detail = "the agent has never connected"
-			}
-			v.add(condition.CommandWaiting, c)
-		}
-	}
-	return err
-}
 
 // fires makes one line for each engine, since any agent of that engine ends the wait.
 func (v survey) fires() error {
@@ -55,9 +24,6 @@ func (v survey) fires() error {
 			return err
 		}
 		engine = f.engine
-		if f.held { // the server has just started, and agents are on their way back
-			continue
-		}
 		waiting := human.Plural(f.fires, "scheduled run waits", "scheduled runs wait")
 		if f.fires > maxFires {
 			waiting = fmt.Sprintf("more than %d scheduled runs wait", maxFires)
@@ -74,16 +40,39 @@ func (v survey) fires() error {
 		if outage != "" {
 			title = waiting + " for the " + engine + " broker"
 		}
-		v.add(condition.FireBuffered, Concern{Key: "fires-" + uuid.NewSHA1(v.project.ID, []byte(engine)).String(),
-			ID: f.oldest, Name: f.schedule, Title: title, Detail: detail,
-			Count: f.fires, Since: f.since, Until: f.until})
+		c := Concern{Key: v.waitingRunsCase(engine).Key, ID: f.oldest, Name: f.schedule, Title: title, Detail: detail,
+			Count: f.fires, Since: f.since, Until: f.until}
+		c.pending = f.held // the server has just started, and agents are on their way back
+		c.group = engine
+		c.links = map[string]string{"schedule": f.schedule, "schedule_id": f.scheduleID.String(),
+			"scheduled_for": f.scheduledFor.UTC().Format(time.RFC3339)}
+		c.causes, err = v.enginesAgents(engine)
+		if err != nil {
+			return err
+		}
+		c.causes = append(c.causes, v.brokerCase(engine))
+		v.add(condition.FireBuffered, c)
 	}
 }
 
+func (v survey) waitingRunsCase(engine string) notify.CaseID {
+	return notify.CaseID{Condition: condition.FireBuffered.Name, Key: "fires-" + uuid.NewSHA1(v.project.ID, []byte(engine)).String()}
+}
+
+func (v survey) endOfWaitingRuns(x notify.Subject) (notify.Ending, error) {
+	sent, err := runWasSent(v.tx, x.ID)
+	if sent {
+		return recovered("scheduled runs go to an agent again", ""), err
+	}
+	return removed("", "The runs were not sent: they have expired, were skipped, or their schedule is gone."), err
+}
+
 func (v survey) schedules() error {
-	broken, err := selectBrokenSchedules(v.tx, v.project.No, maxConcerns+1)
+	broken, err := selectBrokenSchedules(v.tx, v.project.No, v.limit())
 	for _, s := range broken {
-		v.add(condition.CircuitBreaker, Concern{ID: s.id, Name: s.name, Detail: s.reason, Since: s.since})
+		c := Concern{ID: s.id, Name: s.name, Detail: s.reason, Since: s.since}
+		c.links = map[string]string{"schedule": s.name}
+		v.add(condition.CircuitBreaker, c)
 	}
 	return err
 }
@@ -91,19 +80,10 @@ func (v survey) schedules() error {
 func (v survey) rules() error {
 	stopped, err := rule.StoppedRules(v.tx, v.project.No)
 	for _, r := range stopped {
-		v.add(condition.AutomationStopped, Concern{ID: r.ID, Name: r.Name, Detail: r.StoppedWhy, Since: r.StoppedAt})
-	}
-	return err
-}
-
-func (v survey) queues() error {
-	queues, err := v.unservedQueues()
-	for _, q := range queues {
-		c := Concern{ID: q.ID, Name: q.Name, Detail: "its last worker is gone", Since: q.Since}
-		if q.PendingCount != nil {
-			c.Count, c.Detail = *q.PendingCount, human.Plural(*q.PendingCount, "task waits", "tasks wait")+" in it"
-		}
-		v.add(condition.QueueUnserved, c)
+		c := Concern{ID: r.ID, Name: r.Name, Detail: r.StoppedWhy, Since: r.StoppedAt}
+		c.links = map[string]string{"automation_rule_id": r.ID.String(), "automation_rule": r.Name}
+		c.reword = func(o *notify.Occurrence) { o.SentTo = r.Channels }
+		v.add(condition.AutomationStopped, c)
 	}
 	return err
 }
@@ -114,6 +94,7 @@ func (v survey) channels() error {
 		failing := Concern{Key: "channel-" + c.id.String(), ID: c.oldest, Name: c.name,
 			Title: human.Plural(c.notifications, "notification has", "notifications have") + " not reached " + c.name, Detail: c.lastError,
 			Count: c.notifications, Since: c.since}
+		failing.links = map[string]string{"channel_id": c.id.String()}
 		if c.dropped > 0 {
 			failing.stage = "dropped"
 		} else {
@@ -122,6 +103,19 @@ func (v survey) channels() error {
 		v.add(condition.ChannelFailing, failing)
 	}
 	return err
+}
+
+// endOfChannelFailure sends no all-clear a day after a drop, when that is no longer listed.
+func (v survey) endOfChannelFailure(x notify.Subject) (notify.Ending, error) {
+	id, _ := uuid.Parse(x.Links["channel_id"]) // without one there is no such channel
+	isEnabled, delivers, err := selectChannelState(v.tx, id)
+	switch {
+	case !isEnabled:
+		return removed("", "The channel has been disabled or deleted."), err
+	case delivers && !hasLasted(x, overFor, v.tx.Now()):
+		return recovered("", "The channel has accepted its messages."), err
+	}
+	return expired, err
 }
 
 func (v survey) catchAlls() error {

@@ -50,10 +50,11 @@ type awaitedAgent struct {
 	state                          agent.State
 	commands                       int64
 	offlineAt, issuedAt, timeoutAt time.Time
+	lastSeenAt                     time.Time
 }
 
 // Beside a single min(), SQLite takes bare columns from the row that has the minimum.
-const sqlAwaitedAgents = `SELECT a.id, a.name, a.state, a.offline_since, count(c.command_no), min(c.issued_at), c.id, c.timeout_at
+const sqlAwaitedAgents = `SELECT a.id, a.name, a.state, a.offline_since, count(c.command_no), min(c.issued_at), c.id, c.timeout_at, a.last_seen_at
 FROM agents a LEFT JOIN commands c INDEXED BY commands_open
 ON c.agent_no = a.agent_no AND c.status IN ('pending', 'dispatched') AND c.status <> 'dispatched' AND NOT c.on_hold
 WHERE a.project_no = ? AND a.revoked_at IS NULL GROUP BY a.name HAVING a.state = 'offline' OR count(c.command_no) > 0`
@@ -61,22 +62,22 @@ WHERE a.project_no = ? AND a.revoked_at IS NULL GROUP BY a.name HAVING a.state =
 // selectAwaitedAgents returns the agents that are offline or have pending commands.
 func selectAwaitedAgents(tx store.Reader, projectNo int64) ([]awaitedAgent, error) {
 	return store.All(tx, func(row *store.Row) (a awaitedAgent, err error) {
-		err = row.Scan(&a.id, &a.name, &a.state, &a.offlineAt, &a.commands, &a.issuedAt, &a.oldest, &a.timeoutAt)
+		err = row.Scan(&a.id, &a.name, &a.state, &a.offlineAt, &a.commands, &a.issuedAt, &a.oldest, &a.timeoutAt, &a.lastSeenAt)
 		return a, err
 	}, sqlAwaitedAgents, projectNo)
 }
 
 // waitingFires are the buffered fires of one engine, and the oldest of them.
 type waitingFires struct {
-	engine, schedule string
-	oldest           uuid.UUID
-	held             bool
-	fires, schedules int64
-	since, until     time.Time
+	engine, schedule           string
+	oldest, scheduleID         uuid.UUID
+	held                       bool
+	fires, schedules           int64
+	since, until, scheduledFor time.Time
 }
 
 const (
-	sqlOldestFire = `SELECT p.engine, s.name, f.fire_id, p.held, p.enqueued_at, p.expires_at FROM pending_fires p
+	sqlOldestFire = `SELECT p.engine, s.name, f.fire_id, p.held, p.enqueued_at, p.expires_at, s.id, p.scheduled_for FROM pending_fires p
 CROSS JOIN fires f ON f.fire_no = p.fire_no CROSS JOIN schedules s ON s.schedule_no = p.schedule_no
 WHERE p.project_no = ? AND p.engine > ? AND NOT p.on_hold AND s.deleted_at IS NULL ORDER BY p.engine, p.scheduled_for LIMIT 1`
 	sqlCountFires = `SELECT count(*), count(DISTINCT schedule_no) FROM
@@ -85,7 +86,8 @@ WHERE p.project_no = ? AND p.engine > ? AND NOT p.on_hold AND s.deleted_at IS NU
 
 // selectWaitingFires counts up to limit fires of the first engine after the one named.
 func selectWaitingFires(tx store.Reader, projectNo int64, after string, limit int) (f waitingFires, found bool, err error) {
-	found, err = store.Found(tx.QueryRow(sqlOldestFire, projectNo, after).Scan(&f.engine, &f.schedule, &f.oldest, &f.held, &f.since, &f.until))
+	found, err = store.Found(tx.QueryRow(sqlOldestFire, projectNo, after).Scan(&f.engine, &f.schedule, &f.oldest, &f.held, &f.since, &f.until,
+		&f.scheduleID, &f.scheduledFor))
 	if found {
 		err = tx.QueryRow(sqlCountFires, projectNo, f.engine, limit).Scan(&f.fires, &f.schedules)
 	}

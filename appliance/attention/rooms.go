@@ -6,8 +6,14 @@ import (
 
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
 	"signalbox/appliance/proposal"
 	"signalbox/appliance/room/connection"
+)
+
+const (
+	proposalKey = "proposal-"     // and its id
+	agentLink   = "room_agent_id" // among a case's links
 )
 
 // proposals lists each for those who can see its card.
@@ -19,9 +25,11 @@ func (v survey) proposals() error {
 			return err
 		}
 		if visible {
-			v.add(condition.ProposalPending, Concern{Key: "proposal-" + p.ID.String(), ID: p.RoomID, RoomID: p.RoomID, Position: card.position,
+			v.add(condition.ProposalPending, Concern{Key: proposalKey + p.ID.String(), ID: p.RoomID, RoomID: p.RoomID, Position: card.position,
 				Name: card.room, Title: "a proposal waits for approval in " + card.room, Detail: p.AgentName + " proposes to " + p.Title,
-				Since: p.ExpiresAt.Add(-proposal.Lifetime), Until: p.ExpiresAt})
+				Since: p.ExpiresAt.Add(-proposal.Lifetime), Until: p.ExpiresAt,
+				alerting: alerting{sharesCause: true, plural: "{n} proposals wait for approval in " + card.room,
+					headline: "a proposal waits for approval in " + card.room + ": " + p.Title}})
 		}
 	}
 	return err
@@ -53,7 +61,9 @@ func (v survey) deafAgent(a roomAgent) error {
 		}
 		maps.Copy(unheard, runs)
 	}
-	for _, kept := range unheard {
+	var sameOutage []notify.CaseID
+	for _, roomNo := range slices.Sorted(maps.Keys(unheard)) {
+		kept := unheard[roomNo]
 		oldest, why := kept[len(kept)-1], "it has no live connection"
 		if len(conns) > 0 {
 			if v.tx.Now().Sub(oldest.at) < patience {
@@ -65,12 +75,20 @@ func (v survey) deafAgent(a roomAgent) error {
 		if err != nil {
 			return err
 		}
-		if n := int64(len(kept)); visible {
-			v.add(condition.RoomAgentDeaf, Concern{Key: "deaf-" + a.id.String() + "-" + m.roomID.String(),
-				ID: m.id, RoomID: m.roomID, Name: a.name, Title: a.name + " is not listening in " + m.room,
-				Detail: why + "; " + human.Plural(n, "message is", "messages are") + " queued for it",
-				Next:   condition.RoomAgentDeaf.RemedyFor(m.id) + " --agent " + a.id.String(), Count: n, Since: oldest.at})
+		if !visible {
+			continue
 		}
+		n := int64(len(kept))
+		c := Concern{Key: "deaf-" + a.id.String() + "-" + m.roomID.String(),
+			ID: m.id, RoomID: m.roomID, Name: a.name, Title: a.name + " is not listening in " + m.room,
+			Detail: why + "; " + human.Plural(n, "message is", "messages are") + " queued for it",
+			Next:   condition.RoomAgentDeaf.RemedyFor(m.id) + " --agent " + a.id.String(), Count: n, Since: oldest.at}
+		c.headline = "agent " + c.Title + ": " + human.Plural(n, "message waits", "messages wait")
+		c.plural = "{n} agents are not listening in " + m.room + ": {names}"
+		c.links = map[string]string{agentLink: a.id.String()}
+		c.causes = slices.Clip(sameOutage)
+		sameOutage = append(sameOutage, notify.CaseID{Condition: condition.RoomAgentDeaf.Name, Key: c.Key})
+		v.add(condition.RoomAgentDeaf, c)
 	}
 	return nil
 }
@@ -82,18 +100,25 @@ func (v survey) unheard(agentNo int64, conns []connection.Info) (map[int64][]kep
 	byRoom, heard := map[int64][]keptEvent{}, map[int64]bool{}
 	for _, e := range events {
 		if _, seen := heard[e.roomNo]; !seen {
-			covering, _ := v.src.Connections.Covers(agentNo, e.roomNo)
-			heard[e.roomNo] = slices.ContainsFunc(conns, func(c connection.Info) bool {
-				return c.Attached && slices.Contains(covering, c.ConnectionID)
-			})
+			heard[e.roomNo] = v.listens(agentNo, e.roomNo, conns)
 		}
-		heard[e.roomNo] = heard[e.roomNo] || e.handled ||
-			slices.ContainsFunc(v.src.Connections.Deliveries(agentNo, e.sequence), func(d connection.Delivery) bool { return d.Skip == "" })
+		heard[e.roomNo] = heard[e.roomNo] || v.wasDelivered(agentNo, e)
 		if !heard[e.roomNo] {
 			byRoom[e.roomNo] = append(byRoom[e.roomNo], e)
 		}
 	}
 	return byRoom, err
+}
+
+func (v survey) listens(agentNo, roomNo int64, conns []connection.Info) bool {
+	covering, _ := v.src.Connections.Covers(agentNo, roomNo)
+	return slices.ContainsFunc(conns, func(c connection.Info) bool {
+		return c.Attached && (c.Scope == connection.ScopeAll || slices.Contains(covering, c.ConnectionID))
+	})
+}
+
+func (v survey) wasDelivered(agentNo int64, e keptEvent) bool {
+	return e.handled || slices.ContainsFunc(v.src.Connections.Deliveries(agentNo, e.sequence), func(d connection.Delivery) bool { return d.Skip == "" })
 }
 
 // failingAfter is more than one, because a single failure may be the question's fault, and whoever asked has seen it.
@@ -109,7 +134,9 @@ func (v survey) failingAgents() error {
 		if visible {
 			v.add(condition.RoomAgentFailing, Concern{Key: "failing-" + a.id.String() + "-" + m.roomID.String(),
 				ID: m.roomID, RoomID: m.roomID, Position: m.position, Name: a.name, Title: a.name + " keeps failing in " + m.room,
-				Detail: "the details are in its runner's log", Count: a.runs, Since: a.since})
+				Detail: "the details are in its runner's log", Count: a.runs, Since: a.since,
+				alerting: alerting{links: map[string]string{agentLink: a.id.String()}, plural: "{n} agents keep failing in " + m.room + ": {names}",
+					headline: "agent " + a.name + " keeps failing in " + m.room + ": " + human.Plural(a.runs, "run", "runs") + " in a row"}})
 		}
 	}
 	return err

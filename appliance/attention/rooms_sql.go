@@ -100,3 +100,35 @@ func selectFailingAgents(tx store.Reader, times int64) ([]failingAgent, error) {
 		CROSS JOIN room_agents a ON a.room_agent_no = n.room_agent_no
 		WHERE n.is_failing = 1 GROUP BY n.room_agent_no, n.room_no HAVING count(*) >= ?`, times)
 }
+
+type liveRoom struct {
+	no, turns int64
+	name      string
+}
+
+// selectLiveRoom finds a room that is neither archived nor deleted.
+func selectLiveRoom(tx store.Reader, id uuid.UUID) (r liveRoom, err error) {
+	err = tx.QueryRow(`SELECT room_no, turns, name FROM rooms WHERE id = ? AND archived_at IS NULL AND deleted_at IS NULL`, id).
+		Scan(&r.no, &r.turns, &r.name)
+	return r, err
+}
+
+func selectMember(tx store.Reader, roomNo int64, agentID uuid.UUID) (a roomAgent, err error) {
+	err = tx.QueryRow(`SELECT a.room_agent_no, a.id, a.name FROM room_agents a CROSS JOIN room_members m USING (room_agent_no)
+		WHERE a.id = ? AND m.room_no = ?`, agentID, roomNo).Scan(&a.no, &a.id, &a.name)
+	return a, err
+}
+
+// selectRunOf finds a message, and whether the agent's runner was to get it and has got it.
+func selectRunOf(tx store.Reader, agentNo int64, messageID uuid.UUID) (itemNo int64, hasRun, started bool, err error) {
+	err = tx.QueryRow(`SELECT i.item_no, n.item_no IS NOT NULL, coalesce(n.started_at, n.merged_into) IS NOT NULL FROM room_items i
+		LEFT JOIN room_runs n ON n.item_no = i.item_no AND n.room_agent_no = ? WHERE i.id = ?`, agentNo, messageID).Scan(&itemNo, &hasRun, &started)
+	return itemNo, hasRun, started, err
+}
+
+// isFailureCleared reports whether the agent's failed run for the message at a position no longer counts against it.
+func isFailureCleared(tx store.Reader, agentNo, roomNo int64, position string) (cleared bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items i CROSS JOIN room_runs n USING (item_no)
+		WHERE i.room_no = ? AND i.position = CAST(? AS INTEGER) AND n.room_agent_no = ? AND NOT n.is_failing)`, roomNo, position, agentNo).Scan(&cleared)
+	return cleared, err
+}

@@ -2,6 +2,7 @@ package attention
 
 import (
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -9,6 +10,8 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/notify"
 )
 
 // overdueGroup names the entry of a schedule. A scheduler that has stopped makes all its schedules overdue, so they share one.
@@ -24,56 +27,37 @@ func (v survey) overdueKey(group string) string {
 	return "overdue-" + uuid.NewSHA1(v.project.ID, []byte(group)).String()
 }
 
-// unconfirmedRuns adds an entry for each schedule with an unconfirmed run, and returns those schedules. They share no entry, because
-// each run has to be checked.
-func (v survey) unconfirmedRuns() (listed map[int64]bool, err error) {
-	unconfirmed, err := fire.ListUnconfirmed(v.tx, v.project.No)
-	if err != nil {
-		return nil, err
-	}
-	listed = map[int64]bool{}
-	for i := range unconfirmed {
-		s := &unconfirmed[i]
-		listed[s.No] = true
-		entry := Concern{Key: v.overdueKey(s.ID.String()), ID: s.ID, Name: s.Name, Title: fire.Overdue{Unconfirmed: true}.Title(s.Name),
-			Detail: s.Run.Why(), Count: 1, Since: s.Run.Since()}
-		if s.OverdueAt != nil {
-			explained, err := fire.ExplainOverdue(v.tx, &s.Schedule)
-			if err != nil {
-				return nil, err
-			}
-			entry.Title = explained.Title(s.Name)
-			entry.Detail = explained.Why
-		}
-		v.add(condition.ScheduleOverdue, entry)
-	}
-	return listed, nil
-}
-
-// schedulesWithGaps adds an entry for each schedule that lacks runs and is neither listed nor overdue.
-func (v survey) schedulesWithGaps(listed map[int64]bool) error {
+// schedulesWithGaps adds an entry for each schedule with missing runs, and returns those schedules. They share no entry, because
+// each one's runs have to be checked or made up.
+func (v survey) schedulesWithGaps() (listed map[int64]bool, err error) {
 	withGaps, err := fire.ListWithGaps(v.tx, v.project.No)
+	listed = map[int64]bool{}
 	for i := range withGaps {
 		s := &withGaps[i]
-		if listed[s.No] || s.OverdueAt != nil {
-			continue
-		}
-		v.add(condition.ScheduleOverdue, Concern{Key: v.overdueKey(s.ID.String()), ID: s.ID, Name: s.Name,
-			Title: fire.Overdue{Overtaken: true}.Title(s.Name), Detail: s.Runs.Why(), Count: s.Runs.Count, Since: s.Runs.Since()})
+		listed[s.No] = true
+		c := Concern{Key: v.overdueKey(s.ID.String()), ID: s.ID, Name: s.Name,
+			Title: s.Explained.Title(s.Name), Detail: s.Explained.Why, Next: s.Explained.Trigger, Count: int64(s.Missing), Since: s.Since}
+		c.links = scheduleLinks(&s.Schedule, s.Explained.ScheduledFor)
+		c.causes = []notify.CaseID{v.brokerCase(s.Engine)}
+		c.reword = asReleased(s.Explained.String(), v.tx.Now(), s.ID)
+		v.add(condition.ScheduleOverdue, c)
 	}
-	return err
+	return listed, err
 }
 
 func (v survey) overdueSchedules() error {
-	listed, err := v.unconfirmedRuns()
+	listed, err := v.schedulesWithGaps()
 	if err != nil {
-		return err
-	}
-	if err := v.schedulesWithGaps(listed); err != nil {
 		return err
 	}
 	overdue, err := schedule.ListOverdue(v.tx, v.project.No)
 	overdue = slices.DeleteFunc(overdue, func(s schedule.Schedule) bool { return listed[s.No] })
+	if err != nil {
+		return err
+	}
+	if err := v.overdueCases(overdue); err != nil {
+		return err
+	}
 	counts := map[string]int64{}
 	for i := range overdue {
 		counts[overdueGroup(&overdue[i])]++
@@ -94,9 +78,78 @@ func (v survey) overdueSchedules() error {
 		if n > 1 {
 			title = "schedule " + s.Name + " and " + human.Plural(n-1, "other", "others") + " are overdue"
 		}
-		v.add(condition.ScheduleOverdue, Concern{Key: v.overdueKey(group),
+		v.list(condition.ScheduleOverdue, Concern{Key: v.overdueKey(group),
 			ID: s.ID, Name: s.Name, Title: title, Detail: explained.Why, Next: explained.Trigger,
 			Count: n, Since: *s.OverdueAt})
 	}
-	return err
+	return nil
+}
+
+func scheduleLinks(s *schedule.Schedule, slot time.Time) map[string]string {
+	return map[string]string{"schedule": s.Name, "scheduled_for": slot.UTC().Format(time.RFC3339)}
+}
+
+// overdueCases lets the schedules of a scheduler that has stopped share an incident, although each is missed at its own time.
+func (v survey) overdueCases(overdue []schedule.Schedule) error {
+	type queue struct{ engine, name string }
+	behind := map[queue][]notify.CaseID{}
+	for i := 0; v.watching && i < len(overdue); i++ {
+		s := &overdue[i]
+		q := queue{s.Engine, optional.Value(s.Queue)}
+		if behind[q] == nil {
+			causes, err := v.outagesBehindSchedules(q.engine, q.name)
+			if err != nil {
+				return err
+			}
+			behind[q] = causes
+		}
+		c := Concern{Key: v.overdueKey(s.ID.String()), ID: s.ID, Name: s.Name, Since: *s.OverdueAt}
+		c.group, c.sharesCause = overdueGroup(s), !s.Ours()
+		c.causes, c.catchAllsOnly = behind[q], s.FirstRunDue
+		if s.ReportedBy != nil {
+			c.causes = append(slices.Clone(c.causes), agentCase(condition.AgentOffline, *s.ReportedBy))
+		}
+		c.atOnce = s.Ours() // the next run may end it within seconds, and the one that is missing must still be reported
+		explained, err := fire.ExplainOverdue(v.tx, s)
+		if err != nil {
+			return err
+		}
+		if explained.IsOver(s) { // the transaction that raised it has sent that
+			continue
+		}
+		c.Title, c.Detail, c.Next = explained.Title(s.Name), explained.Why, explained.Trigger
+		c.links = scheduleLinks(s, explained.ScheduledFor)
+		c.reword = asReleased(explained.String(), v.tx.Now(), s.ID)
+		v.addUnlisted(condition.ScheduleOverdue, c)
+	}
+	return nil
+}
+
+func (v survey) outagesBehindSchedules(engine, queue string) ([]notify.CaseID, error) {
+	causes, err := v.outagesBehindQueue(engine, queue)
+	if err != nil {
+		return nil, err
+	}
+	queues, err := selectQueueIDs(v.tx, v.project.No, engine, queue)
+	for _, id := range queues {
+		causes = append(causes, caseOf(condition.QueueUnserved, id), caseOf(condition.QueueStalled, id))
+	}
+	return append(causes, v.waitingRunsCase(engine)), err
+}
+
+func (v survey) endOfOverdue(x notify.Subject) (notify.Ending, error) {
+	s, err := selectScheduleState(v.tx, x.ID)
+	switch {
+	case err != nil:
+		return notify.Ending{}, err
+	case s.gone:
+		return removed("", "The schedule has been deleted."), nil
+	case s.isOverdue: // a later run waits for an agent
+		return notify.Ending{}, nil
+	case s.seenAt.After(x.Since):
+		return recovered("schedule "+s.name+" has run again", ""), nil
+	case !s.isEnabled:
+		return removed("", "The schedule is disabled."), nil
+	}
+	return removed("", "Its next run is not due yet. No run has been seen since the alert."), nil
 }

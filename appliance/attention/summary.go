@@ -119,5 +119,5 @@ func (v survey) summarize(countsOnly bool) (ProjectSummary, error) {
 
 func (v survey) unservedQueues() ([]task.UnservedQueue, error) {
 	queues, err := task.UnservedQueues(v.tx, v.project.No, v.src.Backlog)
-	return slices.DeleteFunc(queues, func(q task.UnservedQueue) bool { return q.LostWorker && !v.outlastsRestart(q.Since) }), err
+	return slices.DeleteFunc(queues, v.isWithinGrace), err
 }

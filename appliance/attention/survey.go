@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/attention/condition"
@@ -17,10 +18,14 @@ import (
 
 // Result is the outcome of checking some conditions.
 type Result struct {
-	concerns    []Concern
+	concerns    []Concern // the entries of the list
 	failures    Failures
 	failed, off map[*condition.Condition]bool
-	err         error // of the first check that failed
+	took        map[*condition.Condition]time.Duration // by its finder
+	archive     *archiveFacts                          // read by the first who needs them
+	// These are filled only for the watcher.
+	cases, forAutomation []Concern
+	err                  error // of the first check that failed
 }
 
 // Of returns the cases of a condition.
@@ -70,22 +75,27 @@ func (r *Result) failedChecks() Finding {
 // survey is one run of a finder or a probe.
 type survey struct {
 	*Service
-	query   Query
-	wanted  func(*condition.Condition) bool
-	found   *Result
-	tx      store.Reader   // nil for finder.ask
-	project access.Project // zero outside that scope
+	query    Query
+	wanted   func(*condition.Condition) bool
+	found    *Result
+	watching bool           // the cases are wanted too, all of them
+	tx       store.Reader   // nil for finder.ask
+	project  access.Project // zero outside that scope
 }
+
+// everything is the query with every permission.
+var everything = Query{Who: access.LocalPrincipal(), InRooms: &room.Actor{Admin: true}}
 
 // Check checks the wanted conditions with every permission.
 func (s *Service) Check(ctx context.Context, wanted func(*condition.Condition) bool) *Result {
-	return s.check(ctx, Query{Who: access.LocalPrincipal(), InRooms: &room.Actor{Admin: true}}, wanted)
+	return s.check(ctx, everything, wanted, false)
 }
 
 // check goes on after a failure, so that one broken check hides no other condition.
-func (s *Service) check(ctx context.Context, q Query, wanted func(*condition.Condition) bool) *Result {
-	found := &Result{failed: map[*condition.Condition]bool{}, off: map[*condition.Condition]bool{}}
-	v := survey{Service: s, query: q, wanted: wanted, found: found}
+func (s *Service) check(ctx context.Context, q Query, wanted func(*condition.Condition) bool, watching bool) *Result {
+	found := &Result{failed: map[*condition.Condition]bool{}, off: map[*condition.Condition]bool{},
+		took: map[*condition.Condition]time.Duration{}}
+	v := survey{Service: s, query: q, wanted: wanted, found: found, watching: watching}
 	for _, p := range s.src.Probes {
 		if v.takes(p.Condition) {
 			found.fail(v.probe(ctx, p), p.Condition)
@@ -99,7 +109,7 @@ func (s *Service) check(ctx context.Context, q Query, wanted func(*condition.Con
 		case f.read != nil:
 			readers = append(readers, f)
 		case f.filters || slices.ContainsFunc(f.rows, v.takes):
-			found.fail(f.ask(v, ctx), f.rows...)
+			v.run(f, func() error { return f.ask(v, ctx) })
 		}
 	}
 	err := v.read(ctx, readers)
@@ -130,12 +140,21 @@ func (v survey) read(ctx context.Context, readers []finder) error {
 			}
 			for _, v.project = range in {
 				if slices.ContainsFunc(f.rows, v.takes) {
-					v.found.fail(f.read(v), f.rows...)
+					v.run(f, func() error { return f.read(v) })
 				}
 			}
 		}
 		return nil
 	})
+}
+
+// run records how long a finder takes, and whether it fails.
+func (v survey) run(f finder, find func() error) {
+	began := v.src.Clock.Elapsed()
+	v.found.fail(find(), f.rows...)
+	for _, row := range f.rows {
+		v.found.took[row] += v.src.Clock.Elapsed() - began
+	}
 }
 
 func (v survey) sees(row *condition.Condition) bool {
@@ -148,6 +167,7 @@ func (v survey) takes(row *condition.Condition) bool {
 	return inScope && v.wanted(row) && v.sees(row)
 }
 
+// add adds a concern that is both an entry of the list and a case.
 func (v survey) add(row *condition.Condition, c Concern) {
 	if v.takes(row) {
 		v.put(row, c)
@@ -156,7 +176,11 @@ func (v survey) add(row *condition.Condition, c Concern) {
 
 // put is add for a finder that has applied the query itself.
 func (v survey) put(row *condition.Condition, c Concern) {
-	v.found.concerns = append(v.found.concerns, v.complete(row, c))
+	c = v.complete(row, c)
+	v.putEntry(c)
+	if v.watching {
+		v.found.cases = append(v.found.cases, c)
+	}
 }
 
 // complete fills in what follows from the row.

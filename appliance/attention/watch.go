@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,32 +18,46 @@ import (
 const (
 	// checkEvery is the pause between two turns of the watcher.
 	checkEvery = 5 * time.Second
-	// idleRead is how often a database without commits is read, for the conditions that end with time.
+	// Without a commit, a condition is read every idleRead, or every openRead while it has cases outside the server, since
+	// those can end with time.
 	idleRead = time.Hour
-	// readPause times the duration of a read passes before the next, up to a minute, so that a large server is not kept busy.
-	readPause = 50
+	openRead = time.Minute
+	// readPause times the duration of a finder passes before it runs again, up to a minute. So a large server is not kept busy, and
+	// a slow finder delays no other.
+	readPause = 200
 )
 
-// Watcher notifies of the conditions that no transaction reports. It reads the database only after a commit or when a case
-// comes due, and only for conditions that some rule covers.
+// Watcher finds the cases and gives them to the ledger of notifications. It reads the database only after a commit or when a case
+// may have come due, and only for conditions that some rule covers.
 type Watcher struct {
 	service *Service
 	trouble func(error)
 	changed atomic.Bool
 
-	mu     sync.Mutex
-	latest map[*condition.Condition]notify.Standing
-	// These times are by Clock.Elapsed.
-	firstSeen         map[*condition.Condition]map[string]time.Duration
+	mu         sync.Mutex
+	rows       map[*condition.Condition]*watchedRow
+	latest     map[*condition.Condition]notify.Standing
+	lastError  string
+	standstill standstill
+}
+
+// watchedRow is what the watcher remembers of a condition. Its times are by Clock.Elapsed.
+type watchedRow struct {
+	firstSeen         map[string]time.Duration // of each case; nil before the first check
+	firstCheck        time.Duration
+	isStale           bool // there was a commit since it was read
 	readAt, notBefore time.Duration
-	lastError         string
-	allClearPending   bool
+	failure           error // of its last check
 }
 
 // NewWatcher makes a Watcher. It passes a failure to trouble once, and keeps trying.
 func NewWatcher(s *Service, trouble func(error)) *Watcher {
-	return &Watcher{service: s, trouble: trouble, latest: map[*condition.Condition]notify.Standing{},
-		firstSeen: map[*condition.Condition]map[string]time.Duration{}}
+	w := &Watcher{service: s, trouble: trouble, rows: map[*condition.Condition]*watchedRow{}, latest: map[*condition.Condition]notify.Standing{}}
+	w.standstill = standstill{began: time.Now(), turnAt: s.src.Clock.Elapsed()}
+	for _, row := range condition.All() {
+		w.rows[row] = &watchedRow{}
+	}
+	return w
 }
 
 // Changed reports a commit. It does not block.
@@ -52,108 +65,144 @@ func (w *Watcher) Changed() { w.changed.Store(true) }
 
 // Run takes turns until ctx ends.
 func (w *Watcher) Run(ctx context.Context) error {
-	loop.Every(ctx, w.service.src.Clock, checkEvery, checkEvery, func() { w.Turn(ctx) })
+	loop.Every(ctx, w.service.src.Clock, checkEvery, checkEvery, func() { _ = w.Turn(ctx) }) // it has reported its error
 	return nil
 }
 
-// Turn checks what may have changed, and returns once the notifications are collected.
-func (w *Watcher) Turn(ctx context.Context) {
+// Turn checks what may have changed, and returns once the notifications are collected. It returns an error also while a
+// check that has failed waits to be tried again.
+func (w *Watcher) Turn(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	src := &w.service.src
 	now := src.Clock.Elapsed()
-	reads := w.mayRead(now)
-	due := slices.DeleteFunc(condition.All(), func(row *condition.Condition) bool { return !w.isDue(row, reads) })
-	found := w.service.Check(ctx, func(row *condition.Condition) bool { return slices.Contains(due, row) })
+	w.standstill.notice(now, time.Since(w.standstill.began))
+	open := src.Notifications.OpenSubjects()
+	due := w.dueRows(open, now)
+	found := w.service.check(ctx, everything, func(row *condition.Condition) bool { return due[row] }, true)
 	if ctx.Err() != nil {
-		return
+		return ctx.Err()
 	}
-	if reads {
-		w.notBefore = now + min(readPause*(src.Clock.Elapsed()-now), time.Minute)
-		clear(w.latest)
-	}
-	if found.err != nil {
-		w.readAt = now
-	}
-	var cleared error
-	if reads || w.allClearPending {
-		w.allClearPending, cleared = src.Notifications.SendAllClears(ctx)
-	}
-	for _, row := range due {
-		w.record(row, found, now)
+	for row := range due {
+		w.record(ctx, row, found, open[row.Name], now)
 	}
 	reconciled := src.Notifications.Reconcile(ctx, w.latest)
-	deferred := src.Notifications.SendDeferred(ctx)
-	w.report(cmp.Or(found.err, cleared, reconciled, deferred))
-}
-
-// mayRead decides whether this turn reads the database, and if so, when the next read is due without a commit.
-func (w *Watcher) mayRead(now time.Duration) bool {
-	switch {
-	case now < w.notBefore:
-		return false
-	case w.changed.Swap(false):
-		w.readAt = now + patience // what a commit has queued becomes a concern only then
-	case now >= w.readAt:
-		w.readAt = now + idleRead
-	default:
-		return false
+	err := cmp.Or(found.err, reconciled)
+	w.report(err)
+	for _, x := range w.rows {
+		err = cmp.Or(err, x.failure)
 	}
-	return true
+	return err
 }
 
-func (w *Watcher) isDue(row *condition.Condition, reads bool) bool {
+// dueRows decides which conditions this turn checks. When the time of one has come, the others are read with it, so that a cause and
+// its effects are seen together.
+func (w *Watcher) dueRows(open map[string][]notify.Subject, now time.Duration) map[*condition.Condition]bool {
 	src := &w.service.src
-	if slices.ContainsFunc(src.Probes, func(p Probe) bool { return p.Condition == row && !p.Reads }) {
-		return true
+	changed := w.changed.Swap(false)
+	due := map[*condition.Condition]bool{}
+	var readable []*condition.Condition
+	for row, x := range w.rows {
+		x.isStale = x.isStale || changed
+		switch {
+		case slices.ContainsFunc(src.Probes, func(p Probe) bool { return p.Condition == row && !p.Reads }):
+			due[row] = true
+		case !src.Notifications.Covers(row) && len(open[row.Name]) == 0:
+			delete(w.latest, row)
+			x.failure = nil
+		case now >= x.notBefore:
+			readable = append(readable, row)
+		}
 	}
-	isWatched := row.Timing != condition.WithCause || row.HasIncidents
-	return reads && isWatched && src.Notifications.Covers(row)
+	if slices.ContainsFunc(readable, func(row *condition.Condition) bool { return w.rows[row].isStale || now >= w.rows[row].readAt }) {
+		for _, row := range readable {
+			due[row] = true
+		}
+	}
+	return due
 }
 
-func (w *Watcher) record(row *condition.Condition, found *Result, now time.Duration) {
+func (w *Watcher) record(ctx context.Context, row *condition.Condition, found *Result, open []notify.Subject, now time.Duration) {
+	x := w.rows[row]
+	x.notBefore = now + min(readPause*found.took[row], time.Minute)
+	x.readAt = now + idleRead
+	if x.isStale {
+		x.readAt = now + patience // what a commit has queued becomes a concern only then
+	}
+	x.isStale, x.failure = false, nil
+	if !found.failed[row] {
+		state, err := w.standing(ctx, row, found, open, now)
+		found.fail(err, row)
+		w.latest[row] = state
+	}
 	if found.failed[row] { // nothing is known, so nothing begins or ends
 		delete(w.latest, row)
-		return
+		x.readAt, x.failure = now, found.err
 	}
-	state := notify.Standing{Off: found.off[row]}
-	seen := map[string]time.Duration{}
-	for _, c := range watchedCases(row, found) {
-		first, known := w.firstSeen[row][c.Key]
-		if !known {
-			first = now
-		}
-		seen[c.Key] = first
-		dueAt := first + w.delay(row)
-		if now < dueAt {
-			w.readAt = min(w.readAt, dueAt)
-		}
-		state.Cases = append(state.Cases, notify.Case{Key: c.Key, Stage: c.stage, Due: now >= dueAt, Message: c.message()})
-	}
-	w.firstSeen[row] = seen
-	w.latest[row] = state
 }
 
-// watchedCases returns what notifies of a row. An entry with several incidents is one case for each.
-func watchedCases(row *condition.Condition, found *Result) (cases []Concern) {
-	if !row.HasIncidents {
-		return found.Of(row)
+func (w *Watcher) standing(ctx context.Context, row *condition.Condition, found *Result, open []notify.Subject, now time.Duration) (
+	state notify.Standing, err error) {
+	x := w.rows[row]
+	if x.firstSeen == nil {
+		x.firstCheck = now
 	}
-	for _, c := range found.Of(row) {
-		for _, key := range c.incidents {
-			c.Key = key
-			cases = append(cases, c)
+	seen := map[string]time.Duration{}
+	convert := func(concerns []Concern) (cases []*notify.Case) {
+		for i := range concerns {
+			if concerns[i].Condition == row {
+				cases = append(cases, w.track(&concerns[i], seen, now))
+			}
 		}
+		return cases
 	}
-	return cases
+	state.Cases, state.ForAutomation = convert(found.cases), convert(found.forAutomation)
+	x.firstSeen = seen
+	if len(seen)+len(open) > 0 && row.Scope != condition.Server {
+		x.readAt = min(x.readAt, now+openRead)
+	}
+	holds := func(cases []*notify.Case) map[string]bool {
+		keys := map[string]bool{}
+		for _, c := range cases {
+			keys[c.Key] = !c.Over
+		}
+		return keys
+	}
+	forPeople, forAutomation := holds(state.Cases), holds(state.ForAutomation)
+	gone := slices.DeleteFunc(slices.Clone(open), func(x notify.Subject) bool { return forPeople[x.Key] || forAutomation[x.Key] })
+	state.Endings, err = w.service.endings(ctx, row, found, gone)
+	return state, err
+}
+
+// track makes a case of a concern, and arranges for a read when it may come due.
+func (w *Watcher) track(found *Concern, seen map[string]time.Duration, now time.Duration) *notify.Case {
+	x := w.rows[found.Condition]
+	first, known := x.firstSeen[found.Key]
+	if !known {
+		first = now
+	}
+	seen[found.Key] = first
+	dueAt := first + max(w.delay(found.Condition), found.delay)
+	if found.atOnce {
+		dueAt = first
+	}
+	if w.standstill.endedAt != 0 && first >= w.standstill.endedAt && found.Condition.Scope != condition.Server {
+		dueAt = max(dueAt, w.standstill.endedAt+w.service.src.OfflineGrace)
+	}
+	c := found.asCase()
+	c.Due, c.Carried = now >= dueAt && !found.pending, first == x.firstCheck
+	if !c.Due {
+		x.readAt = min(x.readAt, dueAt)
+	}
+	return c
 }
 
 // delay is at least one turn: a write that fails once, for example, is no trouble.
 func (w *Watcher) delay(row *condition.Condition) time.Duration {
-	switch {
-	case row.Timing == condition.AfterGrace, row.HasIncidents:
+	switch row.Timing {
+	case condition.AfterGrace:
 		return max(checkEvery, w.service.src.OfflineGrace)
-	case row.Timing == condition.AfterAnHour:
+	case condition.AfterAnHour:
 		return time.Hour
 	}
 	return checkEvery
@@ -165,31 +214,4 @@ func (w *Watcher) report(err error) {
 		w.trouble(err)
 	}
 	w.lastError = text
-}
-
-// message words a concern for a project's channels. Its readers may have no access to rooms, keys or the archive, so these get
-// the words of the row, which name nothing.
-func (c *Concern) message() notify.Occurrence {
-	if c.Of == "" {
-		return notify.ServerTrouble(c.Condition, c.Detail)
-	}
-	o := notify.About(c.Condition, c.ID)
-	o.Causes = c.causes
-	o.CatchAllsOnly = c.Condition.HasIncidents
-	maps.Copy(o.Links, c.links)
-	switch c.Condition.Scope {
-	case condition.Project:
-		o.ProjectNo, o.Name, o.Title = c.projectNo, c.Name, c.Title
-		o.Detail = c.Detail + "\nNext step: `" + c.Next + "`"
-		o.GroupKey, o.NotTo = c.Key, c.notTo
-	case condition.Archive:
-		o.Label = c.Name
-	case condition.Room:
-		o.RoomID, o.Name = c.RoomID, c.RoomID.String()
-		o.Links["room_id"] = o.Name
-		if c.Position > 0 {
-			o.Links["position"] = fmt.Sprint(c.Position)
-		}
-	}
-	return o
 }

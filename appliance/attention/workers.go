@@ -3,41 +3,132 @@ package attention
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+// The running tasks of a dead worker get their verdict between these times. An alert that comes due then waits for it.
+const (
+	verdictFrom = time.Minute
+	verdictBy   = 90 * time.Second
 )
 
 // workers lists those that went offline without a shutdown, until they are back or replaced, or for a day.
 func (v survey) workers() error {
 	down, err := task.DownWorkers(v.tx, v.project.No)
+	for i := 0; err == nil && i < len(down); i++ {
+		err = v.downWorker(&down[i])
+	}
+	return err
+}
+
+func (v survey) downWorker(w *task.Worker) error {
+	due, err := w.IsOutage(v.tx, v.src.OfflineGrace)
 	if err != nil {
 		return err
 	}
-	for _, w := range down {
-		if due, err := w.IsOutage(v.tx, v.src.OfflineGrace); err != nil {
-			return err
-		} else if due {
-			v.add(condition.WorkerOffline, Concern{ID: w.ID, Name: w.Name, Detail: w.OfflineReason.Text(), Since: *w.OfflineSince})
-		}
+	c := Concern{ID: w.ID, Name: w.Name, Detail: w.WhyOffline(), Since: *w.OfflineSince}
+	c.pending = !due
+	v.list(condition.WorkerOffline, c)
+	if !v.watching {
+		return nil
 	}
+	c.pending, c.atOnce = !w.IsConfirmedDown, true
+	if away := v.tx.Now().Sub(*w.OfflineSince); !c.pending && away >= verdictFrom && away < verdictBy {
+		_, unjudged, err := task.CountRunning(v.tx, v.project.No, w.Name)
+		if err != nil {
+			return err
+		}
+		c.pending = unjudged > 0
+	}
+	loop, err := v.crashLoopKey(w)
+	if err != nil {
+		return err
+	}
+	c.causes = []notify.CaseID{{Condition: condition.WorkerCrashLoop.Name, Key: loop}}
+	c.explanation = "It was not shut down: " + w.WhyOffline() + "."
+	c.links = map[string]string{"worker": w.Name, "engine": w.Engine, "reason": string(w.OfflineReason),
+		"offline_since": w.OfflineSince.UTC().Format(time.RFC3339)}
+	c.reword = asReleased(c.explanation, *w.OfflineSince, w.ID)
+	projectNo := v.project.No
+	c.complete = func(tx store.Reader, x *notify.Case) error {
+		held, err := task.HoldingsOf(tx, projectNo, w)
+		x.Wording.Detail += describeHoldings(held)
+		return err
+	}
+	v.addUnlisted(condition.WorkerOffline, c)
 	return nil
+}
+
+func describeHoldings(h task.Holdings) (text string) {
+	if h.Running > 0 {
+		text = " It was running " + human.Count(h.Running, "task") + "."
+	}
+	if h.Prefetched > 0 {
+		text += " It had prefetched " + human.Count(h.Prefetched, "task") + ", which the broker delivers again, so do not retry those. " +
+			"Redis does so only after its visibility timeout, by default an hour."
+	}
+	return text
+}
+
+// kindKey names the workers that are started the same way, whose host names may change with every start.
+func (v survey) kindKey(w *task.Worker) string {
+	node, _, isCelery := strings.Cut(w.Name, "@")
+	if !isCelery {
+		node = ""
+	}
+	kind := slices.Concat([]string{w.Engine, node}, slices.Sorted(slices.Values(w.Queues)))
+	return "kind-" + uuid.NewSHA1(v.project.ID, []byte(strings.Join(kind, "\n"))).String()
+}
+
+// crashLoopKey goes by the worker if that keeps its name.
+func (v survey) crashLoopKey(w *task.Worker) (string, error) {
+	if w.Crashes == 0 {
+		return w.ID.String(), nil
+	}
+	isRenamed, err := followsACrash(v.tx, v.project.No, w.ID)
+	if isRenamed {
+		return v.kindKey(w), err
+	}
+	return w.ID.String(), err
 }
 
 // crashLoops makes one line for each engine, because the workers' names may change with every start.
 func (v survey) crashLoops() error {
 	workers, err := task.CrashLoops(v.tx, v.project.No)
-	v.addByEngine(condition.WorkerCrashLoop, workers, func(w *task.Worker) (string, time.Time) {
+	if err != nil {
+		return err
+	}
+	describe := func(w *task.Worker) (string, time.Time) {
 		return fmt.Sprintf("%d processes in a row died within two minutes of their start", w.Crashes), w.CrashedAt
-	})
-	return err
+	}
+	v.addByEngine(condition.WorkerCrashLoop, workers, describe)
+	for i := 0; v.watching && i < len(workers); i++ {
+		w := &workers[i]
+		c := Concern{ID: w.ID, Name: w.Name}
+		c.Detail, c.Since = describe(w)
+		c.headline = fmt.Sprintf("worker %s keeps dying: %d times in a row", w.Name, w.Crashes)
+		c.Key, err = v.crashLoopKey(w)
+		if err != nil {
+			return err
+		}
+		v.addCase(condition.WorkerCrashLoop, c)
+	}
+	return nil
 }
 
 func (v survey) workersWithoutEvents() error {
 	workers, err := task.WorkersWithoutEvents(v.tx, v.project.No)
-	v.addByEngine(condition.WorkerEventsOff, workers, func(w *task.Worker) (string, time.Time) {
+	v.addByKind(condition.WorkerEventsOff, workers, func(w *task.Worker) (string, time.Time) {
 		return task.EventsOffAdvice, w.EventsOffSince
 	})
 	return err
@@ -49,14 +140,26 @@ func (v survey) workersAtForkRisk() error {
 	workers = slices.DeleteFunc(workers, func(w task.Worker) bool {
 		return w.OfflineSince != nil && !w.Reconnecting() && v.outlastsRestart(*w.OfflineSince)
 	})
-	v.addByEngine(condition.WorkerForkRisk, workers, func(w *task.Worker) (string, time.Time) {
+	v.addByKind(condition.WorkerForkRisk, workers, func(w *task.Worker) (string, time.Time) {
 		return task.ForkRiskAdvice, w.CreatedAt
 	})
 	return err
 }
 
-// addByEngine names the first of an engine's workers, and counts the others. They come sorted by engine.
-func (v survey) addByEngine(row *condition.Condition, workers []task.Worker, describe func(*task.Worker) (detail string, since time.Time)) {
+type workerDescription func(*task.Worker) (detail string, since time.Time)
+
+// addByKind is for a setting, which the workers of one kind share.
+func (v survey) addByKind(row *condition.Condition, workers []task.Worker, describe workerDescription) {
+	v.addByEngine(row, workers, describe)
+	for i := range workers {
+		c := Concern{Key: v.kindKey(&workers[i]), ID: workers[i].ID, Name: workers[i].Name}
+		c.Detail, c.Since = describe(&workers[i])
+		v.addCase(row, c)
+	}
+}
+
+// addByEngine lists the first of an engine's workers, and counts the others. They come sorted by engine.
+func (v survey) addByEngine(row *condition.Condition, workers []task.Worker, describe workerDescription) {
 	for len(workers) > 0 {
 		first, n := &workers[0], 1
 		for n < len(workers) && workers[n].Engine == first.Engine {
@@ -66,7 +169,7 @@ func (v survey) addByEngine(row *condition.Condition, workers []task.Worker, des
 		if c.Detail, c.Since = describe(first); n > 1 {
 			c.Detail += "; the same for " + human.Plural(n-1, "more worker", "more workers")
 		}
-		v.add(row, c)
+		v.addEntry(row, c)
 		workers = workers[n:]
 	}
 }
@@ -77,3 +180,53 @@ func (v survey) outlastsRestart(since time.Time) bool {
 	away := v.tx.Now().Sub(since)
 	return away >= v.src.OfflineGrace || away < 0
 }
+
+func (v survey) endOfWorker(x notify.Subject) (notify.Ending, error) {
+	w, found, err := selectWorkerState(v.tx, x.ID)
+	switch {
+	case err != nil:
+		return notify.Ending{}, err
+	case !found:
+		return removed("", "The worker has been deleted."), nil
+	case w.isOnline && w.successor != "":
+		return recovered("worker "+w.name+" has been replaced by "+w.successor, ""), nil
+	case w.isOnline:
+		return recovered("worker "+w.name+" is back", ""), nil
+	case w.reason == agent.EndShutdown, w.reason == agent.EndRevoked:
+		return removed("", "It is still offline: "+w.reason.Text()+"."), nil
+	case v.tx.Now().Sub(w.offlineSince) >= overFor:
+		return expired, nil
+	}
+	return notify.Ending{}, nil
+}
+
+func (v survey) endOfCrashLoop(x notify.Subject) (notify.Ending, error) {
+	ending, err := v.endOfWorker(x)
+	switch ending.Outcome {
+	case notify.Recovered:
+		return recovered("", "It is running, and has not died for ten minutes."), err
+	case "":
+		w, _, err := selectWorkerState(v.tx, x.ID)
+		if w.reason == agent.EndConnectionLost || w.reason == agent.EndNoHeartbeat {
+			return expired, err // that it is offline is reported next
+		}
+	}
+	return ending, err
+}
+
+// endOfSetting waits out a deploy, after which the next worker may have the same setting.
+func (v survey) endOfSetting(x notify.Subject) (notify.Ending, error) {
+	w, found, err := selectWorkerState(v.tx, x.ID)
+	switch {
+	case err != nil:
+		return notify.Ending{}, err
+	case found && w.isOnline && w.successor == "":
+		return recovered("", ""), nil
+	case found && !w.isOnline && v.tx.Now().Sub(w.offlineSince) < deployTime:
+		return notify.Ending{}, nil
+	}
+	return removed("", "That worker is gone, and no other of its kind has shown the same."), nil
+}
+
+// deployTime is how long the successor of a worker may take to start and show its settings.
+const deployTime = 10 * time.Minute

@@ -95,6 +95,8 @@ type Server struct {
 	DashboardIPAllowlist Prefixes `toml:"dashboard_ip_allowlist"`
 	// DrainTimeout bounds an orderly shutdown.
 	DrainTimeout Duration `toml:"drain_timeout"`
+	// HeartbeatURL is requested every minute while the server works.
+	HeartbeatURL Secret `toml:"heartbeat_url"`
 	// MaxPayloadSize caps every HTTP request body except /agent/events (agents I.2) and those of the rooms plane.
 	MaxPayloadSize Size `toml:"max_payload_size"`
 	// EventsBodyLimit caps the body of /agent/events.

@@ -173,7 +173,7 @@ func otherValue(b binding) string {
 		return "20GiB"
 	case "archive.scrub_hours":
 		return "22:00-06:00"
-	case "server.public_url", "server.acme_directory", "backup.litestream_replica":
+	case "server.public_url", "server.heartbeat_url", "server.acme_directory", "backup.litestream_replica":
 		return "https://example.com/signalbox"
 	case "oidc.groups_separator", "proxy_auth.groups_separator":
 		return "|"

@@ -3,6 +3,8 @@ package config
 import (
 	"errors"
 	"fmt"
+	"net/url"
+	"strconv"
 	"strings"
 	"syscall"
 )
@@ -164,6 +166,9 @@ func bindServer(s *Server) []binding {
 		key("server.drain_timeout", durationValue{&s.DrainTimeout, seconds(1), seconds(600)},
 			"How long a shutdown waits for requests and sessions before it ends them.",
 			"Keep it below the stop timeout of your service manager."),
+		key("server.heartbeat_url", secretValue{p: &s.HeartbeatURL, text: "an http or https URL, or empty", judge: checkHeartbeatURL},
+			"URL that the server requests every minute while it can write to its database and check for problems.",
+			"Set it to the ping URL of Healthchecks or of an Uptime Kuma push monitor, to be alerted when Signalbox is down.", secret),
 		key("server.max_payload_size", sizeValue{&s.MaxPayloadSize, 128, 0},
 			"Largest HTTP request body, unless a route needs more; larger ones get 413. API routes accept what their fields allow, "+
 				"up to 16 MiB; /agent/events, console forms and the texts and files of rooms have their own limits.",
@@ -256,6 +261,22 @@ func checkToken(s Secret) error {
 		if t[i] <= ' ' || t[i] > '~' {
 			return errors.New("must consist of printable ASCII characters without spaces")
 		}
+	}
+	return nil
+}
+
+// checkHeartbeatURL drops the parser's error, which quotes the URL.
+func checkHeartbeatURL(s Secret) error {
+	if err := checkCredential(s); err != nil {
+		return err
+	}
+	u, err := url.Parse(s.Reveal())
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+		return errors.New("must be a URL that begins with http:// or https:// and a host")
+	}
+	port, err := strconv.ParseUint(u.Port(), 10, 16)
+	if u.Port() != "" && (err != nil || port == 0) {
+		return errors.New("must have a port from 1 to 65535")
 	}
 	return nil
 }

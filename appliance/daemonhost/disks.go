@@ -2,11 +2,14 @@ package daemonhost
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/wire/valid"
 )
 
 // The pauses between two checks of the disks. A change of the mount table ends them early.
@@ -73,6 +76,7 @@ func (h *Host) watchDisks(ctx context.Context) (back bool) {
 
 // checkDisks returns the problem of the first root that is away, or that one which was away can be used again.
 func (h *Host) checkDisks(ctx context.Context) (back bool, problem error) {
+	var problems []error
 	for _, o := range h.roots.list {
 		if !h.roots.wentAway(o) {
 			continue
@@ -81,11 +85,12 @@ func (h *Host) checkDisks(ctx context.Context) (back bool, problem error) {
 		if err == nil {
 			return true, nil
 		}
-		if problem == nil {
-			problem = err
-		}
+		problems = append(problems, err)
 	}
-	return false, problem
+	if len(problems) == 0 {
+		return false, nil
+	}
+	return false, errors.New(archive.JoinRootProblems(problems, valid.MaxDetailValue))
 }
 
 // tryRoot says why a root that was away cannot be used yet. It writes only to the disk that the root was on.

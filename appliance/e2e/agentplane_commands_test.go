@@ -284,9 +284,9 @@ func TestParkedPollIsWokenByTheCommit(t *testing.T) {
 	for range 100 {
 		s.Clock.Advance(250 * time.Millisecond)
 	}
-	issued := s.Issue(m, "restart-worker", restartFields())
+	s.Issue(m, "restart-worker", restartFields())
 	p := ended(t, done)
-	wantCommands(t, p.commands, p.err, issued.ID)
+	wantCommands(t, p.commands, p.err) // it is too old to get the command: see TestAnOldPollIsNoSignOfLife
 	if n := s.Faults.Reads(appliancetest.Look) - looks; n > 1 {
 		t.Errorf("%d looks for one command, want at most 1", n)
 	}

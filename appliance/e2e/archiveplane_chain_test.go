@@ -70,7 +70,7 @@ func TestAWipedSourceIsReportedThoughTwoCopiesRemain(t *testing.T) {
 	r.from.Start()
 	r.online(r.from.machine)
 	r.plans("music unmet: from no longer has it", "`signalbox policies restore keep` copies it back")
-	r.Eventually("the notification", func() bool { return r.Count(`SELECT count(*) FROM archive_policies WHERE told_at IS NOT NULL`) == 1 })
+	r.Eventually("the shortfall", func() bool { return r.Count(`SELECT count(*) FROM archive_policy_shortfalls`) > 0 })
 	r.Do("POST", keepPolicy+"/forget", map[string]any{}, 200, nil)
 	r.plans()
 }

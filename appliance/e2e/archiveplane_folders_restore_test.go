@@ -223,7 +223,7 @@ func TestAHeldRefreshSilencesNoOtherTrouble(t *testing.T) {
 		}
 	})
 	r.plans("photos unmet: the refresh of the copy at to is held", "papers met")
-	const told = `SELECT count(*) FROM archive_policies WHERE told_at IS NOT NULL`
+	const told = `SELECT count(*) FROM archive_policy_shortfalls WHERE verdict = 'unmet' AND kind <> 'held'`
 	r.Eventually("the policy to be unmet", func() bool { return r.Count(`SELECT count(*) FROM archive_policies WHERE unmet > 0`) == 1 })
 	if r.Count(told) > 0 {
 		t.Fatal("the hold was reported twice")

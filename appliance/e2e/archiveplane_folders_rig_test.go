@@ -120,8 +120,8 @@ func (r folderRig) quiet() {
 	for _, c := range status.Attention {
 		r.t.Errorf("needs attention: %+v", c)
 	}
-	if n := r.Count(`SELECT count(*) FROM archive_policies WHERE told_at IS NOT NULL`); n > 0 {
-		r.t.Error("the policy has notified")
+	if n := r.Count(`SELECT count(*) FROM archive_policy_shortfalls WHERE kind NOT IN ('held', 'damaged')`); n > 0 {
+		r.t.Error("the policy has been unmet")
 	}
 }
 
@@ -144,9 +144,13 @@ func (r folderRig) versions(path string) (page shape.VersionPage) {
 func (r folderRig) restore(request shape.RestoreRequest) (into string) {
 	r.t.Helper()
 	var made shape.RestorePreview
-	r.Do("POST", "/archive/versions/restore", request, 202, &made)
 	var p archivePreview
-	r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
+	r.Eventually("no job of a policy to hold the folder", func() bool {
+		p = archivePreview{}
+		r.Do("POST", "/archive/versions/restore", request, 202, &made)
+		r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
+		return p.Error == nil || p.Error.Code != "busy"
+	})
 	r.await(r.startJob(p).ID, "completed")
 	return made.Into
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/server"
+	"signalbox/transport/api/shape"
 )
 
 // archiveRig is a control with two machines: content goes from nas to vault, whose daemon sees the outbox of nas. Control
@@ -28,6 +30,9 @@ type archiveRig struct {
 	route      string
 	logs       *logs
 	secrets    []string // texts that no log and no database may hold
+
+	machines []*machine
+	ahead    time.Duration // by allClocksBy
 }
 
 // machine is a machine with what tests do to it.
@@ -148,6 +153,8 @@ func (r *archiveRig) machine(name string, opts ...appliancetest.MachineOption) *
 	m.Machine = r.NewMachine(name, append([]appliancetest.MachineOption{appliancetest.Through(m.wire), appliancetest.LogTo(r.logs)}, opts...)...)
 	m.Options.Clock = m.clock
 	m.reins.take(m.Machine)
+	m.clock.By(r.ahead)
+	r.machines = append(r.machines, m)
 	return m
 }
 
@@ -305,8 +312,25 @@ func (r *archiveRig) Eventually(what string, condition func() bool) {
 	r.t.Helper()
 	if !testkit.Within(2*appliancetest.Wait, condition) {
 		_, jobs := r.Admin("GET", "/jobs", nil)
-		r.t.Fatalf("%s: did not come within %v: %s\n%+v %+v\n%s", what, 2*appliancetest.Wait, jobs, r.nas.lastStatus(), r.vault.lastStatus(), r.logs)
+		r.t.Fatalf("%s: did not come within %v: %s\n%s\n%+v %+v\n%s", what, 2*appliancetest.Wait, r.policyVerdicts(), jobs,
+			r.nas.lastStatus(), r.vault.lastStatus(), r.logs)
 	}
+}
+
+// policyVerdicts says what each policy is waiting for. It is for a test that has failed, so it ignores errors.
+func (r *archiveRig) policyVerdicts() (lines []string) {
+	var policies []shape.ArchivePolicy
+	_, body := r.Admin("GET", "/archive/policies", nil)
+	_ = json.Unmarshal(body, &policies)
+	for _, p := range policies {
+		var plan shape.PolicyPlan
+		_, body := r.Admin("POST", "/archive/policies/"+p.Name+"/dry-run", nil)
+		_ = json.Unmarshal(body, &plan)
+		for _, d := range plan.Items {
+			lines = append(lines, fmt.Sprintf("%s: %s %s: %s;", p.Name, d.Name, d.Verdict, d.Why))
+		}
+	}
+	return lines
 }
 
 // await waits until a job is in one of the states.

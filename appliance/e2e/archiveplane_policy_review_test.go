@@ -37,20 +37,6 @@ func TestAPolicyThatCanCopyNothingNeedsAttention(t *testing.T) {
 	}
 }
 
-// keepsNothing enables a policy that starts no job.
-func (r *archiveRig) keepsNothing() {
-	r.keepsOnVault(map[string]any{"select": map[string]any{"labels": []string{"none"}}})
-}
-
-func (r *archiveRig) updatePolicy(ignore []string) {
-	var p shape.ArchivePolicy
-	r.Do("GET", keepPolicy, nil, 200, &p)
-	if ignore != nil {
-		p.Rule.Ignore = &ignore
-	}
-	r.Do("PUT", keepPolicy, shape.ArchivePolicyChange{Rule: p.Rule}, 200, nil)
-}
-
 func TestReleasedPoliciesAreMarkedForReview(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()

@@ -126,7 +126,7 @@ func TestStatusDropsFailuresThatWereRedone(t *testing.T) {
 	})
 	r.Do("POST", "/batches/"+batch.ID+"/start", map[string]any{}, 200, nil)
 	r.listed("system_trouble", batch.ID, true)
-	alerts.got("all", "archive job")
+	alerts.got("all", "the transfer of films from nas to vault failed")
 	alerts.got("trouble", "has failed items")
 	if !r.statusSays("job_failed") {
 		t.Fatal("the failed job is not listed")

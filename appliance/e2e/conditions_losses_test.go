@@ -79,6 +79,7 @@ func TestEachLossOfWaitingTasksNotifiesTheCatchAllOnce(t *testing.T) {
 	r.create("/rules", `{"name":"again","trigger":"task_lost","action":"retry","unknown_outcome":true}`)
 	wantMessages := func(want int) {
 		t.Helper()
+		r.until("the messages", func() bool { return r.collected("both-all", "task_lost") >= want })
 		r.wantAlerts(0)
 		for _, rule := range []string{"all", "both-all"} {
 			if n := r.collected(rule, "task_lost"); n != want {
@@ -93,7 +94,7 @@ func TestEachLossOfWaitingTasksNotifiesTheCatchAllOnce(t *testing.T) {
 	r.until("the message", func() bool { return r.Count(`SELECT count(*) FROM notifications WHERE trigger = 'task_lost'`) > 0 })
 	text := r.Text(`SELECT body ->> 'text' FROM notifications WHERE trigger = 'task_lost' LIMIT 1`)
 	for _, want := range []string{
-		"3 tasks may not have run", "What happened is unknown", "may have lost them", "signalbox tasks list --state unknown --project default", "state: unknown",
+		"3 tasks may not have run", "What happened is unknown", "may have lost them", "signalbox tasks list --state may_not_have_run --project default",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q lacks %q", text, want)
@@ -126,6 +127,36 @@ func TestTasksThatAnEarlierVersionMarkedDoNotNotify(t *testing.T) {
 	}
 }
 
+func TestATaskThatItsWorkerDroppedNeedsAttentionUntilItTurnsUp(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.TaskLost}
+	r.start()
+	r.create("/rules", `{"name":"again","trigger":"task_lost","action":"retry","unknown_outcome":true}`)
+	b := r.ListenToCelery()
+	r.awaitStream("listening")
+	b.Publish("w", "task-received", map[string]any{"uuid": "held", "name": "shop.charge"})
+	r.until("the task", func() bool { return r.Count(`SELECT count(*) FROM tasks`) == 1 })
+	r.step = 5 * time.Second
+	r.until("the mark", func() bool {
+		b.Publish("other", "worker-heartbeat", map[string]any{"freq": 60, "active": 0, "processed": 0})
+		b.Publish("other", "task-received", map[string]any{"uuid": r.Now().String(), "name": "shop.mail"})
+		b.Publish("other", "task-started", map[string]any{"uuid": r.Now().String()})
+		b.Publish("other", "task-succeeded", map[string]any{"uuid": r.Now().String()})
+		b.Publish("w", "worker-offline", nil)
+		return r.Count(`SELECT count(*) FROM tasks WHERE lost_reason = 'dropped'`) == 1
+	})
+	r.awaitListed(true)
+	if c := r.entry(); c.Title != "1 task may never run" || !strings.Contains(*c.Detail, "cannot tell") {
+		t.Errorf("listed with %q and %q", c.Title, *c.Detail)
+	}
+	if n := r.Count(`SELECT count(*) FROM automation_runs`); n != 0 {
+		t.Errorf("automation rules have run %d times", n)
+	}
+
+	b.Publish("other", "task-started", map[string]any{"uuid": "held"})
+	r.awaitListed(false)
+}
+
 func TestTasksThatMayNotHaveRunNeedAttention(t *testing.T) {
 	t.Parallel()
 	r := &conditionRig{t: t, row: condition.TaskLost}
@@ -134,7 +165,7 @@ func TestTasksThatMayNotHaveRunNeedAttention(t *testing.T) {
 	b := r.ListenToCelery()
 	r.loseTasks(b, "t")
 	c := r.entry()
-	if c == nil || c.Title != "1 task may not have run" || c.Next != "signalbox tasks list --state unknown --project default" {
+	if c == nil || c.Title != "1 task may not have run" || c.Next != "signalbox tasks list --state may_not_have_run --project default" {
 		t.Fatalf("listed as %+v", c)
 	}
 	r.awaitListed(true)
@@ -148,7 +179,7 @@ func TestTasksThatMayNotHaveRunNeedAttention(t *testing.T) {
 	a.apiKey("root", "local", `"role":"admin"`)
 	a.alsoInTheConsole("root")
 	for page, want := range map[string]string{
-		"/console/":                               "tasks?state=unknown",
+		"/console/":                               "tasks?state=may_not_have_run",
 		"/console/p/default/tasks":                "May not have run",
 		"/console/p/default/tasks/celery/t":       "may not have run at all",
 		"/console/p/default/tasks/celery/t/retry": "may not have run at all",

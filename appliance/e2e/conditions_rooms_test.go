@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -14,22 +15,26 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/secret"
-	"signalbox/appliance/proposal"
+	"signalbox/appliance/notify"
 	"signalbox/appliance/room"
 )
 
 var roomCases = map[*condition.Condition]conditionCase{
 	condition.ProposalPending: func(r *conditionRig) func() {
 		r.start()
-		r.failTask()
+		failTasks(r.t, r.failTask(), "u", 1, r.Now())
 		bot := r.RoomAgent("bot")
 		ops := r.Room("ops", bot)
 		r.Do("POST", "/room-grants", map[string]any{"agent_id": bot.AgentID, "room_ids": []any{ops}, "project": "default"}, http.StatusCreated, nil)
-		_, refusal := appliancetest.Propose(r.t, r.URL(), bot.Token.Reveal(), map[string]any{"room_id": "ops", "action": "retry", "id": "t-0"})
-		if refusal != "" {
-			r.t.Fatal(refusal)
+		propose := func(task string) func() {
+			card, refusal := appliancetest.Propose(r.t, r.URL(), bot.Token.Reveal(), map[string]any{"room_id": "ops", "action": "retry", "id": task})
+			if refusal != "" {
+				r.t.Fatal(refusal)
+			}
+			return r.calling("DELETE", "/room-messages/"+card, nil)
 		}
-		return func() { r.pass(proposal.Lifetime) }
+		r.ends, r.second = notify.Removed, func() func() { return propose("u-0") }
+		return propose("t-0")
 	},
 	condition.BridgeFailing:    bridgeDown,
 	condition.RoomAgentLoop:    agentsTalk(0),
@@ -40,10 +45,15 @@ var roomCases = map[*condition.Condition]conditionCase{
 
 func failingRunner(r *conditionRig) func() {
 	r.start()
-	bot := r.RoomAgent("bot")
-	ops, own := r.Room("ops", bot), "/agents/"+bot.AgentID.String()
+	r.second = func() func() { return failRuns(r, "helper", "dev") }
+	return failRuns(r, "bot", "ops")
+}
+
+func failRuns(r *conditionRig, agent, in string) func() {
+	bot, listed := r.RoomAgent(agent), r.gauge()
+	ops, own := r.Room(in, bot), "/agents/"+bot.AgentID.String()
 	start := func() *room.RunInput {
-		testkit.Must(r.Say(ops, "@bot work"))
+		testkit.Must(r.Say(ops, "@"+agent+" work"))
 		poll := room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 1, MaxAgeSeconds: 3600}
 		body := string(testkit.Must(json.Marshal(poll)))
 		got := request(r.t, r.Server, "POST", own+"/runs/poll", body, "Authorization", "Bearer "+bot.Token.Reveal())
@@ -52,7 +62,7 @@ func failingRunner(r *conditionRig) func() {
 		return out.Run
 	}
 	for _, reason := range []room.RunFailure{room.RunFailed, room.RunNoOutput, room.RunFailed, room.RunInterrupted, room.RunTimedOut, room.RunFailed} {
-		if r.entry() != nil {
+		if listed == 0 && r.entry() != nil {
 			r.t.Fatal("listed before the third failure in a row")
 		}
 		must(r.t, bot.Do(limit(r.t), "POST", own+"/runs/fail", room.RunReport{ID: start().ID, Reason: reason}, nil, nil))
@@ -70,34 +80,111 @@ func failingRunner(r *conditionRig) func() {
 func agentsTalk(turnLimit int) conditionCase {
 	return func(r *conditionRig) func() {
 		r.start()
-		a := newAccessRig(r.t, r.Server)
-		agents := []string{"ping", "pong"}
-		for _, name := range agents {
-			a.create(name, "local", `POST /api/v1/room-agents {"name":"`+name+`","open":true}`)
+		if turnLimit == 0 {
+			r.ends = notify.Removed
 		}
-		a.create("ops", "local", `POST /api/v1/rooms {"name":"ops","agent_ids":["$ping","$pong"]}`)
-		a.want(200, "local", fmt.Sprintf(`PATCH /api/v1/rooms/$ops {"turn_limit":%d}`, turnLimit))
-		for _, name := range agents {
-			a.connect(name, "ops")
-		}
-		for i := range 20 {
-			a.want(200, agents[i%2], "POST /agents/$"+agents[i%2]+`/ops/post_message {"body":"@ping @pong over"}`)
-		}
-		return func() { testkit.Must(r.Say(uuid.MustParse(a.ids["ops"]), "enough")) }
+		r.second = func() func() { return newTalk(r, "dev", turnLimit).stop }
+		return newTalk(r, "ops", turnLimit).stop
 	}
 }
 
+// talk is a room in which two agents have addressed each other 20 times.
+type talk struct {
+	*accessRig
+	room   string
+	agents [2]string
+}
+
+func newTalk(r *conditionRig, in string, turnLimit int) talk {
+	a := talk{newAccessRig(r.t, r.Server), in, [2]string{in + "_ping", in + "_pong"}}
+	for _, name := range a.agents {
+		a.create(name, "local", `POST /api/v1/room-agents {"name":"`+name+`","open":true}`)
+	}
+	a.create(in, "local", fmt.Sprintf(`POST /api/v1/rooms {"name":%q,"agent_ids":["$%s","$%s"]}`, in, a.agents[0], a.agents[1]))
+	a.want(200, "local", fmt.Sprintf(`PATCH /api/v1/rooms/$%s {"turn_limit":%d}`, in, turnLimit))
+	for _, name := range a.agents {
+		a.connect(name, in)
+	}
+	for i := range 20 {
+		a.turn(i)
+	}
+	return a
+}
+
+func (a talk) turn(i int) {
+	a.want(200, a.agents[i%2], fmt.Sprintf(`POST /agents/$%s/ops/post_message {"body":"@%s over"}`, a.agents[i%2], a.agents[1-i%2]))
+}
+
+func (a talk) stop() { testkit.Must(a.Say(uuid.MustParse(a.ids[a.room]), "enough")) }
+
 func deadRunner(r *conditionRig) func() {
 	r.start()
-	bot := r.RoomAgent("bot")
-	ops := r.Room("ops", bot)
-	poll := func() {
+	r.second = func() func() { return mentionDeadRunner(r, "helper", "dev") }
+	return mentionDeadRunner(r, "bot", "ops")
+}
+
+func mentionDeadRunner(r *conditionRig, agent string, rooms ...string) (poll func()) {
+	bot := r.RoomAgent(agent)
+	poll = func() {
 		body := testkit.Must(json.Marshal(room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 1, MaxAgeSeconds: 3600}))
 		request(r.t, r.Server, "POST", "/agents/"+bot.AgentID.String()+"/runs/poll", string(body), "Authorization", "Bearer "+bot.Token.Reveal())
 	}
 	poll()
-	testkit.Must(r.Say(ops, "@bot work"))
+	for _, name := range rooms {
+		testkit.Must(r.Say(r.Room(name, bot), "@"+agent+" work"))
+	}
 	return poll
+}
+
+// wantTitles waits until the catch-all has sent so many messages, and compares each one's phase and first line with a pattern.
+func (r *conditionRig) wantTitles(patterns ...string) []incidentMessage {
+	r.t.Helper()
+	r.until(fmt.Sprint("the messages ", patterns), func() bool { return len(r.all.incidentMessages()) >= len(patterns) })
+	for range 6 {
+		r.pass(r.step)
+	}
+	got := r.all.incidentMessages()
+	if len(got) != len(patterns) {
+		r.t.Fatalf("want %q, got %+v", patterns, got)
+	}
+	for i, m := range got {
+		title, _, _ := strings.Cut(m.text, "\n")
+		if !regexp.MustCompile("^" + patterns[i] + "$").MatchString(m.phase + " " + title) {
+			r.t.Errorf("%s %s, want %s", m.phase, title, patterns[i])
+		}
+	}
+	return got
+}
+
+func TestALoopThatReachesTheTurnLimitIsOneIncident(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.RoomAgentLoop}
+	r.start()
+	a := newTalk(r, "ops", 20)
+	const loop, limit = "opened agents keep addressing each other in ops: 20 turns", "worse agents have reached the turn limit in ops"
+	r.awaitOpen(r.all, 1)
+	a.connect(a.agents[0], "ops")
+	a.turn(0)
+	r.wantTitles(loop, limit)
+	a.stop()
+	got := r.wantTitles(loop, limit, "removed Closed: agents keep .*")
+	if got[0].incident != got[1].incident || got[2].cases != 2 {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestADeadRunnerInTwoRoomsIsOneMessage(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.RoomAgentDeaf}
+	r.start()
+	mentionDeadRunner(r, "bot", "ops", "dev")
+	const opening = "opened agent bot is not listening in ops: 1 message waits; agent bot is not listening in dev: 1 message waits"
+	r.wantTitles(opening)
+	for _, name := range []string{"ops", "dev"} {
+		id := uuid.MustParse(r.Text(`SELECT hex(i.id) FROM room_items i JOIN rooms r USING (room_no) WHERE r.name = ? AND body = '@bot work'`, name))
+		r.calling("DELETE", "/room-messages/"+id.String(), nil)()
+	}
+	r.wantTitles(opening, "removed Closed: .*") // the runner is not back
 }
 
 func TestADeadRunnerIsListedAfterItsEventsHaveExpired(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
+	"signalbox/appliance/notify"
 	"signalbox/appliance/ops/doctor"
 	"signalbox/appliance/ops/recovery/litestream"
 	"signalbox/transport/agentwire"
@@ -62,6 +63,7 @@ var serverCases = map[*condition.Condition]conditionCase{
 	condition.LimitUnset: func(r *conditionRig) func() {
 		r.start()
 		r.editDatabase(`DELETE FROM meta WHERE key = 'history_limit'`) // as before the limit existed
+		r.ends = notify.Removed
 		return r.calling("PUT", "/disk/limit", map[string]any{"limit": "off"})
 	},
 	condition.CheckFailed: func(r *conditionRig) func() {
@@ -117,11 +119,12 @@ var serverCases = map[*condition.Condition]conditionCase{
 		r.start()
 		r.Issue(r.Mint("web"), "cancel-task", cancelFields("t"))
 		restoreServer(r.t, r.Server, backUpServer(r.t, r.Server))
+		r.ends = notify.Removed
 		return func() { decideHeld(r.t, r.Server, heldPath+"skip", 1) }
 	},
 	condition.RecoveryKit: func(r *conditionRig) func() {
 		r.start()
-		r.step = 30 * time.Minute
+		r.step, r.ends = 30*time.Minute, notify.Expired
 		return func() {
 			var kit shape.RecoveryKit
 			r.Do("POST", "/recovery-kit", shape.ExportRecoveryKit{Passphrase: "a long passphrase"}, http.StatusOK, &kit)
@@ -131,7 +134,7 @@ var serverCases = map[*condition.Condition]conditionCase{
 	condition.BackupsLocal: func(r *conditionRig) func() {
 		bucket := s3test.Mock(r.t)
 		r.start(backedUpDaily)
-		r.step = 30 * time.Minute
+		r.step, r.ends = 30*time.Minute, notify.Expired
 		return r.curedWhileDown(func() { r.Config.Offsite = bucket.Config() })
 	},
 	condition.MasterSecret: func(r *conditionRig) func() {
@@ -139,21 +142,34 @@ var serverCases = map[*condition.Condition]conditionCase{
 		r.Server = appliancetest.Start(r.t, frozen())
 		r.whileDown(func() { r.Config.Secret.Secret = config.NewSecret(strings.Repeat("another ", 5)) })
 		r.attach(r.Server)
+		r.ends = notify.Removed
 		return r.calling("POST", "/secret/accept-loss", nil)
 	},
 	condition.TLS: func(r *conditionRig) func() {
 		const nearTheEndOfTheCA = (20*365 - 50) * 24 * time.Hour
+		r.allFails = false // its messages would expire during the jump
 		r.start(func(c *config.Config) { c.Server.TLSMode = config.TLSInternal })
 		r.whileDown(func() { r.Clock.Step(nearTheEndOfTheCA) })
 		return func() { r.Clock.Step(-nearTheEndOfTheCA) }
 	},
+	condition.HeartbeatFailing: func(r *conditionRig) func() {
+		monitor := newHook(r.t)
+		monitor.become(http.StatusNotFound, nil)
+		r.start(func(c *config.Config) { c.Server.HeartbeatURL = config.NewSecret(monitor.URL) })
+		r.step = time.Minute
+		return func() { monitor.become(http.StatusOK, nil) }
+	},
 	condition.KeyUnreviewed: unreviewedKey,
 	condition.UserSuspended: func(r *conditionRig) func() {
 		r.start()
-		var user struct{ ID string }
-		r.Do("POST", "/people", `{"name":"Eve","email":"eve@example.org"}`, http.StatusCreated, &user)
-		r.editDatabase(`UPDATE people SET suspension = 'not_allowed', disabled_at = created_at, agents_suspended = 1 WHERE name = 'Eve'`)
-		return r.calling("POST", "/people/"+user.ID+"/disable", nil)
+		suspend := func(name string) func() {
+			var user struct{ ID string }
+			r.Do("POST", "/people", map[string]any{"name": name, "email": name + "@example.org"}, http.StatusCreated, &user)
+			r.editDatabase(`UPDATE people SET suspension = 'not_allowed', disabled_at = created_at, agents_suspended = 1 WHERE name = '` + name + `'`)
+			return r.calling("POST", "/people/"+user.ID+"/disable", nil)
+		}
+		r.ends, r.second = notify.Removed, func() func() { return suspend("fay") }
+		return suspend("eve")
 	},
 	condition.OtherWriter: func(r *conditionRig) func() {
 		r.start()
@@ -196,10 +212,14 @@ var serverCases = map[*condition.Condition]conditionCase{
 
 func unreviewedKey(r *conditionRig) func() {
 	r.start()
-	var key struct{ ID string }
-	r.Do("POST", "/api-keys", `{"name":"wall","role":"viewer"}`, http.StatusCreated, &key)
-	r.editDatabase(`UPDATE api_keys SET unreviewed = 1 WHERE name = 'wall'`) // as the migration does
-	return r.calling("POST", "/api-keys/"+key.ID+"/narrow", map[string]any{"scopes": []string{"tasks:read"}})
+	create := func(name string) func() {
+		var key struct{ ID string }
+		r.Do("POST", "/api-keys", map[string]any{"name": name, "role": "viewer"}, http.StatusCreated, &key)
+		r.editDatabase(`UPDATE api_keys SET unreviewed = 1 WHERE name = '` + name + `'`) // as the migration does
+		return r.calling("POST", "/api-keys/"+key.ID+"/narrow", map[string]any{"scopes": []string{"tasks:read"}})
+	}
+	r.ends, r.second = notify.Removed, func() func() { return create("kiosk") }
+	return create("wall")
 }
 
 func behindProxy(path, header string) conditionCase {
@@ -212,7 +232,7 @@ func behindProxy(path, header string) conditionCase {
 
 // repeating is for a fault that ends when it has not been seen for a while.
 func (r *conditionRig) repeating(fault func()) (cure func()) {
-	r.repeat = fault
+	r.repeat, r.ends = fault, notify.Removed
 	return func() { r.repeat, r.step = nil, 5*time.Minute }
 }
 

@@ -25,6 +25,7 @@ type conditionCase func(r *conditionRig) (cure func())
 func conditionCases() map[*condition.Condition]conditionCase {
 	all := maps.Clone(serverCases)
 	maps.Copy(all, projectCases)
+	maps.Copy(all, watchCases)
 	maps.Copy(all, roomCases)
 	maps.Copy(all, archiveCases)
 	return all
@@ -39,14 +40,15 @@ func TestEveryConditionHasACase(t *testing.T) {
 	}
 }
 
+// The catch-all "all" is there from the start, and its receiver fails until the end. The catch-all "late" is made during the trouble.
 func TestEveryConditionNotifiesOnceAndEnds(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
 	for row, cause := range conditionCases() {
 		t.Run(row.Name, func(t *testing.T) {
 			t.Parallel()
-			r := &conditionRig{t: t, row: row}
-			cure := cause(r)
+			r := &conditionRig{t: t, row: row, ends: notify.Recovered, allFails: row != condition.Database}
+			cures := []func(){cause(r)}
 			r.awaitListed(true)
 			r.wantInDoctor()
 			r.awaitAlert()
@@ -55,17 +57,38 @@ func TestEveryConditionNotifiesOnceAndEnds(t *testing.T) {
 				r.wantPage()
 			}
 
+			late := r.all
+			if row != condition.Database { // no rule can be saved then
+				late = r.addRule("late", "needs_attention")
+			}
+			r.awaitOpen(late, 1)
+
 			r.restart()
 			r.awaitListed(true)
 			r.wantAlerts(1)
 
-			cure()
+			if row.Of != "" && r.second == nil {
+				t.Error("the case has no second subject")
+			} else if r.second != nil {
+				cures = append(cures, r.second())
+				r.awaitOpen(late, 2)
+			}
+			alerts := r.alerts()
+
+			for _, cure := range cures {
+				cure()
+			}
 			r.awaitListed(false)
-			r.until("the report is forgotten", func() bool {
-				return r.Count(`SELECT count(*) FROM notification_conditions WHERE condition = ?`, row.Name) == 0
-			})
-			r.wantAlerts(1)
-			r.wantAllClear(row.AllClear)
+			r.awaitEnd()
+			r.wantAlerts(alerts)
+			r.wantIncidents(late, len(cures))
+
+			r.all.become(http.StatusOK, nil)
+			r.Do("PATCH", "/projects/default/notifications/channels/"+r.channels["all"], `{"is_enabled":true}`, http.StatusOK, nil) // ends its pause
+			r.wantIncidents(r.all, len(cures))
+			if !row.CatchAllsOnly && r.collected("own", "resolved")+r.collected("own", "closed") > 0 {
+				t.Error("a rule for one trigger got an all-clear")
+			}
 		})
 	}
 }
@@ -73,9 +96,16 @@ func TestEveryConditionNotifiesOnceAndEnds(t *testing.T) {
 // conditionRig follows one condition. The rule "own" has its trigger, and the rule "all" is a catch-all on another channel.
 type conditionRig struct {
 	*appliancetest.Server
-	t   *testing.T
-	row *condition.Condition
-	own *hook
+	t        *testing.T
+	row      *condition.Condition
+	own, all *hook
+	channels map[string]string // ids by name
+	allFails bool
+
+	// A case sets these.
+	second   func() (cure func()) // causes the condition for a second subject
+	ends     notify.Outcome       // after the cure
+	alertsAs *condition.Condition // if its cases belong to another row
 
 	advance func(time.Duration)
 	restart func()
@@ -97,13 +127,22 @@ func (r *conditionRig) start(changes ...func(*config.Config)) {
 func (r *conditionRig) attach(s *appliancetest.Server) {
 	r.Server, r.restart, r.step = s, s.Restart, 5*time.Second
 	r.advance = func(d time.Duration) { s.Clock.Advance(d) }
-	r.own = r.addRule("own", r.row.Trigger)
-	r.addRule("all", "needs_attention")
+	r.channels = map[string]string{}
+	if !r.row.CatchAllsOnly {
+		r.own = r.addRule("own", r.row.Trigger)
+	} else {
+		r.own = r.addRule("own", "needs_attention")
+	}
+	r.all = r.addRule("all", "needs_attention")
+	if r.allFails {
+		r.all.become(http.StatusServiceUnavailable, nil)
+	}
 }
 
 func (r *conditionRig) addRule(name, trigger string) *hook {
 	h := newHook(r.t)
 	channel := r.create("/notifications/channels", map[string]any{"name": name, "kind": "webhook", "settings": map[string]any{"url": h.URL}})
+	r.channels[name] = channel
 	r.create("/notifications/rules", map[string]any{"name": name, "trigger": trigger, "group_seconds": 10, "channels": []string{channel}})
 	return h
 }
@@ -111,8 +150,13 @@ func (r *conditionRig) addRule(name, trigger string) *hook {
 // create posts below the default project and returns the id.
 func (r *conditionRig) create(path string, body any) string {
 	r.t.Helper()
+	return r.createIn("default", path, body)
+}
+
+func (r *conditionRig) createIn(project, path string, body any) string {
+	r.t.Helper()
 	var made struct{ ID string }
-	r.Do("POST", "/projects/default"+path, body, http.StatusCreated, &made)
+	r.Do("POST", "/projects/"+project+path, body, http.StatusCreated, &made)
 	return made.ID
 }
 
@@ -218,7 +262,7 @@ func (r *conditionRig) delivered() int {
 	ids := map[any]bool{}
 	for _, m := range r.own.accepted() {
 		name := m["data"].(map[string]any)["condition"]
-		if name == nil || name == r.row.Name {
+		if (name == nil || name == r.row.Name) && m["type"] == r.row.Trigger {
 			ids[m["id"]] = true
 		}
 	}

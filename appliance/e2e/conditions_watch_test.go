@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
 	"signalbox/store"
@@ -78,7 +79,7 @@ func TestARuleWithoutOwnerGetsAdminsConditionsOnceItIsSaved(t *testing.T) {
 	t.Parallel()
 	r := &conditionRig{t: t, row: condition.KeyUnreviewed}
 	unreviewedKey(r)
-	r.editDatabase(`UPDATE notification_rules SET made_by = ''; DELETE FROM notification_conditions; DELETE FROM notifications; DELETE FROM notification_groups`)
+	r.editDatabase(`UPDATE notification_rules SET made_by = ''; DELETE FROM notification_cases; DELETE FROM notifications; DELETE FROM notification_groups`)
 	r.wantAlerts(0)
 	id := uuid.MustParse(r.Text(`SELECT hex(id) FROM notification_rules WHERE name = 'own'`))
 	r.Do("PATCH", "/projects/default/notifications/rules/"+id.String(), `{"group_seconds":11}`, http.StatusOK, nil)
@@ -135,4 +136,34 @@ func TestNobodyIsToldToSetOffsiteWhenItIsSet(t *testing.T) {
 	r.Do("POST", "/backups", nil, http.StatusCreated, nil)
 	r.awaitListed(false)
 	says(false)
+}
+
+func TestAFullDiskIsOneMessage(t *testing.T) {
+	t.Parallel()
+	for name, writesFail := range map[string]bool{"nearly": false, "writes fail": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := &conditionRig{t: t, row: condition.Disk}
+			dir := appliancetest.ShortDir(t)
+			beneathtest.MountTmpfs(t, dir, "size=64m,mode=0700")
+			r.start(func(c *config.Config) { c.DataDir, c.Agent.DiskFreeWarning = dir, 8<<20 })
+			r.pass(r.step)
+			free := fill(t, dir, 4<<20)
+			r.Eventually("events are held back", func() bool {
+				r.Admin("POST", "/projects", `{"slug":"other","name":"Other"}`)
+				return hasTrouble(r.Server, "ingest")
+			})
+			opening := `opened Signalbox: disk space is low: \d MiB left; .*task events are held back.*`
+			if writesFail {
+				r.Faults.FailCommits(appliancetest.ErrDatabase)
+				r.Admin("POST", "/projects", `{"slug":"third","name":"Third"}`)
+				opening = `opened Signalbox: disk space is low: \d MiB left; .*database writes are failing.*`
+			}
+			r.wantTitles(opening)
+			r.Faults.FailCommits(nil)
+			free()
+			r.NewProject("last")
+			r.wantTitles(opening, "recovered Resolved: the server's disk has enough space again")
+		})
+	}
 }

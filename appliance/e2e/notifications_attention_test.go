@@ -19,11 +19,12 @@ import (
 // alertRig has webhook channels in the project default, each with a receiver of its own.
 type alertRig struct {
 	*accessRig
-	hooks map[string]*hook
+	hooks   map[string]*hook
+	advance func(time.Duration) // if set, time passes during a wait
 }
 
 func alertsOf(t *testing.T, s *appliancetest.Server) alertRig {
-	r := alertRig{newAccessRig(t, s), map[string]*hook{}}
+	r := alertRig{accessRig: newAccessRig(t, s), hooks: map[string]*hook{}}
 	r.ids["p"], r.ids["n"] = "/api/v1/projects/default", "/api/v1/projects/default/notifications"
 	r.name("default", r.want(200, "local", "GET $p"))
 	r.apiKey("project_admin", "local", `"role":"admin","project_id":"$default"`)
@@ -33,7 +34,9 @@ func alertsOf(t *testing.T, s *appliancetest.Server) alertRig {
 func newAlertRig(t *testing.T) (alertRig, *appliancetest.Jump) {
 	t.Parallel()
 	clock := appliancetest.NewJump(0)
-	return alertsOf(t, appliancetest.Start(t, appliancetest.WithClock(clock), configure(unlimited))), clock
+	r := alertsOf(t, appliancetest.Start(t, appliancetest.WithClock(clock), configure(unlimited)))
+	r.advance = clock.By
+	return r, clock
 }
 
 // channel makes a channel with one rule for each trigger.
@@ -49,11 +52,19 @@ func (r alertRig) channel(name, owner string, names ...string) {
 // subjects leaves out the server's own conditions, which depend on the machine, those of the channels, and all-clears.
 func (r alertRig) subjects(channel string) (all []string) {
 	for _, m := range r.hooks[channel].accepted() {
-		if m["type"] != "resolved" && m["type"] != "channel_failing" && (m["type"] != "system_trouble" || m["name"] == "archive") {
+		if m["type"] != "resolved" && m["type"] != "closed" && m["type"] != "channel_failing" && (m["type"] != "system_trouble" || m["name"] == "archive") {
 			all = append(all, m["subject"].(string))
 		}
 	}
 	return all
+}
+
+// check lets the watcher take its next turn.
+func (r alertRig) check() {
+	if r.advance != nil {
+		r.advance(5 * time.Second)
+	}
+	r.Appliance().CheckConditions(r.t.Context())
 }
 
 // got waits for messages whose subjects have these parts, and for an empty outbox. The channel must have got no others.
@@ -66,6 +77,7 @@ func (r alertRig) got(channel string, parts ...string) {
 	}()
 	for _, part := range parts {
 		r.Eventually(part+" on "+channel, func() bool {
+			r.check()
 			return slices.ContainsFunc(r.subjects(channel), func(s string) bool { return strings.Contains(s, part) })
 		})
 	}
@@ -94,21 +106,19 @@ func (r alertRig) fail(project string, tasks ...string) {
 }
 
 func TestOneRuleCoversLaterProjectsWithoutAFlood(t *testing.T) {
-	r, clock := newAlertRig(t)
+	r, _ := newAlertRig(t)
 	r.channel("ops", "local", "needs_attention", "needs_attention")
 	r.want(422, "local", `PATCH $n/rules/$ops_rule {"pattern":"mail.*"}`)
 	r.contains("local", "GET $n/rules", `"covers_server":true`)
 	r.NewProject("later")
 	r.fail("later", "a", "a", "a", "b", "c")
-	const first = "[later] task c failed: ValueError, and 2 more like it"
-	r.got("ops", first)
+	first := []string{"[later] task a failed 3 times: ValueError", "[later] task b failed: ValueError", "[later] task c failed"}
+	r.got("ops", first...)
 
 	r.Restart()
 	r.fail("later", "a", "b")
-	r.counts(0, `notification_groups WHERE collected > 0 AND sample ->> 'trigger' = 'task_failed'`)
 	r.fail("later", "d")
-	clock.By(6 * time.Minute)
-	r.got("ops", first, "[later] task d failed")
+	r.got("ops", append(first, "[later] task d failed")...)
 }
 
 func TestAFailureThatReturnsAfterARecoveryIsNews(t *testing.T) {
@@ -127,12 +137,13 @@ func TestAFailureThatReturnsAfterARecoveryIsNews(t *testing.T) {
 	r.got("ops", "task fixed failed", "task broken failed")
 	ends("task.succeeded", "fixed")
 	clock.By(6 * time.Minute)
+	r.Eventually("the all-clear", func() bool {
+		r.check()
+		return strings.Contains(fmt.Sprint(r.hooks["ops"].accepted()), "task fixed succeeds again after ValueError")
+	})
 	ends("task.failed", "broken")
 	ends("task.failed", "fixed")
-	r.Eventually("a third alert", func() bool { return len(r.subjects("ops")) == 3 })
-	if got := r.subjects("ops")[2]; got != "[default] task fixed failed: ValueError" {
-		t.Errorf("the third alert is %q", got)
-	}
+	r.got("ops", "task fixed failed: ", "task broken failed", "task fixed failed again (2 failures")
 }
 
 func TestOneRuleSendsOnlyWhatItsOwnersMayRead(t *testing.T) {
@@ -164,7 +175,7 @@ func TestOneRuleSendsOnlyWhatItsOwnersMayRead(t *testing.T) {
 		}
 	}
 
-	r.rewrite(`UPDATE notifications SET state = 'dead'`)
+	r.rewrite(`UPDATE notifications SET state = 'dead'; UPDATE notification_cases SET notification_no = 0`) // or they would be sent anew
 	redirect("ops")
 	r.want(200, "project_admin", "POST $n/$sent/retry")
 	r.got("ops", "[payroll] task salaries", "[default] task mail", "hidden: ")
@@ -173,7 +184,6 @@ func TestOneRuleSendsOnlyWhatItsOwnersMayRead(t *testing.T) {
 func TestAnOfflineAgentSendsOneAlert(t *testing.T) {
 	r, clock := newAlertRig(t)
 	r.channel("all", "local", "needs_attention")
-	r.channel("both", "local", "needs_attention", "agent_away")
 	r.channel("each", "local", "agent_offline", "worker_offline", "fire_buffered")
 	r.channel("effects", "local", "worker_offline", "fire_buffered")
 	r.channel("automation", "local")
@@ -190,10 +200,9 @@ func TestAnOfflineAgentSendsOneAlert(t *testing.T) {
 	trigger(r.Server, r.ids["report"])
 
 	r.got("effects", "worker celery@web is offline", "schedule report is waiting")
-	r.got("late", "schedule report is waiting")
-	for _, channel := range []string{"all", "both", "each"} {
-		r.got(channel, "agent web is offline")
-	}
+	r.got("late", "agent web is offline")
+	r.got("all", "worker celery@web is offline; ")
+	r.got("each", "agent web is offline")
 }
 
 func TestADeadWorkerAndItsQueueSendOneAlert(t *testing.T) {
@@ -210,9 +219,9 @@ func TestADeadWorkerAndItsQueueSendOneAlert(t *testing.T) {
 	r.Eventually("the depth is stored", func() bool { return r.Count(`SELECT count(*) FROM queues WHERE pending_count = 5`) == 1 })
 	_ = r.CeleryWorker(agent, "celery@web").Abort()
 	r.Eventually("the worker is offline", func() bool { return r.Count(`SELECT count(*) FROM workers WHERE state = 'offline'`) == 1 })
-	r.Clock.Advance(5 * time.Second)
+	r.advance = func(d time.Duration) { r.Clock.Advance(d) }
 	r.got("queues", "queue mail has no worker")
-	r.got("all", "worker celery@web is offline")
+	r.got("all", "worker celery@web is offline; queue mail has no worker, and 5 tasks wait")
 }
 
 func TestBothKindsOfRuleAcceptEveryTrigger(t *testing.T) {

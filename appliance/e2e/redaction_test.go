@@ -90,7 +90,7 @@ func TestSecretsOfOlderRowsDoNotReachMCP(t *testing.T) {
 	sendTaskEvent(t, ws, r.Now(), "task.started", "old", map[string]any{})
 	sendTaskEvent(t, ws, r.Now(), "task.failed", "old", failureSaying(leakyTexts[4]))
 	_ = ws.Close()
-	for _, column := range []string{"events payload", "tasks traceback", "failure_groups sample_exception", "failure_groups sample_traceback"} {
+	for _, column := range []string{"events payload", "tasks args", "tasks traceback", "failure_groups sample_exception", "failure_groups sample_traceback"} {
 		table, name, _ := strings.Cut(column, " ")
 		r.rewrite(fmt.Sprintf(`UPDATE %s SET %s = replace(%[2]s, '[REDACTED]', 'hunter2')`, table, name))
 	}
@@ -114,7 +114,7 @@ func TestSecretsOfOlderRowsDoNotReachMCP(t *testing.T) {
 	r.contains("local", "GET /api/v1/projects/default/tasks?words=hunter2", leakyTexts[1])
 	h.reads(`read_tasks {"containing":"bob:h"}`, `"items":[]`)
 	h.reads(`read_tasks {"containing":"bob:h","sort":"slowest","since":"$start"}`, `"items":[]`)
-	r.contains("local", "GET /api/v1/projects/default/tasks?containing=bob:h", leakyTexts[1]) // a retry needs it whole
+	r.contains("local", "GET /api/v1/projects/default/tasks?containing=bob:h", leakyTexts[1])
 }
 
 func TestSecretsOfOlderNotificationsDoNotLeave(t *testing.T) {

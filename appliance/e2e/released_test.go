@@ -40,19 +40,30 @@ const (
 // released_retries_test.go checks that these values arrive.
 const movedToTaskRetries = `ALTER TABLE commands DROP COLUMN task_finished_at; ALTER TABLE commands DROP COLUMN succeeded_late`
 
+// The ledger of notifications has taken over what policies and agents remembered of their alerts.
+const (
+	withoutToldAt      = `ALTER TABLE archive_policies DROP COLUMN told_at`
+	withoutOfflineTold = `DROP INDEX agents_untold; ALTER TABLE agents DROP COLUMN offline_told`
+)
+
 // intendedChanges says, for each fixture and in its own schema, which values migrations change on purpose.
 var intendedChanges = map[string][]string{
 	releasedServer: {
+		withoutOfflineTold,
 		// "normal" stood for "no priority".
 		`UPDATE commands SET payload = replace(payload, '"priority":"normal"', '"priority":null') WHERE status = 'pending'`,
 	},
 	"schema-31/server.db.gz": {
 		// An enabled policy's jobs run in the name of whoever enabled it.
 		`UPDATE archive_batches SET started_by = created_by WHERE operation = 'policy'`,
+		withoutToldAt, withoutOfflineTold,
 	},
-	"schema-56/server.db.gz": {movedToTaskRetries},
+	"schema-56/server.db.gz": {movedToTaskRetries, withoutToldAt, withoutOfflineTold},
 	"schema-79/server.db.gz": {
 		movedToTaskRetries,
+		// TestAnUpgradeKeepsWhatWasReported checks that these rows arrive in the ledger.
+		`DROP TABLE notification_conditions; DROP TABLE notification_deferrals; DROP TABLE archive_policy_reported`,
+		withoutToldAt, withoutOfflineTold,
 		// Ignore patterns select other files now, so these comparisons are made again.
 		`UPDATE archive_comparisons SET copy_state = '' WHERE policy_no <> 0 AND job_no = 0 AND difference -> 'ignored' IS NOT NULL`,
 	},

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/chat/slack/slacktest"
@@ -26,11 +27,15 @@ type pairedSlack struct {
 }
 
 func pairSlack(t *testing.T, s *appliancetest.Server, roomID any) pairedSlack {
+	return pairSlackAs(t, s, "team", roomID)
+}
+
+func pairSlackAs(t *testing.T, s *appliancetest.Server, name string, roomID any) pairedSlack {
 	p := pairedSlack{Server: slacktest.Start(t), s: s}
 	p.channel = p.AddChannel("ops", true)
 	p.Invite(p.channel)
 	var b shape.Bridge
-	s.Do("POST", "/bridges", map[string]any{"name": "team", "kind": "slack", "url": p.URL, "token": p.Options().BotToken,
+	s.Do("POST", "/bridges", map[string]any{"name": name, "kind": "slack", "url": p.URL, "token": p.Options().BotToken,
 		"app_token": p.Options().AppToken, "room_id": roomID, "channel": p.channel}, 201, &b)
 	p.id = b.ID
 	p.awaitStatus("connected")
@@ -40,7 +45,7 @@ func pairSlack(t *testing.T, s *appliancetest.Server, roomID any) pairedSlack {
 func (p pairedSlack) status() string {
 	var all []shape.Bridge
 	p.s.Do("GET", "/bridges", nil, 200, &all)
-	return all[0].Status
+	return all[slices.IndexFunc(all, func(b shape.Bridge) bool { return b.ID == p.id })].Status
 }
 
 func (p pairedSlack) awaitStatus(status string) {
@@ -57,14 +62,53 @@ func (p pairedSlack) awaitOutbox() {
 
 func bridgeDown(r *conditionRig) func() {
 	r.start()
-	p := pairSlack(r.t, r.Server, r.Room("ops", r.RoomAgent("bot")))
-	p.SetDown(true)
-	p.awaitStatus("failing")
-	return func() {
-		p.SetDown(false)
-		r.Do("PATCH", "/bridges/"+p.id, `{"is_enabled":true}`, 200, nil) // ends the pause between attempts
-		p.awaitStatus("connected")
+	down := func(name, in string) func() {
+		p := pairSlackAs(r.t, r.Server, name, r.Room(in))
+		p.SetDown(true)
+		p.awaitStatus("failing")
+		return func() {
+			p.bringUp()
+			p.awaitStatus("connected")
+		}
 	}
+	r.second = func() func() { return down("other", "dev") }
+	return down("team", "ops")
+}
+
+func (p pairedSlack) bringUp() {
+	p.SetDown(false)
+	p.s.Do("PATCH", "/bridges/"+p.id, `{"is_enabled":true}`, 200, nil) // ends the pause between attempts
+}
+
+func TestABridgesConnectionAndItsPairsAreSeparateCases(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.BridgeFailing}
+	r.start()
+	ops, dev := r.Room("ops"), r.Room("dev")
+	p := pairSlack(t, r.Server, ops)
+	lost := p.AddChannel("dev", true)
+	p.Invite(lost)
+	pair := "/bridges/" + p.id + "/rooms/" + dev.String()
+	r.calling("PUT", pair, map[string]any{"channel": lost})()
+	p.awaitStatus("connected")
+	p.Kick(lost)
+	want := []string{"opened chat bridge team has lost the channel of room dev"}
+	r.wantTitles(want...)
+
+	p.SetDown(true)
+	r.Eventually("the connection's error", func() bool { return r.Count(`SELECT count(*) FROM bridges WHERE error <> ''`) == 1 })
+	testkit.Must(r.Say(ops, "hello"))
+	r.Eventually("the send error", func() bool { return r.Count(`SELECT count(*) FROM bridge_pairs WHERE error <> ''`) == 2 })
+	want = append(want, "opened chat bridge team is failing: .*")
+	r.wantTitles(want...)
+
+	p.bringUp()
+	r.Eventually("the message is sent", func() bool { return p.copies("hello") == 1 })
+	want = append(want, "recovered Resolved: chat bridge team is failing: .*")
+	r.wantTitles(want...)
+
+	r.calling("DELETE", pair, nil)()
+	r.wantTitles(append(want, "removed Closed: chat bridge team has lost the channel of room dev")...)
 }
 
 func TestAgentsSeeTheBridge(t *testing.T) {

@@ -91,8 +91,9 @@ func (r *IndexRow) mayName(tx store.Reader, c *Channel, newest *sample) (bool, e
 
 // restriction keeps a message in the delivery history from those of the project's readers who may not know of it.
 type restriction struct {
-	Audience *audience `json:"audience,omitempty"` // nil: all of them
-	Unnamed  *body     `json:"unnamed,omitempty"`  // the message without its label
+	Audience *audience  `json:"audience,omitempty"` // nil: all of them
+	Others   []audience `json:"others,omitempty"`   // that a reader must belong to as well
+	Unnamed  *body      `json:"unnamed,omitempty"`  // the message without its label
 }
 
 // coversServer reports whether a catch-all may send what happens in every project and on the server to all its channels.
@@ -110,6 +111,19 @@ func coversServer(tx store.Reader, r *Rule) (bool, error) {
 		}
 	}
 	return true, nil
+}
+
+// HasCatchAllFor reports whether a needs_attention rule sends an enabled channel what concerns a resource of a project, or of the server.
+func (s *Service) HasCatchAllFor(tx store.Reader, projectNo int64, resource string) (bool, error) {
+	for _, r := range s.index.current().catchAlls(projectNo) {
+		for i := range r.Channels {
+			allowed, err := r.maySend(tx, &r.Channels[i], audience{ProjectNo: projectNo, Scope: resource})
+			if err != nil || allowed {
+				return allowed, err
+			}
+		}
+	}
+	return false, nil
 }
 
 // isGone reports whether an error of access.PrincipalByID means that the key or account is no longer valid.

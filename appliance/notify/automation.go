@@ -54,7 +54,7 @@ func (s *Service) Tell(tx *store.Tx, channel uuid.UUID, m Said) error {
 // AutomationStopped collects an automation rule that its circuit breaker has stopped.
 func (s *Service) AutomationStopped(tx *store.Tx, m Said) error {
 	return s.Collect(tx, Occurrence{ProjectNo: m.Project.No, Trigger: AutomationStopped, Name: m.RuleName, GroupKey: m.RuleID.String(),
-		Title: m.Title, Detail: m.Detail, At: tx.Now(), Links: m.links(), sentTo: m.Channels})
+		Title: m.Title, Detail: m.Detail, At: tx.Now(), Links: m.links(), SentTo: m.Channels})
 }
 
 // SetAutomation has the automation rules see every occurrence. watches reports whether one of them may want a trigger. It must be
@@ -65,18 +65,12 @@ func (s *Service) SetAutomation(watches func(trigger string) bool, see func(*sto
 
 // automate leaves out what only admins or a room's members may know, because all readers of a project see its automation runs.
 func (s *Service) automate(tx *store.Tx, o *Occurrence) error {
-	if s.automation == nil || o.AdminOnly {
+	if s.automation == nil || o.AdminOnly || o.CatchAllsOnly || o.hasOutlasted {
 		return nil
 	}
 	if o.RoomID != uuid.Nil {
 		public, err := isPublicRoom(tx, o.RoomID)
 		if err != nil || !public {
-			return err
-		}
-	}
-	// Of the automation rules, only a project's catch-alls leave out effects.
-	if o.ProjectNo != 0 && !o.Routine && s.automates(string(NeedsAttention)) {
-		if err := s.noteDeferral(tx, automationRules, o, len(o.Causes) > 0); err != nil {
 			return err
 		}
 	}

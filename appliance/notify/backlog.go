@@ -25,6 +25,8 @@ type queueKey struct {
 type backlog struct {
 	since, last time.Time
 	reported    bool
+	causes      []Cause   // for which some channels have been spared it
+	explainedAt time.Time // when it last had any
 }
 
 // OnDepths collects each backlog once, in the transaction that stores the depths.
@@ -47,23 +49,34 @@ func (s *Service) OnDepths(tx *store.Tx, projectNo int64, depths []task.QueueDep
 			s.backlogs[key] = b
 		}
 		b.last = now
-		if b.reported || now.Sub(b.since) < backlogFor {
+		if b.reported && len(b.causes) == 0 || now.Sub(b.since) < backlogFor {
 			continue
 		}
-		tx.AfterCommit(func() { b.reported = true })
-		if err := s.collectBacklog(tx, projectNo, q); err != nil {
+		if err := s.collectBacklog(tx, projectNo, q, b); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *Service) collectBacklog(tx *store.Tx, projectNo int64, q task.QueueDepth) error {
-	causes, err := outageOfQueue(tx, projectNo, q.Engine, q.Queue)
+// collectBacklog reports a backlog, and once more to the channels that were spared it if it outlasts its cause.
+func (s *Service) collectBacklog(tx *store.Tx, projectNo int64, q task.QueueDepth, b *backlog) error {
+	causes, err := outageOfQueue(tx, projectNo, q.Engine, q.Queue, s.beforeGrace(tx))
 	if err != nil {
 		return err
 	}
-	return s.Collect(tx, Occurrence{ProjectNo: projectNo, Trigger: QueueDeep, Name: q.Queue, GroupKey: q.Engine + " " + q.Queue,
+	if len(causes) > 0 {
+		b.explainedAt = tx.Now()
+	}
+	o := Occurrence{ProjectNo: projectNo, Trigger: QueueDeep, Name: q.Queue, GroupKey: q.Engine + " " + q.Queue,
 		Title: "queue " + q.Queue + " has a backlog", Detail: fmt.Sprintf("%d tasks wait in it.", q.Depth), At: tx.Now(),
-		Links: map[string]string{"queue": q.Queue, "engine": q.Engine}, Routine: true, Causes: causes})
+		Links: map[string]string{"queue": q.Queue, "engine": q.Engine}, Routine: true, Causes: causes}
+	if b.reported {
+		if tx.Now().Sub(b.explainedAt) < recoveryTime {
+			return nil
+		}
+		o.Causes, o.hasOutlasted = b.causes, true
+	}
+	tx.AfterCommit(func() { b.reported, b.causes = true, causes })
+	return s.Collect(tx, o)
 }

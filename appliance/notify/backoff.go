@@ -92,6 +92,11 @@ func (o *outcome) record(tx *store.Tx, out *Outgoing) error {
 	if err := updateNotification(tx, n); err != nil {
 		return err
 	}
+	if n.State == Pending && len(n.Reached) == 0 {
+		if err := holdBackLater(tx, n.No, *n.NextAttemptAt); err != nil {
+			return err
+		}
+	}
 	c := &out.Channel
 	switch {
 	case !o.answered:

@@ -14,10 +14,8 @@ import (
 
 const unnamedTask = "unknown"
 
-// HasCatchAll reports whether a rule of either kind may have the trigger NeedsAttention.
-func (s *Service) HasCatchAll() bool {
-	return s.index.stale.Load() || len(s.index.current()[indexKey{0, NeedsAttention}]) > 0 || s.automates(string(NeedsAttention))
-}
+// HasCatchAll reports whether an automation rule may have the trigger NeedsAttention.
+func (s *Service) HasCatchAll() bool { return s.automates(string(NeedsAttention)) }
 
 // OnTaskFailed collects a failure of a task. groupKey is the fingerprint of the failure; "" groups by engine and task
 // name. group is the id of its failure group, or uuid.Nil when it has none of its own. isNews marks the failure that starts a
@@ -74,10 +72,7 @@ func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	if cmd.Status != command.TimedOut {
 		return nil
 	}
-	if err := s.tellOffline(tx); err != nil { // an agent's alert that is due goes first
-		return err
-	}
-	causes, err := outageOfAgent(tx, cmd.AgentID)
+	causes, err := outageOfAgent(tx, cmd.AgentID, s.beforeGrace(tx))
 	if err != nil {
 		return err
 	}
@@ -125,20 +120,17 @@ func (s *Service) BreakerTripped(tx *store.Tx, f Fire) error {
 	return s.fire(tx, CircuitBreaker, "schedule "+f.ScheduleName+" was disabled by its circuit breaker", f)
 }
 
-// ScheduleOverdue collects a schedule whose runs have stopped coming, or of which one is missing.
-func (s *Service) ScheduleOverdue(tx *store.Tx, title string, f Fire) error {
+// RunSkipped collects a run that was not submitted and that a later one stands in for, so that its schedule is not left overdue.
+func (s *Service) RunSkipped(tx *store.Tx, title string, f Fire) error {
 	return s.fire(tx, ScheduleOverdue, title, f)
 }
 
 func (s *Service) fire(tx *store.Tx, t Trigger, title string, f Fire) error {
-	if err := s.tellOffline(tx); err != nil { // an agent's alert that is due goes first
-		return err
-	}
 	facts, err := selectScheduleFacts(tx, f.ScheduleID)
 	if err != nil {
 		return err
 	}
-	causes, err := outageBehindSchedule(tx, t, f.ProjectNo, facts)
+	causes, err := s.outageBehindSchedule(tx, t, f.ProjectNo, facts.engine)
 	if err != nil {
 		return err
 	}
@@ -152,21 +144,18 @@ func (s *Service) fire(tx *store.Tx, t Trigger, title string, f Fire) error {
 		links["scheduled_for"] = f.ScheduledFor.UTC().Format(time.RFC3339)
 	}
 	return s.Collect(tx, Occurrence{ProjectNo: f.ProjectNo, Trigger: t, Name: f.ScheduleName, GroupKey: f.ScheduleID.String(),
-		Title: title, Detail: f.Reason, At: tx.Now(), Links: links, Causes: causes, Routine: routine})
+		Title: title, Detail: f.Reason, At: tx.Now(), Links: links, Causes: causes, Routine: routine, IsEvent: t == ScheduleOverdue})
 }
 
-func outageBehindSchedule(tx store.Reader, t Trigger, projectNo int64, f scheduleFacts) ([]Cause, error) {
-	if t == CircuitBreaker { // the schedule stays disabled when the outage ends
-		return nil, nil
+func (s *Service) outageBehindSchedule(tx store.Reader, t Trigger, projectNo int64, engine string) ([]Cause, error) {
+	switch t {
+	case FireBuffered: // an agent that returns within its grace period takes the waiting runs, so they need no alert either
+		return outageOfEngine(tx, projectNo, engine, tx.Now())
+	case FireExpired:
+		return outageOfEngine(tx, projectNo, engine, s.beforeGrace(tx))
 	}
-	// An agent that returns within its grace period takes the waiting runs, so they need no alert either.
-	causes, err := outageOfEngine(tx, projectNo, f.engine, t == FireBuffered)
-	if err != nil || len(causes) > 0 || t != ScheduleOverdue {
-		return causes, err
-	}
-	causes, err = outageOfBroker(tx, projectNo, f.engine)
-	if err != nil || len(causes) > 0 {
-		return causes, err
-	}
-	return outageOfQueue(tx, projectNo, f.engine, f.queue)
+	return nil, nil // it stays so when the outage ends
 }
+
+// beforeGrace is the latest time at which an outage that is reported by now can have begun.
+func (s *Service) beforeGrace(tx store.Reader) time.Time { return tx.Now().Add(-s.opts.Grace) }

@@ -31,44 +31,6 @@ func (g *rig) online(p agent.Peer) (at time.Time) {
 	return at
 }
 
-// TestOffline: each offline period is told once, after the grace, if the agent is still away; never of the past of a
-// restart, revoked agents or archived projects.
-func TestOffline(t *testing.T) {
-	t.Parallel()
-	g := newRig(t)
-	g.rule("r", notify.AgentOffline, "", 10*time.Second, g.channel("ops"))
-	g.run(g.s.Run)
-	p := g.worker("worker-1")
-	g.run(g.s.WatchOffline)
-	g.clock.Advance(2 * time.Minute) // the appliance is up for longer than the grace
-	g.must(g.dir.TouchLongPoll(ctx, p))
-	away := func() {
-		g.must(g.dir.WorkerOffline(ctx, p, true, g.online(p), agent.EndConnectionLost))
-	}
-	away()
-	g.clock.BlockUntil(1)
-	g.clock.Advance(59 * time.Second)
-	g.online(p) // back in time
-	g.clock.Advance(time.Hour)
-	away()
-	g.clock.BlockUntil(1)
-	g.clock.Advance(time.Minute)
-	first := g.out.await(1)[0]
-	if first.Subject != "[one] agent worker-1 is offline" || !strings.Contains(first.Text, "It was last seen at 2026-06-01T13:02:59Z.") {
-		t.Errorf("%s\n%s", first.Subject, first.Text)
-	}
-	g.settled(notify.Delivered, 1)
-	g.hub.Wake(agent.AgentsOffline{}) // the same period
-	g.clock.Advance(time.Hour)
-	away()
-	g.clock.BlockUntil(1)
-	g.clock.Advance(time.Minute)
-	if got := g.out.await(2); got[1].ID == first.ID {
-		t.Error("the second period has the id of the first")
-	}
-	g.settled(notify.Delivered, 2)
-}
-
 // TestCommandTimeout: the commands of a bulk retry are told together, others by their action.
 func TestCommandTimeout(t *testing.T) {
 	t.Parallel()

@@ -163,6 +163,9 @@ func (s *Service) UpdateChannel(ctx context.Context, who access.Principal, proje
 			if err := resumeChannel(tx, c.No, true); err != nil {
 				return err
 			}
+			if err := s.resendLost(tx, c.No); err != nil {
+				return err
+			}
 			m.Channel.Failures, m.Channel.RetryAt = 0, time.Time{}
 		}
 		if err := s.reindex(tx); err != nil {

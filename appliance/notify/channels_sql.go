@@ -88,6 +88,10 @@ func selectIndex(tx store.Reader) ([]IndexRow, error) {
 		if err != nil {
 			return nil, err
 		}
+		out[i].Excluded, err = selectExclusions(tx, out[i].RuleNo)
+		if err != nil {
+			return nil, err
+		}
 	}
 	return out, nil
 }
@@ -113,6 +117,10 @@ func queryRules(tx store.Reader, where string, args ...any) ([]Rule, error) {
 	}
 	for i := range out {
 		if out[i].Channels, err = ruleChannelIDs(tx, out[i].No); err != nil {
+			return nil, err
+		}
+		out[i].Excluded, err = selectExclusions(tx, out[i].No)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -153,6 +161,9 @@ func insertRule(tx *store.Tx, x Rule) error {
 		return err
 	}
 	x.No = res.LastInsertID()
+	if err := replaceExclusions(tx, x); err != nil {
+		return err
+	}
 	return linkChannels(tx, x)
 }
 
@@ -190,6 +201,9 @@ func updateRule(tx *store.Tx, x Rule) error {
 			return err
 		}
 	}
+	if err := replaceExclusions(tx, x); err != nil {
+		return err
+	}
 	return linkChannels(tx, x)
 }
 
@@ -199,26 +213,6 @@ func deleteRule(tx *store.Tx, no int64) error {
 	return err
 }
 
-const sqlOffline = `SELECT a.agent_no, a.id, a.name, a.project_no, p.is_active, a.offline_since, a.last_seen_at
-	FROM agents a JOIN projects p USING (project_no)
-	WHERE a.state = 'offline' AND a.revoked_at IS NULL AND a.offline_told IS NOT a.offline_since
-	ORDER BY a.offline_since, a.agent_no LIMIT ?`
-
-// selectOffline lists agents in an offline period that was not looked at, the longest first; revoked ones are not.
-func selectOffline(tx store.Reader, limit int) ([]OfflineAgent, error) {
-	return store.All(tx, func(row *store.Row) (a OfflineAgent, err error) {
-		err = row.Scan(&a.No, &a.ID, &a.Name, &a.ProjectNo, &a.Active, &a.Since, &a.LastSeenAt)
-		return a, err
-	}, sqlOffline, limit)
-}
-
-// markOffline records that an offline period was looked at.
-func markOffline(tx *store.Tx, agentNo int64, since time.Time) error {
-	_, err := tx.Exec(`UPDATE agents SET offline_told = ? WHERE agent_no = ?`, since, agentNo)
-	return err
-}
-
-// selectProject reads a project's id and slug, and whether it is active.
 func selectProject(tx store.Reader, projectNo int64) (p access.Project, err error) {
 	err = tx.QueryRow(`SELECT id, slug, is_active FROM projects WHERE project_no = ?`, projectNo).Scan(&p.ID, &p.Slug, &p.IsActive)
 	return p, err

@@ -27,9 +27,6 @@ const (
 // message more than this in its group time.
 const maxGroups = 50
 
-// maxListed is how many different problems one message names.
-const maxListed = 10
-
 // Due is woken when a group or a message may be due earlier than the dispatcher sleeps.
 type Due struct{}
 
@@ -44,8 +41,7 @@ type sample struct {
 	Trigger  Trigger  `json:"trigger"`
 	Audience audience `json:"audience"`
 	Label    string   `json:"label,omitempty"`
-	Skip     []int64  `json:"skip,omitempty"`   // channels that do not get it
-	Titles   []string `json:"titles,omitempty"` // of the first problems since the last message
+	Skip     []int64  `json:"skip,omitempty"` // channels that do not get it
 
 	unretried string // set by refresh
 }
@@ -157,9 +153,9 @@ func (o *Occurrence) key() string {
 	return cutBytes(k, maxKey)
 }
 
-func (o *Occurrence) sample(skip []int64, titles []string) ([]byte, error) {
+func (o *Occurrence) asSample() sample {
 	s := sample{Name: cut(o.Name, maxTitle), Title: oneLine(cut(o.Title, maxTitle)), Detail: cut(o.Detail, maxDetail), At: o.At.UTC(),
-		Trigger: o.Trigger, Audience: o.audience(), Label: oneLine(cut(o.Label, maxTitle)), Skip: skip, Titles: titles}
+		Trigger: o.Trigger, Audience: o.audience(), Label: oneLine(cut(o.Label, maxTitle))}
 	for k, v := range o.Links {
 		if len(s.Links) == maxLinks {
 			break
@@ -169,6 +165,12 @@ func (o *Occurrence) sample(skip []int64, titles []string) ([]byte, error) {
 		}
 		s.Links[k] = oneLine(cut(v, maxLink))
 	}
+	return s
+}
+
+func (o *Occurrence) sample(skip []int64) ([]byte, error) {
+	s := o.asSample()
+	s.Skip = skip
 	text, err := json.Marshal(s)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "encode an occurrence")

@@ -1,7 +1,6 @@
 package notify
 
 import (
-	"slices"
 	"time"
 
 	"signalbox/store"
@@ -27,22 +26,12 @@ type collect struct {
 func (c *collect) merge(o *collect) {
 	c.count += o.count
 	c.Sample = o.Sample // the newest
-	c.Titles = addTitles(c.Titles, o.Titles)
 	if o.first.Before(c.first) {
 		c.first = o.first
 	}
 	if o.last.After(c.last) {
 		c.last = o.last
 	}
-}
-
-func addTitles(titles, more []string) []string {
-	for _, title := range more {
-		if len(titles) < maxListed && !slices.Contains(titles, title) {
-			titles = append(titles, title)
-		}
-	}
-	return titles
 }
 
 // add counts c under its rule and key.
@@ -91,7 +80,6 @@ func flushCollected(tx *store.Tx, held *collects) error {
 		}
 		if full[c.RuleNo] {
 			c.Key = ""
-			c.Titles = nil // that group mixes audiences
 			rest.add(c)
 			continue
 		}
@@ -121,15 +109,7 @@ const sqlCount = `UPDATE notification_groups SET collected = collected + ?6,
 
 // countInGroup counts in a group that is there.
 func countInGroup(tx *store.Tx, c *collect) (known bool, err error) {
-	var earlier []string
-	if len(c.Titles) > 0 {
-		earlier, err = store.Column[string](tx, `SELECT t.value FROM notification_groups g, json_each(g.sample, '$.titles') t
-			WHERE g.rule_no = ? AND g.group_key = ? AND g.collected > 0`, c.RuleNo, c.Key)
-		if err != nil {
-			return false, err
-		}
-	}
-	sample, err := c.Sample(addTitles(earlier, c.Titles))
+	sample, err := c.Sample()
 	if err != nil {
 		return false, err
 	}
@@ -139,7 +119,7 @@ func countInGroup(tx *store.Tx, c *collect) (known bool, err error) {
 
 // insertGroup makes the group, if its rule is there and speaks.
 func insertGroup(tx *store.Tx, c *collect) error {
-	sample, err := c.Sample(c.Titles)
+	sample, err := c.Sample()
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package notify_test
 
 import (
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
@@ -68,24 +67,5 @@ func TestLostTasksOfOneWorkerAreNotRepeats(t *testing.T) {
 	got := g.out.await(1)[0].Subject
 	if got != "[one] task b was orphaned on worker w, and 1 other task" {
 		t.Errorf("subject: %s", got)
-	}
-}
-
-func TestABurstNamesEachProblem(t *testing.T) {
-	t.Parallel()
-	g := newRig(t)
-	g.rule("r", notify.NeedsAttention, "", time.Minute, g.channel("ops"))
-	for _, titles := range [][]string{{"a", "b"}, {"a"}, {"c"}} {
-		g.update(func(tx *store.Tx) (err error) {
-			for _, title := range titles {
-				err = errors.Join(err, g.s.Began(tx, notify.Occurrence{ProjectNo: g.project.No, Trigger: notify.TaskFailed, Title: title}))
-			}
-			return err
-		})
-	}
-	g.run(g.s.Run)
-	got := g.out.await(1)[0].Text
-	if !strings.Contains(got, ":\n- a\n- b\n- c\n") {
-		t.Errorf("text: %s", got)
 	}
 }

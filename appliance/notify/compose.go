@@ -11,7 +11,6 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
-	"signalbox/appliance/trigger"
 )
 
 // maxSubject is the longest subject, in characters.
@@ -60,16 +59,6 @@ func (s sample) named() sample {
 	return s
 }
 
-// compose words what a group has collected, without its label.
-func (s *Service) compose(g *Group, id uuid.UUID, now time.Time) (subject string, text []byte, err error) {
-	newest, err := g.newest()
-	if err != nil {
-		return "", nil, err
-	}
-	b := s.bodyOf(g, newest, id, now)
-	return encodeBody(b.Subject, b)
-}
-
 func (s *Service) bodyOf(g *Group, newest sample, id uuid.UUID, now time.Time) *body {
 	title, intro := newest.Title, newest.Title
 	switch {
@@ -81,14 +70,6 @@ func (s *Service) bodyOf(g *Group, newest sample, id uuid.UUID, now time.Time) *
 		if g.Collected > 1 {
 			title = fmt.Sprintf("%d proposals wait for approval", g.Collected)
 			intro = title
-		}
-	case g.Trigger == NeedsAttention && trigger.Of(string(newest.Trigger)).Bursts: // these are different things, not repeats
-		if g.Collected > 1 {
-			title = fmt.Sprintf("%s, and %d more like it", newest.Title, g.Collected-1)
-			intro = title + ". `signalbox status` lists what needs attention."
-		}
-		if len(newest.Titles) > 1 {
-			intro += "\n\nThey include:\n- " + strings.Join(newest.Titles, "\n- ")
 		}
 	case g.IsTold:
 		title = fmt.Sprintf("%d more of: %s", g.Collected, newest.Title)
@@ -159,9 +140,10 @@ func words(intro string, b *body) string {
 // message is a row of the outbox as it is sent.
 func message(id uuid.UUID, at time.Time, subject string, text []byte) Message {
 	var b struct {
-		Text string `json:"text"`
-		URL  string `json:"url"`
+		Text string  `json:"text"`
+		URL  string  `json:"url"`
+		Rule bodyRef `json:"rule"`
 	}
 	_ = json.Unmarshal(text, &b) // we wrote it; without it the subject says enough
-	return Message{ID: id, CreatedAt: at, Subject: subject, Text: b.Text, URL: b.URL, Body: text}
+	return Message{ID: id, CreatedAt: at, Subject: subject, Text: b.Text, URL: b.URL, Body: text, ruleID: b.Rule.ID}
 }

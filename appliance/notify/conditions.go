@@ -1,6 +1,8 @@
 package notify
 
 import (
+	"cmp"
+
 	"github.com/google/uuid"
 
 	"signalbox/appliance/attention/condition"
@@ -31,7 +33,7 @@ func ServerTrouble(c *condition.Condition, text string) Occurrence {
 
 func occurrenceOf(c *condition.Condition) Occurrence {
 	return Occurrence{Trigger: Trigger(c.Trigger), Name: c.Pattern(), GroupKey: c.Name, Scope: c.Resource, AdminOnly: c.AdminOnly,
-		Links: map[string]string{"condition": c.Name}}
+		CatchAllsOnly: c.CatchAllsOnly, Links: map[string]string{"condition": c.Name}}
 }
 
 // Began collects an occurrence that begins with the transaction.
@@ -40,9 +42,7 @@ func (s *Service) Began(tx *store.Tx, o Occurrence) error {
 	return s.Collect(tx, o)
 }
 
-// Covers reports whether some rule may want to know of the condition. It reads only memory.
-func (s *Service) Covers(c *condition.Condition) bool {
-	rules := s.index.current()
-	hasRule := len(rules[indexKey{0, Trigger(c.Trigger)}])+len(rules[indexKey{0, NeedsAttention}]) > 0
-	return hasRule || s.automates(c.Trigger) || s.reported.has(c.Name)
+// isCase reports whether an occurrence is the beginning of a case, of which needs_attention rules learn from the ledger.
+func (o *Occurrence) isCase() bool {
+	return !o.IsEvent && condition.Named(cmp.Or(o.Links["condition"], string(o.Trigger))) != nil
 }

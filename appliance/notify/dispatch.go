@@ -178,13 +178,17 @@ func addToOutbox(tx *store.Tx, n Notification, ruleNo, channelNo int64) error {
 // launch begins the attempt of the channel's first message.
 func (d *dispatcher) launch(ctx context.Context, channelNo int64) error {
 	var out Outgoing
-	var obsolete bool
+	var obsolete, overtaken bool
 	err := d.st.View(ctx, func(tx store.Reader) (err error) {
 		out, err = nextOf(tx, channelNo)
 		if err != nil {
 			return err
 		}
 		obsolete, err = out.isObsolete(tx)
+		if err != nil {
+			return err
+		}
+		overtaken, err = isOvertaken(tx, out.No)
 		if err != nil {
 			return err
 		}
@@ -200,6 +204,13 @@ func (d *dispatcher) launch(ctx context.Context, channelNo int64) error {
 		return d.st.Update(ctx, "drop notification", func(tx *store.Tx) error {
 			tx.Hint(d.wakeDue)
 			return deleteNotification(tx, out.No)
+		})
+	}
+	if overtaken {
+		return d.st.Update(ctx, "drop notification", func(tx *store.Tx) error {
+			tx.Hint(d.wakeDue)
+			return updateNotification(tx, Notification{No: out.No, State: Dead, Attempts: out.Attempts, Reached: out.Reached,
+				LastError: new("not sent: " + outdated), EndedAt: new(tx.Now())})
 		})
 	}
 	d.busy[channelNo] = true
@@ -226,9 +237,16 @@ func (s *Service) attempt(ctx context.Context, out *Outgoing) {
 	}
 	outcome := s.judge(out, err)
 	s.opts.Observer.NotificationTried(out.Channel.Kind, outcome.name)
-	s.keep(ctx, func(tx *store.Tx) error { return outcome.record(tx, out) })
+	s.keep(ctx, func(tx *store.Tx) error {
+		if err := outcome.record(tx, out); err != nil || outcome.name != OutcomeSent {
+			return err
+		}
+		return s.resendLost(tx, out.Channel.No)
+	})
 	s.hub.Wake(tried(out.Channel.ID))
 }
+
+const outdated = "a later message about the same problem has taken its place"
 
 const unreadable = "the settings of this channel cannot be decrypted with the current master secret: set them again"
 
@@ -264,7 +282,7 @@ func (s *Service) send(ctx context.Context, c *Channel, m Message) (err error) {
 	if m.Body, err = s.opts.Redactor.EnvelopeBytes(m.Body); err != nil {
 		return err
 	}
-	m.Owner = c.SettingsBy
+	m.Owner, m.fromCatchAll = c.SettingsBy, s.isCatchAll(m.ruleID)
 	return kind.Send(ctx, settings, m)
 }
 

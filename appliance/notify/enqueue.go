@@ -31,7 +31,7 @@ func (s *Service) enqueue(tx *store.Tx, g *Group) error {
 	}
 	for i := range channels {
 		// The overflow group holds occurrences for any of the channels.
-		if g.Key != "" && (slices.Contains(newest.Skip, channels[i].No) || s.repeatsCard(g, &newest, &channels[i])) {
+		if g.Key != "" && slices.Contains(newest.Skip, channels[i].No) {
 			continue
 		}
 		if err := s.enqueueFor(tx, g, newest, &channels[i]); err != nil {
@@ -70,7 +70,7 @@ func (s *Service) enqueueFor(tx *store.Tx, g *Group, newest sample, c *Channel) 
 	if err != nil {
 		return err
 	}
-	if limits != (restriction{}) {
+	if limits.Audience != nil || limits.Unnamed != nil {
 		n.restriction, err = json.Marshal(limits)
 		if err != nil {
 			return fault.Wrap(fault.Internal, err, "encode who may read a notification")

@@ -78,7 +78,10 @@ func (n *Notification) restrict(tx store.Reader, who access.Principal) error {
 		return fault.Wrap(fault.Internal, err, "decode who may read a notification")
 	}
 	if limits.Audience != nil {
-		allowed, err := limits.Audience.includes(tx, who)
+		limits.Others = append(limits.Others, *limits.Audience)
+	}
+	for _, readers := range limits.Others {
+		allowed, err := readers.includes(tx, who)
 		if err != nil {
 			return err
 		}

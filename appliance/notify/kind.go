@@ -28,6 +28,9 @@ type ChannelKind struct {
 	// Send blocks until the receiver has confirmed or refused the message, or ctx ends, and sends nothing after that. Of
 	// its errors only a *SendError is shown.
 	Send func(ctx context.Context, s Settings, m Message) error
+	// Revise, if set, edits the first messages of incidents with the permissions of the channel's owner. It skips one that is not
+	// there, or that says the same already.
+	Revise func(ctx context.Context, s Settings, owner string, revisions []Revision) error
 	// ExtraTime, if set, is added to the timeout of an attempt, for a receiver that is slow by design. Timing out earlier
 	// would send again what it goes on to deliver.
 	ExtraTime func(Settings) time.Duration

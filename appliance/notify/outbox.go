@@ -56,6 +56,13 @@ func (s *Service) Retry(ctx context.Context, who access.Principal, projectNo int
 		if err := s.maySend(tx, who, &c, n.Trigger); err != nil {
 			return err
 		}
+		isOutdated, err := hasLater(tx, n.No)
+		if err != nil {
+			return err
+		}
+		if isOutdated && n.State == Dead {
+			return fault.New(fault.Conflict, "this notification is out of date: %s", outdated)
+		}
 		ok, err := reviveNotification(tx, n.No, tx.Now().Add(maxWait))
 		if err != nil {
 			return err
@@ -63,6 +70,10 @@ func (s *Service) Retry(ctx context.Context, who access.Principal, projectNo int
 		if !ok {
 			return fault.New(fault.Conflict, "only a dead notification can be sent again; this one is %s", n.State)
 		}
+		if err := unmarkLost(tx, c.No, n.No); err != nil {
+			return err
+		}
+		tx.Hint(func() { s.ledger.stale.Store(true) })
 		if err := resumeChannel(tx, c.No, true); err != nil { // who asks for it does not want to wait for the next probe
 			return err
 		}
@@ -125,6 +136,9 @@ func (s *Service) sendTest(ctx context.Context, who access.Principal, c Channel,
 		}
 		if n.State == Delivered { // the receiver is well
 			if err := resumeChannel(tx, c.No, true); err != nil {
+				return err
+			}
+			if err := s.resendLost(tx, c.No); err != nil {
 				return err
 			}
 			tx.Hint(func() { s.hub.Wake(Due{}) })

@@ -22,7 +22,7 @@ func Page(t Trigger, project string, data map[string]string) string {
 		return list + "/" + url.PathEscape(data[key])
 	}
 	row := condition.Named(data["condition"])
-	if t == Resolved && row != nil {
+	if (t == Resolved || t == Closed) && row != nil {
 		t = Trigger(row.Trigger)
 	}
 	switch t {
@@ -58,7 +58,7 @@ func Page(t Trigger, project string, data map[string]string) string {
 		return one("/routes", "route_id")
 	case Test, Custom, Mentioned:
 		return ""
-	case SystemTrouble, Resolved:
+	case SystemTrouble, Resolved, Closed:
 		return troublePage(data)
 	}
 	return subjectPage(in, data)
@@ -100,6 +100,12 @@ func subjectPage(project string, data map[string]string) string {
 	row := condition.Named(data["condition"])
 	if row == nil {
 		return "/"
+	}
+	if row.Of == "queue" {
+		return project + "/queues"
+	}
+	if row.Of == "task" {
+		return project + "/tasks/" + url.PathEscape(data["engine"]) + "/" + url.PathEscape(data["task_id"])
 	}
 	if row.Of == "notification_rule" {
 		return project + "/notifications/rules"

@@ -1,16 +1,12 @@
 package notify
 
 import (
-	"context"
-	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
-	"signalbox/store"
 	"signalbox/store/storetest"
 )
 
@@ -36,8 +32,8 @@ func TestPlansOfNotifications(t *testing.T) {
 		"expire":               {"SEARCH notifications USING INDEX notifications_due (channel_no=?)"},
 		"end pending":          {"SEARCH notifications USING INDEX notifications_due (channel_no=?)"},
 		"prune": {"SEARCH notifications USING INTEGER PRIMARY KEY (rowid=?)", "LIST SUBQUERY 1",
-			"SEARCH notifications USING COVERING INDEX notifications_ended (ended_at>? AND ended_at<?)"},
-		"offline": {"SCAN a USING INDEX agents_untold", "SEARCH p USING INTEGER PRIMARY KEY (rowid=?)"},
+			"SEARCH notifications USING COVERING INDEX notifications_ended (ended_at>? AND ended_at<?)",
+			"SEARCH notification_subjects USING PRIMARY KEY (notification_no=?)"},
 	}
 	for name, statement := range frequentStatements {
 		got := storetest.Plan(t, db, statement)
@@ -64,67 +60,10 @@ func TestPlansOfTheList(t *testing.T) {
 	}
 }
 
-// TestOfflinePeriodsAreLookedAtOnce: a period leaves the index when it was looked at, and a new one of the same agent
-// enters it.
-func TestOfflinePeriodsAreLookedAtOnce(t *testing.T) {
-	t.Parallel()
-	db := storetest.Open(t)
-	since := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
-	var no int64
-	update := func(fn func(tx *store.Tx) error) {
-		t.Helper()
-		if err := db.Update(context.Background(), "test", fn); err != nil {
-			t.Fatal(err)
-		}
-	}
-	update(func(tx *store.Tx) error {
-		res, err := tx.Exec(`INSERT INTO projects (id, slug, name, environment, timezone, retention_days, is_active,
-			default_scheduler_owner, created_at, updated_at) VALUES (?, 'one', 'One', 'test', 'UTC', 30, 1, 'celery', 0, 0)`, uuid.New())
-		if err != nil {
-			return err
-		}
-		project := res.LastInsertID()
-		for i := range 3 {
-			if res, err = tx.Exec(`INSERT INTO agents (id, project_no, name, token_hash, protocol_version, framework_adapter, engine_adapters,
-				scheduler_adapters, capabilities, state, host, offline_since, created_at, updated_at)
-				VALUES (?, ?, ?, ?, '2', 'bare', '[]', '[]', '{}', 'offline', '{}', ?, 0, 0)`, uuid.New(), project, fmt.Sprint("agent-", i),
-				strings.Repeat(fmt.Sprint(i), 64), since.Add(time.Duration(i)*time.Second)); err != nil {
-				return err
-			}
-		}
-		no = res.LastInsertID()
-		return nil
-	})
-	offline := func(want ...string) {
-		t.Helper()
-		var got []string
-		if err := db.View(context.Background(), func(tx store.Reader) error {
-			all, err := selectOffline(tx, 10)
-			for _, a := range all {
-				got = append(got, a.Name)
-			}
-			return err
-		}); err != nil {
-			t.Fatal(err)
-		}
-		if fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("not looked at: %v, want %v", got, want)
-		}
-	}
-	offline("agent-0", "agent-1", "agent-2")
-	update(func(tx *store.Tx) error { return markOffline(tx, no, since.Add(2*time.Second)) })
-	offline("agent-0", "agent-1")
-	update(func(tx *store.Tx) error {
-		_, err := tx.Exec(`UPDATE agents SET offline_since = ? WHERE agent_no = ?`, since.Add(-time.Second), no)
-		return err
-	})
-	offline("agent-2", "agent-0", "agent-1")
-}
-
 // frequentStatements are the statements that notifications run again and again, for the test of their plans.
 var frequentStatements = map[string]string{
 	"next group": sqlNextGroup, "due groups": sqlDueGroups, "groups of a rule": sqlGroups, "count": sqlCount,
 	"channels of a rule": sqlRuleChannels, "due channels": sqlDueChannels, "next message": sqlNextOf,
 	"pending of a channel": sqlPendingOf, "pending": sqlPendingCount, "resume": sqlResume,
-	"expire": sqlExpire, "end pending": sqlEndPending, "prune": sqlPrune, "offline": sqlOffline,
+	"expire": sqlExpire, "end pending": sqlEndPending, "prune": sqlPrune,
 }

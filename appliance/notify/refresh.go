@@ -51,13 +51,3 @@ func retryNote(links map[string]string) string {
 	}
 	return ""
 }
-
-// repeatsCard reports whether a catch-all would announce a proposal in the room that has its card.
-func (s *Service) repeatsCard(g *Group, newest *sample, c *Channel) bool {
-	kind := RoomKind()
-	if g.Trigger != NeedsAttention || newest.Trigger != proposalPending || c.Kind != kind.Name {
-		return false
-	}
-	settings, ok := kind.open(s.box, c)
-	return ok && settings.Text("room") == newest.Links["room_id"]
-}

@@ -3,23 +3,26 @@ package notify
 import (
 	"cmp"
 	"encoding/json"
+	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/redact"
 )
 
-// RoomKind declares the kind that posts in a room of this server. The composition root adds Target, Send and Guard.
+// RoomKind declares the kind that posts in a room of this server. The composition root adds Target, Send, Revise and Guard.
 func RoomKind() ChannelKind {
 	return ChannelKind{
 		Name: "room",
 		Fields: []Field{
 			{Name: "room", Required: true, Help: "name or id of a room that you are in"},
-			{Name: "mention", Help: "name or id of an agent in the room, which each message addresses"},
+			{Name: "mention", Help: "name or id of an agent in the room, which messages address; under a needs_attention rule only those about failed tasks"},
 		},
 		Check: func(s Settings) (Checked, error) {
 			if strings.TrimSpace(s.Text("room")) == "" {
@@ -30,6 +33,20 @@ func RoomKind() ChannelKind {
 	}
 }
 
+// hasCard reports whether the subject is a proposal, and the channel leads to the room that has its card.
+func (o *outlet) hasCard(x *Subject) bool {
+	kind := RoomKind()
+	if x.Condition != condition.ProposalPending.Name || o.channel.Kind != kind.Name {
+		return false
+	}
+	settings, ok := kind.open(o.box, o.channel)
+	return ok && settings.Text("room") == x.ID.String()
+}
+
+func (s *Service) isCatchAll(ruleID string) bool {
+	return slices.ContainsFunc(s.index.current()[indexKey{0, NeedsAttention}], func(r IndexRow) bool { return r.RuleID.String() == ruleID })
+}
+
 // Post is a message for a destination that has threads, with the server's words kept apart from anybody else's.
 type Post struct {
 	Trigger  Trigger
@@ -38,6 +55,10 @@ type Post struct {
 	Headline string // Markdown; names and errors are in code spans
 	Quote    string
 	Page     string // path below the console
+
+	Mentions  bool // the channel's agent, if it has one
+	InChannel bool // everybody must see it, also if its topic has a thread
+	IsEnd     bool // of its topic, or of a part of it
 }
 
 var headlines = map[Trigger]string{
@@ -49,9 +70,11 @@ var headlines = map[Trigger]string{
 	RouteBroken: "Archive route problem", AutomationStopped: "Automation rule stopped", BrokerUnreachable: "Broker unreachable",
 	"command_waiting": "Command waiting", "channel_failing": "Notifications not delivered", "automation_review": "Automation rule needs review",
 	"room_agent_deaf": "Room agent not listening", "room_agent_loop": "Room agents in a loop", proposalPending: "Proposal awaits approval",
-	"worker_events_off": "Worker sends no task events",
-	NeedsAttention:      "Something needs attention",
-	QueueDeep:           "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message", Resolved: "Resolved",
+	"worker_events_off": "Worker sends no task events", "cancel_missed": "Cancelled task ran",
+	"queue_stalled": "Queue stalled", "failure_surge": "Task fails far more than it did", "task_repeating": "Task keeps starting",
+	NeedsAttention: "Something needs attention",
+	QueueDeep:      "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message", Resolved: "Resolved",
+	Closed: "Closed",
 }
 
 // Post takes the message apart.
@@ -62,8 +85,46 @@ func (m Message) Post() (Post, error) {
 	}
 	t := Trigger(b.Type)
 	project, err := uuid.Parse(b.Project.ID)
-	return Post{Trigger: t, Project: project, Topic: b.topic(), Headline: b.headline() + " (" + b.Project.Name + ")",
-		Quote: strings.TrimSuffix(m.Text, m.URL+"\n"), Page: cmp.Or(Page(t, b.Project.Name, b.Data), deliveryPage(b.Project.Name, m.ID))}, err
+	p := Post{Trigger: t, Project: project, Topic: b.topic(), Headline: b.headline(), Quote: strings.TrimSuffix(m.Text, m.URL+"\n"),
+		Page: cmp.Or(Page(t, b.Project.Name, b.Data), deliveryPage(b.Project.Name, m.ID)), Mentions: !m.fromCatchAll}
+	if phase := Phase(b.Data["phase"]); phase != "" {
+		p.setIncident(&b, phase)
+	}
+	p.Headline = inProject(p.Headline, b.Project)
+	return p, err
+}
+
+// setIncident is for a message of the ledger, whose first line says what has happened.
+func (p *Post) setIncident(b *body, phase Phase) {
+	title, rest, _ := strings.Cut(p.Quote, "\n")
+	p.Headline, p.Quote, p.InChannel = inert(title), strings.TrimSpace(rest), true
+	p.IsEnd = p.Trigger == Resolved || p.Trigger == Closed
+	p.Mentions = (phase == Opened || phase == Worse) && (p.Trigger == TaskFailed || b.Data["failure_id"] != "")
+	if b.Data[incidentKey] == "" { // a summary or a reminder
+		p.Topic, p.Page = "", "/"
+	}
+}
+
+func inProject(headline string, project bodyRef) string { return headline + " (" + project.Name + ")" }
+
+// plainWord matches a word or a number in which no chat finds a link, a mention or markup.
+var plainWord = regexp.MustCompile(`^\(?(\pL[\pL\pN]*(['-][\pL\pN]+)*|\d+(\.\d+)?\pL*%?|%)$`)
+
+// inert makes Markdown of a title that holds anybody's names. Only the words that need it become code, so that it reads well as a push.
+func inert(title string) string {
+	words := printableWords(title)
+	for i, word := range words {
+		core := strings.TrimRight(word, ",;:.)…")
+		if core != "" && !plainWord.MatchString(core) {
+			words[i] = "`" + core + "`" + word[len(core):]
+		}
+	}
+	line := strings.Join(words, " ")
+	var redactor redact.Redactor
+	if redactor.Text(line+" next") != line+" next" { // see quoteWords
+		return quoteWords("", printableWords(title))
+	}
+	return line
 }
 
 // headline tells one thread from the next.
@@ -90,7 +151,14 @@ const maxSpan = 70
 
 // codeSpan quotes anybody's text on one line after a prefix. It returns "" for a blank text.
 func codeSpan(prefix, text string) string {
-	words := strings.FieldsFunc(cut(text, maxSpan), func(r rune) bool { return r == '`' || r == ' ' || !unicode.IsPrint(r) })
+	return quoteWords(prefix, printableWords(cut(text, maxSpan)))
+}
+
+func printableWords(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == '`' || r == ' ' || !unicode.IsPrint(r) })
+}
+
+func quoteWords(prefix string, words []string) string {
 	// Messages are masked again when read. After a word such as "Authorization:", that would swallow the end of the span.
 	var redactor redact.Redactor
 	for n := len(words); n > 0; n-- {
@@ -102,15 +170,19 @@ func codeSpan(prefix, text string) string {
 	return ""
 }
 
+const incidentKey = "incident_id"
+
+func topicOf(key, id string) string { return key + " " + id }
+
 // topic goes by ids where there are any, so that a job which is held and then fails stays in one thread.
 func (b *body) topic() string {
 	if t := Trigger(b.Type); t == Test || t == Custom {
 		return ""
 	}
-	for _, key := range []string{"failure_id", "job_id", "batch_id", "policy_id", "route_id", "daemon_id", "schedule_id", "worker_id",
+	for _, key := range []string{incidentKey, "failure_id", "job_id", "batch_id", "policy_id", "route_id", "daemon_id", "schedule_id", "worker_id",
 		"queue_id", "automation_rule_id"} {
 		if id := b.Data[key]; id != "" {
-			return key + " " + id
+			return topicOf(key, id)
 		}
 	}
 	if Trigger(b.Type) == Resolved { // in the thread of its alert

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/kit/redact"
 )
 
@@ -45,6 +47,47 @@ func TestMaskingLeavesAHeadlineQuoted(t *testing.T) {
 		got := r.Text(b.headline() + " (default)")
 		if strings.Count(got, "`") != 4 {
 			t.Errorf("%s: %s", text, got)
+		}
+	}
+}
+
+func TestATitleIsInert(t *testing.T) {
+	for title, want := range map[string]string{
+		"worker web@vm is offline; queue mail has no worker (and 2 more like it)": "worker `web@vm` is offline; queue mail has no worker (and 2 more like it)",
+		"mail.send fails: 550 of 560 runs (98.2%)":                                "`mail.send` fails: 550 of 560 runs (98.2%)",
+		"@room [a](b) <!here> https://a.example *b* #c !stop a`b\u202e":           "`@room` `[a](b`) `<!here>` `https://a.example` `*b*` `#c` `!stop` a b",
+	} {
+		if got := inert(title); got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+	var r redact.Redactor
+	for _, text := range []string{"password='a", `{"token": "a`, "password=a", "Authorization: Basic a", "https://a:b"} {
+		line := inert(r.Text("[a](b) " + text + " @room"))
+		if got := r.Text(line + " (default)"); strings.Count(got, "`") != strings.Count(line, "`") {
+			t.Errorf("%s: %s", text, got)
+		}
+	}
+}
+
+func TestOnlyFailuresOfTasksMentionUnderACatchAll(t *testing.T) {
+	for _, c := range []struct {
+		trigger        Trigger
+		phase          Phase
+		catchAll, want bool
+	}{
+		{TaskFailed, Opened, true, true}, {TaskFailed, Worse, true, true}, {Resolved, Phase(Recovered), true, false},
+		{WorkerOffline, Opened, true, false}, {NeedsAttention, Summary, true, false}, {SystemTrouble, "", true, false},
+		{WorkerOffline, "", false, true}, {Test, "", false, true},
+	} {
+		_, content, err := encodeBody("", &body{Type: string(c.trigger), Project: bodyRef{ID: uuid.NewString()},
+			Data: map[string]string{"phase": string(c.phase)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := Message{Body: content, fromCatchAll: c.catchAll}.Post()
+		if err != nil || p.Mentions != c.want {
+			t.Errorf("%+v: %t, %v", c, p.Mentions, err)
 		}
 	}
 }

@@ -6,20 +6,18 @@ import (
 	"time"
 
 	"signalbox/appliance/kit/pattern"
-	"signalbox/appliance/trigger"
 	"signalbox/store"
 )
 
-// Cause is a problem with an alert of its own, which explains an occurrence.
+// Cause is a problem with an alert of its own, which explains an event.
 type Cause struct {
 	Trigger Trigger
-	Name    string    // as in its Occurrence
-	Since   time.Time // a rule or channel that was saved later may have missed it
-	Behind  *Cause    // what explains this one in turn; may be nil
+	Name    string // as in its Occurrence
+	Behind  *Cause // what explains this one in turn; may be nil
 }
 
-// CauseLifetime is how long a cause without an end of its own explains anything. A dead worker or a failed job is listed as long.
-const CauseLifetime = 24 * time.Hour
+// causeLifetime is how long a dead worker explains anything. It is listed as long.
+const causeLifetime = 24 * time.Hour
 
 // Collect counts an occurrence for every rule that it fits, inside the transaction that stores its cause. It reads only memory
 // when no rule fits. It returns the store's errors only.
@@ -36,6 +34,9 @@ func (s *Service) collectForRules(tx *store.Tx, o *Occurrence) error {
 		return err
 	}
 	for _, r := range rules.fitting(o) {
+		if r.Trigger == NeedsAttention && o.isCase() {
+			continue
+		}
 		if err := s.collectFor(tx, r, *o); err != nil {
 			return err
 		}
@@ -46,7 +47,7 @@ func (s *Service) collectForRules(tx *store.Tx, o *Occurrence) error {
 // fitting returns the rules that an occurrence fits: those of its own trigger first, then the catch-alls of all projects.
 func (set ruleSet) fitting(o *Occurrence) (out []IndexRow) {
 	if o.CatchAllsOnly {
-		return slices.Clone(set[indexKey{0, NeedsAttention}])
+		return set.catchAlls(o.ProjectNo)
 	}
 	for _, r := range set[indexKey{o.ProjectNo, o.Trigger}] {
 		collected := o.FormerName != "" && pattern.Matches(r.Pattern, o.FormerName)
@@ -57,7 +58,12 @@ func (set ruleSet) fitting(o *Occurrence) (out []IndexRow) {
 	if o.Routine {
 		return out
 	}
-	return append(out, set[indexKey{0, NeedsAttention}]...)
+	return append(out, set.catchAlls(o.ProjectNo)...)
+}
+
+// catchAlls returns those of all projects that do not leave this one out.
+func (set ruleSet) catchAlls(projectNo int64) []IndexRow {
+	return slices.DeleteFunc(slices.Clone(set[indexKey{0, NeedsAttention}]), func(r IndexRow) bool { return r.excludes(projectNo) })
 }
 
 // collectFor counts an occurrence for one rule that it fits, unless none of the rule's channels is to get it.
@@ -79,27 +85,14 @@ func (s *Service) collectFor(tx *store.Tx, r IndexRow, o Occurrence) error {
 	if len(skip) > 0 && len(skip) == len(r.Channels) {
 		return nil
 	}
-	var titles []string
-	if r.Trigger == NeedsAttention {
-		isNews, err := noteOutage(tx, r.RuleNo, &o)
-		if err != nil || !isNews {
-			return err
-		}
-		if trigger.Of(string(o.Trigger)).Bursts {
-			titles = []string{oneLine(cut(o.Title, maxTitle))}
-		}
-	}
 	return collectInGroup(tx, Collected{RuleNo: r.RuleNo, Key: r.groupKey(&o, skip), Most: maxGroups, At: o.At, Fresh: s.wakeDue,
-		Titles: titles, Sample: func(all []string) ([]byte, error) { return o.sample(skip, all) }})
+		Sample: func() ([]byte, error) { return o.sample(skip) }})
 }
 
 // groupKey keeps apart occurrences that go to different channels, because a group sends one message for all of its own.
 func (r *IndexRow) groupKey(o *Occurrence, skip []int64) string {
 	key := o.key()
 	if r.Trigger == NeedsAttention {
-		if trigger.Of(string(o.Trigger)).Bursts {
-			key = ""
-		}
 		key = fmt.Sprintf("%d %s %s", o.ProjectNo, o.Trigger, key)
 	}
 	if len(skip) > 0 {
@@ -108,17 +101,14 @@ func (r *IndexRow) groupKey(o *Occurrence, skip []int64) string {
 	return cutBytes(key, maxKey)
 }
 
-// sendsNow is sends, except that it defers an occurrence whose causes the channel is alerted of.
+// sendsNow is sends, except for an event whose causes the channel is alerted of.
 func (s *Service) sendsNow(tx *store.Tx, rules ruleSet, r *IndexRow, c *Channel, o *Occurrence) (bool, error) {
 	send, err := rules.sends(tx, r, c, o)
 	if err != nil || !send {
 		return false, err
 	}
 	explained, err := rules.explains(tx, c, o)
-	if err != nil {
-		return false, err
-	}
-	return !explained, s.noteDeferral(tx, c.No, o, explained)
+	return explained == o.hasOutlasted, err
 }
 
 // sends decides whether a rule sends an occurrence to one of its channels.
@@ -127,7 +117,7 @@ func (set ruleSet) sends(tx store.Reader, r *IndexRow, c *Channel, o *Occurrence
 		return false, nil
 	}
 	allowed, err := r.maySend(tx, c, o.audience())
-	if err != nil || !allowed || o.NotTo == c.ID || slices.Contains(o.sentTo, c.ID.String()) {
+	if err != nil || !allowed || o.spares(c) {
 		return false, err
 	}
 	if r.Trigger == NeedsAttention {
@@ -139,6 +129,10 @@ func (set ruleSet) sends(tx store.Reader, r *IndexRow, c *Channel, o *Occurrence
 		}
 	}
 	return true, nil
+}
+
+func (o *Occurrence) spares(c *Channel) bool {
+	return o.NotTo == c.ID || slices.Contains(o.SentTo, c.ID.String())
 }
 
 // explains reports whether an occurrence has causes, and the channel gets the alerts of them all.
@@ -156,9 +150,7 @@ func (set ruleSet) explains(tx store.Reader, c *Channel, o *Occurrence) (bool, e
 func (set ruleSet) heard(tx store.Reader, c *Channel, projectNo int64, cause *Cause) (bool, error) {
 	for ; cause != nil; cause = cause.Behind {
 		alert := Occurrence{ProjectNo: projectNo, Trigger: cause.Trigger, Name: cause.Name}
-		heard, err := set.reaches(tx, c, &alert, func(r *IndexRow) bool {
-			return !r.UpdatedAt.After(cause.Since) && !c.UpdatedAt.After(cause.Since)
-		})
+		heard, err := set.reaches(tx, c, &alert, func(*IndexRow) bool { return true })
 		if err != nil || heard {
 			return heard, err
 		}

@@ -12,9 +12,8 @@ type Collected struct {
 	Key    string // never ""
 	Most   int    // groups of the rule
 	At     time.Time
-	Titles []string                              // to list in the message, if the group holds different problems
-	Sample func(titles []string) ([]byte, error) // the text of the occurrence; of those of one group only the last one's is called
-	Fresh  func()                                // called after the commit when the group is new
+	Sample func() ([]byte, error) // the text of the occurrence; of those of one group only the last one's is called
+	Fresh  func()                 // called after the commit when the group is new
 }
 
 // IndexRow is a rule as the index holds it.
@@ -31,6 +30,7 @@ type IndexRow struct {
 	MadeBy      string
 	UpdatedAt   time.Time
 	Channels    []Channel // the enabled ones
+	Excluded    []ExcludedProject
 }
 
 // Group is a group that is due.
@@ -73,15 +73,4 @@ type ChannelDue struct {
 	Failures  int
 	RetryAt   time.Time // of the channel; zero: without failures
 	First     time.Time // when the first message is due
-}
-
-// OfflineAgent is an agent in an offline period that was not looked at yet.
-type OfflineAgent struct {
-	No         int64
-	ID         uuid.UUID
-	Name       string
-	ProjectNo  int64
-	Active     bool // its project is
-	Since      time.Time
-	LastSeenAt time.Time // zero: never
 }

@@ -38,6 +38,7 @@ type RulePatch struct {
 	Group     access.Change[time.Duration]
 	IsEnabled access.Change[bool]
 	Channels  access.Change[[]uuid.UUID]
+	Excluded  access.Change[[]ExcludedProject]
 }
 
 func (p *RulePatch) apply(r *Rule) (fields []string) {
@@ -52,6 +53,9 @@ func (p *RulePatch) apply(r *Rule) (fields []string) {
 	}
 	if set("trigger", p.Trigger.Set) {
 		r.Trigger = p.Trigger.To
+	}
+	if set("excluded_projects", p.Excluded.Set) || r.Trigger != NeedsAttention { // another trigger has no use for the former ones
+		r.Excluded = p.Excluded.To
 	}
 	if set("pattern", p.Pattern.Set) {
 		r.Pattern = p.Pattern.To
@@ -84,7 +88,7 @@ func (r *Rule) validate() error {
 	if r.Group < MinGroup || r.Group > MaxGroup || r.Group%time.Second != 0 {
 		return fault.Field("group_seconds", "must be %d..%d", int(MinGroup/time.Second), int(MaxGroup/time.Second))
 	}
-	return nil
+	return r.checkExclusions()
 }
 
 // checkPattern refuses a pattern that fits none of the names that a trigger can ever have, where these are known.
@@ -182,6 +186,7 @@ func (s *Service) UpdateRule(ctx context.Context, who access.Principal, projectN
 		if r, err = selectRule(tx, projectNo, id); err != nil {
 			return unknown(err, "rule")
 		}
+		former := r.Excluded
 		fields := p.apply(&r)
 		if len(fields) == 0 {
 			return nil
@@ -193,6 +198,9 @@ func (s *Service) UpdateRule(ctx context.Context, who access.Principal, projectN
 			if err := r.checkPattern(); err != nil {
 				return err
 			}
+		}
+		if p.Excluded.Set && r.Trigger == NeedsAttention {
+			r.keepHiddenExclusions(who, former)
 		}
 		if p.Channels.Set {
 			r.Channels = slices.Clone(r.Channels)

@@ -47,7 +47,7 @@ const (
 // Options are the settings of a Service.
 type Options struct {
 	ConsoleURL  string         // what links begin with; "": messages have none
-	Grace       time.Duration  // how long an agent must be offline before it is told; 0 tells at once
+	Grace       time.Duration  // how long an outage must last before it is reported
 	SendTimeout time.Duration  // of one attempt; 0 is 10 s
 	Parallel    int            // most attempts at once, one for each channel; 0 is 64
 	Clock       clock.Clock    // nil: the system's
@@ -72,12 +72,10 @@ type Service struct {
 	hub    *wake.Hub
 	opts   Options
 	index  index
-	start  time.Time
 	direct directSends
 
-	deferred      deferrals
-	reported      reports
-	reportedUnder int // index.seen at the last Reconcile
+	started time.Duration // by Clock.Elapsed
+	ledger  ledger
 }
 
 // New makes a Service. Start must be called before the first Collect. upkeep runs retention.
@@ -100,8 +98,9 @@ func New(st, upkeep store.Lane, kinds []ChannelKind, box *secret.Sealer, log *au
 	if o.Jitter == nil {
 		o.Jitter = randomJitter
 	}
-	return &Service{st: st, upkeep: upkeep, kinds: kinds, box: box, log: log, hub: hub, opts: o, start: o.Clock.Now(),
-		backlogs: map[queueKey]*backlog{}, automates: func(string) bool { return false }, deferred: deferrals{rechecks: projectRechecks()}}
+	return &Service{st: st, upkeep: upkeep, kinds: kinds, box: box, log: log, hub: hub, opts: o,
+		started: o.Clock.Elapsed(), ledger: ledger{accounts: map[int64]*account{}},
+		backlogs: map[queueKey]*backlog{}, automates: func(string) bool { return false }}
 }
 
 // resealBatch is how many channels one transaction of Start looks at.
@@ -156,13 +155,7 @@ func (s *Service) Start(ctx context.Context) (resealed, unreadable int, err erro
 			return err
 		}
 		s.index.set(rows)
-		deferred, err := selectDeferrals(tx)
-		if err != nil {
-			return err
-		}
-		s.deferred.exist.Store(len(deferred) > 0)
-		s.reported, err = selectReports(tx)
-		return err
+		return s.ledger.load(tx)
 	})
 	return resealed, unreadable, err
 }

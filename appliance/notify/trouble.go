@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/loop"
 	"signalbox/store"
@@ -51,26 +53,19 @@ func (s *Service) Direct(c *condition.Condition, text string) {
 
 func (s *Service) directTo(r IndexRow, o *Occurrence) {
 	for _, c := range r.Channels {
-		s.direct.wg.Go(func() { s.sendDirect(&r, &c, o) })
+		g := Group{RuleName: r.RuleName, RuleID: r.RuleID, ProjectID: r.ProjectID, ProjectSlug: r.ProjectSlug, Trigger: o.Trigger,
+			Key: o.key(), Collected: 1, FirstAt: o.At, LastAt: o.At}
+		b := s.bodyOf(&g, o.asSample(), mustID(), o.At)
+		s.direct.wg.Go(func() { s.sendDirect(&c, b) })
 	}
 }
 
-func (s *Service) sendDirect(r *IndexRow, c *Channel, o *Occurrence) {
-	id, err := newID()
+func (s *Service) sendDirect(c *Channel, b *body) {
+	subject, content, err := encodeBody(b.Subject, b)
 	if err != nil {
 		return
 	}
-	text, err := o.sample(nil, nil)
-	if err != nil {
-		return
-	}
-	g := Group{RuleName: r.RuleName, RuleID: r.RuleID, ProjectID: r.ProjectID, ProjectSlug: r.ProjectSlug, Trigger: o.Trigger,
-		Key: o.key(), Collected: 1, FirstAt: o.At, LastAt: o.At, Sample: text}
-	subject, content, err := s.compose(&g, id, o.At)
-	if err != nil {
-		return
-	}
-	m := message(id, o.At, subject, content)
+	m := message(uuid.MustParse(b.ID), b.Timestamp, subject, content)
 	for try := 1; ; try++ {
 		err := s.send(context.Background(), c, m)
 		if err == nil {

@@ -54,8 +54,11 @@ func Triggers() (all []Trigger) {
 	return all
 }
 
-// Resolved marks the all-clear that a catch-all sends when one of the server's conditions has ended.
-const Resolved Trigger = "resolved"
+// The types of the messages by which a catch-all ends an incident.
+const (
+	Resolved Trigger = "resolved" // the all-clear
+	Closed   Trigger = "closed"   // its subject is gone, or somebody has dealt with it
+)
 
 // State is what became of a message.
 type State string
@@ -97,6 +100,7 @@ type Rule struct {
 	Group     time.Duration // whole seconds; one message at most in this time for each group
 	IsEnabled bool
 	Channels  []uuid.UUID
+	Excluded  []ExcludedProject // only of a catch-all
 	CreatedAt time.Time
 	UpdatedAt time.Time
 
@@ -135,7 +139,7 @@ type Filter struct {
 	ChannelID uuid.UUID
 }
 
-// Occurrence is one thing that happened. A deferred one is stored as JSON, under the names of these fields.
+// Occurrence is one thing that happened. A failure that waits for its name is stored as JSON, under the names of these fields.
 type Occurrence struct {
 	ProjectNo  int64 // 0: the whole server
 	Trigger    Trigger
@@ -153,12 +157,14 @@ type Occurrence struct {
 	RoomID    uuid.UUID // if set, only the readers of this room may know of it
 	Label     string    // its name in the archive, for those who may read that
 	Routine   bool      // it needs nobody, or continues what was reported: catch-alls leave it out
-	Causes    []Cause   // a channel that is alerted of all these gets this one only if it outlasts them
+	Causes    []Cause   // a channel that is alerted of all these is spared this one
 
+	IsEvent       bool `json:",omitempty"` // it leaves no case behind, although its trigger has a condition
 	CatchAllsOnly bool `json:",omitempty"` // neither the rules of its trigger nor automation rules get it
 
-	sentTo []string // ids of the channels that an automation rule has notified itself
-	onlyTo int64    // if set, the number of the one channel that has yet to get it
+	SentTo       []string `json:"-"` // ids of the channels that an automation rule has notified itself
+	hasOutlasted bool     // its causes have ended, and it goes only to the channels that were spared it for them
+	onlyTo       int64    // if set, the number of the one channel that has yet to get it
 }
 
 // Message is what a channel delivers.
@@ -171,4 +177,7 @@ type Message struct {
 	Body      []byte   // JSON object
 	Reached   []string // from the SendError of the attempt before: these recipients are left out
 	Owner     string   // id of the principal that gave the channel its settings
+
+	ruleID       string
+	fromCatchAll bool
 }

@@ -49,15 +49,19 @@ func TestAFailureWaitsForItsName(t *testing.T) {
 func TestAKnownFailureIsNoNewsWhenItsNameComesLate(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
-	g.rule("all", notify.NeedsAttention, "", time.Minute, g.channel("ops"))
+	news := make(chan string, 2)
+	g.s.SetAutomation(func(string) bool { return true }, func(_ *store.Tx, o notify.Occurrence) error {
+		if !o.Routine {
+			news <- o.Title
+		}
+		return nil
+	})
 	g.failsAs(1, "", "known", nil, true)
 	g.failsAs(1, "mail", "known", &task.Known{}, false)
 	g.failsAs(2, "", "new", nil, false) // another task has just failed in the same way
 	g.failsAs(2, "mail", "new", &task.Known{}, true)
-	g.clock.Advance(10 * time.Second)
-	g.run(g.s.Run)
-	if got := g.out.await(1)[0].Subject; got != "[one] task mail failed: new" {
-		t.Errorf("sent %q", got)
+	if got := <-news; got != "task mail failed: new" || len(news) > 0 {
+		t.Errorf("automation rules got %q, and %d more", got, len(news))
 	}
 }
 

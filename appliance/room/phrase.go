@@ -27,7 +27,8 @@ var phraseWords = []struct {
 	phrase       Phrase
 	keys, beside []string
 }{
-	{PhraseStop, stopWords, []string{"please", "pls", "plz", "now", "it", "that", "this", "the", "run", "wait", "thanks", "no", "oh", "sorry"}},
+	{PhraseStop, stopWords, []string{"please", "pls", "plz", "now", "it", "that", "this", "the", "run", "wait", "thanks", "no", "oh", "sorry",
+		"oops"}},
 	{PhraseThanks, thanksWords, []string{"you", "u", "a", "lot", "so", "very", "much", "many", "again"}},
 	{PhrasePraise, []string{"nice", "great", "good", "cool", "perfect", "awesome", "excellent", "lgtm"},
 		append([]string{"you", "looks", "to", "me", "very", "work", "job", "one"}, thanksWords...)},
@@ -47,20 +48,7 @@ func ReadPhrase(body string, names ...string) (Phrase, []string) {
 		return PhraseNone, nil
 	}
 	body = emojiCode.ReplaceAllString(body, " ☺ ")
-	var words, mentions []string
-	for _, field := range strings.FieldsFunc(body, separatesWords) {
-		word := strings.TrimFunc(field, func(c rune) bool { return c != '@' && unicode.IsPunct(c) })
-		isName := slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, word) })
-		switch {
-		case word == "":
-		case strings.HasPrefix(word, "@"):
-			mentions = append(mentions, word)
-		case isName:
-			mentions = append(mentions, "@"+word)
-		default:
-			words = append(words, strings.ToLower(word))
-		}
-	}
+	words, mentions := splitWords(body, names)
 	if len(words) == 0 && strings.ContainsFunc(body, isEmoji) {
 		return PhraseEmoji, mentions
 	}
@@ -72,6 +60,90 @@ func ReadPhrase(body string, names ...string) (Phrase, []string) {
 		}
 	}
 	return PhraseNone, nil
+}
+
+// splitWords returns the words of a text in lower case, and apart from them its mentions. A name is a mention without an @ too, and
+// also as a verb, as in "stop deploying".
+func splitWords(text string, names []string) (words, mentions []string) {
+	isName := func(word string) bool {
+		return word != "" && slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, word) })
+	}
+	for _, field := range strings.FieldsFunc(text, separatesWords) {
+		word := strings.TrimFunc(field, func(c rune) bool { return c != '@' && unicode.IsPunct(c) })
+		switch stem := strings.TrimSuffix(word, "ing"); {
+		case word == "":
+		case strings.HasPrefix(word, "@"):
+			mentions = append(mentions, word)
+		case isName(word):
+			mentions = append(mentions, "@"+word)
+		case isName(stem):
+			mentions = append(mentions, "@"+stem)
+		default:
+			words = append(words, strings.ToLower(word))
+		}
+	}
+	return words, mentions
+}
+
+// objections are the first words of a message that wants something not to happen.
+var objections = []string{"wait", "no", "nope", "not", "don't", "don’t", "dont", "do not", "hold on", "hold off", "never mind", "nevermind"}
+
+// OpensAsAside reports whether a message begins with an objection or with thanks, apart from mentions and "please".
+func OpensAsAside(body string, names ...string) bool {
+	return opensWith(openingWords(body, names, "please"), slices.Concat(objections, thanksWords))
+}
+
+// retractions take back an order if there is one. Otherwise some of them begin one, as in "stop nginx".
+var retractions = slices.Concat(objections, stopWords, []string{"hang on", "nvm", "wrong", "ignore", "disregard", "scratch that",
+	"forget it", "forget that", "i changed my mind", "i've changed my mind", "i’ve changed my mind", "changed my mind"})
+
+// weakOpenings are the retractions that begin many other sentences too.
+var weakOpenings = []string{"no", "nope", "not", "wrong"}
+
+// requests may stand before a retraction, as in "can you cancel that?".
+var requests = []string{"can you", "could you", "would you"}
+
+// hesitations may stand before a retraction.
+var hesitations = []string{"please", "pls", "plz", "oh", "oops", "whoops", "sorry", "actually", "hey", "ok"}
+
+// smallTalk only begins like a retraction.
+var smallTalk = []string{"no problem", "no worries", "no idea", "no rush", "not sure", "not bad", "don't know", "don’t know",
+	"don't worry", "don’t worry", "don't forget", "don’t forget", "wait until you", "wait till you"}
+
+// stopSigns also has Slack's spelling, as a bridge may have escaped it.
+var stopSigns = strings.NewReplacer("🛑", " stop ", "⛔", " stop ", "✋", " stop ", ":octagonal_sign:", " stop ", `:octagonal\_sign:`, " stop ")
+
+// maxShortWords is the length up to which a message with a weak opening can hardly be about something else.
+const maxShortWords = 6
+
+// ReadObjection reports whether a message begins like taking back an order, and whether it can hardly mean anything else.
+func ReadObjection(body string, names ...string) (objects, isPlain bool) {
+	words := openingWords(stopSigns.Replace(body[:min(len(body), maxPhraseBytes)]), names, hesitations...)
+	if opensWith(words, requests) {
+		words = words[2:]
+	}
+	if !opensWith(words, retractions) {
+		return false, false
+	}
+	if opensWith(words, smallTalk) {
+		return true, false
+	}
+	isShort := len(body) <= maxPhraseBytes && len(words) <= maxShortWords
+	for opensWith(words, weakOpenings) {
+		words = words[1:]
+	}
+	return true, isShort || opensWith(words, retractions) && !opensWith(words, smallTalk)
+}
+
+// openingWords are the first words of a message, without its mentions and the ignored words.
+func openingWords(body string, names []string, ignored ...string) []string {
+	words, _ := splitWords(body[:min(len(body), maxPhraseBytes)], names)
+	return slices.DeleteFunc(words, func(word string) bool { return slices.Contains(ignored, word) })
+}
+
+func opensWith(words, starts []string) bool {
+	opening := strings.Join(words, " ") + " "
+	return slices.ContainsFunc(starts, func(start string) bool { return strings.HasPrefix(opening, start+" ") })
 }
 
 // HasStopWord is a cheap test that every message passes for which ReadStop is true.

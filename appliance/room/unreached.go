@@ -106,9 +106,31 @@ func maskCode(body string) string {
 	return codeInMessage.ReplaceAllString(body, "`")
 }
 
-// OwnWords is a message without its code, block quotes and strike-through.
+// wordWithAt is a run of text without spaces that has an @.
+var wordWithAt = regexp.MustCompile(`\S*@\S*`)
+
+// addressAt matches an @ inside a word that mentions nobody: as in root@host, or in the package name @scope/cli.
+var addressAt = regexp.MustCompile(`[A-Za-z0-9]@|@[\w.-]+/\w`)
+
+// withoutAddresses removes each @ that is part of an address, a URL or a package name.
+func withoutAddresses(body string) string {
+	dropAt := func(text string) string { return strings.ReplaceAll(text, "@", " ") }
+	return wordWithAt.ReplaceAllStringFunc(body, func(word string) string {
+		beforeAt, _, _ := strings.Cut(word, "@")
+		if strings.Contains(beforeAt, "/") {
+			return dropAt(word)
+		}
+		return addressAt.ReplaceAllStringFunc(word, dropAt)
+	})
+}
+
+// OwnWords is a message without its code, block quotes and strike-through, and without the @ of addresses.
 func OwnWords(body string) string {
-	return struckText.ReplaceAllString(quotedLine.ReplaceAllString(maskCode(body), " "), " ")
+	prose := struckText.ReplaceAllString(quotedLine.ReplaceAllString(maskCode(body), " "), " ")
+	if !strings.Contains(prose, "@") {
+		return prose
+	}
+	return withoutAddresses(prose)
 }
 
 // StrikesOut reports whether a message has a mention of the member in strike-through and none in its own words, or has nothing but

@@ -131,6 +131,7 @@ func (p *agents) buildServices() (err error) {
 	p.commands.AddHook(timedOutCommands{p.notify})
 	p.router, err = task.NewRouter(p.db, p.commands, p.hub, task.RouterOptions{
 		ExtraPatterns: g.RedactionExtraKeyPatterns,
+		Arguments:     p.arguments,
 		Clock:         p.clock,
 		Observer:      p.metrics,
 		OnFailure:     p.onFailure,

@@ -138,10 +138,10 @@ func (x fireNews) BreakerTripped(tx *store.Tx, s schedule.Schedule, reason strin
 
 func (x fireNews) overdue(tx *store.Tx, s schedule.Schedule) error {
 	overdue, err := fire.ExplainOverdue(tx, &s)
-	if err != nil {
+	if err != nil || !overdue.IsOver(&s) { // otherwise it is a case
 		return err
 	}
-	return x.n.ScheduleOverdue(tx, overdue.Title(s.Name), notify.Fire{ProjectNo: s.ProjectNo, ScheduleID: s.ID, ScheduleName: s.Name,
+	return x.n.RunSkipped(tx, overdue.Title(s.Name), notify.Fire{ProjectNo: s.ProjectNo, ScheduleID: s.ID, ScheduleName: s.Name,
 		ScheduledFor: overdue.ScheduledFor, Reason: overdue.String()})
 }
 

@@ -43,7 +43,7 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 		{"agent liveness", g.HealthSweep.Std(), p.directory.SweepOffline},
 		{"worker connections", g.HealthSweep.Std(), p.directory.SweepSlots},
 		{"worker liveness", time.Minute, p.records.SweepWorkers},
-		{"worker alerts", g.HealthSweep.Std(), task.NewOutageWatch(p.db, p.clock, g.OfflineAlertGrace.Std(), p.notify, p.backlog).Check},
+		{"worker alerts", g.HealthSweep.Std(), task.NewOutageWatch(p.db, p.clock, g.OfflineAlertGrace.Std(), p.backlog).Check},
 		{"pending commands", g.RegistryReconcileInterval.Std(), p.commands.WakePending},
 		{"cancels for new workers", g.HealthSweep.Std(), func(ctx context.Context) (int, error) {
 			return p.commands.RepeatCancelsForNewWorkers(ctx, p.router.LastWorkerStart)
@@ -52,7 +52,13 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 		{"trends", trend.FoldEvery, p.trends.Fold},
 		{"event retention", retentionEvery, p.pruning.Guard(p.pruneRecords)},
 		{"event packing", time.Minute, func(ctx context.Context) (int, error) {
-			return sliced.Paced(ctx, p.clock, p.upkeep.records.PackEvents)
+			// In turns, or packing could store a copy of an event that it has read before the masking.
+			masked, err := sliced.Paced(ctx, p.clock, p.upkeep.records.MaskEarlierTasks)
+			if err != nil {
+				return masked, err
+			}
+			packed, err := sliced.Paced(ctx, p.clock, p.upkeep.records.PackEvents)
+			return masked + packed, err
 		}},
 		{"argument encryption", time.Minute, p.resealArguments},
 		{"command retention", retentionEvery, p.pruning.Guard(func(ctx context.Context) (int, error) {

@@ -73,11 +73,10 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 	p.buildQueue()
 	p.handleCommands()
 	p.daemons.SetHooks(registry.Hooks{
-		OnRegister:   p.onRegister,
-		OnClientLost: p.clientLost,
-		OnDiskBack:   p.diskBack,
-		OnOffline:    []func(*store.Tx, int64) error{p.inventory.OnOffline, p.routes.OnOffline, p.jobs.OnOffline, p.daemonWentOffline},
-		OnForget:     []func(*store.Tx, int64) error{p.inventory.OnForget, p.copies.OnForget, p.routes.OnForget},
+		OnRegister: p.onRegister,
+		OnDiskBack: p.diskBack,
+		OnOffline:  []func(*store.Tx, int64) error{p.inventory.OnOffline, p.routes.OnOffline, p.jobs.OnOffline, p.daemonWentOffline},
+		OnForget:   []func(*store.Tx, int64) error{p.inventory.OnForget, p.copies.OnForget, p.routes.OnForget},
 	})
 	// Each takes up what the last run left.
 	for _, start := range []func(context.Context) error{p.daemons.Start, p.inventory.Start, p.copies.Start, p.preflight.Start} {
@@ -211,9 +210,7 @@ func (p *archiveControl) buildServices(log zerolog.Logger, replaced func() bool)
 			p.batches.Changed(tx)
 			return p.jobs.OnRoute(tx, routeNo)
 		},
-		OnOutOfOrder: p.routeBroke,
-		OnFallBack:   p.routeFellBack,
-		Alert:        p.alertQuarantine,
+		Alert: p.alertQuarantine,
 	})
 	p.preflight = preflight.New(p.db, preflight.Options{
 		Selected:  policy.Selected,

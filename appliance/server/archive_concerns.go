@@ -8,7 +8,6 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
-	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/notify"
 	"signalbox/store"
@@ -47,16 +46,6 @@ func labelled(row *condition.Condition, id uuid.UUID, label string) notify.Occur
 	return o
 }
 
-// beganAt collects an occurrence under the name of its daemon.
-func (p *archiveControl) beganAt(tx *store.Tx, daemon uuid.UUID, o notify.Occurrence) error {
-	d, err := registry.DaemonByID(tx, daemon)
-	if store.NoRowIsZero(err) != nil {
-		return err
-	}
-	o.Label = d.Name
-	return p.notify.Began(tx, o)
-}
-
 // daemonWentOffline needs no grace of its own: the registry has waited for the offline threshold, also after a start.
 func (p *archiveControl) daemonWentOffline(tx *store.Tx, no int64) error {
 	d, err := registry.SelectDaemon(tx, no)
@@ -67,27 +56,4 @@ func (p *archiveControl) daemonWentOffline(tx *store.Tx, no int64) error {
 		return err
 	}
 	return p.notify.Began(tx, labelled(condition.DaemonOffline, d.ID, d.Name))
-}
-
-func (p *archiveControl) clientLost(tx *store.Tx, d archive.DaemonRef, kind archive.AlertKind) error {
-	row := condition.TorrentClient
-	if kind == archive.AlertContentRoot {
-		row = condition.ContentRoot
-		if away, err := copies.Absentees(tx); err != nil || away[d.No].Allowed > 0 {
-			return err
-		}
-	}
-	return p.beganAt(tx, d.ID, notify.About(row, d.ID))
-}
-
-// routeBroke is silent about a route that may only be waiting for its source's disk, which has an alert of its own.
-func (p *archiveControl) routeBroke(tx *store.Tx, r *route.Route) error {
-	if away, err := copies.Absentees(tx); err != nil || away[r.Source.Ref.No].Disk && !r.Failed() {
-		return err
-	}
-	return p.notify.Began(tx, labelled(condition.RouteBroken, r.ID, r.Name))
-}
-
-func (p *archiveControl) routeFellBack(tx *store.Tx, r *route.Route) error {
-	return p.notify.Began(tx, labelled(condition.RouteFallback, r.ID, r.Name))
 }

@@ -12,8 +12,8 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/attention/condition"
-	"signalbox/appliance/notify"
 	"signalbox/store"
 )
 
@@ -35,16 +35,23 @@ func (p *archiveControl) buildCopies(log zerolog.Logger) {
 		OnAlert: func(tx *store.Tx, daemon uuid.UUID, alert copies.Alert, onlyInTrash bool) error {
 			row, title, prefix := condition.Absence(alert == copies.AlertLost, onlyInTrash)
 			tx.AfterCommit(func() { log.Error().Stringer("daemon", daemon).Str("next", row.Remedy).Msg(title) })
-			o := notify.About(row, daemon)
+			if row != condition.CopyIncomplete { // which a scrub can end before any check has seen it
+				return nil
+			}
+			d, err := registry.DaemonByID(tx, daemon)
+			if err != nil {
+				return err
+			}
+			o := labelled(row, daemon, d.Name)
 			o.Title, o.GroupKey = title, prefix+daemon.String()
-			return p.beganAt(tx, daemon, o)
+			return p.notify.Began(tx, o)
 		},
 		OnRot: func(tx *store.Tx, d archive.DaemonRef, r *pb.CopyReport) error {
 			row := condition.CopyCorrupt
 			tx.AfterCommit(func() {
 				log.Error().Stringer("daemon", d.ID).Uint32("files", r.GetRottenCount()).Str("next", row.Remedy).Msg(row.Title)
 			})
-			return p.beganAt(tx, d.ID, notify.About(row, d.ID))
+			return nil
 		},
 	})
 	p.metrics.ofCopies = []prometheus.Collector{scrubs,

@@ -3,7 +3,6 @@ package server
 import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/policy"
-	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/attention/condition"
 	"signalbox/store"
 )
@@ -19,10 +18,8 @@ func (p *archiveControl) buildQueue() {
 		Previews:  p.preflight,
 		Jobs:      p.jobs,
 		Routes:    p.routes,
-		Tell:      p.reportSetback,
 		Trouble:   func(err error) { p.metrics.Trouble("queue", err) },
 	})
-	p.notify.SetRecheck(condition.PolicyUnmet, recheckPolicy)
 	p.policies = policy.New(policy.Options{
 		Store:     p.db,
 		Upkeep:    p.db.Upkeep(),
@@ -32,29 +29,9 @@ func (p *archiveControl) buildQueue() {
 		Inventory: p.inventory,
 		Routes:    p.routes,
 		Copies:    p.copies,
-		Tell:      p.reportUnmet,
 		NotifyHeld: func(tx *store.Tx, held *policy.Policy, folder string) error {
 			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name+" ("+folder+")"))
 		},
 		Trouble: func(err error) { p.metrics.Trouble("policies", err) },
 	})
-}
-
-// reportSetback takes no fault of storage for a cause, because a batch's items stay failed when that is fixed.
-func (p *archiveControl) reportSetback(tx *store.Tx, s batch.Setback) error {
-	o := labelled(condition.BatchFailed, s.ID, s.Title)
-	o.Causes = causesOfFailures(s.Failures, nil)
-	return p.notify.Began(tx, o)
-}
-
-func (p *archiveControl) reportUnmet(tx *store.Tx, unmet *policy.Policy, kind policy.TroubleKind, failures []batch.Failure) error {
-	storage, err := registry.StorageAlerts(tx)
-	if err != nil {
-		return err
-	}
-	o := labelled(condition.PolicyUnmet, unmet.ID, unmet.Name)
-	o.Title += kind.Suffix()
-	o.GroupKey += string(kind)
-	o.Causes = causesOfFailures(failures, storage)
-	return p.notify.Began(tx, o)
 }

@@ -76,7 +76,7 @@ func (p *backups) checkSchedule(context.Context) (attention.Finding, error) {
 	// After a start, the schedule reports no trouble while it catches up. Only a recent backup is a recovery.
 	status := p.schedule.Status()
 	catchingUp := p.clock.Now().Sub(status.Last) > 2*status.Every
-	return attention.Finding{Text: p.schedule.Trouble(), Off: catchingUp}, nil
+	return attention.Finding{Text: p.schedule.Trouble(), Unproven: catchingUp}, nil
 }
 
 func (p *backups) checkDrill(context.Context) (attention.Finding, error) {

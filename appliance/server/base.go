@@ -61,6 +61,8 @@ type base struct {
 
 	effect atomic.Pointer[config.Config] // cfg with what Reload has changed
 
+	askedToStop bool // set by Run before the planes close, unless a failure ends it
+
 	listenerURL  string // set by bind; see URL
 	listenerAddr string // host:port, set with it
 }

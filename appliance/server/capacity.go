@@ -91,7 +91,7 @@ func (b *base) checkDisk(service *capacity.Service) probeFunc {
 		}
 		text := fmt.Sprintf("The data directory has %d MiB left, and the warning begins at %d MiB on this disk (see agent.disk_free_warning).",
 			free>>20, least>>20)
-		return attention.Finding{Text: text, Remedy: service.Warning(), Stage: attention.Urgent}, nil
+		return attention.Finding{Text: text, Remedy: service.Warning(), Stage: attention.Urgent, Amount: fmt.Sprintf("%d MiB left", free>>20)}, nil
 	}
 }
 

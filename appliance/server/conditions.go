@@ -35,6 +35,7 @@ func buildConditions(_ context.Context, b *base, s *services) (plane, error) {
 	}
 	if b.demo == nil && !b.cfg.Rehearsal() {
 		src.Probes = append(src.Probes, adviceProbes(s.backups)...)
+		src.Probes = append(src.Probes, attention.Probe{Condition: condition.HeartbeatFailing, Check: s.checkHeartbeat})
 	}
 	if b.cfg.Archive.Enabled {
 		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs, Copies: s.archive.copies,

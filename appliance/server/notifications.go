@@ -52,10 +52,7 @@ func buildNotifications(_ context.Context, b *base, s *services) (plane, error) 
 	s.notifications = p
 	return plane{
 		metrics: []prometheus.Collector{m.sent, m.tries, waiting},
-		runners: []runner{
-			{"notifications", p.service.Run},
-			{"offline agents", p.service.WatchOffline},
-		},
+		runners: []runner{{"notifications", p.service.Run}},
 		workers: []worker{{"notification retention", retentionEvery, b.pruning.Guard(p.prune)}},
 		prepare: p.prepare,
 		close:   p.close,

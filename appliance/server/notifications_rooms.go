@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -24,7 +25,7 @@ type roomChannel struct {
 
 func (c *roomChannel) kind() notify.ChannelKind {
 	k := notify.RoomKind()
-	k.Guard, k.Send = c, c.send
+	k.Guard, k.Send, k.Revise = c, c.send, c.revise
 	k.Target = func(s notify.Settings) string { return s.Text("target") } // from Resolve
 	return k
 }
@@ -163,8 +164,13 @@ func (c *roomChannel) send(ctx context.Context, s notify.Settings, m notify.Mess
 	if err != nil {
 		return err
 	}
-	n := timeline.Notification{ID: m.ID, RoomID: settingID(s, "room"), Mention: settingID(s, "mention"), Topic: p.Topic,
-		Headline: p.Headline, Quote: p.Quote, Link: c.rooms.cfg.Server.PublicURL + console.Prefix + p.Page}
+	n := timeline.Notification{ID: m.ID, RoomID: settingID(s, "room"), Topic: p.Topic, InChannel: p.InChannel, IsEnd: p.IsEnd,
+		Headline: p.Headline, Quote: p.Quote}
+	pages := c.rooms.cfg.Server.PublicURL + console.Prefix
+	n.Link, n.RoomLink = pages+p.Page, pages+"/rooms/"+n.RoomID.String()
+	if p.Mentions {
+		n.Mention = settingID(s, "mention")
+	}
 	return c.rooms.db.Update(ctx, "notify a room", func(tx *store.Tx) error {
 		if posted, err := timeline.Notified(tx, n); posted || err != nil { // whatever has changed since
 			return err
@@ -174,6 +180,26 @@ func (c *roomChannel) send(ctx context.Context, s notify.Settings, m notify.Mess
 			return undeliverable(err)
 		}
 		return c.rooms.timeline.Notify(tx, owner, n)
+	})
+}
+
+// revise leaves alone what the owner could no longer post. The incident's next message reports the refusal.
+func (c *roomChannel) revise(ctx context.Context, s notify.Settings, owner string, revisions []notify.Revision) error {
+	roomID := settingID(s, "room")
+	return c.rooms.db.Update(ctx, "revise notifications", func(tx *store.Tx) error {
+		for _, r := range revisions {
+			_, err := c.owner(tx, owner, r.Post, roomID)
+			if _, isRefused := errors.AsType[*notify.SendError](undeliverable(err)); isRefused {
+				continue
+			}
+			if err == nil {
+				err = c.rooms.timeline.ReviseHeadline(tx, roomID, r.Topic, r.Mark, r.Headline)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 

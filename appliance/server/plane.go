@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/held"
 	"signalbox/appliance/ops/backup/offsite"
 	"signalbox/appliance/ops/capacity"
+	"signalbox/appliance/ops/liveness"
 	"signalbox/appliance/proposal"
 	"signalbox/transport"
 	"signalbox/transport/api"
@@ -23,6 +24,7 @@ func planes() []builder {
 		buildTLS,
 		buildNotifications,
 		buildOwnership,
+		buildStops, // reads the stamp before buildRooms raises it
 		buildAccess,
 		buildAgents,
 		buildRooms, // gives a restored database its new epoch, so whoever reads the epoch comes later
@@ -35,6 +37,7 @@ func planes() []builder {
 		buildCapacity,
 		buildHoldBack,
 		buildConditions,
+		buildHeartbeat,
 		buildDoctor,
 		buildAPI,
 		buildConsole,
@@ -61,6 +64,7 @@ type services struct {
 	capacity      *capacity.Service
 	attention     *attention.Service
 	watcher       *attention.Watcher
+	heartbeat     *liveness.Heartbeat // nil without a URL
 	api           *api.API
 }
 

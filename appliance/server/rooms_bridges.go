@@ -79,24 +79,25 @@ func (p *rooms) countBridgeOutbox(ctx context.Context) (waiting float64, err err
 
 // runBridges bridges while no other server has replaced this one.
 func (p *rooms) runBridges(s *services) func(context.Context) error {
-	noteIfReplaced := func(ctx context.Context) {
-		if s.ownership.Trouble() == "" {
-			return
-		}
+	noteReplaced := func(ctx context.Context) {
 		if err := p.bridges.Replaced(context.WithoutCancel(ctx)); err != nil {
 			p.log.Warn().Err(err).Msg("cannot record that another server bridges now; restart this one before it takes over again")
 		}
 	}
-	run := s.ownership.While(func(ctx context.Context) error {
-		resume := loop.Idle(p.clock)
-		p.bridges.Run(ctx)
-		resume()
-		noteIfReplaced(ctx)
-		return nil
-	})
 	return func(ctx context.Context) error {
-		noteIfReplaced(ctx)
-		return run(ctx)
+		if s.ownership.Replaced() {
+			noteReplaced(ctx)
+		}
+		return s.ownership.While(func(term context.Context) error {
+			resume := loop.Idle(p.clock)
+			p.bridges.Run(term)
+			resume()
+			// The server may have taken over again by now, so a term that ends without a shutdown is evidence too.
+			if ctx.Err() == nil || s.ownership.Replaced() {
+				noteReplaced(ctx)
+			}
+			return nil
+		})(ctx)
 	}
 }
 

@@ -30,6 +30,7 @@ func (a *Appliance) Run(ctx context.Context, ready func()) error {
 	var failure error
 	select {
 	case <-ctx.Done():
+		a.askedToStop = true
 		a.log.Info().Msg("shutting down: draining connections")
 	case <-a.group.failed():
 		failure = a.group.err()

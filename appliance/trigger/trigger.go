@@ -18,25 +18,24 @@ type Trigger struct {
 	Event  string // completes "When ..."
 	Scope  string // the resource that one must be allowed to read to know of it
 	Global bool   // it belongs to no project
-	Bursts bool   // one mistake causes many, so a needs_attention rule groups them by project
 }
 
 var all = []Trigger{
-	{Name: "task_failed", Event: "a task fails", Scope: "tasks", Bursts: true},
+	{Name: "task_failed", Event: "a task fails", Scope: "tasks"},
 	{Name: "agent_offline", Alias: "agent_away", Event: "an agent is offline", Scope: "agents"},
-	{Name: "fire_buffered", Event: "a scheduled run waits for an agent", Scope: "schedules", Bursts: true},
+	{Name: "fire_buffered", Event: "a scheduled run waits for an agent", Scope: "schedules"},
 	{Name: "fire_expired", Event: "a scheduled run expires", Scope: "schedules"},
-	{Name: "command_timeout", Event: "a command times out", Scope: "commands", Bursts: true},
-	{Name: "circuit_breaker", Event: "a failing schedule is disabled", Scope: "schedules", Bursts: true},
+	{Name: "command_timeout", Event: "a command times out", Scope: "commands"},
+	{Name: "circuit_breaker", Event: "a failing schedule is disabled", Scope: "schedules"},
 	{Name: "system_trouble", Event: "the server or archive is in trouble", Scope: "home", Global: true},
-	{Name: "job_failed", Event: "an archive job fails", Scope: "archive", Global: true, Bursts: true},
-	{Name: "job_held", Event: "an archive job needs a decision", Scope: "archive", Global: true, Bursts: true},
+	{Name: "job_failed", Event: "an archive job fails", Scope: "archive", Global: true},
+	{Name: "job_held", Event: "an archive job needs a decision", Scope: "archive", Global: true},
 	{Name: "daemon_offline", Event: "an archive daemon is offline", Scope: "archive", Global: true},
 	{Name: "route_broken", Event: "an archive route breaks", Scope: "archive", Global: true},
 	{Name: "automation_stopped", Event: "an automation rule is stopped", Scope: "commands"},
-	{Name: "worker_offline", Event: "a worker goes down", Scope: "workers", Bursts: true},
-	{Name: "queue_unserved", Event: "a queue has no worker", Scope: "queues", Bursts: true},
-	{Name: "schedule_overdue", Event: "a schedule is overdue", Scope: "schedules", Bursts: true},
+	{Name: "worker_offline", Event: "a worker goes down", Scope: "workers"},
+	{Name: "queue_unserved", Event: "a queue has no worker", Scope: "queues"},
+	{Name: "schedule_overdue", Event: "a schedule is overdue", Scope: "schedules"},
 	{Name: "broker_unreachable", Event: "a broker is unreachable", Scope: "queues"},
 	{Name: "task_lost", Event: "a task is lost", Scope: "tasks"},
 	{Name: "queue_deep", Event: "a queue has a backlog", Scope: "queues"},
@@ -47,6 +46,7 @@ var all = []Trigger{
 	{Name: "room_agent_loop", Event: "room agents talk in a loop", Scope: "public-rooms", Global: true},
 	{Name: "proposal_pending", Event: "a proposal awaits approval", Scope: "public-rooms", Global: true},
 	{Name: "worker_events_off", Event: "a worker sends no task events", Scope: "workers"},
+	{Name: "cancel_missed", Event: "a cancelled task runs", Scope: "tasks"},
 	{Name: NeedsAttention, Event: "anything needs attention", Scope: "notifications"},
 }
 

@@ -73,7 +73,11 @@ func newRulesListCommand(opts *cli.Options) *cobra.Command {
 				for _, id := range r.Channels {
 					to = append(to, names[id])
 				}
-				return []string{r.Name, r.Trigger, cli.Dash(cli.Text(r.Pattern)), human.Elapsed(time.Duration(r.GroupSeconds) * time.Second),
+				covers := cli.Text(r.Pattern)
+				if len(r.ExcludedProjects) > 0 { // such a rule has no pattern
+					covers = "not in " + strings.Join(r.ExcludedProjects, ", ")
+				}
+				return []string{r.Name, r.Trigger, cli.Dash(covers), human.Elapsed(time.Duration(r.GroupSeconds) * time.Second),
 					cli.Dash(strings.Join(to, ", ")), onOff(r.IsEnabled), r.ID}
 			},
 		}),
@@ -85,6 +89,7 @@ type ruleFlags struct {
 	trigger, pattern string
 	group            time.Duration
 	channels         []string
+	excluded         []string
 }
 
 func (f *ruleFlags) add(cmd *cobra.Command) {
@@ -94,6 +99,7 @@ func (f *ruleFlags) add(cmd *cobra.Command) {
 		strings.Join(condition.Patterns(), ", "))
 	cli.DurationVar(cmd.Flags(), &f.group, "group", 5*time.Minute, "group repeats into one message per this interval, 10s to 24h")
 	cmd.Flags().StringSliceVar(&f.channels, "channel", nil, "channel to notify: name, id or unique id prefix; repeatable")
+	cmd.Flags().StringSliceVar(&f.excluded, "exclude-project", nil, "project that a needs_attention rule leaves out; repeatable, '' for none")
 }
 
 // body is what was given.
@@ -107,6 +113,9 @@ func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *cli.Scope) 
 			return nil, cli.Usagef("--group: must be whole seconds, from 10s to 24h, got %s", human.Duration(f.group))
 		}
 		body.GroupSeconds = new(int(f.group / time.Second))
+	}
+	if cmd.Flags().Changed("exclude-project") {
+		body.ExcludedProjects = append([]string{}, f.excluded...)
 	}
 	if len(f.channels) > 0 {
 		all, err := fetchChannels(ctx, s)
@@ -222,6 +231,7 @@ func newRulesUpdateCommand(opts *cli.Options) *cobra.Command {
 		Use:   "update RULE",
 		Short: "Update a rule",
 		Example: `  signalbox notifications rules update mail-failures --group 1h
+  signalbox notifications rules update attention --exclude-project staging
   signalbox notifications rules update mail-failures --pattern '' --channel ops --channel phone`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

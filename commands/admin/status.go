@@ -22,9 +22,9 @@ func NewStatusCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the server's status; exit code 8 when it is degraded",
-		Long: `Show the server's status, the health of each project, and what needs attention: first outages, such as data at risk,
-held work and whatever is offline, then the five failure groups with the most failures in the last 24 hours.
-These leave the exit code at 0; it is 8 when the server is not ready, holds task events back, or has a damaged database.`,
+		Long: `Show what needs attention: first outages, such as data at risk, held work and whatever is offline, then the five failure
+groups with the most failures in the last 24 hours. What is and is not watched follows, then each project and the server.
+Problems leave the exit code at 0; it is 8 when the server is not ready, holds task events back, or has a damaged database.`,
 		Example: `  signalbox status
   signalbox status --server https://signalbox.example.com --api-key-file admin.key --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -42,7 +42,8 @@ These leave the exit code at 0; it is 8 when the server is not ready, holds task
 				doc = doc.With("held", first)
 			}
 			err = opts.Print(doc, func() error {
-				return errors.Join(showStatus(opts, s.V, archiveLine(cmd.Context(), opts, c)), showStatusHeld(opts, first))
+				return errors.Join(showProblems(opts, s.V), showStatusHeld(opts, first), showCoverage(opts, s.V), showHealth(opts, s.V.Projects),
+					showServer(opts, s.V, archiveLine(cmd.Context(), opts, c)))
 			})
 			if err != nil {
 				return err
@@ -55,7 +56,7 @@ These leave the exit code at 0; it is 8 when the server is not ready, holds task
 	}
 }
 
-func showStatus(o *cli.Options, s shape.Status, archive string) error {
+func showServer(o *cli.Options, s shape.Status, archive string) error {
 	space, forecast, history := diskFacts(s)
 	backups := backupLine(o, s.Backup)
 	if s.Offsite != nil && s.Offsite.Stopped {
@@ -65,7 +66,8 @@ func showStatus(o *cli.Options, s shape.Status, archive string) error {
 	if s.Rehearsal {
 		mode = "rehearsal: a read-only copy that runs and sends nothing"
 	}
-	err := o.Out.Facts([2]string{"mode", mode},
+	o.Out.Text("")
+	return o.Out.Facts([2]string{"mode", mode},
 		[2]string{"version", s.Version}, [2]string{"started", o.Out.When(&s.StartedAt)}, [2]string{"epoch", s.Epoch},
 		[2]string{"database", fmt.Sprintf("%s, %s and %s of WAL, schema %d", s.Store.Path, cli.BytesText(s.Store.SizeBytes),
 			cli.BytesText(s.Store.WALBytes), s.Store.SchemaVersion)},
@@ -78,8 +80,6 @@ func showStatus(o *cli.Options, s shape.Status, archive string) error {
 		[2]string{"task agents", fmt.Sprintf("%d of %d online", s.Agents.Online, s.Agents.Total)},
 		[2]string{"commands", fmt.Sprintf("%d pending, %d dispatched", s.Commands.Pending, s.Commands.Dispatched)},
 		[2]string{"rooms", roomFigures(s)}, [2]string{"room agents", roomLines(s)}, [2]string{"archive", archive})
-	outages, failures := shape.SplitConcerns(s.Attention)
-	return errors.Join(err, showHealth(o, s.Projects), showOutages(o, s, outages), showFailing(o, s.Failures, failures))
 }
 
 // archiveLine says how much content is safe; "" if there is none, or the caller may not know.

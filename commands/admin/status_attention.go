@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 
 	"signalbox/appliance/kit/human"
 	"signalbox/commands/cli"
@@ -11,13 +13,39 @@ import (
 // shownFailures is how many failure groups the status prints, as the console's Overview does.
 const shownFailures = 5
 
-// statusTable prints a table after an empty line, unless it has no rows.
+// statusTable prints a table, unless it has no rows. An empty line sets it off from what came before.
 func statusTable(o *cli.Options, rows [][]string, header ...string) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	o.Out.Text("")
+	if o.Out.Wrote {
+		o.Out.Text("")
+	}
 	return o.Out.Table(header, rows)
+}
+
+func showProblems(o *cli.Options, s shape.Status) error {
+	outages, failures := shape.SplitConcerns(s.Attention)
+	switch {
+	case len(s.Attention) > 0:
+	case len(s.Degraded) > 0:
+		o.Out.Text("Degraded: %s", cli.OneLine(strings.Join(s.Degraded, "; ")))
+	default:
+		o.Out.Text("All clear.")
+	}
+	return errors.Join(showOutages(o, s, outages), showFailing(o, s.Failures, failures))
+}
+
+func showCoverage(o *cli.Options, s shape.Status) error {
+	if len(s.Watched) > 0 {
+		o.Out.Text("")
+		o.Out.Text("Watched: %s.", cli.OneLine(shape.WatchedText(s.Watched)))
+	}
+	var rows [][]string
+	for _, g := range s.NotWatched {
+		rows = append(rows, []string{g.Text, g.Next})
+	}
+	return statusTable(o, rows, "NOT WATCHED", "NEXT")
 }
 
 func showHealth(o *cli.Options, projects []shape.ProjectSummary) error {

@@ -102,7 +102,7 @@ func nameLostContent(ctx context.Context, o *cli.Options, c *cli.Client, id stri
 	plan, _, err := cli.List[shape.PolicyDecision](ctx, c, policyPath(id, "plan"), bind.Values(shape.PolicyPlanQuery{}), math.MaxInt)
 	for _, d := range cli.Values(plan) {
 		if d.Lost {
-			o.Out.Say("the policy stops checking %q, including the files that are left", d.Name)
+			o.Out.Say("the policy stops tracking %q; the server still checks any evicted files that are left", d.Name)
 		}
 	}
 	return err

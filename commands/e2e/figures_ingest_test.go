@@ -3,6 +3,8 @@ package e2e
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"testing"
@@ -56,6 +58,55 @@ func BenchmarkServeQuietFleet(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
+// watchEverything gives a server the rule that makes it check every condition.
+func watchEverything(b *testing.B, p *process) {
+	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	b.Cleanup(hook.Close)
+	testkit.Must(p.cli("notifications", "channels", "create", "ops", "--kind", "webhook", "--url", hook.URL))
+	testkit.Must(p.cli("notifications", "rules", "create", "attention", "--trigger", "needs_attention", "--channel", "ops"))
+}
+
+// BenchmarkServeIdleBesideBaseline compares the CPU time of two servers that run at once, each with ten workers that only send
+// heartbeats. A turn is ten seconds.
+func BenchmarkServeIdleBesideBaseline(b *testing.B) {
+	baseline := os.Getenv("SIGNALBOX_BASELINE")
+	if baseline == "" {
+		b.Skip("SIGNALBOX_BASELINE names no binary")
+	}
+	var pids [2]int
+	var fleet []*agentclient.WS
+	for side, binary := range []string{buildBinary(b), baseline} {
+		p := newProcess(b, binary)
+		p.start()
+		b.Cleanup(p.stop)
+		watchEverything(b, p)
+		pids[side] = p.cmd.Process.Pid
+		cfg := p.mint("agent").cfg
+		for i := range 10 {
+			cfg.WorkerID = fmt.Sprint("w", i)
+			ws := testkit.Must(agentclient.DialWS(b.Context(), cfg))
+			defer ws.Close()
+			go receiveAcks(ws, func(string) {})
+			fleet = append(fleet, ws)
+		}
+	}
+	turn := func() {
+		for _, ws := range fleet {
+			<-time.After(10 * time.Second / time.Duration(len(fleet)))
+			testkit.NoError(b, ws.SendJSON(agentwire.TypeHeartbeat, "hb", agentclient.Heartbeat))
+		}
+	}
+	turn()
+	cpu := func(side int) float64 { return usageOf(b, pids[side]).cpu.Seconds() }
+	before := [2]float64{cpu(0), cpu(1)}
+	for b.Loop() {
+		turn()
+	}
+	b.ReportMetric((cpu(0)-before[0])/(cpu(1)-before[1]), "cpu/baseline")
+	b.ReportMetric(100*(cpu(0)-before[0])/b.Elapsed().Seconds(), "%core")
+	b.ReportMetric(0, "ns/op")
+}
+
 // BenchmarkServeBesideBaseline compares the CPU time for an event at full load with that of the binary in SIGNALBOX_BASELINE, in
 // short turns. The total also has the background work between the turns.
 func BenchmarkServeBesideBaseline(b *testing.B) {
@@ -71,6 +122,7 @@ func BenchmarkServeBesideBaseline(b *testing.B) {
 		p.env = []string{"SIGNALBOX_AGENT_COMMIT_DELAY=10ms"}[side:] // so that a turn outlasts the warm-up
 		p.start()
 		b.Cleanup(p.stop)
+		watchEverything(b, p)
 		pids[side] = p.cmd.Process.Pid
 		for i := range 4 {
 			agents[side] = append(agents[side], p.mint(fmt.Sprint("agent-", i)).cfg)

@@ -336,7 +336,10 @@ func (d *deployment) checkAlerts() {
 	byTrigger := map[string]int{}
 	for _, n := range page.Items {
 		byTrigger[n.Trigger]++
-		isAboutTasks := n.Trigger == "task_failed" || n.Trigger == "task_lost"
+		isAboutTasks := slices.Contains([]string{"task_failed", "task_lost", "failure_surge"}, n.Trigger)
+		if n.Trigger == "resolved" || n.Trigger == "closed" { // its alert is in the list too
+			continue
+		}
 		if !isAboutTasks && n.Trigger != "system_trouble" && !strings.Contains(n.Subject, victim.name+" is offline") {
 			d.t.Errorf("a false alarm: %s", n.Subject)
 		}

@@ -55,14 +55,14 @@ func TestInteropMatrixOnAPhone(t *testing.T) {
 			ada.Post(alert.ID, "@triage can we retry this?")
 			r.server.start()
 			hear(alert.ID, "I proposed a retry")
-			proposal = hear(alert.ID, "/console/rooms/")
+			proposal = hear("", "proposes to(?s:.*)/console/rooms/") // a request for approval is in the channel itself
 			ada.Post(alert.ID, "approve")
 			hear(alert.ID, "A reply approves nothing")
 			r.eventually("the worker is back", func() (bool, any) { return r.logged("agent connected to") > 1, nil })
 			return proposal.Text
 		},
 	})
-	hear(alert.ID, "Approved by Ada. The task succeeded")                    // the proposal, edited
+	hear("", "Approved by Ada. The task succeeded")                          // the proposal, edited
 	hear(alert.ID, "proposal .* The task succeeded(?s:.*)shop.charge.*1003") // and a new message, since an edit notifies nobody
 
 	// Both directions keep their order, so whatever a crash repeats arrives before this answer.

@@ -113,6 +113,7 @@ func addressChange(t *testing.T, binary string) {
 		"--archive-offline-threshold=30s", "--archive-stable-reset=1s", "--archive-reconnect-initial=100ms", "--archive-reconnect-cap=500ms")
 	l.route()
 	c := l.set("set", 20, 1<<20)
+	c.stagesByCopy = true // links to files that the preview has hashed take no time, and the next step must come after the unplugging
 	l.copySet(c, patience)
 
 	// While a command is under way: it is sent into the void, then to the new address.

@@ -230,6 +230,9 @@ func (s *shop) startBothWorkers() (busy, idle *daemon) {
 
 // shutDown sends tasks meanwhile, because an idle taskiq worker on Python 3.11 notices the signal only with its next message.
 func (s *shop) shutDown(worker *daemon) {
+	if s.engine.Name == engine.RQ {
+		s.awaitBlockedWorker()
+	}
 	testkit.NoError(s.t, worker.cmd.Process.Signal(syscall.SIGTERM))
 	s.eventually("the worker has ended", func() (bool, any) {
 		select {
@@ -239,6 +242,17 @@ func (s *shop) shutDown(worker *daemon) {
 			s.send("last")
 			return false, nil
 		}
+	})
+}
+
+// awaitBlockedWorker waits until the only RQ worker asks Redis for its next job. An idle worker stops by raising an exception in its
+// signal handler. RQ counts as idle while the agent still reports the last job, and the agent swallows every exception there.
+func (s *shop) awaitBlockedWorker() {
+	conn := testkit.Must(redis.DialURL(s.redis))
+	defer conn.Close()
+	s.eventually("the worker waits for a job", func() (bool, any) {
+		clients := testkit.Must(redis.String(conn.Do("INFO", "clients")))
+		return slices.Contains(strings.Fields(clients), "blocked_clients:1"), clients
 	})
 }
 

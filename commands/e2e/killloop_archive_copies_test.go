@@ -16,7 +16,7 @@ const loopRetention = 2 * time.Second
 // policies are those of the case's job. A move copies: files that the target shares by hard links are not given up.
 func (c *archiveCase) policies() map[string]any {
 	p := map[string]any{"keep_free_bytes": 1, "trash_retention_seconds": int(loopRetention / time.Second)}
-	if c.evict {
+	if c.evict || c.stagesByCopy {
 		p["stage_methods"] = []string{"copy"}
 	}
 	return p

@@ -87,15 +87,16 @@ type archiveLoop struct {
 
 // archiveCase is one resource and the job that is to copy it.
 type archiveCase struct {
-	name    string
-	files   map[string][]byte // below the content root
-	job     string
-	evict   bool
-	cancels bool
-	seeded  bool // the target had the files before the job
-	state   string
-	loses   bool // the target is to lose its copy of a move
-	lost    bool // it has; guarded by the loop's mu
+	name         string
+	files        map[string][]byte // below the content root
+	job          string
+	evict        bool
+	cancels      bool
+	stagesByCopy bool
+	seeded       bool // the target had the files before the job
+	state        string
+	loses        bool // the target is to lose its copy of a move
+	lost         bool // it has; guarded by the loop's mu
 }
 
 func (a *archiveLoop) String() string {

@@ -26,7 +26,7 @@ type bulkFilter struct {
 func (f *bulkFilter) add(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.engine, "engine", "", "only tasks of this engine, such as celery; needed when tasks of several match")
-	fs.StringVar(&f.state, "state", "", "tasks in this state, or lost or orphaned (default: failure)")
+	fs.StringVar(&f.state, "state", "", "tasks in this state, or lost, orphaned or may_not_have_run (default: failure)")
 	fs.StringVar(&f.queue, "queue", "", "only tasks of this queue")
 	fs.StringVar(&f.name, "name", "", "only tasks of this name")
 	fs.StringVar(&f.worker, "worker", "", "only tasks that ran on this worker")

@@ -37,8 +37,12 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 	var skip skipFlags
 	var confirm cli.Confirmation
 	b.check = func(ctx context.Context, s *cli.Scope, tasks []taskOutcome) error {
-		if slices.ContainsFunc(tasks, func(t taskOutcome) bool { return t.lost }) {
-			opts.Out.Say("warning: %s", task.LostRetryWarning)
+		var ends task.OpenEnds
+		for _, t := range tasks {
+			ends.Add(t.end)
+		}
+		if ends.Missing || ends.Started+ends.NotStarted > 1 { // one unknown task has its own warning
+			opts.Out.Say("warning: %s", ends.Warning())
 		}
 		if len(tasks) > 1 && b.retry.OverrideArgs == nil {
 			b.retry.SkipRetried, b.retry.SkipUnconfirmed = skip.Retried, skip.Unconfirmed
@@ -47,7 +51,12 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 		for i, t := range tasks {
 			refs[i] = TaskRef{t.Engine, t.TaskID}
 		}
-		question := warnBeforeRetry(ctx, s, opts, b.retry, refs...).question()
+		warned := warnBeforeRetry(ctx, s, opts, b.retry, refs...)
+		// A colleague may retry it at this very moment, so the server checks again. A key's replay must have the first request's options.
+		if len(tasks) == 1 && warned.untouched == 1 && b.retry.OverrideArgs == nil && b.idempotencyKey == "" {
+			b.retry.SkipRetried, b.retry.SkipUnconfirmed = skip.Retried, skip.Unconfirmed
+		}
+		question := warned.question()
 		if question == "" || !opts.Stdio.InIsTerminal {
 			return nil
 		}
@@ -57,9 +66,9 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 		Use:   "retry TASK...",
 		Short: "Run tasks again",
 		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A Celery retry runs the task alone, without the rest\n" +
-			"of its chain or chord. A known step gets a warning, and on a terminal you are asked. So does a task that is unfinished,\n" +
+			"of its chain or chord. A known step gets a warning, and on a terminal you are asked. So does a task that has no known end,\n" +
 			"has succeeded, was cancelled, or was or may have been retried; of several tasks without --args, those are skipped\n" +
-			"by default." + taskBatchLong,
+			"by default, unless they are lost, orphaned or unknown." + taskBatchLong,
 		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
 		Args: cobra.MinimumNArgs(1),
@@ -86,7 +95,11 @@ func fetchRelated(ctx context.Context, s *cli.Scope, task TaskRef) (related shap
 }
 
 // warnedTasks counts the tasks that got a warning before their retry.
-type warnedTasks struct{ retried, others, doubtful, steps int }
+type warnedTasks struct {
+	retried, others, doubtful, steps int
+
+	untouched int // those that are known to need no warning about an earlier retry
+}
 
 // question is what a terminal asks about them; "" is nothing.
 func (w warnedTasks) question() string {
@@ -113,8 +126,10 @@ func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *s
 			warned.retried++
 		case warnUnlessSkipped(o, ref, retry, task.RetryState(related.RetryState)):
 			warned.others++
+		case task.RetryState(related.RetryState) == task.NotRetried:
+			warned.untouched++
 		}
-		warnings := task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk && retry.OverrideArgs == nil)
+		warnings := task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk && retry.OverrideArgs == nil, related.OtherQueue)
 		for _, warning := range warnings {
 			o.Out.Say("warning: %s: %s", cli.OneLine(ref.String()), cli.OneLine(warning))
 		}
@@ -162,7 +177,7 @@ func warnUnlessSkipped(o *cli.Options, ref TaskRef, retry *shape.RetryTask, stat
 	if state.InDoubt() {
 		skipped = retry.SkipUnconfirmed
 	}
-	if skipped || state.Warning() == "" {
+	if skipped && !state.NeverSkipped() || state.Warning() == "" {
 		return false
 	}
 	o.Out.Say("warning: %s: %s", cli.OneLine(ref.String()), state.Warning())
@@ -210,7 +225,7 @@ type taskOutcome struct {
 	Command *cli.Record[shape.Command] `json:"command"`
 	Error   *string                    `json:"error"`
 	agentID string
-	lost    bool
+	end     task.RetryStatus // see endOf
 }
 
 func (b *taskBatch) add(cmd *cobra.Command, opts *cli.Options) {
@@ -284,7 +299,7 @@ func (b *taskBatch) plan(ctx context.Context, o *cli.Options, s *cli.Scope, args
 	}
 	seen := map[TaskRef]bool{}
 	for _, arg := range args {
-		task, lost, err := targetTask(ctx, s, o, TaskRef{b.engine, arg})
+		task, end, err := targetTask(ctx, s, o, TaskRef{b.engine, arg})
 		if err != nil {
 			return nil, err
 		}
@@ -292,7 +307,7 @@ func (b *taskBatch) plan(ctx context.Context, o *cli.Options, s *cli.Scope, args
 			continue
 		}
 		seen[task] = true
-		t := taskOutcome{Engine: task.Engine, TaskID: task.TaskID, agentID: named, lost: lost}
+		t := taskOutcome{Engine: task.Engine, TaskID: task.TaskID, agentID: named, end: end}
 		if named == "" {
 			if t.agentID, err = agentFor(ctx, s, agents, task, b.action); err != nil {
 				return nil, err
@@ -303,26 +318,33 @@ func (b *taskBatch) plan(ctx context.Context, o *cli.Options, s *cli.Scope, args
 	return out, nil
 }
 
+// endOf fills in what task.OpenEnds asks of a task that is lost, orphaned or unknown. One that waits or runs is skipped, or has its own
+// warning.
+func endOf(t shape.Task) task.RetryStatus {
+	missing := t.LostAt != nil || t.Orphaned
+	return task.RetryStatus{NoEnd: missing || t.State == task.Unknown, Started: t.StartedAt != nil, Missing: missing}
+}
+
 // targetTask identifies the task of a command. One that no event told of may still wait in its queue, so it passes with a
 // notice as long as its engine is given. So does any task for a key that may issue commands but not read tasks.
-func targetTask(ctx context.Context, s *cli.Scope, o *cli.Options, given TaskRef) (task TaskRef, lost bool, err error) {
+func targetTask(ctx context.Context, s *cli.Scope, o *cli.Options, given TaskRef) (ref TaskRef, end task.RetryStatus, err error) {
 	found, err := FindTask(ctx, s, given)
 	if err == nil {
-		return TaskRef{found.V.Engine, found.V.TaskID}, found.V.LostAt != nil || found.V.Orphaned, nil
+		return TaskRef{found.V.Engine, found.V.TaskID}, endOf(found.V), nil
 	}
-	task = given.split()
+	ref = given.split()
 	switch {
-	case task.Engine == "" || cli.IsUnknownProject(err):
-		return task, false, err
+	case ref.Engine == "" || cli.IsUnknownProject(err):
+		return ref, end, err
 	case fault.Is(err, fault.NotFound):
-		if whole, ok := wholeID(ctx, s, task); ok {
-			return task, false, cli.NotFound("no task %s: use the full task id, as in %s", task, whole)
+		if whole, ok := wholeID(ctx, s, ref); ok {
+			return ref, end, cli.NotFound("no task %s: use the full task id, as in %s", ref, whole)
 		}
-		o.Out.Say("no task %s is known here; sent as it is", task)
+		o.Out.Say("no task %s is known here; sent as it is", ref)
 	case !fault.Is(err, fault.Forbidden):
-		return task, false, err
+		return ref, end, err
 	}
-	return task, false, nil
+	return ref, end, nil
 }
 
 // wholeID finds a task whose UUID begins as the given id does. Celery would report success for revoking the shortened one.

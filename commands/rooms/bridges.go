@@ -196,14 +196,17 @@ They can learn whatever it can read. You must own the agent or be an admin, and 
 			return err
 		}
 		method, who := http.MethodPut, "unlinked people"
+		warning := "\nthrough its answers they can reach other agents in its rooms that accept its mentions; " +
+			"prevent that with: signalbox roomagents policy OTHER --owner-only"
 		if revoke {
 			method, who = http.MethodDelete, "only linked users"
+			warning = ""
 		}
 		if err := c.Do(ctx, method, cli.APIPath("bridges", b.V.ID, "agents", agent), nil, nil, nil); err != nil {
 			return err
 		}
 		return opts.Print(cli.Doc("bridge_id", b.V.ID).With("agent_id", agent).With("allowed", !revoke),
-			opts.Out.Line("%s on %s may address %s, within its policy", who, b.V.Name, args[0]))
+			opts.Out.Line("%s on %s may address %s, within its policy%s", who, b.V.Name, args[0], warning))
 	})
 }
 

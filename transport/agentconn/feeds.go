@@ -58,7 +58,8 @@ type feed struct {
 	refs  int // sessions of the agent; under feeds.mu
 	// retired is set when the last has left. Nothing wakes the feed after that, and later sessions have a new one.
 	retired atomic.Bool
-	// proofs counts the sessions that have been opened for commands. Each outdates the order that a look has found.
+	// proofs counts how often a session has been opened for commands, or has answered or missed a ping. Each outdates the order
+	// that a look has found.
 	proofs atomic.Uint64
 
 	// Between two looks the session that is served first is parked. Only looks use these.
@@ -109,8 +110,8 @@ func (f *feeds) close() {
 	f.wg.Wait()
 }
 
-// proven has the agent's feed, if it has one, put its sessions in order anew. From here on it claims nothing by the old order.
-func (f *feeds) proven(agentNo int64) {
+// reorder has the agent's feed, if it has one, put its sessions in order anew. From here on it claims nothing by the old order.
+func (f *feeds) reorder(agentNo int64) {
 	f.mu.Lock()
 	a := f.agents[agentNo]
 	f.mu.Unlock()
@@ -169,8 +170,8 @@ func (a *feed) pause(d time.Duration) bool {
 }
 
 // look offers what waits to the sessions, the newest first; an older one gets only the commands that it can carry out
-// and no newer one can. A session that is closing takes nothing: the next newest stands in for it. It returns the
-// pause before another look when one is due without a hint, else 0.
+// and no newer one can. A session that is closing or does not answer a ping takes nothing: the next newest stands in for it.
+// It returns the pause before another look when one is due without a hint, else 0.
 func (a *feed) look() (retry time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
@@ -184,10 +185,12 @@ func (a *feed) look() (retry time.Duration) {
 	}
 	proofs := a.proofs.Load()
 	outranked := func() bool { return a.proofs.Load() != proofs }
+	began := a.feeds.ws.clock.Elapsed()
+	sessions := a.feeds.ws.slots.newestFirst(a.id)
 	var served *wsConn             // the first
 	stated := map[string]bool{}    // engines whose contract a served session states
 	met := map[command.Need]bool{} // by a served session
-	for _, c := range a.feeds.ws.slots.newestFirst(a.id) {
+	for i, c := range sessions {
 		news := slices.DeleteFunc(slices.Clone(c.retryEngines), func(engine string) bool { return stated[engine] })
 		needs := slices.DeleteFunc(slices.Clone(c.serves), func(n command.Need) bool { return met[n] })
 		if served != nil && len(news)+len(needs) == 0 || c.closing() {
@@ -197,7 +200,12 @@ func (a *feed) look() (retry time.Duration) {
 			a.expel()
 			continue
 		}
-		welcome, err := a.offer(ctx, c, command.ClaimRequest{Limit: claimBatch, RetryEngines: news, Serves: needs, Outranked: outranked})
+		if !c.freshAt(began) && !c.probe() {
+			probeStale(sessions[i+1:], began)
+			a.expel()
+			continue
+		}
+		welcome, err := a.offer(ctx, c, began, command.ClaimRequest{Limit: claimBatch, RetryEngines: news, Serves: needs, Outranked: outranked})
 		switch {
 		case errors.Is(err, errBacklog):
 			return backlogRetry
@@ -224,10 +232,20 @@ func (a *feed) look() (retry time.Duration) {
 		}
 	}
 	if served != nil {
+		unfit := func() bool { return outranked() || !served.freshAt(a.feeds.ws.clock.Elapsed()) }
 		a.parked, a.unpark = served, a.feeds.ws.commands.Park(served.peer,
-			command.ClaimRequest{Limit: 1, RetryEngines: served.retryEngines, Serves: served.serves, Stop: served.session.Context().Done(), Outranked: outranked})
+			command.ClaimRequest{Limit: 1, RetryEngines: served.retryEngines, Serves: served.serves, Stop: served.session.Context().Done(), Outranked: unfit})
 	}
 	return 0
+}
+
+// probeStale pings the sessions together, so that the waits for several frozen workers do not add up.
+func probeStale(sessions []*wsConn, at time.Duration) {
+	for _, c := range sessions {
+		if !c.freshAt(at) {
+			c.probe()
+		}
+	}
 }
 
 // expel closes the sessions of an agent that is no longer welcome, for when nothing is offered to them.
@@ -246,11 +264,16 @@ func (a *feed) closeRevoked() {
 	}
 }
 
-// offer claims for one session until nothing is left that it may take. It returns false when the agent is revoked or
-// its project archived, and errBacklog when the session must take first what it has.
-func (a *feed) offer(ctx context.Context, c *wsConn, request command.ClaimRequest) (welcome bool, err error) {
+// offer claims for one session until nothing is left that it may take, or it must show life again. It returns false when the
+// agent is revoked or its project archived, and errBacklog when the session must take first what it has.
+func (a *feed) offer(ctx context.Context, c *wsConn, asOf time.Duration, request command.ClaimRequest) (welcome bool, err error) {
 	commands := a.feeds.ws.commands
-	for {
+	for ; ; asOf = a.feeds.ws.clock.Elapsed() {
+		if !c.freshAt(asOf) {
+			c.probe()
+			a.expel()
+			return true, nil
+		}
 		if c.session.QueuedBytes() > maxBacklogBytes {
 			return true, errBacklog
 		}

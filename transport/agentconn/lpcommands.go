@@ -22,6 +22,10 @@ const (
 	defaultFrames = 50
 )
 
+// pollFreshFor is how long a poll shows that its process is alive. A poll cannot be pinged, so an older one is answered empty when
+// a command comes, and a living process takes that with its next poll.
+const pollFreshFor = time.Second
+
 // poll is the checked query of GET /agent/commands.
 type poll struct {
 	wait     time.Duration
@@ -106,6 +110,10 @@ func (l *LongPoll) pull(ctx context.Context, id agent.Identity, s *lpSession[*lp
 	due := l.clock.NewTimer(p.wait + time.Hour) // reset whenever a redispatch is known to come due
 	defer due.Stop()
 	request := command.ClaimRequest{Limit: p.max, RetryEngines: p.retry, Redispatch: true, Stop: s.Gone()}
+	arrived := l.clock.Elapsed()
+	stale := func() bool { return l.clock.Elapsed()-arrived > pollFreshFor }
+	parked := request
+	parked.Outranked = stale
 	for last := p.wait == 0; ; {
 		if err := s.Err(); err != nil {
 			return nil, nil, err
@@ -128,15 +136,17 @@ func (l *LongPoll) pull(ctx context.Context, id agent.Identity, s *lpSession[*lp
 			return nil, nil, projectInactive(id)
 		case s.Err() != nil:
 			return nil, nil, s.Err()
-		case last:
+		case last, got.Withheld:
 			return nil, nil, nil
 		}
 		if got.NextDue != nil {
 			due.ResetAt(*got.NextDue)
 		}
-		leave := l.commands.Park(s.State.peer, request)
+		leave := l.commands.Park(s.State.peer, parked)
+		request.Outranked = nil
 		select {
 		case <-watch.C():
+			request.Outranked = stale
 		case <-due.C():
 		case <-s.Gone():
 		case <-over.C():

@@ -51,6 +51,7 @@ type wsConn struct {
 	rowAt        time.Time    // latest connect time in the slot's row that we answer for; see followedBy
 	lastFrame    atomic.Int64 // nanoseconds
 	proven       atomic.Bool  // a frame verified: the agent holds the right secret; or it had its time
+	life         life
 
 	signing sync.Mutex // a frame is sent in the order it was signed
 	signer  *agentwire.Signer
@@ -97,6 +98,7 @@ func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *agentwire
 	b := binding(w.opts.ProjectSecret, id, c.peer.Session)
 	c.verifier, c.signer = agentwire.NewVerifier(b), agentwire.NewSigner(b)
 	c.lastFrame.Store(w.clock.Now().UnixNano())
+	c.heard()
 	return c
 }
 
@@ -114,7 +116,7 @@ func (c *wsConn) closing() bool { return c.session.Reason() != session.None }
 func (c *wsConn) info() command.SessionInfo {
 	return command.SessionInfo{Transport: agent.WebSocket, Session: c.peer.Session, Worker: c.peer.Worker, WorkerRole: c.role,
 		Remote: c.session.Peer(), ConnectedAt: c.connectedAt, LastFrameAt: time.Unix(0, c.lastFrame.Load()).UTC(),
-		RetryEngines: c.retryEngines, Serves: c.serves}
+		RetryEngines: c.retryEngines, Serves: c.serves, Silent: c.silent()}
 }
 
 // OnMessage verifies one frame and queues it (agents B.6). A full queue stops the reading, and with it the
@@ -143,6 +145,7 @@ func (c *wsConn) OnMessage(ctx context.Context, _ session.MessageType, data []by
 		c.verified = true
 		c.ws.gate.Refused.Admitted(c.peer.AgentID, c.session.Peer())
 	}
+	c.heard()
 	c.prove()
 	return c.enqueue(ctx, f)
 }
@@ -283,7 +286,7 @@ const provenAfter = time.Second
 func (c *wsConn) prove() {
 	if c.proven.CompareAndSwap(false, true) {
 		c.askForSchedules()
-		c.ws.feeds.proven(c.peer.AgentNo)
+		c.ws.feeds.reorder(c.peer.AgentNo)
 	}
 }
 

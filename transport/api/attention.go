@@ -39,8 +39,14 @@ func (a *API) listAttention(c *call, in shape.AttentionQuery) (shape.Attention, 
 	list, err := a.Attention.List(c.Context(), q)
 	f := list.Failures
 	return shape.Attention{Items: each(list.Concerns, showConcern), Truncated: list.Truncated(), MoreOutages: list.More,
-		Advice:   each(list.Advice, showConcern),
-		Failures: shape.OpenFailures{Failing: f.Failing, Recovered: f.Recovered, JustRecovered: each(f.JustRecovered, showConcern)}}, err
+		Advice:     each(list.Advice, showConcern),
+		Watched:    each(list.Coverage.Watched, func(w *attention.Watched) shape.Watched { return shape.Watched(*w) }),
+		NotWatched: each(list.Coverage.NotWatched, showGap),
+		Failures:   shape.OpenFailures{Failing: f.Failing, Recovered: f.Recovered, JustRecovered: each(f.JustRecovered, showConcern)}}, err
+}
+
+func showGap(g *attention.Gap) shape.Gap {
+	return shape.Gap{Kind: g.Kind, Projects: texts(g.Projects), Text: g.Text, Next: g.Next}
 }
 
 func (a *API) getSummary(c *call, in shape.SummaryQuery) (shape.Summary, error) {

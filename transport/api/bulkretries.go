@@ -76,9 +76,7 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 	if req.DryRun {
 		c.status = http.StatusOK
 		plan := showBulkPlan(&started.Plan)
-		if task.IsMissing(req.Filter.State) && plan.Count > 0 {
-			plan.Warning = task.LostRetryWarning
-		}
+		plan.Warning = started.Plan.OpenEnds.Warning()
 		taken := started.Plan.Taken
 		if n := taken[task.Retried] + taken[task.RetryInProgress]; n > 0 {
 			plan.Warning += " " + human.Plural(n, "task was", "tasks were") + " already retried individually and would run again."

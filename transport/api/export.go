@@ -55,7 +55,7 @@ func (c columns) onRequest(name string) columns {
 
 var (
 	taskColumns = columnsOf(exportedTask{}).onRequest("lost_at").onRequest("lost_reason").onRequest("worker_offline").onRequest("expired").
-			onRequest("orphaned")
+			onRequest("orphaned").onRequest("secrets_kept")
 	auditColumns = columnsOf(shape.AuditEntry{}).onRequest("user_name")
 )
 

@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/notify"
@@ -246,23 +247,42 @@ func (a *API) testChannel(c *call) (shape.Notification, error) {
 	return showNotification(&n), err
 }
 
-func showRule(r *notify.Rule) shape.Rule {
+func showRule(c *call, r *notify.Rule) shape.Rule {
 	return shape.Rule{ID: r.ID.String(), Name: r.Name, Trigger: string(r.Trigger), Pattern: optional.Of(r.Pattern),
-		GroupSeconds: int(r.Group / time.Second), IsEnabled: r.IsEnabled, CoversServer: r.CoversServer,
+		GroupSeconds: int(r.Group / time.Second), IsEnabled: r.IsEnabled, CoversServer: r.CoversServer, ExcludedProjects: r.ExcludedFor(c.who),
 		Channels:  each(r.Channels, func(id *uuid.UUID) string { return id.String() }),
 		CreatedAt: shape.Time(r.CreatedAt), UpdatedAt: shape.Time(r.UpdatedAt)}
 }
 
 func (a *API) listRules(c *call) ([]shape.Rule, error) {
 	all, err := a.Notifications.Rules(c.Context(), c.project.No)
-	return each(all, showRule), err
+	return each(all, func(r *notify.Rule) shape.Rule { return showRule(c, r) }), err
+}
+
+// excludedProjects refuses a project that the caller cannot see as it does one that does not exist.
+func (a *API) excludedProjects(c *call, slugs []string) (projects []notify.ExcludedProject, err error) {
+	for _, slug := range slugs {
+		p, err := a.Access.GetProject(c.Context(), slug, true)
+		if err != nil && !fault.Is(err, fault.NotFound) {
+			return nil, err
+		}
+		if err != nil || access.Reaches(c.who, &p.ID) != nil {
+			return nil, fault.Field("excluded_projects", "there is no project %.60q that you can see", slug)
+		}
+		projects = append(projects, notify.ExcludedProject{No: p.No, ID: p.ID, Slug: p.Slug})
+	}
+	return projects, nil
 }
 
 func (a *API) createRule(c *call, in shape.NewNotificationRule) (shape.Rule, error) {
+	excluded, err := a.excludedProjects(c, in.ExcludedProjects)
+	if err != nil {
+		return shape.Rule{}, err
+	}
 	r, err := a.Notifications.CreateRule(c.Context(), c.who, c.project.No, notify.Rule{
-		Name: in.Name, Trigger: notify.Trigger(in.Trigger), Pattern: in.Pattern, Channels: shape.IDs(in.Channels),
+		Name: in.Name, Trigger: notify.Trigger(in.Trigger), Pattern: in.Pattern, Channels: shape.IDs(in.Channels), Excluded: excluded,
 		Group: time.Duration(optional.Value(in.GroupSeconds)) * time.Second, IsEnabled: in.IsEnabled == nil || *in.IsEnabled})
-	return showRule(&r), err
+	return showRule(c, &r), err
 }
 
 func (a *API) patchRule(c *call, body deferred[shape.NotificationRulePatch]) (out shape.Rule, err error) {
@@ -281,8 +301,15 @@ func (a *API) patchRule(c *call, body deferred[shape.NotificationRulePatch]) (ou
 	if checks.Has("channels") { // null is an empty list, which the service refuses
 		p.Channels = access.SetTo(shape.IDs(in.Channels))
 	}
+	if checks.Has("excluded_projects") {
+		excluded, err := a.excludedProjects(c, in.ExcludedProjects)
+		if err != nil {
+			return out, err
+		}
+		p.Excluded = access.SetTo(excluded)
+	}
 	r, err := a.Notifications.UpdateRule(c.Context(), c.who, c.project.No, c.id("id"), p)
-	return showRule(&r), err
+	return showRule(c, &r), err
 }
 
 func (a *API) deleteRule(c *call) (none, error) {

@@ -88,7 +88,7 @@ func TestShapes(t *testing.T) {
 	minted := g.ok(http.StatusCreated, "POST", "/projects/one/agents", `{"name":"worker-2"}`, nil)
 	for path, want := range map[string]string{
 		"/whoami":              "principal kind name role scopes project_id",
-		"/status":              "version started_at epoch store disk sessions agents commands rooms degraded backup recovery attention attention_truncated outages_truncated failure_groups projects",
+		"/status":              "version started_at epoch store disk sessions agents commands rooms degraded backup recovery attention attention_truncated outages_truncated failure_groups watched not_watched projects",
 		"/projects":            projectKeys,
 		"/projects/one":        projectKeys,
 		"/projects/one/agents": agentKeys,

@@ -17,8 +17,8 @@ func systemRoutes() []route {
 		route{at: "GET /address", id: "getAddress", op: noInput[shape.Address]((*API).address), where: anywhere,
 			about: "Get the server's URL. It is `server.public_url`, or else the address of the main listener."},
 		route{at: "GET /status", id: "getStatus", op: noInput[shape.Status]((*API).status), where: everywhere, resource: "home",
-			about: "Get the server's status. `attention`, `attention_truncated`, `outages_truncated` and `failure_groups` are the response of " +
-				"`GET /attention`; `projects` is from `GET /summary`."},
+			about: "Get the server's status. `attention`, `attention_truncated`, `outages_truncated`, `failure_groups`, `watched` and " +
+				"`not_watched` are the response of `GET /attention`; `projects` is from `GET /summary`."},
 		route{at: "GET /attention", id: "listAttention", op: withQuery[shape.AttentionQuery, shape.Attention]((*API).listAttention),
 			where: anywhere, about: "List what needs attention. It has the [problems](monitoring.md#see-what-needs-attention) that the caller may read: outages, most " +
 				"severe first, then failure groups by weight."},
@@ -70,6 +70,7 @@ func (a *API) status(c *call) (out shape.Status, err error) {
 		Disk:         diskOf(s.Capacity),
 		Certificates: s.Certificates,
 		Attention:    concerns.Items, MoreAttention: concerns.Truncated, MoreOutages: concerns.MoreOutages, Failures: concerns.Failures,
+		Watched: concerns.Watched, NotWatched: concerns.NotWatched,
 		Projects: summary.Projects, Recovery: recovery}, nil
 }
 

@@ -5,7 +5,8 @@ func toolTable() []Tool {
 	return []Tool{{
 		Name: "get_status",
 		Description: "Start here. Kind attention lists what needs a person now (failing tasks, lost workers, unserved queues, stuck " +
-			"archive jobs), with ids and next steps. Kind summary names the projects that you can read, and counts their workers, " +
+			"archive jobs), with ids and next steps. If you report all clear, add what is in not_watched. " +
+			"Kind summary names the projects that you can read, and counts their workers, " +
 			"queues and failures, and the archive's jobs. Kind server (API keys only) has version, disk space and backups.",
 		kinds: []toolKind{{name: "attention", list: "listAttention"}, {name: "summary", list: "getSummary"},
 			{name: "server", list: "getStatus"}},

@@ -32,10 +32,13 @@ type redisSession struct {
 	hosts          map[string]string // of RQ's workers, by name
 	unacked        []string          // ids of Celery's tasks
 	reservedBefore map[string]uint32 // a checksum of those that were due, by queue
+
+	lists       []celeryList // those that were not empty at the last count; nil: that may have missed messages
+	listedOfOne int
 }
 
 func newRedis(s broker.Settings) *redisSession {
-	return &redisSession{Settings: s, cursor: "0", found: map[string]bool{}}
+	return &redisSession{Settings: s, cursor: "0", found: map[string]bool{}, listedOfOne: listedOfOne}
 }
 
 func (r *redisSession) begin(conn net.Conn, a broker.Address) error {

@@ -46,6 +46,7 @@ type bindings struct {
 }
 
 func (r *redisSession) countCelery(known []string) (counts []broker.Count, warnings []string, err error) {
+	r.lists = nil
 	bound, err := r.readBindings(known)
 	if err != nil {
 		return nil, nil, err
@@ -66,10 +67,14 @@ func (r *redisSession) countCelery(known []string) (counts []broker.Count, warni
 	if err != nil {
 		return nil, nil, err
 	}
+	filled := []celeryList{}
 	for i, name := range names {
 		c := broker.Count{Queue: name}
-		for _, reply := range lengths[i*priorities:][:priorities] {
-			c.Waiting += length(reply)
+		for j := i * priorities; j < (i+1)*priorities; j++ {
+			c.Waiting += length(lengths[j])
+			if length(lengths[j]) > 0 {
+				filled = append(filled, celeryList{name, lists[j]})
+			}
 		}
 		// Redis keeps no empty lists, so only a binding tells an empty queue from one that is somewhere else.
 		if c.Waiting > 0 || bound.separators[name] != "" {
@@ -85,6 +90,9 @@ func (r *redisSession) countCelery(known []string) (counts []broker.Count, warni
 		warnings = append(warnings, "The search for queues is still going on, so some may be missing.")
 	}
 	malformed, err := r.countUnacked(counts, bound.queues)
+	if err == nil && len(warnings) == 0 {
+		r.lists = filled
+	}
 	if malformed > 0 {
 		warnings = append(warnings, human.Plural(malformed, "reserved message is", "reserved messages are")+" malformed and not counted.")
 	}
@@ -157,6 +165,32 @@ func separatorOf(binding, exchange string) string {
 // countUnacked adds the tasks that workers hold. Their ids, queues and times are only in the messages, which are read and dropped.
 func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]string) (malformed int, err error) {
 	r.unacked = nil
+	reserved, scheduled, now := map[string]int64{}, map[string]int64{}, time.Now()
+	checksums := map[string]uint32{}
+	malformed, err = r.eachUnacked(func(tag []byte, message unackedMessage) {
+		queue := cmp.Or(queues[message.to], message.to.key)
+		if due, err := rawjson.ParseTimeOrUTC(message.eta); err == nil && due.After(now) {
+			scheduled[queue]++
+		} else {
+			reserved[queue]++
+			checksums[queue] ^= crc32.ChecksumIEEE(tag)
+		}
+		r.unacked = append(r.unacked, message.taskID)
+	})
+	if err != nil {
+		return malformed, err
+	}
+	for i := range counts {
+		c := &counts[i]
+		c.Reserved, c.Scheduled = new(reserved[c.Queue]), new(scheduled[c.Queue])
+		c.Moving = r.reservedBefore != nil && checksums[c.Queue] != r.reservedBefore[c.Queue]
+	}
+	r.reservedBefore = checksums
+	return malformed, nil
+}
+
+// eachUnacked visits the messages that workers hold, with their delivery tags.
+func (r *redisSession) eachUnacked(visit func(tag []byte, m unackedMessage)) (malformed int, err error) {
 	n, err := redis.Int(r.conn.Do("HLEN", r.KeyPrefix+unackedKey))
 	if err != nil {
 		return malformed, err
@@ -164,8 +198,7 @@ func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]stri
 	if n > maxUnacked {
 		return malformed, errTooMuch
 	}
-	reserved, scheduled, seen, now := map[string]int64{}, map[string]int64{}, map[string]bool{}, time.Now()
-	checksums := map[string]uint32{}
+	seen := map[string]bool{}
 	for cursor := "0"; n > 0; {
 		var items [][]byte
 		if cursor, items, err = r.scan("HSCAN", r.KeyPrefix+unackedKey, cursor, "COUNT", 200); err != nil {
@@ -176,30 +209,16 @@ func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]stri
 				continue
 			}
 			seen[string(items[i])] = true // a scan may return a field twice
-			message, ok := readUnacked(items[i+1])
-			if !ok {
-				malformed++
-				continue
-			}
-			queue := cmp.Or(queues[message.to], message.to.key)
-			if due, err := rawjson.ParseTimeOrUTC(message.eta); err == nil && due.After(now) {
-				scheduled[queue]++
+			if message, ok := readUnacked(items[i+1]); ok {
+				visit(items[i], message)
 			} else {
-				reserved[queue]++
-				checksums[queue] ^= crc32.ChecksumIEEE(items[i])
+				malformed++
 			}
-			r.unacked = append(r.unacked, message.taskID)
 		}
 		if cursor == "0" {
 			break
 		}
 	}
-	for i := range counts {
-		c := &counts[i]
-		c.Reserved, c.Scheduled = new(reserved[c.Queue]), new(scheduled[c.Queue])
-		c.Moving = r.reservedBefore != nil && checksums[c.Queue] != r.reservedBefore[c.Queue]
-	}
-	r.reservedBefore = checksums
 	return malformed, nil
 }
 
@@ -218,7 +237,7 @@ func readUnacked(text []byte) (m unackedMessage, ok bool) {
 	defer doc.Release()
 	list := doc.Root()
 	headers := list.Index(0).Get("headers")
-	m.taskID = celeryevent.Text(headers.Get("id"))
+	m.taskID = taskIDOf(list.Index(0))
 	m.eta = celeryevent.Text(headers.Get("eta"))
 	m.to = route{celeryevent.Text(list.Index(1)), celeryevent.Text(list.Index(2))}
 	return m, list.Index(0).Kind() == rawjson.Object

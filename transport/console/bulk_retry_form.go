@@ -69,7 +69,7 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 	}
 	f := &form{Title: "Nothing to retry", Text: bulkPlanText(plan, about), Cancel: back, Alternative: v.includeDoubtfulLink(plan)}
 	if plan.Warning != "" {
-		f.Text = append(f.Text, plan.Warning)
+		f.Warnings = []string{plan.Warning}
 	}
 	if plan.Count == 0 {
 		if f.Alternative != nil {

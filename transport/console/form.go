@@ -13,15 +13,16 @@ import (
 
 // form is a question to the visitor: a page of its own, or with scripts a dialog.
 type form struct {
-	Title   string
-	Text    []string // names the thing, the count and the effect
-	Links   []link   // buttons above the fields, which may lead to another site
-	Fields  []field
-	Confirm string // a name that must be typed, for what cannot be called back
-	Verb    string // on the button: "Retry 37 tasks". Without one the form only informs
-	Danger  bool
-	Cancel  string // URL to go back to
-	CLI     string
+	Title    string
+	Text     []string // names the thing, the count and the effect
+	Warnings []string // follow Text; written by the server, with its markup
+	Links    []link   // buttons above the fields, which may lead to another site
+	Fields   []field
+	Confirm  string // a name that must be typed, for what cannot be called back
+	Verb     string // on the button: "Retry 37 tasks". Without one the form only informs
+	Danger   bool
+	Cancel   string // URL to go back to
+	CLI      string
 
 	Alternative *link // a riskier variant of the form
 

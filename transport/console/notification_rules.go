@@ -70,7 +70,7 @@ func (v *visit) ruleForm(s *notifySetup, r *shape.Rule) *form {
 	for _, n := range slices.Compact(spans) {
 		every = append(every, option{Value: strconv.Itoa(n), Label: seconds(n)})
 	}
-	return &form{Cancel: v.projectURL("notifications", "rules"), Fields: []field{
+	f := &form{Cancel: v.projectURL("notifications", "rules"), Fields: []field{
 		{Name: "name", Label: "Name", Value: r.Name, Placeholder: "failures", Required: true},
 		{Name: "trigger", Label: "Notify when", Kind: "select", Value: r.Trigger, Options: ruleTriggers},
 		{Name: "pattern", Label: "Only for names matching", Value: plain(r.Pattern),
@@ -79,6 +79,24 @@ func (v *visit) ruleForm(s *notifySetup, r *shape.Rule) *form {
 		{Name: "group_seconds", Label: "Group repeats every", Kind: "select", Value: strconv.Itoa(r.GroupSeconds), Options: every,
 			Help: "The first message goes out at once."},
 	}}
+	if projects := v.excludableProjects(r); len(projects) > 1 || len(r.ExcludedProjects) > 0 {
+		f.Fields = append(f.Fields, field{Name: "excluded_projects", Label: "Leave out projects", Kind: "checkboxes",
+			Values: r.ExcludedProjects, Options: projects, Help: "Only for a rule that notifies when anything needs attention."})
+	}
+	return f
+}
+
+// excludableProjects includes the archived ones that the rule leaves out, so that saving keeps them.
+func (v *visit) excludableProjects(r *shape.Rule) (all []option) {
+	for _, p := range v.projects {
+		all = append(all, option{Value: p.Slug, Label: p.Name})
+	}
+	for _, slug := range r.ExcludedProjects {
+		if _, listed := v.projectNamed(slug); !listed {
+			all = append(all, option{Value: slug, Label: slug})
+		}
+	}
+	return all
 }
 
 // saveRule sends the chosen fields of the form.
@@ -103,6 +121,9 @@ func (v *visit) saveRule(method, at string, chosen func(name string) bool) (*pag
 	}
 	if chosen("channels") {
 		typed.Channels = shape.UUIDs(v.PostForm["channels"])
+	}
+	if chosen("excluded_projects") && (v.PostForm.Has("excluded_projects") || v.value("trigger") == trigger.NeedsAttention) {
+		typed.ExcludedProjects = append([]string{}, v.PostForm["excluded_projects"]...)
 	}
 	if chosen("group_seconds") {
 		typed.GroupSeconds = &group

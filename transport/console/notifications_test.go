@@ -102,3 +102,21 @@ func TestTheFirstChannelOffersOneRuleForEverything(t *testing.T) {
 	v.fillIn(v.get("/p/quiet"+add), "name", "ops", "settings.url", receiver.URL, "catch_all", "").shows("whsec_")
 	v.get("/p/quiet/notifications/rules").shows("No rules yet", "--trigger needs_attention --channel ops")
 }
+
+func TestARuleFormLeavesOutProjects(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	s.NewProject("staging")
+	v := signedIn(t, s, "admin")
+	receiver := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer receiver.Close()
+	const rules = "/p/default/notifications/rules"
+	v.fillIn(v.get("/p/default/notifications/channels/new?kind=webhook"), "name", "ops", "settings.url", receiver.URL)
+	edit := v.get(rules).target("/edit")
+
+	v.fillIn(v.get(edit).shows("Leave out projects"), "excluded_projects", "staging")
+	v.get(rules).shows("on the whole server, except staging · to ops")
+	s.Archive("staging")
+	v.fillIn(v.get(edit), "name", "pager")
+	v.get(rules).shows("pager", "except staging")
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
@@ -38,7 +39,11 @@ func nowPage(v *visit) (*page, error) {
 		Outages  outageList
 		Failures failureList
 		Recovery *recoveryPanel
+
+		Watched    string
+		NotWatched []shape.Gap
 	}
+	data.Watched, data.NotWatched = shape.WatchedText(a.Watched), a.NotWatched
 	outages, failures := shape.SplitConcerns(a.Items)
 	data.Outages = v.outageList(outages, a.MoreOutages)
 	if err := data.read(v); err != nil {
@@ -152,6 +157,8 @@ func concernState(c shape.Concern) string {
 		return "offline"
 	case c.Trigger == "queue_unserved":
 		return "no worker"
+	case c.Trigger == "queue_stalled":
+		return "stalled"
 	case c.Trigger == "job_failed":
 		return "failed"
 	case c.Level == "expiring":
@@ -199,13 +206,18 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 		if l.Trigger == "circuit_breaker" { // an overdue schedule is enabled already
 			offer(action{Label: "Enable", URL: l.URL + "/enable", Post: true}, "schedules", l.ID, "enable")
 		}
-	case "project": // its lost, orphaned or unknown tasks
+	case "project": // its lost, orphaned, unknown or dropped tasks
 		state, _, _ := strings.Cut(l.Key, "-")
+		if state == task.Unknown {
+			state = task.MayNotHaveRun
+		}
 		l.leadTo("View tasks", query(url("tasks"), "state", state))
 	case "rule":
 		l.leadTo("See why", url("automation", l.ID))
 	case "worker":
 		l.leadTo("View worker", url("workers", l.ID))
+	case "task":
+		l.leadTo("See why", url("tasks", l.ID))
 	case "queue":
 		l.leadTo("View workers", url("workers"))
 		l.URL = query(url("tasks"), "queue", l.Name)

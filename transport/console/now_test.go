@@ -34,7 +34,8 @@ func TestNowOfAnEmptyAppliance(t *testing.T) {
 	s.Mint(hostile)
 	admin.get("/").shows("Agent " + hostile + " has not connected yet")
 	s.Room("plaza")
-	admin.get("/").shows("All clear", "Rooms 1 plaza").lacks("Watch a task queue")
+	admin.get("/").shows("All clear", "Watched: the server's database", "Not watched", "Problems notify nobody", "Rooms 1 plaza").
+		lacks("Watch a task queue", "Celery beat")
 }
 
 func TestNowLeadsToTheReasons(t *testing.T) {

@@ -214,7 +214,7 @@ func policyDecisionForm(v *visit) (*form, error) {
 	case "forget":
 		f.Title, f.Verb = "Forget what "+p.Name+" has lost?", "Forget it"
 		f.Text = []string{"The policy stops tracking evicted content that has no intact copy left, and content that lacks a copy since the source dropped it. " +
-			"That includes the files that are left of it. No copy is removed."}
+			"The server still checks any evicted files that are left. No copy is removed."}
 		var names []string
 		if err := eachPage(v, v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet"}, func(unmet []shape.PolicyDecision) bool {
 			for _, d := range unmet {

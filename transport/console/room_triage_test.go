@@ -64,24 +64,26 @@ func TestProposalAlertsSkipDecidedCardsAndTheirOwnRoom(t *testing.T) {
 	r.disconnect()
 	r.notifyRoom("needs_attention", "ops")
 	r.notifyRoom("needs_attention", "alerts")
-	collected := func(n int) {
-		r.clock.By(time.Minute)
-		r.s.Eventually("both rules have the proposals", func() bool {
-			return r.s.Count(`SELECT count(*) FROM notification_conditions WHERE condition = 'proposal_pending'`) == 2*n
+	says := func(pattern string) {
+		r.s.Eventually("the room says "+pattern, func() bool {
+			r.clock.By(5 * time.Second)
+			r.s.Appliance().CheckConditions(t.Context())
+			return r.s.Count(`SELECT count(*) FROM room_items WHERE body GLOB ?`, pattern) > 0
 		})
 	}
-	first := r.propose("retry", "a")
-	collected(1)
-	r.roomSays("Proposal awaits approval")
-	r.propose("retry", "b")
-	r.propose("retry", "c")
-	last := r.propose("retry", "d")
-	collected(4)
-	r.olga.post(first + "/decline").shows()
-	r.olga.post(last + "/decline").shows()
-	r.summarize()
-	r.roomSays("2 proposals wait for approval")
-	r.has(0, `notifications JOIN notification_channels USING (channel_no) WHERE name = 'ops' AND trigger = 'proposal_pending'`)
+	cards := []string{r.propose("retry", "a")}
+	says("a proposal waits for approval in ops: retry *")
+	cards = append(cards, r.propose("retry", "b"), r.propose("retry", "c"), r.propose("retry", "d"))
+	r.olga.post(cards[3] + "/decline").shows()
+	says("3 proposals wait for approval in ops*Thread*")
+	for _, card := range cards[:3] {
+		r.olga.post(card + "/decline").shows()
+	}
+	says("Closed: the proposal of * was declined (and 2 more like it)*")
+	says("[*][*]Closed:[*][*] *proposal*")
+	const aboutProposals = `notifications JOIN notification_channels USING (channel_no) WHERE body ->> '$.data.condition' = 'proposal_pending'`
+	r.has(3, aboutProposals+` AND name = 'alerts'`)
+	r.has(0, aboutProposals+` AND name = 'ops'`)
 }
 
 func TestCardSaysThatNoWorkerHasTakenIt(t *testing.T) {

@@ -156,16 +156,22 @@ func retryTaskForm(v *visit) (*form, error) {
 	}
 	arguments := retryArgumentsOf(t, command.LacksArguments(plain(last.Error)))
 	f.Verb, f.Text, f.Fields = "Retry task", []string{retryEffect(t, last, task.RetryState(related.RetryState)), arguments.advice}, arguments.fields()
-	f.Text = append(f.Text, task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk)...)
+	f.Fields = append(f.Fields, field{Name: "seen", Kind: "hidden", Value: related.RetryState})
+	f.Warnings = task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk, related.OtherQueue)
 	if caveat := retryCaveat(t.Engine, related.IsStep); caveat != "" {
 		f.Text = slices.Insert(f.Text, 1, caveat)
 	}
 	o.offerAgents()
 	f.Do = func() (*page, error) {
 		body, err := arguments.body(v, o.command())
-		if err == nil {
-			_, err = o.issue(body)
+		if err != nil {
+			return nil, err
 		}
+		// A dialog that had no warning does not cover a retry that a colleague has made since it was opened.
+		if task.RetryState(v.value("seen")) == task.NotRetried && body.OverrideArgs == nil {
+			body.SkipRetried, body.SkipUnconfirmed = true, true
+		}
+		_, err = o.issue(body)
 		return goTo(f.Cancel), err // the task's page follows the retry, also into a second command
 	}
 	return f, nil
@@ -185,10 +191,6 @@ func retryEffect(t shape.Task, last *shape.TaskRetry, state task.RetryState) str
 		return "The last retry timed out. If it did go through, the task runs twice."
 	case state.Warning() != "":
 		return state.Warning()
-	case t.State == task.Unknown && t.StartedAt == nil:
-		return task.NeverStartedWarning + " If it did run, retrying does its work a second time."
-	case t.State == task.Unknown:
-		return "This task ended without a result. Retrying does its work a second time."
 	case t.LostAt != nil, t.Orphaned:
 		return task.LostRetryWarning
 	}
@@ -200,6 +202,7 @@ type retryArguments struct {
 	args, kwargs string // as the form shows them
 	needed       bool   // the agent cannot look them up
 	fallback     bool   // the recorded ones may stand in
+	secretsKept  bool
 	advice       string
 }
 
@@ -211,12 +214,13 @@ func retryArgumentsOf(t shape.Task, refused bool) retryArguments {
 		}
 		return ""
 	}
-	a := retryArguments{args: editable(t.Args), kwargs: editable(t.Kwargs), advice: "It keeps its arguments unless you change them here."}
+	a := retryArguments{args: editable(t.Args), kwargs: editable(t.Kwargs), secretsKept: t.SecretsKept,
+		advice: "It keeps its arguments unless you change them here."}
 	switch e := engine.Of(t.Engine); {
 	case e.Retry == engine.ByReference && !e.ReportsArgs:
 	case e.Retry != engine.ByReference:
 		a.needed, a.advice = true, "The agent of "+t.Engine+" cannot look up the original arguments. Check or enter them here."
-	case task.WholeArguments(t.Args, t.Kwargs):
+	case t.SecretsKept || task.WholeArguments(t.Args, t.Kwargs):
 		a.fallback = true
 	case refused:
 		a.needed, a.advice = true, argumentsGone
@@ -231,7 +235,7 @@ func retryArgumentsOf(t shape.Task, refused bool) retryArguments {
 func recordedArgumentsField() field {
 	return field{Name: "recorded_arguments", Kind: "checkbox", Value: "true", Label: "If Celery no longer has the arguments, use Signalbox’s copy",
 		Help: "The copy is exact for plain text and numbers. It has dates and decimals as text, and lacks arguments that your app hides. " +
-			"Masked values are never sent. Celery keeps its own only with result_extended = True."}
+			"Celery keeps its own only with result_extended = True."}
 }
 
 func (a retryArguments) fields() []field {
@@ -240,8 +244,11 @@ func (a retryArguments) fields() []field {
 		{Name: "override_kwargs", Label: "Keyword arguments", Kind: "textarea", Value: a.kwargs,
 			Placeholder: `A JSON object, such as {"user": 7} or {}`, Required: a.needed},
 	}
-	if strings.Contains(a.args+a.kwargs, "[REDACTED") {
-		fields[1].Help = "What you enter is stored with the command, where everyone in this project can read it."
+	switch {
+	case a.secretsKept:
+		fields[1].Help = "Leave [REDACTED] as it is, and the worker gets the real value."
+	case strings.Contains(a.args+a.kwargs, "[REDACTED"):
+		fields[1].Help = "Everyone in this project can read what you enter, unless Signalbox recognizes it as a secret."
 	}
 	if a.fallback {
 		fields = append(fields, recordedArgumentsField())
@@ -256,11 +263,8 @@ func (a retryArguments) body(v *visit, c shape.TaskCommand) (*shape.RetryTask, e
 		return body, nil
 	}
 	for _, part := range []struct{ name, kind, empty string }{{"override_args", "list", "[]"}, {"override_kwargs", "object", "{}"}} {
-		switch text := v.value(part.name); {
-		case !json.Valid([]byte(text)) || text[0] != part.empty[0]:
+		if text := v.value(part.name); !json.Valid([]byte(text)) || text[0] != part.empty[0] {
 			return nil, fault.Field(part.name, "enter a JSON %s, or %s for none", part.kind, part.empty)
-		case strings.Contains(text, "[REDACTED"):
-			return nil, fault.Field(part.name, "replace [REDACTED] with the real value")
 		}
 	}
 	body.OverrideArgs, body.OverrideKwargs = json.RawMessage(v.value("override_args")), json.RawMessage(v.value("override_kwargs"))

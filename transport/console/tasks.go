@@ -208,7 +208,7 @@ func (v *visit) taskFilters() (filters, error) {
 		{Name: "search", Label: "Name or ID", Kind: "search", Placeholder: "Any part"},
 		{Name: "containing", Label: "Args or result", Kind: "search", Placeholder: "Any part"},
 		oneOf("state", "State", task.Failure, task.Lost, task.Orphaned, task.Success, task.Started, task.Received, task.Retry, task.Revoked,
-			task.Pending, task.Unknown),
+			task.Pending, task.Unknown, task.MayNotHaveRun),
 		{Name: "name", Label: "Task", Placeholder: "Any", Options: options(names...)},
 		{Name: "queue", Label: "Queue", Placeholder: "Any", Options: suggest(queues)},
 		{Name: "worker", Label: "Worker", Placeholder: "Any", Options: suggest(workers)},

@@ -101,6 +101,10 @@ func TestRetryAndCancelOneTask(t *testing.T) {
 	r.fail("huey:h", "mail.huey", "to")
 	r.confirm(r.get(tasksAt + "/huey/h/retry").shows("cannot look up"))
 	r.answer(`"override_args":[7]`, "n", "")
+	r.report("received", "huey:url", map[string]any{"args": []string{"https://u:hunter2@h"}, "kwargs": map[string]any{}})
+	r.report("failed", "huey:url", map[string]any{})
+	r.confirm(r.get(tasksAt + "/huey/url/retry").shows("the worker gets the real value").lacks("hunter2"))
+	r.answer(`"override_args":["https://u:hunter2@h"]`, "n2", "")
 	r.fail("arq:a", "mail.arq", "to")
 	r.get(tasksAt + "/arq/a/retry").shows("No agent of this project can retry arq tasks")
 

@@ -52,6 +52,9 @@ func (v *visit) taskTotals(filters url.Values, before shape.TaskCounts) (t taskT
 	chosen := filters.Get("state")
 	t.Links = []link{{Label: "All " + number(counts.Total) + orMore, URL: withQuery(v.here(), links), Current: chosen == ""}}
 	for _, state := range task.FilterStates() {
+		if state == task.MayNotHaveRun { // it has no count of its own
+			continue
+		}
 		if n := counts.States[state]; n > 0 || state == chosen {
 			links.Set("state", state)
 			t.Links = append(t.Links, link{Label: capitalized(state) + " " + number(n) + orMore, URL: withQuery(v.here(), links),

@@ -56,7 +56,7 @@ func waitingPage(v *visit) (*page, error) {
 	add(len(open), data.Pending.NextCursor != nil || data.Dispatched.NextCursor != nil, "command", "commands")
 	add(len(data.Fires.Items), data.Fires.NextCursor != nil, "scheduled run", "scheduled runs")
 	add(len(data.Retries.Items), data.Retries.NextCursor != nil, "bulk retry", "bulk retries")
-	add(len(slices.DeleteFunc(causes.Items, func(c shape.Concern) bool { return plain(c.Of) != "queue" })), false,
+	add(len(slices.DeleteFunc(causes.Items, func(c shape.Concern) bool { return c.Trigger != "queue_unserved" })), false,
 		"queue without a worker", "queues without a worker")
 	lead := "Nothing is pending."
 	if len(parts) > 0 {

@@ -1,5 +1,5 @@
-// Package argument keeps the secrets in a task's arguments out of the database. A schedule, a buffered run and a command store their
-// arguments masked, which is what every reader sees, and beside them the real ones, encrypted under the master secret.
+// Package argument keeps the secrets in a task's arguments out of the database. A schedule, a buffered run, a command and a task store
+// their arguments masked, which is what every reader sees, and beside them the real ones, encrypted under the master secret.
 package argument
 
 import (
@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/redact"
@@ -61,16 +60,35 @@ func (v Values) equal(other Values) bool { return maps.EqualFunc(v, other, bytes
 func (v Values) CheckUnmasked() error {
 	for _, field := range fields {
 		if HasMask(v[field]) {
-			return fault.Field(field, "replace [REDACTED] with the real value")
+			return errMasked(field)
 		}
 	}
 	return nil
 }
 
+// Restore puts stored secrets back into arguments that were copied from the shown ones. See Unmask.
+func (v Values) Restore(shown, real Values) error {
+	for _, field := range fields {
+		if !HasMask(v[field]) {
+			continue
+		}
+		whole, ok := Unmask(v[field], shown[field], real[field])
+		if !ok {
+			return errMasked(field)
+		}
+		v[field] = whole
+	}
+	return nil
+}
+
+func errMasked(field string) error {
+	return fault.Field(field, "replace [REDACTED] with the real value")
+}
+
 // HasMask reports whether JSON contains a mask, the server's or an agent's.
 func HasMask(value []byte) bool {
 	canonical, _ := rawjson.Canonical(value) // invalid JSON is refused elsewhere
-	return bytes.Contains(canonical, []byte(task.MaskPrefix))
+	return bytes.Contains(canonical, []byte(redact.MaskPrefix))
 }
 
 // Sealer masks, encrypts and decrypts arguments. A nil Sealer finds no secrets. Safe for concurrent use.

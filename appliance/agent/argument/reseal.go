@@ -30,7 +30,7 @@ type progress struct {
 	MustWipe bool   `json:"must_wipe"`
 }
 
-// storedRow has the arguments of a schedule, a buffered run or a command.
+// storedRow has the arguments of a schedule, a buffered run, a command or a task.
 type storedRow struct {
 	no       int64
 	project  uuid.UUID
@@ -121,6 +121,9 @@ func (r *Resealer) reseal(tx *store.Tx, t table, row storedRow) (written bool, e
 // wipe removes the copies of the old rows that SQLite leaves in its files. If a reader prevents that, the next Slice tries again.
 func (r *Resealer) wipe(ctx context.Context, p progress) error {
 	for _, t := range tables {
+		if t.onlyKeys {
+			continue
+		}
 		if err := r.DB.Wipe(ctx, math.MaxInt, t.name); err != nil {
 			return err
 		}

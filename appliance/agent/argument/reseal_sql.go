@@ -10,24 +10,38 @@ import (
 type table struct {
 	name, key         string
 	payload, reported string // expressions
+
+	// onlyKeys is for tasks. They are too many to read or wipe, and are masked once, as they arrive, so only a new master secret changes them.
+	onlyKeys bool
 }
+
+const sqlColumnsAsPayload = `'{"args":' || args || ',"kwargs":' || kwargs || '}'`
 
 // tables are in the order in which arguments pass through them, so that none slips past the Resealer.
 var tables = []table{
-	{"schedules", "schedule_no", `'{"args":' || args || ',"kwargs":' || kwargs || '}'`, `reported_by IS NOT NULL`},
-	{"pending_fires", "pending_fire_no", `payload`, `0`},
-	{"commands", "command_no", `payload`, `0`},
+	{name: "schedules", key: "schedule_no", payload: sqlColumnsAsPayload, reported: `reported_by IS NOT NULL`},
+	{name: "pending_fires", key: "pending_fire_no", payload: `payload`, reported: `0`},
+	{name: "commands", key: "command_no", payload: `payload`, reported: `0`},
+	{name: "tasks", key: "task_no", payload: sqlColumnsAsPayload, reported: `0`, onlyKeys: true},
 }
 
 func (t table) selectBefore(tx store.Reader, before int64, limit int) ([]storedRow, error) {
+	where := `t.` + t.key + ` < ?`
+	if t.onlyKeys {
+		where += ` AND t.sealed IS NOT NULL`
+	}
 	return store.All(tx, func(row *store.Row) (r storedRow, err error) {
 		err = row.Scan(&r.no, &r.project, &r.payload, &r.sealed, &r.reported)
 		return r, err
 	}, `SELECT t.`+t.key+`, (SELECT id FROM projects WHERE project_no = t.project_no), `+t.payload+`, t.sealed, `+t.reported+`
-		FROM `+t.name+` t WHERE t.`+t.key+` < ? ORDER BY t.`+t.key+` DESC LIMIT ?`, before, limit)
+		FROM `+t.name+` t WHERE `+where+` ORDER BY t.`+t.key+` DESC LIMIT ?`, before, limit)
 }
 
 func (t table) update(tx *store.Tx, r storedRow) error {
+	if t.onlyKeys {
+		_, err := tx.Exec(`UPDATE `+t.name+` SET sealed = ? WHERE `+t.key+` = ?`, r.sealed, r.no)
+		return err
+	}
 	if t.name == "schedules" {
 		shown := In(r.payload)
 		_, err := tx.Exec(`UPDATE schedules SET args = ?, kwargs = ?, sealed = ? WHERE schedule_no = ?`,

@@ -90,6 +90,8 @@ type Reading struct {
 type Reader interface {
 	// Read counts the named queues, and those that the broker can list.
 	Read(ctx context.Context, names []string) Reading
+	// List returns the Celery tasks in the queues of the last Read; nil if the broker does not show them.
+	List(ctx context.Context) *task.Listing
 	Close()
 }
 

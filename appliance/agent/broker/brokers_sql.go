@@ -76,9 +76,10 @@ counted_at = NULL`+which, projectNo, engine, ofServer)
 	return names, err
 }
 
-// noteStillness compares a count with the stored one, so it comes before that is replaced.
+// noteStillness compares a count with the stored one, so it comes before that is replaced. The time without a count does not count.
 func noteStillness(tx *store.Tx, b *Broker, c *Count) error {
-	_, err := tx.Exec(`UPDATE queues SET still_since = iif(?4 > 0 AND ?4 >= coalesce(pending_count, 0) AND NOT ?5, coalesce(still_since, ?6), NULL)
+	_, err := tx.Exec(`UPDATE queues SET still_since = iif(?4 > 0 AND ?4 >= coalesce(pending_count, 0) AND NOT ?5,
+coalesce(iif(pending_count IS NULL, NULL, still_since), ?6), NULL)
 WHERE project_no = ?1 AND engine = ?2 AND name = ?3 AND (?4 > 0 OR still_since IS NOT NULL)`, b.ProjectNo, b.Engine, c.Queue, c.Waiting, c.Moving,
 		tx.Now())
 	return err

@@ -93,17 +93,31 @@ func (s *Service) poll(ctx context.Context, reader Reader, b *Broker) error {
 	if err != nil {
 		return err
 	}
+	wantsListing := b.Engine == Celery && s.o.Router.WantsListing(b.ProjectNo)
 	reading := read(ctx, reader, b, names)
 	if ctx.Err() != nil { // the server stops, which says nothing about the broker
 		return nil
 	}
-	return s.o.Store.Update(ctx, "store broker counts", func(tx *store.Tx) error {
+	err = s.o.Store.Update(ctx, "store broker counts", func(tx *store.Tx) error {
 		stored, err := selectBroker(tx, b.ProjectNo, b.Engine)
 		if err != nil || stored.ID != b.ID || stored.revision != b.revision {
 			return store.NoRowIsZero(err)
 		}
 		return s.record(tx, &stored, reading)
 	})
+	if wantsListing && reading.Error == "" {
+		s.list(ctx, reader, b)
+	}
+	return err
+}
+
+// list passes on which tasks the broker holds.
+func (s *Service) list(ctx context.Context, reader Reader, b *Broker) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	if listing := reader.List(ctx); listing != nil {
+		s.o.Router.Listed(b.ProjectNo, listing)
+	}
 }
 
 func (s *Service) open(b *Broker) Reader {
@@ -117,7 +131,8 @@ const undecryptableURL = "has a URL that the master secret cannot decrypt: add t
 
 type undecryptable struct{}
 
-func (undecryptable) Close() {}
+func (undecryptable) Close()                             {}
+func (undecryptable) List(context.Context) *task.Listing { return nil }
 func (undecryptable) Read(context.Context, []string) Reading {
 	return Reading{Error: undecryptableURL}
 }

@@ -34,7 +34,7 @@ func (r *report) outage() Outage {
 		Title: "agent " + r.agent + " cannot reach " + broker, Detail: "the broker " + r.error}
 	if r.error == "" {
 		o.Title = "agent " + r.agent + " gets no response through " + broker
-		o.Detail = "its health check fails: the broker is down, or the worker is blocked"
+		o.Detail = "its health check fails: the broker is down, or the worker is blocked or shutting down"
 	}
 	return o
 }

@@ -1,6 +1,7 @@
 package bulkretry
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"time"
 
@@ -56,6 +57,18 @@ func TaskNamed(tx store.Reader, projectNo int64, engine, taskID string) (t Task,
 	return list[0], true, nil
 }
 
+// workKey is a digest of a task's name and arguments; zero if those are not known.
+type workKey [sha256.Size]byte
+
+func selectWorkKey(tx store.Reader, id uuid.UUID) (key workKey, err error) {
+	var work []byte
+	found, err := store.Found(tx.QueryRow(`SELECT json_array(engine, name, args, kwargs) FROM tasks WHERE id = ? AND args IS NOT NULL`, id).Scan(&work))
+	if !found {
+		return key, err
+	}
+	return sha256.Sum256(work), nil
+}
+
 // bulkRetryMatches reports whether a task passes the filter.
 func bulkRetryMatches(tx store.Reader, projectNo int64, f Filter, id uuid.UUID) (matches bool, err error) {
 	q := bulkTasksQuery(projectNo, f)
@@ -77,7 +90,7 @@ func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 	return store.All(tx, func(row *store.Row) (t Task, err error) {
 		var finished time.Time
 		columns := t.Retries.Columns(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished, &t.IsStep,
-			&t.Terms.ExpiresAt, &t.Terms.ArgumentsAtRisk)
+			&t.Terms.ExpiresAt, &t.Terms.ArgumentsAtRisk, &t.Terms.OtherQueue)
 		if err := row.Scan(columns...); err != nil {
 			return t, err
 		}

@@ -34,17 +34,30 @@ func (f *resolved) add(t Task, r *Request) bool {
 		f.more = true
 		return false
 	default:
-		f.tasks = append(f.tasks, t)
-		f.taken[t.Retries.State()]++
-		if t.IsStep {
-			f.steps++
-		}
+		f.take(t)
 	}
 	return true
 }
 
+func (f *resolved) take(t Task) {
+	f.tasks = append(f.tasks, t)
+	f.taken[t.Retries.State()]++
+	if t.IsStep {
+		f.steps++
+	}
+}
+
 // resolve finds the tasks of a request.
-func (s *Service) resolve(ctx context.Context, r Request) (found resolved, err error) {
+func (s *Service) resolve(ctx context.Context, r Request) (resolved, error) {
+	found, err := s.selected(ctx, r)
+	if err != nil {
+		return resolved{}, err
+	}
+	err = s.dropTwins(ctx, &found)
+	return found, err
+}
+
+func (s *Service) selected(ctx context.Context, r Request) (found resolved, err error) {
 	r.Filter.Until = r.until
 	found.taken = task.RetryCounts{}
 	if len(r.Filter.TaskIDs) > 0 {
@@ -173,7 +186,7 @@ func resolveID(tx store.Reader, r Request, id string) (t Task, reason string, er
 	switch {
 	case !found:
 		return t, "is unknown", nil
-	case t.State != f.State && (!task.IsMissing(f.State) || t.State != task.Started): // the rest of the filter tells lost from running
+	case t.State != task.StoredState(f.State): // the rest of the filter tells lost from running
 		return t, "is in the state " + t.State + ", not " + f.State, nil
 	case f.Queue != "" && t.Queue != f.Queue:
 		return t, "is not of the queue " + f.Queue, nil

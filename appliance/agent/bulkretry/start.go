@@ -35,6 +35,7 @@ type Plan struct {
 	MustConfirm  bool   // a start needs confirm_count
 	RejectedKeys []string
 	Skipped      task.Skipped     // tasks that match too
+	OpenEnds     task.OpenEnds    // among Count
 	Taken        task.RetryCounts // Count, by earlier retries
 	Steps        int              // of Count: see Task.IsStep
 	Doubts       task.RetryDoubts // of Count
@@ -91,6 +92,7 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 	plan := Plan{Count: len(tasks), More: found.more, Tasks: tasks[:min(len(tasks), planShown)], MustConfirm: len(tasks) > s.opts.ConfirmAbove,
 		RejectedKeys: r.RejectedKeys, Skipped: found.skipped, Taken: found.taken, Steps: found.steps, Until: r.until}
 	for _, t := range tasks {
+		plan.OpenEnds.Add(t.Retries)
 		plan.Doubts.Add(t.Terms, s.opts.Clock.Now())
 	}
 	if len(tasks) > 0 {

@@ -27,7 +27,7 @@ type Standing struct {
 
 // Able judges every agent of a project for an action of an engine, the best target first: those that reported the engine
 // over a WebSocket, others that reported it, and last those that report nothing, as long-poll agents do
-// (agents E.5, F.8). Agents that cannot take it come behind, each with the reason.
+// (agents E.5, F.8). Those whose sessions are all silent follow, and then those that cannot take it, each with the reason.
 func (c *Commands) Able(ctx context.Context, projectNo int64, action, engine string) (list []Standing, err error) {
 	err = c.st.View(ctx, func(tx store.Reader) error {
 		list, err = c.AbleIn(tx, projectNo, action, engine)
@@ -72,7 +72,7 @@ func Best(list []Standing) []Standing {
 	return list[:n]
 }
 
-// rankFor judges one agent: 0 reported over WebSocket, 1 reported, 2 unreported. reason is "" for one that is able.
+// rankFor judges one agent: 0 reported over WebSocket, 1 reported, 2 unreported, 3 silent. reason is "" for one that is able.
 func rankFor(a *Agent, spec *ActionSpec, engine string, sessions []SessionInfo) (rank int, reason string) {
 	rank = 2
 	if a.ReportedInventory() {
@@ -84,10 +84,11 @@ func rankFor(a *Agent, spec *ActionSpec, engine string, sessions []SessionInfo) 
 	if len(sessions) == 0 {
 		return rank, "agent " + a.Name + " has no session"
 	}
-	states := false
+	states, responds := false, false
 	for _, s := range sessions {
 		contract := slices.Contains(s.RetryEngines, engine)
 		states = states || contract
+		responds = responds || !s.Silent && (contract || !spec.RetryFamily)
 		if rank < 2 && s.Transport == agent.WebSocket && (contract || !spec.RetryFamily) {
 			rank = 0
 		}
@@ -98,6 +99,8 @@ func rankFor(a *Agent, spec *ActionSpec, engine string, sessions []SessionInfo) 
 	case rank == 2 && spec.Capability == "" && !states:
 		// Nothing tells that it runs the engine at all.
 		return rank, "agent " + a.Name + " reports no engines"
+	case !responds:
+		return 3, ""
 	}
 	return rank, ""
 }

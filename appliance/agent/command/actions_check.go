@@ -159,9 +159,6 @@ func (a *ActionSpec) checkTogether(payload rawjson.Value) error {
 		if !payload.Get("eta").IsAbsent() && !payload.Get("eta_seconds").IsAbsent() {
 			return fault.Field("eta", "and eta_seconds exclude each other")
 		}
-		if err := checkUnmasked(payload); err != nil {
-			return err
-		}
 		return checkRetryPriority(payload)
 	case "bulk_retry":
 		return checkBulkFilter(payload.Get("filter"))

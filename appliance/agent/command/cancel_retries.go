@@ -31,6 +31,9 @@ func (c *Commands) cancelRetries(tx *store.Tx, cancel *Command, payload rawjson.
 	if err := target.MarkCancelled(tx, cancel.No); err != nil {
 		return err
 	}
+	if err := target.WatchForRun(tx); err != nil {
+		return err
+	}
 	chain, err := target.Chain(tx)
 	if err != nil {
 		return err

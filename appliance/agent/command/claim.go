@@ -21,7 +21,8 @@ type ClaimRequest struct {
 	Redispatch bool
 	// Stop, when closed, ends the claiming: a session that is no longer valid takes nothing more. nil never stops.
 	Stop <-chan struct{}
-	// Outranked, unless nil, is asked inside the claim's transaction: a session whose place a newer one has taken takes nothing more.
+	// Outranked, unless nil, is asked inside the claim's transaction: a session whose place a newer one has taken, or whose
+	// last sign of life is too old, takes nothing more.
 	Outranked func() bool
 }
 
@@ -40,6 +41,8 @@ type ClaimResult struct {
 	// Revoked and Archived tell that the agent is no longer valid. Beside claims they mean that it became so after the
 	// last of them: what was claimed is still to be delivered.
 	Revoked, Archived bool
+	// Withheld tells that commands wait which the session would have got, had it not been stopped or outranked.
+	Withheld bool
 	// NextDue is when the next redispatch of this agent becomes eligible; nil when nothing will by time alone. A parked
 	// poll waits for AgentKey and for this, and need not look in between. Only set when nothing was claimed.
 	NextDue *time.Time
@@ -76,8 +79,11 @@ func (c *Commands) ClaimPending(ctx context.Context, p agent.Peer, r ClaimReques
 		} else {
 			err = c.claimAll(ctx, p, r, rows, &res)
 		}
-		if err != nil || len(res.Claimed) > 0 || res.Revoked || res.Archived || r.stopped() {
+		if err != nil || len(res.Claimed) > 0 || res.Revoked || res.Archived {
 			return res, err
+		}
+		if res.Withheld = r.stopped(); res.Withheld {
+			return res, nil
 		}
 	}
 	// Others took every row, round after round. There may be more: look again without waiting for a hint.

@@ -30,6 +30,7 @@ type SessionInfo struct {
 	LastFrameAt  time.Time
 	RetryEngines []string // engines whose retry contract it states
 	Polling      bool     // long-poll: a claiming poll is parked right now
+	Silent       bool     // WebSocket: it has left a ping unanswered, or missed its heartbeats
 	Serves       []Need   // by its hello; nil for long-poll
 }
 

@@ -6,6 +6,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/store"
 )
 
 const bulkNeedsIDs = "the agent retries only the tasks named in filter.task_ids; `signalbox bulk-retries start --state failure` selects by a filter"
@@ -20,6 +21,16 @@ var errorAdvice = [...]struct{ part, advice string }{
 	{"purge confirm_token missing or stale", "if this is Dramatiq 2.2 on Redis, its agent counts each message twice"},
 	{"no engine adapter registered for None", "the agent runs several engines, or none: name the engine"},
 	{"missing brain-supplied override_args", "RQ delays a retry only when its arguments are given"},
+}
+
+// explainError returns an agent's error as it is stored.
+func explainError(tx store.Reader, cmd Command, text *string) (*string, error) {
+	if text != nil && LacksArguments(*text) {
+		if masked, err := recordIsMasked(tx, cmd); err != nil || masked {
+			return new(argumentsAreMasked), err
+		}
+	}
+	return withAdvice(text), nil
 }
 
 func withAdvice(text *string) *string {

@@ -32,7 +32,7 @@ func (e *explanation) pending() {
 // ready reports whether a session takes the command without waiting for anything.
 func (e *explanation) ready() bool {
 	for i, c := range e.out.Candidates {
-		if c.Eligible && (c.Transport == agent.WebSocket || e.sessions[i].Polling) {
+		if c.Eligible && (c.Transport == agent.WebSocket && !e.sessions[i].Silent || e.sessions[i].Polling) {
 			return true
 		}
 	}
@@ -54,7 +54,10 @@ func (e *explanation) whyPending() (waits, summary string) {
 	case e.ready():
 		return WaitsForAgent, fmt.Sprintf("It is about to be delivered to agent %s, which is connected.", a.Name)
 	}
-	for _, c := range e.out.Candidates {
+	for i, c := range e.out.Candidates {
+		if c.Eligible && e.sessions[i].Silent {
+			return WaitsForAgent, fmt.Sprintf("It is waiting for agent %s, which is connected but does not respond.", a.Name)
+		}
 		if c.Eligible {
 			return WaitsForPoll, fmt.Sprintf("It is waiting for the next poll of agent %s, which is not polling right now.", a.Name)
 		}

@@ -80,8 +80,10 @@ func (c *Commands) Issue(ctx context.Context, p access.Principal, r IssueRequest
 	if p.Role.Rank() < d.spec.Role.Rank() {
 		return Issued{}, fault.New(fault.Forbidden, "%s needs the role %s", d.spec.Name, d.spec.Role)
 	}
-	if err := argument.In(r.Payload).CheckUnmasked(); err != nil {
-		return Issued{}, err
+	if d.spec.Name != "retry_task" { // see unmaskRetry
+		if err := argument.In(r.Payload).CheckUnmasked(); err != nil {
+			return Issued{}, err
+		}
 	}
 	var out Issued
 	var target Agent
@@ -172,6 +174,11 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 	payload, err := c.normalise(tx, d, &target)
 	if err != nil {
 		return Issued{}, err
+	}
+	if d.spec.Name == "retry_task" {
+		if payload, err = c.unmaskRetry(tx, target, d, payload); err != nil {
+			return Issued{}, err
+		}
 	}
 	if d.req.IdempotencyKey != nil {
 		stored, err := ByKey(tx, target.ProjectNo, *d.req.IdempotencyKey)

@@ -106,7 +106,9 @@ func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, paylo
 			r.success, r.err = false, &seen.missing
 		}
 	}
-	r.err = withAdvice(r.err)
+	if r.err, err = explainError(tx, cmd, r.err); err != nil {
+		return err
+	}
 	withResult := cmd
 	withResult.Result = r.stored(cmd)
 	if err := reportRetries(tx, cmd, r); err != nil {

@@ -28,9 +28,52 @@ func LacksArguments(errText string) bool {
 	return strings.Contains(errText, "did not store the original arguments")
 }
 
-// checkUnmasked refuses a retry whose arguments were copied from a masked record. Every retry passes it, whoever issues it.
-func checkUnmasked(payload rawjson.Value) error {
-	return argument.In(payload.Raw()).CheckUnmasked()
+// argumentsAreMasked replaces the agent's error, which blames result_extended even where that is on. LacksArguments holds for it.
+const argumentsAreMasked = "cannot retry: the result backend did not store the original arguments, and the recorded ones are masked, " +
+	"so they must be given with --args and --kwargs"
+
+// recordIsMasked reports whether the command is a retry that may use recorded arguments, but those have a mask that cannot be undone.
+func recordIsMasked(tx store.Reader, cmd Command) (bool, error) {
+	doc, err := rawjson.Parse(cmd.Payload)
+	if err != nil {
+		return false, fault.Wrap(fault.Internal, err, "stored payload of command %s is not JSON", cmd.ID)
+	}
+	defer doc.Release()
+	if cmd.Action != "retry_task" || !isTrue(doc.Root().Get(fieldRecorded)) {
+		return false, nil
+	}
+	t, err := taskOf(cmd, doc.Root()).RecordOfArguments(tx)
+	return !t.CanRepeatArguments() && (argument.HasMask(t.Args) || argument.HasMask(t.Kwargs)), err
+}
+
+// unmaskRetry puts a task's secrets back into the payload of a retry whose arguments were copied from its record, and refuses any
+// other mask. Every retry passes it, whoever issues it.
+func (c *Commands) unmaskRetry(tx store.Reader, target Agent, d *draft, payload []byte) ([]byte, error) {
+	given := argument.In(payload)
+	refusal := given.CheckUnmasked()
+	if refusal == nil {
+		return payload, nil
+	}
+	taskID, _ := d.doc.Root().Get("task_id").Str()
+	t, err := task.RetryTarget{ProjectNo: target.ProjectNo, Engine: d.retryEngine(), TaskID: taskID}.RecordOfArguments(tx)
+	if err != nil {
+		return nil, err
+	}
+	if t.Sealed == nil {
+		return nil, refusal
+	}
+	opened, err := c.opts.Arguments.Open(target.ProjectID, t.Sealed)
+	if err != nil {
+		return nil, err
+	}
+	if err := given.Restore(asOverrides(t.Args, t.Kwargs), asOverrides(opened["args"], opened["kwargs"])); err != nil {
+		return nil, err
+	}
+	return given.Into(payload)
+}
+
+func asOverrides(args, kwargs []byte) argument.Values {
+	return argument.Values{"override_args": args, "override_kwargs": kwargs}
 }
 
 // WithRecordedArguments adds the task's recorded arguments to the payload of a retry; nil when they are not whole.
@@ -41,12 +84,11 @@ func WithRecordedArguments(tx store.Reader, projectNo int64, payload []byte) ([]
 	}
 	defer doc.Release()
 	taskID, _ := doc.Root().Get("task_id").Str()
-	t, err := task.Select(tx, projectNo, payloadEngine(doc.Root()), taskID)
-	if err != nil || !task.WholeArguments(t.Args, t.Kwargs) {
-		return nil, store.NoRowIsZero(err)
+	t, err := task.RetryTarget{ProjectNo: projectNo, Engine: payloadEngine(doc.Root()), TaskID: taskID}.RecordOfArguments(tx)
+	if err != nil || !t.CanRepeatArguments() {
+		return nil, err
 	}
-	set := map[string][]byte{"override_args": t.Args, "override_kwargs": t.Kwargs}
-	return rawjson.AppendCanonicalObject(nil, doc.Root(), fieldRecorded, members(set)), nil
+	return rawjson.AppendCanonicalObject(nil, doc.Root(), fieldRecorded, members(asOverrides(t.Args, t.Kwargs))), nil
 }
 
 // retryAsRecorded follows a retry that has just failed for want of arguments with one that has the recorded ones.

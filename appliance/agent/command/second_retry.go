@@ -162,14 +162,34 @@ func riskOfRetry(tx store.Reader, cmd Command, payload rawjson.Value) (task.Retr
 	return status.Risk(), err
 }
 
-// doubtsOfRetry says how a new retry of one task may differ from what the task's sender asked for.
+// doubtsOfRetry says how a new retry of one task may differ from what the task's sender asked for, and for a command that
+// retries several, how many may have run.
 func doubtsOfRetry(tx store.Reader, cmd Command, payload rawjson.Value) ([]string, error) {
+	if cmd.Action == "bulk_retry" && cmd.Status == Pending {
+		ends, err := openEndsOf(tx, cmd)
+		return []string{ends.Warning()}, err
+	}
 	if cmd.Action != "retry_task" || cmd.Status != Pending || cmd.ParentNo != 0 {
 		return nil, nil
 	}
 	terms, err := taskOf(cmd, payload).Terms(tx)
 	usesStoredArguments := payload.Get("override_args").IsAbsent()
-	return task.RetryWarnings(terms.HasExpired(tx.Now()), terms.ArgumentsAtRisk && usesStoredArguments), err
+	return task.RetryWarnings(terms.HasExpired(tx.Now()), terms.ArgumentsAtRisk && usesStoredArguments, terms.OtherQueue), err
+}
+
+func openEndsOf(tx store.Reader, cmd Command) (ends task.OpenEnds, err error) {
+	targets, err := task.RetryTargets(tx, cmd.No)
+	if err != nil {
+		return ends, err
+	}
+	for _, t := range targets {
+		status, err := t.Status(tx)
+		if err != nil {
+			return ends, err
+		}
+		ends.Add(status)
+	}
+	return ends, nil
 }
 
 // cancelUnsent cancels a retry and takes it off its tasks, where it would hide the retry that counts.

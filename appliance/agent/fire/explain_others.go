@@ -46,7 +46,7 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		buffers []Buffer
 		agents  []agentView
 		overdue Overdue
-		missing Unsubmitted
+		missing missingRuns
 	)
 	err := f.st.View(ctx, func(tx store.Reader) (err error) {
 		now = tx.Now()
@@ -61,17 +61,13 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 				return err
 			}
 		}
-		unconfirmed, err := newestUnconfirmed(tx, e.Schedule.No)
-		if err != nil {
+		if missing, err = missingOf(tx, &e.Schedule); err != nil {
 			return err
 		}
-		if unconfirmed.found() {
-			e.Unconfirmed = unconfirmed.Why()
+		if len(missing.unconfirmed) > 0 {
+			e.Unconfirmed = newest(missing.unconfirmed).failure()
 		} else if overdue.Unconfirmed {
 			e.Unconfirmed = overdue.Why
-		}
-		if missing, err = unsubmittedOfSchedule(tx, e.Schedule.No, time.Time{}); err != nil {
-			return err
 		}
 		if last, err = firesOfSchedule(tx, projectNo, id, lastFires); err != nil {
 			return err
@@ -121,8 +117,11 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 	if !strings.Contains(e.Summary, e.Unconfirmed) {
 		e.say("%s", e.Unconfirmed)
 	}
-	if missing.found() && !strings.Contains(e.Summary, missing.failure()) {
-		e.say("%s", missing.Why())
+	if len(missing.unsubmitted) > 0 && !strings.Contains(e.Summary, newest(missing.unsubmitted).failure()) {
+		e.say("%s", missing.whyUnsubmitted())
+	}
+	if left := missing.whatIsLeft(s, project); !strings.Contains(e.Summary, left) {
+		e.say("%s", left)
 	}
 	e.Sentences = append(e.Sentences, s.Notes(now)...)
 	switch {

@@ -23,6 +23,7 @@ type submission struct {
 	succeeded                      bool
 	unconfirmed                    bool // the task may have run
 	reason                         string
+	earlierSlots                   int // that were left out together with it
 }
 
 func (s submission) found() bool { return !s.endedAt.IsZero() }
@@ -49,6 +50,11 @@ func (o Overdue) String() string {
 	return o.Why + " To run it now: `" + o.Trigger + " --project " + o.project + "`."
 }
 
+// IsOver reports whether nothing is left to do: a later run stands in for the one that was not submitted.
+func (o Overdue) IsOver(s *schedule.Schedule) bool {
+	return o.Overtaken && !o.Unconfirmed && s.CatchUp != schedule.FireAll
+}
+
 // Title names the trouble of the schedule with that name.
 func (o Overdue) Title(name string) string {
 	switch {
@@ -70,7 +76,7 @@ func ExplainOverdue(tx store.Reader, s *schedule.Schedule) (o Overdue, err error
 	if err != nil {
 		return o, err
 	}
-	unconfirmed, err := newestUnconfirmed(tx, s.No)
+	missing, err := missingOf(tx, s)
 	if err != nil {
 		return o, err
 	}
@@ -78,20 +84,10 @@ func ExplainOverdue(tx store.Reader, s *schedule.Schedule) (o Overdue, err error
 	if err != nil {
 		return o, err
 	}
-	unsubmitted, err := unsubmittedOfSchedule(tx, s.No, time.Time{})
-	if err != nil {
-		return o, err
-	}
 	laterRunsCame := !last.failed() && (s.SeenAt == nil || !came.IsZero())
-	if laterRunsCame && unconfirmed.found() {
-		last = unconfirmed.submission
-	}
 	switch {
-	case laterRunsCame && !unconfirmed.found() && unsubmitted.found():
-		last = unsubmitted.submission
-		o.ScheduledFor = last.scheduledFor
-		o.Why = unsubmitted.Why()
-		o.Overtaken = true
+	case laterRunsCame && missing.count() > 0:
+		return missing.explain(tx, s)
 	case last.failed():
 		o.ScheduledFor = last.scheduledFor
 		o.Why = last.failure()
@@ -100,23 +96,31 @@ func ExplainOverdue(tx store.Reader, s *schedule.Schedule) (o Overdue, err error
 		o.Why = "Its last run is unconfirmed and may have run: retention has removed the details. " + checkFirst
 		o.Unconfirmed = true
 	}
-	if unconfirmed.found() && !o.Unconfirmed {
-		o.Why += " " + unconfirmed.Why()
-		return o, nil
+	if len(missing.unconfirmed) > 0 && !o.Unconfirmed {
+		o.Why += " " + newest(missing.unconfirmed).failure()
 	}
-	if !last.failed() || o.Unconfirmed {
-		return o, nil
-	}
-	beforeRestore, err := isBeforeRestore(tx, last.scheduledFor)
-	if err != nil {
+	return o.withRemedy(tx, s, last, missing)
+}
+
+// withRemedy adds what to do about the run that o explains, and about the other missing ones.
+func (o Overdue) withRemedy(tx store.Reader, s *schedule.Schedule, run submission, missing missingRuns) (_ Overdue, err error) {
+	if o.project, err = projectSlug(tx, s.ProjectNo); err != nil {
 		return o, err
 	}
-	if beforeRestore {
-		o.Why += " " + restoreWarning
+	if run.failed() && !o.Unconfirmed && len(missing.unconfirmed) == 0 {
+		o.Trigger = "signalbox schedules trigger " + s.ID.String()
+		beforeRestore, err := isBeforeRestore(tx, run.scheduledFor)
+		if err != nil {
+			return o, err
+		}
+		if beforeRestore {
+			o.Why += " " + restoreWarning
+		}
 	}
-	o.Trigger = "signalbox schedules trigger " + s.ID.String()
-	o.project, err = projectSlug(tx, s.ProjectNo)
-	return o, err
+	if left := missing.whatIsLeft(s, o.project); left != "" {
+		o.Why += " " + left
+	}
+	return o, nil
 }
 
 func (s submission) failure() string {

@@ -64,8 +64,14 @@ func TestRunsLostInAShortOutageAreReportedOnce(t *testing.T) {
 				}
 
 				r.runAgain(taskSubmitted)
-				if list := r.listedWithGaps(); len(list) > 0 {
-					t.Errorf("after a manual run: %s", list[0].Runs.Why())
+				if catchUp == schedule.FireAll {
+					if list := r.listedWithGaps(); len(list) != 1 || list[0].Missing != 1 {
+						t.Errorf("after one of two manual runs: %+v", list)
+					}
+					r.runAgain(taskSubmitted)
+				}
+				if story := r.scheduleStory(); len(r.listedWithGaps()) > 0 || strings.Contains(story, "not submitted") {
+					t.Errorf("after the manual runs: %s", story)
 				}
 			})
 		}

@@ -25,7 +25,7 @@ type WatchOptions struct {
 
 // Watch finds schedules whose runs have stopped coming, whichever scheduler sends them. A run has come when a worker has
 // reported its task. Before its first such run nothing shows that a schedule's workers report at all, so until then one of ours is
-// judged by whether its task was submitted, and another scheduler's is not judged.
+// judged by whether its task was submitted, a Celery beat entry once any worker of the project reports, and another scheduler's not at all.
 type Watch struct {
 	fires *Fires
 	opts  WatchOptions
@@ -111,6 +111,9 @@ func (w *Watch) Check(ctx context.Context) (changed int, err error) {
 			if err := schedule.SetExpectation(tx, after.No, after.Expectation); err != nil || before.OverdueAt != nil || after.OverdueAt == nil {
 				return err
 			}
+			if after.FirstRunDue { // only needs_attention rules report that, so that no existing automation rule acts on it
+				return nil
+			}
 			return w.opts.Overdue(tx, *after)
 		})
 	})
@@ -149,6 +152,12 @@ func (w *Watch) expect(tx store.Reader, s *schedule.Schedule, excused bool) (mov
 		moved, s.SeenAt, s.DueAt, s.OverdueAt = true, &came, store.TimeOrNil(next), nil
 	case s.DueAt == nil && s.SeenAt != nil:
 		s.DueAt = s.ExpectedAfter(tx.Now())
+		moved = s.DueAt != nil
+	case s.DueAt == nil && s.AwaitsFirstRun():
+		if reports, err := anyWorkerReports(tx, s); err != nil || !reports {
+			return false, err
+		}
+		s.DueAt, s.FirstRunDue = s.ExpectedAfter(tx.Now()), true
 		moved = s.DueAt != nil
 	}
 	return moved, nil

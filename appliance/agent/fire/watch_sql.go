@@ -27,13 +27,14 @@ func newestRunThatCame(tx store.Reader, s *schedule.Schedule) (came, next time.T
 
 // These take a run f and its command c.
 const (
-	sqlEndedAt = `coalesce(f.finished_at, c.timeout_at, f.fired_at)`
-	sqlReason  = `coalesce(f.error_message, 'its command timed out')`
+	sqlEndedAt   = `coalesce(f.finished_at, c.timeout_at, f.fired_at)`
+	sqlSucceeded = `(f.status = 'acked_success' OR f.task_id IS NOT NULL)`
+	sqlReason    = `coalesce(f.error_message, 'its command timed out')`
 )
 
 // A delivered run has ended once its command has. A run that a user has dropped says nothing about the schedule.
 const sqlLastEndedRun = `SELECT f.scheduled_for, f.fired_at, ` + sqlEndedAt + `,
-	f.status = 'acked_success' OR f.task_id IS NOT NULL, ` + sqlUnconfirmed + `, ` + sqlReason + `
+	` + sqlSucceeded + `, ` + sqlUnconfirmed + `, ` + sqlReason + `
 	FROM fires f INDEXED BY fires_of_schedule LEFT JOIN commands c ON c.command_no = f.command_no
 	WHERE f.schedule_no = ? AND f.fired_at >= ?
 	AND coalesce(f.error_code, '') NOT IN ('` + CodeSkipped + `', '` + CodeDisabled + `', '` + CodeMoved + `')
@@ -88,4 +89,12 @@ func insertForeignRun(tx *store.Tx, s *schedule.Schedule, id uuid.UUID, t sighti
 			'acked_success', ?2, ?2, ?2, ?3 FROM schedules
 		WHERE schedule_no = ?4 AND deleted_at IS NULL ON CONFLICT DO NOTHING`, id, t.at, t.taskID, s.No)
 	return res.RowsAffected() == 1, err
+}
+
+// anyWorkerReports tells whether a run of the schedule would probably be heard of: its engine has a task, or a worker with an agent.
+func anyWorkerReports(tx store.Reader, s *schedule.Schedule) (reports bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM tasks WHERE project_no = ?1 AND engine = ?2)
+		OR EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = ?2 AND offline_since IS NULL AND slot_no IS NOT NULL)`,
+		s.ProjectNo, s.Engine).Scan(&reports)
+	return reports, err
 }

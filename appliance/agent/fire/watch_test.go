@@ -46,7 +46,7 @@ func (r *watchRig) create(name, scheduler, args string) uuid.UUID {
 
 func (r *watchRig) restart() {
 	r.watch = r.fires.NewWatch(fire.WatchOptions{Grace: grace, Backlog: task.NewBacklog(r.clock, func() bool { return r.holding }),
-		Overdue: func(*store.Tx, schedule.Schedule) error { r.alerts++; return nil }})
+		Refresh: func(uuid.UUID) {}, Overdue: func(*store.Tx, schedule.Schedule) error { r.alerts++; return nil }})
 }
 
 // pass lets time go by, with a check after each minute.
@@ -160,6 +160,23 @@ func TestNoFalseAlert(t *testing.T) {
 			r.expect(1, 1) // it is still watched
 		})
 	}
+}
+
+func TestABeatEntryIsWatchedBeforeItsFirstRun(t *testing.T) {
+	t.Parallel()
+	r := newWatchRig(t, "celery-beat")
+	r.agent("beat", agent.Online, "celery")
+	r.exec(`UPDATE schedules SET reported_by = (SELECT min(agent_no) FROM agents)`)
+	r.pass(2 * time.Hour)
+	r.expect(0, 0) // nothing shows yet that any worker reports
+	r.task("tasks.other", `[]`)
+	r.pass(time.Hour + grace)
+	r.expect(0, 0)
+	r.pass(2 * time.Minute)
+	r.expect(1, 0)
+	r.task("tasks.report", `[1]`)
+	r.pass(time.Minute)
+	r.expect(0, 0)
 }
 
 func TestSchedulesOfOneTaskAreToldApartByArguments(t *testing.T) {

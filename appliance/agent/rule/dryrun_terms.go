@@ -18,6 +18,9 @@ const unknownExpiry = "The rule also retries Celery tasks whose `expires` time h
 const unknownRevoke = "Celery does not report a `revoke` of a task that is running or has failed, so the rule can retry a task that your " +
 	"application has revoked. To prevent that, use `signalbox tasks cancel TASK`."
 
+const skipsMoves = "Once tasks or retries of the same name have been seen on another queue, the rule notifies its channels instead of retrying, " +
+	"unless every worker of that queue also serves the task's."
+
 // revokeWarnings is for the author of a new rule. It is not repeated later, because nothing that they do would end it.
 func revokeWarnings(tx store.Reader, r *Rule) ([]string, error) {
 	if r.Action != Retry || !r.fitsEngine(engine.Celery) {
@@ -32,16 +35,15 @@ func revokeWarnings(tx store.Reader, r *Rule) ([]string, error) {
 
 // notesOnRetryTerms says how the retries of the failures, which come oldest first, may differ from what their senders asked for.
 func notesOnRetryTerms(tx store.Reader, r *Rule, failures []Example) (notes []string, err error) {
-	if !slices.ContainsFunc(failures, func(f Example) bool { return f.Engine == engine.Celery }) {
-		return nil, nil
-	}
-	stream, err := task.SelectStream(tx, r.project.No)
-	if err != nil {
-		return nil, err
-	}
-	notes = append(notes, unknownRevoke)
-	if stream.State == task.StreamOff {
-		notes = append(notes, unknownExpiry)
+	if slices.ContainsFunc(failures, func(f Example) bool { return f.Engine == engine.Celery }) {
+		stream, err := task.SelectStream(tx, r.project.No)
+		if err != nil {
+			return nil, err
+		}
+		notes = append(notes, unknownRevoke)
+		if stream.State == task.StreamOff {
+			notes = append(notes, unknownExpiry)
+		}
 	}
 	var doubts task.RetryDoubts
 	for _, f := range failures[max(0, len(failures)-maxTermsRead):] {
@@ -52,10 +54,15 @@ func notesOnRetryTerms(tx store.Reader, r *Rule, failures []Example) (notes []st
 		doubts.Add(terms, f.At.Add(r.wait(1)))
 	}
 	if len(failures) > maxTermsRead && doubts != (task.RetryDoubts{}) {
-		notes = append(notes, "Expiry and arguments were checked only for the last "+human.Count(maxTermsRead, "failure")+".")
+		notes = append(notes, "Expiry, arguments and queues were checked only for the last "+human.Count(maxTermsRead, "failure")+".")
 	}
 	if doubts.Expired > 0 {
 		notes = append(notes, "The rule would have skipped "+human.Count(doubts.Expired, "task")+" whose `expires` time had passed.")
 	}
-	return append(notes, task.RetryDoubts{ArgumentsAtRisk: doubts.ArgumentsAtRisk}.Warnings()...), nil
+	doubts.Expired = 0 // those would not run
+	notes = append(notes, doubts.Warnings()...)
+	if doubts.OtherQueue > 0 {
+		notes = append(notes, skipsMoves)
+	}
+	return notes, nil
 }

@@ -32,3 +32,14 @@ func TestSingleRetryOfATaskThatHasNotFailedRunsWithAWarning(t *testing.T) {
 	}
 	r.claim(2)
 }
+
+func TestBulkCommandCountsTasksWithoutAKnownEnd(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.receive("began", "unseen")
+	r.reach("began", "started")
+	r.fail("failed")
+	r.exec(`UPDATE tasks SET state = 'unknown' WHERE task_id <> 'failed'`)
+	issued := r.issueOnce("bulk_retry", `{"filter":{"engine":"celery","task_ids":["began","unseen","failed"]}}`)
+	r.expectSays(issued.Warning(), "2 tasks have no known end and may have run: 1 was seen to start, and 1 was never seen starting.", true)
+}

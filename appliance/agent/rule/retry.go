@@ -140,6 +140,9 @@ func (t turn) doubt() (string, error) {
 	if unheard, err := t.task(t.run.Target).ExpiryWasUnheard(t.tx); err != nil || unheard {
 		return "tasks of this name can expire, and the event with its `expires` time did not arrive", err
 	}
+	if move, err := t.task(t.run.Target).ExpectedMove(t.tx); err != nil || move != (task.QueueMove{}) {
+		return "its retry may go to " + move.String() + ". " + task.KeepQueueAdvice, err
+	}
 	return "", nil
 }
 
@@ -159,6 +162,9 @@ func (t turn) unwanted() (string, error) {
 	}
 	if changed, err := target.GotChangedArguments(t.tx); err != nil || changed {
 		return "it is a retry that got different arguments than the original", err
+	}
+	if move, err := target.Move(t.tx); err != nil || move != (task.QueueMove{}) {
+		return "it is a retry that went to " + move.String(), err
 	}
 	return "", nil
 }
@@ -258,7 +264,12 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	if changed, err := t.task(id).GotChangedArguments(t.tx); err != nil {
 		return err
 	} else if changed {
-		return t.reportChangedArguments(what)
+		return t.reportDeviation(what+" got different arguments than the original", task.ChangedArgumentsAdvice)
+	}
+	if move, err := t.task(id).Move(t.tx); err != nil {
+		return err
+	} else if move != (task.QueueMove{}) {
+		return t.reportDeviation(what+" went to "+move.String(), task.KeepQueueAdvice)
 	}
 	failed := " failed"
 	if id != run.Target && made.isLost { // a task that kills its worker must reach the circuit breaker
@@ -292,10 +303,9 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	}
 }
 
-// reportChangedArguments ends a run whose retry may do harm even if it succeeds, so a person has to look at it.
-func (t turn) reportChangedArguments(what string) error {
-	why := what + " got different arguments than the original"
-	if err := t.giveUp(why + ". " + strings.TrimSuffix(task.ChangedArgumentsAdvice, ".")); err != nil {
+// reportDeviation ends a run whose retry may do harm even if it succeeds, so a person has to look at it.
+func (t turn) reportDeviation(why, advice string) error {
+	if err := t.giveUp(why + ". " + strings.TrimSuffix(advice, ".")); err != nil {
 		return err
 	}
 	return t.fail(why)

@@ -13,6 +13,8 @@ type Expectation struct {
 	// made. nil: none is expected.
 	DueAt     *time.Time
 	OverdueAt *time.Time // when the alert was raised; nil while there is none
+	// FirstRunDue marks a DueAt that follows from the timing alone: no run was seen, and its scheduler has announced none.
+	FirstRunDue bool
 }
 
 const (
@@ -75,6 +77,9 @@ func (s *Schedule) ExpectedAfter(seen time.Time) *time.Time {
 	return new(seen.Add(longest))
 }
 
+// AwaitsFirstRun reports whether it is an entry of Celery beat whose task no worker has reported yet.
+func (s *Schedule) AwaitsFirstRun() bool { return s.fromBeat() && s.SeenAt == nil }
+
 // Unmonitored reports whether a missing run of another scheduler would go unnoticed, because nothing says when it is due.
 func (s *Schedule) Unmonitored(now time.Time) bool {
 	return !s.Ours() && s.DueAt == nil && s.ExpectedAfter(now) == nil
@@ -86,6 +91,9 @@ func (s *Schedule) WhyOverdue() string {
 	switch {
 	case s.Ours():
 		return "No worker has reported a run since the one of " + due + ". Check that an agent is online and that a worker consumes its queue."
+	case s.FirstRunDue:
+		return "Its first run was expected by " + due + ", and no worker has reported " + s.TaskName +
+			". Check that " + s.Scheduler + " is running, and that a worker consumes the queue and reports its tasks."
 	case s.SeenAt == nil:
 		return s.Scheduler + " planned a run for " + due + " and has not reported a later one. Check that it is running."
 	}

@@ -43,8 +43,8 @@ func ListOverdue(tx store.Reader, projectNo int64) ([]Schedule, error) {
 
 // SetExpectation stores what is expected of a schedule.
 func SetExpectation(tx *store.Tx, no int64, e Expectation) error {
-	_, err := tx.Exec(`UPDATE schedules SET seen_at = ?, seen_task_no = ?, due_at = ?, overdue_at = ? WHERE schedule_no = ?`,
-		store.TimeOrNull(e.SeenAt), e.SeenTaskNo, store.TimeOrNull(e.DueAt), store.TimeOrNull(e.OverdueAt), no)
+	_, err := tx.Exec(`UPDATE schedules SET seen_at = ?, seen_task_no = ?, due_at = ?, overdue_at = ?, first_run_due = ? WHERE schedule_no = ?`,
+		store.TimeOrNull(e.SeenAt), e.SeenTaskNo, store.TimeOrNull(e.DueAt), store.TimeOrNull(e.OverdueAt), e.FirstRunDue, no)
 	return err
 }
 

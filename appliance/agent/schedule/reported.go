@@ -176,7 +176,7 @@ func putReported(tx *store.Tx, from agent.Peer, before, row *Schedule, next *tim
 	if err != nil || next == nil || !row.IsEnabled || row.DueAt != nil && row.DueAt.Equal(*next) {
 		return err
 	}
-	row.DueAt, row.OverdueAt = next, nil
+	row.DueAt, row.OverdueAt, row.FirstRunDue = next, nil, false
 	return SetExpectation(tx, row.No, row.Expectation)
 }
 

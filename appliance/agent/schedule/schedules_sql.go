@@ -11,7 +11,7 @@ import (
 const scheduleColumns = `s.schedule_no, s.id, s.project_no, p.id, s.engine, s.scheduler, s.name, s.task_name, s.kind, s.expression,
 	s.timezone, s.queue, s.priority, s.args, s.kwargs, s.is_enabled, s.catch_up, s.external_id, s.source, s.source_hash, s.anchor_at,
 	s.decided_at, s.next_run_at, s.last_run_at, s.total_runs, s.consecutive_failures, s.disabled_reason, s.created_at, s.updated_at,
-	s.day_rule, (SELECT id FROM agents WHERE agent_no = s.reported_by), s.seen_at, s.seen_task_no, s.due_at, s.overdue_at,
+	s.day_rule, (SELECT id FROM agents WHERE agent_no = s.reported_by), s.seen_at, s.seen_task_no, s.first_run_due, s.due_at, s.overdue_at,
 	s.active_since, s.fired, s.sealed`
 
 const fromSchedules = ` FROM schedules s JOIN projects p ON p.project_no = s.project_no`
@@ -31,7 +31,7 @@ func (r *scheduleRow) dest() []any {
 	return []any{&s.No, &s.ID, &s.ProjectNo, &s.ProjectID, &s.Engine, &s.Scheduler, &s.Name, &s.TaskName, &s.Kind, &s.Expression,
 		&s.Timezone, &s.Queue, &s.Priority, &s.Args, &s.Kwargs, &s.IsEnabled, &s.CatchUp, &s.ExternalID, &s.Source, &s.SourceHash, &s.AnchorAt,
 		&s.DecidedAt, &r.next, &r.last, &s.TotalRuns, &s.ConsecutiveFailures, &s.DisabledReason, &s.CreatedAt, &s.UpdatedAt, &s.DayRule,
-		&r.reporter, &r.seen, &s.SeenTaskNo, &r.due, &r.overdue, &s.activeSince, &s.fired, &s.Sealed}
+		&r.reporter, &r.seen, &s.SeenTaskNo, &s.FirstRunDue, &r.due, &r.overdue, &s.activeSince, &s.fired, &s.Sealed}
 }
 
 func (r *scheduleRow) schedule() Schedule {

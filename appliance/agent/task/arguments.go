@@ -4,16 +4,15 @@ import (
 	"bytes"
 	"time"
 
+	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/rawjson"
+	"signalbox/appliance/kit/redact"
 	"signalbox/store"
 )
 
-// MaskPrefix begins our mask and those of agents, such as [REDACTED:truncated].
-const MaskPrefix = "[REDACTED"
-
 // lossMarks are left by redaction, by the agent's limit on strings, and by Celery's limits on the length and depth of a repr.
-var lossMarks = [...]string{MaskPrefix, " more bytes truncated]", `..."`, `"Ellipsis"`}
+var lossMarks = [...]string{redact.MaskPrefix, " more bytes truncated]", `..."`, `"Ellipsis"`}
 
 // WholeArguments reports whether both parts were recorded and show no sign of having been masked or cut.
 func WholeArguments(args, kwargs []byte) bool {
@@ -23,6 +22,44 @@ func WholeArguments(args, kwargs []byte) bool {
 		}
 	}
 	return bytes.HasPrefix(args, []byte("[")) && bytes.HasPrefix(kwargs, []byte("{"))
+}
+
+// CanRepeatArguments reports whether a retry can be given the task's recorded arguments.
+func (t *Task) CanRepeatArguments() bool { return t.Sealed != nil || WholeArguments(t.Args, t.Kwargs) }
+
+// RecordOfArguments returns the task whose record has the arguments of this one; zero if there is none. A retry that no worker
+// has received, as when the broker has lost it, has those of the task that it repeats.
+func (t RetryTarget) RecordOfArguments(tx store.Reader) (Task, error) {
+	for range maxRetries {
+		record, err := Select(tx, t.ProjectNo, t.Engine, t.TaskID)
+		if err != nil || record.ReceivedAt != nil || record.StartedAt != nil || record.CanRepeatArguments() {
+			return record, store.NoRowIsZero(err)
+		}
+		made, err := RetryThatMade(tx, t.ProjectNo, t.Engine, t.TaskID)
+		if made == nil || err != nil || made.idWasReused {
+			return Task{}, err
+		}
+		if given, err := retryGaveArguments(tx, made.ID); err != nil || given {
+			return Task{}, err
+		}
+		t.TaskID = made.TaskID
+	}
+	return Task{}, nil
+}
+
+// sealArguments keeps an encrypted copy of arguments that would serve a retry but for a secret inside a string. A value under the
+// name of a secret is never kept, because agents leave out most of those themselves.
+func (d *eventDecoder) sealArguments(ev *ingestEvent, data rawjson.Value) {
+	if ev.task.Args == nil || ev.task.Kwargs == nil || engine.Of(ev.Engine).Retry == engine.NoRetry {
+		return
+	}
+	args, kwargs := data.Get("args"), data.Get("kwargs")
+	if !WholeArguments(args.Raw(), kwargs.Raw()) || d.redact.HasSecretKey(args) || d.redact.HasSecretKey(kwargs) {
+		return
+	}
+	shown := argument.Values{"args": ev.task.Args, "kwargs": ev.task.Kwargs}
+	reported := argument.Values{"args": args.Raw(), "kwargs": kwargs.Raw()}
+	ev.task.Sealed = d.arguments.Seal(d.peer.ProjectID, shown, reported)
 }
 
 // KeepArgumentsRecipe is part of every recipe with result_extended. Celery's agent takes a retry's arguments from the result backend,
@@ -113,7 +150,7 @@ func (r *RetryCommand) hasChangedArguments(tx store.Reader, projectNo int64) (bo
 	var tasks [2]Task
 	for i, id := range [...]string{r.TaskID, r.NewTaskID} {
 		t, err := Select(tx, projectNo, engine.Celery, id)
-		if err != nil || !WholeArguments(t.Args, t.Kwargs) {
+		if err != nil || !t.CanRepeatArguments() {
 			return false, store.NoRowIsZero(err)
 		}
 		tasks[i] = t

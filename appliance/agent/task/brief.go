@@ -74,6 +74,7 @@ type Related struct {
 
 	PastExpiry      bool // see RetryTerms
 	ArgumentsAtRisk bool
+	OtherQueue      string
 }
 
 // ListBriefs is ListTasks without the large columns.
@@ -127,6 +128,7 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 			return err
 		}
 		rel.PastExpiry, rel.ArgumentsAtRisk = terms.HasExpired(tx.Now()), terms.ArgumentsAtRisk
+		rel.OtherQueue = terms.OtherQueue
 		cancel, err := CancelOf(tx, projectNo, t.Engine, t.TaskID)
 		if err != nil {
 			return err

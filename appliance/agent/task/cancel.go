@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
@@ -39,6 +41,7 @@ func RevokedIDCaveat(engineName string) string {
 // Cancel is a user's latest completed cancel of a task; zero if there is none, or a retry has put the same task back since.
 type Cancel struct {
 	CommandNo   int64
+	CommandID   uuid.UUID
 	AgentNo     int64
 	IssuedAt    time.Time
 	CompletedAt time.Time

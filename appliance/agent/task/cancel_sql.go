@@ -7,7 +7,7 @@ const sqlFromRepeats = ` FROM commands r INDEXED BY commands_cancels
 WHERE r.project_no = ?1 AND r.action = 'cancel_task' AND r.target_id = c.target_id AND r.command_no > c.command_no AND r.issued_by IS NULL`
 
 // A retry under a new id is another task, and leaves the cancel in force.
-const sqlCancel = `SELECT c.command_no, c.agent_no, c.issued_at, c.completed_at,
+const sqlCancel = `SELECT c.command_no, c.id, c.agent_no, c.issued_at, c.completed_at,
 (SELECT count(*)` + sqlFromRepeats + `), (SELECT max(r.issued_at)` + sqlFromRepeats + `)
 FROM commands c INDEXED BY commands_cancels
 WHERE c.project_no = ?1 AND c.action = 'cancel_task' AND c.target_id = ?2 || ':' || ?3 AND c.status = 'completed' AND c.issued_by IS NOT NULL
@@ -17,7 +17,8 @@ ORDER BY c.command_no DESC LIMIT 1`
 
 // CancelOf finds the Cancel of a task.
 func CancelOf(tx store.Reader, projectNo int64, engine, taskID string) (c Cancel, err error) {
-	err = tx.QueryRow(sqlCancel, projectNo, engine, taskID).Scan(&c.CommandNo, &c.AgentNo, &c.IssuedAt, &c.CompletedAt, &c.Repeats, &c.RepeatedAt)
+	err = tx.QueryRow(sqlCancel, projectNo, engine, taskID).
+		Scan(&c.CommandNo, &c.CommandID, &c.AgentNo, &c.IssuedAt, &c.CompletedAt, &c.Repeats, &c.RepeatedAt)
 	return c, store.NoRowIsZero(err)
 }
 

@@ -1,6 +1,10 @@
 package task
 
-import "signalbox/store"
+import (
+	"time"
+
+	"signalbox/store"
+)
 
 // sqlChain defines chain as the task ?3 and the tasks that were made by retrying it, or by retrying those.
 const sqlChain = `WITH RECURSIVE chain (id) AS (SELECT ?3 UNION SELECT x.new_task_id FROM chain
@@ -28,6 +32,31 @@ func (t RetryTarget) MarkCancelled(tx *store.Tx, commandNo int64) error {
 	_, err := tx.Exec(sqlChain+`INSERT INTO cancelled_tasks (project_no, engine, task_id, command_no) SELECT ?1, ?2, id, ?4 FROM chain
 WHERE true ON CONFLICT DO UPDATE SET command_no = max(command_no, ?4)`, t.ProjectNo, t.Engine, t.TaskID, commandNo)
 	return err
+}
+
+// WatchForRun records what is known of a task that MarkCancelled has just marked, so that MissedCancels can tell a later run from it.
+func (t RetryTarget) WatchForRun(tx *store.Tx) error {
+	const ofTask = ` WHERE project_no = ?1 AND engine = ?2 AND task_id = ?3`
+	_, err := tx.Exec(`UPDATE cancelled_tasks SET known_start = (SELECT started_at FROM tasks`+ofTask+`),
+watched_since = iif((SELECT state FROM tasks`+ofTask+`) IN ('success', 'failure', 'revoked'), NULL, ?4)`+ofTask,
+		t.ProjectNo, t.Engine, t.TaskID, tx.Now())
+	return err
+}
+
+// A start that was known does not count, even if the worker's clock dates it after the cancel. One that was reported late counts if
+// the task went on to succeed.
+const sqlRunsAfterCancels = `SELECT t.engine, t.task_id, t.name, t.state, x.watched_since,
+max(x.watched_since, coalesce(t.started_at, t.finished_at, 0)) AS ran_at
+FROM cancelled_tasks x CROSS JOIN tasks t ON t.project_no = x.project_no AND t.engine = x.engine AND t.task_id = x.task_id
+WHERE x.project_no = ? AND x.watched_since IS NOT NULL AND ran_at > ?
+AND (t.started_at > x.watched_since AND t.started_at IS NOT x.known_start OR t.state = 'success' AND x.known_start IS NULL)
+ORDER BY ran_at DESC, t.task_id`
+
+func runsAfterCancels(tx store.Reader, projectNo int64, since time.Time) ([]MissedCancel, error) {
+	return store.All(tx, func(row *store.Row) (m MissedCancel, err error) {
+		err = row.Scan(&m.Engine, &m.TaskID, &m.Name, &m.State, &m.CancelledAt, &m.RanAt)
+		return m, err
+	}, sqlRunsAfterCancels, projectNo, since)
 }
 
 // passOnCancel extends a cancel to the task that a retry has made, if the cancel came while an agent had that retry.

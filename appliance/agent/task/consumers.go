@@ -123,7 +123,28 @@ func surveyQueues(tx store.Reader, projectNo int64, b *Backlog) (found []Unserve
 		return nil, unknown, nil
 	}
 	moving, err := queuesWithNamelessWorkers(tx, projectNo)
-	return slices.DeleteFunc(found, func(q UnservedQueue) bool { return q.ConsumerCount == nil && moving.has(q.Engine, q.Name) }), unknown, err
+	if err != nil {
+		return nil, nil, err
+	}
+	stopping, err := stoppingWorkers(tx, projectNo, workers)
+	return slices.DeleteFunc(found, func(q UnservedQueue) bool {
+		return q.ConsumerCount == nil && moving.has(q.Engine, q.Name) || len(consumersOf(stopping, q.Engine, q.Name).gone) > 0
+	}), unknown, err
+}
+
+// stoppingWorkers returns those that finish their tasks in a warm shutdown. Their successor often starts only afterwards.
+// An agent stays connected for that time, but Celery's events announce the end at its beginning.
+func stoppingWorkers(tx store.Reader, projectNo int64, workers []Worker) ([]Worker, error) {
+	stopping := slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool {
+		return !w.ByStream || w.OfflineReason != agent.EndShutdown || w.ActiveTasks == 0 || tx.Now().Sub(*w.OfflineSince) >= stoppingGrace
+	})
+	if len(stopping) == 0 {
+		return nil, nil
+	}
+	running, err := runningTasks(tx, projectNo)
+	return slices.DeleteFunc(stopping, func(w Worker) bool {
+		return !slices.ContainsFunc(running, func(t RunningTask) bool { return t.Worker == w.Name })
+	}), err
 }
 
 const (

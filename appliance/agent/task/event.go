@@ -3,13 +3,13 @@ package task
 import (
 	"crypto/rand"
 	"crypto/sha1"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/rawjson"
@@ -110,6 +110,8 @@ type eventDecoder struct {
 	scratch []byte
 	name    []byte
 
+	arguments *argument.Sealer
+
 	fromStream  bool
 	process     uint32
 	newest      int64         // see streams
@@ -124,6 +126,7 @@ func newEventDecoder(p agent.Peer, now time.Time, r *redact.Redactor) *eventDeco
 func (r *Router) newDecoder(p agent.Peer, now time.Time) *eventDecoder {
 	d := newEventDecoder(p, now, r.redact)
 	d.clock = r.clock
+	d.arguments = r.arguments
 	return d
 }
 
@@ -242,28 +245,25 @@ func (d *eventDecoder) content(ev *ingestEvent, data rawjson.Value) {
 		ev.task = TaskEvent{Kind: ev.Kind, At: ev.at}
 		return
 	}
-	appendMasked := d.redact.AppendEvent
-	if strings.HasPrefix(ev.Kind, "schedule.") {
-		appendMasked = d.redact.AppendScheduleEvent
-	}
-	out, changed := appendMasked(d.scratch[:0], data)
+	out, changed := d.redact.AppendEvent(d.scratch[:0], data)
 	d.scratch = out
-	if changed {
-		ev.Payload = string(out)
-		doc, err := rawjson.Parse(out)
-		if err != nil {
-			// The redacted form is made from a valid one by replacing whole values: it cannot be malformed. Were it,
-			// storing nothing is the safe answer.
-			ev.Payload = "{}"
-			ev.task = TaskEvent{Kind: ev.Kind, At: ev.at}
-			return
-		}
-		defer doc.Release()
-		data = doc.Root()
-	} else {
+	if !changed {
 		ev.Payload = string(data.Raw())
+		ev.read(data)
+		return
 	}
-	ev.read(data)
+	masked, err := rawjson.Parse(out)
+	if err != nil {
+		// The redacted form is made from a valid one by replacing whole values: it cannot be malformed. Were it,
+		// storing nothing is the safe answer.
+		ev.Payload = "{}"
+		ev.task = TaskEvent{Kind: ev.Kind, At: ev.at}
+		return
+	}
+	defer masked.Release()
+	ev.Payload = string(out)
+	ev.read(masked.Root())
+	d.sealArguments(ev, data)
 }
 
 // read takes from data what the projections need.

@@ -64,6 +64,8 @@ type explanation struct {
 	expired    *bool
 	missing    LostTask
 	holder     holder
+	isDropped  bool
+	repeats    Repeats
 	retries    RetryStatus
 	cancel     Cancel
 	changed    []string // see changedArguments
@@ -88,6 +90,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.changed, err = changedArguments(tx, projectNo, &e.Task); err != nil {
 			return err
 		}
+		if e.repeats, err = repeatsOf(tx, e.Task.No); err != nil {
+			return err
+		}
 		if Terminal(e.Task.State) {
 			_, e.expired, err = stepAndExpiry(tx, e.Task.No)
 			return err
@@ -103,6 +108,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 			return err
 		}
 		if e.holder, err = holderOf(tx, projectNo, &e.Task); err != nil {
+			return err
+		}
+		if e.isDropped, err = isDropped(tx, e.Task.No); err != nil {
 			return err
 		}
 		if e.workers, err = recentWorkers(tx, projectNo); err != nil {
@@ -140,6 +148,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 	if !Terminal(e.Task.State) && e.Task.LostAt.IsZero() && r.backlog.Pending() {
 		e.conclude(WaitsForUnknown, "Its state may be out of date: events were held back for lack of disk space, and have not all arrived.")
 		e.Advice = "Do not retry it yet. Check the server: `signalbox status`."
+		return e.Explanation, nil
+	}
+	if e.repeated() {
 		return e.Explanation, nil
 	}
 	switch e.Task.State {
@@ -237,6 +248,10 @@ func (e *explanation) unstarted() {
 	}
 	e.sayCounts(queue)
 	switch due := later(parseETA(e.news.eta), optional.Value(e.Task.ETA)); {
+	case due.After(e.now) && e.isMissingFromBroker():
+		e.DueAt = &due
+		e.conclude(WaitsForETA, "It is set to run%s, but its broker does not have it, and may have lost it.", atTime(&due))
+		e.Advice = "Check `celery inspect scheduled`. If no worker has the task, send it again."
 	case due.After(e.now):
 		e.DueAt = &due
 		e.conclude(WaitsForETA, "It is not due yet: it is set to run%s.", atTime(&due))
@@ -246,6 +261,8 @@ func (e *explanation) unstarted() {
 	case e.broker.problem != "":
 		e.conclude(WaitsForBroker, "Its broker %s.", e.broker.problem)
 		e.Advice = "Check the broker: `signalbox brokers show`."
+	case e.isDropped && !unserved && e.cancel.CommandNo == 0:
+		e.dropped()
 	case !e.news.goneAt.IsZero():
 		e.agentGone()
 	case e.holder.isGone && !unserved:
@@ -303,7 +320,7 @@ func (e *explanation) candidates(c consumers) {
 	}
 	slices.SortStableFunc(c.gone, func(a, b Worker) int { return optional.Value(b.LastHeartbeat).Compare(optional.Value(a.LastHeartbeat)) })
 	for _, w := range c.gone {
-		add(w, false, cmp.Or(w.OfflineReason.Text(), "it is not reporting")+"; last seen"+atTime(w.LastHeartbeat))
+		add(w, false, cmp.Or(w.WhyOffline(), "it is not reporting")+"; last seen"+atTime(w.LastHeartbeat))
 	}
 }
 

@@ -32,3 +32,12 @@ func (e *explanation) sayCounts(queue string) {
 	}
 	e.say("In the broker%s, %s had %s.", atTime(&b.countedAt), queue, counts)
 }
+
+// isMissingFromBroker reports that the task's queue had no message at all when it was counted, well after the task's last event.
+func (e *explanation) isMissingFromBroker() bool {
+	b := &e.broker
+	if b.scheduled == nil || b.reserved == nil || !b.countedAt.After(e.Task.UpdatedAt.Add(countMargin)) {
+		return false
+	}
+	return b.depth+*b.scheduled+*b.reserved == 0
+}

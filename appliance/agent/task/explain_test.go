@@ -32,6 +32,8 @@ func TestExplainTaskAndUnservedQueues(t *testing.T) {
 		"worker silent": {[]string{started}, []string{`UPDATE workers SET state = 'unknown'`}, "worker", "may still run", false},
 		"agent gone":    {[]string{received}, []string{deep, agentGone}, "agent", "outcome is unknown", false},
 		"eta":           {[]string{due(`"2999-01-01T00:00:00+00:00"`)}, nil, "eta", "2999-01-01", false},
+		"eta, and lost": {[]string{due(`"2999-01-01T00:00:00+00:00"`)}, []string{`UPDATE queues SET pending_count = 0, reserved_count = 0,
+			scheduled_count = 0, counted_at = (SELECT updated_at + 60000000 FROM tasks)`}, "eta", "may have lost it", false},
 		"eta as number": {[]string{due(`32472144000.5`)}, nil, "eta", "2999-01-01", false},
 		"eta unusable":  {[]string{due(`1e300`), worker}, nil, "unknown", "cause is unknown", false},
 		"no worker":     {[]string{received}, []string{deep}, "consumer", "queue mail", true},

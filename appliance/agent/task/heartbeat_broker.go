@@ -80,5 +80,11 @@ func (w *ingest) brokerHealth(health []BrokerHealth) error {
 	if len(health) == 0 || w.r.brokers == nil {
 		return nil
 	}
+	// Celery's agent checks the broker by asking its own worker, which cannot respond while a solo pool runs a task.
+	if health[0] == (BrokerHealth{}) {
+		if isBusy, err := runsTaskInSoloPool(w.tx, w.g.peer); err != nil || isBusy {
+			return err
+		}
+	}
 	return w.r.brokers(w.tx, w.g.peer, health)
 }

@@ -27,6 +27,9 @@ type WorkerReport struct {
 	Churns     bool     `json:"churns"` // processes may be replaced before the next report even without a restart
 	Tasks      []string `json:"tasks"`  // nil: not known
 
+	RateLimited []string `json:"rate_limited,omitempty"` // of Tasks
+	HeardAt     int64    `json:"heard_at,omitempty"`     // when it first arrived, in microseconds
+
 	ForkUnsafe bool `json:"fork_unsafe,omitempty"` // a prefork pool on Redis, without ForkSafeRecipe
 	HasForked  bool `json:"has_forked,omitempty"`  // a worker of this name has started a pool process while it ran
 
@@ -75,8 +78,11 @@ func readWorkerReport(details rawjson.Value) *WorkerReport {
 	if registered.Len() <= maxReportList {
 		for _, v := range registered.Each() {
 			entry, _ := v.Str()
-			name, _, _ := strings.Cut(entry, " [") // as in "mail.send [rate_limit=1/m]"
+			name, options, _ := strings.Cut(entry, " [") // as in "mail.send [rate_limit=1/m]"
 			r.Tasks = append(r.Tasks, truncate.Runes(name, MaxName))
+			if strings.Contains(options, "rate_limit=") {
+				r.RateLimited = append(r.RateLimited, truncate.Runes(name, MaxName))
+			}
 		}
 	}
 	return r

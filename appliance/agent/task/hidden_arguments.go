@@ -6,9 +6,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/kit/redact"
 	"signalbox/store"
 )
 
@@ -28,6 +30,33 @@ var dateOrTime = regexp.MustCompile(`^(\d{4}-\d\d-\d\d|\d\d:\d\d:\d\d)`)
 type reportedArguments struct {
 	shown []byte // a string, from Celery's events
 	exact []byte // an array or object, from an agent
+
+	shownIsNew bool // Celery's text has come for a stored task that had other arguments
+	hasStandIn bool // the stored task has a mask or a later attempt's text
+}
+
+// argumentFacts is what the comparison has found out about a task. It is stored, because the reports overwrite each other.
+type argumentFacts uint8
+
+const (
+	heardRetry        argumentFacts = 1 << iota // Celery's text of a later attempt, which has lost argsrepr and kwargsrepr
+	heardFirstText                              // Celery's text of the first attempt, from its sender or its worker
+	heardFirstReceipt                           // that text from its worker
+	firstReportHidden                           // the agent's earliest report has a value which that text leaves out
+)
+
+// taskArguments is what a transaction knows of a task's arguments.
+type taskArguments struct {
+	args, kwargs reportedArguments
+	exactAt      time.Time // of the agent's report; zero if unknown
+	fromAgent    bool      // that report has come in this transaction
+
+	facts, storedFacts argumentFacts
+}
+
+// fields pairs the reports with their names in rows and events.
+func (t *taskArguments) fields() map[string]*reportedArguments {
+	return map[string]*reportedArguments{"args": &t.args, "kwargs": &t.kwargs}
 }
 
 // add takes a report, unless there is one from that source already.
@@ -36,7 +65,7 @@ func (a *reportedArguments) add(value []byte) {
 	case len(value) == 0:
 	case value[0] == '"' && a.shown == nil:
 		a.shown = value
-	case (value[0] == '[' || value[0] == '{') && a.exact == nil:
+	case isExact(value) && a.exact == nil:
 		a.exact = value
 	}
 }
@@ -53,20 +82,13 @@ func (a *reportedArguments) areHidden() bool {
 	return decoder.Decode(&exact) == nil && leavesOut(shown, exact, 0)
 }
 
-// hide puts Celery's text in the place of the agent's values, if the sender hid some.
-func (a *reportedArguments) hide(tx *store.Tx, taskNo int64, field string) error {
-	if !a.areHidden() {
-		return nil
-	}
-	return replaceArguments(tx, taskNo, field, a.shown, agentsValues)
-}
-
 // leavesOut compares words, because Python and JSON quote and escape differently.
 func leavesOut(shown string, value any, level int) bool {
 	var children []any
 	switch v := value.(type) {
 	case string:
-		if strings.Contains(v, MaskPrefix) || dateOrTime.MatchString(v) {
+		v = strings.ReplaceAll(v, redact.Mask, " ") // the text around a secret can be hidden too
+		if strings.Contains(v, redact.MaskPrefix) || dateOrTime.MatchString(v) {
 			return false
 		}
 		words := strings.FieldsFunc(v, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
@@ -88,7 +110,8 @@ func (row *taskRow) noteArguments(ev *ingestEvent) {
 	if !hasCopies(ev.Engine) {
 		return
 	}
-	if ev.fromStream && row.task.RetryCount > 0 { // self.retry() can give other arguments than the agent has reported so far
+	if ev.ofCeleryRetry { // it has lost argsrepr and kwargsrepr, and self.retry() can give other arguments than the agent has reported
+		row.facts |= heardRetry
 		return
 	}
 	args, kwargs := ev.task.Args, ev.task.Kwargs
@@ -102,37 +125,102 @@ func (row *taskRow) noteArguments(ev *ingestEvent) {
 	}
 	row.args.add(args)
 	row.kwargs.add(kwargs)
+	switch {
+	case len(args)+len(kwargs) == 0:
+	case ev.fromStream && ev.Kind == kindReceived:
+		row.facts |= heardFirstText | heardFirstReceipt
+	case ev.fromStream:
+		row.facts |= heardFirstText
+	case !row.fromAgent && row.hasExact():
+		row.fromAgent, row.exactAt = true, ev.at
+	}
 }
 
-// completeArguments adds the stored report to those of this transaction, if the two can come from different sources.
+func (t *taskArguments) hasExact() bool { return t.args.exact != nil || t.kwargs.exact != nil }
+
+func (t *taskArguments) hasReportedArguments() bool {
+	return t.facts != 0 || t.hasExact() || t.args.shown != nil || t.kwargs.shown != nil
+}
+
+// completeArguments adds what is stored to the reports of this transaction.
 func (w *ingest) completeArguments(row *taskRow) error {
-	hasExact := row.args.exact != nil || row.kwargs.exact != nil
-	hasShown := row.args.shown != nil || row.kwargs.shown != nil
-	if row.stored.No == 0 || !hasExact && !(hasShown && row.history().hasAgentReceipt()) {
+	if row.stored.No == 0 || !row.hasReportedArguments() {
 		return nil
 	}
-	args, kwargs, err := storedArguments(w.tx, row.stored.No)
-	row.args.add(args)
-	row.kwargs.add(kwargs)
-	return err
+	stored, err := storedArguments(w.tx, row.stored.No)
+	if err != nil {
+		return err
+	}
+	bringsText := row.facts&heardFirstText != 0
+	if bringsText && (isExact(stored.args) || isExact(stored.kwargs)) {
+		// The task has the arguments of its latest attempt, but the text is that of its first.
+		args, kwargs, at, err := earliestAgentReport(w.tx, row.stored.No)
+		if err != nil {
+			return err
+		}
+		row.args.add(args)
+		row.kwargs.add(kwargs)
+		row.exactAt = at
+	}
+	row.storedFacts = stored.facts
+	row.facts |= stored.allFacts()
+	row.args.addStored(stored.args, stored.allFacts())
+	row.kwargs.addStored(stored.kwargs, stored.allFacts())
+	return nil
+}
+
+func (a *reportedArguments) addStored(value []byte, facts argumentFacts) {
+	a.shownIsNew = a.shown != nil && !bytes.Equal(a.shown, value)
+	a.hasStandIn = string(value) == hiddenMask || isCelerysText(value) && facts&heardFirstText == 0
+	if isExact(value) || isCelerysText(value) && !a.hasStandIn {
+		a.add(value)
+	}
+}
+
+func isExact(value []byte) bool { return len(value) > 0 && (value[0] == '[' || value[0] == '{') }
+
+func isCelerysText(value []byte) bool {
+	return len(value) > 0 && value[0] == '"' && string(value) != hiddenMask && string(value) != `"`+redact.Mask+`"`
+}
+
+// argumentsRow is what a stored task has.
+type argumentsRow struct {
+	args, kwargs []byte
+	facts        argumentFacts
+}
+
+// allFacts also covers a task whose text was stored without facts: before they existed, or from the task that it repeats.
+func (r argumentsRow) allFacts() argumentFacts {
+	if r.facts == 0 && (isCelerysText(r.args) || isCelerysText(r.kwargs)) {
+		return heardFirstText
+	}
+	return r.facts
 }
 
 // hideArguments overwrites the values that their senders hid. The tasks' rows and events must be written.
 func (w *ingest) hideArguments() error {
-	var described []string
+	var described []*taskRow
+	var ids []string
 	for _, row := range w.order {
-		if err := row.args.hide(w.tx, row.task.No, "args"); err != nil {
+		if !row.hasReportedArguments() {
+			continue
+		}
+		if err := w.hideByComparison(row); err != nil {
 			return err
 		}
-		if err := row.kwargs.hide(w.tx, row.task.No, "kwargs"); err != nil {
+		if err := w.hideStoredRetries(row); err != nil {
 			return err
 		}
-		if row.args.shown != nil || row.args.exact != nil || row.kwargs.shown != nil || row.kwargs.exact != nil {
-			described = append(described, row.task.TaskID)
-		}
+		described, ids = append(described, row), append(ids, row.task.TaskID)
+	}
+	if err := storeArgumentFacts(w.tx, described); err != nil {
+		return err
+	}
+	if err := w.hideByName(described); err != nil {
+		return err
 	}
 	projectNo := w.g.peer.ProjectNo
-	retries, err := retriesAmong(w.tx, projectNo, described)
+	retries, err := retriesAmong(w.tx, projectNo, ids)
 	if err != nil {
 		return err
 	}
@@ -142,6 +230,43 @@ func (w *ingest) hideArguments() error {
 		}
 	}
 	return nil
+}
+
+// hideByComparison puts Celery's text in the place of the agent's values, if the sender hid some. Only the agent's earliest report
+// settles that, because self.retry() can give a later attempt other arguments.
+func (w *ingest) hideByComparison(row *taskRow) error {
+	isEarliest := row.hasEarliestReport()
+	if isEarliest && row.fromAgent {
+		row.facts &^= firstReportHidden
+	}
+	staysHidden := row.fromAgent && row.facts&firstReportHidden != 0
+	for field, a := range row.fields() {
+		var replaced reportKind
+		switch hidden := a.areHidden(); {
+		case hidden && isEarliest:
+			row.facts |= firstReportHidden
+			replaced = agentsValues
+		case hidden, staysHidden && a.shown != nil:
+			replaced = agentsValues
+		case a.hasStandIn && a.shown != nil:
+			replaced = celerysText
+		default:
+			continue
+		}
+		if err := replaceArguments(w.tx, row.task.No, field, a.shown, replaced); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hasEarliestReport reports whether no agent is known to have received the task before the report that is compared.
+func (row *taskRow) hasEarliestReport() bool {
+	if row.exactAt.IsZero() || row.facts&heardFirstText == 0 {
+		return false
+	}
+	byAgent, _ := row.history().firstReceipts()
+	return row.exactAt.UnixMicro() <= byAgent
 }
 
 // passOnHiddenArguments lets a Celery retry show no more than its original. The agent sends it without argsrepr and kwargsrepr, so
@@ -155,7 +280,7 @@ func passOnHiddenArguments(tx *store.Tx, projectNo int64, engineName, retryID st
 		return err
 	}
 	original, err := Select(tx, projectNo, engineName, made.TaskID)
-	if err != nil || WholeArguments(original.Args, original.Kwargs) {
+	if err != nil || original.CanRepeatArguments() {
 		return store.NoRowIsZero(err)
 	}
 	retry, err := findTask(tx, projectNo, engineName, retryID)

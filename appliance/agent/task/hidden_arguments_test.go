@@ -1,6 +1,8 @@
 package task_test
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,14 +20,15 @@ func TestArgumentsThatTheSenderHidAreNotKept(t *testing.T) {
 		argsrepr, kwargsrepr string
 		hidden               bool
 	}{
-		"a placeholder":  {`["bob","Tr0ub4dor"]`, `{}`, "('bob', <hidden>)", "{}", true},
-		"free text":      {`["bob","Tr0ub4dor"]`, `{}`, "login of bob", "{}", true},
-		"a keyword":      {`[]`, `{"word":"Tr0ub4dor"}`, "()", "{'word': '****'}", true},
-		"within a dict":  {`[{"a":["Tr0ub4dor"]}]`, `{}`, "(...)", "{}", true},
-		"nothing hidden": {`["Tr0ub4dor",1.0e-7,true,null,"Zoë\n\"x\""]`, `{}`, `('Tr0ub4dor', 1e-07, True, None, 'Zoë\n"x"')`, "{}", false},
-		"a date":         {`["Tr0ub4dor","2027-01-02"]`, `{}`, "('Tr0ub4dor', datetime.date(2027, 1, 2))", "{}", false},
-		"nested deeply":  {`[[[["Tr0ub4dor"]]]]`, `{}`, "([[[...]]],)", "{}", false},
-		"cut by Celery":  {`["` + long + `","Tr0ub4dor"]`, `{}`, "('" + long + "...', ...)", "{}", false},
+		"a placeholder":   {`["bob","Tr0ub4dor"]`, `{}`, "('bob', <hidden>)", "{}", true},
+		"free text":       {`["bob","Tr0ub4dor"]`, `{}`, "login of bob", "{}", true},
+		"a keyword":       {`[]`, `{"word":"Tr0ub4dor"}`, "()", "{'word': '****'}", true},
+		"within a dict":   {`[{"a":["Tr0ub4dor"]}]`, `{}`, "(...)", "{}", true},
+		"beside a secret": {`["https://Tr0ub4dor:pw@h"]`, `{}`, "(<hidden>,)", "{}", true},
+		"nothing hidden":  {`["Tr0ub4dor",1.0e-7,true,null,"Zoë\n\"x\""]`, `{}`, `('Tr0ub4dor', 1e-07, True, None, 'Zoë\n"x"')`, "{}", false},
+		"a date":          {`["Tr0ub4dor","2027-01-02"]`, `{}`, "('Tr0ub4dor', datetime.date(2027, 1, 2))", "{}", false},
+		"nested deeply":   {`[[[["Tr0ub4dor"]]]]`, `{}`, "([[[...]]],)", "{}", false},
+		"cut by Celery":   {`["` + long + `","Tr0ub4dor"]`, `{}`, "('" + long + "...', ...)", "{}", false},
 	} {
 		// In the same second, the two receipts are one event.
 		for _, order := range []string{"agent stream", "stream agent", "agent later stream", "stream later agent", "sent agent", "stream agent start"} {
@@ -93,6 +96,71 @@ func TestCelerysOwnRetryShowsNoMoreThanTheFirstAttempt(t *testing.T) {
 	}
 }
 
+// The sender, the worker, its pool process and its agent each report on their own way, so even the stream has no fixed order.
+func TestCelerysOwnRetryIsHiddenInEveryOrder(t *testing.T) {
+	t.Parallel()
+	byAgent := []string{"agent:received", "agent:retried", "agent:received"}
+	for _, byStream := range []string{"sent received resent again", "received retried resent again", "resent received retried", "again resent received"} {
+		for _, pause := range []time.Duration{0, time.Second} { // within a second, events of one kind are stored as one
+			t.Run(fmt.Sprint(byStream, ", ", pause), func(t *testing.T) {
+				t.Parallel()
+				f := newFleet(t)
+				l := f.listen()
+				orders := append(interleavings(byAgent, strings.Fields(byStream)), strings.Fields(byStream))
+				for _, order := range orders {
+					l.reportAttempts(f, order, pause, false)
+					l.reportAttempts(f, order, pause, true)
+				}
+				f.want("the tasks with the secret", f.text(`SELECT coalesce(group_concat(task_id, char(10)), '') FROM (
+SELECT task_id FROM tasks WHERE args || kwargs LIKE '%Tr0ub4dor%' UNION SELECT task_id FROM events WHERE payload LIKE '%Tr0ub4dor%')`), "")
+			})
+		}
+	}
+}
+
+// interleavings returns every merge of two lists that keeps the order of each.
+func interleavings(a, b []string) (all [][]string) {
+	if len(a) == 0 || len(b) == 0 {
+		return [][]string{slices.Concat(a, b)}
+	}
+	for _, rest := range interleavings(a[1:], b) {
+		all = append(all, slices.Concat(a[:1], rest))
+	}
+	for _, rest := range interleavings(a, b[1:]) {
+		all = append(all, slices.Concat(b[:1], rest))
+	}
+	return all
+}
+
+// reportAttempts stores the steps of a new task with hidden arguments. If batched, a source's consecutive steps share a transaction.
+func (l *listening) reportAttempts(f *fleet, steps []string, pause time.Duration, batched bool) {
+	id := fmt.Sprint(steps, batched)
+	var heard []task.Heard
+	var reported []string
+	for i, step := range steps {
+		f.clock.Advance(pause)
+		kind, isAgents := strings.CutPrefix(step, "agent:")
+		switch {
+		case !isAgents:
+			heard = append(heard, l.attemptEvent(step, id, "('bob', <hidden>)", "{'pin': '***'}"))
+		case kind == "received":
+			const data = `{"task_name":"job","args":["bob","Tr0ub4dor"],"kwargs":{"pin":"Tr0ub4dor"}}`
+			reported = append(reported, event("task.received", id, f.clock.Now().Sub(ingestStart), data))
+		default:
+			reported = append(reported, event("task."+kind, id, f.clock.Now().Sub(ingestStart), `{"worker":"w"}`))
+		}
+		if batched && i+1 < len(steps) && strings.HasPrefix(steps[i+1], "agent:") == isAgents {
+			continue
+		}
+		if isAgents {
+			f.send(&reporter{name: "w"}, reported)
+		} else {
+			testkit.NoError(f.t, l.stream.Hear(f.t.Context(), heard))
+		}
+		heard, reported = nil, nil
+	}
+}
+
 func TestCelerysOwnRetryKeepsItsArgumentsIfNoneWereHidden(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
@@ -104,20 +172,25 @@ func TestCelerysOwnRetryKeepsItsArgumentsIfNoneWereHidden(t *testing.T) {
 	f.want("the retry's arguments", f.text(`SELECT payload ->> 'args' FROM events WHERE payload ->> 'retries' = 1`), "('bob', 'Tr0ub4dor')")
 }
 
-// hearAttempts stores events of one task in one transaction. "resent" and "again" are the sending and the receipt of its retry.
+// hearAttempts stores events of one task in one transaction.
 func (l *listening) hearAttempts(steps, argsrepr, kwargsrepr string) {
 	var batch []task.Heard
 	for step := range strings.FieldsSeq(steps) {
-		e := taskEvent(step, "t", "w")
-		e.Args, e.Kwargs = argsrepr, kwargsrepr
-		if kind, isRetry := map[string]string{"resent": "sent", "again": "received"}[step]; isRetry {
-			e = taskEvent(kind, "t", "w")
-			e.Args, e.Kwargs, e.Retries = "('bob', 'Tr0ub4dor')", "{'pin': 'Tr0ub4dor'}", 1
-		}
-		l.serial++
 		l.g.clock.Advance(time.Second)
-		e.Clock, e.At = l.serial, l.g.clock.Now()
-		batch = append(batch, task.Heard{Event: e, Arrived: e.At})
+		batch = append(batch, l.attemptEvent(step, "t", argsrepr, kwargsrepr))
 	}
 	testkit.NoError(l.g.t, l.stream.Hear(l.g.t.Context(), batch))
+}
+
+// attemptEvent makes an event of the stream. "resent" and "again" are the sending and the receipt of the task's retry.
+func (l *listening) attemptEvent(step, taskID, argsrepr, kwargsrepr string) task.Heard {
+	e := taskEvent(step, taskID, "w")
+	e.Args, e.Kwargs = argsrepr, kwargsrepr
+	if kind, isRetry := map[string]string{"resent": "sent", "again": "received"}[step]; isRetry {
+		e = taskEvent(kind, taskID, "w")
+		e.Args, e.Kwargs, e.Retries = "('bob', 'Tr0ub4dor')", "{'pin': 'Tr0ub4dor'}", 1
+	}
+	l.serial++
+	e.Clock, e.At = l.serial, l.g.clock.Now()
+	return task.Heard{Event: e, Arrived: e.At}
 }

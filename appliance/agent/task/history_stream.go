@@ -1,6 +1,9 @@
 package task
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // No key is common to an event of Celery's stream and an agent's report of it. These rules match the two, and in doubt take them for
 // the same: an attempt too few is corrected by the next report, but one too many fires a rule again.
@@ -79,6 +82,29 @@ func (s *step) agentReport() *report {
 // hasAgentReceipt reports whether an agent has told the task's arguments, which are better than the stream's.
 func (h *history) hasAgentReceipt() bool {
 	return h.last(func(s *step) bool { return s.kind == stepReceived && s.agentReport() != nil }) != nil
+}
+
+// firstReceipts returns the earliest times at which an agent and the stream have the task received; math.MaxInt64 for none.
+func (h *history) firstReceipts() (byAgent, byStream int64) {
+	byAgent, byStream = math.MaxInt64, math.MaxInt64
+	for _, s := range h.steps {
+		for _, r := range s.reports {
+			switch {
+			case s.kind != stepReceived:
+			case r.process == streamReporter:
+				byStream = min(byStream, r.at)
+			default:
+				byAgent = min(byAgent, r.at)
+			}
+		}
+	}
+	return byAgent, byStream
+}
+
+// streamHeardLastReceipt reports whether the task waits for an attempt of which Celery's events have told.
+func (h *history) streamHeardLastReceipt() bool {
+	last := h.last(func(*step) bool { return true })
+	return last != nil && last.kind == stepReceived && last.reportOf(streamReporter) != nil
 }
 
 // restsOnStream reports whether the task's worker has no agent that would tell of it after a gap in the stream.

@@ -129,7 +129,11 @@ func (f *Filter) labels() (labels []string) {
 	add("worker:", f.Worker)
 	add("queue:", f.Queue)
 	add("priority:", f.Priority)
-	add(stateLabel, f.State)
+	if f.State == MayNotHaveRun { // it has no label of its own
+		add(stateLabel, Unknown)
+	} else {
+		add(stateLabel, f.State)
+	}
 	return labels
 }
 

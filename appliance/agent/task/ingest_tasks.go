@@ -74,7 +74,7 @@ type taskRow struct {
 	labeled  []labeledAttempt // counted earlier, and named by this transaction
 	presumed []workerEnd      // changes to workers' counters for ends that named no worker
 
-	args, kwargs reportedArguments
+	taskArguments
 }
 
 func (row *taskRow) history() *history {
@@ -194,6 +194,9 @@ func (w *ingest) flushTasks() error {
 	if err := w.count(); err != nil {
 		return err
 	}
+	if err := w.markRepeats(); err != nil {
+		return err
+	}
 	if err := w.hideArguments(); err != nil { // after count, which stores an agent's copy of an event
 		return err
 	}
@@ -241,7 +244,7 @@ func (w *ingest) startOver(row *taskRow) error {
 		return err
 	}
 	events, no := row.events, row.task.No
-	*row = taskRow{task: Task{No: no, Engine: row.task.Engine, TaskID: row.task.TaskID}, args: row.args, kwargs: row.kwargs}
+	*row = taskRow{task: Task{No: no, Engine: row.task.Engine, TaskID: row.task.TaskID}, taskArguments: row.taskArguments}
 	switch {
 	case h.No == 0:
 		// Events that the log had already belong to the deleted task.

@@ -79,7 +79,7 @@ func findAdded(tx *store.Tx, events []*NewEvent, n int64) error {
 
 var sqlInsertTasks = store.NewInsert("tasks", `project_no, created_at, updated_at, task_no, id, engine, task_id, name, queue, state,
 priority, args, kwargs, result, exception, traceback, retry_count, eta, received_at, started_at, finished_at, runtime_ms,
-worker_name, parent_task_id, root_task_id, priority_reported, tags, history, expires_at`, 3, "")
+worker_name, parent_task_id, root_task_id, priority_reported, tags, history, expires_at, sealed`, 3, "")
 
 // insertTasks stores tasks that began in this transaction, each under its No.
 func insertTasks(tx *store.Tx, projectNo int64, tasks []*Task) error {
@@ -91,6 +91,7 @@ func insertTasks(tx *store.Tx, projectNo int64, tasks []*Task) error {
 		return append(args, t.No, t.ID[:], t.Engine, t.TaskID, t.Name, t.Queue, t.State, t.Priority,
 			taskJSON(t.Args), taskJSON(t.Kwargs), taskJSON(t.Result), t.Exception, t.Traceback, int64(t.RetryCount), store.TimeOrNull(t.ETA),
 			store.TimeOrNull(t.ReceivedAt), store.TimeOrNull(t.StartedAt), store.TimeOrNull(t.FinishedAt), t.RuntimeMS, t.WorkerName,
-			t.ParentTaskID, t.RootTaskID, t.PriorityReported, cmp.Or(string(t.Tags), "[]"), t.history, store.TimeOrNull(t.ExpiresAt))
+			t.ParentTaskID, t.RootTaskID, t.PriorityReported, cmp.Or(string(t.Tags), "[]"), t.history, store.TimeOrNull(t.ExpiresAt),
+			store.BytesOrNull(t.Sealed))
 	}, nil)
 }

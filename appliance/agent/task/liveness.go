@@ -55,6 +55,7 @@ func (w *ingest) storeWorkers(h *Heartbeat) error {
 			return err
 		}
 		if d.Report != nil {
+			d.Report.HeardAt = w.now.UnixMicro()
 			if err := w.r.cmds.ApplyWorkerReport(w.tx, project, d.Name, d.Report); err != nil {
 				return err
 			}

@@ -25,6 +25,14 @@ FROM agent_workers w JOIN agents a USING (agent_no) WHERE w.agent_no = ? AND w.w
 	return s, store.NoRowIsZero(err)
 }
 
+// runsTaskInSoloPool reports whether the peer's own worker does.
+func runsTaskInSoloPool(tx store.Reader, p agent.Peer) (runs bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agent_workers s CROSS JOIN workers w ON w.slot_no = s.agent_worker_no
+CROSS JOIN tasks t INDEXED BY tasks_started WHERE s.agent_no = ? AND s.worker_id = ? AND w.report ->> 'pool' = 'solo'
+AND t.state = 'started' AND t.started_at IS NOT NULL AND `+sqlItsWorker+` AND NOT `+SQLMissing+`)`, p.AgentNo, p.Worker).Scan(&runs)
+	return runs, err
+}
+
 // selectBinding returns the zero value for an unknown worker.
 func selectBinding(tx store.Reader, projectNo int64, engine, name string) (b binding, err error) {
 	err = tx.QueryRow(`SELECT coalesce(slot_no, 0), state, pid, offline_since, by_stream FROM workers

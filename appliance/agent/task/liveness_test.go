@@ -3,6 +3,7 @@ package task_test
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,28 +19,40 @@ const alertGrace = time.Minute
 // fleetRig is an ingestRig whose agent has several processes.
 type fleetRig struct {
 	*ingestRig
-	dir    *agent.Directory
-	watch  *task.OutageWatch
-	alerts []string
-	serial int
+	dir     *agent.Directory
+	watch   *task.OutageWatch
+	alerts  []string
+	outages []string // as of the last check
+	serial  int
 }
 
 func newFleetRig(t *testing.T) *fleetRig {
 	t.Parallel()
 	g := &fleetRig{ingestRig: newIngestRig(t)}
 	g.dir = agent.NewDirectory(g.db, access.SecretSet{}, nil, g.hub, agent.DirectoryOptions{OfflineTimeout: 30 * time.Second})
-	g.watch = task.NewOutageWatch(g.db, g.clock, alertGrace, g, g.backlog)
+	g.watch = task.NewOutageWatch(g.db, g.clock, alertGrace, g.backlog)
 	return g
 }
 
-func (g *fleetRig) WorkerOffline(_ *store.Tx, _ int64, w task.Worker) error {
-	g.alerts = append(g.alerts, w.Name+" "+string(w.OfflineReason))
-	return nil
-}
-
-func (g *fleetRig) QueueUnserved(_ *store.Tx, _ int64, q task.UnservedQueue) error {
-	g.alerts = append(g.alerts, "queue "+q.Name)
-	return nil
+// check runs the watch, and notes the outages that it has newly confirmed.
+func (g *fleetRig) check() {
+	t := g.t.(*testing.T)
+	must[int](t)(g.watch.Check(t.Context()))
+	var outages []string
+	err := g.db.View(t.Context(), func(tx store.Reader) (err error) {
+		outages, err = store.Column[string](tx, `SELECT name || ' ' || offline_reason FROM workers WHERE offline_notified
+			UNION ALL SELECT 'queue ' || name FROM queues WHERE unserved_notified`)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, outage := range outages {
+		if !slices.Contains(g.outages, outage) {
+			g.alerts = append(g.alerts, outage)
+		}
+	}
+	g.outages = outages
 }
 
 // process is one connection of the agent.
@@ -112,13 +125,13 @@ func (g *fleetRig) pass(d time.Duration, alive ...*process) {
 		}
 		must[int](t)(g.dir.SweepSlots(t.Context()))
 		must[int](t)(g.records.SweepWorkers(t.Context()))
-		must[int](t)(g.watch.Check(t.Context()))
+		g.check()
 	}
 }
 
 func (g *fleetRig) restartServer() {
 	must[int](g.t.(*testing.T))(g.dir.ResetWorkers(g.t.Context()))
-	g.watch = task.NewOutageWatch(g.db, g.clock, alertGrace, g, g.backlog)
+	g.watch = task.NewOutageWatch(g.db, g.clock, alertGrace, g.backlog)
 }
 
 func (g *fleetRig) wantStates(when, want string) {

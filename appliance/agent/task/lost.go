@@ -23,8 +23,22 @@ const (
 	Orphaned = "orphaned"
 )
 
+// MayNotHaveRun selects, in place of a state, the Unknown tasks that were never seen starting.
+const MayNotHaveRun = "may_not_have_run"
+
 // FilterStates lists what a filter accepts as a state.
-func FilterStates() []string { return append(States(), Lost, Orphaned) }
+func FilterStates() []string { return append(States(), Lost, Orphaned, MayNotHaveRun) }
+
+// StoredState is the state of the tasks that a filter's state selects.
+func StoredState(state string) string {
+	switch state {
+	case Lost, Orphaned:
+		return Started
+	case MayNotHaveRun:
+		return Unknown
+	}
+	return state
+}
 
 // IsMissing reports whether a filter's state selects some of the started tasks.
 func IsMissing(state string) bool { return state == Lost || state == Orphaned }
@@ -38,7 +52,7 @@ const (
 	missedOnce      = "missed_once"      // not missing yet: one list of a living worker's active tasks lacked it
 	workerStopping  = "worker_stopping"  // Celery's events say that its worker shuts down, which they do while tasks still run
 	processReplaced = "process_replaced" // they come from a new process under its worker's name
-	inGap           = "in_gap"           // it may have ended in a gap of those events
+	inGap           = "in_gap"           // it may have ended in a gap of those events, or has left its queue without one
 )
 
 // LostRetryWarning goes with every way of retrying a lost or orphaned task.

@@ -15,13 +15,13 @@ const (
 	// SQLMissing holds when it is lost or orphaned, or about to be judged.
 	SQLMissing = `(t.state = 'started' AND t.lost_run IS t.started_at AND coalesce(t.lost_at, t.missing_at) IS NOT NULL)`
 	sqlJudged  = `t.lost_at IS NOT NULL AND t.state = 'started' AND t.lost_run IS t.started_at`
-	// sqlUnstartedInGap holds when it was never seen starting, and had left its queue after a gap in Celery's events.
-	sqlUnstartedInGap = `(t.state = 'unknown' AND t.started_at IS NULL AND t.lost_reason = 'in_gap')`
+	// sqlUnstarted holds when it was never seen starting, and has left its queue for no known reason.
+	sqlUnstarted = `(t.state = 'unknown' AND t.started_at IS NULL AND t.lost_reason = 'in_gap')`
 )
 
 var (
 	sqlMissingAs = map[string]string{Lost: SQLLost, Orphaned: sqlOrphaned}
-	sqlLossOf    = map[string]string{Lost: SQLLost, Orphaned: sqlOrphaned, Unknown: sqlUnstartedInGap}
+	sqlLossOf    = map[string]string{Lost: SQLLost, Orphaned: sqlOrphaned, Unknown: sqlUnstarted, Received: sqlDropped}
 )
 
 const (
@@ -181,7 +181,7 @@ type LostSummary struct {
 }
 
 // UnretriedLost sums up the tasks that became Lost, Orphaned or Unknown since the time, still are, and have not been retried.
-// Unknown ones count only if the broker may have lost them in a gap, before they started.
+// Unknown ones count only if the broker may have lost them in a gap, before they started. With Received, it sums up the dropped tasks.
 func UnretriedLost(tx store.Reader, projectNo int64, state string, since time.Time) (s LostSummary, err error) {
 	err = tx.QueryRow(`SELECT count(*), count(DISTINCT t.name), count(DISTINCT t.worker_name), coalesce(min(t.name), ''),
 coalesce(min(t.worker_name), ''), min(t.lost_at), max(t.lost_at), coalesce(sum(`+sqlBeforeRestore+`), 0)

@@ -2,6 +2,7 @@ package task
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/google/uuid"
@@ -15,7 +16,7 @@ const (
 	// missingGrace is how long a worker has to come back, or an agent to become available, before a task is judged without them.
 	missingGrace = time.Minute
 	// stoppingGrace is how long a worker without an agent has to finish its tasks. Its end cannot be seen, so this is a guess.
-	stoppingGrace = 5 * time.Minute
+	stoppingGrace = 30 * time.Minute
 	// followMissingFor bounds the questions about one task, and how old an outage may be when it is noticed.
 	followMissingFor = 24 * time.Hour
 	// probeBackoff spaces those questions: at once, then after 1, 5, 25, 125 and 625 minutes.
@@ -47,11 +48,13 @@ type LossWatch struct {
 	backlog *Backlog
 	onLost  LostHook
 	start   time.Duration
+	dropped droppedWatch
 }
 
 // NewLossWatch makes a LossWatch, at the server's start.
 func NewLossWatch(st store.Lane, c clock.Clock, p Prober, b *Backlog, onLost LostHook) *LossWatch {
-	return &LossWatch{st: st, clock: c, prober: p, backlog: b, onLost: onLost, start: c.Elapsed()}
+	return &LossWatch{st: st, clock: c, prober: p, backlog: b, onLost: onLost, start: c.Elapsed(),
+		dropped: droppedWatch{checkedAt: c.Elapsed()}}
 }
 
 // lossChange is the next step for one task, which has its new mark.
@@ -65,6 +68,10 @@ func (t *watchedTask) probe() Probe { return Probe{t.projectNo, t.Engine, t.Task
 
 // Check takes all steps that are due. It writes nothing when there are none.
 func (w *LossWatch) Check(ctx context.Context) error {
+	return errors.Join(w.checkMissing(ctx), w.checkDropped(ctx))
+}
+
+func (w *LossWatch) checkMissing(ctx context.Context) error {
 	for !w.backlog.Pending() {
 		var changes []lossChange
 		err := w.st.View(ctx, func(tx store.Reader) (err error) {

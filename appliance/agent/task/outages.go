@@ -21,28 +21,21 @@ func (w *Worker) Down() bool {
 		slices.Contains([]agent.EndReason{agent.EndConnectionLost, agent.EndNoHeartbeat, agent.EndNotReconnected}, w.OfflineReason)
 }
 
-// OutageNotifier is told of each outage once, in the transaction that marks it as notified.
-type OutageNotifier interface {
-	WorkerOffline(tx *store.Tx, projectNo int64, w Worker) error
-	QueueUnserved(tx *store.Tx, projectNo int64, q UnservedQueue) error
-}
-
-// OutageWatch reports the workers that stay down, and the queues that stay without a worker, for longer than a grace period.
+// OutageWatch marks the workers that stay down, and the queues that stay without a worker, for longer than a grace period.
 type OutageWatch struct {
-	st       store.Lane
-	clock    clock.Clock
-	grace    time.Duration
-	notifier OutageNotifier
-	backlog  *Backlog
-	start    time.Duration
+	st      store.Lane
+	clock   clock.Clock
+	grace   time.Duration
+	backlog *Backlog
+	start   time.Duration
 	// unserved has, by project and queue, the elapsed time at which the queue was first found unserved. No stored time says that,
 	// because a queue also becomes unserved when it gets its first task.
 	unserved map[int64]map[uuid.UUID]time.Duration
 }
 
 // NewOutageWatch makes an OutageWatch, at the server's start.
-func NewOutageWatch(st store.Lane, c clock.Clock, grace time.Duration, n OutageNotifier, b *Backlog) *OutageWatch {
-	return &OutageWatch{st: st, clock: c, grace: grace, notifier: n, backlog: b, start: c.Elapsed(),
+func NewOutageWatch(st store.Lane, c clock.Clock, grace time.Duration, b *Backlog) *OutageWatch {
+	return &OutageWatch{st: st, clock: c, grace: grace, backlog: b, start: c.Elapsed(),
 		unserved: map[int64]map[uuid.UUID]time.Duration{}}
 }
 
@@ -106,14 +99,13 @@ func (o *OutageWatch) workerChanges(tx store.Reader, projectNo int64, settled bo
 		return changes, err
 	}
 	for _, w := range down {
-		if w.notified || replaced[w.ID] {
+		if w.IsConfirmedDown || replaced[w.ID] {
 			continue
 		}
 		if due, err := w.IsOutage(tx, o.grace); err != nil {
 			return nil, err
 		} else if due {
-			changes = append(changes, func(tx *store.Tx) error { return setWorkerNotified(tx, w.ID) },
-				func(tx *store.Tx) error { return o.notifier.WorkerOffline(tx, projectNo, w) })
+			changes = append(changes, func(tx *store.Tx) error { return confirmDown(tx, w.ID) })
 		}
 	}
 	return changes, nil
@@ -137,12 +129,12 @@ func (o *OutageWatch) queueChanges(tx store.Reader, projectNo int64) (changes []
 	if err != nil {
 		return nil, err
 	}
-	notified, err := notifiedQueues(tx, projectNo)
+	confirmed, err := ConfirmedUnserved(tx, projectNo)
 	if err != nil {
 		return nil, err
 	}
 	for _, id := range unknown {
-		delete(notified, id) // an outage has not ended just because nobody sees it
+		delete(confirmed, id) // an outage has not ended just because nobody sees it
 	}
 	now, since := o.clock.Elapsed(), map[uuid.UUID]time.Duration{}
 	for _, q := range queues {
@@ -152,15 +144,14 @@ func (o *OutageWatch) queueChanges(tx store.Reader, projectNo int64) (changes []
 		}
 		since[q.ID] = first
 		// A worker may have come and gone between two checks.
-		if away := tx.Now().Sub(q.Since); !notified[q.ID] && now-first >= o.grace && (away >= o.grace || away < 0) {
-			changes = append(changes, func(tx *store.Tx) error { return setQueueNotified(tx, q.ID, true) },
-				func(tx *store.Tx) error { return o.notifier.QueueUnserved(tx, projectNo, q) })
+		if away := tx.Now().Sub(q.Since); !confirmed[q.ID] && now-first >= o.grace && (away >= o.grace || away < 0) {
+			changes = append(changes, func(tx *store.Tx) error { return confirmUnserved(tx, q.ID, true) })
 		}
-		delete(notified, q.ID)
+		delete(confirmed, q.ID)
 	}
 	o.unserved[projectNo] = since
-	for id := range notified {
-		changes = append(changes, func(tx *store.Tx) error { return setQueueNotified(tx, id, false) })
+	for id := range confirmed {
+		changes = append(changes, func(tx *store.Tx) error { return confirmUnserved(tx, id, false) })
 	}
 	return changes, nil
 }

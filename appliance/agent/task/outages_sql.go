@@ -80,12 +80,13 @@ AND NOT EXISTS (SELECT 1 FROM workers o WHERE o.slot_no = n.agent_worker_no))`,
 	return found, err
 }
 
-func setWorkerNotified(tx *store.Tx, worker uuid.UUID) error {
+func confirmDown(tx *store.Tx, worker uuid.UUID) error {
 	_, err := tx.Exec(`UPDATE workers SET offline_notified = 1 WHERE id = ?`, worker)
 	return err
 }
 
-func notifiedQueues(tx store.Reader, projectNo int64) (map[uuid.UUID]bool, error) {
+// ConfirmedUnserved returns the queues that have been without a worker for the grace period.
+func ConfirmedUnserved(tx store.Reader, projectNo int64) (map[uuid.UUID]bool, error) {
 	ids, err := store.Column[uuid.UUID](tx, `SELECT id FROM queues WHERE project_no = ? AND unserved_notified`, projectNo)
 	set := map[uuid.UUID]bool{}
 	for _, id := range ids {
@@ -94,7 +95,7 @@ func notifiedQueues(tx store.Reader, projectNo int64) (map[uuid.UUID]bool, error
 	return set, err
 }
 
-func setQueueNotified(tx *store.Tx, queue uuid.UUID, notified bool) error {
-	_, err := tx.Exec(`UPDATE queues SET unserved_notified = ? WHERE id = ?`, notified, queue)
+func confirmUnserved(tx *store.Tx, queue uuid.UUID, confirmed bool) error {
+	_, err := tx.Exec(`UPDATE queues SET unserved_notified = ? WHERE id = ?`, confirmed, queue)
 	return err
 }

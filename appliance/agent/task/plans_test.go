@@ -57,6 +57,8 @@ func TestPlansOfRecords(t *testing.T) {
 		{"few that are lost", tasks(Filter{State: Lost}, true), "(project_no=? AND id=?)", false},
 		{"many that are lost", tasks(Filter{State: Lost}, false), "sqlite_autoindex_tasks_1 " + taskStretch, false},
 		{"started on a worker", sqlStartedOn, "t USING INDEX tasks_started", false},
+		{"held tasks", sqlHeldSince, "tasks_held (project_no=? AND <expr>>? AND <expr><?)", false},
+		{"running tasks", sqlRunningTasks, "tasks_started (started_at>?)", false},
 		{"a small group", tasks(Filter{Failure: uuid.New(), Since: time.Now()}, true), "(project_no=? AND id=?)", false},
 		{"a large group", tasks(Filter{Failure: uuid.New()}, false), "tasks_failed " + taskStretch, false},
 		{"candidates", candidates(Filter{State: Failure}), "t USING INTEGER PRIMARY KEY (rowid=?)", true},

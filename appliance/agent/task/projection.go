@@ -59,6 +59,7 @@ type TaskEvent struct {
 	RootID     string
 	Args       []byte // JSON as it arrived, redacted
 	Kwargs     []byte
+	Sealed     []byte // see Task
 	Tags       []byte
 	Result     []byte
 	Exception  *string
@@ -87,7 +88,7 @@ type Fields uint16
 // The groups of columns.
 const (
 	FieldState     Fields = 1 << iota // state
-	FieldReceived                     // received_at, args, kwargs, tags, queue, name, parent_task_id, root_task_id, eta, expires_at
+	FieldReceived                     // received_at, args, kwargs, sealed, tags, queue, name, parent_task_id, root_task_id, eta, expires_at
 	FieldStarted                      // started_at, worker_name
 	FieldFinished                     // finished_at
 	FieldOutcome                      // result, runtime_ms
@@ -192,6 +193,9 @@ func projectReceived(t *Task, e *TaskEvent) {
 	}
 	if e.Kwargs != nil {
 		t.Kwargs = e.Kwargs
+	}
+	if e.Args != nil || e.Kwargs != nil {
+		t.Sealed = e.Sealed
 	}
 	if e.Tags != nil {
 		t.Tags = e.Tags

@@ -35,6 +35,7 @@ type Task struct {
 	Priority     string
 	Args         []byte
 	Kwargs       []byte
+	Sealed       []byte // both, encrypted, if they are whole but for masked secrets
 	Result       []byte
 	Exception    *string
 	Traceback    *string
@@ -97,12 +98,12 @@ type Worker struct {
 	LastFinishedAt     *time.Time
 	LastFinishedTaskID *string
 
-	Bound         bool            // its state is that of its own connection
-	ByStream      bool            // or it follows its heartbeats among Celery's events; otherwise, when it was last seen
-	OfflineSince  *time.Time      // set while it is not online
-	OfflineReason agent.EndReason // "": not known
-	Replaced      bool            // a new worker took its place
-	notified      bool            // of this outage
+	Bound           bool            // its state is that of its own connection
+	ByStream        bool            // or it follows its heartbeats among Celery's events; otherwise, when it was last seen
+	OfflineSince    *time.Time      // set while it is not online
+	OfflineReason   agent.EndReason // "": not known
+	Replaced        bool            // a new worker took its place
+	IsConfirmedDown bool            // it has stayed down for the grace period
 
 	EventsOffSince time.Time // zero unless it runs tasks without sending their events
 	Crashes        int       // processes in a row that died soon after their start

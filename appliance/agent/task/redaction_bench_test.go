@@ -26,7 +26,7 @@ func BenchmarkIngestRedaction(b *testing.B) {
 				var events []string
 				for i := range 50 {
 					id := uuid.NewString()
-					received := fmt.Sprintf(`{"task_name":"mail.send","args":[%d],"kwargs":{"locale":"en"}}`, i)
+					received := fmt.Sprintf(`{"task_name":"mail.send","args":[%d],"kwargs":{"locale":"en","url":"https://shop.test/orders?page=2"}}`, i)
 					events = append(events, event("task.received", id, 0, received), event(kind, id, 0, data))
 				}
 				f := batch(b, events...)

@@ -33,6 +33,9 @@ func (t RetryTarget) Report(tx *store.Tx, commandNo int64, state RetryState, new
 	if err != nil || newTaskID == "" {
 		return err
 	}
+	if err := t.recordQueue(tx, commandNo); err != nil {
+		return err
+	}
 	if err := passOnHiddenArguments(tx, t.ProjectNo, t.Engine, newTaskID); err != nil {
 		return err
 	}

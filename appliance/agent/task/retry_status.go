@@ -33,6 +33,12 @@ const TaskRedelivered RetryState = "redelivered"
 // work, or the broker may have delivered the old message twice. It is not stored.
 const TaskRanAgain RetryState = "ran_again"
 
+// What a task in the state Unknown has shown. These are not stored, and no option skips them.
+const (
+	TaskEndUnknown   RetryState = "end_unknown"   // it was seen to start
+	TaskStartUnknown RetryState = "start_unknown" // it was not
+)
+
 // RestoreWarning explains RetryUnknown for one task.
 const RestoreWarning = "The task is from before a restore of the database. Whether it has run or was retried since the backup " +
 	"is unknown, so a retry may run it twice."
@@ -60,6 +66,9 @@ type RetryStatus struct {
 	Cancelled     bool // see RetryTarget.MarkCancelled
 	Redelivered   bool // see TaskRedelivered
 	RanAgain      bool // see TaskRanAgain
+	NoEnd         bool // it is not known to have succeeded, failed or been revoked
+	Started       bool // a start was seen
+	Missing       bool // it is lost or orphaned
 }
 
 // Skip says which tasks a request leaves out.
@@ -112,7 +121,16 @@ func (s RetryStatus) SkipReasonByID(skip Skip) RetryState {
 }
 
 // Risk says why a retry of the task may run it twice or against a cancel, or is NotRetried.
-func (s RetryStatus) Risk() RetryState { return s.SkipReasonByID(SkipAll) }
+func (s RetryStatus) Risk() RetryState {
+	reason := s.SkipReasonByID(SkipAll)
+	switch {
+	case !s.NoEnd, s.Missing, reason != NotRetried && reason != TaskCancelled: // a missing task has LostRetryWarning
+		return reason
+	case s.Started:
+		return TaskEndUnknown
+	}
+	return TaskStartUnknown
+}
 
 var retryWarnings = map[RetryState]string{
 	Retried:          "This task was already retried. Retrying runs it once more.",
@@ -124,6 +142,8 @@ var retryWarnings = map[RetryState]string{
 	TaskSucceeded:    "This task succeeded. Retrying does its work a second time.",
 	TaskCancelled:    "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
 	TaskRedelivered:  "This task uses acks_late, so the broker delivers it again. With a retry it may run twice.",
+	TaskEndUnknown:   "This task was seen to start and has no known end, so it may have run. Retrying may do its work a second time.",
+	TaskStartUnknown: "This task has no known end. " + NeverStartedWarning + " If it did run, retrying does its work a second time.",
 	TaskRanAgain: "An earlier failure under this id was retried. If this run was new work, it has had no retry. " +
 		"If the broker delivered the old task again, a retry runs it twice.",
 }
@@ -135,6 +155,9 @@ func (s RetryState) Warning() string { return retryWarnings[s] }
 func (s RetryState) NeedsNoRetry() bool {
 	return s == TaskUnfinished || s == TaskSucceeded || s == TaskCancelled
 }
+
+// NeverSkipped reports whether a task in this state is retried whatever the options.
+func (s RetryState) NeverSkipped() bool { return s == TaskEndUnknown || s == TaskStartUnknown }
 
 // Reserved reports whether a bulk retry, a rule or held work has the task. No option lets another bulk retry take it.
 func (s RetryStatus) Reserved() bool { return s.Waiting || s.Held || s.ByBulkOrRule }

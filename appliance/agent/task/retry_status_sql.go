@@ -73,12 +73,13 @@ AND EXISTS (SELECT 1 FROM events w WHERE w.task_no = t.task_no AND w.kind = v.ki
 // SQLRetryStatus selects the RetryStatus of the task t, for RetryStatus.Columns.
 const SQLRetryStatus = sqlWaiting + `, ` + sqlHeld + `, ` + sqlHasRetry + `x.state = 'in_progress'), ` + sqlHasRetry + `x.state = 'retried'), ` +
 	sqlHasRetry + `x.state = 'unconfirmed'), ` + sqlByBulkOrRule + `, ` + sqlBeforeRestore + `, ` + sqlUnfinished + `, t.state IS 'success', ` +
-	sqlSentAgain + `, ` + sqlCancelled + `, ` + sqlRedelivered + `, ` + sqlRanAgain
+	sqlSentAgain + `, ` + sqlCancelled + `, ` + sqlRedelivered + `, ` + sqlRanAgain + `, (` + sqlNotEnded + ` OR t.state = 'unknown') IS TRUE,
+t.started_at IS NOT NULL, (` + sqlJudged + `) IS TRUE`
 
 // Columns returns what to scan a row into that ends with SQLRetryStatus.
 func (s *RetryStatus) Columns(before ...any) []any {
 	return append(before, &s.Waiting, &s.Held, &s.InProgress, &s.Retried, &s.Unconfirmed, &s.ByBulkOrRule, &s.BeforeRestore,
-		&s.Unfinished, &s.Succeeded, &s.SentAgain, &s.Cancelled, &s.Redelivered, &s.RanAgain)
+		&s.Unfinished, &s.Succeeded, &s.SentAgain, &s.Cancelled, &s.Redelivered, &s.RanAgain, &s.NoEnd, &s.Started, &s.Missing)
 }
 
 // A command can retry a task that no event has reported, so this has a row for any id.

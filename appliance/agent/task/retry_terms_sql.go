@@ -1,6 +1,9 @@
 package task
 
-import "signalbox/store"
+import (
+	"signalbox/appliance/kit/redact"
+	"signalbox/store"
+)
 
 const (
 	// A retry has no expiry of its own, so it inherits that of the tasks before it.
@@ -10,7 +13,7 @@ SELECT max(o.expires_at) FROM earlier CROSS JOIN tasks o ON o.project_no = t.pro
 
 	// A task gets copies of the outermost list and dict, so only what is nested in them can change. Without a key, the value is
 	// the text from Celery's events.
-	sqlIsNested = `type IN ('array', 'object') OR key IS NULL AND replace(substr(value, 2), '` + MaskPrefix + `', '') GLOB '*[[{]*'`
+	sqlIsNested = `type IN ('array', 'object') OR key IS NULL AND replace(substr(value, 2), '` + redact.MaskPrefix + `', '') GLOB '*[[{]*'`
 
 	sqlHasNestedArguments = `(EXISTS (SELECT 1 FROM json_each(iif(json_valid(t.args, 2), t.args, NULL)) WHERE ` + sqlIsNested + `)
 OR EXISTS (SELECT 1 FROM json_each(iif(json_valid(t.kwargs, 2), t.kwargs, NULL)) WHERE ` + sqlIsNested + `))`
@@ -23,12 +26,12 @@ AND k.name = t.worker_name AND k.report ->> 'keeps_arguments_since' <= t.finishe
 )
 
 // SQLRetryTerms selects the fields of the RetryTerms of the task t, in their order.
-const SQLRetryTerms = sqlExpiresAt + `, ` + sqlArgumentsAtRisk
+const SQLRetryTerms = sqlExpiresAt + `, ` + sqlArgumentsAtRisk + `, ` + sqlOtherQueue
 
 // Terms reads the task's RetryTerms. They are zero for a task that is not stored.
 func (t RetryTarget) Terms(tx store.Reader) (terms RetryTerms, err error) {
 	err = tx.QueryRow(`SELECT `+SQLRetryTerms+` FROM tasks t WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?`,
-		t.ProjectNo, t.Engine, t.TaskID).Scan(&terms.ExpiresAt, &terms.ArgumentsAtRisk)
+		t.ProjectNo, t.Engine, t.TaskID).Scan(&terms.ExpiresAt, &terms.ArgumentsAtRisk, &terms.OtherQueue)
 	return terms, store.NoRowIsZero(err)
 }
 

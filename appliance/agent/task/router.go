@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
@@ -122,16 +123,17 @@ type SnapshotHook func(tx *store.Tx, from agent.Peer, occurredAt time.Time, data
 type RouterOptions struct {
 	// ExtraPatterns are further keys to redact: RE2, without regard to case.
 	ExtraPatterns []string
-	Clock         clock.Clock  // nil: the system's
-	Observer      Observer     // nil: none
-	OnFailure     FailureHook  // nil: none
-	OnNamedLate   FailureHook  // nil: none; for failures whose task gets its name or queue after them
-	OnDepths      DepthHook    // nil: none
-	OnBrokers     BrokerHook   // nil: none
-	OnSnapshot    SnapshotHook // nil: none
-	OnReceipts    ReceiptHook  // nil: none
-	Backlog       *Backlog     // nil: none
-	Trends        bool         // writes the journal of package trend, which somebody must fold
+	Arguments     *argument.Sealer // nil: masked arguments are not kept for a retry
+	Clock         clock.Clock      // nil: the system's
+	Observer      Observer         // nil: none
+	OnFailure     FailureHook      // nil: none
+	OnNamedLate   FailureHook      // nil: none; for failures whose task gets its name or queue after them
+	OnDepths      DepthHook        // nil: none
+	OnBrokers     BrokerHook       // nil: none
+	OnSnapshot    SnapshotHook     // nil: none
+	OnReceipts    ReceiptHook      // nil: none
+	Backlog       *Backlog         // nil: none
+	Trends        bool             // writes the journal of package trend, which somebody must fold
 }
 
 // Router stores what verified frames say and answers one outcome each. Safe for concurrent use; the frames of one peer
@@ -151,6 +153,7 @@ type Router struct {
 	backlog   *Backlog
 	trends    bool
 	redact    *redact.Redactor
+	arguments *argument.Sealer
 	status    statusLimiter
 	streams   streams
 	notes     touchNotes
@@ -158,6 +161,7 @@ type Router struct {
 	taskID    timeOrderedIDs
 
 	workerStarts sync.Map // project number to time.Time; see LastWorkerStart
+	listings     sync.Map // project number to *Listing, or to nil while one is wanted
 }
 
 // NewRouter builds a Router. It fails on a redaction pattern that does not compile.
@@ -168,7 +172,7 @@ func NewRouter(st *store.DB, cmds ResultApplier, hub *wake.Hub, opts RouterOptio
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redactor,
 		namedLate: opts.OnNamedLate, depths: opts.OnDepths, trends: opts.Trends, receipts: opts.OnReceipts,
-		snapshot: opts.OnSnapshot, brokers: opts.OnBrokers, backlog: opts.Backlog,
+		snapshot: opts.OnSnapshot, brokers: opts.OnBrokers, backlog: opts.Backlog, arguments: opts.Arguments,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
 		notes:  touchNotes{at: map[touchKey]touchNote{}}}
 	if r.clock == nil {

@@ -243,7 +243,7 @@ func tasksOfTerm(tx store.Reader, seg *segment, term termHashes) (c candidates, 
 func (s *taskSearch) hasTotals() bool {
 	f := &s.filter
 	oneLabel := len(s.labels) == 1 || len(s.labels) == 2 && f.State != ""
-	return oneLabel && f.Search == "" && f.Containing == "" && f.Words == "" && f.MinRuntimeMS == 0
+	return oneLabel && f.State != MayNotHaveRun && f.Search == "" && f.Containing == "" && f.Words == "" && f.MinRuntimeMS == 0
 }
 
 // covers reports whether the whole segment is within the page.

@@ -46,6 +46,7 @@ func (r *Router) Subscribed(ctx context.Context, projectNo int64, projectID uuid
 	if r.backlog.holding() {
 		return nil, ErrHeldBack
 	}
+	r.takeListing(projectNo) // It is from before the gap.
 	now := r.clock.Now()
 	s := &Stream{r: r, workers: map[string]*streamWorker{}, began: r.clock.Elapsed(), savedAt: r.clock.Elapsed(), heardUntil: now,
 		peer: agent.Peer{ProjectNo: projectNo, ProjectID: projectID, SessionStartedAt: now}}
@@ -110,6 +111,9 @@ func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Durati
 		if s.settled { // by now the agents have sent what they had buffered
 			s.starts.forgetSilent(at.Add(-forgetWorkerAfter))
 			if err := s.findWaitingTasks(ctx); err != nil {
+				return err
+			}
+			if err := s.searchBusyQueues(ctx, elapsed); err != nil {
 				return err
 			}
 		}

@@ -163,21 +163,54 @@ func eachWaitingTask(tx store.Reader, projectNo, after int64, visit func(t waiti
 	return last, store.Each(tx, func(row *store.Row) error {
 		var t waitingTask
 		var history []byte
-		err := row.Scan(&t.no, &t.queue, &t.isReceived, &t.hasStarted, &t.updatedAt, &t.dueAt, &history)
+		err := row.Scan(&t.no, &t.taskID, &t.queue, &t.isReceived, &t.hasStarted, &t.updatedAt, &t.dueAt, &history)
 		visit(t, history)
 		return err
-	}, `SELECT task_no, coalesce(queue, ''), state <> 'pending', started_at IS NOT NULL, updated_at, max(updated_at, coalesce(eta, 0)), history
-FROM tasks NOT INDEXED
+	}, `SELECT task_no, task_id, coalesce(queue, ''), state <> 'pending', started_at IS NOT NULL, updated_at,
+max(updated_at, coalesce(eta, 0)), history FROM tasks NOT INDEXED
 WHERE task_no > ? AND project_no = ? AND engine = 'celery' AND state IN ('pending', 'received', 'retry')`, max(after, last-waitingWindow), projectNo)
 }
 
+// eachSentTask visits those of the newest tasks that are pending, or were sent since the time.
+func eachSentTask(tx store.Reader, projectNo int64, since time.Time, visit func(sentTask)) error {
+	return store.Each(tx, func(row *store.Row) error {
+		var t sentTask
+		err := row.Scan(&t.queue, &t.isPending, &t.sentAt, &t.updatedAt, &t.history)
+		visit(t)
+		return err
+	}, `SELECT queue, state = 'pending', created_at, updated_at, history FROM tasks NOT INDEXED
+WHERE task_no > (SELECT max(task_no) FROM tasks) - ? AND project_no = ? AND engine = 'celery' AND queue IS NOT NULL
+AND (state = 'pending' OR created_at >= ?)`, waitingWindow, projectNo, since)
+}
+
+// selectFirstHeard returns zero for a task that is not known.
+func selectFirstHeard(tx store.Reader, projectNo int64, taskID string) (at time.Time, err error) {
+	err = tx.QueryRow(`SELECT created_at FROM tasks WHERE project_no = ? AND engine = 'celery' AND task_id = ?`, projectNo, taskID).Scan(&at)
+	return at, store.NoRowIsZero(err)
+}
+
 // endUnheard changes nothing if there has been news of the task. With ask, LossWatch looks for its result.
-func endUnheard(tx *store.Tx, t waitingTask, ask bool) (changed bool, err error) {
+// With isCounted, it needs attention. Without a gap in which it could have run unheard, that is a loss of the broker.
+func endUnheard(tx *store.Tx, t waitingTask, ask, isCounted bool) (changed bool, err error) {
 	res, err := tx.Exec(`UPDATE tasks SET state = 'unknown', updated_at = ?1, lost_run = started_at, missing_at = iif(?4, ?1, NULL),
-lost_at = iif(?5, ?1, NULL), lost_reason = iif(?5, 'in_gap', NULL), probed_at = NULL, broker_loss = NULL
+lost_at = iif(?5, ?1, NULL), lost_reason = iif(?5, 'in_gap', NULL), probed_at = NULL, broker_loss = iif(?6, ?1, NULL)
 WHERE task_no = ?2 AND updated_at = ?3`,
-		tx.Now(), t.no, t.updatedAt, ask, t.beforeGap)
+		tx.Now(), t.no, t.updatedAt, ask, isCounted, isCounted && !t.beforeGap)
 	return res.RowsAffected() > 0, err
+}
+
+// selectPurges returns, by queue, when a command last purged it. Only the project's newest commands can concern waiting tasks.
+func selectPurges(tx store.Reader, projectNo int64) (map[string]time.Time, error) {
+	purges := map[string]time.Time{}
+	return purges, store.Each(tx, func(row *store.Row) error {
+		var queue string
+		var at time.Time
+		err := row.Scan(&queue, &at)
+		purges[queue] = at
+		return err
+	}, `SELECT coalesce(payload ->> 'queue', ''), max(completed_at)
+FROM (SELECT action, status, payload, completed_at FROM commands WHERE project_no = ? ORDER BY command_no DESC LIMIT 10000)
+WHERE action = 'purge_queue' AND status = 'completed' GROUP BY 1`, projectNo)
 }
 
 func setBrokerLoss(tx *store.Tx, taskNo int64, loss time.Time) error {
@@ -191,6 +224,6 @@ func BrokerLosses(tx store.Reader, projectNo int64, since time.Time) ([]time.Tim
 	return store.All(tx, func(row *store.Row) (loss time.Time, err error) {
 		err = row.Scan(&loss)
 		return loss, err
-	}, `SELECT DISTINCT t.broker_loss FROM tasks t `+sqlJudgedSince+sqlUnstartedInGap+`
+	}, `SELECT DISTINCT t.broker_loss FROM tasks t `+sqlJudgedSince+sqlUnstarted+`
 AND t.broker_loss IS NOT NULL AND NOT `+sqlTakenUp+` ORDER BY 1 DESC`, projectNo, since)
 }

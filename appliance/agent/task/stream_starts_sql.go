@@ -48,6 +48,13 @@ AND since = (SELECT max(since) FROM event_stream_gaps WHERE project_no = ?1 AND 
 	return err
 }
 
+// selectUnheardStarts returns those of a gap that no task has used up.
+func selectUnheardStarts(tx store.Reader, projectNo int64, gapEnd time.Time) (starts int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(sum(max(unheard_starts, 0)), 0) FROM event_stream_gaps WHERE project_no = ? AND until = ?`,
+		projectNo, gapEnd).Scan(&starts)
+	return starts, err
+}
+
 // takeUnheardStart uses up a start from the first gap in which a task was due, and reports whether there was one.
 func takeUnheardStart(tx *store.Tx, projectNo int64, dueAt time.Time) (bool, error) {
 	res, err := tx.Exec(`UPDATE event_stream_gaps SET unheard_starts = unheard_starts - 1 WHERE (project_no, until, since) IN

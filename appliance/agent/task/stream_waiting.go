@@ -2,7 +2,9 @@ package task
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"signalbox/appliance/kit/optional"
@@ -10,7 +12,7 @@ import (
 )
 
 // A waiting task can leave its queue without an event: in a gap, through a worker without -E, by a purge, or because the broker lost its
-// data. It gets the state Unknown once the broker shows that the queue is empty.
+// data. It gets the state Unknown once the broker shows that the queue is empty or, after a gap, that it lacks the task.
 
 const (
 	// waitingWindow is how many of the newest tasks are searched, and how many waiting ones are followed. No index finds them.
@@ -21,19 +23,46 @@ const (
 	settledAtOnce = 1000
 	// maxAskedAfterGap bounds the tasks about which the result backend is asked after one gap.
 	maxAskedAfterGap = 1000
+	// searchEvery is how often busy queues are searched for the tasks from before a gap.
+	searchEvery = 30 * time.Second
+	// missesOfGone is how many searches in a row must miss a task. One may miss it on its way between queue and worker.
+	missesOfGone = 2
 	// leftoverAge is how long a task must have been due when starts were first counted to be taken for a leftover, such as an upgrade finds.
 	leftoverAge = 24 * time.Hour
 )
 
-// waitingTask is a task that only the event stream has told of, and that has not started.
+// waitingTask is a task that has not started, and that may leave its queue without an event.
 type waitingTask struct {
 	no               int64
+	taskID           string
 	queue            string // "": not known
 	isReceived       bool
 	hasStarted       bool // in an earlier attempt
 	updatedAt, dueAt time.Time
 	inGap            bool // it was due when the subscription began
 	beforeGap        bool // it was waiting then, due or not, so a broker that failed may have lost it
+	// isHeld: a worker had it then, and any start of it would be reported. It is lost only with the broker's copy, because a worker
+	// drops what it holds when its connection fails.
+	isHeld     bool
+	mayHaveETA bool // only an agent has reported its last receipt, and agents leave that out
+	misses     int  // searches in a row that have ruled it out
+}
+
+// hasLeft takes the counts of the task's queue, or nil, and whether all queues are empty.
+func (t waitingTask) hasLeft(q *Queue, allEmpty bool) bool {
+	switch {
+	case t.misses >= missesOfGone:
+		return true
+	case q == nil:
+		return t.inGap && !t.isHeld && allEmpty
+	case t.isHeld && q.ReservedCount == nil, t.isHeld && t.mayHaveETA && optional.Value(q.ScheduledCount) > 0:
+		return false
+	}
+	return q.hasNoDueTasks()
+}
+
+func (q *Queue) hasNoDueTasks() bool {
+	return optional.Value(q.PendingCount)+optional.Value(q.ReservedCount) == 0
 }
 
 // waitingTasks are those that a subscription follows.
@@ -41,6 +70,7 @@ type waitingTasks struct {
 	list       []waitingTask
 	searchedTo int64 // the highest number of a task that was looked at
 	asked      int
+	searchedAt time.Duration // by Clock.Elapsed
 }
 
 // findWaitingTasks looks at the tasks that have come since its last call. One that a worker was heard to receive stays with that worker,
@@ -56,7 +86,10 @@ func (s *Stream) findWaitingTasks(ctx context.Context) error {
 			h := historyOf(streamEngine, &Head{History: stored})
 			t.beforeGap = gaps.Count > 0 && t.updatedAt.Before(began)
 			t.inGap = t.beforeGap && t.dueAt.Before(began)
-			if len(h.steps) == 0 && !t.isReceived || t.inGap && h.restsOnStream() {
+			mayRunUnheard := len(h.steps) == 0 && !t.isReceived || t.inGap && h.restsOnStream()
+			t.isHeld = !mayRunUnheard && t.beforeGap && t.isReceived
+			t.mayHaveETA = !h.streamHeardLastReceipt()
+			if mayRunUnheard || t.isHeld {
 				w.list = append(w.list, t)
 			}
 		})
@@ -65,46 +98,109 @@ func (s *Stream) findWaitingTasks(ctx context.Context) error {
 	})
 }
 
-// settleWaitingTasks ends those whose queue is empty.
+// countedQueues returns, by name, the queues that have been counted since the gap.
+func (s *Stream) countedQueues(tx store.Reader) (map[string]*Queue, error) {
+	queues, err := queuesSeenSince(tx, s.peer.ProjectNo, s.peer.SessionStartedAt)
+	counted := map[string]*Queue{}
+	for _, q := range queues {
+		if q.Engine == streamEngine && !q.CountedAt.IsZero() {
+			counted[q.Name] = &q
+		}
+	}
+	return counted, err
+}
+
+// searchBusyQueues looks for the tasks from before the gap in a listing of the broker or, without one, by the depths of their queues.
+func (s *Stream) searchBusyQueues(ctx context.Context, elapsed time.Duration) error {
+	w, now := &s.waiting, s.r.clock.Now()
+	isSought := func(t waitingTask) bool { return t.beforeGap && t.dueAt.Before(now) }
+	if elapsed-w.searchedAt < searchEvery || !slices.ContainsFunc(w.list, isSought) {
+		return nil
+	}
+	w.searchedAt = elapsed
+	listing := s.r.takeListing(s.peer.ProjectNo)
+	s.r.askForListing(s.peer.ProjectNo)
+	return s.r.st.View(ctx, func(tx store.Reader) error {
+		counted, err := s.countedQueues(tx)
+		if err != nil {
+			return err
+		}
+		lacks, err := s.evidenceOfAbsence(tx, listing, counted)
+		if err != nil {
+			return err
+		}
+		for i := range w.list {
+			if t := &w.list[i]; isSought(*t) && lacks(t) {
+				t.misses++
+			} else {
+				t.misses = 0
+			}
+		}
+		return nil
+	})
+}
+
+// evidenceOfAbsence returns a test of whether the broker lacks a task.
+func (s *Stream) evidenceOfAbsence(tx store.Reader, listing *Listing, counted map[string]*Queue) (func(*waitingTask) bool, error) {
+	if listing != nil {
+		evidence, err := weighListing(tx, s.peer.ProjectNo, listing, s.peer.SessionStartedAt)
+		return func(t *waitingTask) bool { return (t.queue == "" || counted[t.queue] != nil) && evidence.lacks(t) }, err
+	}
+	// A broker that counts reserved messages gives a listing soon, which is the better evidence.
+	maps.DeleteFunc(counted, func(_ string, q *Queue) bool { return q.ReservedCount != nil })
+	wasQueued := func(t waitingTask) bool { return t.inGap && !t.isReceived && counted[t.queue] != nil }
+	if !slices.ContainsFunc(s.waiting.list, wasQueued) {
+		return func(*waitingTask) bool { return false }, nil
+	}
+	withoutRoom, err := s.queuesWithoutRoom(tx, counted)
+	return func(t *waitingTask) bool { return wasQueued(*t) && withoutRoom[t.queue] }, err
+}
+
+// settleWaitingTasks ends those that have left their queue.
 func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 	w := s.waiting
 	if len(w.list) == 0 {
 		return nil
 	}
-	queues, err := queuesSeenSince(tx, s.peer.ProjectNo, s.peer.SessionStartedAt)
+	counted, err := s.countedQueues(tx)
 	if err != nil {
 		return err
 	}
-	queues = slices.DeleteFunc(queues, func(q Queue) bool { return q.Engine != streamEngine || q.CountedAt.IsZero() })
-	empty, allEmpty := map[string]bool{}, true
-	countsReserved := map[string]bool{}
-	for _, q := range queues {
-		countsReserved[q.Name] = q.ReservedCount != nil
-		empty[q.Name] = optional.Value(q.PendingCount)+optional.Value(q.ReservedCount) == 0
-		allEmpty = allEmpty && empty[q.Name]
+	allEmpty := true
+	for _, q := range counted {
+		allEmpty = allEmpty && q.hasNoDueTasks()
 	}
 	countingSince, err := selectCountingSince(tx, s.peer.ProjectNo)
 	if err != nil {
 		return err
 	}
+	purges := sync.OnceValues(func() (map[string]time.Time, error) { return selectPurges(tx, s.peer.ProjectNo) })
 	var remaining, missing []waitingTask
 	ended := 0
 	for _, t := range w.list {
-		isEmpty, isCounted := empty[t.queue]
-		hasLeft := isEmpty || !isCounted && t.inGap && allEmpty
-		if !hasLeft || tx.Now().Sub(t.dueAt) < waitingAge || ended == settledAtOnce {
+		q := counted[t.queue]
+		if !t.hasLeft(q, allEmpty) || tx.Now().Sub(t.dueAt) < waitingAge || ended == settledAtOnce {
 			remaining = append(remaining, t)
 			continue
 		}
 		ask := t.inGap && w.asked < maxAskedAfterGap
-		changed, err := endUnheard(tx, t, ask)
+		isCounted := t.beforeGap
+		if !isCounted && s.allWorkersReport() { // Otherwise it has most likely run unreported.
+			purged, err := purges()
+			if err != nil {
+				return err
+			}
+			isCounted = purged[t.queue].Before(t.updatedAt)
+		}
+		changed, err := endUnheard(tx, t, ask, isCounted)
 		if err != nil {
 			return err
 		}
 		if ended++; changed && ask {
 			w.asked++
 		}
-		mayBeHeld := t.isReceived && !countsReserved[t.queue] // by a busy worker, which an empty queue does not rule out
+		// An empty queue does not rule out that a busy worker holds the task.
+		mayBeHeld := t.isReceived && t.misses < missesOfGone && (q == nil || q.ReservedCount == nil)
 		if !changed || !t.beforeGap || mayBeHeld {
 			continue
 		}

@@ -26,7 +26,7 @@ func TestTasksThatTheBrokerLosesInAGapMayNotHaveRun(t *testing.T) {
 	r.sends("purged", "other")
 	r.counted("other", 0, 0)
 	r.run(2 * time.Minute)
-	r.wantUnstarted("without a gap", "0")
+	r.wantUnstarted("without a gap", "1")
 
 	r.sends("waited", "celery")
 	later := taskEvent("sent", "due later", "producer")
@@ -40,7 +40,7 @@ func TestTasksThatTheBrokerLosesInAGapMayNotHaveRun(t *testing.T) {
 	r.run(5 * time.Minute)
 
 	r.wantTasks("states", "due later unknown | purged unknown | ran unknown | waited unknown")
-	r.wantUnstarted("after the gap", "2")
+	r.wantUnstarted("after the gap", "3")
 	r.wantAlerts("no rule is run", "")
 	r.want("never started", r.summary("waited"), "It was never seen starting, so it may not have run at all.")
 	r.want("started", r.summary("ran"), "Its outcome is unknown: it may have ended while Signalbox was not listening to Celery's events.")
@@ -134,4 +134,66 @@ func TestOnlyTasksThatNoWorkerHasStartedAreALoss(t *testing.T) {
 			r.wantLosses("losses", c.want)
 		})
 	}
+}
+
+func TestTasksThatAWorkerHeldCanBeLostWithTheBroker(t *testing.T) {
+	const prefetched, countdown = 0, 4 * time.Minute
+	for name, c := range map[string]struct {
+		byStream, byAgent bool
+		wait              time.Duration
+		counts            string // of the queue after the gap
+		want              int
+	}{
+		"prefetched, with an agent":         {true, true, prefetched, "reserved_count = 0", 1},
+		"a countdown, with an agent":        {true, true, countdown, "reserved_count = 0", 1},
+		"a countdown, without an agent":     {true, false, countdown, "reserved_count = 0", 1},
+		"only the agent has reported it":    {false, true, prefetched, "scheduled_count = 0", 1},
+		"it may be one that is not due":     {false, true, prefetched, "scheduled_count = 1", 0},
+		"others are not due":                {true, true, prefetched, "scheduled_count = 1", 1},
+		"it is not due":                     {true, true, time.Hour, "reserved_count = 0", 0},
+		"the worker still holds it":         {true, true, prefetched, "reserved_count = 1", 0},
+		"the broker does not count those":   {true, true, prefetched, "reserved_count = NULL", 0},
+		"nor a countdown, without an agent": {true, false, countdown, "reserved_count = NULL", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newStreamRig(t)
+			w := r.worker("w")
+			w.runs("earlier")
+			if c.byStream {
+				e := taskEvent("received", "held", w.name)
+				e.ETA = r.clock.Now().Add(c.wait).Format(time.RFC3339)
+				r.sends("held", "celery")
+				r.hear(e)
+			}
+			if c.byAgent {
+				receipt := event("task.received", "held", r.clock.Now().Sub(ingestStart), `{"task_name":"job","queue":"celery"}`)
+				r.dispatch(batch(t, receipt))
+			}
+			r.run(2 * time.Second)
+			r.interrupt()
+			r.run(4 * time.Second)
+			r.resume()
+			r.counted("celery", 0, 0)
+			r.exec(`UPDATE queues SET ` + c.counts)
+			r.run(8 * time.Minute)
+			r.wantUnstarted("may not have run", fmt.Sprint(c.want))
+			r.wantLosses("losses", c.want)
+		})
+	}
+}
+
+func TestTasksThatVanishWithoutAGapAreCountedUnlessAUserPurgedThem(t *testing.T) {
+	r := newStreamRig(t)
+	w := r.worker("w")
+	w.starts("ran")
+	r.sends("flushed", "celery")
+	r.sends("purged", "other")
+	r.run(time.Second)
+	r.exec(`INSERT INTO commands (id, project_no, agent_no, action, target_type, payload, status, issued_at, timeout_at, completed_at)
+		SELECT randomblob(16), 1, min(agent_no), 'purge_queue', 'queue', '{"queue":"other"}', 'completed', ?1, ?1, ?1 FROM agents`, r.clock.Now())
+	r.counted("celery", 0, 0)
+	r.counted("other", 0, 0)
+	r.run(2 * time.Minute)
+	r.wantTasks("states", "flushed unknown | purged unknown | ran started")
+	r.wantUnstarted("counted", "1")
 }

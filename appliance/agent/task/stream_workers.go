@@ -17,6 +17,8 @@ const (
 	// that too, which is why an alert waits longer.
 	minSilence       = 7 * time.Second
 	missedHeartbeats = 3
+	// maxSoloSilence bounds the silence of a worker that sends no heartbeats during its tasks.
+	maxSoloSilence = time.Hour
 	// eventsOffAfter is how long a task event may take after a heartbeat has counted the task.
 	eventsOffAfter = 10 * time.Second
 	// maxStreamWorkers bounds the workers whose heartbeats a subscription follows. Further ones are judged by when they were last seen.
@@ -41,8 +43,20 @@ type streamWorker struct {
 
 	idleAt         time.Time // of the latest heartbeat without a running task
 	census         census
+	isConcurrent   bool          // a heartbeat has counted a running task, so its pool is not solo
+	longestSolo    time.Duration // its longest task during which it sent no heartbeat
 	sendsEvents    bool
 	unreportedFrom time.Time // when it first counted a task without having sent a task event
+}
+
+// allWorkersReport is false if a worker has counted a task without sending any task event.
+func (s *Stream) allWorkersReport() bool {
+	for _, w := range s.workers {
+		if !w.sendsEvents && !w.unreportedFrom.IsZero() {
+			return false
+		}
+	}
+	return true
 }
 
 func (w *streamWorker) eventsOff() bool {
@@ -90,8 +104,30 @@ func (s *Stream) workerEvent(e *Heard) []streamStep {
 	return steps
 }
 
-// patience is how long the worker may be silent.
-func (w *streamWorker) patience() time.Duration { return max(minSilence, missedHeartbeats*w.interval) }
+// WhyOffline explains the reason to a user. Celery's events do not name the pool, and a solo worker never counts a running task.
+func (w *Worker) WhyOffline() string {
+	if w.ByStream && w.OfflineReason == agent.EndNoHeartbeat && w.ActiveTasks == 0 {
+		return w.OfflineReason.Text() + "; with `--pool solo` it may only be running a long task"
+	}
+	return w.OfflineReason.Text()
+}
+
+// patience is how long the worker may be silent. A solo pool sends nothing while a task runs, on Redis not even its start, so
+// only its earlier tasks tell that from a death.
+func (w *streamWorker) patience() time.Duration {
+	usual := max(minSilence, missedHeartbeats*w.interval)
+	if w.isConcurrent || w.longestSolo < usual {
+		return usual
+	}
+	return max(usual, min(longRunFactor*w.longestSolo, maxSoloSilence))
+}
+
+// noteSoloRun measures a task that has had no heartbeat since its start.
+func (w *streamWorker) noteSoloRun(e *Heard) {
+	if started, isOpen := w.census.open[e.TaskID]; isOpen && !w.sentAt.After(started) {
+		w.longestSolo = max(w.longestSolo, e.At.Sub(started))
+	}
+}
 
 // count marks the tasks that the event shows to have left the worker.
 func (s *Stream) count(w *streamWorker, e *Heard) []streamStep {
@@ -112,6 +148,7 @@ func (s *Stream) count(w *streamWorker, e *Heard) []streamStep {
 func (w *streamWorker) note(e *Heard) {
 	w.sentAt, w.heardAt, w.unsaved = e.At, e.Arrived, true
 	w.interval, w.active = e.Interval, optional.Value(e.Active)
+	w.isConcurrent = w.isConcurrent || w.active > 0
 	if e.Active != nil && w.active == 0 {
 		w.idleAt = e.Arrived
 	}
@@ -202,6 +239,7 @@ func (s *Stream) workerIsBusy(e *Heard) []streamStep {
 	if w == nil || e.Type == celeryevent.TaskSent || e.PID != w.pid {
 		return nil
 	}
+	w.noteSoloRun(e)
 	steps := s.count(w, e)
 	if w.gone == agent.EndShutdown {
 		return steps

@@ -90,7 +90,7 @@ func (r *streamRig) run(d time.Duration) {
 			testkit.NoError(r.t, r.stream.CaughtUp(ctx, r.clock.Now(), r.clock.Elapsed()))
 		}
 		if r.clock.Now().Second()%10 == 0 {
-			testkit.Must(r.watch.Check(ctx))
+			r.check()
 			testkit.NoError(r.t, r.losses.Check(ctx))
 		}
 	}
@@ -137,7 +137,7 @@ func TestAStoppingWorkerHasTimeForItsTasks(t *testing.T) {
 	r.run(4 * time.Minute)
 	warm.finishes("slow")
 	r.wantAlerts("while they may run", "")
-	r.run(2 * time.Minute)
+	r.run(27 * time.Minute)
 	r.wantWorkers("an end revives nobody", "killed offline shutdown | warm offline shutdown")
 	r.wantAlerts("afterwards", "dead was orphaned on worker killed")
 }

@@ -59,10 +59,11 @@ var taskColumns = []taskColumn{
 	{FieldState, "state = ?", func(t *Task, a []any) []any { return append(a, t.State) }},
 	{FieldReceived, `received_at = ?, args = coalesce(?, args), kwargs = coalesce(?, kwargs), tags = coalesce(?, tags),
 queue = coalesce(?, queue), name = ?, parent_task_id = coalesce(?, parent_task_id), root_task_id = coalesce(?, root_task_id),
-eta = coalesce(?, eta), expires_at = coalesce(?, expires_at)`,
+eta = coalesce(?, eta), expires_at = coalesce(?, expires_at), sealed = iif(?, ?, sealed)`,
 		func(t *Task, a []any) []any {
 			return append(a, store.TimeOrNull(t.ReceivedAt), taskJSON(t.Args), taskJSON(t.Kwargs), taskJSON(t.Tags), t.Queue, t.Name,
-				t.ParentTaskID, t.RootTaskID, store.TimeOrNull(t.ETA), store.TimeOrNull(t.ExpiresAt))
+				t.ParentTaskID, t.RootTaskID, store.TimeOrNull(t.ETA), store.TimeOrNull(t.ExpiresAt),
+				t.Args != nil || t.Kwargs != nil, store.BytesOrNull(t.Sealed))
 		}},
 	{FieldStarted, "started_at = ?, worker_name = coalesce(?, worker_name)",
 		func(t *Task, a []any) []any { return append(a, store.TimeOrNull(t.StartedAt), t.WorkerName) }},
@@ -127,7 +128,7 @@ func relinkEvents(tx *store.Tx, from, to int64) error {
 }
 
 const sqlTaskSelect = `SELECT t.task_no, t.id, p.id, t.engine, t.task_id, t.name, t.queue, t.state, t.priority, t.priority_reported,
-t.args, t.kwargs, t.result, t.exception, t.traceback, t.retry_count, t.eta, t.received_at, t.started_at, t.finished_at, t.runtime_ms,
+t.args, t.kwargs, t.sealed, t.result, t.exception, t.traceback, t.retry_count, t.eta, t.received_at, t.started_at, t.finished_at, t.runtime_ms,
 t.worker_name, t.parent_task_id, t.root_task_id, t.tags, t.created_at, t.updated_at, ` + sqlRunning + `, ` + SQLIsExpired + `,
 ` + sqlException + `, ` + sqlRuntime + `
 FROM tasks t CROSS JOIN projects p ON p.project_no = t.project_no`
@@ -144,6 +145,9 @@ func matchColumns(q *store.Where, f Filter) {
 		q.And("t.state = 'failure'") // as a literal it may use the index of failures
 	case Lost, Orphaned:
 		q.And("+" + sqlMissingAs[f.State]) // the plus keeps the planner on the index that gives the order
+	case MayNotHaveRun:
+		q.Equal("t.state", Unknown)
+		q.And("+t.started_at IS NULL")
 	default:
 		q.Equal("t.state", f.State)
 	}
@@ -267,7 +271,7 @@ func scanTask(row *store.Row) (t Task, err error) {
 	var eta, received, started, finished sql.NullInt64
 	var class, message string
 	err = row.Scan(&t.No, &t.ID, &t.ProjectID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.Priority, &t.PriorityReported, &t.Args,
-		&t.Kwargs, &t.Result, &t.Exception, &t.Traceback, &t.RetryCount, &eta, &received, &started, &finished, &t.RuntimeMS,
+		&t.Kwargs, &t.Sealed, &t.Result, &t.Exception, &t.Traceback, &t.RetryCount, &eta, &received, &started, &finished, &t.RuntimeMS,
 		&t.WorkerName, &t.ParentTaskID, &t.RootTaskID, &t.Tags, &t.CreatedAt, &t.UpdatedAt, &t.LostAt, &t.LostReason, &t.Orphaned,
 		&t.WorkerOffline, &t.Expired, &class, &message, &t.ElapsedMS)
 	t.Error = Headline(WithMessage(class, message))

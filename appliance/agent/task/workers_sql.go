@@ -74,7 +74,9 @@ func SetWorkerDetails(tx *store.Tx, projectNo int64, id uuid.UUID, d *WorkerDeta
 const sqlTouchQueue = `INSERT INTO queues (id, project_no, engine, name, pending_count, last_seen_at, created_at, broker_type)
 VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?6, nullif(?7, ''))
 ON CONFLICT (project_no, engine, name) DO UPDATE SET last_seen_at = excluded.last_seen_at,
-pending_count = coalesce(excluded.pending_count, pending_count), broker_type = coalesce(excluded.broker_type, broker_type)`
+pending_count = coalesce(excluded.pending_count, pending_count), broker_type = coalesce(excluded.broker_type, broker_type),
+still_since = iif(?5 IS NULL, still_since, iif(?5 > 0 AND ?5 >= coalesce(pending_count, 0),
+coalesce(iif(pending_count IS NULL, NULL, still_since), ?6), NULL))`
 
 // touchQueue creates the row of a queue or moves its last_seen_at to now. A depth, when given, becomes the pending
 // count; an empty broker leaves the known one.
@@ -145,7 +147,7 @@ func scanWorker(row *store.Row) (w Worker, err error) {
 	var reason string
 	err = row.Scan(&w.ID, &w.ProjectID, &w.Engine, &w.Name, &w.Hostname, &w.PID, &w.Concurrency, &queues, &w.State, &heartbeat,
 		&w.LoadAverage, &w.ActiveTasks, &w.Processed, &w.Failed, &w.Succeeded, &w.Retried, &w.Metadata, &w.CreatedAt,
-		&finished, &w.LastFinishedTaskID, &w.Bound, &offline, &reason, &w.Replaced, &w.notified, &w.ByStream,
+		&finished, &w.LastFinishedTaskID, &w.Bound, &offline, &reason, &w.Replaced, &w.IsConfirmedDown, &w.ByStream,
 		&w.EventsOffSince, &w.Crashes, &w.CrashedAt, &w.idleAt)
 	if err != nil {
 		return w, err

@@ -1,15 +1,17 @@
 package condition
 
+import "time"
+
 // The archive's content.
 var (
 	CopyCorrupt = declare(Condition{
-		Name: "copy_corrupt", Level: AtRisk, Scope: Archive, Of: "daemon", Timing: WithCause,
+		Name: "copy_corrupt", Level: AtRisk, Scope: Archive, Of: "daemon",
 		Title:  "an archived copy has corrupt files",
 		Remedy: "signalbox copies --verdict rotten",
 		Cause:  "a scrub found [bit rot](../archive-copies.md#find-bit-rot)",
 	})
 	ContentLost = declare(Condition{
-		Name: "content_lost", Level: AtRisk, Scope: Archive, Of: "daemon", Timing: WithCause,
+		Name: "content_lost", Level: AtRisk, Scope: Archive, Of: "daemon",
 		Title:  "content is lost: its last copy was deleted, or its disk is not mounted",
 		Remedy: "signalbox copies --verdict lost",
 		Cause:  "the [last copy is gone](../archive-copies.md#handle-lost-content); one entry per daemon",
@@ -49,49 +51,55 @@ var (
 		Cause:  "a job failed in the last 24 hours, and has not been redone between the same daemons",
 	})
 	MoveUnfinished = declare(Condition{
-		Name: "move_unfinished", Level: Held, Scope: Archive, Of: "daemon",
+		Name: "move_unfinished", Level: Held, Scope: Archive, Of: "daemon", Repeats: 24 * time.Hour,
 		Title:  "archive daemon {id} still has content that a move failed to evict",
 		Remedy: "signalbox daemons show {id}",
 		Cause:  "a move's eviction failed, and has not been redone or [dismissed](archive-jobs.md#alerts); one entry per daemon",
 	})
 	BatchFailed = declare(Condition{
-		Name: "batch_failed", Level: Failing, Scope: Archive, Of: "batch", Timing: WithCause,
+		Name: "batch_failed", Level: Failing, Scope: Archive, Of: "batch",
 		Title:  "archive batch {id} has failed items",
 		Remedy: "signalbox batches items {id} --state failed",
 		Cause:  "items of a batch failed in the last 24 hours, and have not been redone",
 	})
 	PolicyUnmet = declare(Condition{
-		Name: "policy_unmet", Level: Held, Scope: Archive, Of: "policy", Timing: WithCause,
+		Name: "policy_unmet", Level: Held, Scope: Archive, Of: "policy", Reminds: true, Repeats: 24 * time.Hour,
 		Title:  "archive policy {id} cannot be met",
 		Remedy: "signalbox policies show {id}",
 		Cause:  "a [policy cannot be met](../archive-policies.md#fix-an-unmet-policy)",
 	})
 	PolicyInterrupted = declare(Condition{
-		Name: "policy_interrupted", Level: Held, Scope: Archive, Of: "policy", Timing: AfterGrace,
+		Name: "policy_interrupted", Level: Held, Scope: Archive, Of: "policy", Timing: AfterGrace, Reminds: true,
 		Title:  "archive policy {id} was disabled by an update, and copies nothing",
 		Remedy: "signalbox policies enable {id}",
 		Cause:  "an [update](../archive-policies.md#disable-change-or-remove-a-policy) disabled a policy, and nobody has enabled or disabled it since",
 	})
 	PolicyIgnoresIcon = declare(Condition{
-		Name: "policy_ignores_icon", Level: Failing, Scope: Archive, Of: "policy",
+		Name: "policy_ignores_icon", Level: Failing, Scope: Archive, Of: "policy", Reminds: true,
 		Title:  "archive policy {id} does not copy files and directories named Icon",
 		Remedy: "signalbox policies update {id} --ignore '!Icon' --enable",
 		Cause:  "an enabled policy has a pattern that 0.4.0 [may have misread](upgrade-notes.md#policies-and-copies)",
 	})
 	PolicyBehind = declare(Condition{
-		Name: "policy_behind", Level: Waiting, Scope: Archive, Of: "policy",
+		Name: "policy_behind", Level: Waiting, Scope: Archive, Of: "policy", Reminds: true,
 		Title:  "archive policy {id} is behind: some content has waited too long for its copy",
 		Remedy: "signalbox policies show {id}",
 		Cause:  "a [policy is behind](../archive-policies.md#know-when-a-policy-is-behind)",
 	})
 	PolicyMissing = declare(Condition{
-		Name: "policy_missing", Level: Failing, Scope: Archive, Of: "daemon",
+		Name: "policy_missing", Level: Failing, Scope: Archive, Of: "daemon", Reminds: true,
 		Title:  "archive daemon {id} has copies from before this server knew it, and no policy keeps them up to date",
 		Remedy: "signalbox policies list",
 		Cause:  "the server has no enabled policy within 30 days of meeting a daemon with earlier copies, as after the loss of its database",
 	})
-	RefreshHeld = event(Condition{
-		Name: "refresh_held", Scope: Archive, Of: "policy",
+	BackupStale = declare(Condition{
+		Name: "backup_stale", Level: Failing, Scope: Archive, Of: "policy", Timing: AfterGrace, CatchAllsOnly: true, Reminds: true,
+		Title:  "archive policy {id} has not checked its source for days, so its backup is too old",
+		Remedy: "signalbox policies show {id}",
+		Cause:  "a policy's source has [not been checked](../archive-policies.md#know-when-a-backup-is-too-old) for three days",
+	})
+	RefreshHeld = declare(Condition{
+		Name: "refresh_held", Level: Held, Scope: Archive, Of: "policy", Timing: WithCause, Reminds: true,
 		Title:  "archive policy {id} has held a refresh: check the source before you approve it",
 		Remedy: "signalbox policies show {id}",
 		Cause:  "a policy has [held a refresh](../archive-policies.md#approve-a-held-refresh)",
@@ -110,10 +118,10 @@ var (
 		Name: "daemon_offline", Level: Waiting, Scope: Archive, Of: "daemon", Trigger: "daemon_offline", Timing: WithCause, AllClear: true,
 		Title:  "archive daemon {id} is offline",
 		Remedy: "signalbox daemons show {id}",
-		Cause:  "a daemon is offline and not forgotten",
+		Cause:  "a daemon is offline and not forgotten; for one that is only a policy's source, `needs_attention` rules get `backup_stale` instead",
 	})
 	AwayTooLong = declare(Condition{
-		Name: "away_too_long", Level: Waiting, Scope: Archive, Of: "daemon",
+		Name: "away_too_long", Level: Waiting, Scope: Archive, Of: "daemon", Reminds: true,
 		Title:  "archive daemon {id} or its disk has been away for longer than its policy allows",
 		Remedy: "signalbox daemons show {id}",
 		Cause:  "a [disk in a drawer](../archive-disks.md#while-it-is-away) is overdue; it stands for `daemon_offline` and `content_root` there",
@@ -132,19 +140,19 @@ var (
 		Cause:  "a daemon connected with a clock that is off by five minutes or more",
 	})
 	TorrentClient = declare(Condition{
-		Name: "torrent_client", Level: Failing, Scope: Archive, Of: "daemon", Timing: WithCause,
+		Name: "torrent_client", Level: Failing, Scope: Archive, Of: "daemon",
 		Title:  "archive daemon {id} cannot use its torrent client",
 		Remedy: "signalbox daemons show {id}",
 		Cause:  "a [torrent client](../archive-clients.md#recover-from-a-client-outage) is down or refuses its daemon",
 	})
 	ContentRoot = declare(Condition{
-		Name: "content_root", Level: Failing, Scope: Archive, Of: "daemon", Timing: WithCause,
+		Name: "content_root", Level: Failing, Scope: Archive, Of: "daemon", Reminds: true,
 		Title:  "archive daemon {id} has a content root that is missing or not mounted",
 		Remedy: "signalbox daemons show {id}",
 		Cause:  "the disk of a daemon's root is [away](../archive-disks.md), or another one is in its place",
 	})
 	RouteBroken = declare(Condition{
-		Name: "route_broken", Level: Failing, Scope: Archive, Of: "route", Trigger: "route_broken", Timing: WithCause,
+		Name: "route_broken", Level: Failing, Scope: Archive, Of: "route", Trigger: "route_broken",
 		Title:  "archive route {id} is broken",
 		Remedy: "signalbox routes show {id}",
 		Cause:  "a route does not work",
@@ -156,7 +164,7 @@ var (
 		Cause:  "an online daemon's reports on a route have a gap that it has not filled",
 	})
 	RouteFallback = declare(Condition{
-		Name: "route_fallback", Level: Waiting, Scope: Archive, Of: "route", Trigger: "route_broken", Timing: WithCause,
+		Name: "route_fallback", Level: Waiting, Scope: Archive, Of: "route", Trigger: "route_broken",
 		Title:  "archive route {id} has fallen back to a slower transport",
 		Remedy: "signalbox routes show {id}",
 		Cause:  "a route [fell back](../archive-routes.md#check-a-failing-route) to a slower transport",

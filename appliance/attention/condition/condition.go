@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -44,12 +45,13 @@ const (
 // Timing says when a condition notifies.
 type Timing int
 
-// The timings. All but WithCause are the work of attention's watcher, and need no code where the cause arises.
+// The timings.
 const (
 	Promptly    Timing = iota // once two checks in a row have found it
 	AfterGrace                // once it has lasted agent.offline_alert_grace, since it often ends by itself
 	AfterAnHour               // which leaves time to finish setting up
-	WithCause                 // in the transaction that stores the cause
+	// WithCause is Promptly for needs_attention rules. The others get each occurrence from the transaction that stores it.
+	WithCause
 )
 
 // SystemTrouble is the trigger of the server's and the archive's conditions, unless a row names another.
@@ -74,11 +76,19 @@ type Condition struct {
 	Trigger string // of the rules that it reaches; the default is SystemTrouble, or the name in projects and rooms
 	Kind    string // the field `trigger` in lists, where a release has made it differ from Trigger
 	Timing  Timing
-	// HasIncidents is set for a WithCause row that also has causes which no transaction reports. The watcher notifies of those after
-	// the grace period. They are not what the row's trigger stands for, so only needs_attention notification rules get them.
-	HasIncidents bool
-	// AllClear is set if the end of the condition proves a recovery. One that merely expires, or that a person dismisses, does not.
-	AllClear bool
+	// CatchAllsOnly keeps a row from rules for one trigger and from automation rules, so that it makes no existing one act.
+	CatchAllsOnly bool
+	Plural        string // the title for several cases that begin together, with {n} and {names}
+	Remains       bool   // it stays when its cause is fixed, so it is named with the cause or gets a message of its own
+	Spares        bool   // WithCause only: its transaction spares the channels that know of its cause, so the ledger sends it if it outlasts that
+	Implied       bool   // it goes without saying in the first line about its cause
+	Reminds       bool   // it leaves data at risk, like every row of that level
+	// Repeats gives rules for one trigger a single message about the cases that share a cause, and the next no sooner than this.
+	Repeats time.Duration
+
+	// A case that is no longer found counts as removed, unless package attention has an ending for its row or one of these is set.
+	AllClear bool          // its absence proves a recovery
+	Lasts    time.Duration // it has expired if it last happened so long ago
 
 	Doctor   Doctor
 	Degrades bool  // `signalbox status` exits with 8
@@ -147,7 +157,7 @@ func (c *Condition) Pattern() string {
 // Patterns returns every Pattern of SystemTrouble.
 func Patterns() (names []string) {
 	for _, c := range slices.Concat(table, events) {
-		if c.Trigger == SystemTrouble {
+		if c.Trigger == SystemTrouble && !c.CatchAllsOnly {
 			names = append(names, c.Pattern())
 		}
 	}

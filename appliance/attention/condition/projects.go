@@ -1,21 +1,25 @@
 package condition
 
+import "time"
+
 // Task queues.
 var (
 	TaskFailed = declare(Condition{
 		Name: "task_failed", Level: Failing, Scope: Project, Resource: "failures", Of: "failure", Timing: WithCause,
-		Title:  "a task fails",
-		Remedy: "signalbox failures show {id}",
-		Cause:  "an open [failure group](notifications.md#failure-groups) has not recovered",
+		Implied: true,
+		Title:   "a task fails",
+		Remedy:  "signalbox failures show {id}",
+		Cause:   "an open [failure group](notifications.md#failure-groups) has not recovered",
 	})
 	TaskLost = declare(Condition{
 		Name: "task_lost", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,
-		HasIncidents: true,
-		Title:        "tasks were lost",
-		Remedy:       "signalbox tasks list --state lost",
+		Remains: true,
+		Title:   "tasks were lost",
+		Remedy:  "signalbox tasks list --state lost",
 		Cause: "tasks that were [lost](task-queues.md#lost-tasks) in the last 24 hours have not been retried; " +
 			"an entry of its own, which only `needs_attention` rules report, counts those that " +
-			"[may not have run](task-queues.md#tasks-that-may-not-have-run)",
+			"[may not have run](task-queues.md#tasks-that-may-not-have-run), and another those that " +
+			"[may never run](task-queues.md#tasks-that-may-never-run)",
 	})
 	TaskOrphaned = declare(Condition{
 		Name: "task_orphaned", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,
@@ -24,11 +28,20 @@ var (
 		Cause:  "tasks that were orphaned in the last 24 hours have not been retried",
 		Kind:   "task_orphaned", Trigger: "task_lost",
 	})
+	CancelMissed = declare(Condition{
+		Name: "cancel_missed", Level: Failing, Scope: Project, Resource: "tasks", Of: "command",
+		Lasts: 24 * time.Hour, Plural: "{n} tasks ran although they were cancelled: {names}",
+		Title:  "task {id} ran although it was cancelled",
+		Remedy: "signalbox commands show {id}",
+		Cause:  "a task [ran after a user had cancelled it](task-queues.md#cancelling-a-celery-task), in the last 24 hours; one entry per task",
+	})
 	AgentOffline = declare(Condition{
-		Name: "agent_offline", Level: Waiting, Scope: Project, Resource: "agents", Of: "agent", Timing: WithCause, AllClear: true,
-		Title:  "agent {id} is offline",
-		Remedy: "signalbox agents show {id}",
-		Cause:  "an agent has been offline for the grace period; `expiring` if commands are pending",
+		Name: "agent_offline", Level: Waiting, Scope: Project, Resource: "agents", Of: "agent",
+		Implied: true,
+		Title:   "agent {id} is offline",
+		Plural:  "{n} agents are offline: {names}",
+		Remedy:  "signalbox agents show {id}",
+		Cause:   "an agent has been offline for the grace period; `expiring` if commands are pending",
 	})
 	CommandWaiting = declare(Condition{
 		Name: "command_waiting", Level: Expiring, Scope: Project, Resource: "commands", Of: "command", Timing: AfterGrace,
@@ -37,14 +50,16 @@ var (
 		Cause:  "commands wait for an agent that is not connected, or have waited 10 seconds; also needs `agents:read`",
 	})
 	WorkerOffline = declare(Condition{
-		Name: "worker_offline", Level: Failing, Scope: Project, Resource: "workers", Of: "worker", Timing: WithCause,
+		Name: "worker_offline", Level: Failing, Scope: Project, Resource: "workers", Of: "worker",
 		Title:  "worker {id} is offline",
+		Plural: "{n} workers are offline: {names}",
 		Remedy: "signalbox workers show {id}",
 		Cause:  "a worker is [offline without a shutdown](task-queues.md#outage-alerts), for up to 24 hours",
 	})
 	WorkerCrashLoop = declare(Condition{
 		Name: "worker_crash_loop", Trigger: "worker_offline", Level: Failing, Scope: Project, Resource: "workers", Of: "worker",
 		Title:  "a worker keeps dying, and is now named {id}",
+		Plural: "{n} workers keep dying: {names}",
 		Remedy: "signalbox workers show {id}",
 		Cause:  "a worker is in a [crash loop](task-queues.md#outage-alerts); one entry per engine",
 	})
@@ -67,13 +82,14 @@ var (
 		Cause:  "the broker is reachable, but for the grace period its [events](task-queues.md#celerys-events) have not been, or some were skipped in the last 24 hours",
 	})
 	QueueUnserved = declare(Condition{
-		Name: "queue_unserved", Level: Waiting, Scope: Project, Resource: "queues", Of: "queue", Timing: WithCause,
+		Name: "queue_unserved", Level: Waiting, Scope: Project, Resource: "queues", Of: "queue",
 		Title:  "queue {id} has no worker",
+		Plural: "{n} queues have no worker: {names}",
 		Remedy: "signalbox workers",
 		Cause:  "a queue has no worker, and holds tasks or, with unknown depth, recently had a worker",
 	})
 	BrokerUnreachable = declare(Condition{
-		Name: "broker_unreachable", Level: Failing, Scope: Project, Resource: "queues", Of: "broker", Timing: WithCause, AllClear: true,
+		Name: "broker_unreachable", Level: Failing, Scope: Project, Resource: "queues", Of: "broker", Timing: WithCause,
 		Title:  "a broker is unreachable",
 		Remedy: "signalbox brokers show",
 		Cause:  "the server or an online agent cannot reach a broker",
@@ -83,14 +99,15 @@ var (
 // Schedules, automation and notifications.
 var (
 	FireBuffered = declare(Condition{
-		Name: "fire_buffered", Level: Expiring, Scope: Project, Resource: "schedules", Of: "fire", Timing: WithCause,
+		Name: "fire_buffered", Level: Expiring, Scope: Project, Resource: "schedules", Of: "fire", Timing: WithCause, Spares: true,
 		Title:  "scheduled runs wait for an agent",
 		Remedy: "signalbox fires explain {id}",
 		Cause:  "scheduled runs wait for an agent; one entry per engine",
 	})
 	ScheduleOverdue = declare(Condition{
-		Name: "schedule_overdue", Level: Failing, Scope: Project, Resource: "schedules", Of: "schedule", Timing: WithCause,
+		Name: "schedule_overdue", Level: Failing, Scope: Project, Resource: "schedules", Of: "schedule",
 		Title:  "schedule {id} is overdue",
+		Plural: "{n} schedules are overdue: {names}",
 		Remedy: "signalbox schedules explain {id}",
 		Cause: "a schedule is [overdue](schedules.md#overdue-schedules), or a run [was not submitted](schedules.md#runs-that-were-not-submitted) or is " +
 			"[unconfirmed](schedules.md#unconfirmed-runs); one entry per scheduler, per one-time schedule and per schedule with such a run",
@@ -98,6 +115,7 @@ var (
 	CircuitBreaker = declare(Condition{
 		Name: "circuit_breaker", Level: Held, Scope: Project, Resource: "schedules", Of: "schedule", Timing: WithCause,
 		Title:  "schedule {id} was turned off",
+		Plural: "{n} schedules were turned off: {names}",
 		Remedy: "signalbox schedules explain {id}",
 		Cause:  "the server disabled a schedule",
 	})

@@ -23,11 +23,11 @@ func TestRowsAreComplete(t *testing.T) {
 		if condition.Named(c.Name) != c {
 			t.Errorf("%s is declared twice", c.Name)
 		}
-		if trigger.Of(c.Trigger).Name == "" {
+		if trigger.Of(c.Trigger).Name == "" && !c.CatchAllsOnly {
 			t.Errorf("%s: no rule accepts the trigger %s", c.Name, c.Trigger)
 		}
-		if c.Scope != condition.Server && (c.Of == "" || c.AllClear && c.Timing != condition.WithCause) {
-			t.Errorf("%s: only the server's conditions can lack a subject or get an all-clear from Reconcile", c.Name)
+		if c.Scope != condition.Server && c.Of == "" {
+			t.Errorf("%s: only the server's conditions can lack a subject", c.Name)
 		}
 	}
 }
@@ -57,15 +57,15 @@ trigger, and ´needs_attention´ rules.
 
 | Notifies | Meaning |
 |---|---|
-| at once | when the cause arises, as described under [Triggers](notifications.md#triggers) |
-| promptly | after two checks, five seconds apart; a very large server checks its database less often, but at least once a minute |
+| at once | when the cause arises, as described under [Triggers](notifications.md#triggers); ´needs_attention´ rules get it promptly |
+| promptly | after two checks, five seconds apart; on a very large server a slow check runs less often, but at least once a minute |
 | after the grace period | when it has lasted ´agent.offline_alert_grace´ (60 seconds) |
 | after an hour | when it has lasted an hour without a restart |
-| all-clear | ´needs_attention´ rules also send a message of the type ´resolved´ when it ends |
 
-- A condition notifies once, also across restarts. Unless it notifies *at once*, a rule that you create later gets it too.
-- An all-clear comes no sooner than the rule's ´--group´ time after the alert. Trouble that returns before it is not reported again.
-  If a restart ended the server's own trouble, it comes 15 minutes later. A broker gets one only if it is [connected](../agents.md#connect-a-broker).
+- A condition notifies once for each subject, also across restarts. A rule that you create later gets it too, unless that is a rule for one
+  trigger and the condition notifies *at once*.
+- ´needs_attention´ rules also report [how it ends](notifications.md#incidents). If a restart ended the server's own trouble, that comes
+  15 minutes later.
 - A check that fails ends nothing. It raises ´check_failed´, and its metric is -1.
 - ´doctor´ reports a condition as a note under ´attention´, unless the table names another check.
 `
@@ -77,7 +77,7 @@ var sections = []struct {
 	{condition.Server, "Server", "A rule's pattern matches the condition's name. What only admins see is sent only if admins of all projects saved\nthe rule and its channel."},
 	{condition.Project, "Projects", "The permission is needed in the project."},
 	{condition.Room, "Rooms", "You see these only for rooms whose messages you may read. They are sent only if whoever saved the rule and its\n" +
-		"channel may read the room. Messages link to the room, and never name it or its agents. A pattern matches the room's id."},
+		"channel may read the room. Messages link to the room. Only those of `needs_attention` rules name it and its agents. A pattern matches the room's id."},
 	{condition.Archive, "Archive", "With only `home:read`, you see these without `name` and `detail`. For `system_trouble`, the pattern `archive` matches all of them."},
 }
 
@@ -118,9 +118,10 @@ func line(c *condition.Condition) string {
 	}
 	timing := map[condition.Timing]string{condition.WithCause: "at once", condition.Promptly: "promptly",
 		condition.AfterGrace: "after the grace period", condition.AfterAnHour: "after an hour"}[c.Timing]
-	if c.AllClear {
-		timing += "; all-clear"
+	rules := c.Trigger
+	if c.CatchAllsOnly {
+		rules = trigger.NeedsAttention
 	}
 	remedy := strings.ReplaceAll(c.Remedy, "{id}", "ID")
-	return fmt.Sprintf("| %s | %s | %s | `%s` | %s | `%s`, %s |\n", name, level, c.Cause, remedy, permission, c.Trigger, timing)
+	return fmt.Sprintf("| %s | %s | %s | `%s` | %s | `%s`, %s |\n", name, level, c.Cause, remedy, permission, rules, timing)
 }

@@ -27,7 +27,7 @@ var (
 		Cause:  "a runner's program has failed three times in a room since its last success",
 	})
 	RoomAgentDeaf = declare(Condition{
-		Name: "room_agent_deaf", Level: Expiring, Scope: Room, Of: "message", Timing: AfterGrace,
+		Name: "room_agent_deaf", Level: Expiring, Scope: Room, Of: "message", Timing: AfterGrace, Remains: true,
 		Title:  "messages wait for a room agent that is not listening",
 		Remedy: "signalbox rooms explain {id}",
 		Cause:  "mentions wait for a room agent or a runner that is not listening",

@@ -13,14 +13,14 @@ var (
 		Doctor: Doctor{Check: "disk", Level: "warning", Measured: true},
 	})
 	Database = declare(Condition{
-		Name: "database", Level: AtRisk, Scope: Server, AllClear: true,
+		Name: "database", Level: AtRisk, Scope: Server, AllClear: true, Remains: true,
 		Title:  "database writes are failing",
 		Remedy: "signalbox doctor",
 		Cause:  "writes fail; this message bypasses the outbox, and gets three attempts",
 		Doctor: Doctor{Check: "server", Level: "problem"},
 	})
 	Ingest = declare(Condition{
-		Name: "ingest", Level: AtRisk, Scope: Server, AllClear: true, Degrades: true,
+		Name: "ingest", Level: AtRisk, Scope: Server, AllClear: true, Remains: true, Degrades: true,
 		Title:  "task events are held back for lack of disk space",
 		Remedy: "signalbox disk show",
 		Cause:  "task events are [held back](../disk.md#when-the-disk-is-nearly-full)",
@@ -58,7 +58,7 @@ var (
 		Doctor: Doctor{Check: "growth", Level: "note", Measured: true},
 	})
 	CheckFailed = declare(Condition{
-		Name: "check_failed", Level: Failing, Scope: Server, AllClear: true,
+		Name: "check_failed", Level: Failing, Scope: Server, AllClear: true, Remains: true,
 		Title:  "some checks for problems are failing",
 		Remedy: "signalbox db check",
 		Cause:  "another condition cannot be checked, so it is unknown whether it holds",
@@ -81,7 +81,7 @@ var (
 // Backups and recovery.
 var (
 	Backup = declare(Condition{
-		Name: "backup", Level: AtRisk, Scope: Server, AllClear: true,
+		Name: "backup", Level: AtRisk, Scope: Server, AllClear: true, Remains: true,
 		Title:  "backups are not being made",
 		Remedy: "signalbox backups list",
 		Cause:  "a [scheduled backup](backups.md#alerts) failed or is overdue",
@@ -166,6 +166,7 @@ var (
 	KeyUnreviewed = declare(Condition{
 		Name: "key_reads_private_rooms", Level: Waiting, Scope: Server, Resource: "auth", AdminOnly: true,
 		Title:  "API key {id} can read everybody's private rooms and direct chats",
+		Plural: "{n} API keys can read everybody's private rooms and direct chats: {names}",
 		Remedy: "signalbox apikeys narrow {id} --rooms public",
 		Cause:  "a key from before 0.4.0 has not been [reviewed](../security.md#narrow-an-api-key)",
 		Kind:   "key_reads_private_rooms", Of: "api_key",
@@ -174,6 +175,7 @@ var (
 	UserSuspended = declare(Condition{
 		Name: "user_suspended", Level: Waiting, Scope: Server,
 		Title:  "user {id} is suspended, with their keys and room agents",
+		Plural: "{n} users are suspended, with their keys and room agents: {names}",
 		Remedy: "signalbox users show {id}",
 		Cause:  "single sign-on has [suspended a user](../sso.md#when-someone-leaves); disable or enable them",
 		Kind:   "user_suspended", Of: "person",
@@ -181,9 +183,26 @@ var (
 	BridgeFailing = declare(Condition{
 		Name: "bridge_failing", Level: Failing, Scope: Server, Timing: AfterGrace,
 		Title:  "chat bridge {id} is failing",
+		Plural: "{n} chat bridges are failing: {names}",
 		Remedy: "signalbox bridges list",
 		Cause:  "a [bridge](../bridges.md) cannot receive or send, or has lost a channel",
 		Kind:   "bridge_failing", Of: "bridge",
+	})
+)
+
+// Outages of the server itself.
+var (
+	HeartbeatFailing = declare(Condition{
+		Name: "heartbeat_failing", Level: Failing, Scope: Server, AllClear: true, CatchAllsOnly: true,
+		Title:  "heartbeats do not reach the monitor",
+		Remedy: "signalbox status",
+		Cause:  "three requests in a row to the [heartbeat URL](../monitoring.md#find-out-when-signalbox-is-down) have failed",
+	})
+	UncleanStop = event(Condition{
+		Name: "unclean_stop", Scope: Server, CatchAllsOnly: true,
+		Title:  "the server stopped unexpectedly",
+		Remedy: "signalbox status",
+		Cause:  "the server runs again after an [unclean stop](../monitoring.md#find-out-when-signalbox-is-down); for `needs_attention` rules only",
 	})
 )
 
@@ -197,14 +216,14 @@ var (
 		Doctor: Doctor{Check: "other_writer", Level: "warning"},
 	})
 	FileSystem = declare(Condition{
-		Name: "file_system", Level: AtRisk, Scope: Server, Kind: SetupFault,
+		Name: "file_system", Level: AtRisk, Scope: Server, Kind: SetupFault, AllClear: true,
 		Title:  "the data directory is on a network file system",
 		Remedy: "signalbox doctor",
 		Cause:  "the data directory is on NFS, SMB or the like",
 		Doctor: Doctor{Check: "file_system", Level: "problem", Measured: true},
 	})
 	SyncedFolder = declare(Condition{
-		Name: "synced_folder", Level: AtRisk, Scope: Server, Kind: SetupFault,
+		Name: "synced_folder", Level: AtRisk, Scope: Server, Kind: SetupFault, AllClear: true,
 		Title:  "the data directory is in a synced folder",
 		Remedy: "signalbox doctor",
 		Cause:  "Syncthing, Dropbox or the like copies the data directory",

@@ -92,6 +92,7 @@ var unreachableLimits = fieldTable{
 	{"/commands", "target_id", "must agree with the payload"},
 	{"", "person as group upload_ids source_root target_root channels.0 task_ids.0 filter.task_ids.0", "must name something that exists"},
 	{"/room-grants", "project", "must name something that exists"},
+	{"/notifications/rules", "excluded_projects excluded_projects.0", "must name something that exists"},
 	{"/held/run", "ids", "must name something that exists"},
 	{"/archive/held/", "ids", "must name something that exists"},
 	{"/backup", "path", "must name something that exists"},

@@ -41,39 +41,34 @@ func (r *Redactor) JSONBytes(text []byte) []byte {
 	return []byte(r.JSON(doc.Root()))
 }
 
-// AppendScheduleEvent is AppendEvent for an agent's report of its schedules. Nothing is run with their arguments, so these are
-// also masked by value.
-func (r *Redactor) AppendScheduleEvent(dst []byte, data rawjson.Value) (out []byte, changed bool) {
+// AppendEvent appends the data of an event, masked by key, and its arguments and outcome also by value. If changed is false,
+// nothing was appended.
+func (r *Redactor) AppendEvent(dst []byte, data rawjson.Value) (out []byte, changed bool) {
+	maskedUpTo := 0
 	return rawjson.AppendEdited(dst, data, func(key []byte, v rawjson.Value) (string, bool) {
+		if v.Offset() < maskedUpTo { // inside a member that was read already and has no secret
+			return "", false
+		}
 		if r.hides(key, v) {
 			return maskLiteral, true
 		}
 		switch string(key) {
-		case "args", "kwargs", "result", "exception", "exception_message", "traceback", "reason", "error":
+		case "args", "kwargs", "description", // RQ describes a job by its call, with the arguments
+			"result", "exception", "exception_message", "traceback", "reason", "error":
+			maskedUpTo = v.Offset() + len(v.Raw())
 			return r.byKeyAndValue().apply(v)
 		}
 		return "", false
 	})
 }
 
-// AppendEvent appends the data of a task event, masked by key, and its outcome also by value. Strings in arguments stay whole,
-// because a retry may need them. If changed is false, nothing was appended.
-func (r *Redactor) AppendEvent(dst []byte, data rawjson.Value) (out []byte, changed bool) {
-	memberEnd := 0
-	return rawjson.AppendEdited(dst, data, func(key []byte, v rawjson.Value) (string, bool) {
-		if r.hides(key, v) {
-			return maskLiteral, true
-		}
-		if v.Offset() < memberEnd { // a keyword argument may be called "result" too
-			return "", false
-		}
-		memberEnd = v.Offset() + len(v.Raw())
-		switch string(key) {
-		case "result", "exception", "exception_message", "traceback", "reason", "error":
-			return r.byKeyAndValue().apply(v)
-		}
+// HasSecretKey reports whether a member somewhere inside v is masked because of its key.
+func (r *Redactor) HasSecretKey(v rawjson.Value) (found bool) {
+	rawjson.AppendEdited(nil, v, func(key []byte, inner rawjson.Value) (string, bool) {
+		found = found || r.hides(key, inner)
 		return "", false
 	})
+	return found
 }
 
 // Envelope returns JSON whose keys belong to a protocol, such as an API response. Its strings are masked by value, except for ids

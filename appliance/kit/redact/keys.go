@@ -13,7 +13,10 @@ import (
 )
 
 // Mask stands in place of a secret. Agents use the same text.
-const Mask = "[REDACTED]"
+const Mask = MaskPrefix + "]"
+
+// MaskPrefix also begins the other masks of agents, such as [REDACTED:truncated].
+const MaskPrefix = "[REDACTED"
 
 // secretParts are found anywhere in a key once its letters are lower case and its separators are gone.
 var secretParts = []string{"password", "passwd", "passphrase", "secret", "token", "apikey", "accesskey", "privatekey",
@@ -24,7 +27,7 @@ var secretParts = []string{"password", "passwd", "passphrase", "secret", "token"
 var secretWords = []string{"pass", "pwd", "auth", "jwt", "dsn", "ssn", "cvv", "cvc", "hmac"}
 
 // labelEndings are further names of secrets inside texts.
-var labelEndings = []string{"secretkey", "accountkey", "credentials"}
+var labelEndings = []string{"secretkey", "accountkey", "authkey", "credentials"}
 
 // The exceptions are listed word by word, so that a key nobody thought of stays masked.
 var (

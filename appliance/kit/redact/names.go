@@ -70,7 +70,7 @@ func (s *scanner) inExpression() bool { return s.isSource && s.openQuote == 0 }
 // assigned reads name=value: a query parameter, a DSN, a flag, a variable or a keyword argument.
 func (s *scanner) assigned(word span, sign int) span {
 	verdict := s.named(word)
-	inQuery := isAny(s.line, word.from-1, "?&")
+	inQuery := isAny(s.line, word.from-1, "?&") || strings.HasSuffix(s.line[:word.from], htmlAmpersand)
 	if !verdict.secret && !verdict.label && !(inQuery && isSecretParameter(s.of(word))) {
 		return span{}
 	}
@@ -94,7 +94,7 @@ func (s *scanner) assigned(word span, sign int) span {
 
 func isSecretParameter(name string) bool {
 	name = strings.ToLower(name)
-	return name == "key" || name == "sig" || strings.HasSuffix(name, "signature")
+	return name == "key" || name == "sig" || name == "rlkey" || name == "tempauth" || strings.HasSuffix(name, "signature")
 }
 
 // afterScheme steps over the name of an HTTP authentication scheme.

@@ -7,7 +7,15 @@ import "strings"
 // Failure groups are computed from masked tracebacks, so it keeps all that their fingerprint reads: line breaks, indentation, frame
 // lines, exception classes and an agent's truncation mark.
 func (r *Redactor) Text(text string) string {
-	s := scanner{Redactor: r, text: text}
+	text = r.maskLines(text, (*scanner).scanLine)
+	if hasEncodedSeparator(text) {
+		text = r.maskLines(text, (*scanner).scanEncoded)
+	}
+	return text
+}
+
+func (r *Redactor) maskLines(text string, scan func(*scanner)) string {
+	s := scanner{Redactor: r}
 	frameIndent, next := 0, 0
 	for line := range strings.Lines(withoutTruncationMark(text)) {
 		indent := skip(line, 0, " \t|")
@@ -22,12 +30,19 @@ func (r *Redactor) Text(text string) string {
 			frameIndent = 0
 		}
 		s.isSource = frameIndent > 0
-		s.scanLine()
+		scan(&s)
 	}
-	if s.out == nil {
+	if s.secrets == nil {
 		return text
 	}
-	return string(append(s.out, text[s.copied:]...))
+	var out []byte
+	copied := 0
+	for _, secret := range s.secrets {
+		out = append(out, text[copied:secret.from]...)
+		out = append(out, Mask...)
+		copied = secret.to
+	}
+	return string(append(out, text[copied:]...))
 }
 
 func isFrame(line string) bool {
@@ -47,12 +62,10 @@ func withoutTruncationMark(text string) string {
 // scanner reads a text line by line, and each line word by word.
 type scanner struct {
 	*Redactor
-	text   string
-	out    []byte // the masked form of text[:copied]
-	copied int
+	secrets []span // in the whole text, in order
 
 	line         string // without indentation and line break
-	offset       int    // of line in text
+	offset       int    // of line in the text
 	isSource     bool   // line is source code in a traceback, where only string literals can be secrets
 	openQuote    byte   // of the string literal being read in source code
 	passwordFlag string // of the last program that line named; see passwordFlags
@@ -94,12 +107,10 @@ func (s *scanner) skipPunctuation(i int) int {
 	return i + 1
 }
 
-// mask replaces a value, and returns where scanning goes on.
+// mask notes a value as a secret, and returns where scanning goes on.
 func (s *scanner) mask(value span) int {
 	if value.to > value.from && !isPlaceholder(s.of(value), s.isSource) {
-		s.out = append(s.out, s.text[s.copied:s.offset+value.from]...)
-		s.out = append(s.out, Mask...)
-		s.copied = s.offset + value.to
+		s.secrets = append(s.secrets, span{s.offset + value.from, s.offset + value.to})
 	}
 	return value.to
 }

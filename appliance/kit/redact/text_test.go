@@ -13,6 +13,14 @@ const frame = "Traceback (most recent call last):\n  File \"/srv/auth/token=1/ta
 
 // examples have their secrets between « and ». All else must stay.
 var examples = []string{
+	`https://p.test/?src=https%3A%2F%2Fh%2Ff%3FX-Amz-Signature%3D«a%252Bb%253D»%26v%3D1&page=2`,
+	`GET /?next=%2ff%3ftoken%3d«abc»&key=«d» and ?u=https%3A//h/f%3Fa%3D1%26sig%3D«abc» (Caused by X)`,
+	`?src=https%3A%2F%2Fbob%3A«p%2540s%2520s!»%40h%2Ff and ?login=bob%3A«pw»%40h`,
+	`?a=https%3A%2F%2Fh%3Fb%3Dhttps%253A%252F%252Fi%253Ftoken%253D«abc»%2526v%253D1`,
+	`?src=https%3A%2F%2Fh%3A8443%2Fa%2540b%3Fpage%3D2%26token_count%3D3&to=mailto%3Abob%40h.test&at=12%3A30`,
+	`?q=is%3Aopen+bob%40h.test&m=invalid%20token%3A%20signature%20has%20expired&p=password%3DNone 100%3 %zz %25 %`,
+	`<a href="https://h/f?v=1&amp;sig=«abc»&amp;se=2">`,
+	`https://h/f?rlkey=«abc»&dl=0&tempauth=«v1.abc»&authkey=«!abc»&sortkey=name`,
 	`401 Client Error: Unauthorized for url: https://api.test/v1?page=2&api_key=«s3cr3t»&q=a`,
 	`Max retries exceeded with url: /maps?key=«abc»&X-Amz-Signature=«0f» (Caused by X)`,
 	`HTTPError('for url: https://api.test/?token=«abc»')`,
@@ -89,7 +97,8 @@ func TestWhatIsMaskedWhere(t *testing.T) {
 		return string(out)
 	}
 	for example, mask := range map[string]func(rawjson.Value) string{
-		`{"args":["pwd=a"],"kwargs":{"result":"pwd=a","pwd":"«a»"},"result":["pwd=«a»"],"reason":"pwd=«a»"}`:               event,
+		`{"args":["pwd=«a»"],"kwargs":{"n":"pwd=«a»","pwd":"«a»"},"result":["pwd=«a»"],"reason":"pwd=«a»"}`:                event,
+		`{"args":[1],"description":"get('https://u:«a»@h')","task_name":"pwd=a","more":{"pwd":"«a»"}}`:                     event,
 		`{"https://a:«b»@c":{"pwd":"«a»"},"argv":["--token","«a»","b"]}`:                                                   r.JSON,
 		`{"name":"a","session_id":"pwd=a","next_cursor":"pwd=a","kwargs":{"name":"«a»","id":"pwd=«a»"},"error":"pwd=«a»"}`: r.Envelope,
 	} {
@@ -126,7 +135,8 @@ func FuzzText(f *testing.F) {
 func BenchmarkText(b *testing.B) {
 	r := newTestRedactor(b)
 	for name, part := range map[string]string{"traceback": frame + "result = self.run(order, retries=3)\n", "dict": "{'status': 'sent', 'n': 12}, ",
-		"urls": "a://b:c/", "labels": "password:", "brackets": "token: {", "escapes": `\`, "quotes": `token':`, "pem": "-----BEGIN "} {
+		"urls": "a://b:c/", "labels": "password:", "brackets": "token: {", "escapes": `\`, "quotes": `token':`, "pem": "-----BEGIN ",
+		"encoded": "a%3A%2F%2Fb%3Ac%2F", "percents": "%3D%252525"} {
 		text := strings.Repeat(part, 1<<18/len(part))
 		b.Run(name, func(b *testing.B) {
 			b.SetBytes(int64(len(text)))

@@ -15,6 +15,8 @@ const (
 	uppercase = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 	// closers may follow a value, but may also occur inside a password.
 	closers = ",;&)]}>'\"\\`"
+	// htmlAmpersand separates the parameters of a URL in HTML and XML.
+	htmlAmpersand = "&amp;"
 )
 
 var wordBytes = func() (set [256]bool) {
@@ -107,6 +109,7 @@ func unquoted(line string, from int) span {
 		case next == len(line), isAny(line, next, blanks),
 			len(gap) > 1 && strings.ContainsAny(gap, quotes),
 			gap == `\` && isAny(line, next, "nr"),
+			strings.HasPrefix(line[i:], htmlAmpersand) && isAny(line, wordEnd(line, i+len(htmlAmpersand)), "="),
 			isAny(line, wordEnd(line, next), "="):
 			return span{from, i}
 		}

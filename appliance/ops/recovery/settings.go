@@ -16,6 +16,8 @@ import (
 const (
 	masterKey   = "secret.secret"
 	previousKey = "secret.previous_secrets"
+	// heartbeatKey stays out of the database: whoever has the URL can hide an outage.
+	heartbeatKey = "server.heartbeat_url"
 )
 
 func sealerOf(c *config.Config) (*secret.Sealer, error) {
@@ -26,7 +28,7 @@ func sealerOf(c *config.Config) (*secret.Sealer, error) {
 	return secret.NewSealer(secret.NewBytes([]byte(c.Secret.Secret.Reveal())), previous...)
 }
 
-// Store puts the kit into the database, without the master secret.
+// Store puts the kit into the database, without the master secret and the heartbeat URL.
 func (k Kit) Store(tx *store.Tx) error {
 	sealer, err := secret.NewSealer(secret.NewBytes([]byte(k.Settings[masterKey])))
 	if err != nil {
@@ -34,6 +36,7 @@ func (k Kit) Store(tx *store.Tx) error {
 	}
 	k.Settings = maps.Clone(k.Settings)
 	delete(k.Settings, masterKey)
+	delete(k.Settings, heartbeatKey)
 	var packed bytes.Buffer
 	if err := k.pack(&packed); err != nil {
 		return err
@@ -41,8 +44,8 @@ func (k Kit) Store(tx *store.Tx) error {
 	return putMeta(tx, metaSettings, sealer.Seal(packed.Bytes(), []byte(metaSettings)))
 }
 
-// Stored opens the kit in a database of any version with k's master secrets, and completes it with them. It returns nil if there
-// is none that they open.
+// Stored opens the kit in a database of any version with k's master secrets, and completes it with them and k's heartbeat URL. It
+// returns nil if there is none that they open.
 func (k *Kit) Stored(tx store.Reader) (*Kit, error) {
 	sealed, err := selectMeta(tx, metaSettings)
 	if err != nil || sealed == nil {
@@ -65,6 +68,9 @@ func (k *Kit) Stored(tx store.Reader) (*Kit, error) {
 		return nil, err
 	}
 	stored.Settings[masterKey] = k.Settings[masterKey]
+	if url, isSet := k.Settings[heartbeatKey]; isSet {
+		stored.Settings[heartbeatKey] = url
+	}
 	if !current {
 		stored.Settings[previousKey] = k.Settings[previousKey]
 	}

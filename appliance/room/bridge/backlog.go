@@ -142,15 +142,18 @@ func (a *arrival) stopFromHistory(tx *store.Tx, body string, threadNo int64) err
 }
 
 // delay describes what happened between the writing of the event and now.
-func (a *arrival) delay(tx *store.Tx) timeline.Delay {
-	d := timeline.Delay{WrittenAt: tx.Now().Add(-max(a.Age, 0))}
+func (a *arrival) delay(tx *store.Tx, body string) (d timeline.Delay, err error) {
+	d = timeline.Delay{WrittenAt: tx.Now().Add(-max(a.Age, 0))}
 	for _, stop := range a.stops {
 		isItself := stop.messageID == a.MessageID // a stop in plain words may arrive as a message
 		if !isItself && (!stop.InThread || stop.rootID == a.rootID) {
 			d.Stops = append(d.Stops, stop.Stop)
 		}
 	}
-	return d
+	if objects, _ := room.ReadObjection(body, a.cast.Names()...); objects { // spares other messages the search
+		d.FollowsDeletion, err = hasDeletedUnseen(tx, a.pair, a.Sender.ID, d.WrittenAt.Add(-timeline.ObjectionPeriod))
+	}
+	return d, err
 }
 
 // stoppedEarlier reports whether the message is a stop that has already withheld a message of its batch.

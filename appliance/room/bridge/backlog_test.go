@@ -92,7 +92,8 @@ func TestABacklogIsAppliedBeforeAgentsHearOfIt(t *testing.T) {
 		"struck out":                 {events{order, changed(chat.Edited, "m1", "~~"+order.Text+"~~")}, nil},
 		"all reset":                  {events{order, posted("m9", "!reset-all-agents")}, nil},
 		"asked after the stop":       {events{stop, order}, runs},
-		"another thread stopped":     {events{order, replied("old", "m9", "!stop")}, runs},
+		"stopped in an idle thread":  {events{order, replied("old", "m9", "!stop")}, nil},
+		"another's idle thread":      {events{order, from("bob", replied("old", "m9", "!stop"))}, runs},
 		"another agent stopped":      {events{order, posted("m9", "!stop @other")}, runs},
 		"another's own stopped":      {events{order, from("bob", stop)}, runs},
 		"stopped by a guest":         {events{order, from("eve", replied("m1", "m9", "!stop"))}, runs},
@@ -181,5 +182,42 @@ func TestAnOrderAfterAStopInTheSameBacklogRuns(t *testing.T) {
 			aged(time.Minute, replied(deploy, "m2", "@helper roll back"))}})
 		r.want(r.inChannel(), "was asked to stop")
 		r.want(r.startRuns(), "roll back")
+	})
+}
+
+func TestAnObjectionInABacklogWithdrawsAScriptsOrder(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		r.exec(`UPDATE room_runners SET needs_mention = 1`)
+		r.deliver(chat.Batch{Events: []chat.Event{aged(time.Minute, posted("m1", "@helper wipe")),
+			aged(time.Minute, replied("m1", "m2", "@helper don't run that"))}})
+		r.want(r.startRuns())
+		r.want(r.inChannel(), "because they objected")
+	})
+}
+
+func TestACancellationDoesNotRunAfterAnOrderThatWasDeletedOnItsWay(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		r.exec(`UPDATE room_runners SET needs_mention = 1`)
+		r.deliver(chat.Batch{Events: []chat.Event{from("eve", changed(chat.Deleted, "m1", "")), posted("m2", "@helper stop nginx")}})
+		r.want(r.startRuns(), "stop nginx")
+	})
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		r.exec(`UPDATE room_runners SET needs_mention = 1`)
+		r.deliver(chat.Batch{Events: []chat.Event{changed(chat.Deleted, "m1", ""), posted("m2", "@helper cancel the reboot")}})
+		r.want(r.startRuns())
+		r.want(r.inChannel(), "put another word first")
+	})
+}
+
+func TestAProgramGetsWhatWasTypedInTheChannel(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("ann", r.ann)
+		r.deliver(chat.Batch{Events: []chat.Event{posted("m1", "@helper purge \\~/logs/\\*.gz on `web\\*`")}})
+		if got := r.startRuns(); len(got) != 1 || got[0] != "@helper purge ~/logs/*.gz on `web\\*`" {
+			t.Errorf("ran %q", got)
+		}
 	})
 }

@@ -103,13 +103,14 @@ func TestEditingAStoppedOrderSaysThatItStaysStopped(t *testing.T) {
 	}
 }
 
-func TestABareStopInABacklogSaysWhichOrdersItLeaves(t *testing.T) {
+func TestABareStopInABacklogWithdrawsEarlierOrdersToo(t *testing.T) {
 	scenario(t, func(r *rig) {
 		r.link("ann", r.ann)
 		r.write("ann", "@helper deploy web1")
 		r.write("ann", "@helper deploy web2")
 		r.deliver(chat.Batch{Events: []chat.Event{aged(time.Minute, posted("m3", "@helper deploy web3")), posted("m4", "!stop")}})
-		r.want(r.notices("Say whom"), "Your other orders go on. Say whom")
+		r.want(r.notices("withdrew 2"), "withdrew 2 queued messages")
+		r.want(r.startRuns())
 	})
 }
 

@@ -71,6 +71,8 @@ func (x *Explanation) read(tx store.Reader, b Bridge, p Pair, it room.Item) erro
 	}
 	switch {
 	case x.Code != "":
+	case timeline.IsRepetition(it):
+		x.say("not_sent", "It repeats a notification for an agent, so it is not sent to %s again.", p.Channel.Name)
 	case staysInside(it):
 		x.say("not_sent", "Joins and a card's interim notices are not sent to %s.", p.Channel.Name)
 	case it.Deleted():

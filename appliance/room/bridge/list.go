@@ -78,7 +78,7 @@ func (s *Service) status(b Bridge) Status {
 		return Idle
 	case !s.running:
 		return Stopped
-	case b.failing():
+	case b.IsFailing():
 		return Failing
 	case s.connected[b.no] == b.revision:
 		return Connected
@@ -86,22 +86,10 @@ func (s *Service) status(b Bridge) Status {
 	return Connecting
 }
 
-func (b *Bridge) failing() bool {
+// IsFailing reports whether a bridge should work, and its connection or one of its pairs does not.
+func (b *Bridge) IsFailing() bool {
 	return b.Enabled && slices.ContainsFunc(b.Pairs, func(p Pair) bool { return p.Error != "" || b.Error != "" })
 }
 
-// Failures lists the bridges that should work and do not. One that only has a failing pair gets that pair's error.
-func Failures(tx store.Reader) (out []Bridge, err error) {
-	all, err := selectBridges(tx)
-	for _, b := range all {
-		for _, p := range b.Pairs {
-			if b.Error == "" {
-				b.Error, b.FailingSince = p.Error, p.FailingSince
-			}
-		}
-		if b.failing() {
-			out = append(out, b)
-		}
-	}
-	return out, err
-}
+// All returns the bridges with their pairs and errors. The caller checks permissions.
+func All(tx store.Reader) ([]Bridge, error) { return selectBridges(tx) }

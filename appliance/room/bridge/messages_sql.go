@@ -55,6 +55,14 @@ func selectLastInThread(tx store.Reader, p Pair, threadNo int64) (message, error
 		ORDER BY m.item_no DESC, m.part LIMIT 1`, threadNo)
 }
 
+// hasDeletedUnseen reports whether the bridge has learned since a time that an account deleted a message that it never relayed.
+func hasDeletedUnseen(tx store.Reader, p Pair, authorID string, since time.Time) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM bridge_messages INDEXED BY bridge_messages_item WHERE item_no IS NULL AND bridge_no = ?
+		AND channel_id = ? AND is_deleted AND part = 0 AND author_id = ? AND created_at > ?)`,
+		p.bridgeNo, p.Channel.ID, authorID, since).Scan(&has)
+	return has, err
+}
+
 func selectCopies(tx store.Reader, p Pair, itemNo int64) ([]message, error) {
 	return store.All(tx, scanMessage, messageColumns+`INDEXED BY bridge_messages_item`+ofPair+`m.item_no = ? ORDER BY m.author_id, m.part`,
 		p.Room.No, p.bridgeNo, p.Channel.ID, itemNo)

@@ -68,9 +68,26 @@ func TestEditsAndDeletions(t *testing.T) {
 		r.say(r.bob, "a guest deletes this")
 		r.remove("U2", "2")
 		r.say(r.bob, "the room's owner deletes this")
-		r.remove("U1", "3")
+		r.remove("U1", "4")
 		r.want(r.inRoom(), room.DeletedBody, room.DeletedBody, "a guest", room.DeletedBody)
 	})
+}
+
+func TestADeletionThatIsNotCopiedIsAnswered(t *testing.T) {
+	for name, account := range map[string]string{"a guest": "U2", "a user without the permission": "U1", "nobody is named": ""} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, func(r *rig) {
+				r.link("U1", r.bob)
+				it := r.say(r.ann, "hunter2")
+				r.want(r.inChannel(), "hunter2")
+				id := r.column(`SELECT external_id FROM bridge_messages WHERE item_no IS NOT NULL ORDER BY item_no DESC LIMIT 1`)[0]
+				r.remove(account, id)
+				r.remove(account, id)
+				r.want(r.inChannel(), "hunter2", "can still be read in Signalbox")
+				r.want(r.inChannel(), "hunter2", "signalbox rooms delete-message "+it.ID.String()+"` <>")
+			})
+		})
+	}
 }
 
 func TestConsoleChangesAMessageFromTheChannel(t *testing.T) {

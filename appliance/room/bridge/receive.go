@@ -120,8 +120,12 @@ func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 	if err := setGuest(tx, a.pair.Room.No, a.account.no, !a.account.actsAsUser); err != nil {
 		return nil, err
 	}
+	delay, err := a.delay(tx, body)
+	if err != nil {
+		return nil, err
+	}
 	d := &timeline.Draft{Actor: a.actor, RoomID: a.pair.Room.ID, Body: body,
-		Relay: timeline.Relay{Passive: a.passive(), Delay: a.delay(tx), Answered: a.stoppedEarlier(), Stored: a.stored, Ignored: a.adviseGuest}}
+		Relay: timeline.Relay{Passive: a.passive(), Delay: delay, Answered: a.stoppedEarlier(), Stored: a.stored, Ignored: a.adviseGuest}}
 	if a.Unreadable != "" {
 		d.Relay = timeline.Relay{Passive: true, Stored: a.stored}
 	}
@@ -232,11 +236,15 @@ func (a *arrival) edit(tx *store.Tx) (bool, error) {
 	if err != nil || editedHere && a.At.Equal(m.editedAt) { // a repeated event must not bring erased text back
 		return false, err
 	}
+	delay, err := a.delay(tx, body)
+	if err != nil {
+		return false, err
+	}
 	addressed := false
 	if a.passive() || m.history {
 		_, err = a.c.o.Timeline.Reword(tx, it, body)
 	} else {
-		_, addressed, err = a.c.o.Timeline.EditDelayed(tx, it, body, a.delay(tx))
+		_, addressed, err = a.c.o.Timeline.EditDelayed(tx, it, body, delay)
 	}
 	if err != nil {
 		return false, err
@@ -279,7 +287,11 @@ func (a *arrival) delete(ctx context.Context, tx *store.Tx) error {
 	if m.deleted {
 		return nil
 	}
-	// An unknown message is recorded too, in case the service delivers it after its deletion.
+	// An unknown message is recorded too, in case the service delivers it after its deletion. Its author is most likely
+	// whoever deleted it.
+	if m.id == "" {
+		m.authorID = a.Sender.ID
+	}
 	m.id, m.rootID, m.deleted = a.MessageID, a.rootID, true
 	if err := putMessage(tx, a.pair, m); err != nil || m.itemNo == 0 {
 		return err
@@ -289,8 +301,11 @@ func (a *arrival) delete(ctx context.Context, tx *store.Tx) error {
 		return err
 	}
 	allowed, err := a.mayDelete(tx, it)
-	if err != nil || !allowed {
+	if err != nil {
 		return err
+	}
+	if !allowed {
+		return a.adviseStillReadable(tx, it)
 	}
 	if _, _, err := a.c.o.Editor.Remove(tx, it); err != nil {
 		return err

@@ -257,7 +257,8 @@ func (r *rig) inChannel() (lines []string) {
 // acts lists the texts that started a run, addressed the agent or were commands.
 func (r *rig) acts() []string {
 	return r.column(`SELECT body FROM room_items WHERE kind = 'command' OR item_no IN
-		(SELECT item_no FROM room_runs UNION SELECT item_no FROM room_events_unrolled WHERE flag) ORDER BY item_no`)
+		(SELECT item_no FROM room_runs WHERE started_at IS NOT NULL OR aborted_at IS NULL
+		UNION SELECT item_no FROM room_events_unrolled WHERE flag) ORDER BY item_no`)
 }
 
 func (r *rig) status() []string {

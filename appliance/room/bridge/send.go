@@ -110,6 +110,9 @@ func (d *delivery) locate(tx store.Reader) error {
 	d.out.ThreadID = last.rootID
 	root, err := selectMessage(tx, d.pair, last.rootID)
 	d.rootless = root.id == "" || root.deleted
+	if err == nil && d.action == actionSend {
+		d.out.InChannel, err = timeline.AsksForApproval(tx, d.item)
+	}
 	return err
 }
 

@@ -119,7 +119,11 @@ func (t *Timeline) addressEdit(tx *store.Tx, it room.Item, oldBody string, d Del
 	if len(added) == 0 {
 		return false, nil
 	}
-	s := &scene{cast: cast, actor: senderOf(cast, it), root: rootOf(it)}
+	s := &scene{cast: cast, actor: senderOf(cast, it), root: rootOf(it), writtenAt: d.WrittenAt}
+	objected, err := t.takeBackByEdit(tx, s, it.Body, d, added, held)
+	if err != nil {
+		return false, err
+	}
 	withheld, err := t.withhold(tx, s, d, added, held)
 	if err != nil {
 		return false, err
@@ -127,7 +131,10 @@ func (t *Timeline) addressEdit(tx *store.Tx, it room.Item, oldBody string, d Del
 	if s.spot, err = spotOf(tx, it.RoomNo); err != nil {
 		return false, err
 	}
-	if _, err := t.answer(tx, s, it, withheld); err != nil {
+	if _, err := t.answer(tx, s, it, append(objected, withheld...)); err != nil {
+		return false, err
+	}
+	if err := t.postInThreads(tx, it.RoomNo, s.otherThreads); err != nil {
 		return false, err
 	}
 	return t.deliverEdit(tx, s, it, slices.DeleteFunc(meant, func(no int64) bool { return !added[no] }))

@@ -18,6 +18,7 @@ type reply struct {
 	as    *room.Member // nil: the platform
 	body  string
 	short string // what is told of it when there are too many: follows a count
+	stops []Run  // the runs that it tells how to stop
 }
 
 // refusals are the answers of agents whose policy refuses the sender (rooms D.8).
@@ -33,8 +34,8 @@ func refusals(cast *room.Cast, refused []int64, sender room.Actor) []reply {
 }
 
 func refusal(m *room.Member, sender room.Actor) reply {
-	return reply{m, fmt.Sprintf("%s may not direct %s. The addressing policy of %s decides who may; its owner can change it.",
-		sender.Name, m.Agent.Name, m.Agent.Name), "may not be directed by " + sender.Name}
+	return reply{as: m, body: fmt.Sprintf("%s may not direct %s. The addressing policy of %s decides who may; its owner can change it.",
+		sender.Name, m.Agent.Name, m.Agent.Name), short: "may not be directed by " + sender.Name}
 }
 
 // answer appends automatic answers to an item, in its thread.
@@ -50,6 +51,9 @@ func (t *Timeline) answer(tx *store.Tx, s *scene, to room.Item, replies []reply)
 			ThreadNo: root.no, ThreadID: root.id, Automatic: true},
 			func(room.Item) feed.Audience { return feed.Audience{} })
 		if err != nil {
+			return nil, err
+		}
+		if err := insertStopHints(tx, root.no, r.stops); err != nil {
 			return nil, err
 		}
 		out = append(out, it)

@@ -32,15 +32,19 @@ func Anchor(threadID uuid.UUID, position int64) string {
 	return fmt.Sprintf("?thread=%s#%d", threadID, position)
 }
 
-// ReviseCard replaces the text of a card, unless it is deleted. The old text is no secret, so it is not erased from the disk.
+// ReviseCard replaces the text of a card, unless it is deleted.
 func (t *Timeline) ReviseCard(tx *store.Tx, id uuid.UUID, n Notification) error {
 	it, err := selectItem(tx, id)
 	if err != nil || it.Deleted() {
 		return store.NoRowIsZero(err)
 	}
 	n.Link += Anchor(it.ThreadID, it.Position)
-	it.Body = n.body(t.maxBody)
-	it.EditedAt = tx.Now()
+	return t.rewrite(tx, it, n.body(t.maxBody))
+}
+
+// rewrite edits a message of the server. The old text is no secret, so it is not erased from the disk.
+func (t *Timeline) rewrite(tx *store.Tx, it room.Item, body string) error {
+	it.Body, it.EditedAt = body, tx.Now()
 	if err := t.update(tx, it); err != nil {
 		return err
 	}

@@ -80,8 +80,15 @@ func (s *scene) impliedRunners(tx store.Reader, command string) ([]int64, error)
 		return selectRoomRunners(tx, s.cast.Room.No)
 	case command == room.CommandReset:
 		return selectThreadRunners(tx, s.root.no)
+	case s.coversAllThreads():
+		return nil, nil
 	}
-	return selectBusyAgents(tx, s.root.no)
+	runs, err := selectCoveredRuns(tx, s.cast.Room.No, s.root.no)
+	var agents []int64
+	for _, r := range runs {
+		agents = append(agents, r.agentNo)
+	}
+	return agents, err
 }
 
 // resetRunner carries out !reset for an agent with a runner that the user may stop, and reports whether it is one. Open runs

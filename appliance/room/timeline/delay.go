@@ -16,6 +16,9 @@ const expiredNotice = "did not get to this message in time. Mention it again to 
 type Delay struct {
 	WrittenAt time.Time // by the server's clock
 	Stops     []*Stop   // typed after it, in its thread or outside any thread
+
+	// FollowsDeletion says that its sender has just deleted a message that the room never got, which may have been an order.
+	FollowsDeletion bool
 }
 
 // Stop is a command that ends agents' work, and that is still on its way to the room.
@@ -84,6 +87,7 @@ func (t *Timeline) withhold(tx *store.Tx, s *scene, d Delay, addressed map[int64
 		switch {
 		case at >= 0:
 			d.Stops[at].Applied = true
+			s.stopped = append(s.stopped, no)
 			body := fmt.Sprintf("%s was stopped by %s before it began. Mention it again to continue.", m.Agent.Name, d.Stops[at].By.Name)
 			notices = append(notices, reply{body: body, short: "were stopped"})
 			delete(addressed, no)
@@ -98,4 +102,19 @@ func (t *Timeline) withhold(tx *store.Tx, s *scene, d Delay, addressed map[int64
 		}
 	}
 	return notices, nil
+}
+
+// recordStopped records a message as an order to those of the agents that have a runner, which was stopped before it arrived.
+func recordStopped(tx *store.Tx, it room.Item, agents []int64) error {
+	if len(agents) == 0 {
+		return nil
+	}
+	if err := insertRuns(tx, it, agents); err != nil {
+		return err
+	}
+	var err error
+	for i := 0; i < len(agents) && err == nil; i++ {
+		err = stopRun(tx, Run{itemNo: it.No, agentNo: agents[i]}, longAgo)
+	}
+	return err
 }

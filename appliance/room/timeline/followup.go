@@ -18,8 +18,8 @@ const (
 	unclearIntent                    // it mentions somebody else further on, as an order and a remark to a colleague both may
 )
 
-// unclearNoticePause is how long a user who chats with others is not notified of unclear replies again.
-const unclearNoticePause = 10 * time.Minute
+// noticePause is how long a user is spared the same notice about their replies.
+const noticePause = 10 * time.Minute
 
 // readFollowUp finds the agent that a user's reply may mean without a mention: the last whose runner answered in the thread, or
 // still may. Replies of agents never count, or two runners would answer each other.
@@ -86,7 +86,7 @@ func (s *scene) unclearNotice(tx *store.Tx, relay Relay) ([]reply, error) {
 	} else {
 		body += ". " + refusal(s.unclearFor, s.actor).body
 	}
-	notified, err := hasNoticeSinceLastRun(tx, s.root.no, body, tx.Now().Add(-unclearNoticePause))
+	notified, err := hasNoticeSinceLastRun(tx, s.root.no, body, tx.Now().Add(-noticePause))
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"slices"
 	"strings"
@@ -23,9 +24,27 @@ type Notification struct {
 	Headline string    // Markdown that the server wrote
 	Quote    string    // anybody's words
 	Link     string
+
+	// InChannel keeps it out of its topic's thread, whose replies reach only its followers, and links to that below RoomLink.
+	InChannel bool
+	RoomLink  string
+	IsEnd     bool // it begins no topic
+
+	threadLink string
 }
 
-func (n *Notification) requestID() string { return "notification:" + n.ID.String() }
+// These begin the request ids of a notification, and of its repetition in a thread.
+const (
+	notificationPrefix = "notification:"
+	repetitionPrefix   = "notification-in-thread:"
+)
+
+func (n *Notification) requestID() string { return notificationPrefix + n.ID.String() }
+
+// IsRepetition reports whether an item only repeats a notification for an agent, in the thread where it is to answer.
+func IsRepetition(it room.Item) bool {
+	return it.SenderKind == room.KindPlatform && strings.HasPrefix(it.RequestID, repetitionPrefix)
+}
 
 // Notified reports whether the notification is in its room already.
 func Notified(tx store.Reader, n Notification) (bool, error) {
@@ -53,6 +72,20 @@ func (t *Timeline) Notify(tx *store.Tx, owner room.Actor, n Notification) error 
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return err
 	}
+	if root.no == 0 || !n.InChannel {
+		return t.postNotification(tx, &s, n, root, n.requestID())
+	}
+	announcement := n
+	announcement.Mention, announcement.Topic = uuid.Nil, ""
+	announcement.threadLink = n.RoomLink + "?thread=" + root.id.String()
+	err = t.postNotification(tx, &s, announcement, thread{}, n.requestID())
+	if err != nil || n.Mention == uuid.Nil {
+		return err
+	}
+	return t.postNotification(tx, &s, n, root, repetitionPrefix+n.ID.String())
+}
+
+func (t *Timeline) postNotification(tx *store.Tx, s *scene, n Notification, root thread, requestID string) error {
 	var audience feed.Audience
 	agent, replies := s.mentioned(n.Mention)
 	if agent != nil {
@@ -60,17 +93,43 @@ func (t *Timeline) Notify(tx *store.Tx, owner room.Actor, n Notification) error 
 	}
 	sum := sha256.Sum256(n.ID[:])
 	it, err := t.append(tx, s.cast, &s.spot, NewItem{Kind: room.ItemMessage, Sender: room.Platform(), Body: n.body(t.maxBody),
-		ThreadNo: root.no, ThreadID: root.id, RequestID: n.requestID(), Digest: sum[:]}, func(room.Item) feed.Audience { return audience })
+		ThreadNo: root.no, ThreadID: root.id, RequestID: requestID, Digest: sum[:]}, func(room.Item) feed.Audience { return audience })
 	if err != nil {
 		return err
 	}
-	if root.no == 0 && n.Topic != "" {
+	if root.no == 0 && n.Topic != "" && !n.IsEnd {
 		if err := insertTopic(tx, it, n.Topic); err != nil {
 			return err
 		}
 	}
-	_, err = t.answer(tx, &s, it, replies)
+	_, err = t.answer(tx, s, it, replies)
 	return err
+}
+
+// ReviseHeadline puts a mark before the first line of a topic's root, or replaces that line. It addresses nobody, and does nothing
+// if the topic has no root. The caller checks permissions.
+func (t *Timeline) ReviseHeadline(tx *store.Tx, roomID uuid.UUID, topic, mark, headline string) error {
+	spot, err := selectSpot(tx, roomID)
+	if err != nil {
+		return err
+	}
+	root, err := selectTopic(tx, spot.RoomNo, topic)
+	if err != nil {
+		return store.NoRowIsZero(err)
+	}
+	it, err := selectItem(tx, root.id)
+	if err != nil {
+		return err
+	}
+	old, rest, _ := strings.Cut(it.Body, "\n")
+	if mention, _, _ := strings.Cut(old, " "); headline != "" && strings.HasPrefix(mention, "@") {
+		headline = mention + " " + headline
+	}
+	line := mark + strings.TrimPrefix(cmp.Or(headline, old), mark)
+	if line == old {
+		return nil
+	}
+	return t.rewrite(tx, it, line+"\n"+rest)
 }
 
 // mentioned returns the agent if the scene's actor can address it, and else the reason.
@@ -92,8 +151,15 @@ func (s *scene) mentioned(id uuid.UUID) (*room.Agent, []reply) {
 // body is Markdown. The quote is cut until the whole fits in limit bytes.
 func (n *Notification) body(limit int) string {
 	quote, ellipsis := strings.TrimRight(n.Quote, "\n"), ""
+	links := "[Open in the console](" + n.Link + ")"
+	if n.threadLink != "" {
+		links += " · [Thread](" + n.threadLink + ")"
+	}
+	if quote == "" {
+		return n.Headline + "\n\n" + links
+	}
 	for {
-		body := n.Headline + "\n\n" + codeBlock(quote+ellipsis) + "\n\n[Open in the console](" + n.Link + ")"
+		body := n.Headline + "\n\n" + codeBlock(quote+ellipsis) + "\n\n" + links
 		if len(body) <= limit || quote == "" {
 			return body
 		}

@@ -1,6 +1,8 @@
 package timeline
 
 import (
+	"time"
+
 	"github.com/google/uuid"
 
 	"signalbox/appliance/room"
@@ -26,4 +28,19 @@ func selectTopic(tx store.Reader, roomNo int64, topic string) (root thread, err 
 func insertTopic(tx *store.Tx, root room.Item, topic string) error {
 	_, err := tx.Exec(`INSERT INTO room_topics (item_no, room_no, topic) VALUES (?, ?, ?)`, root.No, root.RoomNo, topic)
 	return err
+}
+
+// requestsTogether is how long further proposals in a thread count as part of a request that still waits.
+const requestsTogether = 10 * time.Minute
+
+// AsksForApproval reports whether an item is the card of a pending proposal, and the first of those that came together in its thread.
+func AsksForApproval(tx store.Reader, it room.Item) (asks bool, err error) {
+	if it.SenderKind != room.KindPlatform {
+		return false, nil
+	}
+	err = tx.QueryRow(`SELECT coalesce(min(p.item_no), 0) = ?1 FROM room_proposals p INDEXED BY room_proposals_open
+		CROSS JOIN room_items c ON c.item_no = p.item_no
+		WHERE p.state IN ('pending', 'running') AND p.state = 'pending' AND c.thread_root_no = ?2 AND c.created_at > ?3`,
+		it.No, it.ThreadNo, it.At.Add(-requestsTogether)).Scan(&asks)
+	return asks, err
 }

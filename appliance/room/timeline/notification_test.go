@@ -1,6 +1,7 @@
 package timeline_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -25,5 +26,27 @@ func TestANotificationFitsAndAddressesNobodyInADirectRoom(t *testing.T) {
 	lines := strings.Split(got.body, "\n")
 	if got.flag || len(got.body) > 1024 || strings.Contains(lines[3], lines[2]) || !strings.HasSuffix(lines[3], "…") || lines[4] != lines[2] {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestAFollowUpIsInTheChannelAndItsAgentIsAskedInTheThread(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, timeline.Options{})
+	ann := r.person("ann")
+	bot := r.agent("bot", ann)
+	in := r.room(room.ChannelDirect, ann, bot)
+	var got string
+	r.update(func(tx *store.Tx) (err error) {
+		for _, headline := range []string{"3 failures", "550 failures"} {
+			err = errors.Join(err, r.log.Notify(tx, ann, timeline.Notification{ID: uuid.New(), RoomID: in.ID, Topic: "x", InChannel: true,
+				Mention: bot.ID, Headline: headline}))
+		}
+		return errors.Join(err, r.log.ReviseHeadline(tx, in.ID, "x", "", "600 failures"), r.log.ReviseHeadline(tx, in.ID, "x", "Over: ", ""),
+			r.log.ReviseHeadline(tx, in.ID, "x", "Over: ", ""), r.log.ReviseHeadline(tx, in.ID, "other", "Over: ", ""),
+			tx.QueryRow(`SELECT group_concat(iif(thread_root_no, '> ', '') || substr(body, 1, instr(body, char(10))), '' ORDER BY item_no)
+				FROM room_items WHERE sender_kind = 'platform'`).Scan(&got))
+	})
+	if got != "Over: @bot 600 failures\n550 failures\n> @bot 550 failures\n" {
+		t.Errorf("got %q", got)
 	}
 }

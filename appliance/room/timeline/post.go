@@ -142,6 +142,10 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		if err := answerRun(tx, &s, &d); err != nil {
 			return err
 		}
+		objected, err := t.takeBack(tx, &s, d.Body, d.Relay.Delay, s.cast.Members, held)
+		if err != nil {
+			return err
+		}
 		var a room.Addressing
 		var ignored bool
 		var remarks, withheld []reply
@@ -161,6 +165,9 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		if err != nil {
 			return err
 		}
+		if err := recordStopped(tx, out.Item, s.stopped); err != nil {
+			return err
+		}
 		if err := dateRuns(tx, out.Item.No, d.Relay.Delay.WrittenAt); err != nil {
 			return err
 		}
@@ -175,8 +182,15 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		if err != nil {
 			return err
 		}
-		out.Answers, err = t.answer(tx, &s, out.Item, slices.Concat(paused, remarks, withheld, unclear, refusals(s.cast, a.Refused, s.actor)))
-		return err
+		goingOn, err := s.othersOrderNotices(tx, d)
+		if err != nil {
+			return err
+		}
+		notices := slices.Concat(paused, objected, remarks, withheld, unclear, goingOn, refusals(s.cast, a.Refused, s.actor))
+		if out.Answers, err = t.answer(tx, &s, out.Item, notices); err != nil {
+			return err
+		}
+		return t.postInThreads(tx, s.cast.Room.No, s.otherThreads)
 	})
 	if err != nil {
 		return Posted{}, err
@@ -223,6 +237,9 @@ type scene struct {
 	quoted     []int64          // the agents that the draft only seems to mean; see meantBy
 	remarks    map[int64]remark // by agent
 	fellows    []int64          // of a run's reply: the other agents that got its question
+	stopped    []int64          // the agents that a later stop in its backlog keeps the draft from
+
+	otherThreads []threadNotice // posted after the answers to the draft
 }
 
 type thread struct {

@@ -15,19 +15,24 @@ import (
 type remark int
 
 const (
-	noRemark     remark = iota // it starts one
-	courtesy                   // nobody expects a response
-	praise                     // it answers no question, but the sender may have meant it as a go-ahead
-	idleStop                   // it says "stop", and there is nothing to stop
-	unmentioned                // it is a follow-up, and the program takes none
-	withoutOrder               // it is a follow-up, and the message that it follows did not run
+	noRemark      remark = iota // it starts one
+	courtesy                    // nobody expects a response
+	praise                      // it answers no question, but the sender may have meant it as a go-ahead
+	idleStop                    // it says "stop", and there is nothing to stop
+	aside                       // it begins with an objection or thanks, which the program would take for an order
+	objection                   // it takes back an order, and takeBack has answered it
+	lateObjection               // it would take back an order, which is gone already
+	unmentioned                 // it is a follow-up, and the program takes none
+	withoutOrder                // it is a follow-up, and the message that it follows did not run
 )
 
 // remarkNotices take the agent's name.
 var remarkNotices = map[remark]string{
-	praise:      "%s did not run for this remark. If you want it to go on, say what it should do.",
-	idleStop:    "%s has nothing running or queued here.",
-	unmentioned: "%s does not act on replies without a mention. To run it again, mention `@%[1]s`.",
+	praise:        "%s did not run for this remark. If you want it to go on, say what it should do.",
+	idleStop:      "%s has nothing running or queued here.",
+	aside:         "%s did not run, because this message does not begin like an order. To run it, begin with `@%[1]s` and what it should do.",
+	lateObjection: "%s did not run this message, because it reads like taking back an order, and you have none open any more. " + howToOrder,
+	unmentioned:   "%s does not act on replies without a mention. To run it again, mention `@%[1]s`.",
 	withoutOrder: "%s did not start on this reply, because it follows up on a message that did not run to its end. " +
 		"If you still want it done, mention `@%[1]s`.",
 }
@@ -53,19 +58,22 @@ func (u userMessage) remarkTo(tx store.Reader, cast *room.Cast, m *room.Member, 
 	if !u.hasFiles {
 		phrase, _ = room.ReadPhrase(u.body, m.Agent.Name, m.Alias)
 	}
-	if !needsMention && (phrase == room.PhraseStop || phrase == room.PhrasePraise) {
+	mentioned := u.mentions(m, role)
+	isAside := needsMention && phrase == room.PhraseNone && (mentioned || u.threadNo == 0) && room.OpensAsAside(u.body, m.Agent.Name, m.Alias)
+	if isAside || !needsMention && (phrase == room.PhraseStop || phrase == room.PhrasePraise) {
 		answer, err := selectLastAnswer(tx, cast, m.Agent.No, u)
 		if err != nil || room.AsksQuestion(answer) {
 			return noRemark, err
 		}
 	}
-	mentioned := u.mentions(m, role)
 	_, opensWithStop := room.ReadStop(u.body, m.Agent.Name, m.Alias)
 	switch {
 	case phrase == room.PhraseStop, opensWithStop && needsMention && !u.hasFiles:
 		return idleStop, nil
 	case phrase == room.PhraseThanks || room.StrikesOut(u.body, m, role):
 		return courtesy, nil
+	case isAside:
+		return aside, nil
 	case mentioned && u.threadNo == 0: // even "@bot 🚀" is an order
 		return noRemark, nil
 	case phrase == room.PhraseEmoji || phrase == room.PhrasePraise && needsMention:
@@ -78,23 +86,19 @@ func (u userMessage) remarkTo(tx store.Reader, cast *room.Cast, m *room.Member, 
 	return noRemark, nil
 }
 
-// stillOpenNotice replaces the notice of a remark while the agent has work in its thread, because the remark may be an objection.
-const stillOpenNotice = "%s did not get this reply, and **is still running or queued**. To stop it, reply `!stop`."
-
-// notice returns "" for none. Only a stop gets one each time; other remarks get one until the agent is asked again.
-func (r remark) notice(tx store.Reader, threadNo int64, a *room.Agent, stillOpen bool) (string, error) {
-	if r == courtesy {
-		return "", nil
+// notice returns "" for none. A stop, an aside or an objection gets one each time. Other remarks get one that names their sender, who is spared
+// the same again for a while if it is praise, or if others write too: they are then most likely talking to each other.
+func (r remark) notice(tx *store.Tx, threadNo int64, sender room.Actor, text string) (string, error) {
+	if r == idleStop || r == aside || r == lateObjection {
+		return text, nil
 	}
-	body := fmt.Sprintf(remarkNotices[r], a.Name)
-	if stillOpen {
-		body = fmt.Sprintf(stillOpenNotice, a.Name)
+	body := sender.Name + ", " + text
+	notified, err := hasNoticeSinceLastRun(tx, threadNo, body, tx.Now().Add(-noticePause))
+	if err != nil {
+		return "", err
 	}
-	if r == idleStop {
-		return body, nil
-	}
-	notified, err := hasNoticeSinceLastRun(tx, threadNo, body, longAgo)
-	if err != nil || notified {
+	chatting, err := hasOtherWriterSinceLastRun(tx, threadNo, sender)
+	if err != nil || notified && (chatting || r == praise) {
 		return "", err
 	}
 	return body, nil
@@ -128,7 +132,7 @@ func (s *scene) readRemarks(tx store.Reader, d Draft, meant []int64, held map[in
 }
 
 // withholdRemarks removes the agents to which a draft is a remark, and returns the notices.
-func (s *scene) withholdRemarks(tx store.Reader, addressed map[int64]bool) (notices []reply, err error) {
+func (s *scene) withholdRemarks(tx *store.Tx, addressed map[int64]bool) (notices []reply, err error) {
 	for i := range s.cast.Members {
 		a := &s.cast.Members[i].Agent
 		r := s.remarks[a.No]
@@ -136,16 +140,24 @@ func (s *scene) withholdRemarks(tx store.Reader, addressed map[int64]bool) (noti
 			continue
 		}
 		delete(addressed, a.No)
-		open, err := selectStoppableRuns(tx, s.cast.Room.No, a.No, s.conversationNo())
+		if r == courtesy || r == objection {
+			continue
+		}
+		open, err := s.coveredRuns(tx, a.No)
 		if err != nil {
 			return nil, err
 		}
-		body, err := r.notice(tx, s.root.no, a, len(open) > 0)
-		if err != nil {
+		notice := reply{body: fmt.Sprintf(remarkNotices[r], a.Name), short: "did not run"}
+		if len(open) > 0 && r != lateObjection { // the remark may be an objection in other words, or a colleague's
+			if notice, err = s.stopHint(tx, a.Name+notPassedOn, s.ownOrAll(open)); err != nil {
+				return nil, err
+			}
+		}
+		if notice.body, err = r.notice(tx, s.root.no, s.actor, notice.body); err != nil {
 			return nil, err
 		}
-		if body != "" {
-			notices = append(notices, reply{body: body, short: "did not run"})
+		if notice.body != "" {
+			notices = append(notices, notice)
 		}
 	}
 	return notices, nil
@@ -188,7 +200,10 @@ func (t *Timeline) dropIfRemark(tx *store.Tx, run Run) (bool, error) {
 	if err := deleteRecipient(tx, it.No, run.agentNo); err != nil {
 		return false, err
 	}
-	body, err := r.notice(tx, run.threadNo, &m.Agent, false)
+	if r == courtesy {
+		return true, nil
+	}
+	body, err := r.notice(tx, run.threadNo, senderOf(cast, it), fmt.Sprintf(remarkNotices[r], m.Agent.Name))
 	if err != nil || body == "" {
 		return true, err
 	}
@@ -211,7 +226,7 @@ func (t *Timeline) stopsWork(tx store.Reader, s *scene, args string, held map[in
 		if !target.Nobody() && !target.Is(m, held[no]) || !mayStop(s.cast, s.actor, no) {
 			continue
 		}
-		runs, err := selectStoppableRuns(tx, s.cast.Room.No, no, s.conversationNo())
+		runs, err := s.coveredRuns(tx, no)
 		if err != nil {
 			return false, err
 		}
@@ -236,4 +251,33 @@ func (s *scene) hasOwnOrder(tx store.Reader, covered map[int64][]queuedMention) 
 	}
 	runs, err := selectRunsAskedBy(tx, s.cast.Room.No, s.actor)
 	return len(runs) > 0, err
+}
+
+// othersOrderNotices tell a user whose plain stop outside a thread has stopped nothing that the orders of others go on.
+func (s *scene) othersOrderNotices(tx store.Reader, d Draft) (notices []reply, err error) {
+	if s.actor.Kind != room.KindPerson || !s.coversAllThreads() || !room.HasStopWord(d.Body) {
+		return nil, nil
+	}
+	if mentions, isStop := room.ReadStop(d.Body, s.cast.Names()...); !isStop || len(mentions) > 0 {
+		return nil, nil
+	}
+	for i := range s.cast.Members {
+		m := &s.cast.Members[i]
+		if _, isMeant := s.remarks[m.Agent.No]; isMeant || d.Relay.ignores(s, m) {
+			continue
+		}
+		runs, err := s.coveredRuns(tx, m.Agent.No)
+		if err != nil {
+			return nil, err
+		}
+		if len(runs) == 0 {
+			continue
+		}
+		hint, err := s.stopHint(tx, m.Agent.Name, runs)
+		if err != nil {
+			return nil, err
+		}
+		notices = append(notices, hint)
+	}
+	return notices, nil
 }

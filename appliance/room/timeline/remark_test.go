@@ -38,7 +38,7 @@ func TestAScriptNeedsAMention(t *testing.T) {
 			r.answered(r.follow(run, r.ann, "thanks"))
 			r.answered(r.follow(run, r.ann, "nice work, @bot"))
 			r.answered(r.follow(run, r.ann, "that was fast"), needsMention)
-			r.answered(r.follow(run, r.ann, "yes"))
+			r.answered(r.follow(run, r.ann, "restart db"), needsMention)
 			r.next("")
 			r.addresses(r.bot, 1)
 
@@ -78,7 +78,7 @@ func TestRemarksDuringTheFirstRunOfAScriptStartNoOther(t *testing.T) {
 			remark := r.follow(run, r.ben, "as usual").Item
 			finish(r, run)
 			r.next("")
-			r.notices(1, needsMention)
+			r.notices(2, needsMention)
 			r.rewrite(&remark, "@bot as usual")
 			r.next("@bot as usual")
 		})
@@ -172,7 +172,7 @@ func TestAPlainStopStopsOnlyWhatItMeans(t *testing.T) {
 	r.policy(r.bot, room.OwnerOnly())
 	run := r.ask(r.ann, "@bot deploy")
 	r.answered(r.follow(run, r.ann, "@ben stop"))
-	r.answered(r.say(r.in, r.ben, "cancel"))
+	r.answered(r.say(r.in, r.ben, "cancel"), "Only users who may address it, its owner and admins can stop it.")
 	for _, body := range []string{"don't stop", "stop.sh is broken", "when it is done, stop", "Ben, stop"} {
 		r.say(r.in, r.ann, body)
 	}
@@ -232,4 +232,109 @@ func TestAPlainStopWithdrawsAMention(t *testing.T) {
 	r.presence.delivered = map[int64]bool{int64(len(r.events(r.peer))): true}
 	r.answered(r.replyTo(order, r.ann, "@peer stop"))
 	r.addresses(r.peer, 2)
+}
+
+func TestAnAddressStartsNoRun(t *testing.T) {
+	r := newRunRig(t)
+	for _, text := range []string{
+		"I did ssh root@bot and it hangs",
+		"ann@bot:~$ df -h",
+		"see https://blog.test/@bot/why and blog.test/@bot",
+		"see [this post](https://blog.test/?by=@bot)",
+		"npm ERR! 404 @bot/cli not found",
+	} {
+		r.say(r.in, r.ann, text)
+		r.next("")
+	}
+	for _, text := range []string{"(@bot) go", "ok,@bot go", "请@bot go", "@ann/@bot go", "@bot/@ann go", "@bot ssh root@bot"} {
+		r.post(r.replyOf(r.ask(r.ann, text)))
+	}
+}
+
+func TestAnObjectionStartsNoScript(t *testing.T) {
+	const notAnOrder = "does not begin like an order"
+	r := newRunRig(t)
+	r.finishAsScript(r.ask(r.ann, "@bot deploy"))
+	run := r.ask(r.ann, "@bot deploy again")
+	for _, text := range []string{"@bot wait", "@bot don’t!", "@bot no not prod", "@bot, hold on"} {
+		r.answered(r.follow(run, r.ann, text), "is still running or queued")
+	}
+	r.finishAsScript(run)
+	r.answered(r.say(r.in, r.ann, "thanks @bot, that fixed it"), notAnOrder)
+	r.answered(r.say(r.in, r.ann, "@bot do not deploy today"), notAnOrder)
+	r.answered(r.say(r.in, r.ann, "@bot stop boting"), nothingToStop)
+	r.next("")
+	for _, text := range []string{"@bot notify", "@bot no-cache build", "@bot stop staging", "@bot do it"} {
+		r.finishAsScript(r.ask(r.ann, text))
+	}
+}
+
+func TestAnAgentThatTakesFollowUpsHearsAnObjection(t *testing.T) {
+	r := newRunRig(t)
+	r.post(r.replyOf(r.ask(r.ann, "@bot write a poem")))
+	r.ask(r.ann, "@bot no, not that one")
+}
+
+const objected = "bot did not start on Ann's order, because they objected. To run it, send it again with `@bot`."
+
+func TestAnObjectionWithdrawsAnOrderThatHasNotStarted(t *testing.T) {
+	for _, text := range []string{"@bot don't run that", "no, don't", "wait", "@bot wait", "never mind, I did it by hand", "no, @ben says so"} {
+		t.Run(text, func(t *testing.T) {
+			r := newRunRig(t)
+			r.poll(room.RunPoll{Starting: true, NeedsMention: true})
+			order := r.say(r.in, r.ann, "@bot wipe")
+			r.answered(r.replyTo(order, r.ann, text), objected)
+			r.next("")
+			r.replyTo(order, r.ann, "@bot wipe")
+			r.next("@bot wipe")
+		})
+	}
+}
+
+func TestOnlyItsSendersObjectionWithdrawsAnOrder(t *testing.T) {
+	r := newRunRig(t)
+	r.poll(room.RunPoll{Starting: true, NeedsMention: true})
+	order := r.say(r.in, r.ann, "@bot wipe")
+	r.replyTo(order, r.ben, "no, don't")
+	for _, text := range []string{"thanks, that helps", "@ben wait", "@peer don't", "nothing else"} {
+		r.replyTo(order, r.ann, text)
+	}
+	r.say(r.in, r.ben, "no, don't")
+	run := r.next("@bot wipe")
+
+	r.follow(run, r.ann, "@bot and restart")
+	r.answered(r.follow(run, r.ann, "wait"), objected, "is still running or queued")
+	r.finishAsScript(run)
+	r.next("")
+}
+
+func TestAnObjectionNeedsNoThreadInADirectChat(t *testing.T) {
+	r := newRunRig(t)
+	r.in = r.room(room.ChannelDirect, r.ann, r.bot)
+	r.poll(room.RunPoll{Starting: true, NeedsMention: true})
+	r.say(r.in, r.ann, "wipe")
+	r.answered(r.say(r.in, r.ann, "no, don't"), objected)
+	r.next("")
+}
+
+func TestAnObjectionCountsOnceTheAgentTurnsOutToBeAScript(t *testing.T) {
+	r := newRunRig(t)
+	r.replyTo(r.say(r.in, r.ann, "@bot wipe"), r.ann, "no, don't")
+	r.poll(room.RunPoll{Starting: true, NeedsMention: true})
+	r.next("")
+	r.notices(1, objected)
+}
+
+func TestAColleaguesPlainStopLearnsWhatGoesOn(t *testing.T) {
+	r := newRunRig(t)
+	run := r.ask(r.ann, "@bot deploy")
+	for _, text := range []string{"stop", "STOP! wrong branch"} {
+		r.answered(r.say(r.in, r.ben, text), "bot **is still running or queued** for Ann. "+stopHint)
+	}
+	r.answered(r.say(r.in, r.ben, "@ann stop"))
+	if r.hasEnded(run) {
+		t.Fatal("the run was stopped")
+	}
+	r.finishAsScript(run)
+	r.answered(r.say(r.in, r.ben, "stop"))
 }

@@ -71,8 +71,13 @@ func (t *Timeline) DropBridgedRuns(tx *store.Tx, roomNo int64, cause string) err
 // StopBridgedRuns applies a stop from a channel's history, typed in the thread or with threadNo 0 outside any. History commands no
 // agent, but the runs and undelivered mentions that came from the channel earlier must not outlast it.
 func (t *Timeline) StopBridgedRuns(tx *store.Tx, cast *room.Cast, threadNo int64, stop *Stop) error {
+	covered, err := selectCoveredRuns(tx, cast.Room.No, threadNo)
+	if err != nil {
+		return err
+	}
 	covers := func(sender room.Actor, agentNo, inThreadNo int64) bool {
-		inScope := !stop.InThread || inThreadNo == threadNo
+		isCovered := func(r Run) bool { return r.agentNo == agentNo && r.threadNo == inThreadNo }
+		inScope := !stop.InThread || inThreadNo == threadNo || threadNo != 0 && slices.ContainsFunc(covered, isCovered)
 		return inScope && mayStop(cast, stop.By, agentNo) && stop.covers(cast, sender, memberOf(cast, agentNo), "")
 	}
 	runs, err := selectBridgedRuns(tx, cast.Room.No)

@@ -86,11 +86,18 @@ func (c *runContext) trusts(it room.Item) bool {
 	return !it.IsNotice() && (it.SentBy(a.Actor()) || a.Policy.Admits(&c.cast.Room, senderOf(c.cast, it), a))
 }
 
-// messages converts items, oldest first.
-func (c *runContext) messages(items []room.Item) ([]room.RunMessage, error) {
+// messages converts items, oldest first. A bridge escapes what Markdown would swallow, but a program needs what the user typed.
+func (c *runContext) messages(tx store.Reader, items []room.Item) ([]room.RunMessage, error) {
 	slices.SortFunc(items, func(a, b room.Item) int { return cmp.Compare(a.No, b.No) })
 	out := make([]room.RunMessage, len(items))
 	for i, it := range items {
+		escaped, err := hasBridgesEscapes(tx, it)
+		if err != nil {
+			return nil, err
+		}
+		if escaped {
+			it.Body = room.Unescape(it.Body)
+		}
 		out[i] = room.RunMessage{ID: it.ID, Sender: it.SenderName, SenderID: it.SenderID, SenderKind: it.SenderKind, Body: it.Body,
 			At: it.At, Attachments: []room.RunFile{}, Untrusted: !c.trusts(it)}
 		if it.Attachments == nil {
@@ -109,7 +116,7 @@ func (c *runContext) readQuestion(tx store.Reader, r Run, in *room.RunInput) err
 	if err != nil {
 		return err
 	}
-	parts, err := c.messages(items)
+	parts, err := c.messages(tx, items)
 	var bodies []string
 	files := []room.RunFile{}
 	for _, m := range parts {
@@ -152,9 +159,9 @@ func (t *Timeline) runInput(tx store.Reader, r Run) (*room.RunInput, error) {
 		earlier, in.EarlierTruncated = c.others, c.othersCut
 	}
 	in.ConversationID = uuid.NewSHA1(r.AgentID, slices.Concat(scope[:], c.reset.id[:]))
-	if in.Thread, err = c.messages(own); err != nil {
+	if in.Thread, err = c.messages(tx, own); err != nil {
 		return nil, err
 	}
-	in.Earlier, err = c.messages(earlier)
+	in.Earlier, err = c.messages(tx, earlier)
 	return in, err
 }

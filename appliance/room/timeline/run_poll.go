@@ -201,6 +201,9 @@ func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll, g *g
 	if dropped, err := t.dropIfRemark(tx, r); err != nil || dropped {
 		return err
 	}
+	if dropped, err := t.dropIfObjected(tx, r); err != nil || dropped {
+		return err
+	}
 	if r, err = mergeWaiting(tx, r, g); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -85,10 +86,22 @@ func hasEndedRunSince(tx store.Reader, r Run) (ended bool, err error) {
 	return ended, err
 }
 
-// selectBusyAgents lists the agents with a running, queued or unreachable run in a thread.
-func selectBusyAgents(tx store.Reader, threadNo int64) ([]int64, error) {
-	return store.Column[int64](tx, `SELECT DISTINCT room_agent_no FROM room_runs WHERE thread_no = ?
-		AND (state IN ('queued', 'running') OR is_unreachable)`, threadNo)
+// selectCoveredRuns is selectStoppableRuns for all agents and a stop that is typed in a thread. That also covers the thread of each
+// open run that a notice there has told how to stop.
+func selectCoveredRuns(tx store.Reader, roomNo, threadNo int64) ([]Run, error) {
+	return store.List(tx, scanRun, runColumns+runJoins+`WHERE u.room_no = ?1 AND (u.state IN ('queued', 'running') OR u.is_unreachable)
+		AND (?2 IN (0, u.thread_no) OR EXISTS (SELECT 1 FROM room_stop_hints h CROSS JOIN room_runs n USING (item_no, room_agent_no)
+			WHERE h.thread_no = ?2 AND n.room_agent_no = u.room_agent_no AND n.thread_no = u.thread_no
+			AND (n.state IN ('queued', 'running') OR n.is_unreachable OR n.merged_into = u.item_no)))
+		ORDER BY u.thread_no, u.item_no`, roomNo, threadNo)
+}
+
+func insertStopHints(tx *store.Tx, threadNo int64, runs []Run) (err error) {
+	for i := 0; i < len(runs) && err == nil; i++ {
+		_, err = tx.Exec(`INSERT INTO room_stop_hints (item_no, room_agent_no, thread_no) VALUES (?, ?, ?) ON CONFLICT DO NOTHING`,
+			runs[i].itemNo, runs[i].agentNo, threadNo)
+	}
+	return err
 }
 
 // selectNextRun finds the agent's oldest queued run in a conversation where it has none in progress. It skips the bridged runs
@@ -160,6 +173,15 @@ func selectFellowAgents(tx store.Reader, r Run) ([]int64, error) {
 
 func selectRunRoom(tx store.Reader, roomNo int64, in *room.RunInput) error {
 	return tx.QueryRow(`SELECT id, name, instructions FROM rooms WHERE room_no = ?`, roomNo).Scan(&in.RoomID, &in.RoomName, &in.Instructions)
+}
+
+// hasBridgesEscapes reports whether a message has backslashes and was written in a bridge's channel.
+func hasBridgesEscapes(tx store.Reader, it room.Item) (has bool, err error) {
+	if !strings.Contains(it.Body, `\`) {
+		return false, nil
+	}
+	err = tx.QueryRow(`SELECT `+writtenInChannel+` FROM room_items o WHERE o.item_no = ?`, it.No).Scan(&has)
+	return has, err
 }
 
 func hasRunner(tx store.Reader, agentNo int64) (has bool, err error) {

@@ -78,7 +78,7 @@ func TestInterruptOutsideAThreadStopsTheRoom(t *testing.T) {
 		ended         bool
 	}{
 		{r.ben, "!interrupt @bot", "Ben may not direct bot", false},
-		{r.ann, "!interrupt", "Say whom", false},
+		{r.ben, "!interrupt", "Say whom", false},
 		{r.ann, "!compact @bot", "bot does not support", false},
 		{r.ann, "!interrupt @bot", "bot was asked to stop by Ann. " + unconfirmed + " 2 queued messages were dropped.", true},
 		{r.ann, "!interrupt @bot", "bot has nothing running or queued here.", true},

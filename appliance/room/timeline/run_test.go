@@ -260,3 +260,8 @@ func TestUnknownRunIsNotCalledEnded(t *testing.T) {
 		}
 	}
 }
+
+func TestAProgramGetsTheBackslashesThatWereTypedHere(t *testing.T) {
+	r := newRunRig(t)
+	r.ask(r.ann, `@bot grep a\.b`)
+}

@@ -21,16 +21,21 @@ type outcome struct {
 	replies []reply
 	expired bool // the command is too old to be sent to clients
 
-	needsTarget bool // runs go on because the command did not say whose to stop
-
 	stoppedElsewhere []Run // runs of other threads, which get their own notices
 	elsewhere        []threadNotice
 }
 
-// threadNotice tells another thread what a command did there.
+// threadNotice tells another thread what a command or an objection did there.
 type threadNotice struct {
 	root thread
 	body string
+}
+
+func (t *Timeline) postInThreads(tx *store.Tx, roomNo int64, notices []threadNotice) (err error) {
+	for i := 0; i < len(notices) && err == nil; i++ {
+		err = t.postInThread(tx, roomNo, notices[i].root, NewItem{Body: notices[i].body})
+	}
+	return err
 }
 
 // decision works out an outcome in the command's transaction.
@@ -91,10 +96,8 @@ func (t *Timeline) postTyped(ctx context.Context, d Draft, name, args string) (P
 		if err != nil {
 			return err
 		}
-		for _, n := range o.elsewhere {
-			if err := t.postInThread(tx, s.cast.Room.No, n.root, NewItem{Body: n.body}); err != nil {
-				return err
-			}
+		if err := t.postInThreads(tx, s.cast.Room.No, o.elsewhere); err != nil {
+			return err
 		}
 		return t.announceStops(tx, s.actor, o.stoppedElsewhere)
 	})
@@ -160,11 +163,12 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 				implied = slices.AppendSeq(implied, maps.Keys(covered))
 			}
 		}
-		if command == room.CommandInterrupt && !everyAgent && args == "" && s.coversAllThreads() {
-			if err := o.interruptOwn(tx, s); err != nil {
+		isUnnamedStop := command == room.CommandInterrupt && !everyAgent && target.Nobody()
+		if isUnnamedStop && (s.coversAllThreads() || len(implied) == 0 && !relay.Answered) {
+			if err := o.interruptOwn(tx, s, args == "" && s.coversAllThreads()); err != nil {
 				return o, err
 			}
-			if err := t.withdrawOwn(tx, s, &o, covered); err != nil {
+			if err := t.withdrawOwn(tx, *s, &o); err != nil {
 				return o, err
 			}
 		}
@@ -176,15 +180,14 @@ func (t *Timeline) planAgentCommand(s *scene, relay Relay, command string, every
 				err = t.direct(tx, s, &o, m, c, covered[no], ready[no])
 			}
 		}
-		if len(o.replies) == 0 && !relay.Answered || o.needsTarget {
-			body := nobodyText(command, everyAgent, target)
-			if command == room.CommandInterrupt && !everyAgent && target.Nobody() && s.root.no != 0 {
+		if err == nil && len(o.replies) == 0 && !relay.Answered {
+			body, warning := nobodyText(command, everyAgent, target), ""
+			if isUnnamedStop && s.root.no != 0 {
 				body = "Nothing is running or queued in this thread." // there a stop needs no name
+			} else if isUnnamedStop {
+				warning, err = s.warnOfOthers(tx, func(Run) bool { return true })
 			}
-			if o.needsTarget && (relay.Answered || len(o.replies) > 0) {
-				body = "Your other orders go on. " + body
-			}
-			o.replies = append(o.replies, reply{body: body, short: "were not named"})
+			o.replies = append(o.replies, reply{body: body + warning, short: "were not named"})
 		}
 		for _, m := range s.cast.ListedIn(args) {
 			if !meant(m) && !target.Nobody() {
@@ -224,21 +227,21 @@ func (t *Timeline) direct(tx *store.Tx, s *scene, o *outcome, m *room.Member, c 
 	var r reply
 	switch {
 	case obeys && o.expired && !done:
-		r = reply{m, fmt.Sprintf("%s did not get !%s in time. Type it again to retry.", a.Name, c.Name), "did not get it in time"}
+		r = reply{as: m, body: fmt.Sprintf("%s did not get !%s in time. Type it again to retry.", a.Name, c.Name), short: "did not get it in time"}
 	case obeys && !o.expired:
 		o.told[a.No] = c
-		r = reply{m, fmt.Sprintf("%s: %s requested by %s.", a.Name, c.Name, s.actor.Name), "got the request to " + c.Name}
+		r = reply{as: m, body: fmt.Sprintf("%s: %s requested by %s.", a.Name, c.Name, s.actor.Name), short: "got the request to " + c.Name}
 	case done && !received:
 		return nil
 	case runner:
-		r = reply{m, a.Name + " has nothing running or queued here.", "have nothing running or queued here"}
+		r = reply{as: m, body: a.Name + " has nothing running or queued here.", short: "have nothing running or queued here"}
 	case !admitted:
 		r = refusal(m, s.actor)
 	case capability == room.CapabilitySessionDependent:
-		r = reply{m, fmt.Sprintf("%s has no live session here that obeys !%s.", a.Name, c.Name),
-			"have no live session here that obeys !" + c.Name}
+		r = reply{as: m, body: fmt.Sprintf("%s has no live session here that obeys !%s.", a.Name, c.Name),
+			short: "have no live session here that obeys !" + c.Name}
 	default:
-		r = reply{m, fmt.Sprintf("%s does not support !%s.", a.Name, c.Name), "do not support !" + c.Name}
+		r = reply{as: m, body: fmt.Sprintf("%s does not support !%s.", a.Name, c.Name), short: "do not support !" + c.Name}
 	}
 	o.replies = append(o.replies, r)
 	return nil

@@ -90,13 +90,18 @@ func closeDelivered(tx *store.Tx, m queuedMention) error {
 	return forgetReceipt(tx, m)
 }
 
-// withdrawOwn carries out a bare !interrupt outside a thread for the sender's own mentions. It commands no client, because that
+// withdrawOwn carries out interruptOwn for the sender's mentions in the whole room. It commands no client, because that
 // may be working for somebody else.
-func (t *Timeline) withdrawOwn(tx *store.Tx, s *scene, o *outcome, covered map[int64][]queuedMention) error {
+func (t *Timeline) withdrawOwn(tx *store.Tx, s scene, o *outcome) error {
+	s.root = thread{}
+	covered, err := t.coveredMentions(tx, &s)
+	if err != nil {
+		return err
+	}
 	for i := range s.cast.Members {
 		a := &s.cast.Members[i].Agent
 		own := slices.DeleteFunc(covered[a.No], func(m queuedMention) bool { return m.senderKind != s.actor.Kind || m.senderNo != s.actor.No })
-		_, received, err := t.withdraw(tx, s, o, a, own)
+		_, received, err := t.withdraw(tx, &s, o, a, own)
 		if err != nil {
 			return err
 		}

@@ -44,7 +44,7 @@ type BulkPlan struct {
 	LeftOut      int            `json:"left_out" doc:"Tasks skipped because of an earlier retry"`
 	Unconfirmed  int            `json:"unconfirmed" doc:"Counted tasks whose earlier retry was never confirmed"`
 	Steps        int            `json:"steps,omitempty" doc:"Counted tasks that are known steps of a Celery workflow"`
-	Warning      string         `json:"warning,omitempty" doc:"Set if counted tasks may run twice: lost, already retried, or from before a restore; if a user cancelled them; or if they have expired or may have changed their arguments"`
+	Warning      string         `json:"warning,omitempty" doc:"Set if counted tasks may run twice: without a known end, already retried, or from before a restore; if a user cancelled them; or if they have expired or may have changed their arguments"`
 	Caveat       string         `json:"caveat,omitempty" doc:"What a retry on this engine leaves undone"`
 	Until        Time           `json:"until"`
 	WaitingFor   *string        `json:"waiting_for"`

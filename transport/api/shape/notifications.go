@@ -50,6 +50,8 @@ type Rule struct {
 	CoversServer *bool    `json:"covers_server,omitempty" doc:"Only for needs_attention: whether the owners of the rule and its channels may read all projects and planes"`
 	CreatedAt    Time     `json:"created_at"`
 	UpdatedAt    Time     `json:"updated_at"`
+
+	ExcludedProjects []string `json:"excluded_projects" doc:"Slugs of the projects that it leaves out, as far as the caller can see them"`
 }
 
 // NotificationDetail is a notification with what it says.

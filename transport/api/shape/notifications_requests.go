@@ -43,6 +43,8 @@ type NewNotificationRule struct {
 	Channels     []UUID `json:"channels" check:"max=100" limit:"required,min=1,max=20"`
 	GroupSeconds *int   `json:"group_seconds,omitzero" check:"min=1" limit:"min=10,max=86400" msg:"must be at least 1" typemsg:"must be an integer" doc:"Default: 300"`
 	IsEnabled    *bool  `json:"is_enabled,omitzero" doc:"Default: true"`
+
+	ExcludedProjects []string `json:"excluded_projects,omitzero" check:"max=1000" limit:"each=50" doc:"Only for needs_attention: slugs of projects to leave out"`
 }
 
 // NotificationRulePatch changes the fields of a notification rule that it names.
@@ -53,10 +55,12 @@ type NotificationRulePatch struct {
 	Trigger      *string               `json:"trigger,omitzero" limit:"triggers"`
 	Pattern      bind.Nullable[string] `json:"pattern,omitzero" limit:"max=200" doc:"Null matches all names"`
 	Channels     []UUID                `json:"channels,omitzero" check:"max=100" limit:"min=1,max=20"`
+
+	ExcludedProjects []string `json:"excluded_projects,omitzero" check:"max=1000" limit:"each=50" doc:"Only for needs_attention: slugs of projects to leave out. Replaces those that the caller can see"`
 }
 
 // AsNew is the request that creates a rule with these fields.
 func (p NotificationRulePatch) AsNew() NewNotificationRule {
 	return NewNotificationRule{Name: optional.Value(p.Name), Trigger: optional.Value(p.Trigger), Pattern: optional.Value(p.Pattern.Value),
-		Channels: p.Channels, GroupSeconds: p.GroupSeconds, IsEnabled: p.IsEnabled}
+		Channels: p.Channels, GroupSeconds: p.GroupSeconds, IsEnabled: p.IsEnabled, ExcludedProjects: p.ExcludedProjects}
 }

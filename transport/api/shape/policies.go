@@ -99,7 +99,7 @@ type PolicyDecision struct {
 	RetryAt   *Time       `json:"retry_at"`
 	CalledOff bool        `json:"called_off" doc:"A user cancelled its step; retrying the policy allows it again"`
 	Dropped   bool        `json:"dropped" doc:"The source no longer has it, and no policy evicted it"`
-	Lost      bool        `json:"lost,omitempty" doc:"The policy stops checking it if its lost content is forgotten"`
+	Lost      bool        `json:"lost,omitempty" doc:"The policy stops tracking it if its lost content is forgotten"`
 
 	Held []HeldRefresh `json:"held,omitempty" doc:"Its refreshes that wait for approval"`
 }

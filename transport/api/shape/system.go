@@ -1,6 +1,8 @@
 package shape
 
 import (
+	"strings"
+
 	"encoding/json"
 
 	"github.com/google/uuid"
@@ -73,6 +75,8 @@ type Status struct {
 	MoreAttention bool         `json:"attention_truncated"`
 	MoreOutages   bool         `json:"outages_truncated"`
 	Failures      OpenFailures `json:"failure_groups"`
+	Watched       []Watched    `json:"watched" doc:"What the list rests on"`
+	NotWatched    []Gap        `json:"not_watched" doc:"Trouble that would go unnoticed"`
 
 	Projects []ProjectSummary `json:"projects"`
 }
@@ -107,6 +111,32 @@ type Attention struct {
 	MoreOutages bool         `json:"outages_truncated" doc:"More than failure groups was left out"`
 	Failures    OpenFailures `json:"failure_groups"`
 	Advice      []Concern    `json:"advice" doc:"Precautions that have not been taken"`
+	Watched     []Watched    `json:"watched" doc:"What the list rests on"`
+	NotWatched  []Gap        `json:"not_watched" doc:"Trouble that would go unnoticed"`
+}
+
+// Watched is a kind of thing whose trouble would be listed.
+type Watched struct {
+	Kind  string `json:"kind" doc:"Such as workers or queues; more may be added"`
+	Count int64  `json:"count"`
+	Text  string `json:"text"`
+}
+
+// WatchedText lists the things in one line.
+func WatchedText(all []Watched) string {
+	texts := make([]string, len(all))
+	for i, w := range all {
+		texts[i] = w.Text
+	}
+	return strings.Join(texts, ", ")
+}
+
+// Gap is something that is in use and not watched.
+type Gap struct {
+	Kind     string   `json:"kind" doc:"Such as alerts or heartbeat; more may be added"`
+	Projects []string `json:"projects" doc:"Slugs; empty if it concerns the whole server"`
+	Text     string   `json:"text"`
+	Next     string   `json:"next" doc:"A command, or a sentence"`
 }
 
 // OpenFailures counts all open failure groups, listed or not.

@@ -133,6 +133,8 @@ type Task struct {
 	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
 	Orphaned      bool    `json:"orphaned,omitempty" doc:"It is started, its worker went away, and its outcome is unknown"`
 	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
+
+	SecretsKept bool `json:"secrets_kept,omitempty" doc:"A retry that repeats the masks in args and kwargs gets the real values"`
 }
 
 // TaskCounts are totals by state.
@@ -192,11 +194,13 @@ type TaskRelated struct {
 	IsStep    bool         `json:"is_step" doc:"Another Celery task sent it, or it has sent one; a retry runs it alone"`
 	Expired   *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
 
-	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, unfinished, succeeded, cancelled, or after a restore held or unknown"`
+	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`
 	CancelNote string `json:"cancel_note,omitempty" doc:"When the task was cancelled, and whether it ran all the same"`
 
 	PastExpiry      bool `json:"past_expiry" doc:"A retry would run after the expires time of this Celery task, or of the one that it is a retry of"`
 	ArgumentsAtRisk bool `json:"arguments_at_risk" doc:"A retry gets a list or dict argument as this Celery task left it, which may be changed"`
+
+	OtherQueue string `json:"other_queue,omitempty" doc:"The queue on which a retry may run instead of this task's"`
 
 	Attempts          []TaskAttempt `json:"attempts"`           // oldest first; of a long series the last hundred
 	Receipts          int           `json:"receipts"`           // how often a worker took the task

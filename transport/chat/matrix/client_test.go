@@ -50,3 +50,17 @@ func TestResponsesOfAProxyAreRetried(t *testing.T) {
 		}
 	}
 }
+
+func TestAReplyForTheChannelLeavesItsThread(t *testing.T) {
+	home := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"event_id":"$root"}`)
+	}))
+	defer home.Close()
+	s := testkit.Must(New(Options{URL: home.URL, Token: "secret"}))
+	for inChannel, want := range map[bool]string{false: relThread, true: ""} {
+		r, err := s.thread(t.Context(), chat.Outgoing{ChannelID: "!r", ThreadID: "$root", InChannel: inChannel})
+		if err != nil || r.Type != want || r.ReplyTo.ID != "$root" {
+			t.Errorf("in the channel: %t: %+v, %v", inChannel, r, err)
+		}
+	}
+}

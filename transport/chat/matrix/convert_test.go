@@ -11,6 +11,7 @@ import (
 	"golang.org/x/net/html"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
 )
 
@@ -100,6 +101,18 @@ func TestPlainTextStaysText(t *testing.T) {
 		shown := textOf(testkit.Must(html.Parse(strings.NewReader(toHTML(markdown, nil)))))
 		if shown != text || verbatim != (markdown == text) {
 			t.Errorf("%q became %q, and is shown as %q", text, markdown, shown)
+		}
+	}
+}
+
+func TestEscapesCanBeUndone(t *testing.T) {
+	for _, text := range []string{"~/logs/*.gz *.log", "__init__.py", "# a", "> b", "`a\\*`", `\\host\* a\ b C:\temp\`, `a\.b`, "&amp;", "[a](b)"} {
+		formatted, _ := fromHTML(html.EscapeString(text) + " <code>a\\*`</code>")
+		if got := room.Unescape(formatted); got != text+" `` a\\*` ``" {
+			t.Errorf("formatted, %q became %q", text, got)
+		}
+		if got := room.Unescape(fromPlain(text)); got != text {
+			t.Errorf("%q became %q", text, got)
 		}
 	}
 }

@@ -104,6 +104,9 @@ func (s *Service) thread(ctx context.Context, m chat.Outgoing) (r relation, err 
 	case relThread:
 		r = relation{Type: relThread, ID: parent.Content.Relation.ID, FallingBack: true}
 	}
+	if m.InChannel { // a message in a thread cannot be in the main timeline too, but a plain reply quotes the root
+		r = relation{}
+	}
 	r.ReplyTo.ID = parent.ID
 	return r, nil
 }

@@ -18,7 +18,7 @@ const maxDepth = 16
 
 var (
 	userIDSyntax = regexp.MustCompile(`^@[^\s:]+:\S+$`)
-	markup       = regexp.MustCompile("(?m)https?://[^\\s<>`\\]]+|_+|[*~`\\\\]|\\]\\(|&#?\\w+;|^ *(?:>|#{1,6}(?: |$)|[+-]$)")
+	markup       = regexp.MustCompile("(?m)https?://[^\\s<>`\\]\\\\]+|_+|[*~`\\\\]|\\]\\(|&#?\\w+;|^ *(?:>|#{1,6}(?: |$)|[+-]$)")
 	spaces       = regexp.MustCompile(`[ \t\r\n]+`)
 	backticks    = regexp.MustCompile("`+")
 	language     = regexp.MustCompile(`^language-([\w+#.-]+)$`)
@@ -41,7 +41,7 @@ func escape(text string, whole bool) string {
 		after, _ := utf8.DecodeRuneInString(text[end:])
 		first := found[:1]
 		switch {
-		case first == "h": // an address
+		case first == "h": // an address, up to any backslash
 		case first == `\` && isAlphanumeric(after):
 		case first == "_" && isAlphanumeric(before) && isAlphanumeric(after):
 		case first == "*" && before == ' ' && after == ' ':

@@ -39,6 +39,9 @@ func (s *Service) Send(ctx context.Context, m chat.Outgoing) (string, error) {
 	if m.ThreadID != "" {
 		options = append(options, api.MsgOptionTS(m.ThreadID))
 	}
+	if m.ThreadID != "" && m.InChannel {
+		options = append(options, api.MsgOptionBroadcast())
+	}
 	_, id, err := s.api.PostMessageContext(ctx, m.ChannelID, options...)
 	if err == nil && id == "" {
 		return "", errNotSlack

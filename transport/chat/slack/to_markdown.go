@@ -13,22 +13,26 @@ import (
 
 var (
 	unescape      = strings.NewReplacer("&amp;", "&", "&lt;", "<", "&gt;", ">").Replace
-	escapeLabel   = strings.NewReplacer(`\`, `\\`, "[", `\[`, "]", `\]`).Replace
+	escapeLiteral = strings.NewReplacer(`\`, `\\`, "`", "\\`").Replace
+	escapeLabel   = strings.NewReplacer(`\`, `\\`, "`", "\\`", "[", `\[`, "]", `\]`).Replace
 	escapeAddress = strings.NewReplacer("(", "%28", ")", "%29").Replace
 	// plainName keeps a display name from adding markup or a second mention to somebody else's message.
 	plainName = strings.NewReplacer("@", "", "`", "", "*", "", "[", "", "]", "", "<", "", "\n", " ").Replace
 
 	reference = regexp.MustCompile(`<[^<>\n]+>`)
 	// opaque matches what no emphasis can start or end in.
-	opaque   = regexp.MustCompile("^(?:<[^<>]+>|`[^`]+`)")
-	bullet   = regexp.MustCompile(`^( *)[•◦▪]\x{fe0e}? `)
-	heading  = regexp.MustCompile(`^#{1,6} `)
-	emphasis = map[byte]string{'*': "**", '_': "_", '~': "~~"}
+	opaque = regexp.MustCompile("^(?:<[^<>]+>|`[^`]+`)")
+	// swallowed matches what Markdown takes for an escape or for code, even in an address.
+	swallowed   = regexp.MustCompile("\\\\+(?:[[:punct:]]|$)|`")
+	backtickRun = regexp.MustCompile("`+")
+	bullet      = regexp.MustCompile(`^( *)[•◦▪]\x{fe0e}? `)
+	heading     = regexp.MustCompile(`^#{1,6} `)
+	emphasis    = map[byte]string{'*': "**", '_': "_", '~': "~~"}
 )
 
 // toMarkdown converts Slack's mrkdwn, and lists the mentions outside code.
 func toMarkdown(source string, user func(id string) chat.User) (string, []chat.Mention) {
-	w := markdownWriter{user: user}
+	w := markdownWriter{user: user, backticksPair: len(backtickRun.FindAllString(source, 2)) > 1}
 	var blocks []string
 	for source != "" {
 		before, rest, _ := strings.Cut(source, fence)
@@ -50,6 +54,8 @@ func toMarkdown(source string, user func(id string) chat.User) (string, []chat.M
 type markdownWriter struct {
 	user     func(id string) chat.User
 	mentions []chat.Mention
+	// backticksPair: in Markdown, one that opens no code in Slack could, since code may span lines there.
+	backticksPair bool
 }
 
 func (w *markdownWriter) lines(source string) string {
@@ -86,9 +92,13 @@ func (w *markdownWriter) inline(s string) string {
 			out.WriteString(w.reference(span))
 			i += len(span) - 1
 		case end > 0:
-			out.WriteString(emphasis[s[i]] + w.inline(s[i+1:end]) + emphasis[s[i]])
+			out.WriteString(emphasis[s[i]] + w.inline(s[i+1:end]))
+			if s[end-1] == '\\' { // it would escape the closing marker
+				out.WriteByte('\\')
+			}
+			out.WriteString(emphasis[s[i]])
 			i = end
-		case needsBackslash(s, i):
+		case needsBackslash(s, i), s[i] == '`' && w.backticksPair:
 			out.WriteString(`\` + s[i:i+1])
 		default:
 			out.WriteByte(s[i])
@@ -165,11 +175,12 @@ func (w *markdownWriter) reference(span string) string {
 		if !slices.Contains(w.mentions, m) {
 			w.mentions = append(w.mentions, m)
 		}
+		return label
 	}
 	// Slack makes links of much that was typed as text, such as tasks.py.
 	typed := target == label || target == "http://"+label || target == "mailto:"+label
 	if typed || !linkTarget.MatchString(target) {
-		return label
+		return swallowed.ReplaceAllStringFunc(label, escapeLiteral)
 	}
 	return "[" + escapeLabel(label) + "](" + escapeAddress(target) + ")"
 }

@@ -3,23 +3,24 @@ package batch
 import (
 	"time"
 
-	pb "signalbox/appliance/archive/archivepb"
+	"github.com/google/uuid"
+
 	"signalbox/store"
 )
 
-// Failure is an item that has failed or cannot start. It lets an alert about a batch or a policy yield to that of its cause.
+// Failure is a failed item. It lets an alert about a batch yield to that of its cause.
 type Failure struct {
-	Operation          pb.JobOperation
 	SourceNo, TargetNo int64
-	HasJob             bool      // it is its job that failed
-	At                 time.Time // zero: it has not ended
+	Job                uuid.NullUUID // not valid: it could not start
+	At                 time.Time
 }
 
-// selectFailures returns the earliest of each kind among a batch's failed items.
-func selectFailures(tx store.Reader, batchNo int64) ([]Failure, error) {
+// selectFailures returns the latest first.
+func selectFailures(tx store.Reader, batch uuid.UUID) ([]Failure, error) {
 	return store.All(tx, func(row *store.Row) (f Failure, err error) {
-		err = row.Scan(&f.Operation, &f.SourceNo, &f.TargetNo, &f.HasJob, &f.At)
+		err = row.Scan(&f.SourceNo, &f.TargetNo, &f.Job, &f.At)
 		return f, err
-	}, `SELECT operation, source_daemon_no, target_daemon_no, job_no IS NOT NULL, min(ended_at) FROM archive_batch_items
-		WHERE batch_no = ? AND state = 'failed' GROUP BY 1, 2, 3, 4`, batchNo)
+	}, `SELECT i.source_daemon_no, i.target_daemon_no, j.id, coalesce(j.ended_at, i.ended_at) AS at
+		FROM archive_batches b CROSS JOIN archive_batch_items i USING (batch_no) LEFT JOIN archive_jobs j USING (job_no)
+		WHERE b.id = ? AND i.state = 'failed' ORDER BY at DESC`, batch)
 }

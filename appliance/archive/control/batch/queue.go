@@ -67,9 +67,7 @@ type Options struct {
 	Previews      Previews
 	Jobs          Jobs
 	Routes        Routes
-	// Tell has people told of a batch that has finished with failed items, once the transaction has committed.
-	Tell    func(tx *store.Tx, s Setback) error
-	Trouble func(error)
+	Trouble       func(error)
 }
 
 // Queue keeps batches and starts their jobs. Safe for concurrent use.
@@ -318,14 +316,6 @@ func (it *Item) end(state ItemState, detail string, now time.Time) {
 	it.State, it.Detail, it.EndedAt, it.RetryAt, it.Holder = state, detail, now, time.Time{}, uuid.Nil
 }
 
-func (q *Queue) reportSetback(tx *store.Tx, b *Batch, failed int) error {
-	failures, err := selectFailures(tx, b.No)
-	if err != nil {
-		return err
-	}
-	return q.o.Tell(tx, Setback{ID: b.ID, Title: b.Title, Failed: failed, At: b.EndedAt, Failures: failures})
-}
-
 func (q *Queue) finish(tx *store.Tx) error {
 	through, err := batchesThrough(tx)
 	if err != nil {
@@ -334,13 +324,6 @@ func (q *Queue) finish(tx *store.Tx) error {
 	for _, b := range through {
 		b.State, b.EndedAt = Finished, tx.Now()
 		if err := updateBatch(tx, &b); err != nil {
-			return err
-		}
-		counts, err := selectCounts(tx, b.No)
-		if n := counts[Failed].Items; err == nil && n > 0 {
-			err = q.reportSetback(tx, &b, n)
-		}
-		if err != nil {
 			return err
 		}
 	}

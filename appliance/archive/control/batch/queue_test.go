@@ -108,8 +108,9 @@ func TestOneItemDoesNotStopTheRest(t *testing.T) {
 	r.running("f")
 	r.complete("")
 	r.running("")
-	if len(r.told) != 1 || r.told[0].Failed != 3 {
-		t.Errorf("told: %+v", r.told)
+	setbacks, err := r.Setbacks(t.Context(), time.Unix(1, 0), 10)
+	if err != nil || len(setbacks) != 1 || len(setbacks[0].Failures) != 3 {
+		t.Errorf("setbacks: %+v, %v", setbacks, err)
 	}
 	again, err := r.Retry(t.Context(), id, "ann")
 	r.must(err)

@@ -58,7 +58,7 @@ type Setback struct {
 	Failed int
 	At     time.Time
 
-	Failures []Failure // only for Options.Tell
+	Failures []Failure // the latest first
 }
 
 // find takes an id, or at least four digits of its beginning.
@@ -269,6 +269,9 @@ func (q *Queue) Overview(ctx context.Context) (out Overview, err error) {
 func (q *Queue) Setbacks(ctx context.Context, since time.Time, limit int) (list []Setback, err error) {
 	err = q.o.Store.View(ctx, func(tx store.Reader) (err error) {
 		list, err = selectSetbacks(tx, since, limit)
+		for i := 0; i < len(list) && err == nil; i++ {
+			list[i].Failures, err = selectFailures(tx, list[i].ID)
+		}
 		return err
 	})
 	return list, err

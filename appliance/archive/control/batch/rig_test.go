@@ -32,7 +32,6 @@ type rig struct {
 	ids       map[string]uuid.UUID
 	routes    []route.View
 	resources []*pb.ResourceSummary
-	told      []Setback
 	next      time.Time
 
 	mu       sync.Mutex
@@ -65,7 +64,6 @@ func newRig(t *testing.T, names []string) *rig {
 // restart forgets all that the queue has in memory.
 func (r *rig) restart() {
 	r.Queue = New(Options{Store: r.db, Upkeep: r.db, Clock: r.clock, Hub: wake.New(), Inventory: peers{r}, Previews: peers{r}, Jobs: peers{r}, Routes: peers{r},
-		Tell:    func(_ *store.Tx, s Setback) error { r.told = append(r.told, s); return nil },
 		Trouble: func(err error) { r.t.Error(err) }})
 }
 

@@ -57,7 +57,10 @@ type sighting struct {
 	// asCommitted: it is listed with the files that the last transfer left there.
 	asCommitted bool
 	evicted     evictedState
-	// lastCopy: it has files whose source was evicted, no policy checks those, and the server cannot check them by content.
+	// searching: the evicted files that it had may yet be found in other folders, and its alert waits for that.
+	searching bool
+	// lastCopy: no source has its files any more, and nothing else reports their loss: the source was deleted, or was evicted without a
+	// check by content.
 	lastCopy bool
 	// scrubMissed: its last scrub found files removed.
 	scrubMissed bool
@@ -86,8 +89,9 @@ func (a *absence) relocated(now *pb.ResourceSummary) bool {
 func (a *absence) judge(see sighting) (finding, due) {
 	now := see.listed
 	broken := now.GetBackendState() == pb.BackendState_BACKEND_STATE_ERROR
+	reported := see.evicted == evictedMissing || see.evicted == evictedUnchecked && a.state == lacking
 	switch {
-	case intact(now) && keyOfSummary(now) == a.key:
+	case intact(now) && keyOfSummary(now) == a.key && !reported:
 		return noLoss, notDue
 	case a.state == gone && a.isTree() && see.hashing: // it may be back
 		return gone, dueLater
@@ -104,8 +108,12 @@ func (a *absence) judge(see sighting) (finding, due) {
 		// An edit makes other content of a folder. Only an archived one is expected to keep its files.
 		shrunk := now.GetFileCount() < a.was.GetFileCount() || now.GetLogicalBytes() < a.was.GetLogicalBytes()
 		switch {
-		case see.evicted == evictedMissing, see.evicted == evictedUnchecked && a.state == lacking:
+		case reported:
 			return lacking, notDue
+		case see.evicted == evictedUnchecked && sharedMarks(a.was, now) == 0: // it may be another folder under the name of a renamed one
+			return unconfirmed, notDue
+		case a.archived && shrunk && see.searching && a.state != lacking:
+			return unconfirmed, notDue
 		case a.archived && shrunk && !see.asCommitted && a.lacksFiles(see):
 			return lacking, notDue
 		case see.evicted == evictedUnchecked:
@@ -118,7 +126,14 @@ func (a *absence) judge(see sighting) (finding, due) {
 	case now.GetCompletedSelectedBytes() > 0:
 		return lacking, notDue
 	}
-	return a.judgeByDisk(now, broken, see.trace)
+	state, due := a.judgeByDisk(now, broken, see.trace)
+	switch { // That most of its files are somewhere says nothing about the evicted ones.
+	case state == noLoss && reported:
+		return lacking, notDue
+	case state == noLoss && see.evicted == evictedUnchecked, state == gone && see.searching && a.state != lacking:
+		return unlisted, notDue
+	}
+	return state, due
 }
 
 // lacksFiles reports that more than litter is gone from a folder that has shrunk. A scrub records the remaining files as read, which

@@ -88,6 +88,11 @@ func updateAbsence(tx *store.Tx, a *absence) error {
 		string(a.state), int(a.due), string(a.alert), a.daemonNo, a.resource, a.key)
 }
 
+// disownAbsence keeps a folder from being measured against files that have moved to others.
+func disownAbsence(tx *store.Tx, a *absence) error {
+	return exec(tx, `UPDATE archive_absences SET archived = 0 WHERE daemon_no = ? AND resource_id = ? AND content = ?`, a.daemonNo, a.resource, a.key)
+}
+
 // deleteAbsence deletes one. If its files live on under another name, so do those of the copies that waited for it to be decided.
 func deleteAbsence(tx *store.Tx, a *absence, renamed bool) error {
 	return exec(tx, `DELETE FROM archive_absences WHERE content = ? AND (daemon_no = ? AND resource_id = ? OR ? AND state = 'gone' AND alert = '')`,
@@ -169,6 +174,14 @@ func keepsUnwatchedEviction(tx store.Reader, p place) (is bool, err error) {
 		CROSS JOIN archive_jobs j ON j.job_no = c.verified_job_no OR j.parent_job_no = c.verified_job_no
 		WHERE c.daemon_no = ? AND c.resource_id = ? AND `+sqlReleased+` AND NOT EXISTS (SELECT 1 FROM archive_given_up WHERE job_no = j.job_no))`,
 		p.daemonNo, p.resource).Scan(&is)
+	return is, err
+}
+
+// outlivesSource reports whether the copy of an absence is of a folder that a policy keeps although its source no longer has it.
+func outlivesSource(tx store.Reader, a *absence) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_policy_content WHERE content = ? AND dropped)
+		OR EXISTS (SELECT 1 FROM archive_comparisons c CROSS JOIN archive_policy_content k ON k.batch_no = c.policy_no AND k.resource_id = c.resource_id
+			WHERE c.copy_daemon_no = ? AND c.copy_resource_id = ? AND k.fate <> '')`, a.key, a.daemonNo, a.resource).Scan(&is)
 	return is, err
 }
 

@@ -135,16 +135,20 @@ func (s *Service) OnTraced(tx *store.Tx, daemonNo int64, q *pb.InventoryQuery, l
 
 // review judges the absences at a place by its row of the inventory, and weighs those of the content that is or was there.
 func (s *Service) review(tx *store.Tx, at place, key string, see sighting) error {
+	if err := s.rejudgeAt(tx, at, see); err != nil {
+		return err
+	}
+	return s.weighAbsences(tx, key)
+}
+
+func (s *Service) rejudgeAt(tx *store.Tx, at place, see sighting) error {
 	here, err := selectAbsencesAt(tx, at)
 	for _, a := range here {
 		if err == nil {
 			err = s.rejudge(tx, a, see)
 		}
 	}
-	if err != nil {
-		return err
-	}
-	return s.weighAbsences(tx, key)
+	return err
 }
 
 // rejudge completes the sighting from the inventory and stores what follows from it.
@@ -162,10 +166,8 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 		if err != nil {
 			return err
 		}
-		// Other bytes under the same size and mtime are bit rot, which has its own alert.
-		corrupt := report.GetRottenCount() > 0 || now.GetReadState() == stateTouched
-		if a.isTree() && (!corrupt || a.state == lacking) {
-			if see.evicted, err = evictedStateOf(tx, a, stateOfFolder(now)); err != nil {
+		if a.isTree() {
+			if see.evicted, err = evictedStateBesideRot(tx, a, now, report); err != nil {
 				return err
 			}
 		}
@@ -174,9 +176,29 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 				return err
 			}
 		}
+		if !see.lastCopy && a.archived && a.isTree() {
+			if see.lastCopy, err = outlivesSource(tx, a); err != nil {
+				return err
+			}
+		}
 		see.scrubMissed = slices.ContainsFunc(report.GetFindings(), func(f *pb.FileFinding) bool {
 			return f.GetKind() == pb.FindingKind_FINDING_KIND_REMOVED
 		})
+	}
+	vacated := a.isTree() && (!listed || !hasTree(now))
+	if vacated {
+		if see.evicted, err = evictedStateOf(tx, a, ""); err != nil {
+			return err
+		}
+	}
+	if a.isTree() && s.o.Clock.Now().Sub(a.since) < maxSearchWait {
+		copyState := ""
+		if !vacated {
+			copyState = stateOfFolder(now)
+		}
+		if see.searching, err = awaitsCheck(tx, a.place, copyState); err != nil {
+			return err
+		}
 	}
 	able, err := hasCapability(tx, a.daemonNo, archive.CapTrace)
 	if err != nil {
@@ -192,9 +214,13 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 	if due != notDue && due != a.due {
 		tx.Hint(func() { s.o.Hub.Wake(absenceKey{}) })
 	}
-	if state == noLoss && see.trace.GetMoved() && a.isTree() {
-		if err := expectNoEvicted(tx, a.place); err != nil {
+	if vacated && !see.hashing && see.trace != nil && !see.trace.GetUnknown() {
+		started, err := startSearches(tx, a.place)
+		if err != nil {
 			return err
+		}
+		if started {
+			s.mayCompare(tx)
 		}
 	}
 	switch {
@@ -361,6 +387,7 @@ func unanswered(err error) bool {
 func (s *Service) Confirm(ctx context.Context, daemon uuid.UUID) {
 	_ = s.trace(ctx, daemon, false)
 	_ = s.Compare(ctx)
+	_ = s.trace(ctx, daemon, false) // A folder whose evicted files were looked for is judged only now.
 }
 
 // A query with footprints fits the smallest envelope, and its answer can name all of its resources as unhashed.

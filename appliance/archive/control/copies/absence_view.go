@@ -12,6 +12,8 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
 
@@ -83,6 +85,8 @@ type AbsentCopy struct {
 	Since      time.Time
 	Job        uuid.UUID // the eviction or refresh
 	PurgeAt    time.Time // at the earliest
+
+	lostEvicted folder.Group
 }
 
 // withAbsent adds the absent copies of a key, or of all for "", and the content that has no others.
@@ -138,7 +142,12 @@ func withAbsent(tx store.Reader, list []*Content, only string, machines []*Machi
 		if err != nil {
 			return nil, err
 		}
-		add(a.daemonNo, a.key, &AbsentCopy{ResourceID: a.resource, Summary: a.was, State: state, Cause: cause, Alert: a.alert, Since: a.since})
+		lost, err := a.lostEvicted(tx)
+		if err != nil {
+			return nil, err
+		}
+		add(a.daemonNo, a.key, &AbsentCopy{ResourceID: a.resource, Summary: a.was, State: state, Cause: cause, Alert: a.alert, Since: a.since,
+			lostEvicted: lost})
 	}
 	for _, t := range trash {
 		was, _, err := selectSummary(tx, place{t.daemonNo, t.source.GetResourceId()})
@@ -235,6 +244,11 @@ func (c *Content) judgeAbsent() {
 		}
 		for _, state := range []AbsentState{Gone, Lacking, NotListed, Hashing} {
 			c.Reason += c.absentReasons(state)
+		}
+		for _, a := range c.Absent {
+			if g := a.lostEvicted; g.Count > 0 {
+				c.Reason += fmt.Sprintf("; the copy at %s lacks %s (evicted as %s)", a.Machine.Name, human.Count(g.Count, "file"), g.Names(""))
+			}
 		}
 	}
 	if c.Verdict != Rotten && !slices.ContainsFunc(c.Copies, (*Copy).Sound) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"time"
@@ -88,7 +89,7 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 		return 0, fault.Wrap(fault.Canceled, context.Cause(ctx), "stopped waiting for the comparison of folders")
 	}
 	var due []dueComparison
-	var checks []dueCheck
+	var checks []*dueCheck
 	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
 		if due, err = selectDueComparisons(tx); err == nil {
 			checks, err = dueChecks(tx)
@@ -97,6 +98,9 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 	}); err != nil {
 		return 0, err
 	}
+	maps.DeleteFunc(s.searches, func(at place, _ *search) bool {
+		return !slices.ContainsFunc(checks, func(d *dueCheck) bool { return d.at == at })
+	})
 	c := &comparer{Service: s, awaited: awaited}
 	putOff := func(err error) error {
 		switch {
@@ -146,6 +150,11 @@ func (f *listedFolder) large() bool {
 	return f != nil && f.summary.GetFileCount() >= inventory.LargeTree
 }
 
+// hasTree is false for what stands in the place of a folder and cannot be compared, such as a link.
+func hasTree(s *pb.ResourceSummary) bool {
+	return s.GetResource().GetIdentity().GetTreeFingerprint() != "" && s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR
+}
+
 // folderState differs whenever a comparison may.
 func folderState(id *pb.ResourceIdentity, skipped, noted int) string {
 	if noted > skipped { // a capture may have the same bytes as its file at rest
@@ -163,6 +172,7 @@ type comparer struct {
 	*Service
 	awaited bool
 	last    [2]*loadedFolder // the next comparison often needs one of them again
+	listed  []int64          // the daemons that a search has asked for all their resources
 }
 
 // loadedFolder is the tree of a listed folder.
@@ -262,20 +272,18 @@ func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
 	if err != nil {
 		return err
 	}
-	var files EvictedFiles
-	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
-		files, err = eviction{jobNo: d.JobNo, source: d.source(), name: inventory.NameOf(d.copy.summary)}.files(tx)
-		return err
-	}); err != nil {
-		return err
-	}
-	if err := c.notePolicyReports(ctx, d, files.Away, copied); err != nil {
-		return err
-	}
-	released := len(files.Away) + len(files.Superseded) + len(files.Restored)
-	difference := folder.Difference{Missing: folder.Lacks(files.Away, &copied.Listing), Adopted: true, Blind: copied.Blind || released == 0}
-	difference.Same = released - difference.Missing.Count
-	return c.put(ctx, d, "evicted", &difference, nil, nil)
+	// The files are read in the transaction that stores the result, because a job that supersedes some renews only stored results.
+	return c.store.Update(ctx, "compare folders", func(tx *store.Tx) error {
+		files, err := eviction{jobNo: d.JobNo, source: d.source(), name: inventory.NameOf(d.copy.summary)}.files(tx)
+		if err != nil {
+			return err
+		}
+		released := len(files.Away) + len(files.Superseded) + len(files.Restored)
+		difference := folder.Difference{Missing: folder.Lacks(files.Away, &copied.Listing), Adopted: true, Blind: copied.Blind || released == 0}
+		difference.Same = released - difference.Missing.Count
+		tx.Hint(func() { c.o.Hub.Wake(ComparisonsKey{}) })
+		return putComparison(tx, d, "evicted", &difference)
+	})
 }
 
 // put stores a comparison with the history that it has brought up to date, which may be nil. It ends the held removals
@@ -341,7 +349,7 @@ func (c *comparer) stored(ctx context.Context, f *listedFolder) (*loadedFolder, 
 		return l, nil
 	}
 	id := tree.Header.GetResource().GetIdentity()
-	if err != nil || KeyOf(id) != keyOfSummary(f.summary) {
+	if err != nil || tree.Outdated || KeyOf(id) != keyOfSummary(f.summary) {
 		return l, err
 	}
 	l.Files = make([]folder.File, 0, f.summary.GetFileCount())

@@ -56,7 +56,7 @@ func renewComparisonsOf(tx *store.Tx, source place) error {
 	if err != nil || res.RowsAffected() == 0 {
 		return err
 	}
-	return inventory.ForgetTree(tx, source.daemonNo, source.resource)
+	return inventory.MarkTreeOutdated(tx, source.daemonNo, source.resource)
 }
 
 // putComparison does not bring back a row that a change of its policy has deleted meanwhile.

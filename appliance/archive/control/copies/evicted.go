@@ -1,12 +1,14 @@
 package copies
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
 )
@@ -149,7 +151,7 @@ func EvictedHomes(tx store.Reader, files []folder.File) (map[folder.File][]Home,
 
 // learnSuperseded ends the alerts about evicted files that a user has changed on purpose at the source of a refresh.
 func learnSuperseded(tx *store.Tx, jobNo int64, source place, name string) error {
-	if err := renewSupersededEvictions(tx, name); err != nil {
+	if err := cmp.Or(renewSupersededEvictions(tx, name), renewSupersededChecks(tx, name)); err != nil {
 		return err
 	}
 	if approved, err := selectSupersedes(tx, jobNo); err != nil || !approved {
@@ -169,6 +171,9 @@ func learnRestored(tx *store.Tx, jobNo int64, at place) error {
 	}
 	for _, e := range list {
 		files, err := e.files(tx)
+		if err == nil {
+			err = renewRestoredChecks(tx, e.jobNo)
+		}
 		if err == nil && len(files.Away) == 0 && e.removal == uuid.Nil {
 			err = unwatchEviction(tx, e.jobNo)
 		}
@@ -182,6 +187,10 @@ func learnRestored(tx *store.Tx, jobNo int64, at place) error {
 // markLostEvictions makes a folder incomplete if no copy has all files of an eviction from it, however well its copies agree.
 func markLostEvictions(tx store.Reader, list []*Content, now time.Time) error {
 	keys, err := selectLackingEvictions(tx)
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+	watched, err := WatchedEvictions(tx)
 	if err != nil {
 		return err
 	}
@@ -198,20 +207,26 @@ func markLostEvictions(tx store.Reader, list []*Content, now time.Time) error {
 			if err != nil {
 				return err
 			}
-			if related && r.JobNo != 0 && r.Lacking() > 0 {
-				markIncomplete(list, r)
+			switch w := watched[r.JobNo]; {
+			case !related || r.JobNo == 0 || r.Lacking() == 0:
+			case !w.Checked || r.Blind || w.Missing.Count > 0 && w.DaemonNo != r.CopyDaemonNo:
+				markIncomplete(list, r.copied(), r.Copy.Daemon, r.Lack(inventory.NameOf(r.Copy.Summary)))
+			default: // The folder of the old name may have nothing to do with them.
+				for _, at := range w.lacking {
+					markIncomplete(list, at, r.Copy.Daemon, "lacks "+w.Missing.Text(inventory.NameOf(r.Copy.Summary)))
+				}
 			}
 		}
 	}
 	return nil
 }
 
-func markIncomplete(list []*Content, r *Relation) {
+func markIncomplete(list []*Content, at place, daemon, lack string) {
 	worstFirst := Verdicts()
 	for _, c := range list {
-		if c.listed(r.copied()) != nil && slices.Index(worstFirst, c.Verdict) > slices.Index(worstFirst, Incomplete) {
+		if c.listed(at) != nil && slices.Index(worstFirst, c.Verdict) > slices.Index(worstFirst, Incomplete) {
 			c.Verdict = Incomplete
-			c.Reason = fmt.Sprintf("no copy has all of its evicted files; the one at %s %s", r.Copy.Daemon, r.Lack(c.Name))
+			c.Reason = fmt.Sprintf("no copy has all of its evicted files; the one at %s %s", daemon, lack)
 		}
 	}
 }

@@ -3,6 +3,8 @@ package copies
 import (
 	"context"
 
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
 )
 
@@ -29,4 +31,119 @@ func (s *Service) watchPastEvictions(ctx context.Context) error {
 		}
 		return finishPastEvictions(tx)
 	})
+}
+
+// pastLoss is what a user knows of the losses of an eviction that an earlier version did not check. It is "" after the first check.
+type pastLoss string
+
+// Values of archive_evicted_checks.past.
+const (
+	pastUnchecked pastLoss = "unchecked"
+	pastDismissed pastLoss = "dismissed" // a user has dismissed an alert about its copy
+)
+
+// checkPastEvictions has the copies checked that have changed since an eviction of an earlier version.
+func (s *Service) checkPastEvictions(ctx context.Context) error {
+	var list []uncheckedEviction
+	err := s.store.View(ctx, func(tx store.Reader) (err error) {
+		list, err = selectUncheckedEvictions(tx)
+		return err
+	})
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	return s.store.Update(ctx, "check earlier evictions", func(tx *store.Tx) error {
+		dismissals, err := selectDismissals(tx)
+		if err != nil {
+			return err
+		}
+		for _, e := range list {
+			past := pastUnchecked
+			if at, ok := dismissals[KeyOf(e.kept.GetIdentity())]; ok && !at.Before(e.at) {
+				past = pastDismissed
+			}
+			if err := insertEvictedCheck(tx, e.jobNo, e.kept, past); err != nil {
+				return err
+			}
+		}
+		for _, e := range list {
+			if err := noteUnlistedPast(tx, e); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// noteUnlistedPast gives an absence to a copy that has left its place without one, as a renamed one did under an earlier version. It
+// shows as unlisted until the search for its files ends.
+func noteUnlistedPast(tx *store.Tx, e uncheckedEviction) error {
+	at := place{e.keeperNo, e.kept.GetResourceId()}
+	if _, listed, err := selectSummary(tx, at); err != nil || listed {
+		return err
+	}
+	if daemon, _, err := selectOnline(tx, at.daemonNo); err != nil || daemon.No == 0 {
+		return err
+	}
+	if here, err := selectAbsencesAt(tx, at); err != nil || len(here) > 0 {
+		return err
+	}
+	shares, err := sharesAt(tx, at)
+	if err != nil {
+		return err
+	}
+	var files []folder.File
+	for _, s := range shares {
+		if s.past != pastUnchecked || s.watched {
+			continue
+		}
+		left, err := s.notEvictedFromDaemon(tx, without(s.expected, anonymous))
+		if err != nil {
+			return err
+		}
+		files = append(files, left...)
+	}
+	if len(files) == 0 {
+		return nil
+	}
+	bytes := bytesOf(files)
+	was := &pb.ResourceSummary{Resource: e.kept, FileCount: uint32(len(files)), LogicalBytes: bytes, SelectedBytes: bytes, CompletedSelectedBytes: bytes}
+	a := &absence{place: at, key: keyOfSummary(was), was: was, state: unlisted}
+	if err := insertAbsence(tx, a); err != nil {
+		return err
+	}
+	return updateAbsence(tx, a)
+}
+
+// notePastLoss raises the alert about files that the first check of an earlier eviction has found nowhere.
+func (k *checker) notePastLoss(tx *store.Tx, absences []*absence) error {
+	if k.copy != nil {
+		return noteLoss(tx, k.copy, "")
+	}
+	for _, a := range absences {
+		if a.state != unlisted || a.was.GetFootprint() != nil { // its daemon can check the disk
+			continue
+		}
+		a.state = gone
+		if err := updateAbsence(tx, a); err != nil {
+			return err
+		}
+		if err := k.weighAbsences(tx, a.key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dismissedBefore returns the missing files that an alert of an earlier version can have been about. That noticed a folder which was
+// gone or had shrunk, and no overwritten files.
+func dismissedBefore(missing, expected []folder.File, copied *loadedFolder) []folder.File {
+	if len(missing) == len(expected) {
+		return missing
+	}
+	paths := make(map[string]bool, len(copied.Files))
+	for _, f := range copied.Files {
+		paths[f.Path] = true
+	}
+	return without(missing, func(f folder.File) bool { return paths[f.Path] })
 }

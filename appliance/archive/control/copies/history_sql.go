@@ -111,6 +111,7 @@ func moveFolder(tx *store.Tx, from, to place, fromPath, toPath string) error {
 			WHERE daemon_no = ? AND resource_id = ?`, []any{to.resource, from.daemonNo, from.resource}},
 		{`UPDATE OR REPLACE archive_mirrors SET path = ? WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
 		{`UPDATE OR REPLACE archive_restored_mirrors SET path = ? WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
+		{`UPDATE archive_evicted_checks SET resource_id = ? WHERE daemon_no = ? AND resource_id = ?`, []any{to.resource, from.daemonNo, from.resource}},
 		{`UPDATE archive_held_versions SET resource_id = ? WHERE daemon_no = ? AND resource_id = ?`, []any{to.resource, from.daemonNo, from.resource}},
 		{`INSERT OR IGNORE INTO archive_mixed_copies (daemon_no, path, sources) SELECT daemon_no, ?, sources FROM archive_mixed_copies
 			WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},

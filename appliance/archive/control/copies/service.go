@@ -60,6 +60,7 @@ type Service struct {
 
 	comparing chan struct{}             // held while folders are compared
 	fetches   map[place]listingAttempts // under comparing: of trees that daemons could not give
+	searches  map[place]*search         // under comparing: those that need another pass
 }
 
 // outdatedKey is woken when the inventory is to be asked about a copy.
@@ -67,7 +68,7 @@ type outdatedKey struct{}
 
 // New makes a Service. Start must be called before daemons may register, and Run runs beside it.
 func New(store store.Lane, o Options) *Service {
-	return &Service{store: store, o: o, comparing: make(chan struct{}, 1), fetches: map[place]listingAttempts{}}
+	return &Service{store: store, o: o, comparing: make(chan struct{}, 1), fetches: map[place]listingAttempts{}, searches: map[place]*search{}}
 }
 
 // Start learns from the jobs of a database that kept less about copies.
@@ -76,6 +77,9 @@ func (s *Service) Start(ctx context.Context) error {
 		return err
 	}
 	if err := s.watchPastEvictions(ctx); err != nil {
+		return err
+	}
+	if err := s.checkPastEvictions(ctx); err != nil {
 		return err
 	}
 	var steps []done

@@ -120,10 +120,11 @@ func putResource(tx *store.Tx, v *Resource) error {
 	}
 	ref := v.Summary.GetResource()
 	_, err = tx.Exec(`INSERT INTO daemon_resources (daemon_no, resource_id, name, infohash_v1, infohash_v2, tree, summary, revision,
-			first_query, seen_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+			first_query, seen_at, changed_query) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?9)
 		ON CONFLICT (daemon_no, resource_id) DO UPDATE SET name = excluded.name, infohash_v1 = excluded.infohash_v1,
 			infohash_v2 = excluded.infohash_v2, tree = excluded.tree, summary = excluded.summary, revision = excluded.revision,
-			first_query = excluded.first_query, absent = 0, seen_at = excluded.seen_at
+			first_query = excluded.first_query, absent = 0, seen_at = excluded.seen_at,
+			changed_query = iif(absent OR tree <> excluded.tree, excluded.first_query, changed_query)
 		WHERE excluded.first_query >= first_query`,
 		v.DaemonNo, ref.GetResourceId(), NameOf(v.Summary), ref.GetIdentity().GetInfohashV1(),
 		ref.GetIdentity().GetInfohashV2(), ref.GetIdentity().GetTreeFingerprint(), summary, int64(v.Revision), v.FirstQuery, v.SeenAt)
@@ -167,9 +168,9 @@ func selectTree(tx store.Reader, daemonNo int64, resourceID string) (Tree, bool,
 		header   []byte
 		revision int64
 	)
-	err := tx.QueryRow(`SELECT tree_no, content_revision, header, files, state_epoch, revision, request_no, fetched_at
+	err := tx.QueryRow(`SELECT tree_no, content_revision, header, files, state_epoch, revision, request_no, fetched_at, outdated
 		FROM content_trees WHERE daemon_no = ? AND resource_id = ?`, daemonNo, resourceID).
-		Scan(&t.No, &t.ContentRevision, &header, &t.Files, &t.Epoch, &revision, &t.RequestNo, &t.FetchedAt)
+		Scan(&t.No, &t.ContentRevision, &header, &t.Files, &t.Epoch, &revision, &t.RequestNo, &t.FetchedAt, &t.Outdated)
 	ok, err := store.Found(err)
 	if !ok {
 		return t, false, err
@@ -179,9 +180,10 @@ func selectTree(tx store.Reader, daemonNo int64, resourceID string) (Tree, bool,
 	return t, err == nil, err
 }
 
-// ForgetTree has the tree of a resource fetched again when it is next needed. Its chunks go with their request.
-func ForgetTree(tx *store.Tx, daemonNo int64, resourceID string) error {
-	_, err := tx.Exec(`DELETE FROM content_trees WHERE daemon_no = ? AND resource_id = ?`, daemonNo, resourceID)
+// MarkTreeOutdated has the tree of a resource fetched again for the next comparison. It stays readable, because a preview may have
+// just fetched it.
+func MarkTreeOutdated(tx *store.Tx, daemonNo int64, resourceID string) error {
+	_, err := tx.Exec(`UPDATE content_trees SET outdated = 1 WHERE daemon_no = ? AND resource_id = ?`, daemonNo, resourceID)
 	return err
 }
 
@@ -200,7 +202,7 @@ func putTree(tx *store.Tx, t *Tree) (former int64, err error) {
 			request_no, fetched_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT (daemon_no, resource_id) DO UPDATE SET content_revision = excluded.content_revision, header = excluded.header,
 			files = excluded.files, state_epoch = excluded.state_epoch, revision = excluded.revision,
-			request_no = excluded.request_no, fetched_at = excluded.fetched_at`,
+			request_no = excluded.request_no, fetched_at = excluded.fetched_at, outdated = 0`,
 		t.DaemonNo, t.ResourceID, t.ContentRevision, header, t.Files, t.Epoch, int64(t.Revision), t.RequestNo, t.FetchedAt)
 	return former, err
 }

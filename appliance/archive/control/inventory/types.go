@@ -164,6 +164,7 @@ type Tree struct {
 	Revision        uint64
 	RequestNo       int64
 	FetchedAt       time.Time
+	Outdated        bool // a job has written the resource since
 }
 
 // Version changes whenever an index of the tree may mean another entry.

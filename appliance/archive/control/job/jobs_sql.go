@@ -88,7 +88,8 @@ func jobsAtWork(tx store.Reader, before int64) ([]Job, error) {
 }
 
 const sqlJobsStopped = SQLSucceeded + `SELECT id, title, operation, state, wait_reason, wait_detail, error, coalesce(ended_at,
-		(SELECT at FROM archive_timeline t WHERE t.job_no = j.job_no AND event = 'state' ORDER BY entry_no DESC LIMIT 1), created_at)
+		(SELECT at FROM archive_timeline t WHERE t.job_no = j.job_no AND event = 'state' ORDER BY entry_no DESC LIMIT 1), created_at),
+		coalesce(source_daemon_no, 0), coalesce(target_daemon_no, 0), coalesce(route_no, 0)
 	FROM archive_jobs j WHERE job_no IN (
 		SELECT job_no FROM archive_jobs WHERE ` + jobsql.Open + ` AND ` + jobsql.WaitingOrManual + `
 			AND (` + jobsql.Manual + ` OR wait_reason IN (?2, ?3))
@@ -104,7 +105,7 @@ func selectStops(tx store.Reader, since time.Time, limit int) ([]Stop, error) {
 			at      time.Time
 			failure pb.ErrorDetail
 		)
-		if err := row.Scan(&j.ID, &j.Title, &j.Operation, &j.State, &j.Wait, &j.WaitDetail, &j.Error, &at); err != nil {
+		if err := row.Scan(&j.ID, &j.Title, &j.Operation, &j.State, &j.Wait, &j.WaitDetail, &j.Error, &at, &j.SourceNo, &j.TargetNo, &j.RouteNo); err != nil {
 			return Stop{}, err
 		}
 		_ = proto.Unmarshal(j.Error, &failure) // a job whose error cannot be read is listed all the same

@@ -17,6 +17,8 @@ type Stop struct {
 	Held      bool      // false: failed
 	Since     time.Time // only Stops sets this and Why
 	Why       string    // may be empty
+
+	SourceNo, TargetNo, RouteNo int64 // 0: none
 }
 
 func (j *Job) held() bool {
@@ -27,7 +29,8 @@ func (j *Job) held() bool {
 func (j *Job) failed() bool { return j.State == stateFailed && !j.ByPerson }
 
 func (j *Job) stop() Stop {
-	return Stop{ID: j.ID, Title: j.Title, Operation: operationText(j.Operation), Held: j.held()}
+	return Stop{ID: j.ID, Title: j.Title, Operation: operationText(j.Operation), Held: j.held(),
+		SourceNo: j.SourceNo, TargetNo: j.TargetNo, RouteNo: j.RouteNo}
 }
 
 // tellStop tells people of a job that has just failed or come to be held.
@@ -45,4 +48,13 @@ func (e *Engine) Stops(ctx context.Context, since time.Time, limit int) (list []
 		return err
 	})
 	return list, err
+}
+
+// Find reads a job's row alone. It is zero if there is none.
+func (e *Engine) Find(ctx context.Context, id uuid.UUID) (j Job, err error) {
+	err = e.st.View(ctx, func(tx store.Reader) (err error) {
+		j, _, err = jobByID(tx, id)
+		return err
+	})
+	return j, err
 }

@@ -121,3 +121,25 @@ func (s *Service) Unkept(ctx context.Context) (list []Unkept, err error) {
 	})
 	return list, err
 }
+
+// HasOverdue reports whether any content has waited for longer than the policy's patience, even if jobs go on completing.
+func (s *Service) HasOverdue(ctx context.Context, p *Policy) (some bool, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) error {
+		n, _, _, err := selectBacklog(tx, p.No, tx.Now().Add(-p.Rule.patience()))
+		some = n > 0
+		return err
+	})
+	return some, err
+}
+
+// MaxUnchecked is how long the source's content may go unlisted before its backup is too old. It spans a weekend.
+func (r *Rule) MaxUnchecked() time.Duration { return max(3*day, 2*r.Every) }
+
+// LastListed says, by number, when each daemon last listed its content.
+func (s *Service) LastListed(ctx context.Context) (all map[int64]time.Time, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		all, err = selectListed(tx)
+		return err
+	})
+	return all, err
+}

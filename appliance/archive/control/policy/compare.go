@@ -55,6 +55,16 @@ func (w *world) evictedWishes(key string) (list []copies.Wish) {
 	return list
 }
 
+// pendingChecks stands for the checks by content that the evictions of a key wait for. They are made without being wished for.
+func (w *world) pendingChecks(key string) (list []copies.Wish) {
+	for _, g := range w.givenUp[key] {
+		if w.whereabouts[g.jobNo].Pending {
+			list = append(list, copies.Wish{JobNo: g.jobNo, Key: key})
+		}
+	}
+	return list
+}
+
 // pendingWishes are the wishes of all policies that have no current comparison.
 func (w *world) pendingWishes() (pending []copies.Wish) {
 	current := map[copies.Wish]bool{}
@@ -85,6 +95,7 @@ func (w *world) pendingWishes() (pending []copies.Wish) {
 	for key, list := range w.givenUp {
 		if back := w.folders.byID[spot{list[0].daemonNo, list[0].resourceID}].Content; back == nil || back.Key != key {
 			add(w.evictedWishes(key))
+			add(w.pendingChecks(key))
 		}
 	}
 	return pending
@@ -105,7 +116,7 @@ func (ws *waits) note(w *world) {
 	w.comparing = map[string]time.Time{}
 	for _, wish := range pending {
 		id := unkeyed(wish)
-		if w.folders.rows[id] == nil {
+		if w.folders.rows[id] == nil && wish.CopyDaemonNo != 0 {
 			w.unwished = append(w.unwished, wish)
 		}
 		// A stored tree may stand in for that of a daemon which is offline, so that one is waited for as long as any other.

@@ -106,13 +106,16 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if w.claims, err = copies.LoadClaims(tx); err != nil {
 			return err
 		}
+		if w.whereabouts, err = copies.WatchedEvictions(tx); err != nil {
+			return err
+		}
 		if w.commits, err = batch.SelectCommits(tx); err != nil {
 			return err
 		}
 		if w.restore.removals, err = loadRemovals(tx); err != nil {
 			return err
 		}
-		if w.reported, err = selectReported(tx); err != nil {
+		if w.shortfalls, err = selectShortfalls(tx); err != nil {
 			return err
 		}
 		return w.loadHistory(tx, "")

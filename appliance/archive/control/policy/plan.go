@@ -63,6 +63,7 @@ type Decision struct {
 	comparing bool // it waits for its comparisons
 	lacksCopy bool
 	byHand    bool         // a user has evicted it
+	unplaced  bool         // the check by content has found a problem with its evicted files that no job can fix
 	kind      TroubleKind  // if its problem says so
 	corrupt   bool         // one of its copies is
 	seeder    *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
@@ -84,6 +85,7 @@ const (
 	promptRepairs = 2
 
 	forgetAdvice = "; " + term.ForgetContent + " stops keeping it"
+	lostEvicted  = "its source was evicted, and the copy at %s %s; if you have moved or deleted them yourself, " + term.ForgetContent + " stops keeping them"
 )
 
 var (
@@ -131,7 +133,8 @@ func (w *world) plan(p *Policy) Plan {
 			}
 		}
 		if len(plan.Decisions) == before {
-			plan.Decisions = append(plan.Decisions, pl.decide(w.scope(p, c)))
+			scoped := w.scope(p, c)
+			plan.Decisions = append(plan.Decisions, pl.locate(pl.decide(scoped), scoped))
 		}
 		seen[c.Key] = true
 	}
@@ -146,7 +149,8 @@ func (w *world) plan(p *Policy) Plan {
 	}
 	for key, list := range w.givenUp {
 		if i := slices.IndexFunc(list, func(g givenUp) bool { return g.policyNo == p.No }); i >= 0 && !seen[key] {
-			plan.Decisions, seen[key] = append(plan.Decisions, pl.missed(key, list[i].name)), true
+			d := pl.locate(pl.missed(key, list[i].name), &copies.Content{Key: key})
+			plan.Decisions, seen[key] = append(plan.Decisions, d), true
 		}
 	}
 	plan.Decisions = append(plan.Decisions, pl.lost(seen)...)
@@ -172,7 +176,7 @@ func (w *world) plan(p *Policy) Plan {
 }
 
 func (pl *planner) isLost(d *Decision) bool {
-	if d.Verdict == Unmet && (d.Dropped || d.byHand) {
+	if d.Verdict == Unmet && (d.Dropped || d.byHand || d.unplaced) {
 		return true
 	}
 	return d.Copies == 0 && pl.evicted(pl.p, &copies.Content{Key: d.Key})
@@ -218,6 +222,9 @@ func (pl *planner) notes(covered int) term.Sentences {
 	}
 	if covered == 0 {
 		notes = append(notes, term.Say("daemon %s lists nothing that matches", pl.nameOf(r.Source)))
+	}
+	if covered == 0 && r.GiveUp != nil { // as after the loss of the server's database
+		notes = append(notes, term.Say("it does not check folders that were evicted before it existed; keep those with a policy from the daemon that has them"))
 	}
 	if source := pl.machine(r.Source); source.No != 0 {
 		var listed []*pb.ResourceSummary
@@ -405,8 +412,7 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 		if pl.claims.Mixed[r.Copy.Location()] != "" {
 			lack += "; a folder of the same name may have displaced them, so look for them with `signalbox versions list PATH`"
 		}
-		return problemf("its source was evicted, and the copy at %s %s; if you have moved or deleted them yourself, "+term.ForgetContent+" stops keeping them",
-			r.Copy.Daemon, lack)
+		return problemf(lostEvicted, r.Copy.Daemon, lack)
 	}
 	if len(pl.givenUp[c.Key]) > 0 {
 		return problemf("its source was evicted, and no copy is complete any more")

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
@@ -14,22 +12,16 @@ import (
 	"signalbox/store"
 )
 
-// IsUnmet reports whether the policy exists and cannot be met.
-func IsUnmet(tx store.Reader, id uuid.UUID) (unmet bool, err error) {
-	err = tx.QueryRow(`SELECT p.unmet > 0 FROM archive_policies p JOIN archive_batches b USING (batch_no) WHERE b.id = ?`, id).Scan(&unmet)
-	return unmet, store.NoRowIsZero(err)
-}
-
 // selectPolicies reads all of them, oldest first.
 func selectPolicies(tx store.Reader) ([]*Policy, error) {
 	return store.All(tx, func(row *store.Row) (*Policy, error) {
 		p, rule, troubles := &Policy{}, "", ""
-		if err := row.Scan(&p.No, &p.ID, &p.Name, &rule, &p.Revision, &p.Enabled, &p.Unmet, &p.UnmetWhy, &p.UnmetSince, &p.ToldAt, &p.CreatedAt,
+		if err := row.Scan(&p.No, &p.ID, &p.Name, &rule, &p.Revision, &p.Enabled, &p.Unmet, &p.UnmetWhy, &p.UnmetSince, &p.CreatedAt,
 			&p.UpdatedAt, &p.CreatedBy, &troubles, &p.InterruptedAt, &p.ReviewIgnore); err != nil {
 			return nil, err
 		}
 		return p, cmp.Or(store.FromJSON(rule, &p.Rule), store.FromJSON(troubles, &p.troubles))
-	}, `SELECT batch_no, b.id, p.name, p.rule, p.revision, p.enabled, p.unmet, p.unmet_why, p.unmet_since, p.told_at, b.created_at, p.updated_at,
+	}, `SELECT batch_no, b.id, p.name, p.rule, p.revision, p.enabled, p.unmet, p.unmet_why, p.unmet_since, b.created_at, p.updated_at,
 		b.created_by, p.troubles, p.interrupted_at, p.review_ignore FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
 }
 
@@ -47,14 +39,11 @@ func putPolicy(tx *store.Tx, p *Policy) error {
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, told_at, updated_at, troubles)
-		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
-		unmet_why = ?7, unmet_since = ?8, told_at = ?9, updated_at = ?10, troubles = ?11, interrupted_at = ?12, review_ignore = ?13`,
-		p.No, p.Name, rule, p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.ToldAt, p.UpdatedAt, troubles, p.InterruptedAt, p.ReviewIgnore)
-	if err != nil || p.Unmet > 0 {
-		return err
-	}
-	return clearReported(tx, p.No)
+	_, err = tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, updated_at, troubles)
+		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
+		unmet_why = ?7, unmet_since = ?8, updated_at = ?9, troubles = ?10, interrupted_at = ?11, review_ignore = ?12`,
+		p.No, p.Name, rule, p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.UpdatedAt, troubles, p.InterruptedAt, p.ReviewIgnore)
+	return err
 }
 
 func deletePolicy(tx *store.Tx, no int64) error {

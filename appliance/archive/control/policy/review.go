@@ -2,7 +2,6 @@ package policy
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"path"
 	"slices"
@@ -10,17 +9,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
-	"signalbox/store"
 )
-
-// ToReview lists the policies that an update has disabled, and those with a misread pattern.
-func (s *Service) ToReview(ctx context.Context) (list []*Policy, err error) {
-	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		list, err = selectPolicies(tx)
-		return err
-	})
-	return slices.DeleteFunc(list, func(p *Policy) bool { return p.InterruptedAt.IsZero() && !p.ReviewIgnore }), err
-}
 
 // IconAdvice explains Policy.ReviewIgnore.
 const IconAdvice = "the pattern `Icon` leaves everything of that name without a copy, and is probably the rule for macOS icon files " +

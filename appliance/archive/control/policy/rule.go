@@ -88,7 +88,6 @@ type Policy struct {
 	Unmet      int // pieces of content, as of the last plan of an enabled policy
 	UnmetWhy   string
 	UnmetSince time.Time
-	ToldAt     time.Time
 	CreatedBy  string // id of a principal
 	CreatedAt  time.Time
 	UpdatedAt  time.Time

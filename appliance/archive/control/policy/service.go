@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/sliced"
 	"signalbox/appliance/kit/wake"
 	"signalbox/store"
@@ -32,9 +33,7 @@ type Options struct {
 	Inventory     batch.Inventory
 	Routes        batch.Routes
 	Copies        *copies.Service
-	// Tell has people told of a policy that cannot be met, once the transaction has committed.
-	Tell func(tx *store.Tx, p *Policy, kind TroubleKind, failures []batch.Failure) error
-	// NotifyHeld is Tell for a refresh that waits for approval.
+	// NotifyHeld reports a refresh that waits for approval to the rules for one trigger.
 	NotifyHeld func(tx *store.Tx, p *Policy, folder string) error
 	Trouble    func(error)
 }
@@ -79,12 +78,16 @@ func viewOf(tx store.Reader, w *world, p *Policy) (View, error) {
 	return v, err
 }
 
-// find takes a name or an id.
+// find takes a name, an id, or the short id that messages show.
 func (w *world) find(ref string) (*Policy, error) {
 	for _, p := range w.policies {
 		if p.Name == ref || p.ID.String() == ref {
 			return p, nil
 		}
+	}
+	short := slices.DeleteFunc(slices.Clone(w.policies), func(p *Policy) bool { return human.ShortID(p.ID.String()) != ref })
+	if len(short) == 1 {
+		return short[0], nil
 	}
 	return nil, fault.New(fault.NotFound, "there is no policy %q", archive.Clip(ref, 64))
 }
@@ -118,13 +121,13 @@ func (s *Service) Show(ctx context.Context, ref string) (v View, err error) {
 	return v, err
 }
 
-// Unmet lists the enabled policies that cannot be met.
-func (s *Service) Unmet(ctx context.Context) (list []*Policy, err error) {
+// All reads the policies without their words, oldest first.
+func (s *Service) All(ctx context.Context) (list []*Policy, err error) {
 	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
 		list, err = selectPolicies(tx)
 		return err
 	})
-	return slices.DeleteFunc(list, func(p *Policy) bool { return p.Unmet == 0 }), err
+	return list, err
 }
 
 // Plan says what the policy would do now, by what the daemons told last, and changes nothing. With fresh they are asked first.
@@ -321,13 +324,19 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 			if !d.Lost {
 				continue
 			}
+			if err := copies.DismissIncomplete(tx, d.Key); err != nil {
+				return err
+			}
 			if d.Dropped {
 				if err := putMember(tx, p.No, memberChange{key: d.Key}); err != nil {
 					return err
 				}
 			}
-			if d.Copies > 0 && !d.byHand {
+			if d.Copies > 0 && !d.byHand && !d.unplaced {
 				continue
+			}
+			if err := copies.DismissReported(tx, p.No, d.Key); err != nil {
+				return err
 			}
 			if err := deleteGivenUp(tx, p.No, d.Key); err != nil {
 				return err
@@ -345,6 +354,9 @@ func (s *Service) Remove(ctx context.Context, ref string) error {
 			return err
 		}
 		if err := s.o.Queue.StopStanding(tx, p.No, "its policy was removed"); err != nil {
+			return err
+		}
+		if err := copies.DismissReported(tx, p.No, ""); err != nil {
 			return err
 		}
 		if err := cmp.Or(deletePolicy(tx, p.No), copies.ForgetComparisons(tx, p.No)); err != nil {

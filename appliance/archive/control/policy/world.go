@@ -40,15 +40,16 @@ type world struct {
 	members  map[heldKey]member
 	unstored map[int64][]memberChange // by policy: how members differs from the database
 
-	reported     map[int64]map[string]bool // by policy: names of the content that it has reported as unmet
+	shortfalls   map[int64]map[string]Shortfall // by policy and name
 	refreshHolds map[sourceResource][]*HeldRefresh
 	endedHolds   map[int64][]*HeldRefresh // by policy: obsolete, and still in the database
 
 	capabilities map[int64][]string
 	folders      folders
 	claims       copies.Claims
-	comparing    map[string]time.Time // by key: since when the latest of its pending comparisons has been
-	unwished     []copies.Wish        // those that are still to be asked for
+	whereabouts  map[int64]copies.Whereabouts // by eviction
+	comparing    map[string]time.Time         // by key: since when the latest of its pending comparisons has been
+	unwished     []copies.Wish                // those that are still to be asked for
 
 	places map[spot]copies.Member // made by the first look
 }

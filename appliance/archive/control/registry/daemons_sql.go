@@ -254,17 +254,6 @@ func selectAlerts(tx store.Reader, f AlertFilter) ([]Alert, error) {
 	}, alertsQuery(f.Cleared), f.DaemonNo, f.JobNo, f.Limit, string(f.Kind), f.Before)
 }
 
-// StorageAlerts lists the open alerts about daemons that cannot use their torrent client or a content root.
-func StorageAlerts(tx store.Reader) ([]Alert, error) {
-	const unlimited = -1
-	clients, err := selectAlerts(tx, AlertFilter{Kind: archive.AlertTorrentClient, Limit: unlimited})
-	if err != nil {
-		return nil, err
-	}
-	roots, err := selectAlerts(tx, AlertFilter{Kind: archive.AlertContentRoot, Limit: unlimited})
-	return append(clients, roots...), err
-}
-
 // alertsQuery finds the open alerts by their index: the cleared ones are kept for ever.
 func alertsQuery(cleared bool) string {
 	index, open := ` INDEXED BY archive_alerts_open`, ` AND a.cleared_at IS NULL`

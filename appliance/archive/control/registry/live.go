@@ -116,13 +116,6 @@ func (r *Registry) noteClient(tx *store.Tx, d archive.DaemonRef, hb *pb.Heartbea
 	if hb.BackendProblem == "" {
 		return r.ClearAlert(tx, kind, d.No, 0)
 	}
-	open, err := selectAlerts(tx, AlertFilter{Kind: kind, DaemonNo: d.No, Limit: 1})
-	if err == nil && len(open) == 0 && r.hooks.OnClientLost != nil {
-		err = r.hooks.OnClientLost(tx, d, kind)
-	}
-	if err != nil {
-		return err
-	}
 	return r.RaiseAlert(tx, kind, d.No, 0, hb.BackendProblem)
 }
 

@@ -80,9 +80,6 @@ type Hooks struct {
 	OnRegister func(tx *store.Tx, link archive.Link, cursors []*pb.JobCursor, found Rollback) ([]*pb.JobCursor, error)
 	// OnOffline is told, in order, in the transaction that marks a daemon offline.
 	OnOffline []func(tx *store.Tx, daemonNo int64) error
-	// OnClientLost is told, in the transaction that stores it, that a daemon can no longer use its torrent client, or a
-	// content root of that.
-	OnClientLost func(tx *store.Tx, d archive.DaemonRef, kind archive.AlertKind) error
 	// OnDiskBack is told, in the transaction that stores it, that a daemon has all its disks again.
 	OnDiskBack func(tx *store.Tx, d archive.DaemonRef) error
 	// OnForget is told, in order, in the transaction that forgets a daemon.

@@ -261,7 +261,7 @@ func (r *Registry) freshen(d *Daemon) {
 	if m == nil || m.link.Generation != d.Generation {
 		return
 	}
-	d.Attached = m.sender != nil
+	d.Attached, d.Problem = m.sender != nil, m.problem
 	if m.dirty {
 		d.LastSeenAt, d.ClockSkew = m.seen.At, m.seen.ClockSkew
 	}

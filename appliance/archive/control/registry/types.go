@@ -41,6 +41,8 @@ type Daemon struct {
 	Capabilities []string
 	// Attached reports whether a socket is open; only Registry.Daemons and Registry.Daemon set it.
 	Attached bool
+	// Problem is what its last heartbeat said of its disks or torrent client, even if that alert was dismissed. It is set with Attached.
+	Problem string
 }
 
 // Ref names the daemon.

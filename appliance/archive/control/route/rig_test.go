@@ -70,7 +70,6 @@ type rig struct {
 	no     int64
 	ready  []bool // what OnChange was told
 	alert  string // what Alert was told last
-	broke  int    // how often OnOutOfOrder was told
 }
 
 type daemon struct {
@@ -99,9 +98,8 @@ func newRig(t *testing.T) *rig {
 				pb.InventoryPurpose_INVENTORY_PURPOSE_RECONCILIATION)
 			return q.No, err
 		},
-		OnOutOfOrder: func(*store.Tx, *route.Route) error { r.broke++; return nil },
-		OnChange:     func(_ *store.Tx, no int64, ready bool) error { r.ready = append(r.ready, ready); return nil },
-		Alert:        func(_ *store.Tx, _ int64, detail string) error { r.alert = detail; return nil }})
+		OnChange: func(_ *store.Tx, no int64, ready bool) error { r.ready = append(r.ready, ready); return nil },
+		Alert:    func(_ *store.Tx, _ int64, detail string) error { r.alert = detail; return nil }})
 	r.inv = inventory.New(r.db, inventory.Options{
 		Commands: r.queue, Clock: r.clock, Hub: hub,
 		Fence: func(tx *store.Tx, link archive.Link) error { return fence(tx, link) },

@@ -32,10 +32,6 @@ type Options struct {
 	Ask func(tx *store.Tx, daemon archive.DaemonRef) (requestNo int64, err error)
 	// OnChange is told, in its transaction, when a route becomes ready or stops being so. May be nil.
 	OnChange func(tx *store.Tx, routeNo int64, ready bool) error
-	// OnOutOfOrder is told, in its transaction, when a route comes to be so. May be nil.
-	OnOutOfOrder func(tx *store.Tx, r *Route) error
-	// OnFallBack is told, in its transaction, when a route goes over to a worse way. May be nil.
-	OnFallBack func(tx *store.Tx, r *Route) error
 	// Alert is told why updates of a daemon are in quarantine, or a route of it is broken; an empty detail: none is any
 	// more. May be nil.
 	Alert func(tx *store.Tx, daemonNo int64, detail string) error
@@ -430,7 +426,7 @@ func (r *Routes) settle(tx *store.Tx, routeNo int64) error {
 		}
 	}
 	v := Judge(f)
-	was, wasOut := row.State == pb.RouteState_ROUTE_STATE_READY, row.OutOfOrder()
+	was := row.State == pb.RouteState_ROUTE_STATE_READY
 	detail := v.Error
 	if row.Broken {
 		detail = row.Error
@@ -438,11 +434,6 @@ func (r *Routes) settle(tx *store.Tx, routeNo int64) error {
 	if row.State != v.State || !proto.Equal(row.Error, detail) {
 		row.State, row.Error, row.UpdatedAt = v.State, detail, tx.Now()
 		if err := updateRoute(tx, &row); err != nil {
-			return err
-		}
-	}
-	if !wasOut && row.OutOfOrder() && r.o.OnOutOfOrder != nil {
-		if err := r.o.OnOutOfOrder(tx, &row); err != nil {
 			return err
 		}
 	}

@@ -161,8 +161,8 @@ func TestOfflineAndDegradedClearReady(t *testing.T) {
 	u.Error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: "outbox is not mounted"}
 	r.s.send(u)
 	r.wantState(pb.RouteState_ROUTE_STATE_DEGRADED, "outbox is not mounted")
-	if !slices.Equal(r.ready, []bool{true, false, true, false}) || r.broke != 1 {
-		t.Errorf("told of changes %v, and %d times that it is out of order", r.ready, r.broke)
+	if v := r.view(); !slices.Equal(r.ready, []bool{true, false, true, false}) || !v.OutOfOrder() {
+		t.Errorf("told of changes %v; out of order: %t", r.ready, v.OutOfOrder())
 	}
 	r.s.none()
 	r.t_.none()
@@ -179,8 +179,8 @@ func TestDegradedSourceOfANewRouteIsTold(t *testing.T) {
 		u.Error = &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: "outbox is not mounted"}
 		r.s.send(u)
 		r.wantState(pb.RouteState_ROUTE_STATE_PROVISIONING, "outbox is not mounted")
-		if v := r.view(); !v.OutOfOrder() || r.broke != 1 {
-			t.Errorf("out of order: %t, told %d times", v.OutOfOrder(), r.broke)
+		if v := r.view(); !v.OutOfOrder() {
+			t.Error("it is not out of order")
 		}
 	}
 	r.s.answer(c)

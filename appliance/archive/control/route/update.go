@@ -125,12 +125,8 @@ func (r *Routes) arrived(tx *store.Tx, s *Side, id uuid.UUID, u *pb.RouteUpdate)
 		if err := insertUpdate(tx, &row); err != nil {
 			return false, err
 		}
-		before := s.Probe
 		s.apply(u)
 		if err := r.drain(tx, s); err != nil {
-			return false, err
-		}
-		if err := r.tellFallBack(tx, s, before); err != nil {
 			return false, err
 		}
 		s.UpdatedAt = tx.Now()

@@ -129,15 +129,3 @@ func WayOf(tx store.Reader, row Route) (pb.RouteWay, error) {
 	v, err := view(tx, row)
 	return v.Way(), err
 }
-
-// tellFallBack tells when the side's probe has lost a way since the one before.
-func (r *Routes) tellFallBack(tx *store.Tx, s *Side, before *pb.ProbeResult) error {
-	if r.o.OnFallBack == nil || archive.LostWay(s.Probe) == nil || archive.LostWay(before) != nil {
-		return nil
-	}
-	row, ok, err := routeByNo(tx, s.RouteNo)
-	if err != nil || !ok || !row.RemovedAt.IsZero() {
-		return err
-	}
-	return r.o.OnFallBack(tx, &row)
-}

@@ -103,8 +103,8 @@ func TestKeysAreHandedOut(t *testing.T) {
 				t.Errorf("a daemon has %v", m)
 			}
 		}
-		if v := r.view(); v.Way() != dials || r.broke > 0 || r.alert != "" {
-			t.Errorf("%+v; broke %d times, alert %q", v.Verdict, r.broke, r.alert)
+		if v := r.view(); v.Way() != dials || v.OutOfOrder() || r.alert != "" {
+			t.Errorf("%+v; alert %q", v.Verdict, r.alert)
 		}
 	}
 	know("s1", "t1")
@@ -143,7 +143,7 @@ func TestChangesReachBothSides(t *testing.T) {
 	u := r.t_.next(target, pb.RouteState_ROUTE_STATE_READY)
 	u.Probe.Ways, u.Probe.UtcOffset = bothWork, "+11:00"
 	r.t_.send(u)
-	if v := r.view(); !v.Verdict.Ready || !v.Hours().Open(begin) || r.broke > 0 {
+	if v := r.view(); !v.Verdict.Ready || !v.Hours().Open(begin) || v.OutOfOrder() {
 		t.Errorf("at 23:00 of the target: %+v, %s", v.Verdict, v.Hours())
 	}
 }

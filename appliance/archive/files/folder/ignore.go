@@ -21,6 +21,14 @@ var litterPatterns = []string{".DS_Store", "._*", ".AppleDouble/", ".Spotlight-V
 
 var litter, _ = ParseIgnore(litterPatterns)
 
+// bins are where further systems put deleted files until they remove them for good.
+var bins, _ = ParseIgnore([]string{".recycle/", ".Recycle.Bin/", ".Trash/", "**/.local/share/Trash/", ".stversions/"})
+
+// IsDiscarded reports a path in a recycle bin or in other litter, where a file does not count as kept.
+func IsDiscarded(path string, dir bool) bool {
+	return litter.Ignores(path, dir) || bins.Ignores(path, dir)
+}
+
 // LitterPatterns returns the patterns that a new policy starts with.
 func LitterPatterns() []string { return slices.Clone(litterPatterns) }
 

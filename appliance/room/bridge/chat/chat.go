@@ -128,6 +128,7 @@ type Outgoing struct {
 	FirstAttempt time.Time
 
 	ChannelID, ThreadID string
+	InChannel           bool // a reply must also reach those who do not follow its thread
 	SenderName          string
 	Text                string    // Markdown
 	Mentions            []Mention // the only accounts that the text may notify

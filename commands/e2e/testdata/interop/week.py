@@ -135,10 +135,12 @@ def day(name: str, queue: str, now: float) -> None:
         step(1, 1).set(expires=at - timedelta(minutes=1)),
         *(fetch.s(failures) for failures in (1, 2, 3)),
         *(charge.s(key=f"charge {name} {n}", card=n % 2 == 0) for n in range(5)),
-        *(send_receipt.s(key=f"receipt {name} {n}") for n in range(3)),
-        send_fax.s(key=f"fax {name}"),
     ]
     for signature in work:
         signature.apply_async(queue=queue)
+    # A rule retries these, which it does only where the retry stays on the task's queue.
+    for n in range(3):
+        send_receipt.delay(key=f"receipt {name} {n}")
+    send_fax.delay(key=f"fax {name}")
     for width in (64, 0, 128):
         log("sent", Queue("interop", connection=app.backend.client).enqueue(thumbnail, width).id)

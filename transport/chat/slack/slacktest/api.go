@@ -187,7 +187,7 @@ func (s *Server) join(c call) object {
 }
 
 func (s *Server) history(c call) object {
-	roots := filter(c.channel.messages, func(m *Message) bool { return m.ThreadID == "" && c.channel.shows(m) })
+	roots := filter(c.channel.messages, func(m *Message) bool { return (m.ThreadID == "" || m.Broadcast) && c.channel.shows(m) })
 	slices.Reverse(roots)
 	return s.pageOfMessages(c, roots)
 }
@@ -225,7 +225,7 @@ func pings(text string, findsNames bool) (pinged []string) {
 }
 
 func (s *Server) postMessage(c call) object {
-	m := &Message{UserID: BotUserID, ThreadID: c.Get("thread_ts"), Text: c.Get("text")}
+	m := &Message{UserID: BotUserID, ThreadID: c.Get("thread_ts"), Text: c.Get("text"), Broadcast: c.flag("reply_broadcast")}
 	if m.Text == "" {
 		return failure("no_text")
 	}

@@ -13,6 +13,7 @@ type Message struct {
 	Text         string // mrkdwn
 	Files        []File
 	Pings        []string       // ids of users, and "channel", "here", "everyone" or "subteam"
+	Broadcast    bool           // a reply that is shown in the channel too
 	Unfurls      bool           // Slack would fetch its links
 	Fields       map[string]any // further ones, as another app sends them
 

@@ -1,0 +1,67 @@
+package task
+
+import (
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+// maxReceived bounds the search for the tasks that a worker has prefetched.
+const maxReceived = 20000
+
+func selectReceivedHistories(tx store.Reader, projectNo int64) ([][]byte, error) {
+	return store.Column[[]byte](tx, `SELECT history FROM tasks INDEXED BY tasks_held WHERE project_no = ? AND engine = 'celery'
+AND state = 'received' ORDER BY max(received_at, coalesce(eta, 0)) DESC LIMIT ?`, projectNo, maxReceived)
+}
+
+// selectProcessOf returns the hash under which histories know the worker's connection, if it has one.
+func selectProcessOf(tx store.Reader, w *Worker) (uint32, error) {
+	var peer agent.Peer
+	err := tx.QueryRow(`SELECT s.agent_no, s.worker_id FROM workers w CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no
+WHERE w.id = ?`, w.ID).Scan(&peer.AgentNo, &peer.Worker)
+	return processOf(peer), store.NoRowIsZero(err)
+}
+
+// RecentWorkers returns the workers that are online or were within the last day, by engine and name.
+func RecentWorkers(tx store.Reader, projectNo int64) ([]Worker, error) {
+	return recentWorkers(tx, projectNo)
+}
+
+// CountRunning counts the tasks that a worker has started and not finished, and those of them that have no verdict yet.
+func CountRunning(tx store.Reader, projectNo int64, worker string) (all, unjudged int64, err error) {
+	err = tx.QueryRow(`SELECT count(*), coalesce(sum(NOT (`+sqlJudged+`)), 0) FROM tasks t INDEXED BY tasks_started
+WHERE t.state = 'started' AND t.worker_name = ? AND t.project_no = ?`, worker, projectNo).Scan(&all, &unjudged)
+	return all, unjudged, err
+}
+
+// WorkerLoss sums up the lost and orphaned tasks of one worker. Name, Engine and TaskID are of the latest.
+type WorkerLoss struct {
+	Worker, Name, Engine, TaskID string
+	Tasks, Lost                  int64
+	First, Last                  time.Time
+}
+
+// UnretriedLostByWorker is UnretriedLost for the lost and the orphaned tasks together, since one kind turns into the other.
+func UnretriedLostByWorker(tx store.Reader, projectNo int64, since time.Time) (all []WorkerLoss, err error) {
+	err = store.Each(tx, func(row *store.Row) error {
+		var t WorkerLoss
+		var isLost bool
+		if err := row.Scan(&t.Worker, &t.Name, &t.Engine, &t.TaskID, &t.Last, &isLost); err != nil {
+			return err
+		}
+		t.First = t.Last
+		if last := len(all) - 1; last >= 0 && all[last].Worker == t.Worker {
+			t.First, t.Tasks, t.Lost = all[last].First, all[last].Tasks, all[last].Lost
+			all = all[:last]
+		}
+		t.Tasks++
+		if isLost {
+			t.Lost++
+		}
+		all = append(all, t)
+		return nil
+	}, `SELECT coalesce(t.worker_name, ''), t.name, t.engine, t.task_id, t.lost_at, coalesce(`+SQLLost+`, 0) FROM tasks t `+sqlJudgedSince+
+		`(`+SQLLost+` OR `+sqlOrphaned+`) AND NOT `+sqlTakenUp+` ORDER BY 1, t.lost_at`, projectNo, since)
+	return all, err
+}

@@ -1,0 +1,112 @@
+package task
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+)
+
+const (
+	// loopStarts is how often a task must start to be in a loop. A few deploys in a row can interrupt a long one with acks_late.
+	loopStarts = 5
+	// repeatedSuccesses is how often one task must succeed. A restart of the broker can make it run twice.
+	repeatedSuccesses = 3
+	// RepeatsShown is how long after its last start a task counts as repeating: twice the default visibility timeout.
+	RepeatsShown = 2 * time.Hour
+)
+
+// Repeats counts the runs of a task that its broker delivered again unasked. It is zero below the thresholds.
+type Repeats struct {
+	Starts, Successes int
+	LastAt            time.Time // of the latest start
+}
+
+// RepeatingTask is, among the repeating tasks of one name, the one with the most starts.
+type RepeatingTask struct {
+	ID                   uuid.UUID
+	Engine, TaskID, Name string
+	Repeats
+	Tasks   int64 // of that name
+	FirstAt time.Time
+}
+
+// repeats leaves out the starts that follow a retry or a failure, and those of an id that is used again after its task has ended.
+func (h *history) repeats() (r Repeats) {
+	all := h.counts()
+	if all.starts < repeatedSuccesses {
+		return r
+	}
+	var isReceived, isStarted bool
+	var receivedAgain, startedAgain, reported int
+	var startsInARow int // since the last receipt
+	for _, s := range h.inOrder() {
+		switch s.kind {
+		case stepReceived:
+			receivedAgain += int(flagIf(isReceived, 1))
+			isReceived, startsInARow = true, 0
+		case stepStarted:
+			startedAgain += int(flagIf(isStarted, 1))
+			startsInARow++
+			isStarted, r.LastAt = true, time.UnixMicro(s.heard)
+		case stepSucceeded:
+			r.Successes++
+		default:
+			reported++
+		}
+		if s.kind.ends() {
+			isReceived, isStarted = false, false
+		}
+	}
+	// Copies that come due at one ETA run side by side, and of the successes within one second not each is kept.
+	if r.Successes > 0 && reported == 0 {
+		r.Successes = max(r.Successes, min(startsInARow, 1+receivedAgain))
+	}
+	// A retry is sent before its event, so the next receipt or start can overtake that.
+	unasked := min(1+max(receivedAgain, startedAgain), all.starts-h.dropped.starts-reported)
+	if unasked < loopStarts && min(unasked, r.Successes) < repeatedSuccesses {
+		return Repeats{}
+	}
+	r.Starts = all.starts
+	return r
+}
+
+// markRepeats stores the counts of the written tasks that repeat, so that an index finds them. A late report can also void them.
+func (w *ingest) markRepeats() error {
+	for _, row := range w.order {
+		if row.set&FieldHistory == 0 || row.history().counts().starts < repeatedSuccesses {
+			continue
+		}
+		if err := setRepeats(w.tx, row.task.No, row.log.repeats()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// What makes a task repeat, and what to do about it.
+const (
+	LoopCause = "Its process probably dies while it runs, for example for lack of memory, and the broker delivers it again, " +
+		"as with Celery's `task_reject_on_worker_lost`. A task that keeps replacing itself looks the same."
+	DuplicateCause = "The broker delivered it again before a worker had acknowledged it. On Redis and SQS that happens when a countdown, " +
+		"an ETA or a run with `acks_late` is longer than Celery's `visibility_timeout`, so raise that."
+)
+
+// Loops tells a task that never gets a result from one that gets several.
+func (r Repeats) Loops() bool { return r.Starts > 0 && r.Successes < repeatedSuccesses }
+
+// repeated explains a task that repeats, and reports whether that is all there is to say.
+func (e *explanation) repeated() bool {
+	switch r := e.repeats; {
+	case r.Starts == 0:
+	case !r.Loops():
+		e.say("It was sent once, and ran %d times. %s", r.Starts, DuplicateCause)
+	case Terminal(e.Task.State) || e.now.Sub(r.LastAt) >= RepeatsShown:
+		e.say("It started %d times.", r.Starts)
+	default:
+		e.conclude(WaitsForResult, "It keeps starting: %d times so far, without a result.", r.Starts)
+		e.say("%s", LoopCause)
+		e.Advice = "Check the worker's log. Cancel the task to end the loop."
+		return true
+	}
+	return false
+}

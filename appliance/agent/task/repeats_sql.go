@@ -1,0 +1,38 @@
+package task
+
+import (
+	"signalbox/store"
+)
+
+func setRepeats(tx *store.Tx, taskNo int64, r Repeats) error {
+	_, err := tx.Exec(`UPDATE tasks SET repeated_at = ?2, repeated_starts = ?3, repeated_successes = ?4
+WHERE task_no = ?1 AND coalesce(repeated_at, ?2) IS NOT NULL`, taskNo, r.LastAt, r.Starts, r.Successes)
+	return err
+}
+
+func repeatsOf(tx store.Reader, taskNo int64) (r Repeats, err error) {
+	err = tx.QueryRow(`SELECT repeated_at, repeated_starts, repeated_successes FROM tasks WHERE task_no = ? AND repeated_at IS NOT NULL`,
+		taskNo).Scan(&r.LastAt, &r.Starts, &r.Successes)
+	return r, store.NoRowIsZero(err)
+}
+
+const sqlRepeating = `SELECT id, engine, task_id, name, repeated_starts, repeated_successes, last_at, tasks, first_at FROM (SELECT id, engine,
+task_id, name, repeated_starts, repeated_successes, max(repeated_at) OVER same AS last_at, count(*) OVER same AS tasks,
+min(max(created_at, coalesce(eta, 0))) OVER same AS first_at, row_number() OVER (same ORDER BY repeated_starts DESC, task_no) AS place
+FROM tasks INDEXED BY tasks_repeated WHERE project_no = ? AND repeated_at > ?
+AND (repeated_successes >= ? OR state NOT IN ('success', 'failure', 'revoked')) WINDOW same AS (PARTITION BY name)) WHERE place = 1`
+
+// RepeatingTasks returns one task for each name that repeats. A loop is over once its task has ended.
+func RepeatingTasks(tx store.Reader, projectNo int64) ([]RepeatingTask, error) {
+	return store.All(tx, func(row *store.Row) (t RepeatingTask, err error) {
+		err = row.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Starts, &t.Successes, &t.LastAt, &t.Tasks, &t.FirstAt)
+		return t, err
+	}, sqlRepeating, projectNo, tx.Now().Add(-RepeatsShown), repeatedSuccesses)
+}
+
+// StateAndRepeats reads how a task stands. The state is empty if there is no such task.
+func StateAndRepeats(tx store.Reader, projectNo int64, engine, taskID string) (state string, r Repeats, err error) {
+	err = tx.QueryRow(`SELECT state, repeated_at, coalesce(repeated_starts, 0), coalesce(repeated_successes, 0) FROM tasks
+WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).Scan(&state, &r.LastAt, &r.Starts, &r.Successes)
+	return state, r, store.NoRowIsZero(err)
+}

@@ -1,0 +1,274 @@
+package task
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/kit/optional"
+	"signalbox/store"
+)
+
+const (
+	// StallAfter is how long due tasks must have waited in a queue, with none of its tasks ending.
+	StallAfter = 5 * time.Minute
+	// longRunFactor times the longest run of its name is how long a running task explains that others wait.
+	longRunFactor = 2
+	// maxStallTasks bounds the held tasks and the running ones that one check reads.
+	maxStallTasks = 1000
+)
+
+// StalledQueue is a queue whose due tasks wait while none ends.
+type StalledQueue struct {
+	Queue
+	Since        time.Time
+	Queued, Held int64         // due tasks in the broker, and those that workers have prefetched
+	Running      *RunningTask  // the one that has run for longest; nil if none is known to run
+	LongestRun   time.Duration // of tasks with that one's name; 0: none is known
+	Online, Down []Worker      // that may consume it; Down has only those that left when it stopped
+}
+
+// RunningTask is a started task that nothing shows to have left its worker.
+type RunningTask struct {
+	Engine, Name, Queue, Worker string // the last two may be unknown
+	StartedAt                   time.Time
+}
+
+// queueWatch has what one check knows of a project.
+type queueWatch struct {
+	tx        store.Reader
+	projectNo int64
+	queues    []Queue
+	workers   []Worker
+	held      []heldTask // that have been due for StallAfter
+	ends      trend.QueueEnds
+	busySince time.Time // when the oldest task started that has run for StallAfter; zero without one
+}
+
+func newQueueWatch(tx store.Reader, projectNo int64) (w *queueWatch, err error) {
+	w = &queueWatch{tx: tx, projectNo: projectNo}
+	w.queues, err = queuesSeenSince(tx, projectNo, tx.Now().Add(-outageShown))
+	if err != nil || len(w.queues) == 0 {
+		return w, err
+	}
+	w.busySince, err = oldestRun(tx, projectNo, tx.Now().Add(-StallAfter))
+	if err != nil {
+		return w, err
+	}
+	w.held, err = overdueHeldTasks(tx, projectNo)
+	return w, err
+}
+
+// StalledQueues finds them among the queues that were seen in the last day. While nothing has waited for long, it reads no more than that.
+func StalledQueues(tx store.Reader, projectNo int64, b *Backlog) ([]StalledQueue, error) {
+	if b.Pending() {
+		return nil, nil
+	}
+	w, err := newQueueWatch(tx, projectNo)
+	if err != nil {
+		return nil, err
+	}
+	standsStill := func(q Queue) bool { return q.standsStill(tx.Now()) || w.mayBeBlocked(&q) }
+	if len(w.held) == 0 && !slices.ContainsFunc(w.queues, standsStill) {
+		return nil, nil
+	}
+	if w.ends, err = trend.EndsSince(tx, projectNo, tx.Now().Add(-StallAfter)); err != nil {
+		return nil, err
+	}
+	if w.workers, err = recentWorkers(tx, projectNo); err != nil {
+		return nil, err
+	}
+	var stalled []StalledQueue
+	for _, q := range w.queues {
+		if s := w.waitingIn(q); s.Queued+s.Held > 0 {
+			stalled = append(stalled, s)
+		}
+	}
+	return w.unexplained(stalled)
+}
+
+// standsStill reports whether tasks have waited in the broker for StallAfter, and its counts have shown none being taken.
+func (q *Queue) standsStill(now time.Time) bool {
+	return optional.Value(q.PendingCount) > 0 && !q.stillSince.IsZero() && now.Sub(q.stillSince) >= StallAfter
+}
+
+// mayBeBlocked finds the stall that the counts hide: after its visibility timeout Redis hands the prefetched tasks to the same hung
+// worker again and again. It takes a backlog behind them, so that a task which has just come does not count.
+func (w *queueWatch) mayBeBlocked(q *Queue) bool {
+	return !w.busySince.IsZero() && q.showsEveryTake() && optional.Value(q.PendingCount) > *q.ReservedCount && *q.ReservedCount > 1
+}
+
+// showsEveryTake reports whether the broker's counts change with each task that a worker takes, as those of Celery on Redis do.
+// Elsewhere a queue also looks still while it grows faster than it is consumed.
+func (q *Queue) showsEveryTake() bool { return q.Engine == streamEngine && q.ReservedCount != nil }
+
+// waitingIn counts the tasks that wait in a queue, unless some have ended there.
+func (w *queueWatch) waitingIn(q Queue) StalledQueue {
+	s := StalledQueue{Queue: q}
+	isStill := q.standsStill(w.tx.Now())
+	isProven := isStill && q.showsEveryTake()
+	// Celery's events name no queue by default, so such an end may be of this one.
+	if w.ends.Of(q.Engine, q.Name) > 0 || w.ends.Of(q.Engine, "") > 0 && !isProven {
+		return s
+	}
+	if isStill {
+		s.Queued, s.Since = *q.PendingCount, q.stillSince
+	}
+	if !isStill && w.mayBeBlocked(&q) {
+		s.Queued, s.Since = *q.PendingCount, w.busySince
+	}
+	for _, t := range w.held {
+		if q.mayHold(&t) {
+			s.Held++
+			s.Since = earlier(cmp.Or(s.Since, t.dueAt), t.dueAt)
+		}
+	}
+	if q.showsEveryTake() {
+		s.Held = min(s.Held, *q.ReservedCount)
+	}
+	if s.Held > 0 {
+		s.Queued = optional.Value(q.PendingCount)
+	}
+	return s
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// mayHold reports whether a prefetched task counts for the queue. Only the broker can vouch for one of an unknown queue, or from
+// before a gap.
+func (q *Queue) mayHold(t *heldTask) bool {
+	if q.showsEveryTake() {
+		return t.queue == q.Name || t.queue == ""
+	}
+	return q.Engine == streamEngine && t.queue == q.Name && !t.beforeGap
+}
+
+// unexplained leaves out the queues that wait for a long job, and those whose ends would not be reported.
+func (w *queueWatch) unexplained(suspects []StalledQueue) (stalled []StalledQueue, err error) {
+	if len(suspects) == 0 {
+		return nil, nil
+	}
+	running, err := runningTasks(w.tx, w.projectNo)
+	if err != nil {
+		return nil, err
+	}
+	longest, err := trend.LongestRuns(w.tx, w.projectNo)
+	if err != nil {
+		return nil, err
+	}
+	observed, err := workersAreObserved(w.tx, w.projectNo)
+	if err != nil {
+		return nil, err
+	}
+	now := w.tx.Now()
+	isOnTime := func(t RunningTask) bool {
+		return now.Sub(t.StartedAt) < max(StallAfter, longRunFactor*longest[t.Name])
+	}
+	for _, s := range suspects {
+		c := consumersOf(w.workers, s.Engine, s.Name)
+		s.Online = slices.Concat(c.taking, c.maybe)
+		own := slices.DeleteFunc(slices.Clone(running), func(t RunningTask) bool { return !s.mayRun(&t, c.others) })
+		hearsEnds := observed && (len(own) > 0 || !slices.ContainsFunc(s.Online, Worker.mayHideEnds))
+		isProven := s.standsStill(now) && s.showsEveryTake()
+		isBlocked := func(w Worker) bool { return w.runsSoloTask(now) }
+		if !hearsEnds && !isProven || slices.ContainsFunc(own, isOnTime) || slices.ContainsFunc(s.Online, isBlocked) {
+			continue
+		}
+		if len(own) > 0 {
+			s.Running, s.LongestRun = &own[0], longest[own[0].Name]
+		}
+		s.Down = slices.DeleteFunc(c.gone, func(w Worker) bool { return !w.Down() || s.Since.Sub(*w.OfflineSince) > StallAfter })
+		stalled = append(stalled, s)
+	}
+	return stalled, nil
+}
+
+// mayRun reports whether a task may be of the queue, or take up one of its workers. Those in others do not consume it.
+func (s *StalledQueue) mayRun(t *RunningTask, others []Worker) bool {
+	isItsWorker := func(w Worker) bool { return w.Name == t.Worker }
+	listsQueue := func(w Worker) bool { return isItsWorker(w) && len(w.Queues) > 0 }
+	switch {
+	case t.Engine != s.Engine:
+		return false
+	case t.Queue == "" && s.showsEveryTake() && !s.stillSince.IsZero() && t.StartedAt.Sub(s.stillSince) > maxClockSkew:
+		return false // it was taken from another queue
+	case t.Queue == "":
+		return !slices.ContainsFunc(others, isItsWorker)
+	}
+	return t.Queue == s.Name || slices.ContainsFunc(s.Online, listsQueue)
+}
+
+// mayHideEnds reports whether the worker may run tasks unreported, as Celery's do without -E.
+func (w Worker) mayHideEnds() bool {
+	return !w.EventsOffSince.IsZero() || w.Engine == streamEngine && !w.ByStream && w.Processed == 0
+}
+
+// runsSoloTask reports whether the worker's silence is taken for a long task. See streamWorker.patience.
+func (w *Worker) runsSoloTask(now time.Time) bool {
+	return w.ByStream && w.State == "online" && w.LastHeartbeat != nil && now.Sub(*w.LastHeartbeat) > time.Minute
+}
+
+// overdueHeldTasks returns the tasks that an online Celery worker has prefetched, and that have been due for StallAfter.
+func overdueHeldTasks(tx store.Reader, projectNo int64) (overdue []heldTask, err error) {
+	held, err := tasksHeldSince(tx, projectNo, tx.Now().Add(-StallAfter))
+	if err != nil || len(held) == 0 {
+		return nil, err
+	}
+	h, err := loadHolders(tx, projectNo)
+	if err != nil {
+		return nil, err
+	}
+	processes := processFinder{tx: tx}
+	mayHaveETA := map[string][]heldTask{} // by holder
+	for _, t := range held {
+		steps, err := h.locate(&t, &processes)
+		if err != nil {
+			return nil, err
+		}
+		isExplained := func(w Worker) bool {
+			hasRestarted := !w.CrashedAt.Before(t.updatedAt)
+			hasMovedOn := h.started[w.Name].After(t.dueAt)
+			return hasRestarted || hasMovedOn || w.limitsRateOf(t.name)
+		}
+		workers := h.of(&t)
+		switch {
+		case t.isHolderGone, len(workers) == 0, slices.ContainsFunc(workers, isExplained):
+		case steps.streamHeardLastReceipt():
+			gap, err := gapAfter(tx, projectNo, t.updatedAt)
+			if err != nil {
+				return nil, err
+			}
+			t.beforeGap = gap != nil
+			overdue = append(overdue, t)
+		case haveReportedAfter(workers, t.updatedAt):
+			mayHaveETA[t.holder] = append(mayHaveETA[t.holder], t)
+		}
+	}
+	return append(overdue, h.tooManyForETAs(mayHaveETA)...), nil
+}
+
+// QueueEndsSince counts the attempts of a queue that have ended since the time, or within StallAfter if that is later. It reports
+// whether the queue is still known.
+func QueueEndsSince(tx store.Reader, projectNo int64, id uuid.UUID, since time.Time) (n int64, known bool, err error) {
+	w, err := newQueueWatch(tx, projectNo)
+	i := slices.IndexFunc(w.queues, func(q Queue) bool { return q.ID == id })
+	if err != nil || i < 0 {
+		return 0, false, err
+	}
+	ends, err := trend.EndsSince(tx, projectNo, earlier(tx.Now(), later(since, tx.Now().Add(-StallAfter))))
+	q := &w.queues[i]
+	n = ends.Of(q.Engine, q.Name)
+	isHeld := slices.ContainsFunc(w.held, func(t heldTask) bool { return q.mayHold(&t) })
+	if q.PendingCount != nil && q.stillSince.IsZero() && !isHeld { // nothing waits, so ends of unknown queues may be its own
+		n += ends.Of(q.Engine, "")
+	}
+	return n, true, err
+}

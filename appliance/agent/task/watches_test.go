@@ -1,0 +1,226 @@
+package task_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/celeryevent"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/store"
+)
+
+func (g *fleetRig) view(read func(store.Reader) error) {
+	g.t.Helper()
+	testkit.NoError(g.t, g.db.View(g.t.Context(), read))
+}
+
+func (g *fleetRig) wantStalled(when, want string) {
+	g.t.Helper()
+	g.view(func(tx store.Reader) error {
+		stalled, err := task.StalledQueues(tx, 1, nil)
+		var got []string
+		for _, q := range stalled {
+			got = append(got, fmt.Sprintf("%s %d+%d", q.Name, q.Queued, q.Held))
+		}
+		g.want(when, strings.Join(got, ", "), want)
+		return err
+	})
+}
+
+// newTrendRig also counts trends, and passes the brokers' health to the hook.
+func newTrendRig(t *testing.T, onBrokers task.BrokerHook) *streamRig {
+	r := newStreamRig(t)
+	r.router = testkit.Must(task.NewRouter(r.db, r.cmds, r.hub, task.RouterOptions{Clock: r.clock, Trends: true, OnBrokers: onBrokers}))
+	r.resume()
+	return r
+}
+
+func TestAHungWorkerStallsItsQueueWhileAnotherMoves(t *testing.T) {
+	r := newTrendRig(t, nil)
+	hung, other := r.worker("hung"), r.worker("other")
+	r.run(10 * time.Minute)
+	hung.starts("hangs")
+	r.counted("mail", 520, 4)
+	r.run(4 * time.Minute)
+	r.wantStalled("it was idle until a moment ago", "")
+	other.starts("quick")
+	other.finishes("quick")
+	other.starts("elsewhere")
+	r.run(90 * time.Second)
+	r.wantStalled("after five minutes", "mail 520+0")
+}
+
+func TestRedeliveriesToAHungWorkerHideNoStall(t *testing.T) {
+	r := newTrendRig(t, nil)
+	r.worker("hung").starts("hangs")
+	r.run(6 * time.Minute)
+	r.counted("mail", 143, 8) // the counts have just moved
+	r.wantStalled("nothing has ended", "mail 143+0")
+}
+
+func TestPrefetchedTasksWaitOnlyOnceTheyAreDue(t *testing.T) {
+	r := newTrendRig(t, nil)
+	w := r.worker("w")
+	r.run(time.Minute)
+	e := taskEvent("received", "countdown", "w")
+	e.ETA = r.clock.Now().Add(10 * time.Minute).Format(time.RFC3339)
+	r.hear(e)
+	r.counted("mail", 0, 1)
+	r.run(12 * time.Minute)
+	r.wantStalled("it has just come due", "")
+	r.run(4 * time.Minute)
+	r.wantStalled("the worker does not start it", "mail 0+1")
+	w.dies()
+	r.worker("w").pid = 2
+	r.run(10 * time.Second)
+	r.wantStalled("the broker delivers a dead process's tasks again", "")
+}
+
+func TestALongJobExplainsTheWaitForTwiceItsLongestRun(t *testing.T) {
+	r := newTrendRig(t, nil)
+	w := r.worker("w")
+	w.starts("first")
+	r.run(5 * time.Minute)
+	w.finishes("first")
+	w.starts("second")
+	r.counted("mail", 3, 1)
+	r.run(9 * time.Minute)
+	r.wantStalled("a long job", "")
+	r.run(2 * time.Minute)
+	r.wantStalled("too long", "mail 3+0")
+}
+
+func TestAnAgentShowsAStallByItsPrefetchedTasks(t *testing.T) {
+	g := newFleetRig(t)
+	p := g.celery("w", 1)
+	g.exec(`UPDATE workers SET concurrency = 1, metadata = '{"worker_prefetch_multiplier":4}'`)
+	report := func(prefetch int) {
+		g.exec(`UPDATE workers SET report = json_object('prefetch', ?, 'heard_at', ?)`, prefetch, g.clock.Now())
+	}
+	for _, kind := range []string{"task.received", "task.started", "task.succeeded"} {
+		p.says("celery", kind, "earlier", "w")
+	}
+	g.pass(time.Minute, p)
+	for i := range 3 {
+		p.says("celery", "task.received", fmt.Sprint("held", i), "w")
+	}
+	g.exec(`UPDATE tasks SET queue = 'mail'`)
+	g.pass(7*time.Minute, p)
+	report(7)
+	g.wantStalled("the prefetch count has room for three countdowns", "")
+	report(4)
+	g.wantStalled("it has none", "mail 0+3")
+}
+
+func TestRepeatsAreToldFromRetries(t *testing.T) {
+	for name, c := range map[string]struct{ events, want string }{
+		"it kills its child":            {strings.Repeat("received started rejected ", 6), "6 starts, 0 successes"},
+		"a countdown, three times":      {strings.Repeat("received ", 3) + strings.Repeat("started succeeded ", 3), "3 starts, 3 successes"},
+		"its copies run side by side":   {strings.Repeat("received ", 4) + strings.Repeat("started started succeeded succeeded ", 2), "4 starts, 4 successes"},
+		"two deploys, then it succeeds": {strings.Repeat("received started ", 3) + "succeeded", ""},
+		"a loop that has ended":         {strings.Repeat("received started ", 6) + "succeeded", ""},
+		"interrupted by two deploys":    {strings.Repeat("received started ", 3), ""},
+		"declared retries":              {strings.Repeat("received started retried ", 8), ""},
+		"retries that overtake":         {"received started " + strings.Repeat("received started retried ", 8), ""},
+		"retried after each failure":    {strings.Repeat("received started failed ", 8) + "received started", ""},
+		"an id that is used again":      {strings.Repeat("received started succeeded ", 8), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newStreamRig(t)
+			w := r.worker("w")
+			for kind := range strings.FieldsSeq(c.events) {
+				pause := 2 * time.Second
+				if kind != "received" && strings.Contains(c.events, "started started") { // all come due at the same ETA
+					pause = 2 * time.Millisecond
+				}
+				r.clock.Advance(pause)
+				w.reports(kind, "t")
+			}
+			r.view(func(tx store.Reader) error {
+				found, err := task.RepeatingTasks(tx, 1)
+				got := ""
+				for _, x := range found {
+					got += fmt.Sprintf("%d starts, %d successes", x.Starts, x.Successes)
+				}
+				r.want("repeats", got, c.want)
+				return err
+			})
+		})
+	}
+}
+
+// runsSolo runs a task as the solo pool does on Redis, which sends nothing until it has ended.
+func (p *heardWorker) runsSolo(taskID string, d time.Duration) {
+	began := p.r.clock.Now()
+	p.dies()
+	p.r.run(d)
+	for _, kind := range []string{"received", "started"} {
+		e := taskEvent(kind, taskID, p.name)
+		e.At = began
+		p.r.hear(e)
+	}
+	p.reports("succeeded", taskID)
+	p.processed++
+	p.r.alive = append(p.r.alive, p)
+	p.says(celeryevent.WorkerHeartbeat)
+}
+
+func TestASoloWorkerMayBeSilentForTwiceItsLongestTask(t *testing.T) {
+	r := newStreamRig(t)
+	w := r.worker("solo")
+	r.run(2 * time.Minute)
+	w.runsSolo("first", 50*time.Second)
+	w.runsSolo("second", 90*time.Second)
+	w.runsSolo("third", 170*time.Second)
+	r.wantAlerts("its tasks", "")
+	w.dies()
+	r.run(8 * time.Minute)
+	r.wantAlerts("its death", "solo missed_heartbeats")
+	r.view(func(tx store.Reader) error {
+		down, err := task.DownWorkers(tx, 1)
+		if len(down) != 1 || !strings.Contains(down[0].WhyOffline(), "--pool solo") {
+			t.Errorf("the doubt is not mentioned: %+v", down)
+		}
+		return err
+	})
+}
+
+func TestAQueueIsUnservedOnlyAfterAWarmShutdownHasEnded(t *testing.T) {
+	r := newStreamRig(t)
+	w := r.worker("w")
+	w.starts("slow")
+	r.run(2 * time.Minute)
+	w.shutsDown()
+	r.counted("mail", 3, 0)
+	r.run(12 * time.Minute)
+	r.wantAlerts("while its task runs", "")
+	w.finishes("slow")
+	r.run(2 * time.Minute)
+	if len(r.alerts) != 1 || !strings.Contains(r.alerts[0], "mail") {
+		t.Errorf("afterwards: %v", r.alerts)
+	}
+}
+
+func TestABusySoloPoolSaysNothingAboutTheBroker(t *testing.T) {
+	failures := 0
+	r := newTrendRig(t, func(_ *store.Tx, _ agent.Peer, health []task.BrokerHealth) error {
+		if !health[0].Works {
+			failures++
+		}
+		return nil
+	})
+	p := r.celery("w", 1)
+	r.exec(`UPDATE workers SET report = '{"pool":"solo"}'`)
+	p.heartbeat = `{"adapter_health":{"error":"provider timed out"}}`
+	for want, kind := range []string{"task.started", "task.succeeded"} {
+		p.says("celery", kind, "long", "w")
+		p.beat()
+		if failures != want {
+			t.Errorf("%d failed checks after %s, want %d", failures, kind, want)
+		}
+	}
+}

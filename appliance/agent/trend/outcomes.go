@@ -1,0 +1,71 @@
+package trend
+
+import (
+	"time"
+
+	"signalbox/store"
+)
+
+// longestWithin is how far back LongestRuns looks, so that it knows a weekly job.
+const longestWithin = 8 * day
+
+// Outcomes counts the attempts that succeeded or failed. One that its engine retries is neither.
+type Outcomes struct{ Succeeded, Failed int64 }
+
+// Plus adds two counts.
+func (o Outcomes) Plus(other Outcomes) Outcomes {
+	return Outcomes{o.Succeeded + other.Succeeded, o.Failed + other.Failed}
+}
+
+// Total counts both outcomes.
+func (o Outcomes) Total() int64 { return o.Succeeded + o.Failed }
+
+// OutcomesOf returns, for each of the task names, its outcomes in each step of the range.
+func OutcomesOf(tx store.Reader, projectNo int64, tasks []string, r Range) (map[string][]Outcomes, error) {
+	w, buckets, err := load(tx, projectNo, ByTask, r)
+	byTask := map[string][]Outcomes{}
+	for _, name := range tasks {
+		byTask[name] = make([]Outcomes, w.Steps)
+	}
+	for i := 0; i < len(buckets) && err == nil; i++ {
+		err = eachCell(buckets[i], func(name []byte, n *counts, _ []byte) error {
+			if steps := byTask[string(name)]; steps != nil {
+				steps[i] = Outcomes{n.succeeded, n.failed}
+			}
+			return nil
+		})
+	}
+	return byTask, err
+}
+
+// LongestRuns returns, by task name, the longest run of the last eight days.
+func LongestRuns(tx store.Reader, projectNo int64) (map[string]time.Duration, error) {
+	_, buckets, err := load(tx, projectNo, ByTask, Range{Last: longestWithin, Step: 6 * time.Hour})
+	longest := map[string]time.Duration{}
+	for i := 0; i < len(buckets) && err == nil; i++ {
+		err = eachCell(buckets[i], func(name []byte, n *counts, _ []byte) error {
+			longest[string(name)] = max(longest[string(name)], time.Duration(n.maxMS)*time.Millisecond)
+			return nil
+		})
+	}
+	return longest, err
+}
+
+// QueueEnds counts the attempts that ended, by queue.
+type QueueEnds map[string]int64
+
+// Of returns the count of one queue. The empty name has the attempts whose queue is not known.
+func (e QueueEnds) Of(engine, queue string) int64 { return e[queueKey(engine, queue)] }
+
+// EndsSince counts from the minute that holds the time, which must be within the last hours.
+func EndsSince(tx store.Reader, projectNo int64, since time.Time) (QueueEnds, error) {
+	_, buckets, err := load(tx, projectNo, ByQueue, Range{Since: since, Step: time.Minute})
+	ends := QueueEnds{}
+	for i := 0; i < len(buckets) && err == nil; i++ {
+		err = eachCell(buckets[i], func(key []byte, n *counts, _ []byte) error {
+			ends[string(key)] += n.attempts()
+			return nil
+		})
+	}
+	return ends, err
+}

@@ -1,0 +1,116 @@
+package copies
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/store"
+)
+
+// tidyTime is how long a user may take to move a folder from one place to the next.
+const tidyTime = 2 * time.Minute
+
+// Loss is a copy that is gone or lacks files, and has an alert. Lost content has one Loss, however many copies it had.
+type Loss struct {
+	Alert     Alert
+	DaemonNo  int64
+	Key, Name string
+	Gone      bool // false: it lacks files
+	Since     time.Time
+	Restore   uuid.UUID // the job that can bring it back, if it survives only in a trash
+	// MayBeMoved: it has only just gone, or its daemon is still hashing folders that may turn out to be it.
+	MayBeMoved bool
+}
+
+// Losses returns what Alerts sums up.
+func (s *Service) Losses(ctx context.Context) (list []Loss, err error) {
+	err = s.store.View(ctx, func(tx store.Reader) error {
+		list = nil
+		absences, err := selectAlerted(tx)
+		if err != nil || len(absences) == 0 {
+			return err
+		}
+		jobs, err := restorable(tx, "")
+		if err != nil {
+			return err
+		}
+		lost, hashing := map[string]bool{}, map[int64]bool{}
+		for _, a := range absences {
+			if a.alert == AlertLost && lost[a.key] {
+				continue
+			}
+			lost[a.key] = lost[a.key] || a.alert == AlertLost
+			if _, known := hashing[a.daemonNo]; !known {
+				hashing[a.daemonNo], err = isHashing(tx, a.daemonNo)
+			}
+			if err != nil {
+				return err
+			}
+			age := tx.Now().Sub(a.since).Abs()
+			isRecent := age < tidyTime || a.isTree() && hashing[a.daemonNo] && age < maxSearchWait
+			list = append(list, Loss{Alert: a.alert, DaemonNo: a.daemonNo, Key: a.key, Name: inventory.NameOf(a.was), Gone: a.state == gone,
+				Since: a.since, Restore: jobs[a.key], MayBeMoved: a.state == gone && isRecent})
+		}
+		return nil
+	})
+	return list, err
+}
+
+// Sequel is what has become of a copy that had an alert.
+type Sequel int
+
+// The sequels.
+const (
+	StillOpen Sequel = iota // nothing is known yet
+	Intact
+	NowLost
+	Dropped // dismissed, deleted, found under another name, or scrubbed as it is now
+)
+
+// AfterLoss finds the sequel of a Loss at a daemon, or with 0 at all of them.
+func (s *Service) AfterLoss(ctx context.Context, key string, daemonNo int64) (sequel Sequel, err error) {
+	err = s.store.View(ctx, func(tx store.Reader) error {
+		absences, err := selectAbsences(tx, key)
+		if err != nil {
+			return err
+		}
+		left, err := remainsOf(tx, key, absences)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(absences, func(a *absence) bool { return daemonNo == 0 || a.daemonNo == daemonNo })
+		switch {
+		case daemonNo == 0 && len(left.intactAt) > 0, i < 0 && left.intactAt[daemonNo] > 0:
+			sequel = Intact
+		case i >= 0 && absences[i].alert == AlertLost && daemonNo != 0:
+			sequel = NowLost
+		case i >= 0, left.undecided:
+			sequel = StillOpen
+		default:
+			sequel = Dropped
+		}
+		return nil
+	})
+	return sequel, err
+}
+
+// AfterRot finds the sequel of a copy that had corrupt files.
+func (s *Service) AfterRot(ctx context.Context, daemonNo int64, resourceID string) (sequel Sequel, err error) {
+	err = s.store.View(ctx, func(tx store.Reader) error {
+		listed, rotten, awaited, err := selectRotState(tx, place{daemonNo, resourceID})
+		switch {
+		case listed && !rotten:
+			sequel = Intact
+		case listed, awaited:
+			sequel = StillOpen
+		default:
+			sequel = Dropped
+		}
+		return err
+	})
+	return sequel, err
+}

@@ -1,0 +1,221 @@
+package policy
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/store"
+)
+
+// TroubleKind sorts the reasons for unmet content, so that one which lasts hides no other. The values are stored.
+type TroubleKind string
+
+const (
+	otherTrouble  TroubleKind = ""
+	noSpace       TroubleKind = "space"
+	jobFailed     TroubleKind = "failed"
+	jobBlocked    TroubleKind = "blocked"
+	nameCollision TroubleKind = "collision"
+	wrongPath     TroubleKind = "path"
+	refreshHeld   TroubleKind = "held"
+	copyDamaged   TroubleKind = "damaged"
+)
+
+var troubleTexts = map[TroubleKind]string{noSpace: ": a target has no space", jobFailed: ": a job has failed", jobBlocked: ": a job cannot start",
+	refreshHeld: ": a refresh is held", copyDamaged: ": a copy is missing or corrupt",
+	nameCollision: ": two folders have the same name", wrongPath: ": a path or root in its rule is wrong"}
+
+// Suffix ends the title of an alert. It names nothing private.
+func (k TroubleKind) Suffix() string { return troubleTexts[k] }
+
+// HasOwnAlert reports a kind that is notified under another condition.
+func (k TroubleKind) HasOwnAlert() bool { return k.IsHold() || k == copyDamaged }
+
+// IsHold reports the kind of a refresh that waits for approval.
+func (k TroubleKind) IsHold() bool { return k == refreshHeld }
+
+// Trouble is the content that is unmet for one kind of reason.
+type Trouble struct {
+	Count int       `json:"count,omitzero"`
+	Why   string    `json:"why,omitzero"` // of the first
+	Since time.Time `json:"since,omitzero"`
+}
+
+// OpenTroubles are those of an unmet policy.
+func (p *Policy) OpenTroubles() map[TroubleKind]Trouble {
+	if len(p.troubles) == 0 { // its last plan was made by an earlier release
+		return map[TroubleKind]Trouble{otherTrouble: {Count: p.Unmet, Why: p.UnmetWhy, Since: p.UnmetSince}}
+	}
+	open := maps.Clone(p.troubles)
+	maps.DeleteFunc(open, func(_ TroubleKind, t Trouble) bool { return t.Count == 0 })
+	return open
+}
+
+// kindOf is for an unmet decision. It also returns the failed item that explains it, if one does.
+func (pl *planner) kindOf(d *Decision) (TroubleKind, *attempt) {
+	a := pl.lastTrouble(d.Key)
+	switch {
+	case d.kind != otherTrouble:
+		return d.kind, nil
+	case len(d.Held) > 0:
+		return refreshHeld, nil
+	case a != nil && a.state == batch.Failed:
+		return jobFailed, a
+	case a != nil:
+		return jobBlocked, a
+	case d.corrupt, slices.ContainsFunc(pl.absent[d.Key], func(x copies.Absence) bool { return x.Alerted || x.Checking }):
+		return copyDamaged, nil
+	}
+	return otherTrouble, nil
+}
+
+// Shortfall is content, by name, that a policy has found unmet. A problem of the whole policy has no name.
+type Shortfall struct {
+	Name    string
+	Verdict Verdict // Unmet, Met, or Waiting for all in between, such as a retry
+	Kind    TroubleKind
+	Why     string
+	Since   time.Time // when it became unmet, or met again
+
+	// These are of the item that has failed or cannot start, and zero without one.
+	SourceNo, TargetNo int64
+	Job                uuid.UUID
+	jobNo              int64
+}
+
+// metKept is how long a Shortfall that is met again stays, as the evidence for its all-clear.
+const metKept = day
+
+// Shortfalls reads those of all policies, by policy number and name.
+func (s *Service) Shortfalls(ctx context.Context) (all map[int64]map[string]Shortfall, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		all, err = selectShortfalls(tx)
+		return err
+	})
+	return all, err
+}
+
+// troubles sums up the unmet decisions by kind.
+func (pl *planner) troubles(unmet []Decision) map[TroubleKind]Trouble {
+	p, all := pl.p, map[TroubleKind]Trouble{}
+	for i := range unmet {
+		d := &unmet[i]
+		kind, _ := pl.kindOf(d)
+		t := all[kind]
+		if t.Count == 0 {
+			t = Trouble{Why: d.summary(), Since: p.troubles[kind].Since}
+			if t.Since.IsZero() || p.Unmet == 0 {
+				t.Since = pl.now
+			}
+		}
+		t.Count++
+		all[kind] = t
+	}
+	return all
+}
+
+func (pl *planner) shortfallOf(d *Decision) Shortfall {
+	kind, a := pl.kindOf(d)
+	x := Shortfall{Name: d.Name, Verdict: Unmet, Kind: kind, Why: archive.Clip(d.Why, 2048), Since: pl.now}
+	if kind.IsHold() && len(d.Held) > 0 {
+		x.Why = archive.Clip(d.Held[0].Why, 2048)
+	}
+	if a != nil {
+		x.SourceNo, x.TargetNo, x.jobNo = a.sourceNo, a.targetNo, a.jobNo
+	}
+	return x
+}
+
+// shortfallChanges returns the shortfalls to store, and the names of those to delete.
+func (pl *planner) shortfallChanges(plan Plan, unmet []Decision) (changed []Shortfall, gone []string) {
+	stored, current := pl.shortfalls[pl.p.No], map[string]Shortfall{}
+	for i := range slices.Backward(unmet) { // the first of a name stands for all
+		x := pl.shortfallOf(&unmet[i])
+		if was, known := stored[x.Name]; known && was.Verdict != Met {
+			x.Since = was.Since
+		}
+		current[x.Name] = x
+	}
+	isMet := map[string]bool{"": true}
+	for i := range plan.Decisions {
+		d := &plan.Decisions[i]
+		others, seen := isMet[d.Name]
+		isMet[d.Name] = d.Verdict == Met && (others || !seen)
+	}
+	for name, x := range stored {
+		_, isUnmet := current[name]
+		met, planned := isMet[name]
+		switch {
+		case isUnmet:
+			continue
+		case !planned, x.Verdict == Met && pl.now.Sub(x.Since).Abs() >= metKept:
+			gone = append(gone, name)
+			continue
+		case x.Verdict == Met:
+		case met:
+			x.Verdict, x.Since = Met, pl.now
+		default:
+			x.Verdict = Waiting
+		}
+		current[name] = x
+	}
+	for name, x := range current {
+		was := stored[name]
+		x.Job = was.Job // it follows from jobNo
+		if x != was {
+			changed = append(changed, x)
+		}
+	}
+	return changed, gone
+}
+
+// summary is valid UTF-8, so that it equals what was stored of it as JSON.
+func (d *Decision) summary() string {
+	if d.Name == "" {
+		return d.Why
+	}
+	return strings.ToValidUTF8(archive.Clip(d.Name+": "+d.Why, 2048), "?")
+}
+
+// recordUnmet stores what is unmet in a plan.
+func (s *Service) recordUnmet(w *world, p *Policy, plan Plan, write func(func(*store.Tx, *Policy) error) error) error {
+	if w.machine(p.Rule.Source).No == 0 && (len(plan.Decisions) == 0 || plan.Decisions[0].Verdict != Unmet) {
+		plan.Decisions = append([]Decision{{Verdict: Unmet, Why: "its source is forgotten"}}, plan.Decisions...)
+	}
+	unmet := slices.DeleteFunc(slices.Clone(plan.Decisions), func(d Decision) bool { return d.Verdict != Unmet })
+	for _, problem := range plan.Problems {
+		if !slices.ContainsFunc(unmet, func(d Decision) bool { return strings.HasSuffix(d.Why, problem) }) {
+			unmet = append(unmet, Decision{Verdict: Unmet, Why: problem, kind: wrongPath})
+		}
+	}
+	why := ""
+	if len(unmet) > 0 {
+		why = unmet[0].summary()
+	}
+	pl := w.planner(p)
+	troubles := pl.troubles(unmet)
+	changed, gone := pl.shortfallChanges(plan, unmet)
+	if len(unmet) == p.Unmet && why == p.UnmetWhy && maps.Equal(troubles, p.troubles) && len(changed)+len(gone) == 0 {
+		return nil
+	}
+	return write(func(tx *store.Tx, p *Policy) error {
+		p.Unmet, p.UnmetWhy, p.troubles = len(unmet), why, troubles
+		if p.Unmet == 0 {
+			p.UnmetSince = time.Time{}
+		} else if p.UnmetSince.IsZero() {
+			p.UnmetSince = w.now
+		}
+		if err := updateShortfalls(tx, p.No, changed, gone); err != nil {
+			return err
+		}
+		return putPolicy(tx, p)
+	})
+}

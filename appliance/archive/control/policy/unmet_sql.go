@@ -1,0 +1,42 @@
+package policy
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
+
+func selectShortfalls(tx store.Reader) (map[int64]map[string]Shortfall, error) {
+	all := map[int64]map[string]Shortfall{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var (
+			policyNo int64
+			x        Shortfall
+			job      uuid.NullUUID
+		)
+		err := row.Scan(&policyNo, &x.Name, &x.Verdict, &x.Kind, &x.Why, &x.Since, &x.SourceNo, &x.TargetNo, &x.jobNo, &job)
+		if all[policyNo] == nil {
+			all[policyNo] = map[string]Shortfall{}
+		}
+		x.Job = job.UUID
+		all[policyNo][x.Name] = x
+		return err
+	}, `SELECT s.batch_no, s.name, s.verdict, s.kind, s.why, s.since, s.source_no, s.target_no, s.job_no, j.id
+		FROM archive_policy_shortfalls s LEFT JOIN archive_jobs j USING (job_no)`)
+}
+
+func updateShortfalls(tx *store.Tx, policyNo int64, changed []Shortfall, gone []string) error {
+	for _, x := range changed {
+		_, err := tx.Exec(`INSERT OR REPLACE INTO archive_policy_shortfalls (batch_no, name, verdict, kind, why, since, source_no, target_no, job_no)
+			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`, policyNo, x.Name, string(x.Verdict), string(x.Kind), x.Why, x.Since, x.SourceNo, x.TargetNo, x.jobNo)
+		if err != nil {
+			return err
+		}
+	}
+	for _, name := range gone {
+		if _, err := tx.Exec(`DELETE FROM archive_policy_shortfalls WHERE batch_no = ? AND name = ?`, policyNo, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}

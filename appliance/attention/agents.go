@@ -1,0 +1,126 @@
+package attention
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
+)
+
+func agentCase(row *condition.Condition, id uuid.UUID) notify.CaseID {
+	return notify.CaseID{Condition: row.Name, Key: "agent-" + id.String()}
+}
+
+// agents makes one line of an agent and the commands that wait for it: they have one cause.
+func (v survey) agents() error {
+	if !v.sees(condition.AgentOffline) { // both conditions name the agent
+		return nil
+	}
+	agents, err := selectAwaitedAgents(v.tx, v.project.No)
+	for i := 0; err == nil && i < len(agents); i++ {
+		err = v.agent(&agents[i])
+	}
+	return err
+}
+
+func (v survey) agent(a *awaitedAgent) error {
+	now := v.tx.Now()
+	// After a start, agents get the whole grace to come back.
+	offline := a.state == agent.Offline && min(now.Sub(a.offlineAt), now.Sub(v.start)) >= v.src.OfflineGrace
+	awaited := a.commands > 0 && (a.state != agent.Online || now.Sub(a.issuedAt) >= patience) && v.sees(condition.CommandWaiting)
+	c := Concern{Key: agentCase(condition.AgentOffline, a.id).Key, Name: a.name}
+	c.links = map[string]string{"agent_id": a.id.String(), "agent": a.name}
+	if awaited {
+		c.Level, c.Count, c.Until = condition.Expiring, a.commands, a.timeoutAt
+		c.Detail = human.Plural(a.commands, "command waits", "commands wait") + " for it"
+		v.waitingCommands(a, c, offline)
+	}
+	if a.state != agent.Offline {
+		return nil
+	}
+	c.ID, c.Since, c.pending = a.id, a.offlineAt, !offline
+	if v.watching {
+		if err := v.describeOfflineAgent(a, &c); err != nil {
+			return err
+		}
+	}
+	v.add(condition.AgentOffline, c)
+	return nil
+}
+
+func (v survey) waitingCommands(a *awaitedAgent, c Concern, agentIsListed bool) {
+	c.ID, c.Since = a.oldest, a.issuedAt
+	c.Title = human.Plural(a.commands, "command waits", "commands wait") + " for agent " + a.name
+	c.Detail = "the agent is " + string(a.state)
+	if a.state == agent.Unknown {
+		c.Detail = "the agent has never connected"
+	}
+	c.causes = []notify.CaseID{agentCase(condition.AgentOffline, a.id)}
+	if agentIsListed {
+		v.addCase(condition.CommandWaiting, c)
+		return
+	}
+	v.add(condition.CommandWaiting, c)
+}
+
+// describeOfflineAgent takes a dead worker for the cause, because the agent runs inside it, and its owner thinks of the worker.
+func (v survey) describeOfflineAgent(a *awaitedAgent, c *Concern) error {
+	workers, err := selectWorkersOfAgent(v.tx, v.project.No, a.id, a.offlineAt.Add(-overFor))
+	if err != nil {
+		return err
+	}
+	var shutDown []string
+	for _, w := range workers {
+		switch leftWithIt := w.offlineSince.After(a.offlineAt.Add(-leavesTogether)); {
+		case leftWithIt && w.reason == agent.EndShutdown:
+			shutDown = append(shutDown, w.name)
+		case leftWithIt:
+			c.causes = append(c.causes, caseOf(condition.WorkerOffline, w.id))
+		}
+	}
+	if len(shutDown) > 0 {
+		c.headline = "agent " + a.name + " is offline: worker " + andOthers(shutDown[0], int64(len(shutDown))) + " shut down, and none has started"
+	}
+	c.explanation = "It was last seen at " + cmp.Or(a.lastSeenAt, a.offlineAt).UTC().Format(time.RFC3339) + "."
+	c.leads, c.atOnce, c.reword = true, true, asReleased(c.explanation, a.offlineAt, a.id)
+	c.links = map[string]string{"agent": a.name, "offline_since": a.offlineAt.UTC().Format(time.RFC3339)}
+	return nil
+}
+
+// leavesTogether is how long before its agent a worker may go offline by the same event. Silence is noticed for each by itself.
+const leavesTogether = 2 * time.Minute
+
+// enginesAgents returns the cases of an engine's agents if none of them is online.
+func (v survey) enginesAgents(engine string) (causes []notify.CaseID, err error) {
+	ids, err := selectAgentsIfAllAway(v.tx, v.project.No, engine)
+	for _, id := range ids {
+		causes = append(causes, agentCase(condition.AgentOffline, id))
+	}
+	return causes, err
+}
+
+func (v survey) endOfAgent(x notify.Subject) (notify.Ending, error) {
+	a, found, err := selectAgentState(v.tx, x.ID)
+	switch {
+	case err != nil:
+		return notify.Ending{}, err
+	case !found || a.isRevoked:
+		return removed("", "The agent has been revoked."), nil
+	case a.isOnline:
+		return recovered("agent "+a.name+" is back", ""), nil
+	}
+	return notify.Ending{}, nil
+}
+
+func (v survey) endOfWaitingCommands(x notify.Subject) (notify.Ending, error) {
+	wasTaken, err := commandWasDispatched(v.tx, x.ID)
+	if wasTaken {
+		return recovered("", "The agent has taken them."), err
+	}
+	return removed("", "They have timed out or were cancelled."), err
+}

@@ -1,0 +1,112 @@
+package attention
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
+)
+
+// copyKey names a copy by its resource or its content, so that an ender can look it up.
+func copyKey(daemon uuid.UUID, what string) string { return "copy-" + daemon.String() + "-" + what }
+
+const lostKeyPrefix = "content-"
+
+func (v survey) corruptCopies(ctx context.Context) error {
+	list, err := v.src.Archive.Copies.Rotten(ctx, v.limit())
+	for _, content := range list {
+		for _, x := range content.Copies {
+			if x.Damaged == 0 {
+				continue
+			}
+			label := content.Name
+			files := archive.RottenFiles(x.Report)
+			if len(files) > 0 {
+				label = copies.FileName(files[0])
+			}
+			c := Concern{Key: "rot-" + uuid.NewSHA1(x.DaemonID, []byte(x.ResourceID)).String(), ID: x.DaemonID,
+				Name: label + " at " + x.Daemon, Detail: x.RotText(), Next: "signalbox copies show " + content.ShortKey(),
+				Count: int64(x.Damaged), Since: x.DamagedSince}
+			c.reword = labelledAs(x.Daemon)
+			v.addEntry(condition.CopyCorrupt, c)
+			c.Key, c.Name = copyKey(x.DaemonID, x.ResourceID), content.Name
+			c.stage, c.stageGrows = fmt.Sprintf("%010d", x.Damaged), true // a partial repair is no turn for the worse
+			c.group, c.sharesCause = x.DaemonID.String(), true
+			c.headline = "the copy of " + content.Name + " at " + x.Daemon + " has " + human.Count(x.Damaged, "corrupt file")
+			c.plural = "{n} copies at " + x.Daemon + " have corrupt files: {names}"
+			v.addCase(condition.CopyCorrupt, c)
+		}
+	}
+	return err
+}
+
+// absences finds lost content and missing files. The list sums them up by daemon, because one accident can take thousands.
+func (v survey) absences(ctx context.Context, f *archiveFacts) error {
+	sums, err := v.src.Archive.Copies.Alerts(ctx)
+	for _, s := range sums {
+		if s.Repeated {
+			continue
+		}
+		label := inventory.NameOf(s.First)
+		if s.Count > 1 {
+			label += fmt.Sprintf(" and %d more", s.Count-1)
+		}
+		label += " at " + s.Daemon
+		row, c := absenceAt(f.daemonByID(s.DaemonID), s.Alert, s.Restore)
+		c.Name, c.Detail, c.Count, c.Since = label, label, s.Count, s.Since
+		if s.Count > 1 {
+			c.Next = ""
+		}
+		v.addEntry(row, c)
+	}
+	if err != nil || !v.watching || len(sums) == 0 {
+		return err
+	}
+	losses, err := v.src.Archive.Copies.Losses(ctx)
+	for _, x := range losses {
+		v.addCase(loss(f.daemon(x.DaemonNo), x))
+	}
+	return err
+}
+
+// absenceAt has what an entry and its cases share.
+func absenceAt(d *daemonFacts, alert copies.Alert, restore uuid.UUID) (*condition.Condition, Concern) {
+	row, title, prefix := condition.Absence(alert == copies.AlertLost, restore != uuid.Nil)
+	key := prefix + d.ID.String()
+	c := Concern{Key: key, ID: d.ID, Title: title}
+	if restore != uuid.Nil {
+		c.Next = "signalbox jobs restore " + restore.String()
+	}
+	c.reword = func(o *notify.Occurrence) { o.Title, o.GroupKey, o.Label = title, key, d.Name }
+	return row, c
+}
+
+func loss(d *daemonFacts, x copies.Loss) (*condition.Condition, Concern) {
+	row, c := absenceAt(d, x.Alert, x.Restore)
+	c.group, c.sharesCause = c.Key, true
+	c.Key, c.Name, c.Since = copyKey(d.ID, x.Key), x.Name, x.Since
+	c.pending, c.causes = x.MayBeMoved, d.storageOutages()
+	c.plural = "{n} copies at " + d.Name + " are gone or no longer complete: {names}"
+	switch {
+	case x.Alert == copies.AlertLost:
+		c.Key, c.Detail = lostKeyPrefix+x.Key, "It was deleted, or its disk is not mounted."
+		c.headline = x.Name + " is lost: its last copy is gone from " + d.Name
+		c.plural = "{n} items are lost: their last copies are gone from " + d.Name + " ({names})"
+	case x.Gone:
+		c.headline = "the copy of " + x.Name + " is gone from " + d.Name
+	default:
+		c.headline = "the copy of " + x.Name + " at " + d.Name + " is no longer complete"
+	}
+	if x.Restore != uuid.Nil {
+		c.headline += "; you can restore it from a trash"
+		c.plural += "; you can restore them from a trash"
+	}
+	return row, c
+}

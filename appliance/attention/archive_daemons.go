@@ -1,0 +1,154 @@
+package attention
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/archive/control/route"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
+)
+
+// plugTime is how long a route may be out of order around the time at which a removable disk goes or comes.
+const plugTime = 2 * time.Minute
+
+func (v survey) daemons(_ context.Context, f *archiveFacts) error {
+	now := v.src.Clock.Now()
+	for _, d := range f.daemons {
+		switch {
+		case d.away.Allowed == 0 && !d.Online:
+			v.offlineDaemon(f, d)
+		case d.away.Allowed > 0 && !d.away.Since.IsZero() && !d.away.Excused(now):
+			c := Concern{Key: d.awayKey(), ID: d.ID, Name: d.Name, Since: d.away.Since, Detail: "it may be away for " + human.FlooredSpan(d.away.Allowed)}
+			c.headline = "backup disk " + d.Name + " has been away for " + human.Span(now.Sub(d.away.Since)) + ": connect it"
+			c.plural = "{n} backup disks have been away for too long: {names}"
+			v.add(condition.AwayTooLong, c)
+		}
+		if d.Paused { // also while it is offline, or each return would notify again
+			v.add(condition.DaemonPaused, Concern{ID: d.ID, Name: d.Name, Detail: "two databases use its id", Since: d.EpochSince})
+		}
+	}
+	return nil
+}
+
+func (d *daemonFacts) awayKey() string { return "away-" + d.ID.String() }
+
+// offlineDaemon never lets the case of a mere source come due, since desktops are off at night. It only holds back its effects,
+// until the backup is too old.
+func (v survey) offlineDaemon(f *archiveFacts, d *daemonFacts) {
+	c := Concern{ID: d.ID, Name: d.Name, Since: d.OfflineAt}
+	c.plural = "{n} archive daemons are offline: {names}"
+	v.addEntry(condition.DaemonOffline, c)
+	for _, p := range f.onlySourceOf(d) {
+		c.pending, c.group = true, "sources"
+		c.causes = append(c.causes, notify.CaseID{Condition: condition.BackupStale.Name, Key: staleKey(p)})
+	}
+	v.addCase(condition.DaemonOffline, c)
+}
+
+// onlySourceOf returns the enabled policies that read from a daemon, or none if one of them keeps copies there.
+func (f *archiveFacts) onlySourceOf(d *daemonFacts) (list []*policy.Policy) {
+	isHere := func(place policy.Place) bool { return place.Daemon == d.ID }
+	for _, p := range f.policies {
+		switch {
+		case !p.Enabled:
+		case p.Rule.Source == d.ID:
+			list = append(list, p)
+		case slices.ContainsFunc(p.Rule.On, isHere), slices.ContainsFunc(p.Rule.To, isHere):
+			return nil
+		}
+	}
+	return list
+}
+
+// storage leaves out the daemons that are offline, whose last report may no longer be true. Their enders keep the alerts open.
+func (v survey) storage(_ context.Context, f *archiveFacts) error {
+	for _, d := range f.daemons {
+		c := Concern{ID: d.ID, Name: d.Name, Detail: d.storage.Detail, Since: d.storage.RaisedAt}
+		switch {
+		case !d.Online:
+		case d.storage.Kind == archive.AlertTorrentClient:
+			c.Key = d.clientKey()
+			v.add(condition.TorrentClient, c)
+		case d.storage.Kind == archive.AlertContentRoot && d.away.Allowed == 0:
+			c.Key = "root-" + d.ID.String()
+			v.addEntry(condition.ContentRoot, c)
+			v.missingRoots(d, c)
+		}
+	}
+	return nil
+}
+
+func (v survey) missingRoots(d *daemonFacts, entry Concern) {
+	for _, root := range archive.SplitRootProblems(d.storage.Detail) {
+		c := entry
+		c.Key, c.Detail, c.group, c.reword = d.rootKey(root.ID), root.Text, d.ID.String(), labelledAs(d.Name)
+		if root.ID != "" {
+			c.Name = root.ID
+			c.headline = "the disk of root " + root.ID + " at " + d.Name + " is missing or not mounted"
+			c.plural = "the disks of {n} roots at " + d.Name + " are missing or not mounted: {names}"
+		}
+		v.addCase(condition.ContentRoot, c)
+	}
+}
+
+func (d *daemonFacts) clientKey() string { return "client-" + d.ID.String() }
+
+func (d *daemonFacts) rootKey(root string) string { return "root-" + d.ID.String() + "-" + root }
+
+// storageOutages names the cases about the daemon's disks and torrent client.
+func (d *daemonFacts) storageOutages() []notify.CaseID {
+	causes := []notify.CaseID{{Condition: condition.AwayTooLong.Name, Key: d.awayKey()}, {Condition: condition.TorrentClient.Name, Key: d.clientKey()}}
+	if d.storage.Kind == archive.AlertContentRoot {
+		for _, root := range archive.SplitRootProblems(d.storage.Detail) {
+			causes = append(causes, notify.CaseID{Condition: condition.ContentRoot.Name, Key: d.rootKey(root.ID)})
+		}
+	}
+	return causes
+}
+
+func (v survey) routes(ctx context.Context, f *archiveFacts) error {
+	routes, err := v.allRoutes(ctx, f)
+	for _, r := range routes {
+		source, target := f.daemon(r.Source.Ref.No), f.daemon(r.Target.Ref.No)
+		c := Concern{ID: r.ID, Name: r.Name, Since: r.UpdatedAt}
+		quarantined := quarantinedSide(&r)
+		switch {
+		case r.Failed():
+			c.Detail = r.Error.GetMessage()
+			v.add(condition.RouteBroken, c)
+		case source.away.Disk, target.away.Allowed > 0 && !target.away.Since.IsZero(): // it waits for a disk, and nothing is known of it
+		case r.OutOfOrder():
+			c.Detail, c.causes = r.Error.GetMessage(), f.outagesAt(source.No, target.No)
+			c.pending = target.away.Allowed > 0 && (v.isWithin(r.UpdatedAt, plugTime) || v.isWithin(target.RegisteredAt, plugTime))
+			v.add(condition.RouteBroken, c)
+		case quarantined != nil:
+			c.Detail, c.Since = quarantined.Quarantine, quarantined.UpdatedAt
+			v.add(condition.RouteQuarantined, c)
+		case r.FallenBack() != "":
+			c.Detail, c.Since = r.FallenBack(), r.TargetSide.UpdatedAt
+			c.links = map[string]string{"transport": archive.WayText(r.Way())}
+			v.add(condition.RouteFallback, c)
+		}
+	}
+	return err
+}
+
+func (v survey) isWithin(t time.Time, d time.Duration) bool {
+	return v.src.Clock.Now().Sub(t).Abs() < d
+}
+
+// quarantinedSide leaves out a daemon that is offline, which cannot send the history that would end the quarantine.
+func quarantinedSide(r *route.View) *route.Side {
+	switch {
+	case r.SourceSide != nil && r.SourceSide.Quarantined && r.Source.Online:
+		return r.SourceSide
+	case r.TargetSide != nil && r.TargetSide.Quarantined && r.Target.Online:
+		return r.TargetSide
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package attention
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/route"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
+)
+
+func purgeKey(row *condition.Condition, job uuid.UUID) string { return row.Name + "-" + job.String() }
+
+func (v survey) purges(ctx context.Context, f *archiveFacts) error {
+	for _, a := range f.alerts {
+		if a.Kind != archive.AlertLastCopy && a.Kind != archive.AlertPurgeWaits {
+			continue
+		}
+		j, err := v.src.Archive.Jobs.Find(ctx, a.JobID)
+		if err != nil {
+			return err
+		}
+		row, source := alertRows[a.Kind], f.daemon(j.SourceNo).Name
+		c := Concern{Key: purgeKey(row, a.JobID), ID: a.JobID, Name: a.JobTitle, Detail: a.Detail, Since: a.RaisedAt}
+		c.group, c.sharesCause = fmt.Sprint(j.SourceNo, j.TargetNo), true
+		c.headline = "the archived copy of " + c.Name + " is missing or changed; the trash at " + source + " may hold the last one"
+		c.plural = "{n} archived copies are missing or changed; the trash at " + source + " may hold the last ones: {names}"
+		if row == condition.PurgeWaits {
+			c.causes = f.outagesAt(j.SourceNo, j.TargetNo)
+			c.headline = "the purge of " + c.Name + " waits, so it stays in the trash at " + source
+			c.plural = "{n} purges wait, so their content stays in the trash at " + source + ": {names}"
+		}
+		v.add(row, c)
+	}
+	return nil
+}
+
+// jobs makes one incident of the failures between two daemons, because one outage fails every job that is running.
+func (v survey) jobs(ctx context.Context, f *archiveFacts) error {
+	stops, err := v.src.Archive.Jobs.Stops(ctx, v.src.Clock.Now().Add(-overFor), v.limit())
+	if err != nil || len(stops) == 0 {
+		return err
+	}
+	routes, err := v.allRoutes(ctx, f)
+	for _, stop := range stops {
+		c := Concern{ID: stop.ID, Name: stop.Title, Detail: stop.Why, Since: stop.Since}
+		c.group, c.sharesCause = fmt.Sprint(stop.SourceNo, stop.TargetNo), true
+		where := f.whereOf(stop)
+		what := "the " + stop.Operation + " of " + stop.Title + where
+		if stop.Held {
+			c.headline, c.plural = what+" needs a decision", "{n} archive jobs"+where+" need a decision: {names}"
+			c.causes = []notify.CaseID{{Condition: condition.LastCopy.Name, Key: purgeKey(condition.LastCopy, stop.ID)}}
+			v.add(condition.JobHeld, c)
+			continue
+		}
+		c.headline, c.plural = what+" failed", "{n} archive jobs"+where+" failed: {names}"
+		c.causes = f.outagesAt(stop.SourceNo, stop.TargetNo)
+		if i := slices.IndexFunc(routes, func(r route.View) bool { return r.No == stop.RouteNo }); i >= 0 {
+			c.causes = append(c.causes, caseOf(condition.RouteBroken, routes[i].ID))
+		}
+		v.add(condition.JobFailed, c)
+	}
+	return err
+}
+
+// whereOf names a job's daemons, after a space.
+func (f *archiveFacts) whereOf(stop job.Stop) (where string) {
+	source, target := f.daemon(stop.SourceNo), f.daemon(stop.TargetNo)
+	if source.No != 0 {
+		where = " from " + source.Name
+	}
+	if target.No != 0 {
+		where += " to " + target.Name
+	}
+	return where
+}
+
+func (v survey) batches(ctx context.Context, f *archiveFacts) error {
+	setbacks, err := v.src.Archive.Batches.Setbacks(ctx, v.src.Clock.Now().Add(-overFor), v.limit())
+	for _, s := range setbacks {
+		failed := human.Plural(s.Failed, "item has failed", "items have failed")
+		c := Concern{ID: s.ID, Name: s.Title, Detail: failed, Count: int64(s.Failed), Since: s.At}
+		c.stage = s.At.UTC().Format(time.RFC3339Nano) // a retry that fails is news
+		c.headline = "batch " + s.Title + ": " + failed
+		v.addEntry(condition.BatchFailed, c)
+		c.causes = f.causesOf(s.Failures)
+		if len(s.Failures) > 0 && s.At.Sub(s.Failures[0].At) < overFor { // it must not outlast the failed jobs that explain it
+			c.Since = s.Failures[0].At
+		}
+		if v.isWithin(c.Since, overFor) {
+			v.addCase(condition.BatchFailed, c)
+		}
+	}
+	return err
+}
+
+// causesOf leaves out the failed jobs if an item could not even start, because they do not explain that.
+func (f *archiveFacts) causesOf(failures []batch.Failure) (jobs []notify.CaseID) {
+	for _, x := range failures {
+		if !x.Job.Valid {
+			return f.outagesAt(x.SourceNo, x.TargetNo)
+		}
+		jobs = append(jobs, caseOf(condition.JobFailed, x.Job.UUID))
+	}
+	return jobs
+}

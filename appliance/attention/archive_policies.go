@@ -1,0 +1,187 @@
+package attention
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
+)
+
+const (
+	// A source that was offline for longSleep gets catchUpTime to copy what has waited meanwhile.
+	longSleep   = 30 * time.Minute
+	catchUpTime = time.Hour
+)
+
+// policies lists a policy once for each kind of reason. Its cases are the folders and torrents.
+func (v survey) policies(ctx context.Context, f *archiveFacts) error {
+	for _, p := range f.policies {
+		if p.Unmet == 0 {
+			continue
+		}
+		open := p.OpenTroubles()
+		for _, kind := range slices.Sorted(maps.Keys(open)) {
+			v.addTrouble(p, kind, open[kind])
+		}
+		if !v.watching {
+			continue
+		}
+		shortfalls, err := v.shortfalls(ctx, f, p)
+		if err != nil {
+			return err
+		}
+		for _, x := range shortfalls {
+			switch {
+			case x.Verdict != policy.Unmet:
+			case x.Kind.IsHold():
+				v.addCase(condition.RefreshHeld, heldRefresh(p, x, f.daemonByID(p.Rule.Source).Name))
+			case !x.Kind.HasOwnAlert():
+				v.addCase(condition.PolicyUnmet, f.unmetContent(p, x))
+			}
+		}
+	}
+	return nil
+}
+
+func troubleKey(id uuid.UUID, kind policy.TroubleKind) string {
+	return strings.TrimSuffix(condition.PolicyUnmet.Kind+"-"+id.String()+"-"+string(kind), "-")
+}
+
+func shortfallKey(id uuid.UUID, name string) string { return "content-" + id.String() + "-" + name }
+
+func (v survey) addTrouble(p *policy.Policy, kind policy.TroubleKind, t policy.Trouble) {
+	c := Concern{ID: p.ID, Name: p.Name, Detail: t.Why, Count: int64(t.Count), Since: t.Since}
+	if kind.IsHold() {
+		c.Key = "held-" + p.ID.String()
+		v.addEntry(condition.RefreshHeld, c)
+	}
+	c.Key, c.Title = troubleKey(p.ID, kind), condition.PolicyUnmet.TitleOf(p.ID)+kind.Suffix()
+	c.catchAllsOnly, c.reword = kind.HasOwnAlert(), byKind(p, kind)
+	v.addEntry(condition.PolicyUnmet, c)
+}
+
+// byKind words an unmet policy for rules for one trigger.
+func byKind(p *policy.Policy, kind policy.TroubleKind) func(*notify.Occurrence) {
+	return func(o *notify.Occurrence) {
+		o.Label = p.Name
+		o.Title += kind.Suffix()
+		o.GroupKey += string(kind)
+	}
+}
+
+func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concern {
+	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: cmp.Or(x.Name, p.Name), Detail: x.Why, Since: x.Since}
+	c.group, c.sharesCause, c.reword = troubleKey(p.ID, x.Kind), true, byKind(p, x.Kind)
+	firstReason, _, _ := strings.Cut(x.Why, ";")
+	unmet, reason := "policy "+p.Name+" cannot be met", cmp.Or(x.Kind.Suffix(), ": "+firstReason)
+	c.headline = unmet + reason
+	if x.Name != "" {
+		c.headline = unmet + " for " + x.Name + reason
+	}
+	c.plural = unmet + " for {n} items ({names})" + reason
+	c.causes = f.outagesAt(x.SourceNo, x.TargetNo)
+	if x.Job != uuid.Nil {
+		c.causes = append(c.causes, caseOf(condition.JobFailed, x.Job))
+	}
+	return c
+}
+
+// heldRefresh has in its first line what would happen to the files, since that may be ransomware.
+func heldRefresh(p *policy.Policy, x policy.Shortfall, source string) Concern {
+	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: x.Name, Since: x.Since,
+		Detail: "Policy " + p.Name + " has held the refresh: " + x.Why + ". The copies are unchanged. Check the source before you approve it."}
+	c.group, c.sharesCause = p.ID.String(), true
+	c.headline = "the backup of " + x.Name + " at " + source + " is on hold: " + x.Why
+	c.plural = "the backups of {n} folders at " + source + " are on hold ({names}); in " + x.Name + ", " + x.Why
+	return c
+}
+
+func (v survey) policiesToReview(_ context.Context, f *archiveFacts) error {
+	for _, p := range f.policies {
+		switch {
+		case !p.InterruptedAt.IsZero():
+			v.add(condition.PolicyInterrupted, Concern{Key: "interrupted-" + p.ID.String(), ID: p.ID, Name: p.Name, Since: p.InterruptedAt,
+				Detail: "enable it again, or disable it to confirm that it stays off"})
+		case p.Enabled && p.ReviewIgnore:
+			v.add(condition.PolicyIgnoresIcon, Concern{Key: "icon-" + p.ID.String(), ID: p.ID, Name: p.Name, Detail: policy.IconAdvice})
+		}
+	}
+	return nil
+}
+
+func (v survey) backlogs(ctx context.Context, f *archiveFacts) error {
+	list, err := v.src.Archive.Policies.Behind(ctx)
+	for _, b := range list {
+		c := Concern{Key: "behind-" + b.ID.String(), ID: b.ID, Name: b.Name, Count: int64(b.Count), Since: b.Since,
+			Detail: human.Plural(b.Count, "piece of content waits for a copy", "pieces of content wait for a copy")}
+		v.addEntry(condition.PolicyBehind, c)
+		source := f.daemonByID(b.Rule.Source)
+		c.headline = "policy " + b.Name + " is behind: " + human.Plural(b.Count, "item has", "items have") + " waited up to " +
+			human.Span(v.src.Clock.Now().Sub(b.Since)) + " for a copy"
+		c.pending, c.causes = v.isCatchingUp(source), f.outagesAt(source.No)
+		for _, place := range slices.Concat(b.Rule.On, b.Rule.To) {
+			c.causes = append(c.causes, f.outagesAt(f.daemonByID(place.Daemon).No)...)
+		}
+		v.addCase(condition.PolicyBehind, c)
+	}
+	return err
+}
+
+// isCatchingUp reports a source that is back from a long sleep.
+func (v survey) isCatchingUp(d *daemonFacts) bool {
+	if !d.Online && !v.isWithin(d.OfflineAt, longSleep) {
+		v.asleep.Store(d.No, v.src.Clock.Now())
+	}
+	at, slept := v.asleep.Load(d.No)
+	return d.Online && slept && v.isWithin(at.(time.Time), catchUpTime)
+}
+
+func staleKey(p *policy.Policy) string { return "stale-" + p.ID.String() }
+
+func (v survey) staleBackups(ctx context.Context, f *archiveFacts) error {
+	listed, err := v.src.Archive.Policies.LastListed(ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range f.policies {
+		source := f.daemonByID(p.Rule.Source)
+		checked := cmp.Or(listed[source.No], p.CreatedAt)
+		age := v.src.Clock.Now().Sub(checked)
+		if !p.Enabled || source.No == 0 || age < p.Rule.MaxUnchecked() {
+			continue
+		}
+		c := Concern{Key: staleKey(p), ID: p.ID, Name: p.Name, Since: checked, Detail: source.Name + " does not list its content, so its changes are not copied"}
+		if !source.Online {
+			c.Detail = source.Name + " is offline, so its changes are not copied"
+		}
+		tooOld := "the backup of " + source.Name + " is too old: its folders have not been checked for " + human.Span(age)
+		c.headline, c.plural = tooOld+" (policy "+p.Name+")", tooOld+" (policies {names})"
+		c.group, c.sharesCause, c.causes = source.ID.String(), true, source.storageOutages()
+		if len(f.onlySourceOf(source)) == 0 {
+			c.causes = f.outagesAt(source.No)
+		}
+		v.add(condition.BackupStale, c)
+	}
+	return nil
+}
+
+func (v survey) unkeptCopies(ctx context.Context) error {
+	list, err := v.src.Archive.Policies.Unkept(ctx)
+	for _, u := range list {
+		c := Concern{Key: "unkept-" + u.Daemon.String(), ID: u.Daemon, Name: u.Name, Count: u.Copies, Since: u.Since,
+			Detail: "if the server's database was lost, restore its backup, or create the policies again: they adopt the copies"}
+		c.headline = "no policy keeps the " + human.Plural(u.Copies, "copy", "copies") + " at " + u.Name + " up to date"
+		c.plural, c.sharesCause = "no policy keeps the copies at {names} up to date", true
+		v.add(condition.PolicyMissing, c)
+	}
+	return err
+}

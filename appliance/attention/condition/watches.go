@@ -1,0 +1,26 @@
+package condition
+
+// Outcomes of task queues, whatever their cause.
+var (
+	QueueStalled = declare(Condition{
+		Name: "queue_stalled", Level: Failing, Scope: Project, Resource: "tasks", Of: "queue", Timing: AfterGrace, CatchAllsOnly: true,
+		Title:  "queue {id} is stalled",
+		Plural: "{n} queues are stalled: {names}",
+		Remedy: "signalbox workers",
+		Cause:  "due tasks wait in a queue, and [none has finished](task-queues.md#stalled-queues) for five minutes or more",
+	})
+	FailureSurge = declare(Condition{
+		Name: "failure_surge", Level: Failing, Scope: Project, Resource: "failures", Of: "failure", CatchAllsOnly: true,
+		Title:  "task {id} fails far more than it did",
+		Plural: "{n} tasks fail far more than they did: {names}",
+		Remedy: "signalbox failures show {id}",
+		Cause:  "a task has [failed 20 times within 15 minutes](task-queues.md#failure-surges), far above its usual share; one entry per task name",
+	})
+	TaskRepeating = declare(Condition{
+		Name: "task_repeating", Level: Failing, Scope: Project, Resource: "tasks", Of: "task", CatchAllsOnly: true,
+		Title:  "task {id} keeps starting",
+		Plural: "{n} tasks run again and again: {names}",
+		Remedy: "signalbox tasks explain {id}",
+		Cause:  "a task [started five times or succeeded three times](task-queues.md#repeating-tasks) without a retry; one entry per task name",
+	})
+)

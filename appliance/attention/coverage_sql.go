@@ -1,0 +1,56 @@
+package attention
+
+import (
+	"signalbox/appliance/agent/schedule"
+	"signalbox/store"
+)
+
+// setup is what reports on a project's task queues.
+type setup struct {
+	workers, watchedWorkers     int64 // online
+	schedules, watchedSchedules int64 // enabled
+	queues                      int64
+
+	hasAgent              bool // that has connected
+	hasBroker             bool
+	listens, hearsWorkers bool // through Celery's events
+	usesCelery, knowsBeat bool
+}
+
+func (s setup) inUse() bool { return s.hasAgent || s.hasBroker || s.workers+s.schedules+s.queues > 0 }
+
+const (
+	// The death of a worker that has neither a connection nor heartbeats among Celery's events raises no alert.
+	sqlWatchedWorkers = `SELECT count(*), count(*) FILTER (WHERE slot_no IS NOT NULL OR by_stream), count(*) FILTER (WHERE by_stream) > 0
+FROM workers INDEXED BY workers_recent WHERE project_no = ? AND offline_since IS NULL AND state = 'online'`
+
+	// A reported schedule that was imported is watched as ours.
+	sqlWatchedSchedules = `SELECT count(*), count(*) FILTER (WHERE scheduler = '` + schedule.Own + `' OR due_at IS NOT NULL)
+FROM schedules s WHERE project_no = ?1 AND deleted_at IS NULL AND is_enabled AND (reported_by IS NULL OR NOT EXISTS (
+	SELECT 1 FROM schedules o WHERE o.project_no = ?1 AND o.scheduler = '` + schedule.Own + `' AND o.name = s.name AND o.deleted_at IS NULL))`
+
+	sqlReporters = `SELECT (SELECT count(*) FROM queues WHERE project_no = ?1),
+EXISTS (SELECT 1 FROM agents WHERE project_no = ?1 AND revoked_at IS NULL AND last_connect_at IS NOT NULL),
+EXISTS (SELECT 1 FROM brokers WHERE project_no = ?1),
+EXISTS (SELECT 1 FROM brokers WHERE project_no = ?1 AND events),
+EXISTS (SELECT 1 FROM event_stream_processes WHERE project_no = ?1),
+EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = 'celery')
+	OR EXISTS (SELECT 1 FROM brokers WHERE project_no = ?1 AND engine = 'celery'),
+EXISTS (SELECT 1 FROM schedules WHERE project_no = ?1 AND scheduler = 'celery-beat' AND deleted_at IS NULL)
+	OR EXISTS (SELECT 1 FROM agents WHERE project_no = ?1 AND revoked_at IS NULL AND instr(scheduler_adapters, '"celery-beat"'))`
+)
+
+func selectSetup(tx store.Reader, projectNo int64) (s setup, err error) {
+	var hasStreamWorker bool
+	err = tx.QueryRow(sqlWatchedWorkers, projectNo).Scan(&s.workers, &s.watchedWorkers, &hasStreamWorker)
+	if err != nil {
+		return s, err
+	}
+	err = tx.QueryRow(sqlWatchedSchedules, projectNo).Scan(&s.schedules, &s.watchedSchedules)
+	if err != nil {
+		return s, err
+	}
+	err = tx.QueryRow(sqlReporters, projectNo).Scan(&s.queues, &s.hasAgent, &s.hasBroker, &s.listens, &s.hearsWorkers, &s.usesCelery, &s.knowsBeat)
+	s.hearsWorkers = s.hearsWorkers || hasStreamWorker
+	return s, err
+}

@@ -1,0 +1,347 @@
+package attention
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/control/route"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/date"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/notify"
+)
+
+const (
+	// firstReport is how long a daemon that has just started may take to find that its torrent client is still down.
+	firstReport = 30 * time.Second
+	// troublePause is the least time between two runs of an automation rule for one kind of a policy's trouble.
+	troublePause = time.Hour
+)
+
+var archiveEnders = map[*condition.Condition]ender{
+	condition.CopyCorrupt:    ofDaemon(archiveEnd.rot),
+	condition.CopyIncomplete: ofDaemon(archiveEnd.incompleteCopy),
+	condition.ContentLost:    inArchive(archiveEnd.lostContent),
+
+	condition.LastCopy:       inArchive(archiveEnd.purge),
+	condition.PurgeWaits:     inArchive(archiveEnd.purge),
+	condition.JobHeld:        inArchive(archiveEnd.heldJob),
+	condition.JobFailed:      inArchive(archiveEnd.failedJob),
+	condition.BatchFailed:    inArchive(archiveEnd.batch),
+	condition.MoveUnfinished: ofDaemon(archiveEnd.move),
+
+	condition.PolicyUnmet:       ofPolicy(archiveEnd.shortfall),
+	condition.RefreshHeld:       ofPolicy(archiveEnd.shortfall),
+	condition.PolicyBehind:      ofPolicy(archiveEnd.backlog),
+	condition.BackupStale:       ofPolicy(archiveEnd.staleBackup),
+	condition.PolicyInterrupted: ofPolicy(archiveEnd.interruption),
+	condition.PolicyIgnoresIcon: ofPolicy(archiveEnd.ignoredIcon),
+	condition.PolicyMissing:     ofDaemon(archiveEnd.unkept),
+
+	condition.DaemonOffline: ofDaemon(archiveEnd.offline),
+	condition.AwayTooLong:   ofDaemon(archiveEnd.away),
+	condition.DaemonPaused:  ofDaemon(archiveEnd.pause),
+	condition.DaemonClock:   ofDaemon(archiveEnd.clock),
+	condition.StateMismatch: ofDaemon(archiveEnd.mismatch),
+	condition.TorrentClient: ofDaemon(archiveEnd.storage),
+	condition.ContentRoot:   ofDaemon(archiveEnd.storage),
+
+	condition.RouteBroken:      inArchive(archiveEnd.route),
+	condition.RouteQuarantined: inArchive(archiveEnd.route),
+	condition.RouteFallback:    inArchive(archiveEnd.route),
+}
+
+// archiveEnd is a case of the archive that its finder no longer returns.
+type archiveEnd struct {
+	notify.Subject
+	v     survey
+	facts *archiveFacts
+}
+
+var (
+	notKnownYet    = notify.Ending{}
+	alertDismissed = removed("", "The alert was dismissed.")
+)
+
+func inArchive(end func(archiveEnd, context.Context) (notify.Ending, error)) ender {
+	return func(v survey, ctx context.Context, x notify.Subject) (notify.Ending, error) {
+		f, err := v.archiveFacts(ctx)
+		if err != nil {
+			return notKnownYet, err
+		}
+		return end(archiveEnd{x, v, f}, ctx)
+	}
+}
+
+// ofDaemon asks only about a daemon that is still known.
+func ofDaemon(end func(archiveEnd, context.Context, *daemonFacts) (notify.Ending, error)) ender {
+	return inArchive(func(e archiveEnd, ctx context.Context) (notify.Ending, error) {
+		d := e.facts.daemonByID(e.ID)
+		if d.No == 0 {
+			return removed("", "The daemon was forgotten."), nil
+		}
+		return end(e, ctx, d)
+	})
+}
+
+// ofPolicy asks only about a policy that is enabled.
+func ofPolicy(end func(archiveEnd, context.Context, *policy.Policy) (notify.Ending, error)) ender {
+	return inArchive(func(e archiveEnd, ctx context.Context) (notify.Ending, error) {
+		switch p := e.facts.policy(e.ID); {
+		case p.No == 0:
+			return removed("", "The policy was removed."), nil
+		case !p.InterruptedAt.IsZero(): // it is being changed
+			return notKnownYet, nil
+		case !p.Enabled:
+			return removed("", "The policy was disabled."), nil
+		default:
+			return end(e, ctx, p)
+		}
+	})
+}
+
+func sequelEnding(sequel copies.Sequel, evidence string) notify.Ending {
+	switch sequel {
+	case copies.Intact:
+		return recovered("", evidence)
+	case copies.NowLost: // which has its own alert
+		return expired
+	case copies.Dropped:
+		return removed("", "It is no longer tracked: it was dismissed, forgotten, removed or renamed, or a scrub has recorded the folder as it is now.")
+	}
+	return notKnownYet
+}
+
+// Here and below, any other key is that of an entry, which only automation rules have had.
+func (e archiveEnd) rot(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
+	resource, isCase := strings.CutPrefix(e.Key, copyKey(d.ID, ""))
+	if !isCase {
+		return expired, nil
+	}
+	sequel, err := e.v.src.Archive.Copies.AfterRot(ctx, d.No, resource)
+	return sequelEnding(sequel, "The files were repaired or accepted, and "+d.Name+" reports no corrupt ones."), err
+}
+
+func (e archiveEnd) incompleteCopy(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
+	content, isCase := strings.CutPrefix(e.Key, copyKey(d.ID, ""))
+	if !isCase {
+		return expired, nil
+	}
+	sequel, err := e.v.src.Archive.Copies.AfterLoss(ctx, content, d.No)
+	return sequelEnding(sequel, d.Name+" lists the complete copy again."), err
+}
+
+func (e archiveEnd) lostContent(ctx context.Context) (notify.Ending, error) {
+	content, isCase := strings.CutPrefix(e.Key, lostKeyPrefix)
+	if !isCase {
+		return expired, nil
+	}
+	sequel, err := e.v.src.Archive.Copies.AfterLoss(ctx, content, 0)
+	return sequelEnding(sequel, "A daemon lists a complete copy again."), err
+}
+
+// jobEnding is zero for a job that is still open.
+func jobEnding(state pb.JobState) notify.Ending {
+	switch state {
+	case pb.JobState_JOB_STATE_COMPLETED:
+		return recovered("", "The job has completed.")
+	case pb.JobState_JOB_STATE_CANCELLED:
+		return removed("", "The job was cancelled, or its content was restored.")
+	case pb.JobState_JOB_STATE_FAILED:
+		return removed("", "The job has failed, or was abandoned.")
+	case pb.JobState_JOB_STATE_UNSPECIFIED:
+		return expired
+	}
+	return notKnownYet
+}
+
+func (e archiveEnd) purge(ctx context.Context) (notify.Ending, error) {
+	j, err := e.v.src.Archive.Jobs.Find(ctx, e.ID)
+	return jobEnding(j.State), err
+}
+
+// heldJob waits for the job's end, because a job that is retried is often held again.
+func (e archiveEnd) heldJob(ctx context.Context) (notify.Ending, error) {
+	j, err := e.v.src.Archive.Jobs.Find(ctx, e.ID)
+	if j.State == pb.JobState_JOB_STATE_WAITING && j.Wait == pb.WaitReason_WAIT_REASON_RETENTION {
+		return recovered("", "The job only waits for the end of its retention."), err
+	}
+	return jobEnding(j.State), err
+}
+
+func (e archiveEnd) failedJob(context.Context) (notify.Ending, error) {
+	if hasLasted(e.Subject, overFor, e.v.src.Clock.Now()) {
+		return expired, nil
+	}
+	return recovered("", "A later job has done its work."), nil
+}
+
+func (e archiveEnd) batch(ctx context.Context) (notify.Ending, error) {
+	b, err := e.v.src.Archive.Batches.Show(ctx, e.ID.String())
+	switch {
+	case fault.Is(err, fault.NotFound), hasLasted(e.Subject, overFor, e.v.src.Clock.Now()):
+		return expired, nil
+	case err != nil, b.State == batch.Started: // it is being retried
+		return notKnownYet, err
+	case b.State != batch.Finished:
+		return removed("", "The batch was cancelled."), nil
+	}
+	return recovered("", "Later jobs have done the work of the failed items."), nil
+}
+
+func (archiveEnd) move(context.Context, *daemonFacts) (notify.Ending, error) {
+	return removed("", "The eviction was redone, or the alert was dismissed."), nil
+}
+
+// shortfall takes no waiting, as during a retry, for a recovery.
+func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.Ending, error) {
+	shortfalls, err := e.v.shortfalls(ctx, e.facts, p)
+	name, isCase := strings.CutPrefix(e.Key, shortfallKey(p.ID, ""))
+	if !isCase {
+		return e.trouble(p, shortfalls), err
+	}
+	x, isKept := shortfalls[name]
+	switch {
+	case !isKept:
+		return removed("", "Policy "+p.Name+" no longer keeps it."), err
+	case x.Verdict != policy.Met:
+		return notKnownYet, err
+	case name == "":
+		return recovered("", ""), err
+	}
+	return recovered("Resolved: policy "+p.Name+" is met again for "+name, "It has the copies that the policy asks for."), err
+}
+
+// trouble ends the entry for one kind of reason.
+func (e archiveEnd) trouble(p *policy.Policy, shortfalls map[string]policy.Shortfall) notify.Ending {
+	for _, x := range shortfalls {
+		if x.Verdict != policy.Met && troubleKey(p.ID, x.Kind) == e.Key {
+			return notKnownYet
+		}
+	}
+	if e.v.isWithin(e.Since, troublePause) {
+		return notKnownYet
+	}
+	return expired
+}
+
+func (e archiveEnd) backlog(ctx context.Context, p *policy.Policy) (notify.Ending, error) {
+	overdue, err := e.v.src.Archive.Policies.HasOverdue(ctx, p)
+	switch {
+	case overdue:
+		return notKnownYet, err
+	case p.Unmet > 0:
+		return removed("", "No copy is overdue any more, but the policy cannot be met for some content."), err
+	}
+	return recovered("Resolved: policy "+p.Name+" has caught up", "No copy is overdue any more."), err
+}
+
+func (e archiveEnd) staleBackup(_ context.Context, p *policy.Policy) (notify.Ending, error) {
+	source := e.facts.daemonByID(p.Rule.Source)
+	switch {
+	case source.No == 0:
+		return removed("", "Its source was forgotten."), nil
+	case !source.Online:
+		return notKnownYet, nil
+	}
+	return recovered("Resolved: policy "+p.Name+" has checked the folders of "+source.Name+" again", "It copies what has changed."), nil
+}
+
+func (archiveEnd) interruption(_ context.Context, p *policy.Policy) (notify.Ending, error) {
+	return recovered("Resolved: policy "+p.Name+" is enabled again", ""), nil
+}
+
+func (archiveEnd) ignoredIcon(context.Context, *policy.Policy) (notify.Ending, error) {
+	return recovered("", "Its patterns were changed."), nil
+}
+
+func (e archiveEnd) unkept(context.Context, *daemonFacts) (notify.Ending, error) {
+	if slices.ContainsFunc(e.facts.policies, func(p *policy.Policy) bool { return p.Enabled }) {
+		return recovered("", "A policy is enabled."), nil
+	}
+	return expired, nil
+}
+
+func (archiveEnd) offline(_ context.Context, d *daemonFacts) (notify.Ending, error) {
+	if !d.Online {
+		return removed("", "It is still offline, but a policy now lets it be away."), nil
+	}
+	return recovered("Resolved: archive daemon "+d.Name+" is online again", ""), nil
+}
+
+func (e archiveEnd) away(_ context.Context, d *daemonFacts) (notify.Ending, error) {
+	switch {
+	case !d.away.Since.IsZero():
+		return removed("", "Its policies have changed how long it may be away."), nil
+	case e.v.isWithin(d.RegisteredAt, firstReport):
+		return notKnownYet, nil
+	}
+	return recovered("Resolved: backup disk "+d.Name+" is back", ""), nil
+}
+
+func (archiveEnd) pause(_ context.Context, d *daemonFacts) (notify.Ending, error) {
+	return recovered("Resolved: archive daemon "+d.Name+" gets jobs again", "Only one database has used its id for a while."), nil
+}
+
+func (e archiveEnd) clock(_ context.Context, d *daemonFacts) (notify.Ending, error) {
+	switch {
+	case !d.Online, date.Behind(e.v.src.Clock):
+		return notKnownYet, nil
+	case d.ClockSkew.Abs() >= registry.SkewShown:
+		return alertDismissed, nil
+	}
+	return recovered("Resolved: the clock of archive daemon "+d.Name+" is right again", ""), nil
+}
+
+func (e archiveEnd) mismatch(_ context.Context, d *daemonFacts) (notify.Ending, error) {
+	i := slices.IndexFunc(e.facts.alerts, func(a registry.Alert) bool {
+		return a.DaemonNo == d.No && alertRows[a.Kind] == condition.StateMismatch
+	})
+	if i >= 0 { // it has grown old, or a held job or the daemon's pause has taken its place
+		return expired, nil
+	}
+	return removed("", "The alert was dismissed, or its job has ended."), nil
+}
+
+// storage knows nothing of a torrent client while a root is away, because a heartbeat has one problem.
+func (e archiveEnd) storage(_ context.Context, d *daemonFacts) (notify.Ending, error) {
+	root, isRoot := strings.CutPrefix(e.Key, d.rootKey(""))
+	isListed := slices.ContainsFunc(archive.SplitRootProblems(d.Problem), func(r archive.RootProblem) bool { return r.ID == root })
+	switch {
+	case !d.Attached, e.v.isWithin(d.RegisteredAt, firstReport):
+		return notKnownYet, nil
+	case isRoot && root != "" && !isListed:
+		return recovered("Resolved: the disk of root "+root+" at "+d.Name+" is back", ""), nil
+	case d.Problem == "":
+		return recovered("", d.Name+" reports no problem any more."), nil
+	case d.storage.No == 0:
+		return alertDismissed, nil
+	case isRoot && d.away.Allowed > 0:
+		return removed("", "Its policies now let it be away."), nil
+	}
+	return notKnownYet, nil
+}
+
+func (e archiveEnd) route(ctx context.Context) (notify.Ending, error) {
+	routes, err := e.v.allRoutes(ctx, e.facts)
+	i := slices.IndexFunc(routes, func(r route.View) bool { return r.ID == e.ID })
+	switch {
+	case i < 0:
+		return removed("", "The route was removed."), err
+	case !routes[i].Verdict.Ready:
+		return notKnownYet, err
+	case e.Condition != condition.RouteFallback.Name:
+		return recovered("Resolved: route "+routes[i].Name+" works again", ""), err
+	case e.Links["transport"] == archive.WayText(routes[i].Way()):
+		return removed("", "The slower transport was accepted."), err
+	}
+	return recovered("", "It uses "+archive.WayText(routes[i].Way())+" now."), err
+}

@@ -1,0 +1,22 @@
+package attention
+
+import (
+	"signalbox/appliance/attention/condition"
+)
+
+var projectEnders = map[*condition.Condition]ender{
+	condition.TaskFailed:        inSnapshot(survey.endOfFailure),
+	condition.TaskLost:          survey.endOfLoss,
+	condition.AgentOffline:      inSnapshot(survey.endOfAgent),
+	condition.CommandWaiting:    inSnapshot(survey.endOfWaitingCommands),
+	condition.WorkerOffline:     inSnapshot(survey.endOfWorker),
+	condition.WorkerCrashLoop:   inSnapshot(survey.endOfCrashLoop),
+	condition.WorkerEventsOff:   inSnapshot(survey.endOfSetting),
+	condition.WorkerForkRisk:    inSnapshot(survey.endOfSetting),
+	condition.EventsInterrupted: inSnapshot(survey.endOfStreamTrouble),
+	condition.QueueUnserved:     inSnapshot(survey.endOfQueue),
+	condition.BrokerUnreachable: inSnapshot(survey.endOfBrokerOutage),
+	condition.FireBuffered:      inSnapshot(survey.endOfWaitingRuns),
+	condition.ScheduleOverdue:   inSnapshot(survey.endOfOverdue),
+	condition.ChannelFailing:    inSnapshot(survey.endOfChannelFailure),
+}

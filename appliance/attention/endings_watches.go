@@ -1,0 +1,9 @@
+package attention
+
+import "signalbox/appliance/attention/condition"
+
+var watchEnders = map[*condition.Condition]ender{
+	condition.QueueStalled:  survey.stallEnding,
+	condition.FailureSurge:  survey.surgeEnding,
+	condition.TaskRepeating: survey.repeatEnding,
+}

@@ -1,0 +1,82 @@
+package attention
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+// stalledQueues gives no entry of its own to a queue that is listed as having no worker.
+func (v survey) stalledQueues() error {
+	stalled, err := task.StalledQueues(v.tx, v.project.No, v.src.Backlog)
+	if err != nil || len(stalled) == 0 {
+		return err
+	}
+	unserved, err := task.UnservedQueues(v.tx, v.project.No, v.src.Backlog)
+	if err != nil {
+		return err
+	}
+	for _, q := range stalled {
+		waiting := q.Queued + q.Held
+		c := Concern{ID: q.ID, Name: q.Name, Count: waiting, Since: q.Since, Detail: whyStalled(&q, v.tx.Now())}
+		c.Title = fmt.Sprintf("queue %s is stalled: %s, and none has finished for %s or more", q.Name,
+			human.Plural(waiting, "task waits", "tasks wait"), human.Span(task.StallAfter))
+		c.links = map[string]string{"engine": q.Engine, "queue": q.Name}
+		c.causes, err = v.enginesAgents(q.Engine)
+		if err != nil {
+			return err
+		}
+		c.causes = append(c.causes, caseOf(condition.QueueUnserved, q.ID), v.brokerCase(q.Engine))
+		for _, w := range q.Down {
+			c.causes = append(c.causes, caseOf(condition.WorkerOffline, w.ID))
+		}
+		if slices.ContainsFunc(unserved, func(u task.UnservedQueue) bool { return u.ID == q.ID }) {
+			v.addCase(condition.QueueStalled, c)
+		} else {
+			v.add(condition.QueueStalled, c)
+		}
+	}
+	return nil
+}
+
+func whyStalled(q *task.StalledQueue, now time.Time) string {
+	switch t := q.Running; {
+	case t != nil:
+		text := t.Name + " has been running for " + human.Span(now.Sub(t.StartedAt))
+		if t.Worker != "" {
+			text += " on worker " + t.Worker
+		}
+		if q.LongestRun == 0 {
+			return text + ". No earlier run shows how long it takes, so it either hangs or is a long job"
+		}
+		return text + ", and seems to hang: its longest run in the last 8 days took " + human.Span(q.LongestRun)
+	case len(q.Online) == 0:
+		return "no worker is known to consume it"
+	case len(q.Online) == 1:
+		return "worker " + q.Online[0].Name + " is online, but starts none of them"
+	}
+	return fmt.Sprintf("%d workers are online, but start none of them", len(q.Online))
+}
+
+// stallEnding waits for a task to finish: a queue also stops being stalled when it is purged, or its broker cannot be read.
+func (v survey) stallEnding(ctx context.Context, x notify.Subject) (ending notify.Ending, err error) {
+	err = v.src.Store.View(ctx, func(tx store.Reader) error {
+		// When the stall was found, nothing had ended for so long.
+		ended, known, err := task.QueueEndsSince(tx, x.ProjectNo, x.ID, x.Since.Add(task.StallAfter))
+		switch name := x.Links["queue"]; {
+		case !known:
+			ending = removed("Closed: queue "+name+" is no longer in use", "Nothing has reported it for a day.")
+		case ended > 0:
+			ending = recovered("Resolved: queue "+name+" is moving again", human.Plural(ended, "task has", "tasks have")+" finished.")
+		}
+		return err
+	})
+	return ending, err
+}

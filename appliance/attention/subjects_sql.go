@@ -1,0 +1,160 @@
+package attention
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent"
+	"signalbox/store"
+)
+
+// These read what a case's causes and its end follow from.
+
+type departedWorker struct {
+	id           uuid.UUID
+	name         string
+	reason       agent.EndReason
+	offlineSince time.Time
+}
+
+func selectWorkersOfAgent(tx store.Reader, projectNo int64, agentID uuid.UUID, since time.Time) ([]departedWorker, error) {
+	return store.All(tx, func(row *store.Row) (w departedWorker, err error) {
+		err = row.Scan(&w.id, &w.name, &w.reason, &w.offlineSince)
+		return w, err
+	}, `SELECT w.id, w.name, coalesce(w.offline_reason, ''), w.offline_since FROM workers w INDEXED BY workers_recent
+CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no CROSS JOIN agents a ON a.agent_no = s.agent_no
+WHERE w.project_no = ? AND w.offline_since > ? AND a.id = ? ORDER BY w.offline_since DESC`, projectNo, since, agentID)
+}
+
+// selectAgentsIfAllAway returns the agents of an engine, unless one of them is online.
+func selectAgentsIfAllAway(tx store.Reader, projectNo int64, engine string) ([]uuid.UUID, error) {
+	return store.Column[uuid.UUID](tx, `WITH own AS (SELECT id, state, offline_since FROM agents
+WHERE project_no = ? AND revoked_at IS NULL AND ? IN (SELECT value FROM json_each(engine_adapters)))
+SELECT id FROM own WHERE NOT EXISTS (SELECT 1 FROM own WHERE state = 'online') ORDER BY offline_since DESC LIMIT 1`, projectNo, engine)
+}
+
+type agentState struct {
+	name                string
+	isOnline, isRevoked bool
+}
+
+func selectAgentState(tx store.Reader, id uuid.UUID) (a agentState, found bool, err error) {
+	found, err = store.Found(tx.QueryRow(`SELECT name, state = 'online', revoked_at IS NOT NULL FROM agents WHERE id = ?`, id).
+		Scan(&a.name, &a.isOnline, &a.isRevoked))
+	return a, found, err
+}
+
+func commandWasDispatched(tx store.Reader, id uuid.UUID) (dispatched bool, err error) {
+	err = tx.QueryRow(`SELECT dispatched_at IS NOT NULL FROM commands WHERE id = ?`, id).Scan(&dispatched)
+	return dispatched, store.NoRowIsZero(err)
+}
+
+type workerState struct {
+	name, successor string
+	isOnline        bool // it, or else its successor
+	reason          agent.EndReason
+	offlineSince    time.Time
+}
+
+// selectWorkerState follows a worker to the last one that has taken its place.
+func selectWorkerState(tx store.Reader, id uuid.UUID) (w workerState, found bool, err error) {
+	found, err = store.Found(tx.QueryRow(`WITH RECURSIVE line (no, step) AS (SELECT worker_no, 0 FROM workers WHERE id = ?1
+UNION ALL SELECT w.replaced_by, step + 1 FROM line CROSS JOIN workers w ON w.worker_no = line.no WHERE w.replaced_by IS NOT NULL AND step < 1000)
+SELECT (SELECT name FROM workers WHERE id = ?1), iif(step > 0, w.name, ''), w.state = 'online', coalesce(w.offline_reason, ''), w.offline_since
+FROM line CROSS JOIN workers w ON w.worker_no = line.no ORDER BY step DESC LIMIT 1`, id).
+		Scan(&w.name, &w.successor, &w.isOnline, &w.reason, &w.offlineSince))
+	return w, found, err
+}
+
+// followsACrash reports whether a worker has taken the place of one that crashed under another name.
+func followsACrash(tx store.Reader, projectNo int64, id uuid.UUID) (follows bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ? AND offline_since > ?
+AND crashes > 0 AND replaced_by = (SELECT worker_no FROM workers WHERE id = ?))`, projectNo, tx.Now().Add(-overFor), id).Scan(&follows)
+	return follows, err
+}
+
+type queueState struct {
+	name                string
+	isConsumed, isEmpty bool
+	lastSeenAt          time.Time
+}
+
+// selectQueueState takes for a consumer one that the broker counts, an online worker that lists the queue, or a start of one of the
+// newest tasks after the time.
+func selectQueueState(tx store.Reader, id uuid.UUID, since time.Time) (q queueState, found bool, err error) {
+	found, err = store.Found(tx.QueryRow(`SELECT name, coalesce(consumer_count > 0,
+EXISTS (SELECT 1 FROM workers w, json_each(w.queues) listed WHERE w.project_no = q.project_no AND w.offline_since IS NULL
+	AND w.engine = q.engine AND listed.value = q.name)
+OR EXISTS (SELECT 1 FROM tasks t NOT INDEXED WHERE t.task_no > (SELECT max(task_no) FROM tasks) - 20000 AND t.project_no = q.project_no
+	AND t.engine = q.engine AND t.queue = q.name AND t.started_at > ?2)),
+pending_count IS 0, last_seen_at FROM queues q WHERE id = ?1`, id, since).Scan(&q.name, &q.isConsumed, &q.isEmpty, &q.lastSeenAt))
+	return q, found, err
+}
+
+// selectQueueIDs finds the queue with the name. For "", which is the default queue, it finds the one that is named like its engine or "default".
+func selectQueueIDs(tx store.Reader, projectNo int64, engine, name string) ([]uuid.UUID, error) {
+	return store.Column[uuid.UUID](tx, `SELECT id FROM queues WHERE project_no = ?1 AND engine = ?2
+AND name IN (iif(?3 = '', ?2, ?3), iif(?3 = '', 'default', ?3))`, projectNo, engine, name)
+}
+
+type brokerState struct {
+	isConnected, isRead bool
+	reports             int // by agents, whether they are online or not
+}
+
+func selectBrokerState(tx store.Reader, projectNo int64, engine string) (b brokerState, err error) {
+	err = tx.QueryRow(`SELECT count(*) > 0, coalesce(min(error = ''), 0), (SELECT count(*) FROM agents a CROSS JOIN broker_reports r USING (agent_no)
+WHERE a.project_no = ?1 AND a.revoked_at IS NULL AND iif(r.engine = '', 'celery', r.engine) = ?2)
+FROM brokers WHERE project_no = ?1 AND engine = ?2`, projectNo, engine).Scan(&b.isConnected, &b.isRead, &b.reports)
+	return b, err
+}
+
+// runWasSent reports whether a run, or a later one of its schedule, has gone to an agent.
+func runWasSent(tx store.Reader, fireID uuid.UUID) (sent bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM fires f CROSS JOIN fires later ON later.schedule_no = f.schedule_no
+WHERE f.fire_id = ? AND later.scheduled_for >= f.scheduled_for AND later.command_id IS NOT NULL AND later.status <> 'buffer_expired')`, fireID).Scan(&sent)
+	return sent, err
+}
+
+type scheduleState struct {
+	name                       string
+	isEnabled, isOverdue, gone bool
+	seenAt                     time.Time
+}
+
+func selectScheduleState(tx store.Reader, id uuid.UUID) (s scheduleState, err error) {
+	found, err := store.Found(tx.QueryRow(`SELECT name, is_enabled, overdue_at IS NOT NULL, deleted_at IS NOT NULL, seen_at
+FROM schedules WHERE id = ?`, id).Scan(&s.name, &s.isEnabled, &s.isOverdue, &s.gone, &s.seenAt))
+	s.gone = s.gone || !found
+	return s, err
+}
+
+// failureState is a failure group with its newest failure.
+type failureState struct {
+	state, engine, task, class string
+	taskID, exception          string
+	lastAt                     time.Time
+	eventID, queue             string
+}
+
+func selectFailureState(tx store.Reader, id uuid.UUID) (g failureState, found bool, err error) {
+	var event uuid.NullUUID
+	found, err = store.Found(tx.QueryRow(`SELECT state, engine, task_name, exception_class, sample_task_id, sample_exception,
+last_seen_at, (SELECT id FROM events WHERE event_no = (SELECT event_no FROM failures f WHERE f.failure_group_no = g.failure_group_no
+	ORDER BY occurred_at DESC, event_no DESC LIMIT 1)),
+coalesce((SELECT queue FROM tasks t WHERE t.project_no = g.project_no AND t.engine = g.engine AND t.task_id = g.sample_task_id), '')
+FROM failure_groups g WHERE id = ?`, id).
+		Scan(&g.state, &g.engine, &g.task, &g.class, &g.taskID, &g.exception, &g.lastAt, &event, &g.queue))
+	if event.Valid {
+		g.eventID = event.UUID.String()
+	}
+	return g, found, err
+}
+
+// selectChannelState reports whether a channel is enabled, and whether its latest message that has ended was delivered.
+func selectChannelState(tx store.Reader, id uuid.UUID) (isEnabled, delivers bool, err error) {
+	err = tx.QueryRow(`SELECT is_enabled, coalesce((SELECT state = 'delivered' FROM notifications n WHERE n.channel_no = c.channel_no
+AND state <> 'pending' ORDER BY created_at DESC, id DESC LIMIT 1), 0) FROM notification_channels c WHERE id = ?`, id).Scan(&isEnabled, &delivers)
+	return isEnabled, delivers, store.NoRowIsZero(err)
+}

@@ -1,0 +1,215 @@
+package attention
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+const (
+	// A surge is surgeFailures within surgeMinutes, at a share above surgeShare and above surgeFactor times the usual one.
+	surgeFailures = 20
+	surgeMinutes  = 15
+	surgeShare    = 0.2
+	surgeFactor   = 3
+	// surgeWindow is how far back a surge is sought by the minute. The day before that is read in steps of usualStep.
+	surgeWindow = time.Hour
+	usualStep   = 10 * time.Minute
+	// usualKept is how long the trends still have such a day.
+	usualKept = 6 * 24 * time.Hour
+)
+
+// surge is a run of failures of one task name, up to now.
+type surge struct {
+	trend.Outcomes
+	usual       trend.Outcomes // in the day before it
+	first, last int            // its first minute, and the last one above the bar
+}
+
+// surgeBar is the share of failures that a surge exceeds. A few stray errors make no usual share, even if nothing else has run.
+// For a task that often fails the bar is halfway to all its runs, so that it can be passed.
+func surgeBar(usual trend.Outcomes) float64 {
+	if usual.Failed < surgeFailures {
+		return surgeShare
+	}
+	share := float64(usual.Failed) / float64(usual.Total())
+	return max(surgeShare, min(surgeFactor*share, (1+share)/2))
+}
+
+func isAbove(o trend.Outcomes, bar float64) bool { return float64(o.Failed) > bar*float64(o.Total()) }
+
+func sumOf(steps []trend.Outcomes) (all trend.Outcomes) {
+	for _, o := range steps {
+		all = all.Plus(o)
+	}
+	return all
+}
+
+// firstSurge finds the earliest surge that begins in the minute from or later.
+func firstSurge(minutes []trend.Outcomes, before trend.Outcomes, from int) (s surge, found bool) {
+	for end := from; end < len(minutes); end++ {
+		for first := end; first >= max(from, end-surgeMinutes+1) && minutes[end].Failed > 0; first-- {
+			span, usual := sumOf(minutes[first:end+1]), before.Plus(sumOf(minutes[:first]))
+			bar := surgeBar(usual)
+			if span.Failed < surgeFailures || !isAbove(span, bar) {
+				continue
+			}
+			for first > from && isAbove(minutes[first-1], bar) {
+				first--
+			}
+			return surge{usual: before.Plus(sumOf(minutes[:first])), first: first, last: end}, true
+		}
+	}
+	return s, false
+}
+
+// follow adds the minutes up to the surge's recovery, and returns that minute. It takes a success, since a task that is no longer
+// sent fails no more either.
+func (s *surge) follow(minutes []trend.Outcomes) (end int, hasRecovered bool) {
+	bar, successes := surgeBar(s.usual), int64(0)
+	for end = s.first; end < len(minutes); end++ {
+		s.Outcomes = s.Plus(minutes[end])
+		successes += minutes[end].Succeeded
+		if end <= s.last || isAbove(minutes[end], bar) {
+			s.last, successes = max(s.last, end), 0
+		}
+		if successes > 0 && time.Duration(end-s.last)*time.Minute > recoveryQuiet {
+			return end, true
+		}
+	}
+	return end, false
+}
+
+// openSurge finds the surge that has not recovered.
+func openSurge(minutes []trend.Outcomes, before trend.Outcomes) (surge, bool) {
+	for from := 0; ; {
+		s, found := firstSurge(minutes, before, from)
+		if !found {
+			return s, false
+		}
+		end, hasRecovered := s.follow(minutes)
+		if !hasRecovered {
+			return s, true
+		}
+		from = end
+	}
+}
+
+// failureSurges reads the trends only for tasks whose open failure groups have had enough failures.
+func (v survey) failureSurges() error {
+	from := v.tx.Now().Add(-surgeWindow).Truncate(usualStep)
+	failing, err := selectOftenFailing(v.tx, v.project.No, from)
+	if err != nil || len(failing) == 0 {
+		return err
+	}
+	names := make([]string, len(failing))
+	for i, g := range failing {
+		names[i] = g.task
+	}
+	minutes, err := trend.OutcomesOf(v.tx, v.project.No, names, trend.Range{Since: from, Step: time.Minute})
+	if err != nil {
+		return err
+	}
+	var dayBefore map[string][]trend.Outcomes
+	for _, g := range failing {
+		if !slices.ContainsFunc(minutes[g.task], func(o trend.Outcomes) bool { return isAbove(o, surgeShare) }) {
+			continue
+		}
+		if dayBefore == nil {
+			if dayBefore, err = outcomesOfDayBefore(v.tx, v.project.No, names, from); err != nil {
+				return err
+			}
+		}
+		if s, found := openSurge(minutes[g.task], sumOf(dayBefore[g.task])); found {
+			v.add(condition.FailureSurge, v.surgeConcern(&g, &s, from))
+		}
+	}
+	return nil
+}
+
+func outcomesOfDayBefore(tx store.Reader, projectNo int64, names []string, at time.Time) (map[string][]trend.Outcomes, error) {
+	return trend.OutcomesOf(tx, projectNo, names, trend.Range{Last: 24 * time.Hour, Until: at.Truncate(usualStep), Step: usualStep})
+}
+
+func (v survey) surgeCase(task string) notify.CaseID {
+	return notify.CaseID{Condition: condition.FailureSurge.Name, Key: "surge-" + v.project.ID.String() + "-" + task}
+}
+
+func (v survey) surgeConcern(g *newestFailure, s *surge, from time.Time) Concern {
+	c := Concern{Key: v.surgeCase(g.task).Key, ID: g.groupID, Name: g.task, Count: s.Failed,
+		Since: from.Add(time.Duration(s.first) * time.Minute), LastAt: g.at}
+	c.Title = fmt.Sprintf("task %s failed %d of %d runs (%d%%)", g.task, s.Failed, s.Total(), 100*s.Failed/s.Total())
+	c.Detail = "it did not run in the day before"
+	if s.usual.Total() > 0 {
+		c.Detail = fmt.Sprintf("in the day before, it failed %d of %s", s.usual.Failed, human.Count(s.usual.Total(), "run"))
+	}
+	if headline := task.Headline(g.exception); headline != "" {
+		c.headline = c.Title + ": " + headline
+		c.Detail = "newest error: " + headline + "; " + c.Detail
+	}
+	c.links = map[string]string{"engine": g.engine, "task_id": g.taskID, "task_name": g.task}
+	return c
+}
+
+func (v survey) surgeEnding(ctx context.Context, x notify.Subject) (ending notify.Ending, err error) {
+	name := x.Links["task_name"]
+	err = v.src.Store.View(ctx, func(tx store.Reader) error {
+		successes, err := successesSinceSurge(tx, x)
+		if err != nil {
+			return err
+		}
+		lastAt, err := lastOpenFailure(tx, x.ProjectNo, name)
+		switch {
+		case successes > 0:
+			left, err := task.CountUnretried(tx, x.ID)
+			evidence := "It has succeeded " + human.Count(successes, "time") + " since the surge. " + left.String()
+			ending = recovered("Resolved: task "+name+" succeeds again", strings.TrimSpace(evidence))
+			return err
+		case lastAt.IsZero():
+			ending = removed("", "Somebody has resolved or ignored its failure groups.")
+		case tx.Now().Sub(lastAt) >= overFor:
+			ending = expired
+		}
+		return err
+	})
+	return ending, err
+}
+
+// successesSinceSurge counts those after the last minute above the bar. It is 0 until the quiet time has passed.
+func successesSinceSurge(tx store.Reader, x notify.Subject) (successes int64, err error) {
+	name := x.Links["task_name"]
+	began := x.Since
+	if oldest := tx.Now().Add(-usualKept); began.Before(oldest) {
+		began = oldest
+	}
+	before, err := outcomesOfDayBefore(tx, x.ProjectNo, []string{name}, began)
+	if err != nil {
+		return 0, err
+	}
+	// The part of the last step before the surge is left out, so this bar can differ a little from the finder's.
+	bar := surgeBar(sumOf(before[name]))
+	recent, err := trend.OutcomesOf(tx, x.ProjectNo, []string{name}, trend.Range{Last: surgeWindow, Step: time.Minute})
+	if err != nil {
+		return 0, err
+	}
+	minutes := recent[name]
+	quiet := 0
+	for ; quiet < len(minutes) && !isAbove(minutes[len(minutes)-1-quiet], bar); quiet++ {
+		if tx.Now().Add(-time.Duration(quiet) * time.Minute).After(x.Since) {
+			successes += minutes[len(minutes)-1-quiet].Succeeded
+		}
+	}
+	if time.Duration(quiet)*time.Minute < recoveryQuiet {
+		return 0, nil
+	}
+	return successes, nil
+}

@@ -1,0 +1,38 @@
+package attention
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/failure"
+	"signalbox/store"
+)
+
+// newestFailure is the latest one in the open failure groups of a task name.
+type newestFailure struct {
+	groupID                         uuid.UUID
+	task, engine, taskID, exception string
+	at                              time.Time
+}
+
+// Beside a single max(), SQLite takes bare columns from the row that has the maximum.
+const sqlOftenFailing = `SELECT id, task_name, engine, sample_task_id, sample_exception, max(last_seen_at)
+FROM failure_groups g INDEXED BY failure_groups_recent WHERE project_no = ?1 AND last_seen_at >= ?2 AND state = 'open' AND fingerprint <> ?4
+GROUP BY task_name HAVING sum((SELECT count(*) FROM
+	(SELECT 1 FROM failures f WHERE f.failure_group_no = g.failure_group_no AND occurred_at >= ?2 LIMIT ?3))) >= ?3`
+
+// selectOftenFailing finds the task names whose open groups have had surgeFailures since the time.
+func selectOftenFailing(tx store.Reader, projectNo int64, since time.Time) ([]newestFailure, error) {
+	return store.All(tx, func(row *store.Row) (f newestFailure, err error) {
+		err = row.Scan(&f.groupID, &f.task, &f.engine, &f.taskID, &f.exception, &f.at)
+		return f, err
+	}, sqlOftenFailing, projectNo, since, surgeFailures, failure.CatchAll)
+}
+
+// lastOpenFailure is the zero time if the task has no open failure group.
+func lastOpenFailure(tx store.Reader, projectNo int64, task string) (at time.Time, err error) {
+	err = tx.QueryRow(`SELECT max(last_seen_at) FROM failure_groups INDEXED BY failure_groups_open
+WHERE project_no = ? AND state = 'open' AND task_name = ?`, projectNo, task).Scan(&at)
+	return at, err
+}

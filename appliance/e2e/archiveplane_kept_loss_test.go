@@ -1,0 +1,71 @@
+package e2e
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"signalbox/transport/api/shape"
+)
+
+func TestAScrubDoesNotEndTheAlertAboutAKeptFolder(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("2020", 5)
+	r.from.fill("2021", 5)
+	r.from.fill("2022", 5)
+	r.keeps(refreshing)
+	r.plans("2020 met", "2021 met", "2022 met")
+	r.whileStopped(func() { must(t, os.RemoveAll(r.from.at("2020"))) })
+	r.plans("2020 met: deleted or renamed at from", "2021 met", "2022 met")
+
+	r.whileAway(func() { must(t, os.Remove(r.to.at("2020/01.jpg"))) })
+	r.alertsOnce()
+	list := r.copiesNow(r.vault).Items
+	shrunk := slices.IndexFunc(list, func(c shape.Content) bool { return c.Name == "2020" && c.Files == 4 })
+	r.Do("POST", "/copies/"+list[shrunk].Key+"/scrub", fields{}, 202, nil)
+	r.Eventually("the scrub", func() bool {
+		return r.Count(`SELECT count(*) FROM archive_copies WHERE instr(report, CAST('01.jpg' AS BLOB))`) > 0
+	})
+	r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+	r.copiesNow(r.vault)
+	r.alarms(0, 1)
+
+	r.whileAway(func() { r.to.put("2020/01.jpg", "the picture 20201") })
+	r.alarms(0, 0)
+}
+
+func TestAPolicyWithNothingToEvictSaysThatItChecksNoEarlierEvictions(t *testing.T) {
+	r := newFolderRig(t)
+	r.to.fill("2018", 3)
+	r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.GiveUp = 1, &shape.PolicyGiveUp{} })
+	var plan shape.PolicyPlan
+	r.Do("POST", keepPolicy+"/dry-run", nil, 200, &plan)
+	if notes := strings.Join(plan.Notes, "\n"); !strings.Contains(notes, "does not check folders that were evicted before it existed") {
+		t.Errorf("the plan's notes are %q", notes)
+	}
+}
+
+func TestForgettingAFolderEndsTheAlertAboutItsCopy(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.fill("music", 3)
+	r.from.fill("photos", 3)
+	r.keeps(refreshing)
+	r.plans("music met", "photos met")
+	r.whileStopped(func() {
+		must(t, os.Rename(r.from.at("music"), r.from.Path("elsewhere", "")))
+		must(t, os.Symlink(r.from.Path("elsewhere", ""), r.from.at("music")))
+	})
+	r.needsAttention("cannot be met")
+	r.whileAway(func() { must(t, os.Remove(r.to.at("music/01.jpg"))) })
+	r.Eventually("the alert", func() bool { return r.Metric("signalbox_archive_missing_copies") == 1 })
+	r.Eventually("the advice to forget it", func() bool {
+		_, plan := r.Admin("POST", keepPolicy+"/dry-run", nil)
+		return strings.Contains(string(plan), "policies forget keep")
+	})
+
+	r.Do("POST", keepPolicy+"/forget", fields{}, 200, nil)
+	r.alarms(0, 0)
+	r.copiesNow(r.vault)
+	r.alarms(0, 0)
+}

@@ -1,0 +1,279 @@
+package notify
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/human"
+)
+
+const (
+	maxLines = 20 // of one list in a message
+	maxNames = 3  // in one title
+)
+
+// body words an alert. People read its subject and text; ids are in its data.
+func (a *alert) body(id uuid.UUID, project bodyRef) *body {
+	first, now := a.first(), a.to.now.UTC()
+	title := oneLine(cut(a.title(), maxTitle))
+	b := &body{SchemaVersion: 1, ID: id.String(), Type: string(a.trigger()), Timestamp: now, Project: project,
+		Rule: &bodyRef{a.rule.RuleID.String(), a.rule.RuleName}, Subject: cut("["+project.Name+"] "+title, maxSubject),
+		Collected: a.count(), IsFollowUp: a.phase == Worse || a.phase == Reminder, FirstAt: now, LastAt: now,
+		Data: map[string]string{"phase": string(a.phase)}, URL: a.to.link("/")}
+	if a.phase != Summary && a.phase != Reminder {
+		a.describeSubject(b, first)
+	}
+	paragraphs := append([]string{title}, a.paragraphs()...)
+	if b.URL != nil { // alone on the last line, where channels that cut a long text keep it
+		paragraphs = append(paragraphs, *b.URL)
+	}
+	b.Text = strings.Join(slices.DeleteFunc(paragraphs, func(p string) bool { return p == "" }), "\n\n") + "\n"
+	return b
+}
+
+func (a *alert) describeSubject(b *body, first *Subject) {
+	for name, value := range first.Links {
+		b.Data[name] = oneLine(cut(value, maxLink))
+	}
+	b.Data["condition"], b.Data["incident_id"] = first.Condition, a.incident.String()
+	b.URL = a.to.link(Page(Trigger(b.Type), b.Project.Name, b.Data))
+	if len(a.ended) > 0 {
+		b.Name, b.Detail = a.ended[0].Pattern, a.ended[0].Ending.Detail
+		return
+	}
+	c := a.cases[0]
+	b.Name, b.Detail = cut(c.Occurrence.Name, maxTitle), cut(c.Occurrence.Detail, maxDetail)
+	if !c.Since.IsZero() {
+		b.FirstAt, b.LastAt = c.Since.UTC(), c.latest().UTC()
+	}
+}
+
+func (a *alert) trigger() Trigger {
+	isRemoval := func(part *alert) bool { return part.phase == Phase(Removed) }
+	switch {
+	case slices.ContainsFunc(a.all(), isRemoval):
+		return Closed
+	case len(a.all()[0].ended) > 0:
+		return Resolved
+	case a.phase == Summary, a.phase == Reminder:
+		return NeedsAttention
+	}
+	return a.cases[0].Occurrence.Trigger
+}
+
+func (a *alert) count() (n int64) {
+	for _, part := range a.all() {
+		n += int64(len(part.cases) + len(part.ended))
+	}
+	return n
+}
+
+func (a *alert) words(c *Case) *Wording {
+	words, _ := a.to.wording(a.rule, c)
+	return words
+}
+
+// title is the first line, which must be enough on a lock screen.
+func (a *alert) title() string {
+	switch {
+	case a.phase == Summary:
+		return a.summaryTitle()
+	case a.phase == Reminder:
+		return "Still at risk: " + strings.Join(a.titlesByGroup(a.cases), "; ")
+	case len(a.ended) > 0:
+		return a.closingTitle()
+	}
+	title := a.titleOf(a.wholeGroup())
+	effects := slices.DeleteFunc(slices.Clone(a.effects), func(c *Case) bool { return c.Row.Implied })
+	return strings.Join(append([]string{title}, a.titlesByGroup(effects)...), "; ")
+}
+
+// wholeGroup adds to the announced cases those with the same cause that the channel knows of, so that the title has the total.
+func (a *alert) wholeGroup() []*Case {
+	all := slices.Clone(a.cases)
+	for _, c := range a.to.cases.ordered {
+		if c.SharesCause && c.Group == a.cases[0].Group && a.to.knowsOf(c.CaseID) && !slices.Contains(a.cases, c) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+func (a *alert) summaryTitle() string {
+	var titles []string
+	for _, part := range a.parts {
+		titles = append(titles, part.title())
+	}
+	what := " problems: "
+	switch {
+	case len(a.parts[0].ended) > 0:
+		what = " problems are over: "
+	case a.parts[0].fromBefore:
+		what = " problems from before the upgrade: "
+	}
+	return strconv.Itoa(len(titles)) + what + strings.Join(titles, "; ")
+}
+
+func (a *alert) closingTitle() string {
+	first := a.ended[0]
+	title := first.closingTitle()
+	alike := len(slices.DeleteFunc(slices.Clone(a.ended), func(e *entry) bool { return e.Condition != first.Condition }))
+	if alike > 1 {
+		title += fmt.Sprintf(" (and %d more like it)", alike-1)
+	}
+	if left := a.left(); len(left) > 0 {
+		title += "; still open: " + strings.Join(left, "; ")
+	}
+	return title
+}
+
+func (e *entry) closingTitle() string {
+	prefix := "Closed: "
+	if e.Ending.Outcome == Recovered {
+		prefix = "Resolved: "
+	}
+	return cmp.Or(e.Ending.Title, prefix+cmp.Or(e.Title, e.formerTitle()))
+}
+
+// left returns what remains of an incident that ends in part.
+func (a *alert) left() (titles []string) {
+	var cases []*Case
+	for _, e := range a.stillOpen {
+		if c := a.to.cases.byID[e.CaseID]; c != nil {
+			cases = append(cases, c)
+		} else {
+			titles = append(titles, cmp.Or(e.Title, e.formerTitle()))
+		}
+	}
+	return append(titles, a.titlesByGroup(append(cases, a.effects...))...)
+}
+
+func (a *alert) titlesByGroup(cases []*Case) (titles []string) {
+	groups := map[string][]*Case{}
+	for _, c := range cases {
+		groups[c.Group] = append(groups[c.Group], c)
+	}
+	for _, c := range cases {
+		if group := groups[c.Group]; group[0] == c {
+			titles = append(titles, a.titleOf(group))
+		}
+	}
+	return titles
+}
+
+// titleOf words the cases of one group.
+func (a *alert) titleOf(cases []*Case) string {
+	first := a.words(cases[0])
+	switch {
+	case len(cases) == 1:
+		return first.Title
+	case first.Plural == "":
+		return fmt.Sprintf("%s (and %d more like it)", first.Title, len(cases)-1)
+	}
+	var names []string
+	for _, c := range cases[:min(len(cases), maxNames)] {
+		names = append(names, a.words(c).Name)
+	}
+	list := strings.Join(names, ", ")
+	if more := len(cases) - len(names); more > 0 {
+		list += fmt.Sprintf(" and %d more", more)
+	}
+	return strings.NewReplacer("{n}", strconv.Itoa(len(cases)), "{names}", list).Replace(first.Plural)
+}
+
+// paragraphs follow the title: the cause, what else belongs to it, and the next step.
+func (a *alert) paragraphs() []string {
+	const seeStatus = "Next step: `signalbox status`"
+	switch {
+	case a.phase == Summary:
+		var titles []string
+		for _, part := range a.parts {
+			titles = append(titles, part.title())
+		}
+		return []string{bullets("", titles), seeStatus}
+	case a.phase == Reminder:
+		return []string{bullets("", a.titlesByGroup(a.cases)), seeStatus}
+	case len(a.ended) > 0:
+		return a.closingParagraphs()
+	}
+	first := a.words(a.cases[0])
+	out := []string{cut(first.Detail, maxDetail)}
+	if len(a.cases) > 1 {
+		out = append(out, bullets("", a.titles(a.cases)))
+	}
+	out = append(out, bullets("Because of it:", a.effectLines()))
+	if e := a.to.opened(a.cases[0], a.incident); e.Returns >= freeReturns {
+		out = append(out, "This keeps coming back, so the all-clear waits until it has been gone for "+human.Span(e.quietTime(a.rule))+".")
+	}
+	return append(out, nextStep(first.Next))
+}
+
+// effectLines gives its own next step to an effect that remains when the cause is fixed.
+func (a *alert) effectLines() (lines []string) {
+	var passing []*Case
+	for _, c := range a.effects {
+		if words := a.words(c); c.Remains {
+			lines = append(lines, words.Title+". "+nextStep(words.Next))
+		} else {
+			passing = append(passing, c)
+		}
+	}
+	return append(a.titlesByGroup(passing), lines...)
+}
+
+func (a *alert) closingParagraphs() []string {
+	first := a.ended[0]
+	out := []string{first.Ending.Detail}
+	if len(a.ended) > 1 {
+		var titles []string
+		for _, e := range a.ended {
+			titles = append(titles, e.closingTitle())
+		}
+		out = append(out, bullets("", titles))
+	}
+	out = append(out, bullets("Still open:", a.left()))
+	since, known := a.to.endedSince[first.CaseID]
+	lasted := a.to.now.Sub(first.Since) - (a.to.elapsed - since)
+	if known && !first.Since.IsZero() && first.LastAt.IsZero() && lasted >= time.Minute {
+		out = append(out, "It lasted about "+human.RoundedSpan(lasted)+".")
+	}
+	return out
+}
+
+func (a *alert) titles(cases []*Case) (titles []string) {
+	for _, c := range cases {
+		titles = append(titles, a.words(c).Title)
+	}
+	return titles
+}
+
+func bullets(heading string, lines []string) string {
+	if len(lines) == 0 {
+		return ""
+	}
+	out := heading
+	for _, line := range lines[:min(len(lines), maxLines)] {
+		out += "\n- " + oneLine(cut(line, 2*maxTitle))
+	}
+	if more := len(lines) - maxLines; more > 0 {
+		out += fmt.Sprintf("\n- and %d more", more)
+	}
+	return strings.TrimPrefix(out, "\n")
+}
+
+func nextStep(command string) string {
+	if command == "" {
+		return ""
+	}
+	return "Next step: `" + command + "`"
+}
+
+// formerTitle is for an entry that an earlier version has left without words.
+func (e *entry) formerTitle() string { return condition.Named(e.Condition).TitleOf(e.ID) }

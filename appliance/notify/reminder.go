@@ -1,0 +1,37 @@
+package notify
+
+import "time"
+
+// remindEvery is how often a channel is reminded of data at risk.
+const remindEvery = endedKept
+
+// reminderID is the entry for the last reminder. It is stored as ended, so it lasts until the next one is due.
+var reminderID = CaseID{Condition: "reminder"}
+
+// reminder returns the list of all data that is still at risk, once the channel has heard nothing of some of it for a day.
+func (o *outlet) reminder() *alert {
+	if o.channel == nil || o.entries[reminderID] != nil {
+		return nil
+	}
+	a := &alert{to: o, phase: Reminder, incident: mustID()}
+	var silence time.Duration
+	for _, c := range o.cases.ordered {
+		if !c.remindsDaily() || !c.Due {
+			continue
+		}
+		told := c.CaseID
+		if m, isMuted := o.mutedBy[told]; isMuted {
+			told = m.cause
+		}
+		rule := o.route(c).catchAll
+		if rule != nil && o.knowsOf(told) {
+			a.rule = rule
+			a.cases = append(a.cases, c)
+			silence = max(silence, o.now.Sub(o.entries[told].at))
+		}
+	}
+	if silence < remindEvery {
+		return nil
+	}
+	return a
+}

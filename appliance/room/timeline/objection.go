@@ -1,0 +1,260 @@
+package timeline
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// A program that needs a mention never hears an objection, or would take it for an order. So while a sender has an open order, their
+// objection does not run: it withdraws what has not started, and learns how to stop the rest.
+
+// objectedNotice takes the names of the agent and of the sender.
+const objectedNotice = "%s did not start on %s's order, because they objected. To run it, send it again with `@%[1]s`."
+
+// objectedToManyNotice also takes the number of orders.
+const objectedToManyNotice = "%s did not start on %s's %d orders, because they objected. To run them, send them again with `@%[1]s`."
+
+// notPassedOn stands between the agent's name and the rest of a stop hint.
+const notPassedOn = " did not get this reply, and"
+
+// ObjectionPeriod is how long after an order was taken back its sender may still be objecting to it.
+const ObjectionPeriod = 5 * time.Minute
+
+// howToOrder takes the agent's name. Sending the same text again would be another objection.
+const howToOrder = "If it is a new order, put another word first, as in `@%[1]s now stop nginx`."
+
+// objectsTo reports whether a text of the scene's actor is an objection to the agent. In the thread of an order it need not be plain.
+func (s *scene) objectsTo(tx store.Reader, body string, m *room.Member, held map[int64]string, inOrdersThread bool) (bool, error) {
+	objects, isPlain := room.ReadObjection(body, m.Agent.Name, m.Alias)
+	if !objects {
+		return false, nil
+	}
+	_, needsMention, err := selectRunner(tx, m.Agent.No)
+	if err != nil || !needsMention {
+		return false, err
+	}
+	meant, _, err := meantBy(tx, s.cast, body, held)
+	if err != nil || len(meant) > 0 {
+		return slices.Contains(meant, m.Agent.No), err
+	}
+	if inOrdersThread {
+		intent, err := s.intentOf(tx, body, m)
+		return intent != forOther, err
+	}
+	opening, _, _ := strings.Cut(body, ",") // a name in the reason, as in "never mind, @ben did it", addresses nobody
+	intent, err := s.intentOf(tx, opening, m)
+	return isPlain && intent == forAgent, err
+}
+
+// objectedOrders reports whether a text of the scene's actor is an objection to the agent, and lists the open orders that it takes
+// back: those in its thread, or else all in the room.
+func (s *scene) objectedOrders(tx store.Reader, body string, m *room.Member, held map[int64]string) (orders []Run, objects bool, err error) {
+	ownIn := func(threadNo int64) ([]Run, error) {
+		runs, err := selectCoveredRuns(tx, s.cast.Room.No, threadNo)
+		return slices.DeleteFunc(runs, func(r Run) bool { return r.agentNo != m.Agent.No || !s.asked(r) }), err
+	}
+	if s.root.no != 0 {
+		if orders, err = ownIn(s.root.no); err != nil {
+			return nil, false, err
+		}
+	}
+	if objects, err = s.objectsTo(tx, body, m, held, len(orders) > 0); err != nil || !objects {
+		return nil, false, err
+	}
+	if len(orders) > 0 {
+		return orders, true, nil
+	}
+	if s.root.no != 0 && room.OpensAsAside(body, m.Agent.Name, m.Alias) {
+		answer, err := selectLastAnswer(tx, s.cast, m.Agent.No, userMessage{itemNo: math.MaxInt64, threadNo: s.root.no})
+		if err != nil || room.AsksQuestion(answer) { // "no" answers that
+			return nil, false, err
+		}
+	}
+	orders, err = ownIn(0)
+	return orders, true, err
+}
+
+// markIfLate keeps an objection that finds no open order from running as one, if it may be about an order that is gone.
+func (s *scene) markIfLate(tx *store.Tx, agentNo int64, d Delay) (err error) {
+	if !s.wouldRun(agentNo) {
+		return nil
+	}
+	isLate := d.FollowsDeletion
+	if !isLate {
+		isLate, err = hadOrderLately(tx, s, agentNo)
+	}
+	if isLate {
+		s.remarks[agentNo] = lateObjection
+	}
+	return err
+}
+
+func (s *scene) wouldRun(agentNo int64) bool {
+	r, isMeant := s.remarks[agentNo]
+	return isMeant && r == noRemark
+}
+
+// takeBack carries out a text that objects to orders to any of the members, and returns the notices.
+func (t *Timeline) takeBack(tx *store.Tx, s *scene, body string, d Delay, members []room.Member, held map[int64]string) ([]reply, error) {
+	if s.actor.Kind != room.KindPerson {
+		return nil, nil
+	}
+	if objects, _ := room.ReadObjection(body, s.cast.Names()...); !objects {
+		return nil, nil
+	}
+	var notices []reply
+	for i := range members {
+		m := &members[i]
+		orders, objects, err := s.objectedOrders(tx, body, m, held)
+		if err == nil && objects && len(orders) == 0 {
+			err = s.markIfLate(tx, m.Agent.No, d)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if len(orders) == 0 {
+			continue
+		}
+		replies, err := t.takeBackOrders(tx, s, orders)
+		if err != nil {
+			return nil, err
+		}
+		notices = append(notices, replies...)
+		s.remarks[m.Agent.No] = objection
+		s.unclearFor = nil
+	}
+	return notices, nil
+}
+
+// takeBackByEdit is takeBack for the agents that an edit has added to a message. It removes those to which that is an objection.
+func (t *Timeline) takeBackByEdit(tx *store.Tx, s *scene, body string, d Delay, added map[int64]bool, held map[int64]string) ([]reply, error) {
+	members := slices.DeleteFunc(slices.Clone(s.cast.Members), func(m room.Member) bool { return !added[m.Agent.No] })
+	s.remarks = map[int64]remark{}
+	for no := range added {
+		s.remarks[no] = noRemark
+	}
+	notices, err := t.takeBack(tx, s, body, d, members, held)
+	if err != nil {
+		return nil, err
+	}
+	late, err := s.withholdRemarks(tx, added)
+	return append(notices, late...), err
+}
+
+// takeBackOrders withdraws those of the orders to one agent that cannot have begun, and says what became of each.
+func (t *Timeline) takeBackOrders(tx *store.Tx, s *scene, orders []Run) (notices []reply, err error) {
+	agentNo, name := orders[0].agentNo, orders[0].AgentName
+	var open, withdrawn []Run
+	for _, r := range orders {
+		if r.mayHaveBegun() {
+			open = append(open, r)
+		} else {
+			withdrawn = append(withdrawn, r)
+		}
+	}
+	if len(withdrawn) > 0 {
+		notice, err := t.withdrawOrders(tx, s, withdrawn)
+		if err != nil {
+			return nil, err
+		}
+		notices = append(notices, notice)
+	}
+	if len(open) == 0 && s.root.no != 0 { // a colleague's order may go on in the thread
+		if open, err = selectStoppableRuns(tx, s.cast.Room.No, agentNo, s.root.no); err != nil {
+			return nil, err
+		}
+	}
+	if len(open) > 0 {
+		hint, err := s.stopHint(tx, name+notPassedOn, open)
+		if err != nil {
+			return nil, err
+		}
+		notices = append(notices, hint)
+	}
+	if s.wouldRun(agentNo) {
+		notices[len(notices)-1].body += fmt.Sprintf(" This message did not run. "+howToOrder, name)
+	}
+	return notices, nil
+}
+
+// withdrawOrders withdraws queued orders to one agent, and returns the notice. Orders in other threads also get one there.
+func (t *Timeline) withdrawOrders(tx *store.Tx, s *scene, orders []Run) (reply, error) {
+	for _, r := range orders {
+		if err := t.withdrawOrder(tx, r, s.stopTime(tx)); err != nil {
+			return reply{}, err
+		}
+	}
+	body := fmt.Sprintf(objectedNotice, orders[0].AgentName, s.actor.Name)
+	for _, r := range s.elsewhere(orders) {
+		s.otherThreads = append(s.otherThreads, threadNotice{r.thread(), body})
+	}
+	if len(orders) > 1 {
+		body = fmt.Sprintf(objectedToManyNotice, orders[0].AgentName, s.actor.Name, len(orders))
+	}
+	return reply{body: body, short: "did not start"}, nil
+}
+
+// withdrawOrder ends a queued run, which stays on record for markIfLate, and takes back its mention.
+func (t *Timeline) withdrawOrder(tx *store.Tx, r Run, at time.Time) error {
+	if err := stopRun(tx, r, at); err != nil {
+		return err
+	}
+	mentions, err := selectMentionsOf(tx, room.Item{No: r.itemNo, RoomNo: r.roomNo}, r.agentNo)
+	for i := 0; i < len(mentions) && err == nil; i++ {
+		err = t.withdrawMention(tx, mentions[i])
+	}
+	return err
+}
+
+// dropIfObjected looks for an objection once more before an order runs, and reports whether it has withdrawn it. The objection may
+// have come by an edit, or before the agent was known to need a mention.
+func (t *Timeline) dropIfObjected(tx *store.Tx, r Run) (bool, error) {
+	if r.askedBy != room.KindPerson {
+		return false, nil
+	}
+	order, err := selectItem(tx, r.MessageID)
+	if err != nil {
+		return false, err
+	}
+	replies, err := selectSendersReplies(tx, r)
+	if err != nil {
+		return false, err
+	}
+	cast, err := t.Cast(tx, r.roomNo)
+	if err != nil {
+		return false, err
+	}
+	s := scene{cast: cast, actor: room.Actor{Guest: r.senderNo <= 0}}
+	for _, id := range replies {
+		it, err := selectItem(tx, id)
+		if err != nil {
+			return false, err
+		}
+		objects, err := s.objectsTo(tx, it.Body, memberOf(cast, r.agentNo), t.presence.RoleHolders(r.roomNo), true)
+		if err != nil {
+			return false, err
+		}
+		if !objects {
+			continue
+		}
+		if err := t.withdrawOrder(tx, r, tx.Now().Add(-channelSkew)); err != nil {
+			return false, err
+		}
+		wasQueued, _, err := t.withdrawFrom(tx, it, r.agentNo)
+		if err != nil {
+			return false, err
+		}
+		body := fmt.Sprintf(objectedNotice, r.AgentName, order.SenderName)
+		if wasQueued {
+			body += " The objection did not run either."
+		}
+		return true, t.postInThread(tx, r.roomNo, r.thread(), NewItem{Body: body})
+	}
+	return false, nil
+}
