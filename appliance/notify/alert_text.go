@@ -30,12 +30,27 @@ func (a *alert) body(id uuid.UUID, project bodyRef) *body {
 	if a.phase != Summary && a.phase != Reminder {
 		a.describeSubject(b, first)
 	}
+	if n := a.failuresInSummary(); n > 0 {
+		b.Data[failuresKey] = strconv.Itoa(n)
+	}
 	paragraphs := append([]string{title}, a.paragraphs()...)
 	if b.URL != nil { // alone on the last line, where channels that cut a long text keep it
 		paragraphs = append(paragraphs, *b.URL)
 	}
 	b.Text = strings.Join(slices.DeleteFunc(paragraphs, func(p string) bool { return p == "" }), "\n\n") + "\n"
 	return b
+}
+
+// failuresKey is where a summary counts the failure groups that it announces.
+const failuresKey = "failure_groups"
+
+func (a *alert) failuresInSummary() (n int) {
+	for _, part := range a.parts {
+		if len(part.cases) > 0 && part.first().Links["failure_id"] != "" {
+			n++
+		}
+	}
+	return n
 }
 
 func (a *alert) describeSubject(b *body, first *Subject) {

@@ -78,9 +78,9 @@ func (o *outlet) closings() (alerts []*alert) {
 // closing returns the message about those of an incident's entries that have ended, or nil if it is too early for one.
 func (o *outlet) closing(incident uuid.UUID, entries []*entry) *alert {
 	slices.SortFunc(entries, func(a, b *entry) int {
-		return cmp.Or(cmp.Compare(a.Rank, b.Rank), a.Since.Compare(b.Since), cmp.Compare(a.Key, b.Key))
+		return cmp.Or(cmp.Compare(a.Rank, b.Rank), a.Since.Compare(b.Since), cmp.Compare(a.Key, b.Key), cmp.Compare(a.Condition, b.Condition))
 	})
-	a := &alert{to: o, incident: incident, phase: Phase(Recovered)}
+	a := &alert{to: o, incident: incident}
 	sinceFirst, sinceLast, wait := time.Duration(0), longestInterval, closingWait
 	for _, e := range entries {
 		rule := o.settledFor(e)
@@ -88,12 +88,8 @@ func (o *outlet) closing(incident uuid.UUID, entries []*entry) *alert {
 			a.stillOpen = append(a.stillOpen, e)
 			continue
 		}
-		ended := o.ended(e)
 		a.rule = cmp.Or(a.rule, rule)
-		a.ended = append(a.ended, ended)
-		if ended.Ending.Outcome != Recovered && ended.Rank == a.ended[0].Rank { // the cause decides, and not its effects
-			a.phase = Phase(Removed)
-		}
+		a.ended = append(a.ended, o.ended(e))
 		waited := o.elapsed - o.endedSince[e.CaseID]
 		sinceFirst, sinceLast = max(sinceFirst, waited), min(sinceLast, waited)
 		if e.Group != "" {
@@ -103,6 +99,11 @@ func (o *outlet) closing(incident uuid.UUID, entries []*entry) *alert {
 	if len(a.ended) == 0 || len(a.stillOpen) > 0 && sinceLast < wait && sinceFirst < longestInterval {
 		return nil
 	}
+	slices.SortStableFunc(a.ended, byPrecedence)
+	a.phase = Phase(Removed)
+	if a.ended[0].Ending.Outcome == Recovered {
+		a.phase = Phase(Recovered)
+	}
 	a.stillOpen = slices.DeleteFunc(a.stillOpen, func(e *entry) bool { return o.ending(e).Outcome != "" })
 	for _, c := range o.cases.ordered {
 		m, isMuted := o.mutedBy[c.CaseID]
@@ -111,6 +112,18 @@ func (o *outlet) closing(incident uuid.UUID, entries []*entry) *alert {
 		}
 	}
 	return a
+}
+
+// byPrecedence puts first the entry that gives a closing message its title and type. A cause decides before its effects, and the
+// message is an all-clear only if every cause has recovered.
+func byPrecedence(a, b *entry) int {
+	recovered := func(e *entry) int {
+		if e.Ending.Outcome == Recovered {
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(cmp.Compare(a.Rank, b.Rank), cmp.Compare(recovered(a), recovered(b)))
 }
 
 // settledFor returns the rule that may announce an entry's end now, or nil.

@@ -21,7 +21,8 @@ type ledgerRig struct {
 	*rig
 	ops   notify.Channel
 	cases map[string]*notify.Case
-	read  int // messages that want has seen
+	gone  []string // the keys of the cases that end as removed
+	read  int      // messages that want has seen
 }
 
 func newLedgerRig(t *testing.T) *ledgerRig {
@@ -65,6 +66,9 @@ func (g *ledgerRig) pass(d time.Duration) {
 			endings := map[string]notify.Ending{}
 			for _, x := range subjects {
 				endings[x.Key] = notify.Ending{Outcome: notify.Recovered}
+				if slices.Contains(g.gone, x.Key) {
+					endings[x.Key] = notify.Ending{Outcome: notify.Removed}
+				}
 			}
 			found[condition.Named(name)] = notify.Standing{Endings: endings}
 		}
@@ -115,6 +119,39 @@ func TestOneCauseIsOneMessageAndAnEffectThatOutlastsItIsSent(t *testing.T) {
 	g.want(2*time.Minute, "schedule")
 	g.end("schedule")
 	g.want(10*time.Minute, "Resolved: schedule")
+}
+
+func TestAnIncidentIsResolvedOnlyIfAllOfItsCasesHaveRecovered(t *testing.T) {
+	g := newLedgerRig(t)
+	for _, gone := range []string{"a", "b"} {
+		for _, key := range []string{"a", "b"} {
+			g.begin(condition.WorkerOffline, key).Group = "workers"
+		}
+		g.want(10*time.Minute, "2 of them: a, b")
+		g.gone = []string{gone}
+		g.end("a", "b")
+		g.want(10*time.Minute, "Closed: "+gone+" (and 1 more like it)")
+	}
+}
+
+func TestASummaryCountsItsFailureGroups(t *testing.T) {
+	g := newLedgerRig(t)
+	for i := range 7 {
+		g.begin(condition.TaskFailed, fmt.Sprint("failure ", i)).Links = map[string]string{"failure_id": uuid.NewString()}
+	}
+	g.pass(aCheck)
+	var bodies []string
+	g.must(g.db.View(ctx, func(tx store.Reader) (err error) {
+		bodies, err = store.Column[string](tx, `SELECT body FROM notifications WHERE body ->> '$.data.failure_groups' = '3'`)
+		return err
+	}))
+	if len(bodies) != 1 {
+		t.Fatalf("%d summaries of three failure groups among %q", len(bodies), g.news())
+	}
+	post, err := notify.Message{Body: []byte(bodies[0])}.Post()
+	if err != nil || !post.Mentions {
+		t.Errorf("the triage agent is not mentioned: %+v, %v", post, err)
+	}
 }
 
 func TestAFailureThatIsOverIsSentOnlyIfTheChannelHasMissedIt(t *testing.T) {

@@ -197,18 +197,26 @@ func (o *outlet) openIncidents() incidents {
 			continue
 		}
 		if e.Group != "" {
-			all.byGroup[e.Group] = e.incident
+			all.byGroup[e.Group] = newer(all.byGroup[e.Group], e.incident)
 		}
 		if c := o.cases.byID[id]; c != nil {
 			for _, cause := range o.causes(c) {
-				all.byCause[cause.String()] = e.incident
+				all.byCause[cause.String()] = newer(all.byCause[cause.String()], e.incident)
 			}
 		}
-		if last := all.latest[e.incident]; last == nil || e.at.After(last.at) {
+		if last := all.latest[e.incident]; last == nil || cmp.Or(e.at.Compare(last.at), cmp.Compare(e.FollowUps, last.FollowUps)) > 0 {
 			all.latest[e.incident] = e
 		}
 	}
 	return all
+}
+
+// newer picks the later of two incidents, whose ids begin with their time.
+func newer(a, b uuid.UUID) uuid.UUID {
+	if slices.Compare(a[:], b[:]) > 0 {
+		return a
+	}
+	return b
 }
 
 // incidentOf returns the open incident that a case belongs to, and whether the case only adds more of the same to it.

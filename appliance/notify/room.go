@@ -99,7 +99,8 @@ func (p *Post) setIncident(b *body, phase Phase) {
 	title, rest, _ := strings.Cut(p.Quote, "\n")
 	p.Headline, p.Quote, p.InChannel = inert(title), strings.TrimSpace(rest), true
 	p.IsEnd = p.Trigger == Resolved || p.Trigger == Closed
-	p.Mentions = (phase == Opened || phase == Worse) && (p.Trigger == TaskFailed || b.Data["failure_id"] != "")
+	isFailure := p.Trigger == TaskFailed || b.Data["failure_id"] != ""
+	p.Mentions = (phase == Opened || phase == Worse) && isFailure || b.Data[failuresKey] != ""
 	if b.Data[incidentKey] == "" { // a summary or a reminder
 		p.Topic, p.Page = "", "/"
 	}

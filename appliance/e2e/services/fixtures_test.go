@@ -65,16 +65,22 @@ func TestFixtureClockReturnsAfterTheDueRound(t *testing.T) {
 	}
 }
 
-// The server gives commands to a silent agent a second after the handshake, whose end comes after the hello_ack.
+// The server turns to a silent agent a second after the handshake, whose end comes after the hello_ack. Had the clock moved before
+// that end, the second would never pass.
 func TestFixtureClockMovesAfterTheHandshake(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t, appliancetest.WithFakeClock(noon))
 	m := s.Mint("web")
 	id := issueCancel(s, m)
-	ws := testkit.Must(agentclient.DialWS(t.Context(), m.Config))
+	ws := testkit.Must(agentclient.OpenWS(t.Context(), m.Config))
 	defer ws.Abort()
 	s.Faults.BeforeCommit(func([]string) { lag() })
+	testkit.NoError(t, ws.SendRaw(m.Config.HelloFrame()))
+	testkit.NoError(t, ws.AwaitAck())
 	s.Clock.Advance(time.Second)
+	defer time.AfterFunc(time.Minute, func() { ws.Abort() }).Stop()
+	command := testkit.Must(ws.Receive()) // which also answers the server's ping
+	defer command.Release()
 	got := s.Command(m, id).Status
 	if got != "dispatched" {
 		t.Errorf("the command is %s", got)
