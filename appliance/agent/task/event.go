@@ -1,6 +1,7 @@
 package task
 
 import (
+	"bytes"
 	"crypto/rand"
 	"crypto/sha1"
 	"time"
@@ -92,6 +93,8 @@ type ingestEvent struct {
 	queue string    // "" when absent or unusable
 	wrk   string    // data.worker, likewise
 	own   string    // the worker whose connection brought it, where that is needed and known
+
+	startArgs, startKwargs []byte // as JSON: pools without child processes repeat the arguments when a task starts
 
 	fromStream    bool // of Celery's own events
 	ofCeleryRetry bool // one of those that sends or receives a later attempt
@@ -271,6 +274,10 @@ func (ev *ingestEvent) read(data rawjson.Value) {
 	ev.task = readTaskEvent(ev.Kind, ev.TaskID, ev.at, data)
 	ev.queue = rowName(data.Get("queue"))
 	ev.wrk = rowName(data.Get("worker"))
+	if ev.Kind == kindStarted && data.Get("kwargs").Kind() != rawjson.Missing {
+		ev.startArgs = bytes.Clone(data.Get("args").Raw())
+		ev.startKwargs = bytes.Clone(data.Get("kwargs").Raw())
+	}
 }
 
 // rowName returns a string that may name a worker or queue row, "" for everything else.

@@ -115,10 +115,8 @@ func (row *taskRow) noteArguments(ev *ingestEvent) {
 		return
 	}
 	args, kwargs := ev.task.Args, ev.task.Kwargs
-	if ev.Kind == kindStarted && strings.Contains(ev.Payload, `"kwargs"`) { // pools without child processes repeat the arguments
-		var start struct{ Args, Kwargs json.RawMessage }
-		_ = json.Unmarshal([]byte(ev.Payload), &start) // the payload is a JSON object
-		args, kwargs = start.Args, start.Kwargs
+	if ev.Kind == kindStarted {
+		args, kwargs = ev.startArgs, ev.startKwargs
 	}
 	if !ev.fromStream && bytes.HasPrefix(args, []byte(`"`)) { // the agent's own mask is not Celery's text
 		args = nil
@@ -238,6 +236,9 @@ func (w *ingest) hideByComparison(row *taskRow) error {
 	isEarliest := row.hasEarliestReport()
 	if isEarliest && row.fromAgent {
 		row.facts &^= firstReportHidden
+	}
+	if row.args.shown == nil && row.kwargs.shown == nil {
+		return nil
 	}
 	staysHidden := row.fromAgent && row.facts&firstReportHidden != 0
 	for field, a := range row.fields() {

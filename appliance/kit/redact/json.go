@@ -111,14 +111,21 @@ func (r *Redactor) byKeyAndValue() editor {
 		if isFlagValue || r.hides(key, v) {
 			return maskLiteral, true
 		}
-		for name := range v.EachRawMember() {
-			text := string(name)
-			if r.Text(text) != text {
-				return r.maskKeys(v), true
-			}
+		if v.Kind() == rawjson.Object && r.hasSecretInAKey(v) {
+			return r.maskKeys(v), true
 		}
 		return r.maskString(v)
 	}
+}
+
+func (r *Redactor) hasSecretInAKey(object rawjson.Value) bool {
+	for key := range object.EachRawMember() {
+		text := string(key)
+		if r.Text(text) != text {
+			return true
+		}
+	}
+	return false
 }
 
 // maskKeys rebuilds an object that has a secret in a key, such as a map from URLs to results.

@@ -7,14 +7,15 @@ import "strings"
 // Failure groups are computed from masked tracebacks, so it keeps all that their fingerprint reads: line breaks, indentation, frame
 // lines, exception classes and an agent's truncation mark.
 func (r *Redactor) Text(text string) string {
-	text = r.maskLines(text, (*scanner).scanLine)
+	text = r.maskLines(text, false)
 	if hasEncodedSeparator(text) {
-		text = r.maskLines(text, (*scanner).scanEncoded)
+		text = r.maskLines(text, true)
 	}
 	return text
 }
 
-func (r *Redactor) maskLines(text string, scan func(*scanner)) string {
+// maskLines takes no function to scan with, because that would move the scanner to the heap for each string of each event.
+func (r *Redactor) maskLines(text string, isEncoded bool) string {
 	s := scanner{Redactor: r}
 	frameIndent, next := 0, 0
 	for line := range strings.Lines(withoutTruncationMark(text)) {
@@ -30,7 +31,11 @@ func (r *Redactor) maskLines(text string, scan func(*scanner)) string {
 			frameIndent = 0
 		}
 		s.isSource = frameIndent > 0
-		scan(&s)
+		if isEncoded {
+			s.scanEncoded()
+		} else {
+			s.scanLine()
+		}
 	}
 	if s.secrets == nil {
 		return text
