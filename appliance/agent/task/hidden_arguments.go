@@ -54,10 +54,8 @@ type taskArguments struct {
 	facts, storedFacts argumentFacts
 }
 
-// fields pairs the reports with their names in rows and events.
-func (t *taskArguments) fields() map[string]*reportedArguments {
-	return map[string]*reportedArguments{"args": &t.args, "kwargs": &t.kwargs}
-}
+// argumentFields are the names of the reports in rows and events.
+var argumentFields = [...]string{"args", "kwargs"}
 
 // add takes a report, unless there is one from that source already.
 func (a *reportedArguments) add(value []byte) {
@@ -241,7 +239,7 @@ func (w *ingest) hideByComparison(row *taskRow) error {
 		return nil
 	}
 	staysHidden := row.fromAgent && row.facts&firstReportHidden != 0
-	for field, a := range row.fields() {
+	for i, a := range [...]*reportedArguments{&row.args, &row.kwargs} {
 		var replaced reportKind
 		switch hidden := a.areHidden(); {
 		case hidden && isEarliest:
@@ -254,7 +252,7 @@ func (w *ingest) hideByComparison(row *taskRow) error {
 		default:
 			continue
 		}
-		if err := replaceArguments(w.tx, row.task.No, field, a.shown, replaced); err != nil {
+		if err := replaceArguments(w.tx, row.task.No, argumentFields[i], a.shown, replaced); err != nil {
 			return err
 		}
 	}
