@@ -46,6 +46,8 @@ var gapKinds = []Gap{
 	{Kind: "schedules", Text: "Schedules{in} whose next run is not known", Next: "signalbox schedules list"},
 	{Kind: "beat", Text: "Celery beat{in}, if you run it: no agent reports its schedules", Next: "Give beat an agent with z4j-celerybeat."},
 	{Kind: "broker", Text: "Tasks{in} that are lost before a worker receives them: no broker is connected", Next: "signalbox brokers set --help"},
+	{Kind: "sent", Text: "Tasks{in} that are lost before a worker receives them: no task-sent events come from the broker",
+		Next: "For Celery, turn on its events in Signalbox, and set task_send_sent_event = True in the application."},
 	{Kind: "heartbeat", Text: "Signalbox itself: it sends no heartbeat to an outside monitor", Next: "Set server.heartbeat_url."},
 }
 
@@ -121,6 +123,7 @@ func (t *tally) readProject(v survey) error {
 		gap("tasks", p.hasBroker && !p.listens && !p.hasAgent)
 		gap("events", p.listens && !p.hearsWorkers)
 		gap("broker", !p.hasBroker && p.hasAgent)
+		gap("sent", p.hasBroker && p.hasAgent && !p.listens || p.listens && p.missesSending)
 	}
 	if reads("schedules") {
 		t.schedules += p.watchedSchedules

@@ -14,6 +14,7 @@ type setup struct {
 	hasAgent              bool // that has connected
 	hasBroker             bool
 	listens, hearsWorkers bool // through Celery's events
+	missesSending         bool // the latest Celery tasks were first heard of when a worker had them
 	usesCelery, knowsBeat bool
 }
 
@@ -38,6 +39,9 @@ EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = 'celery')
 	OR EXISTS (SELECT 1 FROM brokers WHERE project_no = ?1 AND engine = 'celery'),
 EXISTS (SELECT 1 FROM schedules WHERE project_no = ?1 AND scheduler = 'celery-beat' AND deleted_at IS NULL)
 	OR EXISTS (SELECT 1 FROM agents WHERE project_no = ?1 AND revoked_at IS NULL AND instr(scheduler_adapters, '"celery-beat"'))`
+
+	sqlMissesSending = `SELECT coalesce(max(kind = 'task.received') AND NOT max(kind = 'task.sent'), 0) FROM (SELECT kind, engine
+FROM events INDEXED BY events_identity WHERE project_no = ? ORDER BY occurred_at DESC LIMIT 1000) w WHERE engine = 'celery'`
 )
 
 func selectSetup(tx store.Reader, projectNo int64) (s setup, err error) {
@@ -47,6 +51,10 @@ func selectSetup(tx store.Reader, projectNo int64) (s setup, err error) {
 		return s, err
 	}
 	err = tx.QueryRow(sqlWatchedSchedules, projectNo).Scan(&s.schedules, &s.watchedSchedules)
+	if err != nil {
+		return s, err
+	}
+	err = tx.QueryRow(sqlMissesSending, projectNo).Scan(&s.missesSending)
 	if err != nil {
 		return s, err
 	}

@@ -71,6 +71,8 @@ func (v survey) missing(state string, row *condition.Condition) error {
 				"so the broker may have lost them"
 			c.stage, c.stageGrows, isCase = stageAt(losses[0]), true, true
 			c.causes = []notify.CaseID{v.brokerCase(broker.Celery)}
+		} else {
+			c.Detail += ". Signalbox cannot tell whether they ran unheard or the broker lost them, so this raises no alert"
 		}
 	default:
 		c.Title = human.Plural(s.Tasks, "task was", "tasks were") + " " + state

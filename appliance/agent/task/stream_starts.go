@@ -145,3 +145,31 @@ func (c *startCounter) save(tx *store.Tx) error {
 	}
 	return addUnheardStarts(tx, c.projectNo, c.gapEnd, c.unheard)
 }
+
+// unknownStarts hands out, in one transaction, the unheard starts that may belong to any task. Those that an agent has reported
+// belong to known tasks.
+type unknownStarts struct {
+	tx        *store.Tx
+	projectNo int64
+	byAgents  map[time.Time]int64 // by the beginning of the gap
+}
+
+// take uses up a start from the first gap in which a task was due, and reports whether there was one.
+func (u *unknownStarts) take(dueAt time.Time) (bool, error) {
+	gaps, err := selectGapsWithStarts(u.tx, u.projectNo, dueAt)
+	if err != nil {
+		return false, err
+	}
+	for _, g := range gaps {
+		if _, isCounted := u.byAgents[g.since]; !isCounted {
+			u.byAgents[g.since], err = countStartsByAgents(u.tx, u.projectNo, g)
+			if err != nil {
+				return false, err
+			}
+		}
+		if g.unheard > u.byAgents[g.since] {
+			return true, useUpUnheardStart(u.tx, u.projectNo, g)
+		}
+	}
+	return false, nil
+}

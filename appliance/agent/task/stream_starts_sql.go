@@ -55,10 +55,38 @@ func selectUnheardStarts(tx store.Reader, projectNo int64, gapEnd time.Time) (st
 	return starts, err
 }
 
-// takeUnheardStart uses up a start from the first gap in which a task was due, and reports whether there was one.
-func takeUnheardStart(tx *store.Tx, projectNo int64, dueAt time.Time) (bool, error) {
-	res, err := tx.Exec(`UPDATE event_stream_gaps SET unheard_starts = unheard_starts - 1 WHERE (project_no, until, since) IN
-(SELECT project_no, until, since FROM event_stream_gaps WHERE project_no = ? AND until > ? AND unheard_starts > 0 ORDER BY until LIMIT 1)`,
-		projectNo, dueAt)
-	return res.RowsAffected() > 0, err
+// gapWithStarts is a gap in which workers have started tasks.
+type gapWithStarts struct {
+	since, until time.Time
+	unheard      int64
+}
+
+// selectGapsWithStarts returns those that ended after the time, the oldest first.
+func selectGapsWithStarts(tx store.Reader, projectNo int64, after time.Time) ([]gapWithStarts, error) {
+	return store.All(tx, func(row *store.Row) (g gapWithStarts, err error) {
+		err = row.Scan(&g.since, &g.until, &g.unheard)
+		return g, err
+	}, `SELECT since, until, unheard_starts FROM event_stream_gaps WHERE project_no = ? AND until > ? AND unheard_starts > 0 ORDER BY until`,
+		projectNo, after)
+}
+
+// countStartsByAgents counts the newest tasks that started in a gap, and whose start only an agent has reported.
+func countStartsByAgents(tx store.Reader, projectNo int64, g gapWithStarts) (starts int64, err error) {
+	err = store.Each(tx, func(row *store.Row) error {
+		var head Head
+		err := row.Scan(&head.History)
+		start := historyOf(streamEngine, &head).last(func(s *step) bool { return s.kind == stepStarted })
+		if start != nil && start.reportOf(streamReporter) == nil {
+			starts++
+		}
+		return err
+	}, `SELECT history FROM tasks NOT INDEXED WHERE task_no > (SELECT max(task_no) FROM tasks) - ? AND project_no = ? AND engine = 'celery'
+AND started_at BETWEEN ? AND ?`, waitingWindow, projectNo, g.since, g.until)
+	return starts, err
+}
+
+func useUpUnheardStart(tx *store.Tx, projectNo int64, g gapWithStarts) error {
+	_, err := tx.Exec(`UPDATE event_stream_gaps SET unheard_starts = unheard_starts - 1 WHERE project_no = ? AND until = ? AND since = ?`,
+		projectNo, g.until, g.since)
+	return err
 }

@@ -169,3 +169,30 @@ func TestAnAbsurdCountDoesNotEndTheSubscription(t *testing.T) {
 	w.processed = math.MaxInt64
 	r.run(20 * time.Second)
 }
+
+func TestStartsThatAnAgentHasReportedHideNoLoss(t *testing.T) {
+	for name, c := range map[string]struct {
+		unreported []string
+		want       int
+	}{"a is gone": {nil, 1}, "a ran unreported": {[]string{"a"}, 0}} {
+		t.Run(name, func(t *testing.T) {
+			r := newStreamRig(t)
+			w := r.worker("w")
+			w.runs("earlier")
+			r.sends("a", "celery")
+			r.run(2 * time.Second)
+			r.interrupt()
+			r.run(4 * time.Second)
+			for _, id := range []string{"x", "y"} {
+				w.runs(id)
+				r.dispatch(batch(t, event("task.started", id, r.clock.Now().Sub(ingestStart), `{"task_name":"job"}`)))
+			}
+			w.runs(c.unreported...)
+			r.run(4 * time.Second)
+			r.resume()
+			r.counted("celery", 0, 0)
+			r.run(3 * time.Minute)
+			r.wantLosses("losses", c.want)
+		})
+	}
+}

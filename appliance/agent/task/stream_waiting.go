@@ -175,6 +175,7 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 		return err
 	}
 	purges := sync.OnceValues(func() (map[string]time.Time, error) { return selectPurges(tx, s.peer.ProjectNo) })
+	starts := unknownStarts{tx, s.peer.ProjectNo, map[time.Time]int64{}}
 	var remaining, missing []waitingTask
 	ended := 0
 	for _, t := range w.list {
@@ -204,7 +205,7 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 		if !changed || !t.beforeGap || mayBeHeld {
 			continue
 		}
-		mayHaveRun, err := takeUnheardStart(tx, s.peer.ProjectNo, t.dueAt)
+		mayHaveRun, err := starts.take(t.dueAt)
 		if err != nil {
 			return err
 		}

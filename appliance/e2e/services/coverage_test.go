@@ -83,4 +83,21 @@ func TestABrokerIsNotWatchedUntilItsFirstEvent(t *testing.T) {
 		return s.Count(`SELECT count(*) FROM workers`) > 0
 	})
 	awaitGaps(t, s, "beat default")
+
+	broker.Publish("celery@one", "task-received", map[string]any{"uuid": "a", "name": "job"})
+	s.Eventually("the task", func() bool {
+		s.Clock.Advance(time.Second)
+		return s.Count(`SELECT count(*) FROM tasks`) == 1
+	})
+	awaitGaps(t, s, "beat default", "sent default")
+	broker.Publish("app", "task-sent", map[string]any{"uuid": "b", "name": "job"})
+	s.Eventually("the task", func() bool {
+		s.Clock.Advance(time.Second)
+		return s.Count(`SELECT count(*) FROM tasks`) == 2
+	})
+	awaitGaps(t, s, "beat default")
+
+	s.CeleryWorker(s.Mint("web"), "celery@one")
+	s.Do("POST", "/projects/default/brokers", `{"events":false}`, 200, nil)
+	awaitGaps(t, s, "beat default", "sent default")
 }
