@@ -78,5 +78,5 @@ func (v survey) endOfFailure(x notify.Subject) (notify.Ending, error) {
 	if g.class != "" {
 		title += " after " + g.class
 	}
-	return recovered(title, left.String()), err
+	return recovered(title+left.TitleNote(), left.WithResults()), err
 }

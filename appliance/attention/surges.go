@@ -171,8 +171,8 @@ func (v survey) surgeEnding(ctx context.Context, x notify.Subject) (ending notif
 		switch {
 		case successes > 0:
 			left, err := task.CountUnretried(tx, x.ID)
-			evidence := "It has succeeded " + human.Count(successes, "time") + " since the surge. " + left.String()
-			ending = recovered("Resolved: task "+name+" succeeds again", strings.TrimSpace(evidence))
+			evidence := "It has succeeded " + human.Count(successes, "time") + " since the surge. " + left.WithResults()
+			ending = recovered("Resolved: task "+name+" succeeds again"+left.TitleNote(), strings.TrimSpace(evidence))
 			return err
 		case lastAt.IsZero():
 			ending = removed("", "Somebody has resolved or ignored its failure groups.")

@@ -19,6 +19,9 @@ import (
 // bulkProgress is the counts in words, those that are 0 left out.
 func bulkProgress(b *shape.BulkRetry) string {
 	s := fmt.Sprintf("%d of %d retried", b.Completed, b.Total)
+	if b.Succeeded+b.FailedAgain > 0 {
+		s += " (" + bulkResults(b) + ")"
+	}
 	for _, part := range []struct {
 		n    int
 		word string
@@ -33,6 +36,18 @@ func bulkProgress(b *shape.BulkRetry) string {
 	}
 	if b.WaitingFor != nil && !b.Terminal() {
 		s += ": " + *b.WaitingFor
+	}
+	return s
+}
+
+// bulkResults says what has become of the tasks that were queued again.
+func bulkResults(b *shape.BulkRetry) string {
+	s := fmt.Sprintf("%d succeeded", b.Succeeded)
+	if b.FailedAgain > 0 {
+		s += fmt.Sprintf(", %d failed again", b.FailedAgain)
+	}
+	if n := b.Completed - b.Succeeded - b.FailedAgain; n > 0 {
+		s += fmt.Sprintf(", %d without a result", n)
 	}
 	return s
 }

@@ -46,7 +46,7 @@ func showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
 		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: optional.Of(b.WaitReason), Error: p.Error,
 		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName, PausedAt: maybe(b.PausedAt), Caveat: task.RetryCaveat(b.Engine),
 		CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt), Skipped: showSkipped(p.Skipped),
-		Unconfirmed: b.Unconfirmed}
+		Unconfirmed: b.Unconfirmed, Succeeded: b.Succeeded, FailedAgain: b.FailedAgain}
 }
 
 func showSkipped(skipped task.Skipped) (out []shape.SkippedTasks) {

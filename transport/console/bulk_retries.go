@@ -151,6 +151,9 @@ func bulkRetryPage(v *visit) (*page, error) {
 
 func (b bulkRetryRow) lead() string {
 	text := number(b.Completed) + " of " + count(b.Total, "task") + " queued again."
+	if b.FailedAgain > 0 {
+		text += " " + number(b.FailedAgain) + " of them failed again."
+	}
 	if b.Unconfirmed > 0 {
 		text += " " + number(b.Unconfirmed) + " " + task.MayHaveRun + "."
 	}

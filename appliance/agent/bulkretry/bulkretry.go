@@ -54,6 +54,8 @@ type BulkRetry struct {
 
 	Unconfirmed int // of Failed: see command.Command.Unconfirmed
 
+	Succeeded, FailedAgain int // of Completed; only Get and List count them
+
 	IsOpen     bool
 	WaitReason string // why nothing is issued at present; "": nothing keeps it
 	CreatedAt  time.Time

@@ -78,7 +78,10 @@ func (s *Service) markAll() {
 func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (b BulkRetry, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) error {
 		b, err = find(tx, projectNo, id)
-		return err
+		if err != nil {
+			return err
+		}
+		return b.readResults(tx)
 	})
 	return b, err
 }
@@ -107,6 +110,9 @@ func (s *Service) List(ctx context.Context, projectNo int64, open bool, page age
 		}
 		for i := range list {
 			if list[i].Parent, err = command.ByNo(tx, list[i].CommandNo); err != nil {
+				return err
+			}
+			if err := list[i].readResults(tx); err != nil {
 				return err
 			}
 		}

@@ -16,6 +16,8 @@ type BulkRetry struct {
 	Completed    int             `json:"completed"`
 	Failed       int             `json:"failed"`
 	Unconfirmed  int             `json:"unconfirmed,omitempty" doc:"How many of the failed retries may have run all the same"`
+	Succeeded    int             `json:"succeeded,omitempty" doc:"How many of the completed retries have led to a success; only in GET"`
+	FailedAgain  int             `json:"failed_again,omitempty" doc:"How many of the completed retries have failed again; only in GET"`
 	TimedOut     int             `json:"timeout"`
 	Refused      int             `json:"refused"`
 	Cancelled    int             `json:"cancelled"`
