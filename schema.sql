@@ -186,6 +186,7 @@ CREATE INDEX tasks_started ON tasks (started_at, task_no, worker_name) WHERE sta
 CREATE INDEX tasks_lost ON tasks (project_no, lost_at) WHERE lost_at IS NOT NULL;
 CREATE INDEX tasks_missing ON tasks (missing_at) WHERE missing_at IS NOT NULL;
 CREATE INDEX tasks_repeated ON tasks (project_no, repeated_at) WHERE repeated_at IS NOT NULL;
+CREATE INDEX tasks_revoked ON tasks (project_no, finished_at) WHERE state = 'revoked';
 -- What workers have prefetched, by when it is due.
 CREATE INDEX tasks_held ON tasks (project_no, max(received_at, coalesce(eta, 0))) WHERE state = 'received';
 CREATE INDEX tasks_expiring ON tasks (project_no, name) WHERE expires_at IS NOT NULL;

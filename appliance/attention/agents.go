@@ -2,6 +2,8 @@ package attention
 
 import (
 	"cmp"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -89,8 +91,31 @@ func (v survey) describeOfflineAgent(a *awaitedAgent, c *Concern) error {
 	c.explanation = "It was last seen at " + cmp.Or(a.lastSeenAt, a.offlineAt).UTC().Format(time.RFC3339) + "."
 	c.leads, c.atOnce, c.reword = true, true, asReleased(c.explanation, a.offlineAt, a.id)
 	c.links = map[string]string{"agent": a.name, "offline_since": a.offlineAt.UTC().Format(time.RFC3339)}
+	return v.describeDeadBeat(a, c)
+}
+
+// describeDeadBeat names what the owner misses when the agent is that of Celery beat. A later run would show that beat is alive.
+func (v survey) describeDeadBeat(a *awaitedAgent, c *Concern) error {
+	names, err := selectSchedulesOfBeat(v.tx, v.project.No, a.id, a.offlineAt.Add(lastRunArrives))
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	listed := strings.Join(names[:min(len(names), namedSchedules)], ", ")
+	if more := len(names) - namedSchedules; more > 0 {
+		listed += " and " + strconv.Itoa(more) + " more"
+	}
+	c.headline = "Celery beat is down (agent " + a.name + " is offline), so " +
+		human.Plural(len(names), "schedule does", "schedules do") + " not run: " + listed
+	c.explanation += " Start beat again. If it is running, only its agent has lost the connection to Signalbox."
 	return nil
 }
+
+const (
+	// lastRunArrives is how long after the end of beat a worker may still report a task that it has sent.
+	lastRunArrives = 10 * time.Second
+	// namedSchedules is how many schedules a first line names.
+	namedSchedules = 3
+)
 
 // leavesTogether is how long before its agent a worker may go offline by the same event. Silence is noticed for each by itself.
 const leavesTogether = 2 * time.Minute

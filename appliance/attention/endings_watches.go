@@ -6,4 +6,6 @@ var watchEnders = map[*condition.Condition]ender{
 	condition.QueueStalled:  survey.stallEnding,
 	condition.FailureSurge:  survey.surgeEnding,
 	condition.TaskRepeating: survey.repeatEnding,
+	condition.TasksExpired:  inSnapshot(survey.endOfExpiries),
+	condition.RunsSkipped:   survey.endOfSkippedRuns,
 }

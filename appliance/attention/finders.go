@@ -37,6 +37,8 @@ var finders = []finder{
 	{rows: rows(condition.QueueStalled), read: survey.stalledQueues},
 	{rows: rows(condition.FailureSurge), read: survey.failureSurges},
 	{rows: rows(condition.TaskRepeating), read: survey.repeatingTasks},
+	{rows: rows(condition.TasksExpired), read: survey.expiringTasks},
+	{rows: rows(condition.RunsSkipped), read: survey.skippedRuns},
 	{rows: rows(condition.BrokerUnreachable), read: survey.brokers},
 	{rows: rows(condition.FireBuffered), read: survey.fires},
 	{rows: rows(condition.ScheduleOverdue), read: survey.overdueSchedules},

@@ -28,6 +28,10 @@ func (v survey) stalledQueues() error {
 		c := Concern{ID: q.ID, Name: q.Name, Count: waiting, Since: q.Since, Detail: whyStalled(&q, v.tx.Now())}
 		c.Title = fmt.Sprintf("queue %s is stalled: %s, and none has finished for %s or more", q.Name,
 			human.Plural(waiting, "task waits", "tasks wait"), human.Span(task.StallAfter))
+		c.Next, err = v.nextForStall(&q)
+		if err != nil {
+			return err
+		}
 		c.links = map[string]string{"engine": q.Engine, "queue": q.Name}
 		c.causes, err = v.enginesAgents(q.Engine)
 		if err != nil {
@@ -60,9 +64,9 @@ func whyStalled(q *task.StalledQueue, now time.Time) string {
 	case len(q.Online) == 0:
 		return "no worker is known to consume it"
 	case len(q.Online) == 1:
-		return "worker " + q.Online[0].Name + " is online, but starts none of them"
+		return "worker " + q.Online[0].Name + " is online, but starts none of them. Check its log, and restart it"
 	}
-	return fmt.Sprintf("%d workers are online, but start none of them", len(q.Online))
+	return fmt.Sprintf("%d workers are online, but start none of them. Check their logs, and restart them", len(q.Online))
 }
 
 // stallEnding waits for a task to finish: a queue also stops being stalled when it is purged, or its broker cannot be read.

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -76,6 +77,28 @@ var watchCases = map[*condition.Condition]conditionCase{
 		}
 		r.second = func() func() { return loop("bills.charge") }
 		return loop("mail.send")
+	},
+	condition.TasksExpired: func(r *conditionRig) func() {
+		r.start(agentsMayPause)
+		report := r.reporter()
+		return r.twice(func(name string) func() {
+			report(r.revoked(name, true, 50)...)
+			return func() {
+				r.pass(5 * time.Minute)
+				report(r.ended(name, "task.succeeded", 1)...)
+			}
+		})
+	},
+	condition.RunsSkipped: func(r *conditionRig) func() {
+		r.start()
+		r.ends = notify.Expired
+		miss := func(name string, every time.Duration) func() {
+			id := r.scheduleEvery(name, strconv.Itoa(int(every.Seconds()))+"s", "skip")
+			r.stopFor(every + 2*time.Minute)
+			return r.calling("DELETE", "/projects/default/schedules/"+id, nil)
+		}
+		r.second = func() func() { return miss("two", time.Hour) }
+		return miss("one", 3*time.Hour)
 	},
 }
 

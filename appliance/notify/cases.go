@@ -37,6 +37,8 @@ type Case struct {
 	Carried bool // it was there at this process's first check
 
 	Causes []CaseID // any one of them explains it
+	// Follows are outages whose end brings the case to light, as when a worker comes back and discards what has expired.
+	Follows []CaseID
 	// Leads turns that round for rules for its own trigger and for automation rules, which have always had it as the cause.
 	Leads bool
 	// Group names the cases that share a message if they begin together. With SharesCause, later ones join their incident too.

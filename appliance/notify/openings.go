@@ -38,7 +38,7 @@ func (o *outlet) openings() []*alert {
 	maps.DeleteFunc(o.mutedBy, func(_ CaseID, m muting) bool { return o.elapsed-m.at >= recoveryTime })
 	for _, c := range o.cases.ordered {
 		o.refresh(c)
-		if !o.isUntold(c) || !o.route(c).exists() {
+		if !o.isUntold(c) || !o.route(c).exists() || o.joinsAllClear(c) {
 			continue
 		}
 		cause, isMuted := o.muting(c)

@@ -68,6 +68,8 @@ type explanation struct {
 	repeats    Repeats
 	retries    RetryStatus
 	cancel     Cancel
+	project    string   // its slug
+	hasAgent   bool     // that can take a cancel
 	changed    []string // see changedArguments
 	gap        *Gap     // in Celery's events, since the task's last one
 }
@@ -108,6 +110,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 			return err
 		}
 		if e.holder, err = holderOf(tx, projectNo, &e.Task); err != nil {
+			return err
+		}
+		if e.project, e.hasAgent, err = selectCancelRoute(tx, projectNo, e.Task.Engine); err != nil {
 			return err
 		}
 		if e.isDropped, err = isDropped(tx, e.Task.No); err != nil {
@@ -227,6 +232,7 @@ func (e *explanation) started() {
 		e.Advice = lookFirst
 	default:
 		e.conclude(WaitsForResult, "It has started, and no result has been reported yet.")
+		e.Advice = e.hangAdvice()
 	}
 }
 

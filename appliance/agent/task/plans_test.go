@@ -11,6 +11,13 @@ import (
 	"signalbox/store/storetest"
 )
 
+func TestExpiriesAreFoundByAnIndex(t *testing.T) {
+	plan := strings.Join(storetest.Plan(t, storetest.Open(t), sqlExpiries), "\n")
+	if !strings.Contains(plan, "tasks_revoked (project_no=? AND finished_at>?)") {
+		t.Errorf("the plan is %s", plan)
+	}
+}
+
 // TestPlansOfRecords holds the lists and the retention of large tables to their indexes: none of them may sort or scan
 // a whole table to give one page. The by-task list alone sorts, the few events of one task.
 func TestPlansOfRecords(t *testing.T) {

@@ -105,7 +105,7 @@ func (e *explanation) repeated() bool {
 	default:
 		e.conclude(WaitsForResult, "It keeps starting: %d times so far, without a result.", r.Starts)
 		e.say("%s", LoopCause)
-		e.Advice = "Check the worker's log. Cancel the task to end the loop."
+		e.Advice = e.loopAdvice()
 		return true
 	}
 	return false

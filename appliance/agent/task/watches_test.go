@@ -224,3 +224,30 @@ func TestABusySoloPoolSaysNothingAboutTheBroker(t *testing.T) {
 		}
 	}
 }
+
+func TestWithoutAnAgentALoopIsEndedWithCelerysOwnCommand(t *testing.T) {
+	r := newStreamRig(t)
+	r.exec(`UPDATE agents SET engine_adapters = '[]' WHERE NOT is_stream`)
+	w := r.worker("w")
+	for range 6 {
+		r.clock.Advance(2 * time.Second)
+		w.starts("loops")
+	}
+	advice := testkit.Must(r.records.ExplainTask(t.Context(), 1, "celery", "loops")).Advice
+	if !strings.Contains(advice, "`celery -A APP control terminate SIGKILL loops`") {
+		t.Errorf("the advice is %q", advice)
+	}
+}
+
+func TestALongRunIsExplainedWithTheCancelThatStopsIt(t *testing.T) {
+	g := newFleetRig(t)
+	p := g.celery("w", 1)
+	p.says("celery", "task.started", "hangs", "w")
+	advice := func() string { return testkit.Must(g.records.ExplainTask(t.Context(), 1, "celery", "hangs")).Advice }
+	g.want("at first", advice(), "")
+	g.pass(6*time.Minute, p)
+	g.exec(`UPDATE agents SET engine_adapters = '["celery"]'`)
+	if !strings.Contains(advice(), "`signalbox tasks cancel celery:hangs --project ") {
+		t.Errorf("the advice is %q", advice())
+	}
+}

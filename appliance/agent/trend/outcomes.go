@@ -38,6 +38,19 @@ func OutcomesOf(tx store.Reader, projectNo int64, tasks []string, r Range) (map[
 	return byTask, err
 }
 
+// AllOutcomes returns those of all tasks in each step of the range.
+func AllOutcomes(tx store.Reader, projectNo int64, r Range) ([]Outcomes, error) {
+	w, buckets, err := load(tx, projectNo, ByQueue, r)
+	steps := make([]Outcomes, w.Steps)
+	for i := 0; i < len(buckets) && err == nil; i++ {
+		err = eachCell(buckets[i], func(_ []byte, n *counts, _ []byte) error {
+			steps[i] = steps[i].Plus(Outcomes{n.succeeded, n.failed})
+			return nil
+		})
+	}
+	return steps, err
+}
+
 // LongestRuns returns, by task name, the longest run of the last eight days.
 func LongestRuns(tx store.Reader, projectNo int64) (map[string]time.Duration, error) {
 	_, buckets, err := load(tx, projectNo, ByTask, Range{Last: longestWithin, Step: 6 * time.Hour})

@@ -23,4 +23,17 @@ var (
 		Remedy: "signalbox tasks explain {id}",
 		Cause:  "a task [started five times or succeeded three times](task-queues.md#repeating-tasks) without a retry; one entry per task name",
 	})
+	TasksExpired = declare(Condition{
+		Name: "tasks_expired", Level: Failing, Scope: Project, Resource: "tasks", Of: "task", CatchAllsOnly: true,
+		Title:  "tasks expired before they ran",
+		Remedy: "signalbox tasks list --state revoked",
+		Cause:  "50 tasks of one name have [expired](task-queues.md#expired-tasks) within an hour, or all of them for 15 minutes; one entry per task name",
+	})
+	RunsSkipped = declare(Condition{
+		Name: "runs_skipped", Level: Failing, Scope: Project, Resource: "schedules", Of: "schedule", CatchAllsOnly: true,
+		Title:  "schedule {id} skipped runs",
+		Plural: "{n} schedules skipped runs: {names}",
+		Remedy: "signalbox schedules show {id}",
+		Cause:  "a schedule's `catch_up` has [left out runs](schedules.md#missed-slots) after an outage; listed until it runs again, for up to 24 hours",
+	})
 )

@@ -1,0 +1,1 @@
+CREATE INDEX tasks_revoked ON tasks (project_no, finished_at) WHERE state = 'revoked';
