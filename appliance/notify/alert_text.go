@@ -146,6 +146,9 @@ func (a *alert) closingTitle() string {
 	if left := a.left(); len(left) > 0 {
 		title += "; still open: " + strings.Join(left, "; ")
 	}
+	if unknown := a.unconfirmed(); len(unknown) > 0 {
+		title += "; not yet known to be over: " + strings.Join(unknown, "; ")
+	}
 	return title
 }
 
@@ -158,16 +161,24 @@ func (e *entry) closingTitle() string {
 }
 
 // left returns what remains of an incident that ends in part.
-func (a *alert) left() (titles []string) {
+func (a *alert) left() []string {
 	var cases []*Case
 	for _, e := range a.stillOpen {
 		if c := a.to.cases.byID[e.CaseID]; c != nil {
 			cases = append(cases, c)
-		} else {
+		}
+	}
+	return a.titlesByGroup(cases)
+}
+
+// unconfirmed returns the cases of the incident that are no longer found, while nothing shows how they have ended.
+func (a *alert) unconfirmed() (titles []string) {
+	for _, e := range a.stillOpen {
+		if a.to.cases.byID[e.CaseID] == nil {
 			titles = append(titles, cmp.Or(e.Title, e.formerTitle()))
 		}
 	}
-	return append(titles, a.titlesByGroup(append(cases, a.effects...))...)
+	return titles
 }
 
 func (a *alert) titlesByGroup(cases []*Case) (titles []string) {
@@ -253,7 +264,10 @@ func (a *alert) closingParagraphs() []string {
 		}
 		out = append(out, bullets("", titles))
 	}
-	out = append(out, bullets("Still open:", a.left()))
+	out = append(out, bullets("Still open:", a.left()), bullets("Not yet known to be over:", a.unconfirmed()))
+	// No message follows if these end in time, so this must stay true then.
+	heading := "These should pass now, and are reported if they last " + human.Span(recoveryTime) + ":"
+	out = append(out, bullets(heading, a.titlesByGroup(a.effects)))
 	since, known := a.to.endedSince[first.CaseID]
 	lasted := a.to.now.Sub(first.Since) - (a.to.elapsed - since)
 	if known && !first.Since.IsZero() && first.LastAt.IsZero() && lasted >= time.Minute {

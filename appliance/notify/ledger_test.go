@@ -115,7 +115,7 @@ func TestOneCauseIsOneMessageAndAnEffectThatOutlastsItIsSent(t *testing.T) {
 	g.restart()
 	g.want(time.Minute)
 	g.end("worker", "queue")
-	g.want(4*time.Minute, "Resolved: worker; still open: schedule")
+	g.want(4*time.Minute, "Resolved: worker")
 	g.want(2*time.Minute, "schedule")
 	g.end("schedule")
 	g.want(10*time.Minute, "Resolved: schedule")

@@ -160,7 +160,7 @@ func crash(s *appliancetest.Server, away time.Duration) {
 	s.Restart()
 }
 
-func TestAnUncleanStopIsReportedOnceAndACrashLoopHourly(t *testing.T) {
+func TestAnUncleanStopAndACrashLoopAreReportedAtOnceAndThenHourly(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t, appliancetest.WithFakeClock(noon))
 	addRule(t, s, "all", "needs_attention")
@@ -187,14 +187,24 @@ func TestAnUncleanStopIsReportedOnceAndACrashLoopHourly(t *testing.T) {
 		t.Errorf("an automation rule acted %d times", n)
 	}
 
+	wantLast := func(messages int, text string) {
+		t.Helper()
+		passMinutes(s, 2)
+		got := s.Text(`SELECT group_concat(subject, '; ') FROM notifications WHERE body ->> '$.data.condition' = 'unclean_stop'`)
+		if strings.Count(got, "Signalbox") != messages || !strings.Contains(got, text) {
+			t.Fatalf("sent %q, want %d messages and %q", got, messages, text)
+		}
+	}
+	crash(s, time.Minute)
+	want(first)
+	crash(s, time.Minute)
+	wantLast(2, "keeps crashing: it stopped unexpectedly 2 times")
+
 	for range 5 {
 		crash(s, time.Minute)
 	}
 	s.Restart()
-	want(first)
+	wantLast(2, "2 times")
 	passMinutes(s, 60)
-	got := s.Text(`SELECT group_concat(subject, '; ') FROM notifications WHERE body ->> '$.data.condition' = 'unclean_stop'`)
-	if strings.Count(got, "Signalbox") != 2 || !strings.Contains(got, "stopped unexpectedly 5 times") {
-		t.Errorf("sent %q", got)
-	}
+	wantLast(3, "stopped unexpectedly 5 times")
 }

@@ -14,7 +14,9 @@ import (
 const (
 	// reportEvery is the least time between two reports, so that a crash loop is no burst.
 	reportEvery = time.Hour
-	timeLayout  = "2006-01-02 15:04:05 UTC"
+	// loopAfter is how many stops after the report of a single one show a crash loop, which is reported without waiting.
+	loopAfter  = 2
+	timeLayout = "2006-01-02 15:04:05 UTC"
 )
 
 // runs is what the database keeps of the server's starts and stops.
@@ -24,6 +26,7 @@ type runs struct {
 	DownSince  time.Time `json:"down_since,omitzero"` // from an unclean stop until a start that succeeds
 	Unreported outages   `json:"unreported,omitzero"`
 	ReportedAt time.Time `json:"reported_at,omitzero"`
+	WasSingle  bool      `json:"was_single,omitempty"` // that report was of one stop
 }
 
 // outages sums up unclean stops. Each counts from the last write before it, so on an idle server it may have been shorter.
@@ -51,7 +54,7 @@ func (o outages) words() (title, detail string) {
 		return "Signalbox stopped unexpectedly and was down for up to " + total,
 			fmt.Sprintf("Its last write was at %s, and it has run again since %s.", from, until) + rest
 	}
-	return fmt.Sprintf("Signalbox stopped unexpectedly %d times and was down for up to %s in all", o.Count, total),
+	return fmt.Sprintf("Signalbox keeps crashing: it stopped unexpectedly %d times and was down for up to %s in all", o.Count, total),
 		fmt.Sprintf("That was between %s and %s.", from, until) + rest
 }
 
@@ -102,11 +105,13 @@ func (s *Stops) report(ctx context.Context, _ bool) (next time.Time, err error) 
 	if err != nil || r.Unreported.Count == 0 {
 		return time.Time{}, err
 	}
-	if s.Clock.Now().Sub(r.ReportedAt).Abs() < reportEvery {
+	isLoop := r.WasSingle && r.Unreported.Count >= loopAfter
+	if !isLoop && s.Clock.Now().Sub(r.ReportedAt).Abs() < reportEvery {
 		return r.ReportedAt.Add(reportEvery), nil
 	}
 	return time.Time{}, s.change(ctx, "report unclean stops", func(tx *store.Tx, r *runs) error {
 		title, detail := r.Unreported.words()
+		r.WasSingle = r.Unreported.Count == 1
 		r.Unreported, r.ReportedAt = outages{}, tx.Now()
 		return s.Report(tx, title, detail)
 	})
