@@ -16,13 +16,24 @@ import (
 // RoomAgent registers an agent of rooms that everybody may address and returns what it connects with.
 func (s *Server) RoomAgent(name string) roomclient.Config {
 	s.t.Helper()
+	return s.registerRoomAgent(map[string]any{"name": name, "open": true})
+}
+
+// AlwaysOnRoomAgent is RoomAgent for one that is meant to stay connected.
+func (s *Server) AlwaysOnRoomAgent(name string) roomclient.Config {
+	s.t.Helper()
+	return s.registerRoomAgent(map[string]any{"name": name, "open": true, "connection_model": "always_on"})
+}
+
+func (s *Server) registerRoomAgent(body map[string]any) roomclient.Config {
+	s.t.Helper()
 	var r struct {
 		Agent struct {
 			ID uuid.UUID `json:"id"`
 		} `json:"agent"`
 		Key string `json:"api_key"`
 	}
-	s.Do("POST", "/room-agents", map[string]any{"name": name, "open": true}, http.StatusCreated, &r)
+	s.Do("POST", "/room-agents", body, http.StatusCreated, &r)
 	return roomclient.Config{Endpoint: s.base, Token: secret.NewText(r.Key), AgentID: r.Agent.ID, HTTP: s.client}
 }
 

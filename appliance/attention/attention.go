@@ -82,7 +82,7 @@ type Sources struct {
 type Service struct {
 	src   Sources
 	start time.Time
-	began sync.Map // when each probe first found what it finds now, by its row
+	began sync.Map // when a probe first found what it finds now, by its row, and when a runner was first missed, by its id
 	// asleep is when each source daemon, by number, was last found to have been offline for long.
 	asleep sync.Map
 }

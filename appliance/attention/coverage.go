@@ -48,6 +48,8 @@ var gapKinds = []Gap{
 	{Kind: "broker", Text: "Tasks{in} that are lost before a worker receives them: no broker is connected", Next: "signalbox brokers set --help"},
 	{Kind: "sent", Text: "Tasks{in} that are lost before a worker receives them: no task-sent events come from the broker",
 		Next: "For Celery, turn on its events in Signalbox, and set task_send_sent_event = True in the application."},
+	{Kind: "runners", Text: "Runners whose agents are not always_on: one that stops is noticed only when a message waits for it",
+		Next: "signalbox roomagents list"},
 	{Kind: "heartbeat", Text: "Signalbox itself: it sends no heartbeat to an outside monitor", Next: "Set server.heartbeat_url."},
 }
 
@@ -56,10 +58,10 @@ const namedProjects = 3
 
 // tally collects the coverage of the server and of each project.
 type tally struct {
-	workers, queues, schedules, daemons int64
-	projects                            int                 // in use
-	notified                            bool                // of some project
-	gaps                                map[string][]string // slugs by kind
+	workers, queues, schedules, daemons, runners int64
+	projects                                     int                 // in use
+	notified                                     bool                // of some project
+	gaps                                         map[string][]string // slugs by kind
 }
 
 // coverage does not fail: the problems that were found matter more.
@@ -72,7 +74,7 @@ func (s *Service) coverage(ctx context.Context, q Query, found *Result) Coverage
 	if err != nil {
 		t.gaps["unknown"] = nil
 	}
-	if found.off[condition.HeartbeatFailing] {
+	if found.probed[condition.HeartbeatFailing].Off {
 		t.gaps["heartbeat"] = nil
 	}
 	return Coverage{Watched: t.watched(found), NotWatched: t.notWatched()}
@@ -141,6 +143,16 @@ func (t *tally) readServer(v survey) error {
 		}
 		t.daemons = counts.Daemons
 	}
+	if by := v.query.InRooms; by != nil && by.Admin {
+		all, alwaysOn, err := countRunners(v.tx)
+		if err != nil {
+			return err
+		}
+		t.runners = alwaysOn
+		if all > alwaysOn {
+			t.gaps["runners"] = nil
+		}
+	}
 	if !v.query.reads("home", nil) || !v.query.reads("notifications", nil) {
 		return nil
 	}
@@ -162,7 +174,7 @@ func (t *tally) watched(found *Result) (all []Watched) {
 		}
 	}
 	probed := func(row *condition.Condition, text string) {
-		if off, isChecked := found.off[row]; isChecked && !off {
+		if f, isChecked := found.probed[row]; isChecked && !f.Off {
 			all = append(all, Watched{row.Name, 1, text})
 		}
 	}
@@ -170,6 +182,7 @@ func (t *tally) watched(found *Result) (all []Watched) {
 	count("queues", t.queues, "queue")
 	count("schedules", t.schedules, "schedule")
 	count("daemons", t.daemons, "archive daemon")
+	count("runners", t.runners, "runner")
 	probed(condition.Database, "the server's database")
 	probed(condition.Disk, "its disk space")
 	probed(condition.Backup, "its backups")

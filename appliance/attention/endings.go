@@ -74,15 +74,17 @@ func (s *Service) endings(ctx context.Context, row *condition.Condition, found *
 }
 
 func (v survey) ending(ctx context.Context, row *condition.Condition, x notify.Subject) (notify.Ending, error) {
-	now := v.src.Clock.Now()
+	now, probed := v.src.Clock.Now(), v.found.probed[row]
 	switch {
 	case row.Scope == condition.Project && v.project.No == 0: // the project is archived
 		return expired, nil
 	case row.Scope != condition.Server && row.Scope != condition.Project && x.Links == nil && row != condition.DaemonOffline:
 		return expired, nil // an earlier version has reported it, and kept nothing to look it up by
-	case row.Scope == condition.Archive && v.src.Archive == nil, v.found.off[row]:
+	case row.Scope == condition.Archive && v.src.Archive == nil, probed.Off:
 		return removed("", "It is no longer checked, because that part of Signalbox is turned off."), nil
-	case row.Scope == condition.Server && row.Of == "" && !x.Seen && now.Sub(v.start).Abs() < rediscovery:
+	case probed.Unproven:
+		return notify.Ending{}, nil
+	case row.Scope == condition.Server && row.Of == "" && !x.Seen && !probed.Measured && now.Sub(v.start).Abs() < rediscovery:
 		return notify.Ending{}, nil
 	}
 	for _, table := range enders {

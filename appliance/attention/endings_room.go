@@ -17,6 +17,7 @@ var roomEnders = map[*condition.Condition]ender{
 	condition.ProposalPending:  survey.endProposal,
 	condition.RoomAgentLoop:    inRoom(survey.endLoop),
 	condition.TurnLimit:        inRoom(survey.endTurnLimit),
+	condition.RunnerOffline:    ofMember(survey.endOfflineRunner),
 	condition.RoomAgentDeaf:    ofMember(survey.endDeafness),
 	condition.RoomAgentFailing: ofMember(survey.endFailedRuns),
 }
@@ -84,7 +85,8 @@ func (v survey) endDeafness(x notify.Subject, r liveRoom, a roomAgent) (notify.E
 	if got || v.listens(a.no, r.no, v.src.Connections.List(a.no)) {
 		return recovered("Resolved: "+a.name+" is listening in "+r.name+" again", ""), err
 	}
-	return removed("", "Its messages have expired or were withdrawn. It is still not connected."), err
+	return removed("Closed: no message waits for agent "+a.name+" in "+r.name+" any more, but it is still not listening",
+		"Its messages have expired or were withdrawn."), err
 }
 
 // hasReceived finds evidence of an agent that came for a message and has left again.

@@ -12,15 +12,17 @@ import (
 )
 
 var serverEnders = map[*condition.Condition]ender{
-	condition.Backup:        survey.endBackup,
 	condition.BridgeFailing: inSnapshot(survey.endBridge),
 	condition.UserSuspended: inSnapshot(survey.endSuspension),
 	condition.Clock:         survey.endRefusal,
 
 	// The titles of these alerts would mislead after "Resolved:".
-	condition.Disk:     recoveredAs("the server's disk has enough space again"),
-	condition.Replaced: recoveredAs("this server has taken over again"),
-	condition.Drill:    recoveredAs("the last backup has passed its restore test"),
+	condition.Disk:        recoveredAs("the server's disk has enough space again"),
+	condition.Backup:      recoveredAs("backups are being made again"),
+	condition.BackupsGone: recoveredAs("there is a backup again"),
+	condition.Offsite:     recoveredAs("off-site backups work again"),
+	condition.Replaced:    recoveredAs("this server has taken over again"),
+	condition.Drill:       recoveredAs("the last backup has passed its restore test"),
 
 	condition.LimitUnset:    removedAs("a size limit for history is chosen", ""),
 	condition.WorkHeld:      removedAs("no work is held any more", "All of it was run or skipped."),
@@ -47,15 +49,6 @@ func removedAs(title, why string) ender {
 		title = "Closed: " + title
 	}
 	return func(survey, context.Context, notify.Subject) (notify.Ending, error) { return removed(title, why), nil }
-}
-
-func (v survey) endBackup(ctx context.Context, _ notify.Subject) (notify.Ending, error) {
-	i := slices.IndexFunc(v.src.Probes, func(p Probe) bool { return p.Condition == condition.Backup })
-	f, err := v.src.Probes[i].Check(ctx)
-	if err != nil || f.Unproven || f.Text != "" {
-		return notify.Ending{}, err
-	}
-	return recovered("Resolved: backups are being made again", ""), nil
 }
 
 func (v survey) endRefusal(context.Context, notify.Subject) (notify.Ending, error) {

@@ -19,6 +19,9 @@ type Probe struct {
 	Key   string // of its concern, where a release has made it differ from "trouble-" and the name
 }
 
+// bootTime is how long after a start the network gets to come up, and what needs it to try again.
+const bootTime = 3 * time.Minute
+
 // Urgent is the stage at which what was only foreseen has come.
 const Urgent = "urgent"
 
@@ -29,6 +32,8 @@ type Finding struct {
 	Stage         string    // a change to any value but "" notifies again
 	Off           bool      // the part is not running, so the absence of trouble is no recovery
 	Unproven      bool      // it is too early to tell that the trouble is over
+	Measured      bool      // the absence of trouble is evidence also just after a start
+	NeedsNetwork  bool      // it may be only that the machine's network is not up yet
 	Amount        string    // how much, in a few words for the first line of a message; may be empty
 }
 
@@ -37,7 +42,7 @@ func (v survey) probe(ctx context.Context, p Probe) error {
 	if err != nil {
 		return err
 	}
-	v.found.off[p.Condition] = f.Off
+	v.found.probed[p.Condition] = f
 	v.addFinding(p.Condition, p.Key, f)
 	return nil
 }
@@ -51,6 +56,9 @@ func (v survey) addFinding(row *condition.Condition, key string, f Finding) {
 	text := strings.TrimSpace(f.Text + " " + f.Remedy)
 	c := Concern{Key: cmp.Or(key, "trouble-"+row.Name), Detail: text, Next: text, Since: cmp.Or(f.Since, first.(time.Time)), LastAt: f.LastAt, Finding: f}
 	c.stage, c.causes = f.Stage, v.causesOf(row)
+	if f.NeedsNetwork && v.src.Clock.Now().Sub(v.start).Abs() < bootTime {
+		c.delay = bootTime
+	}
 	if f.Amount != "" {
 		c.headline = "Signalbox: " + row.Title + ": " + f.Amount
 	}
@@ -61,7 +69,7 @@ func (v survey) addFinding(row *condition.Condition, key string, f Finding) {
 var serverCauses = map[*condition.Condition][]*condition.Condition{
 	condition.Ingest:      {condition.Disk},
 	condition.Database:    {condition.Disk, condition.Ingest},
-	condition.Backup:      {condition.Disk, condition.Ingest, condition.Database},
+	condition.Backup:      {condition.Disk, condition.Ingest, condition.Database, condition.BackupsGone},
 	condition.CheckFailed: {condition.Damage},
 }
 

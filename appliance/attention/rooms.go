@@ -3,6 +3,9 @@ package attention
 import (
 	"maps"
 	"slices"
+	"strconv"
+
+	"github.com/google/uuid"
 
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
@@ -61,7 +64,10 @@ func (v survey) deafAgent(a roomAgent) error {
 		}
 		maps.Copy(unheard, runs)
 	}
-	var sameOutage []notify.CaseID
+	sameOutage, err := v.runnerOutage(a)
+	if err != nil {
+		return err
+	}
 	for _, roomNo := range slices.Sorted(maps.Keys(unheard)) {
 		kept := unheard[roomNo]
 		oldest, why := kept[len(kept)-1], "it has no live connection"
@@ -86,7 +92,7 @@ func (v survey) deafAgent(a roomAgent) error {
 		c.headline = "agent " + c.Title + ": " + human.Plural(n, "message waits", "messages wait")
 		c.plural = "{n} agents are not listening in " + m.room + ": {names}"
 		c.links = map[string]string{agentLink: a.id.String()}
-		c.causes = slices.Clip(sameOutage)
+		c.causes, c.passes = slices.Clip(sameOutage), a.isAlwaysOn
 		sameOutage = append(sameOutage, notify.CaseID{Condition: condition.RoomAgentDeaf.Name, Key: c.Key})
 		v.add(condition.RoomAgentDeaf, c)
 	}
@@ -125,19 +131,35 @@ func (v survey) wasDelivered(agentNo int64, e keptEvent) bool {
 const failingAfter = 3
 
 func (v survey) failingAgents() error {
-	agents, err := selectFailingAgents(v.tx, failingAfter)
+	agents, err := selectFailingAgents(v.tx)
+	inAllRooms := map[uuid.UUID]int64{}
 	for _, a := range agents {
+		inAllRooms[a.id] += a.runs
+	}
+	sameAgent := map[uuid.UUID][]notify.CaseID{}
+	for _, a := range agents {
+		standsForAll := len(sameAgent[a.id]) == 0 && inAllRooms[a.id] >= failingAfter
+		if a.runs < failingAfter && !standsForAll {
+			continue
+		}
 		m, visible, err := selectMessage(v.tx, *v.query.InRooms, a.firstItemNo)
 		if err != nil {
 			return err
 		}
-		if visible {
-			v.add(condition.RoomAgentFailing, Concern{Key: "failing-" + a.id.String() + "-" + m.roomID.String(),
-				ID: m.roomID, RoomID: m.roomID, Position: m.position, Name: a.name, Title: a.name + " keeps failing in " + m.room,
-				Detail: "the details are in its runner's log", Count: a.runs, Since: a.since,
-				alerting: alerting{links: map[string]string{agentLink: a.id.String()}, plural: "{n} agents keep failing in " + m.room + ": {names}",
-					headline: "agent " + a.name + " keeps failing in " + m.room + ": " + human.Plural(a.runs, "run", "runs") + " in a row"}})
+		if !visible {
+			continue
 		}
+		c := Concern{Key: "failing-" + a.id.String() + "-" + m.roomID.String(), ID: m.roomID, RoomID: m.roomID, Position: m.position,
+			Name: a.name, Title: a.name + " keeps failing in " + m.room, Detail: "the details are in its runner's log", Count: a.runs, Since: a.since}
+		c.headline = "agent " + c.Title + ": " + human.Plural(a.runs, "run", "runs") + " in a row"
+		if elsewhere := inAllRooms[a.id] - a.runs; a.runs < failingAfter {
+			c.headline += ", and " + strconv.FormatInt(elsewhere, 10) + " in other rooms"
+		}
+		c.plural = "{n} agents keep failing in " + m.room + ": {names}"
+		c.links = map[string]string{agentLink: a.id.String()}
+		c.causes, c.catchAllsOnly = slices.Clip(sameAgent[a.id]), a.runs < failingAfter
+		sameAgent[a.id] = append(sameAgent[a.id], notify.CaseID{Condition: condition.RoomAgentFailing.Name, Key: c.Key})
+		v.add(condition.RoomAgentFailing, c)
 	}
 	return err
 }

@@ -16,14 +16,48 @@ type roomAgent struct {
 	id      uuid.UUID
 	name    string
 	hasRuns bool // queued for its runner
+
+	isAlwaysOn bool // and it has a runner
+}
+
+const sqlIsAlwaysOn = `a.connection_model = 'always_on' AND a.room_agent_no IN (SELECT room_agent_no FROM room_runners)
+	AND NOT EXISTS (SELECT 1 FROM people p WHERE p.person_no = a.owner_no AND p.agents_suspended)`
+
+func selectAlwaysOnRunners(tx store.Reader) ([]roomAgent, error) {
+	return store.All(tx, func(row *store.Row) (a roomAgent, err error) {
+		err = row.Scan(&a.no, &a.id, &a.name)
+		return a, err
+	}, `SELECT a.room_agent_no, a.id, a.name FROM room_runners CROSS JOIN room_agents a USING (room_agent_no) WHERE `+sqlIsAlwaysOn)
+}
+
+// countRunners also counts those that are not meant to be always on.
+func countRunners(tx store.Reader) (all, alwaysOn int64, err error) {
+	err = tx.QueryRow(`SELECT count(*), count(*) FILTER (WHERE a.connection_model = 'always_on')
+		FROM room_runners CROSS JOIN room_agents a USING (room_agent_no)`).Scan(&all, &alwaysOn)
+	return all, alwaysOn, err
+}
+
+type roomRef struct {
+	id   uuid.UUID
+	name string
+}
+
+// selectRoomsOf returns the agent's rooms whose messages the actor may read, the oldest first.
+func selectRoomsOf(tx store.Reader, by room.Actor, agentNo int64) ([]roomRef, error) {
+	return store.All(tx, func(row *store.Row) (r roomRef, err error) {
+		err = row.Scan(&r.id, &r.name)
+		return r, err
+	}, `SELECT r.id, r.name FROM room_members own CROSS JOIN rooms r ON r.room_no = own.room_no
+		WHERE own.room_agent_no = ? AND r.deleted_at IS NULL AND r.archived_at IS NULL
+		AND `+room.MessagesReadableSQL+` ORDER BY r.room_no`, agentNo, by.PublicOnly, by.Admin, by.No)
 }
 
 // selectAwaitedRoomAgents leaves out passive agents, which are not meant to listen.
 func selectAwaitedRoomAgents(tx store.Reader) ([]roomAgent, error) {
 	return store.All(tx, func(row *store.Row) (a roomAgent, err error) {
-		err = row.Scan(&a.no, &a.id, &a.name, &a.hasRuns)
+		err = row.Scan(&a.no, &a.id, &a.name, &a.isAlwaysOn, &a.hasRuns)
 		return a, err
-	}, `SELECT room_agent_no, id, name,
+	}, `SELECT room_agent_no, id, name, `+sqlIsAlwaysOn+`,
 		EXISTS (SELECT 1 FROM room_runs r WHERE r.room_agent_no = a.room_agent_no AND r.state = 'queued') AS has_runs FROM room_agents a
 		WHERE has_runs OR connection_model <> 'session_passive' AND EXISTS (SELECT 1 FROM room_events e WHERE e.room_agent_no = a.room_agent_no)`)
 }
@@ -91,14 +125,14 @@ type failingAgent struct {
 	since             time.Time
 }
 
-// selectFailingAgents returns an agent once for each room in which it has failed at least so often.
-func selectFailingAgents(tx store.Reader, times int64) ([]failingAgent, error) {
+// selectFailingAgents returns an agent once for each room in which it has failed since its last success, the earliest first.
+func selectFailingAgents(tx store.Reader) ([]failingAgent, error) {
 	return store.All(tx, func(row *store.Row) (a failingAgent, err error) {
 		err = row.Scan(&a.id, &a.name, &a.runs, &a.firstItemNo, &a.since)
 		return a, err
 	}, `SELECT a.id, a.name, count(*), min(n.item_no), n.started_at FROM room_runs n INDEXED BY room_runs_failing
 		CROSS JOIN room_agents a ON a.room_agent_no = n.room_agent_no
-		WHERE n.is_failing = 1 GROUP BY n.room_agent_no, n.room_no HAVING count(*) >= ?`, times)
+		WHERE n.is_failing = 1 GROUP BY n.room_agent_no, n.room_no ORDER BY min(n.item_no)`)
 }
 
 type liveRoom struct {

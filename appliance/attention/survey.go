@@ -18,11 +18,12 @@ import (
 
 // Result is the outcome of checking some conditions.
 type Result struct {
-	concerns    []Concern // the entries of the list
-	failures    Failures
-	failed, off map[*condition.Condition]bool
-	took        map[*condition.Condition]time.Duration // by its finder
-	archive     *archiveFacts                          // read by the first who needs them
+	concerns []Concern // the entries of the list
+	failures Failures
+	failed   map[*condition.Condition]bool
+	probed   map[*condition.Condition]Finding
+	took     map[*condition.Condition]time.Duration // by its finder
+	archive  *archiveFacts                          // read by the first who needs them
 	// These are filled only for the watcher.
 	cases, forAutomation []Concern
 	err                  error // of the first check that failed
@@ -93,7 +94,7 @@ func (s *Service) Check(ctx context.Context, wanted func(*condition.Condition) b
 
 // check goes on after a failure, so that one broken check hides no other condition.
 func (s *Service) check(ctx context.Context, q Query, wanted func(*condition.Condition) bool, watching bool) *Result {
-	found := &Result{failed: map[*condition.Condition]bool{}, off: map[*condition.Condition]bool{},
+	found := &Result{failed: map[*condition.Condition]bool{}, probed: map[*condition.Condition]Finding{},
 		took: map[*condition.Condition]time.Duration{}}
 	v := survey{Service: s, query: q, wanted: wanted, found: found, watching: watching}
 	for _, p := range s.src.Probes {

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room"
+	"signalbox/transport/sim/roomclient"
 )
 
 var roomCases = map[*condition.Condition]conditionCase{
@@ -36,9 +37,14 @@ var roomCases = map[*condition.Condition]conditionCase{
 		r.ends, r.second = notify.Removed, func() func() { return propose("u-0") }
 		return propose("t-0")
 	},
-	condition.BridgeFailing:    bridgeDown,
-	condition.RoomAgentLoop:    agentsTalk(0),
-	condition.TurnLimit:        agentsTalk(2),
+	condition.BridgeFailing: bridgeDown,
+	condition.RoomAgentLoop: agentsTalk(0),
+	condition.TurnLimit:     agentsTalk(2),
+	condition.RunnerOffline: func(r *conditionRig) func() {
+		r.start()
+		r.second = func() func() { return stopRunner(r, "helper", "dev").start }
+		return stopRunner(r, "bot", "ops").start
+	},
 	condition.RoomAgentDeaf:    deadRunner,
 	condition.RoomAgentFailing: failingRunner,
 }
@@ -49,18 +55,20 @@ func failingRunner(r *conditionRig) func() {
 	return failRuns(r, "bot", "ops")
 }
 
+func startRun(r *conditionRig, bot roomclient.Config, in uuid.UUID, question string) *room.RunInput {
+	testkit.Must(r.Say(in, question))
+	poll := room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 1, MaxAgeSeconds: 3600}
+	body := string(testkit.Must(json.Marshal(poll)))
+	got := request(r.t, r.Server, "POST", "/agents/"+bot.AgentID.String()+"/runs/poll", body, "Authorization", "Bearer "+bot.Token.Reveal())
+	var out room.RunPolled
+	must(r.t, json.Unmarshal([]byte(got.body), &out))
+	return out.Run
+}
+
 func failRuns(r *conditionRig, agent, in string) func() {
 	bot, listed := r.RoomAgent(agent), r.gauge()
 	ops, own := r.Room(in, bot), "/agents/"+bot.AgentID.String()
-	start := func() *room.RunInput {
-		testkit.Must(r.Say(ops, "@"+agent+" work"))
-		poll := room.RunPoll{TokenHash: secret.RoomKeyHash(uuid.NewString()), MaxTurns: 1, MaxAgeSeconds: 3600}
-		body := string(testkit.Must(json.Marshal(poll)))
-		got := request(r.t, r.Server, "POST", own+"/runs/poll", body, "Authorization", "Bearer "+bot.Token.Reveal())
-		var out room.RunPolled
-		must(r.t, json.Unmarshal([]byte(got.body), &out))
-		return out.Run
-	}
+	start := func() *room.RunInput { return startRun(r, bot, ops, "@"+agent+" work") }
 	for _, reason := range []room.RunFailure{room.RunFailed, room.RunNoOutput, room.RunFailed, room.RunInterrupted, room.RunTimedOut, room.RunFailed} {
 		if listed == 0 && r.entry() != nil {
 			r.t.Fatal("listed before the third failure in a row")
@@ -136,6 +144,77 @@ func mentionDeadRunner(r *conditionRig, agent string, rooms ...string) (poll fun
 	return poll
 }
 
+// stoppedRunner is the runner of an agent that is meant to be always on.
+type stoppedRunner struct {
+	r     *conditionRig
+	cfg   roomclient.Config
+	rooms []uuid.UUID
+}
+
+func stopRunner(r *conditionRig, agent string, rooms ...string) *stoppedRunner {
+	s := &stoppedRunner{r: r, cfg: r.AlwaysOnRoomAgent(agent)}
+	for _, name := range rooms {
+		s.rooms = append(s.rooms, r.Room(name, s.cfg))
+	}
+	body := testkit.Must(json.Marshal(room.RunPoll{MaxTurns: 1, MaxAgeSeconds: 3600}))
+	request(r.t, r.Server, "POST", "/agents/"+s.cfg.AgentID.String()+"/runs/poll", string(body), "Authorization", "Bearer "+s.cfg.Token.Reveal())
+	return s
+}
+
+// start connects the runner, and keeps its connection alive while the clock moves.
+func (s *stoppedRunner) start() {
+	r := s.r
+	s.cfg.Endpoint, s.cfg.Clock = r.URL(), r.Clock
+	open := roomclient.Current(uuid.NewString())
+	open.Scope = "all"
+	stream := testkit.Must(roomclient.DialSSE(r.t.Context(), &s.cfg, open))
+	appliancetest.Attach(r.t.Context(), r.t, &s.cfg, stream)
+	others := r.repeat
+	r.repeat = func() {
+		if others != nil {
+			others()
+		}
+		body := fmt.Sprintf(`{"connection_id":%q,"cursor":0}`, open.ConnectionID)
+		request(r.t, r.Server, "POST", "/agents/"+s.cfg.AgentID.String()+"/connection/beat", body, "Authorization", "Bearer "+s.cfg.Token.Reveal())
+	}
+}
+
+func TestAStoppedRunnerIsOneIncidentWhoeverAsksIt(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.RunnerOffline}
+	r.start()
+	runner := stopRunner(r, "bot", "ops", "dev")
+	const opening = "opened the runner of agent bot is offline"
+	r.wantTitles(opening)
+	testkit.Must(r.Say(runner.rooms[1], "@bot work"))
+	r.wantTitles(opening)
+	id := uuid.MustParse(r.Text(`SELECT hex(id) FROM room_items WHERE body = '@bot work'`))
+	r.calling("DELETE", "/room-messages/"+id.String(), nil)()
+	r.wantTitles(opening)
+	runner.start()
+	r.wantTitles(opening, "recovered Resolved: the runner of agent bot is back")
+}
+
+func TestAnAgentThatFailsInSeveralRoomsIsOneIncident(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.RoomAgentFailing}
+	r.start()
+	bot := r.RoomAgent("bot")
+	ops, dev := r.Room("ops", bot), r.Room("dev", bot)
+	fail := func(in uuid.UUID) {
+		report := room.RunReport{ID: startRun(r, bot, in, "@bot work").ID, Reason: room.RunFailed}
+		must(t, bot.Do(limit(t), "POST", "/agents/"+bot.AgentID.String()+"/runs/fail", report, nil, nil))
+	}
+	fail(ops)
+	fail(dev)
+	r.wantTitles()
+	fail(dev)
+	const opening = "opened agent bot keeps failing in ops: 1 run in a row, and 2 in other rooms"
+	r.wantTitles(opening)
+	fail(dev)
+	r.wantTitles(opening)
+}
+
 // wantTitles waits until the catch-all has sent so many messages, and compares each one's phase and first line with a pattern.
 func (r *conditionRig) wantTitles(patterns ...string) []incidentMessage {
 	r.t.Helper()
@@ -184,7 +263,7 @@ func TestADeadRunnerInTwoRoomsIsOneMessage(t *testing.T) {
 		id := uuid.MustParse(r.Text(`SELECT hex(i.id) FROM room_items i JOIN rooms r USING (room_no) WHERE r.name = ? AND body = '@bot work'`, name))
 		r.calling("DELETE", "/room-messages/"+id.String(), nil)()
 	}
-	r.wantTitles(opening, "removed Closed: .*") // the runner is not back
+	r.wantTitles(opening, "removed Closed: .* but it is still not listening.*")
 }
 
 func TestADeadRunnerIsListedAfterItsEventsHaveExpired(t *testing.T) {

@@ -81,6 +81,13 @@ var serverCases = map[*condition.Condition]conditionCase{
 		must(r.t, os.WriteFile(r.Config.BackupDir(), nil, 0o600))
 		return func() { must(r.t, os.Remove(r.Config.BackupDir())) }
 	},
+	condition.BackupsGone: func(r *conditionRig) func() {
+		r.start(backedUpDaily)
+		r.step = time.Minute
+		r.until("the first restore test", func() bool { return statusOf(r.Server).Backup.DrilledAt != nil })
+		must(r.t, os.RemoveAll(r.Config.BackupDir()))
+		return r.calling("POST", "/backups", nil)
+	},
 	condition.Drill: func(r *conditionRig) func() {
 		r.start(backedUpDaily)
 		name := withAttachment(r.t, r.Server)

@@ -96,6 +96,34 @@ func TestTurningACheckOffIsNoAllClear(t *testing.T) {
 	r.wantAllClear(false)
 }
 
+func TestFreedSpaceIsAnAllClearSoonAfterAStart(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.Disk}
+	cure := serverCases[r.row](r)
+	r.awaitAlert()
+	cure()
+	for range 24 {
+		r.pass(5 * time.Second)
+	}
+	r.wantAllClear(true)
+}
+
+func TestABucketThatIsReachedSoonAfterAStartIsNoIncident(t *testing.T) {
+	t.Parallel()
+	bucket := s3test.Mock(t)
+	r := &conditionRig{t: t, row: condition.Offsite}
+	r.start(func(c *config.Config) { c.Offsite = bucket.Config() })
+	r.Do("POST", "/backups", nil, http.StatusCreated, nil)
+	r.until("the upload", func() bool { return statusOf(r.Server).Offsite.LastAt != nil })
+	r.whileDown(func() { bucket.Intercept(refuseS3) })
+	r.step = 0
+	r.awaitListed(true)
+	r.pass(time.Minute)
+	r.wantAlerts(0)
+	r.pass(3 * time.Minute)
+	r.wantAlerts(1)
+}
+
 func TestTheWatcherLeavesAnIdleServerIdle(t *testing.T) {
 	t.Parallel()
 	r := &conditionRig{t: t, row: condition.KeyUnreviewed}

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/attention"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/ops/backup"
@@ -77,6 +78,17 @@ func (p *backups) checkSchedule(context.Context) (attention.Finding, error) {
 	status := p.schedule.Status()
 	catchingUp := p.clock.Now().Sub(status.Last) > 2*status.Every
 	return attention.Finding{Text: p.schedule.Trouble(), Unproven: catchingUp}, nil
+}
+
+func (p *backups) checkPresence(context.Context) (attention.Finding, error) {
+	if p.schedule == nil || p.ownership.Replaced() {
+		return attention.Finding{Off: true}, nil
+	}
+	if !p.schedule.Gone() {
+		return attention.Finding{}, nil
+	}
+	return attention.Finding{Text: "The directory of backups is empty: they were deleted or moved, or their disk is not mounted.",
+		Remedy: "Mount the disk, or run `" + condition.BackupsGone.Remedy + "`."}, nil
 }
 
 func (p *backups) checkDrill(context.Context) (attention.Finding, error) {

@@ -87,7 +87,9 @@ func (b *base) checkDisk(service *capacity.Service) probeFunc {
 		}
 		least := leastFree(b.cfg)
 		if err != nil || free >= least {
-			return attention.Finding{Text: service.Warning()}, nil
+			// Free space that hovers around the threshold would end and begin the alert again and again.
+			isNearly := err == nil && free < least+least/10
+			return attention.Finding{Text: service.Warning(), Unproven: isNearly, Measured: service.HasForecast()}, nil
 		}
 		text := fmt.Sprintf("The data directory has %d MiB left, and the warning begins at %d MiB on this disk (see agent.disk_free_warning).",
 			free>>20, least>>20)

@@ -61,6 +61,7 @@ func probes(b *base, s *services) []attention.Probe {
 		{Condition: condition.Pruning, Check: sentence(s.settings.pauseTrouble)},
 		{Condition: condition.ClockBehind, Check: sentence(func() string { return clockTrouble(b.clock.Read()) })},
 		{Condition: condition.LimitUnset, Check: sentence(func() string { return s.capacity.Latest().Question() }), Key: "history-limit"},
+		{Condition: condition.BackupsGone, Check: s.backups.checkPresence},
 		{Condition: condition.Backup, Check: s.backups.checkSchedule},
 		{Condition: condition.Drill, Check: s.backups.checkDrill},
 		{Condition: condition.Offsite, Check: s.backups.checkOffsite},

@@ -87,6 +87,12 @@ var (
 		Cause:  "a [scheduled backup](backups.md#alerts) failed or is overdue",
 		Doctor: Doctor{Check: "server", Level: "problem"},
 	})
+	BackupsGone = declare(Condition{
+		Name: "backups_gone", Level: AtRisk, Scope: Server, AllClear: true, CatchAllsOnly: true,
+		Title:  "the backups are gone",
+		Remedy: "signalbox backups create",
+		Cause:  "the directory of [backups](backups.md#alerts) has none left",
+	})
 	Drill = declare(Condition{
 		Name: "drill", Level: AtRisk, Scope: Server, AllClear: true,
 		Title:  "the last backup may not restore",

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -62,6 +63,8 @@ type Schedule struct {
 	saving sync.Mutex // orders the writes of the state, which those who only look must not wait for
 	saved  state
 
+	isGone atomic.Bool // see Gone
+
 	mu    sync.Mutex
 	state state
 	late  time.Time // since when this process has seen the last backup too old
@@ -98,6 +101,7 @@ func (s *Schedule) Run(ctx context.Context) error {
 }
 
 func (s *Schedule) turn(ctx context.Context) {
+	s.checkPresence()
 	var onTime bool
 	st := s.update(func(st *state) { onTime = st.followClock(s.o.Clock.Now()) })
 	if !onTime {

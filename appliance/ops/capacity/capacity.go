@@ -75,17 +75,18 @@ type Service struct {
 	choosing sync.Mutex // orders stored choices with those in memory
 	saving   sync.Mutex
 
-	mu        sync.Mutex
-	limit     config.SizeLimit
-	state     state
-	disk      Disk
-	bestRoom  int64 // since the last sample
-	used      int64
-	contents  contents
-	evicted   task.Evicted
-	stuck     stuck
-	interrupt context.CancelFunc // ends the deletion under way
-	warning   string
+	mu          sync.Mutex
+	limit       config.SizeLimit
+	state       state
+	disk        Disk
+	bestRoom    int64 // since the last sample
+	used        int64
+	contents    contents
+	evicted     task.Evicted
+	stuck       stuck
+	interrupt   context.CancelFunc // ends the deletion under way
+	warning     string
+	hasForecast bool
 }
 
 // New must be called before the first project is created: only a database that was never used gets the automatic limit unasked.

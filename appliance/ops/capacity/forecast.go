@@ -149,9 +149,17 @@ func (s *Service) Warning() string {
 	return s.warning
 }
 
+// HasForecast reports whether this process has worked out its Warning yet.
+func (s *Service) HasForecast() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.hasForecast
+}
+
 func (s *Service) updateWarning() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.hasForecast = true
 	days := float64(warnDays)
 	if s.warning != "" {
 		days = clearDays
