@@ -42,7 +42,7 @@ func (v survey) repeatEnding(ctx context.Context, x notify.Subject) (ending noti
 		case state == "":
 			ending = removed("Closed: "+title, "The task was deleted.")
 		case r.Starts == 0:
-			ending = removed("Closed: "+title, "Later reports show that its starts were retries.")
+			ending = removed("Closed: "+title, "Later reports show that its starts were retries or replacements.")
 		case !r.Loops() || !task.Terminal(state):
 			ending = removed("Closed: "+title, "No task of that name has repeated for "+human.Span(task.RepeatsShown)+".")
 		case state == task.Success:

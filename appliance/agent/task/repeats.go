@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"signalbox/store"
 )
 
 const (
@@ -76,17 +78,38 @@ func (w *ingest) markRepeats() error {
 		if row.set&FieldHistory == 0 || row.history().counts().starts < repeatedSuccesses {
 			continue
 		}
-		if err := setRepeats(w.tx, row.task.No, row.log.repeats()); err != nil {
+		r := row.log.repeats()
+		if r.Loops() {
+			isReplaced, err := replacesItself(w.tx, row.task.No, row.log)
+			if err != nil {
+				return err
+			}
+			if isReplaced {
+				r = Repeats{}
+			}
+		}
+		if err := setRepeats(w.tx, row.task.No, r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// replacesItself tells Celery's replace(), which keeps the id, from a redelivery. A redelivered message is unchanged, but a replacement
+// has the task itself as its parent, or a later one. So has a retry, after which only Celery's events can show that no process died.
+func replacesItself(tx store.Reader, taskNo int64, h *history) (bool, error) {
+	wasRetried := h.last(func(s *step) bool { return s.kind == stepRetried }) != nil
+	if wasRetried && h.heardBy(streamReporter) == 0 {
+		return false, nil
+	}
+	hasLaterParent, rejections, err := selectResendings(tx, taskNo, time.UnixMicro(h.steps[0].heard))
+	return hasLaterParent && rejections < loopStarts-1, err
+}
+
 // What makes a task repeat, and what to do about it.
 const (
 	LoopCause = "Its process probably dies while it runs, for example for lack of memory, and the broker delivers it again, " +
-		"as with Celery's `task_reject_on_worker_lost`. A task that keeps replacing itself looks the same."
+		"as with Celery's `task_reject_on_worker_lost`."
 	DuplicateCause = "The broker delivered it again before a worker had acknowledged it. On Redis and SQS that happens when a countdown, " +
 		"an ETA or a run with `acks_late` is longer than Celery's `visibility_timeout`, so raise that."
 )

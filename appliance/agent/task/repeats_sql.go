@@ -1,6 +1,8 @@
 package task
 
 import (
+	"time"
+
 	"signalbox/store"
 )
 
@@ -8,6 +10,18 @@ func setRepeats(tx *store.Tx, taskNo int64, r Repeats) error {
 	_, err := tx.Exec(`UPDATE tasks SET repeated_at = ?2, repeated_starts = ?3, repeated_successes = ?4
 WHERE task_no = ?1 AND coalesce(repeated_at, ?2) IS NOT NULL`, taskNo, r.LastAt, r.Starts, r.Successes)
 	return err
+}
+
+// selectResendings reports whether the task's parent is no older than itself and has started since the time, and counts how often a
+// worker has given the task back. The parent comes from the last receipt, because a task's row never names the task itself.
+func selectResendings(tx store.Reader, taskNo int64, since time.Time) (hasLaterParent bool, rejections int, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM tasks p WHERE p.project_no = t.project_no AND p.engine = t.engine
+AND p.task_id = (SELECT iif(json_valid(payload), payload ->> 'parent_task_id', NULL) FROM events WHERE task_no = ?1
+	AND kind = 'task.received' ORDER BY event_no DESC LIMIT 1)
+AND (p.task_no = t.task_no OR p.task_no > t.task_no AND p.started_at > ?2)),
+(SELECT count(*) FROM events WHERE task_no = ?1 AND kind = 'task.rejected') FROM tasks t WHERE t.task_no = ?1`,
+		taskNo, since).Scan(&hasLaterParent, &rejections)
+	return hasLaterParent, rejections, err
 }
 
 func repeatsOf(tx store.Reader, taskNo int64) (r Repeats, err error) {
