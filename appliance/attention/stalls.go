@@ -28,6 +28,10 @@ func (v survey) stalledQueues() error {
 		c := Concern{ID: q.ID, Name: q.Name, Count: waiting, Since: q.Since, Detail: whyStalled(&q, v.tx.Now())}
 		c.Title = fmt.Sprintf("queue %s is stalled: %s, and none has finished for %s or more", q.Name,
 			human.Plural(waiting, "task waits", "tasks wait"), human.Span(task.StallAfter))
+		if q.Running != nil && q.LongestRun == 0 {
+			c.Title = fmt.Sprintf("queue %s is held up by a long job or a hang: %s behind %s", q.Name,
+				human.Plural(waiting, "task waits", "tasks wait"), q.Running.Name)
+		}
 		c.Next, err = v.nextForStall(&q)
 		if err != nil {
 			return err
@@ -58,9 +62,9 @@ func whyStalled(q *task.StalledQueue, now time.Time) string {
 			text += " on worker " + t.Worker
 		}
 		if q.LongestRun == 0 {
-			return text + ". No earlier run shows how long it takes, so it either hangs or is a long job"
+			return text + ". No earlier run shows how long it takes, so Signalbox cannot tell whether it hangs"
 		}
-		return text + ", and seems to hang: its longest run in the last 8 days took " + human.Span(q.LongestRun)
+		return text + ", and seems to hang: its longest recent run took " + human.Span(q.LongestRun)
 	case len(q.Online) == 0:
 		return "no worker is known to consume it"
 	case len(q.Online) == 1:

@@ -55,6 +55,9 @@ func (v survey) downWorker(w *task.Worker) error {
 		return err
 	}
 	c.causes = []notify.CaseID{{Condition: condition.WorkerCrashLoop.Name, Key: loop}}
+	if w.MayOnlyBeBusy() {
+		c.headline = "worker " + w.Name + " has stopped responding"
+	}
 	c.explanation = "It was not shut down: " + w.WhyOffline() + "."
 	c.links = map[string]string{"worker": w.Name, "engine": w.Engine, "reason": string(w.OfflineReason),
 		"offline_since": w.OfflineSince.UTC().Format(time.RFC3339)}

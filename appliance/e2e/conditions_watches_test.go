@@ -33,7 +33,7 @@ var watchCases = map[*condition.Condition]conditionCase{
 		stall := func(queue string) func() {
 			depths[queue] = 520
 			report(r.event("celery", "task.started", "hung-"+queue, `{"queue":"`+queue+`","task_name":"mail.send","worker":"w"}`))
-			r.pass(6 * time.Minute)
+			r.pass(9 * time.Minute)
 			return func() {
 				depths[queue] = 0
 				r.pass(time.Minute)

@@ -14,6 +14,7 @@ import (
 
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/engine"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/secret"
 )
@@ -29,9 +30,10 @@ type redisSession struct {
 	searched bool // to the end, at least once
 	found    map[string]bool
 
-	hosts          map[string]string // of RQ's workers, by name
-	unacked        []string          // ids of Celery's tasks
-	reservedBefore map[string]uint32 // a checksum of those that were due, by queue
+	hosts          map[string]string   // of RQ's workers, by name
+	unacked        []string            // ids of Celery's tasks
+	reserved       []task.ReservedTask // those that are due
+	reservedBefore map[string]uint32   // a checksum of those that were due, by queue
 
 	lists       []celeryList // those that were not empty at the last count; nil: that may have missed messages
 	listedOfOne int

@@ -15,6 +15,7 @@ import (
 
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/celeryevent"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
 )
@@ -164,7 +165,7 @@ func separatorOf(binding, exchange string) string {
 
 // countUnacked adds the tasks that workers hold. Their ids, queues and times are only in the messages, which are read and dropped.
 func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]string) (malformed int, err error) {
-	r.unacked = nil
+	r.unacked, r.reserved = nil, nil
 	reserved, scheduled, now := map[string]int64{}, map[string]int64{}, time.Now()
 	checksums := map[string]uint32{}
 	malformed, err = r.eachUnacked(func(tag []byte, message unackedMessage) {
@@ -174,6 +175,7 @@ func (r *redisSession) countUnacked(counts []broker.Count, queues map[route]stri
 		} else {
 			reserved[queue]++
 			checksums[queue] ^= crc32.ChecksumIEEE(tag)
+			r.reserved = append(r.reserved, task.ReservedTask{TaskID: message.taskID, Name: message.name, Queue: queue, ETA: due})
 		}
 		r.unacked = append(r.unacked, message.taskID)
 	})
@@ -224,8 +226,8 @@ func (r *redisSession) eachUnacked(visit func(tag []byte, m unackedMessage)) (ma
 
 // unackedMessage is what is read of a message that a worker holds.
 type unackedMessage struct {
-	taskID, eta string
-	to          route
+	taskID, name, eta string
+	to                route
 }
 
 // readUnacked reads a list of message, exchange and routing key.
@@ -238,6 +240,7 @@ func readUnacked(text []byte) (m unackedMessage, ok bool) {
 	list := doc.Root()
 	headers := list.Index(0).Get("headers")
 	m.taskID = taskIDOf(list.Index(0))
+	m.name = celeryevent.Text(headers.Get("task"))
 	m.eta = celeryevent.Text(headers.Get("eta"))
 	m.to = route{celeryevent.Text(list.Index(1)), celeryevent.Text(list.Index(2))}
 	return m, list.Index(0).Kind() == rawjson.Object

@@ -37,7 +37,7 @@ func openLists(t *testing.T, lists map[string][]string) broker.Reader {
 				return
 			}
 			reply := map[string]string{"SCAN": "*2\r\n+0\r\n*0\r\n", "SMEMBERS": arrayOf(), "HLEN": ":1\r\n",
-				"HSCAN": "*2\r\n+0\r\n" + arrayOf("tag", `[{"headers":{"id":"held"}},"","mail"]`)}[command[0]]
+				"HSCAN": "*2\r\n+0\r\n" + arrayOf("tag", `[{"headers":{"id":"held","task":"mail.send"}},"","mail"]`)}[command[0]]
 			switch list := lists[command[1]]; command[0] {
 			case "LLEN":
 				reply = fmt.Sprintf(":%d\r\n", len(list))
@@ -55,6 +55,13 @@ func openLists(t *testing.T, lists map[string][]string) broker.Reader {
 	r := Open(broker.Settings{Engine: broker.Celery, Addresses: testkit.Must(broker.ParseURL("redis://" + listener.Addr().String()))})
 	t.Cleanup(r.Close)
 	return r
+}
+
+func TestAReadingNamesTheReservedTasks(t *testing.T) {
+	got := openLists(t, nil).Read(t.Context(), []string{"mail"}).Reserved
+	if want := (task.ReservedTask{TaskID: "held", Name: "mail.send", Queue: "mail"}); len(got) != 1 || got[0] != want {
+		t.Errorf("reserved: %+v", got)
+	}
 }
 
 // messages makes a list whose next task has the number 1.

@@ -79,11 +79,12 @@ type Count struct {
 
 // Reading is the outcome of one read. Its texts quote neither the broker nor a library.
 type Reading struct {
-	Counts  []Count           // of the queues that the broker has
-	Hosts   map[string]string // of workers, by name
-	Unacked []string          // ids of the Celery tasks that workers have taken and not acknowledged
-	Error   string            // as in Broker
-	Warning string            // whole sentences
+	Counts   []Count             // of the queues that the broker has
+	Hosts    map[string]string   // of workers, by name
+	Unacked  []string            // ids of the Celery tasks that workers have taken and not acknowledged
+	Reserved []task.ReservedTask // those of them that are due
+	Error    string              // as in Broker
+	Warning  string              // whole sentences
 }
 
 // Reader reads one broker. It may keep a connection from one call to the next, and is used by one goroutine at a time.

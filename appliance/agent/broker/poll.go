@@ -105,6 +105,9 @@ func (s *Service) poll(ctx context.Context, reader Reader, b *Broker) error {
 		}
 		return s.record(tx, &stored, reading)
 	})
+	if b.Events {
+		s.o.Router.Reserved(b.ProjectNo, reading.Reserved)
+	}
 	if wantsListing && reading.Error == "" {
 		s.list(ctx, reader, b)
 	}

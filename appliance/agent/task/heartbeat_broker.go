@@ -1,9 +1,12 @@
 package task
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/store"
@@ -80,11 +83,28 @@ func (w *ingest) brokerHealth(health []BrokerHealth) error {
 	if len(health) == 0 || w.r.brokers == nil {
 		return nil
 	}
-	// Celery's agent checks the broker by asking its own worker, which cannot respond while a solo pool runs a task.
 	if health[0] == (BrokerHealth{}) {
-		if isBusy, err := runsTaskInSoloPool(w.tx, w.g.peer); err != nil || isBusy {
+		if isBusy, err := taskExplainsFailedCheck(w.tx, w.g.peer); err != nil || isBusy {
 			return err
 		}
 	}
 	return w.r.brokers(w.tx, w.g.peer, health)
+}
+
+// taskExplainsFailedCheck reports whether the peer's worker may only be busy. Celery's agent checks the broker by asking its own
+// worker, which does not respond while a solo pool runs a task, nor while a warm shutdown waits for one. Ends are reported through the
+// broker, so in an outage its tasks soon seem to run for too long, and explain nothing. A connected broker decides by itself.
+func taskExplainsFailedCheck(tx store.Reader, p agent.Peer) (bool, error) {
+	running, err := tasksRunByPeer(tx, p)
+	if err != nil || len(running) == 0 {
+		return false, err
+	}
+	isSolo, hasBroker, err := selectPoolAndBroker(tx, p)
+	if err != nil || isSolo || hasBroker {
+		return isSolo, err
+	}
+	longest, err := trend.LongestRuns(tx, p.ProjectNo, namesOf(running))
+	return slices.ContainsFunc(running, func(t RunningTask) bool {
+		return tx.Now().Sub(t.StartedAt) < cmp.Or(longRunFactor*longest[t.Name], stoppingGrace)
+	}), err
 }

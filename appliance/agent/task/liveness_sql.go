@@ -25,12 +25,22 @@ FROM agent_workers w JOIN agents a USING (agent_no) WHERE w.agent_no = ? AND w.w
 	return s, store.NoRowIsZero(err)
 }
 
-// runsTaskInSoloPool reports whether the peer's own worker does.
-func runsTaskInSoloPool(tx store.Reader, p agent.Peer) (runs bool, err error) {
+// tasksRunByPeer returns the names and starts of the tasks on the peer's own Celery worker.
+func tasksRunByPeer(tx store.Reader, p agent.Peer) ([]RunningTask, error) {
+	return store.All(tx, func(row *store.Row) (t RunningTask, err error) {
+		err = row.Scan(&t.Name, &t.StartedAt)
+		return t, err
+	}, `SELECT t.name, t.started_at FROM agent_workers s CROSS JOIN workers w ON w.slot_no = s.agent_worker_no
+CROSS JOIN tasks t INDEXED BY tasks_started WHERE s.agent_no = ? AND s.worker_id = ? AND w.engine = 'celery'
+AND t.state = 'started' AND t.started_at IS NOT NULL AND `+sqlItsWorker+` AND NOT `+SQLMissing+` LIMIT ?`, p.AgentNo, p.Worker, maxStallTasks)
+}
+
+// selectPoolAndBroker reports whether the peer's own worker has a solo pool, and whether its project has Celery's broker connected.
+func selectPoolAndBroker(tx store.Reader, p agent.Peer) (isSolo, hasBroker bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agent_workers s CROSS JOIN workers w ON w.slot_no = s.agent_worker_no
-CROSS JOIN tasks t INDEXED BY tasks_started WHERE s.agent_no = ? AND s.worker_id = ? AND w.report ->> 'pool' = 'solo'
-AND t.state = 'started' AND t.started_at IS NOT NULL AND `+sqlItsWorker+` AND NOT `+SQLMissing+`)`, p.AgentNo, p.Worker).Scan(&runs)
-	return runs, err
+WHERE s.agent_no = ? AND s.worker_id = ? AND w.report ->> 'pool' = 'solo'),
+EXISTS (SELECT 1 FROM brokers WHERE project_no = ? AND engine = 'celery')`, p.AgentNo, p.Worker, p.ProjectNo).Scan(&isSolo, &hasBroker)
+	return isSolo, hasBroker, err
 }
 
 // selectBinding returns the zero value for an unknown worker.

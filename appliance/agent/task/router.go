@@ -162,6 +162,7 @@ type Router struct {
 
 	workerStarts sync.Map // project number to time.Time; see LastWorkerStart
 	listings     sync.Map // project number to *Listing, or to nil while one is wanted
+	reserved     sync.Map // project number to the []ReservedTask that its Stream has not seen yet
 }
 
 // NewRouter builds a Router. It fails on a redaction pattern that does not compile.

@@ -17,6 +17,10 @@ const (
 	StallAfter = 5 * time.Minute
 	// longRunFactor times the longest run of its name is how long a running task explains that others wait.
 	longRunFactor = 2
+	// firstRunTime is how long it does without an earlier run. The alert then still comes within ten minutes.
+	firstRunTime = 8 * time.Minute
+	// maxTrustedLimit bounds the time limit that stands in for an earlier run.
+	maxTrustedLimit = time.Hour
 	// maxStallTasks bounds the held tasks and the running ones that one check reads.
 	maxStallTasks = 1000
 )
@@ -26,7 +30,7 @@ type StalledQueue struct {
 	Queue
 	Since        time.Time
 	Queued, Held int64         // due tasks in the broker, and those that workers have prefetched
-	Running      *RunningTask  // the one that has run for longest; nil if none is known to run
+	Running      *RunningTask  // the oldest, if possible of a name that has run before; nil if none is known to run
 	LongestRun   time.Duration // of tasks with that one's name; 0: none is known
 	Online, Down []Worker      // that may consume it; Down has only those that left when it stopped
 }
@@ -45,17 +49,12 @@ type queueWatch struct {
 	workers   []Worker
 	held      []heldTask // that have been due for StallAfter
 	ends      trend.QueueEnds
-	busySince time.Time // when the oldest task started that has run for StallAfter; zero without one
 }
 
 func newQueueWatch(tx store.Reader, projectNo int64) (w *queueWatch, err error) {
 	w = &queueWatch{tx: tx, projectNo: projectNo}
 	w.queues, err = queuesSeenSince(tx, projectNo, tx.Now().Add(-outageShown))
 	if err != nil || len(w.queues) == 0 {
-		return w, err
-	}
-	w.busySince, err = oldestRun(tx, projectNo, tx.Now().Add(-StallAfter))
-	if err != nil {
 		return w, err
 	}
 	w.held, err = overdueHeldTasks(tx, projectNo)
@@ -71,7 +70,7 @@ func StalledQueues(tx store.Reader, projectNo int64, b *Backlog) ([]StalledQueue
 	if err != nil {
 		return nil, err
 	}
-	standsStill := func(q Queue) bool { return q.standsStill(tx.Now()) || w.mayBeBlocked(&q) }
+	standsStill := func(q Queue) bool { return q.standsStill(tx.Now()) }
 	if len(w.held) == 0 && !slices.ContainsFunc(w.queues, standsStill) {
 		return nil, nil
 	}
@@ -95,12 +94,6 @@ func (q *Queue) standsStill(now time.Time) bool {
 	return optional.Value(q.PendingCount) > 0 && !q.stillSince.IsZero() && now.Sub(q.stillSince) >= StallAfter
 }
 
-// mayBeBlocked finds the stall that the counts hide: after its visibility timeout Redis hands the prefetched tasks to the same hung
-// worker again and again. It takes a backlog behind them, so that a task which has just come does not count.
-func (w *queueWatch) mayBeBlocked(q *Queue) bool {
-	return !w.busySince.IsZero() && q.showsEveryTake() && optional.Value(q.PendingCount) > *q.ReservedCount && *q.ReservedCount > 1
-}
-
 // showsEveryTake reports whether the broker's counts change with each task that a worker takes, as those of Celery on Redis do.
 // Elsewhere a queue also looks still while it grows faster than it is consumed.
 func (q *Queue) showsEveryTake() bool { return q.Engine == streamEngine && q.ReservedCount != nil }
@@ -117,20 +110,17 @@ func (w *queueWatch) waitingIn(q Queue) StalledQueue {
 	if isStill {
 		s.Queued, s.Since = *q.PendingCount, q.stillSince
 	}
-	if !isStill && w.mayBeBlocked(&q) {
-		s.Queued, s.Since = *q.PendingCount, w.busySince
-	}
 	for _, t := range w.held {
 		if q.mayHold(&t) {
 			s.Held++
 			s.Since = earlier(cmp.Or(s.Since, t.dueAt), t.dueAt)
 		}
 	}
-	if q.showsEveryTake() {
-		s.Held = min(s.Held, *q.ReservedCount)
-	}
 	if s.Held > 0 {
 		s.Queued = optional.Value(q.PendingCount)
+	}
+	if q.showsEveryTake() { // after the visibility timeout, Redis puts prefetched tasks back into the queue
+		s.Held = min(s.Held, *q.ReservedCount)
 	}
 	return s
 }
@@ -160,7 +150,11 @@ func (w *queueWatch) unexplained(suspects []StalledQueue) (stalled []StalledQueu
 	if err != nil {
 		return nil, err
 	}
-	longest, err := trend.LongestRuns(w.tx, w.projectNo)
+	longest, err := trend.LongestRuns(w.tx, w.projectNo, namesOf(running))
+	if err != nil {
+		return nil, err
+	}
+	limits, err := w.timeLimits()
 	if err != nil {
 		return nil, err
 	}
@@ -170,8 +164,10 @@ func (w *queueWatch) unexplained(suspects []StalledQueue) (stalled []StalledQueu
 	}
 	now := w.tx.Now()
 	isOnTime := func(t RunningTask) bool {
-		return now.Sub(t.StartedAt) < max(StallAfter, longRunFactor*longest[t.Name])
+		ran := now.Sub(t.StartedAt)
+		return ran < allowedRun(longest[t.Name]) || longest[t.Name] == 0 && ran < limits[t.Worker]
 	}
+	hasRunBefore := func(t RunningTask) bool { return longest[t.Name] > 0 }
 	for _, s := range suspects {
 		c := consumersOf(w.workers, s.Engine, s.Name)
 		s.Online = slices.Concat(c.taking, c.maybe)
@@ -183,12 +179,43 @@ func (w *queueWatch) unexplained(suspects []StalledQueue) (stalled []StalledQueu
 			continue
 		}
 		if len(own) > 0 {
-			s.Running, s.LongestRun = &own[0], longest[own[0].Name]
+			s.Running = &own[max(slices.IndexFunc(own, hasRunBefore), 0)]
+			s.LongestRun = longest[s.Running.Name]
 		}
 		s.Down = slices.DeleteFunc(c.gone, func(w Worker) bool { return !w.Down() || s.Since.Sub(*w.OfflineSince) > StallAfter })
 		stalled = append(stalled, s)
 	}
 	return stalled, nil
+}
+
+// allowedRun is how long a task may run before it seems to hang, given the longest run of its name or 0.
+func allowedRun(longest time.Duration) time.Duration {
+	if longest == 0 {
+		return firstRunTime
+	}
+	return max(StallAfter, longRunFactor*longest)
+}
+
+func namesOf(tasks []RunningTask) (names []string) {
+	for _, t := range tasks {
+		names = append(names, t.Name)
+	}
+	return names
+}
+
+// timeLimits returns, by worker, the time after which Celery itself ends a task.
+func (w *queueWatch) timeLimits() (map[string]time.Duration, error) {
+	limits := map[string]time.Duration{}
+	for i := range w.workers {
+		report, err := selectWorkerReport(w.tx, w.workers[i].ID)
+		if err != nil {
+			return nil, err
+		}
+		if report != nil && report.TimeLimit <= maxTrustedLimit.Seconds() {
+			limits[w.workers[i].Name] = time.Duration(report.TimeLimit) * time.Second
+		}
+	}
+	return limits, nil
 }
 
 // mayRun reports whether a task may be of the queue, or take up one of its workers. Those in others do not consume it.
@@ -211,14 +238,29 @@ func (w Worker) mayHideEnds() bool {
 	return !w.EventsOffSince.IsZero() || w.Engine == streamEngine && !w.ByStream && w.Processed == 0
 }
 
-// runsSoloTask reports whether the worker's silence is taken for a long task. See streamWorker.patience.
+// runsSoloTask reports whether the worker's silence is taken for a long task. See explainsSilence and patience.
 func (w *Worker) runsSoloTask(now time.Time) bool {
 	return w.ByStream && w.State == "online" && w.LastHeartbeat != nil && now.Sub(*w.LastHeartbeat) > time.Minute
 }
 
+// waitsSince returns when the task was first received for the attempt that has not started yet. Redis delivers a prefetched task
+// again after each visibility timeout, also to the worker that has it.
+func (t *heldTask) waitsSince() time.Time {
+	since := t.updatedAt
+	for _, s := range slices.Backward(historyOf(streamEngine, &Head{History: t.history}).steps) {
+		if s.kind != stepReceived {
+			break
+		}
+		since = earlier(since, time.UnixMicro(s.heard))
+	}
+	return since
+}
+
 // overdueHeldTasks returns the tasks that an online Celery worker has prefetched, and that have been due for StallAfter.
 func overdueHeldTasks(tx store.Reader, projectNo int64) (overdue []heldTask, err error) {
-	held, err := tasksHeldSince(tx, projectNo, tx.Now().Add(-StallAfter))
+	until := tx.Now().Add(-StallAfter)
+	held, err := tasksHeldSince(tx, projectNo, until)
+	held = slices.DeleteFunc(held, func(t heldTask) bool { return t.dueAt.After(until) })
 	if err != nil || len(held) == 0 {
 		return nil, err
 	}
@@ -248,7 +290,7 @@ func overdueHeldTasks(tx store.Reader, projectNo int64) (overdue []heldTask, err
 			}
 			t.beforeGap = gap != nil
 			overdue = append(overdue, t)
-		case haveReportedAfter(workers, t.updatedAt):
+		case haveReportedAfter(workers, t.waitsSince()):
 			mayHaveETA[t.holder] = append(mayHaveETA[t.holder], t)
 		}
 	}

@@ -8,19 +8,21 @@ import (
 
 const (
 	sqlDueAt     = `max(received_at, coalesce(eta, 0))`
-	sqlHeldSince = `SELECT name, coalesce(queue, ''), updated_at, ` + sqlDueAt + `, history FROM tasks t INDEXED BY tasks_held
+	sqlHeldSince = `SELECT name, coalesce(queue, ''), updated_at, received_at, eta, history FROM tasks t INDEXED BY tasks_held
 WHERE project_no = ? AND state = 'received' AND ` + sqlDueAt + ` BETWEEN ? AND ? AND engine = 'celery' AND NOT ` + sqlDropped + `
-ORDER BY ` + sqlDueAt + ` DESC LIMIT ?`
+AND max(min(created_at, received_at), coalesce(eta, 0)) <= ? ORDER BY ` + sqlDueAt + ` DESC LIMIT ?`
 	sqlRunningTasks = `SELECT engine, name, coalesce(queue, ''), coalesce(worker_name, ''), started_at FROM tasks t INDEXED BY tasks_started
 WHERE state = 'started' AND started_at > ? AND project_no = ? AND NOT (` + sqlJudged + `) ORDER BY started_at DESC LIMIT ?`
 )
 
-// tasksHeldSince returns Celery's received tasks that came due in the last day, and no later than the time.
+// tasksHeldSince returns Celery's received tasks of the last day that may have been due at the time.
 func tasksHeldSince(tx store.Reader, projectNo int64, until time.Time) ([]heldTask, error) {
 	return store.All(tx, func(row *store.Row) (t heldTask, err error) {
-		err = row.Scan(&t.name, &t.queue, &t.updatedAt, &t.dueAt, &t.history)
+		var receivedAt, eta time.Time
+		err = row.Scan(&t.name, &t.queue, &t.updatedAt, &receivedAt, &eta, &t.history)
+		t.dueAt = later(earlier(receivedAt, t.waitsSince()), eta)
 		return t, err
-	}, sqlHeldSince, projectNo, tx.Now().Add(-outageShown), until, maxStallTasks)
+	}, sqlHeldSince, projectNo, tx.Now().Add(-outageShown), tx.Now(), until, maxStallTasks)
 }
 
 // runningTasks returns those that started in the last day, the oldest first.
@@ -29,11 +31,4 @@ func runningTasks(tx store.Reader, projectNo int64) ([]RunningTask, error) {
 		err = row.Scan(&t.Engine, &t.Name, &t.Queue, &t.Worker, &t.StartedAt)
 		return t, err
 	}, `SELECT * FROM (`+sqlRunningTasks+`) ORDER BY started_at`, tx.Now().Add(-outageShown), projectNo, maxStallTasks)
-}
-
-// oldestRun returns the earliest start of the tasks that still run, if that was in the last day and no later than the time.
-func oldestRun(tx store.Reader, projectNo int64, until time.Time) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT started_at FROM tasks t INDEXED BY tasks_started WHERE state = 'started' AND started_at BETWEEN ? AND ?
-AND project_no = ? AND NOT (`+sqlJudged+`) ORDER BY started_at LIMIT 1`, tx.Now().Add(-outageShown), until, projectNo).Scan(&at)
-	return at, store.NoRowIsZero(err)
 }

@@ -2,6 +2,7 @@ package task
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -39,6 +40,7 @@ type Stream struct {
 	settled        bool // the workers from before the gap have had their time to be heard
 	waiting        waitingTasks
 	starts         *startCounter
+	reservations   map[string]reservation // by task id; nil before the first reading of the broker
 }
 
 // Subscribed records that the server listens from now on, which closes the open gap.
@@ -46,7 +48,8 @@ func (r *Router) Subscribed(ctx context.Context, projectNo int64, projectID uuid
 	if r.backlog.holding() {
 		return nil, ErrHeldBack
 	}
-	r.takeListing(projectNo) // It is from before the gap.
+	r.takeListing(projectNo) // These are from before the gap.
+	r.reserved.Delete(projectNo)
 	now := r.clock.Now()
 	s := &Stream{r: r, workers: map[string]*streamWorker{}, began: r.clock.Elapsed(), savedAt: r.clock.Elapsed(), heardUntil: now,
 		peer: agent.Peer{ProjectNo: projectNo, ProjectID: projectID, SessionStartedAt: now}}
@@ -100,7 +103,11 @@ func (s *Stream) Hear(ctx context.Context, heard []Heard) error {
 // CaughtUp says that Hear has had all that was published before a moment, which is given by both of the clock's scales. Only then
 // does the silence of a worker mean something.
 func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Duration) error {
-	steps := append(s.silences(at), s.saveProblems(elapsed)...)
+	steps, err := s.findBusySoloWorkers(ctx, at)
+	if err != nil {
+		return err
+	}
+	steps = slices.Concat(steps, s.silences(at), s.saveProblems(elapsed))
 	if !s.settled && elapsed-s.began >= agent.ReconnectWithin {
 		s.settled = true
 		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return giveUpUnheardWorkers(tx, s.peer.ProjectNo) }})

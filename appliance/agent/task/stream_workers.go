@@ -45,6 +45,7 @@ type streamWorker struct {
 	census         census
 	isConcurrent   bool          // a heartbeat has counted a running task, so its pool is not solo
 	longestSolo    time.Duration // its longest task during which it sent no heartbeat
+	isInSoloTask   bool          // see explainsSilence
 	sendsEvents    bool
 	unreportedFrom time.Time // when it first counted a task without having sent a task event
 }
@@ -104,16 +105,22 @@ func (s *Stream) workerEvent(e *Heard) []streamStep {
 	return steps
 }
 
-// WhyOffline explains the reason to a user. Celery's events do not name the pool, and a solo worker never counts a running task.
+// MayOnlyBeBusy reports whether the worker's silence proves no death. Celery's events do not name the pool, and a solo worker never
+// counts a running task.
+func (w *Worker) MayOnlyBeBusy() bool {
+	return w.ByStream && w.OfflineReason == agent.EndNoHeartbeat && w.ActiveTasks == 0
+}
+
+// WhyOffline explains the reason to a user.
 func (w *Worker) WhyOffline() string {
-	if w.ByStream && w.OfflineReason == agent.EndNoHeartbeat && w.ActiveTasks == 0 {
+	if w.MayOnlyBeBusy() {
 		return w.OfflineReason.Text() + "; with `--pool solo` it may only be running a long task"
 	}
 	return w.OfflineReason.Text()
 }
 
-// patience is how long the worker may be silent. A solo pool sends nothing while a task runs, on Redis not even its start, so
-// only its earlier tasks tell that from a death.
+// patience is how long the worker may be silent. A solo pool sends nothing while a task runs. Where the broker does not show that
+// task, only the worker's earlier ones tell this from a death.
 func (w *streamWorker) patience() time.Duration {
 	usual := max(minSilence, missedHeartbeats*w.interval)
 	if w.isConcurrent || w.longestSolo < usual {
@@ -258,7 +265,7 @@ func (s *Stream) silences(at time.Time) (steps []streamStep) {
 		if w.heardAt.After(at.Add(minSilence)) { // the clock was set back
 			w.heardAt = at
 		}
-		if w.gone != "" || at.Sub(w.heardAt) < w.patience() {
+		if w.gone != "" || w.isInSoloTask || at.Sub(w.heardAt) < w.patience() {
 			continue
 		}
 		w.gone = agent.EndNoHeartbeat

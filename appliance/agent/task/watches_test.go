@@ -42,7 +42,8 @@ func newTrendRig(t *testing.T, onBrokers task.BrokerHook) *streamRig {
 func TestAHungWorkerStallsItsQueueWhileAnotherMoves(t *testing.T) {
 	r := newTrendRig(t, nil)
 	hung, other := r.worker("hung"), r.worker("other")
-	r.run(10 * time.Minute)
+	hung.knowsQuickRuns()
+	r.run(8 * time.Minute)
 	hung.starts("hangs")
 	r.counted("mail", 520, 4)
 	r.run(4 * time.Minute)
@@ -54,12 +55,73 @@ func TestAHungWorkerStallsItsQueueWhileAnotherMoves(t *testing.T) {
 	r.wantStalled("after five minutes", "mail 520+0")
 }
 
+// knowsQuickRuns lets the worker finish a task, so that later ones are expected to be quick.
+func (p *heardWorker) knowsQuickRuns() {
+	p.starts("usual")
+	p.r.run(2 * time.Second)
+	p.finishes("usual")
+	p.r.run(2 * time.Minute)
+}
+
+// After the visibility timeout, Redis takes back what a worker has prefetched. A worker with room for more receives it again.
 func TestRedeliveriesToAHungWorkerHideNoStall(t *testing.T) {
+	for name, redelivered := range map[string][]string{"early acks": {"waits"}, "late acks": {"waits", "hangs"}} {
+		t.Run(name, func(t *testing.T) {
+			r := newTrendRig(t, nil)
+			w := r.worker("hung")
+			w.knowsQuickRuns()
+			w.starts("hangs")
+			w.reports("received", "waits")
+			for range 3 {
+				r.wantStalled("too early", "")
+				r.run(104 * time.Second)
+				for _, id := range redelivered {
+					w.reports("received", id)
+				}
+				r.counted("mail", 0, len(redelivered))
+			}
+			r.wantStalled("five minutes after its first receipt", "mail 0+1")
+		})
+	}
+}
+
+func TestTasksThatRedisTakesBackHaveWaitedSinceTheirReceipt(t *testing.T) {
 	r := newTrendRig(t, nil)
-	r.worker("hung").starts("hangs")
-	r.run(6 * time.Minute)
-	r.counted("mail", 143, 8) // the counts have just moved
-	r.wantStalled("nothing has ended", "mail 143+0")
+	w := r.worker("hung")
+	w.knowsQuickRuns()
+	w.starts("hangs")
+	w.reports("received", "waits")
+	r.run(310 * time.Second)
+	r.counted("mail", 50, 0) // the counts have just moved
+	r.wantStalled("nothing has ended", "mail 50+0")
+}
+
+func TestAFirstRunGetsMoreTime(t *testing.T) {
+	for limit, allowed := range map[int]time.Duration{0: 8 * time.Minute, 900: 15 * time.Minute, 86400: 8 * time.Minute} {
+		t.Run(fmt.Sprint("time limit ", limit), func(t *testing.T) {
+			r := newTrendRig(t, nil)
+			r.worker("w").starts("first")
+			r.exec(`UPDATE workers SET report = json_object('time_limit', ?)`, limit)
+			r.counted("mail", 3, 1)
+			r.run(allowed - 10*time.Second)
+			r.wantStalled("before its time is up", "")
+			r.run(20 * time.Second)
+			r.wantStalled("afterwards", "mail 3+0")
+		})
+	}
+}
+
+func TestAMonthlyJobIsRemembered(t *testing.T) {
+	r := newTrendRig(t, nil)
+	w := r.worker("w")
+	w.starts("first")
+	r.clock.Advance(20 * time.Minute)
+	w.finishes("first")
+	r.clock.Advance(31 * 24 * time.Hour)
+	w.starts("second")
+	r.counted("mail", 3, 1)
+	r.run(10 * time.Minute)
+	r.wantStalled("a long job", "")
 }
 
 func TestPrefetchedTasksWaitOnlyOnceTheyAreDue(t *testing.T) {
@@ -153,6 +215,71 @@ func TestRepeatsAreToldFromRetries(t *testing.T) {
 	}
 }
 
+func TestReplacementsAreToldFromLoops(t *testing.T) {
+	for name, c := range map[string]struct {
+		inAChain, dies bool
+	}{"by a task": {}, "by a chain": {inAChain: true}, "by a task that kills its child": {dies: true}} {
+		t.Run(name, func(t *testing.T) {
+			r := newStreamRig(t)
+			w := r.worker("w")
+			w.starts("t")
+			for i := range 6 {
+				r.clock.Advance(2 * time.Second)
+				e := taskEvent("received", "t", "w")
+				e.ParentID = "t"
+				if c.inAChain {
+					e.ParentID = fmt.Sprint("step", i)
+					w.starts(e.ParentID)
+					w.finishes(e.ParentID)
+				}
+				r.hear(e)
+				w.reports("started", "t")
+				if c.dies {
+					w.reports("rejected", "t")
+				}
+			}
+			r.view(func(tx store.Reader) error {
+				found, err := task.RepeatingTasks(tx, 1)
+				if len(found) > 0 != c.dies {
+					t.Errorf("repeating: %+v", found)
+				}
+				return err
+			})
+		})
+	}
+}
+
+func TestAnAgentsFailedCheckMayBeAWarmShutdown(t *testing.T) {
+	failures := 0
+	r := newTrendRig(t, func(_ *store.Tx, _ agent.Peer, health []task.BrokerHealth) error {
+		if !health[0].Works {
+			failures++
+		}
+		return nil
+	})
+	p := r.celery("w", 1)
+	p.heartbeat = `{"adapter_health":{"error":"provider timed out"}}`
+	checkAfter := func(d time.Duration, when string, want int) {
+		t.Helper()
+		failures = 0
+		r.clock.Advance(d)
+		p.beat()
+		if failures != want {
+			t.Errorf("%s: %d failed checks, want %d", when, failures, want)
+		}
+	}
+	starts := func(id string) {
+		p.send(batch(t, event("task.started", id, r.clock.Now().Sub(ingestStart), `{"worker":"w","task_name":"job"}`)))
+	}
+	starts("first")
+	checkAfter(10*time.Minute, "during a first run", 0)
+	p.says("celery", "task.succeeded", "first", "w")
+	checkAfter(time.Minute, "while it is idle", 1)
+	starts("second")
+	checkAfter(19*time.Minute, "during a long job", 0)
+	checkAfter(2*time.Minute, "when that should have ended", 1)
+}
+
 // runsSolo runs a task as the solo pool does on Redis, which sends nothing until it has ended.
 func (p *heardWorker) runsSolo(taskID string, d time.Duration) {
 	began := p.r.clock.Now()
@@ -189,6 +316,50 @@ func TestASoloWorkerMayBeSilentForTwiceItsLongestTask(t *testing.T) {
 	})
 }
 
+// runReserving is run while the broker's readings show the tasks as reserved.
+func (r *streamRig) runReserving(d time.Duration, tasks ...task.ReservedTask) {
+	for ; d > 0; d -= 10 * time.Second {
+		r.run(8 * time.Second)
+		r.router.Reserved(1, tasks)
+		r.run(2 * time.Second)
+	}
+}
+
+func TestAnUnannouncedTaskExplainsASoloWorkersSilence(t *testing.T) {
+	const offline = "solo missed_heartbeats"
+	for name, c := range map[string]struct {
+		prepare  func(r *streamRig, long *task.ReservedTask)
+		patience time.Duration
+	}{
+		"nothing else waits": {func(*streamRig, *task.ReservedTask) {}, time.Hour},
+		"tasks wait":         {func(r *streamRig, _ *task.ReservedTask) { r.counted("mail", 3, 1) }, 9 * time.Minute},
+		"it had a countdown": {func(r *streamRig, long *task.ReservedTask) {
+			long.ETA = r.clock.Now().Add(time.Second)
+			r.hear(taskEvent("received", long.TaskID, "solo"))
+			r.counted("mail", 3, 1)
+		}, 9 * time.Minute},
+		"it was reserved before": {func(r *streamRig, long *task.ReservedTask) { r.runReserving(20*time.Second, *long) }, time.Minute},
+		"another worker has it": {func(r *streamRig, long *task.ReservedTask) {
+			other := r.worker("other")
+			r.runReserving(12 * time.Minute) // or it would count as the successor
+			other.starts(long.TaskID)
+		}, time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newTrendRig(t, nil)
+			w := r.worker("solo")
+			r.runReserving(2 * time.Minute)
+			long := task.ReservedTask{TaskID: "long", Name: "job", Queue: "mail"}
+			c.prepare(r, &long)
+			w.dies()
+			r.runReserving(c.patience-10*time.Second, long)
+			r.wantAlerts("while it may be busy", "")
+			r.runReserving(30*time.Second, long)
+			r.wantAlerts("afterwards", offline)
+		})
+	}
+}
+
 func TestAQueueIsUnservedOnlyAfterAWarmShutdownHasEnded(t *testing.T) {
 	r := newStreamRig(t)
 	w := r.worker("w")
@@ -218,6 +389,7 @@ func TestABusySoloPoolSaysNothingAboutTheBroker(t *testing.T) {
 	p.heartbeat = `{"adapter_health":{"error":"provider timed out"}}`
 	for want, kind := range []string{"task.started", "task.succeeded"} {
 		p.says("celery", kind, "long", "w")
+		r.clock.Advance(time.Hour)
 		p.beat()
 		if failures != want {
 			t.Errorf("%d failed checks after %s, want %d", failures, kind, want)

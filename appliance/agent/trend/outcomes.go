@@ -1,12 +1,14 @@
 package trend
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"signalbox/store"
 )
 
-// longestWithin is how far back LongestRuns looks, so that it knows a weekly job.
+// longestWithin is how far back LongestRuns looks first, so that it knows a weekly job.
 const longestWithin = 8 * day
 
 // Outcomes counts the attempts that succeeded or failed. One that its engine retries is neither.
@@ -51,9 +53,22 @@ func AllOutcomes(tx store.Reader, projectNo int64, r Range) ([]Outcomes, error) 
 	return steps, err
 }
 
-// LongestRuns returns, by task name, the longest run of the last eight days.
-func LongestRuns(tx store.Reader, projectNo int64) (map[string]time.Duration, error) {
-	_, buckets, err := load(tx, projectNo, ByTask, Range{Last: longestWithin, Step: 6 * time.Hour})
+// LongestRuns returns, by task name, the longest run of the last eight days. For those of the names that had none, it looks as far back
+// as trends are kept.
+func LongestRuns(tx store.Reader, projectNo int64, names []string) (map[string]time.Duration, error) {
+	recent, err := longestRuns(tx, projectNo, longestWithin)
+	if err != nil || !slices.ContainsFunc(names, func(name string) bool { return recent[name] == 0 }) {
+		return recent, err
+	}
+	all, err := longestRuns(tx, projectNo, Kept)
+	for _, name := range names {
+		recent[name] = cmp.Or(recent[name], all[name])
+	}
+	return recent, err
+}
+
+func longestRuns(tx store.Reader, projectNo int64, within time.Duration) (map[string]time.Duration, error) {
+	_, buckets, err := load(tx, projectNo, ByTask, Range{Last: within, Step: 6 * time.Hour})
 	longest := map[string]time.Duration{}
 	for i := 0; i < len(buckets) && err == nil; i++ {
 		err = eachCell(buckets[i], func(name []byte, n *counts, _ []byte) error {
