@@ -126,6 +126,16 @@ func surveyQueues(tx store.Reader, projectNo int64, b *Backlog) (found []Unserve
 	if err != nil {
 		return nil, nil, err
 	}
+	held, err := overdueHeldTasks(tx, projectNo)
+	if err != nil {
+		return nil, nil, err
+	}
+	// Nothing is reserved either once Redis has taken back what a busy worker had prefetched.
+	found = slices.DeleteFunc(found, func(q UnservedQueue) bool {
+		u := unlisted[q.Engine]
+		wereBusy := q.isPassedOver(u, tx.Now()) && u.idleAt.Before(q.stillSince)
+		return wereBusy && slices.ContainsFunc(held, func(t heldTask) bool { return q.mayHold(&t) })
+	})
 	stopping, err := stoppingWorkers(tx, projectNo, workers)
 	return slices.DeleteFunc(found, func(q UnservedQueue) bool {
 		return q.ConsumerCount == nil && moving.has(q.Engine, q.Name) || len(consumersOf(stopping, q.Engine, q.Name).gone) > 0

@@ -94,6 +94,8 @@ func TestTasksThatRedisTakesBackHaveWaitedSinceTheirReceipt(t *testing.T) {
 	r.run(310 * time.Second)
 	r.counted("mail", 50, 0) // the counts have just moved
 	r.wantStalled("nothing has ended", "mail 50+0")
+	r.run(17 * time.Minute)
+	r.wantAlerts("the queue still has its worker", "")
 }
 
 func TestAFirstRunGetsMoreTime(t *testing.T) {
