@@ -3,6 +3,7 @@ package policy
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -19,10 +20,13 @@ const (
 	// By default, so few files and lost bytes count as ordinary edits even in a small folder.
 	fewFiles = 20
 	fewBytes = 1 << 20
-	// One refresh may change only fewAtOnce of them, and only sweepFiles if that is over two thirds of the folder.
+	// One refresh may change only fewAtOnce of them, and only sweepFiles if that is two thirds of the folder or more.
 	fewAtOnce  = 10
-	sweepFiles = 3
+	sweepFiles = 2
 )
+
+// gitObject matches the files that git names after their content, and so never changes.
+var gitObject = regexp.MustCompile(`\.git/(.+/)?objects/([0-9a-f]{2}/[0-9a-f]{38,62}|pack/pack-[0-9a-f]{40,64}\.pack)$`)
 
 // refreshWindow is how long the changes of refreshes add up. It is shorter than batch.Kept, since items record approvals.
 func (r *Rule) refreshWindow() time.Duration { return max(7*day, 4*r.Every) }
@@ -34,6 +38,7 @@ type turnover struct {
 	refreshes int
 	before    preflight.Baseline
 	settled   map[fileChange]bool // these do not count
+	gitObject string              // the first that gets other bytes
 }
 
 // fileChange is an edit that leads to a digest, or a removal.
@@ -54,10 +59,13 @@ func (t *turnover) rewind(before preflight.Baseline, changes []preflight.Planned
 		t.paths = map[string]sizeChange{}
 	}
 	for _, f := range changes {
-		if strings.Contains(f.Path, "/.git/") { // git replaces most of these files whenever it packs them
+		if t.settled[fileChange{f.Path, f.Change, f.SHA256}] {
 			continue
 		}
-		if t.settled[fileChange{f.Path, f.Change, f.SHA256}] {
+		if f.Change == preflight.Changed && f.OldBytes != nil && t.refreshes == 0 && gitObject.MatchString(f.Path) {
+			t.gitObject = cmp.Or(t.gitObject, f.Path)
+		}
+		if strings.Contains(f.Path, "/.git/") { // git replaces most of these files whenever it packs them
 			continue
 		}
 		size, seen := t.paths[f.Path]
@@ -86,13 +94,15 @@ func (t *turnover) unusual(limit int) string {
 		}
 	}
 	percent := int64(cmp.Or(limit, defaultRefreshLimit))
-	most := files == t.before.CopyFiles || files > sweepFiles && 3*files > 2*t.before.CopyFiles
+	most := files == t.before.CopyFiles || files > sweepFiles && 3*files >= 2*t.before.CopyFiles
 	sweeping := t.refreshes == 1 && (most || files > fewAtOnce)
 	few := limit == 0 && files <= fewFiles
 	var what string
 	switch {
 	case percent == 100 || t.before.CopyFiles == 0: // previews of earlier versions have no baseline
 		return ""
+	case t.gitObject != "":
+		return fmt.Sprintf("files of a git repository that git never changes were overwritten, such as %q", t.gitObject)
 	case files*100 > percent*t.before.CopyFiles && (!few || sweeping && files > 1):
 		what = fmt.Sprintf("remove or replace %d of %s", files, human.Count(t.before.CopyFiles, "file"))
 	case lost*100 > percent*t.before.CopyBytes && (!few || sweeping || lost > fewBytes):

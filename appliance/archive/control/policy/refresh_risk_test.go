@@ -36,7 +36,10 @@ func TestUnusualTurnover(t *testing.T) {
 		{"the same files daily", 100, 0, refreshes{edit(0, 20), edit(0, 20), edit(0, 20)}, ""},
 		{"other files daily", 100, 0, refreshes{edit(0, 20), remove(20, 40)}, "40 of 100 files, counting 1 earlier refresh"},
 		{"temporary files", 100, 0, refreshes{files(preflight.Added, 100, 140, nil, mib), remove(100, 140)}, ""},
-		{"a small folder", 4, 0, refreshes{edit(0, 3)}, ""},
+		{"two files of a small folder", 3, 0, refreshes{edit(0, 2)}, ""},
+		{"half of it", 6, 0, refreshes{edit(0, 3)}, ""},
+		{"three of four", 4, 0, refreshes{edit(0, 3)}, "3 of 4 files"},
+		{"two thirds", 6, 0, refreshes{edit(0, 4)}, "4 of 6 files"},
 		{"a week of work on a small project", 30, 0, refreshes{edit(0, 10), edit(10, 20)}, ""},
 		{"more than a few", 30, 0, refreshes{edit(0, 7), edit(7, 14), edit(14, 21)}, "21 of 30 files"},
 		{"many at once", 30, 0, refreshes{edit(0, 11)}, "11 of 30 files"},
@@ -89,6 +92,31 @@ func TestGitMayPackItsObjects(t *testing.T) {
 		over.rewind(preflight.Baseline{CopyFiles: 44, CopyBytes: 4400}, changes)
 		if why := over.unusual(0); (why != "") != held {
 			t.Errorf("%s: %q", dir, why)
+		}
+	}
+}
+
+func TestGitNeverRewritesAnObject(t *testing.T) {
+	id := strings.Repeat("5a", 20)
+	for _, c := range []struct {
+		path   string
+		change preflight.Change
+		held   bool
+	}{
+		{"project/.git/objects/5a/" + id[2:], preflight.Changed, true},
+		{"project/.git/objects/pack/pack-" + id + ".pack", preflight.Changed, true},
+		{"project/.git/modules/lib/objects/5a/" + id[2:], preflight.Changed, true},
+		{"project.git/objects/5a/" + id[2:], preflight.Changed, true},
+		{"project/.git/objects/5a/" + id[2:], preflight.Gone, false},
+		{"project/.git/objects/pack/pack-" + id + ".idx", preflight.Changed, false},
+		{"project/.git/objects/info/packs", preflight.Changed, false},
+		{"project/.git/index", preflight.Changed, false},
+	} {
+		var over turnover
+		over.rewind(preflight.Baseline{CopyFiles: 44, CopyBytes: 4400},
+			[]preflight.PlannedFile{{Path: c.path, Change: c.change, OldBytes: new(int64(100)), Logical: 116}})
+		if why := over.unusual(0); (why != "") != c.held {
+			t.Errorf("%s, %s: %q", c.path, c.change, why)
 		}
 	}
 }
