@@ -51,7 +51,12 @@ type Config struct {
 	Shared  []Share `toml:"shared"`
 
 	SSHKeys []SSHKey `toml:"ssh_key"`
+
+	file string
 }
+
+// File is the absolute path that it was loaded from; "" if there is none.
+func (c *Config) File() string { return c.file }
 
 // TLS is the [tls] section. Without either key the system's roots decide.
 type TLS struct {
@@ -195,7 +200,12 @@ func Load(file string) (*Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the daemon's configuration: %w", err)
 	}
-	return Parse(data, file, dir)
+	c, err := Parse(data, file, dir)
+	if err != nil {
+		return nil, err
+	}
+	c.file = filepath.Join(dir, filepath.Base(file))
+	return c, nil
 }
 
 // Parse is Load for a text: name stands for the file in messages, dir is what relative paths are relative to.

@@ -26,7 +26,11 @@ func TestRenderedFileLoads(t *testing.T) {
 	if err := os.WriteFile(file, daemonconfig.Render(full()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got, err := daemonconfig.Load(file)
+	loaded, err := daemonconfig.Load(file)
+	if err != nil || loaded.File() != file {
+		t.Fatalf("loaded %+v, %v", loaded, err)
+	}
+	got, err := daemonconfig.Parse(daemonconfig.Render(full()), file, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,6 +54,7 @@ func TestRenderNamesEveryKey(t *testing.T) {
 		for i := range typ.NumField() {
 			f := typ.Field(i)
 			switch {
+			case !f.IsExported():
 			case f.Type.Kind() == reflect.Struct:
 				if !strings.Contains(text, "["+f.Tag.Get("toml")+"]") {
 					t.Errorf("no section %s", f.Tag.Get("toml"))

@@ -60,6 +60,9 @@ func keys(section reflect.Type, prefix string) []string {
 	var out []string
 	for i := range section.NumField() {
 		f := section.Field(i)
+		if !f.IsExported() {
+			continue
+		}
 		typ, name := f.Type, prefix+f.Tag.Get("toml")
 		if typ.Kind() == reflect.Slice {
 			typ = typ.Elem()

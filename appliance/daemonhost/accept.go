@@ -69,7 +69,7 @@ func accept(c *daemonconfig.Config, r daemonconfig.Root, empty bool) (was beneat
 			return was, err
 		}
 	}
-	if dir, err = openRoot(r, nil); err != nil {
+	if dir, err = openRoot(c, r, nil); err != nil {
 		return was, err
 	}
 	defer func() { _ = dir.Close() }()

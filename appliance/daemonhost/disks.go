@@ -85,7 +85,10 @@ func (h *Host) checkDisks(ctx context.Context) (back bool, problem error) {
 		if err == nil {
 			return true, nil
 		}
-		problems = append(problems, err)
+		// A root within one that is away is no news, and would take from the room that the remedy has in a heartbeat.
+		if !slices.ContainsFunc(h.roots.list, func(outer opened) bool { return o.Within(outer.Root) && h.roots.wentAway(outer) }) {
+			problems = append(problems, err)
+		}
 	}
 	if len(problems) == 0 {
 		return false, nil

@@ -20,7 +20,7 @@ func inspectRoots(ctx context.Context, c *daemonconfig.Config, known *knownRoots
 	sound := true
 	for _, r := range c.Roots {
 		f := Finding{Subject: string(r.Kind) + " root " + r.ID}
-		dir, err := openRoot(r, nil)
+		dir, err := openRoot(c, r, nil)
 		if err == nil {
 			all.list = append(all.list, opened{r, dir})
 			if err = apart(all.list); err == nil {
@@ -55,9 +55,9 @@ func inspectRoot(ctx context.Context, c *daemonconfig.Config, o opened, known *k
 	case owner.Root != "" && owner.Root != o.ID:
 		return "", false, fmt.Errorf("%s belongs to root %q already; each directory serves one root", o.Path, owner.Root)
 	case owner.Daemon != "" && owner.Daemon != c.ClientID:
-		return "", false, remedy(o.Root, fmt.Errorf("%w: %s is %q of daemon %s", beneath.ErrOtherDaemon, o.Path, owner.Root, owner.Daemon))
+		return "", false, remedy(c, o, fmt.Errorf("%w: %s is %q of daemon %s", beneath.ErrOtherDaemon, o.Path, owner.Root, owner.Daemon))
 	case owner.Root == "" && !known.mayLackOwner(o):
-		return "", false, remedy(o.Root, fmt.Errorf("this daemon has used %s, which now has %w", o.Path, beneath.ErrNoOwner))
+		return "", false, remedy(c, o, fmt.Errorf("this daemon has used %s, which now has %w", o.Path, beneath.ErrNoOwner))
 	}
 	_, free, err := o.dir.Space()
 	if err != nil {

@@ -91,7 +91,7 @@ func (k *knownRoots) reopen(c *daemonconfig.Config, r daemonconfig.Root, hook be
 	if _, err := os.Stat(r.Path); errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("root %s: there is no directory %s; mount its disk", r.ID, r.Path)
 	}
-	dir, err := openRoot(r, hook)
+	dir, err := openRoot(c, r, hook)
 	if err != nil {
 		return nil, err
 	}
@@ -100,13 +100,14 @@ func (k *knownRoots) reopen(c *daemonconfig.Config, r daemonconfig.Root, hook be
 		err = k.checkVolume(opened{r, dir})
 	}
 	if err != nil {
+		err = remedy(c, opened{r, dir}, err)
 		_ = dir.Close()
-		return nil, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, remedy(r, err))
+		return nil, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, err)
 	}
 	return dir, nil
 }
 
-var errOtherVolume = errors.New("it is another disk than before, with a copy of the owner file; if it replaces that disk, run `signalbox daemon accept ROOT`")
+var errOtherVolume = errors.New("it is another disk than before, with a copy of the owner file")
 
 func (k *knownRoots) checkVolume(o opened) error {
 	volume, err := o.dir.Volume()

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/kit/human"
 )
 
 // roots are the directories of one daemon. They stay what they were when they were opened, but hold nothing open while they are idle.
@@ -70,7 +71,7 @@ func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook, sam
 }
 
 func (r *roots) addNew(c *daemonconfig.Config, known *knownRoots, root daemonconfig.Root, hook beneath.Hook) error {
-	dir, err := openRoot(root, hook)
+	dir, err := openRoot(c, root, hook)
 	if err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ func (r *roots) addNew(c *daemonconfig.Config, known *knownRoots, root daemoncon
 		return err
 	}
 	if err := known.claim(c, opened{root, dir}); err != nil {
-		return fmt.Errorf("root %s (%s): %w", root.ID, root.Path, remedy(root, err))
+		return fmt.Errorf("root %s (%s): %w", root.ID, root.Path, remedy(c, opened{root, dir}, err))
 	}
 	return nil
 }
@@ -124,16 +125,29 @@ func orAbsent(path string, dir *beneath.Root, err error) *beneath.Root {
 	return dir
 }
 
-// remedy adds what to do about a root of another daemon, or of none.
-func remedy(root daemonconfig.Root, err error) error {
-	if errors.Is(err, beneath.ErrNoOwner) {
-		return fmt.Errorf("%w; mount it, or if another program has removed %s, mark the root again: signalbox daemon accept %s",
-			err, cmp.Or(root.StateDir, beneath.ControlDir), root.ID)
-	}
-	if errors.Is(err, beneath.ErrOtherDaemon) {
-		return fmt.Errorf("%w; if its disk was moved here permanently, take it over: signalbox daemon accept %s", err, root.ID)
+// remedy adds what to do about a root of another daemon, of none, or on another disk.
+func remedy(c *daemonconfig.Config, o opened, err error) error {
+	switch {
+	case errors.Is(err, beneath.ErrNoOwner):
+		if empty, _ := isEmpty(o.dir); empty {
+			return fmt.Errorf("%w; mount it, or if this is its new, empty disk, run: %s", err, acceptCommand(c, o))
+		}
+		return fmt.Errorf("%w; mount it, or if another program has removed %s, mark the root again: %s",
+			err, cmp.Or(o.StateDir, beneath.ControlDir), acceptCommand(c, o))
+	case errors.Is(err, beneath.ErrOtherDaemon):
+		return fmt.Errorf("%w; if its disk was moved here permanently, take it over: %s", err, acceptCommand(c, o))
+	case errors.Is(err, errOtherVolume):
+		return fmt.Errorf("%w; if it replaces that disk, run: %s", err, acceptCommand(c, o))
 	}
 	return err
+}
+
+func acceptCommand(c *daemonconfig.Config, o opened) string {
+	command := "signalbox daemon accept " + o.ID
+	if empty, _ := isEmpty(o.dir); empty {
+		command += " --empty"
+	}
+	return command + " --config " + human.ShellWord(cmp.Or(c.File(), "FILE"))
 }
 
 func hookOf(files func(root string) beneath.Hook, root string) beneath.Hook {
@@ -144,17 +158,18 @@ func hookOf(files func(root string) beneath.Hook, root string) beneath.Hook {
 }
 
 // openRoot opens a root with its state directory.
-func openRoot(r daemonconfig.Root, hook beneath.Hook) (*beneath.Root, error) {
+func openRoot(c *daemonconfig.Config, r daemonconfig.Root, hook beneath.Hook) (*beneath.Root, error) {
 	dir, err := openDir("root "+r.ID, r.Path, hook)
 	if err != nil || r.StateDir == "" {
 		return dir, err
 	}
-	_ = dir.Close()
+	withoutState := dir
+	defer func() { _ = withoutState.Close() }()
 	dir, err = beneath.Open(r.Path, beneath.Options{Hook: hook, StateDir: r.StateDir})
 	switch {
 	case beneath.IsNotFound(err):
-		return nil, fmt.Errorf("root %s: its state_dir %s is missing; mount the file system that holds it, or make a new one: "+
-			"signalbox daemon accept %[1]s", r.ID, r.StateDir)
+		return nil, fmt.Errorf("root %s: its state_dir %s is missing; mount the file system that holds it, or make a new one: %s",
+			r.ID, r.StateDir, acceptCommand(c, opened{r, withoutState}))
 	case err != nil:
 		return nil, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, err)
 	}

@@ -163,7 +163,7 @@ func TestRootIsMarkedAgain(t *testing.T) {
 
 		must(t, os.RemoveAll(root.ControlDir()))
 		wantFindings(t, m, false, "daemon accept content")
-		if err := start(t, m); err == nil || !strings.Contains(err.Error(), "daemon accept content") {
+		if err := start(t, m); err == nil || !strings.Contains(err.Error(), "daemon accept content --empty --config ") {
 			t.Errorf("start: %v", err)
 		}
 		if _, err := Accept(m, "content", false); !errors.Is(err, beneath.ErrNoOwner) {
@@ -174,6 +174,7 @@ func TestRootIsMarkedAgain(t *testing.T) {
 		}
 		if !outside {
 			mkdir(t, root.Path+"/photos")
+			wantFindings(t, m, false, "daemon accept content --config ")
 		}
 		_, err := Accept(m, "content", outside)
 		must(t, errors.Join(err, start(t, m)))

@@ -39,6 +39,9 @@ func serverKeys() (lines []string) {
 
 func tomlKeys(section reflect.Type, prefix string) (lines []string) {
 	for f := range section.Fields() {
+		if !f.IsExported() {
+			continue
+		}
 		typ, name := f.Type, prefix+f.Tag.Get("toml")
 		if typ.Kind() == reflect.Slice {
 			typ = typ.Elem()

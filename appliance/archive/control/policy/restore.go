@@ -62,7 +62,7 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 	// By an older inventory, a new disk would seem to have everything.
 	if err := s.ask(ctx, r.Target.ID, resources()); err != nil {
 		return r, fault.New(fault.Conflict, "daemon %s could not list its content: %s; if its disk was replaced, run "+
-			"`signalbox daemon accept ROOT --empty` there and start it again", r.Target.Name, fault.Message(err))
+			"`signalbox daemon accept ROOT --empty --config FILE` there and start it again", r.Target.Name, fault.Message(err))
 	}
 	if w, err = s.loadCompared(ctx, find); err != nil {
 		return r, err
