@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/registry"
@@ -47,12 +48,12 @@ func (a *API) getDaemon(c *call) (out shape.DaemonDetail, err error) {
 	if err != nil {
 		return out, err
 	}
-	storage, err := a.Archive.Inventory.Storage(c.Context(), id)
+	storage, err := a.storageOf(c, &d)
 	if err != nil {
 		return out, err
 	}
 	return shape.DaemonDetail{Daemon: showDaemon(&d), Alerts: each(alerts, showAlert),
-		Views: each(views, showView), Storage: each(storage, showStorage), Notes: a.Refused.Daemons.Explain(id, d.Name)}, nil
+		Views: each(views, showView), Storage: storage, Notes: a.Refused.Daemons.Explain(id, d.Name)}, nil
 }
 
 func (a *API) forgetDaemon(c *call) (none, error) {
@@ -222,18 +223,33 @@ func ofTorrent[T any](h *pb.ContentTree, v T) *T {
 	return &v
 }
 
+// storageOf corrects the last inventory of a daemon's roots by its last heartbeat, which says at once that one has gone away.
+func (a *API) storageOf(c *call, d *registry.Daemon) ([]shape.Storage, error) {
+	list, err := a.Archive.Inventory.Storage(c.Context(), d.ID)
+	roots := each(list, showStorage)
+	for _, problem := range archive.SplitRootProblems(d.Problem) {
+		for i := range roots {
+			if roots[i].RootID == problem.ID {
+				away := &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: problem.Text}
+				roots[i].Writable, roots[i].Error = false, showArchiveError(away)
+			}
+		}
+	}
+	return roots, err
+}
+
 func (a *API) listStorage(c *call, q shape.StorageQuery) ([]shape.Storage, error) {
 	id, err := c.pathID("id")
 	if err != nil {
 		return nil, err
 	}
-	list, err := a.Archive.Inventory.Storage(c.Context(), id)
+	d, err := a.Archive.Daemons.Daemon(c.Context(), id)
 	if err != nil {
 		return nil, err
 	}
-	roots := each(list, showStorage)
-	if q.Days == 0 {
-		return roots, nil
+	roots, err := a.storageOf(c, &d)
+	if err != nil || q.Days == 0 {
+		return roots, err
 	}
 	history, err := a.Archive.Inventory.StorageHistory(c.Context(), id, int(q.Days))
 	if err != nil {
