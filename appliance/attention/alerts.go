@@ -76,10 +76,12 @@ func (v survey) daemonAlerts(ctx context.Context, f *archiveFacts) error {
 	return nil
 }
 
+const moveKeyPrefix = "move-"
+
 // unfinishedMove is the case of one job in a daemon's entry.
 func unfinishedMove(c Concern, a registry.Alert) Concern {
 	daemon := c.Name
-	c.Key, c.Name, c.reword = "move-"+a.JobID.String(), a.JobTitle, labelledAs(daemon)
+	c.Key, c.Name, c.reword = moveKeyPrefix+a.JobID.String(), a.JobTitle, labelledAs(daemon)
 	c.group, c.sharesCause = a.DaemonID.String(), true
 	c.headline = "the move of " + a.JobTitle + " is unfinished: " + daemon + " still has it"
 	c.plural = "{n} moves are unfinished, and " + daemon + " still has their content: {names}"

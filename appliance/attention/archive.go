@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
@@ -20,12 +21,13 @@ import (
 
 // Archive are the services of the archive plane.
 type Archive struct {
-	Daemons  *registry.Registry
-	Routes   *route.Routes
-	Jobs     *job.Engine
-	Copies   *copies.Service
-	Batches  *batch.Queue
-	Policies *policy.Service
+	Daemons   *registry.Registry
+	Routes    *route.Routes
+	Jobs      *job.Engine
+	Copies    *copies.Service
+	Batches   *batch.Queue
+	Policies  *policy.Service
+	Inventory *inventory.Inventory
 }
 
 // archiveFacts are read once for all finders and enders of a check.

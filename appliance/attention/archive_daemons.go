@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/attention/condition"
@@ -22,7 +23,7 @@ func (v survey) daemons(_ context.Context, f *archiveFacts) error {
 		switch {
 		case d.away.Allowed == 0 && !d.Online:
 			v.offlineDaemon(f, d)
-		case d.away.Allowed > 0 && !d.away.Since.IsZero() && !d.away.Excused(now):
+		case d.away.Allowed > 0 && !d.away.Since.IsZero() && !d.away.Excused(now) && f.isInUse(d):
 			c := Concern{Key: d.awayKey(), ID: d.ID, Name: d.Name, Since: d.away.Since, Detail: "it may be away for " + human.FlooredSpan(d.away.Allowed)}
 			c.headline = "backup disk " + d.Name + " has been away for " + human.Span(now.Sub(d.away.Since)) + ": connect it"
 			c.plural = "{n} backup disks have been away for too long: {names}"
@@ -50,23 +51,36 @@ func (v survey) offlineDaemon(f *archiveFacts, d *daemonFacts) {
 	v.addCase(condition.DaemonOffline, c)
 }
 
-// onlySourceOf returns the enabled policies that read from a daemon, or none if one of them keeps copies there.
-func (f *archiveFacts) onlySourceOf(d *daemonFacts) (list []*policy.Policy) {
+// policiesOf returns the enabled policies that name a daemon or, without any, the disabled ones. So disabling a policy does not
+// turn a desktop or a disk in a drawer into a machine that must always be there.
+func (f *archiveFacts) policiesOf(d *daemonFacts) []*policy.Policy {
 	isHere := func(place policy.Place) bool { return place.Daemon == d.ID }
+	byEnabled := map[bool][]*policy.Policy{}
 	for _, p := range f.policies {
-		switch {
-		case !p.Enabled:
-		case p.Rule.Source == d.ID:
-			list = append(list, p)
-		case slices.ContainsFunc(p.Rule.On, isHere), slices.ContainsFunc(p.Rule.To, isHere):
-			return nil
+		if p.Rule.Source == d.ID || slices.ContainsFunc(p.Rule.On, isHere) || slices.ContainsFunc(p.Rule.To, isHere) {
+			byEnabled[p.Enabled] = append(byEnabled[p.Enabled], p)
 		}
+	}
+	return byEnabled[len(byEnabled[true]) > 0]
+}
+
+// isInUse reports whether an enabled policy names a daemon.
+func (f *archiveFacts) isInUse(d *daemonFacts) bool {
+	list := f.policiesOf(d)
+	return len(list) > 0 && list[0].Enabled
+}
+
+// onlySourceOf returns the policies that read from a daemon, or none if one keeps copies there.
+func (f *archiveFacts) onlySourceOf(d *daemonFacts) []*policy.Policy {
+	list := f.policiesOf(d)
+	if slices.ContainsFunc(list, func(p *policy.Policy) bool { return p.Rule.Source != d.ID }) {
+		return nil
 	}
 	return list
 }
 
 // storage leaves out the daemons that are offline, whose last report may no longer be true. Their enders keep the alerts open.
-func (v survey) storage(_ context.Context, f *archiveFacts) error {
+func (v survey) storage(ctx context.Context, f *archiveFacts) error {
 	for _, d := range f.daemons {
 		c := Concern{ID: d.ID, Name: d.Name, Detail: d.storage.Detail, Since: d.storage.RaisedAt}
 		switch {
@@ -77,23 +91,55 @@ func (v survey) storage(_ context.Context, f *archiveFacts) error {
 		case d.storage.Kind == archive.AlertContentRoot && d.away.Allowed == 0:
 			c.Key = "root-" + d.ID.String()
 			v.addEntry(condition.ContentRoot, c)
-			v.missingRoots(d, c)
+			if err := v.missingRoots(ctx, d, c); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-func (v survey) missingRoots(d *daemonFacts, entry Concern) {
-	for _, root := range archive.SplitRootProblems(d.storage.Detail) {
+// missingRoots takes the daemon's working directories for effects of its content roots, whose disk they are usually on.
+func (v survey) missingRoots(ctx context.Context, d *daemonFacts, entry Concern) error {
+	working, err := v.workingDirectories(ctx, d)
+	problems := archive.SplitRootProblems(d.storage.Detail)
+	var contentRoots []notify.CaseID
+	for _, root := range problems {
+		if working[root.ID] == "" {
+			contentRoots = append(contentRoots, notify.CaseID{Condition: condition.ContentRoot.Name, Key: d.rootKey(root.ID)})
+		}
+	}
+	for _, root := range problems {
 		c := entry
 		c.Key, c.Detail, c.group, c.reword = d.rootKey(root.ID), root.Text, d.ID.String(), labelledAs(d.Name)
-		if root.ID != "" {
+		switch {
+		case working[root.ID] != "":
+			c.Name, c.group, c.causes = root.ID, c.group+" working", contentRoots
+			c.headline = working[root.ID] + " is missing or not mounted"
+			c.plural = "the working directories of " + d.Name + " are missing or not mounted"
+		case root.ID != "":
 			c.Name = root.ID
 			c.headline = "the disk of root " + root.ID + " at " + d.Name + " is missing or not mounted"
 			c.plural = "the disks of {n} roots at " + d.Name + " are missing or not mounted: {names}"
 		}
 		v.addCase(condition.ContentRoot, c)
 	}
+	return err
+}
+
+// workingDirectories describes, by their ids, the roots that a daemon has for its own use.
+func (v survey) workingDirectories(ctx context.Context, d *daemonFacts) (map[string]string, error) {
+	roots, err := v.src.Archive.Inventory.Storage(ctx, d.ID)
+	names := map[string]string{}
+	for _, root := range roots {
+		switch root.Entry.GetRootKind() {
+		case pb.RootKind_ROOT_KIND_RECEIVE:
+			names[root.Entry.GetRootId()] = "the working directory of " + d.Name + " for incoming copies"
+		case pb.RootKind_ROOT_KIND_OUTBOX:
+			names[root.Entry.GetRootId()] = "the working directory of " + d.Name + " for outgoing copies"
+		}
+	}
+	return names, err
 }
 
 func (d *daemonFacts) clientKey() string { return "client-" + d.ID.String() }

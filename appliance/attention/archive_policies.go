@@ -16,11 +16,8 @@ import (
 	"signalbox/appliance/notify"
 )
 
-const (
-	// A source that was offline for longSleep gets catchUpTime to copy what has waited meanwhile.
-	longSleep   = 30 * time.Minute
-	catchUpTime = time.Hour
-)
+// catchUpTime is what a source that was offline for long gets to list and copy what has changed meanwhile.
+const catchUpTime = time.Hour
 
 // policies lists a policy once for each kind of reason. Its cases are the folders and torrents.
 func (v survey) policies(ctx context.Context, f *archiveFacts) error {
@@ -59,12 +56,12 @@ func troubleKey(id uuid.UUID, kind policy.TroubleKind) string {
 func shortfallKey(id uuid.UUID, name string) string { return "content-" + id.String() + "-" + name }
 
 func (v survey) addTrouble(p *policy.Policy, kind policy.TroubleKind, t policy.Trouble) {
-	c := Concern{ID: p.ID, Name: p.Name, Detail: t.Why, Count: int64(t.Count), Since: t.Since}
+	c := Concern{Key: troubleKey(p.ID, kind), ID: p.ID, Name: p.Name, Detail: t.Why, Count: int64(t.Count), Since: t.Since}
 	if kind.IsHold() {
-		c.Key = "held-" + p.ID.String()
 		v.addEntry(condition.RefreshHeld, c)
+		return
 	}
-	c.Key, c.Title = troubleKey(p.ID, kind), condition.PolicyUnmet.TitleOf(p.ID)+kind.Suffix()
+	c.Title = condition.PolicyUnmet.TitleOf(p.ID) + kind.Suffix()
 	c.catchAllsOnly, c.reword = kind.HasOwnAlert(), byKind(p, kind)
 	v.addEntry(condition.PolicyUnmet, c)
 }
@@ -83,6 +80,9 @@ func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concer
 	c.group, c.sharesCause, c.reword = troubleKey(p.ID, x.Kind), true, byKind(p, x.Kind)
 	firstReason, _, _ := strings.Cut(x.Why, ";")
 	unmet, reason := "policy "+p.Name+" cannot be met", cmp.Or(x.Kind.Suffix(), ": "+firstReason)
+	if target := f.daemon(x.TargetNo); x.Kind.IsNoSpace() && target.No != 0 {
+		c.group, reason = c.group+target.ID.String(), ": "+target.Name+" has no space"
+	}
 	c.headline = unmet + reason
 	if x.Name != "" {
 		c.headline = unmet + " for " + x.Name + reason
@@ -136,13 +136,8 @@ func (v survey) backlogs(ctx context.Context, f *archiveFacts) error {
 	return err
 }
 
-// isCatchingUp reports a source that is back from a long sleep.
 func (v survey) isCatchingUp(d *daemonFacts) bool {
-	if !d.Online && !v.isWithin(d.OfflineAt, longSleep) {
-		v.asleep.Store(d.No, v.src.Clock.Now())
-	}
-	at, slept := v.asleep.Load(d.No)
-	return d.Online && slept && v.isWithin(at.(time.Time), catchUpTime)
+	return d.Online && v.isWithin(d.away.BackAt, catchUpTime)
 }
 
 func staleKey(p *policy.Policy) string { return "stale-" + p.ID.String() }
@@ -166,12 +161,38 @@ func (v survey) staleBackups(ctx context.Context, f *archiveFacts) error {
 		tooOld := "the backup of " + source.Name + " is too old: its folders have not been checked for " + human.Span(age)
 		c.headline, c.plural = tooOld+" (policy "+p.Name+")", tooOld+" (policies {names})"
 		c.group, c.sharesCause, c.causes = source.ID.String(), true, source.storageOutages()
+		c.pending = v.isCatchingUp(source)
 		if len(f.onlySourceOf(source)) == 0 {
 			c.causes = f.outagesAt(source.No)
 		}
 		v.add(condition.BackupStale, c)
 	}
 	return nil
+}
+
+func deletionKey(daemon uuid.UUID, resource string) string {
+	return "deleted-" + daemon.String() + "-" + resource
+}
+
+// deletedFolders are advice, because their owner has most likely meant it.
+func (v survey) deletedFolders(ctx context.Context, f *archiveFacts) error {
+	list, err := v.src.Archive.Policies.DeletedFolders(ctx)
+	slices.SortFunc(list, func(a, b policy.DeletedFolder) int { return cmp.Compare(a.Name(), b.Name()) })
+	for _, x := range list {
+		source, what := f.daemon(x.DaemonNo), "deleted"
+		if x.Emptied {
+			what = "emptied"
+		}
+		c := Concern{Key: deletionKey(source.ID, x.ResourceID()), ID: source.ID, Name: x.Name(), Since: x.At,
+			Detail: "Policy " + x.Policy.Name + " keeps its copies. If you meant to do this, there is nothing to do.",
+			Next:   "signalbox versions restore " + human.ShellWord(x.Name())}
+		c.group, c.pending = source.ID.String(), x.Undecided
+		c.causes = []notify.CaseID{{Condition: condition.PolicyUnmet.Name, Key: shortfallKey(x.Policy.ID, "")}} // such as a path that is gone
+		c.headline = x.Name() + " (" + human.Count(x.Was.GetFileCount(), "file") + ") was " + what + " at " + source.Name + ", and only its backup is left"
+		c.plural = "{n} folders were deleted or emptied at " + source.Name + ", and only their backups are left: {names}"
+		v.add(condition.FolderDeleted, c)
+	}
+	return err
 }
 
 func (v survey) unkeptCopies(ctx context.Context) error {

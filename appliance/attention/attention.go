@@ -83,8 +83,6 @@ type Service struct {
 	src   Sources
 	start time.Time
 	began sync.Map // when a probe first found what it finds now, by its row, and when a runner was first missed, by its id
-	// asleep is when each source daemon, by number, was last found to have been offline for long.
-	asleep sync.Map
 }
 
 // New makes a Service, at the start of the appliance.

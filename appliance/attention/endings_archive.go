@@ -6,16 +6,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 )
 
@@ -30,6 +34,7 @@ var archiveEnders = map[*condition.Condition]ender{
 	condition.CopyCorrupt:    ofDaemon(archiveEnd.rot),
 	condition.CopyIncomplete: ofDaemon(archiveEnd.incompleteCopy),
 	condition.ContentLost:    inArchive(archiveEnd.lostContent),
+	condition.FolderDeleted:  ofDaemon(archiveEnd.deletion),
 
 	condition.LastCopy:       inArchive(archiveEnd.purge),
 	condition.PurgeWaits:     inArchive(archiveEnd.purge),
@@ -108,14 +113,14 @@ func ofPolicy(end func(archiveEnd, context.Context, *policy.Policy) (notify.Endi
 	})
 }
 
-func sequelEnding(sequel copies.Sequel, evidence string) notify.Ending {
+func sequelEnding(sequel copies.Sequel, title, evidence string) notify.Ending {
 	switch sequel {
 	case copies.Intact:
-		return recovered("", evidence)
+		return recovered("Resolved: "+title, evidence)
 	case copies.NowLost: // which has its own alert
 		return expired
 	case copies.Dropped:
-		return removed("", "It is no longer tracked: it was dismissed, forgotten, removed or renamed, or a scrub has recorded the folder as it is now.")
+		return removed("", "It is no longer tracked: it was dismissed, forgotten, removed, renamed or replaced.")
 	}
 	return notKnownYet
 }
@@ -126,8 +131,8 @@ func (e archiveEnd) rot(ctx context.Context, d *daemonFacts) (notify.Ending, err
 	if !isCase {
 		return expired, nil
 	}
-	sequel, err := e.v.src.Archive.Copies.AfterRot(ctx, d.No, resource)
-	return sequelEnding(sequel, "The files were repaired or accepted, and "+d.Name+" reports no corrupt ones."), err
+	name, sequel, err := e.v.src.Archive.Copies.AfterRot(ctx, d.No, resource)
+	return sequelEnding(sequel, "the copy of "+name+" at "+d.Name+" has no corrupt files any more", "They were repaired or accepted."), err
 }
 
 func (e archiveEnd) incompleteCopy(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
@@ -135,8 +140,8 @@ func (e archiveEnd) incompleteCopy(ctx context.Context, d *daemonFacts) (notify.
 	if !isCase {
 		return expired, nil
 	}
-	sequel, err := e.v.src.Archive.Copies.AfterLoss(ctx, content, d.No)
-	return sequelEnding(sequel, d.Name+" lists the complete copy again."), err
+	name, sequel, err := e.v.src.Archive.Copies.AfterLoss(ctx, content, d.No)
+	return sequelEnding(sequel, "the copy of "+name+" at "+d.Name+" is complete again", ""), err
 }
 
 func (e archiveEnd) lostContent(ctx context.Context) (notify.Ending, error) {
@@ -144,15 +149,26 @@ func (e archiveEnd) lostContent(ctx context.Context) (notify.Ending, error) {
 	if !isCase {
 		return expired, nil
 	}
-	sequel, err := e.v.src.Archive.Copies.AfterLoss(ctx, content, 0)
-	return sequelEnding(sequel, "A daemon lists a complete copy again."), err
+	name, sequel, err := e.v.src.Archive.Copies.AfterLoss(ctx, content, 0)
+	return sequelEnding(sequel, name+" is no longer lost", "A daemon lists a complete copy again."), err
+}
+
+func (e archiveEnd) deletion(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
+	name, state, err := e.v.src.Archive.Copies.AfterDeletion(ctx, d.No, strings.TrimPrefix(e.Key, deletionKey(d.ID, "")))
+	switch state {
+	case copies.Restored:
+		return recovered("Resolved: "+name+" is back at "+d.Name, ""), err
+	case copies.Refilled:
+		return removed("Closed: "+name+" has files again at "+d.Name+", but not the same as before", ""), err
+	}
+	return expired, err
 }
 
 // jobEnding is zero for a job that is still open.
-func jobEnding(state pb.JobState) notify.Ending {
-	switch state {
+func jobEnding(j *job.Job) notify.Ending {
+	switch j.State {
 	case pb.JobState_JOB_STATE_COMPLETED:
-		return recovered("", "The job has completed.")
+		return recovered("Resolved: the job for "+j.Title+" has completed", "")
 	case pb.JobState_JOB_STATE_CANCELLED:
 		return removed("", "The job was cancelled, or its content was restored.")
 	case pb.JobState_JOB_STATE_FAILED:
@@ -165,23 +181,24 @@ func jobEnding(state pb.JobState) notify.Ending {
 
 func (e archiveEnd) purge(ctx context.Context) (notify.Ending, error) {
 	j, err := e.v.src.Archive.Jobs.Find(ctx, e.ID)
-	return jobEnding(j.State), err
+	return jobEnding(&j), err
 }
 
 // heldJob waits for the job's end, because a job that is retried is often held again.
 func (e archiveEnd) heldJob(ctx context.Context) (notify.Ending, error) {
 	j, err := e.v.src.Archive.Jobs.Find(ctx, e.ID)
 	if j.State == pb.JobState_JOB_STATE_WAITING && j.Wait == pb.WaitReason_WAIT_REASON_RETENTION {
-		return recovered("", "The job only waits for the end of its retention."), err
+		return recovered("Resolved: the job for "+j.Title+" needs no decision any more", "It only waits for the end of its retention."), err
 	}
-	return jobEnding(j.State), err
+	return jobEnding(&j), err
 }
 
-func (e archiveEnd) failedJob(context.Context) (notify.Ending, error) {
+func (e archiveEnd) failedJob(ctx context.Context) (notify.Ending, error) {
 	if hasLasted(e.Subject, overFor, e.v.src.Clock.Now()) {
 		return expired, nil
 	}
-	return recovered("", "A later job has done its work."), nil
+	j, err := e.v.src.Archive.Jobs.Find(ctx, e.ID)
+	return recovered("Resolved: a later job has succeeded for "+j.Title, ""), err
 }
 
 func (e archiveEnd) batch(ctx context.Context) (notify.Ending, error) {
@@ -194,11 +211,20 @@ func (e archiveEnd) batch(ctx context.Context) (notify.Ending, error) {
 	case b.State != batch.Finished:
 		return removed("", "The batch was cancelled."), nil
 	}
-	return recovered("", "Later jobs have done the work of the failed items."), nil
+	return recovered("Resolved: the failed items of batch "+b.Title+" have been redone", ""), nil
 }
 
-func (archiveEnd) move(context.Context, *daemonFacts) (notify.Ending, error) {
-	return removed("", "The eviction was redone, or the alert was dismissed."), nil
+func (e archiveEnd) move(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
+	id, err := uuid.Parse(strings.TrimPrefix(e.Key, moveKeyPrefix))
+	if err != nil { // the key of an entry
+		return expired, nil
+	}
+	isMoved, err := e.v.src.Archive.Jobs.IsMoved(ctx, id)
+	if err != nil || !isMoved {
+		return alertDismissed, err
+	}
+	j, err := e.v.src.Archive.Jobs.Find(ctx, id)
+	return recovered("Resolved: the move of "+j.Title+" has finished", "It was evicted at "+d.Name+"."), err
 }
 
 // shortfall takes no waiting, as during a retry, for a recovery.
@@ -215,7 +241,7 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 	case x.Verdict != policy.Met:
 		return notKnownYet, err
 	case name == "":
-		return recovered("", ""), err
+		return recovered("Resolved: policy "+p.Name+" can be met again", ""), err
 	}
 	return recovered("Resolved: policy "+p.Name+" is met again for "+name, "It has the copies that the policy asks for."), err
 }
@@ -259,13 +285,13 @@ func (archiveEnd) interruption(_ context.Context, p *policy.Policy) (notify.Endi
 	return recovered("Resolved: policy "+p.Name+" is enabled again", ""), nil
 }
 
-func (archiveEnd) ignoredIcon(context.Context, *policy.Policy) (notify.Ending, error) {
-	return recovered("", "Its patterns were changed."), nil
+func (archiveEnd) ignoredIcon(_ context.Context, p *policy.Policy) (notify.Ending, error) {
+	return recovered("Resolved: the ignore patterns of policy "+p.Name+" were changed", ""), nil
 }
 
 func (e archiveEnd) unkept(context.Context, *daemonFacts) (notify.Ending, error) {
 	if slices.ContainsFunc(e.facts.policies, func(p *policy.Policy) bool { return p.Enabled }) {
-		return recovered("", "A policy is enabled."), nil
+		return recovered("Resolved: the archive has an enabled policy again", ""), nil
 	}
 	return expired, nil
 }
@@ -277,14 +303,31 @@ func (archiveEnd) offline(_ context.Context, d *daemonFacts) (notify.Ending, err
 	return recovered("Resolved: archive daemon "+d.Name+" is online again", ""), nil
 }
 
-func (e archiveEnd) away(_ context.Context, d *daemonFacts) (notify.Ending, error) {
+func (e archiveEnd) away(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
 	switch {
+	case !d.away.Since.IsZero() && !e.facts.isInUse(d):
+		return removed("", "No enabled policy uses it any more."), nil
 	case !d.away.Since.IsZero():
 		return removed("", "Its policies have changed how long it may be away."), nil
 	case e.v.isWithin(d.RegisteredAt, firstReport):
 		return notKnownYet, nil
 	}
-	return recovered("Resolved: backup disk "+d.Name+" is back", ""), nil
+	return e.diskBack(ctx, d, "", "backup disk "+d.Name, "backup disk "+d.Name)
+}
+
+// diskBack waits for a listing, since another disk may have been accepted in the place of the missing one.
+func (e archiveEnd) diskBack(ctx context.Context, d *daemonFacts, root, disk, place string) (notify.Ending, error) {
+	gone, known, err := e.v.src.Archive.Copies.GoneSince(ctx, d.No, root, e.Since)
+	switch {
+	case !known && d.away.Disk:
+		return recovered("Resolved: "+place+" can be used again", "Its content is checked when the other roots of "+d.Name+" are back."), err
+	case !known:
+		return notKnownYet, err
+	case gone > 0:
+		return removed("Closed: "+place+" can be used again, but "+human.Plural(gone, "item that it had is", "items that it had are")+" gone",
+			"It may be another disk, or an emptied one."), err
+	}
+	return recovered("Resolved: "+disk+" is back", ""), err
 }
 
 func (archiveEnd) pause(_ context.Context, d *daemonFacts) (notify.Ending, error) {
@@ -312,22 +355,33 @@ func (e archiveEnd) mismatch(_ context.Context, d *daemonFacts) (notify.Ending, 
 }
 
 // storage knows nothing of a torrent client while a root is away, because a heartbeat has one problem.
-func (e archiveEnd) storage(_ context.Context, d *daemonFacts) (notify.Ending, error) {
+func (e archiveEnd) storage(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
 	root, isRoot := strings.CutPrefix(e.Key, d.rootKey(""))
 	isListed := slices.ContainsFunc(archive.SplitRootProblems(d.Problem), func(r archive.RootProblem) bool { return r.ID == root })
 	switch {
 	case !d.Attached, e.v.isWithin(d.RegisteredAt, firstReport):
 		return notKnownYet, nil
 	case isRoot && root != "" && !isListed:
-		return recovered("Resolved: the disk of root "+root+" at "+d.Name+" is back", ""), nil
+		return e.rootBack(ctx, d, root)
+	case d.Problem == "" && e.Key == d.clientKey():
+		return recovered("Resolved: "+d.Name+" can use its torrent client again", ""), nil
 	case d.Problem == "":
-		return recovered("", d.Name+" reports no problem any more."), nil
+		return recovered("Resolved: "+d.Name+" can use all of its roots again", ""), nil
 	case d.storage.No == 0:
 		return alertDismissed, nil
 	case isRoot && d.away.Allowed > 0:
 		return removed("", "Its policies now let it be away."), nil
 	}
 	return notKnownYet, nil
+}
+
+func (e archiveEnd) rootBack(ctx context.Context, d *daemonFacts, root string) (notify.Ending, error) {
+	working, err := e.v.workingDirectories(ctx, d)
+	if err != nil || working[root] != "" {
+		return recovered("Resolved: "+working[root]+" can be used again", ""), err
+	}
+	place := "root " + root + " at " + d.Name
+	return e.diskBack(ctx, d, root, "the disk of "+place, place)
 }
 
 func (e archiveEnd) route(ctx context.Context) (notify.Ending, error) {
@@ -343,5 +397,5 @@ func (e archiveEnd) route(ctx context.Context) (notify.Ending, error) {
 	case e.Links["transport"] == archive.WayText(routes[i].Way()):
 		return removed("", "The slower transport was accepted."), err
 	}
-	return recovered("", "It uses "+archive.WayText(routes[i].Way())+" now."), err
+	return recovered("Resolved: route "+routes[i].Name+" has left its slower transport", "It uses "+archive.WayText(routes[i].Way())+" now."), err
 }

@@ -46,6 +46,8 @@ func (r *Result) Count(row *condition.Condition) int {
 		return -1
 	case row == condition.TaskFailed: // only the heaviest are kept
 		return r.failures.Failing
+	case row == condition.PolicyUnmet: // its gauge has always counted the holds
+		return len(r.Of(row)) + len(r.Of(condition.RefreshHeld))
 	}
 	return len(r.Of(row))
 }

@@ -22,6 +22,12 @@ var (
 		Remedy: "signalbox copies --missing",
 		Cause:  "a copy is gone or [lacks files](../archive-copies.md#handle-lost-content); one entry per daemon",
 	})
+	FolderDeleted = declare(Condition{
+		Name: "folder_deleted", Level: Advice, Scope: Archive, Of: "daemon", CatchAllsOnly: true,
+		Title:  "a folder was deleted or emptied at archive daemon {id}, and only its backup is left",
+		Remedy: "signalbox versions restore FOLDER",
+		Cause:  "a folder that a policy keeps was [deleted or emptied](../archive-folders.md#what-happens-to-the-copy) in the last 24 hours",
+	})
 	LastCopy = declare(Condition{
 		Name: "last_copy", Level: AtRisk, Scope: Archive, Of: "job", Timing: WithCause,
 		Title:  "an archived copy is missing or changed; the trash may hold the last one",

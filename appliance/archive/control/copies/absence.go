@@ -59,9 +59,6 @@ type sighting struct {
 	evicted     evictedState
 	// searching: the evicted files that it had may yet be found in other folders, and its alert waits for that.
 	searching bool
-	// lastCopy: no source has its files any more, and nothing else reports their loss: the source was deleted, or was evicted without a
-	// check by content.
-	lastCopy bool
 	// scrubMissed: its last scrub found files removed.
 	scrubMissed bool
 }
@@ -137,12 +134,12 @@ func (a *absence) judge(see sighting) (finding, due) {
 }
 
 // lacksFiles reports that more than litter is gone from a folder that has shrunk. A scrub records the remaining files as read, which
-// must not end the alert about files that exist nowhere else.
+// brings none of the others back.
 func (a *absence) lacksFiles(see sighting) bool {
 	if state := see.listed.GetReadState(); state != stateAsRead && state != stateTouched {
 		return true
 	}
-	return see.lastCopy && (a.state == lacking || see.scrubMissed)
+	return a.state == lacking || see.scrubMissed
 }
 
 // judgeByDisk is for a copy that is not listed, or listed without anything usable.
@@ -180,6 +177,7 @@ func (a *absence) judgeByDisk(now *pb.ResourceSummary, broken bool, trace *pb.Tr
 
 // remains is what is left of a piece of content.
 type remains struct {
+	name      string           // of a listed copy
 	intactAt  map[int64]uint64 // by daemon, the bytes of its largest intact copy
 	parts     bool             // a listed copy has some of the files
 	undecided bool             // a copy that is not listed may still exist

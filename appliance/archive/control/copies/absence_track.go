@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -171,16 +172,6 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 				return err
 			}
 		}
-		if see.evicted == noneEvicted {
-			if see.lastCopy, err = keepsUnwatchedEviction(tx, a.place); err != nil {
-				return err
-			}
-		}
-		if !see.lastCopy && a.archived && a.isTree() {
-			if see.lastCopy, err = outlivesSource(tx, a); err != nil {
-				return err
-			}
-		}
 		see.scrubMissed = slices.ContainsFunc(report.GetFindings(), func(f *pb.FileFinding) bool {
 			return f.GetKind() == pb.FindingKind_FINDING_KIND_REMOVED
 		})
@@ -252,7 +243,7 @@ func (s *Service) weighAbsences(tx *store.Tx, key string) error {
 	for _, a := range all {
 		switch alert, keep := left.alertOf(a); {
 		case !keep:
-			err = deleteAbsence(tx, a, false)
+			err = endAbsence(tx, a, left)
 		case alert != a.alert:
 			worse := a.alert == ""
 			if alert == AlertLost { // content is lost once, however many copies it had
@@ -268,6 +259,15 @@ func (s *Service) weighAbsences(tx *store.Tx, key string) error {
 		}
 	}
 	return nil
+}
+
+// endAbsence deletes one that concerns nobody. A folder that nobody has been told of is remembered as a Deletion.
+func endAbsence(tx *store.Tx, a *absence, left *remains) error {
+	err := deleteAbsence(tx, a, false)
+	if err != nil || !a.isTree() || a.alert != "" || left.intactAt[a.daemonNo] > 0 {
+		return err
+	}
+	return insertDeletion(tx, Deletion{DaemonNo: a.daemonNo, Was: a.was, At: a.since})
 }
 
 func (s *Service) raise(tx *store.Tx, a *absence) error {
@@ -303,6 +303,7 @@ func remainsOf(tx store.Reader, key string, absences []*absence) (*remains, erro
 		holders[c.copied()] = holders[c.copied()] || c.Holds()
 	}
 	for _, x := range rows {
+		r.name = cmp.Or(r.name, inventory.NameOf(x.summary))
 		at := place{x.daemonNo, x.summary.GetResource().GetResourceId()}
 		if holders[at] && found[at] == "" && intact(x.summary) {
 			r.intactAt[x.daemonNo], r.parts = math.MaxUint64, true

@@ -12,7 +12,9 @@ type Away struct {
 	Since time.Time // zero: it is not away
 	Disk  bool
 	// Allowed is the shortest time that the enabled policies which name the daemon let it be away; 0 if one of them does not.
+	// Without such a policy, the disabled ones decide.
 	Allowed time.Duration
+	BackAt  time.Time // when it last returned after being offline for long; may be zero
 }
 
 // Excused reports an absence that its policies allow.
@@ -24,6 +26,10 @@ func Absentees(tx store.Reader) (map[int64]Away, error) {
 	if err != nil {
 		return nil, err
 	}
+	returns, err := registry.Returns(tx)
+	if err != nil {
+		return nil, err
+	}
 	all := map[int64]Away{}
 	return all, store.Each(tx, func(row *store.Row) error {
 		var no, allowed int64
@@ -32,11 +38,12 @@ func Absentees(tx store.Reader) (map[int64]Away, error) {
 		if since, away := disks[no]; away {
 			a.Since, a.Disk = since, true
 		}
-		a.Allowed = time.Duration(allowed)
+		a.Allowed, a.BackAt = time.Duration(allowed), returns[no]
 		all[no] = a
 		return err
 	}, `SELECT d.daemon_no, iif(d.online, NULL, d.offline_at), coalesce((
 			SELECT min(iif(unhex(p.rule ->> 'source', '-') = d.id, 0, coalesce(p.rule ->> 'max_away', 0))) FROM archive_policies p
-			WHERE p.enabled AND EXISTS (SELECT 1 FROM json_tree(p.rule) WHERE key IN ('source', 'daemon') AND unhex(atom, '-') = d.id)), 0)
+			WHERE EXISTS (SELECT 1 FROM json_tree(p.rule) WHERE key IN ('source', 'daemon') AND unhex(atom, '-') = d.id)
+			GROUP BY p.enabled ORDER BY p.enabled DESC LIMIT 1), 0)
 		FROM daemons d WHERE d.forgotten_at IS NULL`)
 }

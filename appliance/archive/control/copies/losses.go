@@ -71,8 +71,8 @@ const (
 	Dropped // dismissed, deleted, found under another name, or scrubbed as it is now
 )
 
-// AfterLoss finds the sequel of a Loss at a daemon, or with 0 at all of them.
-func (s *Service) AfterLoss(ctx context.Context, key string, daemonNo int64) (sequel Sequel, err error) {
+// AfterLoss finds the sequel of a Loss at a daemon, or with 0 at all of them, and the name of content that is Intact.
+func (s *Service) AfterLoss(ctx context.Context, key string, daemonNo int64) (name string, sequel Sequel, err error) {
 	err = s.store.View(ctx, func(tx store.Reader) error {
 		absences, err := selectAbsences(tx, key)
 		if err != nil {
@@ -85,7 +85,7 @@ func (s *Service) AfterLoss(ctx context.Context, key string, daemonNo int64) (se
 		i := slices.IndexFunc(absences, func(a *absence) bool { return daemonNo == 0 || a.daemonNo == daemonNo })
 		switch {
 		case daemonNo == 0 && len(left.intactAt) > 0, i < 0 && left.intactAt[daemonNo] > 0:
-			sequel = Intact
+			name, sequel = left.name, Intact
 		case i >= 0 && absences[i].alert == AlertLost && daemonNo != 0:
 			sequel = NowLost
 		case i >= 0, left.undecided:
@@ -95,12 +95,17 @@ func (s *Service) AfterLoss(ctx context.Context, key string, daemonNo int64) (se
 		}
 		return nil
 	})
-	return sequel, err
+	return name, sequel, err
 }
 
-// AfterRot finds the sequel of a copy that had corrupt files.
-func (s *Service) AfterRot(ctx context.Context, daemonNo int64, resourceID string) (sequel Sequel, err error) {
+// AfterRot finds the sequel of a copy that had corrupt files, and its name.
+func (s *Service) AfterRot(ctx context.Context, daemonNo int64, resourceID string) (name string, sequel Sequel, err error) {
 	err = s.store.View(ctx, func(tx store.Reader) error {
+		summary, _, err := selectSummary(tx, place{daemonNo, resourceID})
+		if err != nil {
+			return err
+		}
+		name = inventory.NameOf(summary)
 		listed, rotten, awaited, err := selectRotState(tx, place{daemonNo, resourceID})
 		switch {
 		case listed && !rotten:
@@ -112,5 +117,5 @@ func (s *Service) AfterRot(ctx context.Context, daemonNo int64, resourceID strin
 		}
 		return err
 	})
-	return sequel, err
+	return name, sequel, err
 }

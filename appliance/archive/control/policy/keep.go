@@ -86,7 +86,7 @@ func (pl *planner) keep(c *copies.Content) (out outcome) {
 // note keeps the first problem and the earliest retry.
 func (o *outcome) note(other outcome) {
 	if o.problem == "" {
-		o.problem, o.kind = other.problem, other.kind
+		o.problem, o.kind, o.targetNo = other.problem, other.kind, other.targetNo
 	}
 	o.retryAt = batch.Earlier(o.retryAt, other.retryAt)
 }
@@ -340,7 +340,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {
 		o := problemf("daemon %s has no space for %s below root %s, where %s must stay free", target.Name, human.Size(s.Bytes), s.Root,
 			human.Size(cmp.Or(pl.p.Rule.KeepFree, archive.DefaultKeepFreeBytes)))
-		o.kind = noSpace
+		o.kind, o.targetNo = noSpace, target.No
 		return o
 	}
 	return outcome{step: s}

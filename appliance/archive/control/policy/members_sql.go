@@ -57,3 +57,14 @@ func selectBusyBacklog(tx store.Reader, policyNo int64, before time.Time) (n int
 		policyNo, before.Unix()).Scan(&n, &seconds)
 	return n, time.Unix(seconds, 0), err
 }
+
+// selectUndecided reads the resources of the members that have no fate.
+func selectUndecided(tx store.Reader) (map[sourceResource]bool, error) {
+	all := map[sourceResource]bool{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var of sourceResource
+		err := row.Scan(&of.policyNo, &of.resourceID)
+		all[of] = true
+		return err
+	}, `SELECT batch_no, resource_id FROM archive_policy_content WHERE fate = ''`)
+}

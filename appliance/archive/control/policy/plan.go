@@ -65,6 +65,7 @@ type Decision struct {
 	byHand    bool         // a user has evicted it
 	unplaced  bool         // the check by content has found a problem with its evicted files that no job can fix
 	kind      TroubleKind  // if its problem says so
+	targetNo  int64        // that has no space
 	corrupt   bool         // one of its copies is
 	seeder    *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
 }
@@ -252,6 +253,7 @@ type outcome struct {
 
 	calledOff bool
 	kind      TroubleKind // of the problem
+	targetNo  int64       // that has no space
 }
 
 func problemf(format string, args ...any) outcome {
@@ -316,7 +318,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		d.Why = fmt.Sprintf("deleted or renamed at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
 	case o.problem != "":
 		d.Verdict, d.Why = Unmet, o.problem
-		d.kind = o.kind
+		d.kind, d.targetNo = o.kind, o.targetNo
 		if cause := pl.cause(c); cause != "" {
 			d.Why = cause + ": " + d.Why
 		}

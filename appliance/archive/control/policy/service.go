@@ -319,11 +319,13 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 	if err != nil {
 		return err
 	}
-	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
+	return s.change(ctx, ref, func(tx *store.Tx, w *world, p *Policy) error {
+		names := map[string]bool{}
 		for _, d := range plan.Decisions {
 			if !d.Lost {
 				continue
 			}
+			names[d.Name] = true
 			if err := copies.DismissIncomplete(tx, d.Key); err != nil {
 				return err
 			}
@@ -342,7 +344,7 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 				return err
 			}
 		}
-		return nil
+		return copies.DismissDeletions(tx, w.machine(p.Rule.Source).No, names)
 	})
 }
 

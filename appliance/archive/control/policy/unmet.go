@@ -42,6 +42,9 @@ func (k TroubleKind) HasOwnAlert() bool { return k.IsHold() || k == copyDamaged 
 // IsHold reports the kind of a refresh that waits for approval.
 func (k TroubleKind) IsHold() bool { return k == refreshHeld }
 
+// IsNoSpace reports the kind of a target that is full.
+func (k TroubleKind) IsNoSpace() bool { return k == noSpace }
+
 // Trouble is the content that is unmet for one kind of reason.
 type Trouble struct {
 	Count int       `json:"count,omitzero"`
@@ -85,7 +88,7 @@ type Shortfall struct {
 	Why     string
 	Since   time.Time // when it became unmet, or met again
 
-	// These are of the item that has failed or cannot start, and zero without one.
+	// These are of the item that has failed or cannot start, and zero without one. TargetNo is also that of a target without space.
 	SourceNo, TargetNo int64
 	Job                uuid.UUID
 	jobNo              int64
@@ -124,7 +127,7 @@ func (pl *planner) troubles(unmet []Decision) map[TroubleKind]Trouble {
 
 func (pl *planner) shortfallOf(d *Decision) Shortfall {
 	kind, a := pl.kindOf(d)
-	x := Shortfall{Name: d.Name, Verdict: Unmet, Kind: kind, Why: archive.Clip(d.Why, 2048), Since: pl.now}
+	x := Shortfall{Name: d.Name, Verdict: Unmet, Kind: kind, Why: archive.Clip(d.Why, 2048), Since: pl.now, TargetNo: d.targetNo}
 	if kind.IsHold() && len(d.Held) > 0 {
 		x.Why = archive.Clip(d.Held[0].Why, 2048)
 	}

@@ -177,6 +177,9 @@ func (r *Registry) admit(tx *store.Tx, q Request, in parsed) (d Daemon, found Ro
 	}
 	d.Generation = int64(copies.Next)
 	d.GenerationUsed = max(d.GenerationUsed, last)
+	if err := noteReturn(tx, &d); err != nil {
+		return d, found, err
+	}
 	r.describe(&d, q, in, now)
 	if isNew {
 		err = insertDaemon(tx, &d)

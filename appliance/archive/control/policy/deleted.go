@@ -1,0 +1,76 @@
+package policy
+
+import (
+	"context"
+	"slices"
+
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/store"
+)
+
+// DeletedFolder has left the source of a policy within the last day, or was emptied there. The policy is met, but its copies are
+// all that is left.
+type DeletedFolder struct {
+	copies.Deletion
+	Policy    *Policy
+	Emptied   bool
+	Undecided bool // it may yet turn out to be moved, or part of a disaster
+}
+
+// DeletedFolders leaves out single files, whose deletion is an ordinary edit, and the sources that are meant to be evicted.
+func (s *Service) DeletedFolders(ctx context.Context) (list []DeletedFolder, err error) {
+	err = s.o.Store.View(ctx, func(tx store.Reader) error {
+		list = nil
+		deletions, err := copies.Deletions(tx)
+		if err != nil || len(deletions) == 0 {
+			return err
+		}
+		w, err := loadPolicies(tx)
+		if err != nil {
+			return err
+		}
+		shortfalls, err := selectShortfalls(tx)
+		if err != nil {
+			return err
+		}
+		undecided, err := selectUndecided(tx)
+		if err != nil {
+			return err
+		}
+		for _, d := range deletions {
+			p := w.backupOf(d)
+			if p == nil || d.Was.GetFileCount() < 2 {
+				continue
+			}
+			if x, found := shortfalls[p.No][d.Name()]; found && x.Verdict != Met { // which has its own alert
+				continue
+			}
+			state, err := d.State(tx)
+			if err != nil {
+				return err
+			}
+			if state != copies.Deleted && state != copies.Emptied {
+				continue
+			}
+			mayBeMoved, err := d.MayBeMoved(tx)
+			if err != nil {
+				return err
+			}
+			list = append(list, DeletedFolder{Deletion: d, Policy: p, Emptied: state == copies.Emptied,
+				Undecided: mayBeMoved || undecided[sourceResource{p.No, d.ResourceID()}]})
+		}
+		return nil
+	})
+	return list, err
+}
+
+// backupOf is the first enabled policy that kept both the folder and its copies; nil if there is none.
+func (w *world) backupOf(d copies.Deletion) *Policy {
+	i := slices.IndexFunc(w.policies, func(p *Policy) bool {
+		return p.Enabled && p.Rule.GiveUp == nil && w.machine(p.Rule.Source).No == d.DaemonNo && p.Rule.Selection.Fits(d.Was)
+	})
+	if i < 0 {
+		return nil
+	}
+	return w.policies[i]
+}
