@@ -96,7 +96,7 @@ var archiveCases = map[*condition.Condition]conditionCase{
 			a.copied(name)
 		}
 	}),
-	condition.MoveUnfinished: perFolder(notify.Recovered, func(a *archiveRig, name string) func() {
+	condition.MoveUnfinished: secondCuredFirst(perFolder(notify.Recovered, func(a *archiveRig, name string) func() {
 		gate := a.vault.hold("commit: after the record")
 		move := a.run(name, map[string]any{"evict_after": true, "policies": retainedFor(30 * 86400)})
 		gate.await()
@@ -110,7 +110,7 @@ var archiveCases = map[*condition.Condition]conditionCase{
 		return func() {
 			a.awaitWait(a.startJob(a.preview(a.evict(move.ID, name, nil))).ID, "retention")
 		}
-	}),
+	})),
 
 	condition.PolicyUnmet: func(r *conditionRig) func() {
 		a := r.startArchive(notify.Recovered)
@@ -316,6 +316,22 @@ func twice[T any](ends notify.Outcome, subject func(a *archiveRig, name string) 
 		}
 		r.second = func() func() { return run(second) }
 		return run(first)
+	}
+}
+
+// secondCuredFirst is for a row that Repeats: a rule for its trigger would hear of the second subject if that outlasted the first.
+func secondCuredFirst(cause conditionCase) conditionCase {
+	return func(r *conditionRig) func() {
+		cureFirst, second := cause(r), r.second
+		var cureSecond func()
+		r.second = func() func() {
+			cureSecond = second()
+			return func() {}
+		}
+		return func() {
+			cureSecond()
+			cureFirst()
+		}
 	}
 }
 

@@ -59,6 +59,8 @@ type sighting struct {
 	evicted     evictedState
 	// searching: the evicted files that it had may yet be found in other folders, and its alert waits for that.
 	searching bool
+	// onlyAlert: nothing else reports the files that it loses.
+	onlyAlert bool
 	// scrubMissed: its last scrub found files removed.
 	scrubMissed bool
 }
@@ -139,7 +141,7 @@ func (a *absence) lacksFiles(see sighting) bool {
 	if state := see.listed.GetReadState(); state != stateAsRead && state != stateTouched {
 		return true
 	}
-	return a.state == lacking || see.scrubMissed
+	return see.onlyAlert && (a.state == lacking || see.scrubMissed)
 }
 
 // judgeByDisk is for a copy that is not listed, or listed without anything usable.

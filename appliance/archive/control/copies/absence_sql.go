@@ -168,6 +168,32 @@ func leftByTransfer(tx store.Reader, p place, key string) (is bool, err error) {
 	return is, err
 }
 
+// keepsUnwatchedEviction reports whether an eviction that no policy checks rests on the last verification of a copy.
+func keepsUnwatchedEviction(tx store.Reader, p place) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c
+		CROSS JOIN archive_jobs j ON j.job_no = c.verified_job_no OR j.parent_job_no = c.verified_job_no
+		WHERE c.daemon_no = ? AND c.resource_id = ? AND `+sqlReleased+` AND NOT EXISTS (SELECT 1 FROM archive_given_up WHERE job_no = j.job_no))`,
+		p.daemonNo, p.resource).Scan(&is)
+	return is, err
+}
+
+// keepsWatchedEviction reports whether a policy checks evicted files in a copy.
+func keepsWatchedEviction(tx store.Reader, p place) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_comparisons WHERE copy_daemon_no = ?1 AND copy_resource_id = ?2 AND job_no <> 0)
+		OR EXISTS (SELECT 1 FROM archive_copies c CROSS JOIN archive_jobs j ON j.job_no = c.verified_job_no OR j.parent_job_no = c.verified_job_no
+			WHERE c.daemon_no = ?1 AND c.resource_id = ?2 AND EXISTS (SELECT 1 FROM archive_given_up WHERE job_no = j.job_no))`,
+		p.daemonNo, p.resource).Scan(&is)
+	return is, err
+}
+
+// outlivesSource reports whether the copy of an absence is of a folder that a policy keeps although its source no longer has it.
+func outlivesSource(tx store.Reader, a *absence) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_policy_content WHERE content = ? AND dropped)
+		OR EXISTS (SELECT 1 FROM archive_comparisons c CROSS JOIN archive_policy_content k ON k.batch_no = c.policy_no AND k.resource_id = c.resource_id
+			WHERE c.copy_daemon_no = ? AND c.copy_resource_id = ? AND k.fate <> '')`, a.key, a.daemonNo, a.resource).Scan(&is)
+	return is, err
+}
+
 // committedCopy is a copy that a job has verified, and that its daemon has not listed as such yet.
 type committedCopy struct {
 	place

@@ -172,6 +172,11 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 				return err
 			}
 		}
+		if a.archived && a.isTree() {
+			if see.onlyAlert, err = isOnlyAlert(tx, a, see.evicted); err != nil {
+				return err
+			}
+		}
 		see.scrubMissed = slices.ContainsFunc(report.GetFindings(), func(f *pb.FileFinding) bool {
 			return f.GetKind() == pb.FindingKind_FINDING_KIND_REMOVED
 		})
@@ -228,6 +233,20 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 	}
 	tx.Hint(func() { s.o.Hub.Wake(AbsencesKey{}) })
 	return s.weighAbsences(tx, a.key)
+}
+
+// isOnlyAlert reports that no check of evicted files covers all that a copy may lose.
+func isOnlyAlert(tx store.Reader, a *absence, evicted evictedState) (bool, error) {
+	outlives, err := outlivesSource(tx, a)
+	if err != nil || outlives || evicted != noneEvicted {
+		return outlives, err
+	}
+	unwatched, err := keepsUnwatchedEviction(tx, a.place)
+	if err != nil || unwatched {
+		return unwatched, err
+	}
+	watched, err := keepsWatchedEviction(tx, a.place)
+	return !watched, err
 }
 
 // weighAbsences raises and ends the alerts about one piece of content.
