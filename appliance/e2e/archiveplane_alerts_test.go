@@ -160,7 +160,7 @@ func TestJobsThatFailOneAfterTheOtherAreNoBurst(t *testing.T) {
 	for _, name := range []string{"films", "music", "notes"} {
 		r.failsTransfers()
 		r.await(r.run(r.putFolder(name), nil).ID, "failed")
-		r.passes(10 * time.Second)
+		r.tells(alerts, "the transfer of films") // on a busy machine, a check may take longer than the next job
 	}
 	r.passes(6 * time.Minute)
 	alerts.got("all", "the transfer of films from nas to vault failed", "3 archive jobs from nas to vault failed")
