@@ -63,6 +63,15 @@ func NewWatcher(s *Service, trouble func(error)) *Watcher {
 // Changed reports a commit. It does not block.
 func (w *Watcher) Changed() { w.changed.Store(true) }
 
+// EndPauses lets slow finders run at the next turn. Their pauses grow with the machine's load, on which no test may depend.
+func (w *Watcher) EndPauses() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, x := range w.rows {
+		x.notBefore = 0
+	}
+}
+
 // Run takes turns until ctx ends.
 func (w *Watcher) Run(ctx context.Context) error {
 	loop.Every(ctx, w.service.src.Clock, checkEvery, checkEvery, func() { _ = w.Turn(ctx) }) // it has reported its error

@@ -21,7 +21,10 @@ func (a *Appliance) SweepStarted(ctx context.Context) (int, error) {
 }
 
 // CheckConditions takes one turn of the watcher, so that end-to-end tests know when it has seen a change.
-func (a *Appliance) CheckConditions(ctx context.Context) { _ = a.services.watcher.Turn(ctx) }
+func (a *Appliance) CheckConditions(ctx context.Context) {
+	a.services.watcher.EndPauses()
+	_ = a.services.watcher.Turn(ctx)
+}
 
 // Sessions are the WebSockets of all planes, so that end-to-end tests can wait for a handshake or a clean-up.
 func (a *Appliance) Sessions() *session.Group { return a.sessions }
