@@ -56,7 +56,7 @@ func (v survey) addFinding(row *condition.Condition, key string, f Finding) {
 	text := strings.TrimSpace(f.Text + " " + f.Remedy)
 	c := Concern{Key: cmp.Or(key, "trouble-"+row.Name), Detail: text, Next: text, Since: cmp.Or(f.Since, first.(time.Time)), LastAt: f.LastAt, Finding: f}
 	c.stage, c.causes = f.Stage, v.causesOf(row)
-	if f.NeedsNetwork && v.src.Clock.Now().Sub(v.start).Abs() < bootTime {
+	if f.NeedsNetwork {
 		c.delay = bootTime
 	}
 	if f.Amount != "" {

@@ -31,7 +31,7 @@ func (v survey) offlineRunner(a roomAgent) error {
 	for _, r := range rooms {
 		c := Concern{Key: runnerCase(a, r).Key, ID: r.id, RoomID: r.id, Name: a.name, Since: since,
 			Title:  "the runner of agent " + a.name + " is offline",
-			Detail: "it cannot respond in " + r.name + " until `signalbox roomagents run` is started again",
+			Detail: "it cannot respond in " + r.name + " until you start it again",
 			Next:   "signalbox roomagents show " + a.id.String()}
 		c.links = map[string]string{agentLink: a.id.String()}
 		c.pending = v.tx.Now().Sub(since) < v.src.OfflineGrace

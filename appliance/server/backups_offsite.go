@@ -106,6 +106,6 @@ func (p *backups) checkOffsite(context.Context) (attention.Finding, error) {
 	if status.Lost {
 		f.Stage += "+lost"
 	}
-	f.NeedsNetwork = f.Stage == "" && !status.Last.IsZero()
+	f.NeedsNetwork = f.Stage == "" && status.Unreached && !status.Last.IsZero()
 	return f, nil
 }

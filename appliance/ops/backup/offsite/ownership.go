@@ -255,6 +255,13 @@ func (o *Ownership) outage() error {
 	return o.failure
 }
 
+// wasReached reports whether a check of the bucket has passed since the start.
+func (o *Ownership) wasReached() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.excused != 0
+}
+
 // TakeOver makes a replaced or cloned server the only owner; the other one stops at its next check. Nothing changes unless
 // record, which writes the audit row, succeeds.
 func (o *Ownership) TakeOver(ctx context.Context, record func(from Owner) error) (from Owner, err error) {

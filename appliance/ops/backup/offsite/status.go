@@ -17,6 +17,7 @@ type Status struct {
 	Last, Tested time.Time // when the server's newest was made; when a restore test last passed
 	Pending      int
 	Lost         bool   // the bucket has lost backups or the claim
+	Unreached    bool   // since the start
 	Stopped      bool   // another server has taken over
 	Trouble      string // "" if there is none, or if Stopped
 }
@@ -31,7 +32,9 @@ func (u *Uploader) Status() Status {
 	if s.Error == "" && !s.Waiting.IsZero() && u.own.clock.Now().Sub(s.Waiting) > max(cmp.Or(u.o.Every, 24*time.Hour), time.Hour) {
 		s.Error = "no upload has finished since " + s.Waiting.UTC().Format(timeLayout)
 	}
-	return s.status()
+	status := s.status()
+	status.Unreached = !u.own.wasReached()
+	return status
 }
 
 // SavedStatus is what the stopped server of dataDir knew last.
