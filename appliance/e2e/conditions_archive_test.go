@@ -166,7 +166,7 @@ var archiveCases = map[*condition.Condition]conditionCase{
 			return a.Count(`SELECT count(*) FROM archive_policy_content JOIN archive_policies p USING (batch_no)
 				WHERE behind_at IS NOT NULL AND p.name = ?`, name) == 1
 		})
-		a.allClocksBy(75 * time.Minute)
+		a.ages("archive_policy_content", "behind_at", 75*time.Minute) // a jump of the clock would take the daemons offline for a moment
 		return func() { a.Do("PATCH", "/archive/queue", map[string]any{"paused": false}, 200, nil) }
 	}),
 	condition.BackupStale: perDaemon(notify.Recovered, func(a *archiveRig, m *machine) func() {

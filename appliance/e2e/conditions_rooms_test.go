@@ -168,14 +168,14 @@ func (s *stoppedRunner) start() {
 	open := roomclient.Current(uuid.NewString())
 	open.Scope = "all"
 	stream := testkit.Must(roomclient.DialSSE(r.t.Context(), &s.cfg, open))
-	appliancetest.Attach(r.t.Context(), r.t, &s.cfg, stream)
+	state := appliancetest.Attach(r.t.Context(), r.t, &s.cfg, stream)
 	others := r.repeat
 	r.repeat = func() {
 		if others != nil {
 			others()
 		}
-		body := fmt.Sprintf(`{"connection_id":%q,"cursor":0}`, open.ConnectionID)
-		request(r.t, r.Server, "POST", "/agents/"+s.cfg.AgentID.String()+"/connection/beat", body, "Authorization", "Bearer "+s.cfg.Token.Reveal())
+		_, err := s.cfg.Beat(r.t.Context(), roomclient.BeatRequest{ConnectionID: open.ConnectionID, Generation: &state.Generation})
+		must(r.t, err)
 	}
 }
 

@@ -245,9 +245,10 @@ func (a *alert) paragraphs() []string {
 func (a *alert) effectLines() (lines []string) {
 	var passing []*Case
 	for _, c := range a.effects {
-		if words := a.words(c); c.Remains {
+		switch words := a.words(c); {
+		case c.Remains:
 			lines = append(lines, words.Title+". "+nextStep(words.Next))
-		} else {
+		case words.Title != a.words(a.cases[0]).Title: // one runner has a case in each of its rooms
 			passing = append(passing, c)
 		}
 	}
