@@ -274,6 +274,21 @@ func TestASecondWaveIsSentWhileTheFirstIsStillOpen(t *testing.T) {
 	g.want(11*time.Minute, "Resolved: b (and 1 more like it); still open: a")
 }
 
+func TestMoreDataAtRiskDoesNotWaitLongBehindAnEarlierHold(t *testing.T) {
+	g := newLedgerRig(t)
+	hold := func(folder string) {
+		c := g.begin(condition.RefreshHeld, folder)
+		c.Group, c.SharesCause = "policy", true
+	}
+	hold("photos")
+	g.want(30*time.Second, "photos")
+	hold("papers")
+	g.want(90*time.Second, "2 of them: papers, photos")
+	g.pass(4 * time.Minute)
+	hold("music")
+	g.want(aCheck, "3 of them: music, photos, papers")
+}
+
 func TestAShortOutageEndsPromptlyAndTheNextIsNews(t *testing.T) {
 	g := newLedgerRig(t)
 	for range 2 {

@@ -246,7 +246,7 @@ func (o *outlet) batch(news []*Case, effects map[CaseID][]*Case) (alerts []*aler
 		way := o.route(c)
 		incident, moreOfTheSame := o.incidentOf(c, open)
 		last := open.latest[incident]
-		if moreOfTheSame && last != nil && o.now.Sub(last.at).Abs() < doubled(way.interval(), last.FollowUps) {
+		if moreOfTheSame && last != nil && o.now.Sub(last.at).Abs() < doubled(c.followUpTime(way), last.FollowUps) {
 			continue
 		}
 		if way.interval() == 0 && c.SharesCause && c.Row.Repeats > 0 {
@@ -276,6 +276,14 @@ func (o *outlet) batch(news []*Case, effects map[CaseID][]*Case) (alerts []*aler
 		a.effects = append(a.effects, effects[c.CaseID]...)
 	}
 	return alerts
+}
+
+// followUpTime is how long more of the same waits at first. Data at risk waits less: it may be ransomware beside a harmless hold.
+func (c *Case) followUpTime(way route) time.Duration {
+	if c.SharesCause && c.remindsDaily() {
+		return way.interval() / shortestPart
+	}
+	return way.interval()
 }
 
 // newOpening begins a message that opens an incident or, if there is a last entry, follows that up.
