@@ -99,6 +99,9 @@ func (v survey) storage(ctx context.Context, f *archiveFacts) error {
 	return nil
 }
 
+// mountTime is how long a root may be missing without a message. At a boot, a pool is often mounted after its daemon has started.
+const mountTime = 45 * time.Second
+
 // missingRoots takes the daemon's working directories for effects of its content roots, whose disk they are usually on.
 func (v survey) missingRoots(ctx context.Context, d *daemonFacts, entry Concern) error {
 	working, err := v.workingDirectories(ctx, d)
@@ -112,6 +115,7 @@ func (v survey) missingRoots(ctx context.Context, d *daemonFacts, entry Concern)
 	for _, root := range problems {
 		c := entry
 		c.Key, c.Detail, c.group, c.reword = d.rootKey(root.ID), root.Text, d.ID.String(), labelledAs(d.Name)
+		c.delay = mountTime
 		switch {
 		case working[root.ID] != "":
 			c.Name, c.group, c.causes = root.ID, c.group+" working", contentRoots
