@@ -13,10 +13,14 @@ import (
 	"signalbox/store"
 )
 
-// stalledQueues gives no entry of its own to a queue that is listed as having no worker.
+// stalledQueues finds those that stand still and those that fall behind. A queue that turns from one into the other stays one case.
 func (v survey) stalledQueues() error {
 	stalled, err := task.StalledQueues(v.tx, v.project.No, v.src.Backlog)
-	if err != nil || len(stalled) == 0 {
+	if err != nil {
+		return err
+	}
+	growing, err := task.GrowingQueues(v.tx, v.project.No, v.src.Backlog)
+	if err != nil || len(stalled)+len(growing) == 0 {
 		return err
 	}
 	unserved, err := task.UnservedQueues(v.tx, v.project.No, v.src.Backlog)
@@ -24,32 +28,52 @@ func (v survey) stalledQueues() error {
 		return err
 	}
 	for _, q := range stalled {
-		waiting := q.Queued + q.Held
-		c := Concern{ID: q.ID, Name: q.Name, Count: waiting, Since: q.Since, Detail: whyStalled(&q, v.tx.Now())}
-		c.Title = fmt.Sprintf("queue %s is stalled: %s, and none has finished for %s or more", q.Name,
-			human.Plural(waiting, "task waits", "tasks wait"), human.Span(task.StallAfter))
-		if q.Running != nil && q.LongestRun == 0 {
-			c.Title = fmt.Sprintf("queue %s is held up by a long job or a hang: %s behind %s", q.Name,
-				human.Plural(waiting, "task waits", "tasks wait"), q.Running.Name)
-		}
-		c.Next, err = v.nextForStall(&q)
-		if err != nil {
+		if err := v.addStall(&q, stallConcern(&q, v.tx.Now()), unserved); err != nil {
 			return err
 		}
-		c.links = map[string]string{"engine": q.Engine, "queue": q.Name}
-		c.causes, err = v.enginesAgents(q.Engine)
-		if err != nil {
+	}
+	for _, q := range growing {
+		if slices.ContainsFunc(stalled, func(s task.StalledQueue) bool { return s.ID == q.ID }) {
+			continue
+		}
+		if err := v.addStall(&q.StalledQueue, behindConcern(&q, v.tx.Now()), unserved); err != nil {
 			return err
 		}
-		c.causes = append(c.causes, caseOf(condition.QueueUnserved, q.ID), v.brokerCase(q.Engine))
-		for _, w := range q.Down {
-			c.causes = append(c.causes, caseOf(condition.WorkerOffline, w.ID))
-		}
-		if slices.ContainsFunc(unserved, func(u task.UnservedQueue) bool { return u.ID == q.ID }) {
-			v.addCase(condition.QueueStalled, c)
-		} else {
-			v.add(condition.QueueStalled, c)
-		}
+	}
+	return nil
+}
+
+func stallConcern(q *task.StalledQueue, now time.Time) Concern {
+	waiting := q.Queued + q.Held
+	c := Concern{ID: q.ID, Name: q.Name, Count: waiting, Since: q.Since, Detail: whyStalled(q, now)}
+	c.Title = fmt.Sprintf("queue %s is stalled: %s, and none has finished for %s or more", q.Name,
+		human.Plural(waiting, "task waits", "tasks wait"), human.Span(task.StallAfter))
+	if q.Running != nil && q.LongestRun == 0 {
+		c.Title = fmt.Sprintf("queue %s is held up by a long job or a hang: %s behind %s", q.Name,
+			human.Plural(waiting, "task waits", "tasks wait"), q.Running.Name)
+	}
+	c.links = map[string]string{"engine": q.Engine, "queue": q.Name}
+	return c
+}
+
+// addStall gives no entry of its own to a queue that is listed as having no worker.
+func (v survey) addStall(q *task.StalledQueue, c Concern, unserved []task.UnservedQueue) (err error) {
+	c.Next, err = v.nextForStall(q)
+	if err != nil {
+		return err
+	}
+	c.causes, err = v.enginesAgents(q.Engine)
+	if err != nil {
+		return err
+	}
+	c.causes = append(c.causes, caseOf(condition.QueueUnserved, q.ID), v.brokerCase(q.Engine))
+	for _, w := range q.Down {
+		c.causes = append(c.causes, caseOf(condition.WorkerOffline, w.ID))
+	}
+	if slices.ContainsFunc(unserved, func(u task.UnservedQueue) bool { return u.ID == q.ID }) {
+		v.addCase(condition.QueueStalled, c)
+	} else {
+		v.add(condition.QueueStalled, c)
 	}
 	return nil
 }
@@ -73,14 +97,21 @@ func whyStalled(q *task.StalledQueue, now time.Time) string {
 	return fmt.Sprintf("%d workers are online, but start none of them. Check their logs, and restart them", len(q.Online))
 }
 
+func queueUnused(name string) notify.Ending {
+	return removed("Closed: queue "+name+" is no longer in use", "Nothing has reported it for a day.")
+}
+
 // stallEnding waits for a task to finish: a queue also stops being stalled when it is purged, or its broker cannot be read.
 func (v survey) stallEnding(ctx context.Context, x notify.Subject) (ending notify.Ending, err error) {
+	if x.Links["reason"] == fallingBehind {
+		return inSnapshot(survey.endOfBehind)(v, ctx, x)
+	}
 	err = v.src.Store.View(ctx, func(tx store.Reader) error {
 		// When the stall was found, nothing had ended for so long.
 		ended, known, err := task.QueueEndsSince(tx, x.ProjectNo, x.ID, x.Since.Add(task.StallAfter))
 		switch name := x.Links["queue"]; {
 		case !known:
-			ending = removed("Closed: queue "+name+" is no longer in use", "Nothing has reported it for a day.")
+			ending = queueUnused(name)
 		case ended > 0:
 			ending = recovered("Resolved: queue "+name+" is moving again", human.Plural(ended, "task has", "tasks have")+" finished.")
 		}

@@ -104,12 +104,21 @@ func openSurge(minutes []trend.Outcomes, before trend.Outcomes) (surge, bool) {
 	}
 }
 
-// failureSurges reads the trends only for tasks whose open failure groups have had enough failures.
+// failureSurges has one case for a task name, so that retries and the failures that follow them are one incident.
 func (v survey) failureSurges() error {
 	from := v.tx.Now().Add(-surgeWindow).Truncate(usualStep)
+	surging, err := v.surgingTasks(from)
+	if err != nil {
+		return err
+	}
+	return v.retriedTasks(from, surging)
+}
+
+// surgingTasks adds them and returns their names. It reads the trends only for tasks whose open failure groups have had enough failures.
+func (v survey) surgingTasks(from time.Time) (surging []string, err error) {
 	failing, err := selectOftenFailing(v.tx, v.project.No, from)
 	if err != nil || len(failing) == 0 {
-		return err
+		return nil, err
 	}
 	names := make([]string, len(failing))
 	for i, g := range failing {
@@ -117,7 +126,7 @@ func (v survey) failureSurges() error {
 	}
 	minutes, err := trend.OutcomesOf(v.tx, v.project.No, names, trend.Range{Since: from, Step: time.Minute})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var dayBefore map[string][]trend.Outcomes
 	for _, g := range failing {
@@ -126,14 +135,15 @@ func (v survey) failureSurges() error {
 		}
 		if dayBefore == nil {
 			if dayBefore, err = outcomesOfDayBefore(v.tx, v.project.No, names, from); err != nil {
-				return err
+				return nil, err
 			}
 		}
 		if s, found := openSurge(minutes[g.task], sumOf(dayBefore[g.task])); found {
 			v.add(condition.FailureSurge, v.surgeConcern(&g, &s, from))
+			surging = append(surging, g.task)
 		}
 	}
-	return nil
+	return surging, nil
 }
 
 func outcomesOfDayBefore(tx store.Reader, projectNo int64, names []string, at time.Time) (map[string][]trend.Outcomes, error) {
@@ -167,10 +177,18 @@ func (v survey) surgeEnding(ctx context.Context, x notify.Subject) (ending notif
 		if err != nil {
 			return err
 		}
-		lastAt, err := lastOpenFailure(tx, x.ProjectNo, name)
+		group, lastAt, err := lastOpenFailure(tx, x.ProjectNo, name)
+		if err != nil {
+			return err
+		}
+		if x.Links["reason"] != onlyRetried {
+			group = x.ID
+		} else if x.LastAt.After(lastAt) {
+			lastAt = x.LastAt
+		}
 		switch {
 		case successes > 0:
-			left, err := task.CountUnretried(tx, x.ID)
+			left, err := task.CountUnretried(tx, group)
 			evidence := "It has succeeded " + human.Count(successes, "time") + " since the surge. " + left.WithResults()
 			ending = recovered("Resolved: task "+name+" succeeds again"+left.TitleNote(), strings.TrimSpace(evidence))
 			return err
@@ -179,7 +197,7 @@ func (v survey) surgeEnding(ctx context.Context, x notify.Subject) (ending notif
 		case tx.Now().Sub(lastAt) >= overFor:
 			ending = expired
 		}
-		return err
+		return nil
 	})
 	return ending, err
 }

@@ -30,9 +30,25 @@ func selectOftenFailing(tx store.Reader, projectNo int64, since time.Time) ([]ne
 	}, sqlOftenFailing, projectNo, since, surgeFailures, failure.CatchAll)
 }
 
-// lastOpenFailure is the zero time if the task has no open failure group.
-func lastOpenFailure(tx store.Reader, projectNo int64, task string) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT max(last_seen_at) FROM failure_groups INDEXED BY failure_groups_open
-WHERE project_no = ? AND state = 'open' AND task_name = ?`, projectNo, task).Scan(&at)
-	return at, err
+// lastOpenFailure returns zero values if the task has no open failure group.
+func lastOpenFailure(tx store.Reader, projectNo int64, task string) (group uuid.UUID, at time.Time, err error) {
+	err = tx.QueryRow(`SELECT id, last_seen_at FROM failure_groups INDEXED BY failure_groups_open
+WHERE project_no = ? AND state = 'open' AND task_name = ? ORDER BY last_seen_at DESC LIMIT 1`, projectNo, task).Scan(&group, &at)
+	return group, at, store.NoRowIsZero(err)
+}
+
+// retriedTask is one that its engine has retried.
+type retriedTask struct {
+	no             int64
+	id             uuid.UUID
+	engine, taskID string
+}
+
+// selectLastRetried returns the zero value if no task of the name was retried between the times, or if those have been deleted.
+func selectLastRetried(tx store.Reader, projectNo int64, task string, from, until time.Time) (t retriedTask, err error) {
+	err = tx.QueryRow(`SELECT t.task_no, t.id, t.engine, t.task_id
+FROM events e INDEXED BY events_identity CROSS JOIN tasks t ON t.task_no = e.task_no
+WHERE e.project_no = ? AND e.occurred_at BETWEEN ? AND ? AND e.kind = 'task.retried' AND t.name = ?
+ORDER BY e.occurred_at DESC LIMIT 1`, projectNo, from, until, task).Scan(&t.no, &t.id, &t.engine, &t.taskID)
+	return t, store.NoRowIsZero(err)
 }

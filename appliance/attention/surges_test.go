@@ -7,6 +7,30 @@ import (
 	"signalbox/appliance/agent/trend"
 )
 
+func TestRetryStreaks(t *testing.T) {
+	t.Parallel()
+	retries := func(minutes int, each int64) []trend.Outcomes {
+		return slices.Repeat([]trend.Outcomes{{Retried: each}}, minutes)
+	}
+	for name, c := range map[string]struct {
+		usual   trend.Outcomes
+		minutes [][]trend.Outcomes
+		want    bool
+	}{
+		"an outage":                  {trend.Outcomes{Succeeded: 900, Retried: 90}, [][]trend.Outcomes{retries(11, 2)}, true},
+		"a long backoff":             {trend.Outcomes{}, [][]trend.Outcomes{retries(1, 20), retries(9, 0), retries(1, 5), retries(9, 0)}, true},
+		"a short outage":             {trend.Outcomes{}, [][]trend.Outcomes{retries(3, 90), retries(20, 0)}, false},
+		"a few retries":              {trend.Outcomes{}, [][]trend.Outcomes{retries(19, 1)}, false},
+		"a success in between":       {trend.Outcomes{}, [][]trend.Outcomes{retries(20, 9), {{Succeeded: 1}}, retries(9, 9)}, false},
+		"a failure has its own case": {trend.Outcomes{}, [][]trend.Outcomes{retries(9, 9), {{Failed: 1}}, retries(9, 9)}, false},
+		"a task that polls":          {trend.Outcomes{Succeeded: 1, Retried: 120}, [][]trend.Outcomes{retries(25, 6)}, false},
+	} {
+		if got := retriesSinceResult(slices.Concat(c.minutes...)).isOutage(c.usual); got != c.want {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
+}
+
 func TestSurges(t *testing.T) {
 	t.Parallel()
 	minutes := func(n int, succeeded, failed int64) []trend.Outcomes {

@@ -104,7 +104,7 @@ func subjectPage(project string, data map[string]string) string {
 	if row.Of == "queue" {
 		return project + "/queues"
 	}
-	if row.Of == "task" {
+	if row.Of == "task" || row.Of == "failure" && data["failure_id"] == "" { // a task that is still retried has no failure group
 		return project + "/tasks/" + url.PathEscape(data["engine"]) + "/" + url.PathEscape(data["task_id"])
 	}
 	if row.Of == "notification_rule" {

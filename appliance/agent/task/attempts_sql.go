@@ -33,3 +33,15 @@ func errorsOfAttempts(tx store.Reader, taskNo int64) (attemptErrors, error) {
 		sqlErrorsOf+`?`+sqlLatestErrors+`)`, taskNo)
 	return found, err
 }
+
+// LatestError returns the line of a task's latest failure or retry, or "".
+func LatestError(tx store.Reader, taskNo int64) (string, error) {
+	all, err := errorsOfAttempts(tx, taskNo)
+	var latest endKey
+	for key := range all {
+		if key.second > latest.second {
+			latest = key
+		}
+	}
+	return all[latest], err
+}

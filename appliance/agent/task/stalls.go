@@ -146,6 +146,46 @@ func (w *queueWatch) unexplained(suspects []StalledQueue) (stalled []StalledQueu
 	if len(suspects) == 0 {
 		return nil, nil
 	}
+	runs, err := w.currentRuns()
+	if err != nil {
+		return nil, err
+	}
+	observed, err := workersAreObserved(w.tx, w.projectNo)
+	if err != nil {
+		return nil, err
+	}
+	now := w.tx.Now()
+	for _, s := range suspects {
+		c := consumersOf(w.workers, s.Engine, s.Name)
+		s.Online = slices.Concat(c.taking, c.maybe)
+		own := runs.of(&s, c.others)
+		hearsEnds := observed && (len(own) > 0 || !slices.ContainsFunc(s.Online, Worker.mayHideEnds))
+		isProven := s.standsStill(now) && s.showsEveryTake()
+		isBlocked := func(w Worker) bool { return w.runsSoloTask(now) }
+		if !hearsEnds && !isProven || slices.ContainsFunc(own, runs.isOnTime) || slices.ContainsFunc(s.Online, isBlocked) {
+			continue
+		}
+		runs.blame(&s, own)
+		s.Down = c.downSince(s.Since)
+		stalled = append(stalled, s)
+	}
+	return stalled, nil
+}
+
+// downSince returns the workers that left when a queue's trouble began, or later.
+func (c consumers) downSince(began time.Time) []Worker {
+	return slices.DeleteFunc(c.gone, func(w Worker) bool { return !w.Down() || began.Sub(*w.OfflineSince) > StallAfter })
+}
+
+// currentRuns is a project's running tasks, and how long they may take.
+type currentRuns struct {
+	now     time.Time
+	tasks   []RunningTask
+	longest map[string]time.Duration // by task name
+	limits  map[string]time.Duration // by worker
+}
+
+func (w *queueWatch) currentRuns() (*currentRuns, error) {
 	running, err := runningTasks(w.tx, w.projectNo)
 	if err != nil {
 		return nil, err
@@ -158,34 +198,27 @@ func (w *queueWatch) unexplained(suspects []StalledQueue) (stalled []StalledQueu
 	if err != nil {
 		return nil, err
 	}
-	observed, err := workersAreObserved(w.tx, w.projectNo)
-	if err != nil {
-		return nil, err
+	return &currentRuns{w.tx.Now(), running, longest, limits}, nil
+}
+
+// of returns those that may hold up the queue. The workers in others do not consume it.
+func (r *currentRuns) of(s *StalledQueue, others []Worker) []RunningTask {
+	return slices.DeleteFunc(slices.Clone(r.tasks), func(t RunningTask) bool { return !s.mayRun(&t, others) })
+}
+
+func (r *currentRuns) isOnTime(t RunningTask) bool {
+	ran := r.now.Sub(t.StartedAt)
+	return ran < allowedRun(r.longest[t.Name]) || r.longest[t.Name] == 0 && ran < r.limits[t.Worker]
+}
+
+// blame sets the queue's running task to one of the late ones, if there is any.
+func (r *currentRuns) blame(s *StalledQueue, late []RunningTask) {
+	if len(late) == 0 {
+		return
 	}
-	now := w.tx.Now()
-	isOnTime := func(t RunningTask) bool {
-		ran := now.Sub(t.StartedAt)
-		return ran < allowedRun(longest[t.Name]) || longest[t.Name] == 0 && ran < limits[t.Worker]
-	}
-	hasRunBefore := func(t RunningTask) bool { return longest[t.Name] > 0 }
-	for _, s := range suspects {
-		c := consumersOf(w.workers, s.Engine, s.Name)
-		s.Online = slices.Concat(c.taking, c.maybe)
-		own := slices.DeleteFunc(slices.Clone(running), func(t RunningTask) bool { return !s.mayRun(&t, c.others) })
-		hearsEnds := observed && (len(own) > 0 || !slices.ContainsFunc(s.Online, Worker.mayHideEnds))
-		isProven := s.standsStill(now) && s.showsEveryTake()
-		isBlocked := func(w Worker) bool { return w.runsSoloTask(now) }
-		if !hearsEnds && !isProven || slices.ContainsFunc(own, isOnTime) || slices.ContainsFunc(s.Online, isBlocked) {
-			continue
-		}
-		if len(own) > 0 {
-			s.Running = &own[max(slices.IndexFunc(own, hasRunBefore), 0)]
-			s.LongestRun = longest[s.Running.Name]
-		}
-		s.Down = slices.DeleteFunc(c.gone, func(w Worker) bool { return !w.Down() || s.Since.Sub(*w.OfflineSince) > StallAfter })
-		stalled = append(stalled, s)
-	}
-	return stalled, nil
+	hasRunBefore := func(t RunningTask) bool { return r.longest[t.Name] > 0 }
+	s.Running = &late[max(slices.IndexFunc(late, hasRunBefore), 0)]
+	s.LongestRun = r.longest[s.Running.Name]
 }
 
 // allowedRun is how long a task may run before it seems to hang, given the longest run of its name or 0.

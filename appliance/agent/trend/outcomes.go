@@ -11,15 +11,15 @@ import (
 // longestWithin is how far back LongestRuns looks first, so that it knows a weekly job.
 const longestWithin = 8 * day
 
-// Outcomes counts the attempts that succeeded or failed. One that its engine retries is neither.
-type Outcomes struct{ Succeeded, Failed int64 }
+// Outcomes counts attempts. One that its engine retries has neither succeeded nor failed.
+type Outcomes struct{ Succeeded, Failed, Retried int64 }
 
 // Plus adds two counts.
 func (o Outcomes) Plus(other Outcomes) Outcomes {
-	return Outcomes{o.Succeeded + other.Succeeded, o.Failed + other.Failed}
+	return Outcomes{o.Succeeded + other.Succeeded, o.Failed + other.Failed, o.Retried + other.Retried}
 }
 
-// Total counts both outcomes.
+// Total counts those that succeeded or failed.
 func (o Outcomes) Total() int64 { return o.Succeeded + o.Failed }
 
 // OutcomesOf returns, for each of the task names, its outcomes in each step of the range.
@@ -32,12 +32,27 @@ func OutcomesOf(tx store.Reader, projectNo int64, tasks []string, r Range) (map[
 	for i := 0; i < len(buckets) && err == nil; i++ {
 		err = eachCell(buckets[i], func(name []byte, n *counts, _ []byte) error {
 			if steps := byTask[string(name)]; steps != nil {
-				steps[i] = Outcomes{n.succeeded, n.failed}
+				steps[i] = Outcomes{n.succeeded, n.failed, n.retried}
 			}
 			return nil
 		})
 	}
 	return byTask, err
+}
+
+// RetriesByTask counts the retried attempts of each task name that has any, from the hour that holds the time.
+func RetriesByTask(tx store.Reader, projectNo int64, since time.Time) (map[string]int64, error) {
+	_, buckets, err := load(tx, projectNo, ByTask, Range{Since: since, Step: time.Hour})
+	retries := map[string]int64{}
+	for i := 0; i < len(buckets) && err == nil; i++ {
+		err = eachCell(buckets[i], func(name []byte, n *counts, _ []byte) error {
+			if n.retried > 0 && string(name) != otherName {
+				retries[string(name)] += n.retried
+			}
+			return nil
+		})
+	}
+	return retries, err
 }
 
 // AllOutcomes returns those of all tasks in each step of the range.
@@ -46,7 +61,7 @@ func AllOutcomes(tx store.Reader, projectNo int64, r Range) ([]Outcomes, error) 
 	steps := make([]Outcomes, w.Steps)
 	for i := 0; i < len(buckets) && err == nil; i++ {
 		err = eachCell(buckets[i], func(_ []byte, n *counts, _ []byte) error {
-			steps[i] = steps[i].Plus(Outcomes{n.succeeded, n.failed})
+			steps[i] = steps[i].Plus(Outcomes{n.succeeded, n.failed, n.retried})
 			return nil
 		})
 	}

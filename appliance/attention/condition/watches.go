@@ -7,14 +7,16 @@ var (
 		Title:  "queue {id} is stalled",
 		Plural: "{n} queues are stalled: {names}",
 		Remedy: "signalbox workers",
-		Cause:  "due tasks wait in a queue, and [none has finished](task-queues.md#stalled-queues) for five minutes or more",
+		Cause: "due tasks wait in a queue, and [none has finished](task-queues.md#stalled-queues) for five minutes or more; or the queue " +
+			"[keeps falling behind](task-queues.md#queues-that-fall-behind)",
 	})
 	FailureSurge = declare(Condition{
 		Name: "failure_surge", Level: Failing, Scope: Project, Resource: "failures", Of: "failure", CatchAllsOnly: true,
 		Title:  "task {id} fails far more than it did",
 		Plural: "{n} tasks fail far more than they did: {names}",
 		Remedy: "signalbox failures show {id}",
-		Cause:  "a task has [failed 20 times within 15 minutes](task-queues.md#failure-surges), far above its usual share; one entry per task name",
+		Cause: "a task has [failed 20 times within 15 minutes](task-queues.md#failure-surges), far above its usual share, or has been " +
+			"[retried for 10 minutes without a success](task-queues.md#retries-without-a-success); one entry per task name",
 	})
 	TaskRepeating = declare(Condition{
 		Name: "task_repeating", Level: Failing, Scope: Project, Resource: "tasks", Of: "task", CatchAllsOnly: true,

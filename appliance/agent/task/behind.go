@@ -1,0 +1,142 @@
+package task
+
+import (
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/agent/trend"
+	"signalbox/appliance/kit/optional"
+	"signalbox/store"
+)
+
+const (
+	// GrowthPeriod is the step in which depths are compared. It evens out the tasks that are sent in batches.
+	GrowthPeriod = 5 * time.Minute
+	// GrowthTime is how long a queue must have grown. More tasks must wait in it than have ended in that time.
+	GrowthTime = 2 * GrowthPeriod
+	// growthWindow is how far back the start of the growth is sought.
+	growthWindow = time.Hour
+	// minBehind is the depth below which growth is chance.
+	minBehind = 20
+)
+
+// GrowingQueue is a queue whose tasks end, but more slowly than they arrive.
+type GrowingQueue struct {
+	StalledQueue        // Running is set only if that task takes longer than it should
+	Before, Ended int64 // its depth before GrowthTime, and the attempts that have ended since
+}
+
+// growthOf takes a queue's periods, the oldest first. It returns for how many the queue has grown, or 0 if it is not falling behind.
+// A burst raises the greatest depth only once, and batches that are worked off leave the least depth where it was.
+func growthOf(periods []trend.QueuePeriod, depth int64) (grown int) {
+	for i := len(periods) - 1; i > 0; i-- {
+		before, p := periods[i-1], periods[i]
+		if before.Least == trend.Unknown || p.Least <= before.Least || p.Greatest <= before.Greatest || p.Ended == 0 {
+			break
+		}
+		grown++
+	}
+	if grown < int(GrowthTime/GrowthPeriod) || depth < minBehind || depth <= endedInGrowthTime(periods) {
+		return 0
+	}
+	return grown
+}
+
+func endedInGrowthTime(periods []trend.QueuePeriod) (n int64) {
+	for _, p := range periods[len(periods)-int(GrowthTime/GrowthPeriod):] {
+		n += p.Ended
+	}
+	return n
+}
+
+// GrowingQueues finds those that are falling behind. While no queue is deep, it reads no more than the queues.
+func GrowingQueues(tx store.Reader, projectNo int64, b *Backlog) ([]GrowingQueue, error) {
+	if b.Pending() {
+		return nil, nil
+	}
+	queues, err := queuesSeenSince(tx, projectNo, tx.Now().Add(-GrowthPeriod))
+	queues = slices.DeleteFunc(queues, func(q Queue) bool { return optional.Value(q.PendingCount) < minBehind })
+	if err != nil || len(queues) == 0 {
+		return nil, err
+	}
+	history, err := trend.ReadQueueHistory(tx, projectNo, growthWindow)
+	if err != nil {
+		return nil, err
+	}
+	var growing []GrowingQueue
+	for _, q := range queues {
+		periods := history.Periods(q.Engine, q.Name, GrowthPeriod)
+		grown := growthOf(periods, *q.PendingCount)
+		if grown == 0 {
+			continue
+		}
+		g := GrowingQueue{Ended: endedInGrowthTime(periods)}
+		g.Before = periods[len(periods)-1-int(GrowthTime/GrowthPeriod)].Greatest
+		g.Queue, g.Queued = q, *q.PendingCount
+		g.Since = tx.Now().Add(-time.Duration(grown) * GrowthPeriod).Truncate(time.Minute)
+		growing = append(growing, g)
+	}
+	w := queueWatch{tx: tx, projectNo: projectNo}
+	return w.unexplainedGrowth(growing)
+}
+
+// unexplainedGrowth leaves out the queues that have grown since a long job began, and those whose ends are not all reported.
+func (w *queueWatch) unexplainedGrowth(suspects []GrowingQueue) (growing []GrowingQueue, err error) {
+	if len(suspects) == 0 {
+		return nil, nil
+	}
+	if w.workers, err = recentWorkers(w.tx, w.projectNo); err != nil {
+		return nil, err
+	}
+	runs, err := w.currentRuns()
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range suspects {
+		c := consumersOf(w.workers, g.Engine, g.Name)
+		g.Online = slices.Concat(c.taking, c.maybe)
+		own := runs.of(&g.StalledQueue, c.others)
+		isLongJob := func(t RunningTask) bool { return runs.isOnTime(t) && t.StartedAt.Sub(g.Since) <= GrowthPeriod }
+		runs.blame(&g.StalledQueue, slices.DeleteFunc(slices.Clone(own), runs.isOnTime))
+		seemsToHang := g.LongestRun > 0
+		if slices.ContainsFunc(g.Online, Worker.mayHideEnds) || !seemsToHang && slices.ContainsFunc(own, isLongJob) {
+			continue
+		}
+		g.Down = c.downSince(g.Since)
+		growing = append(growing, g)
+	}
+	return growing, nil
+}
+
+// QueuePace is what waits in a queue, and what has ended there in the last GrowthPeriod.
+type QueuePace struct {
+	Waiting int64 // trend.Unknown if no depth was reported in that time
+	Ended   int64
+}
+
+// HasCaughtUp reports whether a new task would wait no longer than GrowthPeriod.
+func (p QueuePace) HasCaughtUp() bool {
+	return p.Waiting != trend.Unknown && p.Ended > 0 && p.Waiting <= p.Ended
+}
+
+// PaceOf also reports whether the queue is still known.
+func PaceOf(tx store.Reader, projectNo int64, id uuid.UUID) (pace QueuePace, known bool, err error) {
+	queues, err := queuesSeenSince(tx, projectNo, tx.Now().Add(-outageShown))
+	i := slices.IndexFunc(queues, func(q Queue) bool { return q.ID == id })
+	if err != nil || i < 0 {
+		return pace, false, err
+	}
+	history, err := trend.ReadQueueHistory(tx, projectNo, GrowthPeriod)
+	if err != nil {
+		return pace, true, err
+	}
+	q := &queues[i]
+	last := history.Periods(q.Engine, q.Name, GrowthPeriod)[0]
+	pace = QueuePace{Waiting: trend.Unknown, Ended: last.Ended}
+	if q.PendingCount != nil && last.Least != trend.Unknown {
+		pace.Waiting = *q.PendingCount
+	}
+	return pace, true, nil
+}
