@@ -135,7 +135,7 @@ func (v survey) endOfAgent(x notify.Subject) (notify.Ending, error) {
 	case err != nil:
 		return notify.Ending{}, err
 	case !found || a.isRevoked:
-		return removed("", "The agent has been revoked."), nil
+		return abandoned("", "The agent has been revoked."), nil
 	case a.isOnline:
 		return recovered("agent "+a.name+" is back", ""), nil
 	}

@@ -42,6 +42,11 @@ func removed(title, why string) notify.Ending {
 	return notify.Ending{Outcome: notify.Removed, Title: title, Detail: why}
 }
 
+// abandoned is removed for a subject that is as unwell as before.
+func abandoned(title, why string) notify.Ending {
+	return notify.Ending{Outcome: notify.Removed, Title: title, Detail: why, LeavesEffects: true}
+}
+
 var expired = notify.Ending{Outcome: notify.Expired}
 
 // endings says how those of the open subjects have ended that a check of the row has not found.

@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,7 +45,7 @@ func (v survey) downWorker(w *task.Worker) error {
 	}
 	c.pending, c.atOnce = !w.IsConfirmedDown, true
 	if away := v.tx.Now().Sub(*w.OfflineSince); !c.pending && away >= verdictFrom && away < verdictBy {
-		_, unjudged, err := task.CountRunning(v.tx, v.project.No, w.Name)
+		unjudged, err := task.CountUnjudged(v.tx, v.project.No, w.Name)
 		if err != nil {
 			return err
 		}
@@ -190,13 +191,14 @@ func (v survey) endOfWorker(x notify.Subject) (notify.Ending, error) {
 	case err != nil:
 		return notify.Ending{}, err
 	case !found:
-		return removed("", "The worker has been deleted."), nil
+		name := cmp.Or(x.Links["worker"], human.ShortID(x.ID.String()))
+		return abandoned("Closed: worker "+name+" has been deleted", ""), nil
 	case w.isOnline && w.successor != "":
 		return recovered("worker "+w.name+" has been replaced by "+w.successor, ""), nil
 	case w.isOnline:
 		return recovered("worker "+w.name+" is back", ""), nil
 	case w.reason == agent.EndShutdown, w.reason == agent.EndRevoked:
-		return removed("", "It is still offline: "+w.reason.Text()+"."), nil
+		return abandoned("Closed: worker "+w.name+" is still offline: "+w.reason.Text(), ""), nil
 	case v.tx.Now().Sub(w.offlineSince) >= overFor:
 		return expired, nil
 	}

@@ -1,5 +1,7 @@
 package notify
 
+import "slices"
+
 // joinsAllClear adds a case to the incident that it follows, if the all-clear for that is still to be sent. That message then names
 // the case as still open, so it needs none of its own.
 func (o *outlet) joinsAllClear(c *Case) bool {
@@ -19,8 +21,27 @@ func (o *outlet) joinsAllClear(c *Case) bool {
 }
 
 // holdsUpAllClear reports whether the end of others in its incident waits for an open entry. What an outage has left behind does
-// not end with it.
-func (o *outlet) holdsUpAllClear(e *entry) bool {
-	c := o.cases.byID[e.CaseID]
-	return c == nil || len(c.Follows) == 0
+// not end with it, so a case that remains holds up only those of its own kind.
+func (a *alert) holdsUpAllClear(open *entry) bool {
+	c := a.to.cases.byID[open.CaseID]
+	switch {
+	case c == nil:
+		return true
+	case c.Remains:
+		return !slices.ContainsFunc(a.ended, func(e *entry) bool { return e.Condition != open.Condition })
+	}
+	return len(c.Follows) == 0
+}
+
+// isMutingOver reports whether an effect has had its time to pass after the end of its cause. A needs_attention rule does not wait
+// for that time if the effect cannot pass, or if it has passed, so that its return is new trouble.
+func (o *outlet) isMutingOver(effect CaseID, m muting) bool {
+	if o.elapsed-m.at >= recoveryTime {
+		return true
+	}
+	cause := o.entries[m.cause]
+	if cause == nil || o.knowsOf(m.cause) || o.catchAllFor(cause) == nil {
+		return false
+	}
+	return o.cases.byID[effect] == nil || o.ending(cause).LeavesEffects
 }

@@ -78,6 +78,8 @@ type Ending struct {
 	Outcome Outcome `json:"outcome,omitempty"`
 	Title   string  `json:"title,omitempty"`  // the default is the case's title after "Resolved: " or "Closed: "
 	Detail  string  `json:"detail,omitempty"` // the evidence
+	// LeavesEffects says that nothing was repaired, so the effects of the case will not pass.
+	LeavesEffects bool `json:"-"`
 }
 
 // Standing is what a check has found of one condition.

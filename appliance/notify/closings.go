@@ -96,7 +96,7 @@ func (o *outlet) closing(incident uuid.UUID, entries []*entry) *alert {
 			wait = sharedClosingWait
 		}
 	}
-	if len(a.ended) == 0 || slices.ContainsFunc(a.stillOpen, o.holdsUpAllClear) && sinceLast < wait && sinceFirst < longestInterval {
+	if len(a.ended) == 0 || slices.ContainsFunc(a.stillOpen, a.holdsUpAllClear) && sinceLast < wait && sinceFirst < longestInterval {
 		return nil
 	}
 	slices.SortStableFunc(a.ended, byPrecedence)

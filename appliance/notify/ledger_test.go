@@ -220,6 +220,25 @@ func TestAnEffectThatRemainsIsNeverLeftOut(t *testing.T) {
 	g.want(time.Minute, "Resolved: late (and 1 more like it)")
 }
 
+func TestWhatRemainsDoesNotHoldUpTheAllClear(t *testing.T) {
+	g := newLedgerRig(t)
+	worker := g.begin(condition.WorkerOffline, "worker")
+	g.begin(condition.TaskLost, "lost", worker)
+	g.want(2*time.Minute, "worker; lost")
+	g.end("worker")
+	g.want(3*aCheck, "Resolved: worker; still open: lost")
+}
+
+func TestAnEffectThatHasPassedIsNewsWhenItReturns(t *testing.T) {
+	g := newLedgerRig(t)
+	g.begin(condition.QueueUnserved, "queue", g.begin(condition.WorkerOffline, "worker"))
+	g.want(2*time.Minute, "worker; queue")
+	g.end("worker", "queue")
+	g.want(time.Minute, "Resolved: worker")
+	g.begin(condition.QueueUnserved, "queue")
+	g.want(aCheck, "queue")
+}
+
 func TestFiveHundredCasesOfOneCauseAreFewMessages(t *testing.T) {
 	g := newLedgerRig(t)
 	var keys []string

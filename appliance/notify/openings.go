@@ -35,7 +35,7 @@ func (o *outlet) openings() []*alert {
 	var news []*Case
 	spared := map[CaseID]bool{}
 	o.findLeaders()
-	maps.DeleteFunc(o.mutedBy, func(_ CaseID, m muting) bool { return o.elapsed-m.at >= recoveryTime })
+	maps.DeleteFunc(o.mutedBy, o.isMutingOver)
 	for _, c := range o.cases.ordered {
 		o.refresh(c)
 		if !o.isUntold(c) || !o.route(c).exists() || o.joinsAllClear(c) {

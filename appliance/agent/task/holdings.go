@@ -1,8 +1,12 @@
 package task
 
-import "signalbox/store"
+import (
+	"time"
 
-// Holdings counts the tasks that a worker has taken and not finished.
+	"signalbox/store"
+)
+
+// Holdings counts the tasks that the last process of an offline worker has taken and not finished.
 type Holdings struct {
 	Running    int64
 	Prefetched int64 // received and not started
@@ -10,11 +14,11 @@ type Holdings struct {
 
 // HoldingsOf is too costly for every check, since it decodes the history of each received task.
 func HoldingsOf(tx store.Reader, projectNo int64, w *Worker) (h Holdings, err error) {
-	h.Running, _, err = CountRunning(tx, projectNo, w.Name)
+	h.Running, err = countLastRunning(tx, projectNo, w)
 	if err != nil || w.Engine != streamEngine {
 		return h, err
 	}
-	own, err := selectProcessOf(tx, w)
+	own, startedAt, err := selectProcessOf(tx, w)
 	if err != nil {
 		return h, err
 	}
@@ -30,7 +34,9 @@ func HoldingsOf(tx store.Reader, projectNo int64, w *Worker) (h Holdings, err er
 		}
 		isOwn := w.Bound && p.hash == own
 		if steps := historyOf(streamEngine, &Head{History: history}); steps.streamHeardLastReceipt() {
-			isOwn = isOwn || steps.steps[len(steps.steps)-1].worker == w.Name
+			receipt := &steps.steps[len(steps.steps)-1]
+			isRecent := !time.UnixMicro(receipt.reportOf(streamReporter).at).Before(startedAt)
+			isOwn = isOwn || receipt.worker == w.Name && isRecent
 		}
 		if isOwn {
 			h.Prefetched++

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/kit/optional"
 	"signalbox/store"
 )
 
@@ -15,12 +16,22 @@ func selectReceivedHistories(tx store.Reader, projectNo int64) ([][]byte, error)
 AND state = 'received' ORDER BY max(received_at, coalesce(eta, 0)) DESC LIMIT ?`, projectNo, maxReceived)
 }
 
-// selectProcessOf returns the hash under which histories know the worker's connection, if it has one.
-func selectProcessOf(tx store.Reader, w *Worker) (uint32, error) {
+// selectProcessOf returns the hash under which histories know the worker's connection, if it has one, and when its process started by
+// its own clock, if that is known.
+func selectProcessOf(tx store.Reader, w *Worker) (hash uint32, startedAt time.Time, err error) {
 	var peer agent.Peer
-	err := tx.QueryRow(`SELECT s.agent_no, s.worker_id FROM workers w CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no
-WHERE w.id = ?`, w.ID).Scan(&peer.AgentNo, &peer.Worker)
-	return processOf(peer), store.NoRowIsZero(err)
+	err = tx.QueryRow(`SELECT coalesce(s.agent_no, 0), coalesce(s.worker_id, ''),
+coalesce(s.started_at, iif(json_valid(w.metadata), w.metadata ->> `+sqlProcessStart+`, NULL))
+FROM workers w LEFT JOIN agent_workers s ON s.agent_worker_no = w.slot_no WHERE w.id = ?`, w.ID).Scan(&peer.AgentNo, &peer.Worker, &startedAt)
+	return processOf(peer), startedAt, store.NoRowIsZero(err)
+}
+
+// countLastRunning leaves out the tasks of earlier processes, and others that were missing before the worker went offline.
+func countLastRunning(tx store.Reader, projectNo int64, w *Worker) (n int64, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM tasks t INDEXED BY tasks_started WHERE t.state = 'started' AND t.worker_name = ?1 AND t.project_no = ?2
+AND (`+SQLMissing+` AND (t.lost_reason IN (?3, ?4) OR coalesce(t.missing_at, t.lost_at) < ?5)) IS NOT TRUE`,
+		w.Name, projectNo, WorkerRestarted, processReplaced, optional.Value(w.OfflineSince)).Scan(&n)
+	return n, err
 }
 
 // RecentWorkers returns the workers that are online or were within the last day, by engine and name.
@@ -28,11 +39,11 @@ func RecentWorkers(tx store.Reader, projectNo int64) ([]Worker, error) {
 	return recentWorkers(tx, projectNo)
 }
 
-// CountRunning counts the tasks that a worker has started and not finished, and those of them that have no verdict yet.
-func CountRunning(tx store.Reader, projectNo int64, worker string) (all, unjudged int64, err error) {
-	err = tx.QueryRow(`SELECT count(*), coalesce(sum(NOT (`+sqlJudged+`)), 0) FROM tasks t INDEXED BY tasks_started
-WHERE t.state = 'started' AND t.worker_name = ? AND t.project_no = ?`, worker, projectNo).Scan(&all, &unjudged)
-	return all, unjudged, err
+// CountUnjudged counts the tasks that a worker has started and not finished, and that have no verdict yet.
+func CountUnjudged(tx store.Reader, projectNo int64, worker string) (n int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(sum(NOT (`+sqlJudged+`)), 0) FROM tasks t INDEXED BY tasks_started
+WHERE t.state = 'started' AND t.worker_name = ? AND t.project_no = ?`, worker, projectNo).Scan(&n)
+	return n, err
 }
 
 // WorkerLoss sums up the lost and orphaned tasks of one worker. Name, Engine and TaskID are of the latest.

@@ -187,7 +187,8 @@ func (s *Stream) newProcess(former *streamWorker, e *Heard) []streamStep {
 		if former != nil || isFresh || stored.pid != nil && *stored.pid != snapshot.pid {
 			mark = replaceMark
 		}
-		if former != nil || !snapshot.startedAt.IsZero() || optional.Value(stored.pid) != snapshot.pid {
+		isNew := former != nil || !snapshot.startedAt.IsZero() || optional.Value(stored.pid) != snapshot.pid
+		if isNew {
 			tx.AfterCommit(func() { s.r.workerStarts.Store(project, snapshot.heardAt) })
 		}
 		if err := s.remark(snapshot.name, mark).change(tx); err != nil {
@@ -198,7 +199,10 @@ func (s *Stream) newProcess(former *streamWorker, e *Heard) []streamStep {
 				return err
 			}
 		}
-		return setStreamWorkerOnline(tx, project, &snapshot)
+		if err := setStreamWorkerOnline(tx, project, &snapshot); err != nil || !isNew {
+			return err
+		}
+		return setStreamWorkerStart(tx, project, &snapshot)
 	}}}
 	if e.Type == celeryevent.WorkerOffline {
 		return append(steps, s.stops(w)...)

@@ -34,6 +34,19 @@ AND ?3 = (events_off_since IS NULL)`, projectNo, w.name, w.eventsOff(), tx.Now()
 	return err
 }
 
+// The start of a process without an agent is kept in its worker's metadata. It is no setting, so sqlSettings leaves it out.
+const (
+	sqlProcessStart = `'$.process_started_at'`
+	sqlSettings     = `iif(json_valid(w.metadata) AND w.metadata ->> ` + sqlProcessStart + `, json_remove(w.metadata, ` + sqlProcessStart + `), w.metadata)`
+)
+
+// setStreamWorkerStart takes the first event of a new process for its start.
+func setStreamWorkerStart(tx *store.Tx, projectNo int64, w *streamWorker) error {
+	_, err := tx.Exec(`UPDATE workers SET metadata = json_set(metadata, `+sqlProcessStart+`, ?3)
+WHERE project_no = ?1 AND engine = 'celery' AND name = ?2 AND json_valid(metadata)`, projectNo, w.name, w.sentAt)
+	return err
+}
+
 func setStreamWorkerResumed(tx *store.Tx, projectNo int64, w *streamWorker) error {
 	_, err := tx.Exec(`UPDATE workers SET crashes = 0 WHERE project_no = ? AND engine = 'celery' AND name = ? AND by_stream`, projectNo, w.name)
 	if err != nil {

@@ -86,7 +86,7 @@ func touchQueue(tx *store.Tx, projectNo int64, id uuid.UUID, engine, name, broke
 }
 
 const sqlWorkerSelect = `SELECT w.id, p.id, w.engine, w.name, w.hostname, w.pid, w.concurrency, w.queues, w.state,
-w.last_heartbeat, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, w.metadata, w.created_at,
+w.last_heartbeat, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, ` + sqlSettings + `, w.created_at,
 w.last_finished_at, w.last_finished_task_id, w.slot_no IS NOT NULL, w.offline_since, coalesce(w.offline_reason, ''),
 w.replaced_by IS NOT NULL, w.offline_notified, w.by_stream, w.events_off_since, w.crashes, w.crashed_at, w.idle_at
 FROM workers w JOIN projects p ON p.project_no = w.project_no WHERE w.project_no = ?1`
