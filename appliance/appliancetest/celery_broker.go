@@ -49,7 +49,8 @@ func (s *Server) ListenToCeleryIn(project string) *CeleryBroker {
 
 func (b *CeleryBroker) serve(conn net.Conn) {
 	defer conn.Close()
-	replies := map[string]string{"SCAN": "*2\r\n+0\r\n*0", "SMEMBERS": "*0", "LLEN": ":0", "HLEN": ":0", "PSUBSCRIBE": "*3\r\n+psubscribe\r\n+*\r\n:1"}
+	replies := map[string]string{"SCAN": "*2\r\n+0\r\n*0", "SMEMBERS": "*0", "LLEN": ":0", "HLEN": ":0", "INFO": "-NOPERM",
+		"PSUBSCRIBE": "*3\r\n+psubscribe\r\n+*\r\n:1"}
 	for in := redis.NewConn(conn, 0, 0); ; {
 		command, err := redis.Strings(in.Receive())
 		if err != nil {

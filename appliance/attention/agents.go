@@ -137,9 +137,18 @@ func (v survey) endOfAgent(x notify.Subject) (notify.Ending, error) {
 	case !found || a.isRevoked:
 		return abandoned("", "The agent has been revoked."), nil
 	case a.isOnline:
-		return recovered("agent "+a.name+" is back", ""), nil
+		return v.returnOfAgent(x.ID, a.name)
 	}
 	return notify.Ending{}, nil
+}
+
+// returnOfAgent names Celery beat, as the alert does.
+func (v survey) returnOfAgent(id uuid.UUID, name string) (notify.Ending, error) {
+	schedules, err := selectSchedulesOfBeat(v.tx, v.project.No, id, v.tx.Now().Add(lastRunArrives))
+	if len(schedules) > 0 {
+		return recovered("Celery beat is back (agent "+name+" is online)", ""), err
+	}
+	return recovered("agent "+name+" is back", ""), err
 }
 
 func (v survey) endOfWaitingCommands(x notify.Subject) (notify.Ending, error) {

@@ -2,6 +2,7 @@ package attention
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -48,6 +49,7 @@ func (v survey) brokerOutage(engine string, o *broker.Outage) *Concern {
 		c.reword = func(x *notify.Occurrence) { delete(x.Links, "broker_id") }
 	} else {
 		c.links["broker"] = o.Name
+		c.headline = o.Title + ", so tasks probably cannot be sent or run"
 	}
 	return c
 }
@@ -72,6 +74,39 @@ func (v survey) endOfBrokerOutage(x notify.Subject) (notify.Ending, error) {
 		return removed("", "The agent that reported it is gone."), err
 	}
 	return recovered(title, "Agent "+a.name+" can reach it."), err
+}
+
+// refusingBrokers leaves a broker that cannot be reached to brokers, and keeps its alert open meanwhile.
+func (v survey) refusingBrokers() error {
+	all, err := broker.OfProject(v.tx, v.project.No)
+	for i := range all {
+		b := &all[i]
+		if b.Writes.Refusal() == "" {
+			continue
+		}
+		c := Concern{ID: b.ID, Name: b.Target, Title: "the " + b.Engine + " broker refuses new tasks", Detail: b.Writes.Refusal(),
+			Since: b.RefusingSince}
+		c.pending, c.group = b.Error != "", b.Engine
+		c.links = map[string]string{"engine": b.Engine, "broker": b.Target}
+		v.add(condition.BrokerRefusing, c)
+	}
+	return err
+}
+
+func (v survey) endOfRefusal(x notify.Subject) (notify.Ending, error) {
+	all, err := broker.OfProject(v.tx, v.project.No)
+	i := slices.IndexFunc(all, func(b broker.Broker) bool { return b.ID == x.ID })
+	switch {
+	case err != nil:
+		return notify.Ending{}, err
+	case i < 0:
+		return removed("", "The broker has been disconnected from Signalbox."), nil
+	case all[i].Error != "", all[i].Writes.Refusal() != "":
+		return notify.Ending{}, nil
+	case all[i].Writes == broker.WritesUnknown:
+		return removed("", "Signalbox can no longer tell whether it does, because the broker does not answer INFO."), nil
+	}
+	return recovered("the "+all[i].Engine+" broker accepts tasks again", "Tasks that it has refused must be sent again."), nil
 }
 
 const skippedPrefix = "skipped-"

@@ -16,6 +16,7 @@ var projectEnders = map[*condition.Condition]ender{
 	condition.EventsInterrupted: inSnapshot(survey.endOfStreamTrouble),
 	condition.QueueUnserved:     inSnapshot(survey.endOfQueue),
 	condition.BrokerUnreachable: inSnapshot(survey.endOfBrokerOutage),
+	condition.BrokerRefusing:    inSnapshot(survey.endOfRefusal),
 	condition.FireBuffered:      inSnapshot(survey.endOfWaitingRuns),
 	condition.ScheduleOverdue:   inSnapshot(survey.endOfOverdue),
 	condition.ChannelFailing:    inSnapshot(survey.endOfChannelFailure),

@@ -40,6 +40,7 @@ var finders = []finder{
 	{rows: rows(condition.TasksExpired), read: survey.expiringTasks},
 	{rows: rows(condition.RunsSkipped), read: survey.skippedRuns},
 	{rows: rows(condition.BrokerUnreachable), read: survey.brokers},
+	{rows: rows(condition.BrokerRefusing), read: survey.refusingBrokers},
 	{rows: rows(condition.FireBuffered), read: survey.fires},
 	{rows: rows(condition.ScheduleOverdue), read: survey.overdueSchedules},
 	{rows: rows(condition.CircuitBreaker), read: survey.schedules},

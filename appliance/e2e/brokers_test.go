@@ -28,6 +28,11 @@ const brokersPath = "/projects/default/brokers"
 
 // mockRQ is a Redis whose one RQ queue holds seven jobs. While down is set, it closes each connection at its next command.
 func mockRQ(t *testing.T) (url string, down *atomic.Bool) {
+	return mockRQWithInfo(t, new(atomic.Value))
+}
+
+// mockRQWithInfo answers INFO with the string in info. Without one it closes the connection, as some proxies do.
+func mockRQWithInfo(t *testing.T, info *atomic.Value) (url string, down *atomic.Bool) {
 	listener, down := testkit.Must(net.Listen("tcp", "127.0.0.1:0")), new(atomic.Bool)
 	t.Cleanup(func() { listener.Close() })
 	replies := map[string]string{"AUTH hunter2": "+OK", "SMEMBERS rq:queues": "*1\r\n+rq:queue:default", "LLEN rq:queue:default": ":7",
@@ -39,6 +44,9 @@ func mockRQ(t *testing.T) (url string, down *atomic.Bool) {
 				for in := redis.NewConn(conn, 0, 0); ; {
 					command, err := redis.Strings(in.Receive())
 					reply := replies[strings.Join(command, " ")]
+					if text, isSet := info.Load().(string); isSet && slices.Contains(command, "INFO") {
+						reply = fmt.Sprintf("$%d\r\n%s", len(text), text)
+					}
 					if err != nil || reply == "" || down.Load() {
 						return
 					}
@@ -135,6 +143,34 @@ func TestBrokerIsReadAndMissed(t *testing.T) {
 	if n := s.Count(`SELECT count(pending_count) FROM queues`); n != 0 || metrics() != "[0 0]" {
 		t.Errorf("%d depths and the metrics %s outlive the broker", n, metrics())
 	}
+}
+
+// redisUsing is the reply to INFO of a Redis that may use 100 bytes.
+func redisUsing(bytes int) string {
+	return fmt.Sprintf("used_memory:%d\r\nmaxmemory:100\r\nmaxmemory_policy:noeviction\r\n", bytes)
+}
+
+func TestAFullBrokerIsReportedUntilItHasRoom(t *testing.T) {
+	r := newCatchAllRig(t)
+	var info atomic.Value
+	url, _ := mockRQWithInfo(t, &info)
+	use := func(bytes int) (b shape.Broker) {
+		info.Store(redisUsing(bytes))
+		r.Do("POST", brokersPath, shape.SetBroker{Engine: "rq", URL: url}, http.StatusOK, &b)
+		return b
+	}
+	use(99)
+	r.wantMessages()
+
+	const opening = "the rq broker refuses new tasks…out of memory"
+	if b := use(101); b.Warning == nil || !strings.Contains(*b.Warning, "refuses new tasks") {
+		t.Errorf("the broker is shown as %+v", b)
+	}
+	r.wantMessages(opening)
+	use(99)
+	r.wantMessages(opening)
+	use(50)
+	r.wantMessages(opening, "the rq broker accepts tasks again")
 }
 
 func TestBrokerSurvivesRotation(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -118,6 +119,16 @@ var projectCases = map[*condition.Condition]conditionCase{
 			r.Do("POST", "/projects/"+project+"/brokers", shape.SetBroker{Engine: "rq", URL: url}, http.StatusOK, nil)
 			down.Store(true)
 			return func() { down.Store(false) }
+		})
+	},
+	condition.BrokerRefusing: func(r *conditionRig) func() {
+		r.start()
+		return r.inTwoProjects(func(project string) func() {
+			var info atomic.Value
+			info.Store(redisUsing(101))
+			url, _ := mockRQWithInfo(r.t, &info)
+			r.Do("POST", "/projects/"+project+"/brokers", shape.SetBroker{Engine: "rq", URL: url}, http.StatusOK, nil)
+			return func() { info.Store(redisUsing(50)) }
 		})
 	},
 	condition.FireBuffered: func(r *conditionRig) func() {

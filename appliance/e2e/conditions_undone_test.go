@@ -186,6 +186,18 @@ func TestADeadBeatIsNamedWithItsSchedules(t *testing.T) {
 	}
 }
 
+func TestTheReturnOfBeatIsNamedLikeItsOutage(t *testing.T) {
+	r := newCatchAllRig(t)
+	m := r.Mint("beat")
+	m.Config.Engines = []string{}
+	beat := startBeat(t, r.Server, m, "beat")
+	beat.report(beatRow("a", ""))
+	r.Abort(beat.ws)
+	r.wantMessages("Celery beat is down")
+	startBeat(t, r.Server, m, "beat").report(beatRow("a", ""))
+	r.wantMessages("Celery beat is down", "Celery beat is back (agent beat is online)")
+}
+
 func TestAStallLeadsToTheTaskThatHangs(t *testing.T) {
 	t.Parallel()
 	r := &conditionRig{t: t, row: condition.QueueStalled}

@@ -101,7 +101,7 @@ func subjectPage(project string, data map[string]string) string {
 	if row == nil {
 		return "/"
 	}
-	if row.Of == "queue" {
+	if row.Of == "queue" || row.Of == "broker" {
 		return project + "/queues"
 	}
 	if row.Of == "task" || row.Of == "failure" && data["failure_id"] == "" { // a task that is still retried has no failure group

@@ -70,7 +70,7 @@ var headlines = map[Trigger]string{
 	RouteBroken: "Archive route problem", AutomationStopped: "Automation rule stopped", BrokerUnreachable: "Broker unreachable",
 	"command_waiting": "Command waiting", "channel_failing": "Notifications not delivered", "automation_review": "Automation rule needs review",
 	"room_agent_deaf": "Room agent not listening", "room_agent_loop": "Room agents in a loop", proposalPending: "Proposal awaits approval",
-	"worker_events_off": "Worker sends no task events", "cancel_missed": "Cancelled task ran",
+	"worker_events_off": "Worker sends no task events", "cancel_missed": "Cancelled task ran", "broker_refusing": "Broker refuses tasks",
 	"queue_stalled": "Queue stalled", "failure_surge": "Task fails far more than it did", "task_repeating": "Task keeps starting",
 	NeedsAttention: "Something needs attention",
 	QueueDeep:      "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message", Resolved: "Resolved",

@@ -138,7 +138,8 @@ q.enqueue("os.getpid"), q.enqueue_in(datetime.timedelta(hours=1), "os.getpid")`)
 	r.awaitQueues("celery", "default - - - -, mail 2 2 1 -, pdf 1 0 0 -")
 	r.awaitOutput("queue mail had 2 waiting, 2 reserved by workers, 1 not due yet", "tasks explain later")
 	for _, entry := range testkit.Must(redis.Values(admin.Do("ACL", "LOG"))) {
-		if text := fmt.Sprintf("%s", entry); !strings.Contains(text, "reason auth") { // the wrong password above
+		// The wrong password above, and INFO, without which this user must get by.
+		if text := fmt.Sprintf("%s", entry); !strings.Contains(text, "reason auth") && !strings.Contains(text, "object info") {
 			t.Errorf("Redis has denied a command: %s", text)
 		}
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"strings"
 	"time"
 
 	"signalbox/appliance/access"
@@ -29,6 +30,8 @@ func showBroker(b *broker.Broker) shape.Broker {
 		CheckedAt: shape.Time(b.CheckedAt), CreatedAt: shape.Time(b.CreatedAt), UpdatedAt: shape.Time(b.UpdatedAt)}
 	if b.Error != "" {
 		out.State, out.Error, out.FailingSince = "unreachable", new("the broker "+b.Error), maybe(&b.FailingSince)
+	} else if why := b.Writes.Refusal(); why != "" {
+		out.Warning = new(strings.TrimSpace("The broker refuses new tasks: " + why + " " + b.Warning))
 	}
 	if b.Events {
 		out.Events = &shape.BrokerEvents{State: task.StreamInterrupted, Since: maybe(optional.Of(b.Stream.Since)),

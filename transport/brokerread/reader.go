@@ -116,6 +116,9 @@ func (r *reader) try(ctx context.Context, index int, names []string) (_ broker.R
 	reading := broker.Reading{Counts: counts, Warning: strings.Join(warnings, " ")}
 	if redis, ok := r.session.(*redisSession); ok {
 		reading.Hosts, reading.Unacked, reading.Reserved = redis.hosts, redis.unacked, redis.reserved
+		if err == nil {
+			err = r.addWrites(redis, &reading)
+		}
 	}
 	return reading, err
 }

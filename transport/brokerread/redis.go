@@ -37,6 +37,9 @@ type redisSession struct {
 
 	lists       []celeryList // those that were not empty at the last count; nil: that may have missed messages
 	listedOfOne int
+
+	info             redisInfo // of the last read; nil: it gave none
+	readsWithoutInfo int       // that are still to come
 }
 
 func newRedis(s broker.Settings) *redisSession {

@@ -36,7 +36,7 @@ func openLists(t *testing.T, lists map[string][]string) broker.Reader {
 			if err != nil {
 				return
 			}
-			reply := map[string]string{"SCAN": "*2\r\n+0\r\n*0\r\n", "SMEMBERS": arrayOf(), "HLEN": ":1\r\n",
+			reply := map[string]string{"SCAN": "*2\r\n+0\r\n*0\r\n", "SMEMBERS": arrayOf(), "HLEN": ":1\r\n", "INFO": "-NOPERM\r\n",
 				"HSCAN": "*2\r\n+0\r\n" + arrayOf("tag", `[{"headers":{"id":"held","task":"mail.send"}},"","mail"]`)}[command[0]]
 			switch list := lists[command[1]]; command[0] {
 			case "LLEN":

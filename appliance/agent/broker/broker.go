@@ -50,6 +50,7 @@ type Broker struct {
 	FailingSince         time.Time
 	Alerted              bool // the outage has outlasted the grace period
 	CreatedAt, UpdatedAt time.Time
+	Intake
 
 	Events bool              // the server is to listen to Celery's events
 	Stream task.StreamStatus // read only with Events, and only by Listened, Set and Status
@@ -83,8 +84,9 @@ type Reading struct {
 	Hosts    map[string]string   // of workers, by name
 	Unacked  []string            // ids of the Celery tasks that workers have taken and not acknowledged
 	Reserved []task.ReservedTask // those of them that are due
-	Error    string              // as in Broker
-	Warning  string              // whole sentences
+	Writes   Writes
+	Error    string // as in Broker
+	Warning  string // whole sentences
 }
 
 // Reader reads one broker. It may keep a connection from one call to the next, and is used by one goroutine at a time.
@@ -173,6 +175,9 @@ func (b *Broker) readStream(tx store.Reader) (err error) {
 	}
 	return err
 }
+
+// OfProject returns the project's brokers, by engine.
+func OfProject(tx store.Reader, projectNo int64) ([]Broker, error) { return brokersOf(tx, projectNo) }
 
 // Outages lists the project's present ones, the server's own first.
 func Outages(tx store.Reader, projectNo int64) (all []Outage, err error) {

@@ -10,6 +10,12 @@ import (
 const sqlBrokers = `SELECT b.id, b.project_no, b.engine, b.kind, b.target, b.sealed, b.layout, b.revision, b.checked_at, b.error, b.warning,
 b.failing_since, b.alerted, b.created_at, b.updated_at, b.events, p.id, p.is_active FROM brokers b JOIN projects p USING (project_no)`
 
+// layoutColumn is the JSON in the column layout.
+type layoutColumn struct {
+	*Layout
+	*Intake
+}
+
 func scanBroker(row *store.Row) (b Broker, err error) {
 	var kind, layout string
 	if err := row.Scan(&b.ID, &b.ProjectNo, &b.Engine, &kind, &b.Target, &b.sealed, &layout, &b.revision, &b.CheckedAt, &b.Error, &b.Warning,
@@ -17,7 +23,7 @@ func scanBroker(row *store.Row) (b Broker, err error) {
 		return b, err
 	}
 	b.Kind = Kind(kind)
-	err = store.FromJSON(layout, &b.Layout)
+	err = store.FromJSON(layout, &layoutColumn{&b.Layout, &b.Intake})
 	return b, err
 }
 
@@ -32,7 +38,7 @@ func selectBroker(tx store.Reader, projectNo int64, engine string) (Broker, erro
 }
 
 func putBroker(tx *store.Tx, b *Broker) error {
-	layout, err := store.JSONText(b.Layout)
+	layout, err := store.JSONText(layoutColumn{&b.Layout, &b.Intake})
 	if err != nil {
 		return err
 	}

@@ -95,8 +95,10 @@ func (s *Service) Set(ctx context.Context, who access.Principal, p access.Projec
 			action, b.CreatedAt = "broker.created", tx.Now()
 		}
 		b.revision, b.UpdatedAt = b.revision+1, tx.Now()
-		if b.FailingSince, b.Alerted = stored.FailingSince, stored.Alerted; stored.Target != b.Target {
+		b.FailingSince, b.Alerted, b.Intake = stored.FailingSince, stored.Alerted, stored.Intake
+		if stored.Target != b.Target {
 			b.endOutage()
+			b.Intake = Intake{}
 		}
 		if err := s.record(tx, &b, reading); err != nil {
 			return err

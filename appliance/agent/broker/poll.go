@@ -156,6 +156,7 @@ func (s *Service) record(tx *store.Tx, b *Broker, r Reading) error {
 	b.CheckedAt, b.Error, b.Warning = now, r.Error, r.Warning
 	if r.Error == "" {
 		b.endOutage()
+		b.Intake = b.after(r.Writes, now)
 	} else if s.becomesAlert(&b.FailingSince, &b.Alerted, now) {
 		if err := s.o.OnOutage(tx, b.outage()); err != nil {
 			return err

@@ -77,9 +77,10 @@ var (
 	})
 	EventsInterrupted = declare(Condition{
 		Name: "events_interrupted", Trigger: "broker_unreachable", Level: Failing, Scope: Project, Resource: "queues", Of: "broker",
-		Title:  "Celery's events are not being read",
-		Remedy: "signalbox brokers show",
-		Cause:  "the broker is reachable, but for the grace period its [events](task-queues.md#celerys-events) have not been, or some were skipped in the last 24 hours",
+		Implied: true,
+		Title:   "Celery's events are not being read",
+		Remedy:  "signalbox brokers show",
+		Cause:   "the broker is reachable, but for the grace period its [events](task-queues.md#celerys-events) have not been, or some were skipped in the last 24 hours",
 	})
 	QueueUnserved = declare(Condition{
 		Name: "queue_unserved", Level: Waiting, Scope: Project, Resource: "queues", Of: "queue",
@@ -93,6 +94,12 @@ var (
 		Title:  "a broker is unreachable",
 		Remedy: "signalbox brokers show",
 		Cause:  "the server or an online agent cannot reach a broker",
+	})
+	BrokerRefusing = declare(Condition{
+		Name: "broker_refusing", Level: Failing, Scope: Project, Resource: "queues", Of: "broker", Timing: AfterGrace, CatchAllsOnly: true,
+		Title:  "a broker refuses new tasks",
+		Remedy: "signalbox brokers show",
+		Cause:  "a connected Redis [is full, cannot save, or is a read-only replica](task-queues.md#outage-alerts)",
 	})
 )
 

@@ -22,7 +22,7 @@ type Broker struct {
 	Queues       []string      `json:"queues"`
 	State        string        `json:"state" limit:"enum=connected|unreachable"`
 	Error        *string       `json:"error" doc:"Why the last read failed"`
-	Warning      *string       `json:"warning" doc:"What the last read could not count"`
+	Warning      *string       `json:"warning" doc:"What the last read could not count, and why the broker refuses new tasks"`
 	FailingSince *Time         `json:"failing_since"`
 	Events       *BrokerEvents `json:"events" doc:"null unless the server is to listen to Celery's events"`
 	CheckedAt    Time          `json:"checked_at"`

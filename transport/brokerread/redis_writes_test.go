@@ -1,0 +1,85 @@
+package brokerread
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/gomodule/redigo/redis"
+
+	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/appliancetest/testkit"
+)
+
+func infoReply(fields string) string {
+	text := "# Memory\r\n" + strings.ReplaceAll(fields, " ", "\r\n") + "\r\n"
+	return fmt.Sprintf("$%d\r\n%s", len(text), text)
+}
+
+// openWithInfo reads an empty Redis that gives the replies to INFO in turn. At an empty one it closes the connection.
+func openWithInfo(t *testing.T, ping string, infos []string) broker.Reader {
+	listener := testkit.Must(net.Listen("tcp", "127.0.0.1:0"))
+	t.Cleanup(func() { listener.Close() })
+	var asked atomic.Int64
+	serve := func(conn net.Conn) {
+		defer conn.Close()
+		for in := redis.NewConn(conn, 0, 0); ; {
+			command, err := redis.Strings(in.Receive())
+			if err != nil {
+				return
+			}
+			reply := map[string]string{"SMEMBERS": "*0", "PING": ping}[command[0]]
+			if command[0] == "INFO" {
+				reply = infos[min(int(asked.Add(1)), len(infos))-1]
+			}
+			if reply == "" {
+				return
+			}
+			_, _ = io.WriteString(conn, reply+"\r\n")
+		}
+	}
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			go serve(conn)
+		}
+	}()
+	r := Open(broker.Settings{Engine: "rq", Addresses: testkit.Must(broker.ParseURL("redis://" + listener.Addr().String()))})
+	t.Cleanup(r.Close)
+	return r
+}
+
+func TestInfoShowsWhetherRedisTakesTasks(t *testing.T) {
+	t.Parallel()
+	const (
+		unsaved = "used_memory:1 rdb_last_bgsave_status:err"
+		replica = "used_memory:1 role:slave slave_read_only:1"
+		evicts  = "used_memory:101 maxmemory:100 maxmemory_policy:volatile-lru"
+	)
+	full := infoReply("used_memory:101 maxmemory:100 maxmemory_policy:noeviction")
+	for name, c := range map[string]struct {
+		ping  string
+		infos []string
+		want  string // of two reads
+	}{
+		"it gets room":         {"", []string{full, infoReply("used_memory:101 maxmemory:0 errorstat_OOM:count=0")}, "full accepted"},
+		"it evicts":            {"", []string{infoReply(evicts), infoReply(evicts + " evicted_keys:5")}, "nearly_full accepted"},
+		"nothing to evict":     {"", []string{infoReply(evicts + " errorstat_OOM:count=1"), infoReply(evicts + " errorstat_OOM:count=2")}, "nearly_full full"},
+		"a save has failed":    {"-MISCONF", []string{infoReply(unsaved), infoReply("used_memory:1")}, "unsaved accepted"},
+		"that stops nothing":   {"+PONG", []string{infoReply(unsaved)}, "accepted accepted"},
+		"PING is forbidden":    {"-NOPERM", []string{infoReply(unsaved), infoReply(unsaved + " errorstat_MISCONF:count=1")}, "accepted unsaved"},
+		"a replica":            {"", []string{infoReply(replica), infoReply(replica + " errorstat_READONLY:count=1")}, "accepted read_only"},
+		"INFO is forbidden":    {"", []string{"-NOPERM", full}, " "},
+		"a proxy hangs up":     {"", []string{"", full}, " "},
+		"a connection is lost": {"", []string{full, "", full}, "full full"},
+	} {
+		r := openWithInfo(t, c.ping, c.infos)
+		first := r.Read(t.Context(), nil)
+		second := r.Read(t.Context(), nil)
+		if string(first.Writes+" "+second.Writes) != c.want || first.Error+second.Error != "" {
+			t.Errorf("%s: %+v, then %+v; want %q", name, first, second, c.want)
+		}
+	}
+}
