@@ -3,9 +3,9 @@ package policy
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"signalbox/appliance/archive/control/preflight"
@@ -39,6 +39,7 @@ type turnover struct {
 	before    preflight.Baseline
 	settled   map[fileChange]bool // these do not count
 	gitObject string              // the first that gets other bytes
+	gitHead   string              // of the first repository that is removed
 }
 
 // fileChange is an edit that leads to a digest, or a removal.
@@ -58,6 +59,11 @@ func (t *turnover) rewind(before preflight.Baseline, changes []preflight.Planned
 	if t.paths == nil {
 		t.paths = map[string]sizeChange{}
 	}
+	for _, head := range before.LostHeads {
+		if t.refreshes == 0 && !t.settled[fileChange{path: head, change: preflight.Gone}] {
+			t.gitHead = cmp.Or(t.gitHead, head)
+		}
+	}
 	for _, f := range changes {
 		if t.settled[fileChange{f.Path, f.Change, f.SHA256}] {
 			continue
@@ -65,7 +71,7 @@ func (t *turnover) rewind(before preflight.Baseline, changes []preflight.Planned
 		if f.Change == preflight.Changed && f.OldBytes != nil && t.refreshes == 0 && gitObject.MatchString(f.Path) {
 			t.gitObject = cmp.Or(t.gitObject, f.Path)
 		}
-		if strings.Contains(f.Path, "/.git/") { // git replaces most of these files whenever it packs them
+		if preflight.InGitDir(f.Path) { // git replaces most of these files whenever it packs them
 			continue
 		}
 		size, seen := t.paths[f.Path]
@@ -94,7 +100,10 @@ func (t *turnover) unusual(limit int) string {
 		}
 	}
 	percent := int64(cmp.Or(limit, defaultRefreshLimit))
-	most := files == t.before.CopyFiles || files > sweepFiles && 3*files >= 2*t.before.CopyFiles
+	// Changes in .git do not count, so its files must not make the others' share look small.
+	allFiles := t.before.CopyFiles - t.before.GitFiles
+	allBytes := t.before.CopyBytes - t.before.GitBytes
+	most := files == allFiles || files > sweepFiles && 3*files >= 2*allFiles
 	sweeping := t.refreshes == 1 && (most || files > fewAtOnce)
 	few := limit == 0 && files <= fewFiles
 	var what string
@@ -103,10 +112,12 @@ func (t *turnover) unusual(limit int) string {
 		return ""
 	case t.gitObject != "":
 		return fmt.Sprintf("files of a git repository that git never changes were overwritten, such as %q", t.gitObject)
-	case files*100 > percent*t.before.CopyFiles && (!few || sweeping && files > 1):
-		what = fmt.Sprintf("remove or replace %d of %s", files, human.Count(t.before.CopyFiles, "file"))
-	case lost*100 > percent*t.before.CopyBytes && (!few || sweeping || lost > fewBytes):
-		what = fmt.Sprintf("remove %s of %s", human.Size(uint64(lost)), human.Size(uint64(t.before.CopyBytes)))
+	case t.gitHead != "":
+		return fmt.Sprintf("it would remove the git repository %q", path.Dir(t.gitHead))
+	case files*100 > percent*allFiles && (!few || sweeping && files > 1):
+		what = fmt.Sprintf("remove or replace %d of %s", files, human.Count(allFiles, "file"))
+	case lost*100 > percent*allBytes && (!few || sweeping || lost > fewBytes):
+		what = fmt.Sprintf("remove %s of %s", human.Size(uint64(lost)), human.Size(uint64(allBytes)))
 	default:
 		return ""
 	}
@@ -142,9 +153,9 @@ func lostMount(was, now *preflight.Disks) string {
 
 // truncation names a file that shrank without a sign of an edit and is not among the approved ones; "" if there is none.
 func truncation(approved, now []string) string {
-	for _, path := range now {
-		if !slices.Contains(approved, path) {
-			return fmt.Sprintf("%q has shrunk at the source but kept its modification time, so it may be damaged", path)
+	for _, name := range now {
+		if !slices.Contains(approved, name) {
+			return fmt.Sprintf("%q has shrunk at the source but kept its modification time, so it may be damaged", name)
 		}
 	}
 	return ""
@@ -296,11 +307,14 @@ func beyondApproval(tx store.Reader, r *Rule, h *HeldRefresh, p *preflight.Previ
 	rest := p.Baseline
 	for _, f := range shown {
 		agreed[f.Path] = f
-		if f.Change == preflight.Gone {
-			rest.CopyFiles = max(1, rest.CopyFiles-1)
-			rest.CopyBytes = max(0, rest.CopyBytes-int64(f.Logical))
+		if f.Change == preflight.Gone && !preflight.InGitDir(f.Path) {
+			rest.CopyFiles = max(rest.GitFiles+1, rest.CopyFiles-1)
+			rest.CopyBytes = max(rest.GitBytes, rest.CopyBytes-int64(f.Logical))
 		}
 	}
+	rest.LostHeads = slices.DeleteFunc(slices.Clone(rest.LostHeads), func(head string) bool {
+		return slices.Contains(approved.Baseline.LostHeads, head)
+	})
 	var t turnover
 	t.rewind(rest, slices.DeleteFunc(changes, func(f preflight.PlannedFile) bool {
 		return agreed[f.Path].Change == f.Change && agreed[f.Path].Logical <= f.Logical // a log goes on growing

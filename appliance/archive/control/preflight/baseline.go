@@ -14,6 +14,11 @@ type Baseline struct {
 	Disks     *Disks `json:"disks,omitempty"` // of the source; nil: its daemon is too old to report them
 	CopyFiles int64  `json:"copy_files,omitempty"`
 	CopyBytes int64  `json:"copy_bytes,omitempty"`
+	// GitFiles and GitBytes are the part of the copy that is in .git directories.
+	GitFiles int64 `json:"git_files,omitempty"`
+	GitBytes int64 `json:"git_bytes,omitempty"`
+	// LostHeads lists the HEAD file of each git repository that a refresh removes.
+	LostHeads []string `json:"lost_heads,omitempty"`
 	// SourcePath is the root, directory and name of the source.
 	SourcePath string `json:"source_path,omitempty"`
 	// KnownRoot: the source has had the same files as the copy on this root, as after it was restored onto a new disk.
@@ -59,6 +64,7 @@ func baselineOf(f *Facts) (b Baseline) {
 	}
 	b.KnownRoot = f.guarded() && f.mirror.SameDisks(known.DisksOf(f.SourceTree.Header))
 	b.Altered = f.alterations()
+	b.LostHeads = f.lostHeads()
 	b.Conflicts, b.Unrelated = f.conflicts(), f.unrelated()
 	b.LastCopies = len(f.lastCopies.evicted)+len(f.lastCopies.doubtful) > 0
 	if evicted := f.retiredEvicted(); len(evicted) > 0 {
@@ -72,6 +78,10 @@ func baselineOf(f *Facts) (b Baseline) {
 		if t := &f.compared.tree.Files[i]; !f.guarded() || !f.mirror.Adopted || f.follows(t) {
 			b.CopyFiles++
 			b.CopyBytes += int64(t.Logical)
+			if InGitDir(t.Path) {
+				b.GitFiles++
+				b.GitBytes += int64(t.Logical)
+			}
 		}
 	}
 	for i := range f.SourceTree.Files {
