@@ -61,6 +61,7 @@ type Decision struct {
 	Held []*HeldRefresh
 
 	comparing bool // it waits for its comparisons
+	postponed bool // its step is not queued yet
 	lacksCopy bool
 	byHand    bool         // a user has evicted it
 	unplaced  bool         // the check by content has found a problem with its evicted files that no job can fix

@@ -158,7 +158,10 @@ func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight
 		if h.Why, err = evictedFiles(tx, h, &preview.Baseline, source, target); err != nil || h.Why != "" {
 			return err
 		}
-		h.Why, err = refreshRisk(tx, &judged.Rule, it.SourceNo, h, preview)
+		if h.Why, err = refreshRisk(tx, &judged.Rule, it.SourceNo, h, preview); err != nil || h.Why != "" {
+			return err
+		}
+		h.Why, err = w.sharedRisk(tx, &judged.Rule, h, preview)
 		return err
 	})
 	if err != nil || h.Why == "" {

@@ -84,6 +84,7 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 			continue
 		}
 		plan := w.plan(p)
+		next = batch.Earlier(next, s.putSingleFilesLast(w, p, plan))
 		for i := range plan.Decisions {
 			next = batch.Earlier(next, plan.Decisions[i].RetryAt)
 		}
@@ -111,7 +112,7 @@ func (w *world) difference(p *Policy, plan Plan) (drop []int64, add []batch.Item
 		for _, a := range list { // the preview of an item lists its folder anew, which must not drop the item
 			keep[a.itemNo] = d.comparing && a.operation == transfer
 		}
-		if s == nil {
+		if s == nil || d.postponed {
 			continue
 		}
 		if i := slices.IndexFunc(list, func(a attempt) bool {

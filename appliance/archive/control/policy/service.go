@@ -50,11 +50,13 @@ type Service struct {
 	failedLook map[int64]time.Time
 	lastGlance map[int64]time.Time
 	watches    map[int64]*wake.Watch
+
+	singlesWait map[int64]time.Time // of Run's goroutine, by policy: until when; see putSingleFilesLast
 }
 
 // New makes a Service, which becomes the warden of the queue. Run does its work.
 func New(o Options) *Service {
-	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{},
+	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{}, singlesWait: map[int64]time.Time{},
 		failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{}}
 	o.Queue.SetWarden(s)
 	return s
