@@ -3,9 +3,10 @@ package attention
 import "signalbox/appliance/attention/condition"
 
 var watchEnders = map[*condition.Condition]ender{
-	condition.QueueStalled:  survey.stallEnding,
-	condition.FailureSurge:  survey.surgeEnding,
-	condition.TaskRepeating: survey.repeatEnding,
-	condition.TasksExpired:  inSnapshot(survey.endOfExpiries),
-	condition.RunsSkipped:   survey.endOfSkippedRuns,
+	condition.QueueStalled:    survey.stallEnding,
+	condition.FailureSurge:    survey.surgeEnding,
+	condition.TaskRepeating:   survey.repeatEnding,
+	condition.TasksExpired:    inSnapshot(survey.endOfExpiries),
+	condition.BulkRetryFailed: inSnapshot(survey.endOfBulkRetry),
+	condition.RunsSkipped:     survey.endOfSkippedRuns,
 }

@@ -38,6 +38,7 @@ var finders = []finder{
 	{rows: rows(condition.FailureSurge), read: survey.failureSurges},
 	{rows: rows(condition.TaskRepeating), read: survey.repeatingTasks},
 	{rows: rows(condition.TasksExpired), read: survey.expiringTasks},
+	{rows: rows(condition.BulkRetryFailed), read: survey.failedBulkRetries},
 	{rows: rows(condition.RunsSkipped), read: survey.skippedRuns},
 	{rows: rows(condition.BrokerUnreachable), read: survey.brokers},
 	{rows: rows(condition.BrokerRefusing), read: survey.refusingBrokers},

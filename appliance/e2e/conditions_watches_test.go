@@ -89,6 +89,27 @@ var watchCases = map[*condition.Condition]conditionCase{
 			}
 		})
 	},
+	condition.BulkRetryFailed: func(r *conditionRig) func() {
+		r.start(agentsMayPause)
+		r.ends = notify.Removed
+		m := r.Mint("web")
+		retry := func(task string, works bool) {
+			ws := dial(r.t, r.With(m, retrier))
+			defer r.Disconnect(ws)
+			sendEvent(r.t, ws, r.event("celery", "task.failed", task, `{"task_name":"`+task+`","exception":"KeyError"}`))
+			filter := map[string]any{"engine": "celery", "state": "failure", "task_ids": []string{task}}
+			must(r.t, r.Try("POST", bulkPath, map[string]any{"filter": filter, "idempotency_key": fmt.Sprint(task, works)}, nil))
+			result := agentclient.ResultPayload(false, "", "no broker")
+			if works {
+				result = agentclient.ResultPayload(true, `{"new_task_id":"new-`+task+`"}`, "")
+			}
+			answer(r.t, ws, agentwire.TypeCommandResult, command(r.t, ws).ID, result)
+		}
+		return r.twice(func(task string) func() {
+			retry(task, false)
+			return func() { retry(task, true) }
+		})
+	},
 	condition.RunsSkipped: func(r *conditionRig) func() {
 		r.start()
 		r.ends = notify.Expired

@@ -114,6 +114,9 @@ func subjectPage(project string, data map[string]string) string {
 	if row.Of == "rule" {
 		page = "/automation/"
 	}
+	if row.Of == "bulk_retry" {
+		page = "/bulk-retries/"
+	}
 	if row.Scope == condition.Project {
 		page = project + page
 	}

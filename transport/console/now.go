@@ -214,6 +214,8 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 		l.leadTo("View tasks", query(url("tasks"), "state", state))
 	case "rule":
 		l.leadTo("See why", url("automation", l.ID))
+	case "bulk_retry":
+		l.leadTo("See why", url("bulk-retries", l.ID))
 	case "worker":
 		l.leadTo("View worker", url("workers", l.ID))
 	case "task":

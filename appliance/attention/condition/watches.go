@@ -31,6 +31,12 @@ var (
 		Remedy: "signalbox tasks list --state revoked",
 		Cause:  "50 tasks of one name have [expired](task-queues.md#expired-tasks) within an hour, or all of them for 15 minutes; one entry per task name",
 	})
+	BulkRetryFailed = declare(Condition{
+		Name: "bulk_retry_failed", Level: Failing, Scope: Project, Resource: "commands", Of: "bulk_retry", CatchAllsOnly: true,
+		Title:  "a bulk retry has failed for some tasks",
+		Remedy: "signalbox bulk-retries show {id}",
+		Cause:  "agents could not retry tasks of a [bulk retry](task-queues.md#bulk-retries) that ended in the last 24 hours, and nobody has retried them since",
+	})
 	RunsSkipped = declare(Condition{
 		Name: "runs_skipped", Level: Failing, Scope: Project, Resource: "schedules", Of: "schedule", CatchAllsOnly: true,
 		Title:  "schedule {id} skipped runs",

@@ -1,0 +1,38 @@
+package attention
+
+import (
+	"fmt"
+
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+// failedBulkRetries reports the tasks that agents could not retry. A bulk retry runs in the background, so nobody may be watching.
+func (v survey) failedBulkRetries() error {
+	ended, err := selectBulkRetriesWithFailures(v.tx, v.project.No, v.tx.Now().Add(-overFor))
+	for _, b := range ended {
+		left, err := selectLeftByBulkRetry(v.tx, v.project.No, b.id)
+		if err != nil {
+			return err
+		}
+		if left.tasks == 0 {
+			continue
+		}
+		c := Concern{ID: b.id, Name: left.name, Count: left.tasks, Since: b.endedAt, Detail: left.name + ": " + left.why}
+		c.Title = fmt.Sprintf("a bulk retry has failed for %d of %s", left.tasks, human.Count(b.total, "task"))
+		c.headline = c.Title + ", such as " + left.name
+		v.add(condition.BulkRetryFailed, c)
+	}
+	return err
+}
+
+func (v survey) endOfBulkRetry(x notify.Subject) (notify.Ending, error) {
+	left, err := selectLeftByBulkRetry(v.tx, v.project.No, x.ID)
+	found, err := store.Found(err)
+	if !found || left.tasks > 0 {
+		return expired, err
+	}
+	return removed("Closed: the tasks that a bulk retry had left have been retried", ""), nil
+}
