@@ -99,7 +99,7 @@ func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concer
 func heldRefresh(p *policy.Policy, x policy.Shortfall, source string) Concern {
 	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: x.Name, Since: x.Since,
 		Detail: "Policy " + p.Name + " has held the refresh: " + x.Why + ". The copies are unchanged. Check the source before you approve it. " +
-			"If you restore it instead, added files such as renamed, encrypted ones stay unless you give `signalbox versions restore` the flag --delete."}
+			"If you restore it instead, added files such as renamed, encrypted ones stay unless you pass --delete."}
 	c.group, c.sharesCause = p.ID.String(), true
 	c.headline = "the backup of " + x.Name + " at " + source + " is on hold: " + x.Why
 	c.plural = "the backups of {n} folders at " + source + " are on hold ({names}); in " + x.Name + ", " + x.Why
