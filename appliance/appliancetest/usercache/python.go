@@ -52,7 +52,7 @@ func Python(requirements []byte) (string, error) {
 }
 
 func run(program string, args ...string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
 	return exec.CommandContext(ctx, program, args...).CombinedOutput()
 }
