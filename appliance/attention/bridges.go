@@ -55,7 +55,8 @@ func connectionCase(b *bridge.Bridge) Concern {
 	c := Concern{Key: connectionOf(b).Key, ID: b.ID, Since: b.FailingSince}
 	c.adminScope = "rooms"
 	c.adminWording = &notify.Wording{Title: "chat bridge " + b.Name + " is failing: " + b.Error, Name: b.Name,
-		Plural: condition.BridgeFailing.Plural, Detail: "No message crosses it until it connects again.", Next: condition.BridgeFailing.Remedy}
+		Plural: condition.BridgeFailing.Plural, Detail: "No message crosses it until it connects again.", Next: condition.BridgeFailing.Remedy,
+		AllClear: "chat bridge " + b.Name + " works again"}
 	return c
 }
 
@@ -72,6 +73,6 @@ func pairCase(b *bridge.Bridge, p *bridge.Pair) Concern {
 	named := "chat bridge " + b.Name + problem
 	c.adminScope = "rooms"
 	c.adminWording = &notify.Wording{Title: named + "room " + p.Room.Name, Name: p.Room.Name, Plural: named + "{n} rooms: {names}",
-		Detail: p.Error, Next: condition.BridgeFailing.Remedy}
+		Detail: p.Error, Next: condition.BridgeFailing.Remedy, AllClear: "chat bridge " + b.Name + " carries room " + p.Room.Name + " again"}
 	return c
 }

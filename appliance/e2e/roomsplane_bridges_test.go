@@ -104,7 +104,7 @@ func TestABridgesConnectionAndItsPairsAreSeparateCases(t *testing.T) {
 
 	p.bringUp()
 	r.Eventually("the message is sent", func() bool { return p.copies("hello") == 1 })
-	want = append(want, "recovered Resolved: chat bridge team is failing: .*")
+	want = append(want, "recovered Resolved: chat bridge team works again")
 	r.wantTitles(want...)
 
 	r.calling("DELETE", pair, nil)()

@@ -33,11 +33,7 @@ func (a *alert) body(id uuid.UUID, project bodyRef) *body {
 	if n := a.failuresInSummary(); n > 0 {
 		b.Data[failuresKey] = strconv.Itoa(n)
 	}
-	paragraphs := append([]string{title}, a.paragraphs()...)
-	if b.URL != nil { // alone on the last line, where channels that cut a long text keep it
-		paragraphs = append(paragraphs, *b.URL)
-	}
-	b.Text = strings.Join(slices.DeleteFunc(paragraphs, func(p string) bool { return p == "" }), "\n\n") + "\n"
+	b.Text = b.textOf(append([]string{title}, a.paragraphs()...))
 	return b
 }
 
@@ -153,11 +149,10 @@ func (a *alert) closingTitle() string {
 }
 
 func (e *entry) closingTitle() string {
-	prefix := "Closed: "
 	if e.Ending.Outcome == Recovered {
-		prefix = "Resolved: "
+		return cmp.Or(e.Ending.Title, "Resolved: "+cmp.Or(e.AllClear, e.Title, e.formerTitle()))
 	}
-	return cmp.Or(e.Ending.Title, prefix+cmp.Or(e.Title, e.formerTitle()))
+	return cmp.Or(e.Ending.Title, "Closed: "+cmp.Or(e.Title, e.formerTitle()))
 }
 
 // left returns what remains of an incident that ends in part.

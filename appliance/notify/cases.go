@@ -61,6 +61,8 @@ type Wording struct {
 	Name   string // in {names}
 	Detail string // the cause
 	Next   string // a command; may be empty
+	// AllClear is the title after a recovery, for a subject whose name not every channel may read. It may be empty.
+	AllClear string
 }
 
 // Outcome is how a case has ended.

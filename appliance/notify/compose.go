@@ -90,7 +90,30 @@ func (s *Service) bodyOf(g *Group, newest sample, id uuid.UUID, now time.Time) *
 		Collected: g.Collected, IsFollowUp: g.IsTold, FirstAt: g.FirstAt.UTC(), LastAt: g.LastAt.UTC(), Name: newest.Name,
 		Detail: newest.Detail, Data: newest.Links, URL: s.link(Page(newest.Trigger, g.ProjectSlug, newest.Links))}
 	b.Text = words(intro, &b)
+	if g.Trigger == NeedsAttention {
+		b.Text = eventText(intro, &b)
+	}
 	return &b
+}
+
+// eventText words an event as a needs_attention rule words its incidents, which leave ids to the message's data.
+func eventText(intro string, b *body) string {
+	paragraphs := []string{intro}
+	if !strings.Contains(intro, b.Detail) {
+		paragraphs = append(paragraphs, b.Detail)
+	}
+	if id := b.Data["command_id"]; id != "" {
+		paragraphs = append(paragraphs, nextStep("signalbox commands explain "+id))
+	}
+	return b.textOf(paragraphs)
+}
+
+// textOf joins paragraphs. The link stands alone on the last line, where channels that cut a long text keep it.
+func (b *body) textOf(paragraphs []string) string {
+	if b.URL != nil {
+		paragraphs = append(paragraphs, *b.URL)
+	}
+	return strings.Join(slices.DeleteFunc(paragraphs, func(p string) bool { return p == "" }), "\n\n") + "\n"
 }
 
 func encodeBody(subject string, b *body) (string, []byte, error) {

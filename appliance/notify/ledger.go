@@ -37,6 +37,7 @@ type entry struct {
 // facts are what an entry needs to word the end of its case, and to space its messages.
 type facts struct {
 	Title    string   `json:"title,omitempty"`
+	AllClear string   `json:"all_clear,omitempty"`
 	Pattern  string   `json:"pattern,omitempty"` // the name that the patterns of rules match
 	Audience audience `json:"audience,omitzero"`
 	Group    string   `json:"group,omitempty"` // set if its members share a cause

@@ -306,6 +306,7 @@ func (o *outlet) opened(c *Case, incident uuid.UUID) *entry {
 	e.Seen, e.Pattern = true, c.Occurrence.Name
 	words, readers := o.wording(o.route(c).catchAll, c)
 	e.Title, e.Audience = oneLine(cut(words.Title, maxTitle)), readers
+	e.AllClear = oneLine(cut(words.AllClear, maxTitle))
 	if c.SharesCause {
 		e.Group = c.Group
 	}

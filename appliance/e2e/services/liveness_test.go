@@ -183,6 +183,10 @@ func TestAnUncleanStopAndACrashLoopAreReportedAtOnceAndThenHourly(t *testing.T) 
 	crash(s, 40*time.Minute)
 	const first = "[default] Signalbox stopped unexpectedly and was down for up to 40m"
 	want(first)
+	text := s.Text(`SELECT body ->> '$.text' FROM notifications WHERE body ->> '$.data.condition' = 'unclean_stop'`)
+	if !strings.HasSuffix(text, "in its log and the system's.\n") {
+		t.Errorf("the text ends with fields: %q", text)
+	}
 	if n := s.Count(`SELECT count(*) FROM automation_runs`); n > 0 {
 		t.Errorf("an automation rule acted %d times", n)
 	}
