@@ -119,7 +119,7 @@ func BenchmarkServeBesideBaseline(b *testing.B) {
 	for side, binary := range []string{buildBinary(b), baseline} {
 		p := newProcess(b, binary)
 		p.args = []string{"--agent-rate-limits=false"}
-		p.env = []string{"SIGNALBOX_AGENT_COMMIT_DELAY=10ms"}[side:] // so that a turn outlasts the warm-up
+		p.env = []string{"SIGNALBOX_AGENT_COMMIT_DELAY=10ms"} // so that a turn outlasts the warm-up
 		p.start()
 		b.Cleanup(p.stop)
 		watchEverything(b, p)
