@@ -90,6 +90,8 @@ func TestDisablingAPersonEndsItsAgentsUnlessHandedOver(t *testing.T) {
 	r.want(404, "local", "GET /api/v1/connections/ann_bot")
 	if shown := r.want(200, "local", "GET /api/v1/room-agents/$ann_bot"); !strings.Contains(shown, "--hand-over-to") {
 		t.Errorf("the operator is not told why it is deaf: %s", shown)
+	} else if !strings.Contains(shown, "refused because its owner is disabled") || strings.Contains(shown, "roomagents rotate") {
+		t.Errorf("the refusal has the wrong cause: %s", shown)
 	}
 	for _, heir := range []string{"$ann", "$bob", "$absent", "nobody", ""} {
 		r.want(422, "local", "POST /api/v1/people/$bob/disable?hand_over_to="+heir)

@@ -86,6 +86,9 @@ func (a *API) agentDetail(c *call, g *room.Agent) (shape.RoomAgentDetail, error)
 	if len(out.Notes) == 0 && out.Connections == 0 { // /mcp has no id in its path
 		out.Notes = a.Refused.RoomAgents.ExplainUnknown(g.Name, &g.KeySetAt)
 	}
+	if g.Suspended { // Its key is refused like a wrong one, but a new key would not help.
+		out.Notes = []string{"Its key is refused because its owner is disabled or is a guest."}
+	}
 	if !seen.manages(g) { // they name addresses
 		out.Notes = nil
 	}
