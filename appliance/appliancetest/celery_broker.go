@@ -17,6 +17,7 @@ import (
 
 // CeleryBroker is an empty Redis that carries Celery's events.
 type CeleryBroker struct {
+	Info atomic.Value // the text of its reply to INFO; "" denies that command
 	// Refuses makes it deny subscriptions, as Redis does to a user without that permission.
 	Refuses atomic.Bool
 
@@ -49,7 +50,7 @@ func (s *Server) ListenToCeleryIn(project string) *CeleryBroker {
 
 func (b *CeleryBroker) serve(conn net.Conn) {
 	defer conn.Close()
-	replies := map[string]string{"SCAN": "*2\r\n+0\r\n*0", "SMEMBERS": "*0", "LLEN": ":0", "HLEN": ":0", "INFO": "-NOPERM",
+	replies := map[string]string{"SCAN": "*2\r\n+0\r\n*0", "SMEMBERS": "*0", "LLEN": ":0", "HLEN": ":0", "PING": "+PONG", "CLIENT": "-NOPERM",
 		"PSUBSCRIBE": "*3\r\n+psubscribe\r\n+*\r\n:1"}
 	for in := redis.NewConn(conn, 0, 0); ; {
 		command, err := redis.Strings(in.Receive())
@@ -57,6 +58,9 @@ func (b *CeleryBroker) serve(conn net.Conn) {
 			return
 		}
 		reply := replies[command[0]]
+		if command[0] == "INFO" {
+			reply = b.infoReply()
+		}
 		b.mu.Lock()
 		if command[0] == "PSUBSCRIBE" && b.Refuses.Load() {
 			reply = "-NOPERM"
@@ -66,6 +70,17 @@ func (b *CeleryBroker) serve(conn net.Conn) {
 		_, _ = io.WriteString(conn, reply+"\r\n")
 		b.mu.Unlock()
 	}
+}
+
+func (b *CeleryBroker) infoReply() string {
+	text, isSet := b.Info.Load().(string)
+	switch {
+	case !isSet:
+		text = "used_memory:1"
+	case text == "":
+		return "-NOPERM"
+	}
+	return fmt.Sprintf("$%d\r\n%s", len(text), text)
 }
 
 // Publish sends an event of a worker, dated by the server's clock.

@@ -16,7 +16,7 @@ func (v survey) pastOutages(engine string) (outages []notify.CaseID, err error) 
 		return nil, err
 	}
 	agents, queues, err := selectAgentsAndQueues(v.tx, v.project.No, engine)
-	outages = append(outages, v.brokerCase(engine), v.waitingRunsCase(engine))
+	outages = append(outages, v.brokerCase(engine), v.refusalCase(engine), v.waitingRunsCase(engine))
 	for i := range workers {
 		if workers[i].Engine == engine {
 			outages = append(outages, caseOf(condition.WorkerOffline, workers[i].ID))

@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
+	"signalbox/appliance/refusal"
 )
 
 func agentCase(row *condition.Condition, id uuid.UUID) notify.CaseID {
@@ -91,7 +92,20 @@ func (v survey) describeOfflineAgent(a *awaitedAgent, c *Concern) error {
 	c.explanation = "It was last seen at " + cmp.Or(a.lastSeenAt, a.offlineAt).UTC().Format(time.RFC3339) + "."
 	c.leads, c.atOnce, c.reword = true, true, asReleased(c.explanation, a.offlineAt, a.id)
 	c.links = map[string]string{"agent": a.name, "offline_since": a.offlineAt.UTC().Format(time.RFC3339)}
+	v.describeRefusal(a.id, a.offlineAt, c)
 	return v.describeDeadBeat(a, c)
+}
+
+// describeRefusal adds the cause to an outage if the server itself turns the agent away.
+func (v survey) describeRefusal(agentID uuid.UUID, offlineAt time.Time, c *Concern) {
+	r, isRefused := v.src.Refused.LastOf(agentID, offlineAt.Add(-leavesTogether))
+	if !isRefused {
+		return
+	}
+	c.explanation += " Signalbox refuses agent " + r.Name + ": " + r.Why + ". " + r.Remedy
+	if r.Cause == refusal.CauseClock {
+		c.causes = append(c.causes, probedCase(condition.Clock))
+	}
 }
 
 // describeDeadBeat names what the owner misses when the agent is that of Celery beat. A later run would show that beat is alive.

@@ -8,6 +8,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -18,8 +19,10 @@ import (
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/proposal"
+	"signalbox/appliance/refusal"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 	"signalbox/store"
@@ -50,6 +53,7 @@ type Concern struct {
 	Name     string
 	Title    string
 	Detail   string
+	Reason   string // a fixed word, where a condition has several forms
 	Next     string // the command that tells more; of trouble of the appliance, a sentence
 	Count    int64  // failures, or things that wait
 	Weight   int64  // of a failure group: its failures in the last 24 hours
@@ -69,6 +73,7 @@ type Sources struct {
 	Access        *access.Directory
 	Directory     *agent.Directory
 	Backlog       *task.Backlog
+	Refused       *refusal.Book // of the task queues' agents; may be nil
 	OfflineGrace  time.Duration // as for notifications
 	Notifications *notify.Service
 	Probes        []Probe
@@ -83,6 +88,13 @@ type Service struct {
 	src   Sources
 	start time.Time
 	began sync.Map // when a probe first found what it finds now, by its row, and when a runner was first missed, by its id
+	// open has the subjects of the open incidents at the watcher's last turn, by condition.
+	open atomic.Pointer[map[string][]notify.Subject]
+}
+
+// reported returns the subjects of a condition's open incidents.
+func (s *Service) reported(row *condition.Condition) []notify.Subject {
+	return optional.Value(s.open.Load())[row.Name]
 }
 
 // New makes a Service, at the start of the appliance.

@@ -17,6 +17,10 @@ func (v survey) brokerCase(engine string) notify.CaseID {
 	return notify.CaseID{Condition: condition.BrokerUnreachable.Name, Key: "broker-" + v.project.ID.String() + "-" + engine}
 }
 
+func (v survey) refusalCase(engine string) notify.CaseID {
+	return notify.CaseID{Condition: condition.BrokerRefusing.Name, Key: "refusing-" + v.project.ID.String() + "-" + engine}
+}
+
 // brokers makes one line for each engine, however many have noticed that its broker is down.
 func (v survey) brokers() error {
 	outages, err := broker.Outages(v.tx, v.project.No)
@@ -84,8 +88,8 @@ func (v survey) refusingBrokers() error {
 		if b.Writes.Refusal() == "" {
 			continue
 		}
-		c := Concern{ID: b.ID, Name: b.Target, Title: "the " + b.Engine + " broker refuses new tasks", Detail: b.Writes.Refusal(),
-			Since: b.RefusingSince}
+		c := Concern{Key: v.refusalCase(b.Engine).Key, ID: b.ID, Name: b.Target, Title: "the " + b.Engine + " broker refuses new tasks",
+			Detail: b.Writes.Refusal(), Since: b.RefusingSince}
 		c.pending, c.group = b.Error != "", b.Engine
 		c.links = map[string]string{"engine": b.Engine, "broker": b.Target}
 		v.add(condition.BrokerRefusing, c)
@@ -104,7 +108,9 @@ func (v survey) endOfRefusal(x notify.Subject) (notify.Ending, error) {
 	case all[i].Error != "", all[i].Writes.Refusal() != "":
 		return notify.Ending{}, nil
 	case all[i].Writes == broker.WritesUnknown:
-		return removed("", "Signalbox can no longer tell whether it does, because the broker does not answer INFO."), nil
+		return removed("", "Signalbox can no longer tell whether it does. "+all[i].Warning), nil
+	case all[i].Kind == broker.AMQP:
+		return recovered("the "+all[i].Engine+" broker accepts tasks again", "Tasks whose senders have stopped waiting must be sent again."), nil
 	}
 	return recovered("the "+all[i].Engine+" broker accepts tasks again", "Tasks that it has refused must be sent again."), nil
 }

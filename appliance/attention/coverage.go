@@ -43,11 +43,17 @@ var gapKinds = []Gap{
 		Next: "signalbox brokers show"},
 	{Kind: "events", Text: "Celery's events{in}: the broker is connected, but no worker's events come from it", Next: "signalbox brokers show"},
 	{Kind: "workers", Text: "Workers{in} that have no agent connection and send no Celery events", Next: "signalbox workers"},
+	{Kind: "solo", Text: "Workers{in} that are silent in a long task, as with --pool solo: a hang is noticed late, " +
+		"and so is a death unless the broker shows their connection closing", Next: "Give them an agent."},
+	{Kind: "event_gap", Text: "Tasks{in} that failed while Celery's events were not being read, as happened in the last 24 hours: " +
+		"Celery does not send them again", Next: "signalbox brokers show"},
 	{Kind: "schedules", Text: "Schedules{in} whose next run is not known", Next: "signalbox schedules list"},
 	{Kind: "beat", Text: "Celery beat{in}, if you run it: no agent reports its schedules", Next: "Give beat an agent with z4j-celerybeat."},
-	{Kind: "broker", Text: "Tasks{in} that are lost before a worker receives them: no broker is connected", Next: "signalbox brokers set --help"},
+	{Kind: "broker", Text: "Tasks{in} that are lost before a worker receives them, and a broker outage during long jobs: no broker is connected",
+		Next: "signalbox brokers set --help"},
 	{Kind: "sent", Text: "Tasks{in} that are lost before a worker receives them: no task-sent events come from the broker",
 		Next: "For Celery, turn on its events in Signalbox, and set task_send_sent_event = True in the application."},
+	{Kind: "refusals", Text: "Whether the broker{in} accepts new tasks: Signalbox lacks a permission or a setting to check that", Next: "signalbox brokers show"},
 	{Kind: "runners", Text: "Runners whose agents are not always_on: one that stops is noticed only when a message waits for it",
 		Next: "signalbox roomagents list"},
 	{Kind: "heartbeat", Text: "Signalbox itself: it sends no heartbeat to an outside monitor", Next: "Set server.heartbeat_url."},
@@ -119,11 +125,14 @@ func (t *tally) readProject(v survey) error {
 	if reads("workers") {
 		t.workers += p.watchedWorkers
 		gap("workers", p.workers > p.watchedWorkers)
+		gap("solo", p.hasSilentWorker)
 	}
 	if reads("queues") {
 		t.queues += p.queues
 		gap("tasks", p.hasBroker && !p.listens && !p.hasAgent)
 		gap("events", p.listens && !p.hearsWorkers)
+		gap("event_gap", p.listens && p.missedEvents)
+		gap("refusals", p.mayHideRefusal)
 		gap("broker", !p.hasBroker && p.hasAgent)
 		gap("sent", p.hasBroker && p.hasAgent && !p.listens || p.listens && p.missesSending)
 	}

@@ -1,6 +1,10 @@
 package attention
 
 import (
+	"slices"
+	"time"
+
+	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/store"
 )
@@ -16,6 +20,9 @@ type setup struct {
 	listens, hearsWorkers bool // through Celery's events
 	missesSending         bool // the latest Celery tasks were first heard of when a worker had them
 	usesCelery, knowsBeat bool
+	hasSilentWorker       bool // that counts as online, because it seems to run a task in a solo pool
+	missedEvents          bool // lately, of workers for which no agent makes up
+	mayHideRefusal        bool
 }
 
 func (s setup) inUse() bool { return s.hasAgent || s.hasBroker || s.workers+s.schedules+s.queues > 0 }
@@ -40,6 +47,12 @@ EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = 'celery')
 EXISTS (SELECT 1 FROM schedules WHERE project_no = ?1 AND scheduler = 'celery-beat' AND deleted_at IS NULL)
 	OR EXISTS (SELECT 1 FROM agents WHERE project_no = ?1 AND revoked_at IS NULL AND instr(scheduler_adapters, '"celery-beat"'))`
 
+	sqlUnheard = `SELECT EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent
+	WHERE project_no = ?1 AND offline_since IS NULL AND state = 'online' AND by_stream AND last_heartbeat < ?2),
+EXISTS (SELECT 1 FROM event_stream_gaps WHERE project_no = ?1 AND until > ?3) AND (
+	EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since IS NULL AND by_stream)
+	OR EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since > ?3 AND by_stream))`
+
 	sqlMissesSending = `SELECT coalesce(max(kind = 'task.received') AND NOT max(kind = 'task.sent'), 0) FROM (SELECT kind, engine
 FROM events INDEXED BY events_identity WHERE project_no = ? ORDER BY occurred_at DESC LIMIT 1000) w WHERE engine = 'celery'`
 )
@@ -58,6 +71,15 @@ func selectSetup(tx store.Reader, projectNo int64) (s setup, err error) {
 	if err != nil {
 		return s, err
 	}
+	err = tx.QueryRow(sqlUnheard, projectNo, tx.Now().Add(-time.Minute), tx.Now().Add(-overFor)).Scan(&s.hasSilentWorker, &s.missedEvents)
+	if err != nil {
+		return s, err
+	}
+	brokers, err := broker.OfProject(tx, projectNo)
+	if err != nil {
+		return s, err
+	}
+	s.mayHideRefusal = slices.ContainsFunc(brokers, func(b broker.Broker) bool { return b.MayHideRefusal() })
 	err = tx.QueryRow(sqlReporters, projectNo).Scan(&s.queues, &s.hasAgent, &s.hasBroker, &s.listens, &s.hearsWorkers, &s.usesCelery, &s.knowsBeat)
 	s.hearsWorkers = s.hearsWorkers || hasStreamWorker
 	return s, err

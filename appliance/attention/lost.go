@@ -70,7 +70,7 @@ func (v survey) missing(state string, row *condition.Condition) error {
 			c.Detail += ". What happened is unknown: more tasks are gone than the workers are known to have started, " +
 				"so the broker may have lost them"
 			c.stage, c.stageGrows, isCase = stageAt(losses[0]), true, true
-			c.causes = []notify.CaseID{v.brokerCase(broker.Celery)}
+			c.causes = []notify.CaseID{v.brokerCase(broker.Celery), v.refusalCase(broker.Celery)}
 		} else {
 			c.Detail += ". Signalbox cannot tell whether they ran unheard or the broker lost them, so this raises no alert"
 		}
@@ -100,7 +100,7 @@ func stageAt(t time.Time) string { return fmt.Sprintf("%020d", t.UnixMicro()) }
 
 // outagesOfEngine returns the cases of an engine's broker and of its workers that are down.
 func (v survey) outagesOfEngine(engine string) ([]notify.CaseID, error) {
-	causes := []notify.CaseID{v.brokerCase(engine)}
+	causes := []notify.CaseID{v.brokerCase(engine), v.refusalCase(engine)}
 	down, err := task.DownWorkers(v.tx, v.project.No)
 	for i := range down {
 		if down[i].Engine == engine {

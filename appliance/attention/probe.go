@@ -47,6 +47,11 @@ func (v survey) probe(ctx context.Context, p Probe) error {
 	return nil
 }
 
+// probedCase names the case of a probe that has the default key.
+func probedCase(row *condition.Condition) notify.CaseID {
+	return notify.CaseID{Condition: row.Name, Key: "trouble-" + row.Name}
+}
+
 func (v survey) addFinding(row *condition.Condition, key string, f Finding) {
 	if f.Text == "" {
 		v.began.Delete(row)
@@ -54,7 +59,7 @@ func (v survey) addFinding(row *condition.Condition, key string, f Finding) {
 	}
 	first, _ := v.began.LoadOrStore(row, v.src.Clock.Now())
 	text := strings.TrimSpace(f.Text + " " + f.Remedy)
-	c := Concern{Key: cmp.Or(key, "trouble-"+row.Name), Detail: text, Next: text, Since: cmp.Or(f.Since, first.(time.Time)), LastAt: f.LastAt, Finding: f}
+	c := Concern{Key: cmp.Or(key, probedCase(row).Key), Detail: text, Next: text, Since: cmp.Or(f.Since, first.(time.Time)), LastAt: f.LastAt, Finding: f}
 	c.stage, c.causes = f.Stage, v.causesOf(row)
 	if f.NeedsNetwork {
 		c.delay = bootTime

@@ -58,7 +58,7 @@ func (v survey) outagesBehindQueue(engine, queue string) (causes []notify.CaseID
 		return w.Engine != engine || queue != "" && len(w.Queues) > 0 && !slices.Contains(w.Queues, queue)
 	})
 	isServed := slices.ContainsFunc(workers, func(w task.Worker) bool { return w.State == "online" && (queue == "" || len(w.Queues) > 0) })
-	causes = append(causes, v.brokerCase(engine))
+	causes = append(causes, v.brokerCase(engine), v.refusalCase(engine))
 	for i := 0; !isServed && i < len(workers); i++ {
 		if workers[i].Down() {
 			causes = append(causes, caseOf(condition.WorkerOffline, workers[i].ID))

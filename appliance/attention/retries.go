@@ -71,13 +71,13 @@ func (v survey) retriedTasks(from time.Time, except []string) error {
 		s := retriesSinceResult(minutes[name])
 		usual := sumOf(dayBefore[name]).Plus(sumOf(minutes[name][:s.first]))
 		if s.isOutage(usual) {
-			err = v.retriedTask(name, s, from)
+			err = v.retriedTask(name, s, from, usual)
 		}
 	}
 	return err
 }
 
-func (v survey) retriedTask(name string, s retryStreak, from time.Time) error {
+func (v survey) retriedTask(name string, s retryStreak, from time.Time, usual trend.Outcomes) error {
 	c := Concern{Key: v.surgeCase(name).Key, Of: "task", Name: name, Count: s.retries}
 	c.Since = from.Add(time.Duration(s.first) * time.Minute)
 	c.LastAt = from.Add(time.Duration(s.last) * time.Minute)
@@ -92,7 +92,12 @@ func (v survey) retriedTask(name string, s retryStreak, from time.Time) error {
 	if err != nil {
 		return err
 	}
-	if headline != "" {
+	switch isPlain := task.IsPlainRetry(headline); {
+	case isPlain && usual.Succeeded == 0: // It may be polling, and nothing says for how long it usually does.
+		return nil
+	case isPlain:
+		c.Detail = "it has retried for " + human.Span(c.LastAt.Sub(c.Since)) + ", far more often than it usually needs"
+	case headline != "":
 		c.headline = c.Title + ": " + headline
 		c.Detail = "newest error: " + headline + "; " + c.Detail
 	}

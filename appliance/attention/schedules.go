@@ -38,7 +38,7 @@ func (v survey) schedulesWithGaps() (listed map[int64]bool, err error) {
 		c := Concern{Key: v.overdueKey(s.ID.String()), ID: s.ID, Name: s.Name,
 			Title: s.Explained.Title(s.Name), Detail: s.Explained.Why, Next: s.Explained.Trigger, Count: int64(s.Missing), Since: s.Since}
 		c.links = scheduleLinks(&s.Schedule, s.Explained.ScheduledFor)
-		c.causes = []notify.CaseID{v.brokerCase(s.Engine)}
+		c.causes = []notify.CaseID{v.brokerCase(s.Engine), v.refusalCase(s.Engine)}
 		c.reword = asReleased(s.Explained.String(), v.tx.Now(), s.ID)
 		v.add(condition.ScheduleOverdue, c)
 	}

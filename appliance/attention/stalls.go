@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
@@ -20,27 +22,35 @@ func (v survey) stalledQueues() error {
 		return err
 	}
 	growing, err := task.GrowingQueues(v.tx, v.project.No, v.src.Backlog)
-	if err != nil || len(stalled)+len(growing) == 0 {
+	if err != nil || len(stalled)+len(growing)+len(v.reported(condition.QueueStalled)) == 0 {
 		return err
 	}
 	unserved, err := task.UnservedQueues(v.tx, v.project.No, v.src.Backlog)
 	if err != nil {
 		return err
 	}
+	var covered []uuid.UUID // That a queue has no worker says all.
+	for _, q := range unserved {
+		covered = append(covered, q.ID)
+	}
+	addOnce := func(q *task.StalledQueue, c Concern) error {
+		if slices.Contains(covered, q.ID) {
+			return nil
+		}
+		covered = append(covered, q.ID)
+		return v.addStall(q, c)
+	}
 	for _, q := range stalled {
-		if err := v.addStall(&q, stallConcern(&q, v.tx.Now()), unserved); err != nil {
+		if err := addOnce(&q, stallConcern(&q, v.tx.Now())); err != nil {
 			return err
 		}
 	}
 	for _, q := range growing {
-		if slices.ContainsFunc(stalled, func(s task.StalledQueue) bool { return s.ID == q.ID }) {
-			continue
-		}
-		if err := v.addStall(&q.StalledQueue, behindConcern(&q, v.tx.Now()), unserved); err != nil {
+		if err := addOnce(&q.StalledQueue, behindConcern(&q, v.tx.Now())); err != nil {
 			return err
 		}
 	}
-	return nil
+	return v.queuesStillBehind(covered)
 }
 
 func stallConcern(q *task.StalledQueue, now time.Time) Concern {
@@ -56,8 +66,7 @@ func stallConcern(q *task.StalledQueue, now time.Time) Concern {
 	return c
 }
 
-// addStall gives no entry of its own to a queue that is listed as having no worker.
-func (v survey) addStall(q *task.StalledQueue, c Concern, unserved []task.UnservedQueue) (err error) {
+func (v survey) addStall(q *task.StalledQueue, c Concern) (err error) {
 	c.Next, err = v.nextForStall(q)
 	if err != nil {
 		return err
@@ -66,15 +75,11 @@ func (v survey) addStall(q *task.StalledQueue, c Concern, unserved []task.Unserv
 	if err != nil {
 		return err
 	}
-	c.causes = append(c.causes, caseOf(condition.QueueUnserved, q.ID), v.brokerCase(q.Engine))
+	c.causes = append(c.causes, caseOf(condition.QueueUnserved, q.ID), v.brokerCase(q.Engine), v.refusalCase(q.Engine))
 	for _, w := range q.Down {
 		c.causes = append(c.causes, caseOf(condition.WorkerOffline, w.ID))
 	}
-	if slices.ContainsFunc(unserved, func(u task.UnservedQueue) bool { return u.ID == q.ID }) {
-		v.addCase(condition.QueueStalled, c)
-	} else {
-		v.add(condition.QueueStalled, c)
-	}
+	v.add(condition.QueueStalled, c)
 	return nil
 }
 

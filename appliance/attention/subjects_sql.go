@@ -27,6 +27,13 @@ CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no CROSS JOIN agents a 
 WHERE w.project_no = ? AND w.offline_since > ? AND a.id = ? ORDER BY w.offline_since DESC`, projectNo, since, agentID)
 }
 
+// selectAgentOfWorker returns uuid.Nil for a worker without a connection of its own.
+func selectAgentOfWorker(tx store.Reader, workerID uuid.UUID) (id uuid.UUID, err error) {
+	err = tx.QueryRow(`SELECT a.id FROM workers w CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no
+CROSS JOIN agents a ON a.agent_no = s.agent_no WHERE w.id = ?`, workerID).Scan(&id)
+	return id, store.NoRowIsZero(err)
+}
+
 // selectAgentsIfAllAway returns the agents of an engine, unless one of them is online.
 func selectAgentsIfAllAway(tx store.Reader, projectNo int64, engine string) ([]uuid.UUID, error) {
 	return store.Column[uuid.UUID](tx, `WITH own AS (SELECT id, state, offline_since FROM agents

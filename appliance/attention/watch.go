@@ -87,6 +87,7 @@ func (w *Watcher) Turn(ctx context.Context) error {
 	now := src.Clock.Elapsed()
 	w.standstill.notice(now, time.Since(w.standstill.began))
 	open := src.Notifications.OpenSubjects()
+	w.service.open.Store(&open)
 	due := w.dueRows(open, now)
 	found := w.service.check(ctx, everything, func(row *condition.Condition) bool { return due[row] }, true)
 	if ctx.Err() != nil {

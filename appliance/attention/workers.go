@@ -55,7 +55,7 @@ func (v survey) downWorker(w *task.Worker) error {
 	if err != nil {
 		return err
 	}
-	c.causes = []notify.CaseID{{Condition: condition.WorkerCrashLoop.Name, Key: loop}}
+	c.causes = []notify.CaseID{{Condition: condition.WorkerCrashLoop.Name, Key: loop}, v.refusalCase(w.Engine)}
 	if w.MayOnlyBeBusy() {
 		c.headline = "worker " + w.Name + " has stopped responding"
 	}
@@ -63,6 +63,11 @@ func (v survey) downWorker(w *task.Worker) error {
 	c.links = map[string]string{"worker": w.Name, "engine": w.Engine, "reason": string(w.OfflineReason),
 		"offline_since": w.OfflineSince.UTC().Format(time.RFC3339)}
 	c.reword = asReleased(c.explanation, *w.OfflineSince, w.ID)
+	agentID, err := selectAgentOfWorker(v.tx, w.ID)
+	if err != nil {
+		return err
+	}
+	v.describeRefusal(agentID, *w.OfflineSince, &c)
 	projectNo := v.project.No
 	c.complete = func(tx store.Reader, x *notify.Case) error {
 		held, err := task.HoldingsOf(tx, projectNo, w)
@@ -120,6 +125,7 @@ func (v survey) crashLoops() error {
 		w := &workers[i]
 		c := Concern{ID: w.ID, Name: w.Name}
 		c.Detail, c.Since = describe(w)
+		c.causes = []notify.CaseID{v.refusalCase(w.Engine)}
 		c.headline = fmt.Sprintf("worker %s keeps dying: %d times in a row", w.Name, w.Crashes)
 		c.Key, err = v.crashLoopKey(w)
 		if err != nil {

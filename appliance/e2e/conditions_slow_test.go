@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,10 +72,30 @@ func TestAQueueThatFallsBehindIsOneIncident(t *testing.T) {
 	q.restart()
 	q.run(7, -5)
 	q.wantMessages("falling behind")
+	if c := q.entry(); c == nil || !strings.Contains(c.Title, "still behind") || c.Reason != "falling_behind" {
+		t.Errorf("while it has not drained, the list has %+v", c)
+	}
 	q.depth = 10
 	q.run(1, 0)
+	if c := q.entry(); c != nil {
+		t.Errorf("after it has drained, the list has %+v", c)
+	}
 	q.awaitEnd()
 	q.wantMessages("falling behind", "Resolved: queue mail is no longer behind")
+}
+
+func TestAQueueOfLongTasksCanFallBehind(t *testing.T) {
+	t.Parallel()
+	q := newBusyQueue(t)
+	for i := range 3 {
+		q.report(q.event("celery", "task.succeeded", fmt.Sprint(i), `{"runtime_ms":720000,"task_name":"render","worker":"w"}`),
+			q.event("celery", "task.started", fmt.Sprint(i+1), `{"task_name":"render","worker":"w"}`))
+		for range 6 {
+			q.depth += 6
+			q.pass(2 * time.Minute)
+		}
+	}
+	q.wantMessages("queue mail is falling behind")
 }
 
 func TestALongJobAndItsBacklogAreNoIncident(t *testing.T) {
@@ -87,12 +108,13 @@ func TestALongJobAndItsBacklogAreNoIncident(t *testing.T) {
 	q.wantMessages()
 }
 
-// retryFor reports three retries a minute.
+// retryFor reports three retries a minute, and as many of a task that polls and has no history.
 func (r *conditionRig) retryFor(minutes int, name string, report func(...agentclient.Event)) {
 	for range minutes {
 		var events []agentclient.Event
 		for range 3 {
-			events = append(events, r.event("celery", "task.retried", uuid.NewString(), `{"reason":"OSError('gateway down')","task_name":"`+name+`"}`))
+			events = append(events, r.event("celery", "task.retried", uuid.NewString(), `{"reason":"OSError('gateway down')","task_name":"`+name+`"}`),
+				r.event("celery", "task.retried", uuid.NewString(), `{"reason":"Retry(Retry(...), None, 20)","task_name":"polls"}`))
 		}
 		report(events...)
 		r.pass(time.Minute)

@@ -22,6 +22,9 @@ type Reason struct {
 	Lasting bool
 }
 
+// CauseClock is the cause of refusing a frame that is well signed, but at a time too far from ours.
+const CauseClock = "clock"
+
 // Refusal is one time that a peer was turned away.
 type Refusal struct {
 	Reason
@@ -156,6 +159,15 @@ func (b *Book) Latest(cause string, within time.Duration) (latest Refusal, at ti
 		}
 	}
 	return latest, latest.at, found
+}
+
+// LastOf returns a peer's newest refusal, unless that came before the time.
+func (b *Book) LastOf(peer uuid.UUID, since time.Time) (last Refusal, found bool) {
+	list := b.recent(peer, keptFor)
+	if peer == uuid.Nil || len(list) == 0 || list[0].at.Before(since) {
+		return Refusal{}, false
+	}
+	return list[0], true
 }
 
 func (b *Book) recent(peer uuid.UUID, within time.Duration) []Refusal {

@@ -14,8 +14,8 @@ import (
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/ops/doctor"
+	"signalbox/appliance/refusal"
 	"signalbox/store"
-	"signalbox/transport/agentconn"
 )
 
 // buildConditions makes the plane that finds what needs a person, over all planes before it.
@@ -26,6 +26,7 @@ func buildConditions(_ context.Context, b *base, s *services) (plane, error) {
 		Access:        s.access,
 		Directory:     s.agents.directory,
 		Backlog:       s.agents.backlog,
+		Refused:       s.agents.refused,
 		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),
 		Notifications: s.notifications.service,
 		Probes:        probes(b, s),
@@ -121,9 +122,9 @@ func (b *base) noticed(c doctor.Check) probeFunc {
 
 // checkClocks reads the refusals, which forget a wrong clock as soon as its agent gets in.
 func (p *agents) checkClocks(context.Context) (attention.Finding, error) {
-	r, at, found := p.refused.Latest(agentconn.CauseClock, doctor.NoticeLasts)
+	r, at, found := p.refused.Latest(refusal.CauseClock, doctor.NoticeLasts)
 	if !found || date.Behind(p.clock) { // then the fault is the server's, which has its own alert
 		return attention.Finding{}, nil
 	}
-	return attention.Finding{Text: fmt.Sprintf("Agent %s is refused: %s.", r.Name, r.Why), Remedy: r.Remedy, LastAt: at}, nil
+	return attention.Finding{Text: fmt.Sprintf("Agent %s is refused: %s.", r.Name, r.Why), Remedy: r.Remedy, LastAt: at, Amount: r.Name}, nil
 }

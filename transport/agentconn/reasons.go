@@ -42,9 +42,6 @@ func tooManySessions(l LPLimits) refusal.Reason {
 		Remedy: "Raise agent.longpoll_sessions_per_agent or agent.longpoll_sessions.", Lasting: true}
 }
 
-// CauseClock is the cause of refusing a frame that is well signed, but at a time too far from ours.
-const CauseClock = "clock"
-
 // unverified explains a signature-class error of a frame from the named agent.
 func unverified(err error, name string) refusal.Reason {
 	var off *agentwire.ClockError
@@ -54,7 +51,7 @@ func unverified(err error, name string) refusal.Reason {
 		if off.Ahead < 0 {
 			direction = "behind"
 		}
-		return refusal.Reason{Cause: CauseClock, Remedy: "Synchronize the clocks of both machines, for example with NTP.",
+		return refusal.Reason{Cause: refusal.CauseClock, Remedy: "Synchronize the clocks of both machines, for example with NTP.",
 			Why: fmt.Sprintf("its clock is %.0f s %s the server's, and %.0f s are allowed", off.Ahead.Abs().Seconds(), direction, agentwire.MaxSkew.Seconds())}
 	case errors.Is(err, agentwire.ErrSignature):
 		return refusal.Reason{Cause: "secret", Why: "its token is valid, but its signing secret is stale or belongs to another project",

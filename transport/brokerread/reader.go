@@ -1,4 +1,4 @@
-// Package brokerread counts the queues of Redis and RabbitMQ, and listens to Celery's events. It takes no task and publishes nothing,
+// Package brokerread counts the queues of Redis and RabbitMQ, and listens to Celery's events. It takes no task and sends none,
 // and passes on no text of a broker or a library.
 package brokerread
 
@@ -33,11 +33,12 @@ const errLogin refusal = "refuses the user name or password"
 var tooManyQueues = fmt.Sprintf("Only %d queues are counted.", broker.MaxQueues)
 
 type reader struct {
-	settings broker.Settings
-	session  session
-	conn     net.Conn       // nil: not connected
-	address  broker.Address // of the latest connection
-	master   string         // its host, if it led through a Sentinel
+	settings  broker.Settings
+	session   session
+	conn      net.Conn       // nil: not connected
+	address   broker.Address // of the latest connection
+	master    string         // its host, if it led through a Sentinel
+	publisher rabbitPublisher
 }
 
 // Open returns a reader that connects when it is first used.
@@ -155,6 +156,7 @@ func (r *reader) disconnect() {
 
 // Close implements broker.Reader.
 func (r *reader) Close() {
+	r.publisher.close()
 	if conn := r.conn; conn != nil {
 		defer time.AfterFunc(time.Second, func() { conn.Close() }).Stop()
 		r.session.end()

@@ -38,8 +38,11 @@ type redisSession struct {
 	lists       []celeryList // those that were not empty at the last count; nil: that may have missed messages
 	listedOfOne int
 
-	info             redisInfo // of the last read; nil: it gave none
-	readsWithoutInfo int       // that are still to come
+	info                redisInfo // of the last read; nil: it gave none
+	readsWithoutInfo    int       // that are still to come
+	readsWithoutPing    int       // likewise
+	deniesPing          bool
+	readsWithoutClients int
 }
 
 func newRedis(s broker.Settings) *redisSession {

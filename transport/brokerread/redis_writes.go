@@ -87,26 +87,45 @@ func (r *redisSession) readWrites() (broker.Writes, error) {
 }
 
 // isStoppedByDisk asks with PING, which Redis refuses whenever a failed save stops writes. Whether it does depends on a setting.
+// It also asks now and then while all is well, so that a missing permission is known before it matters.
 func (r *redisSession) isStoppedByDisk() (bool, error) {
-	if r.info["rdb_last_bgsave_status"] != "err" && r.info["aof_last_write_status"] != "err" {
+	hasFailed := r.info["rdb_last_bgsave_status"] == "err" || r.info["aof_last_write_status"] == "err"
+	if !hasFailed && r.readsWithoutPing > 0 {
+		r.readsWithoutPing--
 		return false, nil
 	}
+	r.readsWithoutPing = infoPause
 	_, err := r.conn.Do("PING")
 	code, isRefused := errorCode(err)
+	r.deniesPing = code == "NOPERM"
 	if !isRefused {
 		return false, err
 	}
-	return code == "MISCONF" || r.info.number("errorstat_MISCONF") > 0, nil
+	return hasFailed && (code == "MISCONF" || r.info.number("errorstat_MISCONF") > 0), nil
 }
+
+const (
+	withoutInfo = "Signalbox cannot tell whether Redis accepts tasks, because it does not answer INFO: the user needs +info and +ping."
+	withoutPing = "Signalbox may not notice when Redis cannot save, because it does not answer PING: the user needs +ping."
+)
 
 // addWrites completes a reading. A proxy may close the connection at INFO, which is no outage. But where INFO has worked, its
 // failure is that of the read.
 func (r *reader) addWrites(session *redisSession, reading *broker.Reading) (err error) {
 	reading.Writes, err = session.readWrites()
-	if err == nil || session.info != nil {
+	if err != nil && session.info != nil {
 		return err
 	}
-	session.readsWithoutInfo = infoPause
-	r.disconnect()
+	if err != nil {
+		session.readsWithoutInfo = infoPause
+		r.disconnect()
+	}
+	switch {
+	case session.info == nil:
+		reading.Warning = strings.TrimSpace(reading.Warning + " " + withoutInfo)
+	case session.deniesPing:
+		reading.Warning = strings.TrimSpace(reading.Warning + " " + withoutPing)
+		reading.WritesArePartial = true
+	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package brokerread
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -31,7 +32,7 @@ func openWithInfo(t *testing.T, ping string, infos []string) broker.Reader {
 			if err != nil {
 				return
 			}
-			reply := map[string]string{"SMEMBERS": "*0", "PING": ping}[command[0]]
+			reply := map[string]string{"SMEMBERS": "*0", "PING": cmp.Or(ping, "+PONG")}[command[0]]
 			if command[0] == "INFO" {
 				reply = infos[min(int(asked.Add(1)), len(infos))-1]
 			}
@@ -81,5 +82,33 @@ func TestInfoShowsWhetherRedisTakesTasks(t *testing.T) {
 		if string(first.Writes+" "+second.Writes) != c.want || first.Error+second.Error != "" {
 			t.Errorf("%s: %+v, then %+v; want %q", name, first, second, c.want)
 		}
+	}
+}
+
+func TestAMissingPermissionIsNamed(t *testing.T) {
+	t.Parallel()
+	healthy := infoReply("used_memory:1")
+	for want, r := range map[string]broker.Reader{
+		withoutInfo:   openWithInfo(t, "", []string{"-NOPERM"}),
+		withoutPing:   openWithInfo(t, "-NOPERM", []string{healthy}),
+		"key prefix.": openWithInfo(t, "", []string{healthy}),
+	} {
+		for range 2 {
+			if got := r.Read(t.Context(), nil); !strings.HasSuffix(got.Warning, want) || got.WritesArePartial != (want == withoutPing) {
+				t.Errorf("%+v, want the warning %q", got, want)
+			}
+		}
+	}
+}
+
+func TestOnlyTheConnectionsOfWorkersAreKept(t *testing.T) {
+	t.Parallel()
+	got := parseClients(`id=3 addr=127.0.0.1:49246 name= age=22 idle=9 flags=N db=0 sub=0 psub=0 cmd=brpop user=default
+id=4 addr=127.0.0.1:49262 name= age=22 idle=9 flags=N db=0 sub=0 psub=0 cmd=exec user=default
+id=5 addr=127.0.0.1:49264 name= age=22 idle=1 flags=b db=1 sub=0 psub=0 cmd=brpop user=default
+id=8 addr=127.0.0.1:49274 name= age=20 idle=20 flags=P db=0 sub=0 psub=1 cmd=psubscribe user=default
+`, "0")
+	if want := "[{3 9s true} {8 20s false}]"; fmt.Sprint(got) != want {
+		t.Errorf("%v, want %s", got, want)
 	}
 }

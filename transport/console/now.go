@@ -157,6 +157,8 @@ func concernState(c shape.Concern) string {
 		return "offline"
 	case c.Trigger == "queue_unserved":
 		return "no worker"
+	case c.Reason == "falling_behind":
+		return "behind"
 	case c.Trigger == "queue_stalled":
 		return "stalled"
 	case c.Trigger == "job_failed":

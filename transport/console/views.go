@@ -74,7 +74,7 @@ func tone(state any) string {
 		"no worker", "gone", "files missing", "wrong folder":
 		return "bad"
 	case "pending", "waiting", "buffered", "queued", "received", "retry", "paused", "deaf", "stale", "draining", "stalled", "not listening",
-		"no help", "single", "shared", "unread", "unproven", "unlisted", "needs consent", "orphaned", "suspended":
+		"behind", "no help", "single", "shared", "unread", "unproven", "unlisted", "needs consent", "orphaned", "suspended":
 		return "waits"
 	case "started", "running", "working", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting", "previewing", "due",
 		"downloading":

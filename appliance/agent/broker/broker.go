@@ -1,5 +1,5 @@
 // Package broker knows how a project's brokers are: by reading those that the project names, and from what agents report of
-// their own connections. It also listens to Celery's events. Nothing here publishes to a broker or takes a task from it.
+// their own connections. It also listens to Celery's events. Nothing here sends a task to a broker or takes one from it.
 package broker
 
 import (
@@ -80,13 +80,14 @@ type Count struct {
 
 // Reading is the outcome of one read. Its texts quote neither the broker nor a library.
 type Reading struct {
-	Counts   []Count             // of the queues that the broker has
-	Hosts    map[string]string   // of workers, by name
-	Unacked  []string            // ids of the Celery tasks that workers have taken and not acknowledged
-	Reserved []task.ReservedTask // those of them that are due
-	Writes   Writes
-	Error    string // as in Broker
-	Warning  string // whole sentences
+	Counts           []Count             // of the queues that the broker has
+	Hosts            map[string]string   // of workers, by name
+	Unacked          []string            // ids of the Celery tasks that workers have taken and not acknowledged
+	Reserved         []task.ReservedTask // those of them that are due
+	Writes           Writes
+	WritesArePartial bool   // see Intake
+	Error            string // as in Broker
+	Warning          string // whole sentences
 }
 
 // Reader reads one broker. It may keep a connection from one call to the next, and is used by one goroutine at a time.
@@ -95,6 +96,10 @@ type Reader interface {
 	Read(ctx context.Context, names []string) Reading
 	// List returns the Celery tasks in the queues of the last Read; nil if the broker does not show them.
 	List(ctx context.Context) *task.Listing
+	// Connections returns those of Celery's workers; nil if the broker does not show them. It follows a successful Read.
+	Connections(ctx context.Context) []task.BrokerConnection
+	// TryPublishing sends an empty message that nobody gets, if the broker is RabbitMQ. It follows a successful Read.
+	TryPublishing(ctx context.Context) Writes
 	Close()
 }
 

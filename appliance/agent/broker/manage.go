@@ -81,7 +81,7 @@ func (s *Service) Set(ctx context.Context, who access.Principal, p access.Projec
 	}
 	reader := s.open(&b)
 	defer reader.Close()
-	reading := read(ctx, reader, &b, names)
+	reading := s.read(ctx, reader, &b, names)
 	err = s.o.Store.Update(ctx, "set broker", func(tx *store.Tx) error {
 		stored, err := selectBroker(tx, p.No, b.Engine)
 		if err = store.NoRowIsZero(err); err != nil {

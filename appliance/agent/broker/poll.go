@@ -20,6 +20,8 @@ const (
 	Interval = 10 * time.Second
 	// readTimeout is shorter, so that a broker that hangs does not delay the others.
 	readTimeout = 8 * time.Second
+	// connectionsTimeout is the rest of the interval.
+	connectionsTimeout = Interval - readTimeout
 )
 
 // changed is woken when a broker was set or removed.
@@ -94,7 +96,7 @@ func (s *Service) poll(ctx context.Context, reader Reader, b *Broker) error {
 		return err
 	}
 	wantsListing := b.Engine == Celery && s.o.Router.WantsListing(b.ProjectNo)
-	reading := read(ctx, reader, b, names)
+	reading := s.read(ctx, reader, b, names)
 	if ctx.Err() != nil { // the server stops, which says nothing about the broker
 		return nil
 	}
@@ -106,12 +108,28 @@ func (s *Service) poll(ctx context.Context, reader Reader, b *Broker) error {
 		return s.record(tx, &stored, reading)
 	})
 	if b.Events {
-		s.o.Router.Reserved(b.ProjectNo, reading.Reserved)
+		s.o.Router.Consumed(b.ProjectNo, s.consumption(ctx, reader, b, &reading))
 	}
 	if wantsListing && reading.Error == "" {
 		s.list(ctx, reader, b)
 	}
 	return err
+}
+
+// consumption is what tells a silent worker that is busy from one that is gone.
+func (s *Service) consumption(ctx context.Context, reader Reader, b *Broker, r *Reading) task.Consumption {
+	c := task.Consumption{Reserved: r.Reserved, Consumers: map[string]int64{}}
+	for _, count := range r.Counts {
+		if count.Consumers != nil {
+			c.Consumers[count.Queue] = *count.Consumers
+		}
+	}
+	if r.Error == "" && s.o.Router.MayHaveSoloWorkers(b.ProjectNo) {
+		ctx, cancel := context.WithTimeout(ctx, connectionsTimeout)
+		defer cancel()
+		c.Connections = reader.Connections(ctx)
+	}
+	return c
 }
 
 // list passes on which tasks the broker holds.
@@ -134,18 +152,24 @@ const undecryptableURL = "has a URL that the master secret cannot decrypt: add t
 
 type undecryptable struct{}
 
-func (undecryptable) Close()                             {}
-func (undecryptable) List(context.Context) *task.Listing { return nil }
+func (undecryptable) Close()                                              {}
+func (undecryptable) List(context.Context) *task.Listing                  { return nil }
+func (undecryptable) Connections(context.Context) []task.BrokerConnection { return nil }
+func (undecryptable) TryPublishing(context.Context) Writes                { return WritesUnknown }
 func (undecryptable) Read(context.Context, []string) Reading {
 	return Reading{Error: undecryptableURL}
 }
 
-func read(ctx context.Context, reader Reader, b *Broker, known []string) Reading {
+func (s *Service) read(ctx context.Context, reader Reader, b *Broker, known []string) Reading {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	names := slices.DeleteFunc(slices.Concat(b.Queues, known), func(name string) bool { return !IsQueueName(name) })
 	slices.Sort(names)
-	return reader.Read(ctx, slices.Compact(names))
+	reading := reader.Read(ctx, slices.Compact(names))
+	if b.Kind == AMQP && reading.Error == "" {
+		s.checkAlarms(ctx, reader, b, &reading)
+	}
+	return reading
 }
 
 func (b *Broker) endOutage() { b.FailingSince, b.Alerted = time.Time{}, false }
@@ -157,6 +181,7 @@ func (s *Service) record(tx *store.Tx, b *Broker, r Reading) error {
 	if r.Error == "" {
 		b.endOutage()
 		b.Intake = b.after(r.Writes, now)
+		b.IsPartial = r.WritesArePartial
 	} else if s.becomesAlert(&b.FailingSince, &b.Alerted, now) {
 		if err := s.o.OnOutage(tx, b.outage()); err != nil {
 			return err

@@ -15,7 +15,8 @@ const (
 	// GrowthPeriod is the step in which depths are compared. It evens out the tasks that are sent in batches.
 	GrowthPeriod = 5 * time.Minute
 	// GrowthTime is how long a queue must have grown. More tasks must wait in it than have ended in that time.
-	GrowthTime = 2 * GrowthPeriod
+	GrowthTime    = growthPeriods * GrowthPeriod
+	growthPeriods = 2
 	// growthWindow is how far back the start of the growth is sought.
 	growthWindow = time.Hour
 	// minBehind is the depth below which growth is chance.
@@ -24,8 +25,10 @@ const (
 
 // GrowingQueue is a queue whose tasks end, but more slowly than they arrive.
 type GrowingQueue struct {
-	StalledQueue        // Running is set only if that task takes longer than it should
-	Before, Ended int64 // its depth before GrowthTime, and the attempts that have ended since
+	StalledQueue               // Running is set only if that task takes longer than it should
+	Before       int64         // its depth before GrowthTime
+	Wait         time.Duration // of a new task, at the rate of the last ends
+	hasPauses    bool          // whole periods without an end, which only long tasks explain
 }
 
 // growthOf takes a queue's periods, the oldest first. It returns for how many the queue has grown, or 0 if it is not falling behind.
@@ -33,22 +36,33 @@ type GrowingQueue struct {
 func growthOf(periods []trend.QueuePeriod, depth int64) (grown int) {
 	for i := len(periods) - 1; i > 0; i-- {
 		before, p := periods[i-1], periods[i]
-		if before.Least == trend.Unknown || p.Least <= before.Least || p.Greatest <= before.Greatest || p.Ended == 0 {
+		if before.Least == trend.Unknown || p.Least <= before.Least || p.Greatest <= before.Greatest {
 			break
 		}
 		grown++
 	}
-	if grown < int(GrowthTime/GrowthPeriod) || depth < minBehind || depth <= endedInGrowthTime(periods) {
+	if steady := periodsWithEnds(periods); steady >= growthPeriods {
+		grown = min(grown, steady)
+	}
+	if grown < growthPeriods || depth < minBehind || depth <= endedInLast(growthPeriods, periods) || endedInLast(grown, periods) == 0 {
 		return 0
 	}
 	return grown
 }
 
-func endedInGrowthTime(periods []trend.QueuePeriod) (n int64) {
-	for _, p := range periods[len(periods)-int(GrowthTime/GrowthPeriod):] {
-		n += p.Ended
+// periodsWithEnds counts the last periods in a row in which a task has ended.
+func periodsWithEnds(periods []trend.QueuePeriod) (n int) {
+	for n < len(periods) && periods[len(periods)-1-n].Ended > 0 {
+		n++
 	}
 	return n
+}
+
+func endedInLast(n int, periods []trend.QueuePeriod) (ended int64) {
+	for _, p := range periods[len(periods)-n:] {
+		ended += p.Ended
+	}
+	return ended
 }
 
 // GrowingQueues finds those that are falling behind. While no queue is deep, it reads no more than the queues.
@@ -72,9 +86,14 @@ func GrowingQueues(tx store.Reader, projectNo int64, b *Backlog) ([]GrowingQueue
 		if grown == 0 {
 			continue
 		}
-		g := GrowingQueue{Ended: endedInGrowthTime(periods)}
-		g.Before = periods[len(periods)-1-int(GrowthTime/GrowthPeriod)].Greatest
+		g := GrowingQueue{hasPauses: periodsWithEnds(periods) < growthPeriods}
+		g.Before = periods[len(periods)-1-growthPeriods].Greatest
 		g.Queue, g.Queued = q, *q.PendingCount
+		measured := growthPeriods
+		if g.hasPauses {
+			measured = grown
+		}
+		g.Wait = time.Duration(float64(GrowthPeriod) * float64(measured) * float64(g.Queued) / float64(endedInLast(measured, periods)))
 		g.Since = tx.Now().Add(-time.Duration(grown) * GrowthPeriod).Truncate(time.Minute)
 		growing = append(growing, g)
 	}
@@ -99,6 +118,10 @@ func (w *queueWatch) unexplainedGrowth(suspects []GrowingQueue) (growing []Growi
 		g.Online = slices.Concat(c.taking, c.maybe)
 		own := runs.of(&g.StalledQueue, c.others)
 		isLongJob := func(t RunningTask) bool { return runs.isOnTime(t) && t.StartedAt.Sub(g.Since) <= GrowthPeriod }
+		spansAPeriod := func(t RunningTask) bool { return runs.longest[t.Name] >= GrowthPeriod }
+		if g.hasPauses && !slices.ContainsFunc(own, spansAPeriod) { // It has stood still, which is a stall or an outage.
+			continue
+		}
 		runs.blame(&g.StalledQueue, slices.DeleteFunc(slices.Clone(own), runs.isOnTime))
 		seemsToHang := g.LongestRun > 0
 		if slices.ContainsFunc(g.Online, Worker.mayHideEnds) || !seemsToHang && slices.ContainsFunc(own, isLongJob) {

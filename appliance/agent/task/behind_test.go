@@ -20,7 +20,9 @@ func TestWhichQueuesFallBehind(t *testing.T) {
 		"a draining backlog":          {[][3]int64{{900, 990, 90}, {800, 890, 90}, {700, 790, 90}}, 0},
 		"a short wait":                {[][3]int64{{0, 100, 900}, {110, 200, 900}, {210, 300, 900}}, 0},
 		"a few tasks":                 {[][3]int64{{0, 2, 1}, {3, 5, 1}, {6, 9, 1}}, 0},
-		"just after an outage":        {[][3]int64{{0, 100, 0}, {110, 200, 0}, {210, 300, 9}}, 0},
+		"long tasks":                  {[][3]int64{{0, 100, 0}, {110, 200, 1}, {210, 300, 0}}, 2},
+		"nothing ends":                {[][3]int64{{0, 100, 9}, {110, 200, 0}, {210, 300, 0}}, 0},
+		"growth after an outage":      {[][3]int64{{0, 100, 0}, {110, 200, 0}, {210, 300, 9}, {310, 400, 9}}, 2},
 		"depths that were not known":  {[][3]int64{{unknown, unknown, 9}, {110, 200, 9}, {210, 300, 9}}, 0},
 	} {
 		var periods []trend.QueuePeriod

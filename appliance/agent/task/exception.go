@@ -1,6 +1,7 @@
 package task
 
 import (
+	"regexp"
 	"strings"
 
 	"signalbox/appliance/kit/optional"
@@ -80,3 +81,9 @@ func Diagnosis(exception, traceback string) string {
 	}
 	return ""
 }
+
+// plainRetry matches how Celery describes a retry that was asked for without an exception: in its events, and in its signal.
+var plainRetry = regexp.MustCompile(`^(None|Retry\((Retry\(\.\.\.\)|None|'[^']*'), None, .*|Retry (in [\d.]+s|at [-+:. \d]+))$`)
+
+// IsPlainRetry reports whether the error of an attempt says only that the task has asked to run again.
+func IsPlainRetry(reason string) bool { return plainRetry.MatchString(reason) }

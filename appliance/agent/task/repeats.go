@@ -1,6 +1,7 @@
 package task
 
 import (
+	"encoding/json"
 	"time"
 
 	"github.com/google/uuid"
@@ -96,14 +97,47 @@ func (w *ingest) markRepeats() error {
 }
 
 // replacesItself tells Celery's replace(), which keeps the id, from a redelivery. A redelivered message is unchanged, but a replacement
-// has the task itself as its parent, or a later one. So has a retry, after which only Celery's events can show that no process died.
+// has the task itself as its parent, or a later one. So has a retry, and only Celery's events show whether a process died after
+// that. Without them, the message must have changed.
 func replacesItself(tx store.Reader, taskNo int64, h *history) (bool, error) {
 	wasRetried := h.last(func(s *step) bool { return s.kind == stepRetried }) != nil
 	if wasRetried && h.heardBy(streamReporter) == 0 {
-		return false, nil
+		messages, err := lastReceivedMessages(tx, taskNo)
+		if err != nil || len(messages) < 2 || messages[0] == messages[1] {
+			return false, err
+		}
 	}
 	hasLaterParent, rejections, err := selectResendings(tx, taskNo, time.UnixMicro(h.steps[0].heard))
 	return hasLaterParent && rejections < loopStarts-1, err
+}
+
+// lastReceivedMessages returns what the task's last two receipts say of its message, the latest first.
+func lastReceivedMessages(tx store.Reader, taskNo int64) (messages []receivedMessage, err error) {
+	payloads, err := selectLastReceipts(tx, taskNo, 2)
+	for _, payload := range payloads {
+		var m receivedMessage
+		if json.Unmarshal(payload, &m) == nil {
+			messages = append(messages, m)
+		}
+	}
+	return messages, err
+}
+
+// receivedMessage has the parts of a receipt that a redelivery leaves as they are.
+type receivedMessage struct {
+	Name   jsonText `json:"task_name"`
+	Args   jsonText `json:"args"`
+	Kwargs jsonText `json:"kwargs"`
+	Parent jsonText `json:"parent_task_id"`
+}
+
+// jsonText is any JSON value in a form that can be compared.
+type jsonText string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *jsonText) UnmarshalJSON(text []byte) error {
+	*t = jsonText(text)
+	return nil
 }
 
 // What makes a task repeat, and what to do about it.

@@ -3,6 +3,7 @@ package task
 import (
 	"time"
 
+	"signalbox/appliance/agent/task/eventblock"
 	"signalbox/store"
 )
 
@@ -22,6 +23,33 @@ AND (p.task_no = t.task_no OR p.task_no > t.task_no AND p.started_at > ?2)),
 (SELECT count(*) FROM events WHERE task_no = ?1 AND kind = 'task.rejected') FROM tasks t WHERE t.task_no = ?1`,
 		taskNo, since).Scan(&hasLaterParent, &rejections)
 	return hasLaterParent, rejections, err
+}
+
+// selectLastReceipts returns the payloads of up to n, the latest first. Damage to packed events must not stop ingest.
+func selectLastReceipts(tx store.Reader, taskNo int64, n int) ([][]byte, error) {
+	payloads, err := store.Column[[]byte](tx, `SELECT CAST(payload AS BLOB) FROM events WHERE task_no = ? AND kind = 'task.received'
+ORDER BY event_no DESC LIMIT ?`, taskNo, n)
+	if err != nil || len(payloads) == n {
+		return payloads, err
+	}
+	err = eachPacked(tx, taskNo, 0, 0, func(blockNo int64, e *eventblock.Event) error {
+		if e.Kind != kindReceived {
+			return nil
+		}
+		b, err := readBlock(tx, blockNo)
+		if err != nil {
+			return err
+		}
+		payloads = append(payloads, b.payloadAt(e.No))
+		if len(payloads) == n {
+			return store.ErrStop
+		}
+		return nil
+	})
+	if isDamaged(err) {
+		return payloads, nil
+	}
+	return payloads, err
 }
 
 func repeatsOf(tx store.Reader, taskNo int64) (r Repeats, err error) {

@@ -162,7 +162,8 @@ type Router struct {
 
 	workerStarts sync.Map // project number to time.Time; see LastWorkerStart
 	listings     sync.Map // project number to *Listing, or to nil while one is wanted
-	reserved     sync.Map // project number to the []ReservedTask that its Stream has not seen yet
+	consumption  sync.Map // project number to the Consumption that its Stream has not seen yet
+	audiences    sync.Map // project number to the audience of its Stream
 }
 
 // NewRouter builds a Router. It fails on a redaction pattern that does not compile.

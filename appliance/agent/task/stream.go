@@ -41,6 +41,8 @@ type Stream struct {
 	waiting        waitingTasks
 	starts         *startCounter
 	reservations   map[string]reservation // by task id; nil before the first reading of the broker
+	consumers      consumerWatch
+	soloTaskAt     time.Time // when a worker was last taken to be running a task in a solo pool
 }
 
 // Subscribed records that the server listens from now on, which closes the open gap.
@@ -49,7 +51,7 @@ func (r *Router) Subscribed(ctx context.Context, projectNo int64, projectID uuid
 		return nil, ErrHeldBack
 	}
 	r.takeListing(projectNo) // These are from before the gap.
-	r.reserved.Delete(projectNo)
+	r.consumption.Delete(projectNo)
 	now := r.clock.Now()
 	s := &Stream{r: r, workers: map[string]*streamWorker{}, began: r.clock.Elapsed(), savedAt: r.clock.Elapsed(), heardUntil: now,
 		peer: agent.Peer{ProjectNo: projectNo, ProjectID: projectID, SessionStartedAt: now}}
@@ -132,6 +134,7 @@ func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Durati
 		return err
 	}
 	s.heardUntil = at
+	s.r.audiences.Store(s.peer.ProjectNo, s.audience())
 	return nil
 }
 

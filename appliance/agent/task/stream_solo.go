@@ -12,7 +12,8 @@ import (
 
 // A solo pool sends nothing while it runs a task, not even that it has received it, and Celery's events do not name the pool. But Redis
 // shows the message as reserved. So a worker is busy, and not offline, if it fell silent just when somebody took a task without
-// announcing it. It may also have died in that task, which is why the silence still has a limit.
+// announcing it. RabbitMQ shows less: that a task was sent and not received, and that its queue has kept its consumers.
+// The worker may also have died in that task. Unless the broker shows its connection closing, only a limit on the silence finds that.
 
 // takenWithin is how long after a worker's last event a reading of the broker may first show the task that it took next.
 const takenWithin = 25 * time.Second
@@ -29,21 +30,39 @@ type reservation struct {
 	seenAt time.Time // first; zero if it was there at the first reading
 }
 
-// Reserved takes a reading of the project's broker.
-func (r *Router) Reserved(projectNo int64, tasks []ReservedTask) { r.reserved.Store(projectNo, tasks) }
+// Consumption is what one reading of a broker shows of the workers.
+type Consumption struct {
+	Reserved    []ReservedTask     // on Redis
+	Connections []BrokerConnection // on Redis; nil: not known
+	Consumers   map[string]int64   // on RabbitMQ, by queue
+}
+
+// Consumed takes a reading of the project's broker.
+func (r *Router) Consumed(projectNo int64, c Consumption) { r.consumption.Store(projectNo, c) }
 
 // findBusySoloWorkers weighs the broker's latest reading, if there is a new one.
 func (s *Stream) findBusySoloWorkers(ctx context.Context, now time.Time) (steps []streamStep, err error) {
-	reading, isNew := s.r.reserved.LoadAndDelete(s.peer.ProjectNo)
+	reading, isNew := s.r.consumption.LoadAndDelete(s.peer.ProjectNo)
 	if !isNew {
 		return nil, nil
 	}
-	tasks, _ := reading.([]ReservedTask)
-	s.followReservations(tasks, s.r.clock.Now())
+	c, _ := reading.(Consumption)
+	s.followReservations(c.Reserved, s.r.clock.Now())
+	s.consumers.follow(c, s.r.clock.Now())
 	for _, w := range s.workers {
+		if w.mayBeInSoloTask(now) && s.consumers.showEndOf(w.heardAt, now) {
+			w.isInSoloTask = false
+			if w.gone == "" {
+				steps = append(steps, s.loses(w, agent.EndConnectionLost))
+			}
+			continue
+		}
 		w.isInSoloTask, err = s.explainsSilence(ctx, w, now)
 		if err != nil {
 			return nil, err
+		}
+		if w.isInSoloTask {
+			s.soloTaskAt = now
 		}
 		if w.isInSoloTask && w.gone != "" {
 			steps = append(steps, s.resumes(w)...)
@@ -65,11 +84,17 @@ func (s *Stream) followReservations(tasks []ReservedTask, now time.Time) {
 	}
 }
 
+// mayBeInSoloTask reports whether the worker is silent, and nothing has settled yet that it is gone.
+func (w *streamWorker) mayBeInSoloTask(now time.Time) bool {
+	silence := now.Sub(w.heardAt)
+	isGivenUp := w.gone != "" && (w.gone != agent.EndNoHeartbeat || silence > time.Minute)
+	return !w.isConcurrent && silence >= minSilence && !isGivenUp
+}
+
 // explainsSilence reports whether the worker is taken to be running a task in a solo pool.
 func (s *Stream) explainsSilence(ctx context.Context, w *streamWorker, now time.Time) (explains bool, err error) {
 	silence := now.Sub(w.heardAt)
-	isGivenUp := w.gone == agent.EndShutdown || w.gone != "" && silence > time.Minute
-	if w.isConcurrent || silence < minSilence || isGivenUp || !s.allWorkersReport() {
+	if !w.mayBeInSoloTask(now) || !s.allWorkersReport() {
 		return false, nil
 	}
 	var taken []ReservedTask
@@ -79,10 +104,14 @@ func (s *Stream) explainsSilence(ctx context.Context, w *streamWorker, now time.
 			taken = append(taken, r.ReservedTask)
 		}
 	}
-	if len(taken) == 0 {
+	served := s.consumers.queuesServedSince(w.heardAt)
+	if len(taken)+len(served) == 0 {
 		return false, nil
 	}
 	err = s.r.st.View(ctx, func(tx store.Reader) (err error) {
+		if len(served) > 0 {
+			taken, err = selectUnreceived(tx, s.peer.ProjectNo, served, w.heardAt.Add(w.interval+countMargin))
+		}
 		for i := 0; err == nil && !explains && i < len(taken); i++ {
 			explains, err = w.mayStillRun(tx, s.peer.ProjectNo, &taken[i], silence)
 		}
@@ -123,4 +152,10 @@ func (w *streamWorker) mayHaveStarted(t *ReservedTask, head *Head) bool {
 		return true
 	}
 	return receipt.worker == w.name && t.ETA.Sub(w.sentAt).Abs() < minSilence
+}
+
+// soloPoolMayHold reports whether a task that has left the queue may be with a solo pool, which announces it only when it has ended.
+// Between two tasks, such a worker is heard for a moment.
+func (s *Stream) soloPoolMayHold(q *Queue, now time.Time) bool {
+	return q != nil && q.ReservedCount == nil && now.Sub(s.soloTaskAt).Abs() < time.Minute
 }

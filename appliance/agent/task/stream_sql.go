@@ -183,6 +183,20 @@ WHERE task_no > (SELECT max(task_no) FROM tasks) - ? AND project_no = ? AND engi
 AND (state = 'pending' OR created_at >= ?)`, waitingWindow, projectNo, since)
 }
 
+// selectUnreceived returns some of the newest tasks that were sent to the queues until the time, and that no worker has announced.
+func selectUnreceived(tx store.Reader, projectNo int64, queues []string, until time.Time) ([]ReservedTask, error) {
+	names, err := store.JSONText(queues)
+	if err != nil {
+		return nil, err
+	}
+	return store.All(tx, func(row *store.Row) (t ReservedTask, err error) {
+		err = row.Scan(&t.TaskID, &t.Name, &t.Queue)
+		return t, err
+	}, `SELECT task_id, name, queue FROM tasks NOT INDEXED WHERE task_no > (SELECT max(task_no) FROM tasks) - ? AND project_no = ?
+AND engine = 'celery' AND state = 'pending' AND created_at <= ? AND queue IN (SELECT value FROM json_each(?)) ORDER BY task_no LIMIT 10`,
+		waitingWindow, projectNo, until, names)
+}
+
 // selectFirstHeard returns zero for a task that is not known.
 func selectFirstHeard(tx store.Reader, projectNo int64, taskID string) (at time.Time, err error) {
 	err = tx.QueryRow(`SELECT created_at FROM tasks WHERE project_no = ? AND engine = 'celery' AND task_id = ?`, projectNo, taskID).Scan(&at)

@@ -180,7 +180,7 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 	ended := 0
 	for _, t := range w.list {
 		q := counted[t.queue]
-		if !t.hasLeft(q, allEmpty) || tx.Now().Sub(t.dueAt) < waitingAge || ended == settledAtOnce {
+		if !t.hasLeft(q, allEmpty) || tx.Now().Sub(t.dueAt) < waitingAge || ended == settledAtOnce || s.soloPoolMayHold(q, tx.Now()) {
 			remaining = append(remaining, t)
 			continue
 		}

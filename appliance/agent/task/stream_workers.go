@@ -272,12 +272,17 @@ func (s *Stream) silences(at time.Time) (steps []streamStep) {
 		if w.gone != "" || w.isInSoloTask || at.Sub(w.heardAt) < w.patience() {
 			continue
 		}
-		w.gone = agent.EndNoHeartbeat
-		steps = append(steps, streamStep{change: func(tx *store.Tx) error {
-			return setStreamWorkerGone(tx, s.peer.ProjectNo, w, agent.EndNoHeartbeat, w.diesYoung(w.heardAt))
-		}})
+		steps = append(steps, s.loses(w, agent.EndNoHeartbeat))
 	}
 	return steps
+}
+
+// loses handles a process that has gone without a shutdown.
+func (s *Stream) loses(w *streamWorker, why agent.EndReason) streamStep {
+	w.gone = why
+	return streamStep{change: func(tx *store.Tx) error {
+		return setStreamWorkerGone(tx, s.peer.ProjectNo, w, why, w.diesYoung(w.heardAt))
+	}}
 }
 
 // heartbeats stores what the online workers have said since the last time. A task that was started before its worker was idle has left it,

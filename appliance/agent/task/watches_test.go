@@ -322,7 +322,7 @@ func TestASoloWorkerMayBeSilentForTwiceItsLongestTask(t *testing.T) {
 func (r *streamRig) runReserving(d time.Duration, tasks ...task.ReservedTask) {
 	for ; d > 0; d -= 10 * time.Second {
 		r.run(8 * time.Second)
-		r.router.Reserved(1, tasks)
+		r.router.Consumed(1, task.Consumption{Reserved: tasks})
 		r.run(2 * time.Second)
 	}
 }
@@ -423,5 +423,32 @@ func TestALongRunIsExplainedWithTheCancelThatStopsIt(t *testing.T) {
 	g.exec(`UPDATE agents SET engine_adapters = '["celery"]'`)
 	if !strings.Contains(advice(), "`signalbox tasks cancel celery:hangs --project ") {
 		t.Errorf("the advice is %q", advice())
+	}
+}
+
+func TestAnAgentTellsReplacementsAfterARetryFromALoop(t *testing.T) {
+	for name, step := range map[string]int{"it replaces itself": 1, "it is delivered again": 0} {
+		t.Run(name, func(t *testing.T) {
+			g := newFleetRig(t)
+			p := g.celery("w", 1)
+			says := func(kind, data string) {
+				g.clock.Advance(2 * time.Second)
+				p.send(batch(t, event(kind, "t", g.clock.Now().Sub(ingestStart), data)))
+			}
+			says("task.received", `{"task_name":"job","args":[0]}`)
+			says("task.started", `{"worker":"w"}`)
+			says("task.retried", `{"worker":"w"}`)
+			for i := range 7 {
+				says("task.received", fmt.Sprintf(`{"task_name":"job","args":[%d],"parent_task_id":"t"}`, i*step))
+				says("task.started", `{"worker":"w"}`)
+			}
+			g.view(func(tx store.Reader) error {
+				found, err := task.RepeatingTasks(tx, 1)
+				if len(found) != 1-step {
+					t.Errorf("repeating: %+v", found)
+				}
+				return err
+			})
+		})
 	}
 }

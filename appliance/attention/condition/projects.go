@@ -99,7 +99,7 @@ var (
 		Name: "broker_refusing", Level: Failing, Scope: Project, Resource: "queues", Of: "broker", Timing: AfterGrace, CatchAllsOnly: true,
 		Title:  "a broker refuses new tasks",
 		Remedy: "signalbox brokers show",
-		Cause:  "a connected Redis [is full, cannot save, or is a read-only replica](task-queues.md#outage-alerts)",
+		Cause:  "a connected Redis [is full, cannot save, or is a read-only replica](task-queues.md#outage-alerts), or RabbitMQ blocks publishers",
 	})
 )
 

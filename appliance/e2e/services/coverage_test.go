@@ -97,7 +97,18 @@ func TestABrokerIsNotWatchedUntilItsFirstEvent(t *testing.T) {
 	})
 	awaitGaps(t, s, "beat default")
 
+	s.Restart()
+	awaitGaps(t, s, "event_gap default", "beat default")
+
 	s.CeleryWorker(s.Mint("web"), "celery@one")
 	s.Do("POST", "/projects/default/brokers", `{"events":false}`, 200, nil)
 	awaitGaps(t, s, "beat default", "sent default")
+
+	broker.Info.Store("")
+	var shown struct{ Warning string }
+	s.Do("POST", "/projects/default/brokers", `{}`, 200, &shown)
+	awaitGaps(t, s, "beat default", "sent default", "refusals default")
+	if !strings.Contains(shown.Warning, "+info") {
+		t.Errorf("the broker's warning is %q", shown.Warning)
+	}
 }

@@ -1,0 +1,122 @@
+package task
+
+import (
+	"slices"
+	"time"
+
+	"signalbox/appliance/agent"
+)
+
+// No broker says which worker a connection belongs to. But on Redis, the connection with which a worker takes tasks falls idle when the
+// worker falls silent, and that moment identifies it.
+
+const (
+	// sameMoment is how far apart a worker's last event and the last use of its connection may seem, given readings every ten seconds.
+	sameMoment = 15 * time.Second
+	// closingsKept is how long a closed connection can still be matched with a worker.
+	closingsKept = time.Minute
+)
+
+// BrokerConnection is a client of Redis that takes tasks, or else one that subscribes to broadcasts.
+type BrokerConnection struct {
+	ID         string
+	Idle       time.Duration
+	TakesTasks bool
+}
+
+// consumerWatch follows the consumers of a broker from one reading to the next.
+type consumerWatch struct {
+	takers      map[string]time.Time // when each was last used, by id
+	subscribers map[string]bool
+	closed      []closedTaker
+
+	counts map[string]int64     // by queue
+	fellAt map[string]time.Time // when a count was last lower than the one before
+}
+
+type closedTaker struct{ usedAt, missedAt time.Time }
+
+func (c *consumerWatch) follow(reading Consumption, now time.Time) {
+	c.followCounts(reading.Consumers, now)
+	c.closed = slices.DeleteFunc(c.closed, func(t closedTaker) bool { return now.Sub(t.missedAt).Abs() > closingsKept })
+	takers, subscribers := map[string]time.Time{}, map[string]bool{}
+	for _, conn := range reading.Connections {
+		if conn.TakesTasks {
+			takers[conn.ID] = now.Add(-conn.Idle)
+		} else {
+			subscribers[conn.ID] = true
+		}
+		delete(c.takers, conn.ID)
+		delete(c.subscribers, conn.ID)
+	}
+	// Redis's own timeout also closes idle connections, but never a subscriber's.
+	if reading.Connections != nil && len(c.subscribers) > 0 {
+		for _, usedAt := range c.takers {
+			c.closed = append(c.closed, closedTaker{usedAt, now})
+		}
+	}
+	c.takers, c.subscribers = takers, subscribers
+	if reading.Connections == nil { // Without a list, nothing shows that another worker's connection is the one that is still open.
+		c.closed = nil
+	}
+}
+
+func (c *consumerWatch) followCounts(counts map[string]int64, now time.Time) {
+	fellAt := map[string]time.Time{}
+	for queue, n := range counts {
+		fellAt[queue] = c.fellAt[queue]
+		if n < c.counts[queue] {
+			fellAt[queue] = now
+		}
+	}
+	c.counts, c.fellAt = counts, fellAt
+}
+
+// showEndOf reports whether the process that was last heard at the time has closed its connections to Redis.
+func (c *consumerWatch) showEndOf(heardAt, now time.Time) bool {
+	matches := func(usedAt time.Time) bool { return usedAt.Sub(heardAt).Abs() <= sameMoment }
+	for _, usedAt := range c.takers {
+		if matches(usedAt) {
+			return false
+		}
+	}
+	return now.Sub(heardAt) > sameMoment && slices.ContainsFunc(c.closed, func(t closedTaker) bool { return matches(t.usedAt) })
+}
+
+// queuesServedSince returns RabbitMQ's queues that have consumers, and have lost none since the time.
+func (c *consumerWatch) queuesServedSince(since time.Time) (queues []string) {
+	for queue, n := range c.counts {
+		if n > 0 && c.fellAt[queue].Before(since) {
+			queues = append(queues, queue)
+		}
+	}
+	return queues
+}
+
+// audience sums up a subscription's workers for the reader of the broker.
+type audience struct {
+	heardAt   time.Time // any of them
+	mayBeSolo bool
+}
+
+func (s *Stream) audience() (a audience) {
+	for _, w := range s.workers {
+		a.heardAt = later(a.heardAt, w.heardAt)
+		a.mayBeSolo = a.mayBeSolo || w.gone != agent.EndShutdown && !w.isConcurrent
+	}
+	return a
+}
+
+func (r *Router) audienceOf(projectNo int64) audience {
+	stored, _ := r.audiences.Load(projectNo)
+	a, _ := stored.(audience)
+	return a
+}
+
+// HearsWorkers reports whether an event of a worker has just come through the project's broker.
+func (r *Router) HearsWorkers(projectNo int64) bool {
+	return r.clock.Now().Sub(r.audienceOf(projectNo).heardAt).Abs() < minSilence
+}
+
+// MayHaveSoloWorkers reports whether Celery's events show a worker whose pool may be solo.
+func (r *Router) MayHaveSoloWorkers(projectNo int64) bool { return r.audienceOf(projectNo).mayBeSolo }

@@ -1,0 +1,108 @@
+package task_test
+
+import (
+	"testing"
+	"time"
+
+	"signalbox/appliance/agent/task"
+)
+
+// runReading is run while the broker is read every ten seconds.
+func (r *streamRig) runReading(d time.Duration, read func() task.Consumption) {
+	for ; d > 0; d -= 10 * time.Second {
+		r.run(8 * time.Second)
+		r.router.Consumed(1, read())
+		r.run(2 * time.Second)
+	}
+}
+
+func TestRedisShowsTheDeathOfASoloWorker(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		closed []string // nil: the list cannot be read any more
+		want   string
+	}{
+		"it is killed":                           {[]string{"taker", "subscriber"}, "solo connection_lost"},
+		"Redis closes its idle connection":       {[]string{"taker"}, ""},
+		"another worker leaves":                  {[]string{"other taker", "other subscriber"}, ""},
+		"the permission is taken from Signalbox": {nil, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newTrendRig(t, nil)
+			w := r.worker("solo")
+			var reserved []task.ReservedTask
+			var tookAt time.Time
+			open := map[string]bool{"taker": true, "subscriber": false, "other taker": true, "other subscriber": false}
+			read := func() (c task.Consumption) {
+				c.Reserved = reserved
+				for id, takesTasks := range open {
+					conn := task.BrokerConnection{ID: id, TakesTasks: takesTasks}
+					if id == "taker" && reserved != nil {
+						conn.Idle = r.clock.Now().Sub(tookAt)
+					}
+					c.Connections = append(c.Connections, conn)
+				}
+				return c
+			}
+			r.runReading(time.Minute, read)
+			w.dies()
+			reserved, tookAt = []task.ReservedTask{{TaskID: "long", Name: "job", Queue: "mail"}}, r.clock.Now()
+			r.runReading(90*time.Second, read)
+			r.wantAlerts("during its task", "")
+			if c.closed == nil {
+				clear(open)
+			}
+			for _, id := range c.closed {
+				delete(open, id)
+			}
+			r.runReading(30*time.Second, read)
+			r.wantAlerts("afterwards", c.want)
+		})
+	}
+}
+
+func TestRabbitMQShowsThatASoloWorkerIsBusy(t *testing.T) {
+	t.Parallel()
+	for name, hasTask := range map[string]bool{"it has taken a task": true, "it is frozen while idle": false} {
+		t.Run(name, func(t *testing.T) {
+			r := newTrendRig(t, nil)
+			w := r.worker("solo")
+			consumers := int64(2)
+			read := func() task.Consumption {
+				r.counted("mail", 0, 0)
+				r.exec(`UPDATE queues SET reserved_count = NULL`)
+				return task.Consumption{Consumers: map[string]int64{"mail": consumers}}
+			}
+			r.runReading(70*time.Second, read)
+			w.dies()
+			if hasTask {
+				r.sends("long", "mail")
+				r.runReading(150*time.Second, read)
+				r.wantAlerts("during its task", "")
+				r.wantTasks("which is not lost", "long pending")
+				consumers--
+			}
+			r.runReading(70*time.Second, read)
+			r.wantAlerts("afterwards", "solo missed_heartbeats")
+		})
+	}
+}
+
+func TestPlainRetriesAreToldFromErrors(t *testing.T) {
+	t.Parallel()
+	for reason, want := range map[string]bool{
+		"None":                                  true,
+		"Retry(Retry(...), None, 1)":            true,
+		"Retry in 10s":                          true,
+		"Retry at 2026-06-01 12:00:00.5+00:00":  true,
+		"":                                      false,
+		"OSError('down')":                       false,
+		"Retry in 10s: OSError('down')":         false,
+		"Retry(Retry(...), OSError('down'), 1)": false,
+		"Retry at 2026-06-01 12:00:00+00:00: KeyError(1)": false,
+	} {
+		if task.IsPlainRetry(reason) != want {
+			t.Errorf("%q: want %t", reason, want)
+		}
+	}
+}
