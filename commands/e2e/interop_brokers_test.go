@@ -3,9 +3,11 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -189,6 +191,16 @@ func (r *rig) startRabbitMQ() (server *daemon, address string) {
 	return server, address
 }
 
+// rabbitmqctl manages the server of startRabbitMQ.
+func rabbitmqctl(t *testing.T, server *daemon, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "/usr/lib/rabbitmq/bin/rabbitmqctl", args...)
+	cmd.Env = server.cmd.Env
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("rabbitmqctl %v: %v: %s", args, err, out)
+	}
+}
+
 func (r *rig) awaitPort(address string) {
 	r.within(5*patience, address+" is open", func() (bool, any) {
 		conn, err := net.Dial("tcp", address)
@@ -228,6 +240,14 @@ func TestInteropBrokerRabbitMQ(t *testing.T) {
 
 	r.says(cli.ExitFailed, "refuses the subscription: the user needs", "brokers set --events --url %s/shop", url)
 	r.says(cli.ExitOK, `"state":"listening"`, "brokers set --url amqp://listener:s3cret@%s/shop", address)
+	rabbitmqctl(t, server, "set_disk_free_limit", "1000000GB")
+	r.awaitOutput("RabbitMQ blocks publishers", "brokers show")
+	rabbitmqctl(t, server, "set_disk_free_limit", "1MB")
+	r.eventually("the alarm is over", func() (bool, any) {
+		var shown json.RawMessage
+		r.cli(&shown, "brokers", "show")
+		return !strings.Contains(string(shown), "blocks publishers") && !strings.Contains(string(shown), "could not be checked"), string(shown)
+	})
 	r.showsTasksWithoutAnAgent(app)
 	conn = testkit.Must(amqp.Dial("amqp://listener:s3cret@" + address + "/shop"))
 	if _, err := testkit.Must(conn.Channel()).QueuePurge("pdf", false); err == nil {
