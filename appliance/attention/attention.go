@@ -87,7 +87,9 @@ type Sources struct {
 type Service struct {
 	src   Sources
 	start time.Time
-	began sync.Map // when a probe first found what it finds now, by its row, and when a runner was first missed, by its id
+	began sync.Map // when a probe first found what it finds now, by its row, and when a room agent was first missed, by its id
+	// connected has the ids of the always_on room agents that have been seen connected.
+	connected sync.Map
 	// open has the subjects of the open incidents at the watcher's last turn, by condition.
 	open atomic.Pointer[map[string][]notify.Subject]
 }

@@ -54,7 +54,7 @@ var gapKinds = []Gap{
 	{Kind: "sent", Text: "Tasks{in} that are lost before a worker receives them: no task-sent events come from the broker",
 		Next: "For Celery, turn on its events in Signalbox, and set task_send_sent_event = True in the application."},
 	{Kind: "refusals", Text: "Whether the broker{in} accepts new tasks: Signalbox lacks a permission or a setting to check that", Next: "signalbox brokers show"},
-	{Kind: "runners", Text: "Runners whose agents are not always_on: one that stops is noticed only when a message waits for it",
+	{Kind: "room_agents", Text: "Room agents that are not always_on, or have not connected yet: one that stops is noticed only when a message waits for it",
 		Next: "signalbox roomagents list"},
 	{Kind: "heartbeat", Text: "Signalbox itself: it sends no heartbeat to an outside monitor", Next: "Set server.heartbeat_url."},
 }
@@ -64,10 +64,10 @@ const namedProjects = 3
 
 // tally collects the coverage of the server and of each project.
 type tally struct {
-	workers, queues, schedules, daemons, runners int64
-	projects                                     int                 // in use
-	notified                                     bool                // of some project
-	gaps                                         map[string][]string // slugs by kind
+	workers, queues, schedules, daemons, roomAgents int64
+	projects                                        int                 // in use
+	notified                                        bool                // of some project
+	gaps                                            map[string][]string // slugs by kind
 }
 
 // coverage does not fail: the problems that were found matter more.
@@ -153,13 +153,8 @@ func (t *tally) readServer(v survey) error {
 		t.daemons = counts.Daemons
 	}
 	if by := v.query.InRooms; by != nil && by.Admin {
-		all, alwaysOn, err := countRunners(v.tx)
-		if err != nil {
+		if err := t.readRoomAgents(v); err != nil {
 			return err
-		}
-		t.runners = alwaysOn
-		if all > alwaysOn {
-			t.gaps["runners"] = nil
 		}
 	}
 	if !v.query.reads("home", nil) || !v.query.reads("notifications", nil) {
@@ -172,6 +167,19 @@ func (t *tally) readServer(v survey) error {
 		t.gaps["server_alerts"] = nil
 	default: // nothing notifies, so no project needs naming
 		t.gaps["alerts"] = nil
+	}
+	return err
+}
+
+func (t *tally) readRoomAgents(v survey) error {
+	watched, err := v.watchedRoomAgents()
+	if err != nil {
+		return err
+	}
+	t.roomAgents = int64(len(watched))
+	all, err := countListeningAgents(v.tx)
+	if all > t.roomAgents {
+		t.gaps["room_agents"] = nil
 	}
 	return err
 }
@@ -191,7 +199,7 @@ func (t *tally) watched(found *Result) (all []Watched) {
 	count("queues", t.queues, "queue")
 	count("schedules", t.schedules, "schedule")
 	count("daemons", t.daemons, "archive daemon")
-	count("runners", t.runners, "runner")
+	count("room_agents", t.roomAgents, "room agent")
 	probed(condition.Database, "the server's database")
 	probed(condition.Disk, "its disk space")
 	probed(condition.Backup, "its backups")

@@ -17,7 +17,7 @@ var roomEnders = map[*condition.Condition]ender{
 	condition.ProposalPending:  survey.endProposal,
 	condition.RoomAgentLoop:    inRoom(survey.endLoop),
 	condition.TurnLimit:        inRoom(survey.endTurnLimit),
-	condition.RunnerOffline:    ofMember(survey.endOfflineRunner),
+	condition.RoomAgentOffline: ofMember(survey.endOfflineRoomAgent),
 	condition.RoomAgentDeaf:    ofMember(survey.endDeafness),
 	condition.RoomAgentFailing: ofMember(survey.endFailedRuns),
 }
@@ -68,21 +68,18 @@ func (v survey) endProposal(ctx context.Context, x notify.Subject) (notify.Endin
 	return removed("Closed: the proposal of "+p.AgentName+" to "+p.Title+" "+fate, ""), nil
 }
 
-// endLoop knows no recovery, since nothing shows that the agents have stopped for good.
-func (v survey) endLoop(_ notify.Subject, r liveRoom) (notify.Ending, error) {
-	if r.turns < manyTurns {
-		return removed("", "A person has posted in the room."), nil
-	}
-	return removed("", "The agents have not addressed each other for 24 hours."), nil
-}
-
 func (v survey) endTurnLimit(_ notify.Subject, r liveRoom) (notify.Ending, error) {
 	return recovered("Resolved: agents can continue in "+r.name, "A person has posted in the room."), nil
 }
 
 func (v survey) endDeafness(x notify.Subject, r liveRoom, a roomAgent) (notify.Ending, error) {
+	conns := v.src.Connections.List(a.no)
+	isActive, err := v.hasActiveHost(a.no, conns)
+	if err != nil {
+		return notify.Ending{}, err
+	}
 	got, err := v.hasReceived(a.no, x.ID)
-	if got || v.listens(a.no, r.no, v.src.Connections.List(a.no)) {
+	if got || isActive || v.listens(a.no, r.no, conns) {
 		return recovered("Resolved: "+a.name+" is listening in "+r.name+" again", ""), err
 	}
 	return removed("Closed: no message waits for agent "+a.name+" in "+r.name+" any more, but it is still not listening",
@@ -103,7 +100,7 @@ func (v survey) hasReceived(agentNo int64, messageID uuid.UUID) (bool, error) {
 func (v survey) endFailedRuns(x notify.Subject, r liveRoom, a roomAgent) (notify.Ending, error) {
 	cleared, err := isFailureCleared(v.tx, a.no, r.no, x.Links["position"])
 	if cleared {
-		return recovered("Resolved: "+a.name+" works again in "+r.name, "One of its runs has succeeded."), err
+		return recovered("Resolved: "+a.name+" works again", "One of its runs has succeeded."), err
 	}
 	return removed("", "The agent has left the room since its runs failed."), err
 }

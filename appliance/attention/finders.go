@@ -52,7 +52,7 @@ var finders = []finder{
 
 	{rows: rows(condition.ProposalPending), read: survey.proposals},
 	{rows: rows(condition.RoomAgentLoop, condition.TurnLimit), read: survey.agentLoops},
-	{rows: rows(condition.RunnerOffline), read: survey.offlineRunners},
+	{rows: rows(condition.RoomAgentOffline), read: survey.offlineRoomAgents},
 	{rows: rows(condition.RoomAgentDeaf), read: survey.deafAgents},
 	{rows: rows(condition.RoomAgentFailing), read: survey.failingAgents},
 

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/proposal"
+	"signalbox/appliance/room"
 	"signalbox/appliance/room/connection"
 )
 
@@ -52,6 +53,9 @@ func (v survey) deafAgent(a roomAgent) error {
 	if slices.ContainsFunc(conns, func(c connection.Info) bool { return c.Attached && c.Scope == connection.ScopeAll }) {
 		return nil
 	}
+	if isActive, err := v.hasActiveHost(a.no, conns); isActive || err != nil {
+		return err
+	}
 	unheard, err := v.unheard(a.no, conns)
 	if err != nil {
 		return err
@@ -64,7 +68,7 @@ func (v survey) deafAgent(a roomAgent) error {
 		}
 		maps.Copy(unheard, runs)
 	}
-	sameOutage, err := v.runnerOutage(a)
+	sameOutage, err := v.roomAgentOutage(a)
 	if err != nil {
 		return err
 	}
@@ -92,7 +96,7 @@ func (v survey) deafAgent(a roomAgent) error {
 		c.headline = "agent " + c.Title + ": " + human.Plural(n, "message waits", "messages wait")
 		c.plural = "{n} agents are not listening in " + m.room + ": {names}"
 		c.links = map[string]string{agentLink: a.id.String()}
-		c.causes, c.passes = slices.Clip(sameOutage), a.isAlwaysOn
+		c.causes, c.passes = slices.Clip(sameOutage), v.isWatched(a)
 		sameOutage = append(sameOutage, notify.CaseID{Condition: condition.RoomAgentDeaf.Name, Key: c.Key})
 		v.add(condition.RoomAgentDeaf, c)
 	}
@@ -127,9 +131,6 @@ func (v survey) wasDelivered(agentNo int64, e keptEvent) bool {
 	return e.handled || slices.ContainsFunc(v.src.Connections.Deliveries(agentNo, e.sequence), func(d connection.Delivery) bool { return d.Skip == "" })
 }
 
-// failingAfter is more than one, because a single failure may be the question's fault, and whoever asked has seen it.
-const failingAfter = 3
-
 func (v survey) failingAgents() error {
 	agents, err := selectFailingAgents(v.tx)
 	inAllRooms := map[uuid.UUID]int64{}
@@ -138,8 +139,8 @@ func (v survey) failingAgents() error {
 	}
 	sameAgent := map[uuid.UUID][]notify.CaseID{}
 	for _, a := range agents {
-		standsForAll := len(sameAgent[a.id]) == 0 && inAllRooms[a.id] >= failingAfter
-		if a.runs < failingAfter && !standsForAll {
+		standsForAll := len(sameAgent[a.id]) == 0 && inAllRooms[a.id] >= room.FailingAfter
+		if a.runs < room.FailingAfter && !standsForAll {
 			continue
 		}
 		m, visible, err := selectMessage(v.tx, *v.query.InRooms, a.firstItemNo)
@@ -152,12 +153,12 @@ func (v survey) failingAgents() error {
 		c := Concern{Key: "failing-" + a.id.String() + "-" + m.roomID.String(), ID: m.roomID, RoomID: m.roomID, Position: m.position,
 			Name: a.name, Title: a.name + " keeps failing in " + m.room, Detail: "the details are in its runner's log", Count: a.runs, Since: a.since}
 		c.headline = "agent " + c.Title + ": " + human.Plural(a.runs, "run", "runs") + " in a row"
-		if elsewhere := inAllRooms[a.id] - a.runs; a.runs < failingAfter {
+		if elsewhere := inAllRooms[a.id] - a.runs; a.runs < room.FailingAfter {
 			c.headline += ", and " + strconv.FormatInt(elsewhere, 10) + " in other rooms"
 		}
 		c.plural = "{n} agents keep failing in " + m.room + ": {names}"
 		c.links = map[string]string{agentLink: a.id.String()}
-		c.causes, c.catchAllsOnly = slices.Clip(sameAgent[a.id]), a.runs < failingAfter
+		c.causes, c.catchAllsOnly = slices.Clip(sameAgent[a.id]), a.runs < room.FailingAfter
 		sameAgent[a.id] = append(sameAgent[a.id], notify.CaseID{Condition: condition.RoomAgentFailing.Name, Key: c.Key})
 		v.add(condition.RoomAgentFailing, c)
 	}

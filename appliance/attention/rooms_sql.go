@@ -17,24 +17,34 @@ type roomAgent struct {
 	name    string
 	hasRuns bool // queued for its runner
 
-	isAlwaysOn bool // and it has a runner
+	isAlwaysOn, hasRunner, isSuspended bool
 }
 
-const sqlIsAlwaysOn = `a.connection_model = 'always_on' AND a.room_agent_no IN (SELECT room_agent_no FROM room_runners)
-	AND NOT EXISTS (SELECT 1 FROM people p WHERE p.person_no = a.owner_no AND p.agents_suspended)`
+// sqlRoomAgent selects the fields of a roomAgent from room_agents a.
+const sqlRoomAgent = `SELECT a.room_agent_no, a.id, a.name, a.connection_model = 'always_on',
+	EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = a.room_agent_no),
+	EXISTS (SELECT 1 FROM people p WHERE p.person_no = a.owner_no AND p.agents_suspended),
+	EXISTS (SELECT 1 FROM room_runs r WHERE r.room_agent_no = a.room_agent_no AND r.state = 'queued') AS has_runs FROM room_agents a `
 
-func selectAlwaysOnRunners(tx store.Reader) ([]roomAgent, error) {
-	return store.All(tx, func(row *store.Row) (a roomAgent, err error) {
-		err = row.Scan(&a.no, &a.id, &a.name)
-		return a, err
-	}, `SELECT a.room_agent_no, a.id, a.name FROM room_runners CROSS JOIN room_agents a USING (room_agent_no) WHERE `+sqlIsAlwaysOn)
+func scanRoomAgent(row *store.Row) (a roomAgent, err error) {
+	err = row.Scan(&a.no, &a.id, &a.name, &a.isAlwaysOn, &a.hasRunner, &a.isSuspended, &a.hasRuns)
+	return a, err
 }
 
-// countRunners also counts those that are not meant to be always on.
-func countRunners(tx store.Reader) (all, alwaysOn int64, err error) {
-	err = tx.QueryRow(`SELECT count(*), count(*) FILTER (WHERE a.connection_model = 'always_on')
-		FROM room_runners CROSS JOIN room_agents a USING (room_agent_no)`).Scan(&all, &alwaysOn)
-	return all, alwaysOn, err
+func selectAlwaysOnAgents(tx store.Reader) ([]roomAgent, error) {
+	return store.All(tx, scanRoomAgent, sqlRoomAgent+`WHERE a.connection_model = 'always_on'`)
+}
+
+// countListeningAgents leaves out passive agents, which are not meant to listen.
+func countListeningAgents(tx store.Reader) (n int64, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM room_agents WHERE connection_model <> 'session_passive'`).Scan(&n)
+	return n, err
+}
+
+// holdsReceipt reports whether an MCP host has a mention that it has neither answered nor acknowledged.
+func holdsReceipt(tx store.Reader, agentNo int64, connectionID string) (holds bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_receipts WHERE room_agent_no = ? AND connection_id = ?)`, agentNo, connectionID).Scan(&holds)
+	return holds, err
 }
 
 type roomRef struct {
@@ -54,11 +64,7 @@ func selectRoomsOf(tx store.Reader, by room.Actor, agentNo int64) ([]roomRef, er
 
 // selectAwaitedRoomAgents leaves out passive agents, which are not meant to listen.
 func selectAwaitedRoomAgents(tx store.Reader) ([]roomAgent, error) {
-	return store.All(tx, func(row *store.Row) (a roomAgent, err error) {
-		err = row.Scan(&a.no, &a.id, &a.name, &a.isAlwaysOn, &a.hasRuns)
-		return a, err
-	}, `SELECT room_agent_no, id, name, `+sqlIsAlwaysOn+`,
-		EXISTS (SELECT 1 FROM room_runs r WHERE r.room_agent_no = a.room_agent_no AND r.state = 'queued') AS has_runs FROM room_agents a
+	return store.All(tx, scanRoomAgent, sqlRoomAgent+`
 		WHERE has_runs OR connection_model <> 'session_passive' AND EXISTS (SELECT 1 FROM room_events e WHERE e.room_agent_no = a.room_agent_no)`)
 }
 
@@ -136,21 +142,21 @@ func selectFailingAgents(tx store.Reader) ([]failingAgent, error) {
 }
 
 type liveRoom struct {
-	no, turns int64
-	name      string
+	no         int64
+	name       string
+	lastTurnAt time.Time
 }
 
 // selectLiveRoom finds a room that is neither archived nor deleted.
 func selectLiveRoom(tx store.Reader, id uuid.UUID) (r liveRoom, err error) {
-	err = tx.QueryRow(`SELECT room_no, turns, name FROM rooms WHERE id = ? AND archived_at IS NULL AND deleted_at IS NULL`, id).
-		Scan(&r.no, &r.turns, &r.name)
+	err = tx.QueryRow(`SELECT room_no, name, last_turn_at FROM rooms WHERE id = ? AND archived_at IS NULL AND deleted_at IS NULL`, id).
+		Scan(&r.no, &r.name, &r.lastTurnAt)
 	return r, err
 }
 
-func selectMember(tx store.Reader, roomNo int64, agentID uuid.UUID) (a roomAgent, err error) {
-	err = tx.QueryRow(`SELECT a.room_agent_no, a.id, a.name FROM room_agents a CROSS JOIN room_members m USING (room_agent_no)
-		WHERE a.id = ? AND m.room_no = ?`, agentID, roomNo).Scan(&a.no, &a.id, &a.name)
-	return a, err
+func selectMember(tx store.Reader, roomNo int64, agentID uuid.UUID) (roomAgent, error) {
+	return scanRoomAgent(tx.QueryRow(sqlRoomAgent+`CROSS JOIN room_members m USING (room_agent_no)
+		WHERE a.id = ? AND m.room_no = ?`, agentID, roomNo))
 }
 
 // selectRunOf finds a message, and whether the agent's runner was to get it and has got it.

@@ -40,7 +40,7 @@ var roomCases = map[*condition.Condition]conditionCase{
 	condition.BridgeFailing: bridgeDown,
 	condition.RoomAgentLoop: agentsTalk(0),
 	condition.TurnLimit:     agentsTalk(2),
-	condition.RunnerOffline: func(r *conditionRig) func() {
+	condition.RoomAgentOffline: func(r *conditionRig) func() {
 		r.start()
 		r.second = func() func() { return stopRunner(r, "helper", "dev").start }
 		return stopRunner(r, "bot", "ops").start
@@ -88,9 +88,6 @@ func failRuns(r *conditionRig, agent, in string) func() {
 func agentsTalk(turnLimit int) conditionCase {
 	return func(r *conditionRig) func() {
 		r.start()
-		if turnLimit == 0 {
-			r.ends = notify.Removed
-		}
 		r.second = func() func() { return newTalk(r, "dev", turnLimit).stop }
 		return newTalk(r, "ops", turnLimit).stop
 	}
@@ -181,7 +178,7 @@ func (s *stoppedRunner) start() {
 
 func TestAStoppedRunnerIsOneIncidentWhoeverAsksIt(t *testing.T) {
 	t.Parallel()
-	r := &conditionRig{t: t, row: condition.RunnerOffline}
+	r := &conditionRig{t: t, row: condition.RoomAgentOffline}
 	r.start()
 	runner := stopRunner(r, "bot", "ops", "dev")
 	const opening = "opened the runner of agent bot is offline"
@@ -246,7 +243,7 @@ func TestALoopThatReachesTheTurnLimitIsOneIncident(t *testing.T) {
 	a.turn(0)
 	r.wantTitles(loop, limit)
 	a.stop()
-	got := r.wantTitles(loop, limit, "removed Closed: agents keep .*")
+	got := r.wantTitles(loop, limit, "recovered Resolved: the agents in ops have stopped addressing each other")
 	if got[0].incident != got[1].incident || got[2].cases != 2 {
 		t.Errorf("%+v", got)
 	}

@@ -182,8 +182,12 @@ func (a *alert) titlesByGroup(cases []*Case) (titles []string) {
 		groups[c.Group] = append(groups[c.Group], c)
 	}
 	for _, c := range cases {
-		if group := groups[c.Group]; group[0] == c {
-			titles = append(titles, a.titleOf(group))
+		group := groups[c.Group]
+		if group[0] != c {
+			continue
+		}
+		if title := a.titleOf(group); !slices.Contains(titles, title) { // one agent has a case in each of its rooms
+			titles = append(titles, title)
 		}
 	}
 	return titles

@@ -93,6 +93,10 @@ const (
 	RunRefused     RunFailure = "refused"
 )
 
+// FailingAfter is how many failed runs in a row show that an agent is broken. A single failure may be the question's fault, and
+// whoever asked has seen it.
+const FailingAfter = 3
+
 // RunReport ends a run without a reply.
 type RunReport struct {
 	ID     uuid.UUID  `json:"run_id"`

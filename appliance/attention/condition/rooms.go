@@ -24,13 +24,13 @@ var (
 		Name: "room_agent_failing", Level: Failing, Scope: Room, Of: "room", Trigger: "room_agent_deaf", Kind: "room_agent_failing",
 		Title:  "a room agent keeps failing; see its runner's log",
 		Remedy: "signalbox rooms tail {id}",
-		Cause:  "a runner's program has failed three times since its last success",
+		Cause:  "a runner's program has failed, or the runner has crashed during a run, three times since its last success",
 	})
-	RunnerOffline = declare(Condition{
-		Name: "runner_offline", Level: Failing, Scope: Room, Of: "room", Timing: AfterGrace, CatchAllsOnly: true, Implied: true,
-		Title:  "the runner of a room agent is offline",
+	RoomAgentOffline = declare(Condition{
+		Name: "room_agent_offline", Level: Failing, Scope: Room, Of: "room", Timing: AfterGrace, CatchAllsOnly: true, Implied: true,
+		Title:  "a room agent is offline",
 		Remedy: "signalbox roomagents list",
-		Cause:  "the [runner](../room-agents.md#install-the-runner-as-a-service) of an `always_on` agent is not connected",
+		Cause:  "an `always_on` agent, such as a [runner](../room-agents.md#install-the-runner-as-a-service), is no longer connected",
 	})
 	RoomAgentDeaf = declare(Condition{
 		Name: "room_agent_deaf", Level: Expiring, Scope: Room, Of: "message", Timing: AfterGrace, Remains: true,

@@ -96,7 +96,7 @@ func answerRun(tx *store.Tx, s *scene, d *Draft) error {
 	if r.threadNo != s.root.no {
 		return fault.Field("thread_id", "must be %s, the thread of the run", r.ThreadID)
 	}
-	if err := clearFailing(tx, r.agentNo); err != nil {
+	if err := clearFailing(tx, r); err != nil {
 		return err
 	}
 	if err := setNeedsMention(tx, r.agentNo, d.NeedsMention); err != nil {
@@ -208,7 +208,7 @@ func (t *Timeline) failRun(ctx context.Context, agentNo int64, report room.RunRe
 		switch report.Reason {
 		case room.RunInterrupted: // says nothing about the program
 		case room.RunNoOutput: // it may have replied through its tools
-			err = clearFailing(tx, agentNo)
+			err = clearFailing(tx, r)
 		default:
 			err = markFailing(tx, r)
 			failure := Failure{At: tx.Now(), MessageID: r.MessageID, Reason: report.Reason, Detail: detail}

@@ -152,5 +152,8 @@ func (t *Timeline) regainContact(tx *store.Tx, agentNo int64, p room.RunPoll) er
 			return err
 		}
 	}
+	if p.Starting {
+		return noteCrash(tx, runs)
+	}
 	return nil
 }

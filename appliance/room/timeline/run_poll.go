@@ -163,7 +163,15 @@ func (t *Timeline) startRunner(tx *store.Tx, agentNo int64, p room.RunPoll) erro
 			return err
 		}
 	}
-	return nil
+	return noteCrash(tx, runs)
+}
+
+// noteCrash counts it as one failure that a runner has ended without a report on its runs.
+func noteCrash(tx *store.Tx, runs []Run) error {
+	if len(runs) == 0 || runs[0].restored {
+		return nil
+	}
+	return markFailing(tx, runs[0])
 }
 
 // takeNextRun starts the oldest run whose conversation is free, or ends it with the reason why it must not start.

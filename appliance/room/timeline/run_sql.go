@@ -252,7 +252,12 @@ func markFailing(tx *store.Tx, r Run) error {
 	return err
 }
 
-func clearFailing(tx *store.Tx, agentNo int64) error {
-	_, err := tx.Exec(`UPDATE room_runs INDEXED BY room_runs_failing SET is_failing = 0 WHERE room_agent_no = ? AND is_failing = 1`, agentNo)
+// clearFailing follows a successful run. That says nothing about another room where the agent keeps failing, unless it has been failing
+// in the run's room too.
+func clearFailing(tx *store.Tx, r Run) error {
+	_, err := tx.Exec(`WITH failing AS MATERIALIZED (SELECT room_no, count(*) AS runs FROM room_runs INDEXED BY room_runs_failing
+			WHERE room_agent_no = ?1 AND is_failing = 1 GROUP BY room_no)
+		UPDATE room_runs INDEXED BY room_runs_failing SET is_failing = 0 WHERE room_agent_no = ?1 AND is_failing = 1
+		AND room_no IN (SELECT room_no FROM failing WHERE runs < ?3 OR ?2 IN (SELECT room_no FROM failing))`, r.agentNo, r.roomNo, room.FailingAfter)
 	return err
 }
