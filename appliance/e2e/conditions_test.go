@@ -28,6 +28,8 @@ func conditionCases() map[*condition.Condition]conditionCase {
 	maps.Copy(all, watchCases)
 	maps.Copy(all, roomCases)
 	maps.Copy(all, archiveCases)
+	maps.Copy(all, policyCases)
+	maps.Copy(all, daemonCases)
 	return all
 }
 

@@ -1,0 +1,99 @@
+package e2e
+
+import (
+	"sync"
+	"time"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/notify"
+	"signalbox/transport/api/shape"
+)
+
+var policyCases = map[*condition.Condition]conditionCase{
+	condition.PolicyUnmet: func(r *conditionRig) func() {
+		a := r.startArchive(notify.Recovered)
+		a.putFolder("films")
+		a.enablePolicy("keep", a.nas, a.vault, map[string]any{"copies": 3})
+		cure := sync.OnceFunc(func() {
+			a.changePolicy("keep", func(rule *shape.PolicyRule) { rule.Copies = 1 })
+			a.Do("POST", keepPolicy+"/enable", `{"revision":2}`, 200, nil)
+		})
+		r.second = func() func() {
+			a.putFolder("music")
+			return cure
+		}
+		return cure
+	},
+	condition.RefreshHeld: func(r *conditionRig) func() {
+		a := r.startArchive(notify.Recovered)
+		a.putFolder("films")
+		a.putFolder("music")
+		a.enablePolicy("keep", a.nas, a.vault, map[string]any{"copies": 1, "refresh": true, "refresh_limit_percent": 30})
+		a.Eventually("the copies", func() bool { return a.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'done'`) == 2 })
+		a.rest()
+		encrypt := func(name string) func() {
+			a.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
+			a.nas.Put("content", name+"/a", []byte("encrypted "+name))
+			a.nas.Put("content", name+"/b/c", []byte("encrypted too"))
+			a.Do("PATCH", "/archive/queue", map[string]any{"paused": false}, 200, nil)
+			return func() { a.putFolder(name) }
+		}
+		r.second = func() func() { return encrypt("music") }
+		return encrypt("films")
+	},
+	condition.PolicyInterrupted: perPolicy(notify.Removed, func(a *archiveRig, name string) func() {
+		a.enablePolicy(name, a.nas, a.vault, selectsNothing)
+		a.changePolicy(name, func(*shape.PolicyRule) {})
+		return func() { a.Do("POST", "/archive/policies/"+name+"/disable", "{}", 200, nil) }
+	}),
+	condition.PolicyIgnoresIcon: perPolicy(notify.Recovered, func(a *archiveRig, name string) func() {
+		ignore := func(revision int, patterns ...string) {
+			a.changePolicy(name, func(rule *shape.PolicyRule) { rule.Ignore = &patterns })
+			a.Do("POST", "/archive/policies/"+name+"/enable", map[string]any{"revision": revision}, 200, nil)
+		}
+		a.enablePolicy(name, a.nas, a.vault, selectsNothing)
+		a.restartWith(func() { a.Write(`UPDATE archive_policies SET review_ignore = 1 WHERE name = ?`, name) })
+		ignore(2, "Icon", "*.tmp")
+		return func() { ignore(3, "Icon", "!Icon") }
+	}),
+	condition.PolicyBehind: perPolicy(notify.Recovered, func(a *archiveRig, name string) func() {
+		a.putFolder("films")
+		a.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
+		a.enablePolicy(name, a.nas, a.vault, map[string]any{"copies": 1})
+		a.Eventually("the backlog", func() bool {
+			return a.Count(`SELECT count(*) FROM archive_policy_content JOIN archive_policies p USING (batch_no)
+				WHERE behind_at IS NOT NULL AND p.name = ?`, name) == 1
+		})
+		a.ages("archive_policy_content", "behind_at", 75*time.Minute) // a jump of the clock would take the daemons offline for a moment
+		return func() { a.Do("PATCH", "/archive/queue", map[string]any{"paused": false}, 200, nil) }
+	}),
+	condition.BackupStale: perDaemon(notify.Recovered, func(a *archiveRig, m *machine) func() {
+		a.enablePolicy(m.Name, m, a.vault, selectsNothing)
+		a.copiesNow(m)
+		m.Stop()
+		a.ages("daemon_views", "committed_at", 73*time.Hour)
+		return m.Start
+	}),
+	condition.PolicyMissing: func(r *conditionRig) func() {
+		a := newArchiveRig(r.t)
+		r.attachArchive(a)
+		a.nas.Start()
+		meet := func(name string) func() {
+			earlier := newArchiveRig(r.t)
+			earlier.putFolder("films")
+			earlier.start()
+			earlier.copied("films")
+			earlier.rest()
+			earlier.vault.Stop()
+			was := earlier.vault
+			m := a.machine(name, func(m *appliancetest.Machine) {
+				m.Config.ClientID, m.ID, m.Config.DataDir, m.Config.Roots = was.Config.ClientID, was.ID, was.Config.DataDir, was.Config.Roots
+			})
+			m.Start()
+			return func() { a.enablePolicy(name, a.nas, m) }
+		}
+		r.second = func() func() { return meet("attic") }
+		return meet("cellar")
+	},
+}
