@@ -73,7 +73,7 @@ func TestToldCommandsExist(t *testing.T) {
 	// Those that jobs are explained with are put together from parts: see TestEveryStateHasOneNextAction in package job.
 	for _, line := range []string{"jobs cancel x", "jobs watch x", "jobs retry x", "jobs show x", "jobs explain x", "daemons show x", "routes test x",
 		"jobs resolve x --resume --reason 'WHY'", "jobs resolve x --abandon --reason 'WHY'", "jobs resolve x --complete --reason 'WHY'",
-		"jobs preview transfer x x x", "jobs preview adopt x x", "jobs preview evict x x --job x"} {
+		"jobs preview transfer x x x", "jobs preview adopt x x", "jobs preview evict x x --job x", "policies retry x"} {
 		if err := parseOnly(docArgs(line)); err != nil {
 			t.Errorf("`signalbox %s`: %v", line, err)
 		}

@@ -45,7 +45,8 @@ type archiveFacts struct {
 type daemonFacts struct {
 	registry.Daemon
 	away    copies.Away
-	storage registry.Alert // about its torrent client or roots; zero without one
+	storage registry.Alert  // about its torrent client or roots; zero without one
+	outages []notify.CaseID // of rootOutages, which reads them
 }
 
 func (v survey) archiveFacts(ctx context.Context) (*archiveFacts, error) {

@@ -70,10 +70,19 @@ func (v survey) absences(ctx context.Context, f *archiveFacts) error {
 		return err
 	}
 	losses, err := v.src.Archive.Copies.Losses(ctx)
-	for _, x := range losses {
-		v.addCase(loss(f.daemon(x.DaemonNo), x))
+	if err != nil {
+		return err
 	}
-	return err
+	for _, x := range losses {
+		row, c := loss(f.daemon(x.DaemonNo), x)
+		if row == condition.CopyIncomplete && x.Gone { // a last copy deserves a message of its own
+			if c.follows, err = v.rootOutages(ctx, f.daemon(x.DaemonNo)); err != nil {
+				return err
+			}
+		}
+		v.addCase(row, c)
+	}
+	return nil
 }
 
 // absenceAt has what an entry and its cases share.

@@ -23,7 +23,7 @@ func (v survey) daemons(_ context.Context, f *archiveFacts) error {
 		switch {
 		case d.away.Allowed == 0 && !d.Online:
 			v.offlineDaemon(f, d)
-		case d.away.Allowed > 0 && !d.away.Since.IsZero() && !d.away.Excused(now) && f.isInUse(d):
+		case d.away.Allowed > 0 && !d.away.Since.IsZero() && !d.away.Excused(now) && d.away.InUse:
 			c := Concern{Key: d.awayKey(), ID: d.ID, Name: d.Name, Since: d.away.Since, Detail: "it may be away for " + human.FlooredSpan(d.away.Allowed)}
 			c.headline = "backup disk " + d.Name + " has been away for " + human.Span(now.Sub(d.away.Since)) + ": connect it"
 			c.plural = "{n} backup disks have been away for too long: {names}"
@@ -64,10 +64,9 @@ func (f *archiveFacts) policiesOf(d *daemonFacts) []*policy.Policy {
 	return byEnabled[len(byEnabled[true]) > 0]
 }
 
-// isInUse reports whether an enabled policy names a daemon.
-func (f *archiveFacts) isInUse(d *daemonFacts) bool {
-	list := f.policiesOf(d)
-	return len(list) > 0 && list[0].Enabled
+// wasUnusedAt reports whether all policies that name a daemon have been disabled since before a time.
+func (f *archiveFacts) wasUnusedAt(d *daemonFacts, t time.Time) bool {
+	return !slices.ContainsFunc(f.policiesOf(d), func(p *policy.Policy) bool { return p.Enabled || p.UpdatedAt.After(t) })
 }
 
 // onlySourceOf returns the policies that read from a daemon, or none if one keeps copies there.
@@ -88,8 +87,8 @@ func (v survey) storage(ctx context.Context, f *archiveFacts) error {
 		case d.storage.Kind == archive.AlertTorrentClient:
 			c.Key = d.clientKey()
 			v.add(condition.TorrentClient, c)
-		case d.storage.Kind == archive.AlertContentRoot && d.away.Allowed == 0:
-			c.Key = "root-" + d.ID.String()
+		case d.storage.Kind == archive.AlertContentRoot && (d.away.Allowed == 0 || f.wasUnusedAt(d, d.storage.RaisedAt)):
+			c.Key, c.notForCatchAlls = "root-"+d.ID.String(), d.away.Allowed > 0
 			v.addEntry(condition.ContentRoot, c)
 			if err := v.missingRoots(ctx, d, c); err != nil {
 				return err
@@ -99,7 +98,8 @@ func (v survey) storage(ctx context.Context, f *archiveFacts) error {
 	return nil
 }
 
-// mountTime is how long a root may be missing without a message. At a boot, a pool is often mounted after its daemon has started.
+// mountTime is how long a root may be missing before needs_attention rules report it. At a boot, a pool is often mounted
+// after its daemon has started.
 const mountTime = 45 * time.Second
 
 // missingRoots takes the daemon's working directories for effects of its content roots, whose disk they are usually on.
@@ -115,7 +115,7 @@ func (v survey) missingRoots(ctx context.Context, d *daemonFacts, entry Concern)
 	for _, root := range problems {
 		c := entry
 		c.Key, c.Detail, c.group, c.reword = d.rootKey(root.ID), root.Text, d.ID.String(), labelledAs(d.Name)
-		c.delay = mountTime
+		c.catchAllDelay = mountTime
 		switch {
 		case working[root.ID] != "":
 			c.Name, c.group, c.causes = root.ID, c.group+" working", contentRoots
@@ -149,6 +149,22 @@ func (v survey) workingDirectories(ctx context.Context, d *daemonFacts) (map[str
 func (d *daemonFacts) clientKey() string { return "client-" + d.ID.String() }
 
 func (d *daemonFacts) rootKey(root string) string { return "root-" + d.ID.String() + "-" + root }
+
+// rootOutages names the cases about all of a daemon's roots, also of those that can be used again.
+func (v survey) rootOutages(ctx context.Context, d *daemonFacts) ([]notify.CaseID, error) {
+	if d.outages != nil || d.No == 0 {
+		return d.outages, nil
+	}
+	roots, err := v.src.Archive.Inventory.Storage(ctx, d.ID)
+	if err != nil {
+		return nil, err
+	}
+	d.outages = []notify.CaseID{{Condition: condition.AwayTooLong.Name, Key: d.awayKey()}}
+	for _, root := range roots {
+		d.outages = append(d.outages, notify.CaseID{Condition: condition.ContentRoot.Name, Key: d.rootKey(root.Entry.GetRootId())})
+	}
+	return d.outages, nil
+}
 
 // storageOutages names the cases about the daemon's disks and torrent client.
 func (d *daemonFacts) storageOutages() []notify.CaseID {

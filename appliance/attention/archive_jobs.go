@@ -62,6 +62,9 @@ func (v survey) jobs(ctx context.Context, f *archiveFacts) error {
 			continue
 		}
 		c.headline, c.plural = what+" failed", "{n} archive jobs"+where+" failed: {names}"
+		if stop.Cause != "" {
+			c.headline, c.plural = c.headline+": "+stop.Cause, "{n} archive jobs"+where+" failed ({names}); "+stop.Title+": "+stop.Cause
+		}
 		c.causes = f.outagesAt(stop.SourceNo, stop.TargetNo)
 		if i := slices.IndexFunc(routes, func(r route.View) bool { return r.No == stop.RouteNo }); i >= 0 {
 			c.causes = append(c.causes, caseOf(condition.RouteBroken, routes[i].ID))

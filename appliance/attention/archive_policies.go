@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
@@ -36,17 +37,42 @@ func (v survey) policies(ctx context.Context, f *archiveFacts) error {
 		if err != nil {
 			return err
 		}
+		fullSince := firstWithoutSpace(shortfalls)
 		for _, x := range shortfalls {
 			switch {
 			case x.Verdict != policy.Unmet:
 			case x.Kind.IsHold():
 				v.addCase(condition.RefreshHeld, heldRefresh(p, x, f.daemonByID(p.Rule.Source).Name))
+			case x.IsLostWithDisk(): // the end of the alert about the missing disk names it
+				c := f.unmetContent(p, x)
+				c.causes, c.catchAllDelay = nil, firstReport+copies.LossSettles
+				if c.follows, err = v.rootOutages(ctx, f.daemon(x.SourceNo)); err != nil {
+					return err
+				}
+				v.addCase(condition.PolicyUnmet, c)
 			case !x.Kind.HasOwnAlert():
-				v.addCase(condition.PolicyUnmet, f.unmetContent(p, x))
+				c := f.unmetContent(p, x)
+				if first := fullSince[x.TargetNo]; x.Kind.IsNoSpace() && x.Since.After(first.Since) {
+					c.causes = append(c.causes, notify.CaseID{Condition: condition.PolicyUnmet.Name, Key: shortfallKey(p.ID, first.Name)})
+				}
+				v.addCase(condition.PolicyUnmet, c)
 			}
 		}
 	}
 	return nil
+}
+
+// firstWithoutSpace finds, by target, the content that has lacked space for longest. What comes later is no news.
+func firstWithoutSpace(shortfalls map[string]policy.Shortfall) map[int64]policy.Shortfall {
+	all := map[int64]policy.Shortfall{}
+	for _, x := range shortfalls {
+		first, found := all[x.TargetNo]
+		isEarlier := !found || cmp.Or(x.Since.Compare(first.Since), cmp.Compare(x.Name, first.Name)) < 0
+		if x.Verdict == policy.Unmet && x.Kind.IsNoSpace() && isEarlier {
+			all[x.TargetNo] = x
+		}
+	}
+	return all
 }
 
 func troubleKey(id uuid.UUID, kind policy.TroubleKind) string {
@@ -98,11 +124,11 @@ func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concer
 // heldRefresh has in its first line what would happen to the files, since that may be ransomware.
 func heldRefresh(p *policy.Policy, x policy.Shortfall, source string) Concern {
 	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: x.Name, Since: x.Since,
-		Detail: "Policy " + p.Name + " has held the refresh: " + x.Why + ". The copies are unchanged. Check the source before you approve it. " +
+		Detail: "Policy " + p.Name + " has held the refresh: " + x.Why + ". The copies keep the earlier files. Check the source before you approve it. " +
 			"If you restore it instead, added files such as renamed, encrypted ones stay unless you pass --delete."}
 	c.group, c.sharesCause = p.ID.String(), true
-	c.headline = "the backup of " + x.Name + " at " + source + " is on hold: " + x.Why
-	c.plural = "the backups of {n} folders at " + source + " are on hold ({names}); in " + x.Name + ", " + x.Why
+	c.headline = "the backup of " + x.Name + " from " + source + " is on hold: " + x.Why
+	c.plural = "the backups of {n} items from " + source + " are on hold ({names}); " + x.Name + ": " + x.Why
 	return c
 }
 
@@ -179,6 +205,10 @@ func deletionKey(daemon uuid.UUID, resource string) string {
 func (v survey) deletedFolders(ctx context.Context, f *archiveFacts) error {
 	list, err := v.src.Archive.Policies.DeletedFolders(ctx)
 	slices.SortFunc(list, func(a, b policy.DeletedFolder) int { return cmp.Compare(a.Name(), b.Name()) })
+	things := "folders"
+	if slices.ContainsFunc(list, func(x policy.DeletedFolder) bool { return x.Was.GetFileCount() == 1 }) {
+		things = "files or folders"
+	}
 	for _, x := range list {
 		source, what := f.daemon(x.DaemonNo), "deleted"
 		if x.Emptied {
@@ -190,7 +220,7 @@ func (v survey) deletedFolders(ctx context.Context, f *archiveFacts) error {
 		c.group, c.pending = source.ID.String(), x.Undecided
 		c.causes = []notify.CaseID{{Condition: condition.PolicyUnmet.Name, Key: shortfallKey(x.Policy.ID, "")}} // such as a path that is gone
 		c.headline = x.Name() + " (" + human.Count(x.Was.GetFileCount(), "file") + ") was " + what + " at " + source.Name + ", and only its backup is left"
-		c.plural = "{n} folders were deleted or emptied at " + source.Name + ", and only their backups are left: {names}"
+		c.plural = "{n} " + things + " were deleted or emptied at " + source.Name + ", and only their backups are left: {names}"
 		v.add(condition.FolderDeleted, c)
 	}
 	return err

@@ -30,6 +30,9 @@ type alerting struct {
 	over    bool          // see notify.Case
 	passes  bool          // it can end with its cause, although its row Remains
 
+	catchAllDelay   time.Duration // a delay for needs_attention rules alone
+	notForCatchAlls bool          // it is pending for those, and not listed; the other rules have always had it
+
 	leads       bool   // see notify.Case
 	group       string // the default is the condition and the project
 	sharesCause bool   // see notify.Case
@@ -90,7 +93,7 @@ func (v survey) addCase(row *condition.Condition, c Concern) {
 }
 
 func (v survey) putEntry(c Concern) {
-	if !c.pending {
+	if !c.pending && !c.notForCatchAlls {
 		v.found.concerns = append(v.found.concerns, c)
 	}
 	if v.watching {

@@ -305,7 +305,7 @@ func (archiveEnd) offline(_ context.Context, d *daemonFacts) (notify.Ending, err
 
 func (e archiveEnd) away(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
 	switch {
-	case !d.away.Since.IsZero() && !e.facts.isInUse(d):
+	case !d.away.Since.IsZero() && !d.away.InUse:
 		return removed("", "No enabled policy uses it any more."), nil
 	case !d.away.Since.IsZero():
 		return removed("", "Its policies have changed how long it may be away."), nil
@@ -324,10 +324,21 @@ func (e archiveEnd) diskBack(ctx context.Context, d *daemonFacts, root, disk, pl
 	case !known:
 		return notKnownYet, err
 	case gone > 0:
-		return removed("Closed: "+place+" can be used again, but "+human.Plural(gone, "item that it had is", "items that it had are")+" gone",
-			"It may be another disk, or an emptied one."), err
+		ending := removed("Closed: "+place+" can be used again, but "+human.Plural(gone, "item that it had is", "items that it had are")+" gone",
+			"It may be another disk, or an emptied one."+e.restoreAdvice(d))
+		ending.IsBack = true
+		return ending, err
 	}
 	return recovered("Resolved: "+disk+" is back", ""), err
+}
+
+func (e archiveEnd) restoreAdvice(d *daemonFacts) (text string) {
+	for _, p := range e.facts.policiesOf(d) {
+		if p.Rule.Source == d.ID && p.Unmet > 0 {
+			text += " `signalbox policies restore " + p.Name + "` copies back what that policy keeps."
+		}
+	}
+	return text
 }
 
 func (archiveEnd) pause(_ context.Context, d *daemonFacts) (notify.Ending, error) {

@@ -124,10 +124,7 @@ func TestMachinesOfADisabledPolicyMayStillBeAway(t *testing.T) {
 	alerts := r.catchAll()
 	r.enablePolicy("keep", r.nas, r.vault, selectsNothing, map[string]any{"max_away_seconds": 7200})
 	r.unmount(r.vault, "content")
-	r.Eventually("the disk to be away", func() bool {
-		r.passes(5 * time.Second)
-		return r.openAlerts("content_root") == 1
-	})
+	r.awaitMissingRoot()
 	r.goesOffline(r.nas)
 	r.passes(time.Minute)
 	alerts.got("all")
@@ -219,7 +216,10 @@ func TestAnEmptyDiskInThePlaceOfAMissingOneIsNotBack(t *testing.T) {
 				r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
 				return side == "to" || r.Count(`SELECT count(*) FROM archive_policy_shortfalls`) == 2
 			})
-			r.tells(alerts, "Closed: root "+side+"-content at "+side+" can be used again, but 2 items that it had are gone")
+			closed := r.tells(alerts, "Closed: root "+side+"-content at "+side+" can be used again, but 2 items that it had are gone; still open: ")
+			if side == "from" && !strings.Contains(closed.text, "`signalbox policies restore keep`") {
+				t.Errorf("the message is %q", closed.text)
+			}
 			r.allClocksBy(6 * time.Minute)
 			r.passes(30 * time.Second)
 			for _, m := range alerts.hooks["all"].incidentMessages() {
@@ -227,6 +227,7 @@ func TestAnEmptyDiskInThePlaceOfAMissingOneIsNotBack(t *testing.T) {
 					t.Errorf("sent: %s", m.subject)
 				}
 			}
+			alerts.got("all", "is missing or not mounted")
 		})
 	}
 }

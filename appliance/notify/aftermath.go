@@ -10,7 +10,7 @@ func (o *outlet) joinsAllClear(c *Case) bool {
 	}
 	for _, id := range c.Follows {
 		e := o.entries[id]
-		if e == nil || !e.isOpen || o.ending(e).Outcome != Recovered || o.catchAllFor(e) == nil {
+		if e == nil || !e.isOpen || o.ending(e).Outcome != Recovered && !o.ending(e).IsBack || o.catchAllFor(e) == nil {
 			continue
 		}
 		o.put(o.opened(c, e.incident))

@@ -35,6 +35,8 @@ type Case struct {
 	Due     bool // it has lasted long enough to notify; until then it only holds back its effects
 	Over    bool // it has ended, and is reported only to a channel that has missed it
 	Carried bool // it was there at this process's first check
+	// DueByTrigger is Due for rules for its own trigger and for automation rules, where only needs_attention rules have to wait.
+	DueByTrigger bool
 
 	Causes []CaseID // any one of them explains it
 	// Follows are outages whose end brings the case to light, as when a worker comes back and discards what has expired.
@@ -82,6 +84,8 @@ type Ending struct {
 	Detail  string  `json:"detail,omitempty"` // the evidence
 	// LeavesEffects says that nothing was repaired, so the effects of the case will not pass.
 	LeavesEffects bool `json:"-"`
+	// IsBack says that the outage is over although it is no recovery, so that the cases which follow it come to light.
+	IsBack bool `json:"-"`
 }
 
 // Standing is what a check has found of one condition.

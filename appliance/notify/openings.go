@@ -48,7 +48,7 @@ func (o *outlet) openings() []*alert {
 			o.put(o.ended(o.opened(c, mustID())))
 		case isMuted:
 			effects[cause] = append(effects[cause], c)
-		case !c.Due:
+		case !o.isDue(c):
 			gathering[c.Group] = true
 		default:
 			news = append(news, c)
@@ -98,7 +98,11 @@ func (o *outlet) isUntold(c *Case) bool {
 	return c.Stage != "" && c.Stage != e.stage
 }
 
-func (o *outlet) isNews(c *Case) bool { return c.Due && o.isUntold(c) }
+func (o *outlet) isNews(c *Case) bool { return o.isDue(c) && o.isUntold(c) }
+
+func (o *outlet) isDue(c *Case) bool {
+	return c.Due || c.DueByTrigger && (o.channel == nil || len(o.route(c).own) > 0)
+}
 
 // knowsOf reports whether the outlet was told of a case that has not ended since.
 func (o *outlet) knowsOf(id CaseID) bool {

@@ -52,7 +52,7 @@ func (p *archiveControl) daemonWentOffline(tx *store.Tx, no int64) error {
 	if err != nil {
 		return err
 	}
-	if away, err := copies.Absentees(tx); err != nil || away[no].Allowed > 0 {
+	if away, err := copies.Absentees(tx); err != nil || away[no].Allowed > 0 && away[no].InUse {
 		return err
 	}
 	return p.notify.Began(tx, labelled(condition.DaemonOffline, d.ID, d.Name))

@@ -20,7 +20,8 @@ var (
 
 	// By command line: the page that shows the same, and the button that does the same.
 	advisedPages = map[string]struct{ label, area string }{"daemons show": {"View daemon", "daemons"}, "routes test": {"View route", "routes"},
-		"jobs explain": {"View that job", "jobs"}, "policies enable": {"View policy", "policies"}, "batches resume": {"View batch", "batches"}}
+		"jobs explain": {"View that job", "jobs"}, "policies enable": {"View policy", "policies"}, "batches resume": {"View batch", "batches"},
+		"policies retry": {"View policy", "policies"}}
 	advisedButtons = map[string]string{"jobs retry": labelRetry, "jobs restore": restoreDecision.Verb, "jobs cancel": cancelDecision.Verb}
 )
 

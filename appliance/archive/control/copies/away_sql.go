@@ -14,6 +14,7 @@ type Away struct {
 	// Allowed is the shortest time that the enabled policies which name the daemon let it be away; 0 if one of them does not.
 	// Without such a policy, the disabled ones decide.
 	Allowed time.Duration
+	InUse   bool      // an enabled policy names the daemon
 	BackAt  time.Time // when it last returned after being offline for long; may be zero
 }
 
@@ -34,7 +35,7 @@ func Absentees(tx store.Reader) (map[int64]Away, error) {
 	return all, store.Each(tx, func(row *store.Row) error {
 		var no, allowed int64
 		var a Away
-		err := row.Scan(&no, &a.Since, &allowed)
+		err := row.Scan(&no, &a.Since, &allowed, &a.InUse)
 		if since, away := disks[no]; away {
 			a.Since, a.Disk = since, true
 		}
@@ -44,6 +45,7 @@ func Absentees(tx store.Reader) (map[int64]Away, error) {
 	}, `SELECT d.daemon_no, iif(d.online, NULL, d.offline_at), coalesce((
 			SELECT min(iif(unhex(p.rule ->> 'source', '-') = d.id, 0, coalesce(p.rule ->> 'max_away', 0))) FROM archive_policies p
 			WHERE EXISTS (SELECT 1 FROM json_tree(p.rule) WHERE key IN ('source', 'daemon') AND unhex(atom, '-') = d.id)
-			GROUP BY p.enabled ORDER BY p.enabled DESC LIMIT 1), 0)
+			GROUP BY p.enabled ORDER BY p.enabled DESC LIMIT 1), 0),
+		EXISTS (SELECT 1 FROM archive_policies p, json_tree(p.rule) WHERE p.enabled AND key IN ('source', 'daemon') AND unhex(atom, '-') = d.id)
 		FROM daemons d WHERE d.forgotten_at IS NULL`)
 }

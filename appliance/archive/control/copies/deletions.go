@@ -80,8 +80,11 @@ func (s *Service) AfterDeletion(ctx context.Context, daemonNo int64, resourceID 
 	return name, state, err
 }
 
+// LossSettles is how long policies get to judge a loss, so that one message can tell of both.
+const LossSettles = 30 * time.Second
+
 // GoneSince counts what a root, or with "" a whole daemon, has been found to lack since a time. It is not known before the daemon
-// has listed its content and checked its disk.
+// has listed its content and checked its disk, nor before LossSettles has passed.
 func (s *Service) GoneSince(ctx context.Context, daemonNo int64, root string, since time.Time) (n int, known bool, err error) {
 	counts := func(was *pb.ResourceSummary, at time.Time) bool {
 		return !at.Before(since) && (root == "" || was.GetContentRootId() == root)
@@ -96,11 +99,15 @@ func (s *Service) GoneSince(ctx context.Context, daemonNo int64, root string, si
 		if err != nil {
 			return err
 		}
+		count := func(at time.Time) {
+			n++
+			known = known && tx.Now().Sub(at).Abs() >= LossSettles
+		}
 		for _, a := range absences {
 			switch {
 			case !counts(a.was, a.since):
 			case a.state == gone:
-				n++
+				count(a.since)
 			case a.due == dueNow:
 				known = false
 			}
@@ -108,7 +115,7 @@ func (s *Service) GoneSince(ctx context.Context, daemonNo int64, root string, si
 		deletions, err := Deletions(tx)
 		for _, d := range deletions {
 			if d.DaemonNo == daemonNo && counts(d.Was, d.At) {
-				n++
+				count(d.At)
 			}
 		}
 		return err

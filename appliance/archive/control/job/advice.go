@@ -40,7 +40,8 @@ func (jt *jobTx) advice(d Detail) (term.Sentence, error) {
 	case stateCompleted, stateCancelled:
 		return term.Say("Nothing.").As(term.CodeNothing), nil
 	case stateFailed:
-		return jt.adviceFailed(d), nil
+		policy, err := selectEnabledPolicy(jt.rtx, d.Asked().Origin.Policy)
+		return jt.adviceFailed(d, policy), err
 	}
 	return jt.does("Nothing: it continues automatically; %s follows it.", "jobs watch").As(term.CodeNothing), nil
 }
@@ -155,14 +156,18 @@ func (jt *jobTx) adviceManual(d Detail) term.Sentence {
 		"jobs resolve", id, "--resume --reason 'WHY'")
 }
 
-// adviceFailed is how a job is made anew.
-func (jt *jobTx) adviceFailed(d Detail) term.Sentence {
+// adviceFailed is how a job is made anew. policy is the enabled one that has made it, or "".
+func (jt *jobTx) adviceFailed(d Detail, policy string) term.Sentence {
 	if jt.row.Placeholder {
 		return term.Say("Check the daemon's own directories for files of the job.")
 	}
 	asked := d.Asked()
 	if len(asked.Undoes) > 0 {
 		return jt.does("Fix the cause, then undo the refresh again: %s.", "jobs restore", asked.Undoes[0].String())
+	}
+	if policy != "" && !jt.view.EndedByPerson && !foundSourceEdited(d) {
+		return jt.does("Fix the cause, then have its policy try again: %s. Otherwise it does so after a pause, which grows up to a day.",
+			"policies retry", policy)
 	}
 	again := "Fix the cause, then preview it again: %s. A retry is a new job."
 	if jt.view.EndedByPerson {

@@ -110,9 +110,15 @@ func selectStops(tx store.Reader, since time.Time, limit int) ([]Stop, error) {
 		}
 		_ = proto.Unmarshal(j.Error, &failure) // a job whose error cannot be read is listed all the same
 		s := j.stop()
-		s.Since, s.Why = at, cmp.Or(j.WaitDetail, failure.GetMessage())
+		s.Since, s.Why, s.Cause = at, cmp.Or(j.WaitDetail, failure.GetMessage()), diskCause(&failure)
 		return s, nil
 	}, sqlJobsStopped, since, int32(pb.WaitReason_WAIT_REASON_OPERATOR_HOLD), int32(pb.WaitReason_WAIT_REASON_COMMAND_UNACKED), limit)
+}
+
+// selectEnabledPolicy reads the name of a policy; "" if it is disabled or removed.
+func selectEnabledPolicy(tx store.Reader, id uuid.UUID) (name string, err error) {
+	err = tx.QueryRow(`SELECT p.name FROM archive_batches b CROSS JOIN archive_policies p USING (batch_no) WHERE b.id = ? AND p.enabled`, id).Scan(&name)
+	return name, store.NoRowIsZero(err)
 }
 
 func insertJob(tx *store.Tx, j *Job) error {

@@ -2,10 +2,13 @@ package job
 
 import (
 	"context"
+	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/google/uuid"
 
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/store"
 )
 
@@ -15,10 +18,28 @@ type Stop struct {
 	Title     string
 	Operation string
 	Held      bool      // false: failed
-	Since     time.Time // only Stops sets this and Why
+	Since     time.Time // only Stops sets this, Why and Cause
 	Why       string    // may be empty
+	Cause     string    // a few words, if a disk is at fault
 
 	SourceNo, TargetNo, RouteNo int64 // 0: none
+}
+
+func diskCause(failure *pb.ErrorDetail) string {
+	if failure.GetDetails()["errno"] == strconv.Itoa(int(syscall.EROFS)) {
+		return "a disk is read-only"
+	}
+	switch failure.GetCode() {
+	case pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED:
+		return "permission denied"
+	case pb.ErrorCode_ERROR_CODE_NO_SPACE:
+		return "a disk is full"
+	case pb.ErrorCode_ERROR_CODE_READ_ERROR:
+		return "a disk cannot be read"
+	case pb.ErrorCode_ERROR_CODE_WRITE_ERROR:
+		return "a disk cannot be written"
+	}
+	return ""
 }
 
 func (j *Job) held() bool {

@@ -68,6 +68,7 @@ type Decision struct {
 	kind      TroubleKind  // if its problem says so
 	targetNo  int64        // that has no space
 	corrupt   bool         // one of its copies is
+	diskLost  bool         // its source's new disk lacks it
 	seeder    *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
 }
 
@@ -319,7 +320,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		d.Why = fmt.Sprintf("deleted or renamed at %s; it stays at %s", pl.nameOf(pl.p.Rule.Source), strings.Join(d.At, " and "))
 	case o.problem != "":
 		d.Verdict, d.Why = Unmet, o.problem
-		d.kind, d.targetNo = o.kind, o.targetNo
+		d.kind, d.targetNo, d.diskLost = o.kind, o.targetNo, pl.lostWithDisk(c) != ""
 		if cause := pl.cause(c); cause != "" {
 			d.Why = cause + ": " + d.Why
 		}

@@ -88,11 +88,15 @@ type Shortfall struct {
 	Why     string
 	Since   time.Time // when it became unmet, or met again
 
-	// These are of the item that has failed or cannot start, and zero without one. TargetNo is also that of a target without space.
+	// These are of the item that has failed or cannot start, and zero without one. TargetNo is also that of a target without space,
+	// and SourceNo that of a source whose new disk lacks the content.
 	SourceNo, TargetNo int64
 	Job                uuid.UUID
 	jobNo              int64
 }
+
+// IsLostWithDisk reports content that the new disk of its source lacks.
+func (x *Shortfall) IsLostWithDisk() bool { return x.Kind == otherTrouble && x.SourceNo != 0 }
 
 // metKept is how long a Shortfall that is met again stays, as the evidence for its all-clear.
 const metKept = day
@@ -130,6 +134,9 @@ func (pl *planner) shortfallOf(d *Decision) Shortfall {
 	x := Shortfall{Name: d.Name, Verdict: Unmet, Kind: kind, Why: archive.Clip(d.Why, 2048), Since: pl.now, TargetNo: d.targetNo}
 	if kind.IsHold() && len(d.Held) > 0 {
 		x.Why = archive.Clip(d.Held[0].Why, 2048)
+	}
+	if d.diskLost {
+		x.SourceNo = pl.machine(pl.p.Rule.Source).No
 	}
 	if a != nil {
 		x.SourceNo, x.TargetNo, x.jobNo = a.sourceNo, a.targetNo, a.jobNo
