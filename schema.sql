@@ -1893,7 +1893,21 @@ CREATE TABLE archive_held_refreshes (
   why              TEXT    NOT NULL,
   held_at          INTEGER NOT NULL,
   approved         INTEGER NOT NULL CHECK (approved IN (0, 1)),
+  takes_new        INTEGER NOT NULL DEFAULT 0 CHECK (takes_new IN (0, 1)), -- new files are copied meanwhile
   PRIMARY KEY (batch_no, resource_id, target_daemon_no)
+) STRICT, WITHOUT ROWID;
+
+-- Loose files and small folders that are held together with others of their root.
+CREATE TABLE archive_held_changes (
+  batch_no    INTEGER NOT NULL REFERENCES archive_policies (batch_no) ON DELETE CASCADE,
+  resource_id TEXT    NOT NULL, -- at the source
+  root_id     TEXT    NOT NULL,
+  content     TEXT    NOT NULL, -- what the source has; empty: it is gone
+  passed      INTEGER NOT NULL CHECK (passed IN (0, 1)), -- a copy took that before the hold began
+  why         TEXT    NOT NULL,
+  held_at     INTEGER NOT NULL,
+  approved    INTEGER NOT NULL CHECK (approved IN (0, 1)),
+  PRIMARY KEY (batch_no, resource_id)
 ) STRICT, WITHOUT ROWID;
 
 -- ---------------------------------------------------------------------------------------------------------------------

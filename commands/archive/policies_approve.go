@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -26,13 +27,11 @@ func newPoliciesApproveCommand(opts *cli.Options) *cobra.Command {
 				return err
 			}
 			var body shape.RefreshApproval
-			for _, d := range held {
-				for _, h := range d.Held {
-					if err := showHeldRefresh(ctx, opts, c, &d, h); err != nil {
-						return err
-					}
-					body.Previews = append(body.Previews, shape.UUID(h.PreviewID))
+			for _, h := range held {
+				if err := showHeldRefresh(ctx, opts, c, h); err != nil {
+					return err
 				}
+				body.Previews = append(body.Previews, shape.UUID(h.PreviewID))
 			}
 			count := human.Plural(len(body.Previews), "refresh", "refreshes")
 			if err := confirm.Ask(opts, fmt.Sprintf("Approve %s? Old versions go to the target's trash.", count)); err != nil {
@@ -49,23 +48,35 @@ func newPoliciesApproveCommand(opts *cli.Options) *cobra.Command {
 	return cmd
 }
 
-// heldContent lists the content of a policy with its held refreshes: all of them, or those that only names.
-func heldContent(ctx context.Context, c *cli.Client, policy string, only []string) (held []shape.PolicyDecision, err error) {
+// hold is a held refresh with the names of its content, which are several for the hold of a root.
+type hold struct {
+	shape.HeldRefresh
+	names    []string
+	isChosen bool
+}
+
+// heldContent lists the held refreshes of a policy: all of them, or those that only names.
+func heldContent(ctx context.Context, c *cli.Client, policy string, only []string) (held []*hold, err error) {
 	unmet, _, err := cli.List[shape.PolicyDecision](ctx, c, policyPath(policy, "plan"),
 		bind.Values(shape.PolicyPlanQuery{Verdict: "unmet"}), math.MaxInt)
 	if err != nil {
 		return nil, err
 	}
 	known := map[string]bool{}
+	byID := map[string]*hold{}
 	for _, d := range cli.Values(unmet) {
-		d.Held = slices.DeleteFunc(d.Held, func(h shape.HeldRefresh) bool {
+		for _, refresh := range d.Held {
+			h := byID[refresh.PreviewID]
+			if h == nil {
+				h = &hold{HeldRefresh: refresh}
+				byID[h.PreviewID], held = h, append(held, h)
+			}
 			known[d.Name], known[h.PreviewID] = true, true
-			return len(only) > 0 && !slices.Contains(only, d.Name) && !slices.Contains(only, h.PreviewID)
-		})
-		if len(d.Held) > 0 {
-			held = append(held, d)
+			h.names = append(h.names, shape.Qualified(d.Name, d.Qualifier))
+			h.isChosen = h.isChosen || len(only) == 0 || slices.Contains(only, d.Name) || slices.Contains(only, h.PreviewID)
 		}
 	}
+	held = slices.DeleteFunc(held, func(h *hold) bool { return !h.isChosen })
 	for _, name := range only {
 		if !known[name] {
 			return nil, cli.NotFound("--only: policy %s holds no refresh of %q", policy, name)
@@ -77,15 +88,20 @@ func heldContent(ctx context.Context, c *cli.Client, policy string, only []strin
 	return held, nil
 }
 
-func showHeldRefresh(ctx context.Context, o *cli.Options, c *cli.Client, d *shape.PolicyDecision, h shape.HeldRefresh) error {
+func showHeldRefresh(ctx context.Context, o *cli.Options, c *cli.Client, h *hold) error {
 	if o.JSON {
 		return nil
+	}
+	facts := [][2]string{{"content", strings.Join(h.names, ", ")}, {"copy at", h.Target}, {"held because", h.Why}}
+	if h.Root != "" {
+		defer o.Out.Text("")
+		return o.Out.Facts(facts...)
 	}
 	var v shape.Preview
 	if err := c.Get(ctx, cli.APIPath("job-previews", h.PreviewID), nil, &v); err != nil {
 		return err
 	}
-	facts := [][2]string{{"content", shape.Qualified(d.Name, d.Qualifier)}, {"copy at", h.Target}, {"held because", h.Why}, {"preview", h.PreviewID}}
+	facts = append(facts, [2]string{"preview", h.PreviewID})
 	if err := o.Out.Facts(append(facts, refreshFacts(v.Summary.Refresh, v.Summary.LeftOut)...)...); err != nil {
 		return err
 	}

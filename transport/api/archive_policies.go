@@ -271,7 +271,8 @@ func showDecision(d *policy.Decision) shape.PolicyDecision {
 	out := shape.PolicyDecision{Content: d.Key, Name: d.Name, Bytes: d.Bytes, Copies: d.Copies, At: texts(d.At), Verdict: string(d.Verdict), Why: d.Why,
 		Qualifier: d.Qualifier, RetryAt: instant(d.RetryAt), CalledOff: d.CalledOff, Dropped: d.Dropped, Lost: d.Lost}
 	for _, h := range d.Held {
-		out.Held = append(out.Held, shape.HeldRefresh{PreviewID: h.Preview.String(), Target: h.Target, Why: h.Why, Since: shape.Time(h.Since)})
+		out.Held = append(out.Held, shape.HeldRefresh{PreviewID: h.Preview.String(), Target: h.Target, Why: h.Why, Since: shape.Time(h.Since),
+			Root: h.Root})
 	}
 	if s := d.Step; s != nil {
 		out.Step = &shape.PolicyStep{Operation: operationWord(&s.Request), Source: *showMachine(s.Source), Target: *showMachine(s.Target), Root: optional.Of(s.Root),

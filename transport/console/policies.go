@@ -174,7 +174,13 @@ func approveRefreshForm(v *visit) (*form, error) {
 	if err := eachPage(v, v.policyPath("plan"), shape.PolicyPlanQuery{Verdict: "unmet"}, func(unmet []shape.PolicyDecision) bool {
 		for _, d := range unmet {
 			for _, h := range d.Held {
-				held.Options = append(held.Options, option{Value: h.PreviewID, Label: shape.Qualified(clip(60, d.Name), d.Qualifier) + " on " + h.Target + ": " + h.Why})
+				what := shape.Qualified(clip(60, d.Name), d.Qualifier)
+				if h.Root != "" {
+					what = "All held files of root " + h.Root
+				}
+				if !slices.ContainsFunc(held.Options, func(o option) bool { return o.Value == h.PreviewID }) {
+					held.Options = append(held.Options, option{Value: h.PreviewID, Label: what + " on " + h.Target + ": " + h.Why})
+				}
 			}
 		}
 		return false

@@ -110,6 +110,7 @@ type HeldRefresh struct {
 	Target    string `json:"target" doc:"Name of the daemon"`
 	Why       string `json:"why"`
 	Since     Time   `json:"since"`
+	Root      string `json:"root,omitempty" doc:"Set if loose files and small folders of this root share the hold. Its preview_id can be approved, but names no job preview"`
 }
 
 // RefreshApproval approves held refreshes.

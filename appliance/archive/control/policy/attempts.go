@@ -106,7 +106,12 @@ func (a attempt) ofOtherSelection(c *copies.Content) bool {
 
 // outdated reports an attempt that was made with other ignore patterns, or without refreshing, which the rule has allowed since.
 func (pl *planner) outdated(a attempt) bool {
-	return a.otherPatterns || a.addOnly && pl.p.Rule.Refresh && !a.endedAt.After(pl.p.UpdatedAt)
+	if !a.addOnly || !pl.p.Rule.Refresh {
+		return a.otherPatterns
+	}
+	// From the source, such a rule only adds while a refresh is held.
+	holdIsOver := a.sourceNo == pl.machine(pl.p.Rule.Source).No && len(pl.awaitingApproval(sourceResource{pl.p.No, a.resourceID})) == 0
+	return a.otherPatterns || holdIsOver || !a.endedAt.After(pl.p.UpdatedAt)
 }
 
 // lastTrouble is what went wrong last, for as long as nothing has gone right since: a new try does not end the alarm.

@@ -3,6 +3,7 @@ package policy
 import (
 	"context"
 	"slices"
+	"time"
 
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/store"
@@ -17,7 +18,13 @@ type DeletedFolder struct {
 	Undecided bool // it may yet turn out to be moved, or part of a disaster
 }
 
-// DeletedFolders leaves out single files, whose deletion is an ordinary edit, and the sources that are meant to be evicted.
+// Deleting a single file is an ordinary edit, but not deleting manyFiles of one root within deletedTogether.
+const (
+	manyFiles       = 5
+	deletedTogether = time.Hour
+)
+
+// DeletedFolders leaves out a few single files, and the sources that are meant to be evicted.
 func (s *Service) DeletedFolders(ctx context.Context) (list []DeletedFolder, err error) {
 	err = s.o.Store.View(ctx, func(tx store.Reader) error {
 		list = nil
@@ -37,11 +44,11 @@ func (s *Service) DeletedFolders(ctx context.Context) (list []DeletedFolder, err
 		if err != nil {
 			return err
 		}
+		if deletions, err = w.notable(tx, deletions); err != nil {
+			return err
+		}
 		for _, d := range deletions {
 			p := w.backupOf(d)
-			if p == nil || d.Was.GetFileCount() < 2 {
-				continue
-			}
 			if x, found := shortfalls[p.No][d.Name()]; found && x.Verdict != Met { // which has its own alert
 				continue
 			}
@@ -62,6 +69,37 @@ func (s *Service) DeletedFolders(ctx context.Context) (list []DeletedFolder, err
 		return nil
 	})
 	return list, err
+}
+
+// notable returns the deletions of folders, and of single files that went with many others. What is back still counts among those.
+func (w *world) notable(tx store.Reader, deletions []copies.Deletion) (list []copies.Deletion, err error) {
+	held, err := selectHeldChanges(tx)
+	if err != nil {
+		return nil, err
+	}
+	singles := map[spot][]copies.Deletion{} // by root, the newest first
+	for _, d := range deletions {
+		p := w.backupOf(d)
+		if p == nil {
+			continue
+		}
+		_, wasReplaced := held[sourceResource{p.No, d.ResourceID()}]
+		switch root := (spot{d.DaemonNo, d.Was.GetContentRootId()}); {
+		case d.Was.GetFileCount() > 1:
+			list = append(list, d)
+		case d.Was.GetFileCount() == 1 && !wasReplaced:
+			singles[root] = append(singles[root], d)
+		}
+	}
+	for _, files := range singles {
+		taken := 0
+		for end := manyFiles; end <= len(files); end++ {
+			if first := end - manyFiles; files[first].At.Sub(files[end-1].At) <= deletedTogether {
+				list, taken = append(list, files[max(first, taken):end]...), end
+			}
+		}
+	}
+	return list, nil
 }
 
 // backupOf is the first enabled policy that kept both the folder and its copies; nil if there is none.

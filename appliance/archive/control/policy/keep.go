@@ -334,7 +334,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		return o
 	}
 	hold := pl.blockingHold(c, s)
-	if hold != nil {
+	if hold != nil && !pl.addNewFiles(c, s, hold) {
 		return outcome{problem: hold.problem()}
 	}
 	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {

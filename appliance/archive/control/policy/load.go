@@ -118,6 +118,9 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if w.shortfalls, err = selectShortfalls(tx); err != nil {
 			return err
 		}
+		if err := w.loadRootHolds(tx); err != nil {
+			return err
+		}
 		return w.loadHistory(tx, "")
 	})
 	if err == nil {
@@ -128,6 +131,7 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		for _, p := range w.policies {
 			w.unstored[p.No] = w.track(p)
 			w.endedHolds[p.No] = w.endObsoleteHolds(p)
+			w.planner(p).guardRoots()
 		}
 	}
 	return w, err

@@ -24,11 +24,15 @@ type HeldRefresh struct {
 	Preview uuid.UUID
 	Why     string
 	Since   time.Time
+	// Root is set for a hold that loose files and small folders of that root share. Its Preview is only the ID to approve.
+	Root string
 
 	sourceResource
 	targetNo, previewNo int64
 	content             string // key of what was previewed
 	approved            bool
+	takesNew            bool // new files are copied meanwhile
+	passed              bool // as in change
 }
 
 // sourceResource is a resource at the source of a policy.
@@ -38,6 +42,9 @@ type sourceResource struct {
 }
 
 func (h *HeldRefresh) problem() string {
+	if h.passed {
+		return fmt.Sprintf("its copy was refreshed before it was known that %s; restore an earlier version, or accept it with "+term.ApproveRefresh, h.Why)
+	}
 	return fmt.Sprintf("the refresh of the copy at %s is held: %s; review it with "+term.ApproveRefresh, h.Target, h.Why)
 }
 
@@ -60,27 +67,52 @@ func (w *world) refreshHold(of sourceResource, targetNo int64) *HeldRefresh {
 
 // awaitingApproval lists the held refreshes of a resource.
 func (w *world) awaitingApproval(of sourceResource) []*HeldRefresh {
-	return slices.DeleteFunc(slices.Clone(w.refreshHolds[of]), func(h *HeldRefresh) bool { return h.approved })
+	list := slices.DeleteFunc(slices.Clone(w.refreshHolds[of]), func(h *HeldRefresh) bool { return h.approved })
+	if h := w.heldWith[of]; h != nil {
+		list = append(list, h)
+	}
+	return list
 }
 
-// heldRefreshes lists those that would bring the content to a copy.
+// heldRefreshes lists those that would bring the content to a copy, or the hold of its root if another file has replaced it.
 func (pl *planner) heldRefreshes(c *copies.Content) []*HeldRefresh {
 	source := pl.p.source(c)
-	if source == nil {
-		return nil
+	if source != nil {
+		return pl.awaitingApproval(sourceResource{pl.p.No, source.ResourceID})
 	}
-	return pl.awaitingApproval(sourceResource{pl.p.No, source.ResourceID})
+	if h := pl.heldWith[sourceResource{pl.p.No, pl.sourceID(c)}]; h != nil && pl.dropped(pl.p, c.Own()) {
+		return []*HeldRefresh{h}
+	}
+	return nil
 }
 
 // blockingHold is the hold that rules a step out; nil if none does. Each refresh is judged by itself, but suspect content gets no
 // new copies, which would make it look safe.
 func (pl *planner) blockingHold(c *copies.Content, s *Step) *HeldRefresh {
+	if pl.p.source(c) == nil { // what the source had before is not suspect
+		return nil
+	}
 	for _, h := range pl.heldRefreshes(c) {
-		if !s.Request.Refresh || h.targetNo == s.Target.No && h.content == c.Key {
+		if !s.Request.Refresh || h.Root != "" || h.targetNo == s.Target.No && h.content == c.Key {
 			return h
 		}
 	}
 	return nil
+}
+
+// addNewFiles narrows a held refresh to the files that its copy lacks. It reports false if there are none, or they must wait too.
+func (pl *planner) addNewFiles(c *copies.Content, s *Step, h *HeldRefresh) bool {
+	old := pl.occupant(s.Target.No, s.into.Path).Copy
+	if !h.takesNew || !s.Request.Refresh || old == nil {
+		return false
+	}
+	r := c.Relation(pl.p.No, pl.p.source(c), old)
+	if r == nil || r.Missing.Count == 0 {
+		return false
+	}
+	s.Request.Refresh, s.Request.AddOnly, s.Bytes = false, true, r.Missing.Bytes
+	room, known := pl.room(s.Target.No, s.Root)
+	return !known || s.Bytes <= room // a lack of space must not hide the hold
 }
 
 // endObsoleteHolds takes out of the world, and returns, the holds that have nothing left to refresh: the copy equals the source
@@ -143,6 +175,7 @@ func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight
 		return dropped, err
 	}
 	h := &HeldRefresh{sourceResource: sourceResource{it.BatchNo, it.Request.ResourceID}, targetNo: it.TargetNo, Since: s.o.Clock.Now()}
+	content := copies.KeyOf(preview.Draft.GetSource().GetIdentity())
 	var judged *Policy
 	err = s.o.Store.View(ctx, func(tx store.Reader) error {
 		w, err := loadPolicies(tx)
@@ -154,21 +187,26 @@ func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight
 			return nil // it was removed with its queue, so the item cannot start
 		}
 		h = cmp.Or(w.refreshHold(h.sourceResource, h.targetNo), h)
+		h.takesNew = false
 		source, target := w.nameOf(it.Request.Source), w.nameOf(it.Request.Target)
 		if h.Why, err = evictedFiles(tx, h, &preview.Baseline, source, target); err != nil || h.Why != "" {
 			return err
 		}
-		if h.Why, err = refreshRisk(tx, &judged.Rule, it.SourceNo, h, preview); err != nil || h.Why != "" {
+		withRoot, err := selectHeldChange(tx, h.sourceResource)
+		if err != nil {
 			return err
 		}
-		h.Why, err = w.sharedRisk(tx, &judged.Rule, h, preview)
+		rule := judged.Rule
+		if withRoot.approved && withRoot.content == content { // its share needs no second approval
+			rule.RefreshLimit = 100
+		}
+		h.Why, err = refreshRisk(tx, &rule, it.SourceNo, h, preview)
 		return err
 	})
 	if err != nil || h.Why == "" {
 		return false, err
 	}
-	h.previewNo = preview.No
-	h.content = copies.KeyOf(preview.Draft.GetSource().GetIdentity())
+	h.previewNo, h.content = preview.No, content
 	return true, s.update(ctx, func(tx *store.Tx, w *world) error {
 		if err := batch.Drop(tx, it.BatchNo, it.No); err != nil {
 			return err
@@ -193,10 +231,10 @@ func (s *Service) holdRefresh(tx *store.Tx, w *world, p *Policy, h *HeldRefresh,
 // endHold is for a transfer that starts: an approval covers one job.
 func (w *world) endHold(tx *store.Tx, it *batch.Item) error {
 	h := w.refreshHold(sourceResource{it.BatchNo, it.Request.ResourceID}, it.TargetNo)
-	if h == nil {
+	if h == nil || it.Request.AddOnly {
 		return nil
 	}
-	it.Agreed.Approved = h.approved
+	it.Agreed.Approved = it.Agreed.Approved || h.approved
 	return deleteRefreshHold(tx, h)
 }
 
@@ -205,8 +243,16 @@ func (s *Service) Approve(ctx context.Context, ref string, previews []uuid.UUID)
 	if len(previews) == 0 {
 		return fault.Field("previews", "must name the preview of at least one held refresh")
 	}
+	w, err := s.load(ctx, anyWorld)
+	if err != nil {
+		return err
+	}
 	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
-		for _, id := range previews {
+		others, err := w.approveRoots(tx, p.No, previews)
+		if err != nil {
+			return err
+		}
+		for _, id := range others {
 			found, err := approveRefreshHold(tx, p.No, id)
 			if err != nil {
 				return err

@@ -23,6 +23,8 @@ const (
 	// One refresh may change only fewAtOnce of them, and only sweepFiles if that is two thirds of the folder or more.
 	fewAtOnce  = 10
 	sweepFiles = 2
+	// fewLines is how many bytes a lone file may lose, whatever their share, unless nothing is left.
+	fewLines = 4 << 10
 )
 
 // gitObject matches the files that git names after their content, and so never changes.
@@ -103,8 +105,7 @@ func (t *turnover) unusual(limit int) string {
 	// Changes in .git do not count, so its files must not make the others' share look small.
 	allFiles := t.before.CopyFiles - t.before.GitFiles
 	allBytes := t.before.CopyBytes - t.before.GitBytes
-	most := files == allFiles || files > sweepFiles && 3*files >= 2*allFiles
-	sweeping := t.refreshes == 1 && (most || files > fewAtOnce)
+	sweeping := t.refreshes == 1 && isSweeping(files, allFiles)
 	few := limit == 0 && files <= fewFiles
 	var what string
 	switch {
@@ -114,7 +115,9 @@ func (t *turnover) unusual(limit int) string {
 		return fmt.Sprintf("files of a git repository that git never changes were overwritten, such as %q", t.gitObject)
 	case t.gitHead != "":
 		return fmt.Sprintf("it would remove the git repository %q", path.Dir(t.gitHead))
-	case files*100 > percent*allFiles && (!few || sweeping && files > 1):
+	case allFiles == 1 && lost <= fewLines && lost < allBytes:
+		return ""
+	case allFiles > 1 && files*100 > percent*allFiles && (!few || sweeping):
 		what = fmt.Sprintf("remove or replace %d of %s", files, human.Count(allFiles, "file"))
 	case lost*100 > percent*allBytes && (!few || sweeping || lost > fewBytes):
 		what = fmt.Sprintf("remove %s of %s", human.Size(uint64(lost)), human.Size(uint64(allBytes)))
@@ -125,6 +128,11 @@ func (t *turnover) unusual(limit int) string {
 		what += ", counting " + human.Plural(t.refreshes-1, "earlier refresh", "earlier refreshes")
 	}
 	return fmt.Sprintf("it would %s (the limit is %d%%)", what, percent)
+}
+
+// isSweeping reports more changes at once than the allowance of a small folder covers.
+func isSweeping(changed, files int64) bool {
+	return changed == files || changed > sweepFiles && 3*changed >= 2*files || changed > fewAtOnce
 }
 
 // diskChange says how the source's disks differ from those of an earlier transfer; "" if nothing is known to.
@@ -199,7 +207,8 @@ func evictedFiles(tx store.Reader, h *HeldRefresh, now *preflight.Baseline, sour
 		now.Evicted.Text(""), source, target, human.ShellWord(now.Evicted.First[0])), nil
 }
 
-// refreshRisk says why a refresh needs approval; "" if it does not. h is its hold so far, or else the one that it would get.
+// refreshRisk says why a refresh needs approval; "" if it does not. h is its hold so far, or else the one that it would get,
+// and learns whether new files may be copied meanwhile.
 func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *preflight.Preview) (string, error) {
 	changes, err := preflight.ChangedFiles(tx, p.No)
 	if err != nil {
@@ -222,9 +231,14 @@ func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *pr
 	if damage != "" {
 		return damage, nil
 	}
+	before, err := baselineAt(tx, h.Since, history, p.Baseline)
+	if err != nil {
+		return "", err
+	}
+	h.takesNew = hasOwnNewFiles(changes)
 	since := h.Since.Add(-r.refreshWindow()) // from the start of the hold, so that waiting does not end it
 	recent, baseJobNo := recentRefreshes(history, since)
-	why, err := unusualTurnover(tx, r, p, changes, recent, nil)
+	why, err := unusualTurnover(tx, r, before, changes, recent, nil)
 	if err != nil || why == "" {
 		return "", err
 	}
@@ -233,7 +247,24 @@ func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *pr
 	if err != nil || len(settled) == 0 {
 		return why, err
 	}
-	return unusualTurnover(tx, r, p, changes, recent, settled)
+	return unusualTurnover(tx, r, before, changes, recent, settled)
+}
+
+// baselineAt leaves out the files that were added to a copy since its hold began, which would make the same loss look smaller.
+func baselineAt(tx store.Reader, heldAt time.Time, history []pastTransfer, b preflight.Baseline) (preflight.Baseline, error) {
+	for _, past := range history {
+		if past.mirrored || past.endedAt.Before(heldAt) {
+			break
+		}
+		earlier, _, err := preflight.PreviewByNo(tx, past.previewNo)
+		if err != nil {
+			return b, err
+		}
+		if was := earlier.Baseline; was.CopyFiles > 0 {
+			b.CopyFiles, b.CopyBytes, b.GitFiles, b.GitBytes = was.CopyFiles, was.CopyBytes, was.GitFiles, was.GitBytes
+		}
+	}
+	return b, nil
 }
 
 // recentRefreshes returns the refreshes whose changes add up, and the job that left the copy as it was before them; 0: none did.
@@ -250,10 +281,10 @@ func recentRefreshes(history []pastTransfer, since time.Time) (recent []pastTran
 }
 
 // unusualTurnover compares the result of a refresh with the copy as it is, and as it was before each recent refresh.
-func unusualTurnover(tx store.Reader, r *Rule, p *preflight.Preview, changes []preflight.PlannedFile, recent []pastTransfer,
+func unusualTurnover(tx store.Reader, r *Rule, before preflight.Baseline, changes []preflight.PlannedFile, recent []pastTransfer,
 	settled map[fileChange]bool) (string, error) {
 	t := turnover{settled: settled}
-	t.rewind(p.Baseline, changes)
+	t.rewind(before, changes)
 	for _, past := range recent {
 		if t.unusual(r.RefreshLimit) != "" {
 			break

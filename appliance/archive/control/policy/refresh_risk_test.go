@@ -47,6 +47,7 @@ func TestUnusualTurnover(t *testing.T) {
 		{"all of it at once", 2, 0, refreshes{edit(0, 2)}, "2 of 2 files"},
 		{"all of it in turn", 2, 0, refreshes{edit(0, 1), edit(1, 2)}, ""},
 		{"one database", 1, 0, refreshes{edit(0, 1)}, ""},
+		{"one database, with a limit", 1, 60, refreshes{edit(0, 1)}, ""},
 		{"truncated", 1, 0, refreshes{files(preflight.Changed, 0, 1, new(int64(mib)), 0)}, "remove 1"},
 		{"few but large", 4, 0, refreshes{remove(0, 2)}, "remove 2"},
 		{"a low limit is exact", 20, 5, refreshes{edit(0, 2)}, "the limit is 5%"},
@@ -58,6 +59,20 @@ func TestUnusualTurnover(t *testing.T) {
 		}
 		if got := sum.unusual(c.limit); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestALoneFileMayLoseAFewLines(t *testing.T) {
+	for _, c := range []struct {
+		before, after int64
+		held          bool
+	}{{60, 20, false}, {60, 0, true}, {500_000, 100, true}} {
+		var over turnover
+		over.rewind(preflight.Baseline{CopyFiles: 1, CopyBytes: c.before},
+			[]preflight.PlannedFile{{Path: "todo.txt", Change: preflight.Changed, OldBytes: &c.before, Logical: uint64(c.after)}})
+		if why := over.unusual(0); (why != "") != c.held {
+			t.Errorf("from %d to %d bytes: %q", c.before, c.after, why)
 		}
 	}
 }

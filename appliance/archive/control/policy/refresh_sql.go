@@ -14,17 +14,19 @@ func selectRefreshHolds(tx store.Reader) (map[sourceResource][]*HeldRefresh, err
 	all := map[sourceResource][]*HeldRefresh{}
 	return all, store.Each(tx, func(row *store.Row) error {
 		h := &HeldRefresh{}
-		err := row.Scan(&h.policyNo, &h.resourceID, &h.targetNo, &h.Target, &h.content, &h.previewNo, &h.Preview, &h.Why, &h.Since, &h.approved)
+		err := row.Scan(&h.policyNo, &h.resourceID, &h.targetNo, &h.Target, &h.content, &h.previewNo, &h.Preview, &h.Why, &h.Since, &h.approved,
+			&h.takesNew)
 		all[h.sourceResource] = append(all[h.sourceResource], h)
 		return err
-	}, `SELECT h.batch_no, h.resource_id, h.target_daemon_no, coalesce(d.name, ''), h.content, h.preview_no, v.id, h.why, h.held_at, h.approved
+	}, `SELECT h.batch_no, h.resource_id, h.target_daemon_no, coalesce(d.name, ''), h.content, h.preview_no, v.id, h.why, h.held_at, h.approved,
+			h.takes_new
 		FROM archive_held_refreshes h CROSS JOIN archive_previews v USING (preview_no) LEFT JOIN daemons d ON d.daemon_no = h.target_daemon_no
 		ORDER BY d.name`)
 }
 
 func putRefreshHold(tx *store.Tx, h *HeldRefresh) error {
-	_, err := tx.Exec(`INSERT OR REPLACE INTO archive_held_refreshes (batch_no, resource_id, target_daemon_no, content, preview_no, why, held_at, approved)
-		VALUES (?, ?, ?, ?, ?, ?, ?, 0)`, h.policyNo, h.resourceID, h.targetNo, h.content, h.previewNo, h.Why, h.Since)
+	_, err := tx.Exec(`INSERT OR REPLACE INTO archive_held_refreshes (batch_no, resource_id, target_daemon_no, content, preview_no, why, held_at, approved,
+		takes_new) VALUES (?, ?, ?, ?, ?, ?, ?, 0, ?)`, h.policyNo, h.resourceID, h.targetNo, h.content, h.previewNo, h.Why, h.Since, h.takesNew)
 	return err
 }
 

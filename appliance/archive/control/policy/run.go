@@ -84,7 +84,7 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 			continue
 		}
 		plan := w.plan(p)
-		next = batch.Earlier(next, s.putSingleFilesLast(w, p, plan))
+		next = batch.Earlier(next, w.postpone(p, plan))
 		for i := range plan.Decisions {
 			next = batch.Earlier(next, plan.Decisions[i].RetryAt)
 		}
@@ -176,6 +176,9 @@ func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) 
 			return err
 		}
 	}
+	if err := s.storeRootHolds(w, p, write); err != nil {
+		return err
+	}
 	s.look(ctx, w.unconfirmed(p)) // the response wakes the next plan; without one the regular inventory decides
 	drop, add := w.difference(p, plan)
 	for len(drop)+len(add) > 0 {
@@ -204,6 +207,13 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64) (bool, error)
 		return false, err
 	}
 	key := it.Content
+	if it.Request.Refresh || it.Request.Operation == evict {
+		withRoot, err := selectHeldChange(tx, sourceResource{it.BatchNo, it.Request.ResourceID})
+		if err != nil || withRoot.isOpen() {
+			return false, err
+		}
+		it.Agreed.Approved = it.Request.Refresh && withRoot.approved && withRoot.content == key
+	}
 	if isFolderKey(key) && it.Request.Operation == transfer && it.Request.Source == w.sourceOf(it.BatchNo) { // it may have changed since
 		if key, err = selectFolderKey(tx, it.SourceNo, it.Request.ResourceID); err != nil {
 			return false, err

@@ -50,13 +50,11 @@ type Service struct {
 	failedLook map[int64]time.Time
 	lastGlance map[int64]time.Time
 	watches    map[int64]*wake.Watch
-
-	singlesWait map[int64]time.Time // of Run's goroutine, by policy: until when; see putSingleFilesLast
 }
 
 // New makes a Service, which becomes the warden of the queue. Run does its work.
 func New(o Options) *Service {
-	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{}, singlesWait: map[int64]time.Time{},
+	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{},
 		failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{}}
 	o.Queue.SetWarden(s)
 	return s
@@ -210,7 +208,7 @@ func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 			return err
 		}
 	}
-	if err := deleteRefreshHolds(tx, p.No); err != nil { // the new rule judges them again
+	if err := cmp.Or(deleteRefreshHolds(tx, p.No), deleteHeldChanges(tx, p.No)); err != nil { // the new rule judges them again
 		return err
 	}
 	if err := s.o.Copies.RenewComparisons(tx, p.No); err != nil {

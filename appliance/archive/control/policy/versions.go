@@ -92,7 +92,8 @@ func (w *world) expiries() (list []expiry) {
 		}
 		var versions, deleted time.Duration
 		for i, p := range covering { // the longest time of any policy counts
-			if !p.expires() || len(w.refreshHolds[sourceResource{p.No, p.source(own).ResourceID}]) > 0 {
+			of := sourceResource{p.No, p.source(own).ResourceID}
+			if !p.expires() || len(w.refreshHolds[of]) > 0 || w.heldWith[of] != nil {
 				versions = 0
 				break
 			}

@@ -43,6 +43,7 @@ type world struct {
 	shortfalls   map[int64]map[string]Shortfall // by policy and name
 	refreshHolds map[sourceResource][]*HeldRefresh
 	endedHolds   map[int64][]*HeldRefresh // by policy: obsolete, and still in the database
+	rootHolds
 
 	capabilities map[int64][]string
 	folders      folders
