@@ -66,7 +66,7 @@ func (v survey) endOfBehind(x notify.Subject) (notify.Ending, error) {
 	case pace.HasCaughtUp():
 		evidence := fmt.Sprintf("%s, and %d finished in the last %s.", human.Plural(pace.Waiting, "task waits", "tasks wait"),
 			pace.Ended, human.Span(task.GrowthPeriod))
-		return recovered("Resolved: queue "+name+" is no longer behind", evidence), nil
+		return recovered("queue "+name+" is no longer behind", evidence), nil
 	}
 	return notify.Ending{}, nil
 }

@@ -34,5 +34,5 @@ func (v survey) endOfBulkRetry(x notify.Subject) (notify.Ending, error) {
 	if !found || left.tasks > 0 {
 		return expired, err
 	}
-	return removed("Closed: the tasks that a bulk retry had left have been retried", ""), nil
+	return removed("the tasks that a bulk retry had left have been retried", ""), nil
 }

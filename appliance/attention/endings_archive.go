@@ -116,7 +116,7 @@ func ofPolicy(end func(archiveEnd, context.Context, *policy.Policy) (notify.Endi
 func sequelEnding(sequel copies.Sequel, title, evidence string) notify.Ending {
 	switch sequel {
 	case copies.Intact:
-		return recovered("Resolved: "+title, evidence)
+		return recovered(title, evidence)
 	case copies.NowLost: // which has its own alert
 		return expired
 	case copies.Dropped:
@@ -157,9 +157,9 @@ func (e archiveEnd) deletion(ctx context.Context, d *daemonFacts) (notify.Ending
 	name, state, err := e.v.src.Archive.Copies.AfterDeletion(ctx, d.No, strings.TrimPrefix(e.Key, deletionKey(d.ID, "")))
 	switch state {
 	case copies.Restored:
-		return recovered("Resolved: "+name+" is back at "+d.Name, ""), err
+		return recovered(name+" is back at "+d.Name, ""), err
 	case copies.Refilled:
-		return removed("Closed: "+name+" has files again at "+d.Name+", but not the same as before", ""), err
+		return removed(name+" has files again at "+d.Name+", but not the same as before", ""), err
 	}
 	return expired, err
 }
@@ -168,7 +168,7 @@ func (e archiveEnd) deletion(ctx context.Context, d *daemonFacts) (notify.Ending
 func jobEnding(j *job.Job) notify.Ending {
 	switch j.State {
 	case pb.JobState_JOB_STATE_COMPLETED:
-		return recovered("Resolved: the job for "+j.Title+" has completed", "")
+		return recovered("the job for "+j.Title+" has completed", "")
 	case pb.JobState_JOB_STATE_CANCELLED:
 		return removed("", "The job was cancelled, or its content was restored.")
 	case pb.JobState_JOB_STATE_FAILED:
@@ -188,7 +188,7 @@ func (e archiveEnd) purge(ctx context.Context) (notify.Ending, error) {
 func (e archiveEnd) heldJob(ctx context.Context) (notify.Ending, error) {
 	j, err := e.v.src.Archive.Jobs.Find(ctx, e.ID)
 	if j.State == pb.JobState_JOB_STATE_WAITING && j.Wait == pb.WaitReason_WAIT_REASON_RETENTION {
-		return recovered("Resolved: the job for "+j.Title+" needs no decision any more", "It only waits for the end of its retention."), err
+		return recovered("the job for "+j.Title+" needs no decision any more", "It only waits for the end of its retention."), err
 	}
 	return jobEnding(&j), err
 }
@@ -198,7 +198,7 @@ func (e archiveEnd) failedJob(ctx context.Context) (notify.Ending, error) {
 		return expired, nil
 	}
 	j, err := e.v.src.Archive.Jobs.Find(ctx, e.ID)
-	return recovered("Resolved: a later job has succeeded for "+j.Title, ""), err
+	return recovered("a later job has succeeded for "+j.Title, ""), err
 }
 
 func (e archiveEnd) batch(ctx context.Context) (notify.Ending, error) {
@@ -211,7 +211,7 @@ func (e archiveEnd) batch(ctx context.Context) (notify.Ending, error) {
 	case b.State != batch.Finished:
 		return removed("", "The batch was cancelled."), nil
 	}
-	return recovered("Resolved: the failed items of batch "+b.Title+" have been redone", ""), nil
+	return recovered("the failed items of batch "+b.Title+" have been redone", ""), nil
 }
 
 func (e archiveEnd) move(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
@@ -224,7 +224,7 @@ func (e archiveEnd) move(ctx context.Context, d *daemonFacts) (notify.Ending, er
 		return alertDismissed, err
 	}
 	j, err := e.v.src.Archive.Jobs.Find(ctx, id)
-	return recovered("Resolved: the move of "+j.Title+" has finished", "It was evicted at "+d.Name+"."), err
+	return recovered("the move of "+j.Title+" has finished", "It was evicted at "+d.Name+"."), err
 }
 
 // shortfall takes no waiting, as during a retry, for a recovery.
@@ -241,9 +241,9 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 	case x.Verdict != policy.Met:
 		return notKnownYet, err
 	case name == "":
-		return recovered("Resolved: policy "+p.Name+" can be met again", ""), err
+		return recovered("policy "+p.Name+" can be met again", ""), err
 	}
-	return recovered("Resolved: policy "+p.Name+" is met again for "+name, "It has the copies that the policy asks for."), err
+	return recovered("policy "+p.Name+" is met again for "+name, "It has the copies that the policy asks for."), err
 }
 
 // trouble ends the entry for one kind of reason.
@@ -267,7 +267,7 @@ func (e archiveEnd) backlog(ctx context.Context, p *policy.Policy) (notify.Endin
 	case p.Unmet > 0:
 		return removed("", "No copy is overdue any more, but the policy cannot be met for some content."), err
 	}
-	return recovered("Resolved: policy "+p.Name+" has caught up", "No copy is overdue any more."), err
+	return recovered("policy "+p.Name+" has caught up", "No copy is overdue any more."), err
 }
 
 func (e archiveEnd) staleBackup(_ context.Context, p *policy.Policy) (notify.Ending, error) {
@@ -278,20 +278,20 @@ func (e archiveEnd) staleBackup(_ context.Context, p *policy.Policy) (notify.End
 	case !source.Online:
 		return notKnownYet, nil
 	}
-	return recovered("Resolved: policy "+p.Name+" has checked the folders of "+source.Name+" again", "It copies what has changed."), nil
+	return recovered("policy "+p.Name+" has checked the folders of "+source.Name+" again", "It copies what has changed."), nil
 }
 
 func (archiveEnd) interruption(_ context.Context, p *policy.Policy) (notify.Ending, error) {
-	return recovered("Resolved: policy "+p.Name+" is enabled again", ""), nil
+	return recovered("policy "+p.Name+" is enabled again", ""), nil
 }
 
 func (archiveEnd) ignoredIcon(_ context.Context, p *policy.Policy) (notify.Ending, error) {
-	return recovered("Resolved: the ignore patterns of policy "+p.Name+" were changed", ""), nil
+	return recovered("the ignore patterns of policy "+p.Name+" were changed", ""), nil
 }
 
 func (e archiveEnd) unkept(context.Context, *daemonFacts) (notify.Ending, error) {
 	if slices.ContainsFunc(e.facts.policies, func(p *policy.Policy) bool { return p.Enabled }) {
-		return recovered("Resolved: the archive has an enabled policy again", ""), nil
+		return recovered("the archive has an enabled policy again", ""), nil
 	}
 	return expired, nil
 }
@@ -300,7 +300,7 @@ func (archiveEnd) offline(_ context.Context, d *daemonFacts) (notify.Ending, err
 	if !d.Online {
 		return removed("", "It is still offline, but a policy now lets it be away."), nil
 	}
-	return recovered("Resolved: archive daemon "+d.Name+" is online again", ""), nil
+	return recovered("archive daemon "+d.Name+" is online again", ""), nil
 }
 
 func (e archiveEnd) away(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
@@ -320,16 +320,16 @@ func (e archiveEnd) diskBack(ctx context.Context, d *daemonFacts, root, disk, pl
 	gone, known, err := e.v.src.Archive.Copies.GoneSince(ctx, d.No, root, e.Since)
 	switch {
 	case !known && d.away.Disk:
-		return recovered("Resolved: "+place+" can be used again", "Its content is checked when the other roots of "+d.Name+" are back."), err
+		return recovered(place+" can be used again", "Its content is checked when the other roots of "+d.Name+" are back."), err
 	case !known:
 		return notKnownYet, err
 	case gone > 0:
-		ending := removed("Closed: "+place+" can be used again, but "+human.Plural(gone, "item that it had is", "items that it had are")+" gone",
+		ending := removed(place+" can be used again, but "+human.Plural(gone, "item that it had is", "items that it had are")+" gone",
 			"It may be another disk, or an emptied one."+e.restoreAdvice(d))
 		ending.IsBack = true
 		return ending, err
 	}
-	return recovered("Resolved: "+disk+" is back", ""), err
+	return recovered(disk+" is back", ""), err
 }
 
 func (e archiveEnd) restoreAdvice(d *daemonFacts) (text string) {
@@ -342,7 +342,7 @@ func (e archiveEnd) restoreAdvice(d *daemonFacts) (text string) {
 }
 
 func (archiveEnd) pause(_ context.Context, d *daemonFacts) (notify.Ending, error) {
-	return recovered("Resolved: archive daemon "+d.Name+" gets jobs again", "Only one database has used its id for a while."), nil
+	return recovered("archive daemon "+d.Name+" gets jobs again", "Only one database has used its id for a while."), nil
 }
 
 func (e archiveEnd) clock(_ context.Context, d *daemonFacts) (notify.Ending, error) {
@@ -352,7 +352,7 @@ func (e archiveEnd) clock(_ context.Context, d *daemonFacts) (notify.Ending, err
 	case d.ClockSkew.Abs() >= registry.SkewShown:
 		return alertDismissed, nil
 	}
-	return recovered("Resolved: the clock of archive daemon "+d.Name+" is right again", ""), nil
+	return recovered("the clock of archive daemon "+d.Name+" is right again", ""), nil
 }
 
 func (e archiveEnd) mismatch(_ context.Context, d *daemonFacts) (notify.Ending, error) {
@@ -375,9 +375,9 @@ func (e archiveEnd) storage(ctx context.Context, d *daemonFacts) (notify.Ending,
 	case isRoot && root != "" && !isListed:
 		return e.rootBack(ctx, d, root)
 	case d.Problem == "" && e.Key == d.clientKey():
-		return recovered("Resolved: "+d.Name+" can use its torrent client again", ""), nil
+		return recovered(d.Name+" can use its torrent client again", ""), nil
 	case d.Problem == "":
-		return recovered("Resolved: "+d.Name+" can use all of its roots again", ""), nil
+		return recovered(d.Name+" can use all of its roots again", ""), nil
 	case d.storage.No == 0:
 		return alertDismissed, nil
 	case isRoot && d.away.Allowed > 0:
@@ -389,7 +389,7 @@ func (e archiveEnd) storage(ctx context.Context, d *daemonFacts) (notify.Ending,
 func (e archiveEnd) rootBack(ctx context.Context, d *daemonFacts, root string) (notify.Ending, error) {
 	working, err := e.v.workingDirectories(ctx, d)
 	if err != nil || working[root] != "" {
-		return recovered("Resolved: "+working[root]+" can be used again", ""), err
+		return recovered(working[root]+" can be used again", ""), err
 	}
 	place := "root " + root + " at " + d.Name
 	return e.diskBack(ctx, d, root, "the disk of "+place, place)
@@ -404,9 +404,9 @@ func (e archiveEnd) route(ctx context.Context) (notify.Ending, error) {
 	case !routes[i].Verdict.Ready:
 		return notKnownYet, err
 	case e.Condition != condition.RouteFallback.Name:
-		return recovered("Resolved: route "+routes[i].Name+" works again", ""), err
+		return recovered("route "+routes[i].Name+" works again", ""), err
 	case e.Links["transport"] == archive.WayText(routes[i].Way()):
 		return removed("", "The slower transport was accepted."), err
 	}
-	return recovered("Resolved: route "+routes[i].Name+" has left its slower transport", "It uses "+archive.WayText(routes[i].Way())+" now."), err
+	return recovered("route "+routes[i].Name+" has left its slower transport", "It uses "+archive.WayText(routes[i].Way())+" now."), err
 }

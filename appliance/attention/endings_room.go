@@ -65,11 +65,11 @@ func (v survey) endProposal(ctx context.Context, x notify.Subject) (notify.Endin
 	case proposal.Outdated, proposal.Pending: // one that is pending and no case has yet to be settled
 		fate = "can no longer be approved"
 	}
-	return removed("Closed: the proposal of "+p.AgentName+" to "+p.Title+" "+fate, ""), nil
+	return removed("the proposal of "+p.AgentName+" to "+p.Title+" "+fate, ""), nil
 }
 
 func (v survey) endTurnLimit(_ notify.Subject, r liveRoom) (notify.Ending, error) {
-	return recovered("Resolved: agents can continue in "+r.name, "A person has posted in the room."), nil
+	return recovered("agents can continue in "+r.name, "A person has posted in the room."), nil
 }
 
 func (v survey) endDeafness(x notify.Subject, r liveRoom, a roomAgent) (notify.Ending, error) {
@@ -80,9 +80,9 @@ func (v survey) endDeafness(x notify.Subject, r liveRoom, a roomAgent) (notify.E
 	}
 	got, err := v.hasReceived(a.no, x.ID)
 	if got || isActive || v.listens(a.no, r.no, conns) {
-		return recovered("Resolved: "+a.name+" is listening in "+r.name+" again", ""), err
+		return recovered(a.name+" is listening in "+r.name+" again", ""), err
 	}
-	return removed("Closed: no message waits for agent "+a.name+" in "+r.name+" any more, but it is still not listening",
+	return removed("no message waits for agent "+a.name+" in "+r.name+" any more, but it is still not listening",
 		"Its messages have expired or were withdrawn."), err
 }
 
@@ -100,7 +100,7 @@ func (v survey) hasReceived(agentNo int64, messageID uuid.UUID) (bool, error) {
 func (v survey) endFailedRuns(x notify.Subject, r liveRoom, a roomAgent) (notify.Ending, error) {
 	cleared, err := isFailureCleared(v.tx, a.no, r.no, x.Links["position"])
 	if cleared {
-		return recovered("Resolved: "+a.name+" works again", "One of its runs has succeeded."), err
+		return recovered(a.name+" works again", "One of its runs has succeeded."), err
 	}
 	return removed("", "The agent has left the room since its runs failed."), err
 }

@@ -40,14 +40,11 @@ var notSeenLately = removedAs("", "It has not been seen for 15 minutes. That doe
 
 func recoveredAs(title string) ender {
 	return func(survey, context.Context, notify.Subject) (notify.Ending, error) {
-		return recovered("Resolved: "+title, ""), nil
+		return recovered(title, ""), nil
 	}
 }
 
 func removedAs(title, why string) ender {
-	if title != "" {
-		title = "Closed: " + title
-	}
 	return func(survey, context.Context, notify.Subject) (notify.Ending, error) { return removed(title, why), nil }
 }
 

@@ -156,7 +156,7 @@ func (v survey) endOfExpiries(x notify.Subject) (notify.Ending, error) {
 	if !runs[name].showRecovery(lastAt, now) {
 		return notify.Ending{}, err
 	}
-	return recovered("Resolved: "+tasksNamed(name)+" no longer expire",
+	return recovered(tasksNamed(name)+" no longer expire",
 		"Others have run, and none has expired for "+human.Span(recoveryQuiet)+". The "+strconv.FormatInt(tasks, 10)+
 			" that expired do not run unless you send them again."), err
 }

@@ -40,17 +40,17 @@ func (v survey) repeatEnding(ctx context.Context, x notify.Subject) (ending noti
 		title := "task " + x.Links["task_name"] + " no longer repeats"
 		switch {
 		case state == "":
-			ending = removed("Closed: "+title, "The task was deleted.")
+			ending = removed(title, "The task was deleted.")
 		case r.Starts == 0:
-			ending = removed("Closed: "+title, "Later reports show that its starts were retries or replacements.")
+			ending = removed(title, "Later reports show that its starts were retries or replacements.")
 		case !r.Loops() || !task.Terminal(state):
-			ending = removed("Closed: "+title, "No task of that name has repeated for "+human.Span(task.RepeatsShown)+".")
+			ending = removed(title, "No task of that name has repeated for "+human.Span(task.RepeatsShown)+".")
 		case state == task.Success:
-			ending = recovered("Resolved: "+title, fmt.Sprintf("It succeeded after %d starts.", r.Starts))
+			ending = recovered(title, fmt.Sprintf("It succeeded after %d starts.", r.Starts))
 		case state == task.Revoked:
-			ending = removed("Closed: "+title, "It was cancelled, or has expired.")
+			ending = removed(title, "It was cancelled, or has expired.")
 		default:
-			ending = removed("Closed: "+title, fmt.Sprintf("It failed after %d starts.", r.Starts))
+			ending = removed(title, fmt.Sprintf("It failed after %d starts.", r.Starts))
 		}
 		return err
 	})

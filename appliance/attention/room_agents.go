@@ -123,7 +123,7 @@ func (v survey) endOfflineRoomAgent(_ notify.Subject, _ liveRoom, a roomAgent) (
 	isOnline, err := v.isOnline(a.no)
 	switch {
 	case isOnline:
-		return recovered("Resolved: "+a.program()+" is back", ""), err
+		return recovered(a.program()+" is back", ""), err
 	case a.isAlwaysOn:
 		return notify.Ending{}, err
 	}

@@ -103,7 +103,7 @@ func whyStalled(q *task.StalledQueue, now time.Time) string {
 }
 
 func queueUnused(name string) notify.Ending {
-	return removed("Closed: queue "+name+" is no longer in use", "Nothing has reported it for a day.")
+	return removed("queue "+name+" is no longer in use", "Nothing has reported it for a day.")
 }
 
 // stallEnding waits for a task to finish: a queue also stops being stalled when it is purged, or its broker cannot be read.
@@ -118,7 +118,7 @@ func (v survey) stallEnding(ctx context.Context, x notify.Subject) (ending notif
 		case !known:
 			ending = queueUnused(name)
 		case ended > 0:
-			ending = recovered("Resolved: queue "+name+" is moving again", human.Plural(ended, "task has", "tasks have")+" finished.")
+			ending = recovered("queue "+name+" is moving again", human.Plural(ended, "task has", "tasks have")+" finished.")
 		}
 		return err
 	})

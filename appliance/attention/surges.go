@@ -190,7 +190,7 @@ func (v survey) surgeEnding(ctx context.Context, x notify.Subject) (ending notif
 		case successes > 0:
 			left, err := task.CountUnretried(tx, group)
 			evidence := "It has succeeded " + human.Count(successes, "time") + " since the surge. " + left.WithResults()
-			ending = recovered("Resolved: task "+name+" succeeds again"+left.TitleNote(), strings.TrimSpace(evidence))
+			ending = recovered("task "+name+" succeeds again"+left.TitleNote(), strings.TrimSpace(evidence))
 			return err
 		case lastAt.IsZero():
 			ending = removed("", "Somebody has resolved or ignored its failure groups.")

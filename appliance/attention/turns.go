@@ -67,5 +67,5 @@ func (v survey) endLoop(x notify.Subject, r liveRoom) (notify.Ending, error) {
 	if now := v.tx.Now(); now.Sub(x.LastAt) < pause || now.Sub(r.lastTurnAt) < pause {
 		return notify.Ending{}, nil
 	}
-	return recovered("Resolved: the agents in "+r.name+" have stopped addressing each other", ""), nil
+	return recovered("the agents in "+r.name+" have stopped addressing each other", ""), nil
 }

@@ -198,13 +198,13 @@ func (v survey) endOfWorker(x notify.Subject) (notify.Ending, error) {
 		return notify.Ending{}, err
 	case !found:
 		name := cmp.Or(x.Links["worker"], human.ShortID(x.ID.String()))
-		return abandoned("Closed: worker "+name+" has been deleted", ""), nil
+		return abandoned("worker "+name+" has been deleted", ""), nil
 	case w.isOnline && w.successor != "":
 		return recovered("worker "+w.name+" has been replaced by "+w.successor, ""), nil
 	case w.isOnline:
 		return recovered("worker "+w.name+" is back", ""), nil
 	case w.reason == agent.EndShutdown, w.reason == agent.EndRevoked:
-		return abandoned("Closed: worker "+w.name+" is still offline: "+w.reason.Text(), ""), nil
+		return abandoned("worker "+w.name+" is still offline: "+w.reason.Text(), ""), nil
 	case v.tx.Now().Sub(w.offlineSince) >= overFor:
 		return expired, nil
 	}

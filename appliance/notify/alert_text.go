@@ -150,9 +150,9 @@ func (a *alert) closingTitle() string {
 
 func (e *entry) closingTitle() string {
 	if e.Ending.Outcome == Recovered {
-		return cmp.Or(e.Ending.Title, "Resolved: "+cmp.Or(e.AllClear, e.Title, e.formerTitle()))
+		return "Resolved: " + cmp.Or(e.Ending.Title, e.AllClear, e.Title, e.formerTitle())
 	}
-	return cmp.Or(e.Ending.Title, "Closed: "+cmp.Or(e.Title, e.formerTitle()))
+	return "Closed: " + cmp.Or(e.Ending.Title, e.Title, e.formerTitle())
 }
 
 // left returns what remains of an incident that ends in part.

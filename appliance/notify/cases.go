@@ -80,7 +80,7 @@ const (
 // Ending says how a case has ended. The zero value says that this is not known, which keeps the case open.
 type Ending struct {
 	Outcome Outcome `json:"outcome,omitempty"`
-	Title   string  `json:"title,omitempty"`  // the default is the case's title after "Resolved: " or "Closed: "
+	Title   string  `json:"title,omitempty"`  // follows "Resolved: " or "Closed: "; the default is the case's title
 	Detail  string  `json:"detail,omitempty"` // the evidence
 	// LeavesEffects says that nothing was repaired, so the effects of the case will not pass.
 	LeavesEffects bool `json:"-"`
