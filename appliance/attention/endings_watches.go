@@ -4,6 +4,7 @@ import "signalbox/appliance/attention/condition"
 
 var watchEnders = map[*condition.Condition]ender{
 	condition.QueueStalled:    survey.stallEnding,
+	condition.TaskHanging:     inSnapshot(survey.endOfHang),
 	condition.FailureSurge:    survey.surgeEnding,
 	condition.TaskRepeating:   survey.repeatEnding,
 	condition.TasksExpired:    inSnapshot(survey.endOfExpiries),

@@ -35,6 +35,7 @@ var finders = []finder{
 	{rows: rows(condition.EventsInterrupted), read: survey.eventStream},
 	{rows: rows(condition.QueueUnserved), read: survey.queues},
 	{rows: rows(condition.QueueStalled), read: survey.stalledQueues},
+	{rows: rows(condition.TaskHanging), read: survey.hangingTasks},
 	{rows: rows(condition.FailureSurge), read: survey.failureSurges},
 	{rows: rows(condition.TaskRepeating), read: survey.repeatingTasks},
 	{rows: rows(condition.TasksExpired), read: survey.expiringTasks},

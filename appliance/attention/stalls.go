@@ -67,10 +67,7 @@ func stallConcern(q *task.StalledQueue, now time.Time) Concern {
 }
 
 func (v survey) addStall(q *task.StalledQueue, c Concern) (err error) {
-	c.Next, err = v.nextForStall(q)
-	if err != nil {
-		return err
-	}
+	c.Next = nextForStall(q)
 	c.causes, err = v.enginesAgents(q.Engine)
 	if err != nil {
 		return err
@@ -93,7 +90,7 @@ func whyStalled(q *task.StalledQueue, now time.Time) string {
 		if q.LongestRun == 0 {
 			return text + ". No earlier run shows how long it takes, so Signalbox cannot tell whether it hangs"
 		}
-		return text + ", and seems to hang: its longest recent run took " + human.Span(q.LongestRun)
+		return text + ", and seems to hang: it usually takes at most " + human.Span(q.LongestRun)
 	case len(q.Online) == 0:
 		return "no worker is known to consume it"
 	case len(q.Online) == 1:

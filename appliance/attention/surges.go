@@ -18,7 +18,7 @@ import (
 const (
 	// A surge is surgeFailures within surgeMinutes, at a share above surgeShare and above surgeFactor times the usual one.
 	surgeFailures = 20
-	surgeMinutes  = 15
+	surgeMinutes  = 60
 	surgeShare    = 0.2
 	surgeFactor   = 3
 	// surgeWindow is how far back a surge is sought by the minute. The day before that is read in steps of usualStep.

@@ -46,6 +46,26 @@ var watchCases = map[*condition.Condition]conditionCase{
 		r.second = func() func() { return stall("bills") }
 		return stall("mail")
 	},
+	condition.TaskHanging: func(r *conditionRig) func() {
+		r.start(func(c *config.Config) { c.Agent.OfflineTimeout = config.Duration(time.Hour) })
+		report := r.reporter()
+		m := r.Mint("web")
+		r.repeat = func() {
+			ws := dial(r.t, r.With(m, nil))
+			health := fmt.Sprintf(`{"adapter_health":{"celery.worker_details":%q}}`, `{"w":{"active_queues":["mail"],"active":[{},{}]}}`)
+			must(r.t, ws.SendJSON(agentwire.TypeHeartbeat, batchID(), health))
+			settle(r.t, ws)
+		}
+		return r.twice(func(name string) func() {
+			events := []agentclient.Event{r.event("celery", "task.started", name, `{"task_name":"`+name+`","worker":"w"}`)}
+			for range 20 {
+				events = append(events, r.event("celery", "task.succeeded", uuid.NewString(), `{"runtime_ms":300,"task_name":"`+name+`"}`))
+			}
+			report(events...)
+			r.pass(9 * time.Minute)
+			return func() { report(r.event("celery", "task.succeeded", name, `{}`)) }
+		})
+	},
 	condition.FailureSurge: func(r *conditionRig) func() {
 		r.start()
 		report := r.reporter()

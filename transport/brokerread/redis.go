@@ -30,6 +30,8 @@ type redisSession struct {
 	searched bool // to the end, at least once
 	found    map[string]bool
 
+	wasCounted map[string]bool // Celery's queues that this session has found in the database
+
 	hosts          map[string]string   // of RQ's workers, by name
 	unacked        []string            // ids of Celery's tasks
 	reserved       []task.ReservedTask // those that are due
@@ -46,7 +48,7 @@ type redisSession struct {
 }
 
 func newRedis(s broker.Settings) *redisSession {
-	return &redisSession{Settings: s, cursor: "0", found: map[string]bool{}, listedOfOne: listedOfOne}
+	return &redisSession{Settings: s, cursor: "0", found: map[string]bool{}, wasCounted: map[string]bool{}, listedOfOne: listedOfOne}
 }
 
 func (r *redisSession) begin(conn net.Conn, a broker.Address) error {

@@ -77,8 +77,10 @@ func (r *redisSession) countCelery(known []string) (counts []broker.Count, warni
 				filled = append(filled, celeryList{name, lists[j]})
 			}
 		}
-		// Redis keeps no empty lists, so only a binding tells an empty queue from one that is somewhere else.
-		if c.Waiting > 0 || bound.separators[name] != "" {
+		// Redis keeps no empty lists, so only a binding tells an empty queue from one that is somewhere else. FLUSHALL deletes the
+		// binding with the tasks, so a queue that was here is still counted.
+		if c.Waiting > 0 || bound.separators[name] != "" || r.wasCounted[name] {
+			r.wasCounted[name] = true
 			counts = append(counts, c)
 		}
 	}

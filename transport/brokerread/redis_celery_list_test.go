@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/gomodule/redigo/redis"
@@ -27,6 +28,10 @@ func arrayOf(items ...string) string {
 
 // openLists reads a Redis with the lists, in which a worker holds the task "held".
 func openLists(t *testing.T, lists map[string][]string) broker.Reader {
+	return openChangingLists(t, &sync.Mutex{}, lists)
+}
+
+func openChangingLists(t *testing.T, mu *sync.Mutex, lists map[string][]string) broker.Reader {
 	listener := testkit.Must(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { listener.Close() })
 	serve := func(conn net.Conn) {
@@ -38,7 +43,10 @@ func openLists(t *testing.T, lists map[string][]string) broker.Reader {
 			}
 			reply := map[string]string{"SCAN": "*2\r\n+0\r\n*0\r\n", "SMEMBERS": arrayOf(), "HLEN": ":1\r\n", "INFO": "-NOPERM\r\n",
 				"HSCAN": "*2\r\n+0\r\n" + arrayOf("tag", `[{"headers":{"id":"held","task":"mail.send"}},"","mail"]`)}[command[0]]
-			switch list := lists[command[1]]; command[0] {
+			mu.Lock()
+			list := lists[command[1]]
+			mu.Unlock()
+			switch command[0] {
 			case "LLEN":
 				reply = fmt.Sprintf(":%d\r\n", len(list))
 			case "LRANGE":
@@ -101,5 +109,19 @@ func TestAListingReadsFewerOfLargeMessages(t *testing.T) {
 		if l := r.List(t.Context()); (l != nil) != wantListing {
 			t.Errorf("has a listing: %v", !wantListing)
 		}
+	}
+}
+
+func TestAQueueIsStillCountedAfterFlushAll(t *testing.T) {
+	var mu sync.Mutex
+	lists := map[string][]string{"mail": {"{}"}}
+	r := openChangingLists(t, &mu, lists)
+	r.Read(t.Context(), []string{"mail", "elsewhere"})
+	mu.Lock()
+	clear(lists)
+	mu.Unlock()
+	counts := r.Read(t.Context(), []string{"mail", "elsewhere"}).Counts
+	if len(counts) != 1 || counts[0].Queue != "mail" || counts[0].Waiting != 0 {
+		t.Errorf("%+v", counts)
 	}
 }

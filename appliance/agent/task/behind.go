@@ -118,7 +118,7 @@ func (w *queueWatch) unexplainedGrowth(suspects []GrowingQueue) (growing []Growi
 		g.Online = slices.Concat(c.taking, c.maybe)
 		own := runs.of(&g.StalledQueue, c.others)
 		isLongJob := func(t RunningTask) bool { return runs.isOnTime(t) && t.StartedAt.Sub(g.Since) <= GrowthPeriod }
-		spansAPeriod := func(t RunningTask) bool { return runs.longest[t.Name] >= GrowthPeriod }
+		spansAPeriod := func(t RunningTask) bool { return runs.usual[t.Name].Longest >= GrowthPeriod }
 		if g.hasPauses && !slices.ContainsFunc(own, spansAPeriod) { // It has stood still, which is a stall or an outage.
 			continue
 		}

@@ -8,10 +8,3 @@ func selectCancelRoute(tx store.Reader, projectNo int64, engine string) (project
 AND ?2 IN (SELECT value FROM json_each(engine_adapters))) FROM projects WHERE project_no = ?1`, projectNo, engine).Scan(&project, &hasAgent)
 	return project, hasAgent, err
 }
-
-// TaskID finds the id by which commands take the task.
-func (t *RunningTask) TaskID(tx store.Reader, projectNo int64) (id string, err error) {
-	err = tx.QueryRow(`SELECT task_id FROM tasks INDEXED BY tasks_started WHERE state = 'started' AND started_at = ? AND project_no = ?
-AND engine = ? AND name = ? AND coalesce(worker_name, '') = ?`, t.StartedAt, projectNo, t.Engine, t.Name, t.Worker).Scan(&id)
-	return id, err
-}

@@ -37,6 +37,8 @@ type StalledQueue struct {
 
 // RunningTask is a started task that nothing shows to have left its worker.
 type RunningTask struct {
+	ID                          uuid.UUID
+	TaskID                      string
 	Engine, Name, Queue, Worker string // the last two may be unknown
 	StartedAt                   time.Time
 }
@@ -179,10 +181,10 @@ func (c consumers) downSince(began time.Time) []Worker {
 
 // currentRuns is a project's running tasks, and how long they may take.
 type currentRuns struct {
-	now     time.Time
-	tasks   []RunningTask
-	longest map[string]time.Duration // by task name
-	limits  map[string]time.Duration // by worker
+	now    time.Time
+	tasks  []RunningTask
+	usual  map[string]trend.UsualRun // by task name
+	limits map[string]time.Duration  // by worker
 }
 
 func (w *queueWatch) currentRuns() (*currentRuns, error) {
@@ -190,7 +192,7 @@ func (w *queueWatch) currentRuns() (*currentRuns, error) {
 	if err != nil {
 		return nil, err
 	}
-	longest, err := trend.LongestRuns(w.tx, w.projectNo, namesOf(running))
+	usual, err := trend.UsualRuns(w.tx, w.projectNo, namesOf(running))
 	if err != nil {
 		return nil, err
 	}
@@ -198,7 +200,7 @@ func (w *queueWatch) currentRuns() (*currentRuns, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &currentRuns{w.tx.Now(), running, longest, limits}, nil
+	return &currentRuns{w.tx.Now(), running, usual, limits}, nil
 }
 
 // of returns those that may hold up the queue. The workers in others do not consume it.
@@ -207,8 +209,8 @@ func (r *currentRuns) of(s *StalledQueue, others []Worker) []RunningTask {
 }
 
 func (r *currentRuns) isOnTime(t RunningTask) bool {
-	ran := r.now.Sub(t.StartedAt)
-	return ran < allowedRun(r.longest[t.Name]) || r.longest[t.Name] == 0 && ran < r.limits[t.Worker]
+	ran, longest := r.now.Sub(t.StartedAt), r.usual[t.Name].Longest
+	return ran < allowedRun(longest) || longest == 0 && ran < r.limits[t.Worker]
 }
 
 // blame sets the queue's running task to one of the late ones, if there is any.
@@ -216,9 +218,9 @@ func (r *currentRuns) blame(s *StalledQueue, late []RunningTask) {
 	if len(late) == 0 {
 		return
 	}
-	hasRunBefore := func(t RunningTask) bool { return r.longest[t.Name] > 0 }
+	hasRunBefore := func(t RunningTask) bool { return r.usual[t.Name].Longest > 0 }
 	s.Running = &late[max(slices.IndexFunc(late, hasRunBefore), 0)]
-	s.LongestRun = r.longest[s.Running.Name]
+	s.LongestRun = r.usual[s.Running.Name].Longest
 }
 
 // allowedRun is how long a task may run before it seems to hang, given the longest run of its name or 0.

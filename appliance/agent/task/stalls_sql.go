@@ -11,7 +11,7 @@ const (
 	sqlHeldSince = `SELECT name, coalesce(queue, ''), updated_at, received_at, eta, history FROM tasks t INDEXED BY tasks_held
 WHERE project_no = ? AND state = 'received' AND ` + sqlDueAt + ` BETWEEN ? AND ? AND engine = 'celery' AND NOT ` + sqlDropped + `
 AND max(min(created_at, received_at), coalesce(eta, 0)) <= ? ORDER BY ` + sqlDueAt + ` DESC LIMIT ?`
-	sqlRunningTasks = `SELECT engine, name, coalesce(queue, ''), coalesce(worker_name, ''), started_at FROM tasks t INDEXED BY tasks_started
+	sqlRunningTasks = `SELECT id, task_id, engine, name, coalesce(queue, ''), coalesce(worker_name, ''), started_at FROM tasks t INDEXED BY tasks_started
 WHERE state = 'started' AND started_at > ? AND project_no = ? AND NOT (` + sqlJudged + `) ORDER BY started_at DESC LIMIT ?`
 )
 
@@ -28,7 +28,7 @@ func tasksHeldSince(tx store.Reader, projectNo int64, until time.Time) ([]heldTa
 // runningTasks returns those that started in the last day, the oldest first.
 func runningTasks(tx store.Reader, projectNo int64) ([]RunningTask, error) {
 	return store.All(tx, func(row *store.Row) (t RunningTask, err error) {
-		err = row.Scan(&t.Engine, &t.Name, &t.Queue, &t.Worker, &t.StartedAt)
+		err = row.Scan(&t.ID, &t.TaskID, &t.Engine, &t.Name, &t.Queue, &t.Worker, &t.StartedAt)
 		return t, err
 	}, `SELECT * FROM (`+sqlRunningTasks+`) ORDER BY started_at`, tx.Now().Add(-outageShown), projectNo, maxStallTasks)
 }

@@ -10,12 +10,19 @@ var (
 		Cause: "due tasks wait in a queue, and [none has finished](task-queues.md#stalled-queues) for five minutes or more; or the queue " +
 			"[keeps falling behind](task-queues.md#queues-that-fall-behind)",
 	})
+	TaskHanging = declare(Condition{
+		Name: "task_hanging", Level: Failing, Scope: Project, Resource: "tasks", Of: "task", Timing: AfterGrace, CatchAllsOnly: true,
+		Title:  "task {id} seems to hang",
+		Plural: "{n} tasks seem to hang: {names}",
+		Remedy: "signalbox tasks explain {id}",
+		Cause:  "a task has been [running ten times as long as usual](task-queues.md#hanging-tasks), and for eight minutes; one entry per task name",
+	})
 	FailureSurge = declare(Condition{
 		Name: "failure_surge", Level: Failing, Scope: Project, Resource: "failures", Of: "failure", CatchAllsOnly: true,
 		Title:  "task {id} fails far more than it did",
 		Plural: "{n} tasks fail far more than they did: {names}",
 		Remedy: "signalbox failures show {id}",
-		Cause: "a task has [failed 20 times within 15 minutes](task-queues.md#failure-surges), far above its usual share, or has been " +
+		Cause: "a task has [failed 20 times within an hour](task-queues.md#failure-surges), far above its usual share, or has been " +
 			"[retried for 10 minutes without a success](task-queues.md#retries-without-a-success); one entry per task name",
 	})
 	TaskRepeating = declare(Condition{

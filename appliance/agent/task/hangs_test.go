@@ -1,0 +1,64 @@
+package task_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/agent/task"
+	"signalbox/store"
+)
+
+func (g *fleetRig) wantHanging(when, want string) {
+	g.t.Helper()
+	g.view(func(tx store.Reader) error {
+		hanging, err := task.HangingTasks(tx, 1, nil)
+		var got []string
+		for _, t := range hanging {
+			got = append(got, t.TaskID)
+		}
+		g.want(when, strings.Join(got, ", "), want)
+		return err
+	})
+}
+
+func (p *heardWorker) finishesQuickRuns(n int) {
+	for i := range n {
+		p.starts(fmt.Sprint("quick-", i))
+		p.r.run(2 * time.Second)
+		p.finishes(fmt.Sprint("quick-", i))
+	}
+}
+
+func TestATaskHangsAlthoughItsQueueMoves(t *testing.T) {
+	for earlierRuns, want := range map[int]string{3: "", 30: "hangs"} {
+		t.Run(fmt.Sprint(earlierRuns, " earlier runs"), func(t *testing.T) {
+			r := newTrendRig(t, nil)
+			w := r.worker("w")
+			w.finishesQuickRuns(earlierRuns)
+			w.starts("hangs")
+			r.run(7 * time.Minute)
+			r.wantHanging("after seven minutes", "")
+			r.run(2 * time.Minute)
+			r.wantHanging("after nine", want)
+			w.finishes("hangs")
+			r.run(time.Minute)
+			r.wantHanging("after its end", "")
+		})
+	}
+}
+
+func TestAHangThatHasEndedHidesNoLaterOne(t *testing.T) {
+	r := newTrendRig(t, nil)
+	w := r.worker("w")
+	w.finishesQuickRuns(30)
+	w.starts("first")
+	r.run(8 * time.Minute)
+	w.finishes("first")
+	r.run(6 * time.Minute)
+	w.starts("second")
+	r.counted("mail", 65, 1)
+	r.run(6 * time.Minute)
+	r.wantStalled("the second hang", "mail 65+0")
+}
