@@ -23,6 +23,7 @@ type alerting struct {
 	stageGrows bool            // only a change to a greater value does
 	causes     []notify.CaseID // any one of them explains it; one that is not open does no harm
 	follows    []notify.CaseID // see notify.Case
+	coveredBy  []notify.CaseID // see notify.Case
 	// pending marks a case whose grace period still runs. It is not listed, keeps its alert open, and holds back its effects.
 	pending bool
 	delay   time.Duration // how long it must have been found, if that is longer than the row says
@@ -115,7 +116,7 @@ func (c *Concern) asCase() *notify.Case {
 		Subject: notify.Subject{CaseID: notify.CaseID{Condition: row.Name, Key: c.Key}, ID: c.ID, ProjectNo: c.projectNo,
 			Since: c.Since, LastAt: c.LastAt, Links: o.Links},
 		Row: row, Level: c.Level, Stage: c.stage, StageGrows: c.stageGrows, Remains: row.Remains && !c.passes,
-		Over: c.over, Causes: c.causes, Follows: c.follows, Leads: c.leads,
+		Over: c.over, Causes: c.causes, Follows: c.follows, Leads: c.leads, CoveredBy: c.coveredBy, Tentative: c.Finding.Tentative || c.notForCatchAlls,
 		Group: fmt.Sprint(row.Name, " ", c.projectNo, " ", c.RoomID, " ", c.group), SharesCause: c.sharesCause,
 		Occurrence: o, Wording: c.wording(), AdminWording: c.adminWording, AdminScope: c.adminScope, Complete: c.complete}
 }

@@ -20,4 +20,5 @@ var projectEnders = map[*condition.Condition]ender{
 	condition.FireBuffered:      inSnapshot(survey.endOfWaitingRuns),
 	condition.ScheduleOverdue:   inSnapshot(survey.endOfOverdue),
 	condition.ChannelFailing:    inSnapshot(survey.endOfChannelFailure),
+	condition.CatchAllOwnerless: survey.endOfOwnerless,
 }

@@ -19,7 +19,7 @@ var serverEnders = map[*condition.Condition]ender{
 	// The titles of these alerts would mislead after "Resolved:".
 	condition.Disk:        recoveredAs("the server's disk has enough space again"),
 	condition.Backup:      recoveredAs("backups are being made again"),
-	condition.BackupsGone: recoveredAs("there is a backup again"),
+	condition.BackupsGone: survey.endAbsence,
 	condition.Offsite:     recoveredAs("off-site backups work again"),
 	condition.Replaced:    recoveredAs("this server has taken over again"),
 	condition.Drill:       recoveredAs("the last backup has passed its restore test"),
@@ -46,6 +46,10 @@ func recoveredAs(title string) ender {
 
 func removedAs(title, why string) ender {
 	return func(survey, context.Context, notify.Subject) (notify.Ending, error) { return removed(title, why), nil }
+}
+
+func (v survey) endAbsence(context.Context, notify.Subject) (notify.Ending, error) {
+	return recovered(v.found.probed[condition.BackupsGone].AllClear, ""), nil
 }
 
 func (v survey) endRefusal(context.Context, notify.Subject) (notify.Ending, error) {

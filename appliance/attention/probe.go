@@ -3,6 +3,7 @@ package attention
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,6 +36,13 @@ type Finding struct {
 	Measured      bool      // the absence of trouble is evidence also just after a start
 	NeedsNetwork  bool      // it may be only that the machine's network is not up yet
 	Amount        string    // how much, in a few words for the first line of a message; may be empty
+
+	Title         string // in place of the row's
+	Outlook       string // a sentence on what may follow, for needs_attention rules, which get no message about that
+	NeedsDisk     bool   // it may be only that a disk is not mounted yet
+	Tentative     bool   // it may pass by itself, so needs_attention rules do not get it yet
+	CatchAllsOnly bool   // rules for one trigger do not get it yet
+	AllClear      string // without trouble: what is well again, in place of the row's words
 }
 
 func (v survey) probe(ctx context.Context, p Probe) error {
@@ -60,9 +68,18 @@ func (v survey) addFinding(row *condition.Condition, key string, f Finding) {
 	first, _ := v.began.LoadOrStore(row, v.src.Clock.Now())
 	text := strings.TrimSpace(f.Text + " " + f.Remedy)
 	c := Concern{Key: cmp.Or(key, probedCase(row).Key), Detail: text, Next: text, Since: cmp.Or(f.Since, first.(time.Time)), LastAt: f.LastAt, Finding: f}
-	c.stage, c.causes = f.Stage, v.causesOf(row)
-	if f.NeedsNetwork {
+	c.Title, c.stage, c.catchAllsOnly = f.Title, f.Stage, f.CatchAllsOnly
+	c.explanation = strings.TrimSpace(text + " " + f.Outlook)
+	c.causes = v.causesOf(row)
+	// Low disk space is a warning, so what follows from it is news. The other causes say that work has stopped.
+	c.coveredBy = slices.DeleteFunc(slices.Clone(c.causes), func(id notify.CaseID) bool {
+		return id.Condition == condition.Disk.Name || !slices.Contains(coveredRows, row)
+	})
+	switch {
+	case f.NeedsNetwork:
 		c.delay = bootTime
+	case f.NeedsDisk:
+		c.delay = mountTime
 	}
 	if f.Amount != "" {
 		c.headline = "Signalbox: " + row.Title + ": " + f.Amount
@@ -77,6 +94,9 @@ var serverCauses = map[*condition.Condition][]*condition.Condition{
 	condition.Backup:      {condition.Disk, condition.Ingest, condition.Database, condition.BackupsGone},
 	condition.CheckFailed: {condition.Damage},
 }
+
+// coveredRows end soon after their causes, and the alerts of those foretell them.
+var coveredRows = rows(condition.Database, condition.Backup)
 
 func (v survey) causesOf(row *condition.Condition) (causes []notify.CaseID) {
 	for _, cause := range serverCauses[row] {

@@ -1,7 +1,10 @@
 package attention
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -10,6 +13,7 @@ import (
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/notify"
 )
 
@@ -121,12 +125,44 @@ func (v survey) endOfChannelFailure(x notify.Subject) (notify.Ending, error) {
 func (v survey) catchAlls() error {
 	rules, err := v.src.Notifications.Ownerless(v.tx, v.project.No)
 	for _, r := range rules {
-		detail := "the key or account that saved it is no longer valid; save the rule again"
-		if r.Channel != "" {
-			detail = "the key or account that set up channel " + r.Channel + " is no longer valid; save the channel's settings again"
-		}
-		v.add(condition.CatchAllOwnerless, Concern{ID: r.RuleID, Name: r.RuleName, Detail: detail, Count: 1,
-			Title: "notification rule " + r.RuleName + " now reports only its own project"})
+		v.add(condition.CatchAllOwnerless, ownerless(r))
 	}
 	return err
+}
+
+func ownerless(r notify.OwnerlessRule) Concern {
+	c := Concern{ID: r.RuleID, Name: r.RuleName, Count: 1, Title: "notification rule " + r.RuleName + " now reports only its own project"}
+	var lost []string
+	if r.Itself {
+		lost = append(lost, "rule "+r.RuleName)
+	}
+	var advice string
+	for _, channel := range r.Channels {
+		lost = append(lost, "channel "+channel.Name)
+		if channel.CanBeTakenOver() {
+			advice += " Before you take over, check that channel " + channel.Name + " (" + channel.Target + ") still leads to the right people."
+			continue
+		}
+		advice += " E-mail channel " + channel.Name + " cannot be taken over: enter its settings again."
+	}
+	if !r.Itself && !slices.ContainsFunc(r.Channels, func(c notify.Channel) bool { return c.CanBeTakenOver() }) {
+		c.Next = "signalbox notifications channels update " + r.Channels[0].ID.String() + " --help"
+	}
+	c.Detail = "The key or account that saved " + strings.Join(lost, " and ") + " is no longer valid." + advice
+	c.headline = "alerts about rooms, the archive and the server have stopped: notification " + lost[0] + " has lost its owner"
+	c.explanation = "Only alerts about the rule's own project are still sent. " + c.Detail
+	return c
+}
+
+func (v survey) endOfOwnerless(ctx context.Context, x notify.Subject) (notify.Ending, error) {
+	rules, err := v.src.Notifications.Rules(ctx, v.project.No)
+	i := slices.IndexFunc(rules, func(r notify.Rule) bool { return r.ID == x.ID && r.IsEnabled && r.Trigger == notify.NeedsAttention })
+	if i < 0 {
+		return removed("", "The rule has been disabled, deleted or given another trigger."), err
+	}
+	name := "notification rule " + rules[i].Name
+	if optional.Value(rules[i].CoversServer) {
+		return recovered(name+" sends all alerts again", ""), err
+	}
+	return removed(name+" sends only some alerts", "It leaves out what the owners of the rule and its channels may not read."), err
 }

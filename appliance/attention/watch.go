@@ -201,16 +201,12 @@ func (w *Watcher) track(found *Concern, seen map[string]time.Duration, now time.
 	}
 	c := found.asCase()
 	c.Due, c.Carried = now >= dueAt && !found.pending, first == x.firstCheck
-	c.DueByTrigger = c.Due
-	if c.Due && found.catchAllDelay > 0 {
-		dueAt = first + found.catchAllDelay
-		c.Due = now >= dueAt
-	}
 	if !c.Due {
 		x.readAt = min(x.readAt, dueAt)
 	}
-	if found.notForCatchAlls {
-		c.Due = false
+	if certainAt := first + found.catchAllDelay; now < certainAt {
+		c.Tentative = true
+		x.readAt = min(x.readAt, certainAt)
 	}
 	return c
 }

@@ -188,14 +188,13 @@ var projectCases = map[*condition.Condition]conditionCase{
 	},
 	condition.CatchAllOwnerless: func(r *conditionRig) func() {
 		r.start()
-		r.ends = notify.Removed
 		alerts := alertsOf(r.t, r.Server)
 		alerts.channel("left", "local")
 		return r.twice(func(name string) func() {
 			alerts.apiKey(name, "local", `"role":"admin","project_id":"$default"`)
 			alerts.create("rule", name, `POST $n/rules {"name":"`+name+`","trigger":"needs_attention","channels":["$left"]}`)
 			r.calling("DELETE", "/api-keys/"+alerts.ids[name], nil)()
-			return r.calling("PATCH", "/projects/default/notifications/rules/"+alerts.ids["rule"], map[string]any{"trigger": "needs_attention"})
+			return r.calling("PATCH", "/projects/default/notifications/rules/"+alerts.ids["rule"], map[string]any{"take_over": true})
 		})
 	},
 	condition.ChannelFailing: func(r *conditionRig) func() {

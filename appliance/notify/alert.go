@@ -19,7 +19,8 @@ const (
 	Opened   Phase = "opened"
 	Worse    Phase = "worse"
 	Reminder Phase = "reminder"
-	Summary  Phase = "summary" // of several incidents
+	Summary  Phase = "summary"  // of several incidents
+	Restored Phase = "restored" // what is open after a restore
 )
 
 // alert is a message of a needs_attention rule to one channel.
@@ -56,7 +57,7 @@ func (a *alert) entries() (entries []*entry) {
 		entries = append(entries, part.ended...)
 		for rank, told := range [][]*Case{part.cases, part.effects} {
 			for _, c := range told {
-				if rank == 0 || c.Remains {
+				if rank == 0 || a.to.needsEntry(c) {
 					e := a.to.opened(c, part.incident)
 					e.Rank, e.FollowUps = rank, part.followUps
 					entries = append(entries, e)
@@ -149,8 +150,15 @@ func (a *alert) enqueue(tx *store.Tx, entries []*entry) (messageNo int64, err er
 	if err := a.prepare(tx); err != nil {
 		return 0, err
 	}
-	n := Notification{ID: mustID(), ProjectNo: a.rule.ProjectNo}
-	b := a.body(n.ID, project)
+	messageNo, err = a.addToOutbox(tx, a.body(mustID(), project))
+	if err != nil {
+		return 0, err
+	}
+	return messageNo, queueBehindEarlier(tx, a.to.no, messageNo, a.subjects(entries))
+}
+
+func (a *alert) addToOutbox(tx *store.Tx, b *body) (messageNo int64, err error) {
+	n := Notification{ID: uuid.MustParse(b.ID), ProjectNo: a.rule.ProjectNo}
 	n.Trigger, n.Collected = Trigger(b.Type), b.Collected
 	n.Subject, n.Body, err = encodeBody(b.Subject, b)
 	if err != nil {
@@ -166,11 +174,7 @@ func (a *alert) enqueue(tx *store.Tx, entries []*entry) (messageNo int64, err er
 		return 0, err
 	}
 	tx.Hint(a.to.wakeDue)
-	messageNo, err = numberOfMessage(tx, &n)
-	if err != nil {
-		return 0, err
-	}
-	return messageNo, queueBehindEarlier(tx, a.to.no, messageNo, a.subjects(entries))
+	return numberOfMessage(tx, &n)
 }
 
 // prepare reads what the text needs, and puts the alerts of other rules before an all-clear.

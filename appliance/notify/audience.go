@@ -130,28 +130,3 @@ func (s *Service) HasCatchAllFor(tx store.Reader, projectNo int64, resource stri
 func isGone(err error) bool {
 	return fault.Is(err, fault.Unauthenticated) || fault.Is(err, fault.Forbidden)
 }
-
-// OwnerlessRule is a catch-all that has lost an owner, and with that everything beyond its project.
-type OwnerlessRule struct {
-	RuleID   uuid.UUID
-	RuleName string
-	Channel  string // the name of the channel that has lost its owner; "": the rule itself has
-}
-
-// Ownerless lists those of a project.
-func (s *Service) Ownerless(tx store.Reader, projectNo int64) (found []OwnerlessRule, err error) {
-	for _, r := range s.index.current()[indexKey{projectNo, NeedsAttention}] {
-		channel := ""
-		_, err := access.PrincipalByID(tx, r.MadeBy)
-		for i := 0; err == nil && i < len(r.Channels); i++ {
-			channel = r.Channels[i].Name
-			_, err = access.PrincipalByID(tx, cmp.Or(r.Channels[i].SettingsBy, r.MadeBy))
-		}
-		if isGone(err) {
-			found = append(found, OwnerlessRule{r.RuleID, r.RuleName, channel})
-		} else if err != nil {
-			return nil, err
-		}
-	}
-	return found, nil
-}

@@ -32,13 +32,16 @@ type Case struct {
 	StageGrows bool   // only a change to a greater value is
 	Remains    bool   // see the row's field
 
-	Due     bool // it has lasted long enough to notify; until then it only holds back its effects
-	Over    bool // it has ended, and is reported only to a channel that has missed it
-	Carried bool // it was there at this process's first check
-	// DueByTrigger is Due for rules for its own trigger and for automation rules, where only needs_attention rules have to wait.
-	DueByTrigger bool
+	Due bool // it has lasted long enough to notify; until then it only holds back its effects
+	// Tentative keeps a case that is due from needs_attention rules, because it may yet pass by itself.
+	Tentative bool
+	Over      bool // it has ended, and is reported only to a channel that has missed it
+	Carried   bool // it was there at this process's first check
 
 	Causes []CaseID // any one of them explains it
+	// CoveredBy are those of the causes whose alert leaves nothing to add. To needs_attention rules, a case that remains then
+	// counts as one that passes with them.
+	CoveredBy []CaseID
 	// Follows are outages whose end brings the case to light, as when a worker comes back and discards what has expired.
 	Follows []CaseID
 	// Leads turns that round for rules for its own trigger and for automation rules, which have always had it as the cause.

@@ -62,8 +62,9 @@ type account struct {
 
 // muting remembers when the channel was last spared a case because it knew of the cause.
 type muting struct {
-	cause CaseID
-	at    time.Duration
+	cause  CaseID
+	at     time.Duration
+	covers bool // see Case.CoveredBy
 }
 
 // ledger mirrors the table notification_cases. Only the caller of Reconcile touches it, except for stale.
@@ -71,6 +72,8 @@ type ledger struct {
 	accounts   map[int64]*account // by the number of the channel
 	stale      atomic.Bool        // the table may differ
 	upgradedAt time.Time          // zero once the cases from before the ledger are taken over
+	isRestored bool               // and the channels have yet to learn of it
+	restoreDue time.Duration      // by Clock.Elapsed: when they do
 
 	permissions permissionCache
 }
@@ -88,6 +91,10 @@ func (l *ledger) load(tx store.Reader) error {
 		return err
 	}
 	l.upgradedAt, err = selectUpgrade(tx)
+	if err != nil {
+		return err
+	}
+	l.isRestored, err = selectRestored(tx)
 	if err != nil {
 		return err
 	}

@@ -72,6 +72,18 @@ func deleteUpgrade(tx *store.Tx) error {
 	return err
 }
 
+func selectRestored(tx store.Reader) (isRestored bool, err error) {
+	_, isRestored, err = store.MetaNumber(tx, "restore_unreported")
+	return isRestored, err
+}
+
+func putRestored(tx *store.Tx) error { return store.SetMetaNumber(tx, "restore_unreported", 1) }
+
+func deleteRestored(tx *store.Tx) error {
+	_, err := tx.Exec(`DELETE FROM meta WHERE key = 'restore_unreported'`)
+	return err
+}
+
 // wasSent looks in the delivery history for a message about the case, from between its beginning and the time.
 func wasSent(tx store.Reader, channelNo int64, c *Case, until time.Time) (found bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM notifications WHERE channel_no = ?1 AND created_at BETWEEN ?2 AND ?3 AND trigger = ?4

@@ -98,11 +98,9 @@ func (o *outlet) isUntold(c *Case) bool {
 	return c.Stage != "" && c.Stage != e.stage
 }
 
-func (o *outlet) isNews(c *Case) bool { return o.isDue(c) && o.isUntold(c) }
+func (o *outlet) isDue(c *Case) bool { return c.Due && !(c.Tentative && o.route(c).interval() > 0) }
 
-func (o *outlet) isDue(c *Case) bool {
-	return c.Due || c.DueByTrigger && (o.channel == nil || len(o.route(c).own) > 0)
-}
+func (o *outlet) isNews(c *Case) bool { return o.isDue(c) && o.isUntold(c) }
 
 // knowsOf reports whether the outlet was told of a case that has not ended since.
 func (o *outlet) knowsOf(id CaseID) bool {
@@ -150,17 +148,20 @@ func (o *outlet) causeOf(c *Case, depth int) (CaseID, bool) {
 }
 
 // muting reports whether the outlet is spared a case for now, and by which cause. An effect that remains when its cause is fixed is
-// spared only in favour of a message that will name it.
+// spared only in favour of a message that will name it, or that covers it.
 func (o *outlet) muting(c *Case) (CaseID, bool) {
 	if o.no == automationByTrigger {
 		return CaseID{}, false
+	}
+	if cause, isCovered := o.cover(c); isCovered {
+		return cause, true
 	}
 	cause, found := o.causeOf(c, 0)
 	switch {
 	case c.Remains:
 		return cause, found && !o.knowsOf(cause) && o.channel != nil && len(o.route(c).own) == 0
 	case found && o.knowsOf(cause):
-		o.mutedBy[c.CaseID] = muting{cause, o.elapsed}
+		o.mutedBy[c.CaseID] = muting{cause: cause, at: o.elapsed}
 	}
 	if found {
 		return cause, true

@@ -48,6 +48,7 @@ func (s *Service) Reconcile(ctx context.Context, found map[*condition.Condition]
 		o.reconcile()
 	}
 	r.finishUpgrade()
+	r.reportRestore(outlets)
 	if err := r.write(ctx); err != nil {
 		return err
 	}

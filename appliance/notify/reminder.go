@@ -16,7 +16,7 @@ func (o *outlet) reminder() *alert {
 	a := &alert{to: o, phase: Reminder, incident: mustID()}
 	var silence time.Duration
 	for _, c := range o.cases.ordered {
-		if !c.remindsDaily() || !c.Due {
+		if !c.remindsDaily() || !c.Due || c.Tentative {
 			continue
 		}
 		told := c.CaseID

@@ -122,7 +122,7 @@ func (a *alert) addOpenCases(entries []*entry) {
 		m, isMuted := o.mutedBy[c.CaseID]
 		_, causeIsMember := ranks[m.cause]
 		isEffect := isMember && rank > 0 || !isMember && isMuted && causeIsMember
-		willJoin := c.SharesCause && c.Due && groups[c.Group] && !isMuted
+		willJoin := c.SharesCause && o.isDue(c) && groups[c.Group] && !isMuted
 		if c.Over || !isMember && !isEffect && !willJoin {
 			continue
 		}

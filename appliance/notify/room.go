@@ -89,7 +89,7 @@ func (m Message) Post() (Post, error) {
 		Page: cmp.Or(Page(t, b.Project.Name, b.Data), deliveryPage(b.Project.Name, m.ID)), Mentions: !m.fromCatchAll}
 	if phase := Phase(b.Data["phase"]); phase != "" {
 		p.setIncident(&b, phase)
-	} else if m.fromCatchAll && t == SystemTrouble { // an event, such as an unclean stop
+	} else if m.fromCatchAll && (t == SystemTrouble || t == Resolved) { // an event, such as an unclean stop
 		p.Headline = inert(strings.TrimPrefix(b.Subject, "["+b.Project.Name+"] "))
 	}
 	p.Headline = inProject(p.Headline, b.Project)

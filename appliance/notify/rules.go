@@ -39,6 +39,7 @@ type RulePatch struct {
 	IsEnabled access.Change[bool]
 	Channels  access.Change[[]uuid.UUID]
 	Excluded  access.Change[[]ExcludedProject]
+	TakeOver  bool // also the channels that have lost their owner
 }
 
 func (p *RulePatch) apply(r *Rule) (fields []string) {
@@ -69,6 +70,7 @@ func (p *RulePatch) apply(r *Rule) (fields []string) {
 	if set("channels", p.Channels.Set) {
 		r.Channels = p.Channels.To
 	}
+	set("owner", p.TakeOver)
 	return fields
 }
 
@@ -215,6 +217,11 @@ func (s *Service) UpdateRule(ctx context.Context, who access.Principal, projectN
 		}
 		if len(fields) > 1 || !p.IsEnabled.Set { // a pause must not change what the rule covers
 			r.MadeBy = who.ID
+		}
+		if p.TakeOver {
+			if err := s.takeOverChannels(tx, who, &r); err != nil {
+				return err
+			}
 		}
 		r.UpdatedAt = tx.Now()
 		if err := updateRule(tx, r); err != nil {

@@ -59,7 +59,7 @@ func buildBackups(_ context.Context, b *base, s *services) (plane, error) {
 
 			PruningPaused: b.pruning.RotationPaused,
 		})
-		p.directory.Owner = p.schedule.Owner()
+		p.directory.Owner, p.directory.Added = p.schedule.Owner(), p.schedule.Retry
 		out.runners = append(out.runners, runner{"backups", own.While(p.schedule.Run)})
 	}
 	p.offsite = offsite.NewUploader(own, offsite.Options{Directory: p.directory, Epoch: b.db.Epoch(), Every: c.Every.Std(), Keep: keep,
@@ -84,11 +84,16 @@ func (p *backups) checkPresence(context.Context) (attention.Finding, error) {
 	if p.schedule == nil || p.ownership.Replaced() {
 		return attention.Finding{Off: true}, nil
 	}
-	if !p.schedule.Gone() {
-		return attention.Finding{}, nil
+	switch absent := p.schedule.Absent(); {
+	case absent.Disk != "":
+		return attention.Finding{Title: "the disk for backups is missing", Text: "No backup can be made: " + absent.Disk + ".", NeedsDisk: true}, nil
+	case absent.Backups:
+		return attention.Finding{Text: "The directory of backups is empty: they were deleted or moved, or their disk is not mounted.",
+			Remedy: "Mount the disk, or run `" + condition.BackupsGone.Remedy + "`."}, nil
+	case p.schedule.Status().Last.IsZero():
+		return attention.Finding{AllClear: "the disk for backups is there again", Unproven: p.schedule.AwaitsDisk()}, nil
 	}
-	return attention.Finding{Text: "The directory of backups is empty: they were deleted or moved, or their disk is not mounted.",
-		Remedy: "Mount the disk, or run `" + condition.BackupsGone.Remedy + "`."}, nil
+	return attention.Finding{AllClear: "there is a backup again", Unproven: p.schedule.AwaitsDisk()}, nil
 }
 
 func (p *backups) checkDrill(context.Context) (attention.Finding, error) {

@@ -99,6 +99,9 @@ func (p *backups) checkOffsite(context.Context) (attention.Finding, error) {
 	}
 	status := p.offsite.Status()
 	f := attention.Finding{Text: status.Trouble, Off: status.Stopped}
+	if f.Text == "" {
+		f.Text, f.CatchAllsOnly = status.Outage, true
+	}
 	// Each of these is worse than a failing upload, whose notification must not stand for it.
 	if p.ownership.Cloned() {
 		f.Stage = attention.Urgent
@@ -106,6 +109,7 @@ func (p *backups) checkOffsite(context.Context) (attention.Finding, error) {
 	if status.Lost {
 		f.Stage += "+lost"
 	}
+	f.Tentative = f.Stage == "" && status.MayPass
 	f.NeedsNetwork = f.Stage == "" && status.Unreached && !status.Last.IsZero()
 	return f, nil
 }

@@ -93,7 +93,11 @@ func (b *base) checkDisk(service *capacity.Service) probeFunc {
 		}
 		text := fmt.Sprintf("The data directory has %d MiB left, and the warning begins at %d MiB on this disk (see agent.disk_free_warning).",
 			free>>20, least>>20)
-		return attention.Finding{Text: text, Remedy: service.Warning(), Stage: attention.Urgent, Amount: fmt.Sprintf("%d MiB left", free>>20)}, nil
+		f := attention.Finding{Text: text, Remedy: service.Warning(), Stage: attention.Urgent, Amount: fmt.Sprintf("%d MiB left", free>>20)}
+		if b.holdsEventsBack() {
+			f.Outlook = fullDiskOutlook
+		}
+		return f, nil
 	}
 }
 

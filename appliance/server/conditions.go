@@ -56,8 +56,8 @@ func buildConditions(_ context.Context, b *base, s *services) (plane, error) {
 func probes(b *base, s *services) []attention.Probe {
 	list := []attention.Probe{
 		{Condition: condition.Disk, Check: b.checkDisk(s.capacity)},
-		{Condition: condition.Database, Check: sentence(s.notifications.databaseTrouble)},
-		{Condition: condition.Ingest, Check: sentence(b.ingestTrouble)},
+		{Condition: condition.Ingest, Check: b.checkIngest},
+		{Condition: condition.Database, Check: b.checkWrites},
 		{Condition: condition.Damage, Check: b.recorded(store.Damaged, doctor.Damaged)},
 		{Condition: condition.Pruning, Check: sentence(s.settings.pauseTrouble)},
 		{Condition: condition.ClockBehind, Check: sentence(func() string { return clockTrouble(b.clock.Read()) })},
@@ -118,6 +118,19 @@ func (b *base) noticed(c doctor.Check) probeFunc {
 		n := b.notices.Get(c)
 		return attention.Finding{Text: n.Found, Remedy: n.Remedy, Since: n.Since, LastAt: n.LastAt}, nil
 	}
+}
+
+func (b *base) checkWrites(context.Context) (attention.Finding, error) {
+	if b.db.Trouble() == nil {
+		return attention.Finding{Unproven: b.holdsEventsBack()}, nil // on a full disk, small writes still succeed
+	}
+	return attention.Finding{Text: "Writes fail: a full or failing disk, or a lock of another program. What is not stored is not acknowledged.",
+		Remedy: "See the server log for details."}, nil
+}
+
+// checkIngest has its outlook also in checkDisk, whose message it shares if both begin together.
+func (b *base) checkIngest(context.Context) (attention.Finding, error) {
+	return attention.Finding{Text: b.ingestTrouble(), Outlook: fullDiskOutlook}, nil
 }
 
 // checkClocks reads the refusals, which forget a wrong clock as soon as its agent gets in.

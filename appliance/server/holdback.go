@@ -27,6 +27,8 @@ func buildHoldBack(_ context.Context, b *base, s *services) (plane, error) {
 	}, nil
 }
 
+const fullDiskOutlook = "Until there is space again, other writes and backups can fail too."
+
 // holdsEventsBack leaves the last of the disk to what has no buffer elsewhere.
 func (b *base) holdsEventsBack() bool { return b.db.Disk().Low }
 

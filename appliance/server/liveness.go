@@ -18,12 +18,16 @@ func buildStops(ctx context.Context, b *base, s *services) (plane, error) {
 			b.log.Warn().Err(err).Str("part", "liveness").Msg("a start or stop of the server was not recorded or not reported")
 		}
 	}
-	stops := &liveness.Stops{DB: b.db, Clock: b.clock, Trouble: warn, Report: func(tx *store.Tx, title, detail string) error {
-		o := notify.ServerTrouble(condition.UncleanStop, detail)
-		o.Title = title
-		tx.AfterCommit(func() { b.log.Warn().Str("part", "liveness").Msg(title) })
+	report := func(tx *store.Tx, r liveness.Report) error {
+		o := notify.ServerTrouble(condition.UncleanStop, r.Detail)
+		o.Title, o.GroupKey = r.Title, r.Title // each has the total, so none must wait to be counted as more of another
+		if r.IsEnd {
+			o.Trigger = notify.Resolved
+		}
+		tx.AfterCommit(func() { b.log.Warn().Str("part", "liveness").Msg(r.Title) })
 		return s.notifications.service.Began(tx, o)
-	}}
+	}
+	stops := &liveness.Stops{DB: b.db, Clock: b.clock, Trouble: warn, Report: report, Restored: s.notifications.service.NoteRestore}
 	warn(stops.Notice(ctx))
 	return plane{
 		runners: []runner{{"unclean stops", stops.Run}},

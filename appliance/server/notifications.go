@@ -93,14 +93,6 @@ func (p *notifications) close(context.Context) {
 	p.toUsers.Close()
 }
 
-func (p *notifications) databaseTrouble() string {
-	if p.db.Trouble() == nil {
-		return ""
-	}
-	return "Writes fail: a full or failing disk, or a lock of another program. What is not stored is not acknowledged. " +
-		"See the server log for details."
-}
-
 // notifyMetrics observes the notifications.
 type notifyMetrics struct {
 	log   zerolog.Logger

@@ -224,8 +224,9 @@ Start with the trigger needs_attention. It covers everything that needs a person
 
 func newRulesUpdateCommand(opts *cli.Options) *cobra.Command {
 	var (
-		f    ruleFlags
-		name string
+		f        ruleFlags
+		name     string
+		takeOver bool
 	)
 	cmd := &cobra.Command{
 		Use:   "update RULE",
@@ -244,6 +245,7 @@ func newRulesUpdateCommand(opts *cli.Options) *cobra.Command {
 				return err
 			}
 			body.Name = optional.Of(name)
+			body.TakeOver = optional.Of(takeOver)
 			if reflect.ValueOf(*body).IsZero() {
 				return cli.Usagef("nothing to change: give at least one flag")
 			}
@@ -252,6 +254,7 @@ func newRulesUpdateCommand(opts *cli.Options) *cobra.Command {
 	}
 	f.add(cmd)
 	cmd.Flags().StringVar(&name, "name", "", "new name")
+	cmd.Flags().BoolVar(&takeOver, "take-over", false, "become the owner of the rule, and of its channels that have lost theirs (except e-mail)")
 	return cmd
 }
 

@@ -291,7 +291,7 @@ func (a *API) patchRule(c *call, body deferred[shape.NotificationRulePatch]) (ou
 		return out, err
 	}
 	p := notify.RulePatch{Name: changeIfGiven(in.Name), IsEnabled: changeIfGiven(in.IsEnabled),
-		Trigger: changeIfGiven((*notify.Trigger)(in.Trigger))}
+		Trigger: changeIfGiven((*notify.Trigger)(in.Trigger)), TakeOver: optional.Value(in.TakeOver)}
 	if in.GroupSeconds != nil {
 		p.Group = access.SetTo(time.Duration(*in.GroupSeconds) * time.Second)
 	}

@@ -141,7 +141,7 @@ var (
 	CatchAllOwnerless = declare(Condition{
 		Name: "catch_all_ownerless", Trigger: "channel_failing", Level: Failing, Scope: Project, Resource: "notifications", Of: "notification_rule",
 		Title:  "notification rule {id} now reports only its own project",
-		Remedy: "signalbox notifications rules update {id} --trigger needs_attention",
+		Remedy: "signalbox notifications rules update {id} --take-over",
 		Cause:  "an [owner](notifications.md#the-needs_attention-rule) of a `needs_attention` rule or its channel is revoked, expired or disabled",
 	})
 	ChannelFailing = declare(Condition{

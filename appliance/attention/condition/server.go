@@ -91,7 +91,7 @@ var (
 		Name: "backups_gone", Level: AtRisk, Scope: Server, AllClear: true, CatchAllsOnly: true,
 		Title:  "the backups are gone",
 		Remedy: "signalbox backups create",
-		Cause:  "the directory of [backups](backups.md#alerts) has none left",
+		Cause:  "the directory of [backups](backups.md#alerts) has none left, or its disk is missing",
 	})
 	Drill = declare(Condition{
 		Name: "drill", Level: AtRisk, Scope: Server, AllClear: true,

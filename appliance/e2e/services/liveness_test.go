@@ -160,7 +160,7 @@ func crash(s *appliancetest.Server, away time.Duration) {
 	s.Restart()
 }
 
-func TestAnUncleanStopAndACrashLoopAreReportedAtOnceAndThenHourly(t *testing.T) {
+func TestAnUncleanStopAndACrashLoopAreReportedAtOnceAndEndWithTheTotal(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t, appliancetest.WithFakeClock(noon))
 	addRule(t, s, "all", "needs_attention")
@@ -202,13 +202,18 @@ func TestAnUncleanStopAndACrashLoopAreReportedAtOnceAndThenHourly(t *testing.T) 
 	crash(s, time.Minute)
 	want(first)
 	crash(s, time.Minute)
-	wantLast(2, "keeps crashing: it stopped unexpectedly 2 times")
+	wantLast(2, "keeps crashing: it has stopped unexpectedly 3 times so far")
 
 	for range 5 {
 		crash(s, time.Minute)
 	}
 	s.Restart()
-	wantLast(2, "2 times")
-	passMinutes(s, 60)
-	wantLast(3, "stopped unexpectedly 5 times")
+	wantLast(2, "3 times")
+	passMinutes(s, 9)
+	wantLast(3, "Resolved: Signalbox has run for 10m after it stopped unexpectedly 8 times")
+	if n := s.Count(`SELECT count(*) FROM notifications WHERE trigger = 'resolved'`); n != 1 {
+		t.Errorf("%d all-clears", n)
+	}
+	crash(s, time.Minute)
+	wantLast(4, "in all; [default] Signalbox stopped unexpectedly")
 }

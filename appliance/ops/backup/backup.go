@@ -52,6 +52,8 @@ type Directory struct {
 	Check func(context.Context, *store.File) error
 	// BadCopy is called when the database could not be copied, or the copy failed its check. It may be nil.
 	BadCopy func(context.Context)
+	// Added is called when Add has made a backup. It may be nil.
+	Added func()
 	// Free returns the free bytes of a directory's disk; nil asks the system.
 	Free func(dir string) (int64, error)
 
@@ -141,7 +143,11 @@ func (d Directory) Find(path string) (File, error) {
 // Add copies the database and its attachments, checks all of the copy, and only then gives it its name. Conflict when the
 // disk has too little room; nothing was written then.
 func (d Directory) Add(ctx context.Context, now time.Time) (File, error) {
-	return d.add(ctx, now, Mark{}, 0)
+	f, err := d.add(ctx, now, Mark{}, 0)
+	if err == nil && d.Added != nil {
+		d.Added()
+	}
+	return f, err
 }
 
 // add marks the backup as the schedule's when it is given a mark, and leaves spare bytes free besides the reserve.

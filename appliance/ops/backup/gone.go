@@ -1,17 +1,39 @@
 package backup
 
-// Gone reports whether the directory has no backup left, although the schedule has made one. It touches the disk only while that
-// is so, because a backup that is made by hand ends it.
-func (s *Schedule) Gone() bool {
-	return s.isGone.Load() && s.checkPresence()
+import "cmp"
+
+// Absence is what is missing of the backups. The zero value says that nothing is.
+type Absence struct {
+	Disk    string // why their disk seems to be missing
+	Backups bool   // the directory has none left, although the schedule has made one
 }
 
-// checkPresence reads the whole directory only if the last backup is missing. One that cannot be read fails the next backup.
-func (s *Schedule) checkPresence() (isGone bool) {
-	if last := s.look().Path; last != "" && !exists(last) {
-		files, err := s.o.Directory.List()
-		isGone = err == nil && len(files) == 0
+// Absent touches the disk only while something is missing, because a mount or a backup that is made by hand ends that.
+func (s *Schedule) Absent() Absence {
+	if !s.isAbsent.Load() {
+		return Absence{}
 	}
-	s.isGone.Store(isGone)
-	return isGone
+	return s.checkPresence()
+}
+
+// AwaitsDisk reports whether a backup has failed for want of the disk, and its next attempt has yet to end.
+func (s *Schedule) AwaitsDisk() bool { return s.look().AwaitsDisk || s.isRetrying.Load() }
+
+// checkPresence reads the whole directory only if the last backup is missing. One that cannot be read fails the next backup.
+func (s *Schedule) checkPresence() (a Absence) {
+	last := s.look().Path
+	if last == "" || !exists(last) {
+		if err := s.checkDisk(); err != nil {
+			a.Disk = brief(err)
+		} else if last != "" {
+			files, err := s.o.Directory.List()
+			a.Backups = err == nil && len(files) == 0
+		}
+	}
+	s.isAbsent.Store(a != Absence{})
+	return a
+}
+
+func (s *Schedule) checkDisk() error {
+	return cmp.Or(s.o.Directory.checkStillMounted(s.look()), s.o.Directory.checkParent())
 }

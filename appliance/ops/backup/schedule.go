@@ -63,7 +63,9 @@ type Schedule struct {
 	saving sync.Mutex // orders the writes of the state, which those who only look must not wait for
 	saved  state
 
-	isGone atomic.Bool // see Gone
+	isAbsent   atomic.Bool   // see Absent
+	isRetrying atomic.Bool   // see AwaitsDisk
+	hint       chan struct{} // brings the next turn forward
 
 	mu    sync.Mutex
 	state state
@@ -73,7 +75,7 @@ type Schedule struct {
 // NewSchedule takes up where the last run left off. It writes nothing.
 func NewSchedule(o ScheduleOptions) *Schedule {
 	o.Directory.Clock = o.Clock
-	s := &Schedule{o: o, saved: readState(o.StateFile)}
+	s := &Schedule{o: o, saved: readState(o.StateFile), hint: make(chan struct{}, 1)}
 	if s.state = s.saved; s.state.Dir != o.Directory.Path() {
 		now := o.Clock.Now()
 		s.state = state{Dir: o.Directory.Path(), Since: now, Backup: job{Wait: now.Add(min(settle, o.Every))}}
@@ -96,19 +98,40 @@ func (s *Schedule) Owner() string { return s.mark.Owner }
 // Run does what is due until ctx ends. It looks at the clock every minute: a timer would not notice that it was set, or that
 // the machine slept.
 func (s *Schedule) Run(ctx context.Context) error {
-	loop.Every(ctx, s.o.Clock, 0, min(max(s.o.Every/4, time.Second), time.Minute), func() { s.turn(ctx) })
-	return nil
+	for pause := time.Duration(0); ; pause = min(max(s.o.Every/4, time.Second), time.Minute) {
+		timer := s.o.Clock.NewTimer(pause)
+		loop.Wait(ctx, s.o.Clock, timer.C(), s.hint, nil)
+		timer.Stop()
+		if ctx.Err() != nil {
+			return nil
+		}
+		s.turn(ctx)
+	}
+}
+
+// Retry has a backup that has failed tried again at once, since the obstacle seems to be gone.
+func (s *Schedule) Retry() {
+	if s.look().Backup.Error == "" {
+		return
+	}
+	s.update(func(st *state) { st.Backup.Wait = s.o.Clock.Now() })
+	select {
+	case s.hint <- struct{}{}:
+	default:
+	}
 }
 
 func (s *Schedule) turn(ctx context.Context) {
-	s.checkPresence()
+	hasDisk := s.checkPresence().Disk == ""
 	var onTime bool
 	st := s.update(func(st *state) { onTime = st.followClock(s.o.Clock.Now()) })
 	if !onTime {
 		return
 	}
-	if !s.o.Clock.Now().Before(st.Backup.due(s.o.Every)) {
+	if st.AwaitsDisk && hasDisk || !s.o.Clock.Now().Before(st.Backup.due(s.o.Every)) {
+		s.isRetrying.Store(st.AwaitsDisk)
 		s.attempt(ctx, "scheduled backup", func(st *state) *job { return &st.Backup }, s.o.Every, s.backUp)
+		s.isRetrying.Store(false)
 		st = s.look()
 		if s.o.Tried != nil {
 			defer s.o.Tried()
@@ -135,7 +158,9 @@ func (s *Schedule) attempt(ctx context.Context, what string, of func(*state) *jo
 
 func (s *Schedule) backUp(ctx context.Context) error {
 	d, stopwatch := s.o.Directory, time.Now()
-	if err := d.checkStillMounted(s.look()); err != nil {
+	err := s.checkDisk()
+	s.update(func(st *state) { st.AwaitsDisk = err != nil })
+	if err != nil {
 		return err
 	}
 	d.doubt = s.look().Drill.Error != ""
@@ -333,12 +358,12 @@ func (s *Schedule) Trouble() string {
 
 // DrillTrouble says what is wrong with the drill, "" when nothing is. It does not touch the disk.
 func (s *Schedule) DrillTrouble() string {
-	const next = " Run `signalbox backups verify` to try again."
 	switch j := s.look().Drill; {
 	case j.Error != "":
-		return "The restore test of the last backup failed: " + j.Error + "." + next
+		return "The restore test of the last backup failed: " + j.Error + ". The next scheduled backup is tested too. " +
+			"To test a new one now, run `signalbox backups create` and then `signalbox backups verify`."
 	case j.Tries > 3:
-		return "The server keeps stopping before the restore test of its last backup is done." + next
+		return "The server keeps stopping before the restore test of its last backup is done. Run `signalbox backups verify` to try again."
 	}
 	return ""
 }

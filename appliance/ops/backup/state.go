@@ -17,6 +17,8 @@ import (
 const (
 	// settle is the wait for the first backup, for the first retry, and for a clock that is behind to be corrected.
 	settle = 10 * time.Minute
+	// roomRetry is the wait after a lack of room. The backup then follows the disk's all-clear before it needs an alert of its own.
+	roomRetry = 3 * time.Minute
 	// maxRetry is the longest wait after a failure.
 	maxRetry = 24 * time.Hour
 	// restFactor keeps a slow machine from spending more than a tenth of its time on a job.
@@ -36,6 +38,8 @@ type state struct {
 	Drill  job       `json:"drill"`
 	// Unrestorable is the backup that failed the latest restore test; "" if that passed.
 	Unrestorable string `json:"unrestorable,omitempty"`
+	// AwaitsDisk is set if the last attempt at a backup found its disk missing.
+	AwaitsDisk bool `json:"awaits_disk,omitempty"`
 
 	// Of the last good backup.
 	Path    string  `json:"path,omitempty"`
@@ -77,7 +81,7 @@ func (j *job) end(began, now time.Time, took, every time.Duration, err error) {
 	case err == nil:
 		*j = job{Done: began}
 	case fault.Is(err, fault.Conflict): // no room: asking again costs nothing
-		j.Tries, j.Error, pause = max(j.Tries-1, 0), brief(err), min(settle, every)
+		j.Tries, j.Error, pause = max(j.Tries-1, 0), brief(err), min(max(pause, roomRetry), settle, every)
 	default:
 		j.Error, pause = brief(err), max(pause, j.retry(every))
 	}
@@ -98,7 +102,10 @@ func (s *state) noteTested(found Drilled) {
 
 // drillIsDue waits for a new backup after a drill that failed: the same one would fail again.
 func (s *state) drillIsDue(now time.Time) bool {
-	return s.Path != "" && !now.Before(s.Drill.due(DrillEvery)) && (s.Drill.Error == "" || s.Backup.Done.After(s.Drill.At))
+	if s.Drill.Error != "" {
+		return s.Backup.Done.After(s.Drill.At)
+	}
+	return s.Path != "" && !now.Before(s.Drill.due(DrillEvery))
 }
 
 // followClock reports whether the times of the state can be gone by. A clock that was set back gets time to be corrected,

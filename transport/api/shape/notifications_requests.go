@@ -57,6 +57,7 @@ type NotificationRulePatch struct {
 	Channels     []UUID                `json:"channels,omitzero" check:"max=100" limit:"min=1,max=20"`
 
 	ExcludedProjects []string `json:"excluded_projects,omitzero" check:"max=1000" limit:"each=50" doc:"Only for needs_attention: slugs of projects to leave out. Replaces those that the caller can see"`
+	TakeOver         *bool    `json:"take_over,omitzero" doc:"Become the owner of the rule, and of its channels whose owner is no longer valid, except e-mail channels"`
 }
 
 // AsNew is the request that creates a rule with these fields.

@@ -23,7 +23,7 @@ const (
 	checkTimeout = time.Minute
 	// startTimeout is how long a silent bucket can delay a start.
 	startTimeout = 10 * time.Second
-	// outageGrace is how long checks may fail, after one has passed, before anybody is told.
+	// outageGrace is how long checks may fail, after one has passed, before that counts as Status.Trouble.
 	outageGrace = 10 * time.Minute
 
 	timeLayout = "2006-01-02 15:04 UTC"
@@ -42,6 +42,7 @@ type Ownership struct {
 
 	deciding sync.Mutex // held from reading the claims to acting on them
 	owned    bool       // under deciding: the bucket has shown the server to be the owner since it started
+	checks   failures
 
 	mu      sync.Mutex
 	term    context.Context // ends when the server is replaced
@@ -144,8 +145,13 @@ func (o *Ownership) Start(ctx context.Context) {
 // Run checks regularly until ctx ends.
 func (o *Ownership) Run(ctx context.Context) error {
 	for wait := recheckEvery; loop.Sleep(ctx, o.clock, wait); {
-		if wait = checkEvery; o.check(ctx) != nil {
+		wasAway := wait == recheckEvery
+		wait = checkEvery
+		switch {
+		case o.check(ctx) != nil:
 			wait = recheckEvery
+		case wasAway && o.state.get().Error != "": // the uploader's pause may have grown to an hour
+			o.wakeUploader()
 		}
 	}
 	return nil
@@ -166,11 +172,13 @@ func (o *Ownership) check(ctx context.Context) error {
 	switch {
 	case err == nil || errors.Is(err, errReplaced):
 		o.failure, o.excused = nil, o.clock.Elapsed()+outageGrace
+		o.checks.note(nil, o.clock.Elapsed())
 	case !errors.Is(err, context.Canceled):
 		if o.failure == nil {
 			o.log.Warn().Err(err).Msg("the off-site bucket cannot be used; retrying")
 		}
 		o.failure = err
+		o.checks.note(err, o.clock.Elapsed())
 	}
 	return err
 }

@@ -20,6 +20,8 @@ type Status struct {
 	Unreached    bool   // since the start
 	Stopped      bool   // another server has taken over
 	Trouble      string // "" if there is none, or if Stopped
+	MayPass      bool   // a brief outage would explain the Trouble
+	Outage       string // an outage that is more than brief, also before it counts as Trouble
 }
 
 // Status touches neither disk nor network.
@@ -29,11 +31,19 @@ func (u *Uploader) Status() Status {
 	}
 	s := u.own.state.get()
 	s.Error = cmp.Or(s.Error, textOf(u.own.outage()))
-	if s.Error == "" && !s.Waiting.IsZero() && u.own.clock.Now().Sub(s.Waiting) > max(cmp.Or(u.o.Every, 24*time.Hour), time.Hour) {
+	isOverdue := !s.Waiting.IsZero() && u.own.clock.Now().Sub(s.Waiting) > max(cmp.Or(u.o.Every, 24*time.Hour), time.Hour)
+	if s.Error == "" && isOverdue {
 		s.Error = "no upload has finished since " + s.Waiting.UTC().Format(timeLayout)
 	}
 	status := s.status()
 	status.Unreached = !u.own.wasReached()
+	if err := u.own.checks.lasting(); err != nil {
+		s.Error = textOf(err)
+		status.Outage = s.status().Trouble
+	}
+	uploadsFail := isOverdue || u.turns.lasting() != nil || u.turns.isRefusal()
+	testsFail := s.Test.FailedID != "" || s.Test.Error != "" && u.cutTests.Load() != 1
+	status.MayPass = status.Outage == "" && !uploadsFail && !testsFail
 	return status
 }
 

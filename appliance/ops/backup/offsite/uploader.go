@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"signalbox/appliance/kit/loop"
@@ -38,6 +39,9 @@ type Uploader struct {
 
 	settled bool              // under busy: the last turn left nothing to do
 	listed  [sha256.Size]byte // under busy: digest of the last inventory
+
+	turns    failures
+	cutTests atomic.Int32 // restore tests in a row whose download has failed
 }
 
 // NewUploader returns nil if off-site backups are off. Wake, Add, Refresh, Verify and Status accept that.
@@ -96,6 +100,7 @@ func (u *Uploader) turn(ctx context.Context) error {
 		if u.settled = err == nil; ctx.Err() != nil || errors.Is(err, errReplaced) {
 			return nil
 		}
+		u.turns.note(err, u.own.clock.Elapsed())
 		u.own.update(func(s *state) { s.Error = textOf(err) })
 		return err
 	})

@@ -84,13 +84,14 @@ func (u *Uploader) test(ctx context.Context, b Backup) (backup.Drilled, error) {
 }
 
 func (u *Uploader) fetchAndStart(ctx context.Context, b Backup) (found backup.Drilled, err error) {
+	isCut := false
 	err = u.o.Directory.Stage(ctx, backup.NeedBytes(b.Size+b.AttachmentBytes), func(ctx context.Context, dir string) error {
 		path, lost, err := u.own.store.Fetch(ctx, b, dir)
 		switch {
 		case errors.Is(err, ErrDamaged):
 			found.Problem, err = err.Error(), nil
 		case err != nil:
-			err = unavailable(err)
+			isCut, err = true, unavailable(err)
 		case lost > 0:
 			found.Problem = fmt.Sprintf("attachments that are missing or damaged in the bucket: %d", lost)
 		default:
@@ -98,5 +99,10 @@ func (u *Uploader) fetchAndStart(ctx context.Context, b Backup) (found backup.Dr
 		}
 		return err
 	})
+	if isCut {
+		u.cutTests.Add(1)
+	} else {
+		u.cutTests.Store(0)
+	}
 	return found, err
 }
