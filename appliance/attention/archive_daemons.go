@@ -104,13 +104,17 @@ const mountTime = 45 * time.Second
 
 // missingRoots takes the daemon's working directories for effects of its content roots, whose disk they are usually on.
 func (v survey) missingRoots(ctx context.Context, d *daemonFacts, entry Concern) error {
-	working, err := v.workingDirectories(ctx, d)
+	working, content, err := v.rootsOf(ctx, d)
 	problems := archive.SplitRootProblems(d.storage.Detail)
 	var contentRoots []notify.CaseID
 	for _, root := range problems {
 		if working[root.ID] == "" {
 			contentRoots = append(contentRoots, notify.CaseID{Condition: condition.ContentRoot.Name, Key: d.rootKey(root.ID)})
 		}
+	}
+	var others string
+	if content > len(contentRoots) {
+		others = ", so nothing of " + d.Name + " is checked or copied"
 	}
 	for _, root := range problems {
 		c := entry
@@ -123,27 +127,29 @@ func (v survey) missingRoots(ctx context.Context, d *daemonFacts, entry Concern)
 			c.plural = "the working directories of " + d.Name + " are missing or not mounted"
 		case root.ID != "":
 			c.Name = root.ID
-			c.headline = "the disk of root " + root.ID + " at " + d.Name + " is missing or not mounted"
-			c.plural = "the disks of {n} roots at " + d.Name + " are missing or not mounted: {names}"
+			c.headline = "the disk of root " + root.ID + " at " + d.Name + " is missing or not mounted" + others
+			c.plural = "the disks of {n} roots at " + d.Name + " are missing or not mounted: {names}" + others
 		}
 		v.addCase(condition.ContentRoot, c)
 	}
 	return err
 }
 
-// workingDirectories describes, by their ids, the roots that a daemon has for its own use.
-func (v survey) workingDirectories(ctx context.Context, d *daemonFacts) (map[string]string, error) {
+// rootsOf describes, by their ids, the roots that a daemon has for its own use, and counts its content roots.
+func (v survey) rootsOf(ctx context.Context, d *daemonFacts) (names map[string]string, content int, err error) {
 	roots, err := v.src.Archive.Inventory.Storage(ctx, d.ID)
-	names := map[string]string{}
+	names = map[string]string{}
 	for _, root := range roots {
 		switch root.Entry.GetRootKind() {
+		case pb.RootKind_ROOT_KIND_CONTENT:
+			content++
 		case pb.RootKind_ROOT_KIND_RECEIVE:
 			names[root.Entry.GetRootId()] = "the working directory of " + d.Name + " for incoming copies"
 		case pb.RootKind_ROOT_KIND_OUTBOX:
 			names[root.Entry.GetRootId()] = "the working directory of " + d.Name + " for outgoing copies"
 		}
 	}
-	return names, err
+	return names, content, err
 }
 
 func (d *daemonFacts) clientKey() string { return "client-" + d.ID.String() }

@@ -315,12 +315,11 @@ func (e archiveEnd) away(ctx context.Context, d *daemonFacts) (notify.Ending, er
 	return e.diskBack(ctx, d, "", "backup disk "+d.Name, "backup disk "+d.Name)
 }
 
-// diskBack waits for a listing, since another disk may have been accepted in the place of the missing one.
+// diskBack waits for a listing, since another disk may have been accepted in the place of the missing one. A daemon lists
+// and copies nothing until all of its roots are back.
 func (e archiveEnd) diskBack(ctx context.Context, d *daemonFacts, root, disk, place string) (notify.Ending, error) {
 	gone, known, err := e.v.src.Archive.Copies.GoneSince(ctx, d.No, root, e.Since)
 	switch {
-	case !known && d.away.Disk:
-		return recovered(place+" can be used again", "Its content is checked when the other roots of "+d.Name+" are back."), err
 	case !known:
 		return notKnownYet, err
 	case gone > 0:
@@ -336,6 +335,9 @@ func (e archiveEnd) restoreAdvice(d *daemonFacts) (text string) {
 	for _, p := range e.facts.policiesOf(d) {
 		if p.Rule.Source == d.ID && p.Unmet > 0 {
 			text += " `signalbox policies restore " + p.Name + "` copies back what that policy keeps."
+		}
+		if p.Rule.Source != d.ID {
+			text += " `signalbox policies retry " + p.Name + "` copies it there again at once."
 		}
 	}
 	return text
@@ -387,7 +389,7 @@ func (e archiveEnd) storage(ctx context.Context, d *daemonFacts) (notify.Ending,
 }
 
 func (e archiveEnd) rootBack(ctx context.Context, d *daemonFacts, root string) (notify.Ending, error) {
-	working, err := e.v.workingDirectories(ctx, d)
+	working, _, err := e.v.rootsOf(ctx, d)
 	if err != nil || working[root] != "" {
 		return recovered(working[root]+" can be used again", ""), err
 	}

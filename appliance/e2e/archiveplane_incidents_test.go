@@ -216,7 +216,7 @@ func TestAnEmptyDiskInThePlaceOfAMissingOneIsNotBack(t *testing.T) {
 				r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
 				return side == "to" || r.Count(`SELECT count(*) FROM archive_policy_shortfalls`) == 2
 			})
-			closed := r.tells(alerts, "Closed: root "+side+"-content at "+side+" can be used again, but 2 items that it had are gone; still open: ")
+			closed := r.tells(alerts, "] Still open: ")
 			if side == "from" && !strings.Contains(closed.text, "`signalbox policies restore keep`") {
 				t.Errorf("the message is %q", closed.text)
 			}

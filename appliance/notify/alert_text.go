@@ -139,8 +139,12 @@ func (a *alert) closingTitle() string {
 	if alike > 1 {
 		title += fmt.Sprintf(" (and %d more like it)", alike-1)
 	}
-	if left := a.left(); len(left) > 0 {
-		title += "; still open: " + strings.Join(left, "; ")
+	switch left := strings.Join(a.left(), "; "); {
+	case left == "":
+	case first.Ending.IsBack: // what it has brought to light is worse than the outage, so this must not read like an end
+		title = "Still open: " + left + "; " + first.Ending.Title
+	default:
+		title += "; still open: " + left
 	}
 	if unknown := a.unconfirmed(); len(unknown) > 0 {
 		title += "; not yet known to be over: " + strings.Join(unknown, "; ")
@@ -268,12 +272,20 @@ func (a *alert) closingParagraphs() []string {
 	// No message follows if these end in time, so this must stay true then.
 	heading := "These should pass now, and are reported if they last " + human.Span(recoveryTime) + ":"
 	out = append(out, bullets(heading, a.titlesByGroup(a.effects)))
-	since, known := a.to.endedSince[first.CaseID]
-	lasted := a.to.now.Sub(first.Since) - (a.to.elapsed - since)
-	if known && !first.Since.IsZero() && first.LastAt.IsZero() && lasted >= time.Minute {
-		out = append(out, "It lasted about "+human.RoundedSpan(lasted)+".")
+	if ago := a.sinceOpening(); ago >= time.Minute {
+		out = append(out, "It was reported about "+human.RoundedSpan(ago)+" ago.")
 	}
 	return out
+}
+
+// sinceOpening goes by the first alert, because what a case takes for its beginning can be renewed, or shared with other subjects.
+func (a *alert) sinceOpening() (longest time.Duration) {
+	for _, e := range a.ended {
+		if !e.OpenedAt.IsZero() {
+			longest = max(longest, a.to.now.Sub(e.OpenedAt))
+		}
+	}
+	return longest
 }
 
 func (a *alert) titles(cases []*Case) (titles []string) {

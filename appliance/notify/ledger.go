@@ -43,6 +43,8 @@ type facts struct {
 	Group    string   `json:"group,omitempty"` // set if its members share a cause
 	Ending   Ending   `json:"ending,omitzero"`
 
+	OpenedAt time.Time `json:"opened_at,omitzero"` // when the channel first heard of it
+
 	Rank      int `json:"rank,omitempty"`       // 1 for an effect that was named in the message of its cause
 	Returns   int `json:"returns,omitempty"`    // how often in a row it came back soon after its end
 	FollowUps int `json:"follow_ups,omitempty"` // messages about its incident after the first

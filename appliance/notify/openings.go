@@ -315,10 +315,11 @@ func (o *outlet) opened(c *Case, incident uuid.UUID) *entry {
 	if c.SharesCause {
 		e.Group = c.Group
 	}
+	e.OpenedAt = o.now
 	switch before := o.entries[c.CaseID]; {
 	case before == nil:
 	case before.isOpen:
-		e.Returns = before.Returns
+		e.Returns, e.OpenedAt = before.Returns, before.OpenedAt
 	case o.now.Sub(before.at).Abs() < flappingTime:
 		e.Returns = before.Returns + 1
 	}
