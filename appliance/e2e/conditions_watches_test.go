@@ -47,7 +47,10 @@ var watchCases = map[*condition.Condition]conditionCase{
 		return stall("mail")
 	},
 	condition.TaskHanging: func(r *conditionRig) func() {
-		r.start(func(c *config.Config) { c.Agent.OfflineTimeout = config.Duration(time.Hour) })
+		r.start(func(c *config.Config) {
+			c.Agent.OfflineTimeout = config.Duration(time.Hour)
+			c.Agent.ReconcileAfter = config.Duration(24 * time.Hour)
+		})
 		report := r.reporter()
 		m := r.Mint("web")
 		r.repeat = func() {
