@@ -42,7 +42,7 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
-	CapFolders, CapVersions, CapSplitPool, CapRootMark}
+	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes}
 
 // CapFolders gates jobs on folders that are in use, renames, folders of more than 200,000 files, and purges that are proven file
 // by file.
@@ -50,6 +50,9 @@ const CapFolders = "content.folders"
 
 // CapVersions gates listing, reading and expiring the old versions that refreshes keep.
 const CapVersions = "content.versions"
+
+// CapAttributes says that versions have their directories, modes, owners, times and hard links, and gates the fields about those.
+const CapAttributes = "content.attributes"
 
 // CapSplitPool says that a content root is a pool which refuses links between its disks.
 const CapSplitPool = "content.split_pool"

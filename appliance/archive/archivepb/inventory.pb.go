@@ -444,8 +444,11 @@ type ContentTree struct {
 	// Equal for plain trees with equal entries, so that control need not fetch them again: empty or 64 lowercase hex digits. Only
 	// with content.folders.
 	EntriesSha256 string `protobuf:"bytes,61,opt,name=entries_sha256,json=entriesSha256,proto3" json:"entries_sha256,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Of a folder as of a time: the last of the later jobs that logged neither directories nor attributes; absent if all did. Only
+	// with content.attributes.
+	AttributesUnknownBefore *timestamppb.Timestamp `protobuf:"bytes,70,opt,name=attributes_unknown_before,json=attributesUnknownBefore,proto3" json:"attributes_unknown_before,omitempty"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
 }
 
 func (x *ContentTree) Reset() {
@@ -595,6 +598,13 @@ func (x *ContentTree) GetEntriesSha256() string {
 		return x.EntriesSha256
 	}
 	return ""
+}
+
+func (x *ContentTree) GetAttributesUnknownBefore() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AttributesUnknownBefore
+	}
+	return nil
 }
 
 // Disks lets control tell a replaced or unmounted disk from deleted files.
@@ -2844,7 +2854,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
 	"\x04note\x18\x19 \x01(\tR\x04note\x12\x1a\n" +
-	"\baccepted\x18\x1a \x01(\bR\bacceptedJ\x06\b\x84\a\x10\xe8\a\"\xd1\x06\n" +
+	"\baccepted\x18\x1a \x01(\bR\bacceptedJ\x06\b\x84\a\x10\xe8\a\"\xa9\a\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12:\n" +
@@ -2864,7 +2874,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x10deleted_at_limit\x18\" \x01(\bR\x0edeletedAtLimit\x123\n" +
 	"\x05group\x18- \x01(\v2\x1d.archive_control.v1.FileGroupR\x05group\x12/\n" +
 	"\x05disks\x18< \x01(\v2\x19.archive_control.v1.DisksR\x05disks\x12%\n" +
-	"\x0eentries_sha256\x18= \x01(\tR\rentriesSha256J\x06\b\x84\a\x10\xe8\a\"o\n" +
+	"\x0eentries_sha256\x18= \x01(\tR\rentriesSha256\x12V\n" +
+	"\x19attributes_unknown_before\x18F \x01(\v2\x1a.google.protobuf.TimestampR\x17attributesUnknownBeforeJ\x06\b\x84\a\x10\xe8\a\"o\n" +
 	"\x05Disks\x12\x1b\n" +
 	"\troot_mark\x18\x01 \x01(\tR\brootMark\x12)\n" +
 	"\x10root_fingerprint\x18\x02 \x01(\tR\x0frootFingerprint\x12\x16\n" +
@@ -3156,52 +3167,53 @@ var file_archive_control_v1_inventory_proto_depIdxs = []int32{
 	31, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
 	5,  // 10: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
 	4,  // 11: archive_control.v1.ContentTree.disks:type_name -> archive_control.v1.Disks
-	32, // 12: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
-	33, // 13: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
-	30, // 14: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	31, // 15: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	27, // 16: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	34, // 17: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
-	12, // 18: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
-	1,  // 19: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
-	27, // 20: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
-	0,  // 21: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
-	33, // 22: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
-	10, // 23: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
-	35, // 24: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	35, // 25: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	36, // 26: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	37, // 27: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	38, // 28: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
-	15, // 29: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
-	13, // 30: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	39, // 31: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	40, // 32: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	17, // 33: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	10, // 34: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
-	31, // 35: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	41, // 36: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	38, // 37: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	19, // 38: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	11, // 39: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
-	21, // 40: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	22, // 41: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	23, // 42: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	24, // 43: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	25, // 44: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	42, // 45: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
-	20, // 46: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	9,  // 47: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	3,  // 48: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	2,  // 49: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	43, // 50: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	44, // 51: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	14, // 52: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	27, // 12: archive_control.v1.ContentTree.attributes_unknown_before:type_name -> google.protobuf.Timestamp
+	32, // 13: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
+	33, // 14: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
+	30, // 15: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	31, // 16: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	27, // 17: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	34, // 18: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	12, // 19: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
+	1,  // 20: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
+	27, // 21: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
+	0,  // 22: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
+	33, // 23: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
+	10, // 24: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
+	35, // 25: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	35, // 26: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	36, // 27: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	37, // 28: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	38, // 29: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	15, // 30: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
+	13, // 31: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
+	39, // 32: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	40, // 33: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	17, // 34: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	10, // 35: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
+	31, // 36: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	41, // 37: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	38, // 38: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	19, // 39: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	11, // 40: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	21, // 41: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	22, // 42: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	23, // 43: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	24, // 44: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	25, // 45: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	42, // 46: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
+	20, // 47: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	9,  // 48: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	3,  // 49: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	2,  // 50: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	43, // 51: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	44, // 52: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	14, // 53: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }

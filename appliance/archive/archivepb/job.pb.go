@@ -215,9 +215,12 @@ type TreePlan struct {
 	// Directories of the source that all_directories does not include, with all below them.
 	IgnoredDirectories *IndexSet `protobuf:"bytes,61,opt,name=ignored_directories,json=ignoredDirectories,proto3" json:"ignored_directories,omitempty"`
 	// Makes an ADOPT give the folder this name, in the same directory, instead of reading it. One path component.
-	RenameTo      string `protobuf:"bytes,62,opt,name=rename_to,json=renameTo,proto3" json:"rename_to,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RenameTo string `protobuf:"bytes,62,opt,name=rename_to,json=renameTo,proto3" json:"rename_to,omitempty"`
+	// The directory above the part of a folder that a TRANSFER restores, as in FileEntry. It and those above it keep their own mode
+	// and owner if the target has them. Only with content.attributes.
+	OuterDirectory string `protobuf:"bytes,70,opt,name=outer_directory,json=outerDirectory,proto3" json:"outer_directory,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TreePlan) Reset() {
@@ -295,6 +298,13 @@ func (x *TreePlan) GetIgnoredDirectories() *IndexSet {
 func (x *TreePlan) GetRenameTo() string {
 	if x != nil {
 		return x.RenameTo
+	}
+	return ""
+}
+
+func (x *TreePlan) GetOuterDirectory() string {
+	if x != nil {
+		return x.OuterDirectory
 	}
 	return ""
 }
@@ -2590,7 +2600,7 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\n" +
 	"created_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12=\n" +
 	"\beviction\x18\x0e \x01(\v2!.archive_control.v1.EvictionBasisR\beviction\x120\n" +
-	"\x04tree\x18\x0f \x01(\v2\x1c.archive_control.v1.TreePlanR\x04treeJ\x06\b\x84\a\x10\xe8\a\"\xde\x02\n" +
+	"\x04tree\x18\x0f \x01(\v2\x1c.archive_control.v1.TreePlanR\x04treeJ\x06\b\x84\a\x10\xe8\a\"\x87\x03\n" +
 	"\bTreePlan\x122\n" +
 	"\x15source_shape_revision\x18\x01 \x01(\tR\x13sourceShapeRevision\x12'\n" +
 	"\x0fall_directories\x18\x02 \x01(\bR\x0eallDirectories\x125\n" +
@@ -2598,7 +2608,8 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\x17kept_directories_sha256\x18\x04 \x01(\tR\x15keptDirectoriesSha256\x12\x12\n" +
 	"\x04live\x18< \x01(\bR\x04live\x12M\n" +
 	"\x13ignored_directories\x18= \x01(\v2\x1c.archive_control.v1.IndexSetR\x12ignoredDirectories\x12\x1b\n" +
-	"\trename_to\x18> \x01(\tR\brenameToJ\x06\b\x84\a\x10\xe8\a\"\xc4\x02\n" +
+	"\trename_to\x18> \x01(\tR\brenameTo\x12'\n" +
+	"\x0fouter_directory\x18F \x01(\tR\x0eouterDirectoryJ\x06\b\x84\a\x10\xe8\a\"\xc4\x02\n" +
 	"\aRefresh\x12\x1f\n" +
 	"\vresource_id\x18\x01 \x01(\tR\n" +
 	"resourceId\x12)\n" +

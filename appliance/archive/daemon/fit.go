@@ -87,6 +87,9 @@ func (s *session) fit(m proto.Message) {
 		if m != nil && !s.accepts(archive.CapFolders) {
 			m.EntriesSha256 = ""
 		}
+		if m != nil && !s.accepts(archive.CapAttributes) {
+			m.AttributesUnknownBefore = nil
+		}
 		if m != nil && !s.accepts(archive.CapDisks) {
 			m.Disks = nil
 		}

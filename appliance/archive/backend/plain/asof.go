@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/versions"
@@ -18,6 +17,21 @@ import (
 type oldVersion struct {
 	name   string // below the root
 	sha256 string // that it had when it was retired; may be empty
+}
+
+// attributes are those that an entry had at the snapshot's time.
+func (s *snapshot) attributes(f *diskFile) versions.Attributes {
+	if was := s.former[f.path]; was != nil {
+		return *was
+	}
+	return versions.Attributes{Mode: f.stat.UnixMode & 0o7777, UID: f.stat.UID, GID: f.stat.GID, Mtime: f.stat.Mtime()}
+}
+
+// linkIsCertain is false for a version from a trash without a log. What that job added is not known, so the snapshot may also have
+// the file under its later name, which shares its bytes and never was a link to it.
+func (s *snapshot) linkIsCertain(f *diskFile) bool {
+	old, isOld := s.old[f.path]
+	return !isOld || old.sha256 != ""
 }
 
 // diskName is where a file of the snapshot lies below the root.
@@ -42,16 +56,19 @@ func (s *snapshot) rewind(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	changes, first := versions.Since(logs, s.res.asOf)
-	if first != nil {
-		return backend.Fail("INVALID_ARGUMENT", "%s was first copied here at %s, so it has no earlier version", shown(s.res.name),
-			first.At.Format(time.RFC3339))
+	past, err := versions.AsOf(ctx, s.root, logs, s.res.asOf)
+	if err != nil {
+		return err
 	}
-	present := *s
-	changed := func(f *diskFile) bool { return changes[folder.Below(f.path)] != nil }
+	if past.First != nil {
+		return backend.Fail("INVALID_ARGUMENT", "%s was first copied here at %s, so it has no earlier version", shown(s.res.name),
+			past.First.At.Format(time.RFC3339))
+	}
+	dirs := s.directoriesOf(past)
+	changed := func(f *diskFile) bool { return past.Changes[folder.Below(f.path)] != nil }
 	s.files, s.old = slices.DeleteFunc(slices.Clone(s.files), changed), map[string]oldVersion{}
 	s.others = slices.DeleteFunc(slices.Clone(s.others), func(f *diskFile) bool { return f.stat.Mode.IsDir() || changed(f) })
-	for below, list := range changes {
+	for below, list := range past.Changes {
 		if list[0].Kind != versions.Added {
 			if err := s.addOld(ctx, path.Join(s.res.name, below), list); err != nil {
 				return err
@@ -59,8 +76,14 @@ func (s *snapshot) rewind(ctx context.Context) error {
 		}
 	}
 	s.files = byPath(s.files)
-	s.addDirectories(&present)
-	s.setGroups(nil) // a version may share its bytes with a renamed file, which never was a link to it
+	s.former, s.unknownBefore = map[string]*versions.Attributes{}, past.UnknownBefore
+	for below, was := range past.Files {
+		if f := findPath(s.files, path.Join(s.res.name, below)); f != nil {
+			s.former[f.path] = was
+		}
+	}
+	s.addDirectories(dirs)
+	s.groupLinks()
 	return nil
 }
 
@@ -87,35 +110,6 @@ func (s *snapshot) addOld(ctx context.Context, name string, changes []versions.V
 }
 
 const notKept = "its version of that time has expired, or is damaged"
-
-// addDirectories enters those above the files, and those that are empty now.
-func (s *snapshot) addDirectories(present *snapshot) {
-	used, added := map[string]bool{}, map[string]bool{".": true}
-	for f := range present.entries() {
-		used[path.Dir(f.path)] = true
-	}
-	add := func(dir, disk string) {
-		for ; !added[dir]; dir, disk = path.Dir(dir), path.Dir(disk) {
-			added[dir] = true
-			d := &diskFile{path: dir, kind: archivepb.FileKind_FILE_KIND_DIRECTORY, there: true}
-			if now := findPath(present.others, dir); now != nil && now.stat.Mode.IsDir() {
-				d.stat = now.stat
-			} else {
-				d.stat, _ = s.root.Lstat(disk) // it was there for the file below it
-			}
-			s.others = append(s.others, d)
-		}
-	}
-	for i := range s.files {
-		add(path.Dir(s.files[i].path), path.Dir(s.diskName(s.files[i])))
-	}
-	for _, d := range present.others {
-		if d.kind == archivepb.FileKind_FILE_KIND_DIRECTORY && !used[d.path] && findPath(s.files, d.path) == nil {
-			add(d.path, join(s.res.dir, d.path))
-		}
-	}
-	s.others = byPath(s.others)
-}
 
 // setAsideDamaged leaves out the versions that no longer have the bytes with which they were retired.
 func (s *snapshot) setAsideDamaged() {

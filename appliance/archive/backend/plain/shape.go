@@ -3,6 +3,7 @@ package plain
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 	"iter"
 	"path"
 
@@ -30,15 +31,22 @@ func (s *snapshot) entries() iter.Seq[*diskFile] {
 // groupLinks numbers the inodes that have several names in the tree. The numbers follow from the paths alone, so a faithful
 // copy has the same.
 func (s *snapshot) groupLinks() {
-	first := map[hashcache.Key]int{}
+	type inode struct {
+		key hashcache.Key
+		was string // of a folder as of a time: names whose logs disagree cannot be restored as one file
+	}
+	first := map[inode]int{}
 	groupOf := map[int]uint32{}
 	var groups uint32
 	for i, f := range s.files {
-		if f.kind != archivepb.FileKind_FILE_KIND_REGULAR || f.stat.Nlink < 2 {
+		if f.kind != archivepb.FileKind_FILE_KIND_REGULAR || f.stat.Nlink < 2 || !s.linkIsCertain(f) {
 			continue
 		}
-		key := hashcache.KeyOf(f.stat)
-		key.CtimeNS = 0 // a job may link the file between the looks at two of its names
+		key := inode{key: hashcache.KeyOf(f.stat)}
+		key.key.CtimeNS = 0 // a job may link the file between the looks at two of its names
+		if s.former != nil {
+			key.was = fmt.Sprint(s.attributes(f))
+		}
 		other, seen := first[key]
 		if !seen {
 			first[key] = i
@@ -71,7 +79,8 @@ func (s *snapshot) shape() string {
 	for f := range s.entries() {
 		b = append(append(b[:0], f.path...), 0)
 		b = append(append(b, f.extra().text...), 0)
-		for _, n := range [...]uint32{uint32(f.kind), f.stat.UnixMode, f.stat.UID, f.stat.GID, f.extra().group} {
+		a := s.attributes(f)
+		for _, n := range [...]uint32{uint32(f.kind), f.stat.UnixMode&^0o7777 | a.Mode, a.UID, a.GID, f.extra().group} {
 			b = binary.BigEndian.AppendUint32(b, n)
 		}
 		h.Write(b)
@@ -132,6 +141,9 @@ func (s *snapshot) entriesDigest() string {
 		b = append(append(b[:0], f.path...), 0)
 		b = append(append(b, f.extra().reason...), 0)
 		b = append(b, f.digest[:]...)
+		if was := s.former[f.path]; was != nil {
+			b = fmt.Append(b, *was)
+		}
 		h.Write(appendKey(b, hashcache.KeyOf(f.stat)))
 	}
 	return hexSum(h)

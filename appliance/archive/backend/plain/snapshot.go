@@ -6,11 +6,13 @@ import (
 	"encoding/binary"
 	"io/fs"
 	"strings"
+	"time"
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/archive/files/versions"
 	"signalbox/appliance/kit/truncate"
 )
 
@@ -26,6 +28,10 @@ type snapshot struct {
 	unreadable map[hashcache.Key]error
 	old        map[string]oldVersion // by path: captures, or the versions of a folder as of a time
 	lineage    *lineage              // nil for a torrent
+
+	// Of a folder as of a time: the attributes that take the place of those on disk, by path, and versions.Past.UnknownBefore.
+	former        map[string]*versions.Attributes
+	unknownBefore time.Time
 }
 
 // snapshot looks at all files of a resource at a place.

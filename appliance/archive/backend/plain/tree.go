@@ -152,6 +152,9 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 	} else if h.Disks, err = s.disks(); err != nil {
 		return nil, err
 	}
+	if !s.unknownBefore.IsZero() {
+		h.AttributesUnknownBefore = timestamppb.New(s.unknownBefore)
+	}
 	tree := &backend.Tree{Header: h, Location: b.location(s.res), Digest: s.digest, Odd: s.odd(),
 		Files:  &fileList{s: s, list: s.files, revision: h.ContentRevision},
 		Others: &fileList{s: s, list: s.others, first: len(s.files), revision: h.ContentRevision}}
@@ -219,8 +222,9 @@ func (l *fileList) Entry(i int) *archivepb.FileEntry {
 		Note:            f.note(),
 	}
 	if f.there {
-		e.Mtime = timestamppb.New(f.stat.Mtime())
-		e.Ownership = &archivepb.Ownership{Mode: f.stat.UnixMode & 0o7777, Uid: f.stat.UID, Gid: f.stat.GID}
+		a := l.s.attributes(f)
+		e.Mtime = timestamppb.New(a.Mtime)
+		e.Ownership = &archivepb.Ownership{Mode: a.Mode, Uid: a.UID, Gid: a.GID}
 	}
 	if f.there && f.stat.Mode.IsRegular() {
 		e.AllocatedBytes = uint64(f.stat.Allocated)
@@ -236,7 +240,7 @@ func (l *fileList) Entry(i int) *archivepb.FileEntry {
 			e.PiecesRoot = hex.EncodeToString(t.Root[:])
 		}
 	} else if f.kind == archivepb.FileKind_FILE_KIND_REGULAR {
-		e.Executable, e.Sha256 = f.stat.Executable(), hex.EncodeToString(f.digest[:])
+		e.Executable, e.Sha256 = e.GetOwnership().GetMode()&0o100 != 0, hex.EncodeToString(f.digest[:])
 	}
 	return e
 }

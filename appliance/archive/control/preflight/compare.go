@@ -254,7 +254,7 @@ func (c *comparison) change(f *Facts, s *File) Change {
 		return Added
 	case !c.has(s):
 		return Changed
-	case f.Mend == "" && f.attributesDiffer(s, t):
+	case f.Mend == "" && !f.isOuter(s) && f.attributesDiffer(s, t):
 		return Attributes
 	}
 	return ""

@@ -48,7 +48,8 @@ func draft(f *Facts) *pb.JobDefinition {
 		}
 	}
 	if f.WithTree {
-		def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, Live: f.live(), RenameTo: f.RenameTo}
+		def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, Live: f.live(), RenameTo: f.RenameTo,
+			OuterDirectory: f.outerDirectory}
 		if f.allDirectories && !f.ignoredDirectories.Empty() {
 			def.Tree.IgnoredDirectories = f.ignoredDirectories.Message()
 		}
@@ -79,6 +80,9 @@ func required(f *Facts) []string {
 	both, _, _ := needed(f)
 	if f.live() || f.withFolders() && (f.Operation == evict || !f.ignoredDirectories.Empty()) {
 		both = append(both, archive.CapFolders)
+	}
+	if f.outerDirectory != "" {
+		both = append(both, archive.CapAttributes)
 	}
 	if f.extends() {
 		both = append(both, archive.CapExtendSelection)

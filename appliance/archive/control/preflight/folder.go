@@ -19,6 +19,7 @@ type folderFacts struct {
 	AsOf       bool // the source is a folder as it was at an earlier time
 
 	ignoredDirectories archive.IndexSet
+	outerDirectory     string        // as in pb.TreePlan
 	mirror             *known.Mirror // of the copy at the destination; nil unless a folder is transferred
 	lastCopies         lastCopies    // in that copy
 	claims             []known.Claim // to that copy

@@ -75,6 +75,7 @@ func losses(f *Facts) (out term.Sentences) {
 		out.Addf("source_no_modes", "the file system of daemon %s keeps neither modes nor owners, so existing files and directories "+
 			"keep theirs and new ones get the default mode", f.Source.Name)
 	}
+	out = append(out, f.unknownAttributes()...)
 	t.addSpared(f)
 	t.addUnkept(f)
 	t.addClosed(f)

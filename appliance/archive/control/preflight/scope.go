@@ -35,6 +35,7 @@ func (f *Facts) resolve() {
 	f.skipIgnored()
 	switch f.Operation {
 	case transfer:
+		f.takeRestoredDirectories()
 		f.skipUnwantedLinks()
 		f.omitUnfit()
 		f.omitProtected()

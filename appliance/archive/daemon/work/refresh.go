@@ -339,6 +339,9 @@ func (m *build) finishRefresh(ctx context.Context) error {
 		}
 	}
 	for _, d := range slices.Backward(m.manifest.GetDirectories()) {
+		if isOuter(m.job, d) {
+			continue
+		}
 		if _, err := m.w.dress(m.to, finalName(m.job, d.GetPath()), d.GetOwnership(), d.GetMtime()); err != nil {
 			return err
 		}

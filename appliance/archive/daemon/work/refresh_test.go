@@ -4,11 +4,15 @@ package work_test
 
 import (
 	"errors"
+	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -36,6 +40,7 @@ func (r *rig) refresh(present, retired []string, changes ...func(*pb.Refresh)) {
 	}
 	id := r.find(r.dst, "t")
 	tree := r.tree(r.dst, id)
+	r.def.Baseline.BackendHasResource = true
 	r.def.Baseline.Present = indices(r.tree(r.src, r.resource), present)
 	r.def.Tree.Refresh = &pb.Refresh{ResourceId: id, ContentRevision: tree.Header.GetContentRevision(),
 		ShapeRevision: tree.Header.GetShapeRevision(), Retired: indices(tree, retired)}
@@ -69,6 +74,26 @@ func (r *rig) oldVersionsKept(had map[string]line) {
 	}
 }
 
+// asBefore checks the folder as of a time before the job.
+func (r *rig) asBefore(had map[string]line) {
+	r.t.Helper()
+	tree, left := r.tree(r.dst, archive.AsOf(r.def.GetTree().GetRefresh().GetResourceId(), time.Unix(1, 0))), maps.Clone(had)
+	for _, list := range []backend.FileList{tree.Files, tree.Others} {
+		for i := range list.Len() {
+			e := list.Entry(i)
+			was, existed := left[e.GetPath()]
+			delete(left, e.GetPath())
+			mtime := unix.NsecToTimespec(e.GetMtime().AsTime().UnixNano())
+			if !existed || uint32(was.mode.Perm()) != e.GetOwnership().GetMode()&0o777 || !strings.Contains(was.link, fmt.Sprint(mtime)) {
+				r.t.Errorf("the earlier folder has %v, and had %+v", e, was)
+			}
+		}
+	}
+	if len(left) > 0 {
+		r.t.Errorf("the earlier folder lacks %v", left)
+	}
+}
+
 func (r *rig) refreshed(had map[string]line) {
 	r.t.Helper()
 	r.close()
@@ -97,6 +122,7 @@ func TestRefreshKilledAtEveryPoint(t *testing.T) {
 		r, had := refreshing(t)
 		r.survive(stop, materialize, verifying, commit)
 		r.refreshed(had)
+		r.asBefore(had)
 		return r
 	})
 }

@@ -105,7 +105,7 @@ func (p *shapeProof) directories(ctx context.Context, dirs []*pb.ManifestDirecto
 		}
 		name := finalName(p.job, d.GetPath())
 		st, err := p.stat(name, fs.ModeDir, "directory")
-		if err == nil && withModes && (p.made(name) && p.known[name].Inode == st.Ino || p.refreshed(st)) && !seen[st.Ino] {
+		if err == nil && withModes && (p.made(name) && p.known[name].Inode == st.Ino || p.refreshed(st) && !isOuter(p.job, d)) && !seen[st.Ino] {
 			err = p.attributes(name, st, d.GetOwnership(), nil)
 		}
 		if err != nil {

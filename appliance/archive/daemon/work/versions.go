@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive/files/versions"
 )
 
-// logChanges writes the log of a job that has changed a folder. That of a repair is empty: corrupt bytes are no version.
+// logChanges writes the log of a job that has changed a folder. That of a repair has no files: corrupt bytes are no version.
 func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.Tree) error {
 	transfer := job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER
 	if tree.Header.GetTorrent() != nil || tree.Files.Len() == 0 || !transfer && !undoes(job) {
@@ -27,13 +27,23 @@ func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.
 		l.At = created
 	}
 	l.First = transfer && job.Definition.GetTree() != nil && !job.Definition.GetBaseline().GetBackendHasResource()
-	if !l.First && !mends(job) {
-		if l.Changes, err = changesOf(ctx, job, l.Folder); err != nil || len(l.Changes) == 0 {
+	l.Complete = true
+	if l.First {
+		return versions.Write(root, l.Folder, l)
+	}
+	if !mends(job) {
+		if l.Changes, err = changesOf(ctx, job, l.Folder); err != nil {
 			return err
 		}
-		if err := w.discountCorrupt(ctx, tree, l); err != nil {
-			return err
-		}
+	}
+	if err := logAttributes(ctx, job, tree, l); err != nil {
+		return err
+	}
+	if !mends(job) && len(l.Changes)+len(l.Directories)+len(l.Files) == 0 {
+		return nil
+	}
+	if err := w.discountCorrupt(ctx, tree, l); err != nil {
+		return err
 	}
 	return versions.Write(root, l.Folder, l)
 }

@@ -43,6 +43,20 @@ type Change struct {
 	SHA256 string `json:"sha256,omitempty"` // of the old version, if that is known
 }
 
+// Attributes are the mode, owner and time of a file or directory.
+type Attributes struct {
+	Mode  uint32    `json:"mode"` // as chmod takes it
+	UID   uint32    `json:"uid"`
+	GID   uint32    `json:"gid"`
+	Mtime time.Time `json:"mtime"`
+}
+
+// Former is what a directory, or a file that kept its bytes, was before a job.
+type Former struct {
+	Path string      `json:"path"`          // below the folder's top
+	Was  *Attributes `json:"was,omitempty"` // nil: the job made the directory
+}
+
 // Log is what one job did to a folder.
 type Log struct {
 	Job    string    `json:"job"`
@@ -51,6 +65,10 @@ type Log struct {
 	// First: the job made the folder. Its files are not listed.
 	First   bool     `json:"first,omitempty"`
 	Changes []Change `json:"changes,omitempty"`
+	// Complete: the next two lists were recorded. Earlier releases logged only Changes.
+	Complete    bool     `json:"complete,omitempty"`
+	Directories []Former `json:"directories,omitempty"` // that the job made, changed or removed
+	Files       []Former `json:"files,omitempty"`       // whose attributes it changed in place
 }
 
 // Trashed is where the old version of a change lies below the root, until it expires.
@@ -110,13 +128,18 @@ func read(root *beneath.Root, name string) (*Log, error) {
 		return nil, err
 	}
 	l := &Log{}
-	valid := json.Unmarshal(text, l) == nil && uuid.Validate(l.Job) == nil && pathrule.CheckSpelled(l.Folder) == nil &&
-		!slices.ContainsFunc(l.Changes, func(c Change) bool { return c.Path != "" && pathrule.CheckSpelled(l.Folder+"/"+c.Path) != nil })
-	if !valid {
+	if json.Unmarshal(text, l) != nil || !l.valid() {
 		return nil, &beneath.Error{Code: beneath.ReadError, Op: beneath.OpRead, Path: name,
 			Err: fmt.Errorf("this log of versions is damaged; move it away, and its versions are found in the trash without it")}
 	}
 	return l, nil
+}
+
+func (l *Log) valid() bool {
+	leadsOut := func(below string) bool { return below != "" && pathrule.CheckSpelled(l.Folder+"/"+below) != nil }
+	return uuid.Validate(l.Job) == nil && pathrule.CheckSpelled(l.Folder) == nil &&
+		!slices.ContainsFunc(l.Changes, func(c Change) bool { return leadsOut(c.Path) }) &&
+		!slices.ContainsFunc(l.Directories, func(d Former) bool { return leadsOut(d.Path) })
 }
 
 // History returns the logs of a folder, the oldest first.

@@ -34,24 +34,6 @@ func List(logs []*Log, below string) (list []Version) {
 	return list
 }
 
-// Since returns what has happened to each path after a time, the oldest first. The first change says what the path was at that
-// time. first is the log that made the folder, if that came later.
-func Since(logs []*Log, at time.Time) (changes map[string][]Version, first *Log) {
-	changes = map[string][]Version{}
-	for _, l := range logs {
-		if !l.At.After(at) {
-			continue
-		}
-		if l.First {
-			first = l
-		}
-		for _, c := range l.Changes {
-			changes[c.Path] = append(changes[c.Path], Version{c, l})
-		}
-	}
-	return changes, first
-}
-
 // Retention says which versions go.
 type Retention struct {
 	ReplacedBefore time.Time

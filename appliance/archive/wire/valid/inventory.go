@@ -56,6 +56,7 @@ func (c *checker) tree(m *pb.ContentTree) {
 		c.spelled("touched_last", m.TouchedLast)
 	}
 	c.hashOrEmpty("shape_revision", m.ShapeRevision)
+	c.time("attributes_unknown_before", m.AttributesUnknownBefore)
 	optional(c, "disks", m.Disks, (*checker).disks)
 	optional(c, "group", m.Group, (*checker).fileGroup)
 }

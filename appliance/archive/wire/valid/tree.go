@@ -39,6 +39,9 @@ func (c *checker) treePlan(m *pb.TreePlan, extends bool) {
 	c.hashOrEmpty("kept_directories_sha256", m.KeptDirectoriesSha256)
 	optional(c, "refresh", m.Refresh, func(c *checker, r *pb.Refresh) { c.refresh(r, extends) })
 	optional(c, "ignored_directories", m.IgnoredDirectories, (*checker).indices)
+	if m.OuterDirectory != "" {
+		c.spelled("outer_directory", m.OuterDirectory)
+	}
 	if m.RenameTo != "" {
 		c.spelled("rename_to", m.RenameTo)
 		c.must(!strings.Contains(m.RenameTo, "/"), "rename_to", "must be one path component")

@@ -1,0 +1,136 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"signalbox/transport/api/shape"
+)
+
+// shell runs a script in the content root.
+func (h *holder) shell(t *testing.T, script string) {
+	t.Helper()
+	c := exec.Command("sh", "-ec", script)
+	c.Dir = h.at("")
+	c.Env = []string{"PATH=" + os.Getenv("PATH"), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_NOSYSTEM=1",
+		"GIT_AUTHOR_NAME=t", "GIT_AUTHOR_EMAIL=t@example.com", "GIT_COMMITTER_NAME=t", "GIT_COMMITTER_EMAIL=t@example.com"}
+	if out, err := c.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", script, err, out)
+	}
+}
+
+func rsync(t *testing.T, args ...string) string {
+	t.Helper()
+	if _, err := exec.LookPath("rsync"); err != nil && os.Getenv("CI") == "" {
+		t.Skip("needs rsync")
+	}
+	out, err := exec.Command("rsync", args...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("rsync %q: %v: %s", args, err, out)
+	}
+	return string(out)
+}
+
+// original keeps a directory as it is now.
+func original(t *testing.T, dir string) string {
+	t.Helper()
+	kept := filepath.Join(t.TempDir(), "original")
+	rsync(t, "-aH", "--modify-window=-1", dir+"/", kept)
+	return kept
+}
+
+// sameTree asks rsync in both directions, because it reports only the hard links that are missing.
+func sameTree(t *testing.T, got, want string, flags ...string) {
+	t.Helper()
+	for _, ends := range [][]string{{want + "/", got}, {got + "/", want}} {
+		if out := rsync(t, slices.Concat([]string{"-aHnci", "--delete", "--modify-window=-1"}, flags, ends)...); out != "" {
+			t.Errorf("rsync from %s to %s would change:\n%s", ends[0], ends[1], out)
+			return
+		}
+	}
+}
+
+// workFolder has a repository, a Maildir and hard links.
+func (r folderRig) workFolder() {
+	r.from.fill("work/pictures", 20)
+	r.from.shell(r.t, `cd work; mkdir -p mail/cur mail/new mail/tmp private empty; echo m > mail/cur/1; echo p > private/p
+		echo a > one; ln one two; ln one mail/cur/2; ln -s one link
+		git init -q --template= app; cd app; echo a > a; git add a; git commit -qm one; git gc -q; cd ..
+		chmod 2775 app; chmod 750 private; [ "$(id -u)" != 0 ] || chown -R 1234:2345 app mail
+		touch -d 2020-02-02 . app mail mail/new private`)
+}
+
+func withoutLimit(rule *shape.PolicyRule) { rule.Refresh, rule.RefreshLimitPercent = true, 100 }
+
+func TestAVersionKeepsDirectoriesAndHardLinks(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.workFolder()
+	r.keeps(withoutLimit)
+	r.plans("work met")
+	first, had := shape.At(r.clock.Now()), original(t, r.from.at("work"))
+	r.whileStopped(func() {
+		r.from.shell(t, `cd work; rm -r app mail; mkdir -p later/empty; chmod 700 . private; chmod 600 private/p; touch pictures/00.jpg
+			mv pictures/01.jpg pictures/renamed.jpg`)
+	})
+	r.plans("work met")
+	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
+
+	into := r.restore(shape.RestoreRequest{Path: "work", AsOf: first, Beside: true})
+	sameTree(t, r.from.at(path.Join(into, "work")), had)
+
+	r.from.shell(t, `chmod 710 work`)
+	r.restore(shape.RestoreRequest{Path: "work/app"})
+	sameTree(t, r.from.at("work/app"), had+"/app")
+	r.from.shell(t, `test ! -e work/mail; test "$(stat -c %a work)" = 710; chown -R "$(id -u)" work/app; git -C work/app fsck --strict`)
+
+	r.restore(shape.RestoreRequest{Path: "work", AsOf: first, Delete: true})
+	sameTree(t, r.from.at("work"), had)
+}
+
+func TestARestoreFromOldLogsSaysWhatItLacks(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.workFolder()
+	r.keeps(withoutLimit)
+	r.plans("work met")
+	first, had := shape.At(r.clock.Now()), original(t, r.from.at("work"))
+	r.whileStopped(func() { r.from.shell(t, `rm -r work/app work/mail`) })
+	r.plans("work met")
+	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
+	warns := func(at shape.Timestamp) bool {
+		var made shape.RestorePreview
+		var p archivePreview
+		r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "work", AsOf: at, Beside: true}, 202, &made)
+		r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
+		return strings.Contains(strings.Join(p.Warnings, "\n"), "did not record")
+	}
+	r.rest()
+	if warns(first) {
+		t.Error("a restore from new logs warns")
+	}
+
+	logs, _ := filepath.Glob(r.to.at(".archive-control/versions/*/*.json"))
+	for _, name := range logs {
+		var released struct {
+			Job, At, Folder string
+			First           bool
+			Changes         json.RawMessage
+		}
+		text, err := os.ReadFile(name)
+		must(t, err)
+		must(t, json.Unmarshal(text, &released))
+		text, err = json.Marshal(released)
+		must(t, err)
+		must(t, os.WriteFile(name, text, 0o600))
+	}
+	if !warns(first) || warns(shape.At(r.clock.Now())) {
+		t.Error("only a restore from before an old log must warn")
+	}
+	into := r.restore(shape.RestoreRequest{Path: "work", AsOf: first, Beside: true})
+	sameTree(t, r.from.at(path.Join(into, "work")), had, "--no-perms", "--omit-dir-times")
+}
