@@ -1578,6 +1578,7 @@ CREATE TABLE archive_copies (
   changed          INTEGER NOT NULL DEFAULT 0,  -- 1: a change of its files has ended its reading; 2: and a scrub was ordered;
                                                 -- 3: restored from the trash; 4: and a scrub was ordered
   whole_at         INTEGER,                     -- of a folder: every file was read at this time or later, whatever was added since
+  source_attributes TEXT   NOT NULL DEFAULT '', -- of a folder: the folder.AttributeSum that its last transfer has given it; '': not known
   PRIMARY KEY (daemon_no, resource_id)
 ) STRICT, WITHOUT ROWID;
 

@@ -51,7 +51,7 @@ const CapFolders = "content.folders"
 // CapVersions gates listing, reading and expiring the old versions that refreshes keep.
 const CapVersions = "content.versions"
 
-// CapAttributes says that versions have their directories, modes, owners, times and hard links, and gates the fields about those.
+// CapAttributes says that lists show a change of directories, modes, owners, times or hard links, and that versions have those.
 const CapAttributes = "content.attributes"
 
 // CapSplitPool says that a content root is a pool which refuses links between its disks.

@@ -25,7 +25,7 @@ func (r folderRig) addThird(name string, folders ...string) *holder {
 	third.Options.Dialer, third.Config.Roots[0].Disk = mounting{mounting{third.Options.Dialer}}, name
 	for _, h := range r.holders {
 		for _, folder := range folders {
-			h.fill(folder, 10)
+			h.seed(r.t, folder, 10)
 		}
 	}
 	r.from.Restart()

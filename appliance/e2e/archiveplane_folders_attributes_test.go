@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -10,6 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/daemon"
 	"signalbox/transport/api/shape"
 )
 
@@ -60,7 +64,7 @@ func sameTree(t *testing.T, got, want string, flags ...string) {
 func (r folderRig) workFolder() {
 	r.from.fill("work/pictures", 20)
 	r.from.shell(r.t, `cd work; mkdir -p mail/cur mail/new mail/tmp private empty; echo m > mail/cur/1; echo p > private/p
-		echo a > one; ln one two; ln one mail/cur/2; ln -s one link
+		echo a > one; ln one two; ln mail/cur/1 mail/cur/2; ln mail/cur/1 saved; ln -s one link
 		git init -q --template= app; cd app; echo a > a; git add a; git commit -qm one; git gc -q; cd ..
 		chmod 2775 app; chmod 750 private; [ "$(id -u)" != 0 ] || chown -R 1234:2345 app mail
 		touch -d 2020-02-02 . app mail mail/new private`)
@@ -76,7 +80,7 @@ func TestAVersionKeepsDirectoriesAndHardLinks(t *testing.T) {
 	first, had := shape.At(r.clock.Now()), original(t, r.from.at("work"))
 	r.whileStopped(func() {
 		r.from.shell(t, `cd work; rm -r app mail; mkdir -p later/empty; chmod 700 . private; chmod 600 private/p; touch pictures/00.jpg
-			mv pictures/01.jpg pictures/renamed.jpg`)
+			mv pictures/01.jpg pictures/renamed.jpg; cp -p two apart; mv apart two; chmod 604 one`)
 	})
 	r.plans("work met")
 	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
@@ -133,4 +137,129 @@ func TestARestoreFromOldLogsSaysWhatItLacks(t *testing.T) {
 	}
 	into := r.restore(shape.RestoreRequest{Path: "work", AsOf: first, Beside: true})
 	sameTree(t, r.from.at(path.Join(into, "work")), had, "--no-perms", "--omit-dir-times")
+}
+
+// transfers counts the jobs so far, and the bytes that they have sent.
+func (r folderRig) transfers() (jobs, bytes int) {
+	r.rest()
+	return r.Count(`SELECT count(*) FROM archive_jobs`), r.Count(`SELECT sum(summary ->> 'transfer_bytes') FROM archive_previews WHERE job_no IS NOT NULL`)
+}
+
+// follows checks the copy as soon as the policy says that it is met.
+func (r folderRig) follows(folder string) {
+	r.t.Helper()
+	r.plans(folder + " met")
+	sameTree(r.t, r.to.at(folder), r.from.at(folder))
+}
+
+func TestAttributesAloneAreCopiedAndVersioned(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.workFolder()
+	r.keeps(refreshing)
+	r.follows("work")
+	_, sent := r.transfers()
+	var times []shape.Timestamp
+	var originals []string
+	for _, change := range []string{
+		`chmod -R go= .; touch -d 2021-01-01 pictures/*; [ "$(id -u)" != 0 ] || chown 77:88 one private`,
+		`mkdir -p new/deep; rmdir empty mail/tmp; touch -h -d 2019-01-01 link`,
+	} {
+		times, originals = append(times, shape.At(r.clock.Now())), append(originals, original(t, r.from.at("work")))
+		r.whileStopped(func() { r.from.shell(t, "cd work; "+change) })
+		r.follows("work")
+	}
+	if _, now := r.transfers(); now != sent {
+		t.Errorf("%d bytes were sent again", now-sent)
+	}
+	times, originals = append(times, shape.At(r.clock.Now())), append(originals, original(t, r.from.at("work")))
+	r.whileStopped(func() { r.from.shell(t, `cd work; cp -p two apart; mv apart two; cp -p one twin; ln -f twin two`) })
+	r.follows("work")
+	r.quiet()
+
+	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
+	for i, at := range times {
+		into := r.restore(shape.RestoreRequest{Path: "work", AsOf: at, Beside: true})
+		sameTree(t, r.from.at(path.Join(into, "work")), originals[i])
+		must(t, os.RemoveAll(r.from.at(into)))
+	}
+}
+
+func TestACopyThatCannotFollowIsRefreshedOnce(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("photos/old", 5)
+	r.from.shell(t, `mkdir photos/empty`)
+	r.keeps(refreshing)
+	r.follows("photos")
+	r.to.shell(t, `mkdir photos/empty/theirs`) // keeps the directory above it
+	r.whileStopped(func() { r.from.shell(t, `rmdir photos/empty`) })
+	r.plans("photos met")
+	r.to.shell(t, `chmod 640 photos/old/00.jpg`)
+	r.plans("photos met")
+	if jobs, _ := r.transfers(); jobs != 2 {
+		t.Errorf("%d jobs, want the first copy and one refresh", jobs)
+	}
+	r.to.shell(t, `test -d photos/empty/theirs`)
+	r.quiet()
+}
+
+// released gives the connections of a daemon from before attributes were compared.
+type released struct{ daemon.Dialer }
+
+func (d released) Dial(ctx context.Context) (daemon.Conn, error) {
+	c, err := d.Dialer.Dial(ctx)
+	return releasedConn{c}, err
+}
+
+type releasedConn struct{ daemon.Conn }
+
+func (c releasedConn) Send(ctx context.Context, e *pb.Envelope, lane daemon.Lane) error {
+	if m := e.GetRegisterRequest(); m != nil {
+		m.Capabilities = slices.DeleteFunc(slices.Clone(m.Capabilities), func(c string) bool { return c == "content.attributes" })
+	}
+	for _, r := range e.GetInventoryChunk().GetResources().GetEntries() {
+		r.AttributesRevision = ""
+	}
+	if h := e.GetInventoryChunk().GetContentTree().GetHeader(); h != nil {
+		h.AttributesRevision = ""
+	}
+	return c.Conn.Send(ctx, e, lane)
+}
+
+func TestAnUpgradeCatchesUpOnAttributesAndSendsNothing(t *testing.T) {
+	needs.Time(t)
+	var upgraded daemon.Dialer
+	r := startFolderRig(t, true, func(r *folderRig) {
+		upgraded = r.from.Options.Dialer
+		for _, h := range r.holders {
+			h.Options.Dialer = released{h.Options.Dialer}
+		}
+	})
+	r.between(r.from, r.to)
+	r.from.fill("photos", 5)
+	r.from.fill("shared", 5)
+	r.keeps(refreshing)
+	r.plans("photos met", "shared met")
+	r.to.shell(t, `ln shared/00.jpg .archive-control/snapshot`) // a new mode would take a new file
+	r.whileStopped(func() { r.from.shell(t, `chmod 600 photos/* shared/*; mkdir photos/empty`) })
+	r.plans("photos met", "shared met")
+	jobs, sent := r.transfers()
+	if jobs != 2 {
+		t.Fatalf("%d jobs before the upgrade", jobs)
+	}
+
+	r.whileStopped(func() {
+		r.restartWith(func() { r.Write(`UPDATE archive_copies SET source_attributes = ''`) }) // as the migration leaves it
+		r.online(r.vault)
+		r.from.Options.Dialer = upgraded
+	})
+	r.Eventually("the refresh", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return r.Count(`SELECT count(*) FROM archive_jobs`) > jobs
+	})
+	r.plans("photos met", "shared met")
+	sameTree(t, r.to.at("photos"), r.from.at("photos"))
+	if jobs, now := r.transfers(); jobs != 3 || now != sent {
+		t.Errorf("%d jobs, and %d bytes were sent again", jobs, now-sent)
+	}
+	r.quiet()
 }

@@ -59,6 +59,15 @@ func (h *holder) fill(folder string, n int) {
 	}
 }
 
+// seed is fill with times that are equal on every machine, as rsync leaves them.
+func (h *holder) seed(t *testing.T, folder string, n int) {
+	h.fill(folder, n)
+	for i := range n {
+		must(t, os.Chtimes(h.at(fmt.Sprintf("%s/%02d.jpg", folder, i)), time.Time{}, time.Unix(1_700_000_000+int64(i), 0)))
+	}
+	must(t, os.Chtimes(h.at(folder), time.Time{}, time.Unix(1_700_000_000, 0)))
+}
+
 func (h *holder) at(name string) string { return h.Path("content", name) }
 
 func (h *holder) put(name, text string) { h.Put("content", name, []byte(text)) }

@@ -199,8 +199,7 @@ func TestRotInASeededCopyIsNotBlamedOnTheSource(t *testing.T) {
 	r := newFolderRig(t)
 	for _, h := range r.holders {
 		for _, name := range []string{"music", "photos"} {
-			h.fill(name, 5)
-			must(t, os.Chtimes(h.at(name+"/00.jpg"), time.Time{}, time.Unix(1_700_000_000, 0)))
+			h.seed(t, name, 5)
 		}
 	}
 	r.keeps(refreshing)

@@ -447,8 +447,10 @@ type ContentTree struct {
 	// Of a folder as of a time: the last of the later jobs that logged neither directories nor attributes; absent if all did. Only
 	// with content.attributes.
 	AttributesUnknownBefore *timestamppb.Timestamp `protobuf:"bytes,70,opt,name=attributes_unknown_before,json=attributesUnknownBefore,proto3" json:"attributes_unknown_before,omitempty"`
-	unknownFields           protoimpl.UnknownFields
-	sizeCache               protoimpl.SizeCache
+	// As in ResourceSummary.
+	AttributesRevision string `protobuf:"bytes,71,opt,name=attributes_revision,json=attributesRevision,proto3" json:"attributes_revision,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ContentTree) Reset() {
@@ -605,6 +607,13 @@ func (x *ContentTree) GetAttributesUnknownBefore() *timestamppb.Timestamp {
 		return x.AttributesUnknownBefore
 	}
 	return nil
+}
+
+func (x *ContentTree) GetAttributesRevision() string {
+	if x != nil {
+		return x.AttributesRevision
+	}
+	return ""
 }
 
 // Disks lets control tell a replaced or unmounted disk from deleted files.
@@ -1090,9 +1099,12 @@ type ResourceSummary struct {
 	// Its torrent client has yet to download some of the selected bytes, whether it runs or is stopped.
 	Unfinished bool `protobuf:"varint,53,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
 	// Where to look for its files should it leave the list. Sent only to a control that accepts inventory.trace.
-	Footprint     *Footprint `protobuf:"bytes,70,opt,name=footprint,proto3" json:"footprint,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Footprint *Footprint `protobuf:"bytes,70,opt,name=footprint,proto3" json:"footprint,omitempty"`
+	// Of a plain tree: a hash over its shape_revision and the times of all entries. Empty or 64 lowercase hex digits. A change of
+	// times alone need not raise the inventory revision. Sent only to a control that accepts content.attributes.
+	AttributesRevision string `protobuf:"bytes,71,opt,name=attributes_revision,json=attributesRevision,proto3" json:"attributes_revision,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ResourceSummary) Reset() {
@@ -1326,6 +1338,13 @@ func (x *ResourceSummary) GetFootprint() *Footprint {
 		return x.Footprint
 	}
 	return nil
+}
+
+func (x *ResourceSummary) GetAttributesRevision() string {
+	if x != nil {
+		return x.AttributesRevision
+	}
+	return ""
 }
 
 // Footprint lets a client find the files of a resource on disk without its backend.
@@ -2854,7 +2873,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
 	"\x04note\x18\x19 \x01(\tR\x04note\x12\x1a\n" +
-	"\baccepted\x18\x1a \x01(\bR\bacceptedJ\x06\b\x84\a\x10\xe8\a\"\xa9\a\n" +
+	"\baccepted\x18\x1a \x01(\bR\bacceptedJ\x06\b\x84\a\x10\xe8\a\"\xda\a\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12:\n" +
@@ -2875,7 +2894,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x05group\x18- \x01(\v2\x1d.archive_control.v1.FileGroupR\x05group\x12/\n" +
 	"\x05disks\x18< \x01(\v2\x19.archive_control.v1.DisksR\x05disks\x12%\n" +
 	"\x0eentries_sha256\x18= \x01(\tR\rentriesSha256\x12V\n" +
-	"\x19attributes_unknown_before\x18F \x01(\v2\x1a.google.protobuf.TimestampR\x17attributesUnknownBeforeJ\x06\b\x84\a\x10\xe8\a\"o\n" +
+	"\x19attributes_unknown_before\x18F \x01(\v2\x1a.google.protobuf.TimestampR\x17attributesUnknownBefore\x12/\n" +
+	"\x13attributes_revision\x18G \x01(\tR\x12attributesRevisionJ\x06\b\x84\a\x10\xe8\a\"o\n" +
 	"\x05Disks\x12\x1b\n" +
 	"\troot_mark\x18\x01 \x01(\tR\brootMark\x12)\n" +
 	"\x10root_fingerprint\x18\x02 \x01(\tR\x0frootFingerprint\x12\x16\n" +
@@ -2913,7 +2933,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\x9c\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xcd\n" +
 	"\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
@@ -2950,7 +2970,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"unfinished\x185 \x01(\bR\n" +
 	"unfinished\x12;\n" +
-	"\tfootprint\x18F \x01(\v2\x1d.archive_control.v1.FootprintR\tfootprintJ\x06\b\x84\a\x10\xe8\a\"l\n" +
+	"\tfootprint\x18F \x01(\v2\x1d.archive_control.v1.FootprintR\tfootprint\x12/\n" +
+	"\x13attributes_revision\x18G \x01(\tR\x12attributesRevisionJ\x06\b\x84\a\x10\xe8\a\"l\n" +
 	"\tFootprint\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +

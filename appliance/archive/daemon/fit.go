@@ -28,6 +28,9 @@ func (s *session) fit(m proto.Message) {
 			}
 		}
 	case *pb.ResourceSummary:
+		if !s.accepts(archive.CapAttributes) {
+			m.AttributesRevision = ""
+		}
 		if !s.accepts(archive.CapTrace) {
 			m.Footprint = nil
 		}
@@ -88,7 +91,7 @@ func (s *session) fit(m proto.Message) {
 			m.EntriesSha256 = ""
 		}
 		if m != nil && !s.accepts(archive.CapAttributes) {
-			m.AttributesUnknownBefore = nil
+			m.AttributesUnknownBefore, m.AttributesRevision = nil, ""
 		}
 		if m != nil && !s.accepts(archive.CapDisks) {
 			m.Disks = nil

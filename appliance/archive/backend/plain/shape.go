@@ -88,6 +88,21 @@ func (s *snapshot) shape() string {
 	return hexSum(h)
 }
 
+// attributesRevision adds the times to a shape.
+func (s *snapshot) attributesRevision(shape string) string {
+	if s.m != nil {
+		return ""
+	}
+	h := sha256.New()
+	h.Write([]byte(shape))
+	var b []byte
+	for f := range s.entries() {
+		b = binary.BigEndian.AppendUint64(b[:0], uint64(f.stat.MtimeNS))
+		h.Write(b)
+	}
+	return hexSum(h)
+}
+
 // note is what a person should know of the entry. An odd name of a directory is noted there, not on all below it.
 func (f *diskFile) note() string {
 	if f.extra().reason == "" && pathrule.Odd(path.Base(f.path)) {

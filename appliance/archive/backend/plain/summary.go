@@ -7,6 +7,7 @@ import (
 	"hash"
 	"maps"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"signalbox/appliance/archive/archivepb"
@@ -105,6 +106,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		m.Problem = s.busyNote()
 	}
 	sum.shape, sum.odd = s.shape(), s.odd() != nil
+	m.AttributesRevision = s.attributesRevision(sum.shape)
 	if sum.known {
 		m.ContentRevision = sum.revision
 		if s.m == nil {
@@ -138,7 +140,9 @@ func (b *Backend) remember(fresh map[string]summary, corrections int, all bool) 
 	former := map[string]*archivepb.ResourceSummary{}
 	for id, sum := range fresh {
 		if last := b.memo[id]; !sum.known && last.former != nil && last.written == sum.written {
-			sum.former, former[id] = last.former, last.former
+			sum.former = proto.CloneOf(last.former)
+			sum.former.AttributesRevision = sum.message.GetAttributesRevision() // a chmod is why many are read again
+			former[id] = sum.former
 			fresh[id] = sum
 		}
 		if corrections != b.corrections {

@@ -152,6 +152,7 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 	} else if h.Disks, err = s.disks(); err != nil {
 		return nil, err
 	}
+	h.AttributesRevision = s.attributesRevision(h.ShapeRevision)
 	if !s.unknownBefore.IsZero() {
 		h.AttributesUnknownBefore = timestamppb.New(s.unknownBefore)
 	}

@@ -137,9 +137,10 @@ type dueComparison struct {
 
 // listedFolder is a folder in the inventory.
 type listedFolder struct {
-	daemon  archive.DaemonRef
-	online  bool
-	summary *pb.ResourceSummary
+	daemon   archive.DaemonRef
+	online   bool
+	summary  *pb.ResourceSummary
+	listedAt time.Time
 }
 
 func (f *listedFolder) place() place {
@@ -178,9 +179,10 @@ type comparer struct {
 // loadedFolder is the tree of a listed folder.
 type loadedFolder struct {
 	folder.Listing
-	state string
-	at    place
-	disks []string
+	state      string
+	at         place
+	disks      []string
+	attributes string // its attributes_revision
 }
 
 var (
@@ -207,7 +209,7 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	if d.folder == nil {
 		return c.compareEvicted(ctx, d)
 	}
-	source, err := c.load(ctx, d.folder)
+	source, err := c.loadWith(ctx, d.folder, d.rule.Refresh)
 	if err != nil {
 		return err
 	}
@@ -258,13 +260,24 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		difference.BusySince = d.busySince
 	}
 	difference.SameDisks = mirror.SameDisks(source.disks)
+	var found drift
+	if d.rule.Refresh {
+		difference.SourceRevision, difference.SourceListedAt = source.attributes, d.folder.listedAt
+		found = findDrift(source, copied, terms, &mirror.History, &difference)
+	}
+	if found.Rewrites && d.copy.online { // a tree from the end of a job counts the job's own links to its files
+		if copied, err = c.reload(ctx, d.copy); err != nil {
+			return err
+		}
+		found = findDrift(source, copied, terms, &mirror.History, &difference)
+	}
 	if d.PolicyNo == 0 || difference.Renamed || difference.Blind || !mirror.Adopted {
 		mirror = nil
 	} else if difference.Holds() && difference.Deleted.Count == 0 {
 		mirror.Disks = source.disks
 	}
 	d.Key = keyOfSummary(d.folder.summary)
-	return c.put(ctx, d, source.state, &difference, mirror, returned)
+	return c.put(ctx, d, source.state, &difference, found, mirror, returned)
 }
 
 func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
@@ -288,9 +301,12 @@ func (c *comparer) compareEvicted(ctx context.Context, d dueComparison) error {
 
 // put stores a comparison with the history that it has brought up to date, which may be nil. It ends the held removals
 // whose files have returned.
-func (c *comparer) put(ctx context.Context, d dueComparison, sourceState string, difference *folder.Difference, mirror *Mirror,
+func (c *comparer) put(ctx context.Context, d dueComparison, sourceState string, difference *folder.Difference, found drift, mirror *Mirror,
 	returned []uuid.UUID) error {
-	return c.store.Update(ctx, "compare folders", func(tx *store.Tx) error {
+	return c.store.Update(ctx, "compare folders", func(tx *store.Tx) (err error) {
+		if difference.Drift, err = found.due(tx, d.copied()); err != nil { // here, because a job may have committed meanwhile
+			return err
+		}
 		if mirror != nil {
 			if stored, err := mirror.Store(tx); err != nil || !stored {
 				return firstError(err, errChanged)
@@ -320,13 +336,30 @@ func firstError(err, otherwise error) error {
 
 // load returns the tree of a folder in the state in which it is listed. It asks the daemon only if another is stored.
 func (c *comparer) load(ctx context.Context, f *listedFolder) (*loadedFolder, error) {
+	return c.loadWith(ctx, f, false)
+}
+
+// reload is load of a tree that is fetched now.
+func (c *comparer) reload(ctx context.Context, f *listedFolder) (*loadedFolder, error) {
+	if err := c.fetch(ctx, f); err != nil {
+		return nil, err
+	}
+	clear(c.last[:])
+	return c.load(ctx, f)
+}
+
+// loadWith can also ask if the stored tree has other attributes. It takes those that come, which may be newer than the listed ones.
+func (c *comparer) loadWith(ctx context.Context, f *listedFolder, attributes bool) (*loadedFolder, error) {
 	want := stateOfFolder(f.summary)
-	if i := slices.IndexFunc(c.last[:], func(l *loadedFolder) bool { return l != nil && l.at == f.place() && l.state == want }); i >= 0 {
+	current := func(l *loadedFolder) bool {
+		return l.state == want && (!attributes || !f.online || l.attributes == f.summary.GetAttributesRevision())
+	}
+	if i := slices.IndexFunc(c.last[:], func(l *loadedFolder) bool { return l != nil && l.at == f.place() && current(l) }); i >= 0 {
 		return c.last[i], nil
 	}
 	c.last = [2]*loadedFolder{c.last[1]}
 	l, err := c.stored(ctx, f)
-	if err == nil && l.state != want {
+	if err == nil && !current(l) {
 		if err = c.fetch(ctx, f); err == nil {
 			l, err = c.stored(ctx, f)
 		}
@@ -353,6 +386,7 @@ func (c *comparer) stored(ctx context.Context, f *listedFolder) (*loadedFolder, 
 		return l, err
 	}
 	l.Files = make([]folder.File, 0, f.summary.GetFileCount())
+	l.Attributes, l.attributes = make([]folder.Attributes, 0, f.summary.GetFileCount()), tree.Header.GetAttributesRevision()
 	noted := 0
 	err = c.o.Inventory.EachFile(ctx, tree, func(e *pb.FileEntry) error {
 		l.Add(e)

@@ -111,7 +111,7 @@ func selectFolders(tx store.Reader) (all map[place]*listedFolder, byName map[str
 	all, byName, origins = map[place]*listedFolder{}, map[string][]*listedFolder{}, map[place]place{}
 	err = store.Each(tx, func(row *store.Row) error {
 		f, summary, origin := &listedFolder{}, []byte(nil), place{}
-		err := row.Scan(&f.daemon.No, &f.daemon.ID, &f.online, &summary, &origin.daemonNo, &origin.resource)
+		err := row.Scan(&f.daemon.No, &f.daemon.ID, &f.online, &summary, &f.listedAt, &origin.daemonNo, &origin.resource)
 		if err == nil {
 			f.summary, err = readSummary(summary)
 		}
@@ -120,7 +120,7 @@ func selectFolders(tx store.Reader) (all map[place]*listedFolder, byName map[str
 			all[f.place()], byName[name], origins[f.place()] = f, append(byName[name], f), origin
 		}
 		return err
-	}, `SELECT d.daemon_no, d.id, d.online, r.summary, coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, '')
+	}, `SELECT d.daemon_no, d.id, d.online, r.summary, r.seen_at, coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, '')
 		FROM daemon_resources r CROSS JOIN daemons d USING (daemon_no) LEFT JOIN archive_copies c USING (daemon_no, resource_id)
 		WHERE r.absent = 0 AND r.tree <> '' AND r.infohash_v1 = '' AND r.infohash_v2 = '' AND d.forgotten_at IS NULL`)
 	return all, byName, origins, err
@@ -158,6 +158,9 @@ func selectDueComparisons(tx store.Reader) (due []dueComparison, err error) {
 		}
 		sourceChanged := d.folder != nil && stateOfFolder(d.folder.summary) != r.sourceState
 		outdated := sourceChanged || d.settles || stateOfFolder(d.copy.summary) != r.copyState
+		if d.rule.Refresh && d.folder != nil {
+			outdated = outdated || r.DriftOutdated(d.folder.summary, d.folder.listedAt)
+		}
 		d.obsolete = r.Renamed
 		switch pair := [2]place{r.source(), r.copied()}; {
 		case r.PolicyNo == 0 && r.JobNo == 0:

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/store"
 )
 
@@ -50,6 +51,11 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 		if err := s.noteEmptied(tx, j, at); err != nil {
 			return err
 		}
+		if j.def.GetTree().GetRefresh() != nil { // it may have left the fingerprint as it was
+			if err := inventory.MarkTreeOutdated(tx, at.daemonNo, at.resource); err != nil {
+				return err
+			}
+		}
 		if j.def.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER {
 			// Files that a member of the group had brought were not copied by this job, but read on both sides like the others.
 			fromMembers := len(j.def.GetBaseline().GetHeldBy()) > 0
@@ -57,6 +63,9 @@ func (s *Service) learn(tx *store.Tx, d done, news bool) error {
 			if plain(made.GetIdentity()) {
 				whole = whole && !j.def.GetBaseline().GetBackendHasResource()
 				if err := cmp.Or(noteWholeJob(tx, at, j), renewComparisonsWith(tx, at), renewComparisonsOf(tx, at), learnRestored(tx, j.no, at)); err != nil {
+					return err
+				}
+				if err := noteSourceAttributes(tx, at, j.no); err != nil {
 					return err
 				}
 				if err := learnSuperseded(tx, j.no, source, made.GetIdentity().GetDisplayName()); err != nil {

@@ -106,8 +106,9 @@ func moveFolder(tx *store.Tx, from, to place, fromPath, toPath string) error {
 		query string
 		args  []any
 	}{
-		{`INSERT OR REPLACE INTO archive_copies (daemon_no, resource_id, whole_at, verified_job_no, origin_daemon_no, origin_resource, linked)
-			SELECT daemon_no, ?, whole_at, verified_job_no, origin_daemon_no, origin_resource, linked FROM archive_copies
+		{`INSERT OR REPLACE INTO archive_copies (daemon_no, resource_id, whole_at, verified_job_no, origin_daemon_no, origin_resource, linked,
+				source_attributes)
+			SELECT daemon_no, ?, whole_at, verified_job_no, origin_daemon_no, origin_resource, linked, source_attributes FROM archive_copies
 			WHERE daemon_no = ? AND resource_id = ?`, []any{to.resource, from.daemonNo, from.resource}},
 		{`UPDATE OR REPLACE archive_mirrors SET path = ? WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},
 		{`UPDATE OR REPLACE archive_restored_mirrors SET path = ? WHERE daemon_no = ? AND path = ?`, []any{toPath, from.daemonNo, fromPath}},

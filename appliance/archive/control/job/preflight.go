@@ -111,6 +111,8 @@ type Request struct {
 	RenameTo string
 	// Selection is the backend.SelectionToken that the source had when a policy planned the TRANSFER.
 	Selection string
+	// ForAttributes: a policy has planned the refresh for a copy that had every file.
+	ForAttributes bool
 	// Mend names the resource at the target whose rotten files a refresh is to replace, and nothing else.
 	Mend string
 	// Undoes has an ADOPT first restore the copy to its state before these refreshes, oldest first.
@@ -152,6 +154,7 @@ type requestJSON struct {
 	KeepOthers        bool            `json:"keep_others,omitempty"`
 	RenameTo          string          `json:"rename_to,omitempty"`
 	Selection         string          `json:"selection,omitempty"`
+	ForAttributes     bool            `json:"for_attributes,omitempty"`
 	Mend              string          `json:"mend,omitempty"`
 	Undoes            uuid.UUIDs      `json:"undoes,omitempty"`
 	Origin            Origin          `json:"origin,omitzero"`
@@ -163,7 +166,7 @@ func (r Request) MarshalJSON() ([]byte, error) {
 		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
 		AllowUnchecked: r.AllowUnchecked, AddOnly: r.AddOnly, FromCopy: r.FromCopy,
-		Selection: r.Selection, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
+		Selection: r.Selection, ForAttributes: r.ForAttributes, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
 		Ignore: r.Ignore, KeepOthers: r.KeepOthers, RenameTo: r.RenameTo}
 	var err error
 	if r.Requested != nil {
@@ -198,7 +201,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowUnchecked: in.AllowUnchecked,
 		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly, FromCopy: in.FromCopy,
 		Ignore: in.Ignore, KeepOthers: in.KeepOthers, RenameTo: in.RenameTo,
-		Selection: in.Selection, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}
+		Selection: in.Selection, ForAttributes: in.ForAttributes, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}
 	if in.Route != nil {
 		r.Route = *in.Route
 	}

@@ -147,11 +147,11 @@ func (pl *planner) trouble(c *copies.Content) string {
 // held says what earlier attempts have against another; targetNo 0 stands for any.
 func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo int64) (outcome, bool) {
 	var last attempt
-	n := 0
+	n, drifted := 0, pl.drifted(c, targetNo) != nil
 	for _, a := range pl.attempts[c.Key] {
 		switch {
 		case a.operation != operation || a.endedAt.IsZero():
-		case a.state == batch.Done && a.targetNo == targetNo && (a.key != c.Key || a.deferred): // the copy has moved on since
+		case a.state == batch.Done && a.targetNo == targetNo && (a.key != c.Key || a.deferred || a.forAttributes || drifted): // the folder has moved on since
 			n = 0
 		case a.key != c.Key:
 		case a.state == batch.Cancelled: // also that of another policy: it is the deed that was not wanted

@@ -85,6 +85,9 @@ func (w *world) pendingWishes() (pending []copies.Wish) {
 		for _, m := range w.folders.byID {
 			// A corrupt folder is listed under the key that it should have, which no comparison of its files confirms.
 			if x := m.Copy; x.DaemonID == p.Rule.Source && p.selects(x) && x.Complete && x.Damaged == 0 {
+				for _, r := range pl.outdatedDrifts(m) {
+					delete(current, unkeyed(r.Wish))
+				}
 				add(pl.wishes(m.Content, x))
 			}
 		}

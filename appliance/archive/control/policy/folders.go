@@ -105,7 +105,7 @@ func (pl *planner) updateCopy(c *copies.Content, from *copies.Copy, old copies.M
 	switch {
 	case !r.Adopted && !pl.p.Rule.Refresh:
 		return problemf("%s: it %s; move it away, or have it replaced with "+term.RefreshPolicy+", which asks first", other, r.Lack(c.Name))
-	case r.Missing.Count > 0, pl.p.Rule.Refresh && r.Edited.Count+r.Conflicts.Count+r.Deleted.Count > 0:
+	case r.Missing.Count > 0, pl.p.Rule.Refresh && r.Edited.Count+r.Conflicts.Count+r.Deleted.Count > 0, r.Drift.Any():
 		return outcome{}
 	case r.Reused.Count > 0:
 		return problemf("the copy at %s %s; give the new files other names at %s", s.Target.Name, r.Lack(c.Name), source.Daemon)

@@ -195,7 +195,7 @@ func (pl *planner) admits(c *copies.Content, it *batch.Item) bool {
 			return false
 		}
 		if there != nil && there.Complete {
-			return it.Request.Refresh && slices.ContainsFunc(c.Held, func(r *copies.Relation) bool { return r.Copy == there && r.Deleted.Count > 0 })
+			return it.Request.Refresh && slices.ContainsFunc(c.Held, func(r *copies.Relation) bool { return r.Copy == there && (r.Deleted.Count > 0 || r.Drift.Any()) })
 		}
 		if it.Request.Refresh || it.Request.AddOnly { // its comparisons may be out of date
 			return true

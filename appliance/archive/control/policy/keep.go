@@ -317,7 +317,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		return o
 	}
 	switch old := pl.occupant(target.No, place); {
-	case old.Copy != nil && old.Content.Key == c.Key:
+	case old.Copy != nil && old.Content.Key == c.Key && pl.drifted(c, target.No) == nil:
 		s.Bytes -= min(s.Bytes, there.Summary.GetCompletedSelectedBytes())
 	case old.Copy == nil || mayShare(c, from, old.Content):
 		s.Bytes -= min(s.Bytes, pl.broughtByGroup(from, target.No))

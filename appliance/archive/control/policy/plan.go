@@ -385,6 +385,9 @@ func (pl *planner) next(c *copies.Content) outcome {
 	if o := pl.followDeletions(c); o != (outcome{}) {
 		return o
 	}
+	if o := pl.followAttributes(c); o != (outcome{}) {
+		return o
+	}
 	if due, _ := pl.due(c); due && len(pl.heldRefreshes(c)) == 0 {
 		return pl.giveUp(c)
 	}

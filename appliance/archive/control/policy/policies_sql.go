@@ -73,12 +73,13 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 	return all, store.Each(tx, func(row *store.Row) error {
 		var a attempt
 		err := row.Scan(&a.key, &a.policyNo, &a.itemNo, &a.operation, &a.sourceNo, &a.targetNo, &a.resourceID, &a.state, &a.detail, &a.tries, &a.jobNo, &a.endedAt,
-			&a.addOnly, &a.refresh, &a.selection, &a.deferred, &a.otherPatterns)
+			&a.addOnly, &a.refresh, &a.forAttributes, &a.selection, &a.deferred, &a.otherPatterns)
 		all[a.key] = append(all[a.key], a)
 		return err
 	}, `SELECT i.content, i.batch_no, i.item_no, i.operation, i.source_daemon_no, i.target_daemon_no, i.request ->> 'resource_id',
 			iif(i.state = 'done' AND j.`+jobsql.Cancelled+`, 'cancelled', i.state), i.detail, i.tries, coalesce(i.job_no, 0), i.ended_at,
-			coalesce(i.request ->> 'add_only', 0), coalesce(i.request ->> 'refresh', 0), coalesce(i.request ->> 'selection', ''),
+			coalesce(i.request ->> 'add_only', 0), coalesce(i.request ->> 'refresh', 0), coalesce(i.request ->> 'for_attributes', 0),
+			coalesce(i.request ->> 'selection', ''),
 			i.content LIKE 'tree:%' AND (EXISTS (SELECT 1 FROM archive_previews v WHERE v.job_no = i.job_no AND v.summary ->> 'deferred')
 				OR EXISTS (SELECT 1 FROM archive_held_removals r WHERE r.daemon_no = i.source_daemon_no
 					AND r.resource_id = i.request ->> 'resource_id' AND r.state = 'approved' AND r.decided_at >= j.created_at)),

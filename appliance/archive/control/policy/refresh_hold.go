@@ -151,6 +151,7 @@ func (w *world) endObsoleteHolds(p *Policy) (ended []*HeldRefresh) {
 		}
 		c = w.scope(p, c)
 		behind := slices.ContainsFunc(c.Held, func(r *copies.Relation) bool { return r.CopyDaemonNo == h.targetNo && r.Deleted.Count > 0 })
+		behind = behind || h.content == c.Key && w.planner(p).drifted(c, h.targetNo) != nil
 		return !behind && (c.At(h.targetNo) != nil || h.approved && w.planner(p).keep(c) == outcome{})
 	}
 	for of, list := range w.refreshHolds {
@@ -191,6 +192,9 @@ func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight
 		source, target := w.nameOf(it.Request.Source), w.nameOf(it.Request.Target)
 		if h.Why, err = evictedFiles(tx, h, &preview.Baseline, source, target); err != nil || h.Why != "" {
 			return err
+		}
+		if preview.Baseline.KeepsFiles { // it loses nothing: the former attributes are versions too
+			return nil
 		}
 		withRoot, err := selectHeldChange(tx, h.sourceResource)
 		if err != nil {

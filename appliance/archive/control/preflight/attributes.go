@@ -3,96 +3,31 @@ package preflight
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/folder"
 )
-
-const (
-	setUID = 0o4000
-	setGID = 0o2000
-)
-
-// ownership is whose an entry is and who may use it.
-type ownership struct {
-	mode, uid, gid uint32
-	known          bool
-}
 
 // published foresees the ownership that the target gives an entry; setting names the key that decides its mode, if any.
-func (f *Facts) published(s *File) (o ownership, setting string) {
-	p := f.contentRoot().GetPublishing()
-	if o = s.Ownership; !f.WithTree || !o.known || !p.GetKeepsModes() || f.restoresWithoutModes() {
-		return ownership{}, ""
+func (f *Facts) published(s *File) (o folder.Ownership, setting string) {
+	if !f.WithTree || f.restoresWithoutModes() {
+		return o, ""
 	}
-	if !p.GetSetsOwner() {
-		o.uid = p.GetUid()
-	}
-	if gids := p.GetGids(); len(gids) > 0 && (p.GetFixedGroup() || !p.GetSetsOwner() && !slices.Contains(gids, o.gid)) {
-		o.gid = gids[0]
-	}
-	switch {
-	case s.Kind == kindSymlink:
-	case s.Kind == kindRegular && p.GetFileMode() != 0:
-		o.mode, setting = p.GetFileMode()&0o777, "publish.file_mode"
-		if s.Ownership.mode&0o100 != 0 {
-			o.mode |= o.mode & 0o444 >> 2 // a program stays one
-		}
-	case s.Kind == kindDirectory && p.GetDirectoryMode() != 0:
-		o.mode, setting = p.GetDirectoryMode(), "publish.directory_mode"
-	case s.Kind == kindDirectory:
-		if !p.GetSetsOwner() {
-			o.mode |= 0o500
-		}
-	default:
-		if o.uid != s.Ownership.uid {
-			o.mode &^= setUID
-		}
-		if o.gid != s.Ownership.gid {
-			o.mode &^= setGID
-		}
-		if !p.GetSetsOwner() {
-			o.mode |= 0o400
-		}
-	}
-	return o, setting
+	return folder.Published(f.contentRoot().GetPublishing(), s.folderKind(), s.Ownership)
 }
 
 // mayChange reports whether the target can set mode and time of an entry that it has.
 func (f *Facts) mayChange(t *File) bool {
-	p := f.contentRoot().GetPublishing()
-	return !p.GetKeepsModes() || p.GetSetsOwner() || t.Ownership.uid == p.GetUid()
+	return folder.MayChange(f.contentRoot().GetPublishing(), t.Ownership)
 }
 
 // closedTo reports whether a directory of another user has a mode that keeps a daemon from writing into it.
 func (f *File) closedTo(p *pb.Publishing) bool {
 	o, write := f.Ownership, uint32(0o002)
-	if slices.Contains(p.GetGids(), o.gid) {
+	if slices.Contains(p.GetGids(), o.GID) {
 		write = 0o020
 	}
-	return f.Kind == kindDirectory && o.known && p.GetKeepsModes() && !p.GetSetsOwner() && o.uid != p.GetUid() && o.mode&write == 0
-}
-
-// fatEpoch is a day after 1980 began, in Unix microseconds. FAT and exFAT hold no earlier date, and count in local time.
-const fatEpoch = (315_532_800 + 24*60*60) * 1e6
-
-// timesDiffer compares two mtimes in microseconds. The target's own shows how coarse its file system may be.
-func timesDiffer(source, target int64, keepsModes bool) bool {
-	if source == 0 || target == 0 || !keepsModes && source < fatEpoch && target <= fatEpoch {
-		return false
-	}
-	step := time.Microsecond
-	switch {
-	case !keepsModes:
-		step = 2 * time.Second // FAT
-	case target%2e6 == 0 && source%1e6 != 0 && source > target:
-		step = 2 * time.Second // FAT below a layer that keeps modes; between whole seconds, an edit is likelier
-	case target%1e6 == 0:
-		step = time.Second
-	case target%1e4 == 0:
-		step = 10 * time.Millisecond // exFAT
-	}
-	return max(source-target, target-source) >= step.Microseconds()
+	return f.Kind == kindDirectory && o.Known && p.GetKeepsModes() && !p.GetSetsOwner() && o.UID != p.GetUid() && o.Mode&write == 0
 }
 
 // attributesDiffer reports whether t lacks a mode, owner or time of s that the target can keep.
@@ -101,26 +36,47 @@ func (f *Facts) attributesDiffer(s, t *File) bool {
 		return false
 	}
 	p := f.contentRoot().GetPublishing()
-	if timesDiffer(s.Mtime, t.Mtime, p.GetKeepsModes()) {
-		return true
+	return folder.TimesDiffer(s.Mtime, t.Mtime, p.GetKeepsModes()) ||
+		f.WithTree && folder.OwnershipDiffers(p, s.folderKind(), s.Ownership, t.Ownership)
+}
+
+// sourceAttributes is the folder.AttributeSum of a source whose attributes the job gives to all of its copy; "" for any other job.
+func (f *Facts) sourceAttributes() string {
+	c := f.compared
+	whole := c == nil || f.Refresh && c.deferred == 0
+	if f.mirror == nil || !whole || f.deferred > 0 || !f.Choice.everything() {
+		return ""
 	}
-	want, setting := f.published(s)
-	have := t.Ownership
-	if setting != "" && s.Kind == kindDirectory {
-		want.mode |= have.mode & setGID // inherited
+	sum := folder.NewAttributeSum(f.Ignore)
+	for s := range f.SourceTree.entries {
+		if s.Kind != kindUncarried && !s.captured() {
+			sum.Add(folder.Below(s.Path), s.other(), folder.Attributes{Mtime: s.Mtime, Ownership: s.Ownership, LinkGroup: s.LinkGroup})
+		}
 	}
-	// A group that cannot be kept is whatever the directory above hands down.
-	return want.known && have.known && (s.Kind != kindSymlink && want.mode != have.mode || p.GetSetsOwner() && want.uid != have.uid ||
-		(p.GetFixedGroup() || want.gid == s.Ownership.gid) && want.gid != have.gid)
+	return sum.String()
+}
+
+// keepsFiles reports a refresh after which the copy has the same files, with the same content.
+func (f *Facts) keepsFiles() bool {
+	c := f.compared
+	if !f.Refresh || c.deferred+f.deferred > 0 || slices.ContainsFunc(c.gone, func(t *File) bool { return !t.other() }) {
+		return false
+	}
+	for s := range f.requestedFiles {
+		if !sameContent(s, c.at.get(s.Path)) {
+			return false
+		}
+	}
+	return true
 }
 
 // modeWarning tells of a file whose mode will be another at the target.
 func (f *Facts) modeWarning(s *File) string {
 	o, setting := f.published(s)
-	if !o.known || o.mode == s.Ownership.mode {
+	if !o.Known || o.Mode == s.Ownership.Mode {
 		return ""
 	}
-	text := fmt.Sprintf("mode %04o becomes %04o", s.Ownership.mode, o.mode)
+	text := fmt.Sprintf("mode %04o becomes %04o", s.Ownership.Mode, o.Mode)
 	if setting != "" {
 		text += " (" + setting + ")"
 	}

@@ -37,6 +37,8 @@ type Baseline struct {
 	LastCopies bool `json:"last_copies,omitempty"`
 	// Unrelated: a policy finds other files under the folder's name, and none that the source has.
 	Unrelated bool `json:"unrelated,omitempty"`
+	// KeepsFiles: a refresh changes only directories, attributes and hard links.
+	KeepsFiles bool `json:"keeps_files,omitempty"`
 }
 
 // foreign reports a copy that is not adopted before a user has approved the job.
@@ -63,6 +65,7 @@ func baselineOf(f *Facts) (b Baseline) {
 		return b
 	}
 	b.KnownRoot = f.guarded() && f.mirror.SameDisks(known.DisksOf(f.SourceTree.Header))
+	b.KeepsFiles = f.keepsFiles()
 	b.Altered = f.alterations()
 	b.LostHeads = f.lostHeads()
 	b.Conflicts, b.Unrelated = f.conflicts(), f.unrelated()

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/term"
 )
@@ -170,7 +171,7 @@ func (c *comparison) retire(f *Facts) {
 				ranges--
 			}
 			if t.other() {
-				leaves = withFilesGone(t, source, emptied)
+				leaves = f.mirror.FollowsDirectory(folder.Below(t.Path)) || withFilesGone(t, source, emptied)
 			} else if ranges < 0 {
 				leaves = false
 				c.deferred++
@@ -208,7 +209,7 @@ func displaced(t *File, source *paths) bool {
 	return false
 }
 
-// withFilesGone reports a directory that was removed at the source together with files. The origin of another one is not known.
+// withFilesGone reports a directory that was removed at the source together with files. That needs no history.
 func withFilesGone(dir *File, source *paths, emptied map[string]bool) bool {
 	for name := dir.Path; name != "" && source.get(name) == nil; name = parentOf(name) {
 		if emptied[name] {

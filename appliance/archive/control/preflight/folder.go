@@ -67,17 +67,24 @@ func (f *Facts) skipIgnored() {
 
 // inFolder is the entry as package folder has it.
 func (f *File) inFolder() folder.File {
-	switch out := (folder.File{Path: folder.Below(f.Path)}); f.Kind {
-	case kindSymlink:
-		out.Kind, out.Digest = folder.Symlink, folder.LinkDigest(f.extra().LinkText)
-		return out
-	case kindDirectory:
-		out.Kind = folder.Directory
-		return out
-	default:
+	out := folder.File{Path: folder.Below(f.Path), Kind: f.folderKind()}
+	switch out.Kind {
+	case folder.Symlink:
+		out.Digest = folder.LinkDigest(f.extra().LinkText)
+	case folder.Regular:
 		out.Size, out.Digest = f.Logical, f.SHA256
-		return out
 	}
+	return out
+}
+
+func (f *File) folderKind() folder.Kind {
+	switch f.Kind {
+	case kindSymlink:
+		return folder.Symlink
+	case kindDirectory:
+		return folder.Directory
+	}
+	return folder.Regular
 }
 
 // history reads what is known of the copy at the destination of a folder.
@@ -190,6 +197,11 @@ func (p *Preflight) remember(ctx context.Context, f *Facts) error {
 	for s := range f.requestedFiles {
 		if t := at.get(s.Path); (t == nil || sameContent(s, t) || !f.OfPolicy) && !m.Mirrored.Has(folder.Below(s.Path)) {
 			mirrored.Add(folder.Below(s.Path))
+		}
+	}
+	for d := range f.SourceTree.directories {
+		if f.takes(d) {
+			mirrored.AddDirectory(folder.Below(d.Path))
 		}
 	}
 	mirrored.Seal()

@@ -182,31 +182,31 @@ func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 		t.add(s, "no_modes", "the file system of daemon %s keeps neither modes nor owners", target)
 	}
 	o, setting := f.published(s)
-	if !o.known {
+	if !o.Known {
 		return
 	}
 	was := s.Ownership
-	if setting != "" && o.mode != was.mode {
+	if setting != "" && o.Mode != was.Mode {
 		code := "file_mode_set"
 		if s.Kind == kindDirectory {
 			code = "directory_mode_set"
 		}
-		t.add(s, code, "%s of daemon %s changes the mode to %04o", setting, target, o.mode)
+		t.add(s, code, "%s of daemon %s changes the mode to %04o", setting, target, o.Mode)
 	}
-	if setting == "" && was.mode&^o.mode != 0 {
+	if setting == "" && was.Mode&^o.Mode != 0 {
 		t.add(s, "set_id_dropped", "set-ID bits are dropped where owner or group cannot be kept")
 	}
-	if setting == "" && o.mode&^was.mode != 0 {
+	if setting == "" && o.Mode&^was.Mode != 0 {
 		t.add(s, "made_readable", "the owner gets the right to read, which daemon %s needs", target)
 	}
-	if o.uid != was.uid {
-		t.add(s, "owner_changed", "daemon %s may not give files to other users, so the owner becomes user %d", target, o.uid)
+	if o.UID != was.UID {
+		t.add(s, "owner_changed", "daemon %s may not give files to other users, so the owner becomes user %d", target, o.UID)
 	}
 	switch {
-	case o.gid == was.gid:
+	case o.GID == was.GID:
 	case p.GetFixedGroup():
-		t.add(s, "group_set", "publish.group of daemon %s changes the group to %d", target, o.gid)
+		t.add(s, "group_set", "publish.group of daemon %s changes the group to %d", target, o.GID)
 	default:
-		t.add(s, "group_changed", "daemon %s may give files only to its own groups, so the group becomes %d", target, o.gid)
+		t.add(s, "group_changed", "daemon %s may give files only to its own groups, so the group becomes %d", target, o.GID)
 	}
 }

@@ -81,6 +81,9 @@ type Summary struct {
 	Refresh     *RefreshSummary `json:"refresh,omitempty"`
 	Arrival     *Arrival        `json:"arrival,omitempty"`
 	Group       []GroupMember   `json:"group,omitempty"` // other torrents of the source that share files with it
+
+	// SourceAttributes is recorded for the copy when the job commits; see Facts.sourceAttributes.
+	SourceAttributes string `json:"source_attributes,omitempty"`
 }
 
 // plan lists what happens to every file, in the order of the tree, and to the directories that have a change. The
@@ -251,6 +254,7 @@ func summarize(f *Facts) Summary {
 		s.Needs = append(f.sourceNeeds(), f.targetNeeds()...)
 		s.StageMethod, s.Materialize = methodText(f.stageMethod()), methodText(f.materializeMethod())
 		s.SharesBytes, s.Arrival = f.sharesBytes(), f.arrival()
+		s.SourceAttributes = f.sourceAttributes()
 	}
 	if f.Operation != evict {
 		if mode, gaps, _ := f.partfile(); gaps > 0 {

@@ -70,9 +70,9 @@ func (f *Facts) mustCopy(s *File) bool {
 	o, setting := f.published(s)
 	was := s.Ownership
 	if setting == "" {
-		o.mode |= was.mode
+		o.Mode |= was.Mode
 	}
-	return o.known && (o.mode != was.mode || f.contentRoot().GetPublishing().GetFixedGroup() && o.gid != was.gid)
+	return o.Known && (o.Mode != was.Mode || f.contentRoot().GetPublishing().GetFixedGroup() && o.GID != was.GID)
 }
 
 // deltaBytes is what the files to bring take below the root, each inode once.

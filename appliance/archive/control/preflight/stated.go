@@ -42,7 +42,7 @@ func planDigest(f *Facts) string {
 		fmt.Fprintln(h, f.linked().Empty() || f.profile().GetSupportsHardlink())
 		for s := range f.taken {
 			if o, _ := f.published(s); o != s.Ownership {
-				fmt.Fprintln(h, s.Index, o.mode, o.uid, o.gid)
+				fmt.Fprintln(h, s.Index, o.Mode, o.UID, o.GID)
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/folder"
 )
 
 const (
@@ -28,7 +29,7 @@ type File struct {
 	Mtime       int64    // microseconds since 1970; 0: not known
 	rare        *extras  // nil: it has none
 	SHA256      [32]byte // zero: not known
-	Ownership   ownership
+	Ownership   folder.Ownership
 	Index       uint32
 	First, Last uint32 // pieces
 	Links       uint32
@@ -71,14 +72,10 @@ func fileOf(e *pb.FileEntry) File {
 	if sum, err := hex.DecodeString(e.GetSha256()); err == nil {
 		copy(f.SHA256[:], sum)
 	}
-	if o := e.GetOwnership(); o != nil {
-		f.Ownership = ownership{o.GetMode(), o.GetUid(), o.GetGid(), true}
-	}
+	a := folder.AttributesOf(e)
+	f.Ownership, f.Mtime = a.Ownership, a.Mtime
 	if e.GetPadding() {
 		f.Kind = kindPadding
-	}
-	if e.GetMtime() != nil {
-		f.Mtime = cmp.Or(e.GetMtime().AsTime().UnixMicro(), 1) // the start of 1970 is a known date
 	}
 	return f
 }

@@ -58,11 +58,26 @@ func Compare(source, copied *Listing, terms Terms, history *History) Difference 
 			c.skip(s)
 		}
 	}
+	c.mirrorDirectories()
 	c.compareDigests()
 	c.Adopted = history.Adopted || c.Conflicts.Count == 0 && (c.Same > 0 || c.Others() == 0)
 	c.mirrored.Seal()
 	history.Adopted, history.Mirrored, history.MirrorsAll = c.Adopted, c.mirrored, false
 	return c.Difference
+}
+
+// mirrorDirectories remembers those that both sides have, for as long as either has them.
+func (c *comparison) mirrorDirectories() {
+	for _, d := range c.source.Directories {
+		if _, copied := c.copy.directory(d.Path); copied || c.history.Mirrored.HasDirectory(d.Path) {
+			c.mirrored.AddDirectory(d.Path)
+		}
+	}
+	for _, d := range c.copy.Directories {
+		if c.history.Mirrored.HasDirectory(d.Path) {
+			c.mirrored.AddDirectory(d.Path)
+		}
+	}
 }
 
 func (c *comparison) skip(s Skip) {

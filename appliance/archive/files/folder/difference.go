@@ -77,6 +77,12 @@ type Difference struct {
 	Extra   Group `json:"extra,omitzero"`
 	Litter  Group `json:"litter,omitzero"`
 
+	// Drift is known only of a copy that has every file, and that a policy refreshes.
+	Drift Drift `json:"drift,omitzero"`
+	// SourceRevision is the attributes_revision of the source's tree, and SourceListedAt when the source had last been listed.
+	SourceRevision string    `json:"source_revision,omitempty"`
+	SourceListedAt time.Time `json:"source_listed_at,omitzero"`
+
 	// NewBytes are those of the missing and edited files that the copy has under no name.
 	NewBytes uint64 `json:"new_bytes,omitempty"`
 	// Alike: by digest, the source has at least half of the copy's files and bytes.

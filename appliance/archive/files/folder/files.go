@@ -55,10 +55,18 @@ const (
 // Skip is an entry that its daemon cannot copy.
 type Skip struct{ Path, Why string }
 
-// Listing is a folder without its directories. Both lists are sorted by path.
+// Dir is a directory of a folder; the top has the path "".
+type Dir struct {
+	Path string
+	Attributes
+}
+
+// Listing is a folder. Its lists are sorted by path.
 type Listing struct {
-	Files   []File
-	Skipped []Skip
+	Files       []File
+	Attributes  []Attributes // of the files
+	Directories []Dir
+	Skipped     []Skip
 	// Captured has the times of the files that are captures, by path.
 	Captured map[string]time.Time
 	// Blind: its daemon is too old to report digests.
@@ -71,6 +79,9 @@ func (l *Listing) Add(e *pb.FileEntry) {
 	switch e.GetKind() {
 	case pb.FileKind_FILE_KIND_UNCARRIED:
 		l.Skipped = append(l.Skipped, Skip{f.Path, e.GetNote()})
+		return
+	case pb.FileKind_FILE_KIND_DIRECTORY:
+		l.Directories = append(l.Directories, Dir{f.Path, AttributesOf(e)})
 		return
 	case pb.FileKind_FILE_KIND_SYMLINK:
 		f.Kind, f.Digest = Symlink, LinkDigest(e.GetLinkText())
@@ -86,7 +97,15 @@ func (l *Listing) Add(e *pb.FileEntry) {
 		}
 		l.Captured[f.Path] = e.GetMtime().AsTime()
 	}
-	l.Files = append(l.Files, f)
+	l.Files, l.Attributes = append(l.Files, f), append(l.Attributes, AttributesOf(e))
+}
+
+func (l *Listing) directory(path string) (Dir, bool) {
+	i, found := slices.BinarySearchFunc(l.Directories, path, func(d Dir, path string) int { return strings.Compare(d.Path, path) })
+	if !found {
+		return Dir{}, false
+	}
+	return l.Directories[i], true
 }
 
 // LinkDigest is the digest of a symbolic link with this text.

@@ -56,6 +56,12 @@ func (h *History) Follows(f File) bool {
 	return (h.MirrorsAll || h.Mirrored.Has(f.Path) || Contains(h.Restored, f) || Contains(h.Deleted, f)) && !h.IsEvicted(f)
 }
 
+// FollowsDirectory reports whether a directory of the copy has come from the source, and was not evicted there.
+func (h *History) FollowsDirectory(path string) bool {
+	dir := File{Path: path, Kind: Directory}
+	return h.Mirrored.HasDirectory(path) && !h.Stays(dir) && !h.MayBeEvicted(dir)
+}
+
 // PathSet holds paths by the first eight bytes of their SHA-256, sorted: a million take 8 MB.
 type PathSet []uint64
 
@@ -72,6 +78,12 @@ func (s PathSet) Has(path string) bool {
 
 // Add adds a path. Seal must follow before the set is used.
 func (s *PathSet) Add(path string) { *s = append(*s, pathKey(path)) }
+
+// HasDirectory is Has for a directory, which a file of that path does not stand for.
+func (s PathSet) HasDirectory(path string) bool { return s.Has(path + "/") }
+
+// AddDirectory is Add for a directory.
+func (s *PathSet) AddDirectory(path string) { s.Add(path + "/") }
 
 // Seal sorts the set.
 func (s *PathSet) Seal() {

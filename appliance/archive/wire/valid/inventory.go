@@ -56,6 +56,7 @@ func (c *checker) tree(m *pb.ContentTree) {
 		c.spelled("touched_last", m.TouchedLast)
 	}
 	c.hashOrEmpty("shape_revision", m.ShapeRevision)
+	c.hashOrEmpty("attributes_revision", m.AttributesRevision)
 	c.time("attributes_unknown_before", m.AttributesUnknownBefore)
 	optional(c, "disks", m.Disks, (*checker).disks)
 	optional(c, "group", m.Group, (*checker).fileGroup)
@@ -113,6 +114,7 @@ func (c *checker) summary(m *pb.ResourceSummary) {
 	c.sizes("trackers", m.Trackers, 1, archive.MaxHostBytes)
 	known(c, "privacy", m.Privacy, pb.Privacy_name)
 	optional(c, "selection", m.Selection, (*checker).indices)
+	c.hashOrEmpty("attributes_revision", m.AttributesRevision)
 	optional(c, "footprint", m.Footprint, (*checker).footprint)
 }
 

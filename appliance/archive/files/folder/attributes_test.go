@@ -1,4 +1,4 @@
-package preflight
+package folder
 
 import "testing"
 
@@ -17,7 +17,7 @@ func TestRoundedTimesAreNoChange(t *testing.T) {
 		"a millisecond later":         {even + 1_568_000, even + 1_567_000, true, true},
 		"another day of the 1970s":    {1e6, 200_000_000e6, true, true},
 	} {
-		if got := timesDiffer(c.source, c.target, c.keepsModes); got != c.differ {
+		if got := TimesDiffer(c.source, c.target, c.keepsModes); got != c.differ {
 			t.Errorf("%s: differ is %v", name, got)
 		}
 	}
