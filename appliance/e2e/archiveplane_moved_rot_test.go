@@ -102,3 +102,37 @@ func TestRotInARenamedSourceIsRepaired(t *testing.T) {
 	}
 	r.listed("system_trouble", r.from.ID.String(), false)
 }
+
+func TestRotInASmallMovedFileIsHeld(t *testing.T) {
+	t.Parallel()
+	for _, into := range []string{"notes/2026", "trips/2026"} {
+		t.Run(into, func(t *testing.T) {
+			r := newSharedFolderRig(t)
+			r.from.fill("notes", 20)
+			r.from.fill("notes/new", 5)
+			r.from.fill("trips", 2)
+			must(t, os.Chtimes(r.from.at("notes/new/01.jpg"), time.Time{}, time.Unix(1_700_000_000, 123_456_000)))
+			r.keeps(refreshing)
+			r.plans("notes met", "trips met")
+			r.whileStopped(func() {
+				r.from.retag(t, "notes/new/01.jpg")
+				r.rename(r.from, "notes/new", into)
+			})
+			r.plans(`is held: "`+into+`/01.jpg" has the size and modification time that "notes/new/01.jpg" had`, "trips met")
+		})
+	}
+}
+
+func TestRotInAFolderMovedIntoAnotherIsHeld(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("photos", 3)
+	r.from.fill("trips", 2)
+	r.from.put("photos/new.jpg", strings.Repeat("raw", 10_000))
+	r.keeps(refreshing)
+	r.plans("photos met", "trips met")
+	r.whileStopped(func() {
+		r.from.retag(t, "photos/new.jpg")
+		r.rename(r.from, "photos", "trips/photos")
+	})
+	r.plans(`is held: "trips/photos/new.jpg" has the size and modification time that "photos/new.jpg" had`, "photos ")
+}

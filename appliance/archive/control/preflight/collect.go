@@ -105,6 +105,9 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if err := p.findLastCopies(ctx, f); err != nil {
 		return f, nil, err
 	}
+	if err := p.findAlteredArrivals(ctx, f); err != nil {
+		return f, nil, err
+	}
 	return f, nil, p.findMovedAway(ctx, f)
 }
 

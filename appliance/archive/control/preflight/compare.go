@@ -29,6 +29,8 @@ type comparison struct {
 	replaced map[[32]byte]bool
 	// alteredAway are the removed files that other folders of the source seem to have with other bytes.
 	alteredAway []Alteration
+	// alteredHere are the new files that the copies of vanished folders seem to have with other bytes.
+	alteredHere []Alteration
 	local       archive.IndexSet // of the source: what the target takes from its own files
 	deferred    uint64           // gone files that are left for the next job
 

@@ -86,7 +86,7 @@ func (p *collector) findMovedAway(ctx context.Context, f *Facts) error {
 		return nil
 	}
 	few := len(c.unexplained) <= fewGone && len(c.unexplained)*10 < len(c.tree.Files)
-	if few && !slices.ContainsFunc(c.gone, c.mayBeAltered) {
+	if few && !slices.ContainsFunc(c.gone, c.worthASearch) {
 		return nil
 	}
 	ids, unselected, err := p.changedLately(ctx, f)

@@ -314,3 +314,17 @@ func selectHeldFor(tx store.Reader, resourceID string) ([]string, error) {
 		FROM archive_held_refreshes h CROSS JOIN archive_previews p USING (preview_no), json_each(p.summary, '$.baseline.altered') a
 		WHERE h.resource_id = ? AND a.value ->> 'folder' IS NOT NULL`, resourceID)
 }
+
+// orphan is a policy's copy of a folder that its source no longer lists.
+type orphan struct{ resourceID, name string }
+
+func selectOrphans(tx store.Reader, sourceNo, targetNo int64) ([]orphan, error) {
+	return store.All(tx, func(row *store.Row) (o orphan, err error) {
+		err = row.Scan(&o.resourceID, &o.name)
+		return o, err
+	}, `SELECT DISTINCT k.resource_id, k.name FROM archive_comparisons c
+		CROSS JOIN daemon_resources k ON k.daemon_no = c.copy_daemon_no AND k.resource_id = c.copy_resource_id AND k.absent = 0
+		WHERE c.daemon_no = ? AND c.copy_daemon_no = ? AND c.policy_no <> 0 AND c.job_no = 0 AND NOT EXISTS (SELECT 1 FROM daemon_resources r
+			WHERE r.daemon_no = c.daemon_no AND r.resource_id = c.resource_id AND r.absent = 0)
+		ORDER BY k.resource_id`, sourceNo, targetNo)
+}
