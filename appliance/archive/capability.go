@@ -38,7 +38,7 @@ const (
 const CapTorrentState = "backend.torrent_state"
 
 var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteSyncthing, CapRouteProvisioning, CapSparse, CapDisks, CapUndoRefresh,
-	CapAccept, CapExtendSelection, CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
+	CapDestination, CapAccept, CapExtendSelection, CapRouteDirect, CapRouteRelayed, CapRouteAutomatic, CapRouteLimits, CapScrub, CapReadState, CapRepairInPlace,
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
@@ -53,6 +53,9 @@ const CapVersions = "content.versions"
 
 // CapAttributes says that lists show a change of directories, modes, owners, times or hard links, and that versions have those.
 const CapAttributes = "content.attributes"
+
+// CapDestination says that a daemon creates content roots on request, in a directory that its configuration sets aside for them.
+const CapDestination = "content.destination"
 
 // CapSplitPool says that a content root is a pool which refuses links between its disks.
 const CapSplitPool = "content.split_pool"

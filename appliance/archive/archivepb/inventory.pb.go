@@ -1999,7 +1999,10 @@ type InventoryQuery struct {
 	// None, or one for each of resource_ids: what to look for on disk. Only for a client that announces inventory.trace.
 	Footprints []*Footprint `protobuf:"bytes,50,rep,name=footprints,proto3" json:"footprints,omitempty"`
 	// For VERSIONS only: the file or directory to list, as in FileEntry; empty for the whole folder.
-	Path          string `protobuf:"bytes,60,opt,name=path,proto3" json:"path,omitempty"`
+	Path string `protobuf:"bytes,60,opt,name=path,proto3" json:"path,omitempty"`
+	// For STORAGE only: a content root that the client is to create in its destination, unless it has one of that ID. A later answer
+	// lists it. Only for a client that announces content.destination.
+	CreateRoot    *RootRequest `protobuf:"bytes,70,opt,name=create_root,json=createRoot,proto3" json:"create_root,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2111,6 +2114,78 @@ func (x *InventoryQuery) GetPath() string {
 	return ""
 }
 
+func (x *InventoryQuery) GetCreateRoot() *RootRequest {
+	if x != nil {
+		return x.CreateRoot
+	}
+	return nil
+}
+
+// RootRequest asks for a content root at MACHINE/DIRECTORY in the client's destination. The client may choose another free name for
+// the directory.
+type RootRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 to 63 bytes.
+	RootId string `protobuf:"bytes,1,opt,name=root_id,json=rootId,proto3" json:"root_id,omitempty"`
+	// One path component of 1 to 255 bytes.
+	Machine string `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
+	// Likewise.
+	Directory     string `protobuf:"bytes,3,opt,name=directory,proto3" json:"directory,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RootRequest) Reset() {
+	*x = RootRequest{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RootRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RootRequest) ProtoMessage() {}
+
+func (x *RootRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RootRequest.ProtoReflect.Descriptor instead.
+func (*RootRequest) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *RootRequest) GetRootId() string {
+	if x != nil {
+		return x.RootId
+	}
+	return ""
+}
+
+func (x *RootRequest) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *RootRequest) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
 // ResourceFilter selects resources. An empty field selects all.
 type ResourceFilter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2130,7 +2205,7 @@ type ResourceFilter struct {
 
 func (x *ResourceFilter) Reset() {
 	*x = ResourceFilter{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2217,7 @@ func (x *ResourceFilter) String() string {
 func (*ResourceFilter) ProtoMessage() {}
 
 func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2230,7 @@ func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceFilter.ProtoReflect.Descriptor instead.
 func (*ResourceFilter) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResourceFilter) GetText() string {
@@ -2236,7 +2311,7 @@ type InventoryChunk struct {
 
 func (x *InventoryChunk) Reset() {
 	*x = InventoryChunk{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2248,7 +2323,7 @@ func (x *InventoryChunk) String() string {
 func (*InventoryChunk) ProtoMessage() {}
 
 func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2261,7 +2336,7 @@ func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryChunk.ProtoReflect.Descriptor instead.
 func (*InventoryChunk) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *InventoryChunk) GetQueryId() string {
@@ -2461,7 +2536,7 @@ type Unhashed struct {
 
 func (x *Unhashed) Reset() {
 	*x = Unhashed{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2473,7 +2548,7 @@ func (x *Unhashed) String() string {
 func (*Unhashed) ProtoMessage() {}
 
 func (x *Unhashed) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2486,7 +2561,7 @@ func (x *Unhashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unhashed.ProtoReflect.Descriptor instead.
 func (*Unhashed) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Unhashed) GetCount() uint32 {
@@ -2522,7 +2597,7 @@ type UnhashedResource struct {
 
 func (x *UnhashedResource) Reset() {
 	*x = UnhashedResource{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2534,7 +2609,7 @@ func (x *UnhashedResource) String() string {
 func (*UnhashedResource) ProtoMessage() {}
 
 func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2547,7 +2622,7 @@ func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhashedResource.ProtoReflect.Descriptor instead.
 func (*UnhashedResource) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UnhashedResource) GetResourceId() string {
@@ -2596,7 +2671,7 @@ type ResourceList struct {
 
 func (x *ResourceList) Reset() {
 	*x = ResourceList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +2683,7 @@ func (x *ResourceList) String() string {
 func (*ResourceList) ProtoMessage() {}
 
 func (x *ResourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +2696,7 @@ func (x *ResourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceList.ProtoReflect.Descriptor instead.
 func (*ResourceList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ResourceList) GetEntries() []*ResourceSummary {
@@ -2646,7 +2721,7 @@ type ContentTreePart struct {
 
 func (x *ContentTreePart) Reset() {
 	*x = ContentTreePart{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2733,7 @@ func (x *ContentTreePart) String() string {
 func (*ContentTreePart) ProtoMessage() {}
 
 func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2746,7 @@ func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTreePart.ProtoReflect.Descriptor instead.
 func (*ContentTreePart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ContentTreePart) GetHeader() *ContentTree {
@@ -2706,7 +2781,7 @@ type JobCursorList struct {
 
 func (x *JobCursorList) Reset() {
 	*x = JobCursorList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2718,7 +2793,7 @@ func (x *JobCursorList) String() string {
 func (*JobCursorList) ProtoMessage() {}
 
 func (x *JobCursorList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2731,7 +2806,7 @@ func (x *JobCursorList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCursorList.ProtoReflect.Descriptor instead.
 func (*JobCursorList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JobCursorList) GetEntries() []*JobCursor {
@@ -2752,7 +2827,7 @@ type RouteSnapshotList struct {
 
 func (x *RouteSnapshotList) Reset() {
 	*x = RouteSnapshotList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +2839,7 @@ func (x *RouteSnapshotList) String() string {
 func (*RouteSnapshotList) ProtoMessage() {}
 
 func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +2852,7 @@ func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSnapshotList.ProtoReflect.Descriptor instead.
 func (*RouteSnapshotList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RouteSnapshotList) GetEntries() []*RouteSnapshot {
@@ -2798,7 +2873,7 @@ type StorageList struct {
 
 func (x *StorageList) Reset() {
 	*x = StorageList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2810,7 +2885,7 @@ func (x *StorageList) String() string {
 func (*StorageList) ProtoMessage() {}
 
 func (x *StorageList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2823,7 +2898,7 @@ func (x *StorageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageList.ProtoReflect.Descriptor instead.
 func (*StorageList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{23}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StorageList) GetEntries() []*StorageEntry {
@@ -3034,7 +3109,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"fixedGroup\x12\x1f\n" +
 	"\vkeeps_modes\x18\a \x01(\bR\n" +
 	"keepsModes\x12)\n" +
-	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\x84\x04\n" +
+	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xc6\x04\n" +
 	"\x0eInventoryQuery\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x128\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\".archive_control.v1.InventoryScopeR\x05scope\x12>\n" +
@@ -3049,7 +3124,13 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"footprints\x182 \x03(\v2\x1d.archive_control.v1.FootprintR\n" +
 	"footprints\x12\x12\n" +
-	"\x04path\x18< \x01(\tR\x04pathJ\x06\b\x84\a\x10\xe8\a\"\xf2\x01\n" +
+	"\x04path\x18< \x01(\tR\x04path\x12@\n" +
+	"\vcreate_root\x18F \x01(\v2\x1f.archive_control.v1.RootRequestR\n" +
+	"createRootJ\x06\b\x84\a\x10\xe8\a\"f\n" +
+	"\vRootRequest\x12\x17\n" +
+	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x18\n" +
+	"\amachine\x18\x02 \x01(\tR\amachine\x12\x1c\n" +
+	"\tdirectory\x18\x03 \x01(\tR\tdirectoryJ\x06\b\x84\a\x10\xe8\a\"\xf2\x01\n" +
 	"\x0eResourceFilter\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x1e\n" +
 	"\n" +
@@ -3127,7 +3208,7 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(Privacy)(0),                  // 0: archive_control.v1.Privacy
 	(ReadState)(0),                // 1: archive_control.v1.ReadState
@@ -3146,95 +3227,97 @@ var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*StorageEntry)(nil),          // 14: archive_control.v1.StorageEntry
 	(*Publishing)(nil),            // 15: archive_control.v1.Publishing
 	(*InventoryQuery)(nil),        // 16: archive_control.v1.InventoryQuery
-	(*ResourceFilter)(nil),        // 17: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 18: archive_control.v1.InventoryChunk
-	(*Unhashed)(nil),              // 19: archive_control.v1.Unhashed
-	(*UnhashedResource)(nil),      // 20: archive_control.v1.UnhashedResource
-	(*ResourceList)(nil),          // 21: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 22: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 23: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 24: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 25: archive_control.v1.StorageList
-	(FileKind)(0),                 // 26: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 27: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 28: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 29: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 30: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 31: archive_control.v1.BackendState
-	(*GroupMember)(nil),           // 32: archive_control.v1.GroupMember
-	(*IndexSet)(nil),              // 33: archive_control.v1.IndexSet
-	(*ShareLimits)(nil),           // 34: archive_control.v1.ShareLimits
-	(Reread)(0),                   // 35: archive_control.v1.Reread
-	(RootKind)(0),                 // 36: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 37: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 38: archive_control.v1.ErrorDetail
-	(InventoryScope)(0),           // 39: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 40: archive_control.v1.InventoryPurpose
-	(*ResourceIdentity)(nil),      // 41: archive_control.v1.ResourceIdentity
-	(*VersionList)(nil),           // 42: archive_control.v1.VersionList
-	(*JobCursor)(nil),             // 43: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 44: archive_control.v1.RouteSnapshot
+	(*RootRequest)(nil),           // 17: archive_control.v1.RootRequest
+	(*ResourceFilter)(nil),        // 18: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 19: archive_control.v1.InventoryChunk
+	(*Unhashed)(nil),              // 20: archive_control.v1.Unhashed
+	(*UnhashedResource)(nil),      // 21: archive_control.v1.UnhashedResource
+	(*ResourceList)(nil),          // 22: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 23: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 24: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 25: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 26: archive_control.v1.StorageList
+	(FileKind)(0),                 // 27: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 29: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 30: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 31: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 32: archive_control.v1.BackendState
+	(*GroupMember)(nil),           // 33: archive_control.v1.GroupMember
+	(*IndexSet)(nil),              // 34: archive_control.v1.IndexSet
+	(*ShareLimits)(nil),           // 35: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 36: archive_control.v1.Reread
+	(RootKind)(0),                 // 37: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 38: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 39: archive_control.v1.ErrorDetail
+	(InventoryScope)(0),           // 40: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 41: archive_control.v1.InventoryPurpose
+	(*ResourceIdentity)(nil),      // 42: archive_control.v1.ResourceIdentity
+	(*VersionList)(nil),           // 43: archive_control.v1.VersionList
+	(*JobCursor)(nil),             // 44: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 45: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	26, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	27, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	28, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	29, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
-	30, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	27, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	28, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	29, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	30, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	31, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
 	6,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
 	2,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
 	7,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
 	8,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	31, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	32, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
 	5,  // 10: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
 	4,  // 11: archive_control.v1.ContentTree.disks:type_name -> archive_control.v1.Disks
-	27, // 12: archive_control.v1.ContentTree.attributes_unknown_before:type_name -> google.protobuf.Timestamp
-	32, // 13: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
-	33, // 14: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
-	30, // 15: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	31, // 16: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	27, // 17: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	34, // 18: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	28, // 12: archive_control.v1.ContentTree.attributes_unknown_before:type_name -> google.protobuf.Timestamp
+	33, // 13: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
+	34, // 14: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
+	31, // 15: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	32, // 16: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	28, // 17: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	35, // 18: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
 	12, // 19: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
 	1,  // 20: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
-	27, // 21: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
+	28, // 21: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
 	0,  // 22: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
-	33, // 23: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
+	34, // 23: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
 	10, // 24: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
-	35, // 25: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	35, // 26: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	36, // 27: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	37, // 28: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	38, // 29: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	36, // 25: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	36, // 26: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	37, // 27: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	38, // 28: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	39, // 29: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
 	15, // 30: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
 	13, // 31: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	39, // 32: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	40, // 33: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	17, // 34: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	40, // 32: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	41, // 33: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	18, // 34: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
 	10, // 35: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
-	31, // 36: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	41, // 37: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	38, // 38: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	19, // 39: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	11, // 40: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
-	21, // 41: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	22, // 42: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	23, // 43: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	24, // 44: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	25, // 45: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	42, // 46: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
-	20, // 47: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	9,  // 48: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	3,  // 49: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	2,  // 50: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	43, // 51: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	44, // 52: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	14, // 53: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	17, // 36: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
+	32, // 37: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	42, // 38: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	39, // 39: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	20, // 40: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	11, // 41: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	22, // 42: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	23, // 43: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	24, // 44: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	25, // 45: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	26, // 46: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	43, // 47: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
+	21, // 48: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	9,  // 49: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	3,  // 50: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	2,  // 51: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	44, // 52: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	45, // 53: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	14, // 54: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	55, // [55:55] is the sub-list for method output_type
+	55, // [55:55] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -3247,7 +3330,7 @@ func file_archive_control_v1_inventory_proto_init() {
 	file_archive_control_v1_job_proto_init()
 	file_archive_control_v1_route_proto_init()
 	file_archive_control_v1_versions_proto_init()
-	file_archive_control_v1_inventory_proto_msgTypes[16].OneofWrappers = []any{
+	file_archive_control_v1_inventory_proto_msgTypes[17].OneofWrappers = []any{
 		(*InventoryChunk_Resources)(nil),
 		(*InventoryChunk_ContentTree)(nil),
 		(*InventoryChunk_Jobs)(nil),
@@ -3261,7 +3344,7 @@ func file_archive_control_v1_inventory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -164,6 +164,14 @@ func (c *checker) inventoryQuery(m *pb.InventoryQuery) {
 	c.hashOrEmpty("expected_content_revision", m.ExpectedContentRevision)
 	c.must(len(m.Footprints) == 0 || len(m.Footprints) == len(m.ResourceIds), "footprints", "must be empty or have one element for each resource")
 	each(c, "footprints", m.Footprints, (*checker).footprint)
+	c.must(m.CreateRoot == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE, "create_root", "must be set for STORAGE only")
+	optional(c, "create_root", m.CreateRoot, (*checker).rootRequest)
+}
+
+func (c *checker) rootRequest(m *pb.RootRequest) {
+	c.size("root_id", m.RootId, 1, 63)
+	c.size("machine", m.Machine, 1, 255)
+	c.size("directory", m.Directory, 1, 255)
 }
 
 // ResourceFilter checks a filter.

@@ -112,6 +112,8 @@ func Message(m proto.Message) error {
 		return InventoryChunk(m)
 	case *pb.ResourceList:
 		return ResourceList(m)
+	case *pb.RootRequest:
+		return run(m, (*checker).rootRequest)
 	case *pb.Footprint:
 		return run(m, (*checker).footprint)
 	case *pb.Unhashed:

@@ -26,6 +26,8 @@ func torrentStateSamples() map[string]proto.Message {
 		"changed resource": &pb.ResourceSummary{Resource: resource, ReadState: pb.ReadState_READ_STATE_CHANGED, ChangedPath: "a/b", ChangeId: 7,
 			NewestMtime: &timestamppb.Timestamp{Seconds: 1e9}},
 		"resource with a footprint": &pb.ResourceSummary{Resource: resource, Footprint: footprint, AttributesRevision: validtest.Hash(28)},
+		"query that creates a root": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, PageSize: 1,
+			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, CreateRoot: &pb.RootRequest{RootId: "desk.docs", Machine: "desk", Directory: "docs"}},
 		"query for traces": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, PageSize: 1,
 			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING, ResourceIds: []string{"tree:1"}, Footprints: []*pb.Footprint{footprint}},
 		"traces": &pb.InventoryChunk{QueryId: validtest.UUID(8), CommandId: validtest.UUID(1), SnapshotId: validtest.UUID(32), Revision: 4, LastChunk: true,
