@@ -40,6 +40,8 @@ type Config struct {
 	TokenFile string `toml:"token_file"`
 	// AllowPlain permits ws:// to another machine.
 	AllowPlain bool `toml:"allow_plain"`
+	// Destination is a directory in which the server may have content roots created, one for each directory that is backed up to it.
+	Destination string `toml:"destination"`
 
 	TLS     TLS     `toml:"tls"`
 	Listen  Listen  `toml:"listen"`
@@ -263,6 +265,7 @@ func (c *Config) resolve(dir string) []config.Problem {
 	}
 	resolve("data_dir", &c.DataDir)
 	resolve("token_file", &c.TokenFile)
+	resolve("destination", &c.Destination)
 	resolve("tls.ca_file", &c.TLS.CAFile)
 	resolve("backend.password_file", &c.Backend.PasswordFile)
 	resolve("backend.api_key_file", &c.Backend.APIKeyFile)

@@ -48,6 +48,7 @@ func TestRenderedFileLoads(t *testing.T) {
 func TestRenderNamesEveryKey(t *testing.T) {
 	e := full()
 	e.Client.Paths = []daemonconfig.PathMap{{Client: "/downloads", Local: "/srv/media"}}
+	e.Destination = "/mnt/backup"
 	text := string(daemonconfig.Render(e))
 	var walk func(reflect.Type)
 	walk = func(typ reflect.Type) {

@@ -10,6 +10,7 @@ import (
 type Example struct {
 	Control, ClientID, Name, Role, DataDir, TokenFile string
 	CAFile, CertificateSHA256, ServerName             string
+	Destination                                       string
 	AllowPlain                                        bool
 	Client                                            Backend // without a kind: a directory
 	Roots                                             []Root
@@ -42,6 +43,12 @@ func Render(e Example) []byte {
 	line("data_dir = %q", e.DataDir)
 	line("# File with the token that all daemons share; mode 0600.")
 	line("token_file = %q", e.TokenFile)
+	line("# Directory that takes backups: the server may have a content root created at MACHINE/DIRECTORY in it for each.")
+	if e.Destination == "" {
+		line("# destination = \"/mnt/backup\"")
+	} else {
+		line("destination = %q", e.Destination)
+	}
 	line("")
 	line("[tls]")
 	line("# PEM file of roots to trust instead of the system's; empty: the system's.")

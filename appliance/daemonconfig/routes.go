@@ -79,15 +79,19 @@ func (r Root) Within(content Root) bool {
 	return content.Kind == Content && (r.Kind == Outbox || r.Kind == Receive) && filepath.Clean(r.Path) == ownPlace(content, r.Kind)
 }
 
-// WithDefaultRoots adds the receive and outbox roots that the role needs and the example lacks, within the first content root.
+// WithDefaultRoots adds the receive and outbox roots that the role needs and the example lacks, within the destination or
+// else the first content root.
 func (e Example) WithDefaultRoots() Example {
-	first := slices.IndexFunc(e.Roots, func(r Root) bool { return r.Kind == Content })
+	home := destinationRoot(e.Destination)
+	if first := slices.IndexFunc(e.Roots, func(r Root) bool { return r.Kind == Content }); first >= 0 && e.Destination == "" {
+		home = e.Roots[first]
+	}
 	for _, need := range []struct {
 		kind   RootKind
 		unless string
 	}{{Receive, "source"}, {Outbox, "target"}} {
-		if first >= 0 && e.Role != need.unless && !slices.ContainsFunc(e.Roots, func(r Root) bool { return r.Kind == need.kind }) {
-			e.Roots = append(slices.Clip(e.Roots), Root{ID: string(need.kind), Kind: need.kind, Path: ownPlace(e.Roots[first], need.kind)})
+		if home.Path != "" && e.Role != need.unless && !slices.ContainsFunc(e.Roots, func(r Root) bool { return r.Kind == need.kind }) {
+			e.Roots = append(slices.Clip(e.Roots), Root{ID: string(need.kind), Kind: need.kind, Path: ownPlace(home, need.kind)})
 		}
 	}
 	return e

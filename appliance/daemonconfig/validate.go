@@ -62,6 +62,7 @@ func (c *Config) problems() []config.Problem {
 	}
 	v.listen(c.Listen)
 	v.roots(c)
+	v.destination(c)
 	v.sshKeys(c.SSHKeys)
 	return v.all
 }
@@ -161,7 +162,7 @@ func (v *validator) roots(c *Config) {
 			}
 		}
 	}
-	if kinds[Content] == 0 {
+	if kinds[Content] == 0 && c.Destination == "" {
 		v.add("root", "at least one root of kind content is needed")
 	}
 	if c.Role != "target" && kinds[Outbox] == 0 {

@@ -26,13 +26,20 @@ type Accepted struct {
 // Accept makes a configured root this daemon's: one whose disk was moved here, or one that has lost its owner file, together with
 // the outbox and receive roots within it. A root that is this daemon's already stays as it is. An empty directory without an
 // owner file may be a mount point, and is refused unless empty is set; so is always the directory of another root. Then nothing
-// is written. NotFound when no root of that id is configured.
+// is written. NotFound when no root of that id is configured. daemonconfig.DestinationID stands for all roots in the destination.
 func Accept(c *daemonconfig.Config, id string, empty bool) (Accepted, error) {
-	i := slices.IndexFunc(c.Roots, func(r daemonconfig.Root) bool { return r.ID == id })
+	if id == daemonconfig.DestinationID && c.Destination != "" {
+		return acceptDestination(c, empty)
+	}
+	roots := c.Roots
+	if known, err := readKnown(c.DataDir); err == nil { // the configured roots need no data directory
+		roots = known.allRoots(c)
+	}
+	i := slices.IndexFunc(roots, func(r daemonconfig.Root) bool { return r.ID == id })
 	if i < 0 {
 		return Accepted{}, fault.New(fault.NotFound, "the configuration has no root %q", id)
 	}
-	r := c.Roots[i]
+	r := roots[i]
 	was, err := accept(c, r, empty)
 	if err != nil {
 		return Accepted{}, err

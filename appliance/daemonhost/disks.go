@@ -40,7 +40,7 @@ func (r *roots) pin() (unpin func()) {
 	}
 }
 
-// watchDisks reports a disk that goes away, until ctx ends or one is back. All that works on roots must then be built anew, as after
+// watchDisks reports a disk that goes away, until ctx ends, one is back or the destination has a new root. All that works on roots must then be built anew, as after
 // a restart, so that nothing which was measured or remembered of the earlier mount is used on this one.
 func (h *Host) watchDisks(ctx context.Context) (back bool) {
 	mounts, stop := watchMounts()
@@ -64,6 +64,9 @@ func (h *Host) watchDisks(ctx context.Context) (back bool) {
 		select {
 		case <-mounts:
 		case <-h.diskDoubt:
+		case <-h.newRoots:
+			timer.Stop()
+			return true
 		case <-timer.C():
 		case <-ctx.Done():
 		}
@@ -82,11 +85,11 @@ func (h *Host) checkDisks(ctx context.Context) (back bool, problem error) {
 			continue
 		}
 		err := h.tryRoot(ctx, o)
-		if err == nil {
+		if err == nil || h.roots.inDestination[o.ID] != "" && h.destinationChanged() {
 			return true, nil
 		}
 		// A root within one that is away is no news, and would take from the room that the remedy has in a heartbeat.
-		if !slices.ContainsFunc(h.roots.list, func(outer opened) bool { return o.Within(outer.Root) && h.roots.wentAway(outer) }) {
+		if !slices.ContainsFunc(h.roots.list, func(outer opened) bool { return h.goesWith(o, outer) && h.roots.wentAway(outer) }) {
 			problems = append(problems, err)
 		}
 	}
@@ -94,6 +97,13 @@ func (h *Host) checkDisks(ctx context.Context) (back bool, problem error) {
 		return false, nil
 	}
 	return false, errors.New(archive.JoinRootProblems(problems, valid.MaxDetailValue))
+}
+
+// goesWith reports a root that is away whenever the other one is.
+func (h *Host) goesWith(o, other opened) bool {
+	marker, _ := h.o.Config.DestinationMarker()
+	inDestination := h.o.Config.InDestination(o.Root) || h.roots.inDestination[o.ID] != ""
+	return o.Within(other.Root) || inDestination && other.Root == marker && o.Root != marker
 }
 
 // tryRoot says why a root that was away cannot be used yet. It writes only to the disk that the root was on.

@@ -71,6 +71,8 @@ type Host struct {
 	fatal  chan error
 
 	diskDoubt chan struct{} // has the disks checked now
+	newRoots  chan struct{} // the destination has roots that the engine lacks
+	creating  sync.Mutex    // a root in the destination
 
 	// What follows is built anew when a disk is back. The status socket reads it under rebuilding.
 	rebuilding sync.RWMutex
@@ -89,6 +91,7 @@ func New(ctx context.Context, o Options) (*Host, error) {
 		o.Clock = clock.System()
 	}
 	h := &Host{o: o, log: o.Log, rsync: newRsync(o.Config), fatal: make(chan error, 1), diskDoubt: make(chan struct{}, 1)}
+	h.newRoots = make(chan struct{}, 1)
 	if o.QuietWith == nil {
 		h.o.QuietWith = o.Clock // file times come from the machine's clock, right or wrong
 	}
@@ -147,9 +150,13 @@ func (h *Host) build(ctx context.Context, again bool) (err error) {
 	}
 	h.scrubs = h.scrubber(h.content.Backend)
 	list, shares := h.roots.engineRoots()
+	var createRoot func(*pb.RootRequest) error
+	if c.Destination != "" {
+		createRoot = h.createRoot
+	}
 	h.engine, err = daemon.New(ctx, daemon.Options{Name: c.Name, Software: "signalbox/" + h.o.Version, Role: roles[c.Role], Capabilities: capabilities,
 		Store: h.db, Dialer: dialer, Steps: diskSteps{h.worker(h.content.Backend, publish), h}, Inventory: h.content.inventory, Scrubs: h.scrubs, Roots: list,
-		Routes: h.routeKinds(list, shares), Devices: h.roots.devices,
+		Routes: h.routeKinds(list, shares), Devices: h.roots.devices, CreateRoot: createRoot,
 		Workers: daemon.Workers{TransfersPerRoot: c.Work.TransfersPerRoot, VerifiesPerRoot: c.Work.VerifiesPerRoot}, Clock: h.o.Clock,
 		CannotStart: h.cannotStart, Client: h.content.client, Publishing: publish, Notify: h.notice, Hooks: h.o.Hooks})
 	if err == nil && (again || h.roots.absent != nil) {
@@ -182,7 +189,7 @@ func (h *Host) backend() (*plain.Backend, error) {
 	if depth == 0 {
 		depth = -1 // only the root itself
 	}
-	o := plain.Options{Cache: h.hashCache(), Clock: h.o.QuietWith, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
+	o := plain.Options{MayBeEmpty: c.Destination != "", Cache: h.hashCache(), Clock: h.o.QuietWith, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
 		SearchDepth: depth, CheckOpenFiles: c.Backend.CheckOpenFiles, Verify: verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}}
 	for _, r := range h.roots.list {
 		if r.Kind == daemonconfig.Content {
@@ -310,7 +317,7 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var err error
-	if h.status, err = serveStatus(ctx, filepath.Join(h.o.Config.DataDir, SocketFile), h.readStatus); err != nil {
+	if h.status, err = serveStatus(ctx, filepath.Join(h.o.Config.DataDir, SocketFile), h.readStatus, func() { cancel(nil) }); err != nil {
 		return err
 	}
 	defer h.status.close()
@@ -351,7 +358,7 @@ func (h *Host) runEngines(ctx context.Context) error {
 		if err != nil || !back || ctx.Err() != nil {
 			return err
 		}
-		h.log.Info().Msg("a disk is back")
+		h.log.Info().Msg("a disk is back, or the roots have changed")
 		if err := h.rebuild(context.WithoutCancel(ctx)); err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ func inspectRoots(ctx context.Context, c *daemonconfig.Config, known *knownRoots
 	defer all.close()
 	writable := map[daemonconfig.RootKind][]opened{}
 	sound := true
-	for _, r := range c.Roots {
+	for _, r := range known.allRoots(c) {
 		f := Finding{Subject: string(r.Kind) + " root " + r.ID}
 		dir, err := openRoot(c, r, nil)
 		if err == nil {
@@ -41,7 +41,7 @@ func inspectRoots(ctx context.Context, c *daemonconfig.Config, known *knownRoots
 	if !sound {
 		return out
 	}
-	if c.Role != "source" && len(writable[daemonconfig.Content]) == 0 {
+	if c.Role != "source" && c.Destination == "" && len(writable[daemonconfig.Content]) == 0 {
 		return append(out, Finding{Subject: "role", Text: `no content root is writable, so nothing can be copied here; let the daemon write to one, or set role = "source"`})
 	}
 	return append(out, testJobs(ctx, c, writable)...)

@@ -18,9 +18,10 @@ import (
 
 // The files of the data directory that hold knownRoots.
 const (
-	rootsFile    = "roots.json"
-	unmarkedFile = "roots-unmarked.json"
-	volumesFile  = "roots-volumes.json"
+	rootsFile       = "roots.json"
+	unmarkedFile    = "roots-unmarked.json"
+	volumesFile     = "roots-volumes.json"
+	destinationFile = "roots-destination.json"
 )
 
 // knownRoots are the roots that this daemon has used. One of them that lacks its owner file is most likely an empty mount point.
@@ -30,11 +31,13 @@ type knownRoots struct {
 	unmarked map[string]string
 	// volumes are the disks of the roots, by ID.
 	volumes map[string]knownVolume
+	// inDestination are the paths of the roots below the destination, by ID.
+	inDestination map[string]string
 }
 
 func readKnown(dataDir string) (*knownRoots, error) {
 	k := &knownRoots{volumes: map[string]knownVolume{}}
-	for name, into := range map[string]any{rootsFile: &k.ids, unmarkedFile: &k.unmarked, volumesFile: &k.volumes} {
+	for name, into := range map[string]any{rootsFile: &k.ids, unmarkedFile: &k.unmarked, volumesFile: &k.volumes, destinationFile: &k.inDestination} {
 		text, err := os.ReadFile(filepath.Join(dataDir, name))
 		if err == nil {
 			err = json.Unmarshal(text, into)
@@ -63,7 +66,10 @@ func (k *knownRoots) write(dataDir string) error {
 	if err := store(volumesFile, k.volumes); err != nil {
 		return err
 	}
-	return store(rootsFile, k.ids)
+	if err := store(rootsFile, k.ids); err != nil || k.inDestination == nil {
+		return err
+	}
+	return store(destinationFile, k.inDestination) // last: a root that is dropped here must be known nowhere else
 }
 
 // mayLackOwner reports a root that is new, or is the read-only directory that it was.
@@ -89,6 +95,9 @@ func (k *knownRoots) claim(c *daemonconfig.Config, o opened) error {
 // reopen opens a root that this daemon has used, if it is there. With sameVolume it refuses a copy of the root on another disk.
 func (k *knownRoots) reopen(c *daemonconfig.Config, r daemonconfig.Root, hook beneath.Hook, sameVolume bool) (*beneath.Root, error) {
 	if _, err := os.Stat(r.Path); errors.Is(err, fs.ErrNotExist) {
+		if c.InDestination(r) {
+			return nil, destinationAway(c)
+		}
 		return nil, fmt.Errorf("root %s: there is no directory %s; mount its disk", r.ID, r.Path)
 	}
 	dir, err := openRoot(c, r, hook)

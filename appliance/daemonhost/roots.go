@@ -25,6 +25,8 @@ type roots struct {
 	devices daemon.Devices
 	absent  error    // why a root was away when they were opened
 	gone    sync.Map // the IDs of those that were ever found away
+
+	inDestination map[string]string // as in knownRoots
 }
 
 type opened struct {
@@ -50,7 +52,9 @@ func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook, sam
 	if err != nil {
 		return r, err
 	}
-	for _, root := range c.Roots {
+	all := known.allRoots(c)
+	r.inDestination = known.inDestination
+	for _, root := range all {
 		if slices.Contains(known.ids, root.ID) {
 			err = r.addKnown(c, known, root, hookOf(files, root.ID), sameVolumes)
 		} else {
@@ -143,6 +147,9 @@ func remedy(c *daemonconfig.Config, o opened, err error) error {
 }
 
 func acceptCommand(c *daemonconfig.Config, o opened) string {
+	if c.InDestination(o.Root) {
+		return acceptDestinationCommand(c)
+	}
 	command := "signalbox daemon accept " + o.ID
 	if empty, _ := isEmpty(o.dir); empty {
 		command += " --empty"

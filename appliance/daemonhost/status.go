@@ -221,7 +221,7 @@ type statusServer struct {
 }
 
 // serveStatus listens on a socket that only the daemon's own user may use.
-func serveStatus(ctx context.Context, path string, read func(context.Context) (Status, error)) (*statusServer, error) {
+func serveStatus(ctx context.Context, path string, read func(context.Context) (Status, error), stop func()) (*statusServer, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("status socket: %w", err)
 	}
@@ -242,6 +242,7 @@ func serveStatus(ctx context.Context, path string, read func(context.Context) (S
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(out)
 	})
+	mux.HandleFunc("POST /stop", serveStop(stop))
 	s := &statusServer{server: &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}, path: path}
 	go func() { _ = s.server.Serve(l) }()
 	return s, nil
@@ -255,19 +256,28 @@ func (s *statusServer) close() {
 // ErrNotRunning is returned by ReadStatus when no daemon listens on the socket.
 var ErrNotRunning = errors.New("the daemon is not running")
 
-// ReadStatus asks a running daemon.
-func ReadStatus(ctx context.Context, socket string) (Status, error) {
-	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true,
+func socketClient(socket string, timeout time.Duration) *http.Client {
+	return &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 		}}}
+}
+
+// notRunning judges the error of a request.
+func notRunning(socket string, err error) bool {
+	_, missing := os.Stat(socket)
+	return missing != nil || isRefused(err)
+}
+
+// ReadStatus asks a running daemon.
+func ReadStatus(ctx context.Context, socket string) (Status, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://daemon/status", nil)
 	if err != nil {
 		return Status{}, err
 	}
-	res, err := client.Do(req)
+	res, err := socketClient(socket, 10*time.Second).Do(req)
 	if err != nil {
-		if _, there := os.Stat(socket); there != nil || isRefused(err) {
+		if notRunning(socket, err) {
 			return Status{}, ErrNotRunning
 		}
 		return Status{}, err

@@ -33,6 +33,7 @@ type streams struct {
 	listener   net.Listener // nil while no route can use it, or it cannot be opened
 	stopServer context.CancelFunc
 	refused    string // why it could not be opened last
+	bound      string // the address of the last listener, also one of an earlier engine
 }
 
 // keptRoute is what stands for one route.
@@ -48,6 +49,9 @@ func (h *Host) newStreams(id uuid.UUID) (*streams, error) {
 		return nil, fmt.Errorf("key for routes: %w", err)
 	}
 	s := &streams{publicKey: publicText(key), listen: h.o.Config.Listen, log: h.log, routes: map[string]*keptRoute{}}
+	if h.streams != nil {
+		s.bound = h.streams.bound
+	}
 	s.node, err = archivestream.New(archivestream.Options{Key: key,
 		Route: func(ctx context.Context, route string) (*pb.Route, pb.ParticipantRole, error) {
 			return h.engine.Route(ctx, route)
@@ -111,7 +115,7 @@ func (s *streams) open() bool {
 	if s.listener != nil || s.listen.Address == daemonconfig.ListenOff {
 		return s.listener != nil
 	}
-	l, err := listen(s.listen)
+	l, err := s.listenAsBefore()
 	if err != nil {
 		if s.refused != err.Error() {
 			s.log.Warn().Err(err).Msg("other daemons cannot dial this one")
@@ -121,6 +125,7 @@ func (s *streams) open() bool {
 	}
 	ctx, stop := context.WithCancel(s.ctx)
 	s.listener, s.stopServer, s.refused = l, stop, ""
+	s.bound = l.Addr().String()
 	s.log.Info().Stringer("address", l.Addr()).Msg("listening for other daemons")
 	s.group.Go(func() {
 		defer stop()
@@ -134,6 +139,16 @@ func (s *streams) open() bool {
 		}
 	})
 	return true
+}
+
+// listenAsBefore keeps a port that was chosen freely, since other daemons go on dialing it for a while.
+func (s *streams) listenAsBefore() (net.Listener, error) {
+	if s.bound != "" {
+		if l, err := net.Listen("tcp", s.bound); err == nil {
+			return l, nil
+		}
+	}
+	return listen(s.listen)
 }
 
 // Drop implements daemon.Streams. The listener goes with the last route that could use it.

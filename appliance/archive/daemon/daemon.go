@@ -48,6 +48,8 @@ type Options struct {
 	Scrubs Scrubs
 	// Roots are the configured directories, for STORAGE answers.
 	Roots []Root
+	// CreateRoot creates a content root that the next Daemon has among its Roots; nil: there is no destination.
+	CreateRoot func(*pb.RootRequest) error
 	// Devices translates the device numbers in journals.
 	Devices Devices
 	// Routes are the kinds of routes that this daemon has.
@@ -152,6 +154,9 @@ func (d *Daemon) capabilities() []string {
 	}
 	if len(d.o.Routes) > 0 {
 		list = append(list, archive.CapRouteProvisioning, archive.CapRouteLimits)
+	}
+	if d.o.CreateRoot != nil {
+		list = append(list, archive.CapDestination)
 	}
 	if d.o.Scrubs != nil {
 		list = append(list, archive.CapScrub)

@@ -237,6 +237,9 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 	case pb.InventoryScope_INVENTORY_SCOPE_VERSIONS:
 		return d.versions(ctx, t.query)
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
+		if err := d.createRoot(t.query.GetCreateRoot()); err != nil {
+			return listing{}, err
+		}
 		list := d.storage(ctx)
 		return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, nil
 	}
@@ -253,6 +256,20 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 		return err
 	})
 	return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
+}
+
+// createRoot does what a query for the storage may ask for first.
+func (d *Daemon) createRoot(q *pb.RootRequest) error {
+	if q == nil {
+		return nil
+	}
+	if d.o.CreateRoot == nil {
+		return refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "this daemon has no destination")
+	}
+	if err := d.o.CreateRoot(q); err != nil {
+		return refuse(pb.ErrorCode_ERROR_CODE_WRITE_ERROR, "%s", err)
+	}
+	return nil
 }
 
 // matching filters the resources; trees tells that control accepts archive.CapTree. Those that have no identity yet are

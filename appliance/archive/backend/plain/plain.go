@@ -53,9 +53,11 @@ type Root = disk.Root
 
 // Options say what a backend works on. The directories stay the caller's, who closes them after the last call.
 type Options struct {
-	Roots    []Root
-	Metainfo *beneath.Root // nil: none
-	Library  *beneath.Root // nil: Activate only records that a resource is active
+	Roots []Root
+	// MayBeEmpty allows it to have no roots, as a destination has none before its first backup.
+	MayBeEmpty bool
+	Metainfo   *beneath.Root // nil: none
+	Library    *beneath.Root // nil: Activate only records that a resource is active
 	// LibraryMode is the mode of torrent files in the library directory; 0: 0600. They may hold private announce keys.
 	LibraryMode uint32
 	Cache       hashcache.Cache // nil: one in memory
@@ -112,7 +114,7 @@ var (
 
 // New makes a backend. It reads nothing yet.
 func New(o Options) (*Backend, error) {
-	if err := disk.CheckRoots(o.Roots); err != nil {
+	if err := disk.CheckRoots(o.Roots); err != nil && !(o.MayBeEmpty && len(o.Roots) == 0) {
 		return nil, err
 	}
 	if o.Cache == nil {
