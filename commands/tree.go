@@ -59,6 +59,7 @@ var topCommands = map[string]struct {
 	"connections": {roomsGroup, rooms.NewConnectionsCommand},
 
 	"daemon":    {archiveGroup, archive.NewDaemonCommand},
+	"folders":   {archiveGroup, archive.NewFoldersCommand},
 	"daemons":   {archiveGroup, archive.NewDaemonsCommand},
 	"inventory": {archiveGroup, archive.NewInventoryCommand},
 	"copies":    {archiveGroup, archive.NewCopiesCommand},

@@ -92,6 +92,7 @@ func webPages() []webPage {
 		{"batches list, batches queue", "/batches", nil, nil},
 		{"batches show, batches watch", "/batches", webIDAt("batches"), nil},
 		{"batches items", "/batches", webIDAt("batches"), []webFilter{state}},
+		{"folders list", "/folders", nil, nil},
 		{"policies list", "/policies", nil, nil},
 		{"policies show", "/policies", webIDAt("archive", "policies"), []webFilter{same("verdict")}},
 

@@ -23,7 +23,9 @@ restart the daemon afterwards. An empty directory may be a mount point without i
 
 Take over another daemon's disk only if it stays here. Jobs that the other daemon started on it do not continue, their files in
 .archive-control and in outbox and receive roots are not removed, and the other daemon no longer starts with this disk. The
-root's id in the configuration must match the one on the disk.`,
+root's id in the configuration must match the one on the disk.
+
+The ROOT "destination" stands for a daemon's destination with all backups in it.`,
 		Example: `  signalbox daemon accept media --config nas.toml
   signalbox daemon accept media --config nas.toml --json`,
 		Args: cobra.ExactArgs(1),

@@ -31,6 +31,7 @@ type daemonInit struct {
 
 	// Set by daemon join.
 	clientID, serverName string
+	destination          string
 	unasked              bool                             // the client's folders become roots under the proposed names
 	accept               func(*daemonconfig.Config) error // may refuse the configuration just before it is written
 }
@@ -128,7 +129,7 @@ func (d *newDaemon) write(ctx context.Context, o *cli.Options, file string, in d
 		in.dataDir = strings.TrimSuffix(file, filepath.Ext(file)) + "-state"
 	}
 	e := daemonconfig.Example{Control: in.control, ClientID: cmp.Or(in.clientID, uuid.NewString()), Name: in.name, Role: in.role, TokenFile: in.tokenFile,
-		CertificateSHA256: in.pin, ServerName: in.serverName, AllowPlain: in.allowPlain, Listen: in.listen}
+		CertificateSHA256: in.pin, ServerName: in.serverName, Destination: in.destination, AllowPlain: in.allowPlain, Listen: in.listen}
 	if e.DataDir, err = filepath.Abs(in.dataDir); err != nil {
 		return err
 	}

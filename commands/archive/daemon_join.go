@@ -36,6 +36,8 @@ type join struct {
 	*cli.Options
 	link     archivejoin.Link
 	in       daemonInit
+	end      backupEnd
+	quiet    bool // it is a step of another command
 	file     string
 	existing *daemonconfig.Config // of an earlier run; may be nil
 	findings []daemonhost.Finding
@@ -54,6 +56,9 @@ It finds the torrent client, runs the checks of "daemon check", writes the confi
 offers to start the daemon as a systemd service. --content alone means a plain directory. Without a terminal nothing is asked, and
 nothing is started without --start.
 
+"signalbox folders add" prints this command with --folder or --destination. It then asks nothing, and starts the daemon as a
+service, or in the background where there is no systemd.
+
 If a step fails, repeat the command with the same link. An existing configuration for the same server is kept.`,
 		Example: `  signalbox daemon join LINK
   signalbox daemon join LINK --content /srv/media --start service
@@ -64,7 +69,7 @@ If a step fails, repeat the command with the same link. An existing configuratio
 			if j.link, err = archivejoin.Parse(args[0]); err != nil {
 				return cli.Usagef("LINK: %w", err)
 			}
-			return j.locate(*file)
+			return j.prepare(*file)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := j.run(cmd.Context())
@@ -75,9 +80,10 @@ If a step fails, repeat the command with the same link. An existing configuratio
 		},
 	}
 	j.in.addMachineFlags(cmd)
+	j.end.addFlags(cmd)
 	cmd.Flag("name").Usage = "name of this machine; default: the link's, or else the host name"
-	cmd.Flags().Var(&cli.OneOf{Into: &start, Words: []string{startService, startForeground, startNo}}, "start",
-		"how to start the daemon: service, foreground or no (default: ask on a terminal, or else no)")
+	cmd.Flags().Var(&cli.OneOf{Into: &start, Words: []string{startService, startBackground, startForeground, startNo}}, "start",
+		"how to start the daemon: service, background, foreground or no (default: ask on a terminal, or else no)")
 	opts.AddIfMissing(cmd, func([]string) cli.Target { return j.target(start) })
 	return cmd
 }
@@ -85,6 +91,23 @@ If a step fails, repeat the command with the same link. An existing configuratio
 // beside names a file next to the configuration.
 func (j *join) beside(suffix string) string {
 	return strings.TrimSuffix(j.file, filepath.Ext(j.file)) + suffix
+}
+
+// prepare does all that needs no server.
+func (j *join) prepare(file string) error {
+	if err := j.nameBackupEnd(); err != nil {
+		return err
+	}
+	if err := j.locate(file); err != nil {
+		return err
+	}
+	return j.planBackupEnd()
+}
+
+func (j *join) say(format string, args ...any) {
+	if !j.quiet {
+		j.Out.Say(format, args...)
+	}
 }
 
 // locate settles the daemon's name and configuration file, and reads the file if it exists.
@@ -96,7 +119,7 @@ func (j *join) locate(flag string) (err error) {
 		return cli.Usagef("--%s", fault.Message(err))
 	}
 	if home := j.Stdio.Getenv("HOME"); flag == "" && j.Stdio.Getenv("SIGNALBOX_DAEMON_CONFIG") == "" && home != "" {
-		flag = filepath.Join(home, "signalbox-daemon", j.in.name, "daemon.toml")
+		flag = configOf(home, j.in.name)
 	}
 	if j.file, err = daemonFile(j.Options, flag); err != nil {
 		return err
@@ -114,7 +137,11 @@ func (j *join) locate(flag string) (err error) {
 	}
 	sameServer := slices.ContainsFunc(j.link.Servers(), func(base string) bool { return archivejoin.ControlURL(base) == j.existing.Control })
 	if !sameServer || given != "" && given != j.existing.Name {
-		return &cli.ExitError{Code: cli.ExitConflict, Hint: "name another file with --config",
+		hint := "name another file with --config"
+		if j.end.path() != "" {
+			hint = "if that server is gone, stop the daemon, remove " + filepath.Dir(j.file) + ", and repeat the command with --take-over"
+		}
+		return &cli.ExitError{Code: cli.ExitConflict, Hint: hint,
 			Msg: fmt.Sprintf("%s belongs to daemon %s of %s, and was left as it is", j.file, j.existing.Name, j.existing.Control)}
 	}
 	j.in.name = j.existing.Name
@@ -131,7 +158,10 @@ func (j *join) run(ctx context.Context) (*daemonconfig.Config, error) {
 		if err := j.redeem(ctx, server, c.ClientID, c.TokenFile); err != nil {
 			return nil, err
 		}
-		j.Out.Say("%s exists and is kept as it is", j.file)
+		j.say("%s exists and is kept as it is", j.file)
+		if err := j.trustAnew(ctx, c, server); err != nil {
+			return nil, err
+		}
 		return c, j.check(ctx, c)
 	}
 	in := &j.in
@@ -159,12 +189,25 @@ func (j *join) run(ctx context.Context) (*daemonconfig.Config, error) {
 		err = made.write(ctx, j.Options, j.file, *in)
 	}
 	if err != nil {
-		j.Out.Say("The token is kept: repeat this command with the same link to continue.")
+		j.say("The token is kept: repeat this command with the same link to continue.")
 		return nil, err
 	}
-	j.Out.Say("wrote %s", j.file)
+	j.say("wrote %s", j.file)
 	showSSHKeys(j.Options, &made)
 	return made.config, errors.Join(fsync.Path(filepath.Dir(j.file)), os.Remove(marker))
+}
+
+// trustAnew lets the daemon of a backup follow a server that was set up anew, with another CA. It reads that only when it starts.
+func (j *join) trustAnew(ctx context.Context, c *daemonconfig.Config, server *archivejoin.Server) error {
+	if j.end.path() == "" || connected(ctx, c) {
+		return nil
+	}
+	if server.CA != nil && c.TLS.CAFile == j.beside("-ca.pem") {
+		if err := fsync.Replace(c.TLS.CAFile, server.CA); err != nil {
+			return err
+		}
+	}
+	return stopDaemon(ctx, c, false)
 }
 
 func (j *join) findServer(ctx context.Context) (_ *archivejoin.Server, err error) {
@@ -253,7 +296,7 @@ func (j *join) redeem(ctx context.Context, server *archivejoin.Server, clientID,
 	if err := fsync.Replace(tokenFile, []byte(got.Token+"\n")); err != nil {
 		return err
 	}
-	j.Out.Say("%s handed over the token that all its daemons share; keep %s secret", server.URL, tokenFile)
+	j.say("%s handed over the token that all its daemons share; keep %s secret", server.URL, tokenFile)
 	return nil
 }
 
@@ -261,6 +304,9 @@ func (j *join) redeem(ctx context.Context, server *archivejoin.Server, clientID,
 func (j *join) check(ctx context.Context, c *daemonconfig.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
+	if j.end.path() != "" {
+		return j.checkBackupEnd(ctx, c)
+	}
 	j.findings = daemonhost.Inspect(ctx, c, true)
 	if j.JSON && !slices.ContainsFunc(j.findings, func(f daemonhost.Finding) bool { return !f.OK }) {
 		return nil

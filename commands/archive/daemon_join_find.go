@@ -58,7 +58,7 @@ func (in *clientInit) use(a clientAddress) {
 
 // findContent settles what holds the content, unless the flags have.
 func findContent(ctx context.Context, o *cli.Options, in *daemonInit) error {
-	if in.client.qbittorrent+in.client.transmission != "" || len(in.content) > 0 {
+	if in.client.qbittorrent+in.client.transmission+in.destination != "" || len(in.content) > 0 {
 		return nil
 	}
 	d := o.NewDialog()

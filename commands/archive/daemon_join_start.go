@@ -6,23 +6,19 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
-	"time"
 
-	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
-	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fsync"
-	"signalbox/appliance/kit/loop"
 	"signalbox/commands/cli"
 )
 
 // The values of --start.
 const (
 	startService    = "service"
+	startBackground = "background"
 	startForeground = "foreground"
 	startNo         = "no"
 )
@@ -47,6 +43,11 @@ func (j *join) start(ctx context.Context, c *daemonconfig.Config, how string) er
 		}
 		j.Out.Say("daemon %s is connected, and runs as the service %s", c.Name, unit)
 		service = &unit
+	case startBackground:
+		if err := j.runInBackground(ctx, c); err != nil {
+			return err
+		}
+		j.Out.Say("daemon %s is connected. It is no service, so after a restart of this machine, run: %s", c.Name, byHand)
 	case startForeground:
 		j.Out.Say("Running until Ctrl-C. To start it again: %s", byHand)
 		if err := j.result(c, nil); err != nil {
@@ -66,12 +67,18 @@ func (j *join) result(c *daemonconfig.Config, service *string) error {
 }
 
 func (j *join) askHowToStart(ctx context.Context) string {
+	if j.end.path() != "" { // a backup is meant to run unattended
+		if hasSystemd(ctx) {
+			return startService
+		}
+		return startBackground
+	}
 	d := j.NewDialog()
 	if d.Lines == nil {
 		return startNo
 	}
 	question, how := "Run the daemon as a systemd service that starts with the machine? [Y/n]", startService
-	if systemctl(ctx, "show-environment") != nil {
+	if !hasSystemd(ctx) {
 		question, how = "systemd is not available to this user. Run the daemon in this terminal? [Y/n]", startForeground
 	}
 	answer, err := d.Ask(question, "")
@@ -88,6 +95,8 @@ func systemdScope() string {
 	}
 	return "--user"
 }
+
+func hasSystemd(ctx context.Context) bool { return systemctl(ctx, "show-environment") == nil }
 
 func systemctl(ctx context.Context, args ...string) error {
 	if out, err := exec.CommandContext(ctx, "systemctl", append([]string{systemdScope()}, args...)...).CombinedOutput(); err != nil {
@@ -126,10 +135,7 @@ func (j *join) installService(ctx context.Context, c *daemonconfig.Config) (unit
 	if err != nil {
 		return "", err
 	}
-	unit = "signalbox-daemon-" + c.Name + ".service"
-	if !regexp.MustCompile(`^[\w.-]+$`).MatchString(unit) { // the names of units are ASCII
-		unit = "signalbox-daemon-" + c.ClientID + ".service"
-	}
+	unit = unitOf(c)
 	path := filepath.Join(filepath.Dir(j.file), unit)
 	if err := fsync.Replace(path, []byte(serviceUnit(program, j.file, systemdScope()))); err != nil {
 		return "", err
@@ -140,14 +146,8 @@ func (j *join) installService(ctx context.Context, c *daemonconfig.Config) (unit
 	if uid := strconv.Itoa(os.Geteuid()); uid != "0" && exec.CommandContext(ctx, "loginctl", "--no-ask-password", "enable-linger", uid).Run() != nil {
 		j.Out.Say("warning: the service runs only while you are logged in; to change that: sudo loginctl enable-linger %s", uid)
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for {
-		if s, err := daemonhost.ReadStatus(ctx, daemonSocket(c)); err == nil && s.Connection == string(daemon.Registered) {
-			return unit, nil
-		}
-		if !loop.Sleep(ctx, clock.System(), 100*time.Millisecond) {
-			return "", fmt.Errorf("the service has not connected to the server; see journalctl %s -u %s", systemdScope(), unit)
-		}
+	if !awaitDaemon(ctx, func() bool { return connected(ctx, c) }) {
+		return "", fmt.Errorf("the service has not connected to the server; see journalctl %s -u %s", systemdScope(), unit)
 	}
+	return unit, nil
 }

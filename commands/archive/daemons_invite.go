@@ -7,6 +7,9 @@ import (
 	"signalbox/transport/api/shape"
 )
 
+const warnLocalLink = "warning: it works only on the server's own machine. For others, start the server with " +
+	"`--listen :7700 --server-tls internal`, or give the https URL of its proxy with --address"
+
 func newDaemonsInviteCommand(opts *cli.Options) *cobra.Command {
 	var address string
 	cmd := &cobra.Command{
@@ -41,8 +44,7 @@ earlier one. With the built-in CA, the link pins that CA, so no certificate has 
 				}
 				opts.Out.Say("A link works once within 15 minutes. It hands over the token that all daemons share, so keep it secret.")
 				if made[0].V.LocalOnly {
-					opts.Out.Say("warning: it works only on the server's own machine. For others, start the server with " +
-						"`--listen :7700 --server-tls internal`, or give the https URL of its proxy with --address")
+					opts.Out.Say("%s", warnLocalLink)
 				}
 				return nil
 			})

@@ -8,7 +8,6 @@ import (
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
-	"signalbox/transport/archivejoin"
 )
 
 // showDaemonToken hands out what a new daemon needs. The audit row comes first: without it the token is not shown.
@@ -45,7 +44,6 @@ func (a *API) inviteDaemon(c *call, in shape.NewDaemonInvitation) (out shape.Dae
 		return out, err
 	}
 	link.Name, link.Code = in.Name, inv.Code
-	local, err := archivejoin.CheckServer(link.Server)
-	return shape.DaemonInvitation{ID: inv.ID.String(), Name: optional.Of(in.Name), Link: link.Reveal(), LocalOnly: local && len(link.Fallbacks) == 0,
-		ExpiresAt: shape.Time(inv.ExpiresAt)}, err
+	return shape.DaemonInvitation{ID: inv.ID.String(), Name: optional.Of(in.Name), Link: link.Reveal(), LocalOnly: link.LocalOnly(),
+		ExpiresAt: shape.Time(inv.ExpiresAt)}, nil
 }

@@ -106,5 +106,5 @@ func routes() []route {
 		bulkRetryRoutes(), scheduleRoutes(), fireRoutes(), declaredRoutes(), recordRoutes(), failureRoutes(), trendRoutes(),
 		brokerRoutes(), automationRoutes(), notificationRoutes(), mentionChannelRoutes(),
 		auditRoutes(), roomsRoutes(), saidRoutes(), roomAgentRoutes(), connectionRoutes(), peopleRoutes(), daemonRoutes(),
-		copyRoutes(), archiveRouteRoutes(), jobRoutes(), batchRoutes(), policyRoutes(), versionRoutes(), grantRoutes(), bridgeRoutes())
+		copyRoutes(), archiveRouteRoutes(), jobRoutes(), batchRoutes(), policyRoutes(), folderRoutes(), versionRoutes(), grantRoutes(), bridgeRoutes())
 }

@@ -48,6 +48,12 @@ func (l Link) Reveal() string {
 	return l.Server + Path + "#" + strings.Join(append(fields, "code="+l.Code.Reveal()), ",")
 }
 
+// LocalOnly reports a link that works only on the server's own machine.
+func (l Link) LocalOnly() bool {
+	local, _ := CheckServer(l.Server)
+	return local && len(l.Fallbacks) == 0
+}
+
 // Servers lists the base URLs to try, best first.
 func (l Link) Servers() []string {
 	list := []string{l.Server}

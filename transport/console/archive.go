@@ -16,7 +16,7 @@ import (
 
 // archiveRoutes are the pages of the archive. While it is turned off, each of them says so.
 func archiveRoutes() []route {
-	all := slices.Concat(copyRoutes(), jobRoutes(), previewRoutes(), batchRoutes(), policyRoutes(), daemonRoutes(), daemonRouteRoutes())
+	all := slices.Concat(folderRoutes(), copyRoutes(), jobRoutes(), previewRoutes(), batchRoutes(), policyRoutes(), daemonRoutes(), daemonRouteRoutes())
 	for i := range all {
 		all[i].get, all[i].post = withArchive(all[i].get), withArchive(all[i].post)
 	}

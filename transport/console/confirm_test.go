@@ -43,6 +43,7 @@ func TestCredentialsNeedThePasswordAgain(t *testing.T) {
 		room + "/people/new":    {"email", "mal@example.org"},
 		"/p/default/agents/new": {"name", "web", "address", s.URL()},
 		"/room-agents/new":      {"name", "bot", "room", "plaza", "address", s.URL()},
+		"/folders/new":          {"from.machine", "desk", "from.path", "/docs", "to.path", "/backup", "address", s.URL()},
 		"/connect/daemon":       {"name", "nas", "address", s.URL()},
 		"/p/default/notifications/channels/new?kind=email":          mail,
 		"/p/default/notifications/channels/" + channel.ID + "/edit": append([]string{"name", "first"}, mail[2:]...),

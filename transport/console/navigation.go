@@ -54,6 +54,7 @@ var (
 		{"Bridges", "arrow-left-right", "bridges", "bridges"},
 	}
 	archivePlaces = []place{
+		{"Folders", "folder", "folders", "jobs"},
 		{"Copies", "shield-check", "copies", "copies"},
 		{"Jobs", "arrow-left-right", "jobs", "jobs"},
 		{"Batches", "layers", "batches", "batches"},

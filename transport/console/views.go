@@ -77,7 +77,7 @@ func tone(state any) string {
 		"behind", "no help", "single", "shared", "unread", "unproven", "unlisted", "needs consent", "orphaned", "suspended":
 		return "waits"
 	case "started", "running", "working", "dispatched", "in progress", "sending", "starting", "probing", "sent to agent", "acting", "previewing", "due",
-		"downloading":
+		"downloading", "copying":
 		return "runs"
 	}
 	return ""

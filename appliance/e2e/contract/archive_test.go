@@ -110,6 +110,8 @@ var archiveRoutes = []route{
 	{request: "GET /archive/versions?path=nothing", query: "path daemon cursor limit", refused: 404},
 	{request: "POST /archive/versions/restore", body: `{"path":"nothing"}`, refused: 404},
 	{request: "POST /archive/policies/{policy}/forget", body: `{}`},
+	{request: "POST /archive/folders", body: `{"from":{"machine":"desk","path":"/docs"},"to":{"machine":"nas","path":"/backup"}}`, fields: "separate_disks"},
+	{request: "POST /archive/folders/check", body: `{}`},
 	{request: "POST /archive/policies", body: `{"name":"{n}","rule":` + policyRule + `}`, fields: policyFields, reset: deleteCreated},
 	{request: "PUT /archive/policies/{policy}",
 		body: `{"rule":{"source":"{source}","select":{"all":true},"copies":1,"to":[{"daemon":"{target}"}],` +

@@ -127,10 +127,11 @@ type Copy struct {
 	// LacksSelected: it has all that it selects itself, and is not Complete only because more is wanted.
 	LacksSelected bool
 
-	identity *pb.ResourceIdentity
-	hardware *pb.Hardware
-	origin   place
-	linked   bool
+	identity  *pb.ResourceIdentity
+	hardware  *pb.Hardware
+	apartFrom uuid.UUID // a daemon that was seen or said to be on another disk
+	origin    place
+	linked    bool
 }
 
 // place names a resource of a daemon.

@@ -33,8 +33,12 @@ func selectMachines(tx store.Reader) ([]*Machine, error) {
 	if err != nil {
 		return nil, err
 	}
+	apart, err := selectDeclaredApart(tx)
+	if err != nil {
+		return nil, err
+	}
 	for _, m := range list {
-		m.Away = away[m.No]
+		m.Away, m.apartFrom = away[m.No], apart[m.ID]
 		roots, err := inventory.SelectStorage(tx, m.No)
 		if err != nil {
 			return nil, err

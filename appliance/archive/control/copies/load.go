@@ -28,8 +28,9 @@ type Machine struct {
 
 	Away Away
 
-	hardware *pb.Hardware
-	free     map[string]*uint64 // by root
+	hardware  *pb.Hardware
+	apartFrom map[string]uuid.UUID // by root; as in Copy
+	free      map[string]*uint64   // by root
 }
 
 // known is a row of archive_copies.
@@ -188,6 +189,7 @@ func (r *row) copyAt(m *Machine, since time.Time, arriving map[arrival]bool) *Co
 		CanScrub: m.CanScrub, ResourceID: s.GetResource().GetResourceId(),
 		Summary: s, SeenAt: r.seenAt, FreeBytes: m.free[s.GetContentRootId()], Damaged: int(r.report.GetRottenCount()), DamagedSince: r.rottenSince,
 		Report: r.report, identity: s.GetResource().GetIdentity(), hardware: m.hardware, origin: r.origin, linked: r.linked}
+	x.apartFrom = m.apartFrom[s.GetContentRootId()]
 	if x.Damaged > 0 {
 		// A daemon that has hashed the rotten bytes takes a plain tree for other content.
 		x.identity = r.report.GetResource().GetIdentity()

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/human"
@@ -139,13 +141,21 @@ func sameDisk(a, b *Copy) Sharing {
 		return Yes
 	}
 	x, y := diskOf(a.hardware, rootA), diskOf(b.hardware, rootB)
-	if seen := seenDisk(a, b, x, y); seen == Yes || x.GetName() == "" || y.GetName() == "" {
+	seen, named := seenDisk(a, b, x, y), x.GetName() != "" && y.GetName() != ""
+	if seen == Unknown && !named && (a.declaredApart(b) || b.declaredApart(a)) {
+		return No
+	}
+	if seen == Yes || !named {
 		return seen
 	}
 	if x.GetName() == y.GetName() {
 		return Yes
 	}
 	return No
+}
+
+func (x *Copy) declaredApart(other *Copy) bool {
+	return x.apartFrom != uuid.Nil && x.apartFrom == other.DaemonID
 }
 
 // seenDisk goes by what the daemons can see. A remote file system may be the other machine's own disk, and two starts of one

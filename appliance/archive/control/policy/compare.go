@@ -81,8 +81,8 @@ func (w *world) pendingWishes() (pending []copies.Wish) {
 		}
 	}
 	for _, p := range w.policies {
-		pl := w.planner(p)
-		for _, m := range w.folders.byID {
+		pl := w.within(p).planner(p)
+		for _, m := range pl.folders.byID {
 			// A corrupt folder is listed under the key that it should have, which no comparison of its files confirms.
 			if x := m.Copy; x.DaemonID == p.Rule.Source && p.selects(x) && x.Complete && x.Damaged == 0 {
 				for _, r := range pl.outdatedDrifts(m) {
@@ -91,7 +91,7 @@ func (w *world) pendingWishes() (pending []copies.Wish) {
 				add(pl.wishes(m.Content, x))
 			}
 		}
-		for _, s := range w.searches(p) {
+		for _, s := range pl.searches(p) {
 			add(s.wishes(pl))
 		}
 	}

@@ -248,6 +248,8 @@ func (w *world) targetRoot(target *batch.Machine, named, sourceRoot string) (roo
 		return want, ""
 	case named != "":
 		return "", fmt.Sprintf("daemon %s has no content root %s", target.Name, named)
+	case w.can(target.No, archive.CapDestination): // its only root is another directory's backup
+		return "", fmt.Sprintf("daemon %s holds only the backups that `signalbox folders list` shows", target.Name)
 	case len(roots) > 1:
 		return "", fmt.Sprintf("daemon %s has %d content roots; name one in the policy, as %s:%s", target.Name, len(roots), target.Name, roots[0].GetRootId())
 	}

@@ -129,9 +129,10 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		w.unstored = map[int64][]memberChange{}
 		w.endedHolds = map[int64][]*HeldRefresh{}
 		for _, p := range w.policies {
-			w.unstored[p.No] = w.track(p)
-			w.endedHolds[p.No] = w.endObsoleteHolds(p)
-			w.planner(p).guardRoots()
+			seen := w.within(p)
+			w.unstored[p.No] = seen.track(p)
+			w.endedHolds[p.No] = seen.endObsoleteHolds(p)
+			seen.planner(p).guardRoots()
 		}
 	}
 	return w, err

@@ -119,6 +119,7 @@ func (w *world) planner(p *Policy) *planner {
 }
 
 func (w *world) plan(p *Policy) Plan {
+	w = w.within(p)
 	pl, seen := w.planner(p), map[string]bool{}
 	plan := Plan{Decisions: []Decision{}}
 	for _, c := range w.contents {
@@ -237,7 +238,7 @@ func (pl *planner) notes(covered int) term.Sentences {
 			}
 		}
 		u, tells := pl.unhashed[source.No]
-		notes.Add(r.Selection.Gaps(source.Name, tells, u, listed)...)
+		notes.Add(r.chosen().Gaps(source.Name, tells, u, listed)...)
 	}
 	notes = append(notes, pl.groupNotes()...)
 	if n := len(r.On) + len(pl.others); r.GiveUp != nil && n < r.Copies {

@@ -75,6 +75,8 @@ type Rule struct {
 	MaxAway time.Duration `json:"max_away,omitempty"`
 	// Groups is set by enabling the policy, see takesGroups.
 	Groups bool `json:"groups,omitempty"`
+	// Backup is set only by SaveBackup.
+	Backup *Backup `json:"backup,omitempty"`
 }
 
 // Policy is one row of policies.

@@ -231,7 +231,7 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64) (bool, error)
 		return false, err
 	}
 	pl := w.planner(w.policies[at])
-	if !pl.admits(c, it) {
+	if !pl.admits(c.Among(pl.p.Rule.seesCopy), it) {
 		return false, nil
 	}
 	err = w.endHold(tx, it)

@@ -172,14 +172,10 @@ func (s *Service) Create(ctx context.Context, name string, r Rule, by string) er
 		if _, err := w.find(name); err == nil {
 			return fault.New(fault.Conflict, "there is a policy %s already", name)
 		}
-		if len(w.policies) >= maxPolicies {
-			return fault.New(fault.Conflict, "there are %d policies, which is the limit", maxPolicies)
-		}
-		b, err := batch.NewStanding(tx, by)
+		p, err := w.newPolicy(tx, name, by)
 		if err != nil {
 			return err
 		}
-		p := &Policy{No: b.No, ID: b.ID, Name: name, Rule: Rule{Ignore: folder.LitterPatterns()}}
 		if err := s.setRule(tx, w, p, r); err != nil {
 			return err
 		}
@@ -187,11 +183,24 @@ func (s *Service) Create(ctx context.Context, name string, r Rule, by string) er
 	})
 }
 
+// newPolicy makes one that still needs its rule.
+func (w *world) newPolicy(tx *store.Tx, name, by string) (*Policy, error) {
+	if len(w.policies) >= maxPolicies {
+		return nil, fault.New(fault.Conflict, "there are %d policies, which is the limit", maxPolicies)
+	}
+	b, err := batch.NewStanding(tx, by)
+	if err != nil {
+		return nil, err
+	}
+	return &Policy{No: b.No, ID: b.ID, Name: name, Rule: Rule{Ignore: folder.LitterPatterns()}}, nil
+}
+
 // setRule makes the policy a dry run of the rule.
 func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 	if r.Ignore == nil {
 		r.Ignore = p.Rule.Ignore
 	}
+	r.inheritBackup(&p.Rule)
 	if err := r.complete(); err != nil {
 		return err
 	}
@@ -254,14 +263,16 @@ func (s *Service) change(ctx context.Context, ref string, fn func(*store.Tx, *wo
 		if err != nil {
 			return err
 		}
-		tx.Hint(func() {
-			select {
-			case s.changed <- struct{}{}:
-			default:
-			}
-		})
+		tx.Hint(s.endRest)
 		return save(ctx, tx, p)
 	})
+}
+
+func (s *Service) endRest() {
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
 }
 
 // Replace gives a policy another rule, and makes it a dry run again, which stops it as Disable does.
@@ -280,10 +291,14 @@ func (s *Service) Enable(ctx context.Context, ref string, revision int64, by str
 		if revision != p.Revision {
 			return fault.New(fault.Conflict, "the policy is at revision %d, not %d: look at its dry run again", p.Revision, revision)
 		}
-		p.Enabled, p.Rule.Groups = true, true
-		p.InterruptedAt = time.Time{}
-		return batch.RunAs(tx, p.No, by)
+		return enable(tx, p, by)
 	})
+}
+
+func enable(tx *store.Tx, p *Policy, by string) error {
+	p.Enabled, p.Rule.Groups = true, true
+	p.InterruptedAt = time.Time{}
+	return batch.RunAs(tx, p.No, by)
 }
 
 // Disable takes the policy's items out of the queue and cancels its evicts; those in the trash wait, see Hold. Copies under way

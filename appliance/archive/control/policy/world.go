@@ -183,12 +183,12 @@ func (w *world) occupant(daemonNo int64, path string) copies.Member {
 
 // others are the daemons that may get copies beside those of On, best first.
 func (w *world) others(r *Rule) []Place {
-	if len(r.To) > 0 {
+	if len(r.To) > 0 || r.Backup != nil {
 		return r.To
 	}
 	var all []*batch.Machine
 	for _, m := range w.machines {
-		if m.ID != r.Source && !slices.ContainsFunc(r.On, func(p Place) bool { return p.Daemon == m.ID }) {
+		if m.ID != r.Source && !w.servesBackup(m.ID) && !slices.ContainsFunc(r.On, func(p Place) bool { return p.Daemon == m.ID }) {
 			all = append(all, m)
 		}
 	}

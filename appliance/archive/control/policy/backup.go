@@ -1,0 +1,206 @@
+package policy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+)
+
+// DaemonsDir is the directory in a user's home that holds the files of joined daemons. A backup leaves it out: it has their token.
+const DaemonsDir = "signalbox-daemon"
+
+// Backup marks a policy that copies one directory into a root of its own at a destination, which is the only place of On.
+type Backup struct {
+	From archive.Directory `json:"from"`
+	To   archive.Directory `json:"to"`
+	// SeparateDisks was seen or said when it was set up. It counts while the daemons cannot tell, as of an unplugged disk after a reboot.
+	SeparateDisks bool `json:"separate_disks,omitempty"`
+}
+
+// ownFiles is the pattern that leaves DaemonsDir out.
+func (b *Backup) ownFiles() string { return b.From.RootID() + "/" + DaemonsDir }
+
+// chosen is the selection without what no user has asked for, and which therefore need not match anything.
+func (r *Rule) chosen() batch.Selection {
+	s := r.Selection
+	if r.Backup != nil {
+		s.Exclude = slices.DeleteFunc(slices.Clone(s.Exclude), func(pattern string) bool { return pattern == r.Backup.ownFiles() })
+	}
+	return s
+}
+
+// inheritBackup keeps a changed policy a backup for as long as it copies between the same two places, and evicts nothing.
+func (r *Rule) inheritBackup(old *Rule) {
+	if r.Backup == nil && r.Source == old.Source && slices.Equal(r.On, old.On) && len(r.To) == 0 && r.GiveUp == nil {
+		r.Backup = old.Backup
+	}
+}
+
+// sees reports whether a policy takes notice of a root. A backup is a whole tree, so an equal folder in another tree is no copy for it.
+func (r *Rule) sees(daemon uuid.UUID, root string) bool {
+	return r.Backup == nil || daemon == r.Source || r.On[0] == Place{Daemon: daemon, Root: root}
+}
+
+func (r *Rule) seesCopy(x *copies.Copy) bool {
+	return r.sees(x.DaemonID, x.Summary.GetContentRootId())
+}
+
+// servesBackup reports a daemon that was allowed for a backup alone, so that no other policy may pick it unasked.
+func (w *world) servesBackup(daemon uuid.UUID) bool {
+	return slices.ContainsFunc(w.policies, func(p *Policy) bool {
+		return p.Rule.Backup != nil && (p.Rule.Source == daemon || p.Rule.names(daemon))
+	})
+}
+
+// within is the world as a policy sees it. Its members and holds are still those of w.
+func (w *world) within(p *Policy) *world {
+	if p.Rule.Backup == nil {
+		return w
+	}
+	hidden := func(daemonNo int64, root string) bool {
+		m := w.machines[daemonNo]
+		return m == nil || !p.Rule.sees(m.ID, root)
+	}
+	view := *w
+	view.contents, view.places = copies.Among(w.contents, p.Rule.seesCopy), nil
+	view.indexFolders(w.folders.all)
+	view.unhashed = maps.Clone(w.unhashed)
+	for no, u := range w.unhashed {
+		u.Named = slices.DeleteFunc(slices.Clone(u.Named), func(r *pb.ResourceSummary) bool { return hidden(no, r.GetContentRootId()) })
+		view.unhashed[no] = u
+	}
+	view.absent = filtered(w.absent, func(a copies.Absence) bool { return hidden(a.DaemonNo, a.Root) })
+	view.attempts = filtered(w.attempts, func(a attempt) bool { return a.policyNo != p.No })
+	return &view
+}
+
+// filtered is a copy of the lists without the entries to drop, and without the lists that are then empty.
+func filtered[T any](all map[string][]T, drop func(T) bool) map[string][]T {
+	kept := map[string][]T{}
+	for key, list := range all {
+		if list = slices.DeleteFunc(slices.Clone(list), drop); len(list) > 0 {
+			kept[key] = list
+		}
+	}
+	return kept
+}
+
+// CheckBackup refuses a backup that would copy a destination, or the working files of another backup. Conflict names the other directory.
+func (s *Service) CheckBackup(ctx context.Context, b Backup) error {
+	policies, err := s.All(ctx)
+	if err != nil {
+		return err
+	}
+	return checkBackup(policies, b)
+}
+
+func checkBackup(policies []*Policy, b Backup) error {
+	if b.From.Overlaps(b.To) {
+		return fault.Field("to", "must lie outside the directory that is backed up, and must not contain it")
+	}
+	for _, p := range policies {
+		other := p.Rule.Backup
+		if other == nil {
+			continue
+		}
+		for _, ours := range []archive.Directory{b.From, b.To} {
+			if ours.Overlaps(other.From) && (ours != other.From || ours == b.To) {
+				return fault.New(fault.Conflict, "%s overlaps %s, which is already backed up", ours, other.From)
+			}
+			if ours.Overlaps(other.To) && (ours != other.To || ours == b.From) {
+				return fault.New(fault.Conflict, "%s overlaps %s, which holds backups", ours, other.To)
+			}
+		}
+	}
+	return nil
+}
+
+// BackupDisks says whether the two ends of a backup share a disk; reported is false until their daemons have described them. What is
+// known of another directory on the source's disk holds for this one too. If the disks differ, that is set in b.
+func (s *Service) BackupDisks(ctx context.Context, b *Backup, source, target uuid.UUID) (same copies.Sharing, reported bool, err error) {
+	from := copies.DaemonRoot{Daemon: source, Root: b.From.RootID()}
+	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		same, reported, err = copies.SameDisk(tx, from, copies.DaemonRoot{Daemon: target, Root: from.Root})
+		if err != nil || !reported || same != copies.Unknown {
+			b.SeparateDisks = same == copies.No
+			return err
+		}
+		policies, err := selectPolicies(tx)
+		for _, p := range policies {
+			other := p.Rule.Backup
+			if err != nil || other == nil || !other.SeparateDisks || p.Rule.On[0].Daemon != target {
+				continue
+			}
+			var sources copies.Sharing
+			sources, _, err = copies.SameDisk(tx, from, copies.DaemonRoot{Daemon: p.Rule.Source, Root: other.From.RootID()})
+			b.SeparateDisks = b.SeparateDisks || sources == copies.Yes
+		}
+		if b.SeparateDisks {
+			same = copies.No
+		}
+		return err
+	})
+	return same, reported, err
+}
+
+// SaveBackup creates and enables the policy of a backup. One that exists keeps its settings, and follows daemons that were replaced.
+func (s *Service) SaveBackup(ctx context.Context, b Backup, source, target uuid.UUID, by string) (id uuid.UUID, err error) {
+	on := []Place{{Daemon: target, Root: b.From.RootID()}}
+	err = s.update(ctx, func(tx *store.Tx, w *world) (err error) {
+		if err := checkBackup(w.policies, b); err != nil {
+			return err
+		}
+		p := w.backup(b)
+		r := Rule{Selection: batch.Selection{All: true, Exclude: []string{b.ownFiles()}}, Copies: 2, Refresh: true}
+		enabled := p == nil || p.Enabled
+		if p == nil {
+			if p, err = w.newPolicy(tx, w.freeName(b.From.DaemonName()), by); err != nil {
+				return err
+			}
+		} else if r = p.Rule; r.Source == source && slices.Equal(r.On, on) && (r.Backup.SeparateDisks || !b.SeparateDisks) {
+			id = p.ID
+			return nil
+		}
+		id = p.ID
+		r.Source, r.On, r.Backup = source, on, &b
+		if err := s.setRule(tx, w, p, r); err != nil {
+			return err
+		}
+		if enabled {
+			if err := enable(tx, p, by); err != nil {
+				return err
+			}
+		}
+		tx.Hint(s.endRest)
+		return save(ctx, tx, p)
+	})
+	return id, err
+}
+
+// backup is the policy between the same two directories; nil if there is none.
+func (w *world) backup(b Backup) *Policy {
+	for _, p := range w.policies {
+		if other := p.Rule.Backup; other != nil && other.From == b.From && other.To == b.To {
+			return p
+		}
+	}
+	return nil
+}
+
+func (w *world) freeName(stem string) string {
+	name := stem
+	for n := 2; slices.ContainsFunc(w.policies, func(p *Policy) bool { return p.Name == name }); n++ {
+		name = fmt.Sprintf("%s-%d", stem, n)
+	}
+	return name
+}

@@ -1,0 +1,332 @@
+package policy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/kit/human"
+	"signalbox/store"
+)
+
+// BackupState is the one answer about a directory that is backed up.
+type BackupState string
+
+// The states.
+const (
+	BackupSafe    BackupState = "safe"    // the destination has a verified copy of all that the directory had at its last check
+	BackupCopying BackupState = "copying" // it has not yet, and nothing is wrong
+	BackupAtRisk  BackupState = "at_risk"
+	BackupLost    BackupState = "lost" // neither has something that was backed up
+)
+
+// BackupStatus is how a backup stands.
+type BackupStatus struct {
+	Policy *Policy
+	State  BackupState
+	AsOf   time.Time // of a safe one
+	Reason string
+	Next   string // a command that helps; may be empty
+	Bytes  uint64 // of the directory
+}
+
+// Backups judges all backups, oldest first. With fresh, their daemons are asked first.
+func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus, err error) {
+	var daemons []*batch.Machine
+	some := false
+	if err := s.o.Store.View(ctx, func(tx store.Reader) error {
+		w, err := loadPolicies(tx)
+		if err != nil {
+			return err
+		}
+		for _, p := range w.backups() {
+			some = true
+			for _, m := range []*batch.Machine{w.machine(p.Rule.Source), w.machine(p.Rule.On[0].Daemon)} {
+				if m.Online && !slices.Contains(daemons, m) {
+					daemons = append(daemons, m)
+				}
+			}
+		}
+		return nil
+	}); err != nil || !some {
+		return nil, err
+	}
+	load := s.load
+	if fresh {
+		s.look(ctx, daemons) // one that does not respond keeps the time of its last report
+		load = s.loadCompared
+	}
+	var asked map[int64]time.Time
+	w, err := load(ctx, func(tx store.Reader, _ *world) (err error) {
+		asked, err = selectListAsked(tx)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	backlogs, err := s.Behind(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range w.backups() {
+		j := backupJudge{planner: w.within(p).planner(p), plan: w.plan(p), source: w.machine(p.Rule.Source), target: w.machine(p.Rule.On[0].Daemon)}
+		j.behind = slices.ContainsFunc(backlogs, func(b Backlog) bool { return b.No == p.No })
+		status := j.status()
+		if status.State == BackupSafe {
+			status.AsOf = batch.Earlier(asked[j.source.No], asked[j.target.No])
+		}
+		list = append(list, status)
+	}
+	return list, nil
+}
+
+func (w *world) backups() []*Policy {
+	return slices.DeleteFunc(slices.Clone(w.policies), func(p *Policy) bool { return p.Rule.Backup == nil })
+}
+
+// backupJudge words a plan for someone who knows only the two directories.
+type backupJudge struct {
+	*planner
+	plan           Plan
+	source, target *batch.Machine
+	behind         bool
+}
+
+// finding is a state with its reason and next step; zero: there is nothing to say.
+type finding struct {
+	state        BackupState
+	reason, next string
+}
+
+func atRisk(next, format string, args ...any) finding {
+	return finding{BackupAtRisk, fmt.Sprintf(format, args...), next}
+}
+
+func (j *backupJudge) status() BackupStatus {
+	s := BackupStatus{Policy: j.p}
+	for _, d := range j.plan.Decisions {
+		if !d.Dropped {
+			s.Bytes += d.Bytes
+		}
+	}
+	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unmet, j.emptied, j.pending, j.unproven, j.safe} {
+		if f := check(); f.state != "" {
+			s.State, s.Reason, s.Next = f.state, f.reason, f.next
+			break
+		}
+	}
+	return s
+}
+
+func (j *backupJudge) policyCommand(verb string) string {
+	return "signalbox policies " + verb + " " + j.p.Name
+}
+
+func (j *backupJudge) addAgain() string {
+	b := j.p.Rule.Backup
+	return "signalbox folders add " + human.ShellWord(b.From.String()) + " --to " + human.ShellWord(b.To.String())
+}
+
+func (j *backupJudge) decisions(keep func(*Decision) bool) []Decision {
+	return slices.DeleteFunc(slices.Clone(j.plan.Decisions), func(d Decision) bool { return !keep(&d) })
+}
+
+// named is the first of some entries, and how many more there are.
+func named(first string, all int) string {
+	if all == 1 {
+		return fmt.Sprintf("%q", first)
+	}
+	return fmt.Sprintf("%q and %d more", first, all-1)
+}
+
+func (j *backupJudge) lost() finding {
+	list := j.decisions(func(d *Decision) bool { return d.Verdict == Unmet && d.Dropped && d.Copies == 0 })
+	if len(list) == 0 {
+		return finding{}
+	}
+	return finding{BackupLost, "neither the directory nor its backup has an intact copy of " + named(list[0].Name, len(list)), j.policyCommand("show")}
+}
+
+func (j *backupJudge) stopped() finding {
+	_, routed := j.routes[way{j.source.No, j.target.No}]
+	switch {
+	case j.source.No == 0 || j.target.No == 0 || !routed:
+		return atRisk(j.addAgain(), "the directory is no longer connected to its destination")
+	case !j.p.Enabled:
+		return atRisk(j.policyCommand("enable"), "the backup is turned off")
+	}
+	return finding{}
+}
+
+func (j *backupJudge) unreachable() finding {
+	b, listed := j.p.Rule.Backup, j.listed[j.source.No]
+	hasRoot := j.rootAt(copies.Location{DaemonNo: j.target.No, Path: j.p.Rule.On[0].Root + "/any"}) != nil
+	switch excused := j.target.Away.Excused(j.now); {
+	case j.source.Away.Disk:
+		return atRisk("signalbox daemons show "+j.source.Name, "the directory is gone or was replaced, or its disk is not mounted")
+	case j.target.Away.Disk && !excused:
+		return atRisk("signalbox daemons show "+j.target.Name, "the destination's disk is not mounted, or was replaced")
+	case !j.target.Online && !excused:
+		return atRisk("", "the destination at %s is offline", b.To.Machine)
+	case !hasRoot:
+		return atRisk(j.addAgain(), "its copy was deleted at the destination")
+	case !listed.IsZero() && j.now.Sub(listed) > j.p.Rule.MaxUnchecked():
+		return atRisk("", "the directory has not been checked for %s", human.FlooredSpan(j.now.Sub(listed)))
+	}
+	return finding{}
+}
+
+func (j *backupJudge) unmet() finding {
+	list := j.decisions(func(d *Decision) bool { return d.Verdict == Unmet || d.CalledOff })
+	if len(list) == 0 && len(j.plan.Problems) > 0 {
+		return atRisk(j.policyCommand("show"), "%s", j.plan.Problems[0])
+	}
+	if len(list) == 0 {
+		return finding{}
+	}
+	d := &list[0]
+	kind, failed := j.kindOf(d)
+	what := named(d.Name, len(list))
+	switch {
+	case len(d.Held) > 0:
+		return atRisk(j.policyCommand("approve"), "an unusual change waits for your approval, in %s: %s", what, d.Held[0].Why)
+	case d.CalledOff:
+		return atRisk(j.policyCommand("retry"), "a user has cancelled the copying of %s", what)
+	case kind == noSpace:
+		return atRisk("", "the destination has no space for %s", what)
+	case d.Dropped && j.members[heldKey{j.p.No, d.Key}].fate == suspect:
+		return atRisk(j.policyCommand("restore"), "only the backup still has %s; the directory's disk may have failed", what)
+	case failed != nil:
+		return atRisk(j.policyCommand("show"), "%s could not be copied: %s", what, failed.detail)
+	}
+	return atRisk(j.policyCommand("show"), "%s: %s", what, d.Why)
+}
+
+// onlyInBackup names what the destination has and the directory lacks. present: the directory has anything at all.
+func (j *backupJudge) onlyInBackup() (names []string, present bool) {
+	atSource := map[string]bool{}
+	for _, r := range j.unhashed[j.source.No].Named {
+		atSource[inventory.NameOf(r)] = true
+	}
+	for _, r := range j.unhashed[j.target.No].Named {
+		if !copies.IsLitter(r) {
+			names = append(names, inventory.NameOf(r))
+		}
+	}
+	for at, m := range j.folders.byID {
+		name := inventory.NameOf(m.Copy.Summary)
+		switch {
+		case copies.IsLitter(m.Copy.Summary) || copies.NoContent(m.Copy.Summary) && !copies.AllBusy(m.Copy.Summary):
+		case at.daemonNo == j.source.No:
+			atSource[name] = true
+		default:
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	return slices.DeleteFunc(names, func(name string) bool { return atSource[name] }), len(atSource) > 0
+}
+
+// emptied notices a new machine or disk even where the server has no record of what the directory had.
+func (j *backupJudge) emptied() finding {
+	names, present := j.onlyInBackup()
+	if present || len(names) == 0 || j.listed[j.source.No].IsZero() {
+		return finding{}
+	}
+	return atRisk("", "the directory is empty, and only the backup has %s", named(names[0], len(names)))
+}
+
+func (j *backupJudge) pending() finding {
+	b := j.p.Rule.Backup
+	list := j.decisions(func(d *Decision) bool { return d.Verdict != Met })
+	unlisted := j.listed[j.source.No].IsZero() || j.listed[j.target.No].IsZero() || j.unhashed[j.source.No].Others > 0
+	if len(j.plan.Decisions) == 0 { // it is empty, and the backup may not be
+		unlisted = unlisted || j.unhashed[j.target.No].Others > 0
+	}
+	if len(list) == 0 && !unlisted {
+		return finding{}
+	}
+	what := "the directory"
+	if len(list) > 0 {
+		what = named(list[0].Name, len(list))
+	}
+	switch {
+	case !j.source.Online:
+		return atRisk("", "%s went offline before %s could be copied", b.From.Machine, what)
+	case !j.target.Online:
+		return atRisk("", "the destination is away, and has no current copy of %s", what)
+	case j.behind && !j.routes[way{j.source.No, j.target.No}]:
+		return atRisk(j.policyCommand("show"), "%s cannot reach %s, which has no current copy of %s", b.From.Machine, b.To.Machine, what)
+	case j.behind:
+		return atRisk(j.policyCommand("show"), "the copy of %s is overdue", what)
+	case len(list) == 0:
+		return finding{state: BackupCopying, reason: "reading the directory"}
+	}
+	return finding{state: BackupCopying, reason: fmt.Sprintf("%d of %d done; working on %s", len(j.plan.Decisions)-len(list), len(j.plan.Decisions), what)}
+}
+
+// copied are the directory's folders that have something to copy, each with the copies that hold it.
+func (j *backupJudge) copied() (list []*copies.Content) {
+	decided := map[string]bool{}
+	for _, d := range j.plan.Decisions {
+		decided[d.Key] = d.Copies > 0
+	}
+	for _, c := range j.contents {
+		if decided[c.Key] && j.p.source(c) != nil {
+			list = append(list, j.scope(j.p, c))
+		}
+	}
+	return list
+}
+
+// unproven asks for more than a policy does, which is met by copies that may share a disk or were not read for months.
+func (j *backupJudge) unproven() finding {
+	for _, c := range j.copied() {
+		x := c.At(j.target.No)
+		switch {
+		case !c.Apart(2, copies.Any):
+			return atRisk(j.addAgain(), "the directory and its backup are not known to be on different disks")
+		case x == nil || x.ReadAt.IsZero() || j.now.Sub(x.ReadAt) > copies.DefaultMaxAge:
+			return atRisk("signalbox copies scrub --all --daemon "+j.target.Name, "the copy of %q has not been verified lately", c.Name)
+		case c.Verdict != copies.Safe:
+			return atRisk(j.policyCommand("show"), "%q: %s", c.Name, c.Reason)
+		}
+	}
+	return finding{}
+}
+
+// safe names what the word does not cover.
+func (j *backupJudge) safe() finding {
+	f := finding{state: BackupSafe, reason: "copied and verified"}
+	copied, skipped := j.copied(), 0
+	for _, c := range copied {
+		skipped += c.Skipped()
+	}
+	for at, m := range j.folders.byID {
+		if s := m.Copy.Summary; at.daemonNo == j.source.No && j.p.selects(m.Copy) && copies.NoContent(s) && s.GetProblem() != "" {
+			skipped++
+		}
+	}
+	if len(copied) == 0 {
+		f.reason = "it has nothing to copy"
+	}
+	if skipped > 0 {
+		f.reason += ", except " + human.Plural(skipped, "file that cannot be copied", "files that cannot be copied")
+		f.next = j.policyCommand("show")
+	}
+	if names, _ := j.onlyInBackup(); len(names) > 0 {
+		f.reason += "; only the backup has " + named(names[0], len(names))
+	}
+	if !j.source.Online {
+		f.reason += "; " + j.p.Rule.Backup.From.Machine + " is offline"
+	}
+	if !j.target.Online {
+		f.reason += "; the destination is away"
+	}
+	return f
+}

@@ -1,0 +1,90 @@
+package archive
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Directory is a directory as its owner names it. The two ends of a backup are such, and each has a daemon of its own, so that one
+// which is away stops no other.
+type Directory struct {
+	Machine string `json:"machine"` // see MachineName
+	Path    string `json:"path"`    // absolute and clean
+}
+
+// The parts of a daemon's name are short, because it is part of the path of its status socket.
+const (
+	maxMachineName = 20
+	maxPathName    = 22
+)
+
+// NewDirectory checks and normalizes what a user has typed.
+func NewDirectory(machine, dir string) (Directory, error) {
+	d := Directory{Machine: MachineName(machine), Path: path.Clean(dir)}
+	switch {
+	case d.Machine == "":
+		return d, errors.New("needs the name of its machine, in ASCII letters and digits")
+	case !path.IsAbs(d.Path):
+		return d, errors.New("must be an absolute path, such as /home/ana/Documents")
+	case d.Path == "/":
+		return d, errors.New("must be a directory below /")
+	case len(d.Path) > 1024 || !utf8.ValidString(d.Path) || strings.ContainsFunc(d.Path, unicode.IsControl):
+		return d, errors.New("must be at most 1024 bytes of text without control characters")
+	}
+	return d, nil
+}
+
+// MachineName is the spelling of a machine's name that fits into root IDs and onto any file system.
+func MachineName(name string) string {
+	return cutSlug(slug(strings.ToLower(name)), maxMachineName)
+}
+
+// slug joins the runs of ASCII letters and digits with dashes.
+func slug(text string) string {
+	return strings.Join(strings.FieldsFunc(text, func(r rune) bool {
+		return r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	}), "-")
+}
+
+func cutSlug(text string, most int) string {
+	return strings.TrimRight(text[:min(len(text), most)], "-")
+}
+
+// pathName has a digest of the path where the slug alone could stand for another one.
+func pathName(dir string) string {
+	name := slug(dir)
+	if len(name) <= maxPathName && "/"+strings.ReplaceAll(name, "-", "/") == dir {
+		return name
+	}
+	sum := sha256.Sum256([]byte(dir))
+	return fmt.Sprintf("%s_%x", cutSlug(slug(path.Base(dir)), maxPathName-7), sum[:3])
+}
+
+// DaemonName is that of the directory's daemon. It follows from the directory alone, so that a new server finds the daemon again.
+func (d Directory) DaemonName() string { return d.Machine + "." + pathName(d.Path) }
+
+// NamesOtherPath reports a DaemonName that was made for another path.
+func NamesOtherPath(daemon, dir string) bool {
+	_, name, made := strings.Cut(daemon, ".")
+	return made && name != pathName(dir)
+}
+
+// RootID is that of the directory, and of its copy in each destination.
+func (d Directory) RootID() string { return RootIDOf(d.DaemonName()) }
+
+// RootIDOf is the RootID for a DaemonName.
+func RootIDOf(daemon string) string { return strings.ToLower(daemon) }
+
+// Overlaps reports whether one of the two is the other or lies below it.
+func (d Directory) Overlaps(other Directory) bool {
+	a, b := d.Path+"/", other.Path+"/"
+	return d.Machine == other.Machine && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
+}
+
+// String is MACHINE:PATH.
+func (d Directory) String() string { return d.Machine + ":" + d.Path }

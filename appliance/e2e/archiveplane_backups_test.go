@@ -1,0 +1,221 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/archive"
+	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/daemonhost"
+	"signalbox/transport/api/shape"
+)
+
+// backupRig has a destination whose disk cannot be told from the others.
+type backupRig struct {
+	*archiveRig
+	to *backupEnd
+
+	neverSafe bool // not even on the way to the awaited states
+}
+
+// backupEnd is a directory with its daemon. The server knows it by a made-up path.
+type backupEnd struct {
+	*machine
+	dir  archive.Directory
+	path string
+}
+
+func newBackupRig(t *testing.T) *backupRig {
+	needs.Time(t)
+	t.Parallel()
+	r := &backupRig{archiveRig: newArchiveRig(t)}
+	r.to = r.destination("")
+	r.to.Start()
+	return r
+}
+
+// serve makes a daemon that is not started, for a directory that is new unless a path is given.
+func (r *backupRig) serve(dir archive.Directory, path string, e func(path string) daemonconfig.Example) *backupEnd {
+	s := &backupEnd{machine: r.machine(dir.DaemonName()), dir: dir, path: path}
+	if path == "" {
+		s.path = s.Path("content", "")
+	}
+	example := e(s.path).WithDefaultRoots()
+	s.Config.Roots, s.Config.Destination = example.Roots, example.Destination
+	for _, root := range example.Roots {
+		must(r.t, os.MkdirAll(root.Path, 0o700))
+	}
+	s.Options.QuietWith = appliancetest.NewJump(time.Minute) // files that were just written need not age
+	return s
+}
+
+func (r *backupRig) destination(path string) *backupEnd {
+	s := r.serve(archive.Directory{Machine: "nas", Path: "/backup"}, path, func(path string) daemonconfig.Example {
+		return daemonconfig.Example{Destination: path}
+	})
+	s.Options.Dialer = mounting{s.Options.Dialer}
+	return s
+}
+
+func (r *backupRig) folder(machine, path string) *backupEnd {
+	dir := archive.Directory{Machine: machine, Path: path}
+	return r.serve(dir, "", func(path string) daemonconfig.Example {
+		return daemonconfig.Example{Roots: []daemonconfig.Root{{ID: dir.RootID(), Kind: daemonconfig.Content, Path: path}}}
+	})
+}
+
+// add returns the stage at which the setup of a backup comes to rest.
+func (r *backupRig) add(s *backupEnd, separate bool) string {
+	r.t.Helper()
+	var setup shape.FolderSetup
+	r.Eventually("the setup of "+s.dir.String(), func() bool {
+		r.Do("POST", "/archive/folders", shape.NewFolder{From: shape.Directory(s.dir), To: shape.Directory(r.to.dir), SeparateDisks: separate}, 200, &setup)
+		return setup.Stage == shape.SetupDone || setup.Stage == shape.SetupDisks
+	})
+	return setup.Stage
+}
+
+var jargon = regexp.MustCompile(`route|batch|outbox|torrent`)
+
+// are waits until the list has a row for each text, which begins with it.
+func (r *backupRig) are(want ...string) {
+	r.t.Helper()
+	last := ""
+	r.Eventually(fmt.Sprintf("the folders %q", want), func() bool {
+		var list []shape.Folder
+		r.Do("POST", "/archive/folders/check", nil, 200, &list)
+		var got []string
+		for _, f := range list {
+			got = append(got, f.State+": "+f.Reason)
+			if (f.State == "safe") != (f.AsOf != nil) || r.neverSafe && f.State == "safe" || jargon.MatchString(f.Reason) {
+				r.t.Fatalf("%+v", f)
+			}
+		}
+		if now := fmt.Sprintf("%q", got); now != last {
+			last = now
+			r.t.Log(now)
+		}
+		return slices.EqualFunc(got, want, strings.HasPrefix)
+	})
+}
+
+// mirrors has rsync judge a copy, and diff where there is none.
+func (r *backupRig) mirrors(s *backupEnd, copied string) {
+	r.t.Helper()
+	copied = filepath.Join(r.to.path, copied)
+	judge := exec.Command("rsync", "-rlpHnci", "--delete", "--exclude=/.archive-control", s.path+"/", copied+"/")
+	if judge.Err != nil {
+		judge = exec.Command("diff", "-r", "--exclude=.archive-control", s.path, copied)
+	}
+	out, err := judge.CombinedOutput()
+	if differs := regexp.MustCompile(`(?m)^\S+ \./\n`).ReplaceAll(out, nil); err != nil || len(differs) > 0 { // the top has a mode of its own
+		r.t.Errorf("%s differs from %s (%v):\n%s", copied, s.dir, err, out)
+	}
+}
+
+const verified = "safe: copied and verified"
+
+func TestBackupsKeepTheirTreesApart(t *testing.T) {
+	r := newBackupRig(t)
+	all := []*backupEnd{r.folder("desk", "/home/Documents"), r.folder("desk", "/home/Pictures"), r.folder("laptop", "/home/Pictures"), r.folder("laptop", "/old/Pictures")}
+	copies := []string{"desk/Documents", "desk/Pictures", "laptop/Pictures", "laptop/Pictures-2"}
+	for i, s := range all {
+		// The first has only what all others have too, and the last two are equal.
+		s.Put("content", "2025/LICENSE", []byte("free"))
+		if i > 0 {
+			s.Put("content", "2025/own", fmt.Append(nil, min(i, 2)))
+		}
+		s.Start()
+	}
+	if stage := r.add(all[0], false); stage != shape.SetupDisks {
+		t.Fatalf("with disks that cannot be told apart, the stage is %s", stage)
+	}
+	for i, s := range all {
+		if stage := r.add(s, i == 0); stage != shape.SetupDone {
+			t.Fatalf("%s: the stage is %s, although the disks were declared once", s.dir, stage)
+		}
+	}
+	r.are(verified, verified, verified, verified)
+	for i, s := range all {
+		r.mirrors(s, copies[i])
+	}
+
+	all[2].Put("content", "2025/own", []byte("edited"))
+	r.are(verified, verified, verified, verified)
+	for i, s := range all {
+		r.mirrors(s, copies[i])
+	}
+	if n := r.Count(`SELECT count(*) FROM audit_log WHERE action = 'archive.policy.create'`); n != len(all) || r.add(all[0], false) != shape.SetupDone {
+		t.Errorf("%d audit rows, or a repeated request was not done", n)
+	}
+	r.Do("POST", "/archive/folders", shape.NewFolder{From: shape.Directory{Machine: "desk", Path: "/home"}, To: shape.Directory(r.to.dir)}, 409, nil)
+
+	// Only the destination's disk is left.
+	for _, s := range append(all, r.to) {
+		s.Stop()
+	}
+	fresh := &backupRig{archiveRig: newArchiveRig(t)}
+	fresh.to = fresh.destination(r.to.path)
+	_, err := daemonhost.Accept(fresh.to.Config, daemonconfig.DestinationID, false)
+	must(t, err)
+	fresh.to.Start()
+	empty := fresh.folder("laptop", "/old/Pictures")
+	empty.Start()
+	fresh.add(empty, true)
+	fresh.neverSafe = true
+	fresh.are(`at_risk: the directory is empty, and only the backup has "2025"`)
+	if n := fresh.Count(`SELECT count(*) FROM daemon_storage WHERE root_id LIKE '%.%'`); n != len(all)+1 {
+		t.Errorf("the new server knows %d roots", n)
+	}
+	fresh.mirrors(all[3], copies[3])
+}
+
+func TestTheStateOfABackupRestsOnEvidence(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.Put("content", "2025/a", []byte("a"))
+	s.Start()
+	r.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
+	r.add(s, true)
+	r.are("copying")
+	r.Do("PATCH", "/archive/queue", map[string]any{"paused": false}, 200, nil)
+	r.are(verified)
+
+	r.to.Stop()
+	must(t, os.Rename(r.to.path, r.to.path+".away"))
+	must(t, os.Mkdir(r.to.path, 0o755))
+	r.to.Start()
+	r.are("at_risk: the destination's disk is not mounted")
+	r.Do("POST", "/archive/folders", shape.NewFolder{From: shape.Directory(s.dir), To: shape.Directory(r.to.dir)}, 409, nil)
+	r.to.Stop()
+	must(t, os.Remove(r.to.path)) // nothing was written into the mount point
+	must(t, os.Rename(r.to.path+".away", r.to.path))
+	r.to.Start()
+	r.are(verified)
+
+	const policy = "/archive/policies/desk.docs"
+	var p shape.ArchivePolicy
+	r.Do("GET", policy, nil, 200, &p)
+	p.Rule.KeepVersionsSeconds = 86400
+	r.Do("PUT", policy, map[string]any{"rule": p.Rule}, 200, &p)
+	r.are("at_risk: the backup is turned off")
+
+	r.to.Stop()
+	must(t, os.RemoveAll(filepath.Join(r.to.path, "desk")))
+	r.to.Start()
+	r.Do("POST", policy+"/enable", map[string]any{"revision": p.Revision}, 200, nil)
+	r.are("at_risk: its copy was deleted at the destination")
+
+	must(t, os.RemoveAll(s.Path("content", "2025")))
+	r.add(s, false)
+	r.are(`lost: neither the directory nor its backup has an intact copy of "2025"`)
+}

@@ -1,0 +1,142 @@
+package archive
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/policy"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+const foldersPath = "/archive/folders"
+
+// NewFoldersCommand builds `signalbox folders`.
+func NewFoldersCommand(opts *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "folders",
+		Short: "Back up directories to another disk or machine",
+		Long: `Back up directories to another disk or machine. The copy is plain files at DESTINATION/MACHINE/DIRECTORY. It follows your
+edits every hour, and old versions are kept; "signalbox versions" brings them back.
+
+Each backup is a policy, so "signalbox policies update" changes its settings.`,
+		Example: `  signalbox folders add ~/Documents --to /mnt/backup
+  signalbox folders add ~/Documents --to nas:/volume1/backup
+  signalbox folders list`,
+	}
+	cmd.AddCommand(newFoldersAddCommand(opts), newFoldersListCommand(opts), newFoldersRemoveCommand(opts))
+	return cmd
+}
+
+// thisMachine is the machine on which a command runs.
+type thisMachine struct{ name string }
+
+func (m *thisMachine) addFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&m.name, "machine", "", "name of this machine in backups; default: its host name")
+}
+
+func (m *thisMachine) has(d archive.Directory) bool { return d.Machine == m.machineName() }
+
+func (m *thisMachine) machineName() string {
+	if m.name == "" {
+		return hostName()
+	}
+	return archive.MachineName(m.name)
+}
+
+// directory reads [MACHINE:]PATH as rsync does: a colon after a slash is part of the path.
+func (m *thisMachine) directory(what, typed string) (archive.Directory, error) {
+	machine, path, named := strings.Cut(typed, ":")
+	if !named || strings.Contains(machine, "/") {
+		if err := cli.CheckPath(what, typed); err != nil {
+			return archive.Directory{}, err
+		}
+		if typed == "" {
+			return archive.Directory{}, cli.Usagef("%s: is empty", what)
+		}
+		absolute, err := filepath.Abs(typed)
+		if err != nil {
+			return archive.Directory{}, err
+		}
+		machine, path = m.machineName(), absolute
+	}
+	d, err := archive.NewDirectory(machine, path)
+	if err != nil {
+		return d, cli.Usagef("%s: %w", what, err)
+	}
+	return d, nil
+}
+
+// configOf is where daemon join puts the configuration of a daemon by default.
+func configOf(home, name string) string {
+	return filepath.Join(home, policy.DaemonsDir, name, "daemon.toml")
+}
+
+func localConfig(o *cli.Options, name string) (string, error) {
+	home := o.Stdio.Getenv("HOME")
+	if home == "" {
+		return "", cli.Usagef("HOME is not set; the daemons keep their files in ~/%s", policy.DaemonsDir)
+	}
+	return configOf(home, name), nil
+}
+
+func newFoldersListCommand(opts *cli.Options) *cobra.Command {
+	var refresh bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "Show whether each directory is safe",
+		Long: `Show each directory that is backed up as safe, copying, at risk or lost, with the reason.
+
+Safe means that, at the time shown, another disk had a verified copy of all that the directory had. Directories are checked every
+hour, or now with --refresh.`,
+		Example: `  signalbox folders list
+  signalbox folders list --refresh --json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			rows, err := listFolders(cmd.Context(), opts.Client(), refresh)
+			if err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("folders", rows), func() error { return showFolders(opts, cli.Values(rows)) })
+		},
+	}
+	cmd.Flags().BoolVar(&refresh, "refresh", false, "check the directories for changes first")
+	return cmd
+}
+
+func listFolders(ctx context.Context, c *cli.Client, refresh bool) (rows []cli.Record[shape.Folder], err error) {
+	if refresh {
+		err = c.Post(ctx, foldersPath+"/check", shape.NoFields{}, &rows)
+	} else {
+		err = c.Get(ctx, foldersPath, nil, &rows)
+	}
+	return rows, err
+}
+
+func showFolders(o *cli.Options, list []shape.Folder) error {
+	if len(list) == 0 {
+		o.Out.Say("no directory is backed up; add one with `signalbox folders add DIRECTORY --to DESTINATION`")
+		return nil
+	}
+	rows := make([][]string, len(list))
+	for i, f := range list {
+		state := strings.ReplaceAll(f.State, "_", " ")
+		if f.AsOf != nil {
+			state += " as of " + o.Out.When(f.AsOf)
+		}
+		rows[i] = []string{f.From.String(), f.To.String(), sizeText(f.Bytes), state, f.Reason}
+	}
+	if err := o.Out.Table([]string{"DIRECTORY", "DESTINATION", "SIZE", "STATE", "WHY"}, rows); err != nil {
+		return err
+	}
+	for _, f := range list {
+		if f.Next != nil {
+			o.Out.Say("for %s, run: %s", f.From, cli.OneLine(*f.Next))
+		}
+	}
+	return nil
+}

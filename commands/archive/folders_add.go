@@ -1,0 +1,277 @@
+package archive
+
+import (
+	"context"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/invite"
+	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/daemonhost"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+	"signalbox/transport/archivejoin"
+)
+
+// setupPoll is the pause between two requests of a setup.
+const setupPoll = 300 * time.Millisecond
+
+// folderAdd is one run of folders add. Each step can fail and be repeated.
+type folderAdd struct {
+	*cli.Options
+	thisMachine
+	client             *cli.Client
+	from, to           archive.Directory
+	address            string
+	separate, takeOver bool
+	warnedOfRestart    bool
+}
+
+func newFoldersAddCommand(opts *cli.Options) *cobra.Command {
+	var to string
+	a := &folderAdd{Options: opts}
+	cmd := &cobra.Command{
+		Use:   "add [MACHINE:]DIRECTORY --to [MACHINE:]DESTINATION",
+		Short: "Back up a directory, and keep its copy up to date",
+		Long: `Back up a directory, and keep its copy up to date. The destination is an existing directory on another disk, and can hold the
+backups of many directories and machines.
+
+For a directory of this machine it starts a daemon, as a systemd service of your user. For one of another machine it prints the
+command to run there, and waits for up to 15 minutes. A daemon serves only the directory that was named on its own machine.
+
+If a step fails, or the daemons have stopped, repeat the command.`,
+		Example: `  signalbox folders add ~/Documents --to /mnt/backup
+  signalbox folders add ~/Documents --to nas:/volume1/backup
+  signalbox folders add laptop:/home/ana/Pictures --to /volume1/backup`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if a.from, err = a.directory("DIRECTORY", args[0]); err != nil {
+				return err
+			}
+			if a.to, err = a.directory("--to", to); err != nil {
+				return err
+			}
+			a.client = opts.Client()
+			return a.run(cmd.Context())
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&to, "to", "", "the destination, [MACHINE:]PATH (required)")
+	_ = cmd.MarkFlagRequired("to") // it exists
+	f.BoolVar(&a.separate, "separate-disks", false, "the two are on different disks; answers the question where that cannot be detected")
+	f.BoolVar(&a.takeOver, "take-over", false, "use directories that belong to other daemons, which then lose them")
+	f.StringVar(&a.address, "address", "", "the server as another machine reaches it, HOST[:PORT] or a URL (default: server.public_url, or the server's host name)")
+	a.addFlag(cmd)
+	return cmd
+}
+
+func (a *folderAdd) run(ctx context.Context) error {
+	if err := a.checkLocal(ctx); err != nil {
+		return err
+	}
+	setup, err := a.request(ctx)
+	if err != nil {
+		return err
+	}
+	for _, local := range []bool{true, false} { // what the user has to do is printed last
+		for _, d := range setup.Waiting {
+			if a.has(archive.Directory(d.Directory)) != local {
+				continue
+			}
+			if err := a.connect(ctx, d, local); err != nil {
+				return err
+			}
+		}
+	}
+	if setup, err = a.finish(ctx, setup); err != nil {
+		return err
+	}
+	doc := cli.Doc("id", setup.ID).With("from", shape.Directory(a.from)).With("to", shape.Directory(a.to))
+	return a.Print(doc, a.Out.Line("%s is being backed up to %s; `%s folders list` shows when it is safe", a.from, a.to, cli.ProgramName()))
+}
+
+func (a *folderAdd) request(ctx context.Context) (setup shape.FolderSetup, err error) {
+	body := shape.NewFolder{From: shape.Directory(a.from), To: shape.Directory(a.to), SeparateDisks: a.separate}
+	err = a.client.Post(ctx, foldersPath, body, &setup)
+	return setup, err
+}
+
+// checkLocal refuses what can be seen to be wrong on this machine, before anything is set up.
+func (a *folderAdd) checkLocal(ctx context.Context) error {
+	var daemons []shape.Named
+	if err := a.client.Get(ctx, "/daemons", nil, &daemons); err != nil {
+		return err
+	}
+	for i, d := range []archive.Directory{a.from, a.to} {
+		if !a.has(d) {
+			continue
+		}
+		if a.GOOS != "linux" {
+			return cli.Exitf(cli.ExitFailed, "%s cannot be used: the archive daemon runs only on Linux", d)
+		}
+		if _, err := existingDirectory([]string{"DIRECTORY", "--to"}[i], d.Path); err != nil {
+			return err
+		}
+		for _, known := range daemons {
+			if known.Name == d.DaemonName() && !a.serves(known, d) {
+				return &cli.ExitError{Code: cli.ExitConflict, Msg: "the server knows " + d.String() + " from another machine or installation",
+					Hint: "give this machine another name with --machine; or, if it replaces that one, first run `signalbox folders remove " +
+						cli.ShellQuote(a.from.String()) + " --to " + cli.ShellQuote(a.to.String()) + "`"}
+			}
+		}
+	}
+	if a.has(a.from) && a.has(a.to) && sameDevice(a.from.Path, a.to.Path) {
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: a.from.Path + " and " + a.to.Path + " are on the same disk, so both would be lost with it",
+			Hint: "choose a destination on another disk, or mount that disk"}
+	}
+	return nil
+}
+
+// serves tells this machine's daemon from that of a machine with the same name.
+func (a *folderAdd) serves(daemon shape.Named, d archive.Directory) bool {
+	c, err := a.localDaemon(daemon.Name)
+	return err == nil && c.ClientID == daemon.ID || daemonhost.OwnerOf(d.Path) == daemon.ID
+}
+
+func (a *folderAdd) localDaemon(name string) (*daemonconfig.Config, error) {
+	file, err := localConfig(a.Options, name)
+	if err != nil {
+		return nil, err
+	}
+	return daemonconfig.Load(file)
+}
+
+func sameDevice(a, b string) bool {
+	x, errA := os.Stat(a)
+	y, errB := os.Stat(b)
+	return errA == nil && errB == nil && x.Sys().(*syscall.Stat_t).Dev == y.Sys().(*syscall.Stat_t).Dev
+}
+
+// connect starts a daemon of this machine, or says how to start another machine's.
+func (a *folderAdd) connect(ctx context.Context, d shape.AwaitedDaemon, local bool) error {
+	switch {
+	case d.ID == nil && local:
+		return a.joinHere(ctx, d)
+	case d.ID == nil:
+		return a.inviteThere(ctx, d)
+	}
+	if c, err := a.localDaemon(d.Name); local && err == nil && c.ClientID == *d.ID {
+		return a.launch(ctx, &join{Options: a.Options, file: c.File()}, c)
+	}
+	a.Out.Say("Waiting for %s, whose daemon is offline. To start it, run on %s:", d.Directory, d.Directory.Machine)
+	a.Out.Say("signalbox daemon run --config %s", configOf("~", d.Name))
+	return nil
+}
+
+func (a *folderAdd) invite(ctx context.Context, name, address string) (inv shape.DaemonInvitation, err error) {
+	err = a.client.Post(ctx, "/daemon-invitations", shape.NewDaemonInvitation{Name: name, Address: address}, &inv)
+	return inv, err
+}
+
+func (a *folderAdd) inviteThere(ctx context.Context, d shape.AwaitedDaemon) error {
+	inv, err := a.invite(ctx, d.Name, a.address)
+	if err != nil {
+		return err
+	}
+	command := "signalbox daemon join " + cli.ShellQuote(cli.OneLine(inv.Link)) + " " + d.JoinFlag() + " " + cli.ShellQuote(d.Directory.Path)
+	if a.takeOver {
+		command += " --take-over"
+	}
+	a.Out.Say("Run this on %s within 15 minutes, as a user who may read and write %s. Keep the link secret.", d.Directory.Machine, d.Directory.Path)
+	a.Out.Say("%s", command)
+	if inv.LocalOnly {
+		a.Out.Say("%s", warnLocalLink)
+	}
+	a.Out.Say("Waiting for %s…", d.Directory.Machine)
+	return nil
+}
+
+func (a *folderAdd) joinHere(ctx context.Context, d shape.AwaitedDaemon) error {
+	file, err := localConfig(a.Options, d.Name)
+	if err != nil {
+		return err
+	}
+	address := ""
+	if a.NamesRemoteServer() {
+		address = a.address
+	}
+	inv, err := a.invite(ctx, d.Name, address)
+	if err != nil {
+		return err
+	}
+	defer func(flag string) { a.CAFile = flag }(a.CAFile) // joining points it at the daemon's own copy
+	j := &join{Options: a.Options, quiet: true, in: daemonInit{role: daemonconfig.Default().Role, listen: daemonconfig.Default().Listen}}
+	j.end = backupEnd{folder: d.Directory.Path, takeOver: a.takeOver}
+	if d.Destination {
+		j.end.folder, j.end.destination = "", d.Directory.Path
+	}
+	if j.link, err = archivejoin.Parse(inv.Link); err != nil {
+		return err
+	}
+	if err := j.prepare(file); err != nil {
+		return err
+	}
+	c, err := j.run(ctx)
+	if err != nil {
+		return err
+	}
+	return a.launch(ctx, j, c)
+}
+
+func (a *folderAdd) launch(ctx context.Context, j *join, c *daemonconfig.Config) error {
+	if running(ctx, c) {
+		return nil
+	}
+	if hasSystemd(ctx) {
+		unit, err := j.installService(ctx, c)
+		if err == nil {
+			a.Out.Say("started the service %s", unit)
+		}
+		return err
+	}
+	if !a.warnedOfRestart {
+		a.warnedOfRestart = true
+		a.Out.Say("warning: systemd is not available to this user, so the backup stops when this machine restarts; repeat this command then")
+	}
+	return j.runInBackground(ctx, c)
+}
+
+// finish repeats the request until the setup is done.
+func (a *folderAdd) finish(ctx context.Context, setup shape.FolderSetup) (_ shape.FolderSetup, err error) {
+	patient, cancel := context.WithTimeout(ctx, invite.Lifetime+time.Minute)
+	defer cancel()
+	for setup.Stage != shape.SetupDone {
+		if setup.Stage == shape.SetupDisks {
+			err = a.askAboutDisks()
+		} else if !loop.Sleep(patient, clock.System(), setupPoll) {
+			err = cli.Exitf(cli.ExitTimeout, "the backup is not set up yet; repeat the command to continue")
+		}
+		if err != nil {
+			return setup, err
+		}
+		if setup, err = a.request(ctx); err != nil {
+			return setup, err
+		}
+	}
+	return setup, nil
+}
+
+func (a *folderAdd) askAboutDisks() error {
+	doubt := "cannot tell whether " + a.from.String() + " and " + a.to.String() + " are on different disks"
+	d := a.NewDialog()
+	if d.Lines == nil {
+		return &cli.ExitError{Code: cli.ExitUsage, Msg: doubt, Hint: "if they are, repeat the command with --separate-disks"}
+	}
+	answer, err := d.Ask("Signalbox "+doubt+". Two parts of one pool are not. Are they? [y/N]", "")
+	if a.separate = strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes"); err != nil || a.separate {
+		return err
+	}
+	return &cli.ExitError{Code: cli.ExitFailed, Msg: "the directory is not backed up", Hint: "choose a destination on another disk"}
+}

@@ -1,0 +1,161 @@
+package archive
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+// offlinePatience is how long the server may take to see that a stopped daemon is offline.
+const offlinePatience = 2 * time.Minute
+
+func newFoldersRemoveCommand(opts *cli.Options) *cobra.Command {
+	var (
+		here    thisMachine
+		to      string
+		confirm cli.Confirmation
+	)
+	cmd := &cobra.Command{
+		Use:   "remove [MACHINE:]DIRECTORY",
+		Short: "Stop backing up a directory; its copy and versions stay",
+		Long: `Stop backing up a directory. Its copy and old versions stay at the destination until you delete them there.
+
+If nothing else uses the directory's daemon, that is stopped and forgotten too, which takes about a minute.`,
+		Example: `  signalbox folders remove ~/Documents
+  signalbox folders remove laptop:/home/ana/Pictures --to /volume1/backup --yes`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, c := cmd.Context(), opts.Client()
+			f, err := findFolder(ctx, c, &here, args[0], to)
+			if err != nil {
+				return err
+			}
+			if err := confirm.Ask(opts, "Stop backing up "+f.From.String()+" to "+f.To.String()+"?"); err != nil {
+				return err
+			}
+			if err := removeFolder(ctx, opts, c, f); err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("removed", f), opts.Out.Line("%s is no longer backed up; its copy stays in %s", f.From, f.To))
+		},
+	}
+	cmd.Flags().StringVar(&to, "to", "", "the destination, if the directory has several")
+	here.addFlag(cmd)
+	confirm.Add(cmd)
+	return cmd
+}
+
+func findFolder(ctx context.Context, c *cli.Client, here *thisMachine, typedFrom, typedTo string) (f shape.Folder, err error) {
+	var from, to archive.Directory
+	if from, err = here.directory("DIRECTORY", typedFrom); err != nil {
+		return f, err
+	}
+	if typedTo != "" {
+		if to, err = here.directory("--to", typedTo); err != nil {
+			return f, err
+		}
+	}
+	rows, err := listFolders(ctx, c, false)
+	if err != nil {
+		return f, err
+	}
+	found := slices.DeleteFunc(cli.Values(rows), func(f shape.Folder) bool {
+		return f.From != shape.Directory(from) || typedTo != "" && f.To != shape.Directory(to)
+	})
+	switch len(found) {
+	case 0:
+		return f, &cli.ExitError{Code: cli.ExitNotFound, Msg: "there is no such backup of " + from.String(), Hint: "see `signalbox folders list`"}
+	case 1:
+		return found[0], nil
+	}
+	return f, cli.Usagef("%s has several destinations, such as %s; name one with --to", from, found[0].To)
+}
+
+// removeFolder removes the policy only after the routes, so that a refusal leaves something to repeat the command for.
+func removeFolder(ctx context.Context, o *cli.Options, c *cli.Client, f shape.Folder) error {
+	var policies []shape.ArchivePolicy
+	if err := c.Get(ctx, policiesPath, nil, &policies); err != nil {
+		return err
+	}
+	source, uses := "", map[string]int{}
+	for _, p := range policies {
+		for id := range p.Daemons {
+			uses[id]++
+		}
+		if p.ID == f.ID {
+			source = string(p.Rule.Source)
+		}
+	}
+	if err := c.Post(ctx, policyPath(f.ID, "disable"), shape.NoFields{}, nil); err != nil {
+		return err
+	}
+	if uses[source] == 1 {
+		if err := removeRoutesOf(ctx, c, source); err != nil {
+			return err
+		}
+	}
+	if err := c.Do(ctx, http.MethodDelete, policyPath(f.ID), nil, nil, nil); err != nil || uses[source] != 1 {
+		return err
+	}
+	return retireDaemon(ctx, o, c, source, f.From)
+}
+
+func removeRoutesOf(ctx context.Context, c *cli.Client, daemon string) error {
+	var routes []shape.Route
+	if err := c.Get(ctx, "/routes", nil, &routes); err != nil {
+		return err
+	}
+	for _, r := range routes {
+		if r.Source.DaemonID != daemon && r.Target.DaemonID != daemon {
+			continue
+		}
+		err := c.Do(ctx, http.MethodDelete, cli.APIPath("routes", r.ID), nil, nil, nil)
+		if fault.Is(err, fault.Conflict) {
+			return &cli.ExitError{Code: cli.ExitConflict, Msg: "the backup is turned off, but a copy is still running",
+				Hint: "repeat the command when that has ended or was cancelled; `signalbox jobs list` shows it"}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// retireDaemon has the server forget a daemon, which it would otherwise report as offline. One of this machine is stopped first.
+func retireDaemon(ctx context.Context, o *cli.Options, c *cli.Client, id string, dir shape.Directory) error {
+	name, stopped := archive.Directory(dir).DaemonName(), false
+	if local, err := daemonconfig.Load(configOf(o.Stdio.Getenv("HOME"), name)); err == nil && local.ClientID == id {
+		if err := stopDaemon(ctx, local, true); err != nil {
+			return err
+		}
+		o.Out.Say("stopped its daemon; waiting for the server to notice")
+		stopped = true
+	}
+	patient, cancel := context.WithTimeout(ctx, offlinePatience)
+	defer cancel()
+	for {
+		err := c.Do(ctx, http.MethodDelete, cli.APIPath("daemons", id), nil, nil, nil)
+		if fault.Is(err, fault.NotFound) {
+			return nil
+		}
+		if !fault.Is(err, fault.Conflict) {
+			return err
+		}
+		if !stopped || !loop.Sleep(patient, clock.System(), time.Second) {
+			o.Out.Say("its daemon is still online; stop the service signalbox-daemon-%s on %s, and a minute later run: signalbox daemons forget %[1]s --yes",
+				name, dir.Machine)
+			return nil
+		}
+	}
+}

@@ -1,0 +1,172 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
+	"signalbox/transport/api/shape"
+)
+
+// storagePatience is how long one request of a setup waits for a daemon's roots.
+const storagePatience = 10 * time.Second
+
+func folderRoutes() []route {
+	return archiveSection("Folders").of(
+		route{at: "GET /archive/folders", id: "listFolders", op: noInput[[]shape.Folder]((*API).listFolders),
+			about: "List the directories that are backed up, with their states, based on the daemons' last reports."},
+		route{at: "POST /archive/folders/check", id: "checkFolders", op: withBody[shape.NoFields, []shape.Folder]((*API).checkFolders),
+			bodyOptional: true, about: "Check the directories for changes now, and list them."},
+		route{at: "POST /archive/folders", id: "addFolder", op: withBody[deferred[shape.NewFolder], shape.FolderSetup]((*API).addFolder),
+			bodyOptional: true,
+			about: "Set up the backup of a directory as far as possible; repeat the request until `stage` is `done`. Each daemon that it waits " +
+				"for joins with an invitation of its name. The result is an enabled policy. 409 if the two share a disk, or overlap another backup."},
+	)
+}
+
+func showFolder(s *policy.BackupStatus) shape.Folder {
+	b := s.Policy.Rule.Backup
+	return shape.Folder{ID: s.Policy.ID.String(), Policy: s.Policy.Name, From: shape.Directory(b.From), To: shape.Directory(b.To),
+		State: string(s.State), AsOf: instant(s.AsOf), Reason: s.Reason, Next: optional.Of(s.Next), Bytes: s.Bytes}
+}
+
+func (a *API) listFolders(c *call) ([]shape.Folder, error) {
+	list, err := a.Archive.Policies.Backups(c.Context(), false)
+	return each(list, showFolder), err
+}
+
+func (a *API) checkFolders(c *call, _ shape.NoFields) ([]shape.Folder, error) {
+	list, err := a.Archive.Policies.Backups(c.Context(), true)
+	return each(list, showFolder), err
+}
+
+func bindDirectory(field string, in shape.Directory, checks *checks) archive.Directory {
+	d, err := archive.NewDirectory(in.Machine, in.Path)
+	switch {
+	case err == nil:
+	case d.Machine == "":
+		field += ".machine"
+	default:
+		field += ".path"
+	}
+	if err != nil && !hasProblemAt(checks, field) {
+		checks.Bad(field, "%s", err)
+	}
+	return d
+}
+
+func (a *API) addFolder(c *call, body deferred[shape.NewFolder]) (out shape.FolderSetup, err error) {
+	in, checks := body.decode()
+	b := policy.Backup{From: bindDirectory("from", in.From, checks), To: bindDirectory("to", in.To, checks), SeparateDisks: in.SeparateDisks}
+	if err := checks.err(); err != nil {
+		return out, err
+	}
+	if err := a.Archive.Policies.CheckBackup(c.Context(), b); err != nil {
+		return out, err
+	}
+	daemons, err := a.Archive.Daemons.Daemons(c.Context())
+	if err != nil {
+		return out, err
+	}
+	out = shape.FolderSetup{Stage: shape.SetupWaiting, Waiting: []shape.AwaitedDaemon{}}
+	source, target := daemonOf(daemons, b.From, false, &out), daemonOf(daemons, b.To, true, &out)
+	if len(out.Waiting) > 0 {
+		return out, nil
+	}
+	out.Stage = shape.SetupPreparing
+	if ready, err := a.prepareRoots(c.Context(), b, source, target); err != nil || !ready {
+		return out, err
+	}
+	same, reported, err := a.Archive.Policies.BackupDisks(c.Context(), &b, source.ID, target.ID)
+	switch {
+	case err != nil || !reported:
+		return out, err
+	case same == copies.Yes:
+		return out, fault.New(fault.Conflict, "%s and %s are on the same disk, so both would be lost with it; choose a destination on another disk", b.From, b.To)
+	case same == copies.Unknown:
+		out.Stage = shape.SetupDisks
+		return out, nil
+	}
+	machine := func(d *registry.Daemon) *batch.Machine { return &batch.Machine{No: d.No, ID: d.ID, Name: d.Name} }
+	if _, _, err := a.ensureRoute(c, machine(source), machine(target)); err != nil {
+		return out, err
+	}
+	ctx := a.auditedPolicy(c, "create", map[string]any{"from": b.From.String(), "to": b.To.String(), "separate_disks": b.SeparateDisks})
+	id, err := a.Archive.Policies.SaveBackup(ctx, b, source.ID, target.ID, c.who.ID)
+	out.Stage, out.ID = shape.SetupDone, new(id.String())
+	return out, err
+}
+
+// daemonOf finds the daemon of a directory, or has the setup wait for it.
+func daemonOf(daemons []registry.Daemon, dir archive.Directory, destination bool, setup *shape.FolderSetup) *registry.Daemon {
+	awaited := shape.AwaitedDaemon{Name: dir.DaemonName(), Directory: shape.Directory(dir), Destination: destination}
+	for i := range daemons {
+		d := &daemons[i]
+		if d.Name == awaited.Name && d.Attached {
+			return d
+		}
+		if d.Name == awaited.Name {
+			awaited.ID = new(d.ID.String())
+		}
+	}
+	setup.Waiting = append(setup.Waiting, awaited)
+	return nil
+}
+
+// prepareRoots has the destination create the backup's root, and reports whether both daemons list that root.
+func (a *API) prepareRoots(ctx context.Context, b policy.Backup, source, target *registry.Daemon) (ready bool, err error) {
+	root := b.From.RootID()
+	if !slices.Contains(target.Capabilities, archive.CapDestination) {
+		return false, fault.New(fault.Conflict, "daemon %s has no destination in its configuration", target.Name)
+	}
+	entry, responded, err := a.askForRoot(ctx, source, root, nil)
+	switch {
+	case err != nil || !responded:
+		return false, err
+	case entry == nil:
+		return false, fault.New(fault.Conflict, "daemon %s has no content root %s in its configuration", source.Name, root)
+	case entry.GetError() != nil:
+		return false, fault.New(fault.Conflict, "%s cannot be read: %s", b.From, entry.GetError().GetMessage())
+	}
+	entry, responded, err = a.askForRoot(ctx, target, root, &pb.RootRequest{RootId: root, Machine: b.From.Machine, Directory: path.Base(b.From.Path)})
+	if refusal, ok := errors.AsType[*inventory.QueryError](err); ok {
+		return false, fault.New(fault.Conflict, "%s cannot take the backup: %s", b.To, refusal.Detail.GetMessage())
+	}
+	return responded && entry != nil && entry.GetError() == nil, err
+}
+
+// askForRoot renews what is known of a daemon's roots, and returns one of them. A daemon that has created a root connects anew, so a
+// missing response is no error.
+func (a *API) askForRoot(ctx context.Context, d *registry.Daemon, root string, create *pb.RootRequest) (_ *pb.StorageEntry, responded bool, err error) {
+	patient, cancel := context.WithTimeout(ctx, storagePatience)
+	defer cancel()
+	q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, CreateRoot: create}
+	_, wait, err := a.Archive.Inventory.Query(patient, d.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW)
+	if err == nil {
+		_, err = wait(patient)
+	}
+	if refusal, ok := errors.AsType[*inventory.QueryError](err); ok && refusal.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_WRITE_ERROR {
+		return nil, true, err
+	}
+	if err != nil {
+		return nil, false, ctx.Err()
+	}
+	list, err := a.Archive.Inventory.Storage(ctx, d.ID)
+	for _, s := range list {
+		if s.Entry.GetRootId() == root {
+			return s.Entry, true, nil
+		}
+	}
+	return nil, true, err
+}

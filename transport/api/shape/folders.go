@@ -1,0 +1,63 @@
+package shape
+
+import "signalbox/appliance/archive"
+
+// Directory is a directory on a machine.
+type Directory struct {
+	Machine string `json:"machine" check:"max=255" limit:"required"`
+	Path    string `json:"path" limit:"required,bytes=1024" doc:"Absolute"`
+}
+
+// String is MACHINE:PATH.
+func (d Directory) String() string { return archive.Directory(d).String() }
+
+// Folder is a directory that is backed up to a destination.
+type Folder struct {
+	ID     string    `json:"id" doc:"That of its policy"`
+	Policy string    `json:"policy" doc:"The name of its policy"`
+	From   Directory `json:"from"`
+	To     Directory `json:"to"`
+	State  string    `json:"state" doc:"safe, copying, at_risk or lost"`
+	AsOf   *Time     `json:"as_of" doc:"Of a safe one: when it was last checked"`
+	Reason string    `json:"reason"`
+	Next   *string   `json:"next" doc:"A command that helps"`
+	Bytes  uint64    `json:"bytes"`
+}
+
+// NewFolder asks for the backup of a directory.
+type NewFolder struct {
+	From          Directory `json:"from" limit:"required"`
+	To            Directory `json:"to" limit:"required" doc:"The copy goes to MACHINE/DIRECTORY below it"`
+	SeparateDisks bool      `json:"separate_disks,omitempty" doc:"The two are on different disks; counts where the daemons cannot tell"`
+}
+
+// The stages of a FolderSetup.
+const (
+	SetupWaiting   = "waiting"
+	SetupPreparing = "preparing"
+	SetupDisks     = "disks_unknown"
+	SetupDone      = "done"
+)
+
+// FolderSetup is how far the backup of a directory is set up.
+type FolderSetup struct {
+	Stage   string          `json:"stage" doc:"waiting: for daemons; preparing: repeat the request; disks_unknown: repeat it with separate_disks if that is true; done"`
+	Waiting []AwaitedDaemon `json:"waiting"`
+	ID      *string         `json:"id" doc:"Of the folder, once it is done"`
+}
+
+// AwaitedDaemon is the daemon of a directory, while it is not connected.
+type AwaitedDaemon struct {
+	Name        string    `json:"name"`
+	Directory   Directory `json:"directory"`
+	Destination bool      `json:"destination"`
+	ID          *string   `json:"id" doc:"Null until it has joined"`
+}
+
+// JoinFlag is the flag of signalbox daemon join that takes its directory.
+func (d AwaitedDaemon) JoinFlag() string {
+	if d.Destination {
+		return "--destination"
+	}
+	return "--folder"
+}

@@ -1,0 +1,23 @@
+package console_test
+
+import (
+	"net/http"
+	"testing"
+
+	"signalbox/appliance/appliancetest"
+)
+
+func TestABackupIsSetUpFromTwoPaths(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	admin := signedIn(t, s, "admin")
+	admin.get("/folders").shows("No directory is backed up yet", "Back up a directory")
+	signedIn(t, s, "viewer").get("/folders").lacks("Back up a directory")
+	form := func(pairs ...string) seen { // of two values the first counts
+		return admin.post("/folders/new", append(pairs, "from.machine", "desk", "from.path", "/docs", "to.path", "/my backup", "address", s.URL())...)
+	}
+	form("from.path", "~/docs").is(http.StatusUnprocessableEntity, "Must be an absolute path")
+	form("to.path", "/docs/backup").is(http.StatusUnprocessableEntity, "outside the directory")
+	form("to.machine", "nas").shows("On desk", "--folder /docs", "On nas", "--destination '/my backup'", "Waiting for nas:/my backup to connect")
+	admin.post("/folders/progress?from.machine=desk&from.path=/docs&to.machine=nas&to.path=/b").shows("Waiting for desk:/docs").lacks("code=")
+}
