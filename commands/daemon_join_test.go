@@ -87,4 +87,15 @@ func TestJoinIsRepeatedUntilItWorks(t *testing.T) {
 	if c := h.load(); c.Backend.IsClient() || c.Name != "nas" || c.TLS.ServerName != "" {
 		t.Errorf("a plain directory: %+v", c)
 	}
+
+	// The server is lost, and a new one has another address and another CA.
+	fresh := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Server.TLSMode = config.TLSInternal }))
+	address := strings.TrimPrefix(fresh.URL(), "https://")
+	fresh.Do("POST", "/daemon-invitations", shape.NewDaemonInvitation{Name: "nas", Address: address}, http.StatusCreated, &inv)
+	control := "wss://" + address + "/daemon/v2"
+	join("", cli.ExitConflict, `set control = "`+control)
+	text, err := os.ReadFile(h.config)
+	testkit.NoError(t, err)
+	testkit.NoError(t, os.WriteFile(h.config, bytes.Replace(text, []byte(h.load().Control), []byte(control), 1), 0o600))
+	join("", cli.ExitOK, "new certificate authority.*ok +control")
 }

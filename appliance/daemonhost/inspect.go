@@ -17,6 +17,8 @@ type Finding struct {
 	Text    string `json:"text"`
 	// Warning: it is OK, and something may still hurt.
 	Warning bool `json:"warning,omitempty"`
+	// NoSpace: it has failed only because a disk is full.
+	NoSpace bool `json:"-"`
 }
 
 // Inspect looks at everything that a daemon needs, without its database and without registering. It writes into roots only

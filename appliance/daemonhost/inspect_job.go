@@ -41,6 +41,7 @@ func testJobs(ctx context.Context, c *daemonconfig.Config, writable map[daemonco
 		f.Text += " a few files in " + strings.Join(names, ", ")
 		if err := job.Run(ctx); err != nil {
 			f.OK, f.Text = false, fmt.Sprintf("in %s: %v", strings.Join(names, ", "), err)
+			f.NoSpace = isNoSpace(err)
 		}
 		out = append(out, f)
 	}

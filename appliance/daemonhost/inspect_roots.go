@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/kit/human"
@@ -28,7 +29,7 @@ func inspectRoots(ctx context.Context, c *daemonconfig.Config, known *knownRoots
 			}
 		}
 		if f.OK = err == nil; !f.OK {
-			f.Text, sound = err.Error(), false
+			f.Text, f.NoSpace, sound = err.Error(), isNoSpace(err), false
 		}
 		out = append(out, f)
 		if f.OK && !f.Warning {
@@ -45,6 +46,11 @@ func inspectRoots(ctx context.Context, c *daemonconfig.Config, known *knownRoots
 		return append(out, Finding{Subject: "role", Text: `no content root is writable, so nothing can be copied here; let the daemon write to one, or set role = "source"`})
 	}
 	return append(out, testJobs(ctx, c, writable)...)
+}
+
+func isNoSpace(err error) bool {
+	step, ok := errors.AsType[*daemon.StepError](err)
+	return beneath.CodeOf(err) == beneath.NoSpace || ok && step.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_NO_SPACE
 }
 
 func inspectRoot(ctx context.Context, c *daemonconfig.Config, o opened, known *knownRoots) (text string, readOnly bool, err error) {

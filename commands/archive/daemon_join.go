@@ -140,6 +140,8 @@ func (j *join) locate(flag string) (err error) {
 		hint := "name another file with --config"
 		if j.end.path() != "" {
 			hint = "if that server is gone, stop the daemon, remove " + filepath.Dir(j.file) + ", and repeat the command with --take-over"
+		} else if !sameServer {
+			hint += fmt.Sprintf("; if that server is gone, set control = %q in this one and repeat the command", archivejoin.ControlURL(j.link.Server))
 		}
 		return &cli.ExitError{Code: cli.ExitConflict, Hint: hint,
 			Msg: fmt.Sprintf("%s belongs to daemon %s of %s, and was left as it is", j.file, j.existing.Name, j.existing.Control)}
@@ -197,17 +199,25 @@ func (j *join) run(ctx context.Context) (*daemonconfig.Config, error) {
 	return made.config, errors.Join(fsync.Path(filepath.Dir(j.file)), os.Remove(marker))
 }
 
-// trustAnew lets the daemon of a backup follow a server that was set up anew, with another CA. It reads that only when it starts.
+// trustAnew lets the daemon follow a server that was set up anew. That of a backup is stopped, because it reads its CA only when it starts.
 func (j *join) trustAnew(ctx context.Context, c *daemonconfig.Config, server *archivejoin.Server) error {
+	if err := j.renewCA(c, server); err != nil {
+		return err
+	}
 	if j.end.path() == "" || connected(ctx, c) {
 		return nil
 	}
-	if server.CA != nil && c.TLS.CAFile == j.beside("-ca.pem") {
-		if err := fsync.Replace(c.TLS.CAFile, server.CA); err != nil {
-			return err
-		}
-	}
 	return stopDaemon(ctx, c, false)
+}
+
+// renewCA follows a new server in the place of a lost one. A file that the user has named stays as it is.
+func (j *join) renewCA(c *daemonconfig.Config, server *archivejoin.Server) error {
+	file := j.beside("-ca.pem")
+	if saved, _ := os.ReadFile(file); server.CA == nil || c.TLS.CAFile != file || bytes.Equal(saved, server.CA) {
+		return nil
+	}
+	j.say("the server has a new certificate authority; it replaces the one in %s", file)
+	return fsync.Replace(file, server.CA)
 }
 
 func (j *join) findServer(ctx context.Context) (_ *archivejoin.Server, err error) {
@@ -308,6 +318,12 @@ func (j *join) check(ctx context.Context, c *daemonconfig.Config) error {
 		return j.checkBackupEnd(ctx, c)
 	}
 	j.findings = daemonhost.Inspect(ctx, c, true)
+	for i := range j.findings {
+		// A daemon that joins again may have the last copies, which a full disk can still send.
+		if f := &j.findings[i]; f.NoSpace && j.existing != nil {
+			f.OK, f.Warning, f.Text = true, true, "the disk is full, so nothing can be copied to it: "+f.Text
+		}
+	}
 	if j.JSON && !slices.ContainsFunc(j.findings, func(f daemonhost.Finding) bool { return !f.OK }) {
 		return nil
 	}
