@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -56,6 +57,9 @@ func runArchiveScripts(t *testing.T, dir string, commands map[string]func(*tests
 	}
 	commands["put"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		of(ts).machines[args[0]].Put(appliancetest.ContentRoot, args[1], []byte(args[2]))
+	}
+	commands["now"] = func(ts *testscript.TestScript, _ bool, args []string) { // now VARIABLE
+		ts.Setenv(args[0], time.Now().UTC().Format(time.RFC3339Nano))
 	}
 	commands["eventually"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		of(ts).Eventually("signalbox "+args[0], func() bool { return scriptRun(ts, args) == cli.ExitOK })

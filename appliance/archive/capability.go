@@ -42,7 +42,7 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
-	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes}
+	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath}
 
 // CapFolders gates jobs on folders that are in use, renames, folders of more than 200,000 files, and purges that are proven file
 // by file.
@@ -98,6 +98,9 @@ const CapUnhashed = "inventory.unhashed"
 
 // CapRootMark gates the mark of a root in the inventory, which shows a replaced disk even if that is empty.
 const CapRootMark = "inventory.root_mark"
+
+// CapRootPath gates the path of a content root in the inventory, by which the server understands absolute paths.
+const CapRootPath = "inventory.root_path"
 
 // CapDisks gates what a content tree says about its root and mounts.
 const CapDisks = "content.disks"

@@ -15,6 +15,12 @@ func AsOf(resourceID string, at time.Time) string {
 	return resourceID + "@" + strconv.FormatInt(at.UnixMicro(), 10)
 }
 
+// Latest is a time as of which a folder is as it is now, whatever the clocks say.
+var Latest = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
+
+// DetailFirstCopied is in the details of the error about a folder that had no copy yet at a time.
+const DetailFirstCopied = "first_copied"
+
 // ParseAsOf is the reverse of AsOf. For any other ID it returns that ID and the zero time.
 func ParseAsOf(id string) (resourceID string, at time.Time) {
 	resourceID, micros, _ := strings.Cut(id, "@")

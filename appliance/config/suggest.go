@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"signalbox/appliance/kit/typo"
 )
 
 func sortedKeys[V any](m map[string]V) []string {
@@ -29,7 +31,7 @@ func matches(patterns []string, name string) bool {
 func suggest(name string, candidates []string) string {
 	best, at := "", len(name)/2+1
 	for _, c := range candidates {
-		if d := distance(name, c, at); d < at {
+		if d := typo.Distance(name, c, at); d < at {
 			best, at = c, d
 		}
 	}
@@ -56,30 +58,4 @@ func suggestPath(path string, keys []binding) string {
 		return s
 	}
 	return suggest(last, paths)
-}
-
-// maxSuggestLen bounds the work spent on a stranger's name.
-const maxSuggestLen = 128
-
-// distance is the Levenshtein distance of a and b, or limit when it is at least that.
-func distance(a, b string, limit int) int {
-	if len(a) > maxSuggestLen || len(b) > maxSuggestLen || len(a)-len(b) >= limit || len(b)-len(a) >= limit {
-		return limit
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := 1
-			if a[i] == b[j] {
-				cost = 0
-			}
-			diagonal, row[j+1] = row[j+1], min(row[j+1]+1, row[j]+1, diagonal+cost)
-		}
-	}
-	return min(row[len(b)], limit)
 }

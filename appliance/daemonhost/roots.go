@@ -286,7 +286,7 @@ func (r *roots) ContentRoots() []string {
 // engineRoots is the same for the engine.
 func (r *roots) engineRoots() (list []daemon.Root, shares []daemon.Share) {
 	for _, o := range r.list {
-		list = append(list, daemon.Root{ID: o.ID, Kind: kinds[o.Kind], Open: func() (*beneath.Root, error) { return o.dir, o.dir.Verify() }})
+		list = append(list, daemon.Root{ID: o.ID, Kind: kinds[o.Kind], Path: o.Path, Open: func() (*beneath.Root, error) { return o.dir, o.dir.Verify() }})
 	}
 	for marker, s := range r.shares {
 		shares = append(shares, daemon.Share{Marker: marker, Open: s.open})

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +50,9 @@ Run it as the user of the server. The master secret is not in a backup: it must 
 the packaged service, and otherwise in secret.key in the data directory, unless it is configured. It is compared with the
 backup first; a mismatch is a warning, and does not prevent the restore.
 
-With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollback.`,
+With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollback.
+
+To get back your own files from an archive's backup, use signalbox versions restore.`,
 		Example: `  signalbox restore /var/backups/signalbox.db --yes
   signalbox restore signalbox.db --data-dir /var/lib/signalbox --yes --json
   signalbox restore 20260302T020000Z-5f3a9c1e
@@ -58,6 +61,8 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 		Args: func(cmd *cobra.Command, args []string) error {
 			byTime := cmd.Flags().Changed("as-of")
 			switch {
+			case byTime && len(args) > 0 && !namesBackupID(args[0]):
+				return cli.Usagef("--as-of chooses the copy, so leave out FILE, ID and --before-upgrade; %s", archiveHint(args[0]))
 			case byTime && (beforeUpgrade || len(args) > 0):
 				return cli.Usagef("--as-of chooses the copy, so leave out FILE, ID and --before-upgrade")
 			case !byTime && (which.plan.History != "" || which.plan.Abandoned):
@@ -73,6 +78,11 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 			if beforeUpgrade {
 				return rollBack(opts, cmd, confirm)
 			}
+			if len(args) > 0 && !namesBackupID(args[0]) {
+				if err := cmp.Or(refuseOwnFile(args[0]), refuseDirectory(args[0])); err != nil {
+					return err
+				}
+			}
 			u, err := newUpkeep(opts, cmd)
 			if err != nil {
 				return err
@@ -83,9 +93,6 @@ With --before-upgrade instead of FILE, it is the same as signalbox upgrade rollb
 				return err
 			}
 			if len(args) > 0 && !namesBackupID(args[0]) {
-				if err := refuseDirectory(args[0]); err != nil {
-					return err
-				}
 				return restoreCopy(cmd.Context(), opts, u, confirm, rebuild.FileCopy(args[0]))
 			}
 			if len(args) > 0 {
@@ -204,7 +211,7 @@ func refuseDirectory(path string) error {
 	case err != nil:
 		return cli.Usagef(what+"; %v", path, err)
 	case len(files) == 0:
-		return cli.Usagef(what+"; none in it is named signalbox-TIME.db", path)
+		return cli.Usagef(what+"; none in it is named signalbox-TIME.db; %s", path, archiveHint(path))
 	}
 	return cli.Usagef(what+"; the newest in it is %s", path, files[0].Path)
 }

@@ -18,8 +18,8 @@ import (
 
 // plan makes the preview, shows it, and starts the job that it is for unless only the preview is wanted.
 func plan(ctx context.Context, o *cli.Options, p *jobPlan, only bool, request func(context.Context, *cli.Client) (*jobRequest, error)) error {
-	if p.wait < time.Second {
-		return cli.Usagef("--wait: must be at least 1s, got %s", p.wait)
+	if err := p.checkWait(); err != nil {
+		return err
 	}
 	c := o.Client()
 	if err := c.Err(); err != nil {
@@ -102,6 +102,13 @@ func plan(ctx context.Context, o *cli.Options, p *jobPlan, only bool, request fu
 		o.Out.Say("follow it with `signalbox jobs watch %s`", j.V.ID)
 		return nil
 	})
+}
+
+func (p *jobPlan) checkWait() error {
+	if p.wait < time.Second {
+		return cli.Usagef("--wait: must be at least 1s, got %s", p.wait)
+	}
+	return nil
 }
 
 // previewPatience is the longest wait of one request for a preview.

@@ -14,6 +14,8 @@ func TestAsOfIsLocalAndADateMeansItsEnd(t *testing.T) {
 		"2026-06-01 14:30":            "2026-06-01T12:30:00Z",
 		"2026-06-01T14:30:00.000001Z": "2026-06-01T14:30:00.000001Z",
 		"3d":                          "2026-06-07T10:00:00Z",
+		"Yesterday":                   "2026-06-09T21:59:59.999999Z",
+		"yesterday 14:30":             "2026-06-09T12:30:00Z",
 		"last week":                   "",
 	} {
 		if got, err := parseAsOf(text, now); got != want || (err != nil) != (want == "") {

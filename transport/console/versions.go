@@ -2,7 +2,6 @@ package console
 
 import (
 	"net/http"
-	"time"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
@@ -21,14 +20,14 @@ func versionsPage(v *visit) (*page, error) {
 	l := &versionList{Path: v.value("path"), Operates: v.operates(),
 		Filters: v.filters(field{Name: "path", Label: "Folder or file", Kind: "search", Placeholder: "photos/2026"})}
 	p := &page{View: "versions", Title: "Versions", Data: l, Crumbs: []link{{Label: "Copies", URL: v.url("copies")}},
-		Lead: "Refreshes keep the files that they replace or remove. Enter a path that begins with the name of a folder."}
+		Lead: "Backups keep the files that they replace or remove. Enter the path of a file, a folder or a whole directory."}
 	if l.Path == "" {
 		return p, nil
 	}
 	var found shape.VersionPage
 	err := v.get(apiQuery("/archive/versions", shape.VersionsQuery{Path: l.Path, Cursor: shape.IndexCursor(v.value("cursor")), Limit: pageRows}), &found)
-	if fault.Is(err, fault.NotFound) {
-		p.Lead, l.Path = "No listed folder has that name. Enter a path that begins with the name of a folder.", ""
+	if field, why := fault.FieldOf(err); field == "path" {
+		p.Lead, l.Path = sentence("the path "+why), ""
 		return p, nil
 	}
 	l.Rows, l.Unasked = pageUpTo(v, found.Items, found.NextCursor), found.Unasked
@@ -39,10 +38,10 @@ func versionsPage(v *visit) (*page, error) {
 
 func restoreVersionForm(v *visit) (*form, error) {
 	daemons, err := v.daemonChoices()
-	f := &form{Title: "Restore a version", Verb: "Preview", Cancel: query(v.url("versions"), "path", v.value("path")),
+	f := &form{Title: "Restore", Verb: "Preview", Cancel: query(v.url("versions"), "path", v.value("path")),
 		Text: []string{"The preview changes no file. What a restore replaces moves to the trash."},
 		Fields: []field{{Name: "path", Label: "Folder or file", Required: true},
-			{Name: "as_of", Label: "As of", Placeholder: "2026-06-01", Help: "A date or time in UTC. Leave empty for the latest version."},
+			{Name: "as_of", Label: "As of", Placeholder: "2026-06-01", Help: "A date or time in UTC, or yesterday. Leave empty for the latest version."},
 			{Name: "beside", Label: "Restore into a new directory beside the folder", Kind: "checkbox"},
 			{Name: "delete", Label: "Also move the files that did not exist then to the trash", Kind: "checkbox", Advanced: true},
 			{Name: "from", Label: "From", Kind: "select", Options: append([]option{{Label: "Any copy"}}, daemons...), Advanced: true},
@@ -50,18 +49,23 @@ func restoreVersionForm(v *visit) (*form, error) {
 			{Name: "root", Label: "Content root there", Advanced: true}}}
 	f.takeQuery(v)
 	f.Do = func() (*page, error) {
-		body := shape.RestoreRequest{Path: v.value("path"), From: shape.UUID(v.value("from")), To: shape.UUID(v.value("to")), Root: v.value("root"),
+		body := shape.NewRestore{Path: v.value("path"), From: shape.UUID(v.value("from")), To: shape.UUID(v.value("to")), Root: v.value("root"),
 			Beside: v.value("beside") != "", Delete: v.value("delete") != ""}
 		if text := v.value("as_of"); text != "" {
-			at, err := input.AsOf(text, time.UTC)
+			at, err := input.AsOfNear(text, v.c.Clock.Now().UTC())
 			if err != nil {
-				return nil, fault.Field("as_of", "must be a date such as 2026-06-01, or a time such as 2026-06-01 14:30")
+				return nil, fault.Field("as_of", "must be yesterday, a date such as 2026-06-01, or a time such as 2026-06-01 14:30")
 			}
 			body.AsOf = shape.At(at)
 		}
-		var made shape.RestorePreview
-		err := v.call(http.MethodPost, "/archive/versions/restore", body, &made)
-		return goTo(v.url("previews", made.ID)), err
+		var made shape.Restore
+		if err := v.call(http.MethodPost, "/archive/restores", body, &made); err != nil {
+			return nil, err
+		}
+		if made.Batch != nil {
+			return goTo(v.url("batches", made.Batch.ID)), nil
+		}
+		return goTo(v.url("previews", made.Preview.ID)), nil
 	}
 	return f, err
 }

@@ -35,15 +35,19 @@ func TestAVersionIsListedAndRestored(t *testing.T) {
 		return r.s.Count(`SELECT count(*) FROM daemon_resources a JOIN daemon_resources b USING (tree)
 			WHERE a.daemon_no < b.daemon_no AND NOT a.absent AND NOT b.absent AND instr(a.summary, CAST('holiday' AS BLOB))`) > 0
 	})
-	r.get("/versions?path=nothing").shows("No listed folder")
+	r.get("/versions?path=nothing").shows("is in no known folder")
 	ask := r.get("/versions?path=holiday").shows(photo, "Replaced").leads("Restore…")
 	r.get(ask).shows("The preview changes no file")
 	r.post("/versions/restore", "path", photo, "as_of", "last week").is(http.StatusUnprocessableEntity)
 	preview := r.post(ask).is(http.StatusOK)
 	r.until(preview.path, "1 changed")
-	r.post(r.get(preview.path).shows("holiday as of").leads("Refresh…"))
+	r.post(r.get(preview.path).shows("holiday as of").leads("Restore…"))
 	r.s.Eventually("the restored file", func() bool {
 		got, _ := os.ReadFile(r.nas.Path(appliancetest.ContentRoot, photo))
 		return string(got) == string(original)
 	})
+
+	whole := r.post("/versions/restore", "path", r.nas.Path(appliancetest.ContentRoot, ""), "as_of", "today", "beside", "true").is(http.StatusOK)
+	r.until(whole.path, "Restore…")
+	r.get(r.get(whole.path).leads("Restore…")).shows("moves to the trash")
 }

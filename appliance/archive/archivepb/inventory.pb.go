@@ -1747,7 +1747,10 @@ type StorageEntry struct {
 	// For a content root of a torrent client. Sent only to a control that accepts backend.torrent_state.
 	Backend *BackendTraits `protobuf:"bytes,11,opt,name=backend,proto3" json:"backend,omitempty"`
 	// For a content root, as in Disks. Sent only to a control that accepts inventory.root_mark.
-	RootMark      string `protobuf:"bytes,12,opt,name=root_mark,json=rootMark,proto3" json:"root_mark,omitempty"`
+	RootMark string `protobuf:"bytes,12,opt,name=root_mark,json=rootMark,proto3" json:"root_mark,omitempty"`
+	// For a content root, its absolute path as configured, spelled as in FileEntry; at most 4096 bytes. It only serves to understand the
+	// paths that users type. Sent only to a control that accepts inventory.root_path.
+	Path          string `protobuf:"bytes,13,opt,name=path,proto3" json:"path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1862,6 +1865,13 @@ func (x *StorageEntry) GetBackend() *BackendTraits {
 func (x *StorageEntry) GetRootMark() string {
 	if x != nil {
 		return x.RootMark
+	}
+	return ""
+}
+
+func (x *StorageEntry) GetPath() string {
+	if x != nil {
+		return x.Path
 	}
 	return ""
 }
@@ -3078,7 +3088,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"limit_mode\x18\r \x01(\bR\tlimitMode\x12/\n" +
 	"\x13deleting_categories\x18\" \x03(\tR\x12deletingCategories\x12-\n" +
-	"\x12keeping_categories\x18# \x03(\tR\x11keepingCategoriesJ\x06\b\x84\a\x10\xe8\a\"\xa9\x04\n" +
+	"\x12keeping_categories\x18# \x03(\tR\x11keepingCategoriesJ\x06\b\x84\a\x10\xe8\a\"\xbd\x04\n" +
 	"\fStorageEntry\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x129\n" +
 	"\troot_kind\x18\x02 \x01(\x0e2\x1c.archive_control.v1.RootKindR\brootKind\x12\x1f\n" +
@@ -3096,7 +3106,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	" \x01(\v2\x1e.archive_control.v1.PublishingR\n" +
 	"publishing\x12;\n" +
 	"\abackend\x18\v \x01(\v2!.archive_control.v1.BackendTraitsR\abackend\x12\x1b\n" +
-	"\troot_mark\x18\f \x01(\tR\brootMarkJ\x06\b\x84\a\x10\xe8\a\"\x8a\x02\n" +
+	"\troot_mark\x18\f \x01(\tR\brootMark\x12\x12\n" +
+	"\x04path\x18\r \x01(\tR\x04pathJ\x06\b\x84\a\x10\xe8\a\"\x8a\x02\n" +
 	"\n" +
 	"Publishing\x12\x1b\n" +
 	"\tfile_mode\x18\x01 \x01(\rR\bfileMode\x12%\n" +

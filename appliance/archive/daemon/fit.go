@@ -74,6 +74,9 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapRootMark) {
 			m.RootMark = ""
 		}
+		if !s.accepts(archive.CapRootPath) {
+			m.Path = ""
+		}
 		if !s.accepts(archive.CapTree) {
 			m.Publishing = nil
 		}

@@ -9,12 +9,14 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/pathrule"
 )
 
 // Root is a configured directory.
 type Root struct {
 	ID   string
 	Kind pb.RootKind
+	Path string // as configured; it is only reported
 	// Open returns the handle of the directory, verified: the same one as long as the directory is the same. The daemon
 	// does not close it. An error means that the root is not available now.
 	Open func() (*beneath.Root, error)
@@ -34,6 +36,9 @@ func (d *Daemon) storage(ctx context.Context) []*pb.StorageEntry {
 		out[i] = e
 		if r.Kind == pb.RootKind_ROOT_KIND_CONTENT && d.o.CannotStart != nil {
 			e.CannotStart = d.o.CannotStart()
+		}
+		if spelled := pathrule.Spell(r.Path); r.Kind == pb.RootKind_ROOT_KIND_CONTENT && len(spelled) <= pathrule.MaxPath {
+			e.Path = spelled
 		}
 		var err error
 		if open[i], err = r.Open(); err != nil {

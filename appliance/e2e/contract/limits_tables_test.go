@@ -56,6 +56,7 @@ var formats = fieldTable{
 	{"/archive/folders", "from.path", "/from/%a"},
 	{"/archive/folders", "to.path", "/to/%a"},
 	{"/archive/versions", "path", "%a"},
+	{"/archive/restores", "path", "%a"},
 	{"", "path", "{dir}/%a"},
 	{"", "scopes.0", "tasks:read"},
 	{"", "ids.0", "{unknown}"},
@@ -86,6 +87,7 @@ var companions = fieldTable{
 	{"/policies", "to", `{"to":[{"daemon":"{target}"}]}`},
 	{"/routes", "ssh", `{"kind":"rsync_ssh","ssh":{"host":"127.0.0.1","user":"u",` +
 		`"host_key":"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8g"}}`},
+	{"/archive/restores", "folders", `{"path":null,"to":"{target}","folders":[{"from":"{source}","resource_id":"x"}]}`},
 	{"/held/", "ids", `{"all":false}`},
 }
 

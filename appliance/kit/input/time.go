@@ -61,6 +61,15 @@ func AsOf(text string, zone *time.Location) (time.Time, error) {
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), zone), nil
 }
 
+// AsOfNear is AsOf in the zone of now. It also takes the words today and yesterday as dates, with or without a time of day.
+func AsOfNear(text string, now time.Time) (time.Time, error) {
+	word, clock, _ := strings.Cut(strings.TrimSpace(text), " ")
+	if back, ok := map[string]int{"today": 0, "yesterday": 1}[strings.ToLower(word)]; ok {
+		text = now.AddDate(0, 0, -back).Format(time.DateOnly) + " " + clock
+	}
+	return AsOf(text, now.Location())
+}
+
 func date(text string) (time.Time, bool) {
 	switch {
 	case calendarDate.MatchString(text):

@@ -2,7 +2,7 @@ package shape
 
 // VersionsQuery chooses old versions.
 type VersionsQuery struct {
-	Path   string      `json:"path" check:"required,max=4096" doc:"A folder, or a file or directory in it, such as photos/2026/a.jpg"`
+	Path   string      `json:"path" check:"required,max=4096" doc:"A file, a folder or a directory: absolute, or beginning with a root, a folder or DAEMON:"`
 	Daemon UUID        `json:"daemon" doc:"Only the copy at this daemon"`
 	Cursor IndexCursor `json:"cursor"`
 	Limit  int64       `json:"limit" check:"min=1" doc:"Clamped to the largest page"`
@@ -11,6 +11,7 @@ type VersionsQuery struct {
 // FileVersion is an old version of a file.
 type FileVersion struct {
 	Path     string `json:"path"`
+	FullPath string `json:"full_path" doc:"With daemon and root, so that it fits no other folder"`
 	DaemonID string `json:"daemon_id"`
 	Daemon   string `json:"daemon"`
 	Bytes    uint64 `json:"bytes"`
@@ -46,7 +47,33 @@ type RestorePreview struct {
 	AsOf Time    `json:"as_of"`
 	From JobPeer `json:"from"`
 	To   JobPeer `json:"to"`
+	Root string  `json:"root,omitempty" doc:"The content root there, if it is known before the preview"`
 	Into string  `json:"into" doc:"The directory below the root; empty for its top"`
+}
+
+// NewRestore asks for the preview of any restore.
+type NewRestore struct {
+	Path    string          `json:"path,omitzero" check:"max=4096" doc:"A file, a folder or a directory: absolute, or beginning with a root, a folder or DAEMON:"`
+	AsOf    Timestamp       `json:"as_of,omitzero" doc:"Default: the latest time at which the copy had the path"`
+	From    UUID            `json:"from,omitzero" doc:"The daemon with the copy; default: one that is online"`
+	To      UUID            `json:"to,omitzero" doc:"Default: the source of the copy"`
+	Root    string          `json:"root,omitzero" check:"max=128" doc:"The content root there; default: that of each folder, or the only one"`
+	Beside  bool            `json:"beside,omitzero" doc:"Restore into a new directory beside the folders"`
+	Delete  bool            `json:"delete,omitzero" doc:"In place: also move the files in each folder that did not exist then to the trash"`
+	Folders []RestoreFolder `json:"folders,omitzero" check:"max=10000" doc:"In place of path: whole folders in their latest state, as a policy's restore names them"`
+}
+
+// RestoreFolder is one copy to restore.
+type RestoreFolder struct {
+	From       UUID   `json:"from" check:"required"`
+	ResourceID string `json:"resource_id" check:"required,max=160"`
+	Root       string `json:"root,omitzero" check:"max=128" doc:"The content root to restore it to; default: the only one"`
+}
+
+// Restore is a restore that waits for its confirmation. It has one of the two fields.
+type Restore struct {
+	Preview *RestorePreview `json:"preview,omitempty" doc:"Of one folder or a part of it; start it with POST /jobs"`
+	Batch   *Batch          `json:"batch,omitempty" doc:"Of a directory, with an item for each folder; start it with POST /batches/{id}/start"`
 }
 
 // SourceRestoreRequest asks what brings back the content that a policy's source has lost.
@@ -60,6 +87,7 @@ type SourceRestore struct {
 	Batches     []Shipment `json:"batches"`
 	Unavailable []string   `json:"unavailable" doc:"Content of which no daemon that is online has an intact copy"`
 	Partial     []string   `json:"partial" doc:"Sentences that name what the batches do not bring back, such as the lost files of a folder that exists again"`
+	Unknown     []string   `json:"unknown" doc:"Sentences that say why the source may have lost more than the server knows of"`
 }
 
 // Shipment is the selection of a transfer batch.
@@ -67,6 +95,7 @@ type Shipment struct {
 	From      JobPeer  `json:"from"`
 	Root      string   `json:"root,omitempty" doc:"The content root that these folders came from; absent if it is not known or no longer exists"`
 	Resources []string `json:"resources"`
+	Folders   []string `json:"folders" doc:"Those of the resources that POST /archive/restores takes"`
 	Gaps      []string `json:"gaps" doc:"Sentences that name the files which are stale in these copies, or were never copied"`
 	MayLink   bool     `json:"may_link" doc:"The route could deliver hard links, so the batch should stage by copy_sparse"`
 }

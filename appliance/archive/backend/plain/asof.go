@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/versions"
@@ -52,6 +53,9 @@ func findPath(sorted []*diskFile, name string) *diskFile {
 
 // rewind turns the snapshot of a folder into that of its resource's time.
 func (s *snapshot) rewind(ctx context.Context) error {
+	if s.res.asOf.Equal(archive.Latest) { // nothing is undone, so its hard links stay
+		return nil
+	}
 	logs, err := versions.History(ctx, s.root, s.res.top())
 	if err != nil {
 		return err
@@ -62,7 +66,7 @@ func (s *snapshot) rewind(ctx context.Context) error {
 	}
 	if past.First != nil {
 		return backend.Fail("INVALID_ARGUMENT", "%s was first copied here at %s, so it has no earlier version", shown(s.res.name),
-			past.First.At.Format(time.RFC3339))
+			past.First.At.Format(time.RFC3339)).With(archive.DetailFirstCopied, past.First.At.Format(time.RFC3339))
 	}
 	dirs := s.directoriesOf(past)
 	changed := func(f *diskFile) bool { return past.Changes[folder.Below(f.path)] != nil }

@@ -96,6 +96,7 @@ type Sums struct {
 	Space     []Space  `json:"space"`
 	Conflicts []Remark `json:"conflicts"`
 	Warnings  []Remark `json:"warnings"`
+	Restore   bool     `json:"restore,omitempty"` // the batch brings folders back
 }
 
 // Space is what all items together need below one root.

@@ -102,8 +102,8 @@ func (q *Queue) Preview(ctx context.Context, w Wish, by string) (uuid.UUID, erro
 		if err := board.mayPreview(&w, source, target); err != nil {
 			return err
 		}
-		if others, err := batchesIn(tx, Previewing); err != nil || len(others) >= maxPreviewing {
-			return cmp.Or(err, error(fault.New(fault.Unavailable, "%d batches are being previewed; try again later, or cancel one", len(others))))
+		if err := checkPreviewing(tx); err != nil {
+			return err
 		}
 		where := "at " + source.Name
 		if w.Job.Operation == transferJob {
@@ -115,6 +115,14 @@ func (q *Queue) Preview(ctx context.Context, w Wish, by string) (uuid.UUID, erro
 		}
 		return audit.RecordAct(ctx, tx, b.ID.String())
 	})
+}
+
+func checkPreviewing(tx store.Reader) error {
+	others, err := batchesIn(tx, Previewing)
+	if err == nil && len(others) >= maxPreviewing {
+		err = fault.New(fault.Unavailable, "%d batches are being previewed; try again later, or cancel one", len(others))
+	}
+	return err
 }
 
 // mayPreview refuses at once what every item would be refused for.
@@ -164,7 +172,13 @@ func (q *Queue) Retry(ctx context.Context, ref, by string) (uuid.UUID, error) {
 	}); err != nil {
 		return uuid.Nil, err
 	}
-	return q.Preview(ctx, w, by)
+	if w.Restore == nil {
+		return q.Preview(ctx, w, by)
+	}
+	if len(w.Selection.Names) > 0 {
+		*w.Restore = w.Restore.only(w.Selection.Names)
+	}
+	return q.PreviewRestore(ctx, w.Job.Target, *w.Restore, by)
 }
 
 // change carries out a person's decision about a batch that is in one of the states.

@@ -117,8 +117,8 @@ func (p *previewer) run(ctx context.Context) error {
 	return nil
 }
 
-// choose asks the source what it has now, and stores the items.
-func (p *previewer) choose(ctx context.Context) ([]Item, error) {
+// selectedItems asks the source what it has now.
+func (p *previewer) selectedItems(ctx context.Context) ([]Item, error) {
 	chosen, err := p.awaitChosen(ctx)
 	if err != nil {
 		return nil, err
@@ -131,6 +131,16 @@ func (p *previewer) choose(ctx context.Context) ([]Item, error) {
 		items[i] = p.item(c, claims)
 	}
 	nameNamesakesByPath(items, chosen)
+	return items, nil
+}
+
+// choose makes the items and stores them.
+func (p *previewer) choose(ctx context.Context) (items []Item, err error) {
+	if p.wish.Restore != nil {
+		items = p.restoreItems()
+	} else if items, err = p.selectedItems(ctx); err != nil {
+		return nil, err
+	}
 	return items, p.update(ctx, "choose", func(tx *store.Tx) error {
 		if b, err := ByNo(tx, p.batch.No); err != nil || b.State != Previewing {
 			return cmp.Or(err, error(errNotNow))
@@ -229,11 +239,15 @@ func (p *previewer) check(ctx context.Context, it *Item) ([]preflight.GroupMembe
 		v, err = p.try(ctx, it)
 	}
 	now, changes := p.o.Clock.Now(), v.Summary.Refresh
+	code, needless := p.wish.Restore.needless(&v)
 	switch {
 	case err != nil:
 		return nil, err
 	case v.Error.GetDetails()["check"] == "1" && p.target != nil:
 		return nil, fault.New(fault.Unavailable, "%s", v.Error.GetMessage())
+	case needless != "":
+		it.end(Skipped, needless, now)
+		it.Agreed.Code = code
 	case it.Detail != "" && req.Operation == transferJob && !preflight.NothingToCarry(v.Error) && !p.sharesPlace(it, &v):
 		it.end(Refused, it.Detail, now)
 		it.Agreed.Code = "path_conflict"
@@ -316,6 +330,10 @@ func (p *previewer) sums(tx store.Reader, listed []*pb.ResourceSummary) (Sums, e
 		}
 	}
 	s := sum(items, promised)
+	if r := p.wish.Restore; r != nil {
+		s.Restore, s.Warnings = true, append(s.Warnings, r.remarks(items)...)
+		return s, nil
+	}
 	gaps, err := p.gaps(tx, listed)
 	if err != nil {
 		return Sums{}, err

@@ -23,6 +23,8 @@ func (l Location) Dir() (root, dir string) {
 	return root, dir
 }
 
+func (l Location) place() place { return place{l.DaemonNo, releasedFolderID(l.Path)} }
+
 // Summary describes a folder at the location, whether or not one is there.
 func (l Location) Summary() *pb.ResourceSummary {
 	root, dir := l.Dir()

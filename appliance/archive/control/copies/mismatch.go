@@ -2,6 +2,7 @@ package copies
 
 import (
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -54,6 +55,10 @@ func foundMismatch(step pb.JobStep, failure *pb.ErrorDetail) bool {
 func (j *proven) suspect(step pb.JobStep) (daemonNo int64, r *pb.ResourceRef) {
 	source, kept := j.def.GetSource(), j.def.GetEviction().GetTargetCommit().GetResource()
 	verify := step == pb.JobStep_JOB_STEP_VERIFY
+	if id, at := archive.ParseAsOf(source.GetResourceId()); at.Equal(archive.Latest) { // it has no old version that could be at fault
+		source = proto.CloneOf(source)
+		source.ResourceId = id
+	}
 	switch {
 	case verify && kept != nil:
 		return j.targetNo, kept

@@ -1,25 +1,19 @@
 package copies
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"path"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/google/uuid"
-	"golang.org/x/text/unicode/norm"
 	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
-	"signalbox/store"
 )
 
 // Keeper is a listed folder that may have old versions of a path.
@@ -33,118 +27,72 @@ type Keeper struct {
 	// KeepsVersions: its daemon has archive.CapVersions.
 	KeepsVersions bool
 
-	root     *pb.StorageEntry // set by Nearest
-	parent   *Machine         // that it is a copy of
-	ofPolicy bool             // a policy keeps it up to date; after a restore, its source is a copy of it too
-	rank     int              // lower is better
-	byName   bool             // the path fits only without the folder's directory
+	// Ignore has the patterns of its policy, or else those of system litter.
+	Ignore []string
+
+	root        *pb.StorageEntry
+	parent      *Machine   // that it is a copy of
+	from        *Keeper    // the folder there, if that is listed
+	home        Location   // of the original; zero if that is not known
+	formerNames []string   // of the folder
+	otherNames  []Location // that the original has now, and the copy not yet
+	original    bool       // another keeper is its copy
+	ofPolicy    bool       // a policy keeps it up to date; after a restore, its source is a copy of it too
+	corrupt     int        // files
+	rank        int        // lower is better
+
+	// Set in the result of a search.
+	typedName string   // of the folder
+	named     bool     // the path names its daemon
+	asked     Location // the daemon and root that the path names, if the origin is not known
+	short     shortfall
+}
+
+func (k *Keeper) isCopy() bool { return k.Source != nil }
+
+// isStray reports a folder that is known neither as a copy nor as an original.
+func (k *Keeper) isStray() bool { return !k.isCopy() && !k.original }
+
+// isContent is false for what no policy would copy by itself.
+func (k *Keeper) isContent() bool {
+	name, dir := inventory.NameOf(k.Summary), k.Summary.GetRelativeDir()
+	litter := folder.IsLitter(name) || archive.IsRestoredDir(name) || archive.IsRestoredDir(dir)
+	return k.isCopy() || !litter && !NoContent(k.Summary)
+}
+
+func (k *Keeper) isAt(other *Keeper) bool {
+	return k.Daemon == other.Daemon && k.ResourceID() == other.ResourceID()
+}
+
+func (k *Keeper) location() Location { return Location{k.Daemon.No, FolderPath(k.Summary)} }
+
+// places are all by which a user may know the folder: now, or before it was renamed.
+func (k *Keeper) places(former bool) (list []Location) {
+	now := []Location{k.location()}
+	if k.home.Path != "" {
+		now = append(now, k.home)
+	}
+	if !former {
+		return append(now, k.otherNames...)
+	}
+	for _, name := range k.formerNames {
+		for _, at := range now {
+			list = append(list, Location{at.DaemonNo, path.Join(path.Dir(at.Path), name)})
+		}
+	}
+	return list
+}
+
+// FullPath is Path with daemon, root and directory, which no other folder fits.
+func (k *Keeper) FullPath() string { return k.FullPathOf(k.Path) }
+
+// FullPathOf is the same for any path of its tree.
+func (k *Keeper) FullPathOf(treePath string) string {
+	return k.Daemon.Name + ":" + path.Join(path.Dir(FolderPath(k.Summary)), treePath)
 }
 
 // ResourceID is that of the folder.
 func (k *Keeper) ResourceID() string { return k.Summary.GetResource().GetResourceId() }
-
-// Keepers finds the folders in which a path lies: the copies first, and of those the ones that are online. The path begins with the
-// name of a folder, or with its root. daemon may be uuid.Nil. NotFound: there is none.
-func (s *Service) Keepers(ctx context.Context, typed string, daemon uuid.UUID) (list []*Keeper, err error) {
-	typed = strings.Trim(path.Clean("/"+typed), "/")
-	err = s.store.View(ctx, func(tx store.Reader) error {
-		list = nil
-		machines, err := selectMachines(tx)
-		if err != nil {
-			return err
-		}
-		machine := func(no int64) *Machine {
-			if i := slices.IndexFunc(machines, func(m *Machine) bool { return m.No == no }); i >= 0 {
-				return machines[i]
-			}
-			return nil
-		}
-		folders, _, origins, err := selectFolders(tx)
-		if err == nil {
-			err = addUnhashed(tx, machines, folders)
-		}
-		for at, f := range folders {
-			k := &Keeper{Daemon: machine(at.daemonNo), Summary: f.summary}
-			k.Path, k.byName = pathIn(f.summary, typed)
-			if err != nil || k.Path == "" || k.Daemon == nil {
-				continue
-			}
-			var sourceNo int64
-			sourceNo, err = selectKeeper(tx, k)
-			if !archive.IsAsOf(origins[at].resource) {
-				sourceNo = cmp.Or(sourceNo, origins[at].daemonNo)
-			}
-			k.parent, list = machine(sourceNo), append(list, k)
-		}
-		return err
-	})
-	if slices.ContainsFunc(list, func(k *Keeper) bool { return !k.byName && k.parent != nil }) {
-		list = slices.DeleteFunc(list, func(k *Keeper) bool { return k.byName })
-	}
-	direct := map[*Keeper]bool{}
-	for _, k := range list {
-		k.Source, direct[k] = origin(k, list), k.parent == origin(k, list)
-	}
-	list = slices.DeleteFunc(list, func(k *Keeper) bool { return daemon != uuid.Nil && k.Daemon.ID != daemon })
-	if err == nil && len(list) == 0 {
-		err = fault.New(fault.NotFound, "%q is in no listed folder; begin with the folder's name, as in photos/2026/a.jpg", archive.Clip(typed, 200)).At("path")
-	}
-	for _, k := range list {
-		ready := k.ofPolicy && k.Daemon.Online && !k.Daemon.Away.Disk
-		k.rank = slices.Index([]bool{ready && direct[k], ready, k.ofPolicy, k.Source != nil && k.Daemon.Online, k.Source != nil, k.Daemon.Online, true}, true)
-	}
-	slices.SortFunc(list, func(a, b *Keeper) int {
-		return cmp.Or(a.rank-b.rank, cmp.Compare(a.Daemon.Name, b.Daemon.Name), cmp.Compare(FolderPath(a.Summary), FolderPath(b.Summary)))
-	})
-	return list, err
-}
-
-// addUnhashed adds the folders that have just changed. No list has them until they are hashed, but their versions are there.
-func addUnhashed(tx store.Reader, machines []*Machine, folders map[place]*listedFolder) error {
-	for _, m := range machines {
-		unhashed, err := inventory.SelectUnhashed(tx, m.No)
-		if err != nil {
-			return err
-		}
-		for _, summary := range unhashed.Named {
-			folders[place{m.No, summary.GetResource().GetResourceId()}] = &listedFolder{summary: summary}
-		}
-	}
-	return nil
-}
-
-// origin follows the policies back to the original. Of two folders that jobs have copied in both directions, neither is known to be it.
-func origin(k *Keeper, all []*Keeper) *Machine {
-	for range all {
-		i := slices.IndexFunc(all, func(other *Keeper) bool { return other.Daemon == k.parent })
-		switch {
-		case i >= 0 && all[i].ofPolicy && k.ofPolicy:
-			k = all[i]
-		case i >= 0 && !k.ofPolicy && (all[i].ofPolicy || all[i].parent == k.Daemon):
-			return nil
-		default:
-			return k.parent
-		}
-	}
-	return nil
-}
-
-// pathIn is a typed path as the tree of a folder has it; "" if it does not lie in the folder.
-func pathIn(s *pb.ResourceSummary, typed string) (_ string, byName bool) {
-	name := inventory.NameOf(s)
-	parts := strings.Split(typed, "/")
-	for i, top := range []string{FolderPath(s), path.Join(s.GetRelativeDir(), name), name} {
-		n := strings.Count(top, "/") + 1
-		if len(parts) >= n && norm.NFC.String(path.Join(parts[:n]...)) == norm.NFC.String(top) {
-			inTree := path.Join(name, path.Join(parts[n:]...))
-			if pathrule.CheckSpelled(inTree) != nil {
-				inTree = pathrule.Spell(inTree)
-			}
-			return inTree, i == 2
-		}
-	}
-	return "", false
-}
 
 // Versions asks a keeper for the old versions at or below its path.
 func (s *Service) Versions(ctx context.Context, k *Keeper) (list []*pb.FileVersion, err error) {

@@ -1,22 +1,21 @@
 package copies
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
-// Nearest picks the keeper to restore from. One of a worse rank, such as the copy of a copy, is used if the better ones have neither
+// nearest picks the keeper to restore from. One of a worse rank, such as the copy of a copy, is used if the better ones have neither
 // the path nor a version of it. The time that it returns is the one to restore; for the zero time, the latest at which the path had files.
-func (s *Service) Nearest(ctx context.Context, keepers []*Keeper, at time.Time) (*Keeper, time.Time, error) {
+func (s *Service) nearest(ctx context.Context, keepers []*Keeper, at time.Time) (*Keeper, time.Time, error) {
 	first := keepers[0]
 	byRank := map[int][]*Keeper{}
 	unasked := ""
@@ -34,10 +33,10 @@ func (s *Service) Nearest(ctx context.Context, keepers []*Keeper, at time.Time) 
 			return k, last, err
 		}
 	}
-	return nil, at, fault.New(fault.NotFound, "the copy at %s has no %q, and no version of it%s", first.Daemon.Name, archive.Clip(first.Path, 200), unasked).At("path")
+	return nil, at, s.noSuchFile(ctx, first, unasked)
 }
 
-// lastUpdated picks, of keepers of one rank, the one that a job had updated last by a time. Another may have been full or in a drawer.
+// lastUpdated picks, of keepers of one rank, the one that lacks least and that a job had updated last by a time. Another may have been in a drawer.
 // Of those with the same files, it picks the one whose disk keeps modes and links. It returns nil if none ever had the path.
 func (s *Service) lastUpdated(ctx context.Context, keepers []*Keeper, at time.Time) (*Keeper, time.Time, error) {
 	first := keepers[0]
@@ -51,15 +50,14 @@ func (s *Service) lastUpdated(ctx context.Context, keepers []*Keeper, at time.Ti
 			if updated[k], err = selectUpdatedAt(tx, k, by); err != nil {
 				return err
 			}
-			if k.root, err = selectRoot(tx, k.Daemon.No, k.Summary.GetContentRootId()); err != nil {
-				return err
-			}
 		}
 		return nil
 	}); err != nil {
 		return nil, at, err
 	}
-	slices.SortStableFunc(keepers, func(a, b *Keeper) int { return updated[b].Compare(updated[a]) })
+	slices.SortStableFunc(keepers, func(a, b *Keeper) int {
+		return cmp.Or(cmp.Compare(a.short.files, b.short.files), updated[b].Compare(updated[a]))
+	})
 	timeFor := func(k *Keeper) (time.Time, error) {
 		if !at.IsZero() || !strings.Contains(first.Path, "/") {
 			return by, nil
@@ -75,7 +73,7 @@ func (s *Service) lastUpdated(ctx context.Context, keepers []*Keeper, at time.Ti
 			continue
 		}
 		for _, other := range keepers[i+1:] {
-			if DiskLosses(other.root) >= DiskLosses(k.root) {
+			if DiskLosses(other.root) >= DiskLosses(k.root) || other.short.files > k.short.files {
 				continue
 			}
 			// A copy that cannot be asked is not known to be as current, and must not stop the restore.

@@ -15,3 +15,25 @@ func selectUpdatedAt(tx store.Reader, k *Keeper, by time.Time) (at time.Time, er
 		ORDER BY j.job_no DESC LIMIT 1`, int32(pb.JobStep_JOB_STEP_COMMIT), k.Daemon.No, by, []byte(k.ResourceID())).Scan(&at))
 	return at, err
 }
+
+// selectRenames reads the renames of copies, the newest first.
+func selectRenames(tx store.Reader) ([]rename, error) {
+	return store.All(tx, func(row *store.Row) (r rename, err error) {
+		err = row.Scan(&r.folder.daemonNo, &r.folder.resource, &r.from, &r.to)
+		return r, err
+	}, `SELECT target_daemon_no, request ->> 'resource_id', title, request ->> 'rename_to' FROM archive_jobs
+		WHERE `+jobsql.Adopt+` AND committed = 1 AND target_daemon_no IS NOT NULL AND request -> 'rename_to' IS NOT NULL ORDER BY job_no DESC`)
+}
+
+// selectDeletedFolders leaves out those that live on in a folder which no policy selects.
+func selectDeletedFolders(tx store.Reader) (map[place]deletedFolder, error) {
+	all := map[place]deletedFolder{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var at place
+		var d deletedFolder
+		err := row.Scan(&at.daemonNo, &at.resource, &d.noticedAt)
+		all[at] = d
+		return err
+	}, `SELECT d.daemon_no, k.resource_id, max(k.missing_at) FROM archive_policy_content k CROSS JOIN archive_policies p USING (batch_no)
+		CROSS JOIN daemons d ON d.id = unhex(p.rule ->> 'source', '-') GROUP BY 1, 2 HAVING min(k.fate = 'deleted' AND k.successor = '')`)
+}

@@ -117,6 +117,8 @@ type Request struct {
 	Mend string
 	// Undoes has an ADOPT first restore the copy to its state before these refreshes, oldest first.
 	Undoes uuid.UUIDs
+	// Warnings are what the planner of a restore knows about its copy. The preview repeats them.
+	Warnings []string
 
 	Origin Origin
 }
@@ -157,6 +159,7 @@ type requestJSON struct {
 	ForAttributes     bool            `json:"for_attributes,omitempty"`
 	Mend              string          `json:"mend,omitempty"`
 	Undoes            uuid.UUIDs      `json:"undoes,omitempty"`
+	Warnings          []string        `json:"warnings,omitempty"`
 	Origin            Origin          `json:"origin,omitzero"`
 }
 
@@ -167,7 +170,7 @@ func (r Request) MarshalJSON() ([]byte, error) {
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
 		AllowUnchecked: r.AllowUnchecked, AddOnly: r.AddOnly, FromCopy: r.FromCopy,
 		Selection: r.Selection, ForAttributes: r.ForAttributes, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
-		Ignore: r.Ignore, KeepOthers: r.KeepOthers, RenameTo: r.RenameTo}
+		Ignore: r.Ignore, KeepOthers: r.KeepOthers, RenameTo: r.RenameTo, Warnings: r.Warnings}
 	var err error
 	if r.Requested != nil {
 		if out.Requested, err = protojson.Marshal(r.Requested); err != nil {
@@ -200,7 +203,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowUnchecked: in.AllowUnchecked,
 		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly, FromCopy: in.FromCopy,
-		Ignore: in.Ignore, KeepOthers: in.KeepOthers, RenameTo: in.RenameTo,
+		Ignore: in.Ignore, KeepOthers: in.KeepOthers, RenameTo: in.RenameTo, Warnings: in.Warnings,
 		Selection: in.Selection, ForAttributes: in.ForAttributes, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}
 	if in.Route != nil {
 		r.Route = *in.Route

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
@@ -28,6 +29,8 @@ type Restoration struct {
 	Unavailable []string
 	// Partial tells of what the target has lost and a batch cannot bring back, such as the files of a folder that exists again.
 	Partial []string
+	// Unknown says why the source may have lost more than the policy knows of.
+	Unknown []string
 }
 
 // Shipment is what one daemon sends to one root.
@@ -36,6 +39,8 @@ type Shipment struct {
 	// Root is where the folders came from; "" if that is not known, or the target has no such root.
 	Root      string
 	Resources []string
+	// Folders are those of the resources that can come back as any other restore does.
+	Folders []string
 	// Gaps name the files that its copies do not have as the source last had them.
 	Gaps []string
 }
@@ -48,7 +53,7 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 		p, err = w.find(ref)
 		return err
 	}
-	if _, err := s.lookFor(ctx, ref); err != nil {
+	if r.Unknown, err = s.lookFor(ctx, ref); err != nil {
 		return r, err
 	}
 	w, err := s.load(ctx, find)
@@ -88,16 +93,24 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 			i, r.From = len(r.From), append(r.From, Shipment{Daemon: w.machines[x.DaemonNo], Root: root})
 		}
 		r.From[i].Resources = append(r.From[i].Resources, x.ResourceID)
+		if archive.IsFolderID(x.ResourceID) && !isTorrent(own) && w.servesLatest(x) {
+			r.From[i].Folders = append(r.From[i].Folders, x.ResourceID)
+		}
 		r.From[i].Gaps = append(r.From[i].Gaps, gaps...)
 	}
 	// Folders without a root of their own come last, so that they cannot take the place of another.
 	slices.SortStableFunc(r.From, func(a, b Shipment) int { return cmp.Compare(b.Root, a.Root) })
 	r.Unavailable = slices.Sorted(maps.Values(unavailable))
+	r.Unknown = append(r.Unknown, pl.unknowns(r.Target)...)
 	if r.Target.ID == p.Rule.Source {
 		r.Partial = slices.Concat(pl.partialFolders(), pl.lostTwins(), slices.Sorted(maps.Values(pl.lostRemainders())))
 	}
 	return r, nil
 }
+
+// servesLatest reports a copy whose daemon knows archive.Latest, which came with the paths of roots. An older one would restore hard
+// links as separate files.
+func (w *world) servesLatest(x *copies.Copy) bool { return w.rootAt(x.Location()).GetPath() != "" }
 
 // partialFolders finds the folders whose lost files nobody is known to have deleted, such as one that was created again on a new disk.
 func (pl *planner) partialFolders() (list []string) {

@@ -50,7 +50,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	f.policy, f.fromCopy = o.request.Origin.Policy.String(), o.request.FromCopy
 	f.AllowUnchecked, f.AddOnly, f.OfPolicy = o.request.AllowUnchecked, o.request.AddOnly, o.request.Origin.Policy != uuid.Nil
 	f.OfBatch = o.request.Origin.Batch != uuid.Nil
-	f.Undoes = o.request.Undoes
+	f.Undoes, f.cautions = o.request.Undoes, o.request.Warnings
 	f.Ignore, _ = folder.ParseIgnore(o.request.Ignore) // checked with the request
 	f.KeepOthers, f.RenameTo, f.AsOf = o.request.KeepOthers, o.request.RenameTo, archive.IsAsOf(o.request.ResourceID)
 	f.KeepsShared = f.OfPolicy && !o.request.Origin.Groups
@@ -90,6 +90,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	}
 	f.resolve()
 	f.copyToMove()
+	f.copyToRestore()
 	if err := p.store.View(ctx, func(tx store.Reader) error { return p.holder(tx, f, o) }); err != nil {
 		return f, nil, err
 	}

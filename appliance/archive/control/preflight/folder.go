@@ -18,6 +18,7 @@ type folderFacts struct {
 	RenameTo   string
 	AsOf       bool // the source is a folder as it was at an earlier time
 
+	cautions           []string // of the request
 	ignoredDirectories archive.IndexSet
 	outerDirectory     string        // as in pb.TreePlan
 	mirror             *known.Mirror // of the copy at the destination; nil unless a folder is transferred

@@ -282,9 +282,10 @@ func trimPrefix(s, prefix string) string {
 // so a code never changes, and a new risk needs a new one.
 func warnings(f *Facts) (out term.Sentences) {
 	out = append(losses(f), f.groupWarning()...)
+	out = append(out, f.restoreWarnings()...)
 	add := out.Addf
 	unasked := func(s *File) bool {
-		return !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} && f.deferred == 0 && !f.ignores(s)
+		return !f.AsOf && !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} && f.deferred == 0 && !f.ignores(s)
 	}
 	if f.deferred > 0 {
 		add("deferred", "%s are too many for this job and are not copied; run the same command again after it", human.Count(f.deferred, "more file"))
@@ -372,7 +373,7 @@ func warnings(f *Facts) (out term.Sentences) {
 			add("changed_since_commit", "the content at daemon %s has changed since its commit; it is verified again before anything is given up", f.Target.Name)
 		}
 	}
-	if f.Operation != evict && archive.Identified(f.SourceTree.Header.GetResource().GetIdentity()) && f.SourceTree.Header.GetTorrent() == nil {
+	if f.Operation != evict && !f.AsOf && archive.Identified(f.SourceTree.Header.GetResource().GetIdentity()) && f.SourceTree.Header.GetTorrent() == nil {
 		out.AddAs(term.CodeByDigests, "the content belongs to no torrent: it is verified by its digests")
 	}
 	for i, w := range out {

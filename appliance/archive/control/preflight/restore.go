@@ -1,11 +1,15 @@
 package preflight
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
 	known "signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/term"
 )
 
@@ -103,4 +107,42 @@ func (t *tally) addSpared(f *Facts) {
 			t.add(e, "source_cannot_store", "what daemon %s cannot store is not deleted", f.Source.Name)
 		}
 	}
+}
+
+// copyToRestore has a restore stage copies where its files could arrive as hard links, since an edit would then change the backup too.
+// Elsewhere it stages links, for which a full disk has room.
+func (f *Facts) copyToRestore() {
+	if !f.AsOf || f.ChoseStage || !f.Route.shared() || !mayShareFilesystem(f.outboxRoot(), f.receiveRoot(), f.deltaBytes(f.outboxRoot())) {
+		return
+	}
+	f.Policies.StageMethods = slices.DeleteFunc(f.Policies.StageMethods, func(m pb.MaterializeMethod) bool {
+		return m == pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK
+	})
+}
+
+// mayShareFilesystem allows for a size that varies, as on ZFS. Free space varies more, so it only tells a full disk from an emptier
+// one of the same size.
+func mayShareFilesystem(outbox, receive *pb.StorageEntry, need uint64) bool {
+	larger, smaller := max(outbox.GetTotalBytes(), receive.GetTotalBytes()), min(outbox.GetTotalBytes(), receive.GetTotalBytes())
+	onlyOneIsFull := outbox.GetFreeBytes() < need && receive.GetFreeBytes() > outbox.GetFreeBytes()+larger/20
+	return smaller == 0 || larger-smaller <= larger/100 && !onlyOneIsFull
+}
+
+// spareTheCopy replaces the advice to free space on the disk that may have the last copy.
+func (f *Facts) spareTheCopy(d *pb.ErrorDetail) *pb.ErrorDetail {
+	if d == nil || !f.AsOf {
+		return d
+	}
+	n := f.sourceNeeds()[0]
+	return failure(d.GetCode(), "restore a part at a time, or move that root to another disk; delete nothing from the copy",
+		fmt.Sprintf("daemon %s needs %s in its outbox root %s to send the files, and has %s", n.Daemon, human.Size(n.Bytes), n.RootID,
+			human.Size(n.FreeBytes)), "root_id", n.RootID, "daemon", n.Daemon)
+}
+
+// restoreWarnings repeat those of the request.
+func (f *Facts) restoreWarnings() (out term.Sentences) {
+	for i, text := range f.cautions {
+		out = append(out, term.Plain(text).As(fmt.Sprint("restore_", i)))
+	}
+	return out
 }

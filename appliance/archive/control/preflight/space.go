@@ -235,7 +235,7 @@ func checkSourceSpace(f *Facts) *pb.ErrorDetail {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "allow COPY_SPARSE too",
 			fmt.Sprintf("none of the stage methods works between the content and the outbox root of daemon %s", f.Source.Name))
 	}
-	return enough(f.sourceNeeds())
+	return f.spareTheCopy(enough(f.sourceNeeds()))
 }
 
 // enough checks that every root has room for its needs.

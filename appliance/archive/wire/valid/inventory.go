@@ -131,6 +131,7 @@ func (c *checker) storage(m *pb.StorageEntry) {
 	c.must(m.RootId != "", "root_id", "is required")
 	chosen(c, "root_kind", m.RootKind, pb.RootKind_name)
 	c.size("root_mark", m.RootMark, 0, 512)
+	c.size("path", m.Path, 0, 4096)
 	optional(c, "publishing", m.Publishing, (*checker).publishing)
 	optional(c, "backend", m.Backend, (*checker).traits)
 	optional(c, "error", m.Error, (*checker).detail)

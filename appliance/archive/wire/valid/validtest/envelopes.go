@@ -108,7 +108,7 @@ func Chunks() []*pb.InventoryChunk {
 	summary := &pb.ResourceSummary{Resource: Resource(Client), ContentRevision: Hash(7), LogicalBytes: 400, SelectedBytes: 300, CompletedSelectedBytes: 300, FileCount: 4,
 		BackendState: pb.BackendState_BACKEND_STATE_SEEDING, ContentRootId: "films", RelativeDir: "new", Category: "films", Labels: []string{"a"}, PartialSelection: true, AddedAt: at(11)}
 	root := &pb.StorageEntry{RootId: "films", RootKind: pb.RootKind_ROOT_KIND_CONTENT, TotalBytes: 1 << 41, FreeBytes: 1 << 40, Profile: Profile(),
-		SameFilesystemAs: []string{"receive"}, Writable: true, CannotStart: "read-only", RootMark: "3f2a", Error: Failure()}
+		SameFilesystemAs: []string{"receive"}, Writable: true, CannotStart: "read-only", RootMark: "3f2a", Path: "/srv/films", Error: Failure()}
 	history := &pb.RouteSnapshot{RouteId: UUID(4), Side: pb.ParticipantRole_PARTICIPANT_ROLE_TARGET, CreationCommandId: UUID(7), LastSequence: 2,
 		Updates: []*pb.RouteUpdate{Update(1), Update(2)}, State: pb.RouteState_ROUTE_STATE_READY}
 	out := []*pb.InventoryChunk{

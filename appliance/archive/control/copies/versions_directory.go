@@ -1,0 +1,138 @@
+package copies
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
+)
+
+// deletedFolder is one that a policy keeps, and that its owner has deleted.
+type deletedFolder struct{ noticedAt time.Time }
+
+// planDirectory restores each folder below a path that existed at the time, and says what it leaves out.
+func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration, found *Found, fit []*Keeper, w RestoreWish) error {
+	for _, m := range c.machines {
+		holds := slices.ContainsFunc(fit, func(k *Keeper) bool { return k.Daemon == m })
+		if holds && m.Online && (c.silent[m.No] || m.Unhashed.Others > 0) {
+			return fault.New(fault.Unavailable, "daemon %s has not listed all its folders yet; try again later", m.Name)
+		}
+	}
+	var homes []Location
+	byHome := map[Location][]*Keeper{}
+	for _, k := range fit {
+		home := cmp.Or(k.home, k.location())
+		if byHome[home] == nil {
+			homes = append(homes, home)
+		}
+		byHome[home] = append(byHome[home], k)
+	}
+	slices.SortFunc(homes, func(a, b Location) int {
+		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.DaemonNo, b.DaemonNo))
+	})
+	var deleted []string
+	for _, home := range homes {
+		if c.wasDeleted(home, w.At) {
+			deleted = append(deleted, c.label(home))
+		} else if err := s.addFolder(ctx, c, r, byHome[home], w); err != nil {
+			return err
+		}
+	}
+	if len(deleted) > 0 {
+		text := fmt.Sprintf("left out, because deleted or evicted at the source: %s; to bring one back, name it, as in `signalbox versions restore %s`",
+			namesOf(deleted), human.ShellWord(deleted[0]))
+		if len(r.Folders) == 0 {
+			return fault.New(fault.NotFound, "all is %s", text).At("path")
+		}
+		r.Warnings = append(r.Warnings, text)
+	}
+	r.Warnings = slices.Concat(r.Warnings, c.withoutCopy(found), strayWarnings(found, r))
+	return c.checkApart(r)
+}
+
+func (c *catalog) wasDeleted(home Location, at time.Time) bool {
+	d, ok := c.deleted[home.place()]
+	return ok && c.byPlace[home.place()] == nil && (at.IsZero() || !at.Before(d.noticedAt))
+}
+
+// withoutCopy tells of the lost folders in the restored directories whose copy is gone too, or is that of another folder.
+func (c *catalog) withoutCopy(found *Found) []string {
+	dirs, homes := map[Location]bool{}, map[Location]bool{}
+	for _, k := range found.Keepers {
+		homes[k.home] = true
+		dirs[Location{k.home.DaemonNo, path.Dir(k.home.Path)}] = true
+	}
+	var lost []string
+	for _, claims := range c.claims.To {
+		for _, claim := range claims {
+			at := claim.Source
+			if dirs[Location{at.DaemonNo, path.Dir(at.Path)}] && !homes[at] && c.byPlace[at.place()] == nil && !c.wasDeleted(at, time.Time{}) {
+				lost, homes[at] = append(lost, c.label(at)), true
+			}
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	return []string{"left out, because no copy of its own is listed: " + namesOf(lost)}
+}
+
+// strayWarnings say what is not known of folders whose origin the server has no record of.
+func strayWarnings(found *Found, r *Restoration) (list []string) {
+	taken := map[Location]bool{}
+	for _, f := range r.Folders {
+		if f.From.isStray() && len(taken) == 0 {
+			list = append(list, fmt.Sprintf("the server has no record of where the folders at %s came from, so deleted ones come back too, "+
+				"and those that share a root there stay together", f.From.Daemon.Name))
+		}
+		if f.From.isStray() {
+			taken[f.From.location()] = true
+		}
+	}
+	var others []string
+	var first *Keeper
+	for _, k := range found.strays {
+		if k.isContent() && k.Daemon != r.To && !taken[k.location()] {
+			others, first = append(others, k.FullPath()), cmp.Or(first, k)
+			taken[k.location()] = true
+		}
+	}
+	if first != nil {
+		list = append(list, fmt.Sprintf("left out, because of unknown origin: %s; `signalbox versions restore %s --to %s` includes them",
+			namesOf(others), human.ShellWord(first.Daemon.Name+":"+first.Summary.GetContentRootId()), human.ShellWord(r.To.Name)))
+	}
+	return list
+}
+
+// checkApart refuses a restore that has no root for a folder, or would mix the folders of two roots.
+func (c *catalog) checkApart(r *Restoration) error {
+	type destination struct {
+		root   string
+		ofCopy bool
+	}
+	from := map[destination]string{}
+	for _, f := range r.Folders {
+		at := cmp.Or(f.From.home, f.From.location())
+		at.Path, _ = at.Dir()
+		own, to := c.label(at), destination{f.Root, f.From.isCopy()}
+		if f.Root == "" {
+			var ids []string
+			for _, e := range c.roots[r.To.No] {
+				ids = append(ids, e.GetRootId())
+			}
+			return fault.Field("root", "is required for %s, because daemon %s has no root of that ID; it has: %s", own, r.To.Name, strings.Join(ids, ", "))
+		}
+		if other := cmp.Or(from[to], own); other != own {
+			return fault.Field("path", "has two roots that would both go into root %s of %s; give that daemon roots with their IDs, or restore "+
+				"one at a time: %s", f.Root, r.To.Name, either([]string{other, own}))
+		}
+		from[to] = own
+	}
+	return nil
+}
