@@ -8,6 +8,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/room/bridge"
 	"signalbox/store"
 )
 
@@ -56,6 +57,7 @@ var gapKinds = []Gap{
 	{Kind: "refusals", Text: "Whether the broker{in} accepts new tasks: Signalbox lacks a permission or a setting to check that", Next: "signalbox brokers show"},
 	{Kind: "room_agents", Text: "Room agents that are not always_on, or have not connected yet: one that stops is noticed only when a message waits for it",
 		Next: "signalbox roomagents list"},
+	{Kind: "bridges", Text: "Disabled chat bridges: no message crosses them", Next: "signalbox bridges list"},
 	{Kind: "heartbeat", Text: "Signalbox itself: it sends no heartbeat to an outside monitor", Next: "Set server.heartbeat_url."},
 }
 
@@ -156,6 +158,9 @@ func (t *tally) readServer(v survey) error {
 		if err := t.readRoomAgents(v); err != nil {
 			return err
 		}
+		if err := t.readBridges(v); err != nil {
+			return err
+		}
 	}
 	if !v.query.reads("home", nil) || !v.query.reads("notifications", nil) {
 		return nil
@@ -180,6 +185,14 @@ func (t *tally) readRoomAgents(v survey) error {
 	all, err := countListeningAgents(v.tx)
 	if all > t.roomAgents {
 		t.gaps["room_agents"] = nil
+	}
+	return err
+}
+
+func (t *tally) readBridges(v survey) error {
+	all, err := bridge.All(v.tx)
+	if slices.ContainsFunc(all, func(b bridge.Bridge) bool { return !b.Enabled && len(b.Pairs) > 0 }) {
+		t.gaps["bridges"] = nil
 	}
 	return err
 }

@@ -17,12 +17,13 @@ var serverEnders = map[*condition.Condition]ender{
 	condition.Clock:         survey.endRefusal,
 
 	// The titles of these alerts would mislead after "Resolved:".
-	condition.Disk:        recoveredAs("the server's disk has enough space again"),
-	condition.Backup:      recoveredAs("backups are being made again"),
-	condition.BackupsGone: survey.endAbsence,
-	condition.Offsite:     recoveredAs("off-site backups work again"),
-	condition.Replaced:    recoveredAs("this server has taken over again"),
-	condition.Drill:       recoveredAs("the last backup has passed its restore test"),
+	condition.Disk:             recoveredAs("the server's disk has enough space again"),
+	condition.Backup:           recoveredAs("backups are being made again"),
+	condition.BackupsGone:      survey.endAbsence,
+	condition.Offsite:          recoveredAs("off-site backups work again"),
+	condition.Replaced:         recoveredAs("this server has taken over again"),
+	condition.HeartbeatFailing: recoveredAs("heartbeats reach the monitor again"),
+	condition.Drill:            recoveredAs("the last backup has passed its restore test"),
 
 	condition.LimitUnset:    removedAs("a size limit for history is chosen", ""),
 	condition.WorkHeld:      removedAs("no work is held any more", "All of it was run or skipped."),

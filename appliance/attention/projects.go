@@ -117,7 +117,7 @@ func (v survey) endOfChannelFailure(x notify.Subject) (notify.Ending, error) {
 	case !isEnabled:
 		return removed("", "The channel has been disabled or deleted."), err
 	case delivers && !hasLasted(x, overFor, v.tx.Now()):
-		return recovered("", "The channel has accepted its messages."), err
+		return recovered("", "The channel has accepted its messages, or later ones that replace them."), err
 	}
 	return expired, err
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/notify"
 	"signalbox/store"
 )
 
@@ -119,12 +120,13 @@ type undelivered struct {
 	since                  time.Time
 }
 
-// A test is left out: whoever sent it has seen how it went.
+// A test is left out: whoever sent it has seen how it went. So is a dead message whose news has arrived with later ones.
 const sqlUndelivered = `SELECT c.id, c.name, count(*), min(n.created_at), n.id, coalesce(n.last_error, ''), sum(n.state = 'dead')
 FROM notification_channels c CROSS JOIN notifications n ON n.notification_no IN (
 	SELECT notification_no FROM notifications INDEXED BY notifications_due
 		WHERE channel_no = c.channel_no AND state = 'pending' AND (attempts > 0 OR c.failures > 0)
-	UNION ALL SELECT notification_no FROM notifications WHERE channel_no = c.channel_no AND state = 'dead' AND ended_at >= ?)
+	UNION ALL SELECT notification_no FROM notifications d WHERE channel_no = c.channel_no AND state = 'dead' AND ended_at >= ?
+		AND NOT ` + notify.SQLOvertaken + `)
 WHERE c.project_no = ? AND c.is_enabled AND n.trigger <> 'test' GROUP BY c.name`
 
 // selectUndelivered finds, by channel, notifications that wait after a failure or were given up since the time.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room/connection"
 )
@@ -39,7 +40,7 @@ func (v survey) isWatched(a roomAgent) bool {
 
 func (v survey) offlineRoomAgent(a roomAgent) error {
 	isOnline, err := v.isOnline(a.no)
-	if isOnline || err != nil {
+	if isOnline && v.isSteady(a) || err != nil {
 		v.began.Delete(a.id)
 		return err
 	}
@@ -52,12 +53,21 @@ func (v survey) offlineRoomAgent(a roomAgent) error {
 			Title:  a.program() + " is offline",
 			Detail: "it cannot respond in " + r.name + " until it is connected again",
 			Next:   "signalbox roomagents show " + a.id.String()}
-		if a.isSuspended {
+		grace := v.src.OfflineGrace
+		switch {
+		case isOnline:
+			c.Title = a.program() + " has not stayed connected"
+			c.Detail = "it has just connected, and counts as back after " + human.Span(steadyTime) + "; if it keeps restarting, see its log"
+			grace += steadyTime
+		case a.isSuspended:
 			c.Title += ": its owner is disabled"
 			c.Detail = "its key is refused; give the agent to somebody else with --hand-over-to and start it again, or delete it"
+		case a.hasReceipts:
+			c.Title = a.program() + " took a message and has not been heard since"
+			c.Detail = "Signalbox cannot tell whether it still works on it, or has stopped"
 		}
 		c.links = map[string]string{agentLink: a.id.String()}
-		c.pending = v.tx.Now().Sub(since) < v.src.OfflineGrace
+		c.pending = v.tx.Now().Sub(since) < grace
 		c.causes = slices.Clip(sameOutage)
 		if len(sameOutage) == 0 {
 			v.add(condition.RoomAgentOffline, c)
@@ -67,6 +77,14 @@ func (v survey) offlineRoomAgent(a roomAgent) error {
 		sameOutage = append(sameOutage, offlineAgentCase(a, r))
 	}
 	return err
+}
+
+// steadyTime is how long a runner must stay connected to count as back. One that crashes at each start connects too.
+const steadyTime = 20 * time.Second
+
+func (v survey) isSteady(a roomAgent) bool {
+	hasLasted := func(c connection.Info) bool { return v.src.Clock.Now().Sub(c.AttachedAt).Abs() >= steadyTime }
+	return !a.hasRunner || slices.ContainsFunc(v.src.Connections.List(a.no), hasLasted)
 }
 
 // program names what its owner has to start.

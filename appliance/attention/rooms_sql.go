@@ -18,16 +18,18 @@ type roomAgent struct {
 	hasRuns bool // queued for its runner
 
 	isAlwaysOn, hasRunner, isSuspended bool
+	hasReceipts                        bool // mentions that an MCP host took and has not answered
 }
 
 // sqlRoomAgent selects the fields of a roomAgent from room_agents a.
 const sqlRoomAgent = `SELECT a.room_agent_no, a.id, a.name, a.connection_model = 'always_on',
 	EXISTS (SELECT 1 FROM room_runners n WHERE n.room_agent_no = a.room_agent_no),
 	EXISTS (SELECT 1 FROM people p WHERE p.person_no = a.owner_no AND p.agents_suspended),
+	EXISTS (SELECT 1 FROM room_receipts t WHERE t.room_agent_no = a.room_agent_no),
 	EXISTS (SELECT 1 FROM room_runs r WHERE r.room_agent_no = a.room_agent_no AND r.state = 'queued') AS has_runs FROM room_agents a `
 
 func scanRoomAgent(row *store.Row) (a roomAgent, err error) {
-	err = row.Scan(&a.no, &a.id, &a.name, &a.isAlwaysOn, &a.hasRunner, &a.isSuspended, &a.hasRuns)
+	err = row.Scan(&a.no, &a.id, &a.name, &a.isAlwaysOn, &a.hasRunner, &a.isSuspended, &a.hasReceipts, &a.hasRuns)
 	return a, err
 }
 

@@ -81,6 +81,11 @@ func (r chainRig) allMet() {
 			return len(plan.Items) > 0 && plan.Counts["met"] == len(plan.Items)
 		})
 	}
+	defer func() {
+		if r.t.Failed() {
+			r.t.Logf("needs attention: %+v", statusOf(r.Server).Attention)
+		}
+	}()
 	r.Eventually("the alerts to end", func() bool { return len(statusOf(r.Server).Attention) == 0 })
 }
 

@@ -74,6 +74,7 @@ func TestASuccessElsewhereIsNoAllClearForARoom(t *testing.T) {
 	for range room.FailingAfter { // the runner crashes in each run
 		startRun(r, bot, dev, "@bot work")
 		request(t, r.Server, "POST", own+"/runs/poll", restart, "Authorization", "Bearer "+bot.Token.Reveal())
+		succeed(ops)
 	}
 	const opening = "opened agent bot keeps failing in dev: 3 runs in a row"
 	r.wantTitles(opening)
@@ -81,6 +82,25 @@ func TestASuccessElsewhereIsNoAllClearForARoom(t *testing.T) {
 	r.wantTitles(opening)
 	succeed(dev)
 	r.wantTitles(opening, "recovered Resolved: bot works again")
+}
+
+func TestARunnerThatKeepsRestartingIsNotBack(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.RoomAgentOffline}
+	r.start()
+	runner := stopRunner(r, "bot", "ops")
+	const opening = "opened the runner of agent bot is offline"
+	r.wantTitles(opening)
+	for range 8 {
+		runner.start()
+		r.pass(r.step)
+		r.repeat = nil
+		r.pass(r.step)
+		r.pass(r.step)
+	}
+	r.wantTitles(opening)
+	runner.start()
+	r.wantTitles(opening, "recovered Resolved: the runner of agent bot is back")
 }
 
 func TestALoopEndsWhenTheAgentsStopAndNotWhenAPersonPosts(t *testing.T) {

@@ -57,10 +57,12 @@ func hasLater(tx store.Reader, messageNo int64) (found bool, err error) {
 	return found, err
 }
 
-// isOvertaken reports whether later messages about all of the message's cases have been delivered.
+// SQLOvertaken holds for the message d if later messages about all of its cases have been delivered.
+const SQLOvertaken = `(SELECT count(*) > 0 AND count(*) = (SELECT count(DISTINCT s.subject) FROM` + sqlLater + `
+	WHERE s.notification_no = d.notification_no AND later.state = 'delivered') FROM notification_subjects WHERE notification_no = d.notification_no)`
+
 func isOvertaken(tx store.Reader, messageNo int64) (overtaken bool, err error) {
-	err = tx.QueryRow(`SELECT count(*) > 0 AND count(*) = (SELECT count(DISTINCT s.subject) FROM`+sqlLater+`
-		WHERE s.notification_no = ?1 AND later.state = 'delivered') FROM notification_subjects WHERE notification_no = ?1`, messageNo).Scan(&overtaken)
+	err = tx.QueryRow(`SELECT `+SQLOvertaken+` FROM (SELECT ? AS notification_no) d`, messageNo).Scan(&overtaken)
 	return overtaken, err
 }
 

@@ -27,7 +27,7 @@ func buildHoldBack(_ context.Context, b *base, s *services) (plane, error) {
 	}, nil
 }
 
-const fullDiskOutlook = "Until there is space again, other writes and backups can fail too."
+const fullDiskOutlook = "Until there is space again, posts in rooms, backups and all other writes can fail too."
 
 // holdsEventsBack leaves the last of the disk to what has no buffer elsewhere.
 func (b *base) holdsEventsBack() bool { return b.db.Disk().Low }

@@ -24,7 +24,7 @@ var (
 		Name: "room_agent_failing", Level: Failing, Scope: Room, Of: "room", Trigger: "room_agent_deaf", Kind: "room_agent_failing",
 		Title:  "a room agent keeps failing; see its runner's log",
 		Remedy: "signalbox rooms tail {id}",
-		Cause:  "a runner's program has failed, or the runner has crashed during a run, three times since its last success",
+		Cause:  "three runs in a row have failed, ended without any reply, or crashed their runner",
 	})
 	RoomAgentOffline = declare(Condition{
 		Name: "room_agent_offline", Level: Failing, Scope: Room, Of: "room", Timing: AfterGrace, CatchAllsOnly: true, Implied: true,

@@ -21,7 +21,7 @@ var (
 	})
 	Ingest = declare(Condition{
 		Name: "ingest", Level: AtRisk, Scope: Server, AllClear: true, Remains: true, Degrades: true,
-		Title:  "task events are held back for lack of disk space",
+		Title:  "task events are held back for lack of disk space, and other writes can fail",
 		Remedy: "signalbox disk show",
 		Cause:  "task events are [held back](../disk.md#when-the-disk-is-nearly-full)",
 		Doctor: Doctor{Check: "server", Level: "problem"},

@@ -207,8 +207,8 @@ func (t *Timeline) failRun(ctx context.Context, agentNo int64, report room.RunRe
 		}
 		switch report.Reason {
 		case room.RunInterrupted: // says nothing about the program
-		case room.RunNoOutput: // it may have replied through its tools
-			err = clearFailing(tx, r)
+		case room.RunNoOutput:
+			err = noteSilentRun(tx, r)
 		default:
 			err = markFailing(tx, r)
 			failure := Failure{At: tx.Now(), MessageID: r.MessageID, Reason: report.Reason, Detail: detail}
@@ -225,6 +225,18 @@ func (t *Timeline) failRun(ctx context.Context, agentNo int64, report room.RunRe
 		}
 		return t.abortRun(tx, r, r.reportNotice(report))
 	})
+}
+
+// noteSilentRun counts a run without output as a failure, unless the program has replied through its tools.
+func noteSilentRun(tx *store.Tx, r Run) error {
+	hasPosted, err := hasPostedSinceQuestion(tx, r)
+	if err != nil {
+		return err
+	}
+	if hasPosted {
+		return clearFailing(tx, r)
+	}
+	return markFailing(tx, r)
 }
 
 // Runs lists the runs in progress in a room, oldest first, without those whose runner is unreachable. Rights as in Since.

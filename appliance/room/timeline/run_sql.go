@@ -252,12 +252,18 @@ func markFailing(tx *store.Tx, r Run) error {
 	return err
 }
 
-// clearFailing follows a successful run. That says nothing about another room where the agent keeps failing, unless it has been failing
-// in the run's room too.
+// hasPostedSinceQuestion reports whether the agent has said anything in the room since the run's message.
+func hasPostedSinceQuestion(tx store.Reader, r Run) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items WHERE room_no = ? AND position > (SELECT position FROM room_items WHERE item_no = ?)
+		AND sender_kind = 'agent' AND sender_no = ? AND NOT automatic)`, r.roomNo, r.itemNo, r.agentNo).Scan(&has)
+	return has, err
+}
+
+// clearFailing follows a successful run. That says something about another room only if the agent has been failing as much in this one.
 func clearFailing(tx *store.Tx, r Run) error {
-	_, err := tx.Exec(`WITH failing AS MATERIALIZED (SELECT room_no, count(*) AS runs FROM room_runs INDEXED BY room_runs_failing
+	_, err := tx.Exec(`WITH failing AS MATERIALIZED (SELECT room_no, min(count(*), ?3) AS runs FROM room_runs INDEXED BY room_runs_failing
 			WHERE room_agent_no = ?1 AND is_failing = 1 GROUP BY room_no)
 		UPDATE room_runs INDEXED BY room_runs_failing SET is_failing = 0 WHERE room_agent_no = ?1 AND is_failing = 1
-		AND room_no IN (SELECT room_no FROM failing WHERE runs < ?3 OR ?2 IN (SELECT room_no FROM failing))`, r.agentNo, r.roomNo, room.FailingAfter)
+		AND room_no IN (SELECT room_no FROM failing WHERE runs <= (SELECT runs FROM failing WHERE room_no = ?2))`, r.agentNo, r.roomNo, room.FailingAfter)
 	return err
 }
