@@ -38,6 +38,7 @@ type archiveFacts struct {
 
 	// These are read by the first who needs them.
 	routes     []route.View
+	changed    []changedCopy
 	shortfalls map[int64]map[string]policy.Shortfall
 }
 

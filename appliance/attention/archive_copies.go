@@ -49,6 +49,9 @@ func (v survey) corruptCopies(ctx context.Context) error {
 
 // absences finds lost content and missing files. The list sums them up by daemon, because one accident can take thousands.
 func (v survey) absences(ctx context.Context, f *archiveFacts) error {
+	if err := v.changedCopies(ctx, f); err != nil {
+		return err
+	}
 	sums, err := v.src.Archive.Copies.Alerts(ctx)
 	for _, s := range sums {
 		if s.Repeated {

@@ -37,12 +37,19 @@ func (v survey) policies(ctx context.Context, f *archiveFacts) error {
 		if err != nil {
 			return err
 		}
+		changed, err := v.allChangedCopies(ctx, f)
+		if err != nil {
+			return err
+		}
 		fullSince := firstWithoutSpace(shortfalls)
 		for _, x := range shortfalls {
 			switch {
 			case x.Verdict != policy.Unmet:
 			case x.Kind.IsHold():
-				v.addCase(condition.RefreshHeld, heldRefresh(p, x, f.daemonByID(p.Rule.Source).Name))
+				c := heldRefresh(p, x, f.daemonByID(p.Rule.Source).Name)
+				c.causes = changesBehind(changed, p, x)
+				c.pending = len(c.causes) > 0 // another finder has those, and may run later; this one's advice must not come first
+				v.addCase(condition.RefreshHeld, c)
 			case x.IsLostWithDisk(): // the end of the alert about the missing disk names it
 				c := f.unmetContent(p, x)
 				c.causes, c.catchAllDelay = nil, firstReport+copies.LossSettles
@@ -52,6 +59,7 @@ func (v survey) policies(ctx context.Context, f *archiveFacts) error {
 				v.addCase(condition.PolicyUnmet, c)
 			case !x.Kind.HasOwnAlert():
 				c := f.unmetContent(p, x)
+				c.causes = append(c.causes, changesBehind(changed, p, x)...)
 				if first := fullSince[x.TargetNo]; x.Kind.IsNoSpace() && x.Since.After(first.Since) {
 					c.causes = append(c.causes, notify.CaseID{Condition: condition.PolicyUnmet.Name, Key: shortfallKey(p.ID, first.Name)})
 				}
@@ -124,8 +132,8 @@ func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concer
 // heldRefresh has in its first line what would happen to the files, since that may be ransomware.
 func heldRefresh(p *policy.Policy, x policy.Shortfall, source string) Concern {
 	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: x.Name, Since: x.Since,
-		Detail: "Policy " + p.Name + " has held the refresh: " + x.Why + ". The copies keep the earlier files. Check the source before you approve it. " +
-			"If you restore it instead, added files such as renamed, encrypted ones stay unless you pass --delete."}
+		Detail: "Policy " + p.Name + " has held the refresh: " + x.Why + ". Check the source and the copy before you approve it. " +
+			"If the source is damaged and you restore it, added files such as renamed, encrypted ones stay unless you pass --delete."}
 	c.group, c.sharesCause = p.ID.String(), true
 	c.headline = "the backup of " + x.Name + " from " + source + " is on hold: " + x.Why
 	c.plural = "the backups of {n} items from " + source + " are on hold ({names}); " + x.Name + ": " + x.Why

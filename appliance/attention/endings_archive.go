@@ -136,6 +136,9 @@ func (e archiveEnd) rot(ctx context.Context, d *daemonFacts) (notify.Ending, err
 }
 
 func (e archiveEnd) incompleteCopy(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
+	if isChangedCopy(e.Key) {
+		return e.changedCopy(ctx)
+	}
 	content, isCase := strings.CutPrefix(e.Key, copyKey(d.ID, ""))
 	if !isCase {
 		return expired, nil

@@ -131,8 +131,9 @@ type dueComparison struct {
 	folder, copy *listedFolder // folder is nil for an eviction, or if it has left its source
 	settles      bool          // it is the first on current inventories since a restore
 	rule         policyTerms
-	busySince    time.Time // of the last comparison
-	obsolete     bool      // the folder has another name than the copy, and has changed since: whoever needs it wishes again
+	last         *Comparison // nil unless it is stored
+	busySince    time.Time   // of the last comparison
+	obsolete     bool        // the folder has another name than the copy, and has changed since: whoever needs it wishes again
 }
 
 // listedFolder is a folder in the inventory.
@@ -240,7 +241,10 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 			return err
 		}
 		mirror, err = LoadMirror(tx, d.DaemonNo, d.folder.summary, Location{d.CopyDaemonNo, FolderPath(d.copy.summary)}, d.CopyResourceID)
-		return err
+		if err != nil {
+			return err
+		}
+		return d.recallLast(tx, &mirror.History)
 	}); err != nil {
 		return err
 	}
@@ -321,6 +325,9 @@ func (c *comparer) put(ctx context.Context, d dueComparison, sourceState string,
 			if err := deleteHeldRemoval(tx, id); err != nil {
 				return err
 			}
+		}
+		if err := noteChangedCopy(tx, d, difference); err != nil {
+			return err
 		}
 		tx.Hint(func() { c.o.Hub.Wake(ComparisonsKey{}) })
 		return putComparison(tx, d, sourceState, difference)

@@ -146,7 +146,7 @@ func selectDueComparisons(tx store.Reader) (due []dueComparison, err error) {
 	}
 	covered, current := map[[2]place]bool{}, map[[2]place]bool{}
 	for _, r := range rows {
-		d := dueComparison{Wish: r.Wish, copy: folders[r.copied()], rule: rules[r.PolicyNo], busySince: r.BusySince}
+		d := dueComparison{Wish: r.Wish, copy: folders[r.copied()], rule: rules[r.PolicyNo], busySince: r.BusySince, last: r}
 		if r.JobNo == 0 {
 			d.folder = folders[r.source()]
 		}
@@ -223,6 +223,9 @@ func selectRoot(tx store.Reader, daemonNo int64, rootID string) (*pb.StorageEntr
 
 // pruneComparisons deletes those that have been of no use since a time. One whose source is gone tells a policy where the folder stays.
 func pruneComparisons(tx *store.Tx, before time.Time) (int64, error) {
+	if err := pruneChangedCopies(tx); err != nil {
+		return 0, err
+	}
 	const listed = `EXISTS (SELECT 1 FROM daemon_resources r WHERE r.daemon_no = c.daemon_no AND r.resource_id = c.resource_id AND r.absent = 0)`
 	copyListed := strings.NewReplacer("c.daemon_no", "c.copy_daemon_no", "c.resource_id", "c.copy_resource_id").Replace(listed)
 	res, err := tx.Exec(`DELETE FROM archive_comparisons AS c WHERE compared_at < ? AND (NOT `+copyListed+` OR policy_no = 0 AND job_no = 0 AND NOT `+listed+`)`, before)

@@ -18,6 +18,16 @@ type shortfall struct {
 
 const unknownFiles = math.MaxInt32
 
+// lastComparison is that of a copy with its source; nil if no policy has made one.
+func (c *catalog) lastComparison(k *Keeper) (own *Comparison) {
+	for _, r := range c.compared[k.location().place()] { // the newest is last
+		if r.copied() == k.location().place() && (k.parent == nil || r.DaemonNo == k.parent.No) {
+			own = r
+		}
+	}
+	return own
+}
+
 // shortfall is about a restore as of a time, or of the latest state for the zero time. While the source exists, a copy that differs from
 // it is the very reason for a restore, so only one whose source is gone can fall short.
 func (c *catalog) shortfall(k *Keeper, at time.Time) (s shortfall) {
@@ -29,12 +39,7 @@ func (c *catalog) shortfall(k *Keeper, at time.Time) (s shortfall) {
 	if k.corrupt > 0 {
 		add(k.corrupt, "has %s", human.Count(k.corrupt, "corrupt file"))
 	}
-	var own *Comparison
-	for _, r := range c.compared[k.location().place()] { // the newest is last
-		if r.copied() == k.location().place() && (k.parent == nil || r.DaemonNo == k.parent.No) {
-			own = r
-		}
-	}
+	own := c.lastComparison(k)
 	if own == nil || c.byPlace[own.source()] != nil || !at.IsZero() && at.Before(own.ComparedAt) {
 		return s
 	}

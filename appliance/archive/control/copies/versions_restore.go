@@ -177,6 +177,9 @@ func (s *Service) planFolder(ctx context.Context, c *catalog, r *Restoration, fi
 
 // addFolder chooses among the copies of one folder.
 func (s *Service) addFolder(ctx context.Context, c *catalog, r *Restoration, copies []*Keeper, w RestoreWish) (err error) {
+	if copies, err = c.withoutChanged(r, copies, w.From != uuid.Nil); err != nil {
+		return err
+	}
 	for _, k := range copies {
 		k.short = c.shortfall(k, w.At)
 	}

@@ -358,6 +358,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		}
 	}
 	d.hold(pl.heldRefreshes(c))
+	pl.blameCopy(&d)
 	d.holdRemoval(pl.removal(pl.sourceID(c), copies.RemovalHeld))
 	return d
 }

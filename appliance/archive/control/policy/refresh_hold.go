@@ -55,6 +55,18 @@ func (d *Decision) hold(list []*HeldRefresh) {
 	}
 }
 
+// blameCopy says so if a refresh is held because of what has happened to the copy, and not to the source.
+func (w *world) blameCopy(d *Decision) {
+	if len(d.Held) == 0 {
+		return
+	}
+	for _, r := range w.folders.bySource[d.Held[0].sourceResource] {
+		if m := w.machines[r.CopyDaemonNo]; m != nil && r.CopyIsAtFault() {
+			d.Why = fmt.Sprintf("the copy at %s was changed outside Signalbox, so look at that machine first; %s", m.Name, d.Why)
+		}
+	}
+}
+
 // refreshHold is nil if the refresh of that copy is neither held nor approved.
 func (w *world) refreshHold(of sourceResource, targetNo int64) *HeldRefresh {
 	for _, h := range w.refreshHolds[of] {

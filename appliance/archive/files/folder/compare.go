@@ -146,6 +146,9 @@ func (c *comparison) lacks(f File, replaced []File) {
 		}
 	}
 	group.Add(f.Path, f.Size)
+	if group != &c.Conflicts {
+		c.blameCopy(f, replaced)
+	}
 	c.wanted = append(c.wanted, f)
 }
 
@@ -158,6 +161,7 @@ func (c *comparison) inBoth(f, copied File) {
 	case c.ignores(f):
 	case f.Same(copied):
 		c.Same++
+		c.mirrored.Add(seenKey(f))
 		if captured {
 			c.Captured.Add(f.Path+" as of "+capturedAt.Format("2006-01-02 15:04 UTC"), f.Size)
 		}

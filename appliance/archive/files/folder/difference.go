@@ -58,6 +58,9 @@ type Difference struct {
 	Reused    Group `json:"reused,omitzero"`    // it has an evicted file of that name
 	Blocked   Group `json:"blocked,omitzero"`   // it has something of that name that its daemon cannot read
 
+	// Outside are those of the missing and edited files that were changed at the copy.
+	Outside Outside `json:"outside,omitzero"`
+
 	// The source's entries that are exceptions: the copy counts without them.
 	Ignored Group `json:"ignored,omitzero"`
 	Skipped Group `json:"skipped,omitzero"` // the source's daemon cannot copy them

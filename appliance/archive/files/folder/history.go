@@ -12,9 +12,12 @@ type History struct {
 	// Adopted: the copy is known to be this folder's.
 	Adopted bool
 	// Mirrored are the paths that the copy has from the source. MirrorsAll stands for all paths, in a copy that jobs made before
-	// these were recorded.
+	// these were recorded. It also has the keys by which blameCopy knows a file's versions.
 	Mirrored   PathSet
 	MirrorsAll bool
+	// ChangedWithoutJob: the copy has changed since the last comparison, and no job accounts for that. HadAll: it then had all that
+	// the source has now, which is the only evidence in a history of an earlier release. The caller sets both for one Compare.
+	ChangedWithoutJob, HadAll bool
 	// Evicted are the files that left the source for its copies, sorted by path.
 	Evicted []File
 	// Restored are those that a job has brought back since, sorted by path. Edits may replace them again.

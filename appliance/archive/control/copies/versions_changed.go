@@ -1,0 +1,74 @@
+package copies
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
+)
+
+// changedOutside says what something other than a job has done to the part of a copy that is to be restored; "" if nothing is known.
+// Corrupt files and a few missing ones are left to the warnings of shortfall.
+func (c *catalog) changedOutside(k *Keeper) string {
+	changed := k
+	if k.from != nil && k.from.isCopy() && keyOfSummary(k.from.Summary) == keyOfSummary(k.Summary) { // a policy may have passed it on
+		changed = k.from
+	}
+	own := c.lastComparison(changed)
+	if own == nil || own.Key == keyOfSummary(k.Summary) { // it may have been repaired since it was compared
+		return ""
+	}
+	name, below := inventory.NameOf(k.Summary), folder.Below(k.Path)
+	var parts []string
+	if files := own.Outside.Overwritten; files.Count > changed.corrupt && mayInclude(files, below) {
+		parts = append(parts, "has other content in "+files.Text(name))
+	}
+	if files := own.Outside.Removed; files.Count >= ManyFiles {
+		parts = append(parts, "lacks "+files.Text(name))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the copy of %s at %s was changed outside Signalbox: it %s", name, k.Daemon.Name, strings.Join(parts, " and "))
+}
+
+// mayInclude reports whether any of the files may lie at or below a path. A group names only its first.
+func mayInclude(files folder.Group, below string) bool {
+	isBelow := func(name string) bool { return strings.HasPrefix(name+"/", below+"/") }
+	return below == "" || files.Count > len(files.First) || slices.ContainsFunc(files.First, isBelow)
+}
+
+// withoutChanged leaves out the copies that were changed outside, and warns of them. Conflict: no other can be read.
+func (c *catalog) withoutChanged(r *Restoration, copies []*Keeper, isNamed bool) ([]*Keeper, error) {
+	var others []*Keeper
+	var changed *Keeper
+	for _, k := range copies {
+		text := c.changedOutside(k)
+		switch {
+		case text == "":
+			others = append(others, k)
+		case isNamed:
+			r.Warnings = append(r.Warnings, text+"; this restore may replace good files with damaged ones")
+		default:
+			r.Warnings = append(r.Warnings, text+"; another copy is used")
+			changed = k
+		}
+	}
+	if changed == nil {
+		return copies, nil
+	}
+	advice := "no other copy is known"
+	if len(others) > 0 {
+		best := others[0].Daemon
+		if best.Online && !best.Away.Disk {
+			return others, nil
+		}
+		advice = "connect " + best.Name + ", which has another copy"
+	}
+	return nil, fault.New(fault.Conflict, "%s; %s; to restore the changed copy all the same, name it with --from %s",
+		c.changedOutside(changed), advice, human.ShellWord(changed.Daemon.Name))
+}

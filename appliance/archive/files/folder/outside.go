@@ -1,0 +1,57 @@
+package folder
+
+import "fmt"
+
+// Outside is what something other than a job has done to a copy. A file counts only on evidence: the copy was seen with the very
+// version that the source still has, and no longer has it.
+type Outside struct {
+	Overwritten Group `json:"overwritten,omitzero"`
+	Removed     Group `json:"removed,omitzero"`
+	// Intact counts those of the overwritten files that have not changed at the source since.
+	Intact int `json:"intact,omitempty"`
+}
+
+// Count is that of all files.
+func (o Outside) Count() int { return o.Overwritten.Count + o.Removed.Count }
+
+// SourceChanges counts the files that a refresh would replace or remove for another reason than a change at the copy.
+func (d *Difference) SourceChanges() int {
+	return d.Edited.Count - d.Outside.Intact + d.Deleted.Count + d.Conflicts.Count
+}
+
+// CopyIsAtFault reports that nearly all of the difference was made at the copy.
+func (d *Difference) CopyIsAtFault() bool { return d.Outside.Count() > 4*d.SourceChanges() }
+
+// seenKey and foreignKey stand in History.Mirrored beside the paths, none of which has a zero byte.
+func seenKey(f File) string { return "seen\x00" + string(f.Digest[:]) + f.Path }
+
+// foreignKey is that of what the copy has in the place of a file; the zero File for nothing.
+func foreignKey(path string, there File) string {
+	return fmt.Sprintf("foreign\x00%x%s", there.Digest, path)
+}
+
+// blameCopy counts a file that the copy lacks, if the copy is the side that has changed. The finding lasts while the copy stays as
+// it is, also if the source changes later.
+func (c *comparison) blameCopy(f File, replaced []File) {
+	h, there := c.history, File{}
+	if len(replaced) > 0 {
+		there = replaced[0]
+	}
+	hadIt := h.HadAll || h.Mirrored.Has(seenKey(f))
+	isNew := h.ChangedWithoutJob && hadIt
+	if !isNew && !h.Mirrored.Has(foreignKey(f.Path, there)) {
+		return
+	}
+	c.mirrored.Add(foreignKey(f.Path, there))
+	if hadIt {
+		c.mirrored.Add(seenKey(f))
+	}
+	if len(replaced) == 0 {
+		c.Outside.Removed.Add(f.Path, f.Size)
+		return
+	}
+	c.Outside.Overwritten.Add(f.Path, f.Size)
+	if hadIt {
+		c.Outside.Intact++
+	}
+}

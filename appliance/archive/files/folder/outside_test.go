@@ -1,0 +1,37 @@
+package folder
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestWhichSideHasChanged(t *testing.T) {
+	type step struct {
+		source, copied string
+		byJob          bool
+	}
+	for name, c := range map[string]struct {
+		steps []step
+		want  string
+	}{
+		"the copy":               {[]step{{"a=1 b=2", "a=x b.locked=y", false}}, "1 overwritten, 1 removed, 0 at the source"},
+		"the source":             {[]step{{"a=x", "a=1 b=2 Thumbs.db=1", false}}, "0 overwritten, 0 removed, 2 at the source"},
+		"one file on each side":  {[]step{{"a=1 b=3 new=1", "a=x b=2", false}}, "1 overwritten, 0 removed, 1 at the source"},
+		"a job":                  {[]step{{"a=1 b=2", "a=0", true}}, "0 overwritten, 0 removed, 1 at the source"},
+		"the copy, then a job":   {[]step{{"a=1 b=2", "a=x", false}, {"a=1 b=2", "a=x b=2", true}}, "1 overwritten, 0 removed, 0 at the source"},
+		"the copy, then both":    {[]step{{"a=1 b=2", "a=x b=2", false}, {"a=y b=2", "a=x b=2", false}}, "1 overwritten, 0 removed, 1 at the source"},
+		"repaired, then an edit": {[]step{{"a=1 b=2", "a=x b=2", false}, {"a=3 b=2", "a=1 b=2", true}}, "0 overwritten, 0 removed, 1 at the source"},
+		"an edit taken back":     {[]step{{"a=3 b=2", "a=1 b=2", false}, {"a=1 b=2", "a=3 b=2", false}}, "0 overwritten, 0 removed, 1 at the source"},
+	} {
+		var h History
+		d := Compare(listing("a=1 b=2"), listing("a=1 b=2"), Terms{Ignore: Litter()}, &h)
+		for _, s := range c.steps {
+			h.ChangedWithoutJob = !s.byJob
+			d = Compare(listing(s.source), listing(s.copied), Terms{Ignore: Litter()}, &h)
+		}
+		got := fmt.Sprintf("%d overwritten, %d removed, %d at the source", d.Outside.Overwritten.Count, d.Outside.Removed.Count, d.SourceChanges())
+		if got != c.want {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+	}
+}

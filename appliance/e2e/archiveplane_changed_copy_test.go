@@ -1,0 +1,127 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/transport/api/shape"
+)
+
+// whileTargetStopped changes a copy so that no listing sees half of the change.
+func (r folderRig) whileTargetStopped(h *holder, change func()) {
+	r.rest()
+	h.Stop()
+	change()
+	h.Start()
+	r.online(h.machine)
+}
+
+func TestAnOverwrittenCopyIsBlamedAndNotRestored(t *testing.T) {
+	r := newSharedFolderRig(t)
+	usb, nas := r.to, r.addThird("nas", "taxes")
+	r.between(nas, r.from)
+	r.between(usb, r.from)
+	r.chainOver(nas, usb)
+	r.chainIsMet(1)
+	r.Eventually("the comparisons", func() bool {
+		return r.Count(`SELECT count(DISTINCT policy_no) = 2 AND min(copy_state <> '') FROM archive_comparisons WHERE policy_no <> 0`) == 1
+	})
+	alerts := r.catchAll()
+	r.whileTargetStopped(nas, func() {
+		for i := range 9 { // too few for an alert but for the hold
+			nas.put(fmt.Sprintf("taxes/%02d.jpg", i), fmt.Sprint("encrypted beyond recognition ", i))
+		}
+	})
+	r.plans("the copy at nas was changed outside Signalbox, so look at that machine first; the refresh of the copy at nas is held")
+	r.Eventually("both holds", func() bool {
+		r.Do("POST", drawerPolicy+"/dry-run", nil, 200, nil)
+		return r.Count(`SELECT count(*) FROM archive_policy_shortfalls WHERE kind = 'held'`) == 2
+	})
+	const blamed = "the copy of taxes at nas was changed outside Signalbox"
+	if m := r.tells(alerts, blamed); !strings.Contains(m.text, "signalbox policies approve keep") {
+		t.Errorf("the message is %q", m.text)
+	}
+	alerts.got("all", blamed)
+
+	for from, want := range map[shape.UUID]string{"": "another copy is used", shape.UUID(nas.ID.String()): "may replace good files"} {
+		var made shape.RestorePreview
+		var p fields
+		r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "taxes", From: from, Beside: true}, 202, &made)
+		r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
+		if (made.From.Name == "nas") != (from != "") || !strings.Contains(fmt.Sprint(p), want) {
+			t.Errorf("the restore is from %s, and lacks %q: %v", made.From.Name, want, p)
+		}
+	}
+
+	r.approveTheHold()
+	r.awaitRepair()
+	r.awaitMet(drawerPolicy, 1)
+	r.allClocksBy(2 * time.Minute)
+	r.tells(alerts, "Resolved")
+	alerts.got("all", blamed)
+}
+
+func (r folderRig) awaitRepair() {
+	r.Eventually("the repair", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return r.Count(`SELECT count(*) > 0 AND min(CAST(value AS TEXT) ->> 'RepairedAt' > '1') FROM meta WHERE key LIKE 'archive_changed:%'`) == 1
+	})
+}
+
+func TestTheOnlyCopyIsNotRestoredOnceOverwritten(t *testing.T) {
+	r := newLooseRig(t, 0, "taxes")
+	r.awaitCompared()
+	r.whileTargetStopped(r.to, func() {
+		for i := range 5 {
+			r.to.put(fmt.Sprintf("taxes/%02d.jpg", i), fmt.Sprint("encrypted beyond recognition ", i))
+		}
+	})
+	r.plans("was changed outside Signalbox")
+	var refusal fields
+	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "taxes"}, 409, &refusal)
+	if !strings.Contains(fmt.Sprint(refusal), "name it with --from to") {
+		t.Errorf("the refusal is %v", refusal)
+	}
+}
+
+func (r folderRig) awaitCompared() {
+	r.Eventually("the comparison", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return r.Count(`SELECT count(*) FROM archive_comparisons WHERE policy_no <> 0 AND copy_state <> '' AND behind_since IS NULL`) == 1
+	})
+}
+
+func TestManyFilesRenamedAtACopyAreReportedThoughCopiedAgain(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("taxes", 12)
+	r.keeps(refreshing)
+	r.plans("taxes met")
+	r.awaitCompared()
+	alerts := r.catchAll()
+	r.whileTargetStopped(r.to, func() {
+		must(t, os.Remove(r.to.at("taxes/00.jpg")))
+		r.to.put("taxes/@eaDir/01.jpg", "a thumbnail")
+		r.to.put("taxes/index.db", "of a media server")
+	})
+	r.awaitRepair()
+	r.passes(30 * time.Second)
+	alerts.got("all")
+
+	r.whileTargetStopped(r.to, func() {
+		for i := range 12 {
+			name := fmt.Sprintf("taxes/%02d.jpg", i)
+			r.to.put(name+".locked", fmt.Sprint("encrypted beyond recognition ", i))
+			must(t, os.Remove(r.to.at(name)))
+		}
+	})
+	r.plans("taxes met: 2 copies; only at to: 13 files")
+	r.awaitRepair()
+	const blamed = "the copy of taxes at to was changed outside Signalbox: 12 files"
+	r.tells(alerts, blamed)
+	r.allClocksBy(2 * time.Minute)
+	r.tells(alerts, "the changed files of taxes were copied to to again")
+	alerts.got("all", blamed)
+}
