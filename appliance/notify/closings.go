@@ -93,7 +93,10 @@ func (o *outlet) closing(incident uuid.UUID, entries []*entry) *alert {
 		waited := o.elapsed - o.endedSince[e.CaseID]
 		sinceFirst, sinceLast = max(sinceFirst, waited), min(sinceLast, waited)
 		if e.Group != "" {
-			wait = sharedClosingWait
+			wait = max(wait, sharedClosingWait)
+		}
+		if c := o.cases.byID[e.CaseID]; c != nil && slices.ContainsFunc(c.Causes, o.knowsOf) { // its all-clear would contradict its cause
+			wait = longestInterval
 		}
 	}
 	if len(a.ended) == 0 || slices.ContainsFunc(a.stillOpen, a.holdsUpAllClear) && sinceLast < wait && sinceFirst < longestInterval {
