@@ -117,7 +117,7 @@ func (v survey) expiringTask(s *expirySeries) (err error) {
 	if last.Queue != "" {
 		c.Title += ", in queue " + last.Queue
 	}
-	c.Detail = "No worker was free before their `expires` time, so they were discarded"
+	c.Detail = "No worker started them before their `expires` time, so they were discarded"
 	if last.Name == "" {
 		c.Detail += ". Celery's events name such tasks only with `task_send_sent_event`"
 	}

@@ -192,7 +192,7 @@ func approveRefreshForm(v *visit) (*form, error) {
 	if len(held.Options) == 0 {
 		return f, nil
 	}
-	f.Text = []string{"Check the source first. The copies that you choose are made equal to it, and their old versions go to the trash."}
+	f.Text = []string{"Check the source and the copies first. The copies that you choose are made equal to it, and their old versions go to the trash."}
 	f.Fields, f.Verb, f.Danger = []field{held}, "Approve", true
 	f.Do = func() (*page, error) {
 		body := shape.RefreshApproval{Previews: shape.UUIDs(v.PostForm["previews"])}
