@@ -78,14 +78,14 @@ To get back your own files from an archive's backup, use signalbox versions rest
 			if beforeUpgrade {
 				return rollBack(opts, cmd, confirm)
 			}
+			u, err := newUpkeep(opts, cmd)
+			if err != nil {
+				return err
+			}
 			if len(args) > 0 && !namesBackupID(args[0]) {
 				if err := cmp.Or(refuseOwnFile(args[0]), refuseDirectory(args[0])); err != nil {
 					return err
 				}
-			}
-			u, err := newUpkeep(opts, cmd)
-			if err != nil {
-				return err
 			}
 			opts.SayNotService(u.cfg)
 			plan, err := which.options(opts, cmd, confirm.Yes)
