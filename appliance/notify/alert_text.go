@@ -241,7 +241,19 @@ func (a *alert) paragraphs() []string {
 	if e := a.to.opened(a.cases[0], a.incident); e.Returns >= freeReturns {
 		out = append(out, "This keeps coming back, so the all-clear waits until it has been gone for "+human.Span(e.quietTime(a.rule))+".")
 	}
-	return append(out, nextStep(first.Next))
+	return append(out, a.nextSteps())
+}
+
+// nextSteps gives each case of an incident with one cause its own, since they may belong to several policies.
+func (a *alert) nextSteps() string {
+	var lines []string
+	for i, c := range a.cases {
+		line := nextStep(a.words(c).Next)
+		if (i == 0 || c.SharesCause && c.Row.Scope == condition.Archive) && len(lines) < maxNames && !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 // effectLines gives its own next step to an effect that remains when the cause is fixed.
