@@ -382,7 +382,7 @@ func (e archiveEnd) storage(ctx context.Context, d *daemonFacts) (notify.Ending,
 	case d.Problem == "" && e.Key == d.clientKey():
 		return recovered(d.Name+" can use its torrent client again", ""), nil
 	case d.Problem == "" && isRoot: // a destination, or a daemon too old to name the root
-		return e.diskBack(ctx, d, "", "the disk of "+d.Name, "the disk of "+d.Name)
+		return e.destinationBack(ctx, d)
 	case d.Problem == "":
 		return recovered(d.Name+" can use all of its roots again", ""), nil
 	case d.storage.No == 0:

@@ -219,3 +219,26 @@ func TestTheStateOfABackupRestsOnEvidence(t *testing.T) {
 	r.add(s, false)
 	r.are(`lost: neither the directory nor its backup has an intact copy of "2025"`)
 }
+
+func TestAnEmptyReplacementOfADestinationIsNoAllClear(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.Put("content", "2025/a", []byte("a"))
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	alerts := r.catchAll()
+	r.to.Stop()
+	must(t, os.Rename(r.to.path, r.to.path+".dead"))
+	must(t, os.Mkdir(r.to.path, 0o755))
+	r.to.Start()
+	r.tells(alerts, "is missing or not mounted")
+
+	r.to.Stop()
+	_, err := daemonhost.Accept(r.to.Config, daemonconfig.DestinationID, true)
+	must(t, err)
+	r.to.Start()
+	if m := r.tells(alerts, "can be used again, but it lacks 1 backup"); m.kind == "resolved" || !strings.Contains(m.text, "folders add 'desk:/docs'") {
+		t.Errorf("%s: %s", m.kind, m.text)
+	}
+}

@@ -126,8 +126,8 @@ func (j *backupJudge) policyCommand(verb string) string {
 	return "signalbox policies " + verb + " " + j.p.Name
 }
 
-func (j *backupJudge) addAgain() string {
-	b := j.p.Rule.Backup
+// AddCommand sets the backup up, also on a destination that has lost it.
+func (b *Backup) AddCommand() string {
 	return "signalbox folders add " + human.ShellWord(b.From.String()) + " --to " + human.ShellWord(b.To.String())
 }
 
@@ -155,7 +155,7 @@ func (j *backupJudge) stopped() finding {
 	_, routed := j.routes[way{j.source.No, j.target.No}]
 	switch {
 	case j.source.No == 0 || j.target.No == 0 || !routed:
-		return atRisk(j.addAgain(), "the directory is no longer connected to its destination")
+		return atRisk(j.p.Rule.Backup.AddCommand(), "the directory is no longer connected to its destination")
 	case !j.p.Enabled:
 		return atRisk(j.policyCommand("enable"), "the backup is turned off")
 	}
@@ -173,7 +173,7 @@ func (j *backupJudge) unreachable() finding {
 	case !j.target.Online && !excused:
 		return atRisk("", "the destination at %s is offline", b.To.Machine)
 	case !hasRoot:
-		return atRisk(j.addAgain(), "its copy was deleted at the destination")
+		return atRisk(j.p.Rule.Backup.AddCommand(), "its copy was deleted at the destination")
 	case !listed.IsZero() && j.now.Sub(listed) > j.p.Rule.MaxUnchecked():
 		return atRisk("", "the directory has not been checked for %s", human.FlooredSpan(j.now.Sub(listed)))
 	}
@@ -290,7 +290,7 @@ func (j *backupJudge) unproven() finding {
 		x := c.At(j.target.No)
 		switch {
 		case !c.Apart(2, copies.Any):
-			return atRisk(j.addAgain(), "the directory and its backup are not known to be on different disks")
+			return atRisk(j.p.Rule.Backup.AddCommand(), "the directory and its backup are not known to be on different disks")
 		case x == nil || x.ReadAt.IsZero() || j.now.Sub(x.ReadAt) > copies.DefaultMaxAge:
 			return atRisk("signalbox copies scrub --all --daemon "+j.target.Name, "the copy of %q has not been verified lately", c.Name)
 		case c.Verdict != copies.Safe:
