@@ -35,7 +35,7 @@ var ownReaders = map[string][]string{
 	"copies files into a release":                         {"commands/release/image:newImage", "commands/release/notices:write"},
 	"a protocol fixes the bytes": {"transport/agentconn", "transport/agentwire", "transport/sim/roomclient", "transport/brokerread",
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink",
-		"transport/chat/matrix:exchange"},
+		"transport/chat/matrix:exchange", "commands/admin:refuseOwnFile"},
 	"reads what Signalbox or the kernel wrote": {"store", "appliance/archive:IsRestoredDir", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
 		"appliance/daemonhost:readMeasurements",
 		"appliance/ops/recovery/litestream:ReadState", "appliance/ops/backup:Restores", "appliance/ops/recovery/rebuild:newRestore",
@@ -44,7 +44,8 @@ var ownReaders = map[string][]string{
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands/rooms:readRoomExport",
 		"transport/certs", "appliance/ops/backup:readState", "appliance/ops/backup:readMark", "appliance/ops/backup:HomeOf", "appliance/ops/capacity:readState",
 		"appliance/ops/backup/offsite:readState", "appliance/ops/backup/offsite:Get", "appliance/archive/files/beneath:Mounts",
-		"appliance/ops/pruning:Open", "appliance/ops/pruning:selectDate", "appliance/daemonhost:loadDate", "transport/roomrunner:readProcess"},
+		"appliance/ops/pruning:Open", "appliance/ops/pruning:selectDate", "appliance/daemonhost:loadDate", "transport/roomrunner:readProcess",
+		"commands/archive:renewCA"},
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {
