@@ -83,7 +83,7 @@ func (v survey) offlineRoomAgent(a roomAgent) error {
 const steadyTime = 20 * time.Second
 
 func (v survey) isSteady(a roomAgent) bool {
-	hasLasted := func(c connection.Info) bool { return v.src.Clock.Now().Sub(c.AttachedAt).Abs() >= steadyTime }
+	hasLasted := func(c connection.Info) bool { return c.LastBeat.Sub(c.AttachedAt) >= steadyTime }
 	return !a.hasRunner || slices.ContainsFunc(v.src.Connections.List(a.no), hasLasted)
 }
 

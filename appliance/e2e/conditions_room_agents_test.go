@@ -98,7 +98,9 @@ func TestARunnerThatKeepsRestartingIsNotBack(t *testing.T) {
 		r.pass(r.step)
 		r.pass(r.step)
 	}
-	r.wantTitles(opening)
+	if got := r.all.incidentMessages(); len(got) != 1 {
+		t.Fatalf("while it keeps restarting: %+v", got)
+	}
 	runner.start()
 	r.wantTitles(opening, "recovered Resolved: the runner of agent bot is back")
 }

@@ -162,7 +162,7 @@ func stopRunner(r *conditionRig, agent string, rooms ...string) *stoppedRunner {
 func (s *stoppedRunner) start() {
 	r := s.r
 	s.cfg.Endpoint, s.cfg.Clock = r.URL(), r.Clock
-	open := roomclient.Current(uuid.NewString())
+	open := roomclient.Current(s.cfg.AgentID.String()) // a second start takes the place of the first
 	open.Scope = "all"
 	stream := testkit.Must(roomclient.DialSSE(r.t.Context(), &s.cfg, open))
 	state := appliancetest.Attach(r.t.Context(), r.t, &s.cfg, stream)

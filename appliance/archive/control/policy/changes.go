@@ -250,6 +250,16 @@ func hasOwnNewFiles(changes []preflight.PlannedFile) bool {
 	})
 }
 
+// removesAll reports a source that has none of its copy's paths. What it has may then be another folder's.
+func removesAll(changes []preflight.PlannedFile, copyFiles int64) bool {
+	for _, f := range changes {
+		if f.Change == preflight.Gone {
+			copyFiles--
+		}
+	}
+	return copyFiles <= 0
+}
+
 // byRoot groups changes.
 func byRoot(list []change) [][]change {
 	all := map[string][]change{}

@@ -235,7 +235,7 @@ func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *pr
 	if err != nil {
 		return "", err
 	}
-	h.takesNew = hasOwnNewFiles(changes)
+	h.takesNew = hasOwnNewFiles(changes) && !removesAll(changes, p.Baseline.CopyFiles)
 	since := h.Since.Add(-r.refreshWindow()) // from the start of the hold, so that waiting does not end it
 	recent, baseJobNo := recentRefreshes(history, since)
 	why, err := unusualTurnover(tx, r, before, changes, recent, nil)
