@@ -12,6 +12,11 @@ import (
 
 // restoreDatabase starts the server on a backup.
 func (r folderRig) restoreDatabase(file string) {
+	// A job at work would be reported as lost, and an eviction is followed by one for the times of the directories.
+	r.Do("PATCH", "/archive/queue", fields{"paused": true}, 200, nil)
+	r.Eventually("the running jobs to end", func() bool {
+		return r.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'running'`) == 0
+	})
 	r.rest()
 	r.restartWith(func() { restoreFile(r.t, r.Server, file) })
 	for _, h := range r.holders {
