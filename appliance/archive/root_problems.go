@@ -9,7 +9,12 @@ import (
 type RootProblem struct {
 	ID   string // "" if the text names no root
 	Text string
+	// IsUnmarked: it has files and no owner file, so it is no bare mount point. Released daemons do not say so.
+	IsUnmarked bool
 }
+
+// UnmarkedRoot is in the text of such a problem. It is part of the heartbeat's format.
+const UnmarkedRoot = "it has files, but no mark"
 
 // A heartbeat has one text for all roots. Each part of it begins with "root ID (PATH)" or "root ID:".
 const rootSeparator = "; "
@@ -36,7 +41,8 @@ func SplitRootProblems(text string) (list []RootProblem) {
 		if i+1 < len(starts) {
 			end = starts[i+1][0]
 		}
-		list = append(list, RootProblem{ID: text[at[2]:at[3]], Text: strings.TrimPrefix(text[at[0]:end], rootSeparator)})
+		part := strings.TrimPrefix(text[at[0]:end], rootSeparator)
+		list = append(list, RootProblem{ID: text[at[2]:at[3]], Text: part, IsUnmarked: strings.Contains(part, UnmarkedRoot)})
 	}
 	return list
 }

@@ -87,7 +87,7 @@ func (v survey) describeOfflineAgent(a *awaitedAgent, c *Concern) error {
 		}
 	}
 	if len(shutDown) > 0 {
-		c.headline = "agent " + a.name + " is offline: worker " + andOthers(shutDown[0], int64(len(shutDown))) + " shut down, and none has started"
+		c.headline = "worker " + andOthers(shutDown[0], int64(len(shutDown))) + " shut down, and none has started (agent " + a.name + " is offline)"
 	}
 	c.explanation = "It was last seen at " + cmp.Or(a.lastSeenAt, a.offlineAt).UTC().Format(time.RFC3339) + "."
 	c.leads, c.atOnce, c.reword = true, true, asReleased(c.explanation, a.offlineAt, a.id)

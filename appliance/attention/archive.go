@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -48,6 +49,8 @@ type daemonFacts struct {
 	away    copies.Away
 	storage registry.Alert  // about its torrent client or roots; zero without one
 	outages []notify.CaseID // of rootOutages, which reads them
+	// directory is what it serves for a backup, and then also its Name, since its owner knows no other. It is zero otherwise.
+	directory archive.Directory
 }
 
 func (v survey) archiveFacts(ctx context.Context) (*archiveFacts, error) {
@@ -74,6 +77,12 @@ func (v survey) archiveFacts(ctx context.Context) (*archiveFacts, error) {
 	for _, d := range daemons {
 		f.daemons = append(f.daemons, &daemonFacts{Daemon: d, away: absentees[d.No]})
 	}
+	for _, p := range f.policies {
+		if b := p.Rule.Backup; b != nil {
+			f.daemonByID(p.Rule.Source).serves(b.From)
+			f.daemonByID(p.Rule.On[0].Daemon).serves(b.To)
+		}
+	}
 	for _, a := range f.alerts {
 		if a.Kind == archive.AlertTorrentClient || a.Kind == archive.AlertContentRoot {
 			f.daemon(a.DaemonNo).storage = a
@@ -82,6 +91,11 @@ func (v survey) archiveFacts(ctx context.Context) (*archiveFacts, error) {
 	v.found.archive = f
 	return f, nil
 }
+
+func (d *daemonFacts) serves(dir archive.Directory) { d.directory, d.Name = dir, dir.String() }
+
+// machine names where a daemon runs, as far as that is known.
+func (d *daemonFacts) machine() string { return cmp.Or(d.directory.Machine, d.Name) }
 
 // withArchive gives a finder the facts.
 func withArchive(find func(survey, context.Context, *archiveFacts) error) func(survey, context.Context) error {

@@ -9,6 +9,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
@@ -19,7 +20,7 @@ func copyKey(daemon uuid.UUID, what string) string { return "copy-" + daemon.Str
 
 const lostKeyPrefix = "content-"
 
-func (v survey) corruptCopies(ctx context.Context) error {
+func (v survey) corruptCopies(ctx context.Context, f *archiveFacts) error {
 	list, err := v.src.Archive.Copies.Rotten(ctx, v.limit())
 	for _, content := range list {
 		for _, x := range content.Copies {
@@ -39,8 +40,9 @@ func (v survey) corruptCopies(ctx context.Context) error {
 			c.Key, c.Name = copyKey(x.DaemonID, x.ResourceID), content.Name
 			c.stage, c.stageGrows = fmt.Sprintf("%010d", x.Damaged), true // a partial repair is no turn for the worse
 			c.group, c.sharesCause = x.DaemonID.String(), true
-			c.headline = "the copy of " + content.Name + " at " + x.Daemon + " has " + human.Count(x.Damaged, "corrupt file")
-			c.plural = "{n} copies at " + x.Daemon + " have corrupt files: {names}"
+			place := f.daemonByID(x.DaemonID).Name
+			c.headline = "the copy of " + content.Name + " at " + place + " has " + human.Count(x.Damaged, "corrupt file")
+			c.plural = "{n} copies at " + place + " have corrupt files: {names}"
 			v.addCase(condition.CopyCorrupt, c)
 		}
 	}
@@ -83,7 +85,28 @@ func (v survey) absences(ctx context.Context, f *archiveFacts) error {
 				return err
 			}
 		}
+		if row == condition.CopyIncomplete && c.Next == "" {
+			if err := v.adviseCopyingAgain(ctx, f, x, &c); err != nil {
+				return err
+			}
+		}
 		v.addCase(row, c)
+	}
+	return nil
+}
+
+// adviseCopyingAgain names the policy that misses a copy, if there is one.
+func (v survey) adviseCopyingAgain(ctx context.Context, f *archiveFacts, x copies.Loss, c *Concern) error {
+	d := f.daemon(x.DaemonNo)
+	for _, p := range f.policiesOf(d) {
+		shortfalls, err := v.shortfalls(ctx, f, p)
+		if err != nil {
+			return err
+		}
+		if s, found := shortfalls[x.Name]; found && s.Verdict != policy.Met && p.Enabled && p.Rule.Source != d.ID {
+			c.explanation = "Signalbox did not remove it. Check " + d.Name + ", then let policy " + p.Name + " copy it again."
+			c.Next = "signalbox policies retry " + human.ShellWord(p.Name)
+		}
 	}
 	return nil
 }

@@ -1,8 +1,10 @@
 package attention
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -39,16 +41,32 @@ func (v survey) daemons(_ context.Context, f *archiveFacts) error {
 func (d *daemonFacts) awayKey() string { return "away-" + d.ID.String() }
 
 // offlineDaemon never lets the case of a mere source come due, since desktops are off at night. It only holds back its effects,
-// until the backup is too old.
+// until the backup is too old or its machine is seen running.
 func (v survey) offlineDaemon(f *archiveFacts, d *daemonFacts) {
 	c := Concern{ID: d.ID, Name: d.Name, Since: d.OfflineAt}
 	c.plural = "{n} archive daemons are offline: {names}"
 	v.addEntry(condition.DaemonOffline, c)
+	isMachineUp := f.isMachineUp(d)
+	if isMachineUp {
+		c.headline = d.Name + " is not backed up: its daemon has stopped, although " + d.machine() + " is running"
+		c.plural = "{n} directories are not backed up, because their daemons have stopped: {names}"
+	}
 	for _, p := range f.onlySourceOf(d) {
-		c.pending, c.group = true, "sources"
+		c.pending, c.group = !isMachineUp, "sources"
 		c.causes = append(c.causes, notify.CaseID{Condition: condition.BackupStale.Name, Key: staleKey(p)})
 	}
 	v.addCase(condition.DaemonOffline, c)
+}
+
+// startsWithin is how far apart the daemons of one machine may come and go when it starts, sleeps or shuts down.
+const startsWithin = 3 * time.Minute
+
+// isMachineUp reports whether another daemon shows that the machine of an offline source is not merely off.
+func (f *archiveFacts) isMachineUp(d *daemonFacts) bool {
+	return len(f.onlySourceOf(d)) > 0 && slices.ContainsFunc(f.daemons, func(other *daemonFacts) bool {
+		isBeside := other.Online && d.directory.Machine != "" && other.directory.Machine == d.directory.Machine
+		return isBeside && min(other.LastSeenAt.Sub(d.OfflineAt), other.LastSeenAt.Sub(other.RegisteredAt)) >= startsWithin
+	})
 }
 
 // policiesOf returns the enabled policies that name a daemon or, without any, the disabled ones. So disabling a policy does not
@@ -90,7 +108,7 @@ func (v survey) storage(ctx context.Context, f *archiveFacts) error {
 		case d.storage.Kind == archive.AlertContentRoot && (d.away.Allowed == 0 || f.wasUnusedAt(d, d.storage.RaisedAt)):
 			c.Key, c.notForCatchAlls = "root-"+d.ID.String(), d.away.Allowed > 0
 			v.addEntry(condition.ContentRoot, c)
-			if err := v.missingRoots(ctx, d, c); err != nil {
+			if err := v.missingRoots(ctx, f, d, c); err != nil {
 				return err
 			}
 		}
@@ -103,7 +121,7 @@ func (v survey) storage(ctx context.Context, f *archiveFacts) error {
 const mountTime = 45 * time.Second
 
 // missingRoots takes the daemon's working directories for effects of its content roots, whose disk they are usually on.
-func (v survey) missingRoots(ctx context.Context, d *daemonFacts, entry Concern) error {
+func (v survey) missingRoots(ctx context.Context, f *archiveFacts, d *daemonFacts, entry Concern) error {
 	working, content, err := v.rootsOf(ctx, d)
 	problems := archive.SplitRootProblems(d.storage.Detail)
 	var contentRoots []notify.CaseID
@@ -119,20 +137,49 @@ func (v survey) missingRoots(ctx context.Context, d *daemonFacts, entry Concern)
 	for _, root := range problems {
 		c := entry
 		c.Key, c.Detail, c.group, c.reword = d.rootKey(root.ID), root.Text, d.ID.String(), labelledAs(d.Name)
-		c.catchAllDelay = mountTime
+		c.catchAllDelay, c.explanation = mountTime, root.Text+f.drawerAdvice(d)
 		switch {
 		case working[root.ID] != "":
 			c.Name, c.group, c.causes = root.ID, c.group+" working", contentRoots
 			c.headline = working[root.ID] + " is missing or not mounted"
 			c.plural = "the working directories of " + d.Name + " are missing or not mounted"
-		case root.ID != "":
-			c.Name = root.ID
-			c.headline = "the disk of root " + root.ID + " at " + d.Name + " is missing or not mounted" + others
+		case root.IsUnmarked:
+			c.Name, c.group, c.explanation = root.ID, c.group+" unmarked", root.Text
+			c.headline = d.place(root.ID) + " has lost its mark: a program such as ransomware has changed it, or it is another disk"
+			c.plural = "{n} roots at " + d.Name + " have lost their marks: a program such as ransomware has changed them, or they are other disks"
+		case root.ID != "", d.directory.Path != "":
+			c.Name = cmp.Or(root.ID, d.Name)
+			c.headline = "the disk of " + d.place(root.ID) + " is missing or not mounted" + others
 			c.plural = "the disks of {n} roots at " + d.Name + " are missing or not mounted: {names}" + others
 		}
 		v.addCase(condition.ContentRoot, c)
 	}
 	return err
+}
+
+// place names a content root.
+func (d *daemonFacts) place(root string) string {
+	if d.directory.Path != "" {
+		return d.Name
+	}
+	return "root " + root + " at " + d.Name
+}
+
+// drawerAdvice is for a daemon that only keeps copies, since nothing tells Signalbox that its disk is meant to be unplugged.
+func (f *archiveFacts) drawerAdvice(d *daemonFacts) string {
+	var commands []string
+	for _, p := range f.policiesOf(d) {
+		if p.Rule.Source == d.ID {
+			return ""
+		}
+		if p.Enabled && p.Rule.MaxAway == 0 {
+			commands = append(commands, "`signalbox policies update "+human.ShellWord(p.Name)+" --max-away 30d --enable`")
+		}
+	}
+	if len(commands) == 0 {
+		return ""
+	}
+	return "\nIf this disk is usually unplugged, run " + strings.Join(commands, " and ") + "."
 }
 
 // rootsOf describes, by their ids, the roots that a daemon has for its own use, and counts its content roots.

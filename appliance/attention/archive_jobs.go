@@ -50,6 +50,7 @@ func (v survey) jobs(ctx context.Context, f *archiveFacts) error {
 		return err
 	}
 	routes, err := v.allRoutes(ctx, f)
+	outages := diskOutages(stops)
 	for _, stop := range stops {
 		c := Concern{ID: stop.ID, Name: stop.Title, Detail: stop.Why, Since: stop.Since}
 		c.group, c.sharesCause = fmt.Sprint(stop.SourceNo, stop.TargetNo), true
@@ -65,6 +66,10 @@ func (v survey) jobs(ctx context.Context, f *archiveFacts) error {
 		if stop.Cause != "" {
 			c.headline, c.plural = c.headline+": "+stop.Cause, "{n} archive jobs"+where+" failed ({names}); "+stop.Title+": "+stop.Cause
 		}
+		if first, found := outages[stop.ID]; found {
+			c.group, c.gist = fmt.Sprint("to ", stop.TargetNo), first.String()
+			c.plural = "{n} archive jobs to " + f.daemon(stop.TargetNo).Name + " failed ({names}); " + stop.Title + ": " + stop.Cause
+		}
 		c.causes = f.outagesAt(stop.SourceNo, stop.TargetNo)
 		if i := slices.IndexFunc(routes, func(r route.View) bool { return r.No == stop.RouteNo }); i >= 0 {
 			c.causes = append(c.causes, caseOf(condition.RouteBroken, routes[i].ID))
@@ -72,6 +77,30 @@ func (v survey) jobs(ctx context.Context, f *archiveFacts) error {
 		v.add(condition.JobFailed, c)
 	}
 	return err
+}
+
+// outagePause is the longest time between two failures that are taken for one outage. A failed job does not show that it lasts.
+const outagePause = 2 * time.Hour
+
+// diskOutages maps each job that could not write to the first which has failed in the same way at the same target.
+func diskOutages(stops []job.Stop) map[uuid.UUID]uuid.UUID {
+	type outage struct {
+		targetNo int64
+		cause    string
+	}
+	firsts, latest := map[uuid.UUID]uuid.UUID{}, map[outage]job.Stop{}
+	for _, stop := range slices.Backward(stops) {
+		if !stop.CannotWrite || stop.TargetNo == 0 {
+			continue
+		}
+		of := outage{stop.TargetNo, stop.Cause}
+		firsts[stop.ID] = stop.ID
+		if before, found := latest[of]; found && stop.Since.Sub(before.Since) <= outagePause {
+			firsts[stop.ID] = firsts[before.ID]
+		}
+		latest[of] = stop
+	}
+	return firsts
 }
 
 // whereOf names a job's daemons, after a space.

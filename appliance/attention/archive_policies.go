@@ -41,12 +41,11 @@ func (v survey) policies(ctx context.Context, f *archiveFacts) error {
 		if err != nil {
 			return err
 		}
-		fullSince := firstWithoutSpace(shortfalls)
 		for _, x := range shortfalls {
 			switch {
 			case x.Verdict != policy.Unmet:
 			case x.Kind.IsHold():
-				c := heldRefresh(p, x, f.daemonByID(p.Rule.Source).Name)
+				c := f.heldRefresh(p, x)
 				c.causes = changesBehind(changed, p, x)
 				c.pending = len(c.causes) > 0 // another finder has those, and may run later; this one's advice must not come first
 				v.addCase(condition.RefreshHeld, c)
@@ -60,27 +59,11 @@ func (v survey) policies(ctx context.Context, f *archiveFacts) error {
 			case !x.Kind.HasOwnAlert():
 				c := f.unmetContent(p, x)
 				c.causes = append(c.causes, changesBehind(changed, p, x)...)
-				if first := fullSince[x.TargetNo]; x.Kind.IsNoSpace() && x.Since.After(first.Since) {
-					c.causes = append(c.causes, notify.CaseID{Condition: condition.PolicyUnmet.Name, Key: shortfallKey(p.ID, first.Name)})
-				}
 				v.addCase(condition.PolicyUnmet, c)
 			}
 		}
 	}
 	return nil
-}
-
-// firstWithoutSpace finds, by target, the content that has lacked space for longest. What comes later is no news.
-func firstWithoutSpace(shortfalls map[string]policy.Shortfall) map[int64]policy.Shortfall {
-	all := map[int64]policy.Shortfall{}
-	for _, x := range shortfalls {
-		first, found := all[x.TargetNo]
-		isEarlier := !found || cmp.Or(x.Since.Compare(first.Since), cmp.Compare(x.Name, first.Name)) < 0
-		if x.Verdict == policy.Unmet && x.Kind.IsNoSpace() && isEarlier {
-			all[x.TargetNo] = x
-		}
-	}
-	return all
 }
 
 func troubleKey(id uuid.UUID, kind policy.TroubleKind) string {
@@ -109,19 +92,25 @@ func byKind(p *policy.Policy, kind policy.TroubleKind) func(*notify.Occurrence) 
 	}
 }
 
+// unmetContent groups by the place of the cause where that is known, since it stops every policy alike.
 func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concern {
 	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: cmp.Or(x.Name, p.Name), Detail: x.Why, Since: x.Since}
-	c.group, c.sharesCause, c.reword = troubleKey(p.ID, x.Kind), true, byKind(p, x.Kind)
-	firstReason, _, _ := strings.Cut(x.Why, ";")
-	unmet, reason := "policy "+p.Name+" cannot be met", cmp.Or(x.Kind.Suffix(), ": "+firstReason)
-	if target := f.daemon(x.TargetNo); x.Kind.IsNoSpace() && target.No != 0 {
-		c.group, reason = c.group+target.ID.String(), ": "+target.Name+" has no space"
+	c.series, c.sharesCause, c.reword = troubleKey(p.ID, x.Kind), true, byKind(p, x.Kind)
+	switch source, target := f.daemon(x.SourceNo), f.daemon(x.TargetNo); {
+	case x.Kind.IsNoSpace() && target.No != 0:
+		c.series += target.ID.String()
+		c.group, c.gist = "space "+target.ID.String(), "full"
+		c.headline = target.Name + " has no space, so " + c.Name + " is not copied there"
+		c.plural = target.Name + " has no space, so {n} items are not copied there: {names}"
+	case x.IsLostWithDisk() && source.No != 0:
+		c.group, c.gist = "disk "+source.ID.String(), x.Name
+		c.headline = source.Name + " lacks " + c.Name + ", and may have another disk"
+		c.plural = source.Name + " lacks {n} items, and may have another disk: {names}"
+		c.Next = "signalbox policies restore " + human.ShellWord(p.Name)
+	default:
+		c.group = c.series
+		c.headline, c.plural = unmetTitles(p, x)
 	}
-	c.headline = unmet + reason
-	if x.Name != "" {
-		c.headline = unmet + " for " + x.Name + reason
-	}
-	c.plural = unmet + " for {n} items ({names})" + reason
 	c.causes = f.outagesAt(x.SourceNo, x.TargetNo)
 	if x.Job != uuid.Nil {
 		c.causes = append(c.causes, caseOf(condition.JobFailed, x.Job))
@@ -129,14 +118,34 @@ func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concer
 	return c
 }
 
-// heldRefresh has in its first line what would happen to the files, since that may be ransomware.
-func heldRefresh(p *policy.Policy, x policy.Shortfall, source string) Concern {
+func unmetTitles(p *policy.Policy, x policy.Shortfall) (one, several string) {
+	firstReason, _, _ := strings.Cut(x.Why, ";")
+	unmet, reason := "policy "+p.Name+" cannot be met", cmp.Or(x.Kind.Suffix(), ": "+firstReason)
+	if b := p.Rule.Backup; b != nil {
+		unmet = "the backup of " + b.From.String() + " to " + b.To.String() + " has stopped"
+	}
+	one = unmet + reason
+	if x.Name != "" {
+		one = unmet + " for " + x.Name + reason
+	}
+	return one, unmet + " for {n} items ({names})" + reason
+}
+
+// heldRefresh has in its first line what would happen to the files, since that may be ransomware. That takes a whole machine, and
+// every policy which keeps a folder holds it.
+func (f *archiveFacts) heldRefresh(p *policy.Policy, x policy.Shortfall) Concern {
+	source := f.daemonByID(p.Rule.Source)
 	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: x.Name, Since: x.Since,
 		Detail: "Policy " + p.Name + " has held the refresh: " + x.Why + ". Check the source and the copy before you approve it. " +
 			"If the source is damaged and you restore it, added files such as renamed, encrypted ones stay unless you pass --delete."}
-	c.group, c.sharesCause = p.ID.String(), true
-	c.headline = "the backup of " + x.Name + " from " + source + " is on hold: " + x.Why
-	c.plural = "the backups of {n} items from " + source + " are on hold ({names}); " + x.Name + ": " + x.Why
+	for _, other := range f.policies {
+		if other != p && other.Enabled && other.Rule.Refresh && other.Rule.Source == p.Rule.Source {
+			c.Detail += " Policy " + other.Name + " copies from there too, and may need its own approval."
+		}
+	}
+	c.group, c.sharesCause, c.gist = source.machine(), true, source.ID.String()+x.Name
+	c.headline = "the backup of " + x.Name + " from " + source.Name + " is on hold: " + x.Why
+	c.plural = "the backups of {n} items from " + source.machine() + " are on hold ({names}); " + x.Name + ": " + x.Why
 	return c
 }
 
@@ -195,7 +204,12 @@ func (v survey) staleBackups(ctx context.Context, f *archiveFacts) error {
 		}
 		tooOld := "the backup of " + source.Name + " is too old: its folders have not been checked for " + human.Span(age)
 		c.headline, c.plural = tooOld+" (policy "+p.Name+")", tooOld+" (policies {names})"
-		c.group, c.sharesCause, c.causes = source.ID.String(), true, source.storageOutages()
+		if source.directory.Machine != "" {
+			c.headline = tooOld
+			c.plural = "the backups of " + source.machine() + " are too old: its folders have not been checked for " + human.Span(age)
+		}
+		c.group, c.sharesCause, c.causes = source.machine(), true, source.storageOutages()
+		c.gist = "stale"
 		c.pending = v.isCatchingUp(source)
 		if len(f.onlySourceOf(source)) == 0 {
 			c.causes = f.outagesAt(source.No)

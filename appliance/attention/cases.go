@@ -37,6 +37,8 @@ type alerting struct {
 	leads       bool   // see notify.Case
 	group       string // the default is the condition and the project
 	sharesCause bool   // see notify.Case
+	gist        string // see notify.Case
+	series      string // see notify.Case
 
 	headline    string // the first line, with names; the default is the title
 	explanation string // the cause, in sentences; the default is the detail
@@ -117,7 +119,7 @@ func (c *Concern) asCase() *notify.Case {
 			Since: c.Since, LastAt: c.LastAt, Links: o.Links},
 		Row: row, Level: c.Level, Stage: c.stage, StageGrows: c.stageGrows, Remains: row.Remains && !c.passes,
 		Over: c.over, Causes: c.causes, Follows: c.follows, Leads: c.leads, CoveredBy: c.coveredBy, Tentative: c.Finding.Tentative || c.notForCatchAlls,
-		Group: fmt.Sprint(row.Name, " ", c.projectNo, " ", c.RoomID, " ", c.group), SharesCause: c.sharesCause,
+		Group: fmt.Sprint(row.Name, " ", c.projectNo, " ", c.RoomID, " ", c.group), SharesCause: c.sharesCause, Gist: c.gist, Series: c.series,
 		Occurrence: o, Wording: c.wording(), AdminWording: c.adminWording, AdminScope: c.adminScope, Complete: c.complete}
 }
 

@@ -1,6 +1,7 @@
 package attention
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -243,6 +244,8 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 		return removed("", "Policy "+p.Name+" no longer keeps it."), err
 	case x.Verdict != policy.Met:
 		return notKnownYet, err
+	case p.Rule.Backup != nil:
+		return recovered(cmp.Or(name, p.Rule.Backup.From.String())+" is backed up to "+p.Rule.Backup.To.String()+" again", ""), err
 	case name == "":
 		return recovered("policy "+p.Name+" can be met again", ""), err
 	}
@@ -398,7 +401,7 @@ func (e archiveEnd) rootBack(ctx context.Context, d *daemonFacts, root string) (
 	if err != nil || working[root] != "" {
 		return recovered(working[root]+" can be used again", ""), err
 	}
-	place := "root " + root + " at " + d.Name
+	place := d.place(root)
 	return e.diskBack(ctx, d, root, "the disk of "+place, place)
 }
 

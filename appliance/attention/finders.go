@@ -57,7 +57,7 @@ var finders = []finder{
 	{rows: rows(condition.RoomAgentDeaf), read: survey.deafAgents},
 	{rows: rows(condition.RoomAgentFailing), read: survey.failingAgents},
 
-	{rows: rows(condition.CopyCorrupt), ask: survey.corruptCopies},
+	{rows: rows(condition.CopyCorrupt), ask: withArchive(survey.corruptCopies)},
 	{rows: rows(condition.ContentLost, condition.CopyIncomplete), ask: withArchive(survey.absences)},
 	{rows: rows(condition.LastCopy, condition.PurgeWaits), ask: withArchive(survey.purges)},
 	{rows: rows(condition.JobHeld, condition.JobFailed), ask: withArchive(survey.jobs)},

@@ -29,8 +29,8 @@ func (v survey) queues() error {
 		v.list(condition.QueueUnserved, c)
 
 		c.pending, c.atOnce = !confirmed[q.ID], true
-		c.explanation = strings.ToUpper(c.Detail[:1]) + c.Detail[1:] + "."
-		c.reword = asReleased(c.explanation, v.tx.Now(), q.ID)
+		c.explanation = "The tasks wait until a worker consumes their queue: start one, or check its list of queues."
+		c.reword = asReleased(strings.ToUpper(c.Detail[:1])+c.Detail[1:]+".", v.tx.Now(), q.ID)
 		c.links = map[string]string{"queue": q.Name, "engine": q.Engine}
 		c.causes, err = v.outagesBehindQueue(q.Engine, q.Name)
 		if err != nil {

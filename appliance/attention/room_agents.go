@@ -67,7 +67,7 @@ func (v survey) offlineRoomAgent(a roomAgent) error {
 			c.Detail = "Signalbox cannot tell whether it still works on it, or has stopped"
 		}
 		c.links = map[string]string{agentLink: a.id.String()}
-		c.pending = v.tx.Now().Sub(since) < grace
+		c.pending, c.catchAllDelay = v.tx.Now().Sub(since) < grace, a.workTime()
 		c.causes = slices.Clip(sameOutage)
 		if len(sameOutage) == 0 {
 			v.add(condition.RoomAgentOffline, c)
@@ -77,6 +77,15 @@ func (v survey) offlineRoomAgent(a roomAgent) error {
 		sameOutage = append(sameOutage, offlineAgentCase(a, r))
 	}
 	return err
+}
+
+// workTime is how long an MCP host that took a message may be silent before needs_attention rules report it. It makes no requests
+// while it works, which often takes longer than its connection lasts.
+func (a roomAgent) workTime() time.Duration {
+	if a.hasReceipts && !a.isSuspended {
+		return 25 * time.Minute
+	}
+	return 0
 }
 
 // steadyTime is how long a runner must stay connected to count as back. One that crashes at each start connects too.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
@@ -136,8 +137,8 @@ func remedy(c *daemonconfig.Config, o opened, err error) error {
 		if empty, _ := isEmpty(o.dir); empty {
 			return fmt.Errorf("%w; mount it, or if this is its new, empty disk, run: %s", err, acceptCommand(c, o))
 		}
-		return fmt.Errorf("%w; mount it, or if another program has removed %s, mark the root again: %s",
-			err, cmp.Or(o.StateDir, beneath.ControlDir), acceptCommand(c, o))
+		return fmt.Errorf("%w; %s; mount it, or if another program has removed %s, mark the root again: %s",
+			err, archive.UnmarkedRoot, cmp.Or(o.StateDir, beneath.ControlDir), acceptCommand(c, o))
 	case errors.Is(err, beneath.ErrOtherDaemon):
 		return fmt.Errorf("%w; if its disk was moved here permanently, take it over: %s", err, acceptCommand(c, o))
 	case errors.Is(err, errOtherVolume):

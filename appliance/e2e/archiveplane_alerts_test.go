@@ -40,6 +40,9 @@ func TestALostCopyUnderAPolicySendsOneAlert(t *testing.T) {
 	r.passes(3 * time.Minute)
 	alerts.got("all", "the copy of pack is gone from to")
 	alerts.got("trouble", "no longer complete")
+	if m := r.tells(alerts, "is gone"); !strings.Contains(m.text, "Next step: `signalbox policies retry keep`") {
+		t.Errorf("the message is %q", m.text)
+	}
 }
 
 func TestAFailedJobOfAPolicySendsOneAlert(t *testing.T) {

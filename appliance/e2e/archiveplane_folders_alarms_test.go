@@ -111,7 +111,7 @@ func TestFolderPolicyReportsEachKindOfTrouble(t *testing.T) {
 	alerts.got("all", "cannot be met")
 	r.from.put("music/a", "song")
 	r.plans("other content", "no space")
-	alerts.got("all", "cannot be met for docs", "cannot be met for music: to has no space")
+	alerts.got("all", "cannot be met for docs", "to has no space, so music is not copied there")
 	r.from.put("photos/a", "picture")
 	r.plans("other content", "no space", "no space")
 	r.Restart()

@@ -98,6 +98,46 @@ func TestEncryptedLooseFilesAreOneHold(t *testing.T) {
 	}
 }
 
+func TestTwoPoliciesThatHoldOneFolderSendOneAlert(t *testing.T) {
+	r := newLooseRig(t, 0, "papers")
+	r.enablePolicy("second", r.nas, r.vault, fields{"refresh": true, "select": fields{"paths": []string{"from-content/papers"}}})
+	alerts := r.catchAll()
+	r.Do("POST", "/archive/policies/second/disable", "{}", 200, nil)
+	r.whileStopped(func() { r.encrypt("papers", 5) })
+	const held = "the backup of papers from from is on hold"
+	r.tells(alerts, held)
+	r.Do("POST", "/archive/policies/second/enable", `{"revision":1}`, 200, nil)
+	r.Eventually("both holds to be known", func() bool {
+		r.passes(5 * time.Second)
+		return r.Count(`SELECT count(*) FROM notification_cases WHERE is_open AND condition = 'refresh_held' AND channel_no > 0`) == 2
+	})
+	alerts.got("all", held)
+}
+
+func TestDeletingEncryptedFilesAfterARestoreIsNoIncident(t *testing.T) {
+	r := newLooseRig(t, 4)
+	r.whileStopped(func() { r.encryptLoose(0, 4, ".locked") })
+	r.plansHeld(4, "rewritten or replaced", 4)
+	for i := range 4 {
+		r.restore(shape.RestoreRequest{Path: looseName(i)})
+	}
+	r.allMet(8)
+	r.whileStopped(func() {
+		for i := range 4 {
+			must(t, os.Remove(r.from.at(looseName(i)+".locked")))
+		}
+	})
+	r.Eventually("the deletions", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return r.Count(`SELECT count(*) FROM meta WHERE key LIKE 'archive_deleted:%'`) == 8
+	})
+	alerts := r.catchAll()
+	r.allClocksBy(3 * time.Minute)
+	r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+	r.passes(30 * time.Second)
+	alerts.got("all")
+}
+
 func TestWhatPassedBeforeAHoldKeepsItOpen(t *testing.T) {
 	r := newLooseRig(t, 2, "papers")
 	r.whileStopped(func() { r.encrypt("papers", 3) })
@@ -123,7 +163,7 @@ func TestALooseFileIsHeldWithSeveralFolders(t *testing.T) {
 		r.encrypt("papers", 5)
 		r.encrypt("photos", 5)
 	})
-	r.plans("2 folders of root from-content were rewritten", "5 of 5 files", "5 of 5 files")
+	r.plans("2 folders beside it were rewritten", "5 of 5 files", "5 of 5 files")
 	r.has(r.to, looseName(0), "the first line\nthe second line\nline 0")
 }
 

@@ -14,7 +14,7 @@ import (
 func TestFurtherFoldersOnAFullTargetAreNoNews(t *testing.T) {
 	r, alerts := newPolicyAlerts(t)
 	r.enable(r.keepTwo(func(rule *shape.PolicyRule) { rule.KeepFreeBytes = 1 << 50 }))
-	const full = "policy keep cannot be met for pack: to has no space"
+	const full = "to has no space, so pack is not copied there"
 	r.tells(alerts, full)
 	r.from.Put("content", "more/a", noise(2, 1000))
 	r.Eventually("the second folder", func() bool {

@@ -42,9 +42,9 @@ func TestAHostThatWorksOnAMentionIsNotCalledDeaf(t *testing.T) {
 	m := newHostRig(r, r.RoomAgent("bot"))
 	m.receives("@bot first")
 	speak(t, r.Server, m.plaza, "@bot second")
-	r.step = 30 * time.Second
-	r.wantTitles()
-	r.wantTitles("opened agent bot is not listening in plaza: .*") // its connection has lapsed
+	r.step = 3 * time.Minute
+	r.wantTitles() // although its connection has lapsed
+	r.awaitOpen(r.all, 1)
 }
 
 func TestARunnerThatALeaverOwnsIsReported(t *testing.T) {

@@ -199,6 +199,7 @@ func (a *alert) titlesByGroup(cases []*Case) (titles []string) {
 
 // titleOf words the cases of one group.
 func (a *alert) titleOf(cases []*Case) string {
+	cases = a.distinct(cases)
 	first := a.words(cases[0])
 	switch {
 	case len(cases) == 1:
@@ -215,6 +216,19 @@ func (a *alert) titleOf(cases []*Case) string {
 		list += fmt.Sprintf(" and %d more", more)
 	}
 	return strings.NewReplacer("{n}", strconv.Itoa(len(cases)), "{names}", list).Replace(first.Plural)
+}
+
+// distinct leaves out a case that reads like an earlier one with its cause, as when two policies keep one folder.
+func (a *alert) distinct(cases []*Case) (list []*Case) {
+	seen := map[string]bool{}
+	for _, c := range cases {
+		title := a.words(c).Title
+		if !seen[title] || c.Gist == "" {
+			list = append(list, c)
+		}
+		seen[title] = true
+	}
+	return list
 }
 
 // paragraphs follow the title: the cause, what else belongs to it, and the next step.
@@ -234,8 +248,8 @@ func (a *alert) paragraphs() []string {
 	}
 	first := a.words(a.cases[0])
 	out := []string{cut(first.Detail, maxDetail)}
-	if len(a.cases) > 1 {
-		out = append(out, bullets("", a.titles(a.cases)))
+	if cases := a.distinct(a.cases); len(cases) > 1 {
+		out = append(out, bullets("", a.titles(cases)))
 	}
 	out = append(out, bullets("Because of it:", a.effectLines()))
 	if e := a.to.opened(a.cases[0], a.incident); e.Returns >= freeReturns {

@@ -49,6 +49,10 @@ type Case struct {
 	// Group names the cases that share a message if they begin together. With SharesCause, later ones join their incident too.
 	Group       string
 	SharesCause bool
+	// Gist is what the case adds to its incident. If a channel knows of a case with the same, it joins without a message.
+	Gist string
+	// Series replaces Group for rules for one trigger, which get the first case of each. It may be empty.
+	Series string
 
 	Occurrence Occurrence // decides which rules fit, and is what rules for one trigger get
 	Wording    Wording    // for needs_attention rules

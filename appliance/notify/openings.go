@@ -193,10 +193,13 @@ func (o *outlet) gathered(news []*Case, gathering map[string]bool) []*Case {
 type incidents struct {
 	byGroup, byCause map[string]uuid.UUID
 	latest           map[uuid.UUID]*entry
+	byGist           map[gist]*entry
 }
 
+type gist struct{ group, text string }
+
 func (o *outlet) openIncidents() incidents {
-	all := incidents{map[string]uuid.UUID{}, map[string]uuid.UUID{}, map[uuid.UUID]*entry{}}
+	all := incidents{map[string]uuid.UUID{}, map[string]uuid.UUID{}, map[uuid.UUID]*entry{}, map[gist]*entry{}}
 	for id, e := range o.entries {
 		if !o.knowsOf(id) {
 			continue
@@ -205,6 +208,9 @@ func (o *outlet) openIncidents() incidents {
 			all.byGroup[e.Group] = newer(all.byGroup[e.Group], e.incident)
 		}
 		if c := o.cases.byID[id]; c != nil {
+			if c.Gist != "" && o.route(c).interval() > 0 {
+				all.byGist[gist{c.Group, c.Gist}] = e
+			}
 			for _, cause := range o.causes(c) {
 				all.byCause[cause.String()] = newer(all.byCause[cause.String()], e.incident)
 			}
@@ -224,13 +230,32 @@ func newer(a, b uuid.UUID) uuid.UUID {
 	return b
 }
 
+func (o *outlet) groupOf(c *Case) string {
+	if c.Series != "" && o.route(c).interval() == 0 {
+		return c.Series
+	}
+	return c.Group
+}
+
+// joinsSilently adds a new case to the incident that has said all that it would.
+func (o *outlet) joinsSilently(c *Case, open incidents) bool {
+	alike := open.byGist[gist{c.Group, c.Gist}]
+	if known := o.entries[c.CaseID]; alike == nil || alike.isLost || known != nil && known.isOpen || o.route(c).interval() == 0 {
+		return false
+	}
+	e := o.opened(c, alike.incident)
+	e.at, e.FollowUps, e.messageNo = alike.at, alike.FollowUps, alike.messageNo
+	o.put(e)
+	return true
+}
+
 // incidentOf returns the open incident that a case belongs to, and whether the case only adds more of the same to it.
 func (o *outlet) incidentOf(c *Case, open incidents) (id uuid.UUID, moreOfTheSame bool) {
 	if e := o.entries[c.CaseID]; e != nil && e.isOpen {
 		isFirstTurn := !c.StageGrows && e.FollowUps == 0
 		return e.incident, !e.isLost && !e.hasReturned && !isFirstTurn
 	}
-	if id, found := open.byGroup[c.Group]; found {
+	if id, found := open.byGroup[o.groupOf(c)]; found {
 		return id, true
 	}
 	if cause, found := o.causeOf(c, 0); found && o.knowsOf(cause) {
@@ -248,6 +273,9 @@ func (o *outlet) batch(news []*Case, effects map[CaseID][]*Case) (alerts []*aler
 	batches := map[batchKey]*alert{}
 	passedOn := map[string]uuid.UUID{} // the incidents, by group
 	for _, c := range news {
+		if o.joinsSilently(c, open) {
+			continue
+		}
 		way := o.route(c)
 		incident, moreOfTheSame := o.incidentOf(c, open)
 		last := open.latest[incident]
@@ -258,11 +286,12 @@ func (o *outlet) batch(news []*Case, effects map[CaseID][]*Case) (alerts []*aler
 			if moreOfTheSame && last != nil && o.now.Sub(last.at).Abs() < c.Row.Repeats {
 				continue
 			}
-			if passedOn[c.Group] == uuid.Nil {
-				passedOn[c.Group] = cmp.Or(incident, mustID())
+			series := o.groupOf(c)
+			if passedOn[series] == uuid.Nil {
+				passedOn[series] = cmp.Or(incident, mustID())
 				o.steps = append(o.steps, func(tx *store.Tx) error { return o.passOn(tx, c, way) })
 			}
-			o.put(o.opened(c, passedOn[c.Group]))
+			o.put(o.opened(c, passedOn[series]))
 			continue
 		}
 		if way.interval() == 0 {
@@ -313,7 +342,7 @@ func (o *outlet) opened(c *Case, incident uuid.UUID) *entry {
 	e.Title, e.Audience = oneLine(cut(words.Title, maxTitle)), readers
 	e.AllClear = oneLine(cut(words.AllClear, maxTitle))
 	if c.SharesCause {
-		e.Group = c.Group
+		e.Group = o.groupOf(c)
 	}
 	e.OpenedAt = o.now
 	switch before := o.entries[c.CaseID]; {

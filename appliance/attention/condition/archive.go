@@ -69,7 +69,7 @@ var (
 		Cause:  "items of a batch failed in the last 24 hours, and have not been redone",
 	})
 	PolicyUnmet = declare(Condition{
-		Name: "policy_unmet", Level: Held, Scope: Archive, Of: "policy", Reminds: true, Repeats: 24 * time.Hour,
+		Name: "policy_unmet", Level: Held, Scope: Archive, Of: "policy", Reminds: true, Repeats: 24 * time.Hour, Implied: true,
 		Title:  "archive policy {id} cannot be met",
 		Remedy: "signalbox policies show {id}",
 		Cause:  "a [policy cannot be met](../archive-policies.md#fix-an-unmet-policy)",
@@ -158,7 +158,7 @@ var (
 		Cause:  "the disk of a daemon's root is [away](../archive-disks.md), or another one is in its place",
 	})
 	RouteBroken = declare(Condition{
-		Name: "route_broken", Level: Failing, Scope: Archive, Of: "route", Trigger: "route_broken",
+		Name: "route_broken", Level: Failing, Scope: Archive, Of: "route", Trigger: "route_broken", Implied: true,
 		Title:  "archive route {id} is broken",
 		Remedy: "signalbox routes show {id}",
 		Cause:  "a route does not work",

@@ -110,7 +110,8 @@ func selectStops(tx store.Reader, since time.Time, limit int) ([]Stop, error) {
 		}
 		_ = proto.Unmarshal(j.Error, &failure) // a job whose error cannot be read is listed all the same
 		s := j.stop()
-		s.Since, s.Why, s.Cause = at, cmp.Or(j.WaitDetail, failure.GetMessage()), diskCause(&failure)
+		s.Since, s.Why = at, cmp.Or(j.WaitDetail, failure.GetMessage())
+		s.Cause, s.CannotWrite = diskCause(&failure)
 		return s, nil
 	}, sqlJobsStopped, since, int32(pb.WaitReason_WAIT_REASON_OPERATOR_HOLD), int32(pb.WaitReason_WAIT_REASON_COMMAND_UNACKED), limit)
 }

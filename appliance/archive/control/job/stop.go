@@ -21,25 +21,27 @@ type Stop struct {
 	Since     time.Time // only Stops sets this, Why and Cause
 	Why       string    // may be empty
 	Cause     string    // a few words, if a disk is at fault
+	// CannotWrite: that disk takes no writes, from this job or another.
+	CannotWrite bool
 
 	SourceNo, TargetNo, RouteNo int64 // 0: none
 }
 
-func diskCause(failure *pb.ErrorDetail) string {
+func diskCause(failure *pb.ErrorDetail) (cause string, cannotWrite bool) {
 	if failure.GetDetails()["errno"] == strconv.Itoa(int(syscall.EROFS)) {
-		return "a disk is read-only"
+		return "a disk is read-only", true
 	}
 	switch failure.GetCode() {
 	case pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED:
-		return "permission denied"
+		return "permission denied", false
 	case pb.ErrorCode_ERROR_CODE_NO_SPACE:
-		return "a disk is full"
+		return "a disk is full", true
 	case pb.ErrorCode_ERROR_CODE_READ_ERROR:
-		return "a disk cannot be read"
+		return "a disk cannot be read", false
 	case pb.ErrorCode_ERROR_CODE_WRITE_ERROR:
-		return "a disk cannot be written"
+		return "a disk cannot be written", true
 	}
-	return ""
+	return "", false
 }
 
 func (j *Job) held() bool {

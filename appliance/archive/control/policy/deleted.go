@@ -92,6 +92,9 @@ func (w *world) notable(tx store.Reader, deletions []copies.Deletion) (list []co
 		}
 	}
 	for _, files := range singles {
+		if files, err = withoutCleanUp(tx, files); err != nil {
+			return nil, err
+		}
 		taken := 0
 		for end := manyFiles; end <= len(files); end++ {
 			if first := end - manyFiles; files[first].At.Sub(files[end-1].At) <= deletedTogether {
@@ -100,6 +103,34 @@ func (w *world) notable(tx store.Reader, deletions []copies.Deletion) (list []co
 		}
 	}
 	return list, nil
+}
+
+// withoutCleanUp leaves out each file that is back together with the deleted one that was named after it, such as its encrypted form.
+func withoutCleanUp(tx store.Reader, files []copies.Deletion) ([]copies.Deletion, error) {
+	if len(files) < manyFiles {
+		return files, nil
+	}
+	namedAfter := map[string][]string{}
+	for _, d := range files {
+		for _, name := range withoutSuffixes(d.Name()) {
+			namedAfter[name] = append(namedAfter[name], d.Name())
+		}
+	}
+	cleanedUp := map[string]bool{}
+	for _, d := range files {
+		others := slices.Concat(namedAfter[d.Name()], namedAfter[withoutExtension(d.Name())])
+		if !slices.ContainsFunc(others, func(name string) bool { return name != d.Name() }) {
+			continue
+		}
+		state, err := d.State(tx)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range append(others, d.Name()) {
+			cleanedUp[name] = cleanedUp[name] || state == copies.Restored
+		}
+	}
+	return slices.DeleteFunc(files, func(d copies.Deletion) bool { return cleanedUp[d.Name()] }), nil
 }
 
 // backupOf is the first enabled policy that kept both the folder and its copies; nil if there is none.

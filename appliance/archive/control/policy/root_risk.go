@@ -74,7 +74,7 @@ func rootRisk(list []change, limit int, worst bool) string {
 	case loose.exceeds(limit):
 		return fmt.Sprintf(text, loose.rewritten, loose.files, "loose files", list[0].root)
 	case folders >= severalFolders:
-		return fmt.Sprintf("it changed at about the time when %d folders of root %s were rewritten", folders, list[0].root)
+		return fmt.Sprintf("%d folders beside it were rewritten at about the same time", folders)
 	}
 	return ""
 }

@@ -30,7 +30,7 @@ func TestRootRisk(t *testing.T) {
 		{"the only three", 0, parts{changed(3, 1, 1)}, ""},
 		{"parts of small folders", 0, parts{changed(4, 3, 2)}, "8 of 12 loose files and files in small folders"},
 		{"an edit beside a held folder", 0, parts{changed(2, 1, 1), changed(1, 5, 5)}, ""},
-		{"an edit beside two", 0, parts{changed(1, 1, 1), changed(2, 500, 400)}, "2 folders of root home"},
+		{"an edit beside two", 0, parts{changed(1, 1, 1), changed(2, 500, 400)}, "2 folders beside it"},
 		{"an edit beside work in two", 0, parts{changed(1, 1, 1), changed(2, 500, 100)}, ""},
 		{"above the user's limit", 20, parts{changed(4, 1, 1), changed(8, 1, 0)}, "4 of 12"},
 		{"below it", 95, parts{changed(11, 1, 1), changed(1, 1, 0)}, ""},
