@@ -46,6 +46,10 @@ func (v survey) offlineRoomAgent(a roomAgent) error {
 	}
 	first, _ := v.began.LoadOrStore(a.id, v.tx.Now())
 	since := first.(time.Time)
+	mayWork, err := v.workTime(a)
+	if err != nil {
+		return err
+	}
 	rooms, err := selectRoomsOf(v.tx, *v.query.InRooms, a.no)
 	var sameOutage []notify.CaseID
 	for _, r := range rooms {
@@ -67,7 +71,7 @@ func (v survey) offlineRoomAgent(a roomAgent) error {
 			c.Detail = "Signalbox cannot tell whether it still works on it, or has stopped"
 		}
 		c.links = map[string]string{agentLink: a.id.String()}
-		c.pending, c.catchAllDelay = v.tx.Now().Sub(since) < grace, a.workTime()
+		c.pending, c.catchAllDelay = v.tx.Now().Sub(since) < grace, mayWork
 		c.causes = slices.Clip(sameOutage)
 		if len(sameOutage) == 0 {
 			v.add(condition.RoomAgentOffline, c)
@@ -80,12 +84,16 @@ func (v survey) offlineRoomAgent(a roomAgent) error {
 }
 
 // workTime is how long an MCP host that took a message may be silent before needs_attention rules report it. It makes no requests
-// while it works, which often takes longer than its connection lasts.
-func (a roomAgent) workTime() time.Duration {
-	if a.hasReceipts && !a.isSuspended {
-		return 25 * time.Minute
+// while it works, which often takes longer than its connection lasts. Another message cannot wait that long, since it would expire.
+func (v survey) workTime(a roomAgent) (time.Duration, error) {
+	if !a.hasReceipts || a.isSuspended {
+		return 0, nil
 	}
-	return 0
+	unheard, err := v.unheard(a.no, v.src.Connections.List(a.no))
+	if len(unheard) > 0 {
+		return 0, err
+	}
+	return 25 * time.Minute, err
 }
 
 // steadyTime is how long a runner must stay connected to count as back. One that crashes at each start connects too.

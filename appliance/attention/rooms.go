@@ -96,7 +96,7 @@ func (v survey) deafAgent(a roomAgent) error {
 		c.headline = "agent " + c.Title + ": " + human.Plural(n, "message waits", "messages wait")
 		c.plural = "{n} agents are not listening in " + m.room + ": {names}"
 		c.links = map[string]string{agentLink: a.id.String()}
-		c.causes, c.passes, c.catchAllDelay = slices.Clip(sameOutage), v.isWatched(a), a.workTime()
+		c.causes, c.passes = slices.Clip(sameOutage), v.isWatched(a)
 		sameOutage = append(sameOutage, notify.CaseID{Condition: condition.RoomAgentDeaf.Name, Key: c.Key})
 		v.add(condition.RoomAgentDeaf, c)
 	}

@@ -42,9 +42,30 @@ func TestAHostThatWorksOnAMentionIsNotCalledDeaf(t *testing.T) {
 	m := newHostRig(r, r.RoomAgent("bot"))
 	m.receives("@bot first")
 	speak(t, r.Server, m.plaza, "@bot second")
-	r.step = 3 * time.Minute
-	r.wantTitles() // although its connection has lapsed
-	r.awaitOpen(r.all, 1)
+	r.step = 30 * time.Second
+	r.wantTitles()
+	r.wantTitles("opened agent bot is not listening in plaza: .*") // its connection has lapsed
+}
+
+func TestAHostMayWorkLongUnlessAnotherMessageWaits(t *testing.T) {
+	t.Parallel()
+	for name, isAsked := range map[string]bool{"alone": false, "with a second mention": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := &conditionRig{t: t, row: condition.RoomAgentOffline}
+			r.start()
+			m := newHostRig(r, r.AlwaysOnRoomAgent("bot"))
+			m.receives("@bot first")
+			r.step = 2 * time.Minute
+			r.wantTitles()
+			if isAsked {
+				speak(t, r.Server, m.plaza, "@bot second")
+				r.passInSteps(3, time.Minute)
+				r.step = 0
+			}
+			r.awaitOpen(r.all, 1)
+		})
+	}
 }
 
 func TestARunnerThatALeaverOwnsIsReported(t *testing.T) {
