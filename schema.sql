@@ -1847,6 +1847,7 @@ CREATE TABLE archive_policy_shortfalls (
   source_no INTEGER NOT NULL, -- these three: of the item that has failed or cannot start, or 0
   target_no INTEGER NOT NULL,
   job_no    INTEGER NOT NULL,
+  taken_since INTEGER, -- of its hold
   PRIMARY KEY (batch_no, name)
 ) STRICT, WITHOUT ROWID;
 
@@ -1895,6 +1896,7 @@ CREATE TABLE archive_held_refreshes (
   held_at          INTEGER NOT NULL,
   approved         INTEGER NOT NULL CHECK (approved IN (0, 1)),
   takes_new        INTEGER NOT NULL DEFAULT 0 CHECK (takes_new IN (0, 1)), -- new files are copied meanwhile
+  taken_since      INTEGER, -- when the copy began to take changes that may belong to the hold
   PRIMARY KEY (batch_no, resource_id, target_daemon_no)
 ) STRICT, WITHOUT ROWID;
 

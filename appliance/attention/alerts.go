@@ -95,7 +95,7 @@ type alertFacts struct {
 }
 
 func (f alertFacts) stopOf(a registry.Alert) *job.Stop {
-	i := slices.IndexFunc(f.stops, func(s job.Stop) bool { return s.ID == a.JobID })
+	i := slices.IndexFunc(f.stops, func(s job.Stop) bool { return s.ID == a.JobID && !s.LacksSpace })
 	if i < 0 {
 		return nil
 	}

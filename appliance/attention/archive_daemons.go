@@ -243,6 +243,7 @@ func (v survey) routes(ctx context.Context, f *archiveFacts) error {
 		case source.away.Disk, target.away.Allowed > 0 && !target.away.Since.IsZero(): // it waits for a disk, and nothing is known of it
 		case r.OutOfOrder():
 			c.Detail, c.causes = r.Error.GetMessage(), f.outagesAt(source.No, target.No)
+			c.catchAllDelay = mountTime // a daemon reports a missing root only with its next heartbeat
 			c.pending = target.away.Allowed > 0 && (v.isWithin(r.UpdatedAt, plugTime) || v.isWithin(target.RegisteredAt, plugTime))
 			v.add(condition.RouteBroken, c)
 		case quarantined != nil:

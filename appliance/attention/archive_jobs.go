@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
@@ -50,12 +51,25 @@ func (v survey) jobs(ctx context.Context, f *archiveFacts) error {
 		return err
 	}
 	routes, err := v.allRoutes(ctx, f)
+	if err != nil {
+		return err
+	}
 	outages := diskOutages(stops)
 	for _, stop := range stops {
 		c := Concern{ID: stop.ID, Name: stop.Title, Detail: stop.Why, Since: stop.Since}
 		c.group, c.sharesCause = fmt.Sprint(stop.SourceNo, stop.TargetNo), true
 		where := f.whereOf(stop)
 		what := "the " + stop.Operation + " of " + stop.Title + where
+		if stop.LacksSpace {
+			c.headline, c.plural = what+" waits, because a disk is full", "{n} archive jobs"+where+" wait, because a disk is full: {names}"
+			c.Title = "archive job " + human.ShortID(stop.ID.String()) + " waits for space"
+			c.group, c.gist, c.catchAllsOnly, c.delay = c.group+" space", "full", true, time.Minute
+			if c.causes, err = v.fullTarget(ctx, f, stop.TargetNo); err != nil {
+				return err
+			}
+			v.add(condition.JobHeld, c)
+			continue
+		}
 		if stop.Held {
 			c.headline, c.plural = what+" needs a decision", "{n} archive jobs"+where+" need a decision: {names}"
 			c.causes = []notify.CaseID{{Condition: condition.LastCopy.Name, Key: purgeKey(condition.LastCopy, stop.ID)}}
@@ -76,7 +90,23 @@ func (v survey) jobs(ctx context.Context, f *archiveFacts) error {
 		}
 		v.add(condition.JobFailed, c)
 	}
-	return err
+	return nil
+}
+
+// fullTarget names the cases which say that a target has no space.
+func (v survey) fullTarget(ctx context.Context, f *archiveFacts, targetNo int64) (cases []notify.CaseID, err error) {
+	for _, p := range f.policies {
+		shortfalls, err := v.shortfalls(ctx, f, p)
+		if err != nil {
+			return nil, err
+		}
+		for _, x := range shortfalls {
+			if x.Verdict == policy.Unmet && x.Kind.IsNoSpace() && x.TargetNo == targetNo {
+				cases = append(cases, notify.CaseID{Condition: condition.PolicyUnmet.Name, Key: shortfallKey(p.ID, x.Name)})
+			}
+		}
+	}
+	return cases, nil
 }
 
 // outagePause is the longest time between two failures that are taken for one outage. A failed job does not show that it lasts.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -48,6 +49,9 @@ func (v survey) policies(ctx context.Context, f *archiveFacts) error {
 				c := f.heldRefresh(p, x)
 				c.causes = changesBehind(changed, p, x)
 				c.pending = len(c.causes) > 0 // another finder has those, and may run later; this one's advice must not come first
+				if err := v.followRootOutages(ctx, f.daemonByID(p.Rule.Source), &c); err != nil {
+					return err
+				}
 				v.addCase(condition.RefreshHeld, c)
 			case x.IsLostWithDisk(): // the end of the alert about the missing disk names it
 				c := f.unmetContent(p, x)
@@ -64,6 +68,15 @@ func (v survey) policies(ctx context.Context, f *archiveFacts) error {
 		}
 	}
 	return nil
+}
+
+// followRootOutages has the end of the alert about a missing root name a hold that its return has brought.
+func (v survey) followRootOutages(ctx context.Context, source *daemonFacts, c *Concern) (err error) {
+	if slices.ContainsFunc(v.reported(condition.ContentRoot), func(x notify.Subject) bool { return x.ID == source.ID }) {
+		c.catchAllDelay = firstReport + copies.LossSettles
+		c.follows, err = v.rootOutages(ctx, source)
+	}
+	return err
 }
 
 func troubleKey(id uuid.UUID, kind policy.TroubleKind) string {
@@ -138,6 +151,9 @@ func (f *archiveFacts) heldRefresh(p *policy.Policy, x policy.Shortfall) Concern
 	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: x.Name, Since: x.Since,
 		Detail: "Policy " + p.Name + " has held the refresh: " + x.Why + ". Check the source and the copy before you approve it. " +
 			"If the source is damaged and you restore it, added files such as renamed, encrypted ones stay unless you pass --delete."}
+	if !x.TakenSince.IsZero() {
+		c.Detail += " To undo the changes that the copy has taken as well, run `" + restoreBefore(p, x) + "`."
+	}
 	for _, other := range f.policies {
 		if other != p && other.Enabled && other.Rule.Refresh && other.Rule.Source == p.Rule.Source {
 			c.Detail += " Policy " + other.Name + " copies from there too, and may need its own approval."
@@ -147,6 +163,19 @@ func (f *archiveFacts) heldRefresh(p *policy.Policy, x policy.Shortfall) Concern
 	c.headline = "the backup of " + x.Name + " from " + source.Name + " is on hold: " + x.Why
 	c.plural = "the backups of {n} items from " + source.machine() + " are on hold ({names}); " + x.Name + ": " + x.Why
 	return c
+}
+
+// restoreBefore is the command that brings a held folder back as it was before all changes that may belong to its hold.
+func restoreBefore(p *policy.Policy, x policy.Shortfall) string {
+	return restoreCommand(p, x.Name) + " --as-of " + policy.AsOf(x.TakenSince) + " --delete"
+}
+
+// restoreCommand gives the whole path where it is known, since two directories may have a folder of that name.
+func restoreCommand(p *policy.Policy, name string) string {
+	if b := p.Rule.Backup; b != nil {
+		name = path.Join(b.From.String(), name)
+	}
+	return "signalbox versions restore " + human.ShellWord(name)
 }
 
 func (v survey) policiesToReview(_ context.Context, f *archiveFacts) error {
@@ -233,12 +262,15 @@ func (v survey) deletedFolders(ctx context.Context, f *archiveFacts) error {
 	}
 	for _, x := range list {
 		source, what := f.daemon(x.DaemonNo), "deleted"
+		if f.movedTo(source, x.IntactAt).No != 0 {
+			continue
+		}
 		if x.Emptied {
 			what = "emptied"
 		}
 		c := Concern{Key: deletionKey(source.ID, x.ResourceID()), ID: source.ID, Name: x.Name(), Since: x.At,
 			Detail: "Policy " + x.Policy.Name + " keeps its copies. If you meant to do this, there is nothing to do.",
-			Next:   "signalbox versions restore " + human.ShellWord(x.Name())}
+			Next:   restoreCommand(x.Policy, x.Name())}
 		c.group, c.pending = source.ID.String(), x.Undecided
 		c.causes = []notify.CaseID{{Condition: condition.PolicyUnmet.Name, Key: shortfallKey(x.Policy.ID, "")}} // such as a path that is gone
 		c.headline = x.Name() + " (" + human.Count(x.Was.GetFileCount(), "file") + ") was " + what + " at " + source.Name + ", and only its backup is left"
@@ -246,6 +278,13 @@ func (v survey) deletedFolders(ctx context.Context, f *archiveFacts) error {
 		v.add(condition.FolderDeleted, c)
 	}
 	return err
+}
+
+// movedTo finds another backed-up directory of the same machine among the daemons that have a folder. It is zero if there is none.
+func (f *archiveFacts) movedTo(from *daemonFacts, holders []int64) *daemonFacts {
+	return firstOrZero(f.daemons, func(d *daemonFacts) bool {
+		return d != from && d.machine() == from.machine() && slices.Contains(holders, d.No) && len(f.onlySourceOf(d)) > 0
+	})
 }
 
 func (v survey) unkeptCopies(ctx context.Context) error {

@@ -84,3 +84,8 @@ func selectSetup(tx store.Reader, projectNo int64) (s setup, err error) {
 	s.hearsWorkers = s.hearsWorkers || hasStreamWorker
 	return s, err
 }
+
+func keepsVersions(tx store.Reader) (keeps bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_policies WHERE enabled AND rule ->> 'refresh')`).Scan(&keeps)
+	return keeps, err
+}

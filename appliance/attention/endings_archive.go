@@ -158,7 +158,10 @@ func (e archiveEnd) lostContent(ctx context.Context) (notify.Ending, error) {
 }
 
 func (e archiveEnd) deletion(ctx context.Context, d *daemonFacts) (notify.Ending, error) {
-	name, state, err := e.v.src.Archive.Copies.AfterDeletion(ctx, d.No, strings.TrimPrefix(e.Key, deletionKey(d.ID, "")))
+	name, state, holders, err := e.v.src.Archive.Copies.AfterDeletion(ctx, d.No, strings.TrimPrefix(e.Key, deletionKey(d.ID, "")))
+	if to := e.facts.movedTo(d, holders); to.No != 0 && state != copies.Restored {
+		return removed(name+" was moved to "+to.Name, ""), err
+	}
 	switch state {
 	case copies.Restored:
 		return recovered(name+" is back at "+d.Name, ""), err
@@ -244,6 +247,9 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 		return removed("", "Policy "+p.Name+" no longer keeps it."), err
 	case x.Verdict != policy.Met:
 		return notKnownYet, err
+	case !x.TakenSince.IsZero(): // a restore of the latest copy ends the hold too, and leaves those changes in place
+		return removed("the hold of "+name+" has ended, but it may still have earlier damage: check its files",
+			"Before the hold, the copy took changes that Signalbox cannot judge. Unless you meant them or have undone them, run `"+restoreBefore(p, x)+"`."), err
 	case p.Rule.Backup != nil:
 		return recovered(cmp.Or(name, p.Rule.Backup.From.String())+" is backed up to "+p.Rule.Backup.To.String()+" again", ""), err
 	case name == "":

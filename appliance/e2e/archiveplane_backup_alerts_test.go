@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -111,4 +112,41 @@ func TestASourceThatStopsOnARunningMachineIsReported(t *testing.T) {
 	r.tells(alerts, "desk:/docs is not backed up: its daemon has stopped, although desk is running")
 	both[0].Start()
 	r.tells(alerts, "Resolved: archive daemon desk:/docs is online again")
+}
+
+func TestAFolderThatMovesToAnotherDirectoryIsNotCalledDeleted(t *testing.T) {
+	r, both, alerts := twoDirectories(t)
+	both[0].Put("content", "trip/a", []byte("a"))
+	both[0].Put("content", "trip/b", []byte("b"))
+	r.Eventually("the copy", func() bool {
+		r.are(verified, verified)
+		_, err := os.Stat(r.to.path + "/desk/docs/trip/b")
+		return err == nil
+	})
+	r.are(verified, verified)
+	must(t, os.Rename(both[0].Path("content", "trip"), both[1].Path("content", "trip")))
+	r.are(verified+`; only the backup has "trip"`, verified)
+	r.passes(3 * time.Minute)
+	alerts.got("all")
+}
+
+func TestAJobThatWaitsForSpaceIsReported(t *testing.T) {
+	r, both, alerts := twoDirectories(t)
+	alerts.channel("trouble", "local", "system_trouble")
+	var isFull atomic.Bool
+	isFull.Store(true)
+	both[0].beforeFiles(func(_ string, op beneath.Op, name string) error {
+		if isFull.Load() && op == beneath.OpMkdir && strings.HasPrefix(name, "jobs/") {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	both[0].Put("content", "new/a", []byte("a"))
+	r.Do("POST", "/archive/folders/check", nil, 200, nil)
+	const want = "the transfer of new from desk:/docs to nas:/backup waits, because a disk is full"
+	r.tells(alerts, want)
+	isFull.Store(false)
+	r.tells(alerts, "Resolved: the job for new has completed")
+	alerts.got("all", want)
+	alerts.got("trouble")
 }

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -136,6 +137,30 @@ func TestDeletingEncryptedFilesAfterARestoreIsNoIncident(t *testing.T) {
 	r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
 	r.passes(30 * time.Second)
 	alerts.got("all")
+}
+
+func TestAHoldSaysWhatTheCopyTookBeforeIt(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("papers", 24)
+	r.keeps(refreshing)
+	r.allMet(1)
+	alerts := r.catchAll()
+	r.passes(5 * time.Second)
+	r.whileStopped(func() { r.encrypt("papers", 5) })
+	r.copyGets("papers/04.jpg", "encrypted beyond recognition papers4")
+	r.allMet(1)
+	r.whileStopped(func() { r.encrypt("papers", 24) })
+	held := r.tells(alerts, "the backup of papers from from is on hold")
+	command := regexp.MustCompile("`signalbox versions restore papers --as-of (\\S+) --delete`")
+	if !command.MatchString(held.text) {
+		t.Fatalf("the message is %q", held.text)
+	}
+
+	r.restore(shape.RestoreRequest{Path: "papers"})
+	r.has(r.from, "papers/04.jpg", "encrypted beyond recognition papers4")
+	closed := r.tells(alerts, "Closed: the hold of papers has ended, but it may still have earlier damage")
+	r.restore(shape.RestoreRequest{Path: "papers", AsOf: shape.Timestamp(command.FindStringSubmatch(closed.text)[1])})
+	r.has(r.from, "papers/04.jpg", "the picture papers4")
 }
 
 func TestWhatPassedBeforeAHoldKeepsItOpen(t *testing.T) {

@@ -143,6 +143,8 @@ func (a *alert) closingTitle() string {
 	case left == "":
 	case first.Ending.IsBack: // what it has brought to light is worse than the outage, so this must not read like an end
 		title = "Still open: " + left + "; " + first.Ending.Title
+	case slices.ContainsFunc(a.stillOpen, a.leavesDataAtRisk):
+		title = "Still open: " + left + "; " + title
 	default:
 		title += "; still open: " + left
 	}
@@ -150,6 +152,11 @@ func (a *alert) closingTitle() string {
 		title += "; not yet known to be over: " + strings.Join(unknown, "; ")
 	}
 	return title
+}
+
+func (a *alert) leavesDataAtRisk(e *entry) bool {
+	c := a.to.cases.byID[e.CaseID]
+	return c != nil && c.remindsDaily()
 }
 
 func (e *entry) closingTitle() string {

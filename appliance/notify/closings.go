@@ -99,6 +99,9 @@ func (o *outlet) closing(incident uuid.UUID, entries []*entry) *alert {
 			wait = longestInterval
 		}
 	}
+	if sinceFirst < sharedClosingWait && slices.ContainsFunc(a.ended, o.isAboutToGrow) {
+		return nil
+	}
 	if len(a.ended) == 0 || slices.ContainsFunc(a.stillOpen, a.holdsUpAllClear) && sinceLast < wait && sinceFirst < longestInterval {
 		return nil
 	}
@@ -115,6 +118,15 @@ func (o *outlet) closing(incident uuid.UUID, entries []*entry) *alert {
 		}
 	}
 	return a
+}
+
+// isAboutToGrow reports whether another case with the entry's cause has been found and not yet sent.
+func (o *outlet) isAboutToGrow(e *entry) bool {
+	return e.Group != "" && slices.ContainsFunc(o.cases.ordered, func(c *Case) bool {
+		known := o.entries[c.CaseID]
+		_, isMuted := o.mutedBy[c.CaseID]
+		return c.Group == e.Group && !c.Over && !isMuted && (known == nil || !known.isOpen) && o.route(c).interval() > 0
+	})
 }
 
 // byPrecedence puts first the entry that gives a closing message its title and type. A cause decides before its effects, and the

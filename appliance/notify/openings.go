@@ -201,14 +201,15 @@ type gist struct{ group, text string }
 func (o *outlet) openIncidents() incidents {
 	all := incidents{map[string]uuid.UUID{}, map[string]uuid.UUID{}, map[uuid.UUID]*entry{}, map[gist]*entry{}}
 	for id, e := range o.entries {
-		if !o.knowsOf(id) {
+		_, awaitsAllClear := o.endedSince[id]
+		if !o.knowsOf(id) && !(awaitsAllClear && e.Group != "") {
 			continue
 		}
 		if e.Group != "" {
 			all.byGroup[e.Group] = newer(all.byGroup[e.Group], e.incident)
 		}
 		if c := o.cases.byID[id]; c != nil {
-			if c.Gist != "" && o.route(c).interval() > 0 {
+			if c.Gist != "" && !c.Over && o.route(c).interval() > 0 {
 				all.byGist[gist{c.Group, c.Gist}] = e
 			}
 			for _, cause := range o.causes(c) {

@@ -48,7 +48,7 @@ var (
 		Name: "job_held", Level: Held, Scope: Archive, Of: "job", Trigger: "job_held", Timing: WithCause,
 		Title:  "archive job {id} needs a decision",
 		Remedy: "signalbox jobs explain {id}",
-		Cause:  "a job is `manual` or out of attempts",
+		Cause:  "a job is `manual` or out of attempts; for `needs_attention` rules, also one that waits for space",
 	})
 	JobFailed = declare(Condition{
 		Name: "job_failed", Level: Failing, Scope: Archive, Of: "job", Trigger: "job_failed", Timing: WithCause,

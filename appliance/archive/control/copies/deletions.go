@@ -2,6 +2,7 @@ package copies
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -56,6 +57,12 @@ func (d Deletion) State(tx store.Reader) (DeletionState, error) {
 	return Refilled, err
 }
 
+// IntactAt reads the numbers of the daemons that have the folder as it was.
+func (d Deletion) IntactAt(tx store.Reader) ([]int64, error) {
+	left, err := remainsOf(tx, keyOfSummary(d.Was), nil)
+	return slices.Collect(maps.Keys(left.intactAt)), err
+}
+
 // MayBeMoved is as in Loss.
 func (d Deletion) MayBeMoved(tx store.Reader) (bool, error) {
 	age := tx.Now().Sub(d.At).Abs()
@@ -65,8 +72,8 @@ func (d Deletion) MayBeMoved(tx store.Reader) (bool, error) {
 	return isHashing(tx, d.DaemonNo)
 }
 
-// AfterDeletion returns the name and the state of a deleted folder. The name is "" if the deletion is too old.
-func (s *Service) AfterDeletion(ctx context.Context, daemonNo int64, resourceID string) (name string, state DeletionState, err error) {
+// AfterDeletion returns the name, the state and IntactAt of a deleted folder. The name is "" if the deletion is too old.
+func (s *Service) AfterDeletion(ctx context.Context, daemonNo int64, resourceID string) (name string, state DeletionState, intactAt []int64, err error) {
 	err = s.store.View(ctx, func(tx store.Reader) error {
 		list, err := Deletions(tx)
 		i := slices.IndexFunc(list, func(d Deletion) bool { return d.DaemonNo == daemonNo && d.ResourceID() == resourceID })
@@ -74,10 +81,13 @@ func (s *Service) AfterDeletion(ctx context.Context, daemonNo int64, resourceID 
 			return err
 		}
 		name = list[i].Name()
+		if intactAt, err = list[i].IntactAt(tx); err != nil {
+			return err
+		}
 		state, err = list[i].State(tx)
 		return err
 	})
-	return name, state, err
+	return name, state, intactAt, err
 }
 
 // LossSettles is how long policies get to judge a loss, so that one message can tell of both.

@@ -14,13 +14,14 @@ import (
 
 // Stop is a job that has failed, or goes no further without a person.
 type Stop struct {
-	ID        uuid.UUID
-	Title     string
-	Operation string
-	Held      bool      // false: failed
-	Since     time.Time // only Stops sets this, Why and Cause
-	Why       string    // may be empty
-	Cause     string    // a few words, if a disk is at fault
+	ID         uuid.UUID
+	Title      string
+	Operation  string
+	Held       bool      // false: failed, or LacksSpace
+	LacksSpace bool      // it goes on by itself once there is some
+	Since      time.Time // only Stops sets this, Why and Cause
+	Why        string    // may be empty
+	Cause      string    // a few words, if a disk is at fault
 	// CannotWrite: that disk takes no writes, from this job or another.
 	CannotWrite bool
 
@@ -53,7 +54,8 @@ func (j *Job) failed() bool { return j.State == stateFailed && !j.ByPerson }
 
 func (j *Job) stop() Stop {
 	return Stop{ID: j.ID, Title: j.Title, Operation: operationText(j.Operation), Held: j.held(),
-		SourceNo: j.SourceNo, TargetNo: j.TargetNo, RouteNo: j.RouteNo}
+		LacksSpace: j.State == stateWaiting && j.Wait == waitSpace,
+		SourceNo:   j.SourceNo, TargetNo: j.TargetNo, RouteNo: j.RouteNo}
 }
 
 // tellStop tells people of a job that has just failed or come to be held.
@@ -64,7 +66,7 @@ func (jt *jobTx) tellStop(was *Job) error {
 	return nil
 }
 
-// Stops lists up to limit jobs: those that are held, then those that have failed since the time and were not redone; newest first.
+// Stops lists up to limit jobs: those that are held or lack space, then those that have failed since the time and were not redone; newest first.
 func (e *Engine) Stops(ctx context.Context, since time.Time, limit int) (list []Stop, err error) {
 	err = e.st.View(ctx, func(tx store.Reader) error {
 		list, err = selectStops(tx, since, limit)

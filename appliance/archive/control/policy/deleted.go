@@ -16,6 +16,7 @@ type DeletedFolder struct {
 	Policy    *Policy
 	Emptied   bool
 	Undecided bool // it may yet turn out to be moved, or part of a disaster
+	IntactAt  []int64
 }
 
 // Deleting a single file is an ordinary edit, but not deleting manyFiles of one root within deletedTogether.
@@ -63,7 +64,11 @@ func (s *Service) DeletedFolders(ctx context.Context) (list []DeletedFolder, err
 			if err != nil {
 				return err
 			}
-			list = append(list, DeletedFolder{Deletion: d, Policy: p, Emptied: state == copies.Emptied,
+			intactAt, err := d.IntactAt(tx)
+			if err != nil {
+				return err
+			}
+			list = append(list, DeletedFolder{Deletion: d, Policy: p, IntactAt: intactAt, Emptied: state == copies.Emptied,
 				Undecided: mayBeMoved || undecided[sourceResource{p.No, d.ResourceID()}]})
 		}
 		return nil

@@ -31,8 +31,9 @@ type HeldRefresh struct {
 	targetNo, previewNo int64
 	content             string // key of what was previewed
 	approved            bool
-	takesNew            bool // new files are copied meanwhile
-	passed              bool // as in change
+	takesNew            bool      // new files are copied meanwhile
+	passed              bool      // as in change
+	takenSince          time.Time // see the function
 }
 
 // sourceResource is a resource at the source of a policy.
@@ -200,7 +201,7 @@ func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight
 			return nil // it was removed with its queue, so the item cannot start
 		}
 		h = cmp.Or(w.refreshHold(h.sourceResource, h.targetNo), h)
-		h.takesNew = false
+		h.takesNew, h.takenSince = false, time.Time{}
 		source, target := w.nameOf(it.Request.Source), w.nameOf(it.Request.Target)
 		if h.Why, err = evictedFiles(tx, h, &preview.Baseline, source, target); err != nil || h.Why != "" {
 			return err

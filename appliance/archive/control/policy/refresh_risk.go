@@ -24,7 +24,7 @@ const (
 	fewAtOnce  = 10
 	sweepFiles = 2
 	// fewLines is how many bytes a lone file may lose, whatever their share, unless nothing is left.
-	fewLines = 4 << 10
+	fewLines = 64 << 10
 )
 
 // gitObject matches the files that git names after their content, and so never changes.
@@ -42,6 +42,7 @@ type turnover struct {
 	settled   map[fileChange]bool // these do not count
 	gitObject string              // the first that gets other bytes
 	gitHead   string              // of the first repository that is removed
+	encrypted string              // see encryption
 }
 
 // fileChange is an edit that leads to a digest, or a removal.
@@ -66,10 +67,11 @@ func (t *turnover) rewind(before preflight.Baseline, changes []preflight.Planned
 			t.gitHead = cmp.Or(t.gitHead, head)
 		}
 	}
+	changes = slices.DeleteFunc(slices.Clone(changes), func(f preflight.PlannedFile) bool { return t.settled[fileChange{f.Path, f.Change, f.SHA256}] })
+	if t.refreshes == 0 {
+		t.encrypted = encryption(changes)
+	}
 	for _, f := range changes {
-		if t.settled[fileChange{f.Path, f.Change, f.SHA256}] {
-			continue
-		}
 		if f.Change == preflight.Changed && f.OldBytes != nil && t.refreshes == 0 && gitObject.MatchString(f.Path) {
 			t.gitObject = cmp.Or(t.gitObject, f.Path)
 		}
@@ -121,6 +123,8 @@ func (t *turnover) unusual(limit int) string {
 		what = fmt.Sprintf("remove or replace %d of %s", files, human.Count(allFiles, "file"))
 	case lost*100 > percent*allBytes && (!few || sweeping || lost > fewBytes):
 		what = fmt.Sprintf("remove %s of %s", human.Size(uint64(lost)), human.Size(uint64(allBytes)))
+	case limit == 0:
+		return t.encrypted
 	default:
 		return ""
 	}
@@ -238,16 +242,23 @@ func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *pr
 	h.takesNew = hasOwnNewFiles(changes) && !removesAll(changes, p.Baseline.CopyFiles)
 	since := h.Since.Add(-r.refreshWindow()) // from the start of the hold, so that waiting does not end it
 	recent, baseJobNo := recentRefreshes(history, since)
-	why, err := unusualTurnover(tx, r, before, changes, recent, nil)
+	why, counted, err := unusualTurnover(tx, r, before, changes, recent, nil)
 	if err != nil || why == "" {
 		return "", err
 	}
 	// A disk that was away gets the changes of many weeks at once, which were each judged when another copy took them.
 	settled, err := selectSettledChanges(tx, sourceNo, h, baseJobNo, since)
-	if err != nil || len(settled) == 0 {
-		return why, err
+	if err == nil && len(settled) > 0 {
+		why, counted, err = unusualTurnover(tx, r, before, changes, recent, settled)
 	}
-	return unusualTurnover(tx, r, before, changes, recent, settled)
+	if err != nil || why == "" {
+		return "", err
+	}
+	h.takenSince, err = takenSince(tx, r, h.Since, recent, counted)
+	if !h.takenSince.IsZero() {
+		why += "; the copy has taken other changes since " + AsOf(h.takenSince)
+	}
+	return why, err
 }
 
 // baselineAt leaves out the files that were added to a copy since its hold began, which would make the same loss look smaller.
@@ -281,8 +292,9 @@ func recentRefreshes(history []pastTransfer, since time.Time) (recent []pastTran
 }
 
 // unusualTurnover compares the result of a refresh with the copy as it is, and as it was before each recent refresh.
+// It also returns how many of those it has counted.
 func unusualTurnover(tx store.Reader, r *Rule, before preflight.Baseline, changes []preflight.PlannedFile, recent []pastTransfer,
-	settled map[fileChange]bool) (string, error) {
+	settled map[fileChange]bool) (string, int, error) {
 	t := turnover{settled: settled}
 	t.rewind(before, changes)
 	for _, past := range recent {
@@ -291,15 +303,15 @@ func unusualTurnover(tx store.Reader, r *Rule, before preflight.Baseline, change
 		}
 		earlier, _, err := preflight.PreviewByNo(tx, past.previewNo)
 		if err != nil {
-			return "", err
+			return "", 0, err
 		}
 		changes, err = preflight.ChangedFiles(tx, past.previewNo)
 		if err != nil {
-			return "", err
+			return "", 0, err
 		}
 		t.rewind(earlier.Baseline, changes)
 	}
-	return t.unusual(r.RefreshLimit), nil
+	return t.unusual(r.RefreshLimit), t.refreshes - 1, nil
 }
 
 // changeSinceMirrored looks for an undo or a change of disks since the copy last equalled its source. A transfer that only added

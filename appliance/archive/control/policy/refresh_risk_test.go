@@ -67,12 +67,40 @@ func TestALoneFileMayLoseAFewLines(t *testing.T) {
 	for _, c := range []struct {
 		before, after int64
 		held          bool
-	}{{60, 20, false}, {60, 0, true}, {500_000, 100, true}} {
+	}{{60, 20, false}, {60, 0, true}, {13_900, 3_900, false}, {500_000, 100, true}} {
 		var over turnover
 		over.rewind(preflight.Baseline{CopyFiles: 1, CopyBytes: c.before},
 			[]preflight.PlannedFile{{Path: "todo.txt", Change: preflight.Changed, OldBytes: &c.before, Logical: uint64(c.after)}})
 		if why := over.unusual(0); (why != "") != c.held {
 			t.Errorf("from %d to %d bytes: %q", c.before, c.after, why)
+		}
+	}
+}
+
+func TestAFewEncryptedFilesHoldALargeFolder(t *testing.T) {
+	for name, c := range map[string]struct {
+		files, limit int
+		suffix       string
+		size         uint64
+		held         bool
+	}{
+		"encrypted":          {4, 0, ".locked", 116, true},
+		"with an id":         {4, 0, ".id-7.lock", 100, true},
+		"three":              {3, 0, ".locked", 116, false},
+		"the user's limit":   {4, 50, ".locked", 116, false},
+		"converted":          {4, 0, ".avif", 40, false},
+		"small files zipped": {4, 0, ".gz", 120, false},
+	} {
+		var changes []preflight.PlannedFile
+		for i := range c.files {
+			file := fmt.Sprint("photos/", i, ".jpg")
+			changes = append(changes, preflight.PlannedFile{Path: file, Change: preflight.Gone, Logical: 100, OldBytes: new(int64(100))},
+				preflight.PlannedFile{Path: file + c.suffix, Change: preflight.Added, Logical: c.size})
+		}
+		var over turnover
+		over.rewind(preflight.Baseline{CopyFiles: 400, CopyBytes: 40_000}, changes)
+		if why := over.unusual(c.limit); (why != "") != c.held {
+			t.Errorf("%s: %q", name, why)
 		}
 	}
 }

@@ -15,18 +15,19 @@ func selectRefreshHolds(tx store.Reader) (map[sourceResource][]*HeldRefresh, err
 	return all, store.Each(tx, func(row *store.Row) error {
 		h := &HeldRefresh{}
 		err := row.Scan(&h.policyNo, &h.resourceID, &h.targetNo, &h.Target, &h.content, &h.previewNo, &h.Preview, &h.Why, &h.Since, &h.approved,
-			&h.takesNew)
+			&h.takesNew, &h.takenSince)
 		all[h.sourceResource] = append(all[h.sourceResource], h)
 		return err
 	}, `SELECT h.batch_no, h.resource_id, h.target_daemon_no, coalesce(d.name, ''), h.content, h.preview_no, v.id, h.why, h.held_at, h.approved,
-			h.takes_new
+			h.takes_new, h.taken_since
 		FROM archive_held_refreshes h CROSS JOIN archive_previews v USING (preview_no) LEFT JOIN daemons d ON d.daemon_no = h.target_daemon_no
 		ORDER BY d.name`)
 }
 
 func putRefreshHold(tx *store.Tx, h *HeldRefresh) error {
 	_, err := tx.Exec(`INSERT OR REPLACE INTO archive_held_refreshes (batch_no, resource_id, target_daemon_no, content, preview_no, why, held_at, approved,
-		takes_new) VALUES (?, ?, ?, ?, ?, ?, ?, 0, ?)`, h.policyNo, h.resourceID, h.targetNo, h.content, h.previewNo, h.Why, h.Since, h.takesNew)
+		takes_new, taken_since) VALUES (?, ?, ?, ?, ?, ?, ?, 0, ?, ?)`,
+		h.policyNo, h.resourceID, h.targetNo, h.content, h.previewNo, h.Why, h.Since, h.takesNew, h.takenSince)
 	return err
 }
 
@@ -57,6 +58,7 @@ func deleteRefreshHolds(tx *store.Tx, policyNo int64) error {
 type pastTransfer struct {
 	jobNo      int64
 	previewNo  int64
+	createdAt  time.Time
 	endedAt    time.Time
 	mirrored   bool // a refresh of the whole tree
 	unattended bool // by a policy, without approval
@@ -69,9 +71,9 @@ const sqlUnattended = `EXISTS (SELECT 1 FROM archive_batch_items i WHERE i.job_n
 // selectTransfers reads the transfers from the source of a refresh to its destination, newest first and without repairs.
 func selectTransfers(tx store.Reader, sourceNo int64, h *HeldRefresh, to *pb.Destination) ([]pastTransfer, error) {
 	return store.All(tx, func(row *store.Row) (t pastTransfer, err error) {
-		err = row.Scan(&t.jobNo, &t.previewNo, &t.endedAt, &t.mirrored, &t.unattended, &t.undone)
+		err = row.Scan(&t.jobNo, &t.previewNo, &t.createdAt, &t.endedAt, &t.mirrored, &t.unattended, &t.undone)
 		return t, err
-	}, `SELECT j.job_no, v.preview_no, j.ended_at,
+	}, `SELECT j.job_no, v.preview_no, j.created_at, j.ended_at,
 			j.request -> 'refresh' IS NOT NULL AND v.summary -> 'patterns' IS NULL AND v.summary -> 'by_index' IS NULL,
 			`+sqlUnattended+`,
 			`+jobsql.Undone+`

@@ -87,6 +87,8 @@ type Shortfall struct {
 	Kind    TroubleKind
 	Why     string
 	Since   time.Time // when it became unmet, or met again
+	// TakenSince is when a copy began to take changes that may belong to the hold; zero if it has taken none.
+	TakenSince time.Time
 
 	// These are of the item that has failed or cannot start, and zero without one. TargetNo is also that of a target without space,
 	// and SourceNo that of a source whose new disk lacks the content.
@@ -133,7 +135,7 @@ func (pl *planner) shortfallOf(d *Decision) Shortfall {
 	kind, a := pl.kindOf(d)
 	x := Shortfall{Name: d.Name, Verdict: Unmet, Kind: kind, Why: archive.Clip(d.Why, 2048), Since: pl.now, TargetNo: d.targetNo}
 	if kind.IsHold() && len(d.Held) > 0 {
-		x.Why = archive.Clip(d.Held[0].Why, 2048)
+		x.Why, x.TakenSince = archive.Clip(d.Held[0].Why, 2048), d.Held[0].takenSince
 	}
 	if d.diskLost {
 		x.SourceNo = pl.machine(pl.p.Rule.Source).No
