@@ -37,7 +37,6 @@ type Watcher struct {
 	mu         sync.Mutex
 	rows       map[*condition.Condition]*watchedRow
 	latest     map[*condition.Condition]notify.Standing
-	hurried    map[*condition.Condition]bool // for the next turn
 	lastError  string
 	standstill standstill
 }
@@ -54,7 +53,6 @@ type watchedRow struct {
 // NewWatcher makes a Watcher. It passes a failure to trouble once, and keeps trying.
 func NewWatcher(s *Service, trouble func(error)) *Watcher {
 	w := &Watcher{service: s, trouble: trouble, rows: map[*condition.Condition]*watchedRow{}, latest: map[*condition.Condition]notify.Standing{}}
-	w.hurried = map[*condition.Condition]bool{}
 	w.standstill = standstill{began: time.Now(), turnAt: s.src.Clock.Elapsed()}
 	for _, row := range condition.All() {
 		w.rows[row] = &watchedRow{}
@@ -122,11 +120,10 @@ func (w *Watcher) dueRows(open map[string][]notify.Subject, now time.Duration) m
 		case !src.Notifications.Covers(row) && len(open[row.Name]) == 0:
 			delete(w.latest, row)
 			x.failure = nil
-		case now >= x.notBefore, w.hurried[row]:
+		case now >= x.notBefore:
 			readable = append(readable, row)
 		}
 	}
-	clear(w.hurried)
 	if slices.ContainsFunc(readable, func(row *condition.Condition) bool { return w.rows[row].isStale || now >= w.rows[row].readAt }) {
 		for _, row := range readable {
 			due[row] = true
@@ -190,7 +187,9 @@ func (w *Watcher) standing(ctx context.Context, row *condition.Condition, found 
 // hurry ends the pauses of the finders that may explain a new case, or a slow one would find the cause after its effect was sent.
 func (w *Watcher) hurry(causes []notify.CaseID) {
 	for _, id := range causes {
-		w.hurried[condition.Named(id.Condition)] = true
+		if x := w.rows[condition.Named(id.Condition)]; x != nil {
+			x.notBefore = 0
+		}
 	}
 }
 

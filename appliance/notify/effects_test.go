@@ -7,6 +7,7 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )
@@ -94,4 +95,39 @@ func TestABacklogIsSentIfItOutlastsItsCause(t *testing.T) {
 	g.want(0, 1)
 	wait(20)
 	g.want(1, 1)
+}
+
+func TestAnIncidentThatIsAboutToGrowGetsNoAllClear(t *testing.T) {
+	g := newLedgerRig(t)
+	begin := func(key string) *notify.Case {
+		c := g.begin(condition.CopyIncomplete, key)
+		c.Group, c.SharesCause = "nas", true
+		return c
+	}
+	begin("photos")
+	g.want(aCheck, "photos")
+	later := begin("cv.txt")
+	later.Due = false
+	g.end("photos")
+	g.want(2 * time.Minute)
+	later.Due = true
+	g.want(aCheck, "cv.txt")
+	g.end("cv.txt")
+	g.want(2*time.Minute, "Resolved: photos (and 1 more like it)")
+}
+
+func TestACaseThatAddsNothingJoinsItsIncidentSilently(t *testing.T) {
+	g := newLedgerRig(t)
+	begin := func(key, gist string) {
+		c := g.begin(condition.RefreshHeld, key)
+		c.Group, c.SharesCause, c.Gist = "desk", true, gist
+	}
+	begin("letters to nas", "letters")
+	g.want(aCheck, "letters to nas")
+	begin("letters to usb", "letters")
+	g.want(5 * time.Minute)
+	g.end("letters to nas")
+	g.want(11*time.Minute, "Still open: letters to usb; Resolved: letters to nas")
+	begin("taxes to usb", "taxes")
+	g.want(aCheck, "2 of them: taxes to usb, letters to usb")
 }
