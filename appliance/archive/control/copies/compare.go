@@ -88,6 +88,10 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 	case <-ctx.Done():
 		return 0, fault.Wrap(fault.Canceled, context.Cause(ctx), "stopped waiting for the comparison of folders")
 	}
+	c := &comparer{Service: s, awaited: awaited}
+	if left, err = c.listPastEvictions(ctx); err != nil {
+		return left, err
+	}
 	var due []dueComparison
 	var checks []*dueCheck
 	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
@@ -101,7 +105,6 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 	maps.DeleteFunc(s.searches, func(at place, _ *search) bool {
 		return !slices.ContainsFunc(checks, func(d *dueCheck) bool { return d.at == at })
 	})
-	c := &comparer{Service: s, awaited: awaited}
 	putOff := func(err error) error {
 		switch {
 		case errors.Is(err, errOffline): // its registration wakes the loop
@@ -152,7 +155,7 @@ func (f *listedFolder) large() bool {
 	return f != nil && f.summary.GetFileCount() >= inventory.LargeTree
 }
 
-// hasTree is false for what stands in the place of a folder and cannot be compared, such as a link.
+// hasTree is false for what stands in the place of a folder and cannot be compared, such as a socket.
 func hasTree(s *pb.ResourceSummary) bool {
 	return s.GetResource().GetIdentity().GetTreeFingerprint() != "" && s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR
 }

@@ -39,7 +39,8 @@ func putMirror(tx *store.Tx, m *Mirror, disks string) (bool, error) {
 	return err == nil && res.RowsAffected() == 1, err
 }
 
-// selectEarlierJobs tells whether a job has made or filled a copy from a folder, and whether one has evicted that without listing the files.
+// selectEarlierJobs tells whether a job has made or filled a copy from a folder, and whether one has evicted that without listing the files
+// at the time.
 func selectEarlierJobs(tx store.Reader, source, copied place) (made, unlistedEviction bool, err error) {
 	const fromSource = `j.source_daemon_no = ?1 AND j.request ->> 'resource_id' = ?2`
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c LEFT JOIN archive_jobs j ON j.job_no = c.verified_job_no
@@ -49,7 +50,8 @@ func selectEarlierJobs(tx store.Reader, source, copied place) (made, unlistedEvi
 		return false, false, err
 	}
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE `+sqlReleased+` AND `+fromSource+`
-			AND NOT EXISTS (SELECT 1 FROM archive_evicted_files f WHERE f.job_no = j.job_no))`, source.daemonNo, source.resource).Scan(&unlistedEviction)
+			AND (instr(j.definition, ?3) = 0 OR NOT EXISTS (SELECT 1 FROM archive_evicted_files f WHERE f.job_no = j.job_no)))`,
+		source.daemonNo, source.resource, []byte(archive.CapFolders)).Scan(&unlistedEviction)
 	return made, unlistedEviction, err
 }
 

@@ -61,6 +61,7 @@ type Service struct {
 	comparing chan struct{}             // held while folders are compared
 	fetches   map[place]listingAttempts // under comparing: of trees that daemons could not give
 	searches  map[place]*search         // under comparing: those that need another pass
+	unlisted  []*unlistedEviction       // under comparing: those that are still to be tried
 }
 
 // outdatedKey is woken when the inventory is to be asked about a copy.
@@ -84,7 +85,9 @@ func (s *Service) Start(ctx context.Context) error {
 	}
 	var steps []done
 	err := s.store.View(ctx, func(tx store.Reader) (err error) {
-		steps, err = selectUnlearnt(tx)
+		if s.unlisted, err = selectUnlistedEvictions(tx); err == nil {
+			steps, err = selectUnlearnt(tx)
+		}
 		return err
 	})
 	if err != nil || len(steps) == 0 {

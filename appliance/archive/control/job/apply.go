@@ -334,6 +334,11 @@ func (jt *jobTx) execute(a decide.Execute) error {
 	if err != nil {
 		return err
 	}
+	if _, released := proofs[pb.JobStep_JOB_STEP_RELEASE]; released && step.GetVerify() != nil {
+		if step.GetVerify().Released, err = selectProvenByFile(jt.tx, jt.row.No); err != nil {
+			return err
+		}
+	}
 	if verify := step.GetVerify(); verify != nil {
 		if verify.TakesFromDisk, err = peerHas(jt.rtx, jt.row.TargetNo, archive.CapVerifyFromDisk); err != nil {
 			return err

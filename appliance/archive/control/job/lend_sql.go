@@ -19,11 +19,21 @@ func Lends(tx store.Reader, jobNo, daemonNo int64) (lends bool, err error) {
 	return lends, err
 }
 
+// sqlProvenByFile selects the evictions, as j, whose purge is proven file by file. One of release 0.3.0 is, once its files are listed and
+// both daemons are upgraded. ?1 is archive.CapFolders.
+const sqlProvenByFile = `(instr(j.definition, CAST(?1 AS BLOB)) > 0 OR EXISTS (SELECT 1 FROM archive_evicted_files f WHERE f.job_no = j.job_no)
+	AND (SELECT count(*) FROM daemon_capabilities c WHERE c.daemon_no IN (j.source_daemon_no, j.target_daemon_no) AND c.name = ?1) = 2)`
+
+func selectProvenByFile(tx store.Reader, jobNo int64) (proven bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ?2 AND `+sqlProvenByFile+`)`, archive.CapFolders, jobNo).Scan(&proven)
+	return proven, err
+}
+
 // SharesFolder reports whether a job is a waiting eviction of this folder, and lets other such jobs have its reservations.
 func SharesFolder(tx store.Reader, jobNo, sourceNo int64, resourceID string) (shares bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ? AND j.source_daemon_no = ? AND j.request ->> 'resource_id' = ?
-		AND j.state = ? AND j.restore = 0 AND instr(j.definition, ?) > 0 AND `+sqlInTrash+`)`,
-		jobNo, sourceNo, resourceID, int32(pb.JobState_JOB_STATE_WAITING), []byte(archive.CapFolders)).Scan(&shares)
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs j WHERE j.job_no = ?2 AND j.source_daemon_no = ?3 AND j.request ->> 'resource_id' = ?4
+		AND j.state = ?5 AND j.restore = 0 AND `+sqlProvenByFile+` AND `+sqlInTrash+`)`,
+		archive.CapFolders, jobNo, sourceNo, resourceID, int32(pb.JobState_JOB_STATE_WAITING)).Scan(&shares)
 	return shares, err
 }
 

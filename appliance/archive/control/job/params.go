@@ -1,12 +1,10 @@
 package job
 
 import (
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
 )
@@ -63,8 +61,6 @@ func executeStep(def *pb.JobDefinition, step pb.JobStep, attempt uint32, proofs 
 			}
 			params.MaterializeEvidenceSha256 = made.digest
 		}
-		_, released := proofs[pb.JobStep_JOB_STEP_RELEASE]
-		params.Released = released && slices.Contains(def.GetRequiredCapabilities(), archive.CapFolders)
 		c.Params = &pb.ExecuteStepCommand_Verify{Verify: params}
 	case pb.JobStep_JOB_STEP_COMMIT:
 		verified, err := need(pb.JobStep_JOB_STEP_VERIFY)
