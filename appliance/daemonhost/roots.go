@@ -27,7 +27,8 @@ type roots struct {
 	absent  error    // why a root was away when they were opened
 	gone    sync.Map // the IDs of those that were ever found away
 
-	inDestination map[string]string // as in knownRoots
+	inDestination map[string]string   // as in knownRoots
+	reserves      map[string]*reserve // by the ID of an outbox in the destination
 }
 
 type opened struct {
@@ -43,7 +44,7 @@ var kinds = map[daemonconfig.RootKind]pb.RootKind{
 
 // openRoots opens and claims every root. One that was used before may be away. With sameVolumes, so is one on another disk.
 func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook, sameVolumes bool) (r *roots, err error) {
-	r = &roots{shares: map[string]*share{}}
+	r = &roots{shares: map[string]*share{}, reserves: map[string]*reserve{}}
 	defer func() {
 		if err != nil {
 			r.close()
@@ -67,6 +68,12 @@ func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook, sam
 	}
 	if err := r.releaseWhenIdle(known); err != nil {
 		return r, err
+	}
+	for _, o := range r.list {
+		if o.Kind == daemonconfig.Outbox && c.InDestination(o.Root) {
+			r.reserves[o.ID] = newReserve(c.Destination)
+			_, _ = r.open(o) // before the roots are measured, which takes room too
+		}
 	}
 	for _, s := range c.Shared {
 		dir, err := openDir(fmt.Sprintf("shared %s", s.Marker), s.Path, hookOf(files, s.Marker))
@@ -254,11 +261,20 @@ func notFound(what, id string) error {
 	return &beneath.Error{Code: beneath.NotFound, Op: beneath.OpVerify, Path: id, Err: fmt.Errorf("%s is not configured on this machine", what)}
 }
 
+// open verifies a root before a use.
+func (r *roots) open(o opened) (*beneath.Root, error) {
+	err := o.dir.Verify()
+	if reserve := r.reserves[o.ID]; reserve != nil && err == nil {
+		reserve.adjust(o.dir)
+	}
+	return o.dir, err
+}
+
 // Root implements work.Roots.
 func (r *roots) Root(id string) (*beneath.Root, error) {
 	for _, o := range r.list {
 		if o.ID == id {
-			return o.dir, o.dir.Verify()
+			return r.open(o)
 		}
 	}
 	return nil, notFound("root "+id, id)
@@ -287,7 +303,7 @@ func (r *roots) ContentRoots() []string {
 // engineRoots is the same for the engine.
 func (r *roots) engineRoots() (list []daemon.Root, shares []daemon.Share) {
 	for _, o := range r.list {
-		list = append(list, daemon.Root{ID: o.ID, Kind: kinds[o.Kind], Path: o.Path, Open: func() (*beneath.Root, error) { return o.dir, o.dir.Verify() }})
+		list = append(list, daemon.Root{ID: o.ID, Kind: kinds[o.Kind], Path: o.Path, Open: func() (*beneath.Root, error) { return r.open(o) }})
 	}
 	for marker, s := range r.shares {
 		shares = append(shares, daemon.Share{Marker: marker, Open: s.open})
