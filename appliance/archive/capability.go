@@ -42,7 +42,7 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
-	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath}
+	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath, CapBare}
 
 // CapFolders gates jobs on folders that are in use, renames, folders of more than 200,000 files, and purges that are proven file
 // by file.
@@ -53,6 +53,9 @@ const CapVersions = "content.versions"
 
 // CapAttributes says that lists show a change of directories, modes, owners, times or hard links, and that versions have those.
 const CapAttributes = "content.attributes"
+
+// CapBare gates links at the top of a root as trees, and transfers of those and of trees without files.
+const CapBare = "content.bare"
 
 // CapDestination says that a daemon creates content roots on request, in a directory that its configuration sets aside for them.
 const CapDestination = "content.destination"

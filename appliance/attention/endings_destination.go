@@ -2,7 +2,6 @@ package attention
 
 import (
 	"context"
-	"strings"
 
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
@@ -20,15 +19,15 @@ func (e archiveEnd) destinationBack(ctx context.Context, d *daemonFacts) (notify
 	for _, root := range roots {
 		exists[root.Entry.GetRootId()] = true
 	}
-	var steps []string
+	lacking := 0
 	for _, p := range e.facts.policiesOf(d) {
 		if p.Rule.Backup != nil && p.Rule.On[0].Daemon == d.ID && !exists[p.Rule.On[0].Root] {
-			steps = append(steps, "`"+p.Rule.Backup.AddCommand()+"`")
+			lacking++
 		}
 	}
-	if len(steps) > 0 {
-		ending = removed(disk+" can be used again, but it lacks "+human.Count(len(steps), "backup"),
-			"Nothing is copied there until you run "+strings.Join(steps, " and ")+".")
+	if lacking > 0 {
+		ending = removed(disk+" can be used again, but it lacks "+human.Count(lacking, "backup"),
+			"Those that are turned on are copied there again; `signalbox folders list` shows how far they are.")
 		ending.IsBack = true
 	}
 	return ending, err

@@ -77,15 +77,15 @@ func destinationMounted(c *daemonconfig.Config) bool {
 	return ok && ownerOf(marker.Path) == beneath.Owner{Root: marker.ID, Daemon: c.ClientID}
 }
 
-// findInDestination returns the paths of the destination's roots by ID. A known one is dropped only if its directory is gone from the
-// disk: while that is away, it must not be reported as deleted.
+// findInDestination returns the paths of the destination's roots by ID. A known one is dropped only if its directory or its owner file
+// is gone from the disk: while that is away, it must not be reported as deleted.
 func findInDestination(c *daemonconfig.Config, known map[string]string) map[string]string {
 	if !destinationMounted(c) {
 		return known
 	}
 	found := map[string]string{}
 	for id, path := range known {
-		if _, err := os.Lstat(filepath.Join(c.Destination, path)); !errors.Is(err, fs.ErrNotExist) {
+		if !isGone(c, path) {
 			found[id] = path
 		}
 	}
@@ -99,6 +99,17 @@ func findInDestination(c *daemonconfig.Config, known map[string]string) map[stri
 		return known
 	}
 	return found
+}
+
+// isGone is false for an empty directory, which may be the mount point of another disk.
+func isGone(c *daemonconfig.Config, path string) bool {
+	path = filepath.Join(c.Destination, path)
+	entries, err := os.ReadDir(path)
+	if err != nil || len(entries) == 0 {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	_, err = os.Lstat(filepath.Join(path, beneath.OwnerFile))
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // allRoots are the configured roots and those of the destination. It forgets the ones that were deleted there.

@@ -122,6 +122,14 @@ func (r *backupRig) mirrors(s *backupEnd, copied string) {
 	}
 }
 
+// idle waits until the destination is through with its jobs.
+func (r *backupRig) idle() {
+	r.Eventually("the jobs to end", func() bool {
+		s := r.to.status()
+		return len(s.Jobs)+len(s.Closing) == 0
+	})
+}
+
 const verified = "safe: copied and verified"
 
 func TestBackupsKeepTheirTreesApart(t *testing.T) {
@@ -211,12 +219,9 @@ func TestTheStateOfABackupRestsOnEvidence(t *testing.T) {
 
 	r.to.Stop()
 	must(t, os.RemoveAll(filepath.Join(r.to.path, "desk")))
+	must(t, os.RemoveAll(s.Path("content", "2025")))
 	r.to.Start()
 	r.Do("POST", policy+"/enable", map[string]any{"revision": p.Revision}, 200, nil)
-	r.are("at_risk: its copy was deleted at the destination")
-
-	must(t, os.RemoveAll(s.Path("content", "2025")))
-	r.add(s, false)
 	r.are(`lost: neither the directory nor its backup has an intact copy of "2025"`)
 }
 
@@ -238,7 +243,95 @@ func TestAnEmptyReplacementOfADestinationIsNoAllClear(t *testing.T) {
 	_, err := daemonhost.Accept(r.to.Config, daemonconfig.DestinationID, true)
 	must(t, err)
 	r.to.Start()
-	if m := r.tells(alerts, "can be used again, but it lacks 1 backup"); m.kind == "resolved" || !strings.Contains(m.text, "folders add 'desk:/docs'") {
+	if m := r.tells(alerts, "can be used again, but"); m.kind == "resolved" {
 		t.Errorf("%s: %s", m.kind, m.text)
 	}
+}
+
+func TestBackupsResumeOnAnEmptyDestination(t *testing.T) {
+	r := newBackupRig(t)
+	all := []*backupEnd{r.folder("desk", "/docs"), r.folder("desk", "/pics")}
+	for _, s := range all {
+		s.Put("content", "2025/a", []byte(s.dir.Path))
+		s.Start()
+		r.add(s, true)
+	}
+	r.are(verified, verified)
+	for _, damage := range []func(){
+		func() { must(t, os.RemoveAll(filepath.Join(r.to.path, "desk/docs/.archive-control"))) },
+		func() {
+			must(t, os.Rename(r.to.path, r.to.path+".dead"))
+			must(t, os.Mkdir(r.to.path, 0o755))
+			_, err := daemonhost.Accept(r.to.Config, daemonconfig.DestinationID, true)
+			must(t, err)
+		},
+	} {
+		r.idle()
+		r.to.Stop()
+		damage()
+		r.to.Start()
+		r.are(verified, verified)
+		r.mirrors(all[0], "desk/docs")
+		r.mirrors(all[1], "desk/pics")
+	}
+}
+
+func TestABackupWhoseDaemonHasStoppedIsAtRisk(t *testing.T) {
+	r := newBackupRig(t)
+	docs, pics := r.folder("desk", "/docs"), r.folder("desk", "/pics")
+	docs.Put("content", "cv.odt", []byte("cv"))
+	docs.Put("content", "app.lock", []byte("4711"))
+	for _, s := range []*backupEnd{docs, pics} {
+		s.Start()
+		r.add(s, true)
+	}
+	r.are(verified, "safe")
+	r.Do("PATCH", "/archive/queue", fields{"paused": true}, 200, nil)
+	docs.Put("content", "uncopied.lock", []byte("4712"))
+	r.Eventually("the second lock file", func() bool {
+		r.Do("POST", "/archive/folders/check", nil, 200, nil)
+		return r.Count(`SELECT count(*) FROM archive_policy_content`) == 3
+	})
+	must(t, os.Remove(docs.Path("content", "app.lock")))
+	must(t, os.Remove(docs.Path("content", "uncopied.lock")))
+	r.Eventually("the list to forget the lock files", func() bool {
+		var list []shape.Folder
+		r.Do("POST", "/archive/folders/check", nil, 200, &list)
+		return list[0].Reason == "copied and verified" && r.Count(`SELECT count(*) FROM archive_absences`) == 0
+	})
+	r.goesOffline(docs.machine)
+	r.are("at_risk: its daemon is not running, although desk is online", "safe")
+	r.goesOffline(pics.machine)
+	r.are(verified+"; desk is offline", "safe")
+}
+
+func TestADestinationWithoutAFreeBlockGivesItsFilesBack(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	disk := t.TempDir()
+	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=3g", "tmpfs", disk).CombinedOutput(); err != nil {
+		t.Skipf("cannot mount a file system: %s", out)
+	}
+	t.Cleanup(func() { must(t, exec.Command("umount", "-l", disk).Run()) })
+	r := &backupRig{archiveRig: newArchiveRig(t)}
+	r.to = r.destination(disk)
+	r.to.Start()
+	s := r.folder("desk", "/docs")
+	s.Put("content", "2025/a", []byte("a"))
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.idle()
+
+	r.to.Stop()
+	must(t, exec.Command("mount", "-o", "remount,size=33m", disk).Run())
+	if os.WriteFile(filepath.Join(disk, "filler"), make([]byte, 34<<20), 0o600) == nil {
+		t.Fatal("the disk is not full")
+	}
+	r.to.Start()
+	s.Put("content", "2025/b", []byte("b"))
+	r.are(`at_risk: the destination has no space for "2025"`)
+	must(t, os.Remove(s.Path("content", "2025/a")))
+	r.restoreDirectory(shape.NewRestore{Path: s.path})
+	sameListing(t, listing(t, s.Path("content", "2025")), map[string]string{"a": "a", "b": "b"})
 }

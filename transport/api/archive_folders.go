@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"path"
 	"slices"
 	"time"
 
@@ -139,7 +138,7 @@ func (a *API) prepareRoots(ctx context.Context, b policy.Backup, source, target 
 	case entry.GetError() != nil:
 		return false, fault.New(fault.Conflict, "%s cannot be read: %s", b.From, entry.GetError().GetMessage())
 	}
-	entry, responded, err = a.askForRoot(ctx, target, root, &pb.RootRequest{RootId: root, Machine: b.From.Machine, Directory: path.Base(b.From.Path)})
+	entry, responded, err = a.askForRoot(ctx, target, root, b.RootRequest())
 	if refusal, ok := errors.AsType[*inventory.QueryError](err); ok {
 		return false, fault.New(fault.Conflict, "%s cannot take the backup: %s", b.To, refusal.Detail.GetMessage())
 	}

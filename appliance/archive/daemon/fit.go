@@ -13,6 +13,16 @@ import (
 // accepts reports whether the control of this connection knows a capability.
 func (s *session) accepts(capability string) bool { return slices.Contains(s.accepted, capability) }
 
+// makeStray describes a link as earlier releases did. Their control would take a tree for content, and might evict it.
+func makeStray(m *pb.ResourceSummary) {
+	id := m.GetResource().GetIdentity()
+	id.TreeFingerprint = archive.StrayFingerprint(m.GetResource().GetResourceId())
+	stray := &pb.ResourceSummary{Resource: m.GetResource(), ContentRootId: m.GetContentRootId(), BackendState: pb.BackendState_BACKEND_STATE_ERROR,
+		Problem: archive.LinkProblem(m.GetContentRootId(), id.GetDisplayName())}
+	proto.Reset(m)
+	proto.Merge(m, stray)
+}
+
 // fit takes out of a message what an older control would end the connection for.
 func (s *session) fit(m proto.Message) {
 	switch m := m.(type) {
@@ -28,6 +38,9 @@ func (s *session) fit(m proto.Message) {
 			}
 		}
 	case *pb.ResourceSummary:
+		if archive.IsLink(m) && !s.accepts(archive.CapBare) {
+			makeStray(m)
+		}
 		if !s.accepts(archive.CapAttributes) {
 			m.AttributesRevision = ""
 		}

@@ -334,10 +334,12 @@ func (t *stream) tree(ctx context.Context, at place) (listing, error) {
 	if err != nil {
 		return listing{}, err
 	}
-	revision := tree.Header.GetContentRevision()
+	revision, name := tree.Header.GetContentRevision(), tree.Header.GetResource().GetIdentity().GetDisplayName()
 	switch want := q.GetExpectedContentRevision(); {
 	case !trees && tree.Odd != nil:
 		return listing{}, tree.Odd
+	case id == archive.LinkID(tree.Location.RootID, name) && !t.s.accepts(archive.CapBare):
+		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_PATH_UNSAFE, "%s", archive.LinkProblem(tree.Location.RootID, name))
 	case want != "" && want != revision:
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content is at revision %s, the query expects %s", revision, want)
 	case tree.Files.Len() > most:

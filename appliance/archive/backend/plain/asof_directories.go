@@ -66,6 +66,10 @@ func (s *snapshot) addDirectories(dirs pastDirectories) {
 		}
 	}
 	entered := maps.Clone(filled)
+	if top := s.res.name; len(s.files)+len(s.others) == 0 && dirs.existed[top] && !dirs.doubtful[top] { // it was empty then
+		entered[top] = true
+		s.addDirectory(top, dirs, versions.Attributes{})
+	}
 	for _, dir := range slices.Sorted(maps.Keys(dirs.existed)) {
 		parent := path.Dir(dir)
 		switch {

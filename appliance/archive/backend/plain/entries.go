@@ -133,9 +133,11 @@ func (b *Backend) addTree(ctx context.Context, root Root, a backend.Addition) (s
 	if a.Selected != nil {
 		return "", backend.Fail("INVALID_ARGUMENT", "selected: content without a torrent has no selection")
 	}
-	if _, err := root.Dir.Lstat(top); err != nil {
+	st, err := root.Dir.Lstat(top)
+	if err != nil {
 		return "", err
 	}
+	id := idOfTree(root.ID, top, st)
 	if a.Location.Dir != "" {
 		data, err := json.Marshal(&Sidecar{RootID: root.ID, RelativeDir: a.Location.Dir, Name: a.Name})
 		if err != nil {
@@ -144,12 +146,10 @@ func (b *Backend) addTree(ctx context.Context, root Root, a backend.Addition) (s
 		if err := disk.MakeDir(root.Dir, torrentsDir); err != nil {
 			return "", err
 		}
-		id := treeID(root.ID, top)
 		if err := disk.PlaceFile(root.Dir, torrentsDir+"/tree-"+strings.TrimPrefix(id, "tree:")+".json", data, 0o600); err != nil {
 			return "", err
 		}
 	}
-	id := treeID(root.ID, top)
 	if _, err := b.find(ctx, id, true); err != nil {
 		if backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_NOT_FOUND {
 			return "", backend.Fail("RESOURCE_CONFLICT", "%s belongs to a torrent already", shown(top)).With("path", shown(top))

@@ -33,6 +33,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"io/fs"
 	"path"
 	"sync"
 	"time"
@@ -205,6 +206,13 @@ func torrentID(m *torrent.Metainfo) string { return disk.TorrentID(m.V1Hex(), m.
 func treeID(rootID, place string) string {
 	h := sha256.Sum256([]byte(rootID + "\x00" + place))
 	return "tree:" + hex.EncodeToString(h[:20])
+}
+
+func idOfTree(rootID, place string, st beneath.Stat) string {
+	if st.Mode&fs.ModeSymlink != 0 {
+		return archive.LinkID(rootID, place)
+	}
+	return treeID(rootID, place)
 }
 
 // join puts a directory and a name together; the directory may be empty.

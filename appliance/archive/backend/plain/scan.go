@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/verify"
 )
 
@@ -27,7 +28,8 @@ type resource struct {
 	dir     string      // save directory
 	sidecar string      // of a tree below the top: its file in the root
 	problem error       // why it has no content tree: ambiguous places, or stray
-	stray   bool        // a link or special file at the top of a root, listed only to say that it is no content
+	stray   bool        // a special file at the top of a root, listed only to say that it is no content
+	link    bool        // a symbolic link there
 	asOf    time.Time   // of a folder as it was; zero: as it is
 }
 
@@ -94,12 +96,14 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 		}
 	}
 	for _, t := range f.trees {
-		r := &resource{id: treeID(b.o.Roots[t.root].ID, join(t.s.RelativeDir, t.s.Name)), root: t.root, dir: t.s.RelativeDir, name: t.s.Name, sidecar: t.file}
+		r := &resource{root: t.root, dir: t.s.RelativeDir, name: t.s.Name, sidecar: t.file}
+		st, err := b.o.Roots[t.root].Dir.Lstat(r.top())
+		if err != nil && !verify.IsUnreadable(err) {
+			continue // the content is gone; its sidecar may stay
+		}
+		r.id, r.link = idOfTree(b.o.Roots[t.root].ID, r.top(), st), st.Mode&fs.ModeSymlink != 0
 		if ix.resources[r.id] != nil || occupied[place{r.root, r.top()}] {
 			continue
-		}
-		if _, err := b.o.Roots[t.root].Dir.Lstat(r.top()); err != nil && !verify.IsUnreadable(err) {
-			continue // the content is gone; its sidecar may stay
 		}
 		if err := add(r, nil, nil); err != nil {
 			return nil, err
@@ -119,7 +123,8 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 	}
 	for _, r := range strays {
 		// A link is often named as the content that it leads to, and that name must stay unambiguous.
-		if names[r.name] || occupied[place{r.root, r.name}] {
+		// The roots of a destination have nothing to do with each other.
+		if names[r.name] && !b.o.MayBeEmpty || occupied[place{r.root, r.name}] {
 			continue
 		}
 		if err := add(r, nil, nil); err != nil {
@@ -168,7 +173,7 @@ func (b *Backend) walkRoots(ctx context.Context, f *found) (places map[string][]
 				if dir == "" && (e.Type == 0 || e.Type.IsDir()) {
 					tops = append(tops, place{i, e.Name})
 				} else if dir == "" {
-					strays = append(strays, b.stray(i, e))
+					strays = append(strays, b.special(i, e))
 				}
 				if names[e.Name] && e.Type&fs.ModeSymlink == 0 && len(places[e.Name]) < maxPlaces {
 					places[e.Name] = append(places[e.Name], place{i, dir})
@@ -202,15 +207,20 @@ func (b *Backend) walkRoots(ctx context.Context, f *found) (places map[string][]
 	return places, tops, strays, nil
 }
 
-// stray has another ID than a tree of its name: a copy that was replaced by a link is gone.
-func (b *Backend) stray(root int, e beneath.Entry) *resource {
-	code, what := "UNSUPPORTED_FORMAT", "a socket, fifo or device, which cannot be carried"
-	if e.Type&fs.ModeSymlink != 0 {
-		code, what = "PATH_UNSAFE", "a symbolic link, which is not followed; to copy what it leads to, have that in a content root"
-	}
+// special is the resource of a link or special file. A link is a tree of one entry, unless its name cannot be shown as it is: the
+// server tells a link by its name and ID.
+func (b *Backend) special(root int, e beneath.Entry) *resource {
 	rootID, name := b.o.Roots[root].ID, shown(e.Name)
-	return &resource{id: treeID(rootID, e.Name+"/"), root: root, name: e.Name, stray: true,
-		problem: backend.Fail(code, "%s at the top of root %s is %s", name, rootID, what).With("path", name)}
+	r := &resource{id: archive.LinkID(rootID, e.Name), root: root, name: e.Name}
+	switch {
+	case e.Type&fs.ModeSymlink == 0:
+		r.problem = backend.Fail("UNSUPPORTED_FORMAT", "%s at the top of root %s is a socket, fifo or device, which cannot be carried", name, rootID).
+			With("path", name)
+	case torrent.DisplayName(name) != e.Name:
+		r.problem = backend.Fail("PATH_UNSAFE", "%s", archive.LinkProblem(rootID, name)).With("path", name)
+	}
+	r.stray, r.link = r.problem != nil, r.problem == nil
+	return r
 }
 
 // fit tells how well a place holds a torrent's content.

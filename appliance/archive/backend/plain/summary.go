@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/torrent"
@@ -62,8 +63,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		m.AddedAt = timestamppb.New(r.torrent.files[0].stat.Mtime())
 	}
 	if r.stray { // without an identity the daemon would try to read it after every listing
-		standIn := sha256.Sum256([]byte("stray " + r.id))
-		m.Resource.Identity.TreeFingerprint, sum.odd = hex.EncodeToString(standIn[:]), true
+		m.Resource.Identity.TreeFingerprint, sum.odd = archive.StrayFingerprint(r.id), true
 	}
 	if trouble != nil {
 		sum.fail(trouble)

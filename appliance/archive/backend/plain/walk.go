@@ -43,6 +43,9 @@ func (b *Backend) readTree(ctx context.Context, s *snapshot) error {
 	if err := w.add(ctx, &diskFile{path: s.res.name}); err != nil {
 		return err
 	}
+	if isLink := len(s.files) == 1 && s.files[0].path == s.res.name && s.files[0].stat.Mode&fs.ModeSymlink != 0; isLink != s.res.link {
+		return &beneath.Error{Code: beneath.NotFound, Op: beneath.OpVerify, Path: s.res.top(), Err: fs.ErrNotExist} // another resource has its name
+	}
 	s.files, s.others = byPath(s.files), byPath(s.others)
 	s.groupLinks()
 	b.lineages.publish(s)

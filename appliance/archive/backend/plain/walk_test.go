@@ -271,16 +271,16 @@ func TestLinksAndSpecialFilesAtTheTopAreTold(t *testing.T) {
 	torrenttest.Lay(t, d.root+"/tv/show", files(1))
 	must(t, os.Symlink("tv/show", d.root+"/show"), os.Symlink(t.TempDir(), d.root+"/link"), syscall.Mkfifo(d.root+"/pipe", 0o600),
 		os.Symlink("tv", d.root+"/lost+found"))
-	wantList(t, d, "torrent show main:tv STOPPED_INCOMPLETE", "tree link main: ERROR", "tree pipe main: ERROR")
+	wantList(t, d, "torrent show main:tv STOPPED_INCOMPLETE", "tree link main: NOT_MANAGED", "tree pipe main: ERROR")
 	l, err := d.ListResources(t.Context())
 	must(t, err)
 	for _, r := range l.Resources[1:] {
 		id, name := r.Resource.ResourceId, r.Resource.Identity.DisplayName
-		if want := map[string]string{"link": "symbolic link", "pipe": "fifo"}[name]; !strings.Contains(r.Problem, want) || !l.Odd[id] ||
-			!archive.Identified(r.Resource.Identity) {
+		isLink := name == "link"
+		if strings.Contains(r.Problem, "fifo") == isLink || archive.IsLink(r) != isLink || !l.Odd[id] || !archive.Identified(r.Resource.Identity) {
 			t.Errorf("listed as %v", r)
 		}
-		if _, err := d.ContentTree(t.Context(), id, backend.TreeOptions{}); err == nil || backend.Detail(err).Message != r.Problem {
+		if _, err := d.ContentTree(t.Context(), id, backend.TreeOptions{}); (err == nil) != isLink || !isLink && backend.Detail(err).Message != r.Problem {
 			t.Errorf("the tree of %s: %v", name, err)
 		}
 		if _, err := d.ContentTree(t.Context(), treeID("main", name), backend.TreeOptions{}); backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_NOT_FOUND {

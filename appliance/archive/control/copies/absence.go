@@ -4,6 +4,8 @@ import (
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/files/folder"
 )
 
 // Alert is how grave the absence of a copy is; "" needs nobody.
@@ -198,6 +200,8 @@ func (r *remains) alertOf(a *absence) (alert Alert, keep bool) {
 		return "", true
 	// Deleting a source that has a copy is ordinary tidying.
 	case replaced && (!a.archived || a.alert == AlertLost || r.intactAt[a.daemonNo] > 0):
+		return "", false
+	case !a.archived && a.isTree() && a.was.GetFileCount() == 1 && folder.IsTransient(inventory.NameOf(a.was)): // it went before its copy
 		return "", false
 	case r.undecided && !a.archived && a.alert == "":
 		return "", true

@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
@@ -24,6 +25,12 @@ func (l Location) Dir() (root, dir string) {
 }
 
 func (l Location) place() place { return place{l.DaemonNo, releasedFolderID(l.Path)} }
+
+// linkPlace is the place of a symbolic link at the location.
+func (l Location) linkPlace() place {
+	root, name, _ := strings.Cut(l.Path, "/")
+	return place{l.DaemonNo, archive.LinkID(root, name)}
+}
 
 // Summary describes a folder at the location, whether or not one is there.
 func (l Location) Summary() *pb.ResourceSummary {
@@ -45,7 +52,8 @@ type Claim struct {
 
 // IsOf reports the claim of a resource.
 func (c Claim) IsOf(daemonNo int64, resourceID string) bool {
-	return c.Source.DaemonNo == daemonNo && releasedFolderID(c.Source.Path) == resourceID
+	at := place{daemonNo, resourceID}
+	return c.Source.DaemonNo == daemonNo && (c.Source.place() == at || c.Source.linkPlace() == at)
 }
 
 // MadeBefore reports that the source's root is known to have been accepted anew since the copy last had the same files.

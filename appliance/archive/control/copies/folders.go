@@ -3,7 +3,6 @@ package copies
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"time"
@@ -185,9 +184,10 @@ func (r *Relation) absorbs() bool {
 	return r.Others() == 0 && r.Lacking() == r.Missing.Count
 }
 
-// IsLitter reports a resource that is system litter by its name, such as @eaDir or lost+found.
+// IsLitter reports a resource that is system litter by its name, such as @eaDir, lost+found or an editor's lock file.
 func IsLitter(s *pb.ResourceSummary) bool {
-	return plain(s.GetResource().GetIdentity()) && folder.IsLitter(inventory.NameOf(s))
+	name := inventory.NameOf(s)
+	return plain(s.GetResource().GetIdentity()) && (folder.IsLitter(name) || s.GetFileCount() <= 1 && folder.IsLock(name, s.GetLogicalBytes()))
 }
 
 // IsSideRestore reports an earlier state of a folder that was restored beside it. It is there to be looked at and then removed,
@@ -200,9 +200,15 @@ func IsSideRestore(s *pb.ResourceSummary) bool {
 func NoContent(s *pb.ResourceSummary) bool {
 	id := s.GetResource().GetIdentity()
 	if s.GetBackendState() == pb.BackendState_BACKEND_STATE_ERROR {
-		return id.GetTreeFingerprint() == fmt.Sprintf("%x", sha256.Sum256([]byte("stray "+s.GetResource().GetResourceId())))
+		return id.GetTreeFingerprint() == archive.StrayFingerprint(s.GetResource().GetResourceId())
 	}
-	return plain(id) && id.GetTreeFingerprint() != "" && s.GetFileCount() == 0 && s.GetLogicalBytes() == 0 && s.GetUncarriedCount() == 0
+	return IsBare(s)
+}
+
+// IsBare reports those of them that can be copied.
+func IsBare(s *pb.ResourceSummary) bool {
+	empty := s.GetFileCount() == 0 && s.GetLogicalBytes() == 0 && s.GetUncarriedCount() == 0
+	return hasTree(s) && plain(s.GetResource().GetIdentity()) && (empty || archive.IsLink(s))
 }
 
 // Verified reports whether every file of a listed folder was read at some time, and none of those has changed since.

@@ -11,7 +11,6 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
 )
@@ -38,6 +37,7 @@ type Keeper struct {
 	otherNames  []Location // that the original has now, and the copy not yet
 	original    bool       // another keeper is its copy
 	ofPolicy    bool       // a policy keeps it up to date; after a restore, its source is a copy of it too
+	servesBare  bool       // its daemon has archive.CapBare
 	corrupt     int        // files
 	rank        int        // lower is better
 
@@ -56,8 +56,16 @@ func (k *Keeper) isStray() bool { return !k.isCopy() && !k.original }
 // isContent is false for what no policy would copy by itself.
 func (k *Keeper) isContent() bool {
 	name, dir := inventory.NameOf(k.Summary), k.Summary.GetRelativeDir()
-	litter := folder.IsLitter(name) || archive.IsRestoredDir(name) || archive.IsRestoredDir(dir)
-	return k.isCopy() || !litter && !NoContent(k.Summary)
+	litter := IsLitter(k.Summary) || archive.IsRestoredDir(name) || archive.IsRestoredDir(dir)
+	return k.isCopy() || !litter && (!NoContent(k.Summary) || k.servesBare && IsBare(k.Summary))
+}
+
+// placeOf is the place of the same kind of resource at another location.
+func (k *Keeper) placeOf(at Location) place {
+	if archive.IsLink(k.Summary) {
+		return at.linkPlace()
+	}
+	return at.place()
 }
 
 func (k *Keeper) isAt(other *Keeper) bool {

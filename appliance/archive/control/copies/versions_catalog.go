@@ -104,6 +104,11 @@ func (c *catalog) loadKeepers(tx store.Reader) error {
 		if err != nil {
 			return err
 		}
+		if IsBare(k.Summary) {
+			if k.servesBare, err = hasCapability(tx, at.daemonNo, archive.CapBare); err != nil {
+				return err
+			}
+		}
 		known, err := selectKnown(tx, at, true)
 		if err != nil {
 			return err
@@ -211,7 +216,7 @@ func (c *catalog) parentFolder(k *Keeper) *Keeper {
 		return nil
 	}
 	if at := c.claims.Original(k.location(), k.parent.No); at.Path != "" {
-		return c.byPlace[at.place()]
+		return c.byPlace[k.placeOf(at)]
 	}
 	for _, other := range c.byName[k.Path] {
 		if other.Daemon == k.parent {

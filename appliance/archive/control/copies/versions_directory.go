@@ -38,7 +38,7 @@ func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration,
 	})
 	var deleted []string
 	for _, home := range homes {
-		if c.wasDeleted(home, w.At) {
+		if c.wasDeleted(byHome[home][0].placeOf(home), w.At) {
 			deleted = append(deleted, c.label(home))
 		} else if err := s.addFolder(ctx, c, r, byHome[home], w); err != nil {
 			return err
@@ -56,9 +56,9 @@ func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration,
 	return c.checkApart(r)
 }
 
-func (c *catalog) wasDeleted(home Location, at time.Time) bool {
-	d, ok := c.deleted[home.place()]
-	return ok && c.byPlace[home.place()] == nil && (at.IsZero() || !at.Before(d.noticedAt))
+func (c *catalog) wasDeleted(home place, at time.Time) bool {
+	d, ok := c.deleted[home]
+	return ok && c.byPlace[home] == nil && (at.IsZero() || !at.Before(d.noticedAt))
 }
 
 // withoutCopy tells of the lost folders in the restored directories whose copy is gone too, or is that of another folder.
@@ -72,7 +72,8 @@ func (c *catalog) withoutCopy(found *Found) []string {
 	for _, claims := range c.claims.To {
 		for _, claim := range claims {
 			at := claim.Source
-			if dirs[Location{at.DaemonNo, path.Dir(at.Path)}] && !homes[at] && c.byPlace[at.place()] == nil && !c.wasDeleted(at, time.Time{}) {
+			accounted := func(p place) bool { return c.byPlace[p] != nil || c.wasDeleted(p, time.Time{}) }
+			if dirs[Location{at.DaemonNo, path.Dir(at.Path)}] && !homes[at] && !accounted(at.place()) && !accounted(at.linkPlace()) {
 				lost, homes[at] = append(lost, c.label(at)), true
 			}
 		}

@@ -58,10 +58,24 @@ func (pl *planner) followAttributes(c *copies.Content) (out outcome) {
 			continue
 		}
 		out.step, o.step.Request.ForAttributes = o.step, true
-		out.why = fmt.Sprintf("the copy at %s has other directories, modes, owners, times or hard links (%s)", r.Copy.Daemon, r.Drift.Names(c.Name))
+		out.why = driftText(c, r)
 		return out
 	}
 	return out
+}
+
+func driftText(c *copies.Content, r *copies.Relation) string {
+	return fmt.Sprintf("the copy at %s has other directories, modes, owners, times or hard links (%s)", r.Copy.Daemon, r.Drift.Names(c.Name))
+}
+
+// awaitedDrift tells of a copy that will follow when it is back; "" if there is none. The times of directories alone are not worth it.
+func (pl *planner) awaitedDrift(c *copies.Content) string {
+	for _, r := range c.Held {
+		if !r.Copy.Online && r.Drift.Entries.Count > 0 && pl.drifted(c, r.CopyDaemonNo) == r {
+			return driftText(c, r) + ", and " + r.Copy.Unreachable()
+		}
+	}
+	return ""
 }
 
 // maySetAttributes leaves out a copy that is not the source's alone, and one that is away, which would hold up the other steps.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -164,7 +165,6 @@ func (j *backupJudge) stopped() finding {
 
 func (j *backupJudge) unreachable() finding {
 	b, listed := j.p.Rule.Backup, j.listed[j.source.No]
-	hasRoot := j.rootAt(copies.Location{DaemonNo: j.target.No, Path: j.p.Rule.On[0].Root + "/any"}) != nil
 	switch excused := j.target.Away.Excused(j.now); {
 	case j.source.Away.Disk:
 		return atRisk("signalbox daemons show "+j.source.Name, "the directory is gone or was replaced, or its disk is not mounted")
@@ -172,12 +172,22 @@ func (j *backupJudge) unreachable() finding {
 		return atRisk("signalbox daemons show "+j.target.Name, "the destination's disk is not mounted, or was replaced")
 	case !j.target.Online && !excused:
 		return atRisk("", "the destination at %s is offline", b.To.Machine)
-	case !hasRoot:
-		return atRisk(j.p.Rule.Backup.AddCommand(), "its copy was deleted at the destination")
+	case !j.hasBackupRoot(j.p):
+		return atRisk(b.AddCommand(), "the destination no longer has its copy, and has not begun a new one yet")
+	case !j.source.Online && j.isOnline(b.From.Machine): // unlike on a machine that is off, the directory can change
+		return atRisk(b.AddCommand(), "its daemon is not running, although %s is online", b.From.Machine)
 	case !listed.IsZero() && j.now.Sub(listed) > j.p.Rule.MaxUnchecked():
 		return atRisk("", "the directory has not been checked for %s", human.FlooredSpan(j.now.Sub(listed)))
 	}
 	return finding{}
+}
+
+// isOnline goes by the daemons of all backups.
+func (j *backupJudge) isOnline(machine string) bool {
+	return slices.ContainsFunc(j.backups(), func(p *Policy) bool {
+		b := p.Rule.Backup
+		return b.From.Machine == machine && j.machine(p.Rule.Source).Online || b.To.Machine == machine && j.machine(p.Rule.On[0].Daemon).Online
+	})
 }
 
 func (j *backupJudge) unmet() finding {
@@ -206,7 +216,8 @@ func (j *backupJudge) unmet() finding {
 	return atRisk(j.policyCommand("show"), "%s: %s", what, d.Why)
 }
 
-// onlyInBackup names what the destination has and the directory lacks. present: the directory has anything at all.
+// onlyInBackup names what the destination has and the directory lacks, but for deleted single files. present: the directory has
+// anything at all.
 func (j *backupJudge) onlyInBackup() (names []string, present bool) {
 	atSource := map[string]bool{}
 	for _, r := range j.unhashed[j.source.No].Named {
@@ -223,6 +234,7 @@ func (j *backupJudge) onlyInBackup() (names []string, present bool) {
 		case copies.IsLitter(m.Copy.Summary) || copies.NoContent(m.Copy.Summary) && !copies.AllBusy(m.Copy.Summary):
 		case at.daemonNo == j.source.No:
 			atSource[name] = true
+		case j.deletedFile(m.Content):
 		default:
 			names = append(names, name)
 		}
@@ -277,7 +289,7 @@ func (j *backupJudge) copied() (list []*copies.Content) {
 		decided[d.Key] = d.Copies > 0
 	}
 	for _, c := range j.contents {
-		if decided[c.Key] && j.p.source(c) != nil {
+		if decided[c.Key] && j.p.source(c) != nil && !isBare(c) {
 			list = append(list, j.scope(j.p, c))
 		}
 	}
@@ -308,7 +320,9 @@ func (j *backupJudge) safe() finding {
 		skipped += c.Skipped()
 	}
 	for at, m := range j.folders.byID {
-		if s := m.Copy.Summary; at.daemonNo == j.source.No && j.p.selects(m.Copy) && copies.NoContent(s) && s.GetProblem() != "" {
+		s := m.Copy.Summary
+		uncopied := s.GetProblem() != "" || archive.IsLink(s) && m.Content.At(j.target.No) == nil
+		if at.daemonNo == j.source.No && j.p.selects(m.Copy) && copies.NoContent(s) && uncopied {
 			skipped++
 		}
 	}

@@ -56,7 +56,7 @@ func (pl *planner) changes() (list []change) {
 	}
 	replacements := map[string]bool{}
 	for of, rows := range pl.folders.bySource {
-		if of.policyNo != pl.p.No {
+		if of.policyNo != pl.p.No || pl.wasBare(member{resourceID: of.resourceID}) { // links would make the share look smaller
 			continue
 		}
 		c := change{resourceID: of.resourceID, root: pl.rootOf(pl.p, member{resourceID: of.resourceID})}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -34,7 +35,8 @@ func (pl *planner) wishes(c *copies.Content, source *copies.Copy) (list []copies
 			found = pl.formerNames(source, m.No)
 		}
 		for _, x := range found {
-			if pl.upstream(x) == nil {
+			// A link is compared only with a link, or it would become a part of the history of the folder that it has replaced.
+			if pl.upstream(x) == nil && (!archive.IsLink(source.Summary) || pl.mirrorsBare(pl.p, source) && sameBareKind(x, source)) {
 				list = append(list, pl.wish(c, source, x))
 			}
 		}

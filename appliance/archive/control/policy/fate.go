@@ -22,6 +22,11 @@ func (pl *planner) deleted(c *copies.Content) bool {
 	return pl.dropped(pl.p, c) && pl.members[heldKey{pl.p.No, c.Key}].fate == deleted
 }
 
+// deletedFile reports such content that is a single file. Deleting one is an ordinary edit.
+func (pl *planner) deletedFile(c *copies.Content) bool {
+	return c.Files == 1 && !isTorrent(c) && pl.deleted(c)
+}
+
 // lostWithDisk is the problem of a folder that its source's new disk lacks; "" for any other content.
 func (pl *planner) lostWithDisk(c *copies.Content) string {
 	m := pl.members[heldKey{pl.p.No, c.Key}]
@@ -39,11 +44,19 @@ func (pl *planner) wiped(c *copies.Content) bool {
 		return false
 	}
 	for k, other := range pl.members {
-		if k.policyNo == pl.p.No && other.fate == suspect && other.resourceID != m.resourceID {
+		if k.policyNo == pl.p.No && other.fate == suspect && other.resourceID != m.resourceID && !pl.wasBare(other) {
 			return true
 		}
 	}
 	return false
+}
+
+// wasBare reports a member whose copies are links or empty directories.
+func (pl *planner) wasBare(m member) bool {
+	return slices.ContainsFunc(pl.folders.bySource[sourceResource{pl.p.No, m.resourceID}], func(r *copies.Comparison) bool {
+		x := pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy
+		return x != nil && copies.IsBare(x.Summary)
+	})
 }
 
 // claimsOf are the claims of one of the policy's folders to its copies. They outlast the folder, and say where it was.
@@ -140,7 +153,7 @@ func (w *world) decideFates(p *Policy, listed map[string]*copies.Content, atSour
 	if len(due) == 0 {
 		return
 	}
-	all, byRoot := w.countLosses(p, sourceNo)
+	all, byRoot := w.countLosses(p, sourceNo, listed)
 	enough := 2
 	if atSource == 0 {
 		enough = 1
@@ -156,7 +169,8 @@ func (w *world) decideFates(p *Policy, listed map[string]*copies.Content, atSour
 	}
 }
 
-func (w *world) countLosses(p *Policy, sourceNo int64) (all *losses, byRoot map[string]*losses) {
+// countLosses leaves out links and empty directories, which would make a disaster look smaller, or tidying look like one.
+func (w *world) countLosses(p *Policy, sourceNo int64, listed map[string]*copies.Content) (all *losses, byRoot map[string]*losses) {
 	unhashed := w.unhashed[sourceNo]
 	all, byRoot = &losses{present: unhashed.Count()}, map[string]*losses{}
 	for _, e := range w.roots[sourceNo] {
@@ -168,7 +182,7 @@ func (w *world) countLosses(p *Policy, sourceNo int64) (all *losses, byRoot map[
 		}
 	}
 	for k, m := range w.members {
-		if k.policyNo != p.No {
+		if c := listed[k.content]; k.policyNo != p.No || c != nil && isBare(c) {
 			continue
 		}
 		all.add(m)

@@ -192,7 +192,7 @@ func (pl *planner) formerNames(source *copies.Copy, daemonNo int64) (list []*cop
 	for _, r := range pl.folders.orphans[pl.p.No] {
 		x := pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy
 		if x.DaemonNo == daemonNo && x.Sound() && r.Evicted.Count == 0 && x.Summary.GetRelativeDir() == source.Summary.GetRelativeDir() &&
-			pl.can(daemonNo, archive.CapFolders) && !pl.stillOwned(x.Location()) {
+			!copies.IsBare(x.Summary) && pl.can(daemonNo, archive.CapFolders) && !pl.stillOwned(x.Location()) {
 			list = append(list, x)
 		}
 	}
@@ -233,7 +233,13 @@ func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decis
 		}
 	}
 	skipped := slices.ContainsFunc(pl.attempts[c.Key], func(a attempt) bool { return a.key == c.Key && a.state == batch.Skipped && !a.otherPatterns })
+	_, obstacle := pl.forBare(source)
+	emptied := slices.ContainsFunc(rows, func(r *copies.Relation) bool { return r.Deleted.Count > 0 })
 	switch problem := source.Summary.GetProblem(); {
+	case obstacle != "" && !emptied:
+		d.Why = "not copied: " + obstacle
+	case archive.IsLink(source.Summary):
+		d.Why = "not copied: " + archive.LinkProblem(source.Summary.GetContentRootId(), d.Name)
 	case copies.NoContent(source.Summary) && problem != "":
 		d.Why = "not copied: " + problem
 	case copies.NoContent(source.Summary):

@@ -50,7 +50,7 @@ func (p *Policy) stillAt(x *copies.Copy) bool {
 
 // track brings the policy's members up to date with the inventories, and returns what is to be stored.
 func (w *world) track(p *Policy) (changes []memberChange) {
-	sourceNo := w.machine(p.Rule.Source).No
+	pl, sourceNo := w.planner(p), w.machine(p.Rule.Source).No
 	set := func(key string, m member) {
 		k := heldKey{p.No, key}
 		if w.members[k] == m {
@@ -82,7 +82,7 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 				atSource[x.ResourceID] = true
 			}
 		}
-		if source != nil && p.Enabled && !copies.NoContent(source.Summary) {
+		if source != nil && p.Enabled && pl.isMember(source) {
 			set(c.Key, member{resourceID: source.ResourceID, behindAt: behind[source.ResourceID]})
 		}
 	}

@@ -127,18 +127,24 @@ func (w *world) plan(p *Policy) Plan {
 			continue
 		}
 		before := len(plan.Decisions)
-		for _, x := range c.Copies { // all empty folders have one key
+		for _, x := range c.Copies { // empty folders of one name have one key
 			if x.DaemonID != p.Rule.Source || !p.selects(x) {
 				continue
+			}
+			if d, ok := pl.decideBare(c, x); ok {
+				plan.Decisions = append(plan.Decisions[:before], d)
+				break
 			}
 			if d, ok := pl.withoutFiles(c, x); ok {
 				d.holdRemoval(pl.removal(x.ResourceID, copies.RemovalHeld))
 				plan.Decisions = append(plan.Decisions, d)
 			}
 		}
-		if len(plan.Decisions) == before {
+		if len(plan.Decisions) == before && !isBare(c) { // a link or empty directory that has left the source needs no row
 			scoped := w.scope(p, c)
-			plan.Decisions = append(plan.Decisions, pl.locate(pl.decide(scoped), scoped))
+			if d := pl.locate(pl.decide(scoped), scoped); !pl.isLongDeleted(c, &d) {
+				plan.Decisions = append(plan.Decisions, d)
+			}
 		}
 		seen[c.Key] = true
 	}
@@ -177,6 +183,11 @@ func (w *world) plan(p *Policy) Plan {
 		plan.Notes.Add(IconAdvice)
 	}
 	return plan
+}
+
+// isLongDeleted reports a single file, such as a lock file, that was deleted over a day ago. Its copy stays, and needs no row.
+func (pl *planner) isLongDeleted(c *copies.Content, d *Decision) bool {
+	return d.Verdict == Met && pl.deletedFile(c) && pl.now.Sub(pl.members[heldKey{pl.p.No, c.Key}].missingAt) > day
 }
 
 func (pl *planner) isLost(d *Decision) bool {
@@ -335,6 +346,8 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		d.Verdict, d.Why = Due, o.why
 	case o.why != "":
 		d.Verdict, d.Why = Waiting, o.why
+	case pl.awaitedDrift(c) != "":
+		d.Verdict, d.Why = Waiting, pl.awaitedDrift(c)
 	case pl.missesDisk(c):
 		d.Verdict, d.Why = Waiting, copiesText(d.Copies)+c.Ages()
 	default:

@@ -79,6 +79,11 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 	if daemons, next = s.stale(w); len(daemons) > 0 {
 		next = w.now.Add(firstLook)
 	}
+	rootsDue, err := s.recreateRoots(ctx, w)
+	if err != nil {
+		return next, err
+	}
+	next = batch.Earlier(next, rootsDue)
 	for _, p := range w.policies {
 		if !p.Enabled {
 			continue

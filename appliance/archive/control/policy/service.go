@@ -50,11 +50,14 @@ type Service struct {
 	failedLook map[int64]time.Time
 	lastGlance map[int64]time.Time
 	watches    map[int64]*wake.Watch
+
+	// Of Run's goroutine, by policy: the backups whose root was asked for, and the time before which it is not asked for again.
+	awaitedRoots map[int64]time.Time
 }
 
 // New makes a Service, which becomes the warden of the queue. Run does its work.
 func New(o Options) *Service {
-	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{},
+	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{}, awaitedRoots: map[int64]time.Time{},
 		failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{}}
 	o.Queue.SetWarden(s)
 	return s

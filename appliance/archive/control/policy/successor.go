@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
@@ -142,7 +143,10 @@ func (pl *planner) livesOn(c *copies.Content) string {
 	}
 	for _, claim := range claims {
 		x := pl.occupant(claim.Source.DaemonNo, claim.Source.Path).Copy
-		if x != nil && copies.NoContent(x.Summary) { // such as a link to its new place
+		if x != nil && archive.IsLink(x.Summary) { // perhaps to its new place
+			return archive.LinkProblem(x.Summary.GetContentRootId(), c.Name)
+		}
+		if x != nil && copies.NoContent(x.Summary) {
 			return x.Summary.GetProblem()
 		}
 	}

@@ -228,9 +228,8 @@ func checkSource(f *Facts) *pb.ErrorDetail {
 	if !archive.Identified(f.SourceTree.Header.GetResource().GetIdentity()) {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "", fmt.Sprintf("daemon %s gives the resource no identity", f.Source.Name))
 	}
-	if len(f.SourceTree.Files) == 0 {
-		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "",
-			fmt.Sprintf("%s at daemon %s holds no files that can be copied", quote(f.SourceTree.top()), f.Source.Name), "daemon", f.Source.Name)
+	if d := checkBare(f); d != nil {
+		return d
 	}
 	return checkOutdated(f)
 }
@@ -319,7 +318,7 @@ func checkExisting(f *Facts) *pb.ErrorDetail {
 			}
 		}
 	}
-	if f.delta().Empty() && !f.Requested.Empty() && !f.lacksDirectory() {
+	if f.delta().Empty() && (!f.Requested.Empty() || f.copiesOnlyDirectories()) && !f.lacksDirectory() {
 		next := "adopt it there instead of copying it"
 		if f.EvictAfter {
 			next = "evict the source's copy " + term.ByEviction + "; if no job has verified the target's, adopt it there first"
@@ -361,6 +360,9 @@ func checkOccupant(f *Facts) *pb.ErrorDetail {
 }
 
 func checkRequested(f *Facts) *pb.ErrorDetail {
+	if f.Requested.Empty() && f.copiesOnlyDirectories() {
+		return nil
+	}
 	if f.Requested.Empty() && f.Operation == transfer && f.guarded() {
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "", "all of its files are ignored or cannot be copied", presentKey, "true")
 	}

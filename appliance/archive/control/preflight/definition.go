@@ -81,6 +81,9 @@ func required(f *Facts) []string {
 	if f.live() || f.withFolders() && (f.Operation == evict || !f.ignoredDirectories.Empty()) {
 		both = append(both, archive.CapFolders)
 	}
+	if f.SourceTree.isLink() || f.copiesOnlyDirectories() {
+		both = append(both, archive.CapBare)
+	}
 	if f.outerDirectory != "" {
 		both = append(both, archive.CapAttributes)
 	}

@@ -31,6 +31,9 @@ func (m *build) publish(ctx context.Context) error {
 	for _, f := range m.files {
 		groups[top(f.file.GetPath())] = append(groups[top(f.file.GetPath())], f)
 	}
+	if len(m.manifest.GetFiles()) == 0 { // it has only directories
+		groups[layout.ContentName(m.manifest)] = nil
+	}
 	tops := make([]string, 0, len(groups))
 	for name := range groups {
 		tops = append(tops, name)

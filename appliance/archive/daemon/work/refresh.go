@@ -56,8 +56,8 @@ func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 	switch h := tree.Header; {
 	case h.GetContentRevision() != plan.GetContentRevision() || h.GetShapeRevision() != plan.GetShapeRevision():
 		return nil, staleCopy(h.GetTouchedLast(), "the copy has changed since the preview"+touched(tree))
-	case h.GetMetainfoAvailable() && mirrors(m.job) || tree.Location.RootID != m.toID || tree.Files.Len() > 0 && len(m.files) > 0 &&
-		path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath())) != finalName(m.job, top(m.files[0].file.GetPath())):
+	case h.GetMetainfoAvailable() && mirrors(m.job) || tree.Location.RootID != m.toID || tree.Files.Len() > 0 &&
+		path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath())) != finalName(m.job, layout.ContentName(m.manifest)):
 		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.resource_id must name the content without a torrent that stands at "+
 			"the job's destination", "resource_id", plan.GetResourceId())
 	}

@@ -37,8 +37,8 @@ func addition(job *daemon.Job, m *pb.TransferManifest, metainfo []byte) backend.
 		Category: d.GetCategory(), Labels: d.GetLabels(), ShareLimits: d.GetShareLimits(), Stopped: d.GetStopped()}
 	if metainfo != nil {
 		a.Selected = job.Definition.GetRequested()
-	} else if len(m.GetFiles()) > 0 {
-		a.Name = top(m.GetFiles()[0].GetPath())
+	} else {
+		a.Name = layout.ContentName(m)
 	}
 	return a
 }

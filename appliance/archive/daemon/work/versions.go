@@ -15,14 +15,15 @@ import (
 // logChanges writes the log of a job that has changed a folder. That of a repair has no files: corrupt bytes are no version.
 func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.Tree) error {
 	transfer := job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER
-	if tree.Header.GetTorrent() != nil || tree.Files.Len() == 0 || !transfer && !undoes(job) {
+	name := nameOfTree(tree)
+	if tree.Header.GetTorrent() != nil || name == "" || !transfer && !undoes(job) {
 		return nil
 	}
 	root, _, err := w.contentRoot(job)
 	if err != nil {
 		return err
 	}
-	l := &versions.Log{Job: job.ID.String(), At: w.o.Clock.Now().UTC(), Folder: path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath()))}
+	l := &versions.Log{Job: job.ID.String(), At: w.o.Clock.Now().UTC(), Folder: path.Join(tree.Location.Dir, name)}
 	if created := job.Definition.GetCreatedAt().AsTime(); created.After(l.At) { // a clock that is behind must not make versions look old
 		l.At = created
 	}
@@ -46,6 +47,16 @@ func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.
 		return err
 	}
 	return versions.Write(root, l.Folder, l)
+}
+
+// nameOfTree is "" for a tree without any entry.
+func nameOfTree(tree *backend.Tree) string {
+	for _, list := range []backend.FileList{tree.Files, tree.Others} {
+		if list != nil && list.Len() > 0 {
+			return top(list.Entry(0).GetPath())
+		}
+	}
+	return ""
 }
 
 // discountCorrupt keeps corrupt bytes from passing for a version. A file that got its right bytes back has not changed. Another is

@@ -58,6 +58,9 @@ func Compare(source, copied *Listing, terms Terms, history *History) Difference 
 			c.skip(s)
 		}
 	}
+	if len(source.Files)+len(copied.Files)+c.Busy.Count == 0 && len(source.Directories) > 0 && len(copied.Directories) > 0 {
+		c.Same++ // without files, the directory itself is what the copy holds
+	}
 	c.mirrorDirectories()
 	c.compareDigests()
 	c.Adopted = history.Adopted || c.Conflicts.Count == 0 && (c.Same > 0 || c.Others() == 0)

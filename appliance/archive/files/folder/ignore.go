@@ -24,6 +24,22 @@ var litter, _ = ParseIgnore(litterPatterns)
 // bins are where further systems put deleted files until they remove them for good.
 var bins, _ = ParseIgnore([]string{".recycle/", ".Recycle.Bin/", ".Trash/", "**/.local/share/Trash/", ".stversions/"})
 
+// locks are the names by which editors mark a file as open.
+var locks, _ = ParseIgnore([]string{".~lock.*#", "~$*", ".#*"})
+
+// maxLockBytes is more than such a file has.
+const maxLockBytes = 1024
+
+// IsLock reports an editor's lock file, which is gone when its document is closed.
+func IsLock(name string, size uint64) bool { return size <= maxLockBytes && locks.Ignores(name, false) }
+
+// transient are the names of files that programs create and remove by themselves. Some are worth a copy, such as Cargo.lock.
+var transient, _ = ParseIgnore([]string{"lock", "*.lock", "*.lck", "*.pid", ".*.sw[a-p]", "*.tmp", "*.part", "*.crdownload", "*-wal", "*-shm",
+	"*-journal", ".goutputstream-*"})
+
+// IsTransient reports such a name.
+func IsTransient(name string) bool { return transient.Ignores(name, false) }
+
 // IsDiscarded reports a path in a recycle bin or in other litter, where a file does not count as kept.
 func IsDiscarded(path string, dir bool) bool {
 	return litter.Ignores(path, dir) || bins.Ignores(path, dir)

@@ -36,17 +36,29 @@ func isTorrent(m *pb.TransferManifest) bool {
 	return m.Torrent != nil || id.GetInfohashV1()+id.GetInfohashV2() != ""
 }
 
+func top(name string) string {
+	first, _, _ := strings.Cut(name, "/")
+	return first
+}
+
+// ContentName is the name under which the content of a manifest stands in its directory.
+func ContentName(m *pb.TransferManifest) string {
+	switch {
+	case len(m.GetFiles()) > 0:
+		return top(m.GetFiles()[0].GetPath())
+	case len(m.GetDirectories()) > 0:
+		return top(m.GetDirectories()[0].GetPath())
+	}
+	return ""
+}
+
 // checkInside keeps a manifest to the content of its job. The target links to the files that it names and sets the attributes of
 // its directories, so none may belong to a neighbour at the destination.
 func checkInside(m *pb.TransferManifest, exp Expect) error {
 	if exp.Definition.GetTree() == nil {
 		return nil
 	}
-	top := func(name string) string {
-		first, _, _ := strings.Cut(name, "/")
-		return first
-	}
-	name := top(m.Files[0].Path) // something is requested
+	name := ContentName(m)
 	if want := m.Source.Resource.GetIdentity().GetDisplayName(); torrent.DisplayName(name) != want {
 		return invalid(ManifestFile, "files[0].path: must begin with the name of the job's content, %q", want)
 	}

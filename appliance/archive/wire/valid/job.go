@@ -1,6 +1,8 @@
 package valid
 
 import (
+	"slices"
+
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
@@ -30,7 +32,11 @@ func (c *checker) definition(m *pb.JobDefinition) {
 	} else {
 		c.must(m.RouteId == "", "route_id", "must be empty unless the job is a TRANSFER")
 	}
-	required(c, "requested", m.Requested, (*checker).someIndices)
+	if m.Operation == transfer && m.Tree != nil && slices.Contains(m.RequiredCapabilities, archive.CapBare) {
+		required(c, "requested", m.Requested, (*checker).indices)
+	} else {
+		required(c, "requested", m.Requested, (*checker).someIndices)
+	}
 	c.hash("source_content_revision", m.SourceContentRevision)
 	if m.Operation == transfer {
 		required(c, "baseline", m.Baseline, (*checker).baseline)

@@ -25,7 +25,11 @@ func (c *checker) manifest(m *pb.TransferManifest) {
 	required(c, "target", m.Target, (*checker).endpointIdentity)
 	required(c, "route", m.Route, (*checker).routeIdentity)
 	optional(c, "torrent", m.Torrent, (*checker).torrent)
-	required(c, "requested", m.Requested, (*checker).someIndices)
+	if len(m.Files) == 0 && len(m.Directories) > 0 {
+		required(c, "requested", m.Requested, (*checker).indices)
+	} else {
+		required(c, "requested", m.Requested, (*checker).someIndices)
+	}
 	required(c, "baseline", m.Baseline, (*checker).baseline)
 	optional(c, "delta", m.Delta, (*checker).indices)
 	each(c, "files", m.Files, (*checker).manifestFile)

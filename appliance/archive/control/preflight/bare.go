@@ -1,0 +1,45 @@
+package preflight
+
+import (
+	"fmt"
+	"slices"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+)
+
+// isLink reports a tree that is a symbolic link at the top of its root.
+func (t *Tree) isLink() bool {
+	return t.plain() && len(t.Files) == 1 && t.Files[0].Kind == kindSymlink && t.Files[0].Path == t.top()
+}
+
+// onlyDirectories reports a tree that has nothing else, not even entries that cannot be carried.
+func (t *Tree) onlyDirectories() bool {
+	return t.plain() && len(t.Files) == 0 && len(t.Others) > 0 && !slices.ContainsFunc(t.Others, func(f File) bool { return f.Kind != kindDirectory })
+}
+
+// copiesOnlyDirectories reports a transfer that requests no file, and needs none. Only a restore may bring such a tree to one with
+// files: a source that is empty may have lost its disk.
+func (f *Facts) copiesOnlyDirectories() bool {
+	there := f.standing()
+	return f.SourceTree.onlyDirectories() && f.Operation == transfer && !f.EvictAfter && f.Mend == "" && !f.directories.Empty() &&
+		f.Source.Has(archive.CapBare) && f.Target.Has(archive.CapBare) && (f.AsOf || there == nil || len(there.Files) == 0)
+}
+
+// checkBare refuses what cannot be done with a link or with a tree without files.
+func checkBare(f *Facts) *pb.ErrorDetail {
+	name := quote(f.SourceTree.top())
+	switch {
+	case len(f.SourceTree.Files) == 0 && !f.copiesOnlyDirectories():
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "",
+			fmt.Sprintf("%s at daemon %s holds no files that can be copied", name, f.Source.Name), "daemon", f.Source.Name)
+	case !f.SourceTree.isLink():
+	case f.Operation == evict || f.EvictAfter:
+		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "",
+			fmt.Sprintf("%s at daemon %s is a symbolic link, which is never evicted", name, f.Source.Name), "daemon", f.Source.Name)
+	case !f.Target.Has(archive.CapBare):
+		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade that daemon",
+			fmt.Sprintf("%s is a symbolic link, which daemon %s cannot take", name, f.Target.Name), "daemon", f.Target.Name, "capability", archive.CapBare)
+	}
+	return nil
+}

@@ -1,0 +1,202 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"signalbox/appliance/appliancetest/needs"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/daemon"
+	"signalbox/transport/api/shape"
+)
+
+// restoreDirectory runs the restore of a whole directory to its end.
+func (r *archiveRig) restoreDirectory(request shape.NewRestore) {
+	r.t.Helper()
+	var made shape.Restore
+	var b shape.Batch
+	r.Do("POST", "/archive/restores", request, 202, &made)
+	at := "/batches/" + made.Batch.ID
+	r.Eventually("the preview of the restore", func() bool {
+		r.Do("GET", at, nil, 200, &b)
+		return b.State != "previewing"
+	})
+	r.Do("POST", at+"/start", fields{}, 200, nil)
+	const items = `SELECT count(*) FROM archive_batch_items WHERE batch_no = (SELECT max(batch_no) FROM archive_batches) AND state IN `
+	r.Eventually("the restore", func() bool { return r.Count(items+`('queued', 'running')`) == 0 })
+	if r.Count(items+`('refused', 'failed')`) > 0 {
+		var page shape.Page[fields]
+		r.Do("GET", at+"/items", nil, 200, &page)
+		r.t.Fatalf("the restore has left something out: %v", page.Items)
+	}
+}
+
+// sameEntries is sameTree for two roots, whose own attributes are not copied.
+func sameEntries(t *testing.T, got, want string, flags ...string) {
+	t.Helper()
+	top, err := os.Stat(got)
+	must(t, err)
+	must(t, os.Chmod(want, top.Mode()))
+	must(t, os.Chtimes(want, time.Time{}, top.ModTime()))
+	sameTree(t, got, want, append(flags, "--exclude=/.archive-control")...)
+}
+
+// originalRoot keeps the entries of a root as they are now.
+func originalRoot(t *testing.T, root string) string {
+	kept := filepath.Join(t.TempDir(), "original")
+	rsync(t, "-aH", "--modify-window=-1", "--exclude=/.archive-control", root+"/", kept)
+	return kept
+}
+
+func emptyRoot(t *testing.T, root string) {
+	entries, err := os.ReadDir(root)
+	must(t, err)
+	for _, e := range entries {
+		if e.Name() != ".archive-control" {
+			must(t, os.RemoveAll(filepath.Join(root, e.Name())))
+		}
+	}
+}
+
+func TestLinksAndEmptyDirectoriesAtTheTopComeBack(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.shell(t, `echo a > notes; mkdir -p inbox/new private; chmod 700 private; ln -s notes latest; ln -s /nowhere old`)
+	r.keeps(refreshing)
+	r.plans("inbox met: 2 copies", "latest met: 2 copies", "notes met", "old met: 2 copies", "private met: 2 copies")
+	first, had := shape.At(r.clock.Now()), originalRoot(t, r.from.at(""))
+	sameEntries(t, r.to.at(""), had)
+
+	r.whileStopped(func() {
+		r.from.shell(t, `ln -sfn inbox latest; rm old; echo m > inbox/new/1; chmod 750 private; ln -s me@desk.1 '.#notes'`)
+	})
+	r.plans("inbox met: 2 copies", "latest met: 2 copies", "notes met", "private met: 2 copies")
+	r.Eventually("the deletion to be known", func() bool {
+		return r.Count(`SELECT count(*) FROM archive_policy_content WHERE fate = 'deleted'`) == 1
+	})
+	r.quiet()
+	must(t, os.Remove(r.from.at(".#notes")))
+	last := originalRoot(t, r.from.at(""))
+
+	r.Do("POST", keepPolicy+"/disable", fields{}, 200, nil)
+	for _, day := range []struct {
+		at   shape.Timestamp
+		want string
+	}{{want: last}, {first, had}} {
+		emptyRoot(t, r.from.at(""))
+		r.restoreDirectory(shape.NewRestore{Path: r.from.at(""), AsOf: day.at})
+		sameEntries(t, r.from.at(""), day.want)
+	}
+}
+
+func TestAFileTakesThePlaceOfALink(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.shell(t, `ln -s dotfiles/profile profile`)
+	r.keeps(refreshing)
+	r.plans("profile met: 2 copies")
+	r.whileStopped(func() { r.from.shell(t, `rm profile; echo mine > profile`) })
+	r.plans("profile met: 2 copies")
+	r.has(r.to, "profile", "mine\n")
+	r.quiet()
+}
+
+// lacking gives the connections of a daemon from before a capability.
+type lacking struct {
+	daemon.Dialer
+	capability string
+}
+
+func (d lacking) Dial(ctx context.Context) (daemon.Conn, error) {
+	c, err := d.Dialer.Dial(ctx)
+	return lackingConn{c, d.capability}, err
+}
+
+type lackingConn struct {
+	daemon.Conn
+	capability string
+}
+
+func (c lackingConn) Register(ctx context.Context, e *pb.Envelope) (*pb.Envelope, error) {
+	m := e.GetRegisterRequest()
+	m.Capabilities = slices.DeleteFunc(slices.Clone(m.Capabilities), func(name string) bool { return name == c.capability })
+	return c.Conn.Register(ctx, e)
+}
+
+func TestAnOlderTargetLeavesLinksAndEmptyDirectoriesMet(t *testing.T) {
+	r := startFolderRig(t, false, func(r *folderRig) { r.to.Options.Dialer = lacking{r.to.Options.Dialer, "content.bare"} })
+	r.from.shell(t, `mkdir empty; ln -s empty link`)
+	r.keeps(refreshing)
+	r.plans("empty met: not copied: daemon to is too old", "link met: not copied: daemon to is too old")
+
+	// A server that does not accept the capability is told of a link as before.
+	r.from.Stop()
+	r.from.Options.Dialer = lacking{r.from.Options.Dialer, "content.bare"}
+	r.from.Start()
+	r.plans("empty met: nothing to copy", "link met: not copied: link at the top of root from-content is a symbolic link")
+	r.quiet()
+}
+
+func TestAFolderEvictedWithoutAListOfItsFilesRefills(t *testing.T) {
+	needs.Time(t)
+	var upgraded []daemon.Dialer
+	r := startFolderRig(t, true, func(r *folderRig) {
+		for _, h := range r.holders {
+			upgraded = append(upgraded, h.Options.Dialer)
+			h.Options.Dialer = lacking{h.Options.Dialer, "content.folders"}
+		}
+	})
+	r.between(r.from, r.to)
+	r.from.fill("Camera", 3)
+	r.keeps(func(rule *shape.PolicyRule) {
+		rule.Copies, rule.GiveUp = 1, &shape.PolicyGiveUp{RetentionSeconds: new(int64(3600))}
+	})
+	r.Eventually("the eviction", func() bool { return r.Count(`SELECT count(*) FROM archive_evicted_checks`) == 1 })
+	r.plans("Camera met")
+	upgrade := func() { // from release 0.3.0
+		for i, h := range r.holders {
+			h.Stop()
+			h.Options.Dialer = upgraded[i]
+		}
+		r.restartWith(func() {
+			for _, table := range []string{"archive_evicted_checks", "archive_comparisons", "archive_evicted_files"} {
+				r.Write(`DELETE FROM ` + table + ` WHERE job_no = (SELECT min(job_no) FROM archive_given_up)`)
+			}
+		})
+		for _, h := range r.holders {
+			h.Start()
+			r.online(h.machine)
+		}
+	}
+	upgrade()
+	r.from.put("Camera/new.jpg", "a new picture")
+	r.Eventually("the second eviction", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return len(trash(t, r.from.machine)) == 4
+	})
+	r.plans("Camera met: 1 copy")
+	r.later(2 * time.Hour)
+	r.Eventually("the purges", func() bool { return len(trash(t, r.from.machine)) == 0 })
+
+	upgrade() // with a copy that has grown
+	r.plans("Camera met: 1 copy")
+	must(t, os.Remove(r.to.at("Camera/01.jpg")))
+	r.plans("lacks 1 file (Camera/01.jpg)", "Camera met")
+}
+
+func TestAPolicyWaitsForTheAttributesOfACopyThatIsOffline(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("photos", 2)
+	r.keeps(refreshing)
+	r.plans("photos met")
+	r.rest()
+	r.goesOffline(r.to.machine)
+	r.online(r.from.machine)
+	must(t, os.Chmod(r.from.at("photos/00.jpg"), 0o604))
+	r.plans("photos waiting: the copy at to has other directories, modes, owners, times or hard links (photos/00.jpg), and daemon to is offline")
+	r.to.Start()
+	r.plans("photos met")
+	sameTree(t, r.to.at("photos"), r.from.at("photos"))
+}
