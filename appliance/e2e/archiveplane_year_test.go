@@ -13,41 +13,46 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/sweep"
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/transport/api/shape"
 )
 
-// year lives through the weeks of a policy that keeps two copies. Its model is what each folder held at the end of each week.
+// year lives through the weeks of a policy that keeps two copies of two roots. Its model is what rsync has copied of them at the end of
+// each week. Paths begin with their root.
 type year struct {
 	folderRig
 	rand    *rand.Rand
 	serial  int
-	names   []string // of each folder, now
+	folders []string // now
+	loose   []string // the files, links and empty directories that may be deleted from the top of a root
+	deleted int      // of those
 	weeks   []week
 	crashes int
 }
 
 type week struct {
-	end   shape.Timestamp
-	files []map[string]string // of each folder
+	end   time.Time
+	roots map[string]string // where each is kept as it was
 }
 
-// TestAYearOfPhotos takes its seed from SIGNALBOX_SEED.
+var (
+	yearRoots     = []string{"pics", "docs"}
+	withoutLitter = []string{"--exclude=@eaDir", "--exclude=.DS_Store"}
+)
+
+// TestAYearOfPhotos takes its seed from SIGNALBOX_SEED. Only its long form lasts a year, and restores both roots of each week.
 func TestAYearOfPhotos(t *testing.T) {
 	seed := uint64(1)
 	if text := os.Getenv("SIGNALBOX_SEED"); text != "" {
 		_, err := fmt.Sscan(text, &seed)
 		must(t, err)
 	}
-	y := &year{folderRig: newSharedFolderRig(t), rand: rand.New(rand.NewPCG(seed, 0)), names: []string{"photos", "music", "papers"}}
-	for _, name := range y.names {
-		y.from.fill(name+"/old", 30)
-	}
-	y.to.fill("music/old", 20) // as rsync left it
-	y.keeps(refreshing)
-	y.endWeek()
-	events := []func(){y.ordinaryDay, y.ordinaryDay, y.ordinaryDay, y.renameFolder, y.killDaemon, y.restartServer, y.ransomware}
-	for n := range 52 {
+	y := &year{folderRig: newTwinRootRig(t), rand: rand.New(rand.NewPCG(seed, 0)), folders: []string{"pics/photos", "pics/music", "docs/papers"}}
+	y.begin()
+	events := []func(){y.ordinaryDay, y.dayAtTheTop, y.ordinaryDay, y.commit, y.dayAtTheTop, y.renameFolder, y.killDaemon, y.restartServer, y.ransomware}
+	for n := range sweep.Length(16, 52) {
 		if n < len(events) {
 			events[n]()
 		} else {
@@ -58,66 +63,178 @@ func TestAYearOfPhotos(t *testing.T) {
 	}
 	y.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
 	for n, w := range y.weeks {
-		i := n % len(y.names)
-		into := y.restore(shape.RestoreRequest{Path: y.names[i], AsOf: w.end, Beside: true})
-		if got := listing(t, y.from.at(path.Join(into, y.names[i]))); !maps.Equal(withoutLitter(got), w.files[i]) {
-			t.Errorf("week %d of %s:", n, y.names[i])
-			sameListing(t, withoutLitter(got), w.files[i])
+		for i, root := range yearRoots {
+			if sweep.IsLong() || n%len(yearRoots) == i {
+				t.Logf("restoring week %d of %s", n, root)
+				y.comesBack(root, w)
+			}
 		}
-		must(t, os.RemoveAll(y.from.at(into)))
 	}
 	t.Logf("seed %d: %d weeks restored, %d jobs, %d kills", seed, len(y.weeks), y.Count(`SELECT count(*) FROM archive_jobs`), y.crashes)
 }
 
-func withoutLitter(files map[string]string) map[string]string {
-	maps.DeleteFunc(files, func(name, _ string) bool {
-		return strings.Contains(name, "@eaDir") || strings.HasSuffix(name, ".DS_Store")
-	})
-	return files
+func (y *year) begin() {
+	for _, folder := range y.folders {
+		for i := range 30 {
+			name := fmt.Sprintf("%s/old/%02d.jpg", folder, i)
+			y.put(y.from, name, "the picture "+name)
+			if folder == "pics/music" && i < 20 { // as rsync left it
+				y.put(y.to, name, "the picture "+name)
+			}
+		}
+	}
+	y.from.shell(y.t, `cd ../docs; echo milk > todo.txt; ln -s papers latest; mkdir inbox; git init -q --template= papers/app`)
+	y.commit()
+	y.keeps(refreshing)
+	y.endWeek()
 }
 
-func (y *year) files(folder string) map[string]string {
-	return withoutLitter(listing(y.t, y.from.at(folder)))
+func (y *year) comesBack(root string, w week) {
+	y.restoreDirectory(shape.NewRestore{Path: y.at(root), AsOf: shape.At(w.end), Beside: true})
+	into := y.at(path.Join(root, archive.RestoredDir(w.end)))
+	sameEntries(y.t, into, w.roots[root], withoutLitter...)
+	if root == "docs" {
+		y.from.shell(y.t, fmt.Sprintf("git -C %q fsck --full --strict", path.Join(into, path.Base(y.folders[2]), "app")))
+	}
+	must(y.t, os.RemoveAll(into))
 }
+
+func (y *year) at(name string) string { return y.from.Path(name, "") }
+
+func (y *year) put(h *holder, name, text string) {
+	root, below, _ := strings.Cut(name, "/")
+	h.Put(root, below, []byte(text))
+}
+
+// files leaves out litter and the repository.
+func (y *year) files(folder string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(listing(y.t, y.at(folder)))), func(name string) bool {
+		return strings.HasSuffix(name, ".DS_Store") || strings.HasPrefix(name, "app/")
+	})
+}
+
+func (y *year) anyFolder() string { return y.folders[y.rand.IntN(len(y.folders))] }
 
 func (y *year) anyFile() string {
-	folder := y.names[y.rand.IntN(len(y.names))]
-	names := slices.Sorted(maps.Keys(y.files(folder)))
+	folder := y.anyFolder()
+	names := y.files(folder)
 	return folder + "/" + names[y.rand.IntN(len(names))]
 }
 
 func (y *year) newName() string {
 	y.serial++
-	return fmt.Sprintf("%s/%d/é %d.jpg", y.names[y.rand.IntN(len(y.names))], y.rand.IntN(4), y.serial)
+	return fmt.Sprintf("%s/%d/é %d.jpg", y.anyFolder(), y.rand.IntN(4), y.serial)
 }
 
-func (y *year) edit() {
+func (y *year) rewrite(name string) {
 	y.serial++
-	y.from.put(y.anyFile(), fmt.Sprint("version ", y.serial, strings.Repeat(".", y.serial)))
+	y.put(y.from, name, fmt.Sprint("version ", y.serial, strings.Repeat(".", y.serial)))
+}
+
+func (y *year) edit() { y.rewrite(y.anyFile()) }
+
+func (y *year) chmod(name string, least os.FileMode) {
+	must(y.t, os.Chmod(y.at(name), least|os.FileMode(y.rand.IntN(0o100))))
+}
+
+func (y *year) move(from, to string) {
+	must(y.t, os.MkdirAll(path.Dir(y.at(to)), 0o755))
+	must(y.t, os.Rename(y.at(from), y.at(to)))
 }
 
 func (y *year) ordinaryDay() {
 	changes := []func(){
 		y.edit,
-		func() { y.from.put(y.newName(), fmt.Sprint("picture ", y.serial)) },
-		func() { must(y.t, os.Remove(y.from.at(y.anyFile()))) },
-		func() { y.rename(y.from, y.anyFile(), y.newName()) },
-		func() { y.from.put(path.Dir(y.anyFile())+"/.DS_Store", fmt.Sprint(y.rand.Int())) },
-		func() { y.to.put(y.names[0]+"/@eaDir/thumb.jpg", fmt.Sprint(y.rand.Int())) },
+		func() { y.rewrite(y.newName()) },
+		func() { must(y.t, os.Remove(y.at(y.anyFile()))) },
+		func() { y.move(y.anyFile(), y.newName()) },
+		func() { y.put(y.from, path.Dir(y.anyFile())+"/.DS_Store", fmt.Sprint(y.rand.Int())) },
+		y.thumbnail,
+		func() { y.chmod(y.anyFile(), 0o600) },
+		func() { y.chmod(path.Dir(y.anyFile()), 0o700) },
+		func() { must(y.t, os.Chtimes(y.at(y.anyFile()), time.Time{}, time.Unix(y.rand.Int64N(1e9)+1e9/2, 0))) },
+		y.emptyDirectory,
+		y.hardLink,
 	}
 	y.atOnce(func() {
-		for range 4 {
+		for range 5 {
 			changes[y.rand.IntN(len(changes))]()
 		}
 	})
 }
 
+// thumbnail leaves the time of the folder, which no job would put right before the source changes.
+func (y *year) thumbnail() {
+	folder := y.to.Path(y.folders[0], "")
+	was, err := os.Stat(folder)
+	must(y.t, err)
+	y.put(y.to, y.folders[0]+"/@eaDir/thumb.jpg", fmt.Sprint(y.rand.Int()))
+	must(y.t, os.Chtimes(folder, time.Time{}, was.ModTime()))
+}
+
+// emptyDirectory makes one, or removes it again.
+func (y *year) emptyDirectory() {
+	if name := y.at(y.anyFolder() + "/empty"); os.Remove(name) != nil {
+		must(y.t, os.Mkdir(name, 0o750))
+	}
+}
+
+func (y *year) hardLink() {
+	y.serial++
+	name := y.at(y.anyFile())
+	must(y.t, os.Link(name, fmt.Sprint(path.Dir(name), "/link ", y.serial)))
+}
+
+// dayAtTheTop changes what lies loose in a root, and adds or deletes one such entry.
+func (y *year) dayAtTheTop() {
+	changes := []func(){
+		func() { y.rewrite("docs/todo.txt") },
+		func() { y.chmod("docs/todo.txt", 0o600) },
+		func() { y.chmod("docs/inbox", 0o700) },
+		func() { y.from.shell(y.t, fmt.Sprintf("ln -sfn papers/%d ../docs/latest", y.serial)) },
+	}
+	kinds := []func(string){
+		y.rewrite,
+		func(name string) { must(y.t, os.Symlink("/nowhere", y.at(name))) },
+		func(name string) { must(y.t, os.MkdirAll(y.at(name+"/new"), 0o750)) },
+	}
+	y.serial++
+	y.atOnce(func() {
+		changes[y.rand.IntN(len(changes))]()
+		if len(y.loose) > 0 && y.rand.IntN(len(y.loose)+1) > 0 {
+			must(y.t, os.RemoveAll(y.at(y.loose[0])))
+			y.loose, y.deleted = y.loose[1:], y.deleted+1
+			return
+		}
+		name := fmt.Sprint(yearRoots[y.rand.IntN(len(yearRoots))], "/loose ", y.serial)
+		kinds[y.rand.IntN(len(kinds))](name)
+		y.loose = append(y.loose, name)
+	})
+}
+
+// commit packs the repository now and then, which removes most of its files.
+func (y *year) commit() {
+	y.serial++
+	script := fmt.Sprintf("cd %q; echo %d >> main.c; git add .; git commit -qm more", y.at(y.folders[2]+"/app"), y.serial)
+	if y.rand.IntN(2) == 0 {
+		script += "; git gc -q"
+	}
+	y.atOnce(func() { y.from.shell(y.t, script) })
+}
+
+// renameFolder renames it in the model too, because a folder comes back under its present name.
 func (y *year) renameFolder() {
 	y.serial++
-	i, name := y.rand.IntN(len(y.names)), fmt.Sprint("album ", y.serial)
+	i := y.rand.IntN(len(y.folders))
+	root, old := path.Split(y.folders[i])
+	name := fmt.Sprint("album ", y.serial)
+	for _, w := range y.weeks {
+		kept := w.roots[path.Clean(root)]
+		must(y.t, os.Rename(path.Join(kept, old), path.Join(kept, name)))
+	}
 	y.atOnce(func() {
-		y.rename(y.from, y.names[i], name)
-		y.names[i] = name
+		y.move(y.folders[i], root+name)
+		y.folders[i] = root + name
 		y.edit()
 	})
 }
@@ -155,26 +272,28 @@ func (y *year) restartServer() {
 // ransomware overwrites a folder, which the policy must not follow, and the user restores it.
 func (y *year) ransomware() {
 	y.quiet()
-	had := y.files(y.names[0])
+	folder := y.folders[0]
+	had := original(y.t, y.at(folder))
 	y.atOnce(func() {
-		for name := range had {
-			y.from.put(y.names[0]+"/"+name, "encrypted")
+		for _, name := range y.files(folder) {
+			y.put(y.from, folder+"/"+name, "encrypted")
 		}
 	})
-	y.plans("is held", " met", " met")
-	y.restore(shape.RestoreRequest{Path: y.names[0]})
-	sameListing(y.t, y.files(y.names[0]), had)
+	y.Eventually("the hold", func() bool {
+		var plan shape.PolicyPlan
+		y.Do("POST", keepPolicy+"/dry-run", nil, 200, &plan)
+		return len(plan.Items[0].Held) > 0
+	})
+	y.restore(shape.RestoreRequest{Path: y.at(folder)})
+	sameTree(y.t, y.at(folder), had, withoutLitter...)
 }
 
-// endWeek waits until every folder is met and safe without a command.
+// endWeek waits until everything is met and safe without a command.
 func (y *year) endWeek() {
 	y.t.Helper()
-	var met, safe []string
-	for _, name := range slices.Sorted(slices.Values(y.names)) {
-		met, safe = append(met, name+" met: 2 copies"), append(safe, name+" safe")
-	}
 	y.online(y.nas)
 	y.online(y.vault)
+	last := ""
 	y.Eventually("the copies", func() bool {
 		var plan shape.PolicyPlan
 		y.Do("POST", keepPolicy+"/dry-run", nil, 200, &plan)
@@ -183,18 +302,39 @@ func (y *year) endWeek() {
 				clock.By(10 * time.Second)
 			}
 		}
-		return plan.Counts["met"] == len(plan.Items)
+		if first := plan.Items[0]; first.Why != last {
+			last = first.Why
+			y.t.Logf("week %d: %s %s: %s", len(y.weeks), first.Name, first.Verdict, first.Why)
+		}
+		return plan.Counts["met"] == len(plan.Items) &&
+			y.Count(`SELECT count(DISTINCT resource_id) FROM archive_policy_content WHERE fate = 'deleted'`) == y.deleted
 	})
-	y.plans(met...)
 	if len(y.weeks) > 10 { // scrubs come due
 		y.anHourPasses()
 	}
-	y.shows(safe...)
+	y.Eventually("all to be safe", func() bool {
+		return !slices.ContainsFunc(y.copiesNow(y.from.machine, y.to.machine).Items, func(c shape.Content) bool {
+			return c.Verdict != "safe" && c.Verdict != "kept"
+		})
+	})
 	y.rest()
-	w := week{end: shape.At(y.clock.Now())}
-	for _, name := range y.names {
-		w.files = append(w.files, y.files(name))
-		sameListing(y.t, withoutLitter(listing(y.t, y.to.at(name))), y.files(name))
+	w := week{end: y.clock.Now(), roots: map[string]string{}}
+	for _, root := range yearRoots {
+		w.roots[root] = originalRoot(y.t, y.at(root))
+		// What was deleted from the top of a root stays in its copy.
+		sameEntries(y.t, y.to.Path(root, ""), w.roots[root], slices.Concat(withoutLitter, y.deletedIn(root))...)
 	}
 	y.weeks = append(y.weeks, w)
+}
+
+// deletedIn has rsync pass over the loose entries that only the copy of a root has.
+func (y *year) deletedIn(root string) (flags []string) {
+	entries, err := os.ReadDir(y.to.Path(root, ""))
+	must(y.t, err)
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), "loose ") && !slices.Contains(y.loose, root+"/"+e.Name()) {
+			flags = append(flags, "--exclude=/"+e.Name())
+		}
+	}
+	return flags
 }
