@@ -22,6 +22,7 @@ var mayMatchText = map[string]string{
 	"appliance/appliancetest/":                  "test tools",
 	"transport/chat/chattest/":                  "a test suite",
 	"transport/sim/":                            "test clients check the texts that protocols specify",
+	"appliance/archive/root_problems.go":        "the format of a heartbeat's problem, which both sides take from there",
 	"transport/rsync/explain.go":                "errors of rsync and ssh",
 	"transport/s3/errors.go":                    "errors of S3 stores",
 	"appliance/ops/recovery/litestream/":        "errors of Litestream",

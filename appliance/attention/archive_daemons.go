@@ -212,7 +212,7 @@ func (v survey) rootOutages(ctx context.Context, d *daemonFacts) ([]notify.CaseI
 	if err != nil {
 		return nil, err
 	}
-	d.outages = []notify.CaseID{{Condition: condition.AwayTooLong.Name, Key: d.awayKey()}}
+	d.outages = []notify.CaseID{{Condition: condition.AwayTooLong.Name, Key: d.awayKey()}, {Condition: condition.ContentRoot.Name, Key: d.rootKey("")}}
 	for _, root := range roots {
 		d.outages = append(d.outages, notify.CaseID{Condition: condition.ContentRoot.Name, Key: d.rootKey(root.Entry.GetRootId())})
 	}

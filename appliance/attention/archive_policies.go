@@ -49,9 +49,7 @@ func (v survey) policies(ctx context.Context, f *archiveFacts) error {
 				c := f.heldRefresh(p, x)
 				c.causes = changesBehind(changed, p, x)
 				c.pending = len(c.causes) > 0 // another finder has those, and may run later; this one's advice must not come first
-				if err := v.followRootOutages(ctx, f.daemonByID(p.Rule.Source), &c); err != nil {
-					return err
-				}
+				v.followRootOutages(p, &c)
 				v.addCase(condition.RefreshHeld, c)
 			case x.IsLostWithDisk(): // the end of the alert about the missing disk names it
 				c := f.unmetContent(p, x)
@@ -63,6 +61,9 @@ func (v survey) policies(ctx context.Context, f *archiveFacts) error {
 			case !x.Kind.HasOwnAlert():
 				c := f.unmetContent(p, x)
 				c.causes = append(c.causes, changesBehind(changed, p, x)...)
+				if len(c.causes) == 0 {
+					v.followRootOutages(p, &c)
+				}
 				v.addCase(condition.PolicyUnmet, c)
 			}
 		}
@@ -70,13 +71,13 @@ func (v survey) policies(ctx context.Context, f *archiveFacts) error {
 	return nil
 }
 
-// followRootOutages has the end of the alert about a missing root name a hold that its return has brought.
-func (v survey) followRootOutages(ctx context.Context, source *daemonFacts, c *Concern) (err error) {
-	if slices.ContainsFunc(v.reported(condition.ContentRoot), func(x notify.Subject) bool { return x.ID == source.ID }) {
-		c.catchAllDelay = firstReport + copies.LossSettles
-		c.follows, err = v.rootOutages(ctx, source)
+// followRootOutages has the end of the alert about a missing root name the trouble that its return has brought to a policy.
+func (v survey) followRootOutages(p *policy.Policy, c *Concern) {
+	for _, x := range v.reported(condition.ContentRoot) {
+		if x.ID == p.Rule.Source || slices.ContainsFunc(p.Rule.On, func(place policy.Place) bool { return place.Daemon == x.ID }) {
+			c.follows, c.catchAllDelay = append(c.follows, x.CaseID), firstReport+copies.LossSettles
+		}
 	}
-	return err
 }
 
 func troubleKey(id uuid.UUID, kind policy.TroubleKind) string {

@@ -14,7 +14,7 @@ import (
 )
 
 // twoDirectories backs up two directories of one machine to one destination.
-func twoDirectories(t *testing.T) (r *backupRig, both []*backupEnd, alerts alertRig) {
+func twoDirectories(t *testing.T) (r *backupRig, both []*backupEnd) {
 	r = newBackupRig(t)
 	both = []*backupEnd{r.folder("desk", "/docs"), r.folder("desk", "/pics")}
 	for _, s := range both {
@@ -23,7 +23,7 @@ func twoDirectories(t *testing.T) (r *backupRig, both []*backupEnd, alerts alert
 		r.add(s, true)
 	}
 	r.are(verified, verified)
-	return r, both, r.catchAll()
+	return r, both
 }
 
 func (s *backupEnd) fill(text string) {
@@ -47,7 +47,8 @@ func TestOneDestinationThatTakesNoFilesIsOneAlert(t *testing.T) {
 		"failed": "the transfer of new from desk:/docs to nas:/backup failed: a disk is read-only",
 	} {
 		t.Run(kind, func(t *testing.T) {
-			r, both, alerts := twoDirectories(t)
+			r, both := twoDirectories(t)
+			alerts := r.catchAll()
 			alerts.channel("trouble", "local", "system_trouble")
 			r.to.beforeFiles(func(_ string, op beneath.Op, name string) error {
 				if op == beneath.OpMkdir && strings.HasPrefix(name, "jobs/") {
@@ -77,7 +78,8 @@ func TestOneDestinationThatTakesNoFilesIsOneAlert(t *testing.T) {
 }
 
 func TestHoldsOfOneMachineAreOneIncident(t *testing.T) {
-	r, both, alerts := twoDirectories(t)
+	r, both := twoDirectories(t)
+	alerts := r.catchAll()
 	for i, s := range both {
 		s.fill("encrypted beyond all recognition")
 		r.awaitShortfalls("held", i+1)
@@ -92,15 +94,18 @@ func TestHoldsOfOneMachineAreOneIncident(t *testing.T) {
 }
 
 func TestARootWithoutItsMarkIsNotCalledUnmounted(t *testing.T) {
-	r, both, alerts := twoDirectories(t)
+	r, both := twoDirectories(t)
 	must(t, os.RemoveAll(both[0].Path("content", beneath.ControlDir)))
+	r.awaitMissingRoot()
+	alerts := r.catchAll()
 	const want = "desk:/docs has lost its mark: a program such as ransomware has changed it"
 	r.tells(alerts, want)
 	alerts.got("all", want)
 }
 
 func TestASourceThatStopsOnARunningMachineIsReported(t *testing.T) {
-	r, both, alerts := twoDirectories(t)
+	r, both := twoDirectories(t)
+	alerts := r.catchAll()
 	both[1].Stop()
 	r.goesOffline(both[0].machine)
 	r.passes(15 * time.Second)
@@ -115,7 +120,8 @@ func TestASourceThatStopsOnARunningMachineIsReported(t *testing.T) {
 }
 
 func TestAFolderThatMovesToAnotherDirectoryIsNotCalledDeleted(t *testing.T) {
-	r, both, alerts := twoDirectories(t)
+	r, both := twoDirectories(t)
+	alerts := r.catchAll()
 	both[0].Put("content", "trip/a", []byte("a"))
 	both[0].Put("content", "trip/b", []byte("b"))
 	r.Eventually("the copy", func() bool {
@@ -131,7 +137,8 @@ func TestAFolderThatMovesToAnotherDirectoryIsNotCalledDeleted(t *testing.T) {
 }
 
 func TestAJobThatWaitsForSpaceIsReported(t *testing.T) {
-	r, both, alerts := twoDirectories(t)
+	r, both := twoDirectories(t)
+	alerts := r.catchAll()
 	alerts.channel("trouble", "local", "system_trouble")
 	var isFull atomic.Bool
 	isFull.Store(true)

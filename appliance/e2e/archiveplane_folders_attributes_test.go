@@ -206,16 +206,13 @@ func TestACopyThatCannotFollowIsRefreshedOnce(t *testing.T) {
 type released struct{ daemon.Dialer }
 
 func (d released) Dial(ctx context.Context) (daemon.Conn, error) {
-	c, err := d.Dialer.Dial(ctx)
+	c, err := lacking{d.Dialer, "content.attributes"}.Dial(ctx)
 	return releasedConn{c}, err
 }
 
 type releasedConn struct{ daemon.Conn }
 
 func (c releasedConn) Send(ctx context.Context, e *pb.Envelope, lane daemon.Lane) error {
-	if m := e.GetRegisterRequest(); m != nil {
-		m.Capabilities = slices.DeleteFunc(slices.Clone(m.Capabilities), func(c string) bool { return c == "content.attributes" })
-	}
 	for _, r := range e.GetInventoryChunk().GetResources().GetEntries() {
 		r.AttributesRevision = ""
 	}
