@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"iter"
 	"path"
+	"slices"
+	"syscall"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
@@ -121,6 +124,21 @@ func (s *snapshot) countNotes() (noted, uncarried uint32) {
 		}
 	}
 	return noted, uncarried
+}
+
+// specialNote is for a folder that has nothing but pipes, sockets and devices; "" for any other. No copy can be made of it, and none is missed.
+func (s *snapshot) specialNote() (note string) {
+	special := []uint32{syscall.S_IFIFO, syscall.S_IFSOCK, syscall.S_IFCHR, syscall.S_IFBLK}
+	for f := range s.entries() {
+		switch {
+		case f.kind == archivepb.FileKind_FILE_KIND_DIRECTORY:
+		case !slices.Contains(special, f.stat.UnixMode&syscall.S_IFMT):
+			return ""
+		default:
+			note = "it has only special files, such as " + archive.Clip(shown(f.path), 400)
+		}
+	}
+	return note
 }
 
 // odd implements backend.Tree.Odd.

@@ -1,6 +1,7 @@
 package plain
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -103,7 +104,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	m.NewestMtime = newest.Message()
 	m.NotedCount, m.UncarriedCount = s.countNotes()
 	if sum.known && t.Logical == 0 {
-		m.Problem = s.busyNote()
+		m.Problem = cmp.Or(s.busyNote(), s.specialNote())
 	}
 	sum.shape, sum.odd = s.shape(), s.odd() != nil
 	m.AttributesRevision = s.attributesRevision(sum.shape)

@@ -14,6 +14,12 @@ func AllBusy(s *pb.ResourceSummary) bool {
 	return s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && strings.HasPrefix(s.GetProblem(), folder.NoteBusy)
 }
 
+// onlySpecial reports a folder of nothing but pipes, sockets and devices. One whose files cannot be read has no problem in its summary.
+func onlySpecial(s *pb.ResourceSummary) bool {
+	noFiles := s.GetFileCount() == 0 && s.GetUncarriedCount() > 0
+	return noFiles && s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && s.GetProblem() != "" && !AllBusy(s)
+}
+
 // keepsBusy reports a copy with earlier versions of a folder that has only busy files. Lists show it in the folder's row.
 // Policies do not count it.
 func (r *Relation) keepsBusy() bool {

@@ -196,8 +196,11 @@ func IsSideRestore(s *pb.ResourceSummary) bool {
 	return plain(s.GetResource().GetIdentity()) && (archive.IsRestoredDir(s.GetRelativeDir()) || archive.IsRestoredDir(inventory.NameOf(s)))
 }
 
-// NoContent reports an empty folder, or a link or special file at the top of a root.
+// NoContent reports an empty folder, one of only special files, or a link or special file at the top of a root.
 func NoContent(s *pb.ResourceSummary) bool {
+	if onlySpecial(s) {
+		return true
+	}
 	id := s.GetResource().GetIdentity()
 	if s.GetBackendState() == pb.BackendState_BACKEND_STATE_ERROR {
 		return id.GetTreeFingerprint() == archive.StrayFingerprint(s.GetResource().GetResourceId())
