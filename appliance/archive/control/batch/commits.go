@@ -2,9 +2,11 @@ package batch
 
 import (
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
@@ -15,19 +17,30 @@ type Commit struct {
 	SourceNo, TargetNo int64
 	From               string          // id of the resource at the source
 	Copy               *pb.ResourceRef // at the target
+	EndedAt            time.Time
 }
 
 // Commits finds commits by their content.
 type Commits struct {
 	byName map[string][]*Commit // by each of the identities, and by the resource at the source
 	byJob  map[int64]*Commit
+
+	restored map[folderAt]time.Time
+}
+
+type folderAt struct {
+	daemonNo   int64
+	resourceID string
 }
 
 // NewCommits indexes the list.
 func NewCommits(list []*Commit) Commits {
-	x := Commits{map[string][]*Commit{}, map[int64]*Commit{}}
+	x := Commits{map[string][]*Commit{}, map[int64]*Commit{}, map[folderAt]time.Time{}}
 	for _, c := range list {
 		x.byJob[c.JobNo] = c
+		if at := (folderAt{c.TargetNo, c.Copy.GetResourceId()}); archive.IsAsOf(c.From) && c.EndedAt.After(x.restored[at]) {
+			x.restored[at] = c.EndedAt
+		}
 		for _, name := range append(IdentityNames(c.Copy.GetIdentity()), c.From) {
 			x.byName[name] = append(x.byName[name], c)
 		}
@@ -42,6 +55,11 @@ func IdentityNames(id *pb.ResourceIdentity) []string {
 
 // OfJob is nil for a job that made no copy which is still kept.
 func (x Commits) OfJob(jobNo int64) *Commit { return x.byJob[jobNo] }
+
+// RestoredAt is when a restore last brought files back to a folder; zero if none has since its last eviction.
+func (x Commits) RestoredAt(daemonNo int64, resourceID string) time.Time {
+	return x.restored[folderAt{daemonNo, resourceID}]
+}
 
 // Overwritten reports whether a later job has written another resource to the copy of a job.
 func (x Commits) Overwritten(jobNo int64) bool {

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/term"
 )
 
 // needs is a policy that wants a copy at the daemon of this one; nil when there is none.
@@ -75,6 +76,9 @@ func (pl *planner) spare(c *copies.Content, source *copies.Copy) (obstacle outco
 func (pl *planner) giveUp(c *copies.Content) outcome {
 	source, g := pl.p.source(c), pl.p.Rule.GiveUp
 	if o, held := pl.heldAfterRestore(c); held {
+		return o
+	}
+	if o, stays := pl.staysRestored(source); stays {
 		return o
 	}
 	if pl.clockBehind {
@@ -149,6 +153,21 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	stay := c.IndependentAmong(func(x *copies.Copy) bool { return x.DaemonNo != source.DaemonNo })
 	return outcome{why: fmt.Sprintf("%s; %s will stay", why, copiesText(stay)),
 		step: &Step{Source: pl.machines[source.DaemonNo], Target: pl.machines[keeper.DaemonNo], Request: req}}
+}
+
+// restoredStays is how long a policy leaves a folder at its source after a user has restored files to it.
+const restoredStays = 7 * day
+
+// staysRestored gives a user the time to work with what they have asked for. It ends by itself, since the folder may refill.
+func (pl *planner) staysRestored(source *copies.Copy) (outcome, bool) {
+	at := pl.commits.RestoredAt(source.DaemonNo, source.ResourceID)
+	until := at.Add(restoredStays)
+	if !pl.now.Before(until) || !at.After(pl.p.forgivenAt) {
+		return outcome{}, false
+	}
+	o := waitf("it was restored, so the source stays for a week; " + term.RetryPolicy + " evicts it now")
+	o.retryAt = until
+	return o, true
 }
 
 // keepers are the copies that an eviction may rest on. It reserves one until its purge, so the daemons that the policy names come

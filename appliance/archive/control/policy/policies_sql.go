@@ -17,12 +17,13 @@ func selectPolicies(tx store.Reader) ([]*Policy, error) {
 	return store.All(tx, func(row *store.Row) (*Policy, error) {
 		p, rule, troubles := &Policy{}, "", ""
 		if err := row.Scan(&p.No, &p.ID, &p.Name, &rule, &p.Revision, &p.Enabled, &p.Unmet, &p.UnmetWhy, &p.UnmetSince, &p.CreatedAt,
-			&p.UpdatedAt, &p.CreatedBy, &troubles, &p.InterruptedAt, &p.ReviewIgnore); err != nil {
+			&p.UpdatedAt, &p.CreatedBy, &troubles, &p.InterruptedAt, &p.ReviewIgnore, &p.forgivenAt); err != nil {
 			return nil, err
 		}
 		return p, cmp.Or(store.FromJSON(rule, &p.Rule), store.FromJSON(troubles, &p.troubles))
 	}, `SELECT batch_no, b.id, p.name, p.rule, p.revision, p.enabled, p.unmet, p.unmet_why, p.unmet_since, b.created_at, p.updated_at,
-		b.created_by, p.troubles, p.interrupted_at, p.review_ignore FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
+		b.created_by, p.troubles, p.interrupted_at, p.review_ignore, p.forgiven_at
+		FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
 }
 
 func anyEnabled(tx store.Reader) (found bool, err error) {

@@ -99,7 +99,8 @@ type Policy struct {
 	// ReviewIgnore: it has a pattern that version 0.4.0 may have misread, see IconAdvice.
 	ReviewIgnore bool
 
-	troubles map[TroubleKind]Trouble
+	troubles   map[TroubleKind]Trouble
+	forgivenAt time.Time // of its last retry
 }
 
 // nameRule is made at its first use: it takes 2 MiB.
