@@ -88,13 +88,17 @@ func (s *Service) lastUpdated(ctx context.Context, keepers []*Keeper, at time.Ti
 }
 
 // lastSeen is the latest time at which a keeper had files at its path: now, or just before the last of them was deleted. It is zero
-// if it never had any.
+// if it has neither those nor a directory.
 func (s *Service) lastSeen(ctx context.Context, k *Keeper) (time.Time, error) {
 	now := s.o.Clock.Now()
-	if there, err := s.hasFiles(ctx, k); err != nil || there {
+	files, anything, err := s.contents(ctx, k)
+	if err != nil || files {
 		return now, err
 	}
 	versions, err := s.Versions(ctx, k)
+	if err == nil && len(versions) == 0 && anything { // an empty directory
+		return now, nil
+	}
 	if err != nil || len(versions) == 0 {
 		return time.Time{}, err
 	}
@@ -102,17 +106,20 @@ func (s *Service) lastSeen(ctx context.Context, k *Keeper) (time.Time, error) {
 	return Before(last.GetRetiredAt().AsTime()), nil
 }
 
-func (s *Service) hasFiles(ctx context.Context, k *Keeper) (there bool, err error) {
+// contents reports whether a keeper has files at or below its path, and whether it has any entry there.
+func (s *Service) contents(ctx context.Context, k *Keeper) (files, anything bool, err error) {
 	if _, err := s.askKeeper(ctx, k, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE}); err != nil {
-		return false, err
+		return false, false, err
 	}
 	tree, err := s.o.Inventory.Tree(ctx, k.Daemon.ID, k.ResourceID())
 	if err != nil {
-		return false, err
+		return false, false, err
 	}
 	err = s.o.Inventory.EachFile(ctx, tree, func(e *pb.FileEntry) error {
-		there = there || inventory.IsFile(e) && strings.HasPrefix(e.GetPath()+"/", k.Path+"/")
+		if strings.HasPrefix(e.GetPath()+"/", k.Path+"/") {
+			files, anything = files || inventory.IsFile(e), true
+		}
 		return nil
 	})
-	return there, err
+	return files, anything, err
 }

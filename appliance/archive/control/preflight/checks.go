@@ -373,6 +373,10 @@ func checkRequested(f *Facts) *pb.ErrorDetail {
 		}
 		return failure(f.leftOut[first.Index].code, next, fmt.Sprintf("daemon %s would keep none of the files: %s", f.Target.Name, text), "path", first.Path)
 	}
+	if f.Requested.Empty() && f.AsOf && !f.Choice.everything() && f.choseDirectory() {
+		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "restore the directory above it",
+			"a directory without files comes back alone only into a folder that still has an unchanged file")
+	}
 	if f.Requested.Empty() {
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "choose files that are there", "no file is requested")
 	}

@@ -281,6 +281,9 @@ func (p *collector) requested(f *Facts, o order) (d *pb.ErrorDetail) {
 	}
 	f.Requested, d = choose(f.SourceTree, named, patterns, f.WithTree)
 	if f.AsOf && d.GetDetails()["pattern"] != "" {
+		if f.choseDirectory() { // an empty one, for which resolve finds a file
+			return nil
+		}
 		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "use the name that it had then, or another time",
 			fmt.Sprintf("the copy at daemon %s had no such path at that time", f.Source.Name))
 	}

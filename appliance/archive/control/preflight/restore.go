@@ -24,11 +24,13 @@ func (f *Facts) takeRestoredDirectories() {
 			markAbove(above, s.Path)
 		}
 	}
+	passed := f.carryAlong()
 	var beside []uint32
 	outer := ""
 	for d := range f.SourceTree.directories {
 		switch {
 		case f.Choice.covers(d.Path):
+		case !above[d.Path] && passed[d.Path]:
 		case !above[d.Path]:
 			beside = append(beside, d.Index)
 		case len(d.Path) > len(outer):
@@ -42,6 +44,47 @@ func (f *Facts) takeRestoredDirectories() {
 	if f.Source.Has(archive.CapAttributes) && f.Target.Has(archive.CapAttributes) {
 		f.outerDirectory = outer
 	}
+}
+
+// choseDirectory reports whether the choice has a directory of the source.
+func (f *Facts) choseDirectory() bool {
+	for d := range f.SourceTree.directories {
+		if f.Choice.covers(d.Path) {
+			return true
+		}
+	}
+	return false
+}
+
+// carryAlong serves the restore of empty directories. Daemons take no job without a file, so it requests one that the destination has
+// just as it was, in directories that the job would not change. It returns those directories.
+func (f *Facts) carryAlong() map[string]bool {
+	there := f.standing()
+	if !f.Requested.Empty() || !f.Refresh || there == nil {
+		return nil
+	}
+	at, outer, unchanged := there.byPath(), map[string]bool{}, map[string]bool{}
+	for d := range f.SourceTree.directories {
+		if f.Choice.covers(d.Path) {
+			markAbove(outer, d.Path)
+		}
+		t := at.get(d.Path)
+		unchanged[d.Path] = sameContent(d, t) && !f.attributesDiffer(d, t)
+	}
+	for s := range f.SourceTree.entries {
+		t := at.get(s.Path)
+		fits := s.Kind == kindRegular && sameContent(s, t) && !f.attributesDiffer(s, t) && s.LinkGroup == 0 && t.LinkGroup == 0 && !f.ignores(s)
+		for dir := parentOf(s.Path); fits && dir != ""; dir = parentOf(dir) {
+			fits = outer[dir] || unchanged[dir]
+		}
+		if fits {
+			passed := map[string]bool{}
+			markAbove(passed, s.Path)
+			f.Requested = archive.Indices(s.Index)
+			return passed
+		}
+	}
+	return nil
 }
 
 // isOuter reports a directory that keeps its attributes: whoever restores one old file does not mean to open its directory again.
