@@ -55,6 +55,17 @@ func runArchiveScripts(t *testing.T, dir string, commands map[string]func(*tests
 			ts.Fatalf("unknown verb %s", args[0])
 		}
 	}
+	commands["newserver"] = func(ts *testscript.TestScript, _ bool, _ []string) { // which knows no machine
+		of(ts).Server = appliancetest.Start(ts.Value(servedKey{}).(testing.TB))
+		ts.Setenv("SIGNALBOX_DATA_DIR", of(ts).Config.DataDir)
+	}
+	commands["awaitfile"] = func(ts *testscript.TestScript, _ bool, args []string) { // awaitfile PATTERN FILE
+		want := regexp.MustCompile(args[0])
+		of(ts).Eventually(args[0]+" in "+args[1], func() bool {
+			text, _ := os.ReadFile(ts.MkAbs(args[1])) // it may not exist yet
+			return want.Match(text)
+		})
+	}
 	commands["put"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		of(ts).machines[args[0]].Put(appliancetest.ContentRoot, args[1], []byte(args[2]))
 	}

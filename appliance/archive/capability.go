@@ -42,7 +42,8 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapReflink, CapHardlink, CapPartfileCopy, CapPartfileExplode, CapV2, CapPaddingSynthesis, CapEviction, CapExportMetainfo,
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
-	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath, CapBare}
+	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath,
+	CapBare, CapOrigins, CapTrash}
 
 // CapFolders gates jobs on folders that are in use, renames, folders of more than 200,000 files, and purges that are proven file
 // by file.
@@ -50,6 +51,12 @@ const CapFolders = "content.folders"
 
 // CapVersions gates listing, reading and expiring the old versions that refreshes keep.
 const CapVersions = "content.versions"
+
+// CapOrigins gates recording and listing where a daemon's copies came from.
+const CapOrigins = "content.origins"
+
+// CapTrash gates moving a whole folder to the trash, for a restore as of a time at which it did not exist.
+const CapTrash = "content.trash"
 
 // CapAttributes says that lists show a change of directories, modes, owners, times or hard links, and that versions have those.
 const CapAttributes = "content.attributes"

@@ -80,6 +80,17 @@ func (d Directory) RootID() string { return RootIDOf(d.DaemonName()) }
 // RootIDOf is the RootID for a DaemonName.
 func RootIDOf(daemon string) string { return strings.ToLower(daemon) }
 
+// OwnersPath names a place, which begins with the ID of a root, so that users can type it. In the directory of a backup that is
+// MACHINE:PATH, and elsewhere DAEMON:PLACE.
+func OwnersPath(daemon, rootPath, place string) string {
+	machine, _, _ := strings.Cut(daemon, ".")
+	root, below, _ := strings.Cut(place, "/")
+	if d := (Directory{machine, rootPath}); rootPath != "" && d.DaemonName() == daemon && d.RootID() == root {
+		return machine + ":" + path.Join(rootPath, below)
+	}
+	return daemon + ":" + place
+}
+
 // Overlaps reports whether one of the two is the other or lies below it.
 func (d Directory) Overlaps(other Directory) bool {
 	a, b := d.Path+"/", other.Path+"/"

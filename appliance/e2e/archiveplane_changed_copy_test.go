@@ -85,6 +85,14 @@ func TestTheOnlyCopyIsNotRestoredOnceOverwritten(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(refusal), "name it with --from to") {
 		t.Errorf("the refusal is %v", refusal)
 	}
+
+	r.Do("POST", keepPolicy+"/disable", fields{}, 200, nil)
+	must(t, os.RemoveAll(r.from.at("taxes")))
+	var plan shape.SourceRestore
+	r.Do("POST", keepPolicy+"/restore", fields{}, 200, &plan)
+	if len(plan.Batches) > 0 || !strings.Contains(fmt.Sprint(plan.Partial), "was changed outside Signalbox") {
+		t.Errorf("the policy's restore is %+v", plan)
+	}
 }
 
 func (r folderRig) awaitCompared() {

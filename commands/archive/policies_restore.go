@@ -31,7 +31,8 @@ func newPoliciesRestoreCommand(opts *cli.Options) *cobra.Command {
 			})
 		})
 	cmd.Long = `Copy back what a policy's source has lost, each folder to the root that it came from. The routes back are created. What was
-evicted, or deleted at the source on purpose, is left out; versions restore brings back such a folder.` + confirmLong
+evicted, or deleted at the source on purpose, is left out; versions restore brings back such a folder. A folder that exists again
+gets only the files that it lacks.` + confirmLong
 	cmd.Flags().StringVar(&to, "to", "", "the daemon to restore to (default: the policy's source)")
 	cmd.Flags().StringVar(&root, "root", "", "content root there (default: the one that each folder came from)")
 	_ = cmd.RegisterFlagCompletionFunc("to", completeDaemons(opts))
@@ -80,6 +81,12 @@ func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batch
 			return nil, err
 		}
 	}
+	for _, f := range plan.Incomplete {
+		if key := [2]string{f.From.Name, f.Text}; !tried[key] {
+			tried[key] = true
+			restore.Folders = append(restore.Folders, shape.RestoreFolder{From: shape.UUID(f.From.DaemonID), ResourceID: f.ResourceID, Root: f.Root, AddOnly: true})
+		}
+	}
 	if len(restore.Folders) == 0 {
 		return failures, nil
 	}
@@ -125,7 +132,7 @@ func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batc
 		if err != nil {
 			return err
 		}
-		if len(r.V.Batches)+len(r.V.Unavailable) == 0 {
+		if len(r.V.Batches)+len(r.V.Unavailable)+len(r.V.Incomplete) == 0 {
 			failures = nil
 		}
 		before := len(tried)
@@ -141,7 +148,11 @@ func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batc
 	if len(r.V.Unavailable) > 0 {
 		failures = append(failures, "no daemon that is online has an intact copy of "+strings.Join(r.V.Unavailable, ", "))
 	}
-	failures = append(failures, r.V.Partial...)
+	for _, text := range r.V.Partial {
+		if !slices.ContainsFunc(r.V.Incomplete, func(f shape.IncompleteFolder) bool { return f.Text == text }) {
+			failures = append(failures, text)
+		}
+	}
 	if len(failures)+len(tried) == 0 && len(r.V.Unknown) > 0 {
 		return cli.Exitf(cli.ExitFailed, "nothing was restored, and %s may have lost content: %s", cli.OneLine(r.V.To.Name),
 			cli.OneLine(strings.Join(r.V.Unknown, "; ")))

@@ -141,7 +141,7 @@ you pass --delete. With --beside, the files go into a new directory named restor
 	f := cmd.Flags()
 	f.StringVar(&asOf, "as-of", "", "a date or yesterday, which means its end; a local or ISO 8601 time; or a duration back from now, such as 3d")
 	f.BoolVar(&body.Beside, "beside", false, "restore into a new directory beside the folder")
-	f.BoolVar(&body.Delete, "delete", false, "also move the files in a folder that did not exist at that time to the trash")
+	f.BoolVar(&body.Delete, "delete", false, "also move the files and folders that did not exist at that time to the trash")
 	f.StringVar(&from, "from", "", "the daemon with the copy (default: the one that was updated last by that time)")
 	f.StringVar(&to, "to", "", "the daemon to restore to (default: the source of the copy)")
 	f.StringVar(&body.Root, "root", "", "content root there (default: that of the folder, or the only one)")

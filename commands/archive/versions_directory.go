@@ -73,6 +73,8 @@ func showVersionsOfFolders(ctx context.Context, o *cli.Options, c *cli.Client, i
 		}
 		if it.State != "queued" {
 			note = it.State + ": " + cli.Text(it.Why)
+		} else if it.Operation == shape.TrashOperation {
+			from, note = "", "moves to the trash"
 		}
 		rows = append(rows, []string{it.Name, sizeText(it.Bytes), from, note})
 	}

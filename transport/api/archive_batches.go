@@ -243,7 +243,11 @@ func operationWord(r *job.Request) string {
 }
 
 func showBatchItem(v *batch.ItemView) shape.BatchItem {
-	return shape.BatchItem{Number: v.No, Name: v.Name, ResourceID: optional.Of(v.Request.ResourceID), Operation: operationWord(&v.Request),
+	operation := operationWord(&v.Request)
+	if v.Agreed.Removal {
+		operation = shape.TrashOperation
+	}
+	return shape.BatchItem{Number: v.No, Name: v.Name, ResourceID: optional.Of(v.Request.ResourceID), Operation: operation,
 		Source: showMachine(v.Source), Target: showMachine(v.Target), State: string(v.State), Why: optional.Of(v.Why), Reason: optional.Of(v.Request.Origin.Reason),
 		Bytes: v.Bytes, Warnings: texts(v.Agreed.Warnings), JobID: idOrNull(v.Job), RetryAt: instant(v.RetryAt), EndedAt: instant(v.EndedAt)}
 }

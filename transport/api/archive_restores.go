@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
+	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
@@ -55,7 +57,7 @@ func (a *API) restoreChosen(c *call, in shape.NewRestore) (out shape.Restore, er
 	}
 	var chosen []copies.ChosenFolder
 	for _, f := range in.Folders {
-		chosen = append(chosen, copies.ChosenFolder{From: f.From.ID(), ResourceID: f.ResourceID, Root: f.Root})
+		chosen = append(chosen, copies.ChosenFolder{From: f.From.ID(), ResourceID: f.ResourceID, Root: f.Root, AddOnly: f.AddOnly})
 	}
 	r, err := a.Archive.Copies.PlanChosen(c.Context(), in.To.ID(), chosen)
 	if err != nil {
@@ -79,7 +81,7 @@ func (a *API) planRestore(c *call, in shape.RestoreRequest) (r *copies.Restorati
 		}
 	}
 	r, err = a.Archive.Copies.PlanRestore(c.Context(), copies.RestoreWish{Path: in.Path, From: in.From.ID(), To: in.To.ID(), Root: in.Root, At: at,
-		Beside: in.Beside})
+		Beside: in.Beside, Delete: in.Delete})
 	return r, at, err
 }
 
@@ -93,10 +95,14 @@ func restoreJob(f copies.FolderRestore, to *copies.Machine, in shape.RestoreRequ
 	if in.Beside {
 		d.RelativeDir = path.Join(d.RelativeDir, archive.RestoredDir(f.At))
 	}
+	policies := &pb.JobPolicies{KeepFreeBytes: archive.RestoreKeepFreeBytes}
+	if f.AddOnly {
+		policies.ConflictPolicy = pb.ConflictPolicy_CONFLICT_POLICY_ADOPT_IDENTICAL
+	}
 	reason := archive.Clip("it restores "+f.From.Path, 400) + " as of " + f.At.UTC().Format(time.RFC3339)
 	return job.Request{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Source: f.From.Daemon.ID, Target: to.ID, Destination: d,
-		ResourceID: archive.AsOf(f.From.ResourceID(), f.At), Refresh: !in.Beside, KeepOthers: !in.Delete, LeaveOut: true, Ignore: f.From.Ignore,
-		Policies: &pb.JobPolicies{KeepFreeBytes: archive.RestoreKeepFreeBytes}, Origin: job.Origin{Reason: reason}}
+		ResourceID: archive.AsOf(f.From.ResourceID(), f.At), Refresh: !in.Beside && !f.AddOnly, AddOnly: f.AddOnly, KeepOthers: !in.Delete, LeaveOut: true,
+		Ignore: f.From.Ignore, Policies: policies, Origin: job.Origin{Reason: reason}}
 }
 
 func (a *API) previewFolder(c *call, r *copies.Restoration, in shape.RestoreRequest) (out shape.RestorePreview, err error) {
@@ -139,12 +145,40 @@ func (a *API) previewDirectory(c *call, r *copies.Restoration, in shape.RestoreR
 		restore.Parts = append(restore.Parts, batch.Part{Name: path.Join(f.Root, req.Destination.GetRelativeDir(), f.From.Path),
 			Bytes: f.From.Summary.GetLogicalBytes(), Request: req})
 	}
+	if err := a.addRemovals(c, &restore, r); err != nil {
+		return out, err
+	}
 	id, err := a.Archive.Batches.PreviewRestore(a.auditedBatch(c, "preview", map[string]any{"operation": "restore"}), r.To.ID, restore, c.who.ID)
 	if err != nil {
 		return out, err
 	}
 	b, err := a.readBatch(c, id.String())
 	return shape.Restore{Batch: &b}, err
+}
+
+// addRemovals spares the folders that no backup would have had, whenever they existed.
+func (a *API) addRemovals(c *call, restore *batch.Restore, r *copies.Restoration) error {
+	if len(r.Others) == 0 {
+		return nil
+	}
+	policies, err := a.Archive.Policies.All(c.Context())
+	if err != nil {
+		return err
+	}
+	var spared []string
+	for _, f := range r.Others {
+		selects := func(p *policy.Policy) bool { return p.Rule.Source == r.To.ID && p.Rule.Selection.Fits(f.Summary) }
+		if f.HasCopy || slices.ContainsFunc(policies, selects) {
+			restore.Removals = append(restore.Removals, batch.Removal{Name: copies.FolderPath(f.Summary), Bytes: f.Summary.GetLogicalBytes(),
+				ResourceID: f.Summary.GetResource().GetResourceId()})
+		} else {
+			spared = append(spared, f.Label)
+		}
+	}
+	if len(spared) > 0 {
+		restore.Warnings = append(restore.Warnings, "not removed, because no policy selects them: "+copies.NamesOf(spared))
+	}
+	return nil
 }
 
 // wildcards leaves backslashes alone, which in a path of a tree begin the escapes that patterns know too.
@@ -174,7 +208,10 @@ func (a *API) planSourceRestore(c *call, in shape.SourceRestoreRequest) (out sha
 		return out, err
 	}
 	out = shape.SourceRestore{To: *showMachine(r.Target), Unavailable: texts(r.Unavailable), Partial: texts(r.Partial), Unknown: texts(r.Unknown),
-		Batches: []shape.Shipment{}}
+		Batches: []shape.Shipment{}, Incomplete: []shape.IncompleteFolder{}}
+	for _, f := range r.Incomplete {
+		out.Incomplete = append(out.Incomplete, shape.IncompleteFolder{From: *showMachine(f.From), ResourceID: f.ResourceID, Root: f.Root, Text: f.Text})
+	}
 	for _, s := range r.From {
 		_, links, err := a.awaitRoute(c, s.Daemon, r.Target)
 		if err != nil {

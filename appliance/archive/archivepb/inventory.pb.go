@@ -2012,7 +2012,11 @@ type InventoryQuery struct {
 	Path string `protobuf:"bytes,60,opt,name=path,proto3" json:"path,omitempty"`
 	// For STORAGE only: a content root that the client is to create in its destination, unless it has one of that ID. A later answer
 	// lists it. Only for a client that announces content.destination.
-	CreateRoot    *RootRequest `protobuf:"bytes,70,opt,name=create_root,json=createRoot,proto3" json:"create_root,omitempty"`
+	CreateRoot *RootRequest `protobuf:"bytes,70,opt,name=create_root,json=createRoot,proto3" json:"create_root,omitempty"`
+	// For ORIGINS only: what the client is to record. The answer then has no entries.
+	Record *OriginList `protobuf:"bytes,80,opt,name=record,proto3" json:"record,omitempty"`
+	// For STORAGE only: a folder that the client is to move to its trash first.
+	Trash         *TrashRequest `protobuf:"bytes,81,opt,name=trash,proto3" json:"trash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2127,6 +2131,20 @@ func (x *InventoryQuery) GetPath() string {
 func (x *InventoryQuery) GetCreateRoot() *RootRequest {
 	if x != nil {
 		return x.CreateRoot
+	}
+	return nil
+}
+
+func (x *InventoryQuery) GetRecord() *OriginList {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *InventoryQuery) GetTrash() *TrashRequest {
+	if x != nil {
+		return x.Trash
 	}
 	return nil
 }
@@ -2314,6 +2332,7 @@ type InventoryChunk struct {
 	//	*InventoryChunk_Routes
 	//	*InventoryChunk_Storage
 	//	*InventoryChunk_Versions
+	//	*InventoryChunk_Origins
 	Content       isInventoryChunk_Content `protobuf_oneof:"content"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2487,6 +2506,15 @@ func (x *InventoryChunk) GetVersions() *VersionList {
 	return nil
 }
 
+func (x *InventoryChunk) GetOrigins() *OriginList {
+	if x != nil {
+		if x, ok := x.Content.(*InventoryChunk_Origins); ok {
+			return x.Origins
+		}
+	}
+	return nil
+}
+
 type isInventoryChunk_Content interface {
 	isInventoryChunk_Content()
 }
@@ -2521,6 +2549,11 @@ type InventoryChunk_Versions struct {
 	Versions *VersionList `protobuf:"bytes,21,opt,name=versions,proto3,oneof"`
 }
 
+type InventoryChunk_Origins struct {
+	// For ORIGINS.
+	Origins *OriginList `protobuf:"bytes,22,opt,name=origins,proto3,oneof"`
+}
+
 func (*InventoryChunk_Resources) isInventoryChunk_Content() {}
 
 func (*InventoryChunk_ContentTree) isInventoryChunk_Content() {}
@@ -2532,6 +2565,8 @@ func (*InventoryChunk_Routes) isInventoryChunk_Content() {}
 func (*InventoryChunk_Storage) isInventoryChunk_Content() {}
 
 func (*InventoryChunk_Versions) isInventoryChunk_Content() {}
+
+func (*InventoryChunk_Origins) isInventoryChunk_Content() {}
 
 // Unhashed is content without a torrent that has no identity yet, because the client has still to read it.
 type Unhashed struct {
@@ -2922,7 +2957,7 @@ var File_archive_control_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8c\a\n" +
+	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a archive_control/v1/origins.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8c\a\n" +
 	"\tFileEntry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
@@ -3120,7 +3155,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"fixedGroup\x12\x1f\n" +
 	"\vkeeps_modes\x18\a \x01(\bR\n" +
 	"keepsModes\x12)\n" +
-	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xc6\x04\n" +
+	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xb6\x05\n" +
 	"\x0eInventoryQuery\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x128\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\".archive_control.v1.InventoryScopeR\x05scope\x12>\n" +
@@ -3137,7 +3172,9 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"footprints\x12\x12\n" +
 	"\x04path\x18< \x01(\tR\x04path\x12@\n" +
 	"\vcreate_root\x18F \x01(\v2\x1f.archive_control.v1.RootRequestR\n" +
-	"createRootJ\x06\b\x84\a\x10\xe8\a\"f\n" +
+	"createRoot\x126\n" +
+	"\x06record\x18P \x01(\v2\x1e.archive_control.v1.OriginListR\x06record\x126\n" +
+	"\x05trash\x18Q \x01(\v2 .archive_control.v1.TrashRequestR\x05trashJ\x06\b\x84\a\x10\xe8\a\"f\n" +
 	"\vRootRequest\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x1c\n" +
@@ -3149,7 +3186,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"categories\x128\n" +
 	"\x06states\x18\x03 \x03(\x0e2 .archive_control.v1.BackendStateR\x06states\x12(\n" +
 	"\x10content_root_ids\x18\x04 \x03(\tR\x0econtentRootIds\x12@\n" +
-	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\xcd\x06\n" +
+	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\x89\a\n" +
 	"\x0eInventoryChunk\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x12\x1d\n" +
 	"\n" +
@@ -3172,7 +3209,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x04jobs\x18\x12 \x01(\v2!.archive_control.v1.JobCursorListH\x00R\x04jobs\x12?\n" +
 	"\x06routes\x18\x13 \x01(\v2%.archive_control.v1.RouteSnapshotListH\x00R\x06routes\x12;\n" +
 	"\astorage\x18\x14 \x01(\v2\x1f.archive_control.v1.StorageListH\x00R\astorage\x12=\n" +
-	"\bversions\x18\x15 \x01(\v2\x1f.archive_control.v1.VersionListH\x00R\bversionsB\t\n" +
+	"\bversions\x18\x15 \x01(\v2\x1f.archive_control.v1.VersionListH\x00R\bversions\x12:\n" +
+	"\aorigins\x18\x16 \x01(\v2\x1e.archive_control.v1.OriginListH\x00R\aoriginsB\t\n" +
 	"\acontentJ\x06\b\x84\a\x10\xe8\a\"l\n" +
 	"\bUnhashed\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12B\n" +
@@ -3263,10 +3301,12 @@ var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*ErrorDetail)(nil),           // 39: archive_control.v1.ErrorDetail
 	(InventoryScope)(0),           // 40: archive_control.v1.InventoryScope
 	(InventoryPurpose)(0),         // 41: archive_control.v1.InventoryPurpose
-	(*ResourceIdentity)(nil),      // 42: archive_control.v1.ResourceIdentity
-	(*VersionList)(nil),           // 43: archive_control.v1.VersionList
-	(*JobCursor)(nil),             // 44: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 45: archive_control.v1.RouteSnapshot
+	(*OriginList)(nil),            // 42: archive_control.v1.OriginList
+	(*TrashRequest)(nil),          // 43: archive_control.v1.TrashRequest
+	(*ResourceIdentity)(nil),      // 44: archive_control.v1.ResourceIdentity
+	(*VersionList)(nil),           // 45: archive_control.v1.VersionList
+	(*JobCursor)(nil),             // 46: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 47: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
 	27, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
@@ -3306,29 +3346,32 @@ var file_archive_control_v1_inventory_proto_depIdxs = []int32{
 	18, // 34: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
 	10, // 35: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
 	17, // 36: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
-	32, // 37: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	42, // 38: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	39, // 39: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	20, // 40: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	11, // 41: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
-	22, // 42: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	23, // 43: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	24, // 44: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	25, // 45: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	26, // 46: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	43, // 47: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
-	21, // 48: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	9,  // 49: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	3,  // 50: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	2,  // 51: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	44, // 52: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	45, // 53: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	14, // 54: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	42, // 37: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
+	43, // 38: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
+	32, // 39: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	44, // 40: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	39, // 41: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	20, // 42: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	11, // 43: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	22, // 44: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	23, // 45: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	24, // 46: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	25, // 47: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	26, // 48: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	45, // 49: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
+	42, // 50: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
+	21, // 51: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	9,  // 52: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	3,  // 53: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	2,  // 54: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	46, // 55: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	47, // 56: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	14, // 57: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -3339,6 +3382,7 @@ func file_archive_control_v1_inventory_proto_init() {
 	file_archive_control_v1_common_proto_init()
 	file_archive_control_v1_errors_proto_init()
 	file_archive_control_v1_job_proto_init()
+	file_archive_control_v1_origins_proto_init()
 	file_archive_control_v1_route_proto_init()
 	file_archive_control_v1_versions_proto_init()
 	file_archive_control_v1_inventory_proto_msgTypes[17].OneofWrappers = []any{
@@ -3348,6 +3392,7 @@ func file_archive_control_v1_inventory_proto_init() {
 		(*InventoryChunk_Routes)(nil),
 		(*InventoryChunk_Storage)(nil),
 		(*InventoryChunk_Versions)(nil),
+		(*InventoryChunk_Origins)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -234,6 +234,61 @@ func (x *ExpireVersions) GetDeletedBefore() *timestamppb.Timestamp {
 	return nil
 }
 
+// TrashRequest moves a whole folder to the trash, where it stays like the old versions of a refresh. Only with content.trash.
+type TrashRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The folder; required.
+	ResourceId string `protobuf:"bytes,1,opt,name=resource_id,json=resourceId,proto3" json:"resource_id,omitempty"`
+	// UUID that names the trash in the place of a job's.
+	TrashId       string `protobuf:"bytes,2,opt,name=trash_id,json=trashId,proto3" json:"trash_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrashRequest) Reset() {
+	*x = TrashRequest{}
+	mi := &file_archive_control_v1_versions_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrashRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrashRequest) ProtoMessage() {}
+
+func (x *TrashRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_versions_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrashRequest.ProtoReflect.Descriptor instead.
+func (*TrashRequest) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_versions_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *TrashRequest) GetResourceId() string {
+	if x != nil {
+		return x.ResourceId
+	}
+	return ""
+}
+
+func (x *TrashRequest) GetTrashId() string {
+	if x != nil {
+		return x.TrashId
+	}
+	return ""
+}
+
 var File_archive_control_v1_versions_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_versions_proto_rawDesc = "" +
@@ -254,7 +309,11 @@ const file_archive_control_v1_versions_proto_rawDesc = "" +
 	"resourceId\x12)\n" +
 	"\x10tree_fingerprint\x18\x02 \x01(\tR\x0ftreeFingerprint\x12C\n" +
 	"\x0freplaced_before\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x0ereplacedBefore\x12A\n" +
-	"\x0edeleted_before\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\rdeletedBeforeJ\x06\b\x84\a\x10\xe8\aB1Z/signalbox/appliance/archive/archivepb;archivepbb\x06proto3"
+	"\x0edeleted_before\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\rdeletedBeforeJ\x06\b\x84\a\x10\xe8\a\"R\n" +
+	"\fTrashRequest\x12\x1f\n" +
+	"\vresource_id\x18\x01 \x01(\tR\n" +
+	"resourceId\x12\x19\n" +
+	"\btrash_id\x18\x02 \x01(\tR\atrashIdJ\x06\b\x84\a\x10\xe8\aB1Z/signalbox/appliance/archive/archivepb;archivepbb\x06proto3"
 
 var (
 	file_archive_control_v1_versions_proto_rawDescOnce sync.Once
@@ -268,19 +327,20 @@ func file_archive_control_v1_versions_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_versions_proto_rawDescData
 }
 
-var file_archive_control_v1_versions_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_archive_control_v1_versions_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_archive_control_v1_versions_proto_goTypes = []any{
 	(*VersionList)(nil),           // 0: archive_control.v1.VersionList
 	(*FileVersion)(nil),           // 1: archive_control.v1.FileVersion
 	(*ExpireVersions)(nil),        // 2: archive_control.v1.ExpireVersions
-	(*timestamppb.Timestamp)(nil), // 3: google.protobuf.Timestamp
+	(*TrashRequest)(nil),          // 3: archive_control.v1.TrashRequest
+	(*timestamppb.Timestamp)(nil), // 4: google.protobuf.Timestamp
 }
 var file_archive_control_v1_versions_proto_depIdxs = []int32{
 	1, // 0: archive_control.v1.VersionList.entries:type_name -> archive_control.v1.FileVersion
-	3, // 1: archive_control.v1.FileVersion.retired_at:type_name -> google.protobuf.Timestamp
-	3, // 2: archive_control.v1.FileVersion.mtime:type_name -> google.protobuf.Timestamp
-	3, // 3: archive_control.v1.ExpireVersions.replaced_before:type_name -> google.protobuf.Timestamp
-	3, // 4: archive_control.v1.ExpireVersions.deleted_before:type_name -> google.protobuf.Timestamp
+	4, // 1: archive_control.v1.FileVersion.retired_at:type_name -> google.protobuf.Timestamp
+	4, // 2: archive_control.v1.FileVersion.mtime:type_name -> google.protobuf.Timestamp
+	4, // 3: archive_control.v1.ExpireVersions.replaced_before:type_name -> google.protobuf.Timestamp
+	4, // 4: archive_control.v1.ExpireVersions.deleted_before:type_name -> google.protobuf.Timestamp
 	5, // [5:5] is the sub-list for method output_type
 	5, // [5:5] is the sub-list for method input_type
 	5, // [5:5] is the sub-list for extension type_name
@@ -299,7 +359,7 @@ func file_archive_control_v1_versions_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_versions_proto_rawDesc), len(file_archive_control_v1_versions_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -52,4 +52,9 @@ type Versioner interface {
 	Versions(ctx context.Context, resourceID, path string) ([]*archivepb.FileVersion, error)
 	// ExpireVersions removes old versions if the folder has the fingerprint. It is the only call of a backend that deletes anything.
 	ExpireVersions(ctx context.Context, resourceID, fingerprint string, replacedBefore, deletedBefore time.Time) (files int, bytes int64, err error)
+	// TrashFolder makes a whole folder an old version, in the trash of an ID. One that is gone is no error.
+	TrashFolder(ctx context.Context, resourceID, trashID string) error
+	// Origins lists what RecordOrigins has stored, in all roots.
+	Origins() ([]*archivepb.FolderOrigin, error)
+	RecordOrigins(news []*archivepb.FolderOrigin) error
 }

@@ -163,6 +163,8 @@ func (t *stream) fill(c *pb.InventoryChunk) {
 		c.Content = &pb.InventoryChunk_Routes{Routes: &pb.RouteSnapshotList{Entries: entries[*pb.RouteSnapshot](t.waiting)}}
 	case pb.InventoryScope_INVENTORY_SCOPE_VERSIONS:
 		c.Content = &pb.InventoryChunk_Versions{Versions: &pb.VersionList{Entries: entries[*pb.FileVersion](t.waiting)}}
+	case pb.InventoryScope_INVENTORY_SCOPE_ORIGINS:
+		c.Content = &pb.InventoryChunk_Origins{Origins: &pb.OriginList{Entries: entries[*pb.FolderOrigin](t.waiting)}}
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
 		c.Content = &pb.InventoryChunk_Storage{Storage: &pb.StorageList{Entries: entries[*pb.StorageEntry](t.waiting)}}
 	}

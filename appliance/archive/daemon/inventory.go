@@ -236,7 +236,12 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 		return t.tree(ctx, at)
 	case pb.InventoryScope_INVENTORY_SCOPE_VERSIONS:
 		return d.versions(ctx, t.query)
+	case pb.InventoryScope_INVENTORY_SCOPE_ORIGINS:
+		return d.origins(t.query)
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
+		if err := d.trashFolder(ctx, t.query.GetTrash()); err != nil {
+			return listing{}, err
+		}
 		if err := d.createRoot(t.query.GetCreateRoot()); err != nil {
 			return listing{}, err
 		}

@@ -28,6 +28,47 @@ func (d *Daemon) versions(ctx context.Context, q *pb.InventoryQuery) (listing, e
 	return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
 }
 
+// origins records or lists where the copies came from.
+func (d *Daemon) origins(q *pb.InventoryQuery) (listing, error) {
+	keeper, ok := d.o.Inventory.(backend.Versioner)
+	if !ok {
+		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "a daemon with a torrent client keeps no origins")
+	}
+	if q.GetRecord() != nil {
+		return listing{}, keeper.RecordOrigins(q.GetRecord().GetEntries())
+	}
+	list, err := keeper.Origins()
+	return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
+}
+
+// trashFolder does what a query for the storage may ask for first.
+func (d *Daemon) trashFolder(ctx context.Context, q *pb.TrashRequest) error {
+	if q == nil {
+		return nil
+	}
+	keeper, ok := d.o.Inventory.(backend.Versioner)
+	if !ok {
+		return refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "a daemon with a torrent client keeps no versions")
+	}
+	var busy bool
+	err := d.o.Store.View(ctx, func(tx store.Reader) error {
+		jobs, err := activeJobs(tx)
+		for _, j := range jobs {
+			used := []string{j.Definition.GetTree().GetRefresh().GetResourceId(), j.Definition.GetEviction().GetTargetCommit().GetResource().GetResourceId(),
+				j.Definition.GetSource().GetResourceId()}
+			busy = busy || slices.Contains(used, q.GetResourceId())
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if busy {
+		return refuse(pb.ErrorCode_ERROR_CODE_BUSY, "a job is working on it")
+	}
+	return keeper.TrashFolder(ctx, q.GetResourceId(), q.GetTrashId())
+}
+
 // expireVersions starts on an accepted ExpireVersions. Nothing of it is stored: the server sends it again the next day.
 func (d *Daemon) expireVersions(c *pb.Command) {
 	keeper, ok := d.o.Inventory.(backend.Versioner)

@@ -48,6 +48,9 @@ type BatchItem struct {
 	EndedAt    *Time    `json:"ended_at"`
 }
 
+// TrashOperation is that of an item by which a restore moves a whole folder to the trash.
+const TrashOperation = "trash"
+
 // QueueMachine is a daemon with its limit.
 type QueueMachine struct {
 	JobPeer

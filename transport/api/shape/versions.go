@@ -59,7 +59,7 @@ type NewRestore struct {
 	To      UUID            `json:"to,omitzero" doc:"Default: the source of the copy"`
 	Root    string          `json:"root,omitzero" check:"max=128" doc:"The content root there; default: that of each folder, or the only one"`
 	Beside  bool            `json:"beside,omitzero" doc:"Restore into a new directory beside the folders"`
-	Delete  bool            `json:"delete,omitzero" doc:"In place: also move the files in each folder that did not exist then to the trash"`
+	Delete  bool            `json:"delete,omitzero" doc:"In place: also move the files and folders that did not exist then to the trash"`
 	Folders []RestoreFolder `json:"folders,omitzero" check:"max=10000" doc:"In place of path: whole folders in their latest state, as a policy's restore names them"`
 }
 
@@ -68,6 +68,15 @@ type RestoreFolder struct {
 	From       UUID   `json:"from" check:"required"`
 	ResourceID string `json:"resource_id" check:"required,max=160"`
 	Root       string `json:"root,omitzero" check:"max=128" doc:"The content root to restore it to; default: the only one"`
+	AddOnly    bool   `json:"add_only,omitzero" doc:"Add the files that the folder lacks there, and replace none"`
+}
+
+// IncompleteFolder is one that a restore of its missing files completes.
+type IncompleteFolder struct {
+	From       JobPeer `json:"from"`
+	ResourceID string  `json:"resource_id"`
+	Root       string  `json:"root"`
+	Text       string  `json:"text" doc:"Its sentence in partial"`
 }
 
 // Restore is a restore that waits for its confirmation. It has one of the two fields.
@@ -88,6 +97,8 @@ type SourceRestore struct {
 	Unavailable []string   `json:"unavailable" doc:"Content of which no daemon that is online has an intact copy"`
 	Partial     []string   `json:"partial" doc:"Sentences that name what the batches do not bring back, such as the lost files of a folder that exists again"`
 	Unknown     []string   `json:"unknown" doc:"Sentences that say why the source may have lost more than the server knows of"`
+
+	Incomplete []IncompleteFolder `json:"incomplete" doc:"Those of partial that POST /archive/restores takes, with add_only"`
 }
 
 // Shipment is the selection of a transfer batch.

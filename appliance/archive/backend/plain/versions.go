@@ -3,6 +3,7 @@ package plain
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"path"
 	"slices"
 	"time"
@@ -45,6 +46,66 @@ func (b *Backend) Versions(ctx context.Context, id, treePath string) (list []*ar
 			Deleted: v.Kind == versions.Deleted, Bytes: uint64(st.Size), Mtime: timestamppb.New(st.Mtime())})
 	}
 	return list, context.Cause(ctx)
+}
+
+// TrashFolder implements backend.Versioner.
+func (b *Backend) TrashFolder(ctx context.Context, id, trashID string) error {
+	r, err := b.find(ctx, id, true)
+	if backend.CodeOf(err) == archivepb.ErrorCode_ERROR_CODE_NOT_FOUND {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if r.torrent != nil || r.problem != nil || !r.asOf.IsZero() {
+		return backend.Fail("INVALID_ARGUMENT", "%s is no folder", shown(r.name))
+	}
+	s, err := b.snapshot(ctx, r)
+	if err != nil {
+		return err
+	}
+	for _, f := range s.files {
+		if s.root.InUse(join(r.dir, f.path)) {
+			return backend.Fail("UNSAFE_STATE", "%s is in use; close its program", shown(f.path))
+		}
+	}
+	return versions.Trash(s.root, r.top(), trashID)
+}
+
+// Origins implements backend.Versioner.
+func (b *Backend) Origins() (all []*archivepb.FolderOrigin, err error) {
+	if err := b.verifyRoots(); err != nil {
+		return nil, err
+	}
+	for _, r := range b.o.Roots {
+		list, err := versions.Origins(r.Dir)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range list {
+			o.RootId = r.ID
+		}
+		all = append(all, list...)
+	}
+	return all, nil
+}
+
+// RecordOrigins implements backend.Versioner.
+func (b *Backend) RecordOrigins(news []*archivepb.FolderOrigin) error {
+	if err := b.verifyRoots(); err != nil {
+		return err
+	}
+	byRoot := map[string][]*archivepb.FolderOrigin{}
+	for _, o := range news {
+		byRoot[o.GetRootId()] = append(byRoot[o.GetRootId()], o)
+	}
+	var failures []error
+	for _, r := range b.o.Roots {
+		if len(byRoot[r.ID]) > 0 {
+			failures = append(failures, versions.RecordOrigins(r.Dir, byRoot[r.ID], b.o.Clock.Now()))
+		}
+	}
+	return errors.Join(failures...)
 }
 
 // ExpireVersions implements backend.Versioner.

@@ -31,6 +31,7 @@ type Agreed struct {
 	Group []string `json:"group,omitempty"` // of a move: the resources that share files with it
 
 	Approved bool `json:"approved,omitempty"` // a policy's refresh that a user has approved
+	Removal  bool `json:"removal,omitempty"`  // of a restore: the item moves a folder to the trash, which takes no job
 }
 
 func agreedOf(p *preflight.Preview) Agreed {

@@ -114,7 +114,7 @@ func (p *previewer) run(ctx context.Context) error {
 		}
 		due = append(due, more...)
 	}
-	return nil
+	return p.addRemovals(ctx, items)
 }
 
 // selectedItems asks the source what it has now.

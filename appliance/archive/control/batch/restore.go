@@ -21,6 +21,8 @@ type Restore struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Dated: it is as of an earlier time, at which some of the folders may not have existed.
 	Dated bool `json:"dated,omitempty"`
+	// Removals move to the trash, unless a part that existed at that time has their place.
+	Removals []Removal `json:"removals,omitempty"`
 }
 
 // Part is one folder of a restore.
@@ -61,9 +63,12 @@ func (q *Queue) PreviewRestore(ctx context.Context, target uuid.UUID, r Restore,
 	})
 }
 
+func itemName(name string) string { return archive.Clip(name, 512) }
+
 // only keeps the parts with these resources.
 func (r Restore) only(ids []string) Restore {
 	r.Parts = slices.DeleteFunc(slices.Clone(r.Parts), func(p Part) bool { return !slices.Contains(ids, p.Request.ResourceID) })
+	r.Removals = slices.DeleteFunc(slices.Clone(r.Removals), func(x Removal) bool { return !slices.Contains(ids, x.ResourceID) })
 	return r
 }
 
@@ -71,7 +76,7 @@ func (r Restore) only(ids []string) Restore {
 func (p *previewer) restoreItems() (items []Item) {
 	taken := map[string]bool{}
 	for _, part := range p.wish.Restore.Parts {
-		it := Item{BatchNo: p.batch.No, State: Unchecked, TargetNo: p.target.No, Name: archive.Clip(part.Name, 512), Bytes: part.Bytes,
+		it := Item{BatchNo: p.batch.No, State: Unchecked, TargetNo: p.target.No, Name: itemName(part.Name), Bytes: part.Bytes,
 			Request: part.Request}
 		it.Request.Origin.Batch = p.batch.ID
 		var source *Machine
@@ -119,8 +124,11 @@ func (r *Restore) remarks(items []Item) (list []Remark) {
 		list = append(list, Remark{Text: text})
 	}
 	for _, it := range items {
-		if it.Agreed.Code == CodeNotCopiedYet {
-			list = remark(list, CodeNotCopiedYet, it.Name, "it had no copy at that time, so it is neither restored nor removed", CodeNotCopiedYet)
+		switch {
+		case it.Agreed.Code == CodeNotCopiedYet:
+			list = remark(list, CodeNotCopiedYet, it.Name, "it had no copy at that time, so it is not restored", CodeNotCopiedYet)
+		case it.Agreed.Removal && it.State == Queued:
+			list = remark(list, codeRemoval, it.Name, "the backup of that time does not have it, so all of it moves to the trash", codeRemoval)
 		}
 	}
 	return list

@@ -40,6 +40,9 @@ func (q *Queue) beginItem(ctx context.Context, b Batch, it Item, board *board) {
 // start makes the item's fresh preview, and then its job. What stands in the way is written into the item; the error is the
 // database's.
 func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, routes []route.View) error {
+	if it.Agreed.Removal {
+		return q.remove(ctx, b, it)
+	}
 	if d, err := q.refusalForGroup(ctx, it); err != nil {
 		return err
 	} else if d != nil {

@@ -27,10 +27,16 @@ func (l Location) Dir() (root, dir string) {
 func (l Location) place() place { return place{l.DaemonNo, releasedFolderID(l.Path)} }
 
 // linkPlace is the place of a symbolic link at the location.
-func (l Location) linkPlace() place {
+func (l Location) linkPlace() place { return place{l.DaemonNo, l.LinkID()} }
+
+// LinkID is the resource ID of a symbolic link at the location.
+func (l Location) LinkID() string {
 	root, name, _ := strings.Cut(l.Path, "/")
-	return place{l.DaemonNo, archive.LinkID(root, name)}
+	return archive.LinkID(root, name)
 }
+
+// ResourceID is that of a folder at the location.
+func (l Location) ResourceID() string { return releasedFolderID(l.Path) }
 
 // Summary describes a folder at the location, whether or not one is there.
 func (l Location) Summary() *pb.ResourceSummary {

@@ -41,6 +41,8 @@ type Keeper struct {
 	corrupt     int        // files
 	rank        int        // lower is better
 
+	recorded *pb.FolderOrigin // by its daemon; nil if that was not asked, or has nothing
+
 	// Set in the result of a search.
 	typedName string   // of the folder
 	named     bool     // the path names its daemon

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 
 	"signalbox/appliance/archive"
@@ -26,6 +27,7 @@ type catalog struct {
 	compared map[place][]*Comparison // by a policy; under the source and under the copy
 	deleted  map[place]deletedFolder
 	silent   map[int64]bool // daemons that did not respond to a listing
+	former   []*Machine     // that only the recorded origins name; they are among machines too
 }
 
 func (c *catalog) machine(no int64) *Machine {
@@ -44,9 +46,13 @@ func (c *catalog) root(daemonNo int64, id string) *pb.StorageEntry {
 }
 
 // label is a place as a user can type it, and means no other.
-func (c *catalog) label(at Location) string { return c.machine(at.DaemonNo).Name + ":" + at.Path }
+func (c *catalog) label(at Location) string {
+	id, _, _ := strings.Cut(at.Path, "/")
+	return archive.OwnersPath(c.machine(at.DaemonNo).Name, c.root(at.DaemonNo, id).GetPath(), at.Path)
+}
 
-func (s *Service) catalog(ctx context.Context) (c *catalog, err error) {
+// catalog takes the origins that daemons have recorded, which may be nil.
+func (s *Service) catalog(ctx context.Context, origins map[Location]*pb.FolderOrigin) (c *catalog, err error) {
 	err = s.store.View(ctx, func(tx store.Reader) error {
 		c = &catalog{roots: map[int64][]*pb.StorageEntry{}, byName: map[string][]*Keeper{}, byPlace: map[place]*Keeper{},
 			compared: map[place][]*Comparison{}}
@@ -58,6 +64,7 @@ func (s *Service) catalog(ctx context.Context) (c *catalog, err error) {
 		return nil
 	})
 	if err == nil {
+		c.addOrigins(origins)
 		c.findHomes()
 	}
 	return c, err

@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,23 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 )
+
+const mayDamage = "; this restore may replace good files with damaged ones"
+
+// ChangedOutside says, by their places, what has happened to the copies that no restore uses unless a user names them.
+func (s *Service) ChangedOutside(ctx context.Context) (map[Location]string, error) {
+	c, err := s.catalog(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	changed := map[Location]string{}
+	for _, k := range c.keepers {
+		if text := c.changedOutside(k); text != "" {
+			changed[k.location()] = text
+		}
+	}
+	return changed, nil
+}
 
 // changedOutside says what something other than a job has done to the part of a copy that is to be restored; "" if nothing is known.
 // Corrupt files and a few missing ones are left to the warnings of shortfall.
@@ -52,7 +70,7 @@ func (c *catalog) withoutChanged(r *Restoration, copies []*Keeper, isNamed bool)
 		case text == "":
 			others = append(others, k)
 		case isNamed:
-			r.Warnings = append(r.Warnings, text+"; this restore may replace good files with damaged ones")
+			r.Warnings = append(r.Warnings, text+mayDamage)
 		default:
 			r.Warnings = append(r.Warnings, text+"; another copy is used")
 			changed = k

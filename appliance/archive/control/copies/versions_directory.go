@@ -19,7 +19,7 @@ type deletedFolder struct{ noticedAt time.Time }
 // planDirectory restores each folder below a path that existed at the time, and says what it leaves out.
 func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration, found *Found, fit []*Keeper, w RestoreWish) error {
 	for _, m := range c.machines {
-		holds := slices.ContainsFunc(fit, func(k *Keeper) bool { return k.Daemon == m })
+		holds := slices.ContainsFunc(fit, func(k *Keeper) bool { return k.Daemon == m }) || w.Delete && m == r.To
 		if holds && m.Online && (c.silent[m.No] || m.Unhashed.Others > 0) {
 			return fault.New(fault.Unavailable, "daemon %s has not listed all its folders yet; try again later", m.Name)
 		}
@@ -38,7 +38,7 @@ func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration,
 	})
 	var deleted []string
 	for _, home := range homes {
-		if c.wasDeleted(byHome[home][0].placeOf(home), w.At) {
+		if c.wasGone(home, byHome[home], w.At) {
 			deleted = append(deleted, c.label(home))
 		} else if err := s.addFolder(ctx, c, r, byHome[home], w); err != nil {
 			return err
@@ -46,14 +46,17 @@ func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration,
 	}
 	if len(deleted) > 0 {
 		text := fmt.Sprintf("left out, because deleted or evicted at the source: %s; to bring one back, name it, as in `signalbox versions restore %s`",
-			namesOf(deleted), human.ShellWord(deleted[0]))
+			NamesOf(deleted), human.ShellWord(deleted[0]))
 		if len(r.Folders) == 0 {
 			return fault.New(fault.NotFound, "all is %s", text).At("path")
 		}
 		r.Warnings = append(r.Warnings, text)
 	}
-	r.Warnings = slices.Concat(r.Warnings, c.withoutCopy(found), strayWarnings(found, r))
-	return c.checkApart(r)
+	r.Warnings = slices.Concat(r.Warnings, c.withoutCopy(found), strayWarnings(found, r), c.pastWarnings(r, w.At))
+	if err := c.checkApart(r); err != nil || !w.Delete {
+		return err
+	}
+	return s.addOthers(ctx, c, r, fit, w)
 }
 
 func (c *catalog) wasDeleted(home place, at time.Time) bool {
@@ -81,20 +84,21 @@ func (c *catalog) withoutCopy(found *Found) []string {
 	if len(lost) == 0 {
 		return nil
 	}
-	return []string{"left out, because no copy of its own is listed: " + namesOf(lost)}
+	return []string{"left out, because no copy of its own is listed: " + NamesOf(lost)}
 }
 
 // strayWarnings say what is not known of folders whose origin the server has no record of.
 func strayWarnings(found *Found, r *Restoration) (list []string) {
 	taken := map[Location]bool{}
+	var unknown []string
 	for _, f := range r.Folders {
-		if f.From.isStray() && len(taken) == 0 {
-			list = append(list, fmt.Sprintf("the server has no record of where the folders at %s came from, so deleted ones come back too, "+
-				"and those that share a root there stay together", f.From.Daemon.Name))
-		}
 		if f.From.isStray() {
-			taken[f.From.location()] = true
+			taken[f.From.location()], unknown = true, append(unknown, f.From.FullPath())
 		}
+	}
+	if len(unknown) > 0 {
+		list = append(list, fmt.Sprintf("there is no record of where %s came from; such folders come back even if you had deleted or evicted them, "+
+			"and those that share a root at the copy go into one root", NamesOf(unknown)))
 	}
 	var others []string
 	var first *Keeper
@@ -106,7 +110,7 @@ func strayWarnings(found *Found, r *Restoration) (list []string) {
 	}
 	if first != nil {
 		list = append(list, fmt.Sprintf("left out, because of unknown origin: %s; `signalbox versions restore %s --to %s` includes them",
-			namesOf(others), human.ShellWord(first.Daemon.Name+":"+first.Summary.GetContentRootId()), human.ShellWord(r.To.Name)))
+			NamesOf(others), human.ShellWord(first.Daemon.Name+":"+first.Summary.GetContentRootId()), human.ShellWord(r.To.Name)))
 	}
 	return list
 }

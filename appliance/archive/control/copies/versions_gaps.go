@@ -14,6 +14,8 @@ import (
 type shortfall struct {
 	files int // that do not come back; unknownFiles if they cannot be counted
 	gaps  []string
+	// unexplained has those of the gaps that the last comparison does not show.
+	unexplained []string
 }
 
 const unknownFiles = math.MaxInt32
@@ -55,6 +57,7 @@ func (c *catalog) shortfall(k *Keeper, at time.Time) (s shortfall) {
 		d = folder.Difference{Skipped: d.Skipped, Captured: d.Captured}
 	case own.copyState != stateOfFolder(k.Summary):
 		add(d.Lacking()+max(d.Same-int(k.Summary.GetFileCount()), 1), "has changed since it was compared with its source, and may lack files")
+		s.unexplained = append(s.unexplained, s.gaps[len(s.gaps)-1])
 	case own.Key != last.Key:
 		add(unknownFiles, "may be out of date: it was not compared with the source's last state")
 	}

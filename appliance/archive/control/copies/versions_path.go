@@ -22,6 +22,12 @@ type Found struct {
 	named  bool      // the path says which machine it is on
 }
 
+// isSettled reports a folder that no daemon's record could give another meaning.
+func (f *Found) isSettled() bool {
+	mayBeCopy := func(k *Keeper) bool { return k.isStray() && k.isContent() }
+	return f.hasCopy() && !f.Directory && !slices.ContainsFunc(f.Keepers, mayBeCopy)
+}
+
 // hasCopy reports a folder that is known to be a copy.
 func (f *Found) hasCopy() bool { return slices.ContainsFunc(f.Keepers, (*Keeper).isCopy) }
 
@@ -60,14 +66,18 @@ func (s *Service) Find(ctx context.Context, typed string, daemon uuid.UUID) (*Fo
 
 // search asks the daemons first if their last listings may not do: a new server has none, and a directory must be whole.
 func (s *Service) search(ctx context.Context, typed string, to uuid.UUID) (c *catalog, found *Found, err error) {
-	if c, err = s.catalog(ctx); err != nil {
+	if c, err = s.catalog(ctx, nil); err != nil {
 		return nil, nil, err
 	}
-	if found, err = c.find(typed, to); err != nil || found.hasCopy() && !found.Directory {
+	if found, err = c.find(typed, to); err != nil || found.isSettled() {
 		return c, found, err
 	}
 	silent := s.relist(ctx, c.machines, !found.hasCopy())
-	if c, err = s.catalog(ctx); err != nil {
+	origins, err := s.askOrigins(ctx, c.machines, silent)
+	if err != nil {
+		return nil, nil, err
+	}
+	if c, err = s.catalog(ctx, origins); err != nil {
 		return nil, nil, err
 	}
 	c.silent = silent
@@ -75,7 +85,7 @@ func (s *Service) search(ctx context.Context, typed string, to uuid.UUID) (c *ca
 	return c, found, err
 }
 
-// find takes DAEMON:PATH, an absolute path, or one that begins with a root or a folder. to is the daemon to restore to, if that is given.
+// find takes DAEMON:PATH, MACHINE:PATH, an absolute path, or one that begins with a root or a folder. to is the daemon to restore to, if that is given.
 func (c *catalog) find(typed string, to uuid.UUID) (*Found, error) {
 	if name, rest, ok := strings.Cut(typed, ":"); ok {
 		if i := slices.IndexFunc(c.machines, func(m *Machine) bool { return m.Name == name }); i >= 0 {
@@ -83,19 +93,55 @@ func (c *catalog) find(typed string, to uuid.UUID) (*Found, error) {
 				return found, err
 			}
 		}
+		if found, err := c.lookUpOn(name, rest, to); err != nil || found != nil {
+			return found, err
+		}
 	}
 	return c.lookUp(0, typed, to)
 }
 
-func (c *catalog) lookUp(daemonNo int64, typed string, to uuid.UUID) (*Found, error) {
+// lookUpOn looks in the directories of a machine, each of which has its own daemon. It returns nil if none has the path.
+func (c *catalog) lookUpOn(machine, typed string, to uuid.UUID) (found *Found, err error) {
+	var meant []string
+	daemons := 0
+	for _, m := range c.machines {
+		if !strings.HasPrefix(m.Name, machine+".") || isAbsolute(typed) && len(c.placesOfAbsolute(m.No, cleanPath(typed))) == 0 {
+			continue
+		}
+		there, err := c.lookUp(m.No, typed, to)
+		if err != nil {
+			return nil, err
+		}
+		if len(there.Keepers) > 0 {
+			found, meant = there, append(meant, c.ownersPaths(there.Keepers, there.Directory)...)
+			daemons++
+		}
+	}
+	if daemons > 1 && len(slices.Compact(slices.Sorted(slices.Values(meant)))) > 1 {
+		return nil, ambiguous(meant...)
+	}
+	return found, nil
+}
+
+func isAbsolute(typed string) bool {
+	return strings.HasPrefix(typed, "/") || typed == "~" || strings.HasPrefix(typed, "~/")
+}
+
+// cleanPath spells a typed path as trees do, without slashes at its ends.
+func cleanPath(typed string) string {
 	clean := strings.Trim(path.Clean("/"+typed), "/")
+	if clean != "" && pathrule.CheckSpelled("folder/"+clean) != nil {
+		return pathrule.Spell(clean)
+	}
+	return clean
+}
+
+func (c *catalog) lookUp(daemonNo int64, typed string, to uuid.UUID) (*Found, error) {
+	clean := cleanPath(typed)
 	if clean == "" && daemonNo == 0 && typed != "/" { // such as an empty variable, which must not mean everything
 		return &Found{}, nil
 	}
-	if clean != "" && pathrule.CheckSpelled("folder/"+clean) != nil {
-		clean = pathrule.Spell(clean)
-	}
-	absolute := clean != "" && (strings.HasPrefix(typed, "/") || typed == "~" || strings.HasPrefix(typed, "~/"))
+	absolute := clean != "" && isAbsolute(typed)
 	var places []Location
 	if absolute {
 		places = c.placesOfAbsolute(daemonNo, clean)

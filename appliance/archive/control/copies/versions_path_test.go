@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
 )
@@ -33,24 +35,64 @@ func testCatalog() *catalog {
 	return c
 }
 
+// TestANewServerGoesByWhatTheTargetRecorded has the backups of two machines, neither of which has joined.
+func TestANewServerGoesByWhatTheTargetRecorded(t *testing.T) {
+	nas := &Machine{No: 1, Name: "nas.backup", Online: true}
+	c := &catalog{machines: []*Machine{nas}, roots: map[int64][]*pb.StorageEntry{}, claims: Claims{To: map[Location][]Claim{}}}
+	day := func(n int64) *timestamppb.Timestamp { return &timestamppb.Timestamp{Seconds: n * 86400} }
+	origins := map[Location]*pb.FolderOrigin{}
+	for _, d := range []archive.Directory{{Machine: "desk", Path: "/docs"}, {Machine: "desk", Path: "/pics"}, {Machine: "laptop", Path: "/docs"}} {
+		at := Location{1, d.RootID() + "/2025"}
+		k := &Keeper{Daemon: nas, Summary: at.Summary(), Path: "2025"}
+		k.Summary.Resource.ResourceId = at.ResourceID()
+		c.keepers = append(c.keepers, k)
+		origins[at] = &pb.FolderOrigin{Daemon: d.DaemonName(), SourceRootId: d.RootID(), SourceRootPath: d.Path,
+			Absences: []*pb.SourceAbsence{{Since: day(2), Until: day(4)}, {Since: day(6)}}, FormerNames: []*pb.FormerName{{Name: "new"}}}
+	}
+	c.addOrigins(origins)
+	c.findHomes()
+	for typed, want := range map[string]string{
+		"desk:/pics/2025/a":  "nas.backup:desk.pics/2025/a",
+		"/pics/new/a":        "nas.backup:desk.pics/2025/a",
+		"laptop:2025/a":      "nas.backup:laptop.docs/2025/a",
+		"laptop:/docs":       "1 folders",
+		"nas:":               "3 folders",
+		"2025/a":             "is ambiguous; use desk:/docs/2025/a or desk:/pics/2025/a or laptop:/docs/2025/a",
+		"/docs/2025/a":       "is ambiguous; use desk:/docs/2025/a or laptop:/docs/2025/a",
+		"desk:2025/a":        "is ambiguous; use desk:/docs/2025/a or desk:/pics/2025/a",
+		"desk:":              "is ambiguous; use desk:/docs or desk:/pics",
+		"laptop:/pics/2025/": "did you mean desk:/docs/2025 or desk:/pics/2025 or laptop:/docs/2025?",
+	} {
+		if got := c.meaningOf(typed); !strings.HasSuffix(got, want) {
+			t.Errorf("%s: %s, want %s", typed, got, want)
+		}
+	}
+	for n, want := range map[int64]bool{1: false, 2: true, 3: true, 4: false, 7: true} {
+		if k := c.keepers[0]; c.wasGone(k.home, []*Keeper{k}, day(n).AsTime()) != want {
+			t.Errorf("on day %d, gone is not %t", n, want)
+		}
+	}
+}
+
+func (c *catalog) meaningOf(typed string) string {
+	found, err := c.find(typed, uuid.Nil)
+	switch {
+	case err != nil:
+	case len(found.Keepers) == 0:
+		err = c.unknown(typed)
+	case found.Directory:
+		return fmt.Sprint(len(found.Keepers), " folders")
+	default:
+		err = c.checkOneFolder(found.Keepers)
+	}
+	if err != nil {
+		return strings.ReplaceAll(fault.Message(err), "'", "")
+	}
+	return found.Keepers[0].FullPath()
+}
+
 func TestAPathIsTypedAsItsOwnerKnowsIt(t *testing.T) {
 	c := testCatalog()
-	meaningOf := func(typed string) string {
-		found, err := c.find(typed, uuid.Nil)
-		switch {
-		case err != nil:
-		case len(found.Keepers) == 0:
-			err = c.unknown(typed)
-		case found.Directory:
-			return fmt.Sprint(len(found.Keepers), " folders")
-		default:
-			err = c.checkOneFolder(found.Keepers)
-		}
-		if err != nil {
-			return fault.Message(err)
-		}
-		return found.Keepers[0].FullPath()
-	}
 	for typed, want := range map[string]string{
 		"todo.txt":                          "nas:a/todo.txt",
 		"/todo.txt":                         "nas:a/todo.txt",
@@ -76,7 +118,7 @@ func TestAPathIsTypedAsItsOwnerKnowsIt(t *testing.T) {
 		"":                                  "begin with desk:docs or desk:pics or laptop:work",
 		"nothing":                           "begin with desk:docs or desk:pics or laptop:work",
 	} {
-		if got := strings.ReplaceAll(meaningOf(typed), "'", ""); !strings.HasSuffix(got, want) {
+		if got := c.meaningOf(typed); !strings.HasSuffix(got, want) {
 			t.Errorf("%s: %s, want %s", typed, got, want)
 		}
 	}

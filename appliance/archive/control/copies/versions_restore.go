@@ -22,6 +22,7 @@ type RestoreWish struct {
 	Root     string
 	At       time.Time
 	Beside   bool
+	Delete   bool
 }
 
 // Restoration says where each folder of a restore comes from, and where it goes.
@@ -31,6 +32,8 @@ type Restoration struct {
 	Directory bool
 	Folders   []FolderRestore
 	Warnings  []string
+	// Others are the folders that the destination has now, if the wish is to delete those that did not exist.
+	Others []PresentFolder
 }
 
 // FolderRestore is one folder of a restore, or a part of it.
@@ -38,6 +41,7 @@ type FolderRestore struct {
 	From      *Keeper
 	At        time.Time
 	Root, Dir string // Root is "" if nothing says which
+	AddOnly   bool   // it brings only the files that are missing
 }
 
 // PlanRestore resolves a path, and chooses copies and destinations. It changes nothing.
@@ -115,14 +119,9 @@ func checkOneHolder(fit []*Keeper, directory bool) error {
 
 // destination is the daemon that the user has named, or else the source of the copies.
 func (c *catalog) destination(found *Found, fit []*Keeper, w RestoreWish) (*Machine, error) {
-	var sources []string
-	for _, k := range fit {
-		if found.Directory && k.isCopy() && !slices.Contains(sources, k.Source.Name+":") {
-			sources = append(sources, k.Source.Name+":")
-		}
-	}
-	if len(sources) > 1 {
-		return nil, fault.Field("path", "has folders of several machines; begin it with %s", either(sources))
+	known := slices.DeleteFunc(slices.Clone(fit), func(k *Keeper) bool { return !k.isCopy() })
+	if found.Directory && slices.ContainsFunc(known, func(k *Keeper) bool { return k.Source != known[0].Source }) {
+		return nil, fault.Field("path", "has folders of several machines or backups; restore one at a time: %s", either(c.ownersPaths(known, true)))
 	}
 	to := fit[0].Source
 	if w.To != uuid.Nil {
@@ -138,6 +137,8 @@ func (c *catalog) destination(found *Found, fit []*Keeper, w RestoreWish) (*Mach
 	switch {
 	case to == nil:
 		return nil, fault.Field("to", "is required, because the server does not know where %s came from", fit[0].FullPath())
+	case slices.Contains(c.former, to):
+		return nil, fault.Field("to", "is required, because %s, which it came from, has not joined this server", to.Name)
 	case !to.Online:
 		return nil, fault.New(fault.Unavailable, "daemon %s, which it came from, is offline; start it, or restore to another", to.Name).At("to")
 	}
@@ -208,11 +209,12 @@ type ChosenFolder struct {
 	From       uuid.UUID
 	ResourceID string
 	Root       string
+	AddOnly    bool
 }
 
 // PlanChosen is PlanRestore for whole folders in their latest state.
 func (s *Service) PlanChosen(ctx context.Context, to uuid.UUID, chosen []ChosenFolder) (*Restoration, error) {
-	c, err := s.catalog(ctx)
+	c, err := s.catalog(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -231,13 +233,17 @@ func (s *Service) PlanChosen(ctx context.Context, to uuid.UUID, chosen []ChosenF
 			return nil, fault.New(fault.NotFound, "one of them is not listed at its daemon").At("folders")
 		}
 		_, dir := cmp.Or(k.home, k.location()).Dir()
-		r.Folders = append(r.Folders, FolderRestore{From: k, Root: f.Root, Dir: dir})
+		r.Folders = append(r.Folders, FolderRestore{From: k, Root: f.Root, Dir: dir, AddOnly: f.AddOnly})
+		if text := c.changedOutside(k); text != "" {
+			r.Warnings = append(r.Warnings, text+mayDamage)
+		}
+		r.Warnings = append(r.Warnings, c.shortfall(k, time.Time{}).unexplained...)
 	}
 	return r, nil
 }
 
-// namesOf counts folders and names the first.
-func namesOf(paths []string) string {
+// NamesOf counts folders and names the first.
+func NamesOf(paths []string) string {
 	var g folder.Group
 	for _, p := range slices.Sorted(slices.Values(paths)) {
 		g.Add(p, 0)

@@ -38,6 +38,19 @@ func (c *catalog) ownersPath(k *Keeper) string {
 	return path.Join(c.label(cmp.Or(k.home, k.location())), folder.Below(k.Path))
 }
 
+// ownersPaths names the folders, or for a directory their roots.
+func (c *catalog) ownersPaths(keepers []*Keeper, directory bool) (list []string) {
+	for _, k := range keepers {
+		if at := cmp.Or(k.home, k.location()); directory {
+			at.Path, _ = at.Dir()
+			list = append(list, c.label(at))
+		} else {
+			list = append(list, c.ownersPath(k))
+		}
+	}
+	return list
+}
+
 // checkOneFolder refuses a path that fits the copies of several folders.
 func (c *catalog) checkOneFolder(keepers []*Keeper) error {
 	var paths []string
@@ -116,6 +129,7 @@ func (c *catalog) unknown(typed string) error {
 func (c *catalog) doubts() (list []string) {
 	for _, m := range c.machines {
 		switch {
+		case slices.Contains(c.former, m):
 		case c.silent[m.No]:
 			list = append(list, "daemon "+m.Name+" could not list its folders")
 		case !m.Online && m.ListedAt.IsZero():

@@ -132,7 +132,7 @@ func limitOf(c *pb.InventoryChunk, before int64) int64 {
 // entriesOf counts the entries of a chunk, whatever its scope.
 func entriesOf(c *pb.InventoryChunk) int {
 	return len(c.GetResources().GetEntries()) + len(c.GetContentTree().GetFiles()) + len(c.GetJobs().GetEntries()) +
-		len(c.GetRoutes().GetEntries()) + len(c.GetStorage().GetEntries()) + len(c.GetVersions().GetEntries())
+		len(c.GetRoutes().GetEntries()) + len(c.GetStorage().GetEntries()) + len(c.GetVersions().GetEntries()) + len(c.GetOrigins().GetEntries())
 }
 
 // content checks that the entries fit the query and returns how many there are. broken is the rule that they break.
@@ -152,6 +152,8 @@ func content(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) (entr
 		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ROUTES
 	case *pb.InventoryChunk_Versions:
 		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_VERSIONS
+	case *pb.InventoryChunk_Origins:
+		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ORIGINS
 	case *pb.InventoryChunk_Storage:
 		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -29,8 +28,24 @@ type Restoration struct {
 	Unavailable []string
 	// Partial tells of what the target has lost and a batch cannot bring back, such as the files of a folder that exists again.
 	Partial []string
+	// Incomplete are those among Partial that a restore of the missing files cures.
+	Incomplete []IncompleteFolder
 	// Unknown says why the source may have lost more than the policy knows of.
 	Unknown []string
+}
+
+// IncompleteFolder is a copy that has files which its source has lost.
+type IncompleteFolder struct {
+	From       *batch.Machine
+	ResourceID string
+	Root       string // of the source
+	Text       string // as in Restoration.Partial
+}
+
+// restorePlanner also knows which copies no restore uses unasked.
+type restorePlanner struct {
+	*planner
+	changed map[copies.Location]string
 }
 
 // Shipment is what one daemon sends to one root.
@@ -72,8 +87,13 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 	if w, err = s.loadCompared(ctx, find); err != nil {
 		return r, err
 	}
-	pl, chosen := w.planner(p), map[string]bool{}
-	unavailable := map[string]string{} // by resource, because a folder is a member once for each state that a copy has
+	w = w.within(p)
+	pl, chosen := &restorePlanner{planner: w.planner(p)}, map[string]bool{}
+	if pl.changed, err = s.o.Copies.ChangedOutside(ctx); err != nil {
+		return r, err
+	}
+	// By resource, because a folder is a member once for each state that a copy has.
+	unavailable, refused := map[string]string{}, map[string]string{}
 	for _, own := range w.contents {
 		m, member := w.members[heldKey{p.No, own.Key}]
 		there := own.At(r.Target.No)
@@ -85,8 +105,13 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 			unavailable[m.resourceID] = own.Name
 			continue
 		}
+		if text := pl.changed[x.Location()]; text != "" {
+			refused[m.resourceID] = text + "; to restore it all the same, run " + pl.restoreCommand(x.Location(), x, r.Target)
+			continue
+		}
 		chosen[m.resourceID] = true
 		delete(unavailable, m.resourceID)
+		delete(refused, m.resourceID)
 		root := pl.homeRoot(x, r.Target)
 		i := slices.IndexFunc(r.From, func(s Shipment) bool { return s.Daemon.No == x.DaemonNo && s.Root == root })
 		if i < 0 {
@@ -102,18 +127,47 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 	slices.SortStableFunc(r.From, func(a, b Shipment) int { return cmp.Compare(b.Root, a.Root) })
 	r.Unavailable = slices.Sorted(maps.Values(unavailable))
 	r.Unknown = append(r.Unknown, pl.unknowns(r.Target)...)
+	r.Partial = slices.Collect(maps.Values(refused))
 	if r.Target.ID == p.Rule.Source {
-		r.Partial = slices.Concat(pl.partialFolders(), pl.lostTwins(), slices.Sorted(maps.Values(pl.lostRemainders())))
+		pl.addPartialFolders(&r)
+		pl.addLostTwins(&r)
+		r.Partial = slices.AppendSeq(r.Partial, maps.Values(pl.lostRemainders()))
 	}
+	slices.Sort(r.Partial)
+	slices.SortFunc(r.Incomplete, func(a, b IncompleteFolder) int { return cmp.Compare(a.Text, b.Text) })
 	return r, nil
+}
+
+// ownersPath names a place so that `versions restore` takes it for no other.
+func (w *world) ownersPath(at copies.Location) string {
+	return human.ShellWord(archive.OwnersPath(w.machines[at.DaemonNo].Name, w.rootAt(at).GetPath(), at.Path))
+}
+
+func (w *world) restoreCommand(at copies.Location, from *copies.Copy, to *batch.Machine) string {
+	return fmt.Sprintf("`signalbox versions restore %s --from %s --to %s`", w.ownersPath(at), human.ShellWord(from.Daemon), human.ShellWord(to.Name))
+}
+
+// canComplete reports a copy from which missing files can be added now, and without a user's choice.
+func (pl *restorePlanner) canComplete(x *copies.Copy) bool {
+	return x.Online && x.Sound() && pl.servesLatest(x) && pl.changed[x.Location()] == "" && pl.claims.Mixed[x.Location()] == ""
+}
+
+func (pl *restorePlanner) addIncomplete(r *Restoration, from *copies.Copy, root, text string) {
+	if slices.Contains(r.Partial, text) {
+		return
+	}
+	r.Partial = append(r.Partial, text)
+	if pl.canComplete(from) {
+		r.Incomplete = append(r.Incomplete, IncompleteFolder{From: pl.machines[from.DaemonNo], ResourceID: from.ResourceID, Root: root, Text: text})
+	}
 }
 
 // servesLatest reports a copy whose daemon knows archive.Latest, which came with the paths of roots. An older one would restore hard
 // links as separate files.
 func (w *world) servesLatest(x *copies.Copy) bool { return w.rootAt(x.Location()).GetPath() != "" }
 
-// partialFolders finds the folders whose lost files nobody is known to have deleted, such as one that was created again on a new disk.
-func (pl *planner) partialFolders() (list []string) {
+// addPartialFolders finds the folders whose lost files nobody is known to have deleted, such as one that was created again on a new disk.
+func (pl *restorePlanner) addPartialFolders(r *Restoration) {
 	sourceNo := pl.machine(pl.p.Rule.Source).No
 	for at, m := range pl.folders.byID {
 		if at.daemonNo != sourceNo || !pl.p.selects(m.Copy) {
@@ -123,35 +177,36 @@ func (pl *planner) partialFolders() (list []string) {
 		if !held && !pl.onNewDisk(pl.p, at.path) {
 			continue
 		}
-		for _, r := range m.Content.Relations {
-			if r.PolicyNo == pl.p.No && r.ResourceID == at.path && !r.Renamed && r.Deleted.Count > 0 {
-				name := inventory.NameOf(m.Copy.Summary)
-				list = append(list, fmt.Sprintf("%s exists at %s, but lacks %s; `signalbox versions restore %s` adds them from %s",
-					batch.PathOf(m.Copy.Summary), m.Copy.Daemon, r.Deleted.Text(name), human.ShellWord(path.Join(m.Copy.Summary.GetRelativeDir(), name)), r.Copy.Daemon))
-				break
-			}
+		fuller := slices.DeleteFunc(slices.Clone(m.Content.Relations), func(x *copies.Relation) bool {
+			return x.PolicyNo != pl.p.No || x.ResourceID != at.path || x.Renamed || x.Deleted.Count == 0
+		})
+		if len(fuller) == 0 {
+			continue
 		}
+		best := slices.MinFunc(fuller, func(a, b *copies.Relation) int {
+			return cmp.Or(trueLast(!pl.canComplete(a.Copy), !pl.canComplete(b.Copy)), b.Deleted.Count-a.Deleted.Count)
+		})
+		pl.addIncomplete(r, best.Copy, m.Copy.Summary.GetContentRootId(), fmt.Sprintf("%s exists at %s, but lacks %s; `signalbox versions restore %s` adds them from %s",
+			batch.PathOf(m.Copy.Summary), m.Copy.Daemon, best.Deleted.Text(inventory.NameOf(m.Copy.Summary)), pl.ownersPath(m.Copy.Location()), best.Copy.Daemon))
 	}
-	slices.Sort(list)
-	return list
 }
 
-// lostTwins finds the folders that a new disk lacks while an equal one has survived in another root. They count as one content.
-func (pl *planner) lostTwins() (list []string) {
+// addLostTwins finds the folders that a new disk lacks while an equal one has survived in another root. They count as one content.
+func (pl *restorePlanner) addLostTwins(r *Restoration) {
 	for _, claims := range pl.claims.To {
 		for _, c := range claims {
 			if len(claims) < 2 || pl.exists(c.Source) || !c.MadeBefore(pl.rootAt(c.Source)) {
 				continue
 			}
-			if twin := pl.twinOf(c); twin != nil && twin.DaemonNo == c.Source.DaemonNo {
-				root, below, _ := strings.Cut(c.Source.Path, "/")
-				list = append(list, fmt.Sprintf("%s is missing at %s, where %s has the same files; `signalbox versions restore %s --root %s` brings it back",
-					c.Source.Path, twin.Daemon, batch.PathOf(twin.Summary), human.ShellWord(below), root))
+			twin, copied := pl.twinOf(c), pl.folders.byID[spot{c.Copy.DaemonNo, c.Copy.ResourceID()}].Copy
+			if twin == nil || copied == nil || twin.DaemonNo != c.Source.DaemonNo || twin.DaemonNo != r.Target.No {
+				continue
 			}
+			root, below, _ := strings.Cut(c.Source.Path, "/")
+			pl.addIncomplete(r, copied, root, fmt.Sprintf("%s is missing at %s, where %s has the same files; `signalbox versions restore %s --root %s` brings it back",
+				c.Source.Path, twin.Daemon, batch.PathOf(twin.Summary), human.ShellWord(below), root))
 		}
 	}
-	slices.Sort(list)
-	return slices.Compact(list)
 }
 
 // lostRemainders tells, by resource, of the partly evicted folders that a new disk lacks. Their copy counts as the evicted content, so
@@ -165,9 +220,8 @@ func (pl *planner) lostRemainders() map[string]string {
 			continue
 		}
 		source := pl.claimsOf(pl.p, r.ResourceID)[0]
-		_, below, _ := strings.Cut(source.Source.Path, "/")
 		lost[r.ResourceID] = fmt.Sprintf("%s had %s not evicted, and the new disk of %s lacks them; `signalbox versions restore %s` brings back "+
-			"the whole folder", source.Source.Path, human.Plural(r.Same, "file that was", "files that were"), source.SourceDaemon, human.ShellWord(below))
+			"the whole folder", source.Source.Path, human.Plural(r.Same, "file that was", "files that were"), source.SourceDaemon, pl.ownersPath(source.Source))
 	}
 	return lost
 }

@@ -41,12 +41,14 @@ func trueLast(a, b bool) int {
 }
 
 // restoreFrom is the best copy of a member that can be read now, with what the user should know about it; nil if there is none.
-func (pl *planner) restoreFrom(own *copies.Content, m member, targetNo int64) (_ *copies.Copy, gaps []string) {
+// One that was changed outside is chosen only if there is no other.
+func (pl *restorePlanner) restoreFrom(own *copies.Content, m member, targetNo int64) (_ *copies.Copy, gaps []string) {
 	list := slices.DeleteFunc(pl.restoreCandidates(own, m), func(x restoreCandidate) bool {
 		return !x.Sound() || x.DaemonNo == targetNo || x.DaemonID == pl.p.Rule.Source
 	})
 	slices.SortStableFunc(list, func(a, b restoreCandidate) int {
 		return cmp.Or(
+			trueLast(pl.changed[a.Location()] != "", pl.changed[b.Location()] != ""),
 			compareState(a, b),
 			pl.diskLosses(a.Copy)-pl.diskLosses(b.Copy),
 			a.difference.Extra.Count-b.difference.Extra.Count,
@@ -57,7 +59,12 @@ func (pl *planner) restoreFrom(own *copies.Content, m member, targetNo int64) (_
 	if i < 0 {
 		return nil, nil
 	}
-	return list[i].Copy, pl.gaps(list[i], list[0])
+	for _, x := range list {
+		if text := pl.changed[x.Location()]; text != "" {
+			gaps = append(gaps, text+"; another copy is used")
+		}
+	}
+	return list[i].Copy, append(gaps, pl.gaps(list[i], list[0])...)
 }
 
 // restoreCandidates are the copies that the policy has compared with a member, and those that equal one of its states.

@@ -21,8 +21,12 @@ func (pl *planner) unknowns(target *batch.Machine) (list []string) {
 		case pl.listed[m.No].IsZero():
 			list = append(list, fmt.Sprintf("daemon %s has not listed its content yet", m.Name))
 		case strays.Count > 0:
+			there := m.Name + ":"
+			if pl.p.Rule.Backup != nil { // the destination has other backups too
+				there += pl.p.Rule.On[0].Root
+			}
 			list = append(list, fmt.Sprintf("%s has %s that %s lacks and the policy has no record of (%s); `signalbox versions restore %s --to %s` "+
-				"brings back what is there", m.Name, human.Count(strays.Count, "folder"), target.Name, strays.Names(""), human.ShellWord(m.Name+":"),
+				"brings back what is there", m.Name, human.Count(strays.Count, "folder"), target.Name, strays.Names(""), human.ShellWord(there),
 				human.ShellWord(target.Name)))
 		case pl.unhashed[m.No].Count() > 0:
 			list = append(list, fmt.Sprintf("daemon %s is still hashing %s; try again later", m.Name, human.Count(pl.unhashed[m.No].Count(), "folder")))

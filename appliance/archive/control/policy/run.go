@@ -98,6 +98,7 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 		}
 	}
 	next = batch.Earlier(next, s.glanceAt(ctx, w))
+	s.recordOrigins(ctx, w)
 	s.rest(ctx, time.Duration(len(w.contents))*restEach)
 	return next, nil
 }

@@ -50,6 +50,7 @@ type Service struct {
 	failedLook map[int64]time.Time
 	lastGlance map[int64]time.Time
 	watches    map[int64]*wake.Watch
+	origins    map[int64]*recordedOrigins
 
 	// Of Run's goroutine, by policy: the backups whose root was asked for, and the time before which it is not asked for again.
 	awaitedRoots map[int64]time.Time
@@ -57,8 +58,9 @@ type Service struct {
 
 // New makes a Service, which becomes the warden of the queue. Run does its work.
 func New(o Options) *Service {
-	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{}, awaitedRoots: map[int64]time.Time{},
-		failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{}}
+	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{},
+		failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{},
+		awaitedRoots: map[int64]time.Time{}, origins: map[int64]*recordedOrigins{}}
 	o.Queue.SetWarden(s)
 	return s
 }

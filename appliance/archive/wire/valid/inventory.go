@@ -167,6 +167,10 @@ func (c *checker) inventoryQuery(m *pb.InventoryQuery) {
 	each(c, "footprints", m.Footprints, (*checker).footprint)
 	c.must(m.CreateRoot == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE, "create_root", "must be set for STORAGE only")
 	optional(c, "create_root", m.CreateRoot, (*checker).rootRequest)
+	c.must(m.Record == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, "record", "must be set for ORIGINS only")
+	optional(c, "record", m.Record, (*checker).originList)
+	c.must(m.Trash == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE, "trash", "must be set for STORAGE only")
+	optional(c, "trash", m.Trash, (*checker).trashRequest)
 }
 
 func (c *checker) rootRequest(m *pb.RootRequest) {
@@ -216,6 +220,8 @@ func (c *checker) chunk(m *pb.InventoryChunk) {
 		required(c, "jobs", l.Jobs, (*checker).cursorList)
 	case *pb.InventoryChunk_Versions:
 		required(c, "versions", l.Versions, (*checker).versionList)
+	case *pb.InventoryChunk_Origins:
+		required(c, "origins", l.Origins, (*checker).originList)
 	case *pb.InventoryChunk_Routes:
 		required(c, "routes", l.Routes, (*checker).routeList)
 	case *pb.InventoryChunk_Storage:

@@ -66,6 +66,16 @@ func Message(m proto.Message) error {
 		return run(m, (*checker).expireVersions)
 	case *pb.VersionList:
 		return run(m, (*checker).versionList)
+	case *pb.TrashRequest:
+		return run(m, (*checker).trashRequest)
+	case *pb.OriginList:
+		return run(m, (*checker).originList)
+	case *pb.FolderOrigin:
+		return run(m, (*checker).folderOrigin)
+	case *pb.SourceAbsence:
+		return run(m, (*checker).sourceAbsence)
+	case *pb.FormerName:
+		return run(m, (*checker).formerName)
 	case *pb.FileVersion:
 		return run(m, (*checker).fileVersion)
 	case *pb.ScrubCopies:

@@ -21,3 +21,8 @@ func (c *checker) expireVersions(m *pb.ExpireVersions) {
 	c.fileTime("replaced_before", m.ReplacedBefore)
 	c.fileTime("deleted_before", m.DeletedBefore)
 }
+
+func (c *checker) trashRequest(m *pb.TrashRequest) {
+	c.size("resource_id", m.ResourceId, 1, MaxResourceID)
+	c.uuid("trash_id", m.TrashId)
+}

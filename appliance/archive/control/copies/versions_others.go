@@ -1,0 +1,53 @@
+package copies
+
+import (
+	"context"
+	"path"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+)
+
+// PresentFolder is at the destination of a restore, in a directory that is restored.
+type PresentFolder struct {
+	Summary *pb.ResourceSummary
+	Label   string
+	// HasCopy: the backup has a folder for its place, and so knows when that existed.
+	HasCopy bool
+}
+
+// addOthers lists the folders that a restore may have to remove. One without a copy counts only in a directory that the backup was made
+// of: whatever else the destination has is none of its business.
+func (s *Service) addOthers(ctx context.Context, c *catalog, r *Restoration, fit []*Keeper, w RestoreWish) error {
+	if can, err := s.can(ctx, r.To, archive.CapTrash); err != nil || !can {
+		r.Warnings = append(r.Warnings, "daemon "+r.To.Name+" is too old to remove whole folders and loose files; upgrade it")
+		return err
+	}
+	restored, own := map[string]bool{}, map[string]bool{}
+	for _, f := range r.Folders {
+		dir := path.Join(f.Root, f.Dir)
+		restored[dir] = true
+		own[dir] = own[dir] || f.From.home == Location{r.To.No, path.Join(dir, f.From.Path)}
+	}
+	copied := map[string]bool{}
+	for _, k := range fit {
+		if root, dir, err := c.restoreDir(k, r.To.No, w); err == nil { // otherwise it has no place
+			copied[path.Join(root, dir, k.Path)] = true
+		}
+	}
+	var spared []string
+	for _, k := range c.keepers {
+		at := k.location()
+		switch dir := path.Dir(at.Path); {
+		case k.Daemon != r.To || !restored[dir] || !k.isContent():
+		case copied[at.Path] || own[dir] && !k.original:
+			r.Others = append(r.Others, PresentFolder{Summary: k.Summary, Label: c.label(at), HasCopy: copied[at.Path]})
+		default:
+			spared = append(spared, c.label(at))
+		}
+	}
+	if len(spared) > 0 {
+		r.Warnings = append(r.Warnings, "not removed, because they are not known to belong to this backup: "+NamesOf(spared))
+	}
+	return nil
+}

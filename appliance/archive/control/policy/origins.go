@@ -1,0 +1,220 @@
+package policy
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/kit/loop"
+)
+
+const (
+	// originsPause is the shortest time between two records at a daemon that jobs keep filling, or that could not write the last.
+	originsPause = 10 * time.Minute
+	// originsBytes is about the most that one query carries.
+	originsBytes = 48 << 10
+)
+
+// originState is what a target is to know of one copy.
+type originState struct {
+	daemon, rootPath string
+	original         copies.Location
+	present          bool // neither this nor gone: it may be lost, or nobody knows yet
+	gone, evicted    bool
+	mark             string // of the copy's root: a new disk knows nothing
+}
+
+// originNews is a state with the copy that it is about.
+type originNews struct {
+	originState
+	copy  copies.Location
+	since time.Time // of gone
+}
+
+// recordedOrigins is what a daemon has confirmed since the server started.
+type recordedOrigins struct {
+	states map[copies.Location]originState
+	at     time.Time // of the last try
+	failed bool
+}
+
+// recordOrigins has the targets note where their copies came from and when those were deleted, which only the server can know.
+func (s *Service) recordOrigins(ctx context.Context, w *world) {
+	for no, all := range w.origins() {
+		if s.origins[no] == nil {
+			s.origins[no] = &recordedOrigins{states: map[copies.Location]originState{}}
+		}
+		recorded := s.origins[no]
+		news := slices.DeleteFunc(all, func(n originNews) bool { return recorded.states[n.copy] == n.originState })
+		if len(news) == 0 || (recorded.failed || w.isBeingFilled(no)) && w.now.Sub(recorded.at).Abs() < originsPause {
+			continue
+		}
+		recorded.at = w.now
+		recorded.failed = s.sendOrigins(ctx, w.machines[no], news, recorded) != nil
+	}
+}
+
+func (s *Service) sendOrigins(ctx context.Context, to *batch.Machine, news []originNews, recorded *recordedOrigins) error {
+	defer loop.Idle(s.o.Clock)()
+	for len(news) > 0 {
+		list := &pb.OriginList{}
+		for size := 0; size < originsBytes && len(list.Entries) < len(news); {
+			n := news[len(list.Entries)]
+			list.Entries = append(list.Entries, n.message())
+			size += n.size()
+		}
+		if err := s.ask(ctx, to.ID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, Record: list}); err != nil {
+			return err
+		}
+		for _, n := range news[:len(list.Entries)] {
+			recorded.states[n.copy] = n.originState
+		}
+		news = news[len(list.Entries):]
+	}
+	return nil
+}
+
+// size allows for the names of the fields and for a time.
+func (n originNews) size() int {
+	return 160 + len(n.copy.Path) + len(n.daemon) + len(n.rootPath) + len(n.original.Path)
+}
+
+func (n originNews) message() *pb.FolderOrigin {
+	o := &pb.FolderOrigin{Daemon: n.daemon, SourceRootPath: n.rootPath, Present: n.present}
+	o.RootId, o.Path, _ = strings.Cut(n.copy.Path, "/")
+	o.SourceRootId, o.SourceDir = n.original.Dir()
+	if n.gone {
+		o.Absences = []*pb.SourceAbsence{{Since: timestamppb.New(n.since), Evicted: n.evicted}}
+	}
+	return o
+}
+
+func (w *world) isBeingFilled(daemonNo int64) bool {
+	for _, list := range w.attempts {
+		if slices.ContainsFunc(list, func(a attempt) bool { return a.targetNo == daemonNo && a.operation == transfer && a.endedAt.IsZero() }) {
+			return true
+		}
+	}
+	return false
+}
+
+// origins are those of the policies' copies, by the daemon that can record them now.
+func (w *world) origins() map[int64][]originNews {
+	all, fates := map[int64][]originNews{}, w.fatesBySource()
+	for at := range w.folders.byCopy {
+		x := w.folders.byID[at].Copy
+		if x == nil || !x.Online || x.Away.Disk || !w.can(x.DaemonNo, archive.CapOrigins) || w.claims.Mixed[x.Location()] != "" {
+			continue
+		}
+		original, r := w.originalOf(x.Location())
+		if r == nil || w.machines[original.DaemonNo] == nil || path.Base(original.Path) != path.Base(x.Location().Path) {
+			continue
+		}
+		n := originNews{copy: x.Location(), originState: originState{daemon: w.machines[original.DaemonNo].Name, original: original,
+			rootPath: w.rootAt(original).GetPath(), mark: w.rootAt(x.Location()).GetRootMark()}}
+		n.present = w.folders.byID[spot{r.DaemonNo, r.ResourceID}].Copy != nil
+		if !n.present && !mayBeHashing(w.unhashed[r.DaemonNo], r.ResourceID) {
+			n.since, n.evicted = w.goneSince(r, fates)
+			n.gone = !n.since.IsZero()
+		}
+		all[x.DaemonNo] = append(all[x.DaemonNo], n)
+	}
+	for _, list := range all {
+		slices.SortFunc(list, func(a, b originNews) int { return cmp.Compare(a.copy.Path, b.copy.Path) })
+	}
+	return all
+}
+
+// originalOf follows the policies back from a copy. It also returns the comparison of the original with its own copy, or nil.
+func (w *world) originalOf(at copies.Location) (_ copies.Location, first *copies.Comparison) {
+	for range w.policies {
+		source, r := w.keptFrom(at)
+		if r == nil {
+			break
+		}
+		at, first = source, r
+	}
+	return at, first
+}
+
+// keptFrom is the owner among the folders that a policy keeps a copy from; nil if there is none.
+func (w *world) keptFrom(at copies.Location) (copies.Location, *copies.Comparison) {
+	comparisons := slices.Concat(w.folders.byCopy[spot{at.DaemonNo, at.ResourceID()}], w.folders.byCopy[spot{at.DaemonNo, at.LinkID()}])
+	for _, claim := range w.claims.To[at] {
+		for _, r := range comparisons {
+			if claim.IsOf(r.DaemonNo, r.ResourceID) {
+				return claim.Source, r
+			}
+		}
+	}
+	return copies.Location{}, nil
+}
+
+// sourceFates are the members by their folder, and the policies that miss one which nobody is known to have deleted.
+type sourceFates struct {
+	members map[sourceResource][]member
+	inDoubt map[int64]bool
+}
+
+func (w *world) fatesBySource() sourceFates {
+	f := sourceFates{map[sourceResource][]member{}, map[int64]bool{}}
+	for k, m := range w.members {
+		of := sourceResource{k.policyNo, m.resourceID}
+		f.members[of] = append(f.members[of], m)
+		f.inDoubt[k.policyNo] = f.inDoubt[k.policyNo] || !m.missingAt.IsZero() && m.fate != deleted
+	}
+	return f
+}
+
+// goneSince is when the source of a comparison, which is not listed, was deleted or evicted; zero unless that is known.
+func (w *world) goneSince(r *copies.Comparison, fates sourceFates) (since time.Time, evicted bool) {
+	members := fates.members[sourceResource{r.PolicyNo, r.ResourceID}]
+	for _, m := range members {
+		if m.fate != deleted || m.successor != "" {
+			return time.Time{}, false
+		}
+		since = later(since, m.missingAt)
+	}
+	if len(members) > 0 {
+		return since, false
+	}
+	for _, g := range w.givenUp[r.Key] {
+		if g.daemonNo == r.DaemonNo && g.resourceID == r.ResourceID {
+			since = later(since, g.at)
+		}
+	}
+	if !since.IsZero() {
+		return since, true
+	}
+	if !fates.inDoubt[r.PolicyNo] && w.wasDeletedTwin(r) {
+		return w.now, false
+	}
+	return time.Time{}, false
+}
+
+// wasDeletedTwin judges a folder that is no member, because an equal one stands for both. That one must have its own copy, or it
+// may be this folder under a new name.
+func (w *world) wasDeletedTwin(r *copies.Comparison) bool {
+	twin, known := w.members[heldKey{r.PolicyNo, r.Key}]
+	hasOwnCopy := slices.ContainsFunc(w.folders.bySource[sourceResource{r.PolicyNo, twin.resourceID}], func(other *copies.Comparison) bool {
+		return other.CopyDaemonNo == r.CopyDaemonNo && other.CopyResourceID != r.CopyResourceID
+	})
+	i := slices.IndexFunc(w.policies, func(p *Policy) bool { return p.No == r.PolicyNo })
+	return known && hasOwnCopy && i >= 0 && !w.onNewDisk(w.policies[i], r.ResourceID)
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,128 @@
+package versions
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/wire/valid"
+)
+
+// originsFile has the origins of all folders of a root, so that recording many takes one write.
+const originsFile = beneath.ControlDir + "/origins.json"
+
+// changingOrigins is held from reading such a file to replacing it.
+var changingOrigins sync.Mutex
+
+// Origins reads where the folders of a root came from. What is damaged counts as unknown, which must not stop a restore.
+func Origins(root *beneath.Root) ([]*pb.FolderOrigin, error) {
+	text, err := root.ReadFile(originsFile, maxLog)
+	if beneath.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var list pb.OriginList
+	if (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(text, &list) != nil {
+		return nil, nil
+	}
+	return slices.DeleteFunc(list.Entries, func(o *pb.FolderOrigin) bool { return valid.Message(o) != nil }), nil
+}
+
+// RecordOrigins adds what control reports. It writes nothing if that is no news.
+func RecordOrigins(root *beneath.Root, news []*pb.FolderOrigin, now time.Time) error {
+	return changeOrigins(root, func(all map[string]*pb.FolderOrigin) (changed bool) {
+		for _, reported := range news {
+			old := all[reported.GetPath()]
+			all[reported.GetPath()] = merge(old, reported, now)
+			changed = changed || !proto.Equal(old, all[reported.GetPath()])
+		}
+		return changed
+	})
+}
+
+// merge keeps the history of old, which may be nil.
+func merge(old, reported *pb.FolderOrigin, now time.Time) *pb.FolderOrigin {
+	o := proto.CloneOf(reported)
+	o.Present, o.FormerNames, o.Absences = false, old.GetFormerNames(), proto.CloneOf(old).GetAbsences()
+	var last *pb.SourceAbsence
+	if len(o.Absences) > 0 {
+		last = o.Absences[len(o.Absences)-1]
+	}
+	switch isOpen := last != nil && last.Until == nil; {
+	case isOpen && reported.GetPresent():
+		last.Until = timestamppb.New(now)
+	case !isOpen && len(reported.GetAbsences()) > 0:
+		o.Absences = newest(append(o.Absences, reported.GetAbsences()[0]))
+	}
+	return o
+}
+
+func newest[T any](list []T) []T { return list[max(len(list)-valid.MaxOriginEvents, 0):] }
+
+// RenameOrigin gives the origin of a folder to its new name. It finishes an interrupted call.
+func RenameOrigin(root *beneath.Root, from, to string, now time.Time) error {
+	return changeOrigins(root, func(all map[string]*pb.FolderOrigin) bool {
+		o := all[from]
+		if o == nil {
+			return false
+		}
+		o.Path = to
+		o.FormerNames = newest(append(o.FormerNames, &pb.FormerName{Name: path.Base(from), Until: timestamppb.New(now)}))
+		// What looked like a deletion was this rename.
+		o.Absences = slices.DeleteFunc(o.Absences, func(a *pb.SourceAbsence) bool { return a.Until == nil })
+		delete(all, from)
+		all[to] = o
+		return true
+	})
+}
+
+func changeOrigins(root *beneath.Root, change func(byPath map[string]*pb.FolderOrigin) (changed bool)) error {
+	changingOrigins.Lock()
+	defer changingOrigins.Unlock()
+	old, err := Origins(root)
+	if err != nil {
+		return err
+	}
+	all := map[string]*pb.FolderOrigin{}
+	for _, o := range old {
+		all[o.GetPath()] = o
+	}
+	if !change(all) {
+		return nil
+	}
+	var list pb.OriginList
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		list.Entries = append(list.Entries, all[name])
+	}
+	text, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(&list)
+	if err != nil {
+		return err
+	}
+	return replaceFile(root, originsFile, text)
+}
+
+func replaceFile(root *beneath.Root, name string, text []byte) error {
+	next := name + ".new"
+	if err := root.Unlink(next); err != nil && !beneath.IsNotFound(err) {
+		return err
+	}
+	if _, err := layout.WriteAtomic(root, next, text); err != nil {
+		return err
+	}
+	if err := root.Replace(next, name); err != nil {
+		return err
+	}
+	_, err := root.SyncDir(path.Dir(name))
+	return err
+}

@@ -1,0 +1,35 @@
+package valid
+
+import pb "signalbox/appliance/archive/archivepb"
+
+// MaxOriginEvents is the most absences, and the most former names, of one origin.
+const MaxOriginEvents = 100
+
+func (c *checker) originList(m *pb.OriginList) {
+	each(c, "entries", m.Entries, (*checker).folderOrigin)
+}
+
+func (c *checker) folderOrigin(m *pb.FolderOrigin) {
+	c.size("root_id", m.RootId, 1, 128)
+	c.spelled("path", m.Path)
+	c.size("daemon", m.Daemon, 1, 255)
+	c.size("source_root_id", m.SourceRootId, 1, 128)
+	c.size("source_root_path", m.SourceRootPath, 0, 4096)
+	c.pathOrEmpty("source_dir", m.SourceDir)
+	c.must(len(m.Absences) <= MaxOriginEvents, "absences", "must have at most "+itoa(MaxOriginEvents)+" elements")
+	each(c, "absences", m.Absences, (*checker).sourceAbsence)
+	c.must(len(m.FormerNames) <= MaxOriginEvents, "former_names", "must have at most "+itoa(MaxOriginEvents)+" elements")
+	each(c, "former_names", m.FormerNames, (*checker).formerName)
+}
+
+func (c *checker) sourceAbsence(m *pb.SourceAbsence) {
+	c.must(m.Since != nil, "since", "is required")
+	c.fileTime("since", m.Since)
+	c.fileTime("until", m.Until)
+}
+
+func (c *checker) formerName(m *pb.FormerName) {
+	c.spelled("name", m.Name)
+	c.must(m.Until != nil, "until", "is required")
+	c.fileTime("until", m.Until)
+}

@@ -1,0 +1,67 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/transport/api/shape"
+)
+
+func TestARestoredFolderIsNotEvictedAgainAtOnce(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("photos", 2)
+	r.keeps(func(rule *shape.PolicyRule) {
+		rule.Copies, rule.Refresh, rule.GiveUp = 1, true, &shape.PolicyGiveUp{RetentionSeconds: new(int64(0))}
+	})
+	r.Eventually("the target to record the eviction", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		text, _ := os.ReadFile(r.to.at(".archive-control/origins.json")) // it may not exist yet
+		return strings.Contains(string(text), `"evicted"`)
+	})
+	var refusal fields
+	r.Do("POST", "/archive/restores", shape.NewRestore{Path: "from:"}, 404, &refusal)
+	if !strings.Contains(fmt.Sprint(refusal), "deleted or evicted at the source") {
+		t.Errorf("the refusal is %v", refusal)
+	}
+
+	r.restore(shape.RestoreRequest{Path: "photos"})
+	r.plans("photos waiting: it was restored, so the source stays for a week")
+	r.Do("POST", keepPolicy+"/retry", fields{}, 200, nil)
+	r.Eventually("the second eviction", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		_, err := os.Stat(r.from.at("photos"))
+		return os.IsNotExist(err)
+	})
+}
+
+func TestABackupIsRestoredFromItsOwnTree(t *testing.T) {
+	r := newBackupRig(t)
+	first, second := r.folder("desk", "/docs"), r.folder("laptop", "/docs")
+	for _, s := range []*backupEnd{first, second} {
+		s.Put("content", "2025/LICENSE", []byte("free"))
+		s.Start()
+		r.add(s, true)
+	}
+	r.are(verified, verified)
+	must(t, os.RemoveAll(second.Path("content", "2025")))
+	var plan shape.SourceRestore
+	r.Do("POST", "/archive/policies/laptop.docs/restore", fields{}, 200, &plan)
+	own := copies.Location{Path: "laptop.docs/2025"}.ResourceID()
+	if len(plan.Batches) != 1 || plan.Batches[0].Root != "laptop.docs" || fmt.Sprint(plan.Batches[0].Folders) != "["+own+"]" {
+		t.Errorf("%+v", plan)
+	}
+}
+
+func TestAFolderOfOnlyAPipeIsNotAtRisk(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("photos", 1)
+	must(t, os.Mkdir(r.from.at("run"), 0o755))
+	must(t, syscall.Mkfifo(r.from.at("run/pipe"), 0o600))
+	r.keeps(refreshing)
+	r.plans("run met: not copied: it has only special files, such as run/pipe", "photos met")
+	r.shows("photos safe")
+}
