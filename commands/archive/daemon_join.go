@@ -310,6 +310,16 @@ func (j *join) redeem(ctx context.Context, server *archivejoin.Server, clientID,
 	return nil
 }
 
+// inspect lets a daemon join again although its disk is full: it may have the last copies, which it can still send.
+func (j *join) inspect(ctx context.Context, c *daemonconfig.Config) {
+	j.findings = daemonhost.Inspect(ctx, c, true)
+	for i := range j.findings {
+		if f := &j.findings[i]; f.NoSpace && j.existing != nil {
+			f.OK, f.Warning, f.Text = true, true, "the disk is full, so nothing can be copied to it: "+f.Text
+		}
+	}
+}
+
 // check is daemon check. With --json, findings without a failure wait for the command's one document.
 func (j *join) check(ctx context.Context, c *daemonconfig.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
@@ -317,13 +327,7 @@ func (j *join) check(ctx context.Context, c *daemonconfig.Config) error {
 	if j.end.path() != "" {
 		return j.checkBackupEnd(ctx, c)
 	}
-	j.findings = daemonhost.Inspect(ctx, c, true)
-	for i := range j.findings {
-		// A daemon that joins again may have the last copies, which a full disk can still send.
-		if f := &j.findings[i]; f.NoSpace && j.existing != nil {
-			f.OK, f.Warning, f.Text = true, true, "the disk is full, so nothing can be copied to it: "+f.Text
-		}
-	}
+	j.inspect(ctx, c)
 	if j.JSON && !slices.ContainsFunc(j.findings, func(f daemonhost.Finding) bool { return !f.OK }) {
 		return nil
 	}

@@ -138,7 +138,7 @@ func (j *join) checkBackupEnd(ctx context.Context, c *daemonconfig.Config) error
 			return err
 		}
 	}
-	j.findings = daemonhost.Inspect(ctx, c, true)
+	j.inspect(ctx, c)
 	for _, f := range j.findings {
 		if !f.OK {
 			return fmt.Errorf("%s cannot be used: %s", j.end.path(), f.Text)

@@ -12,7 +12,6 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/invite"
 	"signalbox/appliance/daemonconfig"
-	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 	"signalbox/commands/cli"
@@ -31,6 +30,7 @@ type folderAdd struct {
 	from, to           archive.Directory
 	address            string
 	separate, takeOver bool
+	confirm            cli.Confirmation
 	warnedOfRestart    bool
 }
 
@@ -46,7 +46,7 @@ backups of many directories and machines.
 For a directory of this machine it starts a daemon, as a systemd service of your user. For one of another machine it prints the
 command to run there, and waits for up to 15 minutes. A daemon serves only the directory that was named on its own machine.
 
-If a step fails, or the daemons have stopped, repeat the command.`,
+If a step fails, or the daemons have stopped, repeat the command. After a dead disk or a reinstall, repeat it with --take-over.`,
 		Example: `  signalbox folders add ~/Documents --to /mnt/backup
   signalbox folders add ~/Documents --to nas:/volume1/backup
   signalbox folders add laptop:/home/ana/Pictures --to /volume1/backup`,
@@ -66,14 +66,18 @@ If a step fails, or the daemons have stopped, repeat the command.`,
 	f.StringVar(&to, "to", "", "the destination, [MACHINE:]PATH (required)")
 	_ = cmd.MarkFlagRequired("to") // it exists
 	f.BoolVar(&a.separate, "separate-disks", false, "the two are on different disks; answers the question where that cannot be detected")
-	f.BoolVar(&a.takeOver, "take-over", false, "use directories that belong to other daemons, which then lose them")
+	f.BoolVar(&a.takeOver, "take-over", false, "replace the directory's earlier disk, machine or daemon")
 	f.StringVar(&a.address, "address", "", "the server as another machine reaches it, HOST[:PORT] or a URL (default: server.public_url, or the server's host name)")
 	a.addFlag(cmd)
+	a.confirm.Add(cmd)
 	return cmd
 }
 
 func (a *folderAdd) run(ctx context.Context) error {
 	if err := a.checkLocal(ctx); err != nil {
+		return err
+	}
+	if err := a.acceptNewDisk(ctx); err != nil {
 		return err
 	}
 	setup, err := a.request(ctx)
@@ -105,7 +109,7 @@ func (a *folderAdd) request(ctx context.Context) (setup shape.FolderSetup, err e
 
 // checkLocal refuses what can be seen to be wrong on this machine, before anything is set up.
 func (a *folderAdd) checkLocal(ctx context.Context) error {
-	var daemons []shape.Named
+	var daemons []knownDaemon
 	if err := a.client.Get(ctx, "/daemons", nil, &daemons); err != nil {
 		return err
 	}
@@ -120,10 +124,11 @@ func (a *folderAdd) checkLocal(ctx context.Context) error {
 			return err
 		}
 		for _, known := range daemons {
-			if known.Name == d.DaemonName() && !a.serves(known, d) {
-				return &cli.ExitError{Code: cli.ExitConflict, Msg: "the server knows " + d.String() + " from another machine or installation",
-					Hint: "give this machine another name with --machine; or, if it replaces that one, first run `signalbox folders remove " +
-						cli.ShellQuote(a.from.String()) + " --to " + cli.ShellQuote(a.to.String()) + "`"}
+			if known.Name != d.DaemonName() {
+				continue
+			}
+			if err := a.checkKnown(known, d); err != nil {
+				return err
 			}
 		}
 	}
@@ -132,12 +137,6 @@ func (a *folderAdd) checkLocal(ctx context.Context) error {
 			Hint: "choose a destination on another disk, or mount that disk"}
 	}
 	return nil
-}
-
-// serves tells this machine's daemon from that of a machine with the same name.
-func (a *folderAdd) serves(daemon shape.Named, d archive.Directory) bool {
-	c, err := a.localDaemon(daemon.Name)
-	return err == nil && c.ClientID == daemon.ID || daemonhost.OwnerOf(d.Path) == daemon.ID
 }
 
 func (a *folderAdd) localDaemon(name string) (*daemonconfig.Config, error) {
@@ -165,8 +164,12 @@ func (a *folderAdd) connect(ctx context.Context, d shape.AwaitedDaemon, local bo
 	if c, err := a.localDaemon(d.Name); local && err == nil && c.ClientID == *d.ID {
 		return a.launch(ctx, &join{Options: a.Options, file: c.File()}, c)
 	}
+	if a.takeOver {
+		return a.replace(ctx, d, local)
+	}
 	a.Out.Say("Waiting for %s, whose daemon is offline. To start it, run on %s:", d.Directory, d.Directory.Machine)
 	a.Out.Say("signalbox daemon run --config %s", configOf("~", d.Name))
+	a.Out.Say("If that machine was replaced or reinstalled, repeat this command with --take-over instead.")
 	return nil
 }
 

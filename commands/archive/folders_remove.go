@@ -101,7 +101,7 @@ func removeFolder(ctx context.Context, o *cli.Options, c *cli.Client, f shape.Fo
 		return err
 	}
 	if uses[source] == 1 {
-		if err := removeRoutesOf(ctx, c, source); err != nil {
+		if err := removeRoutesOf(ctx, c, source, "the backup is turned off, but a copy is still running"); err != nil {
 			return err
 		}
 	}
@@ -111,7 +111,8 @@ func removeFolder(ctx context.Context, o *cli.Options, c *cli.Client, f shape.Fo
 	return retireDaemon(ctx, o, c, source, f.From)
 }
 
-func removeRoutesOf(ctx context.Context, c *cli.Client, daemon string) error {
+// removeRoutesOf fails with the message busy while a job uses one.
+func removeRoutesOf(ctx context.Context, c *cli.Client, daemon, busy string) error {
 	var routes []shape.Route
 	if err := c.Get(ctx, "/routes", nil, &routes); err != nil {
 		return err
@@ -122,7 +123,7 @@ func removeRoutesOf(ctx context.Context, c *cli.Client, daemon string) error {
 		}
 		err := c.Do(ctx, http.MethodDelete, cli.APIPath("routes", r.ID), nil, nil, nil)
 		if fault.Is(err, fault.Conflict) {
-			return &cli.ExitError{Code: cli.ExitConflict, Msg: "the backup is turned off, but a copy is still running",
+			return &cli.ExitError{Code: cli.ExitConflict, Msg: busy,
 				Hint: "repeat the command when that has ended or was cancelled; `signalbox jobs list` shows it"}
 		}
 		if err != nil {

@@ -92,5 +92,5 @@ func TestOneCommandOnEachMachineSetsUpABackup(t *testing.T) {
 	// Another machine of the same name must not pass for this one.
 	other := appliancetest.ShortDir(t)
 	testkit.NoError(t, os.Rename(disk+"/.archive-control", disk+"/hidden"))
-	run(other, line, "from another machine")
+	run(other, line+" --take-over", "from another machine, which is online")
 }
