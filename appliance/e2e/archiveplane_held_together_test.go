@@ -119,9 +119,9 @@ func TestDeletingEncryptedFilesAfterARestoreIsNoIncident(t *testing.T) {
 	r := newLooseRig(t, 4)
 	r.whileStopped(func() { r.encryptLoose(0, 4, ".locked") })
 	r.plansHeld(4, "rewritten or replaced", 4)
-	for i := range 4 {
-		r.restore(shape.RestoreRequest{Path: looseName(i)})
-	}
+	r.Eventually("the stored hold", func() bool { return r.Count(`SELECT count(*) FROM archive_held_changes`) == 4 })
+	r.restoreDirectory(shape.NewRestore{Path: "from:"})
+	r.has(r.from, looseName(3), "the first line\nthe second line\nline 3")
 	r.allMet(8)
 	r.whileStopped(func() {
 		for i := range 4 {

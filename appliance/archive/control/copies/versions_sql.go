@@ -25,7 +25,7 @@ func selectRenames(tx store.Reader) ([]rename, error) {
 		WHERE `+jobsql.Adopt+` AND committed = 1 AND target_daemon_no IS NOT NULL AND request -> 'rename_to' IS NOT NULL ORDER BY job_no DESC`)
 }
 
-// selectDeletedFolders leaves out those that live on in a folder which no policy selects.
+// selectDeletedFolders leaves out those that live on in a folder which no policy selects, and those whose replacement is held.
 func selectDeletedFolders(tx store.Reader) (map[place]deletedFolder, error) {
 	all := map[place]deletedFolder{}
 	return all, store.Each(tx, func(row *store.Row) error {
@@ -35,5 +35,6 @@ func selectDeletedFolders(tx store.Reader) (map[place]deletedFolder, error) {
 		all[at] = d
 		return err
 	}, `SELECT d.daemon_no, k.resource_id, max(k.missing_at) FROM archive_policy_content k CROSS JOIN archive_policies p USING (batch_no)
-		CROSS JOIN daemons d ON d.id = unhex(p.rule ->> 'source', '-') GROUP BY 1, 2 HAVING min(k.fate = 'deleted' AND k.successor = '')`)
+		CROSS JOIN daemons d ON d.id = unhex(p.rule ->> 'source', '-') GROUP BY 1, 2 HAVING min(k.fate = 'deleted' AND k.successor = '' AND NOT EXISTS (
+			SELECT 1 FROM archive_held_changes h WHERE h.batch_no = k.batch_no AND h.resource_id = k.resource_id AND NOT h.approved))`)
 }

@@ -177,7 +177,11 @@ func (w *world) fatesBySource() sourceFates {
 
 // goneSince is when the source of a comparison, which is not listed, was deleted or evicted; zero unless that is known.
 func (w *world) goneSince(r *copies.Comparison, fates sourceFates) (since time.Time, evicted bool) {
-	members := fates.members[sourceResource{r.PolicyNo, r.ResourceID}]
+	of := sourceResource{r.PolicyNo, r.ResourceID}
+	if w.heldChanges[of].isOpen() { // ransomware may have replaced it
+		return time.Time{}, false
+	}
+	members := fates.members[of]
 	for _, m := range members {
 		if m.fate != deleted || m.successor != "" {
 			return time.Time{}, false
