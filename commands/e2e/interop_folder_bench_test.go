@@ -1,9 +1,10 @@
-//go:build interop
+//go:build interop && linux
 
 package e2e
 
 import (
 	"crypto/rand"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -15,12 +16,17 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/archive/files/beneath/beneathtest"
 )
 
 // BenchmarkFolderBesideRsync is the CPU time of the server and both daemons for a policy's first copy of a folder, and for one
 // changed file, over that of rsync on loopback. The first copy's baseline includes sha256sum at both ends. It runs once.
 func BenchmarkFolderBesideRsync(b *testing.B) {
-	binary := buildBinary(b)
+	binary := benchBinary(b)
 	for _, c := range []struct {
 		name        string
 		files, size int
@@ -36,13 +42,73 @@ func BenchmarkFolderBesideRsync(b *testing.B) {
 
 			f.measure(func() { f.change("settle") }) // what the first copy has left to do is no cost of a change
 			f.rsync()
-			changed, read := f.measure(func() { f.change("again") })
-			b.ReportMetric(changed, "change-s")
-			b.ReportMetric(changed/f.rsync(), "change/rsync")
-			b.ReportMetric(read/(1<<20), "change-MiB-read")
+			const changes = 3
+			var changed, read, rsync float64
+			written := f.serverWritten()
+			for i := range changes {
+				seconds, bytes := f.measure(func() { f.change(strings.Repeat("again", i+1)) })
+				changed, read, rsync = changed+seconds, read+bytes, rsync+f.rsync()
+			}
+			b.ReportMetric(changed/changes, "change-s")
+			b.ReportMetric(changed/rsync, "change/rsync")
+			b.ReportMetric(read/changes/(1<<20), "change-MiB-read")
+			b.ReportMetric((f.serverWritten()-written)/changes/1e6, "change-MB-written-by-server")
 			b.ReportMetric(f.peak(), "peak-MiB")
 		})
 	}
+}
+
+// BenchmarkFolderOnDisks counts what the disks see of a folder of small files: the flushes of its first copy, and the directories that
+// a routine check reads at the target when nothing has changed. Each daemon has one disk for its roots and one for its database.
+// It needs root, and runs once.
+func BenchmarkFolderOnDisks(b *testing.B) {
+	binary := benchBinary(b)
+	for _, files := range []int{2000, 20_000} {
+		b.Run(fmt.Sprint(files), func(b *testing.B) {
+			disks := map[string]*beneathtest.Disk{}
+			f := newFolderBench(b, binary, func(d *daemonProcess, role string) {
+				token := testkit.Must(os.ReadFile(filepath.Join(d.dir, "daemon.token")))
+				disks[role] = beneathtest.NewDisk(b, "ext4", d.dir)
+				disks[role+"-database"] = beneathtest.NewDisk(b, "ext4", d.path("state", ""))
+				testkit.NoError(b, os.WriteFile(filepath.Join(d.dir, "daemon.token"), token, 0o600), os.Mkdir(d.path("content", ""), 0o755))
+			})
+			f.fill(0, files, 4<<10)
+			before := map[string]int64{}
+			for name, d := range disks {
+				d.Sync()
+				before[name] = d.Flushes()
+			}
+			f.measure(func() { f.run("policies", "enable", "keep", "--yes") })
+			for name, d := range disks {
+				b.ReportMetric(float64(d.Flushes()-before[name]), name+"-flushes")
+			}
+			check := func() { f.run("policies", "show", "keep", "--refresh") }
+			check()
+			b.ReportMetric(float64(f.directoriesOpened(f.to.path("content", "photos"), check)), "idle-target-opens")
+		})
+	}
+}
+
+// directoriesOpened counts the opens of a directory and of those directly in it.
+func (f *folderBench) directoriesOpened(dir string, during func()) (opens int) {
+	fd := testkit.Must(unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC))
+	defer unix.Close(fd)
+	testkit.Must(unix.InotifyAddWatch(fd, dir, unix.IN_OPEN))
+	during()
+	buf := make([]byte, 1<<20)
+	n, _ := unix.Read(fd, buf) // EAGAIN: there were none
+	for at := 0; at < n; opens++ {
+		at += unix.SizeofInotifyEvent + int(binary.NativeEndian.Uint32(buf[at+12:]))
+	}
+	return opens
+}
+
+// benchBinary is the program that is measured. SIGNALBOX_BENCH_BINARY names another, such as an earlier build.
+func benchBinary(b *testing.B) string {
+	if other := os.Getenv("SIGNALBOX_BENCH_BINARY"); other != "" {
+		return other
+	}
+	return buildBinary(b)
 }
 
 // BenchmarkMemoryOfALargeFolder is the resident memory of the largest process while a policy adopts a copy that rsync has made,
@@ -79,10 +145,14 @@ type folderBench struct {
 	mirror   string
 }
 
-func newFolderBench(b *testing.B, binary string) *folderBench {
+func newFolderBench(b *testing.B, binary string, prepare ...func(d *daemonProcess, role string)) *folderBench {
 	f := &folderBench{libraries: libraries{b: b, control: newProcess(b, binary)}, mirror: b.TempDir()}
 	f.control.start()
 	f.from, f.to = bareMachine(b, f.control, "nas"), bareMachine(b, f.control, "vault")
+	for _, change := range prepare {
+		change(f.from, "source")
+		change(f.to, "target")
+	}
 	for _, d := range []*daemonProcess{f.from, f.to} {
 		d.setUp(f.control, nil, "--listen", "127.0.0.1:"+freeLoopbackPort(b))
 		d.start()
@@ -161,6 +231,11 @@ func (f *folderBench) procField(pid int, file, key string) float64 {
 
 func (f *folderBench) procSum(file, key string) float64 {
 	return f.procField(f.from.cmd.Process.Pid, file, key) + f.procField(f.to.cmd.Process.Pid, file, key)
+}
+
+// serverWritten includes what the server writes to sockets.
+func (f *folderBench) serverWritten() float64 {
+	return f.procField(f.control.cmd.Process.Pid, "io", "wchar:")
 }
 
 // peak is the resident memory of the largest process.

@@ -121,9 +121,14 @@ func (d *Disk) Remount() {
 }
 
 // BytesRead is the device's own count.
-func (d *Disk) BytesRead() int64 {
+func (d *Disk) BytesRead() int64 { return 512 * d.counter(2) }
+
+// Flushes is how often the device has been told to empty its cache.
+func (d *Disk) Flushes() int64 { return d.counter(15) }
+
+func (d *Disk) counter(field int) int64 {
 	stat := testkit.Must(os.ReadFile(filepath.Join("/sys/block", filepath.Base(d.loop), "stat")))
-	return 512 * testkit.Must(strconv.ParseInt(strings.Fields(string(stat))[2], 10, 64))
+	return testkit.Must(strconv.ParseInt(strings.Fields(string(stat))[field], 10, 64))
 }
 
 // ZeroBlock zeroes every block of the image that equals the first 4096 bytes of content. The cache keeps the good bytes.
