@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
+	"signalbox/appliance/archive/files/layout"
 )
 
 // buildBatch builds a few files under their names in the work area, with two writes of the journal.
@@ -39,6 +40,8 @@ func (m *build) buildBatch(ctx context.Context, files []*target) error {
 		}
 	}
 	m.w.o.Reached("materialize: intent")
+	m.together.begin(m.to, layout.WorkDir(m.job.ID.String()), len(todo))
+	defer m.together.end()
 	var failed error
 	for _, f := range todo {
 		if failed = m.one(ctx, f); failed != nil {
@@ -50,6 +53,9 @@ func (m *build) buildBatch(ctx context.Context, files []*target) error {
 	m.w.o.Reached("materialize: effect")
 	// What was built before a failure is journaled, so that the rollback knows its inodes.
 	if len(after) > 0 && ctx.Err() == nil {
+		if err := m.together.flush(); err != nil {
+			return err
+		}
 		if err := m.job.Journal.Put(ctx, after...); err != nil {
 			return err
 		}
@@ -180,7 +186,7 @@ func (m *build) place(ctx context.Context, f *target, from *beneath.Root, name s
 	// The proof of renamed and linked files is left to VERIFY, which reads every byte; copies are compared at once.
 	r, err := copyfile.Place(ctx, from, name, m.to, f.built, methods, copyfile.Options{Limit: m.w.o.Write, SkipDigest: true, Dress: dress,
 		Progress: m.meter.within, Mtime: f.file.GetMtime().AsTime(), Mode: m.w.fileMode(f.file.GetExecutable()),
-		Dense: m.job.Definition.GetPolicies().GetSparsePolicy() == pb.SparsePolicy_SPARSE_POLICY_DENSE})
+		SkipFlush: m.together.covers(), Dense: m.job.Definition.GetPolicies().GetSparsePolicy() == pb.SparsePolicy_SPARSE_POLICY_DENSE})
 	if err != nil {
 		return err
 	}

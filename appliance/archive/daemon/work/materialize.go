@@ -61,6 +61,7 @@ type build struct {
 	inodes   map[[2]uint64]bool               // of the files that were in place, by device and number
 	refresh  refresh
 	meter    *meter
+	together sharedFlush
 	dropped  bool // pieces that files share with unselected ones cannot be had, and the job accepts it
 
 	splitPool bool               // the content root SplitsRenames
@@ -212,8 +213,8 @@ func (m *build) run(ctx context.Context) error {
 		func() error { return layout.CreateWorkDir(m.to, m.job.ID.String()) }); err != nil {
 		return err
 	}
-	for start := 0; start < len(m.files); start += batch {
-		if err := m.buildBatch(ctx, m.files[start:min(start+batch, len(m.files))]); err != nil {
+	for some := range batches(m.files, func(f *target) uint64 { return f.file.GetLogicalBytes() }) {
+		if err := m.buildBatch(ctx, some); err != nil {
 			return err
 		}
 	}

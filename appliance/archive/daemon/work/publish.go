@@ -115,16 +115,14 @@ func (m *build) publishWhole(ctx context.Context, name string, files []*target) 
 
 // published journals that a directory and the files in it stand under their final names.
 func (m *build) published(ctx context.Context, e daemon.JournalEntry, files []*target) error {
-	for start := 0; start < len(files); start += batch {
+	for some := range slices.Chunk(files, longBatch) {
 		var after []daemon.JournalEntry
-		for _, f := range files[start:min(start+batch, len(files))] {
+		for _, f := range some {
 			f.entry.State, f.done = daemon.Published, true
 			after = append(after, f.entry)
 		}
-		if len(after) > 0 {
-			if err := m.job.Journal.Put(ctx, after...); err != nil {
-				return err
-			}
+		if err := m.job.Journal.Put(ctx, after...); err != nil {
+			return err
 		}
 	}
 	e.State = daemon.Published

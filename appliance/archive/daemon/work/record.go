@@ -127,8 +127,8 @@ func (w *Worker) makeTree(ctx context.Context, job *daemon.Job, step pb.JobStep,
 
 // putAll journals many entries, a few at a time.
 func putAll(ctx context.Context, job *daemon.Job, list []daemon.JournalEntry) error {
-	for start := 0; start < len(list); start += 8 * batch {
-		if err := job.Journal.Put(ctx, list[start:min(start+8*batch, len(list))]...); err != nil {
+	for start := 0; start < len(list); start += longBatch {
+		if err := job.Journal.Put(ctx, list[start:min(start+longBatch, len(list))]...); err != nil {
 			return err
 		}
 	}

@@ -54,6 +54,7 @@ type staging struct {
 	written  layout.Written
 	meter    *meter
 	linked   inodes
+	together sharedFlush
 	firsts   map[uint32]*pb.ManifestFile // of each link group: the one member that is read
 	place    map[uint32]int              // in the tree, by the index of each requested file
 	copied   map[uint32]bool             // see inUse
@@ -239,8 +240,7 @@ func (s *staging) files(ctx context.Context) error {
 	if len(methods) == 0 {
 		methods = defaults.GetStageMethods()
 	}
-	for start := 0; start < len(s.manifest.Files); start += batch {
-		some := s.manifest.Files[start:min(start+batch, len(s.manifest.Files))]
+	for some := range batches(s.manifest.Files, (*pb.ManifestFile).GetLogicalBytes) {
 		if err := s.stageBatch(ctx, some, methods); err != nil {
 			return err
 		}
@@ -267,6 +267,8 @@ func (s *staging) stageBatch(ctx context.Context, files []*pb.ManifestFile, meth
 		}
 	}
 	s.w.o.Reached("stage: intent")
+	s.together.begin(s.root, s.dir, len(before))
+	defer s.together.end()
 	for _, f := range files {
 		if first := s.firsts[f.GetLinkGroup()]; first != nil && first != f {
 			s.fill(f, first.GetSha256(), 0, first.GetAllocatedBytes(), first.GetDataExtents())
@@ -287,6 +289,9 @@ func (s *staging) stageBatch(ctx context.Context, files []*pb.ManifestFile, meth
 	s.w.o.Reached("stage: effect")
 	if len(after) == 0 {
 		return nil
+	}
+	if err := s.together.flush(); err != nil {
+		return err
 	}
 	return s.job.Journal.Put(ctx, after...)
 }
@@ -317,7 +322,7 @@ func (s *staging) fill(f *pb.ManifestFile, digest string, method pb.MaterializeM
 
 func (s *staging) one(ctx context.Context, f *pb.ManifestFile, place int, methods []pb.MaterializeMethod) (daemon.JournalEntry, error) {
 	disk := s.tree.Files.DiskPath(place)
-	o := copyfile.Options{Limit: s.w.o.Read, Progress: s.meter.within, Check: func(st beneath.Stat) error {
+	o := copyfile.Options{Limit: s.w.o.Read, Progress: s.meter.within, SkipFlush: s.together.covers(), Check: func(st beneath.Stat) error {
 		if s.tree.State != nil && st.MtimeNS != s.tree.State(place).MtimeNS && uint64(st.Size) == f.GetLogicalBytes() {
 			return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, f.GetPath()+" has changed since the preview", "path", f.GetPath())
 		}

@@ -82,7 +82,7 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 		return nil, err
 	}
 	content, name := manifestContent(t.Job, got.Manifest, meta, final)
-	files := lying{root: to, dir: t.Job.Definition.GetDestination().GetRelativeDir(), name: name}.fromDisk(len(got.Manifest.GetFiles()))
+	files := lying{root: to, dir: t.Job.Definition.GetDestination().GetRelativeDir(), name: name, disk: to.ReadBackOwn(len(got.Manifest.GetFiles()))}
 	result, err := w.read(ctx, t, content, files)
 	if err != nil {
 		return nil, explained(err, got.Manifest)

@@ -18,8 +18,6 @@ const (
 	// What has come is flushed after so long, or so many bytes: the disk then works while more is coming.
 	flushEvery = 2 * time.Second
 	flushBytes = 64 << 20
-	// manyFiles are flushed with their whole file system, where that can be done.
-	manyFiles = 64
 )
 
 // Run flushes and records what comes, until ctx ends or that fails.
@@ -45,11 +43,7 @@ func (d *Dir) Run(ctx context.Context, c clock.Clock) error {
 func (d *Dir) Finish(ctx context.Context) error { return d.flush(context.WithoutCancel(ctx)) }
 
 // Close comes last.
-func (d *Dir) Close() {
-	if d.flusher != nil {
-		d.flusher.Close()
-	}
-}
+func (d *Dir) Close() { d.flusher.Close() }
 
 func (d *Dir) flush(ctx context.Context) error {
 	d.mu.Lock()
@@ -73,7 +67,7 @@ func (d *Dir) flush(ctx context.Context) error {
 }
 
 func (d *Dir) sync(files map[int]int64) error {
-	if d.flusher != nil && len(files) >= manyFiles {
+	if d.flusher != nil && len(files) >= beneath.ManyFiles {
 		return d.flusher.Flush()
 	}
 	for i := range files {

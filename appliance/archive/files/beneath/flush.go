@@ -11,6 +11,7 @@ import (
 // Flusher flushes a whole file system in one call, which for thousands of small files costs a fraction of a flush of each.
 type Flusher struct {
 	root *Root
+	dir  string
 	fd   int // its own: the kernel tells a handle once of each write that failed since it was opened
 }
 
@@ -38,19 +39,42 @@ func (r *Root) Flusher(dir string) *Flusher {
 	}
 	var st unix.Statfs_t
 	if unix.Fstatfs(fd, &st) == nil && slices.Contains(flushedWhole, uint32(st.Type)) {
-		return &Flusher{root: r, fd: fd}
+		return &Flusher{root: r, dir: dir, fd: fd}
 	}
 	unix.Close(fd)
 	return nil
 }
 
-// Flush is Sync of every file and SyncDir of every directory.
+// ManyFiles is from how many files on one flush of their file system is worth the writes of other programs that it waits for.
+const ManyFiles = 64
+
+// FlusherFor is Flusher if there are many files to flush, and nil otherwise.
+func (r *Root) FlusherFor(dir string, files int) *Flusher {
+	if files < ManyFiles {
+		return nil
+	}
+	return r.Flusher(dir)
+}
+
+// Flush is Sync of every file and SyncDir of every directory. SyncChanges then passes over what lies below the flusher's directory,
+// unless that is the root, in which other file systems may be mounted.
 func (f *Flusher) Flush() error {
 	if err := f.root.before(OpSync, ""); err != nil {
 		return f.root.fail(OpSync, "", err)
 	}
-	return f.root.fail(OpSync, "", retryErr(func() error { return syncfs(f.fd) }))
+	covered := f.root.unsynced.below(f.dir)
+	if err := retryErr(func() error { return syncfs(f.fd) }); err != nil {
+		return f.root.fail(OpSync, "", err)
+	}
+	for name, change := range covered {
+		f.root.unsynced.synced(name, change)
+	}
+	return nil
 }
 
-// Close releases the handle.
-func (f *Flusher) Close() { unix.Close(f.fd) }
+// Close releases the handle, if there is a flusher.
+func (f *Flusher) Close() {
+	if f != nil {
+		unix.Close(f.fd)
+	}
+}

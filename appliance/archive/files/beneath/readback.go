@@ -13,7 +13,8 @@ import (
 // ReadBack reads files as they would be after a power cut: it syncs each one and the directories above it, whoever wrote them, and
 // then reads past the cache. It serves one verification or scrub, and is safe for concurrent use.
 type ReadBack struct {
-	root *Root
+	root    *Root
+	flushed bool // the root's whole file system is synced
 
 	mu      sync.Mutex
 	dirs    map[string]bool // that are synced
@@ -24,6 +25,19 @@ type ReadBack struct {
 // ReadBack begins a reading.
 func (r *Root) ReadBack() *ReadBack {
 	return &ReadBack{root: r, dirs: map[string]bool{}, devices: map[uint64]bool{}}
+}
+
+// ReadBackOwn is ReadBack for so many files that the caller has put in place and synced itself. Many are synced again in one call.
+func (r *Root) ReadBackOwn(files int) *ReadBack {
+	b := r.ReadBack()
+	if f := r.FlusherFor("", files); f != nil {
+		defer f.Close()
+		b.flushed = f.Flush() == nil // an error may be about any program's file, so the syncs of single files then decide
+	}
+	if !b.flushed {
+		r.ExpectSyncs(files)
+	}
+	return b
 }
 
 // Warning says why what was read so far may not be on a disk; "" if it is.
@@ -48,6 +62,8 @@ func (b *ReadBack) Open(name string) (*Uncached, error) {
 	st, err := f.Stat()
 	if err == nil {
 		b.examine(f, st.Dev)
+	}
+	if err == nil && (!b.flushed || st.Dev != b.root.dev) {
 		err = b.sync(f)
 	}
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -53,6 +54,19 @@ func (u *unsynced) synced(name string, change uint64) {
 	if u.names[name] == change {
 		delete(u.names, name)
 	}
+}
+
+// below returns the latest changes of the names below a directory.
+func (u *unsynced) below(dir string) map[string]uint64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	found, prefix := map[string]uint64{}, dir+"/"
+	for name, change := range u.names {
+		if strings.HasPrefix(name, prefix) {
+			found[name] = change
+		}
+	}
+	return found
 }
 
 func (u *unsynced) list() []string {

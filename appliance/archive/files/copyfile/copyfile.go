@@ -39,6 +39,15 @@ type Options struct {
 	Dress func() error
 	// Dense writes every byte and reserves the blocks first. It is what SparsePolicy DENSE asks for.
 	Dense bool
+	// SkipFlush leaves the flush of the new file to the caller.
+	SkipFlush bool
+}
+
+func (o *Options) flush(f *beneath.File) error {
+	if o.SkipFlush {
+		return nil
+	}
+	return f.Sync()
 }
 
 // Result is what was done.
@@ -253,7 +262,7 @@ func settle(f *beneath.File, r *Result, o Options) error {
 			return err
 		}
 	}
-	if err := f.Sync(); err != nil {
+	if err := o.flush(f); err != nil {
 		return err
 	}
 	var err error
@@ -288,7 +297,7 @@ func link(ctx context.Context, src *beneath.Root, from string, dst *beneath.Root
 	if err = linked(ctx, f, &r, o); err != nil {
 		return r, err
 	}
-	if err = f.Sync(); err != nil {
+	if err = o.flush(f); err != nil {
 		return r, err
 	}
 	if err = unchanged(f, src, before); err != nil {

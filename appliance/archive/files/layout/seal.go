@@ -26,10 +26,8 @@ func WriteManifest(root *beneath.Root, m *pb.TransferManifest) (Written, error) 
 	if err != nil {
 		return Written{}, invalid(name, "%w", err)
 	}
-	for file, size := range listed(m) {
-		if err := flush(root, OnDisk(root, dir, file), size); err != nil {
-			return Written{}, err
-		}
+	if err := flushListed(root, dir, m); err != nil {
+		return Written{}, err
 	}
 	durable, err := syncDirs(root, dir+"/"+Payload, dir+"/"+auxIn(root, dir), dir)
 	if err != nil {
@@ -99,7 +97,21 @@ func listed(m *pb.TransferManifest) func(yield func(string, uint64) bool) {
 	}
 }
 
-func flush(root *beneath.Root, name string, size uint64) error {
+func flushListed(root *beneath.Root, dir string, m *pb.TransferManifest) error {
+	together := root.FlusherFor(dir, int(m.GetTotals().GetPayloadFiles()))
+	defer together.Close()
+	for file, size := range listed(m) {
+		if err := checkSize(root, OnDisk(root, dir, file), size, together == nil); err != nil {
+			return err
+		}
+	}
+	if together == nil {
+		return nil
+	}
+	return together.Flush()
+}
+
+func checkSize(root *beneath.Root, name string, size uint64, flush bool) error {
 	f, err := root.Open(name)
 	if err != nil {
 		return err
@@ -111,6 +123,9 @@ func flush(root *beneath.Root, name string, size uint64) error {
 	}
 	if uint64(st.Size) != size {
 		return failure(integrity, name, "has %d bytes, the manifest says %d of %s", st.Size, size, path.Base(name))
+	}
+	if !flush {
+		return nil
 	}
 	return f.Sync()
 }
