@@ -61,7 +61,7 @@ func (i *Inventory) take(tx *store.Tx, link archive.Link, r *Request, q *Query, 
 	if s.verdict == finish && usedAtOnce(r, c) {
 		return i.finishPage(tx, link, r, q, c)
 	}
-	chunk, err := bytesOf(c)
+	chunk, err := packChunk(c)
 	if err != nil {
 		return err
 	}
@@ -160,8 +160,8 @@ func staged(tx store.Reader, requestNo int64, fn func(*pb.InventoryChunk) error)
 			return err
 		}
 		for _, b := range list {
-			c := &pb.InventoryChunk{}
-			if err := proto.Unmarshal(b, c); err != nil {
+			c, err := unpackChunk(b)
+			if err != nil {
 				return err
 			}
 			if err := fn(c); err != nil {
@@ -241,8 +241,8 @@ func (i *Inventory) putTree(tx *store.Tx, r *Request, q *Query) error {
 	if err != nil {
 		return err
 	}
-	c := &pb.InventoryChunk{}
-	if err := proto.Unmarshal(first[0], c); err != nil {
+	c, err := unpackChunk(first[0])
+	if err != nil {
 		return err
 	}
 	if r.Single && (r.NextPage != "" || r.Query.GetPageToken() != "") {

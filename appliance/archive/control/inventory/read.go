@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
-	"google.golang.org/protobuf/proto"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
@@ -167,8 +166,8 @@ func treeOf(tx store.Reader, d Daemon, resourceID, revision string) (Tree, error
 }
 
 func filesOf(chunk []byte) ([]*pb.FileEntry, error) {
-	c := &pb.InventoryChunk{}
-	if err := proto.Unmarshal(chunk, c); err != nil {
+	c, err := unpackChunk(chunk)
+	if err != nil {
 		return nil, fault.Wrap(fault.Corrupt, err, "a stored part of a content tree cannot be read")
 	}
 	return c.GetContentTree().GetFiles(), nil
