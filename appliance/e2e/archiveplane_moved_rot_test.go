@@ -136,3 +136,25 @@ func TestRotInAFolderMovedIntoAnotherIsHeld(t *testing.T) {
 	})
 	r.plans(`is held: "trips/photos/new.jpg" has the size and modification time that "photos/new.jpg" had`, "photos ")
 }
+
+func TestRotUnderANewNameIsHeld(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ file, from, to, held string }{
+		{"small", "photos/note", "photos/renamed", `"photos/renamed" has the size and modification time that "photos/note" had`},
+		{strings.Repeat("most of its folder", 1000), "photos", "all/photos", `"all/photos/note" has the size and modification time that "all/note" had`},
+	} {
+		t.Run(c.to, func(t *testing.T) {
+			r := newSharedFolderRig(t)
+			r.from.fill("photos", 20)
+			r.from.put("photos/note", c.file)
+			must(t, os.Chtimes(r.from.at("photos/note"), time.Time{}, time.Unix(1_700_000_000, 123_456_000)))
+			r.keeps(refreshing)
+			r.plans("photos met")
+			r.whileStopped(func() {
+				r.from.retag(t, "photos/note")
+				r.rename(r.from, c.from, c.to)
+			})
+			r.plans("is held: " + c.held)
+		})
+	}
+}

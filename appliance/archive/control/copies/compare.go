@@ -226,6 +226,7 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		return err
 	}
 	terms := folder.Terms{Ignore: folder.Litter(), Top: path.Join(d.copy.summary.GetRelativeDir(), inventory.NameOf(d.copy.summary))}
+	terms.Renamed = inventory.NameOf(d.folder.summary) != inventory.NameOf(d.copy.summary)
 	if d.PolicyNo != 0 {
 		terms.Ignore, _ = folder.ParseIgnore(d.rule.Ignore) // checked when the policy was stored
 		terms.AddOnly = !d.rule.Refresh
@@ -260,7 +261,7 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	if contested && !wasAdopted && !difference.Alike && difference.Others() > 0 { // a few common files do not show whose copy it is
 		difference.Adopted, mirror.Adopted = false, false
 	}
-	difference.Renamed = inventory.NameOf(d.folder.summary) != inventory.NameOf(d.copy.summary)
+	difference.Renamed = terms.Renamed
 	if difference.Busy.Count > 0 {
 		difference.BusySince = cmp.Or(d.busySince, c.o.Clock.Now())
 	} else if difference.Lacking() > 0 { // a restarted daemon lists a busy file like any other at first

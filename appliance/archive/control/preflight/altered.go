@@ -17,14 +17,8 @@ type Alteration struct {
 	Folder string `json:"folder,omitempty"`
 }
 
-// minAltered sets small files apart. Many of them have one size and, from an archive or a package, one mtime, so they need more
-// evidence: their old name, and an mtime that only a clock gives.
-const minAltered = 16 << 10
-
-func fineMtime(f *File) bool { return f.Mtime%1e4 != 0 }
-
 // telling reports a file whose size and mtime few others have.
-func telling(t *File) bool { return t.Kind == kindRegular && (t.Logical >= minAltered || fineMtime(t)) }
+func telling(t *File) bool { return t.Kind == kindRegular && t.version().Telling() }
 
 // likeness is what a file has in common with the one that it was.
 type likeness struct {
@@ -40,7 +34,9 @@ func (c *comparison) mayBeAltered(t *File) bool {
 }
 
 // worthASearch reports such a file that is not small.
-func (c *comparison) worthASearch(t *File) bool { return t.Logical >= minAltered && c.mayBeAltered(t) }
+func (c *comparison) worthASearch(t *File) bool {
+	return t.Logical >= folder.SmallFile && c.mayBeAltered(t)
+}
 
 // findAlteredIn notes the files of another folder that look like removed ones but for their bytes. Nothing says that they are new
 // there, so they must have the old base name too, and a small one must have moved with an intact neighbour.
@@ -59,7 +55,7 @@ func (c *comparison) findAlteredIn(other *Tree) {
 		s := &other.Files[i]
 		candidates := gone[likenessOf(s)]
 		at := slices.IndexFunc(candidates, func(t *File) bool {
-			return onlyBytesDiffer(s, t) && (t.Logical >= minAltered || moves[[2]string{parentOf(t.Path), parentOf(s.Path)}])
+			return onlyBytesDiffer(s, t) && (t.Logical >= folder.SmallFile || moves[[2]string{parentOf(t.Path), parentOf(s.Path)}])
 		})
 		if at >= 0 && !c.moved[s.SHA256] {
 			c.alteredAway = append(c.alteredAway, Alteration{candidates[at].Path, s.Path, other.Header.GetResource().GetResourceId()})
@@ -135,33 +131,31 @@ func (f *Facts) compareArrived(old *Tree, dirs []string) {
 	}
 }
 
-// nearLikeness is that of a file within one folder, where a large one may have got another name too.
-func nearLikeness(f *File) likeness {
-	if f.Logical >= minAltered {
-		return likeness{size: f.Logical}
+// alteredWithin finds the files that were renamed or moved inside the folder.
+func (f *Facts) alteredWithin() (list []Alteration) {
+	c := f.compared
+	var departed folder.Departed
+	for _, t := range c.gone {
+		if c.mayBeAltered(t) {
+			departed.Add(t.version())
+		}
 	}
-	return likenessOf(f)
+	var suspects []*File
+	for s := range f.requestedFiles {
+		if _, corrupt := departed.Corrupted(s.version()); corrupt && c.at.get(s.Path) == nil && !c.moved[s.SHA256] {
+			suspects = append(suspects, s)
+		}
+	}
+	for _, s := range withoutRenamed(suspects, c.tree) { // such as the duplicate of a file that was written at the same instant
+		was, _ := departed.Corrupted(s.version())
+		list = append(list, Alteration{From: was.Path, To: s.Path})
+	}
+	return list
 }
 
 func (f *Facts) alterations() []Alteration {
-	list, gone := slices.Clone(f.compared.alteredHere), map[likeness][]*File{}
-	for _, t := range f.compared.gone {
-		if f.compared.mayBeAltered(t) {
-			gone[nearLikeness(t)] = append(gone[nearLikeness(t)], t)
-		}
-	}
-	for s := range f.requestedFiles {
-		if len(gone) == 0 || len(list) == maxTruncated {
-			break
-		}
-		candidates := gone[nearLikeness(s)]
-		if len(candidates) == 0 || f.compared.at.get(s.Path) != nil || f.compared.moved[s.SHA256] {
-			continue
-		}
-		if i := slices.IndexFunc(candidates, func(t *File) bool { return onlyBytesDiffer(s, t) && sameOrigin(s, t) }); i >= 0 {
-			list = append(list, Alteration{From: candidates[i].Path, To: s.Path})
-		}
-	}
+	list := slices.Concat(f.compared.alteredHere, f.alteredWithin())
+	list = list[:min(len(list), maxTruncated)]
 	for _, a := range f.compared.alteredAway {
 		// A folder that was searched later may have the good bytes.
 		if len(list) < maxTruncated && f.compared.mayBeAltered(f.compared.at.get(a.From)) {
@@ -169,9 +163,4 @@ func (f *Facts) alterations() []Alteration {
 		}
 	}
 	return list
-}
-
-// sameOrigin tells a file from the next shot of a burst, which may have its size and its whole second.
-func sameOrigin(s, t *File) bool {
-	return path.Base(s.Path) == path.Base(t.Path) || s.Mtime == t.Mtime && fineMtime(s)
 }

@@ -106,24 +106,12 @@ func withoutRenamed(files []*File, copied *Tree) []*File {
 		}
 	}
 	return slices.DeleteFunc(files, func(s *File) bool {
-		return slices.ContainsFunc(byDigest[s.SHA256], func(t *File) bool { return keptMtime(s, t) })
+		return slices.ContainsFunc(byDigest[s.SHA256], func(t *File) bool { return folder.KeptMtime(s.Mtime, t.Mtime) })
 	})
 }
 
-func onlyBytesDiffer(s, t *File) bool {
-	var unknown [32]byte
-	return s.Logical == t.Logical && s.SHA256 != t.SHA256 && s.SHA256 != unknown && t.SHA256 != unknown && keptMtime(s, t)
+func (f *File) version() folder.Version {
+	return folder.Version{Path: f.Path, Size: f.Logical, Mtime: f.Mtime, Digest: f.SHA256}
 }
 
-// keptMtime allows for a copy whose file system rounds mtimes down, as FAT and exFAT do.
-func keptMtime(s, t *File) bool {
-	if s.Mtime == 0 {
-		return false
-	}
-	for _, micros := range []int64{1, 1e3, 1e4, 1e6, 2e6} {
-		if s.Mtime-s.Mtime%micros == t.Mtime {
-			return true
-		}
-	}
-	return false
-}
+func onlyBytesDiffer(s, t *File) bool { return folder.OnlyBytesDiffer(s.version(), t.version()) }

@@ -15,6 +15,8 @@ type Terms struct {
 	Ignore Ignore
 	// AddOnly: files of the copy are never replaced.
 	AddOnly bool
+	// Renamed: the copy has another name than the source. Both listings then need their attributes.
+	Renamed bool
 	// Root is the content root of the copy, and Top the copy's path below it. Root may be nil.
 	Root *pb.StorageEntry
 	Top  string
@@ -264,17 +266,32 @@ func (c *comparison) compareDigests() {
 	}
 	atSource := digestsOf(c.source.Files)
 	var all, shared Group
-	for _, f := range c.copy.Files {
+	var departed Departed
+	for i, f := range c.copy.Files {
 		if f.Size == 0 || !atSource.has(f) && litter.Ignores(f.Path, false) {
 			continue
 		}
 		all.Add("", f.Size)
 		if atSource.has(f) {
 			shared.Add("", f.Size)
+		} else if c.terms.Renamed && all.Count-shared.Count <= maxDeparted {
+			departed.Add(c.copy.version(i))
+		}
+	}
+	// A folder that is taken for a new one gets a new copy, and nothing would hold its corrupt files against the good ones.
+	for i, f := range c.source.Files {
+		if !c.terms.Renamed || inCopy.has(f) {
+			continue
+		}
+		if _, corrupt := departed.Corrupted(c.source.version(i)); corrupt {
+			shared.Add("", f.Size)
 		}
 	}
 	c.Alike = shared.Count > 0 && 2*shared.Count >= all.Count && 2*shared.Bytes >= all.Bytes
 }
+
+// maxDeparted bounds the memory for comparing two large folders that have nothing in common.
+const maxDeparted = 10_000
 
 // digestSet holds the first eight bytes of digests, sorted. It serves estimates only, and proves nothing.
 type digestSet []uint64

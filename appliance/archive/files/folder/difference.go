@@ -88,7 +88,7 @@ type Difference struct {
 
 	// NewBytes are those of the missing and edited files that the copy has under no name.
 	NewBytes uint64 `json:"new_bytes,omitempty"`
-	// Alike: by digest, the source has at least half of the copy's files and bytes.
+	// Alike: by digest, the source has at least half of the copy's files and bytes. After a rename, those that seem corrupt count too.
 	Alike bool `json:"alike,omitempty"`
 	// Adopted is that of the history after the comparison.
 	Adopted bool `json:"adopted,omitempty"`
