@@ -191,9 +191,11 @@ func (h *Host) backend() (*plain.Backend, error) {
 	}
 	o := plain.Options{MayBeEmpty: c.Destination != "", Cache: h.hashCache(), Clock: h.o.QuietWith, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
 		SearchDepth: depth, CheckOpenFiles: c.Backend.CheckOpenFiles, Verify: verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}}
+	o.OnlyCopies = c.Destination != ""
 	for _, r := range h.roots.list {
 		if r.Kind == daemonconfig.Content {
 			o.Roots = append(o.Roots, plain.Root{ID: r.ID, Dir: r.dir})
+			o.OnlyCopies = o.OnlyCopies && h.roots.inDestination[r.ID] != ""
 		}
 	}
 	for _, d := range []struct {

@@ -188,7 +188,7 @@ func (t *stream) view(ctx context.Context, at place) (*backend.Listing, error) {
 	if list, err := t.find(ctx, at); list != nil || err != nil {
 		return list, err
 	}
-	list, revision, err := t.s.d.Rescan(ctx)
+	list, revision, err := t.s.d.Rescan(ctx, isRoutine(t.query))
 	if err != nil {
 		return nil, err
 	}
@@ -197,8 +197,8 @@ func (t *stream) view(ctx context.Context, at place) (*backend.Listing, error) {
 }
 
 // Rescan lists the backend's resources and raises the inventory revision when they differ from the last list (archive 5.4).
-func (d *Daemon) Rescan(ctx context.Context) (*backend.Listing, uint64, error) {
-	list, err := d.listResources(ctx)
+func (d *Daemon) Rescan(ctx context.Context, routine bool) (*backend.Listing, uint64, error) {
+	list, err := d.listResources(ctx, routine)
 	if err != nil {
 		return nil, 0, err
 	}

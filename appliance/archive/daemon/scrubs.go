@@ -40,16 +40,27 @@ func (d *Daemon) giveWay(step pb.JobStep) (done func()) {
 }
 
 // listResources asks the backend.
-func (d *Daemon) listResources(ctx context.Context) (*backend.Listing, error) {
-	if d.o.Scrubs == nil {
-		return d.o.Inventory.ListResources(ctx)
+func (d *Daemon) listResources(ctx context.Context, routine bool) (*backend.Listing, error) {
+	list := d.o.Inventory.ListResources
+	if watcher, ok := d.o.Inventory.(backend.Watcher); ok && routine {
+		list = func(ctx context.Context) (*backend.Listing, error) {
+			return watcher.ListRoutinely(ctx, d.o.Inventory.ListResources)
+		}
 	}
-	return d.o.Scrubs.List(ctx, d.o.Inventory.ListResources)
+	if d.o.Scrubs == nil {
+		return list(ctx)
+	}
+	return d.o.Scrubs.List(ctx, list)
+}
+
+// isRoutine reports a periodic query for all resources, which may spare idle disks.
+func isRoutine(q *pb.InventoryQuery) bool {
+	return q.GetPurpose() == pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING && len(q.GetResourceIds()) == 0
 }
 
 // examine holds listed resources against the disk.
 func (d *Daemon) examine(ctx context.Context, list []*pb.ResourceSummary, q *pb.InventoryQuery) error {
-	routine := q.GetPurpose() == pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING && len(q.GetResourceIds()) == 0
+	routine := isRoutine(q)
 	if doubter, ok := d.o.Inventory.(Doubter); ok {
 		if err := doubter.Doubt(ctx, list, routine); err != nil {
 			return err

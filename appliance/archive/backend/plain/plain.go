@@ -57,6 +57,8 @@ type Options struct {
 	Roots []Root
 	// MayBeEmpty allows it to have no roots, as a destination has none before its first backup.
 	MayBeEmpty bool
+	// OnlyCopies says that nobody works in the roots, so that routine listings may rely on a watch. See ListRoutinely.
+	OnlyCopies bool
 	Metainfo   *beneath.Root // nil: none
 	Library    *beneath.Root // nil: Activate only records that a resource is active
 	// LibraryMode is the mode of torrent files in the library directory; 0: 0600. They may hold private announce keys.
@@ -90,6 +92,7 @@ type Backend struct {
 	pins     pins
 	lineages lineages
 	failures failures
+	watched  watched
 
 	mu        sync.Mutex
 	index     *index             // of the last scan; nil: none yet
@@ -111,6 +114,7 @@ const (
 var (
 	_ backend.Backend = (*Backend)(nil)
 	_ backend.Folders = (*Backend)(nil)
+	_ backend.Watcher = (*Backend)(nil)
 )
 
 // New makes a backend. It reads nothing yet.

@@ -2,7 +2,11 @@
 
 package beneath
 
-import "golang.org/x/sys/unix"
+import (
+	"context"
+
+	"golang.org/x/sys/unix"
+)
 
 // The guarantees of this package rest on Linux, so no root opens elsewhere. The rest of this file is never reached: it lets the
 // one binary, which is also the server and the command line, compile.
@@ -27,6 +31,18 @@ func ownCache(int) string                               { return "" }
 func stopReadahead(int)                                 {}
 func dropPages(int, int64, int64)                       {}
 func freshStat(int, string) (Stat, error)               { return Stat{}, unix.ENOSYS }
+
+// Watch needs Linux.
+type Watch struct{}
+
+// NewWatch fails.
+func NewWatch(context.Context, ...*Root) (*Watch, error) { return nil, unix.ENOSYS }
+
+// Changed has no evidence here.
+func (*Watch) Changed() bool { return true }
+
+// Close does nothing.
+func (*Watch) Close() {}
 
 // InUse has no evidence here.
 func (r *Root) InUse(string) bool { return false }
