@@ -132,6 +132,8 @@ type Copy struct {
 	apartFrom uuid.UUID // a daemon that was seen or said to be on another disk
 	origin    place
 	linked    bool
+	// Relisting: a job has written it, and its daemon is being asked for it.
+	Relisting bool
 }
 
 // place names a resource of a daemon.

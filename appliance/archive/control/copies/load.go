@@ -198,6 +198,7 @@ func (r *row) copyAt(m *Machine, since time.Time, arriving map[arrival]bool) *Co
 	sentAt := r.weigh(x, key, tree)
 	// What was proven stands until its daemon has hashed the torrent anew, as it does when a ctime moves.
 	state, proven := stateOf(s, r.report), !x.ReadAt.IsZero() || !sentAt.IsZero()
+	x.Relisting = r.outdated
 	rehashing := unhashed(s) && (r.outdated && !x.ReadAt.IsZero() || proven && (state == stateAsRead || state == stateTouched))
 	there := s.GetCompletedSelectedBytes() >= OwnBytes(s) || rehashing
 	// An edit makes other content of a plain tree. A torrent stays the same, and lacks the file.

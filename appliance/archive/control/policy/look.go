@@ -26,6 +26,8 @@ const (
 	// firstLook and firstGlance are the shortest pauses between two questions for everything, and for single resources.
 	firstLook   = 10 * time.Second
 	firstGlance = 500 * time.Millisecond
+	// afterRelisting is how long after its job a folder is left to the question that every commit causes. A second would walk it again.
+	afterRelisting = 5 * time.Second
 	// maxGlance is the most resources of one question.
 	maxGlance = 1000
 )
@@ -124,7 +126,8 @@ type glance struct {
 	since time.Time // the end of the last of those jobs
 }
 
-func (w *world) glances() map[int64]*glance {
+// glances returns those that are wanted now, and when one that is put off will be.
+func (w *world) glances() (_ map[int64]*glance, next time.Time) {
 	all, byKey := map[int64]*glance{}, make(map[string]*copies.Content, len(w.contents))
 	for _, c := range w.contents {
 		byKey[c.Key] = c
@@ -156,13 +159,18 @@ func (w *world) glances() map[int64]*glance {
 			c := byKey[key]
 			no := w.unlisted(a, c)
 			if commit := w.commits.OfJob(a.jobNo); no == a.targetNo && commit != nil {
+				made := w.folders.byID[spot{no, commit.Copy.GetResourceId()}].Copy
+				if until := a.endedAt.Add(afterRelisting); made != nil && made.Relisting && w.now.Before(until) {
+					next = batch.Earlier(next, until)
+					continue
+				}
 				add(no, commit.Copy.GetResourceId(), a.endedAt)
 			} else if no == a.sourceNo {
 				add(no, a.resourceID, a.endedAt)
 			}
 		}
 	}
-	return all
+	return all, next
 }
 
 // awaited reports an unhashed folder that an enabled policy selects, or that may be the copy of one.
@@ -176,7 +184,8 @@ func (w *world) awaited(daemonNo int64, r *pb.ResourceSummary) bool {
 
 // glanceAt asks for what jobs have touched: at once, and then at doubling intervals. It returns when it is due again.
 func (s *Service) glanceAt(ctx context.Context, w *world) (next time.Time) {
-	for no, g := range w.glances() {
+	wanted, next := w.glances()
+	for no, g := range wanted {
 		last := s.lastGlance[no]
 		if !last.Add(max(last.Sub(g.since), firstGlance)).After(w.now) {
 			last, s.lastGlance[no] = w.now, w.now

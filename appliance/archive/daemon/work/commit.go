@@ -32,12 +32,14 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 		return nil, err
 	}
 	want := t.Execute.GetCommit().GetVerifyEvidenceSha256()
+	var checked *backend.Tree
 	if t.Job.Record == nil {
 		// First the wait for control, which may be long, then the checks, so that they are fresh when the record is written.
 		if err := t.Confirmed(ctx); err != nil {
 			return nil, err
 		}
-		if err := w.mayCommit(ctx, t, want); err != nil {
+		var err error
+		if checked, err = w.mayCommit(ctx, t, want); err != nil {
 			return nil, err
 		}
 	}
@@ -71,9 +73,11 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 		}
 	}
 	w.o.Reached("commit: active")
-	tree, err := w.treeOf(ctx, t, resource)
-	if err != nil {
-		return nil, err
+	tree := checked
+	if tree == nil || !live(t.Job) || mends(t.Job) { // Any other live job has changed nothing since.
+		if tree, err = w.treeOf(ctx, t, resource); err != nil {
+			return nil, err
+		}
 	}
 	if state == pb.BackendState_BACKEND_STATE_UNSPECIFIED {
 		state = tree.Header.GetBackendState()
@@ -104,44 +108,49 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 		ActivatedAt: timestamppb.New(w.o.Clock.Now()), ActivationState: state}}}, nil
 }
 
-// mayCommit checks what the commit rests on: this daemon's own verification, of the content as it is now.
-func (w *Worker) mayCommit(ctx context.Context, t *daemon.Task, want string) error {
+// mayCommit checks what the commit rests on: this daemon's own verification, of the content as it is now. It returns that content.
+func (w *Worker) mayCommit(ctx context.Context, t *daemon.Task, want string) (*backend.Tree, error) {
 	evidence, err := t.Job.Evidence(ctx, pb.JobStep_JOB_STEP_VERIFY)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if evidence == nil {
-		return held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "this daemon has no record of the verification that the commit depends on")
+		return nil, held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "this daemon has no record of the verification that the commit depends on")
 	}
 	if got := archive.EvidenceDigest(evidence); got != want {
-		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the commit refers to a verification that this daemon did not make",
+		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the commit refers to a verification that this daemon did not make",
 			"expected", want, "found", got)
 	}
 	if err := w.notStarted(ctx, t.Job); err != nil {
-		return err
+		return nil, err
 	}
 	resource, err := w.targetResource(ctx, t.Job)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	tree, err := w.treeOf(ctx, t, resource)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := w.asPlanned(ctx, t.Job, tree, failure); err != nil {
-		return err
+		return nil, err
 	}
 	if live(t.Job) {
 		if err := stillDelivered(ctx, t.Job, tree); err != nil {
-			return err
+			return nil, err
 		}
 	} else if verified := evidence.GetVerify().GetContentRevision(); tree.Header.GetContentRevision() != verified {
-		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since it was verified"+touched(tree), "expected", verified,
+		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since it was verified"+touched(tree), "expected", verified,
 			"found", tree.Header.GetContentRevision())
 	}
 	if err := w.stillInShape(ctx, t.Job, evidence.GetVerify().GetManifestSha256()); err != nil {
-		return err
+		return nil, err
 	}
+	return tree, w.mayActivate(ctx, t, resource, tree)
+}
+
+// mayActivate checks what starting a torrent needs.
+func (w *Worker) mayActivate(ctx context.Context, t *daemon.Task, resource string, tree *backend.Tree) error {
 	if isFolder(t.Job) || t.Job.Definition.GetPolicies().GetActivation() == pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED {
 		return nil
 	}
