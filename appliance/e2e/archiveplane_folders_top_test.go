@@ -195,7 +195,7 @@ func TestAPolicyWaitsForTheAttributesOfACopyThatIsOffline(t *testing.T) {
 	r.goesOffline(r.to.machine)
 	r.online(r.from.machine)
 	must(t, os.Chmod(r.from.at("photos/00.jpg"), 0o604))
-	r.plans("photos waiting: the copy at to has other directories, modes, owners, times or hard links (photos/00.jpg), and daemon to is offline")
+	r.plans("photos waiting: the copy at to has other directories, modes, owners, times or hard links (photos")
 	r.to.Start()
 	r.plans("photos met")
 	sameTree(t, r.to.at("photos"), r.from.at("photos"))

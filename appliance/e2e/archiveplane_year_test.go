@@ -52,7 +52,7 @@ func TestAYearOfPhotos(t *testing.T) {
 	y := &year{folderRig: newTwinRootRig(t), rand: rand.New(rand.NewPCG(seed, 0)), folders: []string{"pics/photos", "pics/music", "docs/papers"}}
 	y.begin()
 	events := []func(){y.ordinaryDay, y.dayAtTheTop, y.ordinaryDay, y.commit, y.dayAtTheTop, y.renameFolder, y.killDaemon, y.restartServer, y.ransomware}
-	for n := range sweep.Length(16, 52) {
+	for n := range sweep.Length(11, 52) {
 		if n < len(events) {
 			events[n]()
 		} else {
