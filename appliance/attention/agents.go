@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
@@ -88,6 +89,8 @@ func (v survey) describeOfflineAgent(a *awaitedAgent, c *Concern) error {
 	}
 	if len(shutDown) > 0 {
 		c.headline = "worker " + andOthers(shutDown[0], int64(len(shutDown))) + " shut down, and none has started (agent " + a.name + " is offline)"
+		// Celery also shuts down when its broker is out of memory, which the server's next check of the broker shows.
+		c.causes, c.catchAllDelay = append(c.causes, v.refusalCase(broker.Celery)), 3*checkEvery
 	}
 	c.explanation = "It was last seen at " + cmp.Or(a.lastSeenAt, a.offlineAt).UTC().Format(time.RFC3339) + "."
 	c.leads, c.atOnce, c.reword = true, true, asReleased(c.explanation, a.offlineAt, a.id)
@@ -156,11 +159,18 @@ func (v survey) endOfAgent(x notify.Subject) (notify.Ending, error) {
 	return notify.Ending{}, nil
 }
 
-// returnOfAgent names Celery beat, as the alert does.
+// returnOfAgent names Celery beat or the workers, as the alert does.
 func (v survey) returnOfAgent(id uuid.UUID, name string) (notify.Ending, error) {
 	schedules, err := selectSchedulesOfBeat(v.tx, v.project.No, id, v.tx.Now().Add(lastRunArrives))
 	if len(schedules) > 0 {
 		return recovered("Celery beat is back (agent "+name+" is online)", ""), err
+	}
+	if err != nil {
+		return notify.Ending{}, err
+	}
+	workers, err := selectOnlineWorkersOfAgent(v.tx, v.project.No, id)
+	if len(workers) > 0 {
+		return recovered("agent "+name+" is back with worker "+andOthers(workers[0], int64(len(workers))), ""), err
 	}
 	return recovered("agent "+name+" is back", ""), err
 }

@@ -27,6 +27,12 @@ CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no CROSS JOIN agents a 
 WHERE w.project_no = ? AND w.offline_since > ? AND a.id = ? ORDER BY w.offline_since DESC`, projectNo, since, agentID)
 }
 
+func selectOnlineWorkersOfAgent(tx store.Reader, projectNo int64, agentID uuid.UUID) (names []string, err error) {
+	return store.Column[string](tx, `SELECT w.name FROM workers w INDEXED BY workers_recent
+CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no CROSS JOIN agents a ON a.agent_no = s.agent_no
+WHERE w.project_no = ? AND w.offline_since IS NULL AND a.id = ? ORDER BY w.name`, projectNo, agentID)
+}
+
 // selectAgentOfWorker returns uuid.Nil for a worker without a connection of its own.
 func selectAgentOfWorker(tx store.Reader, workerID uuid.UUID) (id uuid.UUID, err error) {
 	err = tx.QueryRow(`SELECT a.id FROM workers w CROSS JOIN agent_workers s ON s.agent_worker_no = w.slot_no

@@ -39,6 +39,17 @@ func TestABrokerThatRefusesTasksExplainsItsEffects(t *testing.T) {
 	r.wantMessages("broker refuses new tasks")
 }
 
+func TestAWorkerThatShutsDownOverAFullBrokerIsItsEffect(t *testing.T) {
+	r := newCatchAllRig(t)
+	broker := r.ListenToCelery()
+	worker := r.CeleryWorker(r.Mint("web"), "w")
+	broker.Info.Store(redisUsing(101))
+	r.Do("POST", "/projects/default/brokers", `{}`, http.StatusOK, nil)
+	r.Disconnect(worker)
+	r.passInSteps(8, 15*time.Second)
+	r.wantMessages("broker refuses new tasks")
+}
+
 func TestAQueueWithoutAWorkerIsNotAlsoCalledStalled(t *testing.T) {
 	r := newCatchAllRig(t)
 	r.CeleryWorker(r.Mint("web"), "w")

@@ -294,13 +294,11 @@ func (a *alert) effectLines() (lines []string) {
 func (a *alert) closingParagraphs() []string {
 	first := a.ended[0]
 	out := []string{first.Ending.Detail}
-	if len(a.ended) > 1 {
-		var titles []string
-		for _, e := range a.ended {
-			titles = append(titles, e.closingTitle())
-		}
-		out = append(out, bullets("", titles))
+	var others []string
+	for _, e := range a.ended[1:] {
+		others = append(others, e.closingTitle())
 	}
+	out = append(out, bullets("Also:", others))
 	out = append(out, bullets("Still open:", a.left()), bullets("Not yet known to be over:", a.unconfirmed()))
 	// No message follows if these end in time, so this must stay true then.
 	heading := "These should pass now, and are reported if they last " + human.Span(recoveryTime) + ":"
