@@ -119,7 +119,8 @@ func (x changedCopy) advice() string {
 	}
 	switch {
 	case !x.RepairedAt.IsZero():
-		return text + "Policy " + x.policy.Name + " has copied them again. Files that were added to the copy stay there."
+		return text + "Policy " + x.policy.Name + " has copied them again. " +
+			"Delete any files that were added to the copy, or a restore brings them along."
 	case !x.policy.Rule.Refresh:
 		return text + "Do not restore from this copy. Policy " + x.policy.Name + " copies missing files again, but replaces none without --refresh."
 	}

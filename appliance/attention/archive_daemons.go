@@ -1,7 +1,6 @@
 package attention
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -147,8 +146,12 @@ func (v survey) missingRoots(ctx context.Context, f *archiveFacts, d *daemonFact
 			c.Name, c.group, c.explanation = root.ID, c.group+" unmarked", root.Text
 			c.headline = d.place(root.ID) + " has lost its mark: a program such as ransomware has changed it, or it is another disk"
 			c.plural = "{n} roots at " + d.Name + " have lost their marks: a program such as ransomware has changed them, or they are other disks"
-		case root.ID != "", d.directory.Path != "":
-			c.Name = cmp.Or(root.ID, d.Name)
+		case d.directory.Path != "": // each directory has a daemon, and several may be on one disk
+			c.Name, c.group = d.directory.Path, d.machine()
+			c.headline = "the disk of " + d.Name + " is missing or not mounted"
+			c.plural = "the disks of {n} directories at " + d.machine() + " are missing or not mounted: {names}"
+		case root.ID != "":
+			c.Name = root.ID
 			c.headline = "the disk of " + d.place(root.ID) + " is missing or not mounted" + others
 			c.plural = "the disks of {n} roots at " + d.Name + " are missing or not mounted: {names}" + others
 		}

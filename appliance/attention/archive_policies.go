@@ -117,9 +117,9 @@ func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concer
 		c.headline = target.Name + " has no space, so " + c.Name + " is not copied there"
 		c.plural = target.Name + " has no space, so {n} items are not copied there: {names}"
 	case x.IsLostWithDisk() && source.No != 0:
-		c.group, c.gist = "disk "+source.ID.String(), x.Name
+		c.group, c.gist = "disk "+source.machine(), source.ID.String()+x.Name
 		c.headline = source.Name + " lacks " + c.Name + ", and may have another disk"
-		c.plural = source.Name + " lacks {n} items, and may have another disk: {names}"
+		c.plural = source.machine() + " lacks {n} items, and may have another disk: {names}"
 		c.Next = "signalbox policies restore " + human.ShellWord(p.Name)
 	default:
 		c.group = c.series
@@ -272,7 +272,7 @@ func (v survey) deletedFolders(ctx context.Context, f *archiveFacts) error {
 		c := Concern{Key: deletionKey(source.ID, x.ResourceID()), ID: source.ID, Name: x.Name(), Since: x.At,
 			Detail: "Policy " + x.Policy.Name + " keeps its copies. If you meant to do this, there is nothing to do.",
 			Next:   restoreCommand(x.Policy, x.Name())}
-		c.group, c.pending = source.ID.String(), x.Undecided
+		c.group, c.pending = source.ID.String(), x.Undecided || x.IsOneOfFew
 		c.causes = []notify.CaseID{{Condition: condition.PolicyUnmet.Name, Key: shortfallKey(x.Policy.ID, "")}} // such as a path that is gone
 		c.headline = x.Name() + " (" + human.Count(x.Was.GetFileCount(), "file") + ") was " + what + " at " + source.Name + ", and only its backup is left"
 		c.plural = "{n} " + things + " were deleted or emptied at " + source.Name + ", and only their backups are left: {names}"

@@ -3,6 +3,7 @@ package attention
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -249,7 +250,8 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 		return notKnownYet, err
 	case !x.TakenSince.IsZero(): // a restore of the latest copy ends the hold too, and leaves those changes in place
 		return removed("the hold of "+name+" has ended, but it may still have earlier damage: check its files",
-			"Before the hold, the copy took changes that Signalbox cannot judge. Unless you meant them or have undone them, run `"+restoreBefore(p, x)+"`."), err
+			"Before the hold, the copy took changes that Signalbox cannot judge, and so may those of other folders. "+
+				"Unless you meant them or have undone them, run `"+restoreBefore(p, x)+"`."), err
 	case p.Rule.Backup != nil:
 		return recovered(cmp.Or(name, p.Rule.Backup.From.String())+" is backed up to "+p.Rule.Backup.To.String()+" again", ""), err
 	case name == "":
@@ -289,6 +291,8 @@ func (e archiveEnd) staleBackup(_ context.Context, p *policy.Policy) (notify.End
 		return removed("", "Its source was forgotten."), nil
 	case !source.Online:
 		return notKnownYet, nil
+	case p.Unmet > 0:
+		return removed("policy "+p.Name+" has checked "+source.Name+" again, but cannot be met", p.UnmetWhy), nil
 	}
 	return recovered("policy "+p.Name+" has checked the folders of "+source.Name+" again", "It copies what has changed."), nil
 }
@@ -345,14 +349,25 @@ func (e archiveEnd) diskBack(ctx context.Context, d *daemonFacts, root, disk, pl
 
 func (e archiveEnd) restoreAdvice(d *daemonFacts) (text string) {
 	for _, p := range e.facts.policiesOf(d) {
-		if p.Rule.Source == d.ID && p.Unmet > 0 {
+		isHeld := slices.ContainsFunc(slices.Collect(maps.Keys(p.OpenTroubles())), policy.TroubleKind.IsHold)
+		switch {
+		case p.Rule.Source == d.ID && isHeld: // `policies restore` would replace no file
+			text += " If its files are damaged, `" + restoreCommand(p, wholeSource(p, d)) + " --delete` puts the backup in their place."
+		case p.Rule.Source == d.ID && p.Unmet > 0:
 			text += " `signalbox policies restore " + p.Name + "` copies back what that policy keeps."
-		}
-		if p.Rule.Source != d.ID {
+		case p.Rule.Source != d.ID:
 			text += " `signalbox policies retry " + p.Name + "` copies it there again at once."
 		}
 	}
 	return text
+}
+
+// wholeSource is the path, as restoreCommand takes it, of all that a policy keeps.
+func wholeSource(p *policy.Policy, source *daemonFacts) string {
+	if p.Rule.Backup != nil {
+		return ""
+	}
+	return source.Name + ":"
 }
 
 func (archiveEnd) pause(_ context.Context, d *daemonFacts) (notify.Ending, error) {

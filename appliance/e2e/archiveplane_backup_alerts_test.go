@@ -157,3 +157,18 @@ func TestAJobThatWaitsForSpaceIsReported(t *testing.T) {
 	alerts.got("all", want)
 	alerts.got("trouble")
 }
+
+func TestAnEmptyDirectoryWithAFullBackupIsNoAllClear(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.Start()
+	r.add(s, true)
+	r.are("safe")
+	alerts := r.catchAll()
+	r.to.Put("content", "desk/docs/2025/a", []byte("from the machine before"))
+	r.are("at_risk: the directory is empty")
+	m := r.tells(alerts, "has stopped: the directory is empty, and only the backup has")
+	if !strings.Contains(m.text, "`signalbox versions restore 'desk:/docs'`") {
+		t.Errorf("the message is %q", m.text)
+	}
+}

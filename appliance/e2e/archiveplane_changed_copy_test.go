@@ -117,6 +117,7 @@ func TestManyFilesRenamedAtACopyAreReportedThoughCopiedAgain(t *testing.T) {
 	r.awaitRepair()
 	r.passes(30 * time.Second)
 	alerts.got("all")
+	before := shape.At(r.clock.Now())
 
 	r.whileTargetStopped(r.to, func() {
 		for i := range 12 {
@@ -132,4 +133,10 @@ func TestManyFilesRenamedAtACopyAreReportedThoughCopiedAgain(t *testing.T) {
 	r.allClocksBy(2 * time.Minute)
 	r.tells(alerts, "the changed files of taxes were copied to to again")
 	alerts.got("all", blamed)
+
+	var refusal fields
+	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "taxes", AsOf: before, Delete: true}, 409, &refusal)
+	if !strings.Contains(fmt.Sprint(refusal), "earlier days may lack them or have them damaged") {
+		t.Errorf("the refusal is %v", refusal)
+	}
 }

@@ -245,4 +245,13 @@ func TestManyDeletedLooseFilesAreReported(t *testing.T) {
 	if !strings.Contains(m.text, "`signalbox versions restore ") {
 		t.Errorf("the message is %q", m.text)
 	}
+
+	for i := range 4 {
+		r.restore(shape.RestoreRequest{Path: looseName(i)})
+	}
+	r.plans(append([]string{"met: deleted"}, slices.Repeat([]string{" met: "}, 9)...)...)
+	later := alertsOf(t, r.Server)
+	later.channel("later", "local", "needs_attention")
+	r.passes(30 * time.Second)
+	later.got("later") // one deleted file is an ordinary edit
 }

@@ -14,6 +14,9 @@ const (
 	afterChangedCopies = "archive_changed;"
 )
 
+// repairKept is longer than versions are usually kept.
+const repairKept = 400 * 24 * time.Hour
+
 func changedCopyKey(w Wish) string {
 	return fmt.Sprintf("%s%d:%d:%s:%s", changedCopyPrefix, w.PolicyNo, w.CopyDaemonNo, w.CopyResourceID, w.ResourceID)
 }
@@ -58,12 +61,13 @@ func selectChangedCopies(tx store.Reader) ([]ChangedCopy, error) {
 	return list, err
 }
 
-// pruneChangedCopies deletes those that began over a day ago and are no longer reported.
+// pruneChangedCopies deletes those that began over a day ago and are no longer reported. A repaired one lasts, for checkPast.
 func pruneChangedCopies(tx *store.Tx) error {
 	before := tx.Now().Add(-24 * time.Hour)
 	list, err := selectChangedCopies(tx)
 	for _, x := range list {
-		if err == nil && x.Since.Before(before) && !x.IsCurrent(tx.Now()) {
+		isNeeded := x.IsCurrent(tx.Now()) || !x.RepairedAt.IsZero() && tx.Now().Sub(x.RepairedAt) < repairKept
+		if err == nil && x.Since.Before(before) && !isNeeded {
 			err = exec(tx, `DELETE FROM meta WHERE key = ?`, changedCopyKey(x.Wish))
 		}
 	}

@@ -93,7 +93,7 @@ func (s *Service) AfterDeletion(ctx context.Context, daemonNo int64, resourceID 
 // LossSettles is how long policies get to judge a loss, so that one message can tell of both.
 const LossSettles = 30 * time.Second
 
-// GoneSince counts what a root, or with "" a whole daemon, has been found to lack since a time. It is not known before the daemon
+// GoneSince counts what a root, or with "" a whole daemon, has been found to lack since a time, and still does. It is not known before the daemon
 // has listed its content and checked its disk, nor before LossSettles has passed.
 func (s *Service) GoneSince(ctx context.Context, daemonNo int64, root string, since time.Time) (n int, known bool, err error) {
 	counts := func(was *pb.ResourceSummary, at time.Time) bool {
@@ -124,7 +124,14 @@ func (s *Service) GoneSince(ctx context.Context, daemonNo int64, root string, si
 		}
 		deletions, err := Deletions(tx)
 		for _, d := range deletions {
-			if d.DaemonNo == daemonNo && counts(d.Was, d.At) {
+			if d.DaemonNo != daemonNo || !counts(d.Was, d.At) {
+				continue
+			}
+			state, err := d.State(tx)
+			if err != nil {
+				return err
+			}
+			if state != Restored {
 				count(d.At)
 			}
 		}

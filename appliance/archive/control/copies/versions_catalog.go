@@ -26,6 +26,7 @@ type catalog struct {
 	claims   Claims
 	compared map[place][]*Comparison // by a policy; under the source and under the copy
 	deleted  map[place]deletedFolder
+	changes  []ChangedCopy
 	silent   map[int64]bool // daemons that did not respond to a listing
 	former   []*Machine     // that only the recorded origins name; they are among machines too
 }
@@ -138,6 +139,9 @@ func (c *catalog) loadKeepers(tx store.Reader) error {
 
 func (c *catalog) loadHistory(tx store.Reader) (err error) {
 	if c.claims, err = LoadClaims(tx); err != nil {
+		return err
+	}
+	if c.changes, err = selectChangedCopies(tx); err != nil {
 		return err
 	}
 	if c.deleted, err = selectDeletedFolders(tx); err != nil {

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/google/uuid"
 
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
@@ -52,6 +55,25 @@ func (c *catalog) changedOutside(k *Keeper) string {
 		return ""
 	}
 	return fmt.Sprintf("the copy of %s at %s was changed outside Signalbox: it %s", name, k.Daemon.Name, strings.Join(parts, " and "))
+}
+
+// checkPast guards a restore from before a copy's repair. Its versions know only what jobs did, so they take the state that the
+// repair found for the one before it. Conflict: the restore would delete, and the user has not named the copy.
+func (c *catalog) checkPast(r *Restoration, k *Keeper, w RestoreWish) error {
+	i := slices.IndexFunc(c.changes, func(x ChangedCopy) bool {
+		return x.CopyDaemonNo == k.Daemon.No && x.CopyResourceID == k.ResourceID() && !w.At.IsZero() && w.At.Before(x.RepairedAt)
+	})
+	if i < 0 {
+		return nil
+	}
+	x := c.changes[i]
+	text := fmt.Sprintf("%s of the copy of %s at %s changed outside Signalbox before %s, so earlier days may lack them or have them damaged",
+		human.Count(x.Files, "file"), x.Name, k.Daemon.Name, x.RepairedAt.UTC().Add(time.Second).Format(time.RFC3339))
+	if w.Delete && w.From == uuid.Nil {
+		return fault.New(fault.Conflict, "%s; restore a later time, look first with --beside, or insist with --from %s", text, human.ShellWord(k.Daemon.Name))
+	}
+	r.Warnings = append(r.Warnings, text)
+	return nil
 }
 
 // mayInclude reports whether any of the files may lie at or below a path. A group names only its first.

@@ -74,7 +74,7 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 		return nil, err
 	}
 	for _, p := range w.backups() {
-		j := backupJudge{planner: w.within(p).planner(p), plan: w.plan(p), source: w.machine(p.Rule.Source), target: w.machine(p.Rule.On[0].Daemon)}
+		j := w.judge(p, w.plan(p))
 		j.behind = slices.ContainsFunc(backlogs, func(b Backlog) bool { return b.No == p.No })
 		status := j.status()
 		if status.State == BackupSafe {
@@ -95,6 +95,15 @@ type backupJudge struct {
 	plan           Plan
 	source, target *batch.Machine
 	behind         bool
+}
+
+func (w *world) judge(p *Policy, plan Plan) *backupJudge {
+	return &backupJudge{planner: w.within(p).planner(p), plan: plan, source: w.machine(p.Rule.Source), target: w.machine(p.Rule.On[0].Daemon)}
+}
+
+// RestoreCommand brings the whole directory back.
+func (b *Backup) RestoreCommand() string {
+	return "signalbox versions restore " + human.ShellWord(b.From.String())
 }
 
 // finding is a state with its reason and next step; zero: there is nothing to say.
@@ -247,10 +256,10 @@ func (j *backupJudge) onlyInBackup() (names []string, present bool) {
 // emptied notices a new machine or disk even where the server has no record of what the directory had.
 func (j *backupJudge) emptied() finding {
 	names, present := j.onlyInBackup()
-	if present || len(names) == 0 || j.listed[j.source.No].IsZero() {
+	if present || len(names) == 0 || j.listed[j.source.No].IsZero() || j.unhashed[j.source.No].Others > 0 || j.source.Away.Disk {
 		return finding{}
 	}
-	return atRisk("", "the directory is empty, and only the backup has %s", named(names[0], len(names)))
+	return atRisk(j.p.Rule.Backup.RestoreCommand(), "the directory is empty, and only the backup has %s", named(names[0], len(names)))
 }
 
 func (j *backupJudge) pending() finding {

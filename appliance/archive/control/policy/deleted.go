@@ -17,6 +17,8 @@ type DeletedFolder struct {
 	Emptied   bool
 	Undecided bool // it may yet turn out to be moved, or part of a disaster
 	IntactAt  []int64
+	// IsOneOfFew: it is a single file, and too few of the others are still missing for an alert of their own.
+	IsOneOfFew bool
 }
 
 // Deleting a single file is an ordinary edit, but not deleting manyFiles of one root within deletedTogether.
@@ -73,7 +75,22 @@ func (s *Service) DeletedFolders(ctx context.Context) (list []DeletedFolder, err
 		}
 		return nil
 	})
+	markFew(list)
 	return list, err
+}
+
+// markFew keeps single files from raising an alert if the others that went with them are back, or were lost with a disk.
+func markFew(list []DeletedFolder) {
+	rootOf := func(d *DeletedFolder) spot { return spot{d.DaemonNo, d.Was.GetContentRootId()} }
+	singles := map[spot]int{}
+	for i := range list {
+		if list[i].Was.GetFileCount() == 1 {
+			singles[rootOf(&list[i])]++
+		}
+	}
+	for i := range list {
+		list[i].IsOneOfFew = list[i].Was.GetFileCount() == 1 && singles[rootOf(&list[i])] < manyFiles
+	}
 }
 
 // notable returns the deletions of folders, and of single files that went with many others. What is back still counts among those.

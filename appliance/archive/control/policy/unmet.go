@@ -203,6 +203,11 @@ func (s *Service) recordUnmet(w *world, p *Policy, plan Plan, write func(func(*s
 		plan.Decisions = append([]Decision{{Verdict: Unmet, Why: "its source is forgotten"}}, plan.Decisions...)
 	}
 	unmet := slices.DeleteFunc(slices.Clone(plan.Decisions), func(d Decision) bool { return d.Verdict != Unmet })
+	if b := p.Rule.Backup; b != nil && len(unmet) == 0 {
+		if f := w.judge(p, plan).emptied(); f.state != "" {
+			unmet = append(unmet, Decision{Verdict: Unmet, Why: f.reason + "; to bring it back, run `" + f.next + "`"})
+		}
+	}
 	for _, problem := range plan.Problems {
 		if !slices.ContainsFunc(unmet, func(d Decision) bool { return strings.HasSuffix(d.Why, problem) }) {
 			unmet = append(unmet, Decision{Verdict: Unmet, Why: problem, kind: wrongPath})

@@ -53,11 +53,12 @@ func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 		}
 		return nil, err
 	}
+	name := layout.ContentName(m.manifest) // an undo has none
 	switch h := tree.Header; {
 	case h.GetContentRevision() != plan.GetContentRevision() || h.GetShapeRevision() != plan.GetShapeRevision():
 		return nil, staleCopy(h.GetTouchedLast(), "the copy has changed since the preview"+touched(tree))
-	case h.GetMetainfoAvailable() && mirrors(m.job) || tree.Location.RootID != m.toID || tree.Files.Len() > 0 &&
-		path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath())) != finalName(m.job, layout.ContentName(m.manifest)):
+	case h.GetMetainfoAvailable() && mirrors(m.job) || tree.Location.RootID != m.toID || tree.Files.Len() > 0 && name != "" &&
+		path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath())) != finalName(m.job, name):
 		return nil, failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.resource_id must name the content without a torrent that stands at "+
 			"the job's destination", "resource_id", plan.GetResourceId())
 	}
