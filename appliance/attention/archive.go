@@ -58,11 +58,13 @@ func (v survey) archiveFacts(ctx context.Context) (*archiveFacts, error) {
 		return v.found.archive, nil
 	}
 	src, f := v.src.Archive, &archiveFacts{}
-	daemons, err := src.Daemons.Daemons(ctx)
+	// The alerts come first, or one that a heartbeat ends meanwhile would look dismissed beside the daemon's earlier state.
+	alerts, err := src.Daemons.Alerts(ctx, registry.AlertFilter{Limit: math.MaxInt32})
 	if err != nil {
 		return nil, err
 	}
-	f.alerts, err = src.Daemons.Alerts(ctx, registry.AlertFilter{Limit: math.MaxInt32})
+	f.alerts = alerts
+	daemons, err := src.Daemons.Daemons(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -86,7 +86,7 @@ func TestASourceStaysASourceAfterARestore(t *testing.T) {
 
 func TestARotatedLogCanBeApprovedWhileItGrows(t *testing.T) {
 	r := newFolderRig(t)
-	r.from.put("logs/app.log", strings.Repeat("line\n", 1000))
+	r.from.put("logs/app.log", strings.Repeat("line\n", 20_000))
 	r.keeps(refreshing)
 	r.plans("logs met")
 	r.from.put("logs/app.log", "line\n")

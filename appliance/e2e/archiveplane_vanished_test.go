@@ -50,7 +50,7 @@ func TestAFolderThatANewDiskLacksIsNotTakenForDeleted(t *testing.T) {
 	r.plans("letters unmet", "photos unmet: from no longer has it: its root was accepted anew")
 	r.restoresOneFolderTo("from-content")
 	partial := r.restoration().Partial
-	if len(partial) != 1 || !strings.Contains(partial[0], "lacks 3 files") || !strings.Contains(partial[0], "signalbox versions restore letters") {
+	if len(partial) != 1 || !strings.Contains(partial[0], "lacks 3 files") || !strings.Contains(partial[0], "signalbox versions restore 'from:from-content/letters'") {
 		t.Errorf("of the folder that exists again, the restore says %q", partial)
 	}
 }
@@ -262,7 +262,8 @@ func TestTheRestOfAPartlyEvictedFolderIsMissedOnANewDisk(t *testing.T) {
 	r.await(r.startJob(r.preview(request)).ID, "completed")
 	r.plans("shoot met", "shoot met")
 	r.replaceDisk("content", "from-content", func() {})
-	const lost = "from-content/shoot had 2 files that were not evicted, and the new disk of from lacks them; `signalbox versions restore shoot`"
+	const lost = "from-content/shoot had 2 files that were not evicted, and the new disk of from lacks them; " +
+		"`signalbox versions restore 'from:from-content/shoot'`"
 	r.plans("shoot unmet: " + lost)
 	if partial := r.restoration().Partial; len(partial) != 1 || !strings.Contains(partial[0], lost) {
 		t.Errorf("the restore says %q", partial)

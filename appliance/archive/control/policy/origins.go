@@ -122,7 +122,10 @@ func (w *world) origins() map[int64][]originNews {
 		n := originNews{copy: x.Location(), originState: originState{daemon: w.machines[original.DaemonNo].Name, original: original,
 			rootPath: w.rootAt(original).GetPath(), mark: w.rootAt(x.Location()).GetRootMark()}}
 		n.present = w.folders.byID[spot{r.DaemonNo, r.ResourceID}].Copy != nil
-		if !n.present && !mayBeHashing(w.unhashed[r.DaemonNo], r.ResourceID) {
+		if !n.present && mayBeHashing(w.unhashed[r.DaemonNo], r.ResourceID) { // as after each edit; the last record stays true
+			continue
+		}
+		if !n.present {
 			n.since, n.evicted = w.goneSince(r, fates)
 			n.gone = !n.since.IsZero()
 		}

@@ -316,7 +316,11 @@ func checkCompared(f *Facts) *pb.ErrorDetail {
 
 // nameTaken is the refusal of a name under which the target has something else.
 func nameTaken(f *Facts, s, t *File, next string) *pb.ErrorDetail {
-	return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, next,
+	code := pb.ErrorCode_ERROR_CODE_PATH_CONFLICT
+	if t.Kind == kindSymlink && s.Kind != kindSymlink && t.Path == f.SourceTree.top() { // archive 9 row 29
+		code, next = pb.ErrorCode_ERROR_CODE_PATH_UNSAFE, "choose another destination, or move that link away"
+	}
+	return failure(code, next,
 		fmt.Sprintf("daemon %s has another file under the name %s: %s there, %s at the source", f.Target.Name, quote(t.Path), t.describe(), s.describe()),
 		"path", s.Path, "expected", fmt.Sprint(s.Logical), "found", fmt.Sprint(max(t.Disk, t.Logical)),
 		"expected_mtime", dateText(s.Mtime), "found_mtime", dateText(t.Mtime))
