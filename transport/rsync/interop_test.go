@@ -195,7 +195,7 @@ func TestInteropRsyncSaysWhatToDo(t *testing.T) {
 		"not let in": {func(r *rig) { r.Authorize("") }, "PERMISSION_DENIED", "authorized_keys"},
 		"open key":   {func(r *rig) { testkit.NoError(r.t, os.Chmod(r.key.File, 0o644)) }, "PERMISSION_DENIED", "cannot use the key seedbox"},
 		"no key":     {func(r *rig) { r.Login.KeyRef = "other" }, "NOT_FOUND", "only seedbox"},
-		"hangs up":   {func(r *rig) { r.Limit.Store(1) }, "TRANSFER_INTERRUPTED", "Connection closed"},
+		"hangs up":   {func(r *rig) { r.Limit.Store(1) }, "TRANSFER_INTERRUPTED", "Connection "}, // closed, or a broken pipe
 		"elsewhere":  {func(r *rig) { command("rrsync -ro " + r.t.TempDir())(r) }, "UNAVAILABLE", "does not lead to the source's outbox"},
 		"write only": {func(r *rig) { command("rrsync -wo " + r.outbox)(r) }, "UNAVAILABLE", "rrsync -ro"},
 		"no rrsync":  {command("/nowhere/rrsync"), "UNSUPPORTED", "install rsync"},

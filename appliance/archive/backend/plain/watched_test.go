@@ -55,8 +55,10 @@ func newWatchRig(t *testing.T, onlyCopies bool) *watchRig {
 			r.watched.watch.Close()
 		}
 	})
-	if !r.walks() || !r.walks() {
-		t.Error("a listing without digests was repeated")
+	for range 2 {
+		if !r.walks() {
+			t.Error("a listing without digests was repeated")
+		}
 	}
 	testkit.Must(r.ContentTree(t.Context(), treeID("backup", "photos"), backend.TreeOptions{}))
 	r.walks()
