@@ -134,6 +134,7 @@ func TestManyFilesRenamedAtACopyAreReportedThoughCopiedAgain(t *testing.T) {
 	r.tells(alerts, "the changed files of taxes were copied to to again")
 	alerts.got("all", blamed)
 
+	r.forgetStates()
 	var refusal fields
 	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "taxes", AsOf: before, Delete: true}, 409, &refusal)
 	if !strings.Contains(fmt.Sprint(refusal), "earlier days may lack them or have them damaged") {

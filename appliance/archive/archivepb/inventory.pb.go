@@ -24,6 +24,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// OutsideChange is what something other than a job has done to an entry of a copy.
+type OutsideChange int32
+
+const (
+	// Nothing is known.
+	OutsideChange_OUTSIDE_CHANGE_UNSPECIFIED OutsideChange = 0
+	// No job has written the entry.
+	OutsideChange_OUTSIDE_CHANGE_ADDED OutsideChange = 1
+	// It has other content than the last job gave it.
+	OutsideChange_OUTSIDE_CHANGE_EDITED OutsideChange = 2
+)
+
+// Enum value maps for OutsideChange.
+var (
+	OutsideChange_name = map[int32]string{
+		0: "OUTSIDE_CHANGE_UNSPECIFIED",
+		1: "OUTSIDE_CHANGE_ADDED",
+		2: "OUTSIDE_CHANGE_EDITED",
+	}
+	OutsideChange_value = map[string]int32{
+		"OUTSIDE_CHANGE_UNSPECIFIED": 0,
+		"OUTSIDE_CHANGE_ADDED":       1,
+		"OUTSIDE_CHANGE_EDITED":      2,
+	}
+)
+
+func (x OutsideChange) Enum() *OutsideChange {
+	p := new(OutsideChange)
+	*p = x
+	return p
+}
+
+func (x OutsideChange) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (OutsideChange) Descriptor() protoreflect.EnumDescriptor {
+	return file_archive_control_v1_inventory_proto_enumTypes[0].Descriptor()
+}
+
+func (OutsideChange) Type() protoreflect.EnumType {
+	return &file_archive_control_v1_inventory_proto_enumTypes[0]
+}
+
+func (x OutsideChange) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use OutsideChange.Descriptor instead.
+func (OutsideChange) EnumDescriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{0}
+}
+
 // Privacy is the private flag of a torrent.
 type Privacy int32
 
@@ -59,11 +112,11 @@ func (x Privacy) String() string {
 }
 
 func (Privacy) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_inventory_proto_enumTypes[0].Descriptor()
+	return file_archive_control_v1_inventory_proto_enumTypes[1].Descriptor()
 }
 
 func (Privacy) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_inventory_proto_enumTypes[0]
+	return &file_archive_control_v1_inventory_proto_enumTypes[1]
 }
 
 func (x Privacy) Number() protoreflect.EnumNumber {
@@ -72,7 +125,7 @@ func (x Privacy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Privacy.Descriptor instead.
 func (Privacy) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{0}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{1}
 }
 
 // ReadState is how the files of a copy differ from those that a job or a scrub last read.
@@ -116,11 +169,11 @@ func (x ReadState) String() string {
 }
 
 func (ReadState) Descriptor() protoreflect.EnumDescriptor {
-	return file_archive_control_v1_inventory_proto_enumTypes[1].Descriptor()
+	return file_archive_control_v1_inventory_proto_enumTypes[2].Descriptor()
 }
 
 func (ReadState) Type() protoreflect.EnumType {
-	return &file_archive_control_v1_inventory_proto_enumTypes[1]
+	return &file_archive_control_v1_inventory_proto_enumTypes[2]
 }
 
 func (x ReadState) Number() protoreflect.EnumNumber {
@@ -129,7 +182,7 @@ func (x ReadState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReadState.Descriptor instead.
 func (ReadState) EnumDescriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{1}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{2}
 }
 
 // FileEntry is one file of a resource.
@@ -187,7 +240,9 @@ type FileEntry struct {
 	// What a person should know of it, at most 256 bytes; for UNCARRIED the reason.
 	Note string `protobuf:"bytes,25,opt,name=note,proto3" json:"note,omitempty"`
 	// Its bytes replaced others of the same size and mtime on purpose. Sent only to a control that accepts content.accept.
-	Accepted      bool `protobuf:"varint,26,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	Accepted bool `protobuf:"varint,26,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// Of a folder as of a time; only with content.attributes.
+	OutsideChange OutsideChange `protobuf:"varint,70,opt,name=outside_change,json=outsideChange,proto3,enum=archive_control.v1.OutsideChange" json:"outside_change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -404,6 +459,13 @@ func (x *FileEntry) GetAccepted() bool {
 	return false
 }
 
+func (x *FileEntry) GetOutsideChange() OutsideChange {
+	if x != nil {
+		return x.OutsideChange
+	}
+	return OutsideChange_OUTSIDE_CHANGE_UNSPECIFIED
+}
+
 // ContentTree is the full file list of one resource.
 type ContentTree struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -449,8 +511,11 @@ type ContentTree struct {
 	AttributesUnknownBefore *timestamppb.Timestamp `protobuf:"bytes,70,opt,name=attributes_unknown_before,json=attributesUnknownBefore,proto3" json:"attributes_unknown_before,omitempty"`
 	// As in ResourceSummary.
 	AttributesRevision string `protobuf:"bytes,71,opt,name=attributes_revision,json=attributesRevision,proto3" json:"attributes_revision,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Of a folder as of a time: since when its daemon can tell the work of jobs from that of other programs; absent if it cannot. Only
+	// with content.attributes.
+	RecordedSince *timestamppb.Timestamp `protobuf:"bytes,72,opt,name=recorded_since,json=recordedSince,proto3" json:"recorded_since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ContentTree) Reset() {
@@ -614,6 +679,13 @@ func (x *ContentTree) GetAttributesRevision() string {
 		return x.AttributesRevision
 	}
 	return ""
+}
+
+func (x *ContentTree) GetRecordedSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RecordedSince
+	}
+	return nil
 }
 
 // Disks lets control tell a replaced or unmounted disk from deleted files.
@@ -2957,7 +3029,7 @@ var File_archive_control_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a archive_control/v1/origins.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8c\a\n" +
+	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a archive_control/v1/origins.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd6\a\n" +
 	"\tFileEntry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
@@ -2993,7 +3065,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
 	"\x04note\x18\x19 \x01(\tR\x04note\x12\x1a\n" +
-	"\baccepted\x18\x1a \x01(\bR\bacceptedJ\x06\b\x84\a\x10\xe8\a\"\xda\a\n" +
+	"\baccepted\x18\x1a \x01(\bR\baccepted\x12H\n" +
+	"\x0eoutside_change\x18F \x01(\x0e2!.archive_control.v1.OutsideChangeR\routsideChangeJ\x06\b\x84\a\x10\xe8\a\"\x9d\b\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12:\n" +
@@ -3015,7 +3088,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x05disks\x18< \x01(\v2\x19.archive_control.v1.DisksR\x05disks\x12%\n" +
 	"\x0eentries_sha256\x18= \x01(\tR\rentriesSha256\x12V\n" +
 	"\x19attributes_unknown_before\x18F \x01(\v2\x1a.google.protobuf.TimestampR\x17attributesUnknownBefore\x12/\n" +
-	"\x13attributes_revision\x18G \x01(\tR\x12attributesRevisionJ\x06\b\x84\a\x10\xe8\a\"o\n" +
+	"\x13attributes_revision\x18G \x01(\tR\x12attributesRevision\x12A\n" +
+	"\x0erecorded_since\x18H \x01(\v2\x1a.google.protobuf.TimestampR\rrecordedSinceJ\x06\b\x84\a\x10\xe8\a\"o\n" +
 	"\x05Disks\x12\x1b\n" +
 	"\troot_mark\x18\x01 \x01(\tR\brootMark\x12)\n" +
 	"\x10root_fingerprint\x18\x02 \x01(\tR\x0frootFingerprint\x12\x16\n" +
@@ -3233,7 +3307,11 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x11RouteSnapshotList\x12;\n" +
 	"\aentries\x18\x01 \x03(\v2!.archive_control.v1.RouteSnapshotR\aentriesJ\x06\b\x84\a\x10\xe8\a\"Q\n" +
 	"\vStorageList\x12:\n" +
-	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.StorageEntryR\aentriesJ\x06\b\x84\a\x10\xe8\a*K\n" +
+	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.StorageEntryR\aentriesJ\x06\b\x84\a\x10\xe8\a*d\n" +
+	"\rOutsideChange\x12\x1e\n" +
+	"\x1aOUTSIDE_CHANGE_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14OUTSIDE_CHANGE_ADDED\x10\x01\x12\x19\n" +
+	"\x15OUTSIDE_CHANGE_EDITED\x10\x02*K\n" +
 	"\aPrivacy\x12\x17\n" +
 	"\x13PRIVACY_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0ePRIVACY_PUBLIC\x10\x01\x12\x13\n" +
@@ -3256,122 +3334,125 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_inventory_proto_rawDescData
 }
 
-var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
-	(Privacy)(0),                  // 0: archive_control.v1.Privacy
-	(ReadState)(0),                // 1: archive_control.v1.ReadState
-	(*FileEntry)(nil),             // 2: archive_control.v1.FileEntry
-	(*ContentTree)(nil),           // 3: archive_control.v1.ContentTree
-	(*Disks)(nil),                 // 4: archive_control.v1.Disks
-	(*FileGroup)(nil),             // 5: archive_control.v1.FileGroup
-	(*TorrentFacts)(nil),          // 6: archive_control.v1.TorrentFacts
-	(*PartfileFacts)(nil),         // 7: archive_control.v1.PartfileFacts
-	(*ContentTotals)(nil),         // 8: archive_control.v1.ContentTotals
-	(*ResourceSummary)(nil),       // 9: archive_control.v1.ResourceSummary
-	(*Footprint)(nil),             // 10: archive_control.v1.Footprint
-	(*Trace)(nil),                 // 11: archive_control.v1.Trace
-	(*SeedingFacts)(nil),          // 12: archive_control.v1.SeedingFacts
-	(*BackendTraits)(nil),         // 13: archive_control.v1.BackendTraits
-	(*StorageEntry)(nil),          // 14: archive_control.v1.StorageEntry
-	(*Publishing)(nil),            // 15: archive_control.v1.Publishing
-	(*InventoryQuery)(nil),        // 16: archive_control.v1.InventoryQuery
-	(*RootRequest)(nil),           // 17: archive_control.v1.RootRequest
-	(*ResourceFilter)(nil),        // 18: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 19: archive_control.v1.InventoryChunk
-	(*Unhashed)(nil),              // 20: archive_control.v1.Unhashed
-	(*UnhashedResource)(nil),      // 21: archive_control.v1.UnhashedResource
-	(*ResourceList)(nil),          // 22: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 23: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 24: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 25: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 26: archive_control.v1.StorageList
-	(FileKind)(0),                 // 27: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 28: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 29: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 30: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 31: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 32: archive_control.v1.BackendState
-	(*GroupMember)(nil),           // 33: archive_control.v1.GroupMember
-	(*IndexSet)(nil),              // 34: archive_control.v1.IndexSet
-	(*ShareLimits)(nil),           // 35: archive_control.v1.ShareLimits
-	(Reread)(0),                   // 36: archive_control.v1.Reread
-	(RootKind)(0),                 // 37: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 38: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 39: archive_control.v1.ErrorDetail
-	(InventoryScope)(0),           // 40: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 41: archive_control.v1.InventoryPurpose
-	(*OriginList)(nil),            // 42: archive_control.v1.OriginList
-	(*TrashRequest)(nil),          // 43: archive_control.v1.TrashRequest
-	(*ResourceIdentity)(nil),      // 44: archive_control.v1.ResourceIdentity
-	(*VersionList)(nil),           // 45: archive_control.v1.VersionList
-	(*JobCursor)(nil),             // 46: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 47: archive_control.v1.RouteSnapshot
+	(OutsideChange)(0),            // 0: archive_control.v1.OutsideChange
+	(Privacy)(0),                  // 1: archive_control.v1.Privacy
+	(ReadState)(0),                // 2: archive_control.v1.ReadState
+	(*FileEntry)(nil),             // 3: archive_control.v1.FileEntry
+	(*ContentTree)(nil),           // 4: archive_control.v1.ContentTree
+	(*Disks)(nil),                 // 5: archive_control.v1.Disks
+	(*FileGroup)(nil),             // 6: archive_control.v1.FileGroup
+	(*TorrentFacts)(nil),          // 7: archive_control.v1.TorrentFacts
+	(*PartfileFacts)(nil),         // 8: archive_control.v1.PartfileFacts
+	(*ContentTotals)(nil),         // 9: archive_control.v1.ContentTotals
+	(*ResourceSummary)(nil),       // 10: archive_control.v1.ResourceSummary
+	(*Footprint)(nil),             // 11: archive_control.v1.Footprint
+	(*Trace)(nil),                 // 12: archive_control.v1.Trace
+	(*SeedingFacts)(nil),          // 13: archive_control.v1.SeedingFacts
+	(*BackendTraits)(nil),         // 14: archive_control.v1.BackendTraits
+	(*StorageEntry)(nil),          // 15: archive_control.v1.StorageEntry
+	(*Publishing)(nil),            // 16: archive_control.v1.Publishing
+	(*InventoryQuery)(nil),        // 17: archive_control.v1.InventoryQuery
+	(*RootRequest)(nil),           // 18: archive_control.v1.RootRequest
+	(*ResourceFilter)(nil),        // 19: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 20: archive_control.v1.InventoryChunk
+	(*Unhashed)(nil),              // 21: archive_control.v1.Unhashed
+	(*UnhashedResource)(nil),      // 22: archive_control.v1.UnhashedResource
+	(*ResourceList)(nil),          // 23: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 24: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 25: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 26: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 27: archive_control.v1.StorageList
+	(FileKind)(0),                 // 28: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 30: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 31: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 32: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 33: archive_control.v1.BackendState
+	(*GroupMember)(nil),           // 34: archive_control.v1.GroupMember
+	(*IndexSet)(nil),              // 35: archive_control.v1.IndexSet
+	(*ShareLimits)(nil),           // 36: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 37: archive_control.v1.Reread
+	(RootKind)(0),                 // 38: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 39: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 40: archive_control.v1.ErrorDetail
+	(InventoryScope)(0),           // 41: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 42: archive_control.v1.InventoryPurpose
+	(*OriginList)(nil),            // 43: archive_control.v1.OriginList
+	(*TrashRequest)(nil),          // 44: archive_control.v1.TrashRequest
+	(*ResourceIdentity)(nil),      // 45: archive_control.v1.ResourceIdentity
+	(*VersionList)(nil),           // 46: archive_control.v1.VersionList
+	(*JobCursor)(nil),             // 47: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 48: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	27, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	28, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	29, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	30, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
-	31, // 4: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
-	6,  // 5: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
-	2,  // 6: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
-	7,  // 7: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
-	8,  // 8: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	32, // 9: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
-	5,  // 10: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
-	4,  // 11: archive_control.v1.ContentTree.disks:type_name -> archive_control.v1.Disks
-	28, // 12: archive_control.v1.ContentTree.attributes_unknown_before:type_name -> google.protobuf.Timestamp
-	33, // 13: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
-	34, // 14: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
-	31, // 15: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	32, // 16: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	28, // 17: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	35, // 18: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
-	12, // 19: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
-	1,  // 20: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
-	28, // 21: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
-	0,  // 22: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
-	34, // 23: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
-	10, // 24: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
-	36, // 25: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	36, // 26: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	37, // 27: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	38, // 28: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	39, // 29: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
-	15, // 30: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
-	13, // 31: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	40, // 32: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	41, // 33: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	18, // 34: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	10, // 35: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
-	17, // 36: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
-	42, // 37: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
-	43, // 38: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
-	32, // 39: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	44, // 40: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	39, // 41: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	20, // 42: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	11, // 43: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
-	22, // 44: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	23, // 45: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	24, // 46: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	25, // 47: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	26, // 48: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	45, // 49: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
-	42, // 50: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
-	21, // 51: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	9,  // 52: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	3,  // 53: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	2,  // 54: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	46, // 55: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	47, // 56: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	14, // 57: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	28, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	29, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	30, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	31, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	0,  // 4: archive_control.v1.FileEntry.outside_change:type_name -> archive_control.v1.OutsideChange
+	32, // 5: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	7,  // 6: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
+	3,  // 7: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
+	8,  // 8: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
+	9,  // 9: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
+	33, // 10: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	6,  // 11: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
+	5,  // 12: archive_control.v1.ContentTree.disks:type_name -> archive_control.v1.Disks
+	29, // 13: archive_control.v1.ContentTree.attributes_unknown_before:type_name -> google.protobuf.Timestamp
+	29, // 14: archive_control.v1.ContentTree.recorded_since:type_name -> google.protobuf.Timestamp
+	34, // 15: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
+	35, // 16: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
+	32, // 17: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	33, // 18: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	29, // 19: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	36, // 20: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	13, // 21: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
+	2,  // 22: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
+	29, // 23: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
+	1,  // 24: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
+	35, // 25: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
+	11, // 26: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
+	37, // 27: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	37, // 28: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	38, // 29: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	39, // 30: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	40, // 31: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	16, // 32: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
+	14, // 33: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
+	41, // 34: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	42, // 35: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	19, // 36: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	11, // 37: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
+	18, // 38: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
+	43, // 39: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
+	44, // 40: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
+	33, // 41: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	45, // 42: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	40, // 43: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	21, // 44: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	12, // 45: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	23, // 46: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	24, // 47: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	25, // 48: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	26, // 49: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	27, // 50: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	46, // 51: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
+	43, // 52: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
+	22, // 53: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	10, // 54: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	4,  // 55: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	3,  // 56: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	47, // 57: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	48, // 58: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	15, // 59: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -3399,7 +3480,7 @@ func file_archive_control_v1_inventory_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,

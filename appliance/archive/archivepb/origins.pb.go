@@ -91,7 +91,9 @@ type FolderOrigin struct {
 	// In a query only: the original is there, which ends an open absence.
 	Present bool `protobuf:"varint,8,opt,name=present,proto3" json:"present,omitempty"`
 	// In an answer only: the oldest first; at most 100.
-	FormerNames   []*FormerName `protobuf:"bytes,9,rep,name=former_names,json=formerNames,proto3" json:"former_names,omitempty"`
+	FormerNames []*FormerName `protobuf:"bytes,9,rep,name=former_names,json=formerNames,proto3" json:"former_names,omitempty"`
+	// In a query only: a tree fingerprint with which the copy had all of its source. Empty or 64 lowercase hex digits.
+	Fingerprint   string `protobuf:"bytes,20,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -187,6 +189,13 @@ func (x *FolderOrigin) GetFormerNames() []*FormerName {
 		return x.FormerNames
 	}
 	return nil
+}
+
+func (x *FolderOrigin) GetFingerprint() string {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return ""
 }
 
 // SourceAbsence is a time in which a folder was gone from its source on purpose.
@@ -315,7 +324,7 @@ const file_archive_control_v1_origins_proto_rawDesc = "" +
 	" archive_control/v1/origins.proto\x12\x12archive_control.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"P\n" +
 	"\n" +
 	"OriginList\x12:\n" +
-	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.FolderOriginR\aentriesJ\x06\b\x84\a\x10\xe8\a\"\xe6\x02\n" +
+	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.FolderOriginR\aentriesJ\x06\b\x84\a\x10\xe8\a\"\x88\x03\n" +
 	"\fFolderOrigin\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -326,7 +335,8 @@ const file_archive_control_v1_origins_proto_rawDesc = "" +
 	"source_dir\x18\x06 \x01(\tR\tsourceDir\x12=\n" +
 	"\babsences\x18\a \x03(\v2!.archive_control.v1.SourceAbsenceR\babsences\x12\x18\n" +
 	"\apresent\x18\b \x01(\bR\apresent\x12A\n" +
-	"\fformer_names\x18\t \x03(\v2\x1e.archive_control.v1.FormerNameR\vformerNamesJ\x06\b\x84\a\x10\xe8\a\"\x95\x01\n" +
+	"\fformer_names\x18\t \x03(\v2\x1e.archive_control.v1.FormerNameR\vformerNames\x12 \n" +
+	"\vfingerprint\x18\x14 \x01(\tR\vfingerprintJ\x06\b\x84\a\x10\xe8\a\"\x95\x01\n" +
 	"\rSourceAbsence\x120\n" +
 	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
 	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x18\n" +

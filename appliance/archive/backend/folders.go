@@ -56,5 +56,5 @@ type Versioner interface {
 	TrashFolder(ctx context.Context, resourceID, trashID string) error
 	// Origins lists what RecordOrigins has stored, in all roots.
 	Origins() ([]*archivepb.FolderOrigin, error)
-	RecordOrigins(news []*archivepb.FolderOrigin) error
+	RecordOrigins(ctx context.Context, news []*archivepb.FolderOrigin) error
 }

@@ -28,6 +28,9 @@ func (s *session) fit(m proto.Message) {
 	switch m := m.(type) {
 	case *pb.FileEntry:
 		m.Accepted = m.Accepted && s.accepts(archive.CapAccept)
+		if !s.accepts(archive.CapAttributes) {
+			m.OutsideChange = 0
+		}
 		if m.GetMtime().GetSeconds() < archive.EarliestClock && !s.accepts(archive.CapAnyDate) {
 			m.Mtime = nil
 		}
@@ -107,7 +110,7 @@ func (s *session) fit(m proto.Message) {
 			m.EntriesSha256 = ""
 		}
 		if m != nil && !s.accepts(archive.CapAttributes) {
-			m.AttributesUnknownBefore, m.AttributesRevision = nil, ""
+			m.AttributesUnknownBefore, m.AttributesRevision, m.RecordedSince = nil, "", nil
 		}
 		if m != nil && !s.accepts(archive.CapDisks) {
 			m.Disks = nil

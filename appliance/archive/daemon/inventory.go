@@ -237,7 +237,7 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 	case pb.InventoryScope_INVENTORY_SCOPE_VERSIONS:
 		return d.versions(ctx, t.query)
 	case pb.InventoryScope_INVENTORY_SCOPE_ORIGINS:
-		return d.origins(t.query)
+		return d.origins(ctx, t.query)
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
 		if err := d.trashFolder(ctx, t.query.GetTrash()); err != nil {
 			return listing{}, err

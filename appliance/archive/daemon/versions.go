@@ -29,13 +29,13 @@ func (d *Daemon) versions(ctx context.Context, q *pb.InventoryQuery) (listing, e
 }
 
 // origins records or lists where the copies came from.
-func (d *Daemon) origins(q *pb.InventoryQuery) (listing, error) {
+func (d *Daemon) origins(ctx context.Context, q *pb.InventoryQuery) (listing, error) {
 	keeper, ok := d.o.Inventory.(backend.Versioner)
 	if !ok {
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "a daemon with a torrent client keeps no origins")
 	}
 	if q.GetRecord() != nil {
-		return listing{}, keeper.RecordOrigins(q.GetRecord().GetEntries())
+		return listing{}, keeper.RecordOrigins(ctx, q.GetRecord().GetEntries())
 	}
 	list, err := keeper.Origins()
 	return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err

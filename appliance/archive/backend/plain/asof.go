@@ -25,7 +25,7 @@ func (s *snapshot) attributes(f *diskFile) versions.Attributes {
 	if was := s.former[f.path]; was != nil {
 		return *was
 	}
-	return versions.Attributes{Mode: f.stat.UnixMode & 0o7777, UID: f.stat.UID, GID: f.stat.GID, Mtime: f.stat.Mtime()}
+	return versions.AttributesOf(f.stat)
 }
 
 // linkIsCertain is false for a version from a trash without a log. What that job added is not known, so the snapshot may also have
@@ -80,7 +80,7 @@ func (s *snapshot) rewind(ctx context.Context) error {
 		}
 	}
 	s.files = byPath(s.files)
-	s.former, s.unknownBefore = map[string]*versions.Attributes{}, past.UnknownBefore
+	s.former, s.past = map[string]*versions.Attributes{}, past
 	for below, was := range past.Files {
 		if f := findPath(s.files, path.Join(s.res.name, below)); f != nil {
 			s.former[f.path] = was
@@ -96,6 +96,9 @@ func (s *snapshot) rewind(ctx context.Context) error {
 func (s *snapshot) addOld(ctx context.Context, name string, changes []versions.Version) error {
 	want := changes[0].SHA256
 	places := []string{changes[0].Name()}
+	if lost := changes[0].Lost; lost != "" {
+		want, places = lost, nil
+	}
 	for _, later := range changes[1:] {
 		if want != "" && later.SHA256 == want {
 			places = append(places, later.Name())

@@ -177,6 +177,9 @@ func (s *snapshot) entriesDigest() string {
 		if was := s.former[f.path]; was != nil {
 			b = fmt.Append(b, *was)
 		}
+		if change := s.outside[f.path]; change != 0 {
+			b = append(b, byte(change))
+		}
 		h.Write(appendKey(b, hashcache.KeyOf(f.stat)))
 	}
 	return hexSum(h)

@@ -29,9 +29,12 @@ type snapshot struct {
 	old        map[string]oldVersion // by path: captures, or the versions of a folder as of a time
 	lineage    *lineage              // nil for a torrent
 
-	// Of a folder as of a time: the attributes that take the place of those on disk, by path, and versions.Past.UnknownBefore.
-	former        map[string]*versions.Attributes
-	unknownBefore time.Time
+	// Of a folder as of a time: the attributes that take the place of those on disk, by path, and the logs that were undone.
+	former map[string]*versions.Attributes
+	past   *versions.Past // nil for the last backup
+	// Of such a folder with a recorded state: since when it has one, and what other programs have done, by path.
+	recordedSince time.Time
+	outside       map[string]archivepb.OutsideChange
 }
 
 // snapshot looks at all files of a resource at a place.

@@ -26,6 +26,9 @@ func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOpti
 		return nil, err
 	}
 	s.setAsideDamaged()
+	if err := s.discountOutside(); err != nil {
+		return nil, err
+	}
 	tree, err := b.tree(ctx, s)
 	if err == nil && o.Pin && s.m == nil {
 		b.pins.add(s, tree, b.o.Clock.Now())
@@ -153,8 +156,11 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 		return nil, err
 	}
 	h.AttributesRevision = s.attributesRevision(h.ShapeRevision)
-	if !s.unknownBefore.IsZero() {
-		h.AttributesUnknownBefore = timestamppb.New(s.unknownBefore)
+	if s.past != nil && !s.past.UnknownBefore.IsZero() {
+		h.AttributesUnknownBefore = timestamppb.New(s.past.UnknownBefore)
+	}
+	if !s.recordedSince.IsZero() {
+		h.RecordedSince = timestamppb.New(s.recordedSince)
 	}
 	tree := &backend.Tree{Header: h, Location: b.location(s.res), Digest: s.digest, Odd: s.odd(),
 		Files:  &fileList{s: s, list: s.files, revision: h.ContentRevision},
@@ -221,6 +227,7 @@ func (l *fileList) Entry(i int) *archivepb.FileEntry {
 		LinkText:        f.extra().text,
 		LinkGroup:       f.extra().group,
 		Note:            f.note(),
+		OutsideChange:   l.s.outside[f.path],
 	}
 	if f.there {
 		a := l.s.attributes(f)

@@ -91,7 +91,7 @@ func (b *Backend) Origins() (all []*archivepb.FolderOrigin, err error) {
 }
 
 // RecordOrigins implements backend.Versioner.
-func (b *Backend) RecordOrigins(news []*archivepb.FolderOrigin) error {
+func (b *Backend) RecordOrigins(ctx context.Context, news []*archivepb.FolderOrigin) error {
 	if err := b.verifyRoots(); err != nil {
 		return err
 	}
@@ -103,6 +103,11 @@ func (b *Backend) RecordOrigins(news []*archivepb.FolderOrigin) error {
 	for _, r := range b.o.Roots {
 		if len(byRoot[r.ID]) > 0 {
 			failures = append(failures, versions.RecordOrigins(r.Dir, byRoot[r.ID], b.o.Clock.Now()))
+		}
+		for _, o := range byRoot[r.ID] {
+			if o.GetFingerprint() != "" {
+				_ = b.startState(ctx, r, o) // the folder's next job starts one, and so may the next start of the server
+			}
 		}
 	}
 	return errors.Join(failures...)

@@ -87,6 +87,9 @@ type Comparison struct {
 // Made reports whether the folders were ever compared.
 func (c *Comparison) Made() bool { return c.sourceState != "" }
 
+// IsOfCopy reports whether the copy is listed as it was compared.
+func (c *Comparison) IsOfCopy(s *pb.ResourceSummary) bool { return c.copyState == stateOfFolder(s) }
+
 // selectComparisons reads those of a key, or all for "".
 func selectComparisons(tx store.Reader, key string) ([]*Comparison, error) {
 	only, args := "", []any(nil)

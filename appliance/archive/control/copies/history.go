@@ -60,6 +60,23 @@ func LoadMirror(tx store.Reader, sourceNo int64, of *pb.ResourceSummary, at Loca
 	return m, err
 }
 
+// HistoryOfCopy is nil unless it tells which files of a copy have come from its source. After an eviction it does not, since users
+// may rearrange evicted files.
+func HistoryOfCopy(tx store.Reader, at Location) (*folder.History, error) {
+	claims, err := ClaimsTo(tx, at)
+	if err != nil || len(claims) != 1 {
+		return nil, err
+	}
+	source := claims[0].Source
+	of := source.Summary()
+	of.Resource.ResourceId = source.ResourceID()
+	m, err := LoadMirror(tx, source.DaemonNo, of, at, "")
+	if err != nil || m.Outdated || len(m.Evicted)+len(m.Restored) > 0 {
+		return nil, err
+	}
+	return &m.History, nil
+}
+
 // DisksOf lists what a folder is stored on.
 func DisksOf(tree *pb.ContentTree) []string {
 	d := tree.GetDisks()

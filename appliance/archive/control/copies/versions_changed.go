@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
@@ -57,13 +58,13 @@ func (c *catalog) changedOutside(k *Keeper) string {
 	return fmt.Sprintf("the copy of %s at %s was changed outside Signalbox: it %s", name, k.Daemon.Name, strings.Join(parts, " and "))
 }
 
-// checkPast guards a restore from before a copy's repair. Its versions know only what jobs did, so they take the state that the
-// repair found for the one before it. Conflict: the restore would delete, and the user has not named the copy.
-func (c *catalog) checkPast(r *Restoration, k *Keeper, w RestoreWish) error {
+// checkPast guards a restore from before a copy's repair. If its daemon had no recorded state then, the versions take the damage
+// for the state before the repair. Conflict: the restore would delete, and the user has not named the copy.
+func (s *Service) checkPast(ctx context.Context, c *catalog, r *Restoration, k *Keeper, w RestoreWish) error {
 	i := slices.IndexFunc(c.changes, func(x ChangedCopy) bool {
 		return x.CopyDaemonNo == k.Daemon.No && x.CopyResourceID == k.ResourceID() && !w.At.IsZero() && w.At.Before(x.RepairedAt)
 	})
-	if i < 0 {
+	if i < 0 || s.hadState(ctx, k, c.changes[i].Since) {
 		return nil
 	}
 	x := c.changes[i]
@@ -74,6 +75,16 @@ func (c *catalog) checkPast(r *Restoration, k *Keeper, w RestoreWish) error {
 	}
 	r.Warnings = append(r.Warnings, text)
 	return nil
+}
+
+// hadState reports whether the daemon of a copy is known to have kept its state since before a time.
+func (s *Service) hadState(ctx context.Context, k *Keeper, at time.Time) bool {
+	tree, err := s.treeAsOf(ctx, k, archive.Latest)
+	if err != nil {
+		return false
+	}
+	since := tree.Header.GetRecordedSince()
+	return since != nil && since.AsTime().Before(at)
 }
 
 // mayInclude reports whether any of the files may lie at or below a path. A group names only its first.

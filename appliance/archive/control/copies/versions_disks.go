@@ -62,13 +62,18 @@ func (s *Service) asCurrent(ctx context.Context, k *Keeper, at time.Time, newest
 	return err == nil && same && len(wanted) == 0
 }
 
-// eachFileAsOf visits the files and links that a keeper had at or below its path.
-func (s *Service) eachFileAsOf(ctx context.Context, k *Keeper, at time.Time, visit func(*pb.FileEntry)) error {
+// treeAsOf fetches a keeper's folder as it was at a time.
+func (s *Service) treeAsOf(ctx context.Context, k *Keeper, at time.Time) (inventory.Tree, error) {
 	id := archive.AsOf(k.ResourceID(), at)
 	if _, err := s.askKeeper(ctx, k, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE, ResourceIds: []string{id}}); err != nil {
-		return err
+		return inventory.Tree{}, err
 	}
-	tree, err := s.o.Inventory.Tree(ctx, k.Daemon.ID, id)
+	return s.o.Inventory.Tree(ctx, k.Daemon.ID, id)
+}
+
+// eachFileAsOf visits the files and links that a keeper had at or below its path.
+func (s *Service) eachFileAsOf(ctx context.Context, k *Keeper, at time.Time, visit func(*pb.FileEntry)) error {
+	tree, err := s.treeAsOf(ctx, k, at)
 	if err != nil {
 		return err
 	}

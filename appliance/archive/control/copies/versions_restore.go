@@ -190,7 +190,7 @@ func (s *Service) addFolder(ctx context.Context, c *catalog, r *Restoration, cop
 			return err
 		}
 	}
-	if err := c.checkPast(r, f.From, w); err != nil {
+	if err := s.checkPast(ctx, c, r, f.From, w); err != nil {
 		return err
 	}
 	if f.Root, f.Dir, err = c.restoreDir(f.From, r.To.No, w); err != nil {

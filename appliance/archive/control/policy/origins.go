@@ -38,23 +38,28 @@ type originNews struct {
 	originState
 	copy  copies.Location
 	since time.Time // of gone
+	// fingerprint is the copy's while that has all of its source. A daemon needs one to start the state of an older copy.
+	fingerprint string
 }
 
 // recordedOrigins is what a daemon has confirmed since the server started.
 type recordedOrigins struct {
-	states map[copies.Location]originState
-	at     time.Time // of the last try
-	failed bool
+	states  map[copies.Location]originState
+	vouched map[copies.Location]bool // it has had a fingerprint
+	at      time.Time                // of the last try
+	failed  bool
 }
 
 // recordOrigins has the targets note where their copies came from and when those were deleted, which only the server can know.
 func (s *Service) recordOrigins(ctx context.Context, w *world) {
 	for no, all := range w.origins() {
 		if s.origins[no] == nil {
-			s.origins[no] = &recordedOrigins{states: map[copies.Location]originState{}}
+			s.origins[no] = &recordedOrigins{states: map[copies.Location]originState{}, vouched: map[copies.Location]bool{}}
 		}
 		recorded := s.origins[no]
-		news := slices.DeleteFunc(all, func(n originNews) bool { return recorded.states[n.copy] == n.originState })
+		news := slices.DeleteFunc(all, func(n originNews) bool {
+			return recorded.states[n.copy] == n.originState && (n.fingerprint == "" || recorded.vouched[n.copy])
+		})
 		if len(news) == 0 || (recorded.failed || w.isBeingFilled(no)) && w.now.Sub(recorded.at).Abs() < originsPause {
 			continue
 		}
@@ -77,6 +82,7 @@ func (s *Service) sendOrigins(ctx context.Context, to *batch.Machine, news []ori
 		}
 		for _, n := range news[:len(list.Entries)] {
 			recorded.states[n.copy] = n.originState
+			recorded.vouched[n.copy] = recorded.vouched[n.copy] || n.fingerprint != ""
 		}
 		news = news[len(list.Entries):]
 	}
@@ -85,11 +91,11 @@ func (s *Service) sendOrigins(ctx context.Context, to *batch.Machine, news []ori
 
 // size allows for the names of the fields and for a time.
 func (n originNews) size() int {
-	return 160 + len(n.copy.Path) + len(n.daemon) + len(n.rootPath) + len(n.original.Path)
+	return 180 + len(n.fingerprint) + len(n.copy.Path) + len(n.daemon) + len(n.rootPath) + len(n.original.Path)
 }
 
 func (n originNews) message() *pb.FolderOrigin {
-	o := &pb.FolderOrigin{Daemon: n.daemon, SourceRootPath: n.rootPath, Present: n.present}
+	o := &pb.FolderOrigin{Daemon: n.daemon, SourceRootPath: n.rootPath, Present: n.present, Fingerprint: n.fingerprint}
 	o.RootId, o.Path, _ = strings.Cut(n.copy.Path, "/")
 	o.SourceRootId, o.SourceDir = n.original.Dir()
 	if n.gone {
@@ -110,6 +116,10 @@ func (w *world) isBeingFilled(daemonNo int64) bool {
 // origins are those of the policies' copies, by the daemon that can record them now.
 func (w *world) origins() map[int64][]originNews {
 	all, fates := map[int64][]originNews{}, w.fatesBySource()
+	filling := map[int64]bool{}
+	for no := range w.machines {
+		filling[no] = w.isBeingFilled(no)
+	}
 	for at := range w.folders.byCopy {
 		x := w.folders.byID[at].Copy
 		if x == nil || !x.Online || x.Away.Disk || !w.can(x.DaemonNo, archive.CapOrigins) || w.claims.Mixed[x.Location()] != "" {
@@ -128,6 +138,9 @@ func (w *world) origins() map[int64][]originNews {
 		if !n.present {
 			n.since, n.evicted = w.goneSince(r, fates)
 			n.gone = !n.since.IsZero()
+		}
+		if _, own := w.keptFrom(x.Location()); own.Holds() && own.IsOfCopy(x.Summary) && !filling[x.DaemonNo] {
+			n.fingerprint = x.Summary.GetResource().GetIdentity().GetTreeFingerprint()
 		}
 		all[x.DaemonNo] = append(all[x.DaemonNo], n)
 	}

@@ -20,14 +20,16 @@ type folderFacts struct {
 
 	cautions           []string // of the request
 	ignoredDirectories archive.IndexSet
-	outerDirectory     string        // as in pb.TreePlan
-	mirror             *known.Mirror // of the copy at the destination; nil unless a folder is transferred
-	lastCopies         lastCopies    // in that copy
-	claims             []known.Claim // to that copy
-	verified           bool          // every file of that copy was read at some time, and is unchanged
-	parentChangesOnly  bool          // the job that an eviction rests on has requested only what had changed
-	narrowed           bool          // the definition requests only what has changed
-	deferred           uint64        // files that are left for the next job
+	outerDirectory     string          // as in pb.TreePlan
+	mirror             *known.Mirror   // of the copy at the destination; nil unless a folder is transferred
+	lastCopies         lastCopies      // in that copy
+	restoredHistory    *folder.History // of the copy that a restore reads; nil if it cannot tell what is foreign there
+	wantsForeign       bool            // the user has named files that other programs put there
+	claims             []known.Claim   // to that copy
+	verified           bool            // every file of that copy was read at some time, and is unchanged
+	parentChangesOnly  bool            // the job that an eviction rests on has requested only what had changed
+	narrowed           bool            // the definition requests only what has changed
+	deferred           uint64          // files that are left for the next job
 }
 
 // withFolders reports a job on a folder between daemons that both have archive.CapFolders.
@@ -41,13 +43,17 @@ func (f *Facts) live() bool { return f.Operation == transfer && f.OfPolicy && f.
 // guarded reports a job that may replace and remove only those files of the copy that have come from its source.
 func (f *Facts) guarded() bool { return f.OfPolicy && f.mirror != nil }
 
-// ignores goes by the patterns of the request. They do not apply to torrents.
-func (f *Facts) ignores(s *File) bool {
+// ignores reports an entry that is no part of the job, and whose absence is no loss.
+func (f *Facts) ignores(s *File) bool { return f.matchesIgnore(s) || f.isForeign(s) }
+
+// matchesIgnore goes by the patterns of the request. They do not apply to torrents.
+func (f *Facts) matchesIgnore(s *File) bool {
 	return !f.Ignore.Empty() && f.byDigest() && f.Ignore.Ignores(folder.Below(s.Path), s.other())
 }
 
 // skipIgnored takes the ignored entries out of the job. They need no consent, unlike those that are left out.
 func (f *Facts) skipIgnored() {
+	f.wantsForeign = f.asksOnlyForForeign()
 	var files, directories []uint32
 	for s := range f.SourceTree.entries {
 		switch {
@@ -101,7 +107,11 @@ func (p *collector) history(ctx context.Context, f *Facts) error {
 		if f.standing() != nil {
 			f.verified, err = known.Verified(tx, f.Target.Ref.No, there)
 		}
-		if err != nil || f.AsOf {
+		if err != nil {
+			return err
+		}
+		if f.AsOf {
+			f.restoredHistory, err = known.HistoryOfCopy(tx, known.Location{DaemonNo: f.Source.Ref.No, Path: known.FolderPath(f.Resource)})
 			return err
 		}
 		at := known.Location{DaemonNo: f.Target.Ref.No, Path: f.Destination.GetContentRootId() + "/" + f.destinationPath(f.SourceTree.top())}

@@ -56,10 +56,17 @@ func losses(f *Facts) (out term.Sentences) {
 	var t tally
 	present, linked, inodes := f.present(), f.linked(), pairing{}
 	for s := range f.SourceTree.entries {
+		if f.takes(s) {
+			t.addUnvouched(f, s)
+		}
 		switch _, omitted := f.leftOut[s.Index]; {
 		case omitted:
-		case f.ignores(s):
+		case f.matchesIgnore(s):
 			t.add(s, "ignored", "what is ignored stays at daemon %s", f.Source.Name)
+		case f.isForeign(s):
+			if f.Choice.covers(s.Path) {
+				t.add(s, "foreign", "what another program has added to the copy at daemon %s is restored only if you name it", f.Source.Name)
+			}
 		case s.Kind == kindUncarried:
 			t.add(s, "not_carried", "what cannot be carried is no part of the job and stays at daemon %s", f.Source.Name)
 		case f.Operation == evict && !f.takes(s) && s.Kind != kindPadding && f.SourceTree.plain():

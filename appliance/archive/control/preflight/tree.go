@@ -45,6 +45,7 @@ type File struct {
 type extras struct {
 	LinkText   string
 	Note       string
+	Outside    pb.OutsideChange
 	LeadsOut   bool // a symbolic link that leaves its tree
 	HardLinked bool // a symbolic link with several names
 }
@@ -63,6 +64,7 @@ func fileOf(e *pb.FileEntry) File {
 		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse(), Accepted: e.GetAccepted(),
 		LinkGroup: e.GetLinkGroup()}
 	x := extras{LinkText: e.GetLinkText(), Note: e.GetNote(), LeadsOut: e.GetLinkText() != "" && e.GetSymlinkTarget() == ""}
+	x.Outside = e.GetOutsideChange()
 	if f.Kind == kindSymlink { // it holds no bytes that other names would keep
 		x.HardLinked, f.Links = f.Links > 1, 0
 	}

@@ -9,10 +9,11 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/versions"
 )
 
-// logChanges writes the log of a job that has changed a folder. That of a repair has no files: corrupt bytes are no version.
+// logChanges writes the log of a job that has changed a folder, and then the folder's state. The log of a repair has no files: corrupt bytes are no version.
 func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.Tree) error {
 	transfer := job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER
 	name := nameOfTree(tree)
@@ -27,26 +28,52 @@ func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.
 	if created := job.Definition.GetCreatedAt().AsTime(); created.After(l.At) { // a clock that is behind must not make versions look old
 		l.At = created
 	}
-	l.First = transfer && job.Definition.GetTree() != nil && !job.Definition.GetBaseline().GetBackendHasResource()
-	l.Complete = true
-	if l.First {
-		return versions.Write(root, l.Folder, l)
+	state, err := versions.OpenState(root, l.Folder, l.Job)
+	defer state.Close()
+	if err != nil || state != nil && state.Job == l.Job {
+		return err
 	}
-	if !mends(job) {
-		if l.Changes, err = changesOf(ctx, job, l.Folder); err != nil {
+	// With a state, the folder was here before, and another program has removed it.
+	l.First = transfer && job.Definition.GetTree() != nil && !job.Definition.GetBaseline().GetBackendHasResource() && state == nil
+	l.Complete = true
+	o := versions.Outcome{Log: l, Tree: versions.Entries(tree.Files, tree.Others)}
+	if !l.First {
+		if o.Confirmed, err = w.fillLog(ctx, job, tree, l); err != nil {
 			return err
 		}
 	}
-	if err := logAttributes(ctx, job, tree, l); err != nil {
-		return err
+	written := o.Written()
+	if state != nil {
+		if err := state.Correct(root, o, written); err != nil {
+			return err
+		}
 	}
-	if !mends(job) && len(l.Changes)+len(l.Directories)+len(l.Files) == 0 {
+	if l.First || mends(job) || len(l.Changes)+len(l.Directories)+len(l.Files) > 0 {
+		if err := versions.Write(root, l.Folder, l); err != nil {
+			return err
+		}
+	}
+	if state == nil && !live(job) { // only a policy's copy gets one: a restored folder is meant to be changed
 		return nil
 	}
-	if err := w.discountCorrupt(ctx, tree, l); err != nil {
-		return err
+	err = state.Advance(root, o, written)
+	if beneath.CodeOf(err) == beneath.NoSpace { // the log outdates the old state, and the backup is worth more than a new one
+		return nil
 	}
-	return versions.Write(root, l.Folder, l)
+	return err
+}
+
+// fillLog reads the journal. It returns the files that the job has found in place.
+func (w *Worker) fillLog(ctx context.Context, job *daemon.Job, tree *backend.Tree, l *versions.Log) (confirmed []string, err error) {
+	if !mends(job) {
+		if l.Changes, confirmed, err = changesOf(ctx, job, l.Folder); err != nil {
+			return nil, err
+		}
+	}
+	if err := logAttributes(ctx, job, tree, l); err != nil {
+		return nil, err
+	}
+	return confirmed, w.discountCorrupt(ctx, tree, l)
 }
 
 // nameOfTree is "" for a tree without any entry.
@@ -62,7 +89,7 @@ func nameOfTree(tree *backend.Tree) string {
 // discountCorrupt keeps corrupt bytes from passing for a version. A file that got its right bytes back has not changed. Another is
 // logged with the digest that it should have had, so that a restore finds it damaged.
 func (w *Worker) discountCorrupt(ctx context.Context, tree *backend.Tree, l *versions.Log) error {
-	if w.o.Readings == nil {
+	if w.o.Readings == nil || len(l.Changes) == 0 {
 		return nil
 	}
 	corrupt, err := w.o.Readings.Corrupt(ctx, tree.Header.GetResource().GetResourceId())
@@ -86,8 +113,8 @@ func (w *Worker) discountCorrupt(ctx context.Context, tree *backend.Tree, l *ver
 	return nil
 }
 
-// changesOf reads from the journal which files a job has retired and brought.
-func changesOf(ctx context.Context, job *daemon.Job, folder string) (changes []versions.Change, err error) {
+// changesOf reads from the journal which files a job has retired and brought, and which were there already.
+func changesOf(ctx context.Context, job *daemon.Job, folder string) (changes []versions.Change, confirmed []string, err error) {
 	retired, brought := map[string]string{}, map[string]bool{}
 	err = job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
 		switch below := strings.TrimPrefix(strings.TrimPrefix(e.Name, folder), "/"); {
@@ -96,6 +123,8 @@ func changesOf(ctx context.Context, job *daemon.Job, folder string) (changes []v
 			retired[below] = e.SHA256
 		case e.Method != hadBefore:
 			brought[below] = true
+		default:
+			confirmed = append(confirmed, below)
 		}
 		return true
 	}, pb.JobStep_JOB_STEP_MATERIALIZE, retiredStep, reinstatedStep)
@@ -111,5 +140,5 @@ func changesOf(ctx context.Context, job *daemon.Job, folder string) (changes []v
 		changes = append(changes, versions.Change{Path: name, Kind: versions.Added})
 	}
 	slices.SortFunc(changes, func(a, b versions.Change) int { return strings.Compare(a.Path, b.Path) })
-	return changes, err
+	return changes, confirmed, err
 }

@@ -3,8 +3,6 @@ package work
 import (
 	"context"
 	"io/fs"
-	"maps"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -40,7 +38,7 @@ func logAttributes(ctx context.Context, job *daemon.Job, tree *backend.Tree, l *
 			return err
 		}
 	}
-	l.Directories, l.Files = dirs.sorted(), files.sorted()
+	l.Directories, l.Files = versions.Formers(dirs).Sorted(), versions.Formers(files).Sorted()
 	return nil
 }
 
@@ -136,11 +134,4 @@ func (all formerNames) dropUnchanged(now *pb.FileEntry) {
 	if was.Mode == o.GetMode() && was.UID == o.GetUid() && was.GID == o.GetGid() && was.Mtime.Equal(now.GetMtime().AsTime()) {
 		delete(all, below)
 	}
-}
-
-func (all formerNames) sorted() (list []versions.Former) {
-	for _, below := range slices.Sorted(maps.Keys(all)) {
-		list = append(list, versions.Former{Path: below, Was: all[below]})
-	}
-	return list
 }

@@ -25,6 +25,9 @@ func (d *Difference) CopyIsAtFault() bool { return d.Outside.Count() > 4*d.Sourc
 // seenKey and foreignKey stand in History.Mirrored beside the paths, none of which has a zero byte.
 func seenKey(f File) string { return "seen\x00" + string(f.Digest[:]) + f.Path }
 
+// HasSeen reports whether the last comparison found this very file on both sides.
+func (h *History) HasSeen(f File) bool { return h.Mirrored.Has(seenKey(f)) }
+
 // foreignKey is that of what the copy has in the place of a file; the zero File for nothing.
 func foreignKey(path string, there File) string {
 	return fmt.Sprintf("foreign\x00%x%s", there.Digest, path)
@@ -37,7 +40,7 @@ func (c *comparison) blameCopy(f File, replaced []File) {
 	if len(replaced) > 0 {
 		there = replaced[0]
 	}
-	hadIt := h.HadAll || h.Mirrored.Has(seenKey(f))
+	hadIt := h.HadAll || h.HasSeen(f)
 	isNew := h.ChangedWithoutJob && hadIt
 	if !isNew && !h.Mirrored.Has(foreignKey(f.Path, there)) {
 		return

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -34,6 +35,8 @@ const (
 	Added    Kind = "added"
 	Replaced Kind = "replaced"
 	Deleted  Kind = "deleted"
+	// Repaired: another program had overwritten the file. What it wrote is kept, but never was the folder's state.
+	Repaired Kind = "repaired"
 )
 
 // Change is one file of a log.
@@ -41,6 +44,8 @@ type Change struct {
 	Path   string `json:"path"` // below the folder's top
 	Kind   Kind   `json:"kind"`
 	SHA256 string `json:"sha256,omitempty"` // of the old version, if that is known
+	// Lost is the digest of the version that another program had overwritten or removed before the job.
+	Lost string `json:"lost,omitempty"`
 }
 
 // Attributes are the mode, owner and time of a file or directory.
@@ -51,10 +56,48 @@ type Attributes struct {
 	Mtime time.Time `json:"mtime"`
 }
 
+// AttributesOf returns those of a file on disk.
+func AttributesOf(st beneath.Stat) Attributes {
+	return Attributes{Mode: st.UnixMode & 0o7777, UID: st.UID, GID: st.GID, Mtime: st.Mtime()}
+}
+
+// Equal ignores the time zones.
+func (a Attributes) Equal(b Attributes) bool {
+	return a.Mode == b.Mode && a.UID == b.UID && a.GID == b.GID && a.Mtime.Equal(b.Mtime)
+}
+
 // Former is what a directory, or a file that kept its bytes, was before a job.
 type Former struct {
 	Path string      `json:"path"`          // below the folder's top
 	Was  *Attributes `json:"was,omitempty"` // nil: the job made the directory
+}
+
+// Formers has the Was of each Former by its path.
+type Formers map[string]*Attributes
+
+func formersByPath(list []Former) Formers {
+	all := Formers{}
+	for _, f := range list {
+		all[f.Path] = f.Was
+	}
+	return all
+}
+
+// set enters the attributes of was, unless is still has them. is may be nil.
+func (all Formers) set(was, is *Entry) {
+	if is != nil && is.Attributes.Equal(was.Attributes) {
+		delete(all, was.Path)
+		return
+	}
+	all[was.Path] = &was.Attributes
+}
+
+// Sorted lists them as a log does.
+func (all Formers) Sorted() (list []Former) {
+	for _, below := range slices.Sorted(maps.Keys(all)) {
+		list = append(list, Former{Path: below, Was: all[below]})
+	}
+	return list
 }
 
 // Log is what one job did to a folder.
@@ -172,6 +215,9 @@ func Rename(ctx context.Context, root *beneath.Root, from, to string) error {
 		if err := Write(root, to, l); err != nil {
 			return err
 		}
+	}
+	if err := moveState(root, from, to); err != nil {
+		return err
 	}
 	return root.RemoveAll(ctx, dirOf(from))
 }

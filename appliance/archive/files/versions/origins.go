@@ -54,6 +54,7 @@ func RecordOrigins(root *beneath.Root, news []*pb.FolderOrigin, now time.Time) e
 // merge keeps the history of old, which may be nil.
 func merge(old, reported *pb.FolderOrigin, now time.Time) *pb.FolderOrigin {
 	o := proto.CloneOf(reported)
+	o.Fingerprint = ""
 	o.Present, o.FormerNames, o.Absences = false, old.GetFormerNames(), proto.CloneOf(old).GetAbsences()
 	var last *pb.SourceAbsence
 	if len(o.Absences) > 0 {

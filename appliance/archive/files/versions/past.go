@@ -54,13 +54,35 @@ func (p *Past) add(l *Log) {
 		}
 	}
 	for _, c := range l.Changes {
-		p.Changes[c.Path] = append(p.Changes[c.Path], Version{c, l})
+		if c.Kind != Repaired {
+			p.Changes[c.Path] = append(p.Changes[c.Path], Version{c, l})
+		}
 	}
 	for _, d := range l.Directories {
 		if _, decided := p.Directories[d.Path]; !decided {
 			p.Directories[d.Path] = d.Was
 		}
 	}
+}
+
+// Decides reports whether the logs say what an entry was. A nil Past, which is the present, decides nothing.
+func (p *Past) Decides(e *Entry) bool {
+	switch {
+	case p == nil:
+		return false
+	case e.IsDir():
+		_, logged := p.Directories[e.Path]
+		return logged || p.Trashed[e.Path]
+	}
+	return p.Changes[e.Path] != nil
+}
+
+// Attributes are those that a file had, if a job has changed them in place since; otherwise nil.
+func (p *Past) Attributes(e *Entry) *Attributes {
+	if p == nil || e.IsDir() {
+		return nil
+	}
+	return p.Files[e.Path]
 }
 
 // addTrashed finds the empty directories too: a refresh has always made one in its trash for each that it removed.

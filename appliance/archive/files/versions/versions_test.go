@@ -28,9 +28,9 @@ func must(t *testing.T, err error) {
 func refreshed(t *testing.T) (*beneath.Root, []*Log) {
 	root := beneathtest.Open(t, t.TempDir())
 	for i, changes := range [][]Change{
-		{{"edited", Replaced, "edited-1"}, {"deleted", Replaced, "deleted-1"}},
-		{{"deleted", Deleted, "deleted-2"}, {"renamed", Deleted, "renamed-2"}, {"lost", Replaced, "lost-2"}},
-		{{"edited", Replaced, "edited-3"}},
+		{{Path: "edited", Kind: Replaced, SHA256: "edited-1"}, {Path: "deleted", Kind: Replaced, SHA256: "deleted-1"}},
+		{{Path: "deleted", Kind: Deleted, SHA256: "deleted-2"}, {Path: "renamed", Kind: Deleted, SHA256: "renamed-2"}, {Path: "lost", Kind: Replaced, SHA256: "lost-2"}},
+		{{Path: "edited", Kind: Replaced, SHA256: "edited-3"}},
 	} {
 		l := &Log{Job: uuid.NewString(), At: day(i + 1), Folder: "photos", Changes: changes}
 		must(t, Write(root, l.Folder, l))

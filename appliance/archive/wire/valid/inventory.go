@@ -34,6 +34,7 @@ func (c *checker) file(m *pb.FileEntry) {
 	optional(c, "ownership", m.Ownership, (*checker).ownership)
 	c.size("note", m.Note, 0, MaxNote)
 	known(c, "present", m.Present, pb.DiskPresence_name)
+	known(c, "outside_change", m.OutsideChange, pb.OutsideChange_name)
 	c.hash("content_revision", m.ContentRevision)
 }
 
@@ -58,6 +59,7 @@ func (c *checker) tree(m *pb.ContentTree) {
 	c.hashOrEmpty("shape_revision", m.ShapeRevision)
 	c.hashOrEmpty("attributes_revision", m.AttributesRevision)
 	c.time("attributes_unknown_before", m.AttributesUnknownBefore)
+	c.time("recorded_since", m.RecordedSince)
 	optional(c, "disks", m.Disks, (*checker).disks)
 	optional(c, "group", m.Group, (*checker).fileGroup)
 }

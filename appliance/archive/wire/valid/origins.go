@@ -16,6 +16,7 @@ func (c *checker) folderOrigin(m *pb.FolderOrigin) {
 	c.size("source_root_id", m.SourceRootId, 1, 128)
 	c.size("source_root_path", m.SourceRootPath, 0, 4096)
 	c.pathOrEmpty("source_dir", m.SourceDir)
+	c.hashOrEmpty("fingerprint", m.Fingerprint)
 	c.must(len(m.Absences) <= MaxOriginEvents, "absences", "must have at most "+itoa(MaxOriginEvents)+" elements")
 	each(c, "absences", m.Absences, (*checker).sourceAbsence)
 	c.must(len(m.FormerNames) <= MaxOriginEvents, "former_names", "must have at most "+itoa(MaxOriginEvents)+" elements")

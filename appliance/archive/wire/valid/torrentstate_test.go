@@ -16,7 +16,8 @@ import (
 func torrentStateSamples() map[string]proto.Message {
 	then := func() *timestamppb.Timestamp { return &timestamppb.Timestamp{Seconds: 1e9} }
 	origins := &pb.OriginList{Entries: []*pb.FolderOrigin{{RootId: "backup", Path: "old/summer", Daemon: "desk", SourceRootId: "pics",
-		SourceRootPath: "/srv/pics", SourceDir: "old", Present: true, Absences: []*pb.SourceAbsence{{Since: then(), Until: then(), Evicted: true}},
+		SourceRootPath: "/srv/pics", SourceDir: "old", Present: true, Fingerprint: validtest.Hash(28),
+		Absences:    []*pb.SourceAbsence{{Since: then(), Until: then(), Evicted: true}},
 		FormerNames: []*pb.FormerName{{Name: "holiday", Until: then()}}}}}
 	limits := &pb.ShareLimits{Action: pb.LimitAction_LIMIT_ACTION_STOP, Mode: pb.LimitMode_LIMIT_MODE_ALL,
 		Ratio: &pb.ShareLimit{Value: 2.5}, SeedingMinutes: &pb.ShareLimit{Unlimited: true}, IdleMinutes: &pb.ShareLimit{}}

@@ -12,7 +12,7 @@ func treeSamples() map[string]proto.Message {
 	own := &pb.Ownership{Mode: 0o2750, Uid: 1000, Gid: 100}
 	file, link := validtest.File(0), validtest.File(1)
 	file.Path, file.Sha256, file.Ownership, file.LinkGroup, file.Note = `photos/Icon\x0d`, validtest.Hash(1), own, 1, "an odd name"
-	file.Accepted = true
+	file.Accepted, file.OutsideChange = true, pb.OutsideChange_OUTSIDE_CHANGE_EDITED
 	link.Kind, link.LinkText = pb.FileKind_FILE_KIND_SYMLINK, "/etc/localtime"
 	tree := validtest.Tree()
 	tree.ShapeRevision, tree.DeletedAtLimit = validtest.Hash(2), true

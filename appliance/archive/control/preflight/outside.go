@@ -1,0 +1,49 @@
+package preflight
+
+import (
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/folder"
+)
+
+// What a restore does about the files that other programs have added to its copy, or edited there.
+
+// isForeign reports an entry that a restore leaves out. The copy's daemon knows only that no job wrote it, which is also true of a
+// file that a user put on both sides, or sorted after an eviction. So it takes the server's history too, unless it is litter.
+func (f *Facts) isForeign(s *File) bool {
+	switch h := f.restoredHistory; {
+	case s.extra().Outside != pb.OutsideChange_OUTSIDE_CHANGE_ADDED || f.wantsForeign:
+		return false
+	case h == nil:
+		return folder.Litter().Ignores(folder.Below(s.Path), s.other())
+	case s.Kind == kindDirectory:
+		return !h.Mirrored.HasDirectory(folder.Below(s.Path))
+	default:
+		return !h.Follows(s.inFolder())
+	}
+}
+
+// asksOnlyForForeign reports a restore of a part of a folder that has nothing else.
+func (f *Facts) asksOnlyForForeign() bool {
+	if !f.AsOf || f.Choice.everything() {
+		return false
+	}
+	for s := range f.requestedFiles {
+		if !f.isForeign(s) {
+			return false
+		}
+	}
+	return true
+}
+
+// addUnvouched warns of a restored file that no job wrote, unless the source is known to have had it too.
+func (t *tally) addUnvouched(f *Facts, s *File) {
+	change := s.extra().Outside
+	if change == 0 || s.other() || f.restoredHistory != nil && f.restoredHistory.HasSeen(s.inFolder()) {
+		return
+	}
+	if change == pb.OutsideChange_OUTSIDE_CHANGE_ADDED {
+		t.add(s, "added_outside", "what another program has added to the copy at daemon %s is restored too", f.Source.Name)
+		return
+	}
+	t.add(s, "edited_outside", "what has changed at daemon %s since it was backed up may be damaged, so check it afterwards", f.Source.Name)
+}
