@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"strings"
 	"unicode"
@@ -42,6 +43,13 @@ func NewDirectory(machine, dir string) (Directory, error) {
 // MachineName is the spelling of a machine's name that fits into root IDs and onto any file system.
 func MachineName(name string) string {
 	return cutSlug(slug(strings.ToLower(name)), maxMachineName)
+}
+
+// ThisMachine is the name of this process's machine in backups; "" if it has no host name.
+func ThisMachine() string {
+	host, _ := os.Hostname()
+	first, _, _ := strings.Cut(host, ".")
+	return MachineName(first)
 }
 
 // slug joins the runs of ASCII letters and digits with dashes.

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
@@ -42,13 +40,6 @@ func (e *backupEnd) path() string { return cmp.Or(e.folder, e.destination) }
 // owner is the client ID of the daemon that has marked the directory; "" if none has.
 func (e *backupEnd) owner() string { return daemonhost.OwnerOf(e.path()) }
 
-// hostName is this machine's name in backups.
-func hostName() string {
-	host, _ := os.Hostname() // without one, the user is asked for a name
-	first, _, _ := strings.Cut(host, ".")
-	return archive.MachineName(first)
-}
-
 // existingDirectory makes a typed path absolute. A missing directory is not created: its disk may only be unmounted.
 func existingDirectory(what, typed string) (string, error) {
 	if err := cli.CheckPath(what, typed); err != nil {
@@ -80,7 +71,7 @@ func (j *join) nameBackupEnd() (err error) {
 		return cli.Usagef("%s: the link was made for another directory than %s", flag, *path)
 	}
 	if j.link.Name == "" && j.in.name == "" {
-		dir, err := archive.NewDirectory(hostName(), *path)
+		dir, err := archive.NewDirectory(archive.ThisMachine(), *path)
 		if err != nil {
 			return cli.Usagef("%s: %w", flag, err)
 		}
@@ -101,7 +92,7 @@ func (j *join) planBackupEnd() error {
 	}
 	if owner := e.owner(); owner != "" && !e.takeOver && (c == nil || owner != c.ClientID) {
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: e.path() + " belongs to another daemon, of this machine or another",
-			Hint: "if that daemon is no longer used, repeat the command with --take-over"}
+			Hint: "if that daemon is no longer used, or its mark was only copied here, repeat the command with --take-over"}
 	}
 	in.destination = e.destination
 	if e.folder != "" {
@@ -129,6 +120,7 @@ func (j *join) backupListenAddress() string {
 
 // checkBackupEnd takes the directory over if that was asked for, and reports only what is wrong.
 func (j *join) checkBackupEnd(ctx context.Context, c *daemonconfig.Config) error {
+	j.keepOutOfSyncthing()
 	if j.end.takeOver {
 		root := archive.RootIDOf(c.Name)
 		if j.end.destination != "" {

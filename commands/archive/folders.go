@@ -43,7 +43,7 @@ func (m *thisMachine) has(d archive.Directory) bool { return d.Machine == m.mach
 
 func (m *thisMachine) machineName() string {
 	if m.name == "" {
-		return hostName()
+		return archive.ThisMachine()
 	}
 	return archive.MachineName(m.name)
 }
