@@ -20,12 +20,17 @@ func folderRoutes() []route {
 	}
 }
 
+type folderList struct {
+	Rows     list[shape.Folder]
+	Operates bool
+}
+
 func foldersPage(v *visit) (*page, error) {
 	var rows []shape.Folder
 	if err := v.get(foldersRoute, &rows); err != nil {
 		return nil, err
 	}
-	p := &page{View: "folders", Data: pageOfAll(v, rows), Title: "Folders", Live: true, CLI: cli("folders", "list")}
+	p := &page{View: "folders", Data: folderList{pageOfAll(v, rows), v.operates()}, Title: "Folders", Live: true, CLI: cli("folders", "list")}
 	if v.may(http.MethodPost, daemonInviteRoute) {
 		p.Actions = []action{{Label: "Back up a directory…", Icon: "plus", URL: v.url("folders", "new"), Tone: "primary"}}
 	}

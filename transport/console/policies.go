@@ -103,6 +103,9 @@ func policyPage(v *visit) (*page, error) {
 	if slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return len(d.Held) > 0 }) {
 		remedies = append(remedies, action{Label: "Approve refresh…", URL: here + "/approve"})
 	}
+	if p.Rule.Refresh {
+		remedies = append(remedies, action{Label: "Restore…", URL: query(v.url("versions", "restore"), "path", p.Daemons[string(p.Rule.Source)]+":")})
+	}
 	// What a person has cancelled only waits, and is not counted as unmet.
 	if plan.Counts["unmet"] > 0 || slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return d.CalledOff }) {
 		remedies = append(remedies, action{Label: "Try again", URL: here + "/retry", Post: true})
@@ -192,7 +195,8 @@ func approveRefreshForm(v *visit) (*form, error) {
 	if len(held.Options) == 0 {
 		return f, nil
 	}
-	f.Text = []string{"Check the source and the copies first. The copies that you choose are made equal to it, and their old versions go to the trash."}
+	f.Text = []string{"Check the source and the copies first. The copies that you choose are made equal to it, and their old versions go to the trash.",
+		"If the source is damaged, as by ransomware, cancel and restore it instead."}
 	f.Fields, f.Verb, f.Danger = []field{held}, "Approve", true
 	f.Do = func() (*page, error) {
 		body := shape.RefreshApproval{Previews: shape.UUIDs(v.PostForm["previews"])}

@@ -32,7 +32,8 @@ func versionsPage(v *visit) (*page, error) {
 	}
 	l.Rows, l.Unasked = pageUpTo(v, found.Items, found.NextCursor), found.Unasked
 	p.Lead, p.CLI = count(found.Total, "old version")+", "+size(found.TotalBytes)+".", cli("versions", "list", l.Path)
-	p.Actions = v.ifOperates(action{Label: "Restore as of…", URL: query(v.url("versions", "restore"), "path", l.Path)})
+	p.Lead += " The latest backup is not listed, and can be restored too."
+	p.Actions = v.ifOperates(action{Label: "Restore all…", Tone: "primary", URL: query(v.url("versions", "restore"), "path", l.Path)})
 	return p, err
 }
 
@@ -40,10 +41,10 @@ func restoreVersionForm(v *visit) (*form, error) {
 	daemons, err := v.daemonChoices()
 	f := &form{Title: "Restore", Verb: "Preview", Cancel: query(v.url("versions"), "path", v.value("path")),
 		Text: []string{"The preview changes no file. What a restore replaces moves to the trash."},
-		Fields: []field{{Name: "path", Label: "Folder or file", Required: true},
+		Fields: []field{{Name: "path", Label: "Folder or file", Required: true, Help: "To restore only a part, add its path."},
 			{Name: "as_of", Label: "As of", Placeholder: "2026-06-01", Help: "A date or time in UTC, or yesterday. Leave empty for the latest version."},
 			{Name: "beside", Label: "Restore into a new directory beside the folder", Kind: "checkbox"},
-			{Name: "delete", Label: "Also move the files that did not exist then to the trash", Kind: "checkbox", Advanced: true},
+			{Name: "delete", Label: "Also move the files that did not exist then to the trash", Kind: "checkbox"},
 			{Name: "from", Label: "From", Kind: "select", Options: append([]option{{Label: "Any copy"}}, daemons...), Advanced: true},
 			{Name: "to", Label: "To", Kind: "select", Options: append([]option{{Label: "The source"}}, daemons...), Advanced: true},
 			{Name: "root", Label: "Content root there", Advanced: true}}}

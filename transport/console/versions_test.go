@@ -37,6 +37,7 @@ func TestAVersionIsListedAndRestored(t *testing.T) {
 	})
 	r.get("/versions?path=nothing").shows("is in no known folder")
 	ask := r.get("/versions?path=holiday").shows(photo, "Replaced").leads("Restore…")
+	r.post(r.get(policy.path).leads("Restore…"), "beside", "true").is(http.StatusOK)
 	r.get(ask).shows("The preview changes no file")
 	r.post("/versions/restore", "path", photo, "as_of", "last week").is(http.StatusUnprocessableEntity)
 	preview := r.post(ask).is(http.StatusOK)
