@@ -45,7 +45,7 @@ func (v survey) offlineDaemon(f *archiveFacts, d *daemonFacts) {
 	c := Concern{ID: d.ID, Name: d.Name, Since: d.OfflineAt}
 	c.plural = "{n} archive daemons are offline: {names}"
 	v.addEntry(condition.DaemonOffline, c)
-	isMachineUp := f.isMachineUp(d)
+	isMachineUp := v.isMachineUp(f, d)
 	if isMachineUp {
 		c.headline = d.Name + " is not backed up: its daemon has stopped, although " + d.machine() + " is running"
 		c.plural = "{n} directories are not backed up, because their daemons have stopped: {names}"
@@ -60,10 +60,16 @@ func (v survey) offlineDaemon(f *archiveFacts, d *daemonFacts) {
 // startsWithin is how far apart the daemons of one machine may come and go when it starts, sleeps or shuts down.
 const startsWithin = 3 * time.Minute
 
-// isMachineUp reports whether another daemon shows that the machine of an offline source is not merely off.
-func (f *archiveFacts) isMachineUp(d *daemonFacts) bool {
-	return len(f.onlySourceOf(d)) > 0 && slices.ContainsFunc(f.daemons, func(other *daemonFacts) bool {
-		isBeside := other.Online && d.directory.Machine != "" && other.directory.Machine == d.directory.Machine
+// isMachineUp reports whether the server or another daemon shows that the machine of an offline source is not merely off.
+func (v survey) isMachineUp(f *archiveFacts, d *daemonFacts) bool {
+	if len(f.onlySourceOf(d)) == 0 || d.directory.Machine == "" {
+		return false
+	}
+	if d.directory.Machine == archive.ThisMachine() {
+		return !v.isWithin(d.OfflineAt, startsWithin) && !v.isWithin(v.start, startsWithin)
+	}
+	return slices.ContainsFunc(f.daemons, func(other *daemonFacts) bool {
+		isBeside := other.Online && other.directory.Machine == d.directory.Machine
 		return isBeside && min(other.LastSeenAt.Sub(d.OfflineAt), other.LastSeenAt.Sub(other.RegisteredAt)) >= startsWithin
 	})
 }

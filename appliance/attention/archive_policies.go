@@ -116,6 +116,9 @@ func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concer
 		c.group, c.gist = "space "+target.ID.String(), "full"
 		c.headline = target.Name + " has no space, so " + c.Name + " is not copied there"
 		c.plural = target.Name + " has no space, so {n} items are not copied there: {names}"
+		if command := p.SmallReserveCommand(); command != "" {
+			c.Detail += ". Make space there, or let the policy use what it keeps free: `" + command + "`"
+		}
 	case x.IsLostWithDisk() && source.No != 0:
 		c.group, c.gist = "disk "+source.machine(), source.ID.String()+x.Name
 		c.headline = source.Name + " lacks " + c.Name + ", and may have another disk"

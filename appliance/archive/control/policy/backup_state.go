@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -191,9 +192,9 @@ func (j *backupJudge) unreachable() finding {
 	return finding{}
 }
 
-// isOnline goes by the daemons of all backups.
+// isOnline goes by the server itself, and by the daemons of all backups.
 func (j *backupJudge) isOnline(machine string) bool {
-	return slices.ContainsFunc(j.backups(), func(p *Policy) bool {
+	return machine == archive.ThisMachine() || slices.ContainsFunc(j.backups(), func(p *Policy) bool {
 		b := p.Rule.Backup
 		return b.From.Machine == machine && j.machine(p.Rule.Source).Online || b.To.Machine == machine && j.machine(p.Rule.On[0].Daemon).Online
 	})
@@ -215,6 +216,8 @@ func (j *backupJudge) unmet() finding {
 		return atRisk(j.policyCommand("approve"), "an unusual change waits for your approval, in %s: %s", what, d.Held[0].Why)
 	case d.CalledOff:
 		return atRisk(j.policyCommand("retry"), "a user has cancelled the copying of %s", what)
+	case kind == noSpace && j.hasReserveLeft():
+		return atRisk(j.p.SmallReserveCommand(), "the destination has no space for %s beside the %s that stays free", what, human.Size(j.p.Rule.keepFree()))
 	case kind == noSpace:
 		return atRisk("", "the destination has no space for %s", what)
 	case d.Dropped && j.members[heldKey{j.p.No, d.Key}].fate == suspect:
@@ -223,6 +226,11 @@ func (j *backupJudge) unmet() finding {
 		return atRisk(j.policyCommand("show"), "%s could not be copied: %s", what, failed.detail)
 	}
 	return atRisk(j.policyCommand("show"), "%s: %s", what, d.Why)
+}
+
+// hasReserveLeft reports whether a smaller reserve would let the destination take more.
+func (j *backupJudge) hasReserveLeft() bool {
+	return slices.ContainsFunc(j.roots[j.target.No], func(e *pb.StorageEntry) bool { return e.GetFreeBytes() > smallReserve })
 }
 
 // onlyInBackup names what the destination has and the directory lacks, but for deleted single files. present: the directory has

@@ -249,7 +249,12 @@ func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decis
 			d.Verdict, d.Why = Waiting, r.Exceptions(d.Name, r.Copy.Daemon)
 			break
 		}
-		if r.Skipped.Count+r.Unfit.Count > 0 && r.Evicted.Count == 0 {
+		if why := pl.unstored(r, d.Name); why != "" {
+			d.Verdict, d.Why = Unmet, why
+			break
+		}
+		otherTargetsMayFit := r.Unfit.Count > 0 && pl.p.Rule.Backup == nil
+		if (r.Skipped.Count > 0 || otherTargetsMayFit) && r.Evicted.Count == 0 {
 			return d, false
 		}
 		d.Why = "nothing to copy: " + cmp.Or(r.Exceptions(d.Name, r.Copy.Daemon), "it has only system litter")
@@ -273,16 +278,31 @@ func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decis
 	return d, true
 }
 
-// unreadable is the problem of a folder whose copies count without entries that its daemon cannot read; "" for any other.
-func (pl *planner) unreadable(c *copies.Content) string {
+// leftOut is the problem of a folder whose copies count without files that a user would miss; "" for any other.
+func (pl *planner) leftOut(c *copies.Content) string {
 	source := pl.p.source(c)
 	for _, r := range c.Held {
-		if source != nil && r.PolicyNo == pl.p.No && r.Unreadable.Count > 0 {
+		if source == nil || r.PolicyNo != pl.p.No {
+			continue
+		}
+		if r.Unreadable.Count > 0 {
 			return fmt.Sprintf("daemon %s cannot read %s, so that has no current copy; give the daemon access, or add an ignore pattern to the policy",
 				source.Daemon, r.Unreadable.Names(c.Name))
 		}
+		if why := pl.unstored(r, c.Name); why != "" {
+			return why
+		}
 	}
 	return ""
+}
+
+// unstored is the problem of a backup whose only copy cannot have some files. Other policies stay met, as released.
+func (pl *planner) unstored(r *copies.Relation, top string) string {
+	if pl.p.Rule.Backup == nil || r.UnfitFiles.Count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the destination's file system cannot store %s; use a Linux file system such as ext4 there, rename the files, "+
+		"or add an ignore pattern to the policy", r.UnfitFiles.Text(top))
 }
 
 // foldEvicted leaves one of the rows that tell of the evictions of a folder which refills, unless they say different things.

@@ -196,11 +196,24 @@ func (s *Step) Updates() bool {
 	return s.Request.Refresh || s.Request.AddOnly || s.Request.RenameTo != ""
 }
 
+func (r *Rule) keepFree() uint64 { return cmp.Or(r.KeepFree, archive.DefaultKeepFreeBytes) }
+
+// smallReserve is the space to keep free that is proposed for a nearly full disk.
+const smallReserve = 64 << 20
+
+// SmallReserveCommand lets the policy use most of the space that it keeps free; "" if that is little already.
+func (p *Policy) SmallReserveCommand() string {
+	if p.Rule.keepFree() <= smallReserve {
+		return ""
+	}
+	return fmt.Sprintf("signalbox policies update %s --keep-free %dMiB --enable", human.ShellWord(p.Name), smallReserve>>20)
+}
+
 // room is what the steps so far leave below a root.
 func (pl *planner) room(daemonNo int64, root string) (bytes uint64, known bool) {
 	for _, e := range pl.roots[daemonNo] {
 		if e.GetRootId() == root && e.GetError() == nil {
-			taken := cmp.Or(pl.p.Rule.KeepFree, archive.DefaultKeepFreeBytes) + pl.promised[spot{daemonNo, root}]
+			taken := pl.p.Rule.keepFree() + pl.promised[spot{daemonNo, root}]
 			return e.GetFreeBytes() - min(taken, e.GetFreeBytes()), true
 		}
 	}
@@ -341,7 +354,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	}
 	if room, known := pl.room(target.No, s.Root); known && s.Bytes > room {
 		o := problemf("daemon %s has no space for %s below root %s, where %s must stay free", target.Name, human.Size(s.Bytes), s.Root,
-			human.Size(cmp.Or(pl.p.Rule.KeepFree, archive.DefaultKeepFreeBytes)))
+			human.Size(pl.p.Rule.keepFree()))
 		o.kind, o.targetNo = noSpace, target.No
 		return o
 	}

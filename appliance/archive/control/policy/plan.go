@@ -315,7 +315,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	}
 	if o.step == nil && o.why == "" {
 		if d.Copies > 0 && !d.corrupt { // these tell more than the number of copies does
-			o.problem = cmp.Or(pl.livesOn(c), pl.lostWithDisk(c), pl.lostRemainder(c), o.problem, pl.unreadable(c))
+			o.problem = cmp.Or(pl.livesOn(c), pl.lostWithDisk(c), pl.lostRemainder(c), o.problem, pl.leftOut(c))
 		}
 		if o.problem == "" && pl.wiped(c) {
 			o.problem = "most of its other content has vanished too"

@@ -363,7 +363,7 @@ func checkRequested(f *Facts) *pb.ErrorDetail {
 	if f.Requested.Empty() && f.copiesOnlyDirectories() {
 		return nil
 	}
-	if f.Requested.Empty() && f.Operation == transfer && f.guarded() {
+	if f.Requested.Empty() && f.Operation == transfer && f.guarded() && !f.omitsUnstorable() {
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "", "all of its files are ignored or cannot be copied", presentKey, "true")
 	}
 	if first, text := f.omissions(); first != nil && f.Requested.Empty() {

@@ -188,6 +188,17 @@ func (f *Facts) unfit(s *File, folded map[string]string) (omission, bool) {
 	return omission{}, false
 }
 
+// omitsUnstorable reports a file that is left out because the target cannot hold its name or size. Unlike an ignored one, a user
+// would miss it.
+func (f *Facts) omitsUnstorable() bool {
+	for s := range f.SourceTree.entries {
+		if _, out := f.leftOut[s.Index]; out && s.Kind == kindRegular && f.checkName(s.Path, s.Logical) != nil {
+			return true
+		}
+	}
+	return false
+}
+
 func (f *Facts) holdsSymlinks() bool {
 	p := f.contentRoot().GetPublishing()
 	return p == nil || p.GetSupportsSymlink()

@@ -95,6 +95,13 @@ func (c *comparison) skip(s Skip) {
 	}
 }
 
+func (c *comparison) unfit(f File) {
+	c.Unfit.Add(f.Path, f.Size)
+	if f.Kind != Symlink {
+		c.UnfitFiles.Add(f.Path, f.Size)
+	}
+}
+
 // ignores counts an ignored file of the source.
 func (c *comparison) ignores(f File) bool {
 	if !c.terms.Ignore.Ignores(f.Path, false) {
@@ -113,7 +120,7 @@ func (c *comparison) onlyAtSource(f File) {
 	switch {
 	case c.ignores(f):
 	case !c.fits(f):
-		c.Unfit.Add(f.Path, f.Size)
+		c.unfit(f)
 	case skips(c.copy.Skipped, f.Path):
 		c.Blocked.Add(f.Path, f.Size)
 	default:
@@ -173,7 +180,7 @@ func (c *comparison) inBoth(f, copied File) {
 	case captured && c.terms.AddOnly:
 		c.skip(Skip{f.Path, NoteBusy + " it keeps changing, and the policy does not refresh copies"})
 	case !c.fits(f):
-		c.Unfit.Add(f.Path, f.Size)
+		c.unfit(f)
 	default:
 		c.lacks(f, []File{copied})
 	}

@@ -70,6 +70,8 @@ type Difference struct {
 	Captured Group `json:"captured,omitzero"`
 	// Unreadable are those of the skipped entries that the source's daemon is denied, or that its disk fails to read.
 	Unreadable Group `json:"unreadable,omitzero"`
+	// UnfitFiles are those of the unfit entries that have contents, unlike a link.
+	UnfitFiles Group `json:"unfit_files,omitzero"`
 	// Busy are those of the skipped files that are being written. BusySince is since when the copy has lacked such files.
 	Busy      Group     `json:"busy,omitzero"`
 	BusySince time.Time `json:"busy_since,omitzero"`
