@@ -1238,10 +1238,12 @@ CREATE TABLE archive_preview_files (
   change        TEXT    NOT NULL DEFAULT '', -- new, changed, gone, attributes, left_out or empty
   old_bytes     INTEGER,                    -- size of the file that a refresh removes, or replaces with other content
   sha256        BLOB,                       -- of that other content
+  verdict       TEXT    NOT NULL DEFAULT '', -- on the new content: revised, garbled or empty
   PRIMARY KEY (preview_no, file_index)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX archive_previews_by_job ON archive_previews (job_no) WHERE job_no IS NOT NULL;
 CREATE INDEX archive_preview_files_changed ON archive_preview_files (preview_no) WHERE change <> '';
+CREATE INDEX archive_preview_files_garbled ON archive_preview_files (preview_no) WHERE verdict = 'garbled';
 
 CREATE TABLE archive_jobs (
   job_no            INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -1579,10 +1581,12 @@ CREATE TABLE archive_copies (
                                                 -- 3: restored from the trash; 4: and a scrub was ordered
   whole_at         INTEGER,                     -- of a folder: every file was read at this time or later, whatever was added since
   source_attributes TEXT   NOT NULL DEFAULT '', -- of a folder: the folder.AttributeSum that its last transfer has given it; '': not known
+  versions_corrupt_since INTEGER,               -- its report has corrupt old versions
   PRIMARY KEY (daemon_no, resource_id)
 ) STRICT, WITHOUT ROWID;
 
 CREATE INDEX archive_copies_rotten ON archive_copies (rotten_since) WHERE rotten_since IS NOT NULL;
+CREATE INDEX archive_copies_corrupt_versions ON archive_copies (versions_corrupt_since) WHERE versions_corrupt_since IS NOT NULL;
 CREATE INDEX archive_copies_outdated ON archive_copies (daemon_no, outdated) WHERE outdated > 0;
 
 -- How a copy stands to a folder, file by file. A row holds while both are listed in these states.

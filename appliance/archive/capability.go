@@ -43,7 +43,7 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
 	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath,
-	CapBare, CapOrigins, CapTrash}
+	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions}
 
 // CapFolders gates jobs on folders that are in use, renames, folders of more than 200,000 files, and purges that are proven file
 // by file.
@@ -51,6 +51,12 @@ const CapFolders = "content.folders"
 
 // CapVersions gates listing, reading and expiring the old versions that refreshes keep.
 const CapVersions = "content.versions"
+
+// CapClasses gates what the bytes of a plain tree's files look like.
+const CapClasses = "content.classes"
+
+// CapScrubVersions says that scrubs read the old versions too, and gates what reports say of those.
+const CapScrubVersions = "content.scrub_versions"
 
 // CapOrigins gates recording and listing where a daemon's copies came from.
 const CapOrigins = "content.origins"

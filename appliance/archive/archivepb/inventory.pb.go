@@ -241,6 +241,9 @@ type FileEntry struct {
 	Note string `protobuf:"bytes,25,opt,name=note,proto3" json:"note,omitempty"`
 	// Its bytes replaced others of the same size and mtime on purpose. Sent only to a control that accepts content.accept.
 	Accepted bool `protobuf:"varint,26,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// What the bytes of a regular file of a plain tree look like (archive 7.8); 0: not known. Sent only to a control that accepts
+	// content.classes, which takes a value that it does not know for 0.
+	ContentClass uint32 `protobuf:"varint,27,opt,name=content_class,json=contentClass,proto3" json:"content_class,omitempty"`
 	// Of a folder as of a time; only with content.attributes.
 	OutsideChange OutsideChange `protobuf:"varint,70,opt,name=outside_change,json=outsideChange,proto3,enum=archive_control.v1.OutsideChange" json:"outside_change,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -457,6 +460,13 @@ func (x *FileEntry) GetAccepted() bool {
 		return x.Accepted
 	}
 	return false
+}
+
+func (x *FileEntry) GetContentClass() uint32 {
+	if x != nil {
+		return x.ContentClass
+	}
+	return 0
 }
 
 func (x *FileEntry) GetOutsideChange() OutsideChange {
@@ -3029,7 +3039,7 @@ var File_archive_control_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a archive_control/v1/origins.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd6\a\n" +
+	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a archive_control/v1/origins.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xfb\a\n" +
 	"\tFileEntry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
@@ -3065,7 +3075,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
 	"\x04note\x18\x19 \x01(\tR\x04note\x12\x1a\n" +
-	"\baccepted\x18\x1a \x01(\bR\baccepted\x12H\n" +
+	"\baccepted\x18\x1a \x01(\bR\baccepted\x12#\n" +
+	"\rcontent_class\x18\x1b \x01(\rR\fcontentClass\x12H\n" +
 	"\x0eoutside_change\x18F \x01(\x0e2!.archive_control.v1.OutsideChangeR\routsideChangeJ\x06\b\x84\a\x10\xe8\a\"\x9d\b\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +

@@ -250,8 +250,13 @@ type CopyReport struct {
 	Problem string `protobuf:"bytes,11,opt,name=problem,proto3" json:"problem,omitempty"`
 	// The last change_id of the resource that a reading has ended. Sent only to a control that accepts content.read_state.
 	SettledChangeId uint64 `protobuf:"varint,22,opt,name=settled_change_id,json=settledChangeId,proto3" json:"settled_change_id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Old versions in the trash that do not have the digest of their log, or cannot be read. This and the next field are sent only to a
+	// control that accepts content.scrub_versions.
+	CorruptVersionCount uint32 `protobuf:"varint,30,opt,name=corrupt_version_count,json=corruptVersionCount,proto3" json:"corrupt_version_count,omitempty"`
+	// The absolute path of the first of those, at most 1024 bytes.
+	CorruptVersion string `protobuf:"bytes,31,opt,name=corrupt_version,json=corruptVersion,proto3" json:"corrupt_version,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CopyReport) Reset() {
@@ -366,6 +371,20 @@ func (x *CopyReport) GetSettledChangeId() uint64 {
 		return x.SettledChangeId
 	}
 	return 0
+}
+
+func (x *CopyReport) GetCorruptVersionCount() uint32 {
+	if x != nil {
+		return x.CorruptVersionCount
+	}
+	return 0
+}
+
+func (x *CopyReport) GetCorruptVersion() string {
+	if x != nil {
+		return x.CorruptVersion
+	}
+	return ""
 }
 
 // FileFinding is a file that is not as it was recorded.
@@ -705,7 +724,7 @@ const file_archive_control_v1_scrub_proto_rawDesc = "" +
 	"\n" +
 	"scrub_rate\x18\x03 \x01(\x04R\tscrubRate\x12\x1f\n" +
 	"\vscrub_hours\x18\x04 \x01(\tR\n" +
-	"scrubHoursJ\x06\b\x84\a\x10\xe8\a\"\xf8\x03\n" +
+	"scrubHoursJ\x06\b\x84\a\x10\xe8\a\"\xd5\x04\n" +
 	"\n" +
 	"CopyReport\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12\x12\n" +
@@ -722,7 +741,9 @@ const file_archive_control_v1_scrub_proto_rawDesc = "" +
 	"\bfindings\x18\n" +
 	" \x03(\v2\x1f.archive_control.v1.FileFindingR\bfindings\x12\x18\n" +
 	"\aproblem\x18\v \x01(\tR\aproblem\x12*\n" +
-	"\x11settled_change_id\x18\x16 \x01(\x04R\x0fsettledChangeIdJ\x06\b\x84\a\x10\xe8\a\"\xec\x01\n" +
+	"\x11settled_change_id\x18\x16 \x01(\x04R\x0fsettledChangeId\x122\n" +
+	"\x15corrupt_version_count\x18\x1e \x01(\rR\x13corruptVersionCount\x12'\n" +
+	"\x0fcorrupt_version\x18\x1f \x01(\tR\x0ecorruptVersionJ\x06\b\x84\a\x10\xe8\a\"\xec\x01\n" +
 	"\vFileFinding\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.archive_control.v1.FindingKindR\x04kind\x12\x16\n" +

@@ -31,6 +31,9 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapAttributes) {
 			m.OutsideChange = 0
 		}
+		if !s.accepts(archive.CapClasses) {
+			m.ContentClass = 0
+		}
 		if m.GetMtime().GetSeconds() < archive.EarliestClock && !s.accepts(archive.CapAnyDate) {
 			m.Mtime = nil
 		}
@@ -72,6 +75,9 @@ func (s *session) fit(m proto.Message) {
 			m.Trackers, m.Privacy, m.Selection, m.Unfinished = nil, 0, nil, false
 		}
 	case *pb.CopyReport:
+		if !s.accepts(archive.CapScrubVersions) {
+			m.CorruptVersionCount, m.CorruptVersion = 0, ""
+		}
 		if !s.accepts(archive.CapRepairInPlace) {
 			for _, f := range m.Findings {
 				f.Links, f.Writable = nil, false

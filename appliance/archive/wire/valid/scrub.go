@@ -35,6 +35,7 @@ func (c *checker) copyReport(m *pb.CopyReport) {
 	c.findings("findings", m.Findings)
 	c.must(uint64(len(m.Findings)) <= uint64(m.RottenCount)+uint64(m.EditedCount), "findings", "must be no more than are counted")
 	c.size("problem", m.Problem, 0, MaxDetailValue)
+	c.size("corrupt_version", m.CorruptVersion, 0, MaxDetailValue)
 }
 
 func (c *checker) findings(field string, list []*pb.FileFinding) {

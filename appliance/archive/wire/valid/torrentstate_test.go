@@ -45,6 +45,7 @@ func torrentStateSamples() map[string]proto.Message {
 			Traces: []*pb.Trace{{Bytes: 400}, {Moved: true}, {Unknown: true}}},
 
 		"settled change":           &pb.CopyReport{Resource: resource, SettledChangeId: 7},
+		"corrupt versions":         &pb.CopyReport{Resource: resource, CorruptVersionCount: 2, CorruptVersion: "/srv/a"},
 		"destination with a state": &pb.Destination{ContentRootId: "films", ShareLimits: limits, Stopped: true},
 		"root of a client": &pb.StorageEntry{RootId: "films", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Backend: &pb.BackendTraits{Kind: "transmission",
 			Version: "3.00", Rereads: pb.Reread_REREAD_ALL, RereadsPartial: pb.Reread_REREAD_ALL, NoHybrid: true, NoV2Only: true, NeedsPadding: true,
