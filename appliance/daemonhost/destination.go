@@ -225,12 +225,8 @@ func acceptDestinationCommand(c *daemonconfig.Config) string {
 func acceptDestination(c *daemonconfig.Config, empty bool) (Accepted, error) {
 	marker, _ := c.DestinationMarker()
 	was := ownerOf(marker.Path)
-	entries, err := os.ReadDir(c.Destination)
-	if err != nil {
+	if err := prepareDestination(c.Destination, empty); err != nil {
 		return Accepted{}, err
-	}
-	if len(entries) == 0 && !empty {
-		return Accepted{}, fmt.Errorf("%s is empty; if its disk is mounted, add --empty", c.Destination)
 	}
 	var roots []daemonconfig.Root
 	for _, d := range markedDirs(c.Destination) {

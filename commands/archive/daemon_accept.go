@@ -25,7 +25,7 @@ Take over another daemon's disk only if it stays here. Jobs that the other daemo
 .archive-control and in outbox and receive roots are not removed, and the other daemon no longer starts with this disk. The
 root's id in the configuration must match the one on the disk.
 
-The ROOT "destination" stands for a daemon's destination with all backups in it.`,
+The ROOT "destination" stands for a daemon's destination with all backups in it. With --empty, its directory is created on a blank disk.`,
 		Example: `  signalbox daemon accept media --config nas.toml
   signalbox daemon accept media --config nas.toml --json`,
 		Args: cobra.ExactArgs(1),

@@ -310,11 +310,11 @@ func (j *join) redeem(ctx context.Context, server *archivejoin.Server, clientID,
 	return nil
 }
 
-// inspect lets a daemon join again although its disk is full: it may have the last copies, which it can still send.
+// inspect lets a daemon join again or take over although its disk is full: it may have the last copies, which it can still send.
 func (j *join) inspect(ctx context.Context, c *daemonconfig.Config) {
 	j.findings = daemonhost.Inspect(ctx, c, true)
 	for i := range j.findings {
-		if f := &j.findings[i]; f.NoSpace && j.existing != nil {
+		if f := &j.findings[i]; f.NoSpace && (j.existing != nil || j.end.takeOver) {
 			f.OK, f.Warning, f.Text = true, true, "the disk is full, so nothing can be copied to it: "+f.Text
 		}
 	}

@@ -79,6 +79,9 @@ func (r *Root) Accept(o Owner) (was Owner, err error) {
 	if errors.Is(err, ErrOtherDaemon) || errors.Is(err, errNoDaemon) || errors.Is(err, ErrNoOwner) {
 		err = r.writeOwner(o, random(), true)
 	}
+	if CodeOf(err) == NoSpace && was.Root == o.Root {
+		err = r.overwriteOwner(o, random())
+	}
 	return was, err
 }
 
@@ -139,6 +142,32 @@ func (r *Root) checkOwner(o Owner) error {
 	return &Error{Code: Unavailable, Op: OpVerify, Path: OwnerFile, Err: err, root: r}
 }
 
+func (o Owner) text(mark string) []byte {
+	text := o.Root + "\n" + ofDaemon + o.Daemon + "\n"
+	if mark != "" {
+		text += ofMark + mark + "\n"
+	}
+	return []byte(text)
+}
+
+// overwriteOwner needs no new block, so a full disk can be taken over. The file is smaller than a sector and its first line stays,
+// so after a crash the root can be accepted again.
+func (r *Root) overwriteOwner(o Owner, mark string) error {
+	f, err := r.OpenWrite(OwnerFile)
+	if err != nil {
+		return err
+	}
+	text := o.text(mark)
+	_, err = f.WriteAt(text, 0)
+	if err == nil {
+		err = f.Truncate(int64(len(text)))
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
 // writeOwner writes the file whole: the temporary one is flushed before it gets the name.
 func (r *Root) writeOwner(o Owner, mark string, replace bool) error {
 	if _, err := r.MkdirAll(ControlDir, ownDirPerm); err != nil {
@@ -149,11 +178,7 @@ func (r *Root) writeOwner(o Owner, mark string, replace bool) error {
 	if err != nil {
 		return err
 	}
-	text := o.Root + "\n" + ofDaemon + o.Daemon + "\n"
-	if mark != "" {
-		text += ofMark + mark + "\n"
-	}
-	_, err = f.WriteAt([]byte(text), 0)
+	_, err = f.WriteAt(o.text(mark), 0)
 	if err == nil {
 		err = f.Sync()
 	}
