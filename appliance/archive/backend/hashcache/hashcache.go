@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/sniff"
 	"signalbox/appliance/kit/fault"
 )
 
@@ -41,7 +42,8 @@ const maxProofs = 4
 // Value is what is known about a file in the state of its key.
 type Value struct {
 	SHA256   [sha256.Size]byte
-	Digested bool // SHA256 is known
+	Digested bool        // SHA256 is known
+	Class    sniff.Class // of the bytes with that digest; earlier releases stored none
 	Proofs   []Proof
 }
 
@@ -57,6 +59,9 @@ func (v *Value) Proof(scope [sha256.Size]byte) (goodBytes int64, ok bool) {
 
 // Merge adds what a newer value knows.
 func (v Value) Merge(newer Value) Value {
+	if newer.Digested && (newer.SHA256 != v.SHA256 || newer.Class != sniff.Unknown) {
+		v.Class = newer.Class
+	}
 	if newer.Digested {
 		v.SHA256, v.Digested = newer.SHA256, true
 	}
@@ -78,7 +83,7 @@ const (
 func (v Value) Bytes() []byte {
 	b := []byte{format, 0}
 	if v.Digested {
-		b[1] = 1
+		b[1] = 1 | byte(v.Class)<<1
 		b = append(b, v.SHA256[:]...)
 	}
 	for _, p := range v.Proofs {
@@ -92,15 +97,15 @@ func (v Value) Bytes() []byte {
 func Parse(b []byte) (Value, error) {
 	var v Value
 	bad := fault.New(fault.Corrupt, "hash cache: a value of %d bytes is malformed", len(b))
-	if len(b) < 2 || b[0] != format || b[1] > 1 {
+	if len(b) < 2 || b[0] != format || b[1] != 0 && b[1]&1 == 0 {
 		return v, bad
 	}
 	rest := b[2:]
-	if b[1] == 1 {
+	if b[1] != 0 {
 		if len(rest) < sha256.Size {
 			return v, bad
 		}
-		v.Digested = true
+		v.Digested, v.Class = true, sniff.Class(b[1]>>1)
 		rest = rest[copy(v.SHA256[:], rest):]
 	}
 	if len(rest)%proofSize != 0 || len(rest)/proofSize > maxProofs {

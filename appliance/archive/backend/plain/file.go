@@ -5,6 +5,7 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/sniff"
 )
 
 // diskFile is one entry of a content tree with what the file system says about it. The snapshots of a folder share their entries, so
@@ -17,6 +18,7 @@ type diskFile struct {
 	digest    [sha256.Size]byte
 	rare      *extras // nil: it has none
 	kind      archivepb.FileKind
+	class     sniff.Class
 	selected  bool
 	there     bool // stat is known; in a torrent, it is that of a regular file or the right link
 	known     bool // completed, and for a tree digest, are known

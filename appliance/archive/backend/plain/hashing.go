@@ -72,6 +72,7 @@ func (b *Backend) recall(ctx context.Context, s *snapshot) (missing []int, err e
 			f := s.edit(at[k])
 			if scope == nil {
 				f.digest, f.known, f.completed = v.SHA256, v.Digested, f.logical
+				f.class = v.Class
 			} else {
 				f.completed, f.known = v.Proof(scope(at[k]))
 				f.digest = v.SHA256
@@ -166,7 +167,7 @@ func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, asked ba
 	}
 	for i, first := range sameAs {
 		f, read := s.edit(i), s.files[first]
-		f.known, f.young, f.digest = read.known, read.young, read.digest
+		f.known, f.young, f.digest, f.class = read.known, read.young, read.digest, read.class
 	}
 	b.share(s)
 	return stale
@@ -298,6 +299,8 @@ func (b *Backend) learn(ctx context.Context, s *snapshot, part []int, r *verify.
 		f.completed, f.known, f.digest = f.logical, true, got.SHA256
 		if scope != nil {
 			v.Proofs, f.completed = []hashcache.Proof{{Scope: scope(i), GoodBytes: got.GoodBytes}}, got.GoodBytes
+		} else {
+			v.Class, f.class = got.Class, got.Class
 		}
 		key := hashcache.KeyOf(f.stat)
 		f.young = !stood && !got.Stood && disk.Youth(key, got.OpenedAt) != 0

@@ -249,6 +249,7 @@ func (l *fileList) Entry(i int) *archivepb.FileEntry {
 		}
 	} else if f.kind == archivepb.FileKind_FILE_KIND_REGULAR {
 		e.Executable, e.Sha256 = e.GetOwnership().GetMode()&0o100 != 0, hex.EncodeToString(f.digest[:])
+		e.ContentClass = uint32(f.class)
 	}
 	return e
 }

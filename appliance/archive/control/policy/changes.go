@@ -5,7 +5,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -13,6 +12,7 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/archive/files/sniff"
 )
 
 // change is what has happened to a folder or loose file at a policy's source. It goes by comparisons, which unlike previews are
@@ -21,7 +21,9 @@ type change struct {
 	resourceID, root string
 	content          string // its key at the source; "": it is gone
 	files            int    // that it had
-	rewritten        int    // of those: edited, or replaced by new ones
+	rewritten        int    // of those: replaced by new ones, or edited and not known to be what they were
+	garbled          int    // of those: known not to be
+	revisedTo        string // as in the comparison, if it is a loose file
 	passed           bool   // a copy has taken that already
 
 	since, at time.Time // when it first and last changed
@@ -29,10 +31,10 @@ type change struct {
 	awaited   bool      // that will end soon
 }
 
-// passedRefresh has replaced files in the copy of a small folder, without approval.
+// passedRefresh has replaced files in the copy of a small folder, or taken garbled ones, without approval.
 type passedRefresh struct {
-	rewritten int
-	at        time.Time
+	rewritten, garbled int
+	at                 time.Time
 }
 
 // sourceState is one state of a resource at the source of a policy.
@@ -81,8 +83,22 @@ func (pl *planner) changes() (list []change) {
 		}
 		list = append(list, c)
 	}
+	doubtEqualEdits(list)
 	// A replacement that has been copied would make the share look smaller.
 	return slices.DeleteFunc(list, func(c change) bool { return replacements[c.resourceID] && c.rewritten == 0 && !c.unknown })
+}
+
+// doubtEqualEdits counts loose files as rewritten that were all given the same bytes, such as a ransom note.
+func doubtEqualEdits(list []change) {
+	given := map[string]int{}
+	for _, c := range list {
+		given[c.revisedTo]++
+	}
+	for i := range list {
+		if c := &list[i]; c.revisedTo != "" && given[c.revisedTo] > 1 {
+			c.rewritten = 1
+		}
+	}
 }
 
 // compareWithCopies goes by the copy that is least behind, since what one copy has taken was judged then.
@@ -93,6 +109,7 @@ func (pl *planner) compareWithCopies(c *change, source copies.Member, rows []*co
 	}
 	var nearest *copies.Relation
 	isEqual := false
+	rewritten := func(r *copies.Relation) int { return rewrittenFiles(&r.Difference, pl.p.Rule.RefreshLimit) }
 	for _, row := range rows {
 		copied := pl.folders.byID[spot{row.CopyDaemonNo, row.CopyResourceID}]
 		if copied.Copy == nil {
@@ -105,20 +122,25 @@ func (pl *planner) compareWithCopies(c *change, source copies.Member, rows []*co
 			c.awaited = c.awaited || copied.Copy.Online && !copied.Copy.Away.Disk && source.Copy.Sound()
 		case r.Busy.Count > 0 && r.Pointless():
 			c.awaited = true
-		case nearest == nil || rewrittenFiles(&r.Difference) < rewrittenFiles(&nearest.Difference):
+		case nearest == nil || rewritten(r) < rewritten(nearest):
 			nearest = r
 		}
 	}
 	switch {
-	case isEqual, nearest != nil && rewrittenFiles(&nearest.Difference) == 0:
+	case isEqual, nearest != nil && rewritten(nearest) == 0:
 		past := pl.passed[sourceState{sourceResource{pl.p.No, c.resourceID}, c.content}]
 		c.rewritten, c.passed, c.at, c.awaited = past.rewritten, past.rewritten > 0, past.at, false
+		c.garbled = past.garbled
+		if !isEqual && c.files == 1 && nearest.Revised > 0 {
+			c.revisedTo, c.since, c.at = nearest.RevisedTo, nearest.BehindSince, nearest.ComparedAt
+		}
 	case nearest == nil:
 		c.unknown = true
 	case c.awaited && pl.now.Sub(nearest.ComparedAt) < othersPatience: // another copy may be nearer
 		c.unknown, c.since = true, nearest.ComparedAt
 	default:
-		c.rewritten, c.since, c.at, c.awaited = rewrittenFiles(&nearest.Difference), nearest.BehindSince, nearest.ComparedAt, false
+		c.rewritten, c.since, c.at, c.awaited = rewritten(nearest), nearest.BehindSince, nearest.ComparedAt, false
+		c.garbled = nearest.Garbled
 	}
 }
 
@@ -132,14 +154,19 @@ func (w *world) isFromJob(x *copies.Copy) bool {
 	return false
 }
 
-// rewrittenFiles counts the edited files, and the deleted ones that files with other bytes have replaced.
-func rewrittenFiles(d *folder.Difference) int {
+// rewrittenFiles counts the edited files, and the deleted ones that files with other bytes have replaced. It leaves out the
+// revised ones where a folder's own guard does.
+func rewrittenFiles(d *folder.Difference, limit int) int {
 	replaced := min(outsideGit(d.Deleted), outsideGit(d.Missing))
 	incoming := d.Missing.Bytes + d.Edited.Bytes
 	if moved := incoming - min(incoming, d.NewBytes); 2*moved >= d.Deleted.Bytes {
 		replaced = 0
 	}
-	return outsideGit(d.Edited) + replaced
+	edited := outsideGit(d.Edited)
+	if limit == 0 && d.Garbled == 0 {
+		edited -= d.Revised
+	}
+	return max(edited+replaced, d.Garbled)
 }
 
 // outsideGit is a lower bound, because a group names only its first files.
@@ -174,7 +201,7 @@ func (pl *planner) arrivals(sourceNo int64) map[string][]*pb.ResourceSummary {
 		if !justCopied[id] && len(pl.folders.bySource[sourceResource{pl.p.No, id}]) > 0 {
 			continue
 		}
-		for _, name := range withoutSuffixes(inventory.NameOf(r)) {
+		for _, name := range sniff.WithoutSuffixes(inventory.NameOf(r)) {
 			key := path.Join(r.GetContentRootId(), name)
 			all[key] = append(all[key], r)
 		}
@@ -192,7 +219,7 @@ func (pl *planner) findReplacement(c *change, rows []*copies.Comparison, arrival
 		return ""
 	}
 	name := path.Join(c.root, inventory.NameOf(was.Summary))
-	for _, r := range slices.Concat(arrivals[name], arrivals[withoutExtension(name)]) {
+	for _, r := range slices.Concat(arrivals[name], arrivals[sniff.WithoutExtension(name)]) {
 		switch {
 		case r.GetFileCount() == 0 && (r.GetLogicalBytes() > 0 || copies.AllBusy(r)): // it is not hashed yet
 			c.unknown, c.awaited = true, true
@@ -217,21 +244,6 @@ func isSameFile(a, b *pb.ResourceSummary) bool {
 	return a.GetLogicalBytes() == b.GetLogicalBytes() && (!isTimed || apart <= 2*time.Second)
 }
 
-// withoutSuffixes gives "cv.pdf" and "cv" for "cv.pdf.locked".
-func withoutSuffixes(name string) (list []string) {
-	for shorter := withoutExtension(name); shorter != name; shorter = withoutExtension(name) {
-		list, name = append(list, shorter), shorter
-	}
-	return list
-}
-
-func withoutExtension(name string) string {
-	if path.Ext(name) == path.Base(name) { // such as .bashrc
-		return name
-	}
-	return strings.TrimSuffix(name, path.Ext(name))
-}
-
 // hasOwnNewFiles reports a refresh that adds files, none of them named after one that it removes. Those may be encrypted, and a
 // restore from the copy would bring them back.
 func hasOwnNewFiles(changes []preflight.PlannedFile) bool {
@@ -241,12 +253,12 @@ func hasOwnNewFiles(changes []preflight.PlannedFile) bool {
 			continue
 		}
 		adds = true
-		for _, name := range withoutSuffixes(f.Path) {
+		for _, name := range sniff.WithoutSuffixes(f.Path) {
 			namedAfter[name] = true
 		}
 	}
 	return adds && !slices.ContainsFunc(changes, func(f preflight.PlannedFile) bool {
-		return f.Change == preflight.Gone && (namedAfter[f.Path] || namedAfter[withoutExtension(f.Path)])
+		return f.Change == preflight.Gone && (namedAfter[f.Path] || namedAfter[sniff.WithoutExtension(f.Path)])
 	})
 }
 

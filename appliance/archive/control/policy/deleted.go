@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/files/sniff"
 	"signalbox/store"
 )
 
@@ -134,13 +135,13 @@ func withoutCleanUp(tx store.Reader, files []copies.Deletion) ([]copies.Deletion
 	}
 	namedAfter := map[string][]string{}
 	for _, d := range files {
-		for _, name := range withoutSuffixes(d.Name()) {
+		for _, name := range sniff.WithoutSuffixes(d.Name()) {
 			namedAfter[name] = append(namedAfter[name], d.Name())
 		}
 	}
 	cleanedUp := map[string]bool{}
 	for _, d := range files {
-		others := slices.Concat(namedAfter[d.Name()], namedAfter[withoutExtension(d.Name())])
+		others := slices.Concat(namedAfter[d.Name()], namedAfter[sniff.WithoutExtension(d.Name())])
 		if !slices.ContainsFunc(others, func(name string) bool { return name != d.Name() }) {
 			continue
 		}

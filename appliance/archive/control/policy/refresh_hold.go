@@ -214,7 +214,8 @@ func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight
 			return err
 		}
 		rule := judged.Rule
-		if withRoot.approved && withRoot.content == content { // its share needs no second approval
+		// The share of a small folder needs no second approval. A large one was held for its garbled files, whatever else it has lost.
+		if withRoot.approved && withRoot.content == content && preview.Baseline.CopyFiles <= fewFiles {
 			rule.RefreshLimit = 100
 		}
 		h.Why, err = refreshRisk(tx, &rule, it.SourceNo, h, preview)

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/archive/files/sniff"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
@@ -25,6 +26,8 @@ const (
 	sweepFiles = 2
 	// fewLines is how many bytes a lone file may lose, whatever their share, unless nothing is left.
 	fewLines = 64 << 10
+	// fewGarbled files that have stopped being what they were may be chance, in a folder or in a whole root.
+	fewGarbled = 2
 )
 
 // gitObject matches the files that git names after their content, and so never changes.
@@ -43,6 +46,9 @@ type turnover struct {
 	gitObject string              // the first that gets other bytes
 	gitHead   string              // of the first repository that is removed
 	encrypted string              // see encryption
+
+	garbled      map[string]bool // paths
+	firstGarbled string          // by the planned refresh
 }
 
 // fileChange is an edit that leads to a digest, or a removal.
@@ -53,14 +59,15 @@ type fileChange struct {
 }
 
 type sizeChange struct {
-	before *int64 // nil: the file did not exist
-	after  int64
+	before  *int64 // nil: the file did not exist
+	after   int64
+	unclear bool // some change is not known to have been an edit
 }
 
 // rewind goes back to the state before one more refresh.
 func (t *turnover) rewind(before preflight.Baseline, changes []preflight.PlannedFile) {
 	if t.paths == nil {
-		t.paths = map[string]sizeChange{}
+		t.paths, t.garbled = map[string]sizeChange{}, map[string]bool{}
 	}
 	for _, head := range before.LostHeads {
 		if t.refreshes == 0 && !t.settled[fileChange{path: head, change: preflight.Gone}] {
@@ -71,7 +78,11 @@ func (t *turnover) rewind(before preflight.Baseline, changes []preflight.Planned
 	if t.refreshes == 0 {
 		t.encrypted = encryption(changes)
 	}
+	given := map[[32]byte]bool{} // no edit gives several files the same bytes
 	for _, f := range changes {
+		if f.Verdict == sniff.Garbled {
+			t.noteGarbled(f.Path)
+		}
 		if f.Change == preflight.Changed && f.OldBytes != nil && t.refreshes == 0 && gitObject.MatchString(f.Path) {
 			t.gitObject = cmp.Or(t.gitObject, f.Path)
 		}
@@ -83,16 +94,26 @@ func (t *turnover) rewind(before preflight.Baseline, changes []preflight.Planned
 			size.after = int64(f.Logical)
 		}
 		size.before = f.OldBytes
+		size.unclear = size.unclear || f.Verdict != sniff.Revised || given[f.SHA256]
+		given[f.SHA256] = true
 		t.paths[f.Path] = size
 	}
 	t.before = before
 	t.refreshes++
 }
 
+func (t *turnover) noteGarbled(name string) {
+	t.garbled[name] = true
+	if t.refreshes == 0 {
+		t.firstGarbled = cmp.Or(t.firstGarbled, name)
+	}
+}
+
 // unusual says how the turnover exceeds a rule's limit; "" if it does not. Only bytes that are removed or cut off count, because
-// one large database that changes daily would otherwise always be held.
+// one large database that changes daily would otherwise always be held. Files that still look like what they were do not count, unless
+// others beside them do not, or the user has set a limit.
 func (t *turnover) unusual(limit int) string {
-	var files, lost int64
+	var files, suspects, lost int64
 	for name, size := range t.paths {
 		database, isCompanion := folder.DatabaseOf(name)
 		if _, changed := t.paths[database]; changed && isCompanion { // a checkpoint moves a WAL into its database
@@ -102,26 +123,30 @@ func (t *turnover) unusual(limit int) string {
 			files++
 			lost += max(0, *size.before-size.after)
 		}
+		if size.before != nil && (size.unclear || t.firstGarbled != "" || limit != 0) {
+			suspects++
+		}
 	}
 	percent := int64(cmp.Or(limit, defaultRefreshLimit))
 	// Changes in .git do not count, so its files must not make the others' share look small.
 	allFiles := t.before.CopyFiles - t.before.GitFiles
 	allBytes := t.before.CopyBytes - t.before.GitBytes
-	sweeping := t.refreshes == 1 && isSweeping(files, allFiles)
-	few := limit == 0 && files <= fewFiles
+	areMany := func(n int64) bool { return limit != 0 || n > fewFiles || t.refreshes == 1 && isSweeping(n, allFiles) }
 	var what string
 	switch {
 	case percent == 100 || t.before.CopyFiles == 0: // previews of earlier versions have no baseline
 		return ""
+	case t.firstGarbled != "" && len(t.garbled) > fewGarbled:
+		return fmt.Sprintf("%d files no longer look like what they were, such as %q, so they may have been encrypted", len(t.garbled), t.firstGarbled)
 	case t.gitObject != "":
 		return fmt.Sprintf("files of a git repository that git never changes were overwritten, such as %q", t.gitObject)
 	case t.gitHead != "":
 		return fmt.Sprintf("it would remove the git repository %q", path.Dir(t.gitHead))
 	case allFiles == 1 && lost <= fewLines && lost < allBytes:
 		return ""
-	case allFiles > 1 && files*100 > percent*allFiles && (!few || sweeping):
-		what = fmt.Sprintf("remove or replace %d of %s", files, human.Count(allFiles, "file"))
-	case lost*100 > percent*allBytes && (!few || sweeping || lost > fewBytes):
+	case allFiles > 1 && suspects*100 > percent*allFiles && areMany(suspects):
+		what = fmt.Sprintf("remove or replace %d of %s", suspects, human.Count(allFiles, "file"))
+	case lost*100 > percent*allBytes && (areMany(files) || lost > fewBytes):
 		what = fmt.Sprintf("remove %s of %s", human.Size(uint64(lost)), human.Size(uint64(allBytes)))
 	case limit == 0:
 		return t.encrypted
@@ -360,7 +385,9 @@ func beyondApproval(tx store.Reader, r *Rule, h *HeldRefresh, p *preflight.Previ
 	})
 	var t turnover
 	t.rewind(rest, slices.DeleteFunc(changes, func(f preflight.PlannedFile) bool {
-		return agreed[f.Path].Change == f.Change && agreed[f.Path].Logical <= f.Logical // a log goes on growing
+		was := agreed[f.Path]
+		isWorse := f.Verdict == sniff.Garbled && was.Verdict != sniff.Garbled && was.SHA256 != f.SHA256
+		return was.Change == f.Change && was.Logical <= f.Logical && !isWorse // a log goes on growing
 	}))
 	why := cmp.Or(foreignFiles(&approved.Baseline, &p.Baseline), diskChange(approved.Baseline.Disks, p.Baseline.Disks),
 		truncation(approved.Baseline.Truncated, p.Baseline.Truncated), alteration(approved.Baseline.Altered, p.Baseline.Altered), t.unusual(r.RefreshLimit))

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/archive/files/sniff"
 )
 
 func TestUnusualTurnover(t *testing.T) {
@@ -20,6 +21,16 @@ func TestUnusualTurnover(t *testing.T) {
 	}
 	edit := func(from, to int) []preflight.PlannedFile {
 		return files(preflight.Changed, from, to, new(int64(mib)), mib)
+	}
+	judged := func(verdict sniff.Verdict, list []preflight.PlannedFile) []preflight.PlannedFile {
+		for i := range list {
+			list[i].Verdict, list[i].SHA256 = verdict, [32]byte{byte(i)}
+		}
+		return list
+	}
+	oneNote := judged(sniff.Revised, edit(0, 90))
+	for i := range oneNote {
+		oneNote[i].SHA256 = [32]byte{1}
 	}
 	remove := func(from, to int) []preflight.PlannedFile {
 		return files(preflight.Gone, from, to, new(int64(mib)), mib)
@@ -51,6 +62,15 @@ func TestUnusualTurnover(t *testing.T) {
 		{"truncated", 1, 0, refreshes{files(preflight.Changed, 0, 1, new(int64(mib)), 0)}, "remove 1"},
 		{"few but large", 4, 0, refreshes{remove(0, 2)}, "remove 2"},
 		{"a low limit is exact", 20, 5, refreshes{edit(0, 2)}, "the limit is 5%"},
+		{"a formatter", 100, 0, refreshes{judged(sniff.Revised, edit(0, 100))}, ""},
+		{"deletions after it", 100, 0, refreshes{judged(sniff.Revised, edit(0, 100)), remove(0, 31)}, "31 of 100 files"},
+		{"a formatter, with a limit", 100, 60, refreshes{judged(sniff.Revised, edit(0, 100))}, "100 of 100 files"},
+		{"the same text in all", 100, 0, refreshes{oneNote}, "89 of 100 files"},
+		{"two garbled", 100, 0, refreshes{judged(sniff.Garbled, edit(0, 2))}, ""},
+		{"three garbled", 100, 60, refreshes{judged(sniff.Garbled, edit(0, 3))}, "3 files no longer look"},
+		{"in turn", 100, 0, refreshes{judged(sniff.Garbled, edit(0, 2)), judged(sniff.Garbled, edit(2, 3))}, "3 files no longer look"},
+		{"an edit after they were approved", 100, 0, refreshes{judged(sniff.Garbled, edit(0, 3)), edit(3, 4)}, ""},
+		{"one among many edits", 100, 0, refreshes{append(judged(sniff.Revised, edit(0, 50)), judged(sniff.Garbled, edit(50, 51))...)}, "51 of 100 files"},
 		{"no limit", 20, 100, refreshes{remove(0, 20)}, ""},
 	} {
 		var sum turnover

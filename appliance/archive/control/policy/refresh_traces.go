@@ -3,10 +3,10 @@ package policy
 import (
 	"fmt"
 	"path"
-	"strings"
 	"time"
 
 	"signalbox/appliance/archive/control/preflight"
+	"signalbox/appliance/archive/files/sniff"
 	"signalbox/store"
 )
 
@@ -23,9 +23,9 @@ func encryption(changes []preflight.PlannedFile) string {
 	}
 	count, example := 0, ""
 	for _, f := range changes {
-		for _, name := range withoutSuffixes(f.Path) {
+		for _, name := range sniff.WithoutSuffixes(f.Path) {
 			size, isRemoved := removed[name]
-			if f.Change == preflight.Added && isRemoved && f.Logical >= size && !isCompressed(f.Path) {
+			if f.Change == preflight.Added && isRemoved && f.Logical >= size && !sniff.IsCompressed(f.Path) {
 				count, example = count+1, path.Base(f.Path)
 			}
 		}
@@ -34,15 +34,6 @@ func encryption(changes []preflight.PlannedFile) string {
 		return ""
 	}
 	return fmt.Sprintf("%d files were replaced by ones such as %q, so they may have been encrypted", count, example)
-}
-
-// isCompressed is needed because very small files grow when they are compressed.
-func isCompressed(name string) bool {
-	switch strings.ToLower(path.Ext(name)) {
-	case ".gz", ".bz2", ".xz", ".zst", ".lz4", ".br", ".zip", ".7z":
-		return true
-	}
-	return false
 }
 
 // takenSince returns when the copy began to take changes that may belong to a hold; zero if it has taken none. Those are the counted

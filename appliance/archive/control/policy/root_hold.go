@@ -17,7 +17,7 @@ import (
 // othersPatience is how long a small change waits to learn of the rest of its root, which may never rest.
 const othersPatience = 15 * time.Minute
 
-// heldChange is the part of a loose file or small folder in the hold of its root. It lasts until that is restored or approved,
+// heldChange is the part of a loose file or folder in the hold of its root. It lasts until that is restored or approved,
 // whatever becomes of the others. The zero value is none.
 type heldChange struct {
 	root     string
@@ -47,7 +47,7 @@ func (w *world) loadRootHolds(tx store.Reader) (err error) {
 	w.postponed, w.passed = map[sourceResource]time.Time{}, map[sourceState]passedRefresh{}
 	for _, p := range w.policies {
 		if p.Rule.guardsRoots() {
-			err = cmp.Or(err, selectPassedRefreshes(tx, p.No, w.now.Add(-p.Rule.togetherWindow()), w.passed))
+			err = cmp.Or(err, selectPassedRefreshes(tx, p, w.now.Add(-p.Rule.togetherWindow()), w.passed))
 		}
 	}
 	return err
@@ -126,7 +126,7 @@ func (pl *planner) guardRoot(list []change) {
 			held = append(held, of)
 		case c.unknown && !c.since.IsZero() && c.isPooled(limit):
 			pl.postponed[of] = c.since.Add(othersPatience)
-		case c.rewritten > 0 && c.isPooled(limit):
+		case c.rewritten > 0 && c.joinsHold(limit):
 			fresh = append(fresh, c)
 			if !c.passed {
 				pending = append(pending, c)

@@ -50,23 +50,28 @@ func deleteHeldChanges(tx *store.Tx, policyNo int64) error {
 	return err
 }
 
-// selectPassedRefreshes adds a policy's refreshes of small folders since a time. It counts as rewrittenFiles does.
-func selectPassedRefreshes(tx store.Reader, policyNo int64, since time.Time, all map[sourceState]passedRefresh) error {
+// sqlGarbled counts the garbled files of the preview v.
+const sqlGarbled = `(SELECT count(*) FROM archive_preview_files g INDEXED BY archive_preview_files_garbled
+	WHERE g.preview_no = v.preview_no AND g.verdict = 'garbled')`
+
+// selectPassedRefreshes adds a policy's refreshes of small folders or garbled files since a time. It counts as rewrittenFiles does.
+func selectPassedRefreshes(tx store.Reader, p *Policy, since time.Time, all map[sourceState]passedRefresh) error {
 	return store.Each(tx, func(row *store.Row) error {
-		state := sourceState{sourceResource: sourceResource{policyNo: policyNo}}
+		state := sourceState{sourceResource: sourceResource{policyNo: p.No}}
 		var past passedRefresh
-		err := row.Scan(&state.resourceID, &state.content, &past.at, &past.rewritten)
+		err := row.Scan(&state.resourceID, &state.content, &past.at, &past.rewritten, &past.garbled)
+		past.rewritten = max(past.rewritten, past.garbled)
 		if _, isKnown := all[state]; !isKnown { // a later one is a copy that catches up
 			all[state] = past
 		}
 		return err
 	}, `SELECT i.request ->> 'resource_id', i.content, j.ended_at, (
-			SELECT count(*) FILTER (WHERE f.change = 'changed' AND f.old_bytes IS NOT NULL)
+			SELECT count(*) FILTER (WHERE f.change = 'changed' AND f.old_bytes IS NOT NULL AND (f.verdict <> 'revised' OR ?4 <> 0))
 				+ min(count(*) FILTER (WHERE f.change = 'gone' AND f.old_bytes IS NOT NULL), count(*) FILTER (WHERE f.change = 'new'))
 			FROM archive_preview_files f INDEXED BY archive_preview_files_changed
-			WHERE f.preview_no = v.preview_no AND f.change <> '' AND instr(f.path, '/.git/') = 0)
+			WHERE f.preview_no = v.preview_no AND f.change <> '' AND instr(f.path, '/.git/') = 0), `+sqlGarbled+`
 		FROM archive_batch_items i CROSS JOIN archive_jobs j ON j.job_no = i.job_no CROSS JOIN archive_previews v ON v.job_no = j.job_no
 		WHERE i.batch_no = ?1 AND (i.ended_at IS NULL OR i.ended_at > ?2) AND i.request -> 'refresh' IS NOT NULL AND i.agreed -> 'approved' IS NULL
-			AND j.`+jobsql.Completed+` AND v.summary ->> '$.baseline.copy_files' <= ?3
-		ORDER BY j.job_no`, policyNo, since, fewFiles)
+			AND j.`+jobsql.Completed+` AND (v.summary ->> '$.baseline.copy_files' <= ?3 OR `+sqlGarbled+` > 0)
+		ORDER BY j.job_no`, p.No, since, fewFiles, p.Rule.RefreshLimit)
 }

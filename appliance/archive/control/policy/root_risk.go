@@ -7,7 +7,7 @@ import (
 )
 
 // A loose file or a small folder may be rewritten without approval, since that is how it is edited. So those of a root are also
-// counted together, as if they were one folder.
+// counted together, as if they were one folder. Garbled files are counted over all folders of the root.
 
 const (
 	// fewTogether rewritten files are ordinary edits, even if the root has no others.
@@ -39,7 +39,7 @@ func exceedsAtOnce(rewritten, files, limit int) bool {
 
 // hasOwnHold reports a folder whose own guard will hold its refresh.
 func (c *change) hasOwnHold(limit int) bool {
-	return !c.passed && c.files > 1 && exceedsAtOnce(c.rewritten, c.files, limit)
+	return !c.passed && c.files > 1 && (c.garbled > fewGarbled || exceedsAtOnce(c.rewritten, c.files, limit))
 }
 
 // isPooled reports what counts with the others of its root. A limit of the user's gives small folders no allowance.
@@ -47,12 +47,20 @@ func (c *change) isPooled(limit int) bool {
 	return c.files == 1 || limit == 0 && c.files <= fewFiles && !c.hasOwnHold(limit)
 }
 
-// rootRisk says why the small changes of a root need approval; "" if they do not. With worst, all that is awaited counts as rewritten.
+// joinsHold reports what a hold of its root covers, if it was rewritten.
+func (c *change) joinsHold(limit int) bool {
+	return c.isPooled(limit) || c.garbled > 0 && !c.hasOwnHold(limit)
+}
+
+// rootRisk says why the small changes of a root need approval; "" if they do not. With worst, all that is awaited counts as rewritten,
+// and as garbled once any file is.
 func rootRisk(list []change, limit int, worst bool) string {
 	var loose, small tally
-	folders := 0
+	folders, garbled, mayGrow := 0, 0, false
 	for _, c := range list {
 		isOpen := worst && c.awaited
+		garbled += min(c.garbled, c.rewritten)
+		mayGrow = mayGrow || isOpen
 		if c.hasOwnHold(limit) || isOpen && c.files > 1 {
 			folders++
 		}
@@ -69,6 +77,8 @@ func rootRisk(list []change, limit int, worst bool) string {
 	}
 	const text = "%d of %d %s of root %s were rewritten or replaced"
 	switch {
+	case garbled > fewGarbled || garbled > 0 && mayGrow:
+		return fmt.Sprintf("%d files of root %s no longer look like what they were, so they may have been encrypted", garbled, list[0].root)
 	case small.rewritten > loose.rewritten && small.exceeds(limit):
 		return fmt.Sprintf(text, small.rewritten, small.files, "loose files and files in small folders", list[0].root)
 	case loose.exceeds(limit):

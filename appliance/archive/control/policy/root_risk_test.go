@@ -14,6 +14,21 @@ func changed(n, files, rewritten int) []change {
 	return slices.Repeat([]change{{root: "home", content: "tree:a", files: files, rewritten: rewritten}}, n)
 }
 
+// garbled is changed for files that have stopped being what they were.
+func garbled(n, files, rewritten int) []change {
+	return slices.Repeat([]change{{root: "home", content: "tree:a", files: files, rewritten: rewritten, garbled: rewritten}}, n)
+}
+
+func TestLooseFilesWithTheSameNewBytesAreNoEdits(t *testing.T) {
+	list := []change{{revisedTo: "aa"}, {revisedTo: "bb"}, {revisedTo: "aa"}, {}, {}}
+	doubtEqualEdits(list)
+	for i, want := range []int{1, 0, 1, 0, 0} {
+		if list[i].rewritten != want {
+			t.Errorf("%d: %+v", i, list[i])
+		}
+	}
+}
+
 func TestRootRisk(t *testing.T) {
 	type parts = [][]change
 	for _, c := range []struct {
@@ -27,6 +42,9 @@ func TestRootRisk(t *testing.T) {
 		{"many of more", 0, parts{changed(11, 1, 1), changed(19, 1, 0)}, "11 of 30"},
 		{"a small share", 0, parts{changed(12, 1, 1), changed(100, 1, 0)}, ""},
 		{"half", 0, parts{changed(6, 1, 1), changed(6, 1, 0)}, ""},
+		{"three garbled of twelve", 0, parts{garbled(3, 1, 1), changed(9, 1, 0)}, "3 files of root home no longer look"},
+		{"two garbled", 0, parts{garbled(2, 1, 1), changed(9, 1, 0)}, ""},
+		{"one in each large folder", 60, parts{garbled(3, 500, 1)}, "3 files of root home no longer look"},
 		{"the only three", 0, parts{changed(3, 1, 1)}, ""},
 		{"parts of small folders", 0, parts{changed(4, 3, 2)}, "8 of 12 loose files and files in small folders"},
 		{"an edit beside a held folder", 0, parts{changed(2, 1, 1), changed(1, 5, 5)}, ""},
@@ -51,12 +69,14 @@ func TestRewrittenFiles(t *testing.T) {
 	}{
 		"edits":              {folder.Difference{Edited: files(3), NewBytes: 300}, 3},
 		"encrypted, renamed": {folder.Difference{Missing: files(4), Deleted: files(3), NewBytes: 400}, 3},
+		"a formatter":        {folder.Difference{Edited: files(30), Revised: 28}, 2},
+		"beside garbage":     {folder.Difference{Edited: files(30), Revised: 28, Garbled: 1}, 30},
 		"renames":            {folder.Difference{Missing: files(4), Deleted: files(3), NewBytes: 100}, 0},
 		"new files":          {folder.Difference{Missing: files(4), NewBytes: 400}, 0},
 		"moved away":         {folder.Difference{Deleted: files(3)}, 0},
 		"git gc":             {folder.Difference{Missing: files(2, "a/.git/p", "a/.git/q"), Deleted: files(9, "a/.git/1"), NewBytes: 200}, 0},
 	} {
-		if got := rewrittenFiles(&c.d); got != c.want {
+		if got := rewrittenFiles(&c.d, 0); got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/files/sniff"
 	"signalbox/appliance/term"
 )
 
@@ -88,6 +89,15 @@ func compare(f *Facts, there *Tree) *comparison {
 		c.findMoved(f)
 	}
 	return c
+}
+
+// removed returns a file of the copy that the source has neither under its name nor under another.
+func (c *comparison) removed(name string) (sniff.State, bool) {
+	t := c.at.get(name)
+	if t == nil || !c.retired.Contains(t.Index) || !c.unexplained[t.SHA256] {
+		return sniff.State{}, false
+	}
+	return t.sniffed(), true
 }
 
 // reusable keeps those of the equal files that a refresh can put right where they are.

@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/sniff"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/term"
 )
@@ -35,7 +36,8 @@ type PlannedFile struct {
 	Change  Change      // "": none
 	// OldBytes is the size of the file that a refresh removes, or replaces with other content; nil: there is none.
 	OldBytes *int64
-	SHA256   [32]byte // of that other content; zero: not known
+	SHA256   [32]byte      // of that other content; zero: not known
+	Verdict  sniff.Verdict // on that other content, or on a new file that is named after a removed one
 }
 
 // RefreshSummary counts the entries of a refresh by their change, directories too.
@@ -112,6 +114,9 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 			}
 			if p.OldBytes != nil {
 				p.SHA256 = s.SHA256
+				p.Verdict = sniff.Judge(s.Path, f.compared.at.get(s.Path).sniffed(), s.sniffed())
+			} else if p.Change == Added {
+				p.Verdict = sniff.JudgeNew(s.Path, s.sniffed(), f.compared.removed)
 			}
 		}
 		switch o, omitted := f.leftOut[s.Index]; {

@@ -235,11 +235,11 @@ func ChangedFiles(tx store.Reader, previewNo int64) ([]PlannedFile, error) {
 	return store.All(tx, func(row *store.Row) (f PlannedFile, err error) {
 		var logical int64
 		var digest []byte
-		err = row.Scan(&f.Path, &f.Change, &logical, &f.OldBytes, &digest)
+		err = row.Scan(&f.Path, &f.Change, &logical, &f.OldBytes, &digest, &f.Verdict)
 		copy(f.SHA256[:], digest)
 		f.Logical = uint64(logical)
 		return f, err
-	}, `SELECT path, change, logical_bytes, old_bytes, sha256 FROM archive_preview_files INDEXED BY archive_preview_files_changed
+	}, `SELECT path, change, logical_bytes, old_bytes, sha256, verdict FROM archive_preview_files INDEXED BY archive_preview_files_changed
 		WHERE preview_no = ? AND change <> '' AND (change = 'new' OR old_bytes IS NOT NULL)`, previewNo)
 }
 
@@ -280,7 +280,7 @@ func updatePreview(tx *store.Tx, p *Preview) error {
 	return err
 }
 
-var sqlInsertFiles = store.NewInsert("archive_preview_files", "preview_no, file_index, path, action, method, logical_bytes, warning, kind, change, old_bytes, sha256", 1, "")
+var sqlInsertFiles = store.NewInsert("archive_preview_files", "preview_no, file_index, path, action, method, logical_bytes, warning, kind, change, old_bytes, sha256, verdict", 1, "")
 
 func insertFiles(tx *store.Tx, previewNo int64, files []PlannedFile) error {
 	return store.ExecMany(tx, sqlInsertFiles, []any{previewNo}, files, func(args []any, f PlannedFile) []any {
@@ -291,7 +291,8 @@ func insertFiles(tx *store.Tx, previewNo int64, files []PlannedFile) error {
 		if f.OldBytes != nil {
 			old = *f.OldBytes
 		}
-		return append(args, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning, int32(f.Kind), string(f.Change), old, digest)
+		return append(args, int64(f.Index), f.Path, int32(f.Action), int32(f.Method), int64(f.Logical), f.Warning, int32(f.Kind), string(f.Change), old, digest,
+			string(f.Verdict))
 	}, nil)
 }
 

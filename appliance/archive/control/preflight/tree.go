@@ -8,6 +8,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/archive/files/sniff"
 )
 
 const (
@@ -36,6 +37,7 @@ type File struct {
 	LinkGroup   uint32
 	Kind        pb.FileKind
 	Present     pb.DiskPresence
+	Class       sniff.Class
 	Selected    bool
 	Sparse      bool
 	Accepted    bool // its bytes replaced others of the same size and mtime on purpose
@@ -62,7 +64,7 @@ func fileOf(e *pb.FileEntry) File {
 	f := File{Path: e.GetPath(), Logical: e.GetLogicalBytes(), Allocated: e.GetAllocatedBytes(), Completed: e.GetCompletedBytes(),
 		Disk: e.GetDiskBytes(), Index: e.GetIndex(), First: e.GetFirstPiece(), Last: e.GetLastPiece(), Links: e.GetLinkCount(),
 		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse(), Accepted: e.GetAccepted(),
-		LinkGroup: e.GetLinkGroup()}
+		LinkGroup: e.GetLinkGroup(), Class: sniff.ClassOf(e.GetContentClass())}
 	x := extras{LinkText: e.GetLinkText(), Note: e.GetNote(), LeadsOut: e.GetLinkText() != "" && e.GetSymlinkTarget() == ""}
 	x.Outside = e.GetOutsideChange()
 	if f.Kind == kindSymlink { // it holds no bytes that other names would keep
@@ -81,6 +83,8 @@ func fileOf(e *pb.FileEntry) File {
 	}
 	return f
 }
+
+func (f *File) sniffed() sniff.State { return sniff.State{Class: f.Class, Size: f.Logical} }
 
 // complete reports whether all bytes of the file are there and proven.
 func (f *File) complete() bool {

@@ -272,6 +272,7 @@ func (c *comparison) compareDigests() {
 		}
 	}
 	atSource := digestsOf(c.source.Files)
+	c.judgeEdits(atSource)
 	var all, shared Group
 	var departed Departed
 	for i, f := range c.copy.Files {

@@ -58,6 +58,12 @@ type Difference struct {
 	Reused    Group `json:"reused,omitzero"`    // it has an evicted file of that name
 	Blocked   Group `json:"blocked,omitzero"`   // it has something of that name that its daemon cannot read
 
+	// Garbled and Revised count the files with those verdicts of sniff. Files that were all given the same bytes are one
+	// revision. RevisedTo begins the digest of the last one.
+	Garbled   int    `json:"garbled,omitempty"`
+	Revised   int    `json:"revised,omitempty"`
+	RevisedTo string `json:"revised_to,omitempty"`
+
 	// Outside are those of the missing and edited files that were changed at the copy.
 	Outside Outside `json:"outside,omitzero"`
 

@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/sniff"
 )
 
 // Kind is what an entry is.
@@ -64,7 +65,8 @@ type Dir struct {
 // Listing is a folder. Its lists are sorted by path.
 type Listing struct {
 	Files       []File
-	Attributes  []Attributes // of the files
+	Attributes  []Attributes  // of the files
+	Classes     []sniff.Class // likewise
 	Directories []Dir
 	Skipped     []Skip
 	// Captured has the times of the files that are captures, by path.
@@ -98,6 +100,7 @@ func (l *Listing) Add(e *pb.FileEntry) {
 		l.Captured[f.Path] = e.GetMtime().AsTime()
 	}
 	l.Files, l.Attributes = append(l.Files, f), append(l.Attributes, AttributesOf(e))
+	l.Classes = append(l.Classes, sniff.ClassOf(e.GetContentClass()))
 }
 
 func (l *Listing) directory(path string) (Dir, bool) {
