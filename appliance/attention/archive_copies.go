@@ -21,6 +21,9 @@ func copyKey(daemon uuid.UUID, what string) string { return "copy-" + daemon.Str
 const lostKeyPrefix = "content-"
 
 func (v survey) corruptCopies(ctx context.Context, f *archiveFacts) error {
+	if err := v.corruptVersions(ctx, f); err != nil {
+		return err
+	}
 	list, err := v.src.Archive.Copies.Rotten(ctx, v.limit())
 	for _, content := range list {
 		for _, x := range content.Copies {

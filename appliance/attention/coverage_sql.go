@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/archive"
 	"signalbox/store"
 )
 
@@ -85,7 +86,10 @@ func selectSetup(tx store.Reader, projectNo int64) (s setup, err error) {
 	return s, err
 }
 
-func keepsVersions(tx store.Reader) (keeps bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_policies WHERE enabled AND rule ->> 'refresh')`).Scan(&keeps)
+// keepsUnreadVersions reports versions that may lie at a daemon whose scrubs leave them out.
+func keepsUnreadVersions(tx store.Reader) (keeps bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_policies WHERE enabled AND rule ->> 'refresh')
+		AND EXISTS (SELECT 1 FROM daemon_capabilities t WHERE t.name = ?1 AND NOT EXISTS (
+			SELECT 1 FROM daemon_capabilities v WHERE v.daemon_no = t.daemon_no AND v.name = ?2))`, archive.CapTree, archive.CapScrubVersions).Scan(&keeps)
 	return keeps, err
 }

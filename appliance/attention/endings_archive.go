@@ -133,6 +133,9 @@ func (e archiveEnd) rot(ctx context.Context, d *daemonFacts) (notify.Ending, err
 	if !isCase {
 		return expired, nil
 	}
+	if resource, ofVersions := strings.CutPrefix(resource, versionsKeyPrefix); ofVersions {
+		return e.versionRot(ctx, d, resource)
+	}
 	name, sequel, err := e.v.src.Archive.Copies.AfterRot(ctx, d.No, resource)
 	return sequelEnding(sequel, "the copy of "+name+" at "+d.Name+" has no corrupt files any more", "They were repaired or accepted."), err
 }

@@ -90,7 +90,7 @@ type Concern struct {
 	Next    string     `json:"next"`
 
 	Condition string     `json:"condition" doc:"Its name in the reference of conditions"`
-	Reason    string     `json:"reason,omitempty" doc:"falling_behind for a queue_stalled whose tasks still finish"`
+	Reason    string     `json:"reason,omitempty" doc:"falling_behind for a queue_stalled whose tasks still finish; old_versions for a copy_corrupt that is only about those"`
 	Position  int64      `json:"position,omitempty" doc:"Of a proposal's card in its room"`
 	Key       string     `json:"key" doc:"The same for as long as the cause lasts"`
 	Level     string     `json:"level"`

@@ -149,11 +149,13 @@ func putReport(tx *store.Tx, daemonNo int64, r *pb.CopyReport, scrubbedAt time.T
 	if err != nil {
 		return err
 	}
-	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, report, report_key, scrubbed_at, rotten_since, outdated)
-		VALUES (?1, ?2, ?3, ?4, ?5, iif(?6, ?7, NULL), ?8)
+	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, report, report_key, scrubbed_at, rotten_since, outdated, versions_corrupt_since)
+		VALUES (?1, ?2, ?3, ?4, ?5, iif(?6, ?7, NULL), ?8, iif(?10, ?7, NULL))
 		ON CONFLICT DO UPDATE SET report = ?3, report_key = ?4, scrubbed_at = iif(?9, ?5, scrubbed_at), changed = iif(?9 AND ?5 IS NOT NULL, 0, changed),
-			rotten_since = iif(?6, coalesce(rotten_since, ?7), NULL), outdated = outdated + ?8`,
-		daemonNo, r.GetResource().GetResourceId(), b, KeyOf(r.GetResource().GetIdentity()), scrubbedAt, r.GetRottenCount() > 0, tx.Now(), outdated, news)
+			rotten_since = iif(?6, coalesce(rotten_since, ?7), NULL), outdated = outdated + ?8,
+			versions_corrupt_since = iif(?10, coalesce(versions_corrupt_since, ?7), NULL)`,
+		daemonNo, r.GetResource().GetResourceId(), b, KeyOf(r.GetResource().GetIdentity()), scrubbedAt, r.GetRottenCount() > 0, tx.Now(), outdated, news,
+		r.GetCorruptVersionCount() > 0)
 }
 
 func putHardware(tx *store.Tx, daemonNo int64, h *pb.Hardware) error {
@@ -215,7 +217,7 @@ func markGone(tx *store.Tx, p place) error {
 // dropReport forgets a copy that a scrub did not find. Should it come back, a job's reading must not outlive the rot found since.
 func dropReport(tx *store.Tx, p place) error {
 	return exec(tx, `UPDATE archive_copies SET report = NULL, report_key = '', scrubbed_at = NULL, rotten_since = NULL, verified_files = 0,
-		verified_bytes = 0, sent_key = '', whole_at = NULL WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
+		verified_bytes = 0, sent_key = '', whole_at = NULL, versions_corrupt_since = NULL WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
 }
 
 // change is a copy whose row of the inventory is to be asked for, and how often that was noted.

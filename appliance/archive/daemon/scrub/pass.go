@@ -38,6 +38,9 @@ func (s *Scrubber) scrub(ctx, reading context.Context, c *record) error {
 	p := &pass{Scrubber: s, record: c, storing: context.WithoutCancel(ctx), savedAt: s.o.Clock.Now()}
 	defer s.discard(ctx, c)
 	err := p.run(reading)
+	if err == nil {
+		err = p.readVersions(reading)
+	}
 	switch {
 	case errors.Is(err, errReplaced):
 		return nil

@@ -44,6 +44,8 @@ type state struct {
 	Suspects map[string]suspect `json:"suspects,omitempty"`
 	// Source: control has sent suspects, so the folder has a copy that a refresh compares it with.
 	Source bool `json:"source,omitempty"`
+
+	Versions oldVersions `json:"versions,omitzero"`
 }
 
 type finding struct {

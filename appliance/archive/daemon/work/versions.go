@@ -105,7 +105,7 @@ func (w *Worker) discountCorrupt(ctx context.Context, tree *backend.Tree, l *ver
 			if i, there := find(name); there && tree.Files.Entry(i).GetSha256() == want {
 				continue
 			}
-			c.SHA256 = want
+			c.SHA256, c.Corrupt = want, true
 		}
 		changes = append(changes, c)
 	}

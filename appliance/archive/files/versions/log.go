@@ -46,6 +46,8 @@ type Change struct {
 	SHA256 string `json:"sha256,omitempty"` // of the old version, if that is known
 	// Lost is the digest of the version that another program had overwritten or removed before the job.
 	Lost string `json:"lost,omitempty"`
+	// Corrupt: a scrub had found the file so before the job, and SHA256 is the digest that it should have had.
+	Corrupt bool `json:"corrupt,omitempty"`
 }
 
 // Attributes are the mode, owner and time of a file or directory.

@@ -21,6 +21,11 @@ type Version struct {
 // Name is where it lies below the root.
 func (v Version) Name() string { return v.Log.Trashed(v.Change) }
 
+// WasSound reports a version that went into the trash as a state of the folder, with the bytes that SHA256 names.
+func (v Version) WasSound() bool {
+	return v.SHA256 != "" && !v.Corrupt && v.Lost == "" && v.Kind != Repaired
+}
+
 // List returns the versions at or below a path of the folder ("" for all), by path and then the newest first. Some may have expired.
 func List(logs []*Log, below string) (list []Version) {
 	for _, l := range slices.Backward(logs) {
