@@ -44,7 +44,8 @@ var ownReaders = map[string][]string{
 		"appliance/agent/task/eventblock:expand",
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands/rooms:readRoomExport",
 		"transport/certs", "appliance/ops/backup:readState", "appliance/ops/backup:readMark", "appliance/ops/backup:HomeOf", "appliance/ops/capacity:readState",
-		"appliance/ops/backup/offsite:readState", "appliance/ops/backup/offsite:Get", "appliance/archive/files/beneath:Mounts",
+		"appliance/ops/backup/offsite:readState", "appliance/archive/files/versions:readState",
+		"appliance/ops/backup/offsite:Get", "appliance/archive/files/beneath:Mounts",
 		"appliance/ops/pruning:Open", "appliance/ops/pruning:selectDate", "appliance/daemonhost:loadDate", "transport/roomrunner:readProcess",
 		"commands/archive:renewCA"},
 }
