@@ -158,3 +158,48 @@ func TestRotUnderANewNameIsHeld(t *testing.T) {
 		})
 	}
 }
+
+func TestRotInASmallFileThatMovesAloneIsHeld(t *testing.T) {
+	t.Parallel()
+	fine, coarse := time.Unix(1_700_000_000, 123_456_000), time.Unix(1_700_000_000, 0)
+	for name, c := range map[string]struct {
+		to    string
+		mtime time.Time
+	}{
+		"moved and renamed":          {"trips/renamed", fine},
+		"moved, with whole second":   {"trips/note", coarse},
+		"renamed, with whole second": {"photos/renamed", coarse},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newSharedFolderRig(t)
+			r.from.fill("photos", 20)
+			r.from.fill("trips", 2)
+			r.from.put("photos/note", "good")
+			must(t, os.Chtimes(r.from.at("photos/note"), time.Time{}, c.mtime))
+			r.keeps(refreshing)
+			r.plans("photos met", "trips met")
+			r.whileStopped(func() {
+				r.from.retag(t, "photos/note")
+				r.rename(r.from, "photos/note", c.to)
+			})
+			r.plans(`is held: "`+c.to+`" has the size and modification time that "photos/note" had`, "trips met")
+			r.has(r.to, "photos/note", "good")
+		})
+	}
+}
+
+func TestALookalikeInAnUnchangedFolderRaisesNothing(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("photos", 20)
+	for name, text := range map[string]string{"photos/note": "one", "trips/note": "two"} {
+		r.from.put(name, text)
+		must(t, os.Chtimes(r.from.at(name), time.Time{}, time.Unix(1_700_000_000, 123_456_000)))
+	}
+	r.keeps(refreshing)
+	r.plans("photos met", "trips met")
+	r.whileStopped(func() { must(t, os.Remove(r.from.at("photos/note"))) })
+	r.Eventually("the refresh", func() bool {
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return r.versions("photos/note").Total > 0
+	})
+}

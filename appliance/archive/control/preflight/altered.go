@@ -17,20 +17,9 @@ type Alteration struct {
 	Folder string `json:"folder,omitempty"`
 }
 
-// telling reports a file whose size and mtime few others have.
-func telling(t *File) bool { return t.Kind == kindRegular && t.version().Telling() }
-
-// likeness is what a file has in common with the one that it was.
-type likeness struct {
-	name string
-	size uint64
-}
-
-func likenessOf(f *File) likeness { return likeness{path.Base(f.Path), f.Logical} }
-
 // mayBeAltered reports a removed file whose bytes were not found at the source.
 func (c *comparison) mayBeAltered(t *File) bool {
-	return telling(t) && c.unexplained[t.SHA256]
+	return t.Kind == kindRegular && c.unexplained[t.SHA256]
 }
 
 // worthASearch reports such a file that is not small.
@@ -38,27 +27,33 @@ func (c *comparison) worthASearch(t *File) bool {
 	return t.Logical >= folder.SmallFile && c.mayBeAltered(t)
 }
 
-// findAlteredIn notes the files of another folder that look like removed ones but for their bytes. Nothing says that they are new
-// there, so they must have the old base name too, and a small one must have moved with an intact neighbour.
-func (c *comparison) findAlteredIn(other *Tree) {
-	gone := map[likeness][]*File{}
+func (c *comparison) departed() (d folder.Departed) {
 	for _, t := range c.gone {
 		if c.mayBeAltered(t) {
-			gone[likenessOf(t)] = append(gone[likenessOf(t)], t)
+			d.Add(t.version())
 		}
 	}
-	if len(gone) == 0 {
+	return d
+}
+
+// findAlteredIn notes the files of another folder that look like removed ones but for their bytes. Nothing says which files are new
+// there. A folder that has not changed since the copy did has none, so a unique mtime proves nothing in it.
+func (c *comparison) findAlteredIn(other *Tree, changed bool) {
+	if len(c.unexplained) == 0 {
 		return
 	}
-	moves := c.movesTo(other)
+	departed, moves := c.departed(), c.movesTo(other)
 	for i := range other.Files {
 		s := &other.Files[i]
-		candidates := gone[likenessOf(s)]
-		at := slices.IndexFunc(candidates, func(t *File) bool {
-			return onlyBytesDiffer(s, t) && (t.Logical >= folder.SmallFile || moves[[2]string{parentOf(t.Path), parentOf(s.Path)}])
+		now := s.version()
+		was, corrupt := departed.Corrupted(now, func(was folder.Version) folder.Clues {
+			clues := c.clues(s)
+			clues.WithNeighbours = moves[[2]string{parentOf(was.Path), parentOf(s.Path)}]
+			clues.Unique = func() bool { return changed && c.tree.unique(was) && other.unique(now) }
+			return clues
 		})
-		if at >= 0 && !c.moved[s.SHA256] {
-			c.alteredAway = append(c.alteredAway, Alteration{candidates[at].Path, s.Path, other.Header.GetResource().GetResourceId()})
+		if corrupt && !c.moved[s.SHA256] {
+			c.alteredAway = append(c.alteredAway, Alteration{was.Path, s.Path, other.Header.GetResource().GetResourceId()})
 		}
 	}
 }
@@ -73,7 +68,7 @@ func (c *comparison) movesTo(other *Tree) map[[2]string]bool {
 	}
 	for i := range other.Files {
 		s := &other.Files[i]
-		if t := left[s.SHA256]; t != nil && likenessOf(s) == likenessOf(t) {
+		if t := left[s.SHA256]; t != nil && path.Base(s.Path) == path.Base(t.Path) {
 			moves[[2]string{parentOf(t.Path), parentOf(s.Path)}] = true
 		}
 	}
@@ -124,7 +119,13 @@ func (f *Facts) compareArrived(old *Tree, dirs []string) {
 		for i := range old.Files {
 			t := &old.Files[i]
 			s := source.get(path.Join(dir, folder.Below(t.Path)))
-			if s != nil && f.takes(s) && telling(t) && onlyBytesDiffer(s, t) && !s.Accepted && len(c.alteredHere) < maxTruncated {
+			if s == nil || !f.takes(s) || len(c.alteredHere) == maxTruncated {
+				continue
+			}
+			was, now := t.version(), s.version()
+			clues := folder.Clues{Copy: true, Moved: true, New: true, Accepted: s.Accepted}
+			clues.Unique = func() bool { return old.unique(was) && f.SourceTree.unique(now) }
+			if folder.Judge(was, now, clues) == folder.Corrupt {
 				c.alteredHere = append(c.alteredHere, Alteration{From: t.Path, To: s.Path})
 			}
 		}
@@ -134,21 +135,21 @@ func (f *Facts) compareArrived(old *Tree, dirs []string) {
 // alteredWithin finds the files that were renamed or moved inside the folder.
 func (f *Facts) alteredWithin() (list []Alteration) {
 	c := f.compared
-	var departed folder.Departed
-	for _, t := range c.gone {
-		if c.mayBeAltered(t) {
-			departed.Add(t.version())
-		}
-	}
-	var suspects []*File
+	departed := c.departed()
 	for s := range f.requestedFiles {
-		if _, corrupt := departed.Corrupted(s.version()); corrupt && c.at.get(s.Path) == nil && !c.moved[s.SHA256] {
-			suspects = append(suspects, s)
+		if c.at.get(s.Path) != nil || c.moved[s.SHA256] {
+			continue
 		}
-	}
-	for _, s := range withoutRenamed(suspects, c.tree) { // such as the duplicate of a file that was written at the same instant
-		was, _ := departed.Corrupted(s.version())
-		list = append(list, Alteration{From: was.Path, To: s.Path})
+		now := s.version()
+		was, corrupt := departed.Corrupted(now, func(was folder.Version) folder.Clues {
+			clues := c.clues(s)
+			clues.New = true
+			clues.Unique = func() bool { return c.tree.unique(was) && f.SourceTree.unique(now) }
+			return clues
+		})
+		if corrupt {
+			list = append(list, Alteration{From: was.Path, To: s.Path})
+		}
 	}
 	return list
 }

@@ -97,7 +97,8 @@ func baselineOf(f *Facts) (b Baseline) {
 }
 
 func truncated(source, copied *File) bool {
-	return copied != nil && !copied.other() && !source.other() && source.Logical < copied.Logical && folder.KeptMtime(source.Mtime, copied.Mtime)
+	return copied != nil && !copied.other() && !source.other() && source.Logical < copied.Logical &&
+		folder.KeptMtime(source.version().Mtime, copied.version().Mtime)
 }
 
 // displacedBytes is PlannedFile.OldBytes for the entries that the source and the copy have under one name; either may be nil.

@@ -16,7 +16,7 @@ import (
 // A file that was renamed or moved at the source is no loss, so it does not count towards the limit of a policy's refreshes.
 
 const (
-	// fewGone is the most small files that are taken for deleted without a look at the source's other folders.
+	// fewGone is the most small files that are looked for only in the folders that have changed since the copy did.
 	fewGone = 3
 	// maxMovedTo is the most folders that are searched, and movedWithin how lately they must have changed.
 	maxMovedTo  = 20
@@ -85,11 +85,11 @@ func (p *collector) findMovedAway(ctx context.Context, f *Facts) error {
 	if !f.OfPolicy || c == nil || len(c.unexplained) == 0 {
 		return nil
 	}
+	ids, unselected, sinceCopy, err := p.changedLately(ctx, f)
 	few := len(c.unexplained) <= fewGone && len(c.unexplained)*10 < len(c.tree.Files)
 	if few && !slices.ContainsFunc(c.gone, c.worthASearch) {
-		return nil
+		ids = slices.DeleteFunc(ids, func(id string) bool { return !sinceCopy[id] })
 	}
-	ids, unselected, err := p.changedLately(ctx, f)
 	for _, id := range ids[:min(len(ids), maxMovedTo)] {
 		if err != nil || len(c.unexplained) == 0 {
 			break
@@ -104,22 +104,27 @@ func (p *collector) findMovedAway(ctx context.Context, f *Facts) error {
 				c.foundElsewhere(tree.Files[i].SHA256)
 			}
 		}
-		c.findAlteredIn(tree)
+		c.findAlteredIn(tree, sinceCopy[id])
 	}
 	return err
 }
 
-// changedLately lists the source's other folders that may have got files, the likeliest first, and which of them get no copy.
-func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, unselected map[string]bool, err error) {
+// changedLately lists the source's other folders that may have got files, the likeliest first. It also says which of them get no
+// copy, and which have changed since the copy did.
+func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, unselected, sinceCopy map[string]bool, err error) {
 	listed, _, err := p.seen(ctx, &f.Source, nil, inventory.Filter{})
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	var unhashed inventory.Unhashed
+	var changed []string
 	selected := func(*pb.ResourceSummary) bool { return true }
 	if err := p.store.View(ctx, func(tx store.Reader) (err error) {
 		// However long ago these have changed, or waiting would end a hold.
 		if ids, err = selectHeldFor(tx, f.Resource.GetResource().GetResourceId()); err != nil {
+			return err
+		}
+		if changed, err = selectChangedSince(tx, f.Source.Ref.No, f.Target.Ref.No, f.compared.tree.Header.GetResource().GetResourceId()); err != nil {
 			return err
 		}
 		if p.o.Selected != nil {
@@ -130,7 +135,7 @@ func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, 
 		unhashed, err = inventory.SelectUnhashed(tx, f.Source.Ref.No)
 		return err
 	}); err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	searched := append([]string{f.Resource.GetResource().GetResourceId()}, ids...)
 	other := func(s *pb.ResourceSummary) bool {
@@ -143,6 +148,10 @@ func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, 
 		if other(s) {
 			ids = append(ids, s.GetResource().GetResourceId())
 		}
+	}
+	sinceCopy = map[string]bool{}
+	for _, id := range slices.Concat(ids, changed) {
+		sinceCopy[id] = true
 	}
 	type fetch struct {
 		id string
@@ -157,10 +166,10 @@ func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, 
 		unselected[ref.GetResourceId()] = !selected(r.Summary)
 		switch stored, err := p.o.Inventory.Tree(ctx, f.Source.Ref.ID, ref.GetResourceId()); {
 		case err != nil && !fault.Is(err, fault.NotFound):
-			return nil, nil, err
+			return nil, nil, nil, err
 		case err != nil || !archive.IdentityMatch(stored.Header.GetResource().GetIdentity(), ref.GetIdentity()):
 			ids = append(ids, ref.GetResourceId())
-		case p.o.Clock.Now().Sub(stored.FetchedAt) < movedWithin:
+		case p.o.Clock.Now().Sub(stored.FetchedAt) < movedWithin || sinceCopy[ref.GetResourceId()]:
 			fetched = append(fetched, fetch{ref.GetResourceId(), stored.FetchedAt})
 		}
 	}
@@ -168,7 +177,7 @@ func (p *collector) changedLately(ctx context.Context, f *Facts) (ids []string, 
 	for _, r := range fetched {
 		ids = append(ids, r.id)
 	}
-	return ids, unselected, nil
+	return ids, unselected, sinceCopy, nil
 }
 
 // local are the files of the delta that are not sent.

@@ -316,6 +316,12 @@ func selectHeldFor(tx store.Reader, resourceID string) ([]string, error) {
 		WHERE h.resource_id = ? AND a.value ->> 'folder' IS NOT NULL`, resourceID)
 }
 
+// selectChangedSince returns the resources of a daemon that were listed with other files after a copy last was.
+func selectChangedSince(tx store.Reader, daemonNo, copyDaemonNo int64, copyID string) ([]string, error) {
+	return store.Column[string](tx, `SELECT resource_id FROM daemon_resources WHERE daemon_no = ? AND absent = 0
+		AND changed_query > (SELECT changed_query FROM daemon_resources WHERE daemon_no = ? AND resource_id = ?)`, daemonNo, copyDaemonNo, copyID)
+}
+
 // orphan is a policy's copy of a folder that its source no longer lists.
 type orphan struct{ resourceID, name string }
 

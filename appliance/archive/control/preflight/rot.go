@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
-	"slices"
 	"strings"
 
 	"signalbox/appliance/archive"
@@ -73,45 +72,20 @@ func (f *Facts) silentChanges(ofCopy *pb.CopyReport) (list []*pb.FileFinding) {
 	for _, r := range archive.RottenFiles(ofCopy) {
 		wanted[r.GetPath()] = r.GetSha256()
 	}
-	var suspects []*File
+	c := f.compared
 	for i := range f.SourceTree.Files {
 		s := &f.SourceTree.Files[i]
-		if strings.HasSuffix(s.Path, folder.SHM) && databaseOf(s, f.compared.at) != nil {
+		t := c.at.get(s.Path)
+		if t == nil || sameContent(s, t) || f.Refresh && !f.takes(s) || f.ignores(s) {
 			continue
 		}
-		if t := f.compared.at.get(s.Path); t != nil && onlyBytesDiffer(s, t) && !s.Accepted && (!f.Refresh || f.takes(s)) && !f.ignores(s) {
-			suspects = append(suspects, s)
-		}
-	}
-	for _, s := range withoutRenamed(suspects, f.compared.tree) {
-		t, found := f.compared.at.get(s.Path), hex.EncodeToString(s.SHA256[:])
-		if wanted[s.Path] != found {
+		clues := c.clues(s)
+		clues.InUse = func() bool { return strings.HasSuffix(s.Path, folder.SHM) && databaseOf(s, c.at) != nil }
+		found := hex.EncodeToString(s.SHA256[:])
+		if folder.Judge(t.version(), s.version(), clues) == folder.Corrupt && wanted[s.Path] != found {
 			list = append(list, &pb.FileFinding{Path: s.Path, Kind: pb.FindingKind_FINDING_KIND_ROTTEN, Sha256: hex.EncodeToString(t.SHA256[:]),
 				FoundSha256: found})
 		}
 	}
 	return list
 }
-
-// withoutRenamed leaves out the files whose bytes and mtime the copy has under another name, as after names were swapped.
-func withoutRenamed(files []*File, copied *Tree) []*File {
-	byDigest := map[[32]byte][]*File{}
-	for _, s := range files {
-		byDigest[s.SHA256] = nil
-	}
-	for i := 0; len(files) > 0 && i < len(copied.Files); i++ {
-		t := &copied.Files[i]
-		if same, wanted := byDigest[t.SHA256]; wanted {
-			byDigest[t.SHA256] = append(same, t)
-		}
-	}
-	return slices.DeleteFunc(files, func(s *File) bool {
-		return slices.ContainsFunc(byDigest[s.SHA256], func(t *File) bool { return folder.KeptMtime(s.Mtime, t.Mtime) })
-	})
-}
-
-func (f *File) version() folder.Version {
-	return folder.Version{Path: f.Path, Size: f.Logical, Mtime: f.Mtime, Digest: f.SHA256}
-}
-
-func onlyBytesDiffer(s, t *File) bool { return folder.OnlyBytesDiffer(s.version(), t.version()) }

@@ -132,6 +132,10 @@ type Tree struct {
 	Revision string
 	Files    []File // ascending by index
 	Others   []File // directories and what cannot be carried, with the indices that follow
+
+	// Of the files, made when they are first needed.
+	byDigest []*File
+	stamps   map[folder.Stamp]int32
 }
 
 // find returns the file of an index.

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"path"
 	"slices"
-	"time"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/date"
 	"signalbox/store"
 )
@@ -197,17 +197,18 @@ func (a access) arrivals(c *record, tree *backend.Tree) (arrived []file, err err
 				continue
 			}
 			intact[moveOf(was.path, f.Path)]--
-			// Inodes are reused, and unpacked files often share an mtime in whole seconds.
-			sameInode := was.inode == int64(state.Inode) && f.Mtime%int64(time.Second) != 0
-			lookalikes = append(lookalikes, lookalike{f, was, sameInode})
+			lookalikes = append(lookalikes, lookalike{f, was, was.inode == int64(state.Inode)})
 		}
 		return err
 	}
 	if err := a.eachUnrecorded(c, tree, search); err != nil {
 		return nil, err
 	}
-	// A lookalike is the departed file, damaged, only if its inode or the files that were moved with it say so.
-	lookalikes = slices.DeleteFunc(lookalikes, func(l lookalike) bool { return !l.sameInode && intact[moveOf(l.was.path, l.Path)] <= 0 })
+	lookalikes = slices.DeleteFunc(lookalikes, func(l lookalike) bool {
+		was := file{Path: l.was.path, Size: l.Size, Mtime: l.Mtime, SHA256: l.was.sha256}
+		clues := folder.Clues{Moved: true, SameInode: l.sameInode, WithNeighbours: intact[moveOf(was.Path, l.Path)] > 0}
+		return was.judge(&l.file, clues) != folder.Corrupt
+	})
 	damaged, err := a.asDeparted(c, lookalikes)
 	arrived = append(arrived, damaged...)
 	slices.SortStableFunc(arrived, byPath)

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
 )
 
@@ -28,12 +29,12 @@ type comparison struct {
 func (c *record) compareDigest(root *beneath.Root, f, now *file) bool {
 	before := f.Other
 	f.Other = ""
-	if c.plain() && f.rottedInto(now) {
-		if c.writtenSilently(root, f) {
-			f.SHA256, f.Accepted = now.SHA256, true
-			delete(c.Findings, f.Path)
-			return true
-		}
+	switch verdict := f.judge(now, folder.Clues{InUse: func() bool { return c.writtenSilently(root, f) }}); {
+	case verdict == folder.Busy:
+		f.SHA256, f.Accepted = now.SHA256, true
+		delete(c.Findings, f.Path)
+		return true
+	case verdict == folder.Corrupt && c.plain():
 		f.Other = now.SHA256
 	}
 	found := c.Findings[f.Path]

@@ -13,6 +13,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/torrent"
 )
 
@@ -147,8 +148,9 @@ func (f *follower) file(e *pb.FileEntry, was file, recorded bool) (out file, kee
 		was, recorded = file{}, false
 	}
 	out = now
+	verdict := was.judge(&now, folder.Clues{})
 	switch {
-	case read && digest == "" && recorded && f.plain() && was.rottedInto(&out):
+	case read && digest == "" && recorded && f.plain() && verdict == folder.Corrupt:
 		// An adoption holds the bytes against what the backend has hashed, and that may be the rot itself.
 		out.SHA256, read = was.SHA256, false
 		f.note(&out, pb.FindingKind_FINDING_KIND_ROTTEN)
@@ -156,9 +158,9 @@ func (f *follower) file(e *pb.FileEntry, was file, recorded bool) (out file, kee
 		if digest != "" {
 			out.SHA256 = digest
 		}
-		out.Accepted = was.rottedInto(&out) || was.Accepted && was.SHA256 == out.SHA256
+		out.Accepted = was.judge(&out, folder.Clues{}) == folder.Corrupt || was.Accepted && was.SHA256 == out.SHA256
 		delete(f.Findings, out.Path)
-	case recorded && (f.plain() || e.GetSelected()) && !f.edited(&was, &out, whole):
+	case recorded && (f.plain() || e.GetSelected()) && !(whole && f.edited(&was, verdict)):
 		out = was
 		out.Disk = f.tree.Files.DiskPath(f.next)
 		// A scrub by pieces skips those that unselected files share, so the backend's reading of them decides.
@@ -206,14 +208,12 @@ func describe(root *beneath.Root, tree *backend.Tree, i int, e *pb.FileEntry) (f
 
 // edited reports whether a recorded file is to be recorded anew. A plain tree is what its owner makes of it. The bytes of a
 // torrent's file are right or wrong for good, so it takes a new time only together with its old digest.
-func (c *record) edited(was, now *file, whole bool) bool {
+func (c *record) edited(was *file, verdict folder.Verdict) bool {
 	switch {
-	case now.Disk == "" || now.Size == was.Size && now.Mtime == was.Mtime || !whole:
-		return false
-	case now.SHA256 != "" && now.SHA256 == was.SHA256:
+	case verdict == folder.Touched:
 		delete(c.Findings, was.Path)
 		return true
-	case c.plain():
+	case verdict == folder.Edited && c.plain():
 		c.note(was, pb.FindingKind_FINDING_KIND_EDITED)
 		return true
 	}

@@ -10,6 +10,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
 )
 
 const (
@@ -96,14 +97,18 @@ func (p *pass) touched(f *file) bool {
 // blame tells what it means that the bytes of a file are not the recorded ones. A plain tree is its owner's to edit. A torrent's
 // file is damaged, whoever wrote into it: its client goes on seeding it, and only a mend puts it right.
 func (p *pass) blame(f *file) pb.FindingKind {
-	if st, err := p.root.Lstat(f.Disk); err != nil || !st.Mode.IsRegular() || st.Size != f.Size || p.plain() && st.MtimeNS != f.Mtime {
+	st, err := p.root.Lstat(f.Disk)
+	if err != nil || !st.Mode.IsRegular() {
 		return pb.FindingKind_FINDING_KIND_EDITED
 	}
-	if p.writtenSilently(p.root, f) {
+	clues := folder.Clues{Differs: true, Immutable: !p.plain(), InUse: func() bool { return p.writtenSilently(p.root, f) }}
+	switch f.judge(&file{Size: st.Size, Mtime: st.MtimeNS}, clues) {
+	case folder.Corrupt:
+		return pb.FindingKind_FINDING_KIND_ROTTEN
+	case folder.Busy:
 		p.setAside(f)
-		return pb.FindingKind_FINDING_KIND_EDITED
 	}
-	return pb.FindingKind_FINDING_KIND_ROTTEN
+	return pb.FindingKind_FINDING_KIND_EDITED
 }
 
 // byDigests reads file by file.

@@ -11,6 +11,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
 )
 
@@ -89,12 +90,17 @@ type file struct {
 	Began fileStat `json:"b,omitzero"`
 }
 
-func (f *file) as(st beneath.Stat) bool {
-	return st.Mode.IsRegular() && st.Size == f.Size && st.MtimeNS == f.Mtime
+func (f *file) version() folder.Version {
+	return folder.Version{Path: f.Path, Size: f.Size, Mtime: time.Unix(0, f.Mtime), Digest: f.SHA256}
 }
 
-func (f *file) rottedInto(now *file) bool {
-	return now.Size == f.Size && now.Mtime == f.Mtime && f.SHA256 != "" && now.SHA256 != "" && now.SHA256 != f.SHA256
+// judge says what has become of a recorded file.
+func (f *file) judge(now *file, clues folder.Clues) folder.Verdict {
+	return folder.Judge(f.version(), now.version(), clues)
+}
+
+func (f *file) as(st beneath.Stat) bool {
+	return st.Mode.IsRegular() && f.judge(&file{Size: st.Size, Mtime: st.MtimeNS}, folder.Clues{}) == folder.Unchanged
 }
 
 func (c *record) plain() bool { return c.V1 == "" && c.V2 == "" }

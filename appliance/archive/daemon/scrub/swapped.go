@@ -1,6 +1,9 @@
 package scrub
 
-import "signalbox/appliance/archive/backend"
+import (
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/folder"
+)
 
 // swaps tells corruption from a file that has taken the name of another with its size and mtime.
 type swaps struct {
@@ -16,14 +19,15 @@ type fileVersion struct {
 
 // explain reports a file that looks corrupt, but whose bytes and mtime have left another path of the folder.
 func (s *swaps) explain(was, now *file) (bool, error) {
-	if !s.tree.IsFolder() || !was.rottedInto(now) {
-		return false, nil
-	}
 	var err error
-	if s.left == nil {
-		err = s.read()
+	hasLeft := func() bool {
+		if s.left == nil {
+			err = s.read()
+		}
+		return s.left[fileVersion{now.SHA256, now.Mtime}]
 	}
-	return s.left[fileVersion{now.SHA256, now.Mtime}], err
+	swapped := s.tree.IsFolder() && was.judge(now, folder.Clues{KnownBytes: hasLeft}) == folder.Renamed
+	return swapped, err
 }
 
 func (s *swaps) read() error {

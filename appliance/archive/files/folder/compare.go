@@ -286,12 +286,13 @@ func (c *comparison) compareDigests() {
 			departed.Add(c.copy.version(i))
 		}
 	}
+	isNew := func(Version) Clues { return Clues{New: true} }
 	// A folder that is taken for a new one gets a new copy, and nothing would hold its corrupt files against the good ones.
 	for i, f := range c.source.Files {
 		if !c.terms.Renamed || inCopy.has(f) {
 			continue
 		}
-		if _, corrupt := departed.Corrupted(c.source.version(i)); corrupt {
+		if _, corrupt := departed.Corrupted(c.source.version(i), isNew); corrupt {
 			shared.Add("", f.Size)
 		}
 	}
