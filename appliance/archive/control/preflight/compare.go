@@ -55,16 +55,15 @@ func (f *Facts) standing() *Tree {
 
 // sameContent reports whether t, which may be nil, is proven to be what s is.
 func sameContent(s, t *File) bool {
-	if t == nil || s.Kind != t.Kind {
+	switch {
+	case t == nil || s.Kind != t.Kind || s.Kind == kindPadding || s.Kind == kindUncarried:
 		return false
+	case s.Kind == kindRegular && !t.complete():
+		return false
+	case s.Kind == kindRegular && (s.SHA256 == [32]byte{} || t.SHA256 == [32]byte{}):
+		return s.Logical == 0 && t.Logical == 0
 	}
-	switch s.Kind {
-	case kindRegular:
-		return s.Logical == t.Logical && t.complete() && (s.Logical == 0 || s.SHA256 == t.SHA256 && s.SHA256 != [32]byte{})
-	case kindSymlink:
-		return s.extra().LinkText == t.extra().LinkText
-	}
-	return s.Kind == kindDirectory
+	return s.inFolder().Same(t.inFolder())
 }
 
 func compare(f *Facts, there *Tree) *comparison {
@@ -249,10 +248,7 @@ func (c *comparison) outlived(f *Facts, t *File, source *paths) bool {
 			return f.takes(s)
 		}
 	}
-	if f.guarded() && f.mirror.MayBeEvicted(t.inFolder()) {
-		return false
-	}
-	return f.Choice.covers(t.Path) && f.follows(t) && !c.unfit[t.Path]
+	return f.Choice.covers(t.Path) && f.whyOnlyInCopy(t) == folder.SourceChanged && !c.unfit[t.Path]
 }
 
 // has reports whether the job uses what the copy has under the name of an entry of the source.

@@ -152,15 +152,24 @@ func (f *Facts) omitProtected() {
 	}
 }
 
-// follows reports whether a refresh removes a file of the copy that the source lacks.
-func (f *Facts) follows(t *File) bool {
+// whyOnlyInCopy says what a refresh takes an entry for that the source lacks. A user's refresh needs no history.
+func (f *Facts) whyOnlyInCopy(t *File) folder.Cause {
+	kept := f.KeepOthers || f.ignores(t)
 	switch {
-	case f.KeepOthers || f.ignores(t):
-		return false
-	case !f.guarded() || t.Kind == kindDirectory:
-		return true
+	case f.guarded() && t.Kind != kindDirectory:
+		return f.mirror.WhyOnlyInCopy(t.inFolder(), kept)
+	case kept:
+		return folder.Foreign
+	case f.guarded() && f.mirror.MayBeEvicted(t.inFolder()):
+		return folder.MaybeEvicted
 	}
-	return f.mirror.Follows(t.inFolder()) && !f.mirror.Stays(t.inFolder())
+	return folder.SourceChanged
+}
+
+// follows reports a file of the copy that has come from the source, and is not known to have been evicted.
+func (f *Facts) follows(t *File) bool {
+	cause := f.whyOnlyInCopy(t)
+	return cause == folder.SourceChanged || cause == folder.MaybeEvicted
 }
 
 // conflicts are the files of unknown origin that a policy's refresh would replace.
@@ -176,7 +185,7 @@ func (f *Facts) conflicts() (g folder.Group) {
 	}
 	for i := range f.compared.tree.Files {
 		t := &f.compared.tree.Files[i]
-		if f.compared.retired.Contains(t.Index) && !kept[t.Path] && !f.ignores(t) && !f.mirror.Follows(t.inFolder()) {
+		if f.compared.retired.Contains(t.Index) && !kept[t.Path] && !f.ignores(t) && f.mirror.WhyInTheWay(t.inFolder()) != folder.SourceChanged {
 			g.Add(t.Path, t.Logical)
 		}
 	}

@@ -148,12 +148,11 @@ func (c *comparison) lacks(f File, replaced []File) {
 		group = &c.Missing
 	}
 	for _, there := range replaced {
-		switch {
-		case c.history.Follows(there):
-		case c.history.IsEvicted(there):
+		switch c.history.WhyInTheWay(there) {
+		case WasEvicted:
 			c.Reused.Add(f.Path, f.Size)
 			return
-		default:
+		case Foreign:
 			group = &c.Conflicts
 		}
 	}
@@ -187,19 +186,18 @@ func (c *comparison) inBoth(f, copied File) {
 }
 
 func (c *comparison) onlyInCopy(f File) {
-	follows := c.history.Follows(f)
-	if follows {
+	if c.history.Follows(f) {
 		c.mirrored.Add(f.Path)
 	}
 	database, _ := DatabaseOf(f.Path)
-	switch {
+	switch cause := c.history.WhyOnlyInCopy(f, c.terms.Ignore.Ignores(f.Path, false)); {
 	case skips(c.source.Skipped, f.Path), skips(c.source.Skipped, database): // an earlier version, which stays
-	case c.history.Stays(f):
+	case cause == WasEvicted:
 		c.Evicted.Add(f.Path, f.Size)
-	case follows && !c.terms.Ignore.Ignores(f.Path, false) && c.history.MayBeEvicted(f):
+	case cause == MaybeEvicted:
 		c.Evicted.Add(f.Path, f.Size)
 		c.history.Unexplained = append(c.history.Unexplained, f)
-	case follows && !c.terms.Ignore.Ignores(f.Path, false):
+	case cause == SourceChanged:
 		c.Deleted.Add(f.Path, f.Size)
 	case litter.Ignores(f.Path, false):
 		c.Litter.Add(f.Path, f.Size)

@@ -59,6 +59,41 @@ func (h *History) Follows(f File) bool {
 	return (h.MirrorsAll || h.Mirrored.Has(f.Path) || Contains(h.Restored, f) || Contains(h.Deleted, f)) && !h.IsEvicted(f)
 }
 
+// Cause is why a file of a copy differs from its source. Comparisons report it, and a policy's previews plan by it.
+type Cause uint8
+
+// The causes.
+const (
+	Foreign       Cause = iota // it is not known to have come from the source
+	SourceChanged              // the source has edited or deleted it, and a refresh follows
+	WasEvicted
+	MaybeEvicted // the history cannot tell that from a deletion
+)
+
+// WhyOnlyInCopy is for a file that the source lacks.
+func (h *History) WhyOnlyInCopy(f File, ignored bool) Cause {
+	switch {
+	case h.Stays(f):
+		return WasEvicted
+	case ignored || !h.Follows(f):
+		return Foreign
+	case h.MayBeEvicted(f):
+		return MaybeEvicted
+	}
+	return SourceChanged
+}
+
+// WhyInTheWay is for a file in whose place the source has something else.
+func (h *History) WhyInTheWay(f File) Cause {
+	switch {
+	case h.IsEvicted(f):
+		return WasEvicted
+	case h.Follows(f):
+		return SourceChanged
+	}
+	return Foreign
+}
+
 // FollowsDirectory reports whether a directory of the copy has come from the source, and was not evicted there.
 func (h *History) FollowsDirectory(path string) bool {
 	dir := File{Path: path, Kind: Directory}
