@@ -43,7 +43,7 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
 	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath,
-	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions}
+	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions, CapPackedFiles}
 
 // CapFolders gates jobs on folders that are in use, renames, folders of more than 200,000 files, and purges that are proven file
 // by file.
@@ -108,6 +108,9 @@ const (
 
 // CapReadState gates how the files of a resource differ from those that were last read.
 const CapReadState = "content.read_state"
+
+// CapPackedFiles gates the binary encoding of the entries of a content tree.
+const CapPackedFiles = "inventory.packed_files"
 
 // CapUnhashed gates what a list of resources says of those that it leaves out.
 const CapUnhashed = "inventory.unhashed"

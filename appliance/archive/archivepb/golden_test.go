@@ -115,6 +115,8 @@ func scalar(fd protoreflect.FieldDescriptor, n int) protoreflect.Value {
 		return protoreflect.ValueOfBool(true)
 	case protoreflect.StringKind:
 		return protoreflect.ValueOfString(fmt.Sprintf("%s %d é", fd.Name(), number))
+	case protoreflect.BytesKind:
+		return protoreflect.ValueOfBytes(fmt.Appendf(nil, "%s %d \xff", fd.Name(), number))
 	case protoreflect.Uint32Kind:
 		return protoreflect.ValueOfUint32(4_000_000_000 + uint32(number))
 	case protoreflect.Uint64Kind:

@@ -2842,8 +2842,10 @@ type ContentTreePart struct {
 	Files []*FileEntry `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"`
 	// Revision of the content, equal in all parts and in every entry: 64 lowercase hex digits.
 	ContentRevision string `protobuf:"bytes,3,opt,name=content_revision,json=contentRevision,proto3" json:"content_revision,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// In place of files: the binary encoding of a ContentTreePart that has only those. Only with inventory.packed_files.
+	PackedFiles   []byte `protobuf:"bytes,4,opt,name=packed_files,json=packedFiles,proto3" json:"packed_files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ContentTreePart) Reset() {
@@ -2895,6 +2897,13 @@ func (x *ContentTreePart) GetContentRevision() string {
 		return x.ContentRevision
 	}
 	return ""
+}
+
+func (x *ContentTreePart) GetPackedFiles() []byte {
+	if x != nil {
+		return x.PackedFiles
+	}
+	return nil
 }
 
 // JobCursorList is a list of cursors.
@@ -3308,11 +3317,12 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\frelative_dir\x18\x04 \x01(\tR\vrelativeDir\x12#\n" +
 	"\rlogical_bytes\x18\x05 \x01(\x04R\flogicalBytesJ\x06\b\x84\a\x10\xe8\a\"U\n" +
 	"\fResourceList\x12=\n" +
-	"\aentries\x18\x01 \x03(\v2#.archive_control.v1.ResourceSummaryR\aentriesJ\x06\b\x84\a\x10\xe8\a\"\xb2\x01\n" +
+	"\aentries\x18\x01 \x03(\v2#.archive_control.v1.ResourceSummaryR\aentriesJ\x06\b\x84\a\x10\xe8\a\"\xd5\x01\n" +
 	"\x0fContentTreePart\x127\n" +
 	"\x06header\x18\x01 \x01(\v2\x1f.archive_control.v1.ContentTreeR\x06header\x123\n" +
 	"\x05files\x18\x02 \x03(\v2\x1d.archive_control.v1.FileEntryR\x05files\x12)\n" +
-	"\x10content_revision\x18\x03 \x01(\tR\x0fcontentRevisionJ\x06\b\x84\a\x10\xe8\a\"P\n" +
+	"\x10content_revision\x18\x03 \x01(\tR\x0fcontentRevision\x12!\n" +
+	"\fpacked_files\x18\x04 \x01(\fR\vpackedFilesJ\x06\b\x84\a\x10\xe8\a\"P\n" +
 	"\rJobCursorList\x127\n" +
 	"\aentries\x18\x01 \x03(\v2\x1d.archive_control.v1.JobCursorR\aentriesJ\x06\b\x84\a\x10\xe8\a\"X\n" +
 	"\x11RouteSnapshotList\x12;\n" +

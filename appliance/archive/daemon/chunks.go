@@ -2,9 +2,11 @@ package daemon
 
 import (
 	"context"
+	"encoding/base64"
 
 	"google.golang.org/protobuf/proto"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid"
@@ -127,12 +129,30 @@ func (t *stream) flush(ctx context.Context, last bool, next string) error {
 	}
 	c := t.chunk()
 	t.fill(c)
+	if err := t.pack(c.GetContentTree()); err != nil {
+		return err
+	}
 	if c.LastChunk = last; last {
 		c.EntriesTotal, c.NextPageToken, c.Unhashed, c.Traces = t.total, next, t.unhashed, t.traces
 	}
 	t.header, t.waiting, t.size = nil, nil, 0
 	t.index++
 	return t.s.send(ctx, &pb.Envelope{Payload: &pb.Envelope_InventoryChunk{InventoryChunk: c}}, Bulk, "")
+}
+
+// packFrom is the number of files from which a part is packed. Fewer cost little as JSON, which a person can read.
+const packFrom = 100
+
+// pack gives the files of a part, which may be nil, their binary form, unless base64 makes that too long for the chunk.
+func (t *stream) pack(part *pb.ContentTreePart) error {
+	if len(part.GetFiles()) < packFrom || !t.s.accepts(archive.CapPackedFiles) {
+		return nil
+	}
+	packed, err := frame.PackFiles(part.GetFiles())
+	if err == nil && base64.StdEncoding.EncodedLen(len(packed)) <= t.size {
+		part.Files, part.PackedFiles = nil, packed
+	}
+	return err
 }
 
 // fail ends the stream with an error chunk.

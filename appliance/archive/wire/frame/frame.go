@@ -78,7 +78,7 @@ func Decode(data []byte, o Options) (*Frame, *Violation) {
 	if v != nil {
 		return nil, v
 	}
-	f, v := decode(data, &found, o)
+	f, v := decode(data, &found, limit, o)
 	if v != nil {
 		v.EnvelopeID, v.ClientID = uuidAt(data, found.envelopeID), uuidAt(data, found.clientID)
 	}
@@ -86,7 +86,7 @@ func Decode(data []byte, o Options) (*Frame, *Violation) {
 }
 
 // decode is what follows the scan.
-func decode(data []byte, found *found, o Options) (*Frame, *Violation) {
+func decode(data []byte, found *found, limit bounds, o Options) (*Frame, *Violation) {
 	if v := heading(found, o); v != nil {
 		return nil, v
 	}
@@ -98,6 +98,9 @@ func decode(data []byte, found *found, o Options) (*Frame, *Violation) {
 	}
 	if e.Payload == nil {
 		return nil, violation(7, -1, "no payload")
+	}
+	if v := unpackFiles(e.GetInventoryChunk().GetContentTree(), limit.entries); v != nil {
+		return nil, v
 	}
 	return message(e, lost, ahead, o)
 }

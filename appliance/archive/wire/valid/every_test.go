@@ -91,6 +91,7 @@ func TestSamplesAreValidAndHoldTheWholeSchema(t *testing.T) {
 		"archive_control.v1.JobSnapshot.error"} {
 		delete(missing, name)
 	}
+	delete(missing, "archive_control.v1.ContentTreePart.packed_files") // package frame unpacks it before these rules apply
 	for name := range missing {
 		t.Errorf("no sample has %s", name)
 	}

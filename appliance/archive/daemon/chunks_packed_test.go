@@ -1,0 +1,30 @@
+package daemon
+
+import (
+	"testing"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/wire/valid/validtest"
+)
+
+func TestFilesArePackedOnlyWhereThatIsAcceptedAndFits(t *testing.T) {
+	accepting := &session{accepted: []string{archive.CapPackedFiles}}
+	for what, c := range map[string]struct {
+		stream *stream
+		packed bool
+	}{
+		"accepted":         {&stream{s: accepting, size: 1 << 20}, true},
+		"an older control": {&stream{s: &session{}, size: 1 << 20}, false},
+		"longer than JSON": {&stream{s: accepting, size: 100}, false},
+	} {
+		part := &pb.ContentTreePart{}
+		for i := range uint32(packFrom) {
+			part.Files = append(part.Files, validtest.File(i))
+		}
+		err := c.stream.pack(part)
+		if err != nil || (len(part.GetPackedFiles()) > 0) != c.packed || (len(part.GetFiles()) == 0) != c.packed {
+			t.Errorf("%s: %d files and %d packed bytes, %v", what, len(part.GetFiles()), len(part.GetPackedFiles()), err)
+		}
+	}
+}
