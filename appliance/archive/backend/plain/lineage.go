@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"weak"
 
@@ -24,9 +25,10 @@ const (
 // lineage has the latest entries of a large folder. A new snapshot takes over each one whose file is unchanged, with its digest, so
 // further snapshots cost little memory and no lookups in the hash cache. It lives as long as any snapshot of the folder.
 type lineage struct {
-	mu    sync.Mutex // held during a walk or a recall, so that two at once do not both make all entries
-	files []*diskFile
-	began time.Time
+	mu     sync.Mutex // held during a walk or a recall, so that two at once do not both make all entries
+	files  []*diskFile
+	began  time.Time
+	summed atomic.Pointer[summed]
 }
 
 // lineages finds them by resource.
@@ -82,6 +84,7 @@ func (l *lineages) publish(s *snapshot) {
 		return
 	}
 	s.lineage.files = slices.Clone(s.files)
+	s.lineage.trimSums()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.recent = slices.DeleteFunc(l.recent, func(r recentLineage) bool { return r.lineage == s.lineage })

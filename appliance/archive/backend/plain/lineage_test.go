@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
@@ -116,5 +118,30 @@ func TestAListingUnderWayDoesNotBringBackACorrectedDigest(t *testing.T) {
 	d.list(t)
 	if listed() == before {
 		t.Error("the folder is still listed with its old digest")
+	}
+}
+
+func TestSharedSumsAreThoseOfAFreshLook(t *testing.T) {
+	t.Parallel()
+	d := setup(t, nil)
+	d.fillLarge(t)
+	at := func(name string) string { return filepath.Join(d.root, "t", name) }
+	d.read(t, "t")
+	for _, change := range []func() error{
+		func() error { return os.WriteFile(at("001"), []byte("edited"), 0o644) },
+		func() error { return os.Chmod(at("002"), 0o400) },
+		func() error { return os.Mkdir(at("dir"), 0o755) },
+		func() error { return os.Chmod(at("dir"), 0o700) },
+		func() error { return os.Symlink("001", at("link")) },
+		func() error { return os.Link(at("003"), at("hard")) },
+		func() error { return os.Rename(at("004"), at("renamed")) },
+		func() error { return os.Remove(at("005")) },
+	} {
+		must(t, change())
+		shared := d.read(t, "t").Header
+		d.lineages.forget()
+		if fresh := d.read(t, "t").Header; !proto.Equal(shared, fresh) {
+			t.Errorf("with shared sums: %v\nwithout: %v", shared, fresh)
+		}
 	}
 }

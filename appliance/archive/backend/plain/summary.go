@@ -80,11 +80,12 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 			return sum, err
 		}
 		sum.stamp, sum.written, sum.digests = s.stamp(), s.written(), s.digestPrefixes()
-		if sum.identity, err = s.identity(); err != nil {
+		made, id, err := b.sumsOf(s)
+		if err != nil {
 			return sum, err
 		}
 		sum.known, sum.complete, sum.totals = len(missing) == 0, s.incomplete() < 0, s.totals()
-		sum.revision = b.revision(s, sum.identity)
+		sum.identity, sum.revision = id, made.revision
 	}
 	m.Resource.Identity = sum.identity
 	t := sum.totals
@@ -106,8 +107,8 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	if sum.known && t.Logical == 0 {
 		m.Problem = cmp.Or(s.busyNote(), s.specialNote())
 	}
-	sum.shape, sum.odd = s.shape(), s.odd() != nil
-	m.AttributesRevision = s.attributesRevision(sum.shape)
+	sum.shape, m.AttributesRevision = s.shapeAndAttributes()
+	sum.odd = s.odd() != nil
 	if sum.known {
 		m.ContentRevision = sum.revision
 		if s.m == nil {
@@ -168,7 +169,7 @@ func (s *snapshot) identity() (*archivepb.ResourceIdentity, error) {
 		return s.m.Identity(), nil
 	}
 	fp, err := s.fingerprint()
-	return &archivepb.ResourceIdentity{TreeFingerprint: fp, DisplayName: torrent.DisplayName(s.res.name)}, err
+	return s.treeIdentity(fp), err
 }
 
 // totals adds up the tree. logical, selected and completed_selected leave padding out, which has its own sum; file_count

@@ -125,7 +125,7 @@ func (b *Backend) unhashed(ctx context.Context, s *snapshot) ([]int, error) {
 
 // tree makes the answer from a snapshot with all completion known.
 func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) {
-	id, err := s.identity()
+	sums, id, err := b.sumsOf(s)
 	if err != nil {
 		return nil, err
 	}
@@ -137,14 +137,16 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 		return nil, err
 	}
 	h := &archivepb.ContentTree{
-		Resource:          &archivepb.ResourceRef{ResourceId: s.res.id, Identity: id},
-		ContentRevision:   b.revision(s, id),
-		Totals:            s.totals(),
-		BackendState:      s.res.state(s.incomplete() < 0),
-		SharedWith:        shared,
-		MetainfoAvailable: s.m != nil,
-		ShapeRevision:     s.shape(),
-		TouchedLast:       s.touchedLast().path,
+		Resource:           &archivepb.ResourceRef{ResourceId: s.res.id, Identity: id},
+		ContentRevision:    sums.revision,
+		Totals:             s.totals(),
+		BackendState:       s.res.state(s.incomplete() < 0),
+		SharedWith:         shared,
+		MetainfoAvailable:  s.m != nil,
+		ShapeRevision:      sums.shape,
+		AttributesRevision: sums.attributes,
+		EntriesSha256:      sums.entries,
+		TouchedLast:        s.touchedLast().path,
 	}
 	if s.m != nil {
 		h.Torrent = s.m.Facts()
@@ -155,7 +157,6 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 	} else if h.Disks, err = s.disks(); err != nil {
 		return nil, err
 	}
-	h.AttributesRevision = s.attributesRevision(h.ShapeRevision)
 	if s.past != nil && !s.past.UnknownBefore.IsZero() {
 		h.AttributesUnknownBefore = timestamppb.New(s.past.UnknownBefore)
 	}
@@ -166,7 +167,7 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 		Files:  &fileList{s: s, list: s.files, revision: h.ContentRevision},
 		Others: &fileList{s: s, list: s.others, first: len(s.files), revision: h.ContentRevision}}
 	if s.m == nil {
-		tree.State, h.EntriesSha256 = s.state, s.entriesDigest()
+		tree.State = s.state
 	}
 	return tree, nil
 }
