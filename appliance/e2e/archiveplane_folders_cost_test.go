@@ -28,8 +28,8 @@ func countStats(m *machine, name string) *atomic.Int64 {
 
 func TestCostOfOneEdit(t *testing.T) {
 	const (
-		mostWalks    = 19
-		mostCommands = 24
+		mostWalks    = 18
+		mostCommands = 23
 		// A check that happens to overlap the job adds to an edit, so the cheapest one counts.
 		edits = 5
 	)

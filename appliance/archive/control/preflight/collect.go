@@ -296,13 +296,14 @@ func (p *collector) requested(f *Facts, o order) (d *pb.ErrorDetail) {
 
 // source fetches the resource and its tree.
 func (p *collector) source(ctx context.Context, f *Facts, o order) (d *pb.ErrorDetail, err error) {
-	f.Resource, f.SourceTree, d, err = p.resource(ctx, &f.Source, o.request.ResourceID)
+	f.Resource, f.SourceTree, d, err = p.resource(ctx, &f.Source, o.request.ResourceID, f.Operation == transfer && f.OfPolicy && !f.EvictAfter)
 	return d, err
 }
 
 // resource fetches the tree of a resource and then its summary; both are nil when the daemon does not have it. The tree
-// comes first: content without a torrent has no identity, and so no summary, until the daemon has read it.
-func (p *collector) resource(ctx context.Context, peer *Peer, id string) (*pb.ResourceSummary, *Tree, *pb.ErrorDetail, error) {
+// comes first: content without a torrent has no identity, and so no summary, until the daemon has read it. With mayReuse, the stored
+// summary of a folder will do if it is of that very tree, which spares the daemon a walk.
+func (p *collector) resource(ctx context.Context, peer *Peer, id string, mayReuse bool) (*pb.ResourceSummary, *Tree, *pb.ErrorDetail, error) {
 	tree, d, err := p.tree(ctx, peer, id)
 	if d.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 		return nil, nil, nil, err
@@ -311,6 +312,11 @@ func (p *collector) resource(ctx context.Context, peer *Peer, id string) (*pb.Re
 		return nil, nil, d, err
 	}
 	id, _ = archive.ParseAsOf(id)
+	if mayReuse && tree.plain() {
+		if row, err := p.o.Inventory.Resource(ctx, peer.Ref.ID, id); err == nil && !row.Absent && tree.isListedAs(row.Summary) {
+			return row.Summary, tree, nil, nil
+		}
+	}
 	res, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: []string{id}})
 	if d != nil || err != nil {
 		return nil, nil, d, err
@@ -399,7 +405,7 @@ func (p *collector) target(ctx context.Context, f *Facts) (*pb.ErrorDetail, erro
 	if kept := f.Commit.GetResource().GetResourceId(); f.Operation == evict && kept != "" {
 		var d *pb.ErrorDetail
 		var err error
-		f.TargetResource, f.TargetTree, d, err = p.resource(ctx, &f.Target, kept)
+		f.TargetResource, f.TargetTree, d, err = p.resource(ctx, &f.Target, kept, false)
 		if d != nil || err != nil || f.TargetTree != nil {
 			return d, err
 		}

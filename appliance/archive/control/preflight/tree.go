@@ -169,6 +169,12 @@ func (t *Tree) plain() bool {
 	return t != nil && t.Header.GetTorrent() == nil && t.Header.GetResource().GetIdentity().GetTreeFingerprint() != ""
 }
 
+// isListedAs reports a summary of a folder with the same files, attributes and exceptions.
+func (t *Tree) isListedAs(s *pb.ResourceSummary) bool {
+	return s.GetContentRevision() == t.Revision && s.GetProblem() == "" &&
+		s.GetAttributesRevision() != "" && s.GetAttributesRevision() == t.Header.GetAttributesRevision()
+}
+
 // add appends an entry as a daemon told it.
 func (t *Tree) add(e *pb.FileEntry) {
 	if f := fileOf(e); f.other() {
