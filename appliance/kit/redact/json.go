@@ -2,6 +2,7 @@ package redact
 
 import (
 	"bytes"
+	"iter"
 
 	"signalbox/appliance/kit/rawjson"
 )
@@ -99,8 +100,18 @@ func (r *Redactor) EnvelopeBytes(text []byte) ([]byte, error) {
 }
 
 func (r *Redactor) byKeyAndValue() editor {
-	afterFlag := false // a command line as a list: ["--password", "…"]
+	afterFlag := false      // a command line as a list: ["--password", "…"]
+	var paired map[int]bool // the offsets of values whose names stand beside them
 	return func(key []byte, v rawjson.Value) (string, bool) {
+		if paired[v.Offset()] {
+			return maskLiteral, true
+		}
+		for secret := range r.pairedSecrets(v) {
+			if paired == nil {
+				paired = map[int]bool{}
+			}
+			paired[secret.Offset()] = true
+		}
 		isFlagValue := afterFlag && key == nil
 		afterFlag = false
 		if key == nil && bytes.HasPrefix(v.Raw(), []byte(`"--`)) {
@@ -116,6 +127,33 @@ func (r *Redactor) byKeyAndValue() editor {
 		}
 		return r.maskString(v)
 	}
+}
+
+// pairedSecrets yields the secrets of [["password", …], …] and of {"name": "DB_PASSWORD", "value": …}.
+func (r *Redactor) pairedSecrets(v rawjson.Value) iter.Seq[rawjson.Value] {
+	return func(yield func(rawjson.Value) bool) {
+		for _, pair := range v.Each() {
+			if pair.Kind() == rawjson.Array && pair.Len() == 2 && r.isPair(pair.Index(0), pair.Index(1)) && !yield(pair.Index(1)) {
+				return
+			}
+		}
+		for key, value := range v.EachRawMember() {
+			if !isValueKey(string(key)) {
+				continue
+			}
+			for _, nameKey := range [...]string{"name", "Name", "key", "Key", "ParameterKey"} {
+				if r.isPair(v.Get(nameKey), value) && !yield(value) {
+					return
+				}
+			}
+			return
+		}
+	}
+}
+
+func (r *Redactor) isPair(name, value rawjson.Value) bool {
+	text, _ := name.Str()
+	return value.Kind() == rawjson.String && wordEnd(text, 0) == len(text) && r.verdict([]byte(text)).label
 }
 
 func (r *Redactor) hasSecretInAKey(object rawjson.Value) bool {

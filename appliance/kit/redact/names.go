@@ -130,13 +130,40 @@ func (s *scanner) member(word span, colon int) span {
 }
 
 // pair reads ('name', 'value'), as lists of headers and ordered dicts are printed. In source code that is a call with a default.
+// It also reads such a pair after JSON has made it a list, and {'name': 'DB_PASSWORD', 'value': …}.
 func (s *scanner) pair(word span, comma int) span {
-	before := strings.TrimRight(s.line[:word.from], quotes+`\b`)
-	if !strings.HasSuffix(before, "(") || !s.named(word).label {
+	if !s.named(word).label {
 		return span{}
 	}
-	content, _ := quoted(s.line, skip(s.line, comma+1, blanks))
-	return content
+	at := skip(s.line, comma+1, blanks)
+	if from, ok := afterValueKey(s.line, at); ok {
+		content, _ := quoted(s.line, from)
+		return content
+	}
+	before := strings.TrimRight(s.line[:word.from], quotes+`\b`)
+	switch {
+	case strings.HasSuffix(before, "("):
+		content, _ := quoted(s.line, at)
+		return content
+	case strings.HasSuffix(before, "[["), strings.HasSuffix(before, "], ["), strings.HasSuffix(before, "],["):
+		content, ok := quoted(s.line, at)
+		if end, _ := afterQuote(s.line, content.to); ok && !isAny(s.line, end, ",") { // a longer list is one of names
+			return content
+		}
+	}
+	return span{}
+}
+
+// afterValueKey steps over 'value': or value= at the position.
+func afterValueKey(line string, at int) (next int, ok bool) {
+	from, _ := afterQuote(line, at)
+	to := wordEnd(line, from)
+	sign, _ := afterQuote(line, to)
+	return skip(line, sign+1, blanks), isValueKey(line[from:to]) && isAny(line, sign, ":=")
+}
+
+func isValueKey(key string) bool {
+	return strings.EqualFold(key, "value") || key == "ParameterValue"
 }
 
 // labelled reads name: value. Sentences have that form too ("invalid token: signature has expired"), so it asks for more evidence.
@@ -154,6 +181,10 @@ func (s *scanner) labelled(word span, colon int) span {
 		return span{}
 	}
 	if content, ok := s.literal(at); ok {
+		const longestOperator = 3
+		if strings.EqualFold(name, "token") && len(s.of(content)) <= longestOperator { // a parser's: Unexpected token: '<'
+			return span{}
+		}
 		return content
 	}
 	switch name {

@@ -41,18 +41,10 @@ func keyBefore(text string, at int) (key string, ok bool) {
 
 // reprValueEnd finds the comma or bracket that ends a value.
 func reprValueEnd(text string, at int) int {
-	depth := 0
-	var quote byte
-	for ; at < len(text); at++ {
+	for depth := 0; at < len(text); at++ {
 		switch c := text[at]; {
-		case quote != 0 && c == '\\':
-			at++
-		case quote != 0:
-			if c == quote {
-				quote = 0
-			}
 		case c == '\'' || c == '"':
-			quote = c
+			at = closingQuote(text, at)
 		case c == '[' || c == '(' || c == '{':
 			depth++
 		case depth == 0 && isAny(text, at, ",])}"):
@@ -64,31 +56,23 @@ func reprValueEnd(text string, at int) int {
 	return len(text)
 }
 
-// Addresses masks the email addresses in a text.
-func Addresses(text string) string {
-	const (
-		letters = lowercase + uppercase
-		local   = letters + digits + "._%+-"
-		domain  = letters + digits + ".-"
-	)
-	var out strings.Builder
-	copied := 0
-	for at := strings.IndexByte(text, '@'); at >= 0 && at < len(text); at++ {
-		if text[at] != '@' {
-			continue
-		}
-		from := copied + len(strings.TrimRight(text[copied:at], local))
-		host := strings.TrimRight(text[at+1:skip(text, at+1, domain)], ".-")
-		dot := strings.LastIndexByte(host, '.')
-		isHost := dot > 0 && len(host)-dot > 2 && strings.Trim(host[dot+1:], letters) == ""
-		if from < at && isHost {
-			out.WriteString(text[copied:from] + Mask)
-			copied = at + 1 + len(host)
-			at = copied - 1
+// closingQuote finds the end of the string that opens at the position. Celery escapes quotes but not backslashes, so a quote after
+// a backslash is the end only if the string cannot end later.
+func closingQuote(text string, open int) int {
+	escaped := -1
+	for at := open + 1; at < len(text); at++ {
+		switch {
+		case text[at] != text[open]:
+		case text[at-1] == '\\':
+			escaped = at
+		case escaped >= 0 && at+1 < len(text) && !isAny(text, at+1, ",:])}"): // it opens the next string
+			return escaped
+		default:
+			return at
 		}
 	}
-	if copied == 0 {
-		return text
+	if escaped >= 0 && escaped+1 < len(text) && skip(text, escaped+1, ",])}") == len(text) {
+		return escaped
 	}
-	return out.String() + text[copied:]
+	return len(text)
 }

@@ -36,6 +36,8 @@ func (s *scanner) byShape(word span) span {
 		return s.credentials(word.to)
 	case name == "-----BEGIN":
 		return s.privateKey(word.to)
+	case isTelegramBot(name, rest):
+		return span{word.to + 1, wordEnd(s.line, word.to+1)}
 	case isAny(s.line, word.from-1, "/"):
 		return s.webhookToken(word)
 	case strings.HasPrefix(rest, ":"):
@@ -45,8 +47,29 @@ func (s *scanner) byShape(word span) span {
 }
 
 func isToken(word string) bool {
-	return len(word) >= minTokenBytes && strings.ContainsAny(word, uppercase) &&
-		slices.ContainsFunc(tokenPrefixes, func(prefix string) bool { return strings.HasPrefix(word, prefix) })
+	if len(word) < minTokenBytes {
+		return false
+	}
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(word, prefix) }
+	isClientSecret := (hasPrefix("pi_") || hasPrefix("seti_")) && strings.Contains(word, "_secret_") // Stripe's
+	return (isClientSecret || slices.ContainsFunc(tokenPrefixes, hasPrefix)) && looksRandom(word)
+}
+
+// looksRandom tells a key from a name such as sk-learn-contrib-lightning.
+func looksRandom(word string) bool {
+	const longestWord = 15
+	for part := range strings.FieldsFuncSeq(word, func(r rune) bool { return r == '-' || r == '_' }) {
+		if len(part) > longestWord && strings.ContainsAny(part, digits) {
+			return true
+		}
+	}
+	return strings.ContainsAny(word, uppercase)
+}
+
+// isTelegramBot reports the number with which a bot's token begins.
+func isTelegramBot(word, rest string) bool {
+	const tokenBytes = len(":") + 34
+	return strings.HasPrefix(rest, ":AA") && skip(word, 0, digits) == len(word) && wordEnd(rest, 1) >= tokenBytes
 }
 
 // ahead is the line up to the lookahead's limit.

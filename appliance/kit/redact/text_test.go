@@ -43,6 +43,9 @@ var examples = []string{
 	`{'password': '«cut here»[... 12 more bytes truncated]`,
 	`Config(user='bob', password='«x»', auth=«('a', 'b')», iban=«DE02», n=1)`,
 	`OrderedDict([('password', '«x»'), ('n', '1')]) env['TOKEN'] = '«x»'`,
+	`[['password', '«x»'], ['n', '1'], ['X-Api-Key', '«y»']] [["token","«z»"]]`,
+	`[{'name': 'DB_PASSWORD', 'value': '«a b»'}, {"Key": "token", "Value": "«x»"}] EnvVar(name='API_KEY', value='«x»')`,
+	"Invalid key «sk-0123456789abcdef0123456789abcdef», «pi_3Abc_secret_0123456789» and `123456789:«AAExampleExampleExampleExampleExam1»`",
 	`BadAuth: password='«a b»' auth=«httpx.BasicAuth('a', 'b')»`,
 	`Key (api_key)=«(abc)» already exists`,
 	"Authorization: «Digest a=\"b\"»\r\nCookie: «a=b; c=d»\r\nAccept: */*",
@@ -63,6 +66,8 @@ var examples = []string{
 	`InvalidPassword: password authentication failed for user "app"`,
 	`Access denied for user 'app'@'db' (using password: YES)`,
 	`invalid token: expired`,
+	`Unexpected token: '<' at position 0; no module sk-learn-contrib-lightning, hf_hub_download_to_cache`,
+	`fields ['password', 'email'] [['token', 'user', 'id']] {'name': 'token_count', 'value': '3'} {'name': 'password', 'type': 'str'}`,
 	`cannot refresh token: [Errno 111] refused; token: 401 Unauthorized; token: ConnectionError('x')`,
 	`login() missing 2 required positional arguments: 'password' and 'token'`,
 	`open /run/secrets/token: permission-denied, Failed to resolve 'auth': no such host`,
@@ -97,10 +102,11 @@ func TestWhatIsMaskedWhere(t *testing.T) {
 		return string(out)
 	}
 	for example, mask := range map[string]func(rawjson.Value) string{
-		`{"args":["pwd=«a»"],"kwargs":{"n":"pwd=«a»","pwd":"«a»"},"result":["pwd=«a»"],"reason":"pwd=«a»"}`:                event,
-		`{"args":[1],"description":"get('https://u:«a»@h')","task_name":"pwd=a","more":{"pwd":"«a»"}}`:                     event,
-		`{"https://a:«b»@c":{"pwd":"«a»"},"argv":["--token","«a»","b"]}`:                                                   r.JSON,
-		`{"name":"a","session_id":"pwd=a","next_cursor":"pwd=a","kwargs":{"name":"«a»","id":"pwd=«a»"},"error":"pwd=«a»"}`: r.Envelope,
+		`{"args":["pwd=«a»"],"kwargs":{"n":"pwd=«a»","pwd":"«a»"},"result":["pwd=«a»"],"reason":"pwd=«a»"}`:                 event,
+		`{"args":[1],"description":"get('https://u:«a»@h')","task_name":"pwd=a","more":{"pwd":"«a»"}}`:                      event,
+		`{"https://a:«b»@c":{"pwd":"«a»"},"argv":["--token","«a»","b"]}`:                                                    r.JSON,
+		`{"a":[["pwd","«a»"],["n","b"]],"b":[{"value":"«a»","key":"DB_PASSWORD"},{"key":"n","value":"b"}],"c":["pwd","b"]}`: r.JSON,
+		`{"name":"a","session_id":"pwd=a","next_cursor":"pwd=a","kwargs":{"name":"«a»","id":"pwd=«a»"},"error":"pwd=«a»"}`:  r.Envelope,
 	} {
 		doc, err := rawjson.Parse([]byte(unmarked.Replace(example)))
 		if err != nil {
