@@ -2,7 +2,6 @@ package task
 
 import (
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,9 +17,6 @@ import (
 
 // maxReprChars is well above where Celery cuts arguments and results by default.
 const maxReprChars = 8192
-
-// raisedClass finds the class in the repr of an exception as Celery's agent does, so that both reports fall into one failure group.
-var raisedClass = regexp.MustCompile(`^(?:[A-Za-z_]\w*\.)*([A-Za-z_]\w*)\(`)
 
 // decode gives a task event the form in which an agent reports it. Arguments stay text, which no retry accepts for the real ones.
 // It fails if the task id is too long.
@@ -74,11 +70,7 @@ func (s *Stream) dataOf(e *celeryevent.Event) []byte {
 			data.raw("runtime_ms", strconv.FormatInt(e.Runtime.Milliseconds(), 10))
 		}
 	case celeryevent.TaskFailed:
-		class := "Exception"
-		if found := raisedClass.FindStringSubmatch(short(e.Exception)); found != nil {
-			class = found[1]
-		}
-		data.text("exception", class)
+		data.text("exception", short(raisedClass(short(e.Exception), e.Traceback)))
 		data.text("exception_message", repr(e.Exception))
 		data.text("traceback", redact.Addresses(s.r.redact.Text(fitTraceback(e.Traceback))))
 	case celeryevent.TaskRetried:
