@@ -24,8 +24,9 @@ func (t *taskText) columns() []any {
 
 func (t *taskText) appendWords(text words.Text) words.Text {
 	for _, field := range t.json {
-		text = text.AppendJSON(field)
+		text = text.AppendJSON(field).AppendUnescaped(field, true)
 	}
+	text = text.AppendUnescaped(t.exception, false)
 	return text.Append(t.name).Append(t.exception).AppendCamelParts(t.name).AppendCamelParts(t.exception)
 }
 

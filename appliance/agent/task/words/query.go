@@ -38,6 +38,7 @@ var unsupported = []struct {
 	{regexp.MustCompile(`^-[(']`), `a minus excludes one word or one "phrase"` + orQuote},
 	{regexp.MustCompile(`^\w*:?[<>]=?\d`), `comparisons are not supported` + orQuote},
 	{regexp.MustCompile(`^-?(state|queue|worker):.`), `state, queue and worker have their own filters` + orQuote},
+	{regexp.MustCompile(`^-?(args|kwargs|result):.`), `words are found in arguments and results alike, so leave out the name of the field` + orQuote},
 }
 
 const orQuote = "; to find the text itself, put it in double quotes"

@@ -1,4 +1,4 @@
-// Package words splits text into the words that a search finds: runs of letters and digits, in lower case and without accents.
+// Package words splits text into the words that a search finds: runs of letters and digits of one script, in lower case and without accents.
 // The index of tasks stores their hashes, so a change to these rules needs a migration that makes all its segments stale.
 package words
 
@@ -48,8 +48,37 @@ func startsPart(name string, i int) bool {
 	return 'A' <= name[i] && name[i] <= 'Z' && (isLower(i-1) || isLower(i+1))
 }
 
+// lineEscapes are those that JSON inside a JSON string has, or the repr of a string inside a text.
+var lineEscapes = strings.NewReplacer(`\n`, " ", `\r`, " ", `\t`, " ")
+
+// AppendUnescaped adds a field once more if it has such escapes, since nothing tells the \n of a new line from that of C:\new.
+func (t Text) AppendUnescaped(field string, isJSON bool) Text {
+	if isJSON && !strings.Contains(field, `\\`) || !strings.Contains(field, `\`) {
+		return t
+	}
+	if plain := lineEscapes.Replace(field); plain != field {
+		return t.append(plain, isJSON)
+	}
+	return t
+}
+
+// script is as much of a character's script as ends a word.
+type script int
+
+const (
+	latin script = iota // and digits
+	otherSpaced
+	unspaced // each character is a word, so a search for several is a phrase
+)
+
+// splitter appends the words of one field.
+type splitter struct {
+	text Text
+	last script
+}
+
 func (t Text) append(field string, isJSON bool) Text {
-	t = append(t, ' ')
+	s := splitter{text: append(t, ' ')}
 	for field != "" {
 		r, size := utf8.DecodeRuneInString(field)
 		if r == '\\' {
@@ -57,36 +86,83 @@ func (t Text) append(field string, isJSON bool) Text {
 		}
 		field = field[size:]
 		switch {
-		case r >= utf8.RuneSelf && unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai):
-			// These scripts have no spaces, so each character is a word and a search for several is a phrase.
-			t = utf8.AppendRune(t.endWord(), r)
-			t = t.endWord()
-		case unicode.IsLetter(r) || unicode.IsDigit(r) || r >= utf8.RuneSelf && unicode.IsMark(r):
-			t = t.appendPlain(unicode.ToLower(unicode.ToUpper(r)))
+		case (r == 'T' || r == 't') && isAfterDate(s.text, field):
+			s.text = s.text.endWord()
+		case r >= utf8.RuneSelf && unicode.In(r, unicode.Letter, unicode.Digit, unicode.Mark):
+			for _, part := range norm.NFKD.String(string(r)) { // so that neither width nor composition matters
+				s.add(part)
+			}
 		default:
-			t = t.endWord()
+			s.add(r)
 		}
 	}
-	return t.endWord()
+	return s.text.endWord()
+}
+
+// isAfterDate reports the place of the T in 2026-06-02T10:00.
+func isAfterDate(before Text, after string) bool {
+	const date = " 0000 00 00"
+	if len(before) < len(date) || after != "" && unicode.IsLetter(rune(after[0])) {
+		return false
+	}
+	for i, c := range before[len(before)-len(date):] {
+		if c != date[i] && (date[i] == ' ' || c < '0' || c > '9') {
+			return false
+		}
+	}
+	return true
 }
 
 // plainLetters are those that Unicode does not decompose.
 var plainLetters = map[rune]string{'ß': "ss", 'æ': "ae", 'œ': "oe", 'ø': "o", 'ł': "l", 'đ': "d"}
 
-// appendPlain drops accents. It keeps the marks of scripts in which they are vowels.
-func (t Text) appendPlain(letter rune) Text {
-	if letter < utf8.RuneSelf {
-		return append(t, byte(letter))
-	}
-	for _, r := range norm.NFD.String(string(letter)) {
-		isAccent := r >= 0x300 && r <= 0x36f
+func (s *splitter) add(r rune) {
+	switch {
+	case r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)):
+		s.enter(latin)
+		s.text = append(s.text, byte(unicode.ToLower(r)))
+	case r < utf8.RuneSelf, !unicode.In(r, unicode.Letter, unicode.Digit, unicode.Mark):
+		s.text = s.text.endWord()
+	case isAccent(r):
+	case continuesCharacter(r):
+		s.text = utf8.AppendRune(s.text, r)
+	default:
+		s.enter(scriptOf(r))
+		r = unicode.ToLower(unicode.ToUpper(r))
 		if plain, ok := plainLetters[r]; ok {
-			t = append(t, plain...)
-		} else if !isAccent {
-			t = utf8.AppendRune(t, r)
+			s.text = append(s.text, plain...)
+		} else {
+			s.text = utf8.AppendRune(s.text, r)
 		}
 	}
-	return t
+}
+
+func (s *splitter) enter(next script) {
+	if next != s.last || next == unspaced {
+		s.text = s.text.endWord()
+	}
+	s.last = next
+}
+
+func scriptOf(r rune) script {
+	switch {
+	case r == 'ー', unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul, unicode.Thai):
+		return unspaced
+	case unicode.In(r, unicode.Latin, unicode.Digit):
+		return latin
+	}
+	return otherSpaced
+}
+
+// isAccent reports what writers may leave out: accents, the vowel signs of Arabic and Hebrew, and the Arabic tatweel.
+func isAccent(r rune) bool {
+	isSemitic := r >= 0x590 && r <= 0x6ff
+	return r >= 0x300 && r <= 0x36f || isSemitic && unicode.IsMark(r) || r == 0x640
+}
+
+// continuesCharacter reports a mark, or the vowel or last consonant of a Korean syllable.
+func continuesCharacter(r rune) bool {
+	return unicode.IsMark(r) && !unicode.Is(unicode.Thai, r) || r >= 0x1160 && r <= 0x11ff
 }
 
 func (t Text) endWord() Text {

@@ -27,6 +27,22 @@ func TestMatches(t *testing.T) {
 		{`"Müller"`, `Muller`, true},
 		{`"Mu\u0308ller"`, `MÜLLER`, true},
 		{`"Łódź Straße"`, `lodz strasse`, true},
+		{`"2026-06-02T10:00:00"`, "2026-06-02", true},
+		{`"2026-06-02T10:00:00"`, "2026-06-02T1*", true},
+		{`"2026-06-02T10:00:00"`, "2026-06-02T*", true},
+		{`"주문 90417번"`, "90417", true},
+		{`"결제가 실패했습니다"`, "결제", true},
+		{`"\u1100\u1167\u11af\u110c\u1166"`, "결제", true},
+		{`"결제"`, "겨", false},
+		{`"ユーザーID"`, "ユーザー", true},
+		{`"ユーザーID"`, "id", true},
+		{`"ﾕｰｻﾞｰ１２３"`, "ユーザー 123", true},
+		{`"ユーザー"`, "ユーサー", false},
+		{`"مُحَمَّد"`, "محمد", true},
+		{`"заказ№5 на 120руб"`, "120 руб", true},
+		{`"Acme™"`, "acme", true},
+		{`"{\"m\": \"one\\ntwo\"}"`, "two", true},
+		{`"C:\\new"`, "new", true},
 		{`"काम"`, `कम`, false},
 		{`"card expired"`, `card -expired`, false},
 		{`"card stolen"`, `card -expired`, true},
@@ -56,7 +72,7 @@ func TestMatches(t *testing.T) {
 		{`"10.0.0.1"`, `10.0.0.10`, false},
 		{`[7]`, "name-7", false},
 	} {
-		text := Text(nil).Append("name").AppendJSON(c.json)
+		text := Text(nil).Append("name").AppendJSON(c.json).AppendUnescaped(c.json, true)
 		q, err := Parse(c.search)
 		if err != nil || q.Matches(text) != c.want {
 			t.Errorf("%s in %s (%q): want %v", c.search, c.json, text, c.want)
@@ -67,7 +83,7 @@ func TestMatches(t *testing.T) {
 func TestUnsupportedSyntax(t *testing.T) {
 	for search, want := range map[string]string{`"a b`: "not closed", "code -9": "ambiguous", "a NOT b": "-word", "a|b": "use OR", ".*a": "end of a word",
 		"a*b": "end of a word", "a OR": "each side", "OR a": "each side", "(a b) OR c": "parentheses", "-(a b)": "one word", "n>5": "comparisons",
-		"state:failure": "filters", "*": "a letter", " ": "a letter"} {
+		"state:failure": "filters", "args:1234": "name of the field", "*": "a letter", " ": "a letter"} {
 		if _, err := Parse(search); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", search, err, want)
 		}
