@@ -16,10 +16,11 @@ import (
 	"signalbox/transport/sim/agentclient"
 )
 
-// TestKillLoopIndexing kills the real binary while it builds a segment of the search index, which a late event has made stale.
+// TestKillLoopIndexing kills the real binary while it builds a segment of the search index, because of late events.
 func TestKillLoopIndexing(t *testing.T) {
-	kills := min(fewerKills(t), 100)
+	kills := min(fewerKills(t), 60)
 	const tasks = 4500
+	const lateEvents = 65 // enough for a rebuild
 	p := newProcess(t, buildBinary(t))
 	p.args = []string{"--agent-rate-limits=false"}
 	p.start()
@@ -62,10 +63,14 @@ func TestKillLoopIndexing(t *testing.T) {
 		}
 	}
 	for i := range kills {
-		m.report(t, []agentclient.Event{event("task.succeeded", i)})
+		events = nil
+		for k := range lateEvents {
+			events = append(events, event("task.succeeded", i*lateEvents+k))
+		}
+		m.report(t, events)
 		p.kill(0) // a start does not wait a minute for its first round
 		p.start()
-		await(state + ` <> 'stale'`)
+		await(state + ` <> 'stale' AND NOT EXISTS (SELECT 1 FROM task_segment_changes)`)
 		p.kill(rand.N(100 * time.Millisecond))
 		t.Logf("killed with the segment %s", text(state))
 		for _, table := range []string{"task_segment_words", "task_segment_labels"} {
@@ -74,10 +79,10 @@ func TestKillLoopIndexing(t *testing.T) {
 			}
 		}
 		p.start()
-		check(i + 1)
+		check((i + 1) * lateEvents)
 	}
 	await(state + ` = 'indexed'`)
-	check(kills)
+	check(kills * lateEvents)
 	testkit.Must(p.cli("db", "check"))
 	p.stop()
 }

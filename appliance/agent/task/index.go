@@ -14,8 +14,9 @@ import (
 	"signalbox/store"
 )
 
-// The search index divides a project's tasks by id into segments, and is built behind ingest. It is never updated in place: a
-// change to a task makes its segment stale, searches scan that segment, and the next round builds it again.
+// The search index divides a project's tasks by id into segments, and is built behind ingest. It is never updated in place:
+// searches read the tasks that have changed since beside it, until they are so many that the segment is built again. A deletion
+// makes the segment stale, and searches scan it until the next round.
 
 const (
 	// segmentTasks balances the lookups of a search, one for each segment, against the scan of a stale one.
@@ -24,6 +25,8 @@ const (
 	segmentBytes = 4 << 20
 	// commonShare: when more than one task in so many has a word or a label, a scan soon fills a page, and they are not listed.
 	commonShare = 16
+	// changedShare: when more than one task in so many has changed, a rebuild costs less than reading them in every search.
+	changedShare = 64
 )
 
 // segment is a row of task_segments. Number 0 is the tail: the tasks after a project's last segment.
@@ -31,6 +34,7 @@ type segment struct {
 	no, projectNo int64
 	ids           idRange
 	indexed       bool
+	changes       int // its tasks in task_segment_changes
 
 	firstID                     uuid.UUID
 	oldestAt, newestAt          time.Time
@@ -46,10 +50,9 @@ type indexer struct {
 	mu        sync.Mutex
 	projectNo int64
 	after     uuid.UUID
-	rebuilds  rebuildLimiter
 }
 
-// IndexTasks builds the next segment that is stale or new, and returns the number of its tasks. more is false at the end of a
+// IndexTasks builds the next segment that is new, stale or much changed, and returns the number of its tasks. more is false at the end of a
 // round over all projects. The work is done beside the writer, and discarded if a task of the segment changes meanwhile.
 func (r *Records) IndexTasks(ctx context.Context) (indexed int, more bool, err error) {
 	x := &r.indexer
@@ -62,7 +65,6 @@ func (r *Records) IndexTasks(ctx context.Context) (indexed int, more bool, err e
 	})
 	if err != nil || seg == nil {
 		x.projectNo, x.after = 0, uuid.Nil
-		x.rebuilds.endRound()
 		return 0, false, err
 	}
 	x.projectNo, x.after = seg.projectNo, seg.ids.upTo
@@ -95,10 +97,7 @@ func (x *indexer) next(tx store.Reader) (*segment, error) {
 		case p.ProjectNo == x.projectNo:
 			after = x.after
 		}
-		ids, err := unindexedRange(tx, p.ProjectNo, after)
-		for err == nil && ids.upTo != uuid.Max && !x.rebuilds.allow(ids.upTo) {
-			ids, err = unindexedRange(tx, p.ProjectNo, ids.upTo)
-		}
+		ids, err := rangeToIndex(tx, p.ProjectNo, after, x.segmentTasks/changedShare)
 		if err != nil {
 			return nil, err
 		}
@@ -133,6 +132,15 @@ func (f *Filter) labels() (labels []string) {
 		add(stateLabel, Unknown)
 	} else {
 		add(stateLabel, f.State)
+	}
+	return labels
+}
+
+// labelsOfTask are those of the task whose values the filter names, without its failure groups.
+func (f *Filter) labelsOfTask() []string {
+	labels := append(f.labels(), allTasks)
+	if IsMissing(f.State) {
+		labels = append(labels, stateLabel+Started)
 	}
 	return labels
 }

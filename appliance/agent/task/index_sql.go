@@ -14,11 +14,13 @@ import (
 	"signalbox/store"
 )
 
-// unindexedRange returns the ids of the first segment after an id that is not indexed, or else those of the tail.
-func unindexedRange(tx store.Reader, projectNo int64, after uuid.UUID) (idRange, error) {
+const sqlChangeCount = `(SELECT count(*) FROM task_segment_changes c WHERE c.segment_no = task_segments.segment_no)`
+
+// rangeToIndex returns the ids of the first segment after an id that is not indexed or has too many changes, or else those of the tail.
+func rangeToIndex(tx store.Reader, projectNo int64, after uuid.UUID, maxChanges int) (idRange, error) {
 	ids := idRange{upTo: uuid.Max}
-	err := tx.QueryRow(`SELECT last_id FROM task_segments WHERE project_no = ? AND last_id > ? AND state <> 'indexed' ORDER BY last_id LIMIT 1`,
-		projectNo, after).Scan(&ids.upTo)
+	err := tx.QueryRow(`SELECT last_id FROM task_segments WHERE project_no = ? AND last_id > ?
+AND (state <> 'indexed' OR `+sqlChangeCount+` > ?) ORDER BY last_id LIMIT 1`, projectNo, after, maxChanges).Scan(&ids.upTo)
 	if err = store.NoRowIsZero(err); err != nil {
 		return ids, err
 	}
@@ -72,10 +74,7 @@ func eachTaskToIndex(tx store.Reader, seg *segment, add func(*indexedTask)) erro
 			return err
 		}
 		own.Name, own.State = t.name, t.state
-		t.labels = append(own.labels(), allTasks)
-		if IsMissing(t.state) {
-			t.labels = append(t.labels, stateLabel+Started)
-		}
+		t.labels = own.labelsOfTask()
 		for group := range strings.FieldsSeq(groups) {
 			id, err := uuid.Parse(group)
 			if err != nil {
@@ -131,14 +130,14 @@ AND last_id <= (SELECT coalesce(min(last_id), ?3) FROM task_segments WHERE proje
 	return err
 }
 
-// outdateFailed makes the segments of new failures and retries stale, since their errors are indexed. A trigger would cost every event.
-func outdateFailed(tx *store.Tx, events []*NewEvent) error {
+// noteFailed notes the tasks of new failures and retries as changed, since their errors are indexed. A trigger would cost every event.
+func noteFailed(tx *store.Tx, events []*NewEvent) error {
 	for _, e := range events {
 		if e.Kind != kindFailed && e.Kind != kindRetried || e.No == 0 {
 			continue
 		}
-		if _, err := tx.Exec(`UPDATE task_segments SET state = 'stale' WHERE state <> 'stale'
-AND segment_no = (SELECT segment_no FROM segment_of_task WHERE task_no = ?)`, e.TaskNo); err != nil {
+		if _, err := tx.Exec(`INSERT INTO task_segment_changes SELECT * FROM segment_of_task WHERE task_no = ? AND segment_no IS NOT NULL
+ON CONFLICT DO NOTHING`, e.TaskNo); err != nil {
 			return err
 		}
 	}
@@ -146,10 +145,11 @@ AND segment_no = (SELECT segment_no FROM segment_of_task WHERE task_no = ?)`, e.
 }
 
 const sqlSegments = `SELECT segment_no, last_id, state = 'indexed', first_id, oldest_at, newest_at, first_active_at, last_active_at,
-tasks, base_no FROM task_segments WHERE project_no = ?`
+tasks, base_no, ` + sqlChangeCount + ` FROM task_segments WHERE project_no = ?`
 
 func (s *segment) scan(row *store.Row) error {
-	return row.Scan(&s.no, &s.ids.upTo, &s.indexed, &s.firstID, &s.oldestAt, &s.newestAt, &s.firstActiveAt, &s.lastActiveAt, &s.tasks, &s.baseNo)
+	return row.Scan(&s.no, &s.ids.upTo, &s.indexed, &s.firstID, &s.oldestAt, &s.newestAt, &s.firstActiveAt, &s.lastActiveAt, &s.tasks, &s.baseNo,
+		&s.changes)
 }
 
 // eachSegment calls fn for the tail and the segments that overlap the range, newest first, and returns its error, store.ErrStop included.
@@ -174,6 +174,31 @@ func eachSegment(tx store.Reader, projectNo int64, ids idRange, fn func(*segment
 		return cmp.Or(err, stopped)
 	}
 	return fn(&seg)
+}
+
+// changedTasks are those of which the segment's index may be wrong.
+func changedTasks(tx store.Reader, seg *segment) (c candidates, err error) {
+	if seg.changes > 0 {
+		c.offsets, err = store.All(tx, func(row *store.Row) (offset int64, err error) {
+			err = row.Scan(&offset)
+			return offset, err
+		}, `SELECT task_no - ? FROM task_segment_changes WHERE segment_no = ?`, seg.baseNo, seg.no)
+	}
+	c.complete = true
+	return c, err
+}
+
+// subtractChanged takes the changed tasks out of the totals of a label, which must not be a failure group's.
+func subtractChanged(tx store.Reader, seg *segment, label string, states map[string]int64) error {
+	return store.Each(tx, func(row *store.Row) error {
+		var was Filter
+		err := row.Scan(&was.Name, &was.State, &was.Priority, &was.Queue, &was.Worker)
+		if err == nil && slices.Contains(was.labelsOfTask(), label) {
+			states[was.State]--
+		}
+		return err
+	}, `SELECT t.name, `+sqlCountedState+`, t.priority, coalesce(t.queue, ''), coalesce(t.worker_name, '')
+FROM task_segment_changes t WHERE t.segment_no = ?`, seg.no)
 }
 
 // totalsOfLabel is empty if none of the segment's tasks has the label.

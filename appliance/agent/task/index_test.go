@@ -286,6 +286,7 @@ func TestIndexedAnswersEqualAScan(t *testing.T) {
 				indexed += n
 				m.disturb()
 				m.disturb()
+				m.report(m.IntN(m.tasks), m.IntN(m.tasks), m.tasks-1-m.IntN(40))
 				m.compare(task.Filter{})
 				m.compare(task.Filter{Words: m.expression()})
 				m.compare(task.Filter{Failure: m.group})
@@ -396,17 +397,26 @@ func TestEventsOfAnIDInSeveralEngines(t *testing.T) {
 	}
 }
 
-func TestASegmentThatKeepsChangingWaits(t *testing.T) {
+func TestALateEventCostsOnlyItsOwnTask(t *testing.T) {
 	g := newIngestRig(t)
-	g.records = testkit.Must(task.NewRecords(g.db, task.RecordsOptions{RetentionDays: 1, SegmentTasks: 4}))
-	g.store(g.smallTasks(8, time.Second), 100)
+	g.records = testkit.Must(task.NewRecords(g.db, task.RecordsOptions{RetentionDays: 1, SegmentTasks: 128}))
+	g.store(g.smallTasks(512, time.Second), 100)
 	g.index()
-	var built []string
-	for round := range 70 {
-		g.exec(`UPDATE tasks SET result = '1' WHERE task_no = 1 AND ?1 < 40 OR task_no = 8 AND ?1 = 20`, round)
-		if g.index() > 0 {
-			built = append(built, fmt.Sprint(round))
-		}
-	}
-	g.want("rounds with a rebuild", strings.Join(built, " "), "0 1 3 7 15 20 31 47")
+	const late = `UPDATE tasks SET result = '"overdue"', state = 'failure' WHERE task_no % 128 = ?`
+	g.exec(late, 5)
+	g.want("rebuilt for one change in each segment", fmt.Sprint(g.index()), "0")
+	page := agent.Page{Limit: 10, Among: 10}
+	s := testkit.Must(g.records.ListTasks(t.Context(), 1, task.Filter{Words: "overdue"}, page))
+	g.want("found without a scan", fmt.Sprint(len(s.Rows), s.Reached.IsZero()), "4 true")
+	totals := testkit.Must(g.records.CountTasks(t.Context(), 1, task.Filter{}, page))
+	g.want("totals without a scan", fmt.Sprint(totals.Rows, totals.Reached.IsZero()), "[{failure 4} {success 508}] true")
+
+	g.exec(late, 6)
+	g.exec(late, 7)
+	g.want("rebuilt for many changes", fmt.Sprint(g.index()), "512")
+	g.want("changes left", g.text(`SELECT count(*) FROM task_segment_changes`), "0")
+
+	g.exec(`UPDATE tasks SET args = '["hunter2"]' WHERE task_no = 1`)
+	g.exec(`UPDATE tasks SET args = '"[REDACTED]"' WHERE task_no = 1`)
+	g.want("segments that lose their words to a mask", g.text(`SELECT count(*) FROM task_segments WHERE state = 'stale'`), "1")
 }

@@ -26,7 +26,7 @@ func InsertEvents(tx *store.Tx, events ...*NewEvent) error {
 		if err := insertAlike(tx, events[:n]); err != nil {
 			return err
 		}
-		if err := outdateFailed(tx, events[:n]); err != nil {
+		if err := noteFailed(tx, events[:n]); err != nil {
 			return err
 		}
 		events = events[n:]

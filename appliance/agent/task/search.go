@@ -2,6 +2,7 @@ package task
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -53,6 +54,11 @@ func (c *candidates) numbers(seg *segment) []int64 {
 		numbers[i] = seg.baseNo + offset
 	}
 	return numbers
+}
+
+func (c *candidates) without(other candidates) candidates {
+	isOther := func(offset int64) bool { return slices.Contains(other.offsets, offset) }
+	return candidates{offsets: slices.DeleteFunc(slices.Clone(c.offsets), isOther), complete: c.complete}
 }
 
 func (c *candidates) intersect(other candidates) {
@@ -138,26 +144,41 @@ func (s *taskSearch) prepare() (err error) {
 func (s *taskSearch) searchSegment(seg *segment) error {
 	f, ids := &s.filter, seg.ids.within(s.ids)
 	first, last := s.timesOf(seg)
-	switch {
-	case !seg.indexed:
+	if !seg.indexed {
 		return s.scan(ids)
-	case idLess(ids.upTo, seg.firstID), last.Before(f.Since), !f.Until.IsZero() && !first.Before(f.Until):
-		return nil
-	case s.totals != nil && s.hasTotals() && s.covers(seg) && !first.Before(f.Since):
+	}
+	changed, err := changedTasks(s.tx, seg)
+	switch {
+	case err != nil, idLess(ids.upTo, seg.firstID):
+		return err
+	case last.Before(f.Since), !f.Until.IsZero() && !first.Before(f.Until):
+		if !IsOwnTime(f.Time) { // no change moves the time of a task's arrival
+			return nil
+		}
+		return s.readCandidates(seg, changed)
+	case s.totals != nil && s.hasTotals(seg) && s.covers(seg) && !first.Before(f.Since):
 		late, err := s.afterRange(seg)
 		if err != nil {
 			return err
 		}
 		if late.complete {
-			return s.addTotals(seg, late)
+			return s.addTotals(seg, late, changed)
 		}
 	}
 	c, err := s.candidatesIn(seg)
-	if err != nil || c.none() {
+	if err != nil {
 		return err
 	}
 	if !c.complete {
 		return s.scan(ids)
+	}
+	c.offsets = append(c.without(changed).offsets, changed.offsets...)
+	return s.readCandidates(seg, c)
+}
+
+func (s *taskSearch) readCandidates(seg *segment, c candidates) error {
+	if c.none() {
+		return nil
 	}
 	return s.spend(s.amongCandidates(c.numbers(seg)), len(c.offsets), agent.Cursor{At: seg.oldestAt, ID: seg.firstID})
 }
@@ -240,8 +261,11 @@ func tasksOfTerm(tx store.Reader, seg *segment, term termHashes) (c candidates, 
 }
 
 // hasTotals reports whether the filter is no more than one label, a state and a time range.
-func (s *taskSearch) hasTotals() bool {
+func (s *taskSearch) hasTotals(seg *segment) bool {
 	f := &s.filter
+	if f.Failure != uuid.Nil && seg.changes > 0 { // the groups that a changed task was in are not kept
+		return false
+	}
 	oneLabel := len(s.labels) == 1 || len(s.labels) == 2 && f.State != ""
 	return oneLabel && f.State != MayNotHaveRun && f.Search == "" && f.Containing == "" && f.Words == "" && f.MinRuntimeMS == 0
 }
@@ -271,9 +295,13 @@ func (s *taskSearch) afterRange(seg *segment) (candidates, error) {
 	return candidates{}, nil
 }
 
-// addTotals adds the segment's totals, less the late tasks.
-func (s *taskSearch) addTotals(seg *segment, late candidates) error {
+// addTotals adds the segment's totals, less the late tasks, and counts the changed ones as they are now.
+func (s *taskSearch) addTotals(seg *segment, late, changed candidates) error {
 	states, err := totalsOfLabel(s.tx, seg, s.labels[0])
+	if err == nil && !changed.none() {
+		err = cmp.Or(subtractChanged(s.tx, seg, s.labels[0], states), s.count(s.amongCandidates(changed.numbers(seg)), 1))
+		late = late.without(changed)
+	}
 	wanted := s.filter.State
 	for state, n := range states {
 		if s.filter.Time == TimeFinished && state != Success && state != Failure {
