@@ -66,7 +66,10 @@ func tasksPage(v *visit) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	view := tasksView{Filters: f, State: cmp.Or(f.Query.Get("state"), task.Failure), Mint: v.cli("agents", "create", "web-1", "--out", "web-1.env")}
+	if v.Form.Has(searchBox) {
+		return v.searchTasks(f.Query)
+	}
+	view := tasksView{Filters: withSearchBox(f), State: cmp.Or(f.Query.Get("state"), task.Failure), Mint: v.cli("agents", "create", "web-1", "--out", "web-1.env")}
 	if err := v.readTasks(&view, step); err != nil {
 		return nil, err
 	}
@@ -204,7 +207,7 @@ func (v *visit) taskFilters() (filters, error) {
 		return out
 	}
 	fields := []field{
-		{Name: "words", Label: "Search", Kind: "search", Placeholder: "Any word"},
+		{Name: "words", Kind: "search"},
 		{Name: "search", Label: "Name or ID", Kind: "search", Placeholder: "Any part"},
 		{Name: "containing", Label: "Args or result", Kind: "search", Placeholder: "Any part"},
 		oneOf("state", "State", task.Failure, task.Lost, task.Orphaned, task.Success, task.Started, task.Received, task.Retry, task.Revoked,

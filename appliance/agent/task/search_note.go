@@ -19,7 +19,7 @@ func SearchNote(words, containing string) string {
 	case masked != "":
 		return masked
 	case pastedTaskID.MatchString(words):
-		return "A word search does not cover task IDs. For those, use the search filter (--search, or “Name or ID” in the console)."
+		return "A word search does not cover task IDs. For those, use --search, or paste the ID alone into the console's search box."
 	case strings.Contains(quotedPhrase.ReplaceAllString(words, "_"), " or "):
 		return "A lowercase “or” is searched as a word. To find either term, write OR."
 	}

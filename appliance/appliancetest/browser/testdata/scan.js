@@ -7,13 +7,13 @@ exports.inSteps = async (browser, { base, cookies }) => {
   const rows = page.locator('main #task-rows > tr');
   const ended = () => page.locator('main #scan').waitFor({ state: 'hidden' });
   const search = async (text) => {
-    await page.fill('main [name=search]', text);
+    await page.fill('main [name=q]', text);
     await page.keyboard.press('Enter');
   };
   await page.goto(`${base}/p/default/tasks`);
   await liveState(page, 'live');
   const held = new Promise((resolve) => page.route(/scan=rows/, resolve, { times: 1 }));
-  await search('rare');
+  await page.goto(`${base}/p/default/tasks?search=rare`);
   const step = await held;
   await liveState(page, 'paused');
   await see(page, 'All 1+');
