@@ -31,7 +31,7 @@ var ownReaders = map[string][]string{
 	"keeps what older versions stored working":            {"appliance/agent/schedule:zone"},
 	"hands PATH on to the programs it starts":             {"transport/rsync:environment"},
 	"carries files byte for byte":                         {"appliance/ops/recovery:unpack", "appliance/ops/recovery/rebuild:contentOf"},
-	"git reads these files as bytes":                      {"commands/archive:readIgnoreFile"},
+	"git or Syncthing reads these files as bytes":         {"commands/archive:readIgnoreFile", "commands/archive:ignoreInSyncthing"},
 	"copies files into a release":                         {"commands/release/image:newImage", "commands/release/notices:write"},
 	"a protocol fixes the bytes": {"transport/agentconn", "transport/agentwire", "transport/sim/roomclient", "transport/brokerread",
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink",
