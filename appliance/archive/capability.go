@@ -43,7 +43,7 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
 	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath,
-	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions, CapPackedFiles}
+	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions, CapPackedFiles, CapWholeDirectory}
 
 // CapFolders gates jobs on folders that are in use, renames, folders of more than 200,000 files, and purges that are proven file
 // by file.
@@ -63,6 +63,10 @@ const CapOrigins = "content.origins"
 
 // CapTrash gates moving a whole folder to the trash, for a restore as of a time at which it did not exist.
 const CapTrash = "content.trash"
+
+// CapWholeDirectory gates what makes the restore of a whole directory exact: folders as their originals were (AsOriginal), and the
+// mode, owner and time of a root.
+const CapWholeDirectory = "content.whole_directory"
 
 // CapAttributes says that lists show a change of directories, modes, owners, times or hard links, and that versions have those.
 const CapAttributes = "content.attributes"

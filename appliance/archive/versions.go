@@ -15,23 +15,33 @@ func AsOf(resourceID string, at time.Time) string {
 	return resourceID + "@" + strconv.FormatInt(at.UnixMicro(), 10)
 }
 
+// originalSuffix ends the IDs of AsOriginal.
+const originalSuffix = "o"
+
+// AsOriginal is AsOf for a daemon with CapWholeDirectory, and shows the folder as its original was: under the name that it had then,
+// and without files if its owner had emptied it.
+func AsOriginal(resourceID string, at time.Time) string { return AsOf(resourceID, at) + originalSuffix }
+
+// IsAsOriginal reports an ID of AsOriginal.
+func IsAsOriginal(id string) bool { return IsAsOf(id) && strings.HasSuffix(id, originalSuffix) }
+
 // Latest is a time as of which a folder is as it is now, whatever the clocks say.
 var Latest = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // DetailFirstCopied is in the details of the error about a folder that had no copy yet at a time.
 const DetailFirstCopied = "first_copied"
 
-// ParseAsOf is the reverse of AsOf. For any other ID it returns that ID and the zero time.
+// ParseAsOf is the reverse of AsOf and AsOriginal. For any other ID it returns that ID and the zero time.
 func ParseAsOf(id string) (resourceID string, at time.Time) {
 	resourceID, micros, _ := strings.Cut(id, "@")
-	n, err := strconv.ParseInt(micros, 10, 64)
+	n, err := strconv.ParseInt(strings.TrimSuffix(micros, originalSuffix), 10, 64)
 	if err != nil || !IsFolderID(id) {
 		return id, time.Time{}
 	}
 	return resourceID, time.UnixMicro(n).UTC()
 }
 
-// IsAsOf reports an ID of AsOf.
+// IsAsOf reports an ID of either.
 func IsAsOf(id string) bool {
 	_, at := ParseAsOf(id)
 	return !at.IsZero()

@@ -187,6 +187,26 @@ func TestBackupsKeepTheirTreesApart(t *testing.T) {
 	fresh.mirrors(all[3], copies[3])
 }
 
+func TestTheCopyOfAPrivateDirectoryIsPrivate(t *testing.T) {
+	r := newBackupRig(t)
+	made, taken := filepath.Join(r.to.path, "desk/new"), filepath.Join(r.to.path, "desk/old")
+	must(t, os.MkdirAll(taken, 0o755)) // as rsync has left it
+	for _, dir := range []string{"/new", "/old"} {
+		s := r.folder("desk", dir)
+		s.Put("content", "a", []byte(dir))
+		must(t, os.Chmod(s.path, 0o700))
+		s.Start()
+		r.add(s, true)
+	}
+	r.Eventually("both copies to be closed", func() bool {
+		r.Do("POST", "/archive/folders/check", nil, 200, nil)
+		return !slices.ContainsFunc([]string{made, taken}, func(dir string) bool {
+			st, err := os.Stat(dir)
+			return err != nil || st.Mode().Perm() != 0o700
+		})
+	})
+}
+
 func TestTheStateOfABackupRestsOnEvidence(t *testing.T) {
 	r := newBackupRig(t)
 	s := r.folder("desk", "/docs")

@@ -9,16 +9,18 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/versions"
 	"signalbox/transport/api/shape"
 )
 
-// restoreDirectory runs the restore of a whole directory to its end.
-func (r *archiveRig) restoreDirectory(request shape.NewRestore) {
+// restoreDirectory runs the restore of a whole directory to its end, and returns its preview.
+func (r *archiveRig) restoreDirectory(request shape.NewRestore) (b shape.Batch) {
 	r.t.Helper()
 	var made shape.Restore
-	var b shape.Batch
 	r.Do("POST", "/archive/restores", request, 202, &made)
 	at := "/batches/" + made.Batch.ID
 	r.Eventually("the preview of the restore", func() bool {
@@ -33,16 +35,64 @@ func (r *archiveRig) restoreDirectory(request shape.NewRestore) {
 		r.Do("GET", at+"/items", nil, 200, &page)
 		r.t.Fatalf("the restore has left something out: %v", page.Items)
 	}
+	return b
 }
 
-// sameEntries is sameTree for two roots, whose own attributes are not copied.
+// sameRoot is sameTree for a root.
+func sameRoot(t *testing.T, got, want string, flags ...string) {
+	t.Helper()
+	sameTree(t, got, want, append(flags, "--exclude=/.archive-control")...)
+}
+
+// sameEntries is sameRoot for the root of a copy, which has attributes of its own.
 func sameEntries(t *testing.T, got, want string, flags ...string) {
 	t.Helper()
+	lend := func(from os.FileInfo) {
+		must(t, os.Chmod(want, from.Mode()))
+		must(t, os.Chtimes(want, time.Time{}, from.ModTime()))
+	}
+	own, err := os.Stat(want)
+	must(t, err)
+	defer lend(own)
 	top, err := os.Stat(got)
 	must(t, err)
-	must(t, os.Chmod(want, top.Mode()))
-	must(t, os.Chtimes(want, time.Time{}, top.ModTime()))
-	sameTree(t, got, want, append(flags, "--exclude=/.archive-control")...)
+	lend(top)
+	sameRoot(t, got, want, flags...)
+}
+
+// awaitRecord waits until the target knows the attributes that a root of the source has now, and which of its folders are emptied.
+func (r folderRig) awaitRecord(root string, emptied ...string) {
+	r.t.Helper()
+	r.awaitRecordOf(r.from.Path(root, ""), r.to.Path(root, ""), keepPolicy+"/dry-run", emptied)
+}
+
+// awaitRecordOf is awaitRecord for two directories. A request to the endpoint has the policy look again.
+func (r *archiveRig) awaitRecordOf(root, itsCopy, endpoint string, emptied []string) {
+	r.t.Helper()
+	top, err := os.Stat(root)
+	must(r.t, err)
+	copied, err := beneath.Open(itsCopy, beneath.Options{})
+	must(r.t, err)
+	defer copied.Close()
+	r.Eventually("the target's record of "+root, func() bool {
+		origins, err := versions.Origins(copied)
+		must(r.t, err)
+		must(r.t, versions.AddSourceRoots(copied, origins, archive.Latest))
+		var empty []string
+		var state *pb.DirectoryState
+		for _, o := range origins {
+			state = o.GetSourceRoot()
+			_, err := os.Lstat(filepath.Join(root, o.GetPath()))
+			if err == nil && archive.AbsenceAt(o, archive.Latest) != nil {
+				empty = append(empty, o.GetPath())
+			}
+		}
+		if slices.Equal(empty, emptied) && state.GetMtime().AsTime().Equal(top.ModTime()) && state.GetOwnership().GetMode() == uint32(top.Mode().Perm()) {
+			return true
+		}
+		r.Do("POST", endpoint, nil, 200, nil)
+		return false
+	})
 }
 
 // originalRoot keeps the entries of a root as they are now.
@@ -67,8 +117,8 @@ func TestLinksAndEmptyDirectoriesAtTheTopComeBack(t *testing.T) {
 	r.from.shell(t, `echo a > notes; mkdir -p inbox/new private; chmod 700 private; ln -s notes latest; ln -s /nowhere old`)
 	r.keeps(refreshing)
 	r.plans("inbox met: 2 copies", "latest met: 2 copies", "notes met", "old met: 2 copies", "private met: 2 copies")
-	first, had := shape.At(r.clock.Now()), originalRoot(t, r.from.at(""))
-	sameEntries(t, r.to.at(""), had)
+	first := r.today()
+	sameEntries(t, r.to.at(""), first.tree)
 
 	r.whileStopped(func() {
 		r.from.shell(t, `ln -sfn inbox latest; rm old; echo m > inbox/new/1; chmod 750 private; ln -s me@desk.1 '.#notes'`)
@@ -79,16 +129,13 @@ func TestLinksAndEmptyDirectoriesAtTheTopComeBack(t *testing.T) {
 	})
 	r.quiet()
 	must(t, os.Remove(r.from.at(".#notes")))
-	last := originalRoot(t, r.from.at(""))
+	last := rootOfDay{tree: r.today().tree}
 
 	r.Do("POST", keepPolicy+"/disable", fields{}, 200, nil)
-	for _, day := range []struct {
-		at   shape.Timestamp
-		want string
-	}{{want: last}, {first, had}} {
+	for _, day := range []rootOfDay{last, first} {
 		emptyRoot(t, r.from.at(""))
 		r.restoreDirectory(shape.NewRestore{Path: r.from.at(""), AsOf: day.at})
-		sameEntries(t, r.from.at(""), day.want)
+		sameRoot(t, r.from.at(""), day.tree)
 	}
 }
 

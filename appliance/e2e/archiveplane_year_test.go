@@ -28,6 +28,7 @@ type year struct {
 	folders []string // now
 	loose   []string // the files, links and empty directories that may be deleted from the top of a root
 	deleted int      // of those
+	emptied []string // folders of pics
 	weeks   []week
 	crashes int
 }
@@ -35,6 +36,8 @@ type year struct {
 type week struct {
 	end   time.Time
 	roots map[string]string // where each is kept as it was
+	// repository is the folder of docs that has one.
+	repository string
 }
 
 var (
@@ -54,6 +57,9 @@ func TestAYearOfPhotos(t *testing.T) {
 	events := []func(){y.ordinaryDay, y.dayAtTheTop, y.ordinaryDay, y.commit, y.dayAtTheTop, y.renameFolder, y.killDaemon, y.restartServer, y.ransomware}
 	for n := range sweep.Length(11, 52) {
 		if n < len(events) {
+			if n == weekOfEmptying {
+				y.emptyFolder()
+			}
 			events[n]()
 		} else {
 			events[y.rand.IntN(len(events)-1)]()
@@ -84,6 +90,7 @@ func (y *year) begin() {
 		}
 	}
 	y.from.shell(y.t, `cd ../docs; echo milk > todo.txt; ln -s papers latest; mkdir inbox; git init -q --template= papers/app`)
+	y.put(y.from, "pics/scans/new/1.jpg", "a scan")
 	y.commit()
 	y.keeps(refreshing)
 	y.endWeek()
@@ -92,9 +99,9 @@ func (y *year) begin() {
 func (y *year) comesBack(root string, w week) {
 	y.restoreDirectory(shape.NewRestore{Path: y.at(root), AsOf: shape.At(w.end), Beside: true})
 	into := y.at(path.Join(root, archive.RestoredDir(w.end)))
-	sameEntries(y.t, into, w.roots[root], withoutLitter...)
+	sameRoot(y.t, into, w.roots[root], withoutLitter...)
 	if root == "docs" {
-		y.from.shell(y.t, fmt.Sprintf("git -C %q fsck --full --strict", path.Join(into, path.Base(y.folders[2]), "app")))
+		y.from.shell(y.t, fmt.Sprintf("git -C %q fsck --full --strict", path.Join(into, w.repository, "app")))
 	}
 	must(y.t, os.RemoveAll(into))
 }
@@ -201,6 +208,7 @@ func (y *year) dayAtTheTop() {
 	y.serial++
 	y.atOnce(func() {
 		changes[y.rand.IntN(len(changes))]()
+		must(y.t, os.Chmod(y.from.Path(yearRoots[y.serial%len(yearRoots)], ""), 0o700|os.FileMode(y.serial%0o100)))
 		if len(y.loose) > 0 && y.rand.IntN(len(y.loose)+1) > 0 {
 			must(y.t, os.RemoveAll(y.at(y.loose[0])))
 			y.loose, y.deleted = y.loose[1:], y.deleted+1
@@ -222,16 +230,23 @@ func (y *year) commit() {
 	y.atOnce(func() { y.from.shell(y.t, script) })
 }
 
-// renameFolder renames it in the model too, because a folder comes back under its present name.
+// weekOfEmptying leaves weeks of pics to restore from before and after it.
+const weekOfEmptying = 2
+
+// emptyFolder leaves only a directory and litter in one.
+func (y *year) emptyFolder() {
+	y.atOnce(func() {
+		must(y.t, os.Remove(y.at("pics/scans/new/1.jpg")))
+		y.put(y.from, "pics/scans/.DS_Store", "litter")
+	})
+	y.emptied = []string{"scans"}
+}
+
 func (y *year) renameFolder() {
 	y.serial++
 	i := y.rand.IntN(len(y.folders))
-	root, old := path.Split(y.folders[i])
+	root, _ := path.Split(y.folders[i])
 	name := fmt.Sprint("album ", y.serial)
-	for _, w := range y.weeks {
-		kept := w.roots[path.Clean(root)]
-		must(y.t, os.Rename(path.Join(kept, old), path.Join(kept, name)))
-	}
 	y.atOnce(func() {
 		y.move(y.folders[i], root+name)
 		y.folders[i] = root + name
@@ -314,25 +329,27 @@ func (y *year) endWeek() {
 	}
 	y.Eventually("all to be safe", func() bool {
 		return !slices.ContainsFunc(y.copiesNow(y.from.machine, y.to.machine).Items, func(c shape.Content) bool {
-			return c.Verdict != "safe" && c.Verdict != "kept"
+			return c.Verdict != "safe" && c.Verdict != "kept" && !slices.Contains(y.emptied, c.Name)
 		})
 	})
 	y.rest()
-	w := week{end: y.clock.Now(), roots: map[string]string{}}
+	y.awaitRecord("pics", y.emptied...)
+	y.awaitRecord("docs")
+	w := week{end: y.clock.Now(), roots: map[string]string{}, repository: path.Base(y.folders[2])}
 	for _, root := range yearRoots {
 		w.roots[root] = originalRoot(y.t, y.at(root))
-		// What was deleted from the top of a root stays in its copy.
+		// What was deleted from the top of a root, or emptied there, stays in its copy.
 		sameEntries(y.t, y.to.Path(root, ""), w.roots[root], slices.Concat(withoutLitter, y.deletedIn(root))...)
 	}
 	y.weeks = append(y.weeks, w)
 }
 
-// deletedIn has rsync pass over the loose entries that only the copy of a root has.
+// deletedIn has rsync pass over the loose entries that only the copy of a root has, and the emptied folders.
 func (y *year) deletedIn(root string) (flags []string) {
 	entries, err := os.ReadDir(y.to.Path(root, ""))
 	must(y.t, err)
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), "loose ") && !slices.Contains(y.loose, root+"/"+e.Name()) {
+		if strings.HasPrefix(e.Name(), "loose ") && !slices.Contains(y.loose, root+"/"+e.Name()) || slices.Contains(y.emptied, e.Name()) {
 			flags = append(flags, "--exclude=/"+e.Name())
 		}
 	}

@@ -75,6 +75,8 @@ func showVersionsOfFolders(ctx context.Context, o *cli.Options, c *cli.Client, i
 			note = it.State + ": " + cli.Text(it.Why)
 		} else if it.Operation == shape.TrashOperation {
 			from, note = "", "moves to the trash"
+		} else if it.Operation == shape.AttributesOperation {
+			from, note = "", cli.Text(it.Reason)
 		}
 		rows = append(rows, []string{it.Name, sizeText(it.Bytes), from, note})
 	}

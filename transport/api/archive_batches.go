@@ -247,6 +247,9 @@ func showBatchItem(v *batch.ItemView) shape.BatchItem {
 	if v.Agreed.Removal {
 		operation = shape.TrashOperation
 	}
+	if v.Agreed.Root != nil {
+		operation = shape.AttributesOperation
+	}
 	return shape.BatchItem{Number: v.No, Name: v.Name, ResourceID: optional.Of(v.Request.ResourceID), Operation: operation,
 		Source: showMachine(v.Source), Target: showMachine(v.Target), State: string(v.State), Why: optional.Of(v.Why), Reason: optional.Of(v.Request.Origin.Reason),
 		Bytes: v.Bytes, Warnings: texts(v.Agreed.Warnings), JobID: idOrNull(v.Job), RetryAt: instant(v.RetryAt), EndedAt: instant(v.EndedAt)}

@@ -139,11 +139,20 @@ func (a *API) previewDirectory(c *call, r *copies.Restoration, in shape.RestoreR
 		}
 		f.At = cmp.Or(at, now)
 		req := restoreJob(f, r.To, in)
-		if !restore.Dated {
-			req.ResourceID = archive.AsOf(f.From.ResourceID(), archive.Latest)
+		req.ResourceID = archive.AsOf(f.From.ResourceID(), cmp.Or(at, archive.Latest))
+		if f.AsOriginal {
+			req.ResourceID = archive.AsOriginal(f.From.ResourceID(), cmp.Or(at, archive.Latest))
 		}
 		restore.Parts = append(restore.Parts, batch.Part{Name: path.Join(f.Root, req.Destination.GetRelativeDir(), f.From.Path),
 			Bytes: f.From.Summary.GetLogicalBytes(), Request: req})
+	}
+	for _, x := range r.Roots {
+		o := x.State.GetOwnership()
+		root := batch.Root{ID: x.Root, Mode: o.GetMode(), UID: o.GetUid(), GID: o.GetGid(), Mtime: x.State.GetMtime().AsTime(), Differs: x.Differs}
+		if in.Beside {
+			root.Dir = archive.RestoredDir(cmp.Or(at, now))
+		}
+		restore.Roots = append(restore.Roots, root)
 	}
 	if err := a.addRemovals(c, &restore, r); err != nil {
 		return out, err
@@ -170,7 +179,7 @@ func (a *API) addRemovals(c *call, restore *batch.Restore, r *copies.Restoration
 		selects := func(p *policy.Policy) bool { return p.Rule.Source == r.To.ID && p.Rule.Selection.Fits(f.Summary) }
 		if f.HasCopy || slices.ContainsFunc(policies, selects) {
 			restore.Removals = append(restore.Removals, batch.Removal{Name: copies.FolderPath(f.Summary), Bytes: f.Summary.GetLogicalBytes(),
-				ResourceID: f.Summary.GetResource().GetResourceId()})
+				ResourceID: f.Summary.GetResource().GetResourceId(), RootPath: f.RootPath})
 		} else {
 			spared = append(spared, f.Label)
 		}

@@ -1832,7 +1832,9 @@ type StorageEntry struct {
 	RootMark string `protobuf:"bytes,12,opt,name=root_mark,json=rootMark,proto3" json:"root_mark,omitempty"`
 	// For a content root, its absolute path as configured, spelled as in FileEntry; at most 4096 bytes. It only serves to understand the
 	// paths that users type. Sent only to a control that accepts inventory.root_path.
-	Path          string `protobuf:"bytes,13,opt,name=path,proto3" json:"path,omitempty"`
+	Path string `protobuf:"bytes,13,opt,name=path,proto3" json:"path,omitempty"`
+	// For a content root, its own mode, owner and time. Sent only to a control that accepts content.whole_directory.
+	Directory     *DirectoryState `protobuf:"bytes,14,opt,name=directory,proto3" json:"directory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1956,6 +1958,13 @@ func (x *StorageEntry) GetPath() string {
 		return x.Path
 	}
 	return ""
+}
+
+func (x *StorageEntry) GetDirectory() *DirectoryState {
+	if x != nil {
+		return x.Directory
+	}
+	return nil
 }
 
 // Publishing is what becomes of ownership and links in a content root.
@@ -2098,7 +2107,11 @@ type InventoryQuery struct {
 	// For ORIGINS only: what the client is to record. The answer then has no entries.
 	Record *OriginList `protobuf:"bytes,80,opt,name=record,proto3" json:"record,omitempty"`
 	// For STORAGE only: a folder that the client is to move to its trash first.
-	Trash         *TrashRequest `protobuf:"bytes,81,opt,name=trash,proto3" json:"trash,omitempty"`
+	Trash *TrashRequest `protobuf:"bytes,81,opt,name=trash,proto3" json:"trash,omitempty"`
+	// For ORIGINS only: the time of each source_root; absent for the latest. Only with content.whole_directory.
+	AsOf *timestamppb.Timestamp `protobuf:"bytes,82,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
+	// For STORAGE only: a directory that the client is to change first. Only with content.whole_directory.
+	SetDirectory  *DirectoryRequest `protobuf:"bytes,83,opt,name=set_directory,json=setDirectory,proto3" json:"set_directory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2227,6 +2240,20 @@ func (x *InventoryQuery) GetRecord() *OriginList {
 func (x *InventoryQuery) GetTrash() *TrashRequest {
 	if x != nil {
 		return x.Trash
+	}
+	return nil
+}
+
+func (x *InventoryQuery) GetAsOf() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AsOf
+	}
+	return nil
+}
+
+func (x *InventoryQuery) GetSetDirectory() *DirectoryRequest {
+	if x != nil {
+		return x.SetDirectory
 	}
 	return nil
 }
@@ -3217,7 +3244,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
 	"limit_mode\x18\r \x01(\bR\tlimitMode\x12/\n" +
 	"\x13deleting_categories\x18\" \x03(\tR\x12deletingCategories\x12-\n" +
-	"\x12keeping_categories\x18# \x03(\tR\x11keepingCategoriesJ\x06\b\x84\a\x10\xe8\a\"\xbd\x04\n" +
+	"\x12keeping_categories\x18# \x03(\tR\x11keepingCategoriesJ\x06\b\x84\a\x10\xe8\a\"\xff\x04\n" +
 	"\fStorageEntry\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x129\n" +
 	"\troot_kind\x18\x02 \x01(\x0e2\x1c.archive_control.v1.RootKindR\brootKind\x12\x1f\n" +
@@ -3236,7 +3263,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"publishing\x12;\n" +
 	"\abackend\x18\v \x01(\v2!.archive_control.v1.BackendTraitsR\abackend\x12\x1b\n" +
 	"\troot_mark\x18\f \x01(\tR\brootMark\x12\x12\n" +
-	"\x04path\x18\r \x01(\tR\x04pathJ\x06\b\x84\a\x10\xe8\a\"\x8a\x02\n" +
+	"\x04path\x18\r \x01(\tR\x04path\x12@\n" +
+	"\tdirectory\x18\x0e \x01(\v2\".archive_control.v1.DirectoryStateR\tdirectoryJ\x06\b\x84\a\x10\xe8\a\"\x8a\x02\n" +
 	"\n" +
 	"Publishing\x12\x1b\n" +
 	"\tfile_mode\x18\x01 \x01(\rR\bfileMode\x12%\n" +
@@ -3249,7 +3277,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"fixedGroup\x12\x1f\n" +
 	"\vkeeps_modes\x18\a \x01(\bR\n" +
 	"keepsModes\x12)\n" +
-	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xb6\x05\n" +
+	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xb2\x06\n" +
 	"\x0eInventoryQuery\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x128\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\".archive_control.v1.InventoryScopeR\x05scope\x12>\n" +
@@ -3268,7 +3296,9 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\vcreate_root\x18F \x01(\v2\x1f.archive_control.v1.RootRequestR\n" +
 	"createRoot\x126\n" +
 	"\x06record\x18P \x01(\v2\x1e.archive_control.v1.OriginListR\x06record\x126\n" +
-	"\x05trash\x18Q \x01(\v2 .archive_control.v1.TrashRequestR\x05trashJ\x06\b\x84\a\x10\xe8\a\"f\n" +
+	"\x05trash\x18Q \x01(\v2 .archive_control.v1.TrashRequestR\x05trash\x12/\n" +
+	"\x05as_of\x18R \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf\x12I\n" +
+	"\rset_directory\x18S \x01(\v2$.archive_control.v1.DirectoryRequestR\fsetDirectoryJ\x06\b\x84\a\x10\xe8\a\"f\n" +
 	"\vRootRequest\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x1c\n" +
@@ -3399,14 +3429,16 @@ var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(RootKind)(0),                 // 38: archive_control.v1.RootKind
 	(*FilesystemProfile)(nil),     // 39: archive_control.v1.FilesystemProfile
 	(*ErrorDetail)(nil),           // 40: archive_control.v1.ErrorDetail
-	(InventoryScope)(0),           // 41: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 42: archive_control.v1.InventoryPurpose
-	(*OriginList)(nil),            // 43: archive_control.v1.OriginList
-	(*TrashRequest)(nil),          // 44: archive_control.v1.TrashRequest
-	(*ResourceIdentity)(nil),      // 45: archive_control.v1.ResourceIdentity
-	(*VersionList)(nil),           // 46: archive_control.v1.VersionList
-	(*JobCursor)(nil),             // 47: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 48: archive_control.v1.RouteSnapshot
+	(*DirectoryState)(nil),        // 41: archive_control.v1.DirectoryState
+	(InventoryScope)(0),           // 42: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 43: archive_control.v1.InventoryPurpose
+	(*OriginList)(nil),            // 44: archive_control.v1.OriginList
+	(*TrashRequest)(nil),          // 45: archive_control.v1.TrashRequest
+	(*DirectoryRequest)(nil),      // 46: archive_control.v1.DirectoryRequest
+	(*ResourceIdentity)(nil),      // 47: archive_control.v1.ResourceIdentity
+	(*VersionList)(nil),           // 48: archive_control.v1.VersionList
+	(*JobCursor)(nil),             // 49: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 50: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
 	28, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
@@ -3443,37 +3475,40 @@ var file_archive_control_v1_inventory_proto_depIdxs = []int32{
 	40, // 31: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
 	16, // 32: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
 	14, // 33: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	41, // 34: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	42, // 35: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	19, // 36: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	11, // 37: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
-	18, // 38: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
-	43, // 39: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
-	44, // 40: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
-	33, // 41: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	45, // 42: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	40, // 43: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	21, // 44: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	12, // 45: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
-	23, // 46: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	24, // 47: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	25, // 48: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	26, // 49: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	27, // 50: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	46, // 51: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
-	43, // 52: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
-	22, // 53: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	10, // 54: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	4,  // 55: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	3,  // 56: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	47, // 57: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	48, // 58: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	15, // 59: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	41, // 34: archive_control.v1.StorageEntry.directory:type_name -> archive_control.v1.DirectoryState
+	42, // 35: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	43, // 36: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	19, // 37: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	11, // 38: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
+	18, // 39: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
+	44, // 40: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
+	45, // 41: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
+	29, // 42: archive_control.v1.InventoryQuery.as_of:type_name -> google.protobuf.Timestamp
+	46, // 43: archive_control.v1.InventoryQuery.set_directory:type_name -> archive_control.v1.DirectoryRequest
+	33, // 44: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	47, // 45: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	40, // 46: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	21, // 47: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	12, // 48: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	23, // 49: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	24, // 50: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	25, // 51: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	26, // 52: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	27, // 53: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	48, // 54: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
+	44, // 55: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
+	22, // 56: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	10, // 57: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	4,  // 58: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	3,  // 59: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	49, // 60: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	50, // 61: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	15, // 62: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }

@@ -29,7 +29,9 @@ const (
 type OriginList struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The entries.
-	Entries       []*FolderOrigin `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	Entries []*FolderOrigin `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// In a query only, with content.whole_directory: what to record after the entries.
+	Roots         []*RootOrigin `protobuf:"bytes,2,rep,name=roots,proto3" json:"roots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -71,6 +73,215 @@ func (x *OriginList) GetEntries() []*FolderOrigin {
 	return nil
 }
 
+func (x *OriginList) GetRoots() []*RootOrigin {
+	if x != nil {
+		return x.Roots
+	}
+	return nil
+}
+
+// DirectoryState is the mode, owner and time of a directory. Only with content.whole_directory.
+type DirectoryState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Below the root or folder that it is about, spelled as in FileEntry; empty for that itself.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Required.
+	Ownership *Ownership `protobuf:"bytes,2,opt,name=ownership,proto3" json:"ownership,omitempty"`
+	// Required.
+	Mtime         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=mtime,proto3" json:"mtime,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DirectoryState) Reset() {
+	*x = DirectoryState{}
+	mi := &file_archive_control_v1_origins_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DirectoryState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DirectoryState) ProtoMessage() {}
+
+func (x *DirectoryState) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_origins_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DirectoryState.ProtoReflect.Descriptor instead.
+func (*DirectoryState) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *DirectoryState) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *DirectoryState) GetOwnership() *Ownership {
+	if x != nil {
+		return x.Ownership
+	}
+	return nil
+}
+
+func (x *DirectoryState) GetMtime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Mtime
+	}
+	return nil
+}
+
+// RootOrigin is the state of a content root that copies came from. It is recorded only while most of their originals are present
+// in it: otherwise it may be a new or wiped disk.
+type RootOrigin struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in FolderOrigin; required.
+	RootId string `protobuf:"bytes,1,opt,name=root_id,json=rootId,proto3" json:"root_id,omitempty"`
+	// Likewise.
+	Daemon string `protobuf:"bytes,2,opt,name=daemon,proto3" json:"daemon,omitempty"`
+	// Likewise.
+	SourceRootId string `protobuf:"bytes,3,opt,name=source_root_id,json=sourceRootId,proto3" json:"source_root_id,omitempty"`
+	// As in FolderOrigin.
+	SourceRootMark string `protobuf:"bytes,4,opt,name=source_root_mark,json=sourceRootMark,proto3" json:"source_root_mark,omitempty"`
+	// Required.
+	State         *DirectoryState `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RootOrigin) Reset() {
+	*x = RootOrigin{}
+	mi := &file_archive_control_v1_origins_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RootOrigin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RootOrigin) ProtoMessage() {}
+
+func (x *RootOrigin) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_origins_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RootOrigin.ProtoReflect.Descriptor instead.
+func (*RootOrigin) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RootOrigin) GetRootId() string {
+	if x != nil {
+		return x.RootId
+	}
+	return ""
+}
+
+func (x *RootOrigin) GetDaemon() string {
+	if x != nil {
+		return x.Daemon
+	}
+	return ""
+}
+
+func (x *RootOrigin) GetSourceRootId() string {
+	if x != nil {
+		return x.SourceRootId
+	}
+	return ""
+}
+
+func (x *RootOrigin) GetSourceRootMark() string {
+	if x != nil {
+		return x.SourceRootMark
+	}
+	return ""
+}
+
+func (x *RootOrigin) GetState() *DirectoryState {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
+// DirectoryRequest gives a content root, or a directory that a restore has made at its top, a mode, owner and time.
+type DirectoryRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required.
+	RootId string `protobuf:"bytes,1,opt,name=root_id,json=rootId,proto3" json:"root_id,omitempty"`
+	// Required.
+	State         *DirectoryState `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DirectoryRequest) Reset() {
+	*x = DirectoryRequest{}
+	mi := &file_archive_control_v1_origins_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DirectoryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DirectoryRequest) ProtoMessage() {}
+
+func (x *DirectoryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_origins_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DirectoryRequest.ProtoReflect.Descriptor instead.
+func (*DirectoryRequest) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *DirectoryRequest) GetRootId() string {
+	if x != nil {
+		return x.RootId
+	}
+	return ""
+}
+
+func (x *DirectoryRequest) GetState() *DirectoryState {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
 // FolderOrigin says where the original of a copy is, and when it was not there.
 type FolderOrigin struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -88,10 +299,16 @@ type FolderOrigin struct {
 	SourceDir string `protobuf:"bytes,6,opt,name=source_dir,json=sourceDir,proto3" json:"source_dir,omitempty"`
 	// The oldest first; at most 100. In a query at most one, without an end, which begins unless one is open.
 	Absences []*SourceAbsence `protobuf:"bytes,7,rep,name=absences,proto3" json:"absences,omitempty"`
-	// In a query only: the original is there, which ends an open absence.
+	// The original is there, which ends an open absence unless the query has another.
 	Present bool `protobuf:"varint,8,opt,name=present,proto3" json:"present,omitempty"`
 	// In an answer only: the oldest first; at most 100.
 	FormerNames []*FormerName `protobuf:"bytes,9,rep,name=former_names,json=formerNames,proto3" json:"former_names,omitempty"`
+	// The mark of the original's root, as in StorageEntry. Only with content.whole_directory, like the next two.
+	SourceRootMark string `protobuf:"bytes,10,opt,name=source_root_mark,json=sourceRootMark,proto3" json:"source_root_mark,omitempty"`
+	// In an answer only: that root at the time of the query's as_of, or else as it was first recorded. Absent if it never was.
+	SourceRoot *DirectoryState `protobuf:"bytes,11,opt,name=source_root,json=sourceRoot,proto3" json:"source_root,omitempty"`
+	// When that was recorded.
+	SourceRootSince *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=source_root_since,json=sourceRootSince,proto3" json:"source_root_since,omitempty"`
 	// In a query only: a tree fingerprint with which the copy had all of its source. Empty or 64 lowercase hex digits.
 	Fingerprint   string `protobuf:"bytes,20,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -100,7 +317,7 @@ type FolderOrigin struct {
 
 func (x *FolderOrigin) Reset() {
 	*x = FolderOrigin{}
-	mi := &file_archive_control_v1_origins_proto_msgTypes[1]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -112,7 +329,7 @@ func (x *FolderOrigin) String() string {
 func (*FolderOrigin) ProtoMessage() {}
 
 func (x *FolderOrigin) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_origins_proto_msgTypes[1]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -125,7 +342,7 @@ func (x *FolderOrigin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderOrigin.ProtoReflect.Descriptor instead.
 func (*FolderOrigin) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{1}
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FolderOrigin) GetRootId() string {
@@ -191,6 +408,27 @@ func (x *FolderOrigin) GetFormerNames() []*FormerName {
 	return nil
 }
 
+func (x *FolderOrigin) GetSourceRootMark() string {
+	if x != nil {
+		return x.SourceRootMark
+	}
+	return ""
+}
+
+func (x *FolderOrigin) GetSourceRoot() *DirectoryState {
+	if x != nil {
+		return x.SourceRoot
+	}
+	return nil
+}
+
+func (x *FolderOrigin) GetSourceRootSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SourceRootSince
+	}
+	return nil
+}
+
 func (x *FolderOrigin) GetFingerprint() string {
 	if x != nil {
 		return x.Fingerprint
@@ -198,7 +436,7 @@ func (x *FolderOrigin) GetFingerprint() string {
 	return ""
 }
 
-// SourceAbsence is a time in which a folder was gone from its source on purpose.
+// SourceAbsence is a time in which a folder, or all its files, were gone from its source on purpose.
 type SourceAbsence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required.
@@ -206,14 +444,19 @@ type SourceAbsence struct {
 	// Absent while it is gone.
 	Until *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
 	// It was evicted, not deleted.
-	Evicted       bool `protobuf:"varint,3,opt,name=evicted,proto3" json:"evicted,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Evicted bool `protobuf:"varint,3,opt,name=evicted,proto3" json:"evicted,omitempty"`
+	// The folder was emptied, and had these directories left, itself first. An answer has only the first. Only with
+	// content.whole_directory.
+	Directories []*DirectoryState `protobuf:"bytes,4,rep,name=directories,proto3" json:"directories,omitempty"`
+	// It had more directories than are listed.
+	MoreDirectories bool `protobuf:"varint,5,opt,name=more_directories,json=moreDirectories,proto3" json:"more_directories,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SourceAbsence) Reset() {
 	*x = SourceAbsence{}
-	mi := &file_archive_control_v1_origins_proto_msgTypes[2]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -225,7 +468,7 @@ func (x *SourceAbsence) String() string {
 func (*SourceAbsence) ProtoMessage() {}
 
 func (x *SourceAbsence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_origins_proto_msgTypes[2]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -238,7 +481,7 @@ func (x *SourceAbsence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceAbsence.ProtoReflect.Descriptor instead.
 func (*SourceAbsence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{2}
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SourceAbsence) GetSince() *timestamppb.Timestamp {
@@ -262,6 +505,20 @@ func (x *SourceAbsence) GetEvicted() bool {
 	return false
 }
 
+func (x *SourceAbsence) GetDirectories() []*DirectoryState {
+	if x != nil {
+		return x.Directories
+	}
+	return nil
+}
+
+func (x *SourceAbsence) GetMoreDirectories() bool {
+	if x != nil {
+		return x.MoreDirectories
+	}
+	return false
+}
+
 // FormerName is a name that a copy had before it followed a rename.
 type FormerName struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -275,7 +532,7 @@ type FormerName struct {
 
 func (x *FormerName) Reset() {
 	*x = FormerName{}
-	mi := &file_archive_control_v1_origins_proto_msgTypes[3]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -287,7 +544,7 @@ func (x *FormerName) String() string {
 func (*FormerName) ProtoMessage() {}
 
 func (x *FormerName) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_origins_proto_msgTypes[3]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -300,7 +557,7 @@ func (x *FormerName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerName.ProtoReflect.Descriptor instead.
 func (*FormerName) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{3}
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FormerName) GetName() string {
@@ -321,10 +578,25 @@ var File_archive_control_v1_origins_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_origins_proto_rawDesc = "" +
 	"\n" +
-	" archive_control/v1/origins.proto\x12\x12archive_control.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"P\n" +
+	" archive_control/v1/origins.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x86\x01\n" +
 	"\n" +
 	"OriginList\x12:\n" +
-	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.FolderOriginR\aentriesJ\x06\b\x84\a\x10\xe8\a\"\x88\x03\n" +
+	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.FolderOriginR\aentries\x124\n" +
+	"\x05roots\x18\x02 \x03(\v2\x1e.archive_control.v1.RootOriginR\x05rootsJ\x06\b\x84\a\x10\xe8\a\"\x9b\x01\n" +
+	"\x0eDirectoryState\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12;\n" +
+	"\townership\x18\x02 \x01(\v2\x1d.archive_control.v1.OwnershipR\townership\x120\n" +
+	"\x05mtime\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05mtimeJ\x06\b\x84\a\x10\xe8\a\"\xcf\x01\n" +
+	"\n" +
+	"RootOrigin\x12\x17\n" +
+	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x16\n" +
+	"\x06daemon\x18\x02 \x01(\tR\x06daemon\x12$\n" +
+	"\x0esource_root_id\x18\x03 \x01(\tR\fsourceRootId\x12(\n" +
+	"\x10source_root_mark\x18\x04 \x01(\tR\x0esourceRootMark\x128\n" +
+	"\x05state\x18\x05 \x01(\v2\".archive_control.v1.DirectoryStateR\x05stateJ\x06\b\x84\a\x10\xe8\a\"m\n" +
+	"\x10DirectoryRequest\x12\x17\n" +
+	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x128\n" +
+	"\x05state\x18\x02 \x01(\v2\".archive_control.v1.DirectoryStateR\x05stateJ\x06\b\x84\a\x10\xe8\a\"\xbf\x04\n" +
 	"\fFolderOrigin\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -335,12 +607,19 @@ const file_archive_control_v1_origins_proto_rawDesc = "" +
 	"source_dir\x18\x06 \x01(\tR\tsourceDir\x12=\n" +
 	"\babsences\x18\a \x03(\v2!.archive_control.v1.SourceAbsenceR\babsences\x12\x18\n" +
 	"\apresent\x18\b \x01(\bR\apresent\x12A\n" +
-	"\fformer_names\x18\t \x03(\v2\x1e.archive_control.v1.FormerNameR\vformerNames\x12 \n" +
-	"\vfingerprint\x18\x14 \x01(\tR\vfingerprintJ\x06\b\x84\a\x10\xe8\a\"\x95\x01\n" +
+	"\fformer_names\x18\t \x03(\v2\x1e.archive_control.v1.FormerNameR\vformerNames\x12(\n" +
+	"\x10source_root_mark\x18\n" +
+	" \x01(\tR\x0esourceRootMark\x12C\n" +
+	"\vsource_root\x18\v \x01(\v2\".archive_control.v1.DirectoryStateR\n" +
+	"sourceRoot\x12F\n" +
+	"\x11source_root_since\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x0fsourceRootSince\x12 \n" +
+	"\vfingerprint\x18\x14 \x01(\tR\vfingerprintJ\x06\b\x84\a\x10\xe8\a\"\x86\x02\n" +
 	"\rSourceAbsence\x120\n" +
 	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
 	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x18\n" +
-	"\aevicted\x18\x03 \x01(\bR\aevictedJ\x06\b\x84\a\x10\xe8\a\"Z\n" +
+	"\aevicted\x18\x03 \x01(\bR\aevicted\x12D\n" +
+	"\vdirectories\x18\x04 \x03(\v2\".archive_control.v1.DirectoryStateR\vdirectories\x12)\n" +
+	"\x10more_directories\x18\x05 \x01(\bR\x0fmoreDirectoriesJ\x06\b\x84\a\x10\xe8\a\"Z\n" +
 	"\n" +
 	"FormerName\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
@@ -358,26 +637,38 @@ func file_archive_control_v1_origins_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_origins_proto_rawDescData
 }
 
-var file_archive_control_v1_origins_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_archive_control_v1_origins_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_archive_control_v1_origins_proto_goTypes = []any{
 	(*OriginList)(nil),            // 0: archive_control.v1.OriginList
-	(*FolderOrigin)(nil),          // 1: archive_control.v1.FolderOrigin
-	(*SourceAbsence)(nil),         // 2: archive_control.v1.SourceAbsence
-	(*FormerName)(nil),            // 3: archive_control.v1.FormerName
-	(*timestamppb.Timestamp)(nil), // 4: google.protobuf.Timestamp
+	(*DirectoryState)(nil),        // 1: archive_control.v1.DirectoryState
+	(*RootOrigin)(nil),            // 2: archive_control.v1.RootOrigin
+	(*DirectoryRequest)(nil),      // 3: archive_control.v1.DirectoryRequest
+	(*FolderOrigin)(nil),          // 4: archive_control.v1.FolderOrigin
+	(*SourceAbsence)(nil),         // 5: archive_control.v1.SourceAbsence
+	(*FormerName)(nil),            // 6: archive_control.v1.FormerName
+	(*Ownership)(nil),             // 7: archive_control.v1.Ownership
+	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
 }
 var file_archive_control_v1_origins_proto_depIdxs = []int32{
-	1, // 0: archive_control.v1.OriginList.entries:type_name -> archive_control.v1.FolderOrigin
-	2, // 1: archive_control.v1.FolderOrigin.absences:type_name -> archive_control.v1.SourceAbsence
-	3, // 2: archive_control.v1.FolderOrigin.former_names:type_name -> archive_control.v1.FormerName
-	4, // 3: archive_control.v1.SourceAbsence.since:type_name -> google.protobuf.Timestamp
-	4, // 4: archive_control.v1.SourceAbsence.until:type_name -> google.protobuf.Timestamp
-	4, // 5: archive_control.v1.FormerName.until:type_name -> google.protobuf.Timestamp
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	4,  // 0: archive_control.v1.OriginList.entries:type_name -> archive_control.v1.FolderOrigin
+	2,  // 1: archive_control.v1.OriginList.roots:type_name -> archive_control.v1.RootOrigin
+	7,  // 2: archive_control.v1.DirectoryState.ownership:type_name -> archive_control.v1.Ownership
+	8,  // 3: archive_control.v1.DirectoryState.mtime:type_name -> google.protobuf.Timestamp
+	1,  // 4: archive_control.v1.RootOrigin.state:type_name -> archive_control.v1.DirectoryState
+	1,  // 5: archive_control.v1.DirectoryRequest.state:type_name -> archive_control.v1.DirectoryState
+	5,  // 6: archive_control.v1.FolderOrigin.absences:type_name -> archive_control.v1.SourceAbsence
+	6,  // 7: archive_control.v1.FolderOrigin.former_names:type_name -> archive_control.v1.FormerName
+	1,  // 8: archive_control.v1.FolderOrigin.source_root:type_name -> archive_control.v1.DirectoryState
+	8,  // 9: archive_control.v1.FolderOrigin.source_root_since:type_name -> google.protobuf.Timestamp
+	8,  // 10: archive_control.v1.SourceAbsence.since:type_name -> google.protobuf.Timestamp
+	8,  // 11: archive_control.v1.SourceAbsence.until:type_name -> google.protobuf.Timestamp
+	1,  // 12: archive_control.v1.SourceAbsence.directories:type_name -> archive_control.v1.DirectoryState
+	8,  // 13: archive_control.v1.FormerName.until:type_name -> google.protobuf.Timestamp
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_origins_proto_init() }
@@ -385,13 +676,14 @@ func file_archive_control_v1_origins_proto_init() {
 	if File_archive_control_v1_origins_proto != nil {
 		return
 	}
+	file_archive_control_v1_common_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_origins_proto_rawDesc), len(file_archive_control_v1_origins_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

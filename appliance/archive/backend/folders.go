@@ -46,7 +46,7 @@ type Located struct {
 	SHA256       [sha256.Size]byte
 }
 
-// Versioner is a Backend that knows the old versions of its folders. It also serves the IDs of archive.AsOf.
+// Versioner is a Backend that knows the old versions of its folders. It also serves the IDs of archive.AsOf and archive.AsOriginal.
 type Versioner interface {
 	// Versions lists those at or below a path of the folder's tree; "" stands for all.
 	Versions(ctx context.Context, resourceID, path string) ([]*archivepb.FileVersion, error)
@@ -54,7 +54,9 @@ type Versioner interface {
 	ExpireVersions(ctx context.Context, resourceID, fingerprint string, replacedBefore, deletedBefore time.Time) (files int, bytes int64, err error)
 	// TrashFolder makes a whole folder an old version, in the trash of an ID. One that is gone is no error.
 	TrashFolder(ctx context.Context, resourceID, trashID string) error
-	// Origins lists what RecordOrigins has stored, in all roots.
-	Origins() ([]*archivepb.FolderOrigin, error)
-	RecordOrigins(ctx context.Context, news []*archivepb.FolderOrigin) error
+	// SetDirectory gives a root, or a directory of archive.RestoredDir at its top, a mode, owner and time.
+	SetDirectory(rootID string, state *archivepb.DirectoryState) error
+	// Origins lists what RecordOrigins has stored, in all roots, with the roots of the originals as of a time.
+	Origins(ctx context.Context, at time.Time) ([]*archivepb.FolderOrigin, error)
+	RecordOrigins(ctx context.Context, news *archivepb.OriginList, now time.Time) error
 }

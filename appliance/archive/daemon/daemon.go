@@ -165,7 +165,7 @@ func (d *Daemon) capabilities() []string {
 		list = append(list, archive.CapFolders, archive.CapBare, archive.CapPackedFiles)
 	}
 	if _, ok := d.o.Inventory.(backend.Versioner); ok {
-		list = append(list, archive.CapVersions, archive.CapOrigins, archive.CapTrash)
+		list = append(list, archive.CapVersions, archive.CapOrigins, archive.CapTrash, archive.CapWholeDirectory)
 	}
 	slices.Sort(list)
 	return slices.Compact(list)

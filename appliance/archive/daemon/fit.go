@@ -96,6 +96,9 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapRootMark) {
 			m.RootMark = ""
 		}
+		if !s.accepts(archive.CapWholeDirectory) {
+			m.Directory = nil
+		}
 		if !s.accepts(archive.CapRootPath) {
 			m.Path = ""
 		}

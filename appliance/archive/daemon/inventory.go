@@ -242,6 +242,9 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 		if err := d.trashFolder(ctx, t.query.GetTrash()); err != nil {
 			return listing{}, err
 		}
+		if err := d.setDirectory(t.query.GetSetDirectory()); err != nil {
+			return listing{}, err
+		}
 		if err := d.createRoot(t.query.GetCreateRoot()); err != nil {
 			return listing{}, err
 		}

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -9,8 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/kit/date"
 	"signalbox/store"
 )
@@ -35,10 +38,42 @@ func (d *Daemon) origins(ctx context.Context, q *pb.InventoryQuery) (listing, er
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "a daemon with a torrent client keeps no origins")
 	}
 	if q.GetRecord() != nil {
-		return listing{}, keeper.RecordOrigins(ctx, q.GetRecord().GetEntries())
+		return listing{}, errors.Join(d.guardCopies(keeper, q.GetRecord().GetRoots()), keeper.RecordOrigins(ctx, q.GetRecord(), d.o.Clock.Now()))
 	}
-	list, err := keeper.Origins()
+	at := archive.Latest
+	if q.GetAsOf() != nil {
+		at = q.GetAsOf().AsTime()
+	}
+	list, err := keeper.Origins(ctx, at)
 	return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
+}
+
+// guardCopies closes the roots of a destination to those whom their originals are closed to. One that was there before, as rsync
+// has left it, may be more open.
+func (d *Daemon) guardCopies(keeper backend.Versioner, originals []*pb.RootOrigin) error {
+	if d.o.CreateRoot == nil || d.o.Publishing.GetDirectoryMode() != 0 {
+		return nil
+	}
+	for _, original := range originals {
+		i := slices.IndexFunc(d.o.Roots, func(r Root) bool { return r.ID == original.GetRootId() && r.ID == original.GetSourceRootId() })
+		if i < 0 {
+			continue
+		}
+		root, err := d.o.Roots[i].Open()
+		if err != nil {
+			return err
+		}
+		state := directoryOf(root)
+		excess := state.GetOwnership().GetMode() &^ original.GetState().GetOwnership().GetMode() & 0o077
+		if excess == 0 {
+			continue
+		}
+		state.Ownership.Mode &^= excess
+		if err := keeper.SetDirectory(original.GetRootId(), state); err != nil && !beneath.CannotKeep(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 // trashFolder does what a query for the storage may ask for first.
@@ -67,6 +102,18 @@ func (d *Daemon) trashFolder(ctx context.Context, q *pb.TrashRequest) error {
 		return refuse(pb.ErrorCode_ERROR_CODE_BUSY, "a job is working on it")
 	}
 	return keeper.TrashFolder(ctx, q.GetResourceId(), q.GetTrashId())
+}
+
+// setDirectory ends the restore of a whole directory, if a query for the storage asks for that.
+func (d *Daemon) setDirectory(q *pb.DirectoryRequest) error {
+	if q == nil {
+		return nil
+	}
+	keeper, ok := d.o.Inventory.(backend.Versioner)
+	if !ok {
+		return refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "a daemon with a torrent client keeps no versions")
+	}
+	return keeper.SetDirectory(q.GetRootId(), q.GetState())
 }
 
 // expireVersions starts on an accepted ExpireVersions. Nothing of it is stored: the server sends it again the next day.

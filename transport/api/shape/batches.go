@@ -51,6 +51,9 @@ type BatchItem struct {
 // TrashOperation is that of an item by which a restore moves a whole folder to the trash.
 const TrashOperation = "trash"
 
+// AttributesOperation is that of the item by which a restore gives the directory itself its mode, owner and time.
+const AttributesOperation = "attributes"
+
 // QueueMachine is a daemon with its limit.
 type QueueMachine struct {
 	JobPeer

@@ -40,7 +40,7 @@ func (s *snapshot) diskName(f *diskFile) string {
 	if old, ok := s.old[f.path]; ok {
 		return old.name
 	}
-	return join(s.res.dir, f.path)
+	return s.res.onDisk(f.path)
 }
 
 func findPath(sorted []*diskFile, name string) *diskFile {
@@ -105,7 +105,7 @@ func (s *snapshot) addOld(ctx context.Context, name string, changes []versions.V
 		}
 	}
 	if want != "" && len(changes) > 1 {
-		places = append(places, join(s.res.dir, name))
+		places = append(places, s.res.onDisk(name))
 	}
 	for _, place := range places {
 		if st, err := s.root.Lstat(place); err == nil && !st.Mode.IsDir() {

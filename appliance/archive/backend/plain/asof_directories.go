@@ -90,6 +90,10 @@ func (s *snapshot) addDirectory(name string, dirs pastDirectories, neighbour ver
 		was = neighbour
 		was.Mode = 0o700
 	}
+	s.enterDirectory(name, was)
+}
+
+func (s *snapshot) enterDirectory(name string, was versions.Attributes) {
 	s.former[name] = &was
 	s.others = append(s.others, &diskFile{path: name, kind: archivepb.FileKind_FILE_KIND_DIRECTORY, there: true,
 		stat: beneath.Stat{Mode: fs.ModeDir, UnixMode: syscall.S_IFDIR}})

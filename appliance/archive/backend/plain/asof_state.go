@@ -21,7 +21,7 @@ func (s *snapshot) recordedEntries() iter.Seq[*versions.Entry] {
 // discountOutside corrects a hashed folder as of a time by its recorded state, as far as other programs have changed the copy. It marks
 // what they have added or edited, names what they have removed, and takes attributes from the state.
 func (s *snapshot) discountOutside() error {
-	if s.res.asOf.IsZero() || s.m != nil {
+	if s.res.asOf.IsZero() || s.m != nil || s.res.emptied != nil {
 		return nil
 	}
 	state, err := versions.OpenState(s.root, s.res.top(), "")

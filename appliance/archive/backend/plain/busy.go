@@ -55,7 +55,7 @@ func (s *snapshot) units() (list []unit) {
 		if !candidates[path] {
 			continue
 		}
-		name := join(s.res.dir, path)
+		name := s.res.onDisk(path)
 		u := unit{path: path, database: capture.IsDatabase(s.root, name)}
 		for _, part := range u.parts() {
 			delete(candidates, part)

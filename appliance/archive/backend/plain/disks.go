@@ -24,7 +24,7 @@ func (s *snapshot) disks() (*archivepb.Disks, error) {
 	}
 	// Only entries of the tree count: ZFS mounts and unmounts hidden snapshot directories by itself.
 	for f := range s.entries() {
-		if len(inside) > 0 && slices.Contains(inside, join(s.res.dir, f.path)) {
+		if len(inside) > 0 && slices.Contains(inside, s.res.onDisk(f.path)) {
 			mounts = append(mounts, f.path)
 		}
 	}

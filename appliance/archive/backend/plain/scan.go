@@ -31,10 +31,22 @@ type resource struct {
 	stray   bool        // a special file at the top of a root, listed only to say that it is no content
 	link    bool        // a symbolic link there
 	asOf    time.Time   // of a folder as it was; zero: as it is
+
+	// Of a folder as its original was.
+	storedAs string                      // its present name, if name is an earlier one
+	emptied  []*archivepb.DirectoryState // all that it had, if its owner had emptied it
 }
 
 // top is the path of the content below its root.
-func (r *resource) top() string { return join(r.dir, r.name) }
+func (r *resource) top() string { return r.onDisk(r.name) }
+
+// onDisk is where a path of its tree lies below the root.
+func (r *resource) onDisk(treePath string) string {
+	if r.storedAs != "" {
+		treePath = r.storedAs + treePath[len(r.name):]
+	}
+	return join(r.dir, treePath)
+}
 
 // index is the outcome of one scan.
 type index struct {
@@ -369,6 +381,9 @@ func (b *Backend) find(ctx context.Context, id string, rescan bool) (*resource, 
 		}
 		past := *r
 		past.id, past.asOf = id, at
+		if archive.IsAsOriginal(id) {
+			return &past, b.recallOriginal(ctx, &past)
+		}
 		return &past, nil
 	}
 	b.mu.Lock()

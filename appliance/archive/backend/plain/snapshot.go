@@ -46,6 +46,10 @@ func (b *Backend) snapshot(ctx context.Context, r *resource) (*snapshot, error) 
 	if r.root >= 0 {
 		s.root = b.o.Roots[r.root].Dir
 	}
+	if r.emptied != nil {
+		s.readEmptied()
+		return s, nil
+	}
 	if r.torrent == nil {
 		err := b.readTree(ctx, s)
 		if err == nil && !r.asOf.IsZero() {

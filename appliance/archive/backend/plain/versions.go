@@ -3,7 +3,6 @@ package plain
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 	"path"
 	"slices"
 	"time"
@@ -70,47 +69,6 @@ func (b *Backend) TrashFolder(ctx context.Context, id, trashID string) error {
 		}
 	}
 	return versions.Trash(s.root, r.top(), trashID)
-}
-
-// Origins implements backend.Versioner.
-func (b *Backend) Origins() (all []*archivepb.FolderOrigin, err error) {
-	if err := b.verifyRoots(); err != nil {
-		return nil, err
-	}
-	for _, r := range b.o.Roots {
-		list, err := versions.Origins(r.Dir)
-		if err != nil {
-			return nil, err
-		}
-		for _, o := range list {
-			o.RootId = r.ID
-		}
-		all = append(all, list...)
-	}
-	return all, nil
-}
-
-// RecordOrigins implements backend.Versioner.
-func (b *Backend) RecordOrigins(ctx context.Context, news []*archivepb.FolderOrigin) error {
-	if err := b.verifyRoots(); err != nil {
-		return err
-	}
-	byRoot := map[string][]*archivepb.FolderOrigin{}
-	for _, o := range news {
-		byRoot[o.GetRootId()] = append(byRoot[o.GetRootId()], o)
-	}
-	var failures []error
-	for _, r := range b.o.Roots {
-		if len(byRoot[r.ID]) > 0 {
-			failures = append(failures, versions.RecordOrigins(r.Dir, byRoot[r.ID], b.o.Clock.Now()))
-		}
-		for _, o := range byRoot[r.ID] {
-			if o.GetFingerprint() != "" {
-				_ = b.startState(ctx, r, o) // the folder's next job starts one, and so may the next start of the server
-			}
-		}
-	}
-	return errors.Join(failures...)
 }
 
 // ExpireVersions implements backend.Versioner.

@@ -109,7 +109,7 @@ func (w walker) addFile(f *diskFile) error {
 
 func (w walker) addDir(ctx context.Context, dir *diskFile) error {
 	var names []string
-	err := w.root.ReadDir(join(w.res.dir, dir.path), func(e beneath.Entry) error {
+	err := w.root.ReadDir(w.res.onDisk(dir.path), func(e beneath.Entry) error {
 		if names = append(names, e.Name); len(names) > archive.MaxFolderFiles+maxOthers {
 			return w.tooMany(archive.MaxFolderFiles, "files")
 		}
@@ -119,7 +119,7 @@ func (w walker) addDir(ctx context.Context, dir *diskFile) error {
 		return err
 	}
 	var done func()
-	if w.lstat, done, err = w.root.LstatIn(join(w.res.dir, dir.path)); err != nil {
+	if w.lstat, done, err = w.root.LstatIn(w.res.onDisk(dir.path)); err != nil {
 		return err
 	}
 	defer done()

@@ -61,6 +61,21 @@ func (x Commits) RestoredAt(daemonNo int64, resourceID string) time.Time {
 	return x.restored[folderAt{daemonNo, resourceID}]
 }
 
+// RestoredAs reports a folder that a restore has left with the files that it has now.
+func (x Commits) RestoredAs(daemonNo int64, r *pb.ResourceRef) bool {
+	return slices.ContainsFunc(x.byName[r.GetIdentity().GetTreeFingerprint()], func(c *Commit) bool {
+		return c.TargetNo == daemonNo && c.Copy.GetResourceId() == r.GetResourceId() && archive.IsAsOf(c.From)
+	})
+}
+
+// RenamedSince reports whether a later job has given the copy of a job another name.
+func (x Commits) RenamedSince(jobNo int64) bool {
+	first := x.byJob[jobNo]
+	return first != nil && slices.ContainsFunc(x.From(first.Copy.GetResourceId()), func(c *Commit) bool {
+		return c.JobNo > jobNo && c.SourceNo == first.TargetNo && c.TargetNo == first.TargetNo && c.Copy.GetResourceId() != c.From
+	})
+}
+
 // Overwritten reports whether a later job has written another resource to the copy of a job.
 func (x Commits) Overwritten(jobNo int64) bool {
 	first := x.byJob[jobNo]

@@ -114,7 +114,7 @@ func (p *previewer) run(ctx context.Context) error {
 		}
 		due = append(due, more...)
 	}
-	return p.addRemovals(ctx, items)
+	return p.endRestore(ctx, items)
 }
 
 // selectedItems asks the source what it has now.
@@ -240,6 +240,9 @@ func (p *previewer) check(ctx context.Context, it *Item) ([]preflight.GroupMembe
 	}
 	now, changes := p.o.Clock.Now(), v.Summary.Refresh
 	code, needless := p.wish.Restore.needless(&v)
+	if p.takeNameOfTime(it, &v) {
+		code, needless = "", "it comes from another copy"
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -331,7 +334,7 @@ func (p *previewer) sums(tx store.Reader, listed []*pb.ResourceSummary) (Sums, e
 	}
 	s := sum(items, promised)
 	if r := p.wish.Restore; r != nil {
-		s.Restore, s.Warnings = true, append(s.Warnings, r.remarks(items)...)
+		s.Restore, s.Warnings = true, append(s.Warnings, r.remarks(p.batch.ID, items)...)
 		return s, nil
 	}
 	gaps, err := p.gaps(tx, listed)

@@ -204,7 +204,15 @@ func candidates(tx store.Reader, board *board, b *Batch, checking int) (items []
 		if err != nil {
 			return nil, due, err
 		}
-		items = append(items, first...)
+		for _, it := range first {
+			waits, err := awaitsEarlier(tx, &it)
+			if err != nil {
+				return nil, due, err
+			}
+			if !waits {
+				items = append(items, it)
+			}
+		}
 		if len(first) < room+checking { // a lane with enough due items needs no more
 			at, err := selectRetry(tx, b.No, l)
 			if err != nil {

@@ -2,11 +2,15 @@ package batch
 
 import (
 	"context"
+	"errors"
+	"path"
 	"slices"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/audit"
@@ -23,6 +27,8 @@ type Restore struct {
 	Dated bool `json:"dated,omitempty"`
 	// Removals move to the trash, unless a part that existed at that time has their place.
 	Removals []Removal `json:"removals,omitempty"`
+	// Roots get their attributes last, since all else changes their time.
+	Roots []Root `json:"roots,omitempty"`
 }
 
 // Part is one folder of a restore.
@@ -69,6 +75,10 @@ func itemName(name string) string { return archive.Clip(name, 512) }
 func (r Restore) only(ids []string) Restore {
 	r.Parts = slices.DeleteFunc(slices.Clone(r.Parts), func(p Part) bool { return !slices.Contains(ids, p.Request.ResourceID) })
 	r.Removals = slices.DeleteFunc(slices.Clone(r.Removals), func(x Removal) bool { return !slices.Contains(ids, x.ResourceID) })
+	r.Roots = slices.Clone(r.Roots)
+	for i := range r.Roots {
+		r.Roots[i].Differs = true // by now, perhaps
+	}
 	return r
 }
 
@@ -106,6 +116,73 @@ func (p *previewer) restoreItems() (items []Item) {
 	return items
 }
 
+// takeNameOfTime names an item after its folder as that was called then. It reports whether another item brings the same folder,
+// as from a disk that has missed the rename.
+func (p *previewer) takeNameOfTime(it *Item, v *preflight.Preview) (isTwin bool) {
+	if v.Name == "" || !archive.IsAsOriginal(it.Request.ResourceID) {
+		return false
+	}
+	it.Name = itemName(path.Join(path.Dir(it.Name), v.Name))
+	for _, other := range p.items {
+		if other != it && other.Name == it.Name && other.State == Queued {
+			return true
+		}
+	}
+	return false
+}
+
+// endRestore completes the preview of a restore with the items that take no job. After a restart, it may have them already.
+func (p *previewer) endRestore(ctx context.Context, parts []Item) error {
+	if p.wish.Restore == nil || slices.ContainsFunc(parts, func(it Item) bool { return it.Agreed.takesNoJob() }) {
+		return nil
+	}
+	items := p.removalItems(parts)
+	items = append(items, p.rootItems(slices.Concat(parts, items))...)
+	if len(items) == 0 {
+		return nil
+	}
+	return p.update(ctx, "end_restore", func(tx *store.Tx) error {
+		if b, err := ByNo(tx, p.batch.No); err != nil || b.State != Previewing {
+			return err
+		}
+		for i := range items {
+			if err := insertItem(tx, &items[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// joblessItem waits in the lane of adoptions, which also need one daemon and no route.
+func (p *previewer) joblessItem(name, resourceID, reason string, agreed Agreed) Item {
+	req := job.Request{Operation: adoptJob, Source: p.target.ID, Target: p.target.ID, ResourceID: resourceID,
+		Origin: job.Origin{Batch: p.batch.ID, Reason: reason}}
+	return Item{BatchNo: p.batch.No, State: Queued, SourceNo: p.target.No, TargetNo: p.target.No, Name: itemName(name), Bytes: agreed.Trashed,
+		Request: req, Agreed: agreed}
+}
+
+// carryOut does such an item by queries, which may be repeated after a crash.
+func (q *Queue) carryOut(ctx context.Context, it *Item, outcome string, queries ...*pb.InventoryQuery) error {
+	for _, query := range queries {
+		_, wait, err := q.o.Inventory.Query(ctx, it.Request.Target, query, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW)
+		if err == nil {
+			_, err = wait(ctx)
+		}
+		if refusal, ok := errors.AsType[*inventory.QueryError](err); ok {
+			return q.setBack(ctx, it, refusal.Detail)
+		}
+		if err != nil {
+			return q.setBack(ctx, it, detailOf(err))
+		}
+	}
+	return q.update(ctx, "carried_out", func(tx *store.Tx) error {
+		it.end(Done, outcome, tx.Now())
+		_, err := updateItem(tx, it, Queued)
+		return err
+	})
+}
+
 // needless says why a folder of a restore needs no job; "" if it does, or the batch is no restore.
 func (r *Restore) needless(v *preflight.Preview) (code, why string) {
 	switch changes := v.Summary.Refresh; {
@@ -119,7 +196,7 @@ func (r *Restore) needless(v *preflight.Preview) (code, why string) {
 }
 
 // remarks are about the restore as a whole.
-func (r *Restore) remarks(items []Item) (list []Remark) {
+func (r *Restore) remarks(batchID uuid.UUID, items []Item) (list []Remark) {
 	for _, text := range r.Warnings {
 		list = append(list, Remark{Text: text})
 	}
@@ -131,7 +208,7 @@ func (r *Restore) remarks(items []Item) (list []Remark) {
 			list = remark(list, codeRemoval, it.Name, "the backup of that time does not have it, so all of it moves to the trash", codeRemoval)
 		}
 	}
-	return list
+	return append(list, r.undoRemarks(batchID, items)...)
 }
 
 // CodeNotCopiedYet is that of the remark about folders which had no copy at the time of a restore.

@@ -2,14 +2,18 @@ package batch
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"path"
 	"slices"
+	"strings"
+
+	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/archive/control/job"
-	"signalbox/store"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/kit/human"
 )
 
 // Removal is a folder at the destination of a restore that may not have existed at its time.
@@ -17,9 +21,13 @@ type Removal struct {
 	Name       string `json:"name"` // as in Part
 	ResourceID string `json:"resource_id"`
 	Bytes      uint64 `json:"bytes"`
+	RootPath   string `json:"root_path,omitempty"` // as in pb.StorageEntry
 }
 
-const codeRemoval = "removal"
+const (
+	codeRemoval = "removal"
+	codeUndo    = "undo_removals"
+)
 
 // due are the removals that the checked parts leave. A directory of which nothing had a copy at that time has none: its backup began later.
 func (r *Restore) due(parts []Item) []Removal {
@@ -35,49 +43,39 @@ func (r *Restore) due(parts []Item) []Removal {
 	})
 }
 
-// addRemovals completes the preview of a restore. After a restart, items may have them already.
-func (p *previewer) addRemovals(ctx context.Context, items []Item) error {
-	if p.wish.Restore == nil || slices.ContainsFunc(items, func(it Item) bool { return it.Agreed.Removal }) {
-		return nil
+func (p *previewer) removalItems(parts []Item) (items []Item) {
+	for _, x := range p.wish.Restore.due(parts) {
+		items = append(items, p.joblessItem(x.Name, x.ResourceID, "it moves to the trash", Agreed{Removal: true, Trashed: x.Bytes}))
 	}
-	due := p.wish.Restore.due(items)
-	if len(due) == 0 {
-		return nil
-	}
-	return p.update(ctx, "removals", func(tx *store.Tx) error {
-		if b, err := ByNo(tx, p.batch.No); err != nil || b.State != Previewing {
-			return err
-		}
-		for _, x := range due {
-			// It waits in the lane of adoptions, which also need one daemon and no route.
-			req := job.Request{Operation: adoptJob, Source: p.target.ID, Target: p.target.ID, ResourceID: x.ResourceID,
-				Origin: job.Origin{Batch: p.batch.ID, Reason: "it moves to the trash"}}
-			it := Item{BatchNo: p.batch.No, State: Queued, SourceNo: p.target.No, TargetNo: p.target.No, Name: itemName(x.Name), Bytes: x.Bytes,
-				Request: req, Agreed: Agreed{Removal: true, Trashed: x.Bytes}}
-			if err := insertItem(tx, &it); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	return items
 }
 
-// remove carries out such an item. Repeating that after a crash does no harm: the trash has the batch's ID, and nothing in it is replaced.
+// remove carries out such an item. Repeating that does no harm: the trash has the batch's ID, and nothing in it is replaced. It lists
+// the folder afterwards, so that policies know it to be gone.
 func (q *Queue) remove(ctx context.Context, b *Batch, it *Item) error {
-	query := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, Trash: &pb.TrashRequest{ResourceId: it.Request.ResourceID, TrashId: b.ID.String()}}
-	_, wait, err := q.o.Inventory.Query(ctx, it.Request.Target, query, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW)
-	if err == nil {
-		_, err = wait(ctx)
+	id := it.Request.ResourceID
+	return q.carryOut(ctx, it, "it is in "+layout.TrashDir(b.ID.String()),
+		&pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, Trash: &pb.TrashRequest{ResourceId: id, TrashId: b.ID.String()}},
+		&pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, ResourceIds: []string{id}})
+}
+
+// undoRemarks have a command for each directory that moves its folders back, and replaces nothing.
+func (r *Restore) undoRemarks(batchID uuid.UUID, items []Item) (list []Remark) {
+	queued, said := map[string]bool{}, map[string]bool{}
+	for _, it := range items {
+		queued[it.Request.ResourceID] = it.Agreed.Removal && it.State == Queued
 	}
-	if refusal, ok := errors.AsType[*inventory.QueryError](err); ok {
-		return q.setBack(ctx, it, refusal.Detail)
+	for _, x := range r.Removals {
+		parent := path.Dir(x.Name)
+		if !queued[x.ResourceID] || said[parent] || x.RootPath == "" {
+			continue
+		}
+		said[parent] = true
+		_, dir, _ := strings.Cut(parent, "/")
+		inRoot := func(name string) string { return human.ShellWord(pathrule.Raw(path.Join(x.RootPath, name))) }
+		list = append(list, Remark{Code: codeUndo, Text: fmt.Sprintf("to undo the moves to the trash, run this on that machine: "+
+			"`find %s -mindepth 1 -maxdepth 1 ! -name %s -exec mv -n -t %s {} +`",
+			inRoot(path.Join(layout.TrashDir(batchID.String()), dir)), beneath.ControlDir, inRoot(dir))})
 	}
-	if err != nil {
-		return q.setBack(ctx, it, detailOf(err))
-	}
-	return q.update(ctx, "removed", func(tx *store.Tx) error {
-		it.end(Done, "it is in .archive-control/trash/"+b.ID.String(), tx.Now())
-		_, err := updateItem(tx, it, Queued)
-		return err
-	})
+	return list
 }

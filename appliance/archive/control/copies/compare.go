@@ -230,6 +230,7 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	if d.PolicyNo != 0 {
 		terms.Ignore, _ = folder.ParseIgnore(d.rule.Ignore) // checked when the policy was stored
 		terms.AddOnly = !d.rule.Refresh
+		terms.Mirrors = d.rule.Refresh && !d.rule.Evicts
 	}
 	var mirror *Mirror
 	var contested bool

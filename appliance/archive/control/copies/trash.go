@@ -27,8 +27,11 @@ func noteReplaced(tx *store.Tx, jobNo int64) error {
 }
 
 // noteEmptied counts a copy as gone if a refresh has kept none of its files, and left fewer files and less than half of the bytes.
-// Any other refresh makes a new version of the same folder, which is no loss. So does one that was meant.
+// Any other refresh makes a new version of the same folder, which is no loss. So does one that was meant, as a restore always is.
 func (s *Service) noteEmptied(tx *store.Tx, j *proven, at place) error {
+	if archive.IsAsOf(j.def.GetSource().GetResourceId()) {
+		return nil
+	}
 	was, err := selectReplacedBy(tx, j.no)
 	if err != nil || !intact(was) {
 		return err

@@ -52,9 +52,16 @@ func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration,
 		}
 		r.Warnings = append(r.Warnings, text)
 	}
-	r.Warnings = slices.Concat(r.Warnings, c.withoutCopy(found), strayWarnings(found, r), c.pastWarnings(r, w.At))
-	if err := c.checkApart(r); err != nil || !w.Delete {
+	if err := s.chooseOriginals(ctx, c, r, w.At); err != nil {
 		return err
+	}
+	r.Warnings = slices.Concat(r.Warnings, c.withoutCopy(found), strayWarnings(found, r), c.pastWarnings(r, w.At))
+	if err := c.checkApart(r); err != nil {
+		return err
+	}
+	c.addRoots(r, fit, w)
+	if !w.Delete {
+		return nil
 	}
 	return s.addOthers(ctx, c, r, fit, w)
 }

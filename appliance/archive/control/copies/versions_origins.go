@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -26,25 +28,32 @@ func (s *Service) can(ctx context.Context, m *Machine, capability string) (can b
 	return can, err
 }
 
-// askOrigins collects what the daemons have recorded of their copies, and adds those that do not respond to silent.
-func (s *Service) askOrigins(ctx context.Context, machines []*Machine, silent map[int64]bool) (map[Location]*pb.FolderOrigin, error) {
+// askOrigins collects what the daemons have recorded of their copies, and adds those that do not respond to silent. at may be zero.
+func (s *Service) askOrigins(ctx context.Context, machines []*Machine, silent map[int64]bool, at time.Time) (map[Location]*pb.FolderOrigin, error) {
 	all := map[Location]*pb.FolderOrigin{}
 	for _, m := range machines {
 		can, err := s.can(ctx, m, archive.CapOrigins)
 		if err != nil {
 			return nil, err
 		}
+		knowsRoots, err := s.can(ctx, m, archive.CapWholeDirectory)
+		if err != nil {
+			return nil, err
+		}
+		q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ORIGINS}
+		if knowsRoots && !at.IsZero() {
+			q.AsOf = timestamppb.New(at)
+		}
 		if can && m.Online && !silent[m.No] {
-			silent[m.No] = s.readOrigins(ctx, m, all) != nil
+			silent[m.No] = s.readOrigins(ctx, m, q, all) != nil
 		}
 	}
 	return all, nil
 }
 
-func (s *Service) readOrigins(ctx context.Context, m *Machine, into map[Location]*pb.FolderOrigin) error {
+func (s *Service) readOrigins(ctx context.Context, m *Machine, q *pb.InventoryQuery, into map[Location]*pb.FolderOrigin) error {
 	ctx, cancel := context.WithTimeout(ctx, restorePatience)
 	defer cancel()
-	q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ORIGINS}
 	_, wait, err := s.o.Inventory.Query(ctx, m.ID, q, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW)
 	if err != nil {
 		return err
@@ -101,12 +110,8 @@ func (c *catalog) wasGone(home Location, copies []*Keeper, at time.Time) bool {
 		return true
 	}
 	return slices.ContainsFunc(copies, func(k *Keeper) bool {
-		return slices.ContainsFunc(k.recorded.GetAbsences(), func(a *pb.SourceAbsence) bool {
-			if at.IsZero() {
-				return a.Until == nil && c.byPlace[source] == nil
-			}
-			return !at.Before(a.GetSince().AsTime()) && (a.Until == nil || at.Before(a.GetUntil().AsTime()))
-		})
+		a := archive.AbsenceAt(k.recorded, cmp.Or(at, archive.Latest))
+		return a != nil && !archive.IsEmptied(a) && (!at.IsZero() || c.byPlace[source] == nil)
 	})
 }
 
@@ -115,7 +120,8 @@ func (c *catalog) pastWarnings(r *Restoration, at time.Time) (list []string) {
 	var refilled []string
 	for _, f := range r.Folders {
 		o, name := f.From.recorded, inventory.NameOf(f.From.Summary)
-		if i := slices.IndexFunc(o.GetFormerNames(), func(n *pb.FormerName) bool { return n.GetUntil().AsTime().After(at) }); i >= 0 && !at.IsZero() {
+		i := slices.IndexFunc(o.GetFormerNames(), func(n *pb.FormerName) bool { return n.GetUntil().AsTime().After(at) })
+		if i >= 0 && !at.IsZero() && !f.AsOriginal {
 			list = append(list, fmt.Sprintf("%s was called %s at that time, and is restored under its present name", name, o.GetFormerNames()[i].GetName()))
 		}
 		if slices.ContainsFunc(o.GetAbsences(), func(a *pb.SourceAbsence) bool {

@@ -12,6 +12,8 @@ import (
 type PresentFolder struct {
 	Summary *pb.ResourceSummary
 	Label   string
+	// RootPath is that of its root, as in pb.StorageEntry; it may be empty.
+	RootPath string
 	// HasCopy: the backup has a folder for its place, and so knows when that existed.
 	HasCopy bool
 }
@@ -41,7 +43,7 @@ func (s *Service) addOthers(ctx context.Context, c *catalog, r *Restoration, fit
 		switch dir := path.Dir(at.Path); {
 		case k.Daemon != r.To || !restored[dir] || !k.isContent():
 		case copied[at.Path] || own[dir] && !k.original:
-			r.Others = append(r.Others, PresentFolder{Summary: k.Summary, Label: c.label(at), HasCopy: copied[at.Path]})
+			r.Others = append(r.Others, PresentFolder{Summary: k.Summary, Label: c.label(at), RootPath: k.root.GetPath(), HasCopy: copied[at.Path]})
 		default:
 			spared = append(spared, c.label(at))
 		}

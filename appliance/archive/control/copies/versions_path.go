@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 	"golang.org/x/text/unicode/norm"
@@ -50,7 +51,7 @@ type meaning struct {
 
 // Find resolves a path for a list of its versions. daemon may be uuid.Nil. NotFound: no folder fits. Invalid: several do.
 func (s *Service) Find(ctx context.Context, typed string, daemon uuid.UUID) (*Found, error) {
-	c, found, err := s.search(ctx, typed, uuid.Nil)
+	c, found, err := s.search(ctx, typed, uuid.Nil, time.Time{})
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +66,7 @@ func (s *Service) Find(ctx context.Context, typed string, daemon uuid.UUID) (*Fo
 }
 
 // search asks the daemons first if their last listings may not do: a new server has none, and a directory must be whole.
-func (s *Service) search(ctx context.Context, typed string, to uuid.UUID) (c *catalog, found *Found, err error) {
+func (s *Service) search(ctx context.Context, typed string, to uuid.UUID, at time.Time) (c *catalog, found *Found, err error) {
 	if c, err = s.catalog(ctx, nil); err != nil {
 		return nil, nil, err
 	}
@@ -73,7 +74,7 @@ func (s *Service) search(ctx context.Context, typed string, to uuid.UUID) (c *ca
 		return c, found, err
 	}
 	silent := s.relist(ctx, c.machines, !found.hasCopy())
-	origins, err := s.askOrigins(ctx, c.machines, silent)
+	origins, err := s.askOrigins(ctx, c.machines, silent, at)
 	if err != nil {
 		return nil, nil, err
 	}

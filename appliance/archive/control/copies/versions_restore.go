@@ -34,6 +34,8 @@ type Restoration struct {
 	Warnings  []string
 	// Others are the folders that the destination has now, if the wish is to delete those that did not exist.
 	Others []PresentFolder
+	// Roots are the directories that the folders go into, if those stand for whole roots.
+	Roots []RootRestore
 }
 
 // FolderRestore is one folder of a restore, or a part of it.
@@ -42,11 +44,13 @@ type FolderRestore struct {
 	At        time.Time
 	Root, Dir string // Root is "" if nothing says which
 	AddOnly   bool   // it brings only the files that are missing
+	// AsOriginal: it comes back as archive.AsOriginal has it.
+	AsOriginal bool
 }
 
 // PlanRestore resolves a path, and chooses copies and destinations. It changes nothing.
 func (s *Service) PlanRestore(ctx context.Context, w RestoreWish) (*Restoration, error) {
-	c, found, err := s.search(ctx, w.Path, w.To)
+	c, found, err := s.search(ctx, w.Path, w.To, w.At)
 	if err != nil {
 		return nil, err
 	}

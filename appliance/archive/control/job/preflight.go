@@ -113,6 +113,8 @@ type Request struct {
 	Selection string
 	// ForAttributes: a policy has planned the refresh for a copy that had every file.
 	ForAttributes bool
+	// Mirrors: its policy keeps a tree and not only content, so a folder of ignored files alone still gets its directories copied.
+	Mirrors bool
 	// Mend names the resource at the target whose rotten files a refresh is to replace, and nothing else.
 	Mend string
 	// Undoes has an ADOPT first restore the copy to its state before these refreshes, oldest first.
@@ -157,6 +159,7 @@ type requestJSON struct {
 	RenameTo          string          `json:"rename_to,omitempty"`
 	Selection         string          `json:"selection,omitempty"`
 	ForAttributes     bool            `json:"for_attributes,omitempty"`
+	Mirrors           bool            `json:"mirrors,omitempty"`
 	Mend              string          `json:"mend,omitempty"`
 	Undoes            uuid.UUIDs      `json:"undoes,omitempty"`
 	Warnings          []string        `json:"warnings,omitempty"`
@@ -169,7 +172,7 @@ func (r Request) MarshalJSON() ([]byte, error) {
 		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
 		AllowUnchecked: r.AllowUnchecked, AddOnly: r.AddOnly, FromCopy: r.FromCopy,
-		Selection: r.Selection, ForAttributes: r.ForAttributes, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
+		Selection: r.Selection, ForAttributes: r.ForAttributes, Mirrors: r.Mirrors, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
 		Ignore: r.Ignore, KeepOthers: r.KeepOthers, RenameTo: r.RenameTo, Warnings: r.Warnings}
 	var err error
 	if r.Requested != nil {
@@ -204,7 +207,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowUnchecked: in.AllowUnchecked,
 		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly, FromCopy: in.FromCopy,
 		Ignore: in.Ignore, KeepOthers: in.KeepOthers, RenameTo: in.RenameTo, Warnings: in.Warnings,
-		Selection: in.Selection, ForAttributes: in.ForAttributes, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}
+		Selection: in.Selection, ForAttributes: in.ForAttributes, Mirrors: in.Mirrors, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}
 	if in.Route != nil {
 		r.Route = *in.Route
 	}

@@ -154,6 +154,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 		case a.state == batch.Done && a.targetNo == targetNo && (a.key != c.Key || a.deferred || a.forAttributes || drifted): // the folder has moved on since
 			n = 0
 		case a.key != c.Key:
+		case a.state == batch.Done && pl.commits.RenamedSince(a.jobNo): // and the folder has its old name again
 		case a.state == batch.Cancelled: // also that of another policy: it is the deed that was not wanted
 			o := waitf("a user has cancelled or undone its %s; "+term.RetryPolicy+" allows it again", archive.Word(operation))
 			o.calledOff = true

@@ -15,9 +15,12 @@ import (
 // Links and empty directories at the top of a root are bare (archive.IsLink). A policy that mirrors its source copies them where
 // nothing stands in the way. They never displace content, and a place that cannot have them leaves the policy met.
 
-// mirrorsBare reports a bare resource that the policy is to copy. One that evicts or never refreshes keeps content, and not a tree.
+// mirrors is false for a rule that evicts or never refreshes: it keeps content, and not a tree.
+func (r *Rule) mirrors() bool { return r.Refresh && r.GiveUp == nil }
+
+// mirrorsBare reports a bare resource that the policy is to copy.
 func (w *world) mirrorsBare(p *Policy, source *copies.Copy) bool {
-	return p.Rule.Refresh && p.Rule.GiveUp == nil && copies.IsBare(source.Summary) && w.can(source.DaemonNo, archive.CapBare)
+	return p.Rule.mirrors() && copies.IsBare(source.Summary) && w.can(source.DaemonNo, archive.CapBare)
 }
 
 // sameBareKind reports two links, or two empty directories.

@@ -271,7 +271,7 @@ func (pl *planner) withoutFiles(c *copies.Content, source *copies.Copy) (d Decis
 			continue
 		}
 		d.Why += fmt.Sprintf("; the copy at %s keeps %s", r.Copy.Daemon, r.Deleted.Text(d.Name))
-		if !r.SameDisks {
+		if !pl.isOnItsDisks(r.Comparison, source) {
 			d.Verdict, d.Why = Unmet, d.Why+", and a disk may not be mounted at the source; if the folder is meant to be empty, remove it"
 		}
 	}

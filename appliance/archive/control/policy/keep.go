@@ -325,6 +325,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 			Policies:  &pb.JobPolicies{KeepFreeBytes: pl.p.Rule.KeepFree, Activation: pl.activation(from, target.No)}}}
 	if !isTorrent(c) {
 		s.Request.Ignore, s.Request.LeaveOut = pl.p.Rule.Ignore, true
+		s.Request.Mirrors = pl.p.Rule.mirrors()
 	}
 	place := path.Join(d.ContentRootId, d.RelativeDir, inventory.NameOf(from.Summary))
 	s.into = copies.Location{DaemonNo: target.No, Path: place}
@@ -334,6 +335,8 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	switch old := pl.occupant(target.No, place); {
 	case old.Copy != nil && old.Content.Key == c.Key && pl.drifted(c, target.No) == nil:
 		s.Bytes -= min(s.Bytes, there.Summary.GetCompletedSelectedBytes())
+	case old.Copy == nil && pl.halfRestored[batch.RestoredFolder{DaemonNo: from.DaemonNo, Path: from.Location().Path}]:
+		return waitf("its restore has not finished") // it may be back under an old name, which its copy can take once the new one is gone
 	case old.Copy == nil || mayShare(c, from, old.Content):
 		s.Bytes -= min(s.Bytes, pl.broughtByGroup(from, target.No))
 		s = cmp.Or(pl.rename(c, target, d.ContentRootId), s)

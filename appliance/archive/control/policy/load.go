@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -69,7 +70,7 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if err := first(tx, w); err != nil {
 			return err
 		}
-		w.routes, w.roots = map[way]bool{}, map[int64][]*pb.StorageEntry{}
+		w.routes, w.roots, w.measured = map[way]bool{}, map[int64][]*pb.StorageEntry{}, map[int64]time.Time{}
 		for _, r := range routes {
 			k := way{r.Source.Ref.No, r.Target.Ref.No}
 			w.routes[k] = w.routes[k] || r.Verdict.Ready
@@ -91,6 +92,7 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 			for _, e := range list {
 				if e.Entry.GetRootKind() == pb.RootKind_ROOT_KIND_CONTENT {
 					w.roots[no] = append(w.roots[no], e.Entry)
+					w.measured[no] = e.SeenAt
 				}
 			}
 		}
@@ -110,6 +112,9 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 			return err
 		}
 		if w.commits, err = batch.SelectCommits(tx); err != nil {
+			return err
+		}
+		if w.halfRestored, err = batch.SelectHalfRestored(tx); err != nil {
 			return err
 		}
 		if w.restore.removals, err = loadRemovals(tx); err != nil {

@@ -31,6 +31,8 @@ type originState struct {
 	present          bool // neither this nor gone: it may be lost, or nobody knows yet
 	gone, evicted    bool
 	mark             string // of the copy's root: a new disk knows nothing
+	sourceMark       string
+	emptiedAs        string // the attributes_revision of an original that its owner has emptied
 }
 
 // originNews is a state with the copy that it is about.
@@ -40,13 +42,16 @@ type originNews struct {
 	since time.Time // of gone
 	// fingerprint is the copy's while that has all of its source. A daemon needs one to start the state of an older copy.
 	fingerprint string
+
+	comparison *copies.Comparison // of the original
 }
 
 // recordedOrigins is what a daemon has confirmed since the server started.
 type recordedOrigins struct {
 	states  map[copies.Location]originState
 	vouched map[copies.Location]bool // it has had a fingerprint
-	at      time.Time                // of the last try
+	roots   map[rootPair]*pb.RootOrigin
+	at      time.Time // of the last try
 	failed  bool
 }
 
@@ -54,48 +59,87 @@ type recordedOrigins struct {
 func (s *Service) recordOrigins(ctx context.Context, w *world) {
 	for no, all := range w.origins() {
 		if s.origins[no] == nil {
-			s.origins[no] = &recordedOrigins{states: map[copies.Location]originState{}, vouched: map[copies.Location]bool{}}
+			s.origins[no] = &recordedOrigins{states: map[copies.Location]originState{}, vouched: map[copies.Location]bool{},
+				roots: map[rootPair]*pb.RootOrigin{}}
 		}
 		recorded := s.origins[no]
+		var roots []rootNews
+		if w.can(no, archive.CapWholeDirectory) {
+			roots = w.sourceRoots(all)
+		}
+		// A root cannot wait for the end of the jobs: their previews measure it anew.
+		rootsAreDue := slices.ContainsFunc(roots, func(n rootNews) bool { return !recorded.hasRoot(n) })
 		news := slices.DeleteFunc(all, func(n originNews) bool {
 			return recorded.states[n.copy] == n.originState && (n.fingerprint == "" || recorded.vouched[n.copy])
 		})
-		if len(news) == 0 || (recorded.failed || w.isBeingFilled(no)) && w.now.Sub(recorded.at).Abs() < originsPause {
+		// Nor can the end of an absence, or restores would lack what those jobs bring.
+		isBack := slices.ContainsFunc(news, func(n originNews) bool { return n.present && recorded.states[n.copy].gone })
+		mayWait := recorded.failed || !rootsAreDue && !isBack && w.isBeingFilled(no)
+		if len(news) == 0 && !rootsAreDue || mayWait && w.now.Sub(recorded.at).Abs() < originsPause {
 			continue
 		}
 		recorded.at = w.now
-		recorded.failed = s.sendOrigins(ctx, w.machines[no], news, recorded) != nil
+		recorded.failed = s.sendOrigins(ctx, w, w.machines[no], news, roots, recorded) != nil
 	}
 }
 
-func (s *Service) sendOrigins(ctx context.Context, to *batch.Machine, news []originNews, recorded *recordedOrigins) error {
+func (s *Service) sendOrigins(ctx context.Context, w *world, to *batch.Machine, news []originNews, roots []rootNews, recorded *recordedOrigins) error {
 	defer loop.Idle(s.o.Clock)()
-	for len(news) > 0 {
-		list := &pb.OriginList{}
-		for size := 0; size < originsBytes && len(list.Entries) < len(news); {
-			n := news[len(list.Entries)]
-			list.Entries = append(list.Entries, n.message())
-			size += n.size()
-		}
+	list, size := &pb.OriginList{}, 0
+	var listed []originNews
+	send := func() error {
 		if err := s.ask(ctx, to.ID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, Record: list}); err != nil {
 			return err
 		}
-		for _, n := range news[:len(list.Entries)] {
+		for _, n := range listed {
 			recorded.states[n.copy] = n.originState
 			recorded.vouched[n.copy] = recorded.vouched[n.copy] || n.fingerprint != ""
 		}
-		news = news[len(list.Entries):]
+		list, size, listed = &pb.OriginList{}, 0, nil
+		return nil
 	}
-	return nil
+	clear(recorded.roots) // the target may have declined one for what it knew of the origins
+	var unanswered error
+	for _, n := range news {
+		o := n.message()
+		if n.emptiedAs != "" {
+			a, err := s.emptiedAbsence(ctx, w, n.comparison)
+			if a == nil {
+				unanswered = cmp.Or(unanswered, err)
+				continue
+			}
+			o.Absences = []*pb.SourceAbsence{a}
+		}
+		if size > 0 && size+n.size() > originsBytes {
+			if err := send(); err != nil {
+				return err
+			}
+		}
+		list.Entries, size, listed = append(list.Entries, o), size+n.size(), append(listed, n)
+	}
+	for _, n := range roots {
+		list.Roots = append(list.Roots, n.message)
+	}
+	if err := send(); err != nil {
+		return err
+	}
+	for _, n := range roots {
+		recorded.roots[n.rootPair] = n.message
+	}
+	return unanswered
 }
 
 // size allows for the names of the fields and for a time.
 func (n originNews) size() int {
-	return 180 + len(n.fingerprint) + len(n.copy.Path) + len(n.daemon) + len(n.rootPath) + len(n.original.Path)
+	size := 210 + len(n.fingerprint) + len(n.copy.Path) + len(n.daemon) + len(n.rootPath) + len(n.original.Path) + len(n.sourceMark)
+	if n.emptiedAs != "" {
+		size += emptiedBytes
+	}
+	return size
 }
 
 func (n originNews) message() *pb.FolderOrigin {
-	o := &pb.FolderOrigin{Daemon: n.daemon, SourceRootPath: n.rootPath, Present: n.present, Fingerprint: n.fingerprint}
+	o := &pb.FolderOrigin{Daemon: n.daemon, SourceRootPath: n.rootPath, SourceRootMark: n.sourceMark, Present: n.present, Fingerprint: n.fingerprint}
 	o.RootId, o.Path, _ = strings.Cut(n.copy.Path, "/")
 	o.SourceRootId, o.SourceDir = n.original.Dir()
 	if n.gone {
@@ -129,9 +173,19 @@ func (w *world) origins() map[int64][]originNews {
 		if r == nil || w.machines[original.DaemonNo] == nil || path.Base(original.Path) != path.Base(x.Location().Path) {
 			continue
 		}
-		n := originNews{copy: x.Location(), originState: originState{daemon: w.machines[original.DaemonNo].Name, original: original,
+		n := originNews{copy: x.Location(), comparison: r, originState: originState{daemon: w.machines[original.DaemonNo].Name, original: original,
 			rootPath: w.rootAt(original).GetPath(), mark: w.rootAt(x.Location()).GetRootMark()}}
-		n.present = w.folders.byID[spot{r.DaemonNo, r.ResourceID}].Copy != nil
+		source := w.folders.byID[spot{r.DaemonNo, r.ResourceID}]
+		n.present = source.Copy != nil
+		if w.can(x.DaemonNo, archive.CapWholeDirectory) {
+			n.sourceMark = w.rootAt(original).GetRootMark()
+		}
+		if n.present && leftNothing(r) && w.can(x.DaemonNo, archive.CapWholeDirectory) {
+			if !source.Copy.Online || !w.isEmptied(r, source) { // the last record stays
+				continue
+			}
+			n.emptiedAs = cmp.Or(source.Copy.Summary.GetAttributesRevision(), "unknown")
+		}
 		if !n.present && mayBeHashing(w.unhashed[r.DaemonNo], r.ResourceID) { // as after each edit; the last record stays true
 			continue
 		}
@@ -215,7 +269,11 @@ func (w *world) goneSince(r *copies.Comparison, fates sourceFates) (since time.T
 	if !since.IsZero() {
 		return since, true
 	}
-	if !fates.inDoubt[r.PolicyNo] && w.wasDeletedTwin(r) {
+	i := slices.IndexFunc(w.policies, func(p *Policy) bool { return p.No == r.PolicyNo })
+	if i < 0 || fates.inDoubt[r.PolicyNo] || w.onNewDisk(w.policies[i], r.ResourceID) {
+		return time.Time{}, false
+	}
+	if w.wasDeletedTwin(r) || leftNothing(r) && r.SameDisks { // an emptied folder is no member either
 		return w.now, false
 	}
 	return time.Time{}, false
@@ -228,8 +286,7 @@ func (w *world) wasDeletedTwin(r *copies.Comparison) bool {
 	hasOwnCopy := slices.ContainsFunc(w.folders.bySource[sourceResource{r.PolicyNo, twin.resourceID}], func(other *copies.Comparison) bool {
 		return other.CopyDaemonNo == r.CopyDaemonNo && other.CopyResourceID != r.CopyResourceID
 	})
-	i := slices.IndexFunc(w.policies, func(p *Policy) bool { return p.No == r.PolicyNo })
-	return known && hasOwnCopy && i >= 0 && !w.onNewDisk(w.policies[i], r.ResourceID)
+	return known && hasOwnCopy
 }
 
 func later(a, b time.Time) time.Time {

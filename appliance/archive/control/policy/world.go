@@ -23,6 +23,7 @@ type world struct {
 	now      time.Time
 	machines map[int64]*batch.Machine
 	roots    map[int64][]*pb.StorageEntry // content roots, by daemon
+	measured map[int64]time.Time          // when each daemon reported those
 	listed   map[int64]time.Time          // when each daemon told all its resources
 	unhashed map[int64]inventory.Unhashed // what each left out; only daemons that tell are there
 	routes   map[way]bool                 // true: one of them is ready
@@ -34,6 +35,8 @@ type world struct {
 	open     map[string]openJob          // by each identity of the content
 	absent   map[string][]copies.Absence // by the key of the content
 	restore  restoreHolds
+
+	halfRestored map[batch.RestoredFolder]bool
 
 	clockBehind bool // see date.Behind
 

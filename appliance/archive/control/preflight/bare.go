@@ -13,24 +13,44 @@ func (t *Tree) isLink() bool {
 	return t.plain() && len(t.Files) == 1 && t.Files[0].Kind == kindSymlink && t.Files[0].Path == t.top()
 }
 
-// onlyDirectories reports a tree that has nothing else, not even entries that cannot be carried.
-func (t *Tree) onlyDirectories() bool {
-	return t.plain() && len(t.Files) == 0 && len(t.Others) > 0 && !slices.ContainsFunc(t.Others, func(f File) bool { return f.Kind != kindDirectory })
+// hasNoFiles reports a tree without files, or with only ignored ones where the job is to copy its directories all the same.
+func (f *Facts) hasNoFiles(t *Tree) bool {
+	passesIgnored := (f.Mirrors || f.AsOf) && f.Choice.everything() && f.Source.Has(archive.CapWholeDirectory) && f.Target.Has(archive.CapWholeDirectory)
+	for i := range t.Files {
+		if !passesIgnored || !f.ignores(&t.Files[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// onlyDirectories reports a source that has nothing else to copy, not even entries that cannot be carried.
+func (f *Facts) onlyDirectories() bool {
+	t := f.SourceTree
+	return t.plain() && f.hasNoFiles(t) && len(t.Others) > 0 && !slices.ContainsFunc(t.Others, func(e File) bool { return e.Kind != kindDirectory })
 }
 
 // copiesOnlyDirectories reports a transfer that requests no file, and needs none. Only a restore may bring such a tree to one with
 // files: a source that is empty may have lost its disk.
 func (f *Facts) copiesOnlyDirectories() bool {
 	there := f.standing()
-	return f.SourceTree.onlyDirectories() && f.Operation == transfer && !f.EvictAfter && f.Mend == "" && !f.directories.Empty() &&
-		f.Source.Has(archive.CapBare) && f.Target.Has(archive.CapBare) && (f.AsOf || there == nil || len(there.Files) == 0)
+	return f.onlyDirectories() && f.Operation == transfer && !f.EvictAfter && f.Mend == "" && !f.directories.Empty() &&
+		f.Source.Has(archive.CapBare) && f.Target.Has(archive.CapBare) && (f.AsOf || there == nil || f.hasNoFiles(there))
 }
+
+// undoesEmptying reports the undo of a restore that has left a folder without files.
+func (f *Facts) undoesEmptying() bool {
+	return len(f.Undoes) > 0 && f.SourceTree.plain() && len(f.SourceTree.Files) == 0 && f.Target.Has(archive.CapWholeDirectory)
+}
+
+// needsNoFiles reports a job that has work to do although it requests no file.
+func (f *Facts) needsNoFiles() bool { return f.copiesOnlyDirectories() || f.undoesEmptying() }
 
 // checkBare refuses what cannot be done with a link or with a tree without files.
 func checkBare(f *Facts) *pb.ErrorDetail {
 	name := quote(f.SourceTree.top())
 	switch {
-	case len(f.SourceTree.Files) == 0 && !f.copiesOnlyDirectories():
+	case len(f.SourceTree.Files) == 0 && !f.needsNoFiles():
 		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "",
 			fmt.Sprintf("%s at daemon %s holds no files that can be copied", name, f.Source.Name), "daemon", f.Source.Name)
 	case !f.SourceTree.isLink():

@@ -360,7 +360,7 @@ func checkOccupant(f *Facts) *pb.ErrorDetail {
 }
 
 func checkRequested(f *Facts) *pb.ErrorDetail {
-	if f.Requested.Empty() && f.copiesOnlyDirectories() {
+	if f.Requested.Empty() && f.needsNoFiles() {
 		return nil
 	}
 	if f.Requested.Empty() && f.Operation == transfer && f.guarded() && !f.omitsUnstorable() {

@@ -81,7 +81,7 @@ func required(f *Facts) []string {
 	if f.live() || f.withFolders() && (f.Operation == evict || !f.ignoredDirectories.Empty()) {
 		both = append(both, archive.CapFolders)
 	}
-	if f.SourceTree.isLink() || f.copiesOnlyDirectories() {
+	if f.SourceTree.isLink() || f.needsNoFiles() {
 		both = append(both, archive.CapBare)
 	}
 	if f.outerDirectory != "" {

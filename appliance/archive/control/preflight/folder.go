@@ -15,6 +15,7 @@ import (
 type folderFacts struct {
 	Ignore     folder.Ignore
 	KeepOthers bool
+	Mirrors    bool // as in job.Request
 	RenameTo   string
 	AsOf       bool // the source is a folder as it was at an earlier time
 

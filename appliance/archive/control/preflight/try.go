@@ -42,6 +42,9 @@ func (p *Preflight) Try(ctx context.Context, req job.Request) (Preview, error) {
 		detail = cmp.Or(checkDefinitionSize(f, draft(f)), detail)
 	}
 	v := Preview{Operation: req.Operation, State: Failed, Error: detail}
+	if f.SourceTree != nil {
+		v.Name = f.SourceTree.Header.GetResource().GetIdentity().GetDisplayName()
+	}
 	if detail == nil {
 		v.State = Passed
 		v.describe(f)

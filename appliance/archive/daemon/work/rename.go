@@ -74,6 +74,9 @@ func (w *Worker) commitRename(ctx context.Context, t *daemon.Task) (*pb.StepEvid
 	if err := versions.Rename(ctx, root, from, to); err != nil {
 		return nil, err
 	}
+	if err := versions.LogRename(root, t.Job.ID.String(), from, to, w.logTime(t.Job)); err != nil {
+		return nil, err
+	}
 	// The origins only serve restores, and control records the new name's anew. A full disk must not hold the commit up for them.
 	_ = versions.RenameOrigin(root, from, to, w.o.Clock.Now())
 	at := backend.Location{RootID: rootID, Dir: t.Job.Definition.GetDestination().GetRelativeDir()}

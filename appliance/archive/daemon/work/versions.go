@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
@@ -24,10 +25,7 @@ func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.
 	if err != nil {
 		return err
 	}
-	l := &versions.Log{Job: job.ID.String(), At: w.o.Clock.Now().UTC(), Folder: path.Join(tree.Location.Dir, name)}
-	if created := job.Definition.GetCreatedAt().AsTime(); created.After(l.At) { // a clock that is behind must not make versions look old
-		l.At = created
-	}
+	l := &versions.Log{Job: job.ID.String(), At: w.logTime(job), Folder: path.Join(tree.Location.Dir, name)}
 	state, err := versions.OpenState(root, l.Folder, l.Job)
 	defer state.Close()
 	if err != nil || state != nil && state.Job == l.Job {
@@ -61,6 +59,15 @@ func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.
 		return nil
 	}
 	return err
+}
+
+// logTime is now, but never before the job was created: a clock that is behind must not make versions look old.
+func (w *Worker) logTime(job *daemon.Job) time.Time {
+	now, created := w.o.Clock.Now().UTC(), job.Definition.GetCreatedAt().AsTime()
+	if created.After(now) {
+		return created
+	}
+	return now
 }
 
 // fillLog reads the journal. It returns the files that the job has found in place.

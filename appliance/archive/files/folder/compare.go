@@ -15,6 +15,8 @@ type Terms struct {
 	Ignore Ignore
 	// AddOnly: files of the copy are never replaced.
 	AddOnly bool
+	// Mirrors: the directories of a folder are copied even if all its files are ignored.
+	Mirrors bool
 	// Renamed: the copy has another name than the source. Both listings then need their attributes.
 	Renamed bool
 	// Root is the content root of the copy, and Top the copy's path below it. Root may be nil.
@@ -60,7 +62,8 @@ func Compare(source, copied *Listing, terms Terms, history *History) Difference 
 			c.skip(s)
 		}
 	}
-	if len(source.Files)+len(copied.Files)+c.Busy.Count == 0 && len(source.Directories) > 0 && len(copied.Directories) > 0 {
+	onlyIgnored := terms.Mirrors && c.Same+c.Lacking()+c.Others()+c.Skipped.Count+c.Unfit.Count == 0
+	if (onlyIgnored || len(source.Files)+len(copied.Files)+c.Busy.Count == 0) && len(source.Directories) > 0 && len(copied.Directories) > 0 {
 		c.Same++ // without files, the directory itself is what the copy holds
 	}
 	c.mirrorDirectories()

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/layout"
@@ -55,18 +56,41 @@ func RecordOrigins(root *beneath.Root, news []*pb.FolderOrigin, now time.Time) e
 func merge(old, reported *pb.FolderOrigin, now time.Time) *pb.FolderOrigin {
 	o := proto.CloneOf(reported)
 	o.Fingerprint = ""
-	o.Present, o.FormerNames, o.Absences = false, old.GetFormerNames(), proto.CloneOf(old).GetAbsences()
-	var last *pb.SourceAbsence
+	var next *pb.SourceAbsence
 	if len(o.Absences) > 0 {
-		last = o.Absences[len(o.Absences)-1]
+		next = o.Absences[0]
 	}
-	switch isOpen := last != nil && last.Until == nil; {
-	case isOpen && reported.GetPresent():
-		last.Until = timestamppb.New(now)
-	case !isOpen && len(reported.GetAbsences()) > 0:
-		o.Absences = newest(append(o.Absences, reported.GetAbsences()[0]))
+	o.FormerNames, o.Absences = old.GetFormerNames(), proto.CloneOf(old).GetAbsences()
+	open := archive.AbsenceAt(o, archive.Latest)
+	if next == nil && !o.GetPresent() || next != nil && open != nil && sameDirectories(open, next) {
+		return o
 	}
+	if open != nil {
+		open.Until = timestamppb.New(now)
+	}
+	if next == nil {
+		return o
+	}
+	if open != nil || archive.IsEmptied(next) { // that is held against the logs, so it goes by their clock
+		next.Since = timestamppb.New(now)
+	}
+	o.Absences = newest(append(o.Absences, next))
 	return o
+}
+
+func sameDirectories(a, b *pb.SourceAbsence) bool {
+	return slices.EqualFunc(a.GetDirectories(), b.GetDirectories(), func(x, y *pb.DirectoryState) bool { return proto.Equal(x, y) })
+}
+
+// EndRefilled ends each time in which a folder was emptied at the first job that changed its files. Control reports that end later,
+// or never if it is lost, and no restore may hide the new files meanwhile.
+func EndRefilled(o *pb.FolderOrigin, logs []*Log) {
+	for _, a := range o.GetAbsences() {
+		i := slices.IndexFunc(logs, func(l *Log) bool { return (l.First || len(l.Changes) > 0) && l.At.After(a.GetSince().AsTime()) })
+		if archive.IsEmptied(a) && i >= 0 && (a.Until == nil || logs[i].At.Before(a.GetUntil().AsTime())) {
+			a.Until = timestamppb.New(logs[i].At)
+		}
+	}
 }
 
 func newest[T any](list []T) []T { return list[max(len(list)-valid.MaxOriginEvents, 0):] }

@@ -210,6 +210,22 @@ func writeState(root *beneath.Root, folderPath string, h stateHeader, entries en
 	return err
 }
 
+// carryStateOver keeps a state current after the log of a job that has changed no entry.
+func carryStateOver(root *beneath.Root, folderPath, job string) error {
+	s, err := OpenState(root, folderPath, job)
+	if s == nil {
+		return err
+	}
+	defer s.Close()
+	h := s.stateHeader
+	if h.Log, err = newestLog(root, folderPath, ""); err != nil {
+		return err
+	}
+	return writeState(root, folderPath, h, func(put func(*Entry) error) error {
+		return s.each(func(e Entry) error { return put(&e) })
+	})
+}
+
 // moveState gives the state of a folder, if it has one, to its new name.
 func moveState(root *beneath.Root, from, to string) error {
 	old := path.Join(dirOf(from), stateFile)

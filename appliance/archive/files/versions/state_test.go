@@ -75,6 +75,14 @@ func TestALogStartsFromTheState(t *testing.T) {
 func TestAStateCountsOnlyWhileItIsWholeAndCurrent(t *testing.T) {
 	job := uuid.NewString()
 	logJob := func(root *beneath.Root) { must(t, Write(root, "photos", &Log{Job: job, At: day(2), Folder: "photos"})) }
+	rename := func(root *beneath.Root) {
+		must(t, Rename(t.Context(), root, "photos", "pics"))
+		must(t, LogRename(root, uuid.NewString(), "photos", "pics", day(3)))
+	}
+	logAndRename := func(root *beneath.Root) {
+		logJob(root)
+		rename(root)
+	}
 	damage := func(change func([]byte) []byte) func(*beneath.Root) {
 		return func(root *beneath.Root) {
 			name := filepath.Join(root.Dir(), dirOf("photos"), stateFile)
@@ -94,7 +102,8 @@ func TestAStateCountsOnlyWhileItIsWholeAndCurrent(t *testing.T) {
 	}{
 		"a log of an earlier release": {logJob, "photos", "", false},
 		"a crash after the log":       {logJob, "photos", job, true},
-		"a rename":                    {func(root *beneath.Root) { must(t, Rename(t.Context(), root, "photos", "pics")) }, "pics", "", true},
+		"a rename":                    {rename, "pics", "", true},
+		"a rename of an outdated one": {logAndRename, "pics", "", false},
 		"a power cut":                 {damage(func(text []byte) []byte { return text[:len(text)-9] }), "photos", "", false},
 		"bit rot":                     {damage(flipBit), "photos", "", false},
 	} {

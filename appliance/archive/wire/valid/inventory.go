@@ -134,6 +134,7 @@ func (c *checker) storage(m *pb.StorageEntry) {
 	chosen(c, "root_kind", m.RootKind, pb.RootKind_name)
 	c.size("root_mark", m.RootMark, 0, 512)
 	c.size("path", m.Path, 0, 4096)
+	optional(c, "directory", m.Directory, (*checker).directoryState)
 	optional(c, "publishing", m.Publishing, (*checker).publishing)
 	optional(c, "backend", m.Backend, (*checker).traits)
 	optional(c, "error", m.Error, (*checker).detail)
@@ -173,6 +174,10 @@ func (c *checker) inventoryQuery(m *pb.InventoryQuery) {
 	optional(c, "record", m.Record, (*checker).originList)
 	c.must(m.Trash == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE, "trash", "must be set for STORAGE only")
 	optional(c, "trash", m.Trash, (*checker).trashRequest)
+	c.must(m.AsOf == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, "as_of", "must be set for ORIGINS only")
+	c.fileTime("as_of", m.AsOf)
+	c.must(m.SetDirectory == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE, "set_directory", "must be set for STORAGE only")
+	optional(c, "set_directory", m.SetDirectory, (*checker).directoryRequest)
 }
 
 func (c *checker) rootRequest(m *pb.RootRequest) {

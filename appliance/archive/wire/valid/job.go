@@ -32,7 +32,8 @@ func (c *checker) definition(m *pb.JobDefinition) {
 	} else {
 		c.must(m.RouteId == "", "route_id", "must be empty unless the job is a TRANSFER")
 	}
-	if m.Operation == transfer && m.Tree != nil && slices.Contains(m.RequiredCapabilities, archive.CapBare) {
+	undoes := len(m.Tree.GetRefresh().GetUndoes()) > 0
+	if (m.Operation == transfer || undoes) && m.Tree != nil && slices.Contains(m.RequiredCapabilities, archive.CapBare) {
 		required(c, "requested", m.Requested, (*checker).indices)
 	} else {
 		required(c, "requested", m.Requested, (*checker).someIndices)
@@ -56,7 +57,7 @@ func (c *checker) definition(m *pb.JobDefinition) {
 	optional(c, "tree", m.Tree, func(c *checker, t *pb.TreePlan) { c.treePlan(t, archive.ExtendsSelection(m)) })
 	c.must(!m.Tree.GetLive() || m.Operation == transfer, "tree.live", "must be set for TRANSFER only")
 	c.must(m.Tree.GetRenameTo() == "" || m.Operation == adopt && m.Tree.GetRefresh() == nil, "tree.rename_to", "must be set for ADOPT only")
-	if len(m.Tree.GetRefresh().GetUndoes()) > 0 {
+	if undoes {
 		c.must(m.Operation == adopt, "tree.refresh.undoes", "must be set for ADOPT only")
 	} else {
 		c.must(m.Tree.GetRefresh() == nil || m.Operation == transfer, "tree.refresh", "must be set for TRANSFER only")

@@ -70,6 +70,12 @@ func Message(m proto.Message) error {
 		return run(m, (*checker).trashRequest)
 	case *pb.OriginList:
 		return run(m, (*checker).originList)
+	case *pb.DirectoryState:
+		return run(m, (*checker).directoryState)
+	case *pb.RootOrigin:
+		return run(m, (*checker).rootOrigin)
+	case *pb.DirectoryRequest:
+		return run(m, (*checker).directoryRequest)
 	case *pb.FolderOrigin:
 		return run(m, (*checker).folderOrigin)
 	case *pb.SourceAbsence:

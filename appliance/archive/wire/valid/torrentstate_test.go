@@ -15,10 +15,15 @@ import (
 
 func torrentStateSamples() map[string]proto.Message {
 	then := func() *timestamppb.Timestamp { return &timestamppb.Timestamp{Seconds: 1e9} }
+	directory := func() *pb.DirectoryState {
+		return &pb.DirectoryState{Path: "inbox", Ownership: &pb.Ownership{Mode: 0o700, Uid: 1, Gid: 2}, Mtime: then()}
+	}
 	origins := &pb.OriginList{Entries: []*pb.FolderOrigin{{RootId: "backup", Path: "old/summer", Daemon: "desk", SourceRootId: "pics",
-		SourceRootPath: "/srv/pics", SourceDir: "old", Present: true, Fingerprint: validtest.Hash(28),
-		Absences:    []*pb.SourceAbsence{{Since: then(), Until: then(), Evicted: true}},
-		FormerNames: []*pb.FormerName{{Name: "holiday", Until: then()}}}}}
+		SourceRootPath: "/srv/pics", SourceDir: "old", Present: true, SourceRootMark: "mark", SourceRoot: directory(), SourceRootSince: then(),
+		Fingerprint: validtest.Hash(28),
+		Absences:    []*pb.SourceAbsence{{Since: then(), Until: then(), Evicted: true, Directories: []*pb.DirectoryState{directory()}, MoreDirectories: true}},
+		FormerNames: []*pb.FormerName{{Name: "holiday", Until: then()}}}},
+		Roots: []*pb.RootOrigin{{RootId: "backup", Daemon: "desk", SourceRootId: "pics", SourceRootMark: "mark", State: directory()}}}
 	limits := &pb.ShareLimits{Action: pb.LimitAction_LIMIT_ACTION_STOP, Mode: pb.LimitMode_LIMIT_MODE_ALL,
 		Ratio: &pb.ShareLimit{Value: 2.5}, SeedingMinutes: &pb.ShareLimit{Unlimited: true}, IdleMinutes: &pb.ShareLimit{}}
 	resource := treeSamples()["odd resource"].(*pb.ResourceSummary).GetResource()
@@ -34,11 +39,14 @@ func torrentStateSamples() map[string]proto.Message {
 		"query that creates a root": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, PageSize: 1,
 			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, CreateRoot: &pb.RootRequest{RootId: "desk.docs", Machine: "desk", Directory: "docs"}},
 		"query that records origins": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, PageSize: 1,
-			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, Record: origins},
+			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, Record: origins, AsOf: then()},
 		"origins": &pb.InventoryChunk{QueryId: validtest.UUID(8), CommandId: validtest.UUID(1), SnapshotId: validtest.UUID(32), Revision: 4, LastChunk: true,
 			EntriesTotal: 1, Content: &pb.InventoryChunk_Origins{Origins: origins}},
 		"query that trashes a folder": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, PageSize: 1,
 			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, Trash: &pb.TrashRequest{ResourceId: "tree:1", TrashId: validtest.UUID(9)}},
+		"query that sets a directory": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, PageSize: 1,
+			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, SetDirectory: &pb.DirectoryRequest{RootId: "pics", State: directory()}},
+		"root with its attributes": &pb.StorageEntry{RootId: "pics", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Directory: directory()},
 		"query for traces": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, PageSize: 1,
 			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING, ResourceIds: []string{"tree:1"}, Footprints: []*pb.Footprint{footprint}},
 		"traces": &pb.InventoryChunk{QueryId: validtest.UUID(8), CommandId: validtest.UUID(1), SnapshotId: validtest.UUID(32), Revision: 4, LastChunk: true,

@@ -1,0 +1,89 @@
+package plain
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/versions"
+)
+
+// Origins implements backend.Versioner.
+func (b *Backend) Origins(ctx context.Context, at time.Time) (all []*archivepb.FolderOrigin, err error) {
+	if err := b.verifyRoots(); err != nil {
+		return nil, err
+	}
+	for _, r := range b.o.Roots {
+		list, err := versions.Origins(r.Dir)
+		if err != nil {
+			return nil, err
+		}
+		if err := versions.AddSourceRoots(r.Dir, list, at); err != nil {
+			return nil, err
+		}
+		for _, o := range list {
+			o.RootId = r.ID
+			if slices.ContainsFunc(o.GetAbsences(), archive.IsEmptied) {
+				logs, _ := versions.History(ctx, r.Dir, o.GetPath()) // a damaged log is reported by the restore of its folder alone
+				versions.EndRefilled(o, logs)
+			}
+			for _, a := range o.GetAbsences() {
+				a.Directories = a.Directories[:min(len(a.Directories), 1)]
+			}
+		}
+		all = append(all, list...)
+	}
+	return all, nil
+}
+
+// RecordOrigins implements backend.Versioner.
+func (b *Backend) RecordOrigins(ctx context.Context, news *archivepb.OriginList, now time.Time) error {
+	if err := b.verifyRoots(); err != nil {
+		return err
+	}
+	byRoot := map[string][]*archivepb.FolderOrigin{}
+	for _, o := range news.GetEntries() {
+		byRoot[o.GetRootId()] = append(byRoot[o.GetRootId()], o)
+	}
+	var failures []error
+	for _, r := range b.o.Roots {
+		if len(byRoot[r.ID]) > 0 {
+			failures = append(failures, versions.RecordOrigins(r.Dir, byRoot[r.ID], now))
+		}
+		for _, o := range byRoot[r.ID] {
+			if o.GetFingerprint() != "" {
+				_ = b.startState(ctx, r, o) // the folder's next job starts one, and so may the next start of the server
+			}
+		}
+		for _, source := range news.GetRoots() {
+			if source.GetRootId() == r.ID {
+				failures = append(failures, versions.RecordSourceRoot(r.Dir, source, now))
+			}
+		}
+	}
+	return errors.Join(failures...)
+}
+
+// SetDirectory implements backend.Versioner.
+func (b *Backend) SetDirectory(rootID string, state *archivepb.DirectoryState) error {
+	if err := b.verifyRoots(); err != nil {
+		return err
+	}
+	name := state.GetPath()
+	if name != "" && (name != path.Base(name) || !archive.IsRestoredDir(name)) {
+		return backend.Fail("INVALID_ARGUMENT", "%s is no directory that a restore has made", shown(name))
+	}
+	for _, r := range b.o.Roots {
+		if r.ID == rootID {
+			o := state.GetOwnership()
+			const readable = 0o500 // or the daemon would lock itself out
+			return r.Dir.SetDirectory(name, o.GetMode()|readable, o.GetUid(), o.GetGid(), state.GetMtime().AsTime())
+		}
+	}
+	return backend.Fail("NOT_FOUND", "there is no content root %s", shown(rootID))
+}
