@@ -342,27 +342,46 @@ func (e archiveEnd) diskBack(ctx context.Context, d *daemonFacts, root, disk, pl
 	case !known:
 		return notKnownYet, err
 	case gone > 0:
+		advice, adviceErr := e.restoreAdvice(ctx, d)
 		ending := removed(place+" can be used again, but "+human.Plural(gone, "item that it had is", "items that it had are")+" gone",
-			"It may be another disk, or an emptied one."+e.restoreAdvice(d))
+			"It may be another disk, or an emptied one."+advice)
 		ending.IsBack = true
-		return ending, err
+		return ending, cmp.Or(err, adviceErr)
 	}
 	return recovered(disk+" is back", ""), err
 }
 
-func (e archiveEnd) restoreAdvice(d *daemonFacts) (text string) {
+func (e archiveEnd) restoreAdvice(ctx context.Context, d *daemonFacts) (text string, err error) {
 	for _, p := range e.facts.policiesOf(d) {
 		isHeld := slices.ContainsFunc(slices.Collect(maps.Keys(p.OpenTroubles())), policy.TroubleKind.IsHold)
 		switch {
 		case p.Rule.Source == d.ID && isHeld: // `policies restore` would replace no file
-			text += " If its files are damaged, `" + restoreCommand(p, wholeSource(p, d)) + " --delete` puts the backup in their place."
+			since, err := e.damagedSince(ctx, p)
+			if err != nil {
+				return "", err
+			}
+			whole := policy.Shortfall{Name: wholeSource(p, d), TakenSince: since}
+			text += " If its files are damaged, `" + restoreBefore(p, whole) + "` puts the backup in their place."
 		case p.Rule.Source == d.ID && p.Unmet > 0:
 			text += " `signalbox policies restore " + p.Name + "` copies back what that policy keeps."
 		case p.Rule.Source != d.ID:
 			text += " `signalbox policies retry " + p.Name + "` copies it there again at once."
 		}
 	}
-	return text
+	return text, nil
+}
+
+// damagedSince is the earliest time at which a held policy may have copied damage. Its last backup will not do, because new files
+// such as a ransom note are copied in spite of a hold.
+func (e archiveEnd) damagedSince(ctx context.Context, p *policy.Policy) (time.Time, error) {
+	since := e.Since
+	shortfalls, err := e.v.shortfalls(ctx, e.facts, p)
+	for _, x := range shortfalls {
+		if x.Verdict == policy.Unmet && !x.TakenSince.IsZero() && x.TakenSince.Before(since) {
+			since = x.TakenSince
+		}
+	}
+	return since, err
 }
 
 // wholeSource is the path, as restoreCommand takes it, of all that a policy keeps.

@@ -268,6 +268,53 @@ func TestAnEmptyReplacementOfADestinationIsNoAllClear(t *testing.T) {
 	}
 }
 
+var restoreAdvice = regexp.MustCompile("`signalbox versions restore '?([^' ]+)'? --as-of ([^ ]+) --delete` puts the backup")
+
+func TestTheAdviceAfterRansomwareBringsTheDirectoryBack(t *testing.T) {
+	r := newBackupRig(t)
+	dir := archive.Directory{Machine: "desk", Path: filepath.Join(t.TempDir(), "docs")} // the advice names it, so it is not made up
+	s := r.serve(dir, dir.Path, func(path string) daemonconfig.Example {
+		return daemonconfig.Example{Roots: []daemonconfig.Root{{ID: dir.RootID(), Kind: daemonconfig.Content, Path: path}}}
+	})
+	shell := func(script string) {
+		c := exec.Command("sh", "-ec", script)
+		c.Dir = s.path
+		must(t, c.Run())
+	}
+	shell(`mkdir letters .stfolder; for i in 1 2 3 4 5 6; do echo "letter $i" > letters/$i; echo "loose $i" > loose$i; done`)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.idle()
+	r.awaitRecordOf(s.path, filepath.Join(r.to.path, "desk/docs"), "/archive/folders/check", nil)
+	had, alerts := originalRoot(t, s.path), r.catchAll()
+	r.passes(5 * time.Second)
+
+	s.Stop()
+	shell(`for f in $(find . -type f); do echo "encrypted $f, for good" > $f.locked; rm $f; done
+		mkdir ransom; for d in . letters .stfolder ransom; do echo "pay for $d" > $d/README; done`)
+	s.Start()
+	r.tells(alerts, "has lost its mark")
+	s.Stop()
+	_, err := daemonhost.Accept(s.Config, dir.RootID(), true)
+	must(t, err)
+	s.Start()
+	r.Eventually("the holds, and the copy of a new folder", func() bool {
+		r.Do("POST", "/archive/folders/check", nil, 200, nil)
+		_, err := os.Stat(filepath.Join(r.to.path, "desk/docs/ransom/README"))
+		return err == nil && r.Count(`SELECT count(*) FROM archive_policy_shortfalls WHERE kind = 'held'`) >= 8
+	})
+	r.idle()
+	var advice []string
+	r.Eventually("the advice", func() bool {
+		r.passes(5 * time.Second)
+		advice = restoreAdvice.FindStringSubmatch(fmt.Sprint(alerts.hooks["all"].incidentMessages()))
+		return advice != nil
+	})
+	r.restoreDirectory(shape.NewRestore{Path: advice[1], AsOf: shape.Timestamp(advice[2]), Delete: true})
+	sameRoot(t, s.path, had)
+}
+
 func TestBackupsResumeOnAnEmptyDestination(t *testing.T) {
 	r := newBackupRig(t)
 	all := []*backupEnd{r.folder("desk", "/docs"), r.folder("desk", "/pics")}
