@@ -43,8 +43,8 @@ func (e *TaskEvent) clarifyFailure(taskID string) {
 var (
 	// classInRepr finds the class as Celery's agent does, so that both reports fall into one failure group.
 	classInRepr = regexp.MustCompile(`^(?:[A-Za-z_]\w*\.)*([A-Za-z_]\w*)\(`)
-	// classAfterFrames goes by the last frame's indentation, since a message may have several lines.
-	classAfterFrames = regexp.MustCompile(`(?m)^Traceback \(most recent call last\):\r?\n(?:[ \t].*\n)+(?:[\w<>]+\.)*([A-Za-z_]\w*)(?::|\r?$)`)
+	// classAfterFrames takes the first line without indentation, since a message may have several lines.
+	classAfterFrames = regexp.MustCompile(`(?m)^Traceback \(.*\n(?:[ \t].*\n)+(?:[\w<>]+\.)*([A-Za-z_]\w*)(?::|\r?$)`)
 )
 
 // raisedClass names the class of an exception. One with a repr of its own, such as pydantic's, is named only by its traceback.
