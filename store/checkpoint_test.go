@@ -34,6 +34,7 @@ func TestCheckpointerBacksOffWhileTheLogIsPinned(t *testing.T) {
 			t.Fatal(err)
 		}
 
+		time.Sleep(lookEvery / 2) // a commit at the instant of a look would race with it
 		commit(60, lookEvery)
 		if n := passive.Load(); n < 3 || n > 8 {
 			t.Errorf("%d passive checkpoints in 60 looks", n)
