@@ -1,6 +1,7 @@
 package slack_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -32,7 +33,7 @@ func TestAnOddMessageCostsNoOther(t *testing.T) {
 			r.inbox.Listen(t, r.service)
 		}
 		for _, id := range odd {
-			if e := r.inbox.Await(t, chat.Posted, id); e.Text != "odd" {
+			if e := r.inbox.Await(t, chat.Posted, id); !strings.HasPrefix(e.Text, "odd") {
 				t.Errorf("got %+v", e)
 			}
 		}

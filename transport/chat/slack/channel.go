@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	api "github.com/slack-go/slack"
-
 	"signalbox/appliance/room/bridge/chat"
 )
 
@@ -36,8 +34,8 @@ func (s *Service) Join(ctx context.Context, name string) (chat.Channel, error) {
 		return chat.Channel{}, err
 	}
 	if !channel.IsMember {
-		if _, _, _, err := s.api.JoinConversationContext(ctx, id); err != nil {
-			return chat.Channel{}, explain(err)
+		if _, err := s.read(ctx, "conversations.join", url.Values{"channel": {id}}); err != nil {
+			return chat.Channel{}, err
 		}
 		channel.NumMembers++
 	}
@@ -63,37 +61,31 @@ func (s *Service) findChannel(ctx context.Context, name string) (string, error) 
 	if match != nil {
 		return match[1], nil
 	}
-	query := api.GetConversationsParameters{Limit: pageSize, Types: []string{"public_channel", "private_channel"}}
+	query := url.Values{"limit": {strconv.Itoa(pageSize)}, "types": {"public_channel,private_channel"}}
 	for {
-		var next string
-		channels, err := patiently(ctx, func() (page []api.Channel, err error) {
-			page, next, err = s.api.GetConversationsContext(ctx, &query)
-			return page, err
-		})
+		page, err := s.read(ctx, "conversations.list", query)
 		if err != nil {
 			return "", err
 		}
-		for _, c := range channels {
+		for _, c := range page.Channels {
 			if strings.EqualFold(c.Name, strings.TrimPrefix(name, "#")) {
 				return c.ID, nil
 			}
 		}
-		if next == "" {
+		if page.Metadata.NextCursor == "" {
 			return "", refusal("channel_not_found")
 		}
-		query.Cursor = next
+		query.Set("cursor", page.Metadata.NextCursor)
 	}
 }
 
 // channel describes a channel that is not archived.
-func (s *Service) channel(ctx context.Context, id string) (*api.Channel, error) {
-	channel, err := patiently(ctx, func() (*api.Channel, error) {
-		return s.api.GetConversationInfoContext(ctx, &api.GetConversationInfoInput{ChannelID: id, IncludeNumMembers: true})
-	})
-	if err == nil && channel.IsArchived {
-		return nil, refusal("is_archived")
+func (s *Service) channel(ctx context.Context, id string) (conversation, error) {
+	info, err := s.read(ctx, "conversations.info", url.Values{"channel": {id}, "include_num_members": {"true"}})
+	if err == nil && info.Channel.IsArchived {
+		err = refusal("is_archived")
 	}
-	return channel, err
+	return info.Channel, err
 }
 
 func pageQuery(channelID string) url.Values {

@@ -14,7 +14,7 @@ import (
 	api "github.com/slack-go/slack"
 )
 
-// Messages and profiles are not decoded by the library. Other apps do not keep to its types, and it refuses a whole page for one value.
+// What others write is not decoded by the library. Other apps do not keep to its types, and it refuses a whole page for one value.
 
 const maxResponse = 64 << 20
 
@@ -30,7 +30,8 @@ type message struct {
 	Edited          *struct {
 		Timestamp string `json:"ts"`
 	}
-	Attachments []struct{ Title, Text, Fallback string }
+	Attachments []attachment
+	Blocks      []block
 	Files       []sharedFile
 	Metadata    struct {
 		Payload struct{ Key string } `json:"event_payload"`
@@ -44,15 +45,41 @@ type message struct {
 
 type sharedFile struct {
 	ID, Name, Title, Mode, Mimetype string
-	Size                            int64
+	Size, Created                   int64
+
+	IsExternal  bool   `json:"is_external"`
+	URL         string `json:"url_private"`
+	DownloadURL string `json:"url_private_download"`
+	Shares      struct {
+		Public, Private map[string][]struct {
+			Timestamp string `json:"ts"`
+		}
+	}
 }
 
-// response is that of a method that returns messages or a user.
+type conversation struct {
+	ID, Name string
+
+	IsMember   bool `json:"is_member"`
+	IsPrivate  bool `json:"is_private"`
+	IsArchived bool `json:"is_archived"`
+	NumMembers int  `json:"num_members"`
+}
+
+// response is that of any method that read calls.
 type response struct {
 	OK       bool
 	Error    string
 	Messages []message
-	User     struct {
+	Channel  conversation
+	Channels []conversation
+	File     sharedFile
+	Files    []sharedFile
+	Paging   struct{ Pages int }
+	Bot      struct {
+		AppID string `json:"app_id"`
+	}
+	User struct {
 		Name     string
 		RealName string `json:"real_name"`
 		IsBot    bool   `json:"is_bot"`

@@ -1,12 +1,14 @@
 package slack
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -60,21 +62,21 @@ func (s *Service) upload(ctx context.Context, m chat.Outgoing) (string, error) {
 
 // findUpload looks for a file that Slack has accepted but not yet posted, and returns its message's id, or "".
 func (s *Service) findUpload(ctx context.Context, self account, m chat.Outgoing) (string, error) {
-	query := api.NewGetFilesParameters()
-	query.User = self.UserID
-	query.TimestampFrom = api.JSONTime(self.now.Add(-time.Hour).Unix())
-	for ; ; query.Page++ {
-		files, paging, err := s.api.GetFilesContext(ctx, query)
+	query := url.Values{"user": {self.UserID}, "ts_from": {fmt.Sprint(self.now.Add(-time.Hour).Unix())}}
+	for page := 1; ; page++ {
+		query.Set("page", fmt.Sprint(page))
+		list, err := s.readOnce(ctx, "files.list", query)
 		if err != nil {
 			return "", explain(err)
 		}
-		i := slices.IndexFunc(files, func(f api.File) bool { return isUploadOf(m, f.Title) })
+		files := list.Files
+		i := slices.IndexFunc(files, func(f sharedFile) bool { return isUploadOf(m, f.Title) })
 		switch {
-		case i >= 0 && self.now.Sub(files[i].Created.Time()) > shareLimit:
+		case i >= 0 && self.now.Sub(time.Unix(files[i].Created, 0)) > shareLimit:
 			return "", fmt.Errorf("%w: Slack accepted the file but did not post it", chat.ErrRejected)
 		case i >= 0:
 			return s.awaitShare(ctx, m.ChannelID, files[i].ID)
-		case query.Page >= paging.Pages:
+		case page >= list.Paging.Pages:
 			return "", nil
 		}
 	}
@@ -89,7 +91,7 @@ func (s *Service) awaitShare(ctx context.Context, channelID, fileID string) (str
 		}
 		shares := slices.Concat(file.Shares.Public[channelID], file.Shares.Private[channelID])
 		if len(shares) > 0 {
-			return shares[0].Ts, nil
+			return shares[0].Timestamp, nil
 		}
 		if err := pause(ctx, wait); err != nil {
 			return "", err
@@ -98,11 +100,9 @@ func (s *Service) awaitShare(ctx context.Context, channelID, fileID string) (str
 	return "", errors.New("the file is still being processed by Slack")
 }
 
-func (s *Service) file(ctx context.Context, id string) (*api.File, error) {
-	return patiently(ctx, func() (*api.File, error) {
-		file, _, _, err := s.api.GetFileInfoContext(ctx, id, 1, 1)
-		return file, err
-	})
+func (s *Service) file(ctx context.Context, id string) (sharedFile, error) {
+	info, err := s.read(ctx, "files.info", url.Values{"file": {id}})
+	return info.File, err
 }
 
 // Download implements chat.Service. A handle is the file's id, since events of shared channels have no address.
@@ -118,7 +118,8 @@ func (s *Service) Download(ctx context.Context, f chat.File) (io.ReadCloser, err
 	if file.IsExternal {
 		return nil, errElsewhere
 	}
-	response, err := s.transfer(ctx, http.MethodGet, file.URLPrivate, nil, 0)
+	// The other address of a PDF leads to a viewer on another host.
+	response, err := s.transfer(ctx, http.MethodGet, cmp.Or(file.DownloadURL, file.URL), nil, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -190,7 +189,7 @@ func classify(e *message) (chat.EventKind, *message) {
 		return chat.Posted, e
 	case changed.SubType == tombstone:
 		return chat.Deleted, cmp.Or(previous, &message{Timestamp: changed.Timestamp})
-	case previous != nil && textOf(previous) == textOf(changed):
+	case previous != nil && contentOf(previous).saysTheSame(contentOf(changed)):
 		return "", nil // a link's preview, or the count of replies
 	}
 	return chat.Edited, changed
@@ -207,18 +206,6 @@ func (r *receiver) store(ctx context.Context, b chat.Batch) error {
 	}
 	b.Cursor = c.String()
 	return r.inbox.Store(ctx, b)
-}
-
-// textOf falls back on attachments, where many integrations put all that they say.
-func textOf(m *message) string {
-	if m.Text != "" {
-		return m.Text
-	}
-	var parts []string
-	for _, a := range m.Attachments {
-		parts = append(parts, cmp.Or(strings.TrimSpace(a.Title+"\n"+a.Text), a.Fallback))
-	}
-	return strings.Join(parts, "\n")
 }
 
 func (r *receiver) event(ctx context.Context, kind chat.EventKind, m *message, at string) (chat.Event, error) {
@@ -243,8 +230,9 @@ func (r *receiver) event(ctx context.Context, kind chat.EventKind, m *message, a
 	if kind == chat.Deleted {
 		return e, err
 	}
-	e.Text, e.Mentions = toMarkdown(textOf(m), lookUp)
-	for _, f := range m.Files {
+	content := contentOf(m)
+	e.Text, e.Mentions = content.markdown(lookUp)
+	for _, f := range content.files {
 		if kind == chat.Posted && f.Mode != tombstone {
 			e.Files = append(e.Files, chat.File{Handle: f.ID, Name: cmp.Or(f.Name, f.ID), MediaType: f.Mimetype, Size: f.Size})
 		}
@@ -252,7 +240,7 @@ func (r *receiver) event(ctx context.Context, kind chat.EventKind, m *message, a
 	if e.Sender.ID == "" {
 		e.Sender = chat.User{ID: "unknown", Name: m.Username, Bot: true}
 	}
-	if kind == chat.Posted && e.Text == "" && len(m.Files) == 0 {
+	if kind == chat.Posted && e.Text == "" && len(content.files) == 0 {
 		e.Unreadable = "it has no text or file that the bridge can read"
 	}
 	return e, err

@@ -77,7 +77,7 @@ func New(o Options) (*Service, error) {
 	}
 	transport := cmp.Or(o.Client, http.DefaultClient).Transport
 	s.transfers = &http.Client{Transport: transport, Timeout: transferTimeout, CheckRedirect: s.checkRedirect}
-	s.calls = &http.Client{Transport: transport, Timeout: callTimeout, CheckRedirect: s.checkRedirect}
+	s.calls = &http.Client{Transport: transport, Timeout: callTimeout, CheckRedirect: refuseRedirect}
 	s.api = api.New(o.BotToken, api.OptionAppLevelToken(o.AppToken), api.OptionAPIURL(base.String()), api.OptionHTTPClient(s.calls))
 	return s, nil
 }
@@ -94,10 +94,12 @@ func (s *Service) checkRedirect(next *http.Request, via []*http.Request) error {
 	if len(via) > 5 || !s.isSlack(next.URL) {
 		return http.ErrUseLastResponse
 	}
-	// net/http drops the header between sibling hosts, which Slack's file servers are.
-	next.Header["Authorization"] = via[0].Header["Authorization"]
+	next.Header.Del("Authorization") // net/http would keep it for the same host and its subdomains
 	return nil
 }
+
+// refuseRedirect is for calls, whose body may have the token.
+func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // account is the bot, and Slack's clock when it was asked for.
 type account struct {
@@ -140,11 +142,11 @@ func (s *Service) Identify(ctx context.Context) (chat.User, error) {
 	if _, err := s.socketURL(ctx); err != nil {
 		return chat.User{}, err
 	}
-	bot, err := s.api.GetBotInfoContext(ctx, api.GetBotInfoParameters{Bot: self.BotID})
+	info, err := s.readOnce(ctx, "bots.info", url.Values{"bot": {self.BotID}})
 	if err != nil {
 		return chat.User{}, explain(err)
 	}
-	if s.appID != "" && s.appID != bot.AppID {
+	if s.appID != "" && s.appID != info.Bot.AppID {
 		return chat.User{}, errors.New("the bot token and the app-level token belong to different Slack apps")
 	}
 	return chat.User{ID: self.UserID, Name: self.User, Bot: true}, nil

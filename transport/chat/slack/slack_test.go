@@ -272,6 +272,15 @@ func TestNoPingsPreviewsOrLeftoverFiles(t *testing.T) {
 	}
 }
 
+func TestTheTokenFollowsNoRedirect(t *testing.T) {
+	r := newRig(t)
+	r.inbox.Listen(t, r.service)
+	private := r.inbox.Await(t, chat.Posted, r.share(slacktest.File{Content: []byte("x")})).Files[0]
+	e := r.inbox.Await(t, chat.Posted, r.share(slacktest.File{RedirectTo: "/files-pri/" + private.Handle}))
+	_, err := r.service.Download(t.Context(), e.Files[0])
+	wantError(t, err, "sign-in page")
+}
+
 func TestDownloadsStayAtSlack(t *testing.T) {
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("another server got a request") }))
 	defer other.Close()

@@ -168,6 +168,7 @@ func (s *Server) listChannels(c call) object {
 
 func (s *Server) channelInfo(c call) object {
 	info := c.channel.encode()
+	info["topic"] = "" // an object, by the library's types
 	members := len(s.users)
 	if !c.channel.member {
 		members--

@@ -17,6 +17,7 @@ type File struct {
 	Content             []byte
 	URL                 string // replaces its address
 	RedirectTo          string // where its address leads
+	ViewedAt            string // where url_private leads, as for a PDF
 	External            bool
 
 	user, title string
@@ -37,8 +38,10 @@ func (s *Server) file(id string) *File {
 }
 
 func (s *Server) encodeFile(f *File) object {
+	address := cmp.Or(f.URL, s.URL+"/files-pri/"+f.ID)
 	return object{"id": f.ID, "name": f.Name, "title": f.title, "mimetype": f.MediaType, "size": len(f.Content), "user": f.user,
-		"created": f.created, "shares": f.shares, "is_external": f.External, "url_private": cmp.Or(f.URL, s.URL+"/files-pri/"+f.ID)}
+		"created": f.created, "shares": f.shares, "is_external": f.External, "url_private": address, "url_private_download": address + "?download=1",
+		"original_w": "640"} // a string, where the library wants a number
 }
 
 func (s *Server) startUpload(c call) object {
@@ -139,6 +142,8 @@ func (s *Server) serveDownload(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "/signin", http.StatusFound)
 	case f == nil:
 		http.NotFound(w, r)
+	case f.ViewedAt != "" && !r.URL.Query().Has("download"):
+		http.Redirect(w, r, f.ViewedAt, http.StatusFound)
 	case f.RedirectTo != "":
 		http.Redirect(w, r, f.RedirectTo, http.StatusFound)
 	default:
