@@ -169,6 +169,20 @@ func TestUnclearFollowUpIsReportedInTheChannel(t *testing.T) {
 	})
 }
 
+func TestAReplyToAColleagueRunsNoAgent(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.link("U1", r.ann)
+		root := r.write("U1", "@helper is web up?")
+		remark := r.event("U2", chat.Event{ThreadID: root, RepliesTo: root, Text: "shall I restart it?"})
+		r.event("U1", chat.Event{ThreadID: remark, RepliesTo: remark, Text: "yes, restart web"})
+		r.want(r.acts(), "is web up?")
+		r.want(r.inChannel())
+		r.event("U1", chat.Event{ThreadID: remark, RepliesTo: remark, Text: "@helper do as he says"})
+		r.event("U1", chat.Event{ThreadID: root, RepliesTo: root, Text: "and check db"})
+		r.want(r.acts(), "is web up?", "do as he says", "and check db")
+	})
+}
+
 func TestUnclearReplyToAnAgentWithoutARunnerIsReported(t *testing.T) {
 	scenario(t, func(r *rig) {
 		r.exec(`DELETE FROM room_runners`)

@@ -126,6 +126,9 @@ func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 	}
 	d := &timeline.Draft{Actor: a.actor, RoomID: a.pair.Room.ID, Body: body,
 		Relay: timeline.Relay{Passive: a.passive(), Delay: delay, Answered: a.stoppedEarlier(), Stored: a.stored, Ignored: a.adviseGuest}}
+	if d.Relay.ToColleague, err = a.answersColleague(tx); err != nil {
+		return nil, err
+	}
 	if a.Unreadable != "" {
 		d.Relay = timeline.Relay{Passive: true, Stored: a.stored}
 	}
@@ -147,6 +150,22 @@ func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 		err = a.adviseGuest(tx)
 	}
 	return d, err
+}
+
+// answersColleague reports a reply to a message of another person, written in the channel or in the room.
+func (a *arrival) answersColleague(tx store.Reader) (bool, error) {
+	if a.RepliesTo == "" {
+		return false, nil
+	}
+	m, err := selectMessage(tx, a.pair, a.RepliesTo)
+	if err != nil || m.itemNo == 0 {
+		return false, err
+	}
+	if m.authorID != "" {
+		return m.authorID != a.Sender.ID, nil
+	}
+	it, err := timeline.ItemByID(tx, m.itemID.UUID)
+	return it.SenderKind == room.KindPerson && !it.SentBy(a.actor), err
 }
 
 func (a *arrival) post(ctx context.Context, d timeline.Draft) error {

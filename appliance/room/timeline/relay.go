@@ -14,7 +14,9 @@ import (
 type Relay struct {
 	// Passive makes the text address nobody and be no command.
 	Passive bool
-	Delay   Delay
+	// ToColleague says that the text answers another person, so it addresses only the agents that it mentions.
+	ToColleague bool
+	Delay       Delay
 	// Answered says that a command has taken effect as the Stop of an earlier message, so it need not ask whom it means.
 	Answered bool
 	// Stored is called before Options.Appending.
