@@ -18,11 +18,8 @@ type deletedFolder struct{ noticedAt time.Time }
 
 // planDirectory restores each folder below a path that existed at the time, and says what it leaves out.
 func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration, found *Found, fit []*Keeper, w RestoreWish) error {
-	for _, m := range c.machines {
-		holds := slices.ContainsFunc(fit, func(k *Keeper) bool { return k.Daemon == m }) || w.Delete && m == r.To
-		if holds && m.Online && (c.silent[m.No] || m.Unhashed.Others > 0) {
-			return fault.New(fault.Unavailable, "daemon %s has not listed all its folders yet; try again later", m.Name)
-		}
+	if err := c.checkListed(r, fit, w); err != nil {
+		return err
 	}
 	var homes []Location
 	byHome := map[Location][]*Keeper{}
@@ -64,6 +61,24 @@ func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration,
 		return nil
 	}
 	return s.addOthers(ctx, c, r, fit, w)
+}
+
+// checkListed refuses a restore that could miss folders. Like an offline daemon, a disk in its drawer does not hold up another copy.
+func (c *catalog) checkListed(r *Restoration, fit []*Keeper, w RestoreWish) error {
+	isListed := func(m *Machine) bool { return !c.silent[m.No] && m.Unhashed.Others == 0 }
+	ready := slices.IndexFunc(fit, func(k *Keeper) bool { return k.Daemon.Online && !k.Daemon.Away.Disk && isListed(k.Daemon) })
+	for _, m := range c.machines {
+		holds := slices.ContainsFunc(fit, func(k *Keeper) bool { return k.Daemon == m })
+		switch {
+		case !m.Online, isListed(m), !holds && !(w.Delete && m == r.To):
+		case !holds || ready < 0:
+			return fault.New(fault.Unavailable, "daemon %s has not listed all its folders yet; try again later", m.Name)
+		case !m.Away.Disk:
+			return fault.New(fault.Unavailable, "daemon %s has not listed all its folders yet; try again later, or restore from %s",
+				m.Name, fit[ready].Daemon.Name)
+		}
+	}
+	return nil
 }
 
 func (c *catalog) wasDeleted(home place, at time.Time) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/text/unicode/norm"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/pathrule"
 )
 
@@ -333,7 +334,9 @@ func (c *catalog) addStrays(found *Found, places []Location, to uuid.UUID) {
 		root, rest, _ := strings.Cut(at.Path, "/")
 		hasOwn := slices.ContainsFunc(direct, func(k *Keeper) bool { return k.Daemon.No == at.DaemonNo })
 		strays, isBelow := c.straysAt(at.DaemonNo, meaning{Location: Location{Path: at.Path}})
-		if len(strays) == 0 && (rest != "" || len(c.roots[at.DaemonNo]) == 1) {
+		// The copy of a backup has the ID of its root, so any other root is that of another directory.
+		mayHaveOtherID := !isBackedUpDirectory(c.machine(at.DaemonNo), root)
+		if len(strays) == 0 && mayHaveOtherID && (rest != "" || len(c.roots[at.DaemonNo]) == 1) {
 			strays, isBelow = c.straysAt(at.DaemonNo, meaning{Location: Location{Path: rest}, form: withoutRoot})
 		}
 		// A daemon that has such folders, and is not the one to restore to, is the one with the copies.
@@ -354,9 +357,14 @@ func (c *catalog) addStrays(found *Found, places []Location, to uuid.UUID) {
 	}
 }
 
+// isBackedUpDirectory reports a root that a daemon serves as the source of a backup, and which therefore has only originals.
+func isBackedUpDirectory(m *Machine, root string) bool {
+	return strings.Contains(m.Name, ".") && archive.RootIDOf(m.Name) == root
+}
+
 func (c *catalog) straysAt(otherThan int64, r meaning) (list []*Keeper, isBelow bool) {
 	for _, k := range c.keepers {
-		if !k.isStray() || k.Daemon.No == otherThan {
+		if !k.isStray() || k.Daemon.No == otherThan || isBackedUpDirectory(k.Daemon, k.Summary.GetContentRootId()) {
 			continue
 		}
 		if match, below := c.match(k, []meaning{r}); match != nil {
