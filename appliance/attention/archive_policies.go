@@ -154,7 +154,8 @@ func (f *archiveFacts) heldRefresh(p *policy.Policy, x policy.Shortfall) Concern
 	source := f.daemonByID(p.Rule.Source)
 	c := Concern{Key: shortfallKey(p.ID, x.Name), ID: p.ID, Name: x.Name, Since: x.Since,
 		Detail: "Policy " + p.Name + " has held the refresh: " + x.Why + ". Check the source and the copy before you approve it. " +
-			"If the source is damaged and you restore it, added files such as renamed, encrypted ones stay unless you pass --delete."}
+			"If the source is damaged, restore it with --delete and with --as-of a time before the damage, " +
+			"since added files such as encrypted ones are backed up in spite of the hold."}
 	if !x.TakenSince.IsZero() {
 		c.Detail += " To undo the changes that the copy has taken as well, run `" + restoreBefore(p, x) + "`."
 	}
