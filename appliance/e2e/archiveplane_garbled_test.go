@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // program is a text file of about 400 bytes.
@@ -18,6 +19,8 @@ func program(name, indent string) string {
 func (r folderRig) writePrograms(indent string, names ...string) {
 	for _, name := range names {
 		r.from.put(name, program(name, indent))
+		// The kernel's coarse clock would give neighbours one time, and a removed file would then seem to have moved and rotted.
+		must(r.t, os.Chtimes(r.from.at(name), time.Time{}, time.Now()))
 	}
 }
 
