@@ -13,7 +13,7 @@ exports.inSteps = async (browser, { base, cookies }) => {
   await page.goto(`${base}/p/default/tasks`);
   await liveState(page, 'live');
   const held = new Promise((resolve) => page.route(/scan=rows/, resolve, { times: 1 }));
-  await page.goto(`${base}/p/default/tasks?search=rare`);
+  await search('rar'); // part of a name, which no index finds
   const step = await held;
   await liveState(page, 'paused');
   await see(page, 'All 1+');
