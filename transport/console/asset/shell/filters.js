@@ -16,13 +16,16 @@ async function applyFilters(form) {
   if ($$('script[src]').length > 1) return location.assign(address); // the page's own script starts afresh
   disconnect();
   form.ariaBusy = 'true';
-  let shown;
-  await request('GET', address, {source: $('main'), target: '#content', select: '#content', swap: 'outerMorph'}, response => shown = response.ok);
+  let shown; // its address, which is another one if a search was redirected to its filter
+  await request('GET', address, {source: $('main'), target: '#content', select: '#content', swap: 'outerMorph'}, response => {
+    if (response.ok) shown = response.redirected ? response.url.slice(location.origin.length) : address;
+    return response.ok;
+  });
   if (filtering !== address) return;
   filtering = form.ariaBusy = null;
   if (shown) {
-    if (address !== shownAddress) history.pushState(null, '', address);
-    $('#act').elements.from.value = shownAddress = address;
+    if (shown !== shownAddress) history.pushState(null, '', shown);
+    $('#act').elements.from.value = shownAddress = shown;
     if (liveSwitch) liveSwitch.dataset.has = '';
     connect();
   } else {
