@@ -27,9 +27,12 @@ func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.
 	}
 	l := &versions.Log{Job: job.ID.String(), At: w.logTime(job), Folder: path.Join(tree.Location.Dir, name)}
 	state, err := versions.OpenState(root, l.Folder, l.Job)
-	defer state.Close()
-	if err != nil || state != nil && state.Job == l.Job {
+	if err != nil {
 		return err
+	}
+	defer state.Close()
+	if state != nil && state.Job == l.Job {
+		return nil
 	}
 	// With a state, the folder was here before, and another program has removed it.
 	l.First = transfer && job.Definition.GetTree() != nil && !job.Definition.GetBaseline().GetBackendHasResource() && state == nil
