@@ -263,9 +263,16 @@ func TestAnEmptyReplacementOfADestinationIsNoAllClear(t *testing.T) {
 	_, err := daemonhost.Accept(r.to.Config, daemonconfig.DestinationID, true)
 	must(t, err)
 	r.to.Start()
-	if m := r.tells(alerts, "can be used again, but"); m.kind == "resolved" {
-		t.Errorf("%s: %s", m.kind, m.text)
-	}
+	r.Eventually("the end of that alert", func() bool {
+		r.passes(5 * time.Second)
+		return slices.ContainsFunc(alerts.hooks["all"].incidentMessages(), func(m incidentMessage) bool {
+			hasEnded := strings.Contains(m.text, "can be used again, but") // its subject may be about the missing copy
+			if hasEnded && m.kind == "resolved" || strings.Contains(m.text, "nas:/backup is back") {
+				t.Fatalf("%s: %s", m.kind, m.text)
+			}
+			return hasEnded
+		})
+	})
 }
 
 var restoreAdvice = regexp.MustCompile("`signalbox versions restore '?([^' ]+)'? --as-of ([^ ]+) --delete` puts the backup")

@@ -33,8 +33,16 @@ func (a *alert) body(id uuid.UUID, project bodyRef) *body {
 	if n := a.failuresInSummary(); n > 0 {
 		b.Data[failuresKey] = strconv.Itoa(n)
 	}
-	b.Text = b.textOf(append([]string{title}, a.paragraphs()...))
+	b.Text = b.textOf(slices.Concat([]string{title}, a.endingCutFrom(title), a.paragraphs()))
 	return b
+}
+
+// endingCutFrom says what has ended, if that came so late in the title that it was cut off. The details refer to it.
+func (a *alert) endingCutFrom(title string) []string {
+	if len(a.ended) == 0 || strings.Contains(title, oneLine(a.ended[0].Ending.Title)) {
+		return nil
+	}
+	return []string{oneLine(a.ended[0].closingTitle())}
 }
 
 // failuresKey is where a summary counts the failure groups that it announces.
