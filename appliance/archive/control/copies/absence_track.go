@@ -83,6 +83,9 @@ func (s *Service) OnVanished(tx *store.Tx, daemonNo int64, ids []string, unhashe
 		if err == nil {
 			err = noteAbsence(tx, daemonNo, was)
 		}
+		if err == nil && intact(was) && !hashing[id] { // it had come back, and may only have moved this time
+			err = deleteDeletions(tx, at)
+		}
 		if err == nil {
 			err = s.review(tx, at, keyOfSummary(was), sighting{hashing: hashing[id]})
 		}

@@ -35,6 +35,12 @@ func insertDeletion(tx *store.Tx, d Deletion) error {
 	return exec(tx, `INSERT OR REPLACE INTO meta (key, value) VALUES (?, ?)`, d.key(), was)
 }
 
+// deleteDeletions forgets those of one folder.
+func deleteDeletions(tx *store.Tx, at place) error {
+	suffix := fmt.Sprintf(":%d:%s", at.daemonNo, at.resource)
+	return exec(tx, `DELETE FROM meta WHERE key > ? AND key < ? AND substr(key, -length(?3)) = ?3`, deletionPrefix, afterDeletions, suffix)
+}
+
 // Deletions reads the latest of each folder, the newest first.
 func Deletions(tx store.Reader) ([]Deletion, error) {
 	list, err := selectDeletions(tx)
