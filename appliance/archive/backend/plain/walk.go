@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/pathrule"
 	"signalbox/appliance/archive/files/verify"
 )
@@ -198,11 +199,11 @@ func (w walker) resolve(link, text string) extras {
 func specialKind(s beneath.Stat) string {
 	switch s.UnixMode & syscall.S_IFMT {
 	case syscall.S_IFSOCK:
-		return "a socket"
+		return folder.NoteSocket
 	case syscall.S_IFIFO:
-		return "a named pipe (fifo)"
+		return folder.NotePipe
 	}
-	return "a device"
+	return folder.NoteDevice
 }
 
 // readDirectories enters the directories above those files of a torrent that are there.

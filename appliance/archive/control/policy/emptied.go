@@ -20,9 +20,9 @@ const (
 	directoryBytes = 120
 )
 
-// leftNothing reports a comparison whose source had lost its files, and had no others but ignored ones.
+// leftNothing reports a comparison whose source had lost its files, and had no others but ignored and special ones.
 func leftNothing(r *copies.Comparison) bool {
-	return r.Deleted.Count > 0 && r.Pointless() && r.Skipped.Count+r.Unfit.Count == 0
+	return r.Deleted.Count > 0 && r.Pointless() && r.Skipped.Count == r.Special && r.Unfit.Count == 0
 }
 
 // isOnItsDisks is false for a folder that may be empty only because a disk is not mounted.

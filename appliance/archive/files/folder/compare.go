@@ -96,6 +96,9 @@ func (c *comparison) skip(s Skip) {
 	if strings.HasPrefix(s.Why, NoteUnreadable) || strings.HasPrefix(s.Why, NoteUnreadableDirectory) {
 		c.Unreadable.Add(s.Path, 0)
 	}
+	if strings.HasPrefix(s.Why, NoteSocket) || strings.HasPrefix(s.Why, NotePipe) || strings.HasPrefix(s.Why, NoteDevice) {
+		c.Special++
+	}
 }
 
 func (c *comparison) unfit(f File) {

@@ -76,6 +76,8 @@ type Difference struct {
 	Captured Group `json:"captured,omitzero"`
 	// Unreadable are those of the skipped entries that the source's daemon is denied, or that its disk fails to read.
 	Unreadable Group `json:"unreadable,omitzero"`
+	// Special counts those of the skipped entries that are sockets, pipes or devices.
+	Special int `json:"special,omitempty"`
 	// UnfitFiles are those of the unfit entries that have contents, unlike a link.
 	UnfitFiles Group `json:"unfit_files,omitzero"`
 	// Busy are those of the skipped files that are being written. BusySince is since when the copy has lacked such files.
