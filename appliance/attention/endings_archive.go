@@ -255,6 +255,9 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 		return removed("the hold of "+name+" has ended, but it may still have earlier damage: check its files",
 			"Before the hold, the copy took changes that Signalbox cannot judge, and so may those of other folders. "+
 				"Unless you meant them or have undone them, run `"+restoreBefore(p, x)+"`."), err
+	case x.HasLeftSource() && p.Rule.Backup != nil:
+		return removed(name+" is no longer in "+p.Rule.Backup.From.String()+", and only its backup is left",
+			"If you did not mean to delete it, run `"+restoreCommand(p, name)+"`."), err
 	case p.Rule.Backup != nil:
 		return recovered(cmp.Or(name, p.Rule.Backup.From.String())+" is backed up to "+p.Rule.Backup.To.String()+" again", ""), err
 	case name == "":

@@ -143,6 +143,9 @@ func (pl *planner) livesOn(c *copies.Content) string {
 	}
 	for _, claim := range claims {
 		x := pl.occupant(claim.Source.DaemonNo, claim.Source.Path).Copy
+		if x != nil && archive.IsLink(x.Summary) && pl.commits.RestoredAs(x.DaemonNo, x.Summary.GetResource()) {
+			return "" // the link was there before the folder
+		}
 		if x != nil && archive.IsLink(x.Summary) { // perhaps to its new place
 			return archive.LinkProblem(x.Summary.GetContentRootId(), c.Name)
 		}

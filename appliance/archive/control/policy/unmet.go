@@ -100,6 +100,12 @@ type Shortfall struct {
 // IsLostWithDisk reports content that the new disk of its source lacks.
 func (x *Shortfall) IsLostWithDisk() bool { return x.Kind == otherTrouble && x.SourceNo != 0 }
 
+// leftSource is the reason of a Shortfall that is met because its content counts as deleted.
+const leftSource = "it has left the source"
+
+// HasLeftSource reports such a one.
+func (x *Shortfall) HasLeftSource() bool { return x.Verdict == Met && x.Why == leftSource }
+
 // metKept is how long a Shortfall that is met again stays, as the evidence for its all-clear.
 const metKept = day
 
@@ -156,11 +162,12 @@ func (pl *planner) shortfallChanges(plan Plan, unmet []Decision) (changed []Shor
 		}
 		current[x.Name] = x
 	}
-	isMet := map[string]bool{"": true}
+	isMet, hasLeft := map[string]bool{"": true}, map[string]bool{}
 	for i := range plan.Decisions {
 		d := &plan.Decisions[i]
 		others, seen := isMet[d.Name]
 		isMet[d.Name] = d.Verdict == Met && (others || !seen)
+		hasLeft[d.Name] = d.Dropped && (hasLeft[d.Name] || !seen)
 	}
 	for name, x := range stored {
 		_, isUnmet := current[name]
@@ -174,6 +181,9 @@ func (pl *planner) shortfallChanges(plan Plan, unmet []Decision) (changed []Shor
 		case x.Verdict == Met:
 		case met:
 			x.Verdict, x.Since = Met, pl.now
+			if hasLeft[name] {
+				x.Why = leftSource
+			}
 		default:
 			x.Verdict = Waiting
 		}
