@@ -55,6 +55,20 @@ func (r folderRig) undoRemovals(preview shape.Batch) {
 	}
 }
 
+// undoJobs undoes each job of a restore.
+func (r folderRig) undoJobs(preview shape.Batch) {
+	r.t.Helper()
+	var items shape.Page[shape.BatchItem]
+	r.Do("GET", "/batches/"+preview.ID+"/items", nil, 200, &items)
+	for _, it := range items.Items {
+		if it.JobID != nil {
+			var undo archiveJob
+			r.Do("POST", "/jobs/"+*it.JobID+"/restore", fields{}, 200, &undo)
+			r.await(undo.ID, "completed")
+		}
+	}
+}
+
 func TestARestoreThatDeletesCanBeUndone(t *testing.T) {
 	r := newSharedFolderRig(t)
 	r.from.fill("letters", 2)
@@ -72,15 +86,7 @@ func TestARestoreThatDeletesCanBeUndone(t *testing.T) {
 	preview := r.restoreDirectory(shape.NewRestore{Path: r.from.at(""), AsOf: before.at, Delete: true})
 	sameRoot(t, r.from.at(""), before.tree)
 	r.rest()
-	var items shape.Page[shape.BatchItem]
-	r.Do("GET", "/batches/"+preview.ID+"/items", nil, 200, &items)
-	for _, it := range items.Items {
-		if it.JobID != nil {
-			var undo archiveJob
-			r.Do("POST", "/jobs/"+*it.JobID+"/restore", fields{}, 200, &undo)
-			r.await(undo.ID, "completed")
-		}
-	}
+	r.undoJobs(preview)
 	r.undoRemovals(preview)
 	sameEntries(t, r.from.at(""), had)
 }

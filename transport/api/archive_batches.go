@@ -247,7 +247,7 @@ func showBatchItem(v *batch.ItemView) shape.BatchItem {
 	if v.Agreed.Removal {
 		operation = shape.TrashOperation
 	}
-	if v.Agreed.Root != nil {
+	if v.Agreed.Root != nil || v.Agreed.Links != nil {
 		operation = shape.AttributesOperation
 	}
 	return shape.BatchItem{Number: v.No, Name: v.Name, ResourceID: optional.Of(v.Request.ResourceID), Operation: operation,

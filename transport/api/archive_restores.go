@@ -154,6 +154,13 @@ func (a *API) previewDirectory(c *call, r *copies.Restoration, in shape.RestoreR
 		}
 		restore.Roots = append(restore.Roots, root)
 	}
+	for _, x := range r.Links {
+		links := batch.Links{Record: x.Record, Root: x.Root, Count: x.Count, Differ: x.Differ}
+		if in.Beside {
+			links.Dir = archive.RestoredDir(cmp.Or(at, now))
+		}
+		restore.Links = append(restore.Links, links)
+	}
 	if err := a.addRemovals(c, &restore, r); err != nil {
 		return out, err
 	}

@@ -1185,8 +1185,10 @@ type ResourceSummary struct {
 	// Of a plain tree: a hash over its shape_revision and the times of all entries. Empty or 64 lowercase hex digits. A change of
 	// times alone need not raise the inventory revision. Sent only to a control that accepts content.attributes.
 	AttributesRevision string `protobuf:"bytes,71,opt,name=attributes_revision,json=attributesRevision,proto3" json:"attributes_revision,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Of a plain tree: a hash over the RootLinks that name it. Empty or 64 lowercase hex digits. Only with content.whole_directory.
+	LinksRevision string `protobuf:"bytes,72,opt,name=links_revision,json=linksRevision,proto3" json:"links_revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResourceSummary) Reset() {
@@ -1425,6 +1427,13 @@ func (x *ResourceSummary) GetFootprint() *Footprint {
 func (x *ResourceSummary) GetAttributesRevision() string {
 	if x != nil {
 		return x.AttributesRevision
+	}
+	return ""
+}
+
+func (x *ResourceSummary) GetLinksRevision() string {
+	if x != nil {
+		return x.LinksRevision
 	}
 	return ""
 }
@@ -2111,7 +2120,9 @@ type InventoryQuery struct {
 	// For ORIGINS only: the time of each source_root; absent for the latest. Only with content.whole_directory.
 	AsOf *timestamppb.Timestamp `protobuf:"bytes,82,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
 	// For STORAGE only: a directory that the client is to change first. Only with content.whole_directory.
-	SetDirectory  *DirectoryRequest `protobuf:"bytes,83,opt,name=set_directory,json=setDirectory,proto3" json:"set_directory,omitempty"`
+	SetDirectory *DirectoryRequest `protobuf:"bytes,83,opt,name=set_directory,json=setDirectory,proto3" json:"set_directory,omitempty"`
+	// For ORIGINS only: what the query is about instead. Only with content.whole_directory.
+	Links         *LinkRequest `protobuf:"bytes,84,opt,name=links,proto3" json:"links,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2254,6 +2265,13 @@ func (x *InventoryQuery) GetAsOf() *timestamppb.Timestamp {
 func (x *InventoryQuery) GetSetDirectory() *DirectoryRequest {
 	if x != nil {
 		return x.SetDirectory
+	}
+	return nil
+}
+
+func (x *InventoryQuery) GetLinks() *LinkRequest {
+	if x != nil {
+		return x.Links
 	}
 	return nil
 }
@@ -3174,7 +3192,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xcd\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xf4\n" +
 	"\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
@@ -3212,7 +3230,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"unfinished\x185 \x01(\bR\n" +
 	"unfinished\x12;\n" +
 	"\tfootprint\x18F \x01(\v2\x1d.archive_control.v1.FootprintR\tfootprint\x12/\n" +
-	"\x13attributes_revision\x18G \x01(\tR\x12attributesRevisionJ\x06\b\x84\a\x10\xe8\a\"l\n" +
+	"\x13attributes_revision\x18G \x01(\tR\x12attributesRevision\x12%\n" +
+	"\x0elinks_revision\x18H \x01(\tR\rlinksRevisionJ\x06\b\x84\a\x10\xe8\a\"l\n" +
 	"\tFootprint\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
@@ -3277,7 +3296,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"fixedGroup\x12\x1f\n" +
 	"\vkeeps_modes\x18\a \x01(\bR\n" +
 	"keepsModes\x12)\n" +
-	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xb2\x06\n" +
+	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xe9\x06\n" +
 	"\x0eInventoryQuery\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x128\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\".archive_control.v1.InventoryScopeR\x05scope\x12>\n" +
@@ -3298,7 +3317,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x06record\x18P \x01(\v2\x1e.archive_control.v1.OriginListR\x06record\x126\n" +
 	"\x05trash\x18Q \x01(\v2 .archive_control.v1.TrashRequestR\x05trash\x12/\n" +
 	"\x05as_of\x18R \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf\x12I\n" +
-	"\rset_directory\x18S \x01(\v2$.archive_control.v1.DirectoryRequestR\fsetDirectoryJ\x06\b\x84\a\x10\xe8\a\"f\n" +
+	"\rset_directory\x18S \x01(\v2$.archive_control.v1.DirectoryRequestR\fsetDirectory\x125\n" +
+	"\x05links\x18T \x01(\v2\x1f.archive_control.v1.LinkRequestR\x05linksJ\x06\b\x84\a\x10\xe8\a\"f\n" +
 	"\vRootRequest\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x1c\n" +
@@ -3435,10 +3455,11 @@ var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*OriginList)(nil),            // 44: archive_control.v1.OriginList
 	(*TrashRequest)(nil),          // 45: archive_control.v1.TrashRequest
 	(*DirectoryRequest)(nil),      // 46: archive_control.v1.DirectoryRequest
-	(*ResourceIdentity)(nil),      // 47: archive_control.v1.ResourceIdentity
-	(*VersionList)(nil),           // 48: archive_control.v1.VersionList
-	(*JobCursor)(nil),             // 49: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 50: archive_control.v1.RouteSnapshot
+	(*LinkRequest)(nil),           // 47: archive_control.v1.LinkRequest
+	(*ResourceIdentity)(nil),      // 48: archive_control.v1.ResourceIdentity
+	(*VersionList)(nil),           // 49: archive_control.v1.VersionList
+	(*JobCursor)(nil),             // 50: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 51: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
 	28, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
@@ -3485,30 +3506,31 @@ var file_archive_control_v1_inventory_proto_depIdxs = []int32{
 	45, // 41: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
 	29, // 42: archive_control.v1.InventoryQuery.as_of:type_name -> google.protobuf.Timestamp
 	46, // 43: archive_control.v1.InventoryQuery.set_directory:type_name -> archive_control.v1.DirectoryRequest
-	33, // 44: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	47, // 45: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	40, // 46: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	21, // 47: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	12, // 48: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
-	23, // 49: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	24, // 50: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	25, // 51: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	26, // 52: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	27, // 53: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	48, // 54: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
-	44, // 55: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
-	22, // 56: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	10, // 57: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	4,  // 58: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	3,  // 59: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	49, // 60: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	50, // 61: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	15, // 62: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	47, // 44: archive_control.v1.InventoryQuery.links:type_name -> archive_control.v1.LinkRequest
+	33, // 45: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	48, // 46: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	40, // 47: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	21, // 48: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	12, // 49: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	23, // 50: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	24, // 51: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	25, // 52: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	26, // 53: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	27, // 54: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	49, // 55: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
+	44, // 56: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
+	22, // 57: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	10, // 58: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	4,  // 59: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	3,  // 60: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	50, // 61: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	51, // 62: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	15, // 63: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	64, // [64:64] is the sub-list for method output_type
+	64, // [64:64] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }

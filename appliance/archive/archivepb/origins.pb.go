@@ -25,13 +25,76 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// LinkAction is what a LinkRequest asks for.
+type LinkAction int32
+
+const (
+	// Not allowed.
+	LinkAction_LINK_ACTION_UNSPECIFIED LinkAction = 0
+	// List the links that the root had at its last listing.
+	LinkAction_LINK_ACTION_LIST LinkAction = 1
+	// Record those of the root that copies in this one came from.
+	LinkAction_LINK_ACTION_RECORD LinkAction = 2
+	// List the recorded ones as of a time.
+	LinkAction_LINK_ACTION_RECALL LinkAction = 3
+	// Make them in the root. A name is replaced only by a file with the same contents and attributes.
+	LinkAction_LINK_ACTION_MAKE LinkAction = 4
+)
+
+// Enum value maps for LinkAction.
+var (
+	LinkAction_name = map[int32]string{
+		0: "LINK_ACTION_UNSPECIFIED",
+		1: "LINK_ACTION_LIST",
+		2: "LINK_ACTION_RECORD",
+		3: "LINK_ACTION_RECALL",
+		4: "LINK_ACTION_MAKE",
+	}
+	LinkAction_value = map[string]int32{
+		"LINK_ACTION_UNSPECIFIED": 0,
+		"LINK_ACTION_LIST":        1,
+		"LINK_ACTION_RECORD":      2,
+		"LINK_ACTION_RECALL":      3,
+		"LINK_ACTION_MAKE":        4,
+	}
+)
+
+func (x LinkAction) Enum() *LinkAction {
+	p := new(LinkAction)
+	*p = x
+	return p
+}
+
+func (x LinkAction) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LinkAction) Descriptor() protoreflect.EnumDescriptor {
+	return file_archive_control_v1_origins_proto_enumTypes[0].Descriptor()
+}
+
+func (LinkAction) Type() protoreflect.EnumType {
+	return &file_archive_control_v1_origins_proto_enumTypes[0]
+}
+
+func (x LinkAction) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LinkAction.Descriptor instead.
+func (LinkAction) EnumDescriptor() ([]byte, []int) {
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{0}
+}
+
 // OriginList is a list of origins.
 type OriginList struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The entries.
 	Entries []*FolderOrigin `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// In a query only, with content.whole_directory: what to record after the entries.
-	Roots         []*RootOrigin `protobuf:"bytes,2,rep,name=roots,proto3" json:"roots,omitempty"`
+	Roots []*RootOrigin `protobuf:"bytes,2,rep,name=roots,proto3" json:"roots,omitempty"`
+	// In the answer to a query with a LinkRequest, in the place of the entries.
+	Links         []*RootLink `protobuf:"bytes,3,rep,name=links,proto3" json:"links,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -80,6 +143,232 @@ func (x *OriginList) GetRoots() []*RootOrigin {
 	return nil
 }
 
+func (x *OriginList) GetLinks() []*RootLink {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+// RootLink is a link that the copy of no single folder can keep: a hard link between two folders of a root, or a symbolic link at its
+// top. Only with content.whole_directory.
+type RootLink struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Below the root, spelled as in FileEntry; required.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Of a hard link: the first name of the file, spelled likewise.
+	SameAs string `protobuf:"bytes,2,opt,name=same_as,json=sameAs,proto3" json:"same_as,omitempty"`
+	// Of a symbolic link, as in FileEntry. The next two are required with it.
+	LinkText string `protobuf:"bytes,3,opt,name=link_text,json=linkText,proto3" json:"link_text,omitempty"`
+	// Of a symbolic link.
+	Ownership *Ownership `protobuf:"bytes,4,opt,name=ownership,proto3" json:"ownership,omitempty"`
+	// Likewise.
+	Mtime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=mtime,proto3" json:"mtime,omitempty"`
+	// Of a recorded link: the time of the record that added it.
+	Since         *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RootLink) Reset() {
+	*x = RootLink{}
+	mi := &file_archive_control_v1_origins_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RootLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RootLink) ProtoMessage() {}
+
+func (x *RootLink) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_origins_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RootLink.ProtoReflect.Descriptor instead.
+func (*RootLink) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RootLink) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *RootLink) GetSameAs() string {
+	if x != nil {
+		return x.SameAs
+	}
+	return ""
+}
+
+func (x *RootLink) GetLinkText() string {
+	if x != nil {
+		return x.LinkText
+	}
+	return ""
+}
+
+func (x *RootLink) GetOwnership() *Ownership {
+	if x != nil {
+		return x.Ownership
+	}
+	return nil
+}
+
+func (x *RootLink) GetMtime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Mtime
+	}
+	return nil
+}
+
+func (x *RootLink) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+// LinkRequest is about the links of a content root.
+type LinkRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required.
+	Action LinkAction `protobuf:"varint,1,opt,name=action,proto3,enum=archive_control.v1.LinkAction" json:"action,omitempty"`
+	// A content root of the client; required.
+	RootId string `protobuf:"bytes,2,opt,name=root_id,json=rootId,proto3" json:"root_id,omitempty"`
+	// For RECORD and RECALL, as in FolderOrigin.
+	Daemon string `protobuf:"bytes,3,opt,name=daemon,proto3" json:"daemon,omitempty"`
+	// Likewise.
+	SourceRootId string `protobuf:"bytes,4,opt,name=source_root_id,json=sourceRootId,proto3" json:"source_root_id,omitempty"`
+	// For RECORD and RECALL; required. It is by the clock of control.
+	At *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=at,proto3" json:"at,omitempty"`
+	// For RECORD and MAKE.
+	Links []*RootLink `protobuf:"bytes,6,rep,name=links,proto3" json:"links,omitempty"`
+	// For RECORD: how many links the earlier parts of this record had.
+	Offset uint32 `protobuf:"varint,7,opt,name=offset,proto3" json:"offset,omitempty"`
+	// For RECORD: another part follows.
+	More bool `protobuf:"varint,8,opt,name=more,proto3" json:"more,omitempty"`
+	// For RECORD: the links that it lacks stay too, since their folders may be lost rather than deleted.
+	AddOnly bool `protobuf:"varint,9,opt,name=add_only,json=addOnly,proto3" json:"add_only,omitempty"`
+	// For MAKE: the directory that a restore has made at the top of the root; empty for the root itself.
+	Dir           string `protobuf:"bytes,10,opt,name=dir,proto3" json:"dir,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LinkRequest) Reset() {
+	*x = LinkRequest{}
+	mi := &file_archive_control_v1_origins_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LinkRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LinkRequest) ProtoMessage() {}
+
+func (x *LinkRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_origins_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LinkRequest.ProtoReflect.Descriptor instead.
+func (*LinkRequest) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *LinkRequest) GetAction() LinkAction {
+	if x != nil {
+		return x.Action
+	}
+	return LinkAction_LINK_ACTION_UNSPECIFIED
+}
+
+func (x *LinkRequest) GetRootId() string {
+	if x != nil {
+		return x.RootId
+	}
+	return ""
+}
+
+func (x *LinkRequest) GetDaemon() string {
+	if x != nil {
+		return x.Daemon
+	}
+	return ""
+}
+
+func (x *LinkRequest) GetSourceRootId() string {
+	if x != nil {
+		return x.SourceRootId
+	}
+	return ""
+}
+
+func (x *LinkRequest) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *LinkRequest) GetLinks() []*RootLink {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *LinkRequest) GetOffset() uint32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *LinkRequest) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *LinkRequest) GetAddOnly() bool {
+	if x != nil {
+		return x.AddOnly
+	}
+	return false
+}
+
+func (x *LinkRequest) GetDir() string {
+	if x != nil {
+		return x.Dir
+	}
+	return ""
+}
+
 // DirectoryState is the mode, owner and time of a directory. Only with content.whole_directory.
 type DirectoryState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -95,7 +384,7 @@ type DirectoryState struct {
 
 func (x *DirectoryState) Reset() {
 	*x = DirectoryState{}
-	mi := &file_archive_control_v1_origins_proto_msgTypes[1]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -107,7 +396,7 @@ func (x *DirectoryState) String() string {
 func (*DirectoryState) ProtoMessage() {}
 
 func (x *DirectoryState) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_origins_proto_msgTypes[1]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -120,7 +409,7 @@ func (x *DirectoryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryState.ProtoReflect.Descriptor instead.
 func (*DirectoryState) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{1}
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *DirectoryState) GetPath() string {
@@ -164,7 +453,7 @@ type RootOrigin struct {
 
 func (x *RootOrigin) Reset() {
 	*x = RootOrigin{}
-	mi := &file_archive_control_v1_origins_proto_msgTypes[2]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -176,7 +465,7 @@ func (x *RootOrigin) String() string {
 func (*RootOrigin) ProtoMessage() {}
 
 func (x *RootOrigin) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_origins_proto_msgTypes[2]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -189,7 +478,7 @@ func (x *RootOrigin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootOrigin.ProtoReflect.Descriptor instead.
 func (*RootOrigin) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{2}
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RootOrigin) GetRootId() string {
@@ -240,7 +529,7 @@ type DirectoryRequest struct {
 
 func (x *DirectoryRequest) Reset() {
 	*x = DirectoryRequest{}
-	mi := &file_archive_control_v1_origins_proto_msgTypes[3]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -252,7 +541,7 @@ func (x *DirectoryRequest) String() string {
 func (*DirectoryRequest) ProtoMessage() {}
 
 func (x *DirectoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_origins_proto_msgTypes[3]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -265,7 +554,7 @@ func (x *DirectoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRequest.ProtoReflect.Descriptor instead.
 func (*DirectoryRequest) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{3}
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DirectoryRequest) GetRootId() string {
@@ -317,7 +606,7 @@ type FolderOrigin struct {
 
 func (x *FolderOrigin) Reset() {
 	*x = FolderOrigin{}
-	mi := &file_archive_control_v1_origins_proto_msgTypes[4]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -329,7 +618,7 @@ func (x *FolderOrigin) String() string {
 func (*FolderOrigin) ProtoMessage() {}
 
 func (x *FolderOrigin) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_origins_proto_msgTypes[4]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -342,7 +631,7 @@ func (x *FolderOrigin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FolderOrigin.ProtoReflect.Descriptor instead.
 func (*FolderOrigin) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{4}
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FolderOrigin) GetRootId() string {
@@ -456,7 +745,7 @@ type SourceAbsence struct {
 
 func (x *SourceAbsence) Reset() {
 	*x = SourceAbsence{}
-	mi := &file_archive_control_v1_origins_proto_msgTypes[5]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -468,7 +757,7 @@ func (x *SourceAbsence) String() string {
 func (*SourceAbsence) ProtoMessage() {}
 
 func (x *SourceAbsence) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_origins_proto_msgTypes[5]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -481,7 +770,7 @@ func (x *SourceAbsence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceAbsence.ProtoReflect.Descriptor instead.
 func (*SourceAbsence) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{5}
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SourceAbsence) GetSince() *timestamppb.Timestamp {
@@ -532,7 +821,7 @@ type FormerName struct {
 
 func (x *FormerName) Reset() {
 	*x = FormerName{}
-	mi := &file_archive_control_v1_origins_proto_msgTypes[6]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -544,7 +833,7 @@ func (x *FormerName) String() string {
 func (*FormerName) ProtoMessage() {}
 
 func (x *FormerName) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_origins_proto_msgTypes[6]
+	mi := &file_archive_control_v1_origins_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -557,7 +846,7 @@ func (x *FormerName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerName.ProtoReflect.Descriptor instead.
 func (*FormerName) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{6}
+	return file_archive_control_v1_origins_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FormerName) GetName() string {
@@ -578,11 +867,31 @@ var File_archive_control_v1_origins_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_origins_proto_rawDesc = "" +
 	"\n" +
-	" archive_control/v1/origins.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x86\x01\n" +
+	" archive_control/v1/origins.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xba\x01\n" +
 	"\n" +
 	"OriginList\x12:\n" +
 	"\aentries\x18\x01 \x03(\v2 .archive_control.v1.FolderOriginR\aentries\x124\n" +
-	"\x05roots\x18\x02 \x03(\v2\x1e.archive_control.v1.RootOriginR\x05rootsJ\x06\b\x84\a\x10\xe8\a\"\x9b\x01\n" +
+	"\x05roots\x18\x02 \x03(\v2\x1e.archive_control.v1.RootOriginR\x05roots\x122\n" +
+	"\x05links\x18\x03 \x03(\v2\x1c.archive_control.v1.RootLinkR\x05linksJ\x06\b\x84\a\x10\xe8\a\"\xfd\x01\n" +
+	"\bRootLink\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x17\n" +
+	"\asame_as\x18\x02 \x01(\tR\x06sameAs\x12\x1b\n" +
+	"\tlink_text\x18\x03 \x01(\tR\blinkText\x12;\n" +
+	"\townership\x18\x04 \x01(\v2\x1d.archive_control.v1.OwnershipR\townership\x120\n" +
+	"\x05mtime\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05mtime\x120\n" +
+	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05sinceJ\x06\b\x84\a\x10\xe8\a\"\xdd\x02\n" +
+	"\vLinkRequest\x126\n" +
+	"\x06action\x18\x01 \x01(\x0e2\x1e.archive_control.v1.LinkActionR\x06action\x12\x17\n" +
+	"\aroot_id\x18\x02 \x01(\tR\x06rootId\x12\x16\n" +
+	"\x06daemon\x18\x03 \x01(\tR\x06daemon\x12$\n" +
+	"\x0esource_root_id\x18\x04 \x01(\tR\fsourceRootId\x12*\n" +
+	"\x02at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x122\n" +
+	"\x05links\x18\x06 \x03(\v2\x1c.archive_control.v1.RootLinkR\x05links\x12\x16\n" +
+	"\x06offset\x18\a \x01(\rR\x06offset\x12\x12\n" +
+	"\x04more\x18\b \x01(\bR\x04more\x12\x19\n" +
+	"\badd_only\x18\t \x01(\bR\aaddOnly\x12\x10\n" +
+	"\x03dir\x18\n" +
+	" \x01(\tR\x03dirJ\x06\b\x84\a\x10\xe8\a\"\x9b\x01\n" +
 	"\x0eDirectoryState\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12;\n" +
 	"\townership\x18\x02 \x01(\v2\x1d.archive_control.v1.OwnershipR\townership\x120\n" +
@@ -623,7 +932,14 @@ const file_archive_control_v1_origins_proto_rawDesc = "" +
 	"\n" +
 	"FormerName\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
-	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05untilJ\x06\b\x84\a\x10\xe8\aB1Z/signalbox/appliance/archive/archivepb;archivepbb\x06proto3"
+	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05untilJ\x06\b\x84\a\x10\xe8\a*\x8d\x01\n" +
+	"\n" +
+	"LinkAction\x12\x1b\n" +
+	"\x17LINK_ACTION_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10LINK_ACTION_LIST\x10\x01\x12\x16\n" +
+	"\x12LINK_ACTION_RECORD\x10\x02\x12\x16\n" +
+	"\x12LINK_ACTION_RECALL\x10\x03\x12\x14\n" +
+	"\x10LINK_ACTION_MAKE\x10\x04\"\x06\b\x84\a\x10\xe7\aB1Z/signalbox/appliance/archive/archivepb;archivepbb\x06proto3"
 
 var (
 	file_archive_control_v1_origins_proto_rawDescOnce sync.Once
@@ -637,38 +953,49 @@ func file_archive_control_v1_origins_proto_rawDescGZIP() []byte {
 	return file_archive_control_v1_origins_proto_rawDescData
 }
 
-var file_archive_control_v1_origins_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_archive_control_v1_origins_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_archive_control_v1_origins_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_archive_control_v1_origins_proto_goTypes = []any{
-	(*OriginList)(nil),            // 0: archive_control.v1.OriginList
-	(*DirectoryState)(nil),        // 1: archive_control.v1.DirectoryState
-	(*RootOrigin)(nil),            // 2: archive_control.v1.RootOrigin
-	(*DirectoryRequest)(nil),      // 3: archive_control.v1.DirectoryRequest
-	(*FolderOrigin)(nil),          // 4: archive_control.v1.FolderOrigin
-	(*SourceAbsence)(nil),         // 5: archive_control.v1.SourceAbsence
-	(*FormerName)(nil),            // 6: archive_control.v1.FormerName
-	(*Ownership)(nil),             // 7: archive_control.v1.Ownership
-	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
+	(LinkAction)(0),               // 0: archive_control.v1.LinkAction
+	(*OriginList)(nil),            // 1: archive_control.v1.OriginList
+	(*RootLink)(nil),              // 2: archive_control.v1.RootLink
+	(*LinkRequest)(nil),           // 3: archive_control.v1.LinkRequest
+	(*DirectoryState)(nil),        // 4: archive_control.v1.DirectoryState
+	(*RootOrigin)(nil),            // 5: archive_control.v1.RootOrigin
+	(*DirectoryRequest)(nil),      // 6: archive_control.v1.DirectoryRequest
+	(*FolderOrigin)(nil),          // 7: archive_control.v1.FolderOrigin
+	(*SourceAbsence)(nil),         // 8: archive_control.v1.SourceAbsence
+	(*FormerName)(nil),            // 9: archive_control.v1.FormerName
+	(*Ownership)(nil),             // 10: archive_control.v1.Ownership
+	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
 }
 var file_archive_control_v1_origins_proto_depIdxs = []int32{
-	4,  // 0: archive_control.v1.OriginList.entries:type_name -> archive_control.v1.FolderOrigin
-	2,  // 1: archive_control.v1.OriginList.roots:type_name -> archive_control.v1.RootOrigin
-	7,  // 2: archive_control.v1.DirectoryState.ownership:type_name -> archive_control.v1.Ownership
-	8,  // 3: archive_control.v1.DirectoryState.mtime:type_name -> google.protobuf.Timestamp
-	1,  // 4: archive_control.v1.RootOrigin.state:type_name -> archive_control.v1.DirectoryState
-	1,  // 5: archive_control.v1.DirectoryRequest.state:type_name -> archive_control.v1.DirectoryState
-	5,  // 6: archive_control.v1.FolderOrigin.absences:type_name -> archive_control.v1.SourceAbsence
-	6,  // 7: archive_control.v1.FolderOrigin.former_names:type_name -> archive_control.v1.FormerName
-	1,  // 8: archive_control.v1.FolderOrigin.source_root:type_name -> archive_control.v1.DirectoryState
-	8,  // 9: archive_control.v1.FolderOrigin.source_root_since:type_name -> google.protobuf.Timestamp
-	8,  // 10: archive_control.v1.SourceAbsence.since:type_name -> google.protobuf.Timestamp
-	8,  // 11: archive_control.v1.SourceAbsence.until:type_name -> google.protobuf.Timestamp
-	1,  // 12: archive_control.v1.SourceAbsence.directories:type_name -> archive_control.v1.DirectoryState
-	8,  // 13: archive_control.v1.FormerName.until:type_name -> google.protobuf.Timestamp
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	7,  // 0: archive_control.v1.OriginList.entries:type_name -> archive_control.v1.FolderOrigin
+	5,  // 1: archive_control.v1.OriginList.roots:type_name -> archive_control.v1.RootOrigin
+	2,  // 2: archive_control.v1.OriginList.links:type_name -> archive_control.v1.RootLink
+	10, // 3: archive_control.v1.RootLink.ownership:type_name -> archive_control.v1.Ownership
+	11, // 4: archive_control.v1.RootLink.mtime:type_name -> google.protobuf.Timestamp
+	11, // 5: archive_control.v1.RootLink.since:type_name -> google.protobuf.Timestamp
+	0,  // 6: archive_control.v1.LinkRequest.action:type_name -> archive_control.v1.LinkAction
+	11, // 7: archive_control.v1.LinkRequest.at:type_name -> google.protobuf.Timestamp
+	2,  // 8: archive_control.v1.LinkRequest.links:type_name -> archive_control.v1.RootLink
+	10, // 9: archive_control.v1.DirectoryState.ownership:type_name -> archive_control.v1.Ownership
+	11, // 10: archive_control.v1.DirectoryState.mtime:type_name -> google.protobuf.Timestamp
+	4,  // 11: archive_control.v1.RootOrigin.state:type_name -> archive_control.v1.DirectoryState
+	4,  // 12: archive_control.v1.DirectoryRequest.state:type_name -> archive_control.v1.DirectoryState
+	8,  // 13: archive_control.v1.FolderOrigin.absences:type_name -> archive_control.v1.SourceAbsence
+	9,  // 14: archive_control.v1.FolderOrigin.former_names:type_name -> archive_control.v1.FormerName
+	4,  // 15: archive_control.v1.FolderOrigin.source_root:type_name -> archive_control.v1.DirectoryState
+	11, // 16: archive_control.v1.FolderOrigin.source_root_since:type_name -> google.protobuf.Timestamp
+	11, // 17: archive_control.v1.SourceAbsence.since:type_name -> google.protobuf.Timestamp
+	11, // 18: archive_control.v1.SourceAbsence.until:type_name -> google.protobuf.Timestamp
+	4,  // 19: archive_control.v1.SourceAbsence.directories:type_name -> archive_control.v1.DirectoryState
+	11, // 20: archive_control.v1.FormerName.until:type_name -> google.protobuf.Timestamp
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_origins_proto_init() }
@@ -682,13 +1009,14 @@ func file_archive_control_v1_origins_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_origins_proto_rawDesc), len(file_archive_control_v1_origins_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   7,
+			NumEnums:      1,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_archive_control_v1_origins_proto_goTypes,
 		DependencyIndexes: file_archive_control_v1_origins_proto_depIdxs,
+		EnumInfos:         file_archive_control_v1_origins_proto_enumTypes,
 		MessageInfos:      file_archive_control_v1_origins_proto_msgTypes,
 	}.Build()
 	File_archive_control_v1_origins_proto = out.File

@@ -59,4 +59,10 @@ type Versioner interface {
 	// Origins lists what RecordOrigins has stored, in all roots, with the roots of the originals as of a time.
 	Origins(ctx context.Context, at time.Time) ([]*archivepb.FolderOrigin, error)
 	RecordOrigins(ctx context.Context, news *archivepb.OriginList, now time.Time) error
+	// Links are those that a root had at its last full listing.
+	Links(ctx context.Context, rootID string) ([]*archivepb.RootLink, error)
+	// RecordLinks, RecallLinks and MakeLinks carry out the requests with those actions.
+	RecordLinks(q *archivepb.LinkRequest) error
+	RecallLinks(q *archivepb.LinkRequest) ([]*archivepb.RootLink, error)
+	MakeLinks(ctx context.Context, q *archivepb.LinkRequest, p *archivepb.Publishing) error
 }

@@ -184,7 +184,13 @@ func (t *stream) fill(c *pb.InventoryChunk) {
 	case pb.InventoryScope_INVENTORY_SCOPE_VERSIONS:
 		c.Content = &pb.InventoryChunk_Versions{Versions: &pb.VersionList{Entries: entries[*pb.FileVersion](t.waiting)}}
 	case pb.InventoryScope_INVENTORY_SCOPE_ORIGINS:
-		c.Content = &pb.InventoryChunk_Origins{Origins: &pb.OriginList{Entries: entries[*pb.FolderOrigin](t.waiting)}}
+		list := &pb.OriginList{}
+		if t.query.GetLinks() != nil {
+			list.Links = entries[*pb.RootLink](t.waiting)
+		} else {
+			list.Entries = entries[*pb.FolderOrigin](t.waiting)
+		}
+		c.Content = &pb.InventoryChunk_Origins{Origins: list}
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
 		c.Content = &pb.InventoryChunk_Storage{Storage: &pb.StorageList{Entries: entries[*pb.StorageEntry](t.waiting)}}
 	}

@@ -50,6 +50,9 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapAttributes) {
 			m.AttributesRevision = ""
 		}
+		if !s.accepts(archive.CapWholeDirectory) {
+			m.LinksRevision = ""
+		}
 		if !s.accepts(archive.CapTrace) {
 			m.Footprint = nil
 		}

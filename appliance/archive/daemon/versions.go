@@ -37,6 +37,10 @@ func (d *Daemon) origins(ctx context.Context, q *pb.InventoryQuery) (listing, er
 	if !ok {
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "a daemon with a torrent client keeps no origins")
 	}
+	if q.GetLinks() != nil {
+		list, err := d.links(ctx, keeper, q.GetLinks())
+		return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
+	}
 	if q.GetRecord() != nil {
 		return listing{}, errors.Join(d.guardCopies(keeper, q.GetRecord().GetRoots()), keeper.RecordOrigins(ctx, q.GetRecord(), d.o.Clock.Now()))
 	}
@@ -46,6 +50,19 @@ func (d *Daemon) origins(ctx context.Context, q *pb.InventoryQuery) (listing, er
 	}
 	list, err := keeper.Origins(ctx, at)
 	return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
+}
+
+// links lists, records or makes those of a root.
+func (d *Daemon) links(ctx context.Context, keeper backend.Versioner, q *pb.LinkRequest) ([]*pb.RootLink, error) {
+	switch q.GetAction() {
+	case pb.LinkAction_LINK_ACTION_RECORD:
+		return nil, keeper.RecordLinks(q)
+	case pb.LinkAction_LINK_ACTION_RECALL:
+		return keeper.RecallLinks(q)
+	case pb.LinkAction_LINK_ACTION_MAKE:
+		return nil, keeper.MakeLinks(ctx, q, d.o.Publishing)
+	}
+	return keeper.Links(ctx, q.GetRootId())
 }
 
 // guardCopies closes the roots of a destination to those whom their originals are closed to. One that was there before, as rsync

@@ -71,19 +71,34 @@ func (b *Backend) RecordOrigins(ctx context.Context, news *archivepb.OriginList,
 
 // SetDirectory implements backend.Versioner.
 func (b *Backend) SetDirectory(rootID string, state *archivepb.DirectoryState) error {
-	if err := b.verifyRoots(); err != nil {
+	if err := checkRestoredDir(state.GetPath()); err != nil {
 		return err
 	}
-	name := state.GetPath()
+	i, err := b.verifiedRoot(rootID)
+	if err != nil {
+		return err
+	}
+	o := state.GetOwnership()
+	const readable = 0o500 // or the daemon would lock itself out
+	return b.o.Roots[i].Dir.SetDirectory(state.GetPath(), o.GetMode()|readable, o.GetUid(), o.GetGid(), state.GetMtime().AsTime())
+}
+
+// checkRestoredDir accepts "" too, which stands for the root.
+func checkRestoredDir(name string) error {
 	if name != "" && (name != path.Base(name) || !archive.IsRestoredDir(name)) {
 		return backend.Fail("INVALID_ARGUMENT", "%s is no directory that a restore has made", shown(name))
 	}
-	for _, r := range b.o.Roots {
-		if r.ID == rootID {
-			o := state.GetOwnership()
-			const readable = 0o500 // or the daemon would lock itself out
-			return r.Dir.SetDirectory(name, o.GetMode()|readable, o.GetUid(), o.GetGid(), state.GetMtime().AsTime())
-		}
+	return nil
+}
+
+// verifiedRoot is the index of a content root, if all of them are in place.
+func (b *Backend) verifiedRoot(id string) (int, error) {
+	if err := b.verifyRoots(); err != nil {
+		return 0, err
 	}
-	return backend.Fail("NOT_FOUND", "there is no content root %s", shown(rootID))
+	i := slices.IndexFunc(b.o.Roots, func(r Root) bool { return r.ID == id })
+	if i < 0 {
+		return 0, backend.Fail("NOT_FOUND", "there is no content root %s", shown(id))
+	}
+	return i, nil
 }

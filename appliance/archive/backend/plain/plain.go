@@ -93,12 +93,14 @@ type Backend struct {
 	lineages lineages
 	failures failures
 	watched  watched
+	incoming incomingLinks
 
 	mu        sync.Mutex
 	index     *index             // of the last scan; nil: none yet
 	memo      map[string]summary // by resource
 	refused   []error
 	listedAll bool // memo has every resource
+	links     rootLinks
 
 	corrections int // counts the calls of forgetDigests
 }

@@ -326,9 +326,13 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	b.mu.Unlock()
 	fresh := map[string]summary{}
 	owners, files := backend.Owners{}, map[string][]backend.FileKey{}
+	var linked linkFinder
 	ix, err := b.scan(ctx, func(r *resource, s *snapshot, err error) error {
 		if r.isNoContent(s, err) {
 			return nil
+		}
+		if err == nil {
+			linked.add(s)
 		}
 		sum, err := b.summarize(ctx, r, s, err, memo[r.id])
 		if err != nil {
@@ -348,8 +352,10 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	sort.Slice(out.Resources, func(i, j int) bool {
 		return out.Resources[i].GetResource().GetResourceId() < out.Resources[j].GetResource().GetResourceId()
 	})
+	links := b.rememberLinks(linked.links())
 	for id, sum := range fresh {
 		sum.message.GroupMembers = owners.Members(files[id], id)
+		sum.message.LinksRevision = links.revisions[id]
 	}
 	out.Former = b.remember(fresh, corrections, true)
 	h := sha256.New()

@@ -34,10 +34,12 @@ type Agreed struct {
 	Removal  bool `json:"removal,omitempty"`  // of a restore: the item moves a folder to the trash, which takes no job
 
 	Root *Root `json:"root,omitempty"` // of a restore: the item sets the attributes of this directory, which takes no job either
+	// Links: the item of a restore makes these, also without a job.
+	Links *Links `json:"links,omitempty"`
 }
 
 // takesNoJob reports the items that end a restore. They run one by one, after its jobs.
-func (a Agreed) takesNoJob() bool { return a.Removal || a.Root != nil }
+func (a Agreed) takesNoJob() bool { return a.Removal || a.Links != nil || a.Root != nil }
 
 func agreedOf(p *preflight.Preview) Agreed {
 	s := &p.Summary

@@ -38,6 +38,7 @@ type Jobs interface {
 
 // Inventory asks daemons what they hold; *inventory.Inventory is one.
 type Inventory interface {
+	Links(ctx context.Context, daemon uuid.UUID, q *pb.LinkRequest, purpose pb.InventoryPurpose) ([]*pb.RootLink, error)
 	Query(ctx context.Context, daemon uuid.UUID, q *pb.InventoryQuery, purpose pb.InventoryPurpose) (
 		id uuid.UUID, wait func(context.Context) (inventory.Result, error), err error)
 	Resources(ctx context.Context, f inventory.Filter, token string, limit int) (inventory.Page, error)

@@ -2,7 +2,6 @@ package batch
 
 import (
 	"context"
-	"errors"
 	"path"
 	"slices"
 
@@ -10,7 +9,6 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/audit"
@@ -27,6 +25,8 @@ type Restore struct {
 	Dated bool `json:"dated,omitempty"`
 	// Removals move to the trash, unless a part that existed at that time has their place.
 	Removals []Removal `json:"removals,omitempty"`
+	// Links are made when all folders are in place.
+	Links []Links `json:"links,omitempty"`
 	// Roots get their attributes last, since all else changes their time.
 	Roots []Root `json:"roots,omitempty"`
 }
@@ -78,6 +78,10 @@ func (r Restore) only(ids []string) Restore {
 	r.Roots = slices.Clone(r.Roots)
 	for i := range r.Roots {
 		r.Roots[i].Differs = true // by now, perhaps
+	}
+	r.Links = slices.Clone(r.Links)
+	for i := range r.Links {
+		r.Links[i].Differ = true
 	}
 	return r
 }
@@ -137,6 +141,7 @@ func (p *previewer) endRestore(ctx context.Context, parts []Item) error {
 		return nil
 	}
 	items := p.removalItems(parts)
+	items = append(items, p.linkItems(slices.Concat(parts, items))...)
 	items = append(items, p.rootItems(slices.Concat(parts, items))...)
 	if len(items) == 0 {
 		return nil
@@ -169,11 +174,8 @@ func (q *Queue) carryOut(ctx context.Context, it *Item, outcome string, queries 
 		if err == nil {
 			_, err = wait(ctx)
 		}
-		if refusal, ok := errors.AsType[*inventory.QueryError](err); ok {
-			return q.setBack(ctx, it, refusal.Detail)
-		}
 		if err != nil {
-			return q.setBack(ctx, it, detailOf(err))
+			return q.setBack(ctx, it, queryDetail(err))
 		}
 	}
 	return q.update(ctx, "carried_out", func(tx *store.Tx) error {

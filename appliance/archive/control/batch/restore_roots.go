@@ -28,6 +28,7 @@ func (p *previewer) rootItems(others []Item) (items []Item) {
 		name := path.Join(root.ID, root.Dir)
 		hasParts, changes, isThere := false, false, false
 		for _, it := range others {
+			changes = changes || it.Agreed.Links != nil && it.Name == name
 			if path.Dir(it.Name) != name {
 				continue
 			}

@@ -43,6 +43,9 @@ func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, 
 	if it.Agreed.Removal {
 		return q.remove(ctx, b, it)
 	}
+	if it.Agreed.Links != nil {
+		return q.makeLinks(ctx, it)
+	}
 	if it.Agreed.Root != nil {
 		return q.setRoot(ctx, it)
 	}

@@ -57,8 +57,8 @@ func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration,
 		return err
 	}
 	c.addRoots(r, fit, w)
-	if !w.Delete {
-		return nil
+	if err := s.addLinks(ctx, c, r, w); err != nil || !w.Delete {
+		return err
 	}
 	return s.addOthers(ctx, c, r, fit, w)
 }

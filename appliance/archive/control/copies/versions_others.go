@@ -3,6 +3,7 @@ package copies
 import (
 	"context"
 	"path"
+	"slices"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -42,6 +43,7 @@ func (s *Service) addOthers(ctx context.Context, c *catalog, r *Restoration, fit
 		at := k.location()
 		switch dir := path.Dir(at.Path); {
 		case k.Daemon != r.To || !restored[dir] || !k.isContent():
+		case slices.ContainsFunc(r.Links, func(x LinkRestore) bool { return x.Root == dir && x.inPlace[k.Path] }):
 		case copied[at.Path] || own[dir] && !k.original:
 			r.Others = append(r.Others, PresentFolder{Summary: k.Summary, Label: c.label(at), RootPath: k.root.GetPath(), HasCopy: copied[at.Path]})
 		default:

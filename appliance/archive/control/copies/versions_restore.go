@@ -36,6 +36,7 @@ type Restoration struct {
 	Others []PresentFolder
 	// Roots are the directories that the folders go into, if those stand for whole roots.
 	Roots []RootRestore
+	Links []LinkRestore
 }
 
 // FolderRestore is one folder of a restore, or a part of it.
@@ -246,7 +247,7 @@ func (s *Service) PlanChosen(ctx context.Context, to uuid.UUID, chosen []ChosenF
 		}
 		r.Warnings = append(r.Warnings, c.shortfall(k, time.Time{}).unexplained...)
 	}
-	return r, nil
+	return r, s.addLinks(ctx, c, r, RestoreWish{})
 }
 
 // NamesOf counts folders and names the first.

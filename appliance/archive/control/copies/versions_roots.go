@@ -17,10 +17,9 @@ type RootRestore struct {
 	Differs bool // from what the directory has now
 }
 
-// addRoots finds what the roots themselves were, and says where that does not come back.
-func (c *catalog) addRoots(r *Restoration, fit []*Keeper, w RestoreWish) {
-	var ids []string
-	best := map[string]*Keeper{} // the copy with the best record
+// bestKeepers lists the roots that a restore goes into, each with the copy that has the best record of it.
+func bestKeepers(r *Restoration, at time.Time) (ids []string, best map[string]*Keeper) {
+	best = map[string]*Keeper{}
 	for _, f := range r.Folders {
 		if f.Dir != "" {
 			continue
@@ -29,10 +28,16 @@ func (c *catalog) addRoots(r *Restoration, fit []*Keeper, w RestoreWish) {
 		if other == nil {
 			ids = append(ids, f.Root)
 		}
-		if other == nil || knowsRootBetter(f.From.recorded, other.recorded, w.At) {
+		if other == nil || knowsRootBetter(f.From.recorded, other.recorded, at) {
 			best[f.Root] = f.From
 		}
 	}
+	return ids, best
+}
+
+// addRoots finds what the roots themselves were, and says where that does not come back.
+func (c *catalog) addRoots(r *Restoration, fit []*Keeper, w RestoreWish) {
+	ids, best := bestKeepers(r, w.At)
 	for _, id := range ids {
 		there, o := c.root(r.To.No, id), best[id].recorded
 		warn := func(why string) {

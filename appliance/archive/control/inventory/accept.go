@@ -132,7 +132,8 @@ func limitOf(c *pb.InventoryChunk, before int64) int64 {
 // entriesOf counts the entries of a chunk, whatever its scope.
 func entriesOf(c *pb.InventoryChunk) int {
 	return len(c.GetResources().GetEntries()) + len(c.GetContentTree().GetFiles()) + len(c.GetJobs().GetEntries()) +
-		len(c.GetRoutes().GetEntries()) + len(c.GetStorage().GetEntries()) + len(c.GetVersions().GetEntries()) + len(c.GetOrigins().GetEntries())
+		len(c.GetRoutes().GetEntries()) + len(c.GetStorage().GetEntries()) + len(c.GetVersions().GetEntries()) +
+		len(c.GetOrigins().GetEntries()) + len(c.GetOrigins().GetLinks())
 }
 
 // content checks that the entries fit the query and returns how many there are. broken is the rule that they break.

@@ -51,6 +51,7 @@ type recordedOrigins struct {
 	states  map[copies.Location]originState
 	vouched map[copies.Location]bool // it has had a fingerprint
 	roots   map[rootPair]*pb.RootOrigin
+	links   map[rootPair]recordedLinks
 	at      time.Time // of the last try
 	failed  bool
 }
@@ -60,12 +61,13 @@ func (s *Service) recordOrigins(ctx context.Context, w *world) {
 	for no, all := range w.origins() {
 		if s.origins[no] == nil {
 			s.origins[no] = &recordedOrigins{states: map[copies.Location]originState{}, vouched: map[copies.Location]bool{},
-				roots: map[rootPair]*pb.RootOrigin{}}
+				roots: map[rootPair]*pb.RootOrigin{}, links: map[rootPair]recordedLinks{}}
 		}
 		recorded := s.origins[no]
 		var roots []rootNews
 		if w.can(no, archive.CapWholeDirectory) {
 			roots = w.sourceRoots(all)
+			s.recordLinks(ctx, w, w.machines[no], all, recorded.links)
 		}
 		// A root cannot wait for the end of the jobs: their previews measure it anew.
 		rootsAreDue := slices.ContainsFunc(roots, func(n rootNews) bool { return !recorded.hasRoot(n) })

@@ -15,6 +15,13 @@ type rootPair struct {
 	source copies.Location
 }
 
+func (n originNews) rootPair() rootPair {
+	pair := rootPair{source: copies.Location{DaemonNo: n.original.DaemonNo}}
+	pair.rootID, _ = n.copy.Dir()
+	pair.source.Path, _ = n.original.Dir()
+	return pair
+}
+
 // rootNews is what a target is to know of such a root.
 type rootNews struct {
 	rootPair
@@ -25,9 +32,7 @@ type rootNews struct {
 // time may be a disaster that no listing shows yet.
 func (w *world) sourceRoots(origins []originNews) (list []rootNews) {
 	for _, n := range origins {
-		pair := rootPair{source: copies.Location{DaemonNo: n.original.DaemonNo}}
-		pair.rootID, _ = n.copy.Dir()
-		pair.source.Path, _ = n.original.Dir()
+		pair := n.rootPair()
 		isListed := !w.measured[n.original.DaemonNo].After(w.listed[n.original.DaemonNo])
 		if !n.present || !isListed || slices.ContainsFunc(list, func(r rootNews) bool { return r.rootPair == pair }) {
 			continue

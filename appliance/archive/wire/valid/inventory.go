@@ -117,6 +117,7 @@ func (c *checker) summary(m *pb.ResourceSummary) {
 	known(c, "privacy", m.Privacy, pb.Privacy_name)
 	optional(c, "selection", m.Selection, (*checker).indices)
 	c.hashOrEmpty("attributes_revision", m.AttributesRevision)
+	c.hashOrEmpty("links_revision", m.LinksRevision)
 	optional(c, "footprint", m.Footprint, (*checker).footprint)
 }
 
@@ -178,6 +179,8 @@ func (c *checker) inventoryQuery(m *pb.InventoryQuery) {
 	c.fileTime("as_of", m.AsOf)
 	c.must(m.SetDirectory == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE, "set_directory", "must be set for STORAGE only")
 	optional(c, "set_directory", m.SetDirectory, (*checker).directoryRequest)
+	c.must(m.Links == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, "links", "must be set for ORIGINS only")
+	optional(c, "links", m.Links, (*checker).linkRequest)
 }
 
 func (c *checker) rootRequest(m *pb.RootRequest) {

@@ -74,6 +74,10 @@ func Message(m proto.Message) error {
 		return run(m, (*checker).directoryState)
 	case *pb.RootOrigin:
 		return run(m, (*checker).rootOrigin)
+	case *pb.RootLink:
+		return run(m, (*checker).rootLink)
+	case *pb.LinkRequest:
+		return run(m, (*checker).linkRequest)
 	case *pb.DirectoryRequest:
 		return run(m, (*checker).directoryRequest)
 	case *pb.FolderOrigin:

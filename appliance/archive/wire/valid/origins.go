@@ -1,6 +1,11 @@
 package valid
 
-import pb "signalbox/appliance/archive/archivepb"
+import (
+	"strings"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/pathrule"
+)
 
 // MaxOriginEvents is the most absences, and the most former names, of one origin.
 const MaxOriginEvents = 100
@@ -8,6 +13,35 @@ const MaxOriginEvents = 100
 func (c *checker) originList(m *pb.OriginList) {
 	each(c, "entries", m.Entries, (*checker).folderOrigin)
 	each(c, "roots", m.Roots, (*checker).rootOrigin)
+	each(c, "links", m.Links, (*checker).rootLink)
+}
+
+func (c *checker) rootLink(m *pb.RootLink) {
+	c.spelled("path", m.Path)
+	c.fileTime("since", m.Since)
+	if m.LinkText == "" {
+		c.spelled("same_as", m.SameAs)
+		return
+	}
+	c.must(m.SameAs == "", "same_as", "must be empty for a symbolic link")
+	c.must(!strings.Contains(m.Path, "/"), "path", "must be at the top of the root for a symbolic link")
+	c.pathRule("link_text", pathrule.CheckLinkText(m.LinkText))
+	required(c, "ownership", m.Ownership, (*checker).ownership)
+	c.must(m.Mtime != nil, "mtime", "is required")
+	c.fileTime("mtime", m.Mtime)
+}
+
+func (c *checker) linkRequest(m *pb.LinkRequest) {
+	chosen(c, "action", m.Action, pb.LinkAction_name)
+	c.size("root_id", m.RootId, 1, 128)
+	if m.Action == pb.LinkAction_LINK_ACTION_RECORD || m.Action == pb.LinkAction_LINK_ACTION_RECALL {
+		c.size("daemon", m.Daemon, 1, 255)
+		c.size("source_root_id", m.SourceRootId, 1, 128)
+		c.must(m.At != nil, "at", "is required")
+	}
+	c.fileTime("at", m.At)
+	each(c, "links", m.Links, (*checker).rootLink)
+	c.pathOrEmpty("dir", m.Dir)
 }
 
 func (c *checker) directoryState(m *pb.DirectoryState) {

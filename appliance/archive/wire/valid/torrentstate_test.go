@@ -24,6 +24,8 @@ func torrentStateSamples() map[string]proto.Message {
 		Absences:    []*pb.SourceAbsence{{Since: then(), Until: then(), Evicted: true, Directories: []*pb.DirectoryState{directory()}, MoreDirectories: true}},
 		FormerNames: []*pb.FormerName{{Name: "holiday", Until: then()}}}},
 		Roots: []*pb.RootOrigin{{RootId: "backup", Daemon: "desk", SourceRootId: "pics", SourceRootMark: "mark", State: directory()}}}
+	origins.Links = []*pb.RootLink{{Path: "media/a", SameAs: "downloads/a", Since: then()},
+		{Path: "music", LinkText: "/mnt/music", Ownership: directory().Ownership, Mtime: then()}}
 	limits := &pb.ShareLimits{Action: pb.LimitAction_LIMIT_ACTION_STOP, Mode: pb.LimitMode_LIMIT_MODE_ALL,
 		Ratio: &pb.ShareLimit{Value: 2.5}, SeedingMinutes: &pb.ShareLimit{Unlimited: true}, IdleMinutes: &pb.ShareLimit{}}
 	resource := treeSamples()["odd resource"].(*pb.ResourceSummary).GetResource()
@@ -35,7 +37,7 @@ func torrentStateSamples() map[string]proto.Message {
 			PartialSelection: true, Selection: &pb.IndexSet{Ranges: []*pb.IndexRange{{First: 1, Last: 2}}}, Unfinished: true},
 		"changed resource": &pb.ResourceSummary{Resource: resource, ReadState: pb.ReadState_READ_STATE_CHANGED, ChangedPath: "a/b", ChangeId: 7,
 			NewestMtime: &timestamppb.Timestamp{Seconds: 1e9}},
-		"resource with a footprint": &pb.ResourceSummary{Resource: resource, Footprint: footprint, AttributesRevision: validtest.Hash(28)},
+		"resource with a footprint": &pb.ResourceSummary{Resource: resource, Footprint: footprint, AttributesRevision: validtest.Hash(28), LinksRevision: validtest.Hash(28)},
 		"query that creates a root": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, PageSize: 1,
 			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, CreateRoot: &pb.RootRequest{RootId: "desk.docs", Machine: "desk", Directory: "docs"}},
 		"query that records origins": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, PageSize: 1,
@@ -46,6 +48,9 @@ func torrentStateSamples() map[string]proto.Message {
 			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, Trash: &pb.TrashRequest{ResourceId: "tree:1", TrashId: validtest.UUID(9)}},
 		"query that sets a directory": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE, PageSize: 1,
 			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, SetDirectory: &pb.DirectoryRequest{RootId: "pics", State: directory()}},
+		"query that records links": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, PageSize: 1,
+			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW, Links: &pb.LinkRequest{Action: pb.LinkAction_LINK_ACTION_RECORD, RootId: "backup",
+				Daemon: "desk", SourceRootId: "pics", At: then(), Links: origins.Links, Offset: 2, More: true, AddOnly: true, Dir: "restored"}},
 		"root with its attributes": &pb.StorageEntry{RootId: "pics", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Directory: directory()},
 		"query for traces": &pb.InventoryQuery{QueryId: validtest.UUID(8), Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, PageSize: 1,
 			Purpose: pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING, ResourceIds: []string{"tree:1"}, Footprints: []*pb.Footprint{footprint}},
