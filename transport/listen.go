@@ -98,10 +98,11 @@ func (c *headConn) Inner() net.Conn { return c.Conn }
 
 // tlsState is what net/http would put into a request if headConn did not hide the TLS below it; nil without TLS.
 func tlsState(c net.Conn) *tls.ConnectionState {
-	if head, ok := c.(*headConn); ok {
-		if secure, ok := head.Conn.(*tls.Conn); ok {
-			return new(secure.ConnectionState())
-		}
+	switch c := c.(type) {
+	case interface{ Inner() net.Conn }:
+		return tlsState(c.Inner())
+	case *tls.Conn:
+		return new(c.ConnectionState())
 	}
 	return nil
 }

@@ -93,11 +93,11 @@ func (s *Server) bind() error {
 		if err != nil {
 			return err
 		}
-		var outer net.Listener = l
+		handler := s.cfg.Handler
 		if s.cfg.TLS != nil {
-			outer = tls.NewListener(l, s.cfg.TLS)
+			l, handler = eitherListener{l, s.cfg.TLS}, plainOnlyLocally(handler)
 		}
-		s.add(ListenerMain, headListener{outer}, s.cfg.Handler, false)
+		s.add(ListenerMain, headListener{l}, handler, false)
 	}
 	if s.cfg.AdminSocket != "" {
 		l, err := listenUnix(s.cfg.AdminSocket)

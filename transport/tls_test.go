@@ -12,6 +12,7 @@ import (
 	"math/big"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -134,5 +135,47 @@ func TestLoadCertificatesNamesTheFile(t *testing.T) {
 	if _, err := LoadCertificates(missing, missing, fakeClock(), zerolog.Nop()); err == nil ||
 		!strings.Contains(err.Error(), missing) {
 		t.Fatalf("got %v", err)
+	}
+}
+
+func TestTLSServesPlainHTTPOnlyToItsOwnMachine(t *testing.T) {
+	certFile, keyFile := writePair(t, t.TempDir(), 1)
+	certs, err := LoadCertificates(certFile, keyFile, fakeClock(), zerolog.Nop())
+	if err != nil {
+		t.Fatal(err)
+	}
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { WriteJSON(w, r, http.StatusOK, OverTLS(r, false)) })
+	address := startServer(t, ServerConfig{Listen: "127.0.0.1:0", TLS: serving(certs), Handler: handler}).Addresses()[ListenerMain]
+	silent, err := net.Dial("tcp", address) // it must hold up no other client
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	cl := client(t)
+	if status, body := fetch(t, cl, "http://"+address); status != 200 || body != "false\n" {
+		t.Fatalf("%d %s", status, body)
+	}
+	for _, c := range []struct {
+		host, header string
+		want         int
+	}{
+		{"localhost:7700", "Accept", 200}, {"[::1]:7700", "Accept", 200}, {"nas.example:7700", "Accept", 403},
+		{address, "X-Forwarded-For", 403}, {address, "X-Real-IP", 403}, {address, "Forwarded", 403},
+	} {
+		req, _ := http.NewRequest(http.MethodGet, "http://"+address, nil)
+		req.Host = c.host
+		req.Header.Set(c.header, "x")
+		resp, err := cl.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if resp.Body.Close(); resp.StatusCode != c.want {
+			t.Errorf("%+v: %d", c, resp.StatusCode)
+		}
+	}
+
+	afar, got := httptest.NewRequest(http.MethodGet, "http://localhost/", nil), httptest.NewRecorder() // its peer is not loopback
+	if plainOnlyLocally(handler).ServeHTTP(got, afar); got.Code != 403 || !strings.Contains(got.Body.String(), "https://") {
+		t.Errorf("%d %s", got.Code, got.Body)
 	}
 }

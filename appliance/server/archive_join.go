@@ -1,7 +1,7 @@
 package server
 
 import (
-	"cmp"
+	"errors"
 	"net"
 	"net/netip"
 	"net/url"
@@ -28,18 +28,12 @@ func (p *archiveControl) buildJoin(c *certificates) *archivejoin.Handler {
 func (b *base) joinLink(c *certificates, address string) (l archivejoin.Link, err error) {
 	s := &b.cfg.Server
 	bound, _ := netip.ParseAddrPort(b.listenerAddr)
-	l.Server = strings.TrimRight(cmp.Or(strings.TrimSpace(address), b.URL()), "/")
-	if !strings.Contains(l.Server, "://") {
-		own, _ := url.Parse(b.URL())
-		if own.Scheme != "https" {
-			return l, fault.Field("address", "the server has no TLS; start it with `--listen :7700 --server-tls internal`, or give the https URL of its proxy")
-		}
-		if _, _, err := net.SplitHostPort(l.Server); err != nil {
-			l.Server = strings.TrimSuffix(net.JoinHostPort(strings.Trim(l.Server, "[]"), own.Port()), ":")
-		}
-		l.Server = "https://" + l.Server + own.Path
+	l.Server, _, err = archivejoin.ServerAt(b.URL(), address)
+	if errors.Is(err, archivejoin.ErrNoTLS) {
+		return l, fault.Field("address", "%s; start it with `--listen %s --server-tls internal`, or give the https URL of its proxy",
+			err, archivejoin.OpenListen(b.listenerURL))
 	}
-	if _, err := archivejoin.CheckServer(l.Server); err != nil {
+	if err != nil {
 		return l, fault.Field("address", "%s", err)
 	}
 	u, _ := url.Parse(l.Server)

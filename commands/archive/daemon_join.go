@@ -135,7 +135,8 @@ func (j *join) locate(flag string) (err error) {
 	if j.existing, err = loadDaemonConfig(j.Options, j.file); err != nil {
 		return err
 	}
-	sameServer := slices.ContainsFunc(j.link.Servers(), func(base string) bool { return archivejoin.ControlURL(base) == j.existing.Control })
+	servers := slices.Concat(j.link.Servers(), j.link.LoopbackServers(host)) // the daemon may be older than the server's TLS
+	sameServer := slices.ContainsFunc(servers, func(base string) bool { return archivejoin.ControlURL(base) == j.existing.Control })
 	if !sameServer || given != "" && given != j.existing.Name {
 		hint := "name another file with --config"
 		if j.end.path() != "" {

@@ -37,8 +37,14 @@ func (e *backupEnd) addFlags(cmd *cobra.Command) {
 // path is "" for any other daemon.
 func (e *backupEnd) path() string { return cmp.Or(e.folder, e.destination) }
 
-// owner is the client ID of the daemon that has marked the directory; "" if none has.
-func (e *backupEnd) owner() string { return daemonhost.OwnerOf(e.path()) }
+// checkOwner refuses a directory that another daemon has marked. c is the configuration of an earlier run, or nil.
+func (e *backupEnd) checkOwner(c *daemonconfig.Config) error {
+	if owner := daemonhost.OwnerOf(e.path()); owner != "" && !e.takeOver && (c == nil || owner != c.ClientID) {
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: e.path() + " belongs to another daemon, of this machine or another",
+			Hint: "if that daemon is no longer used, or its mark was only copied here, repeat the command with --take-over"}
+	}
+	return nil
+}
 
 // existingDirectory makes a typed path absolute. A missing directory is not created: its disk may only be unmounted.
 func existingDirectory(what, typed string) (string, error) {
@@ -90,9 +96,8 @@ func (j *join) planBackupEnd() error {
 	if c != nil && (c.Destination != e.destination || e.folder != "" && !slices.ContainsFunc(c.Roots, isFolder)) {
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: j.file + " is for another directory, and was left as it is", Hint: "remove it if it is no longer used"}
 	}
-	if owner := e.owner(); owner != "" && !e.takeOver && (c == nil || owner != c.ClientID) {
-		return &cli.ExitError{Code: cli.ExitConflict, Msg: e.path() + " belongs to another daemon, of this machine or another",
-			Hint: "if that daemon is no longer used, or its mark was only copied here, repeat the command with --take-over"}
+	if err := e.checkOwner(c); err != nil {
+		return err
 	}
 	in.destination = e.destination
 	if e.folder != "" {

@@ -7,9 +7,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-const warnLocalLink = "warning: it works only on the server's own machine. For others, start the server with " +
-	"`--listen :7700 --server-tls internal`, or give the https URL of its proxy with --address"
-
 func newDaemonsInviteCommand(opts *cli.Options) *cobra.Command {
 	var address string
 	cmd := &cobra.Command{
@@ -43,9 +40,7 @@ earlier one. With the built-in CA, the link pins that CA, so no certificate has 
 					opts.Out.Text("signalbox daemon join %s", cli.ShellQuote(cli.OneLine(inv.V.Link)))
 				}
 				opts.Out.Say("A link works once within 15 minutes. It hands over the token that all daemons share, so keep it secret.")
-				if made[0].V.LocalOnly {
-					opts.Out.Say("%s", warnLocalLink)
-				}
+				warnOfLocalLink(opts, made[0].V)
 				return nil
 			})
 		},

@@ -74,7 +74,7 @@ If a step fails, or the daemons have stopped, repeat the command. After a dead d
 }
 
 func (a *folderAdd) run(ctx context.Context) error {
-	if err := a.checkLocal(ctx); err != nil {
+	if err := a.check(ctx); err != nil {
 		return err
 	}
 	if err := a.acceptNewDisk(ctx); err != nil {
@@ -107,29 +107,20 @@ func (a *folderAdd) request(ctx context.Context) (setup shape.FolderSetup, err e
 	return setup, err
 }
 
-// checkLocal refuses what can be seen to be wrong on this machine, before anything is set up.
-func (a *folderAdd) checkLocal(ctx context.Context) error {
+// check refuses what can be seen to be wrong without the daemons, before anything is set up.
+func (a *folderAdd) check(ctx context.Context) (err error) {
 	var daemons []knownDaemon
 	if err := a.client.Get(ctx, "/daemons", nil, &daemons); err != nil {
 		return err
 	}
 	for i, d := range []archive.Directory{a.from, a.to} {
-		if !a.has(d) {
-			continue
+		if a.has(d) {
+			err = a.checkLocal(daemons, []string{"DIRECTORY", "--to"}[i], d)
+		} else {
+			err = a.checkReach(ctx, daemons, d)
 		}
-		if a.GOOS != "linux" {
-			return cli.Exitf(cli.ExitFailed, "%s cannot be used: the archive daemon runs only on Linux", d)
-		}
-		if _, err := existingDirectory([]string{"DIRECTORY", "--to"}[i], d.Path); err != nil {
+		if err != nil {
 			return err
-		}
-		for _, known := range daemons {
-			if known.Name != d.DaemonName() {
-				continue
-			}
-			if err := a.checkKnown(known, d); err != nil {
-				return err
-			}
 		}
 	}
 	if a.has(a.from) && a.has(a.to) && sameDevice(a.from.Path, a.to.Path) {
@@ -137,6 +128,22 @@ func (a *folderAdd) checkLocal(ctx context.Context) error {
 			Hint: "choose a destination on another disk, or mount that disk"}
 	}
 	return nil
+}
+
+func (a *folderAdd) checkLocal(daemons []knownDaemon, what string, d archive.Directory) error {
+	if a.GOOS != "linux" {
+		return cli.Exitf(cli.ExitFailed, "%s cannot be used: the archive daemon runs only on Linux", d)
+	}
+	if _, err := existingDirectory(what, d.Path); err != nil {
+		return err
+	}
+	for _, known := range daemons {
+		if known.Name == d.DaemonName() {
+			return a.checkKnown(known, d)
+		}
+	}
+	existing, _ := a.localDaemon(d.DaemonName()) // usually there is none
+	return (&backupEnd{folder: d.Path, takeOver: a.takeOver}).checkOwner(existing)
 }
 
 func (a *folderAdd) localDaemon(name string) (*daemonconfig.Config, error) {
@@ -189,9 +196,7 @@ func (a *folderAdd) inviteThere(ctx context.Context, d shape.AwaitedDaemon) erro
 	}
 	a.Out.Say("Run this on %s within 15 minutes, as a user who may read and write %s. Keep the link secret.", d.Directory.Machine, d.Directory.Path)
 	a.Out.Say("%s", command)
-	if inv.LocalOnly {
-		a.Out.Say("%s", warnLocalLink)
-	}
+	warnOfLocalLink(a.Options, inv)
 	a.Out.Say("Waiting for %s…", d.Directory.Machine)
 	return nil
 }
@@ -230,6 +235,10 @@ func (a *folderAdd) joinHere(ctx context.Context, d shape.AwaitedDaemon) error {
 
 func (a *folderAdd) launch(ctx context.Context, j *join, c *daemonconfig.Config) error {
 	if running(ctx, c) {
+		if !connected(ctx, c) {
+			a.Out.Say("Waiting for daemon %s, which runs but is not connected to %s. To see why: %s daemon check --config %s",
+				c.Name, c.Control, cli.ProgramName(), cli.ShellQuote(c.File()))
+		}
 		return nil
 	}
 	if hasSystemd(ctx) {

@@ -16,12 +16,14 @@ type knownDaemon struct {
 	State string `json:"state"`
 }
 
+func (d knownDaemon) isOnline() bool { return d.State != "offline" }
+
 // checkKnown tells this machine's daemon from that of a machine with the same name.
 func (a *folderAdd) checkKnown(known knownDaemon, d archive.Directory) error {
 	if c, err := a.localDaemon(known.Name); err == nil && c.ClientID == known.ID {
 		return nil
 	}
-	switch online := known.State != "offline"; {
+	switch online := known.isOnline(); {
 	case online && daemonhost.OwnerOf(d.Path) == known.ID: // another user of this machine runs it
 		return nil
 	case online:

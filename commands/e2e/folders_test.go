@@ -9,15 +9,19 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/archive"
 	"signalbox/appliance/daemonhost"
+	"signalbox/commands/cli"
 )
 
 // onAnotherDevice makes a directory on another file system than that of path.
@@ -37,51 +41,80 @@ func onAnotherDevice(t *testing.T, path string) string {
 	return ""
 }
 
-// TestOneCommandOnEachMachineSetsUpABackup has the server on the NAS. Neither machine has systemd.
+// machines runs command lines on machines without systemd, each of which is a home directory.
+type machines struct {
+	t      *testing.T
+	server *process
+}
+
+// add makes a machine, whose daemons end with the test.
+func (m machines) add() (home string) {
+	home = appliancetest.ShortDir(m.t)
+	m.t.Cleanup(func() { m.stopDaemons(home) })
+	return home
+}
+
+func (m machines) stopDaemons(home string) {
+	states, _ := filepath.Glob(home + "/signalbox-daemon/*/daemon-state")
+	for _, state := range states {
+		testkit.NoError(m.t, daemonhost.Stop(context.Background(), state))
+	}
+}
+
+func (m machines) on(home, line string) *exec.Cmd {
+	cmd := exec.Command("/bin/sh", "-c", "exec "+line)
+	cmd.Env = []string{"HOME=" + home, "PATH=" + filepath.Dir(m.server.binary)}
+	return cmd
+}
+
+func (m machines) run(home, line, want string) string {
+	m.t.Helper()
+	out, err := m.on(home, line).CombinedOutput()
+	if !strings.Contains(string(out), want) {
+		m.t.Fatalf("%s: %v\n%s", line, err, out)
+	}
+	return string(out)
+}
+
+// follow runs folders add to its end, hands over each command that it prints for another machine, and returns all that it said.
+func (m machines) follow(add *exec.Cmd, there func(join string)) string {
+	m.t.Helper()
+	pipe, err := add.StderrPipe()
+	testkit.NoError(m.t, err)
+	testkit.NoError(m.t, add.Start())
+	m.t.Cleanup(func() { _ = add.Process.Kill() })
+	var said strings.Builder
+	for lines := bufio.NewScanner(io.TeeReader(pipe, &said)); lines.Scan(); {
+		if join := lines.Text(); strings.HasPrefix(join, "signalbox daemon join") {
+			there(join)
+		}
+	}
+	if err := add.Wait(); err != nil {
+		m.t.Fatalf("%v\n%s", err, said.String())
+	}
+	return said.String()
+}
+
+// TestOneCommandOnEachMachineSetsUpABackup has the server on the NAS.
 func TestOneCommandOnEachMachineSetsUpABackup(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
 	server := newProcess(t, buildBinary(t))
 	server.start()
-	nas, desk := appliancetest.ShortDir(t), appliancetest.ShortDir(t)
-	disk := onAnotherDevice(t, desk)
-	t.Cleanup(func() {
-		for _, home := range []string{nas, desk} {
-			states, _ := filepath.Glob(home + "/signalbox-daemon/*/daemon-state")
-			for _, state := range states {
-				testkit.NoError(t, daemonhost.Stop(context.Background(), state))
-			}
-		}
-	})
-	on := func(home, line string) *exec.Cmd {
-		cmd := exec.Command("/bin/sh", "-c", "exec "+line)
-		cmd.Env = []string{"HOME=" + home, "PATH=" + filepath.Dir(server.binary)}
-		return cmd
-	}
-	run := func(home, line, want string) {
-		t.Helper()
-		if out, err := on(home, line).CombinedOutput(); !strings.Contains(string(out), want) {
-			t.Fatalf("%s: %v\n%s", line, err, out)
-		}
-	}
+	disk := onAnotherDevice(t, server.dir)
+	m := machines{t, server}
+	nas, desk, run := m.add(), m.add(), m.run
 	testkit.NoError(t, os.Mkdir(desk+"/My Documents", 0o755))
 
 	line := "signalbox folders add 'desk:" + desk + "/My Documents' --to " + disk + " --machine nas --data-dir " + server.dir
-	add := on(nas, line)
+	add := m.on(nas, line+" --address "+server.baseURL())
 	add.Stdin = terminalWith(t, "y\n")
-	pipe, err := add.StderrPipe()
-	testkit.NoError(t, err)
-	testkit.NoError(t, add.Start())
-	t.Cleanup(func() { _ = add.Process.Kill() })
-	var said strings.Builder
-	for lines := bufio.NewScanner(io.TeeReader(pipe, &said)); lines.Scan(); {
-		if join := lines.Text(); strings.HasPrefix(join, "signalbox daemon join") {
-			run(desk, strings.Replace(join, "/My Documents", "", 1), "made for another directory")
-			run(desk, join, "is connected")
-		}
-	}
-	if err := add.Wait(); err != nil || strings.Count(said.String(), "Are they? [y/N]") != 1 {
-		t.Fatalf("%v\n%s", err, said.String())
+	said := m.follow(add, func(join string) {
+		run(desk, strings.Replace(join, "/My Documents", "", 1), "made for another directory")
+		run(desk, join, "is connected")
+	})
+	if strings.Count(said, "Are they? [y/N]") != 1 {
+		t.Fatal(said)
 	}
 	if _, err := os.Stat(disk + "/desk/My Documents/.archive-control/owner"); err != nil {
 		t.Error(err)
@@ -93,4 +126,56 @@ func TestOneCommandOnEachMachineSetsUpABackup(t *testing.T) {
 	other := appliancetest.ShortDir(t)
 	testkit.NoError(t, os.Rename(disk+"/.archive-control", disk+"/hidden"))
 	run(other, line+" --take-over", "from another machine, which is online")
+}
+
+// TestANASIsAddedToAPlainServer begins as a newcomer does, with a plain serve and a second disk, and then does what it is told.
+func TestANASIsAddedToAPlainServer(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	server := newProcess(t, buildBinary(t))
+	server.start()
+	usb, share := onAnotherDevice(t, server.dir), onAnotherDevice(t, server.dir)
+	m := machines{t, server}
+	desk, nas := m.add(), m.add()
+	docs, local := desk+"/docs", " --data-dir "+server.dir
+	testkit.NoError(t, os.Mkdir(docs, 0o755))
+	write := func(name string) {
+		testkit.NoError(t, os.WriteFile(docs+"/"+name, []byte(name), 0o644))
+		testkit.NoError(t, os.Chtimes(docs+"/"+name, time.Time{}, time.Now().Add(-time.Hour)))
+	}
+	arrives := func(copied string) {
+		t.Helper()
+		testkit.Eventually(t, copied, func() bool {
+			m.run(desk, "signalbox folders list --refresh"+local, docs)
+			got, _ := os.ReadFile(copied)
+			return string(got) == filepath.Base(copied)
+		})
+	}
+	write("first")
+	add := "signalbox folders add " + docs + " --machine desk --separate-disks" + local + " --to "
+	toNAS := add + "nas:" + share + " --address 127.0.0.1"
+
+	m.run(desk, add+"nas:"+share, "nas cannot reach the server")
+	refusal := m.run(desk, toNAS, "nas cannot reach the server")
+	if left, _ := filepath.Glob(desk + "/*/.archive-control"); len(left) > 0 || cli.Exists(desk+"/signalbox-daemon") {
+		t.Fatalf("a refusal has set something up: %q", left)
+	}
+	m.run(desk, "signalbox daemons list --json"+local, "[]")
+	m.run(desk, add+usb, "is being backed up")
+
+	plain := server.baseURL()
+	server.stop()
+	flags := regexp.MustCompile("`(--listen :\\d+ --server-tls internal)`").FindStringSubmatch(refusal)[1]
+	server.args = strings.Fields(strings.Replace(flags, " :", " 127.0.0.1:", 1)) // a test opens no port to the network
+	server.start()
+	m.follow(m.on(desk, toNAS), func(join string) { m.run(nas, join, "is connected") })
+	write("second")
+	arrives(share + "/desk/docs/second")
+	arrives(usb + "/desk/docs/second")
+	m.run(desk, "signalbox folders list --server "+plain+" --api-key-file "+server.dir+"/admin.key", "nas:"+share)
+
+	// A daemon from before can join again, although the link is now for https.
+	name := archive.Directory{Machine: "desk", Path: docs}.DaemonName()
+	join := regexp.MustCompile("signalbox daemon join .*").FindString(m.run(desk, "signalbox daemons invite"+local, "https://"))
+	m.run(desk, join+" --name "+name+" --folder "+docs, "is already running")
 }

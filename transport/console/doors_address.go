@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/kit/loopback"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/archivejoin"
 )
 
 // reach is how a peer gets to this server.
@@ -69,6 +70,9 @@ func freeName(first, stem string, taken func(string) bool) string {
 	}
 	return name
 }
+
+// OpenListen is the value of server.listen that lets other machines in.
+func (r reach) OpenListen() string { return archivejoin.OpenListen(r.URL) }
 
 // SaveAuthority is the lines that write the authority to signalbox-ca.pem, or none.
 func (r reach) SaveAuthority() string {

@@ -173,6 +173,7 @@ var (
 	anyID   = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`)
 	anyTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+(Z|\+00:00)`)
 	newName = regexp.MustCompile(`new\d{6}`)
+	anyPort = regexp.MustCompile(`--listen :\d+`)
 	longRun = regexp.MustCompile(`x{20,}`)
 )
 
@@ -180,6 +181,7 @@ var (
 func (w *world) normalise(text string) string {
 	text = longRun.ReplaceAllStringFunc(text, func(run string) string { return fmt.Sprintf("<%d x>", len(run)) })
 	text = strings.ReplaceAll(strings.ReplaceAll(text, w.Config.DataDir, "<data>"), "\n", `\n`)
+	text = anyPort.ReplaceAllString(text, "--listen :<port>")
 	text = anyTime.ReplaceAllStringFunc(text, func(at string) string {
 		if at == "2026-01-02T03:04:05Z" { // the example in messages
 			return at

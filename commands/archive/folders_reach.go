@@ -1,0 +1,47 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"signalbox/appliance/archive"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+	"signalbox/transport/archivejoin"
+)
+
+// checkReach refuses a setup whose other machine could not join.
+func (a *folderAdd) checkReach(ctx context.Context, daemons []knownDaemon, d archive.Directory) error {
+	stays := func(known knownDaemon) bool { return known.Name == d.DaemonName() && (known.isOnline() || !a.takeOver) }
+	if slices.ContainsFunc(daemons, stays) {
+		return nil
+	}
+	var own shape.Address
+	if err := a.client.Get(ctx, "/address", nil, &own); err != nil {
+		return err
+	}
+	_, local, err := archivejoin.ServerAt(own.URL, a.address)
+	if errors.Is(err, archivejoin.ErrNoTLS) || local && a.address == "" {
+		return &cli.ExitError{Code: cli.ExitUsage, Msg: d.Machine + " cannot reach the server at " + own.URL + "; nothing was set up",
+			Hint: howToLetIn(own.URL) + ". Then repeat this command"}
+	}
+	if err != nil {
+		return cli.Usagef("--address: %w", err)
+	}
+	return nil
+}
+
+func howToLetIn(serverURL string) string {
+	return fmt.Sprintf("restart the server with `--listen %[1]s --server-tls internal`; for the installed service, set listen = %[1]q and "+
+		`tls = "internal" under [server] in /etc/signalbox/signalbox.toml. If it has a proxy or a certificate already, give its https URL with --address`,
+		archivejoin.OpenListen(serverURL))
+}
+
+// warnOfLocalLink says how to get a link that works on other machines.
+func warnOfLocalLink(o *cli.Options, inv shape.DaemonInvitation) {
+	if link, err := archivejoin.Parse(inv.Link); err == nil && inv.LocalOnly {
+		o.Out.Say("warning: it works only on the server's own machine. For others, %s", howToLetIn(link.Server))
+	}
+}
