@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/transport/api/shape"
 )
@@ -63,6 +64,20 @@ func TestARestoreBesideIsNeitherCopiedNorMissed(t *testing.T) {
 	r.plans("photos met")
 	r.has(r.to, into+"/photos/00.jpg", "")
 	r.quiet()
+}
+
+func TestARestoreBesideBelongsToTheOwnerOfItsDirectory(t *testing.T) {
+	needs.Root(t)
+	r := newFolderRig(t)
+	r.from.fill("photos", 3)
+	r.keeps(refreshing)
+	r.plans("photos met")
+	must(t, os.Chown(r.from.at(""), 1234, 5678))
+	st, err := os.Stat(r.from.at(r.restore(shape.RestoreRequest{Path: "photos/00.jpg", Beside: true})))
+	must(t, err)
+	if owner := st.Sys().(*syscall.Stat_t); owner.Uid != 1234 || owner.Gid != 5678 || st.Mode().Perm()&0o700 != 0o700 {
+		t.Errorf("it has owner %d:%d and mode %s", owner.Uid, owner.Gid, st.Mode())
+	}
 }
 
 func TestASourceStaysASourceAfterARestore(t *testing.T) {
