@@ -165,9 +165,17 @@ func (f *archiveFacts) heldRefresh(p *policy.Policy, x policy.Shortfall) Concern
 		}
 	}
 	c.group, c.sharesCause, c.gist = source.machine(), true, source.ID.String()+x.Name
-	c.headline = "the backup of " + x.Name + " from " + source.Name + " is on hold: " + x.Why
-	c.plural = "the backups of {n} items from " + source.machine() + " are on hold ({names}); " + x.Name + ": " + x.Why
+	c.headline, c.plural = heldTitles(x, source)
 	return c
+}
+
+// heldTitles say less where a long name or reason would be cut off. The text below them has all of it.
+func heldTitles(x policy.Shortfall, source *daemonFacts) (one, several string) {
+	const inShort = "the files may be damaged or encrypted, so check them before you approve"
+	held := "the backup of " + x.Name + " from " + source.Name + " is on hold: "
+	one = notify.FittingTitle(held+x.Why, held+inShort, "a backup from "+source.machine()+" is on hold: "+inShort)
+	held = "the backups of {n} items from " + source.machine() + " are on hold"
+	return one, notify.FittingTitle(held+"; "+x.Name+": "+x.Why, held+": "+inShort)
 }
 
 // restoreBefore is the command that brings a held folder back as it was before all changes that may belong to its hold.

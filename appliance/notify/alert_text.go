@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/google/uuid"
 
@@ -18,6 +19,17 @@ const (
 	maxLines = 20 // of one list in a message
 	maxNames = 3  // in one title
 )
+
+// FittingTitle is the first of some titles that a message would not cut off, or else the last.
+func FittingTitle(titles ...string) string {
+	const forCount = 4 // {n} may grow
+	for _, title := range titles {
+		if utf8.RuneCountInString(title)+forCount <= maxTitle {
+			return title
+		}
+	}
+	return titles[len(titles)-1]
+}
 
 // body words an alert. People read its subject and text; ids are in its data.
 func (a *alert) body(id uuid.UUID, project bodyRef) *body {
