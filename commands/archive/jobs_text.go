@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
@@ -26,7 +27,7 @@ func jobState(j *shape.Job) string {
 // jobOperation tells apart the jobs that replace files.
 func jobOperation(j *shape.Job) string {
 	switch {
-	case len(j.Undoes) > 0:
+	case len(j.Undoes) > 0, archive.IsAsOf(j.ResourceID):
 		return "restore"
 	case j.Mend:
 		return "mend"

@@ -47,6 +47,7 @@ func TestAVersionIsListedAndRestored(t *testing.T) {
 		got, _ := os.ReadFile(r.nas.Path(appliancetest.ContentRoot, photo))
 		return string(got) == string(original)
 	})
+	r.until("/jobs", "Restore to nas from attic completed").lacks("Refresh nas")
 
 	whole := r.post("/versions/restore", "path", r.nas.Path(appliancetest.ContentRoot, ""), "as_of", "today", "beside", "true").is(http.StatusOK)
 	r.until(whole.path, "Restore…")
