@@ -75,15 +75,22 @@ func Time(t, now time.Time) string {
 
 const quoted = `"(?:[^"\\]|\\.)*"`
 
-// policyName matches what NamePolicy puts into a hint.
+// The placeholders of hints.
+const (
+	forPolicy  = "NAME"
+	forContent = "CONTENT"
+)
+
+// policyName matches what NamePolicy puts into a hint, and the key that NameContent does.
 const policyName = "[^ `]+"
+
+var anyArgument = strings.NewReplacer(forPolicy, `\E`+policyName+`\Q`, forContent, `\E`+policyName+`\Q`)
 
 func anyOf(texts ...string) string { return `\Q` + strings.Join(texts, `\E|\Q`) + `\E` }
 
 // In these patterns a named group is a part of that kind. An unnamed group inside it narrows the part's value.
 var (
-	hintParts   = regexp.MustCompile(quoted + `|(?P<hint>` + strings.ReplaceAll(anyOf(Hints...), "NAME", `\E`+policyName+`\Q`) + `)`)
-	namedPolicy = regexp.MustCompile(`( policies \w+ )` + policyName)
+	hintParts   = regexp.MustCompile(quoted + `|(?P<hint>` + anyArgument.Replace(anyOf(Hints...)) + `)`)
 	roleParts   = regexp.MustCompile(quoted + `|(?P<role>` + anyOf(TheSource, TheTarget, ThisDaemon) + `)`)
 	markupParts = regexp.MustCompile("(?P<code>`([^`]+)`)" +
 		`|(?P<time>(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|\+00:00))(?: \((?:in \d+ \w+|\d+ \w+ ago)\))?)` +
@@ -97,15 +104,34 @@ func ParseMarkup(text string) []Part { return parse(markupParts, text) }
 func ReplaceHints(text string, with map[string]string) string { return replace(hintParts, text, with) }
 
 // NamePolicy puts a policy's name or id into the hints that need one, so that they can be run as printed.
-func NamePolicy(text, name string) string {
-	if name == "" || !strings.ContainsRune(text, '`') {
+func NamePolicy(text, name string) string { return fill(text, forPolicy, name) }
+
+// NameContent does the same with the key of the content that a text is about.
+func NameContent(text, key string) string { return fill(text, forContent, key) }
+
+func fill(text, placeholder, value string) string {
+	if value == "" || !strings.ContainsRune(text, '`') {
 		return text
 	}
 	with := map[string]string{}
-	for _, hint := range []string{RetryPolicy, RefreshPolicy, ApproveRefresh, ForgetContent} {
-		with[hint] = strings.Replace(hint, "NAME", name, 1)
+	for _, hint := range Hints {
+		if before, after, has := strings.Cut(hint, placeholder); has {
+			with[hint] = before + value + after
+		}
 	}
 	return ReplaceHints(text, with)
+}
+
+// unfilled is the hint that fill has made a text from, or else that text.
+func unfilled(text string) string {
+	for _, hint := range Hints {
+		for _, placeholder := range []string{forPolicy, forContent} {
+			if before, after, has := strings.Cut(hint, placeholder); has && strings.HasPrefix(text, before) && strings.HasSuffix(text, after) {
+				return hint
+			}
+		}
+	}
+	return text
 }
 
 // RestoreFile is the command that brings one file from one copy to another. Pages show it as it is.
@@ -121,7 +147,7 @@ func NameDaemons(reason, source, target string) string {
 func replace(pattern *regexp.Regexp, text string, with map[string]string) string {
 	parts := parse(pattern, text)
 	for i, p := range parts {
-		if other, ok := with[namedPolicy.ReplaceAllString(p.Value, "${1}NAME")]; ok {
+		if other, ok := with[unfilled(p.Value)]; ok {
 			parts[i].Text = other
 		}
 	}

@@ -66,3 +66,13 @@ func TestAHintThatNamesItsPolicyStaysAHint(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestAHintThatNamesItsContentStaysAHint(t *testing.T) {
+	named := NameContent("try "+RepairContent, "tree:9d717a7867cb")
+	if want := "try `signalbox copies repair tree:9d717a7867cb`"; named != want {
+		t.Errorf("got %s, want %s", named, want)
+	}
+	if got := ReplaceHints(named, map[string]string{RepairContent: "the button"}); got != "try the button" {
+		t.Errorf("got %s", got)
+	}
+}

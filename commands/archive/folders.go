@@ -89,7 +89,7 @@ func newFoldersListCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "Show whether each directory is safe",
-		Long: `Show each directory that is backed up as safe, copying, at risk or lost, with the reason.
+		Long: `Show each directory that is backed up as safe, copying, waiting, at risk or lost, with the reason.
 
 Safe means that, at the time shown, another disk had a verified copy of all that the directory had. Directories are checked every
 hour, or now with --refresh.`,
@@ -136,6 +136,9 @@ func showFolders(o *cli.Options, list []shape.Folder) error {
 	for _, f := range list {
 		if f.Next != nil {
 			o.Out.Say("for %s, run: %s", f.From, cli.OneLine(*f.Next))
+		}
+		if f.Restore != nil {
+			o.Out.Say("if the held change is damage, as from ransomware, do not approve it, but run: %s", cli.OneLine(*f.Restore))
 		}
 	}
 	return nil

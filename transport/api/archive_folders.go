@@ -37,7 +37,7 @@ func folderRoutes() []route {
 func showFolder(s *policy.BackupStatus) shape.Folder {
 	b := s.Policy.Rule.Backup
 	return shape.Folder{ID: s.Policy.ID.String(), Policy: s.Policy.Name, From: shape.Directory(b.From), To: shape.Directory(b.To),
-		State: string(s.State), AsOf: instant(s.AsOf), Reason: s.Reason, Next: optional.Of(s.Next), Bytes: s.Bytes}
+		State: string(s.State), AsOf: instant(s.AsOf), Reason: s.Reason, Next: optional.Of(s.Next), Restore: optional.Of(s.Restore), Bytes: s.Bytes}
 }
 
 func (a *API) listFolders(c *call) ([]shape.Folder, error) {

@@ -13,15 +13,16 @@ func (d Directory) String() string { return archive.Directory(d).String() }
 
 // Folder is a directory that is backed up to a destination.
 type Folder struct {
-	ID     string    `json:"id" doc:"That of its policy"`
-	Policy string    `json:"policy" doc:"The name of its policy"`
-	From   Directory `json:"from"`
-	To     Directory `json:"to"`
-	State  string    `json:"state" doc:"safe, copying, at_risk or lost"`
-	AsOf   *Time     `json:"as_of" doc:"Of a safe one: when it was last checked"`
-	Reason string    `json:"reason"`
-	Next   *string   `json:"next" doc:"A command that helps"`
-	Bytes  uint64    `json:"bytes"`
+	ID      string    `json:"id" doc:"That of its policy"`
+	Policy  string    `json:"policy" doc:"The name of its policy"`
+	From    Directory `json:"from"`
+	To      Directory `json:"to"`
+	State   string    `json:"state" doc:"safe, copying, waiting, at_risk or lost"`
+	AsOf    *Time     `json:"as_of" doc:"Of a safe one: when it was last checked"`
+	Reason  string    `json:"reason"`
+	Next    *string   `json:"next" doc:"A command that helps"`
+	Restore *string   `json:"restore" doc:"While a change waits for approval: the command that undoes it"`
+	Bytes   uint64    `json:"bytes"`
 }
 
 // NewFolder asks for the backup of a directory.

@@ -278,7 +278,10 @@ func KeyOf(id *pb.ResourceIdentity) string {
 	return ""
 }
 
-// ShortKey is enough of the key for a person to name the content by.
-func (c *Content) ShortKey() string { return c.Key[:min(len(c.Key), len("tree:")+shownDigits)] }
+// ShortKey is enough of a key for a person to name the content by.
+func ShortKey(key string) string { return key[:min(len(key), len("tree:")+shownDigits)] }
+
+// ShortKey shortens the content's own key.
+func (c *Content) ShortKey() string { return ShortKey(c.Key) }
 
 func plain(id *pb.ResourceIdentity) bool { return id.GetInfohashV1() == "" && id.GetInfohashV2() == "" }

@@ -3,6 +3,7 @@ package policy
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -22,18 +24,20 @@ type BackupState string
 const (
 	BackupSafe    BackupState = "safe"    // the destination has a verified copy of all that the directory had at its last check
 	BackupCopying BackupState = "copying" // it has not yet, and nothing is wrong
+	BackupWaiting BackupState = "waiting" // it has not yet, because it is away for no longer than the policy allows
 	BackupAtRisk  BackupState = "at_risk"
 	BackupLost    BackupState = "lost" // neither has something that was backed up
 )
 
 // BackupStatus is how a backup stands.
 type BackupStatus struct {
-	Policy *Policy
-	State  BackupState
-	AsOf   time.Time // of a safe one
-	Reason string
-	Next   string // a command that helps; may be empty
-	Bytes  uint64 // of the directory
+	Policy  *Policy
+	State   BackupState
+	AsOf    time.Time // of a safe one
+	Reason  string
+	Next    string // a command that helps; may be empty
+	Restore string // while a change is held: the command that undoes it
+	Bytes   uint64 // of the directory
 }
 
 // Backups judges all backups, oldest first. With fresh, their daemons are asked first.
@@ -81,9 +85,42 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 		if status.State == BackupSafe {
 			status.AsOf = batch.Earlier(asked[j.source.No], asked[j.target.No])
 		}
+		if status.Restore, err = s.undoCommand(ctx, j); err != nil {
+			return nil, err
+		}
 		list = append(list, status)
 	}
 	return list, nil
+}
+
+// undoCommand restores what is held as it was before the change. It needs a time, because added files such as encrypted ones are
+// copied in spite of a hold, and even before it.
+func (s *Service) undoCommand(ctx context.Context, j *backupJudge) (string, error) {
+	held := j.decisions(func(d *Decision) bool { return d.Verdict == Unmet && len(d.Held) > 0 })
+	if len(held) == 0 {
+		return "", nil
+	}
+	var seen map[string]time.Time
+	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		seen, err = inventory.ChangesSeen(tx, j.source.No)
+		return err
+	}); err != nil {
+		return "", err
+	}
+	var before time.Time
+	for _, d := range held {
+		for _, h := range d.Held {
+			before = batch.Earlier(batch.Earlier(before, h.Since), batch.Earlier(h.takenSince, seen[h.resourceID]))
+		}
+	}
+	if before.Before(j.p.CreatedAt) { // there was no backup yet
+		return "", nil
+	}
+	what := j.p.Rule.Backup.From.String()
+	if len(held) == 1 && held[0].Held[0].Root == "" {
+		what = path.Join(what, held[0].Name)
+	}
+	return "signalbox versions restore " + human.ShellWord(what) + " --as-of " + AsOf(before) + " --delete", nil
 }
 
 func (w *world) backups() []*Policy {
@@ -225,7 +262,7 @@ func (j *backupJudge) unmet() finding {
 	case failed != nil:
 		return atRisk(j.policyCommand("show"), "%s could not be copied: %s", what, failed.detail)
 	}
-	return atRisk(j.policyCommand("show"), "%s: %s", what, d.Why)
+	return atRisk(j.policyCommand("show"), "%s: %s", what, term.NameContent(d.Why, copies.ShortKey(d.Key)))
 }
 
 // hasReserveLeft reports whether a smaller reserve would let the destination take more.
@@ -287,6 +324,10 @@ func (j *backupJudge) pending() finding {
 	switch {
 	case !j.source.Online:
 		return atRisk("", "%s went offline before %s could be copied", b.From.Machine, what)
+	case j.target.Away.Excused(j.now) && !j.behind: // as for status and the alerts, this is no trouble yet
+		left := j.target.Away.Allowed - j.now.Sub(j.target.Away.Since)
+		return finding{state: BackupWaiting, reason: fmt.Sprintf("the destination is away, and has no current copy of %s; connect it within %s",
+			what, human.FlooredSpan(left))}
 	case !j.target.Online:
 		return atRisk("", "the destination is away, and has no current copy of %s", what)
 	case j.behind && !j.routes[way{j.source.No, j.target.No}]:
@@ -356,7 +397,7 @@ func (j *backupJudge) safe() finding {
 	if !j.source.Online {
 		f.reason += "; " + j.p.Rule.Backup.From.Machine + " is offline"
 	}
-	if !j.target.Online {
+	if !j.target.Online || j.target.Away.Disk {
 		f.reason += "; the destination is away"
 	}
 	return f
