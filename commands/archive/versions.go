@@ -45,7 +45,7 @@ The present files of the copy are not listed.` + pathHelp,
 				return err
 			}
 			c := opts.Client()
-			id, err := optionalID(cmd.Context(), c, KindDaemon, daemon)
+			id, err := holderID(cmd.Context(), c, daemon)
 			if err != nil {
 				return err
 			}
@@ -59,7 +59,7 @@ The present files of the copy are not listed.` + pathHelp,
 	}
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "continue from this cursor of an earlier list")
-	cmd.Flags().StringVar(&daemon, "daemon", "", "only the versions at this daemon")
+	cmd.Flags().StringVar(&daemon, "daemon", "", "only the versions at this destination or daemon")
 	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
 	return cmd
 }
@@ -118,7 +118,7 @@ you pass --delete. With --beside, the files go into a new directory named restor
 				return err
 			}
 			ctx, c := cmd.Context(), opts.Client()
-			if body.From, err = optionalID(ctx, c, KindDaemon, from); err != nil {
+			if body.From, err = holderID(ctx, c, from); err != nil {
 				return err
 			}
 			if body.To, err = optionalID(ctx, c, KindDaemon, to); err != nil {
@@ -142,7 +142,7 @@ you pass --delete. With --beside, the files go into a new directory named restor
 	f.StringVar(&asOf, "as-of", "", "a date or yesterday, which means its end; a local or ISO 8601 time; or a duration back from now, such as 3d")
 	f.BoolVar(&body.Beside, "beside", false, "restore into a new directory beside the folder")
 	f.BoolVar(&body.Delete, "delete", false, "also move the files and folders that did not exist at that time to the trash")
-	f.StringVar(&from, "from", "", "the daemon with the copy (default: the one that was updated last by that time)")
+	f.StringVar(&from, "from", "", "the destination, as MACHINE:PATH or either part, or the daemon with the copy (default: the one that was updated last by that time)")
 	f.StringVar(&to, "to", "", "the daemon to restore to (default: the source of the copy)")
 	f.StringVar(&body.Root, "root", "", "content root there (default: that of the folder, or the only one)")
 	f.BoolVar(&dryRun, "dry-run", false, "stop after the preview")

@@ -174,6 +174,12 @@ func TestANASIsAddedToAPlainServer(t *testing.T) {
 	arrives(usb + "/desk/docs/second")
 	m.run(desk, "signalbox folders list --server "+plain+" --api-key-file "+server.dir+"/admin.key", "nas:"+share)
 
+	// A restore takes each destination as the list shows it.
+	atNAS, atUSB := archive.Directory{Machine: "nas", Path: share}, archive.Directory{Machine: "desk", Path: usb}
+	for from, want := range map[string]archive.Directory{atNAS.String(): atNAS, "nas": atNAS, share + "/": atNAS, "desk": atUSB, usb: atUSB} {
+		m.run(desk, "signalbox versions restore "+docs+"/first --beside --dry-run --from "+from+local, want.DaemonName())
+	}
+
 	// A daemon from before can join again, although the link is now for https.
 	name := archive.Directory{Machine: "desk", Path: docs}.DaemonName()
 	join := regexp.MustCompile("signalbox daemon join .*").FindString(m.run(desk, "signalbox daemons invite"+local, "https://"))
