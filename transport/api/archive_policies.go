@@ -9,11 +9,9 @@ import (
 	"strconv"
 	"time"
 
-	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/optional"
-	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )
 
@@ -271,7 +269,7 @@ func sumPlan(v *policy.View, plan policy.Plan) shape.PolicyPlan {
 
 func showDecision(d *policy.Decision) shape.PolicyDecision {
 	out := shape.PolicyDecision{Content: d.Key, Name: d.Name, Bytes: d.Bytes, Copies: d.Copies, At: texts(d.At), Verdict: string(d.Verdict),
-		Why:       term.NameContent(d.Why, copies.ShortKey(d.Key)),
+		Why:       d.Why,
 		Qualifier: d.Qualifier, RetryAt: instant(d.RetryAt), CalledOff: d.CalledOff, Dropped: d.Dropped, Lost: d.Lost}
 	for _, h := range d.Held {
 		out.Held = append(out.Held, shape.HeldRefresh{PreviewID: h.Preview.String(), Target: h.Target, Why: h.Why, Since: shape.Time(h.Since),

@@ -13,7 +13,6 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/kit/human"
-	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -262,7 +261,7 @@ func (j *backupJudge) unmet() finding {
 	case failed != nil:
 		return atRisk(j.policyCommand("show"), "%s could not be copied: %s", what, failed.detail)
 	}
-	return atRisk(j.policyCommand("show"), "%s: %s", what, term.NameContent(d.Why, copies.ShortKey(d.Key)))
+	return atRisk(j.policyCommand("show"), "%s: %s", what, d.Why)
 }
 
 // hasReserveLeft reports whether a smaller reserve would let the destination take more.

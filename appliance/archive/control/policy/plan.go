@@ -170,6 +170,7 @@ func (w *world) plan(p *Policy) Plan {
 	for i := range plan.Decisions {
 		d := &plan.Decisions[i]
 		d.Why = term.NamePolicy(d.Why, p.Name)
+		d.Why = term.NameContent(d.Why, copies.ShortKey(d.Key))
 		d.Lost = pl.isLost(d)
 	}
 	slices.SortFunc(plan.Decisions, func(a, b Decision) int {
