@@ -44,7 +44,7 @@ func TestBridgeCommands(t *testing.T) {
 		{line: scripted, stdin: `"` + slacktest.BotToken + `"`, exit: cli.ExitUsage, want: "quotation mark"},
 		{line: scripted, stdin: "xoxb-wrong", exit: cli.ExitUsage, want: "--token-file"},
 		{line: scripted + " --channel absent", stdin: slacktest.BotToken, exit: cli.ExitUsage, want: "--channel"},
-		{line: scripted + " --if-missing", stdin: slacktest.BotToken + "\n", want: "has been created"},
+		{line: scripted + " --if-missing", stdin: slacktest.BotToken + "\n", want: "warning: .* in #alerts stays there.*has been created"},
 		{line: create + " --if-missing", want: "already exists"},
 		{line: "rooms show ops", want: `bridged to: +#?alerts \(slack\)`},
 		{line: "rooms list", want: "all, bridged"},

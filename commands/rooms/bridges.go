@@ -139,6 +139,7 @@ func changeBridge(ctx context.Context, o *cli.Options, c *cli.Client, method, pa
 	if err := c.Do(ctx, method, path, nil, body, &b); err != nil {
 		return err
 	}
+	o.Warn(b.V.PairingWarnings())
 	return o.Print(cli.Doc("bridge", b), func() error { return showBridge(o, b.V) })
 }
 

@@ -164,7 +164,7 @@ func (a *API) showBridge(b *bridge.Bridge) shape.Bridge {
 func showBridgePair(p *bridge.Pair) shape.BridgePair {
 	return shape.BridgePair{Room: shape.Named{ID: p.Room.ID.String(), Name: p.Room.Name}, ChannelID: p.Channel.ID, Channel: p.Channel.Name,
 		Waiting: p.Waiting, Rejected: p.Rejected, Error: p.Error, Broken: p.Broken, FailingSince: maybe(optional.Of(p.FailingSince)),
-		CreatedAt: shape.Time(p.CreatedAt)}
+		Warning: p.Warning, CreatedAt: shape.Time(p.CreatedAt)}
 }
 
 func showRoomBridge(r *room.Room) *shape.RoomBridge {

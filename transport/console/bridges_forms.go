@@ -58,9 +58,15 @@ func newPairForm(v *visit) (*form, error) {
 	f.CLI = cli("bridges", "pair", b.Name, view.Room.ID, "CHANNEL")
 	f.Do = func() (*page, error) {
 		body := shape.NewBridgePair{Channel: v.value("channel")}
-		return done(f.Cancel, "Room paired."), v.call(http.MethodPut, path("bridges", b.ID, "rooms", view.Room.ID), body, nil)
+		return v.pair(http.MethodPut, path("bridges", b.ID, "rooms", view.Room.ID), body)
 	}
 	return f, err
+}
+
+func (v *visit) pair(method, target string, body any) (*page, error) {
+	var b shape.Bridge
+	err := v.call(method, target, body, &b)
+	return done(v.url("bridges"), withWarnings("Room paired.", b.PairingWarnings())), err
 }
 
 func pairable(r shape.Room) bool {
@@ -112,7 +118,7 @@ func (v *visit) pairWithNewBridge(f *form, view *pairView, kind string) {
 	f.Do = func() (*page, error) {
 		body := shape.NewBridge{Name: v.value("name"), Kind: kind, URL: v.value("url"), RoomID: shape.UUID(view.Room.ID),
 			Channel: v.value("channel"), BridgeCredentials: v.bridgeCredentials()}
-		return done(f.Cancel, "Room paired."), v.call(http.MethodPost, "/bridges", body, nil)
+		return v.pair(http.MethodPost, "/bridges", body)
 	}
 }
 

@@ -34,7 +34,8 @@ func TestBridgesInTheConsole(t *testing.T) {
 	ben.post(create, append(form, "alerts")...).is(http.StatusForbidden)
 	admin.get(create).shows("can read all new messages", "will not work from a phone", "socket_mode_enabled")
 	admin.post(create, append(form, "absent")...).is(http.StatusUnprocessableEntity).lacks(slacktest.BotToken)
-	bridge := admin.post(create, append(form, "alerts")...).lacks(slacktest.BotToken).first(`href="/console([^"]+)/tokens"`)
+	bridge := admin.post(create, append(form, "alerts")...).shows("stays there if it is deleted").lacks(slacktest.BotToken).
+		first(`href="/console([^"]+)/tokens"`)
 	await(ben, "connected").lacks("Unpair", "Replace tokens")
 	ben.get("/rooms/"+ops).shows("bridged", "read this room too", "Bridge: connected")
 	for _, action := range []string{"/tokens", "/delete", "/disable", "/rooms/" + ops + "/unpair"} {

@@ -62,17 +62,6 @@ func (a *arrival) adviseGuest(tx *store.Tx) error {
 	return a.explainSilence(tx, "Agents did not act on this, because you are a guest here. "+a.howToLink()+" Then ask again.")
 }
 
-// adviseStillReadable responds to a deletion that is not copied, since the message may hold a secret. It has no limit, because
-// each message is deleted only once, and it is outside any thread, because the thread may be gone.
-func (a *arrival) adviseStillReadable(tx *store.Tx, it room.Item) error {
-	if a.pair.replaying || it.Automatic || a.Sender.ID == a.c.bridge.Account.ID {
-		return nil
-	}
-	text := "A message that was deleted here **can still be read in Signalbox**, also by agents. " +
-		"Its author or a user who manages the room can delete it in the console, or with `signalbox rooms delete-message " + it.ID.String() + "`"
-	return a.c.enqueue(tx, a.pair, entry{action: actionAdvise, advice: text})
-}
-
 // whyUnanswered is what the console would show beside a stored message; "" if there is nothing to explain.
 func (a *arrival) whyUnanswered(ctx context.Context, p timeline.Posted) (string, error) {
 	if len(p.Statuses) > 0 {

@@ -37,6 +37,8 @@ func settle(events []chat.Event) []chat.Event {
 		last, edited := lastEdit[version{e.MessageID, e.Sender.ID}]
 		_, repeated := parents[e.MessageID]
 		switch {
+		case e.Kind == chat.FileDeleted:
+			settled = append(settled, e)
 		case e.Kind == chat.Edited && edited && i == last: // the first version may be stored already
 			settled = append(settled, e)
 		case e.Kind == chat.Posted && !repeated:

@@ -88,6 +88,7 @@ type Pair struct {
 	FailingSince time.Time
 	Waiting      int // entries of the outbox
 	Rejected     int
+	Warning      string // only in the result of pairing
 	CreatedAt    time.Time
 
 	no, bridgeNo int64

@@ -35,6 +35,9 @@ func (a *arrival) copyFiles(ctx context.Context) (files []room.Attachment, missi
 		saved, err := a.copyWithRetries(ctx, f)
 		if err == nil {
 			files = append(files, saved...)
+			if f.ID != "" {
+				a.files = append(a.files, copiedFile{id: f.ID, key: saved[0].Media, messageID: a.MessageID, authorID: a.Sender.ID})
+			}
 			continue
 		}
 		if ctx.Err() != nil {

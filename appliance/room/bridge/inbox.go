@@ -42,9 +42,7 @@ func (in inbox) Store(ctx context.Context, b chat.Batch) error {
 	if !slices.ContainsFunc(c.bridge.Pairs, func(p Pair) bool { return p.Channel.ID == b.ChannelID }) {
 		return nil
 	}
-	events := settle(slices.DeleteFunc(slices.Clone(b.Events), func(e chat.Event) bool {
-		return e.MessageID == "" || e.Kind != chat.Deleted && (e.Sender.ID == "" || e.Sender.ID == c.bridge.Account.ID)
-	}))
+	events := settle(slices.DeleteFunc(slices.Clone(b.Events), c.ignores))
 	stops, err := c.findStops(ctx, b.ChannelID, events)
 	if err != nil {
 		return err
@@ -63,6 +61,17 @@ func (in inbox) Store(ctx context.Context, b chat.Batch) error {
 		}
 	}
 	return c.inPair(ctx, b.ChannelID, func(tx *store.Tx, p Pair) error { return c.finishBatch(tx, p, b) })
+}
+
+// ignores reports whether an event lacks what its kind needs, or is an echo.
+func (c *connection) ignores(e chat.Event) bool {
+	switch e.Kind {
+	case chat.FileDeleted:
+		return e.FileID == ""
+	case chat.Deleted:
+		return e.MessageID == ""
+	}
+	return e.MessageID == "" || e.Sender.ID == "" || e.Sender.ID == c.bridge.Account.ID
 }
 
 // inPair runs a transaction unless the bridge has changed. Then it fails, so that the adapter acknowledges nothing.

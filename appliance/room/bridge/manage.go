@@ -76,7 +76,7 @@ func (s *Service) Create(ctx context.Context, by room.Actor, n NewBridge) (Bridg
 	if err != nil {
 		return Bridge{}, err
 	}
-	return s.Get(ctx, by, b.ID)
+	return s.getPaired(ctx, by, b.ID, channel)
 }
 
 func (s *Service) adapter(kind string) (Adapter, error) {

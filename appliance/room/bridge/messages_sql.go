@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/room"
 	"signalbox/store"
 )
 
@@ -66,6 +67,14 @@ func hasDeletedUnseen(tx store.Reader, p Pair, authorID string, since time.Time)
 func selectCopies(tx store.Reader, p Pair, itemNo int64) ([]message, error) {
 	return store.All(tx, scanMessage, messageColumns+`INDEXED BY bridge_messages_item`+ofPair+`m.item_no = ? ORDER BY m.author_id, m.part`,
 		p.Room.No, p.bridgeNo, p.Channel.ID, itemNo)
+}
+
+// isInFormerChannel reports whether an item has a copy in a channel that its room is not paired with.
+func isInFormerChannel(tx store.Reader, it room.Item) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM bridge_messages m INDEXED BY bridge_messages_item WHERE m.item_no = ? AND NOT m.is_deleted
+		AND NOT EXISTS (SELECT 1 FROM bridge_pairs p WHERE p.room_no = ? AND p.bridge_no = m.bridge_no AND p.channel_id = m.channel_id))`,
+		it.No, it.RoomNo).Scan(&is)
+	return is, err
 }
 
 // selectRoots lists threads by their last activity in the room.

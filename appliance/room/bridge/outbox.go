@@ -77,6 +77,9 @@ func (s *Service) Appending(tx *store.Tx, r *room.Room, it room.Item) error {
 
 // Revising queues an edit or a deletion. It is a hook of the timeline.
 func (s *Service) Revising(tx *store.Tx, it room.Item) error {
+	if err := s.warnOfFormerChannels(tx, it); err != nil {
+		return err
+	}
 	p, err := selectPairOfRoom(tx, it.RoomNo)
 	if err != nil {
 		return store.NoRowIsZero(err)

@@ -46,7 +46,25 @@ func (s *Service) Pair(ctx context.Context, by room.Actor, id, roomID uuid.UUID,
 	if err != nil {
 		return Bridge{}, err
 	}
-	return s.Get(ctx, by, id)
+	return s.getPaired(ctx, by, id, channel)
+}
+
+// getPaired is Get with the warning about a channel that was just joined.
+func (s *Service) getPaired(ctx context.Context, by room.Actor, id uuid.UUID, channel chat.Channel) (Bridge, error) {
+	b, err := s.Get(ctx, by, id)
+	for i, p := range b.Pairs {
+		if p.Channel.ID == channel.ID {
+			b.Pairs[i].Warning = deletionWarning(channel)
+		}
+	}
+	return b, err
+}
+
+func deletionWarning(channel chat.Channel) string {
+	if channel.CannotDelete == "" {
+		return ""
+	}
+	return fmt.Sprintf("A message that was written in %s stays there if it is deleted in Signalbox. %s", channel.Name, channel.CannotDelete)
 }
 
 func join(ctx context.Context, service chat.Service, name string) (chat.Channel, error) {
@@ -120,7 +138,7 @@ func (s *Service) storePair(ctx context.Context, tx *store.Tx, by room.Actor, b 
 		}
 	}
 	// Before the pair, so that the channel of a new pair does not get it.
-	if err := s.o.Timeline.Notice(tx, r.No, notice); err != nil {
+	if err := s.o.Timeline.Notice(tx, r.No, strings.TrimSpace(notice+" "+deletionWarning(channel))); err != nil {
 		return err
 	}
 	if err := putPair(tx, b.no, r.No, channel); err != nil {

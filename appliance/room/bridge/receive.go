@@ -9,7 +9,6 @@ import (
 
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
-	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
@@ -26,7 +25,8 @@ type arrival struct {
 	known   message // zero if the message is new
 	rootID  string  // of its thread in the channel
 	uploads []*media.Upload
-	stops   []laterStop // of its batch, from this event on
+	files   []copiedFile // those that the service can delete
+	stops   []laterStop  // of its batch, from this event on
 
 	moderated bool // the text is back because somebody else deleted an edit
 }
@@ -47,6 +47,8 @@ func (c *connection) handle(ctx context.Context, channelID string, e chat.Event,
 			return nil // the service is asked outside the transaction
 		case e.Kind == chat.Deleted:
 			return a.delete(ctx, tx)
+		case e.Kind == chat.FileDeleted:
+			return a.deleteFile(ctx, tx)
 		case a.known.id != "":
 			return nil
 		case isAboutLinking(e.Text):
@@ -216,6 +218,11 @@ func (a *arrival) stored(tx *store.Tx, it room.Item) error {
 		outcome = "unreadable"
 	}
 	a.c.count(tx, outcome)
+	for _, f := range a.files {
+		if err := putFile(tx, a.pair, f); err != nil {
+			return err
+		}
+	}
 	return putMessage(tx, a.pair, message{id: a.MessageID, rootID: a.rootID, itemNo: it.No, threadNo: cmp.Or(it.ThreadNo, it.No),
 		authorID: a.Sender.ID, history: a.pair.replaying})
 }
@@ -299,54 +306,4 @@ func (a *arrival) editedInRoom(tx store.Reader, itemNo int64) (bool, error) {
 	}
 	entries, err := selectEntries(tx, itemNo)
 	return len(copies)+len(entries) > 1, err
-}
-
-func (a *arrival) delete(ctx context.Context, tx *store.Tx) error {
-	m := a.known
-	if m.deleted {
-		return nil
-	}
-	// An unknown message is recorded too, in case the service delivers it after its deletion. Its author is most likely
-	// whoever deleted it.
-	if m.id == "" {
-		m.authorID = a.Sender.ID
-	}
-	m.id, m.rootID, m.deleted = a.MessageID, a.rootID, true
-	if err := putMessage(tx, a.pair, m); err != nil || m.itemNo == 0 {
-		return err
-	}
-	it, err := timeline.ItemByID(tx, m.itemID.UUID)
-	if err != nil || it.Deleted() {
-		return err
-	}
-	allowed, err := a.mayDelete(tx, it)
-	if err != nil {
-		return err
-	}
-	if !allowed {
-		return a.adviseStillReadable(tx, it)
-	}
-	if _, _, err := a.c.o.Editor.Remove(tx, it); err != nil {
-		return err
-	}
-	a.c.o.Editor.EraseAfter(tx)
-	a.c.count(tx, "received")
-	return a.c.record(ctx, tx, room.Platform(), "bridge.message.deleted", a.c.bridge, map[string]any{"account": a.Sender.ID, "message_id": it.ID})
-}
-
-// mayDelete leaves what was written in the channel to the channel's moderation, and what was written in the room to the room's.
-func (a *arrival) mayDelete(tx store.Reader, it room.Item) (bool, error) {
-	switch {
-	case a.known.authorID != "":
-		return !a.account.barred() || it.SentBy(a.actor), nil
-	case !a.account.actsAsUser:
-		return false, nil
-	case it.SentBy(a.actor):
-		return true, nil
-	}
-	r, err := directory.Readable(tx, a.actor, a.pair.Room.ID)
-	if err != nil {
-		return false, err
-	}
-	return directory.MayManage(tx, a.actor, r)
 }

@@ -47,6 +47,7 @@ type rig struct {
 	connections *connection.Registry
 	outside     *service
 	stop        func()
+	mediaDir    string
 	people      *identity.Identity
 	offline     atomic.Bool // of all agents
 
@@ -105,7 +106,8 @@ func (r *rig) build(options ...storetest.Option) *identity.Identity {
 		Revising: func(tx *store.Tx, it room.Item) error { return r.Revising(tx, it) }})
 	r.rooms = directory.New(directory.Parts{Store: r.db, Upkeep: r.db, Audit: audits, Log: log, Queue: events, Changes: connections, Hub: hub})
 	log.UseDirectory(r.rooms)
-	files := must(media.New(ctx, r.db, media.Options{Dir: r.t.TempDir(), MaxFile: 100, Reserve: -1}))
+	r.mediaDir = r.t.TempDir()
+	files := must(media.New(ctx, r.db, media.Options{Dir: r.mediaDir, MaxFile: 100, Reserve: -1}))
 	open := func(_ string, c bridge.Credentials) (chat.Service, error) {
 		return session{r.outside, c.Token.Reveal()}, nil
 	}

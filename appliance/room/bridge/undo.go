@@ -45,16 +45,21 @@ func (a *arrival) revertEdit(tx *store.Tx, p Pair, current chat.Event) error {
 
 // retract removes the text of a deleted edit when there is no other.
 func (a *arrival) retract(tx *store.Tx, it room.Item) error {
+	body := fmt.Sprintf("*(An edit of this message was deleted in %s, and the earlier text could not be fetched.)*", a.c.title)
+	return a.reviseUnannounced(tx, it, func() error { return a.c.o.Timeline.Retract(tx, it, fit(body, a.c.o.Timeline.MaxBody())) })
+}
+
+// reviseUnannounced makes a change that came from the channel, which must not hear of it as an edit in the room.
+func (a *arrival) reviseUnannounced(tx *store.Tx, it room.Item, revise func() error) error {
 	editedHere, err := a.editedInRoom(tx, it.No)
 	if err != nil {
 		return err
 	}
-	body := fmt.Sprintf("*(An edit of this message was deleted in %s, and the earlier text could not be fetched.)*", a.c.title)
 	a.c.o.Editor.EraseAfter(tx)
-	if err := a.c.o.Timeline.Retract(tx, it, fit(body, a.c.o.Timeline.MaxBody())); err != nil || editedHere {
+	if err := revise(); err != nil || editedHere { // the bridge's own copy follows the change
 		return err
 	}
-	return deleteUnsent(tx, it.No, actionEdit) // the channel must not hear of it as an edit in the room
+	return deleteUnsent(tx, it.No, actionEdit)
 }
 
 // editedItem finds the item of the edit that is being deleted, and reports whether it still has that edit's text.

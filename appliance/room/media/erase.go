@@ -26,6 +26,19 @@ func Detach(tx *store.Tx, it room.Item) (unused [][32]byte, kept int, err error)
 	if err := deleteAttachments(tx, it.No); err != nil {
 		return nil, 0, err
 	}
+	return release(tx, it, files)
+}
+
+// DetachFile is Detach for one file of a message that stays.
+func DetachFile(tx *store.Tx, it room.Item, f room.Attachment) (unused [][32]byte, err error) {
+	if err := deleteAttachment(tx, it.No, f.Media); err != nil {
+		return nil, err
+	}
+	unused, _, err = release(tx, it, []room.Attachment{f})
+	return unused, err
+}
+
+func release(tx *store.Tx, it room.Item, files []room.Attachment) (unused [][32]byte, kept int, err error) {
 	contents := map[[32]byte]bool{}
 	for _, f := range files {
 		rec, err := findRecord(tx, it.RoomNo, f.Media)

@@ -122,6 +122,11 @@ func deleteAttachments(tx *store.Tx, itemNo int64) error {
 	return err
 }
 
+func deleteAttachment(tx *store.Tx, itemNo int64, key string) error {
+	_, err := tx.Exec(`DELETE FROM room_attachments WHERE item_no = ? AND media = ?`, itemNo, key)
+	return err
+}
+
 // deleteUnlessNamed removes the row of a file that no item names.
 func deleteUnlessNamed(tx *store.Tx, m Record) error {
 	_, err := tx.Exec(`DELETE FROM room_media WHERE room_media_no = ? AND NOT EXISTS (SELECT 1 FROM room_attachments WHERE media = ?)`,

@@ -5,7 +5,10 @@
 package revision
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"slices"
 	"sync"
 
 	"github.com/google/uuid"
@@ -85,13 +88,50 @@ func (e *Editor) Remove(tx *store.Tx, it room.Item) (_ room.Item, filesKept int,
 	if err != nil {
 		return it, 0, err
 	}
-	for _, digest := range unused {
-		if err := insertFileErasure(tx, it.No, digest[:]); err != nil {
-			return it, 0, err
-		}
+	if err := eraseFilesLater(tx, it, unused); err != nil {
+		return it, 0, err
 	}
 	it, err = e.log.Delete(tx, it)
 	return it, filesKept, err
+}
+
+// RemoveFile deletes one file of a message in the caller's transaction. The placeholder becomes the text of a message that has nothing
+// else. The caller checks permissions.
+func (e *Editor) RemoveFile(tx *store.Tx, it room.Item, key, placeholder string) error {
+	var files []room.Attachment
+	if err := store.FromJSON(cmp.Or(string(it.Attachments), "[]"), &files); err != nil {
+		return err
+	}
+	at := slices.IndexFunc(files, func(f room.Attachment) bool { return f.Media == key })
+	if at < 0 {
+		return nil
+	}
+	unused, err := media.DetachFile(tx, it, files[at])
+	if err != nil {
+		return err
+	}
+	if err := eraseFilesLater(tx, it, unused); err != nil {
+		return err
+	}
+	files = slices.Delete(files, at, at+1)
+	body := it.Body
+	if len(files) == 0 {
+		it.Attachments = nil
+		body = cmp.Or(body, placeholder)
+	} else if it.Attachments, err = json.Marshal(files); err != nil {
+		return err
+	}
+	_, err = e.log.Reword(tx, it, body)
+	return err
+}
+
+func eraseFilesLater(tx *store.Tx, it room.Item, digests [][32]byte) error {
+	for _, digest := range digests {
+		if err := insertFileErasure(tx, it.No, digest[:]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // EraseAfter has Run erase what the caller's own transaction has edited or removed.

@@ -27,6 +27,16 @@ func (b Bridge) Waiting() (n int) {
 	return n
 }
 
+// PairingWarnings are those of a response to pairing.
+func (b Bridge) PairingWarnings() (warnings []string) {
+	for _, p := range b.Pairs {
+		if p.Warning != "" {
+			warnings = append(warnings, p.Warning)
+		}
+	}
+	return warnings
+}
+
 // ChatAccount is an account at a chat service.
 type ChatAccount struct {
 	ID   string `json:"id"`
@@ -41,6 +51,7 @@ type BridgePair struct {
 	Waiting      int    `json:"waiting" doc:"Messages, files and changes not yet sent"`
 	Rejected     int    `json:"rejected" doc:"Those that the service refused"`
 	Error        string `json:"error" doc:"Only for admins"`
+	Warning      string `json:"warning,omitempty" doc:"Only in the response to pairing: that the bridge cannot delete messages in the channel"`
 	Broken       bool   `json:"broken" doc:"Nothing is retried until the room is paired again"`
 	FailingSince *Time  `json:"failing_since"`
 	CreatedAt    Time   `json:"created_at"`

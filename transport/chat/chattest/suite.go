@@ -26,6 +26,7 @@ func Run(t *testing.T, open func(*testing.T) World) {
 		"catch up":      (*scene).catchUp,
 		"check":         (*scene).answersChecks,
 		"failed commit": (*scene).failedCommit,
+		"deletions":     (*scene).deletions,
 		"send once":     (*scene).sendOnce,
 		"mentions":      (*scene).mentions,
 		"long text":     (*scene).longText,
@@ -143,8 +144,28 @@ func (s *scene) outbound() {
 	unread.Listen(s, s.Service)
 	for _, e := range slices.Concat(s.inbox.All().Events, unread.All().Events) {
 		// Not every service says who deleted a message.
-		s.check("no echo, live or from the history", e.MessageID == end || e.Kind == chat.Deleted, e)
+		s.check("no echo, live or from the history", e.MessageID == end || e.Kind == chat.Deleted || e.Kind == chat.FileDeleted, e)
 	}
+}
+
+// The peer is a moderator, and the account is not.
+func (s *scene) deletions() {
+	channel := testkit.Must(s.Service.Join(s.Context(), s.Channel))
+	err := s.Service.Delete(s.Context(), s.channelID, s.Peer.Post("", "hunter2"))
+	s.check("another's message stays", errors.Is(err, chat.ErrRejected), err)
+	s.check("as joining has warned", channel.CannotDelete != "", channel)
+
+	stop := s.inbox.Listen(s, s.Service)
+	live, missed, own := s.send(s.text("", "hunter2")), s.send(s.text("", "hunter2")), s.send(s.text("", "hunter2"))
+	s.Peer.Delete(live)
+	s.inbox.Await(s, chat.Deleted, live)
+	stop()
+	s.Peer.Delete(missed)
+	// To a server that was restored from a backup, the account's own deletion is news.
+	testkit.NoError(s, s.Service.Delete(s.Context(), s.channelID, own))
+	s.inbox.Listen(s, s.Service)
+	s.inbox.Await(s, chat.Deleted, missed)
+	s.inbox.Await(s, chat.Deleted, own)
 }
 
 func (s *scene) catchUp() {

@@ -172,6 +172,9 @@ func (s *scene) redaction() {
 	levels := s.ann.InRoom("GET", "/state/m.room.power_levels", nil)
 	levels["redact"] = 0
 	s.ann.InRoom("PUT", "/state/m.room.power_levels", levels)
+	s.check("joining no longer warns", s.join(room).CannotDelete == "", nil)
+	created := s.bot.Call("POST", "/createRoom", object{"room_version": "12"})["room_id"].(string)
+	s.check("nor in the account's own room", s.join(created).CannotDelete == "", nil)
 	for _, id := range []string{own, foreign, "$purged"} {
 		testkit.NoError(s, s.service.Delete(ctx, room, id))
 	}

@@ -215,10 +215,11 @@ func (r receiver) add(ctx context.Context, b *chat.Batch, events []event) error 
 	for _, raw := range events {
 		b.Gap = cmp.Or(b.Gap, raw.gap(r.accountID))
 		e, ok := raw.convert()
-		if !ok || raw.Sender == r.accountID {
+		own := raw.Sender == r.accountID
+		if !ok || own && e.Kind != chat.Deleted {
 			continue
 		}
-		if e.Kind == chat.Deleted {
+		if e.Kind == chat.Deleted && !own {
 			if err := r.redactOwnEdits(ctx, b.ChannelID, e.MessageID); err != nil {
 				return err
 			}

@@ -104,7 +104,11 @@ func (s *Service) describe(ctx context.Context, c chat.Channel) (chat.Channel, e
 	c.Name = cmp.Or(name, c.Name)
 	c.Private = rule != "public" && history != "world_readable"
 	c.Members = len(members.Joined)
-	return c, cmp.Or(nameErr, ruleErr, historyErr, err)
+	if err := cmp.Or(nameErr, ruleErr, historyErr, err); err != nil {
+		return c, err
+	}
+	c.CannotDelete, err = s.whyCannotDelete(ctx, c.ID)
+	return c, err
 }
 
 // state returns one field of a state event, or "" if there is none.

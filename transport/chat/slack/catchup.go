@@ -57,7 +57,7 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 		return err
 	}
 	c := r.cursors[id]
-	c.Recent = slices.DeleteFunc(c.Recent, func(d delivered) bool { return r.self.now.Sub(timeOf(d.ID)) > minRetention })
+	c.forget(func(d delivered) bool { return r.self.now.Sub(timeOf(d.ID)) > minRetention })
 	from.after = min(from.after, c.Read)
 	history, cut, err := r.history(ctx, id, from.after)
 	if err != nil {
@@ -86,7 +86,12 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 			r.fetched[id+e.MessageID] = true
 		}
 	}
-	batch := chat.Batch{ChannelID: id, Events: append(events, deletions...)}
+	for _, ts := range slices.Sorted(maps.Keys(messages)) {
+		if ts > from.after && r.isOwnPost(messages[ts]) {
+			c.noteSent(messages[ts])
+		}
+	}
+	batch := chat.Batch{ChannelID: id, Events: slices.Concat(events, deletions, r.fileDeletions(id, messages))}
 	since := timeOf(c.Read).Format("2006-01-02 15:04 UTC")
 	switch {
 	case cut:
@@ -123,7 +128,7 @@ func (r *receiver) withReplies(ctx context.Context, id string, history []*messag
 		if err != nil {
 			return nil, err
 		}
-		for _, d := range c.Recent {
+		for _, d := range c.watched() {
 			recent = append(recent, cmp.Or(d.Thread, d.ID))
 		}
 		for _, root := range recent {
@@ -177,7 +182,7 @@ func (r *receiver) changes(ctx context.Context, messages map[string]*message, af
 // deletions lists the recent messages that are gone. Absence from a list is not enough: Slack is asked for each one.
 func (r *receiver) deletions(ctx context.Context, id string, messages map[string]*message, withReplies bool) ([]chat.Event, error) {
 	var events []chat.Event
-	for _, d := range r.cursors[id].Recent {
+	for _, d := range r.cursors[id].watched() {
 		listed := messages[d.ID]
 		if listed != nil && listed.SubType != tombstone || d.Thread != "" && !withReplies {
 			continue
@@ -193,6 +198,19 @@ func (r *receiver) deletions(ctx context.Context, id string, messages map[string
 	return events, nil
 }
 
+// fileDeletions lists the tombstones of files that it has not listed before. An old one may be due to the workspace's retention.
+func (r *receiver) fileDeletions(id string, messages map[string]*message) (events []chat.Event) {
+	for _, m := range messages {
+		for _, c := range deletedFiles(id, m, timestamp(r.self.now)) {
+			if !r.fetched[id+c.ID+c.File] && r.self.now.Sub(timeOf(c.ID)) <= minRetention {
+				r.fetched[id+c.ID+c.File] = true
+				events = append(events, r.bareEvent(c))
+			}
+		}
+	}
+	return events
+}
+
 // Corrections implements chat.Corrector. The history shows no deletions, so it can only look up the cursor's recent messages.
 func (s *Service) Corrections(ctx context.Context, sub chat.Subscription) (events []chat.Event, err error) {
 	var c cursor
@@ -204,14 +222,14 @@ func (s *Service) Corrections(ctx context.Context, sub chat.Subscription) (event
 		return nil, err
 	}
 	r := &receiver{Service: s, self: self}
-	for _, d := range c.Recent {
+	for _, d := range c.watched() {
 		m, err := s.message(ctx, sub.ChannelID, d.ID)
 		switch {
 		case err != nil:
 			return events, err
 		case m == nil && self.now.Sub(timeOf(d.ID)) <= minRetention:
 			events = append(events, chat.Event{Kind: chat.Deleted, MessageID: d.ID, ThreadID: d.Thread, Sender: chat.User{ID: d.User}, At: self.now})
-		case m != nil && m.Edited != nil:
+		case m != nil && m.Edited != nil && r.relays(m):
 			e, err := r.event(ctx, chat.Edited, m, m.Edited.Timestamp)
 			if err != nil {
 				return events, err

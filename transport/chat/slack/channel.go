@@ -53,7 +53,8 @@ func (s *Service) Join(ctx context.Context, name string) (chat.Channel, error) {
 		present = max(present, m.Timestamp, m.LatestReply)
 	}
 	return chat.Channel{ID: id, Name: "#" + channel.Name, Private: channel.IsPrivate, Members: channel.NumMembers,
-		Cursor: cursor{Read: present, Paired: present}.String()}, nil
+		Cursor:       cursor{Read: present, Paired: present}.String(),
+		CannotDelete: "Slack lets no app delete a person's message, so delete it in Slack instead."}, nil
 }
 
 func (s *Service) findChannel(ctx context.Context, name string) (string, error) {

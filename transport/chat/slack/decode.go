@@ -39,6 +39,7 @@ type message struct {
 
 	EventTimestamp   string   `json:"event_ts"`
 	DeletedTimestamp string   `json:"deleted_ts"`
+	FileID           string   `json:"file_id"`
 	SubMessage       *message `json:"message"`
 	PreviousMessage  *message `json:"previous_message"`
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"regexp"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/kit/truncate"
@@ -12,7 +13,9 @@ import (
 var (
 	botScopes = []string{"channels:history", "channels:join", "channels:read", "chat:write", "chat:write.customize", "files:read",
 		"files:write", "groups:history", "groups:read", "metadata.message:read", "users:read"}
-	botEvents = []string{"channel_archive", "channel_left", "group_archive", "group_left", "message.channels", "message.groups"}
+	// channelEvents end the bot's access to a channel.
+	channelEvents = []string{"channel_archive", "channel_left", "group_archive", "group_left"}
+	botEvents     = slices.Concat(channelEvents, []string{"file_deleted", "message.channels", "message.groups"})
 
 	notInBotName = regexp.MustCompile(`[^a-z0-9._-]+`)
 )

@@ -15,19 +15,13 @@ import (
 	"signalbox/appliance/room/bridge/chat"
 )
 
-// tombstone is the subtype of a deleted message that has replies.
-const tombstone = "tombstone"
-
-// spoken has the subtypes of what somebody wrote, as opposed to joins, topics and the like.
-var spoken = []string{"", "bot_message", "file_share", "me_message", "thread_broadcast"}
-
 // receiver is the state of one call of Receive.
 type receiver struct {
 	*Service
 	inbox   chat.Inbox
 	self    account
 	cursors map[string]*cursor // by channel
-	fetched map[string]bool    // channel and id of the recent posts that were read from the history
+	fetched map[string]bool    // channel and id of the recent posts and deleted files that were read from the history
 	socket  *websocket.Conn    // the newest
 	frames  chan frame
 	readers sync.WaitGroup
@@ -132,32 +126,47 @@ func (r *receiver) handle(ctx context.Context, f frame) error {
 }
 
 func (r *receiver) handleEvent(ctx context.Context, f frame) error {
-	e := f.Payload.Event
-	if r.cursors[e.Channel] == nil {
-		return nil // of another kind or channel
+	e := &f.Payload.Event
+	if c := r.cursors[e.Channel]; c != nil {
+		switch {
+		case slices.Contains(channelEvents, e.Type):
+			return r.catchUp(ctx, false) // finds out what became of the channel
+		case e.Type == "message" && r.isOwnPost(e):
+			c.noteSent(e)
+			return r.store(ctx, chat.Batch{ChannelID: e.Channel})
+		}
 	}
-	if e.Type != "message" {
-		return r.catchUp(ctx, false) // finds out what became of the channel
-	}
-	kind, m := classify(&e)
-	if m == nil || !r.relays(m) || kind == chat.Posted && m.Timestamp <= r.cursors[e.Channel].Paired {
-		return nil
-	}
-	at := cmp.Or(e.EventTimestamp, e.Timestamp)
-	late := f.Retry > 0 || r.self.age(timeOf(at)) > overlap
-	if late && kind == chat.Posted && !r.fetched[e.Channel+m.Timestamp] {
-		// It must arrive together with what followed it, such as a stop.
-		from := reading{after: timestamp(timeOf(m.Timestamp).Add(-time.Microsecond)), thread: m.ThreadTimestamp}
-		if err := r.catchUpChannel(ctx, e.Channel, from); err != nil && !hasCode(err, channelCodes...) {
+	for _, c := range r.changesIn(e) {
+		var err error
+		if c.hasContent() {
+			err = r.deliverContent(ctx, c, f.Retry > 0)
+		} else {
+			err = r.store(ctx, chat.Batch{ChannelID: c.channelID, Events: []chat.Event{r.bareEvent(c)}})
+		}
+		if err != nil {
 			return err
 		}
 	}
-	if late && kind == chat.Posted && r.fetched[e.Channel+m.Timestamp] {
+	return nil
+}
+
+// deliverContent stores a post or an edit.
+func (r *receiver) deliverContent(ctx context.Context, c change, retried bool) error {
+	kind, m := c.Kind, c.message
+	late := retried || r.self.age(timeOf(c.At)) > overlap
+	if late && kind == chat.Posted && !r.fetched[c.channelID+c.ID] {
+		// It must arrive together with what followed it, such as a stop.
+		from := reading{after: justBefore(c.ID), thread: m.ThreadTimestamp}
+		if err := r.catchUpChannel(ctx, c.channelID, from); err != nil && !hasCode(err, channelCodes...) {
+			return err
+		}
+	}
+	if late && kind == chat.Posted && r.fetched[c.channelID+c.ID] {
 		return nil
 	}
-	if late && kind != chat.Deleted {
+	if late {
 		// It must not undo a later edit or deletion.
-		current, err := r.message(ctx, e.Channel, m.Timestamp)
+		current, err := r.message(ctx, c.channelID, c.ID)
 		switch {
 		case errors.Is(err, errNoThreads): // the event is all there is
 		case hasCode(err, channelCodes...):
@@ -166,37 +175,17 @@ func (r *receiver) handleEvent(ctx context.Context, f frame) error {
 			return err
 		case current != nil:
 			m = current
-		case r.self.now.Sub(timeOf(m.Timestamp)) > minRetention:
+		case r.self.now.Sub(timeOf(c.ID)) > minRetention:
 			return nil
 		default:
 			kind = chat.Deleted
 		}
 	}
-	event, err := r.event(ctx, kind, m, at)
+	event, err := r.event(ctx, kind, m, c.At)
 	if err != nil {
 		return err
 	}
-	return r.store(ctx, chat.Batch{ChannelID: e.Channel, Events: []chat.Event{event}})
-}
-
-// classify says what happened to which message. The message is nil if nothing did.
-func classify(e *message) (chat.EventKind, *message) {
-	changed, previous := e.SubMessage, e.PreviousMessage
-	switch {
-	case e.SubType == "message_deleted":
-		return chat.Deleted, cmp.Or(previous, &message{Timestamp: e.DeletedTimestamp})
-	case e.SubType != "message_changed" || changed == nil:
-		return chat.Posted, e
-	case changed.SubType == tombstone:
-		return chat.Deleted, cmp.Or(previous, &message{Timestamp: changed.Timestamp})
-	case previous != nil && contentOf(previous).saysTheSame(contentOf(changed)):
-		return "", nil // a link's preview, or the count of replies
-	}
-	return chat.Edited, changed
-}
-
-func (r *receiver) relays(m *message) bool {
-	return slices.Contains(spoken, m.SubType) && !r.self.wrote(m)
+	return r.store(ctx, chat.Batch{ChannelID: c.channelID, Events: []chat.Event{event}})
 }
 
 func (r *receiver) store(ctx context.Context, b chat.Batch) error {
@@ -209,12 +198,9 @@ func (r *receiver) store(ctx context.Context, b chat.Batch) error {
 }
 
 func (r *receiver) event(ctx context.Context, kind chat.EventKind, m *message, at string) (chat.Event, error) {
-	e := chat.Event{Kind: kind, MessageID: m.Timestamp, At: timeOf(at), Age: r.self.age(timeOf(at))}
+	e := chat.Event{Kind: kind, MessageID: m.Timestamp, ThreadID: m.threadID(), At: timeOf(at), Age: r.self.age(timeOf(at))}
 	if kind == chat.Edited {
 		e.At = e.At.Truncate(time.Second) // as in the history, so that edits from both sources compare
-	}
-	if m.ThreadTimestamp != m.Timestamp {
-		e.ThreadID = m.ThreadTimestamp
 	}
 	var err error
 	lookUp := func(id string) (user chat.User) {
@@ -234,7 +220,7 @@ func (r *receiver) event(ctx context.Context, kind chat.EventKind, m *message, a
 	e.Text, e.Mentions = content.markdown(lookUp)
 	for _, f := range content.files {
 		if kind == chat.Posted && f.Mode != tombstone {
-			e.Files = append(e.Files, chat.File{Handle: f.ID, Name: cmp.Or(f.Name, f.ID), MediaType: f.Mimetype, Size: f.Size})
+			e.Files = append(e.Files, chat.File{ID: f.ID, Handle: f.ID, Name: cmp.Or(f.Name, f.ID), MediaType: f.Mimetype, Size: f.Size})
 		}
 	}
 	if e.Sender.ID == "" {

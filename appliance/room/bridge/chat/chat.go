@@ -18,7 +18,7 @@ type Service interface {
 	// Join finds a channel by id, name or link, and joins it. It refuses one that cannot be bridged, with the reason.
 	Join(ctx context.Context, name string) (Channel, error)
 	// Receive delivers what follows each subscription's cursor, until ctx ends or the connection fails. It may deliver an event
-	// twice, and never delivers the account's own.
+	// twice. Of the account's own it delivers only deletions, which a restore may have undone in the room.
 	Receive(ctx context.Context, subscriptions []Subscription, inbox Inbox) error
 	// Send posts one message, and returns its id.
 	Send(ctx context.Context, m Outgoing) (id string, err error)
@@ -55,6 +55,8 @@ type Channel struct {
 	Private  bool
 	Members  int
 	Cursor   string // the present, by the service's own clock or order
+	// CannotDelete says why the account cannot delete other people's messages, as a sentence; "" if it can.
+	CannotDelete string
 }
 
 // Subscription is a paired channel.
@@ -93,6 +95,8 @@ const (
 	Posted  EventKind = "posted"
 	Edited  EventKind = "edited"
 	Deleted EventKind = "deleted"
+	// FileDeleted leaves the rest of the message. It has a FileID, no Sender, and a MessageID only if the service names one.
+	FileDeleted EventKind = "file deleted"
 )
 
 // Event is something that a user did in a channel.
@@ -100,6 +104,7 @@ type Event struct {
 	Kind      EventKind
 	MessageID string        // of the original message, also for an edit or a deletion
 	EditID    string        // of an edit at an EditDeleter; the deletion of the edit has it as MessageID
+	FileID    string        // of a deleted file
 	ThreadID  string        // the thread's root, or the message that it replies to
 	RepliesTo string        // the message that its sender chose to answer, at a service that can say so
 	Sender    User          // who did it: the bridge must check that an edit is the author's
@@ -119,6 +124,7 @@ type Mention struct{ Text, UserID string }
 type File struct {
 	Handle, Name, MediaType string
 	Size                    int64
+	ID                      string // set at a service whose users can delete a file without its message
 }
 
 // Outgoing is a text or one file. A text that is too long for the service is cut, and says so.

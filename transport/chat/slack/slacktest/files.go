@@ -38,6 +38,9 @@ func (s *Server) file(id string) *File {
 }
 
 func (s *Server) encodeFile(f *File) object {
+	if s.file(f.ID) == nil {
+		return object{"id": f.ID, "mode": "tombstone"}
+	}
 	address := cmp.Or(f.URL, s.URL+"/files-pri/"+f.ID)
 	return object{"id": f.ID, "name": f.Name, "title": f.title, "mimetype": f.MediaType, "size": len(f.Content), "user": f.user,
 		"created": f.created, "shares": f.shares, "is_external": f.External, "url_private": address, "url_private_download": address + "?download=1",
@@ -125,8 +128,38 @@ func (s *Server) deleteFile(c call) object {
 	case f.user != BotUserID:
 		return failure("cant_delete_file")
 	}
-	s.files = filter(s.files, func(other *File) bool { return other != f })
+	s.removeFile(f.ID, "file_deleted", "message_changed")
 	return object{}
+}
+
+// DeleteFile deletes a file as its owner or an admin, and leaves its message. Slack reports that with the event "file_deleted", with
+// "message_changed", or with both.
+func (s *Server) DeleteFile(id string, events ...string) {
+	defer s.lock()()
+	s.removeFile(id, events...)
+}
+
+func (s *Server) removeFile(id string, events ...string) {
+	previous := map[*Message]object{}
+	for _, c := range s.channels {
+		for _, m := range c.messages {
+			if !m.deleted && slices.ContainsFunc(m.Files, func(f File) bool { return f.ID == id }) {
+				previous[m] = s.encode(c, m, true)
+			}
+		}
+	}
+	s.files = filter(s.files, func(f *File) bool { return f.ID != id })
+	if slices.Contains(events, "file_deleted") {
+		s.publish("file_deleted", object{"type": "file_deleted", "file_id": id, "event_ts": s.newTimestamp()})
+	}
+	for _, c := range s.channels {
+		for _, m := range c.messages {
+			if previous[m] != nil && slices.Contains(events, "message_changed") {
+				s.emit(c, object{"type": "message", "subtype": "message_changed", "ts": s.newTimestamp(),
+					"previous_message": previous[m], "message": s.encode(c, m, true)})
+			}
+		}
+	}
 }
 
 func (s *Server) serveDownload(w http.ResponseWriter, r *http.Request) {

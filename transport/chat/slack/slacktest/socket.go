@@ -90,16 +90,23 @@ func (s *Server) serveSocket(w http.ResponseWriter, r *http.Request) {
 	s.sockets = filter(s.sockets, func(other *socket) bool { return other != c })
 }
 
-// emit sends an event if the app subscribes to it. Without a socket it is lost.
+// emit publishes an event of a channel that the bot is in.
 func (s *Server) emit(c *channel, event object) {
 	subscription, _ := event["type"].(string)
 	if subscription == "message" {
 		subscription = c.choose("message.channels", "message.groups")
 	}
-	if !c.member || len(s.sockets) == 0 || !slices.Contains(s.events, subscription) {
+	if c.member {
+		event["channel"], event["event_ts"] = c.id, event["ts"]
+		s.publish(subscription, event)
+	}
+}
+
+// publish sends an event if the app subscribes to it. Without a socket it is lost.
+func (s *Server) publish(subscription string, event object) {
+	if len(s.sockets) == 0 || !slices.Contains(s.events, subscription) {
 		return
 	}
-	event["channel"], event["event_ts"] = c.id, event["ts"]
 	e := &envelope{id: s.newID("envelope"), event: event}
 	s.unacknowledged = append(s.unacknowledged, e)
 	s.deliver(e)
