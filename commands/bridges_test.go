@@ -29,6 +29,7 @@ func TestBridgeCommands(t *testing.T) {
 	for _, step := range []struct {
 		line, stdin, want string
 		terminal          bool
+		settled           bool // it waits until nothing is left to send
 		exit              int
 	}{
 		{line: "roomagents register bot --open"},
@@ -57,7 +58,7 @@ func TestBridgeCommands(t *testing.T) {
 		{line: "bridges allow team bot --revoke"},
 		{line: "bridges show team --json", want: `"allowed_agents":\[\]`},
 		{line: "bridges unlink team U1", exit: cli.ExitNotFound},
-		{line: "bridges disable team"},
+		{line: "bridges disable team", settled: true},
 		{line: "rooms say ops hello"},
 		{line: "rooms say plaza hello"},
 		{line: "bridges list", want: "team +slack +disabled +2 +2 "},
@@ -67,6 +68,13 @@ func TestBridgeCommands(t *testing.T) {
 		{line: "bridges update team", terminal: true, stdin: slacktest.BotToken + "\n" + slacktest.AppToken + "\n"},
 		{line: "bridges enable team"},
 	} {
+		if step.settled {
+			testkit.Eventually(t, "the pairings are announced", func() bool {
+				opts, out, _ := r.options("", false)
+				execute(t.Context(), opts, []string{"bridges", "list"})
+				return regexp.MustCompile(`connected +2 +0 `).MatchString(out.String())
+			})
+		}
 		opts, out, talk := r.options(step.stdin, step.terminal)
 		exit := execute(t.Context(), opts, strings.Fields(step.line))
 		text := out.String() + talk.String()
@@ -77,9 +85,21 @@ func TestBridgeCommands(t *testing.T) {
 			t.Errorf("%s printed a token", step.line)
 		}
 	}
-	testkit.Eventually(t, "the backlog is sent", func() bool { return len(workspace.Messages(channel)) == 1 })
+	testkit.Eventually(t, "the backlog is sent", func() bool {
+		return countInSlack(workspace, channel, "hello") == 1 && countInSlack(workspace, channel, "running again") == 1
+	})
 	runJSON(t, r, cli.ExitOK, &struct{}{}, "bridges", "delete", "team", "--yes")
 	testkit.Eventually(t, "the bridge disconnects", func() bool { return workspace.Sockets() == 0 })
+	testkit.Eventually(t, "the channel hears of it", func() bool { return countInSlack(workspace, channel, "no longer paired") == 1 })
+}
+
+func countInSlack(workspace *slacktest.Server, channel, text string) (n int) {
+	for _, m := range workspace.Messages(channel) {
+		if strings.Contains(m.Text, text) {
+			n++
+		}
+	}
+	return n
 }
 
 // bridgedServer has the bridge team, which pairs the room ops with a channel of the mock.
@@ -96,6 +116,7 @@ func newBridgedServer(t *testing.T) bridgedServer {
 	s.Do("POST", "/bridges", map[string]any{"name": "team", "kind": "slack", "url": s.slack.URL, "token": slacktest.BotToken,
 		"app_token": slacktest.AppToken, "room_id": s.Room("ops", s.RoomAgent("bot")), "channel": s.channel}, 201, nil)
 	s.await("connected")
+	s.Eventually("the pairing is announced", func() bool { return s.Count("SELECT count(*) FROM bridge_outbox") == 0 })
 	return s
 }
 
@@ -126,7 +147,7 @@ func TestBridgeHintMovesABrokenPair(t *testing.T) {
 	next := s.slack.AddChannel("next", false)
 	hint := s.cli("bridges show team", "bridges pair .* CHANNEL")
 	s.cli(strings.Replace(hint, "CHANNEL", "next --yes", 1), "backlog")
-	s.Eventually("the message and both notices arrive", func() bool { return len(s.slack.Messages(next)) == 3 })
+	s.Eventually("the message, both notices and the announcement arrive", func() bool { return len(s.slack.Messages(next)) == 4 })
 }
 
 func TestEditingABridgedMessageNamesTheService(t *testing.T) {
@@ -135,6 +156,15 @@ func TestEditingABridgedMessageNamesTheService(t *testing.T) {
 	s.cli("rooms say ops hunter2", "")
 	place := s.cli("rooms search hunter2", `ops:\d+`)
 	s.cli("rooms edit-message "+place+" redacted", "alerts on Slack, which can keep the earlier text")
+}
+
+func TestShuttingAUserOutNamesTheChannel(t *testing.T) {
+	t.Parallel()
+	s := newBridgedServer(t)
+	s.Do("POST", "/people", map[string]any{"name": "Ben", "email": "ben@example.com"}, 201, nil)
+	s.cli("rooms invite ops --person Ben", "Ben")
+	s.cli("people disable Ben", "warning: If Ben is in #alerts on Slack, they can still read the room ops there")
+	s.cli("rooms remove ops --person Ben", "warning: Members of #alerts on Slack can still read this room")
 }
 
 func TestBridgeUnlink(t *testing.T) {
@@ -158,7 +188,7 @@ func TestBridgeOfARehearsalContactsNobody(t *testing.T) {
 	s := newBridgedServer(t)
 	s.slack.RateLimit("chat.postMessage", time.Hour)
 	s.cli("rooms say ops waits", "")
-	s.Eventually("the first attempt", func() bool { return s.slack.Calls("chat.postMessage") == 1 })
+	s.Eventually("the first attempt", func() bool { return s.slack.Calls("chat.postMessage") == 2 })
 	s.Stop()
 	before := s.slack.AllCalls()
 	testkit.NoError(t, server.MarkRehearsal(s.Config.DataDir))

@@ -39,13 +39,16 @@ func pairSlackAs(t *testing.T, s *appliancetest.Server, name string, roomID any)
 		"app_token": p.Options().AppToken, "room_id": roomID, "channel": p.channel}, 201, &b)
 	p.id = b.ID
 	p.awaitStatus("connected")
+	p.awaitOutbox() // which has the announcement of the pairing
 	return p
 }
 
-func (p pairedSlack) status() string {
+func (p pairedSlack) status() string { return p.bridge().Status }
+
+func (p pairedSlack) bridge() shape.Bridge {
 	var all []shape.Bridge
 	p.s.Do("GET", "/bridges", nil, 200, &all)
-	return all[slices.IndexFunc(all, func(b shape.Bridge) bool { return b.ID == p.id })].Status
+	return all[slices.IndexFunc(all, func(b shape.Bridge) bool { return b.ID == p.id })]
 }
 
 func (p pairedSlack) awaitStatus(status string) {
@@ -57,7 +60,7 @@ func (p pairedSlack) copies(text string) int {
 }
 
 func (p pairedSlack) awaitOutbox() {
-	p.s.Eventually("the outbox is empty", func() bool { return p.s.Metric("signalbox_bridge_outbox") == 0 })
+	p.s.Eventually("the outbox is empty", func() bool { return p.bridge().Waiting() == 0 })
 }
 
 func bridgeDown(r *conditionRig) func() {
@@ -91,6 +94,7 @@ func TestABridgesConnectionAndItsPairsAreSeparateCases(t *testing.T) {
 	pair := "/bridges/" + p.id + "/rooms/" + dev.String()
 	r.calling("PUT", pair, map[string]any{"channel": lost})()
 	p.awaitStatus("connected")
+	p.awaitOutbox()
 	p.Kick(lost)
 	want := []string{"opened chat bridge team has lost the channel of room dev"}
 	r.wantTitles(want...)
@@ -153,7 +157,9 @@ func TestBridgeIsPreviewedExplainedAndCounted(t *testing.T) {
 	r.responds(200, "ann", "GET /api/v1/rooms/messages/$said/explain", `"code":"sent"`)
 	r.responds(200, "ann", "GET /api/v1/rooms/messages/$said/explain?agent=$ann_bot", "Sent the text to")
 	r.alike("ben", "GET /api/v1/rooms/messages/$it/explain", "said")
-	r.Eventually("it is counted", func() bool { return r.Metric(`signalbox_bridge_events_total{kind="slack",outcome="sent"}`) == 1 })
+	r.Eventually("it is counted, like the announcement", func() bool {
+		return r.Metric(`signalbox_bridge_events_total{kind="slack",outcome="sent"}`) == 2 && r.Metric("signalbox_bridge_outbox") == 0
+	})
 }
 
 func TestRestoredBridgeSendsNothingTwice(t *testing.T) {
@@ -164,7 +170,7 @@ func TestRestoredBridgeSendsNothingTwice(t *testing.T) {
 	p.RateLimit("chat.postMessage", time.Hour)
 	testkit.Must(s.Say(ops, "backlog 1"))
 	testkit.Must(s.Say(ops, "backlog 2"))
-	s.Eventually("the first attempt", func() bool { return p.Calls("chat.postMessage") == 1 })
+	s.Eventually("the first attempt", func() bool { return p.Calls("chat.postMessage") == 2 })
 	backup := backUpServer(t, s)
 	s.Restart()
 	p.awaitOutbox()

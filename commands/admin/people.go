@@ -303,6 +303,7 @@ change: rotate or revoke any that the disabled user still has.
 					return err
 				}
 			}
+			opts.Warn(p.V.Warnings)
 			return offer.Run(cmd.Context(), opts, c, cli.APIPath("people", id)).Finish(opts, cli.Doc("person", p))
 		},
 	}

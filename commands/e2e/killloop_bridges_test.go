@@ -192,7 +192,7 @@ func (l *bridgeLedger) forget(m *bridgedMessage) {
 // bridgedPart is a text or a file, in the thread of the message with that name.
 type bridgedPart struct{ root, text, file, content string }
 
-// converge waits until both sides show exactly what was written. The room also starts with the notice of its pairing.
+// converge waits until both sides show exactly what was written. Each also has one notice of the pairing.
 func (l *bridgeLedger) converge() {
 	l.t.Helper()
 	var wrong []string
@@ -218,7 +218,7 @@ func (l *bridgeLedger) compare(side string, shown []bridgedPart) (wrong []string
 		}
 	}
 	for part, n := range surplus {
-		isPairingNotice := n == 1 && part == shown[0] && strings.Contains(part.text, "#ops")
+		isPairingNotice := n == 1 && strings.Contains(part.text, "paired this")
 		if n != 0 && !isPairingNotice {
 			wrong = append(wrong, fmt.Sprintf("%s: %+d of %+v", side, n, part))
 		}

@@ -124,7 +124,14 @@ reported. Their messages stay in the room's history.`,
 					return err
 				}
 			}
-			return showRoomOf(cmd.Context(), opts, c, id)
+			var r cli.Record[shape.RoomDetail]
+			if err := c.Get(cmd.Context(), cli.APIPath("rooms", id), nil, &r); err != nil {
+				return err
+			}
+			if len(personIDs) > 0 {
+				opts.Warn(r.V.Bridge.RemovalWarnings())
+			}
+			return showRoom(opts, r)
 		},
 	}
 	cmd.Flags().StringArrayVar(&people, "person", nil, "user: email, name, id or unique id prefix; repeatable")

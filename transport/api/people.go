@@ -116,7 +116,12 @@ func (a *API) disablePerson(c *call, q shape.HandOverQuery) (out shape.Person, e
 	} else {
 		p, err = a.Rooms.Identity.SetDisabled(ctx, by, id, true)
 	}
-	return showPerson(&p), err
+	if err != nil {
+		return out, err
+	}
+	out = showPerson(&p)
+	out.Warnings, err = a.Rooms.Bridges.ChannelWarnings(ctx, by, p)
+	return out, err
 }
 
 // enablePerson has no use for its query, but has always rejected a malformed one.

@@ -58,6 +58,11 @@ func TestBridgesInTheConsole(t *testing.T) {
 	ben.post(allow, "allowed", "true").shows("unlinked people may address it")
 	admin.post(allow).shows("only linked users")
 
+	cyID := newAccount(s, "cy@example.com")
+	s.Do("POST", "/rooms/"+ops+"/people", map[string]any{"person_ids": []string{cyID}}, http.StatusOK, nil)
+	admin.get("/rooms/" + ops + "/people/" + cyID + "/remove").shows("Members of #alerts on Slack can still read")
+	admin.post("/people/" + cyID + "/disable").shows("they can still read the room ops there")
+
 	workspace.Kick(channel)
 	await(admin, "Pair again").shows("failing")
 	admin.post("/bridges/new?room="+ops+"&bridge="+strings.TrimPrefix(bridge, "/bridges/"), "channel", channel).lacks("Pair again")

@@ -201,7 +201,7 @@ func switchPerson(verb, undo, result string) handler {
 		if err := v.call(http.MethodPost, path("people", v.PathValue("id"), verb), nil, &p); err != nil {
 			return nil, err
 		}
-		next := done(v.url("people", p.ID), p.Name+result)
+		next := done(v.url("people", p.ID), withWarnings(p.Name+result, p.Warnings))
 		if before.Suspension == "" { // neither verb brings a suspension back
 			next = next.withUndo(v.url("people", p.ID, undo))
 		}

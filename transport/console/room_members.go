@@ -101,7 +101,7 @@ func removePersonForm(v *visit) (*form, error) {
 	}
 	m, target := r.People[i], v.roomAPI("people", r.People[i].PersonID)
 	f := &form{Title: "Remove " + m.Name, Verb: "Remove from " + r.Name, Danger: true, Cancel: v.roomURL("settings"),
-		Text: []string{"They can no longer read or write here. Their messages are kept."}}
+		Text: append([]string{"They can no longer read or write here. Their messages are kept."}, r.Bridge.RemovalWarnings()...)}
 	then := done(v.roomURL("settings"), m.Name+" was removed.")
 	if m.PersonID == r.You.PersonID {
 		f.Title, f.Verb, f.Text = "Leave "+r.Name, "Leave the room", []string{"Your messages are kept. To rejoin, you may need somebody to add you."}

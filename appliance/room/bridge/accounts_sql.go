@@ -37,6 +37,16 @@ func selectLocalNames(tx store.Reader, roomNo int64) ([]string, error) {
 		UNION ALL SELECT alias FROM room_members WHERE room_no = ?1 AND alias IS NOT NULL`, roomNo)
 }
 
+func selectChannelsOf(tx store.Reader, personNo int64) ([]userChannel, error) {
+	return store.All(tx, func(row *store.Row) (c userChannel, err error) {
+		err = row.Scan(&c.roomID, &c.roomName, &c.name, &c.kind, &c.accounts)
+		return c, err
+	}, `SELECT r.id, r.name, p.channel_name, b.kind, (SELECT coalesce(group_concat(a.external_id, ' and '), '') FROM bridge_accounts a
+		WHERE a.bridge_no = p.bridge_no AND a.person_no = ?1) AS accounts FROM bridge_pairs p CROSS JOIN rooms r USING (room_no)
+		CROSS JOIN bridges b USING (bridge_no)
+		WHERE accounts <> '' OR EXISTS (SELECT 1 FROM room_people m WHERE m.room_no = p.room_no AND m.person_no = ?1) ORDER BY r.name`, personNo)
+}
+
 func putAccount(tx *store.Tx, bridgeNo int64, u chat.User, guestName string) error {
 	return exec(tx, `INSERT INTO bridge_accounts (id, bridge_no, external_id, name, guest_name) VALUES (?1, ?2, ?3, ?4, ?5)
 		ON CONFLICT DO UPDATE SET name = ?4, guest_name = ?5 WHERE name <> ?4`, uuid.New(), bridgeNo, u.ID, u.Name, guestName)

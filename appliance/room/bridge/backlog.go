@@ -37,7 +37,7 @@ func settle(events []chat.Event) []chat.Event {
 		last, edited := lastEdit[version{e.MessageID, e.Sender.ID}]
 		_, repeated := parents[e.MessageID]
 		switch {
-		case e.Kind == chat.FileDeleted:
+		case e.Kind == chat.FileDeleted, e.Kind == chat.Removed:
 			settled = append(settled, e)
 		case e.Kind == chat.Edited && edited && i == last: // the first version may be stored already
 			settled = append(settled, e)

@@ -176,6 +176,11 @@ func (s *Service) Update(ctx context.Context, by room.Actor, id uuid.UUID, c Cha
 		if c.Name != nil {
 			b.Name = *c.Name
 		}
+		if c.Enabled != nil && *c.Enabled && !b.Enabled {
+			if err := s.announceResumption(tx, b); err != nil {
+				return err
+			}
+		}
 		if c.Enabled != nil {
 			b.Enabled = *c.Enabled
 		}

@@ -39,7 +39,7 @@ func TestPairingCopiesNoHistory(t *testing.T) {
 		for _, body := range []string{"one", "two"} {
 			r.post(timeline.Draft{Actor: r.bob, ThreadID: old.ID.String(), Body: body})
 		}
-		r.want(r.inChannel(), "one <>", "two <1>")
+		r.want(r.inChannel(), "no longer paired", "paired this channel", "one <>", "two <3>")
 		r.want(r.acts())
 		r.want(r.explain(old), "before the room was paired")
 	})

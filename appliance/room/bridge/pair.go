@@ -137,12 +137,17 @@ func (s *Service) storePair(ctx context.Context, tx *store.Tx, by room.Actor, b 
 			return err
 		}
 	}
-	// Before the pair, so that the channel of a new pair does not get it.
+	// Before the pair, because the channel of a new pair gets its own announcement.
 	if err := s.o.Timeline.Notice(tx, r.No, strings.TrimSpace(notice+" "+deletionWarning(channel))); err != nil {
 		return err
 	}
 	if err := putPair(tx, b.no, r.No, channel); err != nil {
 		return err
+	}
+	if old == nil || old.Channel.ID != channel.ID {
+		if err := s.announcePairing(tx, by, r.No); err != nil {
+			return err
+		}
 	}
 	if err := s.save(tx, b); err != nil {
 		return err

@@ -51,6 +51,8 @@ func (c *connection) handle(ctx context.Context, channelID string, e chat.Event,
 			return a.deleteFile(ctx, tx)
 		case a.known.id != "":
 			return nil
+		case e.Kind == chat.Removed:
+			return a.warnOfRemoval(tx)
 		case isAboutLinking(e.Text):
 			return a.link(ctx, tx)
 		case p.archived:

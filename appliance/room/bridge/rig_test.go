@@ -86,9 +86,17 @@ func scenario(t *testing.T, play func(*rig)) {
 		defer func() { r.stop() }()
 		r.id = must(r.Create(ctx, r.admin, bridge.NewBridge{Kind: "chat", Credentials: bridge.Credentials{Token: secret.NewText(token)},
 			RoomID: r.room.ID, Channel: "#ops"})).ID
-		synctest.Wait()
+		r.want(r.inChannel(), "paired this channel with the Signalbox room `ops`")
+		r.clearChannel()
 		play(r)
 	})
+}
+
+// clearChannel makes the bridge's next post the first, with the id 0.
+func (r *rig) clearChannel() {
+	r.outside.set(func() { r.outside.posts = nil })
+	r.exec(`DELETE FROM bridge_messages`)
+	synctest.Wait()
 }
 
 func (r *rig) build(options ...storetest.Option) *identity.Identity {

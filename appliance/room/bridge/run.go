@@ -103,6 +103,7 @@ func (s *Service) reconcile(ctx context.Context, open map[int64]*connection) err
 		b, err := find(all, c.bridge.ID)
 		if err != nil || b.revision != c.bridge.revision {
 			c.close()
+			c.sayFarewell(ctx, b)
 			delete(open, no)
 		}
 	}

@@ -72,6 +72,14 @@ func (b *RoomBridge) service() string {
 	return strings.ToUpper(b.Kind[:1]) + b.Kind[1:]
 }
 
+// RemovalWarnings are for whoever removes a user from the room. There are none without a bridge.
+func (b *RoomBridge) RemovalWarnings() []string {
+	if b == nil {
+		return nil
+	}
+	return []string{"Members of " + b.Channel + " on " + b.service() + " can still read this room there. Remove the user from that channel too."}
+}
+
 // BridgePreview is what an admin should know before pairing a room.
 type BridgePreview struct {
 	Room      Named    `json:"room"`

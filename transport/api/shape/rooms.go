@@ -22,6 +22,8 @@ type Person struct {
 	SSOConfirmedAt  *Time   `json:"sso_confirmed_at,omitempty" doc:"The last single sign-on that was admitted"`
 	Suspension      string  `json:"suspension,omitempty" doc:"not_allowed or unconfirmed: disabled until the next admitted single sign-on"`
 	UnverifiedEmail *string `json:"unverified_email,omitempty" doc:"The address that the provider sent, possibly empty. If present, email is a placeholder"`
+
+	Warnings []string `json:"warnings,omitempty" doc:"Only in the response to disabling: chat channels in which the user may go on reading"`
 }
 
 // ShownEmail is the address by which admins recognise the user in a list.

@@ -21,6 +21,8 @@ type Peer interface {
 	Upload(name string, content []byte) (id string)
 	Edit(id, text string)
 	Delete(id string)
+	// RemoveSomebody has a new account join the channel, and removes it.
+	RemoveSomebody() (userID string)
 	// Messages lists what the person sees, oldest first: with replies and edits, without deleted messages.
 	Messages() []Message
 }

@@ -27,6 +27,7 @@ func Run(t *testing.T, open func(*testing.T) World) {
 		"check":         (*scene).answersChecks,
 		"failed commit": (*scene).failedCommit,
 		"deletions":     (*scene).deletions,
+		"removal":       (*scene).removal,
 		"send once":     (*scene).sendOnce,
 		"mentions":      (*scene).mentions,
 		"long text":     (*scene).longText,
@@ -166,6 +167,14 @@ func (s *scene) deletions() {
 	s.inbox.Listen(s, s.Service)
 	s.inbox.Await(s, chat.Deleted, missed)
 	s.inbox.Await(s, chat.Deleted, own)
+}
+
+func (s *scene) removal() {
+	s.inbox.Listen(s, s.Service)
+	leaver := s.Peer.RemoveSomebody()
+	s.inbox.Await(s, chat.Posted, s.Peer.Post("", "done"))
+	e := s.inbox.All().Events[0]
+	s.check("who was removed", e.Kind == chat.Removed && e.Sender.ID == leaver && e.MessageID != "", e)
 }
 
 func (s *scene) catchUp() {

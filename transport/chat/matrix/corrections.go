@@ -34,5 +34,5 @@ func (e event) correction() (chat.Event, bool) {
 		return chat.Event{Kind: chat.Deleted, MessageID: e.ID, Sender: chat.User{ID: by.Sender}}, true
 	}
 	out, ok := e.convert()
-	return out, ok && out.Kind != chat.Posted
+	return out, ok && (out.Kind == chat.Edited || out.Kind == chat.Deleted)
 }

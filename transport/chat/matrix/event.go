@@ -59,6 +59,7 @@ type content struct {
 	Key        string `json:"signalbox.key,omitempty"`
 	Redacts    string `json:"redacts,omitempty"`
 	Membership string `json:"membership,omitempty"`
+	IsDirect   bool   `json:"is_direct,omitempty"`
 }
 
 type relation struct {
@@ -79,12 +80,22 @@ func (e event) gap(self string) string {
 	return ""
 }
 
+// removesMember reports a kick or a ban.
+func (e event) removesMember() bool {
+	now, before := e.Content.Membership, e.Unsigned.Previous.Membership
+	return e.Type == "m.room.member" && e.StateKey != nil && *e.StateKey != e.Sender &&
+		(now == "ban" && before != "ban" || now == "leave" && before == "join")
+}
+
 // convert is not ok for what a room has no equivalent of, such as a reaction, nor for a message that is deleted already.
 func (e event) convert() (out chat.Event, ok bool) {
 	c := e.Content
 	out = chat.Event{Kind: chat.Posted, MessageID: e.ID, At: time.UnixMilli(e.Timestamp), Age: e.age(),
 		Sender: chat.User{ID: e.Sender, Bot: c.MsgType == "m.notice"}}
 	switch {
+	case e.removesMember():
+		out.Kind, out.Sender = chat.Removed, chat.User{ID: *e.StateKey}
+		return out, true
 	case e.StateKey != nil:
 		return out, false
 	case e.Type == "m.room.redaction":

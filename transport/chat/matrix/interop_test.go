@@ -57,6 +57,7 @@ func TestInteropSynapse(t *testing.T) {
 	run("addresses", (*scene).addresses)
 	run("two rooms", (*scene).twoRooms)
 	run("unknown cursor", (*scene).unknownCursor)
+	run("direct chats", (*scene).directChats)
 	run("threads", (*scene).threads)
 	run("redaction", (*scene).redaction)
 	run("redacted edit", (*scene).redactedEdit)
@@ -144,6 +145,24 @@ func (s *scene) unknownCursor() {
 	in.Listen(s, s.service)
 	in.Await(s, chat.Posted, s.ann.Post("", "new"))
 	s.check("a gap", in.All().Gap != "" && len(in.All().Events) == 1, in.All())
+}
+
+func (s *scene) directChats() {
+	invite := func(direct bool) string {
+		return s.ann.Call("POST", "/createRoom", object{"is_direct": direct, "invite": []string{s.bot.ID}})["room_id"].(string)
+	}
+	membership := func(roomID string) object {
+		return s.ann.Call("GET", "/rooms/"+roomID+"/state/m.room.member/"+s.bot.ID, nil)
+	}
+	awaitRefusal := func(roomID string) {
+		testkit.Eventually(s, "the invitation is declined", func() bool { return membership(roomID)["membership"] == "leave" })
+		s.check("with a reason", strings.Contains(fmt.Sprint(membership(roomID)["reason"]), "paired room"), membership(roomID))
+	}
+	toPair, missed := invite(false), invite(true)
+	s.inbox.Listen(s, s.service)
+	awaitRefusal(missed)
+	awaitRefusal(invite(true))
+	s.check("another invitation stays", membership(toPair)["membership"] == "invite", membership(toPair))
 }
 
 func (s *scene) threads() {
@@ -237,6 +256,9 @@ func (s *scene) encrypted() {
 	s.breaks("encrypted", func() { s.ann.InRoom("PUT", "/state/m.room.encryption", object{"algorithm": "m.megolm.v1.aes-sha2"}) })
 	_, err := s.service.Join(s.Context(), s.ann.RoomID)
 	s.check("pairing is refused", strings.Contains(fmt.Sprint(err), "encrypted"), err)
+	farewell := s.text("", "the bridge has stopped")
+	farewell.Farewell = true
+	s.send(farewell)
 }
 
 func (s *scene) kicked() {

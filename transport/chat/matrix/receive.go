@@ -24,7 +24,10 @@ const (
 
 type syncResponse struct {
 	Next  string `json:"next_batch"`
-	Rooms struct{ Join, Leave map[string]*roomUpdate }
+	Rooms struct {
+		Join, Leave map[string]*roomUpdate
+		Invite      map[string]invitation
+	}
 }
 
 type roomUpdate struct {
@@ -38,12 +41,17 @@ func (r *syncResponse) room(id string) *roomUpdate {
 	return cmp.Or(r.Rooms.Join[id], r.Rooms.Leave[id])
 }
 
+// nothing is a filter that no event passes.
+var nothing = object{"not_types": []string{"*"}}
+
 func (s *Service) sync(ctx context.Context, rooms []string, since string, wait time.Duration) (*syncResponse, error) {
+	return s.syncRooms(ctx, object{"rooms": rooms, "include_leave": true, "ephemeral": nothing, "account_data": nothing,
+		"state": object{"lazy_load_members": true}, "timeline": object{"limit": syncLimit}}, since, wait)
+}
+
+func (s *Service) syncRooms(ctx context.Context, roomFilter object, since string, wait time.Duration) (*syncResponse, error) {
 	// The random type matches nothing. It defeats Synapse's cache, which repeats a response for two minutes.
-	none := object{"not_types": []string{"*"}}
-	filter := object{"presence": none, "account_data": object{"types": []string{uuid.NewString()}},
-		"room": object{"rooms": rooms, "include_leave": true, "ephemeral": none, "account_data": none,
-			"state": object{"lazy_load_members": true}, "timeline": object{"limit": syncLimit}}}
+	filter := object{"presence": nothing, "account_data": object{"types": []string{uuid.NewString()}}, "room": roomFilter}
 	query := url.Values{"filter": {string(encode(filter))}, "timeout": {fmt.Sprint(wait.Milliseconds())}}
 	if since != "" {
 		query.Set("since", since)
@@ -118,6 +126,11 @@ func (s *Service) Receive(ctx context.Context, subscriptions []chat.Subscription
 		since = cmp.Or(since, reached)
 	}
 	inbox.Connected()
+	var invitations sync.WaitGroup
+	defer invitations.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	invitations.Go(func() { r.declineDirectChats(ctx, rooms) })
 	for {
 		resp, confirm, err := r.poll(ctx, rooms, since)
 		if confirm != nil || err == nil && len(resp.Rooms.Join) > 0 {
@@ -215,7 +228,7 @@ func (r receiver) add(ctx context.Context, b *chat.Batch, events []event) error 
 	for _, raw := range events {
 		b.Gap = cmp.Or(b.Gap, raw.gap(r.accountID))
 		e, ok := raw.convert()
-		own := raw.Sender == r.accountID
+		own := e.Sender.ID == r.accountID
 		if !ok || own && e.Kind != chat.Deleted {
 			continue
 		}
@@ -224,14 +237,14 @@ func (r receiver) add(ctx context.Context, b *chat.Batch, events []event) error 
 				return err
 			}
 		}
-		if names[raw.Sender] == "" {
-			name, err := r.state(ctx, b.ChannelID, "m.room.member", raw.Sender, "displayname")
+		if names[e.Sender.ID] == "" {
+			name, err := r.state(ctx, b.ChannelID, "m.room.member", e.Sender.ID, "displayname")
 			if err != nil && !refused(err, http.StatusForbidden) {
 				return err
 			}
-			names[raw.Sender] = cmp.Or(name, localpart(raw.Sender))
+			names[e.Sender.ID] = cmp.Or(name, localpart(e.Sender.ID))
 		}
-		e.Sender.Name = names[raw.Sender]
+		e.Sender.Name = names[e.Sender.ID]
 		b.Events = append(b.Events, e)
 	}
 	return nil

@@ -57,6 +57,9 @@ func (s *Service) Edit(ctx context.Context, id string, m chat.Outgoing) error {
 // prepare returns the id of an earlier attempt that arrived. A transaction id covers a request that is still under way, but
 // holds only for one device and a day, so the key is also looked for in the history.
 func (s *Service) prepare(ctx context.Context, m chat.Outgoing) (id string, err error) {
+	if m.Farewell {
+		return "", nil
+	}
 	// A homeserver accepts plain text in an encrypted room, and Receive may not have noticed the change yet.
 	if err := s.checkRoom(ctx, m.ChannelID); err != nil || m.FirstAttempt.IsZero() {
 		return "", err

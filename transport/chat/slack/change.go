@@ -43,6 +43,8 @@ func (r *receiver) changesIn(e *message) (changes []change) {
 			changes = append(changes, change{Kind: chat.FileDeleted, File: e.FileID, At: at, channelID: id})
 		}
 	case r.cursors[e.Channel] == nil:
+	case e.Type == "member_left_channel" && e.User != r.self.UserID:
+		changes = []change{{Kind: chat.Removed, ID: e.User + " left " + at, User: e.User, At: at, channelID: e.Channel}}
 	case e.Type == "message":
 		changes = r.messageChanges(e, at)
 	}

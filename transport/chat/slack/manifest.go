@@ -15,7 +15,7 @@ var (
 		"files:write", "groups:history", "groups:read", "metadata.message:read", "users:read"}
 	// channelEvents end the bot's access to a channel.
 	channelEvents = []string{"channel_archive", "channel_left", "group_archive", "group_left"}
-	botEvents     = slices.Concat(channelEvents, []string{"file_deleted", "message.channels", "message.groups"})
+	botEvents     = slices.Concat(channelEvents, []string{"file_deleted", "member_left_channel", "message.channels", "message.groups"})
 
 	notInBotName = regexp.MustCompile(`[^a-z0-9._-]+`)
 )

@@ -52,6 +52,12 @@ func (p peer) Post(threadID, text string) string {
 	return p.mock.Post(p.channel, slacktest.Message{UserID: p.user, ThreadID: threadID, Text: text})
 }
 
+func (p peer) RemoveSomebody() string {
+	leaver := p.mock.AddUser("leaver")
+	p.mock.Remove(p.channel, leaver)
+	return leaver
+}
+
 func (p peer) Upload(name string, content []byte) string {
 	return p.share(slacktest.File{Name: name, Content: content})
 }

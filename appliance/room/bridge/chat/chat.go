@@ -87,7 +87,7 @@ type Batch struct {
 	Broken    string // why the channel can no longer be bridged, such as encryption or the account's removal
 }
 
-// EventKind says what happened to a message.
+// EventKind says what happened.
 type EventKind string
 
 // The kinds of events.
@@ -97,6 +97,9 @@ const (
 	Deleted EventKind = "deleted"
 	// FileDeleted leaves the rest of the message. It has a FileID, no Sender, and a MessageID only if the service names one.
 	FileDeleted EventKind = "file deleted"
+	// Removed says that Sender was removed from the channel, or at a service that cannot tell the difference, has left it.
+	// MessageID identifies the event.
+	Removed EventKind = "removed"
 )
 
 // Event is something that a user did in a channel.
@@ -136,6 +139,7 @@ type Outgoing struct {
 
 	ChannelID, ThreadID string
 	InChannel           bool // a reply must also reach those who do not follow its thread
+	Farewell            bool // says only that the bridge has stopped, so it is sent to a channel that can no longer be bridged, too
 	SenderName          string
 	Text                string    // Markdown
 	Mentions            []Mention // the only accounts that the text may notify

@@ -118,6 +118,15 @@ func (p *Person) SendEdit(id, text string) string {
 // Delete implements chattest.Peer.
 func (p *Person) Delete(id string) { p.InRoom("PUT", "/redact/"+id+"/"+uuid.NewString(), Object{}) }
 
+// RemoveSomebody implements chattest.Peer.
+func (p *Person) RemoveSomebody() string {
+	leaver := (&Server{URL: p.url}).Register(p.t, "leaver"+uuid.NewString()[:8])
+	p.InRoom("POST", "/invite", Object{"user_id": leaver.ID})
+	leaver.Call("POST", "/join/"+p.RoomID, Object{})
+	p.InRoom("POST", "/ban", Object{"user_id": leaver.ID})
+	return leaver.ID
+}
+
 // History returns the JSON of the room's first 1,000 events.
 func (p *Person) History() []byte {
 	return p.Raw("GET", "/client/v3/rooms/"+p.RoomID+"/messages?dir=f&limit=1000", nil)

@@ -98,6 +98,14 @@ func (s *Server) Kick(channelID string) {
 	c.member = false
 }
 
+// Remove reports that a user has left a channel or was removed from it.
+func (s *Server) Remove(channelID, userID string) {
+	defer s.lock()()
+	c := s.channel(channelID)
+	s.publish("member_left_channel", object{"type": "member_left_channel", "user": userID, "channel": c.id,
+		"channel_type": c.choose("C", "G"), "team": "T0MOCK", "event_ts": s.newTimestamp()})
+}
+
 // Archive archives a channel.
 func (s *Server) Archive(channelID string) {
 	defer s.lock()()
