@@ -183,6 +183,32 @@ func TestRestoredBridgeSendsNothingTwice(t *testing.T) {
 	}
 }
 
+func TestASlowFileDelaysNoAcknowledgementAndCanBeDeleted(t *testing.T) {
+	t.Parallel()
+	s := appliancetest.Start(t)
+	p := pairSlack(t, s, s.Room("ops", s.RoomAgent("bot")))
+	eve, released := p.AddUser("eve"), make(chan struct{})
+	key := slacktest.File{Name: "id_rsa", Content: []byte("hunter2"), HeldUntil: released}
+	p.Post(p.channel, slacktest.Message{UserID: eve, Text: "first", Files: []slacktest.File{key}})
+	s.Eventually("the download begins", func() bool { return p.Calls("files.info") == 1 })
+	p.Post(p.channel, slacktest.Message{UserID: eve, Text: "second"})
+	s.Eventually("both are acknowledged", func() bool { return p.Unacknowledged() == 0 })
+	const written = `SELECT coalesce(group_concat(body, ' ' ORDER BY item_no), '') FROM room_items WHERE body LIKE '%first' OR body = 'second'`
+	if got := s.Text(written); got != "" {
+		t.Fatalf("the room has %q before the download has ended", got)
+	}
+	s.Stop()
+	close(released)
+	s.Restart()
+	s.Eventually("both arrive, with the file", func() bool {
+		return s.Text(written) == "first second" && s.Count(`SELECT count(*) FROM room_media`) == 1
+	})
+
+	p.awaitStatus("connected")
+	p.DeleteFile(p.Messages(p.channel)[1].Files[0].ID, "file_deleted")
+	s.Eventually("the file is gone", func() bool { return s.Count(`SELECT count(*) FROM room_media`) == 0 })
+}
+
 func TestAStreamGetsNoMentionFromABridgeThatStaysBehind(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t, frozen())

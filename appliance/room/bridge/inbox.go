@@ -36,12 +36,21 @@ func (in inbox) Threads(ctx context.Context, channelID string, limit int) (roots
 
 func (in inbox) Store(ctx context.Context, b chat.Batch) error {
 	c := in.c
-	fetchedAt := c.o.Clock.Elapsed()
-	c.storing.Lock()
-	defer c.storing.Unlock()
 	if !slices.ContainsFunc(c.bridge.Pairs, func(p Pair) bool { return p.Channel.ID == b.ChannelID }) {
 		return nil
 	}
+	if len(b.Events) > 0 {
+		if err := c.handleAll(ctx, b); err != nil {
+			return err
+		}
+	}
+	return c.inPair(ctx, b.ChannelID, func(tx *store.Tx, p Pair) error { return c.finishBatch(tx, p, b) })
+}
+
+func (c *connection) handleAll(ctx context.Context, b chat.Batch) error {
+	fetchedAt := c.o.Clock.Elapsed()
+	c.storing.Lock()
+	defer c.storing.Unlock()
 	events := settle(slices.DeleteFunc(slices.Clone(b.Events), c.ignores))
 	stops, err := c.findStops(ctx, b.ChannelID, events)
 	if err != nil {
@@ -60,7 +69,7 @@ func (in inbox) Store(ctx context.Context, b chat.Batch) error {
 			return err
 		}
 	}
-	return c.inPair(ctx, b.ChannelID, func(tx *store.Tx, p Pair) error { return c.finishBatch(tx, p, b) })
+	return nil
 }
 
 // ignores reports whether an event lacks what its kind needs, or is an echo.

@@ -28,9 +28,22 @@ const (
 
 // reading says what a catch-up covers.
 type reading struct {
-	after      string // a timestamp; the cursor's counts if it is earlier
-	thread     string // to read even if the history does not lead to it; "": none
+	after      string      // a timestamp; the cursor's counts if it is earlier, or this is ""
+	threads    []string    // to read even if the history does not lead to them
+	watched    []delivered // whose deletion is looked for, beside the cursor's
 	wasOffline bool
+}
+
+// include extends the reading to a post or an edit.
+func (from *reading) include(c change) {
+	at, thread := c.ID, c.Thread
+	if c.Kind == chat.Edited { // its message may be older than the history that is read
+		at, thread = c.At, cmp.Or(c.Thread, c.ID)
+	}
+	from.after = min(cmp.Or(from.after, at), justBefore(at))
+	if thread != "" {
+		from.threads = append(from.threads, thread)
+	}
 }
 
 // catchUp delivers what the history of each channel has after its cursor.
@@ -40,8 +53,8 @@ func (r *receiver) catchUp(ctx context.Context, wasOffline bool) error {
 		return err
 	}
 	r.self = self
-	for id, c := range r.cursors {
-		err := r.catchUpChannel(ctx, id, reading{after: c.Read, wasOffline: wasOffline})
+	for id := range r.cursors {
+		err := r.catchUpChannel(ctx, id, reading{wasOffline: wasOffline})
 		if hasCode(err, channelCodes...) {
 			err = r.inbox.Store(ctx, chat.Batch{ChannelID: id, Broken: err.Error()})
 		}
@@ -58,7 +71,8 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 	}
 	c := r.cursors[id]
 	c.forget(func(d delivered) bool { return r.self.now.Sub(timeOf(d.ID)) > minRetention })
-	from.after = min(from.after, c.Read)
+	leftOver := r.resume(c, &from)
+	from.after = max(min(cmp.Or(from.after, c.Read), c.Read), c.Paired)
 	history, cut, err := r.history(ctx, id, from.after)
 	if err != nil {
 		return err
@@ -72,7 +86,7 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 	if err != nil {
 		return err
 	}
-	deletions, err := r.deletions(ctx, id, messages, from.wasOffline)
+	deletions, err := r.deletions(ctx, id, messages, from)
 	if errors.Is(err, errNoThreads) {
 		noThreads = true
 	} else if err != nil {
@@ -91,7 +105,10 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 			c.noteSent(messages[ts])
 		}
 	}
-	batch := chat.Batch{ChannelID: id, Events: slices.Concat(events, deletions, r.fileDeletions(id, messages))}
+	if err := r.deliver(ctx, id, slices.Concat(events, deletions, r.fileDeletions(id, messages), leftOver)); err != nil {
+		return err
+	}
+	batch := chat.Batch{ChannelID: id}
 	since := timeOf(c.Read).Format("2006-01-02 15:04 UTC")
 	switch {
 	case cut:
@@ -104,7 +121,8 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 		batch.Gap = strings.TrimSpace(batch.Gap + " Replies and deletions since " + since + " may be missing: " + errNoThreads.Error() + ".")
 	}
 	c.Read = max(c.Read, timestamp(r.self.now.Add(-overlap)))
-	return r.store(ctx, batch)
+	c.Postponed = slices.DeleteFunc(c.Postponed, change.isLeftOver)
+	return r.saveCursor(ctx, batch)
 }
 
 // withReplies adds the threads that have new replies, and returns all messages by id. After an outage it also reads the recent
@@ -120,8 +138,8 @@ func (r *receiver) withReplies(ctx context.Context, id string, history []*messag
 			roots[m.Timestamp] = true
 		}
 	}
-	if from.thread != "" {
-		roots[from.thread] = true
+	for _, root := range from.threads {
+		roots[root] = true
 	}
 	if from.wasOffline {
 		recent, err := r.inbox.Threads(ctx, id, maxThreads)
@@ -180,11 +198,11 @@ func (r *receiver) changes(ctx context.Context, messages map[string]*message, af
 }
 
 // deletions lists the recent messages that are gone. Absence from a list is not enough: Slack is asked for each one.
-func (r *receiver) deletions(ctx context.Context, id string, messages map[string]*message, withReplies bool) ([]chat.Event, error) {
+func (r *receiver) deletions(ctx context.Context, id string, messages map[string]*message, from reading) ([]chat.Event, error) {
 	var events []chat.Event
-	for _, d := range r.cursors[id].watched() {
+	for _, d := range slices.Concat(r.cursors[id].watched(), from.watched) {
 		listed := messages[d.ID]
-		if listed != nil && listed.SubType != tombstone || d.Thread != "" && !withReplies {
+		if listed != nil && listed.SubType != tombstone || d.Thread != "" && !from.wasOffline {
 			continue
 		}
 		m, err := r.message(ctx, id, d.ID)

@@ -13,17 +13,18 @@ const tombstone = "tombstone"
 // spoken has the subtypes of what somebody wrote, as opposed to joins, topics and the like.
 var spoken = []string{"", "bot_message", "file_share", "me_message", "thread_broadcast"}
 
-// change is one thing that an event says has happened in a paired channel.
+// change is one thing that an event says has happened in a paired channel. A cursor may store it, so what it exports holds no text.
 type change struct {
-	Kind   chat.EventKind
-	ID     string
-	Thread string
-	User   string
-	File   string
-	At     string
+	Kind   chat.EventKind `json:"kind"`
+	ID     string         `json:"id,omitempty"`
+	Thread string         `json:"thread,omitempty"`
+	User   string         `json:"user,omitempty"`
+	File   string         `json:"file,omitempty"`
+	At     string         `json:"at"`
 
-	channelID string
-	message   *message // of a post or an edit
+	channelID  string
+	message    *message // of a post or an edit
+	envelopeID string   // set while it is postponed by this call of Receive
 }
 
 func (c change) hasContent() bool { return c.Kind == chat.Posted || c.Kind == chat.Edited }

@@ -23,6 +23,8 @@ type cursor struct {
 	Recent []delivered `json:"recent,omitempty"`
 	// Sent is the same for the bot's own messages.
 	Sent []delivered `json:"sent,omitempty"`
+	// Postponed has the changes that were acknowledged during a download, and may not have been delivered.
+	Postponed []change `json:"postponed,omitempty"`
 
 	threadGapAnnounced bool // not stored, since each outage is a new gap
 }

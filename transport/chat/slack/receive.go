@@ -24,6 +24,7 @@ type receiver struct {
 	fetched map[string]bool    // channel and id of the recent posts and deleted files that were read from the history
 	socket  *websocket.Conn    // the newest
 	frames  chan frame
+	waiting []*frame // taken from frames and not handled yet, or being handled
 	readers sync.WaitGroup
 	checks  map[string]func() // by the payload of their pings
 }
@@ -55,7 +56,10 @@ func (r *receiver) run(ctx context.Context) error {
 	ticker := time.NewTicker(catchUpInterval)
 	defer ticker.Stop()
 	for {
-		var err error
+		err := r.handleWaiting(ctx)
+		if err != nil {
+			return err
+		}
 		select {
 		case <-ctx.Done():
 			err = ctx.Err()
@@ -64,7 +68,7 @@ func (r *receiver) run(ctx context.Context) error {
 		case confirm := <-r.inbox.Checks():
 			err = r.ping(confirm)
 		case f := <-r.frames:
-			err = r.handle(ctx, f)
+			r.waiting = append(r.waiting, &f)
 		}
 		if err != nil {
 			return err
@@ -108,7 +112,16 @@ func (r *receiver) confirm(id string) {
 	}
 }
 
-func (r *receiver) handle(ctx context.Context, f frame) error {
+func (r *receiver) handleWaiting(ctx context.Context) error {
+	for ; len(r.waiting) > 0; r.waiting = slices.Delete(r.waiting, 0, 1) {
+		if err := r.handle(ctx, r.waiting[0]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *receiver) handle(ctx context.Context, f *frame) error {
 	switch {
 	case f.err != nil && f.socket == r.socket:
 		return f.err
@@ -121,11 +134,12 @@ func (r *receiver) handle(ctx context.Context, f frame) error {
 			return err
 		}
 		f.acknowledge()
+		r.forgetPostponed(f.EnvelopeID)
 	}
 	return nil
 }
 
-func (r *receiver) handleEvent(ctx context.Context, f frame) error {
+func (r *receiver) handleEvent(ctx context.Context, f *frame) error {
 	e := &f.Payload.Event
 	if c := r.cursors[e.Channel]; c != nil {
 		switch {
@@ -133,7 +147,7 @@ func (r *receiver) handleEvent(ctx context.Context, f frame) error {
 			return r.catchUp(ctx, false) // finds out what became of the channel
 		case e.Type == "message" && r.isOwnPost(e):
 			c.noteSent(e)
-			return r.store(ctx, chat.Batch{ChannelID: e.Channel})
+			return r.saveCursor(ctx, chat.Batch{ChannelID: e.Channel})
 		}
 	}
 	for _, c := range r.changesIn(e) {
@@ -141,7 +155,7 @@ func (r *receiver) handleEvent(ctx context.Context, f frame) error {
 		if c.hasContent() {
 			err = r.deliverContent(ctx, c, f.Retry > 0)
 		} else {
-			err = r.store(ctx, chat.Batch{ChannelID: c.channelID, Events: []chat.Event{r.bareEvent(c)}})
+			err = r.store(ctx, c.channelID, r.bareEvent(c))
 		}
 		if err != nil {
 			return err
@@ -156,7 +170,8 @@ func (r *receiver) deliverContent(ctx context.Context, c change, retried bool) e
 	late := retried || r.self.age(timeOf(c.At)) > overlap
 	if late && kind == chat.Posted && !r.fetched[c.channelID+c.ID] {
 		// It must arrive together with what followed it, such as a stop.
-		from := reading{after: justBefore(c.ID), thread: m.ThreadTimestamp}
+		var from reading
+		from.include(c)
 		if err := r.catchUpChannel(ctx, c.channelID, from); err != nil && !hasCode(err, channelCodes...) {
 			return err
 		}
@@ -185,15 +200,34 @@ func (r *receiver) deliverContent(ctx context.Context, c change, retried bool) e
 	if err != nil {
 		return err
 	}
-	return r.store(ctx, chat.Batch{ChannelID: c.channelID, Events: []chat.Event{event}})
+	return r.store(ctx, c.channelID, event)
 }
 
-func (r *receiver) store(ctx context.Context, b chat.Batch) error {
-	c := r.cursors[b.ChannelID]
-	for _, e := range b.Events {
-		c.note(e)
+func (r *receiver) store(ctx context.Context, channelID string, e chat.Event) error {
+	if err := r.deliver(ctx, channelID, []chat.Event{e}); err != nil {
+		return err
 	}
-	b.Cursor = c.String()
+	return r.saveCursor(ctx, chat.Batch{ChannelID: channelID})
+}
+
+// deliver stores events, and notes them in the cursor without saving it.
+func (r *receiver) deliver(ctx context.Context, channelID string, events []chat.Event) error {
+	store := r.inbox.Store
+	if slices.ContainsFunc(events, func(e chat.Event) bool { return len(e.Files) > 0 }) {
+		store = r.storeSlowly
+	}
+	if err := store(ctx, chat.Batch{ChannelID: channelID, Events: events}); err != nil {
+		return err
+	}
+	for _, e := range events {
+		r.cursors[channelID].note(e)
+	}
+	return nil
+}
+
+// saveCursor stores a batch without events.
+func (r *receiver) saveCursor(ctx context.Context, b chat.Batch) error {
+	b.Cursor = r.cursors[b.ChannelID].String()
 	return r.inbox.Store(ctx, b)
 }
 

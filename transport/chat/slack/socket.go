@@ -31,13 +31,18 @@ type frame struct {
 		Event message `json:"event"`
 	} `json:"payload"`
 
-	socket *websocket.Conn
-	pong   string // its payload
-	err    error
+	socket       *websocket.Conn
+	pong         string // its payload
+	err          error
+	acknowledged bool
 }
 
 // acknowledge ignores errors: Slack sends the envelope again, and the reader reports the socket's end.
-func (f frame) acknowledge() {
+func (f *frame) acknowledge() {
+	if f.acknowledged {
+		return
+	}
+	f.acknowledged = true
 	_ = f.socket.SetWriteDeadline(time.Now().Add(callTimeout))
 	_ = f.socket.WriteJSON(map[string]string{"envelope_id": f.EnvelopeID})
 }

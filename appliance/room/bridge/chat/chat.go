@@ -67,7 +67,8 @@ type Subscription struct {
 
 // Inbox stores what Receive delivers.
 type Inbox interface {
-	// Store commits the events before or with the cursor. Only then may the adapter acknowledge them.
+	// Store commits the events before or with the cursor. Only then may the adapter acknowledge them. It copies their files
+	// first, which can take minutes. A batch without events can be stored meanwhile, and does not wait.
 	Store(ctx context.Context, b Batch) error
 	// Threads lists the roots of a channel's recent threads, newest first, for services whose history omits replies.
 	Threads(ctx context.Context, channelID string, limit int) ([]string, error)

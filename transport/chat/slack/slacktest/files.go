@@ -19,6 +19,7 @@ type File struct {
 	RedirectTo          string // where its address leads
 	ViewedAt            string // where url_private leads, as for a PDF
 	External            bool
+	HeldUntil           <-chan struct{} // its download waits for this
 
 	user, title string
 	length      int
@@ -168,6 +169,12 @@ func (s *Server) serveDownload(w http.ResponseWriter, r *http.Request) {
 	down := s.down
 	allowed := r.Header.Get("Authorization") == "Bearer "+BotToken && slices.Contains(s.scopes, "files:read")
 	unlock()
+	if f != nil && f.HeldUntil != nil {
+		select {
+		case <-f.HeldUntil:
+		case <-r.Context().Done():
+		}
+	}
 	switch {
 	case down:
 		w.WriteHeader(http.StatusServiceUnavailable)
