@@ -57,6 +57,9 @@ func (t *Timeline) Offline(ctx context.Context, p Posted) (names []string, err e
 // ItemByID finds an item for a caller that checks permissions itself.
 func ItemByID(tx store.Reader, id uuid.UUID) (room.Item, error) { return selectItem(tx, id) }
 
+// RunsIn is Runs for a caller that checks permissions itself.
+func RunsIn(tx store.Reader, roomNo int64) ([]Run, error) { return selectRunningIn(tx, roomNo) }
+
 // MaxBody is the size limit of a message, in bytes.
 func (t *Timeline) MaxBody() int { return t.maxBody }
 

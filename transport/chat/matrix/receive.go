@@ -198,7 +198,8 @@ func (r receiver) deliver(ctx context.Context, batch chat.Batch, since string, u
 	events := update.Timeline.Events
 	// After a join, a timeline can reach back before the cursor. So a limited one is not used at all.
 	if update.Timeline.Limited {
-		query := url.Values{"dir": {"f"}, "from": {since}, "to": {batch.Cursor}}
+		// Servers differ on whether they include the event at "to", so this reads to the end. What follows the cursor comes twice.
+		query := url.Values{"dir": {"f"}, "from": {since}}
 		err = r.pages(ctx, api+roomPath(batch.ChannelID, "messages"), query, func(page []event) (bool, error) {
 			return true, r.add(ctx, &batch, page)
 		})
