@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 	"signalbox/commands/bench"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
+	simshop "signalbox/transport/sim/shop"
 )
 
 // BenchmarkServeQuietFleet is all that the server writes for five tasks a second. Eight connections send each event in a frame of
@@ -55,6 +57,41 @@ func BenchmarkServeQuietFleet(b *testing.B) {
 	bytes = writtenBy(b, p.cmd.Process.Pid) - bytes
 	b.ReportMetric(bytes/float64(sent-events), "written_B/event")
 	b.ReportMetric(bytes/1e9/b.Elapsed().Hours()*24, "written_GB/day")
+	b.ReportMetric(0, "ns/op")
+}
+
+// BenchmarkServeIdleFleet is all that the server writes for ten agents that have no tasks. Like the published agent, each sends a
+// heartbeat and a status every ten seconds. A turn is a minute.
+func BenchmarkServeIdleFleet(b *testing.B) {
+	p := figureProcess(b)
+	var fleet []*agentclient.WS
+	for i := range 10 {
+		cfg := p.mint(fmt.Sprint("agent-", i)).cfg
+		cfg.WorkerID = fmt.Sprint("w", i)
+		ws := testkit.Must(agentclient.DialWS(b.Context(), cfg))
+		defer ws.Close()
+		go receiveAcks(ws, func(string) {})
+		fleet = append(fleet, ws)
+	}
+	began := time.Now()
+	beat := func(rounds int) {
+		for n := range rounds * len(fleet) {
+			<-time.After(10 * time.Second / time.Duration(len(fleet)))
+			i := n % len(fleet)
+			worker := simshop.Worker{Name: fmt.Sprint("celery@host-", i), Queues: []string{"celery"}, PID: 100 + i, Pool: 4}
+			heartbeat := testkit.Must(json.Marshal(map[string]any{"adapter_health": simshop.Health(nil, []simshop.Worker{worker})}))
+			status := fmt.Sprintf(`{"buffer_depth":0,"current_session_age_seconds":%d}`, int(time.Since(began).Seconds()))
+			testkit.NoError(b, fleet[i].SendJSON(agentwire.TypeHeartbeat, "hb", string(heartbeat)))
+			testkit.NoError(b, fleet[i].SendJSON(agentwire.TypeAgentStatus, "status", status))
+		}
+	}
+	beat(2) // a new connection's frames share no commits
+	bytes := writtenBy(b, p.cmd.Process.Pid)
+	for b.Loop() {
+		beat(6)
+	}
+	bytes = writtenBy(b, p.cmd.Process.Pid) - bytes
+	b.ReportMetric(bytes/1e6/b.Elapsed().Hours()*24, "written_MB/day")
 	b.ReportMetric(0, "ns/op")
 }
 
