@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
@@ -19,9 +21,6 @@ import (
 // bulkProgress is the counts in words, those that are 0 left out.
 func bulkProgress(b *shape.BulkRetry) string {
 	s := fmt.Sprintf("%d of %d retried", b.Completed, b.Total)
-	if b.Succeeded+b.FailedAgain > 0 {
-		s += " (" + bulkResults(b) + ")"
-	}
 	for _, part := range []struct {
 		n    int
 		word string
@@ -40,16 +39,33 @@ func bulkProgress(b *shape.BulkRetry) string {
 	return s
 }
 
-// bulkResults says what has become of the tasks that were queued again.
-func bulkResults(b *shape.BulkRetry) string {
-	s := fmt.Sprintf("%d succeeded", b.Succeeded)
-	if b.FailedAgain > 0 {
-		s += fmt.Sprintf(", %d failed again", b.FailedAgain)
+// bulkOutcome says what has become of the tasks; "" if the server has not counted that.
+func bulkOutcome(b *shape.BulkRetry) string {
+	return task.OutcomeCounts(shape.OutcomeCounts[task.Outcome](b.BulkOutcomes)).String()
+}
+
+func retryAgainHint(b *shape.BulkRetry) string {
+	if b.FailedAgain == 0 {
+		return ""
 	}
-	if n := b.Completed - b.Succeeded - b.FailedAgain; n > 0 {
-		s += fmt.Sprintf(", %d without a result", n)
+	return "`signalbox bulk-retries start --failed-again-in " + cli.ShortID(b.ID) + "` retries those that failed again"
+}
+
+// sayOutcome keeps the end of a watch from reading as if the tasks had succeeded.
+func sayOutcome(o *cli.Options, b *shape.BulkRetry) {
+	if b.Completed == 0 || bulkOutcome(b) == "" {
+		return
 	}
-	return s
+	o.Out.Say("outcome: %s", bulkOutcome(b))
+	if b.StillRunning > 0 {
+		o.Out.Say("`signalbox bulk-retries show %s` says how they end", cli.ShortID(b.ID))
+	}
+	if hint := retryAgainHint(b); hint != "" {
+		o.Out.Say("%s", hint)
+	}
+	if b.Steps > 0 {
+		o.Out.Say("warning: %s", task.StepsWarning(b.Steps))
+	}
 }
 
 // retryStatusText keeps "failed" from reading as if the task had not been queued.
@@ -90,9 +106,10 @@ func newBulkRetriesListCommand(opts *cli.Options) *cobra.Command {
 				query := bind.Values(shape.BulkRetriesQuery{Open: open})
 				return cli.FetchPages[shape.BulkRetry](cmd.Context(), s, s.Path("bulk-retry-requests"), query, &f)
 			},
-			Header: []string{"ID", "ENGINE", "STATE", "STARTED", "PROGRESS"},
+			Header: []string{"ID", "ENGINE", "STATE", "STARTED", "PROGRESS", "OUTCOME"},
 			Row: func(r shape.BulkRetry) []string {
-				return []string{r.ID, r.Engine, r.Status, opts.Out.When(&r.CreatedAt), truncate.FitRunes(bulkProgress(&r), 100)}
+				return []string{r.ID, r.Engine, r.Status, opts.Out.When(&r.CreatedAt), truncate.FitRunes(bulkProgress(&r), 100),
+					cli.Dash(bulkOutcome(&r))}
 			},
 		}),
 	}
@@ -113,9 +130,10 @@ func showBulkRetry(o *cli.Options, b cli.Record[shape.BulkRetry]) error {
 	return o.Print(cli.Doc("bulk_retry", b), func() error {
 		v := b.V
 		return o.Out.Facts([2]string{"id", v.ID}, [2]string{"state", v.Status}, [2]string{"engine", v.Engine}, [2]string{"agent", cli.Text(v.AgentID)},
-			[2]string{"progress", bulkProgress(&v)}, [2]string{"issued by", cli.PrincipalText(cli.Text(v.IssuedBy), v.IssuedByName)},
+			[2]string{"progress", bulkProgress(&v)}, [2]string{"outcome", bulkOutcome(&v)}, [2]string{"next", retryAgainHint(&v)},
+			[2]string{"issued by", cli.PrincipalText(cli.Text(v.IssuedBy), v.IssuedByName)},
 			[2]string{"started", o.Out.When(&v.CreatedAt)},
-			[2]string{"ended", o.Out.When(v.EndedAt)}, [2]string{"error", cli.Text(v.Error)}, [2]string{"caveat", v.Caveat},
+			[2]string{"ended", o.Out.When(v.EndedAt)}, [2]string{"error", cli.Text(v.Error)}, [2]string{"caveat", cmp.Or(task.StepsWarning(v.Steps), v.Caveat)},
 			[2]string{"skipped", skippedText(v.Skipped)})
 	})
 }
@@ -123,13 +141,17 @@ func showBulkRetry(o *cli.Options, b cli.Record[shape.BulkRetry]) error {
 func newBulkRetriesShowCommand(opts *cli.Options) *cobra.Command {
 	var f cli.Filters
 	var tasks bool
+	var outcome string
 	cmd := &cobra.Command{
 		Use:   "show BULK_RETRY",
 		Short: "Show one bulk retry with its counts, or its tasks",
-		Long: `Show one bulk retry with its counts; with --tasks, its tasks and their states. A cancelled task was never sent to an agent
-and is safe to retry, unless it was skipped after a restore.
+		Long: `Show one bulk retry with its counts; with --tasks, its tasks. The state says whether they were queued again, and the
+outcome what has become of them since, also through later retries.
+
+A cancelled task was never sent to an agent and is safe to retry, unless it was skipped after a restore.
 A task that timed out or is unconfirmed was sent and may have run: check before you retry it.`,
 		Example: `  signalbox bulk-retries show 7d2a
+  signalbox bulk-retries show 7d2a --outcome failed_again
   signalbox bulk-retries show 7d2a --tasks --state timeout --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -140,14 +162,14 @@ A task that timed out or is unconfirmed was sent and may have run: check before 
 			if err != nil {
 				return err
 			}
-			if !tasks && f.State == "" {
+			if !tasks && f.State == "" && outcome == "" {
 				var b cli.Record[shape.BulkRetry]
 				if err := s.Get(cmd.Context(), s.Path("bulk-retry-requests", id), nil, &b); err != nil {
 					return err
 				}
 				return showBulkRetry(opts, b)
 			}
-			query := bind.Values(shape.BulkTasksQuery{Status: f.State})
+			query := bind.Values(shape.BulkTasksQuery{Status: f.State, Outcome: outcome})
 			p, err := cli.FetchPages[shape.BulkTask](cmd.Context(), s, s.Path("bulk-retry-requests", id, "tasks"), query, &f)
 			if err != nil {
 				return err
@@ -157,14 +179,16 @@ A task that timed out or is unconfirmed was sent and may have run: check before 
 				for _, r := range p.Items {
 					state := retryStatusText(r.V.Status, r.V.Unconfirmed)
 					table = append(table, []string{cli.Itoa(r.V.Position), r.V.TaskID, r.V.TaskName, state, cli.Dash(cli.Text(r.V.CommandID)),
-						truncate.FitRunes(cli.Text(r.V.Error), 80)})
+						cli.Dash(r.V.Outcome), truncate.FitRunes(cli.Text(r.V.Error), 80)})
 				}
 				defer cli.SayMore(opts, cmd, p)
-				return opts.Out.Table([]string{"NO", "TASK", "NAME", "STATE", "COMMAND", "ERROR"}, table)
+				return opts.Out.Table([]string{"NO", "TASK", "NAME", "STATE", "COMMAND", "OUTCOME", "ERROR"}, table)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&tasks, "tasks", false, "show the tasks")
+	cmd.Flags().StringVar(&outcome, "outcome", "",
+		"only tasks with this outcome: succeeded, failed_again, still_running, unknown, revoked, not_retried")
 	f.AddState(cmd, "waiting", "issued", "completed", "failed", "timeout", "refused", "cancelled")
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "next_cursor of an earlier page of --tasks")
@@ -176,8 +200,8 @@ func newBulkRetriesWatchCommand(opts *cli.Options) *cobra.Command {
 		Use:   "watch BULK_RETRY",
 		Short: "Follow a bulk retry until it finishes",
 		Long: `Follow a bulk retry until it finishes, printing a line whenever its counts change. The exit code is 0 if every task was
-retried, 1 if some were not or are unconfirmed, 7 if it timed out.
-Ctrl-C stops watching; the bulk retry continues.`,
+retried, 1 if some were not or are unconfirmed, 7 if it timed out. It finishes once the tasks are queued again; "show" says
+what has become of them. Ctrl-C stops watching; the bulk retry continues.`,
 		Example: `  signalbox bulk-retries watch 7d2a
   signalbox bulk-retries watch 7d2a --json`,
 		Args: cobra.ExactArgs(1),
@@ -258,6 +282,9 @@ func watchBulkRetry(ctx context.Context, o *cli.Options, s *cli.Scope, b cli.Rec
 		if err := showBulkRetry(o, b); err != nil {
 			return err
 		}
+	}
+	if !o.JSON {
+		sayOutcome(o, &b.V)
 	}
 	switch b.V.Status {
 	case "completed":

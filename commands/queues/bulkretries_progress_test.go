@@ -6,9 +6,9 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func TestProgressCountsRetriesThatFailedAgain(t *testing.T) {
-	got := bulkProgress(&shape.BulkRetry{Total: 503, Completed: 503, Succeeded: 490, FailedAgain: 12})
-	if got != "503 of 503 retried (490 succeeded, 12 failed again, 1 without a result)" {
-		t.Errorf("got %q", got)
+func TestOutcomeCountsRetriesThatFailedAgain(t *testing.T) {
+	got := bulkOutcome(&shape.BulkRetry{BulkOutcomes: shape.BulkOutcomes{Succeeded: 490, FailedAgain: 12, StillRunning: 3, Unknown: 1}})
+	if got != "490 succeeded, 12 failed again, 3 still running, 1 unknown" {
+		t.Error(got)
 	}
 }

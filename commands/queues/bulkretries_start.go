@@ -19,7 +19,7 @@ import (
 type bulkFilter struct {
 	engine, state, queue, name, since, until string
 	worker, search, priority, failure        string
-	containing, words, time                  string
+	containing, words, time, failedAgainIn   string
 	taskIDs                                  []string
 }
 
@@ -35,12 +35,14 @@ func (f *bulkFilter) add(cmd *cobra.Command) {
 	fs.StringVar(&f.containing, "containing", "", "only tasks whose arguments or result contain this")
 	fs.StringVar(&f.priority, "priority", "", "only tasks of this priority: critical, high, normal, low")
 	fs.StringVar(&f.failure, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
+	fs.StringVar(&f.failedAgainIn, "failed-again-in", "", "only the tasks of this bulk retry that failed again: id or unique id prefix")
 	fs.StringVar(&f.since, "since", "", "only tasks first seen since: an age (90s, 15m, 2h, 7d) or an ISO 8601 time (UTC without an offset)")
 	fs.StringVar(&f.until, "until", "", "only tasks first seen before this; same format as --since (default: now)")
 	fs.StringArrayVar(&f.taskIDs, "task-id", nil, "only the task with this full id, or ENGINE:TASK_ID; repeat for more")
 	addTimeFlag(cmd, &f.time)
 	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id", "worker", "search", "containing",
-		"words", "priority", "failure")
+		"words", "priority", "failure", "failed-again-in")
+	cmd.MarkFlagsMutuallyExclusive("task-id", "failed-again-in")
 }
 
 func (f *bulkFilter) body(now time.Time) (shape.BulkRetryFilter, error) {
@@ -103,6 +105,7 @@ If no agent is eligible, the bulk retry waits and reports why. With --wait the e
 when some were not, 7 when it timed out.`,
 		Example: `  signalbox bulk-retries start --engine celery --name app.mail --since 2h --dry-run
   signalbox bulk-retries start --engine celery --queue mail --wait
+  signalbox bulk-retries start --failed-again-in 7d2a
   signalbox bulk-retries start --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --agent web-1 --yes`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -120,6 +123,13 @@ when some were not, 7 when it timed out.`,
 			if body.Filter.Failure, err = resolveFlag(cmd.Context(), s, "failure", filter.failure); err != nil {
 				return err
 			}
+			if filter.failedAgainIn != "" {
+				id, err := s.ResolveAs(cmd.Context(), "command", "bulk retry", filter.failedAgainIn)
+				if err != nil {
+					return err
+				}
+				body.Filter.FailedAgainIn = shape.UUID(id)
+			}
 			if body.AgentID, err = resolveFlag(cmd.Context(), s, "agent", agentName); err != nil {
 				return err
 			}
@@ -128,13 +138,13 @@ when some were not, 7 when it timed out.`,
 				return err
 			}
 			if keys := plan.V.RejectedKeys; len(keys) > 0 {
-				return cli.Usagef("--%s: this server does not support this filter; nothing is retried", cli.OneLine(keys[0]))
+				return cli.Usagef("--%s: this server does not support this filter; nothing is retried", cli.OneLine(strings.ReplaceAll(keys[0], "_", "-")))
 			}
 			if n := plan.V.Unconfirmed; n > 0 {
 				opts.Out.Say("warning: an earlier retry of %s was never confirmed and may have run", human.Plural(n, "task", "tasks"))
 			}
 			if n := plan.V.Steps; n > 0 {
-				opts.Out.Say("warning: %s of a workflow, and %s", human.Plural(n, "task is a step", "tasks are steps"), task.StepRunsAlone)
+				opts.Out.Say("warning: %s", task.StepsWarning(n))
 			} else if plan.V.Caveat != "" {
 				opts.Out.Say("note: %s", cli.OneLine(plan.V.Caveat))
 			}

@@ -27,7 +27,7 @@ func bulkRetryRoutes() []route {
 		route{at: "GET " + base, id: "listBulkRetries", op: withQuery[shape.BulkRetriesQuery, paged[shape.BulkRetry]]((*API).listBulkRetries),
 			about: "List bulk retries, newest first."},
 		route{at: "GET " + base + "/{id:uuid}", id: "getBulkRetry", op: noInput[shape.BulkRetry]((*API).getBulkRetry),
-			about: "Get a bulk retry."},
+			about: "Get a bulk retry. `status` and `completed` say whether the tasks were queued again; `succeeded` and the counts after it say what became of them."},
 		route{at: "GET " + base + "/{id:late-uuid}/tasks", id: "listBulkRetryTasks",
 			op: withQuery[shape.BulkTasksQuery, paged[shape.BulkTask]]((*API).bulkRetryTasks), about: "List a bulk retry's tasks by position."},
 		route{at: "POST " + base + "/{id:uuid}/cancel", id: "cancelBulkRetry", op: noInput[shape.BulkRetry]((*API).cancelBulkRetry),
@@ -46,7 +46,12 @@ func showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
 		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: optional.Of(b.WaitReason), Error: p.Error,
 		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName, PausedAt: maybe(b.PausedAt), Caveat: task.RetryCaveat(b.Engine),
 		CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt), Skipped: showSkipped(p.Skipped),
-		Unconfirmed: b.Unconfirmed, Succeeded: b.Succeeded, FailedAgain: b.FailedAgain}
+		Unconfirmed: b.Unconfirmed, BulkOutcomes: showOutcomes(b.Outcomes, b.Steps)}
+}
+
+func showOutcomes(n task.OutcomeCounts, steps int) shape.BulkOutcomes {
+	return shape.BulkOutcomes{Succeeded: n[task.OutcomeSucceeded], FailedAgain: n[task.OutcomeFailedAgain], StillRunning: n[task.OutcomeRunning],
+		Unknown: n[task.OutcomeUnknown], Revoked: n[task.OutcomeRevoked], NotRetried: n[task.OutcomeNotRetried], Steps: steps}
 }
 
 func showSkipped(skipped task.Skipped) (out []shape.SkippedTasks) {
@@ -154,7 +159,8 @@ func pauseBulkRetry(paused bool) func(*API, *call) (shape.BulkRetry, error) {
 func showBulkTask(t *bulkretry.TaskRow) shape.BulkTask {
 	return shape.BulkTask{Position: t.Position, TaskID: t.TaskID, TaskName: t.TaskName, Status: string(t.Status), CommandID: idOrNull(t.CommandID),
 		AgentID: idOrNull(t.AgentID), Error: t.Error, IssuedAt: maybe(t.IssuedAt), EndedAt: maybe(t.EndedAt),
-		NewTaskID: optional.Of(t.NewTaskID), NewTaskState: optional.Of(t.NewTaskState), Unconfirmed: t.Unconfirmed}
+		NewTaskID: optional.Of(t.NewTaskID), NewTaskState: optional.Of(t.NewTaskState), Unconfirmed: t.Unconfirmed,
+		Outcome: string(t.Outcome), LastTaskID: t.LastTaskID}
 }
 
 // bulkRetryTasks pages by position, which the cursor carries as a time of so many microseconds.
@@ -169,7 +175,8 @@ func (a *API) bulkRetryTasks(c *call, q shape.BulkTasksQuery) (out paged[shape.B
 			if !p.After.IsZero() {
 				after = int(max(0, min(p.After.At.UnixMicro(), bulkretry.MaxTasks)))
 			}
-			return a.BulkRetries.Tasks(c.Context(), c.project.No, id, bulkretry.TaskStatus(q.Status), after, p.Limit)
+			f := bulkretry.TaskFilter{Status: bulkretry.TaskStatus(q.Status), Outcome: task.Outcome(q.Outcome)}
+			return a.BulkRetries.Tasks(c.Context(), c.project.No, id, f, after, p.Limit)
 		},
 		show: showBulkTask,
 		place: func(t *bulkretry.TaskRow) agent.Cursor {

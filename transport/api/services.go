@@ -54,7 +54,7 @@ type BulkRetries interface {
 	Start(ctx context.Context, who access.Principal, r bulkretry.Request) (bulkretry.Started, error)
 	Get(ctx context.Context, projectNo int64, id uuid.UUID) (bulkretry.BulkRetry, error)
 	List(ctx context.Context, projectNo int64, open bool, page agent.Page) ([]bulkretry.BulkRetry, error)
-	Tasks(ctx context.Context, projectNo int64, id uuid.UUID, status bulkretry.TaskStatus, after, limit int) ([]bulkretry.TaskRow, error)
+	Tasks(ctx context.Context, projectNo int64, id uuid.UUID, f bulkretry.TaskFilter, after, limit int) ([]bulkretry.TaskRow, error)
 	SetPaused(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, paused bool) (bulkretry.BulkRetry, error)
 	Cancel(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID) (bulkretry.BulkRetry, error)
 }

@@ -17,6 +17,7 @@ func bulkRetryRoutes() []route {
 		show(one, bulkRetryPage),
 		act(one+"/pause", steerBulkRetry("pause", "Paused. Tasks that are already on their way are still retried.")),
 		act(one+"/resume", steerBulkRetry("resume", "Resumed.")),
+		dialog(one+"/retry", retryFailedAgainForm),
 		dialog(one+"/cancel", cancelBulkRetryForm),
 	}
 }
@@ -25,6 +26,7 @@ func bulkRetryRoutes() []route {
 type bulkRetryRow struct {
 	shape.BulkRetry
 	URL, State, About, Failure string
+	Outcomes                   task.OutcomeCounts
 }
 
 func (v *visit) bulkRetryRow(b shape.BulkRetry) bulkRetryRow {
@@ -33,11 +35,18 @@ func (v *visit) bulkRetryRow(b shape.BulkRetry) bulkRetryRow {
 	delete(filter, "since")               // too long for a title
 	delete(filter, "until")
 	row := bulkRetryRow{b, v.projectURL("bulk-retries", b.ID), "running",
-		describeTaskFilter(func(name string) string { return plain(filter[name]) }), plain(filter["failure"])}
+		describeTaskFilter(func(name string) string { return plain(filter[name]) }), plain(filter["failure"]),
+		shape.OutcomeCounts[task.Outcome](b.BulkOutcomes)}
 	if filter["task_ids_count"] != nil {
 		row.About = "Selected tasks"
 	}
+	if earlier := plain(filter["failed_again_in"]); earlier != "" {
+		row.About = aboutFailedAgain(earlier)
+	}
 	switch {
+	case b.Status == "completed" && b.StillRunning > 0: // the tasks are queued again, but the work is not over
+	case b.Status == "completed" && b.Succeeded < b.Total:
+		row.State = "incomplete"
 	case b.Terminal():
 		row.State = b.Status
 	case b.PausedAt != nil:
@@ -81,16 +90,23 @@ type bulkRetryView struct {
 	List     list[shape.BulkTask]
 	Rows     []bulkTaskRow
 	Counts   []link
+	Results  []link
 	MayRetry bool
 }
 
 type bulkTaskRow struct {
 	shape.BulkTask
-	Label, Reason string
+	Label, Reason, Result, ResultTone string
 }
 
 // bulkTaskLabels replace the words that would read as states of the task itself.
 var bulkTaskLabels = map[string]string{"completed": "retried", "failed": "not retried", "issued": "in progress", "timeout": "timed out"}
+
+var outcomeTones = map[task.Outcome]string{task.OutcomeSucceeded: tone(task.Success), task.OutcomeRunning: tone(task.Started),
+	task.OutcomeUnknown: "waits", task.OutcomeFailedAgain: "bad", task.OutcomeRevoked: "bad", task.OutcomeNotRetried: "bad"}
+
+// StepsWarning names the workflows that the retries have not continued.
+func (b bulkRetryRow) StepsWarning() string { return task.StepsWarning(b.Steps) }
 
 func bulkTaskLabel(t shape.BulkTask) string {
 	if t.Status == "failed" && t.Unconfirmed {
@@ -121,24 +137,31 @@ func bulkRetryPage(v *visit) (*page, error) {
 		return nil, err
 	}
 	view := &bulkRetryView{bulkRetryRow: v.bulkRetryRow(b), Slug: v.project.Slug, MayRetry: v.may(http.MethodPost, at+"/cancel")}
-	if view.List, err = listOf[shape.BulkTask](v, at+"/tasks", v.filters(field{Name: "status"}).Query); err != nil {
+	if view.List, err = listOf[shape.BulkTask](v, at+"/tasks", v.filters(field{Name: "status"}, field{Name: "outcome"}).Query); err != nil {
 		return nil, err
 	}
 	for _, t := range view.List.Items {
-		view.Rows = append(view.Rows, bulkTaskRow{t, bulkTaskLabel(t), clip(400, retryError(t.Error))})
+		outcome := task.Outcome(t.Outcome)
+		view.Rows = append(view.Rows, bulkTaskRow{t, bulkTaskLabel(t), clip(400, retryError(t.Error)), outcome.Label(), outcomeTones[outcome]})
+	}
+	for _, outcome := range task.Outcomes() {
+		if n, current := view.Outcomes[outcome], string(outcome) == v.value("outcome"); n > 0 || current {
+			view.Results = append(view.Results, link{Label: capitalized(outcome.Label()) + " " + number(n),
+				URL: query(view.URL, "outcome", string(outcome)), Current: current})
+		}
 	}
 	for _, c := range []struct {
 		status, label string
 		n             int
 	}{{"", "All", b.Total}, {"completed", "Retried", b.Completed}, {"issued", "In progress", b.InFlight}, {"waiting", "Waiting", b.Waiting},
 		{"failed", failedTabLabel(b), b.Failed}, {"timeout", "Timed out", b.TimedOut}, {"refused", "Refused", b.Refused}, {"cancelled", "Cancelled", b.Cancelled}} {
-		if current := c.status == v.value("status"); c.n > 0 || current {
+		if current := c.status == v.value("status") && v.value("outcome") == ""; c.n > 0 || current {
 			view.Counts = append(view.Counts, link{Label: c.label + " " + number(c.n), URL: query(view.URL, "status", c.status), Current: current})
 		}
 	}
 	p := &page{View: "bulk_retry", Data: view, Title: "Retry of " + count(b.Total, "task"), State: view.State, Lead: view.lead(), Live: true,
 		Crumbs: []link{{Label: "Bulk retries", URL: v.projectURL("bulk-retries")}},
-		CLI:    v.cliWith("bulk-retries show "+short(id), "tasks?", "true", "state", v.value("status"))}
+		CLI:    v.cliWith("bulk-retries show "+short(id), "tasks?", "true", "state", v.value("status"), "outcome", v.value("outcome"))}
 	if view.MayRetry && !b.Terminal() {
 		steer := action{Label: "Pause", Icon: "pause", URL: view.URL + "/pause", Post: true}
 		if b.PausedAt != nil {
@@ -146,19 +169,23 @@ func bulkRetryPage(v *visit) (*page, error) {
 		}
 		p.Actions = []action{steer, {Label: "Cancel…", Tone: "danger", URL: view.URL + "/cancel"}}
 	}
+	if b.FailedAgain > 0 && v.may(http.MethodPost, v.api("bulk-retry-requests")) {
+		p.Actions = append(p.Actions, action{Label: "Retry " + count(b.FailedAgain, "task") + " that failed again…", Icon: "rotate-cw",
+			Tone: "primary", URL: view.URL + "/retry"})
+	}
 	return p, nil
 }
 
 func (b bulkRetryRow) lead() string {
 	text := number(b.Completed) + " of " + count(b.Total, "task") + " queued again."
-	if b.FailedAgain > 0 {
-		text += " " + number(b.FailedAgain) + " of them failed again."
-	}
 	if b.Unconfirmed > 0 {
 		text += " " + number(b.Unconfirmed) + " " + task.MayHaveRun + "."
 	}
 	if n := b.Failed - b.Unconfirmed + b.Refused; n > 0 {
 		text += " " + number(n) + " could not be retried."
+	}
+	if b.Completed > 0 {
+		text += " Outcome: " + b.Outcomes.String() + "."
 	}
 	switch b.State {
 	case "paused":

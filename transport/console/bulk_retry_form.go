@@ -43,6 +43,18 @@ func retryFailureForm(v *visit) (*form, error) {
 	return v.bulkRetryForm(chosen, about, v.keepPeriod(v.projectURL("failures", g.ID)))
 }
 
+func retryFailedAgainForm(v *visit) (*form, error) {
+	var b shape.BulkRetry
+	if err := v.get(v.api("bulk-retry-requests", v.PathValue("id")), &b); err != nil {
+		return nil, err
+	}
+	return v.bulkRetryForm(url.Values{"failed_again_in": {b.ID}}, aboutFailedAgain(b.ID), v.projectURL("bulk-retries", b.ID))
+}
+
+func aboutFailedAgain(bulkRetryID string) string {
+	return "Tasks that failed again in bulk retry " + short(bulkRetryID)
+}
+
 // bulkRetryForm counts first. The form carries the count and its moment, so what fails while it is open is not retried, and the API
 // refuses any other number than the one on the button.
 func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, error) {
@@ -124,7 +136,7 @@ func (v *visit) bulkRetryFilter(chosen url.Values, counted time.Time) shape.Bulk
 	}
 	return shape.BulkRetryFilter{TaskIDs: v.Form["task"], UpdatedBefore: shape.At(counted), Worker: chosen.Get("worker"), Words: chosen.Get("words"),
 		Priority: chosen.Get("priority"), Search: chosen.Get("search"), Containing: chosen.Get("containing"), Failure: shape.UUID(chosen.Get("failure")),
-		Time: chosen.Get("time"),
+		Time: chosen.Get("time"), FailedAgainIn: shape.UUID(chosen.Get("failed_again_in")),
 		RetryFilter: shape.RetryFilter{Engine: chosen.Get("engine"), State: chosen.Get("state"), Queue: chosen.Get("queue"),
 			Name: chosen.Get("name"), Since: at("since"), Until: at("until")}}
 }
@@ -154,6 +166,9 @@ func (v *visit) bulkRetryCLI(chosen url.Values, plan shape.BulkPlan) string {
 		return ""
 	}
 	line := append([]any{"bulk-retries", "start"}, taskFilterFlags(chosen)...)
+	if id := chosen.Get("failed_again_in"); id != "" {
+		line = append(line, "--failed-again-in", short(id))
+	}
 	if v.includesDoubtful() {
 		line = append(line, "--skip-unconfirmed=false")
 	}
@@ -178,7 +193,7 @@ func bulkPlanText(plan shape.BulkPlan, about string) []string {
 		text[0] = about + ": the task is queued again and runs from the start."
 	}
 	if plan.Steps > 0 {
-		text = append(text, count(plan.Steps, "task is a step", "tasks are steps")+" of a workflow, and "+task.StepRunsAlone+".")
+		text = append(text, task.StepsWarning(plan.Steps))
 	} else if plan.Caveat != "" {
 		text = append(text, sentence(plan.Caveat))
 	}

@@ -139,7 +139,7 @@ func TestBulkRetryTakesWhatWasConfirmed(t *testing.T) {
 	r.answer(`"task_id":"a"`, "", celeryLacks)
 	r.answer(`"override_args":[7]`, "again", "")
 	r.report("succeeded", "celery:again", map[string]any{})
-	r.get(one.path).shows("1 of 1 task queued again.", "retried success")
+	r.get(one.path).shows("1 of 1 task queued again. Outcome: 1 succeeded.", "retried succeeded")
 
 	r.raise("celery:late", "mail.send")
 	r.disconnect()

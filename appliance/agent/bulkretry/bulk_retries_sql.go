@@ -209,6 +209,10 @@ func bulkRetryTasks(tx store.Reader, no int64, status TaskStatus, after, limit i
 	return store.All(tx, scanBulkRow, bulkRowsQuery(status), append(args, limit)...)
 }
 
+func bulkRetryTaskIDs(tx store.Reader, no int64) ([]string, error) {
+	return store.Column[string](tx, `SELECT task_id FROM bulk_retry_tasks WHERE bulk_retry_no = ? ORDER BY position`, no)
+}
+
 // bulkRetryTaskOf finds the task whose newest child a command is.
 func bulkRetryTaskOf(tx store.Reader, commandNo int64) (TaskRow, error) {
 	return scanBulkRow(tx.QueryRow(sqlBulkTaskOf, commandNo))

@@ -54,7 +54,9 @@ type BulkRetry struct {
 
 	Unconfirmed int // of Failed: see command.Command.Unconfirmed
 
-	Succeeded, FailedAgain int // of Completed; only Get and List count them
+	// Only Get and List count these.
+	Outcomes task.OutcomeCounts // of Total
+	Steps    int                // see task.Work.RetriedStep
 
 	IsOpen     bool
 	WaitReason string // why nothing is issued at present; "": nothing keeps it
@@ -106,6 +108,8 @@ type TaskRow struct {
 	EndedAt        *time.Time
 	NewTaskID      string // of the task that its retry made; "": none yet
 	NewTaskState   string
+
+	task.Work // only Service.Tasks reads it
 }
 
 // Open is an open bulk retry.

@@ -186,7 +186,7 @@ func (m *mortal) check(s scene, total int) {
 	if b.TimedOut > 0 && b.Parent.Status == command.Failed && !strings.Contains(*b.Parent.Error, "may have run") {
 		m.t.Errorf("retries that timed out are described as %q", *b.Parent.Error)
 	}
-	rows, err := m.service.Tasks(context.Background(), m.project.No, b.Parent.ID, "", 0, 100)
+	rows, err := m.service.Tasks(context.Background(), m.project.No, b.Parent.ID, bulkretry.TaskFilter{}, 0, 100)
 	if err != nil {
 		m.t.Fatal(err)
 	}

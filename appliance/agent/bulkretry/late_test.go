@@ -12,7 +12,7 @@ import (
 
 func (r *rig) tasks(b bulkretry.BulkRetry) []bulkretry.TaskRow {
 	r.t.Helper()
-	rows, err := r.service.Tasks(context.Background(), r.project.No, b.Parent.ID, "", 0, 100)
+	rows, err := r.service.Tasks(context.Background(), r.project.No, b.Parent.ID, bulkretry.TaskFilter{}, 0, 100)
 	if err != nil {
 		r.t.Fatal(err)
 	}

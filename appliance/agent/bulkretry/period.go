@@ -20,7 +20,7 @@ func (f *Filter) excludes(at time.Time) bool {
 // timeMismatch is zero if the request says which time it means.
 func (s *Service) timeMismatch(ctx context.Context, r Request, selected []Task) (m TimeMismatch, err error) {
 	f := r.Filter
-	if f.Time != "" || len(f.TaskIDs) > 0 || f.Since.IsZero() && f.Until.IsZero() {
+	if f.Time != "" || f.namesTasks() || f.Since.IsZero() && f.Until.IsZero() {
 		return m, nil
 	}
 	for _, t := range selected {

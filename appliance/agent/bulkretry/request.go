@@ -42,7 +42,12 @@ type Filter struct {
 	Time       string    // one of task.Times, for Since and Until to apply to instead
 	// UpdatedBefore set to the moment of a count keeps out the tasks that were known then and have failed since.
 	UpdatedBefore time.Time
+	// FailedAgainIn is a bulk retry, and selects its tasks with task.OutcomeFailedAgain.
+	FailedAgainIn uuid.UUID
 }
+
+// namesTasks reports whether the tasks come from a list, and not from a search.
+func (f *Filter) namesTasks() bool { return len(f.TaskIDs) > 0 || f.FailedAgainIn != uuid.Nil }
 
 // ofTasks is the part of the filter that a search of tasks takes.
 func (f *Filter) ofTasks() task.Filter {
@@ -171,12 +176,13 @@ func (r *Request) filter(v rawjson.Value) error {
 	if v.Kind() != rawjson.Object {
 		return fault.Field("filter", "must be an object")
 	}
-	f, some, state, status, failure := &r.Filter, false, "", "", ""
+	f, some := &r.Filter, false
+	var state, status, failure, bulkRetry string
 	for key, m := range v.EachMember() {
 		name := string(key)
 		into, known := map[string]*string{"engine": &f.Engine, "state": &state, "status": &status, "queue": &f.Queue, "name": &f.Name,
 			"worker": &f.Worker, "priority": &f.Priority, "search": &f.Search, "containing": &f.Containing, "failure": &failure,
-			"words": &f.Words, "time": &f.Time}[name]
+			"words": &f.Words, "time": &f.Time, "failed_again_in": &bulkRetry}[name]
 		times, isTime := map[string]*time.Time{"since": &f.Since, "until": &f.Until, "updated_before": &f.UpdatedBefore}[name]
 		switch {
 		case name != "task_ids" && !known && !isTime:
@@ -211,13 +217,21 @@ func (r *Request) filter(v rawjson.Value) error {
 	slices.Sort(r.RejectedKeys)
 	if !some {
 		return fault.Field("filter", "must hold at least one of task_ids, engine, state, status, queue, name, since, until, "+
-			"worker, priority, search, containing, words, failure")
+			"worker, priority, search, containing, words, failure, failed_again_in")
 	}
-	return f.settle(state, status, failure)
+	return f.settle(state, status, failure, bulkRetry)
 }
 
 // settle checks the keys that are more than a text.
-func (f *Filter) settle(state, status, failure string) (err error) {
+func (f *Filter) settle(state, status, failure, bulkRetry string) (err error) {
+	if bulkRetry != "" {
+		if f.FailedAgainIn, err = uuid.Parse(bulkRetry); err != nil || f.FailedAgainIn == uuid.Nil {
+			return fault.Field("filter.failed_again_in", "must be the id of a bulk retry")
+		}
+		if len(f.TaskIDs) > 0 {
+			return fault.Field("filter.failed_again_in", "cannot be combined with task_ids")
+		}
+	}
 	if failure != "" {
 		if f.Failure, err = uuid.Parse(failure); err != nil || f.Failure == uuid.Nil {
 			return fault.Field("filter.failure", "must be the id of a group of failures")
@@ -282,6 +296,9 @@ func (f *Filter) appendFilter(dst []byte, ids bool) []byte {
 	}
 	text(`"containing":`, f.Containing)
 	text(`"engine":`, f.Engine)
+	if f.FailedAgainIn != uuid.Nil {
+		text(`"failed_again_in":`, f.FailedAgainIn.String())
+	}
 	if f.Failure != uuid.Nil {
 		text(`"failure":`, f.Failure.String())
 	}

@@ -60,8 +60,12 @@ func (s *Service) resolve(ctx context.Context, r Request) (resolved, error) {
 func (s *Service) selected(ctx context.Context, r Request) (found resolved, err error) {
 	r.Filter.Until = r.until
 	found.taken = task.RetryCounts{}
-	if len(r.Filter.TaskIDs) > 0 {
-		tasks, err := s.resolveIDs(ctx, r)
+	if r.Filter.namesTasks() {
+		named := s.resolveIDs
+		if r.Filter.FailedAgainIn != uuid.Nil {
+			named = s.failedAgain
+		}
+		tasks, err := named(ctx, r)
 		for _, t := range tasks {
 			found.add(t, &r)
 		}

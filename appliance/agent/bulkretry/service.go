@@ -81,7 +81,7 @@ func (s *Service) Get(ctx context.Context, projectNo int64, id uuid.UUID) (b Bul
 		if err != nil {
 			return err
 		}
-		return b.readResults(tx)
+		return b.readOutcomes(tx)
 	})
 	return b, err
 }
@@ -112,7 +112,7 @@ func (s *Service) List(ctx context.Context, projectNo int64, open bool, page age
 			if list[i].Parent, err = command.ByNo(tx, list[i].CommandNo); err != nil {
 				return err
 			}
-			if err := list[i].readResults(tx); err != nil {
+			if err := list[i].readOutcomes(tx); err != nil {
 				return err
 			}
 		}
@@ -121,14 +121,14 @@ func (s *Service) List(ctx context.Context, projectNo int64, open bool, page age
 	return list, err
 }
 
-// Tasks returns tasks of a bulk retry after a position, by position; status "" is every one.
-func (s *Service) Tasks(ctx context.Context, projectNo int64, id uuid.UUID, status TaskStatus, after, limit int) (rows []TaskRow, err error) {
+// Tasks returns tasks of a bulk retry after a position, by position.
+func (s *Service) Tasks(ctx context.Context, projectNo int64, id uuid.UUID, f TaskFilter, after, limit int) (rows []TaskRow, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) error {
 		b, err := find(tx, projectNo, id)
 		if err != nil {
 			return err
 		}
-		rows, err = bulkRetryTasks(tx, b.No, status, after, limit)
+		rows, err = b.tasks(tx, f, after, limit)
 		return err
 	})
 	return rows, err

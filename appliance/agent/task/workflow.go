@@ -1,6 +1,10 @@
 package task
 
-import "time"
+import (
+	"time"
+
+	"signalbox/appliance/kit/human"
+)
 
 // Celery's agent retries a task by sending its name and arguments again, without the chain or chord that it belonged to.
 const (
@@ -10,6 +14,14 @@ const (
 	StepRunsAlone = "a retry runs that step alone: the rest of its chain and the callback of its chord do not run. " +
 		"To finish the workflow, start it again from your application"
 )
+
+// StepsWarning goes with the preview and the result of a retry of that many known steps; "" for none.
+func StepsWarning(steps int) string {
+	if steps == 0 {
+		return ""
+	}
+	return human.Plural(steps, "task is a step", "tasks are steps") + " of a workflow, and " + StepRunsAlone + "."
+}
 
 // RetryCaveat is what a retry on the engine leaves undone; "" is nothing.
 func RetryCaveat(engine string) string {

@@ -16,8 +16,6 @@ type BulkRetry struct {
 	Completed    int             `json:"completed"`
 	Failed       int             `json:"failed"`
 	Unconfirmed  int             `json:"unconfirmed,omitempty" doc:"How many of the failed retries may have run all the same"`
-	Succeeded    int             `json:"succeeded,omitempty" doc:"How many of the completed retries have led to a success; only in GET"`
-	FailedAgain  int             `json:"failed_again,omitempty" doc:"How many of the completed retries have failed again; only in GET"`
 	TimedOut     int             `json:"timeout"`
 	Refused      int             `json:"refused"`
 	Cancelled    int             `json:"cancelled"`
@@ -31,6 +29,24 @@ type BulkRetry struct {
 	TimeoutAt    Time            `json:"timeout_at"`
 	PausedAt     *Time           `json:"paused_at"`
 	Skipped      []SkippedTasks  `json:"skipped,omitempty" doc:"Tasks left out because of an earlier retry"`
+	BulkOutcomes
+}
+
+// BulkOutcomes count a bulk retry's tasks by what has become of them, also through later retries. They add up to its total.
+type BulkOutcomes struct {
+	Succeeded    int `json:"succeeded,omitempty" doc:"Tasks whose retry, or a later one, has succeeded. This and the following counts are missing from the response to a start"`
+	FailedAgain  int `json:"failed_again,omitempty" doc:"Tasks whose last retry has failed. The filter failed_again_in retries them"`
+	StillRunning int `json:"still_running,omitempty" doc:"Tasks whose retry waits to be sent, is queued or runs"`
+	Unknown      int `json:"unknown,omitempty" doc:"Tasks whose retry is unconfirmed, lost or without a result"`
+	Revoked      int `json:"revoked,omitempty" doc:"Tasks whose retry was cancelled or has expired after it was queued"`
+	NotRetried   int `json:"not_retried,omitempty" doc:"Tasks for which no retry was queued"`
+	Steps        int `json:"steps,omitempty" doc:"Retried tasks that are known steps of a Celery workflow, which a retry does not continue"`
+}
+
+// OutcomeCounts returns the counts by the words of BulkTask.Outcome.
+func OutcomeCounts[Outcome ~string](o BulkOutcomes) map[Outcome]int {
+	return map[Outcome]int{"succeeded": o.Succeeded, "failed_again": o.FailedAgain, "still_running": o.StillRunning, "unknown": o.Unknown,
+		"revoked": o.Revoked, "not_retried": o.NotRetried}
 }
 
 func (b *BulkRetry) Terminal() bool { return Command{Status: b.Status}.Terminal() }
@@ -87,6 +103,8 @@ type BulkTask struct {
 	Unconfirmed  bool    `json:"unconfirmed,omitempty" doc:"The retry may have run, whatever its status"`
 	NewTaskID    *string `json:"new_task_id"`
 	NewTaskState *string `json:"new_task_state"`
+	Outcome      string  `json:"outcome" doc:"succeeded, failed_again, still_running, unknown, revoked or not_retried; later retries count too"`
+	LastTaskID   string  `json:"last_task_id" doc:"The task that shows the outcome: this one, or one that a retry made"`
 }
 
 // DeadLetter is one entry of a listing (agents E.10).

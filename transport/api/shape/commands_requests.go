@@ -157,6 +157,7 @@ type BulkRetryFilter struct {
 	Containing    string    `json:"containing,omitzero" limit:"min=1,max=500" doc:"Part of the arguments or result"`
 	Words         string    `json:"words,omitzero" limit:"min=1,max=500" doc:"Words of the name, arguments, result, errors or tracebacks. Takes -word, OR, \"a phrase\", prefix*, *part*"`
 	Failure       UUID      `json:"failure,omitzero" doc:"Id of a failure group"`
+	FailedAgainIn UUID      `json:"failed_again_in,omitzero" doc:"Id of a bulk retry: its tasks whose last retry has failed. Not with task_ids"`
 	Time          string    `json:"time,omitzero" limit:"enum=seen|activity|finished" doc:"What since and until apply to. seen (default): arrival at the server. activity: when the task ended, else started, else was received. finished: only successes and failures, as in trends"`
 	UpdatedBefore Timestamp `json:"updated_before,omitzero" doc:"Set to the time of a dry run to skip tasks that have failed since"`
 }
@@ -169,7 +170,8 @@ type BulkRetriesQuery struct {
 
 // BulkTasksQuery selects a page of a bulk retry's tasks.
 type BulkTasksQuery struct {
-	Status string `json:"status" check:"enum=waiting|issued|completed|failed|timeout|refused|cancelled"`
+	Status  string `json:"status" check:"enum=waiting|issued|completed|failed|timeout|refused|cancelled"`
+	Outcome string `json:"outcome" check:"enum=succeeded|failed_again|still_running|unknown|revoked|not_retried"`
 	PageQuery
 }
 

@@ -1,0 +1,51 @@
+package task
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Outcome is what has become of a task's work, counting its retries and the retries of those.
+type Outcome string
+
+// The outcomes. They appear in the API. If the retries of a task differ, the first that applies counts.
+const (
+	OutcomeSucceeded   Outcome = "succeeded"
+	OutcomeRunning     Outcome = "still_running" // or waiting to be sent or to run
+	OutcomeUnknown     Outcome = "unknown"
+	OutcomeFailedAgain Outcome = "failed_again"
+	OutcomeRevoked     Outcome = "revoked" // the retry was cancelled or has expired
+	OutcomeNotRetried  Outcome = "not_retried"
+)
+
+// rankedOutcomes is in the order of the ranks in sqlOutcomeRank.
+var rankedOutcomes = [...]Outcome{OutcomeSucceeded, OutcomeRunning, OutcomeUnknown, OutcomeFailedAgain, OutcomeRevoked, OutcomeNotRetried}
+
+// Work is the outcome of one task.
+type Work struct {
+	Outcome     Outcome
+	LastTaskID  string // the task that shows the outcome: the original, or one that a retry made
+	RetriedStep bool   // the original is a known step of a workflow, which its retry does not continue
+}
+
+// OutcomeCounts counts tasks by their outcome.
+type OutcomeCounts map[Outcome]int
+
+// Outcomes lists them all in the order in which they are shown.
+func Outcomes() []Outcome {
+	return []Outcome{OutcomeSucceeded, OutcomeFailedAgain, OutcomeRunning, OutcomeUnknown, OutcomeRevoked, OutcomeNotRetried}
+}
+
+// Label is the outcome in words.
+func (o Outcome) Label() string { return strings.ReplaceAll(string(o), "_", " ") }
+
+// String is "560 succeeded, 20 failed again".
+func (c OutcomeCounts) String() string {
+	var parts []string
+	for _, o := range Outcomes() {
+		if c[o] > 0 {
+			parts = append(parts, strconv.Itoa(c[o])+" "+o.Label())
+		}
+	}
+	return strings.Join(parts, ", ")
+}

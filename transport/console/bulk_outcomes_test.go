@@ -1,0 +1,30 @@
+package console_test
+
+import "testing"
+
+func TestABulkRetrySaysWhatIsUndoneAndRetriesWhatFailedAgain(t *testing.T) {
+	t.Parallel()
+	r := newTaskRig(t)
+	for _, id := range []string{"a", "b", "c"} {
+		r.fail("celery:"+id, "mail.send", id)
+	}
+	r.report("received", "celery:child", map[string]any{"task_name": "log", "parent_task_id": "a", "root_task_id": "a"})
+	first := r.confirm(r.get("/p/default/bulk-retries/new?name=mail.send")).path
+	for _, id := range []string{"a", "b", "c"} {
+		r.answer(`"task_id":"`+id+`"`, id+"2", "")
+	}
+	r.report("succeeded", "celery:a2", map[string]any{"task_name": "mail.send"})
+	r.report("succeeded", "celery:c2", map[string]any{"task_name": "mail.send"})
+	r.fail("celery:b2", "mail.send", "b")
+	r.fail("celery:other", "mail.send", "other")
+	r.s.Eventually("the bulk retry has ended", func() bool { return r.s.Count(`SELECT count(*) FROM bulk_retries WHERE is_open`) == 0 })
+
+	page := r.get(first).shows("incomplete", "Outcome: 2 succeeded, 1 failed again.", "1 task is a step of a workflow")
+	r.get(page.leads("Failed again 1")).shows("retried failed again").lacks("retried succeeded")
+	dialog := r.get(page.leads("Retry 1 task that failed again…")).shows("Retry 1 task?", "--failed-again-in")
+	r.confirm(dialog).shows("Tasks that failed again in bulk retry")
+	r.answer(`"task_id":"b2"`, "b3", "")
+	r.get(first).shows("Outcome: 2 succeeded, 1 still running.").lacks("that failed again")
+	r.report("succeeded", "celery:b3", map[string]any{"task_name": "mail.send"})
+	r.get(first).shows("completed", "Outcome: 3 succeeded.")
+}
