@@ -28,6 +28,11 @@ func (v survey) failedBulkRetries() error {
 	return err
 }
 
+// title keeps the failures of a bulk retry from reading like a new outage.
+func (b failingBulkRetry) title(task string) string {
+	return fmt.Sprintf("task %s failed again in a bulk retry (%d of %d so far)", task, b.failed, b.total)
+}
+
 func (v survey) endOfBulkRetry(x notify.Subject) (notify.Ending, error) {
 	left, err := selectLeftByBulkRetry(v.tx, v.project.No, x.ID)
 	found, err := store.Found(err)

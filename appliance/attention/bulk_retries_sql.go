@@ -41,3 +41,32 @@ func selectLeftByBulkRetry(tx store.Reader, projectNo int64, id uuid.UUID) (left
 		WHERE c.id = ?2 GROUP BY b.bulk_retry_no`, projectNo, id).Scan(&left.tasks, &first, &left.name, &left.why)
 	return left, err
 }
+
+// failingBulkRetry counts the failures that a bulk retry has added to a failure group.
+type failingBulkRetry struct{ failed, total int64 }
+
+// sqlMadeBy is the parent of the bulk retry that made the task t, or that queued it again under its own id.
+const sqlMadeBy = `coalesce((SELECT max(c.parent_no) FROM task_retries x INDEXED BY task_retries_by_new_task CROSS JOIN commands c USING (command_no)
+WHERE x.project_no = t.project_no AND x.engine = t.engine AND x.new_task_id = t.task_id),
+(SELECT max(c.parent_no) FROM task_retries x CROSS JOIN commands c USING (command_no) WHERE t.engine <> 'celery'
+AND x.project_no = t.project_no AND x.engine = t.engine AND x.task_id = t.task_id AND x.state = 'retried' AND x.task_finished_at < t.finished_at))`
+
+// selectBulkRetryBehind returns zero unless one bulk retry explains all the failures of a group since it began.
+func selectBulkRetryBehind(tx store.Reader, group uuid.UUID) (b failingBulkRetry, err error) {
+	var groupNo, parentNo int64
+	var began time.Time
+	err = tx.QueryRow(`SELECT g.failure_group_no, b.command_no, b.total, b.created_at FROM failure_groups g
+		CROSS JOIN tasks t ON t.project_no = g.project_no AND t.engine = g.engine AND t.task_id = g.sample_task_id
+		CROSS JOIN bulk_retries b ON b.command_no = `+sqlMadeBy+` WHERE g.id = ?`, group).Scan(&groupNo, &parentNo, &b.total, &began)
+	if err != nil {
+		return failingBulkRetry{}, store.NoRowIsZero(err)
+	}
+	var others bool
+	err = tx.QueryRow(`SELECT count(*), coalesce(max(`+sqlMadeBy+` IS NOT ?1), 0) FROM tasks t WHERE t.task_no IN (SELECT e.task_no
+		FROM (SELECT event_no FROM failures WHERE failure_group_no = ?2 AND occurred_at >= ?3 ORDER BY occurred_at DESC LIMIT ?4) f
+		CROSS JOIN events e USING (event_no))`, parentNo, groupNo, began, b.total+1).Scan(&b.failed, &others)
+	if others {
+		return failingBulkRetry{}, err
+	}
+	return b, err
+}

@@ -28,9 +28,11 @@ func (v survey) failureCase(g *openFailure, c Concern, hasRecovered bool) Concer
 	id, times, isOld := g.id, c.Weight, v.tx.Now().Sub(g.firstAt) > recoveryQuiet
 	c.complete = func(tx store.Reader, x *notify.Case) error {
 		newest, found, err := selectFailureState(tx, id)
-		if found {
-			newest.describe(x, times, isOld)
+		if !found {
+			return err
 		}
+		inBulk, err := selectBulkRetryBehind(tx, id)
+		newest.describe(x, times, isOld, inBulk)
 		return err
 	}
 	return c
@@ -38,7 +40,7 @@ func (v survey) failureCase(g *openFailure, c Concern, hasRecovered bool) Concer
 
 const unnamedTask = "unknown"
 
-func (g *failureState) describe(x *notify.Case, timesToday int64, isOld bool) {
+func (g *failureState) describe(x *notify.Case, timesToday int64, isOld bool, inBulk failingBulkRetry) {
 	name := cmp.Or(g.task, unnamedTask)
 	x.Links["engine"], x.Links["task_id"], x.Links["task_name"], x.Links["event_id"] = g.engine, g.taskID, name, g.eventID
 	if g.queue != "" {
@@ -50,6 +52,8 @@ func (g *failureState) describe(x *notify.Case, timesToday int64, isOld bool) {
 	}
 	title := "task " + name + " failed"
 	switch {
+	case inBulk.failed > 0:
+		title = inBulk.title(name)
 	case timesToday > 1 && isOld:
 		title += fmt.Sprintf(" again (%d failures in 24 hours)", timesToday)
 	case timesToday > 1:
@@ -73,10 +77,10 @@ func (v survey) endOfFailure(x notify.Subject) (notify.Ending, error) {
 	case quiet < recoveryQuiet: // it has failed again since the check
 		return notify.Ending{}, nil
 	}
-	left, err := task.CountUnretried(v.tx, x.ID)
+	left, err := task.CountUndone(v.tx, x.ID)
 	title := "task " + cmp.Or(g.task, unnamedTask) + " succeeds again"
 	if g.class != "" {
 		title += " after " + g.class
 	}
-	return recovered(title+left.TitleNote(), left.WithResults()), err
+	return recovered(title+left.TitleNote(), left.String()), err
 }

@@ -5,7 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/agent/failure"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
@@ -57,7 +60,8 @@ func (v survey) failures() error {
 	if err != nil {
 		return err
 	}
-	var failing []Concern
+	var failing, stopped []Concern
+	classes := map[uuid.UUID]string{}
 	all := &v.found.failures
 	for _, g := range groups {
 		r, err := g.recovery(successes, v.tx.Now())
@@ -73,17 +77,41 @@ func (v survey) failures() error {
 			continue
 		}
 		if all.Recovered++; r.recent {
-			c.Level, c.Title = condition.Recovered, g.task+" has recovered"
-			if g.class != "" {
-				c.Title += " from " + g.class
-			}
+			c.Level = condition.Recovered
 			c.Detail = "succeeded " + human.Plural(r.successes, "time", "times") + " since it last failed"
-			all.JustRecovered = append(all.JustRecovered, v.complete(condition.TaskFailed, c))
+			stopped, classes[g.id] = append(stopped, c), g.class
 		}
+	}
+	if err := v.listStopped(stopped, classes); err != nil {
+		return err
 	}
 	all.Failing += len(failing)
 	for _, c := range heaviest(failing, maxFailures) {
 		v.addEntry(condition.TaskFailed, c)
+	}
+	return nil
+}
+
+// listStopped lists the groups that have just stopped failing. One has recovered only if it has left no work undone.
+func (v survey) listStopped(groups []Concern, classes map[uuid.UUID]string) error {
+	if v.watching { // an all-clear counts for itself
+		return nil
+	}
+	for _, c := range heaviest(groups, maxFailures) {
+		left, err := task.CountUndone(v.tx, c.ID)
+		if err != nil {
+			return err
+		}
+		verb, preposition := " has recovered", " from "
+		if c.Undone = left.Summary(); c.Undone != "" {
+			verb, preposition = " has stopped failing", " with "
+		}
+		c.Title = c.Name + verb
+		if class := classes[c.ID]; class != "" {
+			c.Title += preposition + class
+		}
+		c.Title += left.TitleNote()
+		v.found.failures.JustRecovered = append(v.found.failures.JustRecovered, v.complete(condition.TaskFailed, c))
 	}
 	return nil
 }

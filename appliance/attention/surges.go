@@ -139,7 +139,11 @@ func (v survey) surgingTasks(from time.Time) (surging []string, err error) {
 			}
 		}
 		if s, found := openSurge(minutes[g.task], sumOf(dayBefore[g.task])); found {
-			v.add(condition.FailureSurge, v.surgeConcern(&g, &s, from))
+			inBulk, err := selectBulkRetryBehind(v.tx, g.groupID)
+			if err != nil {
+				return nil, err
+			}
+			v.add(condition.FailureSurge, v.surgeConcern(&g, &s, from, inBulk))
 			surging = append(surging, g.task)
 		}
 	}
@@ -154,10 +158,13 @@ func (v survey) surgeCase(task string) notify.CaseID {
 	return notify.CaseID{Condition: condition.FailureSurge.Name, Key: "surge-" + v.project.ID.String() + "-" + task}
 }
 
-func (v survey) surgeConcern(g *newestFailure, s *surge, from time.Time) Concern {
+func (v survey) surgeConcern(g *newestFailure, s *surge, from time.Time, inBulk failingBulkRetry) Concern {
 	c := Concern{Key: v.surgeCase(g.task).Key, ID: g.groupID, Name: g.task, Count: s.Failed,
 		Since: from.Add(time.Duration(s.first) * time.Minute), LastAt: g.at}
 	c.Title = fmt.Sprintf("task %s failed %d of %d runs (%d%%)", g.task, s.Failed, s.Total(), 100*s.Failed/s.Total())
+	if inBulk.failed >= s.Failed { // otherwise the surge began before the bulk retry
+		c.Title = inBulk.title(g.task)
+	}
 	c.Detail = "it did not run in the day before"
 	if s.usual.Total() > 0 {
 		c.Detail = fmt.Sprintf("in the day before, it failed %d of %s", s.usual.Failed, human.Count(s.usual.Total(), "run"))
@@ -188,8 +195,8 @@ func (v survey) surgeEnding(ctx context.Context, x notify.Subject) (ending notif
 		}
 		switch {
 		case successes > 0:
-			left, err := task.CountUnretried(tx, group)
-			evidence := "It has succeeded " + human.Count(successes, "time") + " since the surge. " + left.WithResults()
+			left, err := task.CountUndone(tx, group)
+			evidence := "It has succeeded " + human.Count(successes, "time") + " since the surge. " + left.String()
 			ending = recovered("task "+name+" succeeds again"+left.TitleNote(), strings.TrimSpace(evidence))
 			return err
 		case lastAt.IsZero():

@@ -243,4 +243,44 @@ func TestTheAllClearOfAFailureCountsRetriesThatDidNotSucceed(t *testing.T) {
 	if bulk.Succeeded != 1 || bulk.FailedAgain != 2 {
 		t.Errorf("the bulk retry is %+v", bulk)
 	}
+	const partly = "task mail.send failed again in a bulk retry (2 of 4 so far): KeyError"
+	if got := r.messages(); !slices.ContainsFunc(got, func(text string) bool { return strings.Contains(text, partly) }) {
+		t.Errorf("the messages are %q", got)
+	}
+}
+
+func TestAGroupHasNotRecoveredWhileWorkIsUndone(t *testing.T) {
+	r := newCatchAllRig(t, agentsMayPause)
+	web := r.With(r.Mint("web"), retrier)
+	ws := dial(t, web)
+	run := func(id, end string, order int, more string) {
+		sendEvent(t, ws, r.event("celery", "task.received", id, fmt.Sprintf(`{"task_name":"pay","args":[%d],"kwargs":{}%s}`, order, more)))
+		sendEvent(t, ws, r.event("celery", end, id, `{"task_name":"pay","exception":"ConnectionError"}`))
+	}
+	wantTitle := func(want string) {
+		t.Helper()
+		var all struct {
+			Groups struct {
+				Stopped []struct{ Title string } `json:"just_recovered"`
+			} `json:"failure_groups"`
+		}
+		r.Do("GET", "/attention", nil, http.StatusOK, &all)
+		if got := all.Groups.Stopped; len(got) != 1 || got[0].Title != "pay has stopped failing with ConnectionError; "+want {
+			t.Errorf("listed: %q, want %q", got, want)
+		}
+	}
+	run("step", "task.failed", 1, `,"parent_task_id":"first"`)
+	run("b", "task.failed", 2, "")
+	run("c", "task.failed", 3, "")
+	r.pass(2 * time.Minute)
+	run("other", "task.succeeded", 4, "")
+	r.pass(6 * time.Minute)
+	wantTitle("3 tasks are not done")
+
+	ws = dial(t, web) // the first connection has timed out
+	run("b-by-the-application", "task.succeeded", 2, "")
+	must(t, r.Try("POST", bulkPath, map[string]any{"filter": map[string]any{"task_ids": []string{"step"}}}, nil))
+	answer(t, ws, agentwire.TypeCommandResult, command(t, ws).ID, agentclient.ResultPayload(true, `{"new_task_id":"new"}`, ""))
+	run("new", "task.succeeded", 1, "")
+	wantTitle("1 task is not done, 1 retry did not continue a workflow, 1 task seems to have been sent again")
 }

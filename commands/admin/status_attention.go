@@ -112,6 +112,6 @@ func showFailing(o *cli.Options, all shape.OpenFailures, failing []shape.Concern
 		}
 	}
 	add(failing, max(all.Failing, len(failing)), "more group is failing", "more groups are failing")
-	add(all.JustRecovered, all.Recovered, "other open group has recovered", "other open groups have recovered")
+	add(all.JustRecovered, all.Recovered, "other open group has stopped failing", "other open groups have stopped failing")
 	return statusTable(o, rows, "FAILURE GROUP", "LAST 24H", "TOTAL", "LAST FAILED", "NEXT")
 }

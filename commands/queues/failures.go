@@ -1,12 +1,14 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
@@ -153,6 +155,7 @@ func showFailure(o *cli.Options, g *shape.FailureDetail) error {
 	if by := cli.Text(g.StateBy); by != "" {
 		state += " by " + by
 	}
+	undone := optional.Value(g.Undone)
 	reopened := ""
 	if g.Reopened > 0 {
 		reopened = cli.Itoa(g.Reopened)
@@ -162,7 +165,7 @@ func showFailure(o *cli.Options, g *shape.FailureDetail) error {
 		[2]string{"since", o.Out.When(&g.StateAt)}, [2]string{"reopened", reopened}, [2]string{"failures", failureCount(&g.Failure)},
 		[2]string{"first seen", o.Out.When(&g.FirstSeenAt)}, [2]string{"last seen", o.Out.When(&g.LastSeenAt)},
 		[2]string{"workers", sharesText(g.InCommon.Workers)}, [2]string{"queues", sharesText(g.InCommon.Queues)},
-		[2]string{"retries", g.InCommon.RetryWarning},
+		[2]string{"undone", undone.Summary}, [2]string{"retries", cmp.Or(undone.Detail, g.InCommon.RetryWarning)},
 		[2]string{"newest", g.SampleTaskID}, [2]string{"message", g.SampleException}); err != nil {
 		return err
 	}

@@ -67,6 +67,7 @@ func showConcern(c *attention.Concern) shape.Concern {
 	return shape.Concern{Condition: c.Condition.Name, Trigger: c.Condition.Kind, Reason: c.Reason, Position: c.Position,
 		ID: optional.Of(c.ID), Name: optional.Of(c.Name), Title: c.Title, Next: c.Next,
 		Key: c.Key, Level: c.Level.String(), Project: optional.Of(c.Project), Of: optional.Of(c.Of), RoomID: optional.Of(c.RoomID),
-		Detail: optional.Of(c.Detail), Count: c.Count, Weight: c.Weight, Since: maybe(optional.Of(c.Since)), LastAt: maybe(optional.Of(c.LastAt)),
+		Detail: optional.Of(c.Detail), Count: c.Count, Weight: c.Weight, Undone: c.Undone,
+		Since: maybe(optional.Of(c.Since)), LastAt: maybe(optional.Of(c.LastAt)),
 		Until: maybe(optional.Of(c.Until))}
 }

@@ -79,8 +79,16 @@ func (a *API) getFailure(c *call, q shape.FailureQuery) (out shape.FailureDetail
 	if g.InPeriod != nil {
 		g.Sample = g.InPeriod.Sample
 	}
-	return shape.FailureDetail{Failure: showFailure(&g), SampleTraceback: optional.Of(g.Sample.Traceback),
-		Latest: each(latest, c.showFailedTask), InCommon: showInCommon(&common)}, nil
+	out = shape.FailureDetail{Failure: showFailure(&g), SampleTraceback: optional.Of(g.Sample.Traceback),
+		Latest: each(latest, c.showFailedTask), InCommon: showInCommon(&common)}
+	if g.InPeriod != nil || len(latest) == 0 {
+		return out, nil
+	}
+	undone, err := a.Failures.Undone(c.Context(), &g)
+	if summary := undone.Summary(); summary != "" {
+		out.Undone = &shape.UndoneWork{NotDone: undone.NotDone(), Summary: summary, Detail: undone.String()}
+	}
+	return out, err
 }
 
 func showInCommon(c *failure.Common) shape.InCommon {

@@ -31,16 +31,17 @@ func TestOverviewOfABadDay(t *testing.T) {
 	v := signedIn(t, s, "operator")
 	v.get("/").inOrder("Workers", "1 without a worker", "Throughput", "Failure rate", "Outages", "Queue search has no worker",
 		"crm.sync_contact fails", "billing.charge fails", "shipping.buy_label fails", "shop.webhook fails", "tax.quote fails",
-		"orders.notify_warehouse has recovered", "succeeded 12 times since", "1–5 of 20 failing, 2 recovered", "Next").
+		"orders.notify_warehouse has stopped failing", "not done",
+		"succeeded 12 times since", "1–5 of 20 failing, 2 no longer failing", "Next").
 		lacks("mail.send_receipt", "reports.export_orders") // the sixth, and one that recovered yesterday
-	v.get("/?page=2").shows("mail.send_receipt fails", "6–10 of 20", "Previous").lacks("billing.charge", "has recovered")
+	v.get("/?page=2").shows("mail.send_receipt fails", "6–10 of 20", "Previous").lacks("billing.charge", "has stopped failing")
 	v.get("/?page=9").shows("16–20 of 20").lacks("Previous Next")
 	v.get("/p/default/failures").shows("orders.notify_warehouse", "reports.export_orders")
 	v.get("/p/staging/overview").inOrder("1 other project", "Shop", "1 without a worker", "Outages").lacks("Throughput")
 
 	// The newest group does not push a heavier one out, and a cut list says so.
 	shop.Report("orders.notify_warehouse", "failure", "again")
-	v.get("/").shows("of 21 failing, 1 recovered", "orders.notify_warehouse fails").lacks("has recovered")
+	v.get("/").shows("of 21 failing, 1 no longer failing", "orders.notify_warehouse fails").lacks("has stopped failing")
 	v.get("/?page=4").shows("For the other 1, see: All failures")
 }
 

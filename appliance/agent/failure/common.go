@@ -70,6 +70,15 @@ func (s *Service) InCommon(ctx context.Context, g *Group, period Filter) (c Comm
 	return c, err
 }
 
+// Undone says what the group has left undone.
+func (s *Service) Undone(ctx context.Context, g *Group) (u task.Undone, err error) {
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		u, err = task.CountUndone(tx, g.ID)
+		return err
+	})
+	return u, err
+}
+
 func shares(counts map[string]int) (list []Share) {
 	for name, n := range counts {
 		if name != "" {

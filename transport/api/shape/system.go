@@ -100,6 +100,7 @@ type Concern struct {
 	Detail    *string    `json:"detail"`
 	Count     int64      `json:"count"`
 	Weight    int64      `json:"weight" doc:"Of a failure group: its failures in the last 24 hours"`
+	Undone    string     `json:"undone,omitempty" doc:"Of a failure group that has stopped failing: the work that it has left undone, in words"`
 	Since     *Time      `json:"since"`
 	LastAt    *Time      `json:"last_at"`
 	Until     *Time      `json:"until"`

@@ -69,6 +69,14 @@ type FailureDetail struct {
 	SampleTraceback *string      `json:"sample_traceback"`
 	Latest          []FailedTask `json:"latest" doc:"Newest first"`
 	InCommon        InCommon     `json:"in_common" doc:"Computed from the latest 500 failures"`
+	Undone          *UndoneWork  `json:"undone,omitempty" doc:"Computed from the latest 1000 failures. Missing if nothing is undone, with a period, and if latest is 0"`
+}
+
+// UndoneWork is what the tasks of a failure group have left undone.
+type UndoneWork struct {
+	NotDone int    `json:"not_done" doc:"Failed tasks without a retry, or whose retries have not succeeded so far"`
+	Summary string `json:"summary" doc:"Also counts tasks that may not be done, and workflows that a retry did not continue"`
+	Detail  string `json:"detail"`
 }
 
 // InCommon is what the tasks of a group's latest failures have in common.

@@ -1,0 +1,46 @@
+package task
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/human"
+	"signalbox/store"
+)
+
+// Unretried counts the failed tasks of a failure group by their retries.
+type Unretried struct {
+	tasks   RetryCounts
+	checked int // failures
+}
+
+// CountUnretried checks the newest failures of a group.
+func CountUnretried(tx store.Reader, group uuid.UUID) (Unretried, error) {
+	failed, checked, err := selectFailedOfGroup(tx, group)
+	return unretriedAmong(failed, checked), err
+}
+
+func unretriedAmong(failed []groupMember, checked int) Unretried {
+	u := Unretried{tasks: RetryCounts{}, checked: checked}
+	for _, t := range failed {
+		u.tasks[t.retries]++
+	}
+	return u
+}
+
+// String returns sentences, or "" if nothing is left. They use the past tense, because messages outlive the count.
+func (u Unretried) String() string {
+	var parts []string
+	if n := u.tasks[NotRetried]; n > 0 {
+		parts = append(parts, human.Plural(n, "task with this failure was", "tasks with this failure were")+" still not retried.")
+	}
+	if doubts := u.tasks.Doubts(); doubts != "" {
+		parts = append(parts, doubts)
+	}
+	if u.checked == maxCheckedFailures {
+		parts = append(parts, fmt.Sprintf("Only the newest %d failures were checked for retries.", u.checked))
+	}
+	return strings.Join(parts, " ")
+}
