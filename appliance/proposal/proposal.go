@@ -110,7 +110,10 @@ func (s *Service) Propose(ctx context.Context, who access.Principal, by room.Age
 		if err = p.checkGrant(tx); err == nil {
 			p.Plan, err = s.planRequest(tx, p.Project, r)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return p.warnOfArguments(tx)
 	})
 	if err != nil {
 		return Proposal{}, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
@@ -37,6 +38,16 @@ func (s *Service) listTasks(tx store.Reader, p *Proposal, ends map[string]ending
 		lines = append(lines, fmt.Sprintf("and %d more", len(ids)-maxListed))
 	}
 	return strings.Join(lines, "\n"), nil
+}
+
+// warnOfArguments keeps a new card from promising retries that cannot be made.
+func (p *Proposal) warnOfArguments(tx store.Reader) error {
+	if !p.retries() {
+		return nil
+	}
+	outlook, err := command.OutlookOfArguments(tx, p.Project.No, p.Engine, p.IDs, p.RecordedArguments())
+	p.Effect = strings.TrimSpace(p.Effect + " " + outlook.Warning())
+	return err
 }
 
 // unretried says what a retry has left of its first task's failure group.

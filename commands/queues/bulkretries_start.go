@@ -151,6 +151,9 @@ when some were not, 7 when it timed out.`,
 			if plan.V.Warning != "" {
 				opts.Out.Say("warning: %s", cli.OneLine(plan.V.Warning))
 			}
+			if plan.V.ArgumentsWarning != "" {
+				opts.Out.Say("warning: %s", cli.OneLine(plan.V.ArgumentsWarning))
+			}
 			if dryRun {
 				return opts.Print(cli.Doc("plan", plan), func() error { return showPlan(opts, plan.V) })
 			}
@@ -230,7 +233,11 @@ func showPlan(o *cli.Options, p shape.BulkPlan) error {
 	if p.More {
 		more = " (the oldest; raise --max for more)"
 	}
-	o.Out.Text("would retry %s%s", human.Plural(p.Count, "task", "tasks"), more)
+	if n := p.ArgumentsMissing + p.ArgumentsUnverified; n > 0 {
+		o.Out.Text("would try to retry %s%s; the arguments of %d may be gone", human.Count(p.Count, "task"), more, n)
+	} else {
+		o.Out.Text("would retry %s%s", human.Count(p.Count, "task"), more)
+	}
 	if p.LeftOut > 0 {
 		o.Out.Text("%s", leftOutText(&p))
 	}

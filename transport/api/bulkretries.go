@@ -123,6 +123,7 @@ func showBulkPlan(p *bulkretry.Plan) shape.BulkPlan {
 		Engine: optional.Of(p.Engine), RejectedKeys: texts(p.RejectedKeys),
 		LeftOut: p.Skipped.Count(), Skipped: showSkipped(p.Skipped), Unconfirmed: p.Taken[task.RetryUnconfirmed],
 		Until: shape.Time(p.Until), WaitingFor: optional.Of(p.WaitReason), Steps: p.Steps, Caveat: task.RetryCaveat(p.Engine),
+		ArgumentsMissing: p.Arguments.Missing, ArgumentsUnverified: p.Arguments.Unverified, ArgumentsWarning: p.Arguments.Warning(),
 		Tasks: each(p.Tasks, func(t *bulkretry.Task) shape.PlannedTask {
 			return shape.PlannedTask{TaskID: t.TaskID, TaskName: t.Name, Engine: t.Engine, Queue: optional.Of(t.Queue), State: t.State,
 				FinishedAt: maybe(t.FinishedAt)}

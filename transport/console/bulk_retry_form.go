@@ -72,6 +72,7 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 	}
 	body := shape.NewBulkRetry{Filter: v.bulkRetryFilter(chosen, counted), Max: bulkretry.MaxTasks, DryRun: true}
 	body.SkipRetried = new(true)
+	body.RecordedArguments = true // as the form's checkbox is at first
 	if v.includesDoubtful() {
 		body.SkipUnconfirmed = new(false)
 	}
@@ -80,9 +81,7 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 		return v.cannotRetryInBulk(err, back)
 	}
 	f := &form{Title: "Nothing to retry", Text: bulkPlanText(plan, about), Cancel: back, Alternative: v.includeDoubtfulLink(plan)}
-	if plan.Warning != "" {
-		f.Warnings = []string{plan.Warning}
-	}
+	f.Warnings = slices.DeleteFunc([]string{plan.ArgumentsWarning, plan.Warning}, func(text string) bool { return text == "" })
 	if plan.Count == 0 {
 		if f.Alternative != nil {
 			f.Title = "These tasks may have been retried"

@@ -229,7 +229,7 @@ func retryCaveat(engine string, isStep bool) string {
 }
 
 func retryError(text *string) string {
-	if command.LacksArguments(plain(text)) {
+	if command.LacksArguments(plain(text)) && *text != command.ArgumentsNeverStored {
 		return argumentsGone
 	}
 	return sentence(text)

@@ -222,6 +222,9 @@ func retryArgumentsOf(t shape.Task, refused bool) retryArguments {
 		a.needed, a.advice = true, "The agent of "+t.Engine+" cannot look up the original arguments. Check or enter them here."
 	case t.SecretsKept || task.WholeArguments(t.Args, t.Kwargs):
 		a.fallback = true
+	case t.StartedAt == nil && t.State == task.Unknown:
+		a.advice = "It was never seen starting, so Celery probably has no arguments for it. Fill them in, or send it again from your application."
+		a.needed = refused
 	case refused:
 		a.needed, a.advice = true, argumentsGone
 	default:

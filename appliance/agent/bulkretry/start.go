@@ -42,7 +42,9 @@ type Plan struct {
 	Until        time.Time        // tasks first heard of at or after it do not match
 	WaitReason   string           // why nothing could be issued now; "": nothing keeps it
 
-	Mismatch TimeMismatch // of a dry run
+	// Only a dry run has these.
+	Mismatch  TimeMismatch
+	Arguments command.ArgumentOutlook
 }
 
 // Started is the answer to a request: the bulk retry, or for a dry run the plan alone.
@@ -106,6 +108,9 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 		}
 	}
 	if r.DryRun {
+		if plan.Arguments, err = s.argumentOutlook(ctx, r, tasks); err != nil {
+			return Started{}, err
+		}
 		plan.Mismatch, err = s.timeMismatch(ctx, r, tasks)
 		return Started{Plan: plan}, err
 	}
@@ -122,6 +127,21 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 		return Started{}, err
 	}
 	return Started{BulkRetry: b, Plan: plan, Replayed: replayed}, nil
+}
+
+func (s *Service) argumentOutlook(ctx context.Context, r Request, tasks []Task) (o command.ArgumentOutlook, err error) {
+	if len(tasks) == 0 {
+		return o, nil
+	}
+	ids := make([]string, len(tasks))
+	for i := range tasks {
+		ids[i] = tasks[i].TaskID
+	}
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		o, err = command.OutlookOfArguments(tx, r.ProjectNo, tasks[0].Engine, ids, r.RecordedArguments)
+		return err
+	})
+	return o, err
 }
 
 // repeated finds the bulk retry of an idempotency key.

@@ -26,8 +26,8 @@ var errorAdvice = [...]struct{ part, advice string }{
 // explainError returns an agent's error as it is stored.
 func explainError(tx store.Reader, cmd Command, text *string) (*string, error) {
 	if text != nil && LacksArguments(*text) {
-		if masked, err := recordIsMasked(tx, cmd); err != nil || masked {
-			return new(argumentsAreMasked), err
+		if reason, err := missingArgumentsError(tx, cmd); err != nil || reason != "" {
+			return &reason, err
 		}
 	}
 	return withAdvice(text), nil

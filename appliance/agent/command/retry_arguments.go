@@ -32,6 +32,24 @@ func LacksArguments(errText string) bool {
 const argumentsAreMasked = "cannot retry: the result backend did not store the original arguments, and the recorded ones are masked, " +
 	"so they must be given with --args and --kwargs"
 
+// ArgumentsNeverStored replaces it for a task that no worker was seen to start. LacksArguments holds for it.
+const ArgumentsNeverStored = "cannot retry: the task was never seen starting, so the result backend did not store the original arguments. " +
+	"Enter them, or send the task again from your application"
+
+// missingArgumentsError returns the reason if that is not a setting of Celery, and otherwise "".
+func missingArgumentsError(tx store.Reader, cmd Command) (string, error) {
+	masked, err := recordIsMasked(tx, cmd)
+	if err != nil || masked {
+		return argumentsAreMasked, err
+	}
+	taskID, isOfTask := strings.CutPrefix(optional.Value(cmd.TargetID), "celery:")
+	t, err := selectLookedUp(tx, cmd.ProjectNo, taskID)
+	if isOfTask && t.neverStarted {
+		return ArgumentsNeverStored, err
+	}
+	return "", err
+}
+
 // recordIsMasked reports whether the command is a retry that may use recorded arguments, but those have a mask that cannot be undone.
 func recordIsMasked(tx store.Reader, cmd Command) (bool, error) {
 	doc, err := rawjson.Parse(cmd.Payload)

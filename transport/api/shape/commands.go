@@ -68,6 +68,10 @@ type BulkPlan struct {
 	WaitingFor   *string        `json:"waiting_for"`
 	Tasks        []PlannedTask  `json:"tasks" doc:"The first 20"`
 	Skipped      []SkippedTasks `json:"skipped,omitempty" doc:"Tasks left out because of an earlier retry"`
+
+	ArgumentsMissing    int    `json:"arguments_missing,omitempty" doc:"Counted tasks that probably cannot be retried, because Celery has not kept their arguments"`
+	ArgumentsUnverified int    `json:"arguments_unverified,omitempty" doc:"Counted tasks that can be retried only if Celery has kept their arguments, which no retry has shown yet"`
+	ArgumentsWarning    string `json:"arguments_warning,omitempty" doc:"Explains these two counts"`
 }
 
 // SkippedTasks are the tasks that a retry leaves out for one reason.
