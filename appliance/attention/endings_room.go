@@ -53,8 +53,14 @@ func ofMember(end func(survey, notify.Subject, liveRoom, roomAgent) (notify.Endi
 func (v survey) endProposal(ctx context.Context, x notify.Subject) (notify.Ending, error) {
 	id, _ := uuid.Parse(strings.TrimPrefix(x.Key, proposalKey))
 	p, err := v.src.Proposals.Get(ctx, x.ID, id)
+	for err == nil && p.Replacement.ID != uuid.Nil {
+		p, err = v.src.Proposals.Get(ctx, x.ID, p.Replacement.ID)
+	}
 	if found, err := store.Found(err); !found {
 		return removed("", "The proposal was deleted."), err
+	}
+	if p.RequestID() != id { // it has replaced several, and continues the case of another
+		return removed("", "A newer proposal has replaced it."), nil
 	}
 	fate := "was approved"
 	switch p.State {

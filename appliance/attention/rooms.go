@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	proposalKey = "proposal-"     // and its id
+	proposalKey = "proposal-"     // and its RequestID
 	agentLink   = "room_agent_id" // among a case's links
 )
 
@@ -29,7 +29,7 @@ func (v survey) proposals() error {
 			return err
 		}
 		if visible {
-			v.add(condition.ProposalPending, Concern{Key: proposalKey + p.ID.String(), ID: p.RoomID, RoomID: p.RoomID, Position: card.position,
+			v.add(condition.ProposalPending, Concern{Key: proposalKey + p.RequestID().String(), ID: p.RoomID, RoomID: p.RoomID, Position: card.position,
 				Name: card.room, Title: "a proposal waits for approval in " + card.room, Detail: p.AgentName + " proposes to " + p.Title,
 				Since: p.ExpiresAt.Add(-proposal.Lifetime), Until: p.ExpiresAt,
 				alerting: alerting{sharesCause: true, plural: "{n} proposals wait for approval in " + card.room,

@@ -15,13 +15,17 @@ import (
 // readGrace is how long a user has to read a message in the room before their channel gets it.
 const readGrace = 15 * time.Second
 
+// seriesQuiet is how long after the notification of a proposal the others of its series send none.
+const seriesQuiet = 6 * time.Hour
+
 // RoomMessage is a message that concerns a user. It has no text: what has left the server cannot be deleted with the message.
 type RoomMessage struct {
 	Reason               Trigger
 	ID, RoomID, ThreadID uuid.UUID
 	Anchor               string // follows the URL of the room's page
 	Room, Sender         string
-	Summary              string // of a proposal or its outcome, in the server's own words
+	Summary              string    // of a proposal or its outcome, in the server's own words
+	Series               uuid.UUID // the same for the proposals that wait together for one cause
 }
 
 func (m *RoomMessage) subject() string {
@@ -63,6 +67,17 @@ func (s *Service) NotifyUser(tx *store.Tx, personID uuid.UUID, m RoomMessage) er
 	if m.ThreadID != uuid.Nil {
 		b.Data["thread_id"] = m.ThreadID.String()
 	}
+	if m.Reason == Proposed {
+		b.Data["series_id"] = m.Series.String()
+		// Otherwise each replacement would put the notification off.
+		due, err := seriesDue(tx, channelNo, m.Series.String())
+		if err != nil {
+			return err
+		}
+		if !due.IsZero() && due.Before(*n.NextAttemptAt) {
+			n.NextAttemptAt = &due
+		}
+	}
 	if b.URL != nil {
 		b.Text += *b.URL + "\n"
 	}
@@ -80,8 +95,11 @@ func (out *Outgoing) isObsolete(tx store.Reader) (bool, error) {
 		return false, nil
 	}
 	waits, err := messageAwaits(tx, b.Data["message_id"], out.Channel.PersonNo)
-	if err != nil || !waits || Trigger(b.Type) == Proposed {
+	if err != nil || !waits {
 		return !waits, err
+	}
+	if Trigger(b.Type) == Proposed {
+		return seriesNotified(tx, out.Channel.No, b.Data["series_id"])
 	}
 	return conversationNotified(tx, out, &b)
 }

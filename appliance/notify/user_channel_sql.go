@@ -1,6 +1,8 @@
 package notify
 
 import (
+	"time"
+
 	"github.com/google/uuid"
 
 	"signalbox/store"
@@ -70,6 +72,20 @@ func conversationNotified(tx store.Reader, out *Outgoing, b *body) (notified boo
 		WHERE ended_at > ? AND channel_no = ? AND state = 'delivered' AND trigger = ?
 		AND body ->> '$.data.room_id' = ? AND coalesce(body ->> '$.data.thread_id', '') = ?)`,
 		out.CreatedAt, out.Channel.No, b.Type, b.Data["room_id"], b.Data["thread_id"]).Scan(&notified)
+	return notified, err
+}
+
+const sqlOfSeries = ` FROM notifications INDEXED BY notifications_by_channel WHERE channel_no = ? AND created_at > ?
+	AND body ->> '$.data.series_id' = ?`
+
+// seriesDue is when the first notification that waits for a series of proposals is due; zero if none waits.
+func seriesDue(tx store.Reader, channelNo int64, series string) (due time.Time, err error) {
+	err = tx.QueryRow(`SELECT min(next_attempt_at)`+sqlOfSeries+` AND state = 'pending'`, channelNo, tx.Now().Add(-seriesQuiet), series).Scan(&due)
+	return due, err
+}
+
+func seriesNotified(tx store.Reader, channelNo int64, series string) (notified bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1`+sqlOfSeries+` AND state = 'delivered')`, channelNo, tx.Now().Add(-seriesQuiet), series).Scan(&notified)
 	return notified, err
 }
 

@@ -17,7 +17,7 @@ import (
 
 // Result is the outcome so far, and who decided too late.
 func (p *Proposal) Result() string {
-	text := p.Outcome
+	text := strings.TrimSpace(p.LeftOut + " " + p.Outcome)
 	if p.State == Running {
 		text += " Waiting for the result."
 	}
@@ -81,15 +81,11 @@ func (s *Service) maskedJSON(text []byte) string {
 
 func (p *Proposal) notification(reason notify.Trigger, summary string) notify.RoomMessage {
 	return notify.RoomMessage{Reason: reason, ID: p.ID, RoomID: p.RoomID, ThreadID: p.threadID,
-		Anchor: timeline.Anchor(p.threadID, p.position), Room: p.roomName, Sender: p.AgentName, Summary: summary}
+		Anchor: timeline.Anchor(p.threadID, p.position), Room: p.roomName, Sender: p.AgentName, Summary: summary, Series: p.seriesID()}
 }
 
 // notifyApprovers notifies the room's members who can decide a new proposal.
-func (s *Service) notifyApprovers(tx *store.Tx, id uuid.UUID) error {
-	p, err := selectProposal(tx, id)
-	if err != nil {
-		return err
-	}
+func (s *Service) notifyApprovers(tx *store.Tx, p *Proposal) error {
 	users, err := notify.Subscribers(tx, p.RoomID)
 	if err != nil {
 		return err

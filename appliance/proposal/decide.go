@@ -1,6 +1,7 @@
 package proposal
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,17 +16,21 @@ import (
 	"signalbox/store/precondition"
 )
 
-// Approve has perform carry out the proposal as who, whose permission the caller has checked. perform must call an operation that
-// honours the context's precondition, and give its command the idempotency key.
+// Perform carries out a proposal. It must call an operation that honours the context's precondition, and give its command the
+// idempotency key.
+type Perform func(ctx context.Context, p *Proposal, key string) error
+
+// maxAttempts bounds how often an approval starts over because somebody else is retrying its tasks.
+const maxAttempts = 5
+
+// Approve has perform carry out the proposal as who, whose permission the caller has checked.
 //
 // A repeat by the same user succeeds and does nothing. Conflict says why the proposal is closed; after any other error it is
 // still pending.
-func (s *Service) Approve(ctx context.Context, who access.Principal, p Proposal, perform func(ctx context.Context, key string) error) error {
+func (s *Service) Approve(ctx context.Context, who access.Principal, p Proposal, perform Perform) error {
 	var refusal error
 	if p.State == Pending {
-		key := "proposal:" + p.ID.String() + ":" + uuid.NewString() // nobody can have used it before
-		refusal = perform(precondition.With(ctx, func(tx *store.Tx) error { return s.approve(tx, who, p.ID, key) }), key)
-		if !isFinal(refusal) {
+		if refusal = s.performRemaining(ctx, who, p, perform); !isFinal(refusal) {
 			return refusal
 		}
 	}
@@ -44,12 +49,35 @@ func (s *Service) Approve(ctx context.Context, who access.Principal, p Proposal,
 	return p.closed()
 }
 
+// performRemaining performs the proposal for the targets that still need it.
+func (s *Service) performRemaining(ctx context.Context, who access.Principal, p Proposal, perform Perform) error {
+	var refusal error = fault.New(fault.Conflict, "no task is left to retry")
+	covered := p
+	covered.IDs = nil
+	for range maxAttempts {
+		ids, err := s.remainingIDs(ctx, &p)
+		if err != nil {
+			return err
+		}
+		if len(ids) == 0 || slices.Equal(ids, covered.IDs) {
+			return refusal
+		}
+		covered.IDs = ids
+		key := "proposal:" + p.ID.String() + ":" + uuid.NewString() // nobody can have used it before
+		refusal = perform(precondition.With(ctx, func(tx *store.Tx) error { return s.approve(tx, who, p.ID, ids, key) }), &covered, key)
+		if !isFinal(refusal) {
+			return refusal
+		}
+	}
+	return fault.New(fault.Unavailable, "its tasks are being retried by somebody else: approve it again in a moment")
+}
+
 // isFinal tells a refusal that is about the proposal from one that is about the approver or the moment.
 func isFinal(err error) bool {
 	return fault.Is(err, fault.Conflict) || fault.Is(err, fault.NotFound) || fault.Is(err, fault.Invalid)
 }
 
-func (s *Service) approve(tx *store.Tx, who access.Principal, id uuid.UUID, key string) error {
+func (s *Service) approve(tx *store.Tx, who access.Principal, id uuid.UUID, covered []string, key string) error {
 	p, err := selectProposal(tx, id)
 	if err != nil {
 		return err
@@ -60,6 +88,17 @@ func (s *Service) approve(tx *store.Tx, who access.Principal, id uuid.UUID, key 
 	if err := s.check(tx, &p); err != nil {
 		return err
 	}
+	left, err := p.remaining(tx, MaxTasks)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(left.ids, covered) {
+		return fault.New(fault.Conflict, "its tasks have changed")
+	}
+	if len(covered) < len(p.IDs) {
+		p.LeftOut = "Skipped " + left.leftOut() + "."
+	}
+	p.IDs, p.Stamps = covered, nil
 	switch p.Action {
 	case Resolve:
 		p.State, p.Outcome = Done, "The failure group is resolved."
@@ -109,7 +148,7 @@ func (s *Service) decide(tx *store.Tx, p *Proposal, who access.Principal, verb s
 	if err := s.record(tx, p, who, "proposal."+verb); err != nil {
 		return err
 	}
-	return s.save(tx, p, fmt.Sprintf("%s %s %s's proposal to %s. %s", who.Name, verb, p.AgentName, p.Title, p.Outcome))
+	return s.save(tx, p, fmt.Sprintf("%s %s %s's proposal to %s. %s", who.Name, verb, p.AgentName, p.Title, cmp.Or(p.LeftOut, p.Outcome)))
 }
 
 // noteLate says on the card that a user's decision lost to an earlier one. A double click is no race.
@@ -189,6 +228,9 @@ func (s *Service) checkStanding(tx store.Reader, p *Proposal) error {
 func (s *Service) check(tx store.Reader, p *Proposal) error {
 	if err := s.checkStanding(tx, p); err != nil {
 		return err
+	}
+	if p.isDivisible() {
+		return p.checkRemaining(tx)
 	}
 	now, err := s.plan(tx, p.Project, p.Action, p.Engine, p.IDs)
 	switch {

@@ -179,7 +179,19 @@ func (p *Proposal) retryProgress(tx store.Reader, commandNo int64, overdue bool)
 	if len(p.IDs) > 1 {
 		now.text = fmt.Sprintf("Of %d tasks: %s.", len(p.IDs), strings.Join(parts, ", "))
 	}
-	return now, nil
+	steps, err := p.retriedSteps(tx, commandNo)
+	now.text = strings.TrimSpace(now.text + " " + task.StepsWarning(steps))
+	return now, err
+}
+
+func (p *Proposal) retriedSteps(tx store.Reader, commandNo int64) (n int, err error) {
+	work, err := task.WorkOf(tx, p.Project.No, p.Engine, p.IDs, commandNo)
+	for _, w := range work {
+		if w.RetriedStep {
+			n++
+		}
+	}
+	return n, err
 }
 
 func (p *Proposal) queuedText(queued int) string {

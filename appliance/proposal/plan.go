@@ -1,6 +1,7 @@
 package proposal
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -50,16 +51,21 @@ type Plan struct {
 	Through uuid.UUID `json:"through,omitzero"` // the agent that gets the command for a single task
 	Held    bool      `json:"held,omitzero"`    // the job waits for a decision, not for more attempts
 	Version string    `json:"version"`          // digest of the targets' identity and state
+	Stamps  []string  `json:"stamps,omitzero"`  // the same for each task of a pending bulk retry; missing in those of 0.4.0
 
 	BeforeRestore int              `json:"before_restore,omitzero"` // how many of the tasks may have been retried: see task.RetryUnknown
 	skipped       task.Skipped     // known only while the card is made
 	doubts        task.RetryDoubts // likewise
+	steps         int              // likewise; see task.SQLIsStep
 
 	Title   string `json:"title"`   // follows "proposes to"
 	Effect  string `json:"effect"`  // like Title, only the server's words
 	Subject string `json:"subject"` // lines with names, arguments and errors from tasks and files
 
-	Late []string `json:"late,omitzero"` // a sentence for each decision that lost a race
+	Late    []string `json:"late,omitzero"`     // a sentence for each decision that lost a race
+	LeftOut string   `json:"left_out,omitzero"` // a sentence about the tasks that the approval has skipped
+
+	Lineage
 }
 
 func (r *Request) validate() error {
@@ -138,8 +144,14 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 		if action != Cancel && t.Engine != "celery" && t.FinishedAt != nil { // a job that keeps its id can fail again
 			p.Version = version(p.Version, t.FinishedAt.UnixMicro())
 		}
+		if action == BulkRetry {
+			p.Stamps = append(p.Stamps, stampOf(t))
+		}
 		if action != Cancel && t.Retries.BeforeRestore {
 			p.BeforeRestore++
+		}
+		if t.IsStep {
+			p.steps++
 		}
 		p.doubts.Add(t.Terms, tx.Now())
 		if counts[t.Name]++; counts[t.Name] == 1 {
@@ -215,7 +227,8 @@ func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) 
 		p.Title, p.Effect = "retry a task in project "+in.Slug, "The task runs once more, with its stored arguments."
 	default:
 		p.Title = "retry " + human.Count(len(p.IDs), "task") + " in project " + in.Slug
-		p.Effect = "Each task runs once more, with its stored arguments. Tasks that fail later are not included."
+		p.Effect = "Each task runs once more, with its stored arguments. Tasks that fail later are not included, " +
+			"and those that are retried meanwhile are skipped."
 		var lines []string
 		for _, name := range names {
 			lines = append(lines, fmt.Sprintf("%d × %s", counts[name], line(name)))
@@ -228,7 +241,7 @@ func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) 
 	}
 	if p.RecordedArguments() {
 		p.Effect += " If Celery no longer has them, Signalbox's copy is used, which has dates and decimals as text. " +
-			"The rest of a chain or chord does not run."
+			cmp.Or(task.StepsWarning(p.steps), "The rest of a chain or chord does not run.")
 	}
 	for _, warning := range p.doubts.Warnings() {
 		p.Effect += " " + warning

@@ -94,7 +94,8 @@ type Request struct {
 	ThreadID string   `json:"thread_id"`
 }
 
-// Propose posts a card. If the agent has the same proposal pending in the room, it returns that one. who is the agent's principal there.
+// Propose posts a card. If the agent has the same proposal pending in the room, it returns that one. A retry
+// replaces the pending ones that it covers. who is the agent's principal there.
 func (s *Service) Propose(ctx context.Context, who access.Principal, by room.Agent, in room.Ref, r Request) (Proposal, error) {
 	if err := r.validate(); err != nil {
 		return Proposal{}, err
@@ -132,10 +133,17 @@ func (s *Service) Propose(ctx context.Context, who access.Principal, by room.Age
 				return nil
 			}
 		}
-		if len(open) >= maxOpen {
+		replaced, err := s.relate(tx, &p, open)
+		if err != nil {
+			return err
+		}
+		if len(open)-len(replaced) >= maxOpen {
 			return fault.New(fault.Conflict, "you have %d open proposals in this room: wait until some are decided or expire", maxOpen)
 		}
-		return s.post(tx, &p, who, by.Actor(), r.ThreadID)
+		if err := s.post(tx, &p, who, by.Actor(), r.ThreadID); err != nil {
+			return err
+		}
+		return s.replace(tx, replaced, &p)
 	})
 	return p, err
 }
@@ -190,7 +198,10 @@ func (s *Service) post(tx *store.Tx, p *Proposal, who access.Principal, by room.
 	if err := insertProposal(tx, p); err != nil {
 		return err
 	}
-	if err := s.notifyApprovers(tx, p.ID); err != nil {
+	if *p, err = selectProposal(tx, p.ID); err != nil { // for its place in the room
+		return err
+	}
+	if err := s.notifyApprovers(tx, p); err != nil {
 		return err
 	}
 	s.hint(tx)

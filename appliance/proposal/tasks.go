@@ -52,11 +52,10 @@ func (p *Proposal) warnOfArguments(tx store.Reader) error {
 
 // unretried says what a retry has left of its first task's failure group.
 func (p *Proposal) unretried(tx store.Reader) (string, error) {
-	t, err := task.Select(tx, p.Project.No, p.Engine, p.IDs[0])
-	if err != nil || !p.retries() {
-		return "", store.NoRowIsZero(err)
+	if !p.retries() {
+		return "", nil
 	}
-	group, err := task.FailureGroupOf(tx, t.No)
+	group, err := p.failureGroup(tx)
 	if err != nil {
 		return "", err
 	}

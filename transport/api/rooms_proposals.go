@@ -37,8 +37,8 @@ func (c *Client) DecideProposal(ctx context.Context, prove Proof, roomID, id uui
 	if !approve {
 		return c.proposals.Decline(ctx, who, id)
 	}
-	return c.proposals.Approve(ctx, who, p, func(ctx context.Context, key string) error {
-		path, body := proposedRequest(&p, key)
+	return c.proposals.Approve(ctx, who, p, func(ctx context.Context, covered *proposal.Proposal, key string) error {
+		path, body := proposedRequest(covered, key)
 		if err := c.Call(ctx, prove, http.MethodPost, path, body, nil); !fault.Is(err, fault.AgentOffline) {
 			return err
 		}
@@ -92,7 +92,11 @@ func (a *API) showProposal(c *call, p *proposal.Proposal) *shape.Proposal {
 	if p == nil {
 		return nil
 	}
-	return &shape.Proposal{Action: string(p.Action), Agent: shape.Named{ID: p.AgentID.String(), Name: p.AgentName},
+	var replacement *shape.ProposalCard
+	if card := p.Replacement; card.ID != uuid.Nil {
+		replacement = &shape.ProposalCard{ID: card.ID.String(), ThreadID: idOrNull(card.ThreadID), Position: card.Position}
+	}
+	return &shape.Proposal{Replacement: replacement, Action: string(p.Action), Agent: shape.Named{ID: p.AgentID.String(), Name: p.AgentName},
 		Project: optional.Of(p.Project.Slug), Engine: optional.Of(p.Engine), IDs: p.IDs, Title: p.Title, Effect: p.Effect, Subject: p.Subject,
 		State: string(p.State), ExpiresAt: shape.Time(p.ExpiresAt), DecidedBy: optional.Of(p.DeciderName), CommandID: idOrNull(p.CommandID),
 		Outcome: optional.Of(p.Result()), MayDecide: c.isConsole() && p.State == proposal.Pending && a.client.mayDecide(c.who, p) == nil}

@@ -31,6 +31,10 @@ func (v *visit) proposalCard(item shape.Item) *proposalCard {
 		}
 		card.Actions = []action{{Label: "Approve", URL: url("approve"), Post: true, Tone: "primary"}, {Label: "Decline", URL: url("decline"), Post: true}}
 	}
+	if newer := p.Replacement; newer != nil {
+		url := query(v.roomURL(), "thread", plain(newer.ThreadID)) + "#" + strconv.FormatInt(newer.Position, 10)
+		card.Actions = []action{{Label: "View newer proposal", URL: url, Link: true, Tone: "primary"}}
+	}
 	slug, id, kind := plain(p.Project), p.IDs[0], proposal.Action(p.Action)
 	link := func(label string, parts ...any) {
 		card.Actions = append(card.Actions, action{Label: label, URL: v.url(parts...), Link: true})

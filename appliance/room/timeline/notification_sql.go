@@ -34,12 +34,14 @@ func insertTopic(tx *store.Tx, root room.Item, topic string) error {
 const requestsTogether = 10 * time.Minute
 
 // AsksForApproval reports whether an item is the card of a pending proposal, and the first of those that came together in its thread.
+// A card asks on behalf of those that replace it there.
 func AsksForApproval(tx store.Reader, it room.Item) (asks bool, err error) {
 	if it.SenderKind != room.KindPlatform {
 		return false, nil
 	}
-	err = tx.QueryRow(`SELECT coalesce(min(p.item_no), 0) = ?1 FROM room_proposals p INDEXED BY room_proposals_open
+	err = tx.QueryRow(`SELECT coalesce(min(coalesce(f.item_no, p.item_no)), 0) = ?1 FROM room_proposals p INDEXED BY room_proposals_open
 		CROSS JOIN room_items c ON c.item_no = p.item_no
+		LEFT JOIN room_items f ON f.id = unhex(p.plan ->> 'first', '-') AND f.thread_root_no = c.thread_root_no
 		WHERE p.state IN ('pending', 'running') AND p.state = 'pending' AND c.thread_root_no = ?2 AND c.created_at > ?3`,
 		it.No, it.ThreadNo, it.At.Add(-requestsTogether)).Scan(&asks)
 	return asks, err

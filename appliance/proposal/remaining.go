@@ -1,0 +1,81 @@
+package proposal
+
+import (
+	"context"
+	"strings"
+
+	"signalbox/appliance/agent/bulkretry"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
+	"signalbox/store"
+)
+
+// stampOf identifies the failure that a card shows. A job that keeps its id can fail again.
+func stampOf(t bulkretry.Task) string {
+	const length = 12
+	if t.Engine != "celery" && t.FinishedAt != nil {
+		return version(t.ID, t.FinishedAt.UnixMicro())[:length]
+	}
+	return version(t.ID)[:length]
+}
+
+// remainder is what an approval would cover now. It never has a target that the card did not show.
+type remainder struct {
+	ids     []string
+	skipped task.Skipped
+	changed int // tasks that have run again or are no longer stored
+}
+
+func (r remainder) leftOut() string {
+	var parts []string
+	if len(r.skipped) > 0 {
+		parts = append(parts, r.skipped.String())
+	}
+	if r.changed > 0 {
+		parts = append(parts, human.Count(r.changed, "task")+" that changed since the proposal")
+	}
+	return strings.Join(parts, "; ")
+}
+
+// isDivisible reports whether the proposal stays open for some of its targets when others no longer need it.
+func (p *Plan) isDivisible() bool { return len(p.Stamps) > 0 }
+
+// remaining stops once it has found limit tasks.
+func (p *Proposal) remaining(tx store.Reader, limit int) (r remainder, err error) {
+	if !p.isDivisible() {
+		return remainder{ids: p.IDs}, nil
+	}
+	for i := 0; i < len(p.IDs) && len(r.ids) < limit; i++ {
+		t, found, err := bulkretry.TaskNamed(tx, p.Project.No, p.Engine, p.IDs[i])
+		switch reason := t.Retries.SkipReasonByID(task.SkipAll); {
+		case err != nil:
+			return r, err
+		case reason != task.NotRetried:
+			r.skipped.Add(reason, t.TaskID)
+		case !found, t.State != task.Failure, stampOf(t) != p.Stamps[i]:
+			r.changed++
+		default:
+			r.ids = append(r.ids, t.TaskID)
+		}
+	}
+	return r, nil
+}
+
+func (s *Service) remainingIDs(ctx context.Context, p *Proposal) (ids []string, err error) {
+	err = s.Store.View(ctx, func(tx store.Reader) error {
+		r, err := p.remaining(tx, MaxTasks)
+		ids = r.ids
+		return err
+	})
+	return ids, err
+}
+
+// checkRemaining refuses a divisible proposal that has no task left.
+func (p *Proposal) checkRemaining(tx store.Reader) error {
+	r, err := p.remaining(tx, 1)
+	if err != nil || len(r.ids) > 0 {
+		return err
+	}
+	return fault.New(fault.Conflict, "each task has been retried already, may have been, or has changed: %s", r.leftOut())
+}
