@@ -277,6 +277,7 @@ CREATE TABLE workers (
   crashes          INTEGER NOT NULL DEFAULT 0, -- processes in a row that died within two minutes, its predecessors' included
   crashed_at       INTEGER,                 -- of the last of them
   idle_at          INTEGER,                 -- of its latest heartbeat without a running task
+  name_shared_since INTEGER,                -- set while Celery's events come from several processes of this name
   UNIQUE (project_no, engine, name)
 ) STRICT;
 CREATE INDEX workers_by_slot ON workers (slot_no) WHERE slot_no IS NOT NULL;

@@ -11,6 +11,7 @@ var projectEnders = map[*condition.Condition]ender{
 	condition.CommandWaiting:    inSnapshot(survey.endOfWaitingCommands),
 	condition.WorkerOffline:     inSnapshot(survey.endOfWorker),
 	condition.WorkerCrashLoop:   inSnapshot(survey.endOfCrashLoop),
+	condition.WorkerNameShared:  inSnapshot(survey.endOfSetting),
 	condition.WorkerEventsOff:   inSnapshot(survey.endOfSetting),
 	condition.WorkerForkRisk:    inSnapshot(survey.endOfSetting),
 	condition.EventsInterrupted: inSnapshot(survey.endOfStreamTrouble),

@@ -144,6 +144,18 @@ func (v survey) workersWithoutEvents() error {
 	return err
 }
 
+// deployOverlap is how long an old process and its successor may both run.
+const deployOverlap = 2 * time.Minute
+
+func (v survey) workersSharingAName() error {
+	workers, err := task.WorkersSharingAName(v.tx, v.project.No)
+	workers = slices.DeleteFunc(workers, func(w task.Worker) bool { return v.tx.Now().Sub(w.NameSharedSince) < deployOverlap })
+	v.addByKind(condition.WorkerNameShared, workers, func(w *task.Worker) (string, time.Time) {
+		return task.SharedNameAdvice, w.NameSharedSince
+	})
+	return err
+}
+
 // workersAtForkRisk keeps a worker that is restarting, or every deploy would notify again.
 func (v survey) workersAtForkRisk() error {
 	workers, err := task.WorkersAtForkRisk(v.tx, v.project.No)

@@ -84,6 +84,22 @@ var projectCases = map[*condition.Condition]conditionCase{
 			return func() { b.Publish(name+"@vm", "task-started", map[string]any{"uuid": name}) }
 		})
 	},
+	condition.WorkerNameShared: func(r *conditionRig) func() {
+		r.start()
+		b := r.ListenToCelery()
+		return r.twice(func(name string) func() {
+			pids := []int{1, 2}
+			r.always(func() {
+				for _, pid := range pids {
+					b.Publish(name+"@vm", "worker-heartbeat", map[string]any{"freq": 3600, "active": 0, "processed": 0, "pid": pid})
+				}
+			})
+			return func() {
+				pids = pids[:1]
+				b.Publish(name+"@vm", "worker-offline", map[string]any{"pid": 2})
+			}
+		})
+	},
 	condition.WorkerForkRisk: func(r *conditionRig) func() {
 		r.start()
 		return r.twice(func(name string) func() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
@@ -32,6 +33,7 @@ func newBrokersSetCommand(opts *cli.Options) *cobra.Command {
 		body                               shape.SetBroker
 		urlFile, caFile, prefix, separator string
 		events                             bool
+		confirm                            cli.Confirmation
 	)
 	cmd := &cobra.Command{
 		Use:   "set",
@@ -39,6 +41,7 @@ func newBrokersSetCommand(opts *cli.Options) *cobra.Command {
 		Long: `Set up the broker of an engine, and read it once. Counting only reads. The URL is stored encrypted and never shown again.
 Give the URL as it is in Celery's broker_url. For a new broker, a terminal asks for it. What you leave out stays as it is.
 A broker that cannot be read is saved too, and the exit code is 1. Needs the admin role.
+A project has one broker for each engine. Replacing it prints a warning, and a terminal asks first.
 
 With --events the server also listens to Celery's events. They show tasks, failures and workers without an agent, if the
 workers run with -E. It takes no task and sends nothing to a worker.`,
@@ -71,6 +74,13 @@ workers run with -E. It takes no task and sends nothing to a worker.`,
 			if err != nil {
 				return err
 			}
+			if current := replacedBroker(cmd, s, body); current != "" {
+				opts.Out.Say("warning: this replaces the project's %s broker, %s. To watch both, give the new one its own project (--project).",
+					cli.OneLine(body.Engine), cli.OneLine(current))
+				if err := confirm.AskIfAttended(opts, urlFile == "-" || caFile == "-", "Stop reading "+current+"?"); err != nil {
+					return err
+				}
+			}
 			var b cli.Record[shape.Broker]
 			if err := s.Post(cmd.Context(), s.Path("brokers"), body, &b); err != nil {
 				return err
@@ -91,9 +101,26 @@ workers run with -E. It takes no task and sends nothing to a worker.`,
 	fs.StringVar(&prefix, "key-prefix", "", "Redis: Celery's global_keyprefix, RQ_KEY_PREFIX or Dramatiq's namespace")
 	fs.StringVar(&separator, "separator", "", "Redis: Celery's sep, if it is not recognised")
 	fs.StringSliceVar(&body.Queues, "queue", nil, "count this queue even if no agent has reported it; repeatable; replaces the list")
+	confirm.Add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("url", "url-file")
 	_ = cmd.RegisterFlagCompletionFunc("engine", cobra.FixedCompletions(engine.Names(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
+}
+
+// replacedBroker names the broker that the request would replace; "" if none, or if only its credentials or options change.
+// What cannot be parsed or read here is left to the request itself, which a key that may only write can still make.
+func replacedBroker(cmd *cobra.Command, s *cli.Scope, body shape.SetBroker) string {
+	addresses, err := broker.ParseURL(body.URL)
+	var all shape.Brokers
+	if err != nil || len(addresses) == 0 || s.Get(cmd.Context(), s.Path("brokers"), nil, &all) != nil {
+		return ""
+	}
+	for _, b := range all.Items {
+		if b.Engine == body.Engine && b.Target != broker.TargetOf(addresses) {
+			return b.Target
+		}
+	}
+	return ""
 }
 
 // readBrokerURL refuses what would become part of a password, a virtual host or an option. The server removes NAME= and quotes.

@@ -202,3 +202,12 @@ func unescape(text string) string {
 func isLine(text string, maxBytes int) bool {
 	return len(text) <= maxBytes && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
 }
+
+// TargetOf names a broker without its credentials.
+func TargetOf(addresses []Address) string {
+	targets := make([]string, len(addresses))
+	for i, a := range addresses {
+		targets[i] = a.String()
+	}
+	return strings.Join(targets, ";")
+}

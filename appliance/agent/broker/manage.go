@@ -141,13 +141,11 @@ func (s *Service) changeURL(who access.Principal, b *Broker, c Change) error {
 	if err != nil {
 		return err
 	}
-	var targets []string
 	for _, a := range addresses {
 		// Sockets are often guarded by file permissions alone, which a project's admin must not borrow from the server.
 		if a.Network == "unix" && access.Authorize(who, "queues", true, access.Admin, nil) != nil {
 			return fault.Field("url", "may name a Unix socket only if you are an admin of all projects")
 		}
-		targets = append(targets, a.String())
 	}
 	switch {
 	case b.Engine != Celery && addresses[0].Kind != Redis:
@@ -159,7 +157,7 @@ func (s *Service) changeURL(who access.Principal, b *Broker, c Change) error {
 		return fault.Field("ca", "must hold only certificates in PEM, at most %d bytes", maxCA)
 	}
 	text, err := json.Marshal(credentials{c.URL.Reveal(), c.CA})
-	b.Kind, b.Target, b.sealed = addresses[0].Kind, strings.Join(targets, ";"), s.o.Sealer.Seal(text, b.ID[:])
+	b.Kind, b.Target, b.sealed = addresses[0].Kind, TargetOf(addresses), s.o.Sealer.Seal(text, b.ID[:])
 	return err
 }
 

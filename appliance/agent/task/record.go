@@ -105,10 +105,11 @@ type Worker struct {
 	Replaced        bool            // a new worker took its place
 	IsConfirmedDown bool            // it has stayed down for the grace period
 
-	EventsOffSince time.Time // zero unless it runs tasks without sending their events
-	Crashes        int       // processes in a row that died soon after their start
-	CrashedAt      time.Time
-	idleAt         time.Time // of its latest heartbeat among Celery's events that had no running task
+	EventsOffSince  time.Time // zero unless it runs tasks without sending their events
+	NameSharedSince time.Time // zero unless several live processes have its name
+	Crashes         int       // processes in a row that died soon after their start
+	CrashedAt       time.Time
+	idleAt          time.Time // of its latest heartbeat among Celery's events that had no running task
 
 	Report *WorkerReport // read by GetWorker alone; nil: the worker sent none
 }

@@ -53,7 +53,7 @@ func (s *Stream) findBusySoloWorkers(ctx context.Context, now time.Time) (steps 
 		if w.mayBeInSoloTask(now) && s.consumers.showEndOf(w.heardAt, now) {
 			w.isInSoloTask = false
 			if w.gone == "" {
-				steps = append(steps, s.loses(w, agent.EndConnectionLost))
+				steps = append(steps, s.loses(w, agent.EndConnectionLost)...)
 			}
 			continue
 		}

@@ -100,8 +100,8 @@ WHERE project_no = ?1 AND state <> 'off'`, projectNo, tx.Now())
 	if err != nil {
 		return err
 	}
-	_, err = tx.Exec(`UPDATE workers SET by_stream = 0, offline_reason = nullif(offline_reason, 'not_listening'), events_off_since = NULL
-WHERE project_no = ? AND (by_stream OR events_off_since IS NOT NULL)`, projectNo)
+	_, err = tx.Exec(`UPDATE workers SET by_stream = 0, offline_reason = nullif(offline_reason, 'not_listening'), events_off_since = NULL,
+name_shared_since = NULL WHERE project_no = ? AND (by_stream OR events_off_since IS NOT NULL OR name_shared_since IS NOT NULL)`, projectNo)
 	return err
 }
 

@@ -40,11 +40,13 @@ type streamWorker struct {
 	sentAt    time.Time       // of its latest worker event, by its own clock
 	heardAt   time.Time
 	unsaved   bool
+	namesakes map[int64]*streamWorker // by pid
 
 	idleAt         time.Time // of the latest heartbeat without a running task
 	census         census
 	isConcurrent   bool          // a heartbeat has counted a running task, so its pool is not solo
 	longestSolo    time.Duration // its longest task during which it sent no heartbeat
+	sharesName     bool          // set by stored
 	isInSoloTask   bool          // see explainsSilence
 	sendsEvents    bool
 	unreportedFrom time.Time // when it first counted a task without having sent a task event
@@ -82,9 +84,15 @@ func (s *Stream) workerEvent(e *Heard) []streamStep {
 		return nil
 	case w == nil && len(s.workers) >= maxStreamWorkers:
 		return nil
+	case w != nil && w.gone == "" && w.hasNamesake(e):
+		return s.namesakeEvent(w, e)
+	case w != nil && w.gone == agent.EndNoHeartbeat && w.hasNamesake(e) && e.Type == celeryevent.WorkerHeartbeat:
+		return s.namesakeResumes(w, e)
 	case w == nil, w.isOther(e) && (w.gone != "" || e.Type == celeryevent.WorkerOnline):
 		return s.newProcess(w, e)
-	case w.isOther(e): // of two live processes with one name, the newer one counts
+	case e.PID != w.pid:
+		return s.namesakeEvent(w, e)
+	case w.isOther(e): // of two live processes with one name and pid, the newer one counts
 		if e.Type != celeryevent.WorkerOffline {
 			return nil
 		}
@@ -177,7 +185,12 @@ func (s *Stream) newProcess(former *streamWorker, e *Heard) []streamStep {
 		w.startedAt = e.Arrived
 	}
 	crashed := former != nil && former.gone == "" && former.diesYoung(e.Arrived)
-	project, snapshot := s.peer.ProjectNo, *w
+	project, snapshot := s.peer.ProjectNo, *w.stored()
+	var replaced *streamWorker
+	if former != nil && former.gone == "" {
+		replaced = former.stored()
+	}
+	w.succeed(former)
 	steps := []streamStep{{change: func(tx *store.Tx) error {
 		stored, err := selectBinding(tx, project, streamEngine, snapshot.name)
 		if err != nil {
@@ -194,8 +207,8 @@ func (s *Stream) newProcess(former *streamWorker, e *Heard) []streamStep {
 		if err := s.remark(snapshot.name, mark).change(tx); err != nil {
 			return err
 		}
-		if former != nil && former.gone == "" {
-			if err := setStreamWorkerGone(tx, project, former, agent.EndNoHeartbeat, crashed); err != nil {
+		if replaced != nil {
+			if err := setStreamWorkerGone(tx, project, replaced, agent.EndNoHeartbeat, crashed); err != nil {
 				return err
 			}
 		}
@@ -220,24 +233,22 @@ func (r *Router) LastWorkerStart(projectNo int64) time.Time {
 // stops handles the beginning of a shutdown. Its tasks run on, and no further heartbeat comes.
 func (s *Stream) stops(w *streamWorker) []streamStep {
 	w.gone = agent.EndShutdown
+	if steps := s.handOver(w, stoppingMark); steps != nil {
+		return steps
+	}
 	snapshot := *w
 	return []streamStep{
 		{change: func(tx *store.Tx) error {
 			return setStreamWorkerGone(tx, s.peer.ProjectNo, &snapshot, agent.EndShutdown, false)
 		}},
-		s.remark(w.name, func(t *watchedTask, now time.Time) lossMark {
-			if t.mark.reason == "" || t.mark.reason == workerGone && t.mark.lostAt.IsZero() {
-				return t.mark.missing(workerStopping, now)
-			}
-			return t.mark
-		}),
+		s.remark(w.name, stoppingMark),
 	}
 }
 
 // resumes handles a process that was only paused, or had lost the broker.
 func (s *Stream) resumes(w *streamWorker) []streamStep {
 	w.gone = ""
-	snapshot := *w
+	snapshot := *w.stored()
 	return []streamStep{
 		{change: func(tx *store.Tx) error { return setStreamWorkerResumed(tx, s.peer.ProjectNo, &snapshot) }},
 		s.remark(w.name, resumeMark),
@@ -247,8 +258,11 @@ func (s *Stream) resumes(w *streamWorker) []streamStep {
 // workerIsBusy takes a task event as a sign of life, since a busy worker is late with its heartbeats.
 func (s *Stream) workerIsBusy(e *Heard) []streamStep {
 	w := s.workers[e.Hostname]
-	if w == nil || e.Type == celeryevent.TaskSent || e.PID != w.pid {
+	if w == nil || e.Type == celeryevent.TaskSent {
 		return nil
+	}
+	if e.PID != w.pid {
+		return s.namesakeIsBusy(w.namesakes[e.PID], e)
 	}
 	w.noteSoloRun(e)
 	steps := s.count(w, e)
@@ -269,20 +283,24 @@ func (s *Stream) silences(at time.Time) (steps []streamStep) {
 		if w.heardAt.After(at.Add(minSilence)) { // the clock was set back
 			w.heardAt = at
 		}
+		steps = append(steps, s.namesakeSilences(w, at)...)
 		if w.gone != "" || w.isInSoloTask || at.Sub(w.heardAt) < w.patience() {
 			continue
 		}
-		steps = append(steps, s.loses(w, agent.EndNoHeartbeat))
+		steps = append(steps, s.loses(w, agent.EndNoHeartbeat)...)
 	}
 	return steps
 }
 
 // loses handles a process that has gone without a shutdown.
-func (s *Stream) loses(w *streamWorker, why agent.EndReason) streamStep {
+func (s *Stream) loses(w *streamWorker, why agent.EndReason) []streamStep {
 	w.gone = why
-	return streamStep{change: func(tx *store.Tx) error {
+	if steps := s.handOver(w, replaceMark); steps != nil {
+		return steps
+	}
+	return []streamStep{{change: func(tx *store.Tx) error {
 		return setStreamWorkerGone(tx, s.peer.ProjectNo, w, why, w.diesYoung(w.heardAt))
-	}}
+	}}}
 }
 
 // heartbeats stores what the online workers have said since the last time. A task that was started before its worker was idle has left it,
@@ -293,11 +311,12 @@ func (s *Stream) heartbeats() (steps []streamStep) {
 		if w.gone != "" || !w.unsaved {
 			continue
 		}
-		if !w.idleAt.IsZero() {
-			idle[w.name] = w.idleAt
+		snapshot := w.stored()
+		if !snapshot.idleAt.IsZero() {
+			idle[w.name] = snapshot.idleAt
 		}
 		w.unsaved = false
-		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return setStreamWorkerOnline(tx, s.peer.ProjectNo, w) }})
+		steps = append(steps, streamStep{change: func(tx *store.Tx) error { return setStreamWorkerOnline(tx, s.peer.ProjectNo, snapshot) }})
 	}
 	if len(idle) == 0 {
 		return steps
@@ -317,6 +336,14 @@ type marker func(t *watchedTask, now time.Time) lossMark
 func resumeMark(t *watchedTask, _ time.Time) lossMark {
 	if t.mark.reason == workerGone || t.mark.reason == workerStopping {
 		return lossMark{}
+	}
+	return t.mark
+}
+
+// stoppingMark is for the tasks of a process that shuts down in order.
+func stoppingMark(t *watchedTask, now time.Time) lossMark {
+	if t.mark.reason == "" || t.mark.reason == workerGone && t.mark.lostAt.IsZero() {
+		return t.mark.missing(workerStopping, now)
 	}
 	return t.mark
 }

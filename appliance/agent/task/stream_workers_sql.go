@@ -25,6 +25,11 @@ func setStreamWorkerOnline(tx *store.Tx, projectNo int64, w *streamWorker) error
 	if err != nil {
 		return err
 	}
+	_, err = tx.Exec(`UPDATE workers SET name_shared_since = iif(?3, ?4, NULL) WHERE project_no = ?1 AND engine = 'celery' AND name = ?2
+AND ?3 = (name_shared_since IS NULL)`, projectNo, w.name, w.sharesName, tx.Now())
+	if err != nil {
+		return err
+	}
 	// Until it has run a task, a new process shows nothing about the flag.
 	if !w.eventsOff() && !w.sendsEvents {
 		return nil
@@ -74,5 +79,13 @@ func WorkersWithoutEvents(tx store.Reader, projectNo int64) ([]Worker, error) {
 	workers, err := recentWorkers(tx, projectNo)
 	return slices.DeleteFunc(workers, func(w Worker) bool {
 		return w.EventsOffSince.IsZero() || w.OfflineSince != nil && !w.Reconnecting()
+	}), err
+}
+
+// WorkersSharingAName lists the workers whose name several live processes use. A gap does not end that.
+func WorkersSharingAName(tx store.Reader, projectNo int64) ([]Worker, error) {
+	workers, err := recentWorkers(tx, projectNo)
+	return slices.DeleteFunc(workers, func(w Worker) bool {
+		return w.NameSharedSince.IsZero() || w.OfflineSince != nil && !w.Reconnecting()
 	}), err
 }

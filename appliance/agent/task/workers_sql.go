@@ -88,7 +88,7 @@ func touchQueue(tx *store.Tx, projectNo int64, id uuid.UUID, engine, name, broke
 const sqlWorkerSelect = `SELECT w.id, p.id, w.engine, w.name, w.hostname, w.pid, w.concurrency, w.queues, w.state,
 w.last_heartbeat, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, ` + sqlSettings + `, w.created_at,
 w.last_finished_at, w.last_finished_task_id, w.slot_no IS NOT NULL, w.offline_since, coalesce(w.offline_reason, ''),
-w.replaced_by IS NOT NULL, w.offline_notified, w.by_stream, w.events_off_since, w.crashes, w.crashed_at, w.idle_at
+w.replaced_by IS NOT NULL, w.offline_notified, w.by_stream, w.events_off_since, w.crashes, w.crashed_at, w.idle_at, w.name_shared_since
 FROM workers w JOIN projects p ON p.project_no = w.project_no WHERE w.project_no = ?1`
 
 // recentWorkers returns the workers that are online or were within the last day, by engine and name. It does not read the others.
@@ -148,7 +148,7 @@ func scanWorker(row *store.Row) (w Worker, err error) {
 	err = row.Scan(&w.ID, &w.ProjectID, &w.Engine, &w.Name, &w.Hostname, &w.PID, &w.Concurrency, &queues, &w.State, &heartbeat,
 		&w.LoadAverage, &w.ActiveTasks, &w.Processed, &w.Failed, &w.Succeeded, &w.Retried, &w.Metadata, &w.CreatedAt,
 		&finished, &w.LastFinishedTaskID, &w.Bound, &offline, &reason, &w.Replaced, &w.IsConfirmedDown, &w.ByStream,
-		&w.EventsOffSince, &w.Crashes, &w.CrashedAt, &w.idleAt)
+		&w.EventsOffSince, &w.Crashes, &w.CrashedAt, &w.idleAt, &w.NameSharedSince)
 	if err != nil {
 		return w, err
 	}

@@ -69,6 +69,12 @@ var (
 		Remedy: "signalbox workers show {id}",
 		Cause:  "a Celery worker's heartbeats count tasks of which [no event](task-queues.md#celerys-events) comes",
 	})
+	WorkerNameShared = declare(Condition{
+		Name: "worker_name_shared", Level: Waiting, Scope: Project, Resource: "workers", Of: "worker", CatchAllsOnly: true,
+		Title:  "several workers share the name {id}",
+		Remedy: "signalbox workers show {id}",
+		Cause:  "[Celery's events](task-queues.md#celerys-events) have come from several processes with one worker name for two minutes",
+	})
 	WorkerForkRisk = declare(Condition{
 		Name: "worker_fork_risk", Trigger: "worker_offline", Level: Waiting, Scope: Project, Resource: "workers", Of: "worker",
 		Title:  "worker {id} can stall when it starts a pool process",

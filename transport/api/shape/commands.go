@@ -34,7 +34,7 @@ type BulkRetry struct {
 
 // BulkOutcomes count a bulk retry's tasks by what has become of them, also through later retries. They add up to its total.
 type BulkOutcomes struct {
-	Succeeded    int `json:"succeeded,omitempty" doc:"Tasks whose retry, or a later one, has succeeded. This and the following counts are missing from the response to a start"`
+	Succeeded    int `json:"succeeded,omitempty" doc:"Tasks whose retry, or a later one, has succeeded. This and the following counts are missing from the responses to start, pause and resume"`
 	FailedAgain  int `json:"failed_again,omitempty" doc:"Tasks whose last retry has failed. The filter failed_again_in retries them"`
 	StillRunning int `json:"still_running,omitempty" doc:"Tasks whose retry waits to be sent, is queued or runs"`
 	Unknown      int `json:"unknown,omitempty" doc:"Tasks whose retry is unconfirmed, lost or without a result"`
