@@ -273,11 +273,12 @@ func TestAGroupHasNotRecoveredWhileWorkIsUndone(t *testing.T) {
 	run("b", "task.failed", 2, "")
 	run("c", "task.failed", 3, "")
 	r.pass(2 * time.Minute)
+	ws = dial(t, web) // an idle connection times out
 	run("other", "task.succeeded", 4, "")
 	r.pass(6 * time.Minute)
 	wantTitle("3 tasks are not done")
 
-	ws = dial(t, web) // the first connection has timed out
+	ws = dial(t, web)
 	run("b-by-the-application", "task.succeeded", 2, "")
 	must(t, r.Try("POST", bulkPath, map[string]any{"filter": map[string]any{"task_ids": []string{"step"}}}, nil))
 	answer(t, ws, agentwire.TypeCommandResult, command(t, ws).ID, agentclient.ResultPayload(true, `{"new_task_id":"new"}`, ""))

@@ -46,7 +46,7 @@ func TestFailures(t *testing.T) {
 	got := g.do(g.admin, "GET", base+"/"+id+"?latest=1", "")
 	const members = "id project_id fingerprint catch_all engine task_name exception_class frames state state_by state_at reopened " +
 		"failures first_seen_at last_seen_at sample_task_id sample_exception"
-	if k := keys(t, got.body); k != members+" sample_traceback latest in_common" {
+	if k := keys(t, got.body); k != members+" sample_traceback latest in_common undone" {
 		t.Errorf("show has %s", k)
 	}
 	if k := keys(t, g.do(g.admin, "GET", base, "").body); k != members {

@@ -19,7 +19,7 @@ exports.byKeyboard = async (browser, { base, all }) => {
   await examine(page, { all });
   await choose(page, 'Retry 2 tasks');
   await page.waitForURL(/bulk-retries\//);
-  await page.locator('#bulk-task-rows .badge', { hasText: 'success' }).nth(1).waitFor();
+  await page.locator('#bulk-task-rows .badge', { hasText: 'succeeded' }).nth(1).waitFor();
 };
 
 // This also takes a stream, a dialog and a redirect through a proxy.

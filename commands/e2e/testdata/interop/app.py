@@ -123,6 +123,12 @@ def once(self, key):
         raise ValueError(f"the first time of {key}")
 
 
+@app.task(name="app.order")
+def order(key, failures):
+    if app.backend.client.hincrby("runs", key, 1) <= failures:
+        raise ConnectionError("the gateway did not answer")
+
+
 @app.task(name="app.charge")
 def charge(order):
     order["amount"] *= 100

@@ -1,0 +1,84 @@
+//go:build interop
+
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/appliancetest"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+func TestInteropOneApprovalRepairsAnOutage(t *testing.T) {
+	t.Parallel()
+	const batches, each, stubborn = 5, 100, 20
+	const total = batches * each
+	r := newOrdersRig(t)
+	var agent struct {
+		Key string `json:"api_key"`
+	}
+	r.rest("POST", "/room-agents", map[string]string{"name": "triage"}, &agent)
+	r.says(cli.ExitOK, "", "rooms create ops --agent triage")
+	r.says(cli.ExitOK, "", "roomagents grants add triage --project default --room ops")
+	var rooms struct{ Items []shape.Named }
+	r.look(&rooms, "rooms", "list")
+	var room, card string
+	for _, one := range rooms.Items {
+		if one.Name == "ops" {
+			room = "/rooms/" + one.ID
+		}
+	}
+
+	wantRuns := map[string]int{}
+	var groups struct{ Items []shape.Failure }
+	for batch := range batches {
+		var tasks []celeryTask
+		for n := batch * each; n < (batch+1)*each; n++ {
+			key, failures := fmt.Sprint("order-", n), 1
+			if n < stubborn {
+				failures = 2
+			}
+			tasks, wantRuns[key] = append(tasks, newTask("app.order", key, failures)), failures+1
+		}
+		r.send(tasks...)
+		r.eventually("the batch has failed", func() (bool, any) {
+			r.look(&groups, "failures", "list")
+			return len(groups.Items) == 1 && groups.Items[0].Failures == int64((batch+1)*each), groups
+		})
+		var refusal string
+		card, refusal = appliancetest.Propose(t, r.server.baseURL(), agent.Key,
+			map[string]any{"room_id": "ops", "action": "bulk_retry", "id": groups.Items[0].ID})
+		if refusal != "" {
+			t.Fatal(refusal)
+		}
+	}
+	if post := (&runnerRig{t: t, server: r.server}).signIn(); !post(room+"/proposals/"+card+"/approve", nil) {
+		t.Fatal("the approval failed")
+	}
+
+	var first shape.BulkRetry
+	awaitOutcomes := func(want shape.BulkOutcomes) {
+		r.within(3*patience, fmt.Sprintf("the outcomes are %+v", want), func() (bool, any) {
+			var all struct{ Items []shape.BulkRetry }
+			r.look(&all, "bulk-retries", "list")
+			first = all.Items[len(all.Items)-1]
+			return first.BulkOutcomes == want, first
+		})
+	}
+	awaitOutcomes(shape.BulkOutcomes{Succeeded: total - stubborn, FailedAgain: stubborn})
+	r.says(cli.ExitOK, fmt.Sprintf("%d tasks are not done", stubborn), "failures show %s", groups.Items[0].ID)
+	r.says(cli.ExitOK, "completed", "bulk-retries start --failed-again-in %s --count %d --yes --wait", first.ID, stubborn)
+	awaitOutcomes(shape.BulkOutcomes{Succeeded: total})
+	if shown := r.says(cli.ExitOK, "", "failures show %s", groups.Items[0].ID); strings.Contains(string(shown), `"undone"`) {
+		t.Errorf("work is left: %s", shown)
+	}
+	runs := r.runs()
+	for key, want := range wantRuns {
+		if runs[key] != want {
+			t.Errorf("%s ran %d times, want %d", key, runs[key], want)
+		}
+	}
+}
