@@ -133,7 +133,8 @@ func showBulkRetry(o *cli.Options, b cli.Record[shape.BulkRetry]) error {
 			[2]string{"progress", bulkProgress(&v)}, [2]string{"outcome", bulkOutcome(&v)}, [2]string{"next", retryAgainHint(&v)},
 			[2]string{"issued by", cli.PrincipalText(cli.Text(v.IssuedBy), v.IssuedByName)},
 			[2]string{"started", o.Out.When(&v.CreatedAt)},
-			[2]string{"ended", o.Out.When(v.EndedAt)}, [2]string{"error", cli.Text(v.Error)}, [2]string{"caveat", cmp.Or(task.StepsWarning(v.Steps), v.Caveat)},
+			[2]string{"ended", o.Out.When(v.EndedAt)}, [2]string{"error", cli.Text(v.Error)},
+			[2]string{"caveat", cmp.Or(task.StepsWarning(v.Steps), v.Caveat)},
 			[2]string{"skipped", skippedText(v.Skipped)})
 	})
 }

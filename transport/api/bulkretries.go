@@ -27,7 +27,8 @@ func bulkRetryRoutes() []route {
 		route{at: "GET " + base, id: "listBulkRetries", op: withQuery[shape.BulkRetriesQuery, paged[shape.BulkRetry]]((*API).listBulkRetries),
 			about: "List bulk retries, newest first."},
 		route{at: "GET " + base + "/{id:uuid}", id: "getBulkRetry", op: noInput[shape.BulkRetry]((*API).getBulkRetry),
-			about: "Get a bulk retry. `status` and `completed` say whether the tasks were queued again; `succeeded` and the counts after it say what became of them."},
+			about: "Get a bulk retry. `status` and `completed` say whether the tasks were queued again; " +
+				"`succeeded` and the counts after it say what became of them."},
 		route{at: "GET " + base + "/{id:late-uuid}/tasks", id: "listBulkRetryTasks",
 			op: withQuery[shape.BulkTasksQuery, paged[shape.BulkTask]]((*API).bulkRetryTasks), about: "List a bulk retry's tasks by position."},
 		route{at: "POST " + base + "/{id:uuid}/cancel", id: "cancelBulkRetry", op: noInput[shape.BulkRetry]((*API).cancelBulkRetry),

@@ -147,7 +147,8 @@ func (b bulkRetriesInLane) Start(ctx context.Context, who access.Principal, r bu
 	return search(ctx, b.lane, func() (bulkretry.Started, error) { return b.BulkRetries.Start(ctx, who, r) })
 }
 
-func (b bulkRetriesInLane) Tasks(ctx context.Context, projectNo int64, id uuid.UUID, f bulkretry.TaskFilter, after, limit int) ([]bulkretry.TaskRow, error) {
+func (b bulkRetriesInLane) Tasks(ctx context.Context, projectNo int64, id uuid.UUID, f bulkretry.TaskFilter,
+	after, limit int) ([]bulkretry.TaskRow, error) {
 	return search(ctx, b.lane, func() ([]bulkretry.TaskRow, error) {
 		return b.BulkRetries.Tasks(ctx, projectNo, id, f, after, limit)
 	})

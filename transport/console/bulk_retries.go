@@ -66,7 +66,8 @@ func bulkRetriesPage(v *visit) (*page, error) {
 	var rows []bulkRetryRow
 	open := 0
 	for _, b := range l.Items {
-		if rows = append(rows, v.bulkRetryRow(b)); !b.Terminal() {
+		row := v.bulkRetryRow(b)
+		if rows = append(rows, row); !b.Terminal() || row.State == "running" {
 			open++
 		}
 	}
