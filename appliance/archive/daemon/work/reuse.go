@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/arrival"
@@ -79,7 +80,8 @@ func (f *fetching) reuseOne(ctx context.Context, from localFile, to *beneath.Roo
 		return err
 	}
 	methods := shareMethods
-	if !from.retired || st.Nlink > 1 { // its other name may be a present file
+	// Its other name may be a present file. And users edit what a restore brings back, which must not change the old version.
+	if !from.retired || st.Nlink > 1 || archive.IsAsOf(f.t.Job.Definition.GetSource().GetResourceId()) {
 		methods = shareMethods[1:]
 	}
 	r, err := copyfile.Place(ctx, root, from.Name, to, name, methods, copyfile.Options{SHA256: &from.SHA256, Limit: f.w.o.Write})
