@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
@@ -37,6 +38,7 @@ type previewer struct {
 	commits        Commits
 	items          map[string]*Item      // by resource
 	resources      []*pb.ResourceSummary // of the source; read when a group needs them
+	pauses         atomic.Int32          // of awaitsHolder
 }
 
 func (q *Queue) beginPreview(ctx context.Context, b Batch) {
@@ -283,6 +285,9 @@ func (p *previewer) try(ctx context.Context, it *Item) (preflight.Preview, error
 		}
 	}
 	v, err := p.o.Previews.Try(ctx, req)
+	for err == nil && p.awaitsHolder(ctx, &v) {
+		v, err = p.o.Previews.Try(ctx, req)
+	}
 	if err != nil && !detailOf(err).GetRetryable() {
 		return preflight.Preview{Error: detailOf(err)}, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -118,6 +119,28 @@ func (p *previewer) restoreItems() (items []Item) {
 		items = append(items, it)
 	}
 	return items
+}
+
+// A restore pauses for half a minute in all.
+const (
+	holderPause  = 500 * time.Millisecond
+	holderPauses = 60
+)
+
+// awaitsHolder pauses if a job is in the way of a restore. Policies start short ones at any time, which must not leave a folder out.
+func (p *previewer) awaitsHolder(ctx context.Context, v *preflight.Preview) bool {
+	isHeld := v.Error.GetCode() == pb.ErrorCode_ERROR_CODE_BUSY && v.Error.GetDetails()["job_id"] != ""
+	if p.wish.Restore == nil || !isHeld || p.pauses.Add(1) > holderPauses {
+		return false
+	}
+	pause := p.o.Clock.NewTimer(holderPause)
+	defer pause.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-pause.C():
+		return true
+	}
 }
 
 // takeNameOfTime names an item after its folder as that was called then. It reports whether another item brings the same folder,

@@ -68,7 +68,7 @@ func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, 
 		if err := q.warden.Prepare(ctx, it); err != nil {
 			return q.setBack(ctx, it, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: fault.Message(err)})
 		}
-	} else if why := it.Agreed.exceeded(agreedOf(&p), req.Refresh); why != "" {
+	} else if why := it.Agreed.exceeded(b.agreedNow(it, &p), req.Refresh); why != "" {
 		return q.setBack(ctx, it, &pb.ErrorDetail{Message: "it has changed since the preview: " + why})
 	}
 	_, err = q.o.Jobs.Start(ctx, p.ID, job.StartOptions{Within: func(tx *store.Tx, jobNo int64) error { return q.take(tx, it.No, jobNo, routes) }},
@@ -80,6 +80,15 @@ func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, 
 		return q.setBack(ctx, it, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_BUSY, Retryable: true, Message: fault.Message(errUnwanted)})
 	}
 	return q.setBack(ctx, it, detailOf(err)) // changes nothing if the job was made after all
+}
+
+// agreedNow is what a fresh preview says. A folder as of an earlier time stays the same while jobs move its files to the versions.
+func (b *Batch) agreedNow(it *Item, p *preflight.Preview) Agreed {
+	fresh := agreedOf(p)
+	if _, at := archive.ParseAsOf(it.Request.ResourceID); !at.IsZero() && at.Before(b.CreatedAt) {
+		fresh.SourceRev = it.Agreed.SourceRev
+	}
+	return fresh
 }
 
 // freshPreview has a policy's copy made of bytes of its own, since one made of links would not count.
