@@ -4,12 +4,14 @@ package e2e
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -184,4 +186,60 @@ func TestANASIsAddedToAPlainServer(t *testing.T) {
 	name := archive.Directory{Machine: "desk", Path: docs}.DaemonName()
 	join := regexp.MustCompile("signalbox daemon join .*").FindString(m.run(desk, "signalbox daemons invite"+local, "https://"))
 	m.run(desk, join+" --name "+name+" --folder "+docs, "is already running")
+}
+
+// TestFoldersThatANewMachineHasMadeAreRestoredToo has only the disk left, and a mail client that starts before the restore.
+func TestFoldersThatANewMachineHasMadeAreRestoredToo(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	server := newProcess(t, buildBinary(t))
+	server.start()
+	usb, mail := onAnotherDevice(t, server.dir), appliancetest.ShortDir(t)+"/mail"
+	m := machines{t, server}
+	fill := func(names ...string) {
+		for _, dir := range []string{"cur", "new", "tmp"} {
+			testkit.NoError(t, os.MkdirAll(mail+"/"+dir, 0o700))
+		}
+		for _, name := range names {
+			testkit.NoError(t, os.WriteFile(mail+"/"+name, []byte(name), 0o600))
+			testkit.NoError(t, os.Chtimes(mail+"/"+name, time.Time{}, time.Now().Add(-time.Hour)))
+		}
+	}
+	listed := func(home string, wanted ...string) {
+		t.Helper()
+		testkit.Eventually(t, "the list to say "+strings.Join(wanted, " and "), func() bool {
+			list := m.run(home, "signalbox folders list --refresh --data-dir "+server.dir, mail)
+			return !slices.ContainsFunc(wanted, func(text string) bool { return !strings.Contains(list, text) })
+		})
+	}
+	add := "signalbox folders add " + mail + " --machine desk --separate-disks --to " + usb
+	old := []string{"cur/1", "cur/2", "new/3", "index"}
+	fill(old...)
+	desk := m.add()
+	m.run(desk, add+" --data-dir "+server.dir, "is being backed up")
+	listed(desk, "safe as of")
+	testkit.Eventually(t, "the record of the origins", func() bool {
+		listed(desk, "safe as of")
+		origins, _ := os.ReadFile(usb + "/desk/mail/.archive-control/origins.json")
+		return bytes.Count(origins, []byte(`"path"`)) == 4
+	})
+
+	m.stopDaemons(desk)
+	server.stop()
+	testkit.NoError(t, os.RemoveAll(mail))
+	fill("cur/4")
+	server = newProcess(t, server.binary)
+	server.start()
+	desk = m.add()
+	m.run(desk, add+" --take-over --data-dir "+server.dir, "is being backed up")
+	listed(desk, "waits for your approval")
+	if said := m.run(desk, "signalbox versions restore desk:"+mail+" --yes --watch --data-dir "+server.dir, "finished"); strings.Contains(said, "left out") {
+		t.Error(said)
+	}
+	for _, name := range append(old, "cur/4") {
+		if got, err := os.ReadFile(mail + "/" + name); string(got) != name {
+			t.Errorf("%s has %q: %v", name, got, err)
+		}
+	}
+	listed(desk, "copied and verified")
 }

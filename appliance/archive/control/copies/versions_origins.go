@@ -79,14 +79,26 @@ func (c *catalog) addOrigins(origins map[Location]*pb.FolderOrigin) {
 		for _, former := range k.recorded.GetFormerNames() {
 			k.formerNames = append(k.formerNames, former.GetName())
 		}
-		isKnown := k.parent != nil || len(c.compared[k.location().place()]) > 0
-		if isKnown || k.recorded.GetDaemon() == k.Daemon.Name {
+		if c.knowsOrigin(k) || k.recorded.GetDaemon() == k.Daemon.Name {
 			continue
 		}
 		k.parent, k.ofPolicy = c.machineOf(k.recorded), true
 		home := Location{k.parent.No, path.Join(k.recorded.GetSourceRootId(), k.recorded.GetSourceDir(), k.Path)}
-		c.claims.To[k.location()] = append(c.claims.To[k.location()], Claim{Copy: k.location(), Source: home, SourceDaemon: k.parent.Name})
+		if !c.claims.Has(k.location(), home) {
+			c.claims.To[k.location()] = append(c.claims.To[k.location()], Claim{Copy: k.location(), Source: home, SourceDaemon: k.parent.Name})
+		}
 	}
+}
+
+// knowsOrigin is false too for a copy that a policy has compared and not adopted. On a new machine, programs make folders under the
+// old names before anything is restored.
+func (c *catalog) knowsOrigin(k *Keeper) bool {
+	at := k.location().place()
+	if len(c.compared[at]) == 0 {
+		return k.parent != nil
+	}
+	isSource := slices.ContainsFunc(c.compared[at], func(r *Comparison) bool { return r.source() == at })
+	return k.ofPolicy || isSource || k.parent != nil && k.parent.Name != k.recorded.GetDaemon()
 }
 
 // machineOf is the daemon that has the name of an origin's now. If none has, the catalog gets a former one, so that its paths can be typed.
