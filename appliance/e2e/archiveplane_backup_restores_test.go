@@ -3,6 +3,8 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -54,4 +56,97 @@ func TestADiskInItsDrawerHoldsUpNoRestore(t *testing.T) {
 	s.Put("content", "other/a", []byte("or the disk would seem to be new"))
 	r.restoreDirectory(shape.NewRestore{Path: s.path})
 	sameListing(t, listing(t, s.Path("content", "2025")), want)
+}
+
+// withTwoDestinations backs a directory up to the NAS, and then to a disk that becomes r.to. So that disk has had the later jobs.
+func withTwoDestinations(t *testing.T, script string) (r *backupRig, s, nas *backupEnd) {
+	r = newBackupRig(t)
+	nas = r.to
+	s = r.folder("desk", "/docs")
+	s.shell(t, script)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.to = r.serve(archive.Directory{Machine: "desk", Path: "/usb"}, "", func(path string) daemonconfig.Example {
+		return daemonconfig.Example{Destination: path}
+	})
+	r.to.Options.Dialer = mounting{r.to.Options.Dialer}
+	r.to.Start()
+	r.add(s, true)
+	r.are(verified, verified)
+	r.idle()
+	return r, s, nas
+}
+
+func (s *backupEnd) shell(t *testing.T, script string) {
+	t.Helper()
+	c := exec.Command("sh", "-ec", script)
+	c.Dir = s.path
+	if out, err := c.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+// awaitFile waits for a path at a destination, and for the end of the job that brings it.
+func (r *backupRig) awaitFile(path string) {
+	r.t.Helper()
+	r.Eventually(path, func() bool {
+		r.Do("POST", "/archive/folders/check", nil, 200, nil)
+		_, err := os.Stat(path)
+		return err == nil && r.Count(`SELECT count(*) FROM archive_jobs WHERE ended_at IS NULL`) == 0
+	})
+}
+
+func TestADiskThatTookOnlyTheRansomNoteIsNotTheLatestCopy(t *testing.T) {
+	r, s, _ := withTwoDestinations(t, `mkdir book; for i in 1 2 3 4 5 6 7 8; do seq $i 300 > book/c$i.txt; done`)
+	r.goesOffline(r.to.machine)
+	s.shell(t, `echo 'a week of work' >> book/c1.txt; seq 300 > book/c9.txt`)
+	r.are(verified, "at_risk")
+	want := originalRoot(t, s.path)
+
+	s.Stop()
+	s.shell(t, `for f in book/*; do head -c 3000 /dev/urandom > $f; done; echo pay > book/README`)
+	s.Start()
+	r.to.Start()
+	r.awaitFile(r.to.path + "/desk/docs/book/README")
+	r.awaitShortfalls("held", 2)
+
+	r.restoreDirectory(shape.NewRestore{Path: s.path})
+	sameRoot(t, s.path, want, "--exclude=README", "--omit-dir-times")
+}
+
+func TestADiskThatMissedARenameIsNotTheLatestCopy(t *testing.T) {
+	r, s, nas := withTwoDestinations(t, `mkdir school inbox other; echo a > school/a; echo b > inbox/b; echo c > other/c`)
+	r.goesOffline(r.to.machine)
+	s.Stop()
+	s.shell(t, `mv school Schule; rm inbox/b`)
+	s.Start()
+	r.awaitFile(nas.Path("content", "desk/docs/Schule/a"))
+	r.awaitRecordOf(s.path, nas.Path("content", "desk/docs"), "/archive/folders/check", []string{"inbox"})
+	want := originalRoot(t, s.path)
+	r.Do("POST", strings.Replace(keepPolicy, "keep", "desk.docs-2", 1)+"/disable", fields{}, 200, nil)
+	r.to.Start()
+	r.online(r.to.machine)
+
+	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now()), Beside: true})
+	beside, err := filepath.Glob(s.path + "/restored-*")
+	must(t, err)
+	sameRoot(t, beside[0], want)
+}
+
+func TestARestoredFileSharesNoBytesWithAnOldVersion(t *testing.T) {
+	r := newFolderRig(t)
+	r.from.shell(t, `mkdir school; echo A > school/doc`)
+	r.keeps(withoutLimit)
+	r.plans("school met")
+	first := r.today()
+	r.whileStopped(func() { r.from.shell(t, `echo B >> school/doc`) })
+	r.plans("school met")
+	second := r.today()
+	r.Do("POST", keepPolicy+"/disable", fields{}, 200, nil)
+	for _, d := range []rootOfDay{first, second} {
+		r.restore(shape.RestoreRequest{Path: r.from.at("school/doc"), AsOf: d.at})
+	}
+	r.rest()
+	r.from.shell(t, `echo C >> school/doc; ! grep -rx C .archive-control/trash`)
 }

@@ -283,12 +283,7 @@ func TestTheAdviceAfterRansomwareBringsTheDirectoryBack(t *testing.T) {
 	s := r.serve(dir, dir.Path, func(path string) daemonconfig.Example {
 		return daemonconfig.Example{Roots: []daemonconfig.Root{{ID: dir.RootID(), Kind: daemonconfig.Content, Path: path}}}
 	})
-	shell := func(script string) {
-		c := exec.Command("sh", "-ec", script)
-		c.Dir = s.path
-		must(t, c.Run())
-	}
-	shell(`mkdir letters .stfolder; for i in 1 2 3 4 5 6; do echo "letter $i" > letters/$i; echo "loose $i" > loose$i; done`)
+	s.shell(t, `mkdir letters .stfolder; for i in 1 2 3 4 5 6; do echo "letter $i" > letters/$i; echo "loose $i" > loose$i; done`)
 	s.Start()
 	r.add(s, true)
 	r.are(verified)
@@ -298,7 +293,7 @@ func TestTheAdviceAfterRansomwareBringsTheDirectoryBack(t *testing.T) {
 	r.passes(5 * time.Second)
 
 	s.Stop()
-	shell(`for f in $(find . -type f); do echo "encrypted $f, for good" > $f.locked; rm $f; done
+	s.shell(t, `for f in $(find . -type f); do echo "encrypted $f, for good" > $f.locked; rm $f; done
 		mkdir ransom; for d in . letters .stfolder ransom; do echo "pay for $d" > $d/README; done`)
 	s.Start()
 	r.tells(alerts, "has lost its mark")

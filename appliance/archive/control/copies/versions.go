@@ -37,6 +37,7 @@ type Keeper struct {
 	otherNames  []Location // that the original has now, and the copy not yet
 	original    bool       // another keeper is its copy
 	ofPolicy    bool       // a policy keeps it up to date; after a restore, its source is a copy of it too
+	refreshed   bool       // that policy copies edits too
 	servesBare  bool       // its daemon has archive.CapBare
 	corrupt     int        // files
 	rank        int        // lower is better

@@ -10,7 +10,6 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
-	"signalbox/store"
 )
 
 // nearest picks the keeper to restore from. One of a worse rank, such as the copy of a copy, is used if the better ones have neither
@@ -44,19 +43,12 @@ func (s *Service) lastUpdated(ctx context.Context, keepers []*Keeper, at time.Ti
 	if at.IsZero() {
 		by = s.o.Clock.Now()
 	}
-	updated := map[*Keeper]time.Time{}
-	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
-		for _, k := range keepers {
-			if updated[k], err = selectUpdatedAt(tx, k, by); err != nil {
-				return err
-			}
-		}
-		return nil
-	}); err != nil {
+	updates, err := s.lastUpdates(ctx, keepers, by)
+	if err != nil {
 		return nil, at, err
 	}
 	slices.SortStableFunc(keepers, func(a, b *Keeper) int {
-		return cmp.Or(cmp.Compare(a.short.files, b.short.files), updated[b].Compare(updated[a]))
+		return cmp.Or(cmp.Compare(a.short.files, b.short.files), updates[b].compare(updates[a]))
 	})
 	timeFor := func(k *Keeper) (time.Time, error) {
 		if !at.IsZero() || !strings.Contains(first.Path, "/") {

@@ -79,7 +79,7 @@ func (s *Service) addLinks(ctx context.Context, c *catalog, r *Restoration, w Re
 		}
 		if w.At.IsZero() { // the record goes on while the folders come back, at first without their links
 			newest := slices.MaxFunc(links, func(a, b *pb.RootLink) int { return a.GetSince().AsTime().Compare(b.GetSince().AsTime()) })
-			x.Record.At = slices.MaxFunc([]time.Time{s.o.Clock.Now(), newest.GetSince().AsTime()}, time.Time.Compare)
+			x.Record.At = latestOf(s.o.Clock.Now(), newest.GetSince().AsTime())
 		}
 		var present []*pb.RootLink
 		if !w.Beside { // without them it merely tries each link

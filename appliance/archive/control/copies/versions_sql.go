@@ -3,16 +3,34 @@ package copies
 import (
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/store"
 )
 
-// selectUpdatedAt is when the last transfer into a keeper before a time was committed; zero if no such job is kept.
-func selectUpdatedAt(tx store.Reader, k *Keeper, by time.Time) (at time.Time, err error) {
-	_, err = store.Found(tx.QueryRow(`SELECT e.stored_at FROM archive_jobs j CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
+// selectLastTransfer reads the last job that had brought a folder up to its source by a time. Where a policy refreshes the folder,
+// one that only adds files does not count: the refresh was held.
+func selectLastTransfer(tx store.Reader, k *Keeper, resourceID string, by time.Time) (u update, err error) {
+	var definition []byte
+	_, err = store.Found(tx.QueryRow(`SELECT e.stored_at, j.definition FROM archive_jobs j
+		CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
 		WHERE j.`+jobsql.Transfer+` AND j.target_daemon_no = ? AND j.request -> 'mend' IS NULL AND e.stored_at <= ? AND instr(e.evidence, ?) > 0
-		ORDER BY j.job_no DESC LIMIT 1`, int32(pb.JobStep_JOB_STEP_COMMIT), k.Daemon.No, by, []byte(k.ResourceID())).Scan(&at))
+			AND NOT (? AND j.request -> 'add_only' IS NOT NULL AND j.request -> 'from_copy' IS NULL)
+		ORDER BY j.job_no DESC LIMIT 1`, int32(pb.JobStep_JOB_STEP_COMMIT), k.Daemon.No, by, []byte(resourceID), k.refreshed).Scan(&u.copiedAt, &definition))
+	var d pb.JobDefinition
+	if proto.Unmarshal(definition, &d) == nil {
+		u.state = d.GetSource().GetIdentity().GetTreeFingerprint()
+	}
+	return u, err
+}
+
+// selectRenamedAt reads when a folder last got another name, up to a time; zero if it has not.
+func selectRenamedAt(tx store.Reader, daemonNo int64, resourceID string, by time.Time) (at time.Time, err error) {
+	_, err = store.Found(tx.QueryRow(`SELECT created_at FROM archive_jobs WHERE `+jobsql.Adopt+` AND committed = 1 AND target_daemon_no = ?
+		AND request -> 'rename_to' IS NOT NULL AND request ->> 'resource_id' = ? AND created_at <= ? ORDER BY job_no DESC LIMIT 1`,
+		daemonNo, resourceID, by).Scan(&at))
 	return at, err
 }
 

@@ -1,0 +1,76 @@
+package copies
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive"
+	"signalbox/store"
+)
+
+// update says how far a copy had followed its source by some time. It is zero for one that no job is known to have made.
+type update struct {
+	state    string    // the fingerprint that the source had at the last transfer; may be empty
+	copiedAt time.Time // when that state last reached any copy
+	// followedAt is the last transfer, rename or emptying that this copy knows of. The latter two change none of its files.
+	followedAt time.Time
+}
+
+// compare is positive if u is the more current.
+func (u update) compare(other update) int {
+	return cmp.Or(u.copiedAt.Compare(other.copiedAt), u.followedAt.Compare(other.followedAt))
+}
+
+func (s *Service) lastUpdates(ctx context.Context, keepers []*Keeper, by time.Time) (map[*Keeper]update, error) {
+	updates, latest := map[*Keeper]update{}, map[string]time.Time{}
+	err := s.store.View(ctx, func(tx store.Reader) error {
+		for _, k := range keepers {
+			u, err := lastUpdate(tx, k, by)
+			if err != nil {
+				return err
+			}
+			updates[k], latest[u.state] = u, latestOf(latest[u.state], u.copiedAt)
+		}
+		return nil
+	})
+	for k, u := range updates {
+		if u.state != "" {
+			u.copiedAt = latest[u.state]
+			updates[k] = u
+		}
+	}
+	return updates, err
+}
+
+// lastUpdate looks under the former names of the folder too.
+func lastUpdate(tx store.Reader, k *Keeper, by time.Time) (last update, err error) {
+	ids := []string{k.ResourceID()}
+	for _, name := range k.formerNames {
+		ids = append(ids, Location{k.Daemon.No, path.Join(path.Dir(FolderPath(k.Summary)), name)}.ResourceID())
+	}
+	var followedAt time.Time
+	for _, id := range ids {
+		u, err := selectLastTransfer(tx, k, id, by)
+		if err != nil {
+			return last, err
+		}
+		renamedAt, err := selectRenamedAt(tx, k.Daemon.No, id, by)
+		if err != nil {
+			return last, err
+		}
+		if u.copiedAt.After(last.copiedAt) {
+			last = u
+		}
+		followedAt = latestOf(followedAt, u.copiedAt, renamedAt)
+	}
+	if a := archive.AbsenceAt(k.recorded, by); archive.IsEmptied(a) {
+		followedAt = latestOf(followedAt, a.GetSince().AsTime())
+	}
+	last.followedAt = followedAt
+	return last, nil
+}
+
+func latestOf(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
