@@ -16,14 +16,15 @@ const versionsKeyPrefix = "versions-of-"
 func (v survey) corruptVersions(ctx context.Context, f *archiveFacts) error {
 	list, err := v.src.Archive.Copies.CorruptVersions(ctx, v.limit())
 	for _, x := range list {
-		c := corruptVersionsAt(f.daemonByID(x.DaemonID).Name, x)
+		c := corruptVersionsAt(f.daemonByID(x.DaemonID), x)
 		v.list(condition.CopyCorrupt, c)
 		v.addCase(condition.CopyCorrupt, c)
 	}
 	return err
 }
 
-func corruptVersionsAt(place string, x copies.CorruptVersions) Concern {
+func corruptVersionsAt(d *daemonFacts, x copies.CorruptVersions) Concern {
+	place := d.Name
 	resource, count := x.Report.GetResource(), int64(x.Report.GetCorruptVersionCount())
 	name := resource.GetIdentity().GetDisplayName()
 	c := Concern{Key: copyKey(x.DaemonID, versionsKeyPrefix+resource.GetResourceId()), ID: x.DaemonID, Name: name + " at " + place,
@@ -34,7 +35,7 @@ func corruptVersionsAt(place string, x copies.CorruptVersions) Concern {
 	}
 	c.Detail = files + " cannot be restored from " + place + ". Current files are not affected. Check that disk. " +
 		"Then put good bytes from another backup in their place, or move them out of the trash, and scrub the copy."
-	c.Next = "signalbox copies scrub " + human.ShellWord(name) + " --daemon " + human.ShellWord(place)
+	c.Next = "signalbox copies scrub " + human.ShellWord(name) + " --daemon " + human.ShellWord(d.argument())
 	c.stage, c.stageGrows = fmt.Sprintf("%010d", count), true
 	c.group, c.sharesCause, c.catchAllsOnly = x.DaemonID.String()+" versions", true, true
 	c.headline = "the copy of " + name + " at " + place + " has " + human.Count(count, "corrupt old version")

@@ -366,7 +366,7 @@ func (e archiveEnd) restoreAdvice(ctx context.Context, d *daemonFacts) (text str
 			whole := policy.Shortfall{Name: wholeSource(p, d), TakenSince: since}
 			text += " If its files are damaged, `" + restoreBefore(p, whole) + "` puts the backup in their place."
 		case p.Rule.Source == d.ID && p.Unmet > 0:
-			text += " `signalbox policies restore " + p.Name + "` copies back what that policy keeps."
+			text += " `" + p.RestoreCommand() + "` copies back what that policy keeps."
 		case p.Rule.Source != d.ID:
 			text += " `signalbox policies retry " + p.Name + "` copies it there again at once."
 		}

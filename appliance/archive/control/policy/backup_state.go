@@ -39,6 +39,10 @@ type BackupStatus struct {
 	Bytes   uint64 // of the directory
 }
 
+// checkPatience is for the listings and again for the comparisons. Together they end before a client gives up, also if a machine was
+// switched off and still counts as online.
+const checkPatience = 12 * time.Second
+
 // Backups judges all backups, oldest first. With fresh, their daemons are asked first.
 func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus, err error) {
 	var daemons []*batch.Machine
@@ -62,8 +66,12 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 	}
 	load := s.load
 	if fresh {
-		s.look(ctx, daemons) // one that does not respond keeps the time of its last report
-		load = s.loadCompared
+		patient, cancel := context.WithTimeout(ctx, checkPatience)
+		defer cancel()
+		s.look(patient, daemons) // one that does not respond keeps the time of its last report
+		load = func(ctx context.Context, first func(store.Reader, *world) error) (*world, error) {
+			return s.loadComparedWithin(ctx, checkPatience, first)
+		}
 	}
 	var asked map[int64]time.Time
 	w, err := load(ctx, func(tx store.Reader, _ *world) (err error) {
@@ -257,7 +265,7 @@ func (j *backupJudge) unmet() finding {
 	case kind == noSpace:
 		return atRisk("", "the destination has no space for %s", what)
 	case d.Dropped && j.members[heldKey{j.p.No, d.Key}].fate == suspect:
-		return atRisk(j.policyCommand("restore"), "only the backup still has %s; the directory's disk may have failed", what)
+		return atRisk(j.p.Rule.Backup.RestoreCommand(), "only the backup still has %s; the directory's disk may have failed", what)
 	case failed != nil:
 		return atRisk(j.policyCommand("show"), "%s could not be copied: %s", what, failed.detail)
 	}
@@ -295,6 +303,29 @@ func (j *backupJudge) onlyInBackup() (names []string, present bool) {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	return slices.DeleteFunc(names, func(name string) bool { return atSource[name] }), len(atSource) > 0
+}
+
+// lacksMostOfBackup counts only what the server has never seen in the directory, and so does not know to be deleted.
+func (j *backupJudge) lacksMostOfBackup() bool {
+	var present, unknown uint64
+	for at, m := range j.folders.byID {
+		if copies.IsLitter(m.Copy.Summary) {
+			continue
+		}
+		if at.daemonNo == j.source.No {
+			present += m.Copy.Summary.GetLogicalBytes()
+			continue
+		}
+		if len(j.claims.To[m.Copy.Location()]) == 0 {
+			unknown += m.Copy.Summary.GetLogicalBytes()
+		}
+		for _, r := range j.folders.byCopy[at] {
+			if r.PolicyNo == j.p.No {
+				unknown += r.Extra.Bytes
+			}
+		}
+	}
+	return unknown > present
 }
 
 // emptied notices a new machine or disk even where the server has no record of what the directory had.
@@ -392,6 +423,10 @@ func (j *backupJudge) safe() finding {
 	}
 	if names, _ := j.onlyInBackup(); len(names) > 0 {
 		f.reason += "; only the backup has " + named(names[0], len(names))
+	}
+	if j.lacksMostOfBackup() {
+		f.reason += "; the directory lacks most of what the backup has, so restore it if its disk is new"
+		f.next = j.p.Rule.Backup.RestoreCommand()
 	}
 	if !j.source.Online {
 		f.reason += "; " + j.p.Rule.Backup.From.Machine + " is offline"

@@ -338,7 +338,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 			d.Why = cause + ": " + d.Why
 		}
 		if pl.members[heldKey{pl.p.No, c.Key}].fate == suspect && pl.livesOn(c) == "" {
-			d.Why += fmt.Sprintf("; if its disk has failed, `signalbox policies restore %s` copies it back", pl.p.Name)
+			d.Why += "; if its disk has failed, `" + pl.p.RestoreCommand() + "` copies it back"
 		}
 		if d.Dropped || d.byHand && d.Copies > 0 {
 			d.Why += forgetAdvice

@@ -20,6 +20,14 @@ import (
 	"signalbox/store"
 )
 
+// RestoreCommand brings back what the source has lost. That of a backup also draws on the other destinations of its directory.
+func (p *Policy) RestoreCommand() string {
+	if p.Rule.Backup != nil {
+		return p.Rule.Backup.RestoreCommand()
+	}
+	return "signalbox policies restore " + p.Name
+}
+
 // Restoration is what brings back the content that a policy's source has lost.
 type Restoration struct {
 	Target *batch.Machine
@@ -127,6 +135,7 @@ func (s *Service) Restoration(ctx context.Context, ref string, to uuid.UUID) (r 
 	slices.SortStableFunc(r.From, func(a, b Shipment) int { return cmp.Compare(b.Root, a.Root) })
 	r.Unavailable = slices.Sorted(maps.Values(unavailable))
 	r.Unknown = append(r.Unknown, pl.unknowns(r.Target)...)
+	r.Unknown = append(r.Unknown, pl.otherBackups(len(r.From) > 0)...)
 	r.Partial = slices.Collect(maps.Values(refused))
 	if r.Target.ID == p.Rule.Source {
 		pl.addPartialFolders(&r)

@@ -49,6 +49,17 @@ func (pl *planner) unknowns(target *batch.Machine) (list []string) {
 	return list
 }
 
+// otherBackups warns a restore by one backup of the others that its directory has.
+func (pl *planner) otherBackups(restoresSome bool) (list []string) {
+	ours := pl.p.Rule.Backup
+	for _, p := range pl.backups() {
+		if b := p.Rule.Backup; restoresSome && ours != nil && p.No != pl.p.No && b.From == ours.From {
+			list = append(list, fmt.Sprintf("the backup at %s may have more or newer files; `%s` takes each folder from its best copy", b.To, b.RestoreCommand()))
+		}
+	}
+	return list
+}
+
 // straysAt finds the folders at a daemon that no other is known to have copied there or from there, and that the target lacks.
 func (pl *planner) straysAt(m, target *batch.Machine) (strays folder.Group) {
 	known := map[copies.Location]bool{}
