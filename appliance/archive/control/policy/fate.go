@@ -98,32 +98,51 @@ func (w *world) rootAt(at copies.Location) *pb.StorageEntry {
 
 // losses counts what a source, or one of its roots, has and has lost.
 type losses struct {
-	present int
-	left    map[int64]map[string]bool // the resources that have left, by that day and the two next to it
+	present amount
+	left    map[int64]map[string]uint64 // the files of the resources that have left, by that day and the two next to it
 }
+
+// amount is that of some resources. Those of one file are no folders.
+type amount struct{ resources, folders, files uint64 }
+
+func (a *amount) add(files uint64) {
+	a.resources++
+	a.files += max(files, 1)
+	if files > 1 {
+		a.folders++
+	}
+}
+
+// unread is the amount of resources of which nothing more is known yet.
+func unread(n int) amount { return amount{resources: uint64(n), files: uint64(n)} }
 
 func dayOf(m member) int64 { return m.missingAt.Unix() / int64(day/time.Second) }
 
-func (l *losses) add(m member) {
+func (l *losses) add(m member, files uint64) {
 	if m.missingAt.IsZero() || m.successor != "" {
-		l.present++
+		l.present.add(files)
 		return
 	}
 	if l.left == nil {
-		l.left = map[int64]map[string]bool{}
+		l.left = map[int64]map[string]uint64{}
 	}
 	for _, d := range []int64{dayOf(m) - 1, dayOf(m), dayOf(m) + 1} {
 		if l.left[d] == nil {
-			l.left[d] = map[string]bool{}
+			l.left[d] = map[string]uint64{}
 		}
-		l.left[d][m.resourceID] = true
+		l.left[d][m.resourceID] = max(l.left[d][m.resourceID], files)
 	}
 }
 
-// tookMost reports whether more has left with a member than remains, and at least so many.
-func (l *losses) tookMost(m member, atLeast int) bool {
-	gone := len(l.left[dayOf(m)])
-	return gone > l.present && gone >= atLeast
+// tookMost reports whether more has left with a member than remains, and at least so many. Loose files come and go all day, so
+// they do not outweigh the folders that stay.
+func (l *losses) tookMost(m member, atLeast uint64) bool {
+	var gone amount
+	for _, files := range l.left[dayOf(m)] {
+		gone.add(files)
+	}
+	isMost := gone.folders > l.present.folders || gone.files > l.present.files
+	return isMost && gone.resources > l.present.resources && gone.resources >= atLeast
 }
 
 // rootOf is the content root that a member's folder is or was in; "" if that is not known.
@@ -154,7 +173,7 @@ func (w *world) decideFates(p *Policy, listed map[string]*copies.Content, atSour
 		return
 	}
 	all, byRoot := w.countLosses(p, sourceNo, listed)
-	enough := 2
+	enough := uint64(2)
 	if atSource == 0 {
 		enough = 1
 	}
@@ -172,22 +191,27 @@ func (w *world) decideFates(p *Policy, listed map[string]*copies.Content, atSour
 // countLosses leaves out links and empty directories, which would make a disaster look smaller, or tidying look like one.
 func (w *world) countLosses(p *Policy, sourceNo int64, listed map[string]*copies.Content) (all *losses, byRoot map[string]*losses) {
 	unhashed := w.unhashed[sourceNo]
-	all, byRoot = &losses{present: unhashed.Count()}, map[string]*losses{}
+	all, byRoot = &losses{present: unread(unhashed.Count())}, map[string]*losses{}
 	for _, e := range w.roots[sourceNo] {
-		byRoot[e.GetRootId()] = &losses{present: int(unhashed.Others)}
+		byRoot[e.GetRootId()] = &losses{present: unread(int(unhashed.Others))}
 	}
 	for _, r := range unhashed.Named {
 		if l := byRoot[r.GetContentRootId()]; l != nil {
-			l.present++
+			l.present.add(1)
 		}
 	}
 	for k, m := range w.members {
-		if c := listed[k.content]; k.policyNo != p.No || c != nil && isBare(c) {
+		c := listed[k.content]
+		if k.policyNo != p.No || c != nil && isBare(c) {
 			continue
 		}
-		all.add(m)
+		files := uint64(1)
+		if c != nil && !isTorrent(c) {
+			files = uint64(c.Files)
+		}
+		all.add(m, files)
 		if l := byRoot[w.rootOf(p, m)]; l != nil {
-			l.add(m)
+			l.add(m, files)
 		}
 	}
 	return all, byRoot
