@@ -203,6 +203,10 @@ func (j *backupJudge) lost() finding {
 	if len(list) == 0 {
 		return finding{}
 	}
+	if name := list[0].Name; len(j.folders.byName[name]) > 0 {
+		return finding{BackupLost, "the last changes to " + named(name, len(list)) + " were deleted before they were copied; an earlier version is left",
+			j.policyCommand("forget")}
+	}
 	return finding{BackupLost, "neither the directory nor its backup has an intact copy of " + named(list[0].Name, len(list)), j.policyCommand("show")}
 }
 
@@ -266,10 +270,17 @@ func (j *backupJudge) unmet() finding {
 		return atRisk("", "the destination has no space for %s", what)
 	case d.Dropped && j.members[heldKey{j.p.No, d.Key}].fate == suspect:
 		return atRisk(j.p.Rule.Backup.RestoreCommand(), "only the backup still has %s; the directory's disk may have failed", what)
+	case j.isCorruptAtSource(d):
+		return atRisk("signalbox copies show "+copies.ShortKey(d.Key), "a file in %s has other bytes under the same size and time; "+
+			"repair it, or accept it if you have edited it, as with tags", what)
 	case failed != nil:
 		return atRisk(j.policyCommand("show"), "%s could not be copied: %s", what, failed.detail)
 	}
 	return atRisk(j.policyCommand("show"), "%s: %s", what, d.Why)
+}
+
+func (j *backupJudge) isCorruptAtSource(d *Decision) bool {
+	return slices.ContainsFunc(j.folders.byName[d.Name], func(x *copies.Copy) bool { return x.DaemonNo == j.source.No && x.Damaged > 0 })
 }
 
 // hasReserveLeft reports whether a smaller reserve would let the destination take more.
