@@ -149,3 +149,63 @@ func TestARestoredFileSharesNoBytesWithAnOldVersion(t *testing.T) {
 	r.rest()
 	r.from.shell(t, `echo C >> school/doc; ! grep -rx C .archive-control/trash`)
 }
+
+func TestWhatAnOldCopyHasLeftOverIsNotRestored(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("git is not installed")
+	}
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	const commit = `git add .; git -c user.name=a -c user.email=a@example.org commit -qm `
+	s.shell(t, `git init -q -b main repo; cd repo; for i in $(seq 9); do echo $i > $i; done; `+commit+`old`)
+	must(t, os.MkdirAll(r.to.path+"/desk", 0o755))
+	rsync(t, "-aH", "--exclude=/.archive-control", s.path+"/", r.to.path+"/desk/docs")
+	s.shell(t, `echo a > notes; cd repo; for i in $(seq 10 60); do echo $i > $i; done; `+commit+`new; git gc -q --prune=now`)
+	want := originalRoot(t, s.path)
+	s.Start()
+	r.add(s, true)
+	r.awaitShortfalls("held", 1)
+	var plan shape.PolicyPlan
+	r.Do("POST", "/archive/policies/desk.docs/dry-run", nil, 200, &plan)
+	r.Do("POST", "/archive/policies/desk.docs/approve", fields{"previews": []string{plan.Items[0].Held[0].PreviewID}}, 200, nil)
+	r.are(verified)
+	r.idle()
+	then := shape.At(r.clock.Now())
+
+	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
+	for _, asOf := range []shape.Timestamp{"", then} {
+		must(t, os.RemoveAll(s.path+"/repo"))
+		r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: asOf})
+		sameRoot(t, s.path+"/repo", want+"/repo")
+		s.shell(t, `test "$(git -C repo log -1 --format=%s)" = new`)
+	}
+}
+
+func TestDeletedLooseFilesAreNoFailedDisk(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `for d in a b c; do mkdir $d; for i in 1 2 3; do echo $d$i > $d/$i; done; done; for i in 1 2 3 4 5; do echo $i > $i.txt; done`)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.idle()
+	s.shell(t, `rm *.txt`)
+	r.Eventually("the deletions to be judged", func() bool {
+		r.Do("POST", "/archive/folders/check", nil, 200, nil)
+		return r.Count(`SELECT count(*) FROM archive_policy_content WHERE fate <> ''`) == 5
+	})
+	if f := r.onlyFolder(); f.State != "safe" {
+		t.Errorf("%s: %s", f.State, f.Reason)
+	}
+}
+
+func TestADiskInItsDrawerWithAnOldNameFailsNoRestore(t *testing.T) {
+	r, s, nas := withTwoDestinations(t, `mkdir films other; echo a > films/a; echo c > other/c`)
+	r.awaitRecordOf(s.path, nas.Path("content", "desk/docs"), "/archive/folders/check", nil)
+	want, then := originalRoot(t, s.path), shape.At(r.clock.Now())
+	r.goesOffline(r.to.machine)
+	s.shell(t, `mv films movies`)
+	r.awaitFile(nas.Path("content", "desk/docs/movies/a"))
+	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: then, Delete: true})
+	sameRoot(t, s.path, want)
+}

@@ -28,6 +28,7 @@ type Machine struct {
 
 	Away Away
 
+	joinedAt  time.Time
 	hardware  *pb.Hardware
 	apartFrom map[string]uuid.UUID // by root; as in Copy
 	free      map[string]*uint64   // by root

@@ -30,17 +30,17 @@ type Keeper struct {
 	Ignore []string
 
 	root        *pb.StorageEntry
-	parent      *Machine   // that it is a copy of
-	from        *Keeper    // the folder there, if that is listed
-	home        Location   // of the original; zero if that is not known
-	formerNames []string   // of the folder
-	otherNames  []Location // that the original has now, and the copy not yet
-	original    bool       // another keeper is its copy
-	ofPolicy    bool       // a policy keeps it up to date; after a restore, its source is a copy of it too
-	refreshed   bool       // that policy copies edits too
-	servesBare  bool       // its daemon has archive.CapBare
-	corrupt     int        // files
-	rank        int        // lower is better
+	parent      *Machine    // that it is a copy of
+	from        *Keeper     // the folder there, if that is listed
+	home        Location    // of the original; zero if that is not known
+	formerNames []string    // of the folder
+	otherNames  []Location  // that the original has now, and the copy not yet
+	original    bool        // another keeper is its copy
+	ofPolicy    bool        // a policy keeps it up to date; after a restore, its source is a copy of it too
+	terms       policyTerms // of that policy
+	servesBare  bool        // its daemon has archive.CapBare
+	corrupt     int         // files
+	rank        int         // lower is better
 
 	recorded *pb.FolderOrigin // by its daemon; nil if that was not asked, or has nothing
 
@@ -49,6 +49,7 @@ type Keeper struct {
 	named     bool     // the path names its daemon
 	asked     Location // the daemon and root that the path names, if the origin is not known
 	short     shortfall
+	extras    extras
 }
 
 func (k *Keeper) isCopy() bool { return k.Source != nil }

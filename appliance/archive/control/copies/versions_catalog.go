@@ -167,7 +167,7 @@ func (c *catalog) loadHistory(tx store.Reader) (err error) {
 		switch {
 		case k == nil || !exists || r.JobNo != 0 || !r.Made():
 		case !r.Renamed:
-			k.Ignore, k.refreshed = rule.Ignore, rule.Refresh
+			k.Ignore, k.terms = rule.Ignore, rule
 			c.compared[r.source()] = append(c.compared[r.source()], r)
 			c.compared[r.copied()] = append(c.compared[r.copied()], r)
 		case r.Alike && source != nil:

@@ -48,7 +48,8 @@ func (s *Service) lastUpdated(ctx context.Context, keepers []*Keeper, at time.Ti
 		return nil, at, err
 	}
 	slices.SortStableFunc(keepers, func(a, b *Keeper) int {
-		return cmp.Or(cmp.Compare(a.short.files, b.short.files), updates[b].compare(updates[a]))
+		return cmp.Or(cmp.Compare(a.short.files, b.short.files), updates[b].copiedAt.Compare(updates[a].copiedAt),
+			cmp.Compare(a.extras.cost(), b.extras.cost()), updates[b].followedAt.Compare(updates[a].followedAt))
 	})
 	timeFor := func(k *Keeper) (time.Time, error) {
 		if !at.IsZero() || !strings.Contains(first.Path, "/") {

@@ -35,10 +35,16 @@ func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration,
 	})
 	var deleted []string
 	for _, home := range homes {
-		if c.wasGone(home, byHome[home], w.At) {
+		copies, renamedAt := byHome[home], missedRename(home, byHome[home], fit)
+		isBefore := !w.At.IsZero() && w.At.Before(renamedAt)
+		switch {
+		case isBefore && !slices.ContainsFunc(copies, (*Keeper).isReachable): // the renamed copy brings it, under this name
+		case c.wasGone(home, copies, w.At), !renamedAt.IsZero() && !isBefore && c.byPlace[copies[0].placeOf(home)] == nil:
 			deleted = append(deleted, c.label(home))
-		} else if err := s.addFolder(ctx, c, r, byHome[home], w); err != nil {
-			return err
+		default:
+			if err := s.addFolder(ctx, c, r, copies, w); err != nil {
+				return err
+			}
 		}
 	}
 	if len(deleted) > 0 {
@@ -79,6 +85,22 @@ func (c *catalog) checkListed(r *Restoration, fit []*Keeper, w RestoreWish) erro
 		}
 	}
 	return nil
+}
+
+func (k *Keeper) isReachable() bool { return k.Daemon.Online && !k.Daemon.Away.Disk }
+
+// missedRename is when a copy at another daemon followed a rename that all copies of a folder have missed; zero if none has.
+func missedRename(home Location, copies, all []*Keeper) (at time.Time) {
+	for _, renamed := range all {
+		for _, former := range renamed.recorded.GetFormerNames() {
+			was := Location{renamed.home.DaemonNo, path.Join(path.Dir(renamed.home.Path), former.GetName())}
+			hasThatNameToo := slices.ContainsFunc(copies, func(k *Keeper) bool { return k.Daemon == renamed.Daemon })
+			if was == home && !hasThatNameToo && renamed.isReachable() {
+				at = latestOf(at, former.GetUntil().AsTime())
+			}
+		}
+	}
+	return at
 }
 
 func (c *catalog) wasDeleted(home place, at time.Time) bool {

@@ -47,6 +47,8 @@ type FolderRestore struct {
 	AddOnly   bool   // it brings only the files that are missing
 	// AsOriginal: it comes back as archive.AsOriginal has it.
 	AsOriginal bool
+	// WithoutExtras is as in job.Request.
+	WithoutExtras bool
 }
 
 // PlanRestore resolves a path, and chooses copies and destinations. It changes nothing.
@@ -187,7 +189,7 @@ func (s *Service) addFolder(ctx context.Context, c *catalog, r *Restoration, cop
 		return err
 	}
 	for _, k := range copies {
-		k.short = c.shortfall(k, w.At)
+		k.short, k.extras = c.shortfall(k, w.At), c.extrasOf(k, w.At)
 	}
 	f := FolderRestore{From: copies[0], At: w.At}
 	if len(copies) > 1 && f.From.Daemon.Online && f.From.KeepsVersions || !r.Directory {
@@ -201,7 +203,9 @@ func (s *Service) addFolder(ctx context.Context, c *catalog, r *Restoration, cop
 	if f.Root, f.Dir, err = c.restoreDir(f.From, r.To.No, w); err != nil {
 		return err
 	}
+	f.WithoutExtras = f.From.extras.areLeftovers && w.From == uuid.Nil
 	r.Folders = append(r.Folders, f)
+	r.Warnings = append(r.Warnings, extrasWarnings(f, copies)...)
 	r.Warnings = append(r.Warnings, f.From.short.gaps...)
 	for _, k := range copies {
 		if k.isCopy() && k.short.files < f.From.short.files {
@@ -241,7 +245,10 @@ func (s *Service) PlanChosen(ctx context.Context, to uuid.UUID, chosen []ChosenF
 			return nil, fault.New(fault.NotFound, "one of them is not listed at its daemon").At("folders")
 		}
 		_, dir := cmp.Or(k.home, k.location()).Dir()
-		r.Folders = append(r.Folders, FolderRestore{From: k, Root: f.Root, Dir: dir, AddOnly: f.AddOnly})
+		k.extras = c.extrasOf(k, time.Time{})
+		part := FolderRestore{From: k, Root: f.Root, Dir: dir, AddOnly: f.AddOnly, WithoutExtras: k.extras.areLeftovers}
+		r.Folders = append(r.Folders, part)
+		r.Warnings = append(r.Warnings, extrasWarnings(part, nil)...)
 		if text := c.changedOutside(k); text != "" {
 			r.Warnings = append(r.Warnings, text+mayDamage)
 		}

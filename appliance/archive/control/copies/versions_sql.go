@@ -18,7 +18,7 @@ func selectLastTransfer(tx store.Reader, k *Keeper, resourceID string, by time.T
 		CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
 		WHERE j.`+jobsql.Transfer+` AND j.target_daemon_no = ? AND j.request -> 'mend' IS NULL AND e.stored_at <= ? AND instr(e.evidence, ?) > 0
 			AND NOT (? AND j.request -> 'add_only' IS NOT NULL AND j.request -> 'from_copy' IS NULL)
-		ORDER BY j.job_no DESC LIMIT 1`, int32(pb.JobStep_JOB_STEP_COMMIT), k.Daemon.No, by, []byte(resourceID), k.refreshed).Scan(&u.copiedAt, &definition))
+		ORDER BY j.job_no DESC LIMIT 1`, int32(pb.JobStep_JOB_STEP_COMMIT), k.Daemon.No, by, []byte(resourceID), k.terms.Refresh).Scan(&u.copiedAt, &definition))
 	var d pb.JobDefinition
 	if proto.Unmarshal(definition, &d) == nil {
 		u.state = d.GetSource().GetIdentity().GetTreeFingerprint()

@@ -1,7 +1,6 @@
 package copies
 
 import (
-	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -17,11 +16,6 @@ type update struct {
 	copiedAt time.Time // when that state last reached any copy
 	// followedAt is the last transfer, rename or emptying that this copy knows of. The latter two change none of its files.
 	followedAt time.Time
-}
-
-// compare is positive if u is the more current.
-func (u update) compare(other update) int {
-	return cmp.Or(u.copiedAt.Compare(other.copiedAt), u.followedAt.Compare(other.followedAt))
 }
 
 func (s *Service) lastUpdates(ctx context.Context, keepers []*Keeper, by time.Time) (map[*Keeper]update, error) {

@@ -25,6 +25,8 @@ type folderFacts struct {
 	mirror             *known.Mirror   // of the copy at the destination; nil unless a folder is transferred
 	lastCopies         lastCopies      // in that copy
 	restoredHistory    *folder.History // of the copy that a restore reads; nil if it cannot tell what is foreign there
+	withoutExtras      bool            // as in job.Request
+	extras             *folder.History // that knows them; nil unless they are left out
 	wantsForeign       bool            // the user has named files that other programs put there
 	claims             []known.Claim   // to that copy
 	verified           bool            // every file of that copy was read at some time, and is unchanged
@@ -112,8 +114,7 @@ func (p *collector) history(ctx context.Context, f *Facts) error {
 			return err
 		}
 		if f.AsOf {
-			f.restoredHistory, err = known.HistoryOfCopy(tx, known.Location{DaemonNo: f.Source.Ref.No, Path: known.FolderPath(f.Resource)})
-			return err
+			return f.readRestoredHistory(tx)
 		}
 		at := known.Location{DaemonNo: f.Target.Ref.No, Path: f.Destination.GetContentRootId() + "/" + f.destinationPath(f.SourceTree.top())}
 		if f.claims, err = known.ClaimsTo(tx, at); err != nil {

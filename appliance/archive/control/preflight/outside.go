@@ -2,16 +2,31 @@ package preflight
 
 import (
 	pb "signalbox/appliance/archive/archivepb"
+	known "signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/files/folder"
+	"signalbox/store"
 )
 
 // What a restore does about the files that other programs have added to its copy, or edited there.
+
+// readRestoredHistory reads what is known of the copy that a restore takes its files from.
+func (f *Facts) readRestoredHistory(tx store.Reader) (err error) {
+	at := known.Location{DaemonNo: f.Source.Ref.No, Path: known.FolderPath(f.Resource)}
+	if f.restoredHistory, err = known.HistoryOfCopy(tx, at); err == nil && f.withoutExtras {
+		f.extras, err = known.LatestHistoryOfCopy(tx, at)
+	}
+	return err
+}
 
 // isForeign reports an entry that a restore leaves out. The copy's daemon knows only that no job wrote it, which is also true of a
 // file that a user put on both sides, or sorted after an eviction. So it takes the server's history too, unless it is litter.
 func (f *Facts) isForeign(s *File) bool {
 	switch h := f.restoredHistory; {
-	case s.extra().Outside != pb.OutsideChange_OUTSIDE_CHANGE_ADDED || f.wantsForeign:
+	case f.wantsForeign:
+		return false
+	case f.extras != nil && f.extras.IsExtra(s.inFolder()):
+		return true
+	case s.extra().Outside != pb.OutsideChange_OUTSIDE_CHANGE_ADDED:
 		return false
 	case h == nil:
 		return folder.Litter().Ignores(folder.Below(s.Path), s.other())

@@ -84,6 +84,8 @@ func (c *comparison) mirrorDirectories() {
 	for _, d := range c.copy.Directories {
 		if c.history.Mirrored.HasDirectory(d.Path) {
 			c.mirrored.AddDirectory(d.Path)
+		} else if _, atSource := c.source.directory(d.Path); !atSource {
+			c.mirrored.Add(extraKey(d.Path + "/"))
 		}
 	}
 }
@@ -209,6 +211,7 @@ func (c *comparison) onlyInCopy(f File) {
 		c.Litter.Add(f.Path, f.Size)
 	default:
 		c.Extra.Add(f.Path, f.Size)
+		c.mirrored.Add(extraKey(f.Path))
 	}
 }
 

@@ -12,7 +12,7 @@ type History struct {
 	// Adopted: the copy is known to be this folder's.
 	Adopted bool
 	// Mirrored are the paths that the copy has from the source. MirrorsAll stands for all paths, in a copy that jobs made before
-	// these were recorded. It also has the keys by which blameCopy knows a file's versions.
+	// these were recorded. It also has the keys by which blameCopy knows a file's versions, and those of IsExtra.
 	Mirrored   PathSet
 	MirrorsAll bool
 	// ChangedWithoutJob: the copy has changed since the last comparison, and no job accounts for that. HadAll: it then had all that
@@ -57,6 +57,17 @@ func Contains(sorted []File, f File) bool {
 // Follows reports whether a file of the copy follows the source, so that a policy may replace it, or remove it unless it Stays.
 func (h *History) Follows(f File) bool {
 	return (h.MirrorsAll || h.Mirrored.Has(f.Path) || Contains(h.Restored, f) || Contains(h.Deleted, f)) && !h.IsEvicted(f)
+}
+
+// extraKey marks a path that the copy had at the last comparison, and that had not come from the source.
+func extraKey(path string) string { return path + "\x00extra" }
+
+// IsExtra reports such an entry, unless a job has brought it since.
+func (h *History) IsExtra(f File) bool {
+	if f.Kind == Directory {
+		return h.Mirrored.Has(extraKey(f.Path+"/")) && !h.Mirrored.HasDirectory(f.Path)
+	}
+	return h.Mirrored.Has(extraKey(f.Path)) && !h.Follows(f)
 }
 
 // Cause is why a file of a copy differs from its source. Comparisons report it, and a policy's previews plan by it.
