@@ -209,3 +209,16 @@ func TestADiskInItsDrawerWithAnOldNameFailsNoRestore(t *testing.T) {
 	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: then, Delete: true})
 	sameRoot(t, s.path, want)
 }
+
+func TestOneRestoreEndsTheHoldsOfBothDestinations(t *testing.T) {
+	r, s, _ := withTwoDestinations(t, `mkdir letters mail; for i in 1 2 3 4 5 6; do seq $i 99 | tee letters/$i.txt mail/$i.txt > $i.txt; done`)
+	want, then := originalRoot(t, s.path), shape.At(r.clock.Now())
+	s.Stop()
+	s.shell(t, `for f in *.txt */*.txt; do head -c 2000 /dev/urandom > $f; mv $f $f.locked; done; echo pay > README`)
+	s.Start()
+	r.are("at_risk: an unusual change", "at_risk: an unusual change")
+	r.idle()
+	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: then, Delete: true})
+	sameEntries(t, s.path, want)
+	r.are(verified, verified)
+}
