@@ -236,9 +236,9 @@ func TestAnUpgradeCatchesUpOnAttributesAndSendsNothing(t *testing.T) {
 	r.from.fill("shared", 5)
 	r.keeps(refreshing)
 	r.plans("photos met", "shared met")
-	r.to.shell(t, `ln shared/00.jpg .archive-control/snapshot`) // a new mode would take a new file
 	r.whileStopped(func() { r.from.shell(t, `chmod 600 photos/* shared/*; mkdir photos/empty`) })
 	r.plans("photos met", "shared met")
+	r.to.shell(t, `ln shared/00.jpg .archive-control/snapshot`) // a new mode would take a new file
 	jobs, sent := r.transfers()
 	if jobs != 2 {
 		t.Fatalf("%d jobs before the upgrade", jobs)

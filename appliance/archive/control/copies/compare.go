@@ -235,11 +235,15 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 	var mirror *Mirror
 	var contested bool
 	var returned []uuid.UUID
+	var recorded string
 	if err := c.store.View(ctx, func(tx store.Reader) (err error) {
 		if terms.Root, err = selectRoot(tx, d.CopyDaemonNo, d.copy.summary.GetContentRootId()); err != nil {
 			return err
 		}
 		if contested, err = selectContested(tx, d.Wish); err != nil {
+			return err
+		}
+		if recorded, err = selectSourceAttributes(tx, d.copied()); err != nil {
 			return err
 		}
 		if returned, err = returnedRemovals(tx, source); err != nil {
@@ -274,7 +278,9 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		difference.SourceRevision, difference.SourceListedAt = source.attributes, d.folder.listedAt
 		found = findDrift(source, copied, terms, &mirror.History, &difference)
 	}
-	if found.Rewrites && d.copy.online { // a tree from the end of a job counts the job's own links to its files
+	// A stored tree may count the links of the job that made it, or lack those of a later snapshot. Without a record, they decide
+	// whether files are written again.
+	if (found.Rewrites || recorded == "" && found.Any()) && d.copy.online {
 		if copied, err = c.reload(ctx, d.copy); err != nil {
 			return err
 		}
