@@ -173,7 +173,16 @@ func TestWhatAnOldCopyHasLeftOverIsNotRestored(t *testing.T) {
 	then := shape.At(r.clock.Now())
 
 	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
+	must(t, os.RemoveAll(s.path+"/repo")) // which no listing shows yet
+	var made shape.RestorePreview
+	var p archivePreview
+	r.Do("POST", "/archive/versions/restore", fields{"path": s.path + "/repo", "from": r.to.ID}, 202, &made)
+	r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
+	r.await(r.startJob(p).ID, "completed")
+	sameRoot(t, s.path+"/repo", want+"/repo")
+
 	for _, asOf := range []shape.Timestamp{"", then} {
+		r.idle()
 		must(t, os.RemoveAll(s.path+"/repo"))
 		r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: asOf})
 		sameRoot(t, s.path+"/repo", want+"/repo")

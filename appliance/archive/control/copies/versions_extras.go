@@ -15,8 +15,8 @@ import (
 // extras are those files, with what a restore takes them for.
 type extras struct {
 	folder.Group
-	areWanted    bool // the source is as the copy knows it, so a restore can bring nothing else
-	areLeftovers bool // and left out, unless the user names the copy
+	areLeftovers bool // the source had most of the copy; only a restore beside the folder brings them
+	areWanted    bool // they are no leftovers, and a restore can bring nothing else
 }
 
 // cost orders the copies of one state of the source, the best first.
@@ -39,8 +39,8 @@ func (c *catalog) extrasOf(k *Keeper, at time.Time) extras {
 	}
 	x := extras{Group: own.Extra}
 	isUnchanged := c.byPlace[own.source()] != nil && own.Holds() && own.Deleted.Count == 0
-	x.areWanted = !own.Adopted || isUnchanged && at.IsZero()
-	x.areLeftovers = !x.areWanted && (own.Alike || own.Same >= own.Extra.Count)
+	x.areLeftovers = own.Adopted && (own.Alike || own.Same >= own.Extra.Count)
+	x.areWanted = !own.Adopted || !x.areLeftovers && isUnchanged && at.IsZero()
 	return x
 }
 
@@ -50,7 +50,7 @@ func extrasWarnings(f FolderRestore, copies []*Keeper) (list []string) {
 		return fmt.Sprintf("the copy at %s has %s that the source lacked at its last check", k.Daemon.Name, k.extras.Text(inventory.NameOf(k.Summary)))
 	}
 	leftOut := func(k *Keeper) string {
-		return describe(k) + "; that is left out, unless you pass --from " + human.ShellWord(k.Daemon.Name)
+		return describe(k) + "; that is left out, unless you restore with --beside --from " + human.ShellWord(k.Daemon.Name)
 	}
 	switch {
 	case f.WithoutExtras:

@@ -203,7 +203,7 @@ func (s *Service) addFolder(ctx context.Context, c *catalog, r *Restoration, cop
 	if f.Root, f.Dir, err = c.restoreDir(f.From, r.To.No, w); err != nil {
 		return err
 	}
-	f.WithoutExtras = f.From.extras.areLeftovers && w.From == uuid.Nil
+	f.WithoutExtras = f.From.extras.areLeftovers && !w.Beside
 	r.Folders = append(r.Folders, f)
 	r.Warnings = append(r.Warnings, extrasWarnings(f, copies)...)
 	r.Warnings = append(r.Warnings, f.From.short.gaps...)
