@@ -102,6 +102,11 @@ func TestDamageToEvictedFilesIsNotCopiedOnward(t *testing.T) {
 	r.has(r.usb, "old/01.jpg", "the picture old1")
 
 	r.between(r.usb, r.to)
+	r.Eventually("the policy to bring the missing file", func() bool { // which would outdate the preview of the restore
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		_, err := os.Stat(r.to.at("old/03.jpg"))
+		return err == nil && r.Count(`SELECT count(*) FROM archive_jobs WHERE `+jobsql.Transfer+` AND ended_at IS NULL`) == 0
+	})
 	r.restore(shape.RestoreRequest{Path: "old/01.jpg", From: shape.UUID(r.usb.ID.String()), To: shape.UUID(r.to.ID.String())})
 	r.allMet()
 	r.has(r.to, "old/01.jpg", "the picture old1")

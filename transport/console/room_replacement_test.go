@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"signalbox/transport/sim/agentclient"
 )
 
 func TestANewerCardReplacesTheOlderAndPushesOnce(t *testing.T) {
@@ -56,11 +58,14 @@ func TestAnApprovalSkipsWhatWasRetriedMeanwhile(t *testing.T) {
 	r.answerWith("retry_task", indeterminate)
 	r.roomSays("The retry is unconfirmed")
 	r.olga.post(r.propose("retry", "running") + "/approve").shows()
+	running := r.nextCommand(`"task_id":"running"`)
 
 	r.olga.post(all + "/approve").shows("Skipped 1 task already retried; 1 task whose retry is unconfirmed and may have run; " +
 		"1 task whose retry is in progress.")
 	r.has(2, "bulk_retry_tasks")
-	for _, id := range []string{"running", "step", "plain"} {
+	r.answerCommand(running, agentclient.ResultPayload(true, `{"new_task_id":"running2"}`, ""))
+	r.report("succeeded", "celery:running2", map[string]any{})
+	for _, id := range []string{"step", "plain"} {
 		r.answer(`"task_id":"`+id+`"`, id+"2", "")
 		r.report("succeeded", "celery:"+id+"2", map[string]any{})
 	}

@@ -73,8 +73,13 @@ func (r *taskRig) answer(contains, newTask, failure string) {
 
 func (r *taskRig) answerWith(contains, result string) {
 	r.t.Helper()
+	r.answerCommand(r.nextCommand(contains), result)
+}
+
+// nextCommand receives one that must have a text in its action or parameters.
+func (r *taskRig) nextCommand(contains string) (c agentclient.Command) {
+	r.t.Helper()
 	r.ws.Deadline(time.Now().Add(appliancetest.Wait))
-	var c agentclient.Command
 	for c.ID == "" {
 		f, err := r.ws.Receive()
 		if err == nil && f.Type == agentwire.TypeCommand {
@@ -87,6 +92,11 @@ func (r *taskRig) answerWith(contains, result string) {
 	if got := c.Action + string(c.Parameters); !strings.Contains(got, contains) {
 		r.t.Fatalf("the agent got %s, want %s", got, contains)
 	}
+	return c
+}
+
+func (r *taskRig) answerCommand(c agentclient.Command, result string) {
+	r.t.Helper()
 	if err := r.ws.SendJSON(agentwire.TypeCommandResult, c.ID, result); err != nil {
 		r.t.Fatal(err)
 	}
