@@ -54,6 +54,8 @@ type Keeper struct {
 
 func (k *Keeper) isCopy() bool { return k.Source != nil }
 
+func (k *Keeper) isReachable() bool { return k.Daemon.Online && !k.Daemon.Away.Disk }
+
 // isStray reports a folder that is known neither as a copy nor as an original.
 func (k *Keeper) isStray() bool { return !k.isCopy() && !k.original }
 

@@ -214,7 +214,7 @@ func (c *catalog) findHomes() {
 		}
 	}
 	for _, k := range c.keepers {
-		ready := k.ofPolicy && k.Daemon.Online && !k.Daemon.Away.Disk
+		ready := k.ofPolicy && k.isReachable()
 		direct := k.parent == k.Source
 		k.rank = slices.Index([]bool{ready && direct, ready, k.ofPolicy, k.Source != nil && k.Daemon.Online, k.Source != nil, k.Daemon.Online, true}, true)
 	}

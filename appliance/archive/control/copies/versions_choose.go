@@ -35,7 +35,7 @@ func (s *Service) nearest(ctx context.Context, keepers []*Keeper, at time.Time) 
 	return nil, at, s.noSuchFile(ctx, first, unasked)
 }
 
-// lastUpdated picks, of keepers of one rank, the one that lacks least and that a job had updated last by a time. Another may have been in a drawer.
+// lastUpdated picks, of keepers of one rank, the one that lacks least and had followed its source furthest by a time. Another may have been in a drawer.
 // Of those with the same files, it picks the one whose disk keeps modes and links. It returns nil if none ever had the path.
 func (s *Service) lastUpdated(ctx context.Context, keepers []*Keeper, at time.Time) (*Keeper, time.Time, error) {
 	first := keepers[0]

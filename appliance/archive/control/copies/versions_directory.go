@@ -72,7 +72,7 @@ func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration,
 // checkListed refuses a restore that could miss folders. Like an offline daemon, a disk in its drawer does not hold up another copy.
 func (c *catalog) checkListed(r *Restoration, fit []*Keeper, w RestoreWish) error {
 	isListed := func(m *Machine) bool { return !c.silent[m.No] && m.Unhashed.Others == 0 }
-	ready := slices.IndexFunc(fit, func(k *Keeper) bool { return k.Daemon.Online && !k.Daemon.Away.Disk && isListed(k.Daemon) })
+	ready := slices.IndexFunc(fit, func(k *Keeper) bool { return k.isReachable() && isListed(k.Daemon) })
 	for _, m := range c.machines {
 		holds := slices.ContainsFunc(fit, func(k *Keeper) bool { return k.Daemon == m })
 		switch {
@@ -86,8 +86,6 @@ func (c *catalog) checkListed(r *Restoration, fit []*Keeper, w RestoreWish) erro
 	}
 	return nil
 }
-
-func (k *Keeper) isReachable() bool { return k.Daemon.Online && !k.Daemon.Away.Disk }
 
 // missedRename is when a copy at another daemon followed a rename that all copies of a folder have missed; zero if none has.
 func missedRename(home Location, copies, all []*Keeper) (at time.Time) {
