@@ -150,45 +150,6 @@ func TestARestoredFileSharesNoBytesWithAnOldVersion(t *testing.T) {
 	r.from.shell(t, `echo C >> school/doc; ! grep -rx C .archive-control/trash`)
 }
 
-func TestWhatAnOldCopyHasLeftOverIsNotRestored(t *testing.T) {
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is not installed")
-	}
-	r := newBackupRig(t)
-	s := r.folder("desk", "/docs")
-	const commit = `git add .; git -c user.name=a -c user.email=a@example.org commit -qm `
-	s.shell(t, `git init -q -b main repo; cd repo; for i in $(seq 9); do echo $i > $i; done; `+commit+`old`)
-	must(t, os.MkdirAll(r.to.path+"/desk", 0o755))
-	rsync(t, "-aH", "--exclude=/.archive-control", s.path+"/", r.to.path+"/desk/docs")
-	s.shell(t, `echo a > notes; cd repo; for i in $(seq 10 60); do echo $i > $i; done; `+commit+`new; git gc -q --prune=now`)
-	want := originalRoot(t, s.path)
-	s.Start()
-	r.add(s, true)
-	r.awaitShortfalls("held", 1)
-	var plan shape.PolicyPlan
-	r.Do("POST", "/archive/policies/desk.docs/dry-run", nil, 200, &plan)
-	r.Do("POST", "/archive/policies/desk.docs/approve", fields{"previews": []string{plan.Items[0].Held[0].PreviewID}}, 200, nil)
-	r.are(verified)
-	r.idle()
-	then := shape.At(r.clock.Now())
-
-	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
-	must(t, os.RemoveAll(s.path+"/repo")) // which no listing shows yet
-	var made shape.RestorePreview
-	var p archivePreview
-	r.Do("POST", "/archive/versions/restore", fields{"path": s.path + "/repo", "from": r.to.ID}, 202, &made)
-	r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
-	r.await(r.startJob(p).ID, "completed")
-	sameRoot(t, s.path+"/repo", want+"/repo")
-
-	for _, asOf := range []shape.Timestamp{"", then} {
-		r.idle()
-		must(t, os.RemoveAll(s.path+"/repo"))
-		r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: asOf})
-		sameRoot(t, s.path+"/repo", want+"/repo")
-		s.shell(t, `test "$(git -C repo log -1 --format=%s)" = new`)
-	}
-}
 
 func TestDeletedLooseFilesAreNoFailedDisk(t *testing.T) {
 	r := newBackupRig(t)

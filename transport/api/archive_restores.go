@@ -102,7 +102,7 @@ func restoreJob(f copies.FolderRestore, to *copies.Machine, in shape.RestoreRequ
 	reason := archive.Clip("it restores "+f.From.Path, 400) + " as of " + f.At.UTC().Format(time.RFC3339)
 	return job.Request{Operation: pb.JobOperation_JOB_OPERATION_TRANSFER, Source: f.From.Daemon.ID, Target: to.ID, Destination: d,
 		ResourceID: archive.AsOf(f.From.ResourceID(), f.At), Refresh: !in.Beside && !f.AddOnly, AddOnly: f.AddOnly, KeepOthers: !in.Delete, LeaveOut: true,
-		Ignore: f.From.Ignore, WithoutExtras: f.WithoutExtras, Policies: policies, Origin: job.Origin{Reason: reason}}
+		Ignore: f.From.Ignore, Policies: policies, Origin: job.Origin{Reason: reason}}
 }
 
 func (a *API) previewFolder(c *call, r *copies.Restoration, in shape.RestoreRequest) (out shape.RestorePreview, err error) {

@@ -598,6 +598,14 @@ type FolderOrigin struct {
 	SourceRoot *DirectoryState `protobuf:"bytes,11,opt,name=source_root,json=sourceRoot,proto3" json:"source_root,omitempty"`
 	// When that was recorded.
 	SourceRootSince *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=source_root_since,json=sourceRootSince,proto3" json:"source_root_since,omitempty"`
+	// A change of the original since then waits for approval. The earliest time stays until a query has caught_up. Only with
+	// content.whole_directory, like the next two.
+	HeldSince *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=held_since,json=heldSince,proto3" json:"held_since,omitempty"`
+	// Since then the source has lacked the original or all its files, and nobody is known to have deleted them. A query with this
+	// time changes only this and present, and is ignored for a copy without an origin or with an open absence. Any other query removes it.
+	MissingSince *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=missing_since,json=missingSince,proto3" json:"missing_since,omitempty"`
+	// In a query only: the copy has taken every change.
+	CaughtUp bool `protobuf:"varint,15,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`
 	// In a query only: a tree fingerprint with which the copy had all of its source. Empty or 64 lowercase hex digits.
 	Fingerprint   string `protobuf:"bytes,20,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -716,6 +724,27 @@ func (x *FolderOrigin) GetSourceRootSince() *timestamppb.Timestamp {
 		return x.SourceRootSince
 	}
 	return nil
+}
+
+func (x *FolderOrigin) GetHeldSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.HeldSince
+	}
+	return nil
+}
+
+func (x *FolderOrigin) GetMissingSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.MissingSince
+	}
+	return nil
+}
+
+func (x *FolderOrigin) GetCaughtUp() bool {
+	if x != nil {
+		return x.CaughtUp
+	}
+	return false
 }
 
 func (x *FolderOrigin) GetFingerprint() string {
@@ -905,7 +934,7 @@ const file_archive_control_v1_origins_proto_rawDesc = "" +
 	"\x05state\x18\x05 \x01(\v2\".archive_control.v1.DirectoryStateR\x05stateJ\x06\b\x84\a\x10\xe8\a\"m\n" +
 	"\x10DirectoryRequest\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x128\n" +
-	"\x05state\x18\x02 \x01(\v2\".archive_control.v1.DirectoryStateR\x05stateJ\x06\b\x84\a\x10\xe8\a\"\xbf\x04\n" +
+	"\x05state\x18\x02 \x01(\v2\".archive_control.v1.DirectoryStateR\x05stateJ\x06\b\x84\a\x10\xe8\a\"\xd8\x05\n" +
 	"\fFolderOrigin\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -921,7 +950,11 @@ const file_archive_control_v1_origins_proto_rawDesc = "" +
 	" \x01(\tR\x0esourceRootMark\x12C\n" +
 	"\vsource_root\x18\v \x01(\v2\".archive_control.v1.DirectoryStateR\n" +
 	"sourceRoot\x12F\n" +
-	"\x11source_root_since\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x0fsourceRootSince\x12 \n" +
+	"\x11source_root_since\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x0fsourceRootSince\x129\n" +
+	"\n" +
+	"held_since\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\theldSince\x12?\n" +
+	"\rmissing_since\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\fmissingSince\x12\x1b\n" +
+	"\tcaught_up\x18\x0f \x01(\bR\bcaughtUp\x12 \n" +
 	"\vfingerprint\x18\x14 \x01(\tR\vfingerprintJ\x06\b\x84\a\x10\xe8\a\"\x86\x02\n" +
 	"\rSourceAbsence\x120\n" +
 	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
@@ -987,15 +1020,17 @@ var file_archive_control_v1_origins_proto_depIdxs = []int32{
 	9,  // 14: archive_control.v1.FolderOrigin.former_names:type_name -> archive_control.v1.FormerName
 	4,  // 15: archive_control.v1.FolderOrigin.source_root:type_name -> archive_control.v1.DirectoryState
 	11, // 16: archive_control.v1.FolderOrigin.source_root_since:type_name -> google.protobuf.Timestamp
-	11, // 17: archive_control.v1.SourceAbsence.since:type_name -> google.protobuf.Timestamp
-	11, // 18: archive_control.v1.SourceAbsence.until:type_name -> google.protobuf.Timestamp
-	4,  // 19: archive_control.v1.SourceAbsence.directories:type_name -> archive_control.v1.DirectoryState
-	11, // 20: archive_control.v1.FormerName.until:type_name -> google.protobuf.Timestamp
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	11, // 17: archive_control.v1.FolderOrigin.held_since:type_name -> google.protobuf.Timestamp
+	11, // 18: archive_control.v1.FolderOrigin.missing_since:type_name -> google.protobuf.Timestamp
+	11, // 19: archive_control.v1.SourceAbsence.since:type_name -> google.protobuf.Timestamp
+	11, // 20: archive_control.v1.SourceAbsence.until:type_name -> google.protobuf.Timestamp
+	4,  // 21: archive_control.v1.SourceAbsence.directories:type_name -> archive_control.v1.DirectoryState
+	11, // 22: archive_control.v1.FormerName.until:type_name -> google.protobuf.Timestamp
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_origins_proto_init() }

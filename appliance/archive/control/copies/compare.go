@@ -258,6 +258,7 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		return err
 	}
 	mirror.Outdated = mirror.Outdated && d.rule.Refresh // Only a refresh removes files.
+	mirror.IsBackup = d.rule.IsBackup
 	wasAdopted := mirror.Adopted
 	difference := folder.Compare(&source.Listing, &copied.Listing, terms, &mirror.History)
 	if d.settles {

@@ -67,30 +67,14 @@ func HistoryOfCopy(tx store.Reader, at Location) (*folder.History, error) {
 	if err != nil || len(claims) != 1 {
 		return nil, err
 	}
-	m, err := mirrorOf(tx, claims[0])
+	c := claims[0]
+	of := c.Source.Summary()
+	of.Resource.ResourceId = c.Source.ResourceID()
+	m, err := LoadMirror(tx, c.Source.DaemonNo, of, c.Copy, "")
 	if err != nil || m.Outdated || len(m.Evicted)+len(m.Restored) > 0 {
 		return nil, err
 	}
 	return &m.History, nil
-}
-
-// LatestHistoryOfCopy is that of the newest claim, as after another machine has taken the copy over; nil if there is none.
-func LatestHistoryOfCopy(tx store.Reader, at Location) (*folder.History, error) {
-	claims, err := ClaimsTo(tx, at)
-	if err != nil || len(claims) == 0 {
-		return nil, err
-	}
-	m, err := mirrorOf(tx, claims[len(claims)-1])
-	if err != nil {
-		return nil, err
-	}
-	return &m.History, nil
-}
-
-func mirrorOf(tx store.Reader, c Claim) (*Mirror, error) {
-	of := c.Source.Summary()
-	of.Resource.ResourceId = c.Source.ResourceID()
-	return LoadMirror(tx, c.Source.DaemonNo, of, c.Copy, "")
 }
 
 // DisksOf lists what a folder is stored on.

@@ -149,6 +149,18 @@ func (s *Service) Scrub(ctx context.Context, key string, daemon uuid.UUID) (orde
 	return ordered, err
 }
 
+// Verify has a daemon read copies back at once, without a user's request.
+func (s *Service) Verify(ctx context.Context, d archive.DaemonRef, resourceIDs []string) error {
+	return s.store.Update(ctx, "verify copies", func(tx *store.Tx) error {
+		for some := range slices.Chunk(resourceIDs, perCommand) {
+			if err := s.order(tx, d, some, true); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // hashingCopies are the copies that are not listed until they are hashed. Their daemons can scrub them all the same, and
 // are asked until they list them, so that the results can be shown.
 func (s *Service) hashingCopies(tx *store.Tx, c *Content) (list []*Copy, err error) {

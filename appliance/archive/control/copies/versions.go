@@ -49,7 +49,6 @@ type Keeper struct {
 	named     bool     // the path names its daemon
 	asked     Location // the daemon and root that the path names, if the origin is not known
 	short     shortfall
-	extras    extras
 }
 
 func (k *Keeper) isCopy() bool { return k.Source != nil }

@@ -49,7 +49,7 @@ func (s *Service) lastUpdated(ctx context.Context, keepers []*Keeper, at time.Ti
 	}
 	slices.SortStableFunc(keepers, func(a, b *Keeper) int {
 		return cmp.Or(cmp.Compare(a.short.files, b.short.files), updates[b].copiedAt.Compare(updates[a].copiedAt),
-			cmp.Compare(a.extras.cost(), b.extras.cost()), updates[b].followedAt.Compare(updates[a].followedAt))
+			cmp.Compare(a.short.leftovers, b.short.leftovers), updates[b].followedAt.Compare(updates[a].followedAt))
 	})
 	timeFor := func(k *Keeper) (time.Time, error) {
 		if !at.IsZero() || !strings.Contains(first.Path, "/") {

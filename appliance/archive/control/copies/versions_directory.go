@@ -58,7 +58,8 @@ func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration,
 	if err := s.chooseOriginals(ctx, c, r, w.At); err != nil {
 		return err
 	}
-	r.Warnings = slices.Concat(r.Warnings, c.withoutCopy(found), strayWarnings(found, r), c.pastWarnings(r, w.At))
+	r.Warnings = slices.Concat(r.Warnings, c.withoutCopy(found), strayWarnings(found, r), c.pastWarnings(r, w.At),
+		c.heldWarning(r, w.At), c.missingWarning(r, w.At))
 	if err := c.checkApart(r); err != nil {
 		return err
 	}

@@ -13,7 +13,9 @@ import (
 // shortfall is how a copy differs from what its source last had.
 type shortfall struct {
 	files int // that do not come back; unknownFiles if they cannot be counted
-	gaps  []string
+	// leftovers are files that it has although the source, which had most of its others, lacked them.
+	leftovers int
+	gaps      []string
 	// unexplained has those of the gaps that the last comparison does not show.
 	unexplained []string
 }
@@ -42,6 +44,9 @@ func (c *catalog) shortfall(k *Keeper, at time.Time) (s shortfall) {
 		add(k.corrupt, "has %s", human.Count(k.corrupt, "corrupt file"))
 	}
 	own := c.lastComparison(k)
+	if own != nil && own.Same >= own.Leftovers.Count {
+		s.leftovers = own.Leftovers.Count
+	}
 	if own == nil || c.byPlace[own.source()] != nil || !at.IsZero() && at.Before(own.ComparedAt) {
 		return s
 	}

@@ -47,8 +47,6 @@ type FolderRestore struct {
 	AddOnly   bool   // it brings only the files that are missing
 	// AsOriginal: it comes back as archive.AsOriginal has it.
 	AsOriginal bool
-	// WithoutExtras is as in job.Request.
-	WithoutExtras bool
 }
 
 // PlanRestore resolves a path, and chooses copies and destinations. It changes nothing.
@@ -171,6 +169,7 @@ func (s *Service) planFolder(ctx context.Context, c *catalog, r *Restoration, fi
 	if err := s.addFolder(ctx, c, r, fit, w); err != nil {
 		return err
 	}
+	r.Warnings = append(r.Warnings, c.heldWarning(r, w.At)...)
 	k := r.Folders[0].From
 	if name := inventory.NameOf(k.Summary); k.typedName != name {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("the copy of %s is called %s, and is restored under that name", k.typedName, name))
@@ -189,7 +188,7 @@ func (s *Service) addFolder(ctx context.Context, c *catalog, r *Restoration, cop
 		return err
 	}
 	for _, k := range copies {
-		k.short, k.extras = c.shortfall(k, w.At), c.extrasOf(k, w.At)
+		k.short = c.shortfall(k, w.At)
 	}
 	f := FolderRestore{From: copies[0], At: w.At}
 	if len(copies) > 1 && f.From.Daemon.Online && f.From.KeepsVersions || !r.Directory {
@@ -203,9 +202,7 @@ func (s *Service) addFolder(ctx context.Context, c *catalog, r *Restoration, cop
 	if f.Root, f.Dir, err = c.restoreDir(f.From, r.To.No, w); err != nil {
 		return err
 	}
-	f.WithoutExtras = f.From.extras.areLeftovers && !w.Beside
 	r.Folders = append(r.Folders, f)
-	r.Warnings = append(r.Warnings, extrasWarnings(f, copies)...)
 	r.Warnings = append(r.Warnings, f.From.short.gaps...)
 	for _, k := range copies {
 		if k.isCopy() && k.short.files < f.From.short.files {
@@ -245,10 +242,7 @@ func (s *Service) PlanChosen(ctx context.Context, to uuid.UUID, chosen []ChosenF
 			return nil, fault.New(fault.NotFound, "one of them is not listed at its daemon").At("folders")
 		}
 		_, dir := cmp.Or(k.home, k.location()).Dir()
-		k.extras = c.extrasOf(k, time.Time{})
-		part := FolderRestore{From: k, Root: f.Root, Dir: dir, AddOnly: f.AddOnly, WithoutExtras: k.extras.areLeftovers}
-		r.Folders = append(r.Folders, part)
-		r.Warnings = append(r.Warnings, extrasWarnings(part, nil)...)
+		r.Folders = append(r.Folders, FolderRestore{From: k, Root: f.Root, Dir: dir, AddOnly: f.AddOnly})
 		if text := c.changedOutside(k); text != "" {
 			r.Warnings = append(r.Warnings, text+mayDamage)
 		}

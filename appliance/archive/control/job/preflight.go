@@ -107,8 +107,8 @@ type Request struct {
 	Ignore []string
 	// KeepOthers has a refresh leave the files that its source lacks.
 	KeepOthers bool
-	// WithoutExtras has a restore leave out what its copy has that is not known to have come from the source.
-	WithoutExtras bool
+	// OfBackup: its policy is a backup, whose refresh also takes leftovers out of the copy (folder.History.IsLeftover).
+	OfBackup bool
 	// RenameTo has an ADOPT give the folder this name.
 	RenameTo string
 	// Selection is the backend.SelectionToken that the source had when a policy planned the TRANSFER.
@@ -158,7 +158,7 @@ type requestJSON struct {
 	FromCopy          bool            `json:"from_copy,omitempty"`
 	Ignore            []string        `json:"ignore,omitempty"`
 	KeepOthers        bool            `json:"keep_others,omitempty"`
-	WithoutExtras     bool            `json:"without_extras,omitempty"`
+	OfBackup          bool            `json:"of_backup,omitempty"`
 	RenameTo          string          `json:"rename_to,omitempty"`
 	Selection         string          `json:"selection,omitempty"`
 	ForAttributes     bool            `json:"for_attributes,omitempty"`
@@ -176,7 +176,7 @@ func (r Request) MarshalJSON() ([]byte, error) {
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
 		AllowUnchecked: r.AllowUnchecked, AddOnly: r.AddOnly, FromCopy: r.FromCopy,
 		Selection: r.Selection, ForAttributes: r.ForAttributes, Mirrors: r.Mirrors, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
-		Ignore: r.Ignore, KeepOthers: r.KeepOthers, WithoutExtras: r.WithoutExtras, RenameTo: r.RenameTo, Warnings: r.Warnings}
+		Ignore: r.Ignore, KeepOthers: r.KeepOthers, OfBackup: r.OfBackup, RenameTo: r.RenameTo, Warnings: r.Warnings}
 	var err error
 	if r.Requested != nil {
 		if out.Requested, err = protojson.Marshal(r.Requested); err != nil {
@@ -209,7 +209,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
 		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowUnchecked: in.AllowUnchecked,
 		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly, FromCopy: in.FromCopy,
-		Ignore: in.Ignore, KeepOthers: in.KeepOthers, WithoutExtras: in.WithoutExtras, RenameTo: in.RenameTo, Warnings: in.Warnings,
+		Ignore: in.Ignore, KeepOthers: in.KeepOthers, OfBackup: in.OfBackup, RenameTo: in.RenameTo, Warnings: in.Warnings,
 		Selection: in.Selection, ForAttributes: in.ForAttributes, Mirrors: in.Mirrors, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}
 	if in.Route != nil {
 		r.Route = *in.Route

@@ -104,21 +104,16 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 // copied in spite of a hold, and even before it.
 func (s *Service) undoCommand(ctx context.Context, j *backupJudge) (string, error) {
 	held := j.decisions(func(d *Decision) bool { return d.Verdict == Unmet && len(d.Held) > 0 })
-	if len(held) == 0 {
+	if len(held) == 0 || j.lacksMostOfBackup() {
 		return "", nil
 	}
-	var seen map[string]time.Time
-	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		seen, err = inventory.ChangesSeen(tx, j.source.No)
-		return err
-	}); err != nil {
-		return "", err
-	}
-	var before time.Time
+	var holds []*HeldRefresh
 	for _, d := range held {
-		for _, h := range d.Held {
-			before = batch.Earlier(batch.Earlier(before, h.Since), batch.Earlier(h.takenSince, seen[h.resourceID]))
-		}
+		holds = append(holds, d.Held...)
+	}
+	before, err := s.heldSince(ctx, j.source.No, holds)
+	if err != nil {
+		return "", err
 	}
 	if before.Before(j.p.CreatedAt) { // there was no backup yet
 		return "", nil
@@ -260,6 +255,9 @@ func (j *backupJudge) unmet() finding {
 	kind, failed := j.kindOf(d)
 	what := named(d.Name, len(list))
 	switch {
+	case len(d.Held) > 0 && j.lacksMostOfBackup():
+		return atRisk(j.p.Rule.Backup.RestoreCommand(), "a change to %s waits for your approval; "+mayBeNewDisk+", and else run `%s`", what,
+			j.policyCommand("approve"))
 	case len(d.Held) > 0:
 		return atRisk(j.policyCommand("approve"), "an unusual change waits for your approval, in %s: %s", what, d.Held[0].Why)
 	case d.CalledOff:
@@ -316,6 +314,8 @@ func (j *backupJudge) onlyInBackup() (names []string, present bool) {
 	return slices.DeleteFunc(names, func(name string) bool { return atSource[name] }), len(atSource) > 0
 }
 
+const mayBeNewDisk = "the directory lacks most of what the backup has, so restore it if its disk is new"
+
 // lacksMostOfBackup counts only what the server has never seen in the directory, and so does not know to be deleted.
 func (j *backupJudge) lacksMostOfBackup() bool {
 	var present, unknown uint64
@@ -332,7 +332,7 @@ func (j *backupJudge) lacksMostOfBackup() bool {
 		}
 		for _, r := range j.folders.byCopy[at] {
 			if r.PolicyNo == j.p.No {
-				unknown += r.Extra.Bytes
+				unknown += r.Extra.Bytes + r.Leftovers.Bytes
 			}
 		}
 	}
@@ -402,6 +402,8 @@ func (j *backupJudge) unproven() finding {
 		switch {
 		case !c.Apart(2, copies.Any):
 			return atRisk(j.p.Rule.Backup.AddCommand(), "the directory and its backup are not known to be on different disks")
+		case isUnverified(x) && x.Online && !x.Away.Disk && j.now.Sub(j.p.CreatedAt) < j.p.Rule.MaxUnchecked():
+			return finding{state: BackupCopying, reason: fmt.Sprintf("verifying the existing copy of %q", c.Name)}
 		case x == nil || x.ReadAt.IsZero() || j.now.Sub(x.ReadAt) > copies.DefaultMaxAge:
 			return atRisk("signalbox copies scrub --all --daemon "+j.target.Name, "the copy of %q has not been verified lately", c.Name)
 		case c.Verdict != copies.Safe:
@@ -436,7 +438,7 @@ func (j *backupJudge) safe() finding {
 		f.reason += "; only the backup has " + named(names[0], len(names))
 	}
 	if j.lacksMostOfBackup() {
-		f.reason += "; the directory lacks most of what the backup has, so restore it if its disk is new"
+		f.reason += "; " + mayBeNewDisk
 		f.next = j.p.Rule.Backup.RestoreCommand()
 	}
 	if !j.source.Online {

@@ -325,7 +325,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 			Policies:  &pb.JobPolicies{KeepFreeBytes: pl.p.Rule.KeepFree, Activation: pl.activation(from, target.No)}}}
 	if !isTorrent(c) {
 		s.Request.Ignore, s.Request.LeaveOut = pl.p.Rule.Ignore, true
-		s.Request.Mirrors = pl.p.Rule.mirrors()
+		s.Request.Mirrors, s.Request.OfBackup = pl.p.Rule.mirrors(), pl.p.Rule.Backup != nil
 	}
 	place := path.Join(d.ContentRootId, d.RelativeDir, inventory.NameOf(from.Summary))
 	s.into = copies.Location{DaemonNo: target.No, Path: place}

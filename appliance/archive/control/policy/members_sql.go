@@ -36,6 +36,12 @@ func putMember(tx *store.Tx, policyNo int64, m memberChange) (err error) {
 	return err
 }
 
+// setDeleted changes the fate of a suspect member, and reports whether it was one.
+func setDeleted(tx *store.Tx, policyNo int64, content string) (bool, error) {
+	return store.Found(tx.QueryRow(`UPDATE archive_policy_content SET fate = 'deleted'
+		WHERE batch_no = ? AND content = ? AND fate = 'suspect' AND successor = '' RETURNING 1`, policyNo, content).Scan(new(int)))
+}
+
 func deleteMembers(tx *store.Tx, policyNo int64) error {
 	_, err := tx.Exec(`DELETE FROM archive_policy_content WHERE batch_no = ?`, policyNo)
 	return err

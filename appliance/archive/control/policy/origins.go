@@ -33,6 +33,7 @@ type originState struct {
 	mark             string // of the copy's root: a new disk knows nothing
 	sourceMark       string
 	emptiedAs        string // the attributes_revision of an original that its owner has emptied
+	progress         progress
 }
 
 // originNews is a state with the copy that it is about.
@@ -43,7 +44,7 @@ type originNews struct {
 	// fingerprint is the copy's while that has all of its source. A daemon needs one to start the state of an older copy.
 	fingerprint string
 
-	comparison *copies.Comparison // of the original
+	comparison *copies.Comparison // of the original; nil if the server has never seen it
 }
 
 // recordedOrigins is what a daemon has confirmed since the server started.
@@ -71,12 +72,20 @@ func (s *Service) recordOrigins(ctx context.Context, w *world) {
 		}
 		// A root cannot wait for the end of the jobs: their previews measure it anew.
 		rootsAreDue := slices.ContainsFunc(roots, func(n rootNews) bool { return !recorded.hasRoot(n) })
+		for i := range all {
+			if n := &all[i]; n.progress == progressUnknown && recorded.states[n.copy].progress != progressMissing {
+				n.progress = recorded.states[n.copy].progress
+			}
+		}
 		news := slices.DeleteFunc(all, func(n originNews) bool {
 			return recorded.states[n.copy] == n.originState && (n.fingerprint == "" || recorded.vouched[n.copy])
 		})
-		// Nor can the end of an absence, or restores would lack what those jobs bring.
-		isBack := slices.ContainsFunc(news, func(n originNews) bool { return n.present && recorded.states[n.copy].gone })
-		mayWait := recorded.failed || !rootsAreDue && !isBack && w.isBeingFilled(no)
+		// Nor can the end of an absence, or restores would lack what those jobs bring; nor a hold, since they may bring damage.
+		isUrgent := slices.ContainsFunc(news, func(n originNews) bool {
+			was := recorded.states[n.copy]
+			return n.present && was.gone || n.progress == progressHeld && was.progress != progressHeld
+		})
+		mayWait := recorded.failed || !rootsAreDue && !isUrgent && w.isBeingFilled(no)
 		if len(news) == 0 && !rootsAreDue || mayWait && w.now.Sub(recorded.at).Abs() < originsPause {
 			continue
 		}
@@ -102,8 +111,19 @@ func (s *Service) sendOrigins(ctx context.Context, w *world, to *batch.Machine, 
 	}
 	clear(recorded.roots) // the target may have declined one for what it knew of the origins
 	var unanswered error
+	heldSince := map[int64]time.Time{} // by policy
 	for _, n := range news {
-		o := n.message()
+		o := n.message(w.now)
+		if r := n.comparison; n.progress == progressHeld {
+			if _, known := heldSince[r.PolicyNo]; !known {
+				since, err := s.heldSince(ctx, r.DaemonNo, w.holdsOf(r.PolicyNo))
+				if err != nil {
+					return err
+				}
+				heldSince[r.PolicyNo] = cmp.Or(since, w.now)
+			}
+			o.HeldSince = timestamppb.New(heldSince[r.PolicyNo].Truncate(time.Second))
+		}
 		if n.emptiedAs != "" {
 			a, err := s.emptiedAbsence(ctx, w, n.comparison)
 			if a == nil {
@@ -131,19 +151,23 @@ func (s *Service) sendOrigins(ctx context.Context, w *world, to *batch.Machine, 
 	return unanswered
 }
 
-// size allows for the names of the fields and for a time.
+// size allows for the names of the fields and for the times.
 func (n originNews) size() int {
-	size := 210 + len(n.fingerprint) + len(n.copy.Path) + len(n.daemon) + len(n.rootPath) + len(n.original.Path) + len(n.sourceMark)
+	size := 280 + len(n.fingerprint) + len(n.copy.Path) + len(n.daemon) + len(n.rootPath) + len(n.original.Path) + len(n.sourceMark)
 	if n.emptiedAs != "" {
 		size += emptiedBytes
 	}
 	return size
 }
 
-func (n originNews) message() *pb.FolderOrigin {
+func (n originNews) message(now time.Time) *pb.FolderOrigin {
 	o := &pb.FolderOrigin{Daemon: n.daemon, SourceRootPath: n.rootPath, SourceRootMark: n.sourceMark, Present: n.present, Fingerprint: n.fingerprint}
 	o.RootId, o.Path, _ = strings.Cut(n.copy.Path, "/")
 	o.SourceRootId, o.SourceDir = n.original.Dir()
+	o.CaughtUp = n.progress == progressCaughtUp
+	if n.progress == progressMissing {
+		o.MissingSince = timestamppb.New(now)
+	}
 	if n.gone {
 		o.Absences = []*pb.SourceAbsence{{Since: timestamppb.New(n.since), Evicted: n.evicted}}
 	}
@@ -198,7 +222,13 @@ func (w *world) origins() map[int64][]originNews {
 		if _, own := w.keptFrom(x.Location()); own.Holds() && own.IsOfCopy(x.Summary) && !filling[x.DaemonNo] {
 			n.fingerprint = x.Summary.GetResource().GetIdentity().GetTreeFingerprint()
 		}
+		n.progress = w.progressOf(&n, fates)
 		all[x.DaemonNo] = append(all[x.DaemonNo], n)
+	}
+	for _, p := range w.backups() {
+		for _, n := range w.missingOriginals(p) {
+			all[n.copy.DaemonNo] = append(all[n.copy.DaemonNo], n)
+		}
 	}
 	for _, list := range all {
 		slices.SortFunc(list, func(a, b originNews) int { return cmp.Compare(a.copy.Path, b.copy.Path) })

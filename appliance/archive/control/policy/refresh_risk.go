@@ -6,6 +6,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"signalbox/appliance/archive/control/preflight"
@@ -220,6 +221,19 @@ func foreignFiles(approved, now *preflight.Baseline) string {
 	return ""
 }
 
+// leftovers is foreignFiles for those that a refresh would remove.
+func leftovers(approved, now *preflight.Baseline) string {
+	if now.Leftovers.Count <= cmp.Or(approved, &preflight.Baseline{}).Leftovers.Count {
+		return ""
+	}
+	return "the existing copy has " + now.Leftovers.Text("") + " that the directory lacks; approving moves what you have deleted to the versions"
+}
+
+// joinReasons leaves out the empty ones.
+func joinReasons(reasons ...string) string {
+	return strings.Join(slices.DeleteFunc(reasons, func(why string) bool { return why == "" }), "; also, ")
+}
+
 // evictedFiles says which evicted files a refresh would take from a copy, unless the hold's approval has covered the same ones.
 func evictedFiles(tx store.Reader, h *HeldRefresh, now *preflight.Baseline, source, target string) (string, error) {
 	if now.Evicted.Count == 0 {
@@ -246,6 +260,11 @@ func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *pr
 	if h.approved {
 		return beyondApproval(tx, r, h, p, changes)
 	}
+	why, err := riskOfChanges(tx, r, sourceNo, h, p, changes)
+	return joinReasons(leftovers(nil, &p.Baseline), why), err
+}
+
+func riskOfChanges(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *preflight.Preview, changes []preflight.PlannedFile) (string, error) {
 	if why := foreignFiles(nil, &p.Baseline); why != "" {
 		return why, nil
 	}
@@ -389,7 +408,8 @@ func beyondApproval(tx store.Reader, r *Rule, h *HeldRefresh, p *preflight.Previ
 		isWorse := f.Verdict == sniff.Garbled && was.Verdict != sniff.Garbled && was.SHA256 != f.SHA256
 		return was.Change == f.Change && was.Logical <= f.Logical && !isWorse // a log goes on growing
 	}))
-	why := cmp.Or(foreignFiles(&approved.Baseline, &p.Baseline), diskChange(approved.Baseline.Disks, p.Baseline.Disks),
+	why := cmp.Or(foreignFiles(&approved.Baseline, &p.Baseline), leftovers(&approved.Baseline, &p.Baseline),
+		diskChange(approved.Baseline.Disks, p.Baseline.Disks),
 		truncation(approved.Baseline.Truncated, p.Baseline.Truncated), alteration(approved.Baseline.Altered, p.Baseline.Altered), t.unusual(r.RefreshLimit))
 	if why == "" {
 		return "", nil

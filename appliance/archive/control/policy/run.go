@@ -96,6 +96,9 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 		if err := s.carryOut(ctx, w, p, plan); err != nil {
 			return next, err
 		}
+		if err := s.verifyAdopted(ctx, w, p, plan); err != nil {
+			return next, err
+		}
 	}
 	next = batch.Earlier(next, s.glanceAt(ctx, w))
 	s.recordOrigins(ctx, w)

@@ -54,13 +54,14 @@ type Service struct {
 
 	// Of Run's goroutine, by policy: the backups whose root was asked for, and the time before which it is not asked for again.
 	awaitedRoots map[int64]time.Time
+	verifying    map[spot]time.Time // the copies of backups that their daemons were asked to read back, and when
 }
 
 // New makes a Service, which becomes the warden of the queue. Run does its work.
 func New(o Options) *Service {
 	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{},
 		failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{},
-		awaitedRoots: map[int64]time.Time{}, origins: map[int64]*recordedOrigins{}}
+		verifying: map[spot]time.Time{}, awaitedRoots: map[int64]time.Time{}, origins: map[int64]*recordedOrigins{}}
 	o.Queue.SetWarden(s)
 	return s
 }
@@ -350,7 +351,7 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 				return err
 			}
 			if d.Dropped {
-				if err := putMember(tx, p.No, memberChange{key: d.Key}); err != nil {
+				if err := forgetMember(tx, p, &d); err != nil {
 					return err
 				}
 			}
@@ -366,6 +367,16 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 		}
 		return copies.DismissDeletions(tx, w.machine(p.Rule.Source).No, names)
 	})
+}
+
+// forgetMember takes a suspected loss of a backup for a deletion, so that restores leave it out as they do others.
+func forgetMember(tx *store.Tx, p *Policy, d *Decision) error {
+	if p.Rule.Backup != nil && d.Copies > 0 && !d.corrupt {
+		if wasSuspect, err := setDeleted(tx, p.No, d.Key); err != nil || wasSuspect {
+			return err
+		}
+	}
+	return putMember(tx, p.No, memberChange{key: d.Key})
 }
 
 // Remove deletes a policy. Copies stay, and it is stopped as by Disable.

@@ -29,6 +29,8 @@ type Baseline struct {
 	Altered []Alteration `json:"altered,omitempty"`
 	// Conflicts are the files of unknown origin that a policy's refresh replaces.
 	Conflicts folder.Group `json:"conflicts,omitzero"`
+	// Leftovers are those that it removes (folder.History.IsLeftover).
+	Leftovers folder.Group `json:"leftovers,omitzero"`
 	// Evicted are the files that a policy's refresh replaces or removes although they are as they were evicted.
 	Evicted folder.Group `json:"evicted,omitzero"`
 	// EvictedSHA256 covers all of those, so that an approval does not extend to others.
@@ -68,7 +70,8 @@ func baselineOf(f *Facts) (b Baseline) {
 	b.KeepsFiles = f.keepsFiles()
 	b.Altered = f.alterations()
 	b.LostHeads = f.lostHeads()
-	b.Conflicts, b.Unrelated = f.conflicts(), f.unrelated()
+	b.Conflicts, b.Leftovers = f.retiredForeign()
+	b.Unrelated = f.unrelated()
 	b.LastCopies = len(f.lastCopies.evicted)+len(f.lastCopies.doubtful) > 0
 	if evicted := f.retiredEvicted(); len(evicted) > 0 {
 		for _, file := range evicted {

@@ -53,7 +53,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	f.Undoes, f.cautions = o.request.Undoes, o.request.Warnings
 	f.Ignore, _ = folder.ParseIgnore(o.request.Ignore) // checked with the request
 	f.KeepOthers, f.RenameTo, f.AsOf = o.request.KeepOthers, o.request.RenameTo, archive.IsAsOf(o.request.ResourceID)
-	f.Mirrors, f.withoutExtras = o.request.Mirrors, o.request.WithoutExtras
+	f.Mirrors, f.ofBackup = o.request.Mirrors, o.request.OfBackup
 	f.KeepsShared = f.OfPolicy && !o.request.Origin.Groups
 	if f.MaxVerifyAge == 0 {
 		f.MaxVerifyAge = archive.DefaultMaxVerifyAge

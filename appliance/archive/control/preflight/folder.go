@@ -25,8 +25,7 @@ type folderFacts struct {
 	mirror             *known.Mirror   // of the copy at the destination; nil unless a folder is transferred
 	lastCopies         lastCopies      // in that copy
 	restoredHistory    *folder.History // of the copy that a restore reads; nil if it cannot tell what is foreign there
-	withoutExtras      bool            // as in job.Request
-	extras             *folder.History // that knows them; nil unless they are left out
+	ofBackup           bool            // as in job.Request
 	wantsForeign       bool            // the user has named files that other programs put there
 	claims             []known.Claim   // to that copy
 	verified           bool            // every file of that copy was read at some time, and is unchanged
@@ -121,6 +120,9 @@ func (p *collector) history(ctx context.Context, f *Facts) error {
 			return err
 		}
 		f.mirror, err = known.LoadMirror(tx, f.Source.Ref.No, f.Resource, at, there.GetResource().GetResourceId())
+		if err == nil {
+			f.mirror.IsBackup = f.ofBackup
+		}
 		return err
 	})
 }
@@ -174,11 +176,12 @@ func (f *Facts) follows(t *File) bool {
 	return cause == folder.SourceChanged || cause == folder.MaybeEvicted
 }
 
-// conflicts are the files of unknown origin that a policy's refresh would replace.
-func (f *Facts) conflicts() (g folder.Group) {
+// retiredForeign returns the files of unknown origin that a policy's refresh would replace, and the leftovers that it would remove.
+func (f *Facts) retiredForeign() (conflicts, leftovers folder.Group) {
 	if !f.guarded() || f.compared == nil || f.compared.retired.Empty() {
-		return g
+		return conflicts, leftovers
 	}
+	source := f.SourceTree.byPath()
 	kept := map[string]bool{} // retired only for their attributes or links
 	for index := range f.compared.again {
 		if s, ok := f.SourceTree.find(index); ok {
@@ -187,11 +190,15 @@ func (f *Facts) conflicts() (g folder.Group) {
 	}
 	for i := range f.compared.tree.Files {
 		t := &f.compared.tree.Files[i]
-		if f.compared.retired.Contains(t.Index) && !kept[t.Path] && !f.ignores(t) && f.mirror.WhyInTheWay(t.inFolder()) != folder.SourceChanged {
-			g.Add(t.Path, t.Logical)
+		switch {
+		case !f.compared.retired.Contains(t.Index), kept[t.Path], f.ignores(t), f.mirror.WhyInTheWay(t.inFolder()) == folder.SourceChanged:
+		case f.mirror.IsLeftover(t.inFolder()) && !displaced(t, source):
+			leftovers.Add(t.Path, t.Logical)
+		default:
+			conflicts.Add(t.Path, t.Logical)
 		}
 	}
-	return g
+	return conflicts, leftovers
 }
 
 // unrelated reports a copy that has files, of which none is known to have come from the source.
@@ -226,6 +233,9 @@ func (p *Preflight) remember(ctx context.Context, f *Facts) error {
 			mirrored.AddDirectory(folder.Below(d.Path))
 		}
 	}
+	if m.IsBackup && !m.Adopted && f.compared != nil {
+		f.addLeftovers(&mirrored)
+	}
 	mirrored.Seal()
 	m.Mirrored = mirrored
 	if f.compared == nil {
@@ -238,6 +248,18 @@ func (p *Preflight) remember(ctx context.Context, f *Facts) error {
 		_, err := m.Store(tx) // if a comparison was faster, the one after the job adds the paths
 		return err
 	})
+}
+
+// addLeftovers records what a copy has as a job adopts it, since that job may leave some of it for the next.
+func (f *Facts) addLeftovers(to *folder.PathSet) {
+	for t := range f.compared.tree.entries {
+		switch name := folder.Below(t.Path); {
+		case t.Kind == kindDirectory && f.mirror.HasDirectory(name):
+			to.AddDirectory(name)
+		case t.Kind != kindDirectory && f.mirror.IsLeftover(t.inFolder()):
+			to.AddLeftover(name)
+		}
+	}
 }
 
 // rememberEvicted stores what the eviction of a folder releases.

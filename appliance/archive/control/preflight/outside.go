@@ -12,9 +12,7 @@ import (
 // readRestoredHistory reads what is known of the copy that a restore takes its files from.
 func (f *Facts) readRestoredHistory(tx store.Reader) (err error) {
 	at := known.Location{DaemonNo: f.Source.Ref.No, Path: known.FolderPath(f.Resource)}
-	if f.restoredHistory, err = known.HistoryOfCopy(tx, at); err == nil && f.withoutExtras {
-		f.extras, err = known.LatestHistoryOfCopy(tx, at)
-	}
+	f.restoredHistory, err = known.HistoryOfCopy(tx, at)
 	return err
 }
 
@@ -24,8 +22,6 @@ func (f *Facts) isForeign(s *File) bool {
 	switch h := f.restoredHistory; {
 	case f.wantsForeign:
 		return false
-	case f.extras != nil && f.extras.IsExtra(s.inFolder()):
-		return true
 	case s.extra().Outside != pb.OutsideChange_OUTSIDE_CHANGE_ADDED:
 		return false
 	case h == nil:

@@ -33,6 +33,7 @@ type comparison struct {
 	mirrored     PathSet
 	wanted       []File          // missing or edited
 	clashing     map[string]bool // paths that the copy's file system takes for an earlier one
+	isEmpty      bool            // the source has no file to copy
 }
 
 // Compare judges a copy file by file, and brings its history up to date. A copy without a history is adopted if it shares a file
@@ -43,6 +44,7 @@ func Compare(source, copied *Listing, terms Terms, history *History) Difference 
 	}
 	c := &comparison{source: source, copy: copied, terms: terms, history: history}
 	c.findClashes()
+	c.isEmpty = !slices.ContainsFunc(source.Files, func(f File) bool { return !terms.Ignore.Ignores(f.Path, false) })
 	ours, theirs := source.Files, copied.Files
 	for len(ours)+len(theirs) > 0 {
 		switch {
@@ -82,10 +84,8 @@ func (c *comparison) mirrorDirectories() {
 		}
 	}
 	for _, d := range c.copy.Directories {
-		if c.history.Mirrored.HasDirectory(d.Path) {
+		if c.history.HasDirectory(d.Path) {
 			c.mirrored.AddDirectory(d.Path)
-		} else if _, atSource := c.source.directory(d.Path); !atSource {
-			c.mirrored.Add(extraKey(d.Path + "/"))
 		}
 	}
 }
@@ -174,6 +174,8 @@ func (c *comparison) lacks(f File, replaced []File) {
 func (c *comparison) inBoth(f, copied File) {
 	if f.Same(copied) || c.history.Follows(copied) {
 		c.mirrored.Add(f.Path)
+	} else if c.history.IsLeftover(copied) {
+		c.mirrored.AddLeftover(f.Path)
 	}
 	capturedAt, captured := c.source.Captured[f.Path]
 	switch {
@@ -197,6 +199,10 @@ func (c *comparison) onlyInCopy(f File) {
 	if c.history.Follows(f) {
 		c.mirrored.Add(f.Path)
 	}
+	isLeftover := c.history.IsLeftover(f)
+	if isLeftover {
+		c.mirrored.AddLeftover(f.Path)
+	}
 	database, _ := DatabaseOf(f.Path)
 	switch cause := c.history.WhyOnlyInCopy(f, c.terms.Ignore.Ignores(f.Path, false)); {
 	case skips(c.source.Skipped, f.Path), skips(c.source.Skipped, database): // an earlier version, which stays
@@ -205,13 +211,15 @@ func (c *comparison) onlyInCopy(f File) {
 	case cause == MaybeEvicted:
 		c.Evicted.Add(f.Path, f.Size)
 		c.history.Unexplained = append(c.history.Unexplained, f)
-	case cause == SourceChanged:
+	case cause == SourceChanged && !isLeftover:
 		c.Deleted.Add(f.Path, f.Size)
+	case cause == SourceChanged && !c.isEmpty: // no refresh empties a copy
+		c.Deleted.Add(f.Path, f.Size)
+		c.Leftovers.Add(f.Path, f.Size)
 	case litter.Ignores(f.Path, false):
 		c.Litter.Add(f.Path, f.Size)
 	default:
 		c.Extra.Add(f.Path, f.Size)
-		c.mirrored.Add(extraKey(f.Path))
 	}
 }
 

@@ -89,6 +89,8 @@ type Difference struct {
 	Evicted Group `json:"evicted,omitzero"`
 	Extra   Group `json:"extra,omitzero"`
 	Litter  Group `json:"litter,omitzero"`
+	// Leftovers are those of the deleted files for which History.IsLeftover holds.
+	Leftovers Group `json:"leftovers,omitzero"`
 
 	// Drift is known only of a copy that has every file, and that a policy refreshes.
 	Drift Drift `json:"drift,omitzero"`

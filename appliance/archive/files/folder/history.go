@@ -12,9 +12,11 @@ type History struct {
 	// Adopted: the copy is known to be this folder's.
 	Adopted bool
 	// Mirrored are the paths that the copy has from the source. MirrorsAll stands for all paths, in a copy that jobs made before
-	// these were recorded. It also has the keys by which blameCopy knows a file's versions, and those of IsExtra.
+	// these were recorded. It also has the keys by which blameCopy knows a file's versions, and those of IsLeftover.
 	Mirrored   PathSet
 	MirrorsAll bool
+	// IsBackup: the copy is to have nothing that the source lacks, whoever has made it. The caller sets it.
+	IsBackup bool
 	// ChangedWithoutJob: the copy has changed since the last comparison, and no job accounts for that. HadAll: it then had all that
 	// the source has now, which is the only evidence in a history of an earlier release. The caller sets both for one Compare.
 	ChangedWithoutJob, HadAll bool
@@ -59,16 +61,16 @@ func (h *History) Follows(f File) bool {
 	return (h.MirrorsAll || h.Mirrored.Has(f.Path) || Contains(h.Restored, f) || Contains(h.Deleted, f)) && !h.IsEvicted(f)
 }
 
-// extraKey marks a path that the copy had at the last comparison, and that had not come from the source.
-func extraKey(path string) string { return path + "\x00extra" }
-
-// IsExtra reports such an entry, unless a job has brought it since.
-func (h *History) IsExtra(f File) bool {
-	if f.Kind == Directory {
-		return h.Mirrored.Has(extraKey(f.Path+"/")) && !h.Mirrored.HasDirectory(f.Path)
-	}
-	return h.Mirrored.Has(extraKey(f.Path)) && !h.Follows(f)
+// IsLeftover reports a file that a backup's copy had before it was adopted, and that the source has not had since. Only its owner
+// knows whether it was deleted at the source or lost there.
+func (h *History) IsLeftover(f File) bool {
+	return h.IsBackup && (!h.Adopted || h.Mirrored.Has(leftoverKey(f.Path))) && !h.Follows(f) && !litter.Ignores(f.Path, false)
 }
+
+func leftoverKey(path string) string { return path + "\x00leftover" }
+
+// AddLeftover records a file for IsLeftover.
+func (s *PathSet) AddLeftover(path string) { s.Add(leftoverKey(path)) }
 
 // Cause is why a file of a copy differs from its source. Comparisons report it, and a policy's previews plan by it.
 type Cause uint8
@@ -86,7 +88,7 @@ func (h *History) WhyOnlyInCopy(f File, ignored bool) Cause {
 	switch {
 	case h.Stays(f):
 		return WasEvicted
-	case ignored || !h.Follows(f):
+	case ignored || !h.Follows(f) && !h.IsLeftover(f):
 		return Foreign
 	case h.MayBeEvicted(f):
 		return MaybeEvicted
@@ -105,10 +107,15 @@ func (h *History) WhyInTheWay(f File) Cause {
 	return Foreign
 }
 
-// FollowsDirectory reports whether a directory of the copy has come from the source, and was not evicted there.
+// HasDirectory reports whether a directory of the copy counts as having come from the source.
+func (h *History) HasDirectory(path string) bool {
+	return h.Mirrored.HasDirectory(path) || h.IsBackup && !h.Adopted && !litter.Ignores(path, true)
+}
+
+// FollowsDirectory reports such a directory that was not evicted at the source.
 func (h *History) FollowsDirectory(path string) bool {
 	dir := File{Path: path, Kind: Directory}
-	return h.Mirrored.HasDirectory(path) && !h.Stays(dir) && !h.MayBeEvicted(dir)
+	return h.HasDirectory(path) && !h.Stays(dir) && !h.MayBeEvicted(dir)
 }
 
 // PathSet holds paths by the first eight bytes of their SHA-256, sorted: a million take 8 MB.

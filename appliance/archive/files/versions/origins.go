@@ -45,7 +45,13 @@ func RecordOrigins(root *beneath.Root, news []*pb.FolderOrigin, now time.Time) e
 	return changeOrigins(root, func(all map[string]*pb.FolderOrigin) (changed bool) {
 		for _, reported := range news {
 			old := all[reported.GetPath()]
-			all[reported.GetPath()] = merge(old, reported, now)
+			switch {
+			case reported.GetMissingSince() == nil:
+				all[reported.GetPath()] = merge(old, reported, now)
+			case old != nil && old.GetMissingSince() == nil && archive.AbsenceAt(old, archive.Latest) == nil:
+				old.MissingSince, old.Present = reported.GetMissingSince(), false
+				changed = true
+			}
 			changed = changed || !proto.Equal(old, all[reported.GetPath()])
 		}
 		return changed
@@ -55,7 +61,10 @@ func RecordOrigins(root *beneath.Root, news []*pb.FolderOrigin, now time.Time) e
 // merge keeps the history of old, which may be nil.
 func merge(old, reported *pb.FolderOrigin, now time.Time) *pb.FolderOrigin {
 	o := proto.CloneOf(reported)
-	o.Fingerprint = ""
+	o.Fingerprint, o.CaughtUp = "", false
+	if old.GetHeldSince() != nil && !reported.GetCaughtUp() {
+		o.HeldSince = old.GetHeldSince()
+	}
 	var next *pb.SourceAbsence
 	if len(o.Absences) > 0 {
 		next = o.Absences[0]

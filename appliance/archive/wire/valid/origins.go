@@ -81,6 +81,8 @@ func (c *checker) folderOrigin(m *pb.FolderOrigin) {
 	c.size("source_root_mark", m.SourceRootMark, 0, 512)
 	optional(c, "source_root", m.SourceRoot, (*checker).directoryState)
 	c.fileTime("source_root_since", m.SourceRootSince)
+	c.fileTime("held_since", m.HeldSince)
+	c.fileTime("missing_since", m.MissingSince)
 }
 
 func (c *checker) sourceAbsence(m *pb.SourceAbsence) {

@@ -1,0 +1,243 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/versions"
+	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/daemonhost"
+	"signalbox/transport/api/shape"
+)
+
+// approveAll approves the held refreshes of a backup.
+func (r *backupRig) approveAll(policy string) {
+	r.t.Helper()
+	var plan shape.PolicyPlan
+	r.Do("POST", "/archive/policies/"+policy+"/dry-run", nil, 200, &plan)
+	var previews []string
+	for _, item := range plan.Items {
+		for _, h := range item.Held {
+			previews = append(previews, h.PreviewID)
+		}
+	}
+	r.Do("POST", "/archive/policies/"+policy+"/approve", fields{"previews": previews}, 200, nil)
+}
+
+// seedByRsync makes the copy that a user has before Signalbox.
+func (r *backupRig) seedByRsync(t *testing.T, s *backupEnd) {
+	must(t, os.MkdirAll(r.to.path+"/desk", 0o755))
+	rsync(t, "-aH", "--modify-window=-1", "--exclude=/.archive-control", s.path+"/", r.to.path+"/desk/docs")
+}
+
+// withNewServer stops the destination, and has another server take its disk over.
+func (r *backupRig) withNewServer(t *testing.T, sources ...*backupEnd) *backupRig {
+	for _, s := range append(sources, r.to) {
+		s.Stop()
+	}
+	fresh := &backupRig{archiveRig: newArchiveRig(t)}
+	fresh.to = fresh.destination(r.to.path)
+	_, err := daemonhost.Accept(fresh.to.Config, daemonconfig.DestinationID, false)
+	must(t, err)
+	fresh.to.Start()
+	return fresh
+}
+
+// awaitOrigins waits until exactly these folders of desk:/docs have an origin at the destination that passes a test.
+func (r *backupRig) awaitOrigins(test func(*pb.FolderOrigin) bool, want ...string) {
+	r.t.Helper()
+	copied, err := beneath.Open(filepath.Join(r.to.path, "desk/docs"), beneath.Options{})
+	must(r.t, err)
+	defer copied.Close()
+	r.Eventually(fmt.Sprint("the origins of ", want), func() bool {
+		r.Do("POST", "/archive/folders/check", nil, 200, nil)
+		origins, err := versions.Origins(copied)
+		must(r.t, err)
+		var got []string
+		for _, o := range origins {
+			if test(o) {
+				got = append(got, o.GetPath())
+			}
+		}
+		return slices.Equal(got, want)
+	})
+}
+
+func anyOrigin(*pb.FolderOrigin) bool { return true }
+
+// restoreWarnings previews the restore of a directory.
+func (r *backupRig) restoreWarnings(request shape.NewRestore) string {
+	r.t.Helper()
+	var made shape.Restore
+	r.Do("POST", "/archive/restores", request, 202, &made)
+	var b shape.Batch
+	r.Eventually("the preview of the restore", func() bool {
+		r.Do("GET", "/batches/"+made.Batch.ID, nil, 200, &b)
+		return b.State != "previewing"
+	})
+	return fmt.Sprint(b.Preview.Warnings)
+}
+
+func TestWhatAnOldCopyHasLeftOverMovesToTheVersions(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("git is not installed")
+	}
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	const commit = `git add .; git -c user.name=a -c user.email=a@example.org commit -qm `
+	s.shell(t, `mkdir -p letters/empty; for i in $(seq 30); do echo $i > letters/$i; done
+		git init -q -b main repo; cd repo; for i in $(seq 9); do echo $i > $i; done; `+commit+`old`)
+	r.seedByRsync(t, s)
+	r.to.shell(t, `mkdir desk/docs/letters/@eaDir; echo thumbnail > desk/docs/letters/@eaDir/1`)
+	s.shell(t, `rm -r letters/7 letters/empty; echo new > letters/new
+		cd repo; for i in $(seq 10 60); do echo $i > $i; done; `+commit+`new; git gc -q --prune=now`)
+	want := originalRoot(t, s.path)
+	s.Start()
+	r.neverSafe = true
+	r.add(s, true)
+	r.awaitShortfalls("held", 2)
+	r.awaitFile(r.to.path+"/desk/docs/letters/new")
+	r.idle()
+	r.are(`at_risk: an unusual change waits for your approval, in `)
+	if n := r.Count(`SELECT count(*) FROM archive_held_refreshes WHERE why LIKE 'the existing copy has 1 file (letters/7) that %'`); n != 1 {
+		t.Errorf("%d holds name the deleted letter", n)
+	}
+	r.neverSafe = false
+	r.approveAll("desk.docs")
+	r.are(verified)
+	r.idle()
+	r.to.shell(t, `cd desk/docs; rm -r letters/@eaDir; test "$(cat .archive-control/trash/*/letters/7)" = 7`)
+	r.mirrors(s, "desk/docs")
+
+	// What another program adds later is not the backup's to remove.
+	r.to.shell(t, `echo index > desk/docs/letters/index.db`)
+	s.shell(t, `echo edited > letters/1; echo newer > letters/newer`)
+	r.awaitFile(r.to.path+"/desk/docs/letters/newer")
+	r.are(verified)
+	r.idle()
+	r.to.shell(t, `test -e desk/docs/letters/index.db`)
+
+	r.awaitOrigins(func(o *pb.FolderOrigin) bool { return o.GetHeldSince() == nil }, "letters", "repo")
+	fresh := r.withNewServer(t, s)
+	s = fresh.folder("desk", "/docs")
+	s.Start()
+	fresh.add(s, true)
+	fresh.are("at_risk: the directory is empty")
+	fresh.restoreDirectory(shape.NewRestore{Path: s.path})
+	sameRoot(t, s.path+"/repo", want+"/repo")
+	s.shell(t, `test "$(git -C repo log -1 --format=%s)" = new; test ! -e letters/7`)
+}
+
+func TestANewDiskWithAFewOfTheOldFilesIsToldToRestore(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `mkdir config; for i in $(seq 30); do echo setting $i > config/$i; done`)
+	r.seedByRsync(t, s)
+	want := originalRoot(t, s.path)
+	s.shell(t, `rm config/??`)
+	s.Start()
+	r.neverSafe = true
+	r.add(s, true)
+	r.are(`at_risk: a change to "config" waits for your approval; the directory lacks most of what the backup has`)
+	r.neverSafe = false
+	r.restoreDirectory(shape.NewRestore{Path: s.path})
+	sameRoot(t, s.path+"/config", want+"/config")
+	r.are(verified)
+}
+
+func TestARestoreNamesAFolderThatTheDirectoryHadLackedBefore(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `mkdir kept old new; seq 1000 > kept/a; echo b > old/b; echo c > new/c`)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.idle()
+	r.awaitOrigins(anyOrigin, "kept", "new", "old")
+
+	fresh, was := r.withNewServer(t, s), s
+	s = fresh.folder("desk", "/docs")
+	rsync(t, "-a", was.path+"/kept", s.path+"/")
+	s.shell(t, `mkdir new`)
+	s.Start()
+	fresh.add(s, true)
+	fresh.are(verified + "; only the backup has")
+	isMissing := func(o *pb.FolderOrigin) bool { return o.GetMissingSince() != nil }
+	fresh.awaitOrigins(isMissing, "new", "old")
+	said := fresh.restoreWarnings(shape.NewRestore{Path: s.path})
+	if !strings.Contains(said, "so you may have deleted it: 2 folders") {
+		t.Errorf("the preview says %s", said)
+	}
+	fresh.restoreDirectory(shape.NewRestore{Path: s.path})
+	s.shell(t, `test -e old/b; test -e new/c`)
+	fresh.awaitOrigins(isMissing)
+}
+
+var asOfAdvice = regexp.MustCompile(`as from ransomware, restore with --as-of ([0-9TZ:-]+)`)
+
+func TestANewServerWarnsOfAChangeThatWasHeld(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `mkdir letters; for i in 1 2 3 4 5 6; do echo "letter $i" > letters/$i; echo "loose $i" > loose$i; done`)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.idle()
+	r.awaitRecordOf(s.path, filepath.Join(r.to.path, "desk/docs"), "/archive/folders/check", nil)
+	had := originalRoot(t, s.path)
+	r.passes(5 * time.Second)
+
+	s.Stop()
+	s.shell(t, `for f in letters/* loose*; do echo "encrypted $f, for good" > $f.locked; rm $f; done; echo pay > README`)
+	s.Start()
+	r.awaitFile(r.to.path+"/desk/docs/README")
+	r.awaitShortfalls("held", 7)
+	r.idle()
+	r.awaitOrigins(func(o *pb.FolderOrigin) bool { return o.GetHeldSince() != nil },
+		"letters", "loose1", "loose2", "loose3", "loose4", "loose5", "loose6")
+
+	fresh := r.withNewServer(t, s)
+	fresh.passes(r.clock.Now().Sub(fresh.clock.Now()))
+	s = fresh.folder("desk", "/docs")
+	s.Start()
+	fresh.add(s, true)
+	fresh.are("at_risk: the directory is empty")
+	said := fresh.restoreWarnings(shape.NewRestore{Path: s.path})
+	advice := asOfAdvice.FindStringSubmatch(said)
+	if advice == nil {
+		t.Fatalf("the preview says %s", said)
+	}
+	fresh.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: shape.Timestamp(advice[1])})
+	sameRoot(t, s.path, had)
+}
+
+func TestASuspectedLossThatIsForgottenCountsAsDeleted(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `for d in a b c kept; do mkdir $d; echo $d > $d/1; echo $d$d > $d/2; done`)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.idle()
+	s.Stop()
+	s.shell(t, `rm -r a b c`)
+	s.Start()
+	r.are(`at_risk: only the backup still has "a" and 2 more`)
+	r.Do("POST", "/archive/policies/desk.docs/forget", fields{}, 200, nil)
+	r.are(verified)
+	r.awaitOrigins(func(o *pb.FolderOrigin) bool { return archive.AbsenceAt(o, archive.Latest) != nil }, "a", "b", "c")
+	said := r.restoreWarnings(shape.NewRestore{Path: s.path})
+	if !strings.Contains(said, "left out, because deleted or evicted at the source: 3 folders") {
+		t.Errorf("the preview says %s", said)
+	}
+}
