@@ -4,17 +4,24 @@ package e2e
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/chat/chattest"
+	"signalbox/transport/chat/matrix/matrixtest"
 )
 
+// TestInteropOneApprovalRepairsAnOutage has Celery's application count the runs, and Synapse the pushes to Ada's phone.
 func TestInteropOneApprovalRepairsAnOutage(t *testing.T) {
 	t.Parallel()
-	const batches, each, stubborn = 5, 100, 20
+	const batches, each, stubborn, maxPushes = 10, 50, 20, 5
 	const total = batches * each
 	r := newOrdersRig(t)
 	var agent struct {
@@ -23,6 +30,31 @@ func TestInteropOneApprovalRepairsAnOutage(t *testing.T) {
 	r.rest("POST", "/room-agents", map[string]string{"name": "triage"}, &agent)
 	r.says(cli.ExitOK, "", "rooms create ops --agent triage")
 	r.says(cli.ExitOK, "", "roomagents grants add triage --project default --room ops")
+	synapse := matrixtest.Start(t)
+	bot := synapse.Register(t, "signalbox")
+	ada := synapse.Register(t, "ada").CreateRoom("Ops", bot.ID)
+	password := filepath.Join(t.TempDir(), "password")
+	testkit.NoError(t, os.WriteFile(password, []byte(matrixtest.Password), 0o600))
+	r.says(cli.ExitOK, "", "bridges create team --kind matrix --url %s --user signalbox --password-file %s --room ops --channel %s --yes",
+		synapse.URL, password, ada.RoomID)
+	r.says(cli.ExitOK, "", "notifications channels create ops --kind room --room ops")
+	r.says(cli.ExitOK, "", "notifications rules create ops --trigger needs_attention --channel ops")
+	// pushesUpTo returns what has notified Ada, once a message with that text has arrived.
+	pushesUpTo := func(text string) (pushed []string) {
+		var all []chattest.Message
+		r.within(3*patience, "Matrix has "+text, func() (bool, any) {
+			all = ada.Messages()
+			return slices.ContainsFunc(all, func(m chattest.Message) bool { return strings.Contains(m.Text, text) && ada.Pushed(m.ID) }), all
+		})
+		for _, m := range all {
+			if ada.Pushed(m.ID) {
+				pushed = append(pushed, m.Text)
+			}
+		}
+		return pushed
+	}
+	r.says(cli.ExitOK, "", "rooms say ops all-quiet")
+	before := pushesUpTo("all-quiet")
 	var rooms struct{ Items []shape.Named }
 	r.look(&rooms, "rooms", "list")
 	var room, card string
@@ -69,6 +101,11 @@ func TestInteropOneApprovalRepairsAnOutage(t *testing.T) {
 		})
 	}
 	awaitOutcomes(shape.BulkOutcomes{Succeeded: total - stubborn, FailedAgain: stubborn})
+	pushed := pushesUpTo(fmt.Sprint(total-stubborn, " succeeded"))[len(before):]
+	t.Logf("the outage caused these pushes: %.150q", pushed)
+	if len(pushed) > maxPushes {
+		t.Errorf("%d pushes, want at most %d", len(pushed), maxPushes)
+	}
 	r.says(cli.ExitOK, fmt.Sprintf("%d tasks are not done", stubborn), "failures show %s", groups.Items[0].ID)
 	r.says(cli.ExitOK, "completed", "bulk-retries start --failed-again-in %s --count %d --yes --wait", first.ID, stubborn)
 	awaitOutcomes(shape.BulkOutcomes{Succeeded: total})

@@ -122,6 +122,9 @@ func (c *connection) compose(ctx context.Context, tx store.Reader, d *delivery) 
 	d.out.SenderName = d.item.SenderName
 	if d.part == 0 {
 		d.out.Text = d.item.Body
+		if d.out.Quiet, err = timeline.RepeatsRequest(tx, d.item); err != nil {
+			return err
+		}
 		d.out.Mentions, err = outwardMentions(tx, d.item)
 		return err
 	}

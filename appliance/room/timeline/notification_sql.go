@@ -46,3 +46,22 @@ func AsksForApproval(tx store.Reader, it room.Item) (asks bool, err error) {
 		it.No, it.ThreadNo, it.At.Add(-requestsTogether)).Scan(&asks)
 	return asks, err
 }
+
+// requestQuiet is how long the cards of one series count as a single request.
+const requestQuiet = 6 * time.Hour
+
+// RepeatsRequest reports whether an item is a card that follows another of its series in the same period of requestQuiet. People
+// were notified of that one, which leads to this.
+func RepeatsRequest(tx store.Reader, it room.Item) (bool, error) {
+	if it.SenderKind != room.KindPlatform {
+		return false, nil
+	}
+	var first, previous time.Time
+	found, err := store.Found(tx.QueryRow(`SELECT f.created_at, c.created_at FROM room_proposals p
+		CROSS JOIN room_items f ON f.id = unhex(p.plan ->> 'series', '-')
+		CROSS JOIN room_proposals e ON e.item_no >= f.item_no AND e.item_no < p.item_no
+		CROSS JOIN room_items c ON c.item_no = e.item_no
+		WHERE p.item_no = ? AND (e.item_no = f.item_no OR e.plan ->> 'series' = p.plan ->> 'series')
+		ORDER BY e.item_no DESC LIMIT 1`, it.No).Scan(&first, &previous))
+	return found && previous.Sub(first)/requestQuiet == it.At.Sub(first)/requestQuiet, err
+}

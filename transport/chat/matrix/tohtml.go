@@ -34,9 +34,12 @@ var (
 	nameGoesOn  = regexp.MustCompile(`^[.-]?[\pL\pN_]`)
 )
 
-// textContent is of type m.text, because phones stay silent for an m.notice.
+// textContent is of type m.text unless it is to be quiet, because phones stay silent for an m.notice.
 func textContent(m chat.Outgoing) content {
 	c := content{MsgType: "m.text", Format: htmlFormat}
+	if m.Quiet {
+		c.MsgType = "m.notice"
+	}
 	for _, mention := range m.Mentions {
 		if !slices.Contains(c.Mentions.UserIDs, mention.UserID) {
 			c.Mentions.UserIDs = append(c.Mentions.UserIDs, mention.UserID)

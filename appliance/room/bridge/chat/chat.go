@@ -140,6 +140,7 @@ type Outgoing struct {
 
 	ChannelID, ThreadID string
 	InChannel           bool // a reply must also reach those who do not follow its thread
+	Quiet               bool // it repeats a request, and should notify no phone if the service can arrange that
 	Farewell            bool // says only that the bridge has stopped, so it is sent to a channel that can no longer be bridged, too
 	SenderName          string
 	Text                string    // Markdown
