@@ -280,6 +280,11 @@ func TestAGroupHasNotRecoveredWhileWorkIsUndone(t *testing.T) {
 
 	ws = dial(t, web)
 	run("b-by-the-application", "task.succeeded", 2, "")
+	var preview map[string]any
+	must(t, r.Try("POST", bulkPath, map[string]any{"filter": map[string]any{"task_ids": []string{"b", "c"}}, "dry_run": true}, &preview))
+	if text := fmt.Sprint(preview); !strings.Contains(text, "For 1 task, a later one with the same arguments succeeded") {
+		t.Errorf("the preview is %s", text)
+	}
 	must(t, r.Try("POST", bulkPath, map[string]any{"filter": map[string]any{"task_ids": []string{"step"}}}, nil))
 	answer(t, ws, agentwire.TypeCommandResult, command(t, ws).ID, agentclient.ResultPayload(true, `{"new_task_id":"new"}`, ""))
 	run("new", "task.succeeded", 1, "")

@@ -161,6 +161,11 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 	if len(names) > maxNames {
 		return p, fault.Field("task_ids", "must have at most %d different task names", maxNames)
 	}
+	if action != Cancel {
+		if err := p.doubts.AddRepeated(tx, in.No, p.Engine, p.IDs); err != nil {
+			return p, err
+		}
+	}
 	p.describeTasks(in, names, counts)
 	switch e := published.Of(p.Engine); {
 	case action == Cancel && !e.Cancel:

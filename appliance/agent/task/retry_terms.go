@@ -31,6 +31,7 @@ type RetryDoubts struct {
 	Expired         int
 	ArgumentsAtRisk int
 	OtherQueue      int
+	Repeated        int // see AddRepeated
 }
 
 // Add counts a task.
@@ -48,6 +49,9 @@ func (d *RetryDoubts) Add(t RetryTerms, now time.Time) {
 
 // Warnings has a sentence for each doubt. Whatever offers a retry to a person shows them first.
 func (d RetryDoubts) Warnings() (warnings []string) {
+	if d.Repeated > 0 {
+		warnings = append(warnings, repeatedWarning(d.Repeated))
+	}
 	if d.Expired > 0 {
 		warnings = append(warnings, human.Count(d.Expired, "task")+wouldRunLate)
 	}

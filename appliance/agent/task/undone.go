@@ -1,6 +1,7 @@
 package task
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -96,6 +97,33 @@ func countRepeated(tx store.Reader, failed []groupMember) (n int, err error) {
 	return n, err
 }
 
+// AddRepeated is countRepeated for the tasks of a retry. They are not skipped, because equal arguments do not prove equal work.
+func (d *RetryDoubts) AddRepeated(tx store.Reader, projectNo int64, engine string, ids []string) error {
+	byName := map[string][]groupMember{}
+	for _, id := range ids {
+		t, name, err := selectMember(tx, RetryTarget{projectNo, engine, id})
+		if store.NoRowIsZero(err) != nil {
+			return err
+		}
+		if err == nil {
+			byName[name] = append(byName[name], t)
+		}
+	}
+	for _, failed := range byName {
+		slices.SortFunc(failed, func(a, b groupMember) int { return bytes.Compare(a.id[:], b.id[:]) })
+		n, err := countRepeated(tx, failed)
+		if err != nil {
+			return err
+		}
+		d.Repeated += n
+	}
+	return nil
+}
+
+func repeatedWarning(tasks int) string {
+	return "For " + human.Count(tasks, "task") + ", a later one with the same arguments succeeded, so a retry may do the work twice."
+}
+
 // isDistinctive reports whether there are arguments, and none is masked or cut.
 func (c taskCall) isDistinctive() bool {
 	arguments := c.args + c.kwargs
@@ -165,8 +193,7 @@ func (u Undone) String() string {
 		parts = append(parts, text)
 	}
 	if u.repeated > 0 {
-		parts = append(parts, "For "+human.Count(u.repeated, "task")+", a later one with the same arguments succeeded, "+
-			"so a retry may do the work twice.")
+		parts = append(parts, repeatedWarning(u.repeated))
 	}
 	if u.steps > 0 {
 		parts = append(parts, StepsWarning(u.steps))

@@ -40,6 +40,14 @@ func selectFailedOfGroup(tx store.Reader, group uuid.UUID) (tasks []groupMember,
 	return tasks, checked, err
 }
 
+// selectMember reads a task as a member of its group, with its name.
+func selectMember(tx store.Reader, target RetryTarget) (t groupMember, name string, err error) {
+	t.RetryTarget = target
+	err = tx.QueryRow(`SELECT id, name FROM tasks WHERE project_no = ? AND engine = ? AND task_id = ?`,
+		t.ProjectNo, t.Engine, t.TaskID).Scan(&t.id, &name)
+	return t, name, err
+}
+
 // taskCall is a task's name and arguments, as they are stored.
 type taskCall struct{ engine, name, args, kwargs string }
 
