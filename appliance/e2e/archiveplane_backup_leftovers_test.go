@@ -241,3 +241,53 @@ func TestASuspectedLossThatIsForgottenCountsAsDeleted(t *testing.T) {
 		t.Errorf("the preview says %s", said)
 	}
 }
+
+func TestAnExistingCopyThatIsHeldTakesNewFilesAndIsRestored(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `mkdir novel inbox same; seq 50 > novel/part; echo milk > todo; echo old > inbox/old; seq 5000 > same/a`)
+	r.seedByRsync(t, s)
+	s.shell(t, `echo today >> novel/part; echo bread >> todo; rm inbox/old; echo new > inbox/new`)
+	s.Start()
+	r.add(s, true)
+	r.awaitShortfalls("held", 3)
+	r.awaitFile(r.to.path + "/desk/docs/inbox/new")
+	r.idle()
+	var list []shape.Folder
+	r.Do("POST", "/archive/folders/check", nil, 200, &list)
+	if list[0].Restore != nil {
+		t.Errorf("an old copy is offered as the state before a change: %s", *list[0].Restore)
+	}
+	r.restoreDirectory(shape.NewRestore{Path: s.path, Delete: true})
+	s.shell(t, `seq 50 | cmp - novel/part; test "$(cat todo)" = milk; test -e inbox/new`)
+}
+
+func TestACopyThatSharesItsFilesWithSnapshotsGetsANewMode(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `mkdir work; seq 50 > work/rates; seq 60 > work/other; chmod 644 work/*`)
+	r.seedByRsync(t, s)
+	r.to.shell(t, `cp -al desk/docs daily.1`)
+	s.shell(t, `chmod 600 work/rates`)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.to.shell(t, `test "$(stat -c %a desk/docs/work/rates daily.1/work/rates | xargs)" = '600 644'`)
+}
+
+func TestEverydayMailNeedsNoApproval(t *testing.T) {
+	const deliver = `mail() { printf 'From: a@example.org\nSubject: %s\n\n%s\n' $2 "$(seq 200)" > $1/17989580$2.M$2.desk; }; `
+	r, s, _ := withTwoDestinations(t, deliver+`mkdir -p cur new tmp .Trash/cur .Drafts/cur
+		for i in $(seq 10 39); do mail cur $i; done; for i in $(seq 40 69); do mail .Trash/cur $i; done
+		mail .Drafts/cur 70; mail new 71; mail new 72; mail new 73`)
+	alerts := r.catchAll()
+	s.shell(t, deliver+`rm .Trash/cur/* .Drafts/cur/* new/*; mail .Trash/cur 80; mail .Drafts/cur 81; mail new 82; mail new 83; mail new 84`)
+	r.are(verified, verified)
+	r.idle()
+	r.mirrors(s, "desk/docs")
+	r.passes(3 * time.Minute)
+	alerts.got("all")
+
+	s.shell(t, `for f in new/*; do head -c 2000 /dev/urandom > $f.locked; rm $f; done`)
+	r.are("at_risk: an unusual change", "at_risk: an unusual change")
+}

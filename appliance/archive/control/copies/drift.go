@@ -17,8 +17,9 @@ func (c *Comparison) DriftOutdated(source *pb.ResourceSummary, listedAt time.Tim
 // drift is what a comparison has found, before it is held against the record of the copy.
 type drift struct {
 	folder.Drift
-	source string // its folder.AttributeSum; "": nothing was compared
-	unseen bool   // the copy's tree could not be had
+	source   string // its folder.AttributeSum; "": nothing was compared
+	unseen   bool   // the copy's tree could not be had
+	ofBackup bool
 }
 
 // findDrift looks only at a copy that no job is due for anyway, and at a source whose lists show changes of attributes.
@@ -26,7 +27,8 @@ func findDrift(source, copied *loadedFolder, terms folder.Terms, history *folder
 	if source.attributes == "" || !d.Holds() || d.Deleted.Count > 0 || !d.Adopted || d.Renamed {
 		return drift{}
 	}
-	return drift{folder.FindDrift(&source.Listing, &copied.Listing, terms, history), source.AttributeSum(terms.Ignore), copied == source}
+	return drift{folder.FindDrift(&source.Listing, &copied.Listing, terms, history), source.AttributeSum(terms.Ignore), copied == source,
+		history.IsBackup}
 }
 
 // due is the drift that a refresh is to remove.
@@ -38,7 +40,7 @@ func (d drift) due(tx *store.Tx, copied place) (none folder.Drift, err error) {
 	switch {
 	case err != nil || recorded == d.source:
 		return none, err
-	case recorded == "" && d.Rewrites: // Nothing is known to have changed, so an upgrade or an adoption must not copy files again.
+	case recorded == "" && d.Rewrites && !d.ofBackup: // Nothing is known to have changed, so an upgrade or an adoption must not copy files again.
 		return none, putSourceAttributes(tx, copied, d.source)
 	case recorded != "" && d.unseen:
 		d.Entries.Add("", 0)

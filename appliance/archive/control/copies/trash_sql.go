@@ -25,8 +25,10 @@ func selectReplacedBy(tx store.Reader, jobNo int64) (*pb.ResourceSummary, error)
 }
 
 // emptiedOnPurpose reports a refresh that a user has approved after its hold, or whose files have all moved elsewhere in the source.
+// A backup's refresh has passed its guard, which also accepts what was approved for another destination.
 func emptiedOnPurpose(tx *store.Tx, jobNo int64) (meant bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_batch_items WHERE job_no = ?1 AND agreed -> 'approved' IS NOT NULL)
+		OR EXISTS (SELECT 1 FROM archive_jobs WHERE job_no = ?1 AND request ->> 'of_backup')
 		OR (SELECT count(*) > 0 AND total(f.old_bytes) = 0 FROM archive_previews v CROSS JOIN archive_preview_files f USING (preview_no)
 			WHERE v.job_no = ?1 AND f.change IN ('gone', 'changed'))`, jobNo).Scan(&meant)
 	return meant, err

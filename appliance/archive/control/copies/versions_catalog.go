@@ -66,6 +66,7 @@ func (s *Service) catalog(ctx context.Context, origins map[Location]*pb.FolderOr
 	})
 	if err == nil {
 		c.addOrigins(origins)
+		c.addUnadopted()
 		c.findHomes()
 	}
 	return c, err

@@ -90,6 +90,19 @@ func (c *catalog) addOrigins(origins map[Location]*pb.FolderOrigin) {
 	}
 }
 
+// addUnadopted gives an origin to each existing copy that a backup has found in its place, and whose first refresh is still held.
+func (c *catalog) addUnadopted() {
+	for _, k := range c.keepers {
+		own := c.lastComparison(k)
+		if own == nil || k.parent != nil || !k.terms.IsBackup || c.machine(own.DaemonNo) == nil {
+			continue
+		}
+		k.parent, k.ofPolicy = c.machine(own.DaemonNo), true
+		home := Location{k.parent.No, k.location().Path}
+		c.claims.To[k.location()] = append(c.claims.To[k.location()], Claim{Copy: k.location(), Source: home, SourceDaemon: k.parent.Name})
+	}
+}
+
 // knowsOrigin is false too for a copy that a policy has compared and not adopted. On a new machine, programs make folders under the
 // old names before anything is restored.
 func (c *catalog) knowsOrigin(k *Keeper) bool {

@@ -38,13 +38,21 @@ func (s *Service) addOthers(ctx context.Context, c *catalog, r *Restoration, fit
 			copied[path.Join(root, dir, k.Path)] = true
 		}
 	}
+	// A folder of unknown origin among the copies may be the backup of its namesake.
+	mayHaveCopy := func(k *Keeper) bool {
+		return slices.ContainsFunc(c.byName[k.Path], func(other *Keeper) bool {
+			return other.Daemon != r.To && other.isStray() && slices.ContainsFunc(r.Folders, func(f FolderRestore) bool {
+				return f.From.Daemon == other.Daemon && path.Dir(f.From.location().Path) == path.Dir(other.location().Path)
+			})
+		})
+	}
 	var spared []string
 	for _, k := range c.keepers {
 		at := k.location()
 		switch dir := path.Dir(at.Path); {
 		case k.Daemon != r.To || !restored[dir] || !k.isContent():
 		case slices.ContainsFunc(r.Links, func(x LinkRestore) bool { return x.Root == dir && x.inPlace[k.Path] }):
-		case copied[at.Path] || own[dir] && !k.original:
+		case copied[at.Path] || own[dir] && !k.original && !mayHaveCopy(k):
 			r.Others = append(r.Others, PresentFolder{Summary: k.Summary, Label: c.label(at), RootPath: k.root.GetPath(), HasCopy: copied[at.Path]})
 		default:
 			spared = append(spared, c.label(at))

@@ -157,7 +157,8 @@ func (w *world) isFromJob(x *copies.Copy) bool {
 // rewrittenFiles counts the edited files, and the deleted ones that files with other bytes have replaced. It leaves out the
 // revised ones where a folder's own guard does.
 func rewrittenFiles(d *folder.Difference, limit int) int {
-	replaced := min(outsideGit(d.Deleted), outsideGit(d.Missing), d.Deleted.Count-d.Leftovers.Count) // those have a hold of their own
+	unusual := d.Deleted.Count - d.PassingMail - d.Leftovers.Count // leftovers have a hold of their own
+	replaced := min(outsideGit(d.Deleted), outsideGit(d.Missing), unusual)
 	incoming := d.Missing.Bytes + d.Edited.Bytes
 	if moved := incoming - min(incoming, d.NewBytes); 2*moved >= d.Deleted.Bytes {
 		replaced = 0

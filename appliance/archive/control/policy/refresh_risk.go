@@ -265,6 +265,9 @@ func refreshRisk(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *pr
 }
 
 func riskOfChanges(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *preflight.Preview, changes []preflight.PlannedFile) (string, error) {
+	damage := cmp.Or(truncation(nil, p.Baseline.Truncated), alteration(nil, p.Baseline.Altered))
+	// No other folder can have the place of a backup's copy, so adding to it is safe whatever it has.
+	h.takesNew = r.Backup != nil && damage == "" && hasOwnNewFiles(changes)
 	if why := foreignFiles(nil, &p.Baseline); why != "" {
 		return why, nil
 	}
@@ -275,7 +278,6 @@ func riskOfChanges(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *
 	if why, err := changeSinceMirrored(tx, history, p); err != nil || why != "" {
 		return why, err
 	}
-	damage := cmp.Or(truncation(nil, p.Baseline.Truncated), alteration(nil, p.Baseline.Altered))
 	if damage != "" {
 		return damage, nil
 	}
@@ -283,7 +285,7 @@ func riskOfChanges(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *
 	if err != nil {
 		return "", err
 	}
-	h.takesNew = hasOwnNewFiles(changes) && !removesAll(changes, p.Baseline.CopyFiles)
+	h.takesNew = h.takesNew || hasOwnNewFiles(changes) && !removesAll(changes, p.Baseline.CopyFiles)
 	since := h.Since.Add(-r.refreshWindow()) // from the start of the hold, so that waiting does not end it
 	recent, baseJobNo := recentRefreshes(history, since)
 	why, counted, err := unusualTurnover(tx, r, before, changes, recent, nil)

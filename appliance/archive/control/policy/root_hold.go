@@ -167,7 +167,7 @@ func (pl *planner) presentHold(list []change) {
 		}
 		view := &HeldRefresh{sourceResource: of, Root: h.root, Why: h.why, Since: h.since, takesNew: true, passed: h.passed}
 		for _, r := range pl.folders.bySource[of] {
-			view.takesNew = view.takesNew && r.Deleted.Count == 0
+			view.takesNew = view.takesNew && r.Deleted.Count == r.PassingMail
 			if m := pl.machines[r.CopyDaemonNo]; m != nil {
 				targets = append(targets, m.Name)
 			}

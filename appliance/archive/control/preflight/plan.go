@@ -151,12 +151,15 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 			return
 		}
 	}
+	passing := f.passingMail()
 	for i := 0; f.Refresh && i < len(f.compared.gone); i++ {
 		t := f.compared.gone[i]
 		p := PlannedFile{Index: next + uint32(i), Path: t.Path, Kind: t.Kind, Logical: t.Logical, Action: pb.DeltaAction_DELTA_ACTION_OMIT, Change: Gone,
 			OldBytes: displacedBytes(nil, t)}
 		if f.compared.moved[t.SHA256] {
 			p.OldBytes, p.Warning = nil, "it was renamed or moved"
+		} else if passing[t.Path] {
+			p.OldBytes = nil
 		}
 		if !yield(p) {
 			return

@@ -213,6 +213,9 @@ func (c *comparison) onlyInCopy(f File) {
 		c.history.Unexplained = append(c.history.Unexplained, f)
 	case cause == SourceChanged && !isLeftover:
 		c.Deleted.Add(f.Path, f.Size)
+		if IsPassingMail(path.Join(c.terms.Top, f.Path)) {
+			c.PassingMail++
+		}
 	case cause == SourceChanged && !c.isEmpty: // no refresh empties a copy
 		c.Deleted.Add(f.Path, f.Size)
 		c.Leftovers.Add(f.Path, f.Size)

@@ -91,6 +91,8 @@ type Difference struct {
 	Litter  Group `json:"litter,omitzero"`
 	// Leftovers are those of the deleted files for which History.IsLeftover holds.
 	Leftovers Group `json:"leftovers,omitzero"`
+	// PassingMail counts the other deleted files for which IsPassingMail holds.
+	PassingMail int `json:"passing_mail,omitempty"`
 
 	// Drift is known only of a copy that has every file, and that a policy refreshes.
 	Drift Drift `json:"drift,omitzero"`

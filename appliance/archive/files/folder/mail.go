@@ -1,0 +1,24 @@
+package folder
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// mailName matches the name of a message in a Maildir, which begins with the time of its delivery.
+var mailName = regexp.MustCompile(`^\d{9,10}[._]`)
+
+// passingMailboxes are emptied routinely, by their owner or by the mail program.
+var passingMailboxes = []string{"trash", "bin", "deleted items", "deleted messages", "drafts", "junk", "spam"}
+
+// IsPassingMail reports a message in a part of a Maildir that every message leaves again. Its removal is no sign of an accident,
+// however many go at once. The path begins with the name of its folder.
+func IsPassingMail(name string) bool {
+	dir := path.Dir(name)
+	mailbox := path.Base(path.Dir(dir))
+	mailbox = strings.ToLower(mailbox[strings.LastIndexByte(mailbox, '.')+1:])
+	isPassing := path.Base(dir) == "new" || path.Base(dir) == "tmp" || path.Base(dir) == "cur" && slices.Contains(passingMailboxes, mailbox)
+	return isPassing && mailName.MatchString(path.Base(name))
+}
