@@ -23,3 +23,12 @@ const (
 	AlertTorrentClient     AlertKind = "torrent_client"      // the daemon cannot use its torrent client
 	AlertContentRoot       AlertKind = "content_root"        // a root of the daemon is not mounted
 )
+
+// IsMismatch reports an alert which says that the records of a daemon and of the server have differed.
+func (k AlertKind) IsMismatch() bool {
+	switch k {
+	case AlertEpochChanged, AlertDaemonRolledBack, AlertControlRolledBack, AlertCommandConflict, AlertStateLost, AlertPlaceholder:
+		return true
+	}
+	return false
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/archive"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -123,7 +124,25 @@ func alertTable(o *cli.Options, alerts []shape.Alert) error {
 		}
 		rows = append(rows, []string{cli.Itoa(a.ID), words(a.Kind), a.Detail, about, cli.Itoa(a.Times), o.Out.When(&a.LastAt), o.Out.When(a.ClearedAt)})
 	}
-	return o.Out.Table([]string{"ALERT", "KIND", "DETAIL", "ABOUT", "TIMES", "LAST", "CLOSED"}, rows)
+	if err := o.Out.Table([]string{"ALERT", "KIND", "DETAIL", "ABOUT", "TIMES", "LAST", "CLOSED"}, rows); err != nil {
+		return err
+	}
+	sayHowToClose(o, alerts)
+	return nil
+}
+
+// sayHowToClose is for the alerts that report a past event, and so never close by themselves.
+func sayHowToClose(o *cli.Options, alerts []shape.Alert) {
+	var numbers []string
+	for _, a := range alerts {
+		if a.ClearedAt == nil && a.JobID == nil && archive.AlertKind(a.Kind).IsMismatch() {
+			numbers = append(numbers, cli.Itoa(a.ID))
+		}
+	}
+	if len(numbers) > 0 {
+		o.Out.Say("The server has caught up with the daemons, and `signalbox status` names any job that it had to hold.")
+		o.Out.Say("If you know that a database was restored, replaced or lost, run: signalbox daemons alerts dismiss %s", strings.Join(numbers, " "))
+	}
 }
 
 func newDaemonsForgetCommand(opts *cli.Options) *cobra.Command {
@@ -200,20 +219,28 @@ func newDaemonsAlertsCommand(opts *cli.Options) *cobra.Command {
 	show.Flags().BoolVar(&all, "all", false, "include closed ones")
 	show.Flags().IntVar(&limit, "limit", 50, "maximum number of rows")
 	dismiss := &cobra.Command{
-		Use:   "dismiss ALERT",
-		Short: "Dismiss an alert; it is raised again if the cause recurs",
+		Use:   "dismiss ALERT...",
+		Short: "Dismiss alerts; each is raised again if its cause recurs",
 		Example: `  signalbox daemons alerts dismiss 12
-  signalbox daemons alerts dismiss 12 --json`,
-		Args: cobra.ExactArgs(1),
+  signalbox daemons alerts dismiss 12 13 --json`,
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := strconv.ParseUint(args[0], 10, 63); err != nil {
-				return cli.Usagef("%q is not an alert: use the number from the list", args[0])
+			for _, number := range args {
+				if _, err := strconv.ParseUint(number, 10, 63); err != nil {
+					return cli.Usagef("%q is not an alert: use the number from the list", number)
+				}
 			}
 			c := opts.Client()
-			if err := c.Post(cmd.Context(), cli.APIPath("alerts", args[0], "dismiss"), nil, nil); err != nil {
-				return err
+			for _, number := range args {
+				if err := c.Post(cmd.Context(), cli.APIPath("alerts", number, "dismiss"), nil, nil); err != nil {
+					return err
+				}
 			}
-			return opts.Print(cli.Doc("alert", args[0]).With("dismissed", true), opts.Out.Line("alert %s dismissed", args[0]))
+			doc, what := cli.Doc("alert", args[0]).With("dismissed", true), "alert"
+			if len(args) > 1 {
+				doc, what = doc.With("alerts", args), "alerts"
+			}
+			return opts.Print(doc, opts.Out.Line("%s %s dismissed", what, strings.Join(args, ", ")))
 		},
 	}
 	cmd.AddCommand(show, dismiss)

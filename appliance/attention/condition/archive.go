@@ -135,7 +135,7 @@ var (
 	StateMismatch = declare(Condition{
 		Name: "state_mismatch", Level: Failing, Scope: Archive, Of: "daemon",
 		Title:  "the records of archive daemon {id} did not match the server's",
-		Remedy: "signalbox daemons show {id}",
+		Remedy: "signalbox daemons alerts list",
 		Cause: "a database turned out to be replaced, restored or inconsistent in the last 24 hours, " +
 			"and the [alert](archive-jobs.md#alerts) is open",
 	})

@@ -19,9 +19,11 @@ func insert(tx *store.Tx, r row, hash []byte, expires time.Time) error {
 	return err
 }
 
-// deleteReplaced removes the invitations of the name, and all that have expired.
+// deleteReplaced removes the invitations of the name, and those that have expired. A redeemed one stays until its daemon has
+// registered, which may be days later: it shows that the daemon was meant to come to this server.
 func deleteReplaced(tx *store.Tx, name string) error {
-	_, err := tx.Exec(`DELETE FROM daemon_invitations WHERE expires_at <= ? OR name <> '' AND name = ? COLLATE NOCASE`, tx.Now(), name)
+	_, err := tx.Exec(`DELETE FROM daemon_invitations WHERE name <> '' AND name = ? COLLATE NOCASE
+		OR expires_at <= ? AND (daemon_id IS NULL OR daemon_id IN (SELECT id FROM daemons))`, name, tx.Now())
 	return err
 }
 

@@ -189,7 +189,15 @@ func (r *Registry) admit(tx *store.Tx, q Request, in parsed) (d Daemon, found Ro
 	if err != nil {
 		return d, found, err
 	}
-	return d, found, r.alert(tx, &d, change, found, last)
+	news := found
+	if isNew && found.Control { // a daemon that was invited here remembers its former server, which says nothing about this database
+		invited, err := wasInvited(tx, d.ID)
+		if err != nil {
+			return d, found, err
+		}
+		news.Control = !invited
+	}
+	return d, found, r.alert(tx, &d, change, news, last)
 }
 
 // maxGeneration keeps generations, which only ever grow, within an int64 whatever a daemon claims.
