@@ -38,15 +38,29 @@ func OpenListen(serverURL string) string {
 	return ":7700"
 }
 
-// LoopbackServers lists the base URLs without TLS at which the link's server answers too, if it runs on the machine of that name.
+// LoopbackServers lists the base URLs on loopback at which the link's server answers too, if it runs on the machine of that name.
 func (l Link) LoopbackServers(hostname string) []string {
 	u, err := url.Parse(l.Server)
 	if local, _ := CheckServer(l.Server); err != nil || !local && !strings.EqualFold(u.Hostname(), hostname) {
 		return nil
 	}
-	var list []string
+	list := []string{onHost(u, u.Scheme, "127.0.0.1")}
 	for _, host := range []string{"127.0.0.1", "localhost", "::1"} {
-		list = append(list, "http://"+net.JoinHostPort(host, u.Port())+u.Path)
+		list = append(list, onHost(u, "http", host))
 	}
 	return list
+}
+
+// ServersFrom is Servers for the machine of that name. The server's own machine tries loopback first, since its name need not resolve.
+// The pin tells whether it is the same server.
+func (l Link) ServersFrom(hostname string) []string {
+	u, err := url.Parse(l.Server)
+	if err != nil || l.CA == "" || !strings.EqualFold(u.Hostname(), hostname) {
+		return l.Servers()
+	}
+	return append([]string{onHost(u, u.Scheme, "127.0.0.1")}, l.Servers()...)
+}
+
+func onHost(u *url.URL, scheme, host string) string {
+	return scheme + "://" + strings.TrimSuffix(net.JoinHostPort(host, u.Port()), ":") + u.Path
 }

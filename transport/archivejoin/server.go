@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 )
@@ -39,7 +40,8 @@ func (l Link) Find(ctx context.Context, roots *x509.CertPool) (*Server, error) {
 		return &Server{URL: l.Server, Client: newClient(&tls.Config{RootCAs: roots})}, nil
 	}
 	var failures []string
-	for _, base := range l.Servers() {
+	hostname, _ := os.Hostname() // without one, no link names this machine
+	for _, base := range l.ServersFrom(hostname) {
 		s, err := findPinned(ctx, base, l.CA)
 		if err == nil {
 			return s, nil
