@@ -210,7 +210,11 @@ func markNewRoot(c *daemonconfig.Config, q *pb.RootRequest) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Claim(beneath.Owner{Root: q.GetRootId(), Daemon: c.ClientID}, true), dir.Close())
+	defer func() { _ = dir.Close() }()
+	if err := dir.Claim(beneath.Owner{Root: q.GetRootId(), Daemon: c.ClientID}, true); err != nil {
+		return err
+	}
+	return acceptVolume(c, opened{daemonconfig.Root{ID: q.GetRootId()}, dir}) // a root of that ID may have been on the disk before this one
 }
 
 func destinationAway(c *daemonconfig.Config) error {

@@ -46,6 +46,7 @@ func (h *Host) watchDisks(ctx context.Context) (back bool) {
 	mounts, stop := watchMounts()
 	defer stop()
 	reported := ""
+	var checked chan struct{}
 	for {
 		back, problem := h.checkDisks(ctx)
 		if back {
@@ -60,10 +61,15 @@ func (h *Host) watchDisks(ctx context.Context) (back bool) {
 			h.log.Warn().Err(problem).Msg("a disk is away; jobs wait for it")
 			h.engine.ReportDisks(problem)
 		}
+		if checked != nil {
+			close(checked)
+			checked = nil
+		}
 		timer := h.o.Clock.NewTimer(pause)
 		select {
 		case <-mounts:
 		case <-h.diskDoubt:
+		case checked = <-h.diskChecks:
 		case <-h.newRoots:
 			timer.Stop()
 			return true
@@ -74,6 +80,19 @@ func (h *Host) watchDisks(ctx context.Context) (back bool) {
 		if ctx.Err() != nil {
 			return false
 		}
+	}
+}
+
+// awaitDiskCheck implements daemon.Options.CheckDisks. Not every return of a disk changes the mount table, and `daemon accept` does not.
+func (h *Host) awaitDiskCheck(ctx context.Context) {
+	checked := make(chan struct{})
+	select {
+	case h.diskChecks <- checked:
+	case <-ctx.Done():
+	}
+	select {
+	case <-checked:
+	case <-ctx.Done():
 	}
 }
 

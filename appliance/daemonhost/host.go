@@ -70,9 +70,10 @@ type Host struct {
 	status *statusServer
 	fatal  chan error
 
-	diskDoubt chan struct{} // has the disks checked now
-	newRoots  chan struct{} // the destination has roots that the engine lacks
-	creating  sync.Mutex    // a root in the destination
+	diskDoubt  chan struct{}      // has the disks checked now
+	diskChecks chan chan struct{} // the same; the channel is closed afterwards, unless a disk is back
+	newRoots   chan struct{}      // the destination has roots that the engine lacks
+	creating   sync.Mutex         // a root in the destination
 
 	// What follows is built anew when a disk is back. The status socket reads it under rebuilding.
 	rebuilding sync.RWMutex
@@ -91,7 +92,7 @@ func New(ctx context.Context, o Options) (*Host, error) {
 		o.Clock = clock.System()
 	}
 	h := &Host{o: o, log: o.Log, rsync: newRsync(o.Config), fatal: make(chan error, 1), diskDoubt: make(chan struct{}, 1)}
-	h.newRoots = make(chan struct{}, 1)
+	h.newRoots, h.diskChecks = make(chan struct{}, 1), make(chan chan struct{})
 	if o.QuietWith == nil {
 		h.o.QuietWith = o.Clock // file times come from the machine's clock, right or wrong
 	}
@@ -156,7 +157,7 @@ func (h *Host) build(ctx context.Context, again bool) (err error) {
 	}
 	h.engine, err = daemon.New(ctx, daemon.Options{Name: c.Name, Software: "signalbox/" + h.o.Version, Role: roles[c.Role], Capabilities: capabilities,
 		Store: h.db, Dialer: dialer, Steps: diskSteps{h.worker(h.content.Backend, publish), h}, Inventory: h.content.inventory, Scrubs: h.scrubs, Roots: list,
-		Routes: h.routeKinds(list, shares), Devices: h.roots.devices, CreateRoot: createRoot,
+		Routes: h.routeKinds(list, shares), Devices: h.roots.devices, CreateRoot: createRoot, CheckDisks: h.awaitDiskCheck,
 		Workers: daemon.Workers{TransfersPerRoot: c.Work.TransfersPerRoot, VerifiesPerRoot: c.Work.VerifiesPerRoot}, Clock: h.o.Clock,
 		CannotStart: h.cannotStart, Client: h.content.client, Publishing: publish, Notify: h.notice, Hooks: h.o.Hooks})
 	if err == nil && (again || h.roots.absent != nil) {

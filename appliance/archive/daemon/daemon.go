@@ -50,6 +50,8 @@ type Options struct {
 	Roots []Root
 	// CreateRoot creates a content root that the next Daemon has among its Roots; nil: there is no destination.
 	CreateRoot func(*pb.RootRequest) error
+	// CheckDisks has ReportDisks called for a disk that has just gone. If one is back, it returns only when this Daemon ends. May be nil.
+	CheckDisks func(context.Context)
 	// Devices translates the device numbers in journals.
 	Devices Devices
 	// Routes are the kinds of routes that this daemon has.

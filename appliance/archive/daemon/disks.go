@@ -1,6 +1,8 @@
 package daemon
 
 import (
+	"context"
+
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/wire/valid"
 )
@@ -27,16 +29,8 @@ func (s *session) reportDisks() error {
 	default:
 	}
 	for {
-		s.d.mu.Lock()
-		reported := s.d.disksReported
-		s.d.mu.Unlock()
-		if reported {
-			s.beating.Lock()
-			err := s.sendHeartbeat()
-			s.beating.Unlock()
-			if err != nil {
-				return err
-			}
+		if err := s.repeatDiskReport(); err != nil {
+			return err
 		}
 		select {
 		case <-s.d.diskNews:
@@ -44,6 +38,30 @@ func (s *session) reportDisks() error {
 			return nil
 		}
 	}
+}
+
+// repeatDiskReport sends a heartbeat if there was any ReportDisks.
+func (s *session) repeatDiskReport() error {
+	s.d.mu.Lock()
+	reported := s.d.disksReported
+	s.d.mu.Unlock()
+	if !reported {
+		return nil
+	}
+	s.beating.Lock()
+	defer s.beating.Unlock()
+	return s.sendHeartbeat()
+}
+
+// checkDisks goes before a response about the storage, so that whoever has asked finds the server knowing which disks are there now.
+func (s *session) checkDisks(ctx context.Context) error {
+	if s.d.o.CheckDisks == nil {
+		return nil
+	}
+	if s.d.o.CheckDisks(ctx); ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return s.repeatDiskReport()
 }
 
 func (d *Daemon) diskIsAway() bool {

@@ -239,6 +239,9 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 	case pb.InventoryScope_INVENTORY_SCOPE_ORIGINS:
 		return d.origins(ctx, t.query)
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
+		if err := t.s.checkDisks(ctx); err != nil {
+			return listing{}, err
+		}
 		if err := d.trashFolder(ctx, t.query.GetTrash()); err != nil {
 			return listing{}, err
 		}

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -62,7 +63,7 @@ func (s *Service) look(ctx context.Context, daemons []*batch.Machine) []error {
 	errs := make([]error, len(daemons))
 	for i, m := range daemons {
 		wg.Go(func() {
-			if errs[i] = s.ask(ctx, m.ID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE}); errs[i] == nil {
+			if errs[i] = s.askForStorage(ctx, m); errs[i] == nil {
 				errs[i] = s.ask(ctx, m.ID, resources())
 			}
 		})
@@ -70,6 +71,16 @@ func (s *Service) look(ctx context.Context, daemons []*batch.Machine) []error {
 	defer loop.Idle(s.o.Clock)()
 	wg.Wait()
 	return errs
+}
+
+// askForStorage asks again if a daemon has connected anew instead of responding, as it does when it finds that its disk is back.
+func (s *Service) askForStorage(ctx context.Context, m *batch.Machine) error {
+	q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_STORAGE}
+	err := s.ask(ctx, m.ID, q)
+	if failure, ok := errors.AsType[*inventory.QueryError](err); ok && m.Away.Disk && failure.Detail.GetRetryable() {
+		return s.ask(ctx, m.ID, q)
+	}
+	return err
 }
 
 // lookFor asks the daemons of a policy that are online, and tells of those that did not answer.
