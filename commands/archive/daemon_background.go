@@ -58,27 +58,48 @@ func awaitDaemon(ctx context.Context, condition func() bool) bool {
 
 // runInBackground starts a daemon that outlives the terminal, and waits until the server has accepted it.
 func (j *join) runInBackground(ctx context.Context, c *daemonconfig.Config) error {
+	ended, err := j.spawn()
+	isConnected := awaitDaemon(ctx, func() bool {
+		select {
+		case end := <-ended:
+			exit, ok := errors.AsType[*exec.ExitError](end)
+			if !ok || exit.ExitCode() != cli.ExitConflict {
+				err = errDaemonEnded
+			} else if !running(ctx, c) { // another process has the data directory, and is just starting or ending
+				ended, err = j.spawn()
+			}
+		default:
+		}
+		return err != nil || connected(ctx, c)
+	})
+	if !isConnected || errors.Is(err, errDaemonEnded) {
+		return fmt.Errorf("daemon %s has not connected to the server; see %s", c.Name, j.beside(".log"))
+	}
+	return err
+}
+
+var errDaemonEnded = errors.New("the daemon has ended")
+
+// spawn starts the daemon's process, and returns a channel that gets the result of waiting for it.
+func (j *join) spawn() (<-chan error, error) {
 	program, err := os.Executable()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	log, err := os.OpenFile(j.beside(".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer log.Close()
 	cmd := exec.Command(program, "daemon", "run", "--config", j.file)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", log, log // a working directory would keep its disk from being unmounted
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
-		return err
+		return nil, err
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
-	if !awaitDaemon(ctx, func() bool { return len(ended) > 0 || connected(ctx, c) }) || len(ended) > 0 {
-		return fmt.Errorf("daemon %s has not connected to the server; see %s", c.Name, log.Name())
-	}
-	return nil
+	return ended, nil
 }
 
 // stopDaemon ends a daemon of this machine, however it was started. With disable, its service no longer starts with the machine.
