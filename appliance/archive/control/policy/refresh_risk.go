@@ -92,7 +92,7 @@ func (t *turnover) rewind(before preflight.Baseline, changes []preflight.Planned
 		}
 		size, seen := t.paths[f.Path]
 		if !seen && f.Change != preflight.Gone {
-			size.after = int64(f.Logical)
+			size.after = bytesInPlace(f, before, changes)
 		}
 		size.before = f.OldBytes
 		size.unclear = size.unclear || f.Verdict != sniff.Revised || given[f.SHA256]
