@@ -244,11 +244,11 @@ func (v survey) staleBackups(ctx context.Context, f *archiveFacts) error {
 		if !source.Online {
 			c.Detail = source.Name + " is offline, so its changes are not copied"
 		}
-		tooOld := "the backup of " + source.Name + " is too old: its folders have not been checked for " + human.Span(age)
+		tooOld := "the backup of " + source.Name + " is too old: its files have not been checked for " + human.Span(age)
 		c.headline, c.plural = tooOld+" (policy "+p.Name+")", tooOld+" (policies {names})"
 		if source.directory.Machine != "" {
 			c.headline = tooOld
-			c.plural = "the backups of " + source.machine() + " are too old: its folders have not been checked for " + human.Span(age)
+			c.plural = "the backups of " + source.machine() + " are too old: its files have not been checked for " + human.Span(age)
 		}
 		c.group, c.sharesCause, c.causes = source.machine(), true, source.storageOutages()
 		c.gist = "stale"

@@ -300,7 +300,7 @@ func (e archiveEnd) staleBackup(_ context.Context, p *policy.Policy) (notify.End
 	case p.Unmet > 0:
 		return removed("policy "+p.Name+" has checked "+source.Name+" again, but cannot be met", p.UnmetWhy), nil
 	}
-	return recovered("policy "+p.Name+" has checked the folders of "+source.Name+" again", "It copies what has changed."), nil
+	return recovered("policy "+p.Name+" has checked the files of "+source.Name+" again", "It copies what has changed."), nil
 }
 
 func (archiveEnd) interruption(_ context.Context, p *policy.Policy) (notify.Ending, error) {

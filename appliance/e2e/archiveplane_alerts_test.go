@@ -151,7 +151,7 @@ func TestASourceThatIsOffForANightIsNoIncident(t *testing.T) {
 	r.goesOffline(r.from.machine)
 	r.ages("daemon_views", "committed_at", 73*time.Hour)
 	r.passes(2 * time.Minute)
-	alerts.got("all", "the backup of from is too old: its folders have not been checked for 3 days")
+	alerts.got("all", "the backup of from is too old: its files have not been checked for 3 days")
 }
 
 func TestJobsThatFailOneAfterTheOtherAreNoBurst(t *testing.T) {

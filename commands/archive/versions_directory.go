@@ -36,7 +36,7 @@ func restoreDirectory(ctx context.Context, o *cli.Options, c *cli.Client, run *b
 	tooEarly := slices.ContainsFunc(b.V.Preview.Warnings, func(r batch.Remark) bool { return r.Code == batch.CodeNotCopiedYet && r.Items == b.V.Items })
 	var stop error
 	if refused > 0 {
-		stop = cli.Exitf(cli.ExitFailed, "%d of %s cannot be restored", refused, human.Count(b.V.Items, "folder"))
+		stop = cli.Exitf(cli.ExitFailed, "%d of %s cannot be restored", refused, human.Count(b.V.Items, "item"))
 	}
 	switch {
 	case b.V.State != "previewed":
@@ -91,7 +91,7 @@ func showVersionsOfFolders(ctx context.Context, o *cli.Options, c *cli.Client, i
 }
 
 func directoryQuestion(b *shape.Batch) string {
-	q := fmt.Sprintf("Start to %s (%s, %s)?", b.Title, human.Count(b.Counts["queued"].Items, "folder"), sizeText(b.Preview.Carried))
+	q := fmt.Sprintf("Start to %s (%s, %s)?", b.Title, human.Count(b.Counts["queued"].Items, "item"), sizeText(b.Preview.Carried))
 	if b.Preview.Trashed > 0 {
 		q += fmt.Sprintf(" What it replaces or removes moves to the trash there: %s.", sizeText(b.Preview.Trashed))
 	}

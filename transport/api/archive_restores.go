@@ -63,7 +63,7 @@ func (a *API) restoreChosen(c *call, in shape.NewRestore) (out shape.Restore, er
 	if err != nil {
 		return out, err
 	}
-	return a.previewDirectory(c, r, shape.RestoreRequest{Path: human.Count(len(chosen), "folder")}, time.Time{})
+	return a.previewDirectory(c, r, shape.RestoreRequest{Path: human.Count(len(chosen), "item")}, time.Time{})
 }
 
 // planRestore also returns the time that was asked for, which is zero for the latest version.

@@ -140,7 +140,7 @@ func strayWarnings(found *Found, r *Restoration) (list []string) {
 		}
 	}
 	if len(unknown) > 0 {
-		list = append(list, fmt.Sprintf("there is no record of where %s came from; such folders come back even if you had deleted or evicted them, "+
+		list = append(list, fmt.Sprintf("there is no record of where %s came from; such files and folders come back even if you had deleted or evicted them, "+
 			"and those that share a root at the copy go into one root", NamesOf(unknown)))
 	}
 	var others []string

@@ -12,7 +12,6 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/human"
 )
 
 // RestoreWish is what a user wants back. From, To, Root and At may be zero.
@@ -251,11 +250,11 @@ func (s *Service) PlanChosen(ctx context.Context, to uuid.UUID, chosen []ChosenF
 	return r, s.addLinks(ctx, c, r, RestoreWish{})
 }
 
-// NamesOf counts folders and names the first.
+// NamesOf names the first of some folders, and counts the rest. It does not say "folders", since any may be a loose file.
 func NamesOf(paths []string) string {
 	var g folder.Group
 	for _, p := range slices.Sorted(slices.Values(paths)) {
 		g.Add(p, 0)
 	}
-	return fmt.Sprintf("%s (%s)", human.Count(g.Count, "folder"), g.Names(""))
+	return g.Names("")
 }

@@ -74,7 +74,7 @@ func folderList(names []string) string {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	if len(names) > 2 {
-		return fmt.Sprintf("%s and %d other folders", names[0], len(names)-1)
+		return fmt.Sprintf("%s and %d more", names[0], len(names)-1)
 	}
 	return strings.Join(names, " and ")
 }

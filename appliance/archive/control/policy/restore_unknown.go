@@ -26,7 +26,7 @@ func (pl *planner) unknowns(target *batch.Machine) (list []string) {
 				there += pl.p.Rule.On[0].Root
 			}
 			list = append(list, fmt.Sprintf("%s has %s that %s lacks and the policy has no record of (%s); `signalbox versions restore %s --to %s` "+
-				"brings back what is there", m.Name, human.Count(strays.Count, "folder"), target.Name, strays.Names(""), human.ShellWord(there),
+				"brings back what is there", m.Name, human.Plural(strays.Count, "file or folder", "files or folders"), target.Name, strays.Names(""), human.ShellWord(there),
 				human.ShellWord(target.Name)))
 		case pl.unhashed[m.No].Count() > 0:
 			list = append(list, fmt.Sprintf("daemon %s is still hashing %s; try again later", m.Name, human.Count(pl.unhashed[m.No].Count(), "folder")))

@@ -176,7 +176,7 @@ func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 	if s.captured() {
 		t.add(s, "captured", "files that are in use are copied as they were when they were last captured")
 	}
-	if s.extra().LeadsOut {
+	if f.leadsOut(s) {
 		t.add(s, "symlinks_lead_out", "symbolic links that lead out of the content are copied as links, without what they lead to")
 	}
 	if s.extra().HardLinked {
@@ -206,6 +206,7 @@ func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 	if setting == "" && o.Mode&^was.Mode != 0 {
 		t.add(s, "made_readable", "the owner gets the right to read, which daemon %s needs", target)
 	}
+	was = f.ownershipBefore(s, o)
 	if o.UID != was.UID {
 		t.add(s, "owner_changed", "daemon %s may not give files to other users, so the owner becomes user %d", target, o.UID)
 	}
