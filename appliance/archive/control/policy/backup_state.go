@@ -34,9 +34,10 @@ type BackupStatus struct {
 	State   BackupState
 	AsOf    time.Time // of a safe one
 	Reason  string
-	Next    string // a command that helps; may be empty
-	Restore string // while a change is held: the command that undoes it
-	Bytes   uint64 // of the directory
+	Next    string   // a command that helps; may be empty
+	Restore string   // while a change is held: the command that undoes it
+	Advice  []string // commands that may help, each with its condition
+	Bytes   uint64   // of the directory
 }
 
 // checkPatience is for the listings and again for the comparisons. Together they end before a client gives up, also if a machine was
@@ -55,7 +56,7 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 		for _, p := range w.backups() {
 			some = true
 			for _, m := range []*batch.Machine{w.machine(p.Rule.Source), w.machine(p.Rule.On[0].Daemon)} {
-				if m.Online && !slices.Contains(daemons, m) {
+				if (m.Online || m.Away.Disk) && !slices.Contains(daemons, m) {
 					daemons = append(daemons, m)
 				}
 			}
@@ -85,6 +86,7 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 	if err != nil {
 		return nil, err
 	}
+	var undos []undo
 	for _, p := range w.backups() {
 		j := w.judge(p, w.plan(p))
 		j.behind = slices.ContainsFunc(backlogs, func(b Backlog) bool { return b.No == p.No })
@@ -92,20 +94,24 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 		if status.State == BackupSafe {
 			status.AsOf = batch.Earlier(asked[j.source.No], asked[j.target.No])
 		}
-		if status.Restore, err = s.undoCommand(ctx, j); err != nil {
+		u, err := s.undoOf(ctx, j)
+		if err != nil {
 			return nil, err
 		}
-		list = append(list, status)
+		list, undos = append(list, status), append(undos, u)
+	}
+	for i, u := range undos {
+		list[i].Restore = u.command(undos)
 	}
 	return list, nil
 }
 
-// undoCommand restores what is held as it was before the change. It needs a time, because added files such as encrypted ones are
+// undoOf restores what is held as it was before the change. It needs a time, because added files such as encrypted ones are
 // copied in spite of a hold, and even before it.
-func (s *Service) undoCommand(ctx context.Context, j *backupJudge) (string, error) {
+func (s *Service) undoOf(ctx context.Context, j *backupJudge) (undo, error) {
 	held := j.decisions(func(d *Decision) bool { return d.Verdict == Unmet && len(d.Held) > 0 })
 	if len(held) == 0 || j.lacksMostOfBackup() {
-		return "", nil
+		return undo{}, nil
 	}
 	var holds []*HeldRefresh
 	for _, d := range held {
@@ -113,16 +119,16 @@ func (s *Service) undoCommand(ctx context.Context, j *backupJudge) (string, erro
 	}
 	before, err := s.heldSince(ctx, j.source.No, holds)
 	if err != nil {
-		return "", err
+		return undo{}, err
 	}
 	if before.Before(j.p.CreatedAt) { // there was no backup yet
-		return "", nil
+		return undo{}, nil
 	}
 	what := j.p.Rule.Backup.From.String()
 	if len(held) == 1 && held[0].Held[0].Root == "" {
 		what = path.Join(what, held[0].Name)
 	}
-	return "signalbox versions restore " + human.ShellWord(what) + " --as-of " + AsOf(before) + " --delete", nil
+	return undo{what, before}, nil
 }
 
 func (w *world) backups() []*Policy {
@@ -157,7 +163,7 @@ func atRisk(next, format string, args ...any) finding {
 }
 
 func (j *backupJudge) status() BackupStatus {
-	s := BackupStatus{Policy: j.p}
+	s := BackupStatus{Policy: j.p, Advice: j.awayAdvice()}
 	for _, d := range j.plan.Decisions {
 		if !d.Dropped {
 			s.Bytes += d.Bytes
@@ -222,7 +228,7 @@ func (j *backupJudge) unreachable() finding {
 	case j.source.Away.Disk:
 		return atRisk("signalbox daemons show "+j.source.Name, "the directory is gone or was replaced, or its disk is not mounted")
 	case j.target.Away.Disk && !excused:
-		return atRisk("signalbox daemons show "+j.target.Name, "the destination's disk is not mounted, or was replaced")
+		return atRisk("", "the destination's disk is not mounted, or was replaced")
 	case !j.target.Online && !excused:
 		return atRisk("", "the destination at %s is offline", b.To.Machine)
 	case !j.hasBackupRoot(j.p):
