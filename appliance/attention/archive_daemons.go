@@ -177,13 +177,21 @@ func (d *daemonFacts) place(root string) string {
 // drawerAdvice is for a daemon that only keeps copies, since nothing tells Signalbox that its disk is meant to be unplugged.
 func (f *archiveFacts) drawerAdvice(d *daemonFacts) string {
 	var commands []string
+	var backup *policy.Backup
 	for _, p := range f.policiesOf(d) {
 		if p.Rule.Source == d.ID {
 			return ""
 		}
-		if p.Enabled && p.Rule.MaxAway == 0 {
+		switch b := p.Rule.Backup; {
+		case !p.Enabled || p.Rule.MaxAway != 0:
+		case b != nil:
+			backup = b
+		default:
 			commands = append(commands, "`signalbox policies update "+human.ShellWord(p.Name)+" --max-away 30d --enable`")
 		}
+	}
+	if backup != nil { // one command serves all backups to a destination
+		commands = append(commands, "`"+backup.MaxAwayCommand()+"`")
 	}
 	if len(commands) == 0 {
 		return ""

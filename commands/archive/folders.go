@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -133,13 +134,31 @@ func showFolders(o *cli.Options, list []shape.Folder) error {
 	if err := o.Out.Table([]string{"DIRECTORY", "DESTINATION", "SIZE", "STATE", "WHY"}, rows); err != nil {
 		return err
 	}
-	for _, f := range list {
-		if f.Next != nil {
-			o.Out.Say("for %s, run: %s", f.From, cli.OneLine(*f.Next))
-		}
-		if f.Restore != nil {
-			o.Out.Say("if the held change is damage, as from ransomware, do not approve it, but run: %s", cli.OneLine(*f.Restore))
-		}
+	for _, hint := range folderHints(list) {
+		o.Out.Say("%s", cli.OneLine(hint))
 	}
 	return nil
+}
+
+// folderHints says each thing once, although several backups share a directory or a destination.
+func folderHints(list []shape.Folder) (hints []string) {
+	add := func(hint string) {
+		if !slices.Contains(hints, hint) {
+			hints = append(hints, hint)
+		}
+	}
+	for _, f := range list {
+		if f.Next != nil {
+			add("for " + f.From.String() + ", run: " + *f.Next)
+		}
+		for _, advice := range f.Advice {
+			add(advice)
+		}
+	}
+	for _, f := range list {
+		if f.Restore != nil {
+			add("if the held change is damage, as from ransomware, do not approve it, but run: " + *f.Restore)
+		}
+	}
+	return hints
 }

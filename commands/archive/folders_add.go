@@ -3,6 +3,7 @@ package archive
 import (
 	"context"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -11,7 +12,9 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/invite"
+	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 	"signalbox/commands/cli"
@@ -30,12 +33,14 @@ type folderAdd struct {
 	from, to           archive.Directory
 	address            string
 	separate, takeOver bool
+	maxAwaySeconds     *int64 // nil: as it is
 	confirm            cli.Confirmation
 	warnedOfRestart    bool
 }
 
 func newFoldersAddCommand(opts *cli.Options) *cobra.Command {
 	var to string
+	var maxAway time.Duration
 	a := &folderAdd{Options: opts}
 	cmd := &cobra.Command{
 		Use:   "add [MACHINE:]DIRECTORY --to [MACHINE:]DESTINATION",
@@ -46,8 +51,10 @@ backups of many directories and machines.
 For a directory of this machine it starts a daemon, as a systemd service of your user. For one of another machine it prints the
 command to run there, and waits for up to 15 minutes. A daemon serves only the directory that was named on its own machine.
 
-If a step fails, or the daemons have stopped, repeat the command. After a dead disk or a reinstall, repeat it with --take-over.`,
+Repeat the command if a step fails, if the daemons have stopped, or to change --max-away.
+After a dead disk or a reinstall, repeat it with --take-over.`,
 		Example: `  signalbox folders add ~/Documents --to /mnt/backup
+  signalbox folders add ~/Documents --to /media/ana/usb --max-away 30d
   signalbox folders add ~/Documents --to nas:/volume1/backup
   signalbox folders add laptop:/home/ana/Pictures --to /volume1/backup`,
 		Args: cobra.ExactArgs(1),
@@ -58,6 +65,12 @@ If a step fails, or the daemons have stopped, repeat the command. After a dead d
 			if a.to, err = a.directory("--to", to); err != nil {
 				return err
 			}
+			if cmd.Flags().Changed("max-away") {
+				if err := policy.CheckMaxAway(maxAway); err != nil {
+					return cli.Usagef("--max-away: must be 0, or from a minute to 10 years")
+				}
+				a.maxAwaySeconds = new(int64(maxAway / time.Second))
+			}
 			a.client = opts.Client()
 			return a.run(cmd.Context())
 		},
@@ -67,6 +80,7 @@ If a step fails, or the daemons have stopped, repeat the command. After a dead d
 	_ = cmd.MarkFlagRequired("to") // it exists
 	f.BoolVar(&a.separate, "separate-disks", false, "the two are on different disks; answers the question where that cannot be detected")
 	f.BoolVar(&a.takeOver, "take-over", false, "replace the directory's earlier disk, machine or daemon")
+	cli.DurationVar(f, &maxAway, "max-away", 0, "how long the destination may be unplugged or off before an alert, such as 30d; applies to all its backups")
 	f.StringVar(&a.address, "address", "", "the server as another machine reaches it, HOST[:PORT] or a URL (default: server.public_url, or the server's host name)")
 	a.addFlag(cmd)
 	a.confirm.Add(cmd)
@@ -102,32 +116,54 @@ func (a *folderAdd) run(ctx context.Context) error {
 }
 
 func (a *folderAdd) request(ctx context.Context) (setup shape.FolderSetup, err error) {
-	body := shape.NewFolder{From: shape.Directory(a.from), To: shape.Directory(a.to), SeparateDisks: a.separate}
+	body := shape.NewFolder{From: shape.Directory(a.from), To: shape.Directory(a.to), SeparateDisks: a.separate, MaxAwaySeconds: a.maxAwaySeconds}
 	err = a.client.Post(ctx, foldersPath, body, &setup)
+	if setup.Stage == shape.SetupWaiting && setup.ID != nil && !a.takeOver { // --max-away is set, so nobody need switch the other machine on
+		setup.Waiting = slices.DeleteFunc(setup.Waiting, func(d shape.AwaitedDaemon) bool {
+			return d.Destination && d.ID != nil && !a.has(a.to)
+		})
+		if len(setup.Waiting) == 0 {
+			setup.Stage = shape.SetupDone
+		}
+	}
 	return setup, err
 }
 
 // check refuses what can be seen to be wrong without the daemons, before anything is set up.
-func (a *folderAdd) check(ctx context.Context) (err error) {
+func (a *folderAdd) check(ctx context.Context) error {
 	var daemons []knownDaemon
 	if err := a.client.Get(ctx, "/daemons", nil, &daemons); err != nil {
 		return err
 	}
-	for i, d := range []archive.Directory{a.from, a.to} {
-		if a.has(d) {
-			err = a.checkLocal(daemons, []string{"DIRECTORY", "--to"}[i], d)
-		} else {
-			err = a.checkReach(ctx, daemons, d)
-		}
-		if err != nil {
-			return err
-		}
+	if err := a.checkEnd(ctx, daemons, "DIRECTORY", a.from); err != nil || a.isUnplugged(daemons) {
+		return err
+	}
+	if err := a.checkEnd(ctx, daemons, "--to", a.to); err != nil {
+		return err
 	}
 	if a.has(a.from) && a.has(a.to) && sameDevice(a.from.Path, a.to.Path) {
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: a.from.Path + " and " + a.to.Path + " are on the same disk, so both would be lost with it",
 			Hint: "choose a destination on another disk, or mount that disk"}
 	}
 	return nil
+}
+
+func (a *folderAdd) checkEnd(ctx context.Context, daemons []knownDaemon, what string, d archive.Directory) error {
+	if a.has(d) {
+		return a.checkLocal(daemons, what, d)
+	}
+	return a.checkReach(ctx, daemons, d)
+}
+
+// isUnplugged reports a repeated setup whose destination, on this machine, lacks its disk. The mount point then says nothing about
+// that disk, and the destination's daemon knows best what to do.
+func (a *folderAdd) isUnplugged(daemons []knownDaemon) bool {
+	c, err := a.localDaemon(a.to.DaemonName())
+	if err != nil || !a.has(a.to) || daemonhost.OwnerOf(a.to.Path) == c.ClientID {
+		return false
+	}
+	return slices.ContainsFunc(daemons, func(d knownDaemon) bool { return d.ID == c.ClientID }) &&
+		slices.ContainsFunc(daemons, func(d knownDaemon) bool { return d.Name == a.from.DaemonName() })
 }
 
 func (a *folderAdd) checkLocal(daemons []knownDaemon, what string, d archive.Directory) error {

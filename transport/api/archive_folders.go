@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -21,6 +23,9 @@ import (
 // storagePatience is how long one request of a setup waits for a daemon's roots.
 const storagePatience = 10 * time.Second
 
+// errDestinationRefuses usually means that its disk is not mounted.
+var errDestinationRefuses = errors.New("the destination has not created the root")
+
 func folderRoutes() []route {
 	return archiveSection("Folders").of(
 		route{at: "GET /archive/folders", id: "listFolders", op: noInput[[]shape.Folder]((*API).listFolders),
@@ -37,7 +42,8 @@ func folderRoutes() []route {
 func showFolder(s *policy.BackupStatus) shape.Folder {
 	b := s.Policy.Rule.Backup
 	return shape.Folder{ID: s.Policy.ID.String(), Policy: s.Policy.Name, From: shape.Directory(b.From), To: shape.Directory(b.To),
-		State: string(s.State), AsOf: instant(s.AsOf), Reason: s.Reason, Next: optional.Of(s.Next), Restore: optional.Of(s.Restore), Bytes: s.Bytes}
+		State: string(s.State), AsOf: instant(s.AsOf), Reason: s.Reason, Next: optional.Of(s.Next), Restore: optional.Of(s.Restore), Advice: texts(s.Advice),
+		Bytes: s.Bytes}
 }
 
 func (a *API) listFolders(c *call) ([]shape.Folder, error) {
@@ -71,9 +77,38 @@ func (a *API) addFolder(c *call, body deferred[shape.NewFolder]) (out shape.Fold
 	if err := checks.err(); err != nil {
 		return out, err
 	}
-	if err := a.Archive.Policies.CheckBackup(c.Context(), b); err != nil {
+	maxAway := time.Duration(min(optional.Value(in.MaxAwaySeconds), math.MaxInt64/int64(time.Second))) * time.Second
+	if err := cmp.Or(policy.CheckMaxAway(maxAway), a.Archive.Policies.CheckBackup(c.Context(), b)); err != nil {
 		return out, err
 	}
+	if in.MaxAwaySeconds == nil {
+		return a.setUpFolder(c, b, nil)
+	}
+	return a.setUpFolderWithMaxAway(c, b, maxAway)
+}
+
+// setUpFolderWithMaxAway changes an existing backup first, because its destination is most likely away just now.
+func (a *API) setUpFolderWithMaxAway(c *call, b policy.Backup, maxAway time.Duration) (out shape.FolderSetup, err error) {
+	ctx := a.auditedPolicy(c, "update", map[string]any{"to": b.To.String(), "max_away_seconds": int64(maxAway / time.Second)})
+	existing, err := a.Archive.Policies.FindBackup(ctx, b)
+	if err == nil && existing != nil {
+		err = a.Archive.Policies.SetMaxAway(ctx, b.To, maxAway)
+	}
+	if err == nil {
+		out, err = a.setUpFolder(c, b, existing)
+	}
+	switch {
+	case err != nil:
+	case existing != nil:
+		out.ID = new(existing.ID.String())
+	case out.Stage == shape.SetupDone:
+		err = a.Archive.Policies.SetMaxAway(ctx, b.To, maxAway)
+	}
+	return out, err
+}
+
+// setUpFolder does without the destination's disk if changed, which may be nil, is the backup between the present daemons.
+func (a *API) setUpFolder(c *call, b policy.Backup, changed *policy.Policy) (out shape.FolderSetup, err error) {
 	daemons, err := a.Archive.Daemons.Daemons(c.Context())
 	if err != nil {
 		return out, err
@@ -84,7 +119,12 @@ func (a *API) addFolder(c *call, body deferred[shape.NewFolder]) (out shape.Fold
 		return out, nil
 	}
 	out.Stage = shape.SetupPreparing
-	if ready, err := a.prepareRoots(c.Context(), b, source, target); err != nil || !ready {
+	ready, err := a.prepareRoots(c.Context(), b, source, target)
+	if errors.Is(err, errDestinationRefuses) && changed != nil && changed.Rule.Source == source.ID && changed.Rule.On[0].Daemon == target.ID {
+		out.Stage = shape.SetupDone
+		return out, nil
+	}
+	if err != nil || !ready {
 		return out, err
 	}
 	same, reported, err := a.Archive.Policies.BackupDisks(c.Context(), &b, source.ID, target.ID)
@@ -140,7 +180,7 @@ func (a *API) prepareRoots(ctx context.Context, b policy.Backup, source, target 
 	}
 	entry, responded, err = a.askForRoot(ctx, target, root, b.RootRequest())
 	if refusal, ok := errors.AsType[*inventory.QueryError](err); ok {
-		return false, fault.New(fault.Conflict, "%s cannot take the backup: %s", b.To, refusal.Detail.GetMessage())
+		return false, fault.Wrap(fault.Conflict, errDestinationRefuses, "%s cannot take the backup: %s", b.To, refusal.Detail.GetMessage())
 	}
 	return responded && entry != nil && entry.GetError() == nil, err
 }

@@ -74,6 +74,7 @@ func newFolderForm(v *visit) (*form, error) {
 			{Name: "to.path", Label: "Destination", Value: last.To.Path, Placeholder: "/mnt/backup", Required: true,
 				Help: "An existing directory on another disk. The copy goes to MACHINE/DIRECTORY in it."},
 			{Name: "to.machine", Label: "Machine of the destination", Value: last.To.Machine, Placeholder: "nas", Help: "Leave empty for the same machine."},
+			{Name: "max_away_seconds", Label: "The destination may be away for", Help: "Such as 30d, for a disk that is usually unplugged."},
 			addressField(address, "each machine")},
 		Do: v.beginFolder}, nil
 }
@@ -99,11 +100,21 @@ func (v *visit) continueFolder() (*page, *folderSetup, error) {
 		To:            shape.Directory{Machine: cmp.Or(v.value("to.machine"), v.value("from.machine")), Path: v.value("to.path")},
 		SeparateDisks: v.value("separate_disks") != "",
 	}}
+	a, maxAway := amounts{v: v}, v.value("max_away_seconds")
+	if maxAway != "" {
+		s.Request.MaxAwaySeconds = new(a.seconds("max_away_seconds"))
+	}
+	if a.err != nil {
+		return nil, nil, a.err
+	}
 	from, to := s.Request.From, s.Request.To
 	s.Progress = query(v.url("folders", "progress"), "from.machine", from.Machine, "from.path", from.Path, "to.machine", to.Machine, "to.path", to.Path,
-		"separate_disks", tickedIf(s.Request.SeparateDisks))
+		"separate_disks", tickedIf(s.Request.SeparateDisks), "max_away_seconds", maxAway)
 	p := &page{View: "folder-setup", Data: s, Title: "Back up " + from.Path, CLI: cli("folders", "add", from.String(), "--to", to.String()),
 		Crumbs: []link{{Label: "Folders", URL: v.url("folders")}}}
+	if maxAway != "" {
+		p.CLI = cli("folders", "add", from.String(), "--to", to.String(), "--max-away", maxAway)
+	}
 	return p, s, v.call(http.MethodPost, foldersRoute, s.Request, &s.FolderSetup)
 }
 

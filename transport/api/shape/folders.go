@@ -22,14 +22,16 @@ type Folder struct {
 	Reason  string    `json:"reason"`
 	Next    *string   `json:"next" doc:"A command that helps"`
 	Restore *string   `json:"restore" doc:"While a change waits for approval: the command that undoes it"`
+	Advice  []string  `json:"advice" doc:"Sentences about a destination that is away, with the command for each case"`
 	Bytes   uint64    `json:"bytes"`
 }
 
 // NewFolder asks for the backup of a directory.
 type NewFolder struct {
-	From          Directory `json:"from" limit:"required"`
-	To            Directory `json:"to" limit:"required" doc:"The copy goes to MACHINE/DIRECTORY below it"`
-	SeparateDisks bool      `json:"separate_disks,omitempty" doc:"The two are on different disks; counts where the daemons cannot tell"`
+	From           Directory `json:"from" limit:"required"`
+	To             Directory `json:"to" limit:"required" doc:"The copy goes to MACHINE/DIRECTORY below it"`
+	SeparateDisks  bool      `json:"separate_disks,omitempty" doc:"The two are on different disks; counts where the daemons cannot tell"`
+	MaxAwaySeconds *int64    `json:"max_away_seconds,omitempty" check:"min=0" doc:"How long the destination may be unplugged or off before an alert, for all backups to it; 0: not at all; absent: as it is"`
 }
 
 // The stages of a FolderSetup.
@@ -44,7 +46,7 @@ const (
 type FolderSetup struct {
 	Stage   string          `json:"stage" doc:"waiting: for daemons; preparing: repeat the request; disks_unknown: repeat it with separate_disks if that is true; done"`
 	Waiting []AwaitedDaemon `json:"waiting"`
-	ID      *string         `json:"id" doc:"Of the folder, once it is done"`
+	ID      *string         `json:"id" doc:"Of the folder, once it is done or max_away_seconds has been set for it"`
 }
 
 // AwaitedDaemon is the daemon of a directory, while it is not connected.

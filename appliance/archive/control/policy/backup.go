@@ -154,6 +154,7 @@ func (s *Service) BackupDisks(ctx context.Context, b *Backup, source, target uui
 }
 
 // SaveBackup creates and enables the policy of a backup. One that exists keeps its settings, and follows daemons that were replaced.
+// A new one lets its destination be away for as long as the others there do.
 func (s *Service) SaveBackup(ctx context.Context, b Backup, source, target uuid.UUID, by string) (id uuid.UUID, err error) {
 	on := []Place{{Daemon: target, Root: b.From.RootID()}}
 	err = s.update(ctx, func(tx *store.Tx, w *world) (err error) {
@@ -161,7 +162,7 @@ func (s *Service) SaveBackup(ctx context.Context, b Backup, source, target uuid.
 			return err
 		}
 		p := w.backup(b)
-		r := Rule{Selection: batch.Selection{All: true, Exclude: []string{b.ownFiles()}}, Copies: 2, Refresh: true}
+		r := Rule{Selection: batch.Selection{All: true, Exclude: []string{b.ownFiles()}}, Copies: 2, Refresh: true, MaxAway: w.maxAway(b.To)}
 		enabled := p == nil || p.Enabled
 		if p == nil {
 			if p, err = w.newPolicy(tx, w.freeName(b.From.DaemonName()), by); err != nil {

@@ -127,9 +127,10 @@ func (r *Rule) complete() error {
 	if _, err := folder.ParseIgnore(r.Ignore); err != nil {
 		return fault.Field("ignore", "%v", err)
 	}
+	if err := CheckMaxAway(r.MaxAway); err != nil {
+		return err
+	}
 	switch g := r.GiveUp; {
-	case r.MaxAway != 0 && (r.MaxAway < time.Minute || r.MaxAway > 3650*day):
-		return fault.Field("max_away_seconds", "must be from a minute to 10 years")
 	case r.MaxAway != 0 && len(r.On)+len(r.To) == 0:
 		return fault.Field("max_away_seconds", "applies to the daemons that the policy names, and it names none")
 	case r.KeepVersions != 0 && (r.KeepVersions < day || r.KeepVersions > maxKeep):
