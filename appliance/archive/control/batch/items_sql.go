@@ -89,9 +89,9 @@ func updateItem(tx *store.Tx, it *Item, from ItemState) (bool, error) {
 		return false, err
 	}
 	res, err := tx.Exec(`UPDATE archive_batch_items SET name = ?, state = ?, operation = ?, request = ?, bytes = ?, root_id = ?, root_bytes = ?, agreed = ?, detail = ?,
-			tries = ?, retry_at = ?, holder_id = ?, job_no = ?, ended_at = ? WHERE item_no = ? AND state = ?`,
+			tries = ?, retry_at = ?, holder_id = ?, job_no = ?, ended_at = ?, content = ? WHERE item_no = ? AND state = ?`,
 		it.Name, string(it.State), int32(it.Request.Operation), request, int64(it.Bytes), it.Root, int64(it.RootBytes), agreed, it.Detail, it.Tries, it.RetryAt,
-		store.IDOrNull(it.Holder), store.OrNull(it.JobNo), it.EndedAt, it.No, string(from))
+		store.IDOrNull(it.Holder), store.OrNull(it.JobNo), it.EndedAt, it.Content, it.No, string(from))
 	return res.RowsAffected() > 0, err
 }
 

@@ -56,7 +56,8 @@ type Warden interface {
 	// Review reports whether a refresh must wait for approval. It has then taken the item out of the queue.
 	Review(ctx context.Context, it *Item, p *preflight.Preview) (held bool, err error)
 	// Admit runs in the transaction that makes the item's job. An item that is not admitted is put off, until its policy drops it.
-	Admit(tx *store.Tx, it *Item, jobNo int64) (bool, error)
+	// previewed is the source as the job takes it.
+	Admit(tx *store.Tx, it *Item, jobNo int64, previewed *pb.ResourceIdentity) (bool, error)
 }
 
 // Options of a Queue; all are needed.

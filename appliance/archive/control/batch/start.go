@@ -71,8 +71,10 @@ func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, 
 	} else if why := it.Agreed.exceeded(b.agreedNow(it, &p), req.Refresh); why != "" {
 		return q.setBack(ctx, it, &pb.ErrorDetail{Message: "it has changed since the preview: " + why})
 	}
-	_, err = q.o.Jobs.Start(ctx, p.ID, job.StartOptions{Within: func(tx *store.Tx, jobNo int64) error { return q.take(tx, it.No, jobNo, routes) }},
-		job.By{Principal: b.StartedBy})
+	take := func(tx *store.Tx, jobNo int64) error {
+		return q.take(tx, it.No, jobNo, p.Draft.GetSource().GetIdentity(), routes)
+	}
+	_, err = q.o.Jobs.Start(ctx, p.ID, job.StartOptions{Within: take}, job.By{Principal: b.StartedBy})
 	switch {
 	case err == nil, errors.Is(err, errNotNow):
 		return nil
@@ -119,7 +121,7 @@ func detailOf(err error) *pb.ErrorDetail {
 }
 
 // take gives the job to the item, unless a person or a policy has thought better of it during the preview.
-func (q *Queue) take(tx *store.Tx, itemNo, jobNo int64, routes []route.View) error {
+func (q *Queue) take(tx *store.Tx, itemNo, jobNo int64, previewed *pb.ResourceIdentity, routes []route.View) error {
 	it, ok, err := itemByNo(tx, itemNo)
 	if err != nil {
 		return err
@@ -140,7 +142,7 @@ func (q *Queue) take(tx *store.Tx, itemNo, jobNo int64, routes []route.View) err
 		return errNotNow
 	}
 	if b.Operation == OfPolicy {
-		if ok, err := q.warden.Admit(tx, &it, jobNo); err != nil {
+		if ok, err := q.warden.Admit(tx, &it, jobNo, previewed); err != nil {
 			return err
 		} else if !ok {
 			return errUnwanted

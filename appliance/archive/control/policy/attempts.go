@@ -1,7 +1,9 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -144,16 +146,40 @@ func (pl *planner) trouble(c *copies.Content) string {
 	return fmt.Sprintf("its %s cannot start: %s", archive.Word(a.operation), a.detail)
 }
 
+// markOverwritten goes by the folders at the targets, so it also covers the attempts of a source that is gone or has another name.
+func (w *world) markOverwritten() {
+	type kept struct {
+		policyNo int64
+		at       spot
+	}
+	byCopy := map[kept][]*attempt{}
+	for _, list := range w.attempts {
+		for i := range list {
+			a := &list[i]
+			if commit := w.commits.OfJob(a.jobNo); commit != nil && a.operation == transfer && isFolderKey(a.key) {
+				k := kept{a.policyNo, spot{a.targetNo, commit.Copy.GetResourceId()}}
+				byCopy[k] = append(byCopy[k], a)
+			}
+		}
+	}
+	for _, list := range byCopy {
+		slices.SortFunc(list, func(a, b *attempt) int { return cmp.Compare(b.jobNo, a.jobNo) })
+		for i := 1; i < len(list); i++ {
+			list[i].overwritten = list[i-1].overwritten || list[i].key != list[0].key
+		}
+	}
+}
+
 // held says what earlier attempts have against another; targetNo 0 stands for any.
 func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo int64) (outcome, bool) {
 	var last attempt
-	n, drifted := 0, pl.drifted(c, targetNo) != nil
+	n, failures, drifted := 0, 0, pl.drifted(c, targetNo) != nil
 	for _, a := range pl.attempts[c.Key] {
 		switch {
 		case a.operation != operation || a.endedAt.IsZero():
 		case a.state == batch.Done && a.targetNo == targetNo && (a.key != c.Key || a.deferred || a.forAttributes || drifted): // the folder has moved on since
-			n = 0
-		case a.key != c.Key:
+			n, failures = 0, 0
+		case a.key != c.Key, a.overwritten:
 		case a.state == batch.Done && pl.commits.RenamedSince(a.jobNo): // and the folder has its old name again
 		case a.state == batch.Cancelled: // also that of another policy: it is the deed that was not wanted
 			o := waitf("a user has cancelled or undone its %s; "+term.RetryPolicy+" allows it again", archive.Word(operation))
@@ -161,6 +187,9 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 			return o, true
 		case a.policyNo == pl.p.No && !pl.outdated(a) && !a.ofOtherSelection(c) && (targetNo == 0 || a.targetNo == targetNo):
 			last, n = a, n+1
+			if a.state == batch.Failed {
+				failures++
+			}
 		}
 	}
 	if n == 0 || pl.displaced(c, last) {
@@ -169,6 +198,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 	o := problemf("its last %s failed: %s", archive.Word(operation), last.detail)
 	o.retryAt = last.endedAt.Add(afterFailure.Delay(n-1, 1))
 	if last.state != batch.Failed {
+		n -= failures // they brought nothing that the target could have lost
 		o = problemf("its last %s succeeded, but the inventories do not show it", archive.Word(operation))
 		if m := pl.machines[targetNo]; operation == transfer && pl.vanished(last, targetNo) {
 			o = problemf("the copy at %s is made again after a pause, or at once with "+term.RetryPolicy, m.Name)

@@ -129,6 +129,7 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		return w.loadHistory(tx, "")
 	})
 	if err == nil {
+		w.markOverwritten()
 		w.followFolders()
 		s.waits.note(w)
 		w.unstored = map[int64][]memberChange{}

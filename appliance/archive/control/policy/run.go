@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -209,8 +210,9 @@ func (s *Service) carryOut(ctx context.Context, w *world, p *Policy, plan Plan) 
 	return s.recordUnmet(w, p, plan, write)
 }
 
-// Admit implements batch.Warden. With an eviction it notes which policies go on keeping the content without that copy.
-func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64) (bool, error) {
+// Admit implements batch.Warden. With an eviction it notes which policies go on keeping the content without that copy. The item of a folder
+// gets the state that its job copies, or the state that it was queued for would pass for copied.
+func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64, previewed *pb.ResourceIdentity) (bool, error) {
 	w, err := loadPolicies(tx)
 	if err != nil {
 		return false, err
@@ -224,6 +226,7 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64) (bool, error)
 		it.Agreed.Approved = it.Request.Refresh && withRoot.approved && withRoot.content == key
 	}
 	if isFolderKey(key) && it.Request.Operation == transfer && it.Request.Source == w.sourceOf(it.BatchNo) { // it may have changed since
+		it.Content = copies.KeyOf(previewed)
 		if key, err = selectFolderKey(tx, it.SourceNo, it.Request.ResourceID); err != nil {
 			return false, err
 		}

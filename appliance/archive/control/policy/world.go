@@ -90,6 +90,7 @@ type attempt struct {
 	forAttributes      bool // as in job.Request
 	otherPatterns      bool // it copied a folder by other ignore patterns than its policy has now
 	deferred           bool // its job has left files for the next one, or their removal was approved only later
+	overwritten        bool // a later job of its policy has brought other content to the same folder
 	detail             string
 	tries              int
 	jobNo              int64
