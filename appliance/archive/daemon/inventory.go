@@ -285,8 +285,8 @@ func (d *Daemon) createRoot(q *pb.RootRequest) error {
 
 // matching filters the resources; trees tells that control accepts archive.CapTree. Those that have no identity yet are
 // identified in the background and set apart, unless something is wrong with them. A preview that looks for one by its name or ID
-// is BUSY, or it would take the place for free or the resource for gone. What is only read again is told as it was, but not to a
-// preview, for something may be given up on that answer.
+// is BUSY, or it would take the place for free or the resource for gone. What is only read again is listed as it was, without a content
+// revision to vouch for its bytes. A preview does not get that, for something may be given up on its answer.
 func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool) (out, unhashed []*pb.ResourceSummary, err error) {
 	f := q.GetFilter()
 	text := strings.ToLower(f.GetText())
@@ -297,7 +297,8 @@ func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool
 			d.identify(Reading{ResourceID: id.GetResourceId(), Name: id.GetIdentity().GetDisplayName(), Bytes: r.GetLogicalBytes()})
 		}
 		if was := all.Former[id.GetResourceId()]; was != nil && r.GetProblem() == "" && q.GetPurpose() != pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT {
-			r, id, unread = was, was.GetResource(), false
+			r, id, unread = proto.CloneOf(was), was.GetResource(), false
+			r.ContentRevision = ""
 		}
 		switch {
 		case !trees && (unread || all.Odd[id.GetResourceId()]):

@@ -169,7 +169,7 @@ func (j *backupJudge) status() BackupStatus {
 			s.Bytes += d.Bytes
 		}
 	}
-	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unmet, j.emptied, j.pending, j.unproven, j.safe} {
+	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unmet, j.emptied, j.pending, j.unproven, j.reread, j.safe} {
 		if f := check(); f.state != "" {
 			s.State, s.Reason, s.Next = f.state, f.reason, f.next
 			break

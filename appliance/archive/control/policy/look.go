@@ -165,6 +165,13 @@ func (w *world) glances() (_ map[int64]*glance, next time.Time) {
 			}
 		}
 	}
+	for _, p := range w.backups() {
+		for _, x := range w.rereading(p) {
+			if p.Enabled {
+				add(x.DaemonNo, x.ResourceID, w.listed[x.DaemonNo])
+			}
+		}
+	}
 	for key, list := range w.attempts {
 		for _, a := range list {
 			c := byKey[key]
