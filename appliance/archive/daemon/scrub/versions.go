@@ -55,22 +55,22 @@ func (p *pass) readVersions(ctx context.Context) error {
 	if err != nil {
 		return p.passOver(ctx, err)
 	}
-	digests := map[string]string{}
+	sound := map[string]versions.Version{}
 	for _, v := range versions.List(logs, "") {
 		if v.WasSound() {
-			digests[v.Name()] = v.SHA256
+			sound[v.Name()] = v
 		}
 	}
 	at := &p.Versions
-	at.Corrupt = slices.DeleteFunc(at.Corrupt, func(name string) bool { return digests[name] == "" })
-	for _, name := range slices.Sorted(maps.Keys(digests)) {
+	at.Corrupt = slices.DeleteFunc(at.Corrupt, func(name string) bool { return sound[name].Log == nil })
+	for _, name := range slices.Sorted(maps.Keys(sound)) {
 		if name < at.Name {
 			continue
 		}
 		if name != at.Name {
 			at.Name, at.Offset, at.Hash = name, 0, nil
 		}
-		if err := p.judgeVersion(ctx, name, digests[name]); err != nil {
+		if err := p.judgeVersion(ctx, name, sound[name]); err != nil {
 			return err
 		}
 	}
@@ -105,7 +105,7 @@ func (p *pass) passOver(ctx context.Context, err error) error {
 	return nil
 }
 
-func (p *pass) judgeVersion(ctx context.Context, name, want string) error {
+func (p *pass) judgeVersion(ctx context.Context, name string, v versions.Version) error {
 	got, err := p.versionDigest(ctx, name)
 	if err != nil {
 		if err := p.passOver(ctx, err); err != nil {
@@ -114,7 +114,7 @@ func (p *pass) judgeVersion(ctx context.Context, name, want string) error {
 	}
 	at := &p.Versions
 	i, wasCorrupt := slices.BinarySearch(at.Corrupt, name)
-	isCorrupt := got != "" && got != want || beneath.CodeOf(err) == beneath.ReadError
+	isCorrupt := got != "" && got != v.SHA256 && !p.mayBeWritten(v) || beneath.CodeOf(err) == beneath.ReadError
 	switch {
 	case isCorrupt && !wasCorrupt && len(at.Corrupt) < maxCorruptVersions:
 		at.Corrupt, at.RootDir = slices.Insert(at.Corrupt, i, name), pathrule.Spell(p.root.Dir())
@@ -123,6 +123,16 @@ func (p *pass) judgeVersion(ctx context.Context, name, want string) error {
 		at.Corrupt = slices.Delete(at.Corrupt, i, i+1)
 	}
 	return nil
+}
+
+// mayBeWritten reports a version that a program may have changed through another name, which is no fault of the disk. Where the log does not
+// tell, a link and a later mtime do.
+func (p *pass) mayBeWritten(v versions.Version) bool {
+	if v.Linked {
+		return true
+	}
+	st, err := p.root.Lstat(v.Name())
+	return err == nil && st.Nlink > 1 && st.Mtime().After(v.Log.At)
 }
 
 // versionDigest reads on from the stored place. It is "" for a link.

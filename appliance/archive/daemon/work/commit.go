@@ -58,6 +58,9 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 	if err := w.repairInPlace(ctx, t); err != nil {
 		return nil, err
 	}
+	if err := w.detachVersions(ctx, t.Job); err != nil {
+		return nil, err
+	}
 	resource, err := w.targetResource(ctx, t.Job)
 	if err != nil {
 		return nil, err

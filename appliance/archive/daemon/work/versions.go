@@ -42,6 +42,9 @@ func (w *Worker) logChanges(ctx context.Context, job *daemon.Job, tree *backend.
 		if o.Confirmed, err = w.fillLog(ctx, job, tree, l); err != nil {
 			return err
 		}
+		if err := markLinked(ctx, job, root, l); err != nil {
+			return err
+		}
 	}
 	written := o.Written()
 	if state != nil {

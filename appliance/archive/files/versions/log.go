@@ -48,6 +48,8 @@ type Change struct {
 	Lost string `json:"lost,omitempty"`
 	// Corrupt: a scrub had found the file so before the job, and SHA256 is the digest that it should have had.
 	Corrupt bool `json:"corrupt,omitempty"`
+	// Linked: the old version has stayed a hard link to a file that users may write to.
+	Linked bool `json:"linked,omitempty"`
 }
 
 // Attributes are the mode, owner and time of a file or directory.
