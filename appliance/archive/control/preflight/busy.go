@@ -1,6 +1,22 @@
 package preflight
 
-import "signalbox/appliance/archive/files/folder"
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/files/folder"
+)
+
+const (
+	// busyPatience is how long a restore waits for a file that was just written. A daemon sets that aside for a minute.
+	busyPatience = 80 * time.Second
+	busyPause    = 10 * time.Second
+	// busyFileKey is the detail that names the file.
+	busyFileKey = "busy_file"
+)
 
 // captured reports an entry that describes an earlier state of a file in use.
 func (f *File) captured() bool { return f.extra().Note == folder.NoteCaptured }
@@ -36,6 +52,37 @@ func (f *Facts) omitWholeDatabases() {
 			} else if why, out := f.leftOut[database.Index]; out {
 				f.leftOut[s.Index] = why
 			}
+		}
+	}
+}
+
+// checkBusyFiles refuses a restore that has to replace or delete a file which the daemon has set aside. Without that file, the folder
+// would be half restored.
+func checkBusyFiles(f *Facts) *pb.ErrorDetail {
+	c := f.compared
+	if !f.AsOf || !f.Refresh || c == nil {
+		return nil
+	}
+	for t := range c.tree.entries {
+		isBusy := t.Kind == kindUncarried && strings.HasPrefix(t.extra().Note, folder.NoteBusy)
+		if isBusy && c.wouldRetire(f, t, f.SourceTree.byPath()) {
+			return failure(pb.ErrorCode_ERROR_CODE_BUSY, "stop the program that writes to it, and try again a minute later",
+				fmt.Sprintf("%s keeps changing at daemon %s, so nothing in its folder is restored", quote(t.Path), f.Target.Name), busyFileKey, t.Path)
+		}
+	}
+	return nil
+}
+
+// collectPatiently is collect, repeated while such a file may come to rest.
+func (p *collector) collectPatiently(ctx context.Context, o order) (*Facts, *pb.ErrorDetail, error) {
+	for waited := time.Duration(0); ; waited += busyPause {
+		f, detail, err := p.collect(ctx, o)
+		if err != nil || detail.GetDetails()[busyFileKey] == "" || waited >= busyPatience {
+			return f, detail, err
+		}
+		p.close() // others may load their large trees meanwhile
+		if err := p.rest(ctx, busyPause); err != nil {
+			return f, nil, err
 		}
 	}
 }

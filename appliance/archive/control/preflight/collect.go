@@ -98,6 +98,9 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if d := run(registryChecks[3:], f); d != nil {
 		return f, d, nil
 	}
+	if d := checkBusyFiles(f); d != nil {
+		return f, d, nil
+	}
 	if d, err := p.checkSilentChanges(ctx, f); d != nil || err != nil {
 		return f, d, err
 	}

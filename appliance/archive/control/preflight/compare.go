@@ -232,9 +232,11 @@ func withFilesGone(dir *File, source *paths, emptied map[string]bool) bool {
 
 // outlived reports whether an entry of the copy is changed or gone at the source.
 func (c *comparison) outlived(f *Facts, t *File, source *paths) bool {
-	if t.Kind == kindUncarried {
-		return false
-	}
+	return t.Kind != kindUncarried && c.wouldRetire(f, t, source)
+}
+
+// wouldRetire is outlived for an entry of any kind.
+func (c *comparison) wouldRetire(f *Facts, t *File, source *paths) bool {
 	if s := source.get(t.Path); s != nil {
 		return f.takes(s) && !c.has(s)
 	}

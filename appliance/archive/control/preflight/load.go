@@ -107,5 +107,6 @@ func (p *collector) close() {
 	p.first = nil
 	if p.releaseLarge != nil {
 		p.releaseLarge()
+		p.releaseLarge = nil
 	}
 }

@@ -246,7 +246,7 @@ func (p *Preflight) Run(ctx context.Context) error {
 func (p *Preflight) make(ctx context.Context, t task) error {
 	collector := &collector{Preflight: p, patient: true}
 	defer collector.close()
-	f, detail, err := collector.collect(ctx, t.o)
+	f, detail, err := collector.collectPatiently(ctx, t.o)
 	if err != nil && ctx.Err() != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (p *Preflight) Try(ctx context.Context, req job.Request) (Preview, error) {
 	}
 	collector := &collector{Preflight: p, patient: true}
 	defer collector.close()
-	f, detail, err := collector.collect(ctx, o)
+	f, detail, err := collector.collectPatiently(ctx, o)
 	if err != nil {
 		return Preview{}, err
 	}
