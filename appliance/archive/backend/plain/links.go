@@ -57,15 +57,19 @@ func (l *linkFinder) add(s *snapshot) {
 	}
 }
 
-// links lists one more than archive.MaxRootLinks at most, in an order that depends on the paths alone.
+// links lists one more hard link than archive.MaxRootLinks at most, in an order that depends on the paths alone. Symbolic links do not
+// count, since the server drops most of them. The revisions cover all links, or it would not ask for the list of a folder beyond the cut.
 func (l *linkFinder) links() rootLinks {
 	found := rootLinks{byRoot: map[int][]*archivepb.RootLink{}, revisions: map[string]string{}}
 	sums := map[string]hash.Hash{}
+	hardLinks := map[int]int{} // by root
 	add := func(n treeName, link *archivepb.RootLink, resources ...*resource) {
-		if len(found.byRoot[n.res.root]) > archive.MaxRootLinks {
-			return
+		if link.GetSameAs() != "" {
+			hardLinks[n.res.root]++
 		}
-		found.byRoot[n.res.root] = append(found.byRoot[n.res.root], link)
+		if hardLinks[n.res.root] <= archive.MaxRootLinks+1 {
+			found.byRoot[n.res.root] = append(found.byRoot[n.res.root], link)
+		}
 		for _, r := range resources {
 			if sums[r.id] == nil {
 				sums[r.id] = sha256.New()

@@ -82,6 +82,9 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 	if err != nil {
 		return nil, err
 	}
+	if fresh {
+		s.awaitRecords(ctx, w)
+	}
 	backlogs, err := s.Behind(ctx)
 	if err != nil {
 		return nil, err
@@ -138,13 +141,14 @@ func (w *world) backups() []*Policy {
 // backupJudge words a plan for someone who knows only the two directories.
 type backupJudge struct {
 	*planner
+	whole          *world // the planner's has only what the backup sees
 	plan           Plan
 	source, target *batch.Machine
 	behind         bool
 }
 
 func (w *world) judge(p *Policy, plan Plan) *backupJudge {
-	return &backupJudge{planner: w.within(p).planner(p), plan: plan, source: w.machine(p.Rule.Source), target: w.machine(p.Rule.On[0].Daemon)}
+	return &backupJudge{planner: w.within(p).planner(p), whole: w, plan: plan, source: w.machine(p.Rule.Source), target: w.machine(p.Rule.On[0].Daemon)}
 }
 
 // RestoreCommand brings the whole directory back.
@@ -169,7 +173,7 @@ func (j *backupJudge) status() BackupStatus {
 			s.Bytes += d.Bytes
 		}
 	}
-	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unmet, j.emptied, j.pending, j.unproven, j.reread, j.safe} {
+	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unmet, j.emptied, j.pending, j.unproven, j.reread, j.unrecorded, j.safe} {
 		if f := check(); f.state != "" {
 			s.State, s.Reason, s.Next = f.state, f.reason, f.next
 			break
@@ -439,6 +443,9 @@ func (j *backupJudge) safe() finding {
 	if skipped > 0 {
 		f.reason += ", except " + human.Plural(skipped, "file that cannot be copied", "files that cannot be copied")
 		f.next = j.policyCommand("show")
+	}
+	if j.whole.hasCutLinks(j.p) {
+		f.reason += "; " + cutLinksText
 	}
 	if names, _ := j.onlyInBackup(); len(names) > 0 {
 		f.reason += "; only the backup has " + named(names[0], len(names))

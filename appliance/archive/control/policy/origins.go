@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// originsPause is the shortest time between two records at a daemon that jobs keep filling, or that could not write the last.
+	// originsPause is the shortest time between two records at a daemon that jobs keep filling.
 	originsPause = 10 * time.Minute
 	// originsBytes is about the most that one query carries.
 	originsBytes = 48 << 10
@@ -54,11 +54,13 @@ type recordedOrigins struct {
 	roots   map[rootPair]*pb.RootOrigin
 	links   map[rootPair]recordedLinks
 	at      time.Time // of the last try
-	failed  bool
+	failure recordFailure
 }
 
 // recordOrigins has the targets note where their copies came from and when those were deleted, which only the server can know.
-func (s *Service) recordOrigins(ctx context.Context, w *world) {
+// It returns when it is due again.
+func (s *Service) recordOrigins(ctx context.Context, w *world) (next time.Time) {
+	defer s.publishRecords()
 	for no, all := range w.origins() {
 		if s.origins[no] == nil {
 			s.origins[no] = &recordedOrigins{states: map[copies.Location]originState{}, vouched: map[copies.Location]bool{},
@@ -67,17 +69,18 @@ func (s *Service) recordOrigins(ctx context.Context, w *world) {
 		recorded := s.origins[no]
 		var roots []rootNews
 		if w.can(no, archive.CapWholeDirectory) {
-			roots = w.sourceRoots(all)
-			s.recordLinks(ctx, w, w.machines[no], all, recorded.links)
+			roots = slices.DeleteFunc(w.sourceRoots(all), func(n rootNews) bool { return !n.isListed })
+			next = batch.Earlier(next, s.recordLinks(ctx, w, w.machines[no], all, recorded.links))
 		}
 		// A root cannot wait for the end of the jobs: their previews measure it anew.
 		rootsAreDue := slices.ContainsFunc(roots, func(n rootNews) bool { return !recorded.hasRoot(n) })
-		for i := range all {
-			if n := &all[i]; n.progress == progressUnknown && recorded.states[n.copy].progress != progressMissing {
+		news := slices.Clone(all)
+		for i := range news {
+			if n := &news[i]; n.progress == progressUnknown && recorded.states[n.copy].progress != progressMissing {
 				n.progress = recorded.states[n.copy].progress
 			}
 		}
-		news := slices.DeleteFunc(all, func(n originNews) bool {
+		news = slices.DeleteFunc(news, func(n originNews) bool {
 			return recorded.states[n.copy] == n.originState && (n.fingerprint == "" || recorded.vouched[n.copy])
 		})
 		// Nor can the end of an absence, or restores would lack what those jobs bring; nor a hold, since they may bring damage.
@@ -85,13 +88,14 @@ func (s *Service) recordOrigins(ctx context.Context, w *world) {
 			was := recorded.states[n.copy]
 			return n.present && was.gone || n.progress == progressHeld && was.progress != progressHeld
 		})
-		mayWait := recorded.failed || !rootsAreDue && !isUrgent && w.isBeingFilled(no)
+		mayWait := !rootsAreDue && !isUrgent && w.isBeingFilled(no)
 		if len(news) == 0 && !rootsAreDue || mayWait && w.now.Sub(recorded.at).Abs() < originsPause {
 			continue
 		}
 		recorded.at = w.now
-		recorded.failed = s.sendOrigins(ctx, w, w.machines[no], news, roots, recorded) != nil
+		next = batch.Earlier(next, recorded.failure.try(w.now, func() error { return s.sendOrigins(ctx, w, w.machines[no], news, roots, recorded) }))
 	}
+	return next
 }
 
 func (s *Service) sendOrigins(ctx context.Context, w *world, to *batch.Machine, news []originNews, roots []rootNews, recorded *recordedOrigins) error {
@@ -185,6 +189,13 @@ func (w *world) isBeingFilled(daemonNo int64) bool {
 
 // origins are those of the policies' copies, by the daemon that can record them now.
 func (w *world) origins() map[int64][]originNews {
+	if w.originsByTarget == nil {
+		w.originsByTarget = w.findOrigins()
+	}
+	return w.originsByTarget
+}
+
+func (w *world) findOrigins() map[int64][]originNews {
 	all, fates := map[int64][]originNews{}, w.fatesBySource()
 	filling := map[int64]bool{}
 	for no := range w.machines {

@@ -32,7 +32,12 @@ type linkNews struct {
 type recordedLinks struct {
 	revision [sha256.Size]byte
 	inDoubt  bool
-	failedAt time.Time
+	isCut    bool
+	failure  recordFailure
+}
+
+func (r recordedLinks) has(news *linkNews) bool {
+	return r.revision == news.revision() && (news.inDoubt || !r.inDoubt)
 }
 
 func (n *linkNews) revision() [sha256.Size]byte {
@@ -91,23 +96,26 @@ func (w *world) addLinkedFolders(news *linkNews, p *Policy, root copies.Location
 	}
 }
 
-// recordLinks sends a target the links of each root that have changed.
-func (s *Service) recordLinks(ctx context.Context, w *world, to *batch.Machine, origins []originNews, recorded map[rootPair]recordedLinks) {
+// recordLinks sends a target the links of each root that have changed. It returns when it is due again.
+func (s *Service) recordLinks(ctx context.Context, w *world, to *batch.Machine, origins []originNews, recorded map[rootPair]recordedLinks) (next time.Time) {
 	for pair, news := range w.linkNews(to, origins) {
-		last := recorded[pair]
-		isKnown := last.revision == news.revision() && (news.inDoubt || !last.inDoubt)
-		if isKnown || !last.failedAt.IsZero() && w.now.Sub(last.failedAt).Abs() < originsPause {
+		if recorded[pair].has(news) {
 			continue
 		}
-		if s.sendLinks(ctx, w, to, pair, news) != nil {
-			recorded[pair] = recordedLinks{failedAt: w.now}
-			continue
+		outcome := recordedLinks{failure: recorded[pair].failure}
+		next = batch.Earlier(next, outcome.failure.try(w.now, func() (err error) {
+			outcome.isCut, err = s.sendLinks(ctx, w, to, pair, news)
+			return err
+		}))
+		if outcome.failure.tries == 0 {
+			outcome.revision, outcome.inDoubt = news.revision(), news.inDoubt
 		}
-		recorded[pair] = recordedLinks{revision: news.revision(), inDoubt: news.inDoubt}
+		recorded[pair] = outcome
 	}
+	return next
 }
 
-func (s *Service) sendLinks(ctx context.Context, w *world, to *batch.Machine, pair rootPair, news *linkNews) error {
+func (s *Service) sendLinks(ctx context.Context, w *world, to *batch.Machine, pair rootPair, news *linkNews) (isCut bool, _ error) {
 	defer loop.Idle(s.o.Clock)()
 	source := w.machines[pair.source.DaemonNo]
 	var links []*pb.RootLink
@@ -117,20 +125,32 @@ func (s *Service) sendLinks(ctx context.Context, w *world, to *batch.Machine, pa
 		listed, err := s.o.Inventory.Links(listCtx, source.ID, &pb.LinkRequest{Action: pb.LinkAction_LINK_ACTION_LIST, RootId: pair.source.Path},
 			pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING)
 		if err != nil {
-			return err
+			return false, err
 		}
-		links = news.selected(listed)
+		links, isCut = news.toRecord(listed)
 	}
 	sent := 0
 	for _, part := range archive.LinkParts(links) {
 		q := &pb.LinkRequest{Action: pb.LinkAction_LINK_ACTION_RECORD, RootId: pair.rootID, Daemon: source.Name, SourceRootId: pair.source.Path,
 			At: timestamppb.New(w.now), Links: part, Offset: uint32(sent), More: sent+len(part) < len(links), AddOnly: news.inDoubt}
 		if err := s.ask(ctx, to.ID, inventory.LinkQuery(q)); err != nil {
-			return err
+			return false, err
 		}
 		sent += len(part)
 	}
-	return nil
+	return isCut, nil
+}
+
+// toRecord judges the cut by the source's list, which selected may shorten. A record of more than archive.MaxRootLinks has restores warn.
+func (n *linkNews) toRecord(listed []*pb.RootLink) (links []*pb.RootLink, isCut bool) {
+	hard := 0
+	for _, l := range listed {
+		if l.GetSameAs() != "" {
+			hard++
+		}
+	}
+	links = n.selected(listed)
+	return links[:min(len(links), archive.MaxRootLinks+1)], max(hard, len(links)) > archive.MaxRootLinks
 }
 
 // selected keeps the names of other folders from the target. A file whose first name is in one of those gets another.

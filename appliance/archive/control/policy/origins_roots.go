@@ -26,21 +26,23 @@ func (n originNews) rootPair() rootPair {
 type rootNews struct {
 	rootPair
 	message *pb.RootOrigin
+	// isListed is false for a root that was measured after its last listing. It is not recorded then, since what has changed its time may
+	// be a disaster that no listing shows yet.
+	isListed bool
 }
 
-// sourceRoots are those of the present originals. A root that was measured after its last listing is left out, since what has changed its
-// time may be a disaster that no listing shows yet.
+// sourceRoots are those of the present originals.
 func (w *world) sourceRoots(origins []originNews) (list []rootNews) {
 	for _, n := range origins {
 		pair := n.rootPair()
 		isListed := !w.measured[n.original.DaemonNo].After(w.listed[n.original.DaemonNo])
-		if !n.present || !isListed || slices.ContainsFunc(list, func(r rootNews) bool { return r.rootPair == pair }) {
+		if !n.present || slices.ContainsFunc(list, func(r rootNews) bool { return r.rootPair == pair }) {
 			continue
 		}
 		root := w.rootAt(n.original)
 		if root.GetDirectory() != nil {
 			list = append(list, rootNews{pair, &pb.RootOrigin{RootId: pair.rootID, Daemon: n.daemon, SourceRootId: pair.source.Path,
-				SourceRootMark: root.GetRootMark(), State: root.GetDirectory()}})
+				SourceRootMark: root.GetRootMark(), State: root.GetDirectory()}, isListed})
 		}
 	}
 	return list

@@ -63,11 +63,7 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 		}
 	}
 	daemons, _ := s.stale(w)
-	for i, err := range s.look(ctx, daemons) {
-		if err != nil {
-			s.failedLook[daemons[i].No] = s.o.Clock.Now()
-		}
-	}
+	s.lookAndNote(ctx, daemons)
 	if w, err = s.load(ctx, anyWorld); err != nil {
 		return next, err
 	}
@@ -102,9 +98,19 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 		}
 	}
 	next = batch.Earlier(next, s.glanceAt(ctx, w))
-	s.recordOrigins(ctx, w)
+	next = batch.Earlier(next, s.recordOrigins(ctx, w))
+	s.lookAndNote(ctx, s.unlistedRoots(w)) // the response wakes the next turn
 	s.rest(ctx, time.Duration(len(w.contents))*restEach)
 	return next, nil
+}
+
+// lookAndNote notes the daemons that did not respond, so that they are not asked again at once.
+func (s *Service) lookAndNote(ctx context.Context, daemons []*batch.Machine) {
+	for i, err := range s.look(ctx, daemons) {
+		if err != nil {
+			s.failedLook[daemons[i].No] = s.o.Clock.Now()
+		}
+	}
 }
 
 // rest ends early when a user changes a policy.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -43,6 +44,8 @@ type Service struct {
 	o       Options
 	changed chan struct{} // by a user, since the last rest
 
+	confirmed atomic.Pointer[confirmedRecords]
+
 	waits   waits
 	expired map[spot]time.Time // of ExpireVersions: when it last sent the order for a copy
 
@@ -62,6 +65,7 @@ func New(o Options) *Service {
 	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{},
 		failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{},
 		verifying: map[spot]time.Time{}, awaitedRoots: map[int64]time.Time{}, origins: map[int64]*recordedOrigins{}}
+	s.publishRecords()
 	o.Queue.SetWarden(s)
 	return s
 }

@@ -27,10 +27,11 @@ const (
 	wrongPath     TroubleKind = "path"
 	refreshHeld   TroubleKind = "held"
 	copyDamaged   TroubleKind = "damaged"
+	recordFailed  TroubleKind = "record"
 )
 
 var troubleTexts = map[TroubleKind]string{noSpace: ": a target has no space", jobFailed: ": a job has failed", jobBlocked: ": a job cannot start",
-	refreshHeld: ": a refresh is held", copyDamaged: ": a copy is missing or corrupt",
+	refreshHeld: ": a refresh is held", copyDamaged: ": a copy is missing or corrupt", recordFailed: ": a target cannot write its records",
 	nameCollision: ": two folders have the same name", wrongPath: ": a path or root in its rule is wrong"}
 
 // Suffix ends the title of an alert. It names nothing private.
@@ -217,6 +218,9 @@ func (s *Service) recordUnmet(w *world, p *Policy, plan Plan, write func(func(*s
 		if f := w.judge(p, plan).emptied(); f.state != "" {
 			unmet = append(unmet, Decision{Verdict: Unmet, Why: f.reason + "; to bring it back, run `" + f.next + "`"})
 		}
+	}
+	if why := w.recordTrouble(p); why != "" && (len(unmet) == 0 || p.troubles[recordFailed].Count > 0) { // a full disk takes one alert
+		unmet = append(unmet, Decision{Verdict: Unmet, Why: why, kind: recordFailed})
 	}
 	for _, problem := range plan.Problems {
 		if !slices.ContainsFunc(unmet, func(d Decision) bool { return strings.HasSuffix(d.Why, problem) }) {
