@@ -147,6 +147,7 @@ func TestWhatIsOnlyReadAgainStaysListed(t *testing.T) {
 			return lastOf(w.answer(query(resourcesScope, func(q *pb.InventoryQuery) { q.Purpose, q.ResourceIds = purpose, []string{ids["plain"]} })))
 		}
 		was := ask(pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW).GetResources()
+		was.Entries[0].ContentRevision = "" // nothing vouches for its bytes meanwhile
 		touch()
 		if now := ask(pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW).GetResources(); len(now.GetEntries()) != 1 || !proto.Equal(now, was) {
 			t.Errorf("%v became %v", was, now)

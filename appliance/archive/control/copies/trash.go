@@ -19,8 +19,9 @@ func noteReplaced(tx *store.Tx, jobNo int64) error {
 	if refresh == nil || len(refresh.GetMends()) > 0 || !plain(j.def.GetSource().GetIdentity()) {
 		return nil
 	}
-	was, _, err := selectSummary(tx, place{j.targetNo, refresh.GetResourceId()})
-	if err != nil || was.GetContentRevision() != refresh.GetContentRevision() || keyOfSummary(was) == KeyOf(j.def.GetSource().GetIdentity()) {
+	was, listed, err := selectSummary(tx, place{j.targetNo, refresh.GetResourceId()})
+	isReread := listed && was.GetContentRevision() == "" && was.GetProblem() == "" // and has its former fingerprint meanwhile
+	if err != nil || !isReread && was.GetContentRevision() != refresh.GetContentRevision() || keyOfSummary(was) == KeyOf(j.def.GetSource().GetIdentity()) {
 		return err
 	}
 	return putReplaced(tx, jobNo, was)
