@@ -175,7 +175,7 @@ func TestARestoreNamesAFolderThatTheDirectoryHadLackedBefore(t *testing.T) {
 	isMissing := func(o *pb.FolderOrigin) bool { return o.GetMissingSince() != nil }
 	fresh.awaitOrigins(isMissing, "new", "old")
 	said := fresh.restoreWarnings(shape.NewRestore{Path: s.path})
-	if !strings.Contains(said, "so you may have deleted it: 2 folders") {
+	if !strings.Contains(said, "so you may have deleted it: ") || !strings.Contains(said, "/new, ") {
 		t.Errorf("the preview says %s", said)
 	}
 	fresh.restoreDirectory(shape.NewRestore{Path: s.path})
@@ -237,7 +237,7 @@ func TestASuspectedLossThatIsForgottenCountsAsDeleted(t *testing.T) {
 	r.are(verified)
 	r.awaitOrigins(func(o *pb.FolderOrigin) bool { return archive.AbsenceAt(o, archive.Latest) != nil }, "a", "b", "c")
 	said := r.restoreWarnings(shape.NewRestore{Path: s.path})
-	if !strings.Contains(said, "left out, because deleted or evicted at the source: 3 folders") {
+	if !strings.Contains(said, "left out, because deleted or evicted at the source: ") || !strings.Contains(said, "/b and 1 more") {
 		t.Errorf("the preview says %s", said)
 	}
 }
@@ -290,4 +290,21 @@ func TestEverydayMailNeedsNoApproval(t *testing.T) {
 
 	s.shell(t, `for f in new/*; do head -c 2000 /dev/urandom > $f.locked; rm $f; done`)
 	r.are("at_risk: an unusual change", "at_risk: an unusual change")
+}
+
+func TestACheckThatFailsIsNotSafe(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `echo a > a`)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.idle()
+	s.shell(t, `for f in $(find . -type f); do echo encrypted > $f.locked; rm $f; done`)
+	var list []shape.Folder
+	r.Do("POST", "/archive/folders/check", nil, 200, &list)
+	if list[0].State == "safe" {
+		t.Errorf("%+v", list[0])
+	}
+	t.Log(list[0].Reason)
 }

@@ -2,8 +2,8 @@ package policy
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -65,11 +65,13 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 	}); err != nil || !some {
 		return nil, err
 	}
-	load := s.load
+	load, failedChecks := s.load, map[int64]error{}
 	if fresh {
 		patient, cancel := context.WithTimeout(ctx, checkPatience)
 		defer cancel()
-		s.look(patient, daemons) // one that does not respond keeps the time of its last report
+		for i, err := range s.look(patient, daemons) {
+			failedChecks[daemons[i].No] = err
+		}
 		load = func(ctx context.Context, first func(store.Reader, *world) error) (*world, error) {
 			return s.loadComparedWithin(ctx, checkPatience, first)
 		}
@@ -93,6 +95,7 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 	for _, p := range w.backups() {
 		j := w.judge(p, w.plan(p))
 		j.behind = slices.ContainsFunc(backlogs, func(b Backlog) bool { return b.No == p.No })
+		j.failedChecks = failedChecks
 		status := j.status()
 		if status.State == BackupSafe {
 			status.AsOf = batch.Earlier(asked[j.source.No], asked[j.target.No])
@@ -109,31 +112,6 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 	return list, nil
 }
 
-// undoOf restores what is held as it was before the change. It needs a time, because added files such as encrypted ones are
-// copied in spite of a hold, and even before it.
-func (s *Service) undoOf(ctx context.Context, j *backupJudge) (undo, error) {
-	held := j.decisions(func(d *Decision) bool { return d.Verdict == Unmet && len(d.Held) > 0 })
-	if len(held) == 0 || j.lacksMostOfBackup() {
-		return undo{}, nil
-	}
-	var holds []*HeldRefresh
-	for _, d := range held {
-		holds = append(holds, d.Held...)
-	}
-	before, err := s.heldSince(ctx, j.source.No, holds)
-	if err != nil {
-		return undo{}, err
-	}
-	if before.Before(j.p.CreatedAt) { // there was no backup yet
-		return undo{}, nil
-	}
-	what := j.p.Rule.Backup.From.String()
-	if len(held) == 1 && held[0].Held[0].Root == "" {
-		what = path.Join(what, held[0].Name)
-	}
-	return undo{what, before}, nil
-}
-
 func (w *world) backups() []*Policy {
 	return slices.DeleteFunc(slices.Clone(w.policies), func(p *Policy) bool { return p.Rule.Backup == nil })
 }
@@ -145,6 +123,7 @@ type backupJudge struct {
 	plan           Plan
 	source, target *batch.Machine
 	behind         bool
+	failedChecks   map[int64]error // by daemon, of the check that a user has just asked for
 }
 
 func (w *world) judge(p *Policy, plan Plan) *backupJudge {
@@ -173,7 +152,7 @@ func (j *backupJudge) status() BackupStatus {
 			s.Bytes += d.Bytes
 		}
 	}
-	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unmet, j.emptied, j.pending, j.unproven, j.reread, j.unrecorded, j.safe} {
+	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unchecked, j.unmet, j.emptied, j.pending, j.unproven, j.reread, j.unrecorded, j.safe} {
 		if f := check(); f.state != "" {
 			s.State, s.Reason, s.Next = f.state, f.reason, f.next
 			break
@@ -245,6 +224,24 @@ func (j *backupJudge) unreachable() finding {
 	return finding{}
 }
 
+// failedCheck is nil for a daemon that is known to be away, which has words of its own.
+func (j *backupJudge) failedCheck(m *batch.Machine) error {
+	if !m.Online || m.Away.Disk {
+		return nil
+	}
+	return j.failedChecks[m.No]
+}
+
+// unchecked reports a check that a daemon could not make.
+func (j *backupJudge) unchecked() finding {
+	for _, m := range []*batch.Machine{j.source, j.target} {
+		if refusal, ok := errors.AsType[*inventory.QueryError](j.failedCheck(m)); ok && !refusal.Detail.GetRetryable() {
+			return atRisk("signalbox daemons show "+m.Name, "the check has failed: %s", refusal.Detail.GetMessage())
+		}
+	}
+	return finding{}
+}
+
 // isOnline goes by the server itself, and by the daemons of all backups.
 func (j *backupJudge) isOnline(machine string) bool {
 	return machine == archive.ThisMachine() || slices.ContainsFunc(j.backups(), func(p *Policy) bool {
@@ -294,68 +291,6 @@ func (j *backupJudge) isCorruptAtSource(d *Decision) bool {
 // hasReserveLeft reports whether a smaller reserve would let the destination take more.
 func (j *backupJudge) hasReserveLeft() bool {
 	return slices.ContainsFunc(j.roots[j.target.No], func(e *pb.StorageEntry) bool { return e.GetFreeBytes() > smallReserve })
-}
-
-// onlyInBackup names what the destination has and the directory lacks, but for deleted single files. present: the directory has
-// anything at all.
-func (j *backupJudge) onlyInBackup() (names []string, present bool) {
-	atSource := map[string]bool{}
-	for _, r := range j.unhashed[j.source.No].Named {
-		atSource[inventory.NameOf(r)] = true
-	}
-	for _, r := range j.unhashed[j.target.No].Named {
-		if !copies.IsLitter(r) {
-			names = append(names, inventory.NameOf(r))
-		}
-	}
-	for at, m := range j.folders.byID {
-		name := inventory.NameOf(m.Copy.Summary)
-		switch {
-		case copies.IsLitter(m.Copy.Summary) || copies.NoContent(m.Copy.Summary) && !copies.AllBusy(m.Copy.Summary):
-		case at.daemonNo == j.source.No:
-			atSource[name] = true
-		case j.deletedFile(m.Content):
-		default:
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	names = slices.Compact(names)
-	return slices.DeleteFunc(names, func(name string) bool { return atSource[name] }), len(atSource) > 0
-}
-
-const mayBeNewDisk = "the directory lacks most of what the backup has, so restore it if its disk is new"
-
-// lacksMostOfBackup counts only what the server has never seen in the directory, and so does not know to be deleted.
-func (j *backupJudge) lacksMostOfBackup() bool {
-	var present, unknown uint64
-	for at, m := range j.folders.byID {
-		if copies.IsLitter(m.Copy.Summary) {
-			continue
-		}
-		if at.daemonNo == j.source.No {
-			present += m.Copy.Summary.GetLogicalBytes()
-			continue
-		}
-		if len(j.claims.To[m.Copy.Location()]) == 0 {
-			unknown += m.Copy.Summary.GetLogicalBytes()
-		}
-		for _, r := range j.folders.byCopy[at] {
-			if r.PolicyNo == j.p.No {
-				unknown += r.Extra.Bytes + r.Leftovers.Bytes
-			}
-		}
-	}
-	return unknown > present
-}
-
-// emptied notices a new machine or disk even where the server has no record of what the directory had.
-func (j *backupJudge) emptied() finding {
-	names, present := j.onlyInBackup()
-	if present || len(names) == 0 || j.listed[j.source.No].IsZero() || j.unhashed[j.source.No].Others > 0 || j.source.Away.Disk {
-		return finding{}
-	}
-	return atRisk(j.p.Rule.Backup.RestoreCommand(), "the directory is empty, and only the backup has %s", named(names[0], len(names)))
 }
 
 func (j *backupJudge) pending() finding {
@@ -453,6 +388,11 @@ func (j *backupJudge) safe() finding {
 	if j.lacksMostOfBackup() {
 		f.reason += "; " + mayBeNewDisk
 		f.next = j.p.Rule.Backup.RestoreCommand()
+	}
+	for _, m := range []*batch.Machine{j.source, j.target} {
+		if j.failedCheck(m) != nil {
+			f.reason += "; daemon " + m.Name + " has not completed this check"
+		}
 	}
 	if !j.source.Online {
 		f.reason += "; " + j.p.Rule.Backup.From.Machine + " is offline"
