@@ -16,6 +16,8 @@ type batch struct {
 	after   []hook     // of those that succeeded
 	rows    int
 	bytes   int64
+
+	storesLazy bool // some caller was not lazy or has changed a row, and so stored the lazy writes that waited
 }
 
 type outcome struct {
@@ -77,7 +79,7 @@ func (w *writer) runOne(r *request) error {
 	tx := &Tx{reader: reader{c: w.conn, now: w.now(), lost: w.isLost}}
 	err := w.enter(guarded)
 	if err == nil {
-		err = w.call(tx, r)
+		err = w.callWithLazyWrites(tx, r)
 		if leaked := tx.end(); leaked && err == nil {
 			err = fault.Wrap(fault.Internal, fmt.Errorf("%s: rows left open", r.op), "%s", codeMessage(fault.Internal))
 		}
@@ -103,6 +105,7 @@ func (w *writer) runOne(r *request) error {
 		return err
 	}
 	b.applied = append(b.applied, r)
+	b.storesLazy = b.storesLazy || !tx.isLazy || tx.hasChanged
 	b.after = append(b.after, tx.after...)
 	return nil
 }
@@ -214,6 +217,9 @@ func (w *writer) finish(start time.Time) {
 			return
 		}
 	}
+	if b.storesLazy && w.lazy.Load().count() > 0 {
+		w.lazy.Store(newLazyWrites())
+	}
 	for _, h := range b.after {
 		if h.committed {
 			w.runAfter(h.fn)
@@ -303,6 +309,9 @@ func (w *writer) failBatch(err error) {
 				w.runAfter(h.fn)
 			}
 		}
+	}
+	if b.storesLazy {
+		w.lazy.Load().dropStatements()
 	}
 	w.trouble.Store(&err)
 	w.resets.Add(2)

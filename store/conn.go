@@ -22,6 +22,7 @@ type conn struct {
 	db    *sql.DB // a pool of exactly this one connection
 	sc    *sql.Conn
 	stmts map[string]*stmt
+	lazy  *lazySight // nil unless openLazyConn made it
 }
 
 // stmt is a prepared statement; busy while a Rows reads from it.
@@ -37,6 +38,11 @@ func openConn(ctx context.Context, path string, r role) (*conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open database %s: %w", path, err)
 	}
+	return connect(ctx, db, path, r)
+}
+
+// connect takes the one connection of db.
+func connect(ctx context.Context, db *sql.DB, path string, r role) (*conn, error) {
 	db.SetMaxOpenConns(1)
 	sc, err := db.Conn(ctx)
 	if err != nil {

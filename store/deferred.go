@@ -17,12 +17,15 @@ type Deferred struct {
 // Defer queues fn as Update does, but returns at once and lets it wait for up to delay. It keeps its place in the order of writes:
 // any later Update runs it first, and does not wait for the delay. It must not be called inside a transaction.
 func (db *DB) Defer(op string, delay time.Duration, fn func(*Tx) error) Deferred {
-	w := db.writer
-	r := &request{op: op, fn: fn, delay: delay, done: make(chan error, 1)}
+	return db.writer.enqueue(&request{op: op, fn: fn, delay: delay})
+}
+
+func (w *writer) enqueue(r *request) Deferred {
+	r.done = make(chan error, 1)
 	select {
 	case w.queue <- r:
 	case <-w.stopping:
-		r.done <- w.closedError(op)
+		r.done <- w.closedError(r.op)
 	}
 	return Deferred{w, r}
 }
@@ -30,7 +33,7 @@ func (db *DB) Defer(op string, delay time.Duration, fn func(*Tx) error) Deferred
 // Wait returns what Update would have returned. Call it once.
 func (d Deferred) Wait() error { return d.w.await(context.Background(), d.r, nil) }
 
-// Flush commits the deferred writes now. Each of them reports its own outcome.
+// Flush commits the deferred and the lazy writes now. Each deferred one reports its own outcome.
 func (db *DB) Flush() { _ = db.Update(context.Background(), "flush", func(*Tx) error { return nil }) }
 
 // next returns the request to serve, or nil when the writer stops and nothing is left. It collects deferred writes until something

@@ -9,10 +9,11 @@ type Lane interface {
 }
 
 // Upkeep is the lane for work that must not delay others, like retention: each update is one small slice, see DB.Slices.
+// It is lazy too (see DB.Lazy), so that a slice which finds nothing to do writes nothing.
 func (db *DB) Upkeep() Lane { return upkeep{db} }
 
 type upkeep struct{ *DB }
 
 func (u upkeep) Update(ctx context.Context, op string, fn func(*Tx) error) error {
-	return u.writer.do(ctx, u.writer.bg, op, fn, nil)
+	return u.writer.send(ctx, u.writer.bg, u.writer.newRequest(op, fn, nil, true))
 }

@@ -201,7 +201,7 @@ func Open(ctx context.Context, o Options) (db *DB, err error) {
 			return nil, fmt.Errorf("database log: %w", err)
 		}
 	}
-	c, err := openConn(ctx, o.Path, roleWriter)
+	c, err := openLazyConn(ctx, o.Path, roleWriter)
 	if err != nil {
 		return nil, err
 	}

@@ -43,7 +43,7 @@ func (p *readPool) pop() *conn {
 func openReaders(ctx context.Context, path string, n int) (*readPool, error) {
 	p := &readPool{path: path, slots: make(chan struct{}, n), size: n, stop: make(chan struct{})}
 	for range n {
-		c, err := openConn(ctx, path, roleReader)
+		c, err := openLazyConn(ctx, path, roleReader)
 		if err != nil {
 			p.drain(len(p.slots))
 			return nil, err
@@ -80,7 +80,7 @@ func (p *readPool) take(ctx context.Context) (*conn, error) {
 		if c := p.pop(); c != nil {
 			return c, nil
 		}
-		c, err := openConn(ctx, p.path, roleReader)
+		c, err := openLazyConn(ctx, p.path, roleReader)
 		if err != nil {
 			p.put(nil)
 			return nil, err
@@ -104,9 +104,11 @@ func (db *DB) View(ctx context.Context, fn func(Reader) error) error {
 	}
 	start := time.Now()
 	tx := &reader{c: c, ctx: ctx, now: db.readNow()}
+	c.lazy.writes = db.writer.lazy.Load() // before the snapshot, so that each write is in one of the two
 	begun := false
 	defer func() {
 		tx.end()
+		c.lazy.writes = nil
 		if begun {
 			if _, err := c.exec(sqlRollback); err != nil {
 				_ = c.close()

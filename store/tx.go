@@ -17,6 +17,11 @@ type Tx struct {
 	after []hook
 	atEnd []func() error
 	local []any
+
+	isLazy         bool // Refresh and ExecLazily write to memory
+	hasChanged     bool // Exec has changed a row
+	lazyValues     []lazyValue
+	lazyStatements []lazyStatement
 }
 
 // hook is what follows a transaction: after a commit, after one of unknown outcome, or after both.
@@ -80,6 +85,7 @@ func (tx *Tx) Exec(query string, args ...any) (Result, error) {
 	n, _ := res.RowsAffected()
 	id, _ := res.LastInsertId()
 	tx.rows++
+	tx.hasChanged = tx.hasChanged || n > 0
 	return Result{rows: n, id: id}, nil
 }
 

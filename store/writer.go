@@ -42,12 +42,13 @@ const (
 
 // request is one Update on its way through the writer, or one piece of maintenance.
 type request struct {
-	op    string
-	fn    func(*Tx) error
-	raw   func(*conn) error // maintenance outside any transaction; then fn is nil
-	delay time.Duration     // how long it may wait for a shared commit; see DB.Defer
-	state atomic.Int32
-	done  chan error // one reply
+	op     string
+	fn     func(*Tx) error
+	raw    func(*conn) error // maintenance outside any transaction; then fn is nil
+	delay  time.Duration     // how long it may wait for a shared commit; see DB.Defer
+	isLazy bool              // see DB.Lazy
+	state  atomic.Int32
+	done   chan error // one reply
 }
 
 // writer owns the only connection that writes. Everything below is touched by its goroutine alone, except where said.
@@ -76,6 +77,7 @@ type writer struct {
 	trouble  atomic.Pointer[error]         // any goroutine; why the latest batch failed, nil after a good one
 	observer atomic.Pointer[func()]        // any goroutine; see DB.OnCommit
 	resets   atomic.Int64                  // any goroutine; counts what moves data_version by our own doing, and is odd meanwhile
+	lazy     atomic.Pointer[lazyWrites]    // any goroutine
 	onCommit func()
 
 	lost     bool       // SQLite rolled the open transaction back by itself; set by the rollback hook
@@ -98,6 +100,7 @@ func newWriter(c *conn, o *Options) (*writer, error) {
 		done:     make(chan struct{}),
 		onCommit: func() {},
 	}
+	w.lazy.Store(newLazyWrites())
 	w.pool.New = func() any { return &request{done: make(chan error, 1)} }
 	ch := make(chan struct{})
 	w.suspect.Store(&ch)
@@ -112,15 +115,24 @@ func newWriter(c *conn, o *Options) (*writer, error) {
 // do queues a request and waits for its outcome. While it waits in the queue ctx can take it back; once it is in a
 // batch the caller waits for the COMMIT.
 func (w *writer) do(ctx context.Context, lane chan *request, op string, fn func(*Tx) error, raw func(*conn) error) error {
+	return w.send(ctx, lane, w.newRequest(op, fn, raw, false))
+}
+
+func (w *writer) newRequest(op string, fn func(*Tx) error, raw func(*conn) error, isLazy bool) *request {
+	r := w.pool.Get().(*request)
+	r.op, r.fn, r.raw, r.delay, r.isLazy = op, fn, raw, 0, isLazy
+	r.state.Store(queued)
+	return r
+}
+
+func (w *writer) send(ctx context.Context, lane chan *request, r *request) error {
+	op := r.op
 	if f := w.fatal.Load(); f != nil {
 		return f
 	}
 	if err := ctx.Err(); err != nil {
 		return canceled(op, context.Cause(ctx))
 	}
-	r := w.pool.Get().(*request)
-	r.op, r.fn, r.raw, r.delay = op, fn, raw, 0
-	r.state.Store(queued)
 	suspect := *w.suspect.Load()
 	if w.slow.Load() && w.isSelf() { // the suspicion came before: it does not come twice in a batch
 		return nested(op)
@@ -220,6 +232,8 @@ func (w *writer) run() {
 		}
 		w.runBatch(r)
 	}
+	w.storeLazyWrites()
+	w.conn.lazy.writes = nil
 	ended = true
 }
 
