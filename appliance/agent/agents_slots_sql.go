@@ -8,8 +8,11 @@ import (
 	"signalbox/store"
 )
 
+// sqlSlotLastSeen is SQLLastSeen for slot w. While a slot is online, that is also when it was last updated.
+const sqlSlotLastSeen = `latest('agent_workers.last_seen_at', w.agent_worker_no, w.last_seen_at)`
+
 const selectSlots = `SELECT w.id, a.id, p.id, nullif(w.worker_id, ''), w.role, w.framework, w.pid, w.started_at, w.state,
-	w.last_seen_at, w.last_connect_at, w.created_at, w.updated_at, w.agent_worker_no
+	` + sqlSlotLastSeen + `, w.last_connect_at, w.created_at, iif(w.state = 'online', ` + sqlSlotLastSeen + `, w.updated_at), w.agent_worker_no
 	FROM agent_workers w JOIN agents a ON a.agent_no = w.agent_no JOIN projects p ON p.project_no = a.project_no`
 
 // agentSlots returns the worker slots of one agent, or of every live agent of the project when agentNo is 0: at most
@@ -69,12 +72,12 @@ func setAllSlotsOffline(tx *store.Tx) (int, error) {
 
 // A time after ?3, which is now, means that the clock was set back.
 const (
-	silentSlots  = `state = 'online' AND last_seen_at NOT BETWEEN ?1 AND ?3`
+	silentSlots  = `state = 'online' AND ` + sqlSlotLastSeen + ` NOT BETWEEN ?1 AND ?3`
 	overdueSlots = `end_reason = 'server_restart' AND updated_at NOT BETWEEN ?2 AND ?3`
 )
 
 func anySlotExpired(tx store.Reader, heardBefore, restartedBefore time.Time) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agent_workers WHERE `+silentSlots+` OR `+overdueSlots+`)`,
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agent_workers w WHERE `+silentSlots+` OR `+overdueSlots+`)`,
 		heardBefore, restartedBefore, tx.Now()).Scan(&found)
 	return found, err
 }
@@ -85,7 +88,7 @@ func expireSlots(tx *store.Tx, heardBefore, restartedBefore time.Time) (int, err
 	if err != nil {
 		return 0, err
 	}
-	res, err := tx.Exec(`UPDATE agent_workers SET state = 'offline', updated_at = ?3,
+	res, err := tx.Exec(`UPDATE agent_workers AS w SET state = 'offline', updated_at = ?3,
 		end_reason = iif(state = 'online', 'missed_heartbeats', 'not_reconnected') WHERE `+silentSlots+` OR `+overdueSlots,
 		heardBefore, restartedBefore, tx.Now())
 	return int(res.RowsAffected()), err

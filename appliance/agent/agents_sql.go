@@ -9,9 +9,12 @@ import (
 	"signalbox/store"
 )
 
+// SQLLastSeen reads when agent a was last seen, which heartbeats refresh in memory; see store.Refresher.
+const SQLLastSeen = `latest('agents.last_seen_at', a.agent_no, a.last_seen_at)`
+
 const agentColumns = `a.agent_no, a.id, a.project_no, p.id, a.name, a.protocol_version, a.framework_adapter,
 	a.engine_adapters, a.scheduler_adapters, a.capabilities, a.state, a.host, coalesce(a.agent_version, ''),
-	a.runtime_features, a.last_seen_at, a.last_connect_at, a.revoked_at, a.created_at`
+	a.runtime_features, ` + SQLLastSeen + `, a.last_connect_at, a.revoked_at, a.created_at`
 
 const FromAgents = ` FROM agents a JOIN projects p ON p.project_no = a.project_no`
 
@@ -150,8 +153,8 @@ func agentSamples(tx store.Reader, agentNo int64, limit int) ([]AgentSample, err
 // silentAgents returns how many online agents were last heard before the time, or are said to be heard in the future,
 // which only a clock that was set back explains; it counts no further than limit.
 func silentAgents(tx store.Reader, before time.Time, limit int) (n int, err error) {
-	err = tx.QueryRow(`SELECT count(*) FROM (SELECT 1 FROM agents WHERE state = 'online' AND last_seen_at < ?
-		UNION ALL SELECT 1 FROM agents WHERE state = 'online' AND last_seen_at > ? LIMIT ?)`, before, tx.Now(), limit).Scan(&n)
+	err = tx.QueryRow(`SELECT count(*) FROM (SELECT 1 FROM agents a WHERE state = 'online'
+		AND `+SQLLastSeen+` NOT BETWEEN ? AND ? LIMIT ?)`, before, tx.Now(), limit).Scan(&n)
 	return n, err
 }
 

@@ -164,6 +164,8 @@ func (d *Directory) AgentWorkers(ctx context.Context, projectNo int64, id uuid.U
 
 // AgentHealth returns up to limit status samples of an agent, newest first.
 func (d *Directory) AgentHealth(ctx context.Context, projectNo int64, id uuid.UUID, limit int) ([]AgentSample, error) {
+	// The newest may wait in memory. If they cannot be stored, the others are still worth showing.
+	_ = d.st.Update(ctx, "flush", func(*store.Tx) error { return nil })
 	return ofAgent(ctx, d, projectNo, id, func(tx store.Reader, agentNo int64) ([]AgentSample, error) {
 		return agentSamples(tx, agentNo, limit)
 	})

@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/schedule"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/archive"
 	"signalbox/store"
 )
@@ -48,8 +49,8 @@ EXISTS (SELECT 1 FROM workers WHERE project_no = ?1 AND engine = 'celery')
 EXISTS (SELECT 1 FROM schedules WHERE project_no = ?1 AND scheduler = 'celery-beat' AND deleted_at IS NULL)
 	OR EXISTS (SELECT 1 FROM agents WHERE project_no = ?1 AND revoked_at IS NULL AND instr(scheduler_adapters, '"celery-beat"'))`
 
-	sqlUnheard = `SELECT EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent
-	WHERE project_no = ?1 AND offline_since IS NULL AND state = 'online' AND by_stream AND last_heartbeat < ?2),
+	sqlUnheard = `SELECT EXISTS (SELECT 1 FROM workers w INDEXED BY workers_recent
+	WHERE project_no = ?1 AND offline_since IS NULL AND state = 'online' AND by_stream AND ` + task.SQLLastHeartbeat + ` < ?2),
 EXISTS (SELECT 1 FROM event_stream_gaps WHERE project_no = ?1 AND until > ?3) AND (
 	EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since IS NULL AND by_stream)
 	OR EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since > ?3 AND by_stream))`

@@ -55,7 +55,8 @@ type awaitedAgent struct {
 }
 
 // Beside a single min(), SQLite takes bare columns from the row that has the minimum.
-const sqlAwaitedAgents = `SELECT a.id, a.name, a.state, a.offline_since, count(c.command_no), min(c.issued_at), c.id, c.timeout_at, a.last_seen_at
+const sqlAwaitedAgents = `SELECT a.id, a.name, a.state, a.offline_since, count(c.command_no), min(c.issued_at), c.id, c.timeout_at,
+` + agent.SQLLastSeen + `
 FROM agents a LEFT JOIN commands c INDEXED BY commands_open
 ON c.agent_no = a.agent_no AND c.status IN ('pending', 'dispatched') AND c.status <> 'dispatched' AND NOT c.on_hold
 WHERE a.project_no = ? AND a.revoked_at IS NULL GROUP BY a.name HAVING a.state = 'offline' OR count(c.command_no) > 0`

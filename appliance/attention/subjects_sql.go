@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -101,7 +102,7 @@ EXISTS (SELECT 1 FROM workers w, json_each(w.queues) listed WHERE w.project_no =
 	AND w.engine = q.engine AND listed.value = q.name)
 OR EXISTS (SELECT 1 FROM tasks t NOT INDEXED WHERE t.task_no > (SELECT max(task_no) FROM tasks) - 20000 AND t.project_no = q.project_no
 	AND t.engine = q.engine AND t.queue = q.name AND t.started_at > ?2)),
-pending_count IS 0, last_seen_at FROM queues q WHERE id = ?1`, id, since).Scan(&q.name, &q.isConsumed, &q.isEmpty, &q.lastSeenAt))
+pending_count IS 0, `+task.SQLQueueLastSeen+` FROM queues q WHERE id = ?1`, id, since).Scan(&q.name, &q.isConsumed, &q.isEmpty, &q.lastSeenAt))
 	return q, found, err
 }
 

@@ -142,6 +142,7 @@ func (p *agents) buildServices() (err error) {
 		OnBrokers:     p.onBrokerHealth,
 		Backlog:       p.backlog,
 		Trends:        true,
+		Lazy:          g.CommitDelay > 0,
 	})
 	if err != nil {
 		return err

@@ -15,9 +15,9 @@ import (
 
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/commands/bench"
+	"signalbox/store"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
-	simshop "signalbox/transport/sim/shop"
 )
 
 // BenchmarkServeQuietFleet is all that the server writes for five tasks a second. Eight connections send each event in a frame of
@@ -61,13 +61,19 @@ func BenchmarkServeQuietFleet(b *testing.B) {
 }
 
 // BenchmarkServeIdleFleet is all that the server writes for ten agents that have no tasks. Like the published agent, each sends a
-// heartbeat and a status every ten seconds. A turn is a minute.
+// heartbeat and a status every ten seconds, and renews its worker's report once a minute. A turn is as long as lazy writes wait.
 func BenchmarkServeIdleFleet(b *testing.B) {
-	p := figureProcess(b)
+	p := newProcess(b, buildBinary(b))
+	p.args = []string{"--agent-rate-limits=false"}
+	p.env = []string{"SIGNALBOX_BACKUP_EVERY=0s"} // the day's backup comes ten minutes after the start
+	p.start()
+	b.Cleanup(p.stop)
+	watchEverything(b, p)
 	var fleet []*agentclient.WS
 	for i := range 10 {
 		cfg := p.mint(fmt.Sprint("agent-", i)).cfg
-		cfg.WorkerID = fmt.Sprint("w", i)
+		pid := int64(100 + i)
+		cfg.WorkerID, cfg.WorkerPID = fmt.Sprint("w", i), &pid
 		ws := testkit.Must(agentclient.DialWS(b.Context(), cfg))
 		defer ws.Close()
 		go receiveAcks(ws, func(string) {})
@@ -78,21 +84,36 @@ func BenchmarkServeIdleFleet(b *testing.B) {
 		for n := range rounds * len(fleet) {
 			<-time.After(10 * time.Second / time.Duration(len(fleet)))
 			i := n % len(fleet)
-			worker := simshop.Worker{Name: fmt.Sprint("celery@host-", i), Queues: []string{"celery"}, PID: 100 + i, Pool: 4}
-			heartbeat := testkit.Must(json.Marshal(map[string]any{"adapter_health": simshop.Health(nil, []simshop.Worker{worker})}))
-			status := fmt.Sprintf(`{"buffer_depth":0,"current_session_age_seconds":%d}`, int(time.Since(began).Seconds()))
-			testkit.NoError(b, fleet[i].SendJSON(agentwire.TypeHeartbeat, "hb", string(heartbeat)))
+			heartbeat, status := idleFrames(i, began)
+			testkit.NoError(b, fleet[i].SendJSON(agentwire.TypeHeartbeat, "hb", heartbeat))
 			testkit.NoError(b, fleet[i].SendJSON(agentwire.TypeAgentStatus, "status", status))
 		}
 	}
 	beat(2) // a new connection's frames share no commits
 	bytes := writtenBy(b, p.cmd.Process.Pid)
 	for b.Loop() {
-		beat(6)
+		beat(int(store.MaxLazyAge / (10 * time.Second)))
 	}
 	bytes = writtenBy(b, p.cmd.Process.Pid) - bytes
 	b.ReportMetric(bytes/1e6/b.Elapsed().Hours()*24, "written_MB/day")
 	b.ReportMetric(0, "ns/op")
+}
+
+// idleFrames are the payloads of agent i, with the fields that the published agent sends from inside a Celery worker.
+func idleFrames(i int, connected time.Time) (heartbeat, status string) {
+	age := time.Since(connected)
+	loss := fmt.Sprintf(`{"buffer_id":"%032d","runtime_id":"%032d","capacity_evicted_frames":0,"content_rejected_frames":0,
+"event_records":0,"command_results":0,"other_frames":0,"unclassified_frames":0,"adapter_events":{"celery":0}}`, i, i)
+	details := fmt.Sprintf(`{"celery@host-%d":{"active":[],"active_queues":[{"name":"celery"}],"conf":{"task_serializer":"json"},
+"registered":["shop.charge","shop.send_mail","shop.resize_image"],"stats":{"pid":%d,"uptime":%d,"prefetch_count":16,
+"pool":{"implementation":"celery.concurrency.prefork:TaskPool","max-concurrency":4,"processes":[201,202,203,204]}}}}`,
+		i, 100+i, int(age.Truncate(time.Minute).Seconds()))
+	health := testkit.Must(json.Marshal(map[string]string{"celery.broker_type": "redis", "celery.worker_details": details}))
+	heartbeat = fmt.Sprintf(`{"buffer_size":0,"dropped_events":0,"telemetry_loss":%s,"adapter_health":%s}`, loss, health)
+	status = fmt.Sprintf(`{"telemetry_loss":%s,"auth_failure_streak":0,"protocol_failure_streak":0,"connection_failure_streak":0,
+"last_successful_connect_at":%q,"current_session_age_seconds":%f,"buffer_depth":1,"buffer_oldest_age_seconds":null,
+"agent_version":"1.13.0","protocol_version":"2","engines":["celery"],"schedulers":[]}`, loss, connected.UTC().Format(time.RFC3339), age.Seconds())
+	return heartbeat, status
 }
 
 // watchEverything gives a server the rule that makes it check every condition.

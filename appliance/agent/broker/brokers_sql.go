@@ -4,6 +4,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
 
@@ -67,7 +68,8 @@ func setWorkerHost(tx *store.Tx, b *Broker, worker, host string) error {
 
 // queueNames returns one more than a reader counts, so that it can announce the cut.
 func queueNames(tx store.Reader, projectNo int64, engine string) ([]string, error) {
-	return store.Column[string](tx, `SELECT name FROM queues WHERE project_no = ? AND engine = ? ORDER BY last_seen_at DESC LIMIT ?`,
+	return store.Column[string](tx, `SELECT name FROM queues q WHERE project_no = ? AND engine = ?
+ORDER BY `+task.SQLQueueLastSeen+` DESC LIMIT ?`,
 		projectNo, engine, MaxQueues+1)
 }
 

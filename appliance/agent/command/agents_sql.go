@@ -33,7 +33,7 @@ func queryAgent(tx store.Reader, where string, args ...any) (Agent, error) {
 	var a Agent
 	var engines, schedulers, capabilities string
 	var seen, connected, revoked time.Time
-	err := tx.QueryRow(`SELECT a.agent_no, a.id, a.name, a.project_no, p.id, p.is_active, a.state, a.last_seen_at,
+	err := tx.QueryRow(`SELECT a.agent_no, a.id, a.name, a.project_no, p.id, p.is_active, a.state, `+agent.SQLLastSeen+`,
 		a.last_connect_at, a.revoked_at, a.engine_adapters, a.scheduler_adapters, a.capabilities`+agent.FromAgents+` WHERE `+where, args...).
 		Scan(&a.No, &a.ID, &a.Name, &a.ProjectNo, &a.ProjectID, &a.ProjectActive, &a.State, &seen, &connected, &revoked,
 			&engines, &schedulers, &capabilities)

@@ -14,7 +14,7 @@ const celeryWorkers = ` WHERE project_no = ? AND engine = 'celery'`
 // selectWorker finds a Celery worker by name.
 func selectWorker(tx store.Reader, projectNo int64, name string) (w Worker, found bool, err error) {
 	var report string
-	err = tx.QueryRow(`SELECT state = 'online', coalesce(report, 'null') FROM workers`+celeryWorkers+` AND name = ?`, projectNo, name).
+	err = tx.QueryRow(`SELECT state = 'online', coalesce(`+task.SQLReport+`, 'null') FROM workers w`+celeryWorkers+` AND name = ?`, projectNo, name).
 		Scan(&w.Online, &report)
 	if err != nil {
 		return w, false, store.NoRowIsZero(err)
@@ -26,7 +26,7 @@ func selectWorker(tx store.Reader, projectNo int64, name string) (w Worker, foun
 func workerMayBeStarting(tx store.Reader, projectNo int64, after time.Time) (may bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents a JOIN agent_workers s ON s.agent_no = a.agent_no
 		WHERE a.project_no = ? AND s.state = 'online' AND s.pid IS NOT NULL AND s.last_connect_at > ?
-		AND NOT EXISTS (SELECT 1 FROM workers`+celeryWorkers+` AND last_heartbeat >= s.last_connect_at AND report ->> 'pid' = s.pid))`,
+		AND NOT EXISTS (SELECT 1 FROM workers w`+celeryWorkers+` AND `+task.SQLLastHeartbeat+` >= s.last_connect_at AND report ->> 'pid' = s.pid))`,
 		projectNo, after, projectNo).Scan(&may)
 	return may, err
 }
@@ -50,11 +50,19 @@ func workersLack(tx store.Reader, projectNo int64, task string) (lack bool, err 
 	return lack, err
 }
 
+// reportUnchanged finds the worker whose report differs from the new one only in its age.
+var reportUnchanged = store.NewRefresher("workers", "report", `project_no = ?2 AND engine = 'celery' AND name = ?3
+AND json_remove(report, '$.uptime', '$.heard_at') = json_remove(?1, '$.uptime', '$.heard_at')`)
+
 // setWorkerReport replaces the report of a Celery worker.
 func setWorkerReport(tx *store.Tx, projectNo int64, name string, report *task.WorkerReport) error {
 	text, err := json.Marshal(report)
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode the report of a worker")
+	}
+	isSame, err := tx.Refresh(reportUnchanged, string(text), projectNo, name)
+	if err != nil || isSame {
+		return err
 	}
 	_, err = tx.Exec(`UPDATE workers SET report = ?`+celeryWorkers+` AND name = ?`, string(text), projectNo, name)
 	return err

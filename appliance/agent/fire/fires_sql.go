@@ -170,10 +170,10 @@ func fireTargets(tx store.Reader, projectNo int64, engine string, limit int) ([]
 	return store.All(tx, func(row *store.Row) (t Target, err error) {
 		err = row.Scan(&t.AgentNo, &t.AgentID, &t.Name, &t.Declared, &t.SeenAt)
 		return t, err
-	}, `SELECT a.agent_no, a.id, a.name, 0 AS declared, a.last_seen_at`+live+`
+	}, `SELECT a.agent_no, a.id, a.name, 0 AS declared, `+agent.SQLLastSeen+live+`
 			AND instr(a.engine_adapters, '"' || ? || '"') > 0
 		UNION ALL
-		SELECT a.agent_no, a.id, a.name, 1, a.last_seen_at`+live+`
+		SELECT a.agent_no, a.id, a.name, 1, `+agent.SQLLastSeen+live+`
 			AND a.last_connect_at IS NULL AND a.engine_adapters = '[]'
 			AND EXISTS (SELECT 1 FROM declared_engines d WHERE d.agent_no = a.agent_no AND d.engine = ?)
 		ORDER BY declared, 5 DESC, 1 LIMIT ?`, projectNo, engine, projectNo, engine, limit)
@@ -181,7 +181,7 @@ func fireTargets(tx store.Reader, projectNo int64, engine string, limit int) ([]
 
 // fireTargetAway reports whether an agent that could take fires of the group was last seen before the time.
 func fireTargetAway(tx store.Reader, g Group, since time.Time) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents a WHERE a.project_no = ?1 AND a.revoked_at IS NULL AND a.last_seen_at < ?2
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM agents a WHERE a.project_no = ?1 AND a.revoked_at IS NULL AND `+agent.SQLLastSeen+` < ?2
 		AND (instr(a.engine_adapters, '"' || ?3 || '"') > 0 OR a.last_connect_at IS NULL
 			AND EXISTS (SELECT 1 FROM declared_engines d WHERE d.agent_no = a.agent_no AND d.engine = ?3)))`,
 		g.ProjectNo, since, g.Engine).Scan(&found)

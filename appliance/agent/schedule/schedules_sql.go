@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent"
 	"signalbox/store"
 )
 
@@ -195,6 +196,6 @@ func scheduleControllers(tx store.Reader, projectNo int64) ([]Controller, error)
 			return c, err
 		}
 		return c, nil
-	}, `SELECT id, scheduler_adapters FROM agents WHERE project_no = ? AND revoked_at IS NULL AND state = 'online'
-		AND scheduler_adapters <> '[]' ORDER BY last_seen_at DESC, agent_no`, projectNo)
+	}, `SELECT id, scheduler_adapters FROM agents a WHERE project_no = ? AND revoked_at IS NULL AND state = 'online'
+		AND scheduler_adapters <> '[]' ORDER BY `+agent.SQLLastSeen+` DESC, agent_no`, projectNo)
 }

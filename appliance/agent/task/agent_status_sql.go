@@ -3,15 +3,15 @@ package task
 import (
 	"time"
 
+	"signalbox/appliance/agent"
 	"signalbox/store"
 )
 
 const sqlAddAgentStatus = `INSERT INTO agent_status (agent_no, captured_at, received_at, payload) VALUES (?, ?, ?, ?)`
 
-// addAgentStatus appends to the history of an agent.
-func addAgentStatus(tx *store.Tx, s AgentStatusSample) error {
-	_, err := tx.Exec(sqlAddAgentStatus, s.AgentNo, s.CapturedAt.UnixMicro(), s.ReceivedAt.UnixMicro(), s.Payload)
-	return err
+// addAgentStatus appends to the history of an agent. Of equal samples that wait in memory, only the newest is stored.
+func addAgentStatus(tx *store.Tx, s AgentStatusSample, equal statusIdentity) error {
+	return tx.ExecLazily(equal, sqlAddAgentStatus, s.AgentNo, s.CapturedAt.UnixMicro(), s.ReceivedAt.UnixMicro(), s.Payload)
 }
 
 const sqlSetTelemetryLoss = `INSERT INTO telemetry_losses (agent_no, buffer_id, runtime_id, payload, first_at, updated_at)
@@ -45,7 +45,7 @@ func pruneTelemetryLosses(tx *store.Tx, cutoff time.Time, limit int) (int, error
 	return int(res.RowsAffected()), err
 }
 
-const sqlPeerStanding = `SELECT a.revoked_at IS NOT NULL, a.state = 'online', a.last_seen_at, p.is_active
+const sqlPeerStanding = `SELECT a.revoked_at IS NOT NULL, a.state = 'online', ` + agent.SQLLastSeen + `, p.is_active
 FROM agents a JOIN projects p ON p.project_no = a.project_no WHERE a.agent_no = ?`
 
 // peerStanding reads the standing of an agent; NotFound when there is no such agent.
@@ -57,27 +57,30 @@ func peerStanding(tx store.Reader, agentNo int64) (PeerStanding, error) {
 	return s, err
 }
 
-const (
-	sqlPeerSeen = `UPDATE agents SET last_seen_at = ?1, updated_at = ?1 WHERE agent_no = ?2 AND revoked_at IS NULL AND state = 'online'`
-	// A statement of its own, so that only a return pays for the trigger on offline_since.
-	sqlPeerBack = `UPDATE agents SET last_seen_at = ?1, state = 'online', offline_since = NULL, updated_at = ?1
+var peerStillOnline = store.NewRefresher("agents", "last_seen_at", `agent_no = ?2 AND revoked_at IS NULL AND state = 'online'`, "updated_at")
+
+const sqlPeerBack = `UPDATE agents SET last_seen_at = ?1, state = 'online', offline_since = NULL, updated_at = ?1
 WHERE agent_no = ?2 AND revoked_at IS NULL`
-)
 
 // peerSeen sets the agent online, and seen now.
 func peerSeen(tx *store.Tx, agentNo int64) error {
-	res, err := tx.Exec(sqlPeerSeen, tx.Now().UnixMicro(), agentNo)
-	if err == nil && res.RowsAffected() == 0 {
-		_, err = tx.Exec(sqlPeerBack, tx.Now().UnixMicro(), agentNo)
+	wasOnline, err := tx.Refresh(peerStillOnline, tx.Now(), agentNo)
+	if err == nil && !wasOnline {
+		_, err = tx.Exec(sqlPeerBack, tx.Now(), agentNo)
 	}
 	return err
 }
 
-const sqlPeerWorkerSeen = `UPDATE agent_workers SET last_seen_at = ?1, state = 'online', end_reason = NULL, updated_at = ?1
+var slotStillOnline = store.NewRefresher("agent_workers", "last_seen_at", `agent_no = ?2 AND worker_id = ?3 AND state = 'online'`, "updated_at")
+
+const sqlSlotBack = `UPDATE agent_workers SET last_seen_at = ?1, state = 'online', end_reason = NULL, updated_at = ?1
 WHERE agent_no = ?2 AND worker_id = ?3`
 
 // peerWorkerSeen does the same for the row of a worker slot; an unknown slot changes nothing.
 func peerWorkerSeen(tx *store.Tx, agentNo int64, workerID string) error {
-	_, err := tx.Exec(sqlPeerWorkerSeen, tx.Now().UnixMicro(), agentNo, workerID)
+	wasOnline, err := tx.Refresh(slotStillOnline, tx.Now(), agentNo, workerID)
+	if err == nil && !wasOnline {
+		_, err = tx.Exec(sqlSlotBack, tx.Now(), agentNo, workerID)
+	}
 	return err
 }

@@ -51,7 +51,7 @@ func countWorkers(tx store.Reader, projectNo int64) (c WorkerCounts, err error) 
 
 func selectWorkerReport(tx store.Reader, worker uuid.UUID) (report *WorkerReport, err error) {
 	var text string
-	if err := tx.QueryRow(`SELECT coalesce(report, 'null') FROM workers WHERE id = ?`, worker).Scan(&text); err != nil {
+	if err := tx.QueryRow(`SELECT coalesce(`+SQLReport+`, 'null') FROM workers w WHERE id = ?`, worker).Scan(&text); err != nil {
 		return nil, err
 	}
 	err = store.FromJSON(text, &report)

@@ -1,6 +1,8 @@
 package task
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"sync"
 	"time"
 
@@ -25,6 +27,23 @@ type AgentStatusSample struct {
 	CapturedAt time.Time // the frame's time
 	ReceivedAt time.Time
 	Payload    string // JSON object as it arrived, redacted
+}
+
+// statusIdentity is equal for the samples of one process that differ only in their ages.
+type statusIdentity struct {
+	agentNo int64
+	worker  string
+	content [sha256.Size]byte
+}
+
+func identifyStatus(p agent.Peer, payload rawjson.Value) statusIdentity {
+	ageless, hasAges := rawjson.AppendEdited(nil, payload, func(key []byte, _ rawjson.Value) (string, bool) {
+		return "null", bytes.HasSuffix(key, []byte("_age_seconds"))
+	})
+	if !hasAges {
+		ageless = payload.Raw()
+	}
+	return statusIdentity{p.AgentNo, p.Worker, sha256.Sum256(ageless)}
 }
 
 // statusLimiter counts agent_status frames per connection in fixed windows of a minute. Safe for concurrent use.

@@ -68,6 +68,6 @@ func (w *ingest) status(pf *preparedFrame) error {
 	if captured.IsZero() || w.now.Sub(captured) > date.MaxGap { // only a wrong clock of the server lets such a frame in
 		captured = w.now
 	}
-	return addAgentStatus(w.tx, AgentStatusSample{AgentNo: w.g.peer.AgentNo, CapturedAt: captured, ReceivedAt: w.now,
-		Payload: pf.status})
+	sample := AgentStatusSample{AgentNo: w.g.peer.AgentNo, CapturedAt: captured, ReceivedAt: w.now, Payload: pf.status}
+	return addAgentStatus(w.tx, sample, pf.statusIdentity)
 }

@@ -51,8 +51,10 @@ WHERE project_no = ? AND engine = ? AND name = ?`,
 	return b, store.NoRowIsZero(err)
 }
 
+var boundWorkersHeard = store.NewRefresher("workers", "last_heartbeat", `slot_no = ?2 AND state = 'online'`)
+
 func setBoundWorkersHeard(tx *store.Tx, slotNo int64) error {
-	_, err := tx.Exec(`UPDATE workers SET last_heartbeat = ? WHERE slot_no = ? AND state = 'online'`, tx.Now(), slotNo)
+	_, err := tx.Refresh(boundWorkersHeard, tx.Now(), slotNo)
 	return err
 }
 

@@ -134,6 +134,7 @@ type RouterOptions struct {
 	OnReceipts    ReceiptHook      // nil: none
 	Backlog       *Backlog         // nil: none
 	Trends        bool             // writes the journal of package trend, which somebody must fold
+	Lazy          bool             // heartbeats and status samples without news may wait in memory; see store.DB.Lazy
 }
 
 // Router stores what verified frames say and answers one outcome each. Safe for concurrent use; the frames of one peer
@@ -152,6 +153,7 @@ type Router struct {
 	brokers   BrokerHook
 	backlog   *Backlog
 	trends    bool
+	lazy      bool
 	redact    *redact.Redactor
 	arguments *argument.Sealer
 	status    statusLimiter
@@ -173,7 +175,7 @@ func NewRouter(st *store.DB, cmds ResultApplier, hub *wake.Hub, opts RouterOptio
 		return nil, err
 	}
 	r := &Router{st: st, cmds: cmds, hub: hub, clock: opts.Clock, obs: opts.Observer, failed: opts.OnFailure, redact: redactor,
-		namedLate: opts.OnNamedLate, depths: opts.OnDepths, trends: opts.Trends, receipts: opts.OnReceipts,
+		namedLate: opts.OnNamedLate, depths: opts.OnDepths, trends: opts.Trends, lazy: opts.Lazy, receipts: opts.OnReceipts,
 		snapshot: opts.OnSnapshot, brokers: opts.OnBrokers, backlog: opts.Backlog, arguments: opts.Arguments,
 		status: statusLimiter{seen: map[statusKey]statusCount{}},
 		notes:  touchNotes{at: map[touchKey]touchNote{}}}
@@ -187,7 +189,8 @@ func NewRouter(st *store.DB, cmds ResultApplier, hub *wake.Hub, opts RouterOptio
 }
 
 // Dispatch stores the frames of one peer, in order, and returns one outcome each, in the same order. When it returns,
-// Durable means committed: only then may an acknowledgement leave. It blocks until the commit.
+// Durable means committed: only then may an acknowledgement leave. It blocks until the commit. The exception is what no
+// acknowledgement follows; see RouterOptions.Lazy.
 //
 // The frames share a transaction, so that a group costs one commit. A frame that cannot be stored for good does not take
 // the others along: they then get a transaction each. Storage trouble makes the whole group Transient.
@@ -291,7 +294,20 @@ func (r *Router) storeRetrying(ctx context.Context, g *group) error {
 // store runs the group's transaction once.
 func (r *Router) store(ctx context.Context, g *group) error {
 	write := groupWrite{r: r, g: g}
-	return write.finish(r.st.Update(ctx, "dispatch frames", write.apply))
+	return write.finish(r.laneOf(g).Update(ctx, "dispatch frames", write.apply))
+}
+
+// writeLane is the store, or its lazy lane.
+type writeLane interface {
+	Update(ctx context.Context, op string, fn func(*store.Tx) error) error
+	Defer(op string, delay time.Duration, fn func(*store.Tx) error) store.Deferred
+}
+
+func (r *Router) laneOf(g *group) writeLane {
+	if r.lazy && g.isOnlySignsOfLife() {
+		return r.st.Lazy()
+	}
+	return r.st
 }
 
 // groupWrite is one attempt at a group's transaction.

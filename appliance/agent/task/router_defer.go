@@ -27,7 +27,7 @@ func (r *Router) Defer(p agent.Peer, frames []agent.Frame, delay time.Duration) 
 	}
 	r.streams.set(dec.process, dec.newest) // the next frames are decoded before these are stored
 	write := &groupWrite{r: r, g: g}
-	deferred := r.st.Defer("deferred frames", delay, write.apply)
+	deferred := r.laneOf(g).Defer("deferred frames", delay, write.apply)
 	return func() []agent.Outcome {
 		r.settle(context.Background(), g, write.finish(deferred.Wait()))
 		if g.isRefusedForNow() {

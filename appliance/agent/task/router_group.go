@@ -36,6 +36,14 @@ func (g *group) writes() bool {
 	return false
 }
 
+// isOnlySignsOfLife reports whether the group has nothing that its sender is told is stored. The response to an upload confirms
+// every frame, and a WebSocket acknowledges no heartbeat and no status.
+func (g *group) isOnlySignsOfLife() bool {
+	return g.peer.Transport == agent.WebSocket && !slices.ContainsFunc(g.frames, func(pf preparedFrame) bool {
+		return pf.do != doHeartbeat && pf.do != doStatus && pf.do != doNothing
+	})
+}
+
 // mustPersist reports whether the group holds what its sender never sends again.
 func (g *group) mustPersist() bool {
 	if g.peer.Transport != agent.WebSocket {
@@ -63,14 +71,15 @@ const (
 
 // preparedFrame is one frame, read and redacted before the transaction begins.
 type preparedFrame struct {
-	frame     *agent.Frame
-	do        work
-	out       agent.Outcome
-	events    []ingestEvent
-	heartbeat Heartbeat
-	status    string
-	result    rawjson.Value
-	loss      *TelemetryLoss
+	frame          *agent.Frame
+	do             work
+	out            agent.Outcome
+	events         []ingestEvent
+	heartbeat      Heartbeat
+	status         string
+	statusIdentity statusIdentity
+	result         rawjson.Value
+	loss           *TelemetryLoss
 }
 
 // fail settles the outcome of a frame that was not stored.
@@ -102,6 +111,7 @@ func (r *Router) prepare(dec *eventDecoder, p agent.Peer, f *agent.Frame) prepar
 			r.obs.StatusDropped(p)
 		} else if pf.status, pf.loss, ok = readAgentStatus(f.Payload, r.redact); ok {
 			pf.do = doStatus
+			pf.statusIdentity = identifyStatus(p, f.Payload)
 		} else {
 			r.obs.StatusDropped(p)
 		}

@@ -53,6 +53,13 @@ concurrency = coalesce(?6, concurrency), queues = coalesce(?7, queues), slot_no 
 by_stream = by_stream AND excluded.slot_no IS NULL, last_heartbeat = ?8, active_tasks = coalesce(?9, active_tasks),
 metadata = coalesce(?10, metadata), updated_at = ?8`
 
+// workerUnchanged finds the row in which sqlSetWorkerDetails would change only times.
+var workerUnchanged = store.NewRefresher("workers", "last_heartbeat", `project_no = ?2 AND engine = ?3 AND name = ?4 AND hostname = ?4
+AND pid IS coalesce(?5, pid) AND concurrency IS coalesce(?6, concurrency) AND queues = coalesce(?7, queues)
+AND active_tasks = coalesce(?8, active_tasks) AND metadata = coalesce(?9, metadata) AND slot_no IS nullif(?10, 0)
+AND NOT (by_stream AND slot_no IS NOT NULL) AND state = 'online' AND offline_since IS NULL AND offline_reason IS NULL
+AND NOT offline_notified AND replaced_by IS NULL`, "updated_at")
+
 // SetWorkerDetails creates or updates the row of a worker as online now; what was not reported stays as it is.
 func SetWorkerDetails(tx *store.Tx, projectNo int64, id uuid.UUID, d *WorkerDetails) error {
 	var queues, metadata any
@@ -66,7 +73,11 @@ func SetWorkerDetails(tx *store.Tx, projectNo int64, id uuid.UUID, d *WorkerDeta
 	if d.Metadata != "" {
 		metadata = d.Metadata
 	}
-	_, err := tx.Exec(sqlSetWorkerDetails, id[:], projectNo, d.Engine, d.Name, d.PID, d.Concurrency, queues,
+	isSame, err := tx.Refresh(workerUnchanged, tx.Now(), projectNo, d.Engine, d.Name, d.PID, d.Concurrency, queues, d.Active, metadata, d.slotNo)
+	if err != nil || isSame {
+		return err
+	}
+	_, err = tx.Exec(sqlSetWorkerDetails, id[:], projectNo, d.Engine, d.Name, d.PID, d.Concurrency, queues,
 		tx.Now().UnixMicro(), d.Active, metadata, d.slotNo)
 	return err
 }
@@ -78,15 +89,30 @@ pending_count = coalesce(excluded.pending_count, pending_count), broker_type = c
 still_since = iif(?5 IS NULL, still_since, iif(?5 > 0 AND ?5 >= coalesce(pending_count, 0),
 coalesce(iif(pending_count IS NULL, NULL, still_since), ?6), NULL))`
 
+// queueUnchanged finds the row in which sqlTouchQueue would change only the time.
+var queueUnchanged = store.NewRefresher("queues", "last_seen_at", `project_no = ?2 AND engine = ?3 AND name = ?4
+AND (?5 IS NULL OR pending_count = ?5 AND (still_since IS NOT NULL) = (?5 > 0)) AND (?6 = '' OR broker_type = ?6)`)
+
 // touchQueue creates the row of a queue or moves its last_seen_at to now. A depth, when given, becomes the pending
 // count; an empty broker leaves the known one.
 func touchQueue(tx *store.Tx, projectNo int64, id uuid.UUID, engine, name, broker string, depth *int64) error {
-	_, err := tx.Exec(sqlTouchQueue, id[:], projectNo, engine, name, depth, tx.Now().UnixMicro(), broker)
+	isSame, err := tx.Refresh(queueUnchanged, tx.Now(), projectNo, engine, name, depth, broker)
+	if err != nil || isSame {
+		return err
+	}
+	_, err = tx.Exec(sqlTouchQueue, id[:], projectNo, engine, name, depth, tx.Now().UnixMicro(), broker)
 	return err
 }
 
+// These read the columns of worker w and queue q that heartbeats refresh in memory; see store.Refresher.
+const (
+	SQLLastHeartbeat = `latest('workers.last_heartbeat', w.worker_no, w.last_heartbeat)`
+	SQLReport        = `latest('workers.report', w.worker_no, w.report)`
+	SQLQueueLastSeen = `latest('queues.last_seen_at', q.queue_no, q.last_seen_at)`
+)
+
 const sqlWorkerSelect = `SELECT w.id, p.id, w.engine, w.name, w.hostname, w.pid, w.concurrency, w.queues, w.state,
-w.last_heartbeat, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, ` + sqlSettings + `, w.created_at,
+` + SQLLastHeartbeat + `, w.load_average, w.active_tasks, w.processed, w.failed, w.succeeded, w.retried, ` + sqlSettings + `, w.created_at,
 w.last_finished_at, w.last_finished_task_id, w.slot_no IS NOT NULL, w.offline_since, coalesce(w.offline_reason, ''),
 w.replaced_by IS NOT NULL, w.offline_notified, w.by_stream, w.events_off_since, w.crashes, w.crashed_at, w.idle_at, w.name_shared_since
 FROM workers w JOIN projects p ON p.project_no = w.project_no WHERE w.project_no = ?1`
@@ -112,8 +138,8 @@ func selectWorkerNamed(tx store.Reader, projectNo int64, engine, name string) (W
 
 // anyWorkerSilent reports whether an online worker without a connection was last heard before the time, or is said to be heard in the future.
 func anyWorkerSilent(tx store.Reader, before time.Time) (any bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers WHERE state = 'online' AND slot_no IS NULL AND NOT by_stream
-		AND last_heartbeat NOT BETWEEN ? AND ?)`, before, tx.Now()).Scan(&any)
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers w WHERE state = 'online' AND slot_no IS NULL AND NOT by_stream
+		AND `+SQLLastHeartbeat+` NOT BETWEEN ? AND ?)`, before, tx.Now()).Scan(&any)
 	return any, err
 }
 
@@ -160,7 +186,7 @@ func scanWorker(row *store.Row) (w Worker, err error) {
 	return w, nil
 }
 
-const sqlQueueSelect = `SELECT q.id, p.id, q.engine, q.name, q.broker_type, q.broker_url_hint, q.pending_count, q.last_seen_at,
+const sqlQueueSelect = `SELECT q.id, p.id, q.engine, q.name, q.broker_type, q.broker_url_hint, q.pending_count, ` + SQLQueueLastSeen + `,
 q.created_at, q.reserved_count, q.scheduled_count, q.consumer_count, q.counted_at, q.still_since
 FROM queues q JOIN projects p ON p.project_no = q.project_no WHERE q.project_no = ?1`
 
@@ -182,7 +208,7 @@ func countedQueues(tx store.Reader, projectNo int64) (map[rowKey]bool, error) {
 }
 
 func queuesSeenSince(tx store.Reader, projectNo int64, since time.Time) ([]Queue, error) {
-	return store.All(tx, scanQueue, sqlQueueSelect+` AND q.last_seen_at >= ?2 ORDER BY q.engine, q.name`, projectNo, since)
+	return store.All(tx, scanQueue, sqlQueueSelect+` AND `+SQLQueueLastSeen+` >= ?2 ORDER BY q.engine, q.name`, projectNo, since)
 }
 
 const (
