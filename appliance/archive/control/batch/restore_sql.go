@@ -1,8 +1,6 @@
 package batch
 
 import (
-	"time"
-
 	"signalbox/store"
 )
 
@@ -34,17 +32,4 @@ func SelectHalfRestored(tx store.Reader) (map[RestoredFolder]bool, error) {
 		WHERE b.state = 'started' AND b.operation = 'transfer' AND NOT b.paused AND i.operation = ? AND EXISTS (
 			SELECT 1 FROM archive_batch_items x WHERE x.state = 'queued' AND x.batch_no = b.batch_no AND x.operation = ?)`,
 		int32(transferJob), int32(adoptJob))
-}
-
-// SelectTrashed reads when restores have last moved folders to the trash, since a time.
-func SelectTrashed(tx store.Reader, since time.Time) (map[RestoredFolder]time.Time, error) {
-	all := map[RestoredFolder]time.Time{}
-	return all, store.Each(tx, func(row *store.Row) error {
-		var f RestoredFolder
-		var at time.Time
-		err := row.Scan(&f.DaemonNo, &f.Path, &at)
-		all[f] = at
-		return err
-	}, `SELECT i.target_daemon_no, i.name, i.ended_at FROM archive_batches b CROSS JOIN archive_batch_items i USING (batch_no)
-		WHERE b.operation = 'transfer' AND coalesce(b.ended_at, ?1) >= ?1 AND i.state = 'done' AND i.agreed ->> 'removal' ORDER BY i.ended_at`, since)
 }

@@ -160,6 +160,24 @@ func replacedByUndo(tx store.Reader, p place, key string) (is bool, err error) {
 	return is, err
 }
 
+// replacedByRestore reports content in whose place the last job has put the folder of an earlier time, which may be an empty one.
+func replacedByRestore(tx store.Reader, p place, key string) (bool, error) {
+	var from string
+	_, err := store.Found(tx.QueryRow(`SELECT coalesce(j.request ->> 'resource_id', '') FROM archive_copies c
+			CROSS JOIN archive_jobs j ON j.job_no = c.verified_job_no CROSS JOIN archive_replaced r ON r.job_no = j.job_no
+		WHERE c.daemon_no = ?1 AND c.resource_id = ?2 AND c.verified_key NOT IN ('', ?3) AND r.content = ?3`, p.daemonNo, p.resource, key).Scan(&from))
+	return archive.IsAsOf(from), err
+}
+
+// trashedByRestore reports a folder that a restore is moving to the trash. Its item ends only after the folder's absence is listed.
+func trashedByRestore(tx store.Reader, p place, _ string) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_batches b CROSS JOIN archive_batch_items i INDEXED BY archive_batch_items_by_state
+			ON i.state = 'queued' AND i.batch_no = b.batch_no AND i.source_daemon_no = ?1 AND i.target_daemon_no = ?1 AND i.operation = ?3
+		WHERE b.state = 'started' AND b.operation = 'transfer' AND i.agreed ->> 'removal' AND i.request ->> 'resource_id' = ?2)`,
+		p.daemonNo, p.resource, int32(pb.JobOperation_JOB_OPERATION_ADOPT)).Scan(&is)
+	return is, err
+}
+
 // leftByTransfer reports whether the last job to verify a copy was a transfer that committed it with this key.
 func leftByTransfer(tx store.Reader, p place, key string) (is bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c JOIN archive_jobs j ON j.job_no = c.verified_job_no

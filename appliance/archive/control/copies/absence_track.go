@@ -41,17 +41,16 @@ func (s *Service) BeforeListed(tx *store.Tx, daemonNo, firstQuery int64, list []
 	return nil
 }
 
-// noteAbsence starts to follow a copy, unless it was not intact or a job of ours is exchanging or evicting it.
+// noteAbsence starts to follow a copy, unless it was not intact, a job of ours is exchanging or evicting it, or a user has had it removed.
 func noteAbsence(tx *store.Tx, daemonNo int64, was *pb.ResourceSummary) error {
 	if !intact(was) || IsLitter(was) || IsSideRestore(was) {
 		return nil
 	}
 	a := &absence{place: place{daemonNo, was.GetResource().GetResourceId()}, key: keyOfSummary(was), was: was}
-	if ours, err := changedByJob(tx, a.place, a.key); err != nil || ours {
-		return err
-	}
-	if undone, err := replacedByUndo(tx, a.place, a.key); err != nil || undone {
-		return err
+	for _, explains := range []func(store.Reader, place, string) (bool, error){changedByJob, replacedByUndo, replacedByRestore, trashedByRestore} {
+		if meant, err := explains(tx, a.place, a.key); err != nil || meant {
+			return err
+		}
 	}
 	return insertAbsence(tx, a)
 }
@@ -364,6 +363,24 @@ func (s *Service) Dismiss(ctx context.Context, key string) error {
 		tx.Hint(func() { s.o.Hub.Wake(AbsencesKey{}) })
 		return audit.RecordAct(ctx, tx, key)
 	})
+}
+
+// DismissAt forgets the absent copies of some content in the roots that a policy sees, and so ends their alerts.
+func DismissAt(tx *store.Tx, key string, sees func(daemon uuid.UUID, root string) bool) error {
+	all, err := selectAbsences(tx, key)
+	if err != nil {
+		return err
+	}
+	for _, a := range all {
+		daemon, err := selectDaemonID(tx, a.daemonNo)
+		if err == nil && sees(daemon, a.was.GetContentRootId()) {
+			err = deleteAbsence(tx, a, false)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // absenceKey is woken when a daemon is to be asked about an absence.

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/files/sniff"
 	"signalbox/store"
@@ -101,15 +100,10 @@ func (w *world) notable(tx store.Reader, deletions []copies.Deletion) (list []co
 	if err != nil {
 		return nil, err
 	}
-	trashed, err := batch.SelectTrashed(tx, tx.Now().Add(-copies.DeletionKept-deletedTogether))
-	if err != nil {
-		return nil, err
-	}
 	singles := map[spot][]copies.Deletion{} // by root, the newest first
 	for _, d := range deletions {
 		p := w.backupOf(d)
-		trashedAt := trashed[batch.RestoredFolder{DaemonNo: d.DaemonNo, Path: copies.FolderPath(d.Was)}]
-		if p == nil || d.At.Sub(trashedAt).Abs() < deletedTogether { // a user has confirmed that in the preview of a restore
+		if p == nil {
 			continue
 		}
 		_, wasReplaced := held[sourceResource{p.No, d.ResourceID()}]

@@ -338,7 +338,7 @@ func (s *Service) Retry(ctx context.Context, ref string) error {
 }
 
 // Forget has the policy no longer keep content that was evicted and has no sound copy, or that its source has dropped and that
-// lacks a copy which cannot be made.
+// lacks a copy which cannot be made. It ends the alerts about that content.
 func (s *Service) Forget(ctx context.Context, ref string) error {
 	_, plan, err := s.Plan(ctx, ref, false)
 	if err != nil {
@@ -353,6 +353,11 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 			names[d.Name] = true
 			if err := copies.DismissIncomplete(tx, d.Key); err != nil {
 				return err
+			}
+			if d.Dropped && d.Copies == 0 && d.Key != "" {
+				if err := copies.DismissAt(tx, d.Key, p.Rule.sees); err != nil {
+					return err
+				}
 			}
 			if d.Dropped {
 				if err := forgetMember(tx, p, &d); err != nil {
