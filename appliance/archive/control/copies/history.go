@@ -35,6 +35,9 @@ func LoadMirror(tx store.Reader, sourceNo int64, of *pb.ResourceSummary, at Loca
 	if err != nil {
 		return nil, err
 	}
+	if err := addReinstated(tx, m, copyID); err != nil {
+		return nil, err
+	}
 	source := place{sourceNo, of.GetResource().GetResourceId()}
 	if m.Outdated, err = selectMirrorRestored(tx, m); err != nil {
 		return nil, err
