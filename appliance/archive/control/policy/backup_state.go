@@ -198,7 +198,7 @@ func (j *backupJudge) stopped() finding {
 	_, routed := j.routes[way{j.source.No, j.target.No}]
 	switch {
 	case j.source.No == 0 || j.target.No == 0 || !routed:
-		return atRisk(j.p.Rule.Backup.AddCommand(), "the directory is no longer connected to its destination")
+		return atRisk(j.reconnectCommand(), disconnected)
 	case !j.p.Enabled:
 		return atRisk(j.policyCommand("enable"), "the backup is turned off")
 	}

@@ -210,7 +210,11 @@ func (d *Decision) summary() string {
 
 // recordUnmet stores what is unmet in a plan.
 func (s *Service) recordUnmet(w *world, p *Policy, plan Plan, write func(func(*store.Tx, *Policy) error) error) error {
-	if w.machine(p.Rule.Source).No == 0 && (len(plan.Decisions) == 0 || plan.Decisions[0].Verdict != Unmet) {
+	switch {
+	case w.machine(p.Rule.Source).No != 0:
+	case p.Rule.Backup != nil:
+		plan.Decisions = []Decision{{Verdict: Unmet, Why: w.withoutSource(p)}}
+	case len(plan.Decisions) == 0 || plan.Decisions[0].Verdict != Unmet:
 		plan.Decisions = append([]Decision{{Verdict: Unmet, Why: "its source is forgotten"}}, plan.Decisions...)
 	}
 	unmet := slices.DeleteFunc(slices.Clone(plan.Decisions), func(d Decision) bool { return d.Verdict != Unmet })
