@@ -132,3 +132,30 @@ func TestACorruptBackupNamesItsRepair(t *testing.T) {
 	}
 	r.Do("POST", "/copies/"+found.Items[0].Key+"/mend", shape.RepairRequest{}, 202, nil)
 }
+
+func TestTheAdviceAfterRansomwareKeepsTheWorkJustBeforeIt(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `mkdir letters notes; for i in $(seq 40); do seq $i 300 > letters/$i; done; seq 300 > notes/a; seq 301 > notes/b`)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.idle()
+	r.passes(5 * time.Second)
+	s.shell(t, `rm letters/[1-5]; echo more | tee -a letters/1[0-4] notes/a; seq 500 > letters/new`)
+	r.awaitFile(r.to.path + "/desk/docs/letters/new")
+	r.are(verified)
+	r.idle()
+	want := originalRoot(t, s.path)
+	r.passes(5 * time.Second)
+
+	s.Stop()
+	s.shell(t, `for f in letters/* notes/*; do head -c 2000 /dev/urandom > $f.locked; rm $f; done`)
+	s.Start()
+	r.awaitShortfalls("held", 2)
+	r.idle()
+	command := regexp.MustCompile(`--as-of (\S+) --delete$`).FindStringSubmatch(*r.onlyFolder().Restore)
+	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: shape.Timestamp(command[1]), Delete: true})
+	sameRoot(t, s.path+"/letters", want+"/letters")
+	sameRoot(t, s.path+"/notes", want+"/notes")
+}

@@ -115,3 +115,22 @@ func TestManyFilesThatBecomeFoldersAreHeld(t *testing.T) {
 		t.Errorf("the destinations name different restores: %+v", list)
 	}
 }
+
+func TestADiskCatchesUpOnModesThatChangedWhileItWasAway(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `mkdir code taxes; echo a > code/a; echo b > taxes/b; echo c > loose; chmod -R a+rX .`)
+	s.Start()
+	r.add(s, true)
+	r.askOnce(s, new(int64(30*24*3600)), 200)
+	r.are(verified)
+	r.idle()
+	r.unplug()
+	r.are(verified + "; the destination is away")
+	s.shell(t, `chmod 600 taxes/b loose; chmod 700 code`)
+	r.are("waiting")
+	must(t, os.Remove(r.to.path))
+	must(t, os.Rename(r.to.path+".drawer", r.to.path))
+	r.are(verified)
+	r.mirrors(s, "desk/docs")
+}

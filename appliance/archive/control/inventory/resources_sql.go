@@ -1,7 +1,10 @@
 package inventory
 
 import (
+	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -222,12 +225,28 @@ func SelectStorage(tx store.Reader, daemonNo int64) ([]Storage, error) {
 	}, `SELECT entry, seen_at FROM daemon_storage WHERE daemon_no = ? ORDER BY root_id`, daemonNo)
 }
 
+// withKnownTraits keeps what a root could store while it cannot be measured, as when its disk is away or full. Otherwise a comparison
+// would take it for one without modes and links, and miss changes to those.
+func withKnownTraits(e *pb.StorageEntry, before []Storage) *pb.StorageEntry {
+	i := slices.IndexFunc(before, func(s Storage) bool { return s.Entry.GetRootId() == e.GetRootId() })
+	if i < 0 || e.GetError() == nil || e.GetProfile() != nil {
+		return e
+	}
+	e = proto.CloneOf(e)
+	e.Profile, e.Publishing = before[i].Entry.GetProfile(), before[i].Entry.GetPublishing()
+	return e
+}
+
 func replaceStorage(tx *store.Tx, daemonNo int64, entries []*pb.StorageEntry) error {
+	before, err := SelectStorage(tx, daemonNo)
+	if err != nil {
+		return err
+	}
 	if _, err := tx.Exec(`DELETE FROM daemon_storage WHERE daemon_no = ?`, daemonNo); err != nil {
 		return err
 	}
 	for _, e := range entries {
-		b, err := archive.Stored(e)
+		b, err := archive.Stored(withKnownTraits(e, before))
 		if err != nil {
 			return err
 		}

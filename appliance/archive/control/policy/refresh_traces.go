@@ -37,7 +37,7 @@ func encryption(changes []preflight.PlannedFile) string {
 }
 
 // takenSince returns when the copy began to take changes that may belong to a hold; zero if it has taken none. Those are the counted
-// refreshes, and any of several files that closely precede them or the hold. recent has the newest first.
+// refreshes, and any that closely precede them or the hold and may have damaged several files. recent has the newest first.
 func takenSince(tx store.Reader, r *Rule, heldAt time.Time, recent []pastTransfer, counted int) (since time.Time, err error) {
 	next := heldAt
 	for i, past := range recent {
@@ -48,11 +48,35 @@ func takenSince(tx store.Reader, r *Rule, heldAt time.Time, recent []pastTransfe
 		if err != nil {
 			return since, err
 		}
-		if n := displaced(changes); n > fewTogether || i < counted && n > 0 {
+		if mayBeDamaged(changes) > fewTogether || i < counted && displaced(changes) > 0 {
 			since, next = past.createdAt, past.createdAt
 		}
 	}
 	return since, nil
+}
+
+// mayBeDamaged counts the files that were replaced by ones not known to be edits of them. A user's own edits and deletions just before an
+// attack must not be rolled back with it.
+func mayBeDamaged(changes []preflight.PlannedFile) (files int) {
+	namedAfter := map[string]bool{}
+	for _, f := range changes {
+		if f.Change != preflight.Added {
+			continue
+		}
+		for _, name := range sniff.WithoutSuffixes(f.Path) {
+			namedAfter[name] = true
+		}
+	}
+	for _, f := range changes {
+		switch {
+		case f.OldBytes == nil || preflight.InGitDir(f.Path):
+		case f.Change == preflight.Gone && (namedAfter[f.Path] || namedAfter[sniff.WithoutExtension(f.Path)]):
+			files++
+		case f.Change != preflight.Gone && f.Verdict != sniff.Revised:
+			files++
+		}
+	}
+	return files
 }
 
 func displaced(changes []preflight.PlannedFile) (files int) {
