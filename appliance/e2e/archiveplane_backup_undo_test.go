@@ -25,12 +25,17 @@ func (r *backupRig) isQuietAbout(alerts alertRig, text string) {
 
 var bothBackups = []string{"desk.docs", "desk.docs-2"}
 
-// addUncopied makes a folder for which neither of two destinations has space.
-func (r *backupRig) addUncopied(s *backupEnd, folder string) {
+// takeNoMore leaves neither of two destinations any space.
+func (r *backupRig) takeNoMore() {
 	for _, name := range bothBackups {
 		r.changePolicy(name, func(rule *shape.PolicyRule) { rule.KeepFreeBytes = 1 << 50 })
 		r.Do("POST", "/archive/policies/"+name+"/enable", `{"revision":2}`, 200, nil)
 	}
+}
+
+// addUncopied makes a folder that gets no copy.
+func (r *backupRig) addUncopied(s *backupEnd, folder string) {
+	r.takeNoMore()
 	s.Put("content", folder+"/1", []byte("one"))
 	s.Put("content", folder+"/2", []byte("two"))
 	r.are("at_risk: the destination has no space", "at_risk: the destination has no space")
@@ -41,6 +46,7 @@ func TestWhatARestoreRemovesIsNotLost(t *testing.T) {
 	r.awaitRecordOf(s.path, nas.Path("content", "desk/docs"), "/archive/folders/check", nil)
 	had, then, alerts := originalRoot(t, s.path), shape.At(r.clock.Now()), r.catchAll()
 	r.passes(5 * time.Second)
+	r.takeNoMore() // so that the notes stay uncopied, and no job runs beside the restore
 
 	s.Stop()
 	s.shell(t, `for f in $(find . -type f); do echo "encrypted $f, for good" > $f.locked; rm $f; done
@@ -48,9 +54,9 @@ func TestWhatARestoreRemovesIsNotLost(t *testing.T) {
 	_, err := daemonhost.Accept(s.Config, s.dir.RootID(), true)
 	must(t, err)
 	s.Start()
-	r.Eventually("the holds", func() bool {
+	r.Eventually("both backups to stop for the two folders and the note", func() bool {
 		r.Do("POST", "/archive/folders/check", nil, 200, nil)
-		return r.Count(`SELECT count(*) FROM archive_policy_shortfalls WHERE kind = 'held'`) >= 2
+		return r.Count(`SELECT count(*) FROM archive_policy_shortfalls WHERE verdict = 'unmet' AND name IN ('letters', 'Empty', 'README')`) == 6
 	})
 	r.idle()
 	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: then, Delete: true})
