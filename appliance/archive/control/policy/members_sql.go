@@ -20,7 +20,8 @@ func selectMembers(tx store.Reader, key string) (map[heldKey]member, error) {
 	}, `SELECT batch_no, content, resource_id, missing_at, dropped, fate, behind_at, successor, searched FROM archive_policy_content WHERE true`+only, args...)
 }
 
-// putMember stores a change. Only content that the source lists is added, or its heir, so a plan made before a Forget does not undo it.
+// putMember stores a change. Only content that the source lists is added, or its heir, and a deletion stays one, so a plan made
+// before a Forget does not undo it.
 func putMember(tx *store.Tx, policyNo int64, m memberChange) (err error) {
 	switch {
 	case m.resourceID == "":
@@ -30,16 +31,11 @@ func putMember(tx *store.Tx, policyNo int64, m memberChange) (err error) {
 			successor, searched) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`,
 			policyNo, m.key, m.resourceID, m.missingAt, m.dropped, string(m.fate), m.behindAt, m.successor, m.searched)
 	default:
-		_, err = tx.Exec(`UPDATE archive_policy_content SET missing_at = ?, dropped = ?, fate = ?, successor = ?, searched = ?
-			WHERE content = ? AND batch_no = ?`, m.missingAt, m.dropped, string(m.fate), m.successor, m.searched, m.key, policyNo)
+		_, err = tx.Exec(`UPDATE archive_policy_content SET missing_at = ?1, dropped = ?2, fate = ?3, successor = ?4, searched = ?5
+			WHERE content = ?6 AND batch_no = ?7 AND (fate <> 'deleted' OR ?3 = 'deleted')`,
+			m.missingAt, m.dropped, string(m.fate), m.successor, m.searched, m.key, policyNo)
 	}
 	return err
-}
-
-// setDeleted changes the fate of a suspect member, and reports whether it was one.
-func setDeleted(tx *store.Tx, policyNo int64, content string) (bool, error) {
-	return store.Found(tx.QueryRow(`UPDATE archive_policy_content SET fate = 'deleted'
-		WHERE batch_no = ? AND content = ? AND fate = 'suspect' AND successor = '' RETURNING 1`, policyNo, content).Scan(new(int)))
 }
 
 func deleteMembers(tx *store.Tx, policyNo int64) error {

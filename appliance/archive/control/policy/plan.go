@@ -63,6 +63,7 @@ type Decision struct {
 	comparing bool // it waits for its comparisons
 	postponed bool // its step is not queued yet
 	lacksCopy bool
+	member    member       // as the plan had it, which may not be stored yet
 	byHand    bool         // a user has evicted it
 	unplaced  bool         // the check by content has found a problem with its evicted files that no job can fix
 	kind      TroubleKind  // if its problem says so
@@ -171,7 +172,7 @@ func (w *world) plan(p *Policy) Plan {
 		d := &plan.Decisions[i]
 		d.Why = term.NamePolicy(d.Why, p.Name)
 		d.Why = term.NameContent(d.Why, copies.ShortKey(d.Key))
-		d.Lost = pl.isLost(d)
+		d.Lost, d.member = pl.isLost(d), pl.members[heldKey{p.No, d.Key}]
 	}
 	slices.SortFunc(plan.Decisions, func(a, b Decision) int {
 		return cmp.Or(slices.Index(Verdicts, a.Verdict)-slices.Index(Verdicts, b.Verdict), a.Copies-b.Copies, cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key))

@@ -380,10 +380,9 @@ func (s *Service) Forget(ctx context.Context, ref string) error {
 
 // forgetMember takes a suspected loss of a backup for a deletion, so that restores leave it out as they do others.
 func forgetMember(tx *store.Tx, p *Policy, d *Decision) error {
-	if p.Rule.Backup != nil && d.Copies > 0 && !d.corrupt {
-		if wasSuspect, err := setDeleted(tx, p.No, d.Key); err != nil || wasSuspect {
-			return err
-		}
+	if m := d.member; p.Rule.Backup != nil && d.Copies > 0 && !d.corrupt && m.fate == suspect && m.successor == "" {
+		m.fate = deleted
+		return putMember(tx, p.No, memberChange{key: d.Key, member: m})
 	}
 	return putMember(tx, p.No, memberChange{key: d.Key})
 }
