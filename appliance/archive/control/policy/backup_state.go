@@ -152,7 +152,7 @@ func (j *backupJudge) status() BackupStatus {
 			s.Bytes += d.Bytes
 		}
 	}
-	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unchecked, j.unmet, j.emptied, j.pending, j.unproven, j.reread, j.unrecorded, j.safe} {
+	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unchecked, j.unmet, j.emptied, j.pending, j.unproven, j.reread, j.unrecorded, j.unconfirmed, j.safe} {
 		if f := check(); f.state != "" {
 			s.State, s.Reason, s.Next = f.state, f.reason, f.next
 			break
@@ -240,6 +240,14 @@ func (j *backupJudge) unchecked() finding {
 		}
 	}
 	return finding{}
+}
+
+// unconfirmed reports a destination that has not responded to the check. Its last listing may be of a disk that was replaced since.
+func (j *backupJudge) unconfirmed() finding {
+	if j.failedCheck(j.target) == nil {
+		return finding{}
+	}
+	return finding{state: BackupCopying, reason: "waiting for the destination to respond to the check"}
 }
 
 // isOnline goes by the server itself, and by the daemons of all backups.
@@ -389,10 +397,8 @@ func (j *backupJudge) safe() finding {
 		f.reason += "; " + mayBeNewDisk
 		f.next = j.p.Rule.Backup.RestoreCommand()
 	}
-	for _, m := range []*batch.Machine{j.source, j.target} {
-		if j.failedCheck(m) != nil {
-			f.reason += "; daemon " + m.Name + " has not completed this check"
-		}
+	if j.failedCheck(j.source) != nil {
+		f.reason += "; " + j.p.Rule.Backup.From.Machine + " has not responded to this check"
 	}
 	if !j.source.Online {
 		f.reason += "; " + j.p.Rule.Backup.From.Machine + " is offline"
