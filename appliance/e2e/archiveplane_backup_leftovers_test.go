@@ -106,7 +106,7 @@ func TestWhatAnOldCopyHasLeftOverMovesToTheVersions(t *testing.T) {
 	r.neverSafe = true
 	r.add(s, true)
 	r.awaitShortfalls("held", 2)
-	r.awaitFile(r.to.path+"/desk/docs/letters/new")
+	r.awaitFile(r.to.path + "/desk/docs/letters/new")
 	r.idle()
 	r.are(`at_risk: an unusual change waits for your approval, in `)
 	if n := r.Count(`SELECT count(*) FROM archive_held_refreshes WHERE why LIKE 'the existing copy has 1 file (letters/7) that %'`); n != 1 {
@@ -122,7 +122,7 @@ func TestWhatAnOldCopyHasLeftOverMovesToTheVersions(t *testing.T) {
 	// What another program adds later is not the backup's to remove.
 	r.to.shell(t, `echo index > desk/docs/letters/index.db`)
 	s.shell(t, `echo edited > letters/1; echo newer > letters/newer`)
-	r.awaitFile(r.to.path+"/desk/docs/letters/newer")
+	r.awaitFile(r.to.path + "/desk/docs/letters/newer")
 	r.are(verified)
 	r.idle()
 	r.to.shell(t, `test -e desk/docs/letters/index.db`)
@@ -200,7 +200,7 @@ func TestANewServerWarnsOfAChangeThatWasHeld(t *testing.T) {
 	s.Stop()
 	s.shell(t, `for f in letters/* loose*; do echo "encrypted $f, for good" > $f.locked; rm $f; done; echo pay > README`)
 	s.Start()
-	r.awaitFile(r.to.path+"/desk/docs/README")
+	r.awaitFile(r.to.path + "/desk/docs/README")
 	r.awaitShortfalls("held", 7)
 	r.idle()
 	r.awaitOrigins(func(o *pb.FolderOrigin) bool { return o.GetHeldSince() != nil },
@@ -307,4 +307,42 @@ func TestACheckThatFailsIsNotSafe(t *testing.T) {
 		t.Errorf("%+v", list[0])
 	}
 	t.Log(list[0].Reason)
+}
+
+func TestANewServerRestoresFromTheMostRecentCopy(t *testing.T) {
+	r, s, nas := withTwoDestinations(t, `mkdir book same; seq 300 > book/a; seq 301 > book/b; seq 302 > same/a; seq 303 > loose; echo x > gone`)
+	usb := r.to
+	r.awaitOrigins(anyOrigin, "book", "gone", "loose", "same")
+	r.goesOffline(usb.machine)
+	r.to = nas
+	s.shell(t, `echo more | tee -a book/a loose; echo new > book/new; mkdir fresh; echo f > fresh/f; rm gone`)
+	r.are(verified, "at_risk")
+	r.idle()
+	r.awaitOrigins(func(o *pb.FolderOrigin) bool { return archive.AbsenceAt(o, archive.Latest) == nil }, "book", "fresh", "loose", "same")
+	r.awaitRecordOf(s.path, filepath.Join(nas.path, "desk/docs"), "/archive/folders/check", nil)
+	want := originalRoot(t, s.path)
+
+	fresh := r.withNewServer(t, s)
+	fresh.passes(r.clock.Now().Sub(fresh.clock.Now()))
+	s = fresh.folder("desk", "/docs")
+	s.Start()
+	fresh.add(s, true)
+	fresh.to = fresh.serve(usb.dir, usb.path, func(path string) daemonconfig.Example { return daemonconfig.Example{Destination: path} })
+	fresh.to.Options.Dialer = mounting{fresh.to.Options.Dialer}
+	_, err := daemonhost.Accept(fresh.to.Config, daemonconfig.DestinationID, false)
+	must(t, err)
+	fresh.to.Start()
+	fresh.add(s, true)
+	fresh.are("at_risk: the directory is empty", "at_risk: the directory is empty")
+	fresh.restoreDirectory(shape.NewRestore{Path: s.path})
+	for _, name := range []string{"book", "same", "fresh"} {
+		sameRoot(t, s.path+"/"+name, want+"/"+name)
+	}
+	s.shell(t, `cmp loose `+want+`/loose; test ! -e gone`)
+
+	// The stale disk now waits for approval, and still is not the one to restore from.
+	fresh.awaitShortfalls("held", 2)
+	fresh.idle()
+	fresh.restoreDirectory(shape.NewRestore{Path: s.path, Beside: true})
+	s.shell(t, `cmp restored-*/book/a book/a; cmp restored-*/loose loose; test ! -e restored-*/gone`)
 }

@@ -150,7 +150,6 @@ func TestARestoredFileSharesNoBytesWithAnOldVersion(t *testing.T) {
 	r.from.shell(t, `echo C >> school/doc; ! grep -rx C .archive-control/trash`)
 }
 
-
 func TestDeletedLooseFilesAreNoFailedDisk(t *testing.T) {
 	r := newBackupRig(t)
 	s := r.folder("desk", "/docs")

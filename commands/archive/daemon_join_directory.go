@@ -126,6 +126,7 @@ func (j *join) backupListenAddress() string {
 // checkBackupEnd takes the directory over if that was asked for, and reports only what is wrong.
 func (j *join) checkBackupEnd(ctx context.Context, c *daemonconfig.Config) error {
 	j.keepOutOfSyncthing()
+	j.keepOutOfGit()
 	if j.end.takeOver {
 		root := archive.RootIDOf(c.Name)
 		if j.end.destination != "" {

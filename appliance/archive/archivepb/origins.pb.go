@@ -606,6 +606,8 @@ type FolderOrigin struct {
 	MissingSince *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=missing_since,json=missingSince,proto3" json:"missing_since,omitempty"`
 	// In a query only: the copy has taken every change.
 	CaughtUp bool `protobuf:"varint,15,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`
+	// In an answer only: the last job that changed the copy, up to the query's as_of and to held_since. Absent if none has.
+	CopiedAt *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=copied_at,json=copiedAt,proto3" json:"copied_at,omitempty"`
 	// In a query only: a tree fingerprint with which the copy had all of its source. Empty or 64 lowercase hex digits.
 	Fingerprint   string `protobuf:"bytes,20,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -745,6 +747,13 @@ func (x *FolderOrigin) GetCaughtUp() bool {
 		return x.CaughtUp
 	}
 	return false
+}
+
+func (x *FolderOrigin) GetCopiedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CopiedAt
+	}
+	return nil
 }
 
 func (x *FolderOrigin) GetFingerprint() string {
@@ -934,7 +943,7 @@ const file_archive_control_v1_origins_proto_rawDesc = "" +
 	"\x05state\x18\x05 \x01(\v2\".archive_control.v1.DirectoryStateR\x05stateJ\x06\b\x84\a\x10\xe8\a\"m\n" +
 	"\x10DirectoryRequest\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x128\n" +
-	"\x05state\x18\x02 \x01(\v2\".archive_control.v1.DirectoryStateR\x05stateJ\x06\b\x84\a\x10\xe8\a\"\xd8\x05\n" +
+	"\x05state\x18\x02 \x01(\v2\".archive_control.v1.DirectoryStateR\x05stateJ\x06\b\x84\a\x10\xe8\a\"\x91\x06\n" +
 	"\fFolderOrigin\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -954,7 +963,8 @@ const file_archive_control_v1_origins_proto_rawDesc = "" +
 	"\n" +
 	"held_since\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\theldSince\x12?\n" +
 	"\rmissing_since\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\fmissingSince\x12\x1b\n" +
-	"\tcaught_up\x18\x0f \x01(\bR\bcaughtUp\x12 \n" +
+	"\tcaught_up\x18\x0f \x01(\bR\bcaughtUp\x127\n" +
+	"\tcopied_at\x18\x10 \x01(\v2\x1a.google.protobuf.TimestampR\bcopiedAt\x12 \n" +
 	"\vfingerprint\x18\x14 \x01(\tR\vfingerprintJ\x06\b\x84\a\x10\xe8\a\"\x86\x02\n" +
 	"\rSourceAbsence\x120\n" +
 	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
@@ -1022,15 +1032,16 @@ var file_archive_control_v1_origins_proto_depIdxs = []int32{
 	11, // 16: archive_control.v1.FolderOrigin.source_root_since:type_name -> google.protobuf.Timestamp
 	11, // 17: archive_control.v1.FolderOrigin.held_since:type_name -> google.protobuf.Timestamp
 	11, // 18: archive_control.v1.FolderOrigin.missing_since:type_name -> google.protobuf.Timestamp
-	11, // 19: archive_control.v1.SourceAbsence.since:type_name -> google.protobuf.Timestamp
-	11, // 20: archive_control.v1.SourceAbsence.until:type_name -> google.protobuf.Timestamp
-	4,  // 21: archive_control.v1.SourceAbsence.directories:type_name -> archive_control.v1.DirectoryState
-	11, // 22: archive_control.v1.FormerName.until:type_name -> google.protobuf.Timestamp
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	11, // 19: archive_control.v1.FolderOrigin.copied_at:type_name -> google.protobuf.Timestamp
+	11, // 20: archive_control.v1.SourceAbsence.since:type_name -> google.protobuf.Timestamp
+	11, // 21: archive_control.v1.SourceAbsence.until:type_name -> google.protobuf.Timestamp
+	4,  // 22: archive_control.v1.SourceAbsence.directories:type_name -> archive_control.v1.DirectoryState
+	11, // 23: archive_control.v1.FormerName.until:type_name -> google.protobuf.Timestamp
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_origins_proto_init() }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
@@ -27,7 +29,7 @@ func (b *Backend) Origins(ctx context.Context, at time.Time) (all []*archivepb.F
 			return nil, err
 		}
 		for _, o := range list {
-			o.RootId = r.ID
+			o.RootId, o.CopiedAt = r.ID, copiedAt(r, o, at)
 			if slices.ContainsFunc(o.GetAbsences(), archive.IsEmptied) {
 				logs, _ := versions.History(ctx, r.Dir, o.GetPath()) // a damaged log is reported by the restore of its folder alone
 				versions.EndRefilled(o, logs)
@@ -39,6 +41,19 @@ func (b *Backend) Origins(ctx context.Context, at time.Time) (all []*archivepb.F
 		all = append(all, list...)
 	}
 	return all, nil
+}
+
+// copiedAt leaves out the jobs during a hold, which only added files. It is nil if the logs cannot be listed, which must not stop the
+// restore of other folders.
+func copiedAt(r Root, o *archivepb.FolderOrigin, by time.Time) *timestamppb.Timestamp {
+	if held := o.GetHeldSince(); held != nil && held.AsTime().Before(by) {
+		by = held.AsTime()
+	}
+	at, err := versions.LastLogged(r.Dir, o.GetPath(), by)
+	if err != nil || at.IsZero() {
+		return nil
+	}
+	return timestamppb.New(at)
 }
 
 // RecordOrigins implements backend.Versioner.

@@ -60,6 +60,10 @@ func lastUpdate(tx store.Reader, k *Keeper, by time.Time) (last update, err erro
 		}
 		followedAt = latestOf(followedAt, u.copiedAt, renamedAt)
 	}
+	if recorded := k.recorded.GetCopiedAt(); last.copiedAt.IsZero() && recorded != nil { // an earlier server has made the copy
+		last.copiedAt = recorded.AsTime()
+		followedAt = latestOf(followedAt, last.copiedAt)
+	}
 	if a := archive.AbsenceAt(k.recorded, by); archive.IsEmptied(a) {
 		followedAt = latestOf(followedAt, a.GetSince().AsTime())
 	}

@@ -209,6 +209,18 @@ func History(ctx context.Context, root *beneath.Root, folder string) ([]*Log, er
 	return logs, err
 }
 
+// LastLogged is the time of a folder's last log up to a time; zero if it has none. It reads only their names.
+func LastLogged(root *beneath.Root, folder string, by time.Time) (time.Time, error) {
+	names, err := namesIn(root, dirOf(folder))
+	for _, name := range slices.Backward(names) {
+		text, _, _ := strings.Cut(name, "-")
+		if at, err := time.Parse(stamp, text); err == nil && !at.After(by) {
+			return at, nil
+		}
+	}
+	return time.Time{}, err
+}
+
 // Rename gives the logs of a folder to its new name. It finishes an interrupted call.
 func Rename(ctx context.Context, root *beneath.Root, from, to string) error {
 	logs, err := History(ctx, root, from)

@@ -83,6 +83,7 @@ func (c *checker) folderOrigin(m *pb.FolderOrigin) {
 	c.fileTime("source_root_since", m.SourceRootSince)
 	c.fileTime("held_since", m.HeldSince)
 	c.fileTime("missing_since", m.MissingSince)
+	c.fileTime("copied_at", m.CopiedAt)
 }
 
 func (c *checker) sourceAbsence(m *pb.SourceAbsence) {

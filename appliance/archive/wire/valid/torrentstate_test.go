@@ -20,7 +20,7 @@ func torrentStateSamples() map[string]proto.Message {
 	}
 	origins := &pb.OriginList{Entries: []*pb.FolderOrigin{{RootId: "backup", Path: "old/summer", Daemon: "desk", SourceRootId: "pics",
 		SourceRootPath: "/srv/pics", SourceDir: "old", Present: true, SourceRootMark: "mark", SourceRoot: directory(), SourceRootSince: then(),
-		Fingerprint: validtest.Hash(28), HeldSince: then(), MissingSince: then(), CaughtUp: true,
+		Fingerprint: validtest.Hash(28), HeldSince: then(), MissingSince: then(), CaughtUp: true, CopiedAt: then(),
 		Absences:    []*pb.SourceAbsence{{Since: then(), Until: then(), Evicted: true, Directories: []*pb.DirectoryState{directory()}, MoreDirectories: true}},
 		FormerNames: []*pb.FormerName{{Name: "holiday", Until: then()}}}},
 		Roots: []*pb.RootOrigin{{RootId: "backup", Daemon: "desk", SourceRootId: "pics", SourceRootMark: "mark", State: directory()}}}

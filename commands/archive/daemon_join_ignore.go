@@ -24,15 +24,36 @@ func (j *join) keepOutOfSyncthing() {
 	}
 }
 
+// keepOutOfGit has git ignore them too, or they would be committed, and `git clean` would remove the directory's mark.
+func (j *join) keepOutOfGit() {
+	file, added, err := ignoreInGit(j.end.path())
+	switch {
+	case err != nil:
+		j.Out.Say("warning: this directory is in a git repository, which must ignore Signalbox's working files; add the line %s to %s (%v)",
+			beneath.ControlDir, file, err)
+	case added:
+		j.Out.Say("added %s to %s, so that git ignores Signalbox's working files", beneath.ControlDir, file)
+	}
+}
+
+// ignoreInGit is ignoreInSyncthing for a repository.
+func ignoreInGit(dir string) (file string, added bool, err error) {
+	return ignoreIn(dir, ".git", ".git/info/exclude")
+}
+
 // ignoreInSyncthing appends to the ignore file of the Syncthing folder that holds dir. file is "" if there is no such folder.
 func ignoreInSyncthing(dir string) (file string, added bool, err error) {
-	for !cli.Exists(filepath.Join(dir, ".stfolder")) {
+	return ignoreIn(dir, ".stfolder", ".stignore")
+}
+
+func ignoreIn(dir, marker, ignoreFile string) (file string, added bool, err error) {
+	for !cli.Exists(filepath.Join(dir, marker)) {
 		if dir == filepath.Dir(dir) {
 			return "", false, nil
 		}
 		dir = filepath.Dir(dir)
 	}
-	file = filepath.Join(dir, ".stignore")
+	file = filepath.Join(dir, ignoreFile)
 	patterns, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return file, false, err
