@@ -35,6 +35,17 @@ func (c *catalog) heldWarning(r *Restoration, at time.Time) []string {
 		"come back too, so if it was damage, as from ransomware, restore with --as-of %s", NamesOf(names), first.UTC().Format(time.RFC3339))}
 }
 
+// undatedWarning names a copy that differs from the chosen one and that no job has written, such as one by rsync. It may be the newer.
+func undatedWarning(chosen *Keeper, copies []*Keeper, at time.Time) []string {
+	for _, k := range copies {
+		isUndated := k.recorded != nil && k.recorded.GetCopiedAt() == nil
+		if at.IsZero() && isUndated && keyOfSummary(k.Summary) != keyOfSummary(chosen.Summary) {
+			return []string{fmt.Sprintf("%s has another state of %s, which may be newer; --from %[1]s restores that", k.Daemon.Name, k.Path)}
+		}
+	}
+	return nil
+}
+
 // missingWarning names the restored folders that the source had lacked already, for a reason that nobody knows.
 func (c *catalog) missingWarning(r *Restoration, at time.Time) []string {
 	var names []string

@@ -203,6 +203,7 @@ func (s *Service) addFolder(ctx context.Context, c *catalog, r *Restoration, cop
 	}
 	r.Folders = append(r.Folders, f)
 	r.Warnings = append(r.Warnings, f.From.short.gaps...)
+	r.Warnings = append(r.Warnings, undatedWarning(f.From, copies, w.At)...)
 	for _, k := range copies {
 		if k.isCopy() && k.short.files < f.From.short.files {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s may have a better copy of %s", k.Daemon.Name, inventory.NameOf(k.Summary)))
