@@ -23,15 +23,15 @@ func (in inbox) Checks() <-chan func() { return in.checker.queue }
 
 func (in inbox) Connected() { in.connected() }
 
-func (in inbox) Threads(ctx context.Context, channelID string, limit int) (roots []string, err error) {
+func (in inbox) Messages(ctx context.Context, channelID string, limit int) (copies []chat.Copy, err error) {
 	err = in.c.o.Store.View(ctx, func(tx store.Reader) error {
 		p, err := selectCurrentPair(tx, in.c.bridge, channelID)
 		if err == nil {
-			roots, err = selectRoots(tx, p, limit)
+			copies, err = selectRecent(tx, p, limit)
 		}
 		return store.NoRowIsZero(err)
 	})
-	return roots, err
+	return copies, err
 }
 
 func (in inbox) Store(ctx context.Context, b chat.Batch) error {

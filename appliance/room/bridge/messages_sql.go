@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/bridge/chat"
 	"signalbox/store"
 )
 
@@ -77,24 +78,16 @@ func isInFormerChannel(tx store.Reader, it room.Item) (is bool, err error) {
 	return is, err
 }
 
-// selectRoots lists threads by their last activity in the room.
-func selectRoots(tx store.Reader, p Pair, limit int) (roots []string, err error) {
-	seen := map[string]bool{}
-	err = store.Each(tx, func(row *store.Row) error {
-		if len(roots) >= limit {
-			return store.ErrStop
-		}
-		var id string
-		err := row.Scan(&id)
-		if !seen[id] {
-			seen[id] = true
-			roots = append(roots, id)
-		}
-		return err
-	}, `SELECT m.root_id FROM room_items i CROSS JOIN bridge_messages m INDEXED BY bridge_messages_item USING (item_no)
-		WHERE i.room_no = ? AND m.bridge_no = ? AND m.channel_id = ? AND NOT m.is_deleted ORDER BY i.position DESC`,
-		p.Room.No, p.bridgeNo, p.Channel.ID)
-	return roots, err
+// selectRecent lists the channel's messages that the room still has, newest first.
+func selectRecent(tx store.Reader, p Pair, limit int) ([]chat.Copy, error) {
+	scan := func(row *store.Row) (c chat.Copy, err error) {
+		err = row.Scan(&c.ID, &c.ThreadID, &c.AuthorID)
+		return c, err
+	}
+	return store.All(tx, scan, `SELECT m.external_id, iif(m.root_id = m.external_id, '', m.root_id), m.author_id
+		FROM room_items i CROSS JOIN bridge_messages m INDEXED BY bridge_messages_item USING (item_no)
+		WHERE i.room_no = ? AND m.bridge_no = ? AND m.channel_id = ? AND NOT m.is_deleted ORDER BY i.position DESC LIMIT ?`,
+		p.Room.No, p.bridgeNo, p.Channel.ID, limit)
 }
 
 func putMessage(tx *store.Tx, p Pair, m message) error {

@@ -89,14 +89,18 @@ func is(kind chat.EventKind, id string) func(chat.Event) bool {
 	return func(e chat.Event) bool { return e.Kind == kind && e.MessageID == id }
 }
 
-// Threads implements chat.Inbox.
-func (in *Inbox) Threads(_ context.Context, _ string, limit int) (roots []string, err error) {
+// Messages implements chat.Inbox.
+func (in *Inbox) Messages(_ context.Context, _ string, limit int) (copies []chat.Copy, err error) {
+	deleted := map[string]bool{}
 	for _, e := range slices.Backward(in.All().Events) {
-		if e.Kind == chat.Posted && e.ThreadID == "" && len(roots) < limit {
-			roots = append(roots, e.MessageID)
+		if e.Kind == chat.Deleted {
+			deleted[e.MessageID] = true
+		}
+		if e.Kind == chat.Posted && !deleted[e.MessageID] && len(copies) < limit {
+			copies = append(copies, chat.Copy{ID: e.MessageID, ThreadID: e.ThreadID, AuthorID: e.Sender.ID})
 		}
 	}
-	return roots, nil
+	return copies, nil
 }
 
 // Connected implements chat.Inbox.

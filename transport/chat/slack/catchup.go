@@ -3,7 +3,6 @@ package slack
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,9 +20,7 @@ const (
 	overlap = 10 * time.Second
 	// retryWindow is how long Slack retries an event.
 	retryWindow = 5 * time.Minute
-	// minRetention is below the shortest that a workspace can set. An older message can vanish without anybody deleting it.
-	minRetention = 23 * time.Hour
-	maxThreads   = 25
+	maxThreads  = 25
 )
 
 // reading says what a catch-up covers.
@@ -31,6 +28,7 @@ type reading struct {
 	after      string      // a timestamp; the cursor's counts if it is earlier, or this is ""
 	threads    []string    // to read even if the history does not lead to them
 	watched    []delivered // whose deletion is looked for, beside the cursor's
+	copies     []chat.Copy // the room's messages, after an outage
 	wasOffline bool
 }
 
@@ -77,7 +75,14 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 	if err != nil {
 		return err
 	}
-	messages, err := r.withReplies(ctx, id, history, from)
+	if from.wasOffline {
+		from.copies, err = r.inbox.Messages(ctx, id, maxCopies)
+		if err != nil {
+			return err
+		}
+	}
+	seen, err := r.withReplies(ctx, id, history, from)
+	messages := seen.messages
 	noThreads := errors.Is(err, errNoThreads)
 	if err != nil && !noThreads {
 		return err
@@ -86,7 +91,7 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 	if err != nil {
 		return err
 	}
-	deletions, err := r.deletions(ctx, id, messages, from)
+	deletions, err := r.deletions(ctx, id, seen, from)
 	if errors.Is(err, errNoThreads) {
 		noThreads = true
 	} else if err != nil {
@@ -113,8 +118,9 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 	switch {
 	case cut:
 		batch.Gap = fmt.Sprintf("Only the last %d messages since %s were fetched from Slack.", len(history), since)
-	case from.wasOffline && len(history) > 0 && r.self.now.Sub(timeOf(c.Read)) > retryWindow:
-		batch.Gap = "New messages since " + since + " were fetched, but Slack cannot replay edits, deletions and replies that concern older messages."
+	case from.wasOffline && len(history)+len(from.copies) > 0 && r.self.now.Sub(timeOf(c.Read)) > retryWindow:
+		batch.Gap = "New messages since " + since + " were fetched, but Slack cannot replay edits, deletions and replies that concern " +
+			"older messages. If you deleted one meanwhile, check that it is gone in Signalbox too."
 	}
 	if noThreads && !c.threadGapAnnounced {
 		c.threadGapAnnounced = true
@@ -125,12 +131,13 @@ func (r *receiver) catchUpChannel(ctx context.Context, id string, from reading) 
 	return r.saveCursor(ctx, batch)
 }
 
-// withReplies adds the threads that have new replies, and returns all messages by id. After an outage it also reads the recent
+// withReplies adds the threads that have new replies to the history. After an outage it also reads the recent
 // threads: their roots may be too old for the history, and a root does not show that a reply was edited.
 // With errNoThreads, the messages of the history are still returned.
-func (r *receiver) withReplies(ctx context.Context, id string, history []*message, from reading) (map[string]*message, error) {
+func (r *receiver) withReplies(ctx context.Context, id string, history []*message, from reading) (listing, error) {
 	c := r.cursors[id]
 	messages := map[string]*message{}
+	seen := listing{history: history, messages: messages, threads: map[string]bool{}}
 	roots := map[string]bool{}
 	for _, m := range history {
 		messages[m.Timestamp] = m
@@ -142,10 +149,7 @@ func (r *receiver) withReplies(ctx context.Context, id string, history []*messag
 		roots[root] = true
 	}
 	if from.wasOffline {
-		recent, err := r.inbox.Threads(ctx, id, maxThreads)
-		if err != nil {
-			return nil, err
-		}
+		recent := recentThreads(from.copies)
 		for _, d := range c.watched() {
 			recent = append(recent, cmp.Or(d.Thread, d.ID))
 		}
@@ -158,13 +162,25 @@ func (r *receiver) withReplies(ctx context.Context, id string, history []*messag
 	for root := range roots {
 		thread, err := r.thread(ctx, id, root)
 		if err != nil {
-			return messages, err
+			return seen, err
 		}
+		seen.threads[root] = true
 		for _, m := range thread {
 			messages[m.Timestamp] = m
 		}
 	}
-	return messages, nil
+	return seen, nil
+}
+
+// recentThreads lists the roots of the threads that were last active in the room.
+func recentThreads(copies []chat.Copy) (roots []string) {
+	for _, c := range copies {
+		root := cmp.Or(c.ThreadID, c.ID)
+		if len(roots) < maxThreads && !slices.Contains(roots, root) {
+			roots = append(roots, root)
+		}
+	}
+	return roots
 }
 
 // changes lists the posts and edits after a timestamp. A message can be both, as its first form may have been delivered.
@@ -190,67 +206,6 @@ func (r *receiver) changes(ctx context.Context, messages map[string]*message, af
 			e, err := r.event(ctx, chat.Edited, m, m.Edited.Timestamp)
 			if err != nil {
 				return nil, err
-			}
-			events = append(events, e)
-		}
-	}
-	return events, nil
-}
-
-// deletions lists the recent messages that are gone. Absence from a list is not enough: Slack is asked for each one.
-func (r *receiver) deletions(ctx context.Context, id string, messages map[string]*message, from reading) ([]chat.Event, error) {
-	var events []chat.Event
-	for _, d := range slices.Concat(r.cursors[id].watched(), from.watched) {
-		listed := messages[d.ID]
-		if listed != nil && listed.SubType != tombstone || d.Thread != "" && !from.wasOffline {
-			continue
-		}
-		m, err := r.message(ctx, id, d.ID)
-		if err != nil {
-			return nil, err
-		}
-		if m == nil {
-			events = append(events, chat.Event{Kind: chat.Deleted, MessageID: d.ID, ThreadID: d.Thread, Sender: chat.User{ID: d.User}, At: r.self.now})
-		}
-	}
-	return events, nil
-}
-
-// fileDeletions lists the tombstones of files that it has not listed before. An old one may be due to the workspace's retention.
-func (r *receiver) fileDeletions(id string, messages map[string]*message) (events []chat.Event) {
-	for _, m := range messages {
-		for _, c := range deletedFiles(id, m, timestamp(r.self.now)) {
-			if !r.fetched[id+c.ID+c.File] && r.self.now.Sub(timeOf(c.ID)) <= minRetention {
-				r.fetched[id+c.ID+c.File] = true
-				events = append(events, r.bareEvent(c))
-			}
-		}
-	}
-	return events
-}
-
-// Corrections implements chat.Corrector. The history shows no deletions, so it can only look up the cursor's recent messages.
-func (s *Service) Corrections(ctx context.Context, sub chat.Subscription) (events []chat.Event, err error) {
-	var c cursor
-	if err := json.Unmarshal([]byte(sub.Cursor), &c); err != nil {
-		return nil, err
-	}
-	self, err := s.account(ctx)
-	if err != nil {
-		return nil, err
-	}
-	r := &receiver{Service: s, self: self}
-	for _, d := range c.watched() {
-		m, err := s.message(ctx, sub.ChannelID, d.ID)
-		switch {
-		case err != nil:
-			return events, err
-		case m == nil && self.now.Sub(timeOf(d.ID)) <= minRetention:
-			events = append(events, chat.Event{Kind: chat.Deleted, MessageID: d.ID, ThreadID: d.Thread, Sender: chat.User{ID: d.User}, At: self.now})
-		case m != nil && m.Edited != nil && r.relays(m):
-			e, err := r.event(ctx, chat.Edited, m, m.Edited.Timestamp)
-			if err != nil {
-				return events, err
 			}
 			events = append(events, e)
 		}

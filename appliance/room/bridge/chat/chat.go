@@ -70,13 +70,21 @@ type Inbox interface {
 	// Store commits the events before or with the cursor. Only then may the adapter acknowledge them. It copies their files
 	// first, which can take minutes. A batch without events can be stored meanwhile, and does not wait.
 	Store(ctx context.Context, b Batch) error
-	// Threads lists the roots of a channel's recent threads, newest first, for services whose history omits replies.
-	Threads(ctx context.Context, channelID string, limit int) ([]string, error)
+	// Messages lists the channel's messages that the room still has, newest first, for services whose history omits replies and
+	// deletions.
+	Messages(ctx context.Context, channelID string, limit int) ([]Copy, error)
 	// Connected reports that the service has responded and all subscriptions have caught up.
 	Connected()
 	// Checks asks for proof that the link is alive. The adapter calls each function once, when it has stored all that the service had
 	// for it at the time when it took the function. If Receive ends first, it calls none.
 	Checks() <-chan func()
+}
+
+// Copy is a message of the channel that is also in the room.
+type Copy struct {
+	ID       string
+	ThreadID string // "" unless it is a reply
+	AuthorID string // "": the account
 }
 
 // Batch is news of one channel, oldest first. What has piled up must come as one batch, since its end may correct its beginning.
