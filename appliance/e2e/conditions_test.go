@@ -58,6 +58,7 @@ func TestEveryConditionNotifiesOnceAndEnds(t *testing.T) {
 			if row.Timing != condition.WithCause && row.Of != "" {
 				r.wantPage()
 			}
+			r.wantRemedyToExplain()
 
 			late := r.all
 			if row != condition.Database { // no rule can be saved then

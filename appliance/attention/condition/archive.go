@@ -95,7 +95,7 @@ var (
 	PolicyMissing = declare(Condition{
 		Name: "policy_missing", Level: Failing, Scope: Archive, Of: "daemon", Reminds: true,
 		Title:  "archive daemon {id} has copies from before this server knew it, and no policy keeps them up to date",
-		Remedy: "signalbox policies list",
+		Remedy: "signalbox folders add --help",
 		Cause:  "the server has no enabled policy within 30 days of meeting a daemon with earlier copies, as after the loss of its database",
 	})
 	BackupStale = declare(Condition{
