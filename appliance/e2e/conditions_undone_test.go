@@ -282,7 +282,7 @@ func TestAGroupHasNotRecoveredWhileWorkIsUndone(t *testing.T) {
 	run("b-by-the-application", "task.succeeded", 2, "")
 	var preview map[string]any
 	must(t, r.Try("POST", bulkPath, map[string]any{"filter": map[string]any{"task_ids": []string{"b", "c"}}, "dry_run": true}, &preview))
-	if text := fmt.Sprint(preview); !strings.Contains(text, "For 1 task, a later one with the same arguments succeeded") {
+	if text := fmt.Sprint(preview); !strings.Contains(text, "1 task for which a later task has the same name and arguments: b") {
 		t.Errorf("the preview is %s", text)
 	}
 	must(t, r.Try("POST", bulkPath, map[string]any{"filter": map[string]any{"task_ids": []string{"step"}}}, nil))

@@ -153,7 +153,7 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 		if t.IsStep {
 			p.steps++
 		}
-		p.doubts.Add(t.Terms, tx.Now())
+		p.doubts.Add(t.Terms, t.Retries, tx.Now())
 		if counts[t.Name]++; counts[t.Name] == 1 {
 			names = append(names, t.Name)
 		}
@@ -161,8 +161,8 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 	if len(names) > maxNames {
 		return p, fault.Field("task_ids", "must have at most %d different task names", maxNames)
 	}
-	if action != Cancel {
-		if err := p.doubts.AddRepeated(tx, in.No, p.Engine, p.IDs); err != nil {
+	if action == Retry {
+		if err := refuseResent(tx, in, p.Engine, p.IDs[0]); err != nil {
 			return p, err
 		}
 	}
@@ -210,12 +210,22 @@ func checkTask(t bulkretry.Task, action Action, id string) error {
 		return fault.New(fault.Conflict, "task %.80q has an unconfirmed retry, which may have run", id)
 	case retries == task.TaskRanAgain:
 		return fault.New(fault.Conflict, "task %.80q ran again under an id that was retried before; a user can retry it on its page", id)
+	case retries == task.TaskReturned:
+		return fault.New(fault.Conflict, "task %.80q ran to its end, and only its result was not stored; a user can retry it on its page", id)
 	case t.Retries.Cancelled:
 		return fault.New(fault.Conflict, "task %.80q was cancelled by a user", id)
 	case t.State != task.Failure:
 		return fault.New(fault.Conflict, "task %.80q is in the state %s, not failure", id, t.State)
 	}
 	return nil
+}
+
+func refuseResent(tx store.Reader, in Project, engine, id string) error {
+	resent, err := findResent(tx, in.No, engine, []string{id})
+	if err != nil || !resent[id] {
+		return err
+	}
+	return fault.New(fault.Conflict, "a later task has the same name and arguments as task %.80q; a user can retry it on its page", id)
 }
 
 func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) {

@@ -21,6 +21,35 @@ func (c *candidates) add(id string, state task.RetryState) {
 	c.skipped.Add(state, id)
 }
 
+// skipResent comes last, since comparing all the tasks at once costs no more than one.
+func (c *candidates) skipResent(tx store.Reader, in Project, engine string) error {
+	resent, err := findResent(tx, in.No, engine, c.unretried)
+	all := c.unretried
+	c.unretried = nil
+	for _, id := range all {
+		if resent[id] {
+			c.add(id, task.TaskResent)
+		} else {
+			c.add(id, task.NotRetried)
+		}
+	}
+	return err
+}
+
+// findResent is task.FindResent by id.
+func findResent(tx store.Reader, projectNo int64, engine string, ids []string) (map[string]bool, error) {
+	targets := make([]task.RetryTarget, len(ids))
+	for i, id := range ids {
+		targets[i] = task.RetryTarget{ProjectNo: projectNo, Engine: engine, TaskID: id}
+	}
+	found, err := task.FindResent(tx, targets...)
+	resent := map[string]bool{}
+	for t := range found {
+		resent[t.TaskID] = true
+	}
+	return resent, err
+}
+
 func planNamedRetries(tx store.Reader, in Project, named []string) (Plan, error) {
 	var found candidates
 	var engine string
@@ -39,6 +68,9 @@ func planNamedRetries(tx store.Reader, in Project, named []string) (Plan, error)
 		}
 		seen[t.TaskID] = true
 	}
+	if err := found.skipResent(tx, in, engine); err != nil {
+		return Plan{}, err
+	}
 	ids := found.unretried
 	if len(ids) == 0 {
 		return Plan{}, fault.New(fault.Conflict, "each task was cancelled or has been retried already, or may have been: %s", found.skipped)
@@ -53,7 +85,7 @@ func planGroupRetry(tx store.Reader, in Project, id string) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	found, err := selectFailed(tx, in.No, g.ID)
+	found, err := selectFailed(tx, in, g)
 	if err != nil {
 		return Plan{}, err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
 	"signalbox/store"
 )
@@ -61,10 +62,13 @@ func updateProposal(tx *store.Tx, p *Proposal) error {
 	return err
 }
 
-// selectFailed sorts the failed tasks of a failure group, oldest first, until more than MaxTasks can be retried.
-func selectFailed(tx store.Reader, projectNo int64, group uuid.UUID) (found candidates, err error) {
+// maxCompared leaves more than MaxTasks to retry, even if most tasks were sent again.
+const maxCompared = 5 * MaxTasks
+
+// selectFailed sorts the failed tasks of a failure group, oldest first.
+func selectFailed(tx store.Reader, in Project, g failure.Group) (found candidates, err error) {
 	var q store.Where
-	task.MatchTasks(&q, projectNo, task.Filter{State: task.Failure, Failure: group})
+	task.MatchTasks(&q, in.No, task.Filter{State: task.Failure, Failure: g.ID})
 	err = store.Each(tx, func(row *store.Row) error {
 		var id string
 		var status task.RetryStatus
@@ -72,11 +76,15 @@ func selectFailed(tx store.Reader, projectNo int64, group uuid.UUID) (found cand
 			return err
 		}
 		found.add(id, status.State())
-		if len(found.unretried) > MaxTasks {
+		if len(found.unretried) > maxCompared {
 			return store.ErrStop
 		}
 		return nil
 	}, q.Text(`SELECT t.task_id, `+task.SQLRetryStatus+` FROM tasks t`)+` ORDER BY t.id`, q.Args...)
+	if err != nil {
+		return found, err
+	}
+	err = found.skipResent(tx, in, g.Engine)
 	return found, err
 }
 

@@ -46,8 +46,13 @@ func (p *Proposal) remaining(tx store.Reader, limit int) (r remainder, err error
 	if !p.isDivisible() {
 		return remainder{ids: p.IDs}, nil
 	}
+	resent, err := findResent(tx, p.Project.No, p.Engine, p.IDs)
+	if err != nil {
+		return r, err
+	}
 	for i := 0; i < len(p.IDs) && len(r.ids) < limit; i++ {
 		t, found, err := bulkretry.TaskNamed(tx, p.Project.No, p.Engine, p.IDs[i])
+		t.Retries.Resent = resent[p.IDs[i]]
 		switch reason := t.Retries.SkipReasonByID(task.SkipAll); {
 		case err != nil:
 			return r, err

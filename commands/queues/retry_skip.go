@@ -16,7 +16,7 @@ type skipFlags struct{ task.Skip }
 func (f *skipFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.Retried, "skip-retried", true, "skip tasks that a user cancelled or whose retry is in progress or was confirmed")
 	cmd.Flags().BoolVar(&f.Unconfirmed, "skip-unconfirmed", true,
-		"skip tasks whose retry was never confirmed, that are from before a restore, that ran again after a retry, or that are lost and use acks_late")
+		"skip tasks whose work may be done or under way, as after an unconfirmed retry, a restore or a later task with the same arguments")
 }
 
 // addForIDs is add for a command that takes tasks in any state.
@@ -41,7 +41,7 @@ func skippedLines(skipped []shape.SkippedTasks) (lines []string) {
 	inDoubt, redelivered := false, false
 	for _, group := range skipped {
 		lines = append(lines, "skipping "+cli.OneLine(group.Summary))
-		if reason := task.RetryState(group.Reason); reason == task.TaskRedelivered {
+		if reason := task.RetryState(group.Reason); reason == task.TaskRedelivered || reason == task.TaskPrefetched {
 			redelivered = true
 		} else if reason.InDoubt() {
 			inDoubt = true
@@ -51,7 +51,7 @@ func skippedLines(skipped []shape.SkippedTasks) (lines []string) {
 		lines = append(lines, "if your application's records show that they did not run, add --skip-unconfirmed=false")
 	}
 	if redelivered {
-		lines = append(lines, "if the broker no longer holds the tasks with acks_late, or they are safe to run twice, add --skip-unconfirmed=false")
+		lines = append(lines, "if the broker no longer holds the tasks, or they are safe to run twice, add --skip-unconfirmed=false")
 	}
 	return lines
 }

@@ -181,7 +181,7 @@ func retryEffect(t shape.Task, last *shape.TaskRetry, state task.RetryState) str
 	switch status := command.Status(last.Status); {
 	case state.LostByRestore():
 		return task.RestoreWarning
-	case state == task.TaskRanAgain:
+	case state == task.TaskRanAgain, state == task.TaskResent, state == task.TaskReturned:
 		return state.Warning()
 	case status == command.Completed:
 		return "This task was already retried by " + retrier(last) + ". Retrying runs it once more."

@@ -66,6 +66,9 @@ func (s *Service) selected(ctx context.Context, r Request) (found resolved, err 
 			named = s.failedAgain
 		}
 		tasks, err := named(ctx, r)
+		if err == nil {
+			err = s.st.View(ctx, func(tx store.Reader) error { return markResent(tx, r.ProjectNo, tasks) })
+		}
 		for _, t := range tasks {
 			found.add(t, &r)
 		}
@@ -81,6 +84,9 @@ func (s *Service) selected(ctx context.Context, r Request) (found resolved, err 
 			if err != nil {
 				return err
 			}
+			if err := markResent(tx, r.ProjectNo, page); err != nil {
+				return err
+			}
 			return markSuperseded(tx, r, page, func(id uuid.UUID) (bool, error) { return bulkRetryMatches(tx, r.ProjectNo, r.Filter, id) })
 		})
 		if err != nil {
@@ -93,6 +99,19 @@ func (s *Service) selected(ctx context.Context, r Request) (found resolved, err 
 		}
 	}
 	return found, nil
+}
+
+// markResent completes the retry status of the tasks: see task.FindResent.
+func markResent(tx store.Reader, projectNo int64, tasks []Task) error {
+	targets := make([]task.RetryTarget, len(tasks))
+	for i, t := range tasks {
+		targets[i] = task.RetryTarget{ProjectNo: projectNo, Engine: t.Engine, TaskID: t.TaskID}
+	}
+	resent, err := task.FindResent(tx, targets...)
+	for i := range tasks {
+		tasks[i].Retries.Resent = resent[targets[i]]
+	}
+	return err
 }
 
 // markSuperseded marks the tasks whose individual retry is a task that the request selects too. Both stand for the same work, so

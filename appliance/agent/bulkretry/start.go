@@ -93,17 +93,12 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 	}
 	plan := Plan{Count: len(tasks), More: found.more, Tasks: tasks[:min(len(tasks), planShown)], MustConfirm: len(tasks) > s.opts.ConfirmAbove,
 		RejectedKeys: r.RejectedKeys, Skipped: found.skipped, Taken: found.taken, Steps: found.steps, Until: r.until}
-	var ids []string
 	for _, t := range tasks {
-		ids = append(ids, t.TaskID)
 		plan.OpenEnds.Add(t.Retries)
-		plan.Doubts.Add(t.Terms, s.opts.Clock.Now())
+		plan.Doubts.Add(t.Terms, t.Retries, s.opts.Clock.Now())
 	}
 	if len(tasks) > 0 {
 		plan.Engine = tasks[0].Engine
-		if err := s.st.View(ctx, func(tx store.Reader) error { return plan.Doubts.AddRepeated(tx, r.ProjectNo, plan.Engine, ids) }); err != nil {
-			return Started{}, err
-		}
 		b := BulkRetry{ProjectNo: r.ProjectNo, Engine: plan.Engine}
 		if target != nil {
 			b.AgentNo = target.No

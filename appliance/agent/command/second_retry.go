@@ -126,11 +126,19 @@ func withdrawSkipped(tx *store.Tx, cmd *Command, targets []task.RetryTarget, at 
 	if err != nil || skip == (task.Skip{}) && at == atIssue {
 		return targets, err
 	}
+	var resent map[task.RetryTarget]bool
+	if skip.Unconfirmed {
+		resent, err = task.FindResent(tx, targets...)
+		if err != nil {
+			return nil, err
+		}
+	}
 	for _, t := range targets {
 		status, err := t.StatusAmong(tx, 0, cmd.No)
 		if err != nil {
 			return nil, err
 		}
+		status.Resent = resent[t]
 		if at == atClaim { // after a restore, only a user's decision lets an older command get here
 			status.BeforeRestore, status.Held = false, false
 		}
@@ -158,7 +166,7 @@ func riskOfRetry(tx store.Reader, cmd Command, payload rawjson.Value) (task.Retr
 	if cmd.Action != "retry_task" || cmd.Status != Pending || cmd.ParentNo != 0 {
 		return task.NotRetried, nil
 	}
-	status, err := taskOf(cmd, payload).StatusAmong(tx, 0, cmd.No)
+	status, err := taskOf(cmd, payload).FullStatus(tx, cmd.No)
 	return status.Risk(), err
 }
 

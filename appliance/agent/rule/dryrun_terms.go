@@ -51,7 +51,7 @@ func notesOnRetryTerms(tx store.Reader, r *Rule, failures []Example) (notes []st
 		if err != nil {
 			return nil, err
 		}
-		doubts.Add(terms, f.At.Add(r.wait(1)))
+		doubts.Add(terms, task.RetryStatus{}, f.At.Add(r.wait(1)))
 	}
 	if len(failures) > maxTermsRead && doubts != (task.RetryDoubts{}) {
 		notes = append(notes, "Expiry, arguments and queues were checked only for the last "+human.Count(maxTermsRead, "failure")+".")

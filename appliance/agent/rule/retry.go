@@ -112,17 +112,21 @@ func (t turn) settled() (string, error) {
 	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // a Celery id is retried once, for its first failure
 		return "the task has failed again since", nil
 	}
-	status, err := t.retryStatus()
-	if err != nil {
+	status, err := t.task(t.run.Target).FullStatus(t.tx, 0)
+	switch {
+	case err != nil:
 		return "", err
-	}
-	if status.Cancelled {
+	case status.Cancelled:
 		return command.CancelledByUser, nil
+	case status.State() == task.TaskReturned:
+		return "it ran to its end, and Celery only failed to store its result", nil
+	case status.State() == task.TaskResent:
+		return "a later task has the same name and arguments", nil
 	}
 	// confirmLost objects to acks_late, and notifies the rule's channels.
 	status.Redelivered = false
 	// doubt reports a reused id, and notifies them too.
-	status.RanAgain = false
+	status.RanAgain, status.Returned, status.Resent = false, false, false
 	if state := status.State(); state != task.NotRetried && state != task.RetryUnknown { // see holdIfUnknown
 		return "somebody else has retried it", nil
 	}

@@ -55,7 +55,9 @@ func TestRestoreLeavesUnfinishedTasksUnknown(t *testing.T) {
 	}
 	r.expectSays(r.explain("waits"), "the cause is unknown", false)
 	r.expectPlanned(``, "fails-since")
-	r.expectPlanned(`,"filter":{"state":"received"}`, "received-again fresh")
+	skipped := testkit.Must(r.requestBulk(`,"dry_run":true,"filter":{"state":"received"}`)).Plan.Skipped.String()
+	r.expectSays(skipped, "2 tasks from before a restore", true)
+	r.expectSays(skipped, "2 tasks that a worker has received", true)
 	r.expectPlanned(`,"filter":{"state":"received"},"skip_unconfirmed":false`, "waits ahead received-again fresh")
 
 	const named = `{"filter":{"engine":"celery","task_ids":["waits"]}`

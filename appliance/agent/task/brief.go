@@ -119,7 +119,7 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 		if rel.RetryOf, err = RetryThatMade(tx, projectNo, t.Engine, t.TaskID); err != nil {
 			return err
 		}
-		rel.RetryStatus, err = RetryTarget{projectNo, t.Engine, t.TaskID}.Status(tx)
+		rel.RetryStatus, err = RetryTarget{projectNo, t.Engine, t.TaskID}.FullStatus(tx, 0)
 		if err != nil {
 			return err
 		}

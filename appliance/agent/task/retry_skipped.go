@@ -64,6 +64,9 @@ var skipReasons = map[RetryState]string{
 	TaskSucceeded:    "that succeeded",
 	TaskCancelled:    "that a user cancelled",
 	TaskRedelivered:  "with acks_late, which the broker delivers again",
+	TaskResent:       "for which a later task has the same name and arguments",
+	TaskReturned:     "that ran to the end, and whose result Celery failed to store",
+	TaskPrefetched:   "that a worker has received, and that the broker delivers again if the worker is gone",
 	TaskRanAgain:     "that ran again under an id that was retried before, as new work or as a second delivery",
 }
 

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"slices"
 	"strings"
 
 	"signalbox/appliance/kit/human"
@@ -32,6 +33,13 @@ const TaskRedelivered RetryState = "redelivered"
 // TaskRanAgain is a Celery task that was retried, and has since run again under its own id. Its application may use the id for new
 // work, or the broker may have delivered the old message twice. It is not stored.
 const TaskRanAgain RetryState = "ran_again"
+
+// More tasks whose work a retry would probably repeat. These are not stored.
+const (
+	TaskResent     RetryState = "resent"     // see FindResent
+	TaskReturned   RetryState = "returned"   // its function returned, and Celery failed to store the result
+	TaskPrefetched RetryState = "prefetched" // a Celery worker has received it, and acknowledges it only when it starts
+)
 
 // What a task in the state Unknown has shown. These are not stored, and no option skips them.
 const (
@@ -66,6 +74,9 @@ type RetryStatus struct {
 	Cancelled     bool // see RetryTarget.MarkCancelled
 	Redelivered   bool // see TaskRedelivered
 	RanAgain      bool // see TaskRanAgain
+	Resent        bool // no query sets it: see FindResent
+	Returned      bool // see TaskReturned
+	Prefetched    bool // see TaskPrefetched
 	NoEnd         bool // it is not known to have succeeded, failed or been revoked
 	Started       bool // a start was seen
 	Missing       bool // it is lost or orphaned
@@ -74,7 +85,7 @@ type RetryStatus struct {
 // Skip says which tasks a request leaves out.
 type Skip struct {
 	Retried     bool // those whose retry is in progress or was confirmed, and those that need none
-	Unconfirmed bool // those that may have been retried, or that the broker delivers again
+	Unconfirmed bool // those that may have been retried or done, or that the broker delivers again
 }
 
 // SkipAll is the default of every way to retry in bulk.
@@ -102,12 +113,19 @@ func (s RetryStatus) SkipReason(skip Skip) RetryState {
 		return TaskRedelivered
 	case skip.Unconfirmed && s.RanAgain:
 		return TaskRanAgain
+	case skip.Unconfirmed && s.Returned:
+		return TaskReturned
+	case skip.Unconfirmed && s.Resent:
+		return TaskResent
+	case skip.Unconfirmed && s.Prefetched:
+		return TaskPrefetched
 	}
 	return NotRetried
 }
 
 // SkipReasonByID is SkipReason for a request that names the task. Unlike a filter, an id does not show that the user knows its state.
 func (s RetryStatus) SkipReasonByID(skip Skip) RetryState {
+	s.Prefetched = false // it is unfinished, too
 	reason := s.SkipReason(skip)
 	switch {
 	case !skip.Retried, reason != NotRetried && reason != TaskCancelled: // that it would run twice matters more than a cancel
@@ -142,6 +160,8 @@ var retryWarnings = map[RetryState]string{
 	TaskSucceeded:    "This task succeeded. Retrying does its work a second time.",
 	TaskCancelled:    "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
 	TaskRedelivered:  "This task uses acks_late, so the broker delivers it again. With a retry it may run twice.",
+	TaskResent:       "A later task has the same name and arguments. If that is the same work sent again, a retry does it twice.",
+	TaskReturned:     "This task ran to its end, and Celery only failed to store its result. Retrying does its work a second time.",
 	TaskEndUnknown:   "This task was seen to start and has no known end, so it may have run. Retrying may do its work a second time.",
 	TaskStartUnknown: "This task has no known end. " + NeverStartedWarning + " If it did run, retrying does its work a second time.",
 	TaskRanAgain: "An earlier failure under this id was retried. If this run was new work, it has had no retry. " +
@@ -167,7 +187,7 @@ func (s RetryState) LostByRestore() bool { return s == RetryUnknown || s == Retr
 
 // InDoubt reports whether Skip.Unconfirmed decides about a task in this state.
 func (s RetryState) InDoubt() bool {
-	return s == RetryUnknown || s == RetryUnconfirmed || s == TaskRedelivered || s == TaskRanAgain
+	return slices.Contains([]RetryState{RetryUnknown, RetryUnconfirmed, TaskRedelivered, TaskRanAgain, TaskResent, TaskReturned, TaskPrefetched}, s)
 }
 
 // RetryCounts counts failed tasks by their state.

@@ -31,11 +31,22 @@ type RetryDoubts struct {
 	Expired         int
 	ArgumentsAtRisk int
 	OtherQueue      int
-	Repeated        int // see AddRepeated
+	Resent          int
+	Returned        int
+	Prefetched      int
 }
 
 // Add counts a task.
-func (d *RetryDoubts) Add(t RetryTerms, now time.Time) {
+func (d *RetryDoubts) Add(t RetryTerms, s RetryStatus, now time.Time) {
+	if s.Resent {
+		d.Resent++
+	}
+	if s.Returned {
+		d.Returned++
+	}
+	if s.Prefetched {
+		d.Prefetched++
+	}
 	if t.HasExpired(now) {
 		d.Expired++
 	}
@@ -49,8 +60,14 @@ func (d *RetryDoubts) Add(t RetryTerms, now time.Time) {
 
 // Warnings has a sentence for each doubt. Whatever offers a retry to a person shows them first.
 func (d RetryDoubts) Warnings() (warnings []string) {
-	if d.Repeated > 0 {
-		warnings = append(warnings, repeatedWarning(d.Repeated))
+	if d.Resent > 0 {
+		warnings = append(warnings, resentWarning(d.Resent))
+	}
+	if d.Returned > 0 {
+		warnings = append(warnings, returnedWarning(d.Returned))
+	}
+	if d.Prefetched > 0 {
+		warnings = append(warnings, "The broker keeps a task until it starts, so "+human.Count(d.Prefetched, "task")+" will probably run twice.")
 	}
 	if d.Expired > 0 {
 		warnings = append(warnings, human.Count(d.Expired, "task")+wouldRunLate)
@@ -62,6 +79,10 @@ func (d RetryDoubts) Warnings() (warnings []string) {
 		warnings = append(warnings, human.Count(d.OtherQueue, "task")+mayLeaveQueue+". "+KeepQueueAdvice+".")
 	}
 	return warnings
+}
+
+func returnedWarning(tasks int) string {
+	return human.Count(tasks, "task") + " ran to the end, and Celery only failed to store the result, so a retry does the work twice."
 }
 
 // RetryWarnings is RetryDoubts.Warnings for one task.

@@ -1,8 +1,6 @@
 package task
 
 import (
-	"bytes"
-	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -13,11 +11,10 @@ import (
 
 // Undone is what a failure group has left undone. That its task succeeds again says nothing about those that failed.
 type Undone struct {
-	Unretried               // without the repeated ones
-	retries   OutcomeCounts // of the retried ones; work that has failed several times counts once
-	steps     int           // of workflows, whose retry has succeeded
-	repeated  int           // see countRepeated
-	caveat    string        // of the retries that have succeeded
+	Unretried
+	retries OutcomeCounts // of the retried ones; work that has failed several times counts once
+	steps   int           // of workflows, whose retry has succeeded
+	caveat  string        // of the retries that have succeeded
 }
 
 // CountUndone checks the newest failures of a group.
@@ -26,13 +23,28 @@ func CountUndone(tx store.Reader, group uuid.UUID) (u Undone, err error) {
 	if err != nil {
 		return u, err
 	}
-	u = Undone{Unretried: unretriedAmong(failed, checked), retries: OutcomeCounts{}}
-	if err := u.followRetries(tx, failed); err != nil {
+	if err := markResentMembers(tx, failed); err != nil {
 		return u, err
 	}
-	u.repeated, err = countRepeated(tx, slices.DeleteFunc(failed, func(t groupMember) bool { return t.retries != NotRetried }))
-	u.tasks[NotRetried] -= u.repeated
+	u = Undone{Unretried: unretriedAmong(failed, checked), retries: OutcomeCounts{}}
+	err = u.followRetries(tx, failed)
 	return u, err
+}
+
+func markResentMembers(tx store.Reader, failed []groupMember) error {
+	var unretried []RetryTarget
+	for _, t := range failed {
+		if t.retries == NotRetried {
+			unretried = append(unretried, t.RetryTarget)
+		}
+	}
+	resent, err := FindResent(tx, unretried...)
+	for i, t := range failed {
+		if resent[t.RetryTarget] {
+			failed[i].retries = TaskResent
+		}
+	}
+	return err
 }
 
 func (u *Undone) followRetries(tx store.Reader, failed []groupMember) error {
@@ -69,68 +81,6 @@ func (u *Undone) followRetries(tx store.Reader, failed []groupMember) error {
 	return nil
 }
 
-// countRepeated counts the tasks that their application seems to have sent again under a new id: a later task with the same name
-// and arguments has succeeded. One success stands for one failure.
-func countRepeated(tx store.Reader, failed []groupMember) (n int, err error) {
-	open := map[taskCall][]datedCall{}
-	var name string
-	for _, t := range failed {
-		call, err := selectCall(tx, t)
-		if err != nil {
-			return 0, err
-		}
-		if call.isDistinctive() {
-			open[call.taskCall], name = append(open[call.taskCall], call), call.name
-		}
-	}
-	areAllAlike := len(open) == 1 && len(failed) > 1 // as when argsrepr hides the arguments
-	if len(open) == 0 || areAllAlike {
-		return 0, nil
-	}
-	successes, err := selectSuccessesAfter(tx, failed[0], failed[len(failed)-1], name)
-	for _, success := range successes {
-		if waiting := open[success.taskCall]; len(waiting) > 0 && success.at.After(waiting[0].at) {
-			open[success.taskCall] = waiting[1:]
-			n++
-		}
-	}
-	return n, err
-}
-
-// AddRepeated is countRepeated for the tasks of a retry. They are not skipped, because equal arguments do not prove equal work.
-func (d *RetryDoubts) AddRepeated(tx store.Reader, projectNo int64, engine string, ids []string) error {
-	byName := map[string][]groupMember{}
-	for _, id := range ids {
-		t, name, err := selectMember(tx, RetryTarget{projectNo, engine, id})
-		if store.NoRowIsZero(err) != nil {
-			return err
-		}
-		if err == nil {
-			byName[name] = append(byName[name], t)
-		}
-	}
-	for _, failed := range byName {
-		slices.SortFunc(failed, func(a, b groupMember) int { return bytes.Compare(a.id[:], b.id[:]) })
-		n, err := countRepeated(tx, failed)
-		if err != nil {
-			return err
-		}
-		d.Repeated += n
-	}
-	return nil
-}
-
-func repeatedWarning(tasks int) string {
-	return "For " + human.Count(tasks, "task") + ", a later one with the same arguments succeeded, so a retry may do the work twice."
-}
-
-// isDistinctive reports whether there are arguments, and none is masked or cut.
-func (c taskCall) isDistinctive() bool {
-	arguments := c.args + c.kwargs
-	isLossy := slices.ContainsFunc(lossMarks[:], func(mark string) bool { return strings.Contains(arguments, mark) })
-	return !isLossy && !strings.Contains(arguments, "...") && strings.Trim(strings.ReplaceAll(arguments, "null", ""), `"[](){}`) != ""
-}
-
 // NotDone counts the tasks whose work is known not to have succeeded so far.
 func (u Undone) NotDone() int {
 	return u.tasks[NotRetried] + u.unfinished() + u.retries[OutcomeFailedAgain]
@@ -156,8 +106,11 @@ func (u Undone) Summary() string {
 	if u.steps > 0 {
 		parts = append(parts, human.Plural(u.steps, "retry", "retries")+" did not continue a workflow")
 	}
-	if u.repeated > 0 {
-		parts = append(parts, human.Plural(u.repeated, "task seems", "tasks seem")+" to have been sent again")
+	if n := u.tasks[TaskResent]; n > 0 {
+		parts = append(parts, human.Plural(n, "task seems", "tasks seem")+" to have been sent again")
+	}
+	if n := u.tasks[TaskReturned]; n > 0 {
+		parts = append(parts, human.Count(n, "task")+" ran without a stored result")
 	}
 	text := strings.Join(parts, ", ")
 	switch {
@@ -192,8 +145,11 @@ func (u Undone) String() string {
 	if text := u.Unretried.String(); text != "" {
 		parts = append(parts, text)
 	}
-	if u.repeated > 0 {
-		parts = append(parts, repeatedWarning(u.repeated))
+	if n := u.tasks[TaskResent]; n > 0 {
+		parts = append(parts, resentWarning(n))
+	}
+	if n := u.tasks[TaskReturned]; n > 0 {
+		parts = append(parts, returnedWarning(n))
 	}
 	if u.steps > 0 {
 		parts = append(parts, StepsWarning(u.steps))

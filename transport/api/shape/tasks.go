@@ -202,7 +202,7 @@ type TaskRelated struct {
 	IsStep    bool         `json:"is_step" doc:"Another Celery task sent it, or it has sent one; a retry runs it alone"`
 	Expired   *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
 
-	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`
+	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, resent, returned, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`
 	CancelNote string `json:"cancel_note,omitempty" doc:"When the task was cancelled, and whether it ran all the same"`
 
 	PastExpiry      bool `json:"past_expiry" doc:"A retry would run after the expires time of this Celery task, or of the one that it is a retry of"`

@@ -1,0 +1,64 @@
+package rule
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"signalbox/appliance/appliancetest/testkit"
+)
+
+func order(n int) object { return object{"args": []int{n}, "kwargs": object{}} }
+
+func TestOfAnOrderThatWasSentThreeTimesOnlyTheLastIsRetried(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	for _, id := range []string{"first", "second", "third"} {
+		r.failWith(id, order(5000))
+	}
+	r.failWith("other", order(5001))
+	r.expectPlanned("", "third other")
+	plan := testkit.Must(r.requestBulk(`,"dry_run":true`)).Plan
+	r.expectSays(plan.Skipped[0].String(), "2 tasks for which a later task has the same name and arguments: first, second", true)
+
+	r.expectPlanned(`,"skip_unconfirmed":false`, "first second third other")
+	plan = testkit.Must(r.requestBulk(`,"dry_run":true,"skip_unconfirmed":false`)).Plan
+	r.expectSays(fmt.Sprint(plan.Doubts.Warnings()), "For 2 tasks, a later one has the same arguments", true)
+}
+
+func TestTasksThatAllLookAlikeAreAllRetried(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	for _, id := range []string{"a", "b", "c"} {
+		r.failWith(id, object{"args": []string{"hidden"}, "kwargs": object{}})
+	}
+	r.expectPlanned("", "a b c")
+}
+
+func TestARuleSkipsATaskThatWasSentAgainDuringItsBackoff(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule("backoff", "1m")
+	r.failWith("failed", order(8000))
+	r.pass(0)
+	r.failWith("resent", order(8000))
+	r.exec(`UPDATE tasks SET state = 'success' WHERE task_id = 'resent'`)
+	r.pass(time.Hour)
+	r.pass(time.Hour)
+	r.claim(0)
+	r.expectSays(fmt.Sprint(r.runs()), "a later task has the same name and arguments", true)
+}
+
+func TestATaskThatOnlyFailedToStoreItsResultIsNotRetried(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule("backoff", "1m")
+	r.failWith("ran", order(6002))
+	r.exec(`UPDATE tasks SET traceback = ?`, "  File \"celery/app/trace.py\", line 606, in trace_task\n    task.backend.mark_as_done(\n")
+	r.expectPlanned("", "")
+	r.pass(0)
+	r.pass(time.Hour)
+	r.claim(0)
+	r.expectSays(fmt.Sprint(r.runs()), "only failed to store its result", true)
+	r.expectPlanned(`,"skip_unconfirmed":false`, "ran")
+}

@@ -1,0 +1,100 @@
+package task
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/kit/human"
+	"signalbox/store"
+)
+
+// When an order fails, its application or its customer often sends it again, under a new id. The later task then stands for the work:
+// it has done it, will do it, or is the one to retry. Equal arguments do not prove equal work, so whatever skips such a task says so.
+
+// call is a task with its name and arguments, as they are stored.
+type call struct {
+	RetryTarget
+	id        uuid.UUID
+	name      string
+	arguments string
+	failed    bool // or lost
+	isRetry   bool
+	isVoid    bool // it was cancelled, or ended without a result
+}
+
+// isDistinctive reports whether there are arguments, and none is masked or cut.
+func (c call) isDistinctive() bool {
+	isLossy := slices.ContainsFunc(lossMarks[:], func(mark string) bool { return strings.Contains(c.arguments, mark) })
+	return !isLossy && !strings.Contains(c.arguments, "...") && strings.Trim(strings.ReplaceAll(c.arguments, "null", ""), `"[](){} `) != ""
+}
+
+// FindResent returns those of the tasks that failed or were lost, and have a later task with the same name and arguments.
+func FindResent(tx store.Reader, targets ...RetryTarget) (map[RetryTarget]bool, error) {
+	byName := map[[2]string][]call{}
+	for _, target := range targets {
+		c, err := selectCall(tx, target)
+		if store.NoRowIsZero(err) != nil {
+			return nil, err
+		}
+		if c.failed && c.isDistinctive() {
+			key := [2]string{c.Engine, c.name}
+			byName[key] = append(byName[key], c)
+		}
+	}
+	resent := map[RetryTarget]bool{}
+	for _, failed := range byName {
+		nearby, err := selectCallsNear(tx, slices.MinFunc(failed, byArrival), slices.MaxFunc(failed, byArrival))
+		if err != nil {
+			return nil, err
+		}
+		latest := latestByArguments(nearby)
+		for _, c := range failed {
+			if later, ok := latest[c.arguments]; ok && byArrival(later, c) > 0 {
+				resent[c.RetryTarget] = true
+			}
+		}
+	}
+	return resent, nil
+}
+
+func byArrival(a, b call) int { return bytes.Compare(a.id[:], b.id[:]) }
+
+// latestByArguments is empty if several calls failed and all look alike, as when argsrepr hides their arguments.
+func latestByArguments(calls []call) map[string]call {
+	latest := map[string]call{}
+	failures, differ := 0, false
+	for _, c := range calls {
+		differ = differ || c.arguments != calls[0].arguments
+		if c.isRetry {
+			continue
+		}
+		if c.failed {
+			failures++
+		}
+		if !c.isVoid && byArrival(c, latest[c.arguments]) > 0 {
+			latest[c.arguments] = c
+		}
+	}
+	if failures > 1 && !differ {
+		return nil
+	}
+	return latest
+}
+
+// FullStatus is the status with Resent, without the command of that number. It reads thousands of rows.
+func (t RetryTarget) FullStatus(tx store.Reader, except int64) (RetryStatus, error) {
+	s, err := t.StatusAmong(tx, 0, except)
+	if err != nil {
+		return s, err
+	}
+	resent, err := FindResent(tx, t)
+	s.Resent = resent[t]
+	return s, err
+}
+
+func resentWarning(tasks int) string {
+	return "For " + human.Count(tasks, "task") + ", a later one has the same arguments, so a retry may do the work twice."
+}
