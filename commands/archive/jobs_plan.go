@@ -24,6 +24,8 @@ type jobPlan struct {
 	listFiles, watch, leaveOut, refresh, unchecked, keepDir      bool
 	confirm                                                      cli.Confirmation
 	given                                                        func(flag string) bool
+
+	canStart bool // it is no mere preview, and somebody can confirm it
 }
 
 // jobRequest is what is asked for, with the names a person knows.
@@ -139,7 +141,7 @@ func newJobsTransferCommand(opts *cli.Options, preview bool) *cobra.Command {
 a file, read back and verified, and only then committed. The source stays as it is, unless --evict-after makes it a move: then
 the source's copy is evicted once the target's is verified and committed.
 
-The copy goes to the top of the target's root, unless you give --dir or --keep-dir.` + confirmLong,
+The copy goes to the top of the target's root, unless you give --dir or --keep-dir. A missing route is created.` + confirmLong,
 		Example: `  signalbox jobs transfer nas ubuntu-24.04 attic
   signalbox jobs transfer nas ubuntu-24.04 attic --files '*.iso' --dir linux --yes --watch
   signalbox jobs transfer nas 'holiday 2019' attic --root archive --evict-after --retention 30d --yes --json`,

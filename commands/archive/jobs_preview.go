@@ -25,6 +25,7 @@ func plan(ctx context.Context, o *cli.Options, p *jobPlan, only bool, request fu
 	if err := c.Err(); err != nil {
 		return err
 	}
+	p.canStart = !only && (p.confirm.Yes || o.Stdio.InIsTerminal)
 	r, err := request(ctx, c)
 	if err != nil {
 		return err

@@ -74,10 +74,6 @@ func transferRequest(ctx context.Context, o *cli.Options, c *cli.Client, p *jobP
 	if r.target, err = findNamed(ctx, c, KindDaemon, args[2]); err != nil {
 		return nil, err
 	}
-	route, err := theRoute(ctx, c, p.route, r.source, r.target)
-	if err != nil {
-		return nil, err
-	}
 	if r.resource, err = sourceResource(ctx, o, c, r.source, args[1], p); err != nil {
 		return nil, err
 	}
@@ -95,6 +91,10 @@ func transferRequest(ctx context.Context, o *cli.Options, c *cli.Client, p *jobP
 			return nil, cli.NotFound("--keep-dir: daemon %s does not list %s yet; use --dir", r.source.Name, cli.OneLine(args[1]))
 		}
 		dir = known.RelativeDir
+	}
+	route, err := jobRoute(ctx, o, c, p, r.source, r.target) // last, so that a mistake in the arguments creates none
+	if err != nil {
+		return nil, err
 	}
 	return r, r.setBody(p, shape.NewPreview{Operation: "transfer", Route: shape.UUID(route.ID), Destination: p.destination(root, dir)})
 }

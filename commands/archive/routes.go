@@ -2,7 +2,6 @@ package archive
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -311,37 +310,4 @@ it; no content is touched.`,
 	}
 	confirm.Add(cmd)
 	return cmd
-}
-
-// theRoute resolves --route. Without it, the only route between the daemons is meant.
-func theRoute(ctx context.Context, c *cli.Client, arg string, source, target shape.Named) (shape.Named, error) {
-	if arg != "" {
-		return findNamed(ctx, c, KindRoute, arg)
-	}
-	var rows []shape.Route
-	if err := c.Get(ctx, "/routes", nil, &rows); err != nil {
-		return shape.Named{}, err
-	}
-	var found []shape.Named
-	var names []string
-	for _, r := range rows {
-		if r.Source.DaemonID == source.ID && r.Target.DaemonID == target.ID {
-			found = append(found, shape.Named{ID: r.ID, Name: r.Name})
-			names = append(names, cli.OneLine(r.Name)+" ("+r.State+")")
-		}
-	}
-	switch len(found) {
-	case 0:
-		err := cli.NotFound("there is no route from %s to %s", source.Name, target.Name)
-		var api *cli.APIError
-		if errors.As(err, &api) {
-			api.Hint = "create one: `signalbox routes create " + cli.ShellQuote(source.Name+"-to-"+target.Name) +
-				" --from " + cli.ShellQuote(source.Name) + " --to " + cli.ShellQuote(target.Name) + "`"
-		}
-		return shape.Named{}, err
-	case 1:
-		return found[0], nil
-	}
-	return shape.Named{}, cli.Usagef("--route: there are %d routes from %s to %s, name one of\n  %s", len(found), source.Name,
-		target.Name, strings.Join(names, "\n  "))
 }
