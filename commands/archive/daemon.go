@@ -27,7 +27,8 @@ func NewDaemonCommand(opts *cli.Options) *cobra.Command {
 		Use:   "daemon",
 		Short: "Run and manage an archive daemon on this machine",
 		Long: `A daemon holds content on one machine and does the work of archive jobs there. It connects out to the
-server ("signalbox serve"). A daemon keeps its own database and needs one configuration file.
+server ("signalbox serve"). A daemon keeps its own database and needs one configuration file. Without --config,
+that of the only daemon in ~/signalbox-daemon or of the installed service is used.
 
 "signalbox daemons" shows the daemons that the server knows.`,
 		Example: `  signalbox daemon join LINK
@@ -59,13 +60,13 @@ func daemonFile(o *cli.Options, flag string) (string, error) {
 		}
 	}
 	if flag == "" {
-		return "", cli.Usagef("name the daemon's configuration file with --config or SIGNALBOX_DAEMON_CONFIG; signalbox daemon init creates one")
+		return "", cli.Usagef("name the daemon's configuration file with --config or SIGNALBOX_DAEMON_CONFIG")
 	}
 	return flag, nil
 }
 
 func loadDaemonConfig(o *cli.Options, flag string) (*daemonconfig.Config, error) {
-	file, err := daemonFile(o, flag)
+	file, err := findDaemonFile(o, flag)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +141,7 @@ For each disk other than that of the data directory, it says whether the disk is
 
 Leftovers are listed too: directories of inactive jobs, directories moved to .archive-control/leftovers after the loss of a
 database, trash that the daemon has no record of, and old versions kept by refreshes. None of these is removed automatically.`,
-		Example: `  signalbox daemon status --config nas.toml
+		Example: `  signalbox daemon status
   signalbox daemon status --config nas.toml --json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -23,7 +23,7 @@ type Stdio struct {
 	Out io.Writer // results
 	Err io.Writer // talk: notices, hints, errors
 
-	IsTerminal   bool // Out is a terminal: local or relative times and indented JSON
+	IsTerminal   bool // Out is a terminal: local times and indented JSON
 	InIsTerminal bool // In is a terminal: a confirmation may be asked for
 
 	// OpenTerminal opens the controlling terminal, for an answer while In holds data. Nil unless Err is a terminal.
@@ -31,19 +31,21 @@ type Stdio struct {
 
 	Env []string // "NAME=value", like os.Environ; the last of equal names counts
 
-	Installed *installed.Service // nil unless this is the installed command
+	Installed       *installed.Service // nil unless this is the installed command
+	InstalledDaemon string             // the configuration file of the daemon's service; "" likewise
 }
 
 // SystemStdio is the Stdio of the process.
 func SystemStdio() Stdio {
 	s := Stdio{
-		In:           os.Stdin,
-		Out:          os.Stdout,
-		Err:          os.Stderr,
-		IsTerminal:   term.IsTerminal(int(os.Stdout.Fd())),
-		InIsTerminal: term.IsTerminal(int(os.Stdin.Fd())),
-		Env:          os.Environ(),
-		Installed:    installed.Find(),
+		In:              os.Stdin,
+		Out:             os.Stdout,
+		Err:             os.Stderr,
+		IsTerminal:      term.IsTerminal(int(os.Stdout.Fd())),
+		InIsTerminal:    term.IsTerminal(int(os.Stdin.Fd())),
+		Env:             os.Environ(),
+		Installed:       installed.Find(),
+		InstalledDaemon: installed.FindDaemon(),
 	}
 	if term.IsTerminal(int(os.Stderr.Fd())) {
 		s.OpenTerminal = func() (io.ReadCloser, error) { return os.Open("/dev/tty") }

@@ -12,6 +12,7 @@ const (
 	DataDir    = "/var/lib/signalbox"
 	ConfigFile = "/etc/signalbox/signalbox.toml"
 	SecretFile = "/etc/signalbox/secret.key"
+	DaemonFile = "/etc/signalbox/daemon.toml"
 )
 
 // Service holds the places of an installed service.
@@ -20,8 +21,7 @@ type Service struct{ DataDir, ConfigFile, SecretFile string }
 // Find returns the service if it is set up and this process is the installed command, and otherwise nil. So a binary that was
 // built in a clone, or by a test, never reaches the service unless it is told to.
 func Find() *Service {
-	self, err := os.Executable()
-	if err != nil || !SameFile(self, "/usr/bin/signalbox") && !SameFile(self, "/usr/local/bin/signalbox") {
+	if !isInstalledCommand() {
 		return nil
 	}
 	// The data directory may be lost, and a machine that only runs a daemon has /etc/signalbox too.
@@ -31,6 +31,19 @@ func Find() *Service {
 		}
 	}
 	return nil
+}
+
+// FindDaemon returns the configuration file of the daemon's service on the same terms, and otherwise "".
+func FindDaemon() string {
+	if _, err := os.Stat(DaemonFile); err != nil || !isInstalledCommand() {
+		return ""
+	}
+	return DaemonFile
+}
+
+func isInstalledCommand() bool {
+	self, err := os.Executable()
+	return err == nil && (SameFile(self, "/usr/bin/signalbox") || SameFile(self, "/usr/local/bin/signalbox"))
 }
 
 // Resolve makes paths of the configuration absolute as the service sees them: it runs in its data directory.
