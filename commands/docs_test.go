@@ -91,7 +91,8 @@ func TestDocumentedCommandsExist(t *testing.T) {
 // parseOnly finds the command that the arguments name and checks flags and arguments without running it.
 func parseOnly(args []string) error {
 	root := newRootFor(cli.NewOptions(cli.Stdio{}, cli.Assets{}), args)
-	cmd, rest, err := root.Find(args)
+	root.InitDefaultHelpCmd()
+	cmd, rest, err := root.Find(spellOut(root, args))
 	if err != nil {
 		return err
 	}

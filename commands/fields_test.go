@@ -100,14 +100,16 @@ var ownOf = map[string][]string{
 	"policies approve":                    {"verdict"},
 	"jobs evict":                          {"daemon", "state"}, // it looks for the transfer
 	"jobs preview evict":                  {"daemon", "state"},
+	"jobs transfer":                       {"name"}, // of the route that it creates
+	"jobs refresh":                        {"name"},
 	"copies scrub":                        {"wait"},    // for the inventories that --all begins with
 	"copies accept":                       {"files"},   // the number that it has shown
 	"copies dismiss":                      {"missing"}, // for --all
 	"schedules show":                      {"status"},  // it lists the unfinished runs
 	"tasks count":                         {"partial"}, // it adds up the parts
 	"tasks export":                        {"partial"}, // it compares the totals by arrival and by activity
-	"roomagents keys mint":                {"kind"},
-	"people password":                     {"password"}, // asked for, or read from stdin
+	"roomagents keys create":              {"kind"},
+	"users password":                      {"password"}, // asked for, or read from stdin
 	"notifications channels enable":       {"is_enabled"},
 	"notifications channels disable":      {"is_enabled"},
 	"rules enable":                        {"is_enabled"},

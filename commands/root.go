@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,23 +23,15 @@ func Tree() *cobra.Command { return newRootCommand(cli.NewOptions(cli.Stdio{}, c
 
 func execute(ctx context.Context, o *cli.Options, args []string) int {
 	root := newRootFor(o, args)
-	root.SetArgs(topicAlone(args))
+	root.SetArgs(spellOut(root, topicAlone(args)))
 	cmd, err := root.ExecuteContextC(ctx)
 	if err != nil {
 		// A flag that cannot be read ends the reading: --json may stand behind it.
-		o.JSON = o.JSON || asksForJSON(args)
+		o.JSON = o.JSON || hasFlag(args, "--json")
 		nameFlags(cmd, err)
 		report(o, cmd, err)
 	}
 	return cli.ExitCode(err)
-}
-
-// asksForJSON reports whether the arguments hold the bare --json flag.
-func asksForJSON(args []string) bool {
-	if end := slices.Index(args, "--"); end >= 0 {
-		args = args[:end]
-	}
-	return slices.Contains(args, "--json")
 }
 
 func newBareRoot(opts *cli.Options) *cobra.Command {
@@ -50,12 +41,12 @@ func newBareRoot(opts *cli.Options) *cobra.Command {
 		Long: `Signalbox monitors task queues, hosts rooms for people and AI agents, and moves archives between machines.
 
 Start the server with "signalbox serve". Other commands reach it as administrator over the Unix socket in its data
-directory, or from another machine with --server and an API key.`,
+directory, or from another machine with --server and an API key. A noun alone lists: "signalbox tasks".`,
 		Example: `  signalbox serve
   signalbox console link
-  signalbox failures list
+  signalbox failures
   signalbox rooms chat plaza
-  signalbox jobs list`,
+  signalbox folders add ~/Documents --to /mnt/backup`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          knownSubcommand,
@@ -75,19 +66,18 @@ directory, or from another machine with --server and an API key.`,
 	root.SetIn(opts.Stdio.In)
 	root.SetOut(opts.Stdio.Out)
 	root.SetErr(opts.Stdio.Err)
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &cli.UsageError{Err: cli.WordFlagError(err)} })
+	root.SetFlagErrorFunc(wordFlagError)
 	root.CompletionOptions.DisableDefaultCmd = true
 	opts.AddGlobalFlags(root)
 	return root
 }
 
 // checkUsage makes wrong arguments and unknown subcommands usage errors. Cobra reports them as plain errors, and it lets a
-// group command swallow an unknown subcommand as an argument. A group that does nothing itself shows its help.
+// group command swallow an unknown subcommand as an argument. A group that has nothing to list shows its help.
 func checkUsage(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		checkUsage(sub)
 	}
-	cmd.SuggestionsMinimumDistance = 2
 	if isGroup(cmd) && cmd.HasParent() {
 		own := cmd.RunE
 		cmd.Args = cobra.ArbitraryArgs // left to knownSubcommand
@@ -120,24 +110,6 @@ func checkUsage(cmd *cobra.Command) {
 	}
 }
 
-// isGroup reports whether an argument of the command can only be a subcommand. That of `backup FILE` can also be a file.
-func isGroup(cmd *cobra.Command) bool { return cmd.HasSubCommands() && cmd.Use == cmd.Name() }
-
-// knownSubcommand refuses an argument of a group: it was meant to be a subcommand.
-func knownSubcommand(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
-	}
-	near := cmd.SuggestionsFor(args[0])
-	if meant, ok := commandsByTopic[strings.ToLower(args[0])]; ok && !cmd.HasParent() {
-		near = []string{meant}
-	}
-	if len(near) > 0 {
-		return cli.Usagef("unknown command %q for %q; did you mean %s?", args[0], cmd.CommandPath(), near[0])
-	}
-	return cli.Usagef("unknown command %q for %q", args[0], cmd.CommandPath())
-}
-
 // wordArgsError says which argument is missing or too much, by the names in the command's usage line; another mistake
 // stays as it is.
 func wordArgsError(cmd *cobra.Command, args []string, err error) error {
@@ -145,13 +117,13 @@ func wordArgsError(cmd *cobra.Command, args []string, err error) error {
 	if errors.As(err, &usage) {
 		return err
 	}
-	path := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+	path := pathOf(cmd)
 	names := strings.Fields(cmd.Use)[1:]
 	switch {
 	case len(args) < len(names) && !strings.HasPrefix(names[len(args)], "["):
 		return fmt.Errorf("%s needs %s", path, names[len(args)])
 	case len(args) > len(names) && len(names) == 0:
-		return fmt.Errorf("%s takes no arguments, got %q", path, args[0])
+		return fmt.Errorf("%s takes no arguments, got %q%s", path, args[0], didYouMean(filterLeads(cmd, args[0])))
 	case len(args) > len(names):
 		return fmt.Errorf("%s takes only %s; unexpected argument %q", path, strings.Join(names, " "), args[len(names)])
 	}

@@ -19,7 +19,7 @@ func executeWithoutEnv(t *testing.T, args ...string) (code int, stdout, stderr s
 
 func TestRootHelpGroupsAllCommands(t *testing.T) {
 	t.Parallel()
-	_, help, _ := executeWithoutEnv(t, "--help")
+	_, help, _ := executeWithoutEnv(t, "help", "--all")
 	want := regexp.MustCompile(`^Signalbox .*task queues.*rooms.*archives(?s).*\nGetting started:.*  serve .*\nTask queues:.*  tasks ` +
 		`.*\nRooms:.*  rooms .*\nArchive:.*  jobs .*\nAdministration:.*  backup .*help topics:\s+signalbox exit-codes`)
 	if !want.MatchString(help) || strings.Contains(help, "Additional Commands") {
@@ -36,7 +36,7 @@ func TestFamiliarWordsSuggestACommand(t *testing.T) {
 	t.Parallel()
 	root := Tree()
 	for word, want := range map[string]string{
-		"login": "console link", "archive": "jobs transfer", "copy": "jobs transfer", "move": "jobs transfer --evict-after", "user": "users",
+		"login": "console link", "archive": "jobs transfer", "copy": "jobs transfer", "move": "jobs transfer --evict-after",
 		"torrents": "inventory", "cron": "schedules", "webhook": "notifications channels", "rollback": "upgrade rollback",
 	} {
 		for _, args := range [][]string{{word}, {word, "a", "--yes"}, {word, "--help"}, {"help", word}} {

@@ -71,7 +71,7 @@ var topCommands = map[string]struct {
 	"manifest":  {archiveGroup, archive.NewManifestCommand},
 
 	"projects":      {adminGroup, admin.NewProjectsCommand},
-	"people":        {adminGroup, admin.NewPeopleCommand},
+	"users":         {adminGroup, admin.NewPeopleCommand},
 	"members":       {adminGroup, admin.NewMembersCommand},
 	"invitations":   {adminGroup, admin.NewInvitationsCommand},
 	"sessions":      {adminGroup, admin.NewSessionsCommand},
@@ -96,24 +96,11 @@ var topCommands = map[string]struct {
 	"exit-codes": {build: newExitCodesTopic},
 }
 
-// commandsByTopic suggests a command for the words that newcomers try first.
-var commandsByTopic = map[string]string{
-	"login":    "console link",
-	"archive":  "jobs transfer",
-	"copy":     "jobs transfer",
-	"move":     "jobs transfer --evict-after",
-	"user":     "users",
-	"torrents": "inventory",
-	"cron":     "schedules",
-	"webhook":  "notifications channels",
-	"rollback": "upgrade rollback",
-}
-
-// topicAlone drops what surrounds such a word, so that neither an unknown flag nor a request for help hides the suggestion.
+// topicAlone drops the request for help around one of the topics, so that it does not hide the suggestion.
 func topicAlone(args []string) []string {
-	i := slices.IndexFunc(args, func(arg string) bool { return arg != "help" })
-	if i >= 0 && commandsByTopic[strings.ToLower(args[i])] != "" {
-		return args[i : i+1]
+	words := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "help" || arg == "--help" || arg == "-h" })
+	if len(words) > 0 && topCommands[words[0]].build == nil && meaningsOf(topics, strings.ToLower(words[0])) != nil {
+		return words
 	}
 	return args
 }
@@ -136,12 +123,13 @@ func newRootWith(opts *cli.Options, names ...string) *cobra.Command {
 	for _, group := range []string{startGroup, queuesGroup, roomsGroup, archiveGroup, adminGroup} {
 		root.AddGroup(&cobra.Group{ID: group, Title: group + ":"})
 	}
-	root.SetHelpCommandGroupID(startGroup)
+	addHelp(root)
 	for _, name := range names {
 		cmd := topCommands[name].build(opts)
 		cmd.GroupID = topCommands[name].group
 		root.AddCommand(cmd)
 	}
+	addSpellings(root)
 	addWebFlags(opts, root, names)
 	checkUsage(root)
 	return root

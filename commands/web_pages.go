@@ -62,7 +62,7 @@ func webPages() []webPage {
 		{"workers show", "workers", webWorker, nil},
 		{"queues, queues list", "queues", nil, []webFilter{same("engine")}},
 		{"brokers show", "queues", nil, nil},
-		{"agents list", "agents", nil, []webFilter{state, {"revoked", "include_revoked", nil}}},
+		{"agents list", "agents", nil, []webFilter{{"state", "state", webAgentState}, {"revoked", "include_revoked", nil}}},
 		{"agents show", "agents", idInProject("agent"), nil},
 		{"notifications list", "notifications", nil, []webFilter{state, {"channel", "channel_id", webChannel}}},
 		{"notifications show", "notifications", webNotification, nil},
@@ -97,7 +97,7 @@ func webPages() []webPage {
 		{"policies show", "/policies", webIDAt("archive", "policies"), []webFilter{same("verdict")}},
 
 		{"projects list, projects show", "/projects", nil, nil},
-		{"people list, people show", "/people", idInRooms(cli.KindPerson), nil},
+		{"users list, users show", "/people", idInRooms(cli.KindPerson), nil},
 		{"members list", "members", nil, nil},
 		{"invitations list", "/invitations", nil, nil},
 		{"sessions list", "/sessions", nil, []webFilter{{"person", "person_id", idInRooms(cli.KindPerson)}}},
@@ -115,8 +115,15 @@ func webTime(flag string) webFilter {
 	}}
 }
 
+func webAgentState(_ *cli.Options, _ *cobra.Command, state string) (string, error) {
+	if state == "revoked" {
+		return "", cli.Usagef("--state revoked: the page has no such filter; use --revoked")
+	}
+	return state, nil
+}
+
 func webEnabled(_ *cli.Options, _ *cobra.Command, state string) (string, error) {
-	return fmt.Sprint(state == "enabled"), nil
+	return fmt.Sprint(state != "disabled"), nil
 }
 
 func idInProject(kind string) webFinder {

@@ -178,7 +178,7 @@ func (b *benchAgents) openPool(ctx context.Context, opts *cli.Options) (*bench.A
 	return pool, nil
 }
 
-// readEnv reads the file that `agents mint` printed.
+// readEnv reads the file that `agents create` printed.
 func (b *benchAgents) readEnv(pool *bench.AgentPool, path string) error {
 	f, err := os.Open(path)
 	if err != nil {

@@ -27,7 +27,11 @@ func addSettingFlags(s *cli.SettingFlags, cmd *cobra.Command) {
 			continue
 		}
 		define := func(value *settingFlag, name, usage string) {
-			cmd.Flags().VarPF(value, name, "", usage).Hidden = i >= len(present)
+			flag := cmd.Flags().VarPF(value, name, "", usage)
+			flag.Hidden = i >= len(present)
+			if !slices.Contains(commonSettings, name) {
+				cli.MarkRare(flag)
+			}
 		}
 		define(&settingFlag{into: s.Given, path: key.Path, kind: key.Kind}, key.Flag, key.Doc)
 		if key.Kind == "boolean" {
@@ -39,6 +43,10 @@ func addSettingFlags(s *cli.SettingFlags, cmd *cobra.Command) {
 		}
 	}
 }
+
+// commonSettings are the flags that the short help shows.
+var commonSettings = []string{"listen", "log-level", "log-format", "backup-dir", "metrics-listen", "server-public-url", "server-behind-proxy",
+	"server-tls", "server-tls-cert-file", "server-tls-key-file", "server-acme-hosts"}
 
 // typeWord makes one word of a setting's kind: in a usage text, spaces would part the name of the value from the rest.
 func typeWord(kind string) string {

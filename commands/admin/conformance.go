@@ -122,7 +122,7 @@ func (c *conformanceRooms) checkKeys() error {
 	}
 	switch ways {
 	case 0:
-		return cli.Usagef("a registration key is needed: make one with `signalbox roomagents keys mint conformance --out registration.key` " +
+		return cli.Usagef("a registration key is needed: make one with `signalbox roomagents keys create conformance --out registration.key` " +
 			"and give it with --key-file; where none can be had, name two agents that exist with --agent-key")
 	case 1:
 		return nil
@@ -209,7 +209,7 @@ func conformanceTrouble(server string, err error) error {
 	switch {
 	case errors.As(err, &refused) && (refused.Status == http.StatusUnauthorized || refused.Status == http.StatusForbidden):
 		e := cli.Exitf(cli.ExitAuth, "%s", cli.OneLine(err.Error()))
-		e.Hint = "a registration key is made with `signalbox roomagents keys mint`, or in the gateway with POST /gateway/api-keys; an agent's own key " +
+		e.Hint = "a registration key is made with `signalbox roomagents keys create`, or in the gateway with POST /gateway/api-keys; an agent's own key " +
 			"registers nothing"
 		return e
 	case errors.As(err, &refused):

@@ -71,8 +71,8 @@ func newPeopleResetCommand(opts *cli.Options) *cobra.Command {
 		Short: "Print a password reset link for a user",
 		Long: `Print a password reset link for a user. It works once, within 24 hours, and replaces earlier ones. The
 password stays the same until it is used.`,
-		Example: `  signalbox people reset ben@example.com
-  signalbox people reset ben@example.com --reset-two-factor`,
+		Example: `  signalbox users reset ben@example.com
+  signalbox users reset ben@example.com --reset-two-factor`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -42,7 +42,7 @@ func newInvitationsCreateCommand(opts *cli.Options) *cobra.Command {
 		Long: `Print a link that gives a role in the project. It works once, within 7 days; pass it on yourself. A new user chooses a name and
 a password, and somebody who has an account enters its password.
 
-With --room a new user becomes a guest, who reads and posts in that room only. Promote them with: signalbox people role EMAIL user`,
+With --room a new user becomes a guest, who reads and posts in that room only. Promote them with: signalbox users role EMAIL user`,
 		Example: `  signalbox invitations create ben@example.com --role operator
   signalbox invitations create ada@example.com --role admin --all-projects
   signalbox invitations create mia@example.com --room plaza`,

@@ -23,7 +23,7 @@ func findChannel(ctx context.Context, s *cli.Scope, arg string) (cli.Record[shap
 	if err != nil {
 		return cli.Record[shape.MadeChannel]{}, err
 	}
-	return cli.Pick("channel", arg, rows, func(c shape.MadeChannel) (string, string) { return c.ID, c.Name })
+	return cli.Pick("notification channel", arg, rows, func(c shape.MadeChannel) (string, string) { return c.ID, c.Name })
 }
 
 // ResolveChannel finds a notification channel by name or id.

@@ -32,7 +32,7 @@ func theRule(ctx context.Context, o *cli.Options, arg string) (*cli.Scope, cli.R
 	if err != nil {
 		return nil, cli.Record[shape.Rule]{}, err
 	}
-	r, err := cli.Pick("rule", arg, rows, func(r shape.Rule) (string, string) { return r.ID, r.Name })
+	r, err := cli.Pick("notification rule", arg, rows, func(r shape.Rule) (string, string) { return r.ID, r.Name })
 	return s, r, err
 }
 
@@ -124,7 +124,7 @@ func (f *ruleFlags) body(ctx context.Context, cmd *cobra.Command, s *cli.Scope) 
 		}
 		ids := make([]string, 0, len(f.channels))
 		for _, arg := range f.channels {
-			c, err := cli.Pick("channel", arg, all, func(c shape.MadeChannel) (string, string) { return c.ID, c.Name })
+			c, err := cli.Pick("notification channel", arg, all, func(c shape.MadeChannel) (string, string) { return c.ID, c.Name })
 			if err != nil {
 				return nil, err
 			}

@@ -18,22 +18,22 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// NewPeopleCommand builds `signalbox people`.
+// NewPeopleCommand builds `signalbox users`.
 func NewPeopleCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "people",
-		Aliases: []string{"users"},
-		Short:   "Manage users and their passwords (alias: users)",
+		Use:     "users",
+		Aliases: []string{"people"},
+		Short:   "Manage users and their passwords",
 		Long: `Manage users and their passwords. Users post in rooms, own agents, and sign in with their
 email and password. PERSON is an email, a name, an id or a unique id prefix.`,
-		Example: `  signalbox people create ben@example.com --name Ben
-  signalbox people password ben@example.com
-  signalbox people list`,
+		Example: `  signalbox users create ben@example.com --name Ben
+  signalbox users password ben@example.com
+  signalbox users list`,
 	}
 	cmd.AddCommand(newPeopleCreateCommand(opts), newPeopleListCommand(opts), newPeopleShowCommand(opts), offersKeys(newPeoplePasswordCommand(opts)),
 		newPeopleResetCommand(opts), newPeopleRoleCommand(opts), newPeopleDisableCommand(opts), newPeopleEnableCommand(opts),
 		newPeopleLinkCommand(opts), newPeopleUnlinkCommand(opts), newPeopleVerifyCommand(opts),
-		cli.NewSetupsCommand(opts, "PERSON", "a user", "signalbox people setups ben@example.com",
+		cli.NewSetupsCommand(opts, "PERSON", "a user", "signalbox users setups ben@example.com",
 			func(cmd *cobra.Command, arg string) (*cli.Client, string, error) {
 				c, id, err := opts.Find(cmd.Context(), cli.KindPerson, arg)
 				return c, cli.APIPath("people", id), err
@@ -47,9 +47,9 @@ func newPeopleListCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List users",
-		Example: `  signalbox people list
-  signalbox people list --unconfirmed-since 30d
-  signalbox people list --json`,
+		Example: `  signalbox users list
+  signalbox users list --unconfirmed-since 30d
+  signalbox users list --json`,
 		RunE: cli.RunList(opts, cli.Listing[shape.Person]{
 			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Person], error) {
 				c := opts.Client()
@@ -75,8 +75,8 @@ func newPeopleShowCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show PERSON",
 		Short: "Show a user",
-		Example: `  signalbox people show ben@example.com
-  signalbox people show operator@localhost --json`,
+		Example: `  signalbox users show ben@example.com
+  signalbox users show operator@localhost --json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -118,8 +118,8 @@ in rooms say --as.
 
 With --password, you are prompted for one, or it is read from the first line of stdin. It is never an argument, which
 other users of the machine could see. The admin role can manage everybody's rooms and agents.`,
-		Example: `  signalbox people create ben@example.com --name Ben
-  signalbox people create ada@example.com --name Ada --role admin --password < ada.password`,
+		Example: `  signalbox users create ben@example.com --name Ben
+  signalbox users create ada@example.com --name Ada --role admin --password < ada.password`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := shape.NewUser{Email: args[0], Name: name, Role: role}
@@ -204,8 +204,8 @@ func newPeoplePasswordCommand(opts *cli.Options) *cobra.Command {
 		Short: "Set a user's password and end their sessions",
 		Long: `Set a user's password and end their sessions. You are prompted for it, or it is read from the first line of stdin.
 It is never an argument, which other users of the machine could see.`,
-		Example: `  signalbox people password ben@example.com
-  signalbox people password ben@example.com < ben.password`,
+		Example: `  signalbox users password ben@example.com
+  signalbox users password ben@example.com < ben.password`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -235,8 +235,8 @@ func newPeopleRoleCommand(opts *cli.Options) *cobra.Command {
 		Short: "Set a user's role in rooms: guest, user or admin",
 		Long: `Set a user's role in rooms. A guest reads and posts in the rooms they are in and changes nothing; their room agents are
 refused. A user also sees and changes public rooms, and has rooms and agents of their own. An admin manages all of them.`,
-		Example: `  signalbox people role ben@example.com admin
-  signalbox people role ben@example.com user --json`,
+		Example: `  signalbox users role ben@example.com admin
+  signalbox users role ben@example.com user --json`,
 		Args: cobra.ExactArgs(2),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 1 {
@@ -276,9 +276,9 @@ With --hand-over-to, the agents and registration keys keep working with the perm
 change: rotate or revoke any that the disabled user still has.
 
 ` + cli.SetupsHelp,
-		Example: `  signalbox people disable ben@example.com
-  signalbox people disable ben@example.com --also-disable notification_channel,schedule
-  signalbox people disable ben@example.com --hand-over-to operator@localhost --json`,
+		Example: `  signalbox users disable ben@example.com
+  signalbox users disable ben@example.com --also-disable notification_channel,schedule
+  signalbox users disable ben@example.com --hand-over-to operator@localhost --json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -317,8 +317,8 @@ func newPeopleEnableCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "enable PERSON",
 		Short: "Enable a disabled user and their agents",
-		Example: `  signalbox people enable ben@example.com
-  signalbox people enable ben@example.com --json`,
+		Example: `  signalbox users enable ben@example.com
+  signalbox users enable ben@example.com --json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {

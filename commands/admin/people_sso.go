@@ -17,8 +17,8 @@ func newPeopleLinkCommand(opts *cli.Options) *cobra.Command {
 		Short: "Link a user to single sign-on",
 		Long: `Link a user to single sign-on, whatever the allowed domains and groups. Without --subject, the account goes to
 whoever first signs in with its email address, if the provider has verified that address.`,
-		Example: `  signalbox people link ben@example.com
-  signalbox people link ben@example.com --method proxy --subject ben`,
+		Example: `  signalbox users link ben@example.com
+  signalbox users link ben@example.com --method proxy --subject ben`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -38,8 +38,8 @@ func newPeopleUnlinkCommand(opts *cli.Options) *cobra.Command {
 		Use:   "unlink PERSON",
 		Short: "Unlink a user from single sign-on",
 		Long:  `Unlink a user from single sign-on. This ends the sessions that it began and removes the roles that groups gave.`,
-		Example: `  signalbox people unlink ben@example.com
-  signalbox people unlink ben@example.com --json`,
+		Example: `  signalbox users unlink ben@example.com
+  signalbox users unlink ben@example.com --json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -54,8 +54,8 @@ func newPeopleVerifyCommand(opts *cli.Options) *cobra.Command {
 		Short: "Vouch for the email address of a single sign-on user",
 		Long: `Vouch for the email address of a user whose provider has verified none. It replaces their placeholder, so
 invitations and roles for that address reach them. Until then, PERSON is their name or id.`,
-		Example: `  signalbox people verify Ben ben@example.com
-  signalbox people verify Ben ben@example.com --json`,
+		Example: `  signalbox users verify Ben ben@example.com
+  signalbox users verify Ben ben@example.com --json`,
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: cli.FirstArg(opts.CompletePeople()),
 		RunE: func(cmd *cobra.Command, args []string) error {

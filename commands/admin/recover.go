@@ -112,7 +112,7 @@ func lostSince(o *cli.Options, s rebuild.Source) string {
 	if s.At.IsZero() {
 		return "everything acknowledged after the copy was made"
 	}
-	return fmt.Sprintf("everything acknowledged after %s (%s ago)", s.At.UTC().Format(time.RFC3339), max(o.Now().Sub(s.At), 0).Round(time.Second))
+	return fmt.Sprintf("everything acknowledged after %s (%s ago)", cli.Moment(s.At), max(o.Now().Sub(s.At), 0).Round(time.Second))
 }
 
 func showRecovered(ctx context.Context, o *cli.Options, plan rebuild.Options, r rebuild.Result) (err error) {

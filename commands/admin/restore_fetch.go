@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"time"
 
 	"signalbox/appliance/config"
 	"signalbox/appliance/ops/recovery/rebuild"
@@ -53,7 +52,7 @@ func restoreSelected(ctx context.Context, o *cli.Options, u *localUpkeep, confir
 		return err
 	}
 	if !found.At.IsZero() {
-		o.Out.Say("%s It has the data up to %s.", recoveryVerdict(found.Source), found.At.UTC().Format(time.RFC3339))
+		o.Out.Say("%s It has the data up to %s.", recoveryVerdict(found.Source), cli.Moment(found.At))
 	}
 	return restoreCopy(ctx, o, u, confirm, found)
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"time"
 
 	"signalbox/appliance/ops/recovery"
 	"signalbox/commands/cli"
@@ -38,7 +37,7 @@ func sayRevived(ctx context.Context, o *cli.Options, r store.Restored) {
 		o.Out.Say("other changes are undone too, and cannot be listed: %v", err)
 	}
 	for _, c := range undone {
-		o.Out.Say("also undone, so repeat it if it is still wanted: %s %s (%s)", c.Action, cli.OneLine(c.Target), c.At.UTC().Format(time.RFC3339))
+		o.Out.Say("also undone, so repeat it if it is still wanted: %s %s (%s)", c.Action, cli.OneLine(c.Target), cli.Moment(c.At))
 	}
 }
 
@@ -63,6 +62,6 @@ func sayRevivedMessages(ctx context.Context, o *cli.Options, r store.Restored) {
 		if m.Deleted {
 			command = "delete-message " + m.ID.String()
 		}
-		o.Out.Say("  signalbox rooms %s   # %s:%d (%s)", command, cli.OneLine(m.Room), m.Position, m.At.UTC().Format(time.RFC3339))
+		o.Out.Say("  signalbox rooms %s   # %s:%d (%s)", command, cli.OneLine(m.Room), m.Position, cli.Moment(m.At))
 	}
 }

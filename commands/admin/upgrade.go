@@ -16,7 +16,7 @@ func NewUpgradeCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "upgrade",
 		Short:   "Dry-run an upgrade, or roll one back",
-		Example: "  signalbox upgrade rehearse\n  signalbox upgrade rollback",
+		Example: "  signalbox upgrade dry-run\n  signalbox upgrade rollback",
 	}
 	cmd.AddCommand(interruptible(newUpgradeRehearseCommand(opts)), newUpgradeRollbackCommand(opts))
 	return cmd
@@ -38,16 +38,16 @@ type rehearsalResult struct {
 func newUpgradeRehearseCommand(opts *cli.Options) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
-		Use:     "rehearse",
-		Aliases: []string{"dry-run"},
+		Use:     "dry-run",
+		Aliases: []string{"rehearse"},
 		Short:   "Dry-run an upgrade on a copy of the database, and report the time and space it needs (alias: dry-run)",
 		Long: `Run this with the new binary before you install it. It copies the database, migrates the copy as a start would, and
 removes it. The database is only read, and the old version can keep serving; its write-ahead log grows while the copy
 is made.
 
 Exit code 0 when the upgrade will work, 1 when a migration fails or the upgrade will not fit on the disk.`,
-		Example: `  signalbox upgrade rehearse
-  signalbox upgrade rehearse --copy-dir /mnt/scratch --json`,
+		Example: `  signalbox upgrade dry-run
+  signalbox upgrade dry-run --copy-dir /mnt/scratch --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			u, err := newUpkeep(opts, cmd)
 			if err != nil {

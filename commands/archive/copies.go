@@ -154,9 +154,7 @@ func passesCheck(verdict string, named bool) bool {
 func ChosenVerdicts(named []string, unsafe bool) ([]string, error) {
 	named = slices.Clone(named)
 	for i, v := range named {
-		if v == "corrupt" {
-			named[i] = string(copies.Rotten)
-		} else if !slices.Contains(verdictWords(), v) {
+		if named[i] = cli.MatchState(verdictWords(), v); named[i] == "" {
 			return nil, cli.Usagef("--verdict: must be one of %s, got %q", strings.Join(verdictWords(), ", "), v)
 		}
 	}

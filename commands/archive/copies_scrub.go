@@ -212,14 +212,14 @@ func newCopiesMendCommand(opts *cli.Options) *cobra.Command {
 	var daemon, from string
 	p := &jobPlan{refresh: true}
 	cmd := &cobra.Command{
-		Use:     "mend CONTENT",
-		Aliases: []string{"repair"},
+		Use:     "repair CONTENT",
+		Aliases: []string{"mend"},
 		Short:   "Repair a corrupt copy from another copy (alias: repair)",
 		Long: `Repair a corrupt copy from another copy, with a job over a route that is created if needed. The other copy's files are verified
 against the recorded digests first. The corrupt files move to the trash and stay there until you remove them. The whole copy
 is verified afterwards.` + confirmLong,
 		Example: `  signalbox copies repair holiday
-  signalbox copies mend holiday --daemon attic --from nas --yes --watch --json`,
+  signalbox copies repair holiday --daemon attic --from nas --yes --watch --json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeContent(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -127,7 +127,7 @@ func showFolders(o *cli.Options, list []shape.Folder) error {
 	for i, f := range list {
 		state := strings.ReplaceAll(f.State, "_", " ")
 		if f.AsOf != nil {
-			state += " as of " + o.Out.When(f.AsOf)
+			state += " as of " + o.Out.Relative(f.AsOf)
 		}
 		rows[i] = []string{f.From.String(), f.To.String(), sizeText(f.Bytes), state, f.Reason}
 	}

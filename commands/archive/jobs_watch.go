@@ -61,7 +61,7 @@ func givenUp(j *shape.Job) string {
 		return ""
 	}
 	return fmt.Sprintf("%s is evicted at %s; the purge is due at %s, once %s has verified its copy again. Until then `signalbox jobs restore %s` puts it back",
-		j.Title, j.Source.Name, j.RetainUntil.Std().UTC().Format(time.RFC3339), j.Target.Name, j.ID)
+		j.Title, j.Source.Name, cli.Moment(j.RetainUntil.Std()), j.Target.Name, j.ID)
 }
 
 // watchJob follows a job until it has reached the goal, has ended or is held, and returns its outcome as the exit.

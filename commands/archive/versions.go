@@ -133,7 +133,7 @@ you pass --delete. With --beside, the files go into a new directory named restor
 			}
 			return plan(ctx, opts, p, dryRun, func(context.Context, *cli.Client) (*jobRequest, error) {
 				v := made.Preview
-				return &jobRequest{begun: v.ID, restore: v, resource: shape.Named{Name: v.Path + " as of " + opts.Out.When(&v.AsOf)},
+				return &jobRequest{begun: v.ID, restore: v, resource: shape.Named{Name: v.Path + " as of " + cli.Moment(v.AsOf.Std())},
 					source: shape.Named{ID: v.From.DaemonID, Name: v.From.Name}, target: shape.Named{ID: v.To.DaemonID, Name: v.To.Name}}, nil
 			})
 		},

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"signalbox/appliance/kit/input"
 )
@@ -29,7 +29,7 @@ type Filters struct {
 
 // AddState adds --state, which takes one of states.
 func (f *Filters) AddState(cmd *cobra.Command, states ...string) {
-	cmd.Flags().Var(&OneOf{Into: &f.State, Words: states}, "state", "only this state: "+strings.Join(states, ", "))
+	cmd.Flags().Var(&OneOf{Into: &f.State, Words: states, IsState: true}, "state", "only this state: "+strings.Join(states, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("state", cobra.FixedCompletions(states, cobra.ShellCompDirectiveNoFileComp))
 }
 
@@ -64,27 +64,16 @@ func (f *Filters) CheckLimit() error {
 // SinceTime parses --since; "" when it is not set.
 func (f *Filters) SinceTime(now time.Time) (string, error) { return TimeBound("--since", f.Since, now) }
 
-// OneOf is a flag that takes one of some words, or nothing.
-type OneOf struct {
-	Into  *string
-	Words []string
-}
+// rareFlag is the annotation of MarkRare.
+const rareFlag = "rare"
 
-func (f *OneOf) String() string {
-	if f.Into == nil {
-		return ""
-	}
-	return *f.Into
-}
+// MarkRare leaves a flag to `help --all`, completion and the man pages.
+func MarkRare(f *pflag.Flag) { f.Annotations = map[string][]string{rareFlag: nil} }
 
-func (f *OneOf) Type() string { return "word" }
-
-func (f *OneOf) Set(text string) error {
-	if text != "" && !slices.Contains(f.Words, text) {
-		return fmt.Errorf("must be one of %s", strings.Join(f.Words, ", "))
-	}
-	*f.Into = text
-	return nil
+// IsRare reports whether MarkRare was called for the flag.
+func IsRare(f *pflag.Flag) bool {
+	_, rare := f.Annotations[rareFlag]
+	return rare
 }
 
 // JSONFlag is a flag whose value is JSON of one kind: '[' for a list, '{' for an object. Its tokens are passed on as given.

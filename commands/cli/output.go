@@ -186,13 +186,34 @@ func (p *Printer) LocalOr(t time.Time, layout string) string {
 	return t.Format(layout)
 }
 
-// Relative formats a time for a sentence: "5s ago" on a terminal, otherwise as When does.
+// Relative formats a time for a sentence: "5m ago", "in 3 days", and beyond a month the date. Sentences are for people, also
+// in a pipe.
 func (p *Printer) Relative(t *shape.Time) string {
-	if !p.Stdio.IsTerminal || t == nil || t.Std().IsZero() {
-		return p.When(t)
+	if t == nil || t.Std().IsZero() {
+		return "-"
 	}
-	return human.Relative(t.Std().Sub(p.opts.Now()))
+	switch d := t.Std().Sub(p.opts.Now()); {
+	case d.Abs() < time.Second:
+		return "now"
+	case d.Abs() > 30*24*time.Hour:
+		return t.Std().In(p.opts.Now().Location()).Format(time.DateOnly)
+	case d > 0:
+		return "in " + spoken(d)
+	default:
+		return spoken(-d) + " ago"
+	}
 }
+
+// spoken leaves out the seconds of what took minutes.
+func spoken(d time.Duration) string {
+	if d >= time.Minute {
+		d = d.Round(time.Minute)
+	}
+	return human.RoundedSpan(d)
+}
+
+// Moment formats a time for a sentence in which the exact moment matters.
+func Moment(t time.Time) string { return t.UTC().Format(time.DateTime + " MST") }
 
 // Stamp is the time of a stream line: the clock on a terminal, RFC 3339 when piped.
 func (p *Printer) Stamp(t *shape.Time) string {

@@ -35,33 +35,6 @@ func TestNextRunIsShownInTheSchedulesZone(t *testing.T) {
 	}
 }
 
-func TestTimesInSentencesAreRelativeOnATerminalOnly(t *testing.T) {
-	t.Parallel()
-	at := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
-	for _, tt := range []struct {
-		terminal bool
-		after    time.Duration
-		want     string
-	}{
-		{false, time.Hour, "2030-01-02T03:04:05.000000Z"},
-		{true, 0, "now"},
-		{true, 5 * time.Second, "5s ago"},
-		{true, 3*time.Minute + 4*time.Second, "3m04s ago"},
-		{true, 26 * time.Hour, "26h00m ago"},
-		{true, 80 * time.Hour, "3d ago"},
-		{true, -90 * time.Second, "in 1m30s"},
-	} {
-		opts := NewOptions(Stdio{IsTerminal: tt.terminal}, Assets{})
-		opts.Now = func() time.Time { return at.Add(tt.after) }
-		if got := opts.Out.Relative((*shape.Time)(&at)); got != tt.want {
-			t.Errorf("terminal %t, %s later: %q, want %q", tt.terminal, tt.after, got, tt.want)
-		}
-	}
-	if got := NewOptions(Stdio{}, Assets{}).Out.Relative(nil); got != "-" {
-		t.Errorf("no time is %q, want -", got)
-	}
-}
-
 func TestTerminalControlNeverReachesATable(t *testing.T) {
 	t.Parallel()
 	if got := OneLine("a\x1b[31mb\nc\td\u009b"); got != "a?[31mb c d?" {

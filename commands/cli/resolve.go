@@ -234,11 +234,11 @@ func Pick[T any](what, arg string, rows []Record[T], of func(T) (id, name string
 	}
 	switch len(found) {
 	case 0:
-		return Record[T]{}, NotFound("no notification %s %q", what, arg)
+		return Record[T]{}, NotFound("no %s %q", what, arg)
 	case 1:
 		return found[0], nil
 	}
-	return Record[T]{}, Ambiguous("notification "+what, arg, candidates)
+	return Record[T]{}, Ambiguous(what, arg, candidates)
 }
 
 // What can be named by name, id or a beginning of its id, as the server calls it.

@@ -102,7 +102,7 @@ func (d *DisableOffer) Run(ctx context.Context, o *Options, c *Client, path stri
 		for _, s := range r.disabled {
 			o.Out.Say("%s %s: %s", s.KindText(), OneLine(s.Name), doneWords[s.Action])
 			if s.Kind == string(maker.Person) {
-				o.Out.Say("  What they set up stays active: signalbox people setups %s", s.ID)
+				o.Out.Say("  What they set up stays active: signalbox users setups %s", s.ID)
 			}
 		}
 		o.sayStillActive(r.left)
@@ -266,7 +266,7 @@ var setupGroups = map[maker.Kind]string{
 	maker.Channel: "notifications channels", maker.NotificationRule: "notifications rules", maker.AutomationRule: "rules",
 	maker.Broker: "brokers", maker.Schedule: "schedules", maker.BulkRetry: "bulk-retries", maker.Command: "commands",
 	maker.Policy: "policies", maker.Batch: "batches", maker.Job: "jobs", maker.Route: "routes",
-	maker.Worker: "agents", maker.RoomAgent: "roomagents", maker.RoomGrant: "roomagents grants", maker.Person: "people",
+	maker.Worker: "agents", maker.RoomAgent: "roomagents", maker.RoomGrant: "roomagents grants", maker.Person: "users",
 	maker.Bridge: "bridges",
 }
 

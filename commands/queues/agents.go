@@ -39,10 +39,10 @@ func newAgentsListCommand(opts *cli.Options) *cobra.Command {
 			Filters: &f,
 			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Agent], error) {
 				s := opts.Scope(cmd.Context())
-				query := bind.Values(shape.AgentsQuery{IncludeRevoked: revoked})
+				query := bind.Values(shape.AgentsQuery{IncludeRevoked: revoked || f.State == "revoked"})
 				var all []cli.Record[shape.Agent]
 				err := s.Get(cmd.Context(), s.Path("agents"), query, &all)
-				all = cli.Keep(all, len(all), func(a shape.Agent) bool { return f.State == "" || a.State == f.State })
+				all = cli.Keep(all, len(all), func(a shape.Agent) bool { return f.State == "" || a.State == f.State || agentState(a) == f.State })
 				return cli.OnePage(cli.LimitRows(opts, all, f.Limit), err)
 			},
 			Header: []string{"NAME", "STATE", "ENGINES", "HOST", "VERSION", "LAST SEEN", "ID"},
@@ -52,7 +52,7 @@ func newAgentsListCommand(opts *cli.Options) *cobra.Command {
 			},
 		}),
 	}
-	f.AddState(cmd, "online", "offline", "unknown")
+	f.AddState(cmd, "online", "offline", "revoked", "unknown")
 	f.AddLimit(cmd)
 	cmd.Flags().BoolVar(&revoked, "revoked", false, "include revoked agents")
 	return cmd

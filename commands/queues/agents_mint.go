@@ -18,8 +18,8 @@ import (
 func newAgentsMintCommand(opts *cli.Options) *cobra.Command {
 	var to mintTo
 	cmd := &cobra.Command{
-		Use:     "mint NAME",
-		Aliases: []string{"create"},
+		Use:     "create NAME",
+		Aliases: []string{"mint"},
 		Short:   "Create an agent and print the environment it connects with (alias: create)",
 		Long: `Create an agent and print its environment: as lines to paste into a shell, or with --format env as NAME=VALUE lines for
 the EnvironmentFile of a unit or the env file of a container.
@@ -30,9 +30,9 @@ owner can read, instead of the terminal. The server URL is detected unless you s
 With --if-missing the command can run at every start: it succeeds and changes nothing when the agent exists and the file of
 --out is that agent's. It never replaces a file or an agent, so one without the other is a conflict.`,
 		Example: `  signalbox agents create web-1
-  signalbox agents mint web-1 --brain-url https://signalbox.example.com --format env --out web-1.env
-  signalbox agents mint web-1 --if-missing --out /agent/web-1.env --group-readable
-  signalbox agents mint web-1 --json`,
+  signalbox agents create web-1 --brain-url https://signalbox.example.com --format env --out web-1.env
+  signalbox agents create web-1 --if-missing --out /agent/web-1.env --group-readable
+  signalbox agents create web-1 --json`,
 		Args: cobra.ExactArgs(1),
 		PreRunE: func(*cobra.Command, []string) error {
 			if to.brainURL != "" {

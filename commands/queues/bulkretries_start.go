@@ -51,7 +51,7 @@ func (f *bulkFilter) body(now time.Time) (shape.BulkRetryFilter, error) {
 	engine, ids, badIDs := bareTaskIDs(f.engine, f.taskIDs)
 	return shape.BulkRetryFilter{TaskIDs: ids, Worker: f.worker, Search: f.search, Containing: f.containing, Words: f.words, Priority: f.priority,
 		Time: f.time,
-		RetryFilter: shape.RetryFilter{Engine: engine, State: f.state, Queue: f.queue, Name: f.name,
+		RetryFilter: shape.RetryFilter{Engine: engine, State: cmp.Or(cli.MatchState(task.FilterStates(), f.state), f.state), Queue: f.queue, Name: f.name,
 			Since: shape.Timestamp(since), Until: shape.Timestamp(until)}}, cmp.Or(badSince, badUntil, badIDs)
 }
 

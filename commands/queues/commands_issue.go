@@ -160,6 +160,9 @@ func issue(ctx context.Context, o *cli.Options, req issueRequest, f issueFlags) 
 		if err != nil && !fault.Is(err, fault.Forbidden) {
 			return err
 		}
+		if given := req.task.split(); given.looksShortened() && task.TaskID != given.TaskID { // the body has the id as it was typed
+			return needsWholeID(given, task)
+		}
 		if req.route == "retry-task" {
 			warnBeforeRetry(ctx, s, o, &shape.RetryTask{}, task)
 		}

@@ -30,12 +30,17 @@ type eventFilters struct {
 
 func (f *eventFilters) add(cmd *cobra.Command, o *cli.Options) {
 	cmd.Flags().StringVar(&f.engine, "engine", "", "only this engine, such as celery")
-	cmd.Flags().StringVar(&f.taskID, "task-id", "", "only this task: ENGINE:TASK_ID, or a full id")
+	cmd.Flags().StringVar(&f.taskID, "task-id", "", "only this task: ENGINE:TASK_ID, or its id")
 	cmd.Flags().StringVar(&f.kind, "kind", "", "only this kind, such as task.failed")
 	addAgentFilter(&f.Filters, cmd, o)
 }
 
 func (f *eventFilters) query(cmd *cobra.Command, s *cli.Scope, since string) (url.Values, error) {
+	if given := (TaskRef{f.engine, f.taskID}); given.split().looksShortened() {
+		if t, err := FindTask(cmd.Context(), s, given); err == nil && t.V.TaskID != given.split().TaskID { // events may outlive their task
+			f.engine, f.taskID = t.V.Engine, t.V.TaskID
+		}
+	}
 	agentID, err := resolveFlag(cmd.Context(), s, "agent", f.Agent)
 	return bind.Values(shape.EventFilter{Engine: f.engine, TaskID: f.taskID, Kind: f.kind, AgentID: agentID, Since: shape.Timestamp(since)}), err
 }

@@ -64,9 +64,14 @@ func newSchedulesListCommand(opts *cli.Options) *cobra.Command {
 					return nil, err
 				}
 				if f.State != "" {
-					query.Enabled = new(f.State == "enabled")
+					query.Enabled = new(f.State != "disabled")
 				}
 				opts.SayIfReplaced()
+				if f.State == "overdue" { // the server has no such filter
+					all, _, err := cli.List[shape.Schedule](cmd.Context(), s, s.Path("schedules"), bind.Values(query), math.MaxInt)
+					overdue := cli.Keep(all, len(all), func(v shape.Schedule) bool { return v.OverdueSince != nil })
+					return cli.OnePage(cli.LimitRows(opts, overdue, f.Limit), err)
+				}
 				return cli.FetchPages[shape.Schedule](cmd.Context(), s, s.Path("schedules"), bind.Values(query), &f)
 			},
 			Header: []string{"NAME", "STATE", "ENGINE", "TASK", "TIMING", "NEXT", "LAST", "MISSED 24H", "ID", "OUTCOME", "SCHEDULER"},
@@ -78,7 +83,7 @@ func newSchedulesListCommand(opts *cli.Options) *cobra.Command {
 			},
 		}),
 	}
-	f.AddState(cmd, "enabled", "disabled")
+	f.AddState(cmd, "enabled", "overdue", "disabled")
 	cmd.Flags().StringVar(&query.Engine, "engine", "", "only this engine, such as celery")
 	cmd.Flags().StringVar(&query.Scheduler, "scheduler", "", "only schedules of this scheduler, such as signalbox")
 	cmd.Flags().StringVar(&query.Source, "source", "", "only schedules of this source, such as that of an import")

@@ -29,7 +29,7 @@ func NewTasksCommand(opts *cli.Options) *cobra.Command {
 var engineName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,39}$`)
 
 const taskForms = `TASK is ENGINE:TASK_ID as lists print it, the bare TASK_ID when only one engine has it, or the id of the task's JSON.
-Id prefixes are not accepted.`
+A UUID may be shortened to its first eight digits, as the console shows it.`
 
 // split takes the engine off an id that is written ENGINE:TASK_ID.
 func (t TaskRef) split() TaskRef {
@@ -64,6 +64,10 @@ func FindTask(ctx context.Context, s *cli.Scope, given TaskRef) (t cli.Record[sh
 		err = s.Get(ctx, s.Path("tasks", given.TaskID), nil, &t)
 	}
 	if fault.Is(err, fault.NotFound) && !cli.IsUnknownProject(err) {
+		if whole, ok := onlyWholeID(ctx, s, task); ok {
+			err = s.Get(ctx, s.Path("tasks", whole.Engine, whole.TaskID), nil, &t)
+			return t, err
+		}
 		err = cli.NotFound("no task %s in project %s; use the full task id, or try %q", task, s.Slug, "tasks list --search "+cli.OneLine(task.TaskID))
 	}
 	return t, err

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -337,28 +336,14 @@ func targetTask(ctx context.Context, s *cli.Scope, o *cli.Options, given TaskRef
 	case ref.Engine == "" || cli.IsUnknownProject(err):
 		return ref, end, err
 	case fault.Is(err, fault.NotFound):
-		if whole, ok := wholeID(ctx, s, ref); ok {
-			return ref, end, cli.NotFound("no task %s: use the full task id, as in %s", ref, whole)
+		if whole, _ := wholeIDs(ctx, s, ref); len(whole) > 0 {
+			return ref, end, needsWholeID(ref, whole[0])
 		}
 		o.Out.Say("no task %s is known here; sent as it is", ref)
 	case !fault.Is(err, fault.Forbidden):
 		return ref, end, err
 	}
 	return ref, end, nil
-}
-
-// wholeID finds a task whose UUID begins as the given id does. Celery would report success for revoking the shortened one.
-func wholeID(ctx context.Context, s *cli.Scope, short TaskRef) (TaskRef, bool) {
-	if _, whole := cli.FullID(short.TaskID); whole || !cli.HexPrefix.MatchString(strings.ReplaceAll(short.TaskID, "-", "")) {
-		return TaskRef{}, false
-	}
-	tasks, _, _ := cli.List[shape.Task](ctx, s, s.Path("tasks"), bind.Values(shape.TaskFilter{Search: short.TaskID}), 20) // no answer, no hint
-	for _, t := range tasks {
-		if _, isUUID := cli.FullID(t.V.TaskID); isUUID && t.V.Engine == short.Engine && strings.HasPrefix(t.V.TaskID, short.TaskID) {
-			return TaskRef{t.V.Engine, t.V.TaskID}, true
-		}
-	}
-	return TaskRef{}, false
 }
 
 // agentFor chooses an agent. Those of a project may use different brokers, so one that told of the task comes first.

@@ -120,7 +120,7 @@ func showRoomAgent(o *cli.Options, a shape.RoomAgentDetail) error {
 	}
 	for _, f := range a.Failures {
 		o.Out.Text("")
-		o.Out.Text("Last failed run in %s, %s: %s", cli.OneLine(f.RoomName), o.Out.When(&f.At), f.Reason)
+		o.Out.Text("Last failed run in %s, %s: %s", cli.OneLine(f.RoomName), o.Out.Relative(&f.At), f.Reason)
 		for line := range strings.SplitSeq(f.Detail, "\n") {
 			o.Out.Text("  %s", cli.OneLine(line))
 		}

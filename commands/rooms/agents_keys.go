@@ -18,7 +18,7 @@ func newRoomAgentsKeysCommand(opts *cli.Options) *cobra.Command {
 		Short: "Manage keys that register agents",
 		Long: `Manage keys that register agents. Agents registered with a registration key belong to that key's user; those registered
 with a bootstrap key belong to a built-in user who cannot sign in. Revoking a key does not affect its agents.`,
-		Example: `  signalbox roomagents keys mint laptop --person ben@example.com --out registration.key
+		Example: `  signalbox roomagents keys create laptop --person ben@example.com --out registration.key
   signalbox roomagents keys list
   signalbox roomagents keys revoke laptop --yes`,
 	}
@@ -32,14 +32,14 @@ func newRegistrationKeysMintCommand(opts *cli.Options) *cobra.Command {
 		bootstrap   bool
 	)
 	cmd := &cobra.Command{
-		Use:     "mint [LABEL]",
-		Aliases: []string{"create"},
+		Use:     "create [LABEL]",
+		Aliases: []string{"mint"},
 		Short:   "Create a registration key and print it once (alias: create)",
 		Long: `Create a registration key. The key is printed once on stdout, or with --out written to a new file that only its owner can
 read; everything else goes to stderr.`,
-		Example: `  signalbox roomagents keys mint laptop --out registration.key
-  signalbox roomagents keys mint ben-laptop --person ben@example.com
-  signalbox roomagents keys mint installer --bootstrap --json`,
+		Example: `  signalbox roomagents keys create laptop --out registration.key
+  signalbox roomagents keys create ben-laptop --person ben@example.com
+  signalbox roomagents keys create installer --bootstrap --json`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if bootstrap && person != "" {

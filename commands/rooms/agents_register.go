@@ -61,8 +61,9 @@ func newRoomAgentsRegisterCommand(opts *cli.Options) *cobra.Command {
 	models := []string{"session_addressable", "session_passive", "auto_session", "always_on"}
 	kinds := []string{"claude-code", "codex", "opencode", "antigravity", "cursor"}
 	cmd := &cobra.Command{
-		Use:   "register NAME",
-		Short: "Register an agent and print the environment it connects with",
+		Use:     "register NAME",
+		Aliases: []string{"create"},
+		Short:   "Register an agent and print the environment it connects with",
 		Long: `Register a room agent and print its environment, which is shown only once: SWITCH_API_ENDPOINT, SWITCH_API_TOKEN, SWITCH_AGENT_ID.
 With --write it goes to .switch/agents/NAME.json below the working directory, where the stdio runtime looks; with --out to a
 new file that only its owner can read.

@@ -39,7 +39,7 @@ var remedies = map[Kind]string{
 	Broker:        "enter its URL again: `signalbox brokers set`",
 	Bridge:        "enter its tokens again: `signalbox bridges update BRIDGE`",
 	Schedule:      "enter its arguments again: `signalbox schedules update SCHEDULE`",
-	SecondFactor:  "`signalbox people reset PERSON --reset-two-factor`",
+	SecondFactor:  "`signalbox users reset PERSON --reset-two-factor`",
 }
 
 // Remedy says how to replace a lost thing of this kind.

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// OneOf is a flag that takes one of some words, or nothing.
+type OneOf struct {
+	Into  *string
+	Words []string
+	// IsState also takes a state as a table shows it, with its reason, and by its name in another list.
+	IsState bool
+}
+
+func (f *OneOf) String() string {
+	if f.Into == nil {
+		return ""
+	}
+	return *f.Into
+}
+
+func (f *OneOf) Type() string { return "word" }
+
+func (f *OneOf) Set(text string) error {
+	word := f.Match(text)
+	if text != "" && word == "" {
+		return fmt.Errorf("must be one of %s", strings.Join(f.Words, ", "))
+	}
+	*f.Into = word
+	return nil
+}
+
+// Match returns the word that the text stands for, or "".
+func (f *OneOf) Match(text string) string {
+	if !f.IsState {
+		return spelledAs(f.Words, text)
+	}
+	if word := MatchState(f.Words, text); word != "" {
+		return word
+	}
+	if end := strings.IndexAny(text, "(:,"); end > 0 {
+		return MatchState(f.Words, text[:end])
+	}
+	return ""
+}
+
+// sameStates are the names that one state has in different lists.
+var sameStates = [][]string{
+	{"failed", "failure"},
+	{"succeeded", "success", "completed"},
+	{"running", "started"},
+	{"cancelled", "canceled"},
+	{"timeout", "timed_out"},
+	{"corrupt", "rotten"},
+}
+
+// MatchState returns the one of the states that selects exactly what the text says, or "". Of "started (lost)" that is lost.
+func MatchState(states []string, text string) string {
+	if _, reason, ok := strings.Cut(text, "("); ok {
+		text = strings.TrimSuffix(reason, ")")
+	}
+	if state := spelledAs(states, text); state != "" {
+		return state
+	}
+	for _, names := range sameStates {
+		i := slices.IndexFunc(states, func(state string) bool { return slices.Contains(names, state) })
+		if i >= 0 && spelledAs(names, text) != "" {
+			return states[i]
+		}
+	}
+	return ""
+}
+
+// spelledAs finds the text among the words, whatever its case and whether spaces, hyphens or underscores part it.
+func spelledAs(words []string, text string) string {
+	plain := strings.NewReplacer("-", "_", " ", "_").Replace
+	for _, word := range words {
+		if strings.EqualFold(plain(word), plain(strings.TrimSpace(text))) {
+			return word
+		}
+	}
+	return ""
+}

@@ -1,0 +1,95 @@
+package commands
+
+import (
+	"slices"
+	"strings"
+)
+
+// meaning leads from the words that people know from other programs to ours, the likeliest first.
+type meaning struct{ theirs, ours string }
+
+// meaningsOf returns our words for one of theirs, which may be in the plural.
+func meaningsOf(table []meaning, word string) (ours []string) {
+	for _, m := range table {
+		if theirs := strings.Fields(m.theirs); slices.Contains(theirs, word) || slices.Contains(theirs, singular(word)) {
+			ours = append(ours, strings.Split(m.ours, ", ")...)
+		}
+	}
+	return ours
+}
+
+// topics are first words.
+var topics = []meaning{
+	{"start server up", "serve"},
+	{"run", "serve, tasks run, roomagents run"},
+	{"init setup install", "serve, config init, daemon init"},
+	{"login signin dashboard ui web open", "console link"},
+	{"health info ping overview", "status"},
+	{"setting configure configuration", "config"},
+	{"log", "events, audit"},
+	{"alert", "notifications, status"},
+	{"webhook email", "notifications channels"},
+	{"key token", "apikeys, roomagents keys"},
+	{"account person", "users"},
+	{"cert certificate ssl https", "tls"},
+	{"rollback downgrade", "upgrade rollback"},
+
+	{"cron beat periodic", "schedules"},
+	{"error exception failed", "failures"},
+	{"celery redis rabbitmq", "brokers"},
+	{"dlq", "dead-letters"},
+	{"stat metric", "trends"},
+
+	{"bot ai assistant mcp", "roomagents"},
+	{"channel", "rooms, notifications channels"},
+	{"message", "rooms"},
+	{"slack matrix", "bridges"},
+
+	{"archive copy cp", "jobs transfer"},
+	{"move mv", "jobs transfer --evict-after"},
+	{"sync mirror directory", "folders"},
+	{"machine node host device nas", "daemons"},
+	{"torrent resource", "inventory"},
+	{"file", "inventory, versions"},
+	{"snapshot", "versions, backups"},
+}
+
+// nearVerbs apply to every noun that has one of ours.
+var nearVerbs = []meaning{
+	{"create add new make register connect setup submit", "create, register, define, invite, set, run, transfer, start, join, init"},
+	{"delete remove rm del destroy drop revoke", "delete, remove, revoke, forget, disable, purge, archive, end, evict, cancel"},
+	{"list ls all", "list, resources, show, status"},
+	{"show get info view describe inspect detail status", "show, status, list"},
+	{"update edit change modify set rename configure", "update, set, edit"},
+	{"stop kill abort terminate cancel pause", "cancel, pause, disable, end"},
+	{"start resume unpause activate", "start, resume, enable, activate, run"},
+	{"run exec execute trigger", "run, trigger, start, create"},
+	{"retry rerun requeue restart", "retry, requeue"},
+	{"send post write say message", "say, send"},
+	{"tail follow watch log history read message", "tail, watch, runs"},
+	{"verify check validate test", "verify, check, scrub, test"},
+	{"clear flush empty", "purge"},
+	{"why", "explain"},
+	{"fix", "repair, resolve"},
+	{"join enter open", "join, chat, invite"},
+	{"kick leave", "remove"},
+	{"find search grep", "search"},
+}
+
+// nearFlags apply to every command that has one of ours.
+var nearFlags = []meaning{
+	{"status", "state, verdict"},
+	{"n count max last tail", "limit"},
+	{"f", "follow, file"},
+	{"force", "yes"},
+	{"o output format", "out, json"},
+	{"port host bind addr address", "listen"},
+	{"from after", "since"},
+	{"before", "until"},
+	{"find filter query grep", "search"},
+	{"dest destination target", "to"},
+	{"src source", "from"},
+	{"v verbose debug", "log-level"},
+	{"token key", "api-key-file"},
+	{"url host", "server"},
+}
