@@ -123,7 +123,7 @@ func (s *search) pages() {
 	links := []link{}
 	for _, section := range nav.Sections {
 		for _, l := range section.Links {
-			links = append(links, l.link)
+			links = append(links, l.pages...)
 		}
 	}
 	for _, l := range append(links, link{Label: "Projects", URL: s.v.url("projects"), Icon: "folder"},
