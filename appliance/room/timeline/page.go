@@ -51,6 +51,16 @@ type Thread struct {
 	Read                        int64  // the reader's mark
 	Unread                      int    // replies, at most MaxUnread
 	Proposals                   int    // that are pending
+
+	Answer Answer
+}
+
+// Answer is the first message of an agent among a thread's first replies, so that a folded thread can show it. Zero: none.
+type Answer struct {
+	Position   int64
+	SenderName string
+	Body       string // its beginning
+	Whole      bool   // Body is all of it, and it has no files
 }
 
 // Page reads a range. Rights as in Since.

@@ -41,6 +41,12 @@ func selectRange(tx store.Reader, roomNo, root int64, r Range) ([]room.Item, boo
 const sqlProposalThreads = `SELECT c.thread_root_no FROM room_proposals p CROSS JOIN room_items c ON c.item_no = p.item_no
 	WHERE p.state IN ('pending', 'running') AND p.state = 'pending' AND c.room_no = ?1 AND c.thread_root_no IS NOT NULL`
 
+// sqlFirstAnswer finds the Answer of root t. A proposal is none: it needs its card.
+const sqlFirstAnswer = `SELECT min(i.item_no) FROM room_items i
+	WHERE i.item_no IN (SELECT item_no FROM room_items WHERE thread_root_no = t.item_no ORDER BY item_no LIMIT 5)
+		AND i.sender_kind = 'agent' AND i.kind = 'message' AND NOT i.automatic AND i.deleted_at IS NULL
+		AND NOT EXISTS (SELECT 1 FROM room_proposals p WHERE p.item_no = i.item_no)`
+
 // selectThreads sums up for a reader those of the roots that have replies.
 func selectThreads(tx store.Reader, roomNo int64, r Range, roots []int64) ([]Thread, error) {
 	list, err := store.JSONText(roots)
@@ -51,7 +57,7 @@ func selectThreads(tx store.Reader, roomNo int64, r Range, roots []int64) ([]Thr
 	return store.List(tx, func(row *store.Row) (t Thread, err error) {
 		var sender, lastSender room.ActorKind
 		err = row.Scan(&t.ID, &t.Position, &sender, &t.SenderName, &t.Excerpt, &lastSender, &t.LastSenderName, &t.LastExcerpt,
-			&t.Replies, &t.Read, &t.Unread, &t.Proposals)
+			&t.Replies, &t.Read, &t.Unread, &t.Proposals, &t.Answer.Position, &t.Answer.SenderName, &t.Answer.Body, &t.Answer.Whole)
 		t.Excerpt = room.ShownBody(sender, t.Excerpt)
 		t.LastExcerpt = room.ShownBody(lastSender, t.LastExcerpt)
 		return t, err
@@ -60,8 +66,11 @@ func selectThreads(tx store.Reader, roomNo int64, r Range, roots []int64) ([]Thr
 			coalesce(`+read+`, 0),
 			iif(m.person_no IS NULL, 0, (SELECT count(*) FROM (SELECT 1 FROM room_items i
 				WHERE i.thread_root_no = t.item_no AND i.item_no > `+itemNoAt(read)+` AND `+sqlCountsAsUnread+` LIMIT ?4))),
-			(SELECT count(*) FROM (`+sqlProposalThreads+`) WHERE thread_root_no = t.item_no)
+			(SELECT count(*) FROM (`+sqlProposalThreads+`) WHERE thread_root_no = t.item_no),
+			coalesce(a.position, 0), coalesce(a.sender_name, ''), coalesce(substr(a.body, 1, 2000), ''),
+			coalesce(length(a.body) <= 2000 AND a.attachments IS NULL, 0)
 		FROM room_items t
+		LEFT JOIN room_items a ON a.item_no = (`+sqlFirstAnswer+`)
 		CROSS JOIN room_items l ON l.item_no = (SELECT max(item_no) FROM room_items i
 			WHERE thread_root_no = t.item_no AND `+sqlNoCardNotice+`)
 		LEFT JOIN room_people m ON m.room_no = ?1 AND m.person_no = ?2

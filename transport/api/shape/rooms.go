@@ -131,6 +131,16 @@ type Thread struct {
 	Read           int64  `json:"read" doc:"The position up to which the caller has read the replies"`
 	Unread         int    `json:"unread" doc:"Replies that the caller has not read, counted up to 100"`
 	Proposals      int    `json:"pending_proposals"`
+
+	Answer *ThreadAnswer `json:"first_answer" doc:"The first message of an agent among the first five replies"`
+}
+
+// ThreadAnswer is a reply that a folded thread shows.
+type ThreadAnswer struct {
+	Position   int64  `json:"position"`
+	SenderName string `json:"sender_name"`
+	Body       string `json:"body" doc:"At most its first 2,000 characters"`
+	Whole      bool   `json:"whole" doc:"The body is complete, and the message has no files"`
 }
 
 // Uploads are files that wait for a message.
