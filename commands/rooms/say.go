@@ -11,8 +11,10 @@ import (
 	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/identity"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -41,7 +43,28 @@ func (s speaker) say(ctx context.Context, text, thread, requestID string) (cli.R
 	body := shape.NewMessage{Body: text, RequestID: requestID, ThreadID: thread, As: s.as}
 	var p cli.Record[shape.Posted]
 	err := s.client.Post(ctx, cli.APIPath("rooms", s.room, "messages"), body, &p)
-	return p, blameArchive(ctx, s.client, err, s.room, s.called)
+	return p, blameArchive(ctx, s.client, s.suggestAs(ctx, err), s.room, s.called)
+}
+
+// suggestAs adds the next step to the refusal of Operator, whom a user's room does not have.
+func (s speaker) suggestAs(ctx context.Context, err error) error {
+	var refused *cli.APIError
+	if s.as != "" || !fault.Is(err, fault.Forbidden) || !errors.As(err, &refused) {
+		return err
+	}
+	var who shape.Who
+	if s.client.Get(ctx, "/whoami", nil, &who) != nil || who.Role != string(access.Admin) { // only admins have the flag
+		return err
+	}
+	var detail shape.RoomDetail
+	if s.client.Get(ctx, cli.APIPath("rooms", s.room), nil, &detail) != nil || detail.You.Member {
+		return err
+	}
+	if operator, _ := s.client.Find(ctx, cli.KindPerson, identity.OperatorEmail); operator == detail.You.PersonID { // users speak only for themselves
+		refused.Fault.Msg = "Operator is not a member of room " + cli.OneLine(s.called) + "; post as one of its users with --as EMAIL"
+		refused.Hint = "`signalbox rooms show " + cli.ShellQuote(cli.OneLine(s.called)) + "` lists them"
+	}
+	return err
 }
 
 // blameArchive words the refusal of an archived room: named as the user named it, with the next step.

@@ -83,8 +83,12 @@ func (a *API) listItems(c *call, query deferred[shape.MessagesQuery]) (out shape
 }
 
 func showThread(t *timeline.Thread) shape.Thread {
-	return shape.Thread{ID: t.ID.String(), Position: t.Position, SenderName: t.SenderName, Excerpt: t.Excerpt, Replies: t.Replies,
+	out := shape.Thread{ID: t.ID.String(), Position: t.Position, SenderName: t.SenderName, Excerpt: t.Excerpt, Replies: t.Replies,
 		LastSenderName: t.LastSenderName, LastExcerpt: t.LastExcerpt, Read: t.Read, Unread: t.Unread, Proposals: t.Proposals}
+	if t.Answer.Position > 0 {
+		out.Answer = new(shape.ThreadAnswer(t.Answer))
+	}
+	return out
 }
 
 // say posts as the caller, or for an admin key as somebody else.
@@ -101,7 +105,7 @@ func (a *API) say(c *call, in shape.NewMessage) (out shape.Posted, err error) {
 		}
 		d.RefuseNew = inOurWords(d.RefuseNew, "uploadIds", "upload_ids")
 	}
-	if in.As != "" { // the item itself does not say who spoke for its sender
+	if in.As != "" && !c.who.Personal() { // the item itself does not say who spoke for its sender
 		ctx = a.opts.Acts.WithAct(ctx, func(item string) (audit.Entry, error) {
 			return c.auditEntry("room_message.said_for", "person", by.ID.String(), map[string]any{"room_id": id.String(), "item_id": item})
 		})
@@ -148,6 +152,9 @@ func (a *API) speaker(c *call, as string) (context.Context, room.Actor, error) {
 		return ctx, by, err
 	}
 	if c.who.Personal() {
+		if as == by.ID.String() { // so that one command line works on the server and with one's own key
+			return ctx, by, nil
+		}
 		return ctx, by, fault.New(fault.Forbidden, "people and their keys speak only for themselves").At("as")
 	}
 	if err := mayInRooms(c.who, true, access.Admin); err != nil {
