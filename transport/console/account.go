@@ -56,7 +56,7 @@ func accountPage(v *visit) (*page, error) {
 	p := &page{View: "account", Data: data, Title: "Account", Tabs: v.accountTabs()}
 	switch me.Session.Kind {
 	case account.OfPerson:
-		p.Lead, p.CLI = "You are signed in as "+me.Person.Name+" ("+me.Person.Email+").", cli("people", "show", me.Person.Email)
+		p.Lead, p.CLI = "You are signed in as "+me.Person.Name+" ("+me.Person.Email+").", cli("users", "show", me.Person.Email)
 		if me.Person.UnverifiedEmail != nil {
 			p.Lead += " That is a placeholder until an admin verifies " + cmp.Or(*me.Person.UnverifiedEmail, "your address") + "."
 		}

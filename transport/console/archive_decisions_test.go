@@ -38,7 +38,7 @@ func TestACopyIsTriedAgainAdoptedAndRefreshed(t *testing.T) {
 		}
 	})
 	r.preview(r.nas, "transfer").shows("Copy them instead with “Copy the data instead").lacks("--copy", "policies.")
-	preview := r.preview(r.nas, "transfer", "copy", "true").shows("No problems found", "Its digests")
+	preview := r.preview(r.nas, "transfer", "copy", "true").shows("No problems found", "The checksums of its files")
 	full.Store(true)
 	job := r.until(r.post(preview.leads("Copy…")).path, "then retry: “Try again”")
 	r.s.Eventually("the job to be tried again", func() bool { return r.post(job.path+"/retry").status == http.StatusOK })

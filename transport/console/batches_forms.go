@@ -18,13 +18,17 @@ func selectionFields(prefix string, s shape.ResourceFilter) []field {
 		return field{Name: prefix + name, Label: label, Kind: "textarea", Placeholder: placeholder, Help: help, Value: strings.Join(values, "\n"),
 			Advanced: name != "paths" && len(values) == 0}
 	}
+	ofTorrents := func(f field) field {
+		f.Torrents = true
+		return f
+	}
 	return []field{
-		lines("paths", "Content in these directories", "media/finished", "One ROOT/DIRECTORY per line; * matches any part of a name. Labels, categories and trackers are under More options.", s.Paths),
+		lines("paths", "Content in these directories", "media/finished", "One ROOT/DIRECTORY per line; * matches any part of a name.", s.Paths),
 		{Name: prefix + "all", Label: "Or all its content", Kind: "checkbox", Value: tickedIf(s.All)},
-		lines("labels", "With one of these labels", "", "One per line.", s.Labels),
-		lines("categories", "In one of these categories", "", "One per line.", s.Categories),
-		lines("trackers", "With one of these trackers", "tracker.example.org", "One host per line; subdomains match too. Of a URL only the host is kept.", s.Trackers),
-		lines("exclude", "Except", "*sample*", "One name or ROOT/DIRECTORY per line. Leaves out whole torrents and folders, not files in them.", s.Exclude),
+		ofTorrents(lines("labels", "With one of these labels", "", "One per line.", s.Labels)),
+		ofTorrents(lines("categories", "In one of these categories", "", "One per line.", s.Categories)),
+		ofTorrents(lines("trackers", "With one of these trackers", "tracker.example.org", "One host per line; subdomains match too. Of a URL only the host is kept.", s.Trackers)),
+		lines("exclude", "Except", "*sample*", "One name or ROOT/DIRECTORY per line. Leaves out whole items, not files in them.", s.Exclude),
 	}
 }
 
@@ -46,11 +50,12 @@ func newBatchForm(v *visit) (*form, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &form{Title: "New batch", Cancel: v.url("batches"), CLI: cli("batches", "transfer", "nas", "attic", "--path", "media/finished", "--dry-run")}
+	f := &form{Title: "New batch", Cancel: v.url("batches")}
 	if len(daemons) == 0 {
 		f.Text = []string{"A batch works on the content of a daemon. Connect one first."}
 		return f, nil
 	}
+	f.CLI = cli("batches", "transfer", "SOURCE", "TARGET", "--all", "--dry-run")
 	hours := hoursField("hours", "Jobs start only during these hours.")
 	hours.Advanced = true
 	f.Verb, f.Text = "Preview", []string{"One preview summarizes space and conflicts. It changes nothing."}
@@ -60,7 +65,7 @@ func newBatchForm(v *visit) (*form, error) {
 		{Name: "source", Label: "From", Kind: "select", Options: daemons, Required: true},
 		{Name: "target", Label: "To", Kind: "select", Options: append([]option{{Label: "None"}}, daemons...), Help: "To evict: the daemon that keeps the copies, or none for any."},
 	}, selectionFields("select.", shape.ResourceFilter{}), []field{
-		{Name: "select.names", Label: "With one of these names", Kind: "textarea", Help: "One name, path or infohash per line, in order.", Advanced: true}, hours,
+		{Name: "select.names", Label: "With one of these names", Kind: "textarea", Help: "One name, path or hash per line, in order.", Advanced: true}, hours,
 	}, jobOptionFields())
 	f.Do = func() (*page, error) {
 		operation := v.value("operation")

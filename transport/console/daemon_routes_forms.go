@@ -36,11 +36,12 @@ func newRouteForm(v *visit) (*form, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &form{Title: "New route", Cancel: v.url("routes"), CLI: cli("routes", "create", "nas-to-attic", "--from", "nas", "--to", "attic")}
+	f := &form{Title: "New route", Cancel: v.url("routes")}
 	if len(daemons) < 2 {
 		f.Text = []string{"A route leads from one daemon to another. Connect two daemons first."}
 		return f, nil
 	}
+	f.CLI = cli("routes", "create", "NAME", "--from", daemons[0].Label, "--to", daemons[1].Label)
 	f.Verb, f.Text = "Create and test", []string{"Each transport is tested with a probe file. Jobs use the best one that works, and fall back if it fails."}
 	f.Fields = append([]field{
 		{Name: "source", Label: "From", Kind: "select", Options: daemons, Value: daemons[0].Value, Required: true},

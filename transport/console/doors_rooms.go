@@ -21,8 +21,9 @@ type roomAgentSetup struct {
 	Told       bool        // the visitor is told of its refusals
 
 	// Only in the answer that registered it.
-	Reach                                   reach
-	Key, JSON, Claude, Curl, Switch, Runner string
+	Reach                           reach
+	Key, JSON, Claude, Curl, Switch string
+	Runner, RunnerWithKey           string
 }
 
 func newRoomAgentForm(v *visit) (*form, error) {
@@ -117,11 +118,12 @@ func (d *roomAgentSetup) writeLines() error {
 		d.Switch += "export SWITCH_" + pair[0] + "=" + agentenv.Quote(pair[1]) + "\n"
 	}
 	file := agentenv.Quote(d.Name + ".env")
-	d.Runner = "(umask 077; cat > " + file + ") <<'END'\n" + d.Switch + "END\nsignalbox roomagents run --env-file " + file
+	run := "signalbox roomagents run --env-file " + file
 	if d.Reach.PEM != "" {
-		d.Runner += " --ca-file signalbox-ca.pem"
+		run += " --ca-file signalbox-ca.pem"
 	}
-	d.Runner += " -- echo Hello"
+	d.Runner = "(umask 077; cat > " + file + ") <<'END'\n" + d.Switch + "END\n" + run + " -- echo Hello"
+	d.RunnerWithKey = run + " --env ANTHROPIC_API_KEY -- ./answer.sh"
 	return err
 }
 

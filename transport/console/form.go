@@ -51,6 +51,7 @@ type field struct {
 	Autocomplete string
 	Required     bool
 	Advanced     bool // folded under "More options"
+	Torrents     bool // means something only with a torrent client
 	Error        string
 }
 
@@ -129,6 +130,9 @@ func dialog(path string, build func(*visit) (*form, error)) route {
 func (v *visit) prepare(build func(*visit) (*form, error)) (*form, error) {
 	f, err := build(v)
 	if err != nil {
+		return nil, err
+	}
+	if err := v.dropTorrentFields(f); err != nil {
 		return nil, err
 	}
 	f.Action, f.RequestID = withQuery(v.here(), v.URL.Query()), v.requestID()

@@ -110,7 +110,7 @@ func resetLinkForm(v *visit) (*form, error) {
 	if err := v.need(http.MethodPost, target); err != nil {
 		return nil, err
 	}
-	f := &form{Title: "Reset password for " + p.Name, Verb: "Create reset link", Cancel: back, CLI: cli("people", "reset", p.Email),
+	f := &form{Title: "Reset password for " + p.Name, Verb: "Create reset link", Cancel: back, CLI: cli("users", "reset", p.Email),
 		Text: []string{"You get a link to pass on. The password stays the same until it is used."},
 		Fields: []field{{Name: "reset_two_factor", Kind: "checkbox", Label: "Also turn off two-factor authentication",
 			Help: "For someone who lost both their phone and their recovery codes."}}}

@@ -94,6 +94,12 @@ type filters struct {
 	Query  url.Values // for the API: only those that are set, with since=2h as a time
 }
 
+// AreMany reports whether the inputs take more than one line on a phone, which then folds them.
+func (f filters) AreMany() bool {
+	shown := slices.DeleteFunc(slices.Clone(f.Fields), func(f field) bool { return f.Kind == "hidden" })
+	return len(shown) > 3
+}
+
 // filters fills the fields in from the query. A field's Value is its default.
 func (v *visit) filters(fields ...field) filters {
 	f := filters{Action: v.here(), Fields: fields, Query: url.Values{}}

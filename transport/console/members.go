@@ -93,7 +93,7 @@ func membersPage(v *visit) (*page, error) {
 	data := struct {
 		List list[membershipRow]
 		Next string
-	}{Next: v.cli("members", "set", "ben@example.com", "viewer")}
+	}{Next: v.cli("members", "set", "EMAIL", "viewer")}
 	var rows []membershipRow
 	active := map[string]bool{}
 	for _, m := range all {
@@ -133,7 +133,7 @@ func addMemberForm(v *visit) (*form, error) {
 	}
 	back := v.projectURL("members")
 	return &form{Title: "Add a member to " + v.project.Name, Fields: []field{person, memberRoleField("viewer")}, Verb: "Add member",
-		Cancel: back, CLI: v.cli("members", "set", "ben@example.com", "viewer"),
+		Cancel: back, CLI: v.cli("members", "set", "EMAIL", "viewer"),
 		Do: func() (*page, error) {
 			p, err := v.setMembership(v.project.Slug, v.value("person"), back)
 			if fault.Is(err, fault.NotFound) {

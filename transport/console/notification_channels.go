@@ -74,7 +74,7 @@ func (v *visit) suggestRoomSettings(f *form) error {
 // channelExample is a command that adds a channel of the kind.
 func (v *visit) channelExample(kind string) string {
 	return v.cliWith("notifications channels create ops --kind " + kind + " " + map[string]string{
-		"service": "--url-file ntfy.url",
+		"service": "--url-file FILE",
 		"email":   "--host mail.example.com --from signalbox@example.com --to ops@example.com",
 		"room":    "--room plaza",
 		"webhook": "--url https://hooks.example.com/signalbox",

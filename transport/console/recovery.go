@@ -1,6 +1,8 @@
 package console
 
 import (
+	"slices"
+
 	"signalbox/appliance/access"
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/fault"
@@ -15,14 +17,37 @@ type recoveryPanel struct {
 	MaySave bool
 }
 
-// recoveryPanel is nil unless the visitor is an admin of all projects. Saving the kit takes an admin of rooms as well, which
-// single sign-on makes nobody, so the others are told who can.
+// recoveryPanel is nil unless the visitor is an admin of all projects, and on a new server until it holds something or is being
+// prepared for recovery. Saving the kit takes an admin of rooms as well, which single sign-on makes nobody, so the others are
+// told who can.
 func (v *visit) recoveryPanel() (*recoveryPanel, error) {
 	if access.Authorize(v.who, condition.RecoveryKit.Resource, false, access.Admin, nil) != nil {
 		return nil, nil
 	}
 	s, err := v.c.API.RecoveryStatus(v.Context())
-	return &recoveryPanel{s, api.MayExportKit(v.who) == nil}, err
+	if err != nil {
+		return nil, err
+	}
+	if s.Kit == shape.KitMissing && !s.OffsiteSet && s.Replica == "" && v.isServerUnused() {
+		return nil, nil
+	}
+	return &recoveryPanel{s, api.MayExportKit(v.who) == nil}, nil
+}
+
+// isServerUnused is true only if every part is known to be empty.
+func (v *visit) isServerUnused() bool {
+	var summary shape.Summary
+	if v.get(apiQuery("/summary", shape.SummaryQuery{CountsOnly: true}), &summary) != nil {
+		return false
+	}
+	if len(summary.Projects) == 0 || slices.ContainsFunc(summary.Projects, func(p shape.ProjectSummary) bool { return p.InUse }) {
+		return false
+	}
+	if v.c.Archive && (summary.Archive == nil || summary.Archive.Daemons > 0) {
+		return false
+	}
+	var status shape.Status // unlike the summary, it counts the rooms that the visitor does not see
+	return v.get("/status", &status) == nil && status.Rooms != nil && status.Rooms.Rooms == 0 && status.Rooms.Agents.Total == 0
 }
 
 // recoveryKitForm is a page of its own, like downloadBackupForm.

@@ -19,6 +19,7 @@ func TestAdminSavesTheRecoveryKit(t *testing.T) {
 	t.Parallel()
 	const page, phrase = "/system/recovery-kit", "a long passphrase"
 	s := appliancetest.Start(t)
+	s.Mint("web")
 	s.Do("POST", "/memberships", map[string]any{"person": newAccount(s, "ben@example.org"), "role": "admin"}, 200, nil)
 	auditor := signedIn(t, s, "auditor")
 	auditor.get("/").lacks("recovery kit")
@@ -78,6 +79,7 @@ func TestAdminConfirmsTheSettings(t *testing.T) {
 func TestAnAdminBySingleSignOnIsToldOfTheKit(t *testing.T) {
 	t.Parallel()
 	r := newSSORig(t, func(c *config.Config) { c.OIDC.Roles = []config.GroupRole{{Group: "ops", Role: "admin"}} })
+	r.Mint("web")
 	ada := r.signIn(userClaims("ada", "groups", []string{"ops"}))
 	for _, page := range []string{"/", "/system"} {
 		ada.get(page).shows("has not been saved", "signalbox recovery-kit save").lacks("Save the recovery kit")

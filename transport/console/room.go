@@ -106,9 +106,9 @@ func roomPage(v *visit) (*page, error) {
 	}
 	p := &page{View: "room", Data: r, Title: r.Name, State: roomState(r.Room), Live: true, Assets: []string{"room.js", "room.css"},
 		Lead:   cmp.Or(whoWorks(r.Runs), whoListens(r.Agents), "No agent is in this room."),
-		Crumbs: []link{{Label: "Rooms", URL: v.url("rooms")}}, CLI: cli("rooms", "chat", id)}
+		Crumbs: []link{{Label: "Rooms", URL: v.url("rooms")}}, CLI: v.roomCLI(r.RoomDetail)}
 	if r.ArchivedAt != nil {
-		p.Lead, p.CLI = "This room is archived. Nobody can post in it.", cli("rooms", "tail", id)
+		p.Lead = "This room is archived. Nobody can post in it."
 	}
 	if v.mayChange(r.RoomDetail) {
 		p.Actions = []action{{Label: "Invite", URL: v.roomURL("people", "new"), Icon: "users"}}
@@ -119,6 +119,19 @@ func roomPage(v *visit) (*page, error) {
 	p.Actions = append(p.Actions, action{Label: "Search messages", URL: query(v.url("messages"), "room", id), Icon: "search", Link: true})
 	p.Actions = append(p.Actions, action{Label: "Settings", URL: v.roomURL("settings"), Icon: "settings", Link: true})
 	return p, nil
+}
+
+// roomCLI names the user, since on the server a command speaks as Operator, who is in no room that a user has made.
+func (v *visit) roomCLI(r shape.RoomDetail) string {
+	if !v.maySay(r) {
+		return cli("rooms", "tail", r.ID, "--follow=false")
+	}
+	for _, p := range r.People {
+		if p.PersonID == r.You.PersonID && v.who.Personal() {
+			return cli("rooms", "chat", r.ID, "--as", cmp.Or(p.Email, p.PersonID))
+		}
+	}
+	return cli("rooms", "chat", r.ID)
 }
 
 // nearest cuts a long list of rooms to those that fit beside one, and keeps first those with something unread.

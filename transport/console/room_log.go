@@ -39,7 +39,7 @@ type roomLog struct {
 	Thread    string
 	Root      shape.Thread   // of that thread
 	Folds     bool           // replies are shown only in their threads
-	Summaries []shape.Thread // for the script, which updates the first messages that the page has
+	Summaries []foldedThread // for the script, which updates the first messages that the page has
 
 	threads []shape.Thread
 }
@@ -55,11 +55,28 @@ type roomMessage struct {
 	Files    []roomFile
 	Card     *proposalCard
 	Root     *shape.Thread // of a reply in a direct chat
-	Replies  *shape.Thread
+	Replies  *foldedThread
 	Own      bool
 	ForMe    bool
 	MayReply bool
 }
+
+// foldedThread is what a room shows of the replies to a message.
+type foldedThread struct{ shape.Thread }
+
+// AnswerText is the agent's first answer.
+func (t foldedThread) AnswerText() template.HTML { return markdown(t.Answer.Body) }
+
+// IsAnswerLong reports whether only the top of the answer fits.
+func (t foldedThread) IsAnswerLong() bool { return strings.Count(t.Answer.Body, "\n") >= foldLines }
+
+// IsAnswerWhole reports whether the room shows all of the answer.
+func (t foldedThread) IsAnswerWhole() bool {
+	return t.Answer != nil && t.Answer.Whole && !t.IsAnswerLong()
+}
+
+// HasOnlyAnswer reports whether the newest reply is the answer, which needs no excerpt.
+func (t foldedThread) HasOnlyAnswer() bool { return t.Answer != nil && t.Replies == 1 }
 
 type roomFile struct {
 	room.Attachment
@@ -85,7 +102,9 @@ func logPiece(v *visit) (*page, error) {
 		q.Thread = ""
 	}
 	log, err := v.roomLog(r, q)
-	log.Summaries = log.threads
+	for _, t := range log.threads {
+		log.Summaries = append(log.Summaries, foldedThread{t})
+	}
 	return &page{View: "room-log", Data: log, Title: r.Name}, err
 }
 
@@ -135,8 +154,8 @@ func (v *visit) roomLog(r shape.RoomDetail, q shape.MessagesQuery) (roomLog, err
 		switch {
 		case !log.Folds:
 			m.Root = threads[plain(item.ThreadID)]
-		case thread == "":
-			m.Replies = threads[item.ID]
+		case thread == "" && threads[item.ID] != nil:
+			m.Replies = &foldedThread{*threads[item.ID]}
 		}
 		if item.Sender.Kind == string(room.KindPlatform) && item.OnBehalfOf == nil {
 			m.fromServer(text)

@@ -128,7 +128,11 @@ func addAgentsForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: "Add an agent to " + r.Name, Cancel: v.roomURL()}
 	if len(choice.Options) == 0 {
-		f.Text, f.CLI = []string{"No other agent is registered. Register one first, on the Room agents page."}, cli("roomagents", "register", "build-bot", "--out", "build-bot.env")
+		name := freeName("assistant", "assistant", func(name string) bool {
+			return slices.ContainsFunc(r.Members, func(m shape.Member) bool { return strings.EqualFold(m.Name, name) })
+		})
+		f.Text = []string{"No other agent is registered. Register one first, on the Room agents page."}
+		f.CLI = cli("roomagents", "register", name, "--out", name+".env")
 		return f, nil
 	}
 	f.Verb, f.Fields, f.CLI = "Add agent", []field{choice}, cli("rooms", "invite", r.ID, choice.Options[0].Label)

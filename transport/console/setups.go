@@ -14,7 +14,7 @@ func setupRoutes() []route {
 	return []route{
 		show("/keys/revoked", revokedKeysPage),
 		dialog("/keys/{id}/setups", setupsForm("keys", "api-keys", "apikeys")),
-		dialog("/people/{id}/setups", setupsForm("people", "people", "people")),
+		dialog("/people/{id}/setups", setupsForm("people", "people", "users")),
 	}
 }
 

@@ -176,7 +176,9 @@ function openLog(chat) {
   async function markRead() {
     const bottom = scroller.getBoundingClientRect().bottom;
     const position = log.pinned ? log.through : positionOf([...messages.children].findLast(item => item.getBoundingClientRect().top < bottom - 24));
-    const due = 'marks' in chat.dataset && !document.hidden && isShown() && position > log.read;
+    const reading = 'marks' in chat.dataset && !document.hidden && isShown();
+    if (reading && !thread) markAnswersRead(scroller);
+    const due = reading && position > log.read;
     const marked = due && (await call('POST', roomURL(chat.dataset.room, '/read'), {body: new URLSearchParams({position, thread_id: thread, folded})})).status === 204;
     if (marked) log.read = position;
     if (marked && thread) refreshSummary(Number(chat.dataset.rootPosition));

@@ -7,9 +7,46 @@
 function putSummaries(list, summaries) {
   for (const summary of summaries) {
     const root = list.querySelector(`:scope > [data-position="${summary.dataset.of}"] > .grow`);
-    const shown = root?.querySelector('.replies');
-    if (shown) shown.replaceChildren(...summary.cloneNode(true).childNodes); // the link keeps the focus
-    else root?.append(summary.cloneNode(true));
+    const shown = root?.querySelector('.thread-summary');
+    const next = /** @type {Element} */ (summary.cloneNode(true));
+    if (shown) updateSummary(shown, next);
+    else root?.append(next);
+  }
+}
+
+/**
+ * updateSummary keeps the link, which may have the focus, and an unchanged answer, in which text may be selected.
+ * @param {Element} shown
+ * @param {Element} next
+ */
+function updateSummary(shown, next) {
+  shown.querySelector('.replies')?.replaceChildren(...next.querySelector('.replies')?.childNodes ?? []);
+  const before = shown.querySelector('.first-answer');
+  const answer = next.querySelector('.first-answer');
+  if (!answer?.isEqualNode(before)) {
+    before?.remove();
+    if (answer) shown.prepend(answer);
+  }
+  const position = next.getAttribute('data-shown');
+  if (position) shown.setAttribute('data-shown', position);
+  else shown.removeAttribute('data-shown');
+}
+
+/**
+ * markAnswersRead marks the threads whose only reply is in view under its question.
+ * @param {Element} scroller
+ */
+async function markAnswersRead(scroller) {
+  for (const summary of scroller.querySelectorAll('[data-shown]')) {
+    const view = scroller.getBoundingClientRect();
+    const end = summary.querySelector('.first-answer')?.getBoundingClientRect().bottom ?? Infinity;
+    const position = summary.getAttribute('data-shown');
+    const root = summary.closest('li');
+    if (!position || !root || end < view.top || end > view.bottom) continue;
+    summary.removeAttribute('data-shown'); // one try: after a failure the thread stays unread
+    const body = new URLSearchParams({position, thread_id: root.dataset.id ?? '', folded: 'true'});
+    const {status} = await call('POST', roomURL(chat.dataset.room, '/read'), /** @type {any} */ ({body}));
+    if (status === 204) await refreshSummary(positionOf(root));
   }
 }
 
@@ -17,7 +54,7 @@ function putSummaries(list, summaries) {
 async function refreshSummary(position) {
   if (!roomLog.itemAt(position)?.querySelector('.replies .unread')) return;
   const {items} = await roomLog.load({after: position - 1, whole: true});
-  if (items?.length) roomLog.steadily(() => putSummaries(roomLog.messages, $$('.replies', items[0])));
+  if (items?.length) roomLog.steadily(() => putSummaries(roomLog.messages, $$('.thread-summary', items[0])));
 }
 
 const soughtPosition = () => Number(/^#([1-9]\d{0,14})$/.exec(location.hash)?.[1] ?? 0);
