@@ -108,7 +108,7 @@ func TestInteropConsoleScenes(t *testing.T) {
 			}
 			if whole {
 				s.shop.FillRooms()
-				play("pages.js#overlays", "pages.js#formsWithoutScripts", "retry.js#byKeyboard", "tasks.js#runAndSchedule",
+				play("phone.js#contentFirst", "pages.js#overlays", "pages.js#formsWithoutScripts", "retry.js#byKeyboard", "tasks.js#runAndSchedule",
 					"access.js#keyRevoked", "access.js#rightsTakenAway", "access.js#otherOrigin",
 					"live.js#sevenTabs", "live.js#updatesDisturbNothing", "live.js#backAndForward", "live.js#silent", "live.js#restored")
 			}

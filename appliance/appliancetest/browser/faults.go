@@ -99,3 +99,23 @@ func (p *Page) Commands() (lines []string) {
 	}
 	return lines
 }
+
+// Equivalent is the command line at the page's end, as printed; "" if it has none.
+func (p *Page) Equivalent() string { return strings.TrimSpace(text(find(p.root, class("cli"))...)) }
+
+// Title is the page's heading without its badge.
+func (p *Page) Title() string {
+	titles := find(p.root, tag("h1"))
+	if len(titles) == 0 {
+		return ""
+	}
+	return strings.TrimSpace(strings.TrimSuffix(text(titles[0]), state(titles[0])))
+}
+
+// RowNames are the main links of the page's rows.
+func (p *Page) RowNames() (names []string) {
+	for _, n := range find(p.root, class("name")) {
+		names = append(names, strings.TrimSpace(text(n)))
+	}
+	return names
+}

@@ -17,13 +17,19 @@ module.exports = async (browser, { link, pictures }) => {
   await click(dialog, 'Register agent');
   await click(dialog, 'Any program');
   const authority = await dialog.locator('pre', { hasText: 'NODE_EXTRA_CA_CERTS' }).first().textContent();
-  await ask('start', `${authority}\n${await dialog.locator('#for-runner pre').textContent()}`);
+  const [first, own] = await dialog.locator('#for-runner pre').allTextContents();
+  await ask('start', `${authority}\n${first}`, own);
   await click(dialog, 'Open the room');
   await page.waitForURL(/\/rooms\//);
   await liveState(page, 'live');
 
   await say('@assistant hello');
-  await see(page.locator('#messages'), 'At your service');
+  await see(page.locator('#messages .first-answer'), 'Hello');
+  await ask('replace');
+  await say('@assistant who are you?');
+  await see(page.locator('#messages .first-answer'), 'At your service, with the-model-key');
+  await page.locator('#waiting-threads').waitFor({ state: 'detached' }); // an answer that was seen is read
+  await page.locator('#messages .unread').first().waitFor({ state: 'detached' });
   await page.reload(); // so that the next run on the page cannot be this one
   await liveState(page, 'live');
   await say('@assistant ponder');
