@@ -135,6 +135,19 @@ func ReadObjection(body string, names ...string) (objects, isPlain bool) {
 	return true, isShort || opensWith(words, retractions) && !opensWith(words, smallTalk)
 }
 
+// IsCorrection reports whether a message says "no" only to go on with something else, as in "no, use the other table".
+func IsCorrection(body string, names ...string) bool {
+	words := openingWords(body, names, hesitations...)
+	denials := []string{"no", "nope", "not"}
+	if !opensWith(words, denials) {
+		return false
+	}
+	for opensWith(words, denials) {
+		words = words[1:]
+	}
+	return len(words) > 0 && !opensWith(words, retractions)
+}
+
 // openingWords are the first words of a message, without its mentions and the ignored words.
 func openingWords(body string, names []string, ignored ...string) []string {
 	words, _ := splitWords(body[:min(len(body), maxPhraseBytes)], names)

@@ -113,7 +113,7 @@ func (e *explanation) addressed() Addressed {
 		return Addressed{false, RuleNone, "It was not addressed: a message that begins with an objection or thanks starts no script. " +
 			"If there is another reason, a notice in its thread gives it."}
 	case e.Member != nil && objects && e.Item.SenderKind == room.KindPerson:
-		return Addressed{false, RuleNone, "It was not addressed: a message that begins like a stop starts no script while its sender " +
+		return Addressed{false, RuleNone, "It was not addressed: a message that begins like a stop starts no run while its sender " +
 			"has an open order, or has just had one taken back. If there is another reason, a notice in its thread gives it."}
 	case e.Room.Bridged() && e.Item.SenderKind == room.KindPerson && e.Item.EditedAt.IsZero():
 		return Addressed{false, RuleEarlier, "It was not addressed. If a bridge delivered it too late, or a stop withdrew it, a notice " +

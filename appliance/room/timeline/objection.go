@@ -11,8 +11,8 @@ import (
 	"signalbox/store"
 )
 
-// A program that needs a mention never hears an objection, or would take it for an order. So while a sender has an open order, their
-// objection does not run: it withdraws what has not started, and learns how to stop the rest.
+// A program would hear an objection only after it has done the work, or would take it for an order. So while a sender has an open order,
+// their objection does not run: it withdraws what has not started, and learns how to stop the rest.
 
 // objectedNotice takes the names of the agent and of the sender.
 const objectedNotice = "%s did not start on %s's order, because they objected. To run it, send it again with `@%[1]s`."
@@ -29,15 +29,19 @@ const ObjectionPeriod = 5 * time.Minute
 // howToOrder takes the agent's name. Sending the same text again would be another objection.
 const howToOrder = "If it is a new order, put another word first, as in `@%[1]s now stop nginx`."
 
-// objectsTo reports whether a text of the scene's actor is an objection to the agent. In the thread of an order it need not be plain.
+// objectsTo reports whether a text of the scene's actor is an objection to the agent. In the thread of an order it need not be plain,
+// unless the program takes follow-ups and so can act on a correction.
 func (s *scene) objectsTo(tx store.Reader, body string, m *room.Member, held map[int64]string, inOrdersThread bool) (bool, error) {
 	objects, isPlain := room.ReadObjection(body, m.Agent.Name, m.Alias)
-	if !objects {
+	if _, _, isCommand := room.ParseTyped(body); !objects || isCommand { // a command in a channel's history arrives as a text
 		return false, nil
 	}
-	_, needsMention, err := selectRunner(tx, m.Agent.No)
-	if err != nil || !needsMention {
+	runner, needsMention, err := selectRunner(tx, m.Agent.No)
+	if err != nil || !runner {
 		return false, err
+	}
+	if !needsMention && (!isPlain || room.IsCorrection(body, m.Agent.Name, m.Alias)) {
+		return false, nil
 	}
 	meant, _, err := meantBy(tx, s.cast, body, held)
 	if err != nil || len(meant) > 0 {
@@ -81,9 +85,11 @@ func (s *scene) objectedOrders(tx store.Reader, body string, m *room.Member, hel
 }
 
 // markIfLate keeps an objection that finds no open order from running as one, if it may be about an order that is gone.
-func (s *scene) markIfLate(tx *store.Tx, agentNo int64, d Delay) (err error) {
-	if !s.wouldRun(agentNo) {
-		return nil
+// A program that takes follow-ups gets it, since nothing is left that it could come too late for.
+func (s *scene) markIfLate(tx *store.Tx, agentNo int64, d Delay) error {
+	_, needsMention, err := selectRunner(tx, agentNo)
+	if err != nil || !needsMention || !s.wouldRun(agentNo) {
+		return err
 	}
 	isLate := d.FollowsDeletion
 	if !isLate {
@@ -98,6 +104,20 @@ func (s *scene) markIfLate(tx *store.Tx, agentNo int64, d Delay) (err error) {
 func (s *scene) wouldRun(agentNo int64) bool {
 	r, isMeant := s.remarks[agentNo]
 	return isMeant && r == noRemark
+}
+
+// correctionHint warns a sender whose message only begins like an objection that it waits behind the run that it may be about.
+func (s *scene) correctionHint(tx store.Reader, a *room.Agent) ([]reply, error) {
+	if !s.wouldRun(a.No) || s.coversAllThreads() {
+		return nil, nil
+	}
+	runs, err := s.coveredRuns(tx, a.No)
+	runs = slices.DeleteFunc(runs, func(r Run) bool { return !s.asked(r) || !r.mayHaveBegun() })
+	if err != nil || len(runs) == 0 {
+		return nil, err
+	}
+	hint, err := s.stopHint(tx, a.Name+" gets this reply only after its current run, and", runs)
+	return []reply{hint}, err
 }
 
 // takeBack carries out a text that objects to orders to any of the members, and returns the notices.
@@ -119,6 +139,11 @@ func (t *Timeline) takeBack(tx *store.Tx, s *scene, body string, d Delay, member
 			return nil, err
 		}
 		if len(orders) == 0 {
+			hint, err := s.correctionHint(tx, &m.Agent)
+			if err != nil {
+				return nil, err
+			}
+			notices = append(notices, hint...)
 			continue
 		}
 		replies, err := t.takeBackOrders(tx, s, orders)
@@ -213,7 +238,7 @@ func (t *Timeline) withdrawOrder(tx *store.Tx, r Run, at time.Time) error {
 }
 
 // dropIfObjected looks for an objection once more before an order runs, and reports whether it has withdrawn it. The objection may
-// have come by an edit, or before the agent was known to need a mention.
+// have come by an edit, or before the agent had a runner or was known to need a mention.
 func (t *Timeline) dropIfObjected(tx *store.Tx, r Run) (bool, error) {
 	if r.askedBy != room.KindPerson {
 		return false, nil
