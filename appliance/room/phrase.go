@@ -148,6 +148,11 @@ func IsCorrection(body string, names ...string) bool {
 	return len(words) > 0 && !opensWith(words, retractions)
 }
 
+// DecidesOnAlert reports whether a message opens with a word by which people answer an alert or a proposal, not each other.
+func DecidesOnAlert(body string) bool {
+	return opensWith(openingWords(body, nil, "please", "pls", "ok", "yes"), []string{"retry", "approve", "approved", "decline"})
+}
+
 // openingWords are the first words of a message, without its mentions and the ignored words.
 func openingWords(body string, names []string, ignored ...string) []string {
 	words, _ := splitWords(body[:min(len(body), maxPhraseBytes)], names)

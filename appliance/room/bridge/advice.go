@@ -41,18 +41,33 @@ func (a *arrival) explainSilence(tx *store.Tx, text string) error {
 
 // adviseOnce gives advice about a thread or a single message.
 func (a *arrival) adviseOnce(tx *store.Tx, aboutID, text string) error {
+	due, err := a.claimAdvice(tx, aboutID, text)
+	if err != nil || !due {
+		return err
+	}
+	return a.advise(tx, text)
+}
+
+// claimAdvice reports whether the sender is to get the advice now, and counts it if so.
+func (a *arrival) claimAdvice(tx *store.Tx, aboutID, text string) (bool, error) {
 	if a.pair.replaying || text == "" {
-		return nil
+		return false, nil
 	}
 	limit := maxGuestAdvice
 	if a.account.actsAsUser {
 		limit = maxUserAdvice
 	}
-	due, err := markAdvised(tx, a.account.no, aboutID, text, limit)
+	return markAdvised(tx, a.account.no, aboutID, text, limit)
+}
+
+// adviseBystander is quiet, because the sender most likely talks to colleagues, and otherwise has the thread in view.
+func (a *arrival) adviseBystander(tx *store.Tx, agentName string) error {
+	text := fmt.Sprintf("%s does not get the replies of `%s` here. To ask it, mention `@%[1]s`.", agentName, oneLine(a.actor.Name))
+	due, err := a.claimAdvice(tx, a.rootID, text)
 	if err != nil || !due {
 		return err
 	}
-	return a.advise(tx, text)
+	return a.c.enqueue(tx, a.pair, entry{action: actionAdvise, advice: text, rootID: a.rootID, part: quietAdvice})
 }
 
 func (a *arrival) adviseGuest(tx *store.Tx) error {

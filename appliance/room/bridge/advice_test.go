@@ -164,7 +164,7 @@ func TestUnclearFollowUpIsReportedInTheChannel(t *testing.T) {
 		r.event("U1", chat.Event{ThreadID: root, Text: "restart web and tell @Bob"})
 		r.want(r.inChannel(), "send it again with `@helper`. <"+root)
 		r.event("U2", chat.Event{ThreadID: root, Text: "restart db and tell @Bob"})
-		r.want(r.inChannel(), "send it again", "you are a guest")
+		r.want(r.inChannel(), "send it again") // a guest who has addressed nobody needs no advice
 		r.want(r.acts(), "is web up?")
 	})
 }

@@ -23,6 +23,9 @@ const (
 	actionAdvise action = "advise"
 )
 
+// quietAdvice is the part of advice that is to notify no phone.
+const quietAdvice = -1
+
 // entry is a row of the outbox. Its item is read only when it is sent.
 type entry struct {
 	no             int64
@@ -30,7 +33,7 @@ type entry struct {
 	action         action
 	itemNo         int64
 	itemID         uuid.NullUUID
-	part           int // 0: the text; else the number of a file
+	part           int // 0: the text; else the number of a file, or quietAdvice
 	advice, rootID string
 	firstAttempt   time.Time
 	rejection      string

@@ -15,7 +15,7 @@ func TestGuestsStartNothingUnlessAllowed(t *testing.T) {
 		r.say(r.ann, "@helper hers")
 		try := func() {
 			r.write("U2", "@helper mention")
-			r.event("U2", chat.Event{ThreadID: "0", Text: "follow-up"})
+			r.event("U2", chat.Event{ThreadID: "0", Text: "@helper follow-up"})
 			r.edit("U2", r.write("U2", "plain"), "@helper edit")
 			r.write("U2", "!compact @helper")
 			r.write("U2", "!set-alias @helper x")

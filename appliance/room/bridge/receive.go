@@ -130,7 +130,8 @@ func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 	}
 	d := &timeline.Draft{Actor: a.actor, RoomID: a.pair.Room.ID, Body: body,
 		Relay: timeline.Relay{Passive: a.passive(), Delay: delay, Answered: a.stoppedEarlier(), Stored: a.stored, Ignored: a.adviseGuest}}
-	if d.Relay.ToColleague, err = a.answersColleague(tx); err != nil {
+	d.Relay.Bypassed = a.adviseBystander
+	if err := a.readAnswered(tx, &d.Relay); err != nil {
 		return nil, err
 	}
 	if a.Unreadable != "" {
@@ -156,20 +157,25 @@ func (a *arrival) draft(tx *store.Tx) (*timeline.Draft, error) {
 	return d, err
 }
 
-// answersColleague reports a reply to a message of another person, written in the channel or in the room.
-func (a *arrival) answersColleague(tx store.Reader) (bool, error) {
+// readAnswered notes whose message a reply answers: another person's, written in the channel or in the room, or an agent's.
+func (a *arrival) readAnswered(tx store.Reader, relay *timeline.Relay) error {
 	if a.RepliesTo == "" {
-		return false, nil
+		return nil
 	}
 	m, err := selectMessage(tx, a.pair, a.RepliesTo)
 	if err != nil || m.itemNo == 0 {
-		return false, err
+		return err
 	}
 	if m.authorID != "" {
-		return m.authorID != a.Sender.ID, nil
+		relay.ToColleague = m.authorID != a.Sender.ID
+		return nil
 	}
 	it, err := timeline.ItemByID(tx, m.itemID.UUID)
-	return it.SenderKind == room.KindPerson && !it.SentBy(a.actor), err
+	relay.ToColleague = it.SenderKind == room.KindPerson && !it.SentBy(a.actor)
+	if it.SenderKind == room.KindAgent {
+		relay.ToAgentNo = it.SenderNo
+	}
+	return err
 }
 
 func (a *arrival) post(ctx context.Context, d timeline.Draft) error {

@@ -83,7 +83,7 @@ func (c *connection) claim(ctx context.Context, tx *store.Tx, p Pair) (*delivery
 		err = setFirstAttempt(tx, e.no, tx.Now())
 	}
 	d := &delivery{entry: e, pair: p, out: chat.Outgoing{Key: e.key, FirstAttempt: e.firstAttempt, ChannelID: p.Channel.ID,
-		ThreadID: e.rootID, SenderName: room.Platform().Name, Text: e.advice}}
+		ThreadID: e.rootID, SenderName: room.Platform().Name, Text: e.advice, Quiet: e.part == quietAdvice}}
 	if err != nil || e.action == actionAdvise {
 		return d, err
 	}

@@ -91,7 +91,8 @@ func (e *explanation) addressed() Addressed {
 			"so agents could not address each other until a person posted."}
 	case rule == RuleNone:
 		return Addressed{false, rule, fmt.Sprintf("It was not addressed: it does not mention @%s or the agent's alias or role. "+
-			"A reply in a thread needs a mention too, except a follow-up to a runner whose program takes them, "+
+			"A reply in a thread needs a mention too, except a follow-up to a runner whose program takes them (from a bridge, "+
+			"only of somebody who has addressed it in that thread), "+
 			"and @%s. with a full stop is a different name.", name, name)}
 	case e.Sender.IsBridgeGuest():
 		return Addressed{false, RulePolicy, fmt.Sprintf("It was not addressed: its sender is a guest of a bridge. They must link their account "+

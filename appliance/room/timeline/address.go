@@ -46,7 +46,7 @@ func (s *scene) readAddressees(tx store.Reader, d Draft, held map[int64]string) 
 	meant, quoted, err := meantBy(tx, s.cast, d.Body, held)
 	s.quoted = quoted
 	if err == nil && len(meant) == 0 && !d.Relay.ToColleague {
-		err = s.readFollowUp(tx, d.Body)
+		err = s.readFollowUp(tx, d)
 	}
 	if err != nil {
 		return err

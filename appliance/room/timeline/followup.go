@@ -23,7 +23,7 @@ const noticePause = 10 * time.Minute
 
 // readFollowUp finds the agent that a user's reply may mean without a mention: the last whose runner answered in the thread, or
 // still may. Replies of agents never count, or two runners would answer each other.
-func (s *scene) readFollowUp(tx store.Reader, body string) error {
+func (s *scene) readFollowUp(tx store.Reader, d Draft) error {
 	if s.threadNo() == 0 || s.actor.Kind != room.KindPerson {
 		return nil
 	}
@@ -32,14 +32,19 @@ func (s *scene) readFollowUp(tx store.Reader, body string) error {
 	if err != nil || m == nil {
 		return err
 	}
-	intent, err := s.intentOf(tx, body, m)
-	if err != nil {
+	intent, err := s.intentOf(tx, d.Body, m)
+	if err != nil || intent == forOther {
 		return err
 	}
-	switch intent {
-	case forAgent:
+	isBystander, err := s.isBystander(tx, d, no)
+	switch {
+	case err != nil:
+		return err
+	case isBystander:
+		s.bypassed = m
+	case intent == forAgent:
 		s.follower = no
-	case unclearIntent:
+	default:
 		s.unclearFor = m
 	}
 	return nil

@@ -21,3 +21,11 @@ func hasOtherWriterSinceLastRun(tx store.Reader, threadNo int64, user room.Actor
 		threadNo, user.No).Scan(&has)
 	return has, err
 }
+
+// hasAskedInThread reports whether a message of the sender in a thread was queued for the agent's runner.
+func hasAskedInThread(tx store.Reader, threadNo, agentNo int64, sender room.Actor) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_runs u CROSS JOIN room_items i ON i.item_no = u.item_no
+		WHERE u.thread_no = ? AND u.room_agent_no = ? AND i.sender_kind = ? AND i.sender_no = ?)`,
+		threadNo, agentNo, string(sender.Kind), sender.No).Scan(&has)
+	return has, err
+}

@@ -186,7 +186,11 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		if err != nil {
 			return err
 		}
-		notices := slices.Concat(paused, objected, remarks, withheld, unclear, goingOn, refusals(s.cast, a.Refused, s.actor))
+		bypassed, err := s.bystanderNotices(tx, d)
+		if err != nil {
+			return err
+		}
+		notices := slices.Concat(paused, objected, remarks, withheld, unclear, goingOn, bypassed, refusals(s.cast, a.Refused, s.actor))
 		if out.Answers, err = t.answer(tx, &s, out.Item, notices); err != nil {
 			return err
 		}
@@ -234,6 +238,7 @@ type scene struct {
 
 	follower   int64            // the agent that the draft addresses as a follow-up; 0: none
 	unclearFor *room.Member     // the agent that does not get the draft, although it may be a follow-up; nil: none
+	bypassed   *room.Member     // the agent that does not get the draft, because a bystander wrote it; nil: none
 	quoted     []int64          // the agents that the draft only seems to mean; see meantBy
 	remarks    map[int64]remark // by agent
 	fellows    []int64          // of a run's reply: the other agents that got its question

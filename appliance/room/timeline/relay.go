@@ -16,13 +16,17 @@ type Relay struct {
 	Passive bool
 	// ToColleague says that the text answers another person, so it addresses only the agents that it mentions.
 	ToColleague bool
-	Delay       Delay
+	// ToAgentNo is the agent whose message the text answers; 0 for none.
+	ToAgentNo int64
+	Delay     Delay
 	// Answered says that a command has taken effect as the Stop of an earlier message, so it need not ask whom it means.
 	Answered bool
 	// Stored is called before Options.Appending.
 	Stored func(*store.Tx, room.Item) error
 	// Ignored is called if the text means an agent that it cannot address because it is passive or a guest's.
 	Ignored func(*store.Tx) error
+	// Bypassed is called if the text is a bystander's reply, with the name of the agent that does not get it.
+	Bypassed func(tx *store.Tx, agentName string) error
 }
 
 // restrict applies the relay to whom a text means, and reports whether an agent is left out without a refusal of its own.
