@@ -43,7 +43,9 @@ type sample struct {
 	Label    string   `json:"label,omitempty"`
 	Skip     []int64  `json:"skip,omitempty"` // channels that do not get it
 
-	unretried string // set by refresh
+	// Set by refresh.
+	unretried  string
+	isRepaired bool // its retry has succeeded, and no task of its failure group is left to retry
 }
 
 // index finds the rules of an occurrence without reading the database.

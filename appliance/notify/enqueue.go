@@ -34,6 +34,10 @@ func (s *Service) enqueue(tx *store.Tx, g *Group) error {
 		if g.Key != "" && slices.Contains(newest.Skip, channels[i].No) {
 			continue
 		}
+		// A room would take the summary for an alarm, and so would its agent. Other channels may count failures.
+		if g.Key != "" && newest.isRepaired && channels[i].Kind == RoomKind().Name {
+			continue
+		}
 		if err := s.enqueueFor(tx, g, newest, &channels[i]); err != nil {
 			return err
 		}

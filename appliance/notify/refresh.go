@@ -42,6 +42,7 @@ func (s *sample) addRetries(tx store.Reader) error {
 	}
 	left, err := task.CountUnretried(tx, group)
 	s.unretried = left.String()
+	s.isRepaired = s.unretried == "" && retryNote(s.Links) != ""
 	return err
 }
 

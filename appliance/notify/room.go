@@ -52,6 +52,7 @@ type Post struct {
 	Trigger  Trigger
 	Project  uuid.UUID
 	Topic    string // the same for all messages about one thing; "": it stands alone
+	Joins    string // the topic under which another rule may have reported the same cause; may be ""
 	Headline string // Markdown; names and errors are in code spans
 	Quote    string
 	Page     string // path below the console
@@ -101,6 +102,9 @@ func (p *Post) setIncident(b *body, phase Phase) {
 	title, rest, _ := strings.Cut(p.Quote, "\n")
 	p.Headline, p.Quote, p.InChannel = inert(title), strings.TrimSpace(rest), true
 	p.IsEnd = p.Trigger == Resolved || p.Trigger == Closed
+	if id := b.Data["failure_id"]; id != "" && phase == Opened {
+		p.Joins = topicOf("failure_id", id)
+	}
 	isFailure := p.Trigger == TaskFailed || b.Data["failure_id"] != ""
 	p.Mentions = (phase == Opened || phase == Worse) && isFailure || b.Data[failuresKey] != ""
 	if b.Data[incidentKey] == "" { // a summary or a reminder

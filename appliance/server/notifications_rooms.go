@@ -164,7 +164,7 @@ func (c *roomChannel) send(ctx context.Context, s notify.Settings, m notify.Mess
 	if err != nil {
 		return err
 	}
-	n := timeline.Notification{ID: m.ID, RoomID: settingID(s, "room"), Topic: p.Topic, InChannel: p.InChannel, IsEnd: p.IsEnd,
+	n := timeline.Notification{ID: m.ID, RoomID: settingID(s, "room"), Topic: p.Topic, Joins: p.Joins, InChannel: p.InChannel, IsEnd: p.IsEnd,
 		Headline: p.Headline, Quote: p.Quote}
 	pages := c.rooms.cfg.Server.PublicURL + console.Prefix
 	n.Link, n.RoomLink = pages+p.Page, pages+"/rooms/"+n.RoomID.String()

@@ -125,6 +125,12 @@ func (c *connection) compose(ctx context.Context, tx store.Reader, d *delivery) 
 		if d.out.Quiet, err = timeline.RepeatsRequest(tx, d.item); err != nil {
 			return err
 		}
+		shown, err := timeline.ProminenceOf(tx, d.item)
+		if err != nil {
+			return err
+		}
+		d.out.Quiet = d.out.Quiet || shown.Quiet
+		d.out.InChannel = d.out.InChannel || shown.InChannel && d.action == actionSend && d.out.ThreadID != ""
 		d.out.Mentions, err = outwardMentions(tx, d.item)
 		return err
 	}

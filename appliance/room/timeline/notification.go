@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -20,6 +21,7 @@ type Notification struct {
 	ID       uuid.UUID // its idempotency key
 	RoomID   uuid.UUID
 	Topic    string    // notifications of one topic share a thread; "": a thread of its own
+	Joins    string    // a topic whose thread this one shares, if the room was just notified there; may be ""
 	Mention  uuid.UUID // the only agent that it addresses; uuid.Nil: none
 	Headline string    // Markdown that the server wrote
 	Quote    string    // anybody's words
@@ -30,7 +32,8 @@ type Notification struct {
 	RoomLink  string
 	IsEnd     bool // it begins no topic
 
-	threadLink string
+	threadLink  string
+	beginsTopic bool
 }
 
 // These begin the request ids of a notification, and of its repetition in a thread.
@@ -68,11 +71,15 @@ func (t *Timeline) Notify(tx *store.Tx, owner room.Actor, n Notification) error 
 	if err != nil {
 		return err
 	}
-	root, err := selectTopic(tx, s.spot.RoomNo, n.Topic)
-	if err != nil && !fault.Is(err, fault.NotFound) {
+	first, err := selectTopic(tx, s.spot.RoomNo, n.Topic)
+	if fault.Is(err, fault.NotFound) {
+		return t.beginTopic(tx, &s, n)
+	}
+	if err != nil {
 		return err
 	}
-	if root.no == 0 || !n.InChannel {
+	root := rootOf(first)
+	if !n.InChannel {
 		return t.postNotification(tx, &s, n, root, n.requestID())
 	}
 	announcement := n
@@ -83,6 +90,63 @@ func (t *Timeline) Notify(tx *store.Tx, owner room.Actor, n Notification) error 
 		return err
 	}
 	return t.postNotification(tx, &s, n, root, repetitionPrefix+n.ID.String())
+}
+
+// sameIncident is how long after a notification the first of another topic for its cause is no news. It exceeds a rule's default
+// group time, for which further failures are held back.
+const sameIncident = 15 * time.Minute
+
+// beginTopic posts a topic's first notification. One that joins a thread addresses nobody, since the agent is at work there.
+func (t *Timeline) beginTopic(tx *store.Tx, s *scene, n Notification) error {
+	root, err := s.threadToJoin(tx, n.Joins)
+	if err != nil {
+		return err
+	}
+	if root.no != 0 {
+		n.Mention = uuid.Nil
+	}
+	n.beginsTopic = n.Topic != "" && !n.IsEnd
+	return t.postNotification(tx, s, n, root, n.requestID())
+}
+
+// threadToJoin returns the zero thread for none. An old thread is out of sight, unless a bridge shows the reply in its channel.
+func (s *scene) threadToJoin(tx *store.Tx, topic string) (thread, error) {
+	first, err := selectTopic(tx, s.spot.RoomNo, topic)
+	if err != nil {
+		return thread{}, store.NoRowIsZero(err)
+	}
+	since := tx.Now().Add(-sameIncident)
+	joins := first.At.After(since)
+	if !joins && s.cast.Room.Bridged() {
+		joins, err = hasNotificationSince(tx, first.No, since)
+	}
+	if !joins {
+		return thread{}, err
+	}
+	return rootOf(first), nil
+}
+
+// Prominence is how a bridge shows a message of the server in a thread.
+type Prominence struct {
+	Quiet     bool // it notifies no phone
+	InChannel bool // it is shown outside its thread too
+}
+
+// ProminenceOf spares people a notification that only adds to one that they have just got, or to a proposal that waits for them.
+func ProminenceOf(tx store.Reader, it room.Item) (p Prominence, err error) {
+	if it.SenderKind != room.KindPlatform || it.ThreadNo == 0 || !strings.HasPrefix(it.RequestID, notificationPrefix) {
+		return p, nil
+	}
+	root, err := selectItem(tx, it.ThreadID)
+	if err != nil {
+		return p, err
+	}
+	hasJoined, err := beginsTopic(tx, it.No)
+	if err != nil || hasJoined {
+		return Prominence{Quiet: true, InChannel: it.At.Sub(root.At) >= sameIncident}, err
+	}
+	p.Quiet, err = followsOpenCard(tx, it)
+	return p, err
 }
 
 func (t *Timeline) postNotification(tx *store.Tx, s *scene, n Notification, root thread, requestID string) error {
@@ -97,7 +161,7 @@ func (t *Timeline) postNotification(tx *store.Tx, s *scene, n Notification, root
 	if err != nil {
 		return err
 	}
-	if root.no == 0 && n.Topic != "" && !n.IsEnd {
+	if n.beginsTopic {
 		if err := insertTopic(tx, it, n.Topic); err != nil {
 			return err
 		}
@@ -106,20 +170,16 @@ func (t *Timeline) postNotification(tx *store.Tx, s *scene, n Notification, root
 	return err
 }
 
-// ReviseHeadline puts a mark before the first line of a topic's root, or replaces that line. It addresses nobody, and does nothing
-// if the topic has no root. The caller checks permissions.
+// ReviseHeadline puts a mark before the first line of a topic's first message, or replaces that line. It addresses nobody, and does nothing
+// if the topic has none. The caller checks permissions.
 func (t *Timeline) ReviseHeadline(tx *store.Tx, roomID uuid.UUID, topic, mark, headline string) error {
 	spot, err := selectSpot(tx, roomID)
 	if err != nil {
 		return err
 	}
-	root, err := selectTopic(tx, spot.RoomNo, topic)
+	it, err := selectTopic(tx, spot.RoomNo, topic)
 	if err != nil {
 		return store.NoRowIsZero(err)
-	}
-	it, err := selectItem(tx, root.id)
-	if err != nil {
-		return err
 	}
 	old, rest, _ := strings.Cut(it.Body, "\n")
 	if mention, _, _ := strings.Cut(old, " "); headline != "" && strings.HasPrefix(mention, "@") {

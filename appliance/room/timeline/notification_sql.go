@@ -19,15 +19,40 @@ func MessagesReadable(tx store.Reader, by room.Actor, roomID uuid.UUID) (readabl
 	return readable, err
 }
 
-func selectTopic(tx store.Reader, roomNo int64, topic string) (root thread, err error) {
-	err = tx.QueryRow(`SELECT i.item_no, i.id FROM room_topics t JOIN room_items i ON i.item_no = t.item_no
-		WHERE t.room_no = ? AND t.topic = ?`, roomNo, topic).Scan(&root.no, &root.id)
-	return root, err
+// selectTopic finds a topic's first message. That is the root of its thread, unless it has joined another topic's.
+func selectTopic(tx store.Reader, roomNo int64, topic string) (room.Item, error) {
+	var id uuid.UUID
+	err := tx.QueryRow(`SELECT i.id FROM room_topics t JOIN room_items i ON i.item_no = t.item_no
+		WHERE t.room_no = ? AND t.topic = ?`, roomNo, topic).Scan(&id)
+	if err != nil {
+		return room.Item{}, err
+	}
+	return selectItem(tx, id)
 }
 
-func insertTopic(tx *store.Tx, root room.Item, topic string) error {
-	_, err := tx.Exec(`INSERT INTO room_topics (item_no, room_no, topic) VALUES (?, ?, ?)`, root.No, root.RoomNo, topic)
+func insertTopic(tx *store.Tx, first room.Item, topic string) error {
+	_, err := tx.Exec(`INSERT INTO room_topics (item_no, room_no, topic) VALUES (?, ?, ?)`, first.No, first.RoomNo, topic)
 	return err
+}
+
+func beginsTopic(tx store.Reader, itemNo int64) (begins bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_topics WHERE item_no = ?)`, itemNo).Scan(&begins)
+	return begins, err
+}
+
+func hasNotificationSince(tx store.Reader, threadNo int64, since time.Time) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_items WHERE thread_root_no = ? AND created_at > ? AND sender_kind = 'platform'
+		AND request_id GLOB '`+notificationPrefix+`*')`, threadNo, since).Scan(&has)
+	return has, err
+}
+
+// followsOpenCard reports whether an item's thread has an open proposal from the last sameIncident before it.
+func followsOpenCard(tx store.Reader, it room.Item) (follows bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_proposals p INDEXED BY room_proposals_open
+		CROSS JOIN room_items c ON c.item_no = p.item_no
+		WHERE p.state IN ('pending', 'running') AND c.thread_root_no = ? AND c.item_no < ? AND c.created_at > ?)`,
+		it.ThreadNo, it.No, it.At.Add(-sameIncident)).Scan(&follows)
+	return follows, err
 }
 
 // requestsTogether is how long further proposals in a thread count as part of a request that still waits.

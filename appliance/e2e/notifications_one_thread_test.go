@@ -1,0 +1,42 @@
+package e2e
+
+import (
+	"testing"
+	"time"
+
+	"signalbox/appliance/attention/condition"
+)
+
+func TestASurgeJoinsTheThreadOfItsFailure(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.FailureSurge}
+	r.start()
+	p := pairSlack(t, r.Server, r.Room("ops", r.RoomAgent("triage")))
+	channel := r.create("/notifications/channels", map[string]any{"name": "ops", "kind": "room",
+		"settings": map[string]any{"room": "ops", "mention": "triage"}})
+	for trigger, seconds := range map[string]int{"task_failed": 3600, "needs_attention": 10} {
+		r.create("/notifications/rules", map[string]any{"name": trigger, "trigger": trigger, "group_seconds": seconds, "channels": []string{channel}})
+	}
+	report := r.reporter()
+	report(r.ended("mail.send", "task.failed", 3)...)
+	r.Eventually("the alert", func() bool { return len(p.saying("Task failed")) == 1 })
+	report(r.ended("mail.send", "task.succeeded", 100)...)
+	r.pass(time.Minute)
+	report(r.ended("mail.send", "task.failed", 55)...)
+	r.until("the surge is found", func() bool {
+		return r.Count(`SELECT count(*) FROM notifications WHERE body ->> '$.data.condition' = 'failure_surge'`) > 0
+	})
+	r.Eventually("the surge", func() bool { return len(p.saying(" runs (")) == 1 })
+	alert, surge := p.saying("Task failed")[0], p.saying(" runs (")[0]
+	if surge.ThreadID != alert.ID || surge.Broadcast || len(p.saying("@triage")) != 1 {
+		t.Errorf("%+v", p.Messages(p.channel))
+	}
+
+	r.pass(7 * time.Minute)
+	report(r.ended("mail.send", "task.succeeded", 5)...)
+	r.until("the all-clear", func() bool { return len(p.saying("succeeds again")) == 1 })
+	r.until("the mark", func() bool { return len(p.saying("*Resolved:*")) == 1 })
+	if p.saying("*Resolved:*")[0].ID != surge.ID || p.saying("succeeds again")[0].ThreadID != "" {
+		t.Errorf("%+v", p.Messages(p.channel))
+	}
+}
