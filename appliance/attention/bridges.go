@@ -53,6 +53,7 @@ func (v survey) failingBridge(b *bridge.Bridge) {
 
 func connectionCase(b *bridge.Bridge) Concern {
 	c := Concern{Key: connectionOf(b).Key, ID: b.ID, Since: b.FailingSince}
+	c.links = map[string]string{"bridge_id": b.ID.String()}
 	c.adminScope = "rooms"
 	c.adminWording = &notify.Wording{Title: "chat bridge " + b.Name + " is failing: " + b.Error, Name: b.Name,
 		Plural: condition.BridgeFailing.Plural, Detail: "No message crosses it until it connects again.", Next: condition.BridgeFailing.Remedy,
@@ -62,6 +63,7 @@ func connectionCase(b *bridge.Bridge) Concern {
 
 func pairCase(b *bridge.Bridge, p *bridge.Pair) Concern {
 	c := Concern{Key: pairOf(b, p).Key, ID: b.ID, Since: p.FailingSince}
+	c.links = map[string]string{"bridge_id": b.ID.String()}
 	problem := " has lost the channel of "
 	if !p.Broken {
 		problem = " cannot send the messages of "

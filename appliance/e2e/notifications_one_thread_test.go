@@ -40,3 +40,27 @@ func TestASurgeJoinsTheThreadOfItsFailure(t *testing.T) {
 		t.Errorf("%+v", p.Messages(p.channel))
 	}
 }
+
+func TestAChannelGetsNoStaleAlarmsAfterItsOutage(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.RoomAgentDeaf}
+	r.start()
+	p := pairSlack(t, r.Server, r.Room("alerts", r.RoomAgent("triage")))
+	r.postsIn("alerts", "triage")
+	awaitInRoom := func(text string) {
+		r.until(text, func() bool { return r.Count(`SELECT count(*) FROM room_items WHERE instr(body, ?)`, text) > 0 })
+	}
+	p.SetDown(true)
+	p.awaitStatus("failing")
+	awaitInRoom("chat bridge team is failing")
+	poll := mentionDeadRunner(r, "bot", "ops")
+	awaitInRoom("agent bot is not listening")
+	r.repeat = poll
+	awaitInRoom("**Resolved:** agent bot is not listening")
+
+	p.bringUp()
+	r.until("the all-clears", func() bool { return p.copies("is listening in ops again") == 1 && p.copies("works again") == 1 })
+	if p.copies("is failing")+p.copies("is not listening") > 0 {
+		t.Errorf("%+v", p.Messages(p.channel))
+	}
+}

@@ -19,6 +19,8 @@ const reviseEvery = time.Minute
 type Revision struct {
 	Post        // without Quote and Page
 	Mark string // goes before the headline once the incident has ended
+
+	HasAllClear bool // a message of its own reports the end
 }
 
 // shownTitle is what an incident's first message says, as far as this process knows.
@@ -179,6 +181,7 @@ func (a *alert) revision(project bodyRef) Revision {
 	text := a.to.shown[a.incident].text
 	if len(a.ended) > 0 {
 		r.Mark = "**" + text + ":** "
+		r.HasAllClear = slices.ContainsFunc(a.ended, func(e *entry) bool { return e.Ending.Outcome != Expired })
 	} else {
 		r.Headline = inProject(inert(a.to.opts.Redactor.Text(text)), project)
 	}

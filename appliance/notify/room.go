@@ -57,6 +57,8 @@ type Post struct {
 	Quote    string
 	Page     string // path below the console
 
+	FailingBridge uuid.UUID // the bridge whose failure it reports; uuid.Nil: none
+
 	Mentions  bool // the channel's agent, if it has one
 	InChannel bool // everybody must see it, also if its topic has a thread
 	IsEnd     bool // of its topic, or of a part of it
@@ -92,6 +94,9 @@ func (m Message) Post() (Post, error) {
 		p.setIncident(&b, phase)
 	} else if m.fromCatchAll && (t == SystemTrouble || t == Resolved) { // an event, such as an unclean stop
 		p.Headline = inert(strings.TrimPrefix(b.Subject, "["+b.Project.Name+"] "))
+	}
+	if t != Resolved && t != Closed {
+		p.FailingBridge, _ = uuid.Parse(b.Data["bridge_id"]) // most messages have none
 	}
 	p.Headline = inProject(p.Headline, b.Project)
 	return p, err

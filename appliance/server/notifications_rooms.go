@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room"
+	"signalbox/appliance/room/bridge"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
@@ -179,7 +180,10 @@ func (c *roomChannel) send(ctx context.Context, s notify.Settings, m notify.Mess
 		if err != nil {
 			return undeliverable(err)
 		}
-		return c.rooms.timeline.Notify(tx, owner, n)
+		if err := c.rooms.timeline.Notify(tx, owner, n); err != nil || p.FailingBridge == uuid.Nil {
+			return err
+		}
+		return bridge.DropOwnAlarm(tx, n, p.FailingBridge)
 	})
 }
 
@@ -194,6 +198,9 @@ func (c *roomChannel) revise(ctx context.Context, s notify.Settings, owner strin
 			}
 			if err == nil {
 				err = c.rooms.timeline.ReviseHeadline(tx, roomID, r.Topic, r.Mark, r.Headline)
+			}
+			if err == nil && r.HasAllClear {
+				err = bridge.DropEndedAlarm(tx, roomID, r.Topic)
 			}
 			if err != nil {
 				return err

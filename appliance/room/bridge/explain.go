@@ -77,6 +77,8 @@ func (x *Explanation) read(tx store.Reader, b Bridge, p Pair, it room.Item) erro
 		x.say("not_sent", "Joins and a card's interim notices are not sent to %s.", p.Channel.Name)
 	case it.Deleted():
 		x.say("not_sent", "It was deleted without having been sent to %s.", p.Channel.Name)
+	case it.IsNotice():
+		x.say("not_sent", "It was posted before the room was paired with %s, or was outdated before it could be sent.", p.Channel.Name)
 	default:
 		x.say("not_sent", "It was posted before the room was paired with %s, so it is not sent.", p.Channel.Name)
 	}

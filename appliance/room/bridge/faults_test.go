@@ -169,7 +169,7 @@ func TestGapAndBrokenChannel(t *testing.T) {
 		r.want(r.inChannel(), "Deletions", "has stopped")
 		must(r.Pair(ctx, r.admin, r.id, r.room.ID, "#ops"))
 		r.want(r.status(), "connected")
-		r.want(r.inChannel(), "Deletions", "has stopped", "encrypted", "waits", "missing")
+		r.want(r.inChannel(), "Deletions", "has stopped", "waits", "missing")
 	})
 }
 

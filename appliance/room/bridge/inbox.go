@@ -114,7 +114,7 @@ func (c *connection) finishBatch(tx *store.Tx, p Pair, b chat.Batch) error {
 	}
 	notice := fmt.Sprintf("The bridge to %s stopped: %s. Messages to %[1]s wait until an admin pairs the room again. "+
 		"What people write in %[1]s before then, also in a new room or channel, does not arrive and must be sent again.", c.title, reason)
-	if err := c.o.Timeline.Notice(tx, p.Room.No, notice); err != nil {
+	if err := c.noticeInside(tx, p.Room.No, notice); err != nil {
 		return err
 	}
 	return c.save(tx, c.bridge)

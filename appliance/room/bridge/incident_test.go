@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -19,6 +20,16 @@ func TestAnIncidentThatJoinsAThreadIsQuiet(t *testing.T) {
 		r.want(r.pushed(), "Task failed", "by itself", "failed again")
 		if posts := r.outside.sent(); posts[1].InChannel || !posts[4].InChannel {
 			t.Errorf("only a reply in an old thread belongs in the channel: %+v", posts)
+		}
+	})
+}
+
+func TestARepairedPairIsNotToldThatItHasStopped(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.repairAfter()
+		r.want(r.notices("The bridge to Chat stopped"), "until an admin pairs the room again")
+		if channel := strings.Join(r.inChannel(), "\n"); strings.Contains(channel, "Chat stopped") || !strings.Contains(channel, "repaired") {
+			t.Error(channel)
 		}
 	})
 }

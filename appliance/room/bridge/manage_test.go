@@ -109,7 +109,7 @@ func TestBrokenPairMovesWithItsBacklog(t *testing.T) {
 		r.want(r.inChannel(), "old", "has stopped", "room `other`")
 		r.refused(errOf(r.Pair(ctx, r.admin, r.id, r.room.ID, "#taken")), `"other" is already paired`)
 		must(r.Pair(ctx, r.admin, r.id, r.room.ID, "#new"))
-		r.want(r.inChannel()[3:], "upgraded", "failure <>", "proposal <4>", "late <>", "moved the bridge to #new", "paired this channel")
+		r.want(r.inChannel()[3:], "failure <>", "proposal <3>", "late <>", "moved the bridge to #new", "paired this channel")
 		r.want(r.column(`SELECT body FROM room_items WHERE body LIKE '%must be sent again%' ORDER BY item_no`), "stopped", "moved the bridge")
 		r.want(r.explain(failure), "Sent the text to #new")
 		r.write("U1", "hello")

@@ -51,11 +51,27 @@ func IsRepetition(it room.Item) bool {
 
 // Notified reports whether the notification is in its room already.
 func Notified(tx store.Reader, n Notification) (bool, error) {
-	spot, err := selectSpot(tx, n.RoomID)
-	if err == nil {
-		_, _, err = selectRequest(tx, spot.RoomNo, room.KindPlatform, 0, n.requestID())
-	}
+	_, err := NotificationItem(tx, n)
 	return store.Found(err)
+}
+
+// NotificationItem finds a notification in its room.
+func NotificationItem(tx store.Reader, n Notification) (room.Item, error) {
+	spot, err := selectSpot(tx, n.RoomID)
+	if err != nil {
+		return room.Item{}, err
+	}
+	it, _, err := selectRequest(tx, spot.RoomNo, room.KindPlatform, 0, n.requestID())
+	return it, err
+}
+
+// TopicItem finds the first message of a topic.
+func TopicItem(tx store.Reader, roomID uuid.UUID, topic string) (room.Item, error) {
+	spot, err := selectSpot(tx, roomID)
+	if err != nil {
+		return room.Item{}, err
+	}
+	return selectTopic(tx, spot.RoomNo, topic)
 }
 
 // MayPost returns the cast of a room if the actor can post in it, and else the refusal that Post would give.
@@ -173,11 +189,7 @@ func (t *Timeline) postNotification(tx *store.Tx, s *scene, n Notification, root
 // ReviseHeadline puts a mark before the first line of a topic's first message, or replaces that line. It addresses nobody, and does nothing
 // if the topic has none. The caller checks permissions.
 func (t *Timeline) ReviseHeadline(tx *store.Tx, roomID uuid.UUID, topic, mark, headline string) error {
-	spot, err := selectSpot(tx, roomID)
-	if err != nil {
-		return err
-	}
-	it, err := selectTopic(tx, spot.RoomNo, topic)
+	it, err := TopicItem(tx, roomID, topic)
 	if err != nil {
 		return store.NoRowIsZero(err)
 	}
