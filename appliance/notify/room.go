@@ -124,9 +124,12 @@ var plainWord = regexp.MustCompile(`^\(?(\pL[\pL\pN]*(['-][\pL\pN]+)*|\d+(\.\d+)
 
 // inert makes Markdown of a title that holds anybody's names. Only the words that need it become code, so that it reads well as a push.
 func inert(title string) string {
-	words := printableWords(title)
+	words := joinCalls(printableWords(title))
 	for i, word := range words {
 		core := strings.TrimRight(word, ",;:.)…")
+		for unclosed(strings.TrimPrefix(core, "(")) > 0 && strings.Contains(word[len(core):], ")") {
+			core = word[:len(core)+1]
+		}
 		if core != "" && !plainWord.MatchString(core) {
 			words[i] = "`" + core + "`" + word[len(core):]
 		}
@@ -138,6 +141,21 @@ func inert(title string) string {
 	}
 	return line
 }
+
+// joinCalls makes one word of those that form a call, such as an exception with its message. One that was cut off takes the rest.
+func joinCalls(words []string) (joined []string) {
+	for _, word := range words {
+		last := len(joined) - 1
+		if last >= 0 && unclosed(strings.TrimPrefix(joined[last], "(")) > 0 {
+			joined[last] += " " + word
+		} else {
+			joined = append(joined, word)
+		}
+	}
+	return joined
+}
+
+func unclosed(text string) int { return strings.Count(text, "(") - strings.Count(text, ")") }
 
 // headline tells one thread from the next.
 func (b *body) headline() string {

@@ -55,7 +55,7 @@ func TestATitleIsInert(t *testing.T) {
 	for title, want := range map[string]string{
 		"worker web@vm is offline; queue mail has no worker (and 2 more like it)": "worker `web@vm` is offline; queue mail has no worker (and 2 more like it)",
 		"mail.send fails: 550 of 560 runs (98.2%)":                                "`mail.send` fails: 550 of 560 runs (98.2%)",
-		"@room [a](b) <!here> https://a.example *b* #c !stop a`b\u202e":           "`@room` `[a](b`) `<!here>` `https://a.example` `*b*` `#c` `!stop` a b",
+		"@room [a](b) <!here> https://a.example *b* #c !stop a`b\u202e":           "`@room` `[a](b)` `<!here>` `https://a.example` `*b*` `#c` `!stop` a b",
 	} {
 		if got := inert(title); got != want {
 			t.Errorf("%s, want %s", got, want)

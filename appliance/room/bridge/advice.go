@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
+	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
 )
@@ -84,7 +85,7 @@ func (a *arrival) whyUnanswered(ctx context.Context, p timeline.Posted) (string,
 		if err != nil || len(offline) == 0 {
 			return "", err
 		}
-		return "Offline right now: " + listAgents(offline) + ". Your message is queued.", nil
+		return a.describeOffline(ctx, offline)
 	}
 	mentionsBridge := slices.ContainsFunc(a.Mentions, func(m chat.Mention) bool { return m.UserID == a.c.bridge.Account.ID })
 	if !mentionsBridge || len(a.cast.Members) == 1 || len(p.Answers) > 0 {
@@ -98,6 +99,29 @@ func (a *arrival) whyUnanswered(ctx context.Context, p timeline.Posted) (string,
 		return "There is no agent in this room.", nil
 	}
 	return "This room has several agents. Ask again and type the name of one: " + listAgents(names) + ".", nil
+}
+
+// describeOffline says why an agent is offline if waiting will not help. It reads that anew, since a cast does not follow owners.
+func (a *arrival) describeOffline(ctx context.Context, offline []*room.Agent) (string, error) {
+	var names, suspended []string
+	err := a.c.o.Store.View(ctx, func(tx store.Reader) error {
+		for _, agent := range offline {
+			now, err := identity.AgentByID(tx, agent.ID)
+			if store.NoRowIsZero(err) != nil {
+				return err
+			}
+			names = append(names, agent.Name)
+			if now.Suspended {
+				suspended = append(suspended, agent.Name)
+			}
+		}
+		return nil
+	})
+	text := "Offline right now: " + listAgents(names) + ". Your message is queued."
+	if len(suspended) > 0 {
+		text += " " + listAgents(suspended) + " cannot connect, because the owner is disabled or is a guest. Ask an admin."
+	}
+	return text, err
 }
 
 // whomMissed warns of a mention or a reply that reaches nobody; "" if there is none.

@@ -163,6 +163,19 @@ const channelSkew = time.Minute
 
 var longAgo = time.Unix(1, 0)
 
+// stopsToAnnounce narrows the runs that a command has stopped in other threads to those that need a notice there. In a bridge's channel
+// it would notify every phone of the reply again. The thread of the sender's own run can wait for the runner's report instead.
+func (s *scene) stopsToAnnounce(stopped []Run) []Run {
+	if s.writtenAt.IsZero() {
+		return stopped
+	}
+	return slices.DeleteFunc(slices.Clone(stopped), func(r Run) bool {
+		return slices.ContainsFunc(stopped, func(own Run) bool {
+			return own.sharesConversation(r) && s.asked(own) && own.running && !own.unreachable
+		})
+	})
+}
+
 // announceStops posts one notice for each agent and conversation, whose runs must be adjacent.
 func (t *Timeline) announceStops(tx *store.Tx, by room.Actor, runs []Run) error {
 	for len(runs) > 0 {

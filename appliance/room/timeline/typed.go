@@ -99,7 +99,7 @@ func (t *Timeline) postTyped(ctx context.Context, d Draft, name, args string) (P
 		if err := t.postInThreads(tx, s.cast.Room.No, o.elsewhere); err != nil {
 			return err
 		}
-		return t.announceStops(tx, s.actor, o.stoppedElsewhere)
+		return t.announceStops(tx, s.actor, s.stopsToAnnounce(o.stoppedElsewhere))
 	})
 	if err != nil {
 		return Posted{}, err
