@@ -33,3 +33,19 @@ func TestARepairedPairIsNotToldThatItHasStopped(t *testing.T) {
 		}
 	})
 }
+
+func TestASummaryBelowAnOpenProposalIsQuiet(t *testing.T) {
+	scenario(t, func(r *rig) {
+		r.alert(timeline.Notification{Topic: "failure", Headline: "Task failed", Mention: r.helper.ID})
+		r.want(r.answerRuns(), "Task failed")
+		r.exec(`INSERT INTO room_proposals (item_no, room_agent_no, agent_id, agent_name, epoch, expires_at, state, plan)
+			VALUES (?, ?, ?, 'helper', 'first', 1, 'pending', '{}')`, r.last().No, r.helper.No, r.helper.ID)
+		pass(5 * time.Minute)
+		r.alert(timeline.Notification{Topic: "failure", Headline: "198 more", Mention: r.helper.ID})
+		r.want(r.answerRuns(), "198 more")
+		r.want(r.pushed(), "Task failed", "done")
+		pass(time.Hour)
+		r.alert(timeline.Notification{Topic: "failure", Headline: "5 more"})
+		r.want(r.pushed(), "Task failed", "done", "5 more")
+	})
+}

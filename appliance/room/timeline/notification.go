@@ -142,14 +142,22 @@ func (s *scene) threadToJoin(tx *store.Tx, topic string) (thread, error) {
 	return rootOf(first), nil
 }
 
-// Prominence is how a bridge shows a message of the server in a thread.
+// Prominence is how a bridge shows a message in a thread.
 type Prominence struct {
 	Quiet     bool // it notifies no phone
 	InChannel bool // it is shown outside its thread too
 }
 
 // ProminenceOf spares people a notification that only adds to one that they have just got, or to a proposal that waits for them.
+// An agent's answer to such a notification is as quiet.
 func ProminenceOf(tx store.Reader, it room.Item) (p Prominence, err error) {
+	if it.SenderKind == room.KindAgent && it.ThreadNo != 0 {
+		question, err := selectAnswered(tx, it)
+		if err == nil && question.IsNotice() {
+			p.Quiet, err = followsOpenCard(tx, question)
+		}
+		return p, store.NoRowIsZero(err)
+	}
 	if it.SenderKind != room.KindPlatform || it.ThreadNo == 0 || !strings.HasPrefix(it.RequestID, notificationPrefix) {
 		return p, nil
 	}

@@ -46,6 +46,18 @@ func hasNotificationSince(tx store.Reader, threadNo int64, since time.Time) (has
 	return has, err
 }
 
+// selectAnswered finds the message of the run in which an agent has posted a reply.
+func selectAnswered(tx store.Reader, reply room.Item) (room.Item, error) {
+	var id uuid.UUID
+	err := tx.QueryRow(`SELECT i.id FROM room_runs u CROSS JOIN room_items i ON i.item_no = u.item_no
+		WHERE u.thread_no = ? AND u.room_agent_no = ? AND u.item_no < ? AND u.started_at <= ? ORDER BY u.item_no DESC LIMIT 1`,
+		reply.ThreadNo, reply.SenderNo, reply.No, reply.At).Scan(&id)
+	if err != nil {
+		return room.Item{}, err
+	}
+	return selectItem(tx, id)
+}
+
 // followsOpenCard reports whether an item's thread has an open proposal from the last sameIncident before it.
 func followsOpenCard(tx store.Reader, it room.Item) (follows bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_proposals p INDEXED BY room_proposals_open
