@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"strings"
@@ -29,12 +30,12 @@ type NewChannel struct {
 	IsEnabled bool
 }
 
-// ChannelPatch changes some fields of a channel. Settings are replaced as a whole: what is stored is not shown, so it
-// cannot be changed in parts.
+// ChannelPatch changes some fields of a channel.
 type ChannelPatch struct {
 	Name      access.Change[string]
 	IsEnabled access.Change[bool]
 	Settings  access.Change[Settings]
+	Keep      []string // names of the stored settings that stay where Settings leaves them empty
 }
 
 // Made is a channel that was created or changed, with what is told this once.
@@ -114,10 +115,19 @@ func (s *Service) UpdateChannel(ctx context.Context, who access.Principal, proje
 		return Made{}, err
 	}
 	m := Made{Channel: before}
-	if p.Settings.Set { // sealed outside the transaction; the kind never changes
-		if err := s.settle(ctx, who, &m, p.Settings.To); err != nil {
+	next := amended{settings: p.Settings.To}
+	keeps := p.Settings.Set && len(p.Keep) > 0
+	if keeps {
+		next, err = s.amend(who, &before, p.Settings.To, p.Keep)
+		if err != nil {
 			return Made{}, err
 		}
+	}
+	if p.Settings.Set { // sealed outside the transaction; the kind never changes
+		if err := s.settle(ctx, who, &m, next.settings); err != nil {
+			return Made{}, err
+		}
+		m.Warnings = append(m.Warnings, next.warnings()...)
 	}
 	if p.Name.Set {
 		if err := checkName(p.Name.To); err != nil {
@@ -129,6 +139,9 @@ func (s *Service) UpdateChannel(ctx context.Context, who access.Principal, proje
 		if err != nil {
 			return unknown(err, "channel")
 		}
+		if keeps && !bytes.Equal(c.Sealed, before.Sealed) {
+			return fault.New(fault.Conflict, "the settings of channel %s have just been changed; try again", c.Name)
+		}
 		fields := []string{}
 		if p.Name.Set {
 			c.Name, fields = p.Name.To, append(fields, "name")
@@ -139,7 +152,9 @@ func (s *Service) UpdateChannel(ctx context.Context, who access.Principal, proje
 		}
 		if p.Settings.Set {
 			c.Sealed, c.Target, fields = m.Channel.Sealed, m.Channel.Target, append(fields, "settings")
-			c.SettingsBy = who.ID
+			if !next.keepsOwner {
+				c.SettingsBy = who.ID
+			}
 		}
 		c.UpdatedAt = tx.Now()
 		m.Channel = c

@@ -20,9 +20,12 @@ type Kind string
 // ChannelKind is all there is to know about one kind of channel. The API and the command line take its settings by Fields.
 type ChannelKind struct {
 	Name   Kind
-	Fields []Field // what is sealed
+	Fields []Field // what is sealed; the first is the destination
 	// Check fills in defaults and refuses settings that could never send, naming the field. It sends nothing.
 	Check func(Settings) (Checked, error)
+	// Keep, if set, sees an update that keeps some stored settings. It deletes from next those of kept that do not suit the new
+	// ones, or refuses the update.
+	Keep func(stored, kept, next Settings) error
 	// Target is what may be shown of where the settings lead: never a path, a query or a user.
 	Target func(Settings) string
 	// Send blocks until the receiver has confirmed or refused the message, or ctx ends, and sends nothing after that. Of
@@ -52,6 +55,9 @@ type Field struct {
 	Help     string
 }
 
+// IsNeeded reports a field without which there is no channel. Check, and not the binder, refuses a missing URL.
+func (f Field) IsNeeded() bool { return f.Required || f.Type == URLField }
+
 // FieldType is what a field holds.
 type FieldType int
 
@@ -76,6 +82,11 @@ func (s Settings) Number(name string) int { v, _ := s[name].(int); return v }
 
 // List is a list field; nil when absent.
 func (s Settings) List(name string) []string { v, _ := s[name].([]string); return v }
+
+// Has reports whether a field is present and not empty.
+func (s Settings) Has(name string) bool {
+	return s.Text(name) != "" || s.Number(name) != 0 || len(s.List(name)) > 0
+}
 
 // Format implements fmt.Formatter.
 func (Settings) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, secret.Redacted) }

@@ -168,11 +168,15 @@ func newChannelsUpdateCommand(opts *cli.Options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "update CHANNEL",
-		Short: "Rename a channel or replace its settings",
-		Long: `Rename a channel or replace its settings. Settings are replaced as a whole: what is stored is not shown and so cannot be
-changed in parts. A webhook without --secret-file gets a new signing secret.`,
+		Short: "Rename a channel or change its settings",
+		Long: `Rename a channel or change its settings. Give those that change; an empty value removes one. A mail server's password must
+be given again with a new host, port, security or CA.
+
+--url, --room, or --host with --from and --to describe the whole channel. Other settings that you omit are then removed, with a
+warning, and a webhook without --secret-file gets a new signing secret. The CA stays as long as the host does.`,
 		Example: `  signalbox notifications channels update ops --name operations
-  signalbox notifications channels update phone --url-file ntfy.url`,
+  signalbox notifications channels update phone --url-file ntfy.url
+  signalbox notifications channels update mail --password-file bot.password`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := shape.ChannelPatch{Name: optional.Of(name)}
@@ -187,6 +191,7 @@ changed in parts. A webhook without --secret-file gets a new signing secret.`,
 				if body.Settings, err = f.settings(opts, c.V.Kind); err != nil {
 					return err
 				}
+				body.KeepSettings = f.toKeep(c.V.Kind)
 			}
 			var out cli.Record[shape.MadeChannel]
 			if err := s.Do(cmd.Context(), http.MethodPatch, s.Path("notifications", "channels", c.V.ID), nil, body, &out); err != nil {

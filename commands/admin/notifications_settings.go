@@ -68,6 +68,21 @@ func (f *channelFlags) given(s notify.Field) bool {
 // changed reports whether any of the settings was given.
 func (f *channelFlags) changed() bool { return slices.ContainsFunc(f.fields, f.given) }
 
+// toKeep names the stored settings that an update keeps: all that it does not give. One that gives every required setting
+// describes the whole channel, as released scripts expect. It keeps only the CA, since a URL alone is such an update.
+func (f *channelFlags) toKeep(kind string) (names []string) {
+	omitted := slices.DeleteFunc(slices.Clone(f.fields), func(s notify.Field) bool {
+		return f.given(s) || !slices.Contains(f.kinds[s.Name], kind)
+	})
+	isWhole := !slices.ContainsFunc(omitted, notify.Field.IsNeeded)
+	for _, s := range omitted {
+		if !isWhole || s.Type == notify.DocumentField {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // settings returns the kind's settings, as the server takes them.
 func (f *channelFlags) settings(o *cli.Options, kind string) (_ json.RawMessage, err error) {
 	out := map[string]any{}

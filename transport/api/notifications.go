@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -139,7 +140,7 @@ func (a *API) listChannels(c *call) ([]shape.Channel, error) {
 }
 
 // settingsStruct is the type that a kind's settings are bound to. Deriving it keeps a new kind of channel out of this package.
-func settingsStruct(kind *notify.ChannelKind) reflect.Type {
+func settingsStruct(kind *notify.ChannelKind, keep []string) reflect.Type {
 	return reflect.StructOf(each(kind.Fields, func(f *notify.Field) reflect.StructField {
 		t, check := reflect.TypeFor[string](), ""
 		switch {
@@ -147,7 +148,7 @@ func settingsStruct(kind *notify.ChannelKind) reflect.Type {
 			t = reflect.TypeFor[int]()
 		case f.Type == notify.ListField:
 			t, check = reflect.TypeFor[[]string](), "max=100"
-		case f.Required:
+		case f.Required && !slices.Contains(keep, f.Name):
 			check = "required"
 		}
 		return reflect.StructField{Name: strings.ToUpper(f.Name), Type: t, Tag: reflect.StructTag(fmt.Sprintf("json:%q check:%q", f.Name, check))}
@@ -155,12 +156,12 @@ func settingsStruct(kind *notify.ChannelKind) reflect.Type {
 }
 
 // channelSettings reads the settings of a kind; nil when the body has none or the kind is unknown, which the service refuses.
-func (a *API) channelSettings(checks *checks, name notify.Kind, given json.RawMessage) notify.Settings {
+func (a *API) channelSettings(checks *checks, name notify.Kind, given json.RawMessage, keep ...string) notify.Settings {
 	kind, err := a.Notifications.Kind(name)
 	if err != nil || given == nil {
 		return nil
 	}
-	bound := reflect.New(settingsStruct(kind))
+	bound := reflect.New(settingsStruct(kind, keep))
 	checks.withParsed(given, func(v rawjson.Value) {
 		if checks.requireObject("settings", v) {
 			checks.addNested("settings", bind.Body(v, bound.Interface(), false))
@@ -198,7 +199,8 @@ func (a *API) patchChannel(c *call, body deferred[shape.ChannelPatch]) (out shap
 		if err != nil {
 			return out, cmp.Or(checks.err(), err)
 		}
-		p.Settings = access.SetTo(a.channelSettings(checks, channel.Kind, in.Settings))
+		p.Settings = access.SetTo(a.channelSettings(checks, channel.Kind, in.Settings, in.KeepSettings...))
+		p.Keep = in.KeepSettings
 	}
 	if err := checks.err(); err != nil {
 		return out, err

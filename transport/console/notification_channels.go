@@ -202,7 +202,8 @@ func (v *visit) saveChannel(method, at string, f *form, body any, bodySettings *
 	}
 	var c shape.MadeChannel
 	save := func() error { return v.call(method, at, body, &c) }
-	if settings["host"] != nil { // whoever names the mail server can read the reset links that are sent through it
+	if len(settings) > 0 && slices.ContainsFunc(f.Fields, func(x field) bool { return x.Name == "settings.host" }) {
+		// whoever names the mail server can read the reset links that are sent through it
 		err = v.confirmed(save)
 	} else {
 		err = save()
@@ -258,12 +259,17 @@ func editChannelForm(v *visit) (*form, error) {
 		Fields: []field{{Name: "name", Label: "Name", Value: c.Name, Required: true}, enabled},
 		Cancel: v.projectURL("notifications", "channels"), CLI: v.cli("notifications", "channels", "update", short(c.ID), "--name", c.Name)}
 	edited := f.trackEdits(v)
+	var names []string
 	for _, setting := range channelSettings(c.Kind) {
-		setting.Required, setting.Advanced = false, true
-		f.Fields = append(f.Fields, setting)
+		f.Fields = append(f.Fields, unchangedIfEmpty(setting))
+		names = append(names, strings.TrimPrefix(setting.Name, "settings."))
 	}
+	f.Fields = append(f.Fields, field{Name: "replace", Label: "Remove the settings that I left empty", Kind: "checkbox", Advanced: true})
 	f.Do = func() (*page, error) {
 		var body shape.ChannelPatch
+		if v.value("replace") == "" {
+			body.KeepSettings = names
+		}
 		if edited("name") {
 			body.Name = new(v.value("name"))
 		}
@@ -276,6 +282,21 @@ func editChannelForm(v *visit) (*form, error) {
 		return v.askAgain(f, "to change the settings")
 	}
 	return f, v.suggestRoomSettings(f)
+}
+
+// unchangedIfEmpty turns the input for a new channel's setting into one for a stored setting.
+func unchangedIfEmpty(setting field) field {
+	setting.Required, setting.Advanced = false, true
+	switch setting.Name {
+	case "settings.security":
+		setting.Options[0].Value = "starttls"
+		setting.Options = slices.Insert(setting.Options, 0, option{Label: "Unchanged"})
+	case "settings.secret":
+		setting.Help = "If you remove it, a new one is generated."
+	case "settings.mention":
+		setting.Help = "An agent in the room that you may address."
+	}
+	return setting
 }
 
 func deleteChannelForm(v *visit) (*form, error) {

@@ -41,14 +41,14 @@ const (
 )
 
 func (s *Sender) mailKind() notify.ChannelKind {
-	return notify.ChannelKind{Name: "email", Check: checkMailSettings, Target: mailTarget, Send: s.sendMail, Fields: []notify.Field{
+	return notify.ChannelKind{Name: "email", Check: checkMailSettings, Keep: keepForMail, Target: mailTarget, Send: s.sendMail, Fields: []notify.Field{
 		{Name: "host", Required: true, Help: "the mail server"},
 		{Name: "port", Type: notify.NumberField, Help: "its port (default: 587 for starttls, 465 for tls, 25 for none)"},
 		{Name: "security", Help: "starttls (default), tls or none"},
 		{Name: "username", Help: "the user name"},
 		{Name: "password", Type: notify.SecretField, Help: "the password"},
 		{Name: "from", Required: true, Help: "the sender's address"},
-		{Name: "to", Type: notify.ListField, Help: "a recipient's address"},
+		{Name: "to", Type: notify.ListField, Required: true, Help: "a recipient's address"},
 		{Name: "ehlo", Help: "the full host name to greet the mail server with (default: this machine's, or the sender's domain)"},
 		caField}}
 }
@@ -78,12 +78,13 @@ func checkMailSettings(s notify.Settings) (c notify.Checked, err error) {
 	return c, err
 }
 
+var usualPorts = map[string]int{startTLS: 587, implicitTLS: 465, noTLS: 25}
+
 func (e *mailSettings) check() (warnings []string, err error) {
 	if e.Security == "" {
 		e.Security = startTLS
 	}
-	ports := map[string]int{startTLS: 587, implicitTLS: 465, noTLS: 25}
-	usual, ok := ports[e.Security]
+	usual, ok := usualPorts[e.Security]
 	if !ok {
 		return nil, fault.Field("settings.security", "must be starttls, tls or none")
 	}

@@ -52,7 +52,7 @@ func ServiceForms() (forms []string) {
 
 func (s *Sender) serviceKind() notify.ChannelKind {
 	return notify.ChannelKind{Name: "service", Fields: []notify.Field{urlField, caField}, Check: checkService, Target: serviceName,
-		Send: s.sendService, ExtraTime: serviceExtraTime}
+		Keep: keepForURL, Send: s.sendService, ExtraTime: serviceExtraTime}
 }
 
 // MaxExtraTime caps what a slow service adds to an attempt, which holds one of the dispatcher's slots.

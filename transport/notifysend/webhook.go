@@ -28,7 +28,7 @@ const (
 )
 
 func (s *Sender) webhookKind() notify.ChannelKind {
-	return notify.ChannelKind{Name: "webhook", Check: checkWebhook, Target: webhookTarget, Send: s.sendWebhook,
+	return notify.ChannelKind{Name: "webhook", Check: checkWebhook, Keep: keepForURL, Target: webhookTarget, Send: s.sendWebhook,
 		Fields: []notify.Field{urlField, caField,
 			{Name: "secret", Type: notify.SecretField, Help: "the signing secret (default: generated and printed once)"}}}
 }

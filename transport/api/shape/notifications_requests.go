@@ -26,7 +26,9 @@ type NewChannel struct {
 type ChannelPatch struct {
 	Name      *string         `json:"name,omitzero" limit:"min=1,max=100"`
 	IsEnabled *bool           `json:"is_enabled,omitzero"`
-	Settings  json.RawMessage `json:"settings,omitzero" limit:"type=object,bytes=81920" doc:"Replaces all settings"`
+	Settings  json.RawMessage `json:"settings,omitzero" limit:"type=object,bytes=81920" doc:"Replaces all settings but those in keep_settings"`
+
+	KeepSettings []string `json:"keep_settings,omitzero" check:"max=20" limit:"each=100" doc:"Names of stored settings that stay where settings leaves them empty"`
 }
 
 // NewNotification is a custom message.
