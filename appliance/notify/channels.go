@@ -157,6 +157,10 @@ func (s *Service) UpdateChannel(ctx context.Context, who access.Principal, proje
 			}
 		}
 		c.UpdatedAt = tx.Now()
+		c.LastDied, err = lastDied(tx, c.No)
+		if err != nil {
+			return err
+		}
 		m.Channel = c
 		if len(fields) == 0 {
 			return nil
@@ -213,6 +217,9 @@ func (s *Service) DeleteChannel(ctx context.Context, who access.Principal, proje
 func (s *Service) Channels(ctx context.Context, projectNo int64) (out []Channel, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) (err error) {
 		out, err = listChannels(tx, projectNo)
+		for i := 0; err == nil && i < len(out); i++ {
+			out[i].LastDied, err = lastDied(tx, out[i].No)
+		}
 		return err
 	})
 	return out, err

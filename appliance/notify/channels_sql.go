@@ -43,6 +43,18 @@ func selectChannel(tx store.Reader, projectNo int64, id uuid.UUID) (c Channel, e
 	return c, err
 }
 
+// A message that was dropped without an attempt says nothing about the receiver.
+const sqlLastDied = `SELECT EXISTS (SELECT 1 FROM (SELECT ended_at, notification_no FROM notifications INDEXED BY notifications_dead
+		WHERE channel_no = ?1 AND state = 'dead' AND attempts > 0 ORDER BY ended_at DESC, notification_no DESC LIMIT 1) dead
+	WHERE NOT EXISTS (SELECT 1 FROM notifications n INDEXED BY notifications_ended WHERE n.ended_at >= dead.ended_at AND n.channel_no = ?1
+		AND n.state = 'delivered' AND (n.ended_at > dead.ended_at OR n.notification_no > dead.notification_no)))`
+
+// lastDied reports whether a message of the channel has died, and none was delivered since.
+func lastDied(tx store.Reader, channelNo int64) (died bool, err error) {
+	err = tx.QueryRow(sqlLastDied, channelNo).Scan(&died)
+	return died, err
+}
+
 // insertChannel stores a new channel.
 func insertChannel(tx *store.Tx, c Channel) error {
 	_, err := tx.Exec(`INSERT INTO notification_channels (id, project_no, name, kind, target, sealed, is_enabled, created_at,

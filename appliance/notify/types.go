@@ -87,7 +87,12 @@ type Channel struct {
 
 	SettingsBy string // id of the principal that gave the settings
 	PersonNo   int64  // the user whose mentions it gets; 0 for a project's channel
+
+	LastDied bool // the last message that was tried to its end is dead; only Channels and UpdateChannel set it
 }
+
+// IsFailing reports whether messages are not getting through. A permanent error is no failure, since nothing is tried again.
+func (c *Channel) IsFailing() bool { return c.IsEnabled && (c.Failures > 0 || c.LastDied) }
 
 // Rule says what is told to which channels.
 type Rule struct {

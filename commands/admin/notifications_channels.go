@@ -63,9 +63,9 @@ func newChannelsListCommand(opts *cli.Options) *cobra.Command {
 	}
 }
 
-// channelState is on, off, or failing while attempts fail.
+// channelState is on, off, or failing while messages do not get through.
 func channelState(c *shape.MadeChannel) string {
-	if c.IsEnabled && c.Failures > 0 {
+	if c.IsFailing {
 		return "failing"
 	}
 	return onOff(c.IsEnabled)

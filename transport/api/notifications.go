@@ -117,7 +117,7 @@ func (a *API) redactNotification(c *call, n notify.Notification) (notify.Notific
 
 func showChannel(c *notify.Channel) shape.Channel {
 	out := shape.Channel{ID: c.ID.String(), Name: c.Name, Kind: string(c.Kind), Target: c.Target, IsEnabled: c.IsEnabled,
-		Failures: c.Failures, RetryAt: nil, CreatedAt: shape.Time(c.CreatedAt), UpdatedAt: shape.Time(c.UpdatedAt)}
+		IsFailing: c.IsFailing(), Failures: c.Failures, RetryAt: nil, CreatedAt: shape.Time(c.CreatedAt), UpdatedAt: shape.Time(c.UpdatedAt)}
 	if !c.RetryAt.IsZero() {
 		at := shape.Time(c.RetryAt)
 		out.RetryAt = &at

@@ -116,9 +116,7 @@ func (c channelRow) State() string {
 	switch {
 	case !c.IsEnabled:
 		return "disabled"
-	case c.Failures > 0,
-		// A refusal for good is not counted among the failures, because nothing is tried again.
-		c.Last != nil && c.Last.State == "dead" && c.Last.EndedAt.Std().After(c.UpdatedAt.Std()):
+	case c.IsFailing:
 		return "failing"
 	}
 	return "enabled"

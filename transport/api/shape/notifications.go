@@ -25,6 +25,7 @@ type Channel struct {
 	Kind      string `json:"kind"`
 	Target    string `json:"target" doc:"The part of the settings that is not secret"`
 	IsEnabled bool   `json:"is_enabled"`
+	IsFailing bool   `json:"is_failing" doc:"Messages are being retried, or one has died and none was delivered since"`
 	Failures  int    `json:"failures" doc:"Failed attempts since the last success"`
 	RetryAt   *Time  `json:"retry_at" doc:"Nothing is sent before this; null without failures"`
 	CreatedAt Time   `json:"created_at"`
