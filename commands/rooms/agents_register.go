@@ -137,8 +137,8 @@ func newRoomAgentsRotateCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rotate AGENT",
 		Short: "Rotate an agent's key; the old one stops working immediately",
-		Long: `Give an agent a new key and print its environment, which is shown only once. The old key stops working immediately, and its
-event streams and long polls end. An open WebSocket stays until it ends or is evicted. Profile, rooms and policy stay.`,
+		Long: `Give an agent a new key and print its environment, which is shown only once. The old key stops working immediately, and the
+agent is disconnected. Profile, rooms and policy stay.`,
 		Example: `  signalbox roomagents rotate build-bot --yes
   signalbox roomagents rotate build-bot --yes --write`,
 		Args:              cobra.ExactArgs(1),
@@ -172,6 +172,12 @@ event streams and long polls end. An open WebSocket stays until it ends or is ev
 // replace allows an agent's file of before to be replaced.
 func showKeyOnce(ctx context.Context, o *cli.Options, c *cli.Client, name string, to keyOut, replace bool,
 	ask func(*registeredAgent) error) (err error) {
+	var r registeredAgent
+	defer func() { // last, so that an agent that reconnects finds its new key
+		if r.Rotated {
+			disconnectOldKey(ctx, o, c, r.Agent.V)
+		}
+	}()
 	file, final, err := to.create(name, replace)
 	if err != nil {
 		return err
@@ -186,7 +192,6 @@ func showKeyOnce(ctx context.Context, o *cli.Options, c *cli.Client, name string
 			}
 		}()
 	}
-	var r registeredAgent
 	if err := ask(&r); err != nil {
 		return err
 	}

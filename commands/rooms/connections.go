@@ -140,7 +140,7 @@ func newConnectionsEvictCommand(opts *cli.Options) *cobra.Command {
 		Use:   "evict CONNECTION",
 		Short: "Close a connection and release its claims, placements and role",
 		Long: `Close a connection and release its claims, placements and role. A healthy client reconnects and resumes
-after the last event it handled; to keep an agent out, rotate its key first.`,
+after the last event it handled; to keep an agent out, rotate its key instead.`,
 		Example: `  signalbox connections evict 5d0c --yes
   signalbox connections evict 5d0c --yes --json`,
 		Args:              cobra.ExactArgs(1),

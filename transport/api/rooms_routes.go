@@ -127,7 +127,7 @@ func roomAgentRoutes() []route {
 			about: "Get a room agent and its rooms."},
 		route{at: "POST /room-agents/{id:uuid}/rotate", id: "rotateRoomAgentKey",
 			op:    noInput[shape.RegisteredAgent]((*API).rotateRoomAgent),
-			about: "Rotate a room agent's key. The old key stops working immediately."},
+			about: "Rotate a room agent's key. The old key stops working immediately. Close its WebSockets with `DELETE /connections/{id}`."},
 		route{at: "DELETE /room-agents/{id:uuid}", id: "deleteRoomAgent", op: noInput[none]((*API).deleteRoomAgent),
 			about: "Delete a room agent. Its connections close and its pending events are dropped."},
 		route{at: "GET /room-agents/{id:uuid}/policy", id: "getRoomAgentPolicy", op: noInput[shape.AgentPolicy]((*API).getPolicy),
