@@ -93,8 +93,14 @@ func plan(ctx context.Context, o *cli.Options, p *jobPlan, only bool, request fu
 			return err
 		}
 		// The job is done, whether or not this can still be told.
-		if p.refresh && c.Get(ctx, cli.APIPath("jobs", j.V.ID), nil, &j) == nil && j.V.OldVersions != nil {
+		if !p.refresh && !p.evictAfter || c.Get(ctx, cli.APIPath("jobs", j.V.ID), nil, &j) != nil {
+			return nil
+		}
+		if p.refresh && j.V.OldVersions != nil {
 			o.Out.Say("old versions: %s", oldVersionsText(j.V.OldVersions))
+		}
+		if j.V.EvictJobID != nil {
+			watchEviction(ctx, o, c, *j.V.EvictJobID)
 		}
 		return nil
 	}
