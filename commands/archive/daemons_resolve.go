@@ -148,13 +148,19 @@ func jobResource(ctx context.Context, o *cli.Options, c *cli.Client, daemon shap
 // askInventory has a daemon asked, and waits for its answer.
 func askInventory(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, body shape.InventoryRequest,
 	wait time.Duration) (shape.InventoryQuery, error) {
+	if o.Stdio.IsTerminal {
+		o.Out.Say("querying %s", cli.OneLine(daemon.Name))
+	}
+	return queryInventory(ctx, c, daemon, body, wait)
+}
+
+// queryInventory is askInventory without a word to the terminal.
+func queryInventory(ctx context.Context, c *cli.Client, daemon shape.Named, body shape.InventoryRequest,
+	wait time.Duration) (shape.InventoryQuery, error) {
 	seconds := min(max(int(wait/time.Second), 1), 120)
 	body.Wait = &seconds
 	patient := *c
 	patient.Timeout = max(c.Timeout, time.Duration(seconds)*time.Second+c.Timeout/2)
-	if o.Stdio.IsTerminal {
-		o.Out.Say("querying %s", cli.OneLine(daemon.Name))
-	}
 	var a shape.InventoryQuery
 	if err := patient.Post(ctx, cli.APIPath("daemons", daemon.ID, "inventory"), body, &a); err != nil {
 		return a, err

@@ -81,33 +81,17 @@ func newInventoryResourcesCommand(opts *cli.Options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			ask := shape.InventoryRequest{Scope: "resources"}
-			if err := fresh.ask(ctx, opts, c, daemon, ask); err != nil {
-				return err
-			}
-			path := cli.APIPath("daemons", daemon.ID, "resources")
-			view, err := resourceView(ctx, c, path)
-			if err != nil {
-				return err
-			}
-			if view == nil && !fresh.refresh {
-				if _, err := askInventory(ctx, opts, c, daemon, ask, fresh.wait); err != nil {
-					return err
-				}
-				if view, err = resourceView(ctx, c, path); err != nil {
-					return err
-				}
-			}
 			query := shape.ResourcesQuery{Absent: absent}
 			if len(args) == 2 {
 				if query.Text = args[1]; query.Text == "" {
 					return cli.Usagef("TEXT: is empty")
 				}
 			}
-			p, err := cli.FetchPages[shape.Resource](ctx, c, path, bind.Values(query), &f)
+			list, err := fetchResources(ctx, opts, c, daemon, &fresh, query, &f)
 			if err != nil {
 				return err
 			}
+			p, view := list.page, list.view
 			return opts.Print(cli.PageDoc(p, cli.Doc("view", printedView(view))), func() error {
 				table := make([][]string, 0, len(p.Items))
 				names := map[string]int{}
@@ -156,6 +140,40 @@ func newInventoryResourcesCommand(opts *cli.Options) *cobra.Command {
 	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	cmd.Flags().BoolVar(&absent, "absent", false, "include resources that no longer exist")
 	return cmd
+}
+
+// fetchResources reads the resources of a daemon, and asks it when none are known.
+func fetchResources(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, fresh *freshness, query shape.ResourcesQuery,
+	f *cli.Filters) (resourceList, error) {
+	path := cli.APIPath("daemons", daemon.ID, "resources")
+	read := func() (list resourceList, err error) {
+		list.view, err = resourceView(ctx, c, path)
+		if err != nil {
+			return list, err
+		}
+		list.page, err = cli.FetchPages[shape.Resource](ctx, c, path, bind.Values(query), f)
+		return list, err
+	}
+	if !fresh.refresh {
+		list, err := read()
+		switch {
+		case err != nil:
+			return list, err
+		case list.view == nil:
+		case len(list.page.Items) > 0 || f.Cursor != "":
+			return list, nil
+		default:
+			return awaitHashed(ctx, o, c, daemon, fresh.wait, list, read), nil
+		}
+	}
+	if _, err := askInventory(ctx, o, c, daemon, shape.InventoryRequest{Scope: "resources"}, fresh.wait); err != nil {
+		return resourceList{}, err
+	}
+	list, err := read()
+	if err != nil {
+		return list, err
+	}
+	return awaitHashed(ctx, o, c, daemon, fresh.wait, list, read), nil
 }
 
 // remarkOnResource says what is wrong or odd about a resource, and where it lies if another has the same name.
