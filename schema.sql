@@ -28,7 +28,8 @@ CREATE TABLE projects (
   default_scheduler_owner TEXT    NOT NULL,
   allowed_schedulers      TEXT,             -- JSON array of owner names; NULL: unrestricted
   created_at              INTEGER NOT NULL,
-  updated_at              INTEGER NOT NULL
+  updated_at              INTEGER NOT NULL,
+  retention_follows_server INTEGER NOT NULL DEFAULT 0 CHECK (retention_follows_server IN (0, 1)) -- 1: retention_days was never chosen
 ) STRICT;
 
 CREATE TABLE agents (

@@ -32,6 +32,17 @@ type Project struct {
 	DefaultSchedulerOwner string
 	AllowedSchedulers     []string // nil: unrestricted
 	CreatedAt, UpdatedAt  time.Time
+
+	// RetentionFollowsServer is set until somebody chooses RetentionDays. The server's retention then applies, also if it is longer.
+	RetentionFollowsServer bool
+}
+
+// AskedDays is the retention that the project asks of a server that keeps so many days.
+func (p *Project) AskedDays(serverDays int) int {
+	if p.RetentionFollowsServer {
+		return max(p.RetentionDays, serverDays)
+	}
+	return p.RetentionDays
 }
 
 // Defaults of a new project (agents A.1).
@@ -121,6 +132,7 @@ func (p *ProjectPatch) Apply(to Project) Project {
 	p.Environment.apply(&to.Environment)
 	p.Timezone.apply(&to.Timezone)
 	p.RetentionDays.apply(&to.RetentionDays)
+	to.RetentionFollowsServer = to.RetentionFollowsServer && !p.RetentionDays.Set
 	p.DefaultSchedulerOwner.apply(&to.DefaultSchedulerOwner)
 	p.AllowedSchedulers.apply(&to.AllowedSchedulers)
 	return to
@@ -209,7 +221,7 @@ func (n *NewProject) project() Project {
 	p := Project{
 		Slug: n.Slug, Name: n.Name, Description: n.Description, Environment: n.Environment, Timezone: n.Timezone,
 		RetentionDays: DefaultRetentionDays, IsActive: true, DefaultSchedulerOwner: n.DefaultSchedulerOwner,
-		AllowedSchedulers: slices.Clone(n.AllowedSchedulers),
+		AllowedSchedulers: slices.Clone(n.AllowedSchedulers), RetentionFollowsServer: n.RetentionDays == nil,
 	}
 	orDefault(&p.Environment, DefaultEnvironment)
 	orDefault(&p.Timezone, DefaultTimezone)

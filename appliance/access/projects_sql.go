@@ -8,7 +8,7 @@ import (
 
 // ProjectColumns selects a ProjectRow from "projects p".
 const ProjectColumns = `p.project_no, p.id, p.slug, p.name, p.description, p.environment, p.timezone, p.retention_days,
-	p.is_active, p.default_scheduler_owner, p.allowed_schedulers, p.created_at, p.updated_at`
+	p.is_active, p.default_scheduler_owner, p.allowed_schedulers, p.created_at, p.updated_at, p.retention_follows_server`
 
 // ProjectRow is where a project's columns are scanned to.
 type ProjectRow struct {
@@ -20,7 +20,7 @@ type ProjectRow struct {
 func (r *ProjectRow) Dest() []any {
 	p := &r.p
 	return []any{&p.No, &p.ID, &p.Slug, &p.Name, &p.Description, &p.Environment, &p.Timezone, &p.RetentionDays,
-		&p.IsActive, &p.DefaultSchedulerOwner, &r.allowed, &p.CreatedAt, &p.UpdatedAt}
+		&p.IsActive, &p.DefaultSchedulerOwner, &r.allowed, &p.CreatedAt, &p.UpdatedAt, &p.RetentionFollowsServer}
 }
 
 // Project decodes the scanned row.
@@ -76,9 +76,9 @@ func InsertProject(tx *store.Tx, p Project) (int64, error) {
 		return 0, err
 	}
 	res, err := tx.Exec(`INSERT INTO projects (id, slug, name, description, environment, timezone, retention_days, is_active,
-		default_scheduler_owner, allowed_schedulers, created_at, updated_at) VALUES (?,?,?,?,?,?,?,?,?,?,?,?)`,
+		default_scheduler_owner, allowed_schedulers, created_at, updated_at, retention_follows_server) VALUES (?,?,?,?,?,?,?,?,?,?,?,?,?)`,
 		p.ID, p.Slug, p.Name, p.Description, p.Environment, p.Timezone, p.RetentionDays, p.IsActive,
-		p.DefaultSchedulerOwner, allowed, p.CreatedAt, p.UpdatedAt)
+		p.DefaultSchedulerOwner, allowed, p.CreatedAt, p.UpdatedAt, p.RetentionFollowsServer)
 	return res.LastInsertID(), err
 }
 
@@ -89,10 +89,10 @@ func UpdateProject(tx *store.Tx, p Project) error {
 		return err
 	}
 	_, err = tx.Exec(`UPDATE projects SET slug = ?, name = ?, description = ?, environment = ?, timezone = ?,
-		retention_days = ?, is_active = ?, default_scheduler_owner = ?, allowed_schedulers = ?, updated_at = ?
-		WHERE project_no = ?`,
+		retention_days = ?, is_active = ?, default_scheduler_owner = ?, allowed_schedulers = ?, updated_at = ?,
+		retention_follows_server = ? WHERE project_no = ?`,
 		p.Slug, p.Name, p.Description, p.Environment, p.Timezone, p.RetentionDays, p.IsActive,
-		p.DefaultSchedulerOwner, allowed, p.UpdatedAt, p.No)
+		p.DefaultSchedulerOwner, allowed, p.UpdatedAt, p.RetentionFollowsServer, p.No)
 	return err
 }
 

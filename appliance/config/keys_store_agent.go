@@ -113,7 +113,7 @@ func bindAgentRecords(a *Agent) []binding {
 			"Maximum number of records in a REST page. Must not be below default_page_size.",
 			"Lower it to bound the cost of one request.", z4j("Z4J_REST_MAX_PAGE_SIZE")),
 		key("agent.event_retention_days", intValue{&a.EventRetentionDays, 1, 3650},
-			"Days for which events are kept.",
+			"Days for which tasks and events are kept, unless their project asks for fewer.",
 			"The size of the database follows it.", z4j("Z4J_EVENT_RETENTION_DAYS")),
 		key("agent.success_retention_days", intValue{&a.SuccessRetentionDays, 0, 3650},
 			"Days for which successful tasks and their events are kept, if that is less than for others; 0 makes no difference.",

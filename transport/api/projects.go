@@ -25,11 +25,13 @@ func projectRoutes() []route {
 }
 
 func (a *API) showProject(p *access.Project) shape.Project {
+	serverDays := a.Records.RetentionDays()
+	days := p.AskedDays(serverDays)
 	return shape.Project{ID: p.ID.String(), Slug: p.Slug, Name: p.Name, Description: p.Description,
-		Environment: p.Environment, Timezone: p.Timezone, RetentionDays: p.RetentionDays, IsActive: p.IsActive,
+		Environment: p.Environment, Timezone: p.Timezone, RetentionDays: days, IsActive: p.IsActive,
 		DefaultSchedulerOwner: p.DefaultSchedulerOwner, AllowedSchedulers: p.AllowedSchedulers,
 		CreatedAt: shape.Time(p.CreatedAt), UpdatedAt: shape.Time(p.UpdatedAt),
-		EffectiveRetentionDays: min(p.RetentionDays, a.Records.RetentionDays())}
+		EffectiveRetentionDays: min(days, serverDays)}
 }
 
 func (a *API) listProjects(c *call, q shape.ProjectsQuery) ([]shape.Project, error) {

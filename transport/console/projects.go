@@ -93,6 +93,9 @@ func (v *visit) saveProject(method, api, verb string) (*page, error) {
 		Environment: v.value("environment"), Timezone: v.value("timezone"), RetentionDays: days}
 	var body any = in
 	if method == http.MethodPatch { // the edit form requires every field but the description
+		if days != nil && *days == v.project.RetentionDays {
+			days = nil // sending it would stop the project from following the server's retention
+		}
 		body = shape.ProjectPatch{Slug: &in.Slug, Name: &in.Name, Description: bind.Set(in.Description), Environment: &in.Environment,
 			Timezone: &in.Timezone, RetentionDays: days}
 	}

@@ -173,7 +173,7 @@ func raisePruned(tx *store.Tx, projectNo, position int64) error {
 	return err
 }
 
-const sqlRetention = `SELECT project_no, retention_days FROM projects ORDER BY project_no`
+const sqlRetention = `SELECT project_no, iif(retention_follows_server, 0, retention_days) FROM projects ORDER BY project_no`
 
 // SelectRetention lists the projects with how long they keep their records, archived ones included.
 func SelectRetention(tx store.Reader) ([]ProjectRetention, error) {

@@ -20,7 +20,7 @@ func putLimit(tx *store.Tx, limit config.SizeLimit) error {
 // selectIntake returns how many tasks there have ever been, and for how many days the newest finished ones are kept on average.
 func selectIntake(tx store.Reader, days, successDays int) (tasks int64, keptDays float64, err error) {
 	err = tx.QueryRow(`SELECT coalesce((SELECT seq FROM sqlite_sequence WHERE name = 'tasks'), 0),
-coalesce(avg(min(p.retention_days, ?1, iif(t.state = 'success' AND ?2 > 0, ?2, ?1))), 1.0 * ?1)
+coalesce(avg(min(iif(p.retention_follows_server, ?1, p.retention_days), ?1, iif(t.state = 'success' AND ?2 > 0, ?2, ?1))), 1.0 * ?1)
 FROM (SELECT project_no, state FROM tasks ORDER BY task_no DESC LIMIT 5000) t CROSS JOIN projects p ON p.project_no = t.project_no
 WHERE t.state IN ('success', 'failure', 'revoked')`, days, successDays).Scan(&tasks, &keptDays)
 	return tasks, keptDays, err

@@ -80,7 +80,7 @@ type NewProject struct {
 	Description           *string  `json:"description,omitzero" limit:"max=2000"`
 	Environment           string   `json:"environment,omitzero" limit:"max=40" doc:"Default: production"`
 	Timezone              string   `json:"timezone,omitzero" doc:"IANA name; default: UTC"`
-	RetentionDays         *int     `json:"retention_days,omitzero" limit:"min=1,max=3650" doc:"Default: 30"`
+	RetentionDays         *int     `json:"retention_days,omitzero" limit:"min=1,max=3650" doc:"Default: 30, or the server's agent.event_retention_days while that is more"`
 	DefaultSchedulerOwner string   `json:"default_scheduler_owner,omitzero" limit:"max=40" doc:"Default: z4j-scheduler"`
 	AllowedSchedulers     []string `json:"allowed_schedulers,omitzero" check:"max=1000" limit:"max=32,each=40" doc:"Default: any"`
 }
