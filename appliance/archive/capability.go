@@ -43,7 +43,10 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
 	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath,
-	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions, CapPackedFiles, CapWholeDirectory}
+	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions, CapPackedFiles, CapWholeDirectory, CapBesideTorrents}
+
+// CapBesideTorrents gates trees that have torrents below them. An older control's policies would evict those.
+const CapBesideTorrents = "content.beside_torrents"
 
 // CapFolders gates jobs on folders that are in use, renames, folders of more than 200,000 files, and purges that are proven file
 // by file.

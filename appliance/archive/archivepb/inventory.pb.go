@@ -1187,6 +1187,8 @@ type ResourceSummary struct {
 	AttributesRevision string `protobuf:"bytes,71,opt,name=attributes_revision,json=attributesRevision,proto3" json:"attributes_revision,omitempty"`
 	// Of a plain tree: a hash over the RootLinks that name it. Empty or 64 lowercase hex digits. Only with content.whole_directory.
 	LinksRevision string `protobuf:"bytes,72,opt,name=links_revision,json=linksRevision,proto3" json:"links_revision,omitempty"`
+	// A plain tree with torrents below it, whose files are no part of it. Listed only to a control that accepts content.beside_torrents.
+	HoldsTorrents bool `protobuf:"varint,73,opt,name=holds_torrents,json=holdsTorrents,proto3" json:"holds_torrents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1436,6 +1438,13 @@ func (x *ResourceSummary) GetLinksRevision() string {
 		return x.LinksRevision
 	}
 	return ""
+}
+
+func (x *ResourceSummary) GetHoldsTorrents() bool {
+	if x != nil {
+		return x.HoldsTorrents
+	}
+	return false
 }
 
 // Footprint lets a client find the files of a resource on disk without its backend.
@@ -3192,8 +3201,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xf4\n" +
-	"\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\x9b\v\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12#\n" +
@@ -3231,7 +3239,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"unfinished\x12;\n" +
 	"\tfootprint\x18F \x01(\v2\x1d.archive_control.v1.FootprintR\tfootprint\x12/\n" +
 	"\x13attributes_revision\x18G \x01(\tR\x12attributesRevision\x12%\n" +
-	"\x0elinks_revision\x18H \x01(\tR\rlinksRevisionJ\x06\b\x84\a\x10\xe8\a\"l\n" +
+	"\x0elinks_revision\x18H \x01(\tR\rlinksRevision\x12%\n" +
+	"\x0eholds_torrents\x18I \x01(\bR\rholdsTorrentsJ\x06\b\x84\a\x10\xe8\a\"l\n" +
 	"\tFootprint\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +

@@ -23,6 +23,16 @@ func makeStray(m *pb.ResourceSummary) {
 	proto.Merge(m, stray)
 }
 
+// listable leaves out the resources that an older control must not learn of.
+func (s *session) listable(all *backend.Listing) *backend.Listing {
+	if s.accepts(archive.CapBesideTorrents) {
+		return all
+	}
+	fewer := *all
+	fewer.Resources = slices.DeleteFunc(slices.Clone(all.Resources), (*pb.ResourceSummary).GetHoldsTorrents)
+	return &fewer
+}
+
 // fit takes out of a message what an older control would end the connection for.
 func (s *session) fit(m proto.Message) {
 	switch m := m.(type) {
@@ -50,6 +60,7 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapAttributes) {
 			m.AttributesRevision = ""
 		}
+		m.HoldsTorrents = m.HoldsTorrents && s.accepts(archive.CapBesideTorrents)
 		if !s.accepts(archive.CapWholeDirectory) {
 			m.LinksRevision = ""
 		}

@@ -230,7 +230,7 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 	d := t.s.d
 	switch t.query.GetScope() {
 	case pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
-		list, unhashed, err := d.matching(resources, t.query, t.s.accepts(archive.CapTree))
+		list, unhashed, err := d.matching(t.s.listable(resources), t.query, t.s.accepts(archive.CapTree))
 		return listing{n: len(list), entry: func(i int) proto.Message { return d.owned(list[i]) }, resources: list, unhashed: unhashed}, err
 	case pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE:
 		return t.tree(ctx, at)

@@ -67,7 +67,9 @@ func (r *resource) isWanted(w backend.Wanted) bool {
 		strings.Contains(strings.ToLower(torrent.DisplayName(r.name)), strings.ToLower(w.Text))
 }
 
-// isNoContent reports a tree that is gone since the root was read, or is the file system's own.
+// isNoContent reports a tree that is gone since the root was read, or is empty and nobody's own: lost+found,
+// or a directory that only holds torrents.
 func (r *resource) isNoContent(s *snapshot, err error) bool {
-	return r.torrent == nil && (beneath.IsNotFound(err) || err == nil && r.top() == "lost+found" && len(s.files) == 0)
+	needsFiles := r.top() == "lost+found" || r.holdsTorrents()
+	return r.torrent == nil && (beneath.IsNotFound(err) || err == nil && needsFiles && len(s.files) == 0)
 }

@@ -100,7 +100,8 @@ func TestMatchByNameAndSizes(t *testing.T) {
 		"torrent top main: STOPPED_INCOMPLETE",
 		"tree loose.bin main: NOT_MANAGED",
 		"tree q main: NOT_MANAGED",
-		"tree tree main: NOT_MANAGED")
+		"tree tree main: NOT_MANAGED",
+		"tree x main: NOT_MANAGED")
 	for _, r := range d.list(t) {
 		if id := r.GetResource(); r.GetContentRootId() != "" && strings.HasPrefix(id.GetResourceId(), "torrent:") {
 			if _, err := d.ContentTree(t.Context(), id.GetResourceId(), backend.TreeOptions{}); err != nil {
@@ -116,7 +117,8 @@ func TestMatchByNameAndSizes(t *testing.T) {
 		"torrent top main: STOPPED_COMPLETE",
 		"tree loose.bin main: NOT_MANAGED",
 		"tree q main: NOT_MANAGED",
-		"tree tree main: NOT_MANAGED")
+		"tree tree main: NOT_MANAGED",
+		"tree x main: NOT_MANAGED")
 }
 
 func TestAmbiguousPlacesAreListedNotGuessed(t *testing.T) {

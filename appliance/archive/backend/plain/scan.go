@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"io/fs"
+	"maps"
 	"sort"
+	"strconv"
 	"strings"
 	"time"
 
@@ -31,6 +33,8 @@ type resource struct {
 	stray   bool        // a special file at the top of a root, listed only to say that it is no content
 	link    bool        // a symbolic link there
 	asOf    time.Time   // of a folder as it was; zero: as it is
+
+	leftOut map[string]bool // of a tree with torrents below it: the places of other resources, below the root
 
 	// Of a folder as its original was.
 	storedAs string                      // its present name, if name is an earlier one
@@ -76,9 +80,11 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 	}
 	ix := &index{resources: map[string]*resource{}}
 	occupied := map[place]bool{} // tops of located resources and every directory above them
+	below := enclosing{}
 	add := func(r *resource, s *snapshot, err error) error {
 		ix.resources[r.id] = r
 		ix.order = append(ix.order, r)
+		below.add(r)
 		if r.root >= 0 {
 			for p := r.top(); ; p = p[:strings.LastIndexByte(p, '/')] {
 				occupied[place{r.root, p}] = true
@@ -122,10 +128,11 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 		}
 	}
 	for _, p := range tops {
-		if occupied[p] {
+		r := &resource{id: treeID(b.o.Roots[p.root].ID, p.dir), root: p.root, name: p.dir, leftOut: maps.Clone(below.leftOut(p))}
+		if occupied[p] && !r.holdsTorrents() {
 			continue
 		}
-		if err := add(&resource{id: treeID(b.o.Roots[p.root].ID, p.dir), root: p.root, name: p.dir}, nil, nil); err != nil {
+		if err := add(r, nil, nil); err != nil {
 			return nil, err
 		}
 	}
@@ -363,7 +370,7 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	for _, m := range out.Resources {
 		sum := fresh[m.GetResource().GetResourceId()]
 		for _, part := range []string{m.GetResource().GetResourceId(), sum.revision, m.GetContentRevision(), m.GetBackendState().String(), m.GetCategory(), strings.Join(m.GetLabels(), "\x00"), m.GetProblem(), sum.shape, backend.StateToken(m),
-			sum.former.GetContentRevision()} {
+			sum.former.GetContentRevision(), strconv.FormatBool(m.GetHoldsTorrents())} {
 			binary.BigEndian.PutUint64(n[:], uint64(len(part)))
 			h.Write(n[:])
 			h.Write([]byte(part))

@@ -192,7 +192,7 @@ func (pl *planner) formerNames(source *copies.Copy, daemonNo int64) (list []*cop
 	for _, r := range pl.folders.orphans[pl.p.No] {
 		x := pl.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy
 		if x.DaemonNo == daemonNo && x.Sound() && r.Evicted.Count == 0 && x.Summary.GetRelativeDir() == source.Summary.GetRelativeDir() &&
-			!copies.IsBare(x.Summary) && pl.can(daemonNo, archive.CapFolders) && !pl.stillOwned(x.Location()) {
+			!copies.IsBare(x.Summary) && !x.Summary.GetHoldsTorrents() && pl.can(daemonNo, archive.CapFolders) && !pl.stillOwned(x.Location()) {
 			list = append(list, x)
 		}
 	}

@@ -34,7 +34,7 @@ func torrentStateSamples() map[string]proto.Message {
 		"seeded resource": &pb.ResourceSummary{Resource: resource, ShareLimits: limits, Stopped: true,
 			Seeding: &pb.SeedingFacts{Ratio: 1.5, Seconds: 60, UploadedBytes: 1000}},
 		"unfinished selection": &pb.ResourceSummary{Resource: resource, Trackers: []string{"tracker.invalid"}, Privacy: pb.Privacy_PRIVACY_PRIVATE,
-			PartialSelection: true, Selection: &pb.IndexSet{Ranges: []*pb.IndexRange{{First: 1, Last: 2}}}, Unfinished: true},
+			PartialSelection: true, Selection: &pb.IndexSet{Ranges: []*pb.IndexRange{{First: 1, Last: 2}}}, Unfinished: true, HoldsTorrents: true},
 		"changed resource": &pb.ResourceSummary{Resource: resource, ReadState: pb.ReadState_READ_STATE_CHANGED, ChangedPath: "a/b", ChangeId: 7,
 			NewestMtime: &timestamppb.Timestamp{Seconds: 1e9}},
 		"resource with a footprint": &pb.ResourceSummary{Resource: resource, Footprint: footprint, AttributesRevision: validtest.Hash(28), LinksRevision: validtest.Hash(28)},
