@@ -180,18 +180,16 @@ func (p *Proposal) retryProgress(tx store.Reader, commandNo int64, overdue bool)
 		now.text = fmt.Sprintf("Of %d tasks: %s.", len(p.IDs), strings.Join(parts, ", "))
 	}
 	steps, err := p.retriedSteps(tx, commandNo)
-	now.text = strings.TrimSpace(now.text + " " + task.StepsWarning(steps))
+	now.text = strings.TrimSpace(now.text + " " + steps.Warning())
 	return now, err
 }
 
-func (p *Proposal) retriedSteps(tx store.Reader, commandNo int64) (n int, err error) {
+func (p *Proposal) retriedSteps(tx store.Reader, commandNo int64) (steps task.StepCounts, err error) {
 	work, err := task.WorkOf(tx, p.Project.No, p.Engine, p.IDs, commandNo)
 	for _, w := range work {
-		if w.RetriedStep {
-			n++
-		}
+		steps.AddWork(w)
 	}
-	return n, err
+	return steps, err
 }
 
 func (p *Proposal) queuedText(queued int) string {

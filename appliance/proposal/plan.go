@@ -56,7 +56,7 @@ type Plan struct {
 	BeforeRestore int              `json:"before_restore,omitzero"` // how many of the tasks may have been retried: see task.RetryUnknown
 	skipped       task.Skipped     // known only while the card is made
 	doubts        task.RetryDoubts // likewise
-	steps         int              // likewise; see task.SQLIsStep
+	steps         task.StepCounts  // likewise
 
 	Title   string `json:"title"`   // follows "proposes to"
 	Effect  string `json:"effect"`  // like Title, only the server's words
@@ -150,9 +150,6 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 		if action != Cancel && t.Retries.BeforeRestore {
 			p.BeforeRestore++
 		}
-		if t.IsStep {
-			p.steps++
-		}
 		p.doubts.Add(t.Terms, t.Retries, tx.Now())
 		if counts[t.Name]++; counts[t.Name] == 1 {
 			names = append(names, t.Name)
@@ -163,6 +160,12 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 	}
 	if action == Retry {
 		if err := refuseResent(tx, in, p.Engine, p.IDs[0]); err != nil {
+			return p, err
+		}
+	}
+	if action != Cancel {
+		var err error
+		if p.steps, err = task.CountSteps(tx, in.No, p.Engine, p.IDs); err != nil {
 			return p, err
 		}
 	}
@@ -255,8 +258,10 @@ func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) 
 		p.Effect = task.UnknownAfterRestore(p.BeforeRestore) + " Check your application's records before you approve. " + p.Effect
 	}
 	if p.RecordedArguments() {
-		p.Effect += " If Celery no longer has them, Signalbox's copy is used, which has dates and decimals as text. " +
-			cmp.Or(task.StepsWarning(p.steps), "The rest of a chain or chord does not run.")
+		p.Effect += " If Celery no longer has them, Signalbox's copy is used, which has dates and decimals as text."
+	}
+	if p.steps.Caveat() != "" {
+		p.Effect += " " + cmp.Or(p.steps.Warning(), "The rest of a chain or chord does not run.")
 	}
 	for _, warning := range p.doubts.Warnings() {
 		p.Effect += " " + warning

@@ -64,7 +64,7 @@ func sayOutcome(o *cli.Options, b *shape.BulkRetry) {
 		o.Out.Say("%s", hint)
 	}
 	if b.Steps > 0 {
-		o.Out.Say("warning: %s", task.StepsWarning(b.Steps))
+		o.Out.Say("warning: %s", task.StepsWarning(b.Steps, b.LikelySteps))
 	}
 }
 
@@ -134,7 +134,7 @@ func showBulkRetry(o *cli.Options, b cli.Record[shape.BulkRetry]) error {
 			[2]string{"issued by", cli.PrincipalText(cli.Text(v.IssuedBy), v.IssuedByName)},
 			[2]string{"started", o.Out.When(&v.CreatedAt)},
 			[2]string{"ended", o.Out.When(v.EndedAt)}, [2]string{"error", cli.Text(v.Error)},
-			[2]string{"caveat", cmp.Or(task.StepsWarning(v.Steps), v.Caveat)},
+			[2]string{"caveat", cmp.Or(task.StepsWarning(v.Steps, v.LikelySteps), v.Caveat)},
 			[2]string{"skipped", skippedText(v.Skipped)})
 	})
 }

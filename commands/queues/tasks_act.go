@@ -135,11 +135,17 @@ func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *s
 		if len(warnings) > 0 {
 			warned.doubtful++
 		}
-		if related.IsStep {
-			warned.steps++
-			o.Out.Say("warning: %s is a step of a workflow, and %s", cli.OneLine(ref.String()), task.StepRunsAlone)
+		role := task.Role(related.WorkflowRole)
+		if role == "" && related.IsStep { // an older server
+			role = task.Step
 		}
-		caveat = cmp.Or(caveat, task.RetryCaveat(ref.Engine))
+		if warning := role.Warning(); warning != "" {
+			warned.steps++
+			o.Out.Say("warning: %s %s", cli.OneLine(ref.String()), warning)
+		}
+		if role != task.Standalone {
+			caveat = cmp.Or(caveat, task.RetryCaveat(ref.Engine))
+		}
 	}
 	if warned.steps == 0 && caveat != "" {
 		o.Out.Say("note: %s", caveat)

@@ -45,14 +45,15 @@ func showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
 	return shape.BulkRetry{ID: p.ID.String(), ProjectID: p.ProjectID.String(), Status: string(p.Status), Engine: b.Engine, AgentID: idOrNull(b.AgentID),
 		Filter: b.Filter, Total: b.Total, Waiting: b.Waiting(), InFlight: b.InFlight, Completed: b.Completed, Failed: b.Failed,
 		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: optional.Of(b.WaitReason), Error: p.Error,
-		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName, PausedAt: maybe(b.PausedAt), Caveat: task.RetryCaveat(b.Engine),
+		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName, PausedAt: maybe(b.PausedAt), Caveat: b.Caveat(),
 		CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt), Skipped: showSkipped(p.Skipped),
-		Unconfirmed: b.Unconfirmed, BulkOutcomes: showOutcomes(b.Outcomes, b.Steps)}
+		Unconfirmed: b.Unconfirmed, BulkOutcomes: showOutcomes(b.Outcomes, b.StepCounts)}
 }
 
-func showOutcomes(n task.OutcomeCounts, steps int) shape.BulkOutcomes {
+func showOutcomes(n task.OutcomeCounts, steps task.StepCounts) shape.BulkOutcomes {
 	return shape.BulkOutcomes{Succeeded: n[task.OutcomeSucceeded], FailedAgain: n[task.OutcomeFailedAgain], StillRunning: n[task.OutcomeRunning],
-		Unknown: n[task.OutcomeUnknown], Revoked: n[task.OutcomeRevoked], NotRetried: n[task.OutcomeNotRetried], Steps: steps}
+		Unknown: n[task.OutcomeUnknown], Revoked: n[task.OutcomeRevoked], NotRetried: n[task.OutcomeNotRetried],
+		Steps: steps.Steps, LikelySteps: steps.Likely}
 }
 
 func showSkipped(skipped task.Skipped) (out []shape.SkippedTasks) {
@@ -123,7 +124,8 @@ func showBulkPlan(p *bulkretry.Plan) shape.BulkPlan {
 	return shape.BulkPlan{DryRun: true, Count: p.Count, More: p.More, MustConfirm: p.MustConfirm,
 		Engine: optional.Of(p.Engine), RejectedKeys: texts(p.RejectedKeys),
 		LeftOut: p.Skipped.Count(), Skipped: showSkipped(p.Skipped), Unconfirmed: p.Taken[task.RetryUnconfirmed],
-		Until: shape.Time(p.Until), WaitingFor: optional.Of(p.WaitReason), Steps: p.Steps, Caveat: task.RetryCaveat(p.Engine),
+		Until: shape.Time(p.Until), WaitingFor: optional.Of(p.WaitReason),
+		Steps: p.Workflows.Steps, LikelySteps: p.Workflows.Likely, Caveat: p.Workflows.Caveat(),
 		ArgumentsMissing: p.Arguments.Missing, ArgumentsUnverified: p.Arguments.Unverified, ArgumentsWarning: p.Arguments.Warning(),
 		Tasks: each(p.Tasks, func(t *bulkretry.Task) shape.PlannedTask {
 			return shape.PlannedTask{TaskID: t.TaskID, TaskName: t.Name, Engine: t.Engine, Queue: optional.Of(t.Queue), State: t.State,

@@ -43,7 +43,8 @@ func (a *API) taskRelated(c *call) (out shape.TaskRelated, err error) {
 	out = shape.TaskRelated{Exception: optional.Of(rel.Exception), FailureID: idOrNull(rel.Failure), RetryOf: c.showRetry(rel.RetryOf),
 		Retries: []*shape.TaskRetry{}, Attempts: []shape.TaskAttempt{}, Receipts: rel.Attempts.Receipts,
 		AttemptsAmbiguous: rel.Attempts.Ambiguous, IsStep: rel.IsStep, Expired: rel.Expired, RetryState: string(rel.RetryStatus.Risk()),
-		CancelNote: rel.CancelNote, PastExpiry: rel.PastExpiry, ArgumentsAtRisk: rel.ArgumentsAtRisk, OtherQueue: rel.OtherQueue}
+		CancelNote: rel.CancelNote, PastExpiry: rel.PastExpiry, ArgumentsAtRisk: rel.ArgumentsAtRisk, OtherQueue: rel.OtherQueue,
+		WorkflowRole: string(rel.Role)}
 	for _, a := range rel.Attempts.List {
 		out.Attempts = append(out.Attempts, shape.TaskAttempt{Number: a.Number, State: a.State, WorkerName: optional.Of(a.Worker),
 			StartedAt: maybe(a.StartedAt), FinishedAt: maybe(a.FinishedAt), RuntimeMS: a.RuntimeMS, Error: a.Error})

@@ -107,7 +107,7 @@ var outcomeTones = map[task.Outcome]string{task.OutcomeSucceeded: tone(task.Succ
 	task.OutcomeUnknown: "waits", task.OutcomeFailedAgain: "bad", task.OutcomeRevoked: "bad", task.OutcomeNotRetried: "bad"}
 
 // StepsWarning names the workflows that the retries have not continued.
-func (b bulkRetryRow) StepsWarning() string { return task.StepsWarning(b.Steps) }
+func (b bulkRetryRow) StepsWarning() string { return task.StepsWarning(b.Steps, b.LikelySteps) }
 
 func bulkTaskLabel(t shape.BulkTask) string {
 	if t.Status == "failed" && t.Unconfirmed {

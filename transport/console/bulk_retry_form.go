@@ -192,7 +192,7 @@ func bulkPlanText(plan shape.BulkPlan, about string) []string {
 		text[0] = about + ": the task is queued again and runs from the start."
 	}
 	if plan.Steps > 0 {
-		text = append(text, task.StepsWarning(plan.Steps))
+		text = append(text, task.StepsWarning(plan.Steps, plan.LikelySteps))
 	} else if plan.Caveat != "" {
 		text = append(text, sentence(plan.Caveat))
 	}

@@ -208,24 +208,26 @@ func (view *taskView) RetriedBy() string { return retrier(view.Related.RetryOf) 
 // RetryCaveat says what a retry of this task, or the one that made it, has left undone; "" is nothing.
 func (view *taskView) RetryCaveat() string {
 	retried := slices.ContainsFunc(view.Retries, func(r taskRetryView) bool { return r.NewTaskID != nil })
+	role := task.Role(view.Related.WorkflowRole)
 	switch of := view.Related.RetryOf; {
 	case task.RetryState(view.Related.RetryState).LostByRestore():
 		return task.RestoreWarning
-	case of != nil && of.OfStep:
+	case of != nil && role == task.Step:
 		return "This is the retry of a step of a workflow, and " + task.StepRunsAlone + "."
-	case retried:
-		return retryCaveat(view.Engine, view.Related.IsStep)
-	case of != nil:
-		return retryCaveat(view.Engine, false)
+	case retried, of != nil:
+		return retryCaveat(role)
 	}
 	return ""
 }
 
-func retryCaveat(engine string, isStep bool) string {
-	if isStep {
-		return "This task is a step of a workflow, and " + task.StepRunsAlone + "."
+func retryCaveat(role task.Role) string {
+	switch role {
+	case task.Standalone:
+		return ""
+	case task.RoleUnknown:
+		return sentence(task.RunsAlone)
 	}
-	return sentence(task.RetryCaveat(engine))
+	return "This task " + role.Warning() + "."
 }
 
 func retryError(text *string) string {

@@ -158,7 +158,7 @@ func retryTaskForm(v *visit) (*form, error) {
 	f.Verb, f.Text, f.Fields = "Retry task", []string{retryEffect(t, last, task.RetryState(related.RetryState)), arguments.advice}, arguments.fields()
 	f.Fields = append(f.Fields, field{Name: "seen", Kind: "hidden", Value: related.RetryState})
 	f.Warnings = task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk, related.OtherQueue)
-	if caveat := retryCaveat(t.Engine, related.IsStep); caveat != "" {
+	if caveat := retryCaveat(task.Role(related.WorkflowRole)); caveat != "" {
 		f.Text = slices.Insert(f.Text, 1, caveat)
 	}
 	o.offerAgents()

@@ -25,7 +25,7 @@ func bulkTasksQuery(projectNo int64, f Filter) store.Where {
 }
 
 const sqlBulkTask = `SELECT t.id, t.engine, t.task_id, t.name, coalesce(t.queue, ''), t.state, t.created_at, ` + task.SQLActiveAt + `,
-t.finished_at, ` + task.SQLIsStep + `, ` + task.SQLRetryTerms + `, ` + task.SQLRetryStatus + ` FROM tasks t`
+t.finished_at, ` + task.SQLRetryTerms + `, ` + task.SQLRetryStatus + ` FROM tasks t`
 
 func bulkCandidateQuery(projectNo int64, f Filter, id uuid.UUID) (string, []any) {
 	q := bulkTasksQuery(projectNo, f)
@@ -89,7 +89,7 @@ func WitnessOf(tx store.Reader, projectNo int64, engine, taskID string) (id uuid
 func bulkTasks(tx store.Reader, text string, args ...any) ([]Task, error) {
 	return store.All(tx, func(row *store.Row) (t Task, err error) {
 		var finished time.Time
-		columns := t.Retries.Columns(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished, &t.IsStep,
+		columns := t.Retries.Columns(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Queue, &t.State, &t.CreatedAt, &t.activeAt, &finished,
 			&t.Terms.ExpiresAt, &t.Terms.ArgumentsAtRisk, &t.Terms.OtherQueue)
 		if err := row.Scan(columns...); err != nil {
 			return t, err

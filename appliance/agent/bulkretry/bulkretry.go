@@ -56,7 +56,7 @@ type BulkRetry struct {
 
 	// Only Get and List count these.
 	Outcomes task.OutcomeCounts // of Total
-	Steps    int                // see task.Work.RetriedStep
+	task.StepCounts
 
 	IsOpen     bool
 	WaitReason string // why nothing is issued at present; "": nothing keeps it
@@ -85,7 +85,6 @@ type Task struct {
 
 	Retries    task.RetryStatus
 	Terms      task.RetryTerms
-	IsStep     bool      // see task.SQLIsStep
 	superseded bool      // see markSuperseded
 	activeAt   time.Time // see task.SQLActiveAt
 }

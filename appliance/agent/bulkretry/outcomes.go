@@ -14,11 +14,17 @@ func (b *BulkRetry) readOutcomes(tx store.Reader) error {
 	b.Outcomes = task.OutcomeCounts{}
 	for _, w := range work {
 		b.Outcomes[w.Outcome]++
-		if w.RetriedStep {
-			b.Steps++
-		}
+		b.StepCounts.AddWork(w)
 	}
 	return err
+}
+
+// Caveat is what the retries may leave undone. It is the engine's own while the tasks have not been counted.
+func (b *BulkRetry) Caveat() string {
+	if b.Outcomes == nil {
+		return task.RetryCaveat(b.Engine)
+	}
+	return b.StepCounts.Caveat()
 }
 
 // work returns the outcomes of all tasks, by position.

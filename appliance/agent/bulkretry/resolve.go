@@ -18,7 +18,6 @@ type resolved struct {
 	more    bool // further ones match
 	skipped task.Skipped
 	taken   task.RetryCounts
-	steps   int // of workflows
 }
 
 // add takes a task unless it is retried already; it is false when there is no room for it.
@@ -42,9 +41,6 @@ func (f *resolved) add(t Task, r *Request) bool {
 func (f *resolved) take(t Task) {
 	f.tasks = append(f.tasks, t)
 	f.taken[t.Retries.State()]++
-	if t.IsStep {
-		f.steps++
-	}
 }
 
 // resolve finds the tasks of a request.

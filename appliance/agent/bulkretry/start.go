@@ -37,7 +37,7 @@ type Plan struct {
 	Skipped      task.Skipped     // tasks that match too
 	OpenEnds     task.OpenEnds    // among Count
 	Taken        task.RetryCounts // Count, by earlier retries
-	Steps        int              // of Count: see Task.IsStep
+	Workflows    task.StepCounts  // of Count
 	Doubts       task.RetryDoubts // of Count
 	Until        time.Time        // tasks first heard of at or after it do not match
 	WaitReason   string           // why nothing could be issued now; "": nothing keeps it
@@ -92,13 +92,16 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 		return Started{}, s.refused(ctx, p, r, err)
 	}
 	plan := Plan{Count: len(tasks), More: found.more, Tasks: tasks[:min(len(tasks), planShown)], MustConfirm: len(tasks) > s.opts.ConfirmAbove,
-		RejectedKeys: r.RejectedKeys, Skipped: found.skipped, Taken: found.taken, Steps: found.steps, Until: r.until}
+		RejectedKeys: r.RejectedKeys, Skipped: found.skipped, Taken: found.taken, Until: r.until}
 	for _, t := range tasks {
 		plan.OpenEnds.Add(t.Retries)
 		plan.Doubts.Add(t.Terms, t.Retries, s.opts.Clock.Now())
 	}
 	if len(tasks) > 0 {
 		plan.Engine = tasks[0].Engine
+		if plan.Workflows, err = s.countSteps(ctx, r, tasks); err != nil {
+			return Started{}, err
+		}
 		b := BulkRetry{ProjectNo: r.ProjectNo, Engine: plan.Engine}
 		if target != nil {
 			b.AgentNo = target.No
@@ -129,16 +132,28 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 	return Started{BulkRetry: b, Plan: plan, Replayed: replayed}, nil
 }
 
-func (s *Service) argumentOutlook(ctx context.Context, r Request, tasks []Task) (o command.ArgumentOutlook, err error) {
-	if len(tasks) == 0 {
-		return o, nil
-	}
+func idsOf(tasks []Task) []string {
 	ids := make([]string, len(tasks))
 	for i := range tasks {
 		ids[i] = tasks[i].TaskID
 	}
+	return ids
+}
+
+func (s *Service) countSteps(ctx context.Context, r Request, tasks []Task) (c task.StepCounts, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) (err error) {
-		o, err = command.OutlookOfArguments(tx, r.ProjectNo, tasks[0].Engine, ids, r.RecordedArguments)
+		c, err = task.CountSteps(tx, r.ProjectNo, tasks[0].Engine, idsOf(tasks))
+		return err
+	})
+	return c, err
+}
+
+func (s *Service) argumentOutlook(ctx context.Context, r Request, tasks []Task) (o command.ArgumentOutlook, err error) {
+	if len(tasks) == 0 {
+		return o, nil
+	}
+	err = s.st.View(ctx, func(tx store.Reader) (err error) {
+		o, err = command.OutlookOfArguments(tx, r.ProjectNo, tasks[0].Engine, idsOf(tasks), r.RecordedArguments)
 		return err
 	})
 	return o, err

@@ -33,7 +33,7 @@ func (s *Service) dropTwins(ctx context.Context, found *resolved) error {
 		}
 	}
 	all := found.tasks
-	found.tasks, found.taken, found.steps = nil, task.RetryCounts{}, 0
+	found.tasks, found.taken = nil, task.RetryCounts{}
 	for i, t := range all {
 		if hasTwin[i] {
 			found.skipped.Add(task.Retried, t.TaskID)

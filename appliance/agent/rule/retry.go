@@ -281,12 +281,13 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	}
 	switch age := t.tx.Now().Sub(run.ActedAt); {
 	case made.state == task.Success:
-		original, err := selectTask(t.tx, run.ProjectNo, run.Engine, run.Target)
-		if store.NoRowIsZero(err) != nil {
+		switch role, err := t.task(run.Target).Role(t.tx); {
+		case err != nil:
 			return err
-		}
-		if original.isStep {
+		case role == task.Step:
 			return t.succeed(Helped, what+" succeeded, but ran alone: the rest of its chain or chord did not run")
+		case role == task.LikelyStep:
+			return t.succeed(Helped, what+" succeeded, but was not seen to send the usual next task: it may be the first step of a workflow")
 		}
 		return t.succeed(Helped, what+" succeeded")
 	case made.state == task.Failure && run.step < t.rule.Times: // the chain is judged by its end

@@ -78,6 +78,8 @@ def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets 
         request.args, request.kwargs = request.original
         sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, request)
 
+` + markStepsRecipe + `
+
 @worker_init.connect
 def report_kept_arguments(sender, **_):  # or Signalbox warns before each such retry
     stats = sender.stats

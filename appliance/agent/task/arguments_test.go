@@ -15,7 +15,10 @@ func TestEveryRecipeWithExtendedResultsKeepsArguments(t *testing.T) {
 		"docs/agents.md": 2, "docs/task-queues.md": 1, "deploy/compose/worker/tasks.py": 1, "commands/e2e/testdata/interop/app.py": 1,
 		"transport/console/agents_example.sh": 1, "transport/console/view/agent-setup.html": 2,
 	} {
-		text := strings.NewReplacer(`\n`, "\n", `\"`, `"`).Replace(string(testkit.Must(os.ReadFile("../../../" + file))))
+		text := string(testkit.Must(os.ReadFile("../../../" + file)))
+		if strings.HasSuffix(file, ".html") {
+			text = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\"`, `"`).Replace(text)
+		}
 		text = strings.NewReplacer("\n\n\n", "\n\n", "@signals.", "@").Replace(text)
 		// Celery only logs the errors of a handler, so it would do nothing without its import.
 		for _, part := range []string{handler, "from copy import deepcopy\n"} {

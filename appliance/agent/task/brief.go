@@ -69,7 +69,8 @@ type Related struct {
 	RetryStatus RetryStatus
 	CancelNote  string // see Cancel.note
 	Attempts    Attempts
-	IsStep      bool  // see SQLIsStep
+	IsStep      bool // see SQLIsStep
+	Role        Role
 	Expired     *bool // of a revoked task, if its agent reports that
 
 	PastExpiry      bool // see RetryTerms
@@ -114,6 +115,9 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 			return err
 		}
 		if rel.IsStep, rel.Expired, err = stepAndExpiry(tx, t.No); err != nil {
+			return err
+		}
+		if rel.Role, err = (RetryTarget{projectNo, t.Engine, t.TaskID}).Role(tx); err != nil {
 			return err
 		}
 		if rel.RetryOf, err = RetryThatMade(tx, projectNo, t.Engine, t.TaskID); err != nil {

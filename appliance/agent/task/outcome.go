@@ -25,7 +25,8 @@ var rankedOutcomes = [...]Outcome{OutcomeSucceeded, OutcomeRunning, OutcomeUnkno
 type Work struct {
 	Outcome     Outcome
 	LastTaskID  string // the task that shows the outcome: the original, or one that a retry made
-	RetriedStep bool   // the original is a known step of a workflow, which its retry does not continue
+	Role        Role
+	RetriedStep bool // the original is a known or likely step of a workflow, which its retry does not continue
 }
 
 // OutcomeCounts counts tasks by their outcome.

@@ -49,8 +49,7 @@ SELECT coalesce(` + sqlDirectSuccess + `, (WITH RECURSIVE line (task_id, step, m
 	WHERE x.state = 'retried' AND x.new_task_id <> x.task_id LIMIT 200)
 	SELECT min((` + sqlOutcomeRank + `) || ' ' || line.task_id)
 	FROM line LEFT JOIN tasks t ON t.project_no = ?1 AND t.engine = ?2 AND t.task_id = line.task_id), '2 ' || named.value),
-EXISTS (SELECT 1 FROM tasks t WHERE t.project_no = ?1 AND t.engine = ?2 AND t.task_id = named.value AND ` + SQLIsStep + `
-	AND EXISTS (SELECT 1 FROM task_retries x WHERE ` + sqlRetryOfTask + ` AND x.state = 'retried'))
+EXISTS (SELECT 1 FROM task_retries x WHERE x.project_no = ?1 AND x.engine = ?2 AND x.task_id = named.value AND x.state = 'retried')
 FROM json_each(?3) named`
 )
 
@@ -59,17 +58,29 @@ func WorkOf(tx store.Reader, projectNo int64, engine string, taskIDs []string, f
 	if len(taskIDs) == 0 {
 		return nil, nil
 	}
+	roles, err := rolesOf(tx, projectNo, engine, taskIDs)
+	if err != nil {
+		return nil, err
+	}
 	ids, _ := json.Marshal(taskIDs) // strings cannot fail
-	return store.All(tx, scanWork, sqlWork, projectNo, engine, string(ids), fromCommand, tx.Now().Add(-retryReportedWithin))
+	work := make([]Work, 0, len(taskIDs))
+	err = store.Each(tx, func(row *store.Row) error {
+		w, err := scanWork(row, roles[len(work)])
+		work = append(work, w)
+		return err
+	}, sqlWork, projectNo, engine, string(ids), fromCommand, tx.Now().Add(-retryReportedWithin))
+	return work, err
 }
 
-func scanWork(row *store.Row) (w Work, err error) {
+func scanWork(row *store.Row, role Role) (w Work, err error) {
 	var best string
-	if err := row.Scan(&best, &w.RetriedStep); err != nil {
+	var wasRetried bool
+	if err := row.Scan(&best, &wasRetried); err != nil {
 		return w, err
 	}
 	digit, id, _ := strings.Cut(best, " ")
 	rank, err := strconv.Atoi(digit)
-	w.Outcome, w.LastTaskID = rankedOutcomes[rank], id
+	w.Outcome, w.LastTaskID, w.Role = rankedOutcomes[rank], id, role
+	w.RetriedStep = wasRetried && (role == Step || role == LikelyStep && w.Outcome == OutcomeSucceeded)
 	return w, err
 }

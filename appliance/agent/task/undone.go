@@ -13,8 +13,7 @@ import (
 type Undone struct {
 	Unretried
 	retries OutcomeCounts // of the retried ones; work that has failed several times counts once
-	steps   int           // of workflows, whose retry has succeeded
-	caveat  string        // of the retries that have succeeded
+	steps   StepCounts    // of the tasks whose retry has succeeded
 }
 
 // CountUndone checks the newest failures of a group.
@@ -69,12 +68,8 @@ func (u *Undone) followRetries(tx store.Reader, failed []groupMember) error {
 			}
 			counted[last] = true
 			u.retries[w.Outcome]++
-			if w.Outcome != OutcomeSucceeded {
-				continue
-			}
-			u.caveat = RetryCaveat(engine)
-			if w.RetriedStep {
-				u.steps++
+			if w.Outcome == OutcomeSucceeded {
+				u.steps.AddWork(w)
 			}
 		}
 	}
@@ -103,8 +98,11 @@ func (u Undone) Summary() string {
 	if n := u.inDoubt(); n > 0 {
 		parts = append(parts, human.Count(n, "task")+" may not be done")
 	}
-	if u.steps > 0 {
-		parts = append(parts, human.Plural(u.steps, "retry", "retries")+" did not continue a workflow")
+	if n := u.steps.Steps - u.steps.Likely; n > 0 {
+		parts = append(parts, human.Plural(n, "retry", "retries")+" did not continue a workflow")
+	}
+	if n := u.steps.Likely; n > 0 {
+		parts = append(parts, human.Plural(n, "retry", "retries")+" did not send the usual next task")
 	}
 	if n := u.tasks[TaskResent]; n > 0 {
 		parts = append(parts, human.Plural(n, "task seems", "tasks seem")+" to have been sent again")
@@ -151,10 +149,10 @@ func (u Undone) String() string {
 	if n := u.tasks[TaskReturned]; n > 0 {
 		parts = append(parts, returnedWarning(n))
 	}
-	if u.steps > 0 {
-		parts = append(parts, StepsWarning(u.steps))
-	} else if u.caveat != "" {
-		parts = append(parts, "Note that "+u.caveat+".")
+	if warning := u.steps.Warning(); warning != "" {
+		parts = append(parts, warning)
+	} else if caveat := u.steps.Caveat(); caveat != "" {
+		parts = append(parts, "Note that "+caveat+".")
 	}
 	return strings.Join(parts, " ")
 }

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"strings"
 	"time"
 
 	"signalbox/appliance/kit/human"
@@ -8,19 +9,47 @@ import (
 
 // Celery's agent retries a task by sending its name and arguments again, without the chain or chord that it belonged to.
 const (
-	// RunsAlone goes with every Celery retry, because the first step of a workflow looks like any other task.
+	// RunsAlone goes with the retry of a task whose Role is unknown.
 	RunsAlone = "a Celery retry runs the task alone: if it is a step of a chain or chord, the remaining steps do not run"
 	// StepRunsAlone goes with the retry of a known step: see SQLIsStep.
 	StepRunsAlone = "a retry runs that step alone: the rest of its chain and the callback of its chord do not run. " +
 		"To finish the workflow, start it again from your application"
+	// LikelyStepRunsAlone goes with the retry of a LikelyStep.
+	LikelyStepRunsAlone = "successful runs of the same name have sent further tasks, but a retry does not continue a chain or chord. " +
+		"If the retry sends no task itself, start the remaining steps from your application"
 )
 
-// StepsWarning goes with the preview and the result of a retry of that many known steps; "" for none.
-func StepsWarning(steps int) string {
-	if steps == 0 {
-		return ""
+// workflowMark is put into a traceback by markStepsRecipe.
+const workflowMark = "(later steps did not run)"
+
+// markStepsRecipe uses the traceback, because that reaches Signalbox both through the agent and through Celery's events.
+const markStepsRecipe = `@task_failure.connect
+def mark_steps(sender, einfo, **_):  # or the first step of a chain or chord looks like any other task
+    if sender.request.chain or sender.request.chord or sender.request.callbacks:
+        einfo.traceback = einfo.traceback.replace("\n", "\n  ` + workflowMark + `\n", 1)`
+
+// StepsWarning goes with the preview and the result of a retry of that many steps, of which some are only likely; "" for none.
+func StepsWarning(steps, likely int) string {
+	var parts []string
+	if known := steps - likely; known > 0 {
+		parts = append(parts, human.Plural(known, "task is a step", "tasks are steps")+" of a workflow, and "+StepRunsAlone+".")
 	}
-	return human.Plural(steps, "task is a step", "tasks are steps") + " of a workflow, and " + StepRunsAlone + "."
+	if likely > 0 {
+		parts = append(parts, human.Plural(likely, "task may be the first step", "tasks may be first steps")+" of a workflow: "+
+			LikelyStepRunsAlone+".")
+	}
+	return strings.Join(parts, " ")
+}
+
+// Warning follows a name for the task; "" unless it is a known or likely step.
+func (r Role) Warning() string {
+	switch r {
+	case Step:
+		return "is a step of a workflow, and " + StepRunsAlone
+	case LikelyStep:
+		return "may be the first step of a workflow: " + LikelyStepRunsAlone
+	}
+	return ""
 }
 
 // RetryCaveat is what a retry on the engine leaves undone; "" is nothing.

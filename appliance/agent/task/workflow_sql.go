@@ -1,11 +1,85 @@
 package task
 
-import "signalbox/store"
+import (
+	"encoding/json"
+	"time"
 
-// SQLIsStep holds when the Celery task t is known to belong to a workflow: another task sent it, or it has sent one. Agents do not
-// report whether that was by a chain, a chord or a plain call.
-const SQLIsStep = `(t.engine IS 'celery' AND (t.parent_task_id IS NOT NULL
-OR EXISTS (SELECT 1 FROM tasks s WHERE s.project_no = t.project_no AND s.root_task_id = t.task_id)))`
+	"signalbox/store"
+)
+
+const (
+	// The mark is the second line of the traceback.
+	sqlIsInWorkflow = `(t.parent_task_id IS NOT NULL OR instr(substr(t.traceback, 1, 200), '` + workflowMark + `') > 0) IS TRUE`
+	sqlHasSent      = `EXISTS (SELECT 1 FROM tasks s WHERE s.project_no = t.project_no AND s.root_task_id = t.task_id)`
+
+	sqlRetryOfWhich = `(SELECT x.task_id FROM task_retries x INDEXED BY task_retries_by_new_task WHERE x.project_no = t.project_no
+AND x.engine = t.engine AND x.new_task_id = t.task_id AND x.task_id <> t.task_id AND ` + SQLNamedRetry + ` LIMIT 1)`
+)
+
+// SQLIsStep holds when the Celery task t is known to belong to a workflow: its worker has marked its failure, another task sent it, or
+// it has sent one. Agents do not report whether that was by a chain, a chord or a plain call.
+const SQLIsStep = `(t.engine IS 'celery' AND (` + sqlIsInWorkflow + ` OR ` + sqlHasSent + `))`
+
+// workflowFacts is what a Celery task itself shows of its Role.
+type workflowFacts struct {
+	taskID, name string
+	id           []byte // nil: the task is not stored
+	isInWorkflow bool
+	hasSent      bool
+	retryOf      string
+}
+
+const sqlWorkflowFacts = `SELECT named.value, coalesce(t.name, ''), t.id, ` + sqlIsInWorkflow + `, ` + sqlHasSent + `,
+coalesce(` + sqlRetryOfWhich + `, '') FROM json_each(?2) named
+LEFT JOIN tasks t ON t.project_no = ?1 AND t.engine = 'celery' AND t.task_id = named.value`
+
+// selectWorkflowFacts returns one for each id, in their order.
+func selectWorkflowFacts(tx store.Reader, projectNo int64, taskIDs []string) ([]workflowFacts, error) {
+	if len(taskIDs) == 0 {
+		return nil, nil
+	}
+	ids, _ := json.Marshal(taskIDs) // strings cannot fail
+	return store.All(tx, func(row *store.Row) (t workflowFacts, err error) {
+		err = row.Scan(&t.taskID, &t.name, &t.id, &t.isInWorkflow, &t.hasSent, &t.retryOf)
+		return t, err
+	}, sqlWorkflowFacts, projectNo, string(ids))
+}
+
+const (
+	// On each side of a task, so many tasks are searched for so many runs of its name.
+	maxSearchedForRuns = 2000
+	maxSampledRuns     = 20
+	// followUpReportedWithin is how long a run that has sent nothing proves nothing: an agent reports a task only on its receipt.
+	followUpReportedWithin = time.Minute
+
+	// Retries run alone and so prove nothing. What a later step sends has another root.
+	sqlRunsFrom = `SELECT * FROM (SELECT ` + sqlHasSent + ` AS has_sent, t.finished_at FROM
+(SELECT project_no, engine, task_id, name, state, finished_at, parent_task_id FROM tasks WHERE project_no = ?1 AND `
+	sqlRunsOfName = ` LIMIT ?4) t WHERE t.name = ?2 AND t.state = 'success' AND t.engine = 'celery' AND t.parent_task_id IS NULL
+AND ` + sqlRetryOfWhich + ` IS NULL LIMIT ?5)`
+
+	sqlRunsAround = `SELECT count(*) FILTER (WHERE has_sent), count(*) FILTER (WHERE NOT has_sent AND finished_at < ?6) FROM (` +
+		sqlRunsFrom + `id < ?3 ORDER BY id DESC` + sqlRunsOfName + ` UNION ALL ` + sqlRunsFrom + `id > ?3 ORDER BY id` + sqlRunsOfName + `)`
+
+	sqlRetryHasSent = `WITH RECURSIVE line (task_id) AS (SELECT ?2 UNION SELECT x.new_task_id FROM line
+CROSS JOIN task_retries x ON x.project_no = ?1 AND x.engine = 'celery' AND x.task_id = line.task_id WHERE +x.new_task_id IS NOT NULL LIMIT 200)
+SELECT EXISTS (SELECT 1 FROM line CROSS JOIN tasks t ON t.project_no = ?1 AND t.engine = 'celery' AND t.task_id = line.task_id
+WHERE t.task_id <> ?2 AND t.state = 'success' AND ` + sqlHasSent + `)`
+)
+
+// countRunsAround counts the successful runs of a name that arrived around a task, by whether they have sent further tasks.
+// Unlike the project's latest tasks, these stay the same while the failure grows old.
+func countRunsAround(tx store.Reader, projectNo int64, name string, id []byte) (senders, quiet int, err error) {
+	err = tx.QueryRow(sqlRunsAround, projectNo, name, id, maxSearchedForRuns, maxSampledRuns, tx.Now().Add(-followUpReportedWithin)).
+		Scan(&senders, &quiet)
+	return senders, quiet, err
+}
+
+// retryHasSent reports whether a retry of the task, or a later one, has succeeded and sent another task.
+func retryHasSent(tx store.Reader, projectNo int64, taskID string) (hasSent bool, err error) {
+	err = tx.QueryRow(sqlRetryHasSent, projectNo, taskID).Scan(&hasSent)
+	return hasSent, err
+}
 
 // sqlExpired is whether the task t was revoked because it expired; NULL when no event says.
 const sqlExpired = `iif(t.state = 'revoked', (SELECT max(iif(json_valid(e.payload), json_type(e.payload, '$.expired') = 'true', NULL))

@@ -23,7 +23,7 @@ type BulkRetry struct {
 	Error        *string         `json:"error"`
 	IssuedBy     *string         `json:"issued_by"`
 	IssuedByName *string         `json:"issued_by_name,omitempty"`
-	Caveat       string          `json:"caveat,omitempty" doc:"What a retry on this engine leaves undone"`
+	Caveat       string          `json:"caveat,omitempty" doc:"What the retries may leave undone; absent if no task can be a step of a workflow"`
 	CreatedAt    Time            `json:"created_at"`
 	EndedAt      *Time           `json:"ended_at"`
 	TimeoutAt    Time            `json:"timeout_at"`
@@ -40,7 +40,8 @@ type BulkOutcomes struct {
 	Unknown      int `json:"unknown,omitempty" doc:"Tasks whose retry is unconfirmed, lost or without a result"`
 	Revoked      int `json:"revoked,omitempty" doc:"Tasks whose retry was cancelled or has expired after it was queued"`
 	NotRetried   int `json:"not_retried,omitempty" doc:"Tasks for which no retry was queued"`
-	Steps        int `json:"steps,omitempty" doc:"Retried tasks that are known steps of a Celery workflow, which a retry does not continue"`
+	Steps        int `json:"steps,omitempty" doc:"Retried tasks that are known or likely steps of a Celery workflow, which a retry does not continue"`
+	LikelySteps  int `json:"likely_steps,omitempty" doc:"Of steps, those judged only by other runs of the same name"`
 }
 
 // OutcomeCounts returns the counts by the words of BulkTask.Outcome.
@@ -61,9 +62,10 @@ type BulkPlan struct {
 	RejectedKeys []string       `json:"rejected_keys" doc:"Ignored filter keys"`
 	LeftOut      int            `json:"left_out" doc:"Tasks skipped because of an earlier retry"`
 	Unconfirmed  int            `json:"unconfirmed" doc:"Counted tasks whose earlier retry was never confirmed"`
-	Steps        int            `json:"steps,omitempty" doc:"Counted tasks that are known steps of a Celery workflow"`
+	Steps        int            `json:"steps,omitempty" doc:"Counted tasks that are known or likely steps of a Celery workflow"`
+	LikelySteps  int            `json:"likely_steps,omitempty" doc:"Of steps, those judged only by other runs of the same name"`
 	Warning      string         `json:"warning,omitempty" doc:"Set if counted tasks may run twice: without a known end, already retried, or from before a restore; if a user cancelled them; or if they have expired or may have changed their arguments"`
-	Caveat       string         `json:"caveat,omitempty" doc:"What a retry on this engine leaves undone"`
+	Caveat       string         `json:"caveat,omitempty" doc:"What the retries may leave undone; absent if no task can be a step of a workflow"`
 	Until        Time           `json:"until"`
 	WaitingFor   *string        `json:"waiting_for"`
 	Tasks        []PlannedTask  `json:"tasks" doc:"The first 20"`

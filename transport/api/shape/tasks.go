@@ -195,12 +195,13 @@ type TaskRetry struct {
 
 // TaskRelated is what other records say about a task.
 type TaskRelated struct {
-	Exception *string      `json:"exception"`
-	FailureID *string      `json:"failure_id"`
-	RetryOf   *TaskRetry   `json:"retry_of"`
-	Retries   []*TaskRetry `json:"retries"`
-	IsStep    bool         `json:"is_step" doc:"Another Celery task sent it, or it has sent one; a retry runs it alone"`
-	Expired   *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
+	Exception    *string      `json:"exception"`
+	FailureID    *string      `json:"failure_id"`
+	RetryOf      *TaskRetry   `json:"retry_of"`
+	Retries      []*TaskRetry `json:"retries"`
+	IsStep       bool         `json:"is_step" doc:"Its Celery worker marked it as a step, another task sent it, or it has sent one; a retry runs it alone"`
+	WorkflowRole string       `json:"workflow_role,omitempty" doc:"step, likely_step (other runs of its name have sent further tasks), standalone or unknown. A retry has that of its original"`
+	Expired      *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
 
 	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, resent, returned, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`
 	CancelNote string `json:"cancel_note,omitempty" doc:"When the task was cancelled, and whether it ran all the same"`

@@ -55,6 +55,12 @@ def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets 
         sender.backend.store_result(task_id, exception, "FAILURE", einfo.traceback, request)
 
 
+@task_failure.connect
+def mark_steps(sender, einfo, **_):  # or the first step of a chain or chord looks like any other task
+    if sender.request.chain or sender.request.chord or sender.request.callbacks:
+        einfo.traceback = einfo.traceback.replace("\n", "\n  (later steps did not run)\n", 1)
+
+
 @worker_init.connect
 def report_kept_arguments(sender, **_):  # or Signalbox warns before each such retry
     stats = sender.stats

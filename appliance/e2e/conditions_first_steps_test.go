@@ -1,0 +1,92 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/transport/agentwire"
+	"signalbox/transport/sim/agentclient"
+)
+
+func TestARetriedFirstStepIsNotDone(t *testing.T) {
+	const marked = `Traceback (most recent call last):\n  (later steps did not run)\n  File \"shop.py\", line 1, in reserve\nKeyError`
+	for _, c := range []struct {
+		name, traceback      string
+		runs                 int
+		runsSend, retrySends bool
+		before, after        string // the role
+		undone               string
+	}{
+		{name: "marked", traceback: marked, runs: 5, retrySends: true, before: "step", after: "step", undone: "1 retry did not continue a workflow"},
+		{name: "chain", runs: 1, runsSend: true, before: "likely_step", after: "likely_step", undone: "1 retry did not send the usual next task"},
+		{name: "own body", runs: 1, runsSend: true, retrySends: true, before: "likely_step", after: "standalone"},
+		{name: "alone", runs: 5, before: "standalone", after: "standalone"},
+		{name: "too few runs", runs: 3, before: "unknown", after: "unknown"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newCatchAllRig(t, agentsMayPause)
+			web := r.With(r.Mint("web"), retrier)
+			ws := dial(t, web)
+			run := func(id, end, traceback string, sends bool) {
+				sendEvent(t, ws, r.event("celery", "task.received", id, fmt.Sprintf(`{"task_name":"reserve","args":[%q],"kwargs":{}}`, id)))
+				sendEvent(t, ws, r.event("celery", end, id, `{"task_name":"reserve","exception":"KeyError","traceback":"`+traceback+`"}`))
+				if sends {
+					child := fmt.Sprintf(`{"task_name":"ship","parent_task_id":%q,"root_task_id":%[1]q}`, id)
+					sendEvent(t, ws, r.event("celery", "task.received", id+"-ship", child))
+					sendEvent(t, ws, r.event("celery", "task.succeeded", id+"-ship", child))
+				}
+			}
+			type counts struct {
+				ID, Caveat string
+				Steps      int
+			}
+			want := func(when, role string, got counts, tasks ...string) {
+				t.Helper()
+				if (got.Steps == 1) != strings.HasSuffix(role, "step") || (got.Caveat == "") != (role == "standalone") {
+					t.Errorf("%s: %+v for the role %s", when, got, role)
+				}
+				for _, id := range tasks {
+					var related struct {
+						Role string `json:"workflow_role"`
+					}
+					r.Do("GET", "/projects/default/tasks/celery/"+id+"/related", nil, http.StatusOK, &related)
+					if related.Role != role {
+						t.Errorf("%s: %s has the role %s", when, id, related.Role)
+					}
+				}
+			}
+			for i := range c.runs {
+				run(fmt.Sprint("earlier", i), "task.succeeded", "", c.runsSend)
+			}
+			run("first", "task.failed", c.traceback, false)
+			r.pass(time.Minute)
+			r.messages()
+			r.pass(time.Minute)
+			ws = dial(t, web) // an idle connection times out
+
+			var preview, started, ended counts
+			filter := map[string]any{"task_ids": []string{"first"}}
+			must(t, r.Try("POST", bulkPath, map[string]any{"filter": filter, "dry_run": true}, &preview))
+			want("before", c.before, preview, "first")
+			must(t, r.Try("POST", bulkPath, map[string]any{"filter": filter}, &started))
+			answer(t, ws, agentwire.TypeCommandResult, command(t, ws).ID, agentclient.ResultPayload(true, `{"new_task_id":"new"}`, ""))
+			run("new", "task.succeeded", "", c.retrySends)
+			r.pass(6 * time.Minute)
+			r.Do("GET", bulkPath+"/"+started.ID, nil, http.StatusOK, &ended)
+			want("after", c.after, ended, "first", "new")
+
+			messages := strings.Join(r.messages(), "\n")
+			title := "reserve succeeds again after KeyError"
+			if c.undone != "" {
+				title += "; " + c.undone
+			}
+			hasAdvice, hasNote := strings.Contains(messages, "from your application"), strings.Contains(messages, "runs the task alone")
+			if !strings.Contains(messages, title) || hasAdvice != (c.undone != "") || hasNote != (c.after == "unknown") {
+				t.Errorf("the messages are %s", messages)
+			}
+		})
+	}
+}
