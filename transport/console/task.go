@@ -231,7 +231,7 @@ func retryCaveat(role task.Role) string {
 }
 
 func retryError(text *string) string {
-	if command.LacksArguments(plain(text)) && *text != command.ArgumentsNeverStored {
+	if command.LacksArguments(plain(text)) && !command.BlamesNoSetting(*text) {
 		return argumentsGone
 	}
 	return sentence(text)

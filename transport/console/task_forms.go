@@ -220,7 +220,7 @@ func retryArgumentsOf(t shape.Task, refused bool) retryArguments {
 	case e.Retry == engine.ByReference && !e.ReportsArgs:
 	case e.Retry != engine.ByReference:
 		a.needed, a.advice = true, "The agent of "+t.Engine+" cannot look up the original arguments. Check or enter them here."
-	case t.SecretsKept || task.WholeArguments(t.Args, t.Kwargs):
+	case t.SecretsKept || task.WholeArguments(t.Args, t.Kwargs) || task.ReadPrintedArguments(t.Args, t.Kwargs).Obstacle == nil:
 		a.fallback = true
 	case t.StartedAt == nil && t.State == task.Unknown:
 		a.advice = "It was never seen starting, so Celery probably has no arguments for it. Fill them in, or send it again from your application."

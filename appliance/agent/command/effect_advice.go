@@ -26,9 +26,8 @@ var errorAdvice = [...]struct{ part, advice string }{
 // explainError returns an agent's error as it is stored.
 func explainError(tx store.Reader, cmd Command, text *string) (*string, error) {
 	if text != nil && LacksArguments(*text) {
-		if reason, err := missingArgumentsError(tx, cmd); err != nil || reason != "" {
-			return &reason, err
-		}
+		reason, err := missingArgumentsError(tx, cmd, text)
+		return &reason, err
 	}
 	return withAdvice(text), nil
 }

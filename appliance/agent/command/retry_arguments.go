@@ -1,10 +1,12 @@
 package command
 
 import (
+	"errors"
 	"strings"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/argument"
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
@@ -32,22 +34,46 @@ func LacksArguments(errText string) bool {
 const argumentsAreMasked = "cannot retry: the result backend did not store the original arguments, and the recorded ones are masked, " +
 	"so they must be given with --args and --kwargs"
 
-// ArgumentsNeverStored replaces it for a task that no worker was seen to start. LacksArguments holds for it.
-const ArgumentsNeverStored = "cannot retry: the task was never seen starting, so the result backend did not store the original arguments. " +
-	"Enter them, or send the task again from your application"
+const (
+	neverStarted   = "cannot retry: the task was never seen starting, so the result backend did not store the original arguments"
+	enterArguments = ". Enter them, or send the task again from your application"
+)
 
-// missingArgumentsError returns the reason if that is not a setting of Celery, and otherwise "".
-func missingArgumentsError(tx store.Reader, cmd Command) (string, error) {
+// ArgumentsNeverStored replaces the agent's error for a task that no worker was seen to start, and whose arguments were not recorded.
+const ArgumentsNeverStored = neverStarted + enterArguments
+
+// BlamesNoSetting reports whether an error for which LacksArguments holds has a better reason than WhenArgumentsAreKept.
+func BlamesNoSetting(errText string) bool { return strings.HasPrefix(errText, neverStarted) }
+
+// missingArgumentsError explains an agent's error for which LacksArguments holds.
+func missingArgumentsError(tx store.Reader, cmd Command, agentsError *string) (string, error) {
 	masked, err := recordIsMasked(tx, cmd)
 	if err != nil || masked {
 		return argumentsAreMasked, err
 	}
 	taskID, isOfTask := strings.CutPrefix(optional.Value(cmd.TargetID), "celery:")
-	t, err := selectLookedUp(tx, cmd.ProjectNo, taskID)
-	if isOfTask && t.neverStarted {
-		return ArgumentsNeverStored, err
+	if !isOfTask {
+		return *withAdvice(agentsError), nil
 	}
-	return "", err
+	t, err := selectLookedUp(tx, cmd.ProjectNo, taskID)
+	if err != nil {
+		return "", err
+	}
+	recorded, err := task.RetryTarget{ProjectNo: cmd.ProjectNo, Engine: engine.Celery, TaskID: taskID}.RecordedArguments(tx)
+	if err != nil {
+		return "", err
+	}
+	obstacle := ""
+	if recorded.Obstacle != nil && !errors.Is(recorded.Obstacle, task.ErrNotRecorded) {
+		obstacle = ". The recorded arguments cannot be used: they are " + recorded.Obstacle.Error()
+	}
+	switch {
+	case !t.neverStarted:
+		return *withAdvice(agentsError) + obstacle, nil
+	case recorded.Obstacle == nil:
+		return neverStarted + ". A retry with the recorded ones (--recorded-arguments) can do without them", nil
+	}
+	return neverStarted + obstacle + enterArguments, nil
 }
 
 // recordIsMasked reports whether the command is a retry that may use recorded arguments, but those have a mask that cannot be undone.
@@ -94,19 +120,28 @@ func asOverrides(args, kwargs []byte) argument.Values {
 	return argument.Values{"override_args": args, "override_kwargs": kwargs}
 }
 
-// WithRecordedArguments adds the task's recorded arguments to the payload of a retry; nil when they are not whole.
+// WithRecordedArguments adds the task's recorded arguments to the payload of a retry; nil when they cannot be used.
 func WithRecordedArguments(tx store.Reader, projectNo int64, payload []byte) ([]byte, error) {
+	return withArguments(tx, projectNo, payload, task.RetryTarget.RecordedArguments)
+}
+
+// WithReportedArguments is WithRecordedArguments for rules. Celery's text may be the sender's stand-in, and no user looks at it first.
+func WithReportedArguments(tx store.Reader, projectNo int64, payload []byte) ([]byte, error) {
+	return withArguments(tx, projectNo, payload, task.RetryTarget.ReportedArguments)
+}
+
+func withArguments(tx store.Reader, projectNo int64, payload []byte, find func(task.RetryTarget, store.Reader) (task.Arguments, error)) ([]byte, error) {
 	doc, err := rawjson.Parse(payload)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "payload of a retry is not JSON")
 	}
 	defer doc.Release()
 	taskID, _ := doc.Root().Get("task_id").Str()
-	t, err := task.RetryTarget{ProjectNo: projectNo, Engine: payloadEngine(doc.Root()), TaskID: taskID}.RecordOfArguments(tx)
-	if err != nil || !t.CanRepeatArguments() {
+	found, err := find(task.RetryTarget{ProjectNo: projectNo, Engine: payloadEngine(doc.Root()), TaskID: taskID}, tx)
+	if err != nil || found.Obstacle != nil {
 		return nil, err
 	}
-	return rawjson.AppendCanonicalObject(nil, doc.Root(), fieldRecorded, members(asOverrides(t.Args, t.Kwargs))), nil
+	return rawjson.AppendCanonicalObject(nil, doc.Root(), fieldRecorded, members(asOverrides(found.Args, found.Kwargs))), nil
 }
 
 // retryAsRecorded follows a retry that has just failed for want of arguments with one that has the recorded ones.

@@ -50,11 +50,11 @@ func OutlookOfArguments(tx store.Reader, projectNo int64, engineName string, tas
 		if isKept && !isMissing {
 			continue
 		}
-		record, err := task.RetryTarget{ProjectNo: projectNo, Engine: engineName, TaskID: id}.RecordOfArguments(tx)
+		recorded, err := task.RetryTarget{ProjectNo: projectNo, Engine: engineName, TaskID: id}.RecordedArguments(tx)
 		if err != nil {
 			return o, err
 		}
-		if record.CanRepeatArguments() {
+		if recorded.Obstacle == nil {
 			if mayUseRecorded {
 				continue
 			}

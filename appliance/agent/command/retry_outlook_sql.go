@@ -18,7 +18,7 @@ type lookedUp struct {
 }
 
 const sqlLookedUp = `t.name, t.state IN ('success', 'failure', 'revoked'), ` + task.SQLActiveAt + `,
-t.started_at IS NULL AND t.state IN ('pending', 'received', 'unknown')`
+t.started_at IS NULL AND (t.state IN ('pending', 'received', 'unknown') OR t.state = 'failure' AND t.exception IS '` + task.NotRegistered + `')`
 
 func (t *lookedUp) columns(more ...any) []any {
 	return append([]any{&t.name, &t.hasEnded, &t.at, &t.neverStarted}, more...)

@@ -75,7 +75,7 @@ func (t turn) retry() error {
 	}
 	recorded := t.rule.RecordedArguments && engine.Of(run.Engine).Retry != engine.ByReference
 	if recorded {
-		if payload, err = command.WithRecordedArguments(t.tx, run.ProjectNo, payload); err != nil {
+		if payload, err = command.WithReportedArguments(t.tx, run.ProjectNo, payload); err != nil {
 			return err
 		} else if payload == nil {
 			return t.fail("the task's arguments were not fully recorded")
@@ -218,7 +218,7 @@ func (t turn) retryRefused(cmd command.Command) error {
 	} else if why != "" || !t.rule.IsEnabled || !t.rule.StoppedAt.IsZero() {
 		return t.end(Skipped, cmp.Or(why, "the rule is no longer enabled"))
 	}
-	payload, err := command.WithRecordedArguments(t.tx, t.run.ProjectNo, cmd.Payload)
+	payload, err := command.WithReportedArguments(t.tx, t.run.ProjectNo, cmd.Payload)
 	if err != nil {
 		return err
 	}
