@@ -72,7 +72,6 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 	}
 	body := shape.NewBulkRetry{Filter: v.bulkRetryFilter(chosen, counted), Max: bulkretry.MaxTasks, DryRun: true}
 	body.SkipRetried = new(true)
-	body.RecordedArguments = true // as the form's checkbox is at first
 	if v.includesDoubtful() {
 		body.SkipUnconfirmed = new(false)
 	}
@@ -173,9 +172,6 @@ func (v *visit) bulkRetryCLI(chosen url.Values, plan shape.BulkPlan) string {
 	}
 	for _, id := range v.Form["task"] {
 		line = append(line, "--task-id", id)
-	}
-	if plain(plan.Engine) == "celery" {
-		line = append(line, "--recorded-arguments")
 	}
 	if plan.Count > bulkretry.DefaultMax {
 		line = append(line, "--max", plan.Count)

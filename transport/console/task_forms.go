@@ -236,7 +236,7 @@ func retryArgumentsOf(t shape.Task, refused bool) retryArguments {
 
 // recordedArgumentsField asks for consent, because a record may differ from the original without showing it.
 func recordedArgumentsField() field {
-	return field{Name: "recorded_arguments", Kind: "checkbox", Value: "true", Label: "If Celery no longer has the arguments, use Signalbox’s copy",
+	return field{Name: "recorded_arguments", Kind: "checkbox", Label: "If Celery no longer has the arguments, use Signalbox’s copy",
 		Help: "The copy is exact for plain text and numbers. It has dates and decimals as text, and lacks arguments that your app hides. " +
 			"Celery keeps its own only with result_extended = True."}
 }

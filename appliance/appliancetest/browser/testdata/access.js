@@ -72,7 +72,7 @@ exports.keyRevoked = async (browser, { base }) => {
   await submit(page, { key: key.token });
   await page.waitForURL(base + '/');
   await openRetry(page, base, 'revoked.job');
-  await page.locator('[name=recorded_arguments]').uncheck();
+  await page.locator('[name=recorded_arguments]').check();
   await ask('call', 'DELETE', `/api-keys/${key.id}`);
   await retrySignedOut(page);
   assert.equal(await bulkRetries(), before);
@@ -81,8 +81,7 @@ exports.keyRevoked = async (browser, { base }) => {
   await click(page.locator('#sign-in'), 'Use an API key');
   await submit(page, { key: (await makeKey('second')).token });
   await liveState(page, 'live');
-  assert.equal(await page.locator('[name=recorded_arguments]').isChecked(), false);
-  await page.locator('[name=recorded_arguments]').check();
+  assert.equal(await page.locator('[name=recorded_arguments]').isChecked(), true);
   await click(page.locator('#dialog'), 'Retry 1 task');
   await page.waitForURL(/bulk-retries\/[0-9a-f-]{36}$/);
 };
