@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"signalbox/appliance/access"
@@ -43,7 +44,25 @@ const (
 const ArgumentsNeverStored = neverStarted + enterArguments
 
 // BlamesNoSetting reports whether an error for which LacksArguments holds has a better reason than WhenArgumentsAreKept.
-func BlamesNoSetting(errText string) bool { return strings.HasPrefix(errText, neverStarted) }
+func BlamesNoSetting(errText string) bool {
+	return errText == neverStartedError(nil) ||
+		slices.ContainsFunc(task.Obstacles, func(obstacle error) bool { return errText == neverStartedError(obstacle) })
+}
+
+func neverStartedError(obstacle error) string {
+	if obstacle == nil {
+		return neverStarted + ". A retry with the recorded ones (--recorded-arguments) can do without them"
+	}
+	return neverStarted + obstacleSentence(obstacle) + enterArguments
+}
+
+// obstacleSentence follows another sentence; "" if there is nothing to tell.
+func obstacleSentence(obstacle error) string {
+	if obstacle == nil || errors.Is(obstacle, task.ErrNotRecorded) {
+		return ""
+	}
+	return ". The recorded arguments cannot be used: they are " + obstacle.Error()
+}
 
 // missingArgumentsError explains an agent's error for which LacksArguments holds.
 func missingArgumentsError(tx store.Reader, cmd Command, agentsError *string) (string, error) {
@@ -63,17 +82,10 @@ func missingArgumentsError(tx store.Reader, cmd Command, agentsError *string) (s
 	if err != nil {
 		return "", err
 	}
-	obstacle := ""
-	if recorded.Obstacle != nil && !errors.Is(recorded.Obstacle, task.ErrNotRecorded) {
-		obstacle = ". The recorded arguments cannot be used: they are " + recorded.Obstacle.Error()
+	if t.neverStarted {
+		return neverStartedError(recorded.Obstacle), nil
 	}
-	switch {
-	case !t.neverStarted:
-		return *withAdvice(agentsError) + obstacle, nil
-	case recorded.Obstacle == nil:
-		return neverStarted + ". A retry with the recorded ones (--recorded-arguments) can do without them", nil
-	}
-	return neverStarted + obstacle + enterArguments, nil
+	return *withAdvice(agentsError) + obstacleSentence(recorded.Obstacle), nil
 }
 
 // recordIsMasked reports whether the command is a retry that may use recorded arguments, but those have a mask that cannot be undone.

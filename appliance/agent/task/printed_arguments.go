@@ -21,6 +21,9 @@ var (
 	errHidden      = errors.New("hidden by the sender's argsrepr or kwargsrepr, or look so")
 )
 
+// Obstacles lists the values of Arguments.Obstacle.
+var Obstacles = []error{ErrNotRecorded, errMasked, errHidden, celeryevent.ErrCut, celeryevent.ErrNotLiteral, celeryevent.ErrAmbiguous}
+
 // placeholder matches what senders put into argsrepr and kwargsrepr in the place of a value.
 var placeholder = regexp.MustCompile(`(?i)\*\*|'\*'|xxx|###|•|…|\.\.\.|'<[^<>']*>'|redacted|hidden|masked|filtered|censored|scrubbed|omitted|secret`)
 
