@@ -23,8 +23,7 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 		{name: "marked", traceback: marked, runs: 5, retrySends: true, before: "step", after: "step", undone: "1 retry did not continue a workflow"},
 		{name: "chain", runs: 1, runsSend: true, before: "likely_step", after: "likely_step", undone: "1 retry did not send the usual next task"},
 		{name: "own body", runs: 1, runsSend: true, retrySends: true, before: "likely_step", after: "standalone"},
-		{name: "alone", runs: 5, before: "standalone", after: "standalone"},
-		{name: "too few runs", runs: 3, before: "unknown", after: "unknown"},
+		{name: "usually alone", runs: 5, before: "unknown", after: "unknown"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newCatchAllRig(t, agentsMayPause)

@@ -15,16 +15,12 @@ type Role string
 const (
 	Step        Role = "step"        // see SQLIsStep
 	LikelyStep  Role = "likely_step" // successful runs of its name have sent further tasks
-	Standalone  Role = "standalone"  // they have sent none, or its retry has sent the follow-up, or the engine has no workflows
+	Standalone  Role = "standalone"  // its retry has sent the follow-up, or the engine has no workflows
 	RoleUnknown Role = "unknown"
 )
 
-const (
-	// minQuietRuns is how many runs must have sent nothing before a name counts as standalone.
-	minQuietRuns = 5
-	// maxSampledNames bounds the searches for runs, because tasks have no index by name.
-	maxSampledNames = 10
-)
+// maxSampledNames bounds the searches for runs, because tasks have no index by name.
+const maxSampledNames = 10
 
 // rolesOf returns the role of each task, in their order.
 func rolesOf(tx store.Reader, projectNo int64, engineName string, taskIDs []string) ([]Role, error) {
@@ -92,14 +88,12 @@ func rolesOfNames(tx store.Reader, projectNo int64, tasks []workflowFacts) (map[
 	}
 	roles := map[string]Role{}
 	for name, id := range first {
-		senders, quiet, err := countRunsAround(tx, projectNo, name, id)
-		switch {
-		case err != nil:
+		senders, err := countSendersAround(tx, projectNo, name, id)
+		if err != nil {
 			return nil, err
-		case senders > 0:
+		}
+		if senders > 0 { // runs that sent nothing prove nothing, since a task can run both alone and in a chain
 			roles[name] = LikelyStep
-		case quiet >= minQuietRuns:
-			roles[name] = Standalone
 		}
 	}
 	return roles, nil
@@ -114,8 +108,6 @@ func (t workflowFacts) role(tx store.Reader, projectNo int64, ofName map[string]
 		role = Step
 	case !isJudged:
 		return RoleUnknown, nil
-	case role == Standalone:
-		return Standalone, nil
 	}
 	// A retry has no chain, so what it sends comes from the task's own body.
 	if hasSent, err := retryHasSent(tx, projectNo, t.taskID); err != nil || hasSent {

@@ -2,7 +2,6 @@ package task
 
 import (
 	"encoding/json"
-	"time"
 
 	"signalbox/store"
 )
@@ -49,16 +48,14 @@ const (
 	// On each side of a task, so many tasks are searched for so many runs of its name.
 	maxSearchedForRuns = 2000
 	maxSampledRuns     = 20
-	// followUpReportedWithin is how long a run that has sent nothing proves nothing: an agent reports a task only on its receipt.
-	followUpReportedWithin = time.Minute
 
 	// Retries run alone and so prove nothing. What a later step sends has another root.
-	sqlRunsFrom = `SELECT * FROM (SELECT ` + sqlHasSent + ` AS has_sent, t.finished_at FROM
-(SELECT project_no, engine, task_id, name, state, finished_at, parent_task_id FROM tasks WHERE project_no = ?1 AND `
+	sqlRunsFrom = `SELECT * FROM (SELECT ` + sqlHasSent + ` AS has_sent FROM
+(SELECT project_no, engine, task_id, name, state, parent_task_id FROM tasks WHERE project_no = ?1 AND `
 	sqlRunsOfName = ` LIMIT ?4) t WHERE t.name = ?2 AND t.state = 'success' AND t.engine = 'celery' AND t.parent_task_id IS NULL
 AND ` + sqlRetryOfWhich + ` IS NULL LIMIT ?5)`
 
-	sqlRunsAround = `SELECT count(*) FILTER (WHERE has_sent), count(*) FILTER (WHERE NOT has_sent AND finished_at < ?6) FROM (` +
+	sqlRunsAround = `SELECT count(*) FILTER (WHERE has_sent) FROM (` +
 		sqlRunsFrom + `id < ?3 ORDER BY id DESC` + sqlRunsOfName + ` UNION ALL ` + sqlRunsFrom + `id > ?3 ORDER BY id` + sqlRunsOfName + `)`
 
 	sqlRetryHasSent = `WITH RECURSIVE line (task_id) AS (SELECT ?2 UNION SELECT x.new_task_id FROM line
@@ -67,12 +64,11 @@ SELECT EXISTS (SELECT 1 FROM line CROSS JOIN tasks t ON t.project_no = ?1 AND t.
 WHERE t.task_id <> ?2 AND t.state = 'success' AND ` + sqlHasSent + `)`
 )
 
-// countRunsAround counts the successful runs of a name that arrived around a task, by whether they have sent further tasks.
+// countSendersAround counts the successful runs of a name that arrived around a task and have sent further tasks.
 // Unlike the project's latest tasks, these stay the same while the failure grows old.
-func countRunsAround(tx store.Reader, projectNo int64, name string, id []byte) (senders, quiet int, err error) {
-	err = tx.QueryRow(sqlRunsAround, projectNo, name, id, maxSearchedForRuns, maxSampledRuns, tx.Now().Add(-followUpReportedWithin)).
-		Scan(&senders, &quiet)
-	return senders, quiet, err
+func countSendersAround(tx store.Reader, projectNo int64, name string, id []byte) (senders int, err error) {
+	err = tx.QueryRow(sqlRunsAround, projectNo, name, id, maxSearchedForRuns, maxSampledRuns).Scan(&senders)
+	return senders, err
 }
 
 // retryHasSent reports whether a retry of the task, or a later one, has succeeded and sent another task.
