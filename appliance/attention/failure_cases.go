@@ -82,5 +82,7 @@ func (v survey) endOfFailure(x notify.Subject) (notify.Ending, error) {
 	if g.class != "" {
 		title += " after " + g.class
 	}
-	return recovered(title+left.TitleNote(), left.String()), err
+	ending := recovered(title+left.TitleNote(), left.String())
+	ending.Next = left.ListCommand(x.ID, v.project.Slug)
+	return ending, err
 }

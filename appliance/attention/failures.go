@@ -111,7 +111,9 @@ func (v survey) listStopped(groups []Concern, classes map[uuid.UUID]string) erro
 			c.Title += preposition + class
 		}
 		c.Title += left.TitleNote()
-		v.found.failures.JustRecovered = append(v.found.failures.JustRecovered, v.complete(condition.TaskFailed, c))
+		c = v.complete(condition.TaskFailed, c)
+		c.Next = cmp.Or(left.ListCommand(c.ID, v.project.Slug), c.Next)
+		v.found.failures.JustRecovered = append(v.found.failures.JustRecovered, c)
 	}
 	return nil
 }

@@ -198,6 +198,7 @@ func (v survey) surgeEnding(ctx context.Context, x notify.Subject) (ending notif
 			left, err := task.CountUndone(tx, group)
 			evidence := "It has succeeded " + human.Count(successes, "time") + " since the surge. " + left.String()
 			ending = recovered("task "+name+" succeeds again"+left.TitleNote(), strings.TrimSpace(evidence))
+			ending.Next = left.ListCommand(group, v.project.Slug)
 			return err
 		case lastAt.IsZero():
 			ending = removed("", "Somebody has resolved or ignored its failure groups.")

@@ -267,7 +267,7 @@ func (a *alert) paragraphs() []string {
 		for _, part := range a.parts {
 			titles = append(titles, part.title())
 		}
-		return []string{bullets("", titles), seeStatus}
+		return []string{bullets("", titles), cmp.Or(a.stepsAfterEnd(), seeStatus)}
 	case a.phase == Reminder:
 		return []string{bullets("", a.titlesByGroup(a.cases)), seeStatus}
 	case len(a.ended) > 0:
@@ -326,7 +326,20 @@ func (a *alert) closingParagraphs() []string {
 	if ago := a.sinceOpening(); ago >= time.Minute {
 		out = append(out, "It was reported about "+human.RoundedSpan(ago)+" ago.")
 	}
-	return out
+	return append(out, a.stepsAfterEnd())
+}
+
+// stepsAfterEnd leads to what the ended cases have left behind; "" if that is nothing.
+func (a *alert) stepsAfterEnd() string {
+	var lines []string
+	for _, part := range a.all() {
+		for _, e := range part.ended {
+			if line := nextStep(e.Ending.Next); line != "" && len(lines) < maxLines && !slices.Contains(lines, line) {
+				lines = append(lines, line)
+			}
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 // sinceOpening goes by the first alert, because what a case takes for its beginning can be renewed, or shared with other subjects.

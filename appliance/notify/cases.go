@@ -89,6 +89,7 @@ type Ending struct {
 	Outcome Outcome `json:"outcome,omitempty"`
 	Title   string  `json:"title,omitempty"`  // follows "Resolved: " or "Closed: "; the default is the case's title
 	Detail  string  `json:"detail,omitempty"` // the evidence
+	Next    string  `json:"next,omitempty"`   // the command that shows what the case has left behind
 	// LeavesEffects says that nothing was repaired, so the effects of the case will not pass.
 	LeavesEffects bool `json:"-"`
 	// IsBack says that the outage is over although it is no recovery, so that the cases which follow it come to light.

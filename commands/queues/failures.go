@@ -166,6 +166,7 @@ func showFailure(o *cli.Options, g *shape.FailureDetail) error {
 		[2]string{"first seen", o.Out.When(&g.FirstSeenAt)}, [2]string{"last seen", o.Out.When(&g.LastSeenAt)},
 		[2]string{"workers", sharesText(g.InCommon.Workers)}, [2]string{"queues", sharesText(g.InCommon.Queues)},
 		[2]string{"undone", undone.Summary}, [2]string{"retries", cmp.Or(undone.Detail, g.InCommon.RetryWarning)},
+		[2]string{"list them", undone.Next},
 		[2]string{"newest", g.SampleTaskID}, [2]string{"message", g.SampleException}); err != nil {
 		return err
 	}
@@ -196,15 +197,26 @@ func newFailuresStateCommand(opts *cli.Options, verb, short, long string) *cobra
 			if err != nil {
 				return err
 			}
-			var g cli.Record[shape.FailureDetail]
+			var g cli.Record[shape.ChangedFailure]
 			if err := s.Post(cmd.Context(), s.Path("failures", id, verb), nil, &g); err != nil {
 				return err
 			}
+			warnOfUndone(opts, g.V.Undone)
 			return opts.Print(cli.Doc("failure", g), func() error {
 				opts.Out.Text("%s  %s  %s:%s  %s", cli.ShortID(g.V.ID), g.V.State, cli.OneLine(g.V.Engine), cli.OneLine(g.V.TaskName),
 					cli.Dash(cli.OneLine(g.V.ExceptionClass)))
 				return nil
 			})
 		},
+	}
+}
+
+func warnOfUndone(o *cli.Options, undone *shape.UndoneWork) {
+	if undone == nil {
+		return
+	}
+	o.Out.Say("warning: %s, and this retries nothing", cli.OneLine(undone.Summary))
+	if undone.Next != "" {
+		o.Out.Say("`%s` lists them", cli.OneLine(undone.Next))
 	}
 }

@@ -108,6 +108,9 @@ func newTasksShowCommand(opts *cli.Options) *cobra.Command {
 			if related.CancelNote != "" {
 				doc = doc.With("cancel_note", related.CancelNote)
 			}
+			if related.RetryOutcome != "" {
+				doc = doc.With("retry_outcome", related.RetryOutcome).With("last_task_id", related.LastTaskID)
+			}
 			return opts.Print(doc, func() error { return showTask(opts, t.V, related, rows) })
 		},
 	}
@@ -130,9 +133,11 @@ func showTask(o *cli.Options, t shape.Task, related shape.TaskRelated, events []
 	} else if r != nil {
 		retryOf = r.TaskID + " by " + r.IssuedByName
 	}
+	work := task.Work{Outcome: task.Outcome(related.RetryOutcome), LastTaskID: related.LastTaskID}
 	err := o.Out.Facts(
 		[2]string{"task", t.Engine + ":" + t.TaskID}, [2]string{"name", t.Name}, [2]string{"state", state},
-		[2]string{"tags", tags}, [2]string{"retry of", retryOf}, [2]string{"cancel", related.CancelNote},
+		[2]string{"tags", tags}, [2]string{"retry of", retryOf}, [2]string{"retried", work.Note(t.TaskID)},
+		[2]string{"cancel", related.CancelNote},
 		[2]string{"queue", cli.Text(t.Queue)}, [2]string{"priority", t.Priority}, [2]string{"worker", cli.Text(t.WorkerName)},
 		[2]string{"args", cli.JSONText(t.Args)}, [2]string{"kwargs", cli.JSONText(t.Kwargs)}, [2]string{"result", cli.JSONText(t.Result)},
 		[2]string{"retries", cli.Itoa(t.RetryCount)}, [2]string{"parent", cli.Text(t.ParentTaskID)}, [2]string{"root", cli.Text(t.RootTaskID)},

@@ -37,6 +37,7 @@ func (f *taskFilters) add(cmd *cobra.Command) {
 	fs.StringVar(&f.text.Worker, "worker", "", "only this worker")
 	fs.StringVar(&f.text.Priority, "priority", "", "only this priority: critical, high, normal, low")
 	fs.StringVar(&f.group, "failure", "", "only the failed tasks of this failure group: id or unique id prefix")
+	fs.BoolVar(&f.text.Undone, "undone", false, "only failed tasks whose work is not known to be done, counting their retries")
 	fs.StringVar(&f.until, "until", "", "only older than this; same format as --since")
 	addTimeFlag(cmd, &f.text.Time)
 }
@@ -90,6 +91,7 @@ func newTasksListCommand(opts *cli.Options) *cobra.Command {
 		Use:   "list",
 		Short: "List tasks, newest or slowest first",
 		Example: `  signalbox tasks list --state failure --since 1h
+  signalbox tasks list --undone
   signalbox tasks list --words 81723 --since 7d
   signalbox tasks list --sort slowest --since 6h
   signalbox tasks list --queue mail --limit 500 --json`,
@@ -120,6 +122,8 @@ func newTasksListCommand(opts *cli.Options) *cobra.Command {
 
 func taskState(t shape.Task) string {
 	switch {
+	case t.Undone != "":
+		return t.State + " (" + task.UndoneAs(t.Undone).Label() + ")"
 	case t.LostAt != nil:
 		return t.State + " (lost)"
 	case t.Orphaned:

@@ -53,9 +53,15 @@ func (c columns) onRequest(name string) columns {
 	return c
 }
 
+// andAlso makes a default of a column that is on request, after the others.
+func (c columns) andAlso(name string) columns {
+	c.names = append(slices.Clone(c.names), name)
+	return c
+}
+
 var (
 	taskColumns = columnsOf(exportedTask{}).onRequest("lost_at").onRequest("lost_reason").onRequest("worker_offline").onRequest("expired").
-			onRequest("orphaned").onRequest("secrets_kept")
+			onRequest("orphaned").onRequest("secrets_kept").onRequest("undone")
 	auditColumns = columnsOf(shape.AuditEntry{}).onRequest("user_name")
 )
 

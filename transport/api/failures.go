@@ -18,11 +18,11 @@ func failureRoutes() []route {
 			about: "List failure groups, most recently seen first."},
 		route{at: "GET " + one, id: "getFailure", op: withQuery[shape.FailureQuery, shape.FailureDetail]((*API).getFailure),
 			about: "Get a failure group with its latest failures."},
-		route{at: "POST " + one + "/resolve", id: "resolveFailure", op: noInput[shape.Failure](setFailureState(failure.Resolved)),
+		route{at: "POST " + one + "/resolve", id: "resolveFailure", op: noInput[shape.ChangedFailure](setFailureState(failure.Resolved)),
 			about: "Resolve a failure group. A later failure reopens it."},
-		route{at: "POST " + one + "/ignore", id: "ignoreFailure", op: noInput[shape.Failure](setFailureState(failure.Ignored)),
+		route{at: "POST " + one + "/ignore", id: "ignoreFailure", op: noInput[shape.ChangedFailure](setFailureState(failure.Ignored)),
 			about: "Ignore a failure group. Later failures are counted but do not reopen it."},
-		route{at: "POST " + one + "/reopen", id: "reopenFailure", op: noInput[shape.Failure](setFailureState(failure.Open)),
+		route{at: "POST " + one + "/reopen", id: "reopenFailure", op: noInput[shape.ChangedFailure](setFailureState(failure.Open)),
 			about: "Reopen a failure group."},
 	)
 }
@@ -84,11 +84,18 @@ func (a *API) getFailure(c *call, q shape.FailureQuery) (out shape.FailureDetail
 	if g.InPeriod != nil || len(latest) == 0 {
 		return out, nil
 	}
-	undone, err := a.Failures.Undone(c.Context(), &g)
-	if summary := undone.Summary(); summary != "" {
-		out.Undone = &shape.UndoneWork{NotDone: undone.NotDone(), Summary: summary, Detail: undone.String()}
-	}
+	out.Undone, err = a.undoneBy(c, &g)
 	return out, err
+}
+
+// undoneBy is nil if the group has left nothing undone.
+func (a *API) undoneBy(c *call, g *failure.Group) (*shape.UndoneWork, error) {
+	undone, err := a.Failures.Undone(c.Context(), g)
+	if err != nil || undone.Summary() == "" {
+		return nil, err
+	}
+	return &shape.UndoneWork{NotDone: undone.NotDone(), Summary: undone.Summary(), Detail: undone.String(),
+		Next: undone.ListCommand(g.ID, c.project.Slug)}, nil
 }
 
 func showInCommon(c *failure.Common) shape.InCommon {
@@ -97,9 +104,13 @@ func showInCommon(c *failure.Common) shape.InCommon {
 		Queues: each(c.Queues, share), Agents: each(c.Agents, share)}
 }
 
-func setFailureState(to failure.State) func(*API, *call) (shape.Failure, error) {
-	return func(a *API, c *call) (shape.Failure, error) {
+func setFailureState(to failure.State) func(*API, *call) (shape.ChangedFailure, error) {
+	return func(a *API, c *call) (out shape.ChangedFailure, err error) {
 		g, err := a.Failures.SetState(c.Context(), c.who, c.project.No, c.id("id"), to)
-		return showFailure(&g), err
+		out.Failure = showFailure(&g)
+		if err == nil && to != failure.Open {
+			out.Undone, err = a.undoneBy(c, &g)
+		}
+		return out, err
 	}
 }

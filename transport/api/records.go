@@ -92,7 +92,7 @@ func showTask(t *task.Task) shape.Task {
 		FinishedAt: maybe(t.FinishedAt), RuntimeMS: t.RuntimeMS, WorkerName: t.WorkerName,
 		ParentTaskID: t.ParentTaskID, RootTaskID: t.RootTaskID, Tags: raw(t.Tags), CreatedAt: shape.Time(t.CreatedAt),
 		UpdatedAt: shape.Time(t.UpdatedAt), LostAt: maybe(optional.Of(t.LostAt)), LostReason: optional.Of(t.LostReason), WorkerOffline: t.WorkerOffline,
-		Orphaned: t.Orphaned, Expired: t.Expired, SecretsKept: t.Sealed != nil}
+		Orphaned: t.Orphaned, Expired: t.Expired, SecretsKept: t.Sealed != nil, Undone: string(t.Undone)}
 	if out.Tags == nil {
 		out.Tags = json.RawMessage("[]")
 	}

@@ -29,7 +29,8 @@ func (a *API) briefs(c *call, f task.Filter) lister[task.Brief, shape.TaskBrief]
 				ReceivedAt: maybe(b.ReceivedAt), CreatedAt: shape.Time(b.CreatedAt),
 				ActiveAt: shape.Time(b.ActiveAt), Retry: c.showRetry(b.Retry),
 				Arguments: optional.Of(b.Arguments), StartedAt: maybe(b.StartedAt), LostAt: maybe(optional.Of(b.LostAt)),
-				LostReason: optional.Of(b.LostReason), WorkerOffline: b.WorkerOffline, Orphaned: b.Orphaned, Expired: b.Expired}
+				LostReason: optional.Of(b.LostReason), WorkerOffline: b.WorkerOffline, Orphaned: b.Orphaned, Expired: b.Expired,
+				Undone: string(b.Undone)}
 		},
 		place: task.BriefCursor, fixed: true,
 	}
@@ -44,7 +45,8 @@ func (a *API) taskRelated(c *call) (out shape.TaskRelated, err error) {
 		Retries: []*shape.TaskRetry{}, Attempts: []shape.TaskAttempt{}, Receipts: rel.Attempts.Receipts,
 		AttemptsAmbiguous: rel.Attempts.Ambiguous, IsStep: rel.IsStep, Expired: rel.Expired, RetryState: string(rel.RetryStatus.Risk()),
 		CancelNote: rel.CancelNote, PastExpiry: rel.PastExpiry, ArgumentsAtRisk: rel.ArgumentsAtRisk, OtherQueue: rel.OtherQueue,
-		WorkflowRole: string(rel.Role)}
+		WorkflowRole: string(rel.Role),
+		RetryOutcome: string(rel.Work.Outcome), LastTaskID: rel.Work.LastTaskID}
 	for _, a := range rel.Attempts.List {
 		out.Attempts = append(out.Attempts, shape.TaskAttempt{Number: a.Number, State: a.State, WorkerName: optional.Of(a.Worker),
 			StartedAt: maybe(a.StartedAt), FinishedAt: maybe(a.FinishedAt), RuntimeMS: a.RuntimeMS, Error: a.Error})

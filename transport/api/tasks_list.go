@@ -17,7 +17,7 @@ const rangeStretches = 3 * partialStretches
 func (c *call) taskFilter(q shape.TaskFilter) task.Filter {
 	return task.Filter{State: q.State, Priority: q.Priority, Name: q.Name, Search: q.Search, Containing: q.Containing, Queue: q.Queue,
 		Words: q.Words, Worker: q.Worker, Since: q.Since.Time(), Until: q.Until.Time(), Failure: q.Failure.ID(), MaskedBy: c.redactor(),
-		Time: q.Time}
+		Time: q.Time, Undone: q.Undone}
 }
 
 func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[shape.Task], err error) {
@@ -25,7 +25,11 @@ func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[sh
 	if checks.Has("engine") { // ignoring a filter would return rows that were not asked for
 		checks.Bad("engine", "tasks cannot be listed by engine")
 	}
-	form := exportForm(q.ExportQuery, checks, taskColumns)
+	cols := taskColumns
+	if q.Undone { // not every row is known to need a retry
+		cols = cols.andAlso("undone")
+	}
+	form := exportForm(q.ExportQuery, checks, cols)
 	if q.Brief && form != nil {
 		checks.Bad("brief", "cannot be combined with an export")
 	}

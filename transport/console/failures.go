@@ -133,11 +133,16 @@ func changeFailure(verb, notice string) handler {
 		if err != nil {
 			return nil, err
 		}
-		if err := v.call(http.MethodPost, v.api("failures", before.ID, verb), nil, nil); err != nil {
+		var after shape.ChangedFailure
+		if err := v.call(http.MethodPost, v.api("failures", before.ID, verb), nil, &after); err != nil {
 			return nil, err
 		}
 		at := v.projectURL("failures", before.ID)
-		p := done(v.back(at), fmt.Sprintf(notice, failureTitle(before)))
+		text := fmt.Sprintf(notice, failureTitle(before))
+		if after.Undone != nil {
+			text += " But " + after.Undone.Summary + "."
+		}
+		p := done(v.back(at), text)
 		if undo := failureVerbs[failure.State(before.State)]; undo != verb {
 			p.withUndo(at + "/" + undo)
 		}

@@ -40,6 +40,7 @@ type taskView struct {
 type taskRetryView struct {
 	*shape.TaskRetry
 	Label, Tone, Reason string
+	Later               string // how the retries of the new task have ended; "" if it has none
 }
 
 // taskValue is arguments or a result.
@@ -124,6 +125,7 @@ func (view *taskView) read(v *visit) (err error) {
 	view.Workflow = workflowOf(tree)
 	_ = json.Unmarshal(view.Tags, &view.TagNames) // what is not text stays empty
 	view.Retries = taskRetries(view.Related.Retries)
+	view.followLaterRetries()
 	if view.State == task.Failure {
 		view.Problem = exceptionOf(plain(view.Related.Exception), plain(view.Traceback))
 	}
@@ -243,7 +245,7 @@ func taskRetries(retries []*shape.TaskRetry) (out []taskRetryView) {
 		if i > 0 && command.LacksArguments(plain(r.Error)) {
 			continue
 		}
-		shown := taskRetryView{r, retryLabel(r), tone(r.Status), retryError(r.Error)}
+		shown := taskRetryView{TaskRetry: r, Label: retryLabel(r), Tone: tone(r.Status), Reason: retryError(r.Error)}
 		if r.NewTaskState != nil {
 			shown.Tone = tone(r.NewTaskState)
 		}
@@ -253,4 +255,15 @@ func taskRetries(retries []*shape.TaskRetry) (out []taskRetryView) {
 		out = append(out, shown)
 	}
 	return out
+}
+
+// followLaterRetries keeps the newest retry that made a task from reading as the end, if the work went on in yet another one.
+func (view *taskView) followLaterRetries() {
+	outcome, last := task.Outcome(view.Related.RetryOutcome), view.Related.LastTaskID
+	madeLast := func(r taskRetryView) bool { return plain(r.NewTaskID) == last }
+	i := slices.IndexFunc(view.Retries, func(r taskRetryView) bool { return r.NewTaskID != nil })
+	if i < 0 || outcome.End() == "" || last == view.TaskID || slices.ContainsFunc(view.Retries, madeLast) {
+		return
+	}
+	view.Retries[i].Later, view.Retries[i].Tone = outcome.End(), outcomeTones[outcome]
 }

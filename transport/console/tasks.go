@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/engine"
@@ -27,8 +28,9 @@ func taskRoutes() []route {
 	}
 }
 
-// taskFilterNames are the same in the URL, in the API's query, in a bulk retry and on the command line.
-var taskFilterNames = []string{"state", "words", "search", "containing", "name", "queue", "worker", "priority", "failure", "since", "until", "time"}
+// taskFilterNames are the same in the URL, in the API's query, on the command line and, but for undone, in a bulk retry.
+var taskFilterNames = []string{"state", "words", "search", "containing", "name", "queue", "worker", "priority", "failure", "since", "until", "time",
+	"undone"}
 
 type tasksView struct {
 	Filters  filters
@@ -134,6 +136,9 @@ func (v *visit) taskRow(t shape.TaskBrief) taskRow {
 	row := taskRow{ID: t.ID, URL: v.projectURL("tasks", t.Engine, t.TaskID), Name: breakable(clip(80, t.Name)), Short: short(t.TaskID),
 		State: state, Tone: tone(state), Queue: clip(24, t.Queue), Worker: clip(24, t.WorkerName), Runtime: millis(t.RuntimeMS),
 		Exception: plain(t.Exception), Arguments: readable(t.Arguments), Note: retryLabel(t.Retry), At: instant(cmp.Or(t.ReceivedAt, &t.CreatedAt))}
+	if t.Undone != "" {
+		row.Note = strings.TrimSuffix(capitalized(task.UndoneAs(t.Undone).Label())+" · "+row.Note, " · ")
+	}
 	if state == task.Unknown {
 		row.Note = "Ended without a result"
 		if t.StartedAt == nil {
@@ -184,7 +189,7 @@ func (view *tasksView) lead(failed int) string {
 	case view.List.Next != "":
 		text = "The latest " + text
 	}
-	if failed > 0 && !view.Filters.Query.Has("state") && !view.Filters.Query.Has("failure") {
+	if failed > 0 && !view.Filters.Query.Has("state") && !view.Filters.Query.Has("failure") && !view.Filters.Query.Has("undone") {
 		text += ", of which " + number(failed) + " failed"
 	}
 	return text + "."
@@ -212,6 +217,7 @@ func (v *visit) taskFilters() (filters, error) {
 		{Name: "containing", Label: "Args or result", Kind: "search", Placeholder: "Any part"},
 		oneOf("state", "State", task.Failure, task.Lost, task.Orphaned, task.Success, task.Started, task.Received, task.Retry, task.Revoked,
 			task.Pending, task.Unknown, task.MayNotHaveRun),
+		{Name: "undone", Label: "Work", Kind: "select", Options: []option{{Label: "Any"}, {Value: "true", Label: "Undone"}}},
 		{Name: "name", Label: "Task", Placeholder: "Any", Options: options(names...)},
 		{Name: "queue", Label: "Queue", Placeholder: "Any", Options: suggest(queues)},
 		{Name: "worker", Label: "Worker", Placeholder: "Any", Options: suggest(workers)},
@@ -250,6 +256,10 @@ func (v *visit) chosenTaskFilters() url.Values {
 
 func taskFilterFlags(chosen url.Values) (flags []any) {
 	for _, name := range slices.Sorted(maps.Keys(chosen)) {
+		if name == "undone" {
+			flags = append(flags, "--undone="+chosen.Get(name))
+			continue
+		}
 		flags = append(flags, "--"+name, chosen.Get(name))
 	}
 	return flags

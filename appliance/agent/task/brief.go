@@ -37,6 +37,7 @@ type Brief struct {
 	ActiveAt   time.Time     // see SQLActiveAt
 	Retry      *RetryCommand // of a failed or lost task: see LatestRetry
 	Expired    bool          // see Task
+	Undone     UndoneAs      // see Task
 	Running
 }
 
@@ -67,6 +68,7 @@ type Related struct {
 	RetryOf     *RetryCommand  // the retry that made it
 	Retries     []RetryCommand // newest first
 	RetryStatus RetryStatus
+	Work        Work   // see workOfRetried
 	CancelNote  string // see Cancel.note
 	Attempts    Attempts
 	IsStep      bool // see SQLIsStep
@@ -125,6 +127,9 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 		}
 		rel.RetryStatus, err = RetryTarget{projectNo, t.Engine, t.TaskID}.FullStatus(tx, 0)
 		if err != nil {
+			return err
+		}
+		if rel.Work, err = workOfRetried(tx, RetryTarget{projectNo, t.Engine, t.TaskID}, rel.RetryStatus); err != nil {
 			return err
 		}
 		terms, err := RetryTarget{projectNo, t.Engine, t.TaskID}.Terms(tx)

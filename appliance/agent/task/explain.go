@@ -67,6 +67,7 @@ type explanation struct {
 	isDropped  bool
 	repeats    Repeats
 	retries    RetryStatus
+	work       Work
 	cancel     Cancel
 	project    string   // its slug
 	hasAgent   bool     // that can take a cancel
@@ -83,6 +84,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		}
 		e.retries, err = RetryTarget{projectNo, e.Task.Engine, e.Task.TaskID}.Status(tx)
 		if err != nil {
+			return err
+		}
+		if e.work, err = workOfRetried(tx, RetryTarget{projectNo, e.Task.Engine, e.Task.TaskID}, e.retries); err != nil {
 			return err
 		}
 		e.cancel, err = CancelOf(tx, projectNo, e.Task.Engine, e.Task.TaskID)
@@ -172,6 +176,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		e.withoutResult()
 	default:
 		e.unstarted()
+	}
+	if note := e.work.Note(e.Task.TaskID); note != "" {
+		e.say("%s", note)
 	}
 	return e.Explanation, nil
 }

@@ -54,6 +54,11 @@ func listTasks[R any](tx store.Reader, head string, scan func(*store.Row) (R, er
 		return err
 	}
 	s.Reached, err = search.run()
+	for i := range s.Rows {
+		if row, ok := any(&s.Rows[i]).(undoneRow); ok {
+			row.markUndone(search.undone)
+		}
+	}
 	return s, err
 }
 

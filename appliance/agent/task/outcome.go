@@ -3,6 +3,8 @@ package task
 import (
 	"strconv"
 	"strings"
+
+	"signalbox/store"
 )
 
 // Outcome is what has become of a task's work, counting its retries and the retries of those.
@@ -27,6 +29,36 @@ type Work struct {
 	LastTaskID  string // the task that shows the outcome: the original, or one that a retry made
 	Role        Role
 	RetriedStep bool // the original is a known or likely step of a workflow, which its retry does not continue
+}
+
+// workOfRetried is zero for a task that has no retry, and none under way.
+func workOfRetried(tx store.Reader, t RetryTarget, s RetryStatus) (Work, error) {
+	if !s.Retried && !s.InProgress && !s.Waiting && !s.Unconfirmed {
+		return Work{}, nil
+	}
+	work, err := WorkOf(tx, t.ProjectNo, t.Engine, []string{t.TaskID}, 0)
+	if err != nil {
+		return Work{}, err
+	}
+	return work[0], nil
+}
+
+var retryEnds = map[Outcome]string{OutcomeSucceeded: "succeeded", OutcomeRunning: "has not ended yet", OutcomeUnknown: "has no known result",
+	OutcomeFailedAgain: "failed", OutcomeRevoked: "was cancelled or has expired"}
+
+// End completes a sentence about a retry; "" for OutcomeNotRetried.
+func (o Outcome) End() string { return retryEnds[o] }
+
+// Note says how the retries of a task have ended; "" if it has none.
+func (w Work) Note(taskID string) string {
+	end := w.Outcome.End()
+	switch {
+	case end == "":
+		return ""
+	case w.LastTaskID == taskID:
+		return "A retry was requested, and " + end + "."
+	}
+	return "It was retried, and its last retry, task " + w.LastTaskID + ", " + end + "."
 }
 
 // OutcomeCounts counts tasks by their outcome.

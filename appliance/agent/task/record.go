@@ -53,6 +53,8 @@ type Task struct {
 	CreatedAt    time.Time
 	UpdatedAt    time.Time
 
+	Undone UndoneAs // only in a list with Filter.Undone
+
 	// PriorityReported tells a "normal" that an event carried from the one that stands for no priority.
 	PriorityReported bool
 

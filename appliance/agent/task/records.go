@@ -63,6 +63,7 @@ type Filter struct {
 	// These apply to lists, totals and ranks, but not to MatchTasks.
 	Words        string // whole words of the name, arguments, result, errors or tracebacks; see words.Parse
 	MinRuntimeMS int64
+	Undone       bool             // it is failed, and its work is not known to be done: see UndoneAs
 	MaskedBy     *redact.Redactor // Words and Containing do not find what this masks; nil: they find all that is stored
 }
 

@@ -87,6 +87,7 @@ type taskSearch struct {
 	clauses [][]termHashes
 	budget  int // rows
 	reached agent.Cursor
+	undone  map[uuid.UUID]UndoneAs // by id, with Filter.Undone
 }
 
 // run returns where the next stretch begins; zero when the list has ended or read has stopped.
@@ -125,6 +126,9 @@ func (s *taskSearch) prepare() (err error) {
 	s.budget = s.page.EdgeOffset() + 1
 	if f.Failure != uuid.Nil {
 		s.budget = s.page.EdgeOffset()/groupCost + 1
+	}
+	if f.Undone {
+		f.State = cmp.Or(f.State, Failure)
 	}
 	s.labels = f.labels()
 	if len(s.labels) == 0 && (f.Words == "" || f.MinRuntimeMS > 0) {
@@ -267,7 +271,7 @@ func (s *taskSearch) hasTotals(seg *segment) bool {
 		return false
 	}
 	oneLabel := len(s.labels) == 1 || len(s.labels) == 2 && f.State != ""
-	return oneLabel && f.State != MayNotHaveRun && f.Search == "" && f.Containing == "" && f.Words == "" && f.MinRuntimeMS == 0
+	return oneLabel && !f.Undone && f.State != MayNotHaveRun && f.Search == "" && f.Containing == "" && f.Words == "" && f.MinRuntimeMS == 0
 }
 
 // covers reports whether the whole segment is within the page.

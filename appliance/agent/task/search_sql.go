@@ -101,15 +101,20 @@ FROM (` + sqlErrorsOf + `t.task_no` + sqlLatestErrors + `)))`
 )
 
 // readMatches applies the conditions that SQL cannot, and passes the rest of the tasks on to read.
-func (s *taskSearch) readMatches(q store.Where) error {
+func (s *taskSearch) readMatches(q store.Where) (err error) {
 	f := &s.filter
+	if f.Undone {
+		if q, err = s.keepUndone(q); err != nil {
+			return err
+		}
+	}
 	if f.Words == "" && (f.Containing == "" || f.MaskedBy == nil) {
 		return s.read(q)
 	}
 	var numbers []int64
 	var t taskText
 	matcher := textMatcher{query: s.query, containing: f.Containing, maskedBy: f.MaskedBy}
-	err := store.Each(s.tx, func(row *store.Row) error {
+	err = store.Each(s.tx, func(row *store.Row) error {
 		if err := row.Scan(t.columns()...); err != nil || !matcher.matches(t) {
 			return err
 		}

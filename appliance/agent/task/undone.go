@@ -18,7 +18,7 @@ type Undone struct {
 
 // CountUndone checks the newest failures of a group.
 func CountUndone(tx store.Reader, group uuid.UUID) (u Undone, err error) {
-	failed, checked, err := selectFailedOfGroup(tx, group)
+	failed, checked, err := selectFailedOfGroup(tx, group, maxCountedFailures)
 	if err != nil {
 		return u, err
 	}
@@ -26,6 +26,7 @@ func CountUndone(tx store.Reader, group uuid.UUID) (u Undone, err error) {
 		return u, err
 	}
 	u = Undone{Unretried: unretriedAmong(failed, checked), retries: OutcomeCounts{}}
+	u.isCut = checked == maxCountedFailures
 	err = u.followRetries(tx, failed)
 	return u, err
 }
@@ -112,7 +113,7 @@ func (u Undone) Summary() string {
 	}
 	text := strings.Join(parts, ", ")
 	switch {
-	case u.checked < maxCheckedFailures:
+	case !u.isCut:
 		return text
 	case text == "":
 		return "older tasks may not be done"

@@ -13,13 +13,16 @@ import (
 // Unretried counts the failed tasks of a failure group by their retries.
 type Unretried struct {
 	tasks   RetryCounts
-	checked int // failures
+	checked int  // failures
+	isCut   bool // older ones were not checked
 }
 
 // CountUnretried checks the newest failures of a group.
 func CountUnretried(tx store.Reader, group uuid.UUID) (Unretried, error) {
-	failed, checked, err := selectFailedOfGroup(tx, group)
-	return unretriedAmong(failed, checked), err
+	failed, checked, err := selectFailedOfGroup(tx, group, maxCheckedFailures)
+	u := unretriedAmong(failed, checked)
+	u.isCut = checked == maxCheckedFailures
+	return u, err
 }
 
 func unretriedAmong(failed []groupMember, checked int) Unretried {
@@ -39,7 +42,7 @@ func (u Unretried) String() string {
 	if doubts := u.tasks.Doubts(); doubts != "" {
 		parts = append(parts, doubts)
 	}
-	if u.checked == maxCheckedFailures {
+	if u.isCut {
 		parts = append(parts, fmt.Sprintf("Only the newest %d failures were checked for retries.", u.checked))
 	}
 	return strings.Join(parts, " ")

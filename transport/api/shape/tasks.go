@@ -69,7 +69,13 @@ type FailureDetail struct {
 	SampleTraceback *string      `json:"sample_traceback"`
 	Latest          []FailedTask `json:"latest" doc:"Newest first"`
 	InCommon        InCommon     `json:"in_common" doc:"Computed from the latest 500 failures"`
-	Undone          *UndoneWork  `json:"undone,omitempty" doc:"Computed from the latest 1000 failures. Missing if nothing is undone, with a period, and if latest is 0"`
+	Undone          *UndoneWork  `json:"undone,omitempty" doc:"Computed from the latest 10000 failures. Missing if nothing is undone, with a period, and if latest is 0"`
+}
+
+// ChangedFailure is a group after a change of its state.
+type ChangedFailure struct {
+	Failure
+	Undone *UndoneWork `json:"undone,omitempty" doc:"What a group that is now resolved or ignored has left undone"`
 }
 
 // UndoneWork is what the tasks of a failure group have left undone.
@@ -77,6 +83,7 @@ type UndoneWork struct {
 	NotDone int    `json:"not_done" doc:"Failed tasks without a retry, or whose retries have not succeeded so far"`
 	Summary string `json:"summary" doc:"Also counts tasks that may not be done, and workflows that a retry did not continue"`
 	Detail  string `json:"detail"`
+	Next    string `json:"next,omitempty" doc:"The command that lists the tasks, if there are any"`
 }
 
 // InCommon is what the tasks of a group's latest failures have in common.
@@ -143,6 +150,8 @@ type Task struct {
 	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
 
 	SecretsKept bool `json:"secrets_kept,omitempty" doc:"A retry that repeats the masks in args and kwargs gets the real values"`
+
+	Undone string `json:"undone,omitempty" doc:"With the filter undone: not_done, may_not_be_done or seems_sent_again"`
 }
 
 // TaskCounts are totals by state.
@@ -175,6 +184,7 @@ type TaskBrief struct {
 	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
 	Orphaned      bool    `json:"orphaned,omitempty" doc:"It is started, its worker went away, and its outcome is unknown"`
 	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
+	Undone        string  `json:"undone,omitempty" doc:"With the filter undone: not_done, may_not_be_done or seems_sent_again"`
 	ActiveAt      Time    `json:"active_at" doc:"When it ended, else started, else was received"`
 }
 
@@ -205,6 +215,9 @@ type TaskRelated struct {
 
 	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, resent, returned, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`
 	CancelNote string `json:"cancel_note,omitempty" doc:"When the task was cancelled, and whether it ran all the same"`
+
+	RetryOutcome string `json:"retry_outcome,omitempty" doc:"What has become of its retries and of theirs: succeeded, failed_again, still_running, unknown or revoked"`
+	LastTaskID   string `json:"last_task_id,omitempty" doc:"The task that shows retry_outcome"`
 
 	PastExpiry      bool `json:"past_expiry" doc:"A retry would run after the expires time of this Celery task, or of the one that it is a retry of"`
 	ArgumentsAtRisk bool `json:"arguments_at_risk" doc:"A retry gets a list or dict argument as this Celery task left it, which may be changed"`

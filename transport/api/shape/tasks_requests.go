@@ -59,6 +59,7 @@ type TaskFilter struct {
 	Until      Timestamp `json:"until"`
 	Time       string    `json:"time" check:"enum=seen|activity|finished" doc:"What since and until apply to. seen (default): arrival at the server. activity: when the task ended, else started, else was received. finished: only successes and failures, as in trends"`
 	Failure    UUID      `json:"failure" doc:"Id of a failure group"`
+	Undone     bool      `json:"undone" doc:"Only failed tasks whose work is not known to be done. Work that failed several times is listed once, as its latest failure"`
 }
 
 // TaskCountsQuery selects the tasks to count.

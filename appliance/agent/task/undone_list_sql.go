@@ -1,0 +1,44 @@
+package task
+
+import (
+	"github.com/google/uuid"
+
+	"signalbox/store"
+)
+
+const (
+	// sqlDoneByRetry holds when a retry of the task t has succeeded at once. Most do, and this costs a fraction of SQLRetryStatus.
+	sqlDoneByRetry = `EXISTS (SELECT 1 FROM task_retries x CROSS JOIN tasks n ON n.project_no = x.project_no AND n.engine = x.engine
+AND n.task_id = x.new_task_id WHERE ` + sqlOfThisFailure + ` AND x.state = 'retried' AND x.new_task_id <> x.task_id AND n.state = 'success')`
+
+	// sqlFailedLater finds the failed tasks n that the retries of the task t have led to.
+	sqlFailedLater = `WITH RECURSIVE line (task_id) AS (
+SELECT x.new_task_id FROM task_retries x WHERE ` + sqlOfThisFailure + ` AND x.state = 'retried' AND x.new_task_id <> x.task_id
+UNION SELECT x.new_task_id FROM line CROSS JOIN task_retries x ON x.project_no = t.project_no AND x.engine = t.engine
+AND x.task_id = line.task_id WHERE x.state = 'retried' AND x.new_task_id <> x.task_id LIMIT 200)
+SELECT 1 FROM line CROSS JOIN tasks n ON n.project_no = t.project_no AND n.engine = t.engine AND n.task_id = line.task_id
+WHERE n.state = 'failure'`
+	sqlLaterIsOfGroup = ` AND EXISTS (SELECT 1 FROM events e CROSS JOIN failures f ON f.occurred_at = e.occurred_at
+AND f.event_no = e.event_no AND f.failure_group_no = ` + sqlGroupNo + ` WHERE e.task_no = n.task_no)`
+)
+
+// selectOpenFailures returns the failed tasks among q that no later failure in the group stands for, and their numbers.
+// uuid.Nil is any group.
+func selectOpenFailures(tx store.Reader, q store.Where, group uuid.UUID) (failed []groupMember, numbers []int64, err error) {
+	q.And(`+t.state = 'failure' AND NOT ` + sqlDoneByRetry)
+	if group == uuid.Nil {
+		q.And(`NOT EXISTS (` + sqlFailedLater + `)`)
+	} else {
+		q.And(`NOT EXISTS (`+sqlFailedLater+sqlLaterIsOfGroup+`)`, group)
+	}
+	err = store.Each(tx, func(row *store.Row) error {
+		var t groupMember
+		var no int64
+		var status RetryStatus
+		err := row.Scan(status.Columns(&no, &t.id, &t.ProjectNo, &t.Engine, &t.TaskID)...)
+		t.retries = status.State()
+		failed, numbers = append(failed, t), append(numbers, no)
+		return err
+	}, q.Text(`SELECT t.task_no, t.id, t.project_no, t.engine, t.task_id, `+SQLRetryStatus+` FROM tasks t`), q.Args...)
+	return failed, numbers, err
+}
