@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/commands/cli"
@@ -29,6 +30,9 @@ func bulkProgress(b *shape.BulkRetry) string {
 		if part.n > 0 {
 			s += fmt.Sprintf(", %d %s", part.n, part.word)
 		}
+	}
+	if b.BeyondMax > 0 {
+		s += fmt.Sprintf(", %d more left out", b.BeyondMax)
 	}
 	if b.PausedAt != nil {
 		s += ": paused"
@@ -51,6 +55,25 @@ func retryAgainHint(b *shape.BulkRetry) string {
 	return "`signalbox bulk-retries start --failed-again-in " + cli.ShortID(b.ID) + "` retries those that failed again"
 }
 
+// restText keeps "1000 of 1000" from reading as all that matched; "" if it was.
+func restText(b *shape.BulkRetry) string {
+	switch {
+	case b.BeyondMax == 0:
+		return ""
+	case b.RestCommand == "":
+		return bulkretry.BeyondMaxText(b.BeyondMax) + " because of --max; repeat the command for the rest"
+	}
+	return bulkretry.BeyondMaxText(b.BeyondMax) + " because of --max; for the rest, run `" + b.RestCommand + "`"
+}
+
+// undoneHint is "" if every task is known to be done.
+func undoneHint(b *shape.BulkRetry) string {
+	if !b.Terminal() || bulkOutcome(b) == "" || b.Succeeded == b.Total && b.BeyondMax == 0 {
+		return ""
+	}
+	return "`signalbox tasks list --undone` lists the project's failed tasks that are still not done"
+}
+
 // sayOutcome keeps the end of a watch from reading as if the tasks had succeeded.
 func sayOutcome(o *cli.Options, b *shape.BulkRetry) {
 	if b.Completed == 0 || bulkOutcome(b) == "" {
@@ -61,6 +84,9 @@ func sayOutcome(o *cli.Options, b *shape.BulkRetry) {
 		o.Out.Say("`signalbox bulk-retries show %s` says how they end", cli.ShortID(b.ID))
 	}
 	if hint := retryAgainHint(b); hint != "" {
+		o.Out.Say("%s", hint)
+	}
+	if hint := undoneHint(b); hint != "" {
 		o.Out.Say("%s", hint)
 	}
 	if b.Steps > 0 {
@@ -131,6 +157,7 @@ func showBulkRetry(o *cli.Options, b cli.Record[shape.BulkRetry]) error {
 		v := b.V
 		return o.Out.Facts([2]string{"id", v.ID}, [2]string{"state", v.Status}, [2]string{"engine", v.Engine}, [2]string{"agent", cli.Text(v.AgentID)},
 			[2]string{"progress", bulkProgress(&v)}, [2]string{"outcome", bulkOutcome(&v)}, [2]string{"next", retryAgainHint(&v)},
+			[2]string{"not included", restText(&v)}, [2]string{"undone", undoneHint(&v)},
 			[2]string{"issued by", cli.PrincipalText(cli.Text(v.IssuedBy), v.IssuedByName)},
 			[2]string{"started", o.Out.When(&v.CreatedAt)},
 			[2]string{"ended", o.Out.When(v.EndedAt)}, [2]string{"error", cli.Text(v.Error)},
@@ -286,6 +313,9 @@ func watchBulkRetry(ctx context.Context, o *cli.Options, s *cli.Scope, b cli.Rec
 	}
 	if !o.JSON {
 		sayOutcome(o, &b.V)
+	}
+	if rest := restText(&b.V); rest != "" {
+		o.Out.Say("warning: %s", cli.OneLine(rest))
 	}
 	switch b.V.Status {
 	case "completed":

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/agent/bulkretry"
 	published "signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
@@ -160,6 +161,9 @@ when some were not, 7 when it timed out.`,
 			for _, line := range skippedLines(plan.V.Skipped) {
 				opts.Out.Say("%s", line)
 			}
+			if n := plan.V.BeyondMax; n > 0 {
+				opts.Out.Say("warning: --max takes only the oldest %d: %s", plan.V.Count, bulkretry.BeyondMaxText(n))
+			}
 			if cmd.Flags().Changed("count") && exactly != plan.V.Count {
 				return cli.Exitf(cli.ExitConflict, "%s, not %d: nothing is retried", matching(plan.V.Count), exactly)
 			}
@@ -237,6 +241,9 @@ func showPlan(o *cli.Options, p shape.BulkPlan) error {
 		o.Out.Text("would try to retry %s%s; the arguments of %d may be gone", human.Count(p.Count, "task"), more, n)
 	} else {
 		o.Out.Text("would retry %s%s", human.Count(p.Count, "task"), more)
+	}
+	if p.BeyondMax > 0 {
+		o.Out.Text("%s", bulkretry.BeyondMaxText(p.BeyondMax))
 	}
 	if p.LeftOut > 0 {
 		o.Out.Text("%s", leftOutText(&p))

@@ -40,14 +40,15 @@ func bulkRetryRoutes() []route {
 	)
 }
 
-func showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
+func (c *call) showBulkRetry(b *bulkretry.BulkRetry) shape.BulkRetry {
 	p := &b.Parent
 	return shape.BulkRetry{ID: p.ID.String(), ProjectID: p.ProjectID.String(), Status: string(p.Status), Engine: b.Engine, AgentID: idOrNull(b.AgentID),
 		Filter: b.Filter, Total: b.Total, Waiting: b.Waiting(), InFlight: b.InFlight, Completed: b.Completed, Failed: b.Failed,
 		TimedOut: b.TimedOut, Refused: b.Refused, Cancelled: b.Cancelled, WaitingFor: optional.Of(b.WaitReason), Error: p.Error,
 		IssuedBy: p.IssuedBy, IssuedByName: p.IssuedByName, PausedAt: maybe(b.PausedAt), Caveat: b.Caveat(),
 		CreatedAt: shape.Time(p.IssuedAt), EndedAt: maybe(p.CompletedAt), TimeoutAt: shape.Time(p.TimeoutAt), Skipped: showSkipped(p.Skipped),
-		Unconfirmed: b.Unconfirmed, BulkOutcomes: showOutcomes(b.Outcomes, b.StepCounts)}
+		Unconfirmed: b.Unconfirmed, BulkOutcomes: showOutcomes(b.Outcomes, b.StepCounts),
+		BeyondMax: b.BeyondMax(), RestCommand: b.RestCommand(c.project.Slug)}
 }
 
 func showOutcomes(n task.OutcomeCounts, steps task.StepCounts) shape.BulkOutcomes {
@@ -103,7 +104,7 @@ func (a *API) startBulkRetry(c *call, body deferred[shape.NewBulkRetry]) (out wr
 		plan.Warning = strings.TrimSpace(plan.Warning + " " + mismatchWarning(started.Plan.Mismatch))
 		return out, c.respondOrBadFilter(plan, err)
 	}
-	return out, c.respondOrBadFilter(showBulkRetry(&started.BulkRetry), err)
+	return out, c.respondOrBadFilter(c.showBulkRetry(&started.BulkRetry), err)
 }
 
 func mismatchWarning(m bulkretry.TimeMismatch) string {
@@ -121,8 +122,9 @@ func mismatchWarning(m bulkretry.TimeMismatch) string {
 }
 
 func showBulkPlan(p *bulkretry.Plan) shape.BulkPlan {
-	return shape.BulkPlan{DryRun: true, Count: p.Count, More: p.More, MustConfirm: p.MustConfirm,
-		Engine: optional.Of(p.Engine), RejectedKeys: texts(p.RejectedKeys),
+	return shape.BulkPlan{DryRun: true, Count: p.Count, More: p.More, BeyondMax: p.BeyondMax,
+		MustConfirm: p.MustConfirm,
+		Engine:      optional.Of(p.Engine), RejectedKeys: texts(p.RejectedKeys),
 		LeftOut: p.Skipped.Count(), Skipped: showSkipped(p.Skipped), Unconfirmed: p.Taken[task.RetryUnconfirmed],
 		Until: shape.Time(p.Until), WaitingFor: optional.Of(p.WaitReason),
 		Steps: p.Workflows.Steps, LikelySteps: p.Workflows.Likely, Caveat: p.Workflows.Caveat(),
@@ -138,25 +140,25 @@ func (a *API) listBulkRetries(c *call, q shape.BulkRetriesQuery) (paged[shape.Bu
 		read: func(p agent.Page) ([]bulkretry.BulkRetry, error) {
 			return a.BulkRetries.List(c.Context(), c.project.No, q.Open, p)
 		},
-		show:  showBulkRetry,
+		show:  c.showBulkRetry,
 		place: func(b *bulkretry.BulkRetry) agent.Cursor { return agent.Cursor{At: b.Parent.IssuedAt, ID: b.Parent.ID} },
 	}.serve(a, c, q)
 }
 
 func (a *API) getBulkRetry(c *call) (shape.BulkRetry, error) {
 	b, err := a.BulkRetries.Get(c.Context(), c.project.No, c.id("id"))
-	return showBulkRetry(&b), err
+	return c.showBulkRetry(&b), err
 }
 
 func (a *API) cancelBulkRetry(c *call) (shape.BulkRetry, error) {
 	b, err := a.BulkRetries.Cancel(c.Context(), c.who, c.project.No, c.id("id"))
-	return showBulkRetry(&b), err
+	return c.showBulkRetry(&b), err
 }
 
 func pauseBulkRetry(paused bool) func(*API, *call) (shape.BulkRetry, error) {
 	return func(a *API, c *call) (shape.BulkRetry, error) {
 		b, err := a.BulkRetries.SetPaused(c.Context(), c.who, c.project.No, c.id("id"), paused)
-		return showBulkRetry(&b), err
+		return c.showBulkRetry(&b), err
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"signalbox/appliance/agent/bulkretry"
 	"signalbox/appliance/agent/task"
 	"signalbox/transport/api/shape"
 )
@@ -109,6 +110,14 @@ var outcomeTones = map[task.Outcome]string{task.OutcomeSucceeded: tone(task.Succ
 // StepsWarning names the workflows that the retries have not continued.
 func (b bulkRetryRow) StepsWarning() string { return task.StepsWarning(b.Steps, b.LikelySteps) }
 
+// Rest says that the maximum has left tasks out; "" if it has not.
+func (b bulkRetryRow) Rest() string {
+	if b.BeyondMax == 0 {
+		return ""
+	}
+	return sentence(bulkretry.BeyondMaxText(b.BeyondMax) + ", because this bulk retry took only the oldest " + number(b.Total))
+}
+
 func bulkTaskLabel(t shape.BulkTask) string {
 	if t.Status == "failed" && t.Unconfirmed {
 		return "unconfirmed"
@@ -187,6 +196,9 @@ func (b bulkRetryRow) lead() string {
 	}
 	if b.Completed > 0 {
 		text += " Outcome: " + b.Outcomes.String() + "."
+	}
+	if b.BeyondMax > 0 {
+		text += " " + sentence(bulkretry.BeyondMaxText(b.BeyondMax))
 	}
 	switch b.State {
 	case "paused":

@@ -194,7 +194,7 @@ func bulkPlanText(plan shape.BulkPlan, about string) []string {
 		text = append(text, sentence(plan.Caveat))
 	}
 	if plan.More {
-		text = append(text, "More tasks match. These are the oldest; retry again for the rest.")
+		text = append(text, "These are the oldest: "+bulkretry.BeyondMaxText(plan.BeyondMax)+". Retry again for the rest.")
 	}
 	for _, group := range plan.Skipped {
 		text = append(text, "Skipping "+group.Summary+".")

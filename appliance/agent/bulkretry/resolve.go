@@ -15,23 +15,24 @@ import (
 // resolved are the tasks of a request, oldest first.
 type resolved struct {
 	tasks   []Task
-	more    bool // further ones match
+	beyond  int // further ones that match, up to MaxTasks
 	skipped task.Skipped
 	taken   task.RetryCounts
 }
 
-// add takes a task unless it is retried already; it is false when there is no room for it.
+// add takes a task unless it is retried already; it is false when no more are taken or counted.
 func (f *resolved) add(t Task, r *Request) bool {
 	reason := t.Retries.SkipReason(r.skip())
 	if t.Retries.Reserved() || t.superseded {
 		reason = t.Retries.State()
 	}
 	switch {
+	case reason != task.NotRetried && f.beyond > 0: // the request for the rest reports it
 	case reason != task.NotRetried:
 		f.skipped.Add(reason, t.TaskID)
 	case len(f.tasks) == r.Max:
-		f.more = true
-		return false
+		f.beyond++
+		return f.beyond < MaxTasks
 	default:
 		f.take(t)
 	}

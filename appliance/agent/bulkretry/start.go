@@ -31,6 +31,7 @@ type Plan struct {
 	Engine       string // "" when there is nothing to retry
 	Count        int
 	More         bool   // the filter matches more than max: the oldest are taken
+	BeyondMax    int    // how many more, up to MaxTasks
 	Tasks        []Task // the first 20
 	MustConfirm  bool   // a start needs confirm_count
 	RejectedKeys []string
@@ -91,7 +92,8 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 	if err != nil {
 		return Started{}, s.refused(ctx, p, r, err)
 	}
-	plan := Plan{Count: len(tasks), More: found.more, Tasks: tasks[:min(len(tasks), planShown)], MustConfirm: len(tasks) > s.opts.ConfirmAbove,
+	plan := Plan{Count: len(tasks), More: found.beyond > 0, BeyondMax: found.beyond,
+		Tasks: tasks[:min(len(tasks), planShown)], MustConfirm: len(tasks) > s.opts.ConfirmAbove,
 		RejectedKeys: r.RejectedKeys, Skipped: found.skipped, Taken: found.taken, Until: r.until}
 	for _, t := range tasks {
 		plan.OpenEnds.Add(t.Retries)
@@ -291,7 +293,7 @@ func (s *Service) write(ctx context.Context, p access.Principal, r Request, chos
 			if err := insertBulkRetryTasks(tx, made, at+1, slice); err != nil || !last {
 				return err
 			}
-			return s.open(tx, p, r, &b, made, chosen.skipped)
+			return s.open(tx, p, r, &b, made, chosen)
 		})
 		if err != nil || replayed {
 			s.discard(ctx, no)
@@ -311,7 +313,7 @@ func wrapStart(err error) error {
 }
 
 // open gives a bulk retry its parent.
-func (s *Service) open(tx *store.Tx, p access.Principal, r Request, b *BulkRetry, no int64, skipped task.Skipped) error {
+func (s *Service) open(tx *store.Tx, p access.Principal, r Request, b *BulkRetry, no int64, chosen resolved) error {
 	project, err := command.SelectProject(tx, r.ProjectNo, "")
 	if err == nil && !project.Active {
 		err = fault.New(fault.NotFound, "project not found")
@@ -324,9 +326,12 @@ func (s *Service) open(tx *store.Tx, p access.Principal, r Request, b *BulkRetry
 	if skip := r.skip(); skip != task.SkipAll { // for the check before each child is sent
 		payload = fmt.Appendf(payload, `,"skip_retried":%t,"skip_unconfirmed":%t`, skip.Retried, skip.Unconfirmed)
 	}
+	if chosen.beyond > 0 {
+		payload = fmt.Appendf(payload, `,"beyond_max":%d`, chosen.beyond)
+	}
 	payload = append(strconv.AppendInt(append(payload, `,"total":`...), int64(b.Total), 10), '}')
 	cmd := command.Command{ID: uuid.New(), ProjectNo: r.ProjectNo, ProjectID: project.ID, Payload: payload, RetryEngine: b.Engine,
-		IdempotencyKey: r.IdempotencyKey, TimeoutAt: tx.Now().Add(s.opts.ParentTimeout), Skipped: skipped}
+		IdempotencyKey: r.IdempotencyKey, TimeoutAt: tx.Now().Add(s.opts.ParentTimeout), Skipped: chosen.skipped}
 	if cmd, err = s.commands.InsertParent(tx, p, cmd, r.RejectedKeys); err != nil {
 		return err
 	}

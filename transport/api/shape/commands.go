@@ -11,6 +11,8 @@ type BulkRetry struct {
 	AgentID      *string         `json:"agent_id"`
 	Filter       json.RawMessage `json:"filter"`
 	Total        int             `json:"total"`
+	BeyondMax    int             `json:"beyond_max,omitempty" doc:"Tasks that matched too and were left out because of max, counted up to 10000"`
+	RestCommand  string          `json:"rest_command,omitempty" doc:"The command that retries those; missing if the request named its tasks"`
 	Waiting      int             `json:"waiting"`
 	InFlight     int             `json:"in_flight"`
 	Completed    int             `json:"completed"`
@@ -57,6 +59,7 @@ type BulkPlan struct {
 	DryRun       bool           `json:"dry_run"`
 	Count        int            `json:"count"`
 	More         bool           `json:"more" doc:"More than max tasks match"`
+	BeyondMax    int            `json:"beyond_max,omitempty" doc:"How many more, counted up to 10000"`
 	MustConfirm  bool           `json:"must_confirm"`
 	Engine       *string        `json:"engine"`
 	RejectedKeys []string       `json:"rejected_keys" doc:"Ignored filter keys"`
