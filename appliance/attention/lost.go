@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -19,7 +20,12 @@ import (
 )
 
 func (v survey) lost() error {
-	if err := v.lossesByWorker(); err != nil {
+	stranded, err := task.StrandedSince(v.tx, v.project.No, v.tx.Now().Add(-overFor))
+	if err != nil {
+		return err
+	}
+	v.listStranded(stranded)
+	if err := v.lossesByWorker(stranded); err != nil {
 		return err
 	}
 	if err := v.missing(task.Lost, condition.TaskLost); err != nil {
@@ -32,6 +38,18 @@ func (v survey) lost() error {
 		return err
 	}
 	return v.missing(task.Unknown, condition.TaskLost)
+}
+
+// listStranded makes a line for each dead worker whose prefetched tasks wait. The alert about its lost tasks has them too.
+func (v survey) listStranded(all []task.Stranded) {
+	for _, s := range all {
+		c := Concern{Key: task.Received + "-" + uuid.NewSHA1(v.project.ID, []byte(s.Worker)).String(), ID: v.project.ID, Level: condition.Waiting,
+			Name: s.Worker, Count: s.Tasks, Since: s.Since, Detail: s.Outlook(v.tx.Now())}
+		c.Title = human.Plural(s.Tasks, "prefetched task waits", "prefetched tasks wait") + " to be delivered again, on Redis by default until about " +
+			task.RedeliveredBy(s.LastReceipt)
+		c.Next = "signalbox tasks list --state received --until " + rawjson.FormatTime(s.Since)
+		v.list(condition.TaskLost, c)
+	}
 }
 
 // missing makes one line of the project's tasks in a state. One that nobody retries stays so, and is listed for a day.
@@ -111,7 +129,7 @@ func (v survey) outagesOfEngine(engine string) ([]notify.CaseID, error) {
 }
 
 // lossesByWorker makes one case of a worker's lost and orphaned tasks, because its restart turns the second kind into the first.
-func (v survey) lossesByWorker() error {
+func (v survey) lossesByWorker(stranded []task.Stranded) error {
 	if !v.watching {
 		return nil
 	}
@@ -141,12 +159,16 @@ func (v survey) lossesByWorker() error {
 			}
 			c.causes = []notify.CaseID{caseOf(condition.WorkerOffline, workers[i].ID), {Condition: condition.WorkerCrashLoop.Name, Key: loop}}
 		}
+		outlook := ""
+		if i := slices.IndexFunc(stranded, func(s task.Stranded) bool { return s.Worker == loss.Worker }); i >= 0 {
+			c.Title += "; " + human.Plural(stranded[i].Tasks, "more waits", "more wait") + " to be delivered again"
+			outlook = stranded[i].Outlook(v.tx.Now())
+		}
 		c.complete = func(tx store.Reader, x *notify.Case) error {
-			t, err := task.SelectMissing(tx, projectNo, loss.Engine, loss.TaskID)
-			if err == nil {
-				x.Wording.Detail, x.Occurrence.Detail = t.Assessment(), t.Assessment()
-			}
-			return store.NoRowIsZero(err)
+			assessment, err := loss.Assessment(tx)
+			x.Wording.Detail = strings.TrimSpace(assessment + "\n" + outlook)
+			x.Occurrence.Detail = x.Wording.Detail
+			return err
 		}
 		v.addCase(condition.TaskLost, c)
 	}

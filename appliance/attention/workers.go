@@ -71,20 +71,20 @@ func (v survey) downWorker(w *task.Worker) error {
 	projectNo := v.project.No
 	c.complete = func(tx store.Reader, x *notify.Case) error {
 		held, err := task.HoldingsOf(tx, projectNo, w)
-		x.Wording.Detail += describeHoldings(held)
+		x.Wording.Detail += describeHoldings(held, *w.OfflineSince)
 		return err
 	}
 	v.addUnlisted(condition.WorkerOffline, c)
 	return nil
 }
 
-func describeHoldings(h task.Holdings) (text string) {
+func describeHoldings(h task.Holdings, offlineSince time.Time) (text string) {
 	if h.Running > 0 {
 		text = " It was running " + human.Count(h.Running, "task") + "."
 	}
 	if h.Prefetched > 0 {
 		text += " It had prefetched " + human.Count(h.Prefetched, "task") + ", which the broker delivers again, so do not retry those. " +
-			"Redis does so only after its visibility timeout, by default an hour."
+			"Redis does so only after its visibility timeout, by default an hour: until about " + task.RedeliveredBy(offlineSince) + "."
 	}
 	return text
 }

@@ -51,6 +51,7 @@ type WorkerLoss struct {
 	Worker, Name, Engine, TaskID string
 	Tasks, Lost                  int64
 	First, Last                  time.Time
+	All                          []RetryTarget // the latest last
 }
 
 // UnretriedLostByWorker is UnretriedLost for the lost and the orphaned tasks together, since one kind turns into the other.
@@ -63,10 +64,11 @@ func UnretriedLostByWorker(tx store.Reader, projectNo int64, since time.Time) (a
 		}
 		t.First = t.Last
 		if last := len(all) - 1; last >= 0 && all[last].Worker == t.Worker {
-			t.First, t.Tasks, t.Lost = all[last].First, all[last].Tasks, all[last].Lost
+			t.First, t.Tasks, t.Lost, t.All = all[last].First, all[last].Tasks, all[last].Lost, all[last].All
 			all = all[:last]
 		}
 		t.Tasks++
+		t.All = append(t.All, RetryTarget{projectNo, t.Engine, t.TaskID})
 		if isLost {
 			t.Lost++
 		}
