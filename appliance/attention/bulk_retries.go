@@ -2,6 +2,7 @@ package attention
 
 import (
 	"fmt"
+	"slices"
 
 	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/kit/human"
@@ -12,6 +13,7 @@ import (
 // failedBulkRetries reports the tasks that agents could not retry. A bulk retry runs in the background, so nobody may be watching.
 func (v survey) failedBulkRetries() error {
 	ended, err := selectBulkRetriesWithFailures(v.tx, v.project.No, v.tx.Now().Add(-overFor))
+	listed := map[string]bool{} // ids of tasks
 	for _, b := range ended {
 		left, err := selectLeftByBulkRetry(v.tx, v.project.No, b.id)
 		if err != nil {
@@ -23,7 +25,14 @@ func (v survey) failedBulkRetries() error {
 		c := Concern{ID: b.id, Name: left.name, Count: left.tasks, Since: b.endedAt, Detail: left.name + ": " + left.why}
 		c.Title = fmt.Sprintf("a bulk retry has failed for %d of %s", left.tasks, human.Count(b.total, "task"))
 		c.headline = c.Title + ", such as " + left.name
-		v.add(condition.BulkRetryFailed, c)
+		if slices.ContainsFunc(left.ids, func(id string) bool { return !listed[id] }) {
+			v.add(condition.BulkRetryFailed, c)
+		} else { // a later bulk retry has failed for the same tasks, and has the entry
+			v.addUnlisted(condition.BulkRetryFailed, c)
+		}
+		for _, id := range left.ids {
+			listed[id] = true
+		}
 	}
 	return err
 }

@@ -36,6 +36,7 @@ type alert struct {
 	ended, stillOpen []*entry
 
 	parts      []*alert // of a summary
+	inProject  string   // slug, of a part in a summary that covers several projects
 	followUps  int
 	fromBefore bool // its trouble is older than the ledger
 }
@@ -150,6 +151,9 @@ func (a *alert) enqueue(tx *store.Tx, entries []*entry) (messageNo int64, err er
 	if err := a.prepare(tx); err != nil {
 		return 0, err
 	}
+	if err := a.nameProjects(tx); err != nil {
+		return 0, err
+	}
 	messageNo, err = a.addToOutbox(tx, a.body(mustID(), project))
 	if err != nil {
 		return 0, err
@@ -206,10 +210,30 @@ func (a *alert) first() *Subject {
 // project returns that of the message's subject, or else the rule's.
 func (a *alert) project(tx store.Reader) (bodyRef, error) {
 	no := a.first().ProjectNo
-	mixes := slices.ContainsFunc(a.all(), func(part *alert) bool { return part.first().ProjectNo != no })
-	if no == 0 || mixes {
+	if no == 0 || a.mixesProjects() {
 		return bodyRef{a.rule.ProjectID.String(), a.rule.ProjectSlug}, nil
 	}
 	p, err := selectProject(tx, no)
 	return bodyRef{p.ID.String(), p.Slug}, err
+}
+
+func (a *alert) mixesProjects() bool {
+	return slices.ContainsFunc(a.all(), func(part *alert) bool { return part.first().ProjectNo != a.first().ProjectNo })
+}
+
+// nameProjects lets the parts of a summary say which project they are about, unless they all have the same.
+func (a *alert) nameProjects(tx store.Reader) error {
+	if !a.mixesProjects() {
+		return nil
+	}
+	for _, part := range a.parts {
+		if no := part.first().ProjectNo; no != 0 {
+			p, err := selectProject(tx, no)
+			if err != nil {
+				return err
+			}
+			part.inProject = p.Slug
+		}
+	}
+	return nil
 }

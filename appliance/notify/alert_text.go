@@ -36,7 +36,7 @@ func (a *alert) body(id uuid.UUID, project bodyRef) *body {
 	first, now := a.first(), a.to.now.UTC()
 	title := oneLine(cut(a.title(), maxTitle))
 	b := &body{SchemaVersion: 1, ID: id.String(), Type: string(a.trigger()), Timestamp: now, Project: project,
-		Rule: &bodyRef{a.rule.RuleID.String(), a.rule.RuleName}, Subject: cut("["+project.Name+"] "+title, maxSubject),
+		Rule: &bodyRef{a.rule.RuleID.String(), a.rule.RuleName}, Subject: cut("["+cmp.Or(a.projectsOfParts(), project.Name)+"] "+title, maxSubject),
 		Collected: a.count(), IsFollowUp: a.phase == Worse || a.phase == Reminder, FirstAt: now, LastAt: now,
 		Data: map[string]string{"phase": string(a.phase)}, URL: a.to.link("/")}
 	if a.phase != Summary && a.phase != Reminder {
@@ -137,11 +137,33 @@ func (a *alert) wholeGroup() []*Case {
 	return all
 }
 
-func (a *alert) summaryTitle() string {
-	var titles []string
+// projectsOfParts is "" unless a summary covers several.
+func (a *alert) projectsOfParts() string {
+	var slugs []string
 	for _, part := range a.parts {
-		titles = append(titles, part.title())
+		if part.inProject != "" && !slices.Contains(slugs, part.inProject) {
+			slugs = append(slugs, part.inProject)
+		}
 	}
+	if len(slugs) > maxNames {
+		return human.Count(len(slugs), "project")
+	}
+	return strings.Join(slugs, ", ")
+}
+
+func (a *alert) titlesOfParts() (titles []string) {
+	for _, part := range a.parts {
+		title := part.title()
+		if part.inProject != "" {
+			title = "[" + part.inProject + "] " + title
+		}
+		titles = append(titles, title)
+	}
+	return titles
+}
+
+func (a *alert) summaryTitle() string {
+	titles := a.titlesOfParts()
 	what := " problems: "
 	switch {
 	case len(a.parts[0].ended) > 0:
@@ -263,11 +285,7 @@ func (a *alert) paragraphs() []string {
 	const seeStatus = "Next step: `signalbox status`"
 	switch {
 	case a.phase == Summary:
-		var titles []string
-		for _, part := range a.parts {
-			titles = append(titles, part.title())
-		}
-		return []string{bullets("", titles), cmp.Or(a.stepsAfterEnd(), seeStatus)}
+		return []string{bullets("", a.titlesOfParts()), cmp.Or(a.stepsAfterEnd(), seeStatus)}
 	case a.phase == Reminder:
 		return []string{bullets("", a.titlesByGroup(a.cases)), seeStatus}
 	case len(a.ended) > 0:

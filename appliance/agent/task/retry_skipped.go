@@ -5,12 +5,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/kit/human"
 )
 
 const (
 	maxSkippedIDs   = 100 // that are kept for each reason
-	maxSkippedNamed = 10  // in a sentence
+	maxSkippedNamed = 3   // in a sentence
 )
 
 // SkippedTasks are the tasks that a request leaves out for one reason.
@@ -76,7 +78,13 @@ func (g SkippedTasks) label() string {
 
 // String gives the count, the reason and the first ids.
 func (g SkippedTasks) String() string {
-	named := g.TaskIDs[:min(len(g.TaskIDs), maxSkippedNamed)]
+	var named []string
+	for _, id := range g.TaskIDs[:min(len(g.TaskIDs), maxSkippedNamed)] {
+		if uuid.Validate(id) == nil { // other ids may differ only at their end
+			id = human.ShortID(id)
+		}
+		named = append(named, id)
+	}
 	text := g.label() + ": " + strings.Join(named, ", ")
 	if g.Count > len(named) {
 		text += fmt.Sprintf(" and %d more", g.Count-len(named))
