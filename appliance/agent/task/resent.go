@@ -65,12 +65,12 @@ func byArrival(a, b call) int { return bytes.Compare(a.id[:], b.id[:]) }
 // latestByArguments is empty if several calls failed and all look alike, as when argsrepr hides their arguments.
 func latestByArguments(calls []call) map[string]call {
 	latest := map[string]call{}
-	failures, differ := 0, false
+	failures, seen := 0, map[string]bool{}
 	for _, c := range calls {
-		differ = differ || c.arguments != calls[0].arguments
-		if c.isRetry {
+		if c.isRetry || !c.isDistinctive() {
 			continue
 		}
+		seen[c.arguments] = true
 		if c.failed {
 			failures++
 		}
@@ -78,7 +78,7 @@ func latestByArguments(calls []call) map[string]call {
 			latest[c.arguments] = c
 		}
 	}
-	if failures > 1 && !differ {
+	if failures > 1 && len(seen) == 1 {
 		return nil
 	}
 	return latest
