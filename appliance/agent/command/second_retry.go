@@ -23,6 +23,7 @@ const (
 	doubtfulWhileWaiting  = "another retry of the task is unconfirmed and may have run"
 	redeliveredByBroker   = "the task uses acks_late, so the broker delivers it again"
 	ranAgainWhileWaiting  = "the task ran again under an id that was retried before"
+	resentWhileWaiting    = "a task with the same name and arguments arrived while it waited in this bulk retry"
 	succeededWhileWaiting = "the task succeeded while it waited in this bulk retry"
 )
 
@@ -80,6 +81,13 @@ func childObstacle(tx store.Reader, t task.RetryTarget, parentNo, childNo int64)
 	succeeded, err := succeededMeanwhile(tx, t, parentNo)
 	if succeeded {
 		return succeededWhileWaiting, nil
+	}
+	if err != nil {
+		return "", err
+	}
+	resent, err := t.IsResentDuring(tx, parentNo)
+	if resent {
+		return resentWhileWaiting, nil
 	}
 	return "", err
 }

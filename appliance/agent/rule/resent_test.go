@@ -62,3 +62,38 @@ func TestATaskThatOnlyFailedToStoreItsResultIsNotRetried(t *testing.T) {
 	r.expectSays(fmt.Sprint(r.runs()), "only failed to store its result", true)
 	r.expectPlanned(`,"skip_unconfirmed":false`, "ran")
 }
+
+func TestAnOrderThatCameByEventsMatchesTheAgentsReport(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.failWith("failed", object{"args": []string{"K-41"}, "kwargs": object{"rush": true}})
+	r.failWith("other", order(1))
+	r.failWith("queued", order(2))
+	r.exec(`UPDATE tasks SET state = 'pending', args = ?, kwargs = ? WHERE task_id = 'queued'`, `"('K-41',)"`, `"{'rush': True}"`)
+	r.expectPlanned("", "other")
+}
+
+func TestARetryOfTheEarlierTaskStandsForTheLaterOne(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.failWith("first", order(1))
+	r.failWith("second", order(1))
+	r.failWith("other", order(2))
+	r.retryAs("first", "by-support")
+	r.failWith("by-support", order(1))
+	r.exec(`UPDATE tasks SET state = 'success' WHERE task_id = 'by-support'`)
+	r.expectPlanned("", "other")
+}
+
+func TestABulkRetrySkipsWhatWasSentAgainWhileItWaited(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.failWith("v38", order(38))
+	r.failWith("v39", order(39))
+	testkit.Must(r.requestBulk(""))
+	r.clock.Advance(time.Second)
+	r.failWith("again", order(39))
+	r.exec(`UPDATE tasks SET state = 'success' WHERE task_id = 'again'`)
+	r.supply()
+	r.expectSays(string(r.claim(1)[0].Payload), "v38", true)
+}

@@ -2,27 +2,50 @@ package task
 
 import (
 	"bytes"
+	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/celeryevent"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 
 // When an order fails, its application or its customer often sends it again, under a new id. The later task then stands for the work:
 // it has done it, will do it, or is the one to retry. Equal arguments do not prove equal work, so whatever skips such a task says so.
 
-// call is a task with its name and arguments, as they are stored.
+// call is a task with its name and arguments.
 type call struct {
 	RetryTarget
 	id        uuid.UUID
 	name      string
-	arguments string
-	failed    bool // or lost
+	arguments string // see inCommonForm
+	failed    bool   // or was lost, or has expired
+	hasRetry  bool   // that may have run
 	isRetry   bool
 	isVoid    bool // it was cancelled, or ended without a result
+}
+
+// inCommonForm gives the same text for a value that an agent has reported as JSON, and that Celery's events have printed.
+func inCommonForm(stored []byte) string {
+	var printed string
+	if json.Unmarshal(stored, &printed) == nil {
+		value, err := celeryevent.LiteralToJSON(printed)
+		if err != nil {
+			return printed
+		}
+		stored = value
+	}
+	doc, err := rawjson.Parse(stored)
+	if err != nil {
+		return string(stored)
+	}
+	defer doc.Release()
+	return string(rawjson.AppendCanonical(nil, doc.Root()))
 }
 
 // isDistinctive reports whether there are arguments, and none is masked or cut.
@@ -39,7 +62,7 @@ func FindResent(tx store.Reader, targets ...RetryTarget) (map[RetryTarget]bool, 
 		if store.NoRowIsZero(err) != nil {
 			return nil, err
 		}
-		if c.failed && c.isDistinctive() {
+		if c.failed && !c.hasRetry && c.isDistinctive() {
 			key := [2]string{c.Engine, c.name}
 			byName[key] = append(byName[key], c)
 		}
@@ -60,6 +83,37 @@ func FindResent(tx store.Reader, targets ...RetryTarget) (map[RetryTarget]bool, 
 	return resent, nil
 }
 
+// IsResentDuring reports whether the task was sent again after a bulk retry had chosen it. It is asked before each of that one's
+// retries, so it reads only the tasks that have arrived since.
+func (t RetryTarget) IsResentDuring(tx store.Reader, parentNo int64) (bool, error) {
+	c, err := selectCall(tx, t)
+	if err != nil || !c.failed || !c.isDistinctive() {
+		return false, store.NoRowIsZero(err)
+	}
+	arrived, err := selectCallsDuring(tx, c, parentNo)
+	if err != nil || !slices.ContainsFunc(arrived, func(later call) bool { return later.arguments == c.arguments && !later.isVoid }) {
+		return false, err
+	}
+	resent, err := FindResent(tx, t)
+	return resent[t], err
+}
+
+var digits = regexp.MustCompile(`[0-9]+`)
+
+// clue is a part of the arguments that every form of them contains; "" if there is none.
+func (c call) clue() string {
+	longest := ""
+	if strings.Contains(c.arguments, `\`) { // an escape has digits of its own
+		return ""
+	}
+	for _, run := range digits.FindAllString(c.arguments, -1) {
+		if len(run) > len(longest) {
+			longest = run
+		}
+	}
+	return longest
+}
+
 func byArrival(a, b call) int { return bytes.Compare(a.id[:], b.id[:]) }
 
 // latestByArguments is empty if several calls failed and all look alike, as when argsrepr hides their arguments.
@@ -67,11 +121,11 @@ func latestByArguments(calls []call) map[string]call {
 	latest := map[string]call{}
 	failures, seen := 0, map[string]bool{}
 	for _, c := range calls {
-		if c.isRetry || !c.isDistinctive() {
+		if !c.isDistinctive() {
 			continue
 		}
 		seen[c.arguments] = true
-		if c.failed {
+		if c.failed && !c.isRetry {
 			failures++
 		}
 		if !c.isVoid && byArrival(c, latest[c.arguments]) > 0 {
