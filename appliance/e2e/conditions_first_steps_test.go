@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/transport/agentwire"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
 )
 
@@ -76,6 +77,12 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 			r.pass(6 * time.Minute)
 			r.Do("GET", bulkPath+"/"+started.ID, nil, http.StatusOK, &ended)
 			want("after", c.after, ended, "first", "new")
+
+			var undone shape.Page[shape.Task]
+			r.Do("GET", "/projects/default/tasks?undone=true", nil, http.StatusOK, &undone)
+			if isListed := len(undone.Items) == 1 && undone.Items[0].Undone == "workflow_not_continued"; isListed != (c.undone != "") {
+				t.Errorf("the undone tasks are %+v", undone.Items)
+			}
 
 			messages := strings.Join(r.messages(), "\n")
 			title := "reserve succeeds again after KeyError"

@@ -76,6 +76,27 @@ func TestTheUndoneFilterAgreesWithTheCountsOfAGroup(t *testing.T) {
 	}
 }
 
+func TestLostAndExpiredTasksAreListedAsUndone(t *testing.T) {
+	r := newCatchAllRig(t, agentsMayPause)
+	ws := dial(t, r.With(r.Mint("web"), retrier))
+	for id, kind := range map[string]string{"runs": "task.started", "orphaned": "task.started", "vanished": "task.received"} {
+		sendEvent(t, ws, r.event("celery", kind, id, `{"task_name":"pay"}`))
+	}
+	sendEvent(t, ws, r.event("celery", "task.revoked", "expired", `{"task_name":"pay","expired":true}`))
+	sendEvent(t, ws, r.event("celery", "task.revoked", "revoked", `{"task_name":"pay","expired":false}`))
+	r.editDatabase(`UPDATE tasks SET lost_at = updated_at, lost_run = started_at, lost_reason = iif(task_id = 'vanished', 'in_gap', 'worker_offline'),
+		state = iif(task_id = 'vanished', 'unknown', state) WHERE task_id IN ('orphaned', 'vanished')`)
+	var page shape.Page[shape.Task]
+	r.Do("GET", "/projects/default/tasks?undone=true", nil, http.StatusOK, &page)
+	got := map[string]string{}
+	for _, row := range page.Items {
+		got[row.TaskID] = row.Undone
+	}
+	if want := map[string]string{"orphaned": "may_not_be_done", "vanished": "may_not_be_done", "expired": "not_done"}; !maps.Equal(got, want) {
+		t.Errorf("listed %v, want %v", got, want)
+	}
+}
+
 func TestABulkRetrySaysWhatItsMaximumLeftOut(t *testing.T) {
 	r := newCatchAllRig(t, agentsMayPause)
 	ws := dial(t, r.With(r.Mint("web"), retrier))

@@ -57,6 +57,8 @@ func (w Work) Note(taskID string) string {
 		return ""
 	case w.LastTaskID == taskID:
 		return "A retry was requested, and " + end + "."
+	case w.RetriedStep && w.Outcome == OutcomeSucceeded:
+		return "It was retried, and its last retry, task " + w.LastTaskID + ", succeeded. Any later steps of its workflow did not run."
 	}
 	return "It was retried, and its last retry, task " + w.LastTaskID + ", " + end + "."
 }

@@ -65,7 +65,7 @@ var skipReasons = map[RetryState]string{
 	TaskUnfinished:   "still waiting or running",
 	TaskSucceeded:    "that succeeded",
 	TaskCancelled:    "that a user cancelled",
-	TaskRedelivered:  "with acks_late, which the broker delivers again",
+	TaskRedelivered:  "with acks_late, which the broker delivers again unless it has lost its data",
 	TaskResent:       "for which a later task has the same name and arguments",
 	TaskReturned:     "that ran to the end, and whose result Celery failed to store",
 	TaskPrefetched:   "that a worker has received, and that the broker delivers again if the worker is gone",

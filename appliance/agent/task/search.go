@@ -127,7 +127,7 @@ func (s *taskSearch) prepare() (err error) {
 	if f.Failure != uuid.Nil {
 		s.budget = s.page.EdgeOffset()/groupCost + 1
 	}
-	if f.Undone {
+	if f.Undone && f.Failure != uuid.Nil {
 		f.State = cmp.Or(f.State, Failure)
 	}
 	s.labels = f.labels()

@@ -48,33 +48,51 @@ func markResentMembers(tx store.Reader, failed []groupMember) error {
 }
 
 func (u *Undone) followRetries(tx store.Reader, failed []groupMember) error {
-	counted := map[[2]string]bool{} // by engine and id
-	retried := map[string][]string{}
-	for _, t := range failed {
-		if t.retries == Retried {
-			retried[t.Engine] = append(retried[t.Engine], t.TaskID)
-		} else {
-			counted[[2]string{t.Engine, t.TaskID}] = true
-		}
+	work, err := workOfMembers(tx, failed)
+	if err != nil {
+		return err
 	}
-	for engine, ids := range retried {
-		work, err := WorkOf(tx, failed[0].ProjectNo, engine, ids, 0)
-		if err != nil {
-			return err
-		}
-		for _, w := range work {
-			last := [2]string{engine, w.LastTaskID}
-			if counted[last] {
-				continue
-			}
+	counted := map[[2]string]bool{} // by engine and id
+	for _, t := range failed {
+		counted[[2]string{t.Engine, t.TaskID}] = t.retries != Retried
+	}
+	for i, t := range failed {
+		last := [2]string{t.Engine, work[i].LastTaskID}
+		if t.retries == Retried && !counted[last] {
 			counted[last] = true
-			u.retries[w.Outcome]++
-			if w.Outcome == OutcomeSucceeded {
-				u.steps.AddWork(w)
-			}
+			u.addRetried(work[i])
 		}
 	}
 	return nil
+}
+
+func (u *Undone) addRetried(w Work) {
+	u.retries[w.Outcome]++
+	if w.Outcome == OutcomeSucceeded {
+		u.steps.AddWork(w)
+	}
+}
+
+// workOfMembers has the Work of each task that was retried, and zero for the others.
+func workOfMembers(tx store.Reader, failed []groupMember) ([]Work, error) {
+	ids, places := map[string][]string{}, map[string][]int{} // by engine
+	for i, t := range failed {
+		if t.retries == Retried {
+			ids[t.Engine] = append(ids[t.Engine], t.TaskID)
+			places[t.Engine] = append(places[t.Engine], i)
+		}
+	}
+	all := make([]Work, len(failed))
+	for engine := range ids {
+		work, err := WorkOf(tx, failed[0].ProjectNo, engine, ids[engine], 0)
+		if err != nil {
+			return nil, err
+		}
+		for i, w := range work {
+			all[places[engine][i]] = w
+		}
+	}
+	return all, nil
 }
 
 // NotDone counts the tasks whose work is known not to have succeeded so far.

@@ -16,13 +16,14 @@ const (
 	AsNotDone      UndoneAs = "not_done"
 	AsMayNotBeDone UndoneAs = "may_not_be_done"
 	AsSentAgain    UndoneAs = "seems_sent_again"
+	AsOpenWorkflow UndoneAs = "workflow_not_continued"
 )
 
 // Label is the count in words.
 func (a UndoneAs) Label() string { return strings.ReplaceAll(string(a), "_", " ") }
 
 // Listed counts the tasks that Filter.Undone selects in the group.
-func (u Undone) Listed() int { return u.NotDone() + u.inDoubt() + u.tasks[TaskResent] }
+func (u Undone) Listed() int { return u.NotDone() + u.inDoubt() + u.tasks[TaskResent] + u.steps.Steps }
 
 // ListCommand lists those tasks; "" if there are none.
 func (u Undone) ListCommand(group uuid.UUID, project string) string {
@@ -41,6 +42,8 @@ func (u Undone) as() UndoneAs {
 		return AsMayNotBeDone
 	case u.tasks[TaskResent] > 0:
 		return AsSentAgain
+	case u.steps.Steps > 0:
+		return AsOpenWorkflow
 	}
 	return ""
 }
@@ -70,14 +73,22 @@ func judgeUndone(tx store.Reader, failed []groupMember) ([]UndoneAs, error) {
 	if err := markResentMembers(tx, failed); err != nil {
 		return nil, err
 	}
+	work, err := workOfMembers(tx, failed)
+	if err != nil {
+		return nil, err
+	}
 	verdicts := make([]UndoneAs, len(failed))
-	for i := range failed {
-		alone := failed[i : i+1]
-		u := Undone{Unretried: unretriedAmong(alone, 1), retries: OutcomeCounts{}}
-		if err := u.followRetries(tx, alone); err != nil {
-			return nil, err
+	for i, t := range failed {
+		u := Undone{Unretried: unretriedAmong(failed[i:i+1], 1), retries: OutcomeCounts{}}
+		if t.retries == Retried {
+			u.addRetried(work[i])
 		}
-		verdicts[i] = u.as()
+		switch as := u.as(); {
+		case t.retries == TaskRedelivered, t.retries == NotRetried && t.mayHaveRun:
+			verdicts[i] = AsMayNotBeDone
+		case as != AsOpenWorkflow || !t.isCancelled:
+			verdicts[i] = as
+		}
 	}
 	return verdicts, nil
 }

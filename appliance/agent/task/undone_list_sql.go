@@ -22,10 +22,10 @@ WHERE n.state = 'failure'`
 AND f.event_no = e.event_no AND f.failure_group_no = ` + sqlGroupNo + ` WHERE e.task_no = n.task_no)`
 )
 
-// selectOpenFailures returns the failed tasks among q that no later failure in the group stands for, and their numbers.
+// selectOpenFailures returns the failed, lost and expired tasks among q that no later failure in the group stands for, and their numbers.
 // uuid.Nil is any group.
 func selectOpenFailures(tx store.Reader, q store.Where, group uuid.UUID) (failed []groupMember, numbers []int64, err error) {
-	q.And(`+t.state = 'failure' AND NOT ` + sqlDoneByRetry)
+	q.And(`(+t.state = 'failure' OR ` + sqlJudged + ` OR ` + sqlUnstarted + ` OR ` + SQLIsExpired + `)`)
 	if group == uuid.Nil {
 		q.And(`NOT EXISTS (` + sqlFailedLater + `)`)
 	} else {
@@ -36,7 +36,7 @@ func selectOpenFailures(tx store.Reader, q store.Where, group uuid.UUID) (failed
 		var no int64
 		var status RetryStatus
 		err := row.Scan(status.Columns(&no, &t.id, &t.ProjectNo, &t.Engine, &t.TaskID)...)
-		t.retries = status.State()
+		t.retries, t.mayHaveRun, t.isCancelled = status.State(), status.NoEnd, status.Cancelled
 		failed, numbers = append(failed, t), append(numbers, no)
 		return err
 	}, q.Text(`SELECT t.task_no, t.id, t.project_no, t.engine, t.task_id, `+SQLRetryStatus+` FROM tasks t`), q.Args...)

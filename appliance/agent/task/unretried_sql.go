@@ -15,8 +15,10 @@ const maxCountedFailures = 10000
 // groupMember is a task of a failure group that is still failed.
 type groupMember struct {
 	RetryTarget
-	id      uuid.UUID
-	retries RetryState
+	id          uuid.UUID
+	retries     RetryState
+	mayHaveRun  bool // only in a list: it was lost
+	isCancelled bool // only in a list
 }
 
 // selectFailedOfGroup returns them in the order of their arrival, and how many failures were checked.

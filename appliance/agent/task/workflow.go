@@ -13,7 +13,7 @@ const (
 	RunsAlone = "a Celery retry runs the task alone: if it is a step of a chain or chord, the remaining steps do not run"
 	// StepRunsAlone goes with the retry of a known step: see SQLIsStep.
 	StepRunsAlone = "a retry runs that step alone: the rest of its chain and the callback of its chord do not run. " +
-		"To finish the workflow, start it again from your application"
+		"If steps remain, start those from your application: starting the whole workflow again repeats the earlier ones"
 	// LikelyStepRunsAlone goes with the retry of a LikelyStep.
 	LikelyStepRunsAlone = "successful runs of the same name have sent further tasks, but a retry does not continue a chain or chord. " +
 		"If the retry sends no task itself, start the remaining steps from your application"

@@ -151,7 +151,7 @@ type Task struct {
 
 	SecretsKept bool `json:"secrets_kept,omitempty" doc:"A retry that repeats the masks in args and kwargs gets the real values"`
 
-	Undone string `json:"undone,omitempty" doc:"With the filter undone: not_done, may_not_be_done or seems_sent_again"`
+	Undone string `json:"undone,omitempty" doc:"With the filter undone: not_done, may_not_be_done, seems_sent_again or workflow_not_continued"`
 }
 
 // TaskCounts are totals by state.
@@ -184,7 +184,7 @@ type TaskBrief struct {
 	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
 	Orphaned      bool    `json:"orphaned,omitempty" doc:"It is started, its worker went away, and its outcome is unknown"`
 	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
-	Undone        string  `json:"undone,omitempty" doc:"With the filter undone: not_done, may_not_be_done or seems_sent_again"`
+	Undone        string  `json:"undone,omitempty" doc:"With the filter undone: not_done, may_not_be_done, seems_sent_again or workflow_not_continued"`
 	ActiveAt      Time    `json:"active_at" doc:"When it ended, else started, else was received"`
 }
 
