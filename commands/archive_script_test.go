@@ -49,6 +49,8 @@ func runArchiveScripts(t *testing.T, dir string, commands map[string]func(*tests
 		case "accept": // accept NAME ROOT: as `daemon accept ROOT --empty` does
 			_, err := daemonhost.Accept(m.Config, args[2], true)
 			ts.Check(err)
+		case "list": // once, without waiting for what it is hashing
+			ts.Check(of(ts).Try("POST", "/daemons/"+m.ID.String()+"/inventory", map[string]string{"scope": "resources"}, nil))
 		case "role":
 			giveRole(m, args[2], of(ts).roots[m.Name])
 		default:

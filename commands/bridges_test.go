@@ -147,7 +147,7 @@ func TestBridgeHintMovesABrokenPair(t *testing.T) {
 	next := s.slack.AddChannel("next", false)
 	hint := s.cli("bridges show team", "bridges pair .* CHANNEL")
 	s.cli(strings.Replace(hint, "CHANNEL", "next --yes", 1), "backlog")
-	s.Eventually("the message, both notices and the announcement arrive", func() bool { return len(s.slack.Messages(next)) == 4 })
+	s.Eventually("the message, the notice of the move and the announcement arrive", func() bool { return len(s.slack.Messages(next)) == 3 })
 }
 
 func TestEditingABridgedMessageNamesTheService(t *testing.T) {
