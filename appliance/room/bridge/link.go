@@ -149,6 +149,11 @@ func (s *Service) AllowGuests(ctx context.Context, by room.Actor, id, agentID uu
 		if err := setAllowed(tx, b.no, a.No, allow); err != nil {
 			return err
 		}
+		for i := 0; i < len(b.Pairs) && !allow; i++ {
+			if err := s.o.Timeline.DropGuestRequests(tx, b.Pairs[i].Room.No, a.No); err != nil {
+				return err
+			}
+		}
 		return s.record(ctx, tx, by, "bridge.guests.set", b, map[string]any{"agent": a.Name, "allowed": allow})
 	})
 }

@@ -12,9 +12,13 @@ import (
 
 // The room and the channel each have their own members, so whoever is shut out on one side goes on reading on the other.
 
-// warnOfRemoval notifies the room, and with it the channel, if the account that was removed there is that of a member here.
-func (a *arrival) warnOfRemoval(tx *store.Tx) error {
-	if err := a.skip(tx); err != nil || !a.account.actsAsUser {
+// handleRemoval drops the queued orders of an account that was removed from the channel. If it is that of a member here, it notifies
+// the room, and with it the channel.
+func (a *arrival) handleRemoval(tx *store.Tx) error {
+	if err := a.skip(tx); err != nil {
+		return err
+	}
+	if err := a.c.o.Timeline.DropRequestsFromAccount(tx, a.pair.Room.No, a.Sender.ID); err != nil || !a.account.actsAsUser {
 		return err
 	}
 	notice := fmt.Sprintf("%s is no longer in %s on %s, but can still read this room in Signalbox. "+

@@ -52,7 +52,7 @@ func (c *connection) handle(ctx context.Context, channelID string, e chat.Event,
 		case a.known.id != "":
 			return nil
 		case e.Kind == chat.Removed:
-			return a.warnOfRemoval(tx)
+			return a.handleRemoval(tx)
 		case isAboutLinking(e.Text):
 			return a.link(ctx, tx)
 		case p.archived:

@@ -1,32 +1,56 @@
 package timeline
 
-import "signalbox/store"
+import (
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
 
 const (
-	senderDisabled       = "its sender's account was disabled"
-	senderRemoved        = "its sender was removed from the room"
-	senderDisabledNotice = "did not start on this message: " + senderDisabled + "."
-
-	allRooms = 0
+	senderDisabled    = "its sender's account was disabled"
+	senderRemoved     = "its sender was removed from the room"
+	senderLeftChannel = "its sender left the channel or was removed from it"
+	guestsRevoked     = "the permission for guests was revoked"
 )
 
 // DropRequestsOf keeps agents from starting on the messages of a user who is being disabled. Work that has begun goes on.
 func (t *Timeline) DropRequestsOf(tx *store.Tx, personNo int64) error {
-	return t.dropRequests(tx, personNo, allRooms, senderDisabled)
+	return t.dropRequests(tx, requestFilter{personNo: personNo}, senderDisabled)
 }
 
 // DropRequestsIn is DropRequestsOf for a user who is being removed from one room.
 func (t *Timeline) DropRequestsIn(tx *store.Tx, roomNo, personNo int64) error {
-	return t.dropRequests(tx, personNo, roomNo, senderRemoved)
+	return t.dropRequests(tx, requestFilter{roomNo: roomNo, personNo: personNo}, senderRemoved)
 }
 
-func (t *Timeline) dropRequests(tx *store.Tx, personNo, roomNo int64, reason string) error {
-	runs, err := selectQueuedBy(tx, personNo, roomNo)
+// DropRequestsFromAccount is DropRequestsIn for what an account wrote in the room's channel, which it is no longer in.
+func (t *Timeline) DropRequestsFromAccount(tx *store.Tx, roomNo int64, accountID string) error {
+	return t.dropRequests(tx, requestFilter{roomNo: roomNo, accountID: accountID}, senderLeftChannel)
+}
+
+// DropGuestRequests is DropRequestsIn for what a bridge's guests asked of an agent that no longer allows them.
+func (t *Timeline) DropGuestRequests(tx *store.Tx, roomNo, agentNo int64) error {
+	return t.dropRequests(tx, requestFilter{roomNo: roomNo, agentNo: agentNo, guestsOnly: true}, guestsRevoked)
+}
+
+// isGuestShutOut reports whether a run is for a guest whom its agent no longer allows. That also happens without a revocation, as
+// when the agent's owner changes.
+func isGuestShutOut(tx store.Reader, r Run) (bool, error) {
+	if r.askedBy != room.KindPerson || r.senderNo >= 0 {
+		return false, nil
+	}
+	allowed, err := allowsGuests(tx, r)
+	return !allowed, err
+}
+
+func notStartedNotice(reason string) string { return "did not start on this message: " + reason + "." }
+
+func (t *Timeline) dropRequests(tx *store.Tx, f requestFilter, reason string) error {
+	runs, err := selectQueuedBy(tx, f)
 	if err != nil {
 		return err
 	}
 	for _, r := range runs {
-		notice := "did not start on this message: " + reason + "."
+		notice := notStartedNotice(reason)
 		if r.restored {
 			notice = restoredNotice
 		}
@@ -34,11 +58,11 @@ func (t *Timeline) dropRequests(tx *store.Tx, personNo, roomNo int64, reason str
 			return err
 		}
 	}
-	return t.dropMentionsBy(tx, personNo, roomNo, reason)
+	return t.dropMentionsBy(tx, f, reason)
 }
 
-func (t *Timeline) dropMentionsBy(tx *store.Tx, personNo, roomNo int64, reason string) error {
-	mentions, err := selectMentionsBy(tx, personNo, roomNo)
+func (t *Timeline) dropMentionsBy(tx *store.Tx, f requestFilter, reason string) error {
+	mentions, err := selectMentionsBy(tx, f)
 	if err != nil {
 		return err
 	}

@@ -193,13 +193,19 @@ func (t *Timeline) takeNextRun(tx *store.Tx, agentNo int64, p room.RunPoll, g *g
 	if err != nil {
 		return err
 	}
+	shutOut, err := isGuestShutOut(tx, r)
+	if err != nil {
+		return err
+	}
 	switch {
 	case r.archived:
 		return finishRun(tx, r, "ended")
 	case r.restored:
 		return t.endRun(tx, r, restoredNotice)
 	case disabled:
-		return t.endRun(tx, r, senderDisabledNotice)
+		return t.endRun(tx, r, notStartedNotice(senderDisabled))
+	case shutOut:
+		return t.endRun(tx, r, notStartedNotice(guestsRevoked))
 	case r.askedAt.Before(g.expiry(tx.Now())):
 		return t.endRun(tx, r, expiredNotice)
 	case turns >= p.MaxTurns:
