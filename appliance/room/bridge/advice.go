@@ -62,9 +62,10 @@ func (a *arrival) claimAdvice(tx *store.Tx, aboutID, text string) (bool, error) 
 }
 
 // adviseBystander is quiet, because the sender most likely talks to colleagues, and otherwise has the thread in view.
-func (a *arrival) adviseBystander(tx *store.Tx, agentName string) error {
+// Each interruption gets the advice anew, since the sender's replies did reach the agent until then.
+func (a *arrival) adviseBystander(tx *store.Tx, agentName string, interruptedNo int64) error {
 	text := fmt.Sprintf("%s does not get the replies of `%s` here. To ask it, mention `@%[1]s`.", agentName, oneLine(a.actor.Name))
-	due, err := a.claimAdvice(tx, a.rootID, text)
+	due, err := a.claimAdvice(tx, fmt.Sprint(a.rootID, " ", interruptedNo), text)
 	if err != nil || !due {
 		return err
 	}

@@ -66,7 +66,7 @@ func TestColleaguesCanTalkInAnAgentsThread(t *testing.T) {
 		r.want(r.inChannel(), "done", "To ask it, mention `@helper`. <"+root)
 		r.want(r.pushed(), "done")
 
-		r.event("ann", chat.Event{ThreadID: root, Text: "and the second?"})
+		r.event("ann", chat.Event{ThreadID: root, Text: "@helper and the second?"})
 		r.want(r.answerRuns(), "second")
 		r.event("bob", chat.Event{ThreadID: root, RepliesTo: r.postID("done"), Text: "why?"})
 		r.want(r.answerRuns(), "why?")

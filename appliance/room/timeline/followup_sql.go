@@ -29,3 +29,12 @@ func hasAskedInThread(tx store.Reader, threadNo, agentNo int64, sender room.Acto
 		threadNo, agentNo, string(sender.Kind), sender.No).Scan(&has)
 	return has, err
 }
+
+// selectInterruption finds the first message of another person in a thread since the agent last wrote or was asked there; 0 for none.
+func selectInterruption(tx store.Reader, threadNo, agentNo int64, user room.Actor) (itemNo int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(min(item_no), 0) FROM room_items WHERE thread_root_no = ?1 AND sender_kind = 'person' AND sender_no <> ?3
+		AND item_no > max((SELECT coalesce(max(item_no), 0) FROM room_runs WHERE thread_no = ?1 AND room_agent_no = ?2),
+			(SELECT coalesce(max(item_no), 0) FROM room_items WHERE thread_root_no = ?1 AND sender_kind = 'agent' AND sender_no = ?2
+				AND NOT automatic))`, threadNo, agentNo, user.No).Scan(&itemNo)
+	return itemNo, err
+}

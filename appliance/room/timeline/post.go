@@ -234,7 +234,8 @@ type scene struct {
 	digest []byte     // of the draft, when it has a request id
 	first  *answered  // the request is known
 
-	writtenAt time.Time // of a bridged draft
+	writtenAt     time.Time // of a bridged draft
+	interruptedNo int64     // the colleague's message that has made the actor a bystander; 0: none
 
 	follower   int64            // the agent that the draft addresses as a follow-up; 0: none
 	unclearFor *room.Member     // the agent that does not get the draft, although it may be a follow-up; nil: none

@@ -26,8 +26,9 @@ type Relay struct {
 	Stored func(*store.Tx, room.Item) error
 	// Ignored is called if the text means an agent that it cannot address because it is passive or a guest's.
 	Ignored func(*store.Tx) error
-	// Bypassed is called if the text is a bystander's reply, with the name of the agent that does not get it.
-	Bypassed func(tx *store.Tx, agentName string) error
+	// Bypassed is called if the text is a bystander's reply, with the name of the agent that does not get it. If the sender was
+	// talking to the agent, interruptedNo is the colleague's message that ended that; otherwise it is 0.
+	Bypassed func(tx *store.Tx, agentName string, interruptedNo int64) error
 }
 
 // restrict applies the relay to whom a text means, and reports whether an agent is left out without a refusal of its own.
