@@ -166,6 +166,7 @@ func (a *arrival) readAnswered(tx store.Reader, relay *timeline.Relay) error {
 	if err != nil || m.itemNo == 0 {
 		return err
 	}
+	relay.ToItemNo = m.itemNo
 	if m.authorID != "" {
 		relay.ToColleague = m.authorID != a.Sender.ID
 		return nil

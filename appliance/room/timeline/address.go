@@ -45,7 +45,11 @@ func meantBy(tx store.Reader, cast *room.Cast, body string, held map[int64]strin
 func (s *scene) readAddressees(tx store.Reader, d Draft, held map[int64]string) error {
 	meant, quoted, err := meantBy(tx, s.cast, d.Body, held)
 	s.quoted = quoted
-	if err == nil && len(meant) == 0 && !d.Relay.ToColleague {
+	switch {
+	case err != nil || len(meant) > 0:
+	case d.Relay.ToColleague:
+		err = s.readObjectionToOrder(tx, d)
+	default:
 		err = s.readFollowUp(tx, d)
 	}
 	if err != nil {

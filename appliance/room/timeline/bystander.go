@@ -41,6 +41,16 @@ func (s *scene) mayDecideOnAlert(tx store.Reader, agentNo int64, senderAsked boo
 	return root.SenderKind == room.KindPlatform, err
 }
 
+// readObjectionToOrder makes a bystander of somebody who objects in reply to a colleague's order, so that they learn that it stands.
+func (s *scene) readObjectionToOrder(tx store.Reader, d Draft) error {
+	if objects, _ := room.ReadObjection(d.Body, s.cast.Names()...); !objects {
+		return nil
+	}
+	no, err := selectOrderedAgent(tx, d.Relay.ToItemNo)
+	s.bypassed = memberOf(s.cast, no)
+	return err
+}
+
 // bystanderNotices keep a bystander's reply from vanishing if it was meant for the agent. Only an objection to an open run is worth
 // a notice in the room; the bridge answers the rest.
 func (s *scene) bystanderNotices(tx *store.Tx, d Draft) ([]reply, error) {

@@ -38,3 +38,10 @@ func selectInterruption(tx store.Reader, threadNo, agentNo int64, user room.Acto
 				AND NOT automatic))`, threadNo, agentNo, user.No).Scan(&itemNo)
 	return itemNo, err
 }
+
+// selectOrderedAgent finds an agent that has answered a message or still may, preferably the latter; 0 for none.
+func selectOrderedAgent(tx store.Reader, itemNo int64) (no int64, err error) {
+	err = tx.QueryRow(`SELECT room_agent_no FROM room_runs WHERE item_no = ? AND (state <> 'ended' OR merged_into IS NOT NULL)
+		ORDER BY state = 'answered' LIMIT 1`, itemNo).Scan(&no)
+	return no, store.NoRowIsZero(err)
+}

@@ -148,17 +148,18 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		}
 		var a room.Addressing
 		var ignored bool
-		var remarks, withheld []reply
-		var remarkErr, withholdErr error
+		var remarks, withheld, resent []reply
+		var remarkErr, withholdErr, resentErr error
 		out.Item, err = t.append(tx, s.cast, &s.spot, s.item(d, room.ItemMessage), func(it room.Item) feed.Audience {
 			a, ignored = d.Relay.restrict(&s, s.address(it, held))
 			remarks, remarkErr = s.withholdRemarks(tx, a.Addressed)
 			withheld, withholdErr = t.withhold(tx, &s, d.Relay.Delay, a.Addressed, held)
 			withheld = append(withheld, s.withholdRepeats(a.Addressed)...)
+			resent, resentErr = s.withholdResent(tx, it, a.Addressed)
 			addressed, out.refused = withinTurnLimit(it, a)
 			return feed.Audience{Flagged: addressed}
 		})
-		err = cmp.Or(err, remarkErr, withholdErr)
+		err = cmp.Or(err, remarkErr, withholdErr, resentErr)
 		if err == nil && ignored && d.Relay.Ignored != nil {
 			err = d.Relay.Ignored(tx)
 		}
@@ -190,7 +191,7 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		if err != nil {
 			return err
 		}
-		notices := slices.Concat(paused, objected, remarks, withheld, unclear, goingOn, bypassed, refusals(s.cast, a.Refused, s.actor))
+		notices := slices.Concat(paused, objected, remarks, withheld, resent, unclear, goingOn, bypassed, refusals(s.cast, a.Refused, s.actor))
 		if out.Answers, err = t.answer(tx, &s, out.Item, notices); err != nil {
 			return err
 		}

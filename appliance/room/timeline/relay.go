@@ -17,6 +17,8 @@ type Relay struct {
 	Passive bool
 	// ToColleague says that the text answers another person, so it addresses only the agents that it mentions.
 	ToColleague bool
+	// ToItemNo is the message that the text answers; 0 for none.
+	ToItemNo int64
 	// ToAgentNo is the agent whose message the text answers; 0 for none.
 	ToAgentNo int64
 	Delay     Delay
