@@ -34,7 +34,7 @@ func (a *alert) holdsUpAllClear(open *entry) bool {
 }
 
 // isMutingOver reports whether an effect has had its time to pass after the end of its cause. A needs_attention rule does not wait
-// for that time if the effect cannot pass, or if it has passed, so that its return is new trouble.
+// for that time if the effect cannot pass, or if it has passed, so that its return is new trouble, or if it has failed again.
 func (o *outlet) isMutingOver(effect CaseID, m muting) bool {
 	if o.elapsed-m.at >= recoveryTime {
 		return true
@@ -43,5 +43,6 @@ func (o *outlet) isMutingOver(effect CaseID, m muting) bool {
 	if cause == nil || o.knowsOf(m.cause) || o.catchAllFor(cause) == nil {
 		return false
 	}
-	return o.cases.byID[effect] == nil || o.ending(cause).LeavesEffects
+	c := o.cases.byID[effect]
+	return c == nil || o.ending(cause).LeavesEffects || c.failsAfter(cause)
 }

@@ -285,7 +285,7 @@ func (a *alert) paragraphs() []string {
 	const seeStatus = "Next step: `signalbox status`"
 	switch {
 	case a.phase == Summary:
-		return []string{bullets("", a.titlesOfParts()), cmp.Or(a.stepsAfterEnd(), seeStatus)}
+		return []string{bullets("", a.titlesOfParts()), a.untold(), cmp.Or(a.stepsAfterEnd(), seeStatus)}
 	case a.phase == Reminder:
 		return []string{bullets("", a.titlesByGroup(a.cases)), seeStatus}
 	case len(a.ended) > 0:
@@ -293,6 +293,9 @@ func (a *alert) paragraphs() []string {
 	}
 	first := a.words(a.cases[0])
 	out := []string{cut(first.Detail, maxDetail)}
+	if a.to.isBack(a.cases[0]) {
+		out = append(out, "This is back, so the last all-clear no longer holds.")
+	}
 	if cases := a.distinct(a.cases); len(cases) > 1 {
 		out = append(out, bullets("", a.titles(cases)))
 	}
@@ -331,7 +334,7 @@ func (a *alert) effectLines() (lines []string) {
 
 func (a *alert) closingParagraphs() []string {
 	first := a.ended[0]
-	out := []string{first.Ending.Detail}
+	out := []string{first.Ending.Detail, a.untold()}
 	var others []string
 	for _, e := range a.ended[1:] {
 		others = append(others, e.closingTitle())
@@ -341,10 +344,23 @@ func (a *alert) closingParagraphs() []string {
 	// No message follows if these end in time, so this must stay true then.
 	heading := "These should pass now, and are reported if they last " + human.Span(recoveryTime) + ":"
 	out = append(out, bullets(heading, a.titlesByGroup(a.effects)))
-	if ago := a.sinceOpening(); ago >= time.Minute {
+	if ago := a.sinceOpening(); ago >= time.Minute && !first.HeldBack {
 		out = append(out, "It was reported about "+human.RoundedSpan(ago)+" ago.")
 	}
 	return append(out, a.stepsAfterEnd())
+}
+
+// untold lists the cases that have ended while the ceiling held back their alert.
+func (a *alert) untold() string {
+	var lines []string
+	for _, part := range a.all() {
+		for _, e := range part.ended {
+			if e.HeldBack {
+				lines = append(lines, e.Title+" (found at "+e.OpenedAt.UTC().Format(time.TimeOnly)+" UTC)")
+			}
+		}
+	}
+	return bullets("Not reported at the time, because this channel had too many alerts:", lines)
 }
 
 // stepsAfterEnd leads to what the ended cases have left behind; "" if that is nothing.

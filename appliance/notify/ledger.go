@@ -28,7 +28,7 @@ type entry struct {
 	stage     string
 	at        time.Time // of that word
 	messageNo int64     // in the outbox; 0 if the ledger has written none
-	isLost    bool      // that message is dead, and the channel has worked since
+	isLost    bool      // that message is dead, and the channel has worked since; or see HeldBack
 
 	hasReturned bool // after an end that was not announced
 	unstored    bool // it was sent while the database took no writes
@@ -48,6 +48,9 @@ type facts struct {
 	Rank      int `json:"rank,omitempty"`       // 1 for an effect that was named in the message of its cause
 	Returns   int `json:"returns,omitempty"`    // how often in a row it came back soon after its end
 	FollowUps int `json:"follow_ups,omitempty"` // messages about its incident after the first
+
+	HeldBack bool `json:"held_back,omitempty"` // the ceiling has kept its alert from the channel
+	IsBack   bool `json:"is_back,omitempty"`   // and that alert takes back an all-clear
 }
 
 // account is the ledger of one channel. Its times are by Clock.Elapsed.
@@ -58,8 +61,9 @@ type account struct {
 	endedSince map[CaseID]time.Duration // of open entries whose case has ended
 	mutedBy    map[CaseID]muting
 	spared     map[CaseID]bool          // the untold cases that have had a cause
-	sent       []time.Duration          // the latest messages, for the ceiling
 	shown      map[uuid.UUID]shownTitle // by incident, where messages can be edited
+
+	sentTrouble, sentOthers []time.Duration // the latest messages, for the ceiling
 }
 
 // muting remembers when the channel was last spared a case because it knew of the cause.

@@ -32,8 +32,8 @@ func putEntry(tx *store.Tx, e *entry) error {
 		return fault.Wrap(fault.Internal, err, "encode a case")
 	}
 	_, err = tx.Exec(`REPLACE INTO notification_cases (channel_no, condition, key, incident_id, is_open, stage, notified_at, notification_no,
-		is_lost, facts) VALUES (?, ?, ?, ?, ?, ?, ?, ?, 0, ?)`,
-		e.channelNo, e.Condition, e.Key, e.incident, e.isOpen, e.stage, e.at, e.messageNo, string(text))
+		is_lost, facts) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+		e.channelNo, e.Condition, e.Key, e.incident, e.isOpen, e.stage, e.at, e.messageNo, e.isLost, string(text))
 	return err
 }
 

@@ -280,10 +280,11 @@ func (o *outlet) batch(news []*Case, effects map[CaseID][]*Case) (alerts []*aler
 		way := o.route(c)
 		incident, moreOfTheSame := o.incidentOf(c, open)
 		last := open.latest[incident]
-		if moreOfTheSame && last != nil && o.now.Sub(last.at).Abs() < doubled(c.followUpTime(way), last.FollowUps) {
+		if moreOfTheSame && last != nil && !last.HeldBack && o.now.Sub(last.at).Abs() < doubled(c.followUpTime(way), last.FollowUps) {
 			continue
 		}
-		if way.interval() == 0 && c.SharesCause && c.Row.Repeats > 0 {
+		takesBack := way.interval() == 0 && o.takesBackAllClear(c, way)
+		if !takesBack && way.interval() == 0 && c.SharesCause && c.Row.Repeats > 0 {
 			if moreOfTheSame && last != nil && o.now.Sub(last.at).Abs() < c.Row.Repeats {
 				continue
 			}
@@ -295,9 +296,11 @@ func (o *outlet) batch(news []*Case, effects map[CaseID][]*Case) (alerts []*aler
 			o.put(o.opened(c, passedOn[series]))
 			continue
 		}
-		if way.interval() == 0 {
-			o.put(o.opened(c, mustID()))
+		if way.interval() == 0 && !(takesBack && o.isHeldBack(c)) { // or it has been passed on before
 			o.steps = append(o.steps, func(tx *store.Tx) error { return o.passOn(tx, c, way) })
+		}
+		if way.interval() == 0 && !takesBack {
+			o.put(o.opened(c, mustID()))
 			continue
 		}
 		key := batchKey{c.Group, incident}
@@ -329,8 +332,10 @@ func (o *outlet) newOpening(rule *IndexRow, c *Case, last *entry) *alert {
 	}
 	a.incident, a.followUps = last.incident, last.FollowUps
 	if !last.isLost {
-		a.phase = Worse
 		a.followUps++
+	}
+	if !last.isLost || last.HeldBack && last.FollowUps > 0 {
+		a.phase = Worse
 	}
 	return a
 }

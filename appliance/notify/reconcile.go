@@ -121,7 +121,7 @@ func (r *round) write(ctx context.Context) error {
 	})
 	if err == nil {
 		for _, a := range r.alerts {
-			a.to.countSent()
+			a.countSent()
 		}
 		return nil
 	}

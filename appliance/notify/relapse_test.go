@@ -1,0 +1,123 @@
+package notify_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/notify"
+	"signalbox/store"
+)
+
+const isBack = "This is back, so the last all-clear no longer holds."
+
+func (g *ledgerRig) lastSays(part string) {
+	g.t.Helper()
+	var text string
+	g.must(g.db.View(ctx, func(tx store.Reader) error {
+		return tx.QueryRow(`SELECT body ->> 'text' FROM notifications ORDER BY notification_no DESC LIMIT 1`).Scan(&text)
+	}))
+	if !strings.Contains(text, part) {
+		g.t.Fatalf("the last message lacks %q:\n%s", part, text)
+	}
+}
+
+// fillCeiling sends as many alerts as a channel gets in ten minutes.
+func (g *ledgerRig) fillCeiling() {
+	g.t.Helper()
+	for i := range 12 {
+		key := fmt.Sprint("other ", i)
+		g.begin(condition.AgentOffline, key)
+		g.want(aCheck, key)
+	}
+}
+
+func TestAnAllClearIsTakenBackAlsoIfARuleForTheTriggerHasTheCase(t *testing.T) {
+	for _, row := range []*condition.Condition{condition.TaskFailed, condition.WorkerOffline} {
+		t.Run(row.Name, func(t *testing.T) {
+			g := newLedgerRig(t)
+			g.rule("own", notify.Trigger(row.Trigger), "", notify.DefaultGroup, g.ops)
+			g.pass(aCheck)
+			g.begin(row, "mail")
+			g.want(2 * time.Minute)
+			g.end("mail")
+			g.want(30*time.Second, "Resolved: mail")
+			g.restart()
+			g.begin(row, "mail")
+			g.want(aCheck, "mail")
+			g.lastSays(isBack)
+			g.want(10 * time.Minute)
+		})
+	}
+}
+
+func TestAFailureAfterTheAllClearOfItsSurgeIsSentAtOnce(t *testing.T) {
+	for _, hasOwnRule := range []bool{false, true} {
+		t.Run(fmt.Sprint(hasOwnRule), func(t *testing.T) {
+			g := newLedgerRig(t)
+			if hasOwnRule {
+				g.rule("own", notify.TaskFailed, "", notify.DefaultGroup, g.ops)
+			}
+			g.pass(aCheck)
+			surge := g.begin(condition.FailureSurge, "surge")
+			surge.Occurrence.CatchAllsOnly = true
+			charge := g.begin(condition.TaskFailed, "charge", surge)
+			charge.LastAt = g.clock.Now()
+			g.want(6*time.Minute, "surge")
+			g.end("surge")
+			g.want(20*time.Second, "Resolved: surge")
+			charge.Over = true
+			g.want(time.Minute)
+			charge.Over, charge.LastAt = false, g.clock.Now()
+			g.want(aCheck, "charge")
+			g.lastSays(isBack)
+		})
+	}
+}
+
+func TestProposalsAndAllClearsDoNotHoldBackAnOutage(t *testing.T) {
+	g := newLedgerRig(t)
+	for i := range 6 {
+		g.begin(condition.ProposalPending, fmt.Sprint("proposal ", i))
+		g.begin(condition.WorkerOffline, fmt.Sprint("worker ", i))
+		g.pass(aCheck)
+	}
+	g.pass(time.Minute)
+	g.end("proposal 0", "worker 0")
+	g.pass(2 * aCheck)
+	if got := g.news(); len(got) != 13 {
+		t.Fatalf("messages %q", got)
+	}
+	g.begin(condition.BrokerUnreachable, "broker")
+	g.want(aCheck, "broker")
+}
+
+func TestAnOutageThatEndsWhileItIsHeldBackIsStillTold(t *testing.T) {
+	g := newLedgerRig(t)
+	g.fillCeiling()
+	g.begin(condition.BrokerUnreachable, "broker")
+	g.want(30 * time.Second)
+	g.end("broker")
+	g.restart()
+	g.want(time.Minute, "Resolved: broker")
+	g.lastSays("Not reported at the time, because this channel had too many alerts:\n- broker (found at ")
+	g.want(10 * time.Minute)
+}
+
+func TestAReturnThatIsHeldBackIsSentOnceInItsTurn(t *testing.T) {
+	g := newLedgerRig(t)
+	g.rule("own", notify.TaskFailed, "", notify.DefaultGroup, g.ops)
+	g.pass(aCheck)
+	g.begin(condition.TaskFailed, "mail")
+	g.want(2 * time.Minute)
+	g.end("mail")
+	g.want(30*time.Second, "Resolved: mail")
+	g.fillCeiling()
+	g.begin(condition.TaskFailed, "mail")
+	g.want(30 * time.Second)
+	g.want(30*time.Second, "mail")
+	g.lastSays(isBack)
+	g.want(10 * time.Minute)
+}
