@@ -24,9 +24,17 @@ func (p *Proposal) Result() string {
 	return strings.TrimSpace(text + " " + strings.Join(p.Late, " "))
 }
 
+// stateInWords does not call a retry of several tasks failed, since most of them may have succeeded. The result has the counts.
+func (p *Proposal) stateInWords() string {
+	if p.State == Failed && p.retries() && len(p.IDs) > 1 {
+		return "incomplete"
+	}
+	return string(p.State)
+}
+
 // card is all that readers outside the console see. The result is quoted, since it can hold users' names and task ids.
 func (s *Service) card(p *Proposal) timeline.Notification {
-	headline := fmt.Sprintf("%s proposes to %s. State: %s.", p.AgentName, p.Title, p.State)
+	headline := fmt.Sprintf("%s proposes to %s. State: %s.", p.AgentName, p.Title, p.stateInWords())
 	result := p.Result()
 	switch {
 	case p.State == Pending:

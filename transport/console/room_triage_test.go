@@ -36,7 +36,7 @@ func TestOutcomeAndSummarySayWhatIsLeft(t *testing.T) {
 	r.olga.post(card + "/approve").shows()
 	r.answer("retry_task", "c2", "")
 	r.report("succeeded", "celery:c2", map[string]any{})
-	const left = "2 tasks with this failure were still not retried."
+	const left = "2 tasks with this failure still needed a retry."
 	r.roomSays("The task succeeded. " + left + "\n\n```\n" + `- mail.send, args: [7], kwargs: {"c":1}`)
 	r.s.Do("DELETE", "/room-messages/"+path.Base(card), nil, 200, nil)
 	r.has(0, `room_items WHERE instr(body, '{"c":1}')`)

@@ -37,7 +37,7 @@ func unretriedAmong(failed []groupMember, checked int) Unretried {
 func (u Unretried) String() string {
 	var parts []string
 	if n := u.tasks[NotRetried]; n > 0 {
-		parts = append(parts, human.Plural(n, "task with this failure was", "tasks with this failure were")+" still not retried.")
+		parts = append(parts, human.Plural(n, "task", "tasks")+" with this failure still needed a retry.") // some may be retries that failed
 	}
 	if doubts := u.tasks.Doubts(); doubts != "" {
 		parts = append(parts, doubts)

@@ -4,7 +4,7 @@ import "testing"
 
 func TestUnretriedDoesNotCountWhatARestoreHid(t *testing.T) {
 	got := Unretried{tasks: RetryCounts{NotRetried: 1, Retried: 7, RetryUnknown: 38, RetryHeld: 2}}.String()
-	const want = "1 task with this failure was still not retried. " +
+	const want = "1 task with this failure still needed a retry. " +
 		"It is unknown whether 40 tasks from before a restore were retried since the backup."
 	if got != want {
 		t.Errorf("got %q", got)
