@@ -80,6 +80,7 @@ func (a *alert) describeSubject(b *body, first *Subject) {
 		return
 	}
 	c := a.cases[0]
+	a.to.describeReturn(b, c)
 	b.Name, b.Detail = cut(c.Occurrence.Name, maxTitle), cut(c.Occurrence.Detail, maxDetail)
 	if !c.Since.IsZero() {
 		b.FirstAt, b.LastAt = c.Since.UTC(), c.latest().UTC()

@@ -41,3 +41,19 @@ func (o *outlet) takesBackAllClear(c *Case, way route) bool {
 	// A group may have spoken one group time after it got the case, and is then silent for another.
 	return slices.ContainsFunc(way.own, func(r IndexRow) bool { return o.now.Sub(before.OpenedAt) < 2*r.Group })
 }
+
+// The data of a message that takes back an all-clear.
+const (
+	isBackKey     = "is_back"
+	besideRuleKey = "beside_rule" // a rule for the trigger, which reports the case too
+)
+
+func (o *outlet) describeReturn(b *body, c *Case) {
+	if !o.isBack(c) {
+		return
+	}
+	b.Data[isBackKey] = "true"
+	if own := o.route(c).own; len(own) > 0 {
+		b.Data[besideRuleKey] = own[0].RuleName
+	}
+}

@@ -13,15 +13,18 @@ import (
 
 const isBack = "This is back, so the last all-clear no longer holds."
 
-func (g *ledgerRig) lastSays(part string) {
+func (g *ledgerRig) lastSays(part string) notify.Post {
 	g.t.Helper()
-	var text string
+	var body, text string
 	g.must(g.db.View(ctx, func(tx store.Reader) error {
-		return tx.QueryRow(`SELECT body ->> 'text' FROM notifications ORDER BY notification_no DESC LIMIT 1`).Scan(&text)
+		return tx.QueryRow(`SELECT body, body ->> 'text' FROM notifications ORDER BY notification_no DESC LIMIT 1`).Scan(&body, &text)
 	}))
 	if !strings.Contains(text, part) {
 		g.t.Fatalf("the last message lacks %q:\n%s", part, text)
 	}
+	p, err := notify.Message{Body: []byte(body)}.Post()
+	g.must(err)
+	return p
 }
 
 // fillCeiling sends as many alerts as a channel gets in ten minutes.
@@ -71,8 +74,11 @@ func TestAFailureAfterTheAllClearOfItsSurgeIsSentAtOnce(t *testing.T) {
 			charge.Over = true
 			g.want(time.Minute)
 			charge.Over, charge.LastAt = false, g.clock.Now()
+			charge.Links = map[string]string{"failure_id": "1"}
 			g.want(aCheck, "charge")
-			g.lastSays(isBack)
+			if p := g.lastSays(isBack); p.Joins != "" || !p.InChannel || p.Mentions == hasOwnRule {
+				t.Errorf("a room would hide it, or its agent would not be mentioned once: %+v", p)
+			}
 		})
 	}
 }

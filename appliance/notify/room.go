@@ -107,11 +107,12 @@ func (p *Post) setIncident(b *body, phase Phase) {
 	title, rest, _ := strings.Cut(p.Quote, "\n")
 	p.Headline, p.Quote, p.InChannel = inert(title), strings.TrimSpace(rest), true
 	p.IsEnd = p.Trigger == Resolved || p.Trigger == Closed
-	if id := b.Data["failure_id"]; id != "" && phase == Opened {
+	// A message that joins a thread is quiet, and one that takes back an all-clear must not be.
+	if id := b.Data["failure_id"]; id != "" && phase == Opened && b.Data[isBackKey] == "" {
 		p.Joins = topicOf("failure_id", id)
 	}
 	isFailure := p.Trigger == TaskFailed || b.Data["failure_id"] != ""
-	p.Mentions = (phase == Opened || phase == Worse) && isFailure || b.Data[failuresKey] != ""
+	p.Mentions = (phase == Opened || phase == Worse) && isFailure && b.Data[besideRuleKey] == "" || b.Data[failuresKey] != ""
 	if b.Data[incidentKey] == "" { // a summary or a reminder
 		p.Topic, p.Page = "", "/"
 	}
