@@ -58,7 +58,7 @@ func TestInteropNoBulkRetryChargesTwice(t *testing.T) {
 	r := newOrdersRig(t)
 	ids := r.failOrders("by hand", "by a list", "by one command", "by a filter")
 	r.says(cli.ExitOK, "completed", "tasks retry %s --wait", ids[0])
-	r.mentions("1 task already retried: "+ids[0], "tasks retry --wait "+strings.Join(ids[:2], " "))
+	r.mentions("1 task already retried: "+ids[0][:8], "tasks retry --wait "+strings.Join(ids[:2], " "))
 	r.mentions("2 tasks already retried", "commands issue bulk-retry --yes --wait --task-id "+strings.Join(ids[:3], " --task-id "))
 	r.mentions("3 tasks already retried", "bulk-retries start --engine celery --yes --wait")
 	r.mentions("4 tasks already retried", "commands issue bulk-retry --yes --wait --task-id "+strings.Join(ids, " --task-id "))
