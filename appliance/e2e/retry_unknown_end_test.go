@@ -18,7 +18,7 @@ func TestEveryRetryWarnsOfTasksWithoutAKnownEnd(t *testing.T) {
 	db := plainSQLite(t, s.DatabasePath())
 	_, err := db.Exec(`INSERT INTO tasks (id, project_no, engine, task_id, name, priority, state, started_at, created_at, updated_at)
 		SELECT unhex('00' || hex(randomblob(15))), 1, 'celery', key, 'charge', 'normal', value ->> 0, (value ->> 1) * ?1, ?1, ?1
-		FROM json_each('{"began": ["unknown", 1], "began-too": ["unknown", 1], "unseen": ["unknown", null], "waits": ["received", null],
+		FROM json_each('{"began": ["unknown", 1], "began-too": ["unknown", 1], "unseen": ["unknown", null], "waits": ["pending", null],
 		"failed": ["failure", 1]}')`, s.Now().Add(-time.Minute).UnixMicro())
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
@@ -34,9 +34,9 @@ func TestEveryRetryWarnsOfTasksWithoutAKnownEnd(t *testing.T) {
 	}
 	const all = "3 tasks have no known end and may have run: 2 were seen to start, and 1 was never seen starting."
 	for state, want := range map[string]string{
-		"unknown":  all,
-		"received": "1 task has no known end and may have run: 1 was never seen starting.",
-		"failure":  "",
+		"unknown": all,
+		"pending": "1 task has no known end and may have run: 1 was never seen starting.",
+		"failure": "",
 	} {
 		says("the preview of "+state, previewOfCharges(s, state).Warning, want)
 	}
