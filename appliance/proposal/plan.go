@@ -168,6 +168,9 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 		if p.steps, err = task.CountSteps(tx, in.No, p.Engine, p.IDs); err != nil {
 			return p, err
 		}
+		if err := p.doubts.AddLookalikes(tx, in.No, p.Engine, p.IDs); err != nil {
+			return p, err
+		}
 	}
 	p.describeTasks(in, names, counts)
 	switch e := published.Of(p.Engine); {

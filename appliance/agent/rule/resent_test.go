@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/kit/redact"
 )
 
 func order(n int) object { return object{"args": []int{n}, "kwargs": object{}} }
@@ -96,4 +97,28 @@ func TestABulkRetrySkipsWhatWasSentAgainWhileItWaited(t *testing.T) {
 	r.exec(`UPDATE tasks SET state = 'success' WHERE task_id = 'again'`)
 	r.supply()
 	r.expectSays(string(r.claim(1)[0].Payload), "v38", true)
+}
+
+func TestAPreviewWarnsOfAResendThatCannotBeCompared(t *testing.T) {
+	t.Parallel()
+	masked := object{"args": []any{3, redact.MaskPrefix + "]"}, "kwargs": object{}}
+	for name, c := range map[string]struct {
+		failed, later object
+		warns         bool
+	}{
+		"by keyword":     {order(3), object{"args": []int{}, "kwargs": object{"order": 3}}, true},
+		"with a default": {order(3), object{"args": []int{3}, "kwargs": object{"rush": false}}, true},
+		"masked":         {masked, masked, true},
+		"another order":  {order(3), object{"args": []int{}, "kwargs": object{"order": 4}}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.failWith("failed", c.failed)
+			r.failWith("later", c.later)
+			r.exec(`UPDATE tasks SET state = 'success' WHERE task_id = 'later'`)
+			r.expectPlanned("", "failed")
+			plan := testkit.Must(r.requestBulk(`,"dry_run":true`)).Plan
+			r.expectSays(fmt.Sprint(plan.Doubts.Warnings()), "may have the same arguments", c.warns)
+		})
+	}
 }

@@ -23,9 +23,10 @@ type call struct {
 	RetryTarget
 	id        uuid.UUID
 	name      string
-	arguments string // see inCommonForm
-	failed    bool   // or was lost, or has expired
-	hasRetry  bool   // that may have run
+	arguments string   // see inCommonForm
+	values    []string // see valuesOf
+	failed    bool     // or was lost, or has expired
+	hasRetry  bool     // that may have run
 	isRetry   bool
 	isVoid    bool // it was cancelled, or ended without a result
 }

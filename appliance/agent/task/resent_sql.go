@@ -17,7 +17,8 @@ WHERE x.project_no = t.project_no AND x.engine = t.engine AND x.new_task_id = t.
 func scanCall(row *store.Row) (c call, err error) {
 	var args, kwargs []byte
 	err = row.Scan(&c.ProjectNo, &c.Engine, &c.TaskID, &c.id, &c.name, &args, &kwargs, &c.failed, &c.hasRetry, &c.isVoid, &c.isRetry)
-	c.arguments = inCommonForm(args) + " " + inCommonForm(kwargs)
+	positional, named := inCommonForm(args), inCommonForm(kwargs)
+	c.arguments, c.values = positional+" "+named, valuesOf(positional, named)
 	return c, err
 }
 

@@ -32,6 +32,7 @@ type RetryDoubts struct {
 	ArgumentsAtRisk int
 	OtherQueue      int
 	Resent          int
+	Lookalikes      int // see AddLookalikes
 	Returned        int
 	Prefetched      int
 }
@@ -62,6 +63,9 @@ func (d *RetryDoubts) Add(t RetryTerms, s RetryStatus, now time.Time) {
 func (d RetryDoubts) Warnings() (warnings []string) {
 	if d.Resent > 0 {
 		warnings = append(warnings, resentWarning(d.Resent))
+	}
+	if d.Lookalikes > 0 {
+		warnings = append(warnings, lookalikeWarning(d.Lookalikes))
 	}
 	if d.Returned > 0 {
 		warnings = append(warnings, returnedWarning(d.Returned))
