@@ -72,12 +72,12 @@ type Run struct {
 	Raised                          *Exception
 }
 
-// Run makes up a successful run of the task that arrives at the given time.
+// Run makes up a successful run of the task that arrives at the given time. Its order is new, or a retry would take it for a resent one.
 func (t Task) Run(random *rand.Rand, at time.Time) Run {
 	return Run{ID: uuid.NewString(), Engine: "celery", Name: t.Name, Queue: t.Queue, At: at, Waited: 30 * time.Millisecond,
 		Worker: t.Workers[random.IntN(len(t.Workers))],
 		Took:   time.Duration(float64(t.Typical) * (0.6 + random.ExpFloat64()/2)),
-		Kwargs: object{"order_id": 48000 + random.IntN(2000), "locale": "en_GB"}}
+		Kwargs: object{"order_id": 10_000_000 + random.IntN(90_000_000), "locale": "en_GB"}}
 }
 
 // Start is when a worker starts the run.
