@@ -158,17 +158,12 @@ func planTasks(tx store.Reader, in Project, action Action, engine string, ids []
 	if len(names) > maxNames {
 		return p, fault.Field("task_ids", "must have at most %d different task names", maxNames)
 	}
-	if action == Retry {
-		if err := refuseResent(tx, in, p.Engine, p.IDs[0]); err != nil {
-			return p, err
-		}
-	}
 	if action != Cancel {
 		var err error
 		if p.steps, err = task.CountSteps(tx, in.No, p.Engine, p.IDs); err != nil {
 			return p, err
 		}
-		if err := p.doubts.AddLookalikes(tx, in.No, p.Engine, p.IDs); err != nil {
+		if err := p.checkResends(tx, in); err != nil {
 			return p, err
 		}
 	}
@@ -226,12 +221,18 @@ func checkTask(t bulkretry.Task, action Action, id string) error {
 	return nil
 }
 
-func refuseResent(tx store.Reader, in Project, engine, id string) error {
-	resent, err := findResent(tx, in.No, engine, []string{id})
-	if err != nil || !resent[id] {
-		return err
+// checkResends refuses the retry of a single task that was sent again, and counts the tasks that may have been.
+func (p *Plan) checkResends(tx store.Reader, in Project) error {
+	resent, err := findResent(tx, in.No, p.Engine, p.IDs)
+	for id, resend := range resent {
+		if resend == task.Resent && p.Action == Retry {
+			return fault.New(fault.Conflict, "a later task has the same name and arguments as task %.80q; a user can retry it on its page", id)
+		}
+		if resend.IsUnproven() {
+			p.doubts.MaybeResent++
+		}
 	}
-	return fault.New(fault.Conflict, "a later task has the same name and arguments as task %.80q; a user can retry it on its page", id)
+	return err
 }
 
 func (p *Plan) describeTasks(in Project, names []string, counts map[string]int) {

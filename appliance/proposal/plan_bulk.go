@@ -27,7 +27,7 @@ func (c *candidates) skipResent(tx store.Reader, in Project, engine string) erro
 	all := c.unretried
 	c.unretried = nil
 	for _, id := range all {
-		if resent[id] {
+		if resent[id] == task.Resent {
 			c.add(id, task.TaskResent)
 		} else {
 			c.add(id, task.NotRetried)
@@ -37,15 +37,15 @@ func (c *candidates) skipResent(tx store.Reader, in Project, engine string) erro
 }
 
 // findResent is task.FindResent by id.
-func findResent(tx store.Reader, projectNo int64, engine string, ids []string) (map[string]bool, error) {
+func findResent(tx store.Reader, projectNo int64, engine string, ids []string) (map[string]task.Resend, error) {
 	targets := make([]task.RetryTarget, len(ids))
 	for i, id := range ids {
 		targets[i] = task.RetryTarget{ProjectNo: projectNo, Engine: engine, TaskID: id}
 	}
 	found, err := task.FindResent(tx, targets...)
-	resent := map[string]bool{}
-	for t := range found {
-		resent[t.TaskID] = true
+	resent := map[string]task.Resend{}
+	for t, resend := range found {
+		resent[t.TaskID] = resend
 	}
 	return resent, err
 }

@@ -52,7 +52,7 @@ func (p *Proposal) remaining(tx store.Reader, limit int) (r remainder, err error
 	}
 	for i := 0; i < len(p.IDs) && len(r.ids) < limit; i++ {
 		t, found, err := bulkretry.TaskNamed(tx, p.Project.No, p.Engine, p.IDs[i])
-		t.Retries.Resent = resent[p.IDs[i]]
+		t.Retries.Resend = resent[p.IDs[i]]
 		switch reason := t.Retries.SkipReasonByID(task.SkipAll); {
 		case err != nil:
 			return r, err

@@ -168,7 +168,7 @@ func retryTaskForm(v *visit) (*form, error) {
 			return nil, err
 		}
 		// A dialog that had no warning does not cover a retry that a colleague has made since it was opened.
-		if task.RetryState(v.value("seen")) == task.NotRetried && body.OverrideArgs == nil {
+		if seen := task.RetryState(v.value("seen")); (seen == task.NotRetried || seen == task.TaskMaybeResent) && body.OverrideArgs == nil {
 			body.SkipRetried, body.SkipUnconfirmed = true, true
 		}
 		_, err = o.issue(body)
@@ -181,7 +181,7 @@ func retryEffect(t shape.Task, last *shape.TaskRetry, state task.RetryState) str
 	switch status := command.Status(last.Status); {
 	case state.LostByRestore():
 		return task.RestoreWarning
-	case state == task.TaskRanAgain, state == task.TaskResent, state == task.TaskReturned:
+	case state == task.TaskRanAgain, state == task.TaskResent, state == task.TaskMaybeResent, state == task.TaskReturned:
 		return state.Warning()
 	case status == command.Completed:
 		return "This task was already retried by " + retrier(last) + ". Retrying runs it once more."

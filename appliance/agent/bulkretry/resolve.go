@@ -106,7 +106,7 @@ func markResent(tx store.Reader, projectNo int64, tasks []Task) error {
 	}
 	resent, err := task.FindResent(tx, targets...)
 	for i := range tasks {
-		tasks[i].Retries.Resent = resent[targets[i]]
+		tasks[i].Retries.Resend = resent[targets[i]]
 	}
 	return err
 }

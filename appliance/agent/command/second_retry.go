@@ -23,7 +23,7 @@ const (
 	doubtfulWhileWaiting  = "another retry of the task is unconfirmed and may have run"
 	redeliveredByBroker   = "the task uses acks_late, so the broker delivers it again"
 	ranAgainWhileWaiting  = "the task ran again under an id that was retried before"
-	resentWhileWaiting    = "a task with the same name and arguments arrived while it waited in this bulk retry"
+	resentWhileWaiting    = "a task with the same name and matching arguments arrived while it waited in this bulk retry"
 	succeededWhileWaiting = "the task succeeded while it waited in this bulk retry"
 )
 
@@ -134,7 +134,7 @@ func withdrawSkipped(tx *store.Tx, cmd *Command, targets []task.RetryTarget, at 
 	if err != nil || skip == (task.Skip{}) && at == atIssue {
 		return targets, err
 	}
-	var resent map[task.RetryTarget]bool
+	var resent map[task.RetryTarget]task.Resend
 	if skip.Unconfirmed {
 		resent, err = task.FindResent(tx, targets...)
 		if err != nil {
@@ -146,7 +146,7 @@ func withdrawSkipped(tx *store.Tx, cmd *Command, targets []task.RetryTarget, at 
 		if err != nil {
 			return nil, err
 		}
-		status.Resent = resent[t]
+		status.Resend = resent[t]
 		if at == atClaim { // after a restore, only a user's decision lets an older command get here
 			status.BeforeRestore, status.Held = false, false
 		}

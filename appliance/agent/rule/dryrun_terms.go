@@ -46,8 +46,11 @@ func notesOnRetryTerms(tx store.Reader, r *Rule, failures []Example) (notes []st
 		}
 	}
 	var doubts task.RetryDoubts
+	var targets []task.RetryTarget
 	for _, f := range failures[max(0, len(failures)-maxTermsRead):] {
-		terms, err := task.RetryTarget{ProjectNo: r.project.No, Engine: f.Engine, TaskID: f.TaskID}.Terms(tx)
+		target := task.RetryTarget{ProjectNo: r.project.No, Engine: f.Engine, TaskID: f.TaskID}
+		targets = append(targets, target)
+		terms, err := target.Terms(tx)
 		if err != nil {
 			return nil, err
 		}
@@ -64,5 +67,26 @@ func notesOnRetryTerms(tx store.Reader, r *Rule, failures []Example) (notes []st
 	if doubts.OtherQueue > 0 {
 		notes = append(notes, skipsMoves)
 	}
-	return notes, nil
+	resends, err := notesOnResends(tx, targets)
+	return append(notes, resends...), err
+}
+
+// notesOnResends says what the rule does about failures whose work was sent again before their retry.
+func notesOnResends(tx store.Reader, targets []task.RetryTarget) (notes []string, err error) {
+	found, err := task.FindResent(tx, targets...)
+	counts := map[task.Resend]int{}
+	for _, resend := range found {
+		counts[resend]++
+	}
+	if n := counts[task.Resent]; n > 0 {
+		notes = append(notes, "For "+human.Count(n, "task")+", a later one has the same arguments. The rule skips such a task.")
+	}
+	if n := counts[task.LikelyResent]; n > 0 {
+		notes = append(notes, "For "+human.Count(n, "task")+", a later one may be the same work. The rule notifies its channels instead of retrying.")
+	}
+	if n := counts[task.PossiblyResent]; n > 0 {
+		notes = append(notes, "The arguments of "+human.Count(n, "task")+" are masked or shared by many tasks, so the rule cannot notice "+
+			"when your application sends that work again. It would then run twice.")
+	}
+	return notes, err
 }

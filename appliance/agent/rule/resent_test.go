@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/redact"
+	"signalbox/store"
 )
 
 func order(n int) object { return object{"args": []int{n}, "kwargs": object{}} }
@@ -99,26 +101,93 @@ func TestABulkRetrySkipsWhatWasSentAgainWhileItWaited(t *testing.T) {
 	r.expectSays(string(r.claim(1)[0].Payload), "v38", true)
 }
 
-func TestAPreviewWarnsOfAResendThatCannotBeCompared(t *testing.T) {
+func call(kwargs object, args ...any) object {
+	return object{"args": append([]any{}, args...), "kwargs": kwargs}
+}
+
+func TestAResendThatCannotBeProven(t *testing.T) {
 	t.Parallel()
-	masked := object{"args": []any{3, redact.MaskPrefix + "]"}, "kwargs": object{}}
+	const masked = redact.MaskPrefix + "]"
+	none := object{}
 	for name, c := range map[string]struct {
 		failed, later object
-		warns         bool
+		copies        int // of the later task
+		want          task.Resend
 	}{
-		"by keyword":     {order(3), object{"args": []int{}, "kwargs": object{"order": 3}}, true},
-		"with a default": {order(3), object{"args": []int{3}, "kwargs": object{"rush": false}}, true},
-		"masked":         {masked, masked, true},
-		"another order":  {order(3), object{"args": []int{}, "kwargs": object{"order": 4}}, false},
+		"by keyword":           {order(3), call(object{"order": 3}), 1, task.LikelyResent},
+		"two by keyword":       {call(none, 3, 50), call(object{"order": 3, "amount": 50}), 1, task.LikelyResent},
+		"with a default":       {order(3), call(object{"rush": false}, 3), 1, task.LikelyResent},
+		"without its default":  {call(object{"rush": false}, 3), order(3), 1, task.LikelyResent},
+		"masked last":          {call(none, 3, masked), call(none, 3, masked), 1, task.LikelyResent},
+		"masked first":         {call(none, masked, 3), call(none, masked, 3), 1, task.LikelyResent},
+		"masked in an object":  {call(none, object{"id": 3, "to": masked}), call(none, object{"id": 3, "to": masked}), 1, task.LikelyResent},
+		"all masked":           {call(none, masked), call(none, masked), 1, task.PossiblyResent},
+		"a template for many":  {call(none, masked, "welcome"), call(none, masked, "welcome"), 6, task.PossiblyResent},
+		"another order":        {order(3), call(object{"order": 4}), 1, task.NotResent},
+		"another masked order": {call(none, masked, 3), call(none, masked, 4), 1, task.NotResent},
+		"swapped":              {call(object{"from": 1, "to": 2}), call(object{"from": 2, "to": 1}), 1, task.NotResent},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			r := newRig(t)
+			r.rule("backoff", "1m")
 			r.failWith("failed", c.failed)
-			r.failWith("later", c.later)
-			r.exec(`UPDATE tasks SET state = 'success' WHERE task_id = 'later'`)
+			r.pass(0)
+			for i := range c.copies {
+				r.failWith(fmt.Sprint("later", i), c.later)
+			}
+			r.exec(`UPDATE tasks SET state = 'success' WHERE task_id LIKE 'later%'`)
+			warns := c.want != task.NotResent
+
 			r.expectPlanned("", "failed")
 			plan := testkit.Must(r.requestBulk(`,"dry_run":true`)).Plan
-			r.expectSays(fmt.Sprint(plan.Doubts.Warnings()), "may have the same arguments", c.warns)
+			r.expectSays(fmt.Sprint(plan.Doubts.Warnings()), "may have the same arguments", warns)
+			r.expectSays(string(r.riskOf("failed")), "maybe_resent", warns)
+
+			notes := testkit.Must(r.DryRun(t.Context(), admin, r.project, change())).Notes
+			r.expectSays(fmt.Sprint(notes), "notifies its channels instead of retrying", c.want == task.LikelyResent)
+			r.expectSays(fmt.Sprint(notes), "the rule cannot notice", c.want == task.PossiblyResent)
+
+			r.pass(time.Minute)
+			r.expectSays(fmt.Sprint(r.runs()), "may be the same work sent again", c.want == task.LikelyResent)
+			if c.want == task.LikelyResent {
+				r.claim(0)
+			} else {
+				r.claim(1)
+			}
 		})
 	}
+}
+
+func TestAPreviewWarnsOfAMaskedOrderThatFailedEachTimeItWasSent(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	for _, id := range []string{"first", "second", "third"} {
+		r.failWith(id, call(object{}, 7, redact.MaskPrefix+"]"))
+	}
+	plan := testkit.Must(r.requestBulk(`,"dry_run":true`)).Plan
+	r.expectSays(fmt.Sprint(plan.Doubts.Warnings()), "For 2 tasks, a later one may have the same arguments", true)
+}
+
+func TestABulkRetrySkipsWhatWasSentAgainByKeywordWhileItWaited(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.failWith("v38", order(38))
+	r.failWith("v39", order(39))
+	testkit.Must(r.requestBulk(""))
+	r.clock.Advance(time.Second)
+	r.failWith("again", call(object{"order": 39}))
+	r.exec(`UPDATE tasks SET state = 'success' WHERE task_id = 'again'`)
+	r.supply()
+	r.expectSays(string(r.claim(1)[0].Payload), "v38", true)
+}
+
+func (r *rig) riskOf(id string) task.RetryState {
+	r.t.Helper()
+	var status task.RetryStatus
+	r.update(func(tx *store.Tx) (err error) {
+		status, err = task.RetryTarget{ProjectNo: r.project.No, Engine: "celery", TaskID: id}.FullStatus(tx, 0)
+		return err
+	})
+	return status.Risk()
 }

@@ -38,12 +38,16 @@ func (t turn) retry() error {
 	} else if open {
 		return t.wait(now.Add(min(max(now.Sub(run.CreatedAt), time.Second), lookAgain)), "waiting for the result of an earlier retry")
 	}
-	if why, err := t.settled(); err != nil {
+	status, err := t.fullStatus()
+	if err != nil {
+		return err
+	}
+	if why, err := t.settled(status); err != nil {
 		return err
 	} else if why != "" {
 		return t.end(Skipped, why)
 	}
-	if why, err := t.doubt(); err != nil {
+	if why, err := t.doubt(status); err != nil {
 		return err
 	} else if why != "" {
 		return t.leaveToAPerson(why)
@@ -93,8 +97,14 @@ func (t turn) retryStatus() (task.RetryStatus, error) {
 	return t.task(t.run.Target).Status(t.tx)
 }
 
+// fullStatus is zero for a task that was deleted.
+func (t turn) fullStatus() (task.RetryStatus, error) {
+	status, err := t.task(t.run.Target).FullStatus(t.tx, 0)
+	return status, store.NoRowIsZero(err)
+}
+
 // settled says why the failure needs no retry any more; "" while it does.
-func (t turn) settled() (string, error) {
+func (t turn) settled(status task.RetryStatus) (string, error) {
 	now, err := selectTask(t.tx, t.run.ProjectNo, t.run.Engine, t.run.Target)
 	switch {
 	case fault.Is(err, fault.NotFound):
@@ -111,11 +121,6 @@ func (t turn) settled() (string, error) {
 		return "it is a step of a workflow", nil
 	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // a Celery id is retried once, for its first failure
 		return "the task has failed again since", nil
-	}
-	status, err := t.task(t.run.Target).FullStatus(t.tx, 0)
-	switch {
-	case err != nil:
-		return "", err
 	case status.Cancelled:
 		return command.CancelledByUser, nil
 	case status.State() == task.TaskReturned:
@@ -126,7 +131,7 @@ func (t turn) settled() (string, error) {
 	// confirmLost objects to acks_late, and notifies the rule's channels.
 	status.Redelivered = false
 	// doubt reports a reused id, and notifies them too.
-	status.RanAgain, status.Returned, status.Resent = false, false, false
+	status.RanAgain, status.Returned, status.Resend = false, false, task.NotResent
 	if state := status.State(); state != task.NotRetried && state != task.RetryUnknown { // see holdIfUnknown
 		return "somebody else has retried it", nil
 	}
@@ -137,9 +142,12 @@ func (t turn) settled() (string, error) {
 }
 
 // doubt says why only a person can tell whether the task needs its retry; "" if the rule can.
-func (t turn) doubt() (string, error) {
-	if status, err := t.retryStatus(); err != nil || status.RanAgain {
-		return "an earlier failure under its id was retried, and this one may be new work or a second delivery", err
+func (t turn) doubt(status task.RetryStatus) (string, error) {
+	if status.RanAgain {
+		return "an earlier failure under its id was retried, and this one may be new work or a second delivery", nil
+	}
+	if status.Resend == task.LikelyResent {
+		return "a later task may be the same work sent again. Check in your application's records", nil
 	}
 	if unheard, err := t.task(t.run.Target).ExpiryWasUnheard(t.tx); err != nil || unheard {
 		return "tasks of this name can expire, and the event with its `expires` time did not arrive", err
@@ -213,7 +221,11 @@ func (t turn) retryRefused(cmd command.Command) error {
 	if !t.rule.RecordedArguments {
 		return t.failCommand(cmd, lacks+", and the rule does not use recorded_arguments. "+command.WhenArgumentsAreKept)
 	}
-	if why, err := t.settled(); err != nil {
+	status, err := t.fullStatus()
+	if err != nil {
+		return err
+	}
+	if why, err := t.settled(status); err != nil {
 		return err
 	} else if why != "" || !t.rule.IsEnabled || !t.rule.StoppedAt.IsZero() {
 		return t.end(Skipped, cmp.Or(why, "the rule is no longer enabled"))

@@ -190,7 +190,7 @@ func TestRetryThatHelpsIsExplainedAndAudited(t *testing.T) {
 	r.refuse(r.claim(1)[0], "the Celery result backend did not store the original arguments")
 	r.pass(0)
 	c := r.claim(1)[0]
-	if !strings.Contains(string(c.Payload), `"override_args":[1]`) {
+	if !strings.Contains(string(c.Payload), `"override_args":[true]`) {
 		t.Errorf("the second command is %s", c.Payload)
 	}
 	r.answer(c, "t1")

@@ -208,8 +208,9 @@ func (r *rig) report(events ...object) {
 }
 
 // failure is the life of a task that fails. As with Celery, the last event names neither task, queue nor worker.
+// Its argument identifies no work, so that several such failures do not look like one order that was sent again.
 func (r *rig) failure(id, name, queue, class, message string) []object {
-	return []object{r.event("task.received", id, object{"task_name": name, "queue": queue, "args": []int{1}, "kwargs": object{}}),
+	return []object{r.event("task.received", id, object{"task_name": name, "queue": queue, "args": []bool{true}, "kwargs": object{}}),
 		r.event("task.started", id, object{"worker": "celery@a"}),
 		r.event("task.failed", id, object{"exception": class, "exception_message": message})}
 }

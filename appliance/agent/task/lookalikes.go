@@ -1,87 +1,173 @@
 package task
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
-	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
-	"signalbox/store"
+	"signalbox/appliance/kit/redact"
 )
 
-// FindResent needs equal arguments. A masked value, a keyword in the place of a position, or a default that was passed hides whether
-// two calls are the same work. That is too little to skip a task, so its retry only gets a warning.
+// A masked value, a keyword in the place of a position, or a default that was passed hides whether two calls are the same work.
 
-// AddLookalikes counts the failed tasks that have a later one, which has not failed, whose arguments may be the same.
-func (d *RetryDoubts) AddLookalikes(tx store.Reader, projectNo int64, engine string, ids []string) error {
-	byName := map[string][]call{}
-	for _, id := range ids {
-		c, err := selectCall(tx, RetryTarget{projectNo, engine, id})
-		if store.NoRowIsZero(err) != nil {
-			return err
-		}
-		if c.failed && !c.hasRetry && len(c.values) > 0 {
-			byName[c.name] = append(byName[c.name], c)
-		}
-	}
-	for _, failed := range byName {
-		nearby, err := selectCallsNear(tx, slices.MinFunc(failed, byArrival), slices.MaxFunc(failed, byArrival))
-		if err != nil {
-			return err
-		}
-		byFirstValue := map[string][]call{}
-		for _, c := range nearby {
-			if !c.failed && !c.isVoid && !c.isRetry && len(c.values) > 0 {
-				byFirstValue[c.values[0]] = append(byFirstValue[c.values[0]], c)
-			}
-		}
-		for _, c := range failed {
-			if slices.ContainsFunc(byFirstValue[c.values[0]], c.mayBeRepeatedBy) {
-				d.Lookalikes++
-			}
-		}
-	}
-	return nil
+// maxSends is how often one piece of work is plausibly sent. Arguments that more tasks share do not identify the work.
+const maxSends = 5
+
+// signature is the arguments of a call, each as JSON.
+type signature struct {
+	positional []string
+	named      map[string]string
+	values     []string // of both
 }
 
-func (c call) mayBeRepeatedBy(later call) bool {
-	if byArrival(later, c) <= 0 || c.arguments == later.arguments && c.isDistinctive() { // see FindResent
+// signatureOf takes texts that are inCommonForm.
+func signatureOf(args, kwargs string) signature {
+	s := signature{named: map[string]string{}}
+	s.add(args)
+	s.add(kwargs)
+	return s
+}
+
+func (s *signature) add(text string) {
+	doc, err := rawjson.Parse([]byte(text))
+	if err != nil {
+		if strings.Trim(text, "(){} ") != "" {
+			s.addPositional(text)
+		}
+		return
+	}
+	defer doc.Release()
+	switch root := doc.Root(); root.Kind() {
+	case rawjson.Array:
+		for _, v := range root.Each() {
+			s.addPositional(string(v.Raw()))
+		}
+	case rawjson.Object:
+		for name, v := range root.EachMember() {
+			s.named[string(name)] = string(v.Raw())
+			s.values = append(s.values, string(v.Raw()))
+		}
+	}
+}
+
+func (s *signature) addPositional(value string) {
+	s.positional = append(s.positional, value)
+	s.values = append(s.values, value)
+}
+
+// mayEqual reports whether both could be the same call of one function: they agree wherever they use the same position or name,
+// and one has all values of the other.
+func (s signature) mayEqual(other signature) bool {
+	n := min(len(s.positional), len(other.positional))
+	if !slices.Equal(s.positional[:n], other.positional[:n]) {
 		return false
 	}
-	n := min(len(c.values), len(later.values))
-	return slices.Equal(c.values[:n], later.values[:n])
-}
-
-// valuesOf lists the positional arguments, and then the others by name. Both texts are inCommonForm.
-func valuesOf(args, kwargs string) (values []string) {
-	named := map[string]string{}
-	for _, text := range []string{args, kwargs} {
-		doc, err := rawjson.Parse([]byte(text))
-		switch {
-		case err != nil && strings.Trim(text, "(){} ") != "":
-			values = append(values, text)
-		case err != nil:
-		case doc.Root().Kind() == rawjson.Array:
-			for _, v := range doc.Root().Each() {
-				values = append(values, string(v.Raw()))
-			}
-		case doc.Root().Kind() == rawjson.Object:
-			for name, v := range doc.Root().EachMember() {
-				named[string(name)] = string(v.Raw())
-			}
-		}
-		if err == nil {
-			doc.Release()
+	for name, value := range s.named {
+		if theirs, ok := other.named[name]; ok && theirs != value {
+			return false
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(named)) {
-		values = append(values, named[name])
-	}
-	return values
+	return s.contains(other) || other.contains(s)
 }
 
-func lookalikeWarning(tasks int) string {
-	return "For " + human.Count(tasks, "task") + ", a later one may have the same arguments, which are masked or written differently. " +
-		"Check in your application's records whether the work was sent again."
+func (s signature) contains(other signature) bool {
+	return !slices.ContainsFunc(other.values, func(v string) bool { return !slices.Contains(s.values, v) })
+}
+
+// showsAValue reports whether an argument could identify the work. An order number in a masked text or an object still does.
+func (s signature) showsAValue() bool {
+	return slices.ContainsFunc(s.values, func(v string) bool { return !isWhollyMasked(v) && v != "null" && v != "true" && v != "false" })
+}
+
+// isWhollyMasked also knows the asterisks that applications put into argsrepr.
+func isWhollyMasked(value string) bool {
+	text := strings.Trim(value, `"*`)
+	return text == "" || strings.HasPrefix(text, redact.MaskPrefix) && strings.Index(text, "]") == len(text)-1
+}
+
+// spelling is the calls whose arguments have the same text.
+type spelling struct {
+	latest     call // of those that were not cancelled
+	latestLive call // of those that have not failed either
+	sends      int  // without retries
+}
+
+// spellings finds the calls that may equal a given one, without comparing it with all.
+type spellings struct {
+	byValue  map[string][]*spelling
+	byRarest map[string][]*spelling
+}
+
+func spellingsOf(calls []call) spellings {
+	byText := map[string]*spelling{}
+	for _, c := range calls {
+		if c.isVoid || len(c.values) == 0 {
+			continue
+		}
+		s := byText[c.arguments]
+		if s == nil {
+			s = &spelling{}
+			byText[c.arguments] = s
+		}
+		s.add(c)
+	}
+	all := spellings{byValue: map[string][]*spelling{}, byRarest: map[string][]*spelling{}}
+	for _, s := range byText {
+		for _, v := range s.latest.values {
+			all.byValue[v] = append(all.byValue[v], s)
+		}
+	}
+	for _, s := range byText {
+		v := all.rarest(s.latest.values)
+		all.byRarest[v] = append(all.byRarest[v], s)
+	}
+	return all
+}
+
+func (s *spelling) add(c call) {
+	if byArrival(c, s.latest) > 0 {
+		s.latest = c
+	}
+	if !c.failed && byArrival(c, s.latestLive) > 0 {
+		s.latestLive = c
+	}
+	if !c.isRetry {
+		s.sends++
+	}
+}
+
+func (all spellings) rarest(values []string) string {
+	return slices.MinFunc(values, func(a, b string) int { return len(all.byValue[a]) - len(all.byValue[b]) })
+}
+
+// like returns the spellings that may equal the call. One that has all of its values has its rarest, and the other way round.
+func (all spellings) like(c call) map[*spelling]bool {
+	candidates := slices.Clone(all.byValue[all.rarest(c.values)])
+	for _, v := range c.values {
+		candidates = append(candidates, all.byRarest[v]...)
+	}
+	found := map[*spelling]bool{}
+	for _, s := range candidates {
+		if c.mayEqual(s.latest.signature) {
+			found[s] = true
+		}
+	}
+	return found
+}
+
+// resendOf judges a failed call that has no later one with provably equal arguments.
+func (all spellings) resendOf(c call) Resend {
+	sends, hasLater, hasLive := 0, false, false
+	for s := range all.like(c) {
+		sends += s.sends
+		hasLater = hasLater || byArrival(s.latest, c) > 0
+		hasLive = hasLive || byArrival(s.latestLive, c) > 0 && !s.latestLive.isRetry
+	}
+	switch {
+	case hasLater && sends <= maxSends && c.showsAValue():
+		return LikelyResent
+	case hasLive:
+		return PossiblyResent
+	}
+	return NotResent
 }

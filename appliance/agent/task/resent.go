@@ -18,15 +18,29 @@ import (
 // When an order fails, its application or its customer often sends it again, under a new id. The later task then stands for the work:
 // it has done it, will do it, or is the one to retry. Equal arguments do not prove equal work, so whatever skips such a task says so.
 
+// Resend is how strong the evidence is that a later task stands for a failed one.
+type Resend int
+
+// Only Resent makes a retry skip the task.
+const (
+	NotResent      Resend = iota
+	PossiblyResent        // a later task looks the same, but so would other work: its arguments are all masked, or many tasks have them
+	LikelyResent          // a later task has its values, and few others do, but some are masked or written differently
+	Resent                // a later task has equal arguments
+)
+
+// IsUnproven reports whether a retry is sent with a warning.
+func (r Resend) IsUnproven() bool { return r == PossiblyResent || r == LikelyResent }
+
 // call is a task with its name and arguments.
 type call struct {
 	RetryTarget
+	signature
 	id        uuid.UUID
 	name      string
-	arguments string   // see inCommonForm
-	values    []string // see valuesOf
-	failed    bool     // or was lost, or has expired
-	hasRetry  bool     // that may have run
+	arguments string // see inCommonForm
+	failed    bool   // or was lost, or has expired
+	hasRetry  bool   // that may have run
 	isRetry   bool
 	isVoid    bool // it was cancelled, or ended without a result
 }
@@ -55,48 +69,50 @@ func (c call) isDistinctive() bool {
 	return !isLossy && !strings.Contains(c.arguments, "...") && strings.Trim(strings.ReplaceAll(c.arguments, "null", ""), `"[](){} `) != ""
 }
 
-// FindResent returns those of the tasks that failed or were lost, and have a later task with the same name and arguments.
-func FindResent(tx store.Reader, targets ...RetryTarget) (map[RetryTarget]bool, error) {
+// FindResent compares those of the tasks that failed or were lost with the later tasks of their name.
+func FindResent(tx store.Reader, targets ...RetryTarget) (map[RetryTarget]Resend, error) {
 	byName := map[[2]string][]call{}
 	for _, target := range targets {
 		c, err := selectCall(tx, target)
 		if store.NoRowIsZero(err) != nil {
 			return nil, err
 		}
-		if c.failed && !c.hasRetry && c.isDistinctive() {
+		if c.failed && !c.hasRetry && len(c.values) > 0 {
 			key := [2]string{c.Engine, c.name}
 			byName[key] = append(byName[key], c)
 		}
 	}
-	resent := map[RetryTarget]bool{}
+	resent := map[RetryTarget]Resend{}
 	for _, failed := range byName {
 		nearby, err := selectCallsNear(tx, slices.MinFunc(failed, byArrival), slices.MaxFunc(failed, byArrival))
 		if err != nil {
 			return nil, err
 		}
-		latest := latestByArguments(nearby)
+		latest, lookalikes := latestByArguments(nearby), spellingsOf(nearby)
 		for _, c := range failed {
 			if later, ok := latest[c.arguments]; ok && byArrival(later, c) > 0 {
-				resent[c.RetryTarget] = true
+				resent[c.RetryTarget] = Resent
+			} else {
+				resent[c.RetryTarget] = lookalikes.resendOf(c)
 			}
 		}
 	}
 	return resent, nil
 }
 
-// IsResentDuring reports whether the task was sent again after a bulk retry had chosen it. It is asked before each of that one's
-// retries, so it reads only the tasks that have arrived since.
+// IsResentDuring reports whether the task was likely sent again after a bulk retry had chosen it. It is asked before each of that
+// one's retries, so it reads only the tasks that have arrived since.
 func (t RetryTarget) IsResentDuring(tx store.Reader, parentNo int64) (bool, error) {
 	c, err := selectCall(tx, t)
-	if err != nil || !c.failed || !c.isDistinctive() {
+	if err != nil || !c.failed || !c.showsAValue() {
 		return false, store.NoRowIsZero(err)
 	}
 	arrived, err := selectCallsDuring(tx, c, parentNo)
-	if err != nil || !slices.ContainsFunc(arrived, func(later call) bool { return later.arguments == c.arguments && !later.isVoid }) {
+	if err != nil || !slices.ContainsFunc(arrived, func(later call) bool { return c.mayEqual(later.signature) && !later.isVoid }) {
 		return false, err
 	}
 	resent, err := FindResent(tx, t)
-	return resent[t], err
+	return resent[t] >= LikelyResent, err
 }
 
 var digits = regexp.MustCompile(`[0-9]+`)
@@ -139,17 +155,23 @@ func latestByArguments(calls []call) map[string]call {
 	return latest
 }
 
-// FullStatus is the status with Resent, without the command of that number. It reads thousands of rows.
+// FullStatus is the status with Resend, without the command of that number. It reads thousands of rows.
 func (t RetryTarget) FullStatus(tx store.Reader, except int64) (RetryStatus, error) {
 	s, err := t.StatusAmong(tx, 0, except)
 	if err != nil {
 		return s, err
 	}
 	resent, err := FindResent(tx, t)
-	s.Resent = resent[t]
+	s.Resend = resent[t]
 	return s, err
 }
 
 func resentWarning(tasks int) string {
 	return "For " + human.Count(tasks, "task") + ", a later one has the same arguments, so a retry may do the work twice."
 }
+
+func maybeResentWarning(tasks int) string {
+	return "For " + human.Count(tasks, "task") + ", a later one may have the same arguments. " + checkForResend
+}
+
+const checkForResend = "Check in your application's records whether the work was sent again, or a retry may do it twice."

@@ -18,7 +18,7 @@ func scanCall(row *store.Row) (c call, err error) {
 	var args, kwargs []byte
 	err = row.Scan(&c.ProjectNo, &c.Engine, &c.TaskID, &c.id, &c.name, &args, &kwargs, &c.failed, &c.hasRetry, &c.isVoid, &c.isRetry)
 	positional, named := inCommonForm(args), inCommonForm(kwargs)
-	c.arguments, c.values = positional+" "+named, valuesOf(positional, named)
+	c.arguments, c.signature = positional+" "+named, signatureOf(positional, named)
 	return c, err
 }
 

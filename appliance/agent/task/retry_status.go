@@ -41,6 +41,9 @@ const (
 	TaskPrefetched RetryState = "prefetched" // a Celery worker has received it, and acknowledges it only when it starts
 )
 
+// TaskMaybeResent is a task whose Resend is unproven. It is not stored, and no option skips it.
+const TaskMaybeResent RetryState = "maybe_resent"
+
 // What a task in the state Unknown has shown. These are not stored, and no option skips them.
 const (
 	TaskEndUnknown   RetryState = "end_unknown"   // it was seen to start
@@ -70,16 +73,16 @@ type RetryStatus struct {
 	BeforeRestore bool
 	Unfinished    bool
 	Succeeded     bool
-	SentAgain     bool // by its application, since it failed
-	Cancelled     bool // see RetryTarget.MarkCancelled
-	Redelivered   bool // see TaskRedelivered
-	RanAgain      bool // see TaskRanAgain
-	Resent        bool // no query sets it: see FindResent
-	Returned      bool // see TaskReturned
-	Prefetched    bool // see TaskPrefetched
-	NoEnd         bool // it is not known to have succeeded, failed or been revoked
-	Started       bool // a start was seen
-	Missing       bool // it is lost or orphaned
+	SentAgain     bool   // by its application, since it failed
+	Cancelled     bool   // see RetryTarget.MarkCancelled
+	Redelivered   bool   // see TaskRedelivered
+	RanAgain      bool   // see TaskRanAgain
+	Resend        Resend // no query sets it: see FindResent
+	Returned      bool   // see TaskReturned
+	Prefetched    bool   // see TaskPrefetched
+	NoEnd         bool   // it is not known to have succeeded, failed or been revoked
+	Started       bool   // a start was seen
+	Missing       bool   // it is lost or orphaned
 }
 
 // Skip says which tasks a request leaves out.
@@ -115,7 +118,7 @@ func (s RetryStatus) SkipReason(skip Skip) RetryState {
 		return TaskRanAgain
 	case skip.Unconfirmed && s.Returned:
 		return TaskReturned
-	case skip.Unconfirmed && s.Resent:
+	case skip.Unconfirmed && s.Resend == Resent:
 		return TaskResent
 	case skip.Unconfirmed && s.Prefetched:
 		return TaskPrefetched
@@ -142,6 +145,8 @@ func (s RetryStatus) SkipReasonByID(skip Skip) RetryState {
 func (s RetryStatus) Risk() RetryState {
 	reason := s.SkipReasonByID(SkipAll)
 	switch {
+	case !s.NoEnd && reason == NotRetried && s.Resend.IsUnproven():
+		return TaskMaybeResent
 	case !s.NoEnd, s.Missing, reason != NotRetried && reason != TaskCancelled: // a missing task has LostRetryWarning
 		return reason
 	case s.Started:
@@ -161,6 +166,7 @@ var retryWarnings = map[RetryState]string{
 	TaskCancelled:    "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
 	TaskRedelivered:  "This task uses acks_late, so the broker delivers it again. With a retry it may run twice.",
 	TaskResent:       "A later task has the same name and arguments. If that is the same work sent again, a retry does it twice.",
+	TaskMaybeResent:  "A later task of this name may have the same arguments. " + checkForResend,
 	TaskReturned:     "This task ran to its end, and Celery only failed to store its result. Retrying does its work a second time.",
 	TaskEndUnknown:   "This task was seen to start and has no known end, so it may have run. Retrying may do its work a second time.",
 	TaskStartUnknown: "This task has no known end. " + NeverStartedWarning + " If it did run, retrying does its work a second time.",
@@ -177,7 +183,9 @@ func (s RetryState) NeedsNoRetry() bool {
 }
 
 // NeverSkipped reports whether a task in this state is retried whatever the options.
-func (s RetryState) NeverSkipped() bool { return s == TaskEndUnknown || s == TaskStartUnknown }
+func (s RetryState) NeverSkipped() bool {
+	return s == TaskEndUnknown || s == TaskStartUnknown || s == TaskMaybeResent
+}
 
 // Reserved reports whether a bulk retry, a rule or held work has the task. No option lets another bulk retry take it.
 func (s RetryStatus) Reserved() bool { return s.Waiting || s.Held || s.ByBulkOrRule }

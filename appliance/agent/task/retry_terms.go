@@ -32,15 +32,18 @@ type RetryDoubts struct {
 	ArgumentsAtRisk int
 	OtherQueue      int
 	Resent          int
-	Lookalikes      int // see AddLookalikes
+	MaybeResent     int
 	Returned        int
 	Prefetched      int
 }
 
 // Add counts a task.
 func (d *RetryDoubts) Add(t RetryTerms, s RetryStatus, now time.Time) {
-	if s.Resent {
+	if s.Resend == Resent {
 		d.Resent++
+	}
+	if s.Resend.IsUnproven() {
+		d.MaybeResent++
 	}
 	if s.Returned {
 		d.Returned++
@@ -64,8 +67,8 @@ func (d RetryDoubts) Warnings() (warnings []string) {
 	if d.Resent > 0 {
 		warnings = append(warnings, resentWarning(d.Resent))
 	}
-	if d.Lookalikes > 0 {
-		warnings = append(warnings, lookalikeWarning(d.Lookalikes))
+	if d.MaybeResent > 0 {
+		warnings = append(warnings, maybeResentWarning(d.MaybeResent))
 	}
 	if d.Returned > 0 {
 		warnings = append(warnings, returnedWarning(d.Returned))

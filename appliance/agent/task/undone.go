@@ -40,7 +40,7 @@ func markResentMembers(tx store.Reader, failed []groupMember) error {
 	}
 	resent, err := FindResent(tx, unretried...)
 	for i, t := range failed {
-		if resent[t.RetryTarget] {
+		if resent[t.RetryTarget] == Resent {
 			failed[i].retries = TaskResent
 		}
 	}
