@@ -12,7 +12,7 @@ import (
 func TestEveryRecipeWithExtendedResultsKeepsArguments(t *testing.T) {
 	_, handler, _ := strings.Cut(task.KeepArgumentsRecipe, "@")
 	for file, recipes := range map[string]int{
-		"docs/agents.md": 2, "docs/task-queues.md": 1, "deploy/compose/worker/tasks.py": 1, "commands/e2e/testdata/interop/app.py": 1,
+		"docs/agents.md": 2, "docs/task-queues.md": 0, "deploy/compose/worker/tasks.py": 1, "commands/e2e/testdata/interop/app.py": 1,
 		"transport/console/agents_example.sh": 1, "transport/console/view/agent-setup.html": 2,
 	} {
 		text := string(testkit.Must(os.ReadFile("../../../" + file)))

@@ -68,7 +68,7 @@ func TestEveryCeleryRecipeIsForkSafe(t *testing.T) {
 	_, handler, _ := strings.Cut(task.ForkSafeRecipe, "@")
 	unquote := strings.NewReplacer(`\n`, "\n", `\"`, `"`)
 	for file, recipes := range map[string]int{
-		"docs/agents.md": 2, "docs/task-queues.md": 1, "deploy/compose/worker/tasks.py": 1, "deploy/first-task.sh": 1,
+		"docs/agents.md": 2, "docs/task-queues.md": 0, "deploy/compose/worker/tasks.py": 1, "deploy/first-task.sh": 1,
 		"transport/console/agents_example.sh": 1, "transport/console/view/agent-setup.html": 2, "transport/console/view/tasks.html": 1,
 	} {
 		text := unquote.Replace(string(testkit.Must(os.ReadFile("../../../" + file))))

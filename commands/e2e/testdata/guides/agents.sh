@@ -1,4 +1,16 @@
 # shellcheck shell=bash
 serve
-celery_worker
-signalbox notifications channels create ops --kind webhook --url http://127.0.0.1:7700/hook --disabled
+redis
+
+WORKER() { echo "web@$HOSTNAME"; }
+
+before() {
+  case $1 in
+  *'tasks run'*) await_output 'web-1.* online' signalbox agents list ;;
+  *'tasks retry'*)
+    stop 'tasks worker'
+    await_output 'web-1.* offline' signalbox agents list
+    ;;
+  *'commands watch'*) celery -A tasks worker -n web@%h --loglevel INFO >"$TMPDIR/worker.log" 2>&1 & ;;
+  esac
+}

@@ -1,13 +1,13 @@
 # shellcheck shell=bash
 redis
+grep -v z4j_celery "$GUIDES/tasks.py" >tasks.py # the reader's application has no agent
+celery -A tasks worker -E -n web@vm --concurrency 1 --without-mingle --loglevel INFO >"$TMPDIR/worker.log" 2>&1 &
+await_output 'web@vm ready' cat "$TMPDIR/worker.log"
 
 before() {
   case $1 in
-  *'agents create'*) await signalbox projects list ;;
-  *'tasks run'*) await_output 'web-1.* online' signalbox agents list ;;
-  *'tasks retry'*)
-    stop 'tasks worker'
-    await_output 'web-1.* offline' signalbox agents list
-    ;;
+  *'brokers set'*) await signalbox projects list ;;
+  'signalbox workers') await_output 'web@vm.* online' signalbox workers ;;
+  *'tasks list'*) celery -A tasks call tasks.add --args '[2, 3]' ;;
   esac
 }
