@@ -103,12 +103,12 @@ func TestBrokenLinksAreFound(t *testing.T) {
 	}
 }
 
-func TestReadmeListsEveryPage(t *testing.T) {
+func TestManualIndexListsEveryPage(t *testing.T) {
 	needs.Time(t)
 	pages := manualPages(t, os.DirFS(".."))
 	for name := range pages {
-		if name != "README.md" && !strings.Contains(pages["README.md"], "]("+name+")") {
-			t.Errorf("README.md does not link to %s", name)
+		if path.Base(name) != "README.md" && !strings.Contains(pages["docs/README.md"], "]("+strings.TrimPrefix(name, "docs/")+")") {
+			t.Errorf("docs/README.md does not link to %s", name)
 		}
 	}
 }

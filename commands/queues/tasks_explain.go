@@ -13,7 +13,7 @@ func newTasksExplainCommand(opts *cli.Options) *cobra.Command {
 		Use:   "explain TASK",
 		Short: "Explain why a task is not running, and which workers could run it",
 		Long: `Explain why a task has not started or finished: its queue has no worker or a backlog, its worker or agent is offline, it is
-not due, or a retry is pending. Signalbox cannot see the broker and relies on what agents report.
+not due, or a retry is pending. It uses the broker if one is connected, and otherwise what agents report.
 
 ` + taskForms,
 		Example: `  signalbox tasks explain celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10

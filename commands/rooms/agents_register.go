@@ -285,7 +285,7 @@ func (k *keyOut) writeEnv(w io.Writer, env cli.EnvList) error {
 
 // adviseRegistered says what is worth knowing about a key that was just made, and about an agent that seems deaf.
 func adviseRegistered(o *cli.Options, a shape.RoomAgentDetail, endpoint string, written bool) {
-	o.Out.Say("room agent %s has a new key; it is not shown again", cli.OneLine(a.Name))
+	o.Out.Say("the key of room agent %s is not shown again", cli.OneLine(a.Name))
 	if written {
 		o.Out.Say("the file holds the key: keep %s out of version control", agentsDir)
 	}
