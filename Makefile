@@ -18,6 +18,10 @@ ACTIONLINT  := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 BUF         := github.com/bufbuild/buf/cmd/buf@v1.75.0
 NATS_SERVER := github.com/nats-io/nats-server/v2@v2.14.8
 
+# Installing a tool asks the module proxy even when it is cached, and that request sometimes times out.
+TOOLS        := $(CURDIR)/bin/tools
+install_tool  = for try in 1 2 3; do GOBIN=$(TOOLS) $(GO) install $1 && exit 0; done; exit 1
+
 # `make test` leaves these packages out: nearly each of their tests starts a whole server or daemon, or in the last one loads
 # Go's type checker. Elsewhere they start first.
 SLOW_PACKAGES := ./appliance/e2e/... ./commands ./transport/console ./appliance/archive/daemon/work ./appliance/ops/recovery/rebuild \
@@ -180,14 +184,16 @@ vet:
 	$(if $(SIGNALBOX_LONG),GOOS=linux GOARCH=arm GOARM=7 $(GO) vet ./...,GOGC=100 $(GO) run ./appliance/appliancetest/typecheck linux arm)
 
 lint:
-	$(GO) run $(STATICCHECK) -tags interop ./...
+	@$(call install_tool,$(STATICCHECK))
+	$(TOOLS)/staticcheck -tags interop ./...
 
 ## lint-scripts: JavaScript, Python and shell; needs Node.js 20 and Python 3 with venv
 lint-scripts:
 	.ci/lint/run
 
 lint-workflows:
-	$(GO) run $(ACTIONLINT) .github/workflows/*.yml
+	@$(call install_tool,$(ACTIONLINT))
+	$(TOOLS)/actionlint .github/workflows/*.yml
 
 tidy:
 	$(GO) mod tidy -diff
@@ -201,20 +207,24 @@ PROTO     := appliance/archive/proto
 ARCHIVEPB := appliance/archive/archivepb
 RELEASED  := released/archive_control.v1.binpb
 
+.PHONY: buf
+buf:
+	@$(call install_tool,$(BUF))
+
 ## proto: regenerate the Go code of the schema
-proto:
-	cd $(PROTO) && $(GO) run $(BUF) format -w && $(GO) run $(BUF) generate -o ../archivepb
+proto: buf
+	cd $(PROTO) && $(TOOLS)/buf format -w && $(TOOLS)/buf generate -o ../archivepb
 
 ## proto-lint: style of the schema, compatibility with the released one, and whether the generated code fits
-proto-lint:
-	cd $(PROTO) && $(GO) run $(BUF) format -d --exit-code && $(GO) run $(BUF) lint && $(GO) run $(BUF) breaking --against $(RELEASED)
-	@out=$$(mktemp -d) && trap 'rm -rf "$$out"' EXIT && (cd $(PROTO) && $(GO) run $(BUF) generate -o "$$out") && \
+proto-lint: buf
+	cd $(PROTO) && $(TOOLS)/buf format -d --exit-code && $(TOOLS)/buf lint && $(TOOLS)/buf breaking --against $(RELEASED)
+	@out=$$(mktemp -d) && trap 'rm -rf "$$out"' EXIT && (cd $(PROTO) && $(TOOLS)/buf generate -o "$$out") && \
 	for f in "$$out"/*.pb.go $(ARCHIVEPB)/*.pb.go; do n=$$(basename $$f); cmp -s "$$out/$$n" "$(ARCHIVEPB)/$$n" || \
 	  { echo "$(ARCHIVEPB)/$$n does not fit the schema: run make proto"; exit 1; }; done
 
 ## proto-release: make the present schema the one that later schemas are compared with; part of every release
 proto-release: proto-lint
-	cd $(PROTO) && $(GO) run $(BUF) build --exclude-source-info -o $(RELEASED)
+	cd $(PROTO) && $(TOOLS)/buf build --exclude-source-info -o $(RELEASED)
 
 clean:
 	rm -rf bin dist
