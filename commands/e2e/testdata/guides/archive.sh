@@ -8,7 +8,7 @@ NAS_LINK() { invitation nas; }
 before() {
   case $1 in
   *'daemon run --config box.toml'*) shorten_quiet_time box.toml nas.toml ;;
-  *'inventory resources nas'*)
+  *'jobs transfer nas garden'*)
     await_output 'evict +garden .* completed' signalbox jobs list
     await_listed nas garden
     ;;
