@@ -40,7 +40,7 @@ func newUpgradeRehearseCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "dry-run",
 		Aliases: []string{"rehearse"},
-		Short:   "Dry-run an upgrade on a copy of the database, and report the time and space it needs (alias: dry-run)",
+		Short:   "Dry-run an upgrade on a copy of the database, and report the time and space it needs",
 		Long: `Run this with the new binary before you install it. It copies the database, migrates the copy as a start would, and
 removes it. The database is only read, and the old version can keep serving; its write-ahead log grows while the copy
 is made.

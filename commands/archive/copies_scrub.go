@@ -214,7 +214,7 @@ func newCopiesMendCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "repair CONTENT",
 		Aliases: []string{"mend"},
-		Short:   "Repair a corrupt copy from another copy (alias: repair)",
+		Short:   "Repair a corrupt copy from another copy",
 		Long: `Repair a corrupt copy from another copy, with a job over a route that is created if needed. The other copy's files are verified
 against the recorded digests first. The corrupt files move to the trash and stay there until you remove them. The whole copy
 is verified afterwards.` + confirmLong,

@@ -48,9 +48,9 @@ func ExplainJob(ctx context.Context, o *cli.Options, c *cli.Client, id string) e
 }
 
 func showExplanation(o *cli.Options, e *shape.ArchiveExplanation, commands []shape.DaemonCommand) error {
-	o.Out.Text("%s\n", cli.Printable(e.Summary))
+	o.Out.Text("%s\n", o.Out.Prose(cli.Printable(e.Summary)))
 	for _, sentence := range e.Sentences {
-		o.Out.Text("%s", cli.Printable(sentence))
+		o.Out.Text("%s", o.Out.Prose(cli.Printable(sentence)))
 	}
 	o.Out.Text("Waits for: %s.", cli.Printable(e.WaitsFor))
 	o.Out.Text("Next: %s", cli.Printable(e.NextAction))

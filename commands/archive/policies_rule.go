@@ -66,7 +66,7 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *cli.Options) {
 	cli.DurationVar(f, &r.every, "every", time.Hour, "how old the daemons' inventories may get, from 1m to 7d")
 	for name, old := range oldPolicyFlags {
 		alias := *f.Lookup(name)
-		alias.Name, alias.Usage = old, "same as --"+name
+		alias.Name, alias.Usage, alias.Hidden = old, "same as --"+name, true
 		f.AddFlag(&alias)
 	}
 	for _, flag := range []string{"from", "on", "to"} {

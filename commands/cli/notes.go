@@ -26,11 +26,11 @@ func (o *Options) SayIfReplaced() {
 
 // SaySentences prints an explanation. The API repeats the summary among the sentences, so it is left out there.
 func (o *Options) SaySentences(summary string, sentences []string) {
-	o.Out.Text("%s", OneLine(summary))
+	o.Out.Text("%s", o.Out.Prose(OneLine(summary)))
 	gap := "\n"
 	for _, sentence := range sentences {
 		if sentence != summary {
-			o.Out.Text("%s%s", gap, OneLine(sentence))
+			o.Out.Text("%s%s", gap, o.Out.Prose(OneLine(sentence)))
 			gap = ""
 		}
 	}

@@ -20,7 +20,7 @@ func newAgentsMintCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "create NAME",
 		Aliases: []string{"mint"},
-		Short:   "Create an agent and print the environment it connects with (alias: create)",
+		Short:   "Create an agent and print the environment it connects with",
 		Long: `Create an agent and print its environment: as lines to paste into a shell, or with --format env as NAME=VALUE lines for
 the EnvironmentFile of a unit or the env file of a container.
 

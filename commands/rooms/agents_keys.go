@@ -34,7 +34,7 @@ func newRegistrationKeysMintCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "create [LABEL]",
 		Aliases: []string{"mint"},
-		Short:   "Create a registration key and print it once (alias: create)",
+		Short:   "Create a registration key and print it once",
 		Long: `Create a registration key. The key is printed once on stdout, or with --out written to a new file that only its owner can
 read; everything else goes to stderr.`,
 		Example: `  signalbox roomagents keys create laptop --out registration.key
