@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -53,8 +54,13 @@ func writePages(dir string, cmd *cobra.Command) error {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	_, err := w.Write([]byte(page(cmd)))
-	if err := errors.Join(err, w.Close(), os.WriteFile(filepath.Join(dir, pageName(cmd)+".1.gz"), packed.Bytes(), 0o644)); err != nil {
+	if err := errors.Join(err, w.Close()); err != nil {
 		return err
+	}
+	for _, name := range slices.Compact([]string{pageName(cmd), formerPageName(cmd)}) {
+		if err := os.WriteFile(filepath.Join(dir, name+".1.gz"), packed.Bytes(), 0o644); err != nil {
+			return err
+		}
 	}
 	for _, sub := range subcommands(cmd) {
 		if err := writePages(dir, sub); err != nil {
