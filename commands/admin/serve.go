@@ -173,11 +173,10 @@ func welcome(ctx context.Context, o *cli.Options, cfg *config.Config, a *server.
 	offerConsole(ctx, o, a, program+" console link"+dir)
 	say("")
 	say("Next, in another terminal:")
-	say("  %s agents create my-agent%s      # prints the settings that a worker connects with", program, dir)
-	say("  %s rooms create plaza%s          # creates a chat room", program, dir)
+	say("  %s brokers set --events%s  # asks for Celery's broker URL, and shows its tasks", program, dir)
+	say("  %s rooms create plaza%s  # creates a chat room", program, dir)
 	if cfg.Archive.Enabled {
 		say("  %s folders add ~/Documents --to /mnt/backup%s  # backs up a directory to another disk", program, dir)
-		say("  %s daemons invite nas%s          # prints the command that adds a machine to the archive", program, dir)
 	}
 	say("  %s status%s", program, dir)
 	trust, target := curlTarget(url, cfg.Server.TLSCertFile, nil)
