@@ -221,17 +221,22 @@ func checkTask(t bulkretry.Task, action Action, id string) error {
 	return nil
 }
 
-// checkResends refuses the retry of a single task that was sent again, and counts the tasks that may have been.
+// checkResends refuses the retry of a single task that may have been sent again, and notes where that cannot be known.
 func (p *Plan) checkResends(tx store.Reader, in Project) error {
 	resent, err := findResent(tx, in.No, p.Engine, p.IDs)
-	for id, resend := range resent {
-		if resend == task.Resent && p.Action == Retry {
-			return fault.New(fault.Conflict, "a later task has the same name and arguments as task %.80q; a user can retry it on its page", id)
-		}
-		if resend.IsUnproven() {
-			p.doubts.MaybeResent++
-		}
+	if err != nil {
+		return err
 	}
+	for id, resend := range resent {
+		switch {
+		case p.Action == Retry && resend == task.Resent:
+			return fault.New(fault.Conflict, "a later task has the same name and arguments as task %.80q; a user can retry it on its page", id)
+		case p.Action == Retry && resend == task.MaybeResent:
+			return fault.New(fault.Conflict, "another task may be the same work as task %.80q; a user can retry it on its page", id)
+		}
+		p.doubts.AddResend(resend)
+	}
+	p.doubts.Unseen, err = task.UnseenWarning(tx, in.No, p.Engine)
 	return err
 }
 

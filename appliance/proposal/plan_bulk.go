@@ -27,11 +27,7 @@ func (c *candidates) skipResent(tx store.Reader, in Project, engine string) erro
 	all := c.unretried
 	c.unretried = nil
 	for _, id := range all {
-		if resent[id] == task.Resent {
-			c.add(id, task.TaskResent)
-		} else {
-			c.add(id, task.NotRetried)
-		}
+		c.add(id, resent[id].State())
 	}
 	return err
 }

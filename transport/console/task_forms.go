@@ -168,7 +168,7 @@ func retryTaskForm(v *visit) (*form, error) {
 			return nil, err
 		}
 		// A dialog that had no warning does not cover a retry that a colleague has made since it was opened.
-		if seen := task.RetryState(v.value("seen")); (seen == task.NotRetried || seen == task.TaskMaybeResent) && body.OverrideArgs == nil {
+		if seen := task.RetryState(v.value("seen")); (seen == task.NotRetried || seen == task.TaskResendUnknown) && body.OverrideArgs == nil {
 			body.SkipRetried, body.SkipUnconfirmed = true, true
 		}
 		_, err = o.issue(body)

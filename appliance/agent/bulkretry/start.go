@@ -101,6 +101,13 @@ func (s *Service) Start(ctx context.Context, p access.Principal, r Request) (Sta
 	}
 	if len(tasks) > 0 {
 		plan.Engine = tasks[0].Engine
+		err := s.st.View(ctx, func(tx store.Reader) (err error) {
+			plan.Doubts.Unseen, err = task.UnseenWarning(tx, r.ProjectNo, plan.Engine)
+			return err
+		})
+		if err != nil {
+			return Started{}, err
+		}
 		if plan.Workflows, err = s.countSteps(ctx, r, tasks); err != nil {
 			return Started{}, err
 		}

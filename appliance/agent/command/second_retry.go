@@ -188,9 +188,18 @@ func doubtsOfRetry(tx store.Reader, cmd Command, payload rawjson.Value) ([]strin
 	if cmd.Action != "retry_task" || cmd.Status != Pending || cmd.ParentNo != 0 {
 		return nil, nil
 	}
-	terms, err := taskOf(cmd, payload).Terms(tx)
+	target := taskOf(cmd, payload)
+	terms, err := target.Terms(tx)
+	if err != nil {
+		return nil, err
+	}
 	usesStoredArguments := payload.Get("override_args").IsAbsent()
-	return task.RetryWarnings(terms.HasExpired(tx.Now()), terms.ArgumentsAtRisk && usesStoredArguments, terms.OtherQueue), err
+	warnings := task.RetryWarnings(terms.HasExpired(tx.Now()), terms.ArgumentsAtRisk && usesStoredArguments, terms.OtherQueue)
+	unseen, err := task.UnseenWarning(tx, target.ProjectNo, target.Engine)
+	if unseen != "" {
+		warnings = append(warnings, unseen)
+	}
+	return warnings, err
 }
 
 func openEndsOf(tx store.Reader, cmd Command) (ends task.OpenEnds, err error) {

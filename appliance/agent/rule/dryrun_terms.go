@@ -81,10 +81,10 @@ func notesOnResends(tx store.Reader, targets []task.RetryTarget) (notes []string
 	if n := counts[task.Resent]; n > 0 {
 		notes = append(notes, "For "+human.Count(n, "task")+", a later one has the same arguments. The rule skips such a task.")
 	}
-	if n := counts[task.LikelyResent]; n > 0 {
-		notes = append(notes, "For "+human.Count(n, "task")+", a later one may be the same work. The rule notifies its channels instead of retrying.")
+	if n := counts[task.MaybeResent]; n > 0 {
+		notes = append(notes, "For "+human.Count(n, "task")+", another one may be the same work. The rule notifies its channels instead of retrying.")
 	}
-	if n := counts[task.PossiblyResent]; n > 0 {
+	if n := counts[task.ResendUnknown]; n > 0 {
 		notes = append(notes, "The arguments of "+human.Count(n, "task")+" are masked or shared by many tasks, so the rule cannot notice "+
 			"when your application sends that work again. It would then run twice.")
 	}

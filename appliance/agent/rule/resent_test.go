@@ -32,10 +32,10 @@ func TestOfAnOrderThatWasSentThreeTimesOnlyTheLastIsRetried(t *testing.T) {
 func TestTasksThatAllLookAlikeAreAllRetried(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	for _, id := range []string{"a", "b", "c"} {
+	for _, id := range []string{"a", "b", "c", "d", "e", "f"} {
 		r.failWith(id, object{"args": []string{"hidden"}, "kwargs": object{}})
 	}
-	r.expectPlanned("", "a b c")
+	r.expectPlanned("", "a b c d e f")
 }
 
 func TestARuleSkipsATaskThatWasSentAgainDuringItsBackoff(t *testing.T) {
@@ -114,15 +114,15 @@ func TestAResendThatCannotBeProven(t *testing.T) {
 		copies        int // of the later task
 		want          task.Resend
 	}{
-		"by keyword":           {order(3), call(object{"order": 3}), 1, task.LikelyResent},
-		"two by keyword":       {call(none, 3, 50), call(object{"order": 3, "amount": 50}), 1, task.LikelyResent},
-		"with a default":       {order(3), call(object{"rush": false}, 3), 1, task.LikelyResent},
-		"without its default":  {call(object{"rush": false}, 3), order(3), 1, task.LikelyResent},
-		"masked last":          {call(none, 3, masked), call(none, 3, masked), 1, task.LikelyResent},
-		"masked first":         {call(none, masked, 3), call(none, masked, 3), 1, task.LikelyResent},
-		"masked in an object":  {call(none, object{"id": 3, "to": masked}), call(none, object{"id": 3, "to": masked}), 1, task.LikelyResent},
-		"all masked":           {call(none, masked), call(none, masked), 1, task.PossiblyResent},
-		"a template for many":  {call(none, masked, "welcome"), call(none, masked, "welcome"), 6, task.PossiblyResent},
+		"by keyword":           {order(3), call(object{"order": 3}), 1, task.MaybeResent},
+		"two by keyword":       {call(none, 3, 50), call(object{"order": 3, "amount": 50}), 1, task.MaybeResent},
+		"with a default":       {order(3), call(object{"rush": false}, 3), 1, task.MaybeResent},
+		"without its default":  {call(object{"rush": false}, 3), order(3), 1, task.MaybeResent},
+		"masked last":          {call(none, 3, masked), call(none, 3, masked), 1, task.MaybeResent},
+		"masked first":         {call(none, masked, 3), call(none, masked, 3), 1, task.MaybeResent},
+		"masked in an object":  {call(none, object{"id": 3, "to": masked}), call(none, object{"id": 3, "to": masked}), 1, task.MaybeResent},
+		"all masked":           {call(none, masked), call(none, masked), 1, task.ResendUnknown},
+		"a template for many":  {call(none, masked, "welcome"), call(none, masked, "welcome"), 6, task.ResendUnknown},
 		"another order":        {order(3), call(object{"order": 4}), 1, task.NotResent},
 		"another masked order": {call(none, masked, 3), call(none, masked, 4), 1, task.NotResent},
 		"swapped":              {call(object{"from": 1, "to": 2}), call(object{"from": 2, "to": 1}), 1, task.NotResent},
@@ -137,20 +137,24 @@ func TestAResendThatCannotBeProven(t *testing.T) {
 				r.failWith(fmt.Sprint("later", i), c.later)
 			}
 			r.exec(`UPDATE tasks SET state = 'success' WHERE task_id LIKE 'later%'`)
-			warns := c.want != task.NotResent
 
-			r.expectPlanned("", "failed")
-			plan := testkit.Must(r.requestBulk(`,"dry_run":true`)).Plan
-			r.expectSays(fmt.Sprint(plan.Doubts.Warnings()), "may have the same arguments", warns)
-			r.expectSays(string(r.riskOf("failed")), "maybe_resent", warns)
+			if c.want == task.MaybeResent {
+				r.expectPlanned("", "")
+				r.expectSays(r.riskOf("failed").Warning(), "may be the same work", true)
+			} else {
+				r.expectPlanned("", "failed")
+			}
+			r.expectSays(fmt.Sprint(r.doubts().Warnings()), "cannot tell whether", c.want == task.ResendUnknown)
+			r.expectSays(r.riskOf("failed").Warning(), "cannot tell whether", c.want == task.ResendUnknown)
+			r.expectPlanned(`,"skip_unconfirmed":false`, "failed")
 
 			notes := testkit.Must(r.DryRun(t.Context(), admin, r.project, change())).Notes
-			r.expectSays(fmt.Sprint(notes), "notifies its channels instead of retrying", c.want == task.LikelyResent)
-			r.expectSays(fmt.Sprint(notes), "the rule cannot notice", c.want == task.PossiblyResent)
+			r.expectSays(fmt.Sprint(notes), "notifies its channels instead of retrying", c.want == task.MaybeResent)
+			r.expectSays(fmt.Sprint(notes), "the rule cannot notice", c.want == task.ResendUnknown)
 
 			r.pass(time.Minute)
-			r.expectSays(fmt.Sprint(r.runs()), "may be the same work sent again", c.want == task.LikelyResent)
-			if c.want == task.LikelyResent {
+			r.expectSays(fmt.Sprint(r.runs()), "may be the same work", c.want == task.MaybeResent)
+			if c.want == task.MaybeResent {
 				r.claim(0)
 			} else {
 				r.claim(1)
@@ -159,14 +163,65 @@ func TestAResendThatCannotBeProven(t *testing.T) {
 	}
 }
 
-func TestAPreviewWarnsOfAMaskedOrderThatFailedEachTimeItWasSent(t *testing.T) {
+func TestOfAMaskedOrderThatFailedEachTimeOnlyTheLastIsRetried(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	for _, id := range []string{"first", "second", "third"} {
 		r.failWith(id, call(object{}, 7, redact.MaskPrefix+"]"))
 	}
 	plan := testkit.Must(r.requestBulk(`,"dry_run":true`)).Plan
-	r.expectSays(fmt.Sprint(plan.Doubts.Warnings()), "For 2 tasks, a later one may have the same arguments", true)
+	r.expectSays(plan.Skipped[0].String(), "may be the same work: first, second", true)
+	r.expectPlanned("", "third")
+}
+
+func TestADoubleClickWhoseFirstTaskSucceededIsNotRetried(t *testing.T) {
+	t.Parallel()
+	for ended, planned := range map[time.Duration]string{3 * time.Second: "", -2 * time.Second: "", -time.Hour: "second"} {
+		r := newRig(t)
+		r.failWith("first", order(401))
+		r.failWith("second", order(401))
+		r.exec(`UPDATE tasks SET state = 'success', finished_at = ? WHERE task_id = 'first'`, r.clock.Now().Add(ended))
+		r.expectPlanned("", planned)
+	}
+}
+
+func TestACancelOfOneSendOfAnOrderHoldsTheOther(t *testing.T) {
+	t.Parallel()
+	for _, cancelled := range []string{"first", "second"} {
+		r := newRig(t)
+		r.failWith("first", order(301))
+		r.failWith("second", order(301))
+		r.failWith("other", order(302))
+		r.exec(`UPDATE agents SET capabilities = '{"celery":["retry_task","retry_by_reference_v1","cancel_task"]}'`)
+		r.cancelTask(cancelled)
+		r.expectPlanned("", "other")
+	}
+}
+
+func TestAResendStillCountsAfterARetryHasFailed(t *testing.T) {
+	t.Parallel()
+	for _, again := range []object{order(307), call(object{"order": 307})} {
+		r := newRig(t)
+		r.failWith("failed", order(307))
+		r.failWith("other", order(308))
+		r.clock.Advance(time.Hour)
+		r.failWith("again", again)
+		r.exec(`UPDATE tasks SET state = 'success' WHERE task_id = 'again'`)
+		r.clock.Advance(time.Hour)
+		r.retryAs("failed", "retry")
+		r.failWith("retry", order(307))
+		r.expectPlanned("", "other")
+	}
+}
+
+func TestAPreviewWarnsOfWaitingTasksThatItCannotSee(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.failWith("failed", order(601))
+	for _, waiting := range []int{13, 0} {
+		r.depth(waiting)
+		r.expectSays(fmt.Sprint(r.doubts().Warnings()), "tasks that Signalbox has not seen yet", waiting > 0)
+	}
 }
 
 func TestABulkRetrySkipsWhatWasSentAgainByKeywordWhileItWaited(t *testing.T) {

@@ -146,8 +146,8 @@ func (t turn) doubt(status task.RetryStatus) (string, error) {
 	if status.RanAgain {
 		return "an earlier failure under its id was retried, and this one may be new work or a second delivery", nil
 	}
-	if status.Resend == task.LikelyResent {
-		return "a later task may be the same work sent again. Check in your application's records", nil
+	if status.Resend == task.MaybeResent {
+		return "another task with matching arguments may be the same work. Check in your application's records", nil
 	}
 	if unheard, err := t.task(t.run.Target).ExpiryWasUnheard(t.tx); err != nil || unheard {
 		return "tasks of this name can expire, and the event with its `expires` time did not arrive", err

@@ -113,7 +113,7 @@ func TestKeptArgumentsCoverOnlyLaterFailures(t *testing.T) {
 	}
 	failAndExpect := func(id string, want int) {
 		t.Helper()
-		r.failWith(id, object{"args": []object{{"amount": 20}}})
+		r.failWith(id, object{"args": []object{{"order": id}}})
 		if got := r.doubts().ArgumentsAtRisk; got != want {
 			t.Errorf("after %s, %d tasks are at risk, want %d", id, got, want)
 		}

@@ -3,6 +3,7 @@ package task
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/redact"
@@ -12,6 +13,9 @@ import (
 
 // maxSends is how often one piece of work is plausibly sent. Arguments that more tasks share do not identify the work.
 const maxSends = 5
+
+// doubleClick is how soon after a task's end an equal one may be the same request. Later it is taken for new work.
+const doubleClick = time.Minute
 
 // signature is the arguments of a call, each as JSON.
 type signature struct {
@@ -87,48 +91,47 @@ func isWhollyMasked(value string) bool {
 
 // spelling is the calls whose arguments have the same text.
 type spelling struct {
-	latest     call // of those that were not cancelled
-	latestLive call // of those that have not failed either
-	sends      int  // without retries
+	signature
+	calls      []call
+	latestLive call
+	sends      int // the calls without retries
 }
 
 // spellings finds the calls that may equal a given one, without comparing it with all.
 type spellings struct {
+	byText   map[string]*spelling
 	byValue  map[string][]*spelling
 	byRarest map[string][]*spelling
 }
 
 func spellingsOf(calls []call) spellings {
-	byText := map[string]*spelling{}
+	all := spellings{map[string]*spelling{}, map[string][]*spelling{}, map[string][]*spelling{}}
 	for _, c := range calls {
-		if c.isVoid || len(c.values) == 0 {
+		if len(c.values) == 0 {
 			continue
 		}
-		s := byText[c.arguments]
+		s := all.byText[c.arguments]
 		if s == nil {
-			s = &spelling{}
-			byText[c.arguments] = s
+			s = &spelling{signature: c.signature}
+			all.byText[c.arguments] = s
 		}
 		s.add(c)
 	}
-	all := spellings{byValue: map[string][]*spelling{}, byRarest: map[string][]*spelling{}}
-	for _, s := range byText {
-		for _, v := range s.latest.values {
+	for _, s := range all.byText {
+		for _, v := range s.values {
 			all.byValue[v] = append(all.byValue[v], s)
 		}
 	}
-	for _, s := range byText {
-		v := all.rarest(s.latest.values)
+	for _, s := range all.byText {
+		v := all.rarest(s.values)
 		all.byRarest[v] = append(all.byRarest[v], s)
 	}
 	return all
 }
 
 func (s *spelling) add(c call) {
-	if byArrival(c, s.latest) > 0 {
-		s.latest = c
-	}
-	if !c.failed && byArrival(c, s.latestLive) > 0 {
+	s.calls = append(s.calls, c)
+	if c.isLive() && byArrival(c, s.latestLive) > 0 {
 		s.latestLive = c
 	}
 	if !c.isRetry {
@@ -148,26 +151,54 @@ func (all spellings) like(c call) map[*spelling]bool {
 	}
 	found := map[*spelling]bool{}
 	for _, s := range candidates {
-		if c.mayEqual(s.latest.signature) {
+		if c.mayEqual(s.signature) {
 			found[s] = true
 		}
 	}
 	return found
 }
 
+// hasEqualSinceOrigin reports whether a task with the same text was sent after the call's origin, and has not failed.
+func (all spellings) hasEqualSinceOrigin(c call) bool {
+	s := all.byText[c.arguments]
+	return s != nil && byArrival(s.latestLive, *c.origin) > 0
+}
+
 // resendOf judges a failed call that has no later one with provably equal arguments.
 func (all spellings) resendOf(c call) Resend {
-	sends, hasLater, hasLive := 0, false, false
-	for s := range all.like(c) {
+	like := all.like(c)
+	sends := 0
+	for s := range like {
 		sends += s.sends
-		hasLater = hasLater || byArrival(s.latest, c) > 0
-		hasLive = hasLive || byArrival(s.latestLive, c) > 0 && !s.latestLive.isRetry
 	}
-	switch {
-	case hasLater && sends <= maxSends && c.showsAValue():
-		return LikelyResent
-	case hasLive:
-		return PossiblyResent
+	isIdentified := sends <= maxSends && c.showsAValue()
+	for s := range like {
+		if isIdentified && slices.ContainsFunc(s.calls, c.mayBeCoveredBy) {
+			return MaybeResent
+		}
+		if !isIdentified && byArrival(s.latestLive, *c.origin) > 0 && !s.latestLive.isRetry {
+			return ResendUnknown
+		}
 	}
 	return NotResent
+}
+
+// mayBeCoveredBy reports whether a task that may be the same work makes a retry of the call doubtful.
+func (c call) mayBeCoveredBy(twin call) bool {
+	switch {
+	case twin.id == c.id, twin.id == c.origin.id:
+		return false
+	case twin.isCancelled: // the user may have meant the work, or only the duplicate
+		return true
+	case twin.isVoid:
+		return false
+	case twin.failed: // of several failures, the last one is retried
+		return byArrival(twin, c) > 0
+	}
+	return twin.finishedAt.IsZero() || byArrival(twin, *c.origin) > 0 || c.followsClosely(twin)
+}
+
+// followsClosely reports whether the other task ended after the call was first sent, or only just before.
+func (c call) followsClosely(other call) bool {
+	return other.finishedAt.After(c.origin.createdAt.Add(-doubleClick))
 }

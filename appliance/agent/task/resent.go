@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -18,32 +19,47 @@ import (
 // When an order fails, its application or its customer often sends it again, under a new id. The later task then stands for the work:
 // it has done it, will do it, or is the one to retry. Equal arguments do not prove equal work, so whatever skips such a task says so.
 
-// Resend is how strong the evidence is that a later task stands for a failed one.
+// Resend is how strong the evidence is that another task stands for a failed one.
 type Resend int
 
-// Only Resent makes a retry skip the task.
+// The grades, from the weakest.
 const (
-	NotResent      Resend = iota
-	PossiblyResent        // a later task looks the same, but so would other work: its arguments are all masked, or many tasks have them
-	LikelyResent          // a later task has its values, and few others do, but some are masked or written differently
-	Resent                // a later task has equal arguments
+	NotResent     Resend = iota
+	ResendUnknown        // a later task looks the same, but so would other work: the arguments are all masked, or many tasks have them
+	MaybeResent          // one of the few tasks that have its values came later, was not over when it was sent, or was cancelled
+	Resent               // a later task has equal arguments
 )
 
-// IsUnproven reports whether a retry is sent with a warning.
-func (r Resend) IsUnproven() bool { return r == PossiblyResent || r == LikelyResent }
+// State is why a retry skips the task, or NotRetried.
+func (r Resend) State() RetryState {
+	switch r {
+	case Resent:
+		return TaskResent
+	case MaybeResent:
+		return TaskMaybeResent
+	}
+	return NotRetried
+}
 
 // call is a task with its name and arguments.
 type call struct {
 	RetryTarget
 	signature
-	id        uuid.UUID
-	name      string
-	arguments string // see inCommonForm
-	failed    bool   // or was lost, or has expired
-	hasRetry  bool   // that may have run
-	isRetry   bool
-	isVoid    bool // it was cancelled, or ended without a result
+	id          uuid.UUID
+	name        string
+	arguments   string // see inCommonForm
+	createdAt   time.Time
+	finishedAt  time.Time
+	failed      bool // or was lost, or has expired
+	hasRetry    bool // that may have run
+	isRetry     bool
+	isCancelled bool  // by a user
+	isVoid      bool  // it was cancelled, or ended without a result
+	origin      *call // the task that its application sent, which retries have led to this one; see selectFailedCall
 }
+
+// isLive reports whether the task has done its work or is still to do it.
+func (c call) isLive() bool { return !c.failed && !c.isVoid }
 
 // inCommonForm gives the same text for a value that an agent has reported as JSON, and that Celery's events have printed.
 func inCommonForm(stored []byte) string {
@@ -69,11 +85,11 @@ func (c call) isDistinctive() bool {
 	return !isLossy && !strings.Contains(c.arguments, "...") && strings.Trim(strings.ReplaceAll(c.arguments, "null", ""), `"[](){} `) != ""
 }
 
-// FindResent compares those of the tasks that failed or were lost with the later tasks of their name.
+// FindResent compares those of the tasks that failed or were lost with the other tasks of their name.
 func FindResent(tx store.Reader, targets ...RetryTarget) (map[RetryTarget]Resend, error) {
 	byName := map[[2]string][]call{}
 	for _, target := range targets {
-		c, err := selectCall(tx, target)
+		c, err := selectFailedCall(tx, target)
 		if store.NoRowIsZero(err) != nil {
 			return nil, err
 		}
@@ -84,13 +100,14 @@ func FindResent(tx store.Reader, targets ...RetryTarget) (map[RetryTarget]Resend
 	}
 	resent := map[RetryTarget]Resend{}
 	for _, failed := range byName {
-		nearby, err := selectCallsNear(tx, slices.MinFunc(failed, byArrival), slices.MaxFunc(failed, byArrival))
+		first := slices.MinFunc(failed, func(a, b call) int { return byArrival(*a.origin, *b.origin) })
+		nearby, err := selectCallsNear(tx, *first.origin, slices.MaxFunc(failed, byArrival))
 		if err != nil {
 			return nil, err
 		}
 		latest, lookalikes := latestByArguments(nearby), spellingsOf(nearby)
 		for _, c := range failed {
-			if later, ok := latest[c.arguments]; ok && byArrival(later, c) > 0 {
+			if later, ok := latest[c.arguments]; ok && (byArrival(later, c) > 0 || lookalikes.hasEqualSinceOrigin(c)) {
 				resent[c.RetryTarget] = Resent
 			} else {
 				resent[c.RetryTarget] = lookalikes.resendOf(c)
@@ -100,7 +117,7 @@ func FindResent(tx store.Reader, targets ...RetryTarget) (map[RetryTarget]Resend
 	return resent, nil
 }
 
-// IsResentDuring reports whether the task was likely sent again after a bulk retry had chosen it. It is asked before each of that
+// IsResentDuring reports whether the task may have been sent again after a bulk retry had chosen it. It is asked before each of that
 // one's retries, so it reads only the tasks that have arrived since.
 func (t RetryTarget) IsResentDuring(tx store.Reader, parentNo int64) (bool, error) {
 	c, err := selectCall(tx, t)
@@ -112,7 +129,7 @@ func (t RetryTarget) IsResentDuring(tx store.Reader, parentNo int64) (bool, erro
 		return false, err
 	}
 	resent, err := FindResent(tx, t)
-	return resent[t] >= LikelyResent, err
+	return resent[t] >= MaybeResent, err
 }
 
 var digits = regexp.MustCompile(`[0-9]+`)
@@ -171,7 +188,22 @@ func resentWarning(tasks int) string {
 }
 
 func maybeResentWarning(tasks int) string {
-	return "For " + human.Count(tasks, "task") + ", a later one may have the same arguments. " + checkForResend
+	return "For " + human.Count(tasks, "task") + ", another one may be the same work. " + checkForResend
 }
 
-const checkForResend = "Check in your application's records whether the work was sent again, or a retry may do it twice."
+func resendUnknownWarning(tasks int) string {
+	return "The arguments of " + human.Count(tasks, "task") + " are masked or shared by many others, so Signalbox cannot tell whether " +
+		"the work was sent again. " + checkForResend
+}
+
+const checkForResend = "Check in your application's records, or a retry may do it twice."
+
+// UnseenWarning says that waiting tasks cannot be compared with the failed ones; "" if Signalbox knows as many as the queues hold.
+func UnseenWarning(tx store.Reader, projectNo int64, engine string) (string, error) {
+	unseen, err := countUnseenWaiting(tx, projectNo, engine)
+	if err != nil || unseen <= 0 {
+		return "", err
+	}
+	return "The queues hold about " + human.Count(unseen, "task") + " that Signalbox has not seen yet. If one is the same work sent again, " +
+		"a retry does it twice. Wait until they have run, or set `task_send_sent_event = True` where tasks are sent.", nil
+}

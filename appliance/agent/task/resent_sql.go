@@ -2,21 +2,23 @@ package task
 
 import "signalbox/store"
 
-// How many of a project's tasks are compared with the failed ones. The earlier ones only show whether a name's arguments vary.
+// How many of a project's tasks are compared with the failed ones.
 const (
 	maxLaterCalls   = 5000
-	maxEarlierCalls = 200
+	maxEarlierCalls = 1000
 )
 
-const sqlCall = `SELECT t.project_no, t.engine, t.task_id, t.id, t.name, t.args, t.kwargs,
+const sqlCall = `SELECT t.project_no, t.engine, t.task_id, t.id, t.name, t.args, t.kwargs, t.created_at, t.finished_at,
 (t.state = 'failure' OR ` + SQLMissing + ` OR ` + sqlUnstarted + ` OR ` + SQLIsExpired + `) IS TRUE,
 ` + sqlHasRetry + `x.state IN ('retried', 'unconfirmed')),
-t.state IN ('revoked', 'unknown') OR ` + sqlCancelled + `, EXISTS (SELECT 1 FROM task_retries x INDEXED BY task_retries_by_new_task
+t.state IN ('revoked', 'unknown'), ` + sqlCancelled + `, EXISTS (SELECT 1 FROM task_retries x INDEXED BY task_retries_by_new_task
 WHERE x.project_no = t.project_no AND x.engine = t.engine AND x.new_task_id = t.task_id AND x.task_id <> t.task_id) FROM tasks t `
 
 func scanCall(row *store.Row) (c call, err error) {
 	var args, kwargs []byte
-	err = row.Scan(&c.ProjectNo, &c.Engine, &c.TaskID, &c.id, &c.name, &args, &kwargs, &c.failed, &c.hasRetry, &c.isVoid, &c.isRetry)
+	err = row.Scan(&c.ProjectNo, &c.Engine, &c.TaskID, &c.id, &c.name, &args, &kwargs, &c.createdAt, &c.finishedAt,
+		&c.failed, &c.hasRetry, &c.isVoid, &c.isCancelled, &c.isRetry)
+	c.isVoid = c.isVoid || c.isCancelled
 	positional, named := inCommonForm(args), inCommonForm(kwargs)
 	c.arguments, c.signature = positional+" "+named, signatureOf(positional, named)
 	return c, err
@@ -24,6 +26,40 @@ func scanCall(row *store.Row) (c call, err error) {
 
 func selectCall(tx store.Reader, t RetryTarget) (call, error) {
 	return scanCall(tx.QueryRow(sqlCall+`WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ?`, t.ProjectNo, t.Engine, t.TaskID))
+}
+
+// maxRetryLinks is how many retries are followed back to the task that the application sent.
+const maxRetryLinks = 100
+
+// selectFailedCall also sets the origin. What was sent again before a retry failed still stands for the work.
+func selectFailedCall(tx store.Reader, t RetryTarget) (call, error) {
+	c, err := selectCall(tx, t)
+	origin := c
+	for links := 0; err == nil && c.failed && origin.isRetry && links < maxRetryLinks; links++ {
+		var made *RetryCommand
+		made, err = RetryThatMade(tx, t.ProjectNo, t.Engine, origin.TaskID)
+		if err != nil || made == nil {
+			break
+		}
+		var earlier call
+		earlier, err = selectCall(tx, RetryTarget{t.ProjectNo, t.Engine, made.TaskID})
+		if err != nil { // it has expired
+			err = store.NoRowIsZero(err)
+			break
+		}
+		origin = earlier
+	}
+	c.origin = &origin
+	return c, err
+}
+
+// countUnseenWaiting is how many more tasks Celery's queues hold than are known to wait. Other engines report each task as it is sent.
+func countUnseenWaiting(tx store.Reader, projectNo int64, engine string) (n int, err error) {
+	err = tx.QueryRow(`SELECT iif(waiting > 0, waiting - (SELECT count(*) FROM
+		(SELECT state FROM tasks WHERE project_no = ?1 ORDER BY id DESC LIMIT ?3) WHERE state = 'pending'), 0)
+		FROM (SELECT coalesce(sum(pending_count), 0) AS waiting FROM queues WHERE project_no = ?1 AND engine = ?2 AND engine = 'celery')`,
+		projectNo, engine, maxLaterCalls).Scan(&n)
+	return n, err
 }
 
 // selectCallsNear lists the calls of one name around the first, after the last, and among the project's newest tasks.

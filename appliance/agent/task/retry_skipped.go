@@ -67,6 +67,7 @@ var skipReasons = map[RetryState]string{
 	TaskCancelled:    "that a user cancelled",
 	TaskRedelivered:  "with acks_late, which the broker delivers again unless it has lost its data",
 	TaskResent:       "for which a later task has the same name and arguments",
+	TaskMaybeResent:  "for which another task with matching arguments may be the same work",
 	TaskReturned:     "that ran to the end, and whose result Celery failed to store",
 	TaskPrefetched:   "that a worker has received, and that the broker delivers again if the worker is gone",
 	TaskRanAgain:     "that ran again under an id that was retried before, as new work or as a second delivery",

@@ -36,13 +36,14 @@ const TaskRanAgain RetryState = "ran_again"
 
 // More tasks whose work a retry would probably repeat. These are not stored.
 const (
-	TaskResent     RetryState = "resent"     // see FindResent
-	TaskReturned   RetryState = "returned"   // its function returned, and Celery failed to store the result
-	TaskPrefetched RetryState = "prefetched" // a Celery worker has received it, and acknowledges it only when it starts
+	TaskResent      RetryState = "resent"       // see Resent
+	TaskMaybeResent RetryState = "maybe_resent" // see MaybeResent
+	TaskReturned    RetryState = "returned"     // its function returned, and Celery failed to store the result
+	TaskPrefetched  RetryState = "prefetched"   // a Celery worker has received it, and acknowledges it only when it starts
 )
 
-// TaskMaybeResent is a task whose Resend is unproven. It is not stored, and no option skips it.
-const TaskMaybeResent RetryState = "maybe_resent"
+// TaskResendUnknown is ResendUnknown. It is not stored, and no option skips it.
+const TaskResendUnknown RetryState = "resend_unknown"
 
 // What a task in the state Unknown has shown. These are not stored, and no option skips them.
 const (
@@ -118,8 +119,8 @@ func (s RetryStatus) SkipReason(skip Skip) RetryState {
 		return TaskRanAgain
 	case skip.Unconfirmed && s.Returned:
 		return TaskReturned
-	case skip.Unconfirmed && s.Resend == Resent:
-		return TaskResent
+	case skip.Unconfirmed && s.Resend.State() != NotRetried:
+		return s.Resend.State()
 	case skip.Unconfirmed && s.Prefetched:
 		return TaskPrefetched
 	}
@@ -145,8 +146,8 @@ func (s RetryStatus) SkipReasonByID(skip Skip) RetryState {
 func (s RetryStatus) Risk() RetryState {
 	reason := s.SkipReasonByID(SkipAll)
 	switch {
-	case !s.NoEnd && reason == NotRetried && s.Resend.IsUnproven():
-		return TaskMaybeResent
+	case !s.NoEnd && reason == NotRetried && s.Resend == ResendUnknown:
+		return TaskResendUnknown
 	case !s.NoEnd, s.Missing, reason != NotRetried && reason != TaskCancelled: // a missing task has LostRetryWarning
 		return reason
 	case s.Started:
@@ -156,20 +157,21 @@ func (s RetryStatus) Risk() RetryState {
 }
 
 var retryWarnings = map[RetryState]string{
-	Retried:          "This task was already retried. Retrying runs it once more.",
-	RetryInProgress:  "A retry of this task is in progress. With another one the task runs twice.",
-	RetryUnconfirmed: "An earlier retry was never confirmed. If it did go through, the task runs twice.",
-	RetryHeld:        RestoreWarning,
-	RetryUnknown:     RestoreWarning,
-	TaskUnfinished:   "This task has not ended. Retry it only if it is lost, or it runs twice.",
-	TaskSucceeded:    "This task succeeded. Retrying does its work a second time.",
-	TaskCancelled:    "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
-	TaskRedelivered:  "This task uses acks_late, so the broker delivers it again. With a retry it may run twice.",
-	TaskResent:       "A later task has the same name and arguments. If that is the same work sent again, a retry does it twice.",
-	TaskMaybeResent:  "A later task of this name may have the same arguments. " + checkForResend,
-	TaskReturned:     "This task ran to its end, and Celery only failed to store its result. Retrying does its work a second time.",
-	TaskEndUnknown:   "This task was seen to start and has no known end, so it may have run. Retrying may do its work a second time.",
-	TaskStartUnknown: "This task has no known end. " + NeverStartedWarning + " If it did run, retrying does its work a second time.",
+	Retried:           "This task was already retried. Retrying runs it once more.",
+	RetryInProgress:   "A retry of this task is in progress. With another one the task runs twice.",
+	RetryUnconfirmed:  "An earlier retry was never confirmed. If it did go through, the task runs twice.",
+	RetryHeld:         RestoreWarning,
+	RetryUnknown:      RestoreWarning,
+	TaskUnfinished:    "This task has not ended. Retry it only if it is lost, or it runs twice.",
+	TaskSucceeded:     "This task succeeded. Retrying does its work a second time.",
+	TaskCancelled:     "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
+	TaskRedelivered:   "This task uses acks_late, so the broker delivers it again. With a retry it may run twice.",
+	TaskResent:        "A later task has the same name and arguments. If that is the same work sent again, a retry does it twice.",
+	TaskMaybeResent:   "Another task with matching arguments may be the same work. " + checkForResend,
+	TaskResendUnknown: "Its arguments are masked or shared by many tasks, so Signalbox cannot tell whether it was sent again. " + checkForResend,
+	TaskReturned:      "This task ran to its end, and Celery only failed to store its result. Retrying does its work a second time.",
+	TaskEndUnknown:    "This task was seen to start and has no known end, so it may have run. Retrying may do its work a second time.",
+	TaskStartUnknown:  "This task has no known end. " + NeverStartedWarning + " If it did run, retrying does its work a second time.",
 	TaskRanAgain: "An earlier failure under this id was retried. If this run was new work, it has had no retry. " +
 		"If the broker delivered the old task again, a retry runs it twice.",
 }
@@ -184,7 +186,7 @@ func (s RetryState) NeedsNoRetry() bool {
 
 // NeverSkipped reports whether a task in this state is retried whatever the options.
 func (s RetryState) NeverSkipped() bool {
-	return s == TaskEndUnknown || s == TaskStartUnknown || s == TaskMaybeResent
+	return s == TaskEndUnknown || s == TaskStartUnknown || s == TaskResendUnknown
 }
 
 // Reserved reports whether a bulk retry, a rule or held work has the task. No option lets another bulk retry take it.
@@ -195,7 +197,8 @@ func (s RetryState) LostByRestore() bool { return s == RetryUnknown || s == Retr
 
 // InDoubt reports whether Skip.Unconfirmed decides about a task in this state.
 func (s RetryState) InDoubt() bool {
-	return slices.Contains([]RetryState{RetryUnknown, RetryUnconfirmed, TaskRedelivered, TaskRanAgain, TaskResent, TaskReturned, TaskPrefetched}, s)
+	return slices.Contains([]RetryState{RetryUnknown, RetryUnconfirmed, TaskRedelivered, TaskRanAgain, TaskResent, TaskMaybeResent,
+		TaskReturned, TaskPrefetched}, s)
 }
 
 // RetryCounts counts failed tasks by their state.

@@ -33,18 +33,15 @@ type RetryDoubts struct {
 	OtherQueue      int
 	Resent          int
 	MaybeResent     int
+	ResendUnknown   int
+	Unseen          string // see UnseenWarning
 	Returned        int
 	Prefetched      int
 }
 
 // Add counts a task.
 func (d *RetryDoubts) Add(t RetryTerms, s RetryStatus, now time.Time) {
-	if s.Resend == Resent {
-		d.Resent++
-	}
-	if s.Resend.IsUnproven() {
-		d.MaybeResent++
-	}
+	d.AddResend(s.Resend)
 	if s.Returned {
 		d.Returned++
 	}
@@ -62,6 +59,18 @@ func (d *RetryDoubts) Add(t RetryTerms, s RetryStatus, now time.Time) {
 	}
 }
 
+// AddResend counts a task whose status lacked its Resend.
+func (d *RetryDoubts) AddResend(r Resend) {
+	switch r {
+	case Resent:
+		d.Resent++
+	case MaybeResent:
+		d.MaybeResent++
+	case ResendUnknown:
+		d.ResendUnknown++
+	}
+}
+
 // Warnings has a sentence for each doubt. Whatever offers a retry to a person shows them first.
 func (d RetryDoubts) Warnings() (warnings []string) {
 	if d.Resent > 0 {
@@ -69,6 +78,12 @@ func (d RetryDoubts) Warnings() (warnings []string) {
 	}
 	if d.MaybeResent > 0 {
 		warnings = append(warnings, maybeResentWarning(d.MaybeResent))
+	}
+	if d.ResendUnknown > 0 {
+		warnings = append(warnings, resendUnknownWarning(d.ResendUnknown))
+	}
+	if d.Unseen != "" {
+		warnings = append(warnings, d.Unseen)
 	}
 	if d.Returned > 0 {
 		warnings = append(warnings, returnedWarning(d.Returned))

@@ -40,8 +40,8 @@ func markResentMembers(tx store.Reader, failed []groupMember) error {
 	}
 	resent, err := FindResent(tx, unretried...)
 	for i, t := range failed {
-		if resent[t.RetryTarget] == Resent {
-			failed[i].retries = TaskResent
+		if state := resent[t.RetryTarget].State(); state != NotRetried {
+			failed[i].retries = state
 		}
 	}
 	return err
@@ -105,7 +105,8 @@ func (u Undone) unfinished() int {
 }
 
 func (u Undone) inDoubt() int {
-	return u.tasks[RetryUnconfirmed] + u.tasks[TaskRanAgain] + u.tasks[RetryUnknown] + u.tasks[RetryHeld] + u.retries[OutcomeUnknown]
+	return u.tasks[RetryUnconfirmed] + u.tasks[TaskRanAgain] + u.tasks[TaskMaybeResent] + u.tasks[RetryUnknown] + u.tasks[RetryHeld] +
+		u.retries[OutcomeUnknown]
 }
 
 // Summary is "3 tasks are not done", and what else is open. It is "" only if all the work is known to be done, or was cancelled.
@@ -164,6 +165,9 @@ func (u Undone) String() string {
 	}
 	if n := u.tasks[TaskResent]; n > 0 {
 		parts = append(parts, resentWarning(n))
+	}
+	if n := u.tasks[TaskMaybeResent]; n > 0 {
+		parts = append(parts, maybeResentWarning(n))
 	}
 	if n := u.tasks[TaskReturned]; n > 0 {
 		parts = append(parts, returnedWarning(n))
