@@ -20,12 +20,7 @@ import (
 
 func TestDepartedWorkersHideNobody(t *testing.T) {
 	t.Parallel()
-	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) {
-		c.Agent.OfflineAlertGrace = 0
-		// The live worker sends only one heartbeat.
-		c.Agent.OfflineTimeout = config.Duration(time.Hour)
-		c.Agent.WSIdleTimeout = config.Duration(time.Hour)
-	}))
+	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Agent.OfflineAlertGrace = 0 }))
 	run := func(line string) string {
 		var out bytes.Buffer
 		Execute(t.Context(), strings.Fields(line), cli.Stdio{Out: &out, Err: &out, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}, cli.Assets{})

@@ -2,6 +2,7 @@ package appliancetest
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -10,6 +11,8 @@ import (
 )
 
 // CeleryWorker connects a process of the agent that reports itself as a Celery worker with default settings on the queue mail.
+// On the system's clock it keeps beating until its socket is closed. A test that moves the clock sends the heartbeats itself,
+// because one that is signed just before a jump would be refused.
 func (s *Server) CeleryWorker(m *Minted, name string) *agentclient.WS {
 	s.t.Helper()
 	ws := Connect(s.t, s.With(m, func(c *agentclient.Config) { c.WorkerID, c.WorkerPID = uuid.NewString(), new(int64(1)) }))
@@ -23,7 +26,29 @@ func (s *Server) CeleryWorker(m *Minted, name string) *agentclient.WS {
 	s.Eventually("worker "+name+" is online", func() bool {
 		return s.Count(`SELECT count(*) FROM workers WHERE name = ? AND state = 'online' AND slot_no IS NOT NULL`, name) == 1
 	})
+	if s.loops == nil {
+		s.keepBeating(ws)
+	}
 	return ws
+}
+
+// keepBeating keeps a worker online however long a busy machine takes over the test.
+func (s *Server) keepBeating(ws *agentclient.WS) {
+	ticker := time.NewTicker(min(ws.Heartbeat, s.Config.Agent.OfflineTimeout.Std()/3))
+	testEnded := s.t.Context().Done()
+	go func() {
+		defer ticker.Stop()
+		for {
+			select {
+			case <-testEnded:
+				return
+			case <-ticker.C:
+			}
+			if err := ws.SendJSON(agentwire.TypeHeartbeat, uuid.NewString(), agentclient.Heartbeat); err != nil {
+				return
+			}
+		}
+	}()
 }
 
 // WriteDepartedWorkers stores n Celery workers of the queue mail, pod-00001 and so on, that were shut down two days ago, in pairs.

@@ -138,12 +138,7 @@ func TestWorkerPages(t *testing.T) {
 
 func TestWorkerPagesFoldTheDeparted(t *testing.T) {
 	t.Parallel()
-	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) {
-		c.Agent.OfflineAlertGrace = 0
-		// The live worker sends only one heartbeat.
-		c.Agent.OfflineTimeout = config.Duration(time.Hour)
-		c.Agent.WSIdleTimeout = config.Duration(time.Hour)
-	}))
+	s := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) { c.Agent.OfflineAlertGrace = 0 }))
 	viewer := signedIn(t, s, "viewer")
 	const all = "/p/default/workers"
 	s.WriteDepartedWorkers(5001)
