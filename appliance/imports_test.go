@@ -55,6 +55,8 @@ var arrows = []arrow{
 	{from: "./appliance/room/...", not: "./appliance/agent/... ./appliance/archive/..."},
 	{from: "./appliance/archive/...", not: "./appliance/agent/... ./appliance/room/... ./appliance/config"},
 	{from: "./appliance/notify/...", not: "./appliance/room/... ./appliance/archive/... ./appliance/config"},
+	{from: "./appliance/notify/...", not: "./appliance/attention/...", except: "./appliance/attention/condition"},
+	{from: "./appliance/attention/condition", not: domains, except: "./appliance/access"},
 
 	within("agent", ".", "..."),
 	within("agent", "task", "command"),
