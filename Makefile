@@ -51,7 +51,7 @@ endif
 # REPORT prints the failures and a summary. vet has its own target. Many tests wait, so two run per core.
 REPORT := $(GO) run ./appliance/appliancetest/report
 GOTEST := $(GO) test -vet=off
-SUITE  := -json -parallel $$((2 * $$(nproc 2>/dev/null || sysctl -n hw.ncpu || echo 2))) -run '$(RUN)' -skip ^TestKillLoop
+SUITE   = -json -parallel $$((2 * $$(nproc 2>/dev/null || sysctl -n hw.ncpu || echo 2))) -run '$(RUN)' -skip ^TestKillLoop
 
 # No package's quick tests take two minutes. One that hangs must end soon, with its stacks, and not use up CI's hour in silence.
 patience = -timeout $(if $(filter -short,$1),10m,60m)
@@ -68,7 +68,7 @@ RACEFLAGS := -race -gcflags='all=-dwarf=false -d=checkptr=0' -gcflags=signalbox/
 .DEFAULT_GOAL := all
 include deploy/package/package.mk
 
-.PHONY: build run demo check release-check test test-all test-listed stress race kill soak fuzz interop trials bench screenshots
+.PHONY: build run demo check release-check guards test test-all test-listed stress race kill soak fuzz interop trials bench screenshots
 .PHONY: static fmt vet lint lint-scripts lint-workflows tidy vuln proto proto-lint proto-release clean
 
 ## build: the binary for this machine in bin/, and in dist/ those for Linux (amd64, arm64, armv7) and macOS (amd64, arm64)
@@ -106,6 +106,22 @@ endif
 ## test-all: every test but the kill loops; PKG and RUN select fewer
 test-all:
 	@$(call suite,$(PACKAGES))
+
+# Guards hold the whole tree to a rule, or compare it with a golden or generated file, so a change far from their package fails them.
+# Each word is a pattern for the start of a test's name, after "Test".
+GUARDS := ImportsPointOneWay SQLStandsInSQLFiles TestsRecompileLittle NoCodeMatchesSentences NothingReadsInputByItself \
+  PublicSurface Golden RequestContract StatedLimits EveryOperationWithInputHasARow EveryRouteAndCaller EveryConditionHasACase \
+  EveryKindOfAlertHasACondition EveryTriggerHasAHeadline EveryFieldHasItsKey EveryFieldIsTypedSomewhere MonitoringFitsTheMetrics \
+  EveryViewCompiles VendoredFiles SentencesOfTheArchive NoPreviewNames ToldCommandsExist ExamplesParse ExampleFile \
+  Docs Reference\b ReferenceIsUpToDate .*Documented .*InTheManual TheManualHasTheTable ManualLinksResolve .*ListsEveryPage \
+  CitationsNameHeadings SourceNamesPagesThatExist UsersPagesNameNoTests
+packages_with = $(or $(dir $(shell git grep --untracked -lE '^func Test$1' -- '*_test.go')),$(error GUARDS: no test matches $1))
+space := $() $()
+
+## guards: the rules of the tree, and all golden and generated files
+guards: RUN = ^Test($(subst $(space),|,$(GUARDS)))
+guards:
+	@$(call suite,$(addprefix ./,$(sort $(foreach guard,$(GUARDS),$(call packages_with,$(guard))))))
 
 # CI runs what an earlier run left out, and nothing twice. The report writes the file LIST.
 test-listed:
