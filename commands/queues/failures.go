@@ -67,7 +67,7 @@ func newFailuresListCommand(opts *cli.Options) *cobra.Command {
 			Row: func(g shape.Failure) []string {
 				task, where := g.Engine+":"+g.TaskName, "-"
 				if len(g.Frames) > 0 {
-					where = g.Frames[0]
+					where = g.Places()[0]
 				}
 				if g.CatchAll {
 					task = otherFailures
@@ -161,7 +161,7 @@ func showFailure(o *cli.Options, g *shape.FailureDetail) error {
 		reopened = cli.Itoa(g.Reopened)
 	}
 	if err := o.Out.Facts([2]string{"group", g.ID}, [2]string{"task", task}, [2]string{"exception", g.ExceptionClass},
-		[2]string{"where", strings.Join(g.Frames, ", called by ")}, [2]string{"state", state},
+		[2]string{"where", strings.Join(g.Places(), ", called by ")}, [2]string{"state", state},
 		[2]string{"since", o.Out.When(&g.StateAt)}, [2]string{"reopened", reopened}, [2]string{"failures", failureCount(&g.Failure)},
 		[2]string{"first seen", o.Out.When(&g.FirstSeenAt)}, [2]string{"last seen", o.Out.When(&g.LastSeenAt)},
 		[2]string{"workers", sharesText(g.InCommon.Workers)}, [2]string{"queues", sharesText(g.InCommon.Queues)},

@@ -132,7 +132,7 @@ func (view *failureView) lead() string {
 		text = "Failed once"
 	}
 	if len(view.Frames) > 0 {
-		if file, function, ok := strings.Cut(view.Frames[0], " in "); ok {
+		if file, function, ok := strings.Cut(view.Places()[0], " in "); ok {
 			text += ", in " + function + "() of " + file
 		}
 	}
