@@ -39,7 +39,7 @@ func (f *bulkFilter) add(cmd *cobra.Command) {
 	fs.StringVar(&f.failedAgainIn, "failed-again-in", "", "only the tasks of this bulk retry that failed again: id or unique id prefix")
 	fs.StringVar(&f.since, "since", "", "only tasks first seen since: an age (90s, 15m, 2h, 7d) or an ISO 8601 time (UTC without an offset)")
 	fs.StringVar(&f.until, "until", "", "only tasks first seen before this; same format as --since (default: now)")
-	fs.StringArrayVar(&f.taskIDs, "task-id", nil, "only the task with this full id, or ENGINE:TASK_ID; repeat for more")
+	fs.StringArrayVar(&f.taskIDs, "task-id", nil, "only the task with this id, or ENGINE:TASK_ID; repeat for more")
 	addTimeFlag(cmd, &f.time)
 	cmd.MarkFlagsOneRequired("engine", "state", "queue", "name", "since", "until", "task-id", "worker", "search", "containing",
 		"words", "priority", "failure", "failed-again-in")
@@ -120,6 +120,7 @@ when some were not, 7 when it timed out.`,
 			noteSearch(opts, filter.words, filter.containing)
 			noteEmptyPeriod(opts, chosen.Since, chosen.Until)
 			s := opts.Scope(cmd.Context())
+			expandTaskIDs(cmd.Context(), s, chosen.Engine, chosen.TaskIDs)
 			body := shape.NewBulkRetry{Filter: chosen, Max: most, DryRun: true, SkipOptions: skip.given(cmd), RecordedArguments: recorded}
 			if body.Filter.Failure, err = resolveFlag(cmd.Context(), s, "failure", filter.failure); err != nil {
 				return err

@@ -84,6 +84,8 @@ type issueVerb struct {
 	question                  string // asked before issuing; empty: the action is not destructive
 	flags                     func(cmd *cobra.Command)
 	request                   func(cmd *cobra.Command) (issueRequest, error)
+	// expand replaces the shortened task ids in its flags.
+	expand func(ctx context.Context, s *cli.Scope)
 }
 
 const issueLong = `Issue a command to an agent. The command is stored before this returns and survives restarts of either side.
@@ -133,6 +135,12 @@ func newIssueVerbCommand(opts *cli.Options, verb issueVerb) *cobra.Command {
 			}
 			if verb.question != "" {
 				if err := confirm.Ask(opts, verb.question); err != nil {
+					return err
+				}
+			}
+			if verb.expand != nil { // only now, so that wrong flags are refused without a server
+				verb.expand(cmd.Context(), opts.Scope(cmd.Context()))
+				if req, err = verb.request(cmd); err != nil {
 					return err
 				}
 			}

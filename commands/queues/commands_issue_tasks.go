@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"context"
 	"encoding/json"
 	"time"
 
@@ -29,9 +30,11 @@ type TaskRef struct{ Engine, TaskID string }
 
 func (t *TaskRef) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&t.Engine, "engine", "", "engine of a bare task id that is unknown here, or not unique")
-	cmd.Flags().StringVar(&t.TaskID, "task-id", "", "the task: ENGINE:TASK_ID, or a full id")
+	cmd.Flags().StringVar(&t.TaskID, "task-id", "", "the task: ENGINE:TASK_ID, or its id alone")
 	mustRequire(cmd, "task-id")
 }
+
+func (t *TaskRef) expand(ctx context.Context, s *cli.Scope) { *t = expandTaskID(ctx, s, *t) }
 
 func (t TaskRef) body() *shape.TaskCommand {
 	return &shape.TaskCommand{TaskTarget: shape.TaskTarget{Engine: t.Engine, TaskID: t.TaskID}}
@@ -88,6 +91,7 @@ func retryTaskVerb() issueVerb {
 			ref.add(cmd)
 			retry.add(cmd)
 		},
+		expand: ref.expand,
 		request: func(cmd *cobra.Command) (issueRequest, error) {
 			body := &shape.RetryTask{TaskCommand: *ref.body()}
 			return issueRequest{route: "retry-task", body: body, task: &ref}, retry.fill(cmd, body)
@@ -102,6 +106,7 @@ func cancelTaskVerb() issueVerb {
 		example:  "  signalbox commands issue cancel-task --agent web-1 --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --yes",
 		question: "Cancel the task?",
 		flags:    ref.add,
+		expand:   ref.expand,
 		request: func(*cobra.Command) (issueRequest, error) {
 			return issueRequest{route: "cancel-task", body: ref.body(), task: &ref}, nil
 		},
@@ -114,6 +119,7 @@ func requeueDeadLetterVerb() issueVerb {
 		use: "requeue-dead-letter", short: "Put a dead-lettered task back on its queue",
 		example: "  signalbox commands issue requeue-dead-letter --agent web-1 --engine rq --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait",
 		flags:   ref.add,
+		expand:  ref.expand,
 		request: func(*cobra.Command) (issueRequest, error) {
 			return issueRequest{route: "requeue-dead-letter", body: ref.body(), task: &ref}, nil
 		},
@@ -143,7 +149,7 @@ retried are skipped and listed.`,
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Var(&filter, "filter", "filter as a JSON object of engine, state, status, queue, name, since, until, task_ids, in place of the other flags")
 			cmd.Flags().StringVar(&engine, "engine", "", "only tasks of this engine, such as celery")
-			cmd.Flags().StringArrayVar(&taskIDs, "task-id", nil, "only this task: ENGINE:TASK_ID, or a full id; repeat for more")
+			cmd.Flags().StringArrayVar(&taskIDs, "task-id", nil, "only this task: ENGINE:TASK_ID, or its id alone; repeat for more")
 			cmd.Flags().StringVar(&state, "state", "", "only tasks in this state, such as failure; needs an adapter that supports filters")
 			cmd.Flags().StringVar(&queue, "queue", "", "only tasks of this queue; needs an adapter that supports filters")
 			cmd.Flags().StringVar(&name, "name", "", "only tasks of this name; needs an adapter that supports filters")
@@ -154,6 +160,7 @@ retried are skipped and listed.`,
 			}
 			cmd.MarkFlagsOneRequired("filter", "engine", "task-id")
 		},
+		expand: func(ctx context.Context, s *cli.Scope) { expandTaskIDs(ctx, s, engine, taskIDs) },
 		request: func(cmd *cobra.Command) (issueRequest, error) {
 			if most < 1 || most > 10000 {
 				return issueRequest{}, cli.Usagef("--max: must be between 1 and 10000, got %d", most)
@@ -242,6 +249,7 @@ func reconcileTaskVerb() issueVerb {
 		use: "reconcile-task", short: "Ask the engine for the current state of a task",
 		example: "  signalbox commands issue reconcile-task --agent web-1 --engine celery --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait",
 		flags:   ref.add,
+		expand:  ref.expand,
 		request: func(*cobra.Command) (issueRequest, error) {
 			req, err := genericRequest("reconcile_task", "task", "", ref.body().TaskTarget)
 			req.task = &ref

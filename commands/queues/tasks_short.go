@@ -29,6 +29,30 @@ func onlyWholeID(ctx context.Context, s *cli.Scope, short TaskRef) (TaskRef, boo
 	return found[0], true
 }
 
+// expandTaskID returns the whole id of the one task that a shortened id stands for. Any other id stays as it is, for the server to judge.
+func expandTaskID(ctx context.Context, s *cli.Scope, given TaskRef) TaskRef {
+	const longestShort = 31 // 32 digits are a whole UUID without its hyphens
+	if short := given.split(); !short.looksShortened() || len(short.TaskID) < shortTaskID || len(short.TaskID) > longestShort {
+		return given
+	}
+	found, err := FindTask(ctx, s, given)
+	if err != nil {
+		return given
+	}
+	return TaskRef{found.V.Engine, found.V.TaskID}
+}
+
+// expandTaskIDs does the same for a list, in place. An id keeps its ENGINE: in front.
+func expandTaskIDs(ctx context.Context, s *cli.Scope, engine string, ids []string) {
+	for i, id := range ids {
+		given := TaskRef{engine, id}
+		short, whole := given.split(), expandTaskID(ctx, s, given)
+		if whole != given {
+			ids[i] = strings.TrimSuffix(id, short.TaskID) + whole.TaskID
+		}
+	}
+}
+
 // needsWholeID refuses to send a shortened id: Celery would report success for revoking it.
 func needsWholeID(short, whole TaskRef) error {
 	return cli.NotFound("no task %s: use the full task id, as in %s", short, whole)
