@@ -137,7 +137,7 @@ func (f *archiveFacts) unmetContent(p *policy.Policy, x policy.Shortfall) Concer
 
 func unmetTitles(p *policy.Policy, x policy.Shortfall) (one, several string) {
 	firstReason, _, _ := strings.Cut(x.Why, ";")
-	unmet, reason := "policy "+p.Name+" cannot be met", cmp.Or(x.Kind.Suffix(), ": "+firstReason)
+	unmet, reason := "policy "+p.Name+" is blocked", cmp.Or(x.Kind.Suffix(), ": "+firstReason)
 	if b := p.Rule.Backup; b != nil {
 		unmet = "the backup of " + b.From.String() + " to " + b.To.String() + " has stopped"
 	}

@@ -261,9 +261,9 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 	case p.Rule.Backup != nil:
 		return recovered(cmp.Or(name, p.Rule.Backup.From.String())+" is backed up to "+p.Rule.Backup.To.String()+" again", ""), err
 	case name == "":
-		return recovered("policy "+p.Name+" can be met again", ""), err
+		return recovered("policy "+p.Name+" is no longer blocked", ""), err
 	}
-	return recovered("policy "+p.Name+" is met again for "+name, "It has the copies that the policy asks for."), err
+	return recovered("policy "+p.Name+" is no longer blocked for "+name, "It has the copies that the policy asks for."), err
 }
 
 // trouble ends the entry for one kind of reason.
@@ -285,7 +285,7 @@ func (e archiveEnd) backlog(ctx context.Context, p *policy.Policy) (notify.Endin
 	case overdue:
 		return notKnownYet, err
 	case p.Unmet > 0:
-		return removed("", "No copy is overdue any more, but the policy cannot be met for some content."), err
+		return removed("", "No copy is overdue any more, but the policy is blocked for some content."), err
 	}
 	return recovered("policy "+p.Name+" has caught up", "No copy is overdue any more."), err
 }
@@ -298,7 +298,7 @@ func (e archiveEnd) staleBackup(_ context.Context, p *policy.Policy) (notify.End
 	case !source.Online:
 		return notKnownYet, nil
 	case p.Unmet > 0:
-		return removed("policy "+p.Name+" has checked "+source.Name+" again, but cannot be met", p.UnmetWhy), nil
+		return removed("policy "+p.Name+" has checked "+source.Name+" again, but is blocked", p.UnmetWhy), nil
 	}
 	return recovered("policy "+p.Name+" has checked the files of "+source.Name+" again", "It copies what has changed."), nil
 }

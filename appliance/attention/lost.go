@@ -93,7 +93,8 @@ func (v survey) missing(state string, row *condition.Condition) error {
 			c.Detail += ". Signalbox cannot tell whether they ran unheard or the broker lost them, so this raises no alert"
 		}
 	default:
-		c.Title = human.Plural(s.Tasks, "task was", "tasks were") + " " + state
+		c.Title = human.Plural(s.Tasks, "task was", "tasks were") + " " + task.LossLabel(state)
+		c.Next = "signalbox tasks list --state " + lostFilter(state)
 		c.Detail = andOthers(s.Name, s.Names) + ", on " + andOthers(s.Worker, s.Workers)
 	}
 	if s.BeforeRestore > 0 {
@@ -104,6 +105,14 @@ func (v survey) missing(state string, row *condition.Condition) error {
 		v.addCase(row, c)
 	}
 	return nil
+}
+
+// lostFilter is what people type to list the Lost or Orphaned tasks.
+func lostFilter(state string) string {
+	if state == task.Lost {
+		return state
+	}
+	return task.FilterWord(state)
 }
 
 func andOthers(one string, n int64) string {
@@ -143,13 +152,13 @@ func (v survey) lossesByWorker(stranded []task.Stranded) error {
 		return err
 	}
 	for _, loss := range losses {
-		state := task.Orphaned
+		state, reason := task.Orphaned, " ("+task.LossReason(task.Orphaned)+")"
 		if loss.Lost > 0 {
-			state = task.Lost
+			state, reason = task.Lost, "" // they may be of both kinds, and the detail has the evidence
 		}
 		c := Concern{Key: "loss-" + uuid.NewSHA1(v.project.ID, []byte(loss.Worker)).String(), ID: v.project.ID, Name: loss.Name,
-			Next: "signalbox tasks list --state " + state, Count: loss.Tasks, Since: loss.First, LastAt: loss.Last}
-		c.Title = human.Plural(loss.Tasks, "task was", "tasks were") + " " + state + " on worker " + loss.Worker + ": " + andOthers(loss.Name, loss.Tasks)
+			Next: "signalbox tasks list --state " + lostFilter(state), Count: loss.Tasks, Since: loss.First, LastAt: loss.Last}
+		c.Title = human.Plural(loss.Tasks, "task was", "tasks were") + " lost on worker " + loss.Worker + reason + ": " + andOthers(loss.Name, loss.Tasks)
 		c.stage, c.stageGrows = stageAt(loss.Last), true
 		c.links = map[string]string{"engine": loss.Engine, "task_id": loss.TaskID, "task_name": loss.Name, "worker": loss.Worker, "state": state}
 		if i := slices.IndexFunc(workers, func(w task.Worker) bool { return w.Name == loss.Worker }); i >= 0 {

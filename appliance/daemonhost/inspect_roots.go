@@ -108,7 +108,7 @@ func inspectContentRoot(ctx context.Context, c *daemonconfig.Config, o opened, w
 		{o.dir.NumbersNames() && (!writable || can.GetSupportsHardlink()), "this FUSE mount hides which names are hard links of one file, so each is copied by itself; mount it with use_ino"},
 		{writable && o.dir.SplitsRenames(), "this mergerfs pool refuses renames between its disks, so jobs and the trash need copies; mount it with " +
 			"ignorepponrename=true"},
-		{o.Disk == "" && o.dir.Remote(), "its disks may belong to another machine, so its copies stay unproven; name the disks of both " +
+		{o.Disk == "" && o.dir.Remote(), "its disks may belong to another machine, so its copies stay unverified; name the disks of both " +
 			"copies with root.disk, or with --disk when you set a daemon up"},
 		{writable && c.Backend.IsClient() && o.StateDir == "", OrphanAdvice(o.Root)},
 	} {

@@ -67,7 +67,7 @@ func TestAFailedJobOfAPolicySendsOneAlert(t *testing.T) {
 	r.hoursPass(25)
 	r.Eventually("the policy has outlasted the job's alert", func() bool {
 		r.passes(5 * time.Second)
-		return slices.ContainsFunc(alerts.subjects("all"), func(s string) bool { return strings.Contains(s, "policy keep cannot be met for pack") })
+		return slices.ContainsFunc(alerts.subjects("all"), func(s string) bool { return strings.Contains(s, "policy keep is blocked for pack") })
 	})
 }
 

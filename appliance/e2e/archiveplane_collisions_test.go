@@ -284,7 +284,7 @@ func TestFilesMovedIntoTheCopyOfAnotherFolderAreChecked(t *testing.T) {
 	r.plans("2025 met", "2025 met")
 	must(t, os.Remove(r.to.at("2025/frompics0")))
 	r.plans(lostMovedFile, "2025 met")
-	r.needsAttention("cannot be met")
+	r.needsAttention("is blocked")
 }
 
 func TestMovedFilesThatWereDisplacedBeforeTheUpgradeAreNamed(t *testing.T) {

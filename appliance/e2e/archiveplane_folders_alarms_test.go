@@ -108,10 +108,10 @@ func TestFolderPolicyReportsEachKindOfTrouble(t *testing.T) {
 	r.to.put("docs/a", "theirs")
 	r.shows("docs", "docs")
 	r.keeps(func(rule *shape.PolicyRule) { rule.KeepFreeBytes = 1 << 50 })
-	alerts.got("all", "cannot be met")
+	alerts.got("all", "is blocked")
 	r.from.put("music/a", "song")
 	r.plans("other content", "no space")
-	alerts.got("all", "cannot be met for docs", "to has no space, so music is not copied there")
+	alerts.got("all", "is blocked for docs", "to has no space, so music is not copied there")
 	r.from.put("photos/a", "picture")
 	r.plans("other content", "no space", "no space")
 	r.Restart()
@@ -121,7 +121,7 @@ func TestFolderPolicyReportsEachKindOfTrouble(t *testing.T) {
 		rows := status.Attention
 		return len(rows) == 2 && strings.Contains(*rows[0].Detail+*rows[1].Detail, "no space") && rows[0].Count+rows[1].Count == 3
 	})
-	alerts.got("all", "cannot be met", "no space")
+	alerts.got("all", "is blocked", "no space")
 }
 
 func TestFolderOfOnlyALogThatGrowsDuringItsRefresh(t *testing.T) {

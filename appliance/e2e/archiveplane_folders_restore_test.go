@@ -265,7 +265,7 @@ func TestAnUnmetPolicyReportsFurtherContent(t *testing.T) {
 		map[string]any{"name": "trouble", "trigger": "system_trouble", "channels": []string{channel.ID}}, 201, nil)
 	reports := func() (n int) {
 		for _, message := range hook.accepted() {
-			if strings.Contains(fmt.Sprint(message), "cannot be met") {
+			if strings.Contains(fmt.Sprint(message), "is blocked") {
 				n++
 			}
 		}

@@ -93,7 +93,7 @@ func TestEncryptedLooseFilesAreOneHold(t *testing.T) {
 			r.allMet(4 + copied)
 			r.has(r.to, looseName(3)+suffix, "encrypted beyond all recognition, and longer 3")
 			r.allClocksBy(2 * time.Minute)
-			r.tells(alerts, "Resolved: policy keep is met again")
+			r.tells(alerts, "Resolved: policy keep is no longer blocked")
 			alerts.got("all", held)
 		})
 	}

@@ -56,7 +56,7 @@ func TestForgettingAFolderEndsTheAlertAboutItsCopy(t *testing.T) {
 		must(t, os.Rename(r.from.at("music"), r.from.Path("elsewhere", "")))
 		must(t, os.Symlink(r.from.Path("elsewhere", ""), r.from.at("music")))
 	})
-	r.needsAttention("cannot be met")
+	r.needsAttention("is blocked")
 	r.whileAway(func() { must(t, os.Remove(r.to.at("music/01.jpg"))) })
 	r.Eventually("the alert", func() bool { return r.Metric("signalbox_archive_missing_copies") == 1 })
 	r.Eventually("the advice to forget it", func() bool {

@@ -89,7 +89,7 @@ func TestARenamedFolderThatAPathNamesNeedsAttention(t *testing.T) {
 	r.rename(r.from, "paper", "paper-final")
 	r.plans(`paper unmet: from no longer has it: "from-content/paper-final" has its files`, "photos met")
 	r.plans("update keep --path from-content/photos --path from-content/paper-final --enable", "photos met")
-	r.needsAttention("cannot be met")
+	r.needsAttention("is blocked")
 
 	keeps("from-content/paper-final", "from-content/photos")
 	r.Eventually("the copy", func() bool {

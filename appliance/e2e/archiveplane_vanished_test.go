@@ -64,7 +64,7 @@ func TestTheDeadDiskOfASmallRootIsNoticed(t *testing.T) {
 	r.plans("2025 met", "letters met", "photos met")
 	r.replaceDisk("docs", "docs", func() {})
 	r.plans("2025 unmet: from no longer has it: its root was accepted anew", "letters met", "photos met")
-	r.needsAttention("cannot be met")
+	r.needsAttention("is blocked")
 	r.restoresOneFolderTo("docs")
 }
 
@@ -106,7 +106,7 @@ func TestAFolderRenamedOutOfTheSelectionNeedsAttention(t *testing.T) {
 	const renamed = `2026 unmet: from no longer has it: "from-content/year-2026" has its files, and no policy selects that; ` +
 		"to go on copying them, run `signalbox policies update keep --path 'from-content/20*' --path from-content/year-2026 --enable`"
 	r.plans(renamed, "2024 met: deleted", "2025 met")
-	r.needsAttention("cannot be met")
+	r.needsAttention("is blocked")
 	r.from.fill("year-2026/more", 20)
 	r.Eventually("the successor to be stored", func() bool {
 		return r.Count(`SELECT count(*) FROM archive_policy_content WHERE successor <> ''`) > 0
@@ -228,7 +228,7 @@ func TestAFolderReplacedByALinkNeedsAttention(t *testing.T) {
 		must(t, os.Symlink(r.from.Path("elsewhere", ""), r.from.at("music")))
 	})
 	r.plans("music unmet: from no longer has it: music at the top of root from-content is a symbolic link", "music met: not copied", "photos met")
-	r.needsAttention("cannot be met")
+	r.needsAttention("is blocked")
 	r.Do("POST", keepPolicy+"/forget", "{}", 200, nil)
 	r.plans("music met: not copied", "photos met")
 }
@@ -246,7 +246,7 @@ func TestFilesThatCannotBeReadNeedAttentionUntilTheyAreIgnored(t *testing.T) {
 	r.keeps(refreshing)
 	r.plans("photos unmet: daemon from cannot read photos/private/00.jpg")
 	r.has(r.to, "photos/private/01.jpg", "the picture photos/private1")
-	r.needsAttention("cannot be met")
+	r.needsAttention("is blocked")
 	r.keeps(func(rule *shape.PolicyRule) { rule.Refresh, rule.Ignore = true, &[]string{"private/"} })
 	r.plans("photos met")
 }

@@ -401,7 +401,7 @@ func TestAKilledWorkerIsOneMessageWithItsQueueAndItsTasks(t *testing.T) {
 	if len(got) != 1 || r.Count(`SELECT count(*) FROM notifications JOIN notification_channels USING (channel_no) WHERE name = 'all'`) != 1 {
 		t.Fatalf("messages: %+v", got)
 	}
-	for _, want := range []string{"worker w@vm is offline; 1 task was orphaned", "queue mail has no worker", "prefetched 2 tasks", "do not retry those"} {
+	for _, want := range []string{"worker w@vm is offline; 1 task was lost", "queue mail has no worker", "prefetched 2 tasks", "do not retry those"} {
 		if !strings.Contains(got[0].text, want) {
 			t.Errorf("%q lacks %q", got[0].text, want)
 		}

@@ -61,7 +61,7 @@ func TestAnUpgradeRepeatsNoAlertOfAPolicy(t *testing.T) {
 		s.Restart()
 	}
 	sent := s.Text(`SELECT group_concat(body ->> 'text', char(10)) FROM notifications WHERE body ->> '$.data.phase' IS NOT NULL`)
-	if strings.Contains(sent, "cannot be met") || strings.Contains(sent, "on hold") {
+	if strings.Contains(sent, "is blocked") || strings.Contains(sent, "on hold") {
 		t.Errorf("messages: %s", sent)
 	}
 	open := s.Text(`SELECT coalesce(group_concat(condition ORDER BY condition), '') FROM notification_cases

@@ -65,7 +65,7 @@ func TestLostTasksOfOneWorkerAreNotRepeats(t *testing.T) {
 	}))
 	g.run(g.s.Run)
 	got := g.out.await(1)[0].Subject
-	if got != "[one] task b was orphaned on worker w, and 1 other task" {
+	if got != "[one] task b was lost on worker w (outcome unknown), and 1 other task" {
 		t.Errorf("subject: %s", got)
 	}
 }

@@ -65,7 +65,7 @@ type Post struct {
 }
 
 var headlines = map[Trigger]string{
-	TaskFailed: "Task failed", TaskLost: "Task lost or orphaned",
+	TaskFailed: "Task failed", TaskLost: "Task lost",
 	AgentOffline: "Agent offline", WorkerOffline: "Worker offline", QueueUnserved: "Queue has no worker",
 	FireBuffered: "Scheduled run waiting", FireExpired: "Scheduled run expired", CommandTimeout: "Command timed out",
 	CircuitBreaker: "Schedule disabled", ScheduleOverdue: "Schedule overdue", SystemTrouble: "System problem",

@@ -28,10 +28,10 @@ type copiesView struct {
 }
 
 func (v *copiesView) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&v.fresh.refresh, "refresh", false, "refresh the inventory of all online daemons")
+	addRescan(cmd, &v.fresh.rescan, "rescan the content of all online daemons first")
 	cli.DurationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "how long to wait for each daemon, up to 2m")
 	cli.DurationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a verification stays valid; default archive.scrub_days")
-	cmd.Flags().BoolVar(&v.check, "check", false, "refresh, then exit with 1 unless all selected content is safe or still downloading and its daemons respond; kept content fails if you name it")
+	cmd.Flags().BoolVar(&v.check, "check", false, "rescan, then exit with 1 unless all selected content is safe or still downloading and its daemons respond; kept content fails if you name it")
 }
 
 func (v *copiesView) query() (q shape.CopiesQuery, _ error) {
@@ -80,10 +80,10 @@ when you have deleted it at a policy's source, and one copy stays; that is unsaf
 
 A folder's copy counts if it has every file intact, whatever else is in it. The reason names the exceptions.
 
-The list uses each daemon's last inventory, which the server renews every archive.inventory_interval. --refresh and --check request
+The list uses each daemon's last inventory, which the server renews every archive.inventory_interval. --rescan and --check request
 a new one. A missing inventory is requested automatically.`,
 		Example: `  signalbox copies list --unsafe
-  signalbox copies list holiday --refresh --json
+  signalbox copies list holiday --rescan --json
   signalbox copies list --daemon attic --max-age 30d --check`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -129,11 +129,11 @@ a new one. A missing inventory is requested automatically.`,
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only content with a copy at this daemon")
-	cmd.Flags().StringSliceVar(&verdicts, "verdict", nil, "only these: "+strings.Join(verdictWords(), ", ")+"; corrupt is an alias of rotten")
+	cmd.Flags().StringSliceVar(&verdicts, "verdict", nil, "only these: "+strings.Join(verdictLabels(), ", "))
 	cmd.Flags().BoolVar(&unsafe, "unsafe", false, "only what is not safe, kept or still downloading")
 	cmd.Flags().BoolVar(&missing, "missing", false, "only content with a copy that is gone, lacks files or is unlisted")
 	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
-	_ = cmd.RegisterFlagCompletionFunc("verdict", cobra.FixedCompletions(verdictWords(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("verdict", cobra.FixedCompletions(verdictLabels(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
@@ -144,6 +144,8 @@ func verdictWords() (words []string) {
 	return words
 }
 
+func verdictLabels() []string { return shape.VerdictLabels(verdictWords()) }
+
 // passesCheck reports the verdicts that call for no action. A deleted folder with one copy left is not safe for whoever names it,
 // but must not fail every later check of the whole archive.
 func passesCheck(verdict string, named bool) bool {
@@ -152,15 +154,17 @@ func passesCheck(verdict string, named bool) bool {
 
 // ChosenVerdicts turns --verdict and --unsafe into the verdicts that the API takes.
 func ChosenVerdicts(named []string, unsafe bool) ([]string, error) {
-	named = slices.Clone(named)
-	for i, v := range named {
-		if named[i] = cli.MatchState(verdictWords(), v); named[i] == "" {
-			return nil, cli.Usagef("--verdict: must be one of %s, got %q", strings.Join(verdictWords(), ", "), v)
+	var chosen []string
+	for _, v := range named {
+		word := cli.MatchState(append(verdictLabels(), verdictWords()...), v)
+		if word == "" {
+			return nil, cli.Usagef("--verdict: must be one of %s, got %q", strings.Join(verdictLabels(), ", "), v)
 		}
+		chosen = append(chosen, shape.VerdictValues(word)...)
 	}
 	switch {
 	case !unsafe:
-		return named, nil
+		return chosen, nil
 	case len(named) > 0:
 		return nil, cli.Usagef("--unsafe: cannot be combined with --verdict")
 	}
@@ -227,7 +231,7 @@ func (p *contentPages) Get(ctx context.Context, path string, query url.Values, o
 	return err
 }
 
-// askHolders has the daemons that are online list their resources: all of them for --refresh and --check, else those that never did.
+// askHolders has the daemons that are online list their resources: all of them for --rescan and --check, else those that never did.
 func askHolders(ctx context.Context, o *cli.Options, c *cli.Client, v *copiesView) error {
 	var daemons []shape.Daemon
 	if err := c.Get(ctx, "/daemons", nil, &daemons); err != nil {
@@ -238,7 +242,7 @@ func askHolders(ctx context.Context, o *cli.Options, c *cli.Client, v *copiesVie
 		if d.State != "online" {
 			continue
 		}
-		if !v.fresh.refresh && !v.check {
+		if !v.fresh.rescan && !v.check {
 			if view, err := resourceView(ctx, c, cli.APIPath("daemons", d.ID, "resources")); err != nil {
 				return err
 			} else if view != nil {
@@ -253,10 +257,10 @@ func askHolders(ctx context.Context, o *cli.Options, c *cli.Client, v *copiesVie
 		}
 		switch {
 		case err == nil:
-		case v.fresh.refresh:
+		case v.fresh.rescan:
 			return err
 		case v.check && cli.ExitCode(err) == cli.ExitAuth:
-			o.Out.Say("this key may not refresh inventories, so the check uses the last ones; the server renews them every archive.inventory_interval")
+			o.Out.Say("this key may not rescan, so the check uses the last inventories; the server renews them every archive.inventory_interval")
 			return nil
 		default:
 			v.failures[d.ID] = err
@@ -287,13 +291,13 @@ func printContents(o *cli.Options, p *cli.Page[shape.Content], t *shape.ContentT
 			o.Out.Say("there are more; --limit shows more at once")
 		}
 		var sums []string
-		for _, v := range verdictWords() {
-			if n := t.Counts[v]; n > 0 {
-				sums = append(sums, fmt.Sprintf("%d %s", n, shape.VerdictLabel(v)))
+		for _, v := range verdictLabels() {
+			if n := shape.CountVerdict(t.Counts, v); n > 0 {
+				sums = append(sums, fmt.Sprintf("%d %s", n, v))
 			}
 		}
 		if len(sums) == 0 {
-			o.Out.Say("hint: %s; then try again with --refresh", hintReading)
+			o.Out.Say("hint: %s; then try again with --rescan", hintReading)
 		} else {
 			o.Out.Say("%s", strings.Join(sums, ", "))
 		}

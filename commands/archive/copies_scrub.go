@@ -27,7 +27,7 @@ func newCopiesScrubCommand(opts *cli.Options) *cobra.Command {
 		Short: "Check copies for bit rot by reading them from disk now",
 		Long: `Check copies for bit rot by reading them from disk now, even outside archive.scrub_hours, at archive.scrub_rate. Jobs have
 priority. A copy that no job made, such as a source, is compared with the digests that its daemon recorded, and is scrubbed
-periodically from then on. --all refreshes the inventories and scrubs everything.`,
+periodically from then on. --all rescans the daemons and scrubs everything.`,
 		Example: `  signalbox copies scrub holiday --watch
   signalbox copies scrub holiday --daemon attic --json
   signalbox copies scrub --all --daemon attic --in-hours`,
@@ -101,7 +101,7 @@ func scrubAll(ctx context.Context, o *cli.Options, c *cli.Client, body shape.Scr
 			continue
 		}
 		if _, err := askInventory(ctx, o, c, shape.Named{ID: d.ID, Name: d.Name}, shape.InventoryRequest{Scope: "resources"}, time.Minute); err != nil {
-			gap = cli.Exitf(cli.ExitDegraded, "%s did not refresh its inventory, so only content listed earlier is scrubbed: %v", d.Name, err)
+			gap = cli.Exitf(cli.ExitDegraded, "%s did not rescan its content, so only content listed earlier is scrubbed: %v", d.Name, err)
 		}
 	}
 	var order cli.Record[shape.Sweeps]

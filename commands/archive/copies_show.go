@@ -93,7 +93,7 @@ func matchingContent(ctx context.Context, c *cli.Client, arg string, query shape
 func onlyContent(arg string, found []cli.Record[shape.Content]) (none cli.Record[shape.Content], err error) {
 	switch len(found) {
 	case 0:
-		return none, cli.NotFound("no content %q is known; `signalbox copies --refresh` updates the inventories", arg)
+		return none, cli.NotFound("no content %q is known; `signalbox copies --rescan` updates the inventories", arg)
 	case 1:
 		return found[0], nil
 	}
@@ -117,7 +117,7 @@ func completeContent(o *cli.Options) cobra.CompletionFunc {
 		query := bind.Values(shape.CopiesQuery{Text: prefix})
 		rows, _, _ := cli.List[shape.Content](ctx, c, "/copies", query, 100) // nothing to offer is the answer to an error
 		for _, r := range rows {
-			names = append(names, cli.OneLine(r.V.Name)+"\t"+r.V.Verdict)
+			names = append(names, cli.OneLine(r.V.Name)+"\t"+r.V.Label())
 		}
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}

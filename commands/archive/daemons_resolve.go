@@ -101,7 +101,7 @@ func findResource(ctx context.Context, o *cli.Options, c *cli.Client, daemon sha
 		return found, err
 	}
 	if _, askErr := askInventory(ctx, o, c, daemon, shape.InventoryRequest{Scope: "resources"}, wait); askErr != nil {
-		o.Out.Say("the inventory of %s could not be refreshed: %v", cli.OneLine(daemon.Name), askErr)
+		o.Out.Say("%s could not be rescanned: %v", cli.OneLine(daemon.Name), askErr)
 		return found, err
 	}
 	if found, err = namedResource(ctx, c, daemon, arg); fault.Is(err, fault.NotFound) {
@@ -172,7 +172,7 @@ func queryInventory(ctx context.Context, c *cli.Client, daemon shape.Named, body
 		return a, faultExit(a.Error, "the query to daemon %s failed", daemon.Name)
 	}
 	exit := cli.Exitf(cli.ExitTimeout, "daemon %s has not responded within %ds", daemon.Name, seconds)
-	exit.Hint = "the query continues, and its result will be stored: try again without --refresh, or with a longer --wait"
+	exit.Hint = "the query continues, and its result will be stored: try again without --rescan, or with a longer --wait"
 	return a, exit
 }
 

@@ -30,7 +30,7 @@ func protoWord(code pb.ErrorCode) string {
 }
 
 // archiveLabels has the console's names for table values and headings that were released under other ones.
-var archiveLabels = map[string]string{"rotten": shape.VerdictLabel("rotten"), "mend": "repair", "a dry run": "disabled",
+var archiveLabels = map[string]string{"UNMET": strings.ToUpper(shape.VerdictLabel("unmet")), "mend": "repair", "a dry run": "disabled",
 	"by age": "periodic", "when asked": "on request", "asked for": "requested", "says its client": "according to its client",
 	"to carry": "to transfer", "made anew": "recreated", "READ BACK": "VERIFIED", "WAY": "TRANSPORT"}
 
@@ -43,4 +43,6 @@ func archiveLabel(o *cli.Options, released string) string {
 }
 
 // archiveTerm is for sentences.
-func archiveTerm(released string) string { return cmp.Or(archiveLabels[released], released) }
+func archiveTerm(released string) string {
+	return cmp.Or(archiveLabels[released], shape.VerdictLabel(released))
+}

@@ -86,31 +86,31 @@ func localConfig(o *cli.Options, name string) (string, error) {
 }
 
 func newFoldersListCommand(opts *cli.Options) *cobra.Command {
-	var refresh bool
+	var rescan bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "Show whether each directory is safe",
 		Long: `Show each directory that is backed up as safe, copying, waiting, at risk or lost, with the reason.
 
 Safe means that, at the time shown, another disk had a verified copy of all that the directory had. Directories are checked every
-hour, or now with --refresh.`,
+hour, or now with --rescan.`,
 		Example: `  signalbox folders list
-  signalbox folders list --refresh --json`,
+  signalbox folders list --rescan --json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			rows, err := listFolders(cmd.Context(), opts.Client(), refresh)
+			rows, err := listFolders(cmd.Context(), opts.Client(), rescan)
 			if err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("folders", rows), func() error { return showFolders(opts, cli.Values(rows)) })
 		},
 	}
-	cmd.Flags().BoolVar(&refresh, "refresh", false, "check the directories for changes first")
+	addRescan(cmd, &rescan, "check the directories for changes first")
 	return cmd
 }
 
-func listFolders(ctx context.Context, c *cli.Client, refresh bool) (rows []cli.Record[shape.Folder], err error) {
-	if refresh {
+func listFolders(ctx context.Context, c *cli.Client, rescan bool) (rows []cli.Record[shape.Folder], err error) {
+	if rescan {
 		err = c.Post(ctx, foldersPath+"/check", shape.NoFields{}, &rows)
 	} else {
 		err = c.Get(ctx, foldersPath, nil, &rows)

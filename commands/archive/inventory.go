@@ -21,9 +21,9 @@ func NewInventoryCommand(opts *cli.Options) *cobra.Command {
 		Short: "List a daemon's resources, files and storage",
 		Long: `List a daemon's resources, files and storage.
 
-The server shows the daemon's last report; --refresh requests a new one. A missing report is requested automatically.`,
+The server shows the daemon's last report; --rescan requests a new one. A missing report is requested automatically.`,
 		Example: `  signalbox inventory resources nas
-  signalbox inventory resources nas ubuntu --refresh
+  signalbox inventory resources nas ubuntu --rescan
   signalbox inventory tree nas ubuntu-24.04
   signalbox inventory storage nas`,
 	}
@@ -33,18 +33,18 @@ The server shows the daemon's last report; --refresh requests a new one. A missi
 
 // freshness says whether to ask the daemon, and how long to wait for it.
 type freshness struct {
-	refresh bool
-	wait    time.Duration
+	rescan bool
+	wait   time.Duration
 }
 
 func (f *freshness) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.refresh, "refresh", false, "request a new report from the daemon")
+	addRescan(cmd, &f.rescan, "request a new report from the daemon")
 	cli.DurationVar(cmd.Flags(), &f.wait, "wait", time.Minute, "how long to wait for the daemon, up to 2m")
 }
 
-// ask asks the daemon when --refresh says so.
+// ask asks the daemon when --rescan says so.
 func (f *freshness) ask(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, body shape.InventoryRequest) error {
-	if !f.refresh {
+	if !f.rescan {
 		return nil
 	}
 	_, err := askInventory(ctx, o, c, daemon, body, f.wait)
@@ -54,7 +54,7 @@ func (f *freshness) ask(ctx context.Context, o *cli.Options, c *cli.Client, daem
 // asOf tells on a terminal how old what is shown is.
 func asOf(o *cli.Options, at *shape.Time) {
 	if o.Stdio.IsTerminal && at != nil {
-		o.Out.Say("as of %s; --refresh updates it", o.Out.Relative(at))
+		o.Out.Say("as of %s; --rescan updates it", o.Out.Relative(at))
 	}
 }
 
@@ -68,7 +68,7 @@ func newInventoryResourcesCommand(opts *cli.Options) *cobra.Command {
 		Use:   "resources DAEMON [TEXT]",
 		Short: "List the resources of a daemon, optionally filtered by name",
 		Example: `  signalbox inventory resources nas
-  signalbox inventory resources nas ubuntu --refresh
+  signalbox inventory resources nas ubuntu --rescan
   signalbox inventory resources nas --absent --json`,
 		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: completeEach(completeDaemons(opts)),
@@ -126,7 +126,7 @@ func newInventoryResourcesCommand(opts *cli.Options) *cobra.Command {
 					opts.Out.Say("%s: %s", cli.OneLine(daemon.Name), unhashedText(view.Unhashed))
 				}
 				if len(p.Items) == 0 && f.Cursor == "" {
-					opts.Out.Say("hint: %s; then try again with --refresh", hintReading)
+					opts.Out.Say("hint: %s; then try again with --rescan", hintReading)
 				}
 				if view != nil {
 					asOf(opts, &view.CommittedAt)
@@ -154,7 +154,7 @@ func fetchResources(ctx context.Context, o *cli.Options, c *cli.Client, daemon s
 		list.page, err = cli.FetchPages[shape.Resource](ctx, c, path, bind.Values(query), f)
 		return list, err
 	}
-	if !fresh.refresh {
+	if !fresh.rescan {
 		list, err := read()
 		switch {
 		case err != nil:
@@ -188,7 +188,7 @@ func remarkOnResource(o *cli.Options, daemon shape.Named, r *shape.Resource, nam
 	case r.Problem != nil:
 		o.Out.Say("%s: %s", cli.OneLine(r.Name), cli.OneLine(*r.Problem))
 	case r.NotedCount > 0:
-		o.Out.Say("%s has unusual entries (%d, of which %d cannot be transferred): `signalbox inventory tree %s %s --entries noted --refresh` names them",
+		o.Out.Say("%s has unusual entries (%d, of which %d cannot be transferred): `signalbox inventory tree %s %s --entries noted --rescan` names them",
 			cli.OneLine(r.Name), r.NotedCount, r.UncarriedCount, cli.ShellQuote(cli.OneLine(daemon.Name)), cli.ShellQuote(cli.OneLine(arg)))
 	}
 }
@@ -231,7 +231,7 @@ func newInventoryStorageCommand(opts *cli.Options) *cobra.Command {
 		Use:   "storage DAEMON",
 		Short: "List the directories that a daemon works in, with their free space",
 		Example: `  signalbox inventory storage nas
-  signalbox inventory storage nas --refresh --json`,
+  signalbox inventory storage nas --rescan --json`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: completeEach(completeDaemons(opts)),
 		RunE: cli.RunList(opts, cli.Listing[shape.Storage]{
@@ -257,7 +257,7 @@ func fetchStorage(ctx context.Context, o *cli.Options, c *cli.Client, daemon sha
 		return nil, err
 	}
 	path := cli.APIPath("daemons", daemon.ID, "storage")
-	if err := c.Get(ctx, path, nil, &rows); err != nil || len(rows) > 0 || fresh.refresh {
+	if err := c.Get(ctx, path, nil, &rows); err != nil || len(rows) > 0 || fresh.rescan {
 		return rows, err
 	}
 	if _, err := askInventory(ctx, o, c, daemon, ask, fresh.wait); err != nil {

@@ -29,7 +29,7 @@ func newInventoryTreeCommand(opts *cli.Options) *cobra.Command {
 The number before a file is its index, which --indices of jobs takes. Unusual entries follow the files, each with its reason: names that
 are not plain text, links that point outside, and what cannot be transferred, such as sockets and unreadable files.`,
 		Example: `  signalbox inventory tree nas ubuntu-24.04
-  signalbox inventory tree nas ubuntu-24.04 --refresh --json`,
+  signalbox inventory tree nas ubuntu-24.04 --rescan --json`,
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completeEach(completeResources(opts), completeResources(opts)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -50,7 +50,7 @@ are not plain text, links that point outside, and what cannot be transferred, su
 				return err
 			}
 			tree, err := readTree(ctx, c, daemon, resource, entries, limit)
-			if fault.Is(err, fault.NotFound) && !fresh.refresh {
+			if fault.Is(err, fault.NotFound) && !fresh.rescan {
 				if _, err := askInventory(ctx, opts, c, daemon, ask, fresh.wait); err != nil {
 					return err
 				}

@@ -37,6 +37,14 @@ func jobOperation(j *shape.Job) string {
 	return j.Operation
 }
 
+// itemOperation tells a restore from the refresh or transfer that carries it out. A pipe gets the released text.
+func itemOperation(o *cli.Options, it *shape.BatchItem) string {
+	if o.Stdio.IsTerminal && archive.IsAsOf(cli.Text(it.ResourceID)) {
+		return "restore"
+	}
+	return it.Operation
+}
+
 // jobWay is where the content goes.
 func jobWay(j *shape.Job) string {
 	source, target := "?", "?"

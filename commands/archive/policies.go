@@ -35,13 +35,13 @@ A new or changed policy is disabled, and its dry run shows what it would do and 
 Its items are a batch with the policy's id, so batches pause, order and items work on them.`,
 		Example: `  signalbox policies create finished --from seedbox --path media/finished --copies 2 --on attic --evict-after 30d --evict-ratio 2
   signalbox policies enable finished
-  signalbox policies show finished --verdict unmet`,
+  signalbox policies show finished --verdict blocked`,
 	}
 	cmd.AddCommand(newPoliciesWriteCommand(opts, true), newPoliciesWriteCommand(opts, false), newPoliciesListCommand(opts), newPoliciesShowCommand(opts),
 		newPoliciesEnableCommand(opts), newPoliciesRoutesCommand(opts), newPoliciesApproveCommand(opts), newPoliciesRestoreCommand(opts),
 		policyVerb(opts, "disable", "Stop a policy from queuing jobs, evicting and purging; running copies finish", ""),
 		policyVerb(opts, "retry", "Retry the steps of a policy that failed, or that a user cancelled or undid", ""),
-		policyVerb(opts, "forget", "Stop tracking evicted content without an intact copy, and unmet content that the source dropped",
+		policyVerb(opts, "forget", "Stop tracking evicted content without an intact copy, and blocked content that the source dropped",
 			"Stop tracking the lost content of policy %s?"),
 		policyVerb(opts, "remove", "Remove a policy; copies stay, and what it has in the trash waits for your decision",
 			"Remove policy %s? Its copies will no longer be maintained."))
@@ -198,7 +198,7 @@ func newPoliciesListCommand(opts *cli.Options) *cobra.Command {
 				opts.SayIfReplaced()
 				return cli.FetchAll[shape.ArchivePolicy](cmd.Context(), c, policiesPath, nil)
 			},
-			Header: []string{"NAME", "IS", "UNMET", "BATCH", "RULE"},
+			Header: []string{"NAME", "IS", archiveLabel(opts, "UNMET"), "BATCH", "RULE"},
 			Row: func(p shape.ArchivePolicy) []string {
 				return []string{p.Name, archiveLabel(opts, policyState(&p)), cli.Itoa(p.Unmet), cli.ShortID(p.ID), p.Text}
 			},
@@ -210,19 +210,20 @@ func newPoliciesShowCommand(opts *cli.Options) *cobra.Command {
 	var (
 		f       cli.Filters
 		verdict string
-		refresh bool
+		rescan  bool
 	)
-	cmd := policyCommand(opts, "show", "Show what a policy does, or would do, with each piece of content, and why", " --refresh",
+	cmd := policyCommand(opts, "show", "Show what a policy does, or would do, with each piece of content, and why", " --rescan",
 		func(ctx context.Context, c *cli.Client, name string) error {
 			if err := f.CheckLimit(); err != nil {
 				return err
 			}
-			query := shape.PolicyPlanQuery{Verdict: verdict, Cursor: shape.IndexCursor(f.Cursor), Limit: int64(f.Limit)}
-			_, err := policyPlan(ctx, opts, c, name, refresh, query, true)
+			query := shape.PolicyPlanQuery{Verdict: shape.VerdictValues(verdict)[0], Cursor: shape.IndexCursor(f.Cursor), Limit: int64(f.Limit)}
+			_, err := policyPlan(ctx, opts, c, name, rescan, query, true)
 			return err
 		})
-	cmd.Flags().Var(&cli.OneOf{Into: &verdict, Words: []string{"unmet", "due", "waiting", "met"}}, "verdict", "only unmet, due, waiting or met")
-	cmd.Flags().BoolVar(&refresh, "refresh", false, "refresh the inventories first")
+	cmd.Flags().Var(&cli.OneOf{Into: &verdict, Words: shape.VerdictLabels(shape.PolicyVerdicts()), Released: shape.PolicyVerdicts()},
+		"verdict", "only blocked, due, waiting or done")
+	addRescan(cmd, &rescan, "rescan the daemons' content first")
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	return cmd
@@ -247,8 +248,12 @@ func policyPlan(ctx context.Context, o *cli.Options, c *cli.Client, name string,
 
 func showPolicyPlan(o *cli.Options, v *shape.PolicyPlan) error {
 	p := &v.Policy
+	var counts []string
+	for _, verdict := range shape.PolicyVerdicts() {
+		counts = append(counts, fmt.Sprintf("%d %s", v.Counts[verdict], archiveLabel(o, verdict)))
+	}
 	facts := [][2]string{{"policy", p.Name}, {"is", archiveLabel(o, policyState(p))}, {"rule", p.Text}, {"hours", p.Rule.Hours},
-		{"content", fmt.Sprintf("%d unmet, %d due, %d waiting, %d met", v.Counts["unmet"], v.Counts["due"], v.Counts["waiting"], v.Counts["met"])}}
+		{"content", strings.Join(counts, ", ")}}
 	if p.Rule.Ignore != nil {
 		facts = append(facts, [2]string{"ignores", folder.ShowPattern(strings.Join(*p.Rule.Ignore, "  "))})
 	}
@@ -276,7 +281,7 @@ func showPolicyPlan(o *cli.Options, v *shape.PolicyPlan) error {
 			why += "; next try " + o.Out.Relative(d.RetryAt)
 		}
 		rows = append(rows, []string{shape.Qualified(truncate.FitRunes(d.Name, 50), d.Qualifier), sizeText(d.Bytes),
-			cli.Dash(strings.Join(d.At, ", ")), d.Verdict, step, why})
+			cli.Dash(strings.Join(d.At, ", ")), archiveLabel(o, d.Verdict), step, why})
 	}
 	if len(rows) > 0 {
 		o.Out.Text("")

@@ -49,7 +49,7 @@ func notReady(r *shape.RouteDetail, code int) error {
 // learnRoots brings control's list of a daemon's roots up to date: the root of a new route may be new itself. Of a daemon
 // that does not answer soon the last list must do, or none if the root is named.
 func learnRoots(ctx context.Context, o *cli.Options, c *cli.Client, daemon shape.Named, root string, wait time.Duration) error {
-	if _, err := fetchStorage(ctx, o, c, daemon, &freshness{refresh: true, wait: 10 * time.Second}); err == nil || root != "" {
+	if _, err := fetchStorage(ctx, o, c, daemon, &freshness{rescan: true, wait: 10 * time.Second}); err == nil || root != "" {
 		return nil
 	}
 	_, err := fetchStorage(ctx, o, c, daemon, &freshness{wait: max(wait, time.Minute)})

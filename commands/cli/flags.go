@@ -28,8 +28,11 @@ type Filters struct {
 }
 
 // AddState adds --state, which takes one of states.
-func (f *Filters) AddState(cmd *cobra.Command, states ...string) {
-	cmd.Flags().Var(&OneOf{Into: &f.State, Words: states, IsState: true}, "state", "only this state: "+strings.Join(states, ", "))
+func (f *Filters) AddState(cmd *cobra.Command, states ...string) { f.AddStateOr(cmd, states, nil) }
+
+// AddStateOr is AddState for a list that also takes released words, which help does not name.
+func (f *Filters) AddStateOr(cmd *cobra.Command, states, released []string) {
+	cmd.Flags().Var(&OneOf{Into: &f.State, Words: states, Released: released, IsState: true}, "state", "only this state: "+strings.Join(states, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("state", cobra.FixedCompletions(states, cobra.ShellCompDirectiveNoFileComp))
 }
 

@@ -10,6 +10,8 @@ import (
 type OneOf struct {
 	Into  *string
 	Words []string
+	// Released are further words that it takes, but does not offer.
+	Released []string
 	// IsState also takes a state as a table shows it, with its reason, and by its name in another list.
 	IsState bool
 }
@@ -34,14 +36,15 @@ func (f *OneOf) Set(text string) error {
 
 // Match returns the word that the text stands for, or "".
 func (f *OneOf) Match(text string) string {
+	words := slices.Concat(f.Words, f.Released)
 	if !f.IsState {
-		return spelledAs(f.Words, text)
+		return spelledAs(words, text)
 	}
-	if word := MatchState(f.Words, text); word != "" {
+	if word := MatchState(words, text); word != "" {
 		return word
 	}
 	if end := strings.IndexAny(text, "(:,"); end > 0 {
-		return MatchState(f.Words, text[:end])
+		return MatchState(words, text[:end])
 	}
 	return ""
 }
@@ -53,7 +56,6 @@ var sameStates = [][]string{
 	{"running", "started"},
 	{"cancelled", "canceled"},
 	{"timeout", "timed_out"},
-	{"corrupt", "rotten"},
 }
 
 // MatchState returns the one of the states that selects exactly what the text says, or "". Of "started (lost)" that is lost.

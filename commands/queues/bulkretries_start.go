@@ -27,7 +27,7 @@ type bulkFilter struct {
 func (f *bulkFilter) add(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.engine, "engine", "", "only tasks of this engine, such as celery; needed when tasks of several match")
-	fs.StringVar(&f.state, "state", "", "tasks in this state, or lost, orphaned or may_not_have_run (default: failure)")
+	fs.StringVar(&f.state, "state", "", "tasks in this state (default: failure); of the lost ones, worker_died, outcome_unknown or all_lost")
 	fs.StringVar(&f.queue, "queue", "", "only tasks of this queue")
 	fs.StringVar(&f.name, "name", "", "only tasks of this name")
 	fs.StringVar(&f.worker, "worker", "", "only tasks that ran on this worker")
@@ -46,13 +46,25 @@ func (f *bulkFilter) add(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("task-id", "failed-again-in")
 }
 
+func (f *bulkFilter) stateWord() string {
+	return cmp.Or(cli.MatchState(append(task.FilterWords(), task.FilterStates()...), f.state), f.state)
+}
+
+// chosenState keeps the released meaning of lost, so that no script starts to retry tasks that may still be running.
+func (f *bulkFilter) chosenState() string {
+	if f.stateWord() == task.Lost {
+		return task.Lost
+	}
+	return task.FilterState(f.stateWord())
+}
+
 func (f *bulkFilter) body(now time.Time) (shape.BulkRetryFilter, error) {
 	since, badSince := cli.TimeBound("--since", f.since, now)
 	until, badUntil := cli.TimeBound("--until", f.until, now)
 	engine, ids, badIDs := bareTaskIDs(f.engine, f.taskIDs)
 	return shape.BulkRetryFilter{TaskIDs: ids, Worker: f.worker, Search: f.search, Containing: f.containing, Words: f.words, Priority: f.priority,
 		Time: f.time,
-		RetryFilter: shape.RetryFilter{Engine: engine, State: cmp.Or(cli.MatchState(task.FilterStates(), f.state), f.state), Queue: f.queue, Name: f.name,
+		RetryFilter: shape.RetryFilter{Engine: engine, State: f.chosenState(), Queue: f.queue, Name: f.name,
 			Since: shape.Timestamp(since), Until: shape.Timestamp(until)}}, cmp.Or(badSince, badUntil, badIDs)
 }
 
@@ -116,6 +128,9 @@ when some were not, 7 when it timed out.`,
 			}
 			if most < 1 || most > 10000 {
 				return cli.Usagef("--max: must be between 1 and 10000, got %d", most)
+			}
+			if filter.stateWord() == task.Lost {
+				opts.Out.Say("note: this takes only the lost tasks whose worker died; --state %s adds those whose outcome is unknown", task.AllLost)
 			}
 			noteSearch(opts, filter.words, filter.containing)
 			noteEmptyPeriod(opts, chosen.Since, chosen.Until)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
@@ -66,7 +67,7 @@ func newFiresListCommand(opts *cli.Options) *cobra.Command {
 			Row: func(r shape.Fire) []string {
 				return []string{cli.ShortID(r.FireID), r.ScheduleName, r.StatusText(), r.Origin, opts.Out.When(&r.ScheduledFor),
 					cli.Dash(latencyText(r.LatencyMS)), cli.Dash(truncate.FitRunes(cli.Text(cmp.Or(r.ErrorMessage, r.TaskError)), 64)),
-					cli.Dash(runOutcome(r.TaskState, r.TaskLost))}
+					cli.Dash(runOutcome(opts, r.TaskState, r.TaskLost))}
 			},
 		}),
 	}
@@ -115,7 +116,7 @@ func newFiresShowCommand(opts *cli.Options) *cobra.Command {
 					[2]string{"state", v.StatusText()}, [2]string{"origin", v.Origin}, [2]string{"scheduled for", opts.Out.When(&v.ScheduledFor)},
 					[2]string{"fired", opts.Out.When(&v.FiredAt)}, [2]string{"acked", opts.Out.When(v.AckedAt)},
 					[2]string{"latency", latencyText(v.LatencyMS)}, [2]string{"finished", opts.Out.When(v.FinishedAt)},
-					[2]string{"command", cli.Text(v.CommandID)}, [2]string{"task", cli.Text(v.TaskID)}, [2]string{"outcome", runOutcome(v.TaskState, v.TaskLost)},
+					[2]string{"command", cli.Text(v.CommandID)}, [2]string{"task", cli.Text(v.TaskID)}, [2]string{"outcome", runOutcome(opts, v.TaskState, v.TaskLost)},
 					[2]string{"error", strings.TrimSpace(cli.Text(cmp.Or(v.ErrorMessage, v.TaskError)) + " " + bracket(cli.Text(v.ErrorCode)))})
 			})
 		},
@@ -206,9 +207,9 @@ what its buffered runs are waiting for.`,
 }
 
 // runOutcome is the state of a scheduled run's task, as the list of tasks writes it.
-func runOutcome(state *string, lost bool) string {
+func runOutcome(o *cli.Options, state *string, lost bool) string {
 	if lost {
-		return cli.Text(state) + " (lost)"
+		return lostState(o, task.Lost)
 	}
 	return cli.Text(state)
 }

@@ -79,7 +79,7 @@ func newSchedulesListCommand(opts *cli.Options) *cobra.Command {
 				return []string{v.Name, scheduleState(&v), v.Engine, v.TaskName, v.Kind + " " + v.Expression,
 					opts.Out.WhenIn(cmp.Or(v.NextRunAt, v.ExpectedBy), v.Timezone), opts.Out.WhenIn(v.LastRunAt, v.Timezone),
 					cli.Itoa(v.SkippedSlots24h), cli.ShortID(v.ID),
-					cli.Dash(runOutcome(v.LastTaskState, v.LastTaskLost)), v.Scheduler}
+					cli.Dash(runOutcome(opts, v.LastTaskState, v.LastTaskLost)), v.Scheduler}
 			},
 		}),
 	}
@@ -179,7 +179,7 @@ func showSchedule(o *cli.Options, v *shape.ScheduleDetail, open []shape.Fire) er
 		[2]string{"external id", cli.Text(v.ExternalID)}, [2]string{"source", v.Source}, [2]string{"source hash", cli.Text(v.SourceHash)},
 		[2]string{"next run", o.Out.WhenIn(v.NextRunAt, v.Timezone)}, [2]string{"expected by", expected},
 		[2]string{"last run", o.Out.WhenIn(v.LastRunAt, v.Timezone)},
-		[2]string{"outcome", runOutcome(v.LastTaskState, v.LastTaskLost)}, [2]string{"runs", cli.Itoa(v.TotalRuns)},
+		[2]string{"outcome", runOutcome(o, v.LastTaskState, v.LastTaskLost)}, [2]string{"runs", cli.Itoa(v.TotalRuns)},
 		[2]string{"failures in a row", failures}, [2]string{"missed in 24h", missed},
 		[2]string{"created", o.Out.When(&v.CreatedAt)}, [2]string{"updated", o.Out.When(&v.UpdatedAt)}); err != nil {
 		return err

@@ -67,7 +67,7 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A Celery retry runs the task alone, without the rest\n" +
 			"of its chain or chord. A known step gets a warning, and on a terminal you are asked. So does a task that has no known end,\n" +
 			"has succeeded, was cancelled, or was or may have been retried; of several tasks without --args, those are skipped\n" +
-			"by default, unless they are lost, orphaned or unknown." + taskBatchLong,
+			"by default, unless they are lost or unknown." + taskBatchLong,
 		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
 		Args: cobra.MinimumNArgs(1),
@@ -323,7 +323,7 @@ func (b *taskBatch) plan(ctx context.Context, o *cli.Options, s *cli.Scope, args
 	return out, nil
 }
 
-// endOf fills in what task.OpenEnds asks of a task that is lost, orphaned or unknown. One that waits or runs is skipped, or has its own
+// endOf fills in what task.OpenEnds asks of a task that is lost or unknown. One that waits or runs is skipped, or has its own
 // warning.
 func endOf(t shape.Task) task.RetryStatus {
 	missing := t.LostAt != nil || t.Orphaned

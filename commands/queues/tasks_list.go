@@ -26,7 +26,7 @@ type taskFilters struct {
 }
 
 func (f *taskFilters) add(cmd *cobra.Command) {
-	f.AddState(cmd, task.FilterStates()...)
+	f.AddStateOr(cmd, task.FilterWords(), task.FilterStates())
 	f.AddSince(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&f.text.Name, "name", "", "only this task name")
@@ -76,7 +76,7 @@ func (f *taskFilters) query(ctx context.Context, o *cli.Options) (s *cli.Scope, 
 	noteSearch(o, f.text.Words, f.text.Containing)
 	s = o.Scope(ctx)
 	q.TaskFilter, q.Sort = f.text, f.sort
-	q.State, q.Since, q.Until = f.State, shape.Timestamp(since), shape.Timestamp(until)
+	q.State, q.Since, q.Until = task.FilterState(f.State), shape.Timestamp(since), shape.Timestamp(until)
 	noteEmptyPeriod(o, q.Since, q.Until)
 	q.Failure, err = resolveFlag(ctx, s, "failure", f.group)
 	if err == nil {
@@ -107,7 +107,7 @@ func newTasksListCommand(opts *cli.Options) *cobra.Command {
 			},
 			Header: []string{"TASK", "NAME", "STATE", "QUEUE", "WORKER", "RECEIVED", "FINISHED", "RUNTIME", "ARGUMENTS"},
 			Row: func(t shape.Task) []string {
-				return []string{t.Engine + ":" + t.TaskID, t.Name, taskState(t), cli.Dash(cli.Text(t.Queue)), cli.Dash(cli.Text(t.WorkerName)),
+				return []string{t.Engine + ":" + t.TaskID, t.Name, taskState(opts, t), cli.Dash(cli.Text(t.Queue)), cli.Dash(cli.Text(t.WorkerName)),
 					opts.Out.When(t.ReceivedAt), opts.Out.When(t.FinishedAt), cli.Dash(taskRuntime(opts, t)), cli.Dash(taskArguments(t))}
 			},
 		}),
@@ -120,14 +120,22 @@ func newTasksListCommand(opts *cli.Options) *cobra.Command {
 	return cmd
 }
 
-func taskState(t shape.Task) string {
+// lostState is for tables. A pipe gets the released text, which scripts may compare.
+func lostState(o *cli.Options, loss string) string {
+	if o.Stdio.IsTerminal {
+		return task.LossLabel(loss)
+	}
+	return task.Started + " (" + loss + ")"
+}
+
+func taskState(o *cli.Options, t shape.Task) string {
 	switch {
 	case t.Undone != "":
 		return t.State + " (" + task.UndoneAs(t.Undone).Label() + ")"
 	case t.LostAt != nil:
-		return t.State + " (lost)"
+		return lostState(o, task.Lost)
 	case t.Orphaned:
-		return t.State + " (orphaned)"
+		return lostState(o, task.Orphaned)
 	case t.State == task.Unknown && t.StartedAt == nil:
 		return t.State + " (may not have run)"
 	case t.State == task.Unknown:
@@ -194,18 +202,30 @@ func newTasksCountCommand(opts *cli.Options) *cobra.Command {
 				progress(part.SearchedBackTo)
 			}
 			return opts.Print(cli.Doc("total", total).With("states", states), func() error {
-				var rows [][]string
-				for _, state := range task.FilterStates() {
-					if states[state] > 0 {
-						rows = append(rows, []string{state, cli.Itoa(states[state])})
-					}
-				}
-				return opts.Out.Table([]string{"STATE", "TASKS"}, append(rows, []string{"total", cli.Itoa(total)}))
+				return opts.Out.Table([]string{"STATE", "TASKS"}, append(countRows(opts, states), []string{"total", cli.Itoa(total)}))
 			})
 		},
 	}
 	f.add(cmd)
 	return cmd
+}
+
+// countRows has one row for all lost tasks. A pipe gets the released rows, which scripts may compare.
+func countRows(o *cli.Options, counts map[string]int64) (rows [][]string) {
+	states := task.FilterStates()
+	if o.Stdio.IsTerminal {
+		states = task.ShownStates()
+	}
+	for _, state := range states {
+		n := counts[state]
+		if o.Stdio.IsTerminal {
+			n = task.CountWord(counts, state)
+		}
+		if n > 0 {
+			rows = append(rows, []string{state, cli.Itoa(n)})
+		}
+	}
+	return rows
 }
 
 func newTasksExportCommand(opts *cli.Options) *cobra.Command {

@@ -37,7 +37,7 @@ func policyRoutes() []route {
 			about: "Get the plan of a policy, based on the daemons' last reports."},
 		route{at: "POST /archive/policies/{id}/dry-run", id: "dryRunArchivePolicy",
 			op:    withQuery[shape.PolicyPlanQuery, shape.PolicyPlan](planPolicy(true)),
-			about: "Refresh the inventories and get the plan of a policy. Nothing is queued."},
+			about: "Rescan the daemons and get the plan of a policy. Nothing is queued."},
 		route{at: "POST /archive/policies/{id}/routes", id: "createArchivePolicyRoutes",
 			op: withBody[shape.NoFields, shape.PolicyRoutes]((*API).createPolicyRoutes), bodyOptional: true,
 			about: "Create the routes that a policy lacks. Waits up to 30 seconds for their probes. Existing routes are left as they are."},
@@ -55,7 +55,7 @@ func policyRoutes() []route {
 			about: "Approve held refreshes. 409 if a preview is no longer that of a held refresh."},
 		route{at: "POST /archive/policies/{id}/forget", id: "forgetLostContent",
 			op: withBody[shape.NoFields, shape.ArchivePolicy](policyVerb("forget", (*policy.Service).Forget)), bodyOptional: true,
-			about: "Stop tracking evicted content that has no intact copy left, and unmet content that the source has dropped."},
+			about: "Stop tracking evicted content that has no intact copy left, and blocked content that the source has dropped."},
 	)
 }
 

@@ -37,7 +37,7 @@ func daemonRoutes() []route {
 			about: "List why unregistered daemons were refused. Covers the last 15 minutes, newest first."},
 		route{at: "POST /daemons/{id:uuid}/inventory", id: "queryInventory",
 			op: withBody[deferred[shape.InventoryRequest], shape.InventoryQuery]((*API).queryInventory),
-			about: "Refresh the inventory of a daemon. A query that is still `open` after the wait continues. 503 if the daemon is " +
+			about: "Rescan the content of a daemon. A query that is still `open` after the wait continues. 503 if the daemon is " +
 				"offline or has too many open queries."},
 		route{at: "GET /daemons/{id:uuid}/resources", id: "listResources",
 			op:    withQuery[shape.ResourcesQuery, shape.ResourcePage]((*API).listResources),

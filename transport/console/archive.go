@@ -78,11 +78,11 @@ func pageUpTo[T any](v *visit, rows []T, next *string) list[T] {
 
 // countTabs are a tab for all rows, and one for each value of a filter that has some.
 func (v *visit) countTabs(filter string, values []string, counts func(string) int) []link {
-	chosen := v.value(filter)
+	chosen := shape.VerdictLabel(v.value(filter))
 	tabs := []link{{Label: "All", URL: v.hereWith(filter, "", "unsafe", ""), Current: chosen == "" && v.value("unsafe") == ""}}
 	for _, value := range values {
 		if n := counts(value); n > 0 || value == chosen {
-			tabs = append(tabs, link{Label: capitalized(shape.VerdictLabel(value)) + " " + number(n),
+			tabs = append(tabs, link{Label: capitalized(value) + " " + number(n),
 				URL: v.hereWith(filter, value, "unsafe", ""), Current: value == chosen})
 		}
 	}
@@ -90,6 +90,11 @@ func (v *visit) countTabs(filter string, values []string, counts func(string) in
 		return nil
 	}
 	return tabs
+}
+
+// verdictTabs are countTabs with one tab for the verdicts that have the same name.
+func (v *visit) verdictTabs(verdicts []string, counts map[string]int) []link {
+	return v.countTabs("verdict", shape.VerdictLabels(verdicts), func(word string) int { return shape.CountVerdict(counts, word) })
 }
 
 // daemonChoices are the daemons by name, with their ids as values.

@@ -35,7 +35,7 @@ func TestAHeldRefreshIsApprovedAndUndone(t *testing.T) {
 	r.s.Do("GET", "/jobs", nil, 200, &jobs)
 	ask = r.get("/jobs/" + jobs.Items[0].ID).leads("Restore…")
 	r.get(ask).shows("undoes this refresh")
-	r.until(r.post(ask).path, "holiday completed").shows("Undo a refresh on attic")
+	r.until(r.post(ask).path, "holiday completed").shows("Restore on attic to before a refresh")
 	if got, err := os.ReadFile(r.attic.Path(appliancetest.ContentRoot, photo)); err != nil || string(got) == "encrypted" {
 		t.Errorf("the copy has %q: %v", got, err)
 	}

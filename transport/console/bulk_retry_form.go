@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -25,7 +26,7 @@ func retryMatchingForm(v *visit) (*form, error) {
 	if v.Form.Has("selected") && !v.Form.Has("task") {
 		return &form{Title: "No tasks selected", Text: []string{"Tick the tasks that you want to retry."}, Cancel: back}, nil
 	}
-	about := describeTaskFilter(v.value)
+	about := describeTaskFilter(inAPIWords(v.Form).Get)
 	if v.Form.Has("task") {
 		about = "Selected tasks"
 	}
@@ -68,6 +69,7 @@ func (v *visit) bulkRetryForm(chosen url.Values, about, back string) (*form, err
 		counted = v.c.Clock.Now().UTC().Truncate(time.Microsecond).Add(time.Microsecond)
 	}
 	chosen.Set("state", cmp.Or(chosen.Get("state"), task.Failure))
+	chosen = inAPIWords(chosen)
 	if engine := v.URL.Query().Get("engine"); engine != "" {
 		chosen.Set("engine", engine)
 	}
@@ -164,6 +166,10 @@ func (v *visit) bulkRetryCLI(chosen url.Values, plan shape.BulkPlan) string {
 	if len(v.Form["task"]) > fewIDs {
 		return ""
 	}
+	if state := chosen.Get("state"); state == task.Orphaned {
+		chosen = maps.Clone(chosen)
+		chosen.Set("state", task.FilterWord(state))
+	}
 	line := append([]any{"bulk-retries", "start"}, taskFilterFlags(chosen)...)
 	if id := chosen.Get("failed_again_in"); id != "" {
 		line = append(line, "--failed-again-in", short(id))
@@ -236,7 +242,13 @@ func (v *visit) cannotRetryInBulk(err error, back string) (*form, error) {
 // describeTaskFilter is "Failed tasks named mail.send in queue mail".
 func describeTaskFilter(value func(name string) string) string {
 	text := "Failed tasks"
-	if state := value("state"); state != "" && state != task.Failure {
+	switch state := value("state"); state {
+	case "", task.Failure:
+	case task.AllLost:
+		text = "Lost tasks (also those whose outcome is unknown)"
+	case task.Lost, task.Orphaned:
+		text = "Lost tasks (" + task.LossReason(state) + ")"
+	default:
 		text = "Tasks in state " + state
 	}
 	if group := value("failure"); group != "" {

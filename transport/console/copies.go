@@ -47,19 +47,22 @@ func (v *visit) contentListPage(rows int64) (*page, *contentList, error) {
 	daemon.Options = append(daemon.Options, daemons...)
 	l := &contentList{Operates: v.operates(), Filters: v.filters(field{Name: "text", Label: "Name", Kind: "search"}, daemon,
 		field{Name: "verdict", Kind: "hidden"}, field{Name: "unsafe", Kind: "hidden"}, field{Name: "missing", Kind: "hidden"})}
-	verdicts := v.value("verdict")
-	if verdicts == "" && v.value("unsafe") == "true" {
-		verdicts = strings.Join(copyVerdicts[:slices.Index(copyVerdicts, "downloading")], ",")
+	var verdicts []string
+	for word := range strings.SplitSeq(v.value("verdict"), ",") {
+		verdicts = append(verdicts, shape.VerdictValues(word)...)
+	}
+	if v.value("verdict") == "" && v.value("unsafe") == "true" {
+		verdicts = copyVerdicts[:slices.Index(copyVerdicts, "downloading")]
 	}
 	var found shape.ContentPage
-	q := shape.CopiesQuery{Text: v.value("text"), Daemon: v.chosenDaemon(), Verdict: shape.VerdictList(verdicts),
+	q := shape.CopiesQuery{Text: v.value("text"), Daemon: v.chosenDaemon(), Verdict: shape.VerdictList(strings.Join(verdicts, ",")),
 		Missing: v.value("missing") == "true", Cursor: v.value("cursor"), Limit: rows}
 	err = v.get(apiQuery("/copies", q), &found)
 	l.Rows, l.ContentTotals = pageUpTo(v, found.Items, found.NextCursor), found.ContentTotals
 	p := &page{Data: l, Live: true, CLI: cli(withFlags("copies list", "daemon", v.value("daemon"), "verdict", v.value("verdict"), "unsafe?", v.value("unsafe"),
 		"missing?", v.value("missing"))...)}
 	if len(daemons) > 0 {
-		p.Actions = v.ifOperates(action{Label: "Refresh inventory", Icon: "rotate-cw", URL: v.url("inventory"), Post: true})
+		p.Actions = v.ifOperates(action{Label: "Rescan", Icon: "rotate-cw", URL: v.url("inventory"), Post: true})
 	}
 	return p, l, err
 }
@@ -77,7 +80,7 @@ func copiesPage(v *visit) (*page, error) {
 	if all == 0 {
 		return p, nil
 	}
-	p.Tabs = v.countTabs("verdict", copyVerdicts, func(verdict string) int { return l.Counts[verdict] })
+	p.Tabs = v.verdictTabs(copyVerdicts, l.Counts)
 	p.Lead = number(l.Counts["safe"]) + " of " + count(l.Wanted(), "piece") + " of content safe."
 	if n := l.Counts["downloading"]; n > 0 {
 		p.Lead += " " + count(n, "more is", "more are") + " still downloading."

@@ -100,7 +100,7 @@ func daemonPage(v *visit) (*page, error) {
 		ListedAt  *shape.Time
 		Unhashed  int
 		Jobs      shape.Page[jobRow]
-		Refresh   string
+		Rescan    string
 		Operates  bool
 	}
 	if err := v.get(path("daemons", id), &d.DaemonDetail); err != nil {
@@ -119,13 +119,13 @@ func daemonPage(v *visit) (*page, error) {
 	if i := slices.IndexFunc(d.Views, func(view shape.InventoryView) bool { return view.Scope == "resources" }); i >= 0 {
 		d.ListedAt, d.Unhashed = &d.Views[i].CommittedAt, d.Views[i].Unhashed
 	}
-	d.Refresh = cli("inventory", "resources", d.Name, "--refresh")
+	d.Rescan = cli("inventory", "resources", d.Name, "--rescan")
 	p := &page{View: "daemon", Data: d, Title: d.Name, State: daemonState(d.Daemon), Live: true, Assets: archiveStyle,
 		Crumbs: []link{{Label: "Daemons", URL: v.url("daemons")}}, CLI: cli("daemons", "show", id)}
 	switch p.State {
 	case "online":
 		p.Lead = "Connected from " + d.Remote + "."
-		p.Actions = v.ifOperates(action{Label: "Refresh inventory", Icon: "rotate-cw", URL: query(v.url("inventory"), "daemon", id), Post: true})
+		p.Actions = v.ifOperates(action{Label: "Rescan", Icon: "rotate-cw", URL: query(v.url("inventory"), "daemon", id), Post: true})
 	case "paused":
 		p.Lead = "Paused. Its jobs wait until it resumes."
 	default:

@@ -59,7 +59,7 @@ func (j jobRow) Purpose() string {
 	source, target := cmp.Or(j.Source, unknown).Name, cmp.Or(j.Target, unknown).Name
 	switch {
 	case len(j.Undoes) > 0:
-		return "Undo a refresh on " + target
+		return "Restore on " + target + " to before a refresh"
 	case j.Operation == "adopt":
 		return "Adopt on " + target
 	case j.Operation == "evict":

@@ -33,7 +33,7 @@ func newJobForm(v *visit) (*form, error) {
 	}
 	f := &form{Title: "Start a job", Cancel: v.url("jobs")}
 	if len(contents) == 0 {
-		f.Text = []string{"No daemon has reported any complete content yet. On the Copies page, choose “Refresh inventory”."}
+		f.Text = []string{"No daemon has reported any complete content yet. On the Copies page, choose “Rescan”."}
 		return f, nil
 	}
 	var routes []shape.Route

@@ -210,8 +210,11 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 		}
 	case "project": // its lost, orphaned, unknown or dropped tasks
 		state, _, _ := strings.Cut(l.Key, "-")
-		if state == task.Unknown {
+		switch state {
+		case task.Unknown:
 			state = task.MayNotHaveRun
+		case task.Orphaned:
+			state = task.WorkerWentAway
 		}
 		l.leadTo("View tasks", query(url("tasks"), "state", state))
 	case "rule":
@@ -280,7 +283,7 @@ func (v *visit) leadElsewhere(l *concernLine) {
 	case l.Condition == condition.PolicyInterrupted.Name, l.Condition == condition.PolicyIgnoresIcon.Name:
 		l.leadTo("Review", v.url("policies", l.ID))
 	case of == "policy":
-		l.leadTo("See why", query(v.url("policies", l.ID), "verdict", "unmet"))
+		l.leadTo("See why", query(v.url("policies", l.ID), "verdict", shape.VerdictLabel("unmet")))
 	case l.Trigger == "job_held" && v.operates():
 		l.leadTo("Compare and decide", v.url("jobs", l.ID))
 	case of == "job":

@@ -18,7 +18,7 @@ func policyRoutes() []route {
 		archiveDialog("/policies/{id}/enable", enablePolicyForm),
 		archiveDialog("/policies/{id}/approve", approveRefreshForm),
 		archiveDialog("/policies/{id}/{decision}", policyDecisionForm),
-		act("/policies/{id}/dry-run", changePolicy("dry-run", "The inventory and the plan were refreshed.")),
+		act("/policies/{id}/dry-run", changePolicy("dry-run", "The daemons were rescanned, and the plan is up to date.")),
 		act("/policies/{id}/routes", policyRoutesAction),
 		act("/policies/{id}/disable", changePolicy("disable", "The policy queues no more jobs, and evicts and purges nothing. Running copies finish.")),
 		act("/policies/{id}/retry", changePolicy("retry", "Retrying the failed steps.")),
@@ -39,7 +39,7 @@ func (p policyRow) Status() string {
 	case p.Paused:
 		return "paused"
 	case p.Unmet > 0:
-		return "unmet"
+		return shape.VerdictLabel("unmet")
 	}
 	return "enabled"
 }
@@ -61,7 +61,7 @@ func policiesPage(v *visit) (*page, error) {
 		p.Lead = number(enabled) + " of " + count(len(rows), "policy", "policies") + " enabled."
 	}
 	if unmet > 0 {
-		p.Lead += " " + number(unmet) + " cannot be met."
+		p.Lead += " " + count(unmet, "is", "are") + " blocked."
 	}
 	return p, nil
 }
@@ -81,7 +81,7 @@ func policyWork(plan shape.PolicyPlan) (lines []string) {
 
 func policyPage(v *visit) (*page, error) {
 	var plan shape.PolicyPlan
-	q := shape.PolicyPlanQuery{Verdict: v.value("verdict"), Cursor: shape.IndexCursor(v.value("cursor")), Limit: pageRows}
+	q := shape.PolicyPlanQuery{Verdict: shape.VerdictValues(v.value("verdict"))[0], Cursor: shape.IndexCursor(v.value("cursor")), Limit: pageRows}
 	if err := v.get(apiQuery(v.policyPath("plan"), q), &plan); err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func policyPage(v *visit) (*page, error) {
 	if p.InterruptedAt != nil {
 		actions = append(actions, action{Label: "Keep disabled", Icon: "pause", URL: here + "/disable", Post: true})
 	}
-	actions = append(actions, action{Label: "Refresh inventory", Icon: "rotate-cw", URL: here + "/dry-run", Post: true},
+	actions = append(actions, action{Label: "Rescan", Icon: "rotate-cw", URL: here + "/dry-run", Post: true},
 		action{Label: "Edit…", Icon: "pencil", URL: here + "/edit"}, action{Label: "Remove…", Icon: "trash-2", URL: here + "/remove"})
 	var remedies []action
 	if slices.ContainsFunc(plan.Items, func(d shape.PolicyDecision) bool { return len(d.Held) > 0 }) {
@@ -121,7 +121,7 @@ func policyPage(v *visit) (*page, error) {
 		notes = append(notes, inPageWords(note))
 	}
 	return &page{View: "policy", Title: p.Name, State: p.Status(), Lead: sentence(p.Text), Live: true, Actions: v.ifOperates(actions...),
-		Tabs:   v.countTabs("verdict", []string{"unmet", "due", "waiting", "met"}, func(verdict string) int { return plan.Counts[verdict] }),
+		Tabs:   v.verdictTabs(shape.PolicyVerdicts(), plan.Counts),
 		Crumbs: []link{{Label: "Policies", URL: v.url("policies")}}, CLI: cli(withFlags("policies show "+p.ID, "verdict", v.value("verdict"))...),
 		Data: struct {
 			policyRow

@@ -117,7 +117,7 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 			{Name: "rule.max_away_seconds", Label: "The chosen machines or their disks may be away for", Help: "Such as 30d, for a disk in a drawer.",
 				Value: span(r.MaxAwaySeconds), Advanced: true},
 			{Name: "rule.keep_free_bytes", Label: "Space to keep free at targets", Placeholder: "1GiB", Value: typedSize(uint64(r.KeepFreeBytes)), Advanced: true},
-			{Name: "rule.every_seconds", Label: "Refresh inventory every", Placeholder: "1h", Value: span(r.EverySeconds), Advanced: true},
+			{Name: "rule.every_seconds", Label: "Rescan every", Placeholder: "1h", Value: span(r.EverySeconds), Advanced: true},
 			hours,
 		})
 }

@@ -80,7 +80,7 @@ func tasksPage(v *visit) (*page, error) {
 		view.ByActivity = v.hereWith("time", task.TimeActivity)
 	}
 	view.Exports = v.taskExports()
-	mayRetry := (task.Terminal(view.State) || task.IsMissing(view.State)) && v.may(http.MethodPost, v.api("bulk-retry-requests"))
+	mayRetry := (task.Terminal(view.State) || task.IsMissing(task.FilterState(view.State))) && v.may(http.MethodPost, v.api("bulk-retry-requests"))
 	if view.Events, err = v.eventNotes(); err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func tasksPage(v *visit) (*page, error) {
 		if view.OwnTimes {
 			row.At = instant(t.ActiveAt)
 		}
-		if row.Selectable = mayRetry && noAgent == nil && row.State == view.State && engine.Of(t.Engine).RetriesInBulk(); row.Selectable {
+		if row.Selectable = mayRetry && noAgent == nil && row.State == badgeOfFilter(view.State) && engine.Of(t.Engine).RetriesInBulk(); row.Selectable {
 			view.Selected = v.projectURL("bulk-retries", "new")
 		}
 		if t.State == task.Failure {
@@ -139,6 +139,9 @@ func (v *visit) taskRow(t shape.TaskBrief) taskRow {
 	if t.Undone != "" {
 		row.Note = strings.TrimSuffix(capitalized(task.UndoneAs(t.Undone).Label())+" · "+row.Note, " · ")
 	}
+	if state == task.Lost {
+		row.Note = strings.TrimPrefix(row.Note+" · "+capitalized(t.LossReason()), " · ")
+	}
 	if state == task.Unknown {
 		row.Note = "Ended without a result"
 		if t.StartedAt == nil {
@@ -156,14 +159,29 @@ func (v *visit) taskRow(t shape.TaskBrief) taskRow {
 // shownState is the word on a task's badge.
 func shownState(state string, lostAt *shape.Time, orphaned, expired bool) string {
 	switch {
-	case lostAt != nil:
+	case lostAt != nil, orphaned:
 		return task.Lost
-	case orphaned:
-		return task.Orphaned
 	case expired:
 		return "expired"
 	}
 	return state
+}
+
+// badgeOfFilter is the word on the badges of the tasks that a filter's state selects.
+func badgeOfFilter(word string) string {
+	if task.IsMissing(task.FilterState(word)) {
+		return task.Lost
+	}
+	return word
+}
+
+// inAPIWords returns the filters with the state as the API takes it.
+func inAPIWords(filters url.Values) url.Values {
+	filters = maps.Clone(filters)
+	if filters.Has("state") {
+		filters.Set("state", task.FilterState(filters.Get("state")))
+	}
+	return filters
 }
 
 // SearchNote explains a search for something that is not stored.
@@ -197,6 +215,9 @@ func (view *tasksView) lead(failed int) string {
 
 // taskFilters suggests the names that the project has. Rare filters appear only when a link has set them.
 func (v *visit) taskFilters() (filters, error) {
+	if v.value("state") == task.Orphaned { // as in the links of notifications
+		v.Form.Set("state", task.WorkerWentAway)
+	}
 	var names []string
 	var queues, workers []shape.Named
 	some := shape.PageQuery{Limit: pageRows} // the fields take any text
@@ -215,8 +236,8 @@ func (v *visit) taskFilters() (filters, error) {
 		{Name: "words", Kind: "search"},
 		{Name: "search", Label: "Name or ID", Kind: "search", Placeholder: "Any part"},
 		{Name: "containing", Label: "Args or result", Kind: "search", Placeholder: "Any part"},
-		oneOf("state", "State", task.Failure, task.Lost, task.Orphaned, task.Success, task.Started, task.Received, task.Retry, task.Revoked,
-			task.Pending, task.Unknown, task.MayNotHaveRun),
+		oneOf("state", "State", task.Failure, task.Lost, task.WorkerDied, task.WorkerWentAway, task.Success, task.Started, task.Received,
+			task.Retry, task.Revoked, task.Pending, task.Unknown, task.MayNotHaveRun),
 		{Name: "undone", Label: "Work", Kind: "select", Options: []option{{Label: "Any"}, {Value: "true", Label: "Undone"}}},
 		{Name: "name", Label: "Task", Placeholder: "Any", Options: options(names...)},
 		{Name: "queue", Label: "Queue", Placeholder: "Any", Options: suggest(queues)},

@@ -62,9 +62,12 @@ func TestLostTasksInTheConsole(t *testing.T) {
 	r.s.Write(`UPDATE tasks SET lost_at = missing_at WHERE task_id = 'runs'`) // saves the minute in which its worker may return
 	r.s.Restart()
 	r.get("/p/default/fires").shows("lost").lacks("running")
-	r.get("/").shows("1 task was orphaned", "shop.export, on away@vm")
-	r.get(tasksAt+"?state=orphaned").shows("1 matching task", "Orphaned 1", "Retry all that match")
-	r.get(tasksAt+"/celery/runs").shows("It is orphaned", "Its outcome is unknown")
+	r.get("/").shows("1 task was lost (outcome unknown)", "shop.export, on away@vm")
+	r.get(tasksAt+"?state=orphaned").shows("1 matching task", "Lost 2", "Outcome unknown", "Retry all that match")
+	r.get(tasksAt+"?state=lost").shows("2 matching tasks", "Lost 2", "Worker died", "Outcome unknown")
+	r.get(tasksAt+"?state=worker_died").shows("1 matching task", "Worker died")
+	r.get("/p/default/bulk-retries/new?state=lost").shows("also those whose outcome is unknown", "--state all_lost")
+	r.get(tasksAt+"/celery/runs").shows("It is lost: its worker away@vm went away", "Its outcome is unknown")
 	r.post("/p/default/automation/new", "name", "again", "trigger", "task_lost", "action_task_lost", "retry", "unknown_outcome", "on")
 	r.get("/p/default/automation").shows("even if its outcome is unknown")
 }

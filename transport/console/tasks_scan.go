@@ -60,7 +60,7 @@ func (v *visit) readTasks(view *tasksView, step scanStep) (err error) {
 		return nil
 	}
 	q := bind.Values(shape.TasksQuery{Brief: true, SearchQuery: shape.SearchQuery{Partial: step.part != scanToEnd}})
-	maps.Copy(q, filters)
+	maps.Copy(q, inAPIWords(filters))
 	if view.List, err = listOf[shape.TaskBrief](v, v.api("tasks"), q); err != nil {
 		return err
 	}

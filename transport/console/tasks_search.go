@@ -53,7 +53,7 @@ func (v *visit) searchTasks(others url.Values) (*page, error) {
 	all, chosen := readingsOf(text)
 	for _, r := range all {
 		q := bind.Values(shape.TasksQuery{Brief: true, SearchQuery: shape.SearchQuery{Partial: true}})
-		maps.Copy(q, others)
+		maps.Copy(q, inAPIWords(others))
 		q.Del("sort")
 		q.Set("limit", "1")
 		q.Set(r.filter, r.text)

@@ -49,13 +49,10 @@ func (v *visit) taskTotals(filters url.Values, before shape.TaskCounts) (t taskT
 	links := v.URL.Query()
 	links.Del("cursor")
 	links.Del("state")
-	chosen := filters.Get("state")
+	chosen := badgeOfFilter(filters.Get("state"))
 	t.Links = []link{{Label: "All " + number(counts.Total) + orMore, URL: withQuery(v.here(), links), Current: chosen == ""}}
-	for _, state := range task.FilterStates() {
-		if state == task.MayNotHaveRun { // it has no count of its own
-			continue
-		}
-		if n := counts.States[state]; n > 0 || state == chosen {
+	for _, state := range task.ShownStates() {
+		if n := task.CountWord(counts.States, state); n > 0 || state == chosen {
 			links.Set("state", state)
 			t.Links = append(t.Links, link{Label: capitalized(state) + " " + number(n) + orMore, URL: withQuery(v.here(), links),
 				Current: state == chosen})
@@ -83,6 +80,6 @@ func exportTasks(v *visit) (*page, error) {
 	q := v.URL.Query()
 	maps.Copy(q, v.filters(field{Name: "since"}, field{Name: "until"}).Query)
 	v.Request = v.Clone(v.Context())
-	v.URL.RawQuery = q.Encode()
+	v.URL.RawQuery = inAPIWords(q).Encode()
 	return v.pass(v.api("tasks"))
 }

@@ -207,7 +207,7 @@ func resolveID(tx store.Reader, r Request, id string) (t Task, reason string, er
 	case !found:
 		return t, "is unknown", nil
 	case t.State != task.StoredState(f.State): // the rest of the filter tells lost from running
-		return t, "is in the state " + t.State + ", not " + f.State, nil
+		return t, "is in the state " + t.State + ", not " + task.FilterWord(f.State), nil
 	case f.Queue != "" && t.Queue != f.Queue:
 		return t, "is not of the queue " + f.Queue, nil
 	case f.Name != "" && t.Name != f.Name:

@@ -164,7 +164,7 @@ var fields = []Field{
 		Help: "skip known steps of a Celery chain or chord, which a retry would run alone",
 		in:   func(d *Definition) any { return &d.SkipSteps }},
 	{Name: "unknown_outcome", Kind: Flag, triggers: []string{TaskLost}, actions: []string{Retry},
-		Help: "also retry lost and orphaned tasks whose outcome is unknown, which may run them twice",
+		Help: "also retry lost tasks whose outcome is unknown, which may run them twice",
 		in:   func(d *Definition) any { return &d.UnknownOutcome }},
 	{Name: "grow_by", Kind: Number, Default: 1, Min: 1, Max: 100, actions: []string{GrowPool}, Help: "processes to add each time",
 		in: func(d *Definition) any { return &d.GrowBy }},

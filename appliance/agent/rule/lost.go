@@ -102,7 +102,7 @@ func runAbout(lost ...task.LostTask) Run {
 
 func replayLost(tx store.Reader, r *Rule, out *DryRun) (causes []Example, err error) {
 	lost, err := task.LostSince(tx, r.project.No, out.Since, maxReplayed)
-	out.Notes = append(out.Notes, "Only tasks that are still lost or orphaned are replayed.")
+	out.Notes = append(out.Notes, "Only tasks that are still lost are replayed.")
 	if len(lost) == maxReplayed {
 		out.Notes = append(out.Notes, fmt.Sprintf("Only %d tasks were replayed, so the true number may be higher.", maxReplayed))
 	}

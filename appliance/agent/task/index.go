@@ -128,13 +128,16 @@ func (f *Filter) labels() (labels []string) {
 	add("worker:", f.Worker)
 	add("queue:", f.Queue)
 	add("priority:", f.Priority)
-	if f.State == MayNotHaveRun { // it has no label of its own
-		add(stateLabel, Unknown)
-	} else {
+	if f.hasStateLabel() {
 		add(stateLabel, f.State)
+	} else {
+		add(stateLabel, StoredState(f.State))
 	}
 	return labels
 }
+
+// hasStateLabel is false for the states that select a part of another's label.
+func (f *Filter) hasStateLabel() bool { return f.State != MayNotHaveRun && f.State != AllLost }
 
 // labelsOfTask are those of the task whose values the filter names, without its failure groups.
 func (f *Filter) labelsOfTask() []string {

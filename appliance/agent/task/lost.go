@@ -21,18 +21,19 @@ import (
 const (
 	Lost     = "lost"
 	Orphaned = "orphaned"
+	AllLost  = "all_lost" // both
 )
 
 // MayNotHaveRun selects, in place of a state, the Unknown tasks that were never seen starting.
 const MayNotHaveRun = "may_not_have_run"
 
 // FilterStates lists what a filter accepts as a state.
-func FilterStates() []string { return append(States(), Lost, Orphaned, MayNotHaveRun) }
+func FilterStates() []string { return append(States(), AllLost, Lost, Orphaned, MayNotHaveRun) }
 
 // StoredState is the state of the tasks that a filter's state selects.
 func StoredState(state string) string {
 	switch state {
-	case Lost, Orphaned:
+	case Lost, Orphaned, AllLost:
 		return Started
 	case MayNotHaveRun:
 		return Unknown
@@ -41,7 +42,7 @@ func StoredState(state string) string {
 }
 
 // IsMissing reports whether a filter's state selects some of the started tasks.
-func IsMissing(state string) bool { return state == Lost || state == Orphaned }
+func IsMissing(state string) bool { return state == Lost || state == Orphaned || state == AllLost }
 
 // Why a task is missing. The values are stored.
 const (
@@ -56,7 +57,7 @@ const (
 )
 
 // LostRetryWarning goes with every way of retrying a lost or orphaned task.
-const LostRetryWarning = "A lost or orphaned task may have done some or all of its work, and the broker may deliver it again by itself, " +
+const LostRetryWarning = "A lost task may have done some or all of its work, and the broker may deliver it again by itself, " +
 	"as with Celery's acks_late. Retry it only if it is safe to run twice."
 
 // NeverStartedWarning goes with a task that is Unknown and has no start.
@@ -145,7 +146,7 @@ func (e *explanation) lost() {
 	if t.IsLost() {
 		e.conclude(Lost, "It is lost: its worker %s was restarted before it reported a result.", t.Worker)
 	} else {
-		e.conclude(WaitsForWorker, "It is orphaned: its worker %s went away without reporting a result.", t.Worker)
+		e.conclude(WaitsForWorker, "It is lost: its worker %s went away without reporting a result.", t.Worker)
 	}
 	e.say("%s", t.Assessment())
 	e.say("If a result still arrives, the task gets that state.")

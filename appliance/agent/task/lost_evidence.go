@@ -100,7 +100,7 @@ func (t *LostTask) Fate() string {
 	if t.IsLost() {
 		return "was lost on worker " + t.Worker
 	}
-	return "was orphaned on worker " + t.Worker
+	return "was lost on worker " + t.Worker + " (" + LossReason(Orphaned) + ")"
 }
 
 // withEvidence describes missing tasks of one project.

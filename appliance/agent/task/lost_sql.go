@@ -20,7 +20,7 @@ const (
 )
 
 var (
-	sqlMissingAs = map[string]string{Lost: SQLLost, Orphaned: sqlOrphaned}
+	sqlMissingAs = map[string]string{Lost: SQLLost, Orphaned: sqlOrphaned, AllLost: `(` + sqlJudged + `)`}
 	sqlLossOf    = map[string]string{Lost: SQLLost, Orphaned: sqlOrphaned, Unknown: sqlUnstarted, Received: sqlDropped}
 )
 

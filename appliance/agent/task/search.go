@@ -271,7 +271,7 @@ func (s *taskSearch) hasTotals(seg *segment) bool {
 		return false
 	}
 	oneLabel := len(s.labels) == 1 || len(s.labels) == 2 && f.State != ""
-	return oneLabel && !f.Undone && f.State != MayNotHaveRun && f.Search == "" && f.Containing == "" && f.Words == "" && f.MinRuntimeMS == 0
+	return oneLabel && !f.Undone && f.hasStateLabel() && f.Search == "" && f.Containing == "" && f.Words == "" && f.MinRuntimeMS == 0
 }
 
 // covers reports whether the whole segment is within the page.

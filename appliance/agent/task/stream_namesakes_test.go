@@ -48,7 +48,7 @@ func TestAnIdleNamesakeIsNoEvidenceAboutAnothersTask(t *testing.T) {
 			w.dies()
 			r.run(150 * time.Second)
 			r.wantTasks("after the kill", "ignored unknown | nap orphaned | survivor started")
-			r.wantAlerts("after the kill", "nap was orphaned on worker w")
+			r.wantAlerts("after the kill", "nap was lost on worker w (outcome unknown)")
 			r.wantWorkers("after the kill", "w online")
 			r.wantShared("after the kill", "")
 		})
@@ -72,7 +72,7 @@ func TestNamesakesAreToldApartAfterAGapAndInAShutdown(t *testing.T) {
 	first.finishes("slow")
 	second.dies()
 	r.run(2 * time.Minute)
-	r.wantAlerts("the other is killed", "w missed_heartbeats, slower was orphaned on worker w")
+	r.wantAlerts("the other is killed", "w missed_heartbeats, slower was lost on worker w (outcome unknown)")
 }
 
 func TestNamesakesThatPauseTogetherKeepTheirTasks(t *testing.T) {

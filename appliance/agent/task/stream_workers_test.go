@@ -123,7 +123,7 @@ func TestAFrozenWorkerIsMarkedSoonAndAlertsLate(t *testing.T) {
 	r.wantAlerts("within the grace", "")
 	w.dies()
 	r.run(90 * time.Second)
-	r.wantAlerts("for good", "w missed_heartbeats, long was orphaned on worker w")
+	r.wantAlerts("for good", "w missed_heartbeats, long was lost on worker w (outcome unknown)")
 }
 
 func TestAStoppingWorkerHasTimeForItsTasks(t *testing.T) {
@@ -139,7 +139,7 @@ func TestAStoppingWorkerHasTimeForItsTasks(t *testing.T) {
 	r.wantAlerts("while they may run", "")
 	r.run(27 * time.Minute)
 	r.wantWorkers("an end revives nobody", "killed offline shutdown | warm offline shutdown")
-	r.wantAlerts("afterwards", "dead was orphaned on worker killed")
+	r.wantAlerts("afterwards", "dead was lost on worker killed (outcome unknown)")
 }
 
 // ignores runs a task that leaves without an event.
@@ -182,7 +182,7 @@ func TestANewProcessUnderTheOldNameOrphansItsTasks(t *testing.T) {
 	next.active--
 	r.run(2 * time.Minute)
 	r.wantTasks("verdicts", "dead orphaned | ignored unknown")
-	r.wantAlerts("no outage", "dead was orphaned on worker w")
+	r.wantAlerts("no outage", "dead was lost on worker w (outcome unknown)")
 }
 
 func TestAGapIsEvidenceOfNothing(t *testing.T) {

@@ -143,7 +143,7 @@ func matchColumns(q *store.Where, f Filter) {
 	switch f.State {
 	case Failure:
 		q.And("t.state = 'failure'") // as a literal it may use the index of failures
-	case Lost, Orphaned:
+	case Lost, Orphaned, AllLost:
 		q.And("+" + sqlMissingAs[f.State]) // the plus keeps the planner on the index that gives the order
 	case MayNotHaveRun:
 		q.Equal("t.state", Unknown)

@@ -70,9 +70,9 @@ var (
 	})
 	PolicyUnmet = declare(Condition{
 		Name: "policy_unmet", Level: Held, Scope: Archive, Of: "policy", Reminds: true, Repeats: 24 * time.Hour, Implied: true,
-		Title:  "archive policy {id} cannot be met",
+		Title:  "archive policy {id} is blocked",
 		Remedy: "signalbox policies show {id}",
-		Cause:  "a [policy cannot be met](../archive-policies.md#fix-an-unmet-policy)",
+		Cause:  "a [policy is blocked](../archive-policies.md#fix-an-unmet-policy)",
 	})
 	PolicyInterrupted = declare(Condition{
 		Name: "policy_interrupted", Level: Held, Scope: Archive, Of: "policy", Timing: AfterGrace, Reminds: true,

@@ -23,9 +23,9 @@ var (
 	})
 	TaskOrphaned = declare(Condition{
 		Name: "task_orphaned", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,
-		Title:  "tasks were orphaned",
-		Remedy: "signalbox tasks list --state orphaned",
-		Cause:  "tasks that were orphaned in the last 24 hours have not been retried",
+		Title:  "tasks were lost, and their outcome is unknown",
+		Remedy: "signalbox tasks list --state outcome_unknown",
+		Cause:  "tasks whose worker went away in the last 24 hours, with an unknown outcome, have not been retried",
 		Kind:   "task_orphaned", Trigger: "task_lost",
 	})
 	CancelMissed = declare(Condition{

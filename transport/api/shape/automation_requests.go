@@ -26,7 +26,7 @@ type AutomationOptions struct {
 	Backoff           bind.Nullable[string]   `json:"backoff,omitzero" doc:"Duration, 1s to 6h"`
 	RecordedArguments bind.Nullable[bool]     `json:"recorded_arguments,omitzero"`
 	SkipSteps         bind.Nullable[bool]     `json:"skip_steps,omitzero" doc:"Do not retry known steps of a Celery chain or chord"`
-	UnknownOutcome    bind.Nullable[bool]     `json:"unknown_outcome,omitzero" doc:"Also retry lost and orphaned tasks whose outcome is unknown"`
+	UnknownOutcome    bind.Nullable[bool]     `json:"unknown_outcome,omitzero" doc:"Also retry lost tasks whose outcome is unknown"`
 	GrowBy            bind.Nullable[int]      `json:"grow_by,omitzero" limit:"min=1,max=100"`
 	Ceiling           bind.Nullable[int]      `json:"ceiling,omitzero" limit:"min=2,max=1000" doc:"Required for grow_pool"`
 	Channels          bind.Nullable[[]string] `json:"channels,omitzero" check:"max=100" limit:"max=20,each=100" doc:"Names or ids"`

@@ -14,7 +14,7 @@ type Content struct {
 	Identity    ContentIdentity `json:"identity"`
 	Bytes       uint64          `json:"bytes"`
 	Files       uint32          `json:"files"`
-	Verdict     string          `json:"verdict" doc:"lost, rotten (corrupt), unlisted, incomplete, single, shared, unread, unproven, downloading, kept or safe"`
+	Verdict     string          `json:"verdict" doc:"lost, rotten (corrupt), unlisted, incomplete, single, shared, unread or unproven (both shown as unverified), downloading, kept or safe"`
 	Partial     bool            `json:"partial" doc:"Only some files of the torrent are selected; bytes and verdict are about those"`
 	Reason      string          `json:"reason"`
 	Independent int             `json:"independent" doc:"Intact copies that would not be lost together"`
@@ -120,17 +120,6 @@ func Qualified(name, qualifier string) string {
 	}
 	return name + " (" + qualifier + ")"
 }
-
-// VerdictLabel is the name that users see for a verdict or for the kind of a finding.
-func VerdictLabel(value string) string {
-	if value == "rotten" {
-		return "corrupt"
-	}
-	return value
-}
-
-// Label is the verdict as users see it.
-func (c Content) Label() string { return VerdictLabel(c.Verdict) }
 
 // Remedy says what would make the content safer, where the reason does not; "" otherwise.
 func (c Content) Remedy() string {

@@ -93,7 +93,7 @@ type PolicyDecision struct {
 	Bytes     uint64      `json:"bytes"`
 	Copies    int         `json:"copies"` // that count
 	At        []string    `json:"at"`
-	Verdict   string      `json:"verdict" doc:"unmet, due, waiting or met"`
+	Verdict   string      `json:"verdict" doc:"unmet (shown as blocked), due, waiting or met (shown as done)"`
 	Why       string      `json:"why"`
 	Step      *PolicyStep `json:"step"`
 	RetryAt   *Time       `json:"retry_at"`

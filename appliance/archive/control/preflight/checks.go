@@ -217,7 +217,7 @@ func checkReservations(f *Facts) *pb.ErrorDetail {
 
 func checkSource(f *Facts) *pb.ErrorDetail {
 	if f.Resource == nil || f.SourceTree == nil {
-		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "refresh the inventory and choose again",
+		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "rescan the daemon and choose again",
 			fmt.Sprintf("daemon %s does not have the resource", f.Source.Name), "daemon", f.Source.Name)
 	}
 	if f.Previewed && f.SourceTree.Revision != f.PreviewedSource {

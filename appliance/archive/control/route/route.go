@@ -197,7 +197,7 @@ func rootFor(tx *store.Tx, field string, d Daemon, root string, want pb.RootKind
 	case root != "":
 		return root, nil
 	case len(entries) == 0:
-		return "", fault.Field(field, "the storage of daemon %s is not known yet; name its %s root, or refresh its storage first", d.Name, kindText)
+		return "", fault.Field(field, "the storage of daemon %s is not known yet; name its %s root, or rescan its storage first", d.Name, kindText)
 	case len(fit) == 1:
 		return fit[0], nil
 	case len(fit) == 0:
