@@ -47,6 +47,9 @@ func TestBothKindsOfLostTasksAreShownAsLost(t *testing.T) {
 		if got := taken(onScreen(t, s, true, "tasks", "list", "--state", state)); got != want.listed {
 			t.Errorf("--state %q lists %q, want %q", state, got, want.listed)
 		}
+		if got := taken(onScreen(t, s, false, "tasks", "list", "--state", state)); got != want.retried {
+			t.Errorf("--state %q lists %q in a pipe, want %q", state, got, want.retried)
+		}
 		if got := taken(onScreen(t, s, true, "bulk-retries", "start", "--dry-run", "--state", state)); got != want.retried {
 			t.Errorf("--state %q retries %q, want %q", state, got, want.retried)
 		}

@@ -77,6 +77,10 @@ func (f *taskFilters) query(ctx context.Context, o *cli.Options) (s *cli.Scope, 
 	s = o.Scope(ctx)
 	q.TaskFilter, q.Sort = f.text, f.sort
 	q.State, q.Since, q.Until = task.FilterState(f.State), shape.Timestamp(since), shape.Timestamp(until)
+	if f.State == task.Lost && (o.JSON || !o.Stdio.IsTerminal) { // a released script may retry what it lists
+		q.State = task.Lost
+		o.Out.Say("note: these are only the lost tasks whose worker died; --state %s adds those whose outcome is unknown", task.AllLost)
+	}
 	noteEmptyPeriod(o, q.Since, q.Until)
 	q.Failure, err = resolveFlag(ctx, s, "failure", f.group)
 	if err == nil {
