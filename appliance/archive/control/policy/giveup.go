@@ -81,6 +81,9 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	if o, stays := pl.staysRestored(source); stays {
 		return o
 	}
+	if o, stays := pl.formerlyIgnored(c); stays {
+		return o
+	}
 	if pl.clockBehind {
 		o := waitf("the source stays while the server's clock is behind")
 		o.retryAt = pl.now.Add(afterFailedLook)
@@ -226,6 +229,9 @@ func (pl *planner) admits(c *copies.Content, it *batch.Item) bool {
 			return false
 		}
 		if _, held := pl.heldAfterRestore(c); held {
+			return false
+		}
+		if _, stays := pl.formerlyIgnored(c); stays {
 			return false
 		}
 		obstacle, unread := pl.spare(c, pl.p.source(c))

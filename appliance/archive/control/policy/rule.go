@@ -75,6 +75,8 @@ type Rule struct {
 	MaxAway time.Duration `json:"max_away,omitempty"`
 	// Groups is set by enabling the policy, see takesGroups.
 	Groups bool `json:"groups,omitempty"`
+	// GitPatterns is set by saving or enabling the policy. Its owner has then seen what Ignore means today, see formerlyIgnored.
+	GitPatterns bool `json:"git_patterns,omitempty"`
 	// Backup is set only by SaveBackup.
 	Backup *Backup `json:"backup,omitempty"`
 }

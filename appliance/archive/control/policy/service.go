@@ -237,6 +237,7 @@ func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 		p.InterruptedAt = tx.Now()
 	}
 	p.ReviewIgnore = p.ReviewIgnore && ignoresIcon(r.Ignore)
+	r.GitPatterns = true
 	p.Rule, p.Enabled = r, false
 	p.Revision++
 	return batch.ResetStanding(tx, p.No, "policy "+p.Name, r.Hours)
@@ -306,7 +307,7 @@ func (s *Service) Enable(ctx context.Context, ref string, revision int64, by str
 }
 
 func enable(tx *store.Tx, p *Policy, by string) error {
-	p.Enabled, p.Rule.Groups = true, true
+	p.Enabled, p.Rule.Groups, p.Rule.GitPatterns = true, true, true
 	p.InterruptedAt = time.Time{}
 	return batch.RunAs(tx, p.No, by)
 }
