@@ -20,6 +20,7 @@ type fakeArchive struct {
 	roots   []object            // of every daemon
 	content []object            // resources of every daemon
 	planned []object            // files of every preview
+	started object              // the job that every start answers with; nil: a new one
 }
 
 func newFakeArchive() *fakeArchive {
@@ -106,7 +107,13 @@ func (f *fakeServer) archiveRoutes(locked lockedRoute, handle func(string, func(
 		a.preview["operation"] = readBody(r)["operation"]
 		answer(w, 200, a.preview)
 	})
-	locked("POST /jobs", func(w http.ResponseWriter, _ *http.Request) { answer(w, 201, a.job(uuid.NewString(), "preflight")) })
+	locked("POST /jobs", func(w http.ResponseWriter, _ *http.Request) {
+		if a.started != nil {
+			answer(w, 201, a.started)
+			return
+		}
+		answer(w, 201, a.job(uuid.NewString(), "preflight"))
+	})
 	locked("GET /job-previews/{id}", func(w http.ResponseWriter, _ *http.Request) { answer(w, 200, a.preview) })
 	locked("GET /job-previews/{id}/files", func(w http.ResponseWriter, r *http.Request) { f.page(w, r, a.planned) })
 	one("GET /jobs/{id}", &a.jobs, "job", func(w http.ResponseWriter, _ *http.Request, j object) { answer(w, 200, j) })
@@ -154,6 +161,10 @@ func (a *fakeArchive) steer(args []string) bool {
 		}
 	case "job": // job ID STATE
 		a.job(args[1], args[2])
+	case "move": // move TRANSFER EVICTION: the two jobs of the next move
+		a.job(args[2], "running")["operation"] = "evict"
+		a.started = a.job(args[1], "running")
+		a.started["evict_job_id"] = args[2]
 	case "progress": // progress ID FRACTION
 		f, _ := strconv.ParseFloat(args[2], 64)
 		a.tell(args[1], "job", "", nil, object{"progress": object{"fraction": f, "overall_fraction": f}}, false)
