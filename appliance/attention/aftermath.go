@@ -2,7 +2,7 @@ package attention
 
 import (
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 )
 

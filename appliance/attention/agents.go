@@ -10,7 +10,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/broker"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"

@@ -7,7 +7,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/notify"
 )

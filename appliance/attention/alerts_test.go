@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 )
 
 func TestEveryKindOfAlertHasACondition(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 )
 

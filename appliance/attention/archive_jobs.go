@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/route"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 )

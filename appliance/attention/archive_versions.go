@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"signalbox/appliance/archive/control/copies"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 )

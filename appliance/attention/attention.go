@@ -16,7 +16,7 @@ import (
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/optional"

@@ -3,7 +3,7 @@ package attention
 import (
 	"cmp"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room/bridge"

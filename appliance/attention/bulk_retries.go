@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 	"signalbox/store"

@@ -4,7 +4,7 @@ import (
 	"regexp"
 
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 )
 
 // plainRef matches what is safe to paste into a shell. The application chooses a task's id.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/room/bridge"
 	"signalbox/store"

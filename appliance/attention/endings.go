@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )

@@ -18,7 +18,7 @@ import (
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/control/route"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/date"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"

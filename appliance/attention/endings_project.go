@@ -1,7 +1,7 @@
 package attention
 
 import (
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 )
 
 var projectEnders = map[*condition.Condition]ender{

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room/bridge"
 	"signalbox/appliance/room/identity"

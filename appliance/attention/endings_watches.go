@@ -1,6 +1,6 @@
 package attention
 
-import "signalbox/appliance/attention/condition"
+import "signalbox/appliance/condition"
 
 var watchEnders = map[*condition.Condition]ender{
 	condition.QueueStalled:    survey.stallEnding,

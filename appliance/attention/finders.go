@@ -3,7 +3,7 @@ package attention
 import (
 	"context"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 )
 
 // A finder reads the cases of some conditions of one scope from the database. It has one of the two functions.

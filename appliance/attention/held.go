@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/held"
 	"signalbox/appliance/kit/human"
 )

@@ -2,7 +2,7 @@ package attention
 
 import (
 	"signalbox/appliance/access"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 )
 
 // keys asks admins about the keys that got private rooms without a warning. Newer keys came with one, and are not listed.

@@ -12,7 +12,7 @@ import (
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/notify"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 )
 

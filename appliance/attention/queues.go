@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 )

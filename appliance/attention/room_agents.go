@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room/connection"

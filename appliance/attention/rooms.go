@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/proposal"

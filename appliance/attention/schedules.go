@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/notify"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/fire"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 )

@@ -9,7 +9,7 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/notify"
 	"signalbox/store"

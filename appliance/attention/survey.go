@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/room"

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/notify"

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/notify"
 )

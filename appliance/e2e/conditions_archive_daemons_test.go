@@ -6,7 +6,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/notify"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 	"signalbox/transport/api/shape"
 )

@@ -4,7 +4,7 @@ import (
 	"os"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 )

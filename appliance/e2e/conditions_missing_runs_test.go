@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/notify"
 	"signalbox/transport/agentwire"

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/needs"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/commands"
 	"signalbox/commands/cli"
 )

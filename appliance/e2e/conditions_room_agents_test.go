@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/room"
 	"signalbox/transport/sim/roomclient"
 )

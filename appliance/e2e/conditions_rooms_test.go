@@ -13,7 +13,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room"

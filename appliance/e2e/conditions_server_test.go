@@ -10,7 +10,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/ops/doctor"

@@ -11,7 +11,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/store"
 	"signalbox/transport/s3/s3test"

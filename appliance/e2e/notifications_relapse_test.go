@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 )
 
 func TestARoomWithBothRulesHearsThatAFailureIsBack(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/chat/slack/slacktest"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 )
 
 // A channel gets at most maxAtOnce separate alerts from one check, and ceiling of them within ceilingTime. The overflow comes as a

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 )
 
 const (

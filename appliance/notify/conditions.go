@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/store"
 )
 

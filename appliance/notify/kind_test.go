@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/notify"
 	"signalbox/store"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/store"
 )
 

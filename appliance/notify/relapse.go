@@ -3,7 +3,7 @@ package notify
 import (
 	"slices"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 )
 
 // isAllClear reports whether the last message about the entry's case said that it had recovered. The entry may be nil.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/redact"
 )

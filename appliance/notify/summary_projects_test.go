@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 )
 
 func TestASummaryOfSeveralProjectsNamesThem(t *testing.T) {

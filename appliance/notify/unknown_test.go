@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/notify"
 	"signalbox/store"

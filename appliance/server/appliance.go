@@ -13,7 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/secret"

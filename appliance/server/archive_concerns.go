@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/archive/control/registry"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 	"signalbox/store"
 )

@@ -13,7 +13,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/registry"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/store"
 )
 

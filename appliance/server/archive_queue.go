@@ -3,7 +3,7 @@ package server
 import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/policy"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/store"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"signalbox/appliance/attention"
-	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/audit"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/backup/offsite"

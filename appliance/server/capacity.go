@@ -13,7 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"signalbox/appliance/attention"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/ops/backup"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"signalbox/appliance/attention"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/ops/liveness"
 	"signalbox/store"

@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/attention"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/trigger"

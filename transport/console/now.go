@@ -8,7 +8,7 @@ import (
 
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/access"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/ops/recovery"
 	"signalbox/transport/api"

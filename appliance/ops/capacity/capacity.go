@@ -12,8 +12,8 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/attention/condition"
 	"signalbox/appliance/audit"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/loop"
 )

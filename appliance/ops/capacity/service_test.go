@@ -11,7 +11,7 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/attention/condition"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/ops/pruning"
