@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/term"
 )
 
@@ -14,7 +15,7 @@ func (p *Printer) Prose(text string) string {
 	}
 	var out strings.Builder
 	for _, part := range term.ParseMarkup(text) {
-		at, err := time.Parse(time.RFC3339, part.Value)
+		at, err := rawjson.ParseTime(part.Value)
 		isArgument := strings.HasSuffix(out.String(), "--as-of ")
 		if part.Kind != term.KindTime || err != nil || isArgument {
 			out.WriteString(part.Text)
