@@ -50,6 +50,23 @@ type FolderRestore struct {
 
 // PlanRestore resolves a path, and chooses copies and destinations. It changes nothing.
 func (s *Service) PlanRestore(ctx context.Context, w RestoreWish) (*Restoration, error) {
+	return planAgainIfStale(func() (*Restoration, error) { return s.planRestore(ctx, w) })
+}
+
+// maxPlans bounds how often one restore is planned.
+const maxPlans = 4
+
+// planAgainIfStale hides that a policy or a scan can fetch a folder's tree anew while a plan reads it.
+func planAgainIfStale(plan func() (*Restoration, error)) (*Restoration, error) {
+	for tries := 1; ; tries++ {
+		r, err := plan()
+		if tries == maxPlans || !fault.Is(err, fault.Stale) {
+			return r, err
+		}
+	}
+}
+
+func (s *Service) planRestore(ctx context.Context, w RestoreWish) (*Restoration, error) {
 	c, found, err := s.search(ctx, w.Path, w.To, w.At)
 	if err != nil {
 		return nil, err
@@ -223,6 +240,10 @@ type ChosenFolder struct {
 
 // PlanChosen is PlanRestore for whole folders in their latest state.
 func (s *Service) PlanChosen(ctx context.Context, to uuid.UUID, chosen []ChosenFolder) (*Restoration, error) {
+	return planAgainIfStale(func() (*Restoration, error) { return s.planChosen(ctx, to, chosen) })
+}
+
+func (s *Service) planChosen(ctx context.Context, to uuid.UUID, chosen []ChosenFolder) (*Restoration, error) {
 	c, err := s.catalog(ctx, nil)
 	if err != nil {
 		return nil, err
