@@ -58,7 +58,7 @@ func TestBothKindsOfLostTasksAreShownAsLost(t *testing.T) {
 		{"tasks list", "t-died job lost (worker died)", "t-died job started (lost)"},
 		{"tasks show t-away", "lost (outcome unknown)", "started (orphaned)"},
 		{"tasks count", "started 3 lost 2 total 3", "started 3 lost 1 orphaned 1 total 3"},
-		{"tasks count --state lost", "lost 2 total 2", "lost 1 orphaned 1 total 2"},
+		{"tasks count --state lost", "lost 2 total 2", "lost 1 total 1"},
 	} {
 		for terminal, want := range map[bool]string{true: c.terminal, false: c.pipe} {
 			if got := onScreen(t, s, terminal, strings.Fields(c.line)...); !strings.Contains(got, want) {
