@@ -48,7 +48,8 @@ func skippedLines(skipped []shape.SkippedTasks) (lines []string) {
 		}
 	}
 	if inDoubt {
-		lines = append(lines, "if your application's records show that they did not run, add --skip-unconfirmed=false")
+		lines = append(lines, "check those in your application's records, and retry the ones that did not run with `signalbox tasks retry TASK`",
+			"only if none of them ran, add --skip-unconfirmed=false")
 	}
 	if redelivered {
 		lines = append(lines, "if the broker no longer holds the tasks, or they are safe to run twice, add --skip-unconfirmed=false")

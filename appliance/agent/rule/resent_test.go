@@ -122,7 +122,9 @@ func TestAResendThatCannotBeProven(t *testing.T) {
 		"masked first":         {call(none, masked, 3), call(none, masked, 3), 1, task.MaybeResent},
 		"masked in an object":  {call(none, object{"id": 3, "to": masked}), call(none, object{"id": 3, "to": masked}), 1, task.MaybeResent},
 		"all masked":           {call(none, masked), call(none, masked), 1, task.ResendUnknown},
-		"a template for many":  {call(none, masked, "welcome"), call(none, masked, "welcome"), 6, task.ResendUnknown},
+		"a template for many":  {call(none, masked, "welcome"), call(none, masked, "welcome"), 1, task.ResendUnknown},
+		"masked, sent often":   {call(none, 824, masked), call(none, 824, masked), 9, task.MaybeResent},
+		"a template by number": {call(none, masked, 7), call(none, masked, 7), 50, task.ResendUnknown},
 		"another order":        {order(3), call(object{"order": 4}), 1, task.NotResent},
 		"another masked order": {call(none, masked, 3), call(none, masked, 4), 1, task.NotResent},
 		"swapped":              {call(object{"from": 1, "to": 2}), call(object{"from": 2, "to": 1}), 1, task.NotResent},
@@ -172,6 +174,16 @@ func TestOfAMaskedOrderThatFailedEachTimeOnlyTheLastIsRetried(t *testing.T) {
 	plan := testkit.Must(r.requestBulk(`,"dry_run":true`)).Plan
 	r.expectSays(plan.Skipped[0].String(), "may be the same work: first, second", true)
 	r.expectPlanned("", "third")
+}
+
+func TestMailsThatDifferOnlyInAMaskedAddressAreAllRetried(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	for _, id := range []string{"ann", "bob", "cy"} {
+		r.failWith(id, call(object{}, redact.MaskPrefix+"]", "dunning"))
+	}
+	r.expectPlanned("", "ann bob cy")
+	r.expectSays(fmt.Sprint(r.doubts().Warnings()), "cannot tell whether", true)
 }
 
 func TestADoubleClickWhoseFirstTaskSucceededIsNotRetried(t *testing.T) {

@@ -11,8 +11,12 @@ import (
 
 // A masked value, a keyword in the place of a position, or a default that was passed hides whether two calls are the same work.
 
-// maxSends is how often one piece of work is plausibly sent. Arguments that more tasks share do not identify the work.
-const maxSends = 5
+// How often one piece of work is plausibly sent. Arguments that more tasks share do not identify the work.
+const (
+	maxSends = 5
+	// FindResent cannot prove a resend with masked arguments, so this also has to cover an application that resends through an outage.
+	maxMaskedSends = 50
+)
 
 // doubleClick is how soon after a task's end an equal one may be the same request. Later it is taken for new work.
 const doubleClick = time.Minute
@@ -78,21 +82,25 @@ func (s signature) contains(other signature) bool {
 	return !slices.ContainsFunc(other.values, func(v string) bool { return !slices.Contains(s.values, v) })
 }
 
-// showsAValue reports whether an argument could identify the work. An order number in a masked text or an object still does.
-func (s signature) showsAValue() bool {
-	return slices.ContainsFunc(s.values, func(v string) bool { return !isWhollyMasked(v) && v != "null" && v != "true" && v != "false" })
+// identifiesWork reports whether that many tasks with these values are probably one piece of work. Beside a masked value, only
+// something with a digit can be an id: the address is what tells two mails with one template apart.
+func (s signature) identifiesWork(sends int) bool {
+	if s.isMasked() {
+		return sends <= maxMaskedSends && slices.ContainsFunc(s.values, digits.MatchString)
+	}
+	return sends <= maxSends && slices.ContainsFunc(s.values, func(v string) bool { return v != "null" && v != "true" && v != "false" })
 }
 
-// isWhollyMasked also knows the asterisks that applications put into argsrepr.
-func isWhollyMasked(value string) bool {
-	text := strings.Trim(value, `"*`)
-	return text == "" || strings.HasPrefix(text, redact.MaskPrefix) && strings.Index(text, "]") == len(text)-1
+// isMasked also knows the asterisks that applications put into argsrepr.
+func (s signature) isMasked() bool {
+	return slices.ContainsFunc(s.values, func(v string) bool { return strings.Contains(v, redact.MaskPrefix) || strings.Contains(v, "***") })
 }
 
 // spelling is the calls whose arguments have the same text.
 type spelling struct {
 	signature
 	calls      []call
+	latest     call
 	latestLive call
 	sends      int // the calls without retries
 }
@@ -131,6 +139,9 @@ func spellingsOf(calls []call) spellings {
 
 func (s *spelling) add(c call) {
 	s.calls = append(s.calls, c)
+	if byArrival(c, s.latest) > 0 {
+		s.latest = c
+	}
 	if c.isLive() && byArrival(c, s.latestLive) > 0 {
 		s.latestLive = c
 	}
@@ -171,12 +182,13 @@ func (all spellings) resendOf(c call) Resend {
 	for s := range like {
 		sends += s.sends
 	}
-	isIdentified := sends <= maxSends && c.showsAValue()
+	isIdentified := c.identifiesWork(sends)
 	for s := range like {
 		if isIdentified && slices.ContainsFunc(s.calls, c.mayBeCoveredBy) {
 			return MaybeResent
 		}
-		if !isIdentified && byArrival(s.latestLive, *c.origin) > 0 && !s.latestLive.isRetry {
+		isOvertaken := byArrival(s.latestLive, *c.origin) > 0 && !s.latestLive.isRetry
+		if !isIdentified && (isOvertaken || c.isMasked() && byArrival(s.latest, c) > 0) {
 			return ResendUnknown
 		}
 	}

@@ -121,7 +121,7 @@ func FindResent(tx store.Reader, targets ...RetryTarget) (map[RetryTarget]Resend
 // one's retries, so it reads only the tasks that have arrived since.
 func (t RetryTarget) IsResentDuring(tx store.Reader, parentNo int64) (bool, error) {
 	c, err := selectCall(tx, t)
-	if err != nil || !c.failed || !c.showsAValue() {
+	if err != nil || !c.failed || !c.identifiesWork(1) {
 		return false, store.NoRowIsZero(err)
 	}
 	arrived, err := selectCallsDuring(tx, c, parentNo)

@@ -16,7 +16,7 @@ const (
 		"If steps remain, start those from your application: starting the whole workflow again repeats the earlier ones"
 	// LikelyStepRunsAlone goes with the retry of a LikelyStep.
 	LikelyStepRunsAlone = "successful runs of the same name have sent further tasks, but a retry does not continue a chain or chord. " +
-		"If the retry sends no task itself, start the remaining steps from your application"
+		"Tasks that it sent before it failed are sent again. If the retry sends no task itself, start the remaining steps from your application"
 )
 
 // workflowMark is put into a traceback by markStepsRecipe.
