@@ -2,11 +2,13 @@ package fire
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/argument"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -128,7 +130,8 @@ func recordRuns(tx *store.Tx, seen []sighting, byTask map[string][]*schedule.Sch
 }
 
 // possibleSenders returns the schedules that may have sent a task. Those with its arguments list it as a run. Where none has
-// them, the task only keeps their alerts away: agents mask and convert arguments, so it may be a run all the same.
+// them, the task only keeps their alerts away: agents mask and convert arguments, so it may be a run all the same. It is not one
+// of a schedule whose runs have been recognised before, if its arguments came whole.
 func possibleSenders(t sighting, named []*schedule.Schedule) (senders []*schedule.Schedule, certain bool) {
 	all := slices.DeleteFunc(slices.Clone(named), func(s *schedule.Schedule) bool { return s.ProjectNo != t.projectNo || s.Engine != t.engine })
 	if t.args == nil && t.kwargs == nil { // some engines report none
@@ -136,6 +139,9 @@ func possibleSenders(t sighting, named []*schedule.Schedule) (senders []*schedul
 	}
 	if same := slices.DeleteFunc(slices.Clone(all), func(s *schedule.Schedule) bool { return !s.SendsArguments(t.args, t.kwargs) }); len(same) > 0 {
 		return same, true
+	}
+	if json.Unmarshal(t.args, new([]any)) == nil && !argument.HasMask(t.args) && !argument.HasMask(t.kwargs) {
+		all = slices.DeleteFunc(all, func(s *schedule.Schedule) bool { return s.TotalRuns > 0 })
 	}
 	return all, false
 }

@@ -195,6 +195,19 @@ func TestSchedulesOfOneTaskAreToldApartByArguments(t *testing.T) {
 	}
 }
 
+func TestATaskWithOtherArgumentsDoesNotHideAMissingRun(t *testing.T) {
+	t.Parallel()
+	for args, alerts := range map[string]int{`[9]`: 1, `["[REDACTED]"]`: 0} {
+		r := newWatchRig(t, "celery-beat")
+		r.task("tasks.report", `[1]`)
+		for range 3 {
+			r.pass(30 * time.Minute)
+			r.task("tasks.report", args)
+		}
+		r.expect(alerts, alerts)
+	}
+}
+
 func TestOurOwnRunsMustReachAWorker(t *testing.T) {
 	t.Parallel()
 	r := newWatchRig(t, schedule.Own)
