@@ -189,7 +189,14 @@ func (v survey) endOfLoss(_ context.Context, x notify.Subject) (notify.Ending, e
 	if hasLasted(x, overFor, v.src.Clock.Now()) {
 		return expired, nil
 	}
-	return removed("", "Each of the tasks has been heard of again, retried, cancelled or deleted."), nil
+	detail := "Each lost task has been heard of again, retried, cancelled or deleted."
+	stranded, err := task.StrandedSince(v.tx, x.ProjectNo, v.tx.Now().Add(-overFor))
+	for _, s := range stranded {
+		if s.Worker == x.Links["worker"] {
+			detail += " " + human.Plural(s.Tasks, "prefetched task has", "prefetched tasks have") + " still not run. " + s.Outlook(v.tx.Now())
+		}
+	}
+	return removed("", detail), err
 }
 
 func (v survey) rulesToReview() error {

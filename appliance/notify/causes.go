@@ -89,7 +89,8 @@ func (s *Service) CommandEnded(tx *store.Tx, cmd command.Command) error {
 	}
 	state := "No agent took it."
 	if cmd.DispatchedAt != nil {
-		state = "It was sent to its agent, which returned no result in time."
+		state = "It was sent to its agent, which returned no result in time. It may have run."
+		key += ":sent" // a message shows only the newest of a group, and "no agent took it" must not stand for this one
 	}
 	return s.Collect(tx, Occurrence{ProjectNo: cmd.ProjectNo, Trigger: CommandTimeout, Name: cmd.Action, GroupKey: key,
 		Title: "command " + cmd.Action + " timed out", Detail: state, At: tx.Now(), Links: links, Causes: causes})

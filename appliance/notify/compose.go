@@ -103,7 +103,7 @@ func eventText(intro string, b *body) string {
 		paragraphs = append(paragraphs, b.Detail)
 	}
 	if id := b.Data["command_id"]; id != "" {
-		paragraphs = append(paragraphs, nextStep("signalbox commands explain "+id))
+		paragraphs = append(paragraphs, nextStep("signalbox commands explain "+id+" --project "+b.Project.Name))
 	}
 	return b.textOf(paragraphs)
 }
