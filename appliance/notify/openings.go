@@ -83,6 +83,8 @@ func (o *outlet) refresh(c *Case) {
 func (o *outlet) isUntold(c *Case) bool {
 	e := o.entries[c.CaseID]
 	switch {
+	case o.isOvertaken(c):
+		return false
 	case c.Over:
 		way := o.route(c)
 		return way.catchAll != nil && way.catchAll.UpdatedAt.Before(c.LastAt) && (e == nil || !e.isOpen && e.at.Before(c.LastAt))

@@ -16,6 +16,15 @@ func (c *Case) failsAfter(surge *entry) bool {
 	return c.Row == condition.TaskFailed && surge.isAllClear() && c.Since.Before(surge.at) && c.LastAt.After(surge.at)
 }
 
+// isOvertaken reports whether the case is a failure group that has not failed since the all-clear for its surge. The group stays
+// open until more runs succeed, but the channel has had later news.
+func (o *outlet) isOvertaken(c *Case) bool {
+	return c.Row == condition.TaskFailed && slices.ContainsFunc(c.Causes, func(id CaseID) bool {
+		surge := o.entries[id]
+		return surge.isAllClear() && c.latest().Before(surge.at)
+	})
+}
+
 // isBack reports whether the channel's last word on a case is an all-clear that no longer holds.
 func (o *outlet) isBack(c *Case) bool {
 	e := o.entries[c.CaseID]
