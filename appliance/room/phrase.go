@@ -113,11 +113,35 @@ var smallTalk = []string{"no problem", "no worries", "no idea", "no rush", "not 
 // stopSigns also has Slack's spelling, as a bridge may have escaped it.
 var stopSigns = strings.NewReplacer("🛑", " stop ", "⛔", " stop ", "✋", " stop ", ":octagonal_sign:", " stop ", `:octagonal\_sign:`, " stop ")
 
+// These count only in a message without words: before words, a cross more often reports a failure. The names are Slack's.
+var (
+	forbiddingSigns = []string{"❌", "🚫", ":x:", ":no_entry:", ":no_entry_sign:", ":hand:", ":raised_hand:"}
+	thumbsDown      = []string{"👎", ":-1:", ":thumbsdown:"}
+)
+
+// IsThumbsDown reports whether a message disapproves without words.
+func IsThumbsDown(body string, names ...string) bool { return isOnlyEmojiWith(thumbsDown, body, names) }
+
+func isOnlyEmojiWith(signs []string, body string, names []string) bool {
+	if len(body) > maxPhraseBytes {
+		return false
+	}
+	unescaped := strings.ReplaceAll(body, `\_`, "_")
+	if !slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(unescaped, sign) }) {
+		return false
+	}
+	phrase, _ := ReadPhrase(body, names...)
+	return phrase == PhraseEmoji
+}
+
 // maxShortWords is the length up to which a message with a weak opening can hardly be about something else.
 const maxShortWords = 6
 
 // ReadObjection reports whether a message begins like taking back an order, and whether it can hardly mean anything else.
 func ReadObjection(body string, names ...string) (objects, isPlain bool) {
+	if isOnlyEmojiWith(forbiddingSigns, body, names) {
+		return true, true
+	}
 	words := openingWords(stopSigns.Replace(body[:min(len(body), maxPhraseBytes)]), names, hesitations...)
 	if opensWith(words, requests) {
 		words = words[2:]

@@ -121,6 +121,15 @@ func (s *scene) readRemarks(tx store.Reader, d Draft, meant []int64, held map[in
 		if err != nil {
 			return err
 		}
+		if r == courtesy && room.IsThumbsDown(d.Body, s.cast.Names()...) {
+			open, err := s.coveredRuns(tx, no)
+			if err != nil {
+				return err
+			}
+			if slices.ContainsFunc(open, s.asked) { // it may only be a comment, so it withdraws nothing, but learns how to stop them
+				r = aside
+			}
+		}
 		s.remarks[no] = r
 		if r == courtesy { // it must not even get a refusal
 			s.quoted = append(s.quoted, no)
