@@ -11,7 +11,6 @@ import (
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
-	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
 )
@@ -35,6 +34,13 @@ const (
 	maxUserAdvice  = 60
 )
 
+func (a account) adviceLimit() int {
+	if a.actsAsUser {
+		return maxUserAdvice
+	}
+	return maxGuestAdvice
+}
+
 // explainSilence says why no agent responds, unless the sender has recently read that in this thread.
 func (a *arrival) explainSilence(tx *store.Tx, text string) error {
 	return a.adviseOnce(tx, a.rootID, text)
@@ -54,11 +60,7 @@ func (a *arrival) claimAdvice(tx *store.Tx, aboutID, text string) (bool, error) 
 	if a.pair.replaying || text == "" {
 		return false, nil
 	}
-	limit := maxGuestAdvice
-	if a.account.actsAsUser {
-		limit = maxUserAdvice
-	}
-	return markAdvised(tx, a.account.no, aboutID, text, limit)
+	return markAdvised(tx, a.account.no, aboutID, text, a.account.adviceLimit())
 }
 
 // adviseBystander is quiet, because the sender most likely talks to colleagues, and otherwise has the thread in view.
@@ -79,50 +81,20 @@ func (a *arrival) adviseGuest(tx *store.Tx) error {
 	return a.explainSilence(tx, "Agents did not act on this, because you are a guest here. "+a.howToLink()+" Then ask again.")
 }
 
-// whyUnanswered is what the console would show beside a stored message; "" if there is nothing to explain.
-func (a *arrival) whyUnanswered(ctx context.Context, p timeline.Posted) (string, error) {
-	if len(p.Statuses) > 0 {
-		offline, err := a.c.o.Timeline.Offline(ctx, p)
-		if err != nil || len(offline) == 0 {
-			return "", err
-		}
-		return a.describeOffline(ctx, offline)
-	}
+// whyUnanswered explains a mention of the bridge that has addressed no agent; "" if there is nothing to explain.
+func (a *arrival) whyUnanswered(p timeline.Posted) string {
 	mentionsBridge := slices.ContainsFunc(a.Mentions, func(m chat.Mention) bool { return m.UserID == a.c.bridge.Account.ID })
-	if !mentionsBridge || len(a.cast.Members) == 1 || len(p.Answers) > 0 {
-		return "", nil
+	if !mentionsBridge || len(a.cast.Members) == 1 || len(p.Answers) > 0 || len(p.Statuses) > 0 {
+		return ""
 	}
 	var names []string
 	for _, m := range a.cast.Members {
 		names = append(names, m.Agent.Name)
 	}
 	if len(names) == 0 {
-		return "There is no agent in this room.", nil
+		return "There is no agent in this room."
 	}
-	return "This room has several agents. Ask again and type the name of one: " + listAgents(names) + ".", nil
-}
-
-// describeOffline says why an agent is offline if waiting will not help. It reads that anew, since a cast does not follow owners.
-func (a *arrival) describeOffline(ctx context.Context, offline []*room.Agent) (string, error) {
-	var names, suspended []string
-	err := a.c.o.Store.View(ctx, func(tx store.Reader) error {
-		for _, agent := range offline {
-			now, err := identity.AgentByID(tx, agent.ID)
-			if store.NoRowIsZero(err) != nil {
-				return err
-			}
-			names = append(names, agent.Name)
-			if now.Suspended {
-				suspended = append(suspended, agent.Name)
-			}
-		}
-		return nil
-	})
-	text := "Offline right now: " + listAgents(names) + ". Your message is queued."
-	if len(suspended) > 0 {
-		text += " " + listAgents(suspended) + " cannot connect, because the owner is disabled or is a guest. Ask an admin."
-	}
-	return text, err
+	return "This room has several agents. Ask again and type the name of one: " + listAgents(names) + "."
 }
 
 // whomMissed warns of a mention or a reply that reaches nobody; "" if there is none.

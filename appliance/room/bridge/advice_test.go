@@ -30,6 +30,7 @@ func TestOfflineAgentIsReportedInTheThread(t *testing.T) {
 	scenario(t, func(r *rig) {
 		r.link("U1", r.ann)
 		r.write("U1", "@helper one")
+		r.exec(`UPDATE room_runs SET state = 'answered'`)
 		r.offline.Store(true)
 		r.write("U1", "for nobody")
 		root := r.write("U1", "@helper two")

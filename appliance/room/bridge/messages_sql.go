@@ -70,6 +70,12 @@ func selectCopies(tx store.Reader, p Pair, itemNo int64) ([]message, error) {
 		p.Room.No, p.bridgeNo, p.Channel.ID, itemNo)
 }
 
+// selectOriginal finds the message from which an item came. It is the zero message unless the item was written in the channel.
+func selectOriginal(tx store.Reader, p Pair, itemNo int64) (message, error) {
+	return queryMessage(tx, p, `INDEXED BY bridge_messages_item`+ofPair+`m.item_no = ? AND m.author_id <> ''
+		ORDER BY m.author_id, m.part LIMIT 1`, itemNo)
+}
+
 // isInFormerChannel reports whether an item has a copy in a channel that its room is not paired with.
 func isInFormerChannel(tx store.Reader, it room.Item) (is bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM bridge_messages m INDEXED BY bridge_messages_item WHERE m.item_no = ? AND NOT m.is_deleted

@@ -3,7 +3,6 @@ package bridge
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"signalbox/appliance/kit/human"
@@ -45,6 +44,9 @@ func (c *connection) reportProgress(ctx context.Context) {
 		})
 		if err != nil || len(due) > 0 {
 			_ = c.update(ctx, c.queueProgress) // the next turn repeats it
+		}
+		for _, p := range c.bridge.Pairs {
+			_ = c.reportOffline(ctx, p) // likewise
 		}
 	})
 }
@@ -102,12 +104,11 @@ func progressOf(tx store.Reader, p Pair, run timeline.Run) (*progress, error) {
 	if err != nil {
 		return nil, err
 	}
-	copies, err := selectCopies(tx, p, question.No)
-	at := slices.IndexFunc(copies, func(m message) bool { return m.authorID != "" })
-	if err != nil || at < 0 {
+	original, err := selectOriginal(tx, p, question.No)
+	if err != nil || original.id == "" {
 		return nil, err
 	}
 	text := fmt.Sprintf("`%s` has been working on this for %s. To stop it, reply `!stop` in this thread.",
 		run.AgentName, human.Count(int(age.Minutes()), "minute"))
-	return &progress{pair: p, id: id, rootID: copies[at].rootID, text: text}, nil
+	return &progress{pair: p, id: id, rootID: original.rootID, text: text}, nil
 }

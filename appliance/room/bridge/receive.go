@@ -190,11 +190,13 @@ func (a *arrival) post(ctx context.Context, d timeline.Draft) error {
 	if err != nil {
 		return err
 	}
-	// Connections cannot be read inside the message's transaction, so a crash here loses the advice.
-	advice, err := a.whyUnanswered(ctx, posted)
-	if err != nil {
-		return err
+	// Connections cannot be read inside the message's transaction.
+	if len(posted.Statuses) > 0 {
+		if err := a.c.reportOffline(ctx, a.pair); err != nil {
+			return err
+		}
 	}
+	advice := a.whyUnanswered(posted)
 	warning, err := a.whomMissed(ctx, posted)
 	if err != nil || advice == "" && warning == "" {
 		return err

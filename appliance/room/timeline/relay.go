@@ -1,9 +1,7 @@
 package timeline
 
 import (
-	"context"
 	"slices"
-	"strings"
 
 	"github.com/google/uuid"
 
@@ -46,21 +44,6 @@ func (r Relay) restrict(s *scene, a room.Addressing) (_ room.Addressing, ignored
 
 // ignores reports whether the text cannot address the agent, and the room gets no notice of that.
 func (r Relay) ignores(s *scene, m *room.Member) bool { return r.Passive || m.Agent.Ignores(s.actor) }
-
-// Offline lists the agents that a new message addressed, and that are neither connected nor working in its room.
-func (t *Timeline) Offline(ctx context.Context, p Posted) (agents []*room.Agent, err error) {
-	runs, err := t.Runs(ctx, room.Platform(), p.Item.RoomNo)
-	for no, status := range p.Statuses {
-		// A runner works without a session, whatever model its agent declares.
-		connected := status == room.StatusLive || t.presence.Status(no, room.AlwaysOn, p.Item.RoomNo) == room.StatusLive
-		working := slices.ContainsFunc(runs, func(r Run) bool { return r.agentNo == no })
-		if !connected && !working {
-			agents = append(agents, &memberOf(p.cast, no).Agent)
-		}
-	}
-	slices.SortFunc(agents, func(a, b *room.Agent) int { return strings.Compare(a.Name, b.Name) })
-	return agents, err
-}
 
 // ItemByID finds an item for a caller that checks permissions itself.
 func ItemByID(tx store.Reader, id uuid.UUID) (room.Item, error) { return selectItem(tx, id) }

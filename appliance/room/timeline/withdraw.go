@@ -15,6 +15,7 @@ import (
 // queuedMention is a retained message that addresses an agent without a runner.
 type queuedMention struct {
 	agentNo, sequence, roomNo int64
+	orderNo                   int64 // the item that its sender wrote
 	agentName                 string
 	thread                    thread
 	senderKind                room.ActorKind

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	mentionColumns = `SELECT e.room_agent_no, e.sequence, e.room_no, t.item_no, t.id, o.sender_kind, o.sender_no, o.item_no <> i.item_no,
+	mentionColumns = `SELECT e.room_agent_no, e.sequence, e.room_no, t.item_no, t.id, o.sender_kind, o.sender_no, o.item_no <> i.item_no, o.item_no,
 		(SELECT name FROM room_agents WHERE room_agent_no = e.room_agent_no),
 		EXISTS (SELECT 1 FROM room_handled h WHERE h.room_agent_no = e.room_agent_no AND h.sequence = e.sequence),
 		EXISTS (SELECT 1 FROM room_items a WHERE a.thread_root_no = t.item_no AND a.item_no > i.item_no AND a.sender_kind = 'agent'
@@ -24,7 +24,7 @@ const (
 )
 
 func scanMention(row *store.Row) (m queuedMention, err error) {
-	err = row.Scan(&m.agentNo, &m.sequence, &m.roomNo, &m.thread.no, &m.thread.id, &m.senderKind, &m.senderNo, &m.byEdit,
+	err = row.Scan(&m.agentNo, &m.sequence, &m.roomNo, &m.thread.no, &m.thread.id, &m.senderKind, &m.senderNo, &m.byEdit, &m.orderNo,
 		&m.agentName, &m.delivered, &m.answered)
 	return m, err
 }

@@ -1,0 +1,61 @@
+package timeline
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/room"
+	"signalbox/store"
+)
+
+// Offline lists the agents of a room that are neither connected nor working in it, by name.
+func (t *Timeline) Offline(ctx context.Context, roomNo int64) (agents []*room.Agent, err error) {
+	var cast *room.Cast
+	var runs []Run
+	err = t.store.View(ctx, func(tx store.Reader) (err error) {
+		if cast, err = t.Cast(tx, roomNo); err != nil {
+			return err
+		}
+		runs, err = selectRunningIn(tx, roomNo)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i := range cast.Members {
+		a := &cast.Members[i].Agent
+		// A runner works without a session, whatever model its agent declares.
+		connected := t.presence.Status(a.No, a.Profile.ConnectionModel, roomNo) == room.StatusLive ||
+			t.presence.Status(a.No, room.AlwaysOn, roomNo) == room.StatusLive
+		working := slices.ContainsFunc(runs, func(r Run) bool { return r.agentNo == a.No })
+		if !connected && !working {
+			agents = append(agents, a)
+		}
+	}
+	slices.SortFunc(agents, func(a, b *room.Agent) int { return strings.Compare(a.Name, b.Name) })
+	return agents, nil
+}
+
+// WaitingOrder is a message from a bridge's channel that an agent has not got yet.
+type WaitingOrder struct{ ItemNo, AgentNo int64 }
+
+// WaitingOrders lists those of a room. Each agent's orders in a thread come oldest first.
+func (t *Timeline) WaitingOrders(tx store.Reader, roomNo int64) (orders []WaitingOrder, err error) {
+	runs, err := selectBridgedRuns(tx, roomNo)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range runs {
+		if !r.running {
+			orders = append(orders, WaitingOrder{r.itemNo, r.agentNo})
+		}
+	}
+	mentions, err := selectBridgedMentionsIn(tx, roomNo)
+	for _, m := range mentions {
+		if !m.delivered && !m.answered && !t.presence.Delivered(m.agentNo, m.sequence) {
+			orders = append(orders, WaitingOrder{m.orderNo, m.agentNo})
+		}
+	}
+	return orders, err
+}
