@@ -294,6 +294,7 @@ change: rotate or revoke any that the disabled user still has.
 			if err != nil {
 				return err
 			}
+			owned := listBelongings(cmd.Context(), c, id) // now, since a hand-over mixes them with the heir's
 			var p cli.Record[shape.Person]
 			if err := c.Do(cmd.Context(), http.MethodPost, cli.APIPath("people", id, "disable"), bind.Values(query), nil, &p); err != nil {
 				return err
@@ -302,6 +303,11 @@ change: rotate or revoke any that the disabled user still has.
 				if err := showPerson(opts, p); err != nil {
 					return err
 				}
+			}
+			if query.HandOverTo == "" {
+				owned.sayStopped(opts, id)
+			} else {
+				owned.sayHandedOver(opts, heir)
 			}
 			opts.Warn(p.V.Warnings)
 			return offer.Run(cmd.Context(), opts, c, cli.APIPath("people", id)).Finish(opts, cli.Doc("person", p))
