@@ -179,7 +179,7 @@ func (s *Service) save(tx *store.Tx, p *Proposal, notice string) error {
 
 func (s *Service) advance(tx *store.Tx, p *Proposal, now progress) error {
 	p.State, p.Outcome = now.state, now.text
-	notice := fmt.Sprintf("%s's proposal to %s: %s. %s", p.AgentName, p.Title, p.State, p.Outcome)
+	notice := fmt.Sprintf("%s's proposal to %s: %s. %s", p.AgentName, p.Title, p.stateInWords(), p.Outcome)
 	if now.tasks != "" {
 		notice += "\n\n```\n" + now.tasks + "\n```"
 	}

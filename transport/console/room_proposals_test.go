@@ -132,7 +132,7 @@ func TestProposalIsFrozenAndCheckedAgain(t *testing.T) {
 	r.answer("retry_task", "", "the broker is down")
 	r.roomSays("running. 1 of 2 tasks queued again.")
 	r.report("succeeded", "celery:new", map[string]any{})
-	r.roomSays("failed. Of 2 tasks: 1 succeeded, 1 not confirmed as queued.")
+	r.roomSays("incomplete. Of 2 tasks: 1 succeeded, 1 not confirmed as queued.")
 	r.roomSays("\n- succeeded: mail.send")
 	r.roomSays("```\n- not confirmed as queued: mail.send")
 	r.has(2, `commands WHERE action = 'retry_task'`)
