@@ -30,6 +30,7 @@ func (a *arrival) copyFiles(ctx context.Context) (files []room.Attachment, missi
 	for i, f := range a.Files {
 		if i == a.c.o.Media.MaxFiles() {
 			missing += fmt.Sprintf("*(Only the first %d of %d files were copied.)*\n\n", i, len(a.Files))
+			a.leftOut = append(a.leftOut, fmt.Sprintf("each file after the first %d", i))
 			break
 		}
 		saved, err := a.copyWithRetries(ctx, f)
@@ -47,8 +48,20 @@ func (a *arrival) copyFiles(ctx context.Context) (files []room.Attachment, missi
 		// A file's name must mention no agent.
 		reason := strings.ReplaceAll(oneLine(f.Name)+": "+describe(err), "@", "_")
 		missing += fmt.Sprintf("*(A file was not copied from %s.)* `%s`\n\n", a.c.title, reason)
+		if !fault.Is(err, fault.Invalid) { // only a limit is of use to the sender
+			reason = strings.ReplaceAll(oneLine(f.Name), "@", "_")
+		}
+		a.leftOut = append(a.leftOut, "`"+reason+"`")
 	}
 	return files, missing, nil
+}
+
+// whatWasLeftOut is for the sender, who does not see the room's copy of their message; "" if all files were copied.
+func (a *arrival) whatWasLeftOut() string {
+	if len(a.leftOut) == 0 {
+		return ""
+	}
+	return "Not copied to Signalbox, so no agent gets it: " + strings.Join(a.leftOut, ", ")
 }
 
 // copyWithRetries retries within the connection, because a reconnect would keep the channel's later messages waiting longer.

@@ -25,6 +25,7 @@ type arrival struct {
 	known   message // zero if the message is new
 	rootID  string  // of its thread in the channel
 	uploads []*media.Upload
+	leftOut []string     // the files that were not copied, in words
 	files   []copiedFile // those that the service can delete
 	stops   []laterStop  // of its batch, from this event on
 
@@ -198,11 +199,14 @@ func (a *arrival) post(ctx context.Context, d timeline.Draft) error {
 	}
 	advice := a.whyUnanswered(posted)
 	warning, err := a.whomMissed(ctx, posted)
-	if err != nil || advice == "" && warning == "" {
+	if err != nil || advice == "" && warning == "" && len(a.leftOut) == 0 {
 		return err
 	}
 	return a.c.inPair(ctx, a.pair.Channel.ID, func(tx *store.Tx, _ Pair) error {
 		if err := a.explainSilence(tx, advice); err != nil {
+			return err
+		}
+		if err := a.adviseOnce(tx, a.MessageID, a.whatWasLeftOut()); err != nil {
 			return err
 		}
 		return a.adviseOnce(tx, a.MessageID, warning)
