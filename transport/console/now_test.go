@@ -75,7 +75,7 @@ func TestNowCountsWhatIsLeftToRetry(t *testing.T) {
 	t.Parallel()
 	r := newTaskRig(t)
 	r.fail("celery:first", "mail.send", "to")
-	r.fail("celery:second", "mail.send", "to")
+	r.fail("celery:second", "mail.send", "cc")
 	for _, step := range [][2]string{{"first", "Retry 2 tasks"}, {"second", "Retry 1 task"}} {
 		r.get(r.get("/").shows("2 failures", step[1]+"…").target("/retry")).shows(step[1] + "?")
 		r.confirm(r.get(tasksAt + "/celery/" + step[0] + "/retry"))

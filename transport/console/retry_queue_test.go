@@ -7,7 +7,7 @@ func TestDialogsAndCardsWarnOfARetryThatMayLeaveItsQueue(t *testing.T) {
 	const warning = "may be retried on another queue"
 	r := newProposalRig(t)
 	for id, queue := range map[string]string{"first": "eu", "eu1": "eu", "eu2": "eu", "home": "celery"} {
-		r.report("received", "celery:"+id, map[string]any{"task_name": "pay", "queue": queue, "args": []int{7}, "kwargs": map[string]any{}})
+		r.report("received", "celery:"+id, map[string]any{"task_name": "pay", "queue": queue, "args": []string{id}, "kwargs": map[string]any{}})
 		r.raise("celery:"+id, "pay")
 	}
 	r.confirm(r.get(tasksAt + "/celery/first/retry").lacks(warning)).shows()

@@ -23,7 +23,7 @@ func TestProposalSkipsAndListsRetriedTasks(t *testing.T) {
 func TestPagesAndCardsSayThatRetriesAreUnknownAfterARestore(t *testing.T) {
 	t.Parallel()
 	r := newProposalRig(t)
-	r.fail("celery:a", "mail.send", "to")
+	r.fail("celery:a", "mail.send", "cc")
 	r.fail("celery:b", "mail.send", "to")
 	group := r.idOf("failure_groups")
 	r.disconnect()

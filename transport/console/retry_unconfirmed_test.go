@@ -17,7 +17,7 @@ func TestPagesAndCardsCallAnIndeterminateRetryUnconfirmed(t *testing.T) {
 	r.olga.get("/p/default/tasks/celery/a").shows("Retry unconfirmed").lacks("Could not be retried")
 
 	r.fail("celery:b", "mail.send", "to")
-	r.fail("celery:c", "mail.send", "to")
+	r.fail("celery:c", "mail.send", "cc")
 	r.olga.post(r.propose("bulk_retry", "", "task_ids", []string{"b", "c"}) + "/approve").shows()
 	r.answerWith("retry_task", indeterminate)
 	r.answerWith("retry_task", indeterminate)

@@ -68,7 +68,7 @@ func (r *proposalRig) propose(action, id string, more ...any) string {
 
 func (r *proposalRig) proposeRetry(id string) string {
 	r.t.Helper()
-	r.fail("celery:"+id, "mail.send", "to")
+	r.fail("celery:"+id, "mail.send", "to_"+id)
 	return r.propose("retry", id)
 }
 

@@ -120,10 +120,10 @@ func TestProposalIsFrozenAndCheckedAgain(t *testing.T) {
 	t.Parallel()
 	r := newProposalRig(t)
 	r.fail("celery:a", "mail.send", "to")
-	r.fail("celery:b", "mail.send", "to")
+	r.fail("celery:b", "mail.send", "cc")
 	group := r.idOf("failure_groups")
 	bulk, resolve := r.propose("bulk_retry", group), r.propose("resolve", group)
-	r.fail("celery:later", "mail.send", "to")
+	r.fail("celery:later", "mail.send", "bcc")
 	overlapping := r.propose("bulk_retry", "", "task_ids", []string{"a", "later"})
 	single := r.propose("retry", "a")
 

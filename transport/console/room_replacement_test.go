@@ -14,7 +14,7 @@ func TestANewerCardReplacesTheOlderAndPushesOnce(t *testing.T) {
 	const asked = "Approval needed in ops: bot proposes to retry 2 tasks in project default"
 	var cards []string
 	for i := range 10 {
-		r.fail(fmt.Sprint("celery:t", i), "mail.send", "to")
+		r.fail(fmt.Sprint("celery:t", i), "mail.send", fmt.Sprint("to", i))
 		cards = append(cards, r.propose("bulk_retry", r.idOf("failure_groups")))
 		if i == 1 {
 			r.delivered(asked)
@@ -26,7 +26,7 @@ func TestANewerCardReplacesTheOlderAndPushesOnce(t *testing.T) {
 
 	r.olga.post(cards[0]+"/approve").shows("A newer proposal replaces it.", "View newer proposal")
 	r.has(0, "commands")
-	r.fail("celery:unseen", "mail.send", "to")
+	r.fail("celery:unseen", "mail.send", "cc")
 	r.olga.post(cards[9] + "/approve").shows("Approved by Olga")
 	r.has(10, "bulk_retry_tasks")
 	r.has(0, `bulk_retry_tasks WHERE task_id = 'unseen'`)
@@ -37,7 +37,7 @@ func TestReplacementsDoNotPutOffThePush(t *testing.T) {
 	r := newPhoneRig(t)
 	r.proposeRetry("a")
 	r.clock.By(5 * time.Second)
-	r.fail("celery:b", "mail.send", "to")
+	r.fail("celery:b", "mail.send", "cc")
 	r.propose("bulk_retry", r.idOf("failure_groups"))
 	r.has(2, `notifications WHERE next_attempt_at = (SELECT min(next_attempt_at) FROM notifications)`)
 }
@@ -46,7 +46,7 @@ func TestAnApprovalSkipsWhatWasRetriedMeanwhile(t *testing.T) {
 	t.Parallel()
 	r := newProposalRig(t)
 	for _, id := range []string{"done", "doubtful", "running", "step", "plain"} {
-		r.fail("celery:"+id, "mail.send", "to")
+		r.fail("celery:"+id, "mail.send", id)
 	}
 	r.report("received", "celery:child", map[string]any{"task_name": "log", "parent_task_id": "step", "root_task_id": "step"})
 	all := r.propose("bulk_retry", r.idOf("failure_groups"))

@@ -90,7 +90,7 @@ func TestCardSaysThatNoWorkerHasTakenIt(t *testing.T) {
 	t.Parallel()
 	r := newPhoneRig(t)
 	single := r.proposeRetry("a")
-	r.fail("celery:b", "mail.send", "to")
+	r.fail("celery:b", "mail.send", "cc")
 	bulk := r.propose("bulk_retry", "", "task_ids", []string{"b"})
 	r.disconnect()
 	r.olga.post(single + "/approve").shows()

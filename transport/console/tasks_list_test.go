@@ -25,7 +25,7 @@ func TestLostTasksInTheConsole(t *testing.T) {
 			OccurredAt: r.s.Now().Add(-5 * time.Minute), Data: data})
 	}
 	for id, worker := range map[string]string{"gone": "web@vm", "runs": "away@vm"} {
-		add("task.received", id, `{"task_name":"shop.export","args":[7],"kwargs":{}}`)
+		add("task.received", id, `{"task_name":"shop.export","args":[7,"`+id+`"],"kwargs":{}}`)
 		add("task.started", id, `{"worker":"`+worker+`"}`)
 	}
 	add("worker.offline", "", `{"worker":"away@vm"}`)

@@ -124,7 +124,7 @@ func TestBulkRetryTakesWhatWasConfirmed(t *testing.T) {
 	const start = "/p/default/bulk-retries/new"
 	r := newTaskRig(t)
 	for _, id := range []string{"a", "b", "c"} {
-		r.fail("celery:"+id, "mail.send", "to")
+		r.fail("celery:"+id, "mail.send", id)
 	}
 	r.fail("huey:h", "other", "to")
 	r.report("received", "celery:late", map[string]any{"task_name": "mail.send"})

@@ -127,6 +127,7 @@ func TestAResendThatCannotBeProven(t *testing.T) {
 		"a template by number": {call(none, masked, 7), call(none, masked, 7), 50, task.ResendUnknown},
 		"another order":        {order(3), call(object{"order": 4}), 1, task.NotResent},
 		"another masked order": {call(none, masked, 3), call(none, masked, 4), 1, task.NotResent},
+		"another keyword":      {call(object{"user": 5}), call(object{"group": 5}), 1, task.NotResent},
 		"swapped":              {call(object{"from": 1, "to": 2}), call(object{"from": 2, "to": 1}), 1, task.NotResent},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -78,8 +78,15 @@ func (s signature) mayEqual(other signature) bool {
 	return s.contains(other) || other.contains(s)
 }
 
+// contains requires a position for each keyword that only the other uses: notify(user=5) is not notify(group=5).
 func (s signature) contains(other signature) bool {
-	return !slices.ContainsFunc(other.values, func(v string) bool { return !slices.Contains(s.values, v) })
+	positions := max(0, len(s.positional)-len(other.positional))
+	for name := range other.named {
+		if _, ok := s.named[name]; !ok {
+			positions--
+		}
+	}
+	return positions >= 0 && !slices.ContainsFunc(other.values, func(v string) bool { return !slices.Contains(s.values, v) })
 }
 
 // identifiesWork reports whether that many tasks with these values are probably one piece of work. Beside a masked value, only
