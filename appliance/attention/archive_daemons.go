@@ -26,6 +26,9 @@ func (v survey) daemons(_ context.Context, f *archiveFacts) error {
 			v.offlineDaemon(f, d)
 		case d.away.Allowed > 0 && !d.away.Since.IsZero() && !d.away.Excused(now) && d.away.InUse:
 			c := Concern{Key: d.awayKey(), ID: d.ID, Name: d.Name, Since: d.away.Since, Detail: "it may be away for " + human.FlooredSpan(d.away.Allowed)}
+			if d.CutOff != "" {
+				c.Detail += "; " + d.CutOff
+			}
 			c.headline = "backup disk " + d.Name + " has been away for " + human.Span(now.Sub(d.away.Since)) + ": connect it"
 			c.plural = "{n} backup disks have been away for too long: {names}"
 			v.add(condition.AwayTooLong, c)
@@ -42,7 +45,7 @@ func (d *daemonFacts) awayKey() string { return "away-" + d.ID.String() }
 // offlineDaemon never lets the case of a mere source come due, since desktops are off at night. It only holds back its effects,
 // until the backup is too old or its machine is seen running.
 func (v survey) offlineDaemon(f *archiveFacts, d *daemonFacts) {
-	c := Concern{ID: d.ID, Name: d.Name, Since: d.OfflineAt}
+	c := Concern{ID: d.ID, Name: d.Name, Since: d.OfflineAt, Detail: d.CutOff}
 	c.plural = "{n} archive daemons are offline: {names}"
 	v.addEntry(condition.DaemonOffline, c)
 	isMachineUp := v.isMachineUp(f, d)

@@ -156,6 +156,7 @@ func (p *archiveControl) buildRegistry() error {
 		Clock:       p.clock,
 		Hub:         p.hub,
 		Observer:    p.metrics.conn,
+		Listener:    p.localListener(),
 		Limits: &pb.Limits{
 			MaxEnvelopeBytes:     uint32(c.MaxEnvelopeSize.Bytes()),
 			MaxChunkEntries:      uint32(c.MaxChunkEntries),

@@ -29,6 +29,7 @@ func (p *archiveControl) buildQueue() {
 		Inventory: p.inventory,
 		Routes:    p.routes,
 		Copies:    p.copies,
+		Listener:  p.localListener(),
 		NotifyHeld: func(tx *store.Tx, held *policy.Policy, folder string) error {
 			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name+" ("+folder+")"))
 		},

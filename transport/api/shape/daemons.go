@@ -36,6 +36,7 @@ type Daemon struct {
 	LastSeenAt   Time     `json:"last_seen_at"`
 	OfflineAt    *Time    `json:"offline_at"`
 	FirstSeenAt  Time     `json:"first_seen_at"`
+	CutOff       string   `json:"cut_off,omitempty" doc:"Why it cannot connect, if it came from another machine and the server listens only on loopback"`
 }
 
 // DaemonToken is what every daemon shows to control.

@@ -20,7 +20,8 @@ type Machine struct {
 	No      int64
 	ID      uuid.UUID
 	Name    string
-	Online  bool // and its disk is mounted
+	Remote  string // the address from which it last connected
+	Online  bool   // and its disk is mounted
 	Away    copies.Away
 	Barred  bool // two databases answer to its id
 	Limit   int

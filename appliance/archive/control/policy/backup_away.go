@@ -71,11 +71,17 @@ func (s *Service) SetMaxAway(ctx context.Context, to archive.Directory, d time.D
 func (b *Backup) MaxAwayCommand() string { return b.AddCommand() + " --max-away 30d" }
 
 // awayAdvice has the commands for a destination that is away without leave. None is the next step, because only the user knows why
-// it is away, and a disk that comes back needs none.
+// it is away, and a disk that comes back needs none. A machine that the server has cut off gets that cause instead.
 func (j *backupJudge) awayAdvice() (list []string) {
 	b, away := j.p.Rule.Backup, j.target.Away
+	if why := j.listener.CutsOff(j.source.Remote); why != "" {
+		list = append(list, b.From.Machine+" cannot connect: "+why)
+	}
+	if why := j.listener.CutsOff(j.target.Remote); why != "" {
+		return append(list, b.To.Machine+" cannot connect: "+why)
+	}
 	if away.Since.IsZero() || away.Excused(j.now) {
-		return nil
+		return list
 	}
 	if away.Allowed == 0 {
 		first := j.backupsTo(b.To)[0].Rule.Backup // one command serves them all

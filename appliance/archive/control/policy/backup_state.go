@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
@@ -95,7 +96,7 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 	for _, p := range w.backups() {
 		j := w.judge(p, w.plan(p))
 		j.behind = slices.ContainsFunc(backlogs, func(b Backlog) bool { return b.No == p.No })
-		j.failedChecks = failedChecks
+		j.failedChecks, j.listener = failedChecks, s.o.Listener
 		status := j.status()
 		if status.State == BackupSafe {
 			status.AsOf = batch.Earlier(asked[j.source.No], asked[j.target.No])
@@ -123,6 +124,7 @@ type backupJudge struct {
 	plan           Plan
 	source, target *batch.Machine
 	behind         bool
+	listener       registry.LocalListener
 	failedChecks   map[int64]error // by daemon, of the check that a user has just asked for
 }
 
@@ -210,6 +212,8 @@ func (j *backupJudge) unreachable() finding {
 	switch excused := j.target.Away.Excused(j.now); {
 	case j.source.Away.Disk:
 		return atRisk("signalbox daemons show "+j.source.Name, "the directory is gone or was replaced, or its disk is not mounted")
+	case !j.target.Online && !excused && j.listener.CutsOff(j.target.Remote) != "":
+		return atRisk("", "the destination at %s is offline: the server accepts no other machines", b.To.Machine)
 	case j.target.Away.Disk && !excused:
 		return atRisk("", "the destination's disk is not mounted, or was replaced")
 	case !j.target.Online && !excused:
@@ -298,7 +302,7 @@ func (j *backupJudge) isCorruptAtSource(d *Decision) bool {
 
 // hasReserveLeft reports whether a smaller reserve would let the destination take more.
 func (j *backupJudge) hasReserveLeft() bool {
-	return slices.ContainsFunc(j.roots[j.target.No], func(e *pb.StorageEntry) bool { return e.GetFreeBytes() > smallReserve })
+	return slices.ContainsFunc(j.roots[j.target.No], func(e *pb.StorageEntry) bool { return e.GetFreeBytes() > SmallReserve })
 }
 
 func (j *backupJudge) pending() finding {

@@ -198,15 +198,15 @@ func (s *Step) Updates() bool {
 
 func (r *Rule) keepFree() uint64 { return cmp.Or(r.KeepFree, archive.DefaultKeepFreeBytes) }
 
-// smallReserve is the space to keep free that is proposed for a nearly full disk.
-const smallReserve = 64 << 20
+// SmallReserve is the space to keep free that is proposed for a nearly full disk.
+const SmallReserve = 64 << 20
 
 // SmallReserveCommand lets the policy use most of the space that it keeps free; "" if that is little already.
 func (p *Policy) SmallReserveCommand() string {
-	if p.Rule.keepFree() <= smallReserve {
+	if p.Rule.keepFree() <= SmallReserve {
 		return ""
 	}
-	return fmt.Sprintf("signalbox policies update %s --keep-free %dMiB --enable", human.ShellWord(p.Name), smallReserve>>20)
+	return fmt.Sprintf("signalbox policies update %s --keep-free %dMiB --enable", human.ShellWord(p.Name), SmallReserve>>20)
 }
 
 // room is what the steps so far leave below a root.

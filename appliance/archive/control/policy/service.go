@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
@@ -34,6 +35,7 @@ type Options struct {
 	Inventory     batch.Inventory
 	Routes        batch.Routes
 	Copies        *copies.Service
+	Listener      registry.LocalListener
 	// NotifyHeld reports a refresh that waits for approval to the rules for one trigger.
 	NotifyHeld func(tx *store.Tx, p *Policy, folder string) error
 	Trouble    func(error)
@@ -205,8 +207,8 @@ func (w *world) newPolicy(tx *store.Tx, name, by string) (*Policy, error) {
 	return &Policy{No: b.No, ID: b.ID, Name: name, Rule: Rule{Ignore: folder.LitterPatterns()}}, nil
 }
 
-// setRule makes the policy a dry run of the rule.
-func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
+// completeRule checks a rule that is to replace that of p, and fills in what it inherits.
+func (w *world) completeRule(p *Policy, r *Rule) error {
 	if r.Ignore == nil {
 		r.Ignore = p.Rule.Ignore
 	}
@@ -221,6 +223,15 @@ func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 		if w.machine(place.Daemon).No == 0 {
 			return fault.Field(r.fieldOf(i), "there is no daemon %s", place.Daemon)
 		}
+	}
+	r.GitPatterns = true
+	return nil
+}
+
+// setRule makes the policy a dry run of the rule.
+func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
+	if err := w.completeRule(p, &r); err != nil {
+		return err
 	}
 	if p.Rule.Source != r.Source {
 		if err := cmp.Or(deleteMembers(tx, p.No), copies.ForgetComparisons(tx, p.No)); err != nil {
@@ -237,7 +248,6 @@ func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 		p.InterruptedAt = tx.Now()
 	}
 	p.ReviewIgnore = p.ReviewIgnore && ignoresIcon(r.Ignore)
-	r.GitPatterns = true
 	p.Rule, p.Enabled = r, false
 	p.Revision++
 	return batch.ResetStanding(tx, p.No, "policy "+p.Name, r.Hours)

@@ -63,6 +63,7 @@ type Options struct {
 	// ServerID names this run of control, ServerEpoch its database.
 	ServerID, ServerEpoch uuid.UUID
 	Liveness              Liveness
+	Listener              LocalListener
 	// Limits is what control offers; unset fields take the defaults of the protocol.
 	Limits *pb.Limits
 	// Capabilities are those that control is willing to use; nil: all it knows.

@@ -255,6 +255,7 @@ func byID(tx store.Reader, id uuid.UUID) (Daemon, error) {
 
 // freshen adds what only memory knows.
 func (r *Registry) freshen(d *Daemon) {
+	d.CutOff = r.opts.Listener.CutsOff(d.Remote)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := r.live[d.No]

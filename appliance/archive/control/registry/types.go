@@ -43,6 +43,8 @@ type Daemon struct {
 	Attached bool
 	// Problem is what its last heartbeat said of its disks or torrent client, even if that alert was dismissed. It is set with Attached.
 	Problem string
+	// CutOff says why the server's listener keeps it from connecting. It is set with Attached.
+	CutOff string
 }
 
 // Ref names the daemon.
