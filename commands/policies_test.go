@@ -48,8 +48,8 @@ func TestPolicyUpdateAsksInATerminal(t *testing.T) {
 	r := newPolicyRig(t)
 	r.policies(createPolicy, "", false)
 	for _, c := range []struct{ flags, typed, said, state string }{
-		{"--refresh", "y\n", "Enable it? [y/N]", "enabled AND interrupted_at IS NULL"},
-		{"--path nowhere", "\n", "Enable it anyway? [y/N]", "NOT enabled AND interrupted_at IS NOT NULL"},
+		{"--refresh", "y\n", "enable it? [y/N]", "enabled AND interrupted_at IS NULL"},
+		{"--path nowhere", "y\n", "enable it anyway? [y/N]", "enabled AND interrupted_at IS NULL"},
 		{"--all --evict --yes", "y\n", "nothing happens until", "NOT enabled"},
 	} {
 		said := r.policies("update p "+c.flags, c.typed, true)

@@ -32,7 +32,8 @@ func NewPoliciesCommand(opts *cli.Options) *cobra.Command {
 		Long: `Copy content and evict sources automatically.
 
 A new or changed policy is disabled, and its dry run shows what it would do and why. Once enabled, it queues jobs automatically.
-Its items are a batch with the policy's id, so batches pause, order and items work on them.`,
+Its items are a batch with the policy's id, so batches pause, order and items work on them.
+For a backup made with folders add, NAME can also be its directory, such as ~/Documents.`,
 		Example: `  signalbox policies create finished --from seedbox --path media/finished --copies 2 --on attic --evict-after 30d --evict-ratio 2
   signalbox policies enable finished
   signalbox policies show finished --verdict blocked`,
@@ -61,8 +62,40 @@ func policyCommand(o *cli.Options, verb, short, flags string, run func(ctx conte
 			if err := c.Err(); err != nil {
 				return err
 			}
-			return run(cmd.Context(), c, args[0])
+			name := args[0]
+			if verb != "create" && (strings.Contains(name, "/") || name == ".") {
+				var err error
+				if name, err = policyOfFolder(cmd.Context(), c, name); err != nil {
+					return err
+				}
+			}
+			return run(cmd.Context(), c, name)
 		}}
+}
+
+// policyOfFolder names the policy that backs up [MACHINE:]DIRECTORY.
+func policyOfFolder(ctx context.Context, c *cli.Client, typed string) (string, error) {
+	d, err := new(thisMachine).directory("NAME", typed)
+	if err != nil {
+		return "", err
+	}
+	rows, err := listFolders(ctx, c, false)
+	if err != nil {
+		return "", err
+	}
+	var names, candidates []string
+	for _, f := range cli.Values(rows) {
+		if f.From == shape.Directory(d) {
+			names, candidates = append(names, f.Policy), append(candidates, cli.OneLine(f.Policy+" (to "+f.To.String()+")"))
+		}
+	}
+	switch len(names) {
+	case 0:
+		return "", cli.NotFound("there is no policy %q, and no backup of %s", typed, d)
+	case 1:
+		return names[0], nil
+	}
+	return "", cli.Ambiguous("policy", typed, candidates)
 }
 
 // policyVerb is a command that sends its verb, after the question if there is one.
@@ -156,6 +189,13 @@ func newPoliciesWriteCommand(opts *cli.Options, create bool) *cobra.Command {
 		}
 		confirm.Yes = confirm.Yes || unconfirmed
 		opts.Warn(droppedPaths(was.Rule, p.Rule))
+		var agreed *shape.PolicyPlan
+		if asks := opts.Stdio.InIsTerminal && !confirm.Yes && (enable || was.Enabled && !opts.JSON); asks && !create {
+			var err error
+			if agreed, err = confirmChange(ctx, opts, c, &p, &confirm); err != nil {
+				return err
+			}
+		}
 		method, path, body := http.MethodPut, policyPath(p.ID), any(shape.ArchivePolicyChange{Rule: p.Rule})
 		if create {
 			method, path, body = http.MethodPost, policiesPath, shape.NewArchivePolicy{Name: name, Rule: p.Rule}
@@ -168,6 +208,9 @@ func newPoliciesWriteCommand(opts *cli.Options, create bool) *cobra.Command {
 				sayDisabled(opts, &p)
 				return err
 			}
+		}
+		if agreed != nil {
+			return enableAsAgreed(ctx, opts, c, &p, agreed, &confirm)
 		}
 		return reviewSavedPolicy(ctx, opts, c, &p, enable, &confirm)
 	})

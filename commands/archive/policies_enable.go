@@ -2,7 +2,6 @@ package archive
 
 import (
 	"context"
-	"fmt"
 	"reflect"
 
 	"github.com/spf13/cobra"
@@ -50,12 +49,7 @@ func reviewSavedPolicy(ctx context.Context, o *cli.Options, c *cli.Client, p *sh
 }
 
 func confirmPlan(o *cli.Options, plan *shape.PolicyPlan, confirm *cli.Confirmation) error {
-	o.Warn(plan.Problems)
-	verb := "Enable it"
-	if len(plan.Problems) > 0 {
-		verb = "Enable it anyway"
-	}
-	err := confirm.Ask(o, fmt.Sprintf("From now on, and without asking again: %s. %s?", plan.Policy.Text, verb))
+	err := confirm.Ask(o, enableQuestion(o, plan, "Enable it"))
 	if err != nil && !plan.Policy.Enabled {
 		sayDisabled(o, &plan.Policy)
 	}

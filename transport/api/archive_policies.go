@@ -38,6 +38,9 @@ func policyRoutes() []route {
 		route{at: "POST /archive/policies/{id}/dry-run", id: "dryRunArchivePolicy",
 			op:    withQuery[shape.PolicyPlanQuery, shape.PolicyPlan](planPolicy(true)),
 			about: "Rescan the daemons and get the plan of a policy. Nothing is queued."},
+		route{at: "POST /archive/policies/{id}/preview", id: "previewArchivePolicyChange",
+			op: withBody[deferred[shape.ArchivePolicyChange], shape.PolicyPlan]((*API).previewPolicy), bodyOptional: true,
+			about: "Rescan the daemons and get the first page of the plan that a policy would have with another rule. Nothing is saved."},
 		route{at: "POST /archive/policies/{id}/routes", id: "createArchivePolicyRoutes",
 			op: withBody[shape.NoFields, shape.PolicyRoutes]((*API).createPolicyRoutes), bodyOptional: true,
 			about: "Create the routes that a policy lacks. Waits up to 30 seconds for their probes. Existing routes are left as they are."},
@@ -179,6 +182,21 @@ func (a *API) replacePolicy(c *call, body deferred[shape.ArchivePolicyChange]) (
 		return out, err
 	}
 	return a.getArchivePolicy(c)
+}
+
+func (a *API) previewPolicy(c *call, body deferred[shape.ArchivePolicyChange]) (out shape.PolicyPlan, err error) {
+	in, checks := body.decode()
+	rule, err := policyRule(in.Rule, checks)
+	if err != nil {
+		return out, err
+	}
+	v, plan, err := a.Archive.Policies.Preview(c.Context(), c.PathValue("id"), rule)
+	if err != nil {
+		return out, err
+	}
+	out = sumPlan(&v, plan)
+	out.Items = each(plan.Decisions[:min(len(plan.Decisions), a.pageLimit(0))], showDecision)
+	return out, nil
 }
 
 func (a *API) enablePolicy(c *call, body deferred[shape.PolicyRevision]) (out shape.ArchivePolicy, err error) {

@@ -13,7 +13,8 @@ import (
 )
 
 // waitingWrites are the routes that start something and then wait for its outcome.
-var waitingWrites = []string{"/daemons/{id}/inventory", "/routes/{id}", "/routes/{id}/test", "/job-previews", policiesBase + "/{id}/dry-run", schedulesBase + "/{id}",
+var waitingWrites = []string{"/daemons/{id}/inventory", "/routes/{id}", "/routes/{id}/test", "/job-previews", policiesBase + "/{id}/dry-run",
+	policiesBase + "/{id}/preview", schedulesBase + "/{id}",
 	schedulesBase + "/{id}/enable", schedulesBase + "/{id}/disable", schedulesBase + "/{id}/trigger",
 	"/projects/{slug}/notifications/channels/{id}/send"}
 

@@ -117,6 +117,9 @@ var archiveRoutes = []route{
 	{request: "PUT /archive/policies/{policy}",
 		body: `{"rule":{"source":"{source}","select":{"all":true},"copies":1,"to":[{"daemon":"{target}"}],` +
 			`"give_up":{"seeded_seconds":3600}}}`, fields: policyFields},
+	{request: "POST /archive/policies/{policy}/preview",
+		body: `{"rule":{"source":"{source}","select":{"all":true},"copies":1,"to":[{"daemon":"{target}"}],` +
+			`"give_up":{"seeded_seconds":3600}}}`, fields: policyFields},
 	{request: "GET /routes", query: "include_removed"},
 	{request: "GET /routes/{route}", query: "wait"},
 	{request: "PATCH /routes/{route}", body: `{"bandwidth":10000000,"hours":"08:00-18:00"}`, query: "wait"},

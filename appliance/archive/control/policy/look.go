@@ -85,13 +85,17 @@ func (s *Service) askForStorage(ctx context.Context, m *batch.Machine) error {
 
 // lookFor asks the daemons of a policy that are online, and tells of those that did not answer.
 func (s *Service) lookFor(ctx context.Context, ref string) (failures []string, err error) {
+	return s.lookForFound(ctx, func(w *world) (*Policy, error) { return w.find(ref) })
+}
+
+func (s *Service) lookForFound(ctx context.Context, find func(*world) (*Policy, error)) (failures []string, err error) {
 	var daemons []*batch.Machine
 	if err := s.o.Store.View(ctx, func(tx store.Reader) error {
 		w, err := loadPolicies(tx)
 		if err != nil {
 			return err
 		}
-		p, err := w.find(ref)
+		p, err := find(w)
 		if err == nil {
 			daemons = slices.DeleteFunc(w.daemonsOf(&p.Rule), func(m *batch.Machine) bool { return !m.Online })
 		}
