@@ -35,6 +35,7 @@ type jobRequest struct {
 	resource       shape.Named
 	begun          string // in place of body: the preview that the server has begun for a repair or a restore
 	restore        *shape.RestorePreview
+	unchanged      *unchangedRestore
 }
 
 func newJobsPreviewCommand(opts *cli.Options) *cobra.Command {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
 	"signalbox/commands/cli"
@@ -50,8 +51,10 @@ The present files of the copy are not listed.` + pathHelp,
 				return err
 			}
 			var page cli.Record[shape.VersionPage]
-			query := shape.VersionsQuery{Path: typedPath(args[0]), Daemon: id, Cursor: shape.IndexCursor(f.Cursor), Limit: int64(f.Limit)}
-			if err := patiently(c).Get(cmd.Context(), "/archive/versions", bind.Values(query), &page); err != nil {
+			query := shape.VersionsQuery{Daemon: id, Cursor: shape.IndexCursor(f.Cursor), Limit: int64(f.Limit)}
+			if err := withTypedPath(cmd.Context(), c, args[0], &query.Path, func() error {
+				return patiently(c).Get(cmd.Context(), "/archive/versions", bind.Values(query), &page)
+			}); err != nil {
 				return err
 			}
 			return opts.Print(cli.Doc("versions", page), func() error { return showVersions(opts, &page.V) })
@@ -89,7 +92,7 @@ func showVersions(o *cli.Options, page *shape.VersionPage) error {
 const pathHelp = `
 
 PATH is the absolute path on the machine that had the file, or begins with the ID of a root or the name of a folder. DAEMON:PATH says
-which machine, and DAEMON: alone is all of it.`
+which machine, and DAEMON: alone is all of it. Any other path that exists here is taken from the working directory.`
 
 func newVersionsRestoreCommand(opts *cli.Options) *cobra.Command {
 	var asOf, from, to string
@@ -110,7 +113,6 @@ you pass --delete. With --beside, the files go into a new directory named restor
   signalbox versions restore nas: --to desk --yes --watch --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			body.Path = typedPath(args[0])
 			if body.AsOf, err = parseAsOf(asOf, opts.Now()); err != nil {
 				return err
 			}
@@ -125,7 +127,9 @@ you pass --delete. With --beside, the files go into a new directory named restor
 				return err
 			}
 			var made shape.Restore
-			if err := patiently(c).Post(ctx, "/archive/restores", body, &made); err != nil {
+			if err := withTypedPath(ctx, c, args[0], &body.Path, func() error {
+				return patiently(c).Post(ctx, "/archive/restores", body, &made)
+			}); err != nil {
 				return err
 			}
 			if made.Batch != nil {
@@ -133,8 +137,10 @@ you pass --delete. With --beside, the files go into a new directory named restor
 			}
 			return plan(ctx, opts, p, dryRun, func(context.Context, *cli.Client) (*jobRequest, error) {
 				v := made.Preview
-				return &jobRequest{begun: v.ID, restore: v, resource: shape.Named{Name: v.Path + " as of " + cli.Moment(v.AsOf.Std())},
-					source: shape.Named{ID: v.From.DaemonID, Name: v.From.Name}, target: shape.Named{ID: v.To.DaemonID, Name: v.To.Name}}, nil
+				unchanged := &unchangedRestore{request: body, preview: v, flags: givenFlags(cmd, "from", "to", "root")}
+				return &jobRequest{begun: v.ID, restore: v, unchanged: unchanged,
+					resource: shape.Named{Name: v.Path + " as of " + cli.Moment(v.AsOf.Std())},
+					source:   shape.Named{ID: v.From.DaemonID, Name: v.From.Name}, target: shape.Named{ID: v.To.DaemonID, Name: v.To.Name}}, nil
 			})
 		},
 	}
@@ -159,6 +165,33 @@ func typedPath(arg string) string {
 		return cli.Absolute(arg)
 	}
 	return arg
+}
+
+// withTypedPath sets the path and sends a request. A relative path that exists here, and begins with no name that the server knows,
+// is sent again from the working directory.
+func withTypedPath(ctx context.Context, c *cli.Client, arg string, into *string, send func() error) error {
+	*into = typedPath(arg)
+	err := send()
+	if !fault.Is(err, fault.NotFound) || path.IsAbs(*into) || !cli.Exists(arg) {
+		return err
+	}
+	first, _, _ := strings.Cut(arg, "/")
+	query := bind.Values(shape.VersionsQuery{Path: first, Limit: 1})
+	if !fault.Is(patiently(c).Get(ctx, "/archive/versions", query, &shape.VersionPage{}), fault.NotFound) {
+		return err
+	}
+	*into = cli.Absolute(arg)
+	return send()
+}
+
+// givenFlags spells those of some flags that the user gave.
+func givenFlags(cmd *cobra.Command, names ...string) (text string) {
+	for _, name := range names {
+		if f := cmd.Flag(name); f.Changed {
+			text += " --" + name + " " + cli.ShellQuote(f.Value.String())
+		}
+	}
+	return text
 }
 
 // parseAsOf reads a time without an offset as local, since tables show times so.
