@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"slices"
@@ -57,7 +58,15 @@ After a dead disk or a reinstall, repeat it with --take-over.`,
   signalbox folders add ~/Documents --to /media/ana/usb --max-away 30d
   signalbox folders add ~/Documents --to nas:/volume1/backup
   signalbox folders add laptop:/home/ana/Pictures --to /volume1/backup`,
-		Args: cobra.ExactArgs(1),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 && to == "" {
+				return cli.Usagef("name the destination with --to: signalbox folders add %s --to %s", cli.ShellQuote(args[0]), cli.ShellQuote(args[1]))
+			}
+			if len(args) > 1 {
+				return cli.Usagef("folders add takes one directory; repeat the command for each")
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if a.from, err = a.directory("DIRECTORY", args[0]); err != nil {
 				return err
@@ -72,6 +81,9 @@ After a dead disk or a reinstall, repeat it with --take-over.`,
 				a.maxAwaySeconds = new(int64(maxAway / time.Second))
 			}
 			a.client = opts.Client()
+			if err := cmp.Or(a.dropUser(cmd.Context(), args[0], &a.from), a.dropUser(cmd.Context(), to, &a.to)); err != nil {
+				return err
+			}
 			return a.run(cmd.Context())
 		},
 	}
@@ -112,6 +124,9 @@ func (a *folderAdd) run(ctx context.Context) error {
 		return err
 	}
 	doc := cli.Doc("id", setup.ID).With("from", shape.Directory(a.from)).With("to", shape.Directory(a.to))
+	if a.warnOfFullDestination(ctx, setup) {
+		return a.Print(doc, a.Out.Line("the backup of %s to %s is set up, but at risk: the destination is too full", a.from, a.to))
+	}
 	return a.Print(doc, a.Out.Line("%s is being backed up to %s; `%s folders list` shows when it is safe", a.from, a.to, cli.ProgramName()))
 }
 
@@ -317,7 +332,8 @@ func (a *folderAdd) askAboutDisks() error {
 	if d.Lines == nil {
 		return &cli.ExitError{Code: cli.ExitUsage, Msg: doubt, Hint: "if they are, repeat the command with --separate-disks"}
 	}
-	answer, err := d.Ask("Signalbox "+doubt+". Two parts of one pool are not. Are they? [y/N]", "")
+	answer, err := d.Ask("Signalbox "+doubt+". Partitions of one disk, or volumes of one pool, count as one disk. "+
+		"Are they on different disks? [y/N]", "")
 	if a.separate = strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes"); err != nil || a.separate {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"signalbox/appliance/archive"
 	"signalbox/commands/cli"
@@ -29,6 +30,25 @@ func (a *folderAdd) checkReach(ctx context.Context, daemons []knownDaemon, d arc
 	}
 	if err != nil {
 		return cli.Usagef("--address: %w", err)
+	}
+	return nil
+}
+
+// dropUser reads the USER@MACHINE:PATH of ssh. A daemon that an earlier version named after both keeps its name.
+func (a *folderAdd) dropUser(ctx context.Context, typed string, d *archive.Directory) error {
+	login, _, named := strings.Cut(typed, ":")
+	user, machine, hasUser := strings.Cut(login, "@")
+	if !named || !hasUser || strings.Contains(login, "/") {
+		return nil
+	}
+	var daemons []knownDaemon
+	if err := a.client.Get(ctx, "/daemons", nil, &daemons); err != nil {
+		return err
+	}
+	plain, err := archive.NewDirectory(machine, d.Path)
+	if err == nil && !a.has(*d) && !slices.ContainsFunc(daemons, func(known knownDaemon) bool { return known.Name == d.DaemonName() }) {
+		*d = plain
+		a.Out.Say("the machine is %s; %q is left out, because Signalbox does not log in there", d.Machine, user+"@")
 	}
 	return nil
 }

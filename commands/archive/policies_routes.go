@@ -55,9 +55,9 @@ func reportPolicyRoutes(o *cli.Options, v *shape.PolicyRoutes) (ready bool) {
 		case !r.Route.Ready:
 			o.Out.Say("warning: route %s is not ready: %s", r.Route.Name, strings.Join(r.Route.NotReadyBecause, "; "))
 		case r.Created:
-			o.Out.Say("created route %s, which is ready: %s", r.Route.Name, routeKindText(*r.Route))
+			o.Out.Say("created route %s, which is ready", r.Route.Name)
 		default:
-			o.Out.Say("route %s is ready: %s", r.Route.Name, routeKindText(*r.Route))
+			o.Out.Say("route %s is ready", r.Route.Name)
 		}
 		ready = ready && r.Route != nil && r.Route.Ready
 	}

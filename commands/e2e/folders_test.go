@@ -115,7 +115,7 @@ func TestOneCommandOnEachMachineSetsUpABackup(t *testing.T) {
 		run(desk, strings.Replace(join, "/My Documents", "", 1), "made for another directory")
 		run(desk, join, "is connected")
 	})
-	if strings.Count(said, "Are they? [y/N]") != 1 {
+	if strings.Count(said, "Are they on different disks? [y/N]") != 1 {
 		t.Fatal(said)
 	}
 	if _, err := os.Stat(disk + "/desk/My Documents/.archive-control/owner"); err != nil {

@@ -173,6 +173,6 @@ func (j *backupJudge) unrecorded() finding {
 	case gap.failure.tries > 0:
 		return finding{state: BackupCopying, reason: fmt.Sprintf("recording the %s of the directory has failed, and is tried again: %s", gap.what, gap.failure.why)}
 	default:
-		return finding{state: BackupCopying, reason: fmt.Sprintf("recording the %s of the directory", gap.what)}
+		return finding{state: BackupCopying, reason: "the files are copied; saving the details that a restore needs"}
 	}
 }

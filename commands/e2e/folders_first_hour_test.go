@@ -1,0 +1,109 @@
+//go:build linux
+
+package e2e
+
+import (
+	"database/sql"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/archive"
+)
+
+// TestAFileIsRestoredAfterItsBadVersionWasBackedUp also types paths as a newcomer does.
+func TestAFileIsRestoredAfterItsBadVersionWasBackedUp(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	server := newProcess(t, buildBinary(t))
+	server.start()
+	m := machines{t, server}
+	home, usb := m.add(), onAnotherDevice(t, server.dir)
+	run := func(line, want string) string {
+		t.Helper()
+		cmd := m.on(home, line+" --data-dir "+server.dir)
+		cmd.Dir, cmd.Stdin = home, terminalWith(t, "n\n")
+		out, _ := cmd.CombinedOutput()
+		if !strings.Contains(string(out), want) {
+			t.Fatalf("%s: want %q in\n%s", line, want, out)
+		}
+		return string(out)
+	}
+	files := []string{"Documents/cv.txt", "Documents/letters/one.txt"}
+	write := func(text string, age time.Duration) {
+		for _, name := range files {
+			testkit.NoError(t, os.WriteFile(home+"/"+name, []byte(text), 0o644))
+			testkit.NoError(t, os.Chtimes(home+"/"+name, time.Time{}, time.Now().Add(-age)))
+		}
+	}
+	arrives := func(text string) {
+		testkit.Eventually(t, "the copy", func() bool {
+			list := run("signalbox folders list --rescan", "Documents")
+			got, _ := os.ReadFile(usb + "/" + archive.ThisMachine() + "/" + files[0])
+			other, _ := os.ReadFile(usb + "/" + archive.ThisMachine() + "/" + files[1])
+			return string(got) == text && string(other) == text && strings.Contains(list, "safe as of")
+		})
+	}
+	testkit.NoError(t, os.MkdirAll(home+"/Documents/letters", 0o755))
+	write("good", 2*time.Hour)
+	run("signalbox folders add Documents "+usb, "folders add Documents --to "+usb)
+	run("signalbox folders add Documents --to root@nas:/x", ": nas cannot reach the server")
+	add := "signalbox folders add Documents --separate-disks --to " + usb
+	run(add, "is being backed up")
+	arrives("good")
+	write("spoilt", time.Hour)
+	arrives("spoilt")
+
+	for _, name := range files {
+		run("signalbox versions list "+name, "1 old version")
+		said := run("signalbox versions restore "+name, "already equals the latest backup")
+		if strings.Contains(said, "[y/N]") {
+			t.Error(said)
+		}
+		run(regexp.MustCompile("signalbox versions restore .*").FindString(said)+" --yes --watch", "")
+		if got, _ := os.ReadFile(home + "/" + name); string(got) != "good" {
+			t.Errorf("%s has %q after\n%s", name, got, said)
+		}
+	}
+
+	run("signalbox policies update ./Documents --keep-free 1000TiB --enable --yes", "is enabled")
+	run("signalbox policies show ./Pictures", "no backup of")
+	run(add, "--keep-free 64MiB")
+	run(add, "is set up, but at risk")
+}
+
+// TestAPlainServeNamesTheFlagsThatANASNeeds stores the NAS's address, because a test opens no port to the network.
+func TestAPlainServeNamesTheFlagsThatANASNeeds(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	server := newProcess(t, buildBinary(t))
+	server.start()
+	m := machines{t, server}
+	home, share, local := m.add(), onAnotherDevice(t, server.dir), " --data-dir "+server.dir
+	testkit.NoError(t, os.Mkdir(home+"/docs", 0o755))
+	m.run(home, "signalbox folders add "+home+"/docs --machine nas --separate-disks --to "+share+local, "is being backed up")
+	m.stopDaemons(home)
+	server.stop()
+	name := archive.Directory{Machine: "nas", Path: share}.DaemonName()
+	db, err := sql.Open("sqlite", server.dir+"/signalbox.db")
+	testkit.NoError(t, err)
+	_, err = db.Exec("UPDATE daemons SET remote = '192.0.2.7', online = 0, offline_at = last_seen_at WHERE name = ?", name)
+	testkit.NoError(t, err)
+	testkit.NoError(t, db.Close())
+
+	server.start()
+	const flags = "--server-tls internal`"
+	testkit.Eventually(t, "the warning", func() bool {
+		log, _ := os.ReadFile(server.log.Name())
+		return strings.Count(string(log), "daemon "+name+" cannot connect") == 1 && strings.Contains(string(log), flags)
+	})
+	if list := m.run(home, "signalbox folders list"+local, flags); strings.Contains(list, "--max-away") {
+		t.Error(list)
+	}
+	m.run(home, "signalbox daemons show "+name+local, flags)
+	m.run(home, "signalbox status --json"+local, flags)
+}
