@@ -82,6 +82,9 @@ func nothingListens(err error) bool {
 	return errors.As(err, &unreachable) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED))
 }
 
+// notYourFiles is for those who take `backup` for the command that backs up a directory.
+const notYourFiles = "this command copies the server's database, not your files; to back up a directory, run `signalbox folders add DIR --to DIR`"
+
 // NewBackupCommand builds `signalbox backup`.
 func NewBackupCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
@@ -96,10 +99,11 @@ An existing file is never overwritten. The master secret is not in the copy: kee
 apart from the copy. Without it every credential in the copy is invalid. Files that people and agents attached to messages
 are not in it either: copy the directory media of the data directory afterwards.
 
-The server also makes scheduled backups, which include those files: see "signalbox backups".`,
+The server also makes scheduled backups, which include those files: see "signalbox backups".
+To back up your own files, see "signalbox folders add".`,
 		Example: `  signalbox backup /var/backups/signalbox.db
   signalbox backup "/backup/signalbox-$(date +%F).db" --json`,
-		Args: cobra.ExactArgs(1),
+		Args: oneBackupFile,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if word := args[0]; isNearVerify(cmd, word) {
 				return cli.Usagef("%q is not a command; did you mean verify? To copy the database to a file of that name, write ./%s", word, word)
@@ -120,6 +124,9 @@ The server also makes scheduled backups, which include those files: see "signalb
 				r, err = backupStopped(cmd.Context(), opts, f, path)
 				return err
 			})
+			if code := cli.ExitCode(err); cli.HintOf(err) == "" && (code == cli.ExitConflict || code == cli.ExitUsage) { // the path is refused
+				return cli.WithHint(err, notYourFiles)
+			}
 			if err != nil {
 				return err
 			}
@@ -127,6 +134,7 @@ The server also makes scheduled backups, which include those files: see "signalb
 				return err
 			}
 			err = opts.Print(cli.Doc("backup", r), opts.Out.Line("%s (%s)", r.Path, cli.BytesText(r.SizeBytes)))
+			opts.Out.Say("%s", notYourFiles)
 			sayKeepSecret(opts, u.cfg)
 			sayCopyFiles(opts, u.cfg)
 			return err
@@ -137,14 +145,24 @@ The server also makes scheduled backups, which include those files: see "signalb
 	return cmd
 }
 
+func oneBackupFile(_ *cobra.Command, args []string) error {
+	switch len(args) {
+	case 0:
+		return cli.WithHint(cli.Usagef("backup needs FILE"), notYourFiles)
+	case 1:
+		return nil
+	}
+	return cli.WithHint(cli.Usagef("backup takes only FILE; unexpected argument %q", args[1]), notYourFiles)
+}
+
 // confirmCommandAsFile asks on a terminal before a word that sounds like a command becomes a file. A script gets its file, and the hint.
 func confirmCommandAsFile(o *cli.Options, word string) error {
 	var meant string
 	switch strings.ToLower(word) {
 	case "list", "ls", "show", "status":
-		meant = "`signalbox backups list`"
+		meant = "`signalbox backups list` (the server's database), or `signalbox folders list` (your files, after `signalbox folders add DIR --to DIR`)"
 	case "now", "create", "new", "run":
-		meant = "`signalbox backups create`"
+		meant = "`signalbox backups create` (the server's database), or `signalbox folders add DIR --to DIR` (your files)"
 	case "help", "download":
 		meant = "`signalbox backups --help`"
 	default:

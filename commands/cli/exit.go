@@ -130,8 +130,11 @@ func HintOf(err error) string {
 		exit        *ExitError
 		api         *APIError
 		authority   x509.UnknownAuthorityError
+		hinted      *hintedError
 	)
 	switch {
+	case errors.As(err, &hinted):
+		return hinted.hint
 	case errors.As(err, &exit):
 		return exit.Hint
 	case errors.As(err, &unreachable):
@@ -145,3 +148,18 @@ func HintOf(err error) string {
 	}
 	return ""
 }
+
+// WithHint gives an error a next step. Its message, exit code and JSON document stay the same.
+func WithHint(err error, hint string) error {
+	if hint == "" {
+		return err
+	}
+	return &hintedError{err, hint}
+}
+
+type hintedError struct {
+	error
+	hint string
+}
+
+func (e *hintedError) Unwrap() error { return e.error }
