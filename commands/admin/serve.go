@@ -75,6 +75,9 @@ func runServe(ctx context.Context, opts *cli.Options, how serving) error {
 	for _, w := range warnings {
 		log.Warn().Msg(w.String())
 	}
+	if err := refuseSecondServer(ctx, opts, cfg); err != nil {
+		return err
+	}
 	version := cli.ReadVersion(opts.Assets.Version).Version
 	greeting := readGreeting(cfg.DataDir)
 	started := putOffCollection()
@@ -83,9 +86,9 @@ func runServe(ctx context.Context, opts *cli.Options, how serving) error {
 		LogLevel: level, Getenv: opts.Stdio.Getenv, Restored: how.restored, Command: commandFor(cfg)})
 	switch {
 	case store.InUse(err): // the key that may be there now is the other process's to tell of
-		return explainStart(err, cfg)
+		return explainStart(ctx, opts, err, cfg)
 	case err != nil:
-		return errors.Join(explainStart(err, cfg), greeting.keepForLater())
+		return errors.Join(explainStart(ctx, opts, err, cfg), greeting.keepForLater())
 	}
 	defer a.Close() // Run has closed it already, unless it panicked
 	if !how.signalsHandled {
@@ -93,7 +96,10 @@ func runServe(ctx context.Context, opts *cli.Options, how serving) error {
 		ctx, stop = cli.HandleSignals(ctx, log, func() { reload(how.sources, a, log) })
 		defer stop()
 	}
+	removePointer := func() {}
+	defer func() { removePointer() }()
 	err = a.Run(ctx, func() {
+		removePointer = opts.LeavePointer(cfg)
 		log.Info().Str("version", version).Str("data_dir", cfg.DataDir).Interface("addresses", a.Addresses()).Msg("ready")
 		welcome(ctx, opts, cfg, a, greeting)
 		started()
@@ -102,11 +108,13 @@ func runServe(ctx context.Context, opts *cli.Options, how serving) error {
 }
 
 // explainStart gives the most likely mistakes of a start their next step.
-func explainStart(err error, cfg *config.Config) error {
+func explainStart(ctx context.Context, o *cli.Options, err error, cfg *config.Config) error {
 	switch {
 	case store.InUse(err):
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: err.Error(),
 			Hint: "one server runs on a data directory; stop that process, or name another directory with --data-dir"}
+	case takenBySignalbox(ctx, err):
+		return runningAlready(o, err)
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: err.Error(), Hint: "choose another address with --listen"}
 	case errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS):

@@ -104,6 +104,9 @@ func (o *Options) SocketClient() (*Client, error) {
 		Timeout: o.RequestTimeout,
 		ignored: o.warnOfIgnoredFields,
 	}
+	if dirs := o.serversElsewhere(); len(dirs) > 0 && o.chosenDataDir() == "" {
+		c.Hint = "a server is running in another directory; add " + DataDirChoice(dirs)
+	}
 	if o.Service() != nil {
 		c.Hint, c.beforeWrite = "is the installed service running? See `systemctl status signalbox`", o.announceService
 	}

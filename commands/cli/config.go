@@ -95,8 +95,8 @@ func (o *Options) LocalConfig() (*config.Config, error) {
 		return cfg, nil
 	}
 	cfg := config.Default()
-	if o.DataDir != "" {
-		cfg.DataDir = o.DataDir
+	if dir := o.chosenDataDir(); dir != "" {
+		cfg.DataDir = dir
 		return cfg, nil
 	}
 	if dir := o.Stdio.Getenv("SIGNALBOX_DATA_DIR"); dir != "" {
@@ -133,8 +133,8 @@ func (o *Options) ConfigSources(s *SettingFlags) config.LoadOptions {
 			flags[path] = text
 		}
 	}
-	if o.DataDir != "" {
-		flags["data_dir"] = o.DataDir
+	if dir := o.chosenDataDir(); dir != "" {
+		flags["data_dir"] = dir
 	}
 	sources := config.LoadOptions{File: cmp.Or(o.ConfigFile, o.recoveredConfig()), Env: o.Stdio.Env, KnownEnv: clientEnv[:], Flags: flags}
 	if service := o.Service(); service != nil {
@@ -145,7 +145,7 @@ func (o *Options) ConfigSources(s *SettingFlags) config.LoadOptions {
 
 // recoveredConfig is the file that recover wrote into the data directory, if no other is named.
 func (o *Options) recoveredConfig() string {
-	path := filepath.Join(cmp.Or(o.DataDir, o.Stdio.Getenv("SIGNALBOX_DATA_DIR"), config.Default().DataDir), rebuild.ConfigFile)
+	path := filepath.Join(cmp.Or(o.chosenDataDir(), o.Stdio.Getenv("SIGNALBOX_DATA_DIR"), config.Default().DataDir), rebuild.ConfigFile)
 	if o.Stdio.Getenv("SIGNALBOX_CONFIG") != "" || !Exists(path) {
 		return ""
 	}

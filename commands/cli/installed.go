@@ -21,17 +21,7 @@ var keepDefaultDir = []string{"serve", "config", "daemon", "tls init", "backups 
 // Service returns the installed service if the running command is meant for it: nothing points to another server.
 func (o *Options) Service() *installed.Service {
 	s, local := o.Stdio.Installed, config.Default().DataDir
-	runs := func(command string) bool {
-		return strings.HasPrefix(o.Running.CommandPath()+" ", "signalbox "+command+" ")
-	}
-	if s == nil || o.Running == nil || slices.ContainsFunc(keepDefaultDir, runs) {
-		return nil
-	}
-	if o.DataDir != "" || slices.ContainsFunc([]string{"data-dir", "server", "server-admin-socket", "api-key", "api-key-file"}, o.Given) {
-		return nil
-	}
-	// After `sudo -u signalbox` the working directory is often closed.
-	if _, err := os.Lstat(local); !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+	if s == nil || !o.lacksServer() {
 		return nil
 	}
 	if o.Given("config") {
@@ -44,6 +34,23 @@ func (o *Options) Service() *installed.Service {
 		}
 	}
 	return s
+}
+
+// lacksServer reports whether the running command needs a server, and at most a configuration file says which.
+func (o *Options) lacksServer() bool {
+	if o.Running == nil || slices.ContainsFunc(keepDefaultDir, o.runs) {
+		return false
+	}
+	if o.DataDir != "" || slices.ContainsFunc([]string{"data-dir", "server", "server-admin-socket", "api-key", "api-key-file"}, o.Given) {
+		return false
+	}
+	// After `sudo -u signalbox` the working directory is often closed.
+	_, err := os.Lstat(config.Default().DataDir)
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)
+}
+
+func (o *Options) runs(command string) bool {
+	return strings.HasPrefix(o.Running.CommandPath()+" ", "signalbox "+command+" ")
 }
 
 // Given reports whether a global flag or its variable is there, even empty: `--data-dir "$TYPO"` did not mean the service.

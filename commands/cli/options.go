@@ -28,6 +28,7 @@ type Options struct {
 
 	ignoredFields *sync.Map  // lists of ignored fields that a warning has named
 	announced     *sync.Once // see announceService
+	search        *serverSearch
 	Running       *cobra.Command
 
 	JSON           bool
@@ -45,7 +46,7 @@ type Options struct {
 // NewOptions returns the options for one run of the command line.
 func NewOptions(stdio Stdio, assets Assets) *Options {
 	opts := &Options{Stdio: stdio, Assets: assets, Now: time.Now, RetryDelay: 500 * time.Millisecond, ignoredFields: &sync.Map{},
-		announced: &sync.Once{}, GOOS: runtime.GOOS}
+		announced: &sync.Once{}, search: &serverSearch{}, GOOS: runtime.GOOS}
 	opts.Out = &Printer{Stdio: stdio, opts: opts}
 	return opts
 }
