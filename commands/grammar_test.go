@@ -2,12 +2,14 @@ package commands
 
 import (
 	"bytes"
+	"context"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/spf13/cobra"
 
@@ -21,17 +23,29 @@ import (
 // A guess counts if it runs the command that was wanted, or if the refusal names that command.
 func TestGuessesWorkOrNameTheRightCommand(t *testing.T) {
 	t.Parallel()
-	data := appliancetest.Start(t).Config.DataDir
+	checkGuesses(t, "testdata/guesses.txt", 45)
+	checkGuesses(t, "testdata/guesses_first_hour.txt", 50)
+}
+
+func checkGuesses(t *testing.T, file string, atLeast int) {
+	t.Helper()
+	data, work := appliancetest.Start(t).Config.DataDir, t.TempDir()
+	if err := os.CopyFS(work, fstest.MapFS{"docs/a.txt": {Data: []byte("a letter")}}); err != nil {
+		t.Fatal(err)
+	}
 	var guesses, missed []string
-	for line := range strings.Lines(string(testkit.Must(os.ReadFile("testdata/guesses.txt")))) {
+	for line := range strings.Lines(string(testkit.Must(os.ReadFile(file)))) {
 		typed, wanted, isGuess := strings.Cut(line, "|")
 		if !isGuess {
 			continue
 		}
-		var out, talk bytes.Buffer // at a terminal, where every question is declined
-		o := cli.NewOptions(cli.Stdio{In: strings.NewReader(""), InIsTerminal: true, Out: &out, Err: &talk,
-			Env: []string{"SIGNALBOX_DATA_DIR=" + data}}, cli.Assets{})
-		execute(t.Context(), o, strings.Fields(typed))
+		ctx, interrupt := context.WithCancel(t.Context())
+		var out bytes.Buffer
+		talk := impatient{interrupt: interrupt} // at a terminal, where every question is declined
+		o := cli.NewOptions(cli.Stdio{In: strings.NewReader(""), InIsTerminal: true, IsTerminal: true, Out: &out, Err: &talk,
+			Env: []string{"SIGNALBOX_DATA_DIR=" + data, "SIGNALBOX_SERVER_LISTEN=127.0.0.1:0"}}, cli.Assets{})
+		execute(ctx, o, strings.Fields(strings.ReplaceAll(typed, " ./", " "+work+"/")))
+		interrupt()
 		leads := namedCommands(talk.String())
 		if o.Running != nil && !isGroup(o.Running) {
 			leads = append(leads, pathOf(o.Running))
@@ -42,9 +56,22 @@ func TestGuessesWorkOrNameTheRightCommand(t *testing.T) {
 		}
 	}
 	t.Logf("%d of %d; missed:\n%s", len(guesses)-len(missed), len(guesses), strings.Join(missed, "\n"))
-	if len(guesses) != 50 || len(guesses)-len(missed) < 45 {
-		t.Error("want 45 of 50")
+	if len(guesses) != 50 || len(guesses)-len(missed) < atLeast {
+		t.Errorf("%s: want %d of 50", file, atLeast)
 	}
+}
+
+// impatient is a stderr whose user presses Ctrl-C when a command offers that.
+type impatient struct {
+	bytes.Buffer
+	interrupt func()
+}
+
+func (w *impatient) Write(text []byte) (int, error) {
+	if bytes.Contains(text, []byte("press Ctrl-C")) {
+		w.interrupt()
+	}
+	return w.Buffer.Write(text)
 }
 
 // namedCommands are the commands and flags that a refusal points to.
@@ -60,6 +87,9 @@ func namedCommands(talk string) (named []string) {
 	}
 	for _, m := range regexp.MustCompile("`signalbox ([a-z -]*)").FindAllStringSubmatch(talk, -1) {
 		named = append(named, strings.TrimSpace(m[1]))
+	}
+	if m := regexp.MustCompile(`required flag.*\nRun 'signalbox ([a-z ]*) --help'`).FindStringSubmatch(talk); m != nil {
+		named = append(named, m[1])
 	}
 	return named
 }

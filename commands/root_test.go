@@ -36,7 +36,7 @@ func TestFamiliarWordsSuggestACommand(t *testing.T) {
 	t.Parallel()
 	root := Tree()
 	for word, want := range map[string]string{
-		"login": "console link", "archive": "jobs transfer", "copy": "jobs transfer", "move": "jobs transfer --evict-after",
+		"login": "console link", "archive": "jobs transfer", "copy": "jobs transfer, or folders add", "move": "jobs transfer --evict-after",
 		"torrents": "inventory", "cron": "schedules", "webhook": "notifications channels", "rollback": "upgrade rollback",
 	} {
 		for _, args := range [][]string{{word}, {word, "a", "--yes"}, {word, "--help"}, {"help", word}} {
@@ -44,7 +44,7 @@ func TestFamiliarWordsSuggestACommand(t *testing.T) {
 				t.Errorf("%s: exit code %d: %s", args, code, stderr)
 			}
 		}
-		if cmd, rest, err := root.Find(strings.Fields(want)); err != nil || cmd.ParseFlags(rest) != nil || cmd.Flags().NArg() > 0 {
+		if cmd, rest, err := root.Find(strings.Fields(strings.Split(want, ",")[0])); err != nil || cmd.ParseFlags(rest) != nil || cmd.Flags().NArg() > 0 {
 			t.Errorf("%q is not a command", want)
 		}
 	}

@@ -32,7 +32,14 @@ func knownSubcommand(group *cobra.Command, args []string) error {
 			leads[i] = group.Root().Name() + " " + lead
 		}
 	}
-	return cli.Usagef("unknown command %q for %q%s", args[0], group.CommandPath(), didYouMean(leads))
+	remark := ""
+	if word := strings.ToLower(args[0]); path == "" {
+		remark = remarkOn(word)
+		if remark != "" && len(args) == 1 && meaningsOf(topics, word) == nil { // a bare "stop" is not about a task or a job
+			leads = nil
+		}
+	}
+	return cli.WithHint(cli.Usagef("unknown command %q for %q%s", args[0], group.CommandPath(), didYouMean(leads)), remark)
 }
 
 // wordFlagError names what was probably meant by a flag that does not exist. A wrong command before it is the first mistake.

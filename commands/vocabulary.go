@@ -28,15 +28,17 @@ var topics = []meaning{
 	{"setting configure configuration", "config"},
 	{"log", "events, audit"},
 	{"alert", "notifications, status"},
-	{"webhook email", "notifications channels"},
+	{"webhook email notify", "notifications channels"},
 	{"key token", "apikeys, roomagents keys"},
 	{"account person", "users"},
+	{"passwd password", "users password"},
 	{"cert certificate ssl https", "tls"},
 	{"rollback downgrade", "upgrade rollback"},
 
 	{"cron beat periodic", "schedules"},
 	{"error exception failed", "failures"},
 	{"celery redis rabbitmq", "brokers"},
+	{"monitor flower", "brokers set --events, status"},
 	{"dlq", "dead-letters"},
 	{"stat metric", "trends"},
 
@@ -45,7 +47,8 @@ var topics = []meaning{
 	{"message", "rooms"},
 	{"slack matrix", "bridges"},
 
-	{"archive copy cp", "jobs transfer"},
+	{"archive", "jobs transfer"},
+	{"copy cp", "jobs transfer, folders add"},
 	{"move mv", "jobs transfer --evict-after"},
 	{"sync mirror directory", "folders"},
 	{"machine node host device nas", "daemons"},
@@ -53,6 +56,17 @@ var topics = []meaning{
 	{"file", "inventory, versions"},
 	{"snapshot", "versions, backups"},
 }
+
+// remarks answer first words for which Signalbox has no command.
+var remarks = []meaning{
+	{"stop shutdown quit restart", "`signalbox serve` stops on Ctrl-C or SIGTERM; for the installed service, use systemctl"},
+	{"log", "`signalbox serve` writes its own log to stderr; for the installed service, run `journalctl -u signalbox`"},
+	{"update self-update", "to upgrade, replace the program and restart the server; the new one's `signalbox upgrade dry-run` tests that first"},
+	{"whoami me logout", "on the server's machine, commands run as administrator without signing in; `signalbox users list` shows the accounts"},
+}
+
+// remarkOn returns the sentence for a first word, or "".
+func remarkOn(word string) string { return strings.Join(meaningsOf(remarks, word), ", ") }
 
 // nearVerbs apply to every noun that has one of ours.
 var nearVerbs = []meaning{

@@ -254,6 +254,13 @@ const (
 var kindWords = map[string]string{KindRoom: "room", KindRoomAgent: "room agent", KindPerson: "user",
 	KindRegistrationKey: "registration key", KindConnection: "connection"}
 
+// kindHints are the next steps when there is no such thing.
+var kindHints = map[string]string{
+	KindRoom:      "`signalbox rooms list` shows the rooms, and `signalbox rooms create NAME` adds one",
+	KindRoomAgent: "`signalbox roomagents list` shows the agents, and `signalbox roomagents register NAME` adds one",
+	KindPerson:    "`signalbox users list` shows the users, and `signalbox invitations create EMAIL` invites a new one",
+}
+
 // APIPath joins segments below the API, each escaped.
 func APIPath(segments ...string) string {
 	var b strings.Builder
@@ -280,7 +287,7 @@ func (c *Client) Find(ctx context.Context, kind, arg string) (string, error) {
 		return "", err
 	}
 	if len(answer.Matches) == 0 {
-		return "", NotFound("no %s %q", kindWords[kind], arg)
+		return "", WithHint(NotFound("no %s %q", kindWords[kind], arg), kindHints[kind])
 	}
 	var named []shape.Named
 	for _, m := range answer.Matches {

@@ -3,6 +3,7 @@ package queues
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"sort"
 	"strings"
 
@@ -42,6 +43,9 @@ func newAgentsListCommand(opts *cli.Options) *cobra.Command {
 				query := bind.Values(shape.AgentsQuery{IncludeRevoked: revoked || f.State == "revoked"})
 				var all []cli.Record[shape.Agent]
 				err := s.Get(cmd.Context(), s.Path("agents"), query, &all)
+				if err == nil && !slices.ContainsFunc(cli.Values(all), hasConnected) {
+					sayNotABot(opts)
+				}
 				all = cli.Keep(all, len(all), func(a shape.Agent) bool { return f.State == "" || a.State == f.State || agentState(a) == f.State })
 				return cli.OnePage(cli.LimitRows(opts, all, f.Limit), err)
 			},
@@ -191,4 +195,13 @@ func newAgentsRevokeCommand(opts *cli.Options) *cobra.Command {
 	}
 	confirm.Add(cmd)
 	return cmd
+}
+
+func hasConnected(a shape.Agent) bool { return a.LastSeenAt != nil }
+
+// sayNotABot is for those who look for the agents of rooms.
+func sayNotABot(o *cli.Options) {
+	if o.Stdio.IsTerminal && !o.JSON {
+		o.Out.Say("These agents run in task queue workers. For a bot in a room, use `signalbox roomagents register NAME`.")
+	}
 }

@@ -53,6 +53,7 @@ With --if-missing the command can run at every start: it succeeds and changes no
 			if err := s.Err(); err != nil {
 				return err
 			}
+			sayNotABot(opts)
 			return mint(cmd.Context(), opts, s, args[0], to)
 		},
 	}

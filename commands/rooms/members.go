@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
@@ -47,6 +48,10 @@ An agent receives the messages posted after it joins. Its own policy decides who
 				return err
 			}
 			agentIDs, err := c.FindAll(cmd.Context(), cli.KindRoomAgent, agents)
+			if fault.Is(err, fault.NotFound) {
+				return cli.WithHint(err, "name a user with --person, or invite a new one with `signalbox invitations create EMAIL`; "+
+					"`signalbox roomagents register NAME` adds an agent")
+			}
 			if err != nil {
 				return err
 			}
