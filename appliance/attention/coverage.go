@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/room/bridge"
@@ -37,9 +38,10 @@ type Gap struct {
 var gapKinds = []Gap{
 	{Kind: "unknown", Text: "Possibly more: what is watched cannot be read", Next: "signalbox doctor"},
 	{Kind: "alerts", Text: "Problems{in} notify nobody: no needs_attention rule sends them to an enabled channel",
-		Next: "signalbox notifications rules list"},
+		Next: "signalbox notifications channels create --help"},
 	{Kind: "server_alerts", Text: "The server's own problems notify nobody: the owners of the needs_attention rules may not read them",
 		Next: "signalbox notifications rules list"},
+	{Kind: "broker_unreachable", Text: "Queues{in} whose broker could not be read at the last attempt, and its events", Next: "signalbox brokers show"},
 	{Kind: "tasks", Text: "Tasks and workers{in}: the broker is connected without its events, and no agent has connected",
 		Next: "signalbox brokers show"},
 	{Kind: "events", Text: "Celery's events{in}: the broker is connected, but no worker's events come from it", Next: "signalbox brokers show"},
@@ -133,8 +135,9 @@ func (t *tally) readProject(v survey) error {
 	}
 	if reads("queues") {
 		t.queues += p.queues
-		gap("tasks", p.hasBroker && !p.listens && !p.hasAgent)
-		gap("events", p.listens && !p.hearsWorkers)
+		gap("broker_unreachable", len(p.unreachable) > 0)
+		gap("tasks", p.hasBroker && !p.listens && !p.hasAgent && len(p.unreachable) == 0)
+		gap("events", p.listens && !p.hearsWorkers && !slices.Contains(p.unreachable, broker.Celery))
 		gap("event_gap", p.listens && p.missedEvents)
 		gap("refusals", p.mayHideRefusal)
 		gap("broker", !p.hasBroker && p.hasAgent)

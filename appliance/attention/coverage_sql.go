@@ -25,6 +25,7 @@ type setup struct {
 	hasSilentWorker       bool // that counts as online, because it seems to run a task in a solo pool
 	missedEvents          bool // lately, of workers for which no agent makes up
 	mayHideRefusal        bool
+	unreachable           []string // engines whose broker failed at the last read
 }
 
 func (s setup) inUse() bool { return s.hasAgent || s.hasBroker || s.workers+s.schedules+s.queues > 0 }
@@ -82,6 +83,11 @@ func selectSetup(tx store.Reader, projectNo int64) (s setup, err error) {
 		return s, err
 	}
 	s.mayHideRefusal = slices.ContainsFunc(brokers, func(b broker.Broker) bool { return b.MayHideRefusal() })
+	for i := range brokers {
+		if brokers[i].Error != "" {
+			s.unreachable = append(s.unreachable, brokers[i].Engine)
+		}
+	}
 	err = tx.QueryRow(sqlReporters, projectNo).Scan(&s.queues, &s.hasAgent, &s.hasBroker, &s.listens, &s.hearsWorkers, &s.usesCelery, &s.knowsBeat)
 	s.hearsWorkers = s.hearsWorkers || hasStreamWorker
 	return s, err

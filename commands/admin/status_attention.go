@@ -30,6 +30,8 @@ func showProblems(o *cli.Options, s shape.Status) error {
 	case len(s.Attention) > 0:
 	case len(s.Degraded) > 0:
 		o.Out.Text("Degraded: %s", cli.OneLine(strings.Join(s.Degraded, "; ")))
+	case shape.HasUnreachableBroker(s.NotWatched):
+		o.Out.Text("A broker cannot be read: see `signalbox brokers show`.")
 	default:
 		o.Out.Text("All clear.")
 	}

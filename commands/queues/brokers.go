@@ -41,7 +41,7 @@ func newBrokersSetCommand(opts *cli.Options) *cobra.Command {
 		Long: `Set up the broker of an engine, and read it once. Counting only reads. The URL is stored encrypted and never shown again.
 Give the URL as it is in Celery's broker_url. For a new broker, a terminal asks for it. What you leave out stays as it is.
 A broker that cannot be read is saved too, and the exit code is 1. Needs the admin role.
-A project has one broker for each engine. Replacing it prints a warning, and a terminal asks first.
+A project has one broker for each engine. Replacing one that has worked prints a warning, and a terminal asks first.
 
 With --events the server also listens to Celery's events. They show tasks, failures and workers without an agent, if the
 workers run with -E. It takes no task and sends nothing to a worker.`,
@@ -107,7 +107,8 @@ workers run with -E. It takes no task and sends nothing to a worker.`,
 	return cmd
 }
 
-// replacedBroker names the broker that the request would replace; "" if none, or if only its credentials or options change.
+// replacedBroker names the broker that the request would replace; "" if none, if it has never worked, or if only its
+// credentials or options change.
 // What cannot be parsed or read here is left to the request itself, which a key that may only write can still make.
 func replacedBroker(cmd *cobra.Command, s *cli.Scope, body shape.SetBroker) string {
 	addresses, err := broker.ParseURL(body.URL)
@@ -116,7 +117,7 @@ func replacedBroker(cmd *cobra.Command, s *cli.Scope, body shape.SetBroker) stri
 		return ""
 	}
 	for _, b := range all.Items {
-		if b.Engine == body.Engine && b.Target != broker.TargetOf(addresses) {
+		if b.Engine == body.Engine && !b.NeverRead && b.Target != broker.TargetOf(addresses) {
 			return b.Target
 		}
 	}

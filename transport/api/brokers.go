@@ -30,6 +30,7 @@ func showBroker(b *broker.Broker) shape.Broker {
 		CheckedAt: shape.Time(b.CheckedAt), CreatedAt: shape.Time(b.CreatedAt), UpdatedAt: shape.Time(b.UpdatedAt)}
 	if b.Error != "" {
 		out.State, out.Error, out.FailingSince = "unreachable", new("the broker "+b.Error), maybe(&b.FailingSince)
+		out.NeverRead = b.NeverRead
 	} else if why := b.Writes.Refusal(); why != "" {
 		out.Warning = new(strings.TrimSpace("The broker refuses new tasks: " + why + " " + b.Warning))
 	}

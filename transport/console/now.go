@@ -40,10 +40,12 @@ func nowPage(v *visit) (*page, error) {
 		Failures failureList
 		Recovery *recoveryPanel
 
-		Watched    string
-		NotWatched []shape.Gap
+		Watched     string
+		NotWatched  []shape.Gap
+		BrokerFails bool
 	}
 	data.Watched, data.NotWatched = shape.WatchedText(a.Watched), a.NotWatched
+	data.BrokerFails = shape.HasUnreachableBroker(a.NotWatched)
 	outages, failures := shape.SplitConcerns(a.Items)
 	data.Outages = v.outageList(outages, a.MoreOutages)
 	if err := data.read(v); err != nil {

@@ -49,6 +49,7 @@ type Broker struct {
 	Warning              string
 	FailingSince         time.Time
 	Alerted              bool // the outage has outlasted the grace period
+	NeverRead            bool // no read of this target has succeeded
 	CreatedAt, UpdatedAt time.Time
 	Intake
 

@@ -15,6 +15,7 @@ b.failing_since, b.alerted, b.created_at, b.updated_at, b.events, p.id, p.is_act
 type layoutColumn struct {
 	*Layout
 	*Intake
+	NeverRead *bool `json:"never_read"`
 }
 
 func scanBroker(row *store.Row) (b Broker, err error) {
@@ -24,7 +25,7 @@ func scanBroker(row *store.Row) (b Broker, err error) {
 		return b, err
 	}
 	b.Kind = Kind(kind)
-	err = store.FromJSON(layout, &layoutColumn{&b.Layout, &b.Intake})
+	err = store.FromJSON(layout, &layoutColumn{&b.Layout, &b.Intake, &b.NeverRead})
 	return b, err
 }
 
@@ -39,7 +40,7 @@ func selectBroker(tx store.Reader, projectNo int64, engine string) (Broker, erro
 }
 
 func putBroker(tx *store.Tx, b *Broker) error {
-	layout, err := store.JSONText(layoutColumn{&b.Layout, &b.Intake})
+	layout, err := store.JSONText(layoutColumn{&b.Layout, &b.Intake, &b.NeverRead})
 	if err != nil {
 		return err
 	}

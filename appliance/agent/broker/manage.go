@@ -96,6 +96,7 @@ func (s *Service) Set(ctx context.Context, who access.Principal, p access.Projec
 		}
 		b.revision, b.UpdatedAt = b.revision+1, tx.Now()
 		b.FailingSince, b.Alerted, b.Intake = stored.FailingSince, stored.Alerted, stored.Intake
+		b.NeverRead = stored.NeverRead || stored.Target != b.Target
 		if stored.Target != b.Target {
 			b.endOutage()
 			b.Intake = Intake{}

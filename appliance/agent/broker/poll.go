@@ -180,6 +180,7 @@ func (s *Service) record(tx *store.Tx, b *Broker, r Reading) error {
 	b.CheckedAt, b.Error, b.Warning = now, r.Error, r.Warning
 	if r.Error == "" {
 		b.endOutage()
+		b.NeverRead = false
 		b.Intake = b.after(r.Writes, now)
 		b.IsPartial = r.WritesArePartial
 	} else if s.becomesAlert(&b.FailingSince, &b.Alerted, now) {

@@ -24,6 +24,7 @@ type Broker struct {
 	Error        *string       `json:"error" doc:"Why the last read failed"`
 	Warning      *string       `json:"warning" doc:"What the last read could not count, and why the broker refuses new tasks"`
 	FailingSince *Time         `json:"failing_since"`
+	NeverRead    bool          `json:"never_read" doc:"No read of this target has succeeded yet"`
 	Events       *BrokerEvents `json:"events" doc:"null unless the server is to listen to Celery's events"`
 	CheckedAt    Time          `json:"checked_at"`
 	CreatedAt    Time          `json:"created_at"`

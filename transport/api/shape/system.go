@@ -1,6 +1,7 @@
 package shape
 
 import (
+	"slices"
 	"strings"
 
 	"encoding/json"
@@ -139,6 +140,12 @@ type Gap struct {
 	Projects []string `json:"projects" doc:"Slugs; empty if it concerns the whole server"`
 	Text     string   `json:"text"`
 	Next     string   `json:"next" doc:"A command, or a sentence"`
+}
+
+// HasUnreachableBroker reports whether the last read of a broker failed. During the grace period that is no concern yet, but
+// neither is all clear.
+func HasUnreachableBroker(gaps []Gap) bool {
+	return slices.ContainsFunc(gaps, func(g Gap) bool { return g.Kind == "broker_unreachable" })
 }
 
 // OpenFailures counts all open failure groups, listed or not.
