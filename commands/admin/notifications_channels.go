@@ -95,7 +95,8 @@ slack://…, discord://…, telegram://…, ntfy://…, gotify://…, pushover:/
 
 A room channel posts with your permissions: you must be in the room, and allowed to address the agent that it mentions.
 
-With a project's first channel, the command offers one rule for everything that needs attention.`,
+With a project's first channel, the command offers one rule for everything that needs attention. To add it later, run
+"signalbox notifications rules create attention --trigger needs_attention --channel NAME".`,
 		Example: `  signalbox notifications channels create ops --kind webhook --url https://hooks.example.com/signalbox --out ops.secret
   signalbox notifications channels create mail --kind email --host mail.example.com --username bot --password-file bot.password \
     --from signalbox@example.com --to ops@example.com

@@ -67,6 +67,10 @@ func newRulesListCommand(opts *cli.Options) *cobra.Command {
 				}
 				return cli.OnePage(rows, err)
 			},
+			WhenEmpty: func(context.Context) string {
+				return "To be notified of problems, add a channel with `signalbox notifications channels create NAME --kind webhook --url URL`,\n" +
+					"then run `signalbox notifications rules create attention --trigger needs_attention --channel NAME`."
+			},
 			Header: []string{"NAME", "TRIGGER", "PATTERN", "GROUP", "CHANNELS", "STATE", "ID"},
 			Row: func(r shape.Rule) []string {
 				to := make([]string, 0, len(r.Channels))

@@ -19,6 +19,8 @@ type Listing[T any] struct {
 	Header  []string
 	Row     func(T) []string
 	Show    func([]T) error // in place of Header and Row, for a table that is shared or has remarks
+	// WhenEmpty returns the next step that a terminal gets below a table without rows; "" is none.
+	WhenEmpty func(ctx context.Context) string
 	// Incremental prints rows as SearchPages finds them, so they must need nothing that Fetch does afterwards.
 	Incremental bool
 }
@@ -46,6 +48,11 @@ func RunList[T any](o *Options, l Listing[T]) func(*cobra.Command, []string) err
 			return err
 		}
 		SayMore(o, cmd, p)
+		if len(p.Items) == 0 && l.WhenEmpty != nil && o.Stdio.IsTerminal && !o.JSON {
+			if step := l.WhenEmpty(cmd.Context()); step != "" {
+				o.Out.Say("%s", step)
+			}
+		}
 		return nil
 	}
 }

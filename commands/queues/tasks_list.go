@@ -102,6 +102,7 @@ func newTasksListCommand(opts *cli.Options) *cobra.Command {
 		RunE: cli.RunList(opts, cli.Listing[shape.Task]{
 			Filters:     &f.Filters,
 			Incremental: true,
+			WhenEmpty:   stepToConnect(opts),
 			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Task], error) {
 				s, q, err := f.query(cmd.Context(), opts)
 				if err != nil {

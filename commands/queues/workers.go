@@ -44,7 +44,8 @@ include them. "last seen" marks a state that does not come from the worker's own
 			}
 			var counted shape.WorkerPage
 			err := cli.RunList(opts, cli.Listing[shape.Worker]{
-				Filters: &f,
+				Filters:   &f,
+				WhenEmpty: stepToConnect(opts),
 				Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Worker], error) {
 					s := opts.Scope(cmd.Context())
 					if q.Departed != nil {
@@ -100,7 +101,8 @@ func newQueuesListCommand(opts *cli.Options) *cobra.Command {
 		Example: `  signalbox queues list
   signalbox queues list --engine celery --json`,
 		RunE: cli.RunList(opts, cli.Listing[shape.Queue]{
-			Filters: &f,
+			Filters:   &f,
+			WhenEmpty: stepToConnect(opts),
 			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.Queue], error) {
 				s := opts.Scope(cmd.Context())
 				return cli.FetchPages[shape.Queue](cmd.Context(), s, s.Path("queues"), bind.Values(shape.FleetQuery{Engine: engine, Paged: true}), &f)

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"net/http"
@@ -58,6 +59,9 @@ for $ROOM_MCP_URL), and runs as you, in the current directory.`,
 			if err := r.check(); err != nil {
 				return err
 			}
+			if lacksInterpreter(args[0]) { // no refusal: binfmt_misc can make any file executable
+				opts.Out.Say("warning: %s will probably fail to start: %s", args[0], roomrunner.ScriptAdvice)
+			}
 			if err := r.complete(opts); err != nil {
 				return err
 			}
@@ -97,6 +101,22 @@ func (r *runnerFlags) check() error {
 		return cli.Usagef("COMMAND: %w", err)
 	}
 	return nil
+}
+
+// lacksInterpreter reports whether a command is a text file without #!. A shell runs such a file itself, but the system does not.
+func lacksInterpreter(command string) bool {
+	path, err := exec.LookPath(command)
+	if err != nil {
+		return false
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	head := make([]byte, 256)
+	n, _ := f.Read(head)
+	return !bytes.HasPrefix(head, []byte("#!")) && !bytes.Contains(head[:n], []byte{0})
 }
 
 // complete fills in the options that come from the environment and the global flags.

@@ -93,6 +93,9 @@ func supervise() {
 	}
 }
 
+// ScriptAdvice is the next step for a command that the system cannot execute.
+const ScriptAdvice = "a script needs a first line that names its interpreter, such as #!/bin/sh"
+
 func (s *supervisor) start(argv []string) {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Stdin = os.Stdin
@@ -100,6 +103,9 @@ func (s *supervisor) start(argv []string) {
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		s.exit = programExit{Failure: err.Error(), Gone: true}
+		if errors.Is(err, syscall.ENOEXEC) {
+			s.exit.Failure += "; " + ScriptAdvice
+		}
 		return
 	}
 	s.program = cmd.Process.Pid

@@ -85,7 +85,20 @@ func missingArgumentsError(tx store.Reader, cmd Command, agentsError *string) (s
 	if t.neverStarted {
 		return neverStartedError(recorded.Obstacle), nil
 	}
+	if recorded.Obstacle == nil && !allowsRecorded(cmd) {
+		return *withAdvice(agentsError) + ". To retry with the arguments that Signalbox has recorded, add --recorded-arguments", nil
+	}
 	return *withAdvice(agentsError) + obstacleSentence(recorded.Obstacle), nil
+}
+
+// allowsRecorded reports whether a retry falls back on the recorded arguments by itself.
+func allowsRecorded(cmd Command) bool {
+	doc, err := rawjson.Parse(cmd.Payload)
+	if err != nil {
+		return false
+	}
+	defer doc.Release()
+	return isTrue(doc.Root().Get(fieldRecorded))
 }
 
 // recordIsMasked reports whether the command is a retry that may use recorded arguments, but those have a mask that cannot be undone.

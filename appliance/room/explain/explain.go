@@ -233,7 +233,7 @@ func (e *explanation) path(c *Connection) Path {
 	case c.MCP && e.Queued.Unhandled && !slices.ContainsFunc(e.Deliveries, func(d Delivery) bool { return d.Outcome == OutcomeDelivered }):
 		p.State, p.Text = Waiting, "gets it when its MCP host calls wait_for_messages, unless another connection does first."
 	case c.Cursor >= e.Queued.Sequence:
-		p.State, p.Text = Passed, fmt.Sprintf("is past it, at number %d.", c.Cursor)
+		p.State, p.Text = Passed, fmt.Sprintf("no longer waits for it: this is event %d, and the connection has read up to event %d.", e.Queued.Sequence, c.Cursor)
 		for _, d := range e.Deliveries {
 			if d.Connection == c.ID {
 				p.State = outcome(d.Outcome)
@@ -287,7 +287,7 @@ func (e *explanation) over() {
 			}
 		}
 	}
-	e.end(Passed, "Every live connection of %s is past it, and there is no record of its delivery.", e.Agent.Name)
+	e.end(Passed, "Every live connection of %s has moved on to later events, and there is no record of its delivery.", e.Agent.Name)
 	e.say("They opened at the head after it, received it before the server started, or the delivery record has expired.")
 }
 
