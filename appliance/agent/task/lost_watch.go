@@ -160,6 +160,11 @@ func (t *watchedTask) review(p process, now time.Time) lossMark {
 	return m
 }
 
+// lostItsWorkerBefore reports whether the task was cut off by then, so that a later gap cannot have hidden an ordinary end.
+func (m lossMark) lostItsWorkerBefore(t time.Time) bool {
+	return (m.reason == workerGone || m.reason == processReplaced || m.reason == WorkerRestarted) && m.missingAt.Before(t)
+}
+
 func (m lossMark) probeDue(now time.Time) bool {
 	if m.probedAt.IsZero() {
 		return true
@@ -210,7 +215,7 @@ func (w *LossWatch) apply(tx *store.Tx) error {
 		case c.ask != uuid.Nil:
 			c.mark.probedAt = tx.Now()
 			err = w.prober.SendProbe(tx, c.probe(), c.ask)
-		case gap != nil: // an agent that comes within a day may still find its result
+		case gap != nil && !c.mark.lostItsWorkerBefore(gap.Since): // an agent that comes within a day may still find its result
 			c.mark.reason, c.mark.lostAt = inGap, tx.Now()
 			err = endWithoutResult(tx, c.no)
 		case c.judged && c.endedWithoutResult():

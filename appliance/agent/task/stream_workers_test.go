@@ -185,6 +185,22 @@ func TestANewProcessUnderTheOldNameOrphansItsTasks(t *testing.T) {
 	r.wantAlerts("no outage", "dead was lost on worker w (outcome unknown)")
 }
 
+func TestALaterGapDoesNotHideTheLossOfATask(t *testing.T) {
+	r := newStreamRig(t)
+	old := r.worker("w")
+	old.starts("dead")
+	r.run(3 * time.Minute)
+	old.dies()
+	r.worker("w")
+	r.run(40 * time.Second)
+	r.interrupt()
+	r.run(10 * time.Second)
+	r.resume()
+	r.run(3 * time.Minute)
+	r.wantTasks("verdicts", "dead orphaned")
+	r.wantAlerts("the loss", "dead was lost on worker w (outcome unknown)")
+}
+
 func TestAGapIsEvidenceOfNothing(t *testing.T) {
 	r := newStreamRig(t)
 	stays, leaves := r.worker("stays"), r.worker("leaves")
