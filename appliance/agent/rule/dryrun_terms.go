@@ -85,7 +85,7 @@ func notesOnResends(tx store.Reader, targets []task.RetryTarget) (notes []string
 		notes = append(notes, "For "+human.Count(n, "task")+", another one may be the same work. The rule notifies its channels instead of retrying.")
 	}
 	if n := counts[task.ResendUnknown]; n > 0 {
-		notes = append(notes, "The arguments of "+human.Count(n, "task")+" are masked or shared by many tasks, so the rule cannot notice "+
+		notes = append(notes, "The arguments of "+human.Count(n, "task")+" are masked, unreadable or shared by many tasks, so the rule cannot notice "+
 			"when your application sends that work again. It would then run twice.")
 	}
 	return notes, err

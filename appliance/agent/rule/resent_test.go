@@ -128,6 +128,9 @@ func TestAResendThatCannotBeProven(t *testing.T) {
 		"another order":        {order(3), call(object{"order": 4}), 1, task.NotResent},
 		"another masked order": {call(none, masked, 3), call(none, masked, 4), 1, task.NotResent},
 		"another keyword":      {call(object{"user": 5}), call(object{"group": 5}), 1, task.NotResent},
+		"an id as text":        {order(213), call(none, "213"), 1, task.MaybeResent},
+		"an amount's zeros":    {call(none, 212, "19.90"), call(none, 212, "19.9"), 1, task.MaybeResent},
+		"another amount":       {call(none, 212, "100"), call(none, 212, "10"), 1, task.NotResent},
 		"swapped":              {call(object{"from": 1, "to": 2}), call(object{"from": 2, "to": 1}), 1, task.NotResent},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -185,6 +188,37 @@ func TestMailsThatDifferOnlyInAMaskedAddressAreAllRetried(t *testing.T) {
 	}
 	r.expectPlanned("", "ann bob cy")
 	r.expectSays(fmt.Sprint(r.doubts().Warnings()), "cannot tell whether", true)
+}
+
+func TestAWaitingTaskIsComparedByTheTextOfItsEvent(t *testing.T) {
+	t.Parallel()
+	const id = "11111111-2222-4333-8444-555555555923"
+	for printed, c := range map[string]struct {
+		failed  []any
+		planned string
+		warns   bool
+	}{
+		`(920, Decimal('12.50'))`:                        {[]any{920, "12.50"}, "other", false},
+		`(920, Decimal('12.5'))`:                         {[]any{920, "12.50"}, "other", false},
+		`(921, Decimal('12.50'))`:                        {[]any{920, "12.50"}, "failed other", false},
+		`(UUID('` + id + `'), 1250)`:                     {[]any{id, 1250}, "other", false},
+		`(922, {'due': datetime.date(2027, 1, 3)})`:      {[]any{922, object{"due": "2027-01-03"}}, "other", false},
+		`(9, datetime.datetime(2027, 1, 3, 8, 0, 5, 7))`: {[]any{9, "2027-01-03T08:00:05.000007"}, "other", false},
+		`(9, datetime.datetime(2027, 1, 3, 8, 0, tzinfo=zoneinfo.ZoneInfo(key='UTC')))`: {
+			[]any{9, "2027-01-03T08:00:00+00:00"}, "other", false},
+		`(9, <Plan.GOLD: 2>)`: {[]any{9, 2}, "failed other", true},
+	} {
+		t.Run(printed, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t)
+			r.failWith("failed", call(object{}, c.failed...))
+			r.failWith("other", order(1))
+			r.failWith("queued", order(2))
+			r.exec(`UPDATE tasks SET state = 'pending', finished_at = NULL, args = json_quote(?) WHERE task_id = 'queued'`, printed)
+			r.expectPlanned("", c.planned)
+			r.expectSays(fmt.Sprint(r.doubts().Warnings()), "cannot tell whether", c.warns)
+		})
+	}
 }
 
 func TestADoubleClickWhoseFirstTaskSucceededIsNotRetried(t *testing.T) {

@@ -26,6 +26,7 @@ type signature struct {
 	positional []string
 	named      map[string]string
 	values     []string // of both
+	isOpaque   bool     // some are text that cannot be read, such as an object's repr
 }
 
 // signatureOf takes texts that are inCommonForm.
@@ -41,6 +42,7 @@ func (s *signature) add(text string) {
 	if err != nil {
 		if strings.Trim(text, "(){} ") != "" {
 			s.addPositional(text)
+			s.isOpaque = true
 		}
 		return
 	}
@@ -48,12 +50,12 @@ func (s *signature) add(text string) {
 	switch root := doc.Root(); root.Kind() {
 	case rawjson.Array:
 		for _, v := range root.Each() {
-			s.addPositional(string(v.Raw()))
+			s.addPositional(plainValue(v.Raw()))
 		}
 	case rawjson.Object:
 		for name, v := range root.EachMember() {
-			s.named[string(name)] = string(v.Raw())
-			s.values = append(s.values, string(v.Raw()))
+			s.named[string(name)] = plainValue(v.Raw())
+			s.values = append(s.values, plainValue(v.Raw()))
 		}
 	}
 }
@@ -117,10 +119,11 @@ type spellings struct {
 	byText   map[string]*spelling
 	byValue  map[string][]*spelling
 	byRarest map[string][]*spelling
+	opaque   []*spelling
 }
 
 func spellingsOf(calls []call) spellings {
-	all := spellings{map[string]*spelling{}, map[string][]*spelling{}, map[string][]*spelling{}}
+	all := spellings{byText: map[string]*spelling{}, byValue: map[string][]*spelling{}, byRarest: map[string][]*spelling{}}
 	for _, c := range calls {
 		if len(c.values) == 0 {
 			continue
@@ -140,6 +143,9 @@ func spellingsOf(calls []call) spellings {
 	for _, s := range all.byText {
 		v := all.rarest(s.values)
 		all.byRarest[v] = append(all.byRarest[v], s)
+		if s.isOpaque && s.latestLive.finishedAt.IsZero() {
+			all.opaque = append(all.opaque, s)
+		}
 	}
 	return all
 }
@@ -198,6 +204,10 @@ func (all spellings) resendOf(c call) Resend {
 		if !isIdentified && (isOvertaken || c.isMasked() && byArrival(s.latest, c) > 0) {
 			return ResendUnknown
 		}
+	}
+	waitsUnread := func(s *spelling) bool { return byArrival(s.latestLive, *c.origin) > 0 && !s.latestLive.isRetry }
+	if !c.isOpaque && slices.ContainsFunc(all.opaque, waitsUnread) {
+		return ResendUnknown
 	}
 	return NotResent
 }

@@ -65,7 +65,7 @@ func (c call) isLive() bool { return !c.failed && !c.isVoid }
 func inCommonForm(stored []byte) string {
 	var printed string
 	if json.Unmarshal(stored, &printed) == nil {
-		value, err := celeryevent.LiteralToJSON(printed)
+		value, err := celeryevent.LiteralToJSON(withPlainLiterals(printed))
 		if err != nil {
 			return printed
 		}
@@ -141,6 +141,7 @@ func (c call) clue() string {
 		return ""
 	}
 	for _, run := range digits.FindAllString(c.arguments, -1) {
+		run = strings.Trim(run, "0") // a date or an amount may be written without them
 		if len(run) > len(longest) {
 			longest = run
 		}
@@ -192,8 +193,8 @@ func maybeResentWarning(tasks int) string {
 }
 
 func resendUnknownWarning(tasks int) string {
-	return "The arguments of " + human.Count(tasks, "task") + " are masked or shared by many others, so Signalbox cannot tell whether " +
-		"the work was sent again. " + checkForResend
+	return "For " + human.Count(tasks, "task") + ", Signalbox cannot tell whether the work was sent again, because arguments are masked, " +
+		"unreadable or shared by many tasks. " + checkForResend
 }
 
 const checkForResend = "Check in your application's records, or a retry may do it twice."
@@ -205,5 +206,5 @@ func UnseenWarning(tx store.Reader, projectNo int64, engine string) (string, err
 		return "", err
 	}
 	return "The queues hold about " + human.Count(unseen, "task") + " that Signalbox has not seen yet. If one is the same work sent again, " +
-		"a retry does it twice. Wait until they have run, or set `task_send_sent_event = True` where tasks are sent.", nil
+		"a retry does it twice. Wait until they have run. If `task_send_sent_event` is off where tasks are sent, turn it on.", nil
 }

@@ -157,21 +157,22 @@ func (s RetryStatus) Risk() RetryState {
 }
 
 var retryWarnings = map[RetryState]string{
-	Retried:           "This task was already retried. Retrying runs it once more.",
-	RetryInProgress:   "A retry of this task is in progress. With another one the task runs twice.",
-	RetryUnconfirmed:  "An earlier retry was never confirmed. If it did go through, the task runs twice.",
-	RetryHeld:         RestoreWarning,
-	RetryUnknown:      RestoreWarning,
-	TaskUnfinished:    "This task has not ended. Retry it only if it is lost, or it runs twice.",
-	TaskSucceeded:     "This task succeeded. Retrying does its work a second time.",
-	TaskCancelled:     "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
-	TaskRedelivered:   "This task uses acks_late, so the broker delivers it again. With a retry it may run twice.",
-	TaskResent:        "A later task has the same name and arguments. If that is the same work sent again, a retry does it twice.",
-	TaskMaybeResent:   "Another task with matching arguments may be the same work. " + checkForResend,
-	TaskResendUnknown: "Its arguments are masked or shared by many tasks, so Signalbox cannot tell whether it was sent again. " + checkForResend,
-	TaskReturned:      "This task ran to its end, and Celery only failed to store its result. Retrying does its work a second time.",
-	TaskEndUnknown:    "This task was seen to start and has no known end, so it may have run. Retrying may do its work a second time.",
-	TaskStartUnknown:  "This task has no known end. " + NeverStartedWarning + " If it did run, retrying does its work a second time.",
+	Retried:          "This task was already retried. Retrying runs it once more.",
+	RetryInProgress:  "A retry of this task is in progress. With another one the task runs twice.",
+	RetryUnconfirmed: "An earlier retry was never confirmed. If it did go through, the task runs twice.",
+	RetryHeld:        RestoreWarning,
+	RetryUnknown:     RestoreWarning,
+	TaskUnfinished:   "This task has not ended. Retry it only if it is lost, or it runs twice.",
+	TaskSucceeded:    "This task succeeded. Retrying does its work a second time.",
+	TaskCancelled:    "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
+	TaskRedelivered:  "This task uses acks_late, so the broker delivers it again. With a retry it may run twice.",
+	TaskResent:       "A later task has the same name and arguments. If that is the same work sent again, a retry does it twice.",
+	TaskMaybeResent:  "Another task with matching arguments may be the same work. " + checkForResend,
+	TaskResendUnknown: "Signalbox cannot tell whether it was sent again, because arguments are masked, unreadable or shared by many tasks. " +
+		checkForResend,
+	TaskReturned:     "This task ran to its end, and Celery only failed to store its result. Retrying does its work a second time.",
+	TaskEndUnknown:   "This task was seen to start and has no known end, so it may have run. Retrying may do its work a second time.",
+	TaskStartUnknown: "This task has no known end. " + NeverStartedWarning + " If it did run, retrying does its work a second time.",
 	TaskRanAgain: "An earlier failure under this id was retried. If this run was new work, it has had no retry. " +
 		"If the broker delivered the old task again, a retry runs it twice.",
 }
