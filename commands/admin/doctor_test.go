@@ -93,7 +93,7 @@ func TestAStartThatMayNotWriteSaysWhoOwnsTheDirectory(t *testing.T) {
 	t.Parallel()
 	cfg := config.Default()
 	cfg.DataDir = t.TempDir()
-	if hint := cli.HintOf(explainStart(fs.ErrPermission, cfg)); hint != "" {
+	if hint := cli.HintOf(explainStart(t.Context(), cli.NewOptions(cli.Stdio{}, cli.Assets{}), fs.ErrPermission, cfg)); hint != "" {
 		t.Errorf("a good directory: %s", hint)
 	}
 	// Root may write anywhere, so the sin that every user can commit is a secret that others may read.
@@ -101,7 +101,7 @@ func TestAStartThatMayNotWriteSaysWhoOwnsTheDirectory(t *testing.T) {
 	if err := os.WriteFile(path, nil, 0o600); err != nil || os.Chmod(path, 0o644) != nil {
 		t.Fatal(err)
 	}
-	if hint := cli.HintOf(explainStart(fs.ErrPermission, cfg)); !strings.Contains(hint, "chmod 600 "+path) {
+	if hint := cli.HintOf(explainStart(t.Context(), cli.NewOptions(cli.Stdio{}, cli.Assets{}), fs.ErrPermission, cfg)); !strings.Contains(hint, "chmod 600 "+path) {
 		t.Errorf("hint %q", hint)
 	}
 }
