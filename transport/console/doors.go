@@ -16,6 +16,7 @@ func doorRoutes() []route {
 type door struct {
 	Icon, Title, Text, Command string
 	Action                     action
+	Other                      *action // a second way in
 }
 
 // doors are those that the visitor may look through. Who may not connect anything is led to the list of what is connected.
@@ -30,16 +31,20 @@ func (v *visit) doors() (all []door) {
 	}
 	if v.project.Slug != "" {
 		add(door{"list-checks", "Watch a task queue", "See what your Celery, RQ or other Python workers do, and retry what fails.",
-			v.cli("agents", "create", "web-1", "--out", "web-1.env"), action{Label: "View agents", URL: v.projectURL("agents"), Link: true}},
+			v.cli("agents", "create", "web-1", "--out", "web-1.env"), action{Label: "View agents", URL: v.projectURL("agents"), Link: true}, nil},
 			v.api("agents"), v.api("agents"), action{Label: "Connect a worker…", URL: v.projectURL("agents", "new")})
 	}
 	add(door{"messages-square", "Open a room", "Give people and AI agents a place to talk, and see who heard what.",
-		cli("rooms", "create", "plaza"), action{Label: "Go to rooms", URL: v.url("rooms"), Link: true}},
+		cli("rooms", "create", "plaza"), action{Label: "Go to rooms", URL: v.url("rooms"), Link: true}, nil},
 		"/rooms", "/room-agents", action{Label: "Connect an AI agent…", URL: v.url("room-agents", "new")})
 	if v.c.Archive {
-		add(door{"hard-drive", "Archive your files", "Connect the machines that hold your files, and make verified copies between them.",
-			cli("daemons", "list"), action{Label: "Go to daemons", URL: v.url("daemons"), Link: true}},
-			"/daemons", daemonInviteRoute, action{Label: "Connect a NAS…", URL: v.url("connect", "daemon")})
+		var machines *action
+		if v.may(http.MethodPost, daemonInviteRoute) {
+			machines = &action{Label: "Connect a NAS or seedbox…", URL: v.url("connect", "daemon")}
+		}
+		add(door{"hard-drive", "Archive your files", "Back up a directory to another disk or machine, or keep verified copies of torrents.",
+			cli("folders", "list"), action{Label: "Go to daemons", URL: v.url("daemons"), Link: true}, machines},
+			"/daemons", daemonInviteRoute, action{Label: "Back up a directory…", URL: v.url("folders", "new")})
 	}
 	return all
 }
