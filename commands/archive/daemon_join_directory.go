@@ -41,7 +41,8 @@ func (e *backupEnd) path() string { return cmp.Or(e.folder, e.destination) }
 func (e *backupEnd) checkOwner(c *daemonconfig.Config) error {
 	if owner := daemonhost.OwnerOf(e.path()); owner != "" && !e.takeOver && (c == nil || owner != c.ClientID) {
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: e.path() + " belongs to another daemon, of this machine or another",
-			Hint: "if that daemon is no longer used, or its mark was only copied here, repeat the command with --take-over"}
+			Hint: "if you set it up under another machine name (see `signalbox folders list`), use that name: folders add --machine NAME. " +
+				"If that daemon is no longer used, or its mark was only copied here, repeat the command with --take-over"}
 	}
 	return nil
 }

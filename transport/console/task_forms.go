@@ -238,7 +238,7 @@ func retryArgumentsOf(t shape.Task, refused bool) retryArguments {
 func recordedArgumentsField() field {
 	return field{Name: "recorded_arguments", Kind: "checkbox", Label: "If Celery no longer has the arguments, use Signalbox’s copy",
 		Help: "The copy is exact for plain text and numbers. It has dates and decimals as text, and lacks arguments that your app hides. " +
-			"Celery keeps its own only with result_extended = True."}
+			"Celery keeps its own only with a result backend and result_extended = True."}
 }
 
 func (a retryArguments) fields() []field {

@@ -23,8 +23,8 @@ import (
 const fieldRecorded = "recorded_arguments"
 
 // WhenArgumentsAreKept names every condition, because no agent reports which of them is not met.
-const WhenArgumentsAreKept = "Celery keeps a task's arguments only with result_extended = True and without ignore_result, until " +
-	"result_expires; for a task that has not ended, such as a lost one, it also needs task_track_started = True"
+const WhenArgumentsAreKept = "Celery keeps a task's arguments only with a result backend, result_extended = True and no " +
+	"ignore_result, until result_expires; for a task that has not ended, such as a lost one, it also needs task_track_started = True"
 
 // LacksArguments reports whether an agent's error says that it queued nothing because the original arguments are gone.
 func LacksArguments(errText string) bool {
