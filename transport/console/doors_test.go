@@ -33,7 +33,7 @@ func TestDoorsStayOpen(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
 	admin, operator := signedIn(t, s, "admin"), signedIn(t, s, "operator")
-	all := []string{"Connect a worker", "Connect an AI agent", "Back up a directory", "Connect a NAS"}
+	all := []string{"Connect a worker", "Connect an AI agent", "Back up a directory…", "Connect a NAS"}
 	admin.get("/").shows(all...)
 	s.Room("plaza")
 	admin.get("/").shows("Connect more").lacks(all...)
