@@ -6,7 +6,7 @@ import (
 
 var projectEnders = map[*condition.Condition]ender{
 	condition.TaskFailed:        inSnapshot(survey.endOfFailure),
-	condition.TaskLost:          survey.endOfLoss,
+	condition.TaskLost:          inSnapshot(survey.endOfLoss),
 	condition.AgentOffline:      inSnapshot(survey.endOfAgent),
 	condition.CommandWaiting:    inSnapshot(survey.endOfWaitingCommands),
 	condition.WorkerOffline:     inSnapshot(survey.endOfWorker),

@@ -1,7 +1,6 @@
 package attention
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -185,7 +184,7 @@ func (v survey) lossesByWorker(stranded []task.Stranded) error {
 }
 
 // endOfLoss gives no all-clear, since a retry does not show that the work is done.
-func (v survey) endOfLoss(_ context.Context, x notify.Subject) (notify.Ending, error) {
+func (v survey) endOfLoss(x notify.Subject) (notify.Ending, error) {
 	if hasLasted(x, overFor, v.src.Clock.Now()) {
 		return expired, nil
 	}

@@ -175,6 +175,12 @@ func TestAKilledWorkersAlertAccountsForEveryTaskThatItHeld(t *testing.T) {
 	if listed := r.entriesWith(waiting); len(listed) != 1 || listed[0].Count != 3 {
 		t.Errorf("listed: %+v", listed)
 	}
+	r.editDatabase(`INSERT INTO cancelled_tasks (project_no, engine, task_id, command_no)
+		SELECT project_no, engine, task_id, (SELECT max(command_no) FROM commands) FROM tasks WHERE lost_at IS NOT NULL`)
+	ws = r.CeleryWorker(m, "w@vm")
+	r.until("the closing message", func() bool {
+		return strings.Contains(strings.Join(r.messages(), "\n"), "3 prefetched tasks have still not run")
+	})
 	r.pass(time.Second)
 	for _, id := range []string{"p1", "p2", "p3"} {
 		report("task.received", id, id)
