@@ -229,6 +229,10 @@ func TestAGapIsEvidenceOfNothing(t *testing.T) {
 	r.run(10 * time.Second)
 	r.wantTasks("without", "due later received | ended unknown | ended too unknown | waited unknown")
 	r.wantAlerts("throughout", "")
+	undone := testkit.Must(r.records.ListTasks(t.Context(), 1, task.Filter{Undone: true}, agent.Page{Limit: 10})).Rows
+	if len(undone) != 3 || undone[0].Undone != task.AsMayNotBeDone || undone[2].Undone != task.AsMayNotBeDone {
+		t.Errorf("undone: %+v", undone)
+	}
 	r.want("an agent will be asked about", r.text(`SELECT task_id FROM tasks WHERE missing_at IS NOT NULL ORDER BY 1`), "ended | ended too | waited")
 	e := testkit.Must(r.records.ExplainTask(t.Context(), 1, "celery", "ended"))
 	if text := strings.Join(e.Sentences, " "); !strings.Contains(text, "from 2026-06-01T12:02:00Z to 2026-06-01T12:12:00Z") ||

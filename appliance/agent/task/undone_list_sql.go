@@ -7,6 +7,9 @@ import (
 )
 
 const (
+	// sqlEndedUnheard holds when the task t has left its queue or its worker, and a gap in Celery's events hides how.
+	sqlEndedUnheard = `(t.state = 'unknown' AND t.lost_reason = 'in_gap')`
+
 	// sqlDoneByRetry holds when a retry of the task t has succeeded at once. Most do, and this costs a fraction of SQLRetryStatus.
 	sqlDoneByRetry = `EXISTS (SELECT 1 FROM task_retries x CROSS JOIN tasks n ON n.project_no = x.project_no AND n.engine = x.engine
 AND n.task_id = x.new_task_id WHERE ` + sqlOfThisFailure + ` AND x.state = 'retried' AND x.new_task_id <> x.task_id AND n.state = 'success')`
@@ -25,7 +28,7 @@ AND f.event_no = e.event_no AND f.failure_group_no = ` + sqlGroupNo + ` WHERE e.
 // selectOpenFailures returns the failed, lost and expired tasks among q that no later failure in the group stands for, and their numbers.
 // uuid.Nil is any group.
 func selectOpenFailures(tx store.Reader, q store.Where, group uuid.UUID) (failed []groupMember, numbers []int64, err error) {
-	q.And(`(+t.state = 'failure' OR ` + sqlJudged + ` OR ` + sqlUnstarted + ` OR ` + SQLIsExpired + `)`)
+	q.And(`(+t.state = 'failure' OR ` + sqlJudged + ` OR ` + sqlEndedUnheard + ` OR ` + SQLIsExpired + `)`)
 	if group == uuid.Nil {
 		q.And(`NOT EXISTS (` + sqlFailedLater + `)`)
 	} else {
