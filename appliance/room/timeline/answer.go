@@ -35,8 +35,8 @@ func refusals(cast *room.Cast, refused []int64, sender room.Actor) []reply {
 
 func refusal(m *room.Member, sender room.Actor) reply {
 	return reply{as: m, body: fmt.Sprintf("%s may not direct %s. The addressing policy of %s decides who may; "+
-		"its owner can change it in the room's Settings, or with `signalbox roomagents policy`.",
-		sender.Name, m.Agent.Name, m.Agent.Name), short: "may not be directed by " + sender.Name}
+		"its owner can change it in the room's Settings, or allow everybody with `signalbox roomagents policy %s --open`.",
+		sender.Name, m.Agent.Name, m.Agent.Name, m.Agent.Name), short: "may not be directed by " + sender.Name}
 }
 
 // answer appends automatic answers to an item, in its thread.
