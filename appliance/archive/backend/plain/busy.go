@@ -117,7 +117,8 @@ func (b *Backend) serveBusy(ctx context.Context, s *snapshot) error {
 		default:
 			c := cmp.Or(before[u.path], &captured{})
 			kept[u.path] = c
-			stat, err := c.current(ctx, s.root, s.diskName(live), write.mapped, min(room, maxCaptureBytes), now)
+			limit := captureLimit{size: min(room, maxCaptureBytes), keepFree: b.captures.keepFree}
+			stat, err := c.current(ctx, s.root, s.diskName(live), write.mapped, limit, now)
 			if err != nil {
 				u.withoutCapture(s, changes, err)
 				continue

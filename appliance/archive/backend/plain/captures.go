@@ -36,8 +36,16 @@ var (
 
 // captures are the point-in-time copies that are served in the place of busy files. A new process takes its own.
 type captures struct {
+	keepFree uint64 // bytes that a capture leaves free on its disk
+
 	mu sync.Mutex                      // held while their files are written or removed
 	of map[string]map[string]*captured // by resource and path
+}
+
+// captureLimit is how large a capture may be, and how many bytes it must leave free.
+type captureLimit struct {
+	size     int64
+	keepFree uint64
 }
 
 type captured struct {
@@ -76,7 +84,7 @@ func (c *captured) due(source writeState, mapped bool, now time.Time) bool {
 }
 
 // current describes the capture of a file, after renewing it if that is due.
-func (c *captured) current(ctx context.Context, root *beneath.Root, name string, mapped bool, limit int64, now time.Time) (beneath.Stat, error) {
+func (c *captured) current(ctx context.Context, root *beneath.Root, name string, mapped bool, limit captureLimit, now time.Time) (beneath.Stat, error) {
 	if _, err := root.Lstat(c.name); err != nil {
 		c.name = ""
 	}
@@ -95,14 +103,14 @@ func (c *captured) current(ctx context.Context, root *beneath.Root, name string,
 	return root.Lstat(c.name)
 }
 
-func (c *captured) renew(ctx context.Context, root *beneath.Root, name string, source writeState, limit int64, now time.Time) error {
+func (c *captured) renew(ctx context.Context, root *beneath.Root, name string, source writeState, limit captureLimit, now time.Time) error {
 	total, free, err := root.Space()
 	switch {
 	case err != nil:
 		return err
-	case source[0].size > limit:
-		return fmt.Errorf("%w (over %d MiB)", capture.ErrTooLarge, limit>>20)
-	case free < uint64(source[0].size+source[1].size)+min(captureKeepsFree, total/20):
+	case source[0].size > limit.size:
+		return fmt.Errorf("%w (over %d MiB)", capture.ErrTooLarge, limit.size>>20)
+	case free < uint64(source[0].size+source[1].size)+min(limit.keepFree, total/20):
 		return errNoSpace
 	}
 	if _, err := root.MkdirAll(capturesDir, 0o700); err != nil {
@@ -114,7 +122,7 @@ func (c *captured) renew(ctx context.Context, root *beneath.Root, name string, s
 		return err
 	}
 	for range captureAttempts {
-		next.digest, err = capture.Take(ctx, root, name, dst, limit)
+		next.digest, err = capture.Take(ctx, root, name, dst, limit.size)
 		if !errors.Is(err, capture.ErrChanged) {
 			break
 		}

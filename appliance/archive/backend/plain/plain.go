@@ -149,7 +149,7 @@ func New(o Options) (*Backend, error) {
 	o.Verify = verify.Options{BytesPerSecond: o.Verify.BytesPerSecond, Readers: o.Verify.Readers,
 		BufferBytes: o.Verify.BufferBytes, Clock: o.Clock}
 	return &Backend{o: o, torrents: newTorrentCache(), memo: map[string]summary{}, failures: failures{of: map[string]failure{}},
-		captures: captures{of: map[string]map[string]*captured{}}}, nil
+		captures: captures{keepFree: captureKeepsFree, of: map[string]map[string]*captured{}}}, nil
 }
 
 // Describe implements backend.Backend. It fails with UNAVAILABLE when a root is not what it was when it was opened; the description
