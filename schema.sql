@@ -2322,7 +2322,7 @@ CREATE TABLE automation_runs (
   target     TEXT    NOT NULL,              -- id of the task or name of the worker that is acted on; '': none
   agent_no   INTEGER,                       -- that reported the cause
   failed_at  INTEGER,                       -- of a retry: the task's finished_at, which tells one of its failures from the next
-  depth      INTEGER NOT NULL,              -- of the queue when the rule fired
+  depth      INTEGER NOT NULL,              -- of the queue when the rule fired; for a retry, see rule/unseen.go
   step       INTEGER NOT NULL,              -- the number of a retry in its chain, or the size that a pool was grown to
   repeats    INTEGER NOT NULL,              -- above 0: the row stands for that many causes beyond the budget
   reason     TEXT    NOT NULL,

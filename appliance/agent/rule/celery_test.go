@@ -89,7 +89,7 @@ func TestStepsOfWorkflows(t *testing.T) {
 	t.Parallel()
 	t.Run("retried", func(t *testing.T) {
 		r := newRig(t)
-		r.rule("task", "shop.charge")
+		r.rule("task", "shop.charge", "channels", toOps)
 		r.reportCelery()
 		if dry := testkit.Must(r.DryRun(t.Context(), admin, r.project, change("exception", "Declined"))); dry.Fired != 2 ||
 			!strings.Contains(strings.Join(dry.Notes, " "), "1 is a step of a workflow") {
@@ -104,6 +104,7 @@ func TestStepsOfWorkflows(t *testing.T) {
 		r.report(r.event("task.succeeded", "again", object{}))
 		r.pass(0)
 		r.expect("helped: retry 1 of 3, task again, succeeded, but ran alone: the rest of its chain or chord did not run")
+		r.expectTold("automation rule r has retried shop.charge, but later steps may be undone")
 	})
 	t.Run("skipped", func(t *testing.T) {
 		r := newRig(t)

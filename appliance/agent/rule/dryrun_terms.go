@@ -18,19 +18,30 @@ const unknownExpiry = "The rule also retries Celery tasks whose `expires` time h
 const unknownRevoke = "Celery does not report a `revoke` of a task that is running or has failed, so the rule can retry a task that your " +
 	"application has revoked. To prevent that, use `signalbox tasks cancel TASK`."
 
+const unknownResend = "If your application sends a failed task again and its arguments are masked or contain no id, the rule cannot " +
+	"notice that, and the work runs twice."
+
+const noChannel = "The rule has no channel, so it notifies nobody when it gives up on a task or leaves later steps of a chain undone."
+
 const skipsMoves = "Once tasks or retries of the same name have been seen on another queue, the rule notifies its channels instead of retrying, " +
 	"unless every worker of that queue also serves the task's."
 
-// revokeWarnings is for the author of a new rule. It is not repeated later, because nothing that they do would end it.
-func revokeWarnings(tx store.Reader, r *Rule) ([]string, error) {
-	if r.Action != Retry || !r.fitsEngine(engine.Celery) {
+// creationWarnings is for the author of a new rule. It is not repeated later, because nothing that they do would end it.
+func creationWarnings(tx store.Reader, r *Rule) (warnings []string, err error) {
+	if r.Action != Retry {
 		return nil, nil
 	}
 	engines, err := task.Engines(tx, r.project.No)
-	if err != nil || !slices.Contains(engines, engine.Celery) {
-		return nil, err
+	if r.fitsEngine(engine.Celery) && slices.Contains(engines, engine.Celery) {
+		warnings = append(warnings, unknownRevoke)
 	}
-	return []string{unknownRevoke}, nil
+	if r.Trigger == TaskFailed && slices.ContainsFunc(engines, r.fitsEngine) {
+		warnings = append(warnings, unknownResend)
+	}
+	if len(r.Channels) == 0 {
+		warnings = append(warnings, noChannel)
+	}
+	return warnings, err
 }
 
 // notesOnRetryTerms says how the retries of the failures, which come oldest first, may differ from what their senders asked for.

@@ -173,7 +173,7 @@ func TestOnlyARuleThatOptsInRetriesLostTasks(t *testing.T) {
 	c.rule("name", "other tasks", "trigger", TaskLost, "task", "shop.*")
 	lose("before")
 	c.expect()
-	if made := c.rule("trigger", TaskLost, "times", 1); !slices.Equal(made.Warnings, []string{task.LostRetryWarning, unknownRevoke}) {
+	if made := c.rule("trigger", TaskLost, "times", 1); !slices.Equal(made.Warnings, []string{task.LostRetryWarning, unknownRevoke, noChannel}) {
 		t.Errorf("warnings: %q", made.Warnings)
 	}
 	lose("a", "healed")

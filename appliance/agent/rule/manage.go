@@ -198,7 +198,7 @@ func (s *Service) Create(ctx context.Context, who access.Principal, p access.Pro
 		if out, err = s.show(tx, r); err != nil {
 			return err
 		}
-		once, err := revokeWarnings(tx, &r)
+		once, err := creationWarnings(tx, &r)
 		out.Warnings = append(out.Warnings, once...)
 		return err
 	})

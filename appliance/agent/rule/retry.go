@@ -67,6 +67,9 @@ func (t turn) retry() error {
 	if now.Before(due) {
 		return t.wait(due, "waiting "+human.CompactDuration(t.rule.wait(run.step))+" before "+what)
 	}
+	if ok, err := t.awaitUnseen(due); !ok {
+		return err
+	}
 	ofLostTask := t.rule.Trigger == TaskLost
 	if ofLostTask {
 		if ok, err := t.confirmLost(due); !ok {
@@ -160,7 +163,7 @@ func (t turn) doubt(status task.RetryStatus) (string, error) {
 
 // leaveToAPerson ends a run whose task may stay undone, and notifies the rule's channels of that.
 func (t turn) leaveToAPerson(why string) error {
-	if err := t.giveUp("task " + t.run.Target + " was not retried: " + why); err != nil {
+	if err := t.reportUndone(t.gaveUpTitle(), "task "+t.run.Target+" was not retried: ", why); err != nil {
 		return err
 	}
 	return t.end(Skipped, why)
@@ -293,15 +296,7 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	}
 	switch age := t.tx.Now().Sub(run.ActedAt); {
 	case made.state == task.Success:
-		switch role, err := t.task(run.Target).Role(t.tx); {
-		case err != nil:
-			return err
-		case role == task.Step:
-			return t.succeed(Helped, what+" succeeded, but ran alone: the rest of its chain or chord did not run")
-		case role == task.LikelyStep:
-			return t.succeed(Helped, what+" succeeded, but was not seen to send the usual next task: it may be the first step of a workflow")
-		}
-		return t.succeed(Helped, what+" succeeded")
+		return t.judgeSuccess(what, made)
 	case made.state == task.Failure && run.step < t.rule.Times: // the chain is judged by its end
 		return t.end(NoHelp, what+failed)
 	case made.state == task.Failure:
@@ -318,6 +313,31 @@ func (t turn) judgeRetry(cmd command.Command) error {
 	default:
 		return t.wait(t.tx.Now().Add(min(max(age/2, time.Second), longestPoll)), what+" is queued")
 	}
+}
+
+// judgeSuccess ends a run whose retry has succeeded. If the task was a step of a workflow, the steps after it are still undone.
+func (t turn) judgeSuccess(what string, made taskNow) error {
+	role, err := t.task(t.run.Target).Role(t.tx)
+	if err != nil {
+		return err
+	}
+	why := "ran alone: the rest of its chain or chord did not run"
+	switch role {
+	case task.Step:
+	case task.LikelyStep:
+		// A task that the retry has sent can be reported after the retry's own end.
+		if t.tx.Now().Sub(made.finishedAt).Abs() < lookAgain {
+			return t.wait(t.tx.Now().Add(lookAgain), what+" succeeded, and may still send the usual next task")
+		}
+		why = "was not seen to send the usual next task: it may be the first step of a workflow"
+	default:
+		return t.succeed(Helped, what+" succeeded")
+	}
+	title := "automation rule " + t.rule.Name + " has retried " + t.run.Subject + ", but later steps may be undone"
+	if err := t.reportUndone(title, "the successful retry of task "+t.run.Target+" ", why); err != nil {
+		return err
+	}
+	return t.succeed(Helped, what+" succeeded, but "+why)
 }
 
 // reportDeviation ends a run whose retry may do harm even if it succeeds, so a person has to look at it.

@@ -345,15 +345,6 @@ func (t turn) tell(title, detail string) (told []string, refusal string, err err
 	return told, refusal, nil
 }
 
-// giveUp tells the rule's channels that it can do no more about the cause.
-func (t turn) giveUp(why string) error {
-	if _, err := maker(t.tx, t.rule); refused(err) || !t.rule.IsEnabled || !t.rule.StoppedAt.IsZero() {
-		return nil
-	}
-	_, _, err := t.tell("automation rule "+t.rule.Name+" has stopped trying for "+t.run.Subject, "It fired because "+t.run.Reason+", but "+why+".")
-	return err
-}
-
 // issue gives a command to the agent that withAgent chooses.
 func (t turn) issue(action string, payload []byte, onlyWitness bool, since time.Time, what string) error {
 	return t.withAgent(action, onlyWitness, since, func(who access.Principal, agentID uuid.UUID) error {

@@ -114,9 +114,16 @@ ON CONFLICT DO NOTHING`, u.ID, u.ProjectNo, u.RuleNo, u.RuleName, u.Action, u.En
 }
 
 func updateRun(tx *store.Tx, u *Run) error {
-	_, err := tx.Exec(`UPDATE automation_runs SET target = ?, step = ?, repeats = ?, state = ?, outcome = ?, due_at = ?, acted_at = ?,
-ended_at = ? WHERE run_no = ?`, u.Target, u.step, u.repeats, u.State, u.Outcome, u.DueAt, u.ActedAt, u.EndedAt, u.No)
+	_, err := tx.Exec(`UPDATE automation_runs SET target = ?, depth = ?, step = ?, repeats = ?, state = ?, outcome = ?, due_at = ?, acted_at = ?,
+ended_at = ? WHERE run_no = ?`, u.Target, u.depth, u.step, u.repeats, u.State, u.Outcome, u.DueAt, u.ActedAt, u.EndedAt, u.No)
 	return err
+}
+
+// countEndedAlike counts the rule's runs for the same subject that have ended since then, with an outcome that ends in the text.
+func countEndedAlike(tx store.Reader, u *Run, text string, since time.Time) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM automation_runs WHERE rule_no = ?1 AND subject = ?2 AND ended_at >= ?3
+AND substr(outcome, -length(?4)) = ?4`, u.RuleNo, u.Subject, since, text).Scan(&n)
+	return n, err
 }
 
 func linkCommand(tx *store.Tx, runNo, commandNo int64) error {

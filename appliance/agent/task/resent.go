@@ -198,13 +198,3 @@ func resendUnknownWarning(tasks int) string {
 }
 
 const checkForResend = "Check in your application's records, or a retry may do it twice."
-
-// UnseenWarning says that waiting tasks cannot be compared with the failed ones; "" if Signalbox knows as many as the queues hold.
-func UnseenWarning(tx store.Reader, projectNo int64, engine string) (string, error) {
-	unseen, err := countUnseenWaiting(tx, projectNo, engine)
-	if err != nil || unseen <= 0 {
-		return "", err
-	}
-	return "The queues hold about " + human.Count(unseen, "task") + " that Signalbox has not seen yet. If one is the same work sent again, " +
-		"a retry does it twice. Wait until they have run. If `task_send_sent_event` is off where tasks are sent, turn it on.", nil
-}

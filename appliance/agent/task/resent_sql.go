@@ -53,15 +53,6 @@ func selectFailedCall(tx store.Reader, t RetryTarget) (call, error) {
 	return c, err
 }
 
-// countUnseenWaiting is how many more tasks Celery's queues hold than are known to wait. Other engines report each task as it is sent.
-func countUnseenWaiting(tx store.Reader, projectNo int64, engine string) (n int, err error) {
-	err = tx.QueryRow(`SELECT iif(waiting > 0, waiting - (SELECT count(*) FROM
-		(SELECT state FROM tasks WHERE project_no = ?1 ORDER BY id DESC LIMIT ?3) WHERE state = 'pending'), 0)
-		FROM (SELECT coalesce(sum(pending_count), 0) AS waiting FROM queues WHERE project_no = ?1 AND engine = ?2 AND engine = 'celery')`,
-		projectNo, engine, maxLaterCalls).Scan(&n)
-	return n, err
-}
-
 // selectCallsNear lists the calls of one name around the first, after the last, and among the project's newest tasks.
 func selectCallsNear(tx store.Reader, first, last call) ([]call, error) {
 	return store.All(tx, scanCall, sqlCall+`WHERE t.task_no IN (
