@@ -152,6 +152,9 @@ func (t turn) doubt(status task.RetryStatus) (string, error) {
 	if status.Resend == task.MaybeResent {
 		return "another task with matching arguments may be the same work. Check in your application's records", nil
 	}
+	if status.Resend == task.ResendUnheard {
+		return "Signalbox has missed events since it was sent, so the work may have been sent again and done. Check in your application's records", nil
+	}
 	if unheard, err := t.task(t.run.Target).ExpiryWasUnheard(t.tx); err != nil || unheard {
 		return "tasks of this name can expire, and the event with its `expires` time did not arrive", err
 	}

@@ -223,6 +223,8 @@ func (c call) mayBeCoveredBy(twin call) bool {
 		return false
 	case twin.failed: // of several failures, the last one is retried
 		return byArrival(twin, c) > 0
+	case twin.isEndless:
+		return byArrival(twin, *c.origin) > 0
 	}
 	return twin.finishedAt.IsZero() || byArrival(twin, *c.origin) > 0 || c.followsClosely(twin)
 }

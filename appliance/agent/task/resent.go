@@ -26,6 +26,7 @@ type Resend int
 const (
 	NotResent     Resend = iota
 	ResendUnknown        // a later task looks the same, but so would other work: the arguments are all masked, or many tasks have them
+	ResendUnheard        // Celery's events have had a gap since it was sent, and no agent reports for its worker
 	MaybeResent          // one of the few tasks that have its values came later, was not over when it was sent, or was cancelled
 	Resent               // a later task has equal arguments
 )
@@ -54,12 +55,13 @@ type call struct {
 	hasRetry    bool // that may have run
 	isRetry     bool
 	isCancelled bool  // by a user
-	isVoid      bool  // it was cancelled, or ended without a result
+	isVoid      bool  // it was cancelled or revoked
+	isEndless   bool  // its end is unknown, so it may have done its work
 	origin      *call // the task that its application sent, which retries have led to this one; see selectFailedCall
 }
 
 // isLive reports whether the task has done its work or is still to do it.
-func (c call) isLive() bool { return !c.failed && !c.isVoid }
+func (c call) isLive() bool { return !c.failed && !c.isVoid && !c.isEndless }
 
 // inCommonForm gives the same text for a value that an agent has reported as JSON, and that Celery's events have printed.
 func inCommonForm(stored []byte) string {
@@ -109,12 +111,31 @@ func FindResent(tx store.Reader, targets ...RetryTarget) (map[RetryTarget]Resend
 		for _, c := range failed {
 			if later, ok := latest[c.arguments]; ok && (byArrival(later, c) > 0 || lookalikes.hasEqualSinceOrigin(c)) {
 				resent[c.RetryTarget] = Resent
-			} else {
-				resent[c.RetryTarget] = lookalikes.resendOf(c)
+				continue
+			}
+			resent[c.RetryTarget], err = allowForGaps(tx, c, lookalikes.resendOf(c))
+			if err != nil {
+				return nil, err
 			}
 		}
 	}
 	return resent, nil
+}
+
+// allowForGaps returns the grade of a call, unless none was found and the work could have been sent and done without a trace.
+func allowForGaps(tx store.Reader, c call, found Resend) (Resend, error) {
+	if found != NotResent || c.Engine != streamEngine {
+		return found, nil
+	}
+	gap, err := gapAfter(tx, c.ProjectNo, c.origin.createdAt)
+	if err != nil || gap == nil {
+		return found, err
+	}
+	head, err := findTask(tx, c.ProjectNo, c.Engine, c.origin.TaskID)
+	if err != nil || !historyOf(c.Engine, &head).restsOnStream() {
+		return found, err
+	}
+	return ResendUnheard, nil
 }
 
 // IsResentDuring reports whether the task may have been sent again after a bulk retry had chosen it. It is asked before each of that
@@ -163,7 +184,7 @@ func latestByArguments(calls []call) map[string]call {
 		if c.failed && !c.isRetry {
 			failures++
 		}
-		if !c.isVoid && byArrival(c, latest[c.arguments]) > 0 {
+		if !c.isVoid && !c.isEndless && byArrival(c, latest[c.arguments]) > 0 {
 			latest[c.arguments] = c
 		}
 	}
@@ -195,6 +216,11 @@ func maybeResentWarning(tasks int) string {
 func resendUnknownWarning(tasks int) string {
 	return "For " + human.Count(tasks, "task") + ", Signalbox cannot tell whether the work was sent again, because arguments are masked, " +
 		"unreadable or shared by many tasks. " + checkForResend
+}
+
+func resendUnheardWarning(tasks int) string {
+	return "For " + human.Count(tasks, "task") + ", Signalbox cannot tell whether the work was sent again, because it has missed events since. " +
+		checkForResend
 }
 
 const checkForResend = "Check in your application's records, or a retry may do it twice."

@@ -11,13 +11,13 @@ const (
 const sqlCall = `SELECT t.project_no, t.engine, t.task_id, t.id, t.name, t.args, t.kwargs, t.created_at, t.finished_at,
 (t.state = 'failure' OR ` + SQLMissing + ` OR ` + sqlUnstarted + ` OR ` + SQLIsExpired + `) IS TRUE,
 ` + sqlHasRetry + `x.state IN ('retried', 'unconfirmed')),
-t.state IN ('revoked', 'unknown'), ` + sqlCancelled + `, EXISTS (SELECT 1 FROM task_retries x INDEXED BY task_retries_by_new_task
+t.state = 'revoked', t.state = 'unknown', ` + sqlCancelled + `, EXISTS (SELECT 1 FROM task_retries x INDEXED BY task_retries_by_new_task
 WHERE x.project_no = t.project_no AND x.engine = t.engine AND x.new_task_id = t.task_id AND x.task_id <> t.task_id) FROM tasks t `
 
 func scanCall(row *store.Row) (c call, err error) {
 	var args, kwargs []byte
 	err = row.Scan(&c.ProjectNo, &c.Engine, &c.TaskID, &c.id, &c.name, &args, &kwargs, &c.createdAt, &c.finishedAt,
-		&c.failed, &c.hasRetry, &c.isVoid, &c.isCancelled, &c.isRetry)
+		&c.failed, &c.hasRetry, &c.isVoid, &c.isEndless, &c.isCancelled, &c.isRetry)
 	c.isVoid = c.isVoid || c.isCancelled
 	positional, named := inCommonForm(args), inCommonForm(kwargs)
 	c.arguments, c.signature = positional+" "+named, signatureOf(positional, named)

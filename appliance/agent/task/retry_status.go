@@ -42,7 +42,7 @@ const (
 	TaskPrefetched  RetryState = "prefetched"   // a Celery worker has received it, and acknowledges it only when it starts
 )
 
-// TaskResendUnknown is ResendUnknown. It is not stored, and no option skips it.
+// TaskResendUnknown is ResendUnknown or ResendUnheard. It is not stored, and no option skips it.
 const TaskResendUnknown RetryState = "resend_unknown"
 
 // What a task in the state Unknown has shown. These are not stored, and no option skips them.
@@ -146,7 +146,7 @@ func (s RetryStatus) SkipReasonByID(skip Skip) RetryState {
 func (s RetryStatus) Risk() RetryState {
 	reason := s.SkipReasonByID(SkipAll)
 	switch {
-	case !s.NoEnd && reason == NotRetried && s.Resend == ResendUnknown:
+	case !s.NoEnd && reason == NotRetried && (s.Resend == ResendUnknown || s.Resend == ResendUnheard):
 		return TaskResendUnknown
 	case !s.NoEnd, s.Missing, reason != NotRetried && reason != TaskCancelled: // a missing task has LostRetryWarning
 		return reason
@@ -168,8 +168,8 @@ var retryWarnings = map[RetryState]string{
 	TaskRedelivered:  "This task uses acks_late, so the broker delivers it again. With a retry it may run twice.",
 	TaskResent:       "A later task has the same name and arguments. If that is the same work sent again, a retry does it twice.",
 	TaskMaybeResent:  "Another task with matching arguments may be the same work. " + checkForResend,
-	TaskResendUnknown: "Signalbox cannot tell whether it was sent again, because arguments are masked, unreadable or shared by many tasks. " +
-		checkForResend,
+	TaskResendUnknown: "Signalbox cannot tell whether it was sent again, because arguments are masked, unreadable or shared by many tasks, " +
+		"or because it has missed events since. " + checkForResend,
 	TaskReturned:     "This task ran to its end, and Celery only failed to store its result. Retrying does its work a second time.",
 	TaskEndUnknown:   "This task was seen to start and has no known end, so it may have run. Retrying may do its work a second time.",
 	TaskStartUnknown: "This task has no known end. " + NeverStartedWarning + " If it did run, retrying does its work a second time.",

@@ -34,6 +34,7 @@ type RetryDoubts struct {
 	Resent          int
 	MaybeResent     int
 	ResendUnknown   int
+	ResendUnheard   int
 	Unseen          string // see UnseenWarning
 	Returned        int
 	Prefetched      int
@@ -68,6 +69,8 @@ func (d *RetryDoubts) AddResend(r Resend) {
 		d.MaybeResent++
 	case ResendUnknown:
 		d.ResendUnknown++
+	case ResendUnheard:
+		d.ResendUnheard++
 	}
 }
 
@@ -81,6 +84,9 @@ func (d RetryDoubts) Warnings() (warnings []string) {
 	}
 	if d.ResendUnknown > 0 {
 		warnings = append(warnings, resendUnknownWarning(d.ResendUnknown))
+	}
+	if d.ResendUnheard > 0 {
+		warnings = append(warnings, resendUnheardWarning(d.ResendUnheard))
 	}
 	if d.Unseen != "" {
 		warnings = append(warnings, d.Unseen)
