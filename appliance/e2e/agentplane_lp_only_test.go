@@ -43,6 +43,23 @@ func TestDeadLettersPreferAnAgentThatReportsTheEngine(t *testing.T) {
 	}
 }
 
+// Agents F.8: both agents could retry, but only a hello shows what an agent can do.
+func TestBulkRetriesPreferAnAgentThatReportsTheEngine(t *testing.T) {
+	s := appliancetest.Start(t, frozen())
+	lp := openLP(t, s.With(s.Mint("a-poller"), func(c *agentclient.Config) { c.RetryContracts = []string{"celery"} }))
+	online(t, lp)
+	park(t, s, lp, time.Minute, 50)
+	ws := dial(t, s.With(s.Mint("b-socket"), retrier))
+	failTasks(t, ws, "t", 4, s.Now())
+
+	s.Do("POST", bulkPath, fields{"filter": fields{"engine": "celery"}}, http.StatusAccepted, nil)
+	const retries = " FROM commands JOIN agents USING (agent_no) WHERE action = 'retry_task'"
+	s.Eventually("four retries", func() bool { return s.Count("SELECT count(*)"+retries) == 4 })
+	if chosen := s.Text("SELECT group_concat(DISTINCT name)" + retries); chosen != "b-socket" {
+		t.Errorf("%s was chosen", chosen)
+	}
+}
+
 // Agents F.8, G.6: only a hello names a scheduler.
 func TestScheduleControlsPassOverAnAgentThatOnlyPolls(t *testing.T) {
 	s := appliancetest.Start(t, frozen())

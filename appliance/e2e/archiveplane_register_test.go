@@ -9,7 +9,8 @@ import (
 
 // Archive 5.3: listing makes a daemon read its disks, so connecting must not cause it.
 func TestRegistrationAsksForNoInventory(t *testing.T) {
-	s := appliancetest.Start(t)
+	// On a running clock, the history of free space would ask at a random moment of the first minute.
+	s := appliancetest.Start(t, frozen())
 	nas := s.NewMachine("nas")
 	nas.Put("content", "films/a", []byte("a"))
 	requests := func() int { return s.Count("SELECT count(*) FROM inventory_requests") }

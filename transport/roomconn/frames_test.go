@@ -96,3 +96,25 @@ func TestStateListsItsRoomsSorted(t *testing.T) {
 		t.Errorf("rooms %v, want %v", state.Rooms, want)
 	}
 }
+
+// Rooms F.3, L: Switch documents both a refusal and a takeover.
+func TestARoomNamedAtTheOpenIsTakenOver(t *testing.T) {
+	for via, dial := range dialers {
+		t.Run(via, func(t *testing.T) {
+			r := newRig(t)
+			a := r.agent("bot")
+			x := r.room("x", a)
+			holder, _ := r.ws(a, asks("holder", in(x)))
+
+			taker, _ := r.open(dial, a, asks("taker", in(x)))
+			var released roomclient.Released
+			r.next(holder, roomclient.FrameReleased, &released)
+			if released.RoomID != x.String() {
+				t.Errorf("released %+v", released)
+			}
+			r.changed(holder)
+			r.say(x, "hi")
+			r.hears(taker, "hi")
+		})
+	}
+}
