@@ -10,6 +10,9 @@ import (
 // hangFactor times its usual run shows that a task hangs, even if it holds up no queue.
 const hangFactor = 10
 
+// rareTaskPatience is the least time for a task that seldom runs, such as a nightly one, since its next run may differ more.
+const rareTaskPatience = time.Hour
+
 // HangingTask is one that has been running far longer than its name does.
 type HangingTask struct {
 	RunningTask
@@ -40,7 +43,9 @@ func HangingTasks(tx store.Reader, projectNo int64, b *Backlog) (hanging []Hangi
 	}
 	for _, t := range runs.tasks {
 		usual := runs.usual[t.Name]
-		if isRecent(t) || !usual.IsReliable || tx.Now().Sub(t.StartedAt) < hangFactor*usual.Longest {
+		age := tx.Now().Sub(t.StartedAt)
+		isJudged := usual.IsReliable || usual.IsRough && age >= rareTaskPatience
+		if isRecent(t) || !isJudged || age < hangFactor*usual.Longest {
 			continue
 		}
 		isRunning, err := w.isStillRunning(&t)

@@ -49,6 +49,21 @@ func TestATaskHangsAlthoughItsQueueMoves(t *testing.T) {
 	}
 }
 
+func TestATaskThatSeldomRunsHangsAfterAnHour(t *testing.T) {
+	for earlierRuns, want := range map[int]string{2: "", 3: "hangs"} {
+		t.Run(fmt.Sprint(earlierRuns, " earlier runs"), func(t *testing.T) {
+			r := newTrendRig(t, nil)
+			w := r.worker("w")
+			w.finishesQuickRuns(earlierRuns)
+			w.starts("hangs")
+			r.run(59 * time.Minute)
+			r.wantHanging("within the hour", "")
+			r.run(2 * time.Minute)
+			r.wantHanging("after it", want)
+		})
+	}
+}
+
 func TestAHangThatHasEndedHidesNoLaterOne(t *testing.T) {
 	r := newTrendRig(t, nil)
 	w := r.worker("w")

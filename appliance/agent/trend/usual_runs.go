@@ -10,6 +10,8 @@ import (
 const (
 	// manyRuns is how many runs show what is usual for a task.
 	manyRuns = 20
+	// fewRuns is how many give a rough idea.
+	fewRuns = 3
 	// outlierFactor times as long as nine in ten of its runs is not usual.
 	outlierFactor = 10
 )
@@ -18,6 +20,7 @@ const (
 type UsualRun struct {
 	Longest    time.Duration // 0: no run is known
 	IsReliable bool          // it rests on many runs
+	IsRough    bool          // it rests on a few
 }
 
 // runTimes collects those of one task name.
@@ -40,7 +43,11 @@ func (r *runTimes) usual() UsualRun {
 			longest = others
 		}
 	}
-	return UsualRun{Longest: time.Duration(longest) * time.Millisecond, IsReliable: r.count >= manyRuns}
+	return UsualRun{
+		Longest:    time.Duration(longest) * time.Millisecond,
+		IsReliable: r.count >= manyRuns,
+		IsRough:    r.count >= fewRuns && r.count < manyRuns,
+	}
 }
 
 // UsualRuns goes by the last eight days. For a name that had no run in them, it looks as far back as trends are kept.
