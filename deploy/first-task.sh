@@ -58,6 +58,7 @@ quietly venv/bin/pip install --no-compile 'z4j-celery~=1.13.0' celery
 echo "Running a task"
 cat >hello.py <<'END'
 import threading, time
+from contextlib import nullcontext
 import z4j_celery  # connects the worker to Signalbox
 from celery import Celery, signals
 
@@ -66,8 +67,9 @@ app.conf.broker_transport_options = {"polling_interval": 0.1}
 app.conf.worker_send_task_events = True
 
 @signals.worker_init.connect
-def fork_safely(sender, **_):  # or new pool processes can hang on the agent's Redis connection
+def fork_safely(sender, **_):  # or new pool processes can hang on a connection or lock of the agent
     sender.app.pool.collect_resource = lambda *_: None
+    sender.app.amqp._event_dispatcher.mutex = nullcontext()
     stats = sender.stats
     sender.stats = lambda: {**stats(), "fork_safe": True}  # shows Signalbox that this has run
 

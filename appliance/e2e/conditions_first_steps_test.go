@@ -14,8 +14,10 @@ import (
 
 func TestARetriedFirstStepIsNotDone(t *testing.T) {
 	const marked = `Traceback (most recent call last):\n  (later steps did not run)\n  File \"shop.py\", line 1, in reserve\nKeyError`
+	last := strings.Replace(marked, "later steps did not run", "no steps follow", 1)
 	for _, c := range []struct {
 		name, traceback      string
+		parent               string
 		runs                 int
 		runsSend, retrySends bool
 		before, after        string // the role
@@ -24,6 +26,8 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 		{name: "marked", traceback: marked, runs: 5, retrySends: true, before: "step", after: "step", undone: "1 retry did not continue a workflow"},
 		{name: "chain", runs: 1, runsSend: true, before: "likely_step", after: "likely_step", undone: "1 retry did not send the usual next task"},
 		{name: "own body", runs: 1, runsSend: true, retrySends: true, before: "likely_step", after: "standalone"},
+		{name: "sent by another", parent: "order", before: "step", after: "step", undone: "1 retry did not continue a workflow"},
+		{name: "last step", parent: "order", traceback: last, before: "standalone", after: "standalone"},
 		{name: "usually alone", runs: 5, before: "unknown", after: "unknown"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -31,7 +35,11 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 			web := r.With(r.Mint("web"), retrier)
 			ws := dial(t, web)
 			run := func(id, end, traceback string, sends bool) {
-				sendEvent(t, ws, r.event("celery", "task.received", id, fmt.Sprintf(`{"task_name":"reserve","args":[%q],"kwargs":{}}`, id)))
+				received := fmt.Sprintf(`"task_name":"reserve","args":[%q],"kwargs":{}`, id)
+				if id == "first" && c.parent != "" {
+					received += fmt.Sprintf(`,"parent_task_id":%q,"root_task_id":%[1]q`, c.parent)
+				}
+				sendEvent(t, ws, r.event("celery", "task.received", id, "{"+received+"}"))
 				sendEvent(t, ws, r.event("celery", end, id, `{"task_name":"reserve","exception":"KeyError","traceback":"`+traceback+`"}`))
 				if sends {
 					child := fmt.Sprintf(`{"task_name":"ship","parent_task_id":%q,"root_task_id":%[1]q}`, id)

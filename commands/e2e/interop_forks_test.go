@@ -18,14 +18,22 @@ import (
 func TestInteropForkingWorkers(t *testing.T) {
 	t.Parallel()
 	var running sync.WaitGroup
-	for flag, task := range map[string]string{"--max-tasks-per-child=1": "alone", "--max-memory-per-child=1": "alone", "--autoscale=4,1": "together"} {
-		running.Go(func() { t.Run(flag, func(t *testing.T) { stallsUntilFixed(newBrokerRig(t), flag, task) }) })
+	const neverUp = "Timed out waiting for UP message"
+	for _, c := range []struct{ flag, task, symptom string }{
+		{"--max-tasks-per-child=1", "alone", neverUp},
+		{"--max-memory-per-child=1", "alone", neverUp},
+		{"--autoscale=4,1", "together", neverUp},
+		{"--max-tasks-per-child=1", "follow_up", "celery/events/dispatcher.py"}, // in the stack of the task that hangs
+	} {
+		running.Go(func() {
+			t.Run(c.task+c.flag, func(t *testing.T) { stallsUntilFixed(newBrokerRig(t), c.flag, c.task, c.symptom) })
+		})
 	}
 	running.Wait()
 }
 
 // stallsUntilFixed: Signalbox warns of the worker, the worker does stall, and the lines that Signalbox prints end both.
-func stallsUntilFixed(r *rig, flag, task string) {
+func stallsUntilFixed(r *rig, flag, task, symptom string) {
 	const warning = "worker w@vm can stall"
 	server := strings.TrimSuffix(r.startRedisOnPort(), "0")
 	var broker string
@@ -50,7 +58,7 @@ func stallsUntilFixed(r *rig, flag, task string) {
 	r.awaitOutput(warning, "status")
 	recipe := r.printedRecipe("w@vm")
 	send(task, "4")
-	r.t.Log(r.awaitLog(1, "Timed out waiting for UP message")[0])
+	r.t.Log(r.awaitLog(1, symptom)[0])
 	testkit.NoError(r.t, syscall.Kill(-r.worker.cmd.Process.Pid, syscall.SIGKILL))
 	<-r.worker.done
 	testkit.NoError(r.t, os.RemoveAll(filepath.Join(r.dir, "ran")))

@@ -103,7 +103,7 @@ func TestStepsOfWorkflows(t *testing.T) {
 		r.answer(c, "again")
 		r.report(r.event("task.succeeded", "again", object{}))
 		r.pass(0)
-		r.expect("helped: retry 1 of 3, task again, succeeded, but ran alone: the rest of its chain or chord did not run")
+		r.expect("helped: retry 1 of 3, task again, succeeded, but ran alone: any later steps of its chain or chord did not run")
 		r.expectTold("automation rule r has retried shop.charge, but later steps may be undone")
 	})
 	t.Run("skipped", func(t *testing.T) {

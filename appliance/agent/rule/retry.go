@@ -324,7 +324,7 @@ func (t turn) judgeSuccess(what string, made taskNow) error {
 	if err != nil {
 		return err
 	}
-	why := "ran alone: the rest of its chain or chord did not run"
+	why := "ran alone: any later steps of its chain or chord did not run"
 	switch role {
 	case task.Step:
 	case task.LikelyStep:

@@ -42,10 +42,10 @@ func (w *Worker) Advice() (advice []Advice) {
 
 	add(slices.Contains(accepted, "pickle") || slices.Contains(accepted, "application/x-python-serialize"), "pickle", "accept_content",
 		"The worker accepts pickle, so anyone who can write to the broker can run code on it. Accept only json.")
-	if report.ForkUnsafe && w.poolsConnections() {
+	if report.ForkUnsafe {
 		advice = append(advice, Advice{Code: "fork_unsafe", Setting: "worker_init", Snippet: ForkSafeRecipe,
-			Text: "A new pool process can hang on the agent's Redis connection, which stalls the worker. Task, memory and time limits and " +
-				"autoscaling all start new processes. Add the lines below to the module that imports z4j_celery, and restart the worker."})
+			Text: "A new pool process can hang on a connection or lock of the agent, which stalls the worker. Task, memory and time limits " +
+				"and autoscaling all start new processes. Add the lines below to the module that imports z4j_celery, and restart the worker."})
 	}
 	if w.Report != nil && !report.KeepsArguments {
 		advice = append(advice, Advice{Code: "changed_arguments", Setting: "task_failure", Snippet: KeepArgumentsRecipe,

@@ -24,8 +24,9 @@ func TestForkRisk(t *testing.T) {
 		"odd arguments":   {stats: redis, pool: limit, active: `{"id":1,"args":["caf\udce9",NaN]}`, atRisk: true},
 		"never forks":     {stats: redis, pool: `,"max-tasks-per-child":"N/A"`},
 		"with the recipe": {stats: redis + `,"fork_safe":true`, pool: limit},
-		"without a pool":  {conf: `"broker_pool_limit":null`, stats: redis, pool: limit},
-		"RabbitMQ":        {stats: `"broker":{"transport":"amqp"}`, pool: limit},
+		"without a pool":  {conf: `"broker_pool_limit":null`, stats: redis, pool: limit, atRisk: true},
+		"no real broker":  {stats: `"broker":{"transport":"memory"}`, pool: limit},
+		"RabbitMQ":        {stats: `"broker":{"transport":"amqp"}`, pool: limit, atRisk: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newFleetRig(t)
@@ -72,6 +73,9 @@ func TestEveryCeleryRecipeIsForkSafe(t *testing.T) {
 		"transport/console/agents_example.sh": 1, "transport/console/view/agent-setup.html": 2, "transport/console/view/tasks.html": 1,
 	} {
 		text := unquote.Replace(string(testkit.Must(os.ReadFile("../../../" + file))))
+		if n := strings.Count(text, "import nullcontext"); n != recipes {
+			t.Errorf("%s imports nullcontext %d times, want %d", file, n, recipes)
+		}
 		if n := strings.Count(text, handler); n != recipes || strings.Count(text, "import z4j_celery") > n {
 			t.Errorf("%s has fork_safely %d times, want it in each of its %d recipes", file, n, recipes)
 		}

@@ -30,7 +30,7 @@ type WorkerReport struct {
 	RateLimited []string `json:"rate_limited,omitempty"` // of Tasks
 	HeardAt     int64    `json:"heard_at,omitempty"`     // when it first arrived, in microseconds
 
-	ForkUnsafe bool `json:"fork_unsafe,omitempty"` // a prefork pool on Redis, without ForkSafeRecipe
+	ForkUnsafe bool `json:"fork_unsafe,omitempty"` // a prefork pool without ForkSafeRecipe
 	HasForked  bool `json:"has_forked,omitempty"`  // a worker of this name has started a pool process while it ran
 
 	KeepsArguments      bool  `json:"keeps_arguments,omitempty"`       // it runs KeepArgumentsRecipe

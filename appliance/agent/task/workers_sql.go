@@ -123,8 +123,8 @@ func recentWorkers(tx store.Reader, projectNo int64) ([]Worker, error) {
 		sqlWorkerSelect+` AND w.offline_since > ?2 ORDER BY 3, 4`, projectNo, tx.Now().Add(-outageShown))
 }
 
-// forkingUnsafeWorkers returns those of recentWorkers that their reports show to fork without ForkSafeRecipe.
-func forkingUnsafeWorkers(tx store.Reader, projectNo int64) ([]Worker, error) {
+// WorkersAtForkRisk lists the recent workers that their reports show to fork without ForkSafeRecipe.
+func WorkersAtForkRisk(tx store.Reader, projectNo int64) ([]Worker, error) {
 	const forking = sqlWorkerSelect + ` AND w.report ->> 'fork_unsafe' AND (w.report ->> 'churns' OR w.report ->> 'has_forked')`
 	return store.All(tx, scanWorker, forking+` AND w.offline_since IS NULL UNION ALL `+
 		forking+` AND w.offline_since > ?2 ORDER BY 3, 4`, projectNo, tx.Now().Add(-outageShown))

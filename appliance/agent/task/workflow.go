@@ -19,14 +19,19 @@ const (
 		"Tasks that it sent before it failed are sent again. If the retry sends no task itself, start the remaining steps from your application"
 )
 
-// workflowMark is put into a traceback by markStepsRecipe.
-const workflowMark = "(later steps did not run)"
+// The marks that markStepsRecipe puts into a traceback.
+const (
+	workflowMark = "(later steps did not run)"
+	lastStepMark = "(no steps follow)"
+)
 
 // markStepsRecipe uses the traceback, because that reaches Signalbox both through the agent and through Celery's events.
 const markStepsRecipe = `@task_failure.connect
 def mark_steps(sender, einfo, **_):  # or the first step of a chain or chord looks like any other task
     if sender.request.chain or sender.request.chord or sender.request.callbacks:
-        einfo.traceback = einfo.traceback.replace("\n", "\n  ` + workflowMark + `\n", 1)`
+        einfo.traceback = einfo.traceback.replace("\n", "\n  ` + workflowMark + `\n", 1)
+    elif sender.request.parent_id:
+        einfo.traceback = einfo.traceback.replace("\n", "\n  ` + lastStepMark + `\n", 1)`
 
 // StepsWarning goes with the preview and the result of a retry of that many steps, of which some are only likely; "" for none.
 func StepsWarning(steps, likely int) string {

@@ -15,7 +15,7 @@ type Role string
 const (
 	Step        Role = "step"        // see SQLIsStep
 	LikelyStep  Role = "likely_step" // successful runs of its name have sent further tasks
-	Standalone  Role = "standalone"  // its retry has sent the follow-up, or the engine has no workflows
+	Standalone  Role = "standalone"  // no steps follow it, its retry has sent the follow-up, or the engine has no workflows
 	RoleUnknown Role = "unknown"
 )
 
@@ -102,6 +102,8 @@ func rolesOfNames(tx store.Reader, projectNo int64, tasks []workflowFacts) (map[
 func (t workflowFacts) role(tx store.Reader, projectNo int64, ofName map[string]Role) (Role, error) {
 	role, isJudged := ofName[t.name]
 	switch {
+	case t.isLastStep:
+		return Standalone, nil
 	case t.isInWorkflow:
 		return Step, nil
 	case t.hasSent:

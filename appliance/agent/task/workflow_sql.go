@@ -9,6 +9,7 @@ import (
 const (
 	// The mark is the second line of the traceback.
 	sqlIsInWorkflow = `(t.parent_task_id IS NOT NULL OR instr(substr(t.traceback, 1, 200), '` + workflowMark + `') > 0) IS TRUE`
+	sqlIsLastStep   = `(instr(substr(t.traceback, 1, 200), '` + lastStepMark + `') > 0) IS TRUE`
 	sqlHasSent      = `EXISTS (SELECT 1 FROM tasks s WHERE s.project_no = t.project_no AND s.root_task_id = t.task_id)`
 
 	sqlRetryOfWhich = `(SELECT x.task_id FROM task_retries x INDEXED BY task_retries_by_new_task WHERE x.project_no = t.project_no
@@ -24,12 +25,13 @@ type workflowFacts struct {
 	taskID, name string
 	id           []byte // nil: the task is not stored
 	isInWorkflow bool
+	isLastStep   bool
 	hasSent      bool
 	retryOf      string
 }
 
-const sqlWorkflowFacts = `SELECT named.value, coalesce(t.name, ''), t.id, ` + sqlIsInWorkflow + `, ` + sqlHasSent + `,
-coalesce(` + sqlRetryOfWhich + `, '') FROM json_each(?2) named
+const sqlWorkflowFacts = `SELECT named.value, coalesce(t.name, ''), t.id, ` + sqlIsInWorkflow + `, ` + sqlIsLastStep + `,
+` + sqlHasSent + `, coalesce(` + sqlRetryOfWhich + `, '') FROM json_each(?2) named
 LEFT JOIN tasks t ON t.project_no = ?1 AND t.engine = 'celery' AND t.task_id = named.value`
 
 // selectWorkflowFacts returns one for each id, in their order.
@@ -39,7 +41,7 @@ func selectWorkflowFacts(tx store.Reader, projectNo int64, taskIDs []string) ([]
 	}
 	ids, _ := json.Marshal(taskIDs) // strings cannot fail
 	return store.All(tx, func(row *store.Row) (t workflowFacts, err error) {
-		err = row.Scan(&t.taskID, &t.name, &t.id, &t.isInWorkflow, &t.hasSent, &t.retryOf)
+		err = row.Scan(&t.taskID, &t.name, &t.id, &t.isInWorkflow, &t.isLastStep, &t.hasSent, &t.retryOf)
 		return t, err
 	}, sqlWorkflowFacts, projectNo, string(ids))
 }

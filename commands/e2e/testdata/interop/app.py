@@ -9,6 +9,7 @@ import json
 import logging
 import os
 import time
+from contextlib import nullcontext
 from copy import deepcopy
 
 gc.set_threshold(100_000)  # or a fifth of each worker's start goes into collecting among imports, which leave no garbage
@@ -36,8 +37,9 @@ logging.getLogger("z4j").setLevel(logging.DEBUG)
 
 
 @worker_init.connect
-def fork_safely(sender, **_):  # or new pool processes can hang on the agent's Redis connection
+def fork_safely(sender, **_):  # or new pool processes can hang on a connection or lock of the agent
     sender.app.pool.collect_resource = lambda *_: None
+    sender.app.amqp._event_dispatcher.mutex = nullcontext()
     stats = sender.stats
     sender.stats = lambda: {**stats(), "fork_safe": True}  # shows Signalbox that this has run
 
@@ -59,6 +61,8 @@ def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets 
 def mark_steps(sender, einfo, **_):  # or the first step of a chain or chord looks like any other task
     if sender.request.chain or sender.request.chord or sender.request.callbacks:
         einfo.traceback = einfo.traceback.replace("\n", "\n  (later steps did not run)\n", 1)
+    elif sender.request.parent_id:
+        einfo.traceback = einfo.traceback.replace("\n", "\n  (no steps follow)\n", 1)
 
 
 @worker_init.connect

@@ -1,8 +1,10 @@
 """Makes a worker fork while a thread waits for the reply to an inspection, which the agent does for a moment every minute.
+For the task "follow_up", the thread publishes task-sent instead, which the agent does with each retry.
 
 INTEROP_RECIPE is code to add to the application. As a program it sends a task: the arguments are its name and how many.
 """
 
+import faulthandler
 import functools
 import os
 import sys
@@ -21,6 +23,24 @@ if recipe := os.environ.get("INTEROP_RECIPE"):
     app.conf.worker_proc_alive_timeout = 3600  # so a single process that hangs keeps the tasks from ending
 
 
+class StuckProducer:
+    """Is in the middle of publishing for as long as the worker runs."""
+
+    def __init__(self) -> None:
+        self.has_begun = threading.Event()
+
+    def publish(self, *_args: object, **_options: object) -> None:
+        self.has_begun.set()
+        threading.Event().wait()
+
+
+@functools.cache
+def start_publishing() -> None:
+    producer = StuckProducer()
+    threading.Thread(target=app.amqp._event_dispatcher.publish, args=("task-sent", {}, producer), daemon=True).start()
+    producer.has_begun.wait()
+
+
 @functools.cache
 def start_inspecting() -> None:
     threading.Thread(target=app.control.inspect(["nobody"], timeout=3600).stats, daemon=True).start()
@@ -30,7 +50,9 @@ def start_inspecting() -> None:
 
 @task_received.connect
 def force_race(request: Any, **_signal: object) -> None:
-    if request.name != "plain":
+    if request.name == "follow_up":
+        start_publishing()
+    elif request.name != "plain":
         start_inspecting()
 
 
@@ -49,6 +71,15 @@ def note_run() -> None:
 @app.task(name="alone")
 def alone(_count: int) -> None:
     note_run()
+
+
+@app.task(name="follow_up")
+def follow_up(_count: int) -> None:
+    app.conf.task_send_sent_event = True
+    vars(app.amqp).pop("send_task_message", None)  # it has read the setting
+    faulthandler.dump_traceback_later(5, file=2)
+    note_run()
+    faulthandler.cancel_dump_traceback_later()
 
 
 @app.task(name="together")
