@@ -15,7 +15,7 @@ type Address struct {
 
 // Locate returns the address at which the bucket has just been listed.
 func (b *Bucket) Locate(ctx context.Context) (a Address, err error) {
-	err = b.call(ctx, "list", func(ctx context.Context, client *minio.Core) (err error) {
+	err = b.call(ctx, "list", func(ctx context.Context, client *calls) (err error) {
 		// Some stores name their region only when they refuse a request, so this comes first.
 		if _, err := b.probe(ctx, client); err != nil {
 			return err
@@ -30,7 +30,7 @@ func (b *Bucket) Locate(ctx context.Context) (a Address, err error) {
 
 // client asks the store once how to address the bucket, if the host begins with its name: backups.example.com may be the bucket
 // "backups" at example.com, or a store that has such a bucket.
-func (b *Bucket) client(ctx context.Context) (*minio.Core, error) {
+func (b *Bucket) client(ctx context.Context) (*calls, error) {
 	chosen := b.chosen.Load()
 	if chosen != nil {
 		return chosen, nil
@@ -54,7 +54,7 @@ func (b *Bucket) client(ctx context.Context) (*minio.Core, error) {
 }
 
 // probe returns the name of the bucket that the store has listed.
-func (b *Bucket) probe(ctx context.Context, client *minio.Core) (string, error) {
+func (b *Bucket) probe(ctx context.Context, client *calls) (string, error) {
 	var page minio.ListBucketV2Result
 	done := make(chan error, 1)
 	go func() { // the only call that returns the name takes no context; the transport's timeouts end it

@@ -33,8 +33,8 @@ const (
 
 // Bucket is safe for concurrent use.
 type Bucket struct {
-	byPath, byHost *minio.Core // byHost is nil unless the host begins with the bucket's name
-	chosen         atomic.Pointer[minio.Core]
+	byPath, byHost *calls // byHost is nil unless the host begins with the bucket's name
+	chosen         atomic.Pointer[calls]
 	transport      *http.Transport
 	name, prefix   string
 }
@@ -56,13 +56,13 @@ func Open(c config.Offsite) (*Bucket, error) {
 		Creds:  credentials.NewStaticV4(c.AccessKeyID.Reveal(), c.SecretAccessKey.Reveal(), ""),
 		Secure: secure, Transport: b.transport, Region: c.Region, MaxRetries: 3,
 	}
-	b.byPath, err = minio.NewCore(u.Host, &options)
+	b.byPath, err = newCalls(u.Host, &options)
 	if err != nil {
 		return nil, fmt.Errorf("offsite.endpoint: %w", err)
 	}
 	if store, ok := strings.CutPrefix(u.Host, c.Bucket+"."); ok {
 		options.BucketLookup = minio.BucketLookupDNS
-		b.byHost, _ = minio.NewCore(store, &options) // nil if the rest is no host name
+		b.byHost, _ = newCalls(store, &options) // nil if the rest is no host name
 	}
 	if b.byHost == nil {
 		b.chosen.Store(b.byPath)
@@ -79,7 +79,7 @@ func (b *Bucket) Put(ctx context.Context, name string, content []byte) error {
 		return fmt.Errorf("%s is larger than %d MiB", name, MaxObject>>20)
 	}
 	weak, strong := md5.Sum(content), sha256.Sum256(content)
-	return b.call(ctx, "write", func(ctx context.Context, client *minio.Core) error {
+	return b.call(ctx, "write", func(ctx context.Context, client *calls) error {
 		_, err := client.PutObject(ctx, b.name, name, bytes.NewReader(content), int64(len(content)),
 			base64.StdEncoding.EncodeToString(weak[:]), hex.EncodeToString(strong[:]),
 			minio.PutObjectOptions{DisableContentSha256: true}) // no chunked signature, which some stores lack
@@ -95,7 +95,7 @@ func (b *Bucket) Get(ctx context.Context, name string) ([]byte, error) {
 // GetVersion is Get for one of Versions.
 func (b *Bucket) GetVersion(ctx context.Context, v Version) ([]byte, error) {
 	var content bytes.Buffer
-	err := b.call(ctx, "read", func(ctx context.Context, client *minio.Core) error {
+	err := b.call(ctx, "read", func(ctx context.Context, client *calls) error {
 		body, info, _, err := client.GetObject(ctx, b.name, v.Name, minio.GetObjectOptions{VersionID: v.ID})
 		if err != nil {
 			return err
@@ -110,7 +110,7 @@ func (b *Bucket) GetVersion(ctx context.Context, v Version) ([]byte, error) {
 
 // Has costs a HEAD request, which stores bill at a fraction of a listing.
 func (b *Bucket) Has(ctx context.Context, name string) (bool, error) {
-	err := b.call(ctx, "read", func(ctx context.Context, client *minio.Core) error {
+	err := b.call(ctx, "read", func(ctx context.Context, client *calls) error {
 		_, err := client.StatObject(ctx, b.name, name, minio.StatObjectOptions{})
 		return err
 	})
@@ -122,7 +122,7 @@ func (b *Bucket) Has(ctx context.Context, name string) (bool, error) {
 
 // List returns all names that begin with prefix.
 func (b *Bucket) List(ctx context.Context, prefix string) (names []string, err error) {
-	err = b.call(ctx, "list", func(ctx context.Context, client *minio.Core) error {
+	err = b.call(ctx, "list", func(ctx context.Context, client *calls) error {
 		for object := range client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 			if object.Err != nil {
 				return object.Err
@@ -136,7 +136,7 @@ func (b *Bucket) List(ctx context.Context, prefix string) (names []string, err e
 
 // Remove succeeds also if there is no such object.
 func (b *Bucket) Remove(ctx context.Context, name string) error {
-	err := b.call(ctx, "delete", func(ctx context.Context, client *minio.Core) error {
+	err := b.call(ctx, "delete", func(ctx context.Context, client *calls) error {
 		return client.RemoveObject(ctx, b.name, name, minio.RemoveObjectOptions{})
 	})
 	if errors.Is(err, ErrNotFound) {
@@ -145,7 +145,7 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 	return err
 }
 
-func (b *Bucket) call(ctx context.Context, verb string, do func(context.Context, *minio.Core) error) error {
+func (b *Bucket) call(ctx context.Context, verb string, do func(context.Context, *calls) error) error {
 	limited, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	client, err := b.client(limited)

@@ -21,7 +21,7 @@ type Version struct {
 // returns none.
 func (b *Bucket) Versions(ctx context.Context, prefix string) (all []Version, err error) {
 	deleted := map[string]time.Time{}
-	err = b.call(ctx, "list old versions of", func(ctx context.Context, client *minio.Core) error {
+	err = b.call(ctx, "list old versions of", func(ctx context.Context, client *calls) error {
 		for v := range client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true, WithVersions: true}) {
 			switch {
 			case minio.ToErrorResponse(v.Err).StatusCode == http.StatusNotImplemented:
@@ -49,7 +49,7 @@ func (b *Bucket) Versions(ctx context.Context, prefix string) (all []Version, er
 // Download copies a version of any size, so only ctx limits its time.
 func (b *Bucket) Download(ctx context.Context, v Version, to io.Writer) error {
 	var body io.ReadCloser
-	err := b.call(ctx, "read", func(_ context.Context, client *minio.Core) (err error) {
+	err := b.call(ctx, "read", func(_ context.Context, client *calls) (err error) {
 		body, _, _, err = client.GetObject(ctx, b.name, v.Name, minio.GetObjectOptions{VersionID: v.ID})
 		return err
 	})
