@@ -43,7 +43,7 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
 	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath,
-	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions, CapPackedFiles, CapWholeDirectory, CapBesideTorrents}
+	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions, CapPackedFiles, CapWholeDirectory, CapBesideTorrents, CapTimeRange}
 
 // CapBesideTorrents gates trees that have torrents below them. An older control's policies would evict those.
 const CapBesideTorrents = "content.beside_torrents"
@@ -127,6 +127,9 @@ const CapRootMark = "inventory.root_mark"
 
 // CapRootPath gates the path of a content root in the inventory, by which the server understands absolute paths.
 const CapRootPath = "inventory.root_path"
+
+// CapTimeRange gates the range of modification times that a content root holds.
+const CapTimeRange = "inventory.time_range"
 
 // CapDisks gates what a content tree says about its root and mounts.
 const CapDisks = "content.disks"

@@ -2004,8 +2004,12 @@ type Publishing struct {
 	KeepsModes bool `protobuf:"varint,7,opt,name=keeps_modes,json=keepsModes,proto3" json:"keeps_modes,omitempty"`
 	// The file system has symbolic links.
 	SupportsSymlink bool `protobuf:"varint,8,opt,name=supports_symlink,json=supportsSymlink,proto3" json:"supports_symlink,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The earliest modification time that it holds; absent if no limit is known. This and the next field need inventory.time_range.
+	FirstMtime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=first_mtime,json=firstMtime,proto3" json:"first_mtime,omitempty"`
+	// The latest one.
+	LastMtime     *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_mtime,json=lastMtime,proto3" json:"last_mtime,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Publishing) Reset() {
@@ -2092,6 +2096,20 @@ func (x *Publishing) GetSupportsSymlink() bool {
 		return x.SupportsSymlink
 	}
 	return false
+}
+
+func (x *Publishing) GetFirstMtime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.FirstMtime
+	}
+	return nil
+}
+
+func (x *Publishing) GetLastMtime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastMtime
+	}
+	return nil
 }
 
 // InventoryQuery asks for a part of the inventory.
@@ -3292,7 +3310,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\abackend\x18\v \x01(\v2!.archive_control.v1.BackendTraitsR\abackend\x12\x1b\n" +
 	"\troot_mark\x18\f \x01(\tR\brootMark\x12\x12\n" +
 	"\x04path\x18\r \x01(\tR\x04path\x12@\n" +
-	"\tdirectory\x18\x0e \x01(\v2\".archive_control.v1.DirectoryStateR\tdirectoryJ\x06\b\x84\a\x10\xe8\a\"\x8a\x02\n" +
+	"\tdirectory\x18\x0e \x01(\v2\".archive_control.v1.DirectoryStateR\tdirectoryJ\x06\b\x84\a\x10\xe8\a\"\x82\x03\n" +
 	"\n" +
 	"Publishing\x12\x1b\n" +
 	"\tfile_mode\x18\x01 \x01(\rR\bfileMode\x12%\n" +
@@ -3305,7 +3323,12 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"fixedGroup\x12\x1f\n" +
 	"\vkeeps_modes\x18\a \x01(\bR\n" +
 	"keepsModes\x12)\n" +
-	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlinkJ\x06\b\x84\a\x10\xe8\a\"\xe9\x06\n" +
+	"\x10supports_symlink\x18\b \x01(\bR\x0fsupportsSymlink\x12;\n" +
+	"\vfirst_mtime\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"firstMtime\x129\n" +
+	"\n" +
+	"last_mtime\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\tlastMtimeJ\x06\b\x84\a\x10\xe8\a\"\xe9\x06\n" +
 	"\x0eInventoryQuery\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x128\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\".archive_control.v1.InventoryScopeR\x05scope\x12>\n" +
@@ -3506,40 +3529,42 @@ var file_archive_control_v1_inventory_proto_depIdxs = []int32{
 	16, // 32: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
 	14, // 33: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
 	41, // 34: archive_control.v1.StorageEntry.directory:type_name -> archive_control.v1.DirectoryState
-	42, // 35: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	43, // 36: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	19, // 37: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	11, // 38: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
-	18, // 39: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
-	44, // 40: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
-	45, // 41: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
-	29, // 42: archive_control.v1.InventoryQuery.as_of:type_name -> google.protobuf.Timestamp
-	46, // 43: archive_control.v1.InventoryQuery.set_directory:type_name -> archive_control.v1.DirectoryRequest
-	47, // 44: archive_control.v1.InventoryQuery.links:type_name -> archive_control.v1.LinkRequest
-	33, // 45: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	48, // 46: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	40, // 47: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	21, // 48: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	12, // 49: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
-	23, // 50: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	24, // 51: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	25, // 52: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	26, // 53: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	27, // 54: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	49, // 55: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
-	44, // 56: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
-	22, // 57: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	10, // 58: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	4,  // 59: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	3,  // 60: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	50, // 61: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	51, // 62: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	15, // 63: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	64, // [64:64] is the sub-list for method output_type
-	64, // [64:64] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	29, // 35: archive_control.v1.Publishing.first_mtime:type_name -> google.protobuf.Timestamp
+	29, // 36: archive_control.v1.Publishing.last_mtime:type_name -> google.protobuf.Timestamp
+	42, // 37: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	43, // 38: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	19, // 39: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	11, // 40: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
+	18, // 41: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
+	44, // 42: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
+	45, // 43: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
+	29, // 44: archive_control.v1.InventoryQuery.as_of:type_name -> google.protobuf.Timestamp
+	46, // 45: archive_control.v1.InventoryQuery.set_directory:type_name -> archive_control.v1.DirectoryRequest
+	47, // 46: archive_control.v1.InventoryQuery.links:type_name -> archive_control.v1.LinkRequest
+	33, // 47: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	48, // 48: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	40, // 49: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	21, // 50: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	12, // 51: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	23, // 52: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	24, // 53: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	25, // 54: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	26, // 55: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	27, // 56: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	49, // 57: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
+	44, // 58: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
+	22, // 59: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	10, // 60: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	4,  // 61: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	3,  // 62: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	50, // 63: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	51, // 64: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	15, // 65: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	66, // [66:66] is the sub-list for method output_type
+	66, // [66:66] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }

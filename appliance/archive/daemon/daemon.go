@@ -164,7 +164,7 @@ func (d *Daemon) capabilities() []string {
 		list = append(list, archive.CapScrub)
 	}
 	if _, ok := d.o.Inventory.(backend.Folders); ok {
-		list = append(list, archive.CapFolders, archive.CapBare, archive.CapPackedFiles, archive.CapBesideTorrents)
+		list = append(list, archive.CapFolders, archive.CapBare, archive.CapPackedFiles, archive.CapBesideTorrents, archive.CapTimeRange)
 	}
 	if _, ok := d.o.Inventory.(backend.Versioner); ok {
 		list = append(list, archive.CapVersions, archive.CapOrigins, archive.CapTrash, archive.CapWholeDirectory)

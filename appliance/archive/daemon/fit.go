@@ -119,6 +119,9 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapTree) {
 			m.Publishing = nil
 		}
+		if m.Publishing != nil && !s.accepts(archive.CapTimeRange) {
+			m.Publishing.FirstMtime, m.Publishing.LastMtime = nil, nil
+		}
 		if !s.accepts(archive.CapTorrentState) {
 			m.Backend = nil
 		}

@@ -3,6 +3,7 @@ package daemon_test
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"syscall"
@@ -12,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
@@ -110,6 +112,28 @@ func TestTreesAreToldAsTheyAre(t *testing.T) {
 			t.Errorf("%v", p)
 		}
 	})
+}
+
+func TestOnlyANewControlHearsTheRangeOfTimes(t *testing.T) {
+	for capability, want := range map[string]int64{archive.CapNotes: 0, archive.CapTimeRange: math.MaxInt32} {
+		t.Run(capability, func(t *testing.T) {
+			dir := t.TempDir()
+			beneathtest.MountShortTimes(t, dir)
+			bubble(t, func(t *testing.T) {
+				root := beneathtest.Open(t, dir)
+				r := newRig(t)
+				r.control.capabilities = []string{archive.CapTree, capability}
+				r.options.Publishing = &pb.Publishing{}
+				r.options.Inventory = testkit.Must(plain.New(plain.Options{Roots: []plain.Root{{ID: "content", Dir: root}}}))
+				r.options.Roots = []daemon.Root{{ID: "content", Kind: pb.RootKind_ROOT_KIND_CONTENT, Open: func() (*beneath.Root, error) { return root, nil }}}
+				r.start()
+				p := lastOf(r.accept().answer(query(storageScope, nil))).GetStorage().GetEntries()[0].GetPublishing()
+				if p == nil || p.GetLastMtime().GetSeconds() != want || (p.FirstMtime == nil) != (want == 0) {
+					t.Errorf("with %s: %v", capability, p)
+				}
+			})
+		})
+	}
 }
 
 func TestPreviewWaitsForAResourceThatIsReadAgain(t *testing.T) {

@@ -66,9 +66,7 @@ func (d *Daemon) storage(ctx context.Context) []*pb.StorageEntry {
 			if m, err = open[i].Probe(ctx); err == nil {
 				e.Profile, e.Writable = m.Profile, true
 				if r.Kind == pb.RootKind_ROOT_KIND_CONTENT && d.o.Publishing != nil {
-					p := proto.CloneOf(d.o.Publishing)
-					p.SetsOwner, p.KeepsModes, p.SupportsSymlink = m.SetsOwner, m.KeepsModes, m.Symlinks
-					e.Publishing = p
+					e.Publishing = d.publishingOn(m)
 				}
 			} else if r.Kind == pb.RootKind_ROOT_KIND_CONTENT && beneath.CodeOf(err) == beneath.PermissionDenied {
 				err = nil // read-only: its content can still be copied
@@ -89,4 +87,17 @@ func (d *Daemon) storage(ctx context.Context) []*pb.StorageEntry {
 		}
 	}
 	return out
+}
+
+// publishingOn is what the daemon can give to the files of a root that was measured so.
+func (d *Daemon) publishingOn(m *beneath.Measured) *pb.Publishing {
+	p := proto.CloneOf(d.o.Publishing)
+	p.SetsOwner, p.KeepsModes, p.SupportsSymlink = m.SetsOwner, m.KeepsModes, m.Symlinks
+	if !m.FirstMtime.IsZero() {
+		p.FirstMtime = timestamppb.New(m.FirstMtime)
+	}
+	if !m.LastMtime.IsZero() {
+		p.LastMtime = timestamppb.New(m.LastMtime)
+	}
+	return p
 }

@@ -188,6 +188,7 @@ func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 	if p != nil && !p.GetKeepsModes() {
 		t.add(s, "no_modes", "the file system of daemon %s keeps neither modes nor owners", target)
 	}
+	t.addFarTime(f, s)
 	o, setting := f.published(s)
 	if !o.Known {
 		return
@@ -216,5 +217,17 @@ func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 		t.add(s, "group_set", "publish.group of daemon %s changes the group to %d", target, o.GID)
 	default:
 		t.add(s, "group_changed", "daemon %s may give files only to its own groups, so the group becomes %d", target, o.GID)
+	}
+}
+
+// addFarTime notes a modification time that the target cannot hold.
+func (t *tally) addFarTime(f *Facts, s *File) {
+	const text = "daemon %s can keep no modification time %s %s, so the copy gets that one"
+	p := f.contentRoot().GetPublishing()
+	if first := p.GetFirstMtime(); first != nil && s.Mtime != 0 && s.Mtime < first.AsTime().UnixMicro() {
+		t.add(s, "time_too_early", text, f.Target.Name, "before", first.AsTime().Format(time.DateOnly))
+	}
+	if last := p.GetLastMtime(); last != nil && s.Mtime > last.AsTime().UnixMicro() {
+		t.add(s, "time_too_late", text, f.Target.Name, "after", last.AsTime().Format(time.DateOnly))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -36,6 +37,9 @@ func (r *rig) arrange(names string) job.Request {
 			req.Policies = &pb.JobPolicies{StageMethods: []pb.MaterializeMethod{pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK}}
 		case "fat":
 			root.Profile, root.Publishing = &pb.FilesystemProfile{WindowsNames: true, MaxFileBytes: 4}, &pb.Publishing{}
+		case "one-time":
+			root.Publishing.FirstMtime = timestamppb.New(begin.Add(time.Second))
+			root.Publishing.LastMtime = root.Publishing.FirstMtime
 		case "file_mode":
 			root.Publishing.FileMode = 0o644
 		case "root":
@@ -92,6 +96,8 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "file_mode", source: "a=1,m600 b=1,m644 c=1,m755", with: "file_mode", delta: "a b c", bytes: 3, warning: `to 0644 (1 entry): "T/a"`},
 		{name: "owner", source: "a=1,u2", delta: "a", bytes: 1, warning: "becomes user 1"},
 		{name: "a directory of another user", source: "d/a=1 d/", target: "d/,u2", delta: "d/a", bytes: 1, warning: "unable to write"},
+		{name: "too late a time", source: "a=1,t1 b=1,t2", with: "one-time", delta: "a b", bytes: 2, warning: `gets that one (1 entry): "T/b"`},
+		{name: "too early a time", source: "a=1", with: "one-time", delta: "a", bytes: 1, warning: "no modification time before"},
 		{name: "set-ID", source: "a=1,u2,m4755", delta: "a", bytes: 1, warning: "set-ID"},
 
 		{name: "no consent", source: `a=1 s\x0a!socket`, refusal: `"T/s\x0a" (socket)`, changes: `left_out:s\x0a`},

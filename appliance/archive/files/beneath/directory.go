@@ -15,10 +15,6 @@ func (r *Root) SetDirectory(name string, mode, uid, gid uint32, mtime time.Time)
 	if err := r.before(OpChmod, name); err != nil {
 		return r.fail(OpChmod, name, err)
 	}
-	times, err := r.mtimeOnly(mtime)
-	if err != nil {
-		return r.fail(OpSetTime, name, err)
-	}
 	fd, err := r.openat(checked, unix.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err != nil {
 		return r.resolveFailed(OpChmod, name, err)
@@ -30,7 +26,7 @@ func (r *Root) SetDirectory(name string, mode, uid, gid uint32, mtime time.Time)
 	if err := unix.Fchmod(fd, mode); err != nil {
 		return r.fail(OpChmod, name, err)
 	}
-	if err := unix.UtimesNanoAt(fd, ".", times, 0); err != nil {
+	if err := r.setMtime(fd, ".", mtime); err != nil {
 		return r.fail(OpSetTime, name, err)
 	}
 	_, err = r.SyncDir(name)

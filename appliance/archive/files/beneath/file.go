@@ -164,11 +164,7 @@ func (f *File) SetMtime(t time.Time) error {
 	if err := f.root.before(OpSetTime, f.name); err != nil {
 		return f.wrap(OpSetTime, err)
 	}
-	times, err := f.root.mtimeOnly(t)
-	if err != nil {
-		return f.wrap(OpSetTime, err)
-	}
-	return f.wrap(OpSetTime, futimens(f.fd, times))
+	return f.wrap(OpSetTime, f.root.setMtime(f.fd, "", t))
 }
 
 // Allocate reserves blocks for the first size bytes and sets the length to at least that; UNSUPPORTED where the file

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"path"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -242,28 +241,6 @@ func (r *Root) Chown(name string, uid, gid int) error {
 	return r.named(OpChown, name, func(fd int, base string) error {
 		return unix.Fchownat(fd, base, uid, gid, unix.AT_SYMLINK_NOFOLLOW)
 	})
-}
-
-// SetTime sets the modification time of a name without following it; the access time stays, except on FUSE.
-func (r *Root) SetTime(name string, t time.Time) error {
-	times, err := r.mtimeOnly(t)
-	if err != nil {
-		return r.fail(OpSetTime, name, err)
-	}
-	return r.named(OpSetTime, name, func(fd int, base string) error {
-		return unix.UtimesNanoAt(fd, base, times, unix.AT_SYMLINK_NOFOLLOW)
-	})
-}
-
-func (r *Root) mtimeOnly(t time.Time) ([]unix.Timespec, error) {
-	m, err := unix.TimeToTimespec(r.storableTime(t))
-	if err != nil {
-		return nil, unix.EOVERFLOW // seconds of 32 bits
-	}
-	if r.fsType == fuseMagic { // libfuse 2 silently ignores a call that sets only one of the two times
-		return []unix.Timespec{{Nsec: utimeNow}, m}, nil
-	}
-	return []unix.Timespec{{Nsec: utimeOmit}, m}, nil
 }
 
 // SyncDir flushes a directory, so that names made or removed in it survive a power loss. supported is false, without an

@@ -21,6 +21,9 @@ type Measured struct {
 	Symlinks      bool                  // symbolic links can be made
 	KeepsModes    bool                  // a file has the mode that it is given
 	SetsOwner     bool                  // this process can give a file away, and still change and read it
+
+	// The range of modification times that it holds; zero where no limit was found.
+	FirstMtime, LastMtime time.Time
 }
 
 const (
@@ -91,7 +94,8 @@ func (r *Root) probe(ctx context.Context) (m *Measured, err error) {
 	if err := r.removeStaleProbes(ctx, dir); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{p.letterCase, p.normalForm, p.windowsNames, p.nameLength, p.links, p.symbolicLinks, p.ownership, p.rename, p.files} {
+	for _, step := range []func() error{p.letterCase, p.normalForm, p.windowsNames, p.nameLength, p.links, p.symbolicLinks, p.ownership,
+		p.timeRange, p.rename, p.files} {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}

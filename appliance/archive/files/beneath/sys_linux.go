@@ -3,7 +3,6 @@ package beneath
 import (
 	"io/fs"
 	"slices"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -56,13 +55,6 @@ func fragmentSize(st *unix.Statfs_t) uint64    { return uint64(st.Frsize) }
 func copyFileRange(src, dst int, off int64, n int) (int, error) {
 	from, to := off, off
 	return unix.CopyFileRange(src, &from, dst, &to, n, 0)
-}
-
-func futimens(fd int, times []unix.Timespec) error {
-	if _, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, uintptr(fd), 0, uintptr(unsafe.Pointer(&times[0])), 0, 0, 0); errno != 0 {
-		return errno
-	}
-	return nil
 }
 
 // ownCache names the cache of a file's file system that no read can be shown to bypass; "" if it has none.

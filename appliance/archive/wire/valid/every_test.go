@@ -216,7 +216,8 @@ func TestEveryFieldIsLookedAt(t *testing.T) {
 					field := when.Descriptor().Fields().ByName("seconds")
 					old := when.Get(field)
 					bad := []int64{946684799, 253402300800} // 1999-12-31 and 10000-01-01
-					if slices.Contains([]protoreflect.Name{"mtime", "added_at", "retired_at", "replaced_before", "deleted_before", "since", "until",
+					if slices.Contains([]protoreflect.Name{"mtime", "first_mtime", "last_mtime",
+						"added_at", "retired_at", "replaced_before", "deleted_before", "since", "until",
 						"as_of", "source_root_since", "held_since", "missing_since", "copied_at"}, fd.Name()) ||
 						fd.FullName() == "archive_control.v1.LinkRequest.at" {
 						bad[0] = -62135596801 // before year 1

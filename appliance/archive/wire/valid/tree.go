@@ -32,6 +32,8 @@ func (c *checker) publishing(m *pb.Publishing) {
 	c.mode("file_mode", m.FileMode)
 	c.mode("directory_mode", m.DirectoryMode)
 	c.must(len(m.Gids) <= MaxGroups, "gids", "must have at most "+itoa(MaxGroups)+" elements")
+	c.fileTime("first_mtime", m.FirstMtime)
+	c.fileTime("last_mtime", m.LastMtime)
 }
 
 func (c *checker) treePlan(m *pb.TreePlan, extends bool) {

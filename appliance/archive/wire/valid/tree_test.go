@@ -30,7 +30,8 @@ func treeSamples() map[string]proto.Message {
 		"odd file": file, "link": link, "shaped tree": tree, "refresh": refresh, "tree manifest": manifest,
 		"odd resource": &pb.ResourceSummary{Resource: tree.Resource, UncarriedCount: 1, NotedCount: 2, Problem: "cannot be read"},
 		"content root": &pb.StorageEntry{RootId: "films", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Publishing: &pb.Publishing{FileMode: 0o644,
-			DirectoryMode: 0o755, Uid: 1000, Gids: []uint32{100}, SetsOwner: true, FixedGroup: true, KeepsModes: true, SupportsSymlink: true}},
+			DirectoryMode: 0o755, Uid: 1000, Gids: []uint32{100}, SetsOwner: true, FixedGroup: true, KeepsModes: true, SupportsSymlink: true,
+			FirstMtime: proto.CloneOf(file.Mtime), LastMtime: proto.CloneOf(file.Mtime)}},
 		"refreshed": &pb.MaterializeEvidence{ProvenanceSha256: validtest.Hash(5), FilesRetired: 1, RetiredBytes: 2},
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
 )
 
 // ShortFile is the length of a file, in bytes, that MountShortFiles surely cannot hold one byte more of.
@@ -25,6 +26,15 @@ func MountShortFiles(t testing.TB, dir string) {
 	if err := os.Remove(filepath.Join(dir, "lost+found")); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// MountShortTimes does the same with an ext2 file system whose times end in 2038.
+func MountShortTimes(t testing.TB, dir string) {
+	t.Helper()
+	needs.Root(t)
+	image := format(t, 32<<20, "mkfs.ext2", "-q", "-F", "-I", "128")
+	mount(t, dir, "mount", "-o", "loop", "-t", "ext2", image, dir)
+	testkit.NoError(t, os.Remove(filepath.Join(dir, "lost+found")))
 }
 
 // MountFolding mounts on dir, until the end of the test, an NTFS file system that takes names that differ by letter case
