@@ -68,7 +68,7 @@ RACEFLAGS := -race -gcflags='all=-dwarf=false -d=checkptr=0' -gcflags=signalbox/
 .DEFAULT_GOAL := all
 include deploy/package/package.mk
 
-.PHONY: build run demo check release-check guards test test-all test-listed stress race kill soak fuzz interop trials bench screenshots
+.PHONY: build run demo check release-check guards test test-all test-listed stress race kill soak fuzz interop emulate trials bench screenshots
 .PHONY: static fmt vet lint lint-scripts lint-workflows tidy vuln proto proto-lint proto-release clean
 
 ## build: the binary for this machine in bin/, and in dist/ those for Linux (amd64, arm64, armv7) and macOS (amd64, arm64)
@@ -166,8 +166,21 @@ interop:
 	  ./commands/e2e ./commands ./appliance/e2e/... ./appliance/archive/backend/client ./appliance/ops/backup/offsite \
 	  ./transport/agentwire ./transport/chat/matrix ./transport/rsync ./transport/sso
 
-## trials: interop at full length: long outages, a library of 2,000 torrents, every page for every role; takes hours
-trials:
+## emulate: the journey of each plane with the binaries for arm64 and armv7, and far times and offsets; needs qemu-user
+emulate: emulate/arm64 emulate/armv7
+
+emulate/arm64: emulator = qemu-aarch64
+emulate/arm64: platform = GOARCH=arm64
+emulate/armv7: emulator = qemu-arm
+emulate/armv7: platform = GOARCH=arm GOARM=7
+.PHONY: emulate/arm64 emulate/armv7
+emulate/arm64 emulate/armv7: emulate/%: $(DIST)/signalbox-linux-%
+	$(platform) $(GOTEST) -count=1 -exec $(emulator) -run '^TestWide' ./appliance/archive/files/beneath
+	SIGNALBOX_EMULATOR=$(emulator) SIGNALBOX_EMULATED_BINARY='$(abspath $<)' \
+	  $(REPORT) $(GOTEST) -json -count=1 -timeout 30m -run '^TestJourneyOf' ./commands/e2e
+
+## trials: emulate, and interop at full length: long outages, a library of 2,000 torrents, every page for every role; takes hours
+trials: emulate
 	$(MAKE) interop SIGNALBOX_LONG=1 FUZZ_CASES=1000000 OUTAGE=10m PROXY_IDLE=10m
 
 ## bench: the figures of docs/dev/benchmarks.md

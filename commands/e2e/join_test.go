@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -69,6 +70,8 @@ func TestJourneyOfACopy(t *testing.T) {
 	box, film := appliancetest.ShortDir(t), bytes.Repeat([]byte("two hours of song "), 5000)
 	client := clienttest.Mock(t, "qbittorrent 4.5.2", clienttest.Options{})
 	write(filepath.Join(client.Downloads, "concert.mkv"), string(film))
+	late := time.Date(2040, 6, 1, 8, 0, 0, 0, time.UTC) // beyond 32 bits of seconds
+	testkit.NoError(t, os.Chtimes(filepath.Join(client.Downloads, "concert.mkv"), late, late))
 	client.Seed(t, clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: "concert.mkv", Single: true},
 		[]torrenttest.Entry{{Data: film}}), clienttest.Torrent{})
 	write(box+"/.config/qBittorrent/qBittorrent.conf", "[Preferences]\nWebUI\\Port="+client.URL[strings.LastIndexByte(client.URL, ':')+1:]+"\n")
@@ -90,6 +93,10 @@ func TestJourneyOfACopy(t *testing.T) {
 		copied, _ := os.ReadFile(nas + "/my media/concert.mkv")
 		return bytes.Equal(copied, film)
 	})
+	original := testkit.Must(os.Stat(filepath.Join(client.Downloads, "concert.mkv"))).ModTime()
+	if copied := testkit.Must(os.Stat(nas + "/my media/concert.mkv")).ModTime(); !copied.Equal(original) {
+		t.Errorf("the copy is of %v, the original of %v", copied, original)
+	}
 	admin("signalbox policies routes two", "", `^route auto-box-to-nas is ready`)
 }
 

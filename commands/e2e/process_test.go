@@ -107,6 +107,9 @@ var testedBinary = sync.OnceValues(func() (string, error) {
 	}
 	built.Store(&dir)
 	path := filepath.Join(dir, "signalbox")
+	if binary := os.Getenv("SIGNALBOX_EMULATED_BINARY"); binary != "" {
+		return path, emulate(path, binary, os.Getenv("SIGNALBOX_EMULATOR"))
+	}
 	return path, build(path)
 })
 
