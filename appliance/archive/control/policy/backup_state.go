@@ -211,7 +211,8 @@ func (j *backupJudge) unreachable() finding {
 	b, listed := j.p.Rule.Backup, j.listed[j.source.No]
 	switch excused := j.target.Away.Excused(j.now); {
 	case j.source.Away.Disk:
-		return atRisk("signalbox daemons show "+j.source.Name, "the directory is gone or was replaced, or its disk is not mounted")
+		return atRisk("signalbox daemons show "+j.source.Name,
+			"the directory is gone or was replaced, its disk is not mounted, or its .archive-control was deleted")
 	case !j.target.Online && !excused && j.listener.CutsOff(j.target.Remote) != "":
 		return atRisk("", "the destination at %s is offline: the server accepts no other machines", b.To.Machine)
 	case j.target.Away.Disk && !excused:

@@ -10,8 +10,16 @@ import (
 // mailName matches the name of a message in a Maildir, which begins with the time of its delivery.
 var mailName = regexp.MustCompile(`^\d{9,10}[._]`)
 
-// passingMailboxes are emptied routinely, by their owner or by the mail program.
-var passingMailboxes = []string{"trash", "bin", "deleted items", "deleted messages", "drafts", "junk", "spam"}
+// passingMailboxes are emptied routinely, by their owner or by the mail program. Dovecot writes names in IMAP's form of UTF-7.
+var passingMailboxes = []string{
+	"trash", "bin", "deleted items", "deleted messages", "drafts", "junk", "junk e-mail", "junk email", "spam",
+	"papierkorb", "gelöschte elemente", "gel&apy-schte elemente", "entwürfe", "entw&apw-rfe", "junk-e-mail", "spamverdacht",
+	"corbeille", "brouillons", "indésirables", "ind&aok-sirables",
+	"papelera", "borradores", "correo no deseado",
+	"cestino", "bozze", "posta indesiderata",
+	"lixeira", "lixo", "rascunhos",
+	"prullenbak", "concepten", "ongewenste e-mail",
+}
 
 // IsPassingMail reports a message in a part of a Maildir that every message leaves again. Its removal is no sign of an accident,
 // however many go at once. The path begins with the name of its folder.
