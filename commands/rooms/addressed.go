@@ -2,10 +2,8 @@ package rooms
 
 import (
 	"context"
-	"strings"
 
 	"signalbox/commands/cli"
-	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
@@ -25,23 +23,5 @@ func adviseUnreached(ctx context.Context, o *cli.Options, s speaker, posted shap
 	}
 	for _, warning := range r.Mentionable().Unreached(posted.Body) {
 		o.Out.Say("%s", cli.OneLine(warning))
-	}
-}
-
-// adviseNamesakes says on stderr that a room's name is another's too.
-func adviseNamesakes(ctx context.Context, o *cli.Options, c *cli.Client, id, name string) {
-	var answer shape.Matches
-	if c.Get(ctx, "/resolve", bind.Values(shape.ResolveNameQuery{Kind: cli.KindRoom, Text: name}), &answer) != nil {
-		return // the room is made
-	}
-	var others []string
-	for _, m := range answer.Matches {
-		if m.Name == name && m.ID != id {
-			others = append(others, m.ID)
-		}
-	}
-	if len(others) > 0 {
-		o.Out.Say("another room is called %s too: %s; the name is now ambiguous, so use ids", cli.OneLine(name),
-			strings.Join(others, ", "))
 	}
 }

@@ -255,6 +255,9 @@ Agents receive every message from now on; each agent's own policy decides who ma
 			if err != nil {
 				return err
 			}
+			if err := confirmNamesake(cmd.Context(), opts, c, args[0]); err != nil {
+				return err
+			}
 			body := shape.NewRoom{Name: args[0], Description: flags.description, Instructions: instructions, ChannelType: flags.channel,
 				ReadVisibility: flags.read, WriteVisibility: flags.write, Group: flags.group, Listening: listening,
 				AgentIDs: shape.UUIDs(agentIDs), PersonIDs: shape.UUIDs(personIDs)}

@@ -35,7 +35,7 @@ func (v *visit) doors() (all []door) {
 			v.api("agents"), v.api("agents"), action{Label: "Connect a worker…", URL: v.projectURL("agents", "new")})
 	}
 	add(door{"messages-square", "Open a room", "Give people and AI agents a place to talk, and see who heard what.",
-		cli("rooms", "create", "plaza"), action{Label: "Go to rooms", URL: v.url("rooms"), Link: true}, nil},
+		cli("rooms", "create", "lobby"), action{Label: "Go to rooms", URL: v.url("rooms"), Link: true}, nil},
 		"/rooms", "/room-agents", action{Label: "Connect an AI agent…", URL: v.url("room-agents", "new")})
 	if v.c.Archive {
 		var machines *action

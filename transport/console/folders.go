@@ -70,7 +70,7 @@ func newFolderForm(v *visit) (*form, error) {
 		Text: []string{"The copy is plain files. It follows your edits, and old versions are kept."},
 		Fields: []field{
 			{Name: "from.path", Label: "Directory", Placeholder: "/home/ana/Documents", Required: true},
-			{Name: "from.machine", Label: "Its machine", Value: last.From.Machine, Placeholder: "desk", Required: true, Help: "Best its host name."},
+			{Name: "from.machine", Label: "Its machine", Value: last.From.Machine, Placeholder: "desk", Required: true, Help: "A name for the computer, such as its host name."},
 			{Name: "to.path", Label: "Destination", Value: last.To.Path, Placeholder: "/mnt/backup", Required: true,
 				Help: "An existing directory on another disk. The copy goes to MACHINE/DIRECTORY in it."},
 			{Name: "to.machine", Label: "Machine of the destination", Value: last.To.Machine, Placeholder: "nas", Help: "Leave empty for the same machine."},

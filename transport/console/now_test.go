@@ -27,7 +27,7 @@ func TestNowOfAnEmptyAppliance(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
 	admin := signedIn(t, s, "admin")
-	admin.get("/").shows("Nothing needs attention.", "signalbox agents create web-1", "Connect a worker", "signalbox rooms create plaza").lacks("Throughput")
+	admin.get("/").shows("Nothing needs attention.", "signalbox agents create web-1", "Connect a worker", "signalbox rooms create lobby").lacks("Throughput")
 	signedIn(t, s, "viewer").get("/").shows("Watch a task queue").lacks("Connect a worker")
 	admin.get("/p/default/waiting").shows("Nothing is pending.")
 	admin.get("/p/default/commands").shows("No commands yet")

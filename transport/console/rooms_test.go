@@ -16,7 +16,7 @@ func TestRoomPages(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
 	v := signedIn(t, s, "viewer")
-	v.get("/rooms").shows("signalbox rooms create plaza")
+	v.get("/rooms").shows("signalbox rooms create lobby")
 	v.get("/room-agents").shows("signalbox roomagents register")
 
 	sample.Open(t, s.URL(), s.Config.DataDir).FillRooms()
