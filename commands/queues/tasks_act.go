@@ -287,7 +287,18 @@ func (b *taskBatch) run(cmd *cobra.Command, o *cli.Options, args []string) error
 	if err := showOutcomes(o, out); err != nil {
 		return err
 	}
+	if !b.wait {
+		sayResultIsOpen(o, out)
+	}
 	return b.exit(out, offline)
+}
+
+// sayResultIsOpen keeps a command that was only issued from being taken for one that has worked.
+func sayResultIsOpen(o *cli.Options, out []taskOutcome) {
+	isOpen := func(t taskOutcome) bool { return t.Command != nil && !command.Status(t.Command.V.Status).Terminal() }
+	if i := slices.IndexFunc(out, isOpen); i >= 0 {
+		o.Out.Say("not done yet, and it can still fail: see `signalbox commands show %s`, or add --wait next time", out[i].Command.V.ID)
+	}
 }
 
 // plan settles every task and its agent first, so that a mistyped id leaves nothing half done.
