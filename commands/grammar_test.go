@@ -108,6 +108,10 @@ func TestEachRuleNamesACommand(t *testing.T) {
 		"daemons run":             "signalbox daemon run",
 		"daemon list":             "status, or signalbox daemons list",
 		"users passwd":            "password",
+		"superuser create me":     "users create",
+		"reset-password":          "users password",
+		"watch redis://127.0.0.1": "brokers set --events, or rooms tail, or jobs watch",
+		"forget --keep-last 3":    "folders remove, or daemons forget",
 		"daemon invite":           "signalbox daemons invite",
 		"notifications add":       "channels create, or rules create",
 		"rooms bots":              "signalbox roomagents",
@@ -121,6 +125,9 @@ func TestEachRuleNamesACommand(t *testing.T) {
 		if code, _, stderr := executeWithoutEnv(t, strings.Fields(typed)...); code != cli.ExitUsage || !strings.Contains(stderr, "did you mean "+want+"?") {
 			t.Errorf("%s: exit code %d, want %q: %s", typed, code, want, stderr)
 		}
+	}
+	if _, _, stderr := executeWithoutEnv(t, "restore", "latest", "--target", "out"); !strings.Contains(stderr, "signalbox versions restore PATH") {
+		t.Errorf("restore as in restic: %s", stderr)
 	}
 	for _, typed := range []string{"jobs stop --help", "help jobs stop"} {
 		if code, _, stderr := executeWithoutEnv(t, strings.Fields(typed)...); code != cli.ExitOK || !strings.Contains(stderr, "did you mean cancel?") {

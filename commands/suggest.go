@@ -49,6 +49,7 @@ func wordFlagError(cmd *cobra.Command, err error) error {
 	}
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		err = fmt.Errorf("%w%s", err, didYouMean(flagLeads(cmd, unknown.GetSpecifiedName())))
+		return cli.WithHint(&cli.UsageError{Err: cli.WordFlagError(err)}, namesakes[pathOf(cmd)])
 	}
 	return &cli.UsageError{Err: cli.WordFlagError(err)}
 }

@@ -22,7 +22,7 @@ func meaningsOf(table []meaning, word string) (ours []string) {
 var topics = []meaning{
 	{"start server up", "serve"},
 	{"run", "serve, tasks run, roomagents run"},
-	{"init setup install", "serve, config init, daemon init"},
+	{"init setup install", "serve, folders add, config init, daemon init"},
 	{"login signin dashboard ui web open", "console link"},
 	{"health info ping overview", "status"},
 	{"setting configure configuration", "config"},
@@ -30,8 +30,8 @@ var topics = []meaning{
 	{"alert", "notifications, status"},
 	{"webhook email notify", "notifications channels"},
 	{"key token", "apikeys, roomagents keys"},
-	{"account person", "users"},
-	{"passwd password", "users password"},
+	{"account person superuser admin", "users"},
+	{"passwd password reset-password", "users password"},
 	{"cert certificate ssl https", "tls"},
 	{"rollback downgrade", "upgrade rollback"},
 
@@ -39,6 +39,7 @@ var topics = []meaning{
 	{"error exception failed", "failures"},
 	{"celery redis rabbitmq", "brokers"},
 	{"monitor flower", "brokers set --events, status"},
+	{"watch", "brokers set --events, rooms tail, jobs watch"},
 	{"dlq", "dead-letters"},
 	{"stat metric", "trends"},
 
@@ -55,6 +56,8 @@ var topics = []meaning{
 	{"torrent resource", "inventory"},
 	{"file", "inventory, versions"},
 	{"snapshot", "versions, backups"},
+	{"diff", "versions list, schedules diff"},
+	{"forget", "folders remove, daemons forget"},
 }
 
 // remarks answer first words for which Signalbox has no command.
@@ -63,6 +66,11 @@ var remarks = []meaning{
 	{"log", "`signalbox serve` writes its own log to stderr; for the installed service, run `journalctl -u signalbox`"},
 	{"update self-update", "to upgrade, replace the program and restart the server; the new one's `signalbox upgrade dry-run` tests that first"},
 	{"whoami me logout", "on the server's machine, commands run as administrator without signing in; `signalbox users list` shows the accounts"},
+}
+
+// namesakes are for commands whose name means something else in other programs. A flag that does not exist shows such a mix-up.
+var namesakes = map[string]string{
+	"restore": "this command restores the server's database; to get your own files back, run `signalbox versions restore PATH`",
 }
 
 // remarkOn returns the sentence for a first word, or "".
