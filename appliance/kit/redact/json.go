@@ -3,6 +3,7 @@ package redact
 import (
 	"bytes"
 	"iter"
+	"strings"
 
 	"signalbox/appliance/kit/rawjson"
 )
@@ -197,7 +198,7 @@ func (r *Redactor) hides(key []byte, v rawjson.Value) bool {
 		return false
 	}
 	verdict := r.verdict(key)
-	return verdict.secret || verdict.fact && holdsText(v)
+	return verdict.secret || verdict.fact && holdsText(v) || verdict.card && isCardNumber(strings.Trim(string(v.Raw()), `"`))
 }
 
 // holdsText reports whether there is a string somewhere inside a list or an object.

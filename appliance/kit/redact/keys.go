@@ -59,6 +59,7 @@ type keyVerdict struct {
 	secret bool
 	fact   bool // readable as a fact about a secret, which a collection of texts is not
 	label  bool // ends in the name of a secret, so it announces one even in a sentence: db_password, but not auth_service
+	card   bool // see cardWords
 }
 
 // maxCachedKey is the longest key, in bytes, whose verdict is remembered.
@@ -102,7 +103,7 @@ func (r *Redactor) judge(key string) *keyVerdict {
 	named := namesSecret(words)
 	extra := slices.ContainsFunc(r.extra, func(re *regexp.Regexp) bool { return re.MatchString(key) })
 	return &keyVerdict{key: key, fact: named || slices.Contains(words, "tokens"), secret: extra || named && !describes(words),
-		label: extra || endsInSecret(words)}
+		label: extra || endsInSecret(words), card: mayNameCard(words)}
 }
 
 func endsInSecret(words []string) bool {

@@ -71,9 +71,16 @@ func (s *scanner) inExpression() bool { return s.isSource && s.openQuote == 0 }
 func (s *scanner) assigned(word span, sign int) span {
 	verdict := s.named(word)
 	inQuery := isAny(s.line, word.from-1, "?&") || strings.HasSuffix(s.line[:word.from], htmlAmpersand)
-	if !verdict.secret && !verdict.label && !(inQuery && isSecretParameter(s.of(word))) {
-		return span{}
+	switch {
+	case verdict.secret, verdict.label, inQuery && isSecretParameter(s.of(word)):
+		return s.assignedValue(word, sign)
+	case verdict.card:
+		return s.onlyCard(s.assignedValue(word, sign))
 	}
+	return span{}
+}
+
+func (s *scanner) assignedValue(word span, sign int) span {
 	at := sign + 1
 	if isAny(s.line, sign-1, blanks+quotes) {
 		at = skip(s.line, skip(s.line, at, "=>"), blanks)
@@ -114,10 +121,17 @@ func (s *scanner) member(word span, colon int) span {
 	if isAny(before, len(before)-1, quotes) && word.to-len(before) <= maxCachedKey {
 		word.from = len(before)
 	}
-	verdict := s.named(word)
-	if !verdict.secret && !verdict.label {
-		return span{}
+	switch verdict := s.named(word); {
+	case verdict.secret, verdict.label:
+		return s.memberValue(before, colon)
+	case verdict.card:
+		return s.onlyCard(s.memberValue(before, colon))
 	}
+	return span{}
+}
+
+// memberValue gets the text before the member's name.
+func (s *scanner) memberValue(before string, colon int) span {
 	at := skip(s.line, colon+1, blanks)
 	if content, ok := quoted(s.line, at); ok || s.isSource {
 		return content

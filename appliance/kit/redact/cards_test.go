@@ -1,0 +1,38 @@
+package redact
+
+import (
+	"strings"
+	"testing"
+
+	"signalbox/appliance/kit/rawjson"
+)
+
+func TestACardIsMaskedOnlyIfItIsACardNumber(t *testing.T) {
+	r := newTestRedactor(t)
+	for value, isSecret := range map[string]bool{
+		`"4111111111111111"`:    true,
+		`"5555 5555 5555 4444"`: true,
+		`378282246310005`:       true,
+		`"4111111111111112"`:    false,
+		`18`:                    false,
+		`"visa"`:                false,
+	} {
+		doc, err := rawjson.Parse([]byte(`{"customer_card":` + value + `}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.hides([]byte("customer_card"), doc.Root().Get("customer_card")) != isSecret {
+			t.Errorf("%s in JSON: want %t", value, isSecret)
+		}
+		doc.Release()
+		printed := strings.ReplaceAll(value, `"`, `'`)
+		for _, got := range []string{r.Repr("{'card': " + printed + "}"), r.Text("charge(card=" + printed + ") failed")} {
+			if strings.Contains(got, printed) == isSecret {
+				t.Errorf("%s became %s", printed, got)
+			}
+		}
+		if text := "order=" + printed; r.Text(text) != text {
+			t.Errorf("%s was masked", text)
+		}
+	}
+}
