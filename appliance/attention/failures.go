@@ -56,7 +56,7 @@ func (v survey) failures() error {
 		return err
 	}
 	oldest := slices.MinFunc(groups, func(a, b openFailure) int { return a.recentFrom.Compare(b.recentFrom) })
-	successes, err := trend.ReadSuccesses(v.tx, v.project.No, oldest.recentFrom)
+	successes, err := readSuccesses(v.tx, v.project.No, oldest.recentFrom)
 	if err != nil {
 		return err
 	}
@@ -125,9 +125,30 @@ type recovery struct {
 	successes int64 // since the last failure
 }
 
-// successCounter is *trend.Successes.
+// successCounter is storedSuccesses.
 type successCounter interface {
 	Between(task string, from, until time.Time) (int64, error)
+	ofRetries(group uuid.UUID, from, until time.Time) (int64, error)
+}
+
+type storedSuccesses struct {
+	*trend.Successes
+	tx store.Reader
+}
+
+func readSuccesses(tx store.Reader, projectNo int64, since time.Time) (storedSuccesses, error) {
+	counts, err := trend.ReadSuccesses(tx, projectNo, since)
+	return storedSuccesses{counts, tx}, err
+}
+
+// successesUntil counts those after the group's last failure. The trends leave out the minute of that failure, in which a quick
+// retry may have repaired everything. A task that seldom runs would then go on counting as failing, and its next outage be no news.
+func (g openFailure) successesUntil(s successCounter, until time.Time) (int64, error) {
+	n, err := s.Between(g.task, g.lastAt, until)
+	if err != nil || n > 0 {
+		return n, err
+	}
+	return s.ofRetries(g.id, g.lastAt, until)
 }
 
 // recovery asks for more successes than chance explains: a task that fails for one order in ten succeeds after most of its failures.
@@ -135,7 +156,7 @@ func (g openFailure) recovery(s successCounter, now time.Time) (r recovery, err 
 	if g.fingerprint == failure.CatchAll || now.Sub(g.lastAt) < recoveryQuiet {
 		return r, nil
 	}
-	if r.successes, err = s.Between(g.task, g.lastAt, now.Add(trend.Kept)); err != nil || r.successes == 0 {
+	if r.successes, err = g.successesUntil(s, now.Add(trend.Kept)); err != nil || r.successes == 0 {
 		return r, err
 	}
 	needed := int64(1)
@@ -150,7 +171,7 @@ func (g openFailure) recovery(s successCounter, now time.Time) (r recovery, err 
 		return r, nil
 	}
 	then := now.Add(-recoveryShown)
-	before, err := s.Between(g.task, g.lastAt, then)
+	before, err := g.successesUntil(s, then)
 	r.recent = before < needed || then.Sub(g.lastAt) < recoveryQuiet
 	return r, err
 }
@@ -160,11 +181,11 @@ func HadRecovered(tx store.Reader, group *failure.Group, failedAt time.Time) (bo
 	if group.FailedBefore.IsZero() || failedAt.Sub(group.FailedBefore) < recoveryQuiet {
 		return false, nil
 	}
-	g := openFailure{task: group.TaskName, fingerprint: group.Fingerprint, lastAt: group.FailedBefore}
+	g := openFailure{id: group.ID, task: group.TaskName, fingerprint: group.Fingerprint, lastAt: group.FailedBefore}
 	if err := g.readRecent(tx, group.No); err != nil {
 		return false, err
 	}
-	successes, err := trend.ReadSuccesses(tx, group.ProjectNo, g.recentFrom)
+	successes, err := readSuccesses(tx, group.ProjectNo, g.recentFrom)
 	if err != nil {
 		return false, err
 	}

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/agent/failure"
 )
 
@@ -17,6 +19,8 @@ func (s successTimes) Between(_ string, from, until time.Time) (n int64, _ error
 	}
 	return n, nil
 }
+
+func (successTimes) ofRetries(uuid.UUID, time.Time, time.Time) (int64, error) { return 0, nil }
 
 func TestRecoveryRestsOnSuccesses(t *testing.T) {
 	t.Parallel()

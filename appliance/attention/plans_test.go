@@ -16,7 +16,7 @@ func TestNoReadGrowsWithHistory(t *testing.T) {
 	db := storetest.Open(t)
 	// These scan the results of their own subqueries, which Indexed would take for tables.
 	for _, step := range slices.Concat(storetest.Plan(t, db, sqlOpenFailures), storetest.Plan(t, db, sqlCountProject),
-		storetest.Plan(t, db, sqlReporters)) {
+		storetest.Plan(t, db, sqlReporters), storetest.Plan(t, db, sqlSuccessfulRetries)) {
 		if strings.Contains(step, "TEMP B-TREE") || strings.HasPrefix(step, "SCAN") && !subquery.MatchString(step) {
 			t.Errorf("the plan has %s", step)
 		}

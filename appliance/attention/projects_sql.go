@@ -44,6 +44,19 @@ func (g *openFailure) readRecent(tx store.Reader, groupNo int64) error {
 		groupNo, g.lastAt, recentFailures).Scan(&g.recent, &g.recentFrom)
 }
 
+const sqlSuccessfulRetries = `SELECT count(*) FROM (SELECT event_no FROM failures WHERE occurred_at <= ?2
+AND failure_group_no = (SELECT failure_group_no FROM failure_groups WHERE id = ?1) ORDER BY occurred_at DESC LIMIT ?4) w
+CROSS JOIN events e ON e.event_no = w.event_no CROSS JOIN tasks t ON t.task_no = e.task_no
+CROSS JOIN task_retries x ON x.project_no = t.project_no AND x.engine = t.engine AND x.task_id = t.task_id
+CROSS JOIN tasks n ON n.project_no = x.project_no AND n.engine = x.engine AND n.task_id = x.new_task_id
+WHERE x.state = 'retried' AND +n.state = 'success' AND n.finished_at > ?2 AND n.finished_at < ?3`
+
+// ofRetries counts the retries of the group's latest failures that have succeeded between the times.
+func (s storedSuccesses) ofRetries(group uuid.UUID, from, until time.Time) (n int64, err error) {
+	err = s.tx.QueryRow(sqlSuccessfulRetries, group, from, until, recentFailures).Scan(&n)
+	return n, err
+}
+
 // awaitedAgent is an agent with its pending commands, and the oldest of them.
 type awaitedAgent struct {
 	id, oldest                     uuid.UUID

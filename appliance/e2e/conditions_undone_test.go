@@ -251,7 +251,8 @@ func TestTheAllClearOfAFailureCountsRetriesThatDidNotSucceed(t *testing.T) {
 
 func TestAGroupHasNotRecoveredWhileWorkIsUndone(t *testing.T) {
 	r := newCatchAllRig(t, agentsMayPause)
-	web := r.With(r.Mint("web"), retrier)
+	minted := r.Mint("web")
+	web := r.With(minted, retrier)
 	ws := dial(t, web)
 	run := func(id, end string, order int, more string) {
 		sendEvent(t, ws, r.event("celery", "task.received", id, fmt.Sprintf(`{"task_name":"pay","args":[%d],"kwargs":{}%s}`, order, more)))
@@ -289,4 +290,40 @@ func TestAGroupHasNotRecoveredWhileWorkIsUndone(t *testing.T) {
 	answer(t, ws, agentwire.TypeCommandResult, command(t, ws).ID, agentclient.ResultPayload(true, `{"new_task_id":"new"}`, ""))
 	run("new", "task.succeeded", 1, "")
 	wantTitle("1 task is not done, 1 retry did not continue a workflow, 1 task seems to have been sent again")
+
+	r.Issue(minted, "cancel-task", cancelFields("step"))
+	wantTitle("1 task is not done, 1 task seems to have been sent again")
+}
+
+func TestARetryInTheMinuteOfItsFailureEndsTheIncident(t *testing.T) {
+	r := newCatchAllRig(t, agentsMayPause)
+	web := r.With(r.Mint("web"), retrier)
+	ws := dial(t, web)
+	run := func(id, end string, order int) {
+		sendEvent(t, ws, r.event("celery", "task.received", id, fmt.Sprintf(`{"task_name":"pay","args":[%d],"kwargs":{}}`, order)))
+		sendEvent(t, ws, r.event("celery", end, id, `{"task_name":"pay","exception":"ConnectionError"}`))
+	}
+	wantMessage := func(n int, want string) {
+		t.Helper()
+		if got := r.messages(); len(got) != n || !strings.Contains(got[n-1], want) {
+			t.Errorf("the messages are %q, want %q", got, want)
+		}
+	}
+	r.pass(time.Minute - time.Duration(r.Clock.Now().Second())*time.Second)
+	ws = dial(t, web) // an idle connection times out
+	run("first", "task.failed", 1)
+	r.pass(20 * time.Second)
+	wantMessage(1, "task pay failed")
+	must(t, r.Try("POST", bulkPath, map[string]any{"filter": map[string]any{"task_ids": []string{"first"}}}, nil))
+	answer(t, ws, agentwire.TypeCommandResult, command(t, ws).ID, agentclient.ResultPayload(true, `{"new_task_id":"new"}`, ""))
+	run("new", "task.succeeded", 1)
+	for range 6 {
+		r.pass(2 * time.Minute)
+	}
+	wantMessage(2, "Resolved: task pay succeeds again")
+
+	ws = dial(t, web)
+	run("second", "task.failed", 2)
+	r.pass(time.Minute)
+	wantMessage(3, "task pay")
 }

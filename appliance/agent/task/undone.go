@@ -60,15 +60,16 @@ func (u *Undone) followRetries(tx store.Reader, failed []groupMember) error {
 		last := [2]string{t.Engine, work[i].LastTaskID}
 		if t.retries == Retried && !counted[last] {
 			counted[last] = true
-			u.addRetried(work[i])
+			u.addRetried(t, work[i])
 		}
 	}
 	return nil
 }
 
-func (u *Undone) addRetried(w Work) {
+// addRetried leaves out the workflow of a cancelled task, since that is how a user says that they have dealt with it.
+func (u *Undone) addRetried(t groupMember, w Work) {
 	u.retries[w.Outcome]++
-	if w.Outcome == OutcomeSucceeded {
+	if w.Outcome == OutcomeSucceeded && !t.isCancelled {
 		u.steps.AddWork(w)
 	}
 }

@@ -81,13 +81,11 @@ func judgeUndone(tx store.Reader, failed []groupMember) ([]UndoneAs, error) {
 	for i, t := range failed {
 		u := Undone{Unretried: unretriedAmong(failed[i:i+1], 1), retries: OutcomeCounts{}}
 		if t.retries == Retried {
-			u.addRetried(work[i])
+			u.addRetried(t, work[i])
 		}
-		switch as := u.as(); {
-		case t.retries == TaskRedelivered, t.retries == NotRetried && t.mayHaveRun:
+		verdicts[i] = u.as()
+		if t.retries == TaskRedelivered || t.retries == NotRetried && t.mayHaveRun {
 			verdicts[i] = AsMayNotBeDone
-		case as != AsOpenWorkflow || !t.isCancelled:
-			verdicts[i] = as
 		}
 	}
 	return verdicts, nil

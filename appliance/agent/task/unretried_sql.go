@@ -18,7 +18,7 @@ type groupMember struct {
 	id          uuid.UUID
 	retries     RetryState
 	mayHaveRun  bool // only in a list: it was lost
-	isCancelled bool // only in a list
+	isCancelled bool
 }
 
 // selectFailedOfGroup returns them in the order of their arrival, and how many failures were checked.
@@ -29,7 +29,7 @@ func selectFailedOfGroup(tx store.Reader, group uuid.UUID, limit int) (tasks []g
 		t := groupMember{retries: Retried}
 		var no int64
 		var isFailed, isDone bool
-		err := row.Scan(&checked, &no, &isFailed, &isDone, &t.id, &t.ProjectNo, &t.Engine, &t.TaskID)
+		err := row.Scan(&checked, &no, &isFailed, &isDone, &t.isCancelled, &t.id, &t.ProjectNo, &t.Engine, &t.TaskID)
 		if isFailed && !isDone {
 			numbers, places[no] = append(numbers, no), len(tasks)
 		}
@@ -38,7 +38,8 @@ func selectFailedOfGroup(tx store.Reader, group uuid.UUID, limit int) (tasks []g
 		}
 		return err
 	}, `WITH newest AS (SELECT event_no FROM failures WHERE failure_group_no = `+sqlGroupNo+` ORDER BY occurred_at DESC LIMIT ?)
-		SELECT (SELECT count(*) FROM newest), t.task_no, t.state = 'failure', `+sqlDoneByRetry+`, t.id, t.project_no, t.engine, t.task_id
+		SELECT (SELECT count(*) FROM newest), t.task_no, t.state = 'failure', `+sqlDoneByRetry+`, `+sqlCancelled+`,
+		t.id, t.project_no, t.engine, t.task_id
 		FROM tasks t WHERE t.task_no IN (SELECT e.task_no FROM newest CROSS JOIN events e ON e.event_no = newest.event_no) ORDER BY +t.id`,
 		group, limit)
 	if err != nil || len(numbers) == 0 {
