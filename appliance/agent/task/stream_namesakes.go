@@ -76,6 +76,11 @@ func (w *streamWorker) stored() *streamWorker {
 	return &sum
 }
 
+// mayHaveUnheardNamesake holds after a gap, until the other processes of its name have had time for a heartbeat.
+func (w *streamWorker) mayHaveUnheardNamesake() bool {
+	return len(w.namesakes) == 0 && w.heardAt.Sub(w.firstAt) < w.patience()
+}
+
 // hasNamesake reports whether the event comes from a known namesake.
 func (w *streamWorker) hasNamesake(e *Heard) bool {
 	o := w.namesakes[e.PID]

@@ -92,3 +92,22 @@ func TestNamesakesThatPauseTogetherKeepTheirTasks(t *testing.T) {
 		})
 	}
 }
+
+func TestAGapDoesNotEndASharedName(t *testing.T) {
+	r := newStreamRig(t)
+	wantShared := func(when, want string) {
+		t.Helper()
+		r.want(when, r.text(`SELECT name_shared_since IS NOT NULL FROM workers`), want)
+	}
+	first := r.worker("w")
+	r.namesake("w", 2)
+	r.run(time.Minute)
+	wantShared("before", "1")
+	r.interrupt()
+	r.alive = []*heardWorker{first}
+	r.resume()
+	r.run(4 * time.Second)
+	wantShared("while the other may still be heard", "1")
+	r.run(5 * time.Minute)
+	wantShared("once it is known to be gone", "0")
+}

@@ -39,6 +39,7 @@ type streamWorker struct {
 	startedAt time.Time       // zero: its start was not heard
 	sentAt    time.Time       // of its latest worker event, by its own clock
 	heardAt   time.Time
+	firstAt   time.Time // when the subscription first heard of its name; zero if that was from another process
 	unsaved   bool
 	namesakes map[int64]*streamWorker // by pid
 
@@ -179,6 +180,9 @@ func (w *streamWorker) note(e *Heard) {
 func (s *Stream) newProcess(former *streamWorker, e *Heard) []streamStep {
 	w := &streamWorker{name: e.Hostname, pid: e.PID, processed: optional.Value(e.Processed)}
 	w.note(e)
+	if former == nil {
+		w.firstAt = e.Arrived
+	}
 	s.workers[w.name] = w
 	isFresh := e.Processed != nil && w.processed == 0
 	if isFresh && e.Type == celeryevent.WorkerOnline {

@@ -26,7 +26,7 @@ func setStreamWorkerOnline(tx *store.Tx, projectNo int64, w *streamWorker) error
 		return err
 	}
 	_, err = tx.Exec(`UPDATE workers SET name_shared_since = iif(?3, ?4, NULL) WHERE project_no = ?1 AND engine = 'celery' AND name = ?2
-AND ?3 = (name_shared_since IS NULL)`, projectNo, w.name, w.sharesName, tx.Now())
+AND ?3 = (name_shared_since IS NULL) AND NOT ?5`, projectNo, w.name, w.sharesName, tx.Now(), w.mayHaveUnheardNamesake())
 	if err != nil {
 		return err
 	}
