@@ -140,14 +140,56 @@ func (j *join) installService(ctx context.Context, c *daemonconfig.Config) (unit
 	if err := fsync.Replace(path, []byte(serviceUnit(program, j.file, systemdScope()))); err != nil {
 		return "", err
 	}
-	if err := systemctl(ctx, "enable", "--now", path); err != nil {
+	if err := enableUnit(ctx, path); err != nil {
 		return "", err
 	}
-	if uid := strconv.Itoa(os.Geteuid()); uid != "0" && exec.CommandContext(ctx, "loginctl", "--no-ask-password", "enable-linger", uid).Run() != nil {
+	if uid := strconv.Itoa(os.Geteuid()); uid != "0" && !linger(ctx, uid) {
 		j.Out.Say("warning: the service runs only while you are logged in; to change that: sudo loginctl enable-linger %s", uid)
 	}
 	if !awaitDaemon(ctx, func() bool { return connected(ctx, c) }) {
 		return "", fmt.Errorf("the service has not connected to the server; see journalctl %s -u %s", systemdScope(), unit)
 	}
 	return unit, nil
+}
+
+// systemUnits is where systemd links the units that root enables.
+const systemUnits = "/etc/systemd/system"
+
+// enableUnit starts a unit, now and at each boot. The system's manager reads its units before it mounts other file systems, so
+// it gets a copy of a unit on one of those instead of a link.
+func enableUnit(ctx context.Context, path string) error {
+	dir := filepath.Dir(path)
+	if os.Geteuid() != 0 || sameDevice(dir, systemUnits) {
+		return systemctl(ctx, "enable", "--now", path)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	installed, origin := filepath.Join(systemUnits, filepath.Base(path)), "# A copy of "+strconv.Quote(path)+".\n"
+	if earlier, _ := os.ReadFile(installed); strings.HasPrefix(string(earlier), origin) { // usually there is none
+		if err := os.Remove(installed); err != nil {
+			return err
+		}
+	}
+	if err := systemctl(ctx, "enable", "--now", path); err != nil {
+		return err
+	}
+	if target, _ := os.Readlink(installed); target != path { // only the link that systemd has just made is replaced
+		return nil
+	}
+	if err := fsync.Replace(installed, append([]byte(origin), text...)); err != nil {
+		return err
+	}
+	return systemctl(ctx, "daemon-reload")
+}
+
+// linger tries to keep the user's services running without a login, and reports whether they do.
+func linger(ctx context.Context, uid string) bool {
+	// A user who may not turn it on is refused even if it is on already.
+	state, err := exec.CommandContext(ctx, "loginctl", "show-user", "--value", "--property=Linger", uid).Output()
+	if err == nil && strings.TrimSpace(string(state)) == "yes" {
+		return true
+	}
+	return exec.CommandContext(ctx, "loginctl", "--no-ask-password", "enable-linger", uid).Run() == nil
 }

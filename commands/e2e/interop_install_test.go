@@ -58,6 +58,11 @@ func TestInteropPackage(t *testing.T) {
 		packageRunners(newThrowaway(t, given))
 	})
 
+	t.Run("joined daemons", func(t *testing.T) {
+		t.Parallel()
+		packageJoinedDaemons(newThrowaway(t, given))
+	})
+
 	t.Run("whole life", func(t *testing.T) {
 		t.Parallel()
 		onHost(t, "cp", "-R", firstReleasePacked(t, given+"/new/manual"), given+"/old")
@@ -134,6 +139,31 @@ systemctl start signalbox-runner@both signalbox-runner@running signalbox-runner@
 	r.sh("dpkg --remove signalbox")
 	r.same("find /etc/systemd -type l -name 'signalbox*'; test -s /etc/signalbox-runner/both.env; ! pgrep signalbox", "")
 	r.same(pid+"foreign", foreign)
+}
+
+// packageJoinedDaemons has the services that `daemon join` installs: one whose disk is away, and one with a mistake in its configuration.
+// Their files are on another file system than /etc.
+func packageJoinedDaemons(r *throwaway) {
+	r.sh("dpkg -i " + newDeb + `; systemctl start signalbox
+export HOME=/run/home; mkdir $HOME /srv/away /srv/mistaken
+for name in mistaken away; do
+  link=$(signalbox daemons invite $name | grep -o "http://[^']*")
+  signalbox daemon join "$link" --content $name=/srv/$name --listen off --start service
+done
+systemctl stop signalbox-daemon-away; signalbox daemon join "$link" --start service
+mv /srv/away /srv/drawer; echo 'lisen = 1' >>~/signalbox-daemon/mistaken/daemon.toml`)
+	// At boot, systemd reads the units before it mounts that file system.
+	r.same("mv /run/home /run/away; systemctl daemon-reload; systemctl show --value -p LoadState signalbox-daemon-away; mv /run/away /run/home", "loaded")
+	const binaryOf = "readlink /proc/$(systemctl show --value -p MainPID signalbox-daemon-%s)/exe"
+
+	r.sh("dpkg -i "+newDeb, "restarted signalbox-daemon-away", "lisen", "the old process of signalbox-daemon-mistaken.service goes on")
+	r.same(fmt.Sprintf(binaryOf, "away"), "/usr/bin/signalbox")
+	r.sh(fmt.Sprintf(binaryOf, "mistaken"), "(deleted)")
+
+	removal := r.sh("dpkg --remove signalbox")
+	r.same("find /etc/systemd -type l -name 'signalbox*'; ! pgrep signalbox", "")
+	r.sh("dpkg -i " + newDeb + "; " + regexp.MustCompile(`systemctl enable .*-away.*`).FindString(removal))
+	r.same(fmt.Sprintf(binaryOf, "away"), "/usr/bin/signalbox")
 }
 
 // TestInteropMakeInstall takes the last commit through a git URL, so it does not see what is not committed.

@@ -14,6 +14,8 @@ tar.gz) sh deploy/package/stage.sh "$binary" "$manual" /usr/local "$work/$name" 
 *)
   sh deploy/package/stage.sh "$binary" "$manual" /usr "$work/usr"
   cp -R deploy/package "$work/scripts"
+  # A package manager takes each script as one file.
+  sed -i -e '/^\. \.\/units\.sh$/{r deploy/package/units.sh' -e 'd;}' "$work/scripts/postinst.sh" "$work/scripts/prerm.sh"
   PACKAGE_VERSION=$(sh deploy/package/version.sh --format "$format" "$PACKAGE_VERSION")
   ;;
 esac
