@@ -55,13 +55,16 @@ func (n *ServiceManager) Reloading() error {
 	return n.send("RELOADING=1\nMONOTONIC_USEC=" + strconv.FormatInt(ts.Nano()/1000, 10))
 }
 
-// Watchdog pings twice per watchdog period until ctx ends, as long as alive returns true; at once back when systemd asks
+// watchdogChecks is how often a period is checked. With systemd's usual two, one slow check on a busy machine would be fatal.
+const watchdogChecks = 10
+
+// Watchdog pings several times per watchdog period until ctx ends, as long as alive returns true; at once back when systemd asks
 // for no pings. Its caller owns the goroutine.
 func (n *ServiceManager) Watchdog(ctx context.Context, c clock.Clock, alive func() bool) {
 	if n.socket == "" || n.watchdog == 0 {
 		return
 	}
-	loop.Every(ctx, c, n.watchdog/2, n.watchdog/2, func() {
+	loop.Every(ctx, c, n.watchdog/watchdogChecks, n.watchdog/watchdogChecks, func() {
 		if alive() {
 			_ = n.send("WATCHDOG=1") // systemd acts on a missing ping; there is no better way to tell
 		}

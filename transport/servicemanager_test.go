@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -99,4 +100,25 @@ func TestWatchdog(t *testing.T) {
 	<-done
 	other := NewServiceManager(env(map[string]string{"NOTIFY_SOCKET": name, "WATCHDOG_USEC": "10000000", "WATCHDOG_PID": "8"}), 7)
 	other.Watchdog(context.Background(), c, func() bool { return true }) // meant for another process: returns at once
+}
+
+// A busy machine may fail a check or two. That must not have systemd kill the server.
+func TestWatchdogAsksAgainInTime(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "n.sock")
+	next := notifySocket(t, name)
+	c := fakeClock()
+	n := NewServiceManager(env(map[string]string{"NOTIFY_SOCKET": name, "WATCHDOG_USEC": "60000000"}), 7)
+	var checks atomic.Int32
+	go n.Watchdog(t.Context(), c, func() bool { return checks.Add(1) > 3 })
+	for range 50 {
+		c.BlockUntil(1)
+		c.Advance(time.Second)
+	}
+	c.BlockUntil(1)
+	if got := checks.Load(); got <= 3 {
+		t.Fatalf("%d checks in 50 of the 60 seconds", got)
+	}
+	if got := next(); got != "WATCHDOG=1" {
+		t.Fatalf("sent %q", got)
+	}
 }
