@@ -79,6 +79,11 @@ func isMounted(dir string) bool {
 }
 
 func unwritable(err error) error {
+	// Whoever opened a bare mount point to the server would get the backups on the disk below it.
+	if at, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrPermission) && mayAwaitDisk(filepath.Dir(at.Path)) {
+		return fault.Wrap(fault.Unavailable, err, "the directory of backups cannot be written to: %v; mount its disk or, if there is to be none, "+
+			"open the directory to the server's user", err)
+	}
 	return fault.Wrap(fault.Unavailable, err, "the directory of backups cannot be written to: %v%s", err, WriteRemedy(err))
 }
 

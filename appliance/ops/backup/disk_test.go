@@ -1,6 +1,17 @@
 package backup
 
-import "testing"
+import (
+	"io/fs"
+	"strings"
+	"testing"
+)
+
+func TestABareMountPointAsksForItsDisk(t *testing.T) {
+	err := unwritable(&fs.PathError{Op: "mkdir", Path: t.TempDir() + "/.unfinished", Err: fs.ErrPermission})
+	if !strings.Contains(err.Error(), "mount its disk") {
+		t.Error(err)
+	}
+}
 
 func TestReserveFitsASmallDisk(t *testing.T) {
 	for _, c := range [][3]int64{{1024, 35_000, 1024}, {0, 35_000, 256}, {1024, 300, 75}, {1024, 0, 1024}, {2000, 4000, 2000}} {
