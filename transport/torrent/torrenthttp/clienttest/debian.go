@@ -6,11 +6,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/aptmirror"
 	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/appliancetest/usercache"
 )
@@ -40,7 +40,7 @@ func program(t testing.TB, suite, name string) (command, env []string) {
 		key += "-" + time.Now().Format(time.DateOnly)
 	}
 	root, err := usercache.Dir(key, func(dir string) error { return unpack(suite, dir) })
-	if errors.Is(err, errNoMirror) && os.Getenv("CI") != "true" {
+	if errors.Is(err, aptmirror.ErrNone) && os.Getenv("CI") != "true" {
 		t.Skip(err)
 	}
 	must(t, err)
@@ -51,23 +51,6 @@ func program(t testing.TB, suite, name string) (command, env []string) {
 	lib := filepath.Dir(loaders[0])
 	return []string{loaders[0], "--library-path", lib + ":" + lib + "/libproxy", filepath.Join(root, "usr/bin", name)},
 		[]string{"QT_PLUGIN_PATH=" + lib + "/qt6/plugins", "GCONV_PATH=" + lib + "/gconv"}
-}
-
-var errNoMirror = errors.New("other versions of the torrent clients need Debian, with a mirror in the sources of apt")
-
-// mirror is the one that the machine gets its own release from.
-func mirror() (string, error) {
-	release, _ := os.ReadFile("/etc/os-release")
-	codename := regexp.MustCompile(`(?m)^VERSION_CODENAME=(\w+)`).FindSubmatch(release)
-	if codename == nil || !regexp.MustCompile(`(?m)^ID=debian$`).Match(release) {
-		return "", errNoMirror
-	}
-	out, err := exec.Command("apt-get", "indextargets", "--no-release-info", "--format", "$(REPO_URI)",
-		"Release: "+string(codename[1]), "Component: main", "Identifier: Packages").Output()
-	if uris := strings.Fields(string(out)); err == nil && len(uris) > 0 {
-		return uris[0], nil
-	}
-	return "", errNoMirror
 }
 
 // aptConfig gives apt a state of its own, in which nothing is installed. The machine's proxies and keys apply; its hooks do not.
@@ -83,7 +66,7 @@ Acquire::Languages "none"; Acquire::Retries "3"; APT::Install-Recommends "false"
 
 // unpack puts both clients of a suite, with all that they depend on, below root. It installs nothing and needs no privileges.
 func unpack(suite, root string) error {
-	uri, err := mirror()
+	uri, err := aptmirror.Find()
 	if err != nil {
 		return err
 	}
