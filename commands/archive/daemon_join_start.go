@@ -166,7 +166,7 @@ func enableUnit(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	installed, origin := filepath.Join(systemUnits, filepath.Base(path)), "# A copy of "+strconv.Quote(path)+".\n"
+	installed, origin := filepath.Join(systemUnits, filepath.Base(path)), "#CopyOf="+strconv.Quote(path)+"\n"
 	if earlier, _ := os.ReadFile(installed); strings.HasPrefix(string(earlier), origin) { // usually there is none
 		if err := os.Remove(installed); err != nil {
 			return err

@@ -47,7 +47,7 @@ var ownReaders = map[string][]string{
 		"appliance/ops/backup/offsite:readState", "appliance/archive/files/versions:readState",
 		"appliance/ops/backup/offsite:Get", "appliance/archive/files/beneath:Mounts",
 		"appliance/ops/pruning:Open", "appliance/ops/pruning:selectDate", "appliance/daemonhost:loadDate", "transport/roomrunner:readProcess",
-		"commands/archive:renewCA"},
+		"commands/archive:renewCA", "commands/archive:enableUnit"},
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {
