@@ -31,7 +31,7 @@ func TestRecordedArgumentsOnlyWhenAllowedAndWhole(t *testing.T) {
 			"huge": `{"to":"` + strings.Repeat("a", 70000) + `"}`}
 		for id, kwargs := range recorded {
 			r.fail(id)
-			r.exec(`UPDATE tasks SET args = '[7]', kwargs = ? WHERE task_id = ?`, kwargs, id)
+			r.exec(`UPDATE tasks SET args = ?, kwargs = ? WHERE task_id = ?`, `["`+id+`"]`, kwargs, id) // no task is another's resend
 			if !c.bulk {
 				r.retryOne(id, c.allowed)
 			}
@@ -43,7 +43,7 @@ func TestRecordedArgumentsOnlyWhenAllowedAndWhole(t *testing.T) {
 		}
 		r.restart()
 		r.work()
-		if c.allowed && (len(r.given) != 1 || !strings.Contains(r.given[0], `"override_args":[7],"override_kwargs":{"a":1,"to":"ada"}`)) ||
+		if c.allowed && (len(r.given) != 1 || !strings.Contains(r.given[0], `"override_args":["whole"],"override_kwargs":{"a":1,"to":"ada"}`)) ||
 			!c.allowed && len(r.given) != 0 {
 			t.Errorf("%+v: the agent was given %.300q", c, r.given)
 		}
