@@ -91,8 +91,8 @@ func (b *Backend) Quiesce(ctx context.Context, id string) error {
 	return b.stop(ctx, t.Handle)
 }
 
-// Unquiesce implements backend.Backend. It reads nothing, for it only gives back what was; but a torrent whose files have gone or
-// were found damaged meanwhile is left stopped.
+// Unquiesce implements backend.Backend. It reads nothing while the client holds the torrent complete, for it only gives back what
+// was; but a torrent whose files have gone or were found damaged meanwhile is left stopped.
 func (b *Backend) Unquiesce(ctx context.Context, id string, earlier archivepb.BackendState) error {
 	unlock, err := b.changing.Lock(ctx, id)
 	if err != nil {
@@ -108,6 +108,12 @@ func (b *Backend) Unquiesce(ctx context.Context, id string, earlier archivepb.Ba
 	}
 	if t.busy() { // as after a restart of the client: what it is will only show afterwards
 		if t, err = b.idle(ctx, t.Handle); err != nil {
+			return err
+		}
+	}
+	// The client's status lags, so Quiesce may have broken off a check. The client has then forgotten what it has.
+	if !t.Complete && t.Activity == Stopped && b.heldStill(id) {
+		if _, err := b.activate(ctx, id, false); backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"os"
 	"testing"
 
 	"signalbox/appliance/archive/archivepb"
@@ -51,6 +52,32 @@ func TestUnquiesceWaitsForACheck(t *testing.T) {
 		}
 		must(t, r.Unquiesce(t.Context(), s.id, seeding))
 		r.wantRunning(s)
+	})
+}
+
+func TestUnquiesceAfterAStopThatBrokeOffACheck(t *testing.T) {
+	eachMock(t, "", func(t *testing.T, start starter) {
+		for _, isIntact := range []bool{true, false} {
+			r := newRig(t, start, clienttest.Options{})
+			s := r.lay("")
+			r.p.Seed(t, s.raw, clienttest.Torrent{})
+			must(t, r.Quiesce(t.Context(), s.id))
+
+			// The client is left as by a check that has not reached this file.
+			file, aside := r.dir+"/show/a", t.TempDir()+"/a"
+			must(t, os.Rename(file, aside), r.p.Driver.Recheck(t.Context(), s.hash))
+			r.p.Await(t, s.hash, func(t client.Torrent) bool { return t.Activity == client.Stopped && !t.Complete })
+			if isIntact {
+				must(t, os.Rename(aside, file))
+			}
+
+			must(t, r.Unquiesce(t.Context(), s.id, seeding))
+			if isIntact {
+				r.wantRunning(s)
+			} else if got := r.says(s); got.Activity != client.Stopped {
+				t.Errorf("without its file, the client says %+v", got)
+			}
+		}
 	})
 }
 

@@ -152,6 +152,10 @@ var variants = []variant{
 		f.Policies.ConflictPolicy = pb.ConflictPolicy_CONFLICT_POLICY_FAIL
 	}, pathConflict, "e1.mkv"},
 	{6, "directory taken, names free", good, func(f *Facts) { occupy(f, "Show/other.mkv", 7) }, ok, ""},
+	{6, "its source is being checked", goodEviction, func(f *Facts) {
+		f.SourceTree.Files[1].Completed = 0
+		f.SourceTree.Header.BackendState = pb.BackendState_BACKEND_STATE_CHECKING
+	}, unsafeState, "is in state CHECKING"},
 	{6, "source was edited", goodEviction, func(f *Facts) { f.SourceTree.Files[1].Completed = 99 }, staleFingerprint, "e1.mkv\" at daemon seedbox is not what was copied"},
 	{6, "source has grown", goodEviction, func(f *Facts) { f.SourceTree.Files[1].Disk++ }, staleFingerprint, "e1.mkv"},
 	{20, "source cannot be checked", goodEviction, func(f *Facts) { f.Source.Capabilities = drop(f.Source.Capabilities, archive.CapSourceCheck) },

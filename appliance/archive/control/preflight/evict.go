@@ -86,6 +86,8 @@ func checkKept(f *Facts) *pb.ErrorDetail {
 			fmt.Sprintf("daemon %s no longer has the content", f.Target.Name))
 	case f.byDigest():
 		return checkComparable(f)
+	case f.SourceTree.Header.GetBackendState() == pb.BackendState_BACKEND_STATE_CHECKING: // files that it has yet to read look edited
+		return checkBackend(f)
 	}
 	gaps := f.gaps()
 	for i := range f.SourceTree.Files {
