@@ -343,6 +343,21 @@ func TestANewServerRestoresFromTheMostRecentCopy(t *testing.T) {
 	// The stale disk now waits for approval, and still is not the one to restore from.
 	fresh.awaitShortfalls("held", 2)
 	fresh.idle()
+	fresh.forgetHold("book")
 	fresh.restoreDirectory(shape.NewRestore{Path: s.path, Beside: true})
 	s.shell(t, `cmp restored-*/book/a book/a; cmp restored-*/loose loose; test ! -e restored-*/gone`)
+}
+
+// forgetHold puts a copy back to the moment when it has taken the new files of a held refresh, and has not recorded that hold yet.
+func (r *backupRig) forgetHold(name string) {
+	r.t.Helper()
+	r.awaitOrigins(func(o *pb.FolderOrigin) bool { return o.GetPath() == name && o.GetHeldSince() != nil }, name)
+	copied, err := beneath.Open(filepath.Join(r.to.path, "desk/docs"), beneath.Options{})
+	must(r.t, err)
+	defer copied.Close()
+	origins, err := versions.Origins(copied)
+	must(r.t, err)
+	origins = slices.DeleteFunc(origins, func(o *pb.FolderOrigin) bool { return o.GetPath() != name })
+	origins[0].HeldSince, origins[0].CaughtUp = nil, true
+	must(r.t, versions.RecordOrigins(copied, origins, r.clock.Now()))
 }

@@ -206,6 +206,9 @@ func (s *Service) addFolder(ctx context.Context, c *catalog, r *Restoration, cop
 	for _, k := range copies {
 		k.short = c.shortfall(k, w.At)
 	}
+	if err := s.undateHeld(ctx, c, copies); err != nil {
+		return err
+	}
 	f := FolderRestore{From: copies[0], At: w.At}
 	if len(copies) > 1 && f.From.Daemon.Online && f.From.KeepsVersions || !r.Directory {
 		if f.From, f.At, err = s.nearest(ctx, copies, w.At); err != nil {

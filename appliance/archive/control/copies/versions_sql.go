@@ -26,6 +26,14 @@ func selectLastTransfer(tx store.Reader, k *Keeper, resourceID string, by time.T
 	return u, err
 }
 
+// selectOnlyAdded reports whether the last transfer of a resource to a daemon was limited to the files that its copy lacked.
+func selectOnlyAdded(tx store.Reader, targetNo int64, resourceID string) (onlyAdded bool, err error) {
+	_, err = store.Found(tx.QueryRow(`SELECT request -> 'add_only' IS NOT NULL AND request -> 'from_copy' IS NULL FROM archive_jobs
+		WHERE `+jobsql.Transfer+` AND target_daemon_no = ? AND request ->> 'resource_id' = ? ORDER BY job_no DESC LIMIT 1`,
+		targetNo, resourceID).Scan(&onlyAdded))
+	return onlyAdded, err
+}
+
 // selectRenamedAt reads when a folder last got another name, up to a time; zero if it has not.
 func selectRenamedAt(tx store.Reader, daemonNo int64, resourceID string, by time.Time) (at time.Time, err error) {
 	_, err = store.Found(tx.QueryRow(`SELECT created_at FROM archive_jobs WHERE `+jobsql.Adopt+` AND committed = 1 AND target_daemon_no = ?

@@ -71,4 +71,26 @@ func lastUpdate(tx store.Reader, k *Keeper, by time.Time) (last update, err erro
 	return last, nil
 }
 
+// undateHeld forgets the recorded time of each copy that has taken the new files of a held refresh and has yet to record that hold.
+// Its daemon would date it by that job, although its other files may be the oldest of all.
+func (s *Service) undateHeld(ctx context.Context, c *catalog, copies []*Keeper) error {
+	return s.store.View(ctx, func(tx store.Reader) error {
+		for _, k := range copies {
+			own := c.lastComparison(k)
+			isBehind := own != nil && own.Lacking()+own.Deleted.Count > 0
+			if len(copies) == 1 || !isBehind || !k.terms.Refresh || k.recorded.GetCopiedAt() == nil || k.recorded.GetHeldSince() != nil {
+				continue
+			}
+			onlyAdded, err := selectOnlyAdded(tx, k.Daemon.No, own.ResourceID)
+			if err != nil {
+				return err
+			}
+			if onlyAdded {
+				k.recorded.CopiedAt = nil
+			}
+		}
+		return nil
+	})
+}
+
 func latestOf(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
