@@ -50,6 +50,11 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 		for i, t := range tasks {
 			refs[i] = TaskRef{t.Engine, t.TaskID}
 		}
+		canAsk := opts.Stdio.InIsTerminal || confirm.Yes
+		if len(tasks) == 1 && !canAsk && b.retry.OverrideArgs == nil && b.idempotencyKey == "" && skip.Retried && isRepaired(ctx, s, tasks[0]) {
+			b.retry.SkipRetried = true
+			opts.Out.Say("%s has a retry that is in progress or has succeeded; to run it once more, add --yes", cli.OneLine(refs[0].String()))
+		}
 		warned := warnBeforeRetry(ctx, s, opts, b.retry, refs...)
 		// A colleague may retry it at this very moment, so the server checks again. A key's replay must have the first request's options.
 		if len(tasks) == 1 && warned.untouched == 1 && b.retry.OverrideArgs == nil && b.idempotencyKey == "" {
@@ -67,7 +72,8 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A Celery retry runs the task alone, without the rest\n" +
 			"of its chain or chord. A known step gets a warning, and on a terminal you are asked. So does a task that has no known end,\n" +
 			"has succeeded, was cancelled, or was or may have been retried; of several tasks without --args, those are skipped\n" +
-			"by default, unless they are lost or unknown." + taskBatchLong,
+			"by default, unless they are lost or unknown. Without a terminal or --yes, so is a single task whose retry is in progress\n" +
+			"or has succeeded." + taskBatchLong,
 		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
 		Args: cobra.MinimumNArgs(1),
@@ -91,6 +97,24 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 func fetchRelated(ctx context.Context, s *cli.Scope, task TaskRef) (related shape.TaskRelated) {
 	_ = s.Get(ctx, s.Path("tasks", task.Engine, task.TaskID, "related"), nil, &related)
 	return related
+}
+
+// isRepaired reports whether another retry would repeat the work of one. A script may still retry until it works, or run a successful
+// task again and again.
+func isRepaired(ctx context.Context, s *cli.Scope, t taskOutcome) bool {
+	related := fetchRelated(ctx, s, TaskRef{t.Engine, t.TaskID})
+	hasFailed := slices.ContainsFunc(related.Attempts, func(a shape.TaskAttempt) bool { return a.State == task.Failure })
+	if t.end.Succeeded && !hasFailed {
+		return false
+	}
+	state, outcome := task.RetryState(related.RetryState), task.Outcome(related.RetryOutcome)
+	switch {
+	case state == task.Retried:
+		return outcome == task.OutcomeSucceeded || outcome == task.OutcomeRunning
+	case state == task.TaskSucceeded, state == task.TaskUnfinished && !t.end.Missing: // some engines retry under the same id
+		return len(related.Retries) > 0
+	}
+	return state == task.RetryInProgress
 }
 
 // warnedTasks counts the tasks that got a warning before their retry.
@@ -334,11 +358,11 @@ func (b *taskBatch) plan(ctx context.Context, o *cli.Options, s *cli.Scope, args
 	return out, nil
 }
 
-// endOf fills in what task.OpenEnds asks of a task that is lost or unknown. One that waits or runs is skipped, or has its own
-// warning.
+// endOf fills in how a task has ended. One that waits or runs is skipped, or has its own warning.
 func endOf(t shape.Task) task.RetryStatus {
 	missing := t.LostAt != nil || t.Orphaned
-	return task.RetryStatus{NoEnd: missing || t.State == task.Unknown, Started: t.StartedAt != nil, Missing: missing}
+	return task.RetryStatus{NoEnd: missing || t.State == task.Unknown, Started: t.StartedAt != nil, Missing: missing,
+		Succeeded: t.State == task.Success}
 }
 
 // targetTask identifies the task of a command. One that no event told of may still wait in its queue, so it passes with a
