@@ -3,6 +3,7 @@ package attention
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -115,7 +116,12 @@ func (v survey) endOfRefusal(x notify.Subject) (notify.Ending, error) {
 	return recovered("the "+all[i].Engine+" broker accepts tasks again", "Tasks that it has refused must be sent again."), nil
 }
 
-const skippedPrefix = "skipped-"
+const (
+	skippedPrefix = "skipped-"
+	missedPrefix  = "missed-"
+	// missedFor is how long the server's downtime is a case, which gives a failing channel time to recover.
+	missedFor = time.Hour
+)
 
 // eventStream leaves a broker that cannot be reached at all to brokers. Skipped events are a case of their own, because they stay
 // skipped when an interruption ends.
@@ -136,8 +142,36 @@ func (v survey) eventStream() error {
 		c.Key, c.causes = skippedPrefix+b.ID.String(), nil
 		v.addCase(condition.EventsInterrupted, c)
 	}
+	return v.missedEvents(b)
+}
+
+// missedEvents reports the server's own downtime afterwards, since it could not while that lasted. The list has it under what is not
+// watched.
+func (v survey) missedEvents(b *broker.Broker) error {
+	gaps, err := task.SelectGaps(v.tx, v.project.No, v.tx.Now().Add(-missedFor), time.Time{})
+	if err != nil {
+		return err
+	}
+	for _, gap := range gaps.Latest {
+		length := gap.Until.Sub(gap.Since)
+		if gap.Cause != task.ServerStopped || gap.Until.IsZero() || length < v.src.OfflineGrace {
+			continue
+		}
+		matters, err := hadWorkerWithoutAgent(v.tx, v.project.No, gap.Since)
+		if err != nil {
+			return err
+		}
+		if matters {
+			v.addCase(condition.EventsInterrupted, Concern{ID: b.ID, Name: b.Target, Since: gap.Since,
+				Key:    missedPrefix + b.ID.String() + "-" + strconv.FormatInt(gap.Since.Unix(), 10),
+				Title:  "Celery's events were missed for " + human.CompactDuration(length.Round(time.Second)),
+				Detail: gap.Sentence() + " " + unknownFailures})
+		}
+	}
 	return nil
 }
+
+const unknownFailures = "Tasks that failed meanwhile on a worker without an agent are not known here, so check your application's logs."
 
 func (v survey) endOfStreamTrouble(x notify.Subject) (notify.Ending, error) {
 	b, err := broker.Listened(v.tx, v.project.No)
@@ -146,10 +180,12 @@ func (v survey) endOfStreamTrouble(x notify.Subject) (notify.Ending, error) {
 		return notify.Ending{}, err
 	case b == nil:
 		return removed("", "Reading Celery's events has been turned off."), nil
+	case strings.HasPrefix(x.Key, missedPrefix):
+		return expired, nil
 	case b.Stream.State != task.StreamListening:
 		return notify.Ending{}, nil
 	case strings.HasPrefix(x.Key, skippedPrefix):
 		return expired, nil
 	}
-	return recovered("Celery's events are being read again", ""), nil
+	return recovered("Celery's events are being read again", unknownFailures), nil
 }

@@ -100,3 +100,12 @@ func keepsUnreadVersions(tx store.Reader) (keeps bool, err error) {
 			SELECT 1 FROM daemon_capabilities v WHERE v.daemon_no = t.daemon_no AND v.name = ?2))`, archive.CapTree, archive.CapScrubVersions).Scan(&keeps)
 	return keeps, err
 }
+
+// hadWorkerWithoutAgent reports whether Celery's events were the only witness of a worker that had not gone by the time. The start of
+// the server dates the absence of each one that was online by its last heartbeat.
+func hadWorkerWithoutAgent(tx store.Reader, projectNo int64, at time.Time) (had bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since IS NULL AND by_stream)
+	OR EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since > ?2 AND by_stream)`,
+		projectNo, at.Add(-time.Minute)).Scan(&had)
+	return had, err
+}

@@ -86,7 +86,7 @@ var (
 		Implied: true,
 		Title:   "Celery's events are not being read",
 		Remedy:  "signalbox brokers show",
-		Cause:   "the broker is reachable, but for the grace period its [events](task-queues.md#celerys-events) have not been, or some were skipped in the last 24 hours",
+		Cause:   "the broker is reachable, but for the grace period its [events](task-queues.md#celerys-events) have not been, or some were skipped in the last 24 hours; downtime of the server is reported afterwards",
 	})
 	QueueUnserved = declare(Condition{
 		Name: "queue_unserved", Level: Waiting, Scope: Project, Resource: "queues", Of: "queue",
