@@ -147,3 +147,34 @@ func TestInteropCancelOfANumericIDFails(t *testing.T) {
 	r.awaitOutput(`"state":"started"`, "tasks show celery:4711")
 	r.says(cli.ExitFailed, "nothing was cancelled", "tasks cancel celery:4711 --yes --wait")
 }
+
+func TestInteropAWorkerKilledInItsShutdown(t *testing.T) {
+	t.Parallel()
+	r := newBrokerRig(t)
+	url := r.startRedisOnPort()
+	r.says(cli.ExitOK, `"state":"listening"`, "brokers set --events --url %s", url)
+	env := []string{"INTEROP_BROKER=" + url}
+	worker := r.startPlainWorker(env, "plain", "-E", "--queues", "orders")
+	send := "import events; events.endless.apply_async(task_id='long')"
+	if out, err := runProgram(t.Context(), append(r.pythonEnv(), append(env, "PYTHONPATH="+r.tools.source)...), r.tools.python, "-c", send); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	r.awaitOutput(`"state":"started"`, "tasks show long")
+	admin := testkit.Must(redis.DialURL(url))
+	defer admin.Close()
+	awaitClient := func(what, pattern string) {
+		r.eventually(what, func() (bool, any) {
+			clients := testkit.Must(redis.String(admin.Do("CLIENT", "LIST")))
+			return regexp.MustCompile(pattern).MatchString(clients), clients
+		})
+	}
+	awaitClient("heartbeats for 30 s", `age=([3-9]\d|\d{3}) idle=[0-2] .* cmd=publish `)
+
+	testkit.NoError(t, worker.cmd.Process.Signal(syscall.SIGTERM))
+	r.awaitOutput("is shutting down", "tasks explain long")
+	awaitClient("a shutdown of 30 s", `idle=([3-9]\d|\d{3}) .* cmd=brpop `)
+	r.says(cli.ExitOK, "is shutting down", "tasks explain long")
+
+	testkit.NoError(t, syscall.Kill(-worker.cmd.Process.Pid, syscall.SIGKILL))
+	r.awaitOutput("exited during its shutdown", "tasks explain long")
+}

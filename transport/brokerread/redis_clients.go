@@ -38,7 +38,7 @@ func (r *reader) Connections(ctx context.Context) []task.BrokerConnection {
 	return nil
 }
 
-// parseClients keeps the connections of a database with which Kombu waits for tasks, and for broadcasts.
+// parseClients keeps the connections of a database.
 func parseClients(text, database string) []task.BrokerConnection {
 	all := []task.BrokerConnection{}
 	for line := range strings.Lines(text) {
@@ -47,12 +47,27 @@ func parseClients(text, database string) []task.BrokerConnection {
 			name, value, _ := strings.Cut(field, "=")
 			fields[name] = value
 		}
-		patterns, _ := strconv.Atoi(fields["psub"])
-		idle, _ := strconv.ParseInt(fields["idle"], 10, 32)
-		c := task.BrokerConnection{ID: fields["id"], Idle: time.Duration(idle) * time.Second, TakesTasks: fields["cmd"] == "brpop"}
-		if fields["db"] == database && (c.TakesTasks || patterns > 0) {
-			all = append(all, c)
+		if fields["db"] == database {
+			all = append(all, task.BrokerConnection{ID: fields["id"], Age: seconds(fields["age"]), Idle: seconds(fields["idle"]), Role: roleOf(fields)})
 		}
 	}
 	return all
+}
+
+func seconds(text string) time.Duration {
+	n, _ := strconv.ParseInt(text, 10, 32)
+	return time.Duration(n) * time.Second
+}
+
+// roleOf goes by the commands that Kombu uses.
+func roleOf(client map[string]string) task.ConnectionRole {
+	switch {
+	case client["cmd"] == "brpop":
+		return task.Taker
+	case client["cmd"] == "publish":
+		return task.Publisher
+	case client["psub"] != "" && client["psub"] != "0":
+		return task.Subscriber
+	}
+	return task.OtherClient
 }

@@ -124,7 +124,7 @@ func (s *Service) consumption(ctx context.Context, reader Reader, b *Broker, r *
 			c.Consumers[count.Queue] = *count.Consumers
 		}
 	}
-	if r.Error == "" && s.o.Router.MayHaveSoloWorkers(b.ProjectNo) {
+	if r.Error == "" && s.o.Router.NeedsConnections(b.ProjectNo) {
 		ctx, cancel := context.WithTimeout(ctx, connectionsTimeout)
 		defer cancel()
 		c.Connections = reader.Connections(ctx)

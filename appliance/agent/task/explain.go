@@ -229,6 +229,9 @@ func (e *explanation) started() {
 	switch {
 	case e.missing.reason == workerStopping:
 		e.conclude(WaitsForResult, "Its worker %s is shutting down, and reports results only when its last task has ended.", w.Name)
+	case e.missing.reason == workerExited:
+		e.conclude(WaitsForResult, "Its worker %s has exited during its shutdown, and has not reported a result.", w.Name)
+		e.Advice = lookFirst
 	case w.State == "offline":
 		e.conclude(WaitsForWorker, "Its worker %s went offline%s without reporting a result.", w.Name, atTime(w.LastHeartbeat))
 		e.Advice = lookFirst

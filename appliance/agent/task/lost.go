@@ -52,7 +52,8 @@ const (
 	notActive       = "not_active"       // it left a living worker
 	missedOnce      = "missed_once"      // not missing yet: one list of a living worker's active tasks lacked it
 	workerStopping  = "worker_stopping"  // Celery's events say that its worker shuts down, which they do while tasks still run
-	processReplaced = "process_replaced" // they come from a new process under its worker's name
+	workerExited    = "worker_exited"    // after that, the broker has shown the process exit
+	processReplaced = "process_replaced" // Celery's events come from a new process under its worker's name
 	inGap           = "in_gap"           // it may have ended in a gap of those events, or has left its queue without one
 )
 
@@ -97,6 +98,11 @@ type lossMark struct {
 // isOver reports whether further snapshots that lack the task add nothing.
 func (m lossMark) isOver() bool {
 	return m.reason == WorkerRestarted || m.reason == workerShutDown || m.reason == notActive
+}
+
+// followsShutdown reports whether the task's worker had begun to shut down in order.
+func (m lossMark) followsShutdown() bool {
+	return m.reason == workerShutDown || m.reason == workerStopping || m.reason == workerExited
 }
 
 // missing starts over with a new reason, because the task may have finished since the backend was last asked.

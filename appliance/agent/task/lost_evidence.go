@@ -64,6 +64,8 @@ func (e *Evidence) Objection(acceptUnknown bool) string {
 		return "it left a running worker, so it has ended"
 	case e.reason == workerStopping:
 		return "its worker began to shut down, and was either killed or is still running it"
+	case e.reason == workerExited:
+		return "its worker exited during its shutdown without reporting a result, as when it is killed"
 	case e.reason == processReplaced:
 		return "a new process has its worker's name, and nothing proves that the old one has ended"
 	case e.reason == workerShutDown, e.process.end == agent.EndShutdown:

@@ -15,7 +15,7 @@ import (
 const (
 	// missingGrace is how long a worker has to come back, or an agent to become available, before a task is judged without them.
 	missingGrace = time.Minute
-	// stoppingGrace is how long a worker without an agent has to finish its tasks. Its end cannot be seen, so this is a guess.
+	// stoppingGrace is how long a worker without an agent has to finish its tasks. It is a guess, for when the broker does not show its end.
 	stoppingGrace = 30 * time.Minute
 	// followMissingFor bounds the questions about one task, and how old an outage may be when it is noticed.
 	followMissingFor = 24 * time.Hour
@@ -162,7 +162,8 @@ func (t *watchedTask) review(p process, now time.Time) lossMark {
 
 // lostItsWorkerBefore reports whether the task was cut off by then, so that a later gap cannot have hidden an ordinary end.
 func (m lossMark) lostItsWorkerBefore(t time.Time) bool {
-	return (m.reason == workerGone || m.reason == processReplaced || m.reason == WorkerRestarted) && m.missingAt.Before(t)
+	wasCutOff := m.reason == workerGone || m.reason == processReplaced || m.reason == WorkerRestarted || m.reason == workerExited
+	return wasCutOff && m.missingAt.Before(t)
 }
 
 func (m lossMark) probeDue(now time.Time) bool {

@@ -107,7 +107,7 @@ func deadProcesses(tx store.Reader, projectNo int64, since time.Time, processes 
 		if err != nil {
 			return nil, err
 		}
-		if p.connected || p.end == agent.EndShutdown || t.mark.reason == workerShutDown || t.mark.reason == workerStopping {
+		if p.connected || p.end == agent.EndShutdown || t.mark.followsShutdown() {
 			continue
 		}
 		if _, isKnown := heldUntil[t.Worker]; !isKnown {

@@ -42,6 +42,8 @@ type Stream struct {
 	starts         *startCounter
 	reservations   map[string]reservation // by task id; nil before the first reading of the broker
 	consumers      consumerWatch
+	publishers     publisherWatch
+	shutdowns      []*shutdown
 	soloTaskAt     time.Time // when a worker was last taken to be running a task in a solo pool
 }
 
@@ -105,7 +107,7 @@ func (s *Stream) Hear(ctx context.Context, heard []Heard) error {
 // CaughtUp says that Hear has had all that was published before a moment, which is given by both of the clock's scales. Only then
 // does the silence of a worker mean something.
 func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Duration) error {
-	steps, err := s.findBusySoloWorkers(ctx, at)
+	steps, err := s.weighReading(ctx, at)
 	if err != nil {
 		return err
 	}

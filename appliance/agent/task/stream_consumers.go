@@ -17,12 +17,23 @@ const (
 	closingsKept = time.Minute
 )
 
-// BrokerConnection is a client of Redis that takes tasks, or else one that subscribes to broadcasts.
+// BrokerConnection is a client of Redis.
 type BrokerConnection struct {
-	ID         string
-	Idle       time.Duration
-	TakesTasks bool
+	ID        string
+	Age, Idle time.Duration
+	Role      ConnectionRole
 }
+
+// ConnectionRole is what a client of Redis has last done.
+type ConnectionRole int
+
+// The roles.
+const (
+	OtherClient ConnectionRole = iota
+	Taker                      // it has waited for a task
+	Subscriber                 // it listens to broadcasts
+	Publisher                  // it has sent a broadcast, such as an event
+)
 
 // consumerWatch follows the consumers of a broker from one reading to the next.
 type consumerWatch struct {
@@ -41,10 +52,13 @@ func (c *consumerWatch) follow(reading Consumption, now time.Time) {
 	c.closed = slices.DeleteFunc(c.closed, func(t closedTaker) bool { return now.Sub(t.missedAt).Abs() > closingsKept })
 	takers, subscribers := map[string]time.Time{}, map[string]bool{}
 	for _, conn := range reading.Connections {
-		if conn.TakesTasks {
+		switch conn.Role {
+		case Taker:
 			takers[conn.ID] = now.Add(-conn.Idle)
-		} else {
+		case Subscriber:
 			subscribers[conn.ID] = true
+		case Publisher, OtherClient:
+			continue
 		}
 		delete(c.takers, conn.ID)
 		delete(c.subscribers, conn.ID)
@@ -95,14 +109,15 @@ func (c *consumerWatch) queuesServedSince(since time.Time) (queues []string) {
 
 // audience sums up a subscription's workers for the reader of the broker.
 type audience struct {
-	heardAt   time.Time // any of them
-	mayBeSolo bool
+	heardAt       time.Time // any of them
+	mayFallSilent bool
 }
 
 func (s *Stream) audience() (a audience) {
+	a.mayFallSilent = len(s.shutdowns) > 0
 	for _, w := range s.workers {
 		a.heardAt = later(a.heardAt, w.heardAt)
-		a.mayBeSolo = a.mayBeSolo || w.gone != agent.EndShutdown && !w.isConcurrent
+		a.mayFallSilent = a.mayFallSilent || w.gone != agent.EndShutdown && (!w.isConcurrent || len(w.census.open) > 0)
 	}
 	return a
 }
@@ -118,5 +133,5 @@ func (r *Router) HearsWorkers(projectNo int64) bool {
 	return r.clock.Now().Sub(r.audienceOf(projectNo).heardAt).Abs() < minSilence
 }
 
-// MayHaveSoloWorkers reports whether Celery's events show a worker whose pool may be solo.
-func (r *Router) MayHaveSoloWorkers(projectNo int64) bool { return r.audienceOf(projectNo).mayBeSolo }
+// NeedsConnections reports whether a worker may run a task in silence, in a solo pool or in a shutdown.
+func (r *Router) NeedsConnections(projectNo int64) bool { return r.audienceOf(projectNo).mayFallSilent }

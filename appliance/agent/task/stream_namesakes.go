@@ -102,6 +102,7 @@ func (s *Stream) namesakeEvent(w *streamWorker, e *Heard) []streamStep {
 	switch {
 	case e.Type == celeryevent.WorkerOffline:
 		o.gone = agent.EndShutdown
+		s.beginShutdown(o)
 		return append(steps, s.remarkOwn(o, stoppingMark), s.remark(w.name, formerStopsMark))
 	case o.gone != "": // it was taken to have been replaced, or to have crashed
 		o.gone = ""

@@ -40,8 +40,8 @@ type Consumption struct {
 // Consumed takes a reading of the project's broker.
 func (r *Router) Consumed(projectNo int64, c Consumption) { r.consumption.Store(projectNo, c) }
 
-// findBusySoloWorkers weighs the broker's latest reading, if there is a new one.
-func (s *Stream) findBusySoloWorkers(ctx context.Context, now time.Time) (steps []streamStep, err error) {
+// weighReading finds what the broker's latest reading says of silent workers, if there is a new one.
+func (s *Stream) weighReading(ctx context.Context, now time.Time) (steps []streamStep, err error) {
 	reading, isNew := s.r.consumption.LoadAndDelete(s.peer.ProjectNo)
 	if !isNew {
 		return nil, nil
@@ -49,6 +49,8 @@ func (s *Stream) findBusySoloWorkers(ctx context.Context, now time.Time) (steps 
 	c, _ := reading.(Consumption)
 	s.followReservations(c.Reserved, s.r.clock.Now())
 	s.consumers.follow(c, s.r.clock.Now())
+	s.publishers.follow(c, s.r.clock.Now())
+	steps = s.finishShutdowns(now)
 	for _, w := range s.workers {
 		if w.mayBeInSoloTask(now) && s.consumers.showEndOf(w.heardAt, now) {
 			w.isInSoloTask = false

@@ -32,11 +32,11 @@ func TestRedisShowsTheDeathOfASoloWorker(t *testing.T) {
 			w := r.worker("solo")
 			var reserved []task.ReservedTask
 			var tookAt time.Time
-			open := map[string]bool{"taker": true, "subscriber": false, "other taker": true, "other subscriber": false}
+			open := map[string]task.ConnectionRole{"taker": task.Taker, "subscriber": task.Subscriber, "other taker": task.Taker, "other subscriber": task.Subscriber}
 			read := func() (c task.Consumption) {
 				c.Reserved = reserved
-				for id, takesTasks := range open {
-					conn := task.BrokerConnection{ID: id, TakesTasks: takesTasks}
+				for id, role := range open {
+					conn := task.BrokerConnection{ID: id, Role: role}
 					if id == "taker" && reserved != nil {
 						conn.Idle = r.clock.Now().Sub(tookAt)
 					}

@@ -35,13 +35,14 @@ type streamWorker struct {
 	active    int64
 	processed int64
 
-	gone      agent.EndReason // "": it is online
-	startedAt time.Time       // zero: its start was not heard
-	sentAt    time.Time       // of its latest worker event, by its own clock
-	heardAt   time.Time
-	firstAt   time.Time // when the subscription first heard of its name; zero if that was from another process
-	unsaved   bool
-	namesakes map[int64]*streamWorker // by pid
+	gone       agent.EndReason // "": it is online
+	startedAt  time.Time       // zero: its start was not heard
+	sentAt     time.Time       // of its latest worker event, by its own clock
+	heardAt    time.Time
+	heardSince time.Time // without a silence
+	firstAt    time.Time // when the subscription first heard of its name; zero if that was from another process
+	unsaved    bool
+	namesakes  map[int64]*streamWorker // by pid
 
 	idleAt         time.Time // of the latest heartbeat without a running task
 	census         census
@@ -162,6 +163,9 @@ func (s *Stream) count(w *streamWorker, e *Heard) []streamStep {
 }
 
 func (w *streamWorker) note(e *Heard) {
+	if e.Arrived.Sub(w.heardAt) >= w.patience() {
+		w.heardSince = e.Arrived
+	}
 	w.sentAt, w.heardAt, w.unsaved = e.At, e.Arrived, true
 	w.interval, w.active = e.Interval, optional.Value(e.Active)
 	w.isConcurrent = w.isConcurrent || w.active > 0
@@ -237,6 +241,7 @@ func (r *Router) LastWorkerStart(projectNo int64) time.Time {
 // stops handles the beginning of a shutdown. Its tasks run on, and no further heartbeat comes.
 func (s *Stream) stops(w *streamWorker) []streamStep {
 	w.gone = agent.EndShutdown
+	s.beginShutdown(w)
 	if steps := s.handOver(w, stoppingMark); steps != nil {
 		return steps
 	}
@@ -261,6 +266,7 @@ func (s *Stream) resumes(w *streamWorker) []streamStep {
 
 // workerIsBusy takes a task event as a sign of life, since a busy worker is late with its heartbeats.
 func (s *Stream) workerIsBusy(e *Heard) []streamStep {
+	s.noteInShutdown(e)
 	w := s.workers[e.Hostname]
 	if w == nil || e.Type == celeryevent.TaskSent {
 		return nil

@@ -2,6 +2,7 @@
 
 import json
 import os
+import time
 from typing import Any
 
 from celery import Celery
@@ -23,6 +24,11 @@ def flaky(task: Any, **_arguments: str) -> None:
 @app.task(name="read")
 def read(n: float) -> None:
     raise ValueError(os.fsdecode(b"caf\xe9.pdf") if n == 15 else "no pages")
+
+
+@app.task(name="endless")
+def endless() -> None:
+    time.sleep(3600)
 
 
 def descend(depth: int, address: str) -> None:
