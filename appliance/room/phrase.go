@@ -16,6 +16,7 @@ const (
 	PhraseStop                 // "stop", "please cancel"
 	PhraseThanks               // "thank you"
 	PhrasePraise               // "nice", "looks good to me"
+	PhraseOK                   // "ok", "got it, thanks"
 	PhraseEmoji                // no words at all
 )
 
@@ -30,9 +31,14 @@ var phraseWords = []struct {
 	{PhraseStop, stopWords, []string{"please", "pls", "plz", "now", "it", "that", "this", "the", "run", "wait", "thanks", "no", "oh", "sorry",
 		"oops"}},
 	{PhraseThanks, thanksWords, []string{"you", "u", "a", "lot", "so", "very", "much", "many", "again"}},
-	{PhrasePraise, []string{"nice", "great", "good", "cool", "perfect", "awesome", "excellent", "lgtm"},
-		append([]string{"you", "looks", "to", "me", "very", "work", "job", "one"}, thanksWords...)},
+	{PhrasePraise, praiseWords, besidePraise},
+	{PhraseOK, []string{"ok", "okay", "k", "kk", "alright", "got", "gotcha", "noted", "understood", "ack", "roger", "sounds"},
+		slices.Concat([]string{"it", "that", "oh", "ah", "then", "a", "lot", "so", "much"}, praiseWords, besidePraise)},
 }
+
+var praiseWords = []string{"nice", "great", "good", "cool", "perfect", "awesome", "excellent", "lgtm"}
+
+var besidePraise = append([]string{"you", "looks", "to", "me", "very", "work", "job", "one"}, thanksWords...)
 
 var stopWords = []string{"stop", "cancel", "abort", "halt", "interrupt"}
 

@@ -108,7 +108,7 @@ func (e *explanation) addressed() Addressed {
 	case e.Member != nil && room.StrikesOut(e.Item.Body, e.Member, e.Role):
 		return Addressed{false, RuleNone, "It was not addressed: its text is struck out."}
 	case phrase != room.PhraseNone && e.Item.SenderKind == room.KindPerson:
-		return Addressed{false, RuleNone, "It was not addressed: thanks, praise, emoji and a plain stop start no run. " +
+		return Addressed{false, RuleNone, "It was not addressed: thanks, praise, a bare ok, emoji and a plain stop start no run. " +
 			"If there is another reason, a notice in its thread gives it."}
 	case e.Member != nil && room.OpensAsAside(e.Item.Body, name) && e.Item.SenderKind == room.KindPerson:
 		return Addressed{false, RuleNone, "It was not addressed: a message that begins with an objection or thanks starts no script. " +

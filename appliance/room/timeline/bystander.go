@@ -67,7 +67,7 @@ func (s *scene) bystanderNotices(tx *store.Tx, d Draft) ([]reply, error) {
 		return []reply{hint}, err
 	}
 	phrase, _ := room.ReadPhrase(d.Body, m.Agent.Name, m.Alias)
-	mayBeGoAhead := phrase == room.PhrasePraise && s.interruptedNo != 0
+	mayBeGoAhead := phrase == room.PhraseOK || phrase == room.PhrasePraise && s.interruptedNo != 0
 	isCourtesy := phrase != room.PhraseNone && phrase != room.PhraseStop && !mayBeGoAhead && len(d.Attachments) == 0
 	if isCourtesy || d.Relay.Bypassed == nil {
 		return nil, nil

@@ -59,8 +59,12 @@ func (u userMessage) remarkTo(tx store.Reader, cast *room.Cast, m *room.Member, 
 		phrase, _ = room.ReadPhrase(u.body, m.Agent.Name, m.Alias)
 	}
 	mentioned := u.mentions(m, role)
+	// With a mention, "ok" is a go-ahead. A follow-up to a program that takes none has a notice of its own.
+	if phrase == room.PhraseOK && (mentioned || needsMention && u.threadNo != 0) {
+		phrase = room.PhraseNone
+	}
 	isAside := needsMention && phrase == room.PhraseNone && (mentioned || u.threadNo == 0) && room.OpensAsAside(u.body, m.Agent.Name, m.Alias)
-	if isAside || !needsMention && (phrase == room.PhraseStop || phrase == room.PhrasePraise) {
+	if isAside || phrase == room.PhraseOK || !needsMention && (phrase == room.PhraseStop || phrase == room.PhrasePraise) {
 		answer, err := selectLastAnswer(tx, cast, m.Agent.No, u)
 		if err != nil || room.AsksQuestion(answer) {
 			return noRemark, err
@@ -78,7 +82,7 @@ func (u userMessage) remarkTo(tx store.Reader, cast *room.Cast, m *room.Member, 
 		return noRemark, nil
 	case phrase == room.PhraseEmoji || phrase == room.PhrasePraise && needsMention:
 		return courtesy, nil
-	case phrase == room.PhrasePraise:
+	case phrase == room.PhrasePraise || phrase == room.PhraseOK:
 		return praise, nil
 	case needsMention && !mentioned && u.threadNo != 0:
 		return unmentioned, nil

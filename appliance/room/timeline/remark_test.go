@@ -130,14 +130,39 @@ func TestCourtesyStartsNoRun(t *testing.T) {
 	r.addresses(r.bot, 1)
 }
 
+// ssh reads its input, so a script that deploys with it seems to take follow-ups.
+func TestAnAcknowledgementRepeatsNoRun(t *testing.T) {
+	for _, body := range []string{"ok", "OK!", "okay 👍", "k", "ok thanks", "Thanks, got it.", "ok great", "alright", "noted", "sounds good"} {
+		t.Run(body, func(t *testing.T) {
+			r := newRunRig(t)
+			run := r.answeredThread()
+			r.answered(r.follow(run, r.ann, body), "bot did not run for this remark")
+			r.next("")
+		})
+	}
+}
+
+func TestInADirectChatAnAcknowledgementRunsAScriptOnlyAsAnAnswer(t *testing.T) {
+	r := newRunRig(t)
+	r.in = r.room(room.ChannelDirect, r.ann, r.bot)
+	r.finishAsScript(r.ask(r.ann, "deploy"))
+	r.answered(r.say(r.in, r.ann, "ok"), "bot did not run for this remark")
+	r.next("")
+
+	d := r.replyOf(r.ask(r.ann, "deploy db"))
+	d.Body, d.NeedsMention = "Restart too?", true
+	r.post(d)
+	r.ask(r.ann, "ok")
+}
+
 func TestShortAnswersStillReachAnAgent(t *testing.T) {
 	r := newRunRig(t)
 	run := r.answeredThread()
-	for _, body := range []string{"yes", "ok", "no", "2", "?", "@bot", "yes, thanks", "thanks, now db", "stop web", "don't stop", "`stop`"} {
+	for _, body := range []string{"yes", "@bot ok", "ok, now db", "no", "2", "?", "@bot", "yes, thanks", "thanks, now db", "stop web", "don't stop", "`stop`"} {
 		r.follow(run, r.ann, body)
 		r.post(r.replyOf(r.next(body)))
 	}
-	for _, body := range []string{"looks good to me", "cancel"} {
+	for _, body := range []string{"looks good to me", "cancel", "ok", "ok, thanks"} {
 		r.follow(run, r.ann, "plan it")
 		r.finishWith(r.next("plan it"), "**Shall I go ahead or cancel?** It takes an hour.")
 		r.follow(run, r.ann, body)
