@@ -1965,6 +1965,7 @@ CREATE TABLE schedules (
   fired           TEXT    NOT NULL DEFAULT '', -- JSON: ranges [first, last] that cover every fired slot, also after its run was pruned
   sealed          BLOB,                     -- the real arguments, encrypted, if args or kwargs mask a secret
   first_run_due   INTEGER NOT NULL DEFAULT 0, -- due_at follows from its timing alone: no run was seen, and none was announced
+  removal         TEXT    CHECK (removal IN ('expected', 'unexpected')), -- deleted because its agent stopped reporting it; its history is kept
   CHECK (is_enabled = 1 OR next_run_at IS NULL),
   CHECK (is_enabled = 0 OR deleted_at IS NULL)
 ) STRICT;
@@ -1974,6 +1975,7 @@ CREATE INDEX schedules_deleted ON schedules (deleted_at) WHERE deleted_at IS NOT
 CREATE INDEX schedules_due ON schedules (next_run_at) WHERE next_run_at IS NOT NULL;
 CREATE INDEX schedules_broken ON schedules (project_no) WHERE disabled_reason IS NOT NULL;
 CREATE INDEX schedules_overdue ON schedules (project_no) WHERE overdue_at IS NOT NULL;
+CREATE INDEX schedules_removed ON schedules (project_no, name) WHERE removal IS NOT NULL;
 CREATE INDEX schedules_by_name ON schedules (project_no, name, id) WHERE deleted_at IS NULL;
 
 -- Slots that were not fired, and why: a misfire is never silent.

@@ -10,4 +10,5 @@ var watchEnders = map[*condition.Condition]ender{
 	condition.TasksExpired:    inSnapshot(survey.endOfExpiries),
 	condition.BulkRetryFailed: inSnapshot(survey.endOfBulkRetry),
 	condition.RunsSkipped:     survey.endOfSkippedRuns,
+	condition.ScheduleRemoved: inSnapshot(survey.endOfRemoval),
 }

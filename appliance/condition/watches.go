@@ -51,4 +51,11 @@ var (
 		Remedy: "signalbox schedules show {id}",
 		Cause:  "a schedule's `catch_up` has [left out runs](schedules.md#missed-slots) after an outage; listed until it runs again, for up to 24 hours",
 	})
+	ScheduleRemoved = declare(Condition{
+		Name: "schedule_removed", Level: Failing, Scope: Project, Resource: "schedules", Of: "schedule", CatchAllsOnly: true,
+		Title:  "schedule {id} has disappeared from its scheduler",
+		Plural: "{n} schedules have disappeared from their scheduler: {names}",
+		Remedy: "signalbox schedules delete {id} --forget",
+		Cause:  "an agent [no longer reports a schedule](schedules.md#removed-schedules)",
+	})
 )

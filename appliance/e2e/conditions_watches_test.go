@@ -133,6 +133,7 @@ var watchCases = map[*condition.Condition]conditionCase{
 			return func() { retry(task, true) }
 		})
 	},
+	condition.ScheduleRemoved: removedSchedule,
 	condition.RunsSkipped: func(r *conditionRig) func() {
 		r.start()
 		r.ends = notify.Expired

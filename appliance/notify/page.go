@@ -107,6 +107,9 @@ func subjectPage(project string, data map[string]string) string {
 	if row.Of == "task" || row.Of == "failure" && data["failure_id"] == "" { // a task that is still retried has no failure group
 		return project + "/tasks/" + url.PathEscape(data["engine"]) + "/" + url.PathEscape(data["task_id"])
 	}
+	if row == condition.ScheduleRemoved { // it has no page any more
+		return project + "/schedules"
+	}
 	if row.Of == "notification_rule" {
 		return project + "/notifications/rules"
 	}

@@ -59,6 +59,12 @@ func TestInteropBeat(t *testing.T) {
 	}
 	startBeat("INTEROP_REPAIRED=1")
 	await("tick success, yearly")
+	r.eventually("status names the schedule that is gone", func() (bool, any) {
+		out, _, _ := r.tryCLI("status")
+		return strings.Contains(string(out), "schedule broken has disappeared from celery-beat"), string(out)
+	})
+	var deleted struct{ Deleted bool }
+	r.cli(&deleted, "schedules", "delete", "broken", "--forget", "--yes")
 
 	var queued struct {
 		TaskID string `json:"task_id"`

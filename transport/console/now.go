@@ -206,6 +206,10 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 		}
 		l.URL = url("agents", l.ID)
 	case "schedule":
+		if l.Trigger == "schedule_removed" { // it has no page any more
+			l.leadTo("View schedules", url("schedules"))
+			return
+		}
 		l.leadTo("See why", url("schedules", l.ID))
 		if l.Trigger == "circuit_breaker" { // an overdue schedule is enabled already
 			offer(action{Label: "Enable", URL: l.URL + "/enable", Post: true}, "schedules", l.ID, "enable")

@@ -158,11 +158,23 @@ func (s *Schedules) follow(tx *store.Tx, cmd command.Command) error {
 	if err != nil {
 		return err
 	}
+	// The report that lacks the schedule may come before or after the result. Disabling deletes a job of rq-scheduler.
+	mayRemove := cmd.Action != actionEnable
+	if mayRemove {
+		if err := expectRemovalOf(tx, cmd.ProjectNo, named.Scheduler, named.ScheduleID); err != nil {
+			return err
+		}
+	}
 	who := access.Principal{ID: optional.Value(cmd.IssuedBy), SourceIP: optional.Value(cmd.SourceIP)}
 	for _, before := range rows {
 		row := before
 		if row.Reported() { // it follows its agent's next report
 			tx.AfterCommit(func() { s.opts.Refresh(*row.ReportedBy) })
+			if mayRemove {
+				row.IsEnabled, row.UpdatedAt = false, tx.Now()
+				row.expectAnew(&before)
+				err = updateSchedule(tx, row)
+			}
 		} else if cmd.Action == actionDelete {
 			err = s.delete(tx, who, &row)
 		} else {

@@ -126,6 +126,7 @@ func (s *Schedules) applyReport(tx *store.Tx, from agent.Peer, scheduler string,
 	}
 	listed := map[int64]bool{}
 	var invalid error
+	hasNew := false
 	for _, r := range rows {
 		if uses[r.Name] > 1 { // rq-scheduler and Taskiq name a schedule after its task
 			r.Name = truncate.Runes(r.Name, maxName/2) + " (" + truncate.Runes(r.Key, maxName/2-3) + ")"
@@ -134,6 +135,12 @@ func (s *Schedules) applyReport(tx *store.Tx, from agent.Peer, scheduler string,
 		if err := row.validate(); err != nil {
 			invalid = cmp.Or(invalid, fmt.Errorf("schedule %q is not listed: %w", truncate.Runes(r.Name, maxName), err))
 			continue
+		}
+		if before == nil {
+			hasNew = true
+			if before, err = bringBack(tx, from.ProjectNo, scheduler, row.Name); err != nil {
+				return err
+			}
 		}
 		if err := putReported(tx, from, before, &row, r.NextRunAt); err != nil {
 			return err
@@ -147,7 +154,14 @@ func (s *Schedules) applyReport(tx *store.Tx, from agent.Peer, scheduler string,
 	if err != nil {
 		return err
 	}
-	return s.drop(tx, slices.DeleteFunc(answered, func(no int64) bool { return listed[no] }))
+	missing := slices.DeleteFunc(answered, func(no int64) bool { return listed[no] })
+	if len(missing) == 0 && !hasNew {
+		return nil
+	}
+	if err := s.remove(tx, missing); err != nil {
+		return err
+	}
+	return explainRemovals(tx, from.ProjectNo)
 }
 
 // putReported stores one reported schedule; before is the row that stands for it, or nil. next is its next run, if its
@@ -180,10 +194,15 @@ func putReported(tx *store.Tx, from agent.Peer, before, row *Schedule, next *tim
 	return SetExpectation(tx, row.No, row.Expectation)
 }
 
-// drop deletes reported schedules. It writes no audit row: no user has done it.
-func (s *Schedules) drop(tx *store.Tx, nos []int64) error {
+// drop deletes reported schedules with their runs. It writes no audit row: no user has done it.
+func (s *Schedules) drop(tx *store.Tx, nos []int64) error { return s.takeAway(tx, nos, deleteSchedule) }
+
+// remove is drop for schedules that may come back.
+func (s *Schedules) remove(tx *store.Tx, nos []int64) error { return s.takeAway(tx, nos, setRemoved) }
+
+func (s *Schedules) takeAway(tx *store.Tx, nos []int64, mark func(*store.Tx, int64) error) error {
 	for _, no := range nos {
-		if err := deleteSchedule(tx, no); err != nil {
+		if err := mark(tx, no); err != nil {
 			return err
 		}
 	}
@@ -202,11 +221,16 @@ func (s *Schedules) makeWay(tx *store.Tx, record *Schedule) error {
 	return errors.Join(err, s.drop(tx, nos))
 }
 
-// PruneReported deletes the schedules of agents that were revoked, and returns how many.
+// PruneReported deletes the schedules of agents that were revoked and those that have not come back, and returns how many.
 func (s *Schedules) PruneReported(ctx context.Context) (int, error) {
 	var nos []int64
-	find := func(tx store.Reader) (err error) {
-		nos, err = schedulesOfRevokedAgents(tx)
+	find := func(tx store.Reader) error {
+		revoked, err := schedulesOfRevokedAgents(tx)
+		if err != nil {
+			return err
+		}
+		removed, err := schedulesKeptLongEnough(tx)
+		nos = append(revoked, removed...)
 		return err
 	}
 	if err := s.st.View(ctx, find); err != nil || len(nos) == 0 {

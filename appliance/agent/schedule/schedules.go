@@ -121,7 +121,7 @@ func (s *Schedules) List(ctx context.Context, projectNo int64, f Filter, page Pa
 }
 
 // Resolve returns ids of the project's schedules that begin with the prefix of at least 4 hex digits, or that of the
-// schedule of the name; at most 10.
+// schedule of the name; at most 10. If there is none, it tries the removed ones that a user is asked to delete.
 func (s *Schedules) Resolve(ctx context.Context, projectNo int64, text string) (ids []uuid.UUID, err error) {
 	err = s.st.View(ctx, func(tx store.Reader) error {
 		rows, err := scheduleIDsNamed(tx, projectNo, text, 10)
@@ -129,8 +129,14 @@ func (s *Schedules) Resolve(ctx context.Context, projectNo int64, text string) (
 			ids = rows
 			return err
 		}
-		if from, to, ok := access.IDRange(text); ok {
+		from, to, ok := access.IDRange(text)
+		if ok {
 			ids, err = scheduleIDsBetween(tx, projectNo, from, to, 10)
+		} else {
+			from, to = uuid.Nil, uuid.Nil
+		}
+		if err == nil && len(ids) == 0 {
+			ids, err = unexpectedIDs(tx, projectNo, text, from, to, 10)
 		}
 		return err
 	})

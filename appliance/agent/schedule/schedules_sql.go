@@ -178,9 +178,10 @@ func scheduleMisfires(tx store.Reader, scheduleNo int64, limit int) ([]Misfire, 
 		WHERE schedule_no = ? ORDER BY misfire_no DESC LIMIT ?`, scheduleNo, limit)
 }
 
-const sqlSchedulesDeleted = `SELECT schedule_no FROM schedules WHERE deleted_at IS NOT NULL ORDER BY deleted_at, schedule_no LIMIT ?`
+const sqlSchedulesDeleted = `SELECT schedule_no FROM schedules WHERE deleted_at IS NOT NULL AND removal IS NULL
+	ORDER BY deleted_at, schedule_no LIMIT ?`
 
-// schedulesDeleted lists schedules that were deleted and are still there, the first deleted first.
+// schedulesDeleted lists schedules that were deleted and are to be purged, the first deleted first.
 func schedulesDeleted(tx store.Reader, limit int) ([]int64, error) {
 	return store.Column[int64](tx, sqlSchedulesDeleted, limit)
 }

@@ -46,6 +46,9 @@ func (s *Schedules) create(tx *store.Tx, who access.Principal, p access.Project,
 	if row.No, err = insertSchedule(tx, row); err != nil {
 		return row, nameTaken(err)
 	}
+	if err := explainRemovals(tx, p.No); err != nil {
+		return row, err
+	}
 	s.wakeAfter(tx)
 	return row, s.record(tx, who, "schedule.created", &row, map[string]any{"kind": row.Kind, "expression": row.Expression,
 		"source": row.Source})
@@ -191,6 +194,13 @@ func switched(enabled bool) string {
 // returned for Await, unless forget is set: then the record here goes and nobody is asked.
 func (s *Schedules) Delete(ctx context.Context, who access.Principal, projectNo int64, id uuid.UUID, forget bool) (asked *uuid.UUID, err error) {
 	err = s.st.Update(ctx, "delete schedule", func(tx *store.Tx) error {
+		removed, err := removedByID(tx, projectNo, id)
+		if err != nil {
+			return err
+		}
+		if removed != nil { // its scheduler has nothing left to delete
+			return s.delete(tx, who, removed)
+		}
 		row, err := find(tx, projectNo, id)
 		if err != nil {
 			return err

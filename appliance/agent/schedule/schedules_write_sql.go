@@ -32,11 +32,13 @@ func updateSchedule(tx *store.Tx, s Schedule) error {
 	return err
 }
 
+// sqlSetDeleted takes the time as ?1.
+const sqlSetDeleted = `deleted_at = ?1, is_enabled = 0, next_run_at = NULL, due_at = NULL, overdue_at = NULL, updated_at = ?1`
+
 // deleteSchedule takes a schedule away: nothing finds it from here on, it fires no more, and its name is free. What is left
 // of it is purgeSchedule's.
 func deleteSchedule(tx *store.Tx, no int64) error {
-	_, err := tx.Exec(`UPDATE schedules SET deleted_at = ?, is_enabled = 0, next_run_at = NULL, due_at = NULL, overdue_at = NULL, updated_at = ?
-		WHERE schedule_no = ?`, tx.Now(), tx.Now(), no)
+	_, err := tx.Exec(`UPDATE schedules SET `+sqlSetDeleted+`, removal = NULL WHERE schedule_no = ?2`, tx.Now(), no)
 	return err
 }
 
