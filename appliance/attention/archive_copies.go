@@ -71,6 +71,8 @@ func (v survey) absences(ctx context.Context, f *archiveFacts) error {
 		c.Name, c.Detail, c.Count, c.Since = label, label, s.Count, s.Since
 		if s.Count > 1 {
 			c.Next = ""
+		} else if s.Eviction != nil {
+			c.Detail += ". " + blameEviction(s.Eviction, &c)
 		}
 		v.addEntry(row, c)
 	}
@@ -88,7 +90,9 @@ func (v survey) absences(ctx context.Context, f *archiveFacts) error {
 				return err
 			}
 		}
-		if row == condition.CopyIncomplete && c.Next == "" {
+		if x.Eviction != nil {
+			c.explanation = blameEviction(x.Eviction, &c)
+		} else if row == condition.CopyIncomplete && c.Next == "" {
 			if err := v.adviseCopyingAgain(ctx, f, x, &c); err != nil {
 				return err
 			}
@@ -96,6 +100,23 @@ func (v survey) absences(ctx context.Context, f *archiveFacts) error {
 		v.addCase(row, c)
 	}
 	return nil
+}
+
+// blameEviction says how to undo an eviction that has taken another client's files. If that is certain, it is the next step.
+func blameEviction(e *copies.NearbyEviction, c *Concern) string {
+	restore := "signalbox jobs restore " + e.Job.String()
+	text := fmt.Sprintf("Job %s has evicted %s on the same machine", e.Job, e.Name)
+	if !e.SamePlace {
+		text += ", which may have had the same files"
+	}
+	if !e.InTrash {
+		return text + fmt.Sprintf(". The trash of %s was purged, and `signalbox jobs transfer %s %s %s` copies it back.", e.Source,
+			human.ShellWord(e.Target), human.ShellWord(e.Name), human.ShellWord(e.Source))
+	}
+	if e.SamePlace {
+		c.Next = restore
+	}
+	return text + fmt.Sprintf(". It moved the files to the trash of %s, and `%s` puts them back.", e.Source, restore)
 }
 
 // adviseCopyingAgain names the policy that misses a copy, if there is one.

@@ -269,6 +269,8 @@ type AlertSum struct {
 	First *pb.ResourceSummary
 	// Restore is the job that can bring First back, if the content of this sum survives only in trashes.
 	Restore uuid.UUID
+	// Eviction explains the loss of First; nil if none does.
+	Eviction *NearbyEviction
 }
 
 // Alerts returns the open alerts about absent copies.
@@ -278,8 +280,10 @@ func (s *Service) Alerts(ctx context.Context) (list []AlertSum, err error) {
 		if err != nil {
 			return err
 		}
-		list, err = selectAlerts(tx, jobs)
-		return err
+		if list, err = selectAlerts(tx, jobs); err != nil {
+			return err
+		}
+		return blameEvictions(tx, list)
 	})
 	return list, err
 }

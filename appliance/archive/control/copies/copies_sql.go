@@ -13,7 +13,7 @@ import (
 
 func selectMachines(tx store.Reader) ([]*Machine, error) {
 	list, err := store.All(tx, func(row *store.Row) (*Machine, error) {
-		m := &Machine{hardware: &pb.Hardware{}, free: map[string]*uint64{}}
+		m := &Machine{hardware: &pb.Hardware{}, free: map[string]*uint64{}, roots: map[string]*pb.StorageEntry{}}
 		var hardware []byte
 		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Online, &m.CanScrub, &m.ChecksFiles, &m.ListedAt, &hardware, &m.joinedAt); err != nil {
 			return nil, err
@@ -44,6 +44,7 @@ func selectMachines(tx store.Reader) ([]*Machine, error) {
 			return nil, err
 		}
 		for _, r := range roots {
+			m.roots[r.Entry.GetRootId()] = r.Entry
 			if r.Entry.GetError() == nil {
 				m.free[r.Entry.GetRootId()] = &r.Entry.FreeBytes
 			}

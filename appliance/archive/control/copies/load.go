@@ -32,6 +32,7 @@ type Machine struct {
 	hardware  *pb.Hardware
 	apartFrom map[string]uuid.UUID // by root; as in Copy
 	free      map[string]*uint64   // by root
+	roots     map[string]*pb.StorageEntry
 }
 
 // known is a row of archive_copies.

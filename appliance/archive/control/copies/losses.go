@@ -24,6 +24,7 @@ type Loss struct {
 	Restore   uuid.UUID // the job that can bring it back, if it survives only in a trash
 	// MayBeMoved: it has only just gone, or its daemon is still hashing folders that may turn out to be it.
 	MayBeMoved bool
+	Eviction   *NearbyEviction // nil: none explains it
 }
 
 // Losses returns what Alerts sums up.
@@ -35,6 +36,10 @@ func (s *Service) Losses(ctx context.Context) (list []Loss, err error) {
 			return err
 		}
 		jobs, err := restorable(tx, "")
+		if err != nil {
+			return err
+		}
+		nearby, err := loadNearbyEvictions(tx)
 		if err != nil {
 			return err
 		}
@@ -50,10 +55,14 @@ func (s *Service) Losses(ctx context.Context) (list []Loss, err error) {
 			if err != nil {
 				return err
 			}
+			eviction, err := nearby.behind(tx, a.daemonNo, a.was, a.since)
+			if err != nil {
+				return err
+			}
 			age := tx.Now().Sub(a.since).Abs()
 			isRecent := age < tidyTime || a.isTree() && hashing[a.daemonNo] && age < maxSearchWait
 			list = append(list, Loss{Alert: a.alert, DaemonNo: a.daemonNo, Key: a.key, Name: inventory.NameOf(a.was), Gone: a.state == gone,
-				Since: a.since, Restore: jobs[a.key], MayBeMoved: a.state == gone && isRecent})
+				Since: a.since, Restore: jobs[a.key], MayBeMoved: a.state == gone && isRecent, Eviction: eviction})
 		}
 		return nil
 	})

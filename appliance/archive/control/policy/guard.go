@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/term"
 	"signalbox/store"
 )
 
@@ -65,8 +66,15 @@ func (s *Service) askCopy(ctx context.Context, x *copies.Copy, stays bool) error
 }
 
 // MayPurge has the purge of a policy's eviction wait while a policy that goes on keeping the content is no longer met: days have
-// passed since the source was given up, and the trash holds the copy that would make up for a lost one.
+// passed since the source was given up, and the trash holds the copy that would make up for a lost one. Any purge
+// waits while a torrent of another client lacks the files.
 func (s *Service) MayPurge(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error) {
+	if name, daemon, err := s.o.Copies.NeedsTrash(ctx, jobNo); err != nil {
+		return nil, err
+	} else if name != "" {
+		return purgeWaits(fmt.Sprintf("torrent %q of daemon %s has lost its files to this eviction; restore them %s, or remove that torrent "+
+			"and dismiss its alert (signalbox copies dismiss)", name, daemon, term.Restore)), nil
+	}
 	var e eviction
 	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) { e, err = selectEviction(tx, jobNo); return err }); err != nil || e.key == "" {
 		return nil, err
@@ -80,7 +88,11 @@ func (s *Service) MayPurge(ctx context.Context, jobNo int64) (*pb.ErrorDetail, e
 	if err != nil || why == "" {
 		return nil, err
 	}
-	return &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: archive.Clip(why, 1024)}, nil
+	return purgeWaits(why), nil
+}
+
+func purgeWaits(why string) *pb.ErrorDetail {
+	return &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_UNAVAILABLE, Retryable: true, Message: archive.Clip(why, 1024)}
 }
 
 // whyKept says why the trash of an eviction must stay; "" if it may go.

@@ -104,6 +104,9 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if d, err := p.checkSilentChanges(ctx, f); d != nil || err != nil {
 		return f, d, err
 	}
+	if err := p.findOtherClient(ctx, f); err != nil {
+		return f, nil, err
+	}
 	if d := run(contentChecks, f); d != nil {
 		return f, d, nil
 	}

@@ -139,7 +139,7 @@ func (f *Facts) uncheckedWarning() string {
 
 // checkRelease refuses what RELEASE would.
 func checkRelease(f *Facts) *pb.ErrorDetail {
-	if d := checkShared(f); d != nil {
+	if d := cmp.Or(checkShared(f), checkOtherClient(f)); d != nil {
 		return d
 	}
 	if list := f.libraryLinks(); len(list) > 0 && !f.AllowLibraryLinks {

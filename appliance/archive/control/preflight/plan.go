@@ -290,6 +290,7 @@ func trimPrefix(s, prefix string) string {
 // so a code never changes, and a new risk needs a new one.
 func warnings(f *Facts) (out term.Sentences) {
 	out = append(losses(f), f.groupWarning()...)
+	out = append(out, f.otherClientWarning()...)
 	out = append(out, f.restoreWarnings()...)
 	add := out.Addf
 	unasked := func(s *File) bool {
