@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/transport/api/shape"
@@ -31,6 +32,9 @@ func TestARestoredFolderIsNotEvictedAgainAtOnce(t *testing.T) {
 	r.restore(shape.RestoreRequest{Path: "photos"})
 	r.plans("photos waiting: it was restored, so the source stays for a week")
 	r.Do("POST", keepPolicy+"/retry", fields{}, 200, nil)
+	r.plans("photos waiting: it was restored, so the source stays for a week")
+	r.ages("archive_jobs", "ended_at", 7*24*time.Hour)
+	r.Do("POST", keepPolicy+"/retry", fields{}, 200, nil) // it wakes the policy
 	r.Eventually("the second eviction", func() bool {
 		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
 		_, err := os.Stat(r.from.at("photos"))

@@ -41,7 +41,7 @@ For a backup made with folders add, NAME can also be its directory, such as ~/Do
 	cmd.AddCommand(newPoliciesWriteCommand(opts, true), newPoliciesWriteCommand(opts, false), newPoliciesListCommand(opts), newPoliciesShowCommand(opts),
 		newPoliciesEnableCommand(opts), newPoliciesRoutesCommand(opts), newPoliciesApproveCommand(opts), newPoliciesRestoreCommand(opts),
 		policyVerb(opts, "disable", "Stop a policy from queuing jobs, evicting and purging; running copies finish", ""),
-		policyVerb(opts, "retry", "Retry the steps of a policy that failed, or that a user cancelled or undid", ""),
+		policyVerb(opts, "retry", "Retry the steps of a policy that failed or were cancelled; restored content stays", ""),
 		policyVerb(opts, "forget", "Stop tracking evicted content without an intact copy, and blocked content that the source dropped",
 			"Stop tracking the lost content of policy %s?"),
 		policyVerb(opts, "remove", "Remove a policy; copies stay, and what it has in the trash waits for your decision",

@@ -8,8 +8,12 @@ import (
 	"signalbox/appliance/archive/control/copies"
 )
 
-// vanished reports that a daemon has listed the copy which an attempt read or made there, and has lost it since.
+// vanished reports that a daemon has listed the copy which an attempt read or made there, so that it is lost if it is not listed now.
 func (w *world) vanished(a attempt, daemonNo int64) bool {
+	// An eviction has found the copies listed, and its restore has ended the record of their loss.
+	if slices.ContainsFunc(w.attempts[a.key], func(b attempt) bool { return b.restoredNo > a.jobNo }) {
+		return true
+	}
 	id, key := a.resourceID, a.key
 	if commit := w.commits.OfJob(a.jobNo); commit != nil && daemonNo == a.targetNo {
 		id = commit.Copy.GetResourceId()

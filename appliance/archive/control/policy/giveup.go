@@ -165,10 +165,10 @@ const restoredStays = 7 * day
 func (pl *planner) staysRestored(source *copies.Copy) (outcome, bool) {
 	at := pl.commits.RestoredAt(source.DaemonNo, source.ResourceID)
 	until := at.Add(restoredStays)
-	if !pl.now.Before(until) || !at.After(pl.p.forgivenAt) {
+	if !pl.now.Before(until) {
 		return outcome{}, false
 	}
-	o := waitf("it was restored, so the source stays for a week; " + term.RetryPolicy + " evicts it now")
+	o := waitf("it was restored, so the source stays for a week, unless you evict it %s", term.ByEviction)
 	o.retryAt = until
 	return o, true
 }

@@ -17,12 +17,12 @@ func selectPolicies(tx store.Reader) ([]*Policy, error) {
 	return store.All(tx, func(row *store.Row) (*Policy, error) {
 		p, rule, troubles := &Policy{}, "", ""
 		if err := row.Scan(&p.No, &p.ID, &p.Name, &rule, &p.Revision, &p.Enabled, &p.Unmet, &p.UnmetWhy, &p.UnmetSince, &p.CreatedAt,
-			&p.UpdatedAt, &p.CreatedBy, &troubles, &p.InterruptedAt, &p.ReviewIgnore, &p.forgivenAt); err != nil {
+			&p.UpdatedAt, &p.CreatedBy, &troubles, &p.InterruptedAt, &p.ReviewIgnore); err != nil {
 			return nil, err
 		}
 		return p, cmp.Or(store.FromJSON(rule, &p.Rule), store.FromJSON(troubles, &p.troubles))
 	}, `SELECT batch_no, b.id, p.name, p.rule, p.revision, p.enabled, p.unmet, p.unmet_why, p.unmet_since, b.created_at, p.updated_at,
-		b.created_by, p.troubles, p.interrupted_at, p.review_ignore, p.forgiven_at
+		b.created_by, p.troubles, p.interrupted_at, p.review_ignore
 		FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
 }
 
@@ -52,7 +52,7 @@ func deletePolicy(tx *store.Tx, no int64) error {
 	return err
 }
 
-// forgive has the items that have ended so far hold nothing back.
+// forgive has the items that have ended so far hold nothing back, except restored evictions.
 func forgive(tx *store.Tx, no int64) error {
 	_, err := tx.Exec(`UPDATE archive_policies SET forgiven_at = ? WHERE batch_no = ?`, tx.Now(), no)
 	return err
@@ -66,15 +66,18 @@ func ofContent(column, key string) (condition string, args []any) {
 	return " AND " + column + " = ?", []any{key}
 }
 
+// sqlRestored is true of a row j of archive_jobs that is an eviction whose content a user has restored, or is restoring.
+const sqlRestored = `coalesce(j.restore, 0) <> 0`
+
 // selectAttempts leaves out undone refreshes: the next refresh of that copy is held instead of delayed. It also leaves out
-// the previews that failed before a job restored their source.
+// the previews that failed before a job restored their source. A retry forgives no restore: it is meant for other items.
 func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 	all := map[string][]attempt{}
 	only, args := ofContent("i.content", key)
 	return all, store.Each(tx, func(row *store.Row) error {
 		var a attempt
 		err := row.Scan(&a.key, &a.policyNo, &a.itemNo, &a.operation, &a.sourceNo, &a.targetNo, &a.resourceID, &a.state, &a.detail, &a.tries, &a.jobNo, &a.endedAt,
-			&a.addOnly, &a.refresh, &a.forAttributes, &a.selection, &a.deferred, &a.otherPatterns)
+			&a.addOnly, &a.refresh, &a.forAttributes, &a.selection, &a.deferred, &a.otherPatterns, &a.restored, &a.restoredNo)
 		all[a.key] = append(all[a.key], a)
 		return err
 	}, `SELECT i.content, i.batch_no, i.item_no, i.operation, i.source_daemon_no, i.target_daemon_no, i.request ->> 'resource_id',
@@ -84,9 +87,11 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 			i.content LIKE 'tree:%' AND (EXISTS (SELECT 1 FROM archive_previews v WHERE v.job_no = i.job_no AND v.summary ->> 'deferred')
 				OR EXISTS (SELECT 1 FROM archive_held_removals r WHERE r.daemon_no = i.source_daemon_no
 					AND r.resource_id = i.request ->> 'resource_id' AND r.state = 'approved' AND r.decided_at >= j.created_at)),
-			i.content LIKE 'tree:%' AND i.`+jobsql.Transfer+` AND i.ended_at IS NOT NULL AND i.request -> 'ignore' IS NOT p.rule -> 'ignore'
+			i.content LIKE 'tree:%' AND i.`+jobsql.Transfer+` AND i.ended_at IS NOT NULL AND i.request -> 'ignore' IS NOT p.rule -> 'ignore',
+			`+sqlRestored+`, (SELECT coalesce(max(e.job_no), 0) FROM archive_jobs e WHERE e.parent_job_no = i.job_no AND e.restore <> 0)
 		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
-		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) AND NOT `+jobsql.Undone+only+`
+		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at OR `+sqlRestored+`)
+			AND NOT `+jobsql.Undone+only+`
 			AND NOT (i.state = 'failed' AND i.job_no IS NULL AND EXISTS (SELECT 1 FROM archive_copies c
 				WHERE c.daemon_no = i.source_daemon_no AND c.resource_id = i.request ->> 'resource_id' AND c.verified_at > i.ended_at))
 		ORDER BY i.item_no`, args...)
@@ -165,7 +170,7 @@ func pruneItems(tx *store.Tx, limit int) (int64, error) {
 	res, err := tx.Exec(`DELETE FROM archive_batch_items WHERE item_no IN (SELECT i.item_no FROM archive_policies p
 		CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
 		WHERE i.ended_at < ? AND (i.state <> 'cancelled' AND (j.state IS NULL OR j.`+jobsql.CompletedOrFailed+`)
-			OR iif(i.job_no IS NULL, i.ended_at, j.ended_at) <= p.forgiven_at) LIMIT ?)`,
+			OR iif(i.job_no IS NULL, i.ended_at, j.ended_at) <= p.forgiven_at AND NOT `+sqlRestored+`) LIMIT ?)`,
 		tx.Now().Add(-batch.Kept), limit)
 	return res.RowsAffected(), err
 }

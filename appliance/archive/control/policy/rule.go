@@ -101,8 +101,7 @@ type Policy struct {
 	// ReviewIgnore: it has a pattern that version 0.4.0 may have misread, see IconAdvice.
 	ReviewIgnore bool
 
-	troubles   map[TroubleKind]Trouble
-	forgivenAt time.Time // of its last retry
+	troubles map[TroubleKind]Trouble
 }
 
 // nameRule is made at its first use: it takes 2 MiB.

@@ -91,10 +91,12 @@ type attempt struct {
 	state              batch.ItemState // Cancelled also for an eviction that a person took back
 	selection          string          // as in job.Request
 	addOnly, refresh   bool
-	forAttributes      bool // as in job.Request
-	otherPatterns      bool // it copied a folder by other ignore patterns than its policy has now
-	deferred           bool // its job has left files for the next one, or their removal was approved only later
-	overwritten        bool // a later job of its policy has brought other content to the same folder
+	forAttributes      bool  // as in job.Request
+	otherPatterns      bool  // it copied a folder by other ignore patterns than its policy has now
+	deferred           bool  // its job has left files for the next one, or their removal was approved only later
+	overwritten        bool  // a later job of its policy has brought other content to the same folder
+	restored           bool  // of an eviction: a user has restored its content from the trash
+	restoredNo         int64 // of a transfer: the last eviction that relied on its copy and was restored; 0: none
 	detail             string
 	tries              int
 	jobNo              int64

@@ -1,0 +1,63 @@
+package e2e
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/transport/torrent/torrenthttp/clienttest"
+)
+
+// newPolicyClients has a torrent at the first of two clients.
+func newPolicyClients(t *testing.T) (r *clientRig, from, to *holder) {
+	t.Parallel()
+	r = newClientRig(t)
+	from, to = r.mocked("from", "qbittorrent 5.0.4"), r.mocked("to", "qbittorrent 5.0.4")
+	r.startAll()
+	r.between(from, to)
+	r.seed(from, "pack", torrenttest.V1, clienttest.Torrent{})
+	return r, from, to
+}
+
+const staysRestored = "pack waiting: a user has restored it, so the source stays"
+
+func TestRetryLeavesWhatAUserHasRestored(t *testing.T) {
+	r, from, to := newPolicyClients(t)
+	had := listing(t, from.Path("content", ""))
+	r.enablePolicy("keep", from.machine, to.machine, evictsAtOnce)
+	r.restores(r.awaitEviction(), had)
+	r.awaitVerdict(staysRestored)
+	r.Do("POST", keepPolicy+"/retry", fields{}, 200, nil)
+	r.awaitVerdict(staysRestored)
+
+	var jobs struct{ Items []archiveJob }
+	r.Do("GET", "/jobs?state=completed", nil, 200, &jobs)
+	r.rest()
+	r.awaitWait(r.startJob(r.preview(r.evict(jobs.Items[0].ID, "pack", nil))).ID, "retention")
+	r.awaitVerdict("pack met")
+}
+
+func TestPolicyMissesALostCopyAfterARestore(t *testing.T) {
+	r, from, to := newPolicyClients(t)
+	had := listing(t, from.Path("content", ""))
+	r.enablePolicy("keep", from.machine, to.machine, evictsAtOnce)
+	id := r.awaitEviction()
+	copied, _ := to.program.Torrent(t, strings.TrimPrefix(r.resource(to.machine, "pack"), "torrent:"))
+	must(t, to.program.Driver.Remove(t.Context(), copied.Handle))
+	must(t, os.RemoveAll(to.Path("content", "pack")))
+	const losses = `SELECT count(*) FROM archive_absences WHERE alert = 'lost'`
+	r.Eventually("the loss", func() bool {
+		r.state(to, "pack")
+		return r.Count(losses) > 0
+	})
+	r.restores(id, had)
+	r.Eventually("the loss to be over", func() bool {
+		r.state(from, "pack")
+		return r.Count(losses) == 0
+	})
+	r.awaitVerdict("the copy at to is made again after a pause, or at once with")
+	r.Do("POST", keepPolicy+"/retry", fields{}, 200, nil)
+	r.awaitVerdict(staysRestored)
+	sameListing(t, listing(t, to.Path("content", "")), had)
+}
