@@ -123,11 +123,11 @@ func (b *board) blocked(batch *Batch, l lane, named uuid.UUID) string {
 	for _, m := range both {
 		switch {
 		case m.Limit == 0:
-			return fmt.Sprintf("the limit of daemon %s is 0", m.Name)
+			return m.stoppedText()
 		case m.Working >= m.Limit:
 			return fmt.Sprintf("daemon %s is at its limit of %s", m.Name, human.Count(m.Limit, "job"))
-		case (l.operation == evictJob || batch.Operation == Move) && m.Most > 0 && m.Open >= m.roomForTrash():
-			return fmt.Sprintf("daemon %s has %d open jobs, and an eviction stays open until its trash is emptied (archive.max_active_jobs)", m.Name, m.Open)
+		case (l.operation == evictJob || batch.Operation == Move) && m.isTrashFull():
+			return m.trashFullText()
 		}
 	}
 	return ""

@@ -66,6 +66,20 @@ func selectBoard(tx store.Reader, routes []route.View, exceptNo int64) (*board, 
 		WHERE `+jobsql.Open+` AND job_no <> ?`, exceptNo)
 }
 
+// selectNextPurges reads when the first retention ends among the evictions that each daemon takes part in.
+func selectNextPurges(tx store.Reader) (map[int64]time.Time, error) {
+	next := map[int64]time.Time{}
+	return next, store.Each(tx, func(row *store.Row) error {
+		var (
+			sourceNo, targetNo int64
+			at                 time.Time
+		)
+		err := row.Scan(&sourceNo, &targetNo, &at)
+		next[sourceNo], next[targetNo] = Earlier(next[sourceNo], at), Earlier(next[targetNo], at)
+		return err
+	}, `SELECT source_daemon_no, target_daemon_no, retain_until FROM archive_jobs WHERE `+jobsql.Open+` AND `+jobsql.ForRetention)
+}
+
 func putLimit(tx *store.Tx, daemon uuid.UUID, jobs int) (found bool, err error) {
 	res, err := tx.Exec(`INSERT INTO archive_limits (daemon_no, jobs) SELECT daemon_no, ? FROM daemons WHERE id = ? AND forgotten_at IS NULL
 		ON CONFLICT DO UPDATE SET jobs = excluded.jobs`, jobs, daemon)

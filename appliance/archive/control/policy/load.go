@@ -115,6 +115,9 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if w.commits, err = batch.SelectCommits(tx); err != nil {
 			return err
 		}
+		if w.delays, err = batch.LoadDelays(tx); err != nil {
+			return err
+		}
 		if w.halfRestored, err = batch.SelectHalfRestored(tx); err != nil {
 			return err
 		}

@@ -311,6 +311,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		pl.promised[spot{d.Step.Target.No, d.Step.Root}] += d.Step.Bytes
 		o.why += pl.countShared(c, d.Step)
 		d.seeder = pl.otherSeeder(c, d.Step)
+		o = pl.withDelay(o)
 	}
 	if source := pl.p.source(c); o.step != nil || o.why != "" && (source == nil || !source.Downloading()) {
 		o.problem = cmp.Or(o.problem, pl.trouble(c))
@@ -376,6 +377,21 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	pl.blameCopy(&d)
 	d.holdRemoval(pl.removal(pl.sourceID(c), copies.RemovalHeld))
 	return d
+}
+
+// withDelay adds what keeps the queue from starting a step.
+func (pl *planner) withDelay(o outcome) outcome {
+	if !pl.p.Enabled {
+		return o
+	}
+	s := o.step
+	switch why, stalled := pl.delays.Of(pl.p.No, s.Source.No, s.Target.No, s.Request.Operation); {
+	case stalled && o.problem == "":
+		o.problem, o.kind = "its eviction cannot start: "+why, jobBlocked
+	case why != "":
+		o.why += "; it waits: " + why
+	}
+	return o
 }
 
 // lacksEvicted reports that one of the policy's copies of a folder lacks some of its evicted files.

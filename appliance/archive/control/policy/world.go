@@ -35,6 +35,7 @@ type world struct {
 	open     map[string]openJob          // by each identity of the content
 	absent   map[string][]copies.Absence // by the key of the content
 	restore  restoreHolds
+	delays   batch.Delays
 
 	halfRestored map[batch.RestoredFolder]bool
 
