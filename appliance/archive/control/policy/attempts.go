@@ -106,8 +106,12 @@ func (a attempt) ofOtherSelection(c *copies.Content) bool {
 	return x != nil && backend.SelectionToken(x.Summary) != a.selection
 }
 
-// outdated reports an attempt that was made with other ignore patterns, or without refreshing, which the rule has allowed since.
+// outdated reports an attempt that was made with other ignore patterns, or without refreshing or library links, which the rule has
+// allowed since.
 func (pl *planner) outdated(a attempt) bool {
+	if g := pl.p.Rule.GiveUp; a.operation == evict && a.state == batch.Failed {
+		return g != nil && g.AllowLibraryLinks && !a.allowsLinks
+	}
 	if !a.addOnly || !pl.p.Rule.Refresh {
 		return a.otherPatterns
 	}

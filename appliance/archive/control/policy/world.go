@@ -92,6 +92,7 @@ type attempt struct {
 	state              batch.ItemState // Cancelled also for an eviction that a person took back
 	selection          string          // as in job.Request
 	addOnly, refresh   bool
+	allowsLinks        bool  // as AllowLibraryLinks in job.Request
 	forAttributes      bool  // as in job.Request
 	otherPatterns      bool  // it copied a folder by other ignore patterns than its policy has now
 	deferred           bool  // its job has left files for the next one, or their removal was approved only later
