@@ -190,7 +190,8 @@ func (b *Backend) diagnoseTorrentFiles(ctx context.Context, f *findings, a *Abou
 	} else if dir := cmp.Or(b.o.TorrentsDir, b.local(a.TorrentsDir)); dir != "" {
 		root, err := beneath.Open(dir, beneath.Options{})
 		if err != nil {
-			f.add(TopicTorrentsDir, Warning, "the torrent files of %s cannot be read in %s; torrents can arrive here, and only those can leave", a.Name, shown(dir))
+			f.add(TopicTorrentsDir, Warning, "the torrent files of %s cannot be read in %s; torrents can arrive here, and only those can leave; %s",
+				a.Name, shown(dir), nameTorrentsDir)
 			return
 		}
 		root.Close()

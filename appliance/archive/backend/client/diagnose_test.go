@@ -85,6 +85,7 @@ func TestWithoutTheClientsTorrentFilesOnlyWhatArrivedCanLeave(t *testing.T) {
 		_, err = r.RemoveEntry(t.Context(), own.id, "job") // it could not be undone
 		wantError(t, err, "UNSUPPORTED", "folder of torrent files")
 		wantFinding(t, r.Diagnose(t.Context()), client.TopicTorrentsDir, client.Failure, "folder of torrent files")
+		wantFinding(t, r.Diagnose(t.Context()), client.TopicTorrentsDir, client.Failure, "--torrents-dir")
 		if got := r.list().Resources; len(got) != 2 || got[0].FileCount != 3 || got[1].FileCount != 3 {
 			t.Errorf("%s: %v", name, got)
 		}

@@ -65,6 +65,9 @@ func (b *Backend) clientsMetainfo(ctx context.Context, t Torrent) ([]byte, *torr
 	return raw, m, err
 }
 
+const nameTorrentsDir = "say where the client's folder of torrent files is on this machine " +
+	"(--torrents-dir of daemon join, or backend.torrents_dir in the configuration)"
+
 // readTorrentFile reads in the client's own folder.
 func (b *Backend) readTorrentFile(t Torrent) ([]byte, error) {
 	fail := func(why string) error {
@@ -75,7 +78,7 @@ func (b *Backend) readTorrentFile(t Torrent) ([]byte, error) {
 		dir = b.local(path.Dir(t.File))
 	}
 	if dir == "" || !strings.HasSuffix(t.File, ".torrent") {
-		return nil, fail("this client does not export it, and the configuration does not say where its folder of torrent files is")
+		return nil, fail("this client does not export it; " + nameTorrentsDir)
 	}
 	root, err := beneath.Open(dir, beneath.Options{})
 	if err != nil {
@@ -93,5 +96,5 @@ func folderProblem(dir string, err error) string {
 	if errors.Is(err, fs.ErrPermission) {
 		return "this user may not read the client's torrent files in " + shown(dir)
 	}
-	return "it is not in " + shown(dir) + "; say in the configuration where the client's folder of torrent files is on this machine"
+	return "it is not in " + shown(dir) + "; " + nameTorrentsDir
 }
