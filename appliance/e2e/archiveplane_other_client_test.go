@@ -49,9 +49,19 @@ func (s *seedbox) crossSeed(entries ...torrenttest.Entry) string {
 	return meta.V1Hex()
 }
 
+// hurryItems lets time pass for an item that was put off, as an eviction is whose transfer has yet to clean up.
+func (r *archiveRig) hurryItems() {
+	if r.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'queued' AND retry_at > ?`, r.clock.Now().UnixMicro()) > 0 {
+		r.allClocksBy(time.Second)
+	}
+}
+
 func (r *archiveRig) awaitVerdict(words string) {
 	r.t.Helper()
-	r.Eventually("a plan that says "+words, func() bool { return strings.Contains(strings.Join(r.policyVerdicts(), "\n"), words) })
+	r.Eventually("a plan that says "+words, func() bool {
+		r.hurryItems()
+		return strings.Contains(strings.Join(r.policyVerdicts(), "\n"), words)
+	})
 }
 
 // awaitEviction returns the newest job once that is an eviction with its content in the trash.
@@ -59,6 +69,7 @@ func (r *archiveRig) awaitEviction() string {
 	r.t.Helper()
 	var jobs struct{ Items []archiveJob }
 	r.Eventually("an eviction", func() bool {
+		r.hurryItems()
 		r.Do("GET", "/jobs", nil, 200, &jobs)
 		return len(jobs.Items) > 0 && jobs.Items[0].Operation == "evict" && jobs.Items[0].State != "cancelled"
 	})

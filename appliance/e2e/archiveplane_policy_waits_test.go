@@ -25,7 +25,7 @@ func TestPolicySaysThatAFullTrashStopsItsEvictions(t *testing.T) {
 	r.enablePolicy("keep", from.machine, to.machine, evictsAtOnce)
 	for n := range room {
 		r.Eventually("the next eviction", func() bool {
-			r.Do("POST", keepPolicy+"/retry", fields{}, 200, nil) // it ends the pause of an item that was put off
+			r.hurryItems()
 			return r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3 AND wait_reason = 90`) > n
 		})
 	}
@@ -62,4 +62,16 @@ func TestAllowingLibraryLinksEndsThePauseAfterTheirRefusal(t *testing.T) {
 	}
 	r.Do("POST", keepPolicy+"/enable", fields{"revision": 2}, 200, nil)
 	r.awaitEviction()
+}
+
+func TestDryRunPromisesNoEvictionThatIsRefused(t *testing.T) {
+	r, from, to := newPolicyClients(t)
+	r.enablePolicy("keep", from.machine, to.machine, fields{"copies": 1})
+	r.awaitVerdict("pack met")
+	r.rest()
+	must(t, os.Link(from.Path("content", "pack/c"), from.Path("content", "library")))
+	r.changePolicy("keep", func(rule *shape.PolicyRule) { rule.GiveUp = &shape.PolicyGiveUp{} })
+	r.awaitVerdict(`pack unmet: its eviction would be refused: file "pack/c" has 2 names`)
+	r.changePolicy("keep", func(rule *shape.PolicyRule) { rule.GiveUp.AllowLibraryLinks = true })
+	r.awaitVerdict("pack due")
 }

@@ -1,8 +1,12 @@
 package batch
 
 import (
+	"context"
+
 	"github.com/google/uuid"
 
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/job"
 	"signalbox/store"
 )
 
@@ -38,4 +42,10 @@ func changeStanding(tx *store.Tx, batchNo int64, change func(*Batch)) error {
 func Add(tx *store.Tx, it Item) error {
 	it.State = Queued
 	return insertItem(tx, &it)
+}
+
+// Refusal is why the preview of a policy's step would fail now; nil if it would pass.
+func (q *Queue) Refusal(ctx context.Context, req job.Request) (*pb.ErrorDetail, error) {
+	p, err := q.o.Previews.Try(ctx, req)
+	return p.Error, err
 }

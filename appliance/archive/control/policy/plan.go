@@ -174,9 +174,7 @@ func (w *world) plan(p *Policy) Plan {
 		d.Why = term.NameContent(d.Why, copies.ShortKey(d.Key))
 		d.Lost, d.member = pl.isLost(d), pl.members[heldKey{p.No, d.Key}]
 	}
-	slices.SortFunc(plan.Decisions, func(a, b Decision) int {
-		return cmp.Or(slices.Index(Verdicts, a.Verdict)-slices.Index(Verdicts, b.Verdict), a.Copies-b.Copies, cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key))
-	})
+	plan.sort()
 	plan.Notes = append(pl.notes(len(plan.Decisions)), append(privateNotes(plan.Decisions), sharedNotes(plan.Decisions)...)...)
 	plan.Notes.Add(append(hours.Warnings(pl.p.Rule.Hours), archive.KeepFreeWarnings(pl.p.Rule.KeepFree)...)...)
 	plan.Problems = pl.badPaths(plan.Decisions)
@@ -185,6 +183,12 @@ func (w *world) plan(p *Policy) Plan {
 		plan.Notes.Add(IconAdvice)
 	}
 	return plan
+}
+
+func (plan *Plan) sort() {
+	slices.SortFunc(plan.Decisions, func(a, b Decision) int {
+		return cmp.Or(slices.Index(Verdicts, a.Verdict)-slices.Index(Verdicts, b.Verdict), a.Copies-b.Copies, cmp.Compare(a.Name, b.Name), cmp.Compare(a.Key, b.Key))
+	})
 }
 
 // isLongDeleted reports a single file, such as a lock file, that was deleted over a day ago. Its copy stays, and needs no row.

@@ -58,6 +58,7 @@ func (s *Service) Preview(ctx context.Context, ref string, r Rule) (v View, plan
 	}
 	notes = append(notes, w.assumeRoutes(&p.Rule)...)
 	plan = w.plan(p)
+	s.foreseeRefusals(ctx, &plan)
 	plan.Notes.Add(notes...)
 	return v, plan, nil
 }

@@ -171,6 +171,9 @@ func (s *Service) Plan(ctx context.Context, ref string, fresh bool) (v View, pla
 		return v, plan, err
 	}
 	plan = w.plan(p)
+	if fresh && !p.Enabled {
+		s.foreseeRefusals(ctx, &plan)
+	}
 	plan.Notes.Add(append(trash, failures...)...)
 	return v, plan, nil
 }
