@@ -28,10 +28,14 @@ func (r folderRig) warningsOf(request shape.RestoreRequest) string {
 	r.t.Helper()
 	var made shape.RestorePreview
 	var p archivePreview
+	r.allClocksBy(time.Second) // each restore gets a directory of its own
 	r.rest()
 	request.Beside = true
 	r.Do("POST", "/archive/versions/restore", request, 202, &made)
 	r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
+	if p.Error != nil {
+		r.t.Fatalf("the preview has failed: %v", *p.Error)
+	}
 	return strings.Join(p.Warnings, "\n")
 }
 
@@ -94,7 +98,7 @@ func TestAnAdoptedCopyGetsAStateWithoutAJob(t *testing.T) {
 	// A file that a user has put on both sides is part of the backup, though no job wrote it.
 	r.whileTargetStopped(r.to, func() {
 		r.to.shell(t, `rm taxes/00.jpg; echo both > taxes/both; touch -d 2020-02-02 taxes/both`)
-		r.from.shell(t, `echo both > taxes/both; touch -d 2020-02-02 taxes/both`)
+		r.from.shell(t, `echo both > taxes/both; touch -d 2020-02-02 taxes/both taxes`)
 		r.allClocksBy(time.Second)
 	})
 	r.plans("taxes met")
