@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/daemonconfig"
@@ -190,4 +191,29 @@ func TestOneRestoreEndsTheHoldsOfBothDestinations(t *testing.T) {
 	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: then, Delete: true})
 	sameEntries(t, s.path, want)
 	r.are(verified, verified)
+}
+
+func TestARestoreWarnsOfANewerGitBranchThatStays(t *testing.T) {
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("git is not installed")
+	}
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `git init -q -b main --template= repo; cd repo; for i in 1 2 3; do git -c user.name=a -c user.email=a@example.org commit -qm $i --allow-empty; done
+		git gc -q`)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.idle()
+	r.passes(time.Second)
+	s.shell(t, `git -C repo reset -q --hard HEAD~2`)
+
+	request := shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now())}
+	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
+	if text := r.restoreWarnings(request); !strings.Contains(text, `"repo/.git/refs/heads/main" is newer and stays`) {
+		t.Errorf("the preview warns: %s", text)
+	}
+	request.Delete = true
+	r.restoreDirectory(request)
+	s.shell(t, `test "$(git -C repo rev-list --count HEAD)" = 3`)
 }

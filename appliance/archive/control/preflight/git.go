@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"signalbox/appliance/term"
 )
 
 // InGitDir reports a path below a .git directory.
@@ -46,4 +48,23 @@ func (f *Facts) hasNewHead(digest [32]byte) bool {
 	return slices.ContainsFunc(f.SourceTree.Files, func(s File) bool {
 		return s.SHA256 == digest && isGitHead(s.Path) && f.compared.at.get(s.Path) == nil
 	})
+}
+
+// keptBranchWarning is for a restore that keeps newer files. Git prefers the file of a branch to its line in the restored packed-refs.
+func (f *Facts) keptBranchWarning() (out term.Sentences) {
+	if !f.AsOf || !f.KeepOthers || f.compared == nil || f.compared.tree == nil {
+		return nil
+	}
+	restored := f.SourceTree.byPath()
+	for t := range f.compared.tree.entries {
+		dir, _, isBranch := strings.Cut(t.Path, ".git/refs/heads/")
+		if !isBranch || t.Kind != kindRegular || restored.get(t.Path) != nil {
+			continue
+		}
+		if packed := restored.get(dir + ".git/packed-refs"); packed != nil && f.Requested.Contains(packed.Index) {
+			out.Addf("git_branch_kept", "%s is newer and stays, so git may not go back to that time; add --delete or --beside", quote(t.Path))
+			break
+		}
+	}
+	return out
 }
