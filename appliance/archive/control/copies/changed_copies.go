@@ -43,6 +43,21 @@ func (s *Service) ChangedCopies(ctx context.Context) (list []ChangedCopy, err er
 	return list, err
 }
 
+// TamperedDaemons are those at which many files of copies were changed outside, whether or not they have been repaired since.
+func TamperedDaemons(tx store.Reader) (map[int64]bool, error) {
+	changes, err := selectChangedCopies(tx)
+	return tamperedDaemons(changes), err
+}
+
+func tamperedDaemons(changes []ChangedCopy) map[int64]bool {
+	files, tampered := map[int64]int{}, map[int64]bool{}
+	for _, x := range changes {
+		files[x.CopyDaemonNo] += x.Files
+		tampered[x.CopyDaemonNo] = files[x.CopyDaemonNo] >= ManyFiles
+	}
+	return tampered
+}
+
 // noteChangedCopy brings the record up to date with a comparison.
 func noteChangedCopy(tx *store.Tx, d dueComparison, found *folder.Difference) error {
 	if d.PolicyNo == 0 || found.Blind || found.Renamed {

@@ -16,3 +16,10 @@ func selectChangedByJob(tx store.Reader, d dueComparison) (found bool, err error
 		inventory.NameOf(d.copy.summary), d.CopyDaemonNo, d.DaemonNo, d.last.ComparedAt).Scan(&found)
 	return found, err
 }
+
+// selectTransferSince reports a transfer into a copy that is open, or has ended since the last comparison.
+func selectTransferSince(tx store.Reader, d dueComparison) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_jobs WHERE title = ?1 AND coalesce(ended_at, ?3) >= ?3
+		AND `+jobsql.Transfer+` AND target_daemon_no = ?2)`, inventory.NameOf(d.copy.summary), d.CopyDaemonNo, d.last.ComparedAt).Scan(&found)
+	return found, err
+}

@@ -36,6 +36,7 @@ type Keeper struct {
 	formerNames []string    // of the folder
 	otherNames  []Location  // that the original has now, and the copy not yet
 	original    bool        // another keeper is its copy
+	unadopted   bool        // a backup has found it in the place of a copy, and nothing shows that it is one
 	ofPolicy    bool        // a policy keeps it up to date; after a restore, its source is a copy of it too
 	terms       policyTerms // of that policy
 	servesBare  bool        // its daemon has archive.CapBare

@@ -27,6 +27,7 @@ type catalog struct {
 	compared map[place][]*Comparison // by a policy; under the source and under the copy
 	deleted  map[place]deletedFolder
 	changes  []ChangedCopy
+	tampered map[int64]bool // see TamperedDaemons
 	silent   map[int64]bool // daemons that did not respond to a listing
 	former   []*Machine     // that only the recorded origins name; they are among machines too
 }
@@ -145,6 +146,7 @@ func (c *catalog) loadHistory(tx store.Reader) (err error) {
 	if c.changes, err = selectChangedCopies(tx); err != nil {
 		return err
 	}
+	c.tampered = tamperedDaemons(c.changes)
 	if c.deleted, err = selectDeletedFolders(tx); err != nil {
 		return err
 	}

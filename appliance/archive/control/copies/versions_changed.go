@@ -52,6 +52,9 @@ func (c *catalog) changedOutside(k *Keeper) string {
 	if files := own.Outside.Removed; files.Count >= ManyFiles {
 		parts = append(parts, "lacks "+files.Text(name))
 	}
+	if n := own.Outside.AtBoth; n >= ManyFiles || n > changed.corrupt && own.Same == 0 {
+		parts = append(parts, "no longer has "+human.Count(n, "file")+" that changed at the source too")
+	}
 	if len(parts) == 0 {
 		return ""
 	}
@@ -61,13 +64,10 @@ func (c *catalog) changedOutside(k *Keeper) string {
 // checkPast guards a restore from before a copy's repair. If its daemon had no recorded state then, the versions take the damage
 // for the state before the repair. Conflict: the restore would delete, and the user has not named the copy.
 func (s *Service) checkPast(ctx context.Context, c *catalog, r *Restoration, k *Keeper, w RestoreWish) error {
-	i := slices.IndexFunc(c.changes, func(x ChangedCopy) bool {
-		return x.CopyDaemonNo == k.Daemon.No && x.CopyResourceID == k.ResourceID() && !w.At.IsZero() && w.At.Before(x.RepairedAt)
-	})
-	if i < 0 || s.hadState(ctx, k, c.changes[i].Since) {
+	x := s.unrecordedChange(ctx, c, k, w.At)
+	if x == nil {
 		return nil
 	}
-	x := c.changes[i]
 	text := fmt.Sprintf("%s of the copy of %s at %s changed outside Signalbox before %s, so earlier days may lack them or have them damaged",
 		human.Count(x.Files, "file"), x.Name, k.Daemon.Name, x.RepairedAt.UTC().Add(time.Second).Format(time.RFC3339))
 	if w.Delete && w.From == uuid.Nil {
@@ -75,6 +75,64 @@ func (s *Service) checkPast(ctx context.Context, c *catalog, r *Restoration, k *
 	}
 	r.Warnings = append(r.Warnings, text)
 	return nil
+}
+
+// unrecordedChange is the change that checkPast guards against; nil if there is none.
+func (s *Service) unrecordedChange(ctx context.Context, c *catalog, k *Keeper, at time.Time) *ChangedCopy {
+	i := slices.IndexFunc(c.changes, func(x ChangedCopy) bool {
+		return x.CopyDaemonNo == k.Daemon.No && x.CopyResourceID == k.ResourceID() && !at.IsZero() && at.Before(x.RepairedAt)
+	})
+	if i < 0 || s.hadState(ctx, k, c.changes[i].Since) {
+		return nil
+	}
+	return &c.changes[i]
+}
+
+// withSoundPast leaves out the copies whose record of a time may be lost, if another can be read.
+func (s *Service) withSoundPast(ctx context.Context, c *catalog, copies []*Keeper, at time.Time) []*Keeper {
+	if len(copies) == 1 {
+		return copies
+	}
+	sound := slices.DeleteFunc(slices.Clone(copies), func(k *Keeper) bool {
+		return s.unrecordedChange(ctx, c, k, at) != nil || s.mayHaveLostPast(ctx, c, k, at)
+	})
+	if len(sound) == 0 || !sound[0].isReachable() {
+		return copies
+	}
+	return sound
+}
+
+// mayHaveLostPast covers the copies that vanished whole when their daemon was tampered with, and that jobs have made anew.
+func (s *Service) mayHaveLostPast(ctx context.Context, c *catalog, k *Keeper, at time.Time) bool {
+	if at.IsZero() || !c.tampered[k.Daemon.No] {
+		return false
+	}
+	var last time.Time
+	for _, x := range c.changes {
+		if x.CopyDaemonNo == k.Daemon.No && (x.RepairedAt.IsZero() || at.Before(x.RepairedAt)) {
+			last = latestOf(last, x.Since)
+		}
+	}
+	return !last.IsZero() && !s.hadState(ctx, k, last)
+}
+
+// withoutPlanted leaves out what no job has brought to a daemon at which many files were changed outside. Ransomware gives loose files
+// new names, the same as at the source, so that they pass for copies.
+func (c *catalog) withoutPlanted(r *Restoration, fit []*Keeper) []*Keeper {
+	var planted []string
+	kept := slices.DeleteFunc(slices.Clone(fit), func(k *Keeper) bool {
+		isPlanted := c.tampered[k.Daemon.No] && (k.unadopted || k.isStray())
+		if isPlanted {
+			planted = append(planted, k.FullPath())
+		}
+		return isPlanted
+	})
+	if len(planted) == 0 || len(kept) == 0 {
+		return fit
+	}
+	r.Warnings = append(r.Warnings, "left out, because no job has put it among those copies, of which many were changed outside Signalbox: "+
+		NamesOf(planted)+"; --from includes it")
+	return kept
 }
 
 // hadState reports whether the daemon of a copy is known to have kept its state since before a time.

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
 )
@@ -20,6 +22,9 @@ type deletedFolder struct{ noticedAt time.Time }
 func (s *Service) planDirectory(ctx context.Context, c *catalog, r *Restoration, found *Found, fit []*Keeper, w RestoreWish) error {
 	if err := c.checkListed(r, fit, w); err != nil {
 		return err
+	}
+	if w.From == uuid.Nil {
+		fit = c.withoutPlanted(r, fit)
 	}
 	var homes []Location
 	byHome := map[Location][]*Keeper{}

@@ -47,6 +47,10 @@ func (c *catalog) shortfall(k *Keeper, at time.Time) (s shortfall) {
 	if own != nil && own.Same >= own.Leftovers.Count {
 		s.leftovers = own.Leftovers.Count
 	}
+	if own != nil && own.Extra.Count > 0 && c.tampered[k.Daemon.No] {
+		s.leftovers += own.Extra.Count
+		add(0, "also has %s that another program has put there, which may come back too", own.Extra.Text(name))
+	}
 	if own == nil || c.byPlace[own.source()] != nil || !at.IsZero() && at.Before(own.ComparedAt) {
 		return s
 	}

@@ -97,7 +97,7 @@ func (c *catalog) addUnadopted() {
 		if own == nil || k.parent != nil || !k.terms.IsBackup || c.machine(own.DaemonNo) == nil {
 			continue
 		}
-		k.parent, k.ofPolicy = c.machine(own.DaemonNo), true
+		k.parent, k.ofPolicy, k.unadopted = c.machine(own.DaemonNo), true, true
 		home := Location{k.parent.No, k.location().Path}
 		c.claims.To[k.location()] = append(c.claims.To[k.location()], Claim{Copy: k.location(), Source: home, SourceDaemon: k.parent.Name})
 	}

@@ -203,6 +203,7 @@ func (s *Service) addFolder(ctx context.Context, c *catalog, r *Restoration, cop
 	if copies, err = c.withoutChanged(r, copies, w.From != uuid.Nil); err != nil {
 		return err
 	}
+	copies = s.withSoundPast(ctx, c, copies, w.At)
 	for _, k := range copies {
 		k.short = c.shortfall(k, w.At)
 	}

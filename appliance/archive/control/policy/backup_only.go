@@ -39,8 +39,12 @@ func (j *backupJudge) onlyInBackup() (names []string, present bool) {
 
 const mayBeNewDisk = "the directory lacks most of what the backup has, so restore it if its disk is new"
 
-// lacksMostOfBackup counts only what the server has never seen in the directory, and so does not know to be deleted.
+// lacksMostOfBackup counts only what the server has never seen in the directory, and so does not know to be deleted. At a
+// destination that was tampered with, that is what ransomware has left.
 func (j *backupJudge) lacksMostOfBackup() bool {
+	if j.tampered[j.target.No] {
+		return false
+	}
 	var present, unknown uint64
 	for at, m := range j.folders.byID {
 		if copies.IsLitter(m.Copy.Summary) {

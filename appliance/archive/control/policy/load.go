@@ -109,6 +109,9 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if w.claims, err = copies.LoadClaims(tx); err != nil {
 			return err
 		}
+		if w.tampered, err = copies.TamperedDaemons(tx); err != nil {
+			return err
+		}
 		if w.whereabouts, err = copies.WatchedEvictions(tx); err != nil {
 			return err
 		}

@@ -137,8 +137,8 @@ func (t *turnover) unusual(limit int) string {
 	switch {
 	case percent == 100 || t.before.CopyFiles == 0: // previews of earlier versions have no baseline
 		return ""
-	case t.firstGarbled != "" && len(t.garbled) > fewGarbled:
-		return fmt.Sprintf("%d files no longer look like what they were, such as %q, so they may have been encrypted", len(t.garbled), t.firstGarbled)
+	case t.garbling() != "":
+		return t.garbling()
 	case t.gitObject != "":
 		return fmt.Sprintf("files of a git repository that git never changes were overwritten, such as %q", t.gitObject)
 	case t.gitHead != "":
@@ -158,6 +158,14 @@ func (t *turnover) unusual(limit int) string {
 		what += ", counting " + human.Plural(t.refreshes-1, "earlier refresh", "earlier refreshes")
 	}
 	return fmt.Sprintf("it would %s (the limit is %d%%)", what, percent)
+}
+
+// garbling says that more than a few files seem to be encrypted; "" if they do not.
+func (t *turnover) garbling() string {
+	if t.firstGarbled == "" || len(t.garbled) <= fewGarbled {
+		return ""
+	}
+	return fmt.Sprintf("%d files no longer look like what they were, such as %q, so they may have been encrypted", len(t.garbled), t.firstGarbled)
 }
 
 // isSweeping reports more changes at once than the allowance of a small folder covers.
@@ -276,7 +284,9 @@ func riskOfChanges(tx store.Reader, r *Rule, sourceNo int64, h *HeldRefresh, p *
 		return "", err
 	}
 	if why, err := changeSinceMirrored(tx, history, p); err != nil || why != "" {
-		return why, err
+		var t turnover // ransomware also destroys a root's mark, and a new disk alone would invite an approval
+		t.rewind(p.Baseline, changes)
+		return joinReasons(t.garbling(), why), err
 	}
 	if damage != "" {
 		return damage, nil

@@ -52,6 +52,7 @@ type world struct {
 	capabilities map[int64][]string
 	folders      folders
 	claims       copies.Claims
+	tampered     map[int64]bool               // see copies.TamperedDaemons
 	whereabouts  map[int64]copies.Whereabouts // by eviction
 	comparing    map[string]time.Time         // by key: since when the latest of its pending comparisons has been
 	unwished     []copies.Wish                // those that are still to be asked for

@@ -33,6 +33,7 @@ type comparison struct {
 	mirrored     PathSet
 	wanted       []File          // missing or edited
 	clashing     map[string]bool // paths that the copy's file system takes for an earlier one
+	accountedFor int             // files that blameCopy has found for the first time
 	isEmpty      bool            // the source has no file to copy
 }
 
@@ -68,6 +69,7 @@ func Compare(source, copied *Listing, terms Terms, history *History) Difference 
 	if (onlyIgnored || len(source.Files)+len(copied.Files)+c.Busy.Count == 0) && len(source.Directories) > 0 && len(copied.Directories) > 0 {
 		c.Same++ // without files, the directory itself is what the copy holds
 	}
+	c.blameBoth()
 	c.mirrorDirectories()
 	c.compareDigests()
 	c.Adopted = history.Adopted || c.Conflicts.Count == 0 && (c.Same > 0 || c.Others() == 0)
@@ -177,6 +179,9 @@ func (c *comparison) inBoth(f, copied File) {
 	} else if c.history.IsLeftover(copied) {
 		c.mirrored.AddLeftover(f.Path)
 	}
+	if !f.Same(copied) {
+		c.keepSeen(copied)
+	}
 	capturedAt, captured := c.source.Captured[f.Path]
 	switch {
 	case c.ignores(f):
@@ -199,6 +204,7 @@ func (c *comparison) onlyInCopy(f File) {
 	if c.history.Follows(f) {
 		c.mirrored.Add(f.Path)
 	}
+	c.keepSeen(f)
 	isLeftover := c.history.IsLeftover(f)
 	if isLeftover {
 		c.mirrored.AddLeftover(f.Path)

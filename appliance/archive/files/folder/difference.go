@@ -50,6 +50,8 @@ func (g Group) Names(top string) string {
 // Difference is how a copy stands to its source. It is stored as JSON.
 type Difference struct {
 	Same int `json:"same,omitempty"`
+	// Earlier counts the copy's files that were once the same, and that the source has changed or deleted since.
+	Earlier int `json:"earlier,omitempty"`
 
 	// The source's files that keep the copy from counting.
 	Missing   Group `json:"missing,omitzero"`

@@ -20,6 +20,10 @@ type History struct {
 	// ChangedWithoutJob: the copy has changed since the last comparison, and no job accounts for that. HadAll: it then had all that
 	// the source has now, which is the only evidence in a history of an earlier release. The caller sets both for one Compare.
 	ChangedWithoutJob, HadAll bool
+	// Last is the result of that comparison, or nil. MayBeRefreshing: a job from the source has been open since, and may have
+	// replaced earlier versions before its commit was stored. The caller sets these too.
+	Last            *Difference
+	MayBeRefreshing bool
 	// Evicted are the files that left the source for its copies, sorted by path.
 	Evicted []File
 	// Restored are those that a job has brought back since, sorted by path. Edits may replace them again.

@@ -3,16 +3,19 @@ package folder
 import "fmt"
 
 // Outside is what something other than a job has done to a copy. A file counts only on evidence: the copy was seen with the very
-// version that the source still has, and no longer has it.
+// version that the source had, and no longer has it.
 type Outside struct {
 	Overwritten Group `json:"overwritten,omitzero"`
 	Removed     Group `json:"removed,omitzero"`
 	// Intact counts those of the overwritten files that have not changed at the source since.
 	Intact int `json:"intact,omitempty"`
+	// AtBoth counts further files that are gone from the copy, and in that version from the source too, as after ransomware that has
+	// reached both. Their names are not remembered.
+	AtBoth int `json:"at_both,omitempty"`
 }
 
 // Count is that of all files.
-func (o Outside) Count() int { return o.Overwritten.Count + o.Removed.Count }
+func (o Outside) Count() int { return o.Overwritten.Count + o.Removed.Count + o.AtBoth }
 
 // SourceChanges counts the files that a refresh would replace or remove for another reason than a change at the copy.
 func (d *Difference) SourceChanges() int {
@@ -45,6 +48,9 @@ func (c *comparison) blameCopy(f File, replaced []File) {
 	if !isNew && !h.Mirrored.Has(foreignKey(f.Path, there)) {
 		return
 	}
+	if !h.Mirrored.Has(foreignKey(f.Path, there)) {
+		c.accountedFor++
+	}
 	c.mirrored.Add(foreignKey(f.Path, there))
 	if hadIt {
 		c.mirrored.Add(seenKey(f))
@@ -56,5 +62,27 @@ func (c *comparison) blameCopy(f File, replaced []File) {
 	c.Outside.Overwritten.Add(f.Path, f.Size)
 	if hadIt {
 		c.Outside.Intact++
+	}
+}
+
+// keepSeen remembers a file of the copy that the source has changed or deleted since both had it.
+func (c *comparison) keepSeen(copied File) {
+	key := "earlier\x00" + string(copied.Digest[:]) + copied.Path
+	if c.history.HasSeen(copied) || c.history.Mirrored.Has(key) {
+		c.mirrored.Add(key)
+		c.Earlier++
+	}
+}
+
+// blameBoth counts the files that have left the copy although the source cannot vouch for them any more. The finding lasts until the
+// copy has all of the source again.
+func (c *comparison) blameBoth() {
+	last := c.history.Last
+	if last == nil || c.Lacking() == 0 {
+		return
+	}
+	c.Outside.AtBoth = last.Outside.AtBoth
+	if c.history.ChangedWithoutJob && !c.history.MayBeRefreshing {
+		c.Outside.AtBoth += max(0, last.Same+last.Earlier-c.Same-c.Earlier-c.accountedFor)
 	}
 }

@@ -35,3 +35,34 @@ func TestWhichSideHasChanged(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatHasChangedOnBothSides(t *testing.T) {
+	type step struct {
+		source, copied string
+		byJob          bool
+	}
+	for name, c := range map[string]struct {
+		steps []step
+		want  int
+	}{
+		"renamed at once":         {[]step{{"a.enc=x b.enc=y", "a.enc=v b.enc=w", false}}, 2},
+		"overwritten at once":     {[]step{{"a=x b=y", "a=v b=w", false}}, 2},
+		"the source first":        {[]step{{"a=x b=y", "a=1 b=2", false}, {"a=x b=y c=z", "a=1 b=2", false}, {"a=x b=y c=z", "a=v b=w", false}}, 2},
+		"then the source is back": {[]step{{"a=x b=y", "a=v b=w", false}, {"a=1 b=2", "a=v b=w", false}}, 2},
+		"then both are back":      {[]step{{"a=x b=y", "a=v b=w", false}, {"a=1 b=2", "a=1 b=2", true}}, 0},
+		"only the copy":           {[]step{{"a=1 b=2", "a=x", false}}, 0},
+		"edits and a stray file":  {[]step{{"a=x b=y", "a=1 b=2 stray=1", false}}, 0},
+		"a job during more edits": {[]step{{"a=3", "a=1 b=2", false}, {"a=4", "a=3", true}}, 0},
+	} {
+		var h History
+		d := Compare(listing("a=1 b=2"), listing("a=1 b=2"), Terms{}, &h)
+		for _, s := range c.steps {
+			last := d
+			h.Last, h.ChangedWithoutJob, h.MayBeRefreshing = &last, true, s.byJob
+			d = Compare(listing(s.source), listing(s.copied), Terms{}, &h)
+		}
+		if d.Outside.AtBoth != c.want {
+			t.Errorf("%s: %d files, want %d", name, d.Outside.AtBoth, c.want)
+		}
+	}
+}
