@@ -85,7 +85,7 @@ func (v survey) missing(state string, row *condition.Condition) error {
 		}
 		if len(losses) > 0 {
 			c.Detail += ". What happened is unknown: more tasks are gone than the workers are known to have started, " +
-				"so the broker may have lost them"
+				"so the broker may have lost them, or a worker dropped them as it stopped"
 			c.stage, c.stageGrows, isCase = stageAt(losses[0]), true, true
 			c.causes = []notify.CaseID{v.brokerCase(broker.Celery), v.refusalCase(broker.Celery)}
 		} else {

@@ -73,6 +73,8 @@ type explanation struct {
 	hasAgent   bool     // that can take a cancel
 	changed    []string // see changedArguments
 	gap        *Gap     // in Celery's events, since the task's last one
+
+	hasVanished bool
 }
 
 // ExplainTask tells why a task has not ended, or how it did; NotFound when there is none.
@@ -120,6 +122,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 			return err
 		}
 		if e.isDropped, err = isDropped(tx, e.Task.No); err != nil {
+			return err
+		}
+		if e.hasVanished, err = hasVanished(tx, e.Task.No); err != nil {
 			return err
 		}
 		if e.workers, err = recentWorkers(tx, projectNo); err != nil {
@@ -305,11 +310,25 @@ func (e *explanation) unstarted() {
 		e.conclude(WaitsForUnknown, "It is cancelled, and no worker has reported discarding it yet.")
 	default:
 		e.conclude(WaitsForUnknown, "No start has been reported, and the cause is unknown.")
-		e.say("A countdown or a rate limit may hold it back: most agents report neither.")
-		if e.Task.Engine == "celery" && !e.holder.sendsEvents {
+		if e.hasLeftUnreceived() {
+			e.say("It no longer waits in %s, and no worker has reported receiving it. If none does, it becomes `unknown` within minutes, "+
+				"unless the broker shows that a worker holds it.", queue)
+		} else {
+			e.say("A countdown or a rate limit may hold it back: most agents report neither.")
+		}
+		if e.Task.Engine == "celery" && e.mayLackEvents(c) {
 			e.Advice = "If no task ever shows as started, set `worker_send_task_events = True` in the Celery app."
 		}
 	}
+}
+
+// mayLackEvents reports whether the task's worker may run it without task events.
+func (e *explanation) mayLackEvents(c consumers) bool {
+	if e.Task.State != Pending {
+		return !e.holder.sendsEvents
+	}
+	workers := slices.Concat(c.taking, c.maybe)
+	return len(workers) == 0 || slices.ContainsFunc(workers, func(w Worker) bool { return w.mayHideEnds() })
 }
 
 func (e *explanation) candidates(c consumers) {

@@ -41,3 +41,8 @@ func (e *explanation) isMissingFromBroker() bool {
 	}
 	return b.depth+*b.scheduled+*b.reserved == 0
 }
+
+// hasLeftUnreceived reports that nothing waited in a pending task's queue when it was counted, well after the task was sent.
+func (e *explanation) hasLeftUnreceived() bool {
+	return e.Task.State == Pending && e.broker.depth == 0 && e.broker.countedAt.After(e.Task.UpdatedAt.Add(countMargin))
+}

@@ -164,6 +164,9 @@ func (e *explanation) neverStarted() {
 	e.conclude(WaitsForNothing, "%s", NeverStartedWarning)
 	e.Advice = "Check your application's log or result backend. If it did not run, send it again."
 	switch {
+	case e.hasVanished:
+		e.say("It has left its queue while Signalbox was listening to Celery's events, and no worker is known to run tasks unreported.")
+		e.say("A worker can drop a task that it takes as it stops. Or the queue was purged outside Signalbox, or the broker lost it.")
 	case e.gap != nil:
 		e.say("It has left its queue. Signalbox cannot know whether it ran while no events were read, or whether the broker lost it.")
 	case e.Task.Engine == engine.Celery:

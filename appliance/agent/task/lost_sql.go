@@ -181,7 +181,7 @@ type LostSummary struct {
 }
 
 // UnretriedLost sums up the tasks that became Lost, Orphaned or Unknown since the time, still are, and have not been retried.
-// Unknown ones count only if the broker may have lost them in a gap, before they started. With Received, it sums up the dropped tasks.
+// Unknown ones count only if they have left their queue for no known reason. With Received, it sums up the dropped tasks.
 func UnretriedLost(tx store.Reader, projectNo int64, state string, since time.Time) (s LostSummary, err error) {
 	err = tx.QueryRow(`SELECT count(*), count(DISTINCT t.name), count(DISTINCT t.worker_name), coalesce(min(t.name), ''),
 coalesce(min(t.worker_name), ''), min(t.lost_at), max(t.lost_at), coalesce(sum(`+sqlBeforeRestore+`), 0)

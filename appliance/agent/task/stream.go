@@ -45,6 +45,8 @@ type Stream struct {
 	publishers     publisherWatch
 	shutdowns      []*shutdown
 	soloTaskAt     time.Time // when a worker was last taken to be running a task in a solo pool
+
+	unreportedUntil time.Time // when a process without task events was last heard, of those that have been replaced
 }
 
 // Subscribed records that the server listens from now on, which closes the open gap.

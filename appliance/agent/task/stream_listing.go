@@ -6,7 +6,7 @@ import (
 	"signalbox/store"
 )
 
-// A queue that is never empty must be searched for the tasks from before a gap. Redis lets its messages be read. Each priority has a
+// A queue that is never empty must be searched for the tasks that should be in it. Redis lets its messages be read. Each priority has a
 // list that workers take from in order, so it is enough to read the front of each, and the messages that workers hold.
 
 // Listing has the Celery tasks that a broker holds.
@@ -21,7 +21,7 @@ type Cut struct {
 	TaskID string // of the last message that was read; "": that was a returned one, and more of those may follow
 }
 
-// WantsListing reports whether tasks from before a gap are sought in the project's broker.
+// WantsListing reports whether tasks are sought in the project's broker.
 func (r *Router) WantsListing(projectNo int64) bool {
 	listing, isWanted := r.listings.Load(projectNo)
 	return isWanted && listing == nil
@@ -41,15 +41,21 @@ func (r *Router) takeListing(projectNo int64) *Listing {
 
 func (r *Router) askForListing(projectNo int64) { r.listings.LoadOrStore(projectNo, nil) }
 
-// listingEvidence says which tasks from before a gap a listing rules out.
+// sentMargin is how much later than another a task must have been heard of to be behind it in a list. Producers announce a task after
+// they have sent it, each at its own pace.
+const sentMargin = 10 * time.Second
+
+// listingEvidence says which tasks a listing rules out.
 type listingEvidence struct {
 	listed map[string]bool
-	// The queues whose unread parts may have tasks that were sent before the gap, or that workers have returned. "" stands for any.
-	mayHideSent, mayHideReturned map[string]bool
+	gapEnd time.Time
+	// By queue, where "" stands for any: what the unread parts may have.
+	mayHideSentFrom map[string]time.Time // tasks that were sent at this time or later
+	mayHideReturned map[string]bool      // tasks that workers have returned
 }
 
 func weighListing(tx store.Reader, projectNo int64, l *Listing, gapEnd time.Time) (listingEvidence, error) {
-	e := listingEvidence{map[string]bool{}, map[string]bool{}, map[string]bool{}}
+	e := listingEvidence{map[string]bool{}, gapEnd, map[string]time.Time{}, map[string]bool{}}
 	for _, id := range l.TaskIDs {
 		e.listed[id] = true
 	}
@@ -61,8 +67,10 @@ func weighListing(tx store.Reader, projectNo int64, l *Listing, gapEnd time.Time
 		if err != nil {
 			return e, err
 		}
-		if firstHeard.Before(gapEnd) {
-			e.mayHideSent[cut.Queue], e.mayHideSent[""] = true, true
+		for _, queue := range []string{cut.Queue, ""} {
+			if from, isCut := e.mayHideSentFrom[queue]; !isCut || firstHeard.Before(from) {
+				e.mayHideSentFrom[queue] = firstHeard
+			}
 		}
 	}
 	return e, nil
@@ -76,5 +84,10 @@ func (e listingEvidence) lacks(t *waitingTask) bool {
 	case t.isReceived && !t.hasStarted: // It returns to the front of its list.
 		return true
 	}
-	return !e.mayHideSent[t.queue]
+	sentBefore := t.updatedAt.Add(sentMargin)
+	if t.beforeGap {
+		sentBefore = e.gapEnd
+	}
+	from, isCut := e.mayHideSentFrom[t.queue]
+	return !isCut || !from.Before(sentBefore)
 }

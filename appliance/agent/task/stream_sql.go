@@ -160,7 +160,20 @@ func eachWaitingTask(tx store.Reader, projectNo, after int64, visit func(t waiti
 	if err := tx.QueryRow(`SELECT coalesce(max(task_no), 0) FROM tasks`).Scan(&last); err != nil {
 		return after, err
 	}
-	return last, store.Each(tx, func(row *store.Row) error {
+	return last, eachWaitingAmong(tx, visit, `task_no > ? AND project_no = ?`, max(after, last-waitingWindow), projectNo)
+}
+
+// eachStillWaiting visits the waiting ones among the tasks with these numbers.
+func eachStillWaiting(tx store.Reader, numbers []int64, visit func(t waitingTask, history []byte)) error {
+	list, err := store.JSONText(numbers)
+	if err != nil {
+		return err
+	}
+	return eachWaitingAmong(tx, visit, `task_no IN (SELECT value FROM json_each(?))`, list)
+}
+
+func eachWaitingAmong(tx store.Reader, visit func(t waitingTask, history []byte), among string, args ...any) error {
+	return store.Each(tx, func(row *store.Row) error {
 		var t waitingTask
 		var history []byte
 		err := row.Scan(&t.no, &t.taskID, &t.queue, &t.isReceived, &t.hasStarted, &t.updatedAt, &t.dueAt, &history)
@@ -168,7 +181,7 @@ func eachWaitingTask(tx store.Reader, projectNo, after int64, visit func(t waiti
 		return err
 	}, `SELECT task_no, task_id, coalesce(queue, ''), state <> 'pending', started_at IS NOT NULL, updated_at,
 max(updated_at, coalesce(eta, 0)), history FROM tasks NOT INDEXED
-WHERE task_no > ? AND project_no = ? AND engine = 'celery' AND state IN ('pending', 'received', 'retry')`, max(after, last-waitingWindow), projectNo)
+WHERE `+among+` AND engine = 'celery' AND state IN ('pending', 'received', 'retry')`, args...)
 }
 
 // eachSentTask visits those of the newest tasks that are pending, or were sent since the time.
@@ -213,14 +226,23 @@ WHERE task_no = ?2 AND updated_at = ?3`,
 	return res.RowsAffected() > 0, err
 }
 
-// selectPurges returns, by queue, when a command last purged it. Only the project's newest commands can concern waiting tasks.
+// hasVanished reports whether endUnheard has found the task gone without a gap, a purge or a worker without events to explain it.
+func hasVanished(tx store.Reader, taskNo int64) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM tasks t WHERE t.task_no = ? AND `+sqlUnstarted+` AND t.broker_loss = t.lost_at)`, taskNo).
+		Scan(&has)
+	return has, err
+}
+
+// selectPurges returns, by queue, when a command last purged it; "" stands for any queue. Only the project's newest commands can
+// concern waiting tasks.
 func selectPurges(tx store.Reader, projectNo int64) (map[string]time.Time, error) {
 	purges := map[string]time.Time{}
 	return purges, store.Each(tx, func(row *store.Row) error {
 		var queue string
 		var at time.Time
 		err := row.Scan(&queue, &at)
-		purges[queue] = at
+		purges[queue] = later(purges[queue], at)
+		purges[""] = later(purges[""], at)
 		return err
 	}, `SELECT coalesce(payload ->> 'queue', ''), max(completed_at)
 FROM (SELECT action, status, payload, completed_at FROM commands WHERE project_no = ? ORDER BY command_no DESC LIMIT 10000)

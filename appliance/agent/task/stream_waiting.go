@@ -11,8 +11,9 @@ import (
 	"signalbox/store"
 )
 
-// A waiting task can leave its queue without an event: in a gap, through a worker without -E, by a purge, or because the broker lost its
-// data. It gets the state Unknown once the broker shows that the queue is empty or, after a gap, that it lacks the task.
+// A waiting task can leave its queue without an event: in a gap, through a worker without -E, by a purge, because the broker lost its
+// data, or because a worker took it as it stopped. It gets the state Unknown once the broker shows that the queue is empty, or that it
+// lacks the task.
 
 const (
 	// waitingWindow is how many of the newest tasks are searched, and how many waiting ones are followed. No index finds them.
@@ -23,7 +24,7 @@ const (
 	settledAtOnce = 1000
 	// maxAskedAfterGap bounds the tasks about which the result backend is asked after one gap.
 	maxAskedAfterGap = 1000
-	// searchEvery is how often busy queues are searched for the tasks from before a gap.
+	// searchEvery is how often busy queues are searched for the tasks that should be in them.
 	searchEvery = 30 * time.Second
 	// missesOfGone is how many searches in a row must miss a task. One may miss it on its way between queue and worker.
 	missesOfGone = 2
@@ -44,8 +45,9 @@ type waitingTask struct {
 	// isHeld: a worker had it then, and any start of it would be reported. It is lost only with the broker's copy, because a worker
 	// drops what it holds when its connection fails.
 	isHeld     bool
-	mayHaveETA bool // only an agent has reported its last receipt, and agents leave that out
-	misses     int  // searches in a row that have ruled it out
+	mayHaveETA bool   // only an agent has reported its last receipt, and agents leave that out
+	holder     string // the worker that this subscription has heard receiving it
+	misses     int    // searches in a row that have ruled it out
 }
 
 // hasLeft takes the counts of the task's queue, or nil, and whether all queues are empty.
@@ -55,7 +57,7 @@ func (t waitingTask) hasLeft(q *Queue, allEmpty bool) bool {
 		return true
 	case q == nil:
 		return t.inGap && !t.isHeld && allEmpty
-	case t.isHeld && q.ReservedCount == nil, t.isHeld && t.mayHaveETA && optional.Value(q.ScheduledCount) > 0:
+	case (t.isHeld || t.holder != "") && q.ReservedCount == nil, t.isHeld && t.mayHaveETA && optional.Value(q.ScheduledCount) > 0:
 		return false
 	}
 	return q.hasNoDueTasks()
@@ -73,29 +75,70 @@ type waitingTasks struct {
 	searchedAt time.Duration // by Clock.Elapsed
 }
 
-// findWaitingTasks looks at the tasks that have come since its last call. One that a worker was heard to receive stays with that worker,
-// unless there has been a gap since.
+// findWaitingTasks looks at the tasks that have come since its last call.
 func (s *Stream) findWaitingTasks(ctx context.Context) error {
-	w, began := &s.waiting, s.peer.SessionStartedAt
+	w := &s.waiting
 	return s.r.st.View(ctx, func(tx store.Reader) error {
 		gaps, err := SelectGaps(tx, s.peer.ProjectNo, time.Time{}, time.Time{})
 		if err != nil {
 			return err
 		}
 		w.searchedTo, err = eachWaitingTask(tx, s.peer.ProjectNo, w.searchedTo, func(t waitingTask, stored []byte) {
-			h := historyOf(streamEngine, &Head{History: stored})
-			t.beforeGap = gaps.Count > 0 && t.updatedAt.Before(began)
-			t.inGap = t.beforeGap && t.dueAt.Before(began)
-			mayRunUnheard := len(h.steps) == 0 && !t.isReceived || t.inGap && h.restsOnStream()
-			t.isHeld = !mayRunUnheard && t.beforeGap && t.isReceived
-			t.mayHaveETA = !h.streamHeardLastReceipt()
-			if mayRunUnheard || t.isHeld {
+			t.beforeGap = gaps.Count > 0 && t.updatedAt.Before(s.peer.SessionStartedAt)
+			if s.classify(&t, stored) {
 				w.list = append(w.list, t)
 			}
 		})
 		w.list = w.list[max(len(w.list)-waitingWindow, 0):]
 		return err
 	})
+}
+
+// classify fills in what the task's history says, and reports whether it may leave its queue without an event.
+func (s *Stream) classify(t *waitingTask, stored []byte) bool {
+	h := historyOf(streamEngine, &Head{History: stored})
+	t.inGap = t.beforeGap && t.dueAt.Before(s.peer.SessionStartedAt)
+	mayRunUnheard := len(h.steps) == 0 && !t.isReceived || t.inGap && h.restsOnStream()
+	t.isHeld = !mayRunUnheard && t.beforeGap && t.isReceived
+	t.mayHaveETA = !h.streamHeardLastReceipt()
+	if !t.beforeGap && !t.hasStarted && h.streamHeardLastReceipt() {
+		t.holder = h.steps[len(h.steps)-1].worker
+	}
+	return mayRunUnheard || t.isHeld || t.holder != ""
+}
+
+// renewWaitingTasks catches up with the news of the due tasks. Most have started, and one that was only received is followed further.
+func (s *Stream) renewWaitingTasks(tx store.Reader, now time.Time) error {
+	var due []int64
+	for _, t := range s.waiting.list {
+		if t.dueAt.Before(now) {
+			due = append(due, t.no)
+		}
+	}
+	current := map[int64]waitingTask{}
+	histories := map[int64][]byte{}
+	err := eachStillWaiting(tx, due, func(t waitingTask, stored []byte) { current[t.no], histories[t.no] = t, stored })
+	if err != nil {
+		return err
+	}
+	var renewed []waitingTask
+	for _, t := range s.waiting.list {
+		c, isWaiting := current[t.no]
+		switch {
+		case !t.dueAt.Before(now), isWaiting && c.updatedAt.Equal(t.updatedAt):
+			renewed = append(renewed, t)
+		case isWaiting && s.classify(&c, histories[t.no]):
+			renewed = append(renewed, c)
+		}
+	}
+	s.waiting.list = renewed
+	return nil
+}
+
+// isWithLivingWorker reports whether the process that has received the task still runs. It needs no message in the broker to start it.
+func (s *Stream) isWithLivingWorker(t *waitingTask) bool {
+	w := s.workers[t.holder]
+	return w != nil && w.gone == "" && !w.startedAt.After(t.updatedAt)
 }
 
 // countedQueues returns, by name, the queues that have been counted since the gap.
@@ -110,17 +153,29 @@ func (s *Stream) countedQueues(tx store.Reader) (map[string]*Queue, error) {
 	return counted, err
 }
 
-// searchBusyQueues looks for the tasks from before the gap in a listing of the broker or, without one, by the depths of their queues.
+// searchBusyQueues looks for the tasks in a listing of the broker or, without one, for those from before the gap by the depths of
+// their queues. One message that a worker holds is enough to keep a queue from ever being empty.
 func (s *Stream) searchBusyQueues(ctx context.Context, elapsed time.Duration) error {
 	w, now := &s.waiting, s.r.clock.Now()
-	isSought := func(t waitingTask) bool { return t.beforeGap && t.dueAt.Before(now) }
-	if elapsed-w.searchedAt < searchEvery || !slices.ContainsFunc(w.list, isSought) {
+	isSought := func(t waitingTask) bool {
+		if t.beforeGap {
+			return t.dueAt.Before(now)
+		}
+		return now.Sub(t.dueAt) >= waitingAge && !s.isWithLivingWorker(&t)
+	}
+	if elapsed-w.searchedAt < searchEvery {
 		return nil
 	}
 	w.searchedAt = elapsed
-	listing := s.r.takeListing(s.peer.ProjectNo)
-	s.r.askForListing(s.peer.ProjectNo)
+	listing := s.r.takeListing(s.peer.ProjectNo) // also if nothing is sought: it would say nothing of later tasks
+	if len(w.list) == 0 {
+		return nil
+	}
 	return s.r.st.View(ctx, func(tx store.Reader) error {
+		if err := s.renewWaitingTasks(tx, now); err != nil || !slices.ContainsFunc(w.list, isSought) {
+			return err
+		}
+		s.r.askForListing(s.peer.ProjectNo)
 		counted, err := s.countedQueues(tx)
 		if err != nil {
 			return err
@@ -144,7 +199,10 @@ func (s *Stream) searchBusyQueues(ctx context.Context, elapsed time.Duration) er
 func (s *Stream) evidenceOfAbsence(tx store.Reader, listing *Listing, counted map[string]*Queue) (func(*waitingTask) bool, error) {
 	if listing != nil {
 		evidence, err := weighListing(tx, s.peer.ProjectNo, listing, s.peer.SessionStartedAt)
-		return func(t *waitingTask) bool { return (t.queue == "" || counted[t.queue] != nil) && evidence.lacks(t) }, err
+		return func(t *waitingTask) bool {
+			isInListedQueue := counted[t.queue] != nil || t.queue == "" && (t.beforeGap || t.isReceived)
+			return isInListedQueue && evidence.lacks(t)
+		}, err
 	}
 	// A broker that counts reserved messages gives a listing soon, which is the better evidence.
 	maps.DeleteFunc(counted, func(_ string, q *Queue) bool { return q.ReservedCount != nil })
@@ -180,13 +238,14 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 	ended := 0
 	for _, t := range w.list {
 		q := counted[t.queue]
-		if !t.hasLeft(q, allEmpty) || tx.Now().Sub(t.dueAt) < waitingAge || ended == settledAtOnce || s.soloPoolMayHold(q, tx.Now()) {
+		mayStillRun := s.soloPoolMayHold(q, tx.Now()) || s.isWithLivingWorker(&t)
+		if !t.hasLeft(q, allEmpty) || tx.Now().Sub(t.dueAt) < waitingAge || ended == settledAtOnce || mayStillRun {
 			remaining = append(remaining, t)
 			continue
 		}
 		ask := t.inGap && w.asked < maxAskedAfterGap
 		isCounted := t.beforeGap
-		if !isCounted && s.allWorkersReport() { // Otherwise it has most likely run unreported.
+		if !isCounted && s.allWorkersReportedSince(t.updatedAt) { // Otherwise it has most likely run unreported.
 			purged, err := purges()
 			if err != nil {
 				return err
@@ -197,12 +256,17 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 		if err != nil {
 			return err
 		}
-		if ended++; changed && ask {
+		ended++
+		if !changed { // There is news of it, which the next search reads.
+			remaining = append(remaining, t)
+			continue
+		}
+		if ask {
 			w.asked++
 		}
 		// An empty queue does not rule out that a busy worker holds the task.
 		mayBeHeld := t.isReceived && t.misses < missesOfGone && (q == nil || q.ReservedCount == nil)
-		if !changed || !t.beforeGap || mayBeHeld {
+		if !t.beforeGap || mayBeHeld {
 			continue
 		}
 		mayHaveRun, err := starts.take(t.dueAt)

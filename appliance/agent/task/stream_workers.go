@@ -57,15 +57,22 @@ type streamWorker struct {
 // allWorkersReport is false if a worker has counted a task without sending any task event.
 func (s *Stream) allWorkersReport() bool {
 	for _, w := range s.workers {
-		if !w.sendsEvents && !w.unreportedFrom.IsZero() {
+		if w.hasUnreportedTasks() {
 			return false
 		}
 	}
 	return true
 }
 
+// allWorkersReportedSince also considers the processes that have been replaced since the time.
+func (s *Stream) allWorkersReportedSince(at time.Time) bool {
+	return s.allWorkersReport() && s.unreportedUntil.Before(at)
+}
+
+func (w *streamWorker) hasUnreportedTasks() bool { return !w.sendsEvents && !w.unreportedFrom.IsZero() }
+
 func (w *streamWorker) eventsOff() bool {
-	return !w.sendsEvents && !w.unreportedFrom.IsZero() && w.heardAt.Sub(w.unreportedFrom) >= eventsOffAfter
+	return w.hasUnreportedTasks() && w.heardAt.Sub(w.unreportedFrom) >= eventsOffAfter
 }
 
 func (w *streamWorker) diesYoung(at time.Time) bool {
@@ -186,6 +193,8 @@ func (s *Stream) newProcess(former *streamWorker, e *Heard) []streamStep {
 	w.note(e)
 	if former == nil {
 		w.firstAt = e.Arrived
+	} else if former.hasUnreportedTasks() {
+		s.unreportedUntil = later(s.unreportedUntil, former.heardAt)
 	}
 	s.workers[w.name] = w
 	isFresh := e.Processed != nil && w.processed == 0
