@@ -46,7 +46,7 @@ func (v survey) listStranded(all []task.Stranded) {
 			Name: s.Worker, Count: s.Tasks, Since: s.Since, Detail: s.Outlook(v.tx.Now())}
 		c.Title = human.Plural(s.Tasks, "prefetched task waits", "prefetched tasks wait") + " to be delivered again, on Redis by default until about " +
 			task.RedeliveredBy(s.LastReceipt)
-		c.Next = "signalbox tasks list --state received --until " + rawjson.FormatTime(s.Since)
+		c.Next = s.ListCommand()
 		v.list(condition.TaskLost, c)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -150,10 +151,16 @@ func TestAKilledWorkersAlertAccountsForEveryTaskThatItHeld(t *testing.T) {
 	report := func(kind, id, name string) {
 		sendEvent(t, ws, r.event("celery", kind, id, `{"task_name":"`+name+`","worker":"w@vm","queue":"mail"}`))
 	}
+	other := r.CeleryWorker(m, "other@vm")
+	otherHolds := func(id, queue string) {
+		sendEvent(t, other, r.event("celery", "task.received", id, `{"task_name":"other","queue":"`+queue+`"}`))
+	}
+	otherHolds("earlier", "mail")
 	r.pass(time.Second)
 	for _, id := range []string{"label", "ship", "p1", "p2", "p3"} {
 		report("task.received", id, id)
 	}
+	otherHolds("meanwhile", "stock")
 	until := r.Now().Add(61 * time.Minute).UTC().Format("15:04")
 	report("task.started", "label", "label")
 	report("task.started", "ship", "ship")
@@ -173,7 +180,17 @@ func TestAKilledWorkersAlertAccountsForEveryTaskThatItHeld(t *testing.T) {
 	}
 	const waiting = "to be delivered again"
 	if listed := r.entriesWith(waiting); len(listed) != 1 || listed[0].Count != 3 {
-		t.Errorf("listed: %+v", listed)
+		t.Fatalf("listed: %+v", listed)
+	}
+	filters := url.Values{}
+	for flag := range slices.Chunk(strings.Fields(strings.TrimPrefix(r.entriesWith(waiting)[0].Next, "signalbox tasks list")), 2) {
+		filters.Set(strings.TrimPrefix(flag[0], "--"), flag[1])
+	}
+	filters.Del("project")
+	var tasks shape.Page[shape.Task]
+	r.Do("GET", "/projects/default/tasks?"+filters.Encode(), nil, http.StatusOK, &tasks)
+	if len(tasks.Items) != 3 {
+		t.Errorf("the next step, with %v, lists %d tasks", filters, len(tasks.Items))
 	}
 	r.editDatabase(`INSERT INTO cancelled_tasks (project_no, engine, task_id, command_no)
 		SELECT project_no, engine, task_id, (SELECT max(command_no) FROM commands) FROM tasks WHERE lost_at IS NOT NULL`)

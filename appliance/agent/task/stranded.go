@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/agent"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
 
@@ -21,6 +22,18 @@ type Stranded struct {
 	Tasks       int64
 	Since       time.Time // when the latest such process was found dead
 	LastReceipt time.Time
+
+	firstSeen, lastSeen time.Time
+	queue               string // "": not known, or several
+}
+
+// ListCommand narrows the received tasks as far as it can. They cannot be selected by worker, which a task has only once it starts.
+func (s *Stranded) ListCommand() string {
+	command := "signalbox tasks list --state received"
+	if s.queue != "" {
+		command += " --queue " + human.ShellWord(s.queue)
+	}
+	return command + " --since " + rawjson.FormatTime(s.firstSeen) + " --until " + rawjson.FormatTime(s.lastSeen.Add(time.Microsecond))
 }
 
 // RedeliveredBy is about when Redis, by default, delivers a task again that was received at that time.
@@ -86,11 +99,18 @@ func (d deadProcess) holds(taker process, steps *history) bool {
 func addStranded(all []Stranded, holder deadProcess, t prefetchedTask) []Stranded {
 	i := slices.IndexFunc(all, func(s Stranded) bool { return s.Worker == holder.worker })
 	if i < 0 {
-		i, all = len(all), append(all, Stranded{Worker: holder.worker, Since: holder.lostAt})
+		i, all = len(all), append(all, Stranded{Worker: holder.worker, Since: holder.lostAt, firstSeen: t.seenAt, queue: t.queue})
 	}
 	s := &all[i]
 	s.Tasks++
 	s.LastReceipt = later(s.LastReceipt, t.receivedAt)
+	s.lastSeen = later(s.lastSeen, t.seenAt)
+	if t.seenAt.Before(s.firstSeen) {
+		s.firstSeen = t.seenAt
+	}
+	if t.queue != s.queue {
+		s.queue = ""
+	}
 	return all
 }
 

@@ -19,17 +19,26 @@ func selectLostCeleryTasks(tx store.Reader, projectNo int64, since time.Time) ([
 }
 
 type prefetchedTask struct {
-	history    []byte
-	receivedAt time.Time
+	history            []byte
+	queue              string
+	seenAt, receivedAt time.Time
 }
 
-// selectPrefetched returns the received tasks that have come due since the time.
+// selectPrefetched returns the received tasks that have come due since the time, and those that will before Redis delivers them again.
 func selectPrefetched(tx store.Reader, projectNo int64, since time.Time) ([]prefetchedTask, error) {
 	const due = `max(received_at, coalesce(eta, 0))`
-	return store.All(tx, func(row *store.Row) (t prefetchedTask, err error) {
-		err = row.Scan(&t.history, &t.receivedAt)
+	const held = `SELECT history, coalesce(queue, ''), created_at, received_at FROM tasks t INDEXED BY tasks_held
+WHERE project_no = ? AND engine = 'celery' AND state = 'received' AND NOT ` + sqlTakenUp + ` AND ` + due + ` > ? AND ` + due + ` <= ?`
+	scan := func(row *store.Row) (t prefetchedTask, err error) {
+		err = row.Scan(&t.history, &t.queue, &t.seenAt, &t.receivedAt)
 		return t, err
-	}, `SELECT history, received_at FROM tasks t INDEXED BY tasks_held WHERE project_no = ? AND engine = 'celery'
-AND state = 'received' AND `+due+` BETWEEN ? AND ? AND NOT `+sqlTakenUp+` ORDER BY `+due+` DESC LIMIT +?`,
-		projectNo, since, tx.Now(), maxReceiptsSearched)
+	}
+	now := tx.Now()
+	overdue, err := store.All(tx, scan, held+` ORDER BY `+due+` DESC LIMIT +?`, projectNo, since, now, maxReceiptsSearched)
+	if err != nil {
+		return nil, err
+	}
+	dueSoon, err := store.All(tx, scan, held+` AND eta < received_at + ? ORDER BY `+due+` LIMIT +?`,
+		projectNo, now, now.Add(defaultVisibilityTimeout), defaultVisibilityTimeout.Microseconds(), maxReceiptsSearched)
+	return append(overdue, dueSoon...), err
 }
