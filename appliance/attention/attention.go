@@ -15,6 +15,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent"
+	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/held"
@@ -74,6 +75,7 @@ type Sources struct {
 	Access        *access.Directory
 	Directory     *agent.Directory
 	Backlog       *task.Backlog
+	Schedules     *schedule.Schedules
 	Refused       *refusal.Book // of the task queues' agents; may be nil
 	OfflineGrace  time.Duration // as for notifications
 	Notifications *notify.Service

@@ -11,4 +11,5 @@ var watchEnders = map[*condition.Condition]ender{
 	condition.BulkRetryFailed: inSnapshot(survey.endOfBulkRetry),
 	condition.RunsSkipped:     survey.endOfSkippedRuns,
 	condition.ScheduleRemoved: inSnapshot(survey.endOfRemoval),
+	condition.ScheduleDoubled: inSnapshot(survey.endOfDoubling),
 }

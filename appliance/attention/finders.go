@@ -43,6 +43,7 @@ var finders = []finder{
 	{rows: rows(condition.BulkRetryFailed), read: survey.failedBulkRetries},
 	{rows: rows(condition.RunsSkipped), read: survey.skippedRuns},
 	{rows: rows(condition.ScheduleRemoved), read: survey.removedSchedules},
+	{rows: rows(condition.ScheduleDoubled), read: survey.doubledSchedules},
 	{rows: rows(condition.BrokerUnreachable), read: survey.brokers},
 	{rows: rows(condition.BrokerRefusing), read: survey.refusingBrokers},
 	{rows: rows(condition.FireBuffered), read: survey.fires},

@@ -58,4 +58,11 @@ var (
 		Remedy: "signalbox schedules delete {id} --forget",
 		Cause:  "an agent [no longer reports a schedule](schedules.md#removed-schedules)",
 	})
+	ScheduleDoubled = declare(Condition{
+		Name: "schedule_doubled", Level: Failing, Scope: Project, Resource: "schedules", Of: "schedule", CatchAllsOnly: true,
+		Title:  "schedule {id} runs more than once",
+		Plural: "{n} schedules run more than once: {names}",
+		Remedy: "signalbox schedules explain {id}",
+		Cause:  "[several Celery beats](schedules.md#doubled-schedules) send a schedule's task",
+	})
 )

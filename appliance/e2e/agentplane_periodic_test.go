@@ -31,7 +31,7 @@ func startBeat(t *testing.T, s *appliancetest.Server, m *appliancetest.Minted, p
 	t.Helper()
 	s.Clock.Advance(time.Millisecond)
 	b := &beatProcess{t: t, s: s, ws: dial(t, s.With(m, func(c *agentclient.Config) {
-		c.WorkerID, c.Schedulers = process, []string{"celery-beat"}
+		c.WorkerID, c.WorkerPID, c.Schedulers = process, new(int64(1)), []string{"celery-beat"}
 		c.Capabilities = map[string][]string{"celery-beat": {"list", "trigger_now", "external_schedule_stable_snapshot_v1"}}
 	}))}
 	if err := b.ws.SendJSON(agentwire.TypeHeartbeat, batchID(), agentclient.Heartbeat); err != nil {

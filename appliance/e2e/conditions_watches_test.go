@@ -134,6 +134,7 @@ var watchCases = map[*condition.Condition]conditionCase{
 		})
 	},
 	condition.ScheduleRemoved: removedSchedule,
+	condition.ScheduleDoubled: doubledSchedule,
 	condition.RunsSkipped: func(r *conditionRig) func() {
 		r.start()
 		r.ends = notify.Expired

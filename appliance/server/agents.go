@@ -222,6 +222,7 @@ func (p *agents) buildFires(stopped func() string) {
 			p.log.Warn().Err(err).Str("part", "fires").Str("op", op).Msg("background work failed; it will be tried again")
 		},
 	}
+	o.Doubled = p.doubledSchedules
 	p.fires = fire.New(p.db, p.commands, p, p.auditLog, p.hub, o)
 	p.upkeep.fires = fire.New(p.db.Upkeep(), p.commands, p, p.auditLog, p.hub, o)
 	p.commands.AddHook(p.fires)

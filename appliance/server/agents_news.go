@@ -149,3 +149,8 @@ func (x fireNews) overdue(tx *store.Tx, s schedule.Schedule) error {
 func (p *agents) onSnapshot(tx *store.Tx, from agent.Peer, occurredAt time.Time, data string) error {
 	return p.schedules.OnSnapshot(tx, from, occurredAt, data)
 }
+
+// doubledSchedules is a method because the fires are built before the schedules.
+func (p *agents) doubledSchedules(tx store.Reader, projectNo int64) ([]schedule.Doubled, error) {
+	return p.schedules.ListDoubled(tx, projectNo)
+}

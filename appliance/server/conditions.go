@@ -26,6 +26,7 @@ func buildConditions(_ context.Context, b *base, s *services) (plane, error) {
 		Access:        s.access,
 		Directory:     s.agents.directory,
 		Backlog:       s.agents.backlog,
+		Schedules:     s.agents.schedules,
 		Refused:       s.agents.refused,
 		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),
 		Notifications: s.notifications.service,

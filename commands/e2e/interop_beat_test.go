@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -79,6 +80,28 @@ func TestInteropBeat(t *testing.T) {
 		r.rest("GET", "/projects/default/registered-tasks", nil, &registered)
 		return len(registered) > 0 && registered[0] == shape.RegisteredTask{Engine: "celery", Name: "app.add", Workers: 1}, registered
 	})
+}
+
+func TestInteropTwoBeats(t *testing.T) {
+	t.Parallel()
+	r := newRigOf(t, &rig{transport: overWS, tools: findTools(t), engine: "celery", serverArgs: []string{"--schedules-overdue-after=8s"}}, true)
+	env := append(r.agentEnv(r.mint("beat"), "beat"), "INTEROP_REPAIRED=1")
+	startBeat := func(name string) *daemon {
+		return r.startDaemon(name, filepath.Join(filepath.Dir(r.tools.python), "celery"), env, "-A", "beat", "beat",
+			"--schedule", filepath.Join(r.dir, name+"-state"))
+	}
+	awaitDoubled := func(want bool) {
+		t.Helper()
+		r.eventually(fmt.Sprint("status lists the schedule: ", want), func() (bool, any) {
+			out, _, _ := r.tryCLI("status")
+			return strings.Contains(string(out), "schedule tick runs more than once") == want, string(out)
+		})
+	}
+	old := startBeat("old")
+	startBeat("new")
+	awaitDoubled(true)
+	old.stop()
+	awaitDoubled(false)
 }
 
 func TestInteropBeatEntriesAreDueWhenCeleryRunsThem(t *testing.T) {

@@ -47,6 +47,7 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		agents  []agentView
 		overdue Overdue
 		missing missingRuns
+		doubled *schedule.Doubled
 	)
 	err := f.st.View(ctx, func(tx store.Reader) (err error) {
 		now = tx.Now()
@@ -62,6 +63,9 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 			}
 		}
 		if missing, err = missingOf(tx, &e.Schedule); err != nil {
+			return err
+		}
+		if doubled, err = f.doubling(tx, &e.Schedule); err != nil {
 			return err
 		}
 		if len(missing.unconfirmed) > 0 {
@@ -105,6 +109,8 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		e.Summary = overdue.String()
 	case s.OverdueAt != nil:
 		e.Summary = "It is overdue. " + overdue.String()
+	case doubled != nil:
+		e.Summary = "It runs more than once. " + doubled.Why()
 	case !s.Ours():
 		e.Summary = "It belongs to the scheduler " + s.Scheduler + ", so Signalbox does not run it."
 	case s.NextRunAt == nil:
@@ -173,6 +179,20 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		}
 	}
 	return e, nil
+}
+
+// doubling returns nil unless several schedulers send the schedule.
+func (f *Fires) doubling(tx store.Reader, s *schedule.Schedule) (*schedule.Doubled, error) {
+	if f.opts.Doubled == nil || !s.Reported() {
+		return nil, nil
+	}
+	all, err := f.opts.Doubled(tx, s.ProjectNo)
+	for i := range all {
+		if all[i].No == s.No {
+			return &all[i], nil
+		}
+	}
+	return nil, err
 }
 
 func (e *ScheduleExplanation) say(format string, args ...any) {

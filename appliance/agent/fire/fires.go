@@ -54,6 +54,8 @@ type Options struct {
 	Pruning *pruning.Gate
 	// Stopped says why the server runs no schedules at all, and returns "" if it does. It may be nil.
 	Stopped func() string
+	// Doubled returns the schedules of a project that several schedulers send. It may be nil.
+	Doubled func(tx store.Reader, projectNo int64) ([]schedule.Doubled, error)
 	// ReplayInterval is how often buffered fires are looked at besides the events that make replay possible.
 	ReplayInterval time.Duration
 	// Comeback is how long agents have to reconnect after a start before their fires count as missed; 0: no time at all.

@@ -38,19 +38,8 @@ func (s *Schedule) expectAnew(before *Schedule) {
 // ExpectedAfter is when another scheduler should have sent the run that follows one seen at the time. It is nil for a schedule
 // that runs once, or whose timing cannot be read.
 func (s *Schedule) ExpectedAfter(seen time.Time) *time.Time {
-	// Other schedulers count an interval from the last run, not on a grid, and report it with decimals.
-	if s.Kind == Interval {
-		every, err := parseInterval(s.Expression)
-		if seconds, notNumber := strconv.ParseFloat(s.Expression, 64); notNumber == nil && seconds > 0 && seconds <= maxInterval.Seconds() {
-			every, err = time.Duration(seconds*float64(time.Second)), nil
-		}
-		if err != nil {
-			return nil
-		}
-		return new(seen.Add(every))
-	}
-	every, isInterval := beatInterval(s.Expression)
-	if isInterval && s.fromBeat() {
+	// Other schedulers count an interval from the last run, not on a grid.
+	if every, ok := s.period(); ok {
 		return new(seen.Add(every))
 	}
 	t, err := s.Timing()
@@ -75,6 +64,20 @@ func (s *Schedule) ExpectedAfter(seen time.Time) *time.Time {
 		longest += time.Hour
 	}
 	return new(seen.Add(longest))
+}
+
+// period is the interval of another scheduler's schedule, which may be reported with decimals.
+func (s *Schedule) period() (every time.Duration, ok bool) {
+	if s.Kind != Interval {
+		every, ok = beatInterval(s.Expression)
+		return every, ok && s.fromBeat()
+	}
+	seconds, err := strconv.ParseFloat(s.Expression, 64)
+	if err == nil && seconds > 0 && seconds <= maxInterval.Seconds() {
+		return time.Duration(seconds * float64(time.Second)), true
+	}
+	every, err = parseInterval(s.Expression)
+	return every, err == nil
 }
 
 // AwaitsFirstRun reports whether it is an entry of Celery beat whose task no worker has reported yet.

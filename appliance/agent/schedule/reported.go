@@ -150,6 +150,9 @@ func (s *Schedules) applyReport(tx *store.Tx, from agent.Peer, scheduler string,
 	if invalid != nil {
 		s.leftOut(tx, scheduler, invalid)
 	}
+	if err := s.noteReport(tx, from, scheduler, listed); err != nil {
+		return err
+	}
 	answered, err := schedulesAnsweredFor(tx, from, scheduler)
 	if err != nil {
 		return err

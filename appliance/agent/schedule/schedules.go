@@ -47,6 +47,7 @@ type Schedules struct {
 	log     command.AuditAppender
 	hub     *wake.Hub
 	opts    Options
+	beats   beatReports
 
 	mu        sync.Mutex
 	triggered map[int64]time.Time // when a schedule was triggered last, while that still matters
