@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/agent/fire"
+	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/fault"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
@@ -78,7 +79,7 @@ func newSchedulesListCommand(opts *cli.Options) *cobra.Command {
 			Row: func(v shape.Schedule) []string {
 				return []string{v.Name, scheduleState(&v), v.Engine, v.TaskName, v.Kind + " " + v.Expression,
 					opts.Out.WhenIn(cmp.Or(v.NextRunAt, v.ExpectedBy), v.Timezone), opts.Out.WhenIn(v.LastRunAt, v.Timezone),
-					cli.Itoa(v.SkippedSlots24h), cli.ShortID(v.ID),
+					missedSlots(&v), cli.ShortID(v.ID),
 					cli.Dash(runOutcome(opts, v.LastTaskState, v.LastTaskLost)), v.Scheduler}
 			},
 		}),
@@ -90,6 +91,14 @@ func newSchedulesListCommand(opts *cli.Options) *cobra.Command {
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "next_cursor of an earlier page")
 	return cmd
+}
+
+// missedSlots are counted only for the schedules that Signalbox runs.
+func missedSlots(v *shape.Schedule) string {
+	if v.Scheduler != schedule.Own {
+		return "unknown"
+	}
+	return cli.Itoa(v.SkippedSlots24h)
 }
 
 func scheduleState(v *shape.Schedule) string {

@@ -32,6 +32,9 @@ type ScheduleExplanation struct {
 	Unconfirmed string
 }
 
+// lateAfter gives the run of another scheduler time to be recorded.
+const lateAfter = 30 * time.Second
+
 // lastFires is how many fires an explanation of a schedule looks back at.
 const lastFires = 10
 
@@ -109,6 +112,8 @@ func (f *Fires) ExplainSchedule(ctx context.Context, projectNo int64, id uuid.UU
 		e.Summary = overdue.String()
 	case s.OverdueAt != nil:
 		e.Summary = "It is overdue. " + overdue.String()
+	case !s.Ours() && s.DueAt != nil && now.Sub(*s.DueAt) > lateAfter:
+		e.Summary = "It is late. " + s.WhyOverdue()
 	case doubled != nil:
 		e.Summary = "It runs more than once. " + doubled.Why()
 	case !s.Ours():

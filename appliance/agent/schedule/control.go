@@ -33,7 +33,7 @@ func (s *Schedules) Trigger(ctx context.Context, who access.Principal, projectNo
 	release := func() {}
 	err = s.st.Update(ctx, "trigger schedule", func(tx *store.Tx) error {
 		release()
-		row, err := findToChange(tx, projectNo, id)
+		row, err := findToTrigger(tx, projectNo, id)
 		if err != nil {
 			return err
 		}

@@ -46,7 +46,7 @@ func (s *Schedule) ExpectedAfter(seen time.Time) *time.Time {
 	if err != nil || s.Kind != Cron {
 		return nil
 	}
-	next := following(t, seen.Add(maxSkew))
+	next := slotAfterRun(t, seen)
 	if next == nil || s.Scheduler == celeryBeat {
 		return next
 	}
@@ -64,6 +64,19 @@ func (s *Schedule) ExpectedAfter(seen time.Time) *time.Time {
 		longest += time.Hour
 	}
 	return new(seen.Add(longest))
+}
+
+// slotAfterRun allows for a run that came early, except where slots are so close that this would skip one after every run.
+func slotAfterRun(t Timing, seen time.Time) *time.Time {
+	next := following(t, seen)
+	if next == nil {
+		return nil
+	}
+	after := following(t, *next)
+	if after != nil && after.Sub(*next) <= maxSkew {
+		return next
+	}
+	return following(t, seen.Add(maxSkew))
 }
 
 // period is the interval of another scheduler's schedule, which may be reported with decimals.

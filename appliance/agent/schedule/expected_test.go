@@ -22,6 +22,7 @@ func TestExpectedAfter(t *testing.T) {
 		{"celery-beat", schedule.Interval, "0", "UTC", ""},
 		{"celery-beat", schedule.Interval, "NaN", "UTC", ""},
 		{"celery-beat", schedule.Cron, "0 9 * * *", "UTC", "24h0m30s"}, // it came early, from a clock that is ahead
+		{"celery-beat", schedule.Cron, "* * * * *", "UTC", "30s"},
 		{"celery-beat", schedule.Cron, "0 11 * * *", "Europe/Berlin", "1h0m30s"},
 		{"celery-beat", schedule.Cron, "0 9 * * mon-fri", "UTC", "72h0m30s"},
 		{"celery-beat", schedule.Cron, "<freq: 10.00 seconds>", "UTC", ""},

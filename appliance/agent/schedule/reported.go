@@ -243,11 +243,21 @@ func (s *Schedules) PruneReported(ctx context.Context) (int, error) {
 	return len(nos), err
 }
 
-// findToChange is find for a request that changes or runs the schedule.
+// findToChange is find for a request that changes the schedule.
 func findToChange(tx store.Reader, projectNo int64, id uuid.UUID) (Schedule, error) {
 	row, err := find(tx, projectNo, id)
 	if err == nil && row.Reported() {
 		err = readOnly(&row)
+	}
+	return row, err
+}
+
+// findToTrigger is find for a request that runs the schedule.
+func findToTrigger(tx store.Reader, projectNo int64, id uuid.UUID) (Schedule, error) {
+	row, err := find(tx, projectNo, id)
+	if err == nil && row.Reported() {
+		err = fault.New(fault.Conflict, "the schedule is read-only here: an agent reports it; to run its task now, "+
+			"use `signalbox tasks run %s` with the schedule's arguments and queue", row.TaskName)
 	}
 	return row, err
 }
