@@ -62,7 +62,8 @@ func (f *Facts) keptBranchWarning() (out term.Sentences) {
 			continue
 		}
 		if packed := restored.get(dir + ".git/packed-refs"); packed != nil && f.Requested.Contains(packed.Index) {
-			out.Addf("git_branch_kept", "%s is newer and stays, so git may not go back to that time; add --delete or --beside", quote(t.Path))
+			out.Addf("git_branch_kept", "%s is newer and stays, so git may not go back to that time; "+
+				"have the restore delete newer files, or restore beside the folder", quote(t.Path))
 			break
 		}
 	}
