@@ -12,6 +12,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/appliancetest/testkit"
 )
 
@@ -101,14 +102,16 @@ func TestAMissingPermissionIsNamed(t *testing.T) {
 	}
 }
 
-func TestOnlyTheConnectionsOfWorkersAreKept(t *testing.T) {
+func TestTheConnectionsOfTheDatabaseAreKeptWithTheirRoles(t *testing.T) {
 	t.Parallel()
 	got := parseClients(`id=3 addr=127.0.0.1:49246 name= age=22 idle=9 flags=N db=0 sub=0 psub=0 cmd=brpop user=default
 id=4 addr=127.0.0.1:49262 name= age=22 idle=9 flags=N db=0 sub=0 psub=0 cmd=exec user=default
 id=5 addr=127.0.0.1:49264 name= age=22 idle=1 flags=b db=1 sub=0 psub=0 cmd=brpop user=default
 id=8 addr=127.0.0.1:49274 name= age=20 idle=20 flags=P db=0 sub=0 psub=1 cmd=psubscribe user=default
+id=9 addr=127.0.0.1:49280 name= age=20 idle=2 flags=N db=0 sub=0 psub=0 cmd=publish user=default
 `, "0")
-	if want := "[{3 9s true} {8 20s false}]"; fmt.Sprint(got) != want {
+	want := fmt.Sprintf("[{3 22s 9s %d} {4 22s 9s %d} {8 20s 20s %d} {9 20s 2s %d}]", task.Taker, task.OtherClient, task.Subscriber, task.Publisher)
+	if fmt.Sprint(got) != want {
 		t.Errorf("%v, want %s", got, want)
 	}
 }
