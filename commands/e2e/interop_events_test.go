@@ -14,6 +14,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/commands"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -146,6 +147,12 @@ func TestInteropCancelOfANumericIDFails(t *testing.T) {
 	r.produce(env, `{"queue":"mail","task_id":4711}`)
 	r.awaitOutput(`"state":"started"`, "tasks show celery:4711")
 	r.says(cli.ExitFailed, "nothing was cancelled", "tasks cancel celery:4711 --yes --wait")
+	var out strings.Builder
+	commands.Execute(t.Context(), []string{"tasks", "cancel", "celery:4711", "--yes", "--wait", "--data-dir", r.server.dir},
+		cli.Stdio{Out: &out, Err: &out, Env: []string{}}, cli.Assets{})
+	if !strings.Contains(out.String(), "still settles its task") {
+		t.Errorf("the output is %s", &out)
+	}
 }
 
 func TestInteropAWorkerKilledInItsShutdown(t *testing.T) {

@@ -314,6 +314,10 @@ func (b *taskBatch) run(cmd *cobra.Command, o *cli.Options, args []string) error
 	if !b.wait {
 		sayResultIsOpen(o, out)
 	}
+	hasFailed := func(t taskOutcome) bool { return t.Command != nil && t.Command.V.Status == "failed" }
+	if b.action == "cancel_task" && slices.ContainsFunc(out, hasFailed) {
+		o.Out.Say("note: a cancel that stops nothing still settles its task: rules, bulk retries and --undone leave it out")
+	}
 	return b.exit(out, offline)
 }
 
