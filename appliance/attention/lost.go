@@ -24,6 +24,9 @@ func (v survey) lost() error {
 		return err
 	}
 	v.listStranded(stranded)
+	if err := v.listLostSteps(); err != nil {
+		return err
+	}
 	if err := v.lossesByWorker(stranded); err != nil {
 		return err
 	}
@@ -50,6 +53,25 @@ func (v survey) listStranded(all []task.Stranded) {
 		v.list(condition.TaskLost, c)
 	}
 }
+
+// listLostSteps keeps the retry of a lost task from passing for the end of its workflow. The message that closes the loss has it too.
+func (v survey) listLostSteps() error {
+	if v.watching {
+		return nil
+	}
+	steps, err := task.RetriedLostSteps(v.tx, v.project.No, "", v.tx.Now().Add(-overFor))
+	if err != nil || steps.Steps == 0 {
+		return err
+	}
+	v.list(condition.TaskLost, Concern{Key: task.UndoneFilter + "-" + v.project.ID.String(), ID: v.project.ID, Count: int64(steps.Steps), Since: steps.Since,
+		Title: "lost tasks were retried; " + steps.Summary(), Detail: steps.Warning() + " " + settleWorkflows, Next: listUndone})
+	return nil
+}
+
+const (
+	listUndone      = "signalbox tasks list --undone"
+	settleWorkflows = "Once you have dealt with a workflow, cancel its lost task to take it off the list."
+)
 
 // missing makes one line of the project's tasks in a state. One that nobody retries stays so, and is listed for a day.
 // The key begins with the state, by which the console links to the tasks.
@@ -190,12 +212,22 @@ func (v survey) endOfLoss(x notify.Subject) (notify.Ending, error) {
 	}
 	detail := "Each lost task has been heard of again, retried, cancelled or deleted."
 	stranded, err := task.StrandedSince(v.tx, x.ProjectNo, v.tx.Now().Add(-overFor))
+	if err != nil {
+		return notify.Ending{}, err
+	}
 	for _, s := range stranded {
 		if s.Worker == x.Links["worker"] {
 			detail += " " + human.Plural(s.Tasks, "prefetched task has", "prefetched tasks have") + " still not run. " + s.Outlook(v.tx.Now())
 		}
 	}
-	return removed("", detail), err
+	ending := removed("", detail)
+	steps, err := task.RetriedLostSteps(v.tx, x.ProjectNo, x.Links["worker"], v.tx.Now().Add(-overFor))
+	if steps.Steps > 0 {
+		ending.Title = "lost tasks were retried; " + steps.Summary()
+		ending.Detail += " " + steps.Warning()
+		ending.Next = listUndone + " --project " + human.ShellWord(v.project.Slug)
+	}
+	return ending, err
 }
 
 func (v survey) rulesToReview() error {

@@ -104,3 +104,55 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 		})
 	}
 }
+
+func TestARetriedLostStepIsNoAllClear(t *testing.T) {
+	const (
+		step     = `,"parent_task_id":"render","root_task_id":"render"`
+		lost     = `lost_run = started_at, lost_at = started_at, lost_reason = 'worker_restarted'`
+		vanished = `state = 'unknown', started_at = NULL, lost_at = updated_at, broker_loss = updated_at, lost_reason = 'in_gap'`
+	)
+	for name, c := range map[string]struct{ parent, fate, alert string }{
+		"a step":                 {step, lost, "1 task was lost on worker w@vm"},
+		"a step that never ran":  {step, vanished, "1 task may not have run"},
+		"a task without a chain": {"", lost, "1 task was lost on worker w@vm"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newCatchAllRig(t, agentsMayPause)
+			web := r.Mint("web")
+			ws := dial(t, r.With(web, retrier))
+			task := `{"task_name":"export","worker":"w@vm","args":[501],"kwargs":{}` + c.parent + `}`
+			sendEvent(t, ws, r.event("celery", "task.received", "export", task))
+			sendEvent(t, ws, r.event("celery", "task.started", "export", task))
+			r.editDatabase(`UPDATE tasks SET ` + c.fate + ` WHERE task_id = 'export'`)
+			r.passInSteps(2, time.Minute)
+			r.wantMessages(c.alert)
+
+			ws = dial(t, r.With(web, retrier))
+			r.Issue(web, "retry-task", map[string]any{"engine": "celery", "task_id": "export"})
+			for sent := command(t, ws); ; sent = command(t, ws) {
+				if sent.Action == "retry_task" {
+					answer(t, ws, agentwire.TypeCommandResult, sent.ID, agentclient.ResultPayload(true, `{"new_task_id":"new"}`, ""))
+					break
+				}
+				answer(t, ws, agentwire.TypeCommandResult, sent.ID, agentclient.ResultPayload(true, `{"engine_state":"pending"}`, ""))
+			}
+			sendEvent(t, ws, r.event("celery", "task.succeeded", "new", `{"task_name":"export"}`))
+			r.passInSteps(10, time.Minute)
+
+			const open = "lost tasks were retried; 1 retry did not continue a workflow"
+			isStep := c.parent != ""
+			closed := r.messages()[1]
+			if strings.HasPrefix(closed, "Closed: "+open) != isStep || strings.Contains(closed, "--undone") != isStep {
+				t.Errorf("the loss is closed with %q", closed)
+			}
+			if entries := r.entriesWith(open); (len(entries) == 1) != isStep {
+				t.Errorf("the entries are %+v", entries)
+			}
+
+			r.Issue(web, "cancel-task", cancelFields("export"))
+			if entries := r.entriesWith(open); len(entries) > 0 {
+				t.Errorf("after a cancel, the entries are %+v", entries)
+			}
+		})
+	}
+}

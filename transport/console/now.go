@@ -217,6 +217,9 @@ func (v *visit) leadIntoProject(l *concernLine, slug string) {
 	case "project": // its lost, orphaned, unknown or dropped tasks
 		state, _, _ := strings.Cut(l.Key, "-")
 		switch state {
+		case task.UndoneFilter:
+			l.leadTo("View tasks", query(url("tasks"), task.UndoneFilter, "true"))
+			return
 		case task.Unknown:
 			state = task.MayNotHaveRun
 		case task.Orphaned:

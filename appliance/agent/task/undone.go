@@ -9,6 +9,9 @@ import (
 	"signalbox/store"
 )
 
+// UndoneFilter is the name of the filter for the tasks whose work is not known to be done.
+const UndoneFilter = "undone"
+
 // Undone is what a failure group has left undone. That its task succeeds again says nothing about those that failed.
 type Undone struct {
 	Unretried
