@@ -94,6 +94,11 @@ func TestServerBacksUpDrillsAndTellsOfABadBackup(t *testing.T) {
 	}
 	advanceUntil(s, time.Second, "the notification", func() bool { return len(h.accepted()) > 0 })
 
+	live := filepath.Join(s.Config.DataDir, "media", name)
+	must(t, os.WriteFile(live, []byte("hell0"), 0o600))
+	verify("first replace " + filepath.Join("media", name))
+	must(t, os.WriteFile(live, []byte("hello"), 0o600))
+
 	must(t, os.WriteFile(kept, []byte("hello"), 0o600))
 	if d := verify(""); d.Agents != 1 || d.Rooms != 1 || d.RoomAgents != 1 || d.Attachments != 1 || d.AuditRows == 0 {
 		t.Errorf("%+v", d)

@@ -133,12 +133,18 @@ func (b *base) drillAttachment(restored, name string, found *backup.Drilled) err
 	err := backup.CheckAttachment(filepath.Join(restored, name))
 	if err == nil {
 		found.Attachments++
+		return nil
 	}
+	live := filepath.Join(b.cfg.DataDir, MediaDir, name)
 	if !errors.Is(err, fs.ErrNotExist) {
+		if own := backup.CheckAttachment(live); own != nil && !errors.Is(own, fs.ErrNotExist) {
+			return fmt.Errorf("%w, and so is the server's own file, which new backups take: first replace %s with an intact copy, "+
+				"or delete it if there is none", err, filepath.Join(MediaDir, name))
+		}
 		return err
 	}
 	found.MissingAttachments++
-	if _, err := os.Stat(filepath.Join(b.cfg.DataDir, MediaDir, name)); err == nil && backup.HasAttachments(found.Path) {
+	if _, err := os.Stat(live); err == nil && backup.HasAttachments(found.Path) {
 		return fmt.Errorf("the attachment %s is missing", name)
 	}
 	return nil

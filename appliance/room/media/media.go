@@ -3,9 +3,11 @@ package media
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
@@ -243,7 +245,23 @@ func (m *Media) openRecord(rec Record, allowed func() error) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("media: open: %w", err)
 	}
+	if err := checkDigest(f, rec); err != nil {
+		_ = f.Close()
+		return nil, err
+	}
 	return &File{ReadSeekCloser: f, Record: rec, member: allowed}, nil
+}
+
+// checkDigest reads the whole file first, because a response cannot be taken back once it has begun.
+func checkDigest(f *os.File, rec Record) error {
+	sum := sha256.New()
+	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
+		return fmt.Errorf("media: read: %w", err)
+	}
+	if [32]byte(sum.Sum(nil)) != rec.Digest {
+		return fault.New(fault.NotFound, "media %s: its file is damaged on the server", rec.ID)
+	}
+	return nil
 }
 
 func findRecord(tx store.Reader, roomNo int64, key string) (Record, error) {

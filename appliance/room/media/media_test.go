@@ -459,3 +459,18 @@ func TestDefaultBoundsAreThoseOfTheProtocolPage(t *testing.T) {
 		t.Errorf("the page does not say %q: %v", want, err)
 	}
 }
+
+func TestADamagedFileIsNotServed(t *testing.T) {
+	r := newRig(t, nil)
+	key := r.save("hello")[0].Media
+	files, err := filepath.Glob(filepath.Join(r.o.Dir, "??", "*"))
+	if err != nil || len(files) != 1 {
+		t.Fatal(files, err)
+	}
+	if err := os.WriteFile(files[0], []byte("hell0"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.m.Open(t.Context(), r.member, r.room, key); !fault.Is(err, fault.NotFound) || !strings.Contains(err.Error(), "damaged") {
+		t.Errorf("the error is %v", err)
+	}
+}
