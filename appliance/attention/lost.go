@@ -99,7 +99,7 @@ func (v survey) missing(state string, row *condition.Condition) error {
 		}
 	case task.Unknown:
 		c.Title = human.Plural(s.Tasks, "task", "tasks") + " may not have run"
-		c.Detail = andOthers(s.Name, s.Names) + ": never seen starting, and gone from the queue"
+		c.Detail = andOthers(s.Name, s.Names) + ": gone from the queue without being seen to start"
 		c.Next = "signalbox tasks list --state " + task.MayNotHaveRun
 		losses, err := task.BrokerLosses(v.tx, v.project.No, since)
 		if err != nil {

@@ -74,6 +74,7 @@ type explanation struct {
 	changed    []string // see changedArguments
 	gap        *Gap     // in Celery's events, since the task's last one
 
+	isUnstarted bool
 	hasVanished bool
 }
 
@@ -124,7 +125,7 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.isDropped, err = isDropped(tx, e.Task.No); err != nil {
 			return err
 		}
-		if e.hasVanished, err = hasVanished(tx, e.Task.No); err != nil {
+		if e.isUnstarted, e.hasVanished, err = selectUnstarted(tx, e.Task.No); err != nil {
 			return err
 		}
 		if e.workers, err = recentWorkers(tx, projectNo); err != nil {

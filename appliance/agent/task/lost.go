@@ -24,7 +24,7 @@ const (
 	AllLost  = "all_lost" // both
 )
 
-// MayNotHaveRun selects, in place of a state, the Unknown tasks that were never seen starting.
+// MayNotHaveRun selects, in place of a state, the Unknown tasks that were never seen starting, or whose next attempt is lost.
 const MayNotHaveRun = "may_not_have_run"
 
 // FilterStates lists what a filter accepts as a state.
@@ -159,9 +159,13 @@ func (e *explanation) lost() {
 	e.Advice = LostRetryWarning
 }
 
-// neverStarted explains an unknown task of which no start was reported.
+// neverStarted explains an unknown task that was last seen waiting to start.
 func (e *explanation) neverStarted() {
-	e.conclude(WaitsForNothing, "%s", NeverStartedWarning)
+	if e.Task.StartedAt == nil {
+		e.conclude(WaitsForNothing, "%s", NeverStartedWarning)
+	} else {
+		e.conclude(WaitsForNothing, "Celery was going to retry it, and its next attempt was never seen starting.")
+	}
 	e.Advice = "Check your application's log or result backend. If it did not run, send it again."
 	switch {
 	case e.hasVanished:
@@ -177,7 +181,7 @@ func (e *explanation) neverStarted() {
 }
 
 func (e *explanation) withoutResult() {
-	if e.Task.StartedAt == nil {
+	if e.Task.StartedAt == nil || e.isUnstarted {
 		e.neverStarted()
 		return
 	}

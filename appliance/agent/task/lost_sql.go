@@ -15,8 +15,9 @@ const (
 	// SQLMissing holds when it is lost or orphaned, or about to be judged.
 	SQLMissing = `(t.state = 'started' AND t.lost_run IS t.started_at AND coalesce(t.lost_at, t.missing_at) IS NOT NULL)`
 	sqlJudged  = `t.lost_at IS NOT NULL AND t.state = 'started' AND t.lost_run IS t.started_at`
-	// sqlUnstarted holds when it was never seen starting, and has left its queue for no known reason.
-	sqlUnstarted = `(t.state = 'unknown' AND t.started_at IS NULL AND t.lost_reason = 'in_gap')`
+	// sqlUnstarted holds when it has left its queue for no known reason, and was never seen starting or has lost its next attempt.
+	sqlUnstarted  = `(t.state = 'unknown' AND t.lost_reason = 'in_gap' AND ` + sqlLacksStart + `)`
+	sqlLacksStart = `(t.started_at IS NULL OR t.broker_loss IS NOT NULL AND t.lost_run IS t.started_at)`
 )
 
 var (
@@ -82,8 +83,8 @@ func tasksToFollow(tx store.Reader) ([]watchedTask, error) {
 // setLossMark stores the mark for the task's present start. updated_at stays, because it bounds the time of that start.
 func setLossMark(tx *store.Tx, taskNo int64, m lossMark) error {
 	_, err := tx.Exec(`UPDATE tasks AS t SET lost_run = started_at, missed_by = nullif(?1, ''), lost_reason = nullif(?2, ''), missing_at = ?3,
-ack_mode = coalesce(nullif(?4, 0), iif(?3 IS NULL, NULL, `+sqlWorkerAck+`)), probed_at = ?5, backend_state = nullif(?6, ''), lost_at = ?7
-WHERE task_no = ?8`, m.missedBy, m.reason, m.missingAt, int(m.ack), m.probedAt, m.backend, m.lostAt, taskNo)
+ack_mode = coalesce(nullif(?4, 0), iif(?3 IS NULL, NULL, `+sqlWorkerAck+`)), probed_at = ?5, backend_state = nullif(?6, ''), lost_at = ?7,
+broker_loss = iif(lost_run IS started_at, broker_loss, NULL) WHERE task_no = ?8`, m.missedBy, m.reason, m.missingAt, int(m.ack), m.probedAt, m.backend, m.lostAt, taskNo)
 	return err
 }
 

@@ -39,6 +39,7 @@ type Stream struct {
 	problems       streamProblems
 	settled        bool // the workers from before the gap have had their time to be heard
 	waiting        waitingTasks
+	retried        []string // the ids of the tasks that Celery has queued again since findWaitingTasks
 	starts         *startCounter
 	reservations   map[string]reservation // by task id; nil before the first reading of the broker
 	consumers      consumerWatch
@@ -95,6 +96,9 @@ func (s *Stream) Hear(ctx context.Context, heard []Heard) error {
 		}
 		if e.Type == celeryevent.TaskStarted {
 			s.starts.hearStart(e)
+		}
+		if e.Type == celeryevent.TaskRetried && len(s.retried) < waitingWindow {
+			s.retried = append(s.retried, e.TaskID)
 		}
 		steps = append(steps, s.workerIsBusy(e)...)
 		if ev, ok := s.decode(e); ok {

@@ -172,6 +172,16 @@ func eachStillWaiting(tx store.Reader, numbers []int64, visit func(t waitingTask
 	return eachWaitingAmong(tx, visit, `task_no IN (SELECT value FROM json_each(?))`, list)
 }
 
+// eachWaitingWithID visits the waiting ones among the project's tasks with these ids.
+func eachWaitingWithID(tx store.Reader, projectNo int64, taskIDs []string, visit func(t waitingTask, history []byte)) error {
+	list, err := store.JSONText(taskIDs)
+	if err != nil {
+		return err
+	}
+	return eachWaitingAmong(tx, visit, `task_no IN (SELECT n.task_no FROM json_each(?) j
+CROSS JOIN tasks n ON n.project_no = ? AND n.engine = 'celery' AND n.task_id = j.value)`, list, projectNo)
+}
+
 func eachWaitingAmong(tx store.Reader, visit func(t waitingTask, history []byte), among string, args ...any) error {
 	return store.Each(tx, func(row *store.Row) error {
 		var t waitingTask
@@ -226,11 +236,11 @@ WHERE task_no = ?2 AND updated_at = ?3`,
 	return res.RowsAffected() > 0, err
 }
 
-// hasVanished reports whether endUnheard has found the task gone without a gap, a purge or a worker without events to explain it.
-func hasVanished(tx store.Reader, taskNo int64) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM tasks t WHERE t.task_no = ? AND `+sqlUnstarted+` AND t.broker_loss = t.lost_at)`, taskNo).
-		Scan(&has)
-	return has, err
+// selectUnstarted reports whether the task may not have run. It has vanished if no gap, purge or worker without events explains that.
+func selectUnstarted(tx store.Reader, taskNo int64) (isUnstarted, hasVanished bool, err error) {
+	err = tx.QueryRow(`SELECT count(*), count(*) FILTER (WHERE t.broker_loss = t.lost_at) FROM tasks t WHERE t.task_no = ? AND `+sqlUnstarted,
+		taskNo).Scan(&isUnstarted, &hasVanished)
+	return isUnstarted, hasVanished, err
 }
 
 // selectPurges returns, by queue, when a command last purged it; "" stands for any queue. Only the project's newest commands can

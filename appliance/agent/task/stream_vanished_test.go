@@ -1,12 +1,14 @@
 package task_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/store"
 )
 
 // deploy replaces the worker's process, and lets something happen between the two.
@@ -152,5 +154,107 @@ func TestAPendingTaskIsNotBlamedOnEventsThatAreOn(t *testing.T) {
 	q.rest(30 * time.Second)
 	if text := q.explanation("gone"); !strings.Contains(text, "worker_send_task_events") {
 		t.Errorf("with a worker without events, explained with %q", text)
+	}
+}
+
+func (q *busyQueue) wantListed(state, taskIDs string) {
+	var where store.Where
+	task.MatchTasks(&where, 1, task.Filter{State: state})
+	testkit.NoError(q.t, q.db.View(q.t.Context(), func(tx store.Reader) error {
+		var listed string
+		err := tx.QueryRow(where.Text(`SELECT coalesce(group_concat(t.task_id), '') FROM tasks t`), where.Args...).Scan(&listed)
+		q.want("listed as "+state, listed, taskIDs)
+		return err
+	}))
+}
+
+func TestARetryOfCelerysThatVanishes(t *testing.T) {
+	t.Parallel()
+	receives := func(q *busyQueue) {
+		q.w.reports("received", "gone")
+		q.unacked = append(q.unacked, "gone")
+	}
+	retries := func(q *busyQueue) {
+		q.w.active--
+		q.w.reports("retried", "gone")
+	}
+	waits := func(q *busyQueue) {
+		retries(q)
+		q.low = append(q.low, "gone")
+	}
+	for name, c := range map[string]struct {
+		play   func(q *busyQueue)
+		losses int
+	}{
+		"before a worker has received it": {retries, 1},
+		"with the worker that held it": {func(q *busyQueue) {
+			retries(q)
+			receives(q)
+			q.deploy(q.loseData)
+		}, 1},
+		"whose receipt was announced first": {func(q *busyQueue) {
+			receives(q)
+			retries(q)
+			q.deploy(q.loseData)
+		}, 1},
+		"in a gap": {func(q *busyQueue) {
+			waits(q)
+			q.outage(q.loseData)
+		}, 1},
+		"it waits in the queue": {waits, 0},
+		"it waits behind a deep backlog": {func(q *busyQueue) {
+			q.send(&q.low, 50)
+			waits(q)
+		}, 0},
+		"a dead worker holds it": {func(q *busyQueue) {
+			retries(q)
+			receives(q)
+			q.deploy(func() {})
+		}, 0},
+		"a living worker holds what the broker has lost": {func(q *busyQueue) {
+			receives(q)
+			retries(q)
+			q.loseData()
+		}, 0},
+		"its next attempt runs for long": {func(q *busyQueue) {
+			retries(q)
+			q.run(12 * time.Second)
+			q.w.starts("gone")
+		}, 0},
+		"it ran in a gap": {func(q *busyQueue) {
+			waits(q)
+			q.outage(func() { q.take(&q.low, 1) })
+		}, 0},
+		"a worker without events has run it": {func(q *busyQueue) {
+			retries(q)
+			q.worker("silent").processed++
+		}, 0},
+	} {
+		for traffic, pass := range map[string]func(*busyQueue, time.Duration){"quiet": (*busyQueue).rest, "busy": (*busyQueue).work} {
+			t.Run(name+"/"+traffic, func(t *testing.T) {
+				q := newBusyQueue(t, true)
+				q.rest(2 * time.Minute)
+				q.sends("gone", "celery")
+				q.w.starts("gone")
+				q.rest(30 * time.Second)
+				c.play(q)
+				if traffic == "busy" {
+					q.send(&q.high, 1)
+				}
+				pass(q, 4*time.Minute)
+				q.wantLosses("losses", c.losses)
+				q.wantUnstarted("may not have run", fmt.Sprint(c.losses))
+				q.wantAlerts("no rule is run", "")
+				if c.losses == 0 {
+					return
+				}
+				if text := q.explanation("gone"); !strings.Contains(text, "next attempt was never seen starting") {
+					t.Errorf("explained with %q", text)
+				}
+				q.wantListed(task.MayNotHaveRun, "gone")
+				q.w.runs("gone")
+				q.wantLosses("it has turned up", 0)
+			})
+		}
 	}
 }

@@ -47,6 +47,7 @@ type waitingTask struct {
 	isHeld     bool
 	mayHaveETA bool   // only an agent has reported its last receipt, and agents leave that out
 	holder     string // the worker that this subscription has heard receiving it
+	isRequeued bool   // this subscription has heard Celery retry it. When it is due may not be known, so only a search can miss it.
 	misses     int    // searches in a row that have ruled it out
 }
 
@@ -55,12 +56,19 @@ func (t waitingTask) hasLeft(q *Queue, allEmpty bool) bool {
 	switch {
 	case t.misses >= missesOfGone:
 		return true
+	case t.isRequeued:
+		return false
 	case q == nil:
 		return t.inGap && !t.isHeld && allEmpty
 	case (t.isHeld || t.holder != "") && q.ReservedCount == nil, t.isHeld && t.mayHaveETA && optional.Value(q.ScheduledCount) > 0:
 		return false
 	}
 	return q.hasNoDueTasks()
+}
+
+// mayWaitUnseen reports whether the task may be a retry that a worker keeps until a time that no event has named.
+func (t waitingTask) mayWaitUnseen(q *Queue) bool {
+	return t.hasStarted && t.misses < missesOfGone && q != nil && optional.Value(q.ScheduledCount) > 0
 }
 
 func (q *Queue) hasNoDueTasks() bool {
@@ -75,7 +83,7 @@ type waitingTasks struct {
 	searchedAt time.Duration // by Clock.Elapsed
 }
 
-// findWaitingTasks looks at the tasks that have come since its last call.
+// findWaitingTasks looks at the tasks that have come or been queued again since its last call.
 func (s *Stream) findWaitingTasks(ctx context.Context) error {
 	w := &s.waiting
 	return s.r.st.View(ctx, func(tx store.Reader) error {
@@ -83,14 +91,28 @@ func (s *Stream) findWaitingTasks(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		w.searchedTo, err = eachWaitingTask(tx, s.peer.ProjectNo, w.searchedTo, func(t waitingTask, stored []byte) {
+		var found []waitingTask
+		isFound := map[int64]bool{}
+		follow := func(t waitingTask, stored []byte) {
 			t.beforeGap = gaps.Count > 0 && t.updatedAt.Before(s.peer.SessionStartedAt)
-			if s.classify(&t, stored) {
-				w.list = append(w.list, t)
+			if !isFound[t.no] && s.classify(&t, stored) {
+				found = append(found, t)
+				isFound[t.no] = true
 			}
-		})
+		}
+		if w.searchedTo, err = eachWaitingTask(tx, s.peer.ProjectNo, w.searchedTo, follow); err != nil {
+			return err
+		}
+		if len(s.retried) > 0 {
+			if err := eachWaitingWithID(tx, s.peer.ProjectNo, s.retried, follow); err != nil {
+				return err
+			}
+			s.retried = nil
+			w.list = slices.DeleteFunc(w.list, func(t waitingTask) bool { return isFound[t.no] })
+		}
+		w.list = append(w.list, found...)
 		w.list = w.list[max(len(w.list)-waitingWindow, 0):]
-		return err
+		return nil
 	})
 }
 
@@ -104,7 +126,11 @@ func (s *Stream) classify(t *waitingTask, stored []byte) bool {
 	if !t.beforeGap && !t.hasStarted && h.streamHeardLastReceipt() {
 		t.holder = h.steps[len(h.steps)-1].worker
 	}
-	return mayRunUnheard || t.isHeld || t.holder != ""
+	t.isRequeued = !t.beforeGap && h.streamHeardRetry()
+	if t.isRequeued {
+		t.holder = h.holderOfNextAttempt()
+	}
+	return mayRunUnheard || t.isHeld || t.holder != "" || t.isRequeued
 }
 
 // renewWaitingTasks catches up with the news of the due tasks. Most have started, and one that was only received is followed further.
@@ -274,7 +300,7 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 			return err
 		}
 		isLeftover := countingSince.Sub(t.dueAt) > leftoverAge
-		if !mayHaveRun && !t.hasStarted && !isLeftover {
+		if !mayHaveRun && !t.mayWaitUnseen(q) && !isLeftover {
 			missing = append(missing, t)
 		}
 	}

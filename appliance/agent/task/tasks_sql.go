@@ -147,7 +147,7 @@ func matchColumns(q *store.Where, f Filter) {
 		q.And("+" + sqlMissingAs[f.State]) // the plus keeps the planner on the index that gives the order
 	case MayNotHaveRun:
 		q.Equal("t.state", Unknown)
-		q.And("+t.started_at IS NULL")
+		q.And("+" + sqlLacksStart)
 	default:
 		q.Equal("t.state", f.State)
 	}

@@ -47,7 +47,7 @@ type ExportQuery struct {
 
 // TaskFilter selects tasks (agents H.5).
 type TaskFilter struct {
-	State      string    `json:"state" check:"enum=pending|received|started|success|failure|retry|revoked|rejected|unknown|all_lost|lost|orphaned|may_not_have_run" doc:"lost and orphaned select among the started tasks, and all_lost selects both; may_not_have_run selects the unknown ones that were never seen starting"`
+	State      string    `json:"state" check:"enum=pending|received|started|success|failure|retry|revoked|rejected|unknown|all_lost|lost|orphaned|may_not_have_run" doc:"lost and orphaned select among the started tasks, and all_lost selects both; may_not_have_run selects the unknown ones that were never seen starting, or whose next attempt is lost"`
 	Priority   string    `json:"priority" check:"enum=critical|high|normal|low"`
 	Name       string    `json:"name" check:"min=1,max=500"`
 	Search     string    `json:"search" check:"min=1,max=500" doc:"Part of the name or task id"`
