@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/config"
 	"signalbox/commands/cli"
 )
 
@@ -37,4 +38,52 @@ func TestRestoreUnderALostSecret(t *testing.T) {
 	says(cli.ExitOK, "signalbox agents create", "secret", "accept-loss", "--yes")
 	says(cli.ExitOK, "signalbox apikeys create", "secret", "check")
 	says(cli.ExitConflict, "no loss to accept", "secret", "accept-loss")
+}
+
+func TestAStartWithoutThePreviousSecretIsReported(t *testing.T) {
+	old := config.NewSecret(strings.Repeat("a", 32))
+	s := newServerShell(t, func(c *config.Config) { c.Secret.Secret = old })
+	restartWith := func(previous ...config.Secret) {
+		s.Stop()
+		s.Config.Secret = config.Secrets{Secret: config.NewSecret(strings.Repeat("b", 32)), PreviousSecrets: previous}
+		s.Restart()
+	}
+	wantReported := func(want bool) {
+		t.Helper()
+		code := Execute(t.Context(), []string{"secret", "check"}, s.stdio, cli.Assets{})
+		status := s.says("status")
+		if (code == cli.ExitFailed) != want || strings.Contains(status, "--previous-secrets-file") != want || strings.Contains(status, "All clear") == want {
+			t.Fatalf("want it reported: %t; secret check exits %d, and the status is %s", want, code, status)
+		}
+	}
+	s.says("status")
+	restartWith(old)
+	wantReported(false)
+	restartWith()
+	wantReported(true)
+	s.says("secret check", "api_key - admin", "--previous-secrets-file")
+	s.says("doctor", "problem master_secret")
+	restartWith(old)
+	wantReported(false)
+
+	restartWith()
+	s.says("secret accept-loss", "lost: api_key admin", "--yes")
+	wantReported(true)
+	s.says("secret accept-loss --yes", "loss accepted")
+	wantReported(false)
+	restartWith()
+	wantReported(false)
+
+	// The secret turns up, and is forgotten again.
+	restartWith(old)
+	restartWith()
+	wantReported(true)
+	backup := s.newBackup()
+	s.says("apikeys revoke admin --yes")
+	wantReported(false)
+
+	s.Stop()
+	s.stdio.Env = append(s.stdio.Env, "SIGNALBOX_SECRET="+strings.Repeat("b", 32))
+	s.says("restore --yes "+backup, "need a previous master secret")
+	s.says("doctor", "need a previous master secret")
 }

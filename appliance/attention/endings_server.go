@@ -28,7 +28,7 @@ var serverEnders = map[*condition.Condition]ender{
 	condition.LimitUnset:    removedAs("a size limit for history is chosen", ""),
 	condition.WorkHeld:      removedAs("no work is held any more", "All of it was run or skipped."),
 	condition.KeyUnreviewed: removedAs("", "The key was reviewed or revoked, or it has expired."),
-	condition.MasterSecret:  removedAs("", "The database's master secret is back, or its loss was accepted."),
+	condition.MasterSecret:  removedAs("", "The master secret is back or no longer needed, or its loss was accepted."),
 
 	condition.OtherWriter:   notSeenLately,
 	condition.Upgrade:       notSeenLately,

@@ -158,9 +158,9 @@ var (
 		Name: "master_secret", Level: Failing, Scope: Server, Kind: SetupFault,
 		Title:  "the master secret does not match the database",
 		Remedy: "signalbox secret check",
-		Cause:  "the database was written under another master secret; channels from before cannot be decrypted to send this, so watch the metric",
+		Cause:  "the master secret is wrong, or a previous one that is still needed is missing; channels may need it to send this, so watch the metric",
 		Doctor: Doctor{Check: "master_secret", Level: "problem"},
-		Gauge:  Gauge{"signalbox_master_secret_mismatch", "1 until the database's master secret is back, or `signalbox secret accept-loss` is run."},
+		Gauge:  Gauge{"signalbox_master_secret_mismatch", "1 until a missing master secret is back or no longer needed, or `signalbox secret accept-loss` is run."},
 	})
 	TLS = declare(Condition{
 		Name: "tls", Level: Failing, Scope: Server, AllClear: true,

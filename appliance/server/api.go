@@ -67,7 +67,7 @@ func apiServices(b *base, s *services) api.Services {
 		Makers:        maker.New(b.db),
 		Audit:         checkedAudit{b.auditLog.Bind(b.db), b},
 		Capacity:      s.capacity,
-		MasterSecret:  b.masterSecret(),
+		MasterSecret:  b.secrets,
 		Recovery:      s.backups.recoveryKits(),
 		Pruning:       s.settings,
 		System:        system{b, s},

@@ -22,6 +22,7 @@ import (
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/ops/doctor"
+	"signalbox/appliance/ops/mastersecret"
 	"signalbox/appliance/ops/pruning"
 	"signalbox/appliance/refusal"
 	"signalbox/store"
@@ -42,6 +43,7 @@ type base struct {
 	hub       *wake.Hub
 	registry  *prometheus.Registry // for transports, which register their own metrics
 	master    access.SecretSet
+	secrets   *mastersecret.Service
 	db        *store.DB
 	auditLog  *audit.Log
 	redactor  *redact.Redactor

@@ -70,6 +70,7 @@ func probes(b *base, s *services) []attention.Probe {
 		{Condition: condition.Replica, Check: s.backups.checkReplica},
 		{Condition: condition.Replaced, Check: sentence(s.ownership.Trouble)},
 		{Condition: condition.AuditChain, Check: b.recorded(store.AuditBroken, doctor.AuditBroken)},
+		{Condition: condition.MasterSecret, Check: b.probeSecret, Reads: true},
 		{Condition: condition.TLS, Check: sentence(s.certificates.Trouble)},
 		{Condition: condition.Clock, Check: s.agents.checkClocks},
 	}

@@ -257,7 +257,7 @@ func LookAtMachine(ctx context.Context, c *config.Config, now time.Time) doctor.
 	m := doctor.Look(ctx, s)
 	if m.DatabaseBytes > 0 {
 		fit, err := CompareSecret(ctx, c, filepath.Join(s.Dir, s.Database))
-		m.Master = &doctor.Master{Wrong: !fit.Matches, Err: err}
+		m.Master = &doctor.Master{Wrong: !fit.Matches, Lost: fit.Unaccepted(), Err: err}
 	}
 	if c.Server.OwnAuthority() {
 		var former string

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"signalbox/appliance/attention"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/ops/doctor"
@@ -12,13 +13,10 @@ import (
 	"signalbox/store"
 )
 
-func (b *base) masterSecret() *mastersecret.Service {
-	return &mastersecret.Service{Store: b.db, Secrets: b.master, Log: b.auditLog, Accepted: func() { b.notices.End(doctor.Secret) }}
-}
-
 // checkSecret warns of a master secret that is not the database's.
 func (b *base) checkSecret(ctx context.Context) error {
-	s, err := b.masterSecret().Start(ctx)
+	b.secrets = &mastersecret.Service{Store: b.db, Secrets: b.master, Log: b.auditLog, Accepted: func() { b.notices.End(doctor.Secret) }}
+	s, err := b.secrets.Start(ctx)
 	if err != nil {
 		return fmt.Errorf("fingerprint of the master secret: %w", err)
 	}
@@ -26,8 +24,23 @@ func (b *base) checkSecret(ctx context.Context) error {
 		b.log.Error().Str("fingerprint", s.Current).Str("expected", s.Expected).Msg("this master secret is not the one the database was written under: " +
 			"agents and API keys made before are refused; put the right secret back, or name it among the previous ones")
 		b.notices.Keep(doctor.WrongSecret())
+	} else if f, _ := b.probeSecret(ctx); f.Text != "" { // a check that fails has its own condition
+		b.log.Error().Str("remedy", f.Remedy).Msg(f.Text)
 	}
 	return nil
+}
+
+// probeSecret finds a wrong master secret, and else a previous one that is missing although something depends on it.
+func (b *base) probeSecret(ctx context.Context) (attention.Finding, error) {
+	if b.notices.Has(doctor.Secret) {
+		return b.noticed(doctor.Secret)(ctx)
+	}
+	lost, err := b.secrets.Unaccepted(ctx)
+	if err != nil || lost == 0 {
+		return attention.Finding{}, err
+	}
+	r := doctor.MissingSecret(lost)
+	return attention.Finding{Title: "a previous master secret is missing", Text: r.Found, Remedy: r.Remedy}, nil
 }
 
 // Fingerprints identify the master secrets that are set in c, as the audit log does.

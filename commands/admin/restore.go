@@ -179,6 +179,10 @@ func compareSecret(ctx context.Context, o *cli.Options, u *localUpkeep, file str
 		return nil
 	case s.Matches:
 		o.Out.Say("the master secret matches the backup")
+		if lost := s.Unaccepted(); lost > 0 {
+			o.Out.Say("tokens, API keys or settings that need a previous master secret which this command does not see: %d; "+
+				"make sure that the server gets it", lost)
+		}
 	default:
 		o.Out.Say("warning: the master secret does not match the backup (fingerprint %s, expected %s); credentials and settings "+
 			"that will not work: %d", s.Current, s.Expected, len(s.Lost))

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"signalbox/commands/cli"
@@ -21,9 +23,10 @@ func NewSecretCommand(opts *cli.Options) *cobra.Command {
 func newSecretCheckCommand(opts *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check",
-		Short: "Compare the master secret with the database; exit code 1 if it does not match",
+		Short: "Compare the master secret with the database; exit code 1 if one is wrong or missing",
 		Long: `Compare the running server's master secret with the fingerprint in the database, and list the credentials and settings
-that depend on a secret which the server does not have. For a stopped server, use signalbox doctor.`,
+that depend on a secret which the server does not have. The exit code is 1 until the secret is back, those are replaced,
+or you accept the loss. For a stopped server, use signalbox doctor.`,
 		Example: `  signalbox secret check
   signalbox secret check --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -31,8 +34,14 @@ that depend on a secret which the server does not have. For a stopped server, us
 			if err != nil {
 				return err
 			}
-			if err := showSecret(opts, s, "the master secret matches the database"); err != nil || s.Matches {
+			if err := showSecret(opts, s, "the master secret matches the database"); err != nil || !hasLossToAccept(s) {
 				return err
+			}
+			if s.Matches {
+				e := cli.Exitf(cli.ExitFailed, "a previous master secret is missing, and what was made under it does not work")
+				e.Hint = "restart with that secret in --previous-secrets-file FILE or secret.previous_secrets; " +
+					"to go on without it, run `signalbox secret accept-loss`"
+				return e
 			}
 			e := cli.Exitf(cli.ExitFailed, "the master secret does not match the database")
 			e.Hint = "put the right secret back and restart; if it is lost, run `signalbox secret accept-loss`"
@@ -56,7 +65,7 @@ cannot be verified without it.`,
 			if err != nil {
 				return err
 			}
-			if !s.Matches && !confirm.Yes {
+			if hasLossToAccept(s) && !confirm.Yes {
 				for _, row := range lostRows(s) {
 					opts.Out.Say("lost: %s %s (project: %s)", row[0], cli.OneLine(row[2]), row[1])
 				}
@@ -73,6 +82,10 @@ cannot be verified without it.`,
 	}
 	confirm.Add(cmd)
 	return cmd
+}
+
+func hasLossToAccept(s shape.MasterSecret) bool {
+	return !s.Matches || slices.ContainsFunc(s.Lost, func(l shape.LostCredential) bool { return !l.Accepted })
 }
 
 func askSecret(o *cli.Options, cmd *cobra.Command, path string) (s shape.MasterSecret, err error) {

@@ -79,7 +79,7 @@ groups:
         expr: signalbox_master_secret_mismatch == 1
         labels: {severity: critical}
         annotations:
-          summary: "The master secret of {{ $labels.instance }} does not match its database."
+          summary: "The master secret of {{ $labels.instance }} does not match its database, or a previous one is missing."
           description: "Put the right secret back, or accept its loss. See docs/troubleshooting.md#fix-a-wrong-or-lost-master-secret."
 
       - alert: SignalboxAuditChainBroken

@@ -13,7 +13,7 @@ func secretRoutes() []route {
 		route{at: "POST /secret/check", id: "checkMasterSecret", op: noInput[shape.MasterSecret]((*API).checkMasterSecret), local: true,
 			about: "Compare the master secret with the database, and list what depends on a secret that the server does not have."},
 		route{at: "POST /secret/accept-loss", id: "acceptSecretLoss", op: noInput[shape.MasterSecret]((*API).acceptSecretLoss), local: true,
-			about: "Accept that the database's master secret is lost, and go on with the current one. 409 if the secret matches."},
+			about: "Accept that the database's master secret or a previous one is lost, and go on without it. 409 if there is no loss to accept."},
 	)
 }
 
@@ -31,7 +31,8 @@ func (a *API) acceptSecretLoss(c *call) (shape.MasterSecret, error) {
 func MasterSecretOf(s mastersecret.Status) shape.MasterSecret {
 	out := shape.MasterSecret{Matches: s.Matches, Fingerprint: s.Current, DatabaseFingerprint: s.Expected, Lost: []shape.LostCredential{}}
 	for _, i := range s.Lost {
-		out.Lost = append(out.Lost, shape.LostCredential{Kind: string(i.Kind), Project: optional.Of(i.Project), Name: i.Name, Remedy: i.Kind.Remedy()})
+		out.Lost = append(out.Lost, shape.LostCredential{Kind: string(i.Kind), Project: optional.Of(i.Project), Name: i.Name,
+			Remedy: i.Kind.Remedy(), Accepted: i.Accepted})
 	}
 	return out
 }

@@ -164,13 +164,15 @@ func (w *watched) restartUnder(letters string, matches bool, lost string, statem
 
 func (w *watched) secretIs(matches bool, lost string) {
 	w.t.Helper()
-	w.knows(!matches, "secret accept-loss", "signalbox_master_secret_mismatch")
 	var s shape.MasterSecret
 	w.Do("POST", "/secret/check", nil, http.StatusOK, &s)
 	var got []string
+	isReported := !matches
 	for _, l := range s.Lost {
 		got = append(got, l.Kind+":"+l.Name)
+		isReported = isReported || !l.Accepted
 	}
+	w.knows(isReported, "secret accept-loss", "signalbox_master_secret_mismatch")
 	if s.Matches != matches || strings.Join(got, " ") != lost {
 		w.t.Fatalf("matches %v, lost %q; want %v, %q", s.Matches, got, matches, lost)
 	}

@@ -119,6 +119,14 @@ func WrongSecret() Result {
 			"If it is lost, run `signalbox secret accept-loss`.")
 }
 
+// MissingSecret is the result for a server that lacks a previous master secret on which so many things depend.
+func MissingSecret(lost int) Result {
+	return Secret.Is(Problem, "Tokens, API keys or settings that do not work without a previous master secret: %d. "+
+		"`signalbox secret check` lists them.", lost).
+		Do("Restart with that secret in `--previous-secrets-file FILE` or `secret.previous_secrets`. " +
+			"To go on without it, run `signalbox secret accept-loss`.")
+}
+
 // RaiseTimeout is the remedy for connections that are cut.
 const RaiseTimeout = "Raise the proxy's read timeout to 90 s; in nginx, `proxy_read_timeout 90s`."
 

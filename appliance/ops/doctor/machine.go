@@ -44,6 +44,7 @@ type Machine struct {
 // Master is how the master secret fits the database.
 type Master struct {
 	Wrong bool
+	Lost  int   // see mastersecret.Status.Unaccepted
 	Err   error // why that is not known
 }
 
@@ -120,6 +121,9 @@ func (m Master) judge() Result {
 		return Secret.Is(Skipped, "The master secret cannot be checked against the database: %v.", m.Err)
 	case m.Wrong:
 		return WrongSecret()
+	case m.Lost > 0:
+		return Secret.Is(Note, "Tokens, API keys or settings that need a previous master secret which this command does not see: %d.", m.Lost).
+			Do("Make sure that the server gets it, in `--previous-secrets-file FILE` or `secret.previous_secrets`.")
 	}
 	return Secret.Is(OK, "The master secret matches the database.")
 }

@@ -4,8 +4,11 @@ package mastersecret
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/audit"
@@ -50,6 +53,10 @@ type Item struct {
 	Kind    Kind
 	Project string // slug; "" outside projects
 	Name    string
+	// Accepted is set if a person has accepted its loss.
+	Accepted bool
+
+	key string // tells it from all others, and from its replacement
 }
 
 // Status is how a set of secrets fits a database.
@@ -57,6 +64,16 @@ type Status struct {
 	Matches           bool
 	Current, Expected string // fingerprints
 	Lost              []Item // also with Matches: after a loss was accepted, or a previous secret was dropped
+}
+
+// Unaccepted counts what is lost without anybody having accepted that.
+func (s Status) Unaccepted() (n int) {
+	for _, item := range s.Lost {
+		if !item.Accepted {
+			n++
+		}
+	}
+	return n
 }
 
 // unknown stands for a secret of which only encrypted values are left.
@@ -67,6 +84,26 @@ type record struct {
 	Expected string `json:"expected"`
 	// A hash does not tell which secret made it. Row numbers only grow, so ranges of them do.
 	Ranges map[Kind][]rowRange `json:"ranges"`
+	// Accepted has the keys of the items whose loss was accepted.
+	Accepted map[string]bool `json:"accepted,omitempty"`
+}
+
+// accept replaces the accepted losses.
+func (r *record) accept(items []Item) {
+	r.Accepted = map[string]bool{}
+	for _, item := range items {
+		r.Accepted[item.key] = true
+	}
+}
+
+// namesOthers reports whether the database has been served under a secret that is not among these.
+func (r *record) namesOthers(have fingerprints) bool {
+	for _, ranges := range r.Ranges {
+		if slices.ContainsFunc(ranges, func(rows rowRange) bool { return have.lack(rows.Fingerprint) }) {
+			return true
+		}
+	}
+	return false
 }
 
 type rowRange struct {
@@ -123,14 +160,18 @@ func compare(tx store.Reader, secrets access.SecretSet) (s Status, r record, err
 	}
 	s = Status{Matches: !have.lack(r.Expected) || r.Expected == unknown && len(unreadable) == 0, Current: have[0], Expected: r.Expected}
 	for _, c := range credentials {
+		c.key = c.id.String()
 		switch origin := r.origin(c.Kind, c.no); {
 		case have.lack(origin):
 			s.Lost = append(s.Lost, c.Item)
 		case !s.Matches && c.Kind == AgentToken && origin != s.Current:
-			s.Lost = append(s.Lost, Item{SigningSecret, c.Project, c.Name})
+			s.Lost = append(s.Lost, Item{Kind: SigningSecret, Project: c.Project, Name: c.Name, key: "signing " + c.key})
 		}
 	}
 	s.Lost = append(s.Lost, unreadable...)
+	for i := range s.Lost {
+		s.Lost[i].Accepted = r.Accepted[s.Lost[i].key]
+	}
 	return s, r, nil
 }
 
@@ -141,6 +182,7 @@ func undecryptable(tx store.Reader, secrets access.SecretSet) (items []Item, err
 	}
 	err = eachEncrypted(tx, func(item Item, sealed, label []byte) {
 		if _, _, err := sealer.Open(sealed, label); err != nil {
+			item.key = fmt.Sprintf("%.16x", sha256.Sum256(sealed))
 			items = append(items, item)
 		}
 	})
@@ -178,6 +220,8 @@ type Service struct {
 	Secrets  access.SecretSet
 	Log      *audit.Log
 	Accepted func() // called once a loss was accepted
+
+	mayLack atomic.Bool // see Unaccepted
 }
 
 // Start must run before anything is written under the secrets. The current one becomes the expected one only if that is among
@@ -185,12 +229,14 @@ type Service struct {
 func (s *Service) Start(ctx context.Context) (status Status, err error) {
 	var r record
 	changed := false
+	have := fingerprints(s.Secrets.AuditKeys().Fingerprints())
 	err = s.Store.View(ctx, func(tx store.Reader) error {
 		if r, err = selectRecord(tx); err != nil {
 			return err
 		}
-		stored, current := r.Expected, s.Secrets.AuditKeys().Fingerprints()[0]
-		if stored == current && r.origin(AgentToken, math.MaxInt64) == current {
+		stored, current := r.Expected, have[0]
+		mayBeBack := len(r.Accepted) > 0 && len(have) > 1 // a secret whose loss was accepted
+		if stored == current && r.origin(AgentToken, math.MaxInt64) == current && !mayBeBack {
 			status = Status{Matches: true, Current: current, Expected: current}
 			return nil
 		}
@@ -200,11 +246,15 @@ func (s *Service) Start(ctx context.Context) (status Status, err error) {
 		if status.Matches {
 			r.Expected = current
 		}
+		// What works again must be reported if it is lost once more.
+		accepted := len(r.Accepted)
+		r.accept(slices.DeleteFunc(slices.Clone(status.Lost), func(item Item) bool { return !item.Accepted }))
 		agent, key, err := selectNextNumbers(tx)
 		agents, keys := r.begin(AgentToken, agent, current), r.begin(APIKey, key, current)
-		changed = agents || keys || stored != r.Expected
+		changed = agents || keys || stored != r.Expected || accepted != len(r.Accepted)
 		return err
 	})
+	s.mayLack.Store(r.namesOthers(have))
 	if err != nil || !changed {
 		return status, err
 	}
@@ -220,28 +270,47 @@ func (s *Service) Status(ctx context.Context) (status Status, err error) {
 	return status, err
 }
 
-// AcceptLoss makes the current secret the expected one. It deletes nothing, since the lost one may yet turn up. Conflict if the
-// secret matches.
+// Unaccepted is that of Status. Nothing more is lost while the server runs, so it stops reading once it has found none.
+func (s *Service) Unaccepted(ctx context.Context) (int, error) {
+	if !s.mayLack.Load() {
+		return 0, nil
+	}
+	status, err := s.Status(ctx)
+	if err == nil && status.Unaccepted() == 0 {
+		s.mayLack.Store(false)
+	}
+	return status.Unaccepted(), err
+}
+
+// AcceptLoss makes the current secret the expected one, and accepts all that is lost. It deletes nothing, since the lost secret may
+// yet turn up. Conflict if there is nothing to accept.
 func (s *Service) AcceptLoss(ctx context.Context, who access.Principal) (status Status, err error) {
 	err = s.Store.Update(ctx, "accept secret loss", func(tx *store.Tx) (err error) {
 		var r record
 		if status, r, err = compare(tx, s.Secrets); err != nil {
 			return err
 		}
-		if status.Matches {
+		if status.Matches && status.Unaccepted() == 0 {
 			return fault.New(fault.Conflict, "the master secret matches the database; there is no loss to accept")
 		}
 		r.Expected = status.Current
+		r.accept(status.Lost)
 		if err := putRecord(tx, r); err != nil {
 			return err
 		}
-		return access.Record(tx, s.Log, who, "secret.loss_accepted", 0, "database", "signalbox",
-			map[string]any{"lost_fingerprint": status.Expected, "lost_items": len(status.Lost)})
+		details := map[string]any{"lost_items": len(status.Lost)}
+		if !status.Matches {
+			details["lost_fingerprint"] = status.Expected
+		}
+		return access.Record(tx, s.Log, who, "secret.loss_accepted", 0, "database", "signalbox", details)
 	})
 	if err != nil {
 		return Status{}, err
 	}
 	s.Accepted()
 	status.Matches, status.Expected = true, status.Current
+	for i := range status.Lost {
+		status.Lost[i].Accepted = true
+	}
 	return status, nil
 }

@@ -10,8 +10,9 @@ type MasterSecret struct {
 
 // LostCredential depends on a master secret that the server does not have.
 type LostCredential struct {
-	Kind    string  `json:"kind"`
-	Project *string `json:"project"`
-	Name    string  `json:"name"`
-	Remedy  string  `json:"remedy"`
+	Kind     string  `json:"kind"`
+	Project  *string `json:"project"`
+	Name     string  `json:"name"`
+	Remedy   string  `json:"remedy"`
+	Accepted bool    `json:"accepted"`
 }
