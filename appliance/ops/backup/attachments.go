@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,7 +18,7 @@ import (
 
 // HasAttachments reports whether the backup at path was made with its attachments, which a plain copy of the database is not.
 func HasAttachments(path string) bool {
-	return exists(beside(path, suffixAttachments)) || exists(beside(path, suffixMark))
+	return exists(beside(path, suffixAttachments)) || exists(beside(path, suffixChecksums)) || exists(beside(path, suffixMark))
 }
 
 // AttachmentDir is where the backup at path has its attachments.
@@ -214,17 +212,12 @@ func hexNames(dir string, digits int) (names []string, err error) {
 
 // CheckAttachment reads an attachment and compares it with its name. A missing one is fs.ErrNotExist.
 func CheckAttachment(path string) error {
-	f, err := os.Open(path)
+	digest, err := digestOf(context.Background(), path)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }()
-	sum := sha256.New()
-	if _, err := io.Copy(sum, f); err != nil {
-		return err
-	}
 	shard, name := filepath.Base(filepath.Dir(path)), filepath.Base(path)
-	if hex.EncodeToString(sum.Sum(nil)) != shard+name {
+	if digest != shard+name {
 		return fmt.Errorf("the attachment %s/%s is damaged", shard, name)
 	}
 	return nil

@@ -1,8 +1,8 @@
 // Package backup keeps checked copies of the database, with their attachments, in one directory, and makes them by schedule.
 // It never replaces a finished backup, and deletes only those that this server's schedule made.
 //
-// A backup is up to three entries with one stem: the database (.db), the attachments (.media) and the schedule's mark
-// (.scheduled). The database gets its name last and loses it first, so whatever is listed is whole.
+// A backup is up to four entries with one stem: the database (.db), the attachments (.media), the checksums of both (.checksums)
+// and the schedule's mark (.scheduled). The database gets its name last and loses it first, so whatever is listed is whole.
 package backup
 
 import (
@@ -25,6 +25,7 @@ import (
 const (
 	nameLayout        = "signalbox-20060102T150405Z.db"
 	suffixAttachments = ".media"
+	suffixChecksums   = ".checksums"
 	suffixMark        = ".scheduled"
 
 	// ahead is how far a name may be ahead of a clock that is right: another had its second, or another machine gave it.
@@ -175,7 +176,11 @@ func (d Directory) add(ctx context.Context, now time.Time, mark Mark, spare int6
 			bad = true
 			return fault.Wrap(fault.Unavailable, err, "the copy did not pass its check and was discarded: %v", err)
 		}
-		if f, err = d.publish(staged, now, mark); err != nil {
+		sums, err := checksumsOf(ctx, staged)
+		if err != nil {
+			return failed(err)
+		}
+		if f, err = d.publish(staged, now, mark, sums); err != nil {
 			return failed(err)
 		}
 		return nil
@@ -224,7 +229,7 @@ func (d Directory) claimName(now time.Time) (f File, release func(), err error) 
 }
 
 // publish gives the staged backup its name.
-func (d Directory) publish(staged string, now time.Time, mark Mark) (File, error) {
+func (d Directory) publish(staged string, now time.Time, mark Mark, sums Checksums) (File, error) {
 	info, err := os.Stat(staged)
 	if err != nil {
 		return File{}, err
@@ -236,6 +241,9 @@ func (d Directory) publish(staged string, now time.Time, mark Mark) (File, error
 	defer release()
 	if f.Size, f.Mark = info.Size(), mark; f.Scheduled() {
 		err = mark.write(f.Path)
+	}
+	if err == nil {
+		err = sums.write(f.Path)
 	}
 	if from := beside(staged, suffixAttachments); err == nil && exists(from) {
 		err = os.Rename(from, beside(f.Path, suffixAttachments))
@@ -254,7 +262,7 @@ func (d Directory) publish(staged string, now time.Time, mark Mark) (File, error
 
 // Remove deletes a backup. The mark goes last: it tells whose the rest is after a crash.
 func Remove(f File) error {
-	for _, path := range []string{f.Path, beside(f.Path, suffixAttachments), beside(f.Path, suffixMark)} {
+	for _, path := range []string{f.Path, beside(f.Path, suffixAttachments), beside(f.Path, suffixChecksums), beside(f.Path, suffixMark)} {
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ func TestCopiesOfOneSecondAreBothKeptAndRestore(t *testing.T) {
 	second, err2 := d.Add(t.Context(), now)
 	listed, err3 := d.List()
 	entries, _ := os.ReadDir(d.Path())
-	if err1 != nil || err2 != nil || err3 != nil || len(entries) != 2 || len(listed) != 2 || listed[0] != second || listed[1] != first {
+	if err1 != nil || err2 != nil || err3 != nil || len(entries) != 4 || len(listed) != 2 || listed[0] != second || listed[1] != first {
 		t.Fatalf("listed %v of %v: %v, %v, %v", listed, entries, err1, err2, err3)
 	}
 	if _, err := store.Restore(t.Context(), first.Path, filepath.Join(t.TempDir(), "signalbox.db"), now); err != nil {

@@ -166,7 +166,7 @@ func TestOldBackupsGoOnlyAfterAGoodOne(t *testing.T) {
 	r.restart(2 * settle)
 	r.want(6, 3, "")
 	entries, _ := os.ReadDir(r.o.Directory.Path())
-	if !exists(byHand.Path) || len(entries) != 2+3+3 {
+	if !exists(byHand.Path) || len(entries) != 3+4+4 {
 		t.Errorf("left %v", entries)
 	}
 }

@@ -51,11 +51,11 @@ func (u *Uploader) removeExpired(ctx context.Context, p plan) error {
 }
 
 // expired returns manifests by the rule for local backups, counting the newest of those even if it has yet to arrive. None go
-// while the restore test fails, nor do the last one that passed and the newest that is intact.
+// while the restore test fails or is awaited, nor do the last one that passed and the newest that is intact.
 func (u *Uploader) expired(p plan) (names []string) {
 	s := u.own.state.get()
 	lastGood := s.newest()
-	if p.newest.Path == "" || lastGood.ID == "" || s.Test.FailedID != "" {
+	if p.newest.Path == "" || lastGood.ID == "" || s.Test.FailedID != "" || s.Test.Doubt {
 		return nil
 	}
 	made := backup.File{At: p.newest.At, Mark: backup.Mark{Epoch: p.newest.Epoch, Owner: s.KeyID}}

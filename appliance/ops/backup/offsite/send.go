@@ -3,6 +3,8 @@ package offsite
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +20,7 @@ type SendOptions struct {
 	ID      string                      // keeps apart the backups that two servers made in the same second
 	Recheck bool                        // read back what the bucket has already, and replace what is damaged
 	Guard   func(context.Context) error // can refuse the backup just before it comes to exist
-	Skipped func(error)                 // is told of attachments that are damaged on this machine, and so left out
+	Skipped func(error)                 // is told of attachments that are damaged or missing on this machine, and so left out
 }
 
 // idLayout is how the ID of a backup begins.
@@ -28,25 +30,43 @@ func (s *Store) idOf(f backup.File, server string) string {
 	return f.At.UTC().Format(idLayout) + s.blind("server", []byte(server))[:8]
 }
 
-// Send uploads what the bucket lacks of a backup, and then its manifest. Repeat it to resume.
+// Send uploads what the bucket lacks of a backup, and then its manifest. Repeat it to resume. A database that has changed
+// since it was made is backup.ErrDamaged, and gets no manifest.
 func (s *Store) Send(ctx context.Context, f backup.File, o SendOptions) (Backup, error) {
 	db, err := os.Open(f.Path) // stays readable if the backup is pruned during a slow upload
 	if err != nil {
 		return Backup{}, err
 	}
 	defer db.Close()
+	sums, err := backup.ReadChecksums(f.Path)
+	if err != nil {
+		return Backup{}, err
+	}
+	if o.Skipped == nil {
+		o.Skipped = func(error) {}
+	}
 	u := upload{store: s, o: o, buffer: make([]byte, partSize)}
 	u.Backup = Backup{ID: cmp.Or(o.ID, s.idOf(f, "")), Name: filepath.Base(f.Path), At: f.At.UTC(), Epoch: f.Epoch}
 	if u.present, err = s.list(ctx, dirAttachments, dirDatabases+u.ID+"/"); err != nil {
 		return Backup{}, err
 	}
 	media := backup.AttachmentDir(f.Path)
-	err = f.EachAttachment(ctx, func(name string, size int64) error { return u.attachment(ctx, media, attachment{name, size}) })
+	err = f.EachAttachment(ctx, func(name string, size int64) error {
+		delete(sums.Attachments, name)
+		return u.attachment(ctx, media, attachment{name, size})
+	})
 	if err != nil {
 		return Backup{}, err
 	}
-	if err := u.database(ctx, db); err != nil {
+	for name := range sums.Attachments {
+		o.Skipped(fmt.Errorf("the attachment %s is missing", name))
+	}
+	sent := sha256.New()
+	if err := u.database(ctx, io.TeeReader(db, sent)); err != nil {
 		return Backup{}, err
+	}
+	if err := sums.Compare(hex.EncodeToString(sent.Sum(nil))); err != nil {
+		return Backup{}, fmt.Errorf("%s: %w", f.Path, err)
 	}
 	if o.Guard != nil {
 		if err := o.Guard(ctx); err != nil {
@@ -66,7 +86,10 @@ type upload struct {
 
 func (u *upload) attachment(ctx context.Context, media string, a attachment) error {
 	parts, path := u.store.partsOf(a), filepath.Join(media, a.Name)
-	complete := !slices.ContainsFunc(parts, func(name string) bool { return !u.present.has(name) })
+	// A file that was cut short has fewer parts. To name only those would let pruning remove the others.
+	longer := u.store.partsOf(attachment{a.Name, a.Size + partSize})
+	isCut := a.Size == 0 || u.present.has(longer[len(parts)])
+	complete := !isCut && !slices.ContainsFunc(parts, func(name string) bool { return !u.present.has(name) })
 	if !complete || u.o.Recheck {
 		// Damaged content under a good name would be taken for sent by every later backup.
 		if damage := backup.CheckAttachment(path); damage == nil {
@@ -74,9 +97,7 @@ func (u *upload) attachment(ctx context.Context, media string, a attachment) err
 				return err
 			}
 		} else if !complete {
-			if u.o.Skipped != nil {
-				u.o.Skipped(damage)
-			}
+			u.o.Skipped(damage)
 			return nil
 		}
 	}

@@ -32,6 +32,7 @@ type progress struct {
 	Location string    `json:"location,omitempty"`
 	Backups  []Backup  `json:"backups,omitempty"` // as last listed
 	Begun    string    `json:"begun,omitempty"`   // the name of a scheduled backup that is partly sent
+	Damaged  []damaged `json:"damaged,omitempty"`
 	Pending  int       `json:"pending,omitempty"`
 	Waiting  time.Time `json:"waiting,omitzero"` // since when backups are pending and none has arrived
 	Error    string    `json:"error,omitempty"`
@@ -46,12 +47,20 @@ type progress struct {
 	Strays []string  `json:"strays,omitempty"` // IDs of backups that a clone with version 0.3.0 has sent
 }
 
+// damaged is a local backup that is not sent, because it has changed since it was made.
+type damaged struct {
+	Name string    `json:"name"`
+	At   time.Time `json:"at"`
+}
+
 type testState struct {
 	Began    time.Time `json:"began,omitzero"` // of one that has no verdict
 	Passed   time.Time `json:"passed,omitzero"`
 	PassedID string    `json:"passed_id,omitempty"`
 	FailedID string    `json:"failed_id,omitempty"` // until one passes
 	Error    string    `json:"error,omitempty"`     // why it failed, or could not be run
+	// Doubt is set from when an upload has left out an attachment until the next verdict.
+	Doubt bool `json:"doubt,omitempty"`
 }
 
 func readState(dataDir string) (s state, err error) {

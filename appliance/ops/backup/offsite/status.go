@@ -43,7 +43,7 @@ func (u *Uploader) Status() Status {
 	}
 	uploadsFail := isOverdue || u.turns.lasting() != nil || u.turns.isRefusal()
 	testsFail := s.Test.FailedID != "" || s.Test.Error != "" && u.cutTests.Load() != 1
-	status.MayPass = status.Outage == "" && !uploadsFail && !testsFail
+	status.MayPass = status.Outage == "" && !uploadsFail && !testsFail && s.unsent() == ""
 	return status
 }
 
@@ -70,6 +70,16 @@ func (s state) newest() Backup {
 	return abandoned
 }
 
+// unsent names a damaged backup for which no newer one has arrived; "" if there is none.
+func (s state) unsent() string {
+	for _, d := range s.Damaged {
+		if d.At.After(s.newest().At) {
+			return d.Name
+		}
+	}
+	return ""
+}
+
 func (s state) status() Status {
 	out := Status{Location: s.Location, Last: s.newest().At, Tested: s.Test.Passed, Pending: s.Pending, Stopped: s.ReplacedBy.ID != ""}
 	for _, b := range s.Backups {
@@ -85,6 +95,9 @@ func (s state) status() Status {
 	case out.Stopped:
 	case s.Error != "":
 		out.Trouble = fmt.Sprintf("Off-site backups are failing: %s. %s The server keeps trying.", s.Error, last)
+	case s.unsent() != "":
+		out.Trouble = fmt.Sprintf("The local backup %s is damaged, so it was not sent off-site. %s Check the disk, and run `signalbox backups create`.",
+			s.unsent(), last)
 	case s.Test.Error != "":
 		out.Trouble = "The restore test of the off-site backup failed: " + s.Test.Error +
 			". Run `signalbox backups verify --offsite` to try again; `signalbox backups create` sends a new backup."

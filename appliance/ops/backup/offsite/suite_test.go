@@ -29,6 +29,8 @@ func runSuite(t *testing.T, server *s3test.Server) {
 		"resumes at every write": resumesAtEveryWrite,
 		"forgeries":              forgeries,
 		"damaged attachments":    damagedAttachments,
+		"damaged local backup":   damagedLocalBackup,
+		"truncated attachment":   truncatedAttachment,
 		"order":                  order,
 		"claims":                 claims,
 		"wrong settings":         wrongSettings,

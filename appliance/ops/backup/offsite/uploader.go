@@ -121,6 +121,7 @@ func (u *Uploader) sync(ctx context.Context) error {
 			return nil
 		}
 	}
+	u.setAsideDamaged(ctx, p.pending)
 	p, err = u.uploadWithinQuota(ctx)
 	if err != nil {
 		return err
@@ -132,6 +133,17 @@ func (u *Uploader) sync(ctx context.Context) error {
 		return fmt.Errorf("old backups were not removed: %w", err)
 	}
 	return nil
+}
+
+// setAsideDamaged comes before the upload, since a full bucket is pruned on the strength of what is pending. Send reports a
+// backup that cannot be read.
+func (u *Uploader) setAsideDamaged(ctx context.Context, pending []backup.File) {
+	for _, f := range pending {
+		if errors.Is(backup.CheckDatabase(ctx, f.Path), backup.ErrDamaged) {
+			u.own.log.Error().Str("file", f.Path).Msg("a damaged backup is not sent off-site")
+			u.own.update(func(s *state) { s.Damaged = append(slices.Clone(s.Damaged), damaged{nameOf(f), f.At}) })
+		}
+	}
 }
 
 // upload sends what the bucket lacks.
@@ -164,7 +176,7 @@ func (u *Uploader) strays(s state, all []Backup) (ids []string) {
 
 type plan struct {
 	local   []backup.File
-	newest  backup.File // that the schedule has made of this database; may be zero
+	newest  backup.File // that the schedule has made of this database; zero if there is none, or it is damaged
 	pending []backup.File
 }
 
@@ -175,8 +187,11 @@ func (u *Uploader) plan() (p plan, err error) {
 	if p.local, err = u.o.Directory.List(); err != nil {
 		return p, err
 	}
+	isDamaged := func(f backup.File) bool {
+		return slices.ContainsFunc(u.own.state.get().Damaged, func(d damaged) bool { return d.Name == nameOf(f) })
+	}
 	mark := backup.Mark{Epoch: u.o.Epoch, Owner: u.o.Directory.Owner}
-	if i := slices.IndexFunc(p.local, func(f backup.File) bool { return f.Mark == mark }); i >= 0 {
+	if i := slices.IndexFunc(p.local, func(f backup.File) bool { return f.Mark == mark }); i >= 0 && !isDamaged(p.local[i]) {
 		p.newest = p.local[i]
 	}
 	u.own.update(func(s *state) {
@@ -184,13 +199,16 @@ func (u *Uploader) plan() (p plan, err error) {
 		for _, f := range slices.Backward(p.local) {
 			id := s.History.UploadOf(f.At)
 			sent := slices.ContainsFunc(s.Backups, func(b Backup) bool { return b.ID == id && b.Problem == "" })
-			if !sent && (f == p.newest || nameOf(f) == s.Begun || slices.Contains(queued, nameOf(f))) {
+			if !sent && !isDamaged(f) && (f == p.newest || nameOf(f) == s.Begun || slices.Contains(queued, nameOf(f))) {
 				p.pending, names = append(p.pending, f), append(names, nameOf(f))
 			}
 		}
 		if !slices.Contains(names, s.Begun) {
 			s.Begun = ""
 		}
+		s.Damaged = slices.DeleteFunc(slices.Clone(s.Damaged), func(d damaged) bool {
+			return !slices.ContainsFunc(p.local, func(f backup.File) bool { return nameOf(f) == d.Name })
+		})
 		added := s.Manual[len(queued):]
 		s.Manual = append(slices.DeleteFunc(slices.Clone(queued), func(name string) bool { return !slices.Contains(names, name) }), added...)
 		if s.Pending, s.Waiting = len(names)+len(added), cmp.Or(s.Waiting, u.own.clock.Now()); s.Pending == 0 {
@@ -212,7 +230,10 @@ func (u *Uploader) send(ctx context.Context, f backup.File) error {
 	}
 	s := u.own.state.get()
 	_, err := u.own.store.Send(ctx, f, SendOptions{ID: s.History.UploadOf(f.At), Recheck: s.Test.FailedID != "", Guard: u.own.check,
-		Skipped: func(err error) { u.own.log.Warn().Err(err).Msg("an attachment is left out of the off-site backup") }})
+		Skipped: func(err error) {
+			u.own.log.Warn().Err(err).Msg("an attachment is left out of the off-site backup")
+			u.own.update(func(s *state) { s.Test.Doubt = true })
+		}})
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package offsite
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/http"
@@ -120,6 +121,38 @@ func prunes(f *fixture) {
 	f.keeps(11, 10, 7, 3, 2, 1)
 	neighbour.keeps(3, 2)
 	neighbour.holds(neighbour.list()[0], "day 3", "shared")
+}
+
+func damagedLocalBackup(f *fixture) {
+	m := f.machine("e").start()
+	m.days(3)
+	f.keeps(4, 3, 2)
+	bad := m.scheduled()
+	checksums := fmt.Sprintf("%x  %s\n", sha256.Sum256([]byte("what it once held")), nameOf(bad))
+	testkit.NoError(f, os.WriteFile(strings.TrimSuffix(bad.Path, ".db")+".checksums", []byte(checksums), 0o600))
+	if _, err := f.store.Send(f.Context(), bad, SendOptions{}); !errors.Is(err, backup.ErrDamaged) {
+		f.Errorf("damage during the upload: %v", err)
+	}
+	m.turn(nameOf(bad) + " is damaged")
+	m.start().turn(nameOf(bad) + " is damaged")
+	f.keeps(4, 3, 2)
+	m.days(1)
+	f.keeps(6, 4, 2)
+}
+
+func truncatedAttachment(f *fixture) {
+	m := f.machine("e").start()
+	m.days(1)
+	m.days(2, "hello")
+	m.up.o.Start = func(context.Context, string) (backup.Drilled, error) {
+		return backup.Drilled{Problem: "it is missing"}, nil
+	}
+	for range 2 {
+		testkit.NoError(f, os.Truncate(attachmentPath(m.scheduled("hello").Path, "hello"), 0))
+		m.turn("it is missing")
+	}
+	f.keeps(6, 5, 4, 3, 2)
+	f.holds(f.list()[2], "day 4", "hello")
 }
 
 func damagedManifestKeepsItsParts(f *fixture) {

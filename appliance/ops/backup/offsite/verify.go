@@ -12,15 +12,15 @@ import (
 )
 
 // dueTest returns the newest backup that this server has sent, if it is to be tested. After a failure that is the next one:
-// the same would fail again.
+// the same would fail again. One that may be incomplete is tested at once, also without a schedule.
 func (u *Uploader) dueTest() (Backup, bool) {
 	s, now := u.own.state.get(), u.own.clock.Now()
 	i := slices.IndexFunc(s.Backups, func(b Backup) bool { return b.Problem == "" && b.ID == s.History.UploadOf(b.At) && !s.isAbandoned(b) })
-	if i < 0 || u.o.Every == 0 || now.Sub(s.Test.Began).Abs() < idleEvery {
+	if i < 0 || u.o.Every == 0 && !s.Test.Doubt && s.Test.FailedID == "" || now.Sub(s.Test.Began).Abs() < idleEvery {
 		return Backup{}, false
 	}
 	b := s.Backups[i]
-	return b, b.ID != s.Test.FailedID && (s.Test.Error != "" || now.Sub(s.Test.Passed).Abs() >= backup.DrillEvery)
+	return b, b.ID != s.Test.FailedID && (s.Test.Doubt || s.Test.Error != "" || now.Sub(s.Test.Passed).Abs() >= backup.DrillEvery)
 }
 
 // Verify runs the restore test on the server's newest backup in the bucket, after the upload that is under way. If it passes, a
@@ -71,6 +71,7 @@ func (u *Uploader) test(ctx context.Context, b Backup) (backup.Drilled, error) {
 			s.Test.Error = textOf(err)
 		case found.Problem != "":
 			s.Test.Began, s.Test.FailedID, s.Test.Error = time.Time{}, b.ID, textOf(errors.New(found.Problem))
+			s.Test.Doubt = false
 		default:
 			s.Test = testState{Passed: u.own.clock.Now(), PassedID: b.ID}
 		}
