@@ -10,23 +10,15 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
-	"signalbox/appliance/ops/backup"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/s3/s3test"
 )
 
 func TestRecoverChecksAttachmentsAndTakesThemFromOtherBackups(t *testing.T) {
-	const name = "2c/f24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"
 	bucket := s3test.Mock(t)
 	s := newServerShell(t, func(c *config.Config) { c.Offsite = bucket.Config() })
-	a := s.RoomAgent("sender")
-	req := testkit.Must(http.NewRequest("POST", s.URL()+"/agents/"+a.AgentID.String()+"/rooms/"+s.Room("plaza", a).String()+"/media",
-		strings.NewReader("--b\r\nContent-Disposition: form-data; name=files; filename=a.txt\r\n\r\nhello\r\n--b--\r\n")))
-	req.Header = http.Header{"Authorization": {"Bearer " + a.Token.Reveal()}, "Content-Type": {"multipart/form-data; boundary=b"}}
-	testkit.NoError(t, testkit.Must(s.Client().Do(req)).Body.Close())
-	kit := filepath.Join(t.TempDir(), "kit.age")
-	s.input = "a long passphrase\n"
-	s.says("recovery-kit save "+kit, "saved; move")
+	s.uploadHello()
+	kit := s.savedKit()
 	var older, newer shape.Backup
 	for i, b := range []*shape.Backup{&older, &newer} {
 		s.Do("POST", "/backups", nil, http.StatusCreated, b)
@@ -35,7 +27,7 @@ func TestRecoverChecksAttachmentsAndTakesThemFromOtherBackups(t *testing.T) {
 	s.Stop()
 
 	damage := func(b shape.Backup) {
-		path := filepath.Join(backup.AttachmentDir(b.Path), name)
+		path := helloIn(b.Path)
 		testkit.NoError(t, os.Remove(path), os.WriteFile(path, []byte("jello"), 0o600))
 	}
 	into := func(dir string) string { return "recover " + kit + " --data-dir " + dir }
@@ -43,7 +35,7 @@ func TestRecoverChecksAttachmentsAndTakesThemFromOtherBackups(t *testing.T) {
 		t.Helper()
 		dir := appliancetest.ShortDir(t)
 		s.says(into(dir)+flags+" --yes --json", `"missing_attachments":0`, `"source":"directory"`)
-		got, err := os.ReadFile(filepath.Join(dir, "media", name))
+		got, err := os.ReadFile(filepath.Join(dir, "media", helloFile))
 		if string(got) != "hello" {
 			t.Errorf("with %q the attachment is %q: %v", flags, got, err)
 		}

@@ -87,7 +87,10 @@ func (b *base) restoreAndStart(ctx context.Context, cfg *config.Config, found *b
 		return err
 	}
 	found.SchemaVersion = restored.Version
-	return b.startRestored(ctx, cfg, found)
+	if err := b.startRestored(ctx, cfg, found); err != nil {
+		return err
+	}
+	return backup.CheckDatabase(ctx, found.Path) // last, since the other checks say more
 }
 
 // startRestored takes the backup through every step of a start that reads the database. The appliance binds nothing and is
@@ -122,14 +125,18 @@ func (b *base) startRestored(ctx context.Context, cfg *config.Config, found *bac
 	if err := b.judgeAudit(ctx, a.auditLog, report); err != nil {
 		return err
 	}
+	sums, err := backup.ReadChecksums(found.Path)
+	if err != nil {
+		return err
+	}
 	return a.services.rooms.media.EachFile(ctx, func(name string) error {
-		return b.drillAttachment(filepath.Join(cfg.DataDir, MediaDir), name, found)
+		return b.drillAttachment(filepath.Join(cfg.DataDir, MediaDir), name, sums.Attachments[name], found)
 	})
 }
 
 // drillAttachment reads one attachment that the restored database names. A missing one counts against the backup only if it
-// could have had it: a plain copy of the database has none, and no new backup brings back what the server has lost.
-func (b *base) drillAttachment(restored, name string, found *backup.Drilled) error {
+// once had it or could have: a plain copy of the database has none, and no new backup brings back what the server has lost.
+func (b *base) drillAttachment(restored, name string, hadIt bool, found *backup.Drilled) error {
 	err := backup.CheckAttachment(filepath.Join(restored, name))
 	if err == nil {
 		found.Attachments++
@@ -144,7 +151,7 @@ func (b *base) drillAttachment(restored, name string, found *backup.Drilled) err
 		return err
 	}
 	found.MissingAttachments++
-	if _, err := os.Stat(live); err == nil && backup.HasAttachments(found.Path) {
+	if _, err := os.Stat(live); hadIt || err == nil && backup.HasAttachments(found.Path) {
 		return fmt.Errorf("the attachment %s is missing", name)
 	}
 	return nil

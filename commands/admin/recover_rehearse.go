@@ -145,6 +145,15 @@ func rehearsalProblems(plan rebuild.Options, done rebuild.Result) (problems []st
 		problems = append(problems, "files that it needs were deleted or overwritten in the bucket, and are left only as old versions, which may expire; "+
 			"find out why, and run `signalbox backups create`")
 	}
+	// A replica has no attachments, so it always lacks those since the last backup.
+	if done.Source.Kind != rebuild.Litestream {
+		const remedy = "run `signalbox backups create` and `signalbox backups verify` on the server"
+		if n := done.MissingAttachments; n > 0 {
+			problems = append(problems, fmt.Sprintf("missing or damaged attachments that a recovery would lose: %d; %s", n, remedy))
+		} else if n := done.Source.BorrowedAttachments; n > 0 {
+			problems = append(problems, fmt.Sprintf("missing or damaged attachments that only other backups have: %d; %s", n, remedy))
+		}
+	}
 	every := done.Settings.Config.Backup.Every.Std()
 	age := plan.Now.Sub(done.Source.At)
 	wantsNewest := plan.Backup == "" && plan.AsOf.IsZero() && plan.From != done.Source.Name

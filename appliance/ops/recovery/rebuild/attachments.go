@@ -65,6 +65,7 @@ func (r *run) completeAttachments(ctx context.Context, file string, backups []So
 			bucketDown = bucketDown || b.Kind == Offsite && !isUnusable(err)
 		}
 		found := lookIn(spares)
+		r.Source.BorrowedAttachments += found
 		if found > 0 {
 			r.Say("attachments taken from %s instead: %d", b.Name, found)
 		}

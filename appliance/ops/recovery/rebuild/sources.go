@@ -32,6 +32,8 @@ type Source struct {
 	At         time.Time // what came later is not in it
 	// MissingAttachments counts, for the chosen copy, those that were found intact nowhere.
 	MissingAttachments int
+	// BorrowedAttachments counts those that it lacks itself, and that other backups had.
+	BorrowedAttachments int
 	// OldVersions says that some of the chosen copy is left only as old versions in the bucket.
 	OldVersions bool
 
