@@ -96,7 +96,7 @@ func TestServerBacksUpDrillsAndTellsOfABadBackup(t *testing.T) {
 
 	live := filepath.Join(s.Config.DataDir, "media", name)
 	must(t, os.WriteFile(live, []byte("hell0"), 0o600))
-	verify("first replace " + filepath.Join("media", name))
+	verify("first replace " + live)
 	must(t, os.WriteFile(live, []byte("hello"), 0o600))
 
 	must(t, os.WriteFile(kept, []byte("hello"), 0o600))

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/ops/backup"
 	"signalbox/store"
@@ -142,17 +143,32 @@ func (b *base) drillAttachment(restored, name string, hadIt bool, found *backup.
 		found.Attachments++
 		return nil
 	}
-	live := filepath.Join(b.cfg.DataDir, MediaDir, name)
-	if !errors.Is(err, fs.ErrNotExist) {
-		if own := backup.CheckAttachment(live); own != nil && !errors.Is(own, fs.ErrNotExist) {
-			return fmt.Errorf("%w, and so is the server's own file, which new backups take: first replace %s with an intact copy, "+
-				"or delete it if there is none", err, filepath.Join(MediaDir, name))
+	own := backup.CheckAttachment(filepath.Join(b.cfg.DataDir, MediaDir, name))
+	isLive := !errors.Is(own, fs.ErrNotExist)
+	if errors.Is(err, fs.ErrNotExist) {
+		found.MissingAttachments++
+		couldHaveIt := isLive && backup.HasAttachments(found.Path)
+		if !hadIt && !couldHaveIt {
+			return nil
 		}
-		return err
+		err = fmt.Errorf("the attachment %s is missing", name)
 	}
-	found.MissingAttachments++
-	if _, err := os.Stat(live); hadIt || err == nil && backup.HasAttachments(found.Path) {
-		return fmt.Errorf("the attachment %s is missing", name)
+	if isLive && own != nil {
+		return fmt.Errorf("%w, and the server's own file, which new backups take, is damaged: %s", err, b.attachmentRemedy(name))
 	}
-	return nil
+	return err
+}
+
+// attachmentRemedy says how to repair the server's own file. cp writes into it, which keeps its owner and repairs its hard links too.
+func (b *base) attachmentRemedy(name string) string {
+	d, err := b.backupDirectory()
+	if err != nil {
+		return err.Error()
+	}
+	live := filepath.Join(d.Media, name)
+	if intact := d.IntactAttachment(name); intact != "" {
+		return fmt.Sprintf("first repair it with `cp %s %s`", human.ShellWord(intact), human.ShellWord(live))
+	}
+	return fmt.Sprintf("no local backup has it intact, so first replace %s with an off-site copy, or delete it if there is none "+
+		"(see docs/backups.md#repair-an-attachment)", live)
 }

@@ -79,6 +79,18 @@ func linkFilesOf(uid uint32) func(from, to string) error {
 	}
 }
 
+// IntactAttachment returns the path of an attachment in the newest backup that has it intact; "" if none does.
+func (d Directory) IntactAttachment(name string) string {
+	files, _ := d.List() // what cannot be listed is no help
+	for _, f := range files {
+		path := filepath.Join(AttachmentDir(f.Path), name)
+		if CheckAttachment(path) == nil {
+			return path
+		}
+	}
+	return ""
+}
+
 // takeAttachments gives the staged backup the server's attachments.
 func (d Directory) takeAttachments(ctx context.Context, staged, earlier string) error {
 	_, err := carry{from: d.Media, to: beside(staged, suffixAttachments), earlier: earlier, doubt: d.doubt, link: d.linker()}.run(ctx)

@@ -144,4 +144,9 @@ func TestBackupAfterAFailedDrillInheritsNoDamage(t *testing.T) {
 	if !sameFile(filepath.Join(first, stays), filepath.Join(second, stays)) {
 		t.Error("what was whole was copied again")
 	}
+
+	must(t, os.WriteFile(filepath.Join(second, rots), []byte("r0ts"), 0o600))
+	byHand, err := r.o.Directory.Add(t.Context(), r.o.Clock.Now())
+	must(t, err)
+	must(t, CheckAttachment(filepath.Join(AttachmentDir(byHand.Path), rots)))
 }

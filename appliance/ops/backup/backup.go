@@ -144,6 +144,7 @@ func (d Directory) Find(path string) (File, error) {
 // Add copies the database and its attachments, checks all of the copy, and only then gives it its name. Conflict when the
 // disk has too little room; nothing was written then.
 func (d Directory) Add(ctx context.Context, now time.Time) (File, error) {
+	d.doubt = true // a backup by hand is the remedy for a failed restore test
 	f, err := d.add(ctx, now, Mark{}, 0)
 	if err == nil && d.Added != nil {
 		d.Added()

@@ -88,9 +88,9 @@ func (j *job) end(began, now time.Time, took, every time.Duration, err error) {
 	j.At, j.Wait = now, now.Add(pause)
 }
 
-// brief fits an error into a sentence of the status. The log has all of it.
+// brief fits an error into a sentence of the status. There is room for a command with two paths; the log has all of it.
 func brief(err error) string {
-	return fmt.Sprintf("%.400s", strings.Join(strings.Fields(fault.Message(err)), " "))
+	return fmt.Sprintf("%.1000s", strings.Join(strings.Fields(fault.Message(err)), " "))
 }
 
 func (s *state) noteTested(found Drilled) {

@@ -118,5 +118,5 @@ func textOf(err error) string {
 	if f := (*fault.Error)(nil); errors.As(err, &f) {
 		text = fault.Message(f)
 	}
-	return fmt.Sprintf("%.400s", strings.Join(strings.Fields(text), " "))
+	return fmt.Sprintf("%.1000s", strings.Join(strings.Fields(text), " "))
 }
