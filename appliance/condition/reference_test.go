@@ -64,8 +64,8 @@ trigger, and ´needs_attention´ rules.
 
 - A condition notifies once for each subject, also across restarts. A rule that you create later gets it too, unless that is a rule for one
   trigger and the condition notifies *at once*.
-- ´needs_attention´ rules also report [how it ends](notifications.md#incidents). If a restart ended the server's own trouble, that comes
-  15 minutes later.
+- ´needs_attention´ rules also report [how it ends](notifications.md#incidents). If a restart ended the server's own trouble and nothing
+  shows yet that it is over, that comes 15 minutes later.
 - A check that fails ends nothing. It raises ´check_failed´, and its metric is -1.
 - ´doctor´ reports a condition as a note under ´attention´, unless the table names another check.
 `

@@ -77,13 +77,14 @@ func (p *backups) checkSchedule(context.Context) (attention.Finding, error) {
 	// After a start, the schedule reports no trouble while it catches up. Only a recent backup is a recovery.
 	status := p.schedule.Status()
 	catchingUp := p.clock.Now().Sub(status.Last) > 2*status.Every
-	return attention.Finding{Text: p.schedule.Trouble(), Unproven: catchingUp}, nil
+	return attention.Finding{Text: p.schedule.Trouble(), Unproven: catchingUp, Measured: !status.Last.Before(p.start)}, nil
 }
 
 func (p *backups) checkPresence(context.Context) (attention.Finding, error) {
 	if p.schedule == nil || p.ownership.Replaced() {
 		return attention.Finding{Off: true}, nil
 	}
+	well := attention.Finding{AllClear: "there is a backup again", Unproven: p.schedule.AwaitsDisk(), Measured: p.schedule.HasLooked()}
 	switch absent := p.schedule.Absent(); {
 	case absent.Disk != "":
 		return attention.Finding{Title: "the disk for backups is missing", Text: "No backup can be made: " + absent.Disk + ".", NeedsDisk: true}, nil
@@ -91,16 +92,17 @@ func (p *backups) checkPresence(context.Context) (attention.Finding, error) {
 		return attention.Finding{Text: "The directory of backups is empty: they were deleted or moved, or their disk is not mounted.",
 			Remedy: "Mount the disk, or run `" + condition.BackupsGone.Remedy + "`."}, nil
 	case p.schedule.Status().Last.IsZero():
-		return attention.Finding{AllClear: "the disk for backups is there again", Unproven: p.schedule.AwaitsDisk()}, nil
+		well.AllClear = "the disk for backups is there again"
 	}
-	return attention.Finding{AllClear: "there is a backup again", Unproven: p.schedule.AwaitsDisk()}, nil
+	return well, nil
 }
 
 func (p *backups) checkDrill(context.Context) (attention.Finding, error) {
 	if p.schedule == nil {
 		return attention.Finding{Off: true}, nil
 	}
-	return attention.Finding{Text: p.schedule.DrillTrouble()}, nil
+	hasPassed := !p.schedule.Status().LastDrill.Before(p.start)
+	return attention.Finding{Text: p.schedule.DrillTrouble(), Measured: hasPassed}, nil
 }
 
 func (b *base) backupStateFile() string { return filepath.Join(b.cfg.DataDir, BackupStateFile) }

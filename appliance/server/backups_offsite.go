@@ -98,7 +98,7 @@ func (p *backups) checkOffsite(context.Context) (attention.Finding, error) {
 		return attention.Finding{Off: true}, nil
 	}
 	status := p.offsite.Status()
-	f := attention.Finding{Text: status.Trouble, Off: status.Stopped}
+	f := attention.Finding{Text: status.Trouble, Off: status.Stopped, Measured: status.Synced}
 	if f.Text == "" {
 		f.Text, f.CatchAllsOnly = status.Outage, true
 	}

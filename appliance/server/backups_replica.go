@@ -36,5 +36,5 @@ func (p *backups) replica() (state recovery.ReplicaState, trouble string) {
 
 func (p *backups) checkReplica(context.Context) (attention.Finding, error) {
 	state, trouble := p.replica()
-	return attention.Finding{Text: trouble, Off: state == ""}, nil
+	return attention.Finding{Text: trouble, Off: state == "", Measured: state == recovery.ReplicaCurrent}, nil
 }

@@ -59,18 +59,20 @@ func probes(b *base, s *services) []attention.Probe {
 		{Condition: condition.Disk, Check: b.checkDisk(s.capacity)},
 		{Condition: condition.Ingest, Check: b.checkIngest},
 		{Condition: condition.Database, Check: b.checkWrites},
-		{Condition: condition.Damage, Check: b.recorded(store.Damaged, doctor.Damaged)},
-		{Condition: condition.Pruning, Check: sentence(s.settings.pauseTrouble)},
-		{Condition: condition.ClockBehind, Check: sentence(func() string { return clockTrouble(b.clock.Read()) })},
+		{Condition: condition.Damage, Check: conclusive(b.recorded(store.Damaged, doctor.Damaged))},
+		{Condition: condition.Pruning, Check: conclusive(sentence(s.settings.pauseTrouble))},
+		{Condition: condition.ClockBehind, Check: conclusive(sentence(func() string { return clockTrouble(b.clock.Read()) }))},
 		{Condition: condition.LimitUnset, Check: sentence(func() string { return s.capacity.Latest().Question() }), Key: "history-limit"},
 		{Condition: condition.BackupsGone, Check: s.backups.checkPresence},
 		{Condition: condition.Backup, Check: s.backups.checkSchedule},
 		{Condition: condition.Drill, Check: s.backups.checkDrill},
 		{Condition: condition.Offsite, Check: s.backups.checkOffsite},
 		{Condition: condition.Replica, Check: s.backups.checkReplica},
-		{Condition: condition.Replaced, Check: sentence(s.ownership.Trouble)},
-		{Condition: condition.AuditChain, Check: b.recorded(store.AuditBroken, doctor.AuditBroken)},
-		{Condition: condition.MasterSecret, Check: b.probeSecret, Reads: true},
+		{Condition: condition.Replaced, Check: conclusive(sentence(s.ownership.Trouble))},
+		{Condition: condition.AuditChain, Check: conclusive(b.recorded(store.AuditBroken, doctor.AuditBroken))},
+		{Condition: condition.MasterSecret, Check: conclusive(b.probeSecret), Reads: true},
+		{Condition: condition.FileSystem, Check: conclusive(b.noticed(doctor.FileSystem))},
+		{Condition: condition.SyncedFolder, Check: conclusive(b.noticed(doctor.Synced))},
 		{Condition: condition.TLS, Check: sentence(s.certificates.Trouble)},
 		{Condition: condition.Clock, Check: s.agents.checkClocks},
 	}
@@ -95,6 +97,16 @@ type probeFunc = func(context.Context) (attention.Finding, error)
 // sentence makes a probe of a function that describes the trouble, and returns "" when all is well.
 func sentence(describe func() string) probeFunc {
 	return func(context.Context) (attention.Finding, error) { return attention.Finding{Text: describe()}, nil }
+}
+
+// conclusive marks a probe whose evidence outlasts a restart, or is gathered during the start. Its all-clear need not wait for the
+// trouble to show again.
+func conclusive(check probeFunc) probeFunc {
+	return func(ctx context.Context) (attention.Finding, error) {
+		f, err := check(ctx)
+		f.Measured = true
+		return f, err
+	}
 }
 
 // recorded is the probe for what a check of the database has left beside it.

@@ -64,7 +64,7 @@ func (s *services) checkHeartbeat(context.Context) (attention.Finding, error) {
 	}
 	since, cause := s.heartbeat.Failing()
 	if cause == nil {
-		return attention.Finding{}, nil
+		return attention.Finding{Measured: s.heartbeat.HasArrived()}, nil
 	}
 	return attention.Finding{Text: fmt.Sprintf("Requests to the heartbeat URL keep failing: %v.", cause),
 		Remedy: "Check the monitor and the setting server.heartbeat_url.", Since: since}, nil

@@ -123,7 +123,8 @@ func (d Directory) Find(path string) (File, error) {
 	case err != nil:
 		return File{}, fault.Wrap(fault.Unavailable, err, "the backup cannot be read: %v", err)
 	case !info.IsDir():
-		return File{Path: path, Size: info.Size()}, nil
+		at, _ := time.Parse(nameLayout, info.Name()) // zero for another name
+		return File{Path: path, Size: info.Size(), At: at, Mark: readMark(path)}, nil
 	}
 	d.Dir = path
 	files, err := d.List()

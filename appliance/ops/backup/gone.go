@@ -16,6 +16,9 @@ func (s *Schedule) Absent() Absence {
 	return s.checkPresence()
 }
 
+// HasLooked reports whether Absent rests on a look at the disk since the start.
+func (s *Schedule) HasLooked() bool { return s.hasLooked.Load() }
+
 // AwaitsDisk reports whether a backup has failed for want of the disk, and its next attempt has yet to end.
 func (s *Schedule) AwaitsDisk() bool { return s.look().AwaitsDisk || s.isRetrying.Load() }
 
@@ -31,6 +34,7 @@ func (s *Schedule) checkPresence() (a Absence) {
 		}
 	}
 	s.isAbsent.Store(a != Absence{})
+	s.hasLooked.Store(true)
 	return a
 }
 

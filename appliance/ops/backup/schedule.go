@@ -64,6 +64,7 @@ type Schedule struct {
 	saved  state
 
 	isAbsent   atomic.Bool   // see Absent
+	hasLooked  atomic.Bool   // see HasLooked
 	isRetrying atomic.Bool   // see AwaitsDisk
 	hint       chan struct{} // brings the next turn forward
 

@@ -36,7 +36,8 @@ type Heartbeat struct {
 	lastError string // only Run uses it
 
 	mu       sync.Mutex
-	failures int // requests in a row
+	arrived  bool // one has, since the start
+	failures int  // requests in a row
 	since    time.Time
 	cause    error
 }
@@ -77,7 +78,7 @@ func (h *Heartbeat) record(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err == nil {
-		h.failures = 0
+		h.failures, h.arrived = 0, true
 		return
 	}
 	if h.failures == 0 {
@@ -85,6 +86,13 @@ func (h *Heartbeat) record(err error) {
 	}
 	h.failures++
 	h.cause = err
+}
+
+// HasArrived reports whether a heartbeat has reached the monitor since the start.
+func (h *Heartbeat) HasArrived() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.arrived
 }
 
 // Failing returns since when and why the requests keep failing; nil if they do not.

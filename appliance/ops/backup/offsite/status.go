@@ -18,6 +18,7 @@ type Status struct {
 	Pending      int
 	Lost         bool   // the bucket has lost backups or the claim
 	Unreached    bool   // since the start
+	Synced       bool   // nothing was left to do, at some time since the start
 	Stopped      bool   // another server has taken over
 	Trouble      string // "" if there is none, or if Stopped
 	MayPass      bool   // a brief outage would explain the Trouble
@@ -37,6 +38,7 @@ func (u *Uploader) Status() Status {
 	}
 	status := s.status()
 	status.Unreached = !u.own.wasReached()
+	status.Synced = u.hasSynced.Load()
 	if err := u.own.checks.lasting(); err != nil {
 		s.Error = textOf(err)
 		status.Outage = s.status().Trouble

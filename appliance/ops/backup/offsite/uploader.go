@@ -40,8 +40,9 @@ type Uploader struct {
 	settled bool              // under busy: the last turn left nothing to do
 	listed  [sha256.Size]byte // under busy: digest of the last inventory
 
-	turns    failures
-	cutTests atomic.Int32 // restore tests in a row whose download has failed
+	hasSynced atomic.Bool // a turn has succeeded since the start
+	turns     failures
+	cutTests  atomic.Int32 // restore tests in a row whose download has failed
 }
 
 // NewUploader returns nil if off-site backups are off. Wake, Add, Refresh, Verify and Status accept that.
@@ -102,6 +103,9 @@ func (u *Uploader) turn(ctx context.Context) error {
 		}
 		u.turns.note(err, u.own.clock.Elapsed())
 		u.own.update(func(s *state) { s.Error = textOf(err) })
+		if err == nil {
+			u.hasSynced.Store(true)
+		}
 		return err
 	})
 }
