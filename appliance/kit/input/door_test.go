@@ -41,7 +41,7 @@ var ownReaders = map[string][]string{
 		"appliance/daemonhost:readMeasurements", "appliance/archive/files/versions:LastLogged",
 		"appliance/ops/recovery/litestream:ReadState", "appliance/ops/backup:Restores", "appliance/ops/recovery/rebuild:newRestore",
 		"appliance/server:readStamp", "commands/cli:ReadAddress", "commands/cli:Prose", "commands/admin:take", "appliance/ops/backup:List", "transport/console:phrases",
-		"appliance/agent/task/eventblock:expand",
+		"appliance/agent/task/eventblock:expand", "appliance/ops/backup:Find", "appliance/ops/backup:ReadChecksums",
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands/rooms:readRoomExport",
 		"transport/certs", "appliance/ops/backup:readState", "appliance/ops/backup:readMark", "appliance/ops/backup:HomeOf", "appliance/ops/capacity:readState",
 		"appliance/ops/backup/offsite:readState", "appliance/archive/files/versions:readState",
