@@ -103,8 +103,10 @@ func (a *folderAdd) run(ctx context.Context) error {
 	if err := a.check(ctx); err != nil {
 		return err
 	}
-	if err := a.acceptNewDisk(ctx); err != nil {
-		return err
+	if a.takeOver {
+		if err := a.replaceEarlier(ctx); err != nil {
+			return err
+		}
 	}
 	setup, err := a.request(ctx)
 	if err != nil {
@@ -222,9 +224,6 @@ func (a *folderAdd) connect(ctx context.Context, d shape.AwaitedDaemon, local bo
 	if c, err := a.localDaemon(d.Name); local && err == nil && c.ClientID == *d.ID {
 		return a.launch(ctx, &join{Options: a.Options, file: c.File()}, c)
 	}
-	if a.takeOver {
-		return a.replace(ctx, d, local)
-	}
 	a.Out.Say("Waiting for %s, whose daemon is offline. To start it, run on %s:", d.Directory, d.Directory.Machine)
 	a.Out.Say("signalbox daemon run --config %s", configOf("~", d.Name))
 	a.Out.Say("If that machine was replaced or reinstalled, repeat this command with --take-over instead.")
@@ -252,16 +251,20 @@ func (a *folderAdd) inviteThere(ctx context.Context, d shape.AwaitedDaemon) erro
 	return nil
 }
 
+// addressFromHere is "" on the server's machine, where --address is meant for others.
+func (a *folderAdd) addressFromHere() string {
+	if a.NamesRemoteServer() {
+		return a.address
+	}
+	return ""
+}
+
 func (a *folderAdd) joinHere(ctx context.Context, d shape.AwaitedDaemon) error {
 	file, err := localConfig(a.Options, d.Name)
 	if err != nil {
 		return err
 	}
-	address := ""
-	if a.NamesRemoteServer() {
-		address = a.address
-	}
-	inv, err := a.invite(ctx, d.Name, address)
+	inv, err := a.invite(ctx, d.Name, a.addressFromHere())
 	if err != nil {
 		return err
 	}

@@ -34,6 +34,21 @@ func (a *folderAdd) checkReach(ctx context.Context, daemons []knownDaemon, d arc
 	return nil
 }
 
+// checkAddressFromHere refuses an --address with which a daemon of this machine could get no invitation.
+func (a *folderAdd) checkAddressFromHere(ctx context.Context) error {
+	if a.addressFromHere() == "" || !a.has(a.from) && !a.has(a.to) {
+		return nil
+	}
+	var own shape.Address
+	if err := a.client.Get(ctx, "/address", nil, &own); err != nil {
+		return err
+	}
+	if _, _, err := archivejoin.ServerAt(own.URL, a.address); err != nil {
+		return cli.Usagef("--address: %w", err)
+	}
+	return nil
+}
+
 // dropUser reads the USER@MACHINE:PATH of ssh. A daemon that an earlier version named after both keeps its name.
 func (a *folderAdd) dropUser(ctx context.Context, typed string, d *archive.Directory) error {
 	login, _, named := strings.Cut(typed, ":")

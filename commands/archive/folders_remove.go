@@ -111,6 +111,11 @@ func removeFolder(ctx context.Context, o *cli.Options, c *cli.Client, f shape.Fo
 	return retireDaemon(ctx, o, c, source, f.From)
 }
 
+func errCopyRuns(message string) error {
+	return &cli.ExitError{Code: cli.ExitConflict, Msg: message,
+		Hint: "repeat the command when that has ended or was cancelled; `signalbox jobs list` shows it"}
+}
+
 // removeRoutesOf fails with the message busy while a job uses one.
 func removeRoutesOf(ctx context.Context, c *cli.Client, daemon, busy string) error {
 	var routes []shape.Route
@@ -123,8 +128,7 @@ func removeRoutesOf(ctx context.Context, c *cli.Client, daemon, busy string) err
 		}
 		err := c.Do(ctx, http.MethodDelete, cli.APIPath("routes", r.ID), nil, nil, nil)
 		if fault.Is(err, fault.Conflict) {
-			return &cli.ExitError{Code: cli.ExitConflict, Msg: busy,
-				Hint: "repeat the command when that has ended or was cancelled; `signalbox jobs list` shows it"}
+			return errCopyRuns(busy)
 		}
 		if err != nil {
 			return err

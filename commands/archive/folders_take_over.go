@@ -5,22 +5,31 @@ import (
 	"net/http"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/daemonhost"
 	"signalbox/commands/cli"
+	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
 
 // knownDaemon is what folders add needs of the server's list.
 type knownDaemon struct {
 	shape.Named
-	State string `json:"state"`
+	State    string `json:"state"`
+	Attached bool   `json:"attached"`
 }
 
 func (d knownDaemon) isOnline() bool { return d.State != "offline" }
 
+// isOurs reports a daemon whose files this user has.
+func (a *folderAdd) isOurs(known knownDaemon) bool {
+	c, err := a.localDaemon(known.Name)
+	return err == nil && c.ClientID == known.ID
+}
+
 // checkKnown tells this machine's daemon from that of a machine with the same name.
 func (a *folderAdd) checkKnown(known knownDaemon, d archive.Directory) error {
-	if c, err := a.localDaemon(known.Name); err == nil && c.ClientID == known.ID {
+	if a.isOurs(known) {
 		return nil
 	}
 	switch online := known.isOnline(); {
@@ -36,11 +45,119 @@ func (a *folderAdd) checkKnown(known knownDaemon, d archive.Directory) error {
 	return nil
 }
 
+// earlierDaemon is one that a take-over has the server forget, so that a new one can have its name.
+type earlierDaemon struct {
+	id  string
+	dir archive.Directory
+}
+
+func (d earlierDaemon) busy() string {
+	return "the earlier daemon of " + d.dir.String() + " has a copy that has not ended"
+}
+
+// replaceEarlier makes way for a new disk or new daemons. The policy and the copy stay. None of it can be undone, so all checks and
+// questions come first.
+func (a *folderAdd) replaceEarlier(ctx context.Context) error {
+	if err := a.checkOverlap(ctx); err != nil {
+		return err
+	}
+	if err := a.checkAddressFromHere(ctx); err != nil {
+		return err
+	}
+	earlier, err := a.earlierDaemons(ctx)
+	if err != nil {
+		return err
+	}
+	if err := a.confirmForgetting(ctx, earlier); err != nil {
+		return err
+	}
+	if err := a.acceptNewDisk(ctx); err != nil {
+		return err
+	}
+	for _, d := range earlier {
+		if err := removeRoutesOf(ctx, a.client, d.id, d.busy()); err != nil {
+			return err
+		}
+		if err := a.client.Do(ctx, http.MethodDelete, cli.APIPath("daemons", d.id), nil, nil, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkOverlap refuses what the server would refuse only after the take-over.
+func (a *folderAdd) checkOverlap(ctx context.Context) error {
+	rows, err := listFolders(ctx, a.client, false)
+	if err != nil {
+		return err
+	}
+	var others []policy.Backup
+	for _, f := range cli.Values(rows) {
+		others = append(others, policy.Backup{From: archive.Directory(f.From), To: archive.Directory(f.To)})
+	}
+	return (&policy.Backup{From: a.from, To: a.to}).CheckBeside(others)
+}
+
+// earlierDaemons are those of the two directories that are not connected, and that this command cannot start.
+func (a *folderAdd) earlierDaemons(ctx context.Context) (earlier []earlierDaemon, err error) {
+	var daemons []knownDaemon
+	if err := a.client.Get(ctx, "/daemons", nil, &daemons); err != nil {
+		return nil, err
+	}
+	for _, dir := range []archive.Directory{a.from, a.to} {
+		for _, known := range daemons {
+			if known.Name == dir.DaemonName() && !known.Attached && !(a.has(dir) && a.isOurs(known)) {
+				earlier = append(earlier, earlierDaemon{known.ID, dir})
+			}
+		}
+	}
+	return earlier, nil
+}
+
+// confirmForgetting asks about the daemons of other machines, which may only be asleep. One may wake up while the question waits.
+func (a *folderAdd) confirmForgetting(ctx context.Context, earlier []earlierDaemon) error {
+	if err := a.checkForgettable(ctx, earlier); err != nil {
+		return err
+	}
+	for _, d := range earlier {
+		if a.has(d.dir) {
+			continue
+		}
+		question := "The daemon of " + d.dir.String() + " is offline. Was that machine replaced or reinstalled, so that the server can forget it?"
+		if err := a.confirm.Ask(a.Options, question); err != nil {
+			return err
+		}
+	}
+	return a.checkForgettable(ctx, earlier)
+}
+
+// checkForgettable refuses what the server would refuse only after the routes are removed.
+func (a *folderAdd) checkForgettable(ctx context.Context, earlier []earlierDaemon) error {
+	for _, d := range earlier {
+		var known knownDaemon
+		if err := a.client.Get(ctx, cli.APIPath("daemons", d.id), nil, &known); err != nil {
+			return err
+		}
+		if known.isOnline() {
+			return &cli.ExitError{Code: cli.ExitConflict, Msg: "the daemon of " + d.dir.String() + " is still shown online; nothing was changed",
+				Hint: "if it has just stopped, repeat the command in a minute"}
+		}
+		var jobs shape.Page[shape.Job]
+		if err := a.client.Get(ctx, "/jobs", bind.Values(shape.JobsQuery{Open: true, Daemon: shape.UUID(d.id), Limit: 1}), &jobs); err != nil {
+			return err
+		}
+		if len(jobs.Items) > 0 {
+			return errCopyRuns(d.busy())
+		}
+	}
+	return nil
+}
+
 // acceptNewDisk gives the directory on a new disk to the daemon that this machine still has for it. The destination is left alone,
 // because an empty one may be the mount point of a disk that is only unplugged.
 func (a *folderAdd) acceptNewDisk(ctx context.Context) error {
 	c, err := a.localDaemon(a.from.DaemonName())
-	if !a.takeOver || !a.has(a.from) || err != nil || daemonhost.OwnerOf(a.from.Path) == c.ClientID {
+	if !a.has(a.from) || err != nil || daemonhost.OwnerOf(a.from.Path) == c.ClientID {
 		return nil
 	}
 	wasConnected := connected(ctx, c)
@@ -51,22 +168,4 @@ func (a *folderAdd) acceptNewDisk(ctx context.Context) error {
 		return err
 	}
 	return a.launch(ctx, &join{Options: a.Options, file: c.File()}, c)
-}
-
-// replace has the server forget an offline daemon, so that a new one can have its name. The policy and the copy stay.
-func (a *folderAdd) replace(ctx context.Context, d shape.AwaitedDaemon, local bool) error {
-	if !local { // it may only be asleep
-		question := "The daemon of " + d.Directory.String() + " is offline. Was that machine replaced or reinstalled, so that the server can forget it?"
-		if err := a.confirm.Ask(a.Options, question); err != nil {
-			return err
-		}
-	}
-	if err := removeRoutesOf(ctx, a.client, *d.ID, "the earlier daemon of "+d.Directory.String()+" has a copy that has not ended"); err != nil {
-		return err
-	}
-	if err := a.client.Do(ctx, http.MethodDelete, cli.APIPath("daemons", *d.ID), nil, nil, nil); err != nil {
-		return err
-	}
-	d.ID = nil
-	return a.connect(ctx, d, local)
 }

@@ -105,14 +105,21 @@ func (s *Service) CheckBackup(ctx context.Context, b Backup) error {
 }
 
 func checkBackup(policies []*Policy, b Backup) error {
+	var others []Backup
+	for _, p := range policies {
+		if p.Rule.Backup != nil {
+			others = append(others, *p.Rule.Backup)
+		}
+	}
+	return b.CheckBeside(others)
+}
+
+// CheckBeside is CheckBackup for a caller that has the list of backups.
+func (b *Backup) CheckBeside(others []Backup) error {
 	if b.From.Overlaps(b.To) {
 		return fault.Field("to", "must lie outside the directory that is backed up, and must not contain it")
 	}
-	for _, p := range policies {
-		other := p.Rule.Backup
-		if other == nil {
-			continue
-		}
+	for _, other := range others {
 		for _, ours := range []archive.Directory{b.From, b.To} {
 			if ours.Overlaps(other.From) && (ours != other.From || ours == b.To) {
 				return fault.New(fault.Conflict, "%s overlaps %s, which is already backed up", ours, other.From)
