@@ -30,6 +30,8 @@ const (
 	firstReport = 30 * time.Second
 	// troublePause is the least time between two runs of an automation rule for one kind of a policy's trouble.
 	troublePause = time.Hour
+
+	noAllClear = "This is no all-clear: nothing shows that the problem was solved."
 )
 
 var archiveEnders = map[*condition.Condition]ender{
@@ -104,11 +106,11 @@ func ofPolicy(end func(archiveEnd, context.Context, *policy.Policy) (notify.Endi
 	return inArchive(func(e archiveEnd, ctx context.Context) (notify.Ending, error) {
 		switch p := e.facts.policy(e.ID); {
 		case p.No == 0:
-			return removed("", "The policy was removed."), nil
+			return removed("a policy was removed, and makes no more copies", noAllClear), nil
 		case !p.InterruptedAt.IsZero(): // it is being changed
 			return notKnownYet, nil
 		case !p.Enabled:
-			return removed("", "The policy was disabled."), nil
+			return removed("policy "+p.Name+" was disabled, and makes no more copies", noAllClear), nil
 		default:
 			return end(e, ctx, p)
 		}
@@ -248,7 +250,7 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 	x, isKept := shortfalls[name]
 	switch {
 	case !isKept:
-		return removed("", "Policy "+p.Name+" no longer keeps it."), err
+		return unkeptEnding(p, name), err
 	case x.Verdict != policy.Met:
 		return notKnownYet, err
 	case !x.TakenSince.IsZero(): // a restore of the latest copy ends the hold too, and leaves those changes in place
@@ -258,12 +260,31 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 	case x.HasLeftSource() && p.Rule.Backup != nil:
 		return removed(name+" is no longer in "+p.Rule.Backup.From.String()+", and only its backup is left",
 			"If you did not mean to delete it, run `"+restoreCommand(p, name)+"`."), err
+	case p.Rule.Backup != nil && isOnHold(p):
+		return removed("a change in "+p.Rule.Backup.From.String()+" is still on hold, although "+cmp.Or(name, "the rest")+" is backed up again",
+			"Check the directory before you approve that change: `signalbox policies show "+p.Name+"`."), err
 	case p.Rule.Backup != nil:
 		return recovered(cmp.Or(name, p.Rule.Backup.From.String())+" is backed up to "+p.Rule.Backup.To.String()+" again", ""), err
 	case name == "":
 		return recovered("policy "+p.Name+" is no longer blocked", ""), err
 	}
 	return recovered("policy "+p.Name+" is no longer blocked for "+name, "It has the copies that the policy asks for."), err
+}
+
+// unkeptEnding is for content that has left the policy, and so has taken its problem with it.
+func unkeptEnding(p *policy.Policy, name string) notify.Ending {
+	const why = "It was renamed, removed or excluded. " + noAllClear
+	switch {
+	case name == "": // a problem of the whole policy
+		return removed("", "Policy "+p.Name+" no longer reports it. "+noAllClear)
+	case p.Rule.Backup != nil:
+		return removed(name+" is no longer backed up from "+p.Rule.Backup.From.String(), why)
+	}
+	return removed("policy "+p.Name+" no longer copies "+name, why)
+}
+
+func isOnHold(p *policy.Policy) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(p.OpenTroubles())), policy.TroubleKind.IsHold)
 }
 
 // trouble ends the entry for one kind of reason.
@@ -356,9 +377,8 @@ func (e archiveEnd) diskBack(ctx context.Context, d *daemonFacts, root, disk, pl
 
 func (e archiveEnd) restoreAdvice(ctx context.Context, d *daemonFacts) (text string, err error) {
 	for _, p := range e.facts.policiesOf(d) {
-		isHeld := slices.ContainsFunc(slices.Collect(maps.Keys(p.OpenTroubles())), policy.TroubleKind.IsHold)
 		switch {
-		case p.Rule.Source == d.ID && isHeld: // `policies restore` would replace no file
+		case p.Rule.Source == d.ID && isOnHold(p): // `policies restore` would replace no file
 			since, err := e.damagedSince(ctx, p)
 			if err != nil {
 				return "", err

@@ -167,7 +167,9 @@ func (a *alert) summaryTitle() string {
 	titles := a.titlesOfParts()
 	what := " problems: "
 	switch {
-	case len(a.parts[0].ended) > 0:
+	case a.trigger() == Closed:
+		what = " alerts are closed: "
+	case a.trigger() == Resolved:
 		what = " problems are over: "
 	case a.parts[0].fromBefore:
 		what = " problems from before the upgrade: "

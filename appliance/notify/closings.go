@@ -106,11 +106,17 @@ func (o *outlet) closing(incident uuid.UUID, entries []*entry) *alert {
 		return nil
 	}
 	slices.SortStableFunc(a.ended, byPrecedence)
+	a.stillOpen = slices.DeleteFunc(a.stillOpen, func(e *entry) bool { return o.ending(e).Outcome != "" })
+	atRisk := o.atRiskLike(a.ended)
+	for _, c := range atRisk {
+		if !slices.ContainsFunc(a.stillOpen, func(e *entry) bool { return e.CaseID == c.CaseID }) {
+			a.stillOpen = append(a.stillOpen, o.opened(c, incident))
+		}
+	}
 	a.phase = Phase(Removed)
-	if a.ended[0].Ending.Outcome == Recovered {
+	if a.ended[0].Ending.Outcome == Recovered && len(atRisk) == 0 {
 		a.phase = Phase(Recovered)
 	}
-	a.stillOpen = slices.DeleteFunc(a.stillOpen, func(e *entry) bool { return o.ending(e).Outcome != "" })
 	for _, c := range o.cases.ordered {
 		m, isMuted := o.mutedBy[c.CaseID]
 		if isMuted && !c.Over && slices.ContainsFunc(a.ended, func(e *entry) bool { return e.CaseID == m.cause }) {
@@ -118,6 +124,18 @@ func (o *outlet) closing(incident uuid.UUID, entries []*entry) *alert {
 		}
 	}
 	return a
+}
+
+// atRiskLike returns the cases that leave data at risk for the same cause as an ended one, such as a new attack on the same machine.
+// An all-clear would seem to be about them too, although they may be in another incident, or not announced yet.
+func (o *outlet) atRiskLike(ended []*entry) (cases []*Case) {
+	for _, c := range o.cases.ordered {
+		isAlike := func(e *entry) bool { return e.Group != "" && e.Group == c.Group }
+		if !c.Over && c.remindsDaily() && slices.ContainsFunc(ended, isAlike) && o.route(c).catchAll != nil {
+			cases = append(cases, c)
+		}
+	}
+	return cases
 }
 
 // isAboutToGrow reports whether another case with the entry's cause has been found and not yet sent.

@@ -1,6 +1,7 @@
 package notify_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -130,4 +131,48 @@ func TestACaseThatAddsNothingJoinsItsIncidentSilently(t *testing.T) {
 	g.want(11*time.Minute, "Still open: letters to usb; Resolved: letters to nas")
 	begin("taxes to usb", "taxes")
 	g.want(aCheck, "2 of them: taxes to usb, letters to usb")
+}
+
+// lastPhase is that of the newest message.
+func (g *ledgerRig) lastPhase() (phase string) {
+	g.must(g.db.View(ctx, func(tx store.Reader) error {
+		return tx.QueryRow(`SELECT body ->> '$.data.phase' FROM notifications ORDER BY notification_no DESC LIMIT 1`).Scan(&phase)
+	}))
+	return phase
+}
+
+func TestAnEarlierHoldGetsNoAllClearDuringALaterOne(t *testing.T) {
+	for name, isDue := range map[string]bool{"announced": true, "not yet announced": false} {
+		t.Run(name, func(t *testing.T) {
+			g := newLedgerRig(t)
+			hold := func(key string) *notify.Case {
+				c := g.begin(condition.RefreshHeld, key)
+				c.Group, c.SharesCause = "desk", true
+				return c
+			}
+			hold("letters")
+			g.want(2*time.Minute, "letters")
+			g.end("letters")
+			hold("taxes").Due = isDue
+			g.pass(12 * time.Minute)
+			if got, phase := g.news(), g.lastPhase(); got[len(got)-1] != "Still open: taxes; Resolved: letters" || phase != "removed" {
+				t.Errorf("messages %q, the last with phase %s", got, phase)
+			}
+		})
+	}
+}
+
+func TestASummaryOfRemovedCasesIsNoAllClear(t *testing.T) {
+	g := newLedgerRig(t)
+	g.gone = []string{"a", "b", "c", "d", "e", "f"}
+	for _, key := range g.gone {
+		g.begin(condition.RefreshHeld, key)
+	}
+	g.pass(11 * time.Minute)
+	g.news()
+	g.end(g.gone...)
+	g.pass(time.Minute)
+	if got := g.news(); !strings.HasPrefix(got[len(got)-1], "2 alerts are closed: ") {
+		t.Errorf("messages %q", got)
+	}
 }
