@@ -6,10 +6,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/transport/api/shape"
 )
@@ -216,4 +219,23 @@ func TestARestoreWarnsOfANewerGitBranchThatStays(t *testing.T) {
 	request.Delete = true
 	r.restoreDirectory(request)
 	s.shell(t, `test "$(git -C repo rev-list --count HEAD)" = 3`)
+}
+
+// TestARestoreWaitsForADaemonThatIsSlowToList has a daemon as busy as it may be just after another restore.
+func TestARestoreWaitsForADaemonThatIsSlowToList(t *testing.T) {
+	r, s := backedUp(t, twoFolders)
+	want := originalRoot(t, s.path)
+	s.shell(t, `rm letters/1.txt`)
+	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
+	var slow atomic.Value
+	s.onReceive(func(_ *heldConn, f *frame.Frame) bool {
+		q := f.Envelope.GetCommand().GetInventoryQuery()
+		if q.GetScope() == pb.InventoryScope_INVENTORY_SCOPE_RESOURCES && q.GetPurpose() == pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW {
+			slow.CompareAndSwap(nil, q.GetQueryId())
+		}
+		return true
+	})
+	s.onSend(func(_ *heldConn, e *pb.Envelope) bool { return slow.Load() != e.GetInventoryChunk().GetQueryId() })
+	r.restoreDirectory(shape.NewRestore{Path: s.path, Delete: true})
+	sameRoot(t, s.path, want, "--omit-dir-times")
 }

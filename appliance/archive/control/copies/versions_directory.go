@@ -81,13 +81,16 @@ func (c *catalog) checkListed(r *Restoration, fit []*Keeper, w RestoreWish) erro
 	ready := slices.IndexFunc(fit, func(k *Keeper) bool { return k.isReachable() && isListed(k.Daemon) })
 	for _, m := range c.machines {
 		holds := slices.ContainsFunc(fit, func(k *Keeper) bool { return k.Daemon == m })
+		const notListed = "daemon %s has not listed all its folders yet; try again later"
+		isNeeded := !holds || ready < 0
 		switch {
-		case !m.Online, isListed(m), !holds && !(w.Delete && m == r.To):
-		case !holds || ready < 0:
-			return fault.New(fault.Unavailable, "daemon %s has not listed all its folders yet; try again later", m.Name)
-		case !m.Away.Disk:
-			return fault.New(fault.Unavailable, "daemon %s has not listed all its folders yet; try again later, or restore from %s",
-				m.Name, fit[ready].Daemon.Name)
+		case !m.Online, isListed(m), !holds && !(w.Delete && m == r.To), m.Away.Disk && !isNeeded:
+		case m.Away.Disk:
+			return fault.New(fault.Unavailable, notListed, m.Name)
+		case isNeeded:
+			return fault.Wrap(fault.Unavailable, errStillListing, notListed, m.Name)
+		default:
+			return fault.Wrap(fault.Unavailable, errStillListing, notListed+", or restore from %s", m.Name, fit[ready].Daemon.Name)
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package copies
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 )
 
 // RestoreWish is what a user wants back. From, To, Root and At may be zero.
@@ -50,8 +52,20 @@ type FolderRestore struct {
 
 // PlanRestore resolves a path, and chooses copies and destinations. It changes nothing.
 func (s *Service) PlanRestore(ctx context.Context, w RestoreWish) (*Restoration, error) {
-	return planAgainIfStale(func() (*Restoration, error) { return s.planRestore(ctx, w) })
+	waiting, cancel := context.WithTimeout(ctx, listingPatience)
+	defer cancel()
+	for {
+		r, err := planAgainIfStale(func() (*Restoration, error) { return s.planRestore(ctx, w) })
+		if !errors.Is(err, errStillListing) || !loop.Sleep(waiting, s.o.Clock, askAgain.Initial) {
+			return r, err
+		}
+	}
 }
+
+// listingPatience is how long a restore waits for a daemon to list its folders. Another restore may just have changed many of them.
+const listingPatience = time.Minute
+
+var errStillListing = errors.New("the daemon is still listing its folders")
 
 // maxPlans bounds how often one restore is planned.
 const maxPlans = 4
