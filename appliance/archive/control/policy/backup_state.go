@@ -193,6 +193,10 @@ func (j *backupJudge) lost() finding {
 		return finding{BackupLost, "the last changes to " + named(name, len(list)) + " were deleted before they were copied; an earlier version is left",
 			j.policyCommand("forget")}
 	}
+	if !slices.ContainsFunc(list, func(d Decision) bool { return j.members[heldKey{j.p.No, d.Key}].fate != deleted }) {
+		return finding{BackupLost, "the backup no longer has " + named(list[0].Name, len(list)) +
+			", which had been renamed, moved or deleted in the directory", j.policyCommand("forget")}
+	}
 	return finding{BackupLost, "neither the directory nor its backup has an intact copy of " + named(list[0].Name, len(list)), j.policyCommand("show")}
 }
 

@@ -211,13 +211,23 @@ func (pl *planner) rename(c *copies.Content, target *batch.Machine, root string)
 	if _, held := pl.held(c, adopt, target.No); held || source == nil || isTorrent(c) {
 		return nil
 	}
-	for _, x := range pl.formerNames(source, target.No) {
-		if r := c.Relation(pl.p.No, source, x); r != nil && r.Alike && x.Summary.GetContentRootId() == root && !pl.using[spotOf(x)] {
+	candidates := pl.formerNames(source, target.No)
+	for _, x := range candidates {
+		if r := c.Relation(pl.p.No, source, x); r != nil && isFormerCopy(r, candidates) && x.Summary.GetContentRootId() == root && !pl.using[spotOf(x)] {
 			return &Step{Source: target, Target: target,
 				Request: job.Request{Operation: adopt, Source: target.ID, Target: target.ID, ResourceID: x.ResourceID, RenameTo: c.Name}}
 		}
 	}
 	return nil
+}
+
+// isFormerCopy reports the copy of a folder under its old name. One without any of its bytes is alike only by sizes and times, so it
+// must be the only candidate of its size. Otherwise another file's copy would be renamed, and the folder then called corrupt.
+func isFormerCopy(r *copies.Relation, candidates []*copies.Copy) bool {
+	hasTwin := slices.ContainsFunc(candidates, func(x *copies.Copy) bool {
+		return x != r.Copy && x.Summary.GetLogicalBytes() == r.Copy.Summary.GetLogicalBytes()
+	})
+	return r.Alike && (r.NewBytes < r.Copy.Summary.GetLogicalBytes() || !hasTwin)
 }
 
 // withoutFiles decides about a folder that has nothing to copy; ok is false for any other.

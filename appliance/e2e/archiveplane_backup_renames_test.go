@@ -1,0 +1,40 @@
+package e2e
+
+import (
+	"testing"
+
+	"signalbox/appliance/daemonconfig"
+	"signalbox/appliance/daemonhost"
+)
+
+func TestARenamedFileIsNotTakenForAnotherOfItsSizeAndTime(t *testing.T) {
+	r, s := backedUp(t, twoFolders+`; for f in a b c d e f; do echo $f > $f.txt; done; touch -d '2026-06-01 12:00:00.123456' *.txt`)
+	alerts := r.catchAll()
+	s.shell(t, `rm a.txt`)
+	r.are(verified + `; only the backup has "a.txt"`)
+	for _, f := range []string{"b", "c", "d"} {
+		r.follows(s, `mv `+f+`.txt `+f+`2.txt`)
+		s.shell(t, `cmp `+f+`2.txt `+r.to.path+`/desk/docs/`+f+`2.txt`)
+	}
+	s.shell(t, `grep -qx a `+r.to.path+`/desk/docs/a.txt`)
+	r.isQuietAbout(alerts, "corrupt")
+}
+
+func TestALostCopyOfAnOldNameIsNotTakenForALostFile(t *testing.T) {
+	r, s := backedUp(t, twoFolders+`; echo a > a.txt; echo bb > b.txt`)
+	alerts := r.catchAll()
+	r.unplug()
+	r.are("at_risk: the destination's disk is not mounted")
+	s.shell(t, `mv a.txt renamed.txt; mv b.txt letters/`)
+	r.isQuietAbout(alerts, "lost")
+	r.are("at_risk: the destination's disk is not mounted")
+	_, err := daemonhost.Accept(r.to.Config, daemonconfig.DestinationID, true)
+	must(t, err)
+	r.are(`lost: the backup no longer has "a.txt" and 1 more, which had been renamed, moved or deleted in the directory`)
+	if next := r.onlyFolder().Next; next == nil || *next != "signalbox policies forget desk.docs" {
+		t.Errorf("the next step is %v", next)
+	}
+	r.Do("POST", "/archive/policies/desk.docs/forget", fields{}, 200, nil)
+	r.are(verified)
+	r.mirrors(s, "desk/docs")
+}
