@@ -239,3 +239,29 @@ func TestARestoreWaitsForADaemonThatIsSlowToList(t *testing.T) {
 	r.restoreDirectory(shape.NewRestore{Path: s.path, Delete: true})
 	sameRoot(t, s.path, want, "--omit-dir-times")
 }
+
+func TestARestoreWarnsOfMailThatWouldBeThereTwice(t *testing.T) {
+	for _, top := range []string{".", "Maildir"} {
+		t.Run(top, func(t *testing.T) {
+			r, s := backedUp(t, `mkdir -p `+top+`; cd `+top+`; mkdir cur new tmp
+				echo a > new/1700000001.a.desk; echo b > cur/1700000002.b.desk:2,S; echo c > cur/1700000003.c.desk:2,S`)
+			r.passes(time.Second)
+			request := shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now())}
+			r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
+			warns := func(want string) {
+				t.Helper()
+				if text := r.restoreWarnings(request); strings.Contains(text, "twice") != (want != "") || !strings.Contains(text, want) {
+					t.Errorf("want %q; the preview warns: %s", want, text)
+				}
+			}
+			s.shell(t, `cd `+top+`; rm cur/*.c.desk*`)
+			warns("")
+			s.shell(t, `cd `+top+`; mv new/1700000001.a.desk cur/1700000001.a.desk:2,S`)
+			warns("1700000001.a.desk")
+			s.shell(t, `cd `+top+`; mv cur/1700000002.b.desk:2,S cur/1700000002.b.desk:2,RS`)
+			warns("1700000002.b.desk:2,S")
+			request.Delete = true
+			warns("")
+		})
+	}
+}

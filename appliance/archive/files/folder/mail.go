@@ -21,6 +21,16 @@ var passingMailboxes = []string{
 	"prullenbak", "concepten", "ongewenste e-mail",
 }
 
+// Mail identifies a message in a Maildir. It stays the same when the file moves from new to cur, or gets other flags.
+type Mail struct{ Mailbox, Name string }
+
+// MailAt reports whether a path is that of a delivered message.
+func MailAt(name string) (m Mail, ok bool) {
+	dir := path.Dir(name)
+	unique, _, _ := strings.Cut(path.Base(name), ":")
+	return Mail{path.Dir(dir), unique}, (path.Base(dir) == "new" || path.Base(dir) == "cur") && mailName.MatchString(unique)
+}
+
 // IsPassingMail reports a message in a part of a Maildir that every message leaves again. Its removal is no sign of an accident,
 // however many go at once. The path begins with the name of its folder.
 func IsPassingMail(name string) bool {
