@@ -164,6 +164,17 @@ func (v survey) batches(ctx context.Context, f *archiveFacts) error {
 	return err
 }
 
+func (v survey) stalledBatches(ctx context.Context) error {
+	stalls, err := v.src.Archive.Batches.Stalls(ctx)
+	for _, s := range stalls {
+		c := Concern{ID: s.ID, Name: s.Title, Detail: s.Why, Count: int64(s.Queued), Since: s.StartedAt}
+		waiting := human.Plural(s.Queued, "item waits", "items wait")
+		c.headline = "batch " + s.Title + ": " + waiting + " for the next purge, " + archive.TimeText(s.NextPurge, v.src.Clock.Now())
+		v.add(condition.BatchStalled, c)
+	}
+	return err
+}
+
 // causesOf leaves out the failed jobs if an item could not even start, because they do not explain that.
 func (f *archiveFacts) causesOf(failures []batch.Failure) (jobs []notify.CaseID) {
 	for _, x := range failures {

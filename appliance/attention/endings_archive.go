@@ -45,6 +45,7 @@ var archiveEnders = map[*condition.Condition]ender{
 	condition.JobHeld:        inArchive(archiveEnd.heldJob),
 	condition.JobFailed:      inArchive(archiveEnd.failedJob),
 	condition.BatchFailed:    inArchive(archiveEnd.batch),
+	condition.BatchStalled:   inArchive(archiveEnd.stalledBatch),
 	condition.MoveUnfinished: ofDaemon(archiveEnd.move),
 
 	condition.PolicyUnmet:       ofPolicy(archiveEnd.shortfall),
@@ -225,6 +226,20 @@ func (e archiveEnd) batch(ctx context.Context) (notify.Ending, error) {
 		return removed("", "The batch was cancelled."), nil
 	}
 	return recovered("the failed items of batch "+b.Title+" have been redone", ""), nil
+}
+
+// stalledBatch waits for the last item to start, because a large batch stalls again after each round of purges.
+func (e archiveEnd) stalledBatch(ctx context.Context) (notify.Ending, error) {
+	b, err := e.v.src.Archive.Batches.Show(ctx, e.ID.String())
+	switch {
+	case fault.Is(err, fault.NotFound):
+		return expired, nil
+	case err != nil, b.Counts[batch.Queued].Items > 0:
+		return notKnownYet, err
+	case b.State == batch.Withdrawn:
+		return removed("", "The batch was cancelled."), nil
+	}
+	return recovered("batch "+b.Title+" no longer waits for a purge", ""), nil
 }
 
 func (e archiveEnd) move(ctx context.Context, d *daemonFacts) (notify.Ending, error) {

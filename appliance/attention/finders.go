@@ -65,6 +65,7 @@ var finders = []finder{
 	{rows: rows(condition.LastCopy, condition.PurgeWaits), ask: withArchive(survey.purges)},
 	{rows: rows(condition.JobHeld, condition.JobFailed), ask: withArchive(survey.jobs)},
 	{rows: rows(condition.BatchFailed), ask: withArchive(survey.batches)},
+	{rows: rows(condition.BatchStalled), ask: survey.stalledBatches},
 	{rows: rows(condition.PolicyUnmet, condition.RefreshHeld), ask: withArchive(survey.policies)},
 	{rows: rows(condition.PolicyInterrupted, condition.PolicyIgnoresIcon), ask: withArchive(survey.policiesToReview)},
 	{rows: rows(condition.PolicyBehind), ask: withArchive(survey.backlogs)},

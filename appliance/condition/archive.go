@@ -68,6 +68,12 @@ var (
 		Remedy: "signalbox batches items {id} --state failed",
 		Cause:  "items of a batch failed in the last 24 hours, and have not been redone",
 	})
+	BatchStalled = declare(Condition{
+		Name: "batch_stalled", Level: Waiting, Scope: Archive, Of: "batch", CatchAllsOnly: true,
+		Title:  "archive batch {id} evicts nothing until a trash is purged",
+		Remedy: "signalbox batches show {id}",
+		Cause:  "a batch has reached the [limit of open evictions](archive-policies.md#queue-limits), and the next purge is over an hour off",
+	})
 	PolicyUnmet = declare(Condition{
 		Name: "policy_unmet", Level: Held, Scope: Archive, Of: "policy", Reminds: true, Repeats: 24 * time.Hour, Implied: true,
 		Title:  "archive policy {id} is blocked",

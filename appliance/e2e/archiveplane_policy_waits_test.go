@@ -7,23 +7,21 @@ import (
 	"testing"
 
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 func TestPolicySaysThatAFullTrashStopsItsEvictions(t *testing.T) {
 	t.Parallel()
-	const room = 14 // seven eighths
-	r := &clientRig{archiveRig: newArchiveRig(t, configure(func(c *config.Config) { c.Archive.MaxActiveJobs = 16 })), routes: map[[2]*holder]string{}}
+	r := &clientRig{archiveRig: newSmallTrashRig(t), routes: map[[2]*holder]string{}}
 	from, to := r.mocked("from", "qbittorrent 5.0.4"), r.mocked("to", "qbittorrent 5.0.4")
 	r.startAll()
 	r.between(from, to)
-	for i := range room + 1 {
+	for i := range trashRoom + 1 {
 		r.seed(from, fmt.Sprint("pack", i), torrenttest.V1, clienttest.Torrent{})
 	}
 	r.enablePolicy("keep", from.machine, to.machine, evictsAtOnce)
-	for n := range room {
+	for n := range trashRoom {
 		r.Eventually("the next eviction", func() bool {
 			r.hurryItems()
 			return r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3 AND wait_reason = 90`) > n
@@ -34,7 +32,7 @@ func TestPolicySaysThatAFullTrashStopsItsEvictions(t *testing.T) {
 
 	r.Do("POST", "/jobs/"+r.jobInTrash()+"/restore", fields{}, 200, nil)
 	r.Eventually("the last eviction", func() bool {
-		return r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3`) > room && !r.statusSays("archive.max_active_jobs")
+		return r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3`) > trashRoom && !r.statusSays("archive.max_active_jobs")
 	})
 }
 

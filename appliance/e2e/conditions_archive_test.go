@@ -86,6 +86,20 @@ var archiveCases = map[*condition.Condition]conditionCase{
 			a.copied(name)
 		}
 	}),
+	condition.BatchStalled: func(r *conditionRig) func() {
+		a := newSmallTrashRig(r.t)
+		r.attachArchive(a)
+		r.ends = notify.Removed
+		a.start()
+		a.fillTrash(48 * time.Hour)
+		move := func(name string) func() {
+			a.connectedAgain()
+			a.resource(a.nas, a.putFolder(name))
+			return r.calling("POST", "/batches/"+a.startBatch("move", name)+"/cancel", fields{})
+		}
+		r.second = func() func() { return move("videos") }
+		return move("photos")
+	},
 	condition.MoveUnfinished: secondCuredFirst(perFolder(notify.Recovered, func(a *archiveRig, name string) func() {
 		gate := a.vault.hold("commit: after the record")
 		move := a.run(name, map[string]any{"evict_after": true, "policies": retainedFor(30 * 86400)})

@@ -58,7 +58,7 @@ var explanations = map[string]string{
 	"copy_corrupt": "films/a is corrupt", "copy_incomplete": "its files are gone", "ingest": "free", "job_held": "The job is held",
 	"last_copy": "may hold the last one", "policy_missing": "signalbox folders add", "proposal_pending": "propos",
 	"purge_waits": "The purge waits", "queue_stalled": "started it", "queue_unserved": "QUEUES", "room_agent_loop": "ping",
-	"room_turn_limit": "reached its limit", "task_hanging": "started it",
+	"room_turn_limit": "reached its limit", "task_hanging": "started it", "batch_stalled": "raise archive.max_active_jobs",
 }
 
 func (r *conditionRig) wantRemedyToExplain() {

@@ -1,8 +1,11 @@
 package batch
 
 import (
+	"context"
 	"fmt"
 	"time"
+
+	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/store"
@@ -11,7 +14,7 @@ import (
 // longDelay is how far off the next purge must be for a user to hear that evictions wait for it.
 const longDelay = time.Hour
 
-// Delays say what keeps the queue from starting the steps of policies. The zero value knows of nothing.
+// Delays say what keeps the queue from starting jobs. The zero value knows of nothing.
 type Delays struct {
 	board     *board
 	batches   []Batch
@@ -51,10 +54,69 @@ func (d Delays) atDaemons(operation pb.JobOperation, daemons ...int64) (why stri
 		case m.Limit == 0:
 			return m.stoppedText(), false
 		case operation == evictJob && m.isTrashFull():
-			return m.trashFullText(), d.nextPurge[no].Sub(d.board.now) > longDelay
+			return m.trashFullText(), d.isStalled(m)
 		}
 	}
 	return "", false
+}
+
+// isStalled reports a daemon that will take no eviction for a long time.
+func (d Delays) isStalled(m *Machine) bool {
+	return m != nil && m.isTrashFull() && d.nextPurge[m.No].Sub(d.board.now) > longDelay
+}
+
+// Stall is a user's batch whose evictions or moves wait for a purge that is far off.
+type Stall struct {
+	ID        uuid.UUID
+	Title     string
+	Why       string
+	Queued    int
+	StartedAt time.Time
+	NextPurge time.Time
+}
+
+// Stalls lists them in the order of the queue. A paused batch is left out, but not one outside its hours, or it would be news
+// every day. Policies report their own.
+func (q *Queue) Stalls(ctx context.Context) (list []Stall, err error) {
+	err = q.o.Store.View(ctx, func(tx store.Reader) error {
+		d, err := LoadDelays(tx)
+		if err != nil || d.board.paused {
+			return err
+		}
+		for _, b := range d.batches {
+			if b.Paused || b.Operation != Evict && b.Operation != Move {
+				continue
+			}
+			m, err := d.stalledAt(tx, b.No)
+			if err != nil {
+				return err
+			}
+			if m == nil {
+				continue
+			}
+			counts, err := selectCounts(tx, b.No)
+			if err != nil {
+				return err
+			}
+			list = append(list, Stall{ID: b.ID, Title: b.Title, Why: m.trashFullText(), Queued: counts[Queued].Items,
+				StartedAt: b.StartedAt, NextPurge: d.nextPurge[m.No]})
+		}
+		return nil
+	})
+	return list, err
+}
+
+// stalledAt is a stalled daemon that queued items of the batch need; nil if there is none.
+func (d Delays) stalledAt(tx store.Reader, batchNo int64) (*Machine, error) {
+	lanes, err := selectLanes(tx, batchNo)
+	for _, l := range lanes {
+		for _, no := range []int64{l.sourceNo, l.targetNo} {
+			if m := d.board.machines[no]; d.isStalled(m) {
+				return m, err
+			}
+		}
+	}
+	return nil, err
 }
 
 func (m *Machine) stoppedText() string { return fmt.Sprintf("the limit of daemon %s is 0", m.Name) }
