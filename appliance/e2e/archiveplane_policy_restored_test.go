@@ -4,8 +4,10 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"signalbox/appliance/archive/files/torrent/torrenttest"
+	"signalbox/transport/api/shape"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
@@ -60,4 +62,59 @@ func TestPolicyMissesALostCopyAfterARestore(t *testing.T) {
 	r.Do("POST", keepPolicy+"/retry", fields{}, 200, nil)
 	r.awaitVerdict(staysRestored)
 	sameListing(t, listing(t, to.Path("content", "")), had)
+}
+
+func TestPolicyLeavesARestoredFolderThatChanges(t *testing.T) {
+	for name, change := range map[string]func(r folderRig) (folder string){
+		"edited": func(r folderRig) string {
+			r.from.put("photos/00.jpg", "the picture, retouched")
+			return "photos"
+		},
+		"added to": func(r folderRig) string {
+			r.from.put("photos/new.jpg", "another picture")
+			return "photos"
+		},
+		"renamed": func(r folderRig) string {
+			r.rename(r.from, "photos", "album")
+			return "album"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newSharedFolderRig(t)
+			r.from.fill("photos", 2)
+			had := listing(t, r.from.at(""))
+			r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.Refresh, rule.GiveUp = 1, true, &shape.PolicyGiveUp{} })
+			r.restores(r.archiveRig.awaitEviction(), had)
+			r.plans("photos waiting: a user has restored it")
+			r.plans(change(r) + " waiting: a user has restored it")
+			if n := r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3`); n != 1 {
+				t.Errorf("%d evictions", n)
+			}
+		})
+	}
+}
+
+// A user's eviction ends the protection, so the policy evicts what arrives under that name later.
+func TestPolicyLeavesTheRestoreOfAnEvictionByHand(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("photos", 2)
+	had := listing(t, r.from.at(""))
+	copied := r.await(r.startJob(r.copying("photos", nil)).ID, "completed").ID
+	evict := func() string {
+		r.rest()
+		return r.startJob(r.preview(r.evict(copied, "photos", nil))).ID
+	}
+	r.restores(r.awaitWait(evict(), "retention").ID, had)
+	r.enablePolicy("keep", r.nas, r.vault, evictsAtOnce)
+	r.plans("photos waiting: a user has restored it")
+
+	second := r.awaitWait(evict(), "retention").ID
+	r.allClocksBy(61 * time.Minute)
+	r.hurry(second, "completed")
+	r.from.put("photos/new.jpg", "another picture")
+	r.Eventually("the policy's eviction", func() bool {
+		r.hurryItems()
+		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
+		return r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3`) == 3
+	})
 }

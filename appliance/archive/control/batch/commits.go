@@ -69,11 +69,27 @@ func (x Commits) RestoredAs(daemonNo int64, r *pb.ResourceRef) bool {
 }
 
 // RenamedSince reports whether a later job has given the copy of a job another name.
-func (x Commits) RenamedSince(jobNo int64) bool {
-	first := x.byJob[jobNo]
-	return first != nil && slices.ContainsFunc(x.From(first.Copy.GetResourceId()), func(c *Commit) bool {
-		return c.JobNo > jobNo && c.SourceNo == first.TargetNo && c.TargetNo == first.TargetNo && c.Copy.GetResourceId() != c.From
-	})
+func (x Commits) RenamedSince(jobNo int64) bool { return x.nextRename(x.byJob[jobNo]) != nil }
+
+// LastRename is the job that gave the copy of a job its present name; nil if that was not renamed.
+func (x Commits) LastRename(jobNo int64) (last *Commit) {
+	for next := x.nextRename(x.byJob[jobNo]); next != nil; next = x.nextRename(next) {
+		last = next
+	}
+	return last
+}
+
+func (x Commits) nextRename(of *Commit) (next *Commit) {
+	if of == nil {
+		return nil
+	}
+	for _, c := range x.From(of.Copy.GetResourceId()) {
+		renames := c.SourceNo == of.TargetNo && c.TargetNo == of.TargetNo && c.Copy.GetResourceId() != c.From
+		if renames && c.JobNo > of.JobNo && (next == nil || c.JobNo < next.JobNo) {
+			next = c
+		}
+	}
+	return next
 }
 
 // Overwritten reports whether a later job has written another resource to the copy of a job.

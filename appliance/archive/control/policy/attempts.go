@@ -174,11 +174,6 @@ func (w *world) markOverwritten() {
 	}
 }
 
-// evictedAfter reports that a later job has evicted the content of an attempt.
-func (w *world) evictedAfter(a attempt) bool {
-	return slices.ContainsFunc(w.givenUp[a.key], func(g givenUp) bool { return g.daemonNo == a.sourceNo && g.jobNo > a.jobNo })
-}
-
 // held says what earlier attempts have against another; targetNo 0 stands for any.
 func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo int64) (outcome, bool) {
 	var last attempt
@@ -190,9 +185,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 			n, failures = 0, 0
 		case a.key != c.Key, a.overwritten:
 		case a.state == batch.Done && pl.commits.RenamedSince(a.jobNo): // and the folder has its old name again
-		case a.restored && pl.evictedAfter(a):
-		case a.restored:
-			return waitf("a user has restored it, so the source stays until you evict it %s", term.ByEviction), true
+		case a.restored: // see restoredSources
 		case a.state == batch.Cancelled: // also that of another policy: it is the deed that was not wanted
 			o := waitf("a user has cancelled or undone its %s; "+term.RetryPolicy+" allows it again", archive.Word(operation))
 			o.calledOff = true

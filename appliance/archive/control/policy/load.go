@@ -118,6 +118,11 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if w.commits, err = batch.SelectCommits(tx); err != nil {
 			return err
 		}
+		evictions, err := selectPastEvictions(tx)
+		if err != nil {
+			return err
+		}
+		w.restoredSources = newRestoredSources(evictions, w.commits)
 		if w.delays, err = batch.LoadDelays(tx); err != nil {
 			return err
 		}

@@ -52,7 +52,7 @@ func deletePolicy(tx *store.Tx, no int64) error {
 	return err
 }
 
-// forgive has the items that have ended so far hold nothing back, except restored evictions.
+// forgive has the items that have ended so far hold nothing back.
 func forgive(tx *store.Tx, no int64) error {
 	_, err := tx.Exec(`UPDATE archive_policies SET forgiven_at = ? WHERE batch_no = ?`, tx.Now(), no)
 	return err
@@ -70,7 +70,7 @@ func ofContent(column, key string) (condition string, args []any) {
 const sqlRestored = `coalesce(j.restore, 0) <> 0`
 
 // selectAttempts leaves out undone refreshes: the next refresh of that copy is held instead of delayed. It also leaves out
-// the previews that failed before a job restored their source. A retry forgives no restore: it is meant for other items.
+// the previews that failed before a job restored their source.
 func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 	all := map[string][]attempt{}
 	only, args := ofContent("i.content", key)
@@ -91,11 +91,22 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 			`+sqlRestored+`, (SELECT coalesce(max(e.job_no), 0) FROM archive_jobs e WHERE e.parent_job_no = i.job_no AND e.restore <> 0),
 			coalesce(i.request ->> 'allow_library_links', 0)
 		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
-		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at OR `+sqlRestored+`)
-			AND NOT `+jobsql.Undone+only+`
+		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) AND NOT `+jobsql.Undone+only+`
 			AND NOT (i.state = 'failed' AND i.job_no IS NULL AND EXISTS (SELECT 1 FROM archive_copies c
 				WHERE c.daemon_no = i.source_daemon_no AND c.resource_id = i.request ->> 'resource_id' AND c.verified_at > i.ended_at))
 		ORDER BY i.item_no`, args...)
+}
+
+// selectPastEvictions reads them from the first that was restored, in order.
+func selectPastEvictions(tx store.Reader) ([]pastEviction, error) {
+	return store.All(tx, func(row *store.Row) (e pastEviction, err error) {
+		err = row.Scan(&e.jobNo, &e.parentNo, &e.source.daemonNo, &e.source.path, &e.restored, &e.createdAt, &e.endedAt)
+		return e, err
+	}, `SELECT j.job_no, coalesce(j.parent_job_no, 0), coalesce(j.source_daemon_no, 0), coalesce(j.request ->> 'resource_id', ''),
+			`+sqlRestored+`, j.created_at, coalesce(j.ended_at, ?)
+		FROM archive_jobs j WHERE j.job_no >= (SELECT min(j.job_no) FROM archive_jobs j WHERE `+sqlRestored+`)
+			AND j.`+jobsql.Evict+` AND (`+sqlRestored+` OR j.committed = 1 AND NOT j.`+jobsql.Cancelled+`)
+		ORDER BY j.job_no`, tx.Now())
 }
 
 func selectGivenUp(tx store.Reader, key string) (map[string][]givenUp, error) {
@@ -171,7 +182,7 @@ func pruneItems(tx *store.Tx, limit int) (int64, error) {
 	res, err := tx.Exec(`DELETE FROM archive_batch_items WHERE item_no IN (SELECT i.item_no FROM archive_policies p
 		CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
 		WHERE i.ended_at < ? AND (i.state <> 'cancelled' AND (j.state IS NULL OR j.`+jobsql.CompletedOrFailed+`)
-			OR iif(i.job_no IS NULL, i.ended_at, j.ended_at) <= p.forgiven_at AND NOT `+sqlRestored+`) LIMIT ?)`,
+			OR iif(i.job_no IS NULL, i.ended_at, j.ended_at) <= p.forgiven_at) LIMIT ?)`,
 		tx.Now().Add(-batch.Kept), limit)
 	return res.RowsAffected(), err
 }

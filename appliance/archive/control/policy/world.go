@@ -37,7 +37,8 @@ type world struct {
 	restore  restoreHolds
 	delays   batch.Delays
 
-	halfRestored map[batch.RestoredFolder]bool
+	halfRestored    map[batch.RestoredFolder]bool
+	restoredSources restoredSources
 
 	clockBehind bool // see date.Behind
 
