@@ -43,7 +43,10 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
 	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath,
-	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions, CapPackedFiles, CapWholeDirectory, CapBesideTorrents, CapTimeRange}
+	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions, CapPackedFiles, CapWholeDirectory, CapBesideTorrents, CapTimeRange, CapSharing}
+
+// CapSharing gates the queries by which one daemon finds its torrents that use the files of another.
+const CapSharing = "content.sharing"
 
 // CapBesideTorrents gates trees that have torrents below them. An older control's policies would evict those.
 const CapBesideTorrents = "content.beside_torrents"

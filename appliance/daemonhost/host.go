@@ -294,7 +294,7 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 	for name, there := range map[string]bool{archive.CapSparse: sparse, archive.CapHardlink: hard, archive.CapReflink: clone, archive.CapRepairInPlace: true,
 		archive.CapAnyDate: true, archive.CapNotes: true, archive.CapTree: true, archive.CapTorrentState: true, archive.CapPartfileExplode: true,
 		archive.CapTrace: true, archive.CapSplitPool: splitPool, archive.CapAccept: true, archive.CapRootMark: true, archive.CapAttributes: true,
-		archive.CapRootPath: true, archive.CapClasses: true, archive.CapScrubVersions: true,
+		archive.CapRootPath: true, archive.CapClasses: true, archive.CapScrubVersions: true, archive.CapSharing: true,
 		archive.CapUnhashed: true, archive.CapBackendProblem: true, archive.CapRootProblem: true, archive.CapVerifyFromDisk: true,
 		archive.CapLimitAction: true, archive.CapReadState: true, archive.CapRestoreWarning: h.o.Config.Role != "target",
 		archive.CapLimitDeletion: h.o.Config.Backend.IsClient(), archive.CapSourceCheck: h.o.Config.Role != "target",

@@ -82,8 +82,9 @@ func (a *API) dismissAlert(c *call) (none, error) {
 func inventoryQuery(in shape.InventoryRequest, checks *checks) (*pb.InventoryQuery, pb.InventoryPurpose) {
 	scope := shape.ProtoEnum[pb.InventoryScope](in.Scope)
 	query, purpose := &pb.InventoryQuery{Scope: scope.Proto()}, pb.InventoryPurpose_INVENTORY_PURPOSE_USER_FLOW
-	if query.Scope == 0 && len(checks.Problems) == 0 {
-		checks.Bad("scope", "must be one of %s", strings.Join(scope.Values(), ", "))
+	offered := slices.DeleteFunc(scope.Values(), func(name string) bool { return name == "sharing" }) // only previews can use that
+	if !slices.Contains(offered, string(scope)) && len(checks.Problems) == 0 {
+		checks.Bad("scope", "must be one of %s", strings.Join(offered, ", "))
 	}
 	if (in.Resource != "") != (scope == "content_tree") {
 		checks.Bad("resource", "is required for content_tree, and only there")

@@ -1205,6 +1205,8 @@ const (
 	InventoryScope_INVENTORY_SCOPE_VERSIONS InventoryScope = 6
 	// Only with content.origins.
 	InventoryScope_INVENTORY_SCOPE_ORIGINS InventoryScope = 7
+	// Only with content.sharing.
+	InventoryScope_INVENTORY_SCOPE_SHARING InventoryScope = 8
 )
 
 // Enum value maps for InventoryScope.
@@ -1218,6 +1220,7 @@ var (
 		5: "INVENTORY_SCOPE_STORAGE",
 		6: "INVENTORY_SCOPE_VERSIONS",
 		7: "INVENTORY_SCOPE_ORIGINS",
+		8: "INVENTORY_SCOPE_SHARING",
 	}
 	InventoryScope_value = map[string]int32{
 		"INVENTORY_SCOPE_UNSPECIFIED":  0,
@@ -1228,6 +1231,7 @@ var (
 		"INVENTORY_SCOPE_STORAGE":      5,
 		"INVENTORY_SCOPE_VERSIONS":     6,
 		"INVENTORY_SCOPE_ORIGINS":      7,
+		"INVENTORY_SCOPE_SHARING":      8,
 	}
 )
 
@@ -3064,7 +3068,7 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\x10ActivationPolicy\x12!\n" +
 	"\x1dACTIVATION_POLICY_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17ACTIVATION_POLICY_START\x10\x01\x12#\n" +
-	"\x1fACTIVATION_POLICY_LEAVE_STOPPED\x10\x02*\x87\x02\n" +
+	"\x1fACTIVATION_POLICY_LEAVE_STOPPED\x10\x02*\xa4\x02\n" +
 	"\x0eInventoryScope\x12\x1f\n" +
 	"\x1bINVENTORY_SCOPE_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19INVENTORY_SCOPE_RESOURCES\x10\x01\x12 \n" +
@@ -3073,7 +3077,8 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\x16INVENTORY_SCOPE_ROUTES\x10\x04\x12\x1b\n" +
 	"\x17INVENTORY_SCOPE_STORAGE\x10\x05\x12\x1c\n" +
 	"\x18INVENTORY_SCOPE_VERSIONS\x10\x06\x12\x1b\n" +
-	"\x17INVENTORY_SCOPE_ORIGINS\x10\a*\xea\x01\n" +
+	"\x17INVENTORY_SCOPE_ORIGINS\x10\a\x12\x1b\n" +
+	"\x17INVENTORY_SCOPE_SHARING\x10\b*\xea\x01\n" +
 	"\x10InventoryPurpose\x12!\n" +
 	"\x1dINVENTORY_PURPOSE_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bINVENTORY_PURPOSE_USER_FLOW\x10\x01\x12\x1f\n" +

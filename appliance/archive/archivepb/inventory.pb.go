@@ -2149,7 +2149,10 @@ type InventoryQuery struct {
 	// For STORAGE only: a directory that the client is to change first. Only with content.whole_directory.
 	SetDirectory *DirectoryRequest `protobuf:"bytes,83,opt,name=set_directory,json=setDirectory,proto3" json:"set_directory,omitempty"`
 	// For ORIGINS only: what the query is about instead. Only with content.whole_directory.
-	Links         *LinkRequest `protobuf:"bytes,84,opt,name=links,proto3" json:"links,omitempty"`
+	Links *LinkRequest `protobuf:"bytes,84,opt,name=links,proto3" json:"links,omitempty"`
+	// For SHARING only: the files to look for; resource_ids are then the torrents that resemble their owner. Without it, the query
+	// asks for the marks of its one resource.
+	Search        *FileSearch `protobuf:"bytes,85,opt,name=search,proto3" json:"search,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2303,6 +2306,196 @@ func (x *InventoryQuery) GetLinks() *LinkRequest {
 	return nil
 }
 
+func (x *InventoryQuery) GetSearch() *FileSearch {
+	if x != nil {
+		return x.Search
+	}
+	return nil
+}
+
+// FileSearch asks which torrents use the files of another client under the same kernel.
+type FileSearch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As that client gave them; at most 1500.
+	Marks []uint64 `protobuf:"varint,1,rep,packed,name=marks,proto3" json:"marks,omitempty"`
+	// All directories of all torrents are read anew.
+	Thorough      bool `protobuf:"varint,2,opt,name=thorough,proto3" json:"thorough,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileSearch) Reset() {
+	*x = FileSearch{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileSearch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileSearch) ProtoMessage() {}
+
+func (x *FileSearch) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileSearch.ProtoReflect.Descriptor instead.
+func (*FileSearch) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *FileSearch) GetMarks() []uint64 {
+	if x != nil {
+		return x.Marks
+	}
+	return nil
+}
+
+func (x *FileSearch) GetThorough() bool {
+	if x != nil {
+		return x.Thorough
+	}
+	return false
+}
+
+// Sharing is the answer to a SHARING query, and counts as one entry.
+type Sharing struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Without search: values for the resource's files, their names and the directories above them; at most 1500.
+	Marks []uint64 `protobuf:"varint,1,rep,packed,name=marks,proto3" json:"marks,omitempty"`
+	// The marks leave out the smallest files.
+	Partial bool `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
+	// With search: what it has found; at most 20.
+	Users         []*FileUser `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Sharing) Reset() {
+	*x = Sharing{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Sharing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Sharing) ProtoMessage() {}
+
+func (x *Sharing) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
+func (*Sharing) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Sharing) GetMarks() []uint64 {
+	if x != nil {
+		return x.Marks
+	}
+	return nil
+}
+
+func (x *Sharing) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *Sharing) GetUsers() []*FileUser {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+// FileUser is a torrent that would lose one of the marked files.
+type FileUser struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 to 160 bytes.
+	ResourceId string `protobuf:"bytes,1,opt,name=resource_id,json=resourceId,proto3" json:"resource_id,omitempty"`
+	// Its display name, at most 1024 bytes.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// That is not known: the query names the torrent, and one of its complete files cannot be seen.
+	Unseen        bool `protobuf:"varint,3,opt,name=unseen,proto3" json:"unseen,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileUser) Reset() {
+	*x = FileUser{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileUser) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileUser) ProtoMessage() {}
+
+func (x *FileUser) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileUser.ProtoReflect.Descriptor instead.
+func (*FileUser) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *FileUser) GetResourceId() string {
+	if x != nil {
+		return x.ResourceId
+	}
+	return ""
+}
+
+func (x *FileUser) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FileUser) GetUnseen() bool {
+	if x != nil {
+		return x.Unseen
+	}
+	return false
+}
+
 // RootRequest asks for a content root at MACHINE/DIRECTORY in the client's destination. The client may choose another free name for
 // the directory.
 type RootRequest struct {
@@ -2319,7 +2512,7 @@ type RootRequest struct {
 
 func (x *RootRequest) Reset() {
 	*x = RootRequest{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2331,7 +2524,7 @@ func (x *RootRequest) String() string {
 func (*RootRequest) ProtoMessage() {}
 
 func (x *RootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2344,7 +2537,7 @@ func (x *RootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootRequest.ProtoReflect.Descriptor instead.
 func (*RootRequest) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RootRequest) GetRootId() string {
@@ -2387,7 +2580,7 @@ type ResourceFilter struct {
 
 func (x *ResourceFilter) Reset() {
 	*x = ResourceFilter{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +2592,7 @@ func (x *ResourceFilter) String() string {
 func (*ResourceFilter) ProtoMessage() {}
 
 func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +2605,7 @@ func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceFilter.ProtoReflect.Descriptor instead.
 func (*ResourceFilter) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResourceFilter) GetText() string {
@@ -2487,6 +2680,7 @@ type InventoryChunk struct {
 	//	*InventoryChunk_Storage
 	//	*InventoryChunk_Versions
 	//	*InventoryChunk_Origins
+	//	*InventoryChunk_Sharing
 	Content       isInventoryChunk_Content `protobuf_oneof:"content"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2494,7 +2688,7 @@ type InventoryChunk struct {
 
 func (x *InventoryChunk) Reset() {
 	*x = InventoryChunk{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2700,7 @@ func (x *InventoryChunk) String() string {
 func (*InventoryChunk) ProtoMessage() {}
 
 func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2713,7 @@ func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryChunk.ProtoReflect.Descriptor instead.
 func (*InventoryChunk) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *InventoryChunk) GetQueryId() string {
@@ -2669,6 +2863,15 @@ func (x *InventoryChunk) GetOrigins() *OriginList {
 	return nil
 }
 
+func (x *InventoryChunk) GetSharing() *Sharing {
+	if x != nil {
+		if x, ok := x.Content.(*InventoryChunk_Sharing); ok {
+			return x.Sharing
+		}
+	}
+	return nil
+}
+
 type isInventoryChunk_Content interface {
 	isInventoryChunk_Content()
 }
@@ -2708,6 +2911,11 @@ type InventoryChunk_Origins struct {
 	Origins *OriginList `protobuf:"bytes,22,opt,name=origins,proto3,oneof"`
 }
 
+type InventoryChunk_Sharing struct {
+	// For SHARING.
+	Sharing *Sharing `protobuf:"bytes,23,opt,name=sharing,proto3,oneof"`
+}
+
 func (*InventoryChunk_Resources) isInventoryChunk_Content() {}
 
 func (*InventoryChunk_ContentTree) isInventoryChunk_Content() {}
@@ -2722,6 +2930,8 @@ func (*InventoryChunk_Versions) isInventoryChunk_Content() {}
 
 func (*InventoryChunk_Origins) isInventoryChunk_Content() {}
 
+func (*InventoryChunk_Sharing) isInventoryChunk_Content() {}
+
 // Unhashed is content without a torrent that has no identity yet, because the client has still to read it.
 type Unhashed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2735,7 +2945,7 @@ type Unhashed struct {
 
 func (x *Unhashed) Reset() {
 	*x = Unhashed{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2747,7 +2957,7 @@ func (x *Unhashed) String() string {
 func (*Unhashed) ProtoMessage() {}
 
 func (x *Unhashed) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2760,7 +2970,7 @@ func (x *Unhashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unhashed.ProtoReflect.Descriptor instead.
 func (*Unhashed) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Unhashed) GetCount() uint32 {
@@ -2796,7 +3006,7 @@ type UnhashedResource struct {
 
 func (x *UnhashedResource) Reset() {
 	*x = UnhashedResource{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2808,7 +3018,7 @@ func (x *UnhashedResource) String() string {
 func (*UnhashedResource) ProtoMessage() {}
 
 func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2821,7 +3031,7 @@ func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhashedResource.ProtoReflect.Descriptor instead.
 func (*UnhashedResource) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UnhashedResource) GetResourceId() string {
@@ -2870,7 +3080,7 @@ type ResourceList struct {
 
 func (x *ResourceList) Reset() {
 	*x = ResourceList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2882,7 +3092,7 @@ func (x *ResourceList) String() string {
 func (*ResourceList) ProtoMessage() {}
 
 func (x *ResourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2895,7 +3105,7 @@ func (x *ResourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceList.ProtoReflect.Descriptor instead.
 func (*ResourceList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ResourceList) GetEntries() []*ResourceSummary {
@@ -2922,7 +3132,7 @@ type ContentTreePart struct {
 
 func (x *ContentTreePart) Reset() {
 	*x = ContentTreePart{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3144,7 @@ func (x *ContentTreePart) String() string {
 func (*ContentTreePart) ProtoMessage() {}
 
 func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3157,7 @@ func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTreePart.ProtoReflect.Descriptor instead.
 func (*ContentTreePart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ContentTreePart) GetHeader() *ContentTree {
@@ -2989,7 +3199,7 @@ type JobCursorList struct {
 
 func (x *JobCursorList) Reset() {
 	*x = JobCursorList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3001,7 +3211,7 @@ func (x *JobCursorList) String() string {
 func (*JobCursorList) ProtoMessage() {}
 
 func (x *JobCursorList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3014,7 +3224,7 @@ func (x *JobCursorList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCursorList.ProtoReflect.Descriptor instead.
 func (*JobCursorList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobCursorList) GetEntries() []*JobCursor {
@@ -3035,7 +3245,7 @@ type RouteSnapshotList struct {
 
 func (x *RouteSnapshotList) Reset() {
 	*x = RouteSnapshotList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3047,7 +3257,7 @@ func (x *RouteSnapshotList) String() string {
 func (*RouteSnapshotList) ProtoMessage() {}
 
 func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3060,7 +3270,7 @@ func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSnapshotList.ProtoReflect.Descriptor instead.
 func (*RouteSnapshotList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{23}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RouteSnapshotList) GetEntries() []*RouteSnapshot {
@@ -3081,7 +3291,7 @@ type StorageList struct {
 
 func (x *StorageList) Reset() {
 	*x = StorageList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3093,7 +3303,7 @@ func (x *StorageList) String() string {
 func (*StorageList) ProtoMessage() {}
 
 func (x *StorageList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3106,7 +3316,7 @@ func (x *StorageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageList.ProtoReflect.Descriptor instead.
 func (*StorageList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{24}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StorageList) GetEntries() []*StorageEntry {
@@ -3328,7 +3538,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"firstMtime\x129\n" +
 	"\n" +
 	"last_mtime\x18\n" +
-	" \x01(\v2\x1a.google.protobuf.TimestampR\tlastMtimeJ\x06\b\x84\a\x10\xe8\a\"\xe9\x06\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\tlastMtimeJ\x06\b\x84\a\x10\xe8\a\"\xa1\a\n" +
 	"\x0eInventoryQuery\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x128\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\".archive_control.v1.InventoryScopeR\x05scope\x12>\n" +
@@ -3350,7 +3560,21 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x05trash\x18Q \x01(\v2 .archive_control.v1.TrashRequestR\x05trash\x12/\n" +
 	"\x05as_of\x18R \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf\x12I\n" +
 	"\rset_directory\x18S \x01(\v2$.archive_control.v1.DirectoryRequestR\fsetDirectory\x125\n" +
-	"\x05links\x18T \x01(\v2\x1f.archive_control.v1.LinkRequestR\x05linksJ\x06\b\x84\a\x10\xe8\a\"f\n" +
+	"\x05links\x18T \x01(\v2\x1f.archive_control.v1.LinkRequestR\x05links\x126\n" +
+	"\x06search\x18U \x01(\v2\x1e.archive_control.v1.FileSearchR\x06searchJ\x06\b\x84\a\x10\xe8\a\"F\n" +
+	"\n" +
+	"FileSearch\x12\x14\n" +
+	"\x05marks\x18\x01 \x03(\x04R\x05marks\x12\x1a\n" +
+	"\bthorough\x18\x02 \x01(\bR\bthoroughJ\x06\b\x84\a\x10\xe8\a\"u\n" +
+	"\aSharing\x12\x14\n" +
+	"\x05marks\x18\x01 \x03(\x04R\x05marks\x12\x18\n" +
+	"\apartial\x18\x02 \x01(\bR\apartial\x122\n" +
+	"\x05users\x18\x03 \x03(\v2\x1c.archive_control.v1.FileUserR\x05usersJ\x06\b\x84\a\x10\xe8\a\"_\n" +
+	"\bFileUser\x12\x1f\n" +
+	"\vresource_id\x18\x01 \x01(\tR\n" +
+	"resourceId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06unseen\x18\x03 \x01(\bR\x06unseenJ\x06\b\x84\a\x10\xe8\a\"f\n" +
 	"\vRootRequest\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x18\n" +
 	"\amachine\x18\x02 \x01(\tR\amachine\x12\x1c\n" +
@@ -3362,7 +3586,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"categories\x128\n" +
 	"\x06states\x18\x03 \x03(\x0e2 .archive_control.v1.BackendStateR\x06states\x12(\n" +
 	"\x10content_root_ids\x18\x04 \x03(\tR\x0econtentRootIds\x12@\n" +
-	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\x89\a\n" +
+	"\bidentity\x18\x05 \x01(\v2$.archive_control.v1.ResourceIdentityR\bidentityJ\x06\b\x84\a\x10\xe8\a\"\xc2\a\n" +
 	"\x0eInventoryChunk\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x12\x1d\n" +
 	"\n" +
@@ -3386,7 +3610,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x06routes\x18\x13 \x01(\v2%.archive_control.v1.RouteSnapshotListH\x00R\x06routes\x12;\n" +
 	"\astorage\x18\x14 \x01(\v2\x1f.archive_control.v1.StorageListH\x00R\astorage\x12=\n" +
 	"\bversions\x18\x15 \x01(\v2\x1f.archive_control.v1.VersionListH\x00R\bversions\x12:\n" +
-	"\aorigins\x18\x16 \x01(\v2\x1e.archive_control.v1.OriginListH\x00R\aoriginsB\t\n" +
+	"\aorigins\x18\x16 \x01(\v2\x1e.archive_control.v1.OriginListH\x00R\aorigins\x127\n" +
+	"\asharing\x18\x17 \x01(\v2\x1b.archive_control.v1.SharingH\x00R\asharingB\t\n" +
 	"\acontentJ\x06\b\x84\a\x10\xe8\a\"l\n" +
 	"\bUnhashed\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12B\n" +
@@ -3438,7 +3663,7 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(OutsideChange)(0),            // 0: archive_control.v1.OutsideChange
 	(Privacy)(0),                  // 1: archive_control.v1.Privacy
@@ -3458,113 +3683,119 @@ var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*StorageEntry)(nil),          // 15: archive_control.v1.StorageEntry
 	(*Publishing)(nil),            // 16: archive_control.v1.Publishing
 	(*InventoryQuery)(nil),        // 17: archive_control.v1.InventoryQuery
-	(*RootRequest)(nil),           // 18: archive_control.v1.RootRequest
-	(*ResourceFilter)(nil),        // 19: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 20: archive_control.v1.InventoryChunk
-	(*Unhashed)(nil),              // 21: archive_control.v1.Unhashed
-	(*UnhashedResource)(nil),      // 22: archive_control.v1.UnhashedResource
-	(*ResourceList)(nil),          // 23: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 24: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 25: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 26: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 27: archive_control.v1.StorageList
-	(FileKind)(0),                 // 28: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 29: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 30: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 31: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 32: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 33: archive_control.v1.BackendState
-	(*GroupMember)(nil),           // 34: archive_control.v1.GroupMember
-	(*IndexSet)(nil),              // 35: archive_control.v1.IndexSet
-	(*ShareLimits)(nil),           // 36: archive_control.v1.ShareLimits
-	(Reread)(0),                   // 37: archive_control.v1.Reread
-	(RootKind)(0),                 // 38: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 39: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 40: archive_control.v1.ErrorDetail
-	(*DirectoryState)(nil),        // 41: archive_control.v1.DirectoryState
-	(InventoryScope)(0),           // 42: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 43: archive_control.v1.InventoryPurpose
-	(*OriginList)(nil),            // 44: archive_control.v1.OriginList
-	(*TrashRequest)(nil),          // 45: archive_control.v1.TrashRequest
-	(*DirectoryRequest)(nil),      // 46: archive_control.v1.DirectoryRequest
-	(*LinkRequest)(nil),           // 47: archive_control.v1.LinkRequest
-	(*ResourceIdentity)(nil),      // 48: archive_control.v1.ResourceIdentity
-	(*VersionList)(nil),           // 49: archive_control.v1.VersionList
-	(*JobCursor)(nil),             // 50: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 51: archive_control.v1.RouteSnapshot
+	(*FileSearch)(nil),            // 18: archive_control.v1.FileSearch
+	(*Sharing)(nil),               // 19: archive_control.v1.Sharing
+	(*FileUser)(nil),              // 20: archive_control.v1.FileUser
+	(*RootRequest)(nil),           // 21: archive_control.v1.RootRequest
+	(*ResourceFilter)(nil),        // 22: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 23: archive_control.v1.InventoryChunk
+	(*Unhashed)(nil),              // 24: archive_control.v1.Unhashed
+	(*UnhashedResource)(nil),      // 25: archive_control.v1.UnhashedResource
+	(*ResourceList)(nil),          // 26: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 27: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 28: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 29: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 30: archive_control.v1.StorageList
+	(FileKind)(0),                 // 31: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 32: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 33: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 34: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 35: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 36: archive_control.v1.BackendState
+	(*GroupMember)(nil),           // 37: archive_control.v1.GroupMember
+	(*IndexSet)(nil),              // 38: archive_control.v1.IndexSet
+	(*ShareLimits)(nil),           // 39: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 40: archive_control.v1.Reread
+	(RootKind)(0),                 // 41: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 42: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 43: archive_control.v1.ErrorDetail
+	(*DirectoryState)(nil),        // 44: archive_control.v1.DirectoryState
+	(InventoryScope)(0),           // 45: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 46: archive_control.v1.InventoryPurpose
+	(*OriginList)(nil),            // 47: archive_control.v1.OriginList
+	(*TrashRequest)(nil),          // 48: archive_control.v1.TrashRequest
+	(*DirectoryRequest)(nil),      // 49: archive_control.v1.DirectoryRequest
+	(*LinkRequest)(nil),           // 50: archive_control.v1.LinkRequest
+	(*ResourceIdentity)(nil),      // 51: archive_control.v1.ResourceIdentity
+	(*VersionList)(nil),           // 52: archive_control.v1.VersionList
+	(*JobCursor)(nil),             // 53: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 54: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	28, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	29, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	30, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	31, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	31, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	32, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	33, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	34, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
 	0,  // 4: archive_control.v1.FileEntry.outside_change:type_name -> archive_control.v1.OutsideChange
-	32, // 5: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	35, // 5: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
 	7,  // 6: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
 	3,  // 7: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
 	8,  // 8: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
 	9,  // 9: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	33, // 10: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	36, // 10: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
 	6,  // 11: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
 	5,  // 12: archive_control.v1.ContentTree.disks:type_name -> archive_control.v1.Disks
-	29, // 13: archive_control.v1.ContentTree.attributes_unknown_before:type_name -> google.protobuf.Timestamp
-	29, // 14: archive_control.v1.ContentTree.recorded_since:type_name -> google.protobuf.Timestamp
-	34, // 15: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
-	35, // 16: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
-	32, // 17: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	33, // 18: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	29, // 19: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	36, // 20: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	32, // 13: archive_control.v1.ContentTree.attributes_unknown_before:type_name -> google.protobuf.Timestamp
+	32, // 14: archive_control.v1.ContentTree.recorded_since:type_name -> google.protobuf.Timestamp
+	37, // 15: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
+	38, // 16: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
+	35, // 17: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	36, // 18: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	32, // 19: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	39, // 20: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
 	13, // 21: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
 	2,  // 22: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
-	29, // 23: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
+	32, // 23: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
 	1,  // 24: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
-	35, // 25: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
+	38, // 25: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
 	11, // 26: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
-	37, // 27: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	37, // 28: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	38, // 29: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	39, // 30: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	40, // 31: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	40, // 27: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	40, // 28: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	41, // 29: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	42, // 30: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	43, // 31: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
 	16, // 32: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
 	14, // 33: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	41, // 34: archive_control.v1.StorageEntry.directory:type_name -> archive_control.v1.DirectoryState
-	29, // 35: archive_control.v1.Publishing.first_mtime:type_name -> google.protobuf.Timestamp
-	29, // 36: archive_control.v1.Publishing.last_mtime:type_name -> google.protobuf.Timestamp
-	42, // 37: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	43, // 38: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	19, // 39: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	44, // 34: archive_control.v1.StorageEntry.directory:type_name -> archive_control.v1.DirectoryState
+	32, // 35: archive_control.v1.Publishing.first_mtime:type_name -> google.protobuf.Timestamp
+	32, // 36: archive_control.v1.Publishing.last_mtime:type_name -> google.protobuf.Timestamp
+	45, // 37: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	46, // 38: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	22, // 39: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
 	11, // 40: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
-	18, // 41: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
-	44, // 42: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
-	45, // 43: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
-	29, // 44: archive_control.v1.InventoryQuery.as_of:type_name -> google.protobuf.Timestamp
-	46, // 45: archive_control.v1.InventoryQuery.set_directory:type_name -> archive_control.v1.DirectoryRequest
-	47, // 46: archive_control.v1.InventoryQuery.links:type_name -> archive_control.v1.LinkRequest
-	33, // 47: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	48, // 48: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	40, // 49: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	21, // 50: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	12, // 51: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
-	23, // 52: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	24, // 53: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	25, // 54: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	26, // 55: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	27, // 56: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	49, // 57: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
-	44, // 58: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
-	22, // 59: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	10, // 60: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	4,  // 61: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	3,  // 62: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	50, // 63: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	51, // 64: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	15, // 65: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	66, // [66:66] is the sub-list for method output_type
-	66, // [66:66] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	21, // 41: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
+	47, // 42: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
+	48, // 43: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
+	32, // 44: archive_control.v1.InventoryQuery.as_of:type_name -> google.protobuf.Timestamp
+	49, // 45: archive_control.v1.InventoryQuery.set_directory:type_name -> archive_control.v1.DirectoryRequest
+	50, // 46: archive_control.v1.InventoryQuery.links:type_name -> archive_control.v1.LinkRequest
+	18, // 47: archive_control.v1.InventoryQuery.search:type_name -> archive_control.v1.FileSearch
+	20, // 48: archive_control.v1.Sharing.users:type_name -> archive_control.v1.FileUser
+	36, // 49: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	51, // 50: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	43, // 51: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	24, // 52: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	12, // 53: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	26, // 54: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	27, // 55: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	28, // 56: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	29, // 57: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	30, // 58: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	52, // 59: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
+	47, // 60: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
+	19, // 61: archive_control.v1.InventoryChunk.sharing:type_name -> archive_control.v1.Sharing
+	25, // 62: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	10, // 63: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	4,  // 64: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	3,  // 65: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	53, // 66: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	54, // 67: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	15, // 68: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -3578,7 +3809,7 @@ func file_archive_control_v1_inventory_proto_init() {
 	file_archive_control_v1_origins_proto_init()
 	file_archive_control_v1_route_proto_init()
 	file_archive_control_v1_versions_proto_init()
-	file_archive_control_v1_inventory_proto_msgTypes[17].OneofWrappers = []any{
+	file_archive_control_v1_inventory_proto_msgTypes[20].OneofWrappers = []any{
 		(*InventoryChunk_Resources)(nil),
 		(*InventoryChunk_ContentTree)(nil),
 		(*InventoryChunk_Jobs)(nil),
@@ -3586,6 +3817,7 @@ func file_archive_control_v1_inventory_proto_init() {
 		(*InventoryChunk_Storage)(nil),
 		(*InventoryChunk_Versions)(nil),
 		(*InventoryChunk_Origins)(nil),
+		(*InventoryChunk_Sharing)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3593,7 +3825,7 @@ func file_archive_control_v1_inventory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   25,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

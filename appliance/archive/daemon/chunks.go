@@ -191,6 +191,10 @@ func (t *stream) fill(c *pb.InventoryChunk) {
 			list.Entries = entries[*pb.FolderOrigin](t.waiting)
 		}
 		c.Content = &pb.InventoryChunk_Origins{Origins: list}
+	case pb.InventoryScope_INVENTORY_SCOPE_SHARING:
+		for _, answer := range entries[*pb.Sharing](t.waiting) {
+			c.Content = &pb.InventoryChunk_Sharing{Sharing: answer}
+		}
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
 		c.Content = &pb.InventoryChunk_Storage{Storage: &pb.StorageList{Entries: entries[*pb.StorageEntry](t.waiting)}}
 	}

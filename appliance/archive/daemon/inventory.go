@@ -238,6 +238,8 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 		return d.versions(ctx, t.query)
 	case pb.InventoryScope_INVENTORY_SCOPE_ORIGINS:
 		return d.origins(ctx, t.query)
+	case pb.InventoryScope_INVENTORY_SCOPE_SHARING:
+		return d.sharing(ctx, t.query)
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
 		if err := t.s.checkDisks(ctx); err != nil {
 			return listing{}, err

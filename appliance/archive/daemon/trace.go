@@ -53,14 +53,18 @@ func (d *Daemon) trace(ctx context.Context, footprints []*pb.Footprint) []*pb.Tr
 	return traces
 }
 
+func (d *Daemon) openContentRoot(id string) (*beneath.Root, error) {
+	i := slices.IndexFunc(d.o.Roots, func(r Root) bool { return r.ID == id && r.Kind == pb.RootKind_ROOT_KIND_CONTENT })
+	if i < 0 {
+		return nil, errors.New("no such content root")
+	}
+	return d.o.Roots[i].Open()
+}
+
 // walkContent visits the regular files at or below a path of a content root for as long as visit returns true. Unless it is
 // strict it skips what cannot be read, such as lost+found.
 func (d *Daemon) walkContent(ctx context.Context, rootID, top string, strict bool, visit func(beneath.Stat) bool) error {
-	i := slices.IndexFunc(d.o.Roots, func(r Root) bool { return r.ID == rootID && r.Kind == pb.RootKind_ROOT_KIND_CONTENT })
-	if i < 0 {
-		return errors.New("no such content root")
-	}
-	root, err := d.o.Roots[i].Open()
+	root, err := d.openContentRoot(rootID)
 	if err != nil {
 		return err
 	}

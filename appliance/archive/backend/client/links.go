@@ -3,13 +3,15 @@ package client
 import (
 	"slices"
 	"time"
+
+	"signalbox/appliance/archive/backend/disk"
 )
 
 // linkSearch is what a search for symbolic links has met at and below the top of a complete torrent. It is never changed.
 type linkSearch struct {
 	top   string
 	added time.Time
-	met   []inode
+	met   []disk.Inode
 }
 
 // leadsFromTorrent is leadsFrom for the names that a torrent's top may have. With recall it goes by an earlier search of that
@@ -19,7 +21,7 @@ func (r *reach) leadsFromTorrent(a *About, t *Torrent, recall bool) bool {
 	if !t.Complete {
 		return r.leadsFrom(t.Top) || r.leadsFrom(t.Top+a.Suffix)
 	}
-	if s := r.b.memory.linkSearch(t.Handle); recall && s != nil && s.top == t.Top && s.added.Equal(t.Added) && !slices.ContainsFunc(s.met, r.leadsTo) {
+	if s := r.b.memory.linkSearch(t.Handle); recall && s != nil && s.top == t.Top && s.added.Equal(t.Added) && !slices.ContainsFunc(s.met, r.marks.LeadsTo) {
 		return false
 	}
 	r.met = nil

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
+	"signalbox/appliance/archive/backend/disk"
 	"signalbox/appliance/archive/files/beneath"
 )
 
@@ -16,45 +16,24 @@ import (
 // them. A hard link does not: it is a name of its own. It belongs to one goroutine.
 type reach struct {
 	b     *Backend
-	names map[inode][]string // of the files, on this machine
-	above map[inode]bool     // all directories above them
+	marks disk.Marks // of the files
 	// looks is how many more paths may be looked at in search of links; below 0: any number.
 	looks int
 	tops  map[string]bool // what leadsFrom has said
-	met   []inode         // by the searches so far
+	met   []disk.Inode    // by the searches so far
 }
 
-type inode struct{ dev, ino uint64 }
-
-// statAt follows symbolic links. It gives nil for what cannot be seen.
-func statAt(name string) (inode, fs.FileInfo) {
-	info, err := os.Stat(name)
-	if err != nil {
-		return inode{}, nil
-	}
-	st := info.Sys().(*syscall.Stat_t)
-	return inode{uint64(st.Dev), st.Ino}, info
+func (b *Backend) newReach(marks disk.Marks, looks int) *reach {
+	return &reach{b: b, marks: marks, looks: looks, tops: map[string]bool{}}
 }
 
-// newReach is that of some regular files, by their names below the root.
-func (b *Backend) newReach(below *beneath.Root, files map[string]beneath.Stat, looks int) *reach {
-	r := &reach{b: b, names: map[inode][]string{}, above: map[inode]bool{}, looks: looks, tops: map[string]bool{}}
-	root, err := filepath.EvalSymlinks(below.Dir())
-	if err != nil {
-		root = below.Dir()
-	}
-	seen := map[string]bool{}
+// marksOf takes regular files by their names below the root.
+func marksOf(below *beneath.Root, files map[string]beneath.Stat) disk.Marks {
+	marker := disk.NewMarker(below)
 	for name, st := range files {
-		id, name := inode{st.Dev, st.KernelIno()}, path.Join(root, name)
-		r.names[id] = append(r.names[id], name)
-		for dir := path.Dir(name); !seen[dir]; dir = path.Dir(dir) {
-			seen[dir] = true
-			if id, info := statAt(dir); info != nil {
-				r.above[id] = true
-			}
-		}
+		marker.Add(name, st)
 	}
-	return r
+	return marker.Marks
 }
 
 // isFileOf reports whether a file of another torrent is one of the files, under either name that the client may give it.
@@ -65,18 +44,7 @@ func (r *reach) isFileOf(a *About, t *Torrent, f File) bool {
 
 // isFile reports whether the path ends at one of the files.
 func (r *reach) isFile(clientPath string) bool {
-	return slices.ContainsFunc(r.b.ends(clientPath), func(end string) bool {
-		id, info := statAt(end)
-		if len(r.names[id]) == 0 {
-			return false
-		}
-		// Directories are compared by inode and names without case: one name may be spelled in several ways.
-		dir, _ := statAt(path.Dir(end))
-		return info.Sys().(*syscall.Stat_t).Nlink == 1 || slices.ContainsFunc(r.names[id], func(name string) bool {
-			own, _ := statAt(path.Dir(name))
-			return own == dir && strings.EqualFold(path.Base(name), path.Base(end))
-		})
-	})
+	return slices.ContainsFunc(r.b.ends(clientPath), r.marks.HasName)
 }
 
 // leadsFrom reports whether one of the files may be reached from the top of a torrent. It asks the disk alone, which is far
@@ -84,22 +52,20 @@ func (r *reach) isFile(clientPath string) bool {
 func (r *reach) leadsFrom(top string) bool {
 	leads, known := r.tops[top]
 	if !known {
-		leads = r.search(top, map[inode]bool{})
+		leads = r.search(top, map[disk.Inode]bool{})
 		r.tops[top] = leads
 	}
 	return leads
 }
 
-func (r *reach) leadsTo(id inode) bool { return r.above[id] || len(r.names[id]) > 0 }
-
-func (r *reach) search(clientPath string, seen map[inode]bool) bool {
+func (r *reach) search(clientPath string, seen map[disk.Inode]bool) bool {
 	if r.looks == 0 {
 		return false
 	}
 	r.looks--
 	for _, end := range r.b.ends(clientPath) {
-		id, info := statAt(end)
-		if r.met = append(r.met, id); r.leadsTo(id) {
+		id, info := disk.StatAt(end)
+		if r.met = append(r.met, id); r.marks.LeadsTo(id) {
 			return true
 		}
 		if info == nil || !info.IsDir() || seen[id] {

@@ -21,14 +21,20 @@ const (
 	maxLooks      = 2000
 )
 
+// toSearch lists the torrents for a search, and says how many paths it may look at.
+func (b *Backend) toSearch(ctx context.Context, thorough bool) (all []Torrent, looks int, err error) {
+	if thorough {
+		all, err = b.all(ctx)
+		return all, -1, err
+	}
+	all, err = b.tracked(ctx)
+	return all, maxLooks, err
+}
+
 // sharedWith lists the other torrents that would lose a file if those of this one that count were taken away: they name it, or
 // reach it through symbolic links, which is how one seeds the same files for another tracker.
 func (b *Backend) sharedWith(ctx context.Context, v *view, thorough bool, counts func(file int) bool) (ids []string, err error) {
-	list, looks := b.tracked, maxLooks
-	if thorough {
-		list, looks = b.all, -1
-	}
-	all, err := list(ctx)
+	all, looks, err := b.toSearch(ctx, thorough)
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +44,7 @@ func (b *Backend) sharedWith(ctx context.Context, v *view, thorough bool, counts
 			own[v.diskPath(i)] = st
 		}
 	}
-	r := b.newReach(v.root, own, looks)
+	r := b.newReach(marksOf(v.root, own), looks)
 	dir, tops, lookalikes := path.Join(v.root.Dir(), v.at.Dir), v.tops(), 0
 	for _, t := range all {
 		if err := ctx.Err(); err != nil {
@@ -105,7 +111,7 @@ func (b *Backend) Seeding(ctx context.Context, rootID string, names []string, ex
 	if err != nil {
 		return nil, err
 	}
-	r := b.newReach(root.Dir, own, -1)
+	r := b.newReach(marksOf(root.Dir, own), -1)
 	for _, t := range all {
 		if err := ctx.Err(); err != nil {
 			return nil, err

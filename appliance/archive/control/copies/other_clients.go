@@ -9,50 +9,76 @@ import (
 	"signalbox/store"
 )
 
-// A torrent client knows only its own torrents. The server also sees those of the other clients on a machine, as far as their
-// daemons spell the paths alike.
+// A torrent client knows only its own torrents. The server also sees those of the other clients on a machine.
 
-// PossibleClients are the other daemons that have a torrent client on the file system of a content root, or have not said yet.
-func PossibleClients(tx store.Reader, daemonNo int64, rootID string) ([]*Machine, error) {
-	return besideRoot(tx, daemonNo, rootID, func(_, theirs *pb.StorageEntry) bool { return theirs == nil || theirs.GetBackend() != nil })
-}
-
-// OtherClients are the other daemons whose torrent clients have a content root that overlaps one of this daemon.
-func OtherClients(tx store.Reader, daemonNo int64, rootID string) ([]*Machine, error) {
-	return besideRoot(tx, daemonNo, rootID, func(own, theirs *pb.StorageEntry) bool {
-		return theirs.GetBackend() != nil && overlap(own.GetPath(), theirs.GetPath())
-	})
-}
-
-// besideRoot lists the other daemons that have a fitting content root on the file system of this one.
-func besideRoot(tx store.Reader, daemonNo int64, rootID string, fits func(own, theirs *pb.StorageEntry) bool) (others []*Machine, err error) {
+// PossibleClients are the other daemons on the machine that have a torrent client, or have not said yet.
+func PossibleClients(tx store.Reader, daemonNo int64) (others []*Machine, err error) {
 	machines, err := selectMachines(tx)
 	own := machineByNo(machines, daemonNo)
 	if err != nil || own == nil {
 		return nil, err
 	}
 	for _, m := range machines {
-		if m != own && slices.ContainsFunc(m.hardware.GetRoots(), func(d *pb.RootDisk) bool {
-			return sameFilesystem(own, rootID, m, d.GetRootId()) && fits(own.roots[rootID], m.roots[d.GetRootId()])
-		}) {
+		isNeighbor := m != own && (sameBoot(own, m) || mayHaveRebooted(own, m))
+		if isNeighbor && m.hasRoot(func(root *pb.StorageEntry) bool { return root == nil || root.GetBackend() != nil }) {
 			others = append(others, m)
 		}
 	}
 	return others, nil
 }
 
+// OtherClients are the other daemons on the machine that have a torrent client. One that went offline before it described its
+// roots counts if it has listed torrents.
+func OtherClients(tx store.Reader, daemonNo int64) (clients []*Machine, err error) {
+	possible, err := PossibleClients(tx, daemonNo)
+	for _, m := range possible {
+		isClient := m.hasRoot(func(root *pb.StorageEntry) bool { return root.GetBackend() != nil })
+		if !m.HasDescribedRoots() {
+			if isClient, err = selectListsTorrents(tx, m.No); err != nil {
+				return nil, err
+			}
+		}
+		if isClient {
+			clients = append(clients, m)
+		}
+	}
+	return clients, err
+}
+
+// hasRoot gives fits nil for a content root that is not described.
+func (m *Machine) hasRoot(fits func(*pb.StorageEntry) bool) bool {
+	return slices.ContainsFunc(m.hardware.GetRoots(), func(d *pb.RootDisk) bool { return fits(m.roots[d.GetRootId()]) })
+}
+
 // HasDescribedRoots reports whether the server knows the daemon's roots, which it tells only when it is asked.
 func (m *Machine) HasDescribedRoots() bool { return len(m.roots) > 0 }
 
-// TorrentsAt lists the torrents of another daemon that were last seen at, in or around a place of this one.
-func TorrentsAt(tx store.Reader, daemonNo int64, at *pb.Footprint, otherNo int64) ([]*pb.ResourceSummary, error) {
+// Suspect is a torrent of another daemon that may have some files of this one.
+type Suspect struct {
+	*pb.ResourceSummary
+	SamePlace bool // it was last seen at, in or around their path
+	// OtherMount: one of the two is behind a pool or a network mount, where the same file has another inode.
+	OtherMount bool
+}
+
+// Suspects lists the torrents of another daemon that are at a place of this one, or resemble what is there.
+func Suspects(tx store.Reader, daemonNo int64, at *pb.Footprint, otherNo int64, resembles func(*pb.ResourceSummary) bool) (list []Suspect, err error) {
 	machines, err := selectMachines(tx)
 	own, other := machineByNo(machines, daemonNo), machineByNo(machines, otherNo)
 	if err != nil || own == nil || other == nil {
 		return nil, err
 	}
-	list, err := selectOwnTorrents(tx, otherNo)
-	return slices.DeleteFunc(list, func(r *pb.ResourceSummary) bool { return !samePlace(own, at, other, r.GetFootprint()) }), err
+	torrents, err := selectOwnTorrents(tx, otherNo)
+	ours := diskOf(own.hardware, at.GetRootId())
+	for _, r := range torrents {
+		theirs := diskOf(other.hardware, r.GetContentRootId())
+		s := Suspect{ResourceSummary: r, SamePlace: samePlace(own, at, other, r.GetFootprint())}
+		s.OtherMount = ours.GetDevice() != theirs.GetDevice() && (ours.GetRemote() || theirs.GetRemote())
+		if s.SamePlace || resembles(r) {
+			list = append(list, s)
+		}
+	}
+	return list, err
 }
 
 func machineByNo(machines []*Machine, no int64) *Machine {
@@ -65,14 +91,23 @@ func machineByNo(machines []*Machine, no int64) *Machine {
 // sameFilesystem reports content roots of two daemons that lie on one file system of one machine.
 func sameFilesystem(a *Machine, rootA string, b *Machine, rootB string) bool {
 	x, y := diskOf(a.hardware, rootA), diskOf(b.hardware, rootB)
-	boot, installation := a.hardware.GetBootSha256(), a.hardware.GetMachineSha256()
 	switch {
 	case x == nil || y == nil:
 		return false
-	case boot != "" && boot == b.hardware.GetBootSha256():
+	case sameBoot(a, b):
 		return x.GetDevice() == y.GetDevice()
 	}
-	// One of them may not have connected since a reboot, which can renumber the devices.
+	return mayHaveRebooted(a, b) // which can renumber the devices
+}
+
+func sameBoot(a, b *Machine) bool {
+	boot := a.hardware.GetBootSha256()
+	return boot != "" && boot == b.hardware.GetBootSha256()
+}
+
+// mayHaveRebooted reports daemons of one installation, of which one may not have connected since a reboot.
+func mayHaveRebooted(a, b *Machine) bool {
+	installation := a.hardware.GetMachineSha256()
 	return !(a.Online && b.Online) && installation != "" && installation == b.hardware.GetMachineSha256()
 }
 

@@ -25,6 +25,12 @@ func selectOwnTorrents(tx store.Reader, daemonNo int64) ([]*pb.ResourceSummary, 
 		daemonNo)
 }
 
+func selectListsTorrents(tx store.Reader, daemonNo int64) (lists bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_resources WHERE daemon_no = ? AND absent = 0 AND infohash_v1 || infohash_v2 <> '')`,
+		daemonNo).Scan(&lists)
+	return lists, err
+}
+
 func selectTransferred(tx store.Reader, p place) (made bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_copies c WHERE c.daemon_no = ? AND c.resource_id = ? AND `+sqlTransferred+`)`,
 		p.daemonNo, p.resource).Scan(&made)

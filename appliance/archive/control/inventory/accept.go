@@ -131,6 +131,9 @@ func limitOf(c *pb.InventoryChunk, before int64) int64 {
 
 // entriesOf counts the entries of a chunk, whatever its scope.
 func entriesOf(c *pb.InventoryChunk) int {
+	if c.GetSharing() != nil {
+		return 1
+	}
 	return len(c.GetResources().GetEntries()) + len(c.GetContentTree().GetFiles()) + len(c.GetJobs().GetEntries()) +
 		len(c.GetRoutes().GetEntries()) + len(c.GetStorage().GetEntries()) + len(c.GetVersions().GetEntries()) +
 		len(c.GetOrigins().GetEntries()) + len(c.GetOrigins().GetLinks())
@@ -155,6 +158,8 @@ func content(r *Request, q *Query, client uuid.UUID, c *pb.InventoryChunk) (entr
 		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_VERSIONS
 	case *pb.InventoryChunk_Origins:
 		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_ORIGINS
+	case *pb.InventoryChunk_Sharing:
+		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_SHARING
 	case *pb.InventoryChunk_Storage:
 		fits = r.Scope == pb.InventoryScope_INVENTORY_SCOPE_STORAGE
 	}

@@ -28,7 +28,7 @@ type groupFacts struct {
 	// KeepsShared has an eviction refuse shared files, as it did before there were groups.
 	KeepsShared bool
 	stagedBy    string // see stagingMember
-	otherClient string // names a torrent of another daemon that uses the files; see findOtherClient
+	otherClientFacts
 
 	heldBy   []*pb.GroupMember // torrents of the target, with the files that the job takes from each
 	held     archive.IndexSet  // all those files

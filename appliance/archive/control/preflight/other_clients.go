@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
+	"strings"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -14,62 +16,108 @@ import (
 	"signalbox/store"
 )
 
-// recentList is how old another client's list may be for the preview of a move, of which a batch makes thousands. Its eviction
-// asks again.
-const recentList = time.Minute
+const (
+	// recentList is how old another client's list may be for a preview of which a batch makes thousands. The eviction asks again.
+	recentList = time.Minute
+	// maxSuspects keeps a search within the smallest envelope.
+	maxSuspects = 50
+)
 
-// findOtherClient looks for a torrent of another client on the source's machine that would lose files by the eviction.
-// The last report counts for a daemon that cannot respond.
+// otherClientFacts are what is known of the torrents that other daemons have on the source's machine.
+type otherClientFacts struct {
+	otherClient otherTorrent // zero: none would lose a file, as far as is known
+	unsearched  string       // why a client's files were not compared with the source's; "": all were
+}
+
+// otherTorrent would lose files by the eviction.
+type otherTorrent struct {
+	name, daemon string
+	doubt        string // why that is not certain; "": it is
+}
+
+func (t otherTorrent) isCertain() bool { return t.daemon != "" && t.doubt == "" }
+
+func (t otherTorrent) String() string {
+	if t.doubt == "" {
+		return fmt.Sprintf("torrent %s of daemon %s uses the same files", quote(t.name), t.daemon)
+	}
+	return fmt.Sprintf("torrent %s of daemon %s may use the same files; Signalbox cannot tell, because %s", quote(t.name), t.daemon, t.doubt)
+}
+
+// suspect keeps the first torrent, unless a later one is certain.
+func (f *otherClientFacts) suspect(t otherTorrent) {
+	if f.otherClient.daemon == "" || t.isCertain() && !f.otherClient.isCertain() {
+		f.otherClient = t
+	}
+}
+
+// findOtherClient looks for a torrent of another client on the source's machine that would lose files by the eviction. The daemons
+// compare the files themselves. Where they cannot, the torrents that resemble the source are judged by what is known of them.
 func (p *collector) findOtherClient(ctx context.Context, f *Facts) error {
 	if f.Operation != evict && !f.EvictAfter {
 		return nil
 	}
-	at := f.sourcePlace()
-	others, err := p.otherClients(ctx, f, at.GetRootId())
+	others, err := p.otherClients(ctx, f)
+	if err != nil || len(others) == 0 {
+		return err
+	}
+	marks, unmarked, err := p.askSharing(ctx, &f.Source, &pb.InventoryQuery{ResourceIds: []string{f.Resource.GetResource().GetResourceId()}})
 	if err != nil {
 		return err
 	}
-	for _, m := range others {
-		var torrents []*pb.ResourceSummary
+	resembles := f.resemblance()
+	for _, peer := range others {
+		var suspects []known.Suspect
 		if err := p.store.View(ctx, func(tx store.Reader) (err error) {
-			torrents, err = known.TorrentsAt(tx, f.Source.Ref.No, at, m.No)
+			suspects, err = known.Suspects(tx, f.Source.Ref.No, f.sourcePlace(), peer.Ref.No, resembles)
 			return err
 		}); err != nil {
 			return err
 		}
-		for _, r := range torrents {
-			uses, err := p.usesSource(ctx, f, peerOf(m), r.GetResource().GetResourceId())
-			if err != nil {
+		unsearched := unmarked
+		if unmarked == "" {
+			if unsearched, err = p.searchClient(ctx, f, peer, marks, suspects); err != nil {
 				return err
 			}
-			if uses {
-				f.otherClient = fmt.Sprintf("torrent %s of daemon %s uses the same files", quote(inventory.NameOf(r)), m.Name)
-				return nil
-			}
+		}
+		if f.unsearched == "" {
+			f.unsearched = unsearched
+		}
+		if err := p.judgeSuspects(ctx, f, peer, suspects, unsearched); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// otherClients finds the daemons whose clients can reach a root of the source, and brings their inventories up to date.
-func (p *collector) otherClients(ctx context.Context, f *Facts, rootID string) ([]*known.Machine, error) {
-	refresh := func(find func(store.Reader, int64, string) ([]*known.Machine, error), scope pb.InventoryScope) (list []*known.Machine, err error) {
-		if err := p.store.View(ctx, func(tx store.Reader) (err error) {
-			list, err = find(tx, f.Source.Ref.No, rootID)
+// otherClients finds the other daemons with torrent clients on the source's machine, and brings their inventories up to date.
+func (p *collector) otherClients(ctx context.Context, f *Facts) ([]*Peer, error) {
+	refresh := func(find func(store.Reader, int64) ([]*known.Machine, error), scope pb.InventoryScope) (peers []*Peer, err error) {
+		var outdated []*Peer
+		if err := p.store.View(ctx, func(tx store.Reader) error {
+			list, err := find(tx, f.Source.Ref.No)
+			for _, m := range list {
+				peer, _, err := selectPeer(tx, m.ID, 0)
+				if err != nil {
+					return err
+				}
+				peers = append(peers, &peer)
+				isRecent := m.HasDescribedRoots() && p.o.Clock.Now().Sub(m.ListedAt).Abs() < recentList
+				canSearch := peer.Has(archive.CapSharing) && f.Source.Has(archive.CapSharing)
+				if m.Online && (!isRecent || f.isLastCheck() || f.Operation == evict && !canSearch) {
+					outdated = append(outdated, &peer)
+				}
+			}
 			return err
 		}); err != nil {
 			return nil, err
 		}
-		for _, m := range list {
-			isRecent := m.HasDescribedRoots() && p.o.Clock.Now().Sub(m.ListedAt).Abs() < recentList
-			if !m.Online || isRecent && f.Operation != evict {
-				continue
-			}
-			if _, _, err := p.ask(ctx, peerOf(m), &pb.InventoryQuery{Scope: scope}); err != nil {
+		for _, peer := range outdated {
+			if _, _, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: scope}); err != nil {
 				return nil, err
 			}
 		}
-		return list, nil
+		return peers, nil
 	}
 	if list, err := refresh(known.PossibleClients, pb.InventoryScope_INVENTORY_SCOPE_STORAGE); err != nil || len(list) == 0 {
 		return nil, err
@@ -77,8 +125,88 @@ func (p *collector) otherClients(ctx context.Context, f *Facts, rootID string) (
 	return refresh(known.OtherClients, pb.InventoryScope_INVENTORY_SCOPE_RESOURCES)
 }
 
-func peerOf(m *known.Machine) *Peer {
-	return &Peer{Ref: archive.DaemonRef{No: m.No, ID: m.ID}, Name: m.Name, Online: m.Online}
+// isAttended reports a job whose preview a user reads.
+func (f *Facts) isAttended() bool { return !f.OfPolicy && !f.OfBatch && !f.EvictAfter && !f.Unattended }
+
+// isLastCheck reports the preflight that decides about the files: the preview of an eviction by hand, or the start of any other.
+func (f *Facts) isLastCheck() bool {
+	if f.isAttended() {
+		return !f.Previewed
+	}
+	return f.Operation == evict && (f.Previewed || f.Unattended)
+}
+
+// askSharing sends a SHARING query. whyNot is "" if the daemon has answered.
+func (p *collector) askSharing(ctx context.Context, peer *Peer, q *pb.InventoryQuery) (answer *pb.Sharing, whyNot string, err error) {
+	switch {
+	case !peer.Online:
+		return nil, fmt.Sprintf("daemon %s is offline", peer.Name), nil
+	case !peer.Has(archive.CapSharing):
+		return nil, fmt.Sprintf("daemon %s is too old to compare files", peer.Name), nil
+	}
+	q.Scope = pb.InventoryScope_INVENTORY_SCOPE_SHARING
+	result, d, err := p.ask(ctx, peer, q)
+	if d == nil && err == nil {
+		err = p.o.Inventory.Staged(ctx, result.RequestNo, func(c *pb.InventoryChunk) error {
+			answer = c.GetSharing()
+			return nil
+		})
+	}
+	if answer == nil {
+		return nil, fmt.Sprintf("daemon %s could not check its files", peer.Name), err
+	}
+	return answer, "", err
+}
+
+// searchClient has a daemon look for the source's files. unsearched is "" if it has looked for all of them.
+func (p *collector) searchClient(ctx context.Context, f *Facts, peer *Peer, source *pb.Sharing, suspects []known.Suspect) (unsearched string, err error) {
+	q := &pb.InventoryQuery{Search: &pb.FileSearch{Marks: source.GetMarks(), Thorough: f.isLastCheck()}}
+	for _, s := range suspects[:min(len(suspects), maxSuspects)] {
+		q.ResourceIds = append(q.ResourceIds, s.GetResource().GetResourceId())
+	}
+	answer, unsearched, err := p.askSharing(ctx, peer, q)
+	for _, u := range answer.GetUsers() {
+		t := otherTorrent{name: u.GetName(), daemon: peer.Name}
+		if u.GetUnseen() {
+			t.doubt = fmt.Sprintf("daemon %s cannot see that torrent's files", peer.Name)
+		}
+		if !f.isKeptCopy(peer, u.GetResourceId()) {
+			f.suspect(t)
+		}
+	}
+	if unsearched == "" && source.GetPartial() {
+		unsearched = "the source has too many files to compare them all"
+	}
+	return unsearched, err
+}
+
+// isKeptCopy reports the copy at the target, of which the job itself proves that it is another.
+func (f *Facts) isKeptCopy(peer *Peer, resourceID string) bool {
+	return peer.Ref.No == f.Target.Ref.No && resourceID == f.TargetResource.GetResource().GetResourceId()
+}
+
+// judgeSuspects decides about those that the search has not cleared.
+func (p *collector) judgeSuspects(ctx context.Context, f *Facts, peer *Peer, suspects []known.Suspect, unsearched string) error {
+	for _, s := range suspects {
+		t := otherTorrent{name: inventory.NameOf(s.ResourceSummary), daemon: peer.Name, doubt: unsearched}
+		if t.doubt == "" && s.OtherMount {
+			t.doubt = "a pool or network mount hides which files they are"
+		}
+		if t.doubt == "" || f.otherClient.isCertain() || f.isKeptCopy(peer, s.GetResource().GetResourceId()) {
+			continue
+		}
+		mayUse, err := p.mayUseSource(ctx, f, peer, s.ResourceSummary)
+		if err != nil {
+			return err
+		}
+		if s.SamePlace {
+			t.doubt = ""
+		}
+		if mayUse {
+			f.suspect(t)
+		}
+	}
+	return nil
 }
 
 // sourcePlace contains all of the source's files. The footprint of a torrent without a folder is only its largest file.
@@ -90,18 +218,33 @@ func (f *Facts) sourcePlace() *pb.Footprint {
 	return at
 }
 
-// usesSource tells a torrent that has one of the source's files from one that only lies in the same folder. It goes by size and
-// mtime, since either client may have renamed the files.
-func (p *collector) usesSource(ctx context.Context, f *Facts, peer *Peer, resourceID string) (bool, error) {
-	switch {
-	case peer.Ref.No == f.Target.Ref.No && resourceID == f.TargetResource.GetResource().GetResourceId():
-		return false, nil // the job itself proves that its copy is another
-	case !peer.Online:
+// resemblance finds torrents with the name or size of the source or of a part of it, as cross-seeds have.
+func (f *Facts) resemblance() func(*pb.ResourceSummary) bool {
+	names := map[string]bool{inventory.NameOf(f.Resource): true}
+	sizes := map[uint64]bool{f.Resource.GetSelectedBytes(): true}
+	for s := range f.requestedFiles {
+		sizes[s.Disk] = true
+		for name := range strings.SplitSeq(s.Path, "/") {
+			names[name] = true
+		}
+	}
+	return func(r *pb.ResourceSummary) bool {
+		return r.GetSelectedBytes() > 0 && (names[inventory.NameOf(r)] || sizes[r.GetSelectedBytes()])
+	}
+}
+
+// mayUseSource is false for a torrent that is known to have files of its own. It goes by size and mtime, since either client may
+// have renamed the files. A tree lacks the files that are symbolic links.
+func (p *collector) mayUseSource(ctx context.Context, f *Facts, peer *Peer, r *pb.ResourceSummary) (bool, error) {
+	if !peer.Online {
 		return true, nil
 	}
-	tree, d, err := p.tree(ctx, peer, resourceID)
+	tree, d, err := p.tree(ctx, peer, r.GetResource().GetResourceId())
 	if d != nil || err != nil {
 		return d.GetCode() != pb.ErrorCode_ERROR_CODE_NOT_FOUND, err
+	}
+	if !r.GetUnfinished() && slices.ContainsFunc(tree.Files, func(t File) bool { return t.Kind == kindRegular && t.Selected && t.Logical > 0 && t.Disk == 0 }) {
+		return true, nil
 	}
 	type stamp struct {
 		bytes uint64
@@ -121,18 +264,28 @@ func (p *collector) usesSource(ctx context.Context, f *Facts, peer *Peer, resour
 	return false, nil
 }
 
-// checkOtherClient refuses an eviction whose preview no user reads. A user may overrule it, because equal paths do not prove
-// that two containers see one directory.
+// checkOtherClient refuses an eviction whose preview no user reads. A user may overrule it.
 func checkOtherClient(f *Facts) *pb.ErrorDetail {
-	if attended := !f.OfPolicy && !f.OfBatch && !f.EvictAfter && !f.Unattended; attended || f.otherClient == "" {
+	if f.isAttended() || f.otherClient.daemon == "" {
 		return nil
 	}
-	return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "remove that torrent from its client first, or evict by hand "+term.ByEviction, f.otherClient)
+	next := "remove that torrent from its client first, or evict by hand "
+	if !f.otherClient.isCertain() {
+		next = "check that torrent, and evict by hand "
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, next+term.ByEviction, f.otherClient.String())
 }
 
+// otherClientWarning mentions a client that was not searched only to a user: a new warning would fail the item of a batch.
 func (f *Facts) otherClientWarning() (out term.Sentences) {
-	if f.otherClient != "" {
-		out.Addf("other_client", "%s, and will lose them", f.otherClient)
+	switch {
+	case f.otherClient.isCertain():
+		out.Addf("other_client", "%s, and will lose them", f.otherClient.String())
+	case f.otherClient.daemon != "":
+		out.Addf("other_client_doubt", "%s", f.otherClient.String())
+	case f.unsearched != "" && f.isAttended():
+		out.Addf("other_client_unsearched", "the torrents of another client on that machine were compared only by path, name and size, because %s",
+			f.unsearched)
 	}
 	return out
 }

@@ -181,6 +181,10 @@ func (c *checker) inventoryQuery(m *pb.InventoryQuery) {
 	optional(c, "set_directory", m.SetDirectory, (*checker).directoryRequest)
 	c.must(m.Links == nil || m.Scope == pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, "links", "must be set for ORIGINS only")
 	optional(c, "links", m.Links, (*checker).linkRequest)
+	sharing := m.Scope == pb.InventoryScope_INVENTORY_SCOPE_SHARING
+	c.must(!sharing || m.Search != nil || len(m.ResourceIds) == 1, "resource_ids", "must have exactly one element for SHARING without search")
+	c.must(m.Search == nil || sharing, "search", "must be set for SHARING only")
+	optional(c, "search", m.Search, (*checker).fileSearch)
 }
 
 func (c *checker) rootRequest(m *pb.RootRequest) {
@@ -232,6 +236,8 @@ func (c *checker) chunk(m *pb.InventoryChunk) {
 		required(c, "versions", l.Versions, (*checker).versionList)
 	case *pb.InventoryChunk_Origins:
 		required(c, "origins", l.Origins, (*checker).originList)
+	case *pb.InventoryChunk_Sharing:
+		required(c, "sharing", l.Sharing, (*checker).sharing)
 	case *pb.InventoryChunk_Routes:
 		required(c, "routes", l.Routes, (*checker).routeList)
 	case *pb.InventoryChunk_Storage:

@@ -66,6 +66,12 @@ func Message(m proto.Message) error {
 		return run(m, (*checker).expireVersions)
 	case *pb.VersionList:
 		return run(m, (*checker).versionList)
+	case *pb.FileSearch:
+		return run(m, (*checker).fileSearch)
+	case *pb.Sharing:
+		return run(m, (*checker).sharing)
+	case *pb.FileUser:
+		return run(m, (*checker).fileUser)
 	case *pb.TrashRequest:
 		return run(m, (*checker).trashRequest)
 	case *pb.OriginList:

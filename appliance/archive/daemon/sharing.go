@@ -1,0 +1,74 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
+	"signalbox/appliance/archive/wire/valid"
+)
+
+// FileSearcher is an Inventory whose torrents may use the files of another daemon.
+type FileSearcher interface {
+	// FileUsers lists the torrents that would lose one of the marked files, and those of the suspects whose files it cannot see.
+	FileUsers(ctx context.Context, search *pb.FileSearch, suspects []string) ([]*pb.FileUser, error)
+}
+
+// sharing answers either half of the question whether a torrent of one daemon uses files of another (archive 12).
+func (d *Daemon) sharing(ctx context.Context, q *pb.InventoryQuery) (l listing, err error) {
+	var answer *pb.Sharing
+	if q.GetSearch() == nil {
+		answer, err = d.markFiles(ctx, q.GetResourceIds()[0])
+	} else {
+		answer, err = d.searchFiles(ctx, q)
+	}
+	return listing{n: 1, entry: func(int) proto.Message { return answer }}, err
+}
+
+// markFiles begins with the largest files, which other torrents are most likely to have.
+func (d *Daemon) markFiles(ctx context.Context, resourceID string) (*pb.Sharing, error) {
+	tree, err := d.o.Inventory.ContentTree(ctx, resourceID, backend.TreeOptions{CachedOnly: true, NoSharers: true})
+	if err != nil {
+		return nil, err
+	}
+	root, err := d.openContentRoot(tree.Location.RootID)
+	if err != nil {
+		return nil, err
+	}
+	var order []int
+	sizes := make([]uint64, tree.Files.Len())
+	for i := range sizes {
+		if e := tree.Files.Entry(i); e.GetKind() == pb.FileKind_FILE_KIND_REGULAR && e.GetDiskBytes() > 0 {
+			sizes[i], order = e.GetDiskBytes(), append(order, i)
+		}
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(sizes[b], sizes[a]) })
+	marker, partial := disk.NewMarker(root), false
+	for _, i := range order {
+		name := tree.Files.DiskPath(i)
+		if partial = !marker.Fits(name, valid.MaxSearchMarks); partial {
+			break
+		}
+		st, err := root.Lstat(name)
+		if err != nil {
+			return nil, err
+		}
+		marker.Add(name, st)
+	}
+	return &pb.Sharing{Marks: slices.Sorted(maps.Keys(marker.Marks)), Partial: partial}, nil
+}
+
+func (d *Daemon) searchFiles(ctx context.Context, q *pb.InventoryQuery) (*pb.Sharing, error) {
+	searcher, ok := d.o.Inventory.(FileSearcher)
+	if !ok {
+		return nil, refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "this daemon has no torrent client")
+	}
+	users, err := searcher.FileUsers(ctx, q.GetSearch(), q.GetResourceIds())
+	return &pb.Sharing{Users: users[:min(len(users), valid.MaxFileUsers)]}, err
+}
