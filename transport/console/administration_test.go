@@ -157,11 +157,11 @@ func TestAuditAndSystemPages(t *testing.T) {
 	auditor.post("/system/backup").is(403)
 	admin.get("/system").shows("No backups", "The schedule is off")
 	backedUp := admin.post("/system/backup").shows("Backed up and checked")
-	files, err := os.ReadDir(filepath.Join(s.Config.DataDir, "backups"))
+	files, err := filepath.Glob(filepath.Join(s.Config.DataDir, "backups", "*.db"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("backups: %v, %v", files, err)
 	}
-	backedUp.shows(files[0].Name())
+	backedUp.shows(filepath.Base(files[0]))
 
 	filtered := auditor.get("/audit?action_prefix=backup.&since=1h").shows("backup.created", "--action backup. --since 1h").lacks("api_key.created")
 	auditor.get(filtered.addressOf("admin")).shows("What admin did")
