@@ -213,7 +213,7 @@ func (pl *planner) rename(c *copies.Content, target *batch.Machine, root string)
 	}
 	candidates := pl.formerNames(source, target.No)
 	for _, x := range candidates {
-		if r := c.Relation(pl.p.No, source, x); r != nil && isFormerCopy(r, candidates) && x.Summary.GetContentRootId() == root && !pl.using[spotOf(x)] {
+		if r := c.Relation(pl.p.No, source, x); r != nil && isFormerCopy(r, source, candidates) && x.Summary.GetContentRootId() == root && !pl.using[spotOf(x)] {
 			return &Step{Source: target, Target: target,
 				Request: job.Request{Operation: adopt, Source: target.ID, Target: target.ID, ResourceID: x.ResourceID, RenameTo: c.Name}}
 		}
@@ -223,11 +223,12 @@ func (pl *planner) rename(c *copies.Content, target *batch.Machine, root string)
 
 // isFormerCopy reports the copy of a folder under its old name. One without any of its bytes is alike only by sizes and times, so it
 // must be the only candidate of its size. Otherwise another file's copy would be renamed, and the folder then called corrupt.
-func isFormerCopy(r *copies.Relation, candidates []*copies.Copy) bool {
+func isFormerCopy(r *copies.Relation, source *copies.Copy, candidates []*copies.Copy) bool {
 	hasTwin := slices.ContainsFunc(candidates, func(x *copies.Copy) bool {
 		return x != r.Copy && x.Summary.GetLogicalBytes() == r.Copy.Summary.GetLogicalBytes()
 	})
-	return r.Alike && (r.NewBytes < r.Copy.Summary.GetLogicalBytes() || !hasTwin)
+	sharesBytes := r.NewBytes < source.Summary.GetLogicalBytes()
+	return r.Alike && (sharesBytes || !hasTwin)
 }
 
 // withoutFiles decides about a folder that has nothing to copy; ok is false for any other.
