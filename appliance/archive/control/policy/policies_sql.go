@@ -66,8 +66,9 @@ func ofContent(column, key string) (condition string, args []any) {
 	return " AND " + column + " = ?", []any{key}
 }
 
-// sqlRestored is true of a row j of archive_jobs that is an eviction whose content a user has restored, or is restoring.
-const sqlRestored = `coalesce(j.restore, 0) <> 0`
+// sqlRestored is true of a row j of archive_jobs that is an eviction whose content a user has restored, or is restoring. One that was
+// stopped (intent 1) restores by itself if its commit overtook the stop, and counts as cancelled.
+const sqlRestored = `(coalesce(j.restore, 0) <> 0 AND j.intent <> 1)`
 
 // selectAttempts leaves out undone refreshes: the next refresh of that copy is held instead of delayed. It also leaves out
 // the previews that failed before a job restored their source.
@@ -105,7 +106,7 @@ func selectPastEvictions(tx store.Reader) ([]pastEviction, error) {
 	}, `SELECT j.job_no, coalesce(j.parent_job_no, 0), coalesce(j.source_daemon_no, 0), coalesce(j.request ->> 'resource_id', ''),
 			`+sqlRestored+`, j.created_at, coalesce(j.ended_at, ?)
 		FROM archive_jobs j WHERE j.job_no >= (SELECT min(j.job_no) FROM archive_jobs j WHERE `+sqlRestored+`)
-			AND j.`+jobsql.Evict+` AND (`+sqlRestored+` OR j.committed = 1 AND NOT j.`+jobsql.Cancelled+`)
+			AND j.`+jobsql.Evict+` AND (`+sqlRestored+` OR j.committed = 1 AND j.restore = 0 AND NOT j.`+jobsql.Cancelled+`)
 		ORDER BY j.job_no`, tx.Now())
 }
 
