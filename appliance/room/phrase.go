@@ -113,8 +113,8 @@ var requests = []string{"can you", "could you", "would you"}
 var hesitations = []string{"please", "pls", "plz", "oh", "oops", "whoops", "sorry", "actually", "hey", "ok"}
 
 // smallTalk only begins like a retraction.
-var smallTalk = []string{"no problem", "no worries", "no idea", "no rush", "not sure", "not bad", "don't know", "don’t know",
-	"don't worry", "don’t worry", "don't forget", "don’t forget", "wait until you", "wait till you"}
+var smallTalk = []string{"no problem", "no worries", "no idea", "no rush", "no thanks", "no thank you", "not sure", "not bad",
+	"don't know", "don’t know", "don't worry", "don’t worry", "don't forget", "don’t forget", "wait until you", "wait till you"}
 
 // stopSigns also has Slack's spelling, as a bridge may have escaped it.
 var stopSigns = strings.NewReplacer("🛑", " stop ", "⛔", " stop ", "✋", " stop ", ":octagonal_sign:", " stop ", `:octagonal\_sign:`, " stop ")
@@ -163,6 +163,18 @@ func ReadObjection(body string, names ...string) (objects, isPlain bool) {
 		words = words[1:]
 	}
 	return true, isShort || opensWith(words, retractions) && !opensWith(words, smallTalk)
+}
+
+// IsDenial reports whether a message says "no" and nothing that takes an order back, as the answer to any question may.
+func IsDenial(body string, names ...string) bool {
+	words := openingWords(body, names, hesitations...)
+	if !opensWith(words, weakOpenings) {
+		return false
+	}
+	for opensWith(words, weakOpenings) {
+		words = words[1:]
+	}
+	return !opensWith(words, retractions) || opensWith(words, smallTalk)
 }
 
 // IsCorrection reports whether a message says "no" only to go on with something else, as in "no, use the other table".

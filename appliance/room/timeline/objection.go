@@ -59,29 +59,61 @@ func (s *scene) objectsTo(tx store.Reader, body string, m *room.Member, held map
 // objectedOrders reports whether a text of the scene's actor is an objection to the agent, and lists the open orders that it takes
 // back: those in its thread, or else all in the room.
 func (s *scene) objectedOrders(tx store.Reader, body string, m *room.Member, held map[int64]string) (orders []Run, objects bool, err error) {
-	ownIn := func(threadNo int64) ([]Run, error) {
-		runs, err := selectCoveredRuns(tx, s.cast.Room.No, threadNo)
-		return slices.DeleteFunc(runs, func(r Run) bool { return r.agentNo != m.Agent.No || !s.asked(r) }), err
-	}
+	var inThread, others []Run
 	if s.root.no != 0 {
-		if orders, err = ownIn(s.root.no); err != nil {
+		if inThread, others, err = s.ordersIn(tx, s.root.no, m.Agent.No); err != nil {
 			return nil, false, err
 		}
 	}
-	if objects, err = s.objectsTo(tx, body, m, held, len(orders) > 0); err != nil || !objects {
+	if objects, err = s.objectsTo(tx, body, m, held, len(inThread) > 0); err != nil || !objects {
 		return nil, false, err
 	}
-	if len(orders) > 0 {
-		return orders, true, nil
+	if len(inThread) > 0 {
+		return inThread, true, nil
 	}
-	if s.root.no != 0 && room.OpensAsAside(body, m.Agent.Name, m.Alias) {
-		answer, err := selectLastAnswer(tx, s.cast, m.Agent.No, userMessage{itemNo: math.MaxInt64, threadNo: s.root.no})
-		if err != nil || room.AsksQuestion(answer) { // "no" answers that
-			return nil, false, err
+	if answers, err := s.answersInThread(tx, body, m); err != nil || answers {
+		return nil, false, err
+	}
+	orders, _, err = s.ordersIn(tx, 0, m.Agent.No)
+	if err != nil || len(orders) == 0 || len(others) == 0 {
+		return orders, true, err
+	}
+	// It is about the colleague's order in this thread. As an aside, it gets the notice of how to stop that.
+	if s.wouldRun(m.Agent.No) {
+		s.remarks[m.Agent.No] = aside
+	}
+	return nil, false, nil
+}
+
+// ordersIn lists the open orders to an agent in a thread, or in the room for 0: those of the scene's actor, and the others.
+func (s *scene) ordersIn(tx store.Reader, threadNo, agentNo int64) (own, others []Run, err error) {
+	runs, err := selectCoveredRuns(tx, s.cast.Room.No, threadNo)
+	for _, r := range runs {
+		switch {
+		case r.agentNo != agentNo:
+		case s.asked(r):
+			own = append(own, r)
+		default:
+			others = append(others, r)
 		}
 	}
-	orders, err = ownIn(0)
-	return orders, true, err
+	return own, others, err
+}
+
+// answersInThread reports whether an objection in a thread without an order of its sender is about what was said there.
+func (s *scene) answersInThread(tx store.Reader, body string, m *room.Member) (bool, error) {
+	if s.root.no == 0 {
+		return false, nil
+	}
+	isForAgent := userMessage{body: body}.mentions(m, "") || s.cast.Room.Channel == room.ChannelDirect
+	if !isForAgent && (s.toColleague || room.IsDenial(body, m.Agent.Name, m.Alias)) {
+		return true, nil
+	}
+	if !room.OpensAsAside(body, m.Agent.Name, m.Alias) {
+		return false, nil
+	}
+	answer, err := selectLastAnswer(tx, s.cast, m.Agent.No, userMessage{itemNo: math.MaxInt64, threadNo: s.root.no})
+	return room.AsksQuestion(answer), err
 }
 
 // markIfLate keeps an objection that finds no open order from running as one, if it may be about an order that is gone.

@@ -236,6 +236,7 @@ type scene struct {
 	first  *answered  // the request is known
 
 	writtenAt     time.Time // of a bridged draft
+	toColleague   bool      // see Relay
 	interruptedNo int64     // the colleague's message that has made the actor a bystander; 0: none
 
 	follower   int64            // the agent that the draft addresses as a follow-up; 0: none
@@ -262,7 +263,7 @@ type answered struct {
 // enter finds the room and checks that the draft may be posted there, in the order: room, membership, repetition,
 // archived, RefuseNew, thread. A repeated request is returned as such before the last three are looked at.
 func (t *Timeline) enter(tx store.Reader, d Draft) (scene, error) {
-	s := scene{actor: d.Actor, writtenAt: d.Relay.Delay.WrittenAt}
+	s := scene{actor: d.Actor, writtenAt: d.Relay.Delay.WrittenAt, toColleague: d.Relay.ToColleague}
 	var err error
 	if d.RoomID, _, err = txnRoom(tx, d); err != nil {
 		return s, err
