@@ -114,8 +114,11 @@ func (v survey) stallEnding(ctx context.Context, x notify.Subject) (ending notif
 		switch name := x.Links["queue"]; {
 		case !known:
 			ending = queueUnused(name)
-		case ended > 0:
-			ending = recovered("queue "+name+" is moving again", human.Plural(ended, "task has", "tasks have")+" finished.")
+		case ended.Own > 0:
+			ending = recovered("queue "+name+" is moving again", human.Plural(ended.Own, "task has", "tasks have")+" finished.")
+		case ended.Possible > 0:
+			ending = recovered("queue "+name+" is no longer stalled",
+				"No task is overdue in it. Tasks have finished, but their events do not say in which queue.")
 		}
 		return err
 	})

@@ -331,21 +331,3 @@ func overdueHeldTasks(tx store.Reader, projectNo int64) (overdue []heldTask, err
 	}
 	return append(overdue, h.tooManyForETAs(mayHaveETA)...), nil
 }
-
-// QueueEndsSince counts the attempts of a queue that have ended since the time, or within StallAfter if that is later. It reports
-// whether the queue is still known.
-func QueueEndsSince(tx store.Reader, projectNo int64, id uuid.UUID, since time.Time) (n int64, known bool, err error) {
-	w, err := newQueueWatch(tx, projectNo)
-	i := slices.IndexFunc(w.queues, func(q Queue) bool { return q.ID == id })
-	if err != nil || i < 0 {
-		return 0, false, err
-	}
-	ends, err := trend.EndsSince(tx, projectNo, earlier(tx.Now(), later(since, tx.Now().Add(-StallAfter))))
-	q := &w.queues[i]
-	n = ends.Of(q.Engine, q.Name)
-	isHeld := slices.ContainsFunc(w.held, func(t heldTask) bool { return q.mayHold(&t) })
-	if q.PendingCount != nil && q.stillSince.IsZero() && !isHeld { // nothing waits, so ends of unknown queues may be its own
-		n += ends.Of(q.Engine, "")
-	}
-	return n, true, err
-}
