@@ -61,3 +61,29 @@ func TestStatusSaysWhatAllClearRestsOn(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusRemarksOnAProjectFlagAndPrintsTheSame(t *testing.T) {
+	t.Setenv("SIGNALBOX_PROJECT", "usa")
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"projects":[{"slug":"europe","in_use":true},{"slug":"usa","in_use":true}]}`)
+	}))
+	defer server.Close()
+	status := func(args ...string) (stdout, stderr string) {
+		var out, errs strings.Builder
+		code := Execute(t.Context(), append(args, "--server", server.URL), cli.Stdio{Out: &out, Err: &errs}, cli.Assets{})
+		if code != cli.ExitOK {
+			t.Errorf("%v: exit code %d: %s", args, code, &errs)
+		}
+		return out.String(), errs.String()
+	}
+	for _, format := range []string{"--json=false", "--json"} {
+		want, remark := status("status", format)
+		if remark != "" {
+			t.Errorf("%s: stderr without the flag is %q", format, remark)
+		}
+		got, remark := status("status", format, "--project", "europe")
+		if got != want || remark != "note: status covers all projects, so --project has no effect\n" {
+			t.Errorf("%s: stderr is %q, and stdout:\n%s", format, remark, got)
+		}
+	}
+}

@@ -28,6 +28,9 @@ Problems leave the exit code at 0; it is 8 when the server is not ready, holds t
 		Example: `  signalbox status
   signalbox status --server https://signalbox.example.com --api-key-file admin.key --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("project") {
+				opts.Out.Say("note: status covers all projects, so --project has no effect")
+			}
 			c := opts.Client()
 			var s cli.Record[shape.Status]
 			if err := c.Get(cmd.Context(), "/status", nil, &s); err != nil {
