@@ -121,6 +121,9 @@ const (
 	missedPrefix  = "missed-"
 	// missedFor is how long the server's downtime is a case, which gives a failing channel time to recover.
 	missedFor = time.Hour
+	// agentConnects is how long a worker may look like one without an agent. After a deploy or a start of the server, its
+	// heartbeats arrive through the broker before its agent has connected.
+	agentConnects = time.Minute
 )
 
 // eventStream leaves a broker that cannot be reached at all to brokers. Skipped events are a case of their own, because they stay
@@ -161,27 +164,40 @@ func (v survey) missedEvents(b *broker.Broker) error {
 		if err != nil {
 			return err
 		}
-		if matters {
-			v.addCase(condition.EventsInterrupted, Concern{ID: b.ID, Name: b.Target, Since: gap.Since,
-				Key:    missedPrefix + b.ID.String() + "-" + strconv.FormatInt(gap.Since.Unix(), 10),
-				Title:  "Celery's events were missed for " + human.CompactDuration(length.Round(time.Second)),
-				Detail: gap.Sentence() + " " + unknownFailures})
+		if !matters {
+			continue
 		}
+		c := Concern{ID: b.ID, Name: b.Target, Since: gap.Since, LastAt: gap.Until, Detail: gap.Sentence() + " " + unknownFailures}
+		// Gaps belong to the project, and outlast its broker.
+		c.Key = missedPrefix + v.project.ID.String() + "-" + strconv.FormatInt(gap.Since.Unix(), 10)
+		c.Title = "Celery's events were missed for " + human.CompactDuration(length.Round(time.Second))
+		c.delay = agentConnects
+		v.addCase(condition.EventsInterrupted, c)
 	}
 	return nil
+}
+
+// endOfGap lets only time end a gap, since nothing that happens later undoes it. Whether it is found depends on today's workers and
+// settings, so a gap that had ended with those would be news again when they change back.
+func (v survey) endOfGap(x notify.Subject) notify.Ending {
+	if hasLasted(x, missedFor, v.tx.Now()) {
+		return expired
+	}
+	return notify.Ending{}
 }
 
 const unknownFailures = "Tasks that failed meanwhile on a worker without an agent are not known here, so check your application's logs."
 
 func (v survey) endOfStreamTrouble(x notify.Subject) (notify.Ending, error) {
+	if strings.HasPrefix(x.Key, missedPrefix) {
+		return v.endOfGap(x), nil
+	}
 	b, err := broker.Listened(v.tx, v.project.No)
 	switch {
 	case err != nil:
 		return notify.Ending{}, err
 	case b == nil:
 		return removed("", "Reading Celery's events has been turned off."), nil
-	case strings.HasPrefix(x.Key, missedPrefix):
-		return expired, nil
 	case b.Stream.State != task.StreamListening:
 		return notify.Ending{}, nil
 	case strings.HasPrefix(x.Key, skippedPrefix):
