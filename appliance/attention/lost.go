@@ -64,14 +64,11 @@ func (v survey) listLostSteps() error {
 		return err
 	}
 	v.list(condition.TaskLost, Concern{Key: task.UndoneFilter + "-" + v.project.ID.String(), ID: v.project.ID, Count: int64(steps.Steps), Since: steps.Since,
-		Title: "lost tasks were retried; " + steps.Summary(), Detail: steps.Warning() + " " + settleWorkflows, Next: listUndone})
+		Title: "lost tasks were retried; " + steps.Summary(), Detail: steps.Warning() + " " + task.SettleWorkflows(v.project.Slug), Next: listUndone})
 	return nil
 }
 
-const (
-	listUndone      = "signalbox tasks list --undone"
-	settleWorkflows = "Once you have dealt with a workflow, cancel its lost task to take it off the list."
-)
+const listUndone = "signalbox tasks list --undone"
 
 // missing makes one line of the project's tasks in a state. One that nobody retries stays so, and is listed for a day.
 // The key begins with the state, by which the console links to the tasks.
@@ -224,7 +221,7 @@ func (v survey) endOfLoss(x notify.Subject) (notify.Ending, error) {
 	steps, err := task.RetriedLostSteps(v.tx, x.ProjectNo, x.Links["worker"], v.tx.Now().Add(-overFor))
 	if steps.Steps > 0 {
 		ending.Title = "lost tasks were retried; " + steps.Summary()
-		ending.Detail += " " + steps.Warning()
+		ending.Detail += " " + steps.Warning() + " " + task.SettleWorkflows(v.project.Slug)
 		ending.Next = listUndone + " --project " + human.ShellWord(v.project.Slug)
 	}
 	return ending, err

@@ -14,25 +14,32 @@ import (
 
 func TestARetriedFirstStepIsNotDone(t *testing.T) {
 	const marked = `Traceback (most recent call last):\n  (later steps did not run)\n  File \"shop.py\", line 1, in reserve\nKeyError`
+	const broken, doubt = "1 retry did not continue a workflow", "1 retry may have left a workflow unfinished"
+	listedAs := map[string]string{broken: "workflow_not_continued", doubt: "workflow_may_be_unfinished"}
 	last := strings.Replace(marked, "later steps did not run", "no steps follow", 1)
 	for _, c := range []struct {
 		name, traceback      string
 		parent               string
 		runs                 int
 		runsSend, retrySends bool
+		failureSends         bool   // as it does with link_error
 		before, after        string // the role
 		undone               string
 	}{
-		{name: "marked", traceback: marked, runs: 5, retrySends: true, before: "step", after: "step", undone: "1 retry did not continue a workflow"},
-		{name: "chain", runs: 1, runsSend: true, before: "likely_step", after: "likely_step", undone: "1 retry did not send the usual next task"},
+		{name: "marked", traceback: marked, runs: 5, retrySends: true, before: "step", after: "step", undone: broken},
+		{name: "chain", runs: 1, runsSend: true, before: "likely_step", after: "likely_step", undone: doubt},
 		{name: "own body", runs: 1, runsSend: true, retrySends: true, before: "likely_step", after: "standalone"},
-		{name: "sent by another", parent: "order", before: "step", after: "step", undone: "1 retry did not continue a workflow"},
+		{name: "sent by another", parent: "order", before: "step", after: "step", undone: broken},
 		{name: "last step", parent: "order", traceback: last, before: "standalone", after: "standalone"},
+		{name: "error callback", failureSends: true, traceback: last, before: "standalone", after: "standalone"},
+		{name: "error callback, unmarked", failureSends: true, before: "likely_step", after: "likely_step", undone: doubt},
+		{name: "error callback of a chain", failureSends: true, traceback: marked, before: "step", after: "step", undone: broken},
 		{name: "usually alone", runs: 5, before: "unknown", after: "unknown"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newCatchAllRig(t, agentsMayPause)
-			web := r.With(r.Mint("web"), retrier)
+			minted := r.Mint("web")
+			web := r.With(minted, retrier)
 			ws := dial(t, web)
 			run := func(id, end, traceback string, sends bool) {
 				received := fmt.Sprintf(`"task_name":"reserve","args":[%q],"kwargs":{}`, id)
@@ -58,9 +65,13 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 				}
 				for _, id := range tasks {
 					var related struct {
-						Role string `json:"workflow_role"`
+						Role   string `json:"workflow_role"`
+						IsStep bool   `json:"is_step"`
 					}
 					r.Do("GET", "/projects/default/tasks/celery/"+id+"/related", nil, http.StatusOK, &related)
+					if related.IsStep && role == "standalone" && c.parent == "" && id == "first" {
+						t.Errorf("%s: rules take %s for a step", when, id)
+					}
 					if related.Role != role {
 						t.Errorf("%s: %s has the role %s", when, id, related.Role)
 					}
@@ -69,7 +80,7 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 			for i := range c.runs {
 				run(fmt.Sprint("earlier", i), "task.succeeded", "", c.runsSend)
 			}
-			run("first", "task.failed", c.traceback, false)
+			run("first", "task.failed", c.traceback, c.failureSends)
 			r.pass(time.Minute)
 			r.messages()
 			r.pass(time.Minute)
@@ -86,11 +97,19 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 			r.Do("GET", bulkPath+"/"+started.ID, nil, http.StatusOK, &ended)
 			want("after", c.after, ended, "first", "new")
 
-			var undone shape.Page[shape.Task]
-			r.Do("GET", "/projects/default/tasks?undone=true", nil, http.StatusOK, &undone)
-			if isListed := len(undone.Items) == 1 && undone.Items[0].Undone == "workflow_not_continued"; isListed != (c.undone != "") {
-				t.Errorf("the undone tasks are %+v", undone.Items)
+			wantListed := func(as string) {
+				t.Helper()
+				var undone shape.Page[shape.Task]
+				r.Do("GET", "/projects/default/tasks?undone=true", nil, http.StatusOK, &undone)
+				got := ""
+				for _, item := range undone.Items {
+					got += item.Undone
+				}
+				if got != as {
+					t.Errorf("the undone tasks are listed as %q, want %q", got, as)
+				}
 			}
+			wantListed(listedAs[c.undone])
 
 			messages := strings.Join(r.messages(), "\n")
 			title := "reserve succeeds again after KeyError"
@@ -100,6 +119,23 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 			hasAdvice, hasNote := strings.Contains(messages, "from your application"), strings.Contains(messages, "runs the task alone")
 			if !strings.Contains(messages, title) || hasAdvice != (c.undone != "") || hasNote != (c.after == "unknown") {
 				t.Errorf("the messages are %s", messages)
+			}
+			if strings.Contains(messages, "`signalbox tasks cancel TASK --project default`") != (c.undone != "") {
+				t.Errorf("the way to end the mark, in %s", messages)
+			}
+
+			advisesCancel := func() bool {
+				var explained struct{ Advice string }
+				r.Do("GET", "/projects/default/tasks/celery/first/explain", nil, http.StatusOK, &explained)
+				return strings.Contains(explained.Advice, "`signalbox tasks cancel celery:first --project default`")
+			}
+			if advisesCancel() != (c.undone != "") {
+				t.Errorf("the explanation advises a cancel: %t", advisesCancel())
+			}
+			r.Issue(minted, "cancel-task", cancelFields("first"))
+			wantListed("")
+			if advisesCancel() {
+				t.Error("the explanation advises a second cancel")
 			}
 		})
 	}
@@ -134,7 +170,8 @@ func TestARetriedLostStepIsNoAllClear(t *testing.T) {
 					answer(t, ws, agentwire.TypeCommandResult, sent.ID, agentclient.ResultPayload(true, `{"new_task_id":"new"}`, ""))
 					break
 				}
-				answer(t, ws, agentwire.TypeCommandResult, sent.ID, agentclient.ResultPayload(true, `{"engine_state":"pending"}`, ""))
+				// This answer releases the retry, which could overtake an acknowledgement.
+				must(t, ws.SendJSON(agentwire.TypeCommandResult, sent.ID, agentclient.ResultPayload(true, `{"engine_state":"pending"}`, "")))
 			}
 			sendEvent(t, ws, r.event("celery", "task.succeeded", "new", `{"task_name":"export"}`))
 			r.passInSteps(10, time.Minute)
@@ -144,6 +181,9 @@ func TestARetriedLostStepIsNoAllClear(t *testing.T) {
 			closed := r.messages()[1]
 			if strings.HasPrefix(closed, "Closed: "+open) != isStep || strings.Contains(closed, "--undone") != isStep {
 				t.Errorf("the loss is closed with %q", closed)
+			}
+			if strings.Contains(closed, "`signalbox tasks cancel TASK --project default`") != isStep {
+				t.Errorf("the way to end the mark, in %q", closed)
 			}
 			if entries := r.entriesWith(open); (len(entries) == 1) != isStep {
 				t.Errorf("the entries are %+v", entries)

@@ -167,7 +167,7 @@ func replayFailures(tx store.Reader, r *Rule, out *DryRun) (causes []Example, er
 			return nil, err
 		}
 		if steps > 0 {
-			out.Notes = append(out.Notes, "Of these failures, "+human.Plural(steps, "is a step", "are steps")+" of a workflow: "+
+			out.Notes = append(out.Notes, "Of these failures, "+human.Plural(steps, "is or may be a step", "are or may be steps")+" of a workflow: "+
 				task.StepRunsAlone+". Set skip_steps to leave them out.")
 		}
 		if warning := ofOthers.Warning(); warning != "" {

@@ -121,7 +121,7 @@ func (t turn) settled(status task.RetryStatus) (string, error) {
 	case now.state == task.Failure && now.mayBeRevoked:
 		return "the result backend has no exception for it, so it may have been cancelled", nil
 	case now.isStep && t.rule.SkipSteps: // its parent was reported after its failure
-		return "it is a step of a workflow", nil
+		return "it is or may be a step of a workflow", nil
 	case t.run.Engine != "celery" && !now.finishedAt.Equal(t.run.failedAt): // a Celery id is retried once, for its first failure
 		return "the task has failed again since", nil
 	case status.Cancelled:
@@ -330,9 +330,9 @@ func (t turn) judgeSuccess(what string, made taskNow) error {
 	case task.LikelyStep:
 		// A task that the retry has sent can be reported after the retry's own end.
 		if t.tx.Now().Sub(made.finishedAt).Abs() < lookAgain {
-			return t.wait(t.tx.Now().Add(lookAgain), what+" succeeded, and may still send the usual next task")
+			return t.wait(t.tx.Now().Add(lookAgain), what+" succeeded, and may still send a next task")
 		}
-		why = "was not seen to send the usual next task: it may be the first step of a workflow"
+		why = "was not seen to send a next task: it may be the first step of a workflow"
 	default:
 		return t.succeed(Helped, what+" succeeded")
 	}

@@ -52,7 +52,7 @@ type RetryCommand struct {
 	Error        string
 	By           string // name of the person or key
 	Rule         string // name of the automation rule that issued it, with the permissions of By; "": none
-	OfStep       bool   // the original is a known step of a workflow
+	OfStep       bool   // SQLIsStep of the original
 	Unconfirmed  bool   // see RetryUnconfirmed
 	IssuedAt     time.Time
 	NewTaskID    string // "" until the agent names it

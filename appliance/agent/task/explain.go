@@ -102,6 +102,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.repeats, err = repeatsOf(tx, e.Task.No); err != nil {
 			return err
 		}
+		if e.project, e.hasAgent, err = selectCancelRoute(tx, projectNo, e.Task.Engine); err != nil {
+			return err
+		}
 		if Terminal(e.Task.State) {
 			_, e.expired, err = stepAndExpiry(tx, e.Task.No)
 			return err
@@ -117,9 +120,6 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 			return err
 		}
 		if e.holder, err = holderOf(tx, projectNo, &e.Task); err != nil {
-			return err
-		}
-		if e.project, e.hasAgent, err = selectCancelRoute(tx, projectNo, e.Task.Engine); err != nil {
 			return err
 		}
 		if e.isDropped, err = isDropped(tx, e.Task.No); err != nil {
@@ -186,6 +186,7 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 	if note := e.work.Note(e.Task.TaskID); note != "" {
 		e.say("%s", note)
 	}
+	e.adviseOnWorkflow()
 	return e.Explanation, nil
 }
 

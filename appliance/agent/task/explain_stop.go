@@ -9,14 +9,22 @@ import (
 // plainID matches the task ids that can be pasted into a shell.
 var plainID = regexp.MustCompile(`^\w[\w.:-]*$`)
 
+func (e *explanation) pastableID() string {
+	if !plainID.MatchString(e.Task.TaskID) {
+		return "TASK_ID"
+	}
+	return e.Task.TaskID
+}
+
+func cancelCommand(task, project string) string {
+	return "`signalbox tasks cancel " + task + " --project " + project + "`"
+}
+
 // howToStop names the command that stops a running Celery task. Signalbox can send one only through an agent.
 func (e *explanation) howToStop() string {
-	id := e.Task.TaskID
-	if !plainID.MatchString(id) {
-		id = "TASK_ID"
-	}
+	id := e.pastableID()
 	if e.hasAgent {
-		return "`signalbox tasks cancel celery:" + id + " --project " + e.project + "`"
+		return cancelCommand("celery:"+id, e.project)
 	}
 	return "`celery -A APP control terminate SIGKILL " + id + "`"
 }

@@ -57,7 +57,7 @@ func (w Work) Note(taskID string) string {
 		return ""
 	case w.LastTaskID == taskID:
 		return "A retry was requested, and " + end + "."
-	case w.RetriedStep && w.Outcome == OutcomeSucceeded:
+	case w.RetriedStep && w.Outcome == OutcomeSucceeded && w.Role == Step:
 		return "It was retried, and its last retry, task " + w.LastTaskID + ", succeeded. Any later steps of its workflow did not run."
 	}
 	return "It was retried, and its last retry, task " + w.LastTaskID + ", " + end + "."

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
@@ -17,6 +18,7 @@ type Undone struct {
 	Unretried
 	retries OutcomeCounts // of the retried ones; work that has failed several times counts once
 	steps   StepCounts    // of the tasks whose retry has succeeded
+	project string        // its slug, if there are steps
 }
 
 // CountUndone checks the newest failures of a group.
@@ -30,7 +32,12 @@ func CountUndone(tx store.Reader, group uuid.UUID) (u Undone, err error) {
 	}
 	u = Undone{Unretried: unretriedAmong(failed, checked), retries: OutcomeCounts{}}
 	u.isCut = checked == maxCountedFailures
-	err = u.followRetries(tx, failed)
+	if err := u.followRetries(tx, failed); err != nil {
+		return u, err
+	}
+	if u.steps.Steps > 0 {
+		u.project, _, err = selectCancelRoute(tx, failed[0].ProjectNo, engine.Celery)
+	}
 	return u, err
 }
 
@@ -87,13 +94,13 @@ func workOfMembers(tx store.Reader, failed []groupMember) ([]Work, error) {
 		}
 	}
 	all := make([]Work, len(failed))
-	for engine := range ids {
-		work, err := WorkOf(tx, failed[0].ProjectNo, engine, ids[engine], 0)
+	for engineName := range ids {
+		work, err := WorkOf(tx, failed[0].ProjectNo, engineName, ids[engineName], 0)
 		if err != nil {
 			return nil, err
 		}
 		for i, w := range work {
-			all[places[engine][i]] = w
+			all[places[engineName][i]] = w
 		}
 	}
 	return all, nil
@@ -126,7 +133,7 @@ func (u Undone) Summary() string {
 		parts = append(parts, human.Plural(n, "retry", "retries")+" did not continue a workflow")
 	}
 	if n := u.steps.Likely; n > 0 {
-		parts = append(parts, human.Plural(n, "retry", "retries")+" did not send the usual next task")
+		parts = append(parts, human.Plural(n, "retry", "retries")+" may have left a workflow unfinished")
 	}
 	if n := u.tasks[TaskResent]; n > 0 {
 		parts = append(parts, human.Plural(n, "task seems", "tasks seem")+" to have been sent again")
@@ -177,7 +184,7 @@ func (u Undone) String() string {
 		parts = append(parts, returnedWarning(n))
 	}
 	if warning := u.steps.Warning(); warning != "" {
-		parts = append(parts, warning)
+		parts = append(parts, warning, SettleWorkflows(u.project))
 	} else if caveat := u.steps.Caveat(); caveat != "" {
 		parts = append(parts, "Note that "+caveat+".")
 	}

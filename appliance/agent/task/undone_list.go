@@ -13,10 +13,11 @@ type UndoneAs string
 
 // The counts whose tasks Filter.Undone selects.
 const (
-	AsNotDone      UndoneAs = "not_done"
-	AsMayNotBeDone UndoneAs = "may_not_be_done"
-	AsSentAgain    UndoneAs = "seems_sent_again"
-	AsOpenWorkflow UndoneAs = "workflow_not_continued"
+	AsNotDone       UndoneAs = "not_done"
+	AsMayNotBeDone  UndoneAs = "may_not_be_done"
+	AsSentAgain     UndoneAs = "seems_sent_again"
+	AsOpenWorkflow  UndoneAs = "workflow_not_continued"
+	AsMaybeWorkflow UndoneAs = "workflow_may_be_unfinished"
 )
 
 // Label is the count in words.
@@ -42,6 +43,8 @@ func (u Undone) as() UndoneAs {
 		return AsMayNotBeDone
 	case u.tasks[TaskResent] > 0:
 		return AsSentAgain
+	case u.steps.Likely > 0:
+		return AsMaybeWorkflow
 	case u.steps.Steps > 0:
 		return AsOpenWorkflow
 	}

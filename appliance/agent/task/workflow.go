@@ -11,12 +11,13 @@ import (
 const (
 	// RunsAlone goes with the retry of a task whose Role is unknown.
 	RunsAlone = "a Celery retry runs the task alone: if it is a step of a chain or chord, the remaining steps do not run"
-	// StepRunsAlone goes with the retry of a known step: see SQLIsStep.
+	// StepRunsAlone goes with the retry of a Step.
 	StepRunsAlone = "a retry runs that step alone: the rest of its chain and the callback of its chord do not run. " +
 		"If steps remain, start those from your application: starting the whole workflow again repeats the earlier ones"
 	// LikelyStepRunsAlone goes with the retry of a LikelyStep.
-	LikelyStepRunsAlone = "successful runs of the same name have sent further tasks, but a retry does not continue a chain or chord. " +
-		"Tasks that it sent before it failed are sent again. If the retry sends no task itself, start the remaining steps from your application"
+	LikelyStepRunsAlone = "it or a successful run of its name has sent a task, and Signalbox cannot tell a chain or chord from a " +
+		"plain call or a link_error. A retry runs it alone, and repeats any calls that it made before it failed. " +
+		"Check whether steps remain, and start only those from your application"
 )
 
 // The marks that markStepsRecipe puts into a traceback.
@@ -26,11 +27,13 @@ const (
 )
 
 // markStepsRecipe uses the traceback, because that reaches Signalbox both through the agent and through Celery's events.
+// It clears the tasks that would pass for steps: those with a parent, and those whose error callback becomes their child.
+// It has no plain else, because the request is empty when the worker reports a killed process.
 const markStepsRecipe = `@task_failure.connect
 def mark_steps(sender, einfo, **_):  # or the first step of a chain or chord looks like any other task
     if sender.request.chain or sender.request.chord or sender.request.callbacks:
         einfo.traceback = einfo.traceback.replace("\n", "\n  ` + workflowMark + `\n", 1)
-    elif sender.request.parent_id:
+    elif sender.request.parent_id or sender.request.errbacks:
         einfo.traceback = einfo.traceback.replace("\n", "\n  ` + lastStepMark + `\n", 1)`
 
 // StepsWarning goes with the preview and the result of a retry of that many steps, of which some are only likely; "" for none.
@@ -44,6 +47,23 @@ func StepsWarning(steps, likely int) string {
 			LikelyStepRunsAlone+".")
 	}
 	return strings.Join(parts, " ")
+}
+
+// SettleWorkflows says how to take the workflows of a project off the undone list.
+func SettleWorkflows(project string) string { return settleWorkflow("TASK", project) }
+
+func settleWorkflow(task, project string) string {
+	return "Signalbox cannot match steps that you send anew to their workflow. Once none remain, take the task off the undone list with " +
+		cancelCommand(task, project) + "."
+}
+
+// adviseOnWorkflow tells how to end the mark that a successful retry leaves on a step.
+func (e *explanation) adviseOnWorkflow() {
+	if !e.work.RetriedStep || e.work.Outcome != OutcomeSucceeded || e.retries.Cancelled {
+		return
+	}
+	settle := settleWorkflow("celery:"+e.pastableID(), e.project)
+	e.Advice = strings.TrimSpace(e.Advice + " It " + e.work.Role.Warning() + ". " + settle)
 }
 
 // Warning follows a name for the task; "" unless it is a known or likely step.

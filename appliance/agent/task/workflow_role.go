@@ -13,8 +13,8 @@ type Role string
 
 // The roles. They appear in the API.
 const (
-	Step        Role = "step"        // see SQLIsStep
-	LikelyStep  Role = "likely_step" // successful runs of its name have sent further tasks
+	Step        Role = "step"        // its worker has marked it, another task sent it, or it has succeeded and sent one
+	LikelyStep  Role = "likely_step" // it has sent a task without succeeding, or successful runs of its name have sent one
 	Standalone  Role = "standalone"  // no steps follow it, its retry has sent the follow-up, or the engine has no workflows
 	RoleUnknown Role = "unknown"
 )
@@ -106,8 +106,10 @@ func (t workflowFacts) role(tx store.Reader, projectNo int64, ofName map[string]
 		return Standalone, nil
 	case t.isInWorkflow:
 		return Step, nil
-	case t.hasSent:
+	case t.hasSent && t.hasSucceeded:
 		role = Step
+	case t.hasSent: // Celery sends a next step only after a success, so this was an error callback or a plain call
+		role = LikelyStep
 	case !isJudged:
 		return RoleUnknown, nil
 	}

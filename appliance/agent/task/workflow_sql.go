@@ -16,9 +16,9 @@ const (
 AND x.engine = t.engine AND x.new_task_id = t.task_id AND x.task_id <> t.task_id AND ` + SQLNamedRetry + ` LIMIT 1)`
 )
 
-// SQLIsStep holds when the Celery task t is known to belong to a workflow: its worker has marked its failure, another task sent it, or
-// it has sent one. Agents do not report whether that was by a chain, a chord or a plain call.
-const SQLIsStep = `(t.engine IS 'celery' AND (` + sqlIsInWorkflow + ` OR ` + sqlHasSent + `))`
+// SQLIsStep holds when the Celery task t itself shows a sign of a workflow: its worker has marked it as a step, another task sent it, or
+// it has sent one and its worker has not cleared it. It errs on the side of a step, because rules use it to leave tasks alone.
+const SQLIsStep = `(t.engine IS 'celery' AND (` + sqlIsInWorkflow + ` OR NOT (` + sqlIsLastStep + `) AND ` + sqlHasSent + `))`
 
 // workflowFacts is what a Celery task itself shows of its Role.
 type workflowFacts struct {
@@ -27,11 +27,12 @@ type workflowFacts struct {
 	isInWorkflow bool
 	isLastStep   bool
 	hasSent      bool
+	hasSucceeded bool
 	retryOf      string
 }
 
 const sqlWorkflowFacts = `SELECT named.value, coalesce(t.name, ''), t.id, ` + sqlIsInWorkflow + `, ` + sqlIsLastStep + `,
-` + sqlHasSent + `, coalesce(` + sqlRetryOfWhich + `, '') FROM json_each(?2) named
+` + sqlHasSent + `, t.state IS 'success', coalesce(` + sqlRetryOfWhich + `, '') FROM json_each(?2) named
 LEFT JOIN tasks t ON t.project_no = ?1 AND t.engine = 'celery' AND t.task_id = named.value`
 
 // selectWorkflowFacts returns one for each id, in their order.
@@ -41,7 +42,7 @@ func selectWorkflowFacts(tx store.Reader, projectNo int64, taskIDs []string) ([]
 	}
 	ids, _ := json.Marshal(taskIDs) // strings cannot fail
 	return store.All(tx, func(row *store.Row) (t workflowFacts, err error) {
-		err = row.Scan(&t.taskID, &t.name, &t.id, &t.isInWorkflow, &t.isLastStep, &t.hasSent, &t.retryOf)
+		err = row.Scan(&t.taskID, &t.name, &t.id, &t.isInWorkflow, &t.isLastStep, &t.hasSent, &t.hasSucceeded, &t.retryOf)
 		return t, err
 	}, sqlWorkflowFacts, projectNo, string(ids))
 }

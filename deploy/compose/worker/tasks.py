@@ -35,7 +35,7 @@ def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets 
 def mark_steps(sender, einfo, **_):  # or the first step of a chain or chord looks like any other task
     if sender.request.chain or sender.request.chord or sender.request.callbacks:
         einfo.traceback = einfo.traceback.replace("\n", "\n  (later steps did not run)\n", 1)
-    elif sender.request.parent_id:
+    elif sender.request.parent_id or sender.request.errbacks:
         einfo.traceback = einfo.traceback.replace("\n", "\n  (no steps follow)\n", 1)
 
 

@@ -43,7 +43,7 @@ type BulkOutcomes struct {
 	Revoked      int `json:"revoked,omitempty" doc:"Tasks whose retry was cancelled or has expired after it was queued"`
 	NotRetried   int `json:"not_retried,omitempty" doc:"Tasks for which no retry was queued"`
 	Steps        int `json:"steps,omitempty" doc:"Retried tasks that are known or likely steps of a Celery workflow, which a retry does not continue"`
-	LikelySteps  int `json:"likely_steps,omitempty" doc:"Of steps, those judged only by other runs of the same name"`
+	LikelySteps  int `json:"likely_steps,omitempty" doc:"Of steps, those that are only likely: see workflow_role"`
 }
 
 // OutcomeCounts returns the counts by the words of BulkTask.Outcome.
@@ -66,7 +66,7 @@ type BulkPlan struct {
 	LeftOut      int            `json:"left_out" doc:"Tasks skipped because of an earlier retry"`
 	Unconfirmed  int            `json:"unconfirmed" doc:"Counted tasks whose earlier retry was never confirmed"`
 	Steps        int            `json:"steps,omitempty" doc:"Counted tasks that are known or likely steps of a Celery workflow"`
-	LikelySteps  int            `json:"likely_steps,omitempty" doc:"Of steps, those judged only by other runs of the same name"`
+	LikelySteps  int            `json:"likely_steps,omitempty" doc:"Of steps, those that are only likely: see workflow_role"`
 	Warning      string         `json:"warning,omitempty" doc:"Set if counted tasks may run twice: without a known end, already retried, or from before a restore; if a user cancelled them; or if they have expired or may have changed their arguments"`
 	Caveat       string         `json:"caveat,omitempty" doc:"What the retries may leave undone; absent if no task can be a step of a workflow"`
 	Until        Time           `json:"until"`

@@ -151,7 +151,7 @@ type Task struct {
 
 	SecretsKept bool `json:"secrets_kept,omitempty" doc:"A retry that repeats the masks in args and kwargs gets the real values"`
 
-	Undone string `json:"undone,omitempty" doc:"With the filter undone: not_done, may_not_be_done, seems_sent_again or workflow_not_continued"`
+	Undone string `json:"undone,omitempty" doc:"With the filter undone: not_done, may_not_be_done, seems_sent_again, workflow_not_continued or workflow_may_be_unfinished"`
 }
 
 // TaskCounts are totals by state.
@@ -184,7 +184,7 @@ type TaskBrief struct {
 	WorkerOffline bool    `json:"worker_offline" doc:"It is started, and its worker is offline. It may still run"`
 	Orphaned      bool    `json:"orphaned,omitempty" doc:"It is started, its worker went away, and its outcome is unknown"`
 	Expired       bool    `json:"expired,omitempty" doc:"It is revoked, because it expired before a worker could start it"`
-	Undone        string  `json:"undone,omitempty" doc:"With the filter undone: not_done, may_not_be_done, seems_sent_again or workflow_not_continued"`
+	Undone        string  `json:"undone,omitempty" doc:"With the filter undone: not_done, may_not_be_done, seems_sent_again, workflow_not_continued or workflow_may_be_unfinished"`
 	ActiveAt      Time    `json:"active_at" doc:"When it ended, else started, else was received"`
 }
 
@@ -196,7 +196,7 @@ type TaskRetry struct {
 	Error        *string `json:"error"`
 	IssuedByName string  `json:"issued_by_name"`
 	RuleName     string  `json:"rule_name,omitempty" doc:"Automation rule that issued it"`
-	OfStep       bool    `json:"of_step,omitempty" doc:"The original is a known step of a Celery workflow, which the retry does not continue"`
+	OfStep       bool    `json:"of_step,omitempty" doc:"is_step of the original; the retry does not continue its workflow"`
 	Unconfirmed  bool    `json:"unconfirmed,omitempty" doc:"The retry may have run, whatever its status"`
 	IssuedAt     Time    `json:"issued_at"`
 	NewTaskID    *string `json:"new_task_id"`
@@ -209,8 +209,8 @@ type TaskRelated struct {
 	FailureID    *string      `json:"failure_id"`
 	RetryOf      *TaskRetry   `json:"retry_of"`
 	Retries      []*TaskRetry `json:"retries"`
-	IsStep       bool         `json:"is_step" doc:"Its Celery worker marked it as a step, another task sent it, or it has sent one; a retry runs it alone"`
-	WorkflowRole string       `json:"workflow_role,omitempty" doc:"step, likely_step (other runs of its name have sent further tasks), standalone or unknown. A retry has that of its original"`
+	IsStep       bool         `json:"is_step" doc:"Its Celery worker marked it as a step, another task sent it, or it has sent one and steps may follow; a retry runs it alone"`
+	WorkflowRole string       `json:"workflow_role,omitempty" doc:"step, likely_step (it has sent a task without succeeding, or other runs of its name have sent one), standalone or unknown. A retry has that of its original"`
 	Expired      *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
 
 	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, resent, maybe_resent, resend_unknown, returned, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`
