@@ -32,6 +32,13 @@ func (v survey) hangConcern(t *task.HangingTask, n int64) Concern {
 		c.Title += "; " + human.Plural(n-1, "more task of that name does", "more tasks of that name do") + " too"
 	}
 	c.Detail = "it usually takes at most " + human.Span(t.LongestRun) + ". Tasks that the worker has prefetched may wait behind it"
+	if s := t.Shutdown; s != nil && s.Prefetched > 0 {
+		c.Title = fmt.Sprintf("task %s holds up the shutdown of worker %s: %s behind it", t.Name, t.Worker,
+			human.Plural(s.Prefetched, "prefetched task waits", "prefetched tasks wait"))
+		c.Detail = whyNotReturned(s, v.tx.Now())
+	} else if s != nil {
+		c.Detail = "it usually takes at most " + human.Span(t.LongestRun) + ". The worker is shutting down and waits for it, or was killed"
+	}
 	c.links = map[string]string{"engine": t.Engine, "task_id": t.TaskID, "task_name": t.Name}
 	c.Next = nextForTask(&t.RunningTask)
 	for _, q := range t.Queues {

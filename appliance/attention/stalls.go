@@ -82,6 +82,11 @@ func (v survey) addStall(q *task.StalledQueue, c Concern) (err error) {
 
 func whyStalled(q *task.StalledQueue, now time.Time) string {
 	switch t := q.Running; {
+	case q.Shutdown != nil:
+		return whyNotReturned(q.Shutdown, now)
+	case q.Unheard != "":
+		return "worker " + q.Unheard + " had prefetched tasks, and has not been heard since a gap in Celery's events. " +
+			"It may hang in a shutdown, or have been killed"
 	case t != nil:
 		text := t.Name + " has been running for " + human.Span(now.Sub(t.StartedAt))
 		if t.Worker != "" {
@@ -97,6 +102,12 @@ func whyStalled(q *task.StalledQueue, now time.Time) string {
 		return "worker " + q.Online[0].Name + " is online, but starts none of them. Check its log, and restart it"
 	}
 	return fmt.Sprintf("%d workers are online, but start none of them. Check their logs, and restart them", len(q.Online))
+}
+
+// whyNotReturned allows for a process that was killed, since not every broker shows that.
+func whyNotReturned(s *task.Shutdown, now time.Time) string {
+	return "worker " + s.Worker + " began to shut down " + human.Span(now.Sub(s.Since)) + " ago, and has neither finished its running tasks " +
+		"nor returned those that it had prefetched. It hangs, runs a long job, or was killed"
 }
 
 func queueUnused(name string) notify.Ending {

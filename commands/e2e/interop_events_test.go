@@ -162,7 +162,7 @@ func TestInteropAWorkerKilledInItsShutdown(t *testing.T) {
 	r.says(cli.ExitOK, `"state":"listening"`, "brokers set --events --url %s", url)
 	env := []string{"INTEROP_BROKER=" + url}
 	worker := r.startPlainWorker(env, "plain", "-E", "--queues", "orders")
-	send := "import events; events.endless.apply_async(task_id='long')"
+	send := "import events; events.endless.apply_async(task_id='long'); events.endless.apply_async(task_id='held')"
 	if out, err := runProgram(t.Context(), append(r.pythonEnv(), append(env, "PYTHONPATH="+r.tools.source)...), r.tools.python, "-c", send); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -181,6 +181,8 @@ func TestInteropAWorkerKilledInItsShutdown(t *testing.T) {
 	r.awaitOutput("is shutting down", "tasks explain long")
 	awaitClient("a shutdown of 30 s", `idle=([3-9]\d|\d{3}) .* cmd=brpop `)
 	r.says(cli.ExitOK, "is shutting down", "tasks explain long")
+	r.says(cli.ExitOK, `"reserved_count":1`, "queues") // Celery returns what it has prefetched only at the end
+	r.says(cli.ExitOK, "has prefetched it, and is shutting down", "tasks explain held")
 
 	testkit.NoError(t, syscall.Kill(-worker.cmd.Process.Pid, syscall.SIGKILL))
 	r.awaitOutput("exited during its shutdown", "tasks explain long")

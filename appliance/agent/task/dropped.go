@@ -39,9 +39,11 @@ type heldTask struct {
 	updatedAt, dueAt time.Time
 	history          []byte
 
-	holder       string // "": not known
-	isHolderGone bool
-	beforeGap    bool // Celery's events have had a gap since its receipt
+	holder          string // "": not known
+	isHolderGone    bool
+	isHolderUnheard bool      // since a gap
+	shutdown        *Shutdown // of its holder; nil: none is under way
+	beforeGap       bool      // Celery's events have had a gap since its receipt
 }
 
 func (w *LossWatch) checkDropped(ctx context.Context) error {
@@ -108,12 +110,20 @@ type holders struct {
 	workers   []Worker
 	byProcess map[uint32]string    // names
 	started   map[string]time.Time // by worker: the latest receipt of a task that it has started
+	shutdowns shutdowns
+	leftInGap map[string]bool // the names of others, which may have begun a shutdown unheard
 }
 
 func loadHolders(tx store.Reader, projectNo int64) (h holders, err error) {
 	h.projectNo = projectNo
 	if h.workers, err = recentWorkers(tx, projectNo); err != nil {
 		return h, err
+	}
+	h.leftInGap = map[string]bool{}
+	for _, w := range h.workers {
+		if w.OfflineReason == agent.EndInGap {
+			h.leftInGap[w.Name] = true
+		}
 	}
 	h.workers = slices.DeleteFunc(h.workers, func(w Worker) bool {
 		return w.Engine != streamEngine || w.State != "online" && !w.Reconnecting()
@@ -124,6 +134,9 @@ func loadHolders(tx store.Reader, projectNo int64) (h holders, err error) {
 		}
 	}
 	if h.byProcess, err = workersByProcess(tx, projectNo); err != nil {
+		return h, err
+	}
+	if h.shutdowns, err = loadShutdowns(tx, projectNo); err != nil {
 		return h, err
 	}
 	h.started, err = latestStartedReceipts(tx, projectNo)
@@ -153,6 +166,7 @@ func (h *holders) unexplained(tx store.Reader, held []heldTask) (suspects []held
 		}
 		workers := h.of(&t)
 		switch {
+		case t.shutdown != nil && !t.shutdown.isLate: // It comes back when the shutdown ends.
 		case t.isHolderGone:
 			suspects = append(suspects, t)
 		case slices.ContainsFunc(workers, func(w Worker) bool { return w.limitsRateOf(t.name) }):
@@ -183,6 +197,8 @@ func (h *holders) locate(t *heldTask, processes *processFinder) (*history, error
 	if steps.streamHeardLastReceipt() {
 		t.holder = cmp.Or(steps.steps[len(steps.steps)-1].worker, t.holder)
 	}
+	t.isHolderUnheard = h.leftInGap[t.holder]
+	t.shutdown = h.shutdowns.holderOf(steps)
 	t.isHolderGone = p.end != "" && p.end != agent.EndServerRestart && !p.connected || t.holder != "" && h.of(t) == nil
 	return steps, nil
 }

@@ -236,6 +236,9 @@ func (e *explanation) started() {
 	switch {
 	case e.missing.reason == workerStopping:
 		e.conclude(WaitsForResult, "Its worker %s is shutting down, and reports results only when its last task has ended.", w.Name)
+		if e.now.Sub(e.missing.StartedAt) >= StallAfter {
+			e.Advice = endShutdownAdvice
+		}
 	case e.missing.reason == workerExited:
 		e.conclude(WaitsForResult, "Its worker %s has exited during its shutdown, and has not reported a result.", w.Name)
 		e.Advice = lookFirst
@@ -288,6 +291,8 @@ func (e *explanation) unstarted() {
 		e.dropped()
 	case !e.news.goneAt.IsZero():
 		e.agentGone()
+	case e.holder.shutdown != nil && (e.broker.reserved == nil || *e.broker.reserved > 0):
+		e.heldInShutdown(e.holder.shutdown)
 	case e.holder.isGone && !unserved:
 		e.conclude(WaitsForWorker, "The worker that had taken it%s has gone away.", e.holder.name)
 		e.say("If that was killed, Redis delivers the task again only after Celery's `visibility_timeout`, which is an hour by default.")

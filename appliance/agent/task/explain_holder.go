@@ -9,6 +9,7 @@ import (
 type holder struct {
 	name        string // as ", NAME,"; "" if only its agent's connection is known
 	isGone      bool
+	shutdown    *Shutdown // nil: none is under way
 	sendsEvents bool
 }
 
@@ -26,6 +27,11 @@ func holderOf(tx store.Reader, projectNo int64, t *Task) (h holder, err error) {
 		return h, nil
 	}
 	if h.sendsEvents = receipt.reportOf(streamReporter) != nil; h.sendsEvents {
+		stopping, err := loadShutdowns(tx, projectNo)
+		if err != nil {
+			return h, err
+		}
+		h.shutdown = stopping.holderOf(steps)
 		w, err := selectWorkerNamed(tx, projectNo, t.Engine, receipt.worker)
 		if h.name, h.isGone = ", "+receipt.worker+",", w.State == "offline"; h.isGone || err != nil {
 			return h, err

@@ -47,3 +47,17 @@ func (e *explanation) hangAdvice() string {
 	}
 	return "If it hangs, stop it with " + e.howToStop() + ". With the solo or threads pool, " + restart
 }
+
+// endShutdownAdvice names a signal, because a worker takes no commands during its shutdown.
+const endShutdownAdvice = "If it hangs, send QUIT to the worker: that aborts its running tasks, and returns those that it has prefetched. " +
+	"After KILL, Redis delivers those again only after its visibility timeout."
+
+// heldInShutdown explains a task that a worker had prefetched when its shutdown began.
+func (e *explanation) heldInShutdown(s *Shutdown) {
+	e.conclude(WaitsForWorker, "Worker %s has prefetched it, and is shutting down.", s.Worker)
+	e.say("It returns the task to the broker when its running tasks have ended. The shutdown began%s.", atTime(&s.Since))
+	e.say("If it was killed since, Redis delivers the task again only after Celery's `visibility_timeout`, which is an hour by default.")
+	if s.isLate {
+		e.Advice = "Check whether its task " + s.running[0].TaskID + " hangs."
+	}
+}

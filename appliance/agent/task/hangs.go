@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"signalbox/appliance/agent/trend"
 	"signalbox/store"
 )
 
@@ -16,8 +17,9 @@ const rareTaskPatience = time.Hour
 // HangingTask is one that has been running far longer than its name does.
 type HangingTask struct {
 	RunningTask
-	LongestRun time.Duration
-	Queues     []Queue // that it may hold up
+	LongestRun time.Duration // 0: none is known, which only a stuck shutdown makes up for
+	Queues     []Queue       // that it may hold up
+	Shutdown   *Shutdown     // that waits for it; nil: its worker is online
 }
 
 // HangingTasks returns them, the oldest first. While no task has been running for long, it reads no more than that.
@@ -25,9 +27,13 @@ func HangingTasks(tx store.Reader, projectNo int64, b *Backlog) (hanging []Hangi
 	if b.Pending() {
 		return nil, nil
 	}
-	isRecent := func(t RunningTask) bool { return tx.Now().Sub(t.StartedAt) < firstRunTime }
+	now := tx.Now()
 	running, err := runningTasks(tx, projectNo)
-	if err != nil || len(running) == 0 || isRecent(running[0]) {
+	if err != nil || len(running) == 0 || now.Sub(running[0].StartedAt) < StallAfter {
+		return nil, err
+	}
+	stopping, err := weighShutdowns(tx, projectNo)
+	if err != nil || len(stopping) == 0 && now.Sub(running[0].StartedAt) < firstRunTime {
 		return nil, err
 	}
 	w, err := newQueueWatch(tx, projectNo)
@@ -43,21 +49,36 @@ func HangingTasks(tx store.Reader, projectNo int64, b *Backlog) (hanging []Hangi
 	}
 	for _, t := range runs.tasks {
 		usual := runs.usual[t.Name]
-		age := tx.Now().Sub(t.StartedAt)
-		isJudged := usual.IsReliable || usual.IsRough && age >= rareTaskPatience
-		if isRecent(t) || !isJudged || age < hangFactor*usual.Longest {
-			continue
-		}
-		isRunning, err := w.isStillRunning(&t)
+		h := HangingTask{RunningTask: t, LongestRun: usual.Longest, Shutdown: stopping.running(t.ID)}
+		hangs, err := w.seemsToHang(&h, usual)
 		if err != nil {
 			return nil, err
 		}
-		if isRunning {
-			queues := slices.DeleteFunc(slices.Clone(w.queues), func(q Queue) bool { return q.Engine != t.Engine })
-			hanging = append(hanging, HangingTask{t, usual.Longest, queues})
+		if hangs {
+			h.Queues = slices.DeleteFunc(slices.Clone(w.queues), func(q Queue) bool { return q.Engine != t.Engine })
+			hanging = append(hanging, h)
 		}
 	}
 	return hanging, nil
+}
+
+func (w *queueWatch) seemsToHang(t *HangingTask, usual trend.UsualRun) (bool, error) {
+	s, ranUntil := t.Shutdown, w.tx.Now()
+	if s != nil && s.isStuck(w.tx.Now()) {
+		return t.Name == s.running[0].Name, nil // One name makes one case. The others may have ended unreported.
+	}
+	if s != nil && !s.isLate { // It may have ended since, while the shutdown waits for another task.
+		ranUntil = s.Since
+	}
+	age := ranUntil.Sub(t.StartedAt)
+	isJudged := usual.IsReliable || usual.IsRough && age >= rareTaskPatience
+	switch {
+	case age < firstRunTime, !isJudged, age < hangFactor*usual.Longest:
+		return false, nil
+	case s != nil:
+		return w.hasNoGapSince(t.StartedAt)
+	}
+	return w.isStillRunning(&t.RunningTask)
 }
 
 // isStillRunning asks for more than the lack of an end: the task's worker is online and busy, and its end would have been heard.
@@ -73,7 +94,11 @@ func (w *queueWatch) isStillRunning(t *RunningTask) (bool, error) {
 	if !worker.ByStream {
 		return true, nil
 	}
-	gap, err := gapAfter(w.tx, w.projectNo, t.StartedAt)
+	return w.hasNoGapSince(t.StartedAt)
+}
+
+func (w *queueWatch) hasNoGapSince(at time.Time) (bool, error) {
+	gap, err := gapAfter(w.tx, w.projectNo, at)
 	return gap == nil, err
 }
 

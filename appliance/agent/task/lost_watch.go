@@ -199,16 +199,44 @@ func (w *LossWatch) agentFor(tx store.Reader, t *watchedTask) (uuid.UUID, error)
 	return w.prober.ProbeAgent(tx, t.probe(), preferred)
 }
 
+// gapFinder serves one transaction.
+type gapFinder struct {
+	tx    store.Reader
+	stuck map[int64]map[string]bool // stuckShutdownTasks, by project
+}
+
+// hidingEndOf returns a gap in which the task may have had an ordinary end; nil if there is none.
+func (f *gapFinder) hidingEndOf(t *watchedTask) (*Gap, error) {
+	gap, err := gapOf(f.tx, t.projectNo, t.steps())
+	if err != nil || gap == nil || t.mark.lostItsWorkerBefore(gap.Since) {
+		return nil, err
+	}
+	if t.mark.reason != workerStopping {
+		return gap, nil
+	}
+	if f.stuck[t.projectNo] == nil {
+		if f.stuck[t.projectNo], err = stuckShutdownTasks(f.tx, t.projectNo); err != nil {
+			return nil, err
+		}
+	}
+	// A shutdown that had ended in the gap would have returned what it had prefetched.
+	if f.stuck[t.projectNo][t.TaskID] {
+		return nil, nil
+	}
+	return gap, nil
+}
+
 func (w *LossWatch) apply(tx *store.Tx) error {
 	changes, err := w.plan(tx) // a task may have ended since the snapshot
 	if err != nil {
 		return err
 	}
 	lost := map[int64][]watchedTask{}
+	gaps := gapFinder{tx: tx, stuck: map[int64]map[string]bool{}}
 	for _, c := range changes {
 		var gap *Gap
 		if c.judged {
-			if gap, err = gapOf(tx, c.projectNo, c.steps()); err != nil {
+			if gap, err = gaps.hidingEndOf(&c.watchedTask); err != nil {
 				return err
 			}
 		}
@@ -216,7 +244,7 @@ func (w *LossWatch) apply(tx *store.Tx) error {
 		case c.ask != uuid.Nil:
 			c.mark.probedAt = tx.Now()
 			err = w.prober.SendProbe(tx, c.probe(), c.ask)
-		case gap != nil && !c.mark.lostItsWorkerBefore(gap.Since): // an agent that comes within a day may still find its result
+		case gap != nil: // an agent that comes within a day may still find its result
 			c.mark.reason, c.mark.lostAt = inGap, tx.Now()
 			err = endWithoutResult(tx, c.no)
 		case c.judged && c.endedWithoutResult():

@@ -32,6 +32,8 @@ type StalledQueue struct {
 	Queued, Held int64         // due tasks in the broker, and those that workers have prefetched
 	Running      *RunningTask  // the oldest, if possible of a name that has run before; nil if none is known to run
 	LongestRun   time.Duration // of tasks with that one's name; 0: none is known
+	Shutdown     *Shutdown     // that keeps some of the prefetched tasks; nil if none does
+	Unheard      string        // a worker that had prefetched some, and has not been heard since a gap
 	Online, Down []Worker      // that may consume it; Down has only those that left when it stopped
 }
 
@@ -114,8 +116,7 @@ func (w *queueWatch) waitingIn(q Queue) StalledQueue {
 	}
 	for _, t := range w.held {
 		if q.mayHold(&t) {
-			s.Held++
-			s.Since = earlier(cmp.Or(s.Since, t.dueAt), t.dueAt)
+			s.addHeld(&t)
 		}
 	}
 	if s.Held > 0 {
@@ -124,7 +125,19 @@ func (w *queueWatch) waitingIn(q Queue) StalledQueue {
 	if q.showsEveryTake() { // after the visibility timeout, Redis puts prefetched tasks back into the queue
 		s.Held = min(s.Held, *q.ReservedCount)
 	}
+	if s.Held == 0 {
+		s.Shutdown, s.Unheard = nil, ""
+	}
 	return s
+}
+
+func (s *StalledQueue) addHeld(t *heldTask) {
+	s.Held++
+	s.Since = earlier(cmp.Or(s.Since, t.dueAt), t.dueAt)
+	s.Shutdown = cmp.Or(s.Shutdown, t.shutdown)
+	if t.isHolderUnheard {
+		s.Unheard = t.holder
+	}
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -291,11 +304,17 @@ func (t *heldTask) waitsSince() time.Time {
 	return since
 }
 
-// overdueHeldTasks returns the tasks that an online Celery worker has prefetched, and that have been due for StallAfter.
-func overdueHeldTasks(tx store.Reader, projectNo int64) (overdue []heldTask, err error) {
-	until := tx.Now().Add(-StallAfter)
+// tasksDueFor returns Celery's received tasks that have been due for so long.
+func tasksDueFor(tx store.Reader, projectNo int64, d time.Duration) ([]heldTask, error) {
+	until := tx.Now().Add(-d)
 	held, err := tasksHeldSince(tx, projectNo, until)
-	held = slices.DeleteFunc(held, func(t heldTask) bool { return t.dueAt.After(until) })
+	return slices.DeleteFunc(held, func(t heldTask) bool { return t.dueAt.After(until) }), err
+}
+
+// overdueHeldTasks returns the tasks that have been due for StallAfter with a Celery worker that is online, late with its shutdown,
+// or unheard since a gap.
+func overdueHeldTasks(tx store.Reader, projectNo int64) (overdue []heldTask, err error) {
+	held, err := tasksDueFor(tx, projectNo, StallAfter)
 	if err != nil || len(held) == 0 {
 		return nil, err
 	}
@@ -316,8 +335,14 @@ func overdueHeldTasks(tx store.Reader, projectNo int64) (overdue []heldTask, err
 			return hasRestarted || hasMovedOn || w.limitsRateOf(t.name)
 		}
 		workers := h.of(&t)
+		isKeptWaiting := !t.isHolderGone && len(workers) > 0 && !slices.ContainsFunc(workers, isExplained)
+		if t.shutdown != nil {
+			isKeptWaiting = t.shutdown.isLate
+		} else if t.isHolderUnheard { // Only the broker knows: see mayHold.
+			isKeptWaiting = true
+		}
 		switch {
-		case t.isHolderGone, len(workers) == 0, slices.ContainsFunc(workers, isExplained):
+		case !isKeptWaiting:
 		case steps.streamHeardLastReceipt():
 			gap, err := gapAfter(tx, projectNo, t.updatedAt)
 			if err != nil {

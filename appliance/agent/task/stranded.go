@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 )
 
 // A killed Celery worker cannot return the tasks that it has prefetched. They stay received until the broker delivers them again.
-// The evidence that a process was killed is a task that was lost or orphaned with it.
+// The evidence that a process was killed is a task that was lost or orphaned with it. A process whose Shutdown is stuck keeps them too.
 
 // defaultVisibilityTimeout is how long Redis waits before that. No worker reports its setting.
 const defaultVisibilityTimeout = time.Hour
@@ -25,6 +26,7 @@ type Stranded struct {
 
 	firstSeen, lastSeen time.Time
 	queue               string // "": not known, or several
+	isStopping          bool   // the process may still be there
 }
 
 // ListCommand narrows the received tasks as far as it can. They cannot be selected by worker, which a task has only once it starts.
@@ -44,6 +46,9 @@ func RedeliveredBy(receipt time.Time) string {
 // Outlook says what becomes of the tasks.
 func (s *Stranded) Outlook(now time.Time) string {
 	text := "Worker " + s.Worker + " had prefetched " + human.Count(s.Tasks, "task") + " that it never started. "
+	if s.isStopping {
+		text += "It returns them when its shutdown ends, unless it is killed. "
+	}
 	if now.Sub(s.LastReceipt) > defaultVisibilityTimeout+5*time.Minute {
 		return text + "With its default visibility timeout, Redis would have delivered those again by " + RedeliveredBy(s.LastReceipt) +
 			". Check that timeout, and that the queue has a worker."
@@ -52,19 +57,38 @@ func (s *Stranded) Outlook(now time.Time) string {
 		"with the default of an hour, until about " + RedeliveredBy(s.LastReceipt) + "."
 }
 
-// deadProcess is a process of a worker that has lost a task.
+// deadProcess is a process of a worker that starts no more tasks.
 type deadProcess struct {
 	worker    string
 	hash      uint32    // of its connection; 0 without one
 	heldUntil time.Time // what Celery's events show its worker receiving before this was its own
 	lostAt    time.Time
+
+	stoppedAt  time.Time // when it was known to be shutting down; zero if it never was
+	isStopping bool      // it has not been seen to exit
 }
 
-// StrandedSince returns the stranded tasks of the processes that have lost a task since the time, by worker.
+// StrandedSince returns the stranded tasks of the processes that have lost a task since the time or are stuck in a shutdown, by worker.
 func StrandedSince(tx store.Reader, projectNo int64, since time.Time) (all []Stranded, err error) {
 	processes := processFinder{tx: tx}
 	dead, err := deadProcesses(tx, projectNo, since, &processes)
-	if err != nil || len(dead) == 0 {
+	if err != nil {
+		return nil, err
+	}
+	stopping, err := weighShutdowns(tx, projectNo)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range stopping {
+		if s.isStuck(tx.Now()) {
+			dead = append(dead, s.process)
+		}
+	}
+	if len(dead) == 0 {
+		return nil, nil
+	}
+	queues, err := queuesSeenSince(tx, projectNo, tx.Now().Add(-outageShown))
+	if err != nil {
 		return nil, err
 	}
 	received, err := selectPrefetched(tx, projectNo, since)
@@ -78,7 +102,7 @@ func StrandedSince(tx store.Reader, projectNo int64, since time.Time) (all []Str
 		}
 		steps := historyOf(streamEngine, &Head{History: t.history})
 		holder := slices.IndexFunc(dead, func(d deadProcess) bool { return d.holds(p, steps) })
-		if holder >= 0 {
+		if holder >= 0 && !dead[holder].hasReturned(&t, queues, tx.Now()) {
 			all = addStranded(all, dead[holder], t)
 		}
 	}
@@ -89,11 +113,25 @@ func (d deadProcess) holds(taker process, steps *history) bool {
 	if taker.hash != 0 {
 		return taker.hash == d.hash
 	}
+	return d.hasReceived(steps)
+}
+
+// hasReceived goes by Celery's events, which name only the worker.
+func (d deadProcess) hasReceived(steps *history) bool {
 	if !steps.streamHeardLastReceipt() {
 		return false
 	}
 	receipt := &steps.steps[len(steps.steps)-1]
+	if !d.stoppedAt.IsZero() && time.UnixMicro(receipt.heard).After(d.stoppedAt) {
+		return false
+	}
 	return receipt.worker == d.worker && time.UnixMicro(receipt.reportOf(streamReporter).at).Before(d.heldUntil)
+}
+
+// hasReturned reports whether the broker shows that a shutdown has put the task back. A cold one does, and also loses its running tasks.
+func (d deadProcess) hasReturned(t *prefetchedTask, queues []Queue, now time.Time) bool {
+	isHeld, isCounted := countsShowHeld(queues, t.queue, !t.dueAt.After(now))
+	return !d.stoppedAt.IsZero() && isCounted && !isHeld
 }
 
 func addStranded(all []Stranded, holder deadProcess, t prefetchedTask) []Stranded {
@@ -103,6 +141,7 @@ func addStranded(all []Stranded, holder deadProcess, t prefetchedTask) []Strande
 	}
 	s := &all[i]
 	s.Tasks++
+	s.isStopping = s.isStopping || holder.isStopping
 	s.LastReceipt = later(s.LastReceipt, t.receivedAt)
 	s.lastSeen = later(s.lastSeen, t.seenAt)
 	if t.seenAt.Before(s.firstSeen) {
@@ -114,7 +153,7 @@ func addStranded(all []Stranded, holder deadProcess, t prefetchedTask) []Strande
 	return all
 }
 
-// deadProcesses leaves out those that shut down in order, which return their tasks.
+// deadProcesses leaves out those whose agent has seen them exit in order, since they return their tasks.
 func deadProcesses(tx store.Reader, projectNo int64, since time.Time, processes *processFinder) (dead []deadProcess, err error) {
 	lost, err := selectLostCeleryTasks(tx, projectNo, since)
 	if err != nil {
@@ -127,7 +166,7 @@ func deadProcesses(tx store.Reader, projectNo int64, since time.Time, processes 
 		if err != nil {
 			return nil, err
 		}
-		if p.connected || p.end == agent.EndShutdown || t.mark.followsShutdown() {
+		if p.connected || p.end == agent.EndShutdown || t.mark.reason == workerShutDown {
 			continue
 		}
 		if _, isKnown := heldUntil[t.Worker]; !isKnown {
@@ -135,9 +174,16 @@ func deadProcesses(tx store.Reader, projectNo int64, since time.Time, processes 
 				return nil, err
 			}
 		}
-		isSame := func(d deadProcess) bool { return d.worker == t.Worker && d.hash == p.hash }
+		d := deadProcess{worker: t.Worker, hash: p.hash, heldUntil: heldUntil[t.Worker], lostAt: t.mark.lostAt}
+		if t.mark.followsShutdown() {
+			d.stoppedAt = cmp.Or(t.mark.missingAt, t.mark.lostAt)
+			d.isStopping = t.mark.reason == workerStopping
+		}
+		isSame := func(o deadProcess) bool {
+			return o.worker == d.worker && o.hash == d.hash && o.stoppedAt.Equal(d.stoppedAt)
+		}
 		if !slices.ContainsFunc(dead, isSame) {
-			dead = append(dead, deadProcess{t.Worker, p.hash, heldUntil[t.Worker], t.mark.lostAt})
+			dead = append(dead, d)
 		}
 	}
 	return dead, nil

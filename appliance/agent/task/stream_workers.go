@@ -213,7 +213,7 @@ func (s *Stream) newProcess(former *streamWorker, e *Heard) []streamStep {
 		if err != nil {
 			return err
 		}
-		mark := resumeMark
+		mark := resumeMark(stored.state == "offline")
 		if former != nil || isFresh || stored.pid != nil && *stored.pid != snapshot.pid {
 			mark = replaceMark
 		}
@@ -265,11 +265,12 @@ func (s *Stream) stops(w *streamWorker) []streamStep {
 
 // resumes handles a process that was only paused, or had lost the broker.
 func (s *Stream) resumes(w *streamWorker) []streamStep {
+	mark := resumeMark(w.gone == agent.EndShutdown)
 	w.gone = ""
 	snapshot := *w.stored()
 	return []streamStep{
 		{change: func(tx *store.Tx) error { return setStreamWorkerResumed(tx, s.peer.ProjectNo, &snapshot) }},
-		s.remark(w.name, resumeMark),
+		s.remark(w.name, mark),
 	}
 }
 
@@ -351,12 +352,15 @@ func (s *Stream) heartbeats() (steps []streamStep) {
 // A marker returns the new mark of a started task.
 type marker func(t *watchedTask, now time.Time) lossMark
 
-// resumeMark takes back what followed from the silence of a process that is still there.
-func resumeMark(t *watchedTask, _ time.Time) lossMark {
-	if t.mark.reason == workerGone || t.mark.reason == workerStopping {
-		return lossMark{}
+// resumeMark takes back what followed from the silence of a process that is still there. Unless that may have announced a shutdown,
+// the tasks of one are those of an earlier process.
+func resumeMark(mayHaveStopped bool) marker {
+	return func(t *watchedTask, _ time.Time) lossMark {
+		if t.mark.reason == workerGone || t.mark.reason == workerStopping && mayHaveStopped {
+			return lossMark{}
+		}
+		return t.mark
 	}
-	return t.mark
 }
 
 // stoppingMark is for the tasks of a process that shuts down in order.
