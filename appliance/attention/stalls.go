@@ -98,6 +98,8 @@ func whyStalled(q *task.StalledQueue, now time.Time) string {
 		return text + ", and seems to hang: it usually takes at most " + human.Span(q.LongestRun)
 	case len(q.Online) == 0:
 		return "no worker is known to consume it"
+	case q.SeemsUnconsumed(q.Online, now):
+		return "probably no worker consumes it, since none has taken any of its tasks. Check the queue's name, and that a worker has it in -Q"
 	case len(q.Online) == 1:
 		return "worker " + q.Online[0].Name + " is online, but starts none of them. Check its log, and restart it"
 	}

@@ -197,13 +197,21 @@ func (q *Queue) isPassedOver(u unlisted, now time.Time) bool {
 	return u.idleAt.Sub(q.stillSince) >= takeWithin || now.Sub(q.stillSince) >= stillFor
 }
 
-// queueIsPassedOver is isPassedOver for the queue of one task.
-func queueIsPassedOver(tx store.Reader, projectNo int64, workers []Worker, engine, name string) (bool, error) {
+// SeemsUnconsumed is a weaker sign than isPassedOver: no worker has taken any of the waiting tasks, and none of the possible consumers
+// is known to have the queue. They may also be busy with other queues.
+func (q *Queue) SeemsUnconsumed(possible []Worker, now time.Time) bool {
+	isUntouched := q.showsEveryTake() && *q.ReservedCount == 0 && !q.stillSince.IsZero() && now.Sub(q.stillSince) >= waitingAge
+	return isUntouched && len(consumersOf(possible, q.Engine, q.Name).taking) == 0
+}
+
+// weighConsumers is isPassedOver and SeemsUnconsumed for the queue of one task.
+func weighConsumers(tx store.Reader, projectNo int64, workers []Worker, engine, name string) (isPassedOver, seemsUnconsumed bool, err error) {
 	queues, err := listQueues(tx, projectNo, FleetQuery{Engine: engine, Name: name, Limit: 1})
 	if name == "" || len(queues) == 0 || len(consumersOf(workers, engine, name).taking) > 0 {
-		return false, err
+		return false, false, err
 	}
-	return queues[0].isPassedOver(unlistedWorkers(workers)[engine], tx.Now()), err
+	q := &queues[0]
+	return q.isPassedOver(unlistedWorkers(workers)[engine], tx.Now()), q.SeemsUnconsumed(workers, tx.Now()), err
 }
 
 func later(a, b time.Time) time.Time {

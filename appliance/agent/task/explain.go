@@ -61,6 +61,7 @@ type explanation struct {
 	broker     brokerView
 	moving     queueSet
 	passedOver bool // the workers that might consume its queue do not
+	untouched  bool // see SeemsUnconsumed
 	expired    *bool
 	missing    LostTask
 	holder     holder
@@ -137,7 +138,7 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.broker, err = selectBrokerView(tx, projectNo, e.Task.Engine, e.queue); err != nil {
 			return err
 		}
-		if e.passedOver, err = queueIsPassedOver(tx, projectNo, e.workers, e.Task.Engine, e.queue); err != nil {
+		if e.passedOver, e.untouched, err = weighConsumers(tx, projectNo, e.workers, e.Task.Engine, e.queue); err != nil {
 			return err
 		}
 		e.moving, err = queuesWithNamelessWorkers(tx, projectNo)
@@ -307,6 +308,10 @@ func (e *explanation) unstarted() {
 	case len(c.taking) > 0 && len(c.maybe) == 0 && !slices.ContainsFunc(c.taking, func(w Worker) bool { return !w.full() }):
 		e.conclude(WaitsForBacklog, "Every worker of %s was busy when it last reported.", queue)
 		e.Advice = "Wait, or add a worker for " + queue + "."
+	case e.untouched && e.Task.State == Pending:
+		e.conclude(WaitsForConsumer, "Probably no worker consumes %s: its tasks wait, and no worker has taken any.", queue)
+		e.say("Its workers may also be busy with other queues. Without an agent, a worker does not report which ones it consumes.")
+		e.Advice = "Check the queue's name, and that a worker has it in `-Q`: `celery -A APP inspect active_queues`."
 	case e.broker.depth > 1:
 		e.conclude(WaitsForBacklog, "There may be a backlog: %s held %d tasks when it was last counted.", queue, e.broker.depth)
 		e.Advice = "Wait, or add a worker for " + queue + "."

@@ -350,3 +350,32 @@ func (g *fleetRig) wantCrashLoops(when, want string) {
 		return err
 	}))
 }
+
+// One busy worker is enough to keep the counts from proving it.
+func TestAQueueOfWhichNoWorkerTakesAnyTaskSeemsToHaveNone(t *testing.T) {
+	r := newTrendRig(t, nil)
+	r.worker("idle")
+	r.sends("long", "pdf")
+	r.worker("busy").starts("long")
+	r.run(time.Minute)
+	r.sends("t", "sms")
+	r.sends("behind others", "mail")
+	r.counted("sms", 2, 0)
+	r.counted("mail", 2, 4)
+	r.want("just sent", r.summary("t"), "There may be a backlog: queue sms held 2 tasks when it was last counted.")
+	r.run(6 * time.Minute)
+	r.want("untouched", r.summary("t"), "Probably no worker consumes queue sms: its tasks wait, and no worker has taken any.")
+	r.want("some are taken", r.summary("behind others"), "There may be a backlog: queue mail held 2 tasks when it was last counted.")
+	r.view(func(tx store.Reader) error {
+		stalled, err := task.StalledQueues(tx, 1, nil)
+		if len(stalled) != 2 {
+			t.Errorf("stalled: %+v", stalled)
+		}
+		for _, q := range stalled {
+			if q.SeemsUnconsumed(q.Online, tx.Now()) != (q.Name == "sms") {
+				t.Errorf("the likely cause of %s is wrong", q.Name)
+			}
+		}
+		return err
+	})
+}
