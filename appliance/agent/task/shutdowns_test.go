@@ -38,19 +38,6 @@ func (r *streamRig) wantStranded(when, want string) {
 	})
 }
 
-func (r *streamRig) wantHanging(when, want string) {
-	r.t.Helper()
-	r.view(func(tx store.Reader) error {
-		all, err := task.HangingTasks(tx, 1, nil)
-		var got []string
-		for _, h := range all {
-			got = append(got, h.TaskID)
-		}
-		r.want(when+": hanging", strings.Join(got, ", "), want)
-		return err
-	})
-}
-
 func (r *streamRig) wantSilence(when string) {
 	r.t.Helper()
 	r.wantStalled(when, "")
