@@ -31,6 +31,7 @@ func startBeats(c *conditionRig, rows ...string) *beatsRig {
 	r.advance = func(d time.Duration) {
 		for _, p := range r.processes {
 			must(r.t, p.ws.SendJSON(agentwire.TypeHeartbeat, batchID(), agentclient.Heartbeat))
+			settle(r.t, p.ws) // a frame that is read after the clock has jumped is refused for its age
 		}
 		r.Clock.Advance(d)
 	}
