@@ -51,7 +51,11 @@ periodically from then on. --all rescans the daemons and scrubs everything.`,
 			if all {
 				return scrubAll(ctx, opts, c, shape.ScrubAllRequest{Daemon: id, InHours: inHours})
 			}
-			content, err := FindContent(ctx, c, args[0], shape.CopiesQuery{Daemon: id}, func(c shape.Content) bool { return len(c.Copies) > 0 })
+			found, err := matchingContent(ctx, c, args[0], shape.CopiesQuery{Daemon: id}, func(c shape.Content) bool { return len(c.Copies) > 0 })
+			if err != nil {
+				return err
+			}
+			content, err := onlyContent(args[0], withoutReplaced(found))
 			if err != nil {
 				return err
 			}
@@ -87,6 +91,19 @@ periodically from then on. --all rescans the daemons and scrubs everything.`,
 	cmd.Flags().BoolVar(&watch, "watch", false, "wait for the result; the exit code is 1 for corruption, 8 if a scrub is stuck")
 	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
 	return cmd
+}
+
+// withoutReplaced leaves out content whose copies are all being hashed as other content. Just after a refresh, a folder is listed as both.
+func withoutReplaced(found []cli.Record[shape.Content]) []cli.Record[shape.Content] {
+	return cli.Keep(found, len(found), func(c shape.Content) bool {
+		stays := func(x shape.Copy) bool {
+			return !slices.ContainsFunc(found, func(other cli.Record[shape.Content]) bool {
+				a := other.V.AbsenceOf(x)
+				return other.V.Key != c.Key && a != nil && a.State == "hashing"
+			})
+		}
+		return len(c.Copies) == 0 || slices.ContainsFunc(c.Copies, stays)
+	})
 }
 
 // scrubAll asks the daemons first: the server can name only the copies that it knows. One that does not answer spoils the
