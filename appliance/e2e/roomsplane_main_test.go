@@ -85,6 +85,7 @@ func (k *keepAlive) due(streams []*roomclient.Stream, over bool) (due bool) {
 		}
 		last, known := k.seen[s]
 		if n := s.Beats(); !known || n != last.count {
+			awaitPongs(s)
 			last = sign{count: n, at: now}
 		}
 		patience := dueAfter
@@ -98,6 +99,13 @@ func (k *keepAlive) due(streams []*roomclient.Stream, over bool) (due bool) {
 		k.seen[s] = last
 	}
 	return due
+}
+
+// awaitPongs keeps the clock from outrunning a pong that the server has yet to read.
+func awaitPongs(s *roomclient.Stream) {
+	ctx, cancel := context.WithTimeout(context.Background(), lostAfter)
+	defer cancel()
+	_ = s.Flush(ctx) // a stream that ends meanwhile is for the test to judge
 }
 
 // limit is a context for what a test asks of a server.

@@ -29,6 +29,7 @@ type Stream struct {
 	cancel  context.CancelCauseFunc
 	cut     func() // breaks the connection off
 	answer  func(cursor int64) error
+	flush   func(context.Context) error
 	onState func(State) // runs once, on the reading goroutine
 
 	processed atomic.Int64
@@ -147,6 +148,14 @@ func (s *Stream) Pings() int64 { return s.pings.Load() }
 
 // Beats is how many signs of life were given: pongs sent, or beats accepted (rooms C.3).
 func (s *Stream) Beats() int64 { return s.alive.Load() }
+
+// Flush returns once the server has read the pongs sent so far. Beats need none, since they are counted when they are accepted.
+func (s *Stream) Flush(ctx context.Context) error {
+	if s.flush == nil {
+		return nil
+	}
+	return s.flush(ctx)
+}
 
 // Silent reports whether the stream was silenced.
 func (s *Stream) Silent() bool { return s.silent.Load() }

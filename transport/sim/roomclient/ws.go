@@ -43,8 +43,34 @@ func Dial(ctx context.Context, cfg *Config, o Open) (*Stream, error) {
 	var writing sync.Mutex
 	s.cut = func() { _ = conn.Close() }
 	s.answer = pongs(conn, &writing)
+	s.flush = roundTrips(conn, s.done)
 	go s.readSocket(conn)
 	return s, nil
+}
+
+// roundTrips returns a function that sends a WebSocket ping and waits for its response. The server reads frames in order.
+func roundTrips(conn *websocket.Conn, done <-chan struct{}) func(context.Context) error {
+	responded := make(chan struct{}, 1)
+	conn.SetPongHandler(func(string) error {
+		select {
+		case responded <- struct{}{}:
+		default:
+		}
+		return nil
+	})
+	return func(ctx context.Context) error {
+		if err := conn.WriteControl(websocket.PingMessage, nil, time.Now().Add(handshakeTimeout)); err != nil {
+			return err
+		}
+		select {
+		case <-responded:
+			return nil
+		case <-done:
+			return errors.New("the stream has ended")
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }
 
 // pongs returns the function that sends one.

@@ -264,6 +264,11 @@ func (s *stream) lapse() {
 		}
 	}
 	s.Silence(true)
+	if t.opts.Pass != nil { // a clock that is moved by hand could outrun the last pong
+		if err := s.Flush(t.ctx); err != nil {
+			t.broken("wait for the last pong to arrive", err)
+		}
+	}
 	began := t.opts.Clock.Now()
 	for done := false; !done; {
 		select {
