@@ -240,28 +240,43 @@ func TestARestoreWaitsForADaemonThatIsSlowToList(t *testing.T) {
 	sameRoot(t, s.path, want, "--omit-dir-times")
 }
 
-func TestARestoreWarnsOfMailThatWouldBeThereTwice(t *testing.T) {
-	for _, top := range []string{".", "Maildir"} {
-		t.Run(top, func(t *testing.T) {
-			r, s := backedUp(t, `mkdir -p `+top+`; cd `+top+`; mkdir cur new tmp
-				echo a > new/1700000001.a.desk; echo b > cur/1700000002.b.desk:2,S; echo c > cur/1700000003.c.desk:2,S`)
-			r.passes(time.Second)
-			request := shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now())}
-			r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
-			warns := func(want string) {
-				t.Helper()
-				if text := r.restoreWarnings(request); strings.Contains(text, "twice") != (want != "") || !strings.Contains(text, want) {
-					t.Errorf("want %q; the preview warns: %s", want, text)
-				}
-			}
-			s.shell(t, `cd `+top+`; rm cur/*.c.desk*`)
-			warns("")
-			s.shell(t, `cd `+top+`; mv new/1700000001.a.desk cur/1700000001.a.desk:2,S`)
-			warns("1700000001.a.desk")
-			s.shell(t, `cd `+top+`; mv cur/1700000002.b.desk:2,S cur/1700000002.b.desk:2,RS`)
-			warns("1700000002.b.desk:2,S")
-			request.Delete = true
-			warns("")
-		})
+func TestARestoreDoublesNoMailThatWasReadOrFlagged(t *testing.T) {
+	r, s := backedUp(t, `mkdir Maildir; cd Maildir; mkdir cur new tmp
+		echo a > new/1700000001.a.desk; echo b > cur/1700000002.b.desk:2,S; echo c > cur/1700000003.c.desk:2,S`)
+	r.passes(time.Second)
+	request := shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now())}
+	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
+	s.shell(t, `cd Maildir; rm cur/*.c.desk*; echo d > new/1700000004.d.desk
+		mv new/1700000001.a.desk cur/1700000001.a.desk:2,S; mv cur/1700000002.b.desk:2,S cur/1700000002.b.desk:2,RS`)
+	if text := r.restoreWarnings(request); strings.Contains(text, "twice") {
+		t.Errorf("the preview warns: %s", text)
+	}
+
+	r.restoreDirectory(request)
+	s.shell(t, `cd Maildir; test "$(cat cur/* new/* | sort | xargs)" = "a b c d"`)
+}
+
+func TestARestoreOfARootThatIsAMaildirDoublesNoFlaggedMail(t *testing.T) {
+	r, s := backedUp(t, `mkdir cur new tmp; echo b > cur/1700000002.b.desk:2,S; echo c > cur/1700000003.c.desk:2,S`)
+	r.passes(time.Second)
+	request := shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now())}
+	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
+	s.shell(t, `rm cur/*.c.desk*; mv cur/1700000002.b.desk:2,S cur/1700000002.b.desk:2,RS`)
+	r.restoreDirectory(request)
+	s.shell(t, `test "$(cat cur/* | sort | xargs)" = "b c"`)
+}
+
+func TestARestoreOfARootThatIsAMaildirWarnsOfMailThatWasNew(t *testing.T) {
+	r, s := backedUp(t, `mkdir cur new tmp; echo a > new/1700000001.a.desk; echo b > cur/1700000002.b.desk:2,S`)
+	r.passes(time.Second)
+	request := shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now())}
+	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
+	s.shell(t, `mv new/1700000001.a.desk cur/1700000001.a.desk:2,S`)
+	if text := r.restoreWarnings(request); !strings.Contains(text, "twice") || !strings.Contains(text, "1700000001.a.desk") {
+		t.Errorf("the preview warns: %s", text)
+	}
+	request.Delete = true
+	if text := r.restoreWarnings(request); strings.Contains(text, "twice") {
+		t.Errorf("with delete, the preview warns: %s", text)
 	}
 }

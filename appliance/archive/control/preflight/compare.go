@@ -24,6 +24,8 @@ type comparison struct {
 	gone    []*File          // of the copy, in a refresh
 	retired archive.IndexSet // of the copy: what is gone or changed
 
+	restoredMail map[folder.Mail]bool // the messages that a restore brings under a name that the copy lacks
+
 	// By digest: the gone or replaced files that the source has under another name, and the other gone ones.
 	moved, unexplained map[[32]byte]bool
 	// replaced has the digests of the files that get other content.
@@ -84,6 +86,7 @@ func compare(f *Facts, there *Tree) *comparison {
 	c.present = archive.Indices(present...)
 	if f.Refresh {
 		c.unfit = f.unfitForSource(there)
+		c.restoredMail = c.renamedMail(f)
 		c.retire(f)
 		c.findMoved(f)
 	}
@@ -239,6 +242,9 @@ func (c *comparison) outlived(f *Facts, t *File, source *paths) bool {
 func (c *comparison) wouldRetire(f *Facts, t *File, source *paths) bool {
 	if s := source.get(t.Path); s != nil {
 		return f.takes(s) && !c.has(s)
+	}
+	if m, isMail := folder.MailAt(t.Path); isMail && c.restoredMail[m] {
+		return true
 	}
 	// SQLite would apply a WAL that stays to whichever database comes, and a database that stays needs its own.
 	database := databaseOf(t, source)

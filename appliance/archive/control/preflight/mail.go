@@ -31,26 +31,31 @@ func (f *Facts) passingMail() map[string]bool {
 	return passing
 }
 
-// doubledMailWarning is for a restore that keeps newer files. A mail program renames a message when it is read or flagged, so the
-// restore puts the old name beside the new one.
-func (f *Facts) doubledMailWarning() (out term.Sentences) {
-	if !f.AsOf || !f.KeepOthers || f.compared == nil || f.compared.tree == nil {
+// renamedMail finds the messages that a restore brings back under an earlier name. A mail program renames a message when it is read
+// or flagged, so the file with the later name must be replaced, or the message would be there twice.
+func (c *comparison) renamedMail(f *Facts) map[folder.Mail]bool {
+	if !f.AsOf {
 		return nil
 	}
-	present := map[folder.Mail]bool{}
-	for t := range f.compared.tree.entries {
-		if m, isMail := folder.MailAt(t.Path); isMail {
-			present[m] = true
+	renamed := map[folder.Mail]bool{}
+	for s := range f.requestedFiles {
+		if m, isMail := folder.MailAt(s.Path); isMail && c.at.get(s.Path) == nil {
+			renamed[m] = true
 		}
 	}
-	for s := range f.SourceTree.entries {
-		m, isMail := folder.MailAt(s.Path)
-		if !isMail || !f.Requested.Contains(s.Index) || f.compared.at.get(s.Path) != nil {
-			continue
-		}
-		// Where new is a folder of its own, cur is another one, which this preview does not see.
-		if present[m] || path.Dir(s.Path) == "new" {
-			out.Addf("mail_doubled", "messages that were read or flagged since then will be there twice, as %s may be; "+
+	return renamed
+}
+
+// doubledMailWarning is for a root that is itself a Maildir. There, new and cur are separate folders, and the job that restores one
+// of them cannot replace a message that has moved to the other.
+func (f *Facts) doubledMailWarning() (out term.Sentences) {
+	if !f.AsOf || !f.KeepOthers || f.compared == nil {
+		return nil
+	}
+	for s := range f.requestedFiles {
+		_, isMail := folder.MailAt(s.Path)
+		if isMail && path.Dir(s.Path) == "new" && f.compared.at.get(s.Path) == nil {
+			out.Addf("mail_doubled", "messages that were new then and have been read since will be there twice, as %s may be; "+
 				"restore beside the folder, or have the restore delete newer files, which includes newer mail", quote(s.Path))
 			break
 		}
