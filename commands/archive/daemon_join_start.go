@@ -105,14 +105,23 @@ func systemctl(ctx context.Context, args ...string) error {
 	return nil
 }
 
+// packagedProgram is where the deb and the rpm put the binary.
+const packagedProgram = "/usr/bin/signalbox"
+
 // serviceUnit is a unit that requires no mounts: the daemon waits for its disks itself.
 func serviceUnit(program, config, scope string) string {
 	quote := func(path string) string { return strings.ReplaceAll(strconv.Quote(path), "%", "%%") }
+	// Removing the package cannot turn off the service of a user whose systemd is not running, and it would then fail every five seconds.
+	// A binary elsewhere gets no such condition, because its disk may only be late.
+	condition := ""
+	if program == packagedProgram {
+		condition = "ConditionFileIsExecutable=" + program + "\n"
+	}
 	return fmt.Sprintf(`# Written by signalbox daemon join.
 [Unit]
 Description=Signalbox archive daemon
 After=network.target remote-fs.target
-
+%s
 [Service]
 Type=notify
 WatchdogSec=60s
@@ -126,7 +135,7 @@ NoNewPrivileges=yes
 
 [Install]
 WantedBy=%s
-`, quote(program), strings.ReplaceAll(quote(config), "$", "$$"), map[string]string{"--system": "multi-user.target", "--user": "default.target"}[scope])
+`, condition, quote(program), strings.ReplaceAll(quote(config), "$", "$$"), map[string]string{"--system": "multi-user.target", "--user": "default.target"}[scope])
 }
 
 // installService writes a unit beside the configuration, has systemd link and start it, and waits until the server has accepted the daemon.

@@ -14,3 +14,14 @@ func TestServiceUnitQuotesPaths(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAPackagedDaemonRestsWithoutItsBinary(t *testing.T) {
+	t.Parallel()
+	for program, want := range map[string]bool{"/usr/bin/signalbox": true, "/mnt/nas/signalbox": false} {
+		unit := serviceUnit(program, "/home/ana/daemon.toml", "--user")
+		section, _, _ := strings.Cut(unit, "[Service]")
+		if got := strings.Contains(section, "\nConditionFileIsExecutable="+program+"\n"); got != want {
+			t.Errorf("%s has a condition: %t, want %t\n%s", program, got, want, unit)
+		}
+	}
+}
