@@ -309,6 +309,19 @@ func pendingRestores(path string) ([]string, error) {
 	return stamps, nil
 }
 
+// KeptSince lists the databases that restores have replaced at path after a time, oldest first.
+func KeptSince(path string, after time.Time) (kept []string, err error) {
+	suffixes, err := suffixesBeside(path)
+	for _, suffix := range suffixes {
+		stamp, isKept := strings.CutPrefix(suffix, suffixBefore)
+		at, unparsed := time.Parse(restoreStamp, stamp)
+		if isKept && unparsed == nil && at.After(after) {
+			kept = append(kept, path+suffix)
+		}
+	}
+	return kept, err
+}
+
 // restoreSteps put a checked copy in place. Each may be repeated, and a crash between any two is made good by running
 // them all again. The log must be gone before the new database has the name: SQLite would replay it into the wrong file.
 func restoreSteps(path, stamp string) []func() error {

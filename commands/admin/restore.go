@@ -112,6 +112,9 @@ func restoreCopy(ctx context.Context, opts *cli.Options, u *localUpkeep, confirm
 	if err != nil {
 		return err
 	}
+	if err := backup.CheckBeforeRestore(ctx, from.File); err != nil {
+		return fmt.Errorf("restore %s: %w", from.Name, err)
+	}
 	fit := compareSecret(ctx, opts, u, from.File)
 	if !confirm.Yes {
 		if err := previewHeld(ctx, opts, from.File); err != nil {
@@ -136,8 +139,7 @@ func restoreCopy(ctx context.Context, opts *cli.Options, u *localUpkeep, confirm
 	if len(due.Due) > 0 && !due.CanHold {
 		opts.Out.Say("the version that wrote this backup cannot hold work and would run it again: start this version, not that one")
 	}
-	sayRevived(ctx, opts, r)
-	sayRevivedMessages(ctx, opts, r)
+	sayUndone(ctx, opts, r)
 	sayAfterRestore(opts, u, fit != nil)
 	for _, path := range from.AttachmentsOf {
 		if err := restoreAttachments(ctx, opts, u, path); err != nil {

@@ -110,8 +110,7 @@ func rollBack(o *cli.Options, cmd *cobra.Command, confirm cli.Confirmation) erro
 		LostSince: shape.Time(w.Snapshot.Taken), Lost: lost, Dropped: cli.NonNil(w.Drops)}), due.doc()); err != nil {
 		return err
 	}
-	sayRevived(ctx, o, r)
-	sayRevivedMessages(ctx, o, r)
+	sayUndone(ctx, o, r)
 	o.Out.Say("install the version that ran before the upgrade, run its `config check`, and start it; a newer one would upgrade again")
 	return nil
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"signalbox/appliance/kit/fault"
 )
 
 // ErrDamaged says that the database of a backup has changed since it was made.
@@ -82,6 +84,15 @@ func CheckDatabase(ctx context.Context, path string) error {
 		return err
 	}
 	return c.Compare(digest)
+}
+
+// CheckBeforeRestore is CheckDatabase with a way out, since a damaged backup may be the only one. It leaves a file that is missing or
+// cannot be read to the restore, which says more about it.
+func CheckBeforeRestore(ctx context.Context, path string) error {
+	if !errors.Is(CheckDatabase(ctx, path), ErrDamaged) {
+		return ctx.Err()
+	}
+	return fault.New(fault.Corrupt, "%v. If no other backup will do, move %s away to use it as it is", ErrDamaged, beside(path, suffixChecksums))
 }
 
 // digestOf returns a file's SHA-256 in hex.

@@ -18,17 +18,13 @@ type RevivedMessage struct {
 	At       time.Time // of the deletion or the last edit
 }
 
-// RevivedMessages compares the messages themselves, since the audit log lacks edits from a bridge and may have been pruned.
-func RevivedMessages(ctx context.Context, r store.Restored) (revived []RevivedMessage, err error) {
-	var changed []RevivedMessage
-	err = store.ReadCopy(ctx, r.Kept, func(tx store.Reader) (err error) {
-		changed, err = selectChangedMessages(tx)
-		return err
-	})
+// Messages compares the messages themselves, since the audit log lacks edits from a bridge and may have been pruned.
+func (u Undone) Messages(ctx context.Context) (revived []RevivedMessage, err error) {
+	changed, err := fromFormer(ctx, u, selectChangedMessages)
 	if err != nil || len(changed) == 0 {
 		return nil, err
 	}
-	err = store.ReadCopy(ctx, r.Path, func(tx store.Reader) error {
+	err = store.ReadCopy(ctx, u.restored, func(tx store.Reader) error {
 		deletedAt, editedAt, err := revisionColumns(tx)
 		if err != nil {
 			return err

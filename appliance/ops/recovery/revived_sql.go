@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -25,9 +26,9 @@ var revocable = []struct{ kind, table, name, endedAt string }{
 	{"registration_key", "registration_keys", "label", "revoked_at"},
 }
 
-// RevivedBy compares a restored database with the one that it has replaced.
-func RevivedBy(ctx context.Context, r store.Restored) ([]Revived, error) {
-	before, err := readRevocable(ctx, r.Kept, "IS NOT NULL")
+// Revived lists what works in the restored database and was shut out in a former one.
+func (u Undone) Revived(ctx context.Context) (revived []Revived, err error) {
+	before, err := fromFormer(ctx, u, func(tx store.Reader) ([]Revived, error) { return selectRevocable(tx, "IS NOT NULL") })
 	if err != nil {
 		return nil, err
 	}
@@ -35,32 +36,26 @@ func RevivedBy(ctx context.Context, r store.Restored) ([]Revived, error) {
 	for _, one := range before {
 		ended[one.ID] = true
 	}
-	working, err := readRevocable(ctx, r.Path, "IS NULL")
-	revived := []Revived{}
-	for _, one := range working {
-		if ended[one.ID] {
-			revived = append(revived, one)
-		}
-	}
-	return revived, err
+	err = store.ReadCopy(ctx, u.restored, func(tx store.Reader) (err error) {
+		revived, err = selectRevocable(tx, "IS NULL")
+		return err
+	})
+	return slices.DeleteFunc(revived, func(one Revived) bool { return !ended[one.ID] }), err
 }
 
-func readRevocable(ctx context.Context, path, test string) (all []Revived, err error) {
-	err = store.ReadCopy(ctx, path, func(tx store.Reader) error {
-		for _, of := range revocable {
-			list, err := store.All(tx, func(row *store.Row) (Revived, error) {
-				one := Revived{Kind: of.kind}
-				err := row.Scan(&one.ID, &one.Name)
-				return one, err
-			}, fmt.Sprintf(`SELECT id, %s FROM %s WHERE %s %s ORDER BY 2`, of.name, of.table, of.endedAt, test))
-			if err != nil {
-				return err
-			}
-			all = append(all, list...)
+func selectRevocable(tx store.Reader, test string) (all []Revived, err error) {
+	for _, of := range revocable {
+		list, err := store.All(tx, func(row *store.Row) (Revived, error) {
+			one := Revived{Kind: of.kind}
+			err := row.Scan(&one.ID, &one.Name)
+			return one, err
+		}, fmt.Sprintf(`SELECT id, %s FROM %s WHERE %s %s ORDER BY 2`, of.name, of.table, of.endedAt, test))
+		if err != nil {
+			return nil, err
 		}
-		return nil
-	})
-	return all, err
+		all = append(all, list...)
+	}
+	return all, nil
 }
 
 // Change is an audited act that may have taken a permission away, replaced a credential or changed what runs unattended.
@@ -69,7 +64,7 @@ type Change struct {
 	Action, Target string
 }
 
-// accessActions leaves out those whose effect RevivedBy finds.
+// accessActions leaves out those whose effect Revived finds.
 const accessActions = `'api_key.narrowed', 'membership.revoked', 'membership.updated', 'person.role.changed', 'person.password.set',
 	'person.sso.unlinked', 'person.two_factor.enabled', 'room_agent.rotated', 'room_agent.deleted', 'room_grant.revoked',
 	'room.deleted', 'room.agent_removed', 'room.person_removed', 'notification.channel.deleted', 'mention_channel.deleted',
@@ -79,24 +74,15 @@ const unattendedActions = `'schedule.created', 'schedule.updated', 'schedule.ena
 	'rule.created', 'rule.updated', 'rule.disabled', 'rule.deleted', 'command.issue.cancel_task',
 	'archive.policy.create', 'archive.policy.update', 'archive.policy.enable', 'archive.policy.disable', 'archive.policy.remove'`
 
-// UndoneBy lists the changes in the replaced database that are later than the restored one's audit log. It leaves out the
-// cancels that the server repeated by itself, which have no user.
-func UndoneBy(ctx context.Context, r store.Restored) (changes []Change, err error) {
-	var last int64
-	err = store.ReadCopy(ctx, r.Path, func(tx store.Reader) error {
-		return tx.QueryRow(`SELECT coalesce(max(occurred_at), 0) FROM audit_log`).Scan(&last)
-	})
-	if err != nil {
-		return nil, err
-	}
-	err = store.ReadCopy(ctx, r.Kept, func(tx store.Reader) (err error) {
-		changes, err = store.All(tx, func(row *store.Row) (c Change, err error) {
+// Changes lists those in the former databases that are later than the restored one's audit log. It leaves out the cancels that the
+// server repeated by itself, which have no user.
+func (u Undone) Changes(ctx context.Context) ([]Change, error) {
+	return fromFormer(ctx, u, func(tx store.Reader) ([]Change, error) {
+		return store.All(tx, func(row *store.Row) (c Change, err error) {
 			err = row.Scan(&c.At, &c.Action, &c.Target)
 			return c, err
 		}, `SELECT occurred_at, action, coalesce(metadata ->> 'name', metadata ->> 'target_id', target_id, '') FROM audit_log
-			WHERE occurred_at > ? AND outcome = 'allow' AND action IN (`+accessActions+`, `+unattendedActions+`)
-			AND NOT (action = 'command.issue.cancel_task' AND user_id IS NULL) ORDER BY audit_no`, last)
-		return err
+			WHERE occurred_at > coalesce(?, 0) AND outcome = 'allow' AND action IN (`+accessActions+`, `+unattendedActions+`)
+			AND NOT (action = 'command.issue.cancel_task' AND user_id IS NULL) ORDER BY audit_no`, u.last)
 	})
-	return changes, err
 }

@@ -37,7 +37,7 @@ func TestARestoreNamesWhatWillRunAsBefore(t *testing.T) {
 	}
 
 	var got []string
-	for _, c := range testkit.Must(recovery.UndoneBy(t.Context(), r)) {
+	for _, c := range testkit.Must(testkit.Must(recovery.UndoneBy(t.Context(), r)).Changes(t.Context())) {
 		got = append(got, c.Action+" "+c.Target)
 	}
 	want := []string{"schedule.deleted billing", "bridge.guests.set team", "archive.policy.disable move", "command.issue.cancel_task celery:void"}
@@ -52,7 +52,8 @@ func TestMessagesOfADatabaseFromBeforeTheyCouldChange(t *testing.T) {
 		_, err := tx.Exec(`ALTER TABLE room_items RENAME COLUMN deleted_at TO unknown`)
 		return err
 	}))
-	got, err := recovery.RevivedMessages(t.Context(), store.Restored{Path: db.Path(), Kept: db.Path()})
+	undone := testkit.Must(recovery.UndoneBy(t.Context(), store.Restored{Path: db.Path(), Kept: db.Path()}))
+	got, err := undone.Messages(t.Context())
 	if err != nil || len(got) > 0 {
 		t.Errorf("got %v, %v", got, err)
 	}

@@ -207,10 +207,19 @@ func (r *run) inDirectory(ctx context.Context, path string) (all []Source, err e
 	for _, f := range files {
 		all = append(all, Source{Kind: Directory, Name: f.Path, At: f.At, mark: f.Owner,
 			fetchNamed:       func(names []string, media string) error { return f.CopyAttachments(ctx, names, media) },
-			fetch:            func(string) (string, error) { return f.Path, nil },
+			fetch:            func(string) (string, error) { return f.Path, compareChecksum(ctx, f.Path) },
 			fetchAttachments: func(string) (string, error) { return f.Path, r.checkSecret(ctx, f.Path) }})
 	}
 	return all, nil
+}
+
+// compareChecksum finds the damage inside a value that SQLite's own check misses.
+func compareChecksum(ctx context.Context, path string) error {
+	err := backup.CheckBeforeRestore(ctx, path)
+	if fault.Is(err, fault.Corrupt) {
+		return unusable{err}
+	}
+	return err
 }
 
 func (r *run) inBucket(ctx context.Context) (all []Source, err error) {
