@@ -129,6 +129,12 @@ var (
 		Remedy: "signalbox held list",
 		Cause:  "[work is held after a restore](../backups.md#run-or-skip-held-work); also listed for those who may read that work",
 	})
+	RecoveryKitUnfit = declare(Condition{
+		Name: "recovery_kit_unfit", Level: AtRisk, Scope: Server, AdminOnly: true, Timing: AfterAnHour, AllClear: true,
+		Title:  "the recovery kit cannot open new backups",
+		Remedy: "signalbox recovery-kit save FILE",
+		Cause:  "the master secret, the bucket or its encryption key has changed since the [recovery kit](../backups.md#save-the-recovery-kit) was saved",
+	})
 	RecoveryKit = declare(Condition{
 		Name: "recovery_kit", Level: Advice, Scope: Server, AdminOnly: true, Timing: AfterAnHour,
 		Title:  "save the recovery kit",

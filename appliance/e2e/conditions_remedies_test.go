@@ -45,8 +45,8 @@ func (r *conditionRig) typed(line, input string) (code int, output string) {
 var fixes = map[string]bool{
 	"automation_review": true, "backups_gone": true, "catch_all_ownerless": true, "clock_behind": true, "folder_deleted": true,
 	"history_limit_unset": true, "key_reads_private_rooms": true, "master_secret": true, "policy_ignores_icon": true,
-	"policy_interrupted": true, "pruning": true, "recovery_kit": true, "replaced": true, "runs_skipped": true,
-	"schedule_removed": true, "tls": true,
+	"policy_interrupted": true, "pruning": true, "recovery_kit": true, "recovery_kit_unfit": true, "replaced": true,
+	"runs_skipped": true, "schedule_removed": true, "tls": true,
 }
 
 // afterRepair has the conditions whose printed command is for when somebody has repaired the cause, so it is not run before.
@@ -88,7 +88,7 @@ func TestEveryPrintedFixEndsItsCondition(t *testing.T) {
 			cause(r)
 			r.awaitListed(true)
 			line, input := remedies(r.entry().Next)[0], ""
-			if row == condition.RecoveryKit {
+			if row == condition.RecoveryKit || row == condition.RecoveryKitUnfit {
 				line = strings.Replace(line, "FILE", filepath.Join(t.TempDir(), "kit.age"), 1)
 				input = "a passphrase of some length\n"
 			}

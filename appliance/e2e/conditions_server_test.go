@@ -132,11 +132,16 @@ var serverCases = map[*condition.Condition]conditionCase{
 	condition.RecoveryKit: func(r *conditionRig) func() {
 		r.start()
 		r.step, r.ends = 30*time.Minute, notify.Expired
-		return func() {
-			var kit shape.RecoveryKit
-			r.Do("POST", "/recovery-kit", shape.ExportRecoveryKit{Passphrase: "a long passphrase"}, http.StatusOK, &kit)
-			r.Do("POST", "/recovery-kit/saved", shape.SavedRecoveryKit{Digest: kit.Digest}, http.StatusOK, nil)
-		}
+		return r.saveKit
+	},
+	condition.RecoveryKitUnfit: func(r *conditionRig) func() {
+		bucket := s3test.Mock(r.t)
+		r.start()
+		r.saveKit()
+		r.Config.Offsite = bucket.Config()
+		r.restart()
+		r.step = 30 * time.Minute
+		return r.saveKit
 	},
 	condition.BackupsLocal: func(r *conditionRig) func() {
 		bucket := s3test.Mock(r.t)
@@ -266,4 +271,10 @@ func (r *conditionRig) writeBeside(statement string) {
 func (r *conditionRig) breakKeyCheck() (repair func()) {
 	r.writeBeside(`ALTER TABLE api_keys RENAME COLUMN unreviewed TO gone`)
 	return func() { r.writeBeside(`ALTER TABLE api_keys RENAME COLUMN gone TO unreviewed`) }
+}
+
+func (r *conditionRig) saveKit() {
+	var kit shape.RecoveryKit
+	r.Do("POST", "/recovery-kit", shape.ExportRecoveryKit{Passphrase: "a long passphrase"}, http.StatusOK, &kit)
+	r.Do("POST", "/recovery-kit/saved", shape.SavedRecoveryKit{Digest: kit.Digest}, http.StatusOK, nil)
 }

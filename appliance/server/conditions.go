@@ -88,6 +88,7 @@ func probes(b *base, s *services) []attention.Probe {
 func adviceProbes(p *backups) []attention.Probe {
 	return []attention.Probe{
 		{Condition: condition.RecoveryKit, Check: p.checkKit, Reads: true},
+		{Condition: condition.RecoveryKitUnfit, Check: p.checkKitKeys, Reads: true},
 		{Condition: condition.BackupsLocal, Check: sentence(p.localAdvice), Reads: true},
 	}
 }

@@ -107,7 +107,7 @@ func (p *backups) copies() (c recovery.Copies) {
 
 func (p *backups) checkKit(ctx context.Context) (attention.Finding, error) {
 	status, err := p.recoveryKits().Status(ctx)
-	if err != nil || status.Current {
+	if err != nil || status.Current || status.Lacks != "" {
 		return attention.Finding{}, err
 	}
 	text := "The recovery kit is out of date. Settings or keys have changed since it was saved."
@@ -115,6 +115,17 @@ func (p *backups) checkKit(ctx context.Context) (attention.Finding, error) {
 		text = "The recovery kit has not been saved. A new machine needs its secrets to use the backups."
 	}
 	return attention.Finding{Text: text, Remedy: "Run `" + condition.RecoveryKit.Remedy + "` on the server."}, nil
+}
+
+func (p *backups) checkKitKeys(ctx context.Context) (attention.Finding, error) {
+	status, err := p.recoveryKits().Status(ctx)
+	if err != nil || status.Lacks == "" {
+		return attention.Finding{}, err
+	}
+	return attention.Finding{
+		Text:   "The saved recovery kit lacks " + status.Lacks + ", so a new machine could not recover the new backups with it.",
+		Remedy: "Run `" + condition.RecoveryKitUnfit.Remedy + "` on the server, and keep the old kit for older backups.",
+	}, nil
 }
 
 func (p *backups) localAdvice() string {

@@ -64,6 +64,7 @@ func TestStatusAsksForTheRecoveryKit(t *testing.T) {
 	p.env = s3test.Mock(t).Env()
 	p.start()
 	p.prints("out of date", "status")
+	p.prints("the recovery kit cannot open new backups", "status")
 	p.prints(`"backups_on_same_disk":true`, "status", "--json") // until a backup has arrived
 	p.stop()
 }

@@ -15,12 +15,15 @@ import (
 type Saved struct {
 	Digest string    `json:"digest"`
 	At     time.Time `json:"at"`
+	Keys   Keys      `json:"keys,omitzero"`
 }
 
 // Status says how well a server is prepared for the loss of its machine.
 type Status struct {
 	SavedAt time.Time
 	Current bool // the saved kit holds what a new one would
+	// Lacks names what has changed so that the saved kit cannot recover new backups; "" if nothing is known to have.
+	Lacks string
 	Copies
 }
 
@@ -79,8 +82,12 @@ func (s *Service) Export(ctx context.Context, who access.Principal, passphrase s
 
 // NoteSaved ends the request for a kit, for as long as the digest is the current one.
 func (s *Service) NoteSaved(ctx context.Context, who access.Principal, digest string) error {
+	var keys Keys
+	if k, err := s.Collect(); err == nil && k.Digest == digest {
+		keys = k.keys()
+	}
 	return s.Store.Update(ctx, "note saved recovery kit", func(tx *store.Tx) error {
-		if err := putSaved(tx, Saved{digest, tx.Now()}); err != nil {
+		if err := putSaved(tx, Saved{Digest: digest, At: tx.Now(), Keys: keys}); err != nil {
 			return err
 		}
 		return access.Record(tx, s.Log, who, "recovery_kit.saved", 0, "database", "signalbox", nil)
@@ -97,6 +104,9 @@ func (s *Service) Status(ctx context.Context) (Status, error) {
 	if !saved.At.IsZero() {
 		k, err := s.Collect()
 		status.Current = err == nil && k.Digest == saved.Digest
+		if err == nil {
+			status.Lacks = saved.Keys.lacks(k.keys())
+		}
 	}
 	return status, nil
 }
