@@ -241,42 +241,28 @@ func TestARestoreWaitsForADaemonThatIsSlowToList(t *testing.T) {
 }
 
 func TestARestoreDoublesNoMailThatWasReadOrFlagged(t *testing.T) {
-	r, s := backedUp(t, `mkdir Maildir; cd Maildir; mkdir cur new tmp
-		echo a > new/1700000001.a.desk; echo b > cur/1700000002.b.desk:2,S; echo c > cur/1700000003.c.desk:2,S`)
-	r.passes(time.Second)
-	request := shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now())}
-	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
-	s.shell(t, `cd Maildir; rm cur/*.c.desk*; echo d > new/1700000004.d.desk
-		mv new/1700000001.a.desk cur/1700000001.a.desk:2,S; mv cur/1700000002.b.desk:2,S cur/1700000002.b.desk:2,RS`)
-	if text := r.restoreWarnings(request); strings.Contains(text, "twice") {
-		t.Errorf("the preview warns: %s", text)
-	}
+	const read = `mv new/1700000001.a.desk cur/1700000001.a.desk:2,S; `
+	for _, top := range []string{".", "Maildir"} {
+		for name, c := range map[string]struct{ since, want string }{
+			"flagged, deleted and new": {`mv cur/1700000002.b.desk:2,S cur/1700000002.b.desk:2,RS; rm cur/*.c.desk*
+				echo e > new/1700000005.e.desk`, "a b c d e"},
+			"one read and one deleted": {read + `rm new/*.d.desk`, "a b c d"},
+			"all read":                 {read + `mv new/1700000004.d.desk cur/1700000004.d.desk:2,S; rm cur/*.c.desk*`, "a b c d"},
+			"marked as new":            {`mv cur/1700000002.b.desk:2,S new/1700000002.b.desk; rm cur/*.c.desk*`, "a b c d"},
+			"read and encrypted":       {read + `echo X > cur/1700000001.a.desk:2,S`, "a b c d"},
+		} {
+			t.Run(top+"/"+name, func(t *testing.T) {
+				r, s := backedUp(t, `mkdir -p `+top+`; cd `+top+`; mkdir cur new tmp
+					echo a > new/1700000001.a.desk; echo b > cur/1700000002.b.desk:2,S
+					echo c > cur/1700000003.c.desk:2,S; echo d > new/1700000004.d.desk`)
+				r.passes(time.Second)
+				request := shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now())}
+				r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
+				s.shell(t, `cd `+top+`; `+c.since)
 
-	r.restoreDirectory(request)
-	s.shell(t, `cd Maildir; test "$(cat cur/* new/* | sort | xargs)" = "a b c d"`)
-}
-
-func TestARestoreOfARootThatIsAMaildirDoublesNoFlaggedMail(t *testing.T) {
-	r, s := backedUp(t, `mkdir cur new tmp; echo b > cur/1700000002.b.desk:2,S; echo c > cur/1700000003.c.desk:2,S`)
-	r.passes(time.Second)
-	request := shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now())}
-	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
-	s.shell(t, `rm cur/*.c.desk*; mv cur/1700000002.b.desk:2,S cur/1700000002.b.desk:2,RS`)
-	r.restoreDirectory(request)
-	s.shell(t, `test "$(cat cur/* | sort | xargs)" = "b c"`)
-}
-
-func TestARestoreOfARootThatIsAMaildirWarnsOfMailThatWasNew(t *testing.T) {
-	r, s := backedUp(t, `mkdir cur new tmp; echo a > new/1700000001.a.desk; echo b > cur/1700000002.b.desk:2,S`)
-	r.passes(time.Second)
-	request := shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now())}
-	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
-	s.shell(t, `mv new/1700000001.a.desk cur/1700000001.a.desk:2,S`)
-	if text := r.restoreWarnings(request); !strings.Contains(text, "twice") || !strings.Contains(text, "1700000001.a.desk") {
-		t.Errorf("the preview warns: %s", text)
-	}
-	request.Delete = true
-	if text := r.restoreWarnings(request); strings.Contains(text, "twice") {
-		t.Errorf("with delete, the preview warns: %s", text)
+				r.restoreDirectory(request)
+				s.shell(t, `cd `+top+`; find cur new -type f | xargs grep -h '[a-z]' | sort | xargs | tee /dev/stderr | grep -qx '`+c.want+`'`)
+			})
+		}
 	}
 }

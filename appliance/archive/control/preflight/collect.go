@@ -265,6 +265,9 @@ func (p *collector) contents(ctx context.Context, f *Facts, o order) (*pb.ErrorD
 		if f.AsOf && f.OccupantTree == nil && f.TargetTree == nil { // the folder is gone, so a restore in place has nothing to refresh
 			f.Refresh = false
 		}
+		if d, err := p.findMovedMail(ctx, f); d != nil || err != nil {
+			return d, err
+		}
 		if d, err := p.groupAtTarget(ctx, f); d != nil || err != nil {
 			return d, err
 		}

@@ -27,6 +27,7 @@ type folderFacts struct {
 	restoredHistory    *folder.History // of the copy that a restore reads; nil if it cannot tell what is foreign there
 	ofBackup           bool            // as in job.Request
 	wantsForeign       bool            // the user has named files that other programs put there
+	movedMail          map[string]bool // of a restore: the messages that the destination has in another folder
 	claims             []known.Claim   // to that copy
 	verified           bool            // every file of that copy was read at some time, and is unchanged
 	parentChangesOnly  bool            // the job that an eviction rests on has requested only what had changed
@@ -46,7 +47,9 @@ func (f *Facts) live() bool { return f.Operation == transfer && f.OfPolicy && f.
 func (f *Facts) guarded() bool { return f.OfPolicy && f.mirror != nil }
 
 // ignores reports an entry that is no part of the job, and whose absence is no loss.
-func (f *Facts) ignores(s *File) bool { return f.matchesIgnore(s) || f.isForeign(s) }
+func (f *Facts) ignores(s *File) bool {
+	return f.matchesIgnore(s) || f.isForeign(s) || f.movedMail[s.Path]
+}
 
 // matchesIgnore goes by the patterns of the request. They do not apply to torrents.
 func (f *Facts) matchesIgnore(s *File) bool {

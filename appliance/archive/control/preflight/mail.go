@@ -1,11 +1,12 @@
 package preflight
 
 import (
-	"path"
+	"context"
 
+	pb "signalbox/appliance/archive/archivepb"
+	known "signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/sniff"
-	"signalbox/appliance/term"
 )
 
 // passingMail returns the messages that a policy's refresh removes as a matter of course, so that they do not count towards its limit.
@@ -46,19 +47,39 @@ func (c *comparison) renamedMail(f *Facts) map[folder.Mail]bool {
 	return renamed
 }
 
-// doubledMailWarning is for a root that is itself a Maildir. There, new and cur are separate folders, and the job that restores one
-// of them cannot replace a message that has moved to the other.
-func (f *Facts) doubledMailWarning() (out term.Sentences) {
-	if !f.AsOf || !f.KeepOthers || f.compared == nil {
-		return nil
+// otherMailFolder pairs the directories between which a mail program moves a message.
+var otherMailFolder = map[string]string{"new": "cur", "cur": "new"}
+
+// findMovedMail serves the restore of a root that is itself a Maildir. There, new and cur are separate folders, and the job for one of
+// them cannot replace a message that has moved to the other. So it passes over a message that is intact there.
+func (p *collector) findMovedMail(ctx context.Context, f *Facts) (*pb.ErrorDetail, error) {
+	other, isMailFolder := otherMailFolder[f.SourceTree.top()]
+	if !isMailFolder || !f.AsOf || !f.KeepOthers || !f.Choice.everything() {
+		return nil, nil
 	}
+	restored := map[folder.Mail]*File{}
 	for s := range f.requestedFiles {
-		_, isMail := folder.MailAt(s.Path)
-		if isMail && path.Dir(s.Path) == "new" && f.compared.at.get(s.Path) == nil {
-			out.Addf("mail_doubled", "messages that were new then and have been read since will be there twice, as %s may be; "+
-				"restore beside the folder, or have the restore delete newer files, which includes newer mail", quote(s.Path))
-			break
+		if m, isMail := folder.MailAt(s.Path); isMail {
+			restored[m] = s
 		}
 	}
-	return out
+	if len(restored) == 0 {
+		return nil, nil
+	}
+	at := known.Location{Path: f.Destination.GetContentRootId() + "/" + f.destinationPath(other)}
+	there, d, err := p.tree(ctx, &f.Target, at.ResourceID())
+	if d.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
+		return nil, err
+	}
+	if d != nil || err != nil {
+		return d, err
+	}
+	f.movedMail = map[string]bool{}
+	for t := range there.entries {
+		m, isMail := folder.MailAt(t.Path)
+		if s := restored[m]; isMail && s != nil && sameContent(s, t) {
+			f.movedMail[s.Path] = true
+		}
+	}
+	return nil, nil
 }
