@@ -85,7 +85,7 @@ func (o *outages) words() (title, detail string) {
 	const rest = " Nothing was watched while it was down. Look for a crash, a lack of memory or a power cut in its log and the system's."
 	if o.Count == 1 {
 		return "Signalbox stopped unexpectedly and was down for up to " + total,
-			fmt.Sprintf("Its last write was at %s, and it has run again since %s.", from, until) + rest
+			fmt.Sprintf("It stopped at some time after %s, and has run again since %s.", from, until) + rest
 	}
 	return fmt.Sprintf("Signalbox keeps crashing: it has stopped unexpectedly %d times so far and was down for up to %s", o.Count, total),
 		fmt.Sprintf("That was between %s and %s.", from, until) + rest
