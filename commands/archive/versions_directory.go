@@ -34,6 +34,7 @@ func restoreDirectory(ctx context.Context, o *cli.Options, c *cli.Client, run *b
 	}
 	queued, refused := b.V.Counts["queued"].Items, b.V.Counts["refused"].Items
 	tooEarly := slices.ContainsFunc(b.V.Preview.Warnings, func(r batch.Remark) bool { return r.Code == batch.CodeNotCopiedYet && r.Items == b.V.Items })
+	unchanged := slices.ContainsFunc(b.V.Preview.Warnings, func(r batch.Remark) bool { return r.Code == batch.CodeUnchanged })
 	var stop error
 	if refused > 0 {
 		stop = cli.Exitf(cli.ExitFailed, "%d of %s cannot be restored", refused, human.Count(b.V.Items, "item"))
@@ -43,6 +44,9 @@ func restoreDirectory(ctx context.Context, o *cli.Options, c *cli.Client, run *b
 		stop = cli.Exitf(cli.ExitFailed, "the preview failed: %s", cli.Dash(cli.Text(b.V.Error)))
 	case tooEarly:
 		stop = cli.Exitf(cli.ExitFailed, "nothing had been copied at that time; choose a later one")
+	case queued+refused == 0 && unchanged:
+		o.Out.Say("everything already equals the latest backup. `signalbox versions list` shows when files were replaced or deleted; " +
+			"to get them back, repeat this command with --as-of and an earlier time, such as --as-of 1h")
 	case queued+refused == 0:
 		o.Out.Say("there is nothing to do")
 	case queued == 0:

@@ -215,7 +215,7 @@ func (r *Restore) needless(v *preflight.Preview) (code, why string) {
 	case r.Dated && v.Error.GetDetails()[archive.DetailFirstCopied] != "":
 		return CodeNotCopiedYet, "it had no copy at that time"
 	case v.Error == nil && changes != nil && *changes == preflight.RefreshSummary{} && v.Summary.LeftOut == 0:
-		return "", "it is there already"
+		return CodeUnchanged, "it already equals the backup"
 	}
 	return "", ""
 }
@@ -229,12 +229,18 @@ func (r *Restore) remarks(batchID uuid.UUID, items []Item) (list []Remark) {
 		switch {
 		case it.Agreed.Code == CodeNotCopiedYet:
 			list = remark(list, CodeNotCopiedYet, it.Name, "it had no copy at that time, so it is not restored", CodeNotCopiedYet)
+		case it.Agreed.Code == CodeUnchanged && !r.Dated:
+			list = remark(list, CodeUnchanged, it.Name,
+				"it already equals the latest backup; if a mistake has been backed up, restore as of a time before it", CodeUnchanged)
 		case it.Agreed.Removal && it.State == Queued:
 			list = remark(list, codeRemoval, it.Name, "the backup of that time does not have it, so all of it moves to the trash", codeRemoval)
 		}
 	}
 	return append(list, r.undoRemarks(batchID, items)...)
 }
+
+// CodeUnchanged is that of the remark about folders which equal their latest backup.
+const CodeUnchanged = "unchanged"
 
 // CodeNotCopiedYet is that of the remark about folders which had no copy at the time of a restore.
 const CodeNotCopiedYet = "not_copied_yet"
