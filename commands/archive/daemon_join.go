@@ -38,6 +38,7 @@ type join struct {
 	in       daemonInit
 	end      backupEnd
 	quiet    bool // it is a step of another command
+	atServer bool // the server is known to run on this machine
 	file     string
 	existing *daemonconfig.Config // of an earlier run; may be nil
 	findings []daemonhost.Finding
@@ -166,6 +167,9 @@ func (j *join) run(ctx context.Context) (*daemonconfig.Config, error) {
 			return nil, err
 		}
 		return c, j.check(ctx, c)
+	}
+	if j.atServer {
+		server = server.WithoutLocalTLS()
 	}
 	in := &j.in
 	in.control, in.serverName, in.tokenFile = archivejoin.ControlURL(server.URL), server.CertificateName, j.beside(".token")

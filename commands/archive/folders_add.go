@@ -271,6 +271,7 @@ func (a *folderAdd) joinHere(ctx context.Context, d shape.AwaitedDaemon) error {
 	defer func(flag string) { a.CAFile = flag }(a.CAFile) // joining points it at the daemon's own copy
 	j := &join{Options: a.Options, quiet: true, in: daemonInit{role: daemonconfig.Default().Role, listen: daemonconfig.Default().Listen}}
 	j.end = backupEnd{folder: d.Directory.Path, takeOver: a.takeOver}
+	j.atServer = !a.NamesRemoteServer()
 	if d.Destination {
 		j.end.folder, j.end.destination = "", d.Directory.Path
 	}

@@ -58,6 +58,8 @@ func TestAFileIsRestoredAfterItsBadVersionWasBackedUp(t *testing.T) {
 	write("spoilt", time.Hour)
 	arrives("spoilt")
 
+	run("signalbox versions restore Documents --yes", "repeat this command with --as-of")
+	run("signalbox versions restore Documents/letters --yes --watch", "for the previous version, run")
 	for _, name := range files {
 		run("signalbox versions list "+name, "1 old version")
 		said := run("signalbox versions restore "+name, "already equals the latest backup")
@@ -106,4 +108,30 @@ func TestAPlainServeNamesTheFlagsThatANASNeeds(t *testing.T) {
 	}
 	m.run(home, "signalbox daemons show "+name+local, flags)
 	m.run(home, "signalbox status --json"+local, flags)
+}
+
+func TestALocalBackupOutlivesAStartWithoutTLS(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	server := newProcess(t, buildBinary(t))
+	server.args = []string{"--server-tls=internal"}
+	server.start()
+	m := machines{t, server}
+	home, usb, local := m.add(), onAnotherDevice(t, server.dir), " --data-dir "+server.dir
+	testkit.NoError(t, os.Mkdir(home+"/docs", 0o755))
+	add := "signalbox folders add " + home + "/docs --separate-disks --to " + usb + local
+	m.run(home, add, "is being backed up")
+	m.run(home, "signalbox roomagents register bot --out "+home+"/bot.env"+local, "--ca-file signalbox-ca.pem")
+	m.stopDaemons(home)
+	server.stop()
+
+	server.args = nil
+	server.start()
+	testkit.NoError(t, os.WriteFile(home+"/docs/new.txt", []byte("after the reboot"), 0o644))
+	m.run(home, add, "is being backed up")
+	testkit.Eventually(t, "the copy", func() bool {
+		m.run(home, "signalbox folders list --rescan"+local, "docs")
+		got, _ := os.ReadFile(usb + "/" + archive.ThisMachine() + "/docs/new.txt")
+		return string(got) == "after the reboot"
+	})
 }

@@ -218,6 +218,10 @@ func showKeyOnce(ctx context.Context, o *cli.Options, c *cli.Client, name string
 		return fmt.Errorf("write result: %w", err)
 	}
 	adviseRegistered(o, r.Agent.V, endpoint, to.write)
+	if cli.AuthorityOf(ctx, c, endpoint) != nil {
+		o.Out.Say("the agent must trust the server's built-in CA:\n  %s > signalbox-ca.pem   # then run it with --ca-file signalbox-ca.pem",
+			o.TLSLine("ca"))
+	}
 	return nil
 }
 

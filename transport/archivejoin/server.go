@@ -16,6 +16,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"signalbox/appliance/kit/loopback"
 )
 
 // connectTimeout is short, because the link's next address may be the right one.
@@ -28,6 +30,17 @@ type Server struct {
 	// CertificateName is the name to expect in the certificate, if that lacks the host of URL.
 	CertificateName string
 	Client          *http.Client // verifies the server
+}
+
+// WithoutLocalTLS returns the plain address of a server with the built-in CA that was found on loopback. The server serves that address
+// with TLS on or off, so a daemon beside it does not depend on the flags of the next start.
+func (s *Server) WithoutLocalTLS() *Server {
+	u, err := url.Parse(s.URL)
+	if err != nil || s.CA == nil || u.Port() == "" || !loopback.Is(u.Hostname()) {
+		return s
+	}
+	u.Scheme = "http"
+	return &Server{URL: u.String(), Client: s.Client}
 }
 
 // ControlURL is the address of the daemons' WebSocket below a base URL.
