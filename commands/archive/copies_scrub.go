@@ -88,7 +88,7 @@ periodically from then on. --all rescans the daemons and scrubs everything.`,
 	cmd.Flags().StringVar(&daemon, "daemon", "", "only the copy at this daemon")
 	cmd.Flags().BoolVar(&all, "all", false, "every copy of all content")
 	cmd.Flags().BoolVar(&inHours, "in-hours", false, "with --all: read only within archive.scrub_hours")
-	cmd.Flags().BoolVar(&watch, "watch", false, "wait for the result; the exit code is 1 for corruption, 8 if a scrub is stuck")
+	cmd.Flags().BoolVar(&watch, "watch", false, "wait for the result; the exit code is 1 for corrupt or missing files, 8 if a scrub is stuck")
 	_ = cmd.RegisterFlagCompletionFunc("daemon", completeDaemons(opts))
 	return cmd
 }
@@ -201,6 +201,8 @@ func scrubsOutcome(before []shape.Copy, content *shape.Content) (waits bool, ver
 			verdict = cli.Exitf(cli.ExitFailed, "%s corrupt at %s", human.Count(uint64(x.RottenFiles), "file"), x.Daemon)
 		case x.Scrub.EditedFiles > 0 && verdict == nil:
 			verdict = cli.Exitf(cli.ExitFailed, "%s edited or removed at %s", human.Count(uint64(x.Scrub.EditedFiles), "file"), x.Daemon)
+		case !x.Complete && verdict == nil && content.AbsenceOf(*x) != nil: // a scrub reads only the files that are there
+			verdict = cli.Exitf(cli.ExitFailed, "the copy at %s is incomplete (%s)", x.Daemon, content.AbsenceOf(*x).Label())
 		}
 	}
 	return waits, verdict

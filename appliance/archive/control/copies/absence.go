@@ -185,6 +185,7 @@ type remains struct {
 	intactAt  map[int64]uint64 // by daemon, the bytes of its largest intact copy
 	parts     bool             // a listed copy has some of the files
 	undecided bool             // a copy that is not listed may still exist
+	inClient  map[place]bool   // a torrent client lists it there, with or without its files
 }
 
 // alertOf says whom an absence concerns; keep is false for one that concerns nobody any more.
@@ -198,6 +199,8 @@ func (r *remains) alertOf(a *absence) (alert Alert, keep bool) {
 		return AlertMissing, true
 	case a.state != gone:
 		return "", true
+	case replaced && r.inClient[a.place]: // whoever deletes a torrent on purpose removes it from the client too
+		return AlertMissing, true
 	// Deleting a source that has a copy is ordinary tidying.
 	case replaced && (!a.archived || a.alert == AlertLost || r.intactAt[a.daemonNo] > 0):
 		return "", false

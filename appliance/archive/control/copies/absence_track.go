@@ -304,7 +304,7 @@ func (s *Service) raise(tx *store.Tx, a *absence) error {
 }
 
 func remainsOf(tx store.Reader, key string, absences []*absence) (*remains, error) {
-	r := &remains{intactAt: map[int64]uint64{}}
+	r := &remains{intactAt: map[int64]uint64{}, inClient: map[place]bool{}}
 	found := map[place]finding{}
 	for _, a := range absences {
 		found[a.place] = a.state
@@ -326,6 +326,7 @@ func remainsOf(tx store.Reader, key string, absences []*absence) (*remains, erro
 	for _, x := range rows {
 		r.name = cmp.Or(r.name, inventory.NameOf(x.summary))
 		at := place{x.daemonNo, x.summary.GetResource().GetResourceId()}
+		r.inClient[at] = x.summary.GetSeeding() != nil // only a client counts seeding
 		if holders[at] && found[at] == "" && intact(x.summary) {
 			r.intactAt[x.daemonNo], r.parts = math.MaxUint64, true
 		}

@@ -69,6 +69,9 @@ func (w *world) unlisted(a attempt, c *copies.Content) int64 {
 		if x != nil && x.Outside() || x == nil && no == a.sourceNo && w.members[heldKey{a.policyNo, c.Key}].dropped {
 			continue
 		}
+		if no == a.sourceNo && x != nil && !x.Verifying && x.SeenAt.After(a.endedAt) { // another list will not make it complete
+			continue
+		}
 		if (x == nil || !x.Complete) && !w.wasGivenUp(c, no) {
 			return no
 		}
