@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/truncate"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -46,7 +46,7 @@ func routesBetween(all []shape.Route, source, target shape.Named) []shape.Route 
 // unusedRouteName is the name that the server gives the route of a policy. Jobs that start together choose the same one, so only
 // one of them can create it.
 func unusedRouteName(all []shape.Route, source, target shape.Named) string {
-	stem := "auto-" + truncate.Bytes(source.Name, 50) + "-to-" + truncate.Bytes(target.Name, 50)
+	stem := archive.AutoRouteName(source.Name, target.Name)
 	name := stem
 	for i := 2; slices.ContainsFunc(all, func(r shape.Route) bool { return cli.SameName(r.Name, name) }); i++ {
 		name = fmt.Sprintf("%s-%d", stem, i)

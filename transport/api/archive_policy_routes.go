@@ -6,11 +6,11 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/batch"
 	ways "signalbox/appliance/archive/control/route"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
-	"signalbox/appliance/kit/truncate"
 	"signalbox/transport/api/shape"
 )
 
@@ -63,7 +63,7 @@ func (a *API) ensureRoute(c *call, source, target *batch.Machine) (id uuid.UUID,
 	if err != nil || id != uuid.Nil {
 		return id, false, err
 	}
-	stem := "auto-" + truncate.Bytes(source.Name, 50) + "-to-" + truncate.Bytes(target.Name, 50)
+	stem := archive.AutoRouteName(source.Name, target.Name)
 	n := ways.New{Name: stem, Source: source.ID, Target: target.ID}
 	for i := 2; taken[n.Name]; i++ {
 		n.Name = fmt.Sprintf("%s-%d", stem, i)

@@ -30,6 +30,7 @@ type Machine struct {
 	Most    int // open jobs that it can have; 0: not known
 	// Unchecked: it is too old to check a source before it evicts it.
 	Unchecked bool
+	JoinedAt  time.Time
 }
 
 // board is all that decides whether an item may start, at one moment.

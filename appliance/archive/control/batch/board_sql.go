@@ -28,7 +28,7 @@ func Machines(tx store.Reader) (map[int64]*Machine, error) {
 	return all, store.Each(tx, func(row *store.Row) error {
 		var raw []byte
 		m, limits := &Machine{}, &pb.Limits{}
-		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Remote, &m.Online, &m.Barred, &raw, &m.Limit, &m.Unchecked); err != nil {
+		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Remote, &m.Online, &m.Barred, &raw, &m.Limit, &m.Unchecked, &m.JoinedAt); err != nil {
 			return err
 		}
 		_, err := archive.ReadStored(raw, limits)
@@ -37,7 +37,7 @@ func Machines(tx store.Reader) (map[int64]*Machine, error) {
 		m.Most, all[m.No] = int(limits.GetMaxActiveCursors()), m
 		return err
 	}, `SELECT d.daemon_no, d.id, d.name, d.remote, d.online, d.paused, d.limits, coalesce(l.jobs, ?),
-		NOT EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name = ?)
+		NOT EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name = ?), d.created_at
 		FROM daemons d LEFT JOIN archive_limits l USING (daemon_no) WHERE d.forgotten_at IS NULL`, DefaultLimit, archive.CapSourceCheck)
 }
 

@@ -158,8 +158,7 @@ func (r *Rule) names(daemon uuid.UUID) bool {
 
 // mayCopyTo reports a daemon that a policy names, or that a route lets it use.
 func (w *world) mayCopyTo(p *Policy, m *batch.Machine) bool {
-	_, routed := w.routes[way{w.machine(p.Rule.Source).No, m.No}]
-	return p.Rule.names(m.ID) || routed && len(p.Rule.To) == 0
+	return p.Rule.names(m.ID) || len(p.Rule.To) == 0 && w.routeInvites(p, way{w.machine(p.Rule.Source).No, m.No})
 }
 
 // followDeletions is the refresh of a copy that counts, but still has files which were deleted at the source.

@@ -111,10 +111,15 @@ func (pl *planner) furtherCopy(c *copies.Content, out outcome) outcome {
 	var (
 		best    *Step
 		refusal outcome
+		unnamed []string // daemons that could take a copy if the policy named them
 	)
 	for _, p := range pl.others {
 		m := pl.machine(p.Daemon)
 		if x := c.At(m.No); x != nil && x.Sound() || pl.wasGivenUp(c, m.No) {
+			continue
+		}
+		if pl.mustBeNamed(c, m, have) {
+			unnamed = append(unnamed, m.Name)
 			continue
 		}
 		o := pl.copyTo(c, p)
@@ -131,7 +136,7 @@ func (pl *planner) furtherCopy(c *copies.Content, out outcome) outcome {
 		if i := slices.IndexFunc(c.Copies, func(x *copies.Copy) bool { return x.Damaged > 0 }); i >= 0 && refusal.problem == "" {
 			refusal = rotten(c.Copies[i].Daemon)
 		}
-		refusal.problem = why + "; " + cmp.Or(refusal.problem, pl.noOtherDaemon())
+		refusal.problem = why + "; " + cmp.Or(refusal.problem, pl.noOtherDaemon(unnamed))
 		out.note(refusal)
 		return out
 	}
@@ -152,7 +157,10 @@ func (pl *planner) lack(c *copies.Content, s *Step) string {
 	return ""
 }
 
-func (pl *planner) noOtherDaemon() string {
+func (pl *planner) noOtherDaemon(unnamed []string) string {
+	if len(unnamed) > 0 {
+		return strings.Join(unnamed, " or ") + " gets a copy only if you name it among the policy's targets"
+	}
 	const invite = "no other daemon may take one (add a machine with `signalbox daemons invite`"
 	if len(pl.p.Rule.To) > 0 {
 		return invite + ", and name it among the policy's targets)"

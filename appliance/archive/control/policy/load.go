@@ -71,11 +71,8 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if err := first(tx, w); err != nil {
 			return err
 		}
-		w.routes, w.roots, w.measured = map[way]bool{}, map[int64][]*pb.StorageEntry{}, map[int64]time.Time{}
-		for _, r := range routes {
-			k := way{r.Source.Ref.No, r.Target.Ref.No}
-			w.routes[k] = w.routes[k] || r.Verdict.Ready
-		}
+		w.setRoutes(routes)
+		w.roots, w.measured = map[int64][]*pb.StorageEntry{}, map[int64]time.Time{}
 		w.unhashed, w.capabilities = map[int64]inventory.Unhashed{}, map[int64][]string{}
 		for no := range w.machines {
 			can, err := registry.DaemonCapabilities(tx, no)

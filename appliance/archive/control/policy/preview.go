@@ -56,7 +56,7 @@ func (s *Service) Preview(ctx context.Context, ref string, r Rule) (v View, plan
 	if !slices.Equal(saved.Ignore, p.Rule.Ignore) {
 		notes = append(notes, "existing copies are compared by the new ignore patterns once the change is saved")
 	}
-	notes = append(notes, w.assumeRoutes(&p.Rule)...)
+	notes = append(notes, w.assumeRoutes(p)...)
 	plan = w.plan(p)
 	s.foreseeRefusals(ctx, &plan)
 	plan.Notes.Add(notes...)
@@ -64,8 +64,8 @@ func (s *Service) Preview(ctx context.Context, ref string, r Rule) (v View, plan
 }
 
 // assumeRoutes adds the routes that are created after a rule is saved, and names them.
-func (w *world) assumeRoutes(r *Rule) (notes []string) {
-	t := w.targets(r)
+func (w *world) assumeRoutes(p *Policy) (notes []string) {
+	t := w.targets(p)
 	for _, m := range t.Daemons {
 		if _, exists := w.routes[way{t.Source.No, m.No}]; !exists {
 			w.routes[way{t.Source.No, m.No}] = true

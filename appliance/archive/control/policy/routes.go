@@ -27,13 +27,10 @@ func (s *Service) Targets(ctx context.Context, ref string) (t Targets, err error
 		if err != nil {
 			return err
 		}
-		w.routes = map[way]bool{}
-		for _, r := range routes {
-			w.routes[way{r.Source.Ref.No, r.Target.Ref.No}] = r.Verdict.Ready
-		}
+		w.setRoutes(routes)
 		p, err := w.find(ref)
 		if err == nil {
-			t = w.targets(&p.Rule)
+			t = w.targets(p)
 		}
 		return err
 	})
@@ -42,26 +39,23 @@ func (s *Service) Targets(ctx context.Context, ref string) (t Targets, err error
 
 // targets are the daemons that the rule names. Without To, a route is the user's consent to copy there, so an unnamed daemon
 // gets one only if the number of copies leaves no choice.
-func (w *world) targets(r *Rule) Targets {
+func (w *world) targets(p *Policy) Targets {
+	r := &p.Rule
 	t := Targets{Source: w.machine(r.Source)}
-	lacking := r.Copies - len(r.On)
-	if r.GiveUp == nil {
-		lacking--
-	}
+	lacking := r.openCopies()
 	places := slices.Concat(r.On, r.To)
 	if len(r.To) == 0 && lacking > 0 {
 		others := w.others(r)
-		routed := slices.DeleteFunc(slices.Clone(others), func(p Place) bool {
-			_, ok := w.routes[way{t.Source.No, w.machine(p.Daemon).No}]
-			return !ok
+		routed := slices.DeleteFunc(slices.Clone(others), func(at Place) bool {
+			return !w.routeInvites(p, way{t.Source.No, w.machine(at.Daemon).No})
 		})
 		if len(others) > lacking {
 			others, t.Undecided = routed, len(routed) < lacking
 		}
 		places = append(places, others...)
 	}
-	for _, p := range places {
-		if m := w.machine(p.Daemon); m.No != 0 && t.Source.No != 0 && !slices.Contains(t.Daemons, m) {
+	for _, at := range places {
+		if m := w.machine(at.Daemon); m.No != 0 && t.Source.No != 0 && !slices.Contains(t.Daemons, m) {
 			t.Daemons = append(t.Daemons, m)
 		}
 	}

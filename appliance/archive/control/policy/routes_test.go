@@ -38,7 +38,7 @@ func TestTargets(t *testing.T) {
 		}
 		c.rule.Source = id(1)
 		var got []string
-		targets := w.targets(&c.rule)
+		targets := w.targets(&Policy{Rule: c.rule})
 		for _, m := range targets.Daemons {
 			got = append(got, m.Name)
 		}

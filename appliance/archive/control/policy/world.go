@@ -20,22 +20,23 @@ const (
 
 // world is all that the planner looks at.
 type world struct {
-	now      time.Time
-	machines map[int64]*batch.Machine
-	roots    map[int64][]*pb.StorageEntry // content roots, by daemon
-	measured map[int64]time.Time          // when each daemon reported those
-	listed   map[int64]time.Time          // when each daemon told all its resources
-	unhashed map[int64]inventory.Unhashed // what each left out; only daemons that tell are there
-	routes   map[way]bool                 // true: one of them is ready
-	policies []*Policy
-	contents []*copies.Content
-	commits  batch.Commits
-	givenUp  map[string][]givenUp        // by the key of the content
-	attempts map[string][]attempt        // by that key, oldest first
-	open     map[string]openJob          // by each identity of the content
-	absent   map[string][]copies.Absence // by the key of the content
-	restore  restoreHolds
-	delays   batch.Delays
+	now        time.Time
+	machines   map[int64]*batch.Machine
+	roots      map[int64][]*pb.StorageEntry // content roots, by daemon
+	measured   map[int64]time.Time          // when each daemon reported those
+	listed     map[int64]time.Time          // when each daemon told all its resources
+	unhashed   map[int64]inventory.Unhashed // what each left out; only daemons that tell are there
+	routes     map[way]bool                 // true: one of them is ready
+	autoRouted map[way]time.Time            // since when; only where no user has created a route
+	policies   []*Policy
+	contents   []*copies.Content
+	commits    batch.Commits
+	givenUp    map[string][]givenUp        // by the key of the content
+	attempts   map[string][]attempt        // by that key, oldest first
+	open       map[string]openJob          // by each identity of the content
+	absent     map[string][]copies.Absence // by the key of the content
+	restore    restoreHolds
+	delays     batch.Delays
 
 	halfRestored    map[batch.RestoredFolder]bool
 	restoredSources restoredSources
