@@ -98,8 +98,12 @@ func (c *Content) absentReasons(state AbsentState) (text string) {
 	return text
 }
 
-// onlyCorrupt reports a torrent whose scrub found all files in place, and whose daemon counts the corrupt pieces as lacking.
 func (c *Content) onlyCorrupt(a *AbsentCopy) bool {
-	x := c.listed(place{a.Machine.No, a.ResourceID})
+	return c.OnlyCorrupt(Absence{DaemonNo: a.Machine.No, ResourceID: a.ResourceID, State: a.State, Cause: a.Cause})
+}
+
+// OnlyCorrupt reports a torrent whose scrub found all files in place, and whose daemon counts the corrupt pieces as lacking.
+func (c *Content) OnlyCorrupt(a Absence) bool {
+	x := c.listed(place{a.DaemonNo, a.ResourceID})
 	return a.State == Lacking && a.Cause == "" && !plain(c.Identity) && x != nil && x.Damaged > 0 && x.Report.GetEditedCount() == 0
 }

@@ -64,7 +64,7 @@ func (pl *planner) cause(c *copies.Content) string {
 		parts = append(parts, pl.nameOf(pl.p.Rule.Source)+" no longer has it")
 	}
 	for _, a := range pl.absent[c.Key] {
-		if m := pl.machines[a.DaemonNo]; m != nil && a.State != "" {
+		if m := pl.machines[a.DaemonNo]; m != nil && a.State != "" && !c.OnlyCorrupt(a) {
 			say(m.No, a.Cause.Text(a.State, m.Name))
 		}
 	}

@@ -78,3 +78,15 @@ func TestPlanNamesAbsentCopies(t *testing.T) {
 		}
 	}
 }
+
+func TestBitRotIsNotCalledMissingFiles(t *testing.T) {
+	s := newScene()
+	s.asTorrent()
+	x := s.copied(attic)
+	x.Complete, x.Damaged = false, 1
+	s.absent = map[string][]copies.Absence{s.film.Key: {{DaemonNo: attic, ResourceID: x.ResourceID, State: copies.Lacking}}}
+	s.rule.To = at(attic)
+	if d := s.planner(s.policies[0]).decide(s.film); !strings.HasPrefix(d.Why, "the copy at attic is corrupt") {
+		t.Errorf("got %q", d.Why)
+	}
+}

@@ -277,6 +277,13 @@ func (w *world) targetRoot(target *batch.Machine, named, sourceRoot string) (roo
 	return roots[0].GetRootId(), ""
 }
 
+// mayBeRepack reports a torrent whose place at a target is taken by one that was deleted at the source. Equal sizes do not make it a
+// cross-seed of that one. there is its own copy at the target, or nil.
+func (pl *planner) mayBeRepack(from, there *copies.Copy, occupant *copies.Content) bool {
+	beside := occupant.At(from.DaemonNo)
+	return there == nil && beside == nil && len(from.Members) == 0 && pl.deleted(occupant)
+}
+
 // copyTo is the transfer to a place, or what stands in its way.
 func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 	target := pl.machine(p.Daemon)
@@ -345,7 +352,7 @@ func (pl *planner) copyTo(c *copies.Content, p Place) outcome {
 		s.Bytes -= min(s.Bytes, there.Summary.GetCompletedSelectedBytes())
 	case old.Copy == nil && pl.halfRestored[batch.RestoredFolder{DaemonNo: from.DaemonNo, Path: from.Location().Path}]:
 		return waitf("its restore has not finished") // it may be back under an old name, which its copy can take once the new one is gone
-	case old.Copy == nil || mayShare(c, from, old.Content):
+	case old.Copy == nil || mayShare(c, from, old.Content) && !pl.mayBeRepack(from, there, old.Content):
 		s.Bytes -= min(s.Bytes, pl.broughtByGroup(from, target.No))
 		s = cmp.Or(pl.rename(c, target, d.ContentRootId), s)
 	case isTorrent(c) && pl.deleted(old.Content): // an upgrade under the same name

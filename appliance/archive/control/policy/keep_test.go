@@ -65,10 +65,15 @@ func TestARevertedEditIsCopiedAtOnce(t *testing.T) {
 }
 
 func TestAnUpgradedTorrentGoesBesideTheOldOne(t *testing.T) {
+	t.Run("another size", func(t *testing.T) { upgradeGoesBeside(t, 1<<20) })
+	t.Run("the same size", func(t *testing.T) { upgradeGoesBeside(t, 1<<30) })
+}
+
+func upgradeGoesBeside(t *testing.T, oldBytes uint64) {
 	s := newScene()
 	s.asTorrent()
 	old := s.content("film")
-	old.Bytes, old.Identity.InfohashV1 = 1<<20, "cd"
+	old.Bytes, old.Identity.InfohashV1 = oldBytes, "cd"
 	s.commit(s.put(old, attic))
 	s.members = map[heldKey]member{{1, old.Key}: {resourceID: "old", dropped: true, fate: deleted}}
 	s.rule.Copies = 1
