@@ -43,7 +43,10 @@ var capabilities = []string{CapRouteSharedDirectory, CapRouteRsyncSSH, CapRouteS
 	CapAddVerified, CapVerifyPieces, CapVerifyFromDisk, CapRestore, CapAnyDate, CapStartsWhole, CapNotes, CapTree, CapTorrentState, CapLimitDeletion, CapSourceCheck,
 	CapTrace, CapGroups, CapUnhashed, CapBackendProblem, CapRootProblem, CapLimitAction, CapTorrentDetails, CapRestoreWarning,
 	CapFolders, CapVersions, CapSplitPool, CapRootMark, CapAttributes, CapRootPath,
-	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions, CapPackedFiles, CapWholeDirectory, CapBesideTorrents, CapTimeRange, CapSharing}
+	CapBare, CapOrigins, CapTrash, CapClasses, CapScrubVersions, CapPackedFiles, CapWholeDirectory, CapBesideTorrents, CapTimeRange, CapSharing, CapMounts}
+
+// CapMounts gates the mounts below its root that a listed resource lies on.
+const CapMounts = "inventory.mounts"
 
 // CapSharing gates the queries by which one daemon finds its torrents that use the files of another.
 const CapSharing = "content.sharing"

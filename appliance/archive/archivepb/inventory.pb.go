@@ -1189,6 +1189,8 @@ type ResourceSummary struct {
 	LinksRevision string `protobuf:"bytes,72,opt,name=links_revision,json=linksRevision,proto3" json:"links_revision,omitempty"`
 	// A plain tree with torrents below it, whose files are no part of it. Listed only to a control that accepts content.beside_torrents.
 	HoldsTorrents bool `protobuf:"varint,73,opt,name=holds_torrents,json=holdsTorrents,proto3" json:"holds_torrents,omitempty"`
+	// The file systems other than its root's that its files lie on, at most 16. Sent only to a control that accepts inventory.mounts.
+	Mounts        []*Mount `protobuf:"bytes,74,rep,name=mounts,proto3" json:"mounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1447,6 +1449,95 @@ func (x *ResourceSummary) GetHoldsTorrents() bool {
 	return false
 }
 
+func (x *ResourceSummary) GetMounts() []*Mount {
+	if x != nil {
+		return x.Mounts
+	}
+	return nil
+}
+
+// Mount is a file system that is mounted below a content root. The root's RootDisk says nothing about it.
+type Mount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required. The mount point, below the root.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// As in RootDisk.
+	Device uint64 `protobuf:"varint,2,opt,name=device,proto3" json:"device,omitempty"`
+	// As in RootDisk.
+	Drives []string `protobuf:"bytes,3,rep,name=drives,proto3" json:"drives,omitempty"`
+	// As in RootDisk.
+	Remote bool `protobuf:"varint,4,opt,name=remote,proto3" json:"remote,omitempty"`
+	// The resource lies at or below the mount point, so none of it is on the root's file system.
+	Encloses      bool `protobuf:"varint,5,opt,name=encloses,proto3" json:"encloses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Mount) Reset() {
+	*x = Mount{}
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Mount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Mount) ProtoMessage() {}
+
+func (x *Mount) ProtoReflect() protoreflect.Message {
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Mount.ProtoReflect.Descriptor instead.
+func (*Mount) Descriptor() ([]byte, []int) {
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Mount) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Mount) GetDevice() uint64 {
+	if x != nil {
+		return x.Device
+	}
+	return 0
+}
+
+func (x *Mount) GetDrives() []string {
+	if x != nil {
+		return x.Drives
+	}
+	return nil
+}
+
+func (x *Mount) GetRemote() bool {
+	if x != nil {
+		return x.Remote
+	}
+	return false
+}
+
+func (x *Mount) GetEncloses() bool {
+	if x != nil {
+		return x.Encloses
+	}
+	return false
+}
+
 // Footprint lets a client find the files of a resource on disk without its backend.
 type Footprint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1464,7 +1555,7 @@ type Footprint struct {
 
 func (x *Footprint) Reset() {
 	*x = Footprint{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1476,7 +1567,7 @@ func (x *Footprint) String() string {
 func (*Footprint) ProtoMessage() {}
 
 func (x *Footprint) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[8]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1489,7 +1580,7 @@ func (x *Footprint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Footprint.ProtoReflect.Descriptor instead.
 func (*Footprint) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{8}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Footprint) GetRootId() string {
@@ -1535,7 +1626,7 @@ type Trace struct {
 
 func (x *Trace) Reset() {
 	*x = Trace{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1547,7 +1638,7 @@ func (x *Trace) String() string {
 func (*Trace) ProtoMessage() {}
 
 func (x *Trace) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[9]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1560,7 +1651,7 @@ func (x *Trace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trace.ProtoReflect.Descriptor instead.
 func (*Trace) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{9}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Trace) GetBytes() uint64 {
@@ -1599,7 +1690,7 @@ type SeedingFacts struct {
 
 func (x *SeedingFacts) Reset() {
 	*x = SeedingFacts{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1611,7 +1702,7 @@ func (x *SeedingFacts) String() string {
 func (*SeedingFacts) ProtoMessage() {}
 
 func (x *SeedingFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[10]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1624,7 +1715,7 @@ func (x *SeedingFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedingFacts.ProtoReflect.Descriptor instead.
 func (*SeedingFacts) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{10}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SeedingFacts) GetRatio() float64 {
@@ -1688,7 +1779,7 @@ type BackendTraits struct {
 
 func (x *BackendTraits) Reset() {
 	*x = BackendTraits{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1700,7 +1791,7 @@ func (x *BackendTraits) String() string {
 func (*BackendTraits) ProtoMessage() {}
 
 func (x *BackendTraits) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[11]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1713,7 +1804,7 @@ func (x *BackendTraits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackendTraits.ProtoReflect.Descriptor instead.
 func (*BackendTraits) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{11}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BackendTraits) GetKind() string {
@@ -1859,7 +1950,7 @@ type StorageEntry struct {
 
 func (x *StorageEntry) Reset() {
 	*x = StorageEntry{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1871,7 +1962,7 @@ func (x *StorageEntry) String() string {
 func (*StorageEntry) ProtoMessage() {}
 
 func (x *StorageEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[12]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1884,7 +1975,7 @@ func (x *StorageEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageEntry.ProtoReflect.Descriptor instead.
 func (*StorageEntry) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{12}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StorageEntry) GetRootId() string {
@@ -2014,7 +2105,7 @@ type Publishing struct {
 
 func (x *Publishing) Reset() {
 	*x = Publishing{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2026,7 +2117,7 @@ func (x *Publishing) String() string {
 func (*Publishing) ProtoMessage() {}
 
 func (x *Publishing) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[13]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2039,7 +2130,7 @@ func (x *Publishing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Publishing.ProtoReflect.Descriptor instead.
 func (*Publishing) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{13}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Publishing) GetFileMode() uint32 {
@@ -2159,7 +2250,7 @@ type InventoryQuery struct {
 
 func (x *InventoryQuery) Reset() {
 	*x = InventoryQuery{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2262,7 @@ func (x *InventoryQuery) String() string {
 func (*InventoryQuery) ProtoMessage() {}
 
 func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[14]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2275,7 @@ func (x *InventoryQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryQuery.ProtoReflect.Descriptor instead.
 func (*InventoryQuery) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{14}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *InventoryQuery) GetQueryId() string {
@@ -2326,7 +2417,7 @@ type FileSearch struct {
 
 func (x *FileSearch) Reset() {
 	*x = FileSearch{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2429,7 @@ func (x *FileSearch) String() string {
 func (*FileSearch) ProtoMessage() {}
 
 func (x *FileSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[15]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2442,7 @@ func (x *FileSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileSearch.ProtoReflect.Descriptor instead.
 func (*FileSearch) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{15}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FileSearch) GetMarks() []uint64 {
@@ -2383,7 +2474,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2486,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[16]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2499,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{16}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Sharing) GetMarks() []uint64 {
@@ -2447,7 +2538,7 @@ type FileUser struct {
 
 func (x *FileUser) Reset() {
 	*x = FileUser{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2459,7 +2550,7 @@ func (x *FileUser) String() string {
 func (*FileUser) ProtoMessage() {}
 
 func (x *FileUser) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[17]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2472,7 +2563,7 @@ func (x *FileUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUser.ProtoReflect.Descriptor instead.
 func (*FileUser) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{17}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FileUser) GetResourceId() string {
@@ -2512,7 +2603,7 @@ type RootRequest struct {
 
 func (x *RootRequest) Reset() {
 	*x = RootRequest{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2524,7 +2615,7 @@ func (x *RootRequest) String() string {
 func (*RootRequest) ProtoMessage() {}
 
 func (x *RootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[18]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2537,7 +2628,7 @@ func (x *RootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootRequest.ProtoReflect.Descriptor instead.
 func (*RootRequest) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{18}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RootRequest) GetRootId() string {
@@ -2580,7 +2671,7 @@ type ResourceFilter struct {
 
 func (x *ResourceFilter) Reset() {
 	*x = ResourceFilter{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2592,7 +2683,7 @@ func (x *ResourceFilter) String() string {
 func (*ResourceFilter) ProtoMessage() {}
 
 func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[19]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2605,7 +2696,7 @@ func (x *ResourceFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceFilter.ProtoReflect.Descriptor instead.
 func (*ResourceFilter) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{19}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ResourceFilter) GetText() string {
@@ -2688,7 +2779,7 @@ type InventoryChunk struct {
 
 func (x *InventoryChunk) Reset() {
 	*x = InventoryChunk{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +2791,7 @@ func (x *InventoryChunk) String() string {
 func (*InventoryChunk) ProtoMessage() {}
 
 func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[20]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +2804,7 @@ func (x *InventoryChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InventoryChunk.ProtoReflect.Descriptor instead.
 func (*InventoryChunk) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{20}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *InventoryChunk) GetQueryId() string {
@@ -2945,7 +3036,7 @@ type Unhashed struct {
 
 func (x *Unhashed) Reset() {
 	*x = Unhashed{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2957,7 +3048,7 @@ func (x *Unhashed) String() string {
 func (*Unhashed) ProtoMessage() {}
 
 func (x *Unhashed) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[21]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2970,7 +3061,7 @@ func (x *Unhashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unhashed.ProtoReflect.Descriptor instead.
 func (*Unhashed) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{21}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Unhashed) GetCount() uint32 {
@@ -3006,7 +3097,7 @@ type UnhashedResource struct {
 
 func (x *UnhashedResource) Reset() {
 	*x = UnhashedResource{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3109,7 @@ func (x *UnhashedResource) String() string {
 func (*UnhashedResource) ProtoMessage() {}
 
 func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[22]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3122,7 @@ func (x *UnhashedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnhashedResource.ProtoReflect.Descriptor instead.
 func (*UnhashedResource) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{22}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UnhashedResource) GetResourceId() string {
@@ -3080,7 +3171,7 @@ type ResourceList struct {
 
 func (x *ResourceList) Reset() {
 	*x = ResourceList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3092,7 +3183,7 @@ func (x *ResourceList) String() string {
 func (*ResourceList) ProtoMessage() {}
 
 func (x *ResourceList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[23]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3105,7 +3196,7 @@ func (x *ResourceList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceList.ProtoReflect.Descriptor instead.
 func (*ResourceList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{23}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ResourceList) GetEntries() []*ResourceSummary {
@@ -3132,7 +3223,7 @@ type ContentTreePart struct {
 
 func (x *ContentTreePart) Reset() {
 	*x = ContentTreePart{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3144,7 +3235,7 @@ func (x *ContentTreePart) String() string {
 func (*ContentTreePart) ProtoMessage() {}
 
 func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[24]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3157,7 +3248,7 @@ func (x *ContentTreePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTreePart.ProtoReflect.Descriptor instead.
 func (*ContentTreePart) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{24}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ContentTreePart) GetHeader() *ContentTree {
@@ -3199,7 +3290,7 @@ type JobCursorList struct {
 
 func (x *JobCursorList) Reset() {
 	*x = JobCursorList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[25]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3211,7 +3302,7 @@ func (x *JobCursorList) String() string {
 func (*JobCursorList) ProtoMessage() {}
 
 func (x *JobCursorList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[25]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3224,7 +3315,7 @@ func (x *JobCursorList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCursorList.ProtoReflect.Descriptor instead.
 func (*JobCursorList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{25}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *JobCursorList) GetEntries() []*JobCursor {
@@ -3245,7 +3336,7 @@ type RouteSnapshotList struct {
 
 func (x *RouteSnapshotList) Reset() {
 	*x = RouteSnapshotList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[26]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3257,7 +3348,7 @@ func (x *RouteSnapshotList) String() string {
 func (*RouteSnapshotList) ProtoMessage() {}
 
 func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[26]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3270,7 +3361,7 @@ func (x *RouteSnapshotList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteSnapshotList.ProtoReflect.Descriptor instead.
 func (*RouteSnapshotList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{26}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RouteSnapshotList) GetEntries() []*RouteSnapshot {
@@ -3291,7 +3382,7 @@ type StorageList struct {
 
 func (x *StorageList) Reset() {
 	*x = StorageList{}
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[27]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3303,7 +3394,7 @@ func (x *StorageList) String() string {
 func (*StorageList) ProtoMessage() {}
 
 func (x *StorageList) ProtoReflect() protoreflect.Message {
-	mi := &file_archive_control_v1_inventory_proto_msgTypes[27]
+	mi := &file_archive_control_v1_inventory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3316,7 +3407,7 @@ func (x *StorageList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageList.ProtoReflect.Descriptor instead.
 func (*StorageList) Descriptor() ([]byte, []int) {
-	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{27}
+	return file_archive_control_v1_inventory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StorageList) GetEntries() []*StorageEntry {
@@ -3429,7 +3520,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\x9b\v\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xce\v\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12#\n" +
@@ -3468,7 +3559,14 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tfootprint\x18F \x01(\v2\x1d.archive_control.v1.FootprintR\tfootprint\x12/\n" +
 	"\x13attributes_revision\x18G \x01(\tR\x12attributesRevision\x12%\n" +
 	"\x0elinks_revision\x18H \x01(\tR\rlinksRevision\x12%\n" +
-	"\x0eholds_torrents\x18I \x01(\bR\rholdsTorrentsJ\x06\b\x84\a\x10\xe8\a\"l\n" +
+	"\x0eholds_torrents\x18I \x01(\bR\rholdsTorrents\x121\n" +
+	"\x06mounts\x18J \x03(\v2\x19.archive_control.v1.MountR\x06mountsJ\x06\b\x84\a\x10\xe8\a\"\x87\x01\n" +
+	"\x05Mount\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
+	"\x06device\x18\x02 \x01(\x04R\x06device\x12\x16\n" +
+	"\x06drives\x18\x03 \x03(\tR\x06drives\x12\x16\n" +
+	"\x06remote\x18\x04 \x01(\bR\x06remote\x12\x1a\n" +
+	"\bencloses\x18\x05 \x01(\bR\benclosesJ\x06\b\x84\a\x10\xe8\a\"l\n" +
 	"\tFootprint\x12\x17\n" +
 	"\aroot_id\x18\x01 \x01(\tR\x06rootId\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
@@ -3663,7 +3761,7 @@ func file_archive_control_v1_inventory_proto_rawDescGZIP() []byte {
 }
 
 var file_archive_control_v1_inventory_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_archive_control_v1_inventory_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(OutsideChange)(0),            // 0: archive_control.v1.OutsideChange
 	(Privacy)(0),                  // 1: archive_control.v1.Privacy
@@ -3676,126 +3774,128 @@ var file_archive_control_v1_inventory_proto_goTypes = []any{
 	(*PartfileFacts)(nil),         // 8: archive_control.v1.PartfileFacts
 	(*ContentTotals)(nil),         // 9: archive_control.v1.ContentTotals
 	(*ResourceSummary)(nil),       // 10: archive_control.v1.ResourceSummary
-	(*Footprint)(nil),             // 11: archive_control.v1.Footprint
-	(*Trace)(nil),                 // 12: archive_control.v1.Trace
-	(*SeedingFacts)(nil),          // 13: archive_control.v1.SeedingFacts
-	(*BackendTraits)(nil),         // 14: archive_control.v1.BackendTraits
-	(*StorageEntry)(nil),          // 15: archive_control.v1.StorageEntry
-	(*Publishing)(nil),            // 16: archive_control.v1.Publishing
-	(*InventoryQuery)(nil),        // 17: archive_control.v1.InventoryQuery
-	(*FileSearch)(nil),            // 18: archive_control.v1.FileSearch
-	(*Sharing)(nil),               // 19: archive_control.v1.Sharing
-	(*FileUser)(nil),              // 20: archive_control.v1.FileUser
-	(*RootRequest)(nil),           // 21: archive_control.v1.RootRequest
-	(*ResourceFilter)(nil),        // 22: archive_control.v1.ResourceFilter
-	(*InventoryChunk)(nil),        // 23: archive_control.v1.InventoryChunk
-	(*Unhashed)(nil),              // 24: archive_control.v1.Unhashed
-	(*UnhashedResource)(nil),      // 25: archive_control.v1.UnhashedResource
-	(*ResourceList)(nil),          // 26: archive_control.v1.ResourceList
-	(*ContentTreePart)(nil),       // 27: archive_control.v1.ContentTreePart
-	(*JobCursorList)(nil),         // 28: archive_control.v1.JobCursorList
-	(*RouteSnapshotList)(nil),     // 29: archive_control.v1.RouteSnapshotList
-	(*StorageList)(nil),           // 30: archive_control.v1.StorageList
-	(FileKind)(0),                 // 31: archive_control.v1.FileKind
-	(*timestamppb.Timestamp)(nil), // 32: google.protobuf.Timestamp
-	(DiskPresence)(0),             // 33: archive_control.v1.DiskPresence
-	(*Ownership)(nil),             // 34: archive_control.v1.Ownership
-	(*ResourceRef)(nil),           // 35: archive_control.v1.ResourceRef
-	(BackendState)(0),             // 36: archive_control.v1.BackendState
-	(*GroupMember)(nil),           // 37: archive_control.v1.GroupMember
-	(*IndexSet)(nil),              // 38: archive_control.v1.IndexSet
-	(*ShareLimits)(nil),           // 39: archive_control.v1.ShareLimits
-	(Reread)(0),                   // 40: archive_control.v1.Reread
-	(RootKind)(0),                 // 41: archive_control.v1.RootKind
-	(*FilesystemProfile)(nil),     // 42: archive_control.v1.FilesystemProfile
-	(*ErrorDetail)(nil),           // 43: archive_control.v1.ErrorDetail
-	(*DirectoryState)(nil),        // 44: archive_control.v1.DirectoryState
-	(InventoryScope)(0),           // 45: archive_control.v1.InventoryScope
-	(InventoryPurpose)(0),         // 46: archive_control.v1.InventoryPurpose
-	(*OriginList)(nil),            // 47: archive_control.v1.OriginList
-	(*TrashRequest)(nil),          // 48: archive_control.v1.TrashRequest
-	(*DirectoryRequest)(nil),      // 49: archive_control.v1.DirectoryRequest
-	(*LinkRequest)(nil),           // 50: archive_control.v1.LinkRequest
-	(*ResourceIdentity)(nil),      // 51: archive_control.v1.ResourceIdentity
-	(*VersionList)(nil),           // 52: archive_control.v1.VersionList
-	(*JobCursor)(nil),             // 53: archive_control.v1.JobCursor
-	(*RouteSnapshot)(nil),         // 54: archive_control.v1.RouteSnapshot
+	(*Mount)(nil),                 // 11: archive_control.v1.Mount
+	(*Footprint)(nil),             // 12: archive_control.v1.Footprint
+	(*Trace)(nil),                 // 13: archive_control.v1.Trace
+	(*SeedingFacts)(nil),          // 14: archive_control.v1.SeedingFacts
+	(*BackendTraits)(nil),         // 15: archive_control.v1.BackendTraits
+	(*StorageEntry)(nil),          // 16: archive_control.v1.StorageEntry
+	(*Publishing)(nil),            // 17: archive_control.v1.Publishing
+	(*InventoryQuery)(nil),        // 18: archive_control.v1.InventoryQuery
+	(*FileSearch)(nil),            // 19: archive_control.v1.FileSearch
+	(*Sharing)(nil),               // 20: archive_control.v1.Sharing
+	(*FileUser)(nil),              // 21: archive_control.v1.FileUser
+	(*RootRequest)(nil),           // 22: archive_control.v1.RootRequest
+	(*ResourceFilter)(nil),        // 23: archive_control.v1.ResourceFilter
+	(*InventoryChunk)(nil),        // 24: archive_control.v1.InventoryChunk
+	(*Unhashed)(nil),              // 25: archive_control.v1.Unhashed
+	(*UnhashedResource)(nil),      // 26: archive_control.v1.UnhashedResource
+	(*ResourceList)(nil),          // 27: archive_control.v1.ResourceList
+	(*ContentTreePart)(nil),       // 28: archive_control.v1.ContentTreePart
+	(*JobCursorList)(nil),         // 29: archive_control.v1.JobCursorList
+	(*RouteSnapshotList)(nil),     // 30: archive_control.v1.RouteSnapshotList
+	(*StorageList)(nil),           // 31: archive_control.v1.StorageList
+	(FileKind)(0),                 // 32: archive_control.v1.FileKind
+	(*timestamppb.Timestamp)(nil), // 33: google.protobuf.Timestamp
+	(DiskPresence)(0),             // 34: archive_control.v1.DiskPresence
+	(*Ownership)(nil),             // 35: archive_control.v1.Ownership
+	(*ResourceRef)(nil),           // 36: archive_control.v1.ResourceRef
+	(BackendState)(0),             // 37: archive_control.v1.BackendState
+	(*GroupMember)(nil),           // 38: archive_control.v1.GroupMember
+	(*IndexSet)(nil),              // 39: archive_control.v1.IndexSet
+	(*ShareLimits)(nil),           // 40: archive_control.v1.ShareLimits
+	(Reread)(0),                   // 41: archive_control.v1.Reread
+	(RootKind)(0),                 // 42: archive_control.v1.RootKind
+	(*FilesystemProfile)(nil),     // 43: archive_control.v1.FilesystemProfile
+	(*ErrorDetail)(nil),           // 44: archive_control.v1.ErrorDetail
+	(*DirectoryState)(nil),        // 45: archive_control.v1.DirectoryState
+	(InventoryScope)(0),           // 46: archive_control.v1.InventoryScope
+	(InventoryPurpose)(0),         // 47: archive_control.v1.InventoryPurpose
+	(*OriginList)(nil),            // 48: archive_control.v1.OriginList
+	(*TrashRequest)(nil),          // 49: archive_control.v1.TrashRequest
+	(*DirectoryRequest)(nil),      // 50: archive_control.v1.DirectoryRequest
+	(*LinkRequest)(nil),           // 51: archive_control.v1.LinkRequest
+	(*ResourceIdentity)(nil),      // 52: archive_control.v1.ResourceIdentity
+	(*VersionList)(nil),           // 53: archive_control.v1.VersionList
+	(*JobCursor)(nil),             // 54: archive_control.v1.JobCursor
+	(*RouteSnapshot)(nil),         // 55: archive_control.v1.RouteSnapshot
 }
 var file_archive_control_v1_inventory_proto_depIdxs = []int32{
-	31, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
-	32, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
-	33, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
-	34, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
+	32, // 0: archive_control.v1.FileEntry.kind:type_name -> archive_control.v1.FileKind
+	33, // 1: archive_control.v1.FileEntry.mtime:type_name -> google.protobuf.Timestamp
+	34, // 2: archive_control.v1.FileEntry.present:type_name -> archive_control.v1.DiskPresence
+	35, // 3: archive_control.v1.FileEntry.ownership:type_name -> archive_control.v1.Ownership
 	0,  // 4: archive_control.v1.FileEntry.outside_change:type_name -> archive_control.v1.OutsideChange
-	35, // 5: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
+	36, // 5: archive_control.v1.ContentTree.resource:type_name -> archive_control.v1.ResourceRef
 	7,  // 6: archive_control.v1.ContentTree.torrent:type_name -> archive_control.v1.TorrentFacts
 	3,  // 7: archive_control.v1.ContentTree.files:type_name -> archive_control.v1.FileEntry
 	8,  // 8: archive_control.v1.ContentTree.partfile:type_name -> archive_control.v1.PartfileFacts
 	9,  // 9: archive_control.v1.ContentTree.totals:type_name -> archive_control.v1.ContentTotals
-	36, // 10: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
+	37, // 10: archive_control.v1.ContentTree.backend_state:type_name -> archive_control.v1.BackendState
 	6,  // 11: archive_control.v1.ContentTree.group:type_name -> archive_control.v1.FileGroup
 	5,  // 12: archive_control.v1.ContentTree.disks:type_name -> archive_control.v1.Disks
-	32, // 13: archive_control.v1.ContentTree.attributes_unknown_before:type_name -> google.protobuf.Timestamp
-	32, // 14: archive_control.v1.ContentTree.recorded_since:type_name -> google.protobuf.Timestamp
-	37, // 15: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
-	38, // 16: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
-	35, // 17: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
-	36, // 18: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
-	32, // 19: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
-	39, // 20: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
-	13, // 21: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
+	33, // 13: archive_control.v1.ContentTree.attributes_unknown_before:type_name -> google.protobuf.Timestamp
+	33, // 14: archive_control.v1.ContentTree.recorded_since:type_name -> google.protobuf.Timestamp
+	38, // 15: archive_control.v1.FileGroup.members:type_name -> archive_control.v1.GroupMember
+	39, // 16: archive_control.v1.FileGroup.linked_inside:type_name -> archive_control.v1.IndexSet
+	36, // 17: archive_control.v1.ResourceSummary.resource:type_name -> archive_control.v1.ResourceRef
+	37, // 18: archive_control.v1.ResourceSummary.backend_state:type_name -> archive_control.v1.BackendState
+	33, // 19: archive_control.v1.ResourceSummary.added_at:type_name -> google.protobuf.Timestamp
+	40, // 20: archive_control.v1.ResourceSummary.share_limits:type_name -> archive_control.v1.ShareLimits
+	14, // 21: archive_control.v1.ResourceSummary.seeding:type_name -> archive_control.v1.SeedingFacts
 	2,  // 22: archive_control.v1.ResourceSummary.read_state:type_name -> archive_control.v1.ReadState
-	32, // 23: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
+	33, // 23: archive_control.v1.ResourceSummary.newest_mtime:type_name -> google.protobuf.Timestamp
 	1,  // 24: archive_control.v1.ResourceSummary.privacy:type_name -> archive_control.v1.Privacy
-	38, // 25: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
-	11, // 26: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
-	40, // 27: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
-	40, // 28: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
-	41, // 29: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
-	42, // 30: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
-	43, // 31: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
-	16, // 32: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
-	14, // 33: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
-	44, // 34: archive_control.v1.StorageEntry.directory:type_name -> archive_control.v1.DirectoryState
-	32, // 35: archive_control.v1.Publishing.first_mtime:type_name -> google.protobuf.Timestamp
-	32, // 36: archive_control.v1.Publishing.last_mtime:type_name -> google.protobuf.Timestamp
-	45, // 37: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
-	46, // 38: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
-	22, // 39: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
-	11, // 40: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
-	21, // 41: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
-	47, // 42: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
-	48, // 43: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
-	32, // 44: archive_control.v1.InventoryQuery.as_of:type_name -> google.protobuf.Timestamp
-	49, // 45: archive_control.v1.InventoryQuery.set_directory:type_name -> archive_control.v1.DirectoryRequest
-	50, // 46: archive_control.v1.InventoryQuery.links:type_name -> archive_control.v1.LinkRequest
-	18, // 47: archive_control.v1.InventoryQuery.search:type_name -> archive_control.v1.FileSearch
-	20, // 48: archive_control.v1.Sharing.users:type_name -> archive_control.v1.FileUser
-	36, // 49: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
-	51, // 50: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
-	43, // 51: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
-	24, // 52: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
-	12, // 53: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
-	26, // 54: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
-	27, // 55: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
-	28, // 56: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
-	29, // 57: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
-	30, // 58: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
-	52, // 59: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
-	47, // 60: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
-	19, // 61: archive_control.v1.InventoryChunk.sharing:type_name -> archive_control.v1.Sharing
-	25, // 62: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
-	10, // 63: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
-	4,  // 64: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
-	3,  // 65: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
-	53, // 66: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
-	54, // 67: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
-	15, // 68: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	39, // 25: archive_control.v1.ResourceSummary.selection:type_name -> archive_control.v1.IndexSet
+	12, // 26: archive_control.v1.ResourceSummary.footprint:type_name -> archive_control.v1.Footprint
+	11, // 27: archive_control.v1.ResourceSummary.mounts:type_name -> archive_control.v1.Mount
+	41, // 28: archive_control.v1.BackendTraits.rereads:type_name -> archive_control.v1.Reread
+	41, // 29: archive_control.v1.BackendTraits.rereads_partial:type_name -> archive_control.v1.Reread
+	42, // 30: archive_control.v1.StorageEntry.root_kind:type_name -> archive_control.v1.RootKind
+	43, // 31: archive_control.v1.StorageEntry.profile:type_name -> archive_control.v1.FilesystemProfile
+	44, // 32: archive_control.v1.StorageEntry.error:type_name -> archive_control.v1.ErrorDetail
+	17, // 33: archive_control.v1.StorageEntry.publishing:type_name -> archive_control.v1.Publishing
+	15, // 34: archive_control.v1.StorageEntry.backend:type_name -> archive_control.v1.BackendTraits
+	45, // 35: archive_control.v1.StorageEntry.directory:type_name -> archive_control.v1.DirectoryState
+	33, // 36: archive_control.v1.Publishing.first_mtime:type_name -> google.protobuf.Timestamp
+	33, // 37: archive_control.v1.Publishing.last_mtime:type_name -> google.protobuf.Timestamp
+	46, // 38: archive_control.v1.InventoryQuery.scope:type_name -> archive_control.v1.InventoryScope
+	47, // 39: archive_control.v1.InventoryQuery.purpose:type_name -> archive_control.v1.InventoryPurpose
+	23, // 40: archive_control.v1.InventoryQuery.filter:type_name -> archive_control.v1.ResourceFilter
+	12, // 41: archive_control.v1.InventoryQuery.footprints:type_name -> archive_control.v1.Footprint
+	22, // 42: archive_control.v1.InventoryQuery.create_root:type_name -> archive_control.v1.RootRequest
+	48, // 43: archive_control.v1.InventoryQuery.record:type_name -> archive_control.v1.OriginList
+	49, // 44: archive_control.v1.InventoryQuery.trash:type_name -> archive_control.v1.TrashRequest
+	33, // 45: archive_control.v1.InventoryQuery.as_of:type_name -> google.protobuf.Timestamp
+	50, // 46: archive_control.v1.InventoryQuery.set_directory:type_name -> archive_control.v1.DirectoryRequest
+	51, // 47: archive_control.v1.InventoryQuery.links:type_name -> archive_control.v1.LinkRequest
+	19, // 48: archive_control.v1.InventoryQuery.search:type_name -> archive_control.v1.FileSearch
+	21, // 49: archive_control.v1.Sharing.users:type_name -> archive_control.v1.FileUser
+	37, // 50: archive_control.v1.ResourceFilter.states:type_name -> archive_control.v1.BackendState
+	52, // 51: archive_control.v1.ResourceFilter.identity:type_name -> archive_control.v1.ResourceIdentity
+	44, // 52: archive_control.v1.InventoryChunk.error:type_name -> archive_control.v1.ErrorDetail
+	25, // 53: archive_control.v1.InventoryChunk.unhashed:type_name -> archive_control.v1.Unhashed
+	13, // 54: archive_control.v1.InventoryChunk.traces:type_name -> archive_control.v1.Trace
+	27, // 55: archive_control.v1.InventoryChunk.resources:type_name -> archive_control.v1.ResourceList
+	28, // 56: archive_control.v1.InventoryChunk.content_tree:type_name -> archive_control.v1.ContentTreePart
+	29, // 57: archive_control.v1.InventoryChunk.jobs:type_name -> archive_control.v1.JobCursorList
+	30, // 58: archive_control.v1.InventoryChunk.routes:type_name -> archive_control.v1.RouteSnapshotList
+	31, // 59: archive_control.v1.InventoryChunk.storage:type_name -> archive_control.v1.StorageList
+	53, // 60: archive_control.v1.InventoryChunk.versions:type_name -> archive_control.v1.VersionList
+	48, // 61: archive_control.v1.InventoryChunk.origins:type_name -> archive_control.v1.OriginList
+	20, // 62: archive_control.v1.InventoryChunk.sharing:type_name -> archive_control.v1.Sharing
+	26, // 63: archive_control.v1.Unhashed.resources:type_name -> archive_control.v1.UnhashedResource
+	10, // 64: archive_control.v1.ResourceList.entries:type_name -> archive_control.v1.ResourceSummary
+	4,  // 65: archive_control.v1.ContentTreePart.header:type_name -> archive_control.v1.ContentTree
+	3,  // 66: archive_control.v1.ContentTreePart.files:type_name -> archive_control.v1.FileEntry
+	54, // 67: archive_control.v1.JobCursorList.entries:type_name -> archive_control.v1.JobCursor
+	55, // 68: archive_control.v1.RouteSnapshotList.entries:type_name -> archive_control.v1.RouteSnapshot
+	16, // 69: archive_control.v1.StorageList.entries:type_name -> archive_control.v1.StorageEntry
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_inventory_proto_init() }
@@ -3809,7 +3909,7 @@ func file_archive_control_v1_inventory_proto_init() {
 	file_archive_control_v1_origins_proto_init()
 	file_archive_control_v1_route_proto_init()
 	file_archive_control_v1_versions_proto_init()
-	file_archive_control_v1_inventory_proto_msgTypes[20].OneofWrappers = []any{
+	file_archive_control_v1_inventory_proto_msgTypes[21].OneofWrappers = []any{
 		(*InventoryChunk_Resources)(nil),
 		(*InventoryChunk_ContentTree)(nil),
 		(*InventoryChunk_Jobs)(nil),
@@ -3825,7 +3925,7 @@ func file_archive_control_v1_inventory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_archive_control_v1_inventory_proto_rawDesc), len(file_archive_control_v1_inventory_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

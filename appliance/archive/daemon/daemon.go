@@ -161,7 +161,7 @@ func (d *Daemon) capabilities() []string {
 		list = append(list, archive.CapDestination)
 	}
 	if d.o.Scrubs != nil {
-		list = append(list, archive.CapScrub)
+		list = append(list, archive.CapScrub, archive.CapMounts)
 	}
 	if _, ok := d.o.Inventory.(backend.Folders); ok {
 		list = append(list, archive.CapFolders, archive.CapBare, archive.CapPackedFiles, archive.CapBesideTorrents, archive.CapTimeRange)

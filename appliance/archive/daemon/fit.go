@@ -64,6 +64,9 @@ func (s *session) fit(m proto.Message) {
 		if !s.accepts(archive.CapWholeDirectory) {
 			m.LinksRevision = ""
 		}
+		if !s.accepts(archive.CapMounts) {
+			m.Mounts = nil
+		}
 		if !s.accepts(archive.CapTrace) {
 			m.Footprint = nil
 		}

@@ -244,7 +244,7 @@ func (c *Content) Doubt(n int, keep func(*Copy) bool) string {
 	if !c.Apart(n, keep) {
 		for _, p := range c.Pairs {
 			if a, b := c.Copies[p.A], c.Copies[p.B]; c.sound(p) && keep(a) && keep(b) && !c.together(p) && p.Disk != No {
-				return fmt.Sprintf("whether %s and %s share a disk is unknown (root.disk in their configurations can say)", a.Daemon, b.Daemon)
+				return unknownDiskText(a, b)
 			}
 		}
 		return "they are not known to be on different disks"

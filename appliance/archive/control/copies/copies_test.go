@@ -32,12 +32,17 @@ func TestVerdicts(t *testing.T) {
 		x := &Copy{DaemonNo: int64(name[0]), Daemon: name, Online: !has("offline"), Complete: !has("partial"), ResourceID: text,
 			Summary: &pb.ResourceSummary{ContentRootId: "r"}, hardware: &pb.Hardware{BootSha256: name, Roots: []*pb.RootDisk{disk}}}
 		for word, do := range map[string]func(){
-			"read":   func() { x.ReadAt = now.Add(-24 * day) },
-			"long":   func() { x.ReadAt = now.Add(-91 * day) },
-			"old":    func() { x.hardware = nil },
-			"sda":    func() { x.hardware.BootSha256, disk.Drives = "host", []string{"sda"} },
-			"sdb":    func() { x.hardware.BootSha256, disk.Drives = "host", []string{"sdb"} },
-			"zfs":    func() { x.hardware.BootSha256 = "host" },
+			"read":  func() { x.ReadAt = now.Add(-24 * day) },
+			"long":  func() { x.ReadAt = now.Add(-91 * day) },
+			"old":   func() { x.hardware = nil },
+			"sda":   func() { x.hardware.BootSha256, disk.Drives = "host", []string{"sda"} },
+			"sdb":   func() { x.hardware.BootSha256, disk.Drives = "host", []string{"sdb"} },
+			"zfs":   func() { x.hardware.BootSha256 = "host" },
+			"share": func() { x.Summary.Mounts = []*pb.Mount{{Path: "m", Device: 1, Remote: true, Encloses: true}} },
+			"inner": func() { x.Summary.Mounts = []*pb.Mount{{Path: "m", Device: 1, Remote: true}} },
+			"local": func() {
+				x.Summary.Mounts = []*pb.Mount{{Path: "m", Device: 1, Drives: []string{"sdb"}, Encloses: true}}
+			},
 			"word":   func() { x.Claimed = true },
 			"tower":  func() { disk.Name = "tower" },
 			"shelf":  func() { disk.Name = "shelf" },
@@ -53,7 +58,12 @@ func TestVerdicts(t *testing.T) {
 	}
 	const good = "safe: 2 copies; every byte at b was verified 24 days ago"
 	const unsure = "unproven: 2 copies, but whether a and b share a disk is unknown (root.disk in their configurations can say)"
+	const mounted = "unproven: 2 copies, but whether a and b share a disk is unknown: at a it lies on another mount (m) than its root"
 	for copies, want := range map[string]string{
+		"a tower share, b shelf read":     mounted,
+		"a tower inner, b shelf read":     mounted,
+		"a tower local, b tower read":     good,
+		"a sda local, b sdb read":         "shared: the copies at a and b are on one disk",
 		"a, b read":                       good,
 		"a sda, b sdb read":               good,
 		"a, b read, c linked":             good,

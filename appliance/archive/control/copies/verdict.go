@@ -5,10 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/archive"
-	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/human"
 )
 
@@ -133,59 +130,3 @@ func pair(copies []*Copy, i, j int) Pair {
 }
 
 func (x *Copy) madeFrom(other *Copy) bool { return x.origin == place{other.DaemonNo, other.ResourceID} }
-
-// sameDisk compares what the roots of two copies lie on. The operator's names decide, unless the daemons see one disk.
-func sameDisk(a, b *Copy) Sharing {
-	rootA, rootB := a.Summary.GetContentRootId(), b.Summary.GetContentRootId()
-	if a.DaemonNo == b.DaemonNo && rootA == rootB && rootA != "" {
-		return Yes
-	}
-	x, y := diskOf(a.hardware, rootA), diskOf(b.hardware, rootB)
-	seen, named := seenDisk(a, b, x, y), x.GetName() != "" && y.GetName() != ""
-	if seen == Unknown && !named && (a.declaredApart(b) || b.declaredApart(a)) {
-		return No
-	}
-	if seen == Yes || !named {
-		return seen
-	}
-	if x.GetName() == y.GetName() {
-		return Yes
-	}
-	return No
-}
-
-func (x *Copy) declaredApart(other *Copy) bool {
-	return x.apartFrom != uuid.Nil && x.apartFrom == other.DaemonID
-}
-
-// seenDisk goes by what the daemons can see. A remote file system may be the other machine's own disk, and two starts of one
-// installation may be one machine or two that were cloned.
-func seenDisk(a, b *Copy, x, y *pb.RootDisk) Sharing {
-	bootA, bootB := a.hardware.GetBootSha256(), b.hardware.GetBootSha256()
-	machineA, machineB := a.hardware.GetMachineSha256(), b.hardware.GetMachineSha256()
-	switch {
-	case x == nil || y == nil || bootA == "" || bootB == "":
-	case bootA == bootB:
-		if x.GetDevice() == y.GetDevice() || slices.ContainsFunc(x.GetDrives(), func(d string) bool { return slices.Contains(y.GetDrives(), d) }) {
-			return Yes
-		}
-		if len(x.GetDrives()) > 0 && len(y.GetDrives()) > 0 {
-			return No
-		}
-	case x.GetRemote() || y.GetRemote():
-	case a.Online && b.Online: // two kernels that run at the same time
-		return No
-	case machineA != "" && machineB != "" && machineA != machineB:
-		return No
-	}
-	return Unknown
-}
-
-func diskOf(h *pb.Hardware, root string) *pb.RootDisk {
-	for _, d := range h.GetRoots() {
-		if d.GetRootId() == root {
-			return d
-		}
-	}
-	return nil
-}

@@ -182,7 +182,7 @@ func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routin
 			list[i] = m
 		}
 	}
-	return nil
+	return noteMounts(s.o.Roots, list)
 }
 
 // refreshing reports a folder whose files differ from its reading only until a job renews that, or rolls back.

@@ -26,13 +26,20 @@ func hardware(roots Roots, disks map[string]string) *pb.Hardware {
 		}
 		d := &pb.RootDisk{RootId: id, Name: disks[id], Remote: root.Remote()}
 		d.Device, _ = root.Identity()
-		names, known := drives(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(d.Device), unix.Minor(d.Device)))
-		if slices.Sort(names); known && len(names) <= valid.MaxDrives {
-			d.Drives = slices.Compact(names)
-		}
+		d.Drives = drivesOf(d.Device)
 		h.Roots = append(h.Roots, d)
 	}
 	return h
+}
+
+// drivesOf names the drives below a file system; nil if they are not known.
+func drivesOf(device uint64) []string {
+	names, known := drives(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(device), unix.Minor(device)))
+	if !known || len(names) > valid.MaxDrives {
+		return nil
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // digestOf hides an identifier that is not to leave the machine; "" if there is none.

@@ -3,6 +3,7 @@ package beneath
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,10 +15,7 @@ import (
 // Mounts lists the mount points below the root, by their names in it, and those of the branches of its mergerfs pool, by
 // their absolute paths. It reads the mount table, because device numbers do not show bind mounts. Without /proc it finds none.
 func (r *Root) Mounts() (inside, branches []string, err error) {
-	table, err := os.ReadFile("/proc/self/mountinfo")
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-		return nil, nil, nil
-	}
+	table, err := readMountTable()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -26,7 +24,7 @@ func (r *Root) Mounts() (inside, branches []string, err error) {
 	for i := range pool {
 		pool[i] = resolvedDir(pool[i])
 	}
-	for _, point := range mountPoints(string(table)) {
+	for _, point := range mountPoints(table) {
 		if name, ok := strings.CutPrefix(point, top); ok {
 			inside = append(inside, pathrule.Spell(name))
 		}
@@ -47,14 +45,57 @@ func resolvedDir(dir string) string {
 
 var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
-// mountPoints parses mountinfo. It skips automount triggers, which stay when their disk is gone.
-func mountPoints(table string) (points []string) {
+// readMountTable returns an empty one without /proc.
+func readMountTable() (string, error) {
+	table, err := os.ReadFile("/proc/self/mountinfo")
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		return "", nil
+	}
+	return string(table), err
+}
+
+func mountPoints(table string) []string { return slices.Sorted(maps.Keys(volumes(table))) }
+
+// volumes parses mountinfo, and names the storage behind each mount point. Bind mounts and btrfs subvolumes of one file system get
+// one name, and so do the datasets of a ZFS pool. It skips automount triggers, which stay when their disk is gone.
+func volumes(table string) map[string]string {
+	byPoint := map[string]string{}
 	for line := range strings.Lines(table) {
 		fields := strings.Split(line, " ")
-		if len(fields) > 5 && !strings.Contains(line, " - autofs ") {
-			points = append(points, mountEscapes.Replace(fields[4]))
+		if len(fields) <= 5 || strings.Contains(line, " - autofs ") {
+			continue
+		}
+		volume := fields[2]
+		if _, rest, isZFS := strings.Cut(line, " - zfs "); isZFS {
+			dataset, _, _ := strings.Cut(rest, " ")
+			pool, _, _ := strings.Cut(dataset, "/")
+			volume = "zfs " + pool
+		}
+		byPoint[mountEscapes.Replace(fields[4])] = volume // a later mount hides an earlier one
+	}
+	return byPoint
+}
+
+// ForeignMounts lists the mount points below the root that lead to other storage than the root's, by their names in it, in order.
+func (r *Root) ForeignMounts() ([]string, error) {
+	table, err := readMountTable()
+	return foreignMounts(table, resolvedDir(r.dir)), err
+}
+
+func foreignMounts(table, top string) (names []string) {
+	byPoint, own := volumes(table), ""
+	for _, point := range slices.Sorted(maps.Keys(byPoint)) { // the root's own mount is the last of those above it
+		if strings.HasPrefix(top, strings.TrimSuffix(point, "/")+"/") {
+			own = byPoint[point]
+		} else if name, inside := strings.CutPrefix(point, top); inside && byPoint[point] != own {
+			names = append(names, pathrule.Spell(name))
 		}
 	}
-	slices.Sort(points)
-	return slices.Compact(points)
+	return names
+}
+
+// MountedAt gives the device of a mount point below the root, and whether its disks may belong to another machine.
+func (r *Root) MountedAt(name string) (device uint64, remote bool) {
+	dir := pathrule.Raw(r.Path(name))
+	return deviceOf(dir), mayBeRemote(dir)
 }

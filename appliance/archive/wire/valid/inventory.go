@@ -119,6 +119,17 @@ func (c *checker) summary(m *pb.ResourceSummary) {
 	c.hashOrEmpty("attributes_revision", m.AttributesRevision)
 	c.hashOrEmpty("links_revision", m.LinksRevision)
 	optional(c, "footprint", m.Footprint, (*checker).footprint)
+	c.must(len(m.Mounts) <= MaxResourceMounts, "mounts", "must have at most "+itoa(MaxResourceMounts)+" elements")
+	each(c, "mounts", m.Mounts, (*checker).mount)
+}
+
+// MaxResourceMounts is how many mounts the summary of a resource can name.
+const MaxResourceMounts = 16
+
+func (c *checker) mount(m *pb.Mount) {
+	c.spelled("path", m.Path)
+	c.must(len(m.Drives) <= MaxDrives, "drives", "must have at most "+itoa(MaxDrives)+" elements")
+	c.sizes("drives", m.Drives, 1, 64)
 }
 
 func (c *checker) footprint(m *pb.Footprint) {

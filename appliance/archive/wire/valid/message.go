@@ -60,6 +60,8 @@ func Message(m proto.Message) error {
 		return run(m, (*checker).fileFinding)
 	case *pb.Hardware:
 		return run(m, (*checker).hardware)
+	case *pb.Mount:
+		return run(m, (*checker).mount)
 	case *pb.RootDisk:
 		return run(m, (*checker).rootDisk)
 	case *pb.ExpireVersions:

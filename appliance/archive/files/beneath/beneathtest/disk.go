@@ -121,3 +121,10 @@ func MountFUSE(t testing.TB, dir string, command []string) (disks []string) {
 	mount(t, dir, command[0], slices.Concat(command[1:], []string{strings.Join(disks, ":"), dir})...)
 	return disks
 }
+
+// MountShare shows an existing directory at dir until the end of the test, as sshfs or NFS would.
+func MountShare(t testing.TB, shared, dir string) {
+	t.Helper()
+	needs.Root(t)
+	mount(t, dir, "bindfs", shared, dir)
+}
