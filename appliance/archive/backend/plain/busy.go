@@ -72,6 +72,13 @@ func (s *snapshot) units() (list []unit) {
 	return list
 }
 
+// isPartOfDatabase reports a companion at the top of a root that is no resource of its own. The capture of an open database has what
+// its companions hold, and SQLite rebuilds the shared memory.
+func isPartOfDatabase(root *beneath.Root, name string) bool {
+	database, isCompanion := folder.DatabaseOf(name)
+	return isCompanion && capture.IsDatabase(root, database) && (name == database+folder.SHM || root.InUse(database))
+}
+
 // busyNote is that of the first file that is left out as busy; "" if none is. It tells a folder of logs from an emptied one.
 func (s *snapshot) busyNote() string {
 	for _, f := range s.others {
@@ -108,6 +115,7 @@ func (b *Backend) serveBusy(ctx context.Context, s *snapshot) error {
 		write := b.unrest.lastWrite(s.res.id, u.path)
 		switch {
 		case kept[u.path] != nil:
+		case live == nil && s.entry(s.res.name) != nil: // a companion at the top of a root; hiding it would leave an empty resource
 		case live == nil:
 			u.hide(changes)
 		case !u.busy, !u.database && !write.mapped && now.Sub(write.since) < captureAfter:
@@ -144,6 +152,9 @@ func (u unit) withoutCapture(s *snapshot, changes map[string]*diskFile, failure 
 	why := u.skipped
 	if failure != nil && why == keepsChanging {
 		why = folder.NoteBusy + " it keeps changing, and cannot be captured: " + shown(failure.Error())
+	}
+	if failure != nil && why == "" && u.database && u.path == s.res.name { // its WAL is not copied with it
+		why = folder.NoteBusy + " it is open, and cannot be captured: " + shown(failure.Error())
 	}
 	for _, part := range u.parts() {
 		f := s.entry(part)

@@ -189,9 +189,11 @@ func (b *Backend) walkRoots(ctx context.Context, f *found) (places map[string][]
 				if dir == "" && (e.Name == controlDir || strings.HasPrefix(e.Name, disk.TempPrefix)) {
 					return nil
 				}
-				if dir == "" && (e.Type == 0 || e.Type.IsDir()) {
+				switch {
+				case dir != "", e.Type == 0 && isPartOfDatabase(r.Dir, e.Name):
+				case e.Type == 0 || e.Type.IsDir():
 					tops = append(tops, place{i, e.Name})
-				} else if dir == "" {
+				default:
 					strays = append(strays, b.special(i, e))
 				}
 				if names[e.Name] && e.Type&fs.ModeSymlink == 0 && len(places[e.Name]) < maxPlaces {
