@@ -274,20 +274,22 @@ func (v survey) deletedFolders(ctx context.Context, f *archiveFacts) error {
 		things = "files or folders"
 	}
 	for _, x := range list {
-		source, what := f.daemon(x.DaemonNo), "deleted"
+		source := f.daemon(x.DaemonNo)
 		if f.movedTo(source, x.IntactAt).No != 0 {
 			continue
 		}
+		// A move is recognized only within a daemon, or if the folder arrives unchanged at the top of another backed-up directory.
+		what := "deleted at " + source.Name + ", or moved away"
 		if x.Emptied {
-			what = "emptied"
+			what = "emptied at " + source.Name
 		}
 		c := Concern{Key: deletionKey(source.ID, x.ResourceID()), ID: source.ID, Name: x.Name(), Since: x.At,
 			Detail: "Policy " + x.Policy.Name + " keeps its copies. If you meant to do this, there is nothing to do.",
 			Next:   restoreCommand(x.Policy, x.Name())}
 		c.group, c.pending = source.ID.String(), x.Undecided || x.IsOneOfFew
 		c.causes = []notify.CaseID{{Condition: condition.PolicyUnmet.Name, Key: shortfallKey(x.Policy.ID, "")}} // such as a path that is gone
-		c.headline = x.Name() + " (" + human.Count(x.Was.GetFileCount(), "file") + ") was " + what + " at " + source.Name + ", and only its backup is left"
-		c.plural = "{n} " + things + " were deleted or emptied at " + source.Name + ", and only their backups are left: {names}"
+		c.headline = x.Name() + " (" + human.Count(x.Was.GetFileCount(), "file") + ") was " + what + "; its backup is kept"
+		c.plural = "{n} " + things + " were deleted or emptied at " + source.Name + ", or moved away; their backups are kept: {names}"
 		v.add(condition.FolderDeleted, c)
 	}
 	return err

@@ -273,7 +273,7 @@ func (e archiveEnd) shortfall(ctx context.Context, p *policy.Policy) (notify.End
 			"Before the hold, the copy took changes that Signalbox cannot judge, and so may those of other folders. "+
 				"Unless you meant them or have undone them, run `"+restoreBefore(p, x)+"`."), err
 	case x.HasLeftSource() && p.Rule.Backup != nil:
-		return removed(name+" is no longer in "+p.Rule.Backup.From.String()+", and only its backup is left",
+		return removed(name+" is no longer in "+p.Rule.Backup.From.String()+"; its backup is kept",
 			"If you did not mean to delete it, run `"+restoreCommand(p, name)+"`."), err
 	case p.Rule.Backup != nil && isOnHold(p):
 		return removed("a change in "+p.Rule.Backup.From.String()+" is still on hold, although "+cmp.Or(name, "the rest")+" is backed up again",

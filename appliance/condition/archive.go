@@ -24,7 +24,7 @@ var (
 	})
 	FolderDeleted = declare(Condition{
 		Name: "folder_deleted", Level: Advice, Scope: Archive, Of: "daemon", CatchAllsOnly: true,
-		Title:  "a file or folder was deleted or emptied at archive daemon {id}, and only its backup is left",
+		Title:  "a file or folder was deleted or emptied at archive daemon {id}, or moved away; its backup is kept",
 		Remedy: "signalbox versions restore FOLDER",
 		Cause:  "a folder that a policy keeps was [deleted or emptied](../archive-folders.md#what-happens-to-the-copy) in the last 24 hours",
 	})

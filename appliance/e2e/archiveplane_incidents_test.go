@@ -70,7 +70,7 @@ func TestADeletedOrEmptiedFolderIsReportedOnce(t *testing.T) {
 			r.Count(`SELECT count(*) FROM meta WHERE key LIKE 'archive_deleted:%'`) == 3
 	})
 	r.allClocksBy(2 * time.Minute)
-	const both = "2 folders were deleted or emptied at from, and only their backups are left"
+	const both = "2 folders were deleted or emptied at from, or moved away; their backups are kept"
 	if m := r.tells(alerts, both); !strings.Contains(m.subject, "letters") || !strings.Contains(m.subject, "music") {
 		t.Errorf("the message is %q", m.text)
 	}
