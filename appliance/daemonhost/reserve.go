@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"sync"
 
-	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/beneath"
 )
 
@@ -17,6 +16,15 @@ const (
 	// nearlyFull is too little for the list of a small folder.
 	nearlyFull = 1 << 20
 )
+
+// reserveFor is smaller on a disk with little free space, which is the likeliest to fill up. It is 0 if it would be too small to help.
+func reserveFor(free uint64) int64 {
+	size := min(free/32, reserveBytes)
+	if size < 2*nearlyFull {
+		return 0
+	}
+	return int64(size)
+}
 
 // reserve is that file.
 type reserve struct {
@@ -38,23 +46,23 @@ func (r *reserve) adjust(outbox *beneath.Root) {
 	case free < nearlyFull:
 		_ = os.Remove(r.path)
 		r.tried = false
-	case !r.tried && free > archive.DefaultKeepFreeBytes+reserveBytes:
+	case !r.tried && reserveFor(free) > 0:
 		r.tried = true
-		r.make()
+		r.make(reserveFor(free))
 	}
 }
 
-func (r *reserve) make() {
-	if info, err := os.Lstat(r.path); err == nil && info.Size() == reserveBytes {
+func (r *reserve) make(size int64) {
+	if info, err := os.Lstat(r.path); err == nil && info.Size() >= size {
 		return
 	}
-	_ = os.Remove(r.path) // what a crash has left
+	_ = os.Remove(r.path) // a smaller one, or what a crash has left
 	f, err := os.OpenFile(r.path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return
 	}
 	defer func() { _ = f.Close() }()
-	if allocate(f, reserveBytes) != nil {
+	if allocate(f, size) != nil {
 		_ = os.Remove(r.path)
 	}
 }
