@@ -106,6 +106,9 @@ func (d *Daemon) trashFolder(ctx context.Context, q *pb.TrashRequest) error {
 	err := d.o.Store.View(ctx, func(tx store.Reader) error {
 		jobs, err := activeJobs(tx)
 		for _, j := range jobs {
+			if j.Role == pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE && j.Definition.GetTree().GetLive() { // it expects its source to change
+				continue
+			}
 			used := []string{j.Definition.GetTree().GetRefresh().GetResourceId(), j.Definition.GetEviction().GetTargetCommit().GetResource().GetResourceId(),
 				j.Definition.GetSource().GetResourceId()}
 			busy = busy || slices.Contains(used, q.GetResourceId())

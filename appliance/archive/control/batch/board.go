@@ -26,6 +26,7 @@ type Machine struct {
 	Barred  bool // two databases answer to its id
 	Limit   int
 	Working int // jobs that count against the limit, whoever started them
+	Filling int // jobs that wait for space here, and count only against further jobs that write here
 	Open    int // all jobs that have not ended
 	Most    int // open jobs that it can have; 0: not known
 	// Unchecked: it is too old to check a source before it evicts it.
@@ -125,7 +126,7 @@ func (b *board) blocked(batch *Batch, l lane, named uuid.UUID) string {
 		switch {
 		case m.Limit == 0:
 			return m.stoppedText()
-		case m.Working >= m.Limit:
+		case m.Working >= m.Limit, m == target && l.operation == transferJob && m.Working+m.Filling >= m.Limit:
 			return fmt.Sprintf("daemon %s is at its limit of %s", m.Name, human.Count(m.Limit, "job"))
 		case (l.operation == evictJob || batch.Operation == Move) && m.isTrashFull():
 			return m.trashFullText()

@@ -56,13 +56,20 @@ func selectBoard(tx store.Reader, routes []route.View, exceptNo int64) (*board, 
 			sourceNo, targetNo int64
 			state              pb.JobState
 			wait               pb.WaitReason
-			onHold             bool
+			onHold, staged     bool
 		)
-		err := row.Scan(&sourceNo, &targetNo, &state, &wait, &onHold)
+		err := row.Scan(&sourceNo, &targetNo, &state, &wait, &onHold, &staged)
 		// A job that waits for a disk in a drawer must not take a place at its other daemon for weeks.
-		b.count(sourceNo, targetNo, atWork(state, wait) && !onHold && !b.diskAway(sourceNo) && !b.diskAway(targetNo))
+		working := atWork(state, wait) && !onHold && !b.diskAway(sourceNo) && !b.diskAway(targetNo)
+		// Nor must one whose target is full, which can also still be restored from.
+		if target := b.machines[targetNo]; working && staged && wait == pb.WaitReason_WAIT_REASON_NO_SPACE && target != nil {
+			working = false
+			target.Filling++
+		}
+		b.count(sourceNo, targetNo, working)
 		return err
-	}, `SELECT coalesce(source_daemon_no, 0), coalesce(target_daemon_no, 0), state, wait_reason, `+job.SQLOnHold+` FROM archive_jobs
+	}, `SELECT coalesce(source_daemon_no, 0), coalesce(target_daemon_no, 0), state, wait_reason, `+job.SQLOnHold+`,
+		`+jobsql.Transfer+` AND plan_position > 0 FROM archive_jobs
 		WHERE `+jobsql.Open+` AND job_no <> ?`, exceptNo)
 }
 

@@ -12,9 +12,10 @@ import (
 
 // selectLastTransfer reads the last job that had brought a folder up to its source by a time. Where a policy refreshes the folder,
 // one that only adds files does not count: the refresh was held.
+// It dates a transfer by its start, since one that was interrupted brings the state of that time.
 func selectLastTransfer(tx store.Reader, k *Keeper, resourceID string, by time.Time) (u update, err error) {
 	var definition []byte
-	_, err = store.Found(tx.QueryRow(`SELECT e.stored_at, j.definition FROM archive_jobs j
+	_, err = store.Found(tx.QueryRow(`SELECT j.created_at, j.definition FROM archive_jobs j
 		CROSS JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
 		WHERE j.`+jobsql.Transfer+` AND j.target_daemon_no = ? AND j.request -> 'mend' IS NULL AND e.stored_at <= ? AND instr(e.evidence, ?) > 0
 			AND NOT (? AND j.request -> 'add_only' IS NOT NULL AND j.request -> 'from_copy' IS NULL)

@@ -13,7 +13,7 @@ import (
 // update says how far a copy had followed its source by some time. It is zero for one that no job is known to have made.
 type update struct {
 	state    string    // the fingerprint that the source had at the last transfer; may be empty
-	copiedAt time.Time // when that state last reached any copy
+	copiedAt time.Time // when the last transfer of that state to any copy began
 	// followedAt is the last transfer, rename or emptying that this copy knows of. The latter two change none of its files.
 	followedAt time.Time
 }

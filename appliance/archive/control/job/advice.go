@@ -208,7 +208,14 @@ func (jt *jobTx) holder() (uuid.UUID, error) {
 		if err != nil {
 			return uuid.Nil, err
 		}
-		if no != 0 && no != jt.row.No {
+		if no == 0 || no == jt.row.No {
+			continue
+		}
+		borrows, err := jt.borrows(r, no)
+		if err != nil {
+			return uuid.Nil, err
+		}
+		if !borrows {
 			row, err := jobByNo(jt.rtx, no)
 			return row.ID, err
 		}

@@ -107,7 +107,11 @@ func (jt *jobTx) undoRequest() (r Request, err error) {
 	if err != nil {
 		return r, err
 	}
-	if holder != 0 {
+	lends, err := LendsSource(jt.rtx, holder, target.No)
+	if err != nil {
+		return r, err
+	}
+	if holder != 0 && !lends {
 		other, err := jobByNo(jt.rtx, holder)
 		if err != nil {
 			return r, err

@@ -30,8 +30,13 @@ func (pl *planner) underWay(c *copies.Content) (outcome, bool) {
 		}
 		return outcome{}, true
 	}
+	for _, t := range pl.transfers.ofTree(c) {
+		if !pl.mayOvertake(t) {
+			return waitf("job %s is working on it", t.id), true
+		}
+	}
 	for _, a := range pl.attempts[c.Key] {
-		if a.state == batch.Running {
+		if a.state == batch.Running && !pl.mayOvertake(pl.transfers.byNo[a.jobNo]) {
 			return waitf("its job is ending"), true
 		}
 		if no := pl.unlisted(a, c); no != 0 && pl.machines[no] != nil {

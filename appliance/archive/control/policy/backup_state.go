@@ -284,6 +284,8 @@ func (j *backupJudge) unmet() finding {
 			j.policyCommand("approve"))
 	case len(d.Held) > 0:
 		return atRisk(j.policyCommand("approve"), "an unusual change waits for your approval, in %s: %s", what, d.Held[0].Why)
+	case d.behind != nil:
+		return j.interruptedCopy(list)
 	case d.CalledOff:
 		return atRisk(j.policyCommand("retry"), "a user has cancelled the copying of %s", what)
 	case kind == noSpace && j.hasReserveLeft():
@@ -333,6 +335,8 @@ func (j *backupJudge) pending() finding {
 			what, human.FlooredSpan(left))}
 	case !j.target.Online:
 		return atRisk("", "the destination is away, and has no current copy of %s", what)
+	case j.interruptedCopy(list).state != "":
+		return j.interruptedCopy(list)
 	case j.behind && !j.routes[way{j.source.No, j.target.No}]:
 		return atRisk(j.policyCommand("show"), "%s cannot reach %s, which has no current copy of %s", b.From.Machine, b.To.Machine, what)
 	case j.behind:

@@ -52,6 +52,9 @@ func (w *world) loadHistory(tx store.Reader, key string) (err error) {
 	if w.absent, err = copies.Absences(tx, key); err != nil {
 		return err
 	}
+	if w.transfers, err = selectOpenTransfers(tx); err != nil {
+		return err
+	}
 	w.open, err = selectOpenJobs(tx)
 	return err
 }

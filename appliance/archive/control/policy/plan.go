@@ -71,6 +71,8 @@ type Decision struct {
 	corrupt   bool         // one of its copies is
 	diskLost  bool         // its source's new disk lacks it
 	seeder    *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
+
+	behind *openTransfer // as in outcome
 }
 
 // Plan is what a policy would do now.
@@ -274,6 +276,8 @@ type outcome struct {
 	calledOff bool
 	kind      TroubleKind // of the problem
 	targetNo  int64       // that has no space
+
+	behind *openTransfer // the interrupted one that it waits for
 }
 
 func problemf(format string, args ...any) outcome {
@@ -296,6 +300,10 @@ func (pl *planner) decide(c *copies.Content) Decision {
 	}
 	d.comparing, d.lacksCopy = comparing, pl.lacksCopy(c)
 	if s := o.step; s != nil && !s.Target.Online && s.Target.Away.Allowed > 0 { // its absence has a limit of its own
+		d.lacksCopy = false
+	}
+	d.behind = o.behind
+	if pl.awaitsRemovable(o.behind) {
 		d.lacksCopy = false
 	}
 	if s := o.step; s != nil && !isTorrent(c) {
@@ -407,9 +415,15 @@ func (pl *planner) lacksEvicted(c *copies.Content) bool {
 
 // next finds the one next step: copies first, and only then the source.
 func (pl *planner) next(c *copies.Content) outcome {
-	if o, ok := pl.underWay(c); ok {
-		return o
+	o, busy := pl.underWay(c)
+	if !busy {
+		o = pl.wanted(c)
 	}
+	return pl.behindTransfers(c, o, busy)
+}
+
+// wanted is the next step if no job is in the way.
+func (pl *planner) wanted(c *copies.Content) outcome {
 	if c.Independent() == 0 {
 		return pl.nothingSound(c)
 	}

@@ -249,6 +249,9 @@ func (s *Service) Admit(tx *store.Tx, it *batch.Item, jobNo int64, previewed *pb
 		return false, err
 	}
 	pl := w.planner(w.policies[at])
+	if pl.p.Rule.Backup != nil { // as in its plan
+		w.attempts = filtered(w.attempts, func(a attempt) bool { return a.policyNo != pl.p.No })
+	}
 	if !pl.admits(c.Among(pl.p.Rule.seesCopy), it) {
 		return false, nil
 	}

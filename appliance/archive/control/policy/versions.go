@@ -87,7 +87,7 @@ func (w *world) expiries() (list []expiry) {
 	contested := w.contested()
 	for _, own := range w.contents {
 		covering := slices.DeleteFunc(slices.Clone(w.policies), func(p *Policy) bool { return !p.Rule.Refresh || p.source(own) == nil })
-		if _, busy := w.jobOn(own); busy || isTorrent(own) || len(covering) == 0 {
+		if _, busy := w.jobOn(own); busy || len(w.transfers.ofTree(own)) > 0 || isTorrent(own) || len(covering) == 0 {
 			continue
 		}
 		var versions, deleted time.Duration

@@ -33,11 +33,12 @@ type world struct {
 	commits    batch.Commits
 	givenUp    map[string][]givenUp        // by the key of the content
 	attempts   map[string][]attempt        // by that key, oldest first
-	open       map[string]openJob          // by each identity of the content
+	open       map[string]openJob          // by each identity of the content; without the transfers that lend their source
 	absent     map[string][]copies.Absence // by the key of the content
 	restore    restoreHolds
 	delays     batch.Delays
 
+	transfers       openTransfers
 	halfRestored    map[batch.RestoredFolder]bool
 	restoredSources restoredSources
 

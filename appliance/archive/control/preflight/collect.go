@@ -199,6 +199,11 @@ func (p *collector) holder(tx store.Reader, f *Facts, o order) error {
 		if shares, err := job.SharesFolder(tx, holderNo, f.Source.Ref.No, o.request.ResourceID); shares || err != nil {
 			return shares, err
 		}
+		if f.Operation != evict {
+			if lends, err := job.LendsSource(tx, holderNo, daemonNo); lends || err != nil {
+				return lends, err
+			}
+		}
 		if f.Operation != transfer || daemonNo != f.Source.Ref.No {
 			return false, nil
 		}

@@ -1,0 +1,147 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/copies"
+)
+
+// A transfer can wait for weeks, as for a disk in a drawer. It must then hold up no copy to another place, and whatever it does hold up
+// must say so.
+
+// openTransfer is a transfer of a folder that has passed its preflight and has not ended.
+type openTransfer struct {
+	no                 int64
+	id                 uuid.UUID
+	policy             string // its ID; "" for a user's job
+	sourceNo, targetNo int64
+	lends              bool // see job.SQLLendsSource
+	held               bool
+	wait               pb.WaitReason
+}
+
+// openTransfers finds them by what they have reserved.
+type openTransfers struct {
+	byNo       map[int64]*openTransfer
+	byTree     map[string][]*openTransfer
+	byResource map[spot][]*openTransfer
+}
+
+// ofTree are those that copy this state of a folder.
+func (all openTransfers) ofTree(c *copies.Content) []*openTransfer {
+	return all.byTree[c.Identity.GetTreeFingerprint()]
+}
+
+// of also has those that read or write one of its copies in another state.
+func (all openTransfers) of(c *copies.Content) []*openTransfer {
+	list := slices.Clone(all.ofTree(c))
+	for _, x := range c.Copies {
+		list = append(list, all.byResource[spotOf(x)]...)
+	}
+	return list
+}
+
+// obstacle is what a transfer waits for, if that may take long; "" otherwise.
+func (w *world) obstacle(t *openTransfer) string {
+	for _, no := range []int64{t.targetNo, t.sourceNo} {
+		switch m := w.machines[no]; {
+		case m == nil:
+		case m.Away.Disk:
+			return "the disk of daemon " + m.Name
+		case !m.Online:
+			return "daemon " + m.Name + ", which is offline"
+		}
+	}
+	switch {
+	case t.held:
+		return "a user's decision"
+	case t.wait == pb.WaitReason_WAIT_REASON_NO_SPACE:
+		return "space on a full disk"
+	case t.wait == pb.WaitReason_WAIT_REASON_ROUTE_NOT_READY:
+		return "a connection between its daemons"
+	}
+	return ""
+}
+
+func (w *world) obstacleText(t *openTransfer) string {
+	return fmt.Sprintf("job %s waits for %s", t.id, w.obstacle(t))
+}
+
+// isElsewhere reports a transfer that only reads the folder, for a daemon that the policy has nothing to do with.
+func (pl *planner) isElsewhere(t *openTransfer) bool {
+	return t.lends && !slices.ContainsFunc(pl.daemons, func(m *batch.Machine) bool { return m.No == t.targetNo })
+}
+
+// mayOvertake reports a transfer that the policy's copies to other places need not wait for.
+func (pl *planner) mayOvertake(t *openTransfer) bool {
+	if t == nil || !t.lends {
+		return false
+	}
+	return pl.isElsewhere(t) || pl.obstacle(t) != "" && t.targetNo != pl.machine(pl.p.Rule.Source).No
+}
+
+// isOnItsWay reports a target that such a transfer is still to bring the folder to.
+func (pl *planner) isOnItsWay(c *copies.Content, targetNo int64) bool {
+	return slices.ContainsFunc(pl.transfers.of(c), func(t *openTransfer) bool { return t.targetNo == targetNo && pl.mayOvertake(t) })
+}
+
+// interrupted is a transfer of the content that has an obstacle and concerns the policy; nil if there is none.
+func (pl *planner) interrupted(c *copies.Content) *openTransfer {
+	for _, t := range pl.transfers.of(c) {
+		if pl.obstacle(t) != "" && !pl.isElsewhere(t) {
+			return t
+		}
+	}
+	return nil
+}
+
+// behindTransfers turns the next step into a wait if an open transfer is in its way. busy: the outcome is that of underWay.
+func (pl *planner) behindTransfers(c *copies.Content, o outcome, busy bool) outcome {
+	evicts := o.step != nil && o.step.Request.Operation == evict
+	t := pl.interrupted(c)
+	if t == nil {
+		if open := pl.transfers.of(c); evicts && len(open) > 0 {
+			return waitf("job %s is working on it", open[0].id)
+		}
+		return o
+	}
+	isOwn := t.policy == pl.p.ID.String()
+	switch {
+	case pl.mayOvertake(t):
+		if o.step != nil && !evicts {
+			return o
+		}
+	case !busy && (o.step == nil || pl.p.Rule.Backup == nil): // such a step is put off, and reported if that lasts
+		return o
+	}
+	blocked := outcome{why: pl.obstacleText(t), behind: t}
+	// The alerts about that job do not tell that a backup is falling behind.
+	if pl.p.Rule.Backup != nil && !isOwn && pl.lacksCopy(c) && pl.machine(pl.p.Rule.Source).Online {
+		blocked.problem, blocked.kind = blocked.why, jobBlocked
+	}
+	return blocked
+}
+
+// awaitsRemovable reports a transfer whose target is away and may be, which has a limit of its own.
+func (w *world) awaitsRemovable(t *openTransfer) bool {
+	if t == nil {
+		return false
+	}
+	m := w.machines[t.targetNo]
+	return m != nil && !m.Online && m.Away.Allowed > 0
+}
+
+// interruptedCopy is the finding of a backup whose folders wait behind a transfer; zero if none does.
+func (j *backupJudge) interruptedCopy(list []Decision) finding {
+	list = slices.DeleteFunc(slices.Clone(list), func(d Decision) bool { return d.behind == nil })
+	if len(list) == 0 {
+		return finding{}
+	}
+	t := list[0].behind
+	return atRisk("signalbox jobs explain "+t.id.String(), "%s cannot be copied yet: %s", named(list[0].Name, len(list)), j.obstacleText(t))
+}
