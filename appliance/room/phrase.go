@@ -165,6 +165,11 @@ func ReadObjection(body string, names ...string) (objects, isPlain bool) {
 	return true, isShort || opensWith(words, retractions) && !opensWith(words, smallTalk)
 }
 
+// IsSmallTalk reports whether a message only begins like an objection, as "no rush" does.
+func IsSmallTalk(body string, names ...string) bool {
+	return opensWith(openingWords(body, names, hesitations...), smallTalk)
+}
+
 // IsDenial reports whether a message says "no" and nothing that takes an order back, as the answer to any question may.
 func IsDenial(body string, names ...string) bool {
 	words := openingWords(body, names, hesitations...)

@@ -30,22 +30,27 @@ const ObjectionPeriod = 5 * time.Minute
 const howToOrder = "If it is a new order, put another word first, as in `@%[1]s now stop nginx`."
 
 // objectsTo reports whether a text of the scene's actor is an objection to the agent. In the thread of an order it need not be plain,
-// unless the program takes follow-ups and so can act on a correction.
+// unless the agent can act on a correction: a program that takes follow-ups, or another client that the text mentions.
 func (s *scene) objectsTo(tx store.Reader, body string, m *room.Member, held map[int64]string, inOrdersThread bool) (bool, error) {
 	objects, isPlain := room.ReadObjection(body, m.Agent.Name, m.Alias)
 	if _, _, isCommand := room.ParseTyped(body); !objects || isCommand { // a command in a channel's history arrives as a text
 		return false, nil
 	}
 	runner, needsMention, err := selectRunner(tx, m.Agent.No)
-	if err != nil || !runner {
+	if err != nil || !runner && room.IsSmallTalk(body, m.Agent.Name, m.Alias) {
 		return false, err
 	}
-	if !needsMention && (!isPlain || room.IsCorrection(body, m.Agent.Name, m.Alias)) {
+	meant, _, err := meantBy(tx, s.cast, body, held)
+	if err != nil {
+		return false, err
+	}
+	isMeant := slices.Contains(meant, m.Agent.No)
+	takesCorrection := runner && !needsMention || !runner && isMeant
+	if takesCorrection && (!isPlain || room.IsCorrection(body, m.Agent.Name, m.Alias)) {
 		return false, nil
 	}
-	meant, _, err := meantBy(tx, s.cast, body, held)
-	if err != nil || len(meant) > 0 {
-		return slices.Contains(meant, m.Agent.No), err
+	if len(meant) > 0 {
+		return isMeant, nil
 	}
 	if inOrdersThread {
 		intent, err := s.intentOf(tx, body, m)
@@ -160,9 +165,21 @@ func (t *Timeline) takeBack(tx *store.Tx, s *scene, body string, d Delay, member
 	if objects, _ := room.ReadObjection(body, s.cast.Names()...); !objects {
 		return nil, nil
 	}
+	open, err := t.readClientOrders(tx, s)
+	if err != nil {
+		return nil, err
+	}
 	var notices []reply
 	for i := range members {
 		m := &members[i]
+		if len(open.byAgent[m.Agent.No]) > 0 {
+			replies, err := t.takeBackFromClient(tx, s, body, m, held, open)
+			if err != nil {
+				return nil, err
+			}
+			notices = append(notices, replies...)
+			continue
+		}
 		orders, objects, err := s.objectedOrders(tx, body, m, held)
 		if err == nil && objects && len(orders) == 0 {
 			err = s.markIfLate(tx, m.Agent.No, d)
@@ -240,21 +257,30 @@ func (t *Timeline) takeBackOrders(tx *store.Tx, s *scene, orders []Run) (notices
 	return notices, nil
 }
 
-// withdrawOrders withdraws queued orders to one agent, and returns the notice. Orders in other threads also get one there.
+// withdrawOrders withdraws queued orders to one agent, and returns the notice.
 func (t *Timeline) withdrawOrders(tx *store.Tx, s *scene, orders []Run) (reply, error) {
 	for _, r := range orders {
 		if err := t.withdrawOrder(tx, r, s.stopTime(tx)); err != nil {
 			return reply{}, err
 		}
 	}
-	body := fmt.Sprintf(objectedNotice, orders[0].AgentName, s.actor.Name)
+	var elsewhere []thread
 	for _, r := range s.elsewhere(orders) {
-		s.otherThreads = append(s.otherThreads, threadNotice{r.thread(), body})
+		elsewhere = append(elsewhere, r.thread())
 	}
-	if len(orders) > 1 {
-		body = fmt.Sprintf(objectedToManyNotice, orders[0].AgentName, s.actor.Name, len(orders))
+	return s.announceObjected(orders[0].AgentName, len(orders), elsewhere), nil
+}
+
+// announceObjected returns the notice for n withdrawn orders to an agent. Those in other threads also get one there.
+func (s *scene) announceObjected(agentName string, n int, elsewhere []thread) reply {
+	body := fmt.Sprintf(objectedNotice, agentName, s.actor.Name)
+	for _, root := range elsewhere {
+		s.otherThreads = append(s.otherThreads, threadNotice{root, body})
 	}
-	return reply{body: body, short: "did not start"}, nil
+	if n > 1 {
+		body = fmt.Sprintf(objectedToManyNotice, agentName, s.actor.Name, n)
+	}
+	return reply{body: body, short: "did not start"}
 }
 
 // withdrawOrder ends a queued run, which stays on record for markIfLate, and takes back its mention.

@@ -328,7 +328,7 @@ func TestOnlyItsSendersObjectionWithdrawsAnOrder(t *testing.T) {
 	run := r.next("@bot wipe")
 
 	r.follow(run, r.ann, "@bot and restart")
-	r.answered(r.follow(run, r.ann, "wait"), objected, "is still running or queued")
+	r.answered(r.follow(run, r.ann, "wait"), objected, "is still running or queued", "peer did not start")
 	r.finishAsScript(run)
 	r.next("")
 }

@@ -45,6 +45,9 @@ func (t *Timeline) EditDelayed(tx *store.Tx, it room.Item, body string, d Delay)
 	if err := t.withdrawEdit(tx, edited, it.Body); err != nil {
 		return edited, false, err
 	}
+	if err := t.takeBackByNewText(tx, edited, it.Body); err != nil {
+		return edited, false, err
+	}
 	return edited, addressed, dateRuns(tx, it.No, d.WrittenAt)
 }
 

@@ -23,7 +23,14 @@ type queuedMention struct {
 	byEdit                    bool // the event is that of the notice of an edit
 	delivered                 bool
 	answered                  bool // the agent has since posted in its thread
+	unconfirmed               bool // an MCP host has received it, and another will if that one is gone
 }
+
+// wasReceived also knows of a delivery from before a restart.
+func (m queuedMention) wasReceived() bool { return m.delivered || m.unconfirmed }
+
+// isDeliverable reports whether a client may yet get the mention, for the first time or again.
+func (m queuedMention) isDeliverable() bool { return !m.delivered || m.unconfirmed }
 
 // coveredMentions lists by agent the open mentions in the conversation of a stop, or in its whole room.
 func (t *Timeline) coveredMentions(tx store.Reader, s *scene) (map[int64][]queuedMention, error) {
@@ -31,7 +38,7 @@ func (t *Timeline) coveredMentions(tx store.Reader, s *scene) (map[int64][]queue
 	byAgent := map[int64][]queuedMention{}
 	for _, m := range all {
 		m.delivered = m.delivered || t.presence.Delivered(m.agentNo, m.sequence)
-		if !m.delivered || !m.answered {
+		if m.isDeliverable() || !m.answered {
 			byAgent[m.agentNo] = append(byAgent[m.agentNo], m)
 		}
 	}
@@ -101,7 +108,7 @@ func (t *Timeline) withdrawOwn(tx *store.Tx, s scene, o *outcome) error {
 	}
 	for i := range s.cast.Members {
 		a := &s.cast.Members[i].Agent
-		own := slices.DeleteFunc(covered[a.No], func(m queuedMention) bool { return m.senderKind != s.actor.Kind || m.senderNo != s.actor.No })
+		own := slices.DeleteFunc(covered[a.No], func(m queuedMention) bool { return !s.sent(m) })
 		_, received, err := t.withdraw(tx, &s, o, a, own)
 		if err != nil {
 			return err
