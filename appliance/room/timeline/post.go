@@ -169,6 +169,9 @@ func (t *Timeline) postMessage(ctx context.Context, d Draft) (Posted, error) {
 		if err := recordStopped(tx, out.Item, s.stopped); err != nil {
 			return err
 		}
+		if err := s.closeRepeated(tx, out.Item, addressed); err != nil {
+			return err
+		}
 		if err := dateRuns(tx, out.Item.No, d.Relay.Delay.WrittenAt); err != nil {
 			return err
 		}

@@ -34,18 +34,27 @@ type receipt struct {
 	threadPosts, roomPosts int
 }
 
-// NoteReceived gives a host the receipts for mentions, including those that an earlier host had.
+// NoteReceived gives a host the receipts for mentions, including those that an earlier host had. Their senders get a notice, since
+// the work may now be done twice.
 func (t *Timeline) NoteReceived(ctx context.Context, h Host, mentions []Received) error {
 	if len(mentions) == 0 {
 		return nil
 	}
 	return t.store.Update(ctx, "rooms.note_received", func(tx *store.Tx) error {
+		var again []int64
 		for _, m := range mentions {
+			isTakenOver, err := hasReceiptOfOtherHost(tx, h, m)
+			if err != nil {
+				return err
+			}
+			if isTakenOver {
+				again = append(again, m.ItemNo)
+			}
 			if err := putReceipt(tx, h, m); err != nil {
 				return err
 			}
 		}
-		return nil
+		return t.announceToSenders(tx, h.AgentNo, again, redeliveredNotice)
 	})
 }
 
@@ -188,17 +197,25 @@ func (t *Timeline) withoutPending(ctx context.Context, agentNo int64, receipts [
 
 // announceUnanswered replaces receipts with one notice in each of their threads.
 func (t *Timeline) announceUnanswered(tx *store.Tx, agentNo int64, due []receipt) error {
-	var firsts []queuedMention
-	counts := map[thread]int{}
+	var items []int64
 	for _, r := range due {
 		deleted, err := deleteUnchangedReceipt(tx, r)
 		if err != nil {
 			return err
 		}
-		if !deleted { // a host has answered or received it since the sweep read it
-			continue
+		if deleted { // else a host has answered or received it since the sweep read it
+			items = append(items, r.ItemNo)
 		}
-		m, awaited, err := selectAwaitedMention(tx, agentNo, r.ItemNo)
+	}
+	return t.announceToSenders(tx, agentNo, items, unansweredNotice)
+}
+
+// announceToSenders posts one notice in each thread where some of the items await the agent's answer.
+func (t *Timeline) announceToSenders(tx *store.Tx, agentNo int64, items []int64, notice func(agentName string, n int) string) error {
+	var firsts []queuedMention
+	counts := map[thread]int{}
+	for _, itemNo := range items {
+		m, awaited, err := selectAwaitedMention(tx, agentNo, itemNo)
 		if err != nil {
 			return err
 		}
@@ -211,18 +228,28 @@ func (t *Timeline) announceUnanswered(tx *store.Tx, agentNo int64, due []receipt
 		counts[m.thread]++
 	}
 	for _, m := range firsts {
-		if err := t.postInThread(tx, m.roomNo, m.thread, NewItem{Body: unansweredNotice(m.agentName, counts[m.thread])}); err != nil {
+		if err := t.postInThread(tx, m.roomNo, m.thread, NewItem{Body: notice(m.agentName, counts[m.thread])}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func unansweredNotice(agentName string, n int) string {
-	messages, them := "a message", "it"
+func countMessages(n int) (messages, them string) {
 	if n > 1 {
-		messages, them = fmt.Sprintf("%d messages", n), "them"
+		return fmt.Sprintf("%d messages", n), "them"
 	}
+	return "a message", "it"
+}
+
+func redeliveredNotice(agentName string, n int) string {
+	messages, them := countMessages(n)
+	return fmt.Sprintf("%s did not confirm %s in this thread, so Signalbox has delivered %s again. Some of the work may be done twice.",
+		agentName, messages, them)
+}
+
+func unansweredNotice(agentName string, n int) string {
+	messages, them := countMessages(n)
 	return fmt.Sprintf("%s received %s in this thread, but then went offline or did not confirm %s. It is not known whether it handled %s. "+
 		"Check that before you ask again.", agentName, messages, them, them)
 }

@@ -24,6 +24,12 @@ func hasReceipt(tx store.Reader, m queuedMention) (has bool, err error) {
 	return has, err
 }
 
+func hasReceiptOfOtherHost(tx store.Reader, h Host, m Received) (has bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM room_receipts WHERE room_agent_no = ? AND item_no = ? AND connection_id <> ?)`,
+		h.AgentNo, m.ItemNo, h.ConnectionID).Scan(&has)
+	return has, err
+}
+
 // putReceipt replaces the receipt of an earlier host. It stores nothing if the agent or the message has been removed meanwhile.
 func putReceipt(tx *store.Tx, h Host, m Received) error {
 	_, err := tx.Exec(`INSERT OR REPLACE INTO room_receipts (room_agent_no, item_no, sequence, connection_id)
