@@ -12,7 +12,7 @@
 // is told of the same events as log notifications as they come.
 //
 // Each MCP session owns a connection in the registry: scope single, transport mcp. It is opened with the session and
-// beaten here, by the server, for as long as the host is there: a request or the GET stream is open, or the last one
+// kept alive here, by the server, for as long as the host is there: a request or the GET stream is open, or the last one
 // ended less than Options.Presence ago. After that it is closed, so that a host that went away without a word gives
 // back its room, role and unconfirmed mentions; the session stays, and its next call opens the connection again where it stood: with its cursor,
 // and with its room unless another connection has claimed that. A session that is idle for Options.Idle is closed.

@@ -218,6 +218,7 @@ func (s *Server) enter(agentNo int64, id string, post bool) (done func(), err er
 	if c == nil || c.agentNo != agentNo {
 		return func() {}, nil // none yet, or the SDK refuses it
 	}
+	c.noteRequest()
 	return c.count(post), nil
 }
 

@@ -238,11 +238,8 @@ func TestSilentHostIsNotPresentAndComesBackWhereItWas(t *testing.T) {
 	if got := h.now(); len(got.Events) != 1 {
 		t.Fatalf("%v", got.bodies())
 	}
-	beats := r.only(r.fox).Beats
 	r.tick(2)
-	if got := r.only(r.fox).Beats; got != beats+2 {
-		t.Fatalf("%d beats, want %d", got, beats+2)
-	}
+	r.only(r.fox)
 	r.silence()
 	r.say(r.room, "@fox two")
 	if got := h.now(); !reflect.DeepEqual(got.bodies(), []string{"@fox two"}) {
@@ -302,11 +299,7 @@ func TestSettingTheClockNeitherEndsNorSparesAHost(t *testing.T) {
 	r.host("fox", false)
 	r.tick(1)
 	r.clk.Step(24 * time.Hour)
-	r.clk.Advance(connection.BeatEvery)
-	testkit.Eventually(r.t, "a beat or the end", func() bool {
-		list := r.conns.List(r.fox.No)
-		return len(list) == 0 || list[0].Beats > 1
-	})
+	r.tick(1)
 	r.only(r.fox)
 	r.clk.Step(-100 * 365 * 24 * time.Hour)
 	r.silence()

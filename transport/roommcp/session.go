@@ -46,6 +46,8 @@ type session struct {
 	posts    atomic.Int32  // POST requests under way
 	answered chan struct{} // the last of them is over
 
+	lastRequest atomic.Pointer[time.Time] // when it arrived
+
 	started  atomic.Bool   // it has what keeps it
 	inFlight int           // under the server's lock
 	lastSeen time.Duration // by Clock.Elapsed
@@ -161,7 +163,9 @@ func (s *Server) add(key, id string, ss *mcp.ServerSession, who caller, client *
 	c := &session{srv: s, mcp: ss, key: key, id: id, agentNo: who.agent.No, agent: who.agent, client: client, told: -1,
 		answered: make(chan struct{}, 1), woken: make(chan struct{}, 1), news: make(chan struct{}, 1),
 		waiting: make(chan struct{}, waits), lastSeen: s.opts.Clock.Elapsed()}
+	c.noteRequest()
 	if k := who.kept; k != nil {
+		c.lastRequest.Store(&k.LastBeat)
 		c.id, c.cursor, c.placed, c.memo, c.resumes = k.ConnectionID, k.Cursor, true, k.Memo, &k.Generation
 	}
 	// A value of the request's context would tie what is sent later to this request.
@@ -275,7 +279,9 @@ func (c *session) present() (here, expired bool) {
 	return idle < c.srv.opts.Presence, idle >= c.srv.opts.Idle
 }
 
-// beat proves that the host is there, or ends the connection when it is not.
+func (c *session) noteRequest() { c.lastRequest.Store(new(c.srv.opts.Clock.Now())) }
+
+// beat keeps the connection alive while the host counts as there, and ends it afterwards.
 func (c *session) beat() {
 	here, expired := c.present()
 	if expired {
@@ -289,7 +295,7 @@ func (c *session) beat() {
 		return
 	}
 	c.showListening()
-	if c.stream != nil && c.stream.Pong(c.cursor) != nil {
+	if c.stream != nil && c.stream.KeepAlive(c.cursor, *c.lastRequest.Load()) != nil {
 		c.lost()
 	}
 	if c.stream == nil {
@@ -354,6 +360,7 @@ func (c *session) attachLocked(ctx context.Context, a room.Agent) error {
 		c.meet(&o.Gaps[i])
 	}
 	c.showListening()
+	stream.SetLastRequest(*c.lastRequest.Load())
 	generation := stream.Generation()
 	for _, id := range c.rooms { // what a sibling has claimed meanwhile stays with it
 		_, _ = c.srv.svc.Connections.Subscribe(ctx, a.No, c.id, &generation, id, false)

@@ -36,6 +36,9 @@ func (s *Server) shared(ctx context.Context, who caller, client *mcp.Implementat
 			return nil, nil, err
 		}
 	}
+	if who.kept == nil {
+		c.noteRequest()
+	}
 	done = c.count(true)
 	s.mu.Unlock()
 	if !known {

@@ -239,7 +239,7 @@ type conn struct {
 	memo       string
 	processed  int64
 	beats      int64
-	beatAt     time.Time
+	beatAt     time.Time // of the last sign of life that the client sent
 	openedAt   time.Time
 }
 
@@ -260,8 +260,11 @@ func (c *conn) live(now time.Duration) bool {
 	return !c.ended.Load() && now-time.Duration(c.lastBeat.Load()) < LapseAfter
 }
 
+// renew starts the liveness window again, although the client may have sent nothing.
+func (c *conn) renew(now time.Duration) { c.lastBeat.Store(int64(now)) }
+
 func (c *conn) beat(now time.Duration) {
-	c.lastBeat.Store(int64(now))
+	c.renew(now)
 	c.beatAt = c.agent.reg.clock.Now()
 }
 

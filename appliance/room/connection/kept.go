@@ -46,6 +46,7 @@ type keptConn struct {
 	Processed  int64            `json:"processed"`
 	OpenedAt   time.Time        `json:"opened_at"`
 	AttachedAt time.Time        `json:"attached_at"`
+	BeatAt     time.Time        `json:"beat_at,omitzero"` // as of the write; a beat alone causes none
 	Claims     []int64          `json:"claims,omitempty"`
 	Placed     map[int64]string `json:"placed,omitempty"` // session by room
 	Pending    []Released       `json:"released,omitempty"`
@@ -88,7 +89,7 @@ func (a *agent) snapshot(k *Kept) {
 			Transport: s.transport, Scope: s.scope, Filter: s.filter, Spawn: s.spawn, Declared: s.declared, Protocol: s.protocol,
 			atHead: s.atHead.Load(), Cursor: c.sureCursor(), Processed: c.processed, OpenedAt: c.openedAt, AttachedAt: s.attachedAt,
 			Claims: slices.Sorted(maps.Keys(c.claimed)), Placed: maps.Clone(c.placed), Pending: slices.Clone(c.pending), Memo: c.memo,
-			Offered: slices.Clone(c.offered)})
+			Offered: slices.Clone(c.offered), BeatAt: c.beatAt})
 	}
 	if a.reg.stopped.Load() == nil {
 		return

@@ -81,6 +81,9 @@ func (a *agent) reviveConn(k keptConn) {
 		return
 	}
 	c.known, c.processed, c.pending, c.memo, c.offered = k.Known, k.Processed, k.Pending, k.Memo, k.Offered
+	if c.beatAt = k.BeatAt; c.beatAt.IsZero() { // the row of an earlier release
+		c.beatAt = k.OpenedAt
+	}
 	a.countOffer(k.Offered)
 	c.stream = &Stream{conn: c, generation: k.Generation, transport: k.Transport, scope: k.Scope, filter: k.Filter, spawn: k.Spawn,
 		declared: k.Declared, protocol: k.Protocol, attachedAt: k.AttachedAt, revived: true}
@@ -116,7 +119,7 @@ func (r *Registry) Serving() {
 	for _, a := range r.allAgents() {
 		a.mu.Lock()
 		for _, c := range a.conns {
-			c.beat(now)
+			c.renew(now)
 		}
 		a.unlock()
 	}

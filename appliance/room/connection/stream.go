@@ -215,6 +215,27 @@ func (s *Stream) CoversQueued(ctx context.Context, roomNo int64) (bool, error) {
 // Pong is the beat of this stream's own generation (rooms C.5, C.6). A *room.Refused says with which code the stream ends;
 // where Pass has an End by then, that one came first.
 func (s *Stream) Pong(cursor int64) error {
+	return s.whileCurrent(func(now time.Duration) error { return s.conn.accept(cursor, now) })
+}
+
+// KeepAlive is Pong on behalf of an MCP host, which sends no beats. It counts none, and shows the host's last request as the last.
+func (s *Stream) KeepAlive(cursor int64, lastRequest time.Time) error {
+	return s.whileCurrent(func(now time.Duration) error {
+		s.conn.beatAt = lastRequest
+		return s.conn.prolong(cursor, now)
+	})
+}
+
+// SetLastRequest follows the attach of an MCP connection, which is no sign of its host if the server did it unasked.
+func (s *Stream) SetLastRequest(at time.Time) {
+	a := s.conn.agent
+	a.mu.Lock()
+	defer a.unlock()
+	s.conn.beatAt = at
+}
+
+// whileCurrent calls do under the claim lock, unless the connection has closed or another stream has taken it over.
+func (s *Stream) whileCurrent(do func(now time.Duration) error) error {
 	c, a := s.conn, s.conn.agent
 	a.mu.Lock()
 	defer a.unlock()
@@ -226,16 +247,25 @@ func (s *Stream) Pong(cursor int64) error {
 	case holder.stream != s:
 		return takenOver()
 	}
-	return c.accept(cursor, now)
+	return do(now)
 }
 
 // accept is the end of the beat procedure (rooms C.6, steps 3 and 4).
 func (c *conn) accept(reported int64, now time.Duration) error {
+	if err := c.prolong(reported, now); err != nil {
+		return err
+	}
+	c.beatAt = c.agent.reg.clock.Now()
+	c.beats++
+	return nil
+}
+
+// prolong has the effects of a beat without recording one.
+func (c *conn) prolong(reported int64, now time.Duration) error {
 	if !c.attached {
 		return room.Refuse(room.CodeNoStream, "no stream is attached to connection "+c.id)
 	}
-	c.beat(now)
-	c.beats++
+	c.renew(now)
 	if len(c.agent.handled) > 0 {
 		c.touch()
 	}

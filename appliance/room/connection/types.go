@@ -117,9 +117,9 @@ type Info struct {
 	Cursor       int64                // read cursor: written or passed over
 	Processed    int64                // last report that was not beyond the cursor
 	Beats        int64                // accepted pongs and beats
-	LastBeat     time.Time
-	OpenedAt     time.Time // first attach
-	AttachedAt   time.Time // last attach
+	LastBeat     time.Time            // of an MCP host: its last request
+	OpenedAt     time.Time            // first attach
+	AttachedAt   time.Time            // last attach
 	Declared     Declaration
 	Protocol     int    // revision in force (rooms D.2)
 	Memo         string // see Stream.Keep
