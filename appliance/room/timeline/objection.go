@@ -62,8 +62,9 @@ func (s *scene) objectsTo(tx store.Reader, body string, m *room.Member, held map
 }
 
 // objectedOrders reports whether a text of the scene's actor is an objection to the agent, and lists the open orders that it takes
-// back: those in its thread, or else all in the room.
-func (s *scene) objectedOrders(tx store.Reader, body string, m *room.Member, held map[int64]string) (orders []Run, objects bool, err error) {
+// back: those in its thread, or else all in the room. ownIsInThread says that its thread has an open order of the actor to any agent.
+func (s *scene) objectedOrders(tx store.Reader, body string, m *room.Member, held map[int64]string,
+	ownIsInThread bool) (orders []Run, objects bool, err error) {
 	var inThread, others []Run
 	if s.root.no != 0 {
 		if inThread, others, err = s.ordersIn(tx, s.root.no, m.Agent.No); err != nil {
@@ -75,6 +76,9 @@ func (s *scene) objectedOrders(tx store.Reader, body string, m *room.Member, hel
 	}
 	if len(inThread) > 0 {
 		return inThread, true, nil
+	}
+	if ownIsInThread && !s.wouldRun(m.Agent.No) { // it is about the order to another agent
+		return nil, false, nil
 	}
 	if answers, err := s.answersInThread(tx, body, m); err != nil || answers {
 		return nil, false, err
@@ -180,7 +184,7 @@ func (t *Timeline) takeBack(tx *store.Tx, s *scene, body string, d Delay, member
 			notices = append(notices, replies...)
 			continue
 		}
-		orders, objects, err := s.objectedOrders(tx, body, m, held)
+		orders, objects, err := s.objectedOrders(tx, body, m, held, open.ownIsInThread)
 		if err == nil && objects && len(orders) == 0 {
 			err = s.markIfLate(tx, m.Agent.No, d)
 		}

@@ -73,3 +73,12 @@ func TestAnEditIntoAnObjectionWithdrawsAClientsOrder(t *testing.T) {
 		t.Fatalf("got %q", got)
 	}
 }
+
+func TestAnObjectionToOneAgentKeepsAnOrderToAnother(t *testing.T) {
+	r := newRunRig(t)
+	r.poll(room.RunPoll{})
+	order := r.say(r.in, r.ann, "@peer work")
+	r.say(r.in, r.ann, "@bot deploy")
+	r.answered(r.replyTo(order, r.ann, "never mind"), "peer did not start")
+	r.next("@bot deploy")
+}
