@@ -45,8 +45,8 @@ func restoreDirectory(ctx context.Context, o *cli.Options, c *cli.Client, run *b
 	case tooEarly:
 		stop = cli.Exitf(cli.ExitFailed, "nothing had been copied at that time; choose a later one")
 	case queued+refused == 0 && unchanged:
-		o.Out.Say("everything already equals the latest backup. `signalbox versions list PATH` shows when files were replaced or deleted; " +
-			"to get them back, repeat this command with --as-of and an earlier time, such as --as-of 1h")
+		o.Out.Say("there is nothing to do: it already equals the latest backup. `signalbox versions list PATH` shows when files were " +
+			"replaced or deleted; to get them back, repeat this command with --as-of and an earlier time, such as --as-of 1h")
 	case queued+refused == 0:
 		o.Out.Say("there is nothing to do")
 	case queued == 0:
