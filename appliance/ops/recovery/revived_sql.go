@@ -58,31 +58,45 @@ func selectRevocable(tx store.Reader, test string) (all []Revived, err error) {
 	return all, nil
 }
 
-// Change is an audited act that may have taken a permission away, replaced a credential or changed what runs unattended.
+// Change is an audited act that has altered or removed something, or changed what runs unattended.
 type Change struct {
 	At             time.Time
 	Action, Target string
 }
 
-// accessActions leaves out those whose effect Revived finds.
-const accessActions = `'api_key.narrowed', 'membership.revoked', 'membership.updated', 'person.role.changed', 'person.password.set',
-	'person.sso.unlinked', 'person.two_factor.enabled', 'room_agent.rotated', 'room_agent.deleted', 'room_grant.revoked',
-	'room.deleted', 'room.agent_removed', 'room.person_removed', 'notification.channel.deleted', 'mention_channel.deleted',
-	'bridge.guests.set', 'bridge.link.removed', 'bridge.unpaired', 'bridge.updated', 'bridge.deleted'`
+// changingVerbs end the names of the actions that alter or remove something. Any of them may have taken a permission away or replaced a
+// credential, and a list of whole names would miss the next action that is added.
+var changingVerbs = []string{"archived", "changed", "deleted", "detached", "disable", "disabled", "edited", "ended", "handed_over",
+	"limit", "narrowed", "remove", "removed", "renewed", "revoked", "rotated", "set", "unlinked", "unpaired", "update", "updated"}
 
-const unattendedActions = `'schedule.created', 'schedule.updated', 'schedule.enabled', 'schedule.disabled', 'schedule.deleted',
-	'rule.created', 'rule.updated', 'rule.disabled', 'rule.deleted', 'command.issue.cancel_task',
-	'archive.policy.create', 'archive.policy.update', 'archive.policy.enable', 'archive.policy.disable', 'archive.policy.remove'`
+// otherChanges have no such verb.
+const otherChanges = `'person.two_factor.enabled', 'schedule.created', 'schedule.enabled', 'rule.created', 'command.issue.cancel_task',
+	'archive.policy.create', 'archive.policy.enable'`
+
+// listedElsewhere are found by comparing the databases, or are routine.
+const listedElsewhere = `'api_key.revoked', 'agent.token.revoked', 'registration_key.revoked', 'person.disabled', 'room_message.deleted',
+	'room_message.edited', 'bridge.message.deleted', 'session.ended'`
+
+// sqlTarget prefers a name to an ID, and adds whom or what the change was about. Every released schema has these tables.
+const sqlTarget = `coalesce(metadata ->> 'name', metadata ->> 'target_id',
+		(SELECT name FROM rooms WHERE id = unhex(target_id, '-')), (SELECT name FROM room_agents WHERE id = unhex(target_id, '-')),
+		(SELECT email FROM people WHERE id = unhex(target_id, '-')), target_id, '')
+	|| coalesce(' ' || iif(action GLOB 'room.*', coalesce(metadata ->> 'person', metadata ->> 'agent', metadata ->> 'fields'), NULL), '')`
 
 // Changes lists those in the former databases that are later than the restored one's audit log. It leaves out the cancels that the
 // server repeated by itself, which have no user.
 func (u Undone) Changes(ctx context.Context) ([]Change, error) {
+	changes := `action IN (` + otherChanges + `)`
+	for _, verb := range changingVerbs {
+		changes += ` OR action GLOB '*[._]` + verb + `'`
+	}
+	query := `SELECT occurred_at, action, ` + sqlTarget + ` FROM audit_log
+		WHERE occurred_at > coalesce(?, 0) AND outcome = 'allow' AND (` + changes + `) AND action NOT IN (` + listedElsewhere + `)
+		AND NOT (action = 'command.issue.cancel_task' AND user_id IS NULL) ORDER BY audit_no`
 	return fromFormer(ctx, u, func(tx store.Reader) ([]Change, error) {
 		return store.All(tx, func(row *store.Row) (c Change, err error) {
 			err = row.Scan(&c.At, &c.Action, &c.Target)
 			return c, err
-		}, `SELECT occurred_at, action, coalesce(metadata ->> 'name', metadata ->> 'target_id', target_id, '') FROM audit_log
-			WHERE occurred_at > coalesce(?, 0) AND outcome = 'allow' AND action IN (`+accessActions+`, `+unattendedActions+`)
-			AND NOT (action = 'command.issue.cancel_task' AND user_id IS NULL) ORDER BY audit_no`, u.last)
+		}, query, u.last)
 	})
 }
