@@ -2,7 +2,6 @@ package commands
 
 import (
 	"bytes"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,20 +9,14 @@ import (
 
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
-	"signalbox/transport/api/shape"
+	"signalbox/commands/cli"
 )
-
-func (s *serverShell) backUp() string {
-	var b shape.Backup
-	s.Do("POST", "/backups", nil, http.StatusCreated, &b)
-	return b.Path
-}
 
 func TestASecondRestoreListsWhatTheFirstOneKept(t *testing.T) {
 	s := newServerShell(t, func(*config.Config) {})
-	tooEarly := s.backUp()
+	tooEarly := s.newBackup()
 	s.says("apikeys create leaked --role admin --out " + filepath.Join(t.TempDir(), "key"))
-	right := s.backUp()
+	right := s.newBackup()
 	s.says("apikeys revoke leaked --yes", "revoked")
 	s.Stop()
 
@@ -48,7 +41,7 @@ func TestABackupThatFailsItsChecksumIsNeitherRestoredNorRehearsed(t *testing.T) 
 	kit := filepath.Join(t.TempDir(), "kit.age")
 	s.input = "a long passphrase\n"
 	s.says("recovery-kit save "+kit, "saved; move")
-	file := s.backUp()
+	file := s.newBackup()
 	s.Stop()
 	rehearse := "recover " + kit + " --rehearse --check --from " + filepath.Dir(file)
 	content := testkit.Must(os.ReadFile(file))
@@ -63,4 +56,32 @@ func TestABackupThatFailsItsChecksumIsNeitherRestoredNorRehearsed(t *testing.T) 
 
 	testkit.NoError(t, os.Remove(checksums))
 	s.says("restore --yes "+file, "before-restore")
+}
+
+func TestARestoreListsEveryChangeThatItUndoes(t *testing.T) {
+	s := newServerShell(t, func(*config.Config) {})
+	s.exits(cli.ExitOK, "rooms create hr", "hr")
+	s.exits(cli.ExitOK, "roomagents register bot --open", "")
+	s.exits(cli.ExitOK, "rooms create plaza --agent bot", "plaza")
+	s.exits(cli.ExitOK, "notifications channels create ops --kind webhook --url https://old.example.com/hook", "ops")
+	file := s.newBackup()
+	s.exits(cli.ExitOK, "rooms update hr --read private --write private", "")
+	s.exits(cli.ExitOK, "roomagents policy bot --owner-only", "")
+	s.exits(cli.ExitOK, "rooms remove plaza bot", "")
+	s.exits(cli.ExitOK, "notifications channels update ops --url https://new.example.com/hook", "")
+	s.Stop()
+	said := s.says("restore --yes "+file, "room.updated hr", "room_agent.policy.changed bot", "room.agent_removed plaza bot",
+		"notification.channel.updated ops")
+	if strings.Count(said, "also undone") != 4 {
+		t.Errorf("want four changes in: %s", said)
+	}
+}
+
+func TestARestoreWithoutTheConfigurationAbandonsNewerBackups(t *testing.T) {
+	s := newServerShell(t, func(c *config.Config) { c.Backup.Dir, c.Backup.Every = t.TempDir(), config.Default().Backup.Every })
+	good := s.newBackup()
+	s.says("rooms create mistake")
+	s.newBackup()
+	s.Stop()
+	s.says("restore --yes "+good, "newer backups that this restore abandons: 1")
 }

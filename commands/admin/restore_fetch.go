@@ -2,9 +2,12 @@ package admin
 
 import (
 	"context"
+	"path/filepath"
 
 	"signalbox/appliance/config"
+	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/recovery/rebuild"
+	"signalbox/appliance/server"
 	"signalbox/commands/cli"
 	"signalbox/store"
 )
@@ -17,7 +20,13 @@ func restoredConfig(o *cli.Options, u *localUpkeep) *config.Config {
 	sources := o.ConfigSources(nil)
 	service := o.Stdio.Installed
 	if service == nil || cli.Absolute(u.cfg.DataDir) != service.DataDir {
-		return cli.ReadLeniently(sources)
+		cfg := cli.ReadLeniently(sources)
+		// The server may run with a configuration that this command was not given.
+		last := backup.LastDir(filepath.Join(cfg.DataDir, server.BackupStateFile))
+		if cfg.Backup.Dir == "" && last != cli.Absolute(cfg.BackupDir()) && cli.Exists(last) {
+			cfg.Backup.Dir = last
+		}
+		return cfg
 	}
 	o.AsUnit(service, &sources)
 	if o.Given("config") {

@@ -39,6 +39,16 @@ func (m Mark) owns(other Mark) bool {
 // Owner is the name under which the server with this state file marks its backups; "" when it has none yet.
 func Owner(stateFile string) string { return readState(stateFile).Owner }
 
+// LastDir is where the server of a data directory last scheduled its backups; "" if that is unknown. A copy of the data directory gets
+// no answer, since those backups are the original's.
+func LastDir(stateFile string) string {
+	saved := readState(stateFile)
+	if saved.Home != HomeOf(filepath.Dir(stateFile)) || !filepath.IsAbs(saved.Dir) {
+		return ""
+	}
+	return saved.Dir
+}
+
 // takeOwner returns the server's name and its home, given what was saved. A copy of a data directory holds the name of the
 // original, which may still run; so a new home takes a new name, unless the backups lie within it and came along.
 func takeOwner(saved state, dataDir, backups string) (owner, home string) {
