@@ -20,12 +20,20 @@ import (
 )
 
 func TestThePrintedCommandRepairsAnAttachment(t *testing.T) {
+	t.Parallel()
+	t.Run("only on the server", func(t *testing.T) { repairAnAttachment(t, false) })
+	t.Run("in the last backup too", func(t *testing.T) { repairAnAttachment(t, true) })
+}
+
+func repairAnAttachment(t *testing.T, backUpTheDamage bool) {
 	s := newServerShell(t, func(c *config.Config) { c.Backup.Dir = filepath.Join(c.DataDir, "my backups") })
 	s.uploadHello()
 	live := filepath.Join(s.Config.DataDir, "media", helloFile)
 	s.newBackup()
 	testkit.NoError(t, os.Remove(live), os.WriteFile(live, []byte("jello"), 0o600)) // the backup keeps its own file
-	s.newBackup()
+	if backUpTheDamage {
+		s.newBackup()
+	}
 	said := s.exits(cli.ExitFailed, "backups verify", "cp ")
 	command := regexp.MustCompile("`(cp .*?)`").FindStringSubmatch(said)
 	if command == nil {

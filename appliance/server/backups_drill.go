@@ -139,12 +139,15 @@ func (b *base) startRestored(ctx context.Context, cfg *config.Config, found *bac
 // once had it or could have: a plain copy of the database has none, and no new backup brings back what the server has lost.
 func (b *base) drillAttachment(restored, name string, hadIt bool, found *backup.Drilled) error {
 	err := backup.CheckAttachment(filepath.Join(restored, name))
-	if err == nil {
-		found.Attachments++
-		return nil
-	}
 	own := backup.CheckAttachment(filepath.Join(b.cfg.DataDir, MediaDir, name))
 	isLive := !errors.Is(own, fs.ErrNotExist)
+	if err == nil {
+		found.Attachments++
+		if own != nil && isLive && !errors.Is(own, fs.ErrPermission) && found.LiveDamage == "" {
+			found.LiveDamage = fmt.Sprintf("the backup is intact, but on the server %v: %s", own, b.attachmentRemedy(name))
+		}
+		return nil
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		found.MissingAttachments++
 		couldHaveIt := isLive && backup.HasAttachments(found.Path)

@@ -120,6 +120,7 @@ func verifyByID(cmd *cobra.Command, o *cli.Options, u *localUpkeep, id string) (
 		return err
 	}
 	found.Path = fetched.Name
+	found.LiveDamage = "" // its repair would name the download, which is about to be removed
 	return showDrill(o, api.DrillOf(found, o.Now().Sub(plan.Now).Seconds()))
 }
 

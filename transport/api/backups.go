@@ -92,11 +92,11 @@ func (a *API) verifyBackup(c *call, body deferred[shape.VerifyBackup]) (shape.Dr
 
 // DrillOf is the answer about a drill, also for the command line when it has done one itself.
 func DrillOf(d backup.Drilled, seconds float64) shape.Drill {
-	out := shape.Drill{OK: d.Problem == "", Path: d.Path, SizeBytes: d.Size, SchemaVersion: d.SchemaVersion, Agents: d.Agents,
+	out := shape.Drill{OK: d.Failure() == "", Path: d.Path, SizeBytes: d.Size, SchemaVersion: d.SchemaVersion, Agents: d.Agents,
 		RoomAgents: d.RoomAgents, Rooms: d.Rooms, AuditRows: d.AuditRows, Attachments: d.Attachments,
 		MissingAttachments: d.MissingAttachments, Seconds: seconds}
 	if !out.OK {
-		out.Problem = &d.Problem
+		out.Problem = new(d.Failure())
 	}
 	return out
 }

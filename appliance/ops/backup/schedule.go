@@ -53,6 +53,8 @@ type Drilled struct {
 	AuditRows          int64
 	Attachments        int // that are there and whole
 	MissingAttachments int
+	// LiveDamage names an attachment that is damaged on the server and intact in the backup, with its repair. The backup is still good.
+	LiveDamage string
 }
 
 // Schedule makes backups, thins them out and drills them. Safe for concurrent use.
@@ -251,11 +253,14 @@ func (s *Schedule) drill(ctx context.Context) error {
 	return err
 }
 
+// Failure says why the test has failed; "" if it has passed.
+func (d Drilled) Failure() string { return cmp.Or(d.Problem, d.LiveDamage) }
+
 func (d Drilled) err() error {
-	if d.Problem == "" {
+	if d.Failure() == "" {
 		return nil
 	}
-	return fault.New(fault.Unavailable, "%s: %s", d.Path, d.Problem)
+	return fault.New(fault.Unavailable, "%s: %s", d.Path, d.Failure())
 }
 
 // NoteDrill takes a drill that a person asked for. It counts as the schedule's if it was of the last backup or a newer one.
