@@ -40,3 +40,28 @@ func TestInteropOnlyAStepStaysUndoneAfterItsRetry(t *testing.T) {
 	}
 	r.awaitOutput(`"total":0`, "tasks count --undone")
 }
+
+func TestInteropAnAddressInTheErrorHidesNoStep(t *testing.T) {
+	t.Parallel()
+	r := newOrdersRig(t)
+	add := map[string]any{"task": "app.add", "args": []int{1, 2}, "kwargs": map[string]any{}, "options": map[string]any{}, "immutable": true}
+	alone := newTask("app.once", "ann@example.com")
+	chained := newTask("app.once", "joe@example.com")
+	chained.Options = map[string]any{"chain": []any{add}}
+	tasks := []celeryTask{alone, chained}
+	r.send(tasks...)
+	r.awaitSameStates(tasks, r.awaitCelery(tasks))
+
+	for _, task := range tasks {
+		shown := string(r.says(cli.ExitOK, "ValueError: [REDACTED]", "tasks show %s", task.ID))
+		if strings.Contains(shown, "@example.com") {
+			t.Errorf("the address is in %s", shown)
+		}
+		r.says(cli.ExitOK, "completed", "tasks retry %s --wait", task.ID)
+	}
+	r.awaitOutput(`"total":2`, "tasks count --name app.once --state success")
+	undone := string(r.says(cli.ExitOK, "", "tasks list --undone"))
+	if strings.Contains(undone, alone.ID) || strings.Count(undone, "workflow_not_continued") != 1 {
+		t.Fatalf("the undone tasks are %s", undone)
+	}
+}

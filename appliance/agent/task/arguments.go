@@ -64,7 +64,8 @@ func (d *eventDecoder) sealArguments(ev *ingestEvent, data rawjson.Value) {
 
 // KeepArgumentsRecipe is part of every recipe with result_extended. Celery's agent takes a retry's arguments from the result backend,
 // which is written after the task has had the chance to change them.
-const KeepArgumentsRecipe = `from copy import deepcopy
+const KeepArgumentsRecipe = `import re
+from copy import deepcopy
 from celery.signals import task_failure, task_prerun, worker_init
 
 @task_prerun.connect

@@ -21,7 +21,7 @@ func TestEveryRecipeWithExtendedResultsKeepsArguments(t *testing.T) {
 		}
 		text = strings.NewReplacer("\n\n\n", "\n\n", "@signals.", "@").Replace(text)
 		// Celery only logs the errors of a handler, so it would do nothing without its import.
-		for _, part := range []string{handler, "from copy import deepcopy\n"} {
+		for _, part := range []string{handler, "import re\n", "from copy import deepcopy\n"} {
 			if n := strings.Count(text, part); n != recipes {
 				t.Errorf("%s has %q %d times, want it in each of its %d recipes", file, part, n, recipes)
 			}

@@ -59,6 +59,8 @@ func (w Work) Note(taskID string) string {
 		return "A retry was requested, and " + end + "."
 	case w.RetriedStep && w.Outcome == OutcomeSucceeded && w.Role == Step:
 		return "It was retried, and its last retry, task " + w.LastTaskID + ", succeeded. Any later steps of its workflow did not run."
+	case w.RetriedStep && w.Outcome == OutcomeSucceeded:
+		return "It was retried, and its last retry, task " + w.LastTaskID + ", succeeded. It may have left a workflow unfinished."
 	}
 	return "It was retried, and its last retry, task " + w.LastTaskID + ", " + end + "."
 }

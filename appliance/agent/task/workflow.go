@@ -15,8 +15,9 @@ const (
 	StepRunsAlone = "a retry runs that step alone: the rest of its chain and the callback of its chord do not run. " +
 		"If steps remain, start those from your application: starting the whole workflow again repeats the earlier ones"
 	// LikelyStepRunsAlone goes with the retry of a LikelyStep.
-	LikelyStepRunsAlone = "it or a successful run of its name has sent a task, and Signalbox cannot tell a chain or chord from a " +
-		"plain call or a link_error. A retry runs it alone, and repeats any calls that it made before it failed. " +
+	LikelyStepRunsAlone = "either its traceback was masked or cut, which hides the note of mark_steps, or it or a successful run of its " +
+		"name has sent a task, and Signalbox cannot tell a chain or chord from a plain call or a link_error. " +
+		"A retry runs it alone, and repeats any calls that it made before it failed. " +
 		"Check whether steps remain, and start only those from your application"
 )
 
@@ -29,12 +30,15 @@ const (
 // markStepsRecipe uses the traceback, because that reaches Signalbox both through the agent and through Celery's events.
 // It clears the tasks that would pass for steps: those with a parent, and those whose error callback becomes their child.
 // It has no plain else, because the request is empty when the worker reports a killed process.
+// It masks whole lines, since a mask within one could break up a secret that the agent would have recognized.
 const markStepsRecipe = `@task_failure.connect
 def mark_steps(sender, einfo, **_):  # or the first step of a chain or chord looks like any other task
+    # Masks lines with an email address, or the agent masks the whole traceback, including the note.
+    text, masked = re.subn(r"(?m)^([\w.]+: )?.*@[\w.-]+\.[A-Za-z]{2}.*", r"\1[REDACTED]", einfo.traceback)
     if sender.request.chain or sender.request.chord or sender.request.callbacks:
-        einfo.traceback = einfo.traceback.replace("\n", "\n  ` + workflowMark + `\n", 1)
-    elif sender.request.parent_id or sender.request.errbacks:
-        einfo.traceback = einfo.traceback.replace("\n", "\n  ` + lastStepMark + `\n", 1)`
+        einfo.traceback = text.replace("\n", "\n  ` + workflowMark + `\n", 1)
+    elif sender.request.parent_id or sender.request.errbacks or (masked and sender.request.id):
+        einfo.traceback = text.replace("\n", "\n  ` + lastStepMark + `\n", 1)`
 
 // StepsWarning goes with the preview and the result of a retry of that many steps, of which some are only likely; "" for none.
 func StepsWarning(steps, likely int) string {

@@ -2,6 +2,7 @@ package task
 
 import (
 	"bytes"
+	"slices"
 
 	"signalbox/appliance/agent/engine"
 	"signalbox/store"
@@ -14,13 +15,13 @@ type Role string
 // The roles. They appear in the API.
 const (
 	Step        Role = "step"        // its worker has marked it, another task sent it, or it has succeeded and sent one
-	LikelyStep  Role = "likely_step" // it has sent a task without succeeding, or successful runs of its name have sent one
+	LikelyStep  Role = "likely_step" // it has sent a task without succeeding, a successful run of its name has sent one, or its mark is lost
 	Standalone  Role = "standalone"  // no steps follow it, its retry has sent the follow-up, or the engine has no workflows
 	RoleUnknown Role = "unknown"
 )
 
 // maxSampledNames bounds the searches for runs, because tasks have no index by name.
-const maxSampledNames = 10
+const maxSampledNames = 50
 
 // rolesOf returns the role of each task, in their order.
 func rolesOf(tx store.Reader, projectNo int64, engineName string, taskIDs []string) ([]Role, error) {
@@ -74,25 +75,27 @@ func originalsOf(tx store.Reader, projectNo int64, taskIDs []string) ([]workflow
 	return tasks, nil
 }
 
-// rolesOfNames judges the names of the tasks that show nothing themselves, by the runs around the first task of each name.
+// rolesOfNames judges the names of the tasks that show nothing themselves, by the runs around the first and the last task of each name.
 func rolesOfNames(tx store.Reader, projectNo int64, tasks []workflowFacts) (map[string]Role, error) {
-	first := map[string][]byte{}
+	ids := map[string][][]byte{}
 	for _, t := range tasks {
-		if t.id == nil || t.isInWorkflow || t.hasSent {
+		if t.id == nil || t.isInWorkflow || t.isLastStep || t.mayHaveLostMark || t.hasSent {
 			continue
 		}
-		id, isSampled := first[t.name]
-		if isSampled && bytes.Compare(t.id, id) < 0 || !isSampled && len(first) < maxSampledNames {
-			first[t.name] = t.id
+		if ids[t.name] != nil || len(ids) < maxSampledNames {
+			ids[t.name] = append(ids[t.name], t.id)
 		}
 	}
 	roles := map[string]Role{}
-	for name, id := range first {
-		senders, err := countSendersAround(tx, projectNo, name, id)
+	for name, ofName := range ids {
+		found, err := hasSenderAround(tx, projectNo, name, slices.MinFunc(ofName, bytes.Compare))
+		if err == nil && !found && len(ofName) > 1 {
+			found, err = hasSenderAround(tx, projectNo, name, slices.MaxFunc(ofName, bytes.Compare))
+		}
 		if err != nil {
 			return nil, err
 		}
-		if senders > 0 { // runs that sent nothing prove nothing, since a task can run both alone and in a chain
+		if found { // runs that sent nothing prove nothing, since a task can run both alone and in a chain
 			roles[name] = LikelyStep
 		}
 	}
@@ -106,6 +109,8 @@ func (t workflowFacts) role(tx store.Reader, projectNo int64, ofName map[string]
 		return Standalone, nil
 	case t.isInWorkflow:
 		return Step, nil
+	case t.mayHaveLostMark: // a marked task stays a step whatever its retry sends, so this one must too
+		return LikelyStep, nil
 	case t.hasSent && t.hasSucceeded:
 		role = Step
 	case t.hasSent: // Celery sends a next step only after a success, so this was an error callback or a plain call

@@ -209,8 +209,8 @@ type TaskRelated struct {
 	FailureID    *string      `json:"failure_id"`
 	RetryOf      *TaskRetry   `json:"retry_of"`
 	Retries      []*TaskRetry `json:"retries"`
-	IsStep       bool         `json:"is_step" doc:"Its Celery worker marked it as a step, another task sent it, or it has sent one and steps may follow; a retry runs it alone"`
-	WorkflowRole string       `json:"workflow_role,omitempty" doc:"step, likely_step (it has sent a task without succeeding, or other runs of its name have sent one), standalone or unknown. A retry has that of its original"`
+	IsStep       bool         `json:"is_step" doc:"Its Celery worker marked it as a step, another task sent it, it has sent one and steps may follow, or its traceback is masked; a retry runs it alone"`
+	WorkflowRole string       `json:"workflow_role,omitempty" doc:"step, likely_step (it has sent a task without succeeding, other runs of its name have sent one, or its traceback is masked), standalone or unknown. A retry has that of its original"`
 	Expired      *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
 
 	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, resent, maybe_resent, resend_unknown, returned, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`

@@ -8,6 +8,7 @@ import gc
 import json
 import logging
 import os
+import re
 import time
 from contextlib import nullcontext
 from copy import deepcopy
@@ -59,10 +60,12 @@ def store_arguments(sender, task_id, exception, einfo, **_):  # or a retry gets 
 
 @task_failure.connect
 def mark_steps(sender, einfo, **_):  # or the first step of a chain or chord looks like any other task
+    # Masks lines with an email address, or the agent masks the whole traceback, including the note.
+    text, masked = re.subn(r"(?m)^([\w.]+: )?.*@[\w.-]+\.[A-Za-z]{2}.*", r"\1[REDACTED]", einfo.traceback)
     if sender.request.chain or sender.request.chord or sender.request.callbacks:
-        einfo.traceback = einfo.traceback.replace("\n", "\n  (later steps did not run)\n", 1)
-    elif sender.request.parent_id or sender.request.errbacks:
-        einfo.traceback = einfo.traceback.replace("\n", "\n  (no steps follow)\n", 1)
+        einfo.traceback = text.replace("\n", "\n  (later steps did not run)\n", 1)
+    elif sender.request.parent_id or sender.request.errbacks or (masked and sender.request.id):
+        einfo.traceback = text.replace("\n", "\n  (no steps follow)\n", 1)
 
 
 @worker_init.connect
