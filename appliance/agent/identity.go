@@ -108,7 +108,7 @@ func (r EndReason) Text() string {
 		EndServerRestart:  "it has yet to reconnect after the server's restart",
 		EndNotReconnected: "it did not reconnect after the server's restart",
 		EndNotListening:   "it has yet to be heard after a gap in Celery's events",
-		EndInGap:          "it left during a gap in Celery's events",
+		EndInGap:          "it has not been heard since a gap in Celery's events, and it is not known whether it died or was shut down",
 	}[r]
 }
 

@@ -36,6 +36,9 @@ func (v survey) lost() error {
 	if err := v.missing(task.Orphaned, condition.TaskOrphaned); err != nil {
 		return err
 	}
+	if err := v.cutOff(); err != nil {
+		return err
+	}
 	if err := v.missing(task.Received, condition.TaskLost); err != nil {
 		return err
 	}
@@ -122,6 +125,37 @@ func (v survey) missing(state string, row *condition.Condition) error {
 	if isCase {
 		v.addCase(row, c)
 	}
+	return nil
+}
+
+// cutOff makes one line of the tasks that were running on a worker that went around a gap in Celery's events. They may have finished,
+// so only needs_attention rules hear of them.
+func (v survey) cutOff() error {
+	s, err := task.UnretriedCutOff(v.tx, v.project.No, v.tx.Now().Add(-overFor))
+	if err != nil || s.Tasks == 0 {
+		return err
+	}
+	c := Concern{Key: task.UndoneFilter + "-cut-off-" + v.project.ID.String(), ID: v.project.ID, Next: listUndone,
+		Count: s.Tasks, Since: s.First, LastAt: s.Last}
+	c.Title = human.Plural(s.Tasks, "task", "tasks") + " may not have finished"
+	c.Detail = andOthers(s.Name, s.Names) + ": started on " + andOthers(s.Worker, s.Workers) + ", whose process is gone. " +
+		"Celery's events had a gap, so it is not known how the work ended"
+	if s.BeforeRestore > 0 {
+		c.Detail += ". " + task.UnknownAfterRestore(s.BeforeRestore)
+	}
+	c.links = map[string]string{"state": task.Unknown}
+	c.group, c.catchAllsOnly = "cut_off", true
+	c.stage, c.stageGrows = stageAt(s.Last), true
+	down, err := task.DownWorkers(v.tx, v.project.No)
+	if err != nil {
+		return err
+	}
+	// One worker's outage says nothing about the tasks of another.
+	if i := slices.IndexFunc(down, func(w task.Worker) bool { return w.Name == s.Worker }); i >= 0 && s.Workers == 1 {
+		c.causes = []notify.CaseID{caseOf(condition.WorkerOffline, down[i].ID)}
+	}
+	v.addEntry(condition.TaskLost, c)
+	v.addCase(condition.TaskLost, c)
 	return nil
 }
 

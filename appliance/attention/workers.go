@@ -23,7 +23,7 @@ const (
 	verdictBy   = 90 * time.Second
 )
 
-// workers lists those that went offline without a shutdown, until they are back or replaced, or for a day.
+// workers lists those that went offline without a known shutdown, until they are back or replaced, or for a day.
 func (v survey) workers() error {
 	down, err := task.DownWorkers(v.tx, v.project.No)
 	for i := 0; err == nil && i < len(down); i++ {
@@ -38,7 +38,8 @@ func (v survey) downWorker(w *task.Worker) error {
 		return err
 	}
 	c := Concern{ID: w.ID, Name: w.Name, Detail: w.WhyOffline(), Since: *w.OfflineSince}
-	c.pending = !due
+	// After a gap, its successor may be running already and only not be matched yet.
+	c.pending = !due || w.LeftInGap() && !w.IsConfirmedDown
 	v.list(condition.WorkerOffline, c)
 	if !v.watching {
 		return nil
@@ -60,6 +61,9 @@ func (v survey) downWorker(w *task.Worker) error {
 		c.headline = "worker " + w.Name + " has stopped responding"
 	}
 	c.explanation = "It was not shut down: " + w.WhyOffline() + "."
+	if w.LeftInGap() {
+		c.explanation = "No other worker has taken its place: " + w.WhyOffline() + "."
+	}
 	c.links = map[string]string{"worker": w.Name, "engine": w.Engine, "reason": string(w.OfflineReason),
 		"offline_since": w.OfflineSince.UTC().Format(time.RFC3339)}
 	c.reword = asReleased(c.explanation, *w.OfflineSince, w.ID)
@@ -230,7 +234,7 @@ func (v survey) endOfCrashLoop(x notify.Subject) (notify.Ending, error) {
 		return recovered("", "It is running, and has not died for ten minutes."), err
 	case "":
 		w, _, err := selectWorkerState(v.tx, x.ID)
-		if w.reason == agent.EndConnectionLost || w.reason == agent.EndNoHeartbeat {
+		if w.reason == agent.EndConnectionLost || w.reason == agent.EndNoHeartbeat || w.reason == agent.EndInGap {
 			return expired, err // that it is offline is reported next
 		}
 	}

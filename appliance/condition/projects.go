@@ -18,8 +18,8 @@ var (
 		Remedy:  "signalbox tasks list --state lost",
 		Cause: "tasks that were [lost](task-queues.md#lost-tasks) in the last 24 hours have not been retried; " +
 			"an entry of its own, which only `needs_attention` rules report, counts those that " +
-			"[may not have run](task-queues.md#tasks-that-may-not-have-run), and another those that " +
-			"[may never run](task-queues.md#tasks-that-may-never-run)",
+			"[may not have run](task-queues.md#tasks-that-may-not-have-run), and others those that " +
+			"[may not have finished](task-queues.md#workers-that-go-in-a-gap) or [may never run](task-queues.md#tasks-that-may-never-run)",
 	})
 	TaskOrphaned = declare(Condition{
 		Name: "task_orphaned", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,
@@ -54,7 +54,7 @@ var (
 		Title:  "worker {id} is offline",
 		Plural: "{n} workers are offline: {names}",
 		Remedy: "signalbox workers show {id}",
-		Cause:  "a worker is [offline without a shutdown](task-queues.md#outage-alerts), for up to 24 hours",
+		Cause:  "a worker is [offline without a known shutdown](task-queues.md#outage-alerts), for up to 24 hours",
 	})
 	WorkerCrashLoop = declare(Condition{
 		Name: "worker_crash_loop", Trigger: "worker_offline", Level: Failing, Scope: Project, Resource: "workers", Of: "worker",

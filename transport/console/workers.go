@@ -117,7 +117,7 @@ func workersPage(v *visit) (*page, error) {
 		p.Lead = fmt.Sprintf("%s online, running %s at the last report.", count(n.Online, "worker"), count(n.ActiveTasks, "task"))
 	}
 	if n.Down > 0 {
-		p.Lead += " " + count(n.Down, "worker") + " went offline without a shutdown."
+		p.Lead += " " + count(n.Down, "worker") + " went offline without a known shutdown."
 	}
 	return p, nil
 }

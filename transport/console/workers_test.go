@@ -152,7 +152,7 @@ func TestWorkerPagesFoldTheDeparted(t *testing.T) {
 	viewer.get(all+"/zeta").shows("Running tasks", "pdf.render", "1 registered task", "mail.send", "prefork, reserves up to 8 tasks", "task_acks_late")
 
 	s.Abort(d.ws)
-	viewer.get(all).shows("1 worker went offline without a shutdown", "connection lost")
+	viewer.get(all).shows("1 worker went offline without a known shutdown", "connection lost")
 	viewer.get(all+"/zeta").shows("Its connection was lost", "Tasks without a result")
 	viewer.get("/").shows("zeta is offline", "View worker")
 }

@@ -121,7 +121,7 @@ func loadHolders(tx store.Reader, projectNo int64) (h holders, err error) {
 	}
 	h.leftInGap = map[string]bool{}
 	for _, w := range h.workers {
-		if w.OfflineReason == agent.EndInGap {
+		if w.LeftInGap() {
 			h.leftInGap[w.Name] = true
 		}
 	}

@@ -77,6 +77,7 @@ type explanation struct {
 
 	isUnstarted bool
 	hasVanished bool
+	isCutOff    bool
 }
 
 // ExplainTask tells why a task has not ended, or how it did; NotFound when there is none.
@@ -127,6 +128,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 			return err
 		}
 		if e.isUnstarted, e.hasVanished, err = selectUnstarted(tx, e.Task.No); err != nil {
+			return err
+		}
+		if e.isCutOff, err = isCutOff(tx, e.Task.No); err != nil {
 			return err
 		}
 		if e.workers, err = recentWorkers(tx, projectNo); err != nil {

@@ -14,8 +14,7 @@ OR length(?4) >= 4 AND instr(hex(` + table + `.id), upper(replace(?4, '-', '')))
 
 // Worker.Down and Worker.Key, for a query.
 const (
-	workerDown = `(state = 'offline' AND replaced_by IS NULL
-AND coalesce(offline_reason, '') IN ('connection_lost', 'missed_heartbeats', 'not_reconnected'))`
+	workerDown = `(replaced_by IS NULL AND ` + sqlWithoutShutdown + `)`
 	workerRank = `coalesce(offline_since, 9223372036854775807)`
 )
 

@@ -55,6 +55,7 @@ const (
 	workerExited    = "worker_exited"    // after that, the broker has shown the process exit
 	processReplaced = "process_replaced" // Celery's events come from a new process under its worker's name
 	inGap           = "in_gap"           // it may have ended in a gap of those events, or has left its queue without one
+	cutOffInGap     = "cut_off_in_gap"   // its process has gone without a known shutdown, and it may have ended in a gap before that
 )
 
 // LostRetryWarning goes with every way of retrying a lost or orphaned task.
@@ -187,6 +188,9 @@ func (e *explanation) withoutResult() {
 	}
 	if e.gap != nil {
 		e.conclude(WaitsForNothing, "Its outcome is unknown: it may have ended while Signalbox was not listening to Celery's events.")
+		if e.isCutOff {
+			e.say("Its worker has gone or was restarted, so it may also have been killed before it finished.")
+		}
 		e.Advice = "Check your application's log or result backend before you run it again."
 		return
 	}

@@ -18,6 +18,8 @@ const (
 	// sqlUnstarted holds when it has left its queue for no known reason, and was never seen starting or has lost its next attempt.
 	sqlUnstarted  = `(t.state = 'unknown' AND t.lost_reason = 'in_gap' AND ` + sqlLacksStart + `)`
 	sqlLacksStart = `(t.started_at IS NULL OR t.broker_loss IS NOT NULL AND t.lost_run IS t.started_at)`
+	// sqlCutOff holds when its worker has gone, and a gap in Celery's events hides whether it had finished.
+	sqlCutOff = `(t.state = 'unknown' AND t.lost_reason = 'cut_off_in_gap' AND t.lost_run IS t.started_at)`
 )
 
 var (
@@ -114,7 +116,7 @@ func namesWithoutResult(tx store.Reader, projectNo int64) (map[string]bool, erro
 		names[name] = true
 		return err
 	}, `SELECT DISTINCT name FROM (SELECT name, state FROM tasks INDEXED BY tasks_lost WHERE project_no = ? AND lost_at IS NOT NULL
-AND lost_reason IS NOT 'in_gap' ORDER BY lost_at DESC LIMIT ?) WHERE state = 'unknown'`, projectNo, fewRows)
+AND coalesce(lost_reason, '') NOT IN ('in_gap', 'cut_off_in_gap') ORDER BY lost_at DESC LIMIT ?) WHERE state = 'unknown'`, projectNo, fewRows)
 }
 
 // selectProcesses returns all connections, by the hash under which histories know them.
@@ -164,6 +166,11 @@ func SelectMissing(tx store.Reader, projectNo int64, engine, taskID string) (Los
 	return lost[0], nil
 }
 
+func isCutOff(tx store.Reader, taskNo int64) (is bool, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM tasks t WHERE t.task_no = ? AND `+sqlCutOff, taskNo).Scan(&is)
+	return is, err
+}
+
 // LostSince lists the tasks that were lost or orphaned since the time and still are, the latest first.
 func LostSince(tx store.Reader, projectNo int64, since time.Time, limit int) ([]LostTask, error) {
 	tasks, err := store.All(tx, scanWatched, sqlWatched+sqlJudgedSince+sqlJudged+` ORDER BY t.lost_at DESC LIMIT ?`, projectNo, since, limit)
@@ -183,10 +190,19 @@ type LostSummary struct {
 
 // UnretriedLost sums up the tasks that became Lost, Orphaned or Unknown since the time, still are, and have not been retried.
 // Unknown ones count only if they have left their queue for no known reason. With Received, it sums up the dropped tasks.
-func UnretriedLost(tx store.Reader, projectNo int64, state string, since time.Time) (s LostSummary, err error) {
+func UnretriedLost(tx store.Reader, projectNo int64, state string, since time.Time) (LostSummary, error) {
+	return sumUnretried(tx, projectNo, sqlLossOf[state], since)
+}
+
+// UnretriedCutOff is UnretriedLost for the tasks whose worker has gone, and which may have finished in a gap before that.
+func UnretriedCutOff(tx store.Reader, projectNo int64, since time.Time) (LostSummary, error) {
+	return sumUnretried(tx, projectNo, sqlCutOff, since)
+}
+
+func sumUnretried(tx store.Reader, projectNo int64, condition string, since time.Time) (s LostSummary, err error) {
 	err = tx.QueryRow(`SELECT count(*), count(DISTINCT t.name), count(DISTINCT t.worker_name), coalesce(min(t.name), ''),
 coalesce(min(t.worker_name), ''), min(t.lost_at), max(t.lost_at), coalesce(sum(`+sqlBeforeRestore+`), 0)
-FROM tasks t `+sqlJudgedSince+sqlLossOf[state]+` AND NOT `+sqlTakenUp,
+FROM tasks t `+sqlJudgedSince+condition+` AND NOT `+sqlTakenUp,
 		projectNo, since).
 		Scan(&s.Tasks, &s.Names, &s.Workers, &s.Name, &s.Worker, &s.First, &s.Last, &s.BeforeRestore)
 	return s, err

@@ -162,8 +162,20 @@ func (t *watchedTask) review(p process, now time.Time) lossMark {
 
 // lostItsWorkerBefore reports whether the task was cut off by then, so that a later gap cannot have hidden an ordinary end.
 func (m lossMark) lostItsWorkerBefore(t time.Time) bool {
-	wasCutOff := m.reason == workerGone || m.reason == processReplaced || m.reason == WorkerRestarted || m.reason == workerExited
-	return wasCutOff && m.missingAt.Before(t)
+	return (m.lostItsProcess() || m.reason == workerExited) && m.missingAt.Before(t)
+}
+
+// lostItsProcess reports whether the process that ran the task has gone without a known shutdown.
+func (m lossMark) lostItsProcess() bool {
+	return m.reason == workerGone || m.reason == processReplaced || m.reason == WorkerRestarted
+}
+
+// reasonAfterGap tells a task that may have died with its process from one that has most likely ended in the gap.
+func (m lossMark) reasonAfterGap() string {
+	if m.lostItsProcess() {
+		return cutOffInGap
+	}
+	return inGap
 }
 
 func (m lossMark) probeDue(now time.Time) bool {
@@ -245,7 +257,7 @@ func (w *LossWatch) apply(tx *store.Tx) error {
 			c.mark.probedAt = tx.Now()
 			err = w.prober.SendProbe(tx, c.probe(), c.ask)
 		case gap != nil: // an agent that comes within a day may still find its result
-			c.mark.reason, c.mark.lostAt = inGap, tx.Now()
+			c.mark.reason, c.mark.lostAt = c.mark.reasonAfterGap(), tx.Now()
 			err = endWithoutResult(tx, c.no)
 		case c.judged && c.endedWithoutResult():
 			c.mark.lostAt = tx.Now()

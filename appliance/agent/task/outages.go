@@ -15,11 +15,15 @@ import (
 // outageShown is how long a worker that went down, or a queue that nobody reports any more, is still worth showing.
 const outageShown = 24 * time.Hour
 
-// Down reports whether the worker went offline without a shutdown, and no other has taken its place.
+// Down reports whether the worker has gone without a known shutdown, and no other has taken its place.
 func (w *Worker) Down() bool {
-	return w.State == "offline" && !w.Replaced &&
+	hasDied := w.State == "offline" &&
 		slices.Contains([]agent.EndReason{agent.EndConnectionLost, agent.EndNoHeartbeat, agent.EndNotReconnected}, w.OfflineReason)
+	return !w.Replaced && (hasDied || w.LeftInGap())
 }
+
+// LeftInGap reports whether a gap in Celery's events hides how the worker ended.
+func (w *Worker) LeftInGap() bool { return w.OfflineReason == agent.EndInGap }
 
 // OutageWatch marks the workers that stay down, and the queues that stay without a worker, for longer than a grace period.
 type OutageWatch struct {
@@ -102,13 +106,33 @@ func (o *OutageWatch) workerChanges(tx store.Reader, projectNo int64, settled bo
 		if w.IsConfirmedDown || replaced[w.ID] {
 			continue
 		}
-		if due, err := w.IsOutage(tx, o.grace); err != nil {
+		isDue, err := w.IsOutage(tx, o.grace)
+		if err != nil {
 			return nil, err
-		} else if due {
+		}
+		mayBeUnheard, err := w.mayBeBackUnheard(tx, projectNo, o.grace)
+		if err != nil {
+			return nil, err
+		}
+		if isDue && !mayBeUnheard {
 			changes = append(changes, func(tx *store.Tx) error { return confirmDown(tx, w.ID) })
 		}
 	}
 	return changes, nil
+}
+
+// mayBeBackUnheard reports whether a silent worker, or its successor, still has time to be heard after a gap in Celery's events.
+func (w *Worker) mayBeBackUnheard(tx store.Reader, projectNo int64, grace time.Duration) (bool, error) {
+	if !w.ByStream || w.OfflineReason == agent.EndConnectionLost {
+		return false, nil
+	}
+	gap, err := gapAfter(tx, projectNo, *w.OfflineSince)
+	if err != nil || gap == nil {
+		return false, err
+	}
+	stream, err := SelectStream(tx, projectNo)
+	listened := tx.Now().Sub(stream.Since)
+	return stream.State != StreamListening || listened >= 0 && listened < max(grace, agent.ReconnectWithin), err
 }
 
 // IsOutage reports whether a worker that is down has had its time to come back or be replaced.

@@ -8,6 +8,10 @@ import (
 	"signalbox/store"
 )
 
+// sqlWithoutShutdown holds when the worker w has gone, and no shutdown is known.
+const sqlWithoutShutdown = `(w.offline_reason IS 'left_in_gap'
+OR w.state = 'offline' AND coalesce(w.offline_reason, '') IN ('connection_lost', 'missed_heartbeats', 'not_reconnected'))`
+
 // DownWorkers lists the workers that went down within the last day, the latest first.
 func DownWorkers(tx store.Reader, projectNo int64) ([]Worker, error) {
 	workers, err := store.All(tx, scanWorker, sqlWorkerSelect+` AND w.offline_since > ?2 ORDER BY w.offline_since DESC`,
@@ -27,8 +31,7 @@ func CrashLoops(tx store.Reader, projectNo int64) ([]Worker, error) {
 const sqlMembers = `SELECT w.worker_no, w.id, w.engine, coalesce(s.agent_no, 0),
 iif(w.engine = 'rq', coalesce(w.metadata -> '$.job_queues', '[]'), w.queues), min(w.created_at, coalesce(s.created_at, w.created_at)),
 iif(w.slot_no IS NOT NULL AND w.offline_reason IN ('missed_heartbeats', 'not_reconnected'), w.last_heartbeat + 10000000, w.offline_since),
-w.state = 'offline' AND coalesce(w.offline_reason, '') IN ('connection_lost', 'missed_heartbeats', 'not_reconnected'),
-w.replaced_by, w.state = 'unknown' AND w.offline_reason IS NOT 'left_in_gap'
+` + sqlWithoutShutdown + `, w.replaced_by, w.state = 'unknown' AND w.offline_reason IS NOT 'left_in_gap'
 FROM workers w LEFT JOIN agent_workers s ON s.agent_worker_no = w.slot_no WHERE w.project_no = ?1 AND (w.slot_no IS NOT NULL OR w.by_stream)`
 
 // selectFleet returns the workers of the last day that have a connection or heartbeats, but for those that may still come back.

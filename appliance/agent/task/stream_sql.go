@@ -64,10 +64,9 @@ func setStreamProblem(tx *store.Tx, projectNo int64, problem string, skipped int
 	return err
 }
 
-// A worker that was silent for less than the grace of an alert may have been heard again in the gap.
+// A worker that was offline before the gap stays so until it is heard again.
 const sqlStreamWorkersUnheard = `UPDATE workers SET state = 'unknown', offline_since = coalesce(offline_since, last_heartbeat),
-offline_reason = 'not_listening', updated_at = ?2 WHERE project_no = ?1 AND by_stream
-AND (state = 'online' OR offline_reason = 'missed_heartbeats' AND NOT offline_notified AND replaced_by IS NULL)`
+offline_reason = 'not_listening', updated_at = ?2 WHERE project_no = ?1 AND by_stream AND state = 'online'`
 
 func setStreamInterrupted(tx *store.Tx, projectNo int64, heardUntil time.Time, problem string) error {
 	if _, err := ensureStream(tx, projectNo); err != nil {

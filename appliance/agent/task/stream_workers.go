@@ -125,7 +125,7 @@ func (s *Stream) workerEvent(e *Heard) []streamStep {
 // MayOnlyBeBusy reports whether the worker's silence proves no death. Celery's events do not name the pool, and a solo worker never
 // counts a running task.
 func (w *Worker) MayOnlyBeBusy() bool {
-	return w.ByStream && w.OfflineReason == agent.EndNoHeartbeat && w.ActiveTasks == 0
+	return w.ByStream && (w.OfflineReason == agent.EndNoHeartbeat || w.LeftInGap()) && w.ActiveTasks == 0
 }
 
 // WhyOffline explains the reason to a user.

@@ -67,7 +67,7 @@ WHERE project_no = ?1 AND engine = 'celery' AND name = ?2 AND by_stream`, projec
 	return err
 }
 
-// giveUpUnheardWorkers ends the wait for the workers from before a gap. They may have shut down in it, so this is no outage.
+// giveUpUnheardWorkers ends the wait for the workers from before a gap. Each is an outage, unless it has a successor.
 func giveUpUnheardWorkers(tx *store.Tx, projectNo int64) error {
 	_, err := tx.Exec(`UPDATE workers SET offline_reason = 'left_in_gap', updated_at = ? WHERE project_no = ? AND offline_reason = 'not_listening'`,
 		tx.Now(), projectNo)

@@ -201,7 +201,7 @@ func TestALaterGapDoesNotHideTheLossOfATask(t *testing.T) {
 	r.wantAlerts("the loss", "dead was lost on worker w (outcome unknown)")
 }
 
-func TestAGapIsEvidenceOfNothing(t *testing.T) {
+func TestAGapProvesNoLossOfATask(t *testing.T) {
 	r := newStreamRig(t)
 	stays, leaves := r.worker("stays"), r.worker("leaves")
 	stays.starts("ended")
@@ -228,7 +228,7 @@ func TestAGapIsEvidenceOfNothing(t *testing.T) {
 	r.exec(`UPDATE queues SET pending_count = 0`)
 	r.run(10 * time.Second)
 	r.wantTasks("without", "due later received | ended unknown | ended too unknown | waited unknown")
-	r.wantAlerts("throughout", "")
+	r.wantAlerts("throughout", "leaves left_in_gap")
 	undone := testkit.Must(r.records.ListTasks(t.Context(), 1, task.Filter{Undone: true}, agent.Page{Limit: 10})).Rows
 	if len(undone) != 3 || undone[0].Undone != task.AsMayNotBeDone || undone[2].Undone != task.AsMayNotBeDone {
 		t.Errorf("undone: %+v", undone)

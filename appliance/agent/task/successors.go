@@ -37,7 +37,7 @@ type member struct {
 	queues    []string // that it consumes; in RQ, that it took jobs from
 	arrivedAt time.Time
 	leftAt    time.Time // zero: it is online
-	isDown    bool      // it left without a shutdown, and we saw it
+	isDown    bool      // it left without a known shutdown
 	replaced  bool
 	replaces  bool
 }

@@ -8,7 +8,7 @@ import (
 
 const (
 	// sqlEndedUnheard holds when the task t has left its queue or its worker, and a gap in Celery's events hides how.
-	sqlEndedUnheard = `(t.state = 'unknown' AND t.lost_reason = 'in_gap')`
+	sqlEndedUnheard = `(t.state = 'unknown' AND t.lost_reason IN ('in_gap', 'cut_off_in_gap'))`
 
 	// sqlDoneByRetry holds when a retry of the task t has succeeded at once. Most do, and this costs a fraction of SQLRetryStatus.
 	sqlDoneByRetry = `EXISTS (SELECT 1 FROM task_retries x CROSS JOIN tasks n ON n.project_no = x.project_no AND n.engine = x.engine

@@ -28,7 +28,7 @@ type ProjectSummary struct {
 // WorkerSummary counts the workers of a project.
 type WorkerSummary struct {
 	Online  int64 `json:"online"`
-	Offline int64 `json:"offline" doc:"Went offline in the last 24 hours without a shutdown, and were not replaced"`
+	Offline int64 `json:"offline" doc:"Went offline in the last 24 hours without a known shutdown, and were not replaced"`
 }
 
 // QueueSummary counts the queues of a project.
