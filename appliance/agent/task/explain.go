@@ -78,6 +78,7 @@ type explanation struct {
 	isUnstarted bool
 	hasVanished bool
 	isCutOff    bool
+	purgedAt    time.Time // of the purge that explains why it has left its queue
 }
 
 // ExplainTask tells why a task has not ended, or how it did; NotFound when there is none.
@@ -130,6 +131,9 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.isUnstarted, e.hasVanished, err = selectUnstarted(tx, e.Task.No); err != nil {
 			return err
 		}
+		if e.purgedAt, err = selectPurgeOf(tx, projectNo, &e.Task); err != nil {
+			return err
+		}
 		if e.isCutOff, err = isCutOff(tx, e.Task.No); err != nil {
 			return err
 		}
@@ -162,7 +166,7 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 	if e.retries.State().LostByRestore() {
 		e.say("%s", RestoreWarning)
 	}
-	if e.gap != nil {
+	if e.gap != nil && !e.wasPurged() {
 		e.say("%s", e.gap.Sentence())
 	}
 	if !Terminal(e.Task.State) && e.Task.LostAt.IsZero() && r.backlog.Pending() {

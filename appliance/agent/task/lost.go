@@ -181,7 +181,14 @@ func (e *explanation) neverStarted() {
 	}
 }
 
+func (e *explanation) wasPurged() bool { return !e.purgedAt.IsZero() && !e.isUnstarted }
+
 func (e *explanation) withoutResult() {
+	if e.wasPurged() {
+		e.conclude(WaitsForNothing, "It was probably removed when queue %s was purged%s.", e.queue, atTime(&e.purgedAt))
+		e.say("It was sent to that queue before then, and was never seen starting.")
+		return
+	}
 	if e.Task.StartedAt == nil || e.isUnstarted {
 		e.neverStarted()
 		return

@@ -242,8 +242,11 @@ func selectUnstarted(tx store.Reader, taskNo int64) (isUnstarted, hasVanished bo
 	return isUnstarted, hasVanished, err
 }
 
-// selectPurges returns, by queue, when a command last purged it; "" stands for any queue. Only the project's newest commands can
-// concern waiting tasks.
+// Only the project's newest commands can concern waiting tasks.
+const sqlPurges = `(SELECT action, status, payload, completed_at FROM commands WHERE project_no = ? ORDER BY command_no DESC LIMIT 10000)
+WHERE action = 'purge_queue' AND status = 'completed'`
+
+// selectPurges returns, by queue, when a command last purged it; "" stands for any queue.
 func selectPurges(tx store.Reader, projectNo int64) (map[string]time.Time, error) {
 	purges := map[string]time.Time{}
 	return purges, store.Each(tx, func(row *store.Row) error {
@@ -253,9 +256,17 @@ func selectPurges(tx store.Reader, projectNo int64) (map[string]time.Time, error
 		purges[queue] = later(purges[queue], at)
 		purges[""] = later(purges[""], at)
 		return err
-	}, `SELECT coalesce(payload ->> 'queue', ''), max(completed_at)
-FROM (SELECT action, status, payload, completed_at FROM commands WHERE project_no = ? ORDER BY command_no DESC LIMIT 10000)
-WHERE action = 'purge_queue' AND status = 'completed' GROUP BY 1`, projectNo)
+	}, `SELECT coalesce(payload ->> 'queue', ''), max(completed_at) FROM `+sqlPurges+` GROUP BY 1`, projectNo)
+}
+
+// selectPurgeOf returns when a command purged the queue in which the task was waiting until it became Unknown; zero if none did.
+func selectPurgeOf(tx store.Reader, projectNo int64, t *Task) (at time.Time, err error) {
+	if t.State != Unknown || t.Queue == nil || t.StartedAt != nil || t.ReceivedAt != nil {
+		return at, nil
+	}
+	err = tx.QueryRow(`SELECT min(completed_at) FROM `+sqlPurges+` AND payload ->> 'queue' = ? AND completed_at BETWEEN ? AND ?`,
+		projectNo, *t.Queue, t.CreatedAt, t.UpdatedAt).Scan(&at)
+	return at, err
 }
 
 func setBrokerLoss(tx *store.Tx, taskNo int64, loss time.Time) error {

@@ -258,3 +258,27 @@ func TestARetryOfCelerysThatVanishes(t *testing.T) {
 		}
 	}
 }
+
+func TestAPurgeExplainsTheTasksThatWaitedThroughAGap(t *testing.T) {
+	t.Parallel()
+	for purged, want := range map[string]string{"celery": "0", "other": "3"} {
+		t.Run(purged, func(t *testing.T) {
+			q := newBusyQueue(t, true)
+			q.send(&q.high, 3)
+			q.outage(func() {})
+			q.rest(3 * time.Minute)
+			q.loseData()
+			q.exec(`INSERT INTO commands (id, project_no, agent_no, action, target_type, payload, status, issued_at, timeout_at, completed_at)
+				SELECT randomblob(16), 1, min(agent_no), 'purge_queue', 'queue', json_object('queue', ?2), 'completed', ?1, ?1, ?1 FROM agents`,
+				q.clock.Now(), purged)
+			q.rest(3 * time.Minute)
+			q.wantUnstarted("may not have run", want)
+			q.wantAlerts("throughout", "")
+			text := q.explanation("t1")
+			blamesPurge := strings.Contains(text, "purged at") && !strings.Contains(text, "not listening") && !strings.Contains(text, "send it again")
+			if blamesPurge != (purged == "celery") {
+				t.Errorf("explained with %q", text)
+			}
+		})
+	}
+}

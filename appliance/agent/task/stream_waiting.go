@@ -66,6 +66,13 @@ func (t waitingTask) hasLeft(q *Queue, allEmpty bool) bool {
 	return q.hasNoDueTasks()
 }
 
+// isExplainedByPurge takes the time of the last purge of the task's queue. After a gap the broker may have lost the task instead,
+// so it must be known to have waited in that queue.
+func (t waitingTask) isExplainedByPurge(at time.Time) bool {
+	wasQueued := t.queue != "" && !t.isReceived
+	return !at.Before(t.updatedAt) && (wasQueued || !t.beforeGap)
+}
+
 // mayWaitUnseen reports whether the task may be a retry that a worker keeps until a time that no event has named.
 func (t waitingTask) mayWaitUnseen(q *Queue) bool {
 	return t.hasStarted && t.misses < missesOfGone && q != nil && optional.Value(q.ScheduledCount) > 0
@@ -269,15 +276,14 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 			remaining = append(remaining, t)
 			continue
 		}
-		ask := t.inGap && w.asked < maxAskedAfterGap
-		isCounted := t.beforeGap
-		if !isCounted && s.allWorkersReportedSince(t.updatedAt) { // Otherwise it has most likely run unreported.
-			purged, err := purges()
-			if err != nil {
-				return err
-			}
-			isCounted = purged[t.queue].Before(t.updatedAt)
+		purged, err := purges()
+		if err != nil {
+			return err
 		}
+		isPurged := t.isExplainedByPurge(purged[t.queue])
+		ask := t.inGap && !isPurged && w.asked < maxAskedAfterGap
+		// Without a gap, it has most likely run unreported if a worker sends no task events.
+		isCounted := !isPurged && (t.beforeGap || s.allWorkersReportedSince(t.updatedAt))
 		changed, err := endUnheard(tx, t, ask, isCounted)
 		if err != nil {
 			return err
@@ -292,7 +298,7 @@ func (s *Stream) settleWaitingTasks(tx *store.Tx) error {
 		}
 		// An empty queue does not rule out that a busy worker holds the task.
 		mayBeHeld := t.isReceived && t.misses < missesOfGone && (q == nil || q.ReservedCount == nil)
-		if !t.beforeGap || mayBeHeld {
+		if !t.beforeGap || isPurged || mayBeHeld {
 			continue
 		}
 		mayHaveRun, err := starts.take(t.dueAt)
