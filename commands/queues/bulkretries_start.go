@@ -2,6 +2,7 @@ package queues
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -196,15 +197,22 @@ when some were not, 7 when it timed out.`,
 				return err
 			}
 			body.DryRun, body.IdempotencyKey = false, key
-			// Tasks go on failing meanwhile, so the count binds only if somebody has looked at it or the server asks for it.
-			if !confirm.Yes || cmd.Flags().Changed("count") || plan.V.MustConfirm {
+			// Tasks go on failing meanwhile, so the count binds only if somebody has looked at it.
+			isCountBinding := !confirm.Yes || cmd.Flags().Changed("count")
+			if isCountBinding || plan.V.MustConfirm {
 				body.ConfirmCount = &plan.V.Count
 			}
 			if key == "" && !plan.V.Until.Std().IsZero() {
 				body.Filter.Until = shape.At(plan.V.Until.Std()) // what was counted; under a key a repeat must ask for the same
 			}
 			var b cli.Record[shape.BulkRetry]
-			if err := s.Post(cmd.Context(), s.Path("bulk-retry-requests"), body, &b); err != nil {
+			start := func() error { return s.Post(cmd.Context(), s.Path("bulk-retry-requests"), body, &b) }
+			if isCountBinding {
+				err = start()
+			} else {
+				err = startWithAnyCount(&body, start)
+			}
+			if err != nil {
 				return err
 			}
 			if !wait {
@@ -226,6 +234,37 @@ when some were not, 7 when it timed out.`,
 	fs.BoolVar(&wait, "wait", false, "show the progress and wait until it finishes")
 	_ = cmd.RegisterFlagCompletionFunc("agent", completeAgents(opts))
 	return cmd
+}
+
+// maxRecounts keeps one command well within the bulk rate limit.
+const maxRecounts = 2
+
+// startWithAnyCount is for a user who has confirmed no number. It gives the server the count that it asks for. The last count
+// is also the maximum, so that further failures cannot change it again. Not under a key, whose repeats must have the same maximum.
+func startWithAnyCount(body *shape.NewBulkRetry, start func() error) error {
+	err := start()
+	for recount := 1; recount <= maxRecounts; recount++ {
+		n := countToConfirm(err)
+		if n == 0 {
+			break
+		}
+		body.ConfirmCount = &n
+		if recount == maxRecounts && body.IdempotencyKey == "" {
+			body.Max = n
+		}
+		err = start()
+	}
+	return err
+}
+
+// countToConfirm is how many tasks match now, if the server has refused a start for its count; otherwise 0.
+func countToConfirm(err error) int {
+	var refused *cli.APIError
+	if !errors.As(err, &refused) || refused.Fault.Details["error"] != "confirm_count_required" {
+		return 0
+	}
+	count, _ := refused.Fault.Details["count"].(float64)
+	return int(count)
 }
 
 func matching(n int) string { return human.Plural(n, "task matches", "tasks match") }
