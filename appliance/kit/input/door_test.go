@@ -45,7 +45,7 @@ var ownReaders = map[string][]string{
 		"transport/console:bulkRetryForm", "transport/console:roughAge", "commands/rooms:readRoomExport",
 		"transport/certs", "appliance/ops/backup:readState", "appliance/ops/backup:readMark", "appliance/ops/backup:HomeOf", "appliance/ops/capacity:readState",
 		"appliance/ops/backup/offsite:readState", "appliance/archive/files/versions:readState",
-		"appliance/ops/backup/offsite:Get", "appliance/archive/files/beneath:Mounts",
+		"appliance/ops/backup/offsite:Get", "appliance/archive/files/beneath:readMountTable",
 		"appliance/ops/pruning:Open", "appliance/ops/pruning:selectDate", "appliance/daemonhost:loadDate", "transport/roomrunner:readProcess",
 		"commands/archive:renewCA", "commands/archive:enableUnit"},
 }
