@@ -71,6 +71,7 @@ func noteChangedCopy(tx *store.Tx, d dueComparison, found *folder.Difference) er
 		return err
 	case files == 0:
 		x.RepairedAt = tx.Now()
+		x.CopyIsAtFault = false // whatever is held from now on has another cause
 		return putChangedCopy(tx, x)
 	case !isOpen:
 		x = ChangedCopy{Wish: d.Wish, Name: inventory.NameOf(d.copy.summary), Since: tx.Now()}
