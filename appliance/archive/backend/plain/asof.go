@@ -113,10 +113,8 @@ func (s *snapshot) addOld(ctx context.Context, name string, changes []versions.V
 			return walker{snapshot: s}.add(ctx, &diskFile{path: name})
 		}
 	}
-	return walker{snapshot: s}.leave(&diskFile{path: name}, notKept)
+	return walker{snapshot: s}.leave(&diskFile{path: name}, folder.NoteVersionLost)
 }
-
-const notKept = "its version of that time has expired, or is damaged"
 
 // setAsideDamaged leaves out the versions that no longer have the bytes with which they were retired.
 func (s *snapshot) setAsideDamaged() {
@@ -128,6 +126,6 @@ func (s *snapshot) setAsideDamaged() {
 		}
 	}
 	if len(damaged) > 0 {
-		s.setAside(damaged, notKept)
+		s.setAside(damaged, folder.NoteVersionLost)
 	}
 }

@@ -8,10 +8,9 @@ import (
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/versions"
 )
-
-const removedOutside = "it is no longer in the copy"
 
 // recordedEntries yields the snapshot as a state has it.
 func (s *snapshot) recordedEntries() iter.Seq[*versions.Entry] {
@@ -81,7 +80,7 @@ func (s *snapshot) addMissing(missing []*versions.Entry) error {
 			isDir[name] = wantDirs
 			if wantDirs {
 				s.addDirectory(name, pastDirectories{attributes: map[string]versions.Attributes{name: e.Attributes}}, e.Attributes)
-			} else if err := (walker{snapshot: s}).leave(&diskFile{path: name}, removedOutside); err != nil {
+			} else if err := (walker{snapshot: s}).leave(&diskFile{path: name}, folder.NoteRemovedOutside); err != nil {
 				return err
 			}
 		}

@@ -50,6 +50,7 @@ type Keeper struct {
 	named     bool     // the path names its daemon
 	asked     Location // the daemon and root that the path names, if the origin is not known
 	short     shortfall
+	damage    damage
 }
 
 func (k *Keeper) isCopy() bool { return k.Source != nil }
@@ -125,6 +126,15 @@ func (s *Service) Versions(ctx context.Context, k *Keeper) (list []*pb.FileVersi
 
 // askKeeper waits a little for a daemon that is hashing the folder, as it does just after a job.
 func (s *Service) askKeeper(ctx context.Context, k *Keeper, q *pb.InventoryQuery) (inventory.Result, error) {
+	result, err := s.queryKeeper(ctx, k, q)
+	if refused, ok := errors.AsType[*inventory.QueryError](err); ok {
+		return result, fault.New(fault.Unavailable, "daemon %s: %s", k.Daemon.Name, refused.Detail.GetMessage())
+	}
+	return result, err
+}
+
+// queryKeeper is askKeeper for a caller that tells the daemon's refusals apart.
+func (s *Service) queryKeeper(ctx context.Context, k *Keeper, q *pb.InventoryQuery) (inventory.Result, error) {
 	if q.ResourceIds == nil {
 		q.ResourceIds = []string{k.ResourceID()}
 	}
@@ -137,11 +147,8 @@ func (s *Service) askKeeper(ctx context.Context, k *Keeper, q *pb.InventoryQuery
 		}
 		result, err := wait(ctx)
 		refused, ok := errors.AsType[*inventory.QueryError](err)
-		if !ok {
+		if !ok || refused.Detail.GetCode() != pb.ErrorCode_ERROR_CODE_BUSY || waiting.Err() != nil {
 			return result, err
-		}
-		if refused.Detail.GetCode() != pb.ErrorCode_ERROR_CODE_BUSY || waiting.Err() != nil {
-			return result, fault.New(fault.Unavailable, "daemon %s: %s", k.Daemon.Name, refused.Detail.GetMessage())
 		}
 		loop.Sleep(waiting, s.o.Clock, askAgain.Initial)
 	}

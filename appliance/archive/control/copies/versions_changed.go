@@ -26,6 +26,11 @@ func (s *Service) ChangedOutside(ctx context.Context) (map[Location]string, erro
 	}
 	changed := map[Location]string{}
 	for _, k := range c.keepers {
+		if own := c.lastComparison(k); own != nil && own.Outside.AtBoth > 0 { // only its daemon knows whether they were overwritten
+			if err := s.findDamage(ctx, c, []*Keeper{k}, time.Time{}); err != nil {
+				return nil, err
+			}
+		}
 		if text := c.changedOutside(k); text != "" {
 			changed[k.location()] = text
 		}
@@ -36,29 +41,44 @@ func (s *Service) ChangedOutside(ctx context.Context) (map[Location]string, erro
 // changedOutside says what something other than a job has done to the part of a copy that is to be restored; "" if nothing is known.
 // Corrupt files and a few missing ones are left to the warnings of shortfall.
 func (c *catalog) changedOutside(k *Keeper) string {
+	name, parts := inventory.NameOf(k.Summary), c.comparedChanges(k)
+	if files := k.damage.overwritten; len(parts) == 0 && files.Count > k.corrupt {
+		parts = append(parts, "has other content than was backed up in "+files.Text(name))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the copy of %s at %s was changed outside Signalbox: it %s", name, k.Daemon.Name, strings.Join(parts, " and "))
+}
+
+// comparedChanges words what the last comparison shows of that.
+func (c *catalog) comparedChanges(k *Keeper) (parts []string) {
 	changed := k
 	if k.from != nil && k.from.isCopy() && keyOfSummary(k.from.Summary) == keyOfSummary(k.Summary) { // a policy may have passed it on
 		changed = k.from
 	}
 	own := c.lastComparison(changed)
-	if own == nil || own.Key == keyOfSummary(k.Summary) { // it may have been repaired since it was compared
-		return ""
+	if own == nil {
+		return nil
 	}
 	name, below := inventory.NameOf(k.Summary), folder.Below(k.Path)
-	var parts []string
+	if files := own.Outside.Garbled; files.Count > 0 && own.IsOfCopy(changed.Summary) && mayInclude(files, below) {
+		parts = append(parts, "has "+files.Text(name)+" that may have been encrypted, like the source's")
+	}
+	if own.Key == keyOfSummary(k.Summary) { // it may have been repaired since it was compared
+		return parts
+	}
 	if files := own.Outside.Overwritten; files.Count > changed.corrupt && mayInclude(files, below) {
 		parts = append(parts, "has other content in "+files.Text(name))
 	}
 	if files := own.Outside.Removed; files.Count >= ManyFiles {
 		parts = append(parts, "lacks "+files.Text(name))
 	}
-	if n := own.Outside.AtBoth; n >= ManyFiles || n > changed.corrupt && own.Same == 0 {
+	cannotTellWhich := k.damage.isKnown && !k.damage.hasRecord
+	if n := own.Outside.AtBoth; n >= ManyFiles || n > changed.corrupt && (own.Same == 0 || cannotTellWhich) {
 		parts = append(parts, "no longer has "+human.Count(n, "file")+" that changed at the source too")
 	}
-	if len(parts) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("the copy of %s at %s was changed outside Signalbox: it %s", name, k.Daemon.Name, strings.Join(parts, " and "))
+	return parts
 }
 
 // checkPast guards a restore from before a copy's repair. If its daemon had no recorded state then, the versions take the damage

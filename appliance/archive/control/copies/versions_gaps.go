@@ -43,6 +43,7 @@ func (c *catalog) shortfall(k *Keeper, at time.Time) (s shortfall) {
 	if k.corrupt > 0 {
 		add(k.corrupt, "has %s", human.Count(k.corrupt, "corrupt file"))
 	}
+	s.files = max(s.files, k.damage.files()) // the preview names them
 	own := c.lastComparison(k)
 	if own != nil && own.Same >= own.Leftovers.Count {
 		s.leftovers = own.Leftovers.Count

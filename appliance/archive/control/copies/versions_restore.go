@@ -214,9 +214,16 @@ func (s *Service) planFolder(ctx context.Context, c *catalog, r *Restoration, fi
 
 // addFolder chooses among the copies of one folder.
 func (s *Service) addFolder(ctx context.Context, c *catalog, r *Restoration, copies []*Keeper, w RestoreWish) (err error) {
-	if copies, err = c.withoutChanged(r, copies, w.From != uuid.Nil); err != nil {
+	isNamed := w.From != uuid.Nil
+	if !isNamed { // the preview warns of the damage in a named copy
+		if err := s.findDamage(ctx, c, copies, w.At); err != nil {
+			return err
+		}
+	}
+	if copies, err = c.withoutChanged(r, copies, isNamed); err != nil {
 		return err
 	}
+	copies = withoutDamaged(r, copies)
 	copies = s.withSoundPast(ctx, c, copies, w.At)
 	for _, k := range copies {
 		k.short = c.shortfall(k, w.At)

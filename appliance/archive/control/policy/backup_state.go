@@ -154,7 +154,7 @@ func (j *backupJudge) status() BackupStatus {
 			s.Bytes += d.Bytes
 		}
 	}
-	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unchecked, j.unmet, j.emptied, j.pending, j.unproven, j.reread, j.unrecorded, j.unconfirmed, j.safe} {
+	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unchecked, j.unmet, j.garbled, j.emptied, j.pending, j.unproven, j.reread, j.unrecorded, j.unconfirmed, j.safe} {
 		if f := check(); f.state != "" {
 			s.State, s.Reason, s.Next = f.state, f.reason, f.next
 			break
@@ -301,6 +301,18 @@ func (j *backupJudge) unmet() finding {
 		return atRisk(j.policyCommand("show"), "%s could not be copied: %s", what, failed.detail)
 	}
 	return atRisk(j.policyCommand("show"), "%s: %s", what, d.Why)
+}
+
+// garbled reports a copy that equals the directory only because another program has damaged both alike.
+func (j *backupJudge) garbled() finding {
+	for _, r := range j.folders.all {
+		x := j.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy
+		if files := r.Outside.Garbled; files.Count > 0 && r.PolicyNo == j.p.No && x != nil {
+			return atRisk(j.p.Rule.Backup.RestoreCommand(), "the copy was changed outside Signalbox, as was the directory: %s may have been encrypted",
+				files.Text(inventory.NameOf(x.Summary)))
+		}
+	}
+	return finding{}
 }
 
 func (j *backupJudge) isCorruptAtSource(d *Decision) bool {

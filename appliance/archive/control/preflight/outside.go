@@ -4,10 +4,11 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	known "signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/archive/files/sniff"
 	"signalbox/store"
 )
 
-// What a restore does about the files that other programs have added to its copy, or edited there.
+// What a job does about the files that other programs have added to its copy, or edited there.
 
 // readRestoredHistory reads what is known of the copy that a restore takes its files from.
 func (f *Facts) readRestoredHistory(tx store.Reader) (err error) {
@@ -57,4 +58,21 @@ func (t *tally) addUnvouched(f *Facts, s *File) {
 		return
 	}
 	t.add(s, "edited_outside", "what has changed at daemon %s since it was backed up may be damaged, so check it afterwards", f.Source.Name)
+}
+
+// judgeEdit also goes by what was backed up, because one ciphertext that replaces another looks like no loss.
+func (f *Facts) judgeEdit(s *File) sniff.Verdict {
+	if f.mirror != nil && f.mirror.IsGarbled(folder.Below(s.Path), s.sniffed()) {
+		return sniff.Garbled
+	}
+	return sniff.Judge(s.Path, f.compared.at.get(s.Path).sniffed(), s.sniffed())
+}
+
+// vouchedDigest is zero for a restored file that was overwritten at its copy. A known digest would let the other copies take that
+// file without approval, as a change that a user has agreed to.
+func (f *File) vouchedDigest() [32]byte {
+	if f.extra().Outside == pb.OutsideChange_OUTSIDE_CHANGE_EDITED {
+		return [32]byte{}
+	}
+	return f.SHA256
 }

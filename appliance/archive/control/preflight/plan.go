@@ -113,8 +113,8 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 				p.OldBytes = displacedBytes(s, t)
 			}
 			if p.OldBytes != nil {
-				p.SHA256 = s.SHA256
-				p.Verdict = sniff.Judge(s.Path, f.compared.at.get(s.Path).sniffed(), s.sniffed())
+				p.SHA256 = s.vouchedDigest()
+				p.Verdict = f.judgeEdit(s)
 			} else if p.Change == Added {
 				p.Verdict = sniff.JudgeNew(s.Path, s.sniffed(), f.compared.removed)
 			}

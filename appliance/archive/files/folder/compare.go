@@ -126,6 +126,7 @@ func (c *comparison) ignores(f File) bool {
 func (c *comparison) onlyAtSource(f File) {
 	if c.history.Mirrored.Has(f.Path) { // a job may be bringing it
 		c.mirrored.Add(f.Path)
+		c.keepClass(f.Path)
 	}
 	switch {
 	case c.ignores(f):
@@ -181,13 +182,15 @@ func (c *comparison) inBoth(f, copied File) {
 	}
 	if !f.Same(copied) {
 		c.keepSeen(copied)
+		c.keepGarbled(copied)
+		c.keepClass(f.Path)
 	}
 	capturedAt, captured := c.source.Captured[f.Path]
 	switch {
 	case c.ignores(f):
 	case f.Same(copied):
 		c.Same++
-		c.mirrored.Add(seenKey(f))
+		c.noteSame(f)
 		if captured {
 			c.Captured.Add(f.Path+" as of "+capturedAt.Format("2006-01-02 15:04 UTC"), f.Size)
 		}
@@ -205,6 +208,7 @@ func (c *comparison) onlyInCopy(f File) {
 		c.mirrored.Add(f.Path)
 	}
 	c.keepSeen(f)
+	c.keepClass(f.Path)
 	isLeftover := c.history.IsLeftover(f)
 	if isLeftover {
 		c.mirrored.AddLeftover(f.Path)

@@ -66,7 +66,7 @@ type Difference struct {
 	Revised   int    `json:"revised,omitempty"`
 	RevisedTo string `json:"revised_to,omitempty"`
 
-	// Outside are those of the missing and edited files that were changed at the copy.
+	// Outside are the files that were changed at the copy.
 	Outside Outside `json:"outside,omitzero"`
 
 	// The source's entries that are exceptions: the copy counts without them.

@@ -32,8 +32,11 @@ func (c *comparison) judgeEdits(atSource digestSet) {
 		if !found || !c.history.Follows(was) {
 			continue
 		}
-		switch verdict := sniff.Judge(f.Path, c.copy.state(was), c.source.state(f)); {
-		case verdict == sniff.Garbled && !atSource.has(was):
+		now := c.source.state(f)
+		verdict := sniff.Judge(f.Path, c.copy.state(was), now)
+		isGarbled := verdict == sniff.Garbled || c.history.IsGarbled(f.Path, now)
+		switch {
+		case isGarbled && !atSource.has(was):
 			c.Garbled++
 		case verdict == sniff.Revised:
 			revised[f.Digest] = true

@@ -60,6 +60,12 @@ const (
 	NoteDevice = "a device"
 )
 
+// These are the notes of a file that a folder had at an earlier time and cannot bring back. They cannot change either.
+const (
+	NoteVersionLost    = "its version of that time has expired, or is damaged"
+	NoteRemovedOutside = "it is no longer in the copy"
+)
+
 // Skip is an entry that its daemon cannot copy.
 type Skip struct{ Path, Why string }
 
@@ -82,9 +88,28 @@ type Listing struct {
 	Blind bool
 }
 
+// FileOf is an entry of a content tree as a Listing has it. Of what is no file or link, it has only the path.
+func FileOf(e *pb.FileEntry) File {
+	f, _ := readFile(e)
+	return f
+}
+
+// readFile also reports a regular file whose digest is missing.
+func readFile(e *pb.FileEntry) (f File, isBlind bool) {
+	f.Path = Below(e.GetPath())
+	switch e.GetKind() {
+	case pb.FileKind_FILE_KIND_SYMLINK:
+		f.Kind, f.Digest = Symlink, LinkDigest(e.GetLinkText())
+	case pb.FileKind_FILE_KIND_REGULAR:
+		n, _ := hex.Decode(f.Digest[:], []byte(archive.Clip(e.GetSha256(), 2*sha256.Size)))
+		f.Size, isBlind = e.GetLogicalBytes(), n != sha256.Size
+	}
+	return f, isBlind
+}
+
 // Add takes the next entry of a content tree.
 func (l *Listing) Add(e *pb.FileEntry) {
-	f := File{Path: Below(e.GetPath())}
+	f, isBlind := readFile(e)
 	switch e.GetKind() {
 	case pb.FileKind_FILE_KIND_UNCARRIED:
 		l.Skipped = append(l.Skipped, Skip{f.Path, e.GetNote()})
@@ -92,11 +117,8 @@ func (l *Listing) Add(e *pb.FileEntry) {
 	case pb.FileKind_FILE_KIND_DIRECTORY:
 		l.Directories = append(l.Directories, Dir{f.Path, AttributesOf(e)})
 		return
-	case pb.FileKind_FILE_KIND_SYMLINK:
-		f.Kind, f.Digest = Symlink, LinkDigest(e.GetLinkText())
-	case pb.FileKind_FILE_KIND_REGULAR:
-		n, _ := hex.Decode(f.Digest[:], []byte(archive.Clip(e.GetSha256(), 2*sha256.Size)))
-		f.Size, l.Blind = e.GetLogicalBytes(), l.Blind || n != sha256.Size
+	case pb.FileKind_FILE_KIND_SYMLINK, pb.FileKind_FILE_KIND_REGULAR:
+		l.Blind = l.Blind || isBlind
 	default:
 		return
 	}

@@ -12,7 +12,7 @@ type History struct {
 	// Adopted: the copy is known to be this folder's.
 	Adopted bool
 	// Mirrored are the paths that the copy has from the source. MirrorsAll stands for all paths, in a copy that jobs made before
-	// these were recorded. It also has the keys by which blameCopy knows a file's versions, and those of IsLeftover.
+	// these were recorded. It also has the keys by which blameCopy knows a file's versions, and those of IsLeftover and IsGarbled.
 	Mirrored   PathSet
 	MirrorsAll bool
 	// IsBackup: the copy is to have nothing that the source lacks, whoever has made it. The caller sets it.

@@ -12,14 +12,19 @@ type Outside struct {
 	// AtBoth counts further files that are gone from the copy, and in that version from the source too, as after ransomware that has
 	// reached both. Their names are not remembered.
 	AtBoth int `json:"at_both,omitempty"`
+	// Garbled are the files that both sides have with the same bytes, which no job has copied and which look encrypted or wiped.
+	Garbled Group `json:"garbled,omitzero"`
 }
 
 // Count is that of all files.
-func (o Outside) Count() int { return o.Overwritten.Count + o.Removed.Count + o.AtBoth }
+func (o Outside) Count() int {
+	return o.Overwritten.Count + o.Removed.Count + o.AtBoth + o.Garbled.Count
+}
 
-// SourceChanges counts the files that a refresh would replace or remove for another reason than a change at the copy.
+// SourceChanges counts the files that a refresh would replace or remove for another reason than a change at the copy, and those that
+// were garbled on both sides.
 func (d *Difference) SourceChanges() int {
-	return d.Edited.Count - d.Outside.Intact + d.Deleted.Count + d.Conflicts.Count
+	return d.Edited.Count - d.Outside.Intact + d.Deleted.Count + d.Conflicts.Count + d.Outside.Garbled.Count
 }
 
 // CopyIsAtFault reports that nearly all of the difference was made at the copy.
@@ -82,6 +87,7 @@ func (c *comparison) blameBoth() {
 		return
 	}
 	c.Outside.AtBoth = last.Outside.AtBoth
+	c.Outside.AtBoth += max(0, last.Outside.Garbled.Count-c.Outside.Garbled.Count) // a restore of the source repairs no copy
 	if c.history.ChangedWithoutJob && !c.history.MayBeRefreshing {
 		c.Outside.AtBoth += max(0, last.Same+last.Earlier-c.Same-c.Earlier-c.accountedFor)
 	}
