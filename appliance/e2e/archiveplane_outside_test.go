@@ -111,7 +111,8 @@ func TestAnAdoptedCopyGetsAStateWithoutAJob(t *testing.T) {
 		r.from.shell(t, `rm -r taxes`)
 		r.to.shell(t, `rm taxes/01.jpg; echo garbage > taxes/02.jpg`)
 	})
-	warnings := r.warningsOf(shape.RestoreRequest{Path: "taxes"})
+	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "taxes", Beside: true}, 409, nil)
+	warnings := r.warningsOf(shape.RestoreRequest{Path: "taxes", From: shape.UUID(r.to.ID.String())})
 	for _, want := range []string{`"taxes/01.jpg" (it is no longer in the copy)`, `may be damaged, so check it afterwards (1 entry): "taxes/02.jpg"`} {
 		if !strings.Contains(warnings, want) {
 			t.Errorf("the preview lacks %q:\n%s", want, warnings)
