@@ -94,6 +94,8 @@ func (a *absence) judge(see sighting) (finding, due) {
 	switch {
 	case intact(now) && keyOfSummary(now) == a.key && !reported:
 		return noLoss, notDue
+	case a.was.GetSeeding() != nil && !intact(a.was):
+		return a.judgeByClient(now)
 	case a.state == gone && a.isTree() && see.hashing: // it may be back
 		return gone, dueLater
 	case a.state == gone && a.isTree(): // other content may have taken its place

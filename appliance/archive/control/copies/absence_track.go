@@ -25,6 +25,7 @@ var _ inventory.Absences = (*Service)(nil)
 
 // BeforeListed implements inventory.Absences: it notes the copies that stop being intact. OnListed judges them.
 func (s *Service) BeforeListed(tx *store.Tx, daemonNo, firstQuery int64, list []*pb.ResourceSummary) error {
+	evictions := sync.OnceValues(func() (nearbyEvictions, error) { return loadNearbyEvictions(tx) })
 	for _, m := range list {
 		id := m.GetResource().GetIdentity()
 		if intact(m) && !plain(id) {
@@ -33,6 +34,9 @@ func (s *Service) BeforeListed(tx *store.Tx, daemonNo, firstQuery int64, list []
 		was, err := selectReplaced(tx, place{daemonNo, m.GetResource().GetResourceId()}, firstQuery, id.GetTreeFingerprint(), intact(m))
 		if err == nil {
 			err = noteAbsence(tx, daemonNo, was)
+		}
+		if err == nil {
+			err = noteUncheckedLoss(tx, daemonNo, was, m, evictions)
 		}
 		if err != nil {
 			return err

@@ -19,30 +19,49 @@ func PossibleClients(tx store.Reader, daemonNo int64) (others []*Machine, err er
 		return nil, err
 	}
 	for _, m := range machines {
-		isNeighbor := m != own && (sameBoot(own, m) || mayHaveRebooted(own, m))
-		if isNeighbor && m.hasRoot(func(root *pb.StorageEntry) bool { return root == nil || root.GetBackend() != nil }) {
+		if !areNeighbors(own, m) {
+			continue
+		}
+		isClient, err := m.hasClient(tx)
+		if err != nil {
+			return nil, err
+		}
+		if isClient || m.hasRoot(func(root *pb.StorageEntry) bool { return root == nil }) {
 			others = append(others, m)
 		}
 	}
 	return others, nil
 }
 
-// OtherClients are the other daemons on the machine that have a torrent client. One that went offline before it described its
-// roots counts if it has listed torrents.
+// OtherClients are the other daemons on the machine that have a torrent client.
 func OtherClients(tx store.Reader, daemonNo int64) (clients []*Machine, err error) {
 	possible, err := PossibleClients(tx, daemonNo)
 	for _, m := range possible {
-		isClient := m.hasRoot(func(root *pb.StorageEntry) bool { return root.GetBackend() != nil })
-		if !m.HasDescribedRoots() {
-			if isClient, err = selectListsTorrents(tx, m.No); err != nil {
-				return nil, err
-			}
+		isClient, err := m.hasClient(tx)
+		if err != nil {
+			return nil, err
 		}
 		if isClient {
 			clients = append(clients, m)
 		}
 	}
 	return clients, err
+}
+
+// hasClient reports a daemon with a torrent client, whether or not that runs. A root names its client only while both work, so
+// otherwise the root's error or the daemon's last list must tell.
+func (m *Machine) hasClient(tx store.Reader) (bool, error) {
+	namesClient := func(root *pb.StorageEntry) bool {
+		return root.GetBackend() != nil || root.GetError().GetCode() == pb.ErrorCode_ERROR_CODE_BACKEND_UNAVAILABLE
+	}
+	switch {
+	case m.hasRoot(namesClient):
+		return true, nil
+	case m.HasDescribedRoots() && !m.hasRoot(func(root *pb.StorageEntry) bool { return root.GetError() != nil }):
+		return false, nil
+	}
+	torrent, listed, err := selectAnyTorrent(tx, m.No)
+	return listed && (!m.HasDescribedRoots() || torrent.GetSeeding() != nil), err // only a client counts seeding
 }
 
 // hasRoot gives fits nil for a content root that is not described.
@@ -99,6 +118,9 @@ func sameFilesystem(a *Machine, rootA string, b *Machine, rootB string) bool {
 	}
 	return mayHaveRebooted(a, b) // which can renumber the devices
 }
+
+// areNeighbors reports two daemons on one machine.
+func areNeighbors(a, b *Machine) bool { return a != b && (sameBoot(a, b) || mayHaveRebooted(a, b)) }
 
 func sameBoot(a, b *Machine) bool {
 	boot := a.hardware.GetBootSha256()

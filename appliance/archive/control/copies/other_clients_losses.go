@@ -1,7 +1,6 @@
 package copies
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"time"
@@ -45,27 +44,37 @@ func loadNearbyEvictions(tx store.Reader) (n nearbyEvictions, err error) {
 
 // behind finds the eviction behind the loss of a torrent; nil if there is none.
 func (n nearbyEvictions) behind(tx store.Reader, daemonNo int64, was *pb.ResourceSummary, since time.Time) (found *NearbyEviction, err error) {
-	at, lost := machineByNo(n.machines, daemonNo), was.GetFootprint()
-	if at == nil || at.roots[lost.GetRootId()].GetBackend() == nil {
+	at := machineByNo(n.machines, daemonNo)
+	isOfClient := was.GetSeeding() != nil
+	if at == nil || !isOfClient {
 		return nil, nil
 	}
-	id := was.GetResource().GetResourceId()
-	if made, err := selectTransferred(tx, place{daemonNo, id}); made || err != nil {
+	found = n.match(at, was, since)
+	if found == nil {
+		return nil, nil
+	}
+	if made, err := selectTransferred(tx, place{daemonNo, was.GetResource().GetResourceId()}); made || err != nil {
 		return nil, err
 	}
+	return found, nil
+}
+
+// match prefers an eviction at the torrent's place to one of its name.
+func (n nearbyEvictions) match(at *Machine, was *pb.ResourceSummary, since time.Time) (found *NearbyEviction) {
+	id, lost := was.GetResource().GetResourceId(), was.GetFootprint()
 	names := append(strings.Split(lost.GetPath(), "/"), inventory.NameOf(was))
 	for _, e := range n.list {
 		source := machineByNo(n.machines, e.sourceNo)
 		switch {
-		case source == nil, source == at, e.startedAt.After(since), e.targetNo == daemonNo && e.resourceID == id:
+		case source == nil, source == at, e.startedAt.After(since), e.targetNo == at.No && e.resourceID == id:
 		case e.footprint != nil && samePlace(source, e.footprint, at, lost):
 			e.SamePlace = true
-			return &e, nil
-		case found == nil && slices.Contains(names, e.Name) && source.sharesFilesystem(at, lost.GetRootId()):
+			return &e
+		case found == nil && slices.Contains(names, e.Name) && source.mayShareFilesystem(at, lost.GetRootId()):
 			found = &e
 		}
 	}
-	return found, nil
+	return found
 }
 
 // blameEvictions sets the Eviction of each sum.
@@ -90,34 +99,43 @@ func blameEvictions(tx store.Reader, sums []AlertSum) error {
 	return nil
 }
 
-// sharesFilesystem reports whether any root of the daemon is on the file system of another daemon's root.
-func (m *Machine) sharesFilesystem(other *Machine, rootID string) bool {
+// mayShareFilesystem reports whether any root of the daemon is on the file system of another daemon's root. Files outside the
+// roots, for which rootID is "", may be anywhere on the machine.
+func (m *Machine) mayShareFilesystem(other *Machine, rootID string) bool {
+	if rootID == "" {
+		return areNeighbors(m, other)
+	}
 	return slices.ContainsFunc(m.hardware.GetRoots(), func(d *pb.RootDisk) bool { return sameFilesystem(m, d.GetRootId(), other, rootID) })
 }
 
-// NeedsTrash finds a torrent of another daemon that has lost its files to an eviction. name is "" if there is none.
-func (s *Service) NeedsTrash(ctx context.Context, jobNo int64) (name, daemon string, err error) {
-	err = s.store.View(ctx, func(tx store.Reader) error {
-		absences, err := selectAlerted(tx)
-		if err != nil || len(absences) == 0 {
-			return err
-		}
-		nearby, err := loadNearbyEvictions(tx)
-		if err != nil {
-			return err
-		}
-		nearby.list = slices.DeleteFunc(nearby.list, func(e NearbyEviction) bool { return e.no != jobNo })
-		for _, a := range absences {
-			e, err := nearby.behind(tx, a.daemonNo, a.was, a.since)
-			if err != nil {
-				return err
-			}
-			if e != nil && e.SamePlace {
-				name, daemon = inventory.NameOf(a.was), machineByNo(nearby.machines, a.daemonNo).Name
-				return nil
-			}
-		}
+// lacksFilesByClient reports a torrent that its client finds broken or incomplete.
+func lacksFilesByClient(s *pb.ResourceSummary) bool {
+	return s.GetSeeding() != nil && (s.GetBackendState() == pb.BackendState_BACKEND_STATE_ERROR || s.GetUnfinished())
+}
+
+// noteUncheckedLoss follows a torrent whose files its daemon cannot check, such as one outside the content roots, once its client
+// misses them after an eviction. load is called only for such a torrent.
+func noteUncheckedLoss(tx *store.Tx, daemonNo int64, was, now *pb.ResourceSummary, load func() (nearbyEvictions, error)) error {
+	if was.GetSeeding() == nil || intact(was) || lacksFilesByClient(was) || !lacksFilesByClient(now) {
 		return nil
-	})
-	return name, daemon, err
+	}
+	nearby, err := load()
+	if err != nil {
+		return err
+	}
+	if e, err := nearby.behind(tx, daemonNo, was, tx.Now()); err != nil || e == nil {
+		return err
+	}
+	return insertAbsence(tx, &absence{place: place{daemonNo, was.GetResource().GetResourceId()}, key: keyOfSummary(was), was: was})
+}
+
+// judgeByClient is for an absence that noteUncheckedLoss has started.
+func (a *absence) judgeByClient(now *pb.ResourceSummary) (finding, due) {
+	switch {
+	case inFlux(now):
+		return a.state, dueLater
+	case lacksFilesByClient(now):
+		return lacking, notDue
+	}
+	return noLoss, notDue
 }

@@ -25,10 +25,20 @@ func selectOwnTorrents(tx store.Reader, daemonNo int64) ([]*pb.ResourceSummary, 
 		daemonNo)
 }
 
-func selectListsTorrents(tx store.Reader, daemonNo int64) (lists bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_resources WHERE daemon_no = ? AND absent = 0 AND infohash_v1 || infohash_v2 <> '')`,
-		daemonNo).Scan(&lists)
-	return lists, err
+func selectAnyTorrent(tx store.Reader, daemonNo int64) (s *pb.ResourceSummary, listed bool, err error) {
+	var summary []byte
+	listed, err = store.Found(tx.QueryRow(`SELECT summary FROM daemon_resources WHERE daemon_no = ? AND absent = 0
+		AND infohash_v1 || infohash_v2 <> '' LIMIT 1`, daemonNo).Scan(&summary))
+	if err != nil {
+		return nil, false, err
+	}
+	s, err = readSummary(summary)
+	return s, listed, err
+}
+
+func selectSourceNo(tx store.Reader, jobNo int64) (daemonNo int64, err error) {
+	err = tx.QueryRow(`SELECT coalesce(source_daemon_no, 0) FROM archive_jobs WHERE job_no = ?`, jobNo).Scan(&daemonNo)
+	return daemonNo, err
 }
 
 func selectTransferred(tx store.Reader, p place) (made bool, err error) {

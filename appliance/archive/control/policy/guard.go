@@ -67,13 +67,17 @@ func (s *Service) askCopy(ctx context.Context, x *copies.Copy, stays bool) error
 
 // MayPurge has the purge of a policy's eviction wait while a policy that goes on keeping the content is no longer met: days have
 // passed since the source was given up, and the trash holds the copy that would make up for a lost one. Any purge
-// waits while a torrent of another client lacks the files.
+// waits while a torrent of another client lacks the files, or may need them and cannot be asked.
 func (s *Service) MayPurge(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error) {
-	if name, daemon, err := s.o.Copies.NeedsTrash(ctx, jobNo); err != nil {
+	switch user, err := s.o.Copies.NeedsTrash(ctx, jobNo); {
+	case err != nil:
 		return nil, err
-	} else if name != "" {
-		return purgeWaits(fmt.Sprintf("torrent %q of daemon %s has lost its files to this eviction; restore them %s, or remove that torrent "+
-			"and dismiss its alert (signalbox copies dismiss)", name, daemon, term.Restore)), nil
+	case user != nil && user.Unasked:
+		return purgeWaits(fmt.Sprintf("torrent %q of daemon %s may need the files, and its client cannot be asked; start that daemon and its client",
+			user.Name, user.Daemon)), nil
+	case user != nil:
+		return purgeWaits(fmt.Sprintf("torrent %q of daemon %s has lost its files since this eviction; restore them %s, or remove that torrent "+
+			"and dismiss its alert (signalbox copies dismiss)", user.Name, user.Daemon, term.Restore)), nil
 	}
 	var e eviction
 	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) { e, err = selectEviction(tx, jobNo); return err }); err != nil || e.key == "" {

@@ -27,6 +27,7 @@ const (
 type otherClientFacts struct {
 	otherClient otherTorrent // zero: none would lose a file, as far as is known
 	unsearched  string       // why a client's files were not compared with the source's; "": all were
+	unreachable string       // a daemon that is online and cannot use its client; "": none
 }
 
 // otherTorrent would lose files by the eviction.
@@ -61,7 +62,7 @@ func (p *collector) findOtherClient(ctx context.Context, f *Facts) error {
 	if err != nil || len(others) == 0 {
 		return err
 	}
-	marks, unmarked, err := p.askSharing(ctx, &f.Source, &pb.InventoryQuery{ResourceIds: []string{f.Resource.GetResource().GetResourceId()}})
+	marks, unmarked, err := p.askSharing(ctx, f, &f.Source, &pb.InventoryQuery{ResourceIds: []string{f.Resource.GetResource().GetResourceId()}})
 	if err != nil {
 		return err
 	}
@@ -113,8 +114,12 @@ func (p *collector) otherClients(ctx context.Context, f *Facts) ([]*Peer, error)
 			return nil, err
 		}
 		for _, peer := range outdated {
-			if _, _, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: scope}); err != nil {
+			_, d, err := p.ask(ctx, peer, &pb.InventoryQuery{Scope: scope})
+			if err != nil {
 				return nil, err
+			}
+			if isClientDown(d) {
+				f.unreachable = peer.Name
 			}
 		}
 		return peers, nil
@@ -123,6 +128,14 @@ func (p *collector) otherClients(ctx context.Context, f *Facts) ([]*Peer, error)
 		return nil, err
 	}
 	return refresh(known.OtherClients, pb.InventoryScope_INVENTORY_SCOPE_RESOURCES)
+}
+
+func isClientDown(d *pb.ErrorDetail) bool {
+	return d.GetCode() == pb.ErrorCode_ERROR_CODE_BACKEND_UNAVAILABLE
+}
+
+func clientIsDown(daemon string) string {
+	return fmt.Sprintf("daemon %s cannot use its torrent client", daemon)
 }
 
 // isAttended reports a job whose preview a user reads.
@@ -137,7 +150,7 @@ func (f *Facts) isLastCheck() bool {
 }
 
 // askSharing sends a SHARING query. whyNot is "" if the daemon has answered.
-func (p *collector) askSharing(ctx context.Context, peer *Peer, q *pb.InventoryQuery) (answer *pb.Sharing, whyNot string, err error) {
+func (p *collector) askSharing(ctx context.Context, f *Facts, peer *Peer, q *pb.InventoryQuery) (answer *pb.Sharing, whyNot string, err error) {
 	switch {
 	case !peer.Online:
 		return nil, fmt.Sprintf("daemon %s is offline", peer.Name), nil
@@ -152,6 +165,10 @@ func (p *collector) askSharing(ctx context.Context, peer *Peer, q *pb.InventoryQ
 			return nil
 		})
 	}
+	if isClientDown(d) {
+		f.unreachable = peer.Name
+		return nil, clientIsDown(peer.Name), err
+	}
 	if answer == nil {
 		return nil, fmt.Sprintf("daemon %s could not check its files", peer.Name), err
 	}
@@ -164,7 +181,7 @@ func (p *collector) searchClient(ctx context.Context, f *Facts, peer *Peer, sour
 	for _, s := range suspects[:min(len(suspects), maxSuspects)] {
 		q.ResourceIds = append(q.ResourceIds, s.GetResource().GetResourceId())
 	}
-	answer, unsearched, err := p.askSharing(ctx, peer, q)
+	answer, unsearched, err := p.askSharing(ctx, f, peer, q)
 	for _, u := range answer.GetUsers() {
 		t := otherTorrent{name: u.GetName(), daemon: peer.Name}
 		if u.GetUnseen() {
@@ -266,7 +283,14 @@ func (p *collector) mayUseSource(ctx context.Context, f *Facts, peer *Peer, r *p
 
 // checkOtherClient refuses an eviction whose preview no user reads. A user may overrule it.
 func checkOtherClient(f *Facts) *pb.ErrorDetail {
-	if f.isAttended() || f.otherClient.daemon == "" {
+	switch {
+	case f.isAttended():
+		return nil
+	case f.otherClient.daemon == "" && f.unreachable != "" && f.Operation == evict:
+		// The client may have got a cross-seed since its last list.
+		return failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "start that client, or evict by hand "+term.ByEviction,
+			clientIsDown(f.unreachable)+", which is on the same machine and may seed these files")
+	case f.otherClient.daemon == "":
 		return nil
 	}
 	next := "remove that torrent from its client first, or evict by hand "
