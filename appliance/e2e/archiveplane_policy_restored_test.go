@@ -40,6 +40,23 @@ func TestRetryLeavesWhatAUserHasRestored(t *testing.T) {
 	r.awaitVerdict("pack met")
 }
 
+func TestPolicyLeavesATorrentThatAUserHasTransferredBack(t *testing.T) {
+	r, from, to := newPolicyClients(t)
+	r.enablePolicy("keep", from.machine, to.machine, fields{"copies": 1, "give_up": fields{"retention_seconds": 3600}})
+	id := r.awaitEviction()
+	r.allClocksBy(61 * time.Minute)
+	r.hurry(id, "completed")
+
+	r.between(to, from)
+	r.await(r.startJob(r.copying("pack", nil)).ID, "completed")
+	r.awaitVerdict(staysRestored)
+	r.Do("POST", keepPolicy+"/retry", fields{}, 200, nil)
+	r.awaitVerdict(staysRestored)
+	if n := r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3`); n != 1 {
+		t.Errorf("%d evictions", n)
+	}
+}
+
 func TestPolicyMissesALostCopyAfterARestore(t *testing.T) {
 	r, from, to := newPolicyClients(t)
 	had := listing(t, from.Path("content", ""))

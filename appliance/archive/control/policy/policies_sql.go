@@ -99,16 +99,27 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 		ORDER BY i.item_no`, args...)
 }
 
-// selectPastEvictions reads them from the first that was restored, in order.
+// sqlBroughtBack selects the transfers by which a user has brought a torrent back to a daemon that it was evicted from.
+const sqlBroughtBack = `SELECT j.job_no FROM archive_jobs j
+		CROSS JOIN (SELECT source_daemon_no AS daemon_no, request ->> 'resource_id' AS resource_id, min(job_no) AS first_no FROM archive_jobs
+			WHERE ` + jobsql.Evict + ` AND committed = 1 GROUP BY 1, 2) e
+		ON e.daemon_no = j.target_daemon_no AND e.resource_id = j.request ->> 'resource_id' AND e.first_no < j.job_no
+	WHERE j.` + jobsql.Transfer + ` AND j.committed = 1 AND e.resource_id LIKE 'torrent:%' AND ` + copies.SQLByHand
+
+// selectPastEvictions reads them from the first that was restored, in order. A transfer back counts as a restored eviction.
 func selectPastEvictions(tx store.Reader) ([]pastEviction, error) {
 	return store.All(tx, func(row *store.Row) (e pastEviction, err error) {
 		err = row.Scan(&e.jobNo, &e.parentNo, &e.source.daemonNo, &e.source.path, &e.restored, &e.createdAt, &e.endedAt)
 		return e, err
-	}, `SELECT j.job_no, coalesce(j.parent_job_no, 0), coalesce(j.source_daemon_no, 0), coalesce(j.request ->> 'resource_id', ''),
-			`+sqlRestored+`, j.created_at, coalesce(j.ended_at, ?)
-		FROM archive_jobs j WHERE j.job_no >= (SELECT min(j.job_no) FROM archive_jobs j WHERE `+sqlRestored+`)
+	}, `WITH back AS MATERIALIZED (`+sqlBroughtBack+`)
+		SELECT j.job_no, 0, j.target_daemon_no, j.request ->> 'resource_id', 1, j.created_at, coalesce(j.ended_at, ?1)
+		FROM back CROSS JOIN archive_jobs j USING (job_no)
+		UNION ALL
+		SELECT j.job_no, coalesce(j.parent_job_no, 0), coalesce(j.source_daemon_no, 0), coalesce(j.request ->> 'resource_id', ''),
+			`+sqlRestored+`, j.created_at, coalesce(j.ended_at, ?1)
+		FROM archive_jobs j WHERE j.job_no >= (SELECT min(j.job_no) FROM archive_jobs j WHERE `+sqlRestored+` OR j.job_no IN back)
 			AND j.`+jobsql.Evict+` AND (`+sqlRestored+` OR j.committed = 1 AND j.restore = 0 AND NOT j.`+jobsql.Cancelled+`)
-		ORDER BY j.job_no`, tx.Now())
+		ORDER BY 1`, tx.Now())
 }
 
 func selectGivenUp(tx store.Reader, key string) (map[string][]givenUp, error) {

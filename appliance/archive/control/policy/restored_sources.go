@@ -8,7 +8,8 @@ import (
 	"signalbox/appliance/archive/control/copies"
 )
 
-// pastEviction is an eviction that has reached the trash, whoever started it.
+// pastEviction is an eviction that has reached the trash, whoever started it. A user's transfer of an evicted torrent back to its
+// source appears as one that was restored.
 type pastEviction struct {
 	jobNo, parentNo    int64
 	source             spot
@@ -16,7 +17,8 @@ type pastEviction struct {
 	createdAt, endedAt time.Time // one that is open ends now
 }
 
-// restoredSources finds what users have restored from the trash. It goes by places, since an edit gives a folder another key.
+// restoredSources finds what users have restored from the trash or transferred back. It goes by places, since an edit gives a
+// folder another key.
 type restoredSources struct {
 	restores  map[restoredPlace]pastEviction
 	evictions map[spot]pastEviction // the last of each source that was not restored
