@@ -65,10 +65,17 @@ func (s *Service) askCopy(ctx context.Context, x *copies.Copy, stays bool) error
 	return s.askFor(ctx, x.DaemonID, resources(x.ResourceID), purpose)
 }
 
-// MayPurge has the purge of a policy's eviction wait while a policy that goes on keeping the content is no longer met: days have
-// passed since the source was given up, and the trash holds the copy that would make up for a lost one. Any purge
-// waits while a torrent of another client lacks the files, or may need them and cannot be asked.
+// MayPurge says why the trash of an eviction must stay; nil if it may go. A policy's reason comes first, because a copy that it
+// misses on the same machine also looks like the torrent of another client.
 func (s *Service) MayPurge(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error) {
+	if d, err := s.keptForPolicy(ctx, jobNo); d != nil || err != nil {
+		return d, err
+	}
+	return s.keptForOtherClient(ctx, jobNo)
+}
+
+// keptForOtherClient has any purge wait while a torrent of another client lacks the files, or may need them and cannot be asked.
+func (s *Service) keptForOtherClient(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error) {
 	switch user, err := s.o.Copies.NeedsTrash(ctx, jobNo); {
 	case err != nil:
 		return nil, err
@@ -79,6 +86,12 @@ func (s *Service) MayPurge(ctx context.Context, jobNo int64) (*pb.ErrorDetail, e
 		return purgeWaits(fmt.Sprintf("torrent %q of daemon %s has lost its files since this eviction; restore them %s, or remove that torrent "+
 			"and dismiss its alert (signalbox copies dismiss)", user.Name, user.Daemon, term.Restore)), nil
 	}
+	return nil, nil
+}
+
+// keptForPolicy has the purge of a policy's eviction wait while a policy that goes on keeping the content is no longer met: days have
+// passed since the source was given up, and the trash holds the copy that would make up for a lost one.
+func (s *Service) keptForPolicy(ctx context.Context, jobNo int64) (*pb.ErrorDetail, error) {
 	var e eviction
 	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) { e, err = selectEviction(tx, jobNo); return err }); err != nil || e.key == "" {
 		return nil, err
