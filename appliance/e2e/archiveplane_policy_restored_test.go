@@ -57,6 +57,25 @@ func TestPolicyLeavesATorrentThatAUserHasTransferredBack(t *testing.T) {
 	}
 }
 
+func TestPolicyLeavesAFolderThatAUserHasTransferredBack(t *testing.T) {
+	r := newSharedFolderRig(t)
+	r.from.fill("photos", 2)
+	r.enablePolicy("keep", r.nas, r.vault, fields{"copies": 1, "give_up": fields{"retention_seconds": 3600}})
+	id := r.archiveRig.awaitEviction()
+	r.allClocksBy(61 * time.Minute)
+	r.hurry(id, "completed")
+
+	r.between(r.to, r.from)
+	r.await(r.startJob(r.copying("photos", nil)).ID, "completed")
+	r.between(r.from, r.to)
+	r.plans("photos waiting: a user has restored it")
+	r.Do("POST", keepPolicy+"/retry", fields{}, 200, nil)
+	r.plans("photos waiting: a user has restored it")
+	if n := r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3`); n != 1 {
+		t.Errorf("%d evictions", n)
+	}
+}
+
 func TestPolicyMissesALostCopyAfterARestore(t *testing.T) {
 	r, from, to := newPolicyClients(t)
 	had := listing(t, from.Path("content", ""))

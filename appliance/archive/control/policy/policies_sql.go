@@ -99,12 +99,20 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 		ORDER BY i.item_no`, args...)
 }
 
-// sqlBroughtBack selects the transfers by which a user has brought a torrent back to a daemon that it was evicted from.
-const sqlBroughtBack = `SELECT j.job_no FROM archive_jobs j
+// sqlBroughtBack selects the transfers by which a user has brought content back to where it was evicted from. A torrent has the same
+// ID everywhere; a folder's ID at the target is only in the evidence. A restore of versions, whose ID has a time, brings back only a part.
+const sqlBroughtBack = `SELECT j.job_no, e.resource_id FROM archive_jobs j
 		CROSS JOIN (SELECT source_daemon_no AS daemon_no, request ->> 'resource_id' AS resource_id, min(job_no) AS first_no FROM archive_jobs
 			WHERE ` + jobsql.Evict + ` AND committed = 1 GROUP BY 1, 2) e
 		ON e.daemon_no = j.target_daemon_no AND e.resource_id = j.request ->> 'resource_id' AND e.first_no < j.job_no
-	WHERE j.` + jobsql.Transfer + ` AND j.committed = 1 AND e.resource_id LIKE 'torrent:%' AND ` + copies.SQLByHand
+	WHERE j.` + jobsql.Transfer + ` AND j.committed = 1 AND e.resource_id LIKE 'torrent:%' AND ` + copies.SQLByHand + `
+	UNION SELECT j.job_no, e.resource_id FROM archive_jobs j
+		CROSS JOIN archive_evidence proof ON proof.job_no = j.job_no AND proof.step = ?2
+		CROSS JOIN (SELECT source_daemon_no AS daemon_no, request ->> 'resource_id' AS resource_id, min(job_no) AS first_no FROM archive_jobs
+			WHERE ` + jobsql.Evict + ` AND committed = 1 AND request ->> 'resource_id' LIKE 'tree:%' GROUP BY 1, 2) e
+		ON e.daemon_no = j.target_daemon_no AND e.first_no < j.job_no AND instr(proof.evidence, CAST(e.resource_id AS BLOB)) > 0
+	WHERE j.` + jobsql.Transfer + ` AND j.committed = 1 AND j.request ->> 'resource_id' GLOB 'tree:*'
+		AND j.request ->> 'resource_id' NOT GLOB '*@*' AND j.request -> 'mend' IS NULL AND ` + copies.SQLByHand
 
 // selectPastEvictions reads them from the first that was restored, in order. A transfer back counts as a restored eviction.
 func selectPastEvictions(tx store.Reader) ([]pastEviction, error) {
@@ -112,14 +120,14 @@ func selectPastEvictions(tx store.Reader) ([]pastEviction, error) {
 		err = row.Scan(&e.jobNo, &e.parentNo, &e.source.daemonNo, &e.source.path, &e.restored, &e.createdAt, &e.endedAt)
 		return e, err
 	}, `WITH back AS MATERIALIZED (`+sqlBroughtBack+`)
-		SELECT j.job_no, 0, j.target_daemon_no, j.request ->> 'resource_id', 1, j.created_at, coalesce(j.ended_at, ?1)
+		SELECT j.job_no, 0, j.target_daemon_no, back.resource_id, 1, j.created_at, coalesce(j.ended_at, ?1)
 		FROM back CROSS JOIN archive_jobs j USING (job_no)
 		UNION ALL
 		SELECT j.job_no, coalesce(j.parent_job_no, 0), coalesce(j.source_daemon_no, 0), coalesce(j.request ->> 'resource_id', ''),
 			`+sqlRestored+`, j.created_at, coalesce(j.ended_at, ?1)
-		FROM archive_jobs j WHERE j.job_no >= (SELECT min(j.job_no) FROM archive_jobs j WHERE `+sqlRestored+` OR j.job_no IN back)
+		FROM archive_jobs j WHERE j.job_no >= (SELECT min(j.job_no) FROM archive_jobs j WHERE `+sqlRestored+` OR j.job_no IN (SELECT job_no FROM back))
 			AND j.`+jobsql.Evict+` AND (`+sqlRestored+` OR j.committed = 1 AND j.restore = 0 AND NOT j.`+jobsql.Cancelled+`)
-		ORDER BY 1`, tx.Now())
+		ORDER BY 1`, tx.Now(), int32(pb.JobStep_JOB_STEP_COMMIT))
 }
 
 func selectGivenUp(tx store.Reader, key string) (map[string][]givenUp, error) {
