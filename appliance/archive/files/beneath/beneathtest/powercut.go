@@ -115,9 +115,20 @@ func (d *Disk) Remount() {
 	d.t.Helper()
 	testkit.Eventually(d.t, "the disk is no longer busy", func() bool { return unix.Unmount(d.Dir, 0) == nil })
 	if isMounted(d.loop) { // another test's mount namespace keeps the stopped file system, and this device would lead to it
+		d.moveToNewImage()
 		testkit.NoError(d.t, d.attach())
 	}
 	d.run("mount", "-o", d.options, d.loop, d.Dir)
+}
+
+// moveToNewImage leaves the old image to a stopped file system that is still mounted. Its device may yet write cached metadata back,
+// which would overwrite what the next mount has written.
+func (d *Disk) moveToNewImage() {
+	d.t.Helper()
+	old := d.image
+	d.image = old + "+"
+	d.run("cp", "--sparse=always", old, d.image)
+	testkit.NoError(d.t, os.Remove(old))
 }
 
 // BytesRead is the device's own count.
