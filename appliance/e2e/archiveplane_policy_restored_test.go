@@ -22,7 +22,10 @@ func newPolicyClients(t *testing.T) (r *clientRig, from, to *holder) {
 	return r, from, to
 }
 
-const staysRestored = "pack waiting: a user has restored it, so the source stays"
+const (
+	staysRestored   = "pack waiting: a user has restored it, so the source stays"
+	staysAddedAgain = "pack waiting: it was added again after its eviction, so the source stays"
+)
 
 func TestRetryLeavesWhatAUserHasRestored(t *testing.T) {
 	r, from, to := newPolicyClients(t)
@@ -49,9 +52,9 @@ func TestPolicyLeavesATorrentThatAUserHasTransferredBack(t *testing.T) {
 
 	r.between(to, from)
 	r.await(r.startJob(r.copying("pack", nil)).ID, "completed")
-	r.awaitVerdict(staysRestored)
+	r.awaitVerdict(staysAddedAgain)
 	r.Do("POST", keepPolicy+"/retry", fields{}, 200, nil)
-	r.awaitVerdict(staysRestored)
+	r.awaitVerdict(staysAddedAgain)
 	if n := r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3`); n != 1 {
 		t.Errorf("%d evictions", n)
 	}
@@ -153,4 +156,18 @@ func TestPolicyLeavesTheRestoreOfAnEvictionByHand(t *testing.T) {
 		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
 		return r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3`) == 3
 	})
+}
+
+func TestPolicyLeavesATorrentThatAUserHasAddedAgain(t *testing.T) {
+	r, from, to := newPolicyClients(t)
+	r.enablePolicy("keep", from.machine, to.machine, fields{"copies": 1, "give_up": fields{"retention_seconds": 3600}})
+	id := r.awaitEviction()
+	r.allClocksBy(61 * time.Minute)
+	r.hurry(id, "completed")
+
+	r.seed(from, "pack", torrenttest.V1, clienttest.Torrent{})
+	r.awaitVerdict(staysAddedAgain)
+	if n := r.Count(`SELECT count(*) FROM archive_jobs WHERE operation = 3`); n != 1 {
+		t.Errorf("%d evictions", n)
+	}
 }

@@ -103,6 +103,9 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 		return problemf("the source is not evicted: daemon %s is too old to check that its files are still those that were copied; upgrade it, "+
 			"or evict by hand", source.Daemon)
 	}
+	if pl.purgedTorrents[spotOf(source)] {
+		return waitf("it was added again after its eviction, so the source stays until you evict it %s", term.ByEviction)
+	}
 	if pl.restoredSources.has(c, source) {
 		return waitf("a user has restored it, so the source stays until you evict it %s", term.ByEviction)
 	}

@@ -123,6 +123,9 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 			return err
 		}
 		w.restoredSources = newRestoredSources(evictions, w.commits)
+		if w.purgedTorrents, err = selectPurgedTorrents(tx); err != nil {
+			return err
+		}
 		if w.delays, err = batch.LoadDelays(tx); err != nil {
 			return err
 		}

@@ -99,14 +99,21 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 		ORDER BY i.item_no`, args...)
 }
 
-// sqlBroughtBack selects the transfers by which a user has brought content back to where it was evicted from. A torrent has the same
-// ID everywhere; a folder's ID at the target is only in the evidence. A restore of versions, whose ID has a time, brings back only a part.
-const sqlBroughtBack = `SELECT j.job_no, e.resource_id FROM archive_jobs j
-		CROSS JOIN (SELECT source_daemon_no AS daemon_no, request ->> 'resource_id' AS resource_id, min(job_no) AS first_no FROM archive_jobs
-			WHERE ` + jobsql.Evict + ` AND committed = 1 GROUP BY 1, 2) e
-		ON e.daemon_no = j.target_daemon_no AND e.resource_id = j.request ->> 'resource_id' AND e.first_no < j.job_no
-	WHERE j.` + jobsql.Transfer + ` AND j.committed = 1 AND e.resource_id LIKE 'torrent:%' AND ` + copies.SQLByHand + `
-	UNION SELECT j.job_no, e.resource_id FROM archive_jobs j
+// selectPurgedTorrents finds the daemons that each torrent has been evicted from for good.
+func selectPurgedTorrents(tx store.Reader) (map[spot]bool, error) {
+	all := map[spot]bool{}
+	return all, store.Each(tx, func(row *store.Row) error {
+		var at spot
+		err := row.Scan(&at.daemonNo, &at.path)
+		all[at] = true
+		return err
+	}, `SELECT coalesce(j.source_daemon_no, 0), j.request ->> 'resource_id' FROM archive_jobs j
+		WHERE j.`+jobsql.Evict+` AND j.`+jobsql.Completed+` AND j.request ->> 'resource_id' GLOB 'torrent:*'`)
+}
+
+// sqlBroughtBack selects the transfers by which a user has brought a folder back to where it was evicted from. Its ID at the target
+// is only in the evidence. A restore of versions, whose ID has a time, brings back only a part.
+const sqlBroughtBack = `SELECT DISTINCT j.job_no, e.resource_id FROM archive_jobs j
 		CROSS JOIN archive_evidence proof ON proof.job_no = j.job_no AND proof.step = ?2
 		CROSS JOIN (SELECT source_daemon_no AS daemon_no, request ->> 'resource_id' AS resource_id, min(job_no) AS first_no FROM archive_jobs
 			WHERE ` + jobsql.Evict + ` AND committed = 1 AND request ->> 'resource_id' LIKE 'tree:%' GROUP BY 1, 2) e

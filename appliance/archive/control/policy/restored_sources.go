@@ -8,7 +8,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 )
 
-// pastEviction is an eviction that has reached the trash, whoever started it. A user's transfer of evicted content back to its
+// pastEviction is an eviction that has reached the trash, whoever started it. A user's transfer of an evicted folder back to its
 // source appears as one that was restored.
 type pastEviction struct {
 	jobNo, parentNo    int64

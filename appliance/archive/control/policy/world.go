@@ -41,6 +41,7 @@ type world struct {
 	transfers       openTransfers
 	halfRestored    map[batch.RestoredFolder]bool
 	restoredSources restoredSources
+	purgedTorrents  map[spot]bool // one that is there again is wanted there, since only a user or another program can have added it
 
 	clockBehind bool // see date.Behind
 
