@@ -72,6 +72,36 @@ func TestARestoreFromAnEncryptedCopyEndsNoHoldOfTheIntactOne(t *testing.T) {
 	r.are("at_risk: an unusual change", "at_risk: the copy was changed outside Signalbox")
 }
 
+func TestAnEncryptedCopyVouchesForNoLooseFile(t *testing.T) {
+	const encrypt = `for f in *.txt; do head -c 3000 /dev/urandom > $f; done`
+	start := func(t *testing.T) (*backupRig, *backupEnd) {
+		r, s, _ := withTwoDestinations(t, `for i in 1 2 3 4; do seq $i 300 > f$i.txt; done`)
+		r.awaitOrigins(anyOrigin, "f1.txt", "f2.txt", "f3.txt", "f4.txt")
+		return r, s
+	}
+	t.Run("that is restored from it", func(t *testing.T) {
+		r, s := start(t)
+		before := r.aMomentPasses()
+		r.changesBoth(s, encrypt, encrypt)
+		r.are("at_risk: an unusual change", "at_risk: an unusual change")
+		r.idle()
+		r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: before, From: shape.UUID(r.to.ID.String())})
+		r.idle()
+		r.are("at_risk: an unusual change", "at_risk")
+	})
+	t.Run("that has the same bytes", func(t *testing.T) {
+		r, s := start(t)
+		want, before := originalRoot(t, s.path), r.aMomentPasses()
+		r.changesBoth(s, encrypt, `cp "$OLDPWD"/*.txt .`)
+		r.are("at_risk: an unusual change", "at_risk")
+		r.idle()
+		r.are("at_risk: an unusual change", "at_risk: the copy was changed outside Signalbox, as was the directory: 4 files")
+		r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: before})
+		sameEntries(t, s.path, want)
+		r.are(verified, verified)
+	})
+}
+
 func TestARestorePrefersTheCopyThatStillHasTheVersions(t *testing.T) {
 	r, s, _ := withTwoDestinations(t, mixedFolder)
 	r.awaitOrigins(anyOrigin, "work")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/archive/control/registry"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
@@ -305,14 +307,22 @@ func (j *backupJudge) unmet() finding {
 
 // garbled reports a copy that equals the directory only because another program has damaged both alike.
 func (j *backupJudge) garbled() finding {
+	var all folder.Group
 	for _, r := range j.folders.all {
 		x := j.folders.byID[spot{r.CopyDaemonNo, r.CopyResourceID}].Copy
-		if files := r.Outside.Garbled; files.Count > 0 && r.PolicyNo == j.p.No && x != nil {
-			return atRisk(j.p.Rule.Backup.RestoreCommand(), "the copy was changed outside Signalbox, as was the directory: %s may have been encrypted",
-				files.Text(inventory.NameOf(x.Summary)))
+		if r.PolicyNo != j.p.No || x == nil {
+			continue
+		}
+		all.Count += r.Outside.Garbled.Count
+		for _, name := range r.Outside.Garbled.First {
+			all.First = append(all.First, path.Join(inventory.NameOf(x.Summary), name))
 		}
 	}
-	return finding{}
+	if all.Count == 0 {
+		return finding{}
+	}
+	slices.Sort(all.First)
+	return atRisk(j.p.Rule.Backup.RestoreCommand(), "the copy was changed outside Signalbox, as was the directory: %s may have been encrypted", all.Text(""))
 }
 
 func (j *backupJudge) isCorruptAtSource(d *Decision) bool {

@@ -104,20 +104,30 @@ func doubtEqualEdits(list []change) {
 // compareWithCopies goes by the copy that is least behind, since what one copy has taken was judged then.
 func (pl *planner) compareWithCopies(c *change, source copies.Member, rows []*copies.Comparison) {
 	c.content = source.Content.Key
+	rewritten := func(r *copies.Relation) int { return rewrittenFiles(&r.Difference, pl.p.Rule.RefreshLimit) }
 	if pl.isFromJob(source.Copy) {
-		return
+		if pl.commits.RestoredAt(source.Copy.DaemonNo, source.Copy.ResourceID).IsZero() {
+			return
+		}
+		// A user has agreed to a restore, but not to what ransomware had done to the copy that it came from.
+		rewritten = func(r *copies.Relation) int { return r.Garbled }
 	}
 	var nearest *copies.Relation
-	isEqual := false
-	rewritten := func(r *copies.Relation) int { return rewrittenFiles(&r.Difference, pl.p.Rule.RefreshLimit) }
+	isEqual, hasSameBytes := false, false
 	for _, row := range rows {
 		copied := pl.folders.byID[spot{row.CopyDaemonNo, row.CopyResourceID}]
 		if copied.Copy == nil {
 			c.awaited = c.awaited || mayBeHashing(pl.unhashed[row.CopyDaemonNo], row.CopyResourceID)
 			continue
 		}
-		isEqual = isEqual || copied.Content == source.Content
-		switch r := source.Content.Relation(pl.p.No, source.Copy, copied.Copy); {
+		r := source.Content.Relation(pl.p.No, source.Copy, copied.Copy)
+		isGarbled := r != nil && r.Outside.Garbled.Count > 0
+		if copied.Content == source.Content {
+			hasSameBytes = true
+			isEqual = isEqual || !isGarbled && (r != nil || pl.isFromJob(copied.Copy))
+		}
+		switch {
+		case isGarbled: // no refresh brought those bytes, so nothing has judged them
 		case r == nil:
 			c.awaited = c.awaited || copied.Copy.Online && !copied.Copy.Away.Disk && source.Copy.Sound()
 		case r.Busy.Count > 0 && r.Pointless():
@@ -126,6 +136,7 @@ func (pl *planner) compareWithCopies(c *change, source copies.Member, rows []*co
 			nearest = r
 		}
 	}
+	isEqual = isEqual || hasSameBytes && nearest == nil && !c.awaited
 	switch {
 	case isEqual, nearest != nil && rewritten(nearest) == 0:
 		past := pl.passed[sourceState{sourceResource{pl.p.No, c.resourceID}, c.content}]
