@@ -64,6 +64,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	if o.previewed != nil {
 		f.Previewed, f.PreviewedSource, f.PreviewedTarget = true, o.previewed.SourceRev, o.previewed.TargetRev
 		f.PreviewedShape, f.PreviewedPlan = o.previewed.Draft.GetTree().GetSourceShapeRevision(), o.previewed.PlanSHA256
+		f.mustReadAll = !o.previewed.Summary.ChangesOnly
 	}
 	if err := p.store.View(ctx, func(tx store.Reader) error { return p.registryFacts(tx, f, o) }); err != nil {
 		return f, asDetail(err), notOfJob(err)

@@ -31,6 +31,7 @@ type folderFacts struct {
 	claims             []known.Claim   // to that copy
 	verified           bool            // every file of that copy was read at some time, and is unchanged
 	parentChangesOnly  bool            // the job that an eviction rests on has requested only what had changed
+	mustReadAll        bool            // as previewed; evictions and the age of the copy's last reading go by the preview
 	narrowed           bool            // the definition requests only what has changed
 	deferred           uint64          // files that are left for the next job
 }

@@ -63,7 +63,7 @@ func (f *Facts) resolve() {
 		}
 	}
 	there := f.standing()
-	f.narrowed = f.changesOnly()
+	f.narrowed = f.changesOnly() && !f.mustReadAll
 	if there != nil {
 		f.compared = compare(f, there)
 	}
