@@ -17,6 +17,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
 )
 
 // TestRandomTreesAreRefreshed edits a tree and its copy at random and refreshes the copy, again and again, and moves the tree at
@@ -56,6 +57,17 @@ func TestRandomTreesAreRefreshed(t *testing.T) {
 			}
 		}
 	}
+	// A daemon sets a file aside for a minute if it happens to see it change twice in a row.
+	commands["rested"] = func(ts *testscript.TestScript, _ bool, args []string) {
+		rests := testkit.Within(testkit.Timeout, func() bool {
+			var out strings.Builder
+			scriptRunTo(ts, args, &out, &out)
+			return !strings.Contains(out.String(), "stop the program that writes to it")
+		})
+		if !rests {
+			ts.Fatalf("a file is still set aside")
+		}
+	}
 	runArchiveScripts(t, dir, commands, func(_, _ *appliancetest.Machine) {})
 }
 
@@ -76,6 +88,7 @@ same t $COPY
 		script += fmt.Sprintf(`# Round %[2]d. Neither the source nor a snapshot of the copy may change.
 scramble t 12 %[1]d-%[2]d
 scramble $COPY %[2]d %[1]d+%[2]d
+rested jobs refresh nas t attic --keep-free 1KiB
 exec cp -a t $WORK/source%[2]d
 exec cp -a $COPY $WORK/copy%[2]d
 exec cp -a%[4]s $COPY $WORK/snapshot%[2]d

@@ -56,6 +56,13 @@ func (f *Facts) omitWholeDatabases() {
 	}
 }
 
+const stopWriter = "stop the program that writes to it, and try again a minute later"
+
+// isBusy reports a file that its daemon has set aside because it keeps changing.
+func (f *File) isBusy() bool {
+	return f.Kind == kindUncarried && strings.HasPrefix(f.extra().Note, folder.NoteBusy)
+}
+
 // checkBusyFiles refuses a restore that has to replace or delete a file which the daemon has set aside. Without that file, the folder
 // would be half restored.
 func checkBusyFiles(f *Facts) *pb.ErrorDetail {
@@ -64,9 +71,8 @@ func checkBusyFiles(f *Facts) *pb.ErrorDetail {
 		return nil
 	}
 	for t := range c.tree.entries {
-		isBusy := t.Kind == kindUncarried && strings.HasPrefix(t.extra().Note, folder.NoteBusy)
-		if isBusy && c.wouldRetire(f, t, f.SourceTree.byPath()) {
-			return failure(pb.ErrorCode_ERROR_CODE_BUSY, "stop the program that writes to it, and try again a minute later",
+		if t.isBusy() && c.wouldRetire(f, t, f.SourceTree.byPath()) {
+			return failure(pb.ErrorCode_ERROR_CODE_BUSY, stopWriter,
 				fmt.Sprintf("%s keeps changing at daemon %s, so nothing in its folder is restored", quote(t.Path), f.Target.Name), busyFileKey, t.Path)
 		}
 	}

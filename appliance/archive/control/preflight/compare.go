@@ -320,6 +320,9 @@ func checkCompared(f *Facts) *pb.ErrorDetail {
 		if f.Refresh || t.Kind == kindUncarried {
 			next = "move it away there"
 		}
+		if t.isBusy() {
+			next = stopWriter
+		}
 		if s.Kind == kindRegular && t.Kind == kindRegular && s.Logical == t.Logical && !sameContent(s, t) {
 			next = "their bytes differ; " + next
 		}
