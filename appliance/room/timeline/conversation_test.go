@@ -106,6 +106,7 @@ func TestWaitingLinesOfOneSenderShareARun(t *testing.T) {
 	run := r.next("@bot a\nb\nc\nd")
 	r.given(run.Thread, "")
 	r.rewrite(&root, "@bot A")
+	r.notices(1, "bot is already working on the text before the edit")
 	marked := r.post(r.replyOf(run)).Item.Body
 	plain := r.post(r.replyOf(r.next("e"))).Item.Body
 	if !strings.Contains(marked, "question was edited") || plain != "done" {
