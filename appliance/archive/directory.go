@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"signalbox/appliance/kit/human"
 )
 
 // Directory is a directory as its owner names it. The two ends of a backup are such, and each has a daemon of its own, so that one
@@ -30,6 +32,8 @@ func NewDirectory(machine, dir string) (Directory, error) {
 	switch {
 	case d.Machine == "":
 		return d, errors.New("needs the name of its machine, in ASCII letters and digits")
+	case strings.HasPrefix(dir, "~"):
+		return d, errors.New("must be an absolute path, such as /home/ana/Documents; write your home directory out in place of ~")
 	case !path.IsAbs(d.Path):
 		return d, errors.New("must be an absolute path, such as /home/ana/Documents")
 	case d.Path == "/":
@@ -91,10 +95,9 @@ func RootIDOf(daemon string) string { return strings.ToLower(daemon) }
 // OwnersPath names a place, which begins with the ID of a root, so that users can type it. In the directory of a backup that is
 // MACHINE:PATH, and elsewhere DAEMON:PLACE.
 func OwnersPath(daemon, rootPath, place string) string {
-	machine, _, _ := strings.Cut(daemon, ".")
 	root, below, _ := strings.Cut(place, "/")
-	if d := (Directory{machine, rootPath}); rootPath != "" && d.DaemonName() == daemon && d.RootID() == root {
-		return machine + ":" + path.Join(rootPath, below)
+	if d, ok := BackedUpDirectory(daemon, root, rootPath); ok {
+		return d.Machine + ":" + path.Join(rootPath, below)
 	}
 	return daemon + ":" + place
 }
@@ -107,3 +110,26 @@ func (d Directory) Overlaps(other Directory) bool {
 
 // String is MACHINE:PATH.
 func (d Directory) String() string { return d.Machine + ":" + d.Path }
+
+// DaemonsDir is the directory in a user's home that holds the files of joined daemons. A backup leaves it out: it has their token.
+const DaemonsDir = "signalbox-daemon"
+
+// BackedUpDirectory is the directory of a backup that a daemon serves as a root. ok is false for any other root.
+func BackedUpDirectory(daemon, root, rootPath string) (d Directory, ok bool) {
+	machine, _, _ := strings.Cut(daemon, ".")
+	d = Directory{machine, rootPath}
+	return d, rootPath != "" && d.DaemonName() == daemon && d.RootID() == root
+}
+
+// IfDeleted says how to make a missing directory ready for its restore. Nothing does that unasked, since its disk may only be unmounted.
+func (d Directory) IfDeleted() string {
+	config := path.Join("~", DaemonsDir, d.DaemonName(), "daemon.toml")
+	return fmt.Sprintf("if it was deleted or its disk is new, run `mkdir -p %s && signalbox daemon accept %s --empty --config %s` on %s, "+
+		"and then restore it", human.ShellWord(d.Path), d.RootID(), config, d.Machine)
+}
+
+// IfMoved says how a backup follows a directory to another path.
+func (d Directory) IfMoved() string {
+	return "if it was renamed or moved, add its new path with `signalbox folders add --take-over`, and run `signalbox folders remove " +
+		human.ShellWord(d.String()) + "`"
+}

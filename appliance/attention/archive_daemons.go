@@ -155,6 +155,10 @@ func (v survey) missingRoots(ctx context.Context, f *archiveFacts, d *daemonFact
 			c.Name, c.group, c.explanation = root.ID, c.group+" unmarked", root.Text
 			c.headline = d.place(root.ID) + " has lost its mark: a program such as ransomware has changed it, or it is another disk"
 			c.plural = "{n} roots at " + d.Name + " have lost their marks: a program such as ransomware has changed them, or they are other disks"
+		case d.directory.Path != "" && len(f.onlySourceOf(d)) > 0: // it may as well have been deleted or renamed
+			c.Name, c.group = d.directory.Path, d.machine()
+			c.headline = d.Name + " is missing or not mounted"
+			c.plural = "{n} directories at " + d.machine() + " are missing or not mounted: {names}"
 		case d.directory.Path != "": // each directory has a daemon, and several may be on one disk
 			c.Name, c.group = d.directory.Path, d.machine()
 			c.headline = "the disk of " + d.Name + " is missing or not mounted"

@@ -31,6 +31,22 @@ func Accept(c *daemonconfig.Config, id string, empty bool) (Accepted, error) {
 	if id == daemonconfig.DestinationID && c.Destination != "" {
 		return acceptDestination(c, empty)
 	}
+	return acceptRoot(c, id, empty, (*beneath.Root).Accept)
+}
+
+// TakeOver is Accept for the directory that a user has named for a backup. Its root ID follows from its path, so one that was
+// renamed, moved or copied has the mark of another root, which is replaced.
+func TakeOver(c *daemonconfig.Config, id string) (Accepted, error) {
+	if id == daemonconfig.DestinationID && c.Destination != "" {
+		return acceptDestination(c, true)
+	}
+	return acceptRoot(c, id, true, (*beneath.Root).TakeOver)
+}
+
+// markFunc writes an owner file, and returns the earlier owner.
+type markFunc func(*beneath.Root, beneath.Owner) (beneath.Owner, error)
+
+func acceptRoot(c *daemonconfig.Config, id string, empty bool, mark markFunc) (Accepted, error) {
 	roots := c.Roots
 	if known, err := readKnown(c.DataDir); err == nil { // the configured roots need no data directory
 		roots = known.allRoots(c)
@@ -40,7 +56,7 @@ func Accept(c *daemonconfig.Config, id string, empty bool) (Accepted, error) {
 		return Accepted{}, fault.New(fault.NotFound, "the configuration has no root %q", id)
 	}
 	r := roots[i]
-	was, err := accept(c, r, empty)
+	was, err := accept(c, r, empty, mark)
 	if err != nil {
 		return Accepted{}, err
 	}
@@ -51,14 +67,14 @@ func Accept(c *daemonconfig.Config, id string, empty bool) (Accepted, error) {
 		if err := os.MkdirAll(inner.Path, 0o700); err != nil {
 			return Accepted{}, err
 		}
-		if _, err := accept(c, inner, true); err != nil {
+		if _, err := accept(c, inner, true, (*beneath.Root).Accept); err != nil {
 			return Accepted{}, err
 		}
 	}
 	return Accepted{Root: id, Path: r.Path, Was: was.Daemon, Daemon: c.ClientID}, nil
 }
 
-func accept(c *daemonconfig.Config, r daemonconfig.Root, empty bool) (was beneath.Owner, err error) {
+func accept(c *daemonconfig.Config, r daemonconfig.Root, empty bool, mark markFunc) (was beneath.Owner, err error) {
 	dir, err := openDir("root "+r.ID, r.Path, nil)
 	if err != nil {
 		return was, err
@@ -80,7 +96,7 @@ func accept(c *daemonconfig.Config, r daemonconfig.Root, empty bool) (was beneat
 		return was, err
 	}
 	defer func() { _ = dir.Close() }()
-	was, err = dir.Accept(beneath.Owner{Root: r.ID, Daemon: c.ClientID})
+	was, err = mark(dir, beneath.Owner{Root: r.ID, Daemon: c.ClientID})
 	if found, unreadable := dir.Owner(); unreadable == nil && found.Root == "" && mayStayReadOnly(c, opened{r, dir}, err) {
 		err = acceptUnmarked(c, opened{r, dir})
 	}

@@ -48,6 +48,20 @@ func OwnerOf(path string) string {
 	return cmp.Or(ownerOf(path).Daemon, ownerOf(marker).Daemon)
 }
 
+// RootIDAt is the ID with which a directory is marked; "" if it has no mark.
+func RootIDAt(path string) string { return ownerOf(path).Root }
+
+// IsBackupCopy reports a directory that a destination keeps. The destination finds it only by its mark.
+func IsBackupCopy(path string) bool {
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return false
+	}
+	destination := filepath.Dir(filepath.Dir(path))
+	owner := ownerOf(filepath.Join(destination, beneath.ControlDir, string(daemonconfig.Receive))).Daemon
+	return owner != "" && owner == ownerOf(path).Daemon
+}
+
 // subdirectories follows no link, and passes over what cannot be read, such as lost+found.
 func subdirectories(path string) (names []string) {
 	entries, _ := os.ReadDir(path)
@@ -248,7 +262,7 @@ func acceptDestination(c *daemonconfig.Config, empty bool) (Accepted, error) {
 		if err := os.MkdirAll(r.Path, 0o700); err != nil {
 			return Accepted{}, err
 		}
-		if _, err := accept(c, r, true); err != nil {
+		if _, err := accept(c, r, true, (*beneath.Root).Accept); err != nil {
 			return Accepted{}, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/kit/fsync"
@@ -98,7 +99,7 @@ func (k *knownRoots) reopen(c *daemonconfig.Config, r daemonconfig.Root, hook be
 		if c.InDestination(r) {
 			return nil, destinationAway(c)
 		}
-		return nil, fmt.Errorf("root %s: there is no directory %s; mount its disk", r.ID, r.Path)
+		return nil, errNoDirectory(c, r)
 	}
 	dir, err := openRoot(c, r, hook)
 	if err != nil {
@@ -114,6 +115,14 @@ func (k *knownRoots) reopen(c *daemonconfig.Config, r daemonconfig.Root, hook be
 		return nil, fmt.Errorf("root %s (%s): %w", r.ID, r.Path, err)
 	}
 	return dir, nil
+}
+
+func errNoDirectory(c *daemonconfig.Config, r daemonconfig.Root) error {
+	advice := "mount its disk"
+	if d, ok := archive.BackedUpDirectory(c.Name, r.ID, r.Path); ok {
+		advice = "if its disk is not mounted, mount it; " + d.IfDeleted() + "; " + d.IfMoved()
+	}
+	return fmt.Errorf("root %s: there is no directory %s; %s", r.ID, r.Path, advice)
 }
 
 var errOtherVolume = errors.New("it is another disk than before, with a copy of the owner file")

@@ -30,6 +30,7 @@ func (p *archiveControl) buildQueue() {
 		Routes:    p.routes,
 		Copies:    p.copies,
 		Listener:  p.localListener(),
+		Attached:  p.daemons.Attached,
 		NotifyHeld: func(tx *store.Tx, held *policy.Policy, folder string) error {
 			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name+" ("+folder+")"))
 		},

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/archive"
 	"signalbox/commands/cli"
 )
 
@@ -18,7 +18,7 @@ func findDaemonFile(o *cli.Options, flag string) (string, error) {
 	switch len(files) {
 	case 0:
 		return "", cli.Usagef("no daemon is set up in ~/%s: name its configuration file with --config or SIGNALBOX_DAEMON_CONFIG; "+
-			"signalbox daemon join or signalbox daemon init creates one", policy.DaemonsDir)
+			"signalbox daemon join or signalbox daemon init creates one", archive.DaemonsDir)
 	case 1:
 		o.Out.Say("using %s", files[0])
 		return files[0], nil
@@ -39,7 +39,7 @@ func localDaemonFiles(o *cli.Options) (files []string) {
 	if home == "" {
 		return files
 	}
-	names, _ := os.ReadDir(filepath.Join(home, policy.DaemonsDir)) // without the directory there are none
+	names, _ := os.ReadDir(filepath.Join(home, archive.DaemonsDir)) // without the directory there are none
 	for _, name := range names {
 		if file := configOf(home, name.Name()); cli.FindFile(file) != nil {
 			files = append(files, file)

@@ -39,10 +39,14 @@ func (e *backupEnd) path() string { return cmp.Or(e.folder, e.destination) }
 
 // checkOwner refuses a directory that another daemon has marked. c is the configuration of an earlier run, or nil.
 func (e *backupEnd) checkOwner(c *daemonconfig.Config) error {
+	if daemonhost.IsBackupCopy(e.path()) {
+		return &cli.ExitError{Code: cli.ExitConflict, Msg: e.path() + " is the copy of a backup, and its old versions depend on its mark",
+			Hint: "to work on these files, restore them with `signalbox versions restore`, or copy them without .archive-control"}
+	}
 	if owner := daemonhost.OwnerOf(e.path()); owner != "" && !e.takeOver && (c == nil || owner != c.ClientID) {
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: e.path() + " belongs to another daemon, of this machine or another",
 			Hint: "if you set it up under another machine name (see `signalbox folders list`), use that name: folders add --machine NAME. " +
-				"If that daemon is no longer used, or its mark was only copied here, repeat the command with --take-over"}
+				"If the directory was renamed, moved or copied, or that daemon is no longer used, repeat the command with --take-over"}
 	}
 	return nil
 }
@@ -133,7 +137,7 @@ func (j *join) checkBackupEnd(ctx context.Context, c *daemonconfig.Config) error
 		if j.end.destination != "" {
 			root = daemonconfig.DestinationID
 		}
-		if _, err := daemonhost.Accept(c, root, true); err != nil {
+		if _, err := daemonhost.TakeOver(c, root); err != nil {
 			return err
 		}
 	}

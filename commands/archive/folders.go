@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/archive/control/policy"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -74,13 +73,13 @@ func (m *thisMachine) directory(what, typed string) (archive.Directory, error) {
 
 // configOf is where daemon join puts the configuration of a daemon by default.
 func configOf(home, name string) string {
-	return filepath.Join(home, policy.DaemonsDir, name, "daemon.toml")
+	return filepath.Join(home, archive.DaemonsDir, name, "daemon.toml")
 }
 
 func localConfig(o *cli.Options, name string) (string, error) {
 	home := o.Stdio.Getenv("HOME")
 	if home == "" {
-		return "", cli.Usagef("HOME is not set; the daemons keep their files in ~/%s", policy.DaemonsDir)
+		return "", cli.Usagef("HOME is not set; the daemons keep their files in ~/%s", archive.DaemonsDir)
 	}
 	return configOf(home, name), nil
 }

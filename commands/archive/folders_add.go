@@ -53,7 +53,7 @@ For a directory of this machine it starts a daemon, as a systemd service of your
 command to run there, and waits for up to 15 minutes. A daemon serves only the directory that was named on its own machine.
 
 Repeat the command if a step fails, if the daemons have stopped, or to change --max-away.
-After a dead disk or a reinstall, repeat it with --take-over.`,
+After a dead disk or a reinstall, or for a directory that was renamed or moved, add --take-over.`,
 		Example: `  signalbox folders add ~/Documents --to /mnt/backup
   signalbox folders add ~/Documents --to /media/ana/usb --max-away 30d
   signalbox folders add ~/Documents --to nas:/volume1/backup
@@ -91,7 +91,7 @@ After a dead disk or a reinstall, repeat it with --take-over.`,
 	f.StringVar(&to, "to", "", "the destination, [MACHINE:]PATH (required)")
 	_ = cmd.MarkFlagRequired("to") // it exists
 	f.BoolVar(&a.separate, "separate-disks", false, "the two are on different disks; answers the question where that cannot be detected")
-	f.BoolVar(&a.takeOver, "take-over", false, "replace the directory's earlier disk, machine or daemon")
+	f.BoolVar(&a.takeOver, "take-over", false, "replace the directory's earlier path, disk, machine or daemon")
 	cli.DurationVar(f, &maxAway, "max-away", 0, "how long the destination may be unplugged or off before an alert, such as 30d; applies to all its backups")
 	f.StringVar(&a.address, "address", "", "the server as another machine reaches it, HOST[:PORT] or a URL (default: server.public_url, or the server's host name)")
 	a.addFlag(cmd)
@@ -102,6 +102,10 @@ After a dead disk or a reinstall, repeat it with --take-over.`,
 func (a *folderAdd) run(ctx context.Context) error {
 	if err := a.check(ctx); err != nil {
 		return err
+	}
+	earlierRoot := ""
+	if a.has(a.from) {
+		earlierRoot = daemonhost.RootIDAt(a.from.Path)
 	}
 	if a.takeOver {
 		if err := a.replaceEarlier(ctx); err != nil {
@@ -125,6 +129,7 @@ func (a *folderAdd) run(ctx context.Context) error {
 	if setup, err = a.finish(ctx, setup); err != nil {
 		return err
 	}
+	a.noteEarlierPath(ctx, earlierRoot)
 	doc := cli.Doc("id", setup.ID).With("from", shape.Directory(a.from)).With("to", shape.Directory(a.to))
 	if a.warnOfFullDestination(ctx, setup) {
 		return a.Print(doc, a.Out.Line("the backup of %s to %s is set up, but at risk: the destination is too full", a.from, a.to))

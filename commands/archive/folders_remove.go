@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -38,6 +39,9 @@ If nothing else uses the directory's daemon, that is stopped and forgotten too, 
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, c := cmd.Context(), opts.Client()
 			f, err := findFolder(ctx, c, &here, args[0], to)
+			if cli.ExitCode(err) == cli.ExitNotFound {
+				return finishRemoval(ctx, opts, c, &confirm, f.From, err)
+			}
 			if err != nil {
 				return err
 			}
@@ -56,6 +60,7 @@ If nothing else uses the directory's daemon, that is stopped and forgotten too, 
 	return cmd
 }
 
+// findFolder returns the directory also if it has no backup.
 func findFolder(ctx context.Context, c *cli.Client, here *thisMachine, typedFrom, typedTo string) (f shape.Folder, err error) {
 	var from, to archive.Directory
 	if from, err = here.directory("DIRECTORY", typedFrom); err != nil {
@@ -75,7 +80,7 @@ func findFolder(ctx context.Context, c *cli.Client, here *thisMachine, typedFrom
 	})
 	switch len(found) {
 	case 0:
-		return f, &cli.ExitError{Code: cli.ExitNotFound, Msg: "there is no such backup of " + from.String(), Hint: "see `signalbox folders list`"}
+		return shape.Folder{From: shape.Directory(from)}, &cli.ExitError{Code: cli.ExitNotFound, Msg: "there is no such backup of " + from.String(), Hint: "see `signalbox folders list`"}
 	case 1:
 		return found[0], nil
 	}
@@ -109,6 +114,47 @@ func removeFolder(ctx context.Context, o *cli.Options, c *cli.Client, f shape.Fo
 		return err
 	}
 	return retireDaemon(ctx, o, c, source, f.From)
+}
+
+// finishRemoval retires the daemon that an interrupted removal has left on this machine. Without one it returns notFound.
+func finishRemoval(ctx context.Context, o *cli.Options, c *cli.Client, confirm *cli.Confirmation, dir shape.Directory, notFound error) error {
+	local, err := daemonconfig.Load(configOf(o.Stdio.Getenv("HOME"), archive.Directory(dir).DaemonName()))
+	if err != nil || local.Destination != "" {
+		return notFound
+	}
+	if unused, err := isKnownAndUnused(ctx, c, local.ClientID); err != nil || !unused {
+		return cmp.Or(err, notFound)
+	}
+	if err := confirm.Ask(o, dir.String()+" is not backed up, but the server still knows its daemon. Stop and forget it?"); err != nil {
+		return err
+	}
+	if err := retireDaemon(ctx, o, c, local.ClientID, dir); err != nil {
+		return err
+	}
+	return o.Print(cli.Doc("removed", shape.Folder{From: dir}), o.Out.Line("%s is no longer backed up", dir))
+}
+
+// isKnownAndUnused reports a daemon that the server lists, and that no policy or route names.
+func isKnownAndUnused(ctx context.Context, c *cli.Client, id string) (bool, error) {
+	var daemons []knownDaemon
+	if err := c.Get(ctx, "/daemons", nil, &daemons); err != nil {
+		return false, err
+	}
+	var policies []shape.ArchivePolicy
+	if err := c.Get(ctx, policiesPath, nil, &policies); err != nil {
+		return false, err
+	}
+	var routes []shape.Route
+	if err := c.Get(ctx, "/routes", nil, &routes); err != nil {
+		return false, err
+	}
+	isKnown := slices.ContainsFunc(daemons, func(d knownDaemon) bool { return d.ID == id })
+	inPolicy := slices.ContainsFunc(policies, func(p shape.ArchivePolicy) bool {
+		_, named := p.Daemons[id]
+		return named
+	})
+	inRoute := slices.ContainsFunc(routes, func(r shape.Route) bool { return r.Source.DaemonID == id || r.Target.DaemonID == id })
+	return isKnown && !inPolicy && !inRoute, nil
 }
 
 func errCopyRuns(message string) error {

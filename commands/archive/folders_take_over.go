@@ -160,12 +160,30 @@ func (a *folderAdd) acceptNewDisk(ctx context.Context) error {
 	if !a.has(a.from) || err != nil || daemonhost.OwnerOf(a.from.Path) == c.ClientID {
 		return nil
 	}
+	if err := (&backupEnd{folder: a.from.Path, takeOver: true}).checkOwner(c); err != nil {
+		return err
+	}
 	wasConnected := connected(ctx, c)
 	if err := stopDaemon(ctx, c, false); err != nil {
 		return err
 	}
-	if _, err := daemonhost.Accept(c, a.from.RootID(), true); err != nil || !wasConnected { // the setup then starts it, or joins it again
+	if _, err := daemonhost.TakeOver(c, a.from.RootID()); err != nil || !wasConnected { // the setup then starts it, or joins it again
 		return err
 	}
 	return a.launch(ctx, &join{Options: a.Options, file: c.File()}, c)
+}
+
+// noteEarlierPath names the backups of a directory's earlier path, which stay at risk until they are removed. That is left to the
+// user, because the directory may be a copy of one whose disk is only unplugged.
+func (a *folderAdd) noteEarlierPath(ctx context.Context, earlierRoot string) {
+	if earlierRoot == "" || earlierRoot == a.from.RootID() {
+		return
+	}
+	rows, _ := listFolders(ctx, a.client, false) // folders list gives the same advice
+	for _, f := range cli.Values(rows) {
+		if from := archive.Directory(f.From); from.RootID() == earlierRoot && a.has(from) && !isDirectory(from.Path) {
+			a.Out.Say("If %s was renamed or moved, end its backup; the copy and its versions stay: signalbox folders remove %s --to %s",
+				from, cli.ShellQuote(from.String()), cli.ShellQuote(f.To.String()))
+		}
+	}
 }

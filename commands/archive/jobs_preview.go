@@ -76,7 +76,7 @@ func plan(ctx context.Context, o *cli.Options, p *jobPlan, only bool, request fu
 		return faultExit(preview.V.Error, "the %s cannot be done", archiveTerm(r.operation(&preview.V)))
 	}
 	if r.unchanged != nil && changesNoFile(&preview.V) && r.unchanged.explain(ctx, o, c, &preview.V) {
-		only = only || asks // a script still gets the job that it may follow
+		only = only || !p.confirm.Yes // with --yes, a script still gets the job that it may follow
 	}
 	if only {
 		return o.Print(doc, nil)

@@ -36,8 +36,8 @@ func newVersionsListCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list PATH",
 		Short: "List the old versions of a file, a folder or a directory",
-		Long: `List the versions that refreshes have replaced or removed. To bring one back, pass its UNTIL to versions restore --as-of.
-The present files of the copy are not listed.` + pathHelp,
+		Long: `List the versions of files that were replaced or deleted. To bring one back, pass its UNTIL to versions restore --as-of.
+The latest backup of a file that still exists is not listed.` + pathHelp,
 		Example: `  signalbox versions list photos
   signalbox versions list photos/2026/a.jpg --daemon attic --json`,
 		Args: cobra.ExactArgs(1),
@@ -92,7 +92,7 @@ func showVersions(o *cli.Options, page *shape.VersionPage) error {
 const pathHelp = `
 
 PATH is the absolute path on the machine that had the file, or begins with the ID of a root or the name of a folder. DAEMON:PATH says
-which machine, and DAEMON: alone is all of it. Any other path that exists here is taken from the working directory.`
+which machine, and DAEMON: alone is all of it. Any other path is taken from the working directory.`
 
 func newVersionsRestoreCommand(opts *cli.Options) *cobra.Command {
 	var asOf, from, to string
@@ -167,12 +167,12 @@ func typedPath(arg string) string {
 	return arg
 }
 
-// withTypedPath sets the path and sends a request. A relative path that exists here, and begins with no name that the server knows,
-// is sent again from the working directory.
+// withTypedPath sets the path and sends a request. A relative path that begins with no name that the server knows is sent again from
+// the working directory. It need not exist there, since a deleted file does not.
 func withTypedPath(ctx context.Context, c *cli.Client, arg string, into *string, send func() error) error {
 	*into = typedPath(arg)
 	err := send()
-	if !fault.Is(err, fault.NotFound) || path.IsAbs(*into) || !cli.Exists(arg) {
+	if !fault.Is(err, fault.NotFound) || path.IsAbs(*into) || arg == "" {
 		return err
 	}
 	first, _, _ := strings.Cut(arg, "/")
@@ -181,7 +181,10 @@ func withTypedPath(ctx context.Context, c *cli.Client, arg string, into *string,
 		return err
 	}
 	*into = cli.Absolute(arg)
-	return send()
+	if again := send(); !fault.Is(again, fault.NotFound) || cli.Exists(first) {
+		return again
+	}
+	return err // it suggests names for what was typed
 }
 
 // givenFlags spells those of some flags that the user gave.

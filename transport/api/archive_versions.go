@@ -36,8 +36,8 @@ func (a *API) listVersions(c *call, q shape.VersionsQuery) (out shape.VersionPag
 	all := []shape.FileVersion{}
 	out.Unasked = []string{}
 	for _, k := range found.Keepers {
-		list, err := a.Archive.Copies.Versions(c.Context(), k)
-		if fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Conflict) {
+		list, err := a.Archive.Copies.History(c.Context(), k)
+		if fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Conflict) || fault.Is(err, fault.Stale) {
 			out.Unasked = slices.Compact(append(out.Unasked, fault.Message(err)))
 		} else if err != nil {
 			return out, err

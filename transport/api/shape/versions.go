@@ -18,7 +18,7 @@ type FileVersion struct {
 	Mtime    *Time  `json:"mtime"`
 	Until    Time   `json:"until" doc:"The last time at which the copy had it; a restore as of this time brings it back"`
 	Deleted  bool   `json:"deleted" doc:"No other version took its place"`
-	JobID    string `json:"job_id" doc:"The refresh that made it an old version"`
+	JobID    string `json:"job_id" doc:"The refresh that made it an old version; empty for a loose file or a whole folder that was deleted"`
 }
 
 // VersionPage is a page of versions, by path and then the newest first.

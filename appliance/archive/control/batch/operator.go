@@ -125,11 +125,19 @@ func checkPreviewing(tx store.Reader) error {
 	return err
 }
 
+// errUnavailable says why a machine does not count as online.
+func (m *Machine) errUnavailable() error {
+	if m.Away.Disk {
+		return fault.New(fault.Unavailable, "a root of daemon %s is missing or not mounted; `signalbox daemons show %[1]s` says what to do", m.Name)
+	}
+	return fault.New(fault.Unavailable, "daemon %s is offline", m.Name)
+}
+
 // mayPreview refuses at once what every item would be refused for.
 func (b *board) mayPreview(w *Wish, source, target *Machine) error {
 	for _, m := range []*Machine{source, target} {
 		if m != nil && !m.Online {
-			return fault.New(fault.Unavailable, "daemon %s is offline", m.Name)
+			return m.errUnavailable()
 		}
 	}
 	if w.Job.Operation != pb.JobOperation_JOB_OPERATION_TRANSFER {

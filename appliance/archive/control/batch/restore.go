@@ -57,7 +57,7 @@ func (q *Queue) PreviewRestore(ctx context.Context, target uuid.UUID, r Restore,
 			return err
 		}
 		if !to.Online {
-			return fault.New(fault.Unavailable, "daemon %s is offline", to.Name)
+			return to.errUnavailable()
 		}
 		if err := checkPreviewing(tx); err != nil {
 			return err
@@ -107,6 +107,8 @@ func (p *previewer) restoreItems() (items []Item) {
 		switch route, why := p.board.route(it.lane(), uuid.Nil); {
 		case source == nil:
 			refuse("not_found", "the daemon with its copy is forgotten")
+		case source.Away.Disk:
+			refuse("unavailable", "the disk of daemon "+source.Name+", which has it, is away")
 		case !source.Online:
 			refuse("unavailable", "daemon "+source.Name+", which has it, is offline")
 		case route == uuid.Nil: // of one that is not ready, the preview says more

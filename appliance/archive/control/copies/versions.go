@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -46,9 +47,10 @@ type Keeper struct {
 	recorded *pb.FolderOrigin // by its daemon; nil if that was not asked, or has nothing
 
 	// Set in the result of a search.
-	typedName string   // of the folder
-	named     bool     // the path names its daemon
-	asked     Location // the daemon and root that the path names, if the origin is not known
+	typedName string    // of the folder
+	named     bool      // the path names its daemon
+	asked     Location  // the daemon and root that the path names, if the origin is not known
+	deletedAt time.Time // when its original was found deleted; only Find sets it
 	short     shortfall
 	damage    damage
 }
@@ -122,6 +124,31 @@ func (s *Service) Versions(ctx context.Context, k *Keeper) (list []*pb.FileVersi
 		list = append(list, c.GetVersions().GetEntries()...)
 		return nil
 	})
+}
+
+// History is Versions with the files of a deleted original.
+func (s *Service) History(ctx context.Context, k *Keeper) ([]*pb.FileVersion, error) {
+	list, err := s.Versions(ctx, k)
+	if err != nil {
+		return nil, err
+	}
+	deleted, err := s.deletedFiles(ctx, k)
+	return append(list, deleted...), err
+}
+
+// deletedFiles lists the files at or below a keeper's path if its original was deleted whole, as a loose file always is. No refresh
+// turns those into old versions: the copy stays as it is.
+func (s *Service) deletedFiles(ctx context.Context, k *Keeper) (list []*pb.FileVersion, err error) {
+	if k.deletedAt.IsZero() {
+		return nil, nil
+	}
+	err = s.eachEntry(ctx, k, func(e *pb.FileEntry) {
+		if inventory.IsFile(e) {
+			list = append(list, &pb.FileVersion{Path: e.GetPath(), RetiredAt: timestamppb.New(k.deletedAt), Deleted: true,
+				Bytes: e.GetLogicalBytes(), Mtime: e.GetMtime()})
+		}
+	})
+	return list, err
 }
 
 // askKeeper waits a little for a daemon that is hashing the folder, as it does just after a job.

@@ -101,18 +101,23 @@ func (s *Service) lastSeen(ctx context.Context, k *Keeper) (time.Time, error) {
 
 // contents reports whether a keeper has files at or below its path, and whether it has any entry there.
 func (s *Service) contents(ctx context.Context, k *Keeper) (files, anything bool, err error) {
+	err = s.eachEntry(ctx, k, func(e *pb.FileEntry) { files, anything = files || inventory.IsFile(e), true })
+	return files, anything, err
+}
+
+// eachEntry fetches a keeper's tree, and visits what is at or below its path.
+func (s *Service) eachEntry(ctx context.Context, k *Keeper, visit func(*pb.FileEntry)) error {
 	if _, err := s.askKeeper(ctx, k, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE}); err != nil {
-		return false, false, err
+		return err
 	}
 	tree, err := s.o.Inventory.Tree(ctx, k.Daemon.ID, k.ResourceID())
 	if err != nil {
-		return false, false, err
+		return err
 	}
-	err = s.o.Inventory.EachFile(ctx, tree, func(e *pb.FileEntry) error {
+	return s.o.Inventory.EachFile(ctx, tree, func(e *pb.FileEntry) error {
 		if strings.HasPrefix(e.GetPath()+"/", k.Path+"/") {
-			files, anything = files || inventory.IsFile(e), true
+			visit(e)
 		}
 		return nil
 	})
-	return files, anything, err
 }

@@ -60,6 +60,11 @@ func (s *Service) Find(ctx context.Context, typed string, daemon uuid.UUID) (*Fo
 	if len(found.Keepers) == 0 {
 		return nil, c.unknown(typed)
 	}
+	for _, k := range found.Keepers {
+		if home := k.placeOf(k.home); k.isCopy() && c.wasDeleted(home, time.Time{}) {
+			k.deletedAt = c.deleted[home].noticedAt
+		}
+	}
 	if found.Directory {
 		return found, nil
 	}

@@ -101,6 +101,9 @@ func (s *Service) planRestore(ctx context.Context, w RestoreWish) (*Restoration,
 	if r.To, err = c.destination(found, fit, w); err != nil {
 		return nil, err
 	}
+	if err := s.checkDirectory(ctx, c, r.To); err != nil {
+		return nil, err
+	}
 	fit = slices.DeleteFunc(fit, func(k *Keeper) bool { return k.Daemon == r.To })
 	if len(fit) == 0 {
 		return nil, errNoCopy(found, w)

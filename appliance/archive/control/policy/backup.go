@@ -13,11 +13,9 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
-
-// DaemonsDir is the directory in a user's home that holds the files of joined daemons. A backup leaves it out: it has their token.
-const DaemonsDir = "signalbox-daemon"
 
 // Backup marks a policy that copies one directory into a root of its own at a destination, which is the only place of On.
 type Backup struct {
@@ -27,8 +25,8 @@ type Backup struct {
 	SeparateDisks bool `json:"separate_disks,omitempty"`
 }
 
-// ownFiles is the pattern that leaves DaemonsDir out.
-func (b *Backup) ownFiles() string { return b.From.RootID() + "/" + DaemonsDir }
+// ownFiles is the pattern that leaves archive.DaemonsDir out.
+func (b *Backup) ownFiles() string { return b.From.RootID() + "/" + archive.DaemonsDir }
 
 // chosen is the selection without what no user has asked for, and which therefore need not match anything.
 func (r *Rule) chosen() batch.Selection {
@@ -122,7 +120,7 @@ func (b *Backup) CheckBeside(others []Backup) error {
 	for _, other := range others {
 		for _, ours := range []archive.Directory{b.From, b.To} {
 			if ours.Overlaps(other.From) && (ours != other.From || ours == b.To) {
-				return fault.New(fault.Conflict, "%s overlaps %s, which is already backed up", ours, other.From)
+				return errBackedUp(ours, other.From, ours == b.From)
 			}
 			if ours.Overlaps(other.To) && (ours != other.To || ours == b.From) {
 				return fault.New(fault.Conflict, "%s overlaps %s, which holds backups", ours, other.To)
@@ -130,6 +128,17 @@ func (b *Backup) CheckBeside(others []Backup) error {
 		}
 	}
 	return nil
+}
+
+func errBackedUp(ours, other archive.Directory, isSource bool) error {
+	next := "choose a destination outside it"
+	switch {
+	case isSource && len(ours.Path) > len(other.Path):
+		next = "it needs no backup of its own"
+	case isSource:
+		next = "add the other directories one by one, or first run `signalbox folders remove " + human.ShellWord(other.String()) + "`"
+	}
+	return fault.New(fault.Conflict, "%s overlaps %s, which is already backed up; %s", ours, other, next)
 }
 
 // BackupDisks says whether the two ends of a backup share a disk; reported is false until their daemons have described them. What is

@@ -83,12 +83,12 @@ func (j *backupJudge) awayAdvice() (list []string) {
 	if away.Since.IsZero() || away.Excused(j.now) {
 		return list
 	}
-	if away.Allowed == 0 {
+	if away.Allowed == 0 && !j.hasDestinationStopped() {
 		first := j.backupsTo(b.To)[0].Rule.Backup // one command serves them all
 		list = append(list, "if "+b.To.String()+" is usually unplugged or off, run: "+first.MaxAwayCommand())
 	}
 	if away.Disk {
-		config := path.Join("~", DaemonsDir, j.target.Name, "daemon.toml")
+		config := path.Join("~", archive.DaemonsDir, j.target.Name, "daemon.toml")
 		list = append(list, "when the disk of "+b.To.String()+" is back, its backups continue by themselves",
 			"if a new disk is mounted in its place, run on "+b.To.Machine+": signalbox daemon accept destination --empty --config "+config)
 	}

@@ -26,7 +26,7 @@ type BackupState string
 const (
 	BackupSafe    BackupState = "safe"    // the destination has a verified copy of all that the directory had at its last check
 	BackupCopying BackupState = "copying" // it has not yet, and nothing is wrong
-	BackupWaiting BackupState = "waiting" // it has not yet, because it is away for no longer than the policy allows
+	BackupWaiting BackupState = "waiting" // it has not yet, because it is away for no longer than the policy allows, or a daemon has just gone
 	BackupAtRisk  BackupState = "at_risk"
 	BackupLost    BackupState = "lost" // neither has something that was backed up
 )
@@ -98,7 +98,7 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 	for _, p := range w.backups() {
 		j := w.judge(p, w.plan(p))
 		j.behind = slices.ContainsFunc(backlogs, func(b Backlog) bool { return b.No == p.No })
-		j.failedChecks, j.listener = failedChecks, s.o.Listener
+		j.failedChecks, j.listener, j.isAttached = failedChecks, s.o.Listener, s.o.Attached
 		status := j.status()
 		if status.State == BackupSafe {
 			status.AsOf = batch.Earlier(asked[j.source.No], asked[j.target.No])
@@ -127,7 +127,8 @@ type backupJudge struct {
 	source, target *batch.Machine
 	behind         bool
 	listener       registry.LocalListener
-	failedChecks   map[int64]error // by daemon, of the check that a user has just asked for
+	isAttached     func(daemonNo int64) bool // may be nil
+	failedChecks   map[int64]error           // by daemon, of the check that a user has just asked for
 }
 
 func (w *world) judge(p *Policy, plan Plan) *backupJudge {
@@ -150,7 +151,7 @@ func atRisk(next, format string, args ...any) finding {
 }
 
 func (j *backupJudge) status() BackupStatus {
-	s := BackupStatus{Policy: j.p, Advice: j.awayAdvice()}
+	s := BackupStatus{Policy: j.p, Advice: slices.Concat(j.missingAdvice(), j.awayAdvice())}
 	for _, d := range j.plan.Decisions {
 		if !d.Dropped {
 			s.Bytes += d.Bytes
@@ -162,6 +163,7 @@ func (j *backupJudge) status() BackupStatus {
 			break
 		}
 	}
+	j.noteUnconnected(&s)
 	return s
 }
 
@@ -223,6 +225,8 @@ func (j *backupJudge) unreachable() finding {
 		return atRisk("", "the destination at %s is offline: the server accepts no other machines", b.To.Machine)
 	case j.target.Away.Disk && !excused:
 		return atRisk("", "the destination's disk is not mounted, or was replaced")
+	case j.hasDestinationStopped() && !excused:
+		return atRisk(b.AddCommand(), "the destination's daemon is not running, although %s is online", b.To.Machine)
 	case !j.target.Online && !excused:
 		return atRisk("", "the destination at %s is offline", b.To.Machine)
 	case !j.hasBackupRoot(j.p):

@@ -36,6 +36,8 @@ type Options struct {
 	Routes        batch.Routes
 	Copies        *copies.Service
 	Listener      registry.LocalListener
+	// Attached reports whether a daemon has a connection now. May be nil.
+	Attached func(daemonNo int64) bool
 	// NotifyHeld reports a refresh that waits for approval to the rules for one trigger.
 	NotifyHeld func(tx *store.Tx, p *Policy, folder string) error
 	Trouble    func(error)

@@ -68,7 +68,12 @@ func (r *Root) Claim(o Owner, create bool) error {
 // Accept hands a root of another daemon over to o, for an operator who moved its disk. The root ID must be the one in the
 // owner file; a root without that file gets one, so the caller must know that it is no empty mount point. It returns whom the
 // root belonged to. The other daemon finds it taken.
-func (r *Root) Accept(o Owner) (was Owner, err error) {
+func (r *Root) Accept(o Owner) (was Owner, err error) { return r.accept(o, false) }
+
+// TakeOver is Accept also for a directory that is marked with another root ID, as after it was renamed.
+func (r *Root) TakeOver(o Owner) (was Owner, err error) { return r.accept(o, true) }
+
+func (r *Root) accept(o Owner, anyRoot bool) (was Owner, err error) {
 	if err := o.check(); err != nil {
 		return was, err
 	}
@@ -76,7 +81,7 @@ func (r *Root) Accept(o Owner) (was Owner, err error) {
 		return was, err
 	}
 	err = r.checkOwner(o)
-	if errors.Is(err, ErrOtherDaemon) || errors.Is(err, errNoDaemon) || errors.Is(err, ErrNoOwner) {
+	if errors.Is(err, ErrOtherDaemon) || errors.Is(err, errNoDaemon) || errors.Is(err, ErrNoOwner) || anyRoot && was.Root != o.Root {
 		err = r.writeOwner(o, random(), true)
 	}
 	if CodeOf(err) == NoSpace && was.Root == o.Root {
