@@ -130,6 +130,6 @@ func (d Directory) IfDeleted() string {
 
 // IfMoved says how a backup follows a directory to another path.
 func (d Directory) IfMoved() string {
-	return "if it was renamed or moved, add its new path with `signalbox folders add --take-over`, and run `signalbox folders remove " +
+	return "if it was renamed or moved, run `signalbox folders add NEW --to DESTINATION --take-over` and `signalbox folders remove " +
 		human.ShellWord(d.String()) + "`"
 }

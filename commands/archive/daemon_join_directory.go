@@ -41,7 +41,7 @@ func (e *backupEnd) path() string { return cmp.Or(e.folder, e.destination) }
 func (e *backupEnd) checkOwner(c *daemonconfig.Config) error {
 	if daemonhost.IsBackupCopy(e.path()) {
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: e.path() + " is the copy of a backup, and its old versions depend on its mark",
-			Hint: "to work on these files, restore them with `signalbox versions restore`, or copy them without .archive-control"}
+			Hint: "to work on these files, restore them with `signalbox versions restore PATH`, or copy them without .archive-control"}
 	}
 	if owner := daemonhost.OwnerOf(e.path()); owner != "" && !e.takeOver && (c == nil || owner != c.ClientID) {
 		return &cli.ExitError{Code: cli.ExitConflict, Msg: e.path() + " belongs to another daemon, of this machine or another",
