@@ -109,8 +109,17 @@ func selectComparisons(tx store.Reader, key string) ([]*Comparison, error) {
 // Comparisons reads all, also those whose folders are no longer listed.
 func Comparisons(tx store.Reader) ([]*Comparison, error) { return selectComparisons(tx, "") }
 
-// selectFolders reads the listed folders that have a namesake at another daemon, or are part of a comparison.
-func selectFolders(tx store.Reader) (all map[place]*listedFolder, byName map[string][]*listedFolder, origins map[place]place, err error) {
+// Conditions on a row r of daemon_resources.
+const (
+	sqlAnyFolder = `1`
+	// sqlComparable: it has a namesake at another daemon, or is part of a comparison.
+	sqlComparable = `(r.name IN (SELECT name FROM daemon_resources WHERE absent = 0 GROUP BY name HAVING min(daemon_no) < max(daemon_no))
+		OR EXISTS (SELECT 1 FROM archive_comparisons x WHERE x.daemon_no = r.daemon_no AND x.resource_id = r.resource_id)
+		OR EXISTS (SELECT 1 FROM archive_comparisons x WHERE x.copy_daemon_no = r.daemon_no AND x.copy_resource_id = r.resource_id))`
+)
+
+// selectFolders reads the listed folders that meet a condition.
+func selectFolders(tx store.Reader, condition string) (all map[place]*listedFolder, byName map[string][]*listedFolder, origins map[place]place, err error) {
 	all, byName, origins = map[place]*listedFolder{}, map[string][]*listedFolder{}, map[place]place{}
 	err = store.Each(tx, func(row *store.Row) error {
 		f, summary, origin := &listedFolder{}, []byte(nil), place{}
@@ -125,13 +134,13 @@ func selectFolders(tx store.Reader) (all map[place]*listedFolder, byName map[str
 		return err
 	}, `SELECT d.daemon_no, d.id, d.online, r.summary, r.seen_at, coalesce(c.origin_daemon_no, 0), coalesce(c.origin_resource, '')
 		FROM daemon_resources r CROSS JOIN daemons d USING (daemon_no) LEFT JOIN archive_copies c USING (daemon_no, resource_id)
-		WHERE r.absent = 0 AND r.tree <> '' AND r.infohash_v1 = '' AND r.infohash_v2 = '' AND d.forgotten_at IS NULL`)
+		WHERE r.absent = 0 AND r.tree <> '' AND r.infohash_v1 = '' AND r.infohash_v2 = '' AND d.forgotten_at IS NULL AND `+condition)
 	return all, byName, origins, err
 }
 
 // selectDueComparisons finds the rows that are out of date, and the namesakes that differ and that no policy compares.
 func selectDueComparisons(tx store.Reader) (due []dueComparison, err error) {
-	folders, byName, origins, err := selectFolders(tx)
+	folders, byName, origins, err := selectFolders(tx, sqlComparable)
 	if err != nil || len(folders) == 0 {
 		return nil, err
 	}

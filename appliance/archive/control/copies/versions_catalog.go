@@ -95,7 +95,7 @@ func (c *catalog) loadMachines(tx store.Reader) (err error) {
 }
 
 func (c *catalog) loadKeepers(tx store.Reader) error {
-	folders, _, origins, err := selectFolders(tx)
+	folders, _, origins, err := selectFolders(tx, sqlAnyFolder)
 	if err != nil {
 		return err
 	}
