@@ -39,6 +39,9 @@ func (v survey) lost() error {
 	if err := v.cutOff(); err != nil {
 		return err
 	}
+	if err := v.overdue(stranded); err != nil {
+		return err
+	}
 	if err := v.missing(task.Received, condition.TaskLost); err != nil {
 		return err
 	}
@@ -48,6 +51,9 @@ func (v survey) lost() error {
 // listStranded makes a line for each dead worker whose prefetched tasks wait. The alert about its lost tasks has them too.
 func (v survey) listStranded(all []task.Stranded) {
 	for _, s := range all {
+		if s.Overdue == s.Tasks { // They have a line of their own.
+			continue
+		}
 		c := Concern{Key: task.Received + "-" + uuid.NewSHA1(v.project.ID, []byte(s.Worker)).String(), ID: v.project.ID, Level: condition.Waiting,
 			Name: s.Worker, Count: s.Tasks, Since: s.Since, Detail: s.Outlook(v.tx.Now())}
 		c.Title = human.Plural(s.Tasks, "prefetched task waits", "prefetched tasks wait") + " to be delivered again, on Redis by default until about " +
@@ -189,6 +195,10 @@ func (v survey) outagesOfEngine(engine string) ([]notify.CaseID, error) {
 	return causes, err
 }
 
+func (v survey) lossKey(worker string) string {
+	return "loss-" + uuid.NewSHA1(v.project.ID, []byte(worker)).String()
+}
+
 // lossesByWorker makes one case of a worker's lost and orphaned tasks, because its restart turns the second kind into the first.
 func (v survey) lossesByWorker(stranded []task.Stranded) error {
 	if !v.watching {
@@ -208,7 +218,7 @@ func (v survey) lossesByWorker(stranded []task.Stranded) error {
 		if loss.Lost > 0 {
 			state, reason = task.Lost, "" // they may be of both kinds, and the detail has the evidence
 		}
-		c := Concern{Key: "loss-" + uuid.NewSHA1(v.project.ID, []byte(loss.Worker)).String(), ID: v.project.ID, Name: loss.Name,
+		c := Concern{Key: v.lossKey(loss.Worker), ID: v.project.ID, Name: loss.Name,
 			Next: "signalbox tasks list --state " + lostFilter(state), Count: loss.Tasks, Since: loss.First, LastAt: loss.Last}
 		c.Title = human.Plural(loss.Tasks, "task was", "tasks were") + " lost on worker " + loss.Worker + reason + ": " + andOthers(loss.Name, loss.Tasks)
 		c.stage, c.stageGrows = stageAt(loss.Last), true

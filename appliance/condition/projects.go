@@ -19,7 +19,8 @@ var (
 		Cause: "tasks that were [lost](task-queues.md#lost-tasks) in the last 24 hours have not been retried; " +
 			"an entry of its own, which only `needs_attention` rules report, counts those that " +
 			"[may not have run](task-queues.md#tasks-that-may-not-have-run), and others those that " +
-			"[may not have finished](task-queues.md#workers-that-go-in-a-gap) or [may never run](task-queues.md#tasks-that-may-never-run)",
+			"[may not have finished](task-queues.md#workers-that-go-in-a-gap), [may never run](task-queues.md#tasks-that-may-never-run) " +
+			"or are [overdue](task-queues.md#overdue-tasks)",
 	})
 	TaskOrphaned = declare(Condition{
 		Name: "task_orphaned", Level: Failing, Scope: Project, Resource: "tasks", Of: "project", Timing: WithCause,

@@ -32,6 +32,17 @@ type droppedWatch struct {
 
 type suspicion struct{ since, updatedAt time.Time }
 
+// renewed starts over if there has been news of the task.
+func (s suspicion) renewed(t *heldTask, now time.Time) suspicion {
+	if s.updatedAt.Equal(t.updatedAt) {
+		return s
+	}
+	return suspicion{now, t.updatedAt}
+}
+
+// ripeAt has a margin because receipts are dated by the workers. It also gives the broker time to deliver the task again.
+func (s suspicion) ripeAt() time.Time { return s.since.Add(maxClockSkew) }
+
 // heldTask is a task that a worker has received and not started.
 type heldTask struct {
 	no               int64
@@ -41,6 +52,7 @@ type heldTask struct {
 
 	holder          string // "": not known
 	isHolderGone    bool
+	isAnnounced     bool      // Celery's events have its receipt, so task events are on
 	isHolderUnheard bool      // since a gap
 	shutdown        *Shutdown // of its holder; nil: none is under way
 	beforeGap       bool      // Celery's events have had a gap since its receipt
@@ -61,7 +73,7 @@ func (w *LossWatch) checkDropped(ctx context.Context) error {
 		return err
 	}
 	for part := range slices.Chunk(found, settledAtOnce) {
-		if err := w.st.Update(ctx, "mark dropped tasks", func(tx *store.Tx) error { return markDropped(tx, part) }); err != nil {
+		if err := w.st.Update(ctx, "mark dropped tasks", func(tx *store.Tx) error { return markHeld(tx, part, "dropped") }); err != nil {
 			return err
 		}
 	}
@@ -89,13 +101,8 @@ func (d *droppedWatch) find(tx store.Reader) (found []heldTask, err error) {
 			return nil, err
 		}
 		for _, t := range suspects {
-			s := d.unexplained[t.no]
-			if !s.updatedAt.Equal(t.updatedAt) {
-				s = suspicion{tx.Now(), t.updatedAt}
-			}
-			unexplained[t.no] = s
-			// Receipts are dated by the workers. The margin also gives the broker time to deliver the task again.
-			if workers.havePassed(&t, s.since.Add(maxClockSkew)) {
+			unexplained[t.no] = d.unexplained[t.no].renewed(&t, tx.Now())
+			if workers.havePassed(&t, unexplained[t.no].ripeAt()) {
 				found = append(found, t)
 			}
 		}
@@ -110,6 +117,7 @@ type holders struct {
 	workers   []Worker
 	byProcess map[uint32]string    // names
 	started   map[string]time.Time // by worker: the latest receipt of a task that it has started
+	bornAt    map[string]time.Time // by worker: when its present process began, by its own clock; zero if that is not known
 	shutdowns shutdowns
 	leftInGap map[string]bool // the names of others, which may have begun a shutdown unheard
 }
@@ -128,8 +136,16 @@ func loadHolders(tx store.Reader, projectNo int64) (h holders, err error) {
 	h.workers = slices.DeleteFunc(h.workers, func(w Worker) bool {
 		return w.Engine != streamEngine || w.State != "online" && !w.Reconnecting()
 	})
+	h.bornAt = map[string]time.Time{}
 	for i := range h.workers {
-		if h.workers[i].Report, err = selectWorkerReport(tx, h.workers[i].ID); err != nil {
+		w := &h.workers[i]
+		if w.Report, err = selectWorkerReport(tx, w.ID); err != nil {
+			return h, err
+		}
+		if !w.NameSharedSince.IsZero() { // An older process of that name may still run.
+			continue
+		}
+		if _, h.bornAt[w.Name], err = selectProcessOf(tx, w); err != nil {
 			return h, err
 		}
 	}
@@ -194,12 +210,16 @@ func (h *holders) locate(t *heldTask, processes *processFinder) (*history, error
 		return nil, err
 	}
 	t.holder = h.byProcess[p.hash]
-	if steps.streamHeardLastReceipt() {
-		t.holder = cmp.Or(steps.steps[len(steps.steps)-1].worker, t.holder)
+	isReplaced := false
+	receipt := steps.last(func(s *step) bool { return s.kind == stepReceived })
+	if t.isAnnounced = receipt != nil && receipt.reportOf(streamReporter) != nil; t.isAnnounced {
+		t.holder = cmp.Or(receipt.worker, t.holder)
+		isReplaced = !p.connected && time.UnixMicro(receipt.reportOf(streamReporter).at).Before(h.bornAt[t.holder])
 	}
 	t.isHolderUnheard = h.leftInGap[t.holder]
 	t.shutdown = h.shutdowns.holderOf(steps)
-	t.isHolderGone = p.end != "" && p.end != agent.EndServerRestart && !p.connected || t.holder != "" && h.of(t) == nil
+	isDisconnected := p.end != "" && p.end != agent.EndServerRestart && !p.connected
+	t.isHolderGone = isDisconnected || isReplaced || t.holder != "" && h.of(t) == nil
 	return steps, nil
 }
 
@@ -229,7 +249,7 @@ func (w *Worker) limitsRateOf(task string) bool {
 func (h *holders) havePassed(t *heldTask, since time.Time) bool {
 	hasPassed := func(w Worker) bool {
 		// Without task events, every task stays received.
-		reportsStarts := w.Processed > 0 || !h.started[w.Name].IsZero() || t.isHolderGone && len(h.started) > 0
+		reportsStarts := w.Processed > 0 || !h.started[w.Name].IsZero() || t.isHolderGone && (t.isAnnounced || len(h.started) > 0)
 		hadFreeSlot := w.Report != nil && int64(w.Report.Busy) < optional.Value(w.Concurrency) && w.reportedAfter().After(since)
 		return reportsStarts && (hadFreeSlot || w.idleAt.After(since) || h.started[w.Name].After(since))
 	}

@@ -68,11 +68,11 @@ WHERE task_no > (SELECT max(task_no) FROM tasks) - ?2 AND project_no = ?1 AND en
 AND worker_name IS NOT NULL ORDER BY task_no DESC LIMIT ?3) GROUP BY worker_name`, projectNo, waitingWindow, recentStarts)
 }
 
-// markDropped skips the tasks of which there has been news. The mark is for no start, so none that follows is taken for lost.
-func markDropped(tx *store.Tx, tasks []heldTask) error {
+// markHeld skips the tasks of which there has been news. The mark is for no start, so none that follows is taken for lost.
+func markHeld(tx *store.Tx, tasks []heldTask, reason string) error {
 	for _, t := range tasks {
-		_, err := tx.Exec(`UPDATE tasks SET lost_at = ?, lost_reason = 'dropped', lost_run = NULL, missing_at = NULL
-WHERE task_no = ? AND updated_at = ?`, tx.Now(), t.no, t.updatedAt)
+		_, err := tx.Exec(`UPDATE tasks SET lost_at = ?, lost_reason = ?, lost_run = NULL, missing_at = NULL
+WHERE task_no = ? AND updated_at = ?`, tx.Now(), reason, t.no, t.updatedAt)
 		if err != nil {
 			return err
 		}
@@ -80,7 +80,8 @@ WHERE task_no = ? AND updated_at = ?`, tx.Now(), t.no, t.updatedAt)
 	return nil
 }
 
-func isDropped(tx store.Reader, taskNo int64) (is bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM tasks t WHERE t.task_no = ? AND `+sqlDropped+`)`, taskNo).Scan(&is)
-	return is, err
+func selectHeldMark(tx store.Reader, taskNo int64) (isDropped, isOverdue bool, err error) {
+	err = tx.QueryRow(`SELECT count(*) FILTER (WHERE `+sqlDropped+`), count(*) FILTER (WHERE `+sqlOverdue+`) FROM tasks t WHERE t.task_no = ?`, taskNo).
+		Scan(&isDropped, &isOverdue)
+	return isDropped, isOverdue, err
 }

@@ -66,6 +66,7 @@ type explanation struct {
 	missing    LostTask
 	holder     holder
 	isDropped  bool
+	isOverdue  bool
 	repeats    Repeats
 	retries    RetryStatus
 	work       Work
@@ -125,7 +126,7 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.holder, err = holderOf(tx, projectNo, &e.Task); err != nil {
 			return err
 		}
-		if e.isDropped, err = isDropped(tx, e.Task.No); err != nil {
+		if e.isDropped, e.isOverdue, err = selectHeldMark(tx, e.Task.No); err != nil {
 			return err
 		}
 		if e.isUnstarted, e.hasVanished, err = selectUnstarted(tx, e.Task.No); err != nil {
@@ -296,6 +297,8 @@ func (e *explanation) unstarted() {
 	case e.broker.problem != "":
 		e.conclude(WaitsForBroker, "Its broker %s.", e.broker.problem)
 		e.Advice = "Check the broker: `signalbox brokers show`."
+	case e.isOverdue && e.cancel.CommandNo == 0:
+		e.overdue()
 	case e.isDropped && !unserved && e.cancel.CommandNo == 0:
 		e.dropped()
 	case !e.news.goneAt.IsZero():

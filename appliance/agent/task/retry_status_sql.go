@@ -69,7 +69,7 @@ AND EXISTS (SELECT 1 FROM events w WHERE w.task_no = t.task_no AND w.kind = v.ki
 	// Celery calls mark_as_done only after the task's function has returned.
 	sqlReturned = `iif(t.engine = 'celery' AND t.state = 'failure', instr(t.traceback, 'task.backend.mark_as_done(') > 0, 0) IS TRUE`
 
-	sqlPrefetched = `(t.engine = 'celery' AND t.state = 'received' AND t.started_at IS NULL) IS TRUE`
+	sqlPrefetched = `(t.engine = 'celery' AND t.state = 'received' AND t.started_at IS NULL OR ` + sqlOverdue + `) IS TRUE`
 
 	// sqlTakenUp holds when the state is neither none nor in doubt.
 	sqlTakenUp = `(` + sqlWaiting + ` OR ` + sqlHeld + ` OR ` + sqlSentAgain + ` OR ` + sqlCancelled + ` OR ` + sqlHasRetry + sqlSent + `))`
@@ -90,8 +90,8 @@ func (s *RetryStatus) Columns(before ...any) []any {
 
 // A command can retry a task that no event has reported, so this has a row for any id.
 const sqlFromAnyTask = ` FROM (SELECT ?1 AS project_no, ?2 AS engine, ?3 AS task_id, s.state, s.created_at, s.received_at, s.started_at,
-s.finished_at, s.updated_at, s.task_no, s.backend_state, s.lost_run, s.lost_at, s.missing_at, s.ack_mode, s.worker_name, s.traceback
-FROM (SELECT 1) LEFT JOIN tasks s ON s.project_no = ?1 AND s.engine = ?2 AND s.task_id = ?3) t`
+s.finished_at, s.updated_at, s.task_no, s.backend_state, s.lost_run, s.lost_at, s.missing_at, s.ack_mode, s.worker_name, s.traceback,
+s.lost_reason FROM (SELECT 1) LEFT JOIN tasks s ON s.project_no = ?1 AND s.engine = ?2 AND s.task_id = ?3) t`
 
 // The WITH clause hides the other rows from every fragment.
 const sqlRetryStatusAmong = `WITH task_retries AS NOT MATERIALIZED

@@ -21,6 +21,7 @@ const defaultVisibilityTimeout = time.Hour
 type Stranded struct {
 	Worker      string
 	Tasks       int64
+	Overdue     int64     // of Tasks: those that OverdueSince counts too
 	Since       time.Time // when the latest such process was found dead
 	LastReceipt time.Time
 
@@ -49,12 +50,17 @@ func (s *Stranded) Outlook(now time.Time) string {
 	if s.isStopping {
 		text += "It returns them when its shutdown ends, unless it is killed. "
 	}
-	if now.Sub(s.LastReceipt) > defaultVisibilityTimeout+5*time.Minute {
-		return text + "With its default visibility timeout, Redis would have delivered those again by " + RedeliveredBy(s.LastReceipt) +
-			". Check that timeout, and that the queue has a worker."
+	return text + RedeliveryOutlook(s.LastReceipt, now)
+}
+
+// RedeliveryOutlook says when tasks come back, the last of which was received at that time.
+func RedeliveryOutlook(receipt, now time.Time) string {
+	if now.Sub(receipt) > defaultVisibilityTimeout+5*time.Minute {
+		return "With its default visibility timeout, Redis would have delivered those again by " + RedeliveredBy(receipt) +
+			". Check that timeout, and that the queue has a worker. A retry would make them run twice."
 	}
-	return text + "The broker delivers those again, so do not retry them. Redis waits for its visibility timeout first: " +
-		"with the default of an hour, until about " + RedeliveredBy(s.LastReceipt) + "."
+	return "The broker delivers those again, so do not retry them. Redis waits for its visibility timeout first: " +
+		"with the default of an hour, until about " + RedeliveredBy(receipt) + "."
 }
 
 // deadProcess is a process of a worker that starts no more tasks.
@@ -141,6 +147,9 @@ func addStranded(all []Stranded, holder deadProcess, t prefetchedTask) []Strande
 	}
 	s := &all[i]
 	s.Tasks++
+	if t.isOverdue {
+		s.Overdue++
+	}
 	s.isStopping = s.isStopping || holder.isStopping
 	s.LastReceipt = later(s.LastReceipt, t.receivedAt)
 	s.lastSeen = later(s.lastSeen, t.seenAt)

@@ -23,15 +23,16 @@ type prefetchedTask struct {
 	queue              string
 	seenAt, receivedAt time.Time
 	dueAt              time.Time
+	isOverdue          bool
 }
 
 // selectPrefetched returns the received tasks that have come due since the time, and those that will before Redis delivers them again.
 func selectPrefetched(tx store.Reader, projectNo int64, since time.Time) ([]prefetchedTask, error) {
 	const due = `max(received_at, coalesce(eta, 0))`
-	const held = `SELECT history, coalesce(queue, ''), created_at, received_at, ` + due + ` FROM tasks t INDEXED BY tasks_held
+	const held = `SELECT history, coalesce(queue, ''), created_at, received_at, ` + due + `, ` + sqlOverdue + ` FROM tasks t INDEXED BY tasks_held
 WHERE project_no = ? AND engine = 'celery' AND state = 'received' AND NOT ` + sqlTakenUp + ` AND ` + due + ` > ? AND ` + due + ` <= ?`
 	scan := func(row *store.Row) (t prefetchedTask, err error) {
-		err = row.Scan(&t.history, &t.queue, &t.seenAt, &t.receivedAt, &t.dueAt)
+		err = row.Scan(&t.history, &t.queue, &t.seenAt, &t.receivedAt, &t.dueAt, &t.isOverdue)
 		return t, err
 	}
 	now := tx.Now()

@@ -42,6 +42,7 @@ type Stream struct {
 	retried        []string // the ids of the tasks that Celery has queued again since findWaitingTasks
 	starts         *startCounter
 	reservations   map[string]reservation // by task id; nil before the first reading of the broker
+	overdue        overdueWatch
 	consumers      consumerWatch
 	publishers     publisherWatch
 	shutdowns      []*shutdown
@@ -133,6 +134,11 @@ func (s *Stream) CaughtUp(ctx context.Context, at time.Time, elapsed time.Durati
 			if err := s.searchBusyQueues(ctx, elapsed); err != nil {
 				return err
 			}
+			marks, err := s.findOverdue(ctx, elapsed)
+			if err != nil {
+				return err
+			}
+			steps = append(steps, marks...)
 		}
 		steps = append(steps, s.heartbeats()...)
 		steps = append(steps, streamStep{change: s.settleWaitingTasks},

@@ -87,7 +87,7 @@ func judgeUndone(tx store.Reader, failed []groupMember) ([]UndoneAs, error) {
 			u.addRetried(t, work[i])
 		}
 		verdicts[i] = u.as()
-		if t.retries == TaskRedelivered || t.retries == NotRetried && t.mayHaveRun {
+		if t.retries == TaskRedelivered || t.retries == TaskPrefetched || t.retries == NotRetried && t.mayHaveRun {
 			verdicts[i] = AsMayNotBeDone
 		}
 	}
