@@ -12,6 +12,7 @@ var projectEnders = map[*condition.Condition]ender{
 	condition.WorkerOffline:     inSnapshot(survey.endOfWorker),
 	condition.WorkerCrashLoop:   inSnapshot(survey.endOfCrashLoop),
 	condition.WorkerNameShared:  inSnapshot(survey.endOfSetting),
+	condition.WorkerMisplaced:   inSnapshot(survey.endOfMisplacement),
 	condition.WorkerEventsOff:   inSnapshot(survey.endOfSetting),
 	condition.WorkerForkRisk:    inSnapshot(survey.endOfSetting),
 	condition.EventsInterrupted: inSnapshot(survey.endOfStreamTrouble),

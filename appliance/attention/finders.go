@@ -32,6 +32,7 @@ var finders = []finder{
 	{rows: rows(condition.WorkerCrashLoop), read: survey.crashLoops},
 	{rows: rows(condition.WorkerEventsOff), read: survey.workersWithoutEvents},
 	{rows: rows(condition.WorkerNameShared), read: survey.workersSharingAName},
+	{rows: rows(condition.WorkerMisplaced), read: survey.misplacedWorkers},
 	{rows: rows(condition.WorkerForkRisk), read: survey.workersAtForkRisk},
 	{rows: rows(condition.EventsInterrupted), read: survey.eventStream},
 	{rows: rows(condition.QueueUnserved), read: survey.queues},

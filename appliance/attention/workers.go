@@ -160,6 +160,19 @@ func (v survey) workersSharingAName() error {
 	return err
 }
 
+func (v survey) misplacedWorkers() error {
+	all, err := task.MisplacedWorkers(v.tx, v.project.No)
+	for _, m := range all {
+		v.add(condition.WorkerMisplaced, Concern{ID: m.WorkerID, Name: m.Worker, Detail: m.Advice(), Since: m.Since})
+	}
+	return err
+}
+
+// endOfMisplacement gives no all-clear, since the evidence also ends when a broker is disconnected.
+func (v survey) endOfMisplacement(notify.Subject) (notify.Ending, error) {
+	return removed("", "That process has gone, or is no longer known to use another project's broker."), nil
+}
+
 // workersAtForkRisk keeps a worker that is restarting, or every deploy would notify again.
 func (v survey) workersAtForkRisk() error {
 	workers, err := task.WorkersAtForkRisk(v.tx, v.project.No)

@@ -76,6 +76,12 @@ var (
 		Remedy: "signalbox workers show {id}",
 		Cause:  "[Celery's events](task-queues.md#celerys-events) have come from several processes with one worker name for two minutes",
 	})
+	WorkerMisplaced = declare(Condition{
+		Name: "worker_misplaced", Level: Failing, Scope: Project, Resource: "workers", Of: "worker", Timing: AfterGrace, CatchAllsOnly: true,
+		Title:  "worker {id} uses another project's broker",
+		Remedy: "signalbox workers show {id}",
+		Cause:  "a Celery worker has an agent of this project, and its heartbeats come [only through another project's broker](task-queues.md#workers-in-the-wrong-project)",
+	})
 	WorkerForkRisk = declare(Condition{
 		Name: "worker_fork_risk", Trigger: "worker_offline", Level: Waiting, Scope: Project, Resource: "workers", Of: "worker",
 		Title:  "worker {id} can stall when it starts a pool process",

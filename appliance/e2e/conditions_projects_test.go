@@ -100,6 +100,23 @@ var projectCases = map[*condition.Condition]conditionCase{
 			}
 		})
 	},
+	condition.WorkerMisplaced: func(r *conditionRig) func() {
+		r.start()
+		r.ends = notify.Removed
+		_, staging := r.twoBrokers()
+		return r.twice(func(name string) func() {
+			m := r.Mint(name)
+			details := fmt.Sprintf(`{"%s@vm":{"active":[],"registered":[],"stats":{"pid":1,"uptime":5}}}`, name)
+			pid := int64(1)
+			r.always(func() {
+				ws := dial(r.t, r.With(m, func(c *agentclient.Config) { c.WorkerID, c.WorkerPID = name, &pid }))
+				must(r.t, ws.SendJSON(agentwire.TypeHeartbeat, batchID(), fmt.Sprintf(`{"adapter_health":{"celery.worker_details":%q}}`, details)))
+				settle(r.t, ws)
+			})
+			r.beatsThrough(staging, name+"@vm", 1)
+			return func() { pid = 2 }
+		})
+	},
 	condition.WorkerForkRisk: func(r *conditionRig) func() {
 		r.start()
 		return r.twice(func(name string) func() {

@@ -121,6 +121,11 @@ func (a *API) getAgent(c *call) (out shape.AgentDetail, err error) {
 	if err != nil {
 		return out, err
 	}
+	misplaced, err := a.Commands.MisplacedNotes(c.Context(), c.project.No, id)
+	if err != nil {
+		return out, err
+	}
+	notes = append(misplaced, notes...)
 	sessions := a.Presence.Sessions(id)
 	refusals := command.WhyRefused(a.Refused.Agents, id, g.Name, g.LastSeenAt, sessions)
 	return shape.AgentDetail{Agent: a.showAgent(&g), Sessions: each(sessions, showSession),

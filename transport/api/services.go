@@ -47,6 +47,7 @@ type Commands interface {
 	Head(ctx context.Context, projectNo int64) (command.StreamBounds, error)
 	StreamSince(ctx context.Context, projectNo, after int64, f command.StreamFilter, limit int) (command.StreamPage, error)
 	Counts(ctx context.Context) (command.Counts, error)
+	MisplacedNotes(ctx context.Context, projectNo int64, agentID uuid.UUID) ([]string, error)
 }
 
 // BulkRetries retries many tasks; *bulkretry.Service is one.

@@ -9,6 +9,7 @@ import (
 
 	"signalbox/appliance/agent"
 	published "signalbox/appliance/agent/engine"
+	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -46,11 +47,19 @@ func (c *Commands) AbleIn(tx store.Reader, projectNo int64, action, engine strin
 	if err != nil {
 		return nil, err
 	}
+	misplaced, err := task.MisplacedWorkers(tx, projectNo)
+	if err != nil {
+		return nil, err
+	}
 	out := make([]Standing, 0, len(agents))
 	for i := range agents {
 		a := &agents[i]
 		s := Standing{No: a.No, ID: a.ID, Name: a.Name, State: a.State, Reported: a.ReportedInventory()}
-		s.rank, s.Reason = rankFor(a, spec, engine, c.presence.Sessions(a.ID))
+		sessions, barred := c.usableSessions(a, misplaced)
+		s.rank, s.Reason = rankFor(a, spec, engine, sessions)
+		if s.Reason != "" && barred != nil {
+			s.Reason = barred.Note()
+		}
 		s.Able = s.Reason == ""
 		out = append(out, s)
 	}

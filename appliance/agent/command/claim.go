@@ -192,7 +192,7 @@ func (c *Commands) claimAll(ctx context.Context, p agent.Peer, r ClaimRequest, r
 }
 
 // claim hands one command to the peer: row, ledger, timeline. ok is false when somebody else was faster or it is not
-// eligible any more.
+// eligible any more, or when the peer uses another project's broker.
 func (c *Commands) claim(tx *store.Tx, p agent.Peer, no int64) (cl Claimed, ok bool, err error) {
 	cmd, err := ByNo(tx, no)
 	if fault.Is(err, fault.NotFound) {
@@ -206,6 +206,9 @@ func (c *Commands) claim(tx *store.Tx, p agent.Peer, no int64) (cl Claimed, ok b
 
 // claimAsRead is claim for a command that the transaction has read or written.
 func (c *Commands) claimAsRead(tx *store.Tx, p agent.Peer, cmd Command) (cl Claimed, ok bool, err error) {
+	if isBarred, err := isMisplaced(tx, p); err != nil || isBarred {
+		return Claimed{}, false, err
+	}
 	no, now := cmd.No, tx.Now()
 	if err := c.skipRetried(tx, &cmd, atClaim); err != nil {
 		return Claimed{}, false, err

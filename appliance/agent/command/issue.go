@@ -158,6 +158,9 @@ func (c *Commands) admitted(tx *store.Tx, d *draft) (Agent, error) {
 	if err := admit(&target, d.spec, d.doc.Root()); err != nil {
 		return target, err
 	}
+	if err := c.refuseMisplaced(tx, &target, d); err != nil {
+		return target, err
+	}
 	return target, d.inferEngine(tx, &target)
 }
 

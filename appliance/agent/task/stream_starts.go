@@ -114,6 +114,7 @@ func (c *startCounter) countOf(e *Heard) (countedProcess, *startCount) {
 			count.reported = new(int64(0))
 		}
 		c.processes[process] = count
+		c.unsaved[process] = true // Also if it stays idle: see MisplacedWorkers.
 	}
 	count.heardAt = e.Arrived
 	return process, count

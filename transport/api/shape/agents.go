@@ -43,7 +43,7 @@ type AgentDetail struct {
 	RuntimeFeatures []string        `json:"runtime_features"`
 	TelemetryLoss   []TelemetryLoss `json:"telemetry_loss" doc:"Data that the agent reports as lost"`
 	DeclaredEngines []string        `json:"declared_engines"`
-	Notes           []string        `json:"notes" doc:"Why it is refused, and why it gets no scheduled runs"`
+	Notes           []string        `json:"notes" doc:"Why it is refused, and why it gets no commands or scheduled runs"`
 	Refusals        []string        `json:"refusals" doc:"The notes on why it is refused"`
 
 	MoreWorkers       bool `json:"more_workers,omitempty" doc:"workers is cut at 1,000; agent-workers lists all"`
