@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/failure"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/notify"
@@ -13,6 +14,9 @@ import (
 
 // nameWait covers the time for which agents hold events: a task that fails at once may be named only after its failure.
 const nameWait = 15 * time.Second
+
+// uploadWithin is how long after the server's start agents may take to reconnect and send what they have buffered.
+const uploadWithin = agent.ReconnectWithin + 30*time.Second
 
 // failureCase makes a case of a group's entry. One that has recovered is still news to a channel that has missed it, as when an
 // agent uploads what happened while the server was down.
@@ -65,6 +69,11 @@ func (g *failureState) describe(x *notify.Case, timesToday int64, isOld bool, in
 	x.Wording.Title = title
 }
 
+// mayLackEvents reports whether agents may still have failures in their buffers, as they do after the server's start.
+func (v survey) mayLackEvents() bool {
+	return v.tx.Now().Sub(v.start).Abs() < uploadWithin || v.src.Backlog.Pending()
+}
+
 func (v survey) endOfFailure(x notify.Subject) (notify.Ending, error) {
 	g, found, err := selectFailureState(v.tx, x.ID)
 	switch quiet := v.tx.Now().Sub(g.lastAt); {
@@ -75,6 +84,8 @@ func (v survey) endOfFailure(x notify.Subject) (notify.Ending, error) {
 	case g.state != string(failure.Open):
 		return removed("", "Somebody has marked the failure as "+g.state+"."), nil
 	case quiet < recoveryQuiet: // it has failed again since the check
+		return notify.Ending{}, nil
+	case v.mayLackEvents():
 		return notify.Ending{}, nil
 	}
 	left, err := task.CountUndone(v.tx, x.ID)

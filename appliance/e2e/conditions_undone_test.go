@@ -327,3 +327,20 @@ func TestARetryInTheMinuteOfItsFailureEndsTheIncident(t *testing.T) {
 	r.pass(time.Minute)
 	wantMessage(3, "task pay")
 }
+
+func TestAFailureIsNotResolvedBeforeTheAgentsHaveUploaded(t *testing.T) {
+	r := newCatchAllRig(t, agentsMayPause)
+	web := r.With(r.Mint("web"), retrier)
+	report := func(id, end string) {
+		sendEvent(t, dial(t, web), r.event("celery", end, id, `{"task_name":"pay","exception":"KeyError"}`))
+	}
+	report("first", "task.failed")
+	r.wantMessages("task pay failed")
+	r.pass(time.Minute)
+	report("second", "task.succeeded")
+
+	r.stopFor(5 * time.Minute)
+	r.wantMessages("task pay failed")
+	r.pass(2 * time.Minute)
+	r.wantMessages("task pay failed", "task pay succeeds again")
+}
