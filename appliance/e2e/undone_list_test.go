@@ -226,3 +226,52 @@ func TestAGroupOfMoreThanAThousandFailuresIsCountedExactly(t *testing.T) {
 		t.Errorf("the filter counts %d", counts.Total)
 	}
 }
+
+func TestCancellingTheListedFailureSettlesItsWorkflow(t *testing.T) {
+	r := newCatchAllRig(t, agentsMayPause)
+	minted := r.Mint("web")
+	ws := dial(t, r.With(minted, retrier))
+	run := func(id, end string) {
+		sendEvent(t, ws, r.event("celery", "task.received", id, `{"task_name":"pay","args":[],"kwargs":{}}`))
+		sendEvent(t, ws, r.event("celery", end, id, `{"task_name":"pay","exception":"KeyError","traceback":"[REDACTED]"}`))
+	}
+	run("a", "task.failed")
+	for _, retry := range [][2]string{{"a", "task.failed"}, {"a2", "task.succeeded"}} {
+		id := retry[0]
+		r.pass(time.Second)
+		must(t, r.Try("POST", bulkPath, map[string]any{"filter": map[string]any{"task_ids": []string{id}}}, nil))
+		answer(t, ws, agentwire.TypeCommandResult, command(t, ws).ID, agentclient.ResultPayload(true, `{"new_task_id":"`+id+`2"}`, ""))
+		run(id+"2", retry[1])
+	}
+	var listed shape.Page[shape.Task]
+	r.Do("GET", "/projects/default/tasks?undone=true", nil, http.StatusOK, &listed)
+	if len(listed.Items) != 1 || listed.Items[0].TaskID != "a2" {
+		t.Fatalf("listed %+v", listed.Items)
+	}
+	r.Issue(minted, "cancel-task", cancelFields("a2"))
+
+	var groups shape.Page[shape.Failure]
+	var resolved shape.ChangedFailure
+	r.Do("GET", "/projects/default/failures", nil, http.StatusOK, &groups)
+	r.Do("POST", "/projects/default/failures/"+groups.Items[0].ID+"/resolve", nil, http.StatusOK, &resolved)
+	if u := resolved.Undone; u != nil && u.Next != "" {
+		t.Errorf("the group still counts %+v", u)
+	}
+}
+
+func TestAnOverdueTaskIsReportedUntilItIsDeliveredAgain(t *testing.T) {
+	r := newCatchAllRig(t, agentsMayPause)
+	web := r.Mint("web")
+	sendEvent(t, dial(t, r.With(web, nil)), r.event("celery", "task.received", "held", `{"task_name":"remind"}`))
+	r.editDatabase(`UPDATE tasks SET lost_at = updated_at + 1, lost_reason = 'overdue'`)
+	const alert = "1 task is overdue…so do not retry them"
+	r.wantMessages(alert)
+	var listed shape.Page[shape.Task]
+	r.Do("GET", "/projects/default/tasks?undone=true", nil, http.StatusOK, &listed)
+	if len(listed.Items) != 1 || listed.Items[0].Undone != "may_not_be_done" {
+		t.Errorf("listed %+v", listed.Items)
+	}
+
+	sendEvent(t, dial(t, r.With(web, nil)), r.event("celery", "task.received", "held", `{"task_name":"remind"}`))
+	r.wantMessages(alert, "Closed: ")
+}

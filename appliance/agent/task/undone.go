@@ -62,14 +62,19 @@ func (u *Undone) followRetries(tx store.Reader, failed []groupMember) error {
 	if err != nil {
 		return err
 	}
-	counted := map[[2]string]bool{} // by engine and id
-	for _, t := range failed {
+	counted := map[[2]string]bool{}   // by engine and id
+	cancelled := map[[2]string]bool{} // by the last retry; a list shows only the latest failure, so that is what a user cancels
+	for i, t := range failed {
 		counted[[2]string{t.Engine, t.TaskID}] = t.retries != Retried
+		if t.retries == Retried && t.isCancelled {
+			cancelled[[2]string{t.Engine, work[i].LastTaskID}] = true
+		}
 	}
 	for i, t := range failed {
 		last := [2]string{t.Engine, work[i].LastTaskID}
 		if t.retries == Retried && !counted[last] {
 			counted[last] = true
+			t.isCancelled = cancelled[last]
 			u.addRetried(t, work[i])
 		}
 	}
