@@ -42,6 +42,7 @@ var gapKinds = []Gap{
 	{Kind: "server_alerts", Text: "The server's own problems notify nobody: the owners of the needs_attention rules may not read them",
 		Next: "signalbox notifications rules list"},
 	{Kind: "broker_unreachable", Text: "Queues{in} whose broker could not be read at the last attempt, and its events", Next: "signalbox brokers show"},
+	{Kind: "unheard", Text: "Workers{in} that have not been heard since a restart of Signalbox or a gap in Celery's events", Next: "signalbox workers"},
 	{Kind: "tasks", Text: "Tasks and workers{in}: the broker is connected without its events, and no agent has connected",
 		Next: "signalbox brokers show"},
 	{Kind: "events", Text: "Celery's events{in}: the broker is connected, but no worker's events come from it", Next: "signalbox brokers show"},
@@ -131,6 +132,7 @@ func (t *tally) readProject(v survey) error {
 	if reads("workers") {
 		t.workers += p.watchedWorkers
 		gap("workers", p.workers > p.watchedWorkers)
+		gap("unheard", p.awaitsWorker)
 		gap("solo", p.hasSilentWorker)
 	}
 	if reads("queues") {

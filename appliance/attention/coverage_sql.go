@@ -23,6 +23,7 @@ type setup struct {
 	missesSending         bool // the latest Celery tasks were first heard of when a worker had them
 	usesCelery, knowsBeat bool
 	hasSilentWorker       bool // that counts as online, because it seems to run a task in a solo pool
+	awaitsWorker          bool // that was there before a gap or a restart, and is neither heard nor reported as offline yet
 	missedEvents          bool // lately, of workers for which no agent makes up
 	mayHideRefusal        bool
 	unreachable           []string // engines whose broker failed at the last read
@@ -56,6 +57,9 @@ EXISTS (SELECT 1 FROM event_stream_gaps WHERE project_no = ?1 AND until > ?3) AN
 	EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since IS NULL AND by_stream)
 	OR EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ?1 AND offline_since > ?3 AND by_stream))`
 
+	sqlAwaitsWorker = `SELECT EXISTS (SELECT 1 FROM workers INDEXED BY workers_recent WHERE project_no = ? AND offline_since > ?
+AND offline_reason IN ('server_restart', 'not_listening', 'left_in_gap') AND NOT offline_notified AND replaced_by IS NULL)`
+
 	sqlMissesSending = `SELECT coalesce(max(kind = 'task.received') AND NOT max(kind = 'task.sent'), 0) FROM (SELECT kind, engine
 FROM events INDEXED BY events_identity WHERE project_no = ? ORDER BY occurred_at DESC LIMIT 1000) w WHERE engine = 'celery'`
 )
@@ -75,6 +79,10 @@ func selectSetup(tx store.Reader, projectNo int64) (s setup, err error) {
 		return s, err
 	}
 	err = tx.QueryRow(sqlUnheard, projectNo, tx.Now().Add(-time.Minute), tx.Now().Add(-overFor)).Scan(&s.hasSilentWorker, &s.missedEvents)
+	if err != nil {
+		return s, err
+	}
+	err = tx.QueryRow(sqlAwaitsWorker, projectNo, tx.Now().Add(-overFor)).Scan(&s.awaitsWorker)
 	if err != nil {
 		return s, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 )
@@ -131,4 +132,28 @@ func TestATaskThatEndsInARestartOnALivingWorkerIsNotReported(t *testing.T) {
 	r.passInSteps(36, 5*time.Second)
 	r.wantListed()
 	r.wantMessages()
+}
+
+func TestAWorkerThatIsUnheardSinceAGapIsNoAllClear(t *testing.T) {
+	t.Parallel()
+	r := &conditionRig{t: t, row: condition.WorkerOffline}
+	r.start()
+	b := r.ListenToCelery()
+	r.awaitStream("listening")
+	r.beatsThrough(b, "w@vm", 1)
+	isUnheard := func() bool { return shape.HasUnheardWorkers(statusOf(r.Server).NotWatched) }
+	if isUnheard() {
+		t.Error("a worker that sends heartbeats is unheard")
+	}
+
+	r.restart()
+	r.awaitStream("listening")
+	r.until("the outage", func() bool {
+		isAwaited, isListed := isUnheard(), r.entry() != nil
+		if !isAwaited && !isListed {
+			t.Fatal("all is clear without a worker")
+		}
+		return isListed
+	})
+	r.until("the end of the wait", func() bool { return !isUnheard() })
 }

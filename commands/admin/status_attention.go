@@ -32,6 +32,8 @@ func showProblems(o *cli.Options, s shape.Status) error {
 		o.Out.Text("Degraded: %s", cli.OneLine(strings.Join(s.Degraded, "; ")))
 	case shape.HasUnreachableBroker(s.NotWatched):
 		o.Out.Text("A broker cannot be read: see `signalbox brokers show`.")
+	case shape.HasUnheardWorkers(s.NotWatched):
+		o.Out.Text("Waiting to hear from workers: see `signalbox workers`.")
 	default:
 		o.Out.Text("All clear.")
 	}

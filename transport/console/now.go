@@ -43,9 +43,11 @@ func nowPage(v *visit) (*page, error) {
 		Watched     string
 		NotWatched  []shape.Gap
 		BrokerFails bool
+		Unheard     bool
 	}
 	data.Watched, data.NotWatched = shape.WatchedText(a.Watched), a.NotWatched
 	data.BrokerFails = shape.HasUnreachableBroker(a.NotWatched)
+	data.Unheard = shape.HasUnheardWorkers(a.NotWatched)
 	outages, failures := shape.SplitConcerns(a.Items)
 	data.Outages = v.outageList(outages, a.MoreOutages)
 	if err := data.read(v); err != nil {

@@ -148,6 +148,11 @@ func HasUnreachableBroker(gaps []Gap) bool {
 	return slices.ContainsFunc(gaps, func(g Gap) bool { return g.Kind == "broker_unreachable" })
 }
 
+// HasUnheardWorkers reports whether it is too soon after a restart or a gap to know that all workers are still there.
+func HasUnheardWorkers(gaps []Gap) bool {
+	return slices.ContainsFunc(gaps, func(g Gap) bool { return g.Kind == "unheard" })
+}
+
 // OpenFailures counts all open failure groups, listed or not.
 type OpenFailures struct {
 	Failing       int       `json:"failing"`
