@@ -98,7 +98,7 @@ func TestABrokerIsNotWatchedUntilItsFirstEvent(t *testing.T) {
 	awaitGaps(t, s, "beat default")
 
 	s.Restart()
-	awaitGaps(t, s, "event_gap default", "beat default")
+	awaitGaps(t, s, "unheard default", "event_gap default", "beat default")
 
 	s.CeleryWorker(s.Mint("web"), "celery@one")
 	s.Do("POST", "/projects/default/brokers", `{"events":false}`, 200, nil)
