@@ -113,6 +113,9 @@ func Start(t testing.TB, opts ...Option) *Server {
 		if err := os.RemoveAll(dir); err != nil {
 			t.Errorf("remove data directory: %v", err)
 		}
+		// Go keeps a parallel test, with all that its cleanups refer to, until the package ends. Thousands of servers take gigabytes.
+		s.app, s.cancel, s.Faults = nil, nil, newFaults()
+		s.sessions.Store(nil)
 	})
 	s.furnish(dir)
 	s.start()
