@@ -54,7 +54,8 @@ GOTEST := $(GO) test -vet=off
 SUITE   = -json -parallel $$((2 * $$(nproc 2>/dev/null || sysctl -n hw.ncpu || echo 2))) -run '$(RUN)' -skip ^TestKillLoop
 
 # No package's quick tests take two minutes. One that hangs must end soon, with its stacks, and not use up CI's hour in silence.
-patience = -timeout $(if $(filter -short,$1),10m,60m)
+# At full length, or under the race detector, appliance/e2e alone can take over an hour.
+patience = -timeout $(if $(filter -short,$1),10m,$(if $(SIGNALBOX_LONG)$(PLAIN),4h,60m))
 
 # $(call suite,PACKAGES,FLAGS OF GO TEST,FLAGS OF THE REPORT)
 suite = $(if $1,,$(error found no package with tests))$(IN_MEMORY) $(REPORT) -packages $(words $1) $3 $(GOTEST) $(SUITE) $(call patience,$2) $2 $1
