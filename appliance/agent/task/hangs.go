@@ -88,13 +88,28 @@ func (w *queueWatch) isStillRunning(t *RunningTask) (bool, error) {
 		return false, nil
 	}
 	worker := &w.workers[i]
-	if worker.State != "online" || worker.ActiveTasks == 0 || !worker.EventsOffSince.IsZero() || worker.CrashedAt.After(t.StartedAt) {
+	if worker.State != "online" || !worker.EventsOffSince.IsZero() || worker.CrashedAt.After(t.StartedAt) {
 		return false, nil
+	}
+	if worker.ActiveTasks == 0 {
+		return w.isBlockedSince(worker, t.StartedAt)
 	}
 	if !worker.ByStream {
 		return true, nil
 	}
 	return w.hasNoGapSince(t.StartedAt)
+}
+
+// isBlockedSince reports whether a Celery worker's count of tasks is out of date because it has a solo pool. That does not respond to
+// its agent during a task, so it never counts one.
+func (w *queueWatch) isBlockedSince(worker *Worker, at time.Time) (isBlocked bool, err error) {
+	if worker.ByStream { // Its report is of a process that had an agent.
+		return false, nil
+	}
+	if worker.Report, err = selectWorkerReport(w.tx, worker.ID); err != nil || worker.Report == nil {
+		return false, err
+	}
+	return worker.Report.Pool == "solo" && !worker.reportedAfter().After(at), nil
 }
 
 func (w *queueWatch) hasNoGapSince(at time.Time) (bool, error) {

@@ -77,3 +77,45 @@ func TestAHangThatHasEndedHidesNoLaterOne(t *testing.T) {
 	r.run(6 * time.Minute)
 	r.wantStalled("the second hang", "mail 65+0")
 }
+
+func TestATaskHangsInASoloPoolWithAnAgent(t *testing.T) {
+	says := func(p *process, kind, taskID string) {
+		p.send(batch(p.g.t, event(kind, taskID, p.g.clock.Now().Sub(ingestStart), `{"worker":"w","task_name":"job"}`)))
+	}
+	describes := func(p *process, pool string) {
+		p.g.exec(`UPDATE workers SET report = json_object('pool', ?, 'heard_at', ?)`, pool, p.g.clock.Now())
+	}
+	for name, c := range map[string]struct {
+		pool      string
+		usualRun  time.Duration
+		idleLater bool
+		want      string
+	}{
+		"its runs are short":            {pool: "solo", usualRun: time.Second, want: "long"},
+		"its runs are long":             {pool: "solo", usualRun: 10 * time.Minute},
+		"it has responded since":        {pool: "solo", usualRun: time.Second, idleLater: true},
+		"another pool would have shown": {pool: "prefork", usualRun: time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newTrendRig(t, nil)
+			p := r.celery("w", 1)
+			describes(p, c.pool)
+			for i := range 25 {
+				says(p, "task.started", fmt.Sprint("usual-", i))
+				r.clock.Advance(c.usualRun)
+				says(p, "task.succeeded", fmt.Sprint("usual-", i))
+			}
+			says(p, "task.started", "long")
+			p.heartbeat = `{"adapter_health":{"error":"provider timed out"}}`
+			r.pass(7*time.Minute, p)
+			r.wantHanging("after seven minutes", "")
+			if c.idleLater {
+				describes(p, c.pool)
+			}
+			r.pass(2*time.Minute, p)
+			r.wantHanging("after nine", c.want)
+			says(p, "task.succeeded", "long")
+			r.wantHanging("after its end", "")
+		})
+	}
+}
