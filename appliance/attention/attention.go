@@ -75,6 +75,7 @@ type Sources struct {
 	Access        *access.Directory
 	Directory     *agent.Directory
 	Backlog       *task.Backlog
+	Router        *task.Router // may be nil
 	Schedules     *schedule.Schedules
 	Refused       *refusal.Book // of the task queues' agents; may be nil
 	OfflineGrace  time.Duration // as for notifications

@@ -20,6 +20,16 @@ func (v survey) overdue(stranded []task.Stranded) error {
 	c.Detail = andOthers(s.Name, s.Names) + ": still reserved for a worker that has ended or lost its connection. " +
 		task.RedeliveryOutlook(lastReceipt, v.tx.Now())
 	c.links = map[string]string{"state": task.Received}
+	unannounced, err := task.CountUnannouncedOverdue(v.tx, v.project.No, v.tx.Now().Add(-overFor))
+	if err != nil {
+		return err
+	}
+	if unannounced > 0 {
+		c.Detail += " " + task.UnannouncedWarning
+	}
+	if unannounced == s.Tasks {
+		c.links["state"] = task.Pending
+	}
 	c.group, c.catchAllsOnly = "overdue", true
 	if c.causes, err = v.outagesOfEngine(broker.Celery); err != nil {
 		return err

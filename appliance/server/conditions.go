@@ -26,6 +26,7 @@ func buildConditions(_ context.Context, b *base, s *services) (plane, error) {
 		Access:        s.access,
 		Directory:     s.agents.directory,
 		Backlog:       s.agents.backlog,
+		Router:        s.agents.router,
 		Schedules:     s.agents.schedules,
 		Refused:       s.agents.refused,
 		OfflineGrace:  b.cfg.Agent.OfflineAlertGrace.Std(),

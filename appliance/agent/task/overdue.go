@@ -16,6 +16,7 @@ import (
 type overdueWatch struct {
 	checkedAt time.Duration       // by Clock.Elapsed
 	suspects  map[int64]suspicion // by task number
+	isInDoubt bool                // see weighUnannounced
 }
 
 // findOverdue returns the steps that mark the tasks which have become overdue.
@@ -31,6 +32,9 @@ func (s *Stream) findOverdue(ctx context.Context, elapsed time.Duration) (steps 
 	}
 	var found []heldTask
 	err = s.r.st.View(ctx, func(tx store.Reader) error {
+		if found, s.overdue.isInDoubt, err = s.weighUnannounced(tx); err != nil {
+			return err
+		}
 		held, err := selectReserved(tx, s.peer.ProjectNo, keysOf(s.reservations), tx.Now().Add(-searchEvery))
 		if err != nil || len(held) == 0 {
 			return err
@@ -66,9 +70,15 @@ func (s *Stream) isOverdue(t *heldTask, workers *holders, now time.Time) bool {
 	return workers.havePassed(t, ripeAt)
 }
 
+// UnannouncedWarning is for an overdue task that no worker has reported receiving.
+const UnannouncedWarning = "A solo pool reports a task only when it has ended, so part of the work may have been done."
+
 // overdue explains a task that has that mark.
 func (e *explanation) overdue() {
 	e.conclude(WaitsForWorker, "It is overdue: Redis keeps it reserved for a worker%s that has ended or lost its connection.", e.holder.name)
+	if e.Task.State == Pending {
+		e.say("%s", UnannouncedWarning)
+	}
 	e.say("Redis delivers it again after Celery's `visibility_timeout`: with the default of an hour, by about %s.",
 		RedeliveredBy(later(optional.Value(e.Task.ReceivedAt), e.Task.UpdatedAt)))
 	e.Advice = "Wait for that. Do not retry it or send it again, or it will run twice."

@@ -43,6 +43,7 @@ type Stream struct {
 	starts         *startCounter
 	reservations   map[string]reservation // by task id; nil before the first reading of the broker
 	overdue        overdueWatch
+	ended          endedProcesses
 	consumers      consumerWatch
 	publishers     publisherWatch
 	shutdowns      []*shutdown

@@ -13,6 +13,8 @@ import (
 const (
 	// sameMoment is how far apart a worker's last event and the last use of its connection may seem, given readings every ten seconds.
 	sameMoment = 15 * time.Second
+	// ageRounding allows for Redis counting the age of a connection in whole seconds, and for the way of a reading.
+	ageRounding = 3 * time.Second
 	// closingsKept is how long a closed connection can still be matched with a worker.
 	closingsKept = time.Minute
 )
@@ -37,7 +39,7 @@ const (
 
 // consumerWatch follows the consumers of a broker from one reading to the next.
 type consumerWatch struct {
-	takers      map[string]time.Time // when each was last used, by id
+	takers      map[string]openTaker // by id
 	subscribers map[string]bool
 	closed      []closedTaker
 
@@ -45,16 +47,18 @@ type consumerWatch struct {
 	fellAt map[string]time.Time // when a count was last lower than the one before
 }
 
+type openTaker struct{ openedAt, usedAt time.Time }
+
 type closedTaker struct{ usedAt, missedAt time.Time }
 
 func (c *consumerWatch) follow(reading Consumption, now time.Time) {
 	c.followCounts(reading.Consumers, now)
 	c.closed = slices.DeleteFunc(c.closed, func(t closedTaker) bool { return now.Sub(t.missedAt).Abs() > closingsKept })
-	takers, subscribers := map[string]time.Time{}, map[string]bool{}
+	takers, subscribers := map[string]openTaker{}, map[string]bool{}
 	for _, conn := range reading.Connections {
 		switch conn.Role {
 		case Taker:
-			takers[conn.ID] = now.Add(-conn.Idle)
+			takers[conn.ID] = openTaker{openedAt: now.Add(-conn.Age), usedAt: now.Add(-conn.Idle)}
 		case Subscriber:
 			subscribers[conn.ID] = true
 		case Publisher, OtherClient:
@@ -65,8 +69,8 @@ func (c *consumerWatch) follow(reading Consumption, now time.Time) {
 	}
 	// Redis's own timeout also closes idle connections, but never a subscriber's.
 	if reading.Connections != nil && len(c.subscribers) > 0 {
-		for _, usedAt := range c.takers {
-			c.closed = append(c.closed, closedTaker{usedAt, now})
+		for _, t := range c.takers {
+			c.closed = append(c.closed, closedTaker{t.usedAt, now})
 		}
 	}
 	c.takers, c.subscribers = takers, subscribers
@@ -89,12 +93,23 @@ func (c *consumerWatch) followCounts(counts map[string]int64, now time.Time) {
 // showEndOf reports whether the process that was last heard at the time has closed its connections to Redis.
 func (c *consumerWatch) showEndOf(heardAt, now time.Time) bool {
 	matches := func(usedAt time.Time) bool { return usedAt.Sub(heardAt).Abs() <= sameMoment }
-	for _, usedAt := range c.takers {
-		if matches(usedAt) {
+	for _, t := range c.takers {
+		if matches(t.usedAt) {
 			return false
 		}
 	}
 	return now.Sub(heardAt) > sameMoment && slices.ContainsFunc(c.closed, func(t closedTaker) bool { return matches(t.usedAt) })
+}
+
+// showLifeOf reports whether the process that was last heard at the time seems to be still connected to Redis. The connection of a
+// successor is younger than that.
+func (c *consumerWatch) showLifeOf(heardAt time.Time) bool {
+	for _, t := range c.takers {
+		if t.usedAt.Sub(heardAt).Abs() <= sameMoment && t.openedAt.Before(heardAt.Add(ageRounding)) {
+			return true
+		}
+	}
+	return false
 }
 
 // queuesServedSince returns RabbitMQ's queues that have consumers, and have lost none since the time.
@@ -107,14 +122,17 @@ func (c *consumerWatch) queuesServedSince(since time.Time) (queues []string) {
 	return queues
 }
 
-// audience sums up a subscription's workers for the reader of the broker.
+// audience sums up a subscription's workers for those outside it.
 type audience struct {
 	heardAt       time.Time // any of them
 	mayFallSilent bool
+
+	hasUnexplainedReservation bool
 }
 
 func (s *Stream) audience() (a audience) {
 	a.mayFallSilent = len(s.shutdowns) > 0
+	a.hasUnexplainedReservation = s.overdue.isInDoubt
 	for _, w := range s.workers {
 		a.heardAt = later(a.heardAt, w.heardAt)
 		a.mayFallSilent = a.mayFallSilent || w.gone != agent.EndShutdown && (!w.isConcurrent || len(w.census.open) > 0)

@@ -54,6 +54,7 @@ func (s *Stream) weighReading(ctx context.Context, now time.Time) (steps []strea
 	for _, w := range s.workers {
 		if w.mayBeInSoloTask(now) && s.consumers.showEndOf(w.heardAt, now) {
 			w.isInSoloTask = false
+			s.ended.add(w)
 			if w.gone == "" {
 				steps = append(steps, s.loses(w, agent.EndConnectionLost)...)
 			}
@@ -102,7 +103,7 @@ func (s *Stream) explainsSilence(ctx context.Context, w *streamWorker, now time.
 	var taken []ReservedTask
 	for _, r := range s.reservations {
 		// The receipt of a task that is new in this reading may still be on its way.
-		if r.seenAt.Before(now) && !r.seenAt.Before(w.heardAt) && r.seenAt.Sub(w.heardAt) <= takenWithin {
+		if r.seenAt.Before(now) && r.followsSilence(w.heardAt) {
 			taken = append(taken, r.ReservedTask)
 		}
 	}

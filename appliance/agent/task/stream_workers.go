@@ -196,6 +196,9 @@ func (s *Stream) newProcess(former *streamWorker, e *Heard) []streamStep {
 	} else if former.hasUnreportedTasks() {
 		s.unreportedUntil = later(s.unreportedUntil, former.heardAt)
 	}
+	if former != nil && former.gone != agent.EndShutdown {
+		s.ended.add(former)
+	}
 	s.workers[w.name] = w
 	isFresh := e.Processed != nil && w.processed == 0
 	if isFresh && e.Type == celeryevent.WorkerOnline {
