@@ -96,10 +96,16 @@ func whyStalled(q *task.StalledQueue, now time.Time) string {
 			return text + ". No earlier run shows how long it takes, so Signalbox cannot tell whether it hangs"
 		}
 		return text + ", and seems to hang: it usually takes at most " + human.Span(q.LongestRun)
+	case q.Silent != nil:
+		return "worker " + q.Silent.Name + ", which may consume it, has been silent for " + human.Span(now.Sub(*q.Silent.OfflineSince)) +
+			". It has died, or is stuck in a task with --pool solo. No online worker is known to consume it"
 	case len(q.Online) == 0:
 		return "no worker is known to consume it"
 	case q.SeemsUnconsumed(q.Online, now):
 		return "probably no worker consumes it, since none has taken any of its tasks. Check the queue's name, and that a worker has it in -Q"
+	case !slices.ContainsFunc(q.Online, func(w task.Worker) bool { return slices.Contains(w.Queues, q.Name) }) && q.Held == 0:
+		return "no online worker starts its tasks, and none has reported that it consumes this queue. " +
+			"Find the worker that should, check its log, and restart it"
 	case len(q.Online) == 1:
 		return "worker " + q.Online[0].Name + " is online, but starts none of them. Check its log, and restart it"
 	}

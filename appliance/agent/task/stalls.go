@@ -35,6 +35,7 @@ type StalledQueue struct {
 	Shutdown     *Shutdown     // that keeps some of the prefetched tasks; nil if none does
 	Unheard      string        // a worker that had prefetched some, and has not been heard since a gap
 	Online, Down []Worker      // that may consume it; Down has only those that left when it stopped
+	Silent       *Worker       // that may consume it and hang in a solo pool; nil if there is none, or an online worker is known to consume it
 }
 
 // RunningTask is a started task that nothing shows to have left its worker.
@@ -181,10 +182,24 @@ func (w *queueWatch) unexplained(suspects []StalledQueue) (stalled []StalledQueu
 			continue
 		}
 		runs.blame(&s, own)
+		if len(c.taking) == 0 && s.Held == 0 {
+			s.Silent = c.lastToFallSilent()
+		}
 		s.Down = c.downSince(s.Since)
 		stalled = append(stalled, s)
 	}
 	return stalled, nil
+}
+
+// lastToFallSilent returns nil if no worker that is down may be in a solo task. Such a one can have stopped long before a task had to wait.
+func (c consumers) lastToFallSilent() *Worker {
+	var last *Worker
+	for _, w := range c.gone {
+		if w.Down() && w.MayOnlyBeBusy() && (last == nil || w.OfflineSince.After(*last.OfflineSince)) {
+			last = &w
+		}
+	}
+	return last
 }
 
 // downSince returns the workers that left when a queue's trouble began, or later.

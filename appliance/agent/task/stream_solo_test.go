@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/agent/task"
+	"signalbox/store"
 )
 
 // runReading is run while the broker is read every ten seconds.
@@ -105,4 +106,23 @@ func TestPlainRetriesAreToldFromErrors(t *testing.T) {
 			t.Errorf("%q: want %t", reason, want)
 		}
 	}
+}
+
+func TestAStallNamesTheSoloWorkerThatFellSilentBeforeIt(t *testing.T) {
+	r := newTrendRig(t, nil)
+	r.worker("web")
+	gpu := r.worker("gpu")
+	r.runReserving(12 * time.Minute)
+	gpu.dies()
+	long := task.ReservedTask{TaskID: "long", Name: "job", Queue: "render"}
+	r.runReserving(9*time.Minute, long)
+	r.counted("render", 1, 1)
+	r.runReserving(7*time.Minute, long)
+	r.view(func(tx store.Reader) error {
+		stalled, err := task.StalledQueues(tx, 1, nil)
+		if len(stalled) != 1 || stalled[0].Silent == nil || stalled[0].Silent.Name != "gpu" {
+			t.Errorf("stalled: %+v", stalled)
+		}
+		return err
+	})
 }
