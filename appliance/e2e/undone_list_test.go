@@ -173,7 +173,7 @@ func TestAKilledWorkersAlertAccountsForEveryTaskThatItHeld(t *testing.T) {
 
 	got := strings.Join(r.messages(), "\n")
 	for _, want := range []string{"2 tasks were lost on worker w@vm…; 3 more wait to be delivered again", "until about …" + until,
-		"1 task (label): Its outcome is unknown: it uses acks_late", "1 task (ship): "} {
+		"1 task (label): Its outcome is unknown: it was not acknowledged", "1 task (ship): "} {
 		if !hasParts(got, want) {
 			t.Errorf("%q lacks %q", got, want)
 		}

@@ -21,7 +21,7 @@ const (
 const (
 	retriedWhileWaiting   = "the task was retried while it waited in this bulk retry"
 	doubtfulWhileWaiting  = "another retry of the task is unconfirmed and may have run"
-	redeliveredByBroker   = "the task uses acks_late, so the broker delivers it again"
+	redeliveredByBroker   = "the task was not acknowledged, as with acks_late or a solo pool, so the broker delivers it again"
 	ranAgainWhileWaiting  = "the task ran again under an id that was retried before"
 	resentWhileWaiting    = "a task with the same name and matching arguments arrived while it waited in this bulk retry"
 	succeededWhileWaiting = "the task succeeded while it waited in this bulk retry"

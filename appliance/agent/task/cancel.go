@@ -24,7 +24,8 @@ func CancelCaveat(engineName string) string {
 	if engineName != engine.Celery {
 		return ""
 	}
-	return "the task can still run: a worker that is down or shutting down misses the cancel, and one that restarts without --statedb forgets it"
+	return "the task can still run: a worker that is down or shutting down misses the cancel, " +
+		"a busy one with --pool solo may read it too late, and one that restarts without --statedb forgets it"
 }
 
 // PartlyDone completes a sentence that begins with a revoked task that has a start.

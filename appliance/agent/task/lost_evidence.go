@@ -71,7 +71,7 @@ func (e *Evidence) Objection(acceptUnknown bool) string {
 	case e.reason == workerShutDown, e.process.end == agent.EndShutdown:
 		return "its worker was shut down in order, so it has probably finished"
 	case e.acksLate:
-		return "it uses acks_late, so the broker delivers it again, unless the broker has lost its data"
+		return "it was not acknowledged, as with acks_late or a solo pool, so the broker delivers it again, unless the broker has lost its data"
 	case !e.IsLost() && !dropped:
 		return "it may still be running on the offline worker"
 	case acceptUnknown:

@@ -91,7 +91,7 @@ broker_loss = iif(lost_run IS started_at, broker_loss, NULL) WHERE task_no = ?8`
 }
 
 // NoteUnacknowledged takes the ids of the Celery tasks whose messages the broker still holds. It will deliver a missing one again,
-// which reveals an acks_late that no list of the dead worker had shown.
+// which reveals an acks_late that no list of the dead worker had shown, or a solo pool, which acknowledges only after the task.
 func NoteUnacknowledged(tx *store.Tx, projectNo int64, taskIDs []string) error {
 	if len(taskIDs) == 0 {
 		return nil

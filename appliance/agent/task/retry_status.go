@@ -27,7 +27,7 @@ const (
 	TaskCancelled  RetryState = "cancelled" // by a user, who may have named a task whose retries led to it
 )
 
-// TaskRedelivered is a lost or orphaned task that may still run without a retry, because it uses acks_late. It is not stored.
+// TaskRedelivered is a lost or orphaned task that may still run without a retry, because it was not acknowledged. It is not stored.
 const TaskRedelivered RetryState = "redelivered"
 
 // TaskRanAgain is a Celery task that was retried, and has since run again under its own id. Its application may use the id for new
@@ -165,7 +165,7 @@ var retryWarnings = map[RetryState]string{
 	TaskUnfinished:   "This task has not ended. Retry it only if it is lost, or it runs twice.",
 	TaskSucceeded:    "This task succeeded. Retrying does its work a second time.",
 	TaskCancelled:    "A user cancelled this task. Retrying runs it all the same, and lifts the cancel.",
-	TaskRedelivered:  "This task uses acks_late, so the broker delivers it again. With a retry it may run twice.",
+	TaskRedelivered:  "This task was not acknowledged, as with acks_late or a solo pool, so the broker delivers it again. With a retry it may run twice.",
 	TaskResent:       "A later task has the same name and arguments. If that is the same work sent again, a retry does it twice.",
 	TaskMaybeResent:  "Another task with matching arguments may be the same work. " + checkForResend,
 	TaskResendUnknown: "Signalbox cannot tell whether it was sent again, because arguments are masked, unreadable or shared by many tasks, " +

@@ -304,7 +304,8 @@ func TestTheBrokerRevealsAcksLate(t *testing.T) {
 	r.run(20 * time.Second)
 	testkit.NoError(t, r.db.Update(t.Context(), "test", func(tx *store.Tx) error { return task.NoteUnacknowledged(tx, 1, []string{"late", "other"}) }))
 	r.run(time.Minute)
-	for id, want := range map[string]string{"early": "", "late": "it uses acks_late, so the broker delivers it again, unless the broker has lost its data"} {
+	const redelivered = "it was not acknowledged, as with acks_late or a solo pool, so the broker delivers it again, unless the broker has lost its data"
+	for id, want := range map[string]string{"early": "", "late": redelivered} {
 		testkit.NoError(t, r.db.View(t.Context(), func(tx store.Reader) error {
 			lost, err := task.SelectMissing(tx, 1, "celery", id)
 			r.want(id, lost.Objection(true), want)
