@@ -19,7 +19,8 @@ func (v survey) repeatingTasks() error {
 		if t.Loops() {
 			c.Title, c.Detail = fmt.Sprintf("task %s keeps starting: %d times without a result", t.Name, t.Starts), task.LoopCause
 		} else {
-			c.Title, c.Detail = fmt.Sprintf("task %s was sent once and ran %d times", t.Name, t.Starts), task.DuplicateCause
+			c.Title = fmt.Sprintf("task %s ran %d times instead of once", t.Name, t.Successes)
+			c.Detail = task.DuplicateCause + " " + task.DuplicateAdvice
 		}
 		if t.Tasks > 1 {
 			c.Title += "; " + human.Plural(t.Tasks-1, "more task of that name repeats", "more tasks of that name repeat")

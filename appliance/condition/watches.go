@@ -29,9 +29,9 @@ var (
 	TaskRepeating = declare(Condition{
 		Name: "task_repeating", Level: Failing, Scope: Project, Resource: "tasks", Of: "task", CatchAllsOnly: true,
 		Title:  "task {id} keeps starting",
-		Plural: "{n} tasks run again and again: {names}",
+		Plural: "{n} tasks ran more than once: {names}",
 		Remedy: "signalbox tasks explain {id}",
-		Cause:  "a task [started five times or succeeded three times](task-queues.md#repeating-tasks) without a retry; one entry per task name",
+		Cause:  "a task [started five times or succeeded twice](task-queues.md#repeating-tasks) without a retry; one entry per task name",
 	})
 	TasksExpired = declare(Condition{
 		Name: "tasks_expired", Level: Failing, Scope: Project, Resource: "tasks", Of: "task", CatchAllsOnly: true,

@@ -74,7 +74,7 @@ var headlines = map[Trigger]string{
 	"command_waiting": "Command waiting", "channel_failing": "Notifications not delivered", "automation_review": "Automation rule needs review",
 	"room_agent_deaf": "Room agent not listening", "room_agent_loop": "Room agents in a loop", proposalPending: "Proposal awaits approval",
 	"worker_events_off": "Worker sends no task events", "cancel_missed": "Cancelled task ran", "broker_refusing": "Broker refuses tasks",
-	"queue_stalled": "Queue stalled or behind", "failure_surge": "Task fails far more than it did", "task_repeating": "Task keeps starting",
+	"queue_stalled": "Queue stalled or behind", "failure_surge": "Task fails far more than it did", "task_repeating": "Task ran more than once",
 	NeedsAttention: "Something needs attention",
 	QueueDeep:      "Queue has a backlog", Automation: "Automation rule fired", Test: "Test message", Resolved: "Resolved",
 	Closed: "Closed",

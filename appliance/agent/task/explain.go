@@ -68,6 +68,7 @@ type explanation struct {
 	isDropped  bool
 	isOverdue  bool
 	repeats    Repeats
+	log        *history
 	retries    RetryStatus
 	work       Work
 	cancel     Cancel
@@ -106,6 +107,11 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if e.repeats, err = repeatsOf(tx, e.Task.No); err != nil {
 			return err
 		}
+		head, err := findTask(tx, projectNo, e.Task.Engine, e.Task.TaskID)
+		if err != nil {
+			return err
+		}
+		e.log = historyOf(e.Task.Engine, &head)
 		if e.project, e.hasAgent, err = selectCancelRoute(tx, projectNo, e.Task.Engine); err != nil {
 			return err
 		}

@@ -293,10 +293,24 @@ func (h *history) endsTwice(in *sighting) bool {
 		return false
 	case in.kind == stepRetried: // retries without a delay overlap, so two ends can follow two starts
 		return !in.stored && own.starts <= own.ends
+	case in.kind == stepSucceeded && h.hasOpenRun(in): // copies of one message run side by side
+		return false
 	case in.process == soleReporter:
 		return !in.stored || c.receipts > 0 && c.ends >= c.receipts
 	}
 	return !in.stored || own.starts > 0
+}
+
+// hasOpenRun reports whether the sighting's process has reported more starts than ends on its worker.
+func (h *history) hasOpenRun(in *sighting) bool {
+	var own stepCounts
+	for i := range h.steps {
+		s := &h.steps[i]
+		if s.reportOf(in.process) != nil && (s.worker == in.worker || s.worker == "" || in.worker == "") {
+			own.add(s.kind)
+		}
+	}
+	return own.starts > own.ends
 }
 
 // isCurrent reports whether the step just added is the task's present state. It goes by counts where it can, because the steps

@@ -12,8 +12,10 @@ import (
 const (
 	// loopStarts is how often a task must start to be in a loop. A few deploys in a row can interrupt a long one with acks_late.
 	loopStarts = 5
-	// repeatedSuccesses is how often one task must succeed. A restart of the broker can make it run twice.
-	repeatedSuccesses = 3
+	// duplicateSuccesses is how often one message must succeed; see isDuplicated.
+	duplicateSuccesses = 2
+	// unprovenSuccesses is enough without that proof, if the runs overlap. Not every engine reports its deliveries.
+	unprovenSuccesses = 3
 	// RepeatsShown is how long after its last start a task counts as repeating: twice the default visibility timeout.
 	RepeatsShown = 2 * time.Hour
 )
@@ -33,23 +35,18 @@ type RepeatingTask struct {
 	FirstAt time.Time
 }
 
-// repeats leaves out the starts that follow a retry or a failure, and those of an id that is used again after its task has ended.
-func (h *history) repeats() (r Repeats) {
-	all := h.counts()
-	if all.starts < repeatedSuccesses {
-		return r
-	}
+// runs counts all starts and successes, and the starts that nobody asked for. Those leave out what follows a retry or a failure, and
+// the starts of an id that is used again after its task has ended.
+func (h *history) runs() (r Repeats, unasked int) {
 	var isReceived, isStarted bool
 	var receivedAgain, startedAgain, reported int
-	var startsInARow int // since the last receipt
 	for _, s := range h.inOrder() {
 		switch s.kind {
 		case stepReceived:
 			receivedAgain += int(flagIf(isReceived, 1))
-			isReceived, startsInARow = true, 0
+			isReceived = true
 		case stepStarted:
 			startedAgain += int(flagIf(isStarted, 1))
-			startsInARow++
 			isStarted, r.LastAt = true, time.UnixMicro(s.heard)
 		case stepSucceeded:
 			r.Successes++
@@ -60,40 +57,48 @@ func (h *history) repeats() (r Repeats) {
 			isReceived, isStarted = false, false
 		}
 	}
-	// Copies that come due at one ETA run side by side, and of the successes within one second not each is kept.
-	if r.Successes > 0 && reported == 0 {
-		r.Successes = max(r.Successes, min(startsInARow, 1+receivedAgain))
-	}
+	r.Starts = h.counts().starts
 	// A retry is sent before its event, so the next receipt or start can overtake that.
-	unasked := min(1+max(receivedAgain, startedAgain), all.starts-h.dropped.starts-reported)
-	if unasked < loopStarts && min(unasked, r.Successes) < repeatedSuccesses {
-		return Repeats{}
-	}
-	r.Starts = all.starts
-	return r
+	return r, min(1+max(receivedAgain, startedAgain), r.Starts-h.dropped.starts-reported)
 }
 
 // markRepeats stores the counts of the written tasks that repeat, so that an index finds them. A late report can also void them.
 func (w *ingest) markRepeats() error {
 	for _, row := range w.order {
-		if row.set&FieldHistory == 0 || row.history().counts().starts < repeatedSuccesses {
+		if row.set&FieldHistory == 0 || row.history().counts().starts < duplicateSuccesses {
 			continue
 		}
-		r := row.log.repeats()
-		if r.Loops() {
-			isReplaced, err := replacesItself(w.tx, row.task.No, row.log)
-			if err != nil {
-				return err
-			}
-			if isReplaced {
-				r = Repeats{}
-			}
+		r, err := w.repeatsOf(row)
+		if err != nil {
+			return err
 		}
 		if err := setRepeats(w.tx, row.task.No, r); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (w *ingest) repeatsOf(row *taskRow) (Repeats, error) {
+	r, unasked := row.log.runs()
+	if min(unasked, r.Successes) >= unprovenSuccesses {
+		return r, nil
+	}
+	if r.Successes >= duplicateSuccesses {
+		isDuplicate, err := isDuplicated(w.tx, &row.task, w.g.peer.ProjectNo, row.log)
+		if err != nil || isDuplicate {
+			return r, err
+		}
+	}
+	if unasked < loopStarts {
+		return Repeats{}, nil
+	}
+	isReplaced, err := replacesItself(w.tx, row.task.No, row.log)
+	if err != nil || isReplaced {
+		return Repeats{}, err
+	}
+	r.Successes = min(r.Successes, 1) // the others were not of the same message
+	return r, nil
 }
 
 // replacesItself tells Celery's replace(), which keeps the id, from a redelivery. A redelivered message is unchanged, but a replacement
@@ -140,23 +145,20 @@ func (t *jsonText) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// What makes a task repeat, and what to do about it.
-const (
-	LoopCause = "Its process probably dies while it runs, for example for lack of memory, and the broker delivers it again, " +
-		"as with Celery's `task_reject_on_worker_lost`."
-	DuplicateCause = "The broker delivered it again before a worker had acknowledged it. On Redis and SQS that happens when a countdown, " +
-		"an ETA or a run with `acks_late` is longer than Celery's `visibility_timeout`, so raise that."
-)
+// LoopCause says what makes a task start again and again.
+const LoopCause = "Its process probably dies while it runs, for example for lack of memory, and the broker delivers it again, " +
+	"as with Celery's `task_reject_on_worker_lost`."
 
 // Loops tells a task that never gets a result from one that gets several.
-func (r Repeats) Loops() bool { return r.Starts > 0 && r.Successes < repeatedSuccesses }
+func (r Repeats) Loops() bool { return r.Starts > 0 && r.Successes < duplicateSuccesses }
 
 // repeated explains a task that repeats, and reports whether that is all there is to say.
 func (e *explanation) repeated() bool {
 	switch r := e.repeats; {
 	case r.Starts == 0:
+		e.warnOfCopies()
 	case !r.Loops():
-		e.say("It was sent once, and ran %d times. %s", r.Starts, DuplicateCause)
+		return e.duplicated()
 	case Terminal(e.Task.State) || e.now.Sub(r.LastAt) >= RepeatsShown:
 		e.say("It started %d times.", r.Starts)
 	default:

@@ -25,6 +25,12 @@ AND (p.task_no = t.task_no OR p.task_no > t.task_no AND p.started_at > ?2)),
 	return hasLaterParent, rejections, err
 }
 
+// selectSends counts the task's sent events, which Celery publishes only with task_send_sent_event. It leaves out packed ones.
+func selectSends(tx store.Reader, taskNo int64) (n int, lastAt time.Time, err error) {
+	err = tx.QueryRow(`SELECT count(*), max(occurred_at) FROM events WHERE task_no = ? AND kind = 'task.sent'`, taskNo).Scan(&n, &lastAt)
+	return n, lastAt, err
+}
+
 // selectLastReceipts returns the payloads of up to n, the latest first. Damage to packed events must not stop ingest.
 func selectLastReceipts(tx store.Reader, taskNo int64, n int) ([][]byte, error) {
 	payloads, err := store.Column[[]byte](tx, `SELECT CAST(payload AS BLOB) FROM events WHERE task_no = ? AND kind = 'task.received'
@@ -69,7 +75,7 @@ func RepeatingTasks(tx store.Reader, projectNo int64) ([]RepeatingTask, error) {
 	return store.All(tx, func(row *store.Row) (t RepeatingTask, err error) {
 		err = row.Scan(&t.ID, &t.Engine, &t.TaskID, &t.Name, &t.Starts, &t.Successes, &t.LastAt, &t.Tasks, &t.FirstAt)
 		return t, err
-	}, sqlRepeating, projectNo, tx.Now().Add(-RepeatsShown), repeatedSuccesses)
+	}, sqlRepeating, projectNo, tx.Now().Add(-RepeatsShown), duplicateSuccesses)
 }
 
 // StateAndRepeats reads how a task stands. The state is empty if there is no such task.
