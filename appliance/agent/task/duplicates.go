@@ -86,19 +86,36 @@ func (h *history) hasWaitedTwice() bool {
 	return false
 }
 
-// isDuplicated reports whether one message of a Celery task has run to success more than once.
-func isDuplicated(tx store.Reader, t *Task, projectNo int64, h *history) (bool, error) {
-	second := h.secondSuccess()
-	if !second.isProven || !hasCopies(t.Engine) {
+// wasReceivedTwiceAtOnce reports whether the last two receipts are less than a second apart. That is too soon for a redelivery, and
+// the log keeps only one receipt for each second, so it may not show who sent the later one.
+func (h *history) wasReceivedTwiceAtOnce() bool {
+	last := h.last(func(s *step) bool { return s.kind == stepReceived })
+	before := h.last(func(s *step) bool { return s.kind == stepReceived && s != last })
+	return before != nil && time.UnixMicro(last.heard).Sub(time.UnixMicro(before.heard)).Abs() < time.Second
+}
+
+// hasSentItself reports whether the task's last receipt is its own doing, as with retry(throw=False), and no copy of such a message.
+func hasSentItself(tx store.Reader, taskNo int64, h *history) (bool, error) {
+	hasLaterParent, _, err := selectResendings(tx, taskNo, time.UnixMicro(h.steps[0].heard))
+	if err != nil || !hasLaterParent {
+		return false, err
+	}
+	messages, err := lastReceivedMessages(tx, taskNo)
+	isCopy := len(messages) == 2 && messages[0].Parent == messages[1].Parent && h.hasWaitedTwice()
+	return !isCopy, err
+}
+
+// isOfOneMessage reports whether the successes of a Celery task came from a single message.
+func (second secondSuccess) isOfOneMessage(tx store.Reader, projectNo, taskNo int64, h *history) (bool, error) {
+	if h.wasReceivedTwiceAtOnce() {
 		return false, nil
 	}
-	sends, lastSentAt, err := selectSends(tx, t.No)
+	sends, lastSentAt, err := selectSends(tx, taskNo)
 	if err != nil || sends >= h.counts().ends {
 		return false, err
 	}
-	began := time.UnixMicro(h.steps[0].heard)
-	hasSentItself, _, err := selectResendings(tx, t.No, began)
-	if err != nil || hasSentItself && !h.hasWaitedTwice() {
+	isOwnDoing, err := hasSentItself(tx, taskNo, h)
+	if err != nil || isOwnDoing {
 		return false, err
 	}
 	if second.overlaps {
@@ -108,7 +125,7 @@ func isDuplicated(tx store.Reader, t *Task, projectNo int64, h *history) (bool, 
 	if sends == 0 || lastSentAt.After(second.firstAt) {
 		return false, nil
 	}
-	gap, err := gapAfter(tx, projectNo, began)
+	gap, err := gapAfter(tx, projectNo, time.UnixMicro(h.steps[0].heard))
 	return gap == nil || !gap.Since.Before(time.UnixMicro(h.steps[len(h.steps)-1].heard)), err
 }
 

@@ -12,7 +12,7 @@ import (
 const (
 	// loopStarts is how often a task must start to be in a loop. A few deploys in a row can interrupt a long one with acks_late.
 	loopStarts = 5
-	// duplicateSuccesses is how often one message must succeed; see isDuplicated.
+	// duplicateSuccesses is how often one message must succeed; see secondSuccess.
 	duplicateSuccesses = 2
 	// unprovenSuccesses is enough without that proof, if the runs overlap. Not every engine reports its deliveries.
 	unprovenSuccesses = 3
@@ -81,14 +81,13 @@ func (w *ingest) markRepeats() error {
 
 func (w *ingest) repeatsOf(row *taskRow) (Repeats, error) {
 	r, unasked := row.log.runs()
-	if min(unasked, r.Successes) >= unprovenSuccesses {
-		return r, nil
-	}
-	if r.Successes >= duplicateSuccesses {
-		isDuplicate, err := isDuplicated(w.tx, &row.task, w.g.peer.ProjectNo, row.log)
+	if second := row.log.secondSuccess(); second.isProven && hasCopies(row.task.Engine) {
+		isDuplicate, err := second.isOfOneMessage(w.tx, w.g.peer.ProjectNo, row.task.No, row.log)
 		if err != nil || isDuplicate {
 			return r, err
 		}
+	} else if min(unasked, r.Successes) >= unprovenSuccesses {
+		return r, nil
 	}
 	if unasked < loopStarts {
 		return Repeats{}, nil
