@@ -2,7 +2,9 @@ package route
 
 import (
 	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/store"
 )
@@ -28,6 +30,32 @@ func (r *Routes) createAgain(tx *store.Tx, row *Route, s *Side) error {
 		return err
 	}
 	return r.settle(tx, row.No)
+}
+
+// replaceDropped replaces a route that a daemon has removed for another server, which did not know it. No daemon takes such a route
+// again, so the new one has another ID. A route that a user has created stays failed, for that user to decide.
+func (r *Routes) replaceDropped(tx *store.Tx, row *Route, f Facts) error {
+	isRemoved := func(s *Side) bool { return s != nil && s.State == pb.RouteState_ROUTE_STATE_REMOVED }
+	isDropped := row.RemovedAt.IsZero() && (isRemoved(f.Source.Side) || isRemoved(f.Target.Side))
+	if !isDropped || !archive.IsAutoRouteName(row.Name) {
+		return nil
+	}
+	if jobs, err := routeJobs(tx, row.No, 1); err != nil || len(jobs) > 0 { // jobs name the route for good
+		return err
+	}
+	if err := r.remove(tx, row, false); err != nil {
+		return err
+	}
+	next := Route{ID: uuid.New(), Name: row.Name, Message: proto.CloneOf(row.Message), State: pb.RouteState_ROUTE_STATE_PROVISIONING,
+		CreatedAt: tx.Now(), UpdatedAt: tx.Now(), Source: row.Source, Target: row.Target}
+	next.Message.RouteId = next.ID.String()
+	if err := insertRoute(tx, &next); err != nil {
+		return err
+	}
+	if err := r.probeSource(tx, &next); err != nil {
+		return err
+	}
+	return r.settle(tx, next.No)
 }
 
 // reset forgets what the side's daemon was asked last.

@@ -317,30 +317,34 @@ func (r *Routes) Remove(ctx context.Context, id uuid.UUID, provisioned bool) err
 		if err := audit.RecordAct(ctx, tx, id.String()); err != nil {
 			return err
 		}
-		if row.RemovedAt.IsZero() {
-			row.RemovedAt = tx.Now()
-			if err := updateRoute(tx, &row); err != nil {
-				return err
-			}
-		}
-		for _, role := range []pb.ParticipantRole{source, target} {
-			s, ok, err := selectSide(tx, row.No, role)
-			if err != nil {
-				return err
-			}
-			if ok && s.State != pb.RouteState_ROUTE_STATE_REMOVED {
-				if err := r.askRemoval(tx, &s, row.ID, provisioned); err != nil {
-					return err
-				}
-			}
-			if ok {
-				if err := r.clearAlertIfWell(tx, s.Daemon.No); err != nil {
-					return err
-				}
-			}
-		}
-		return r.settle(tx, row.No)
+		return r.remove(tx, &row, provisioned)
 	})
+}
+
+func (r *Routes) remove(tx *store.Tx, row *Route, provisioned bool) error {
+	if row.RemovedAt.IsZero() {
+		row.RemovedAt = tx.Now()
+		if err := updateRoute(tx, row); err != nil {
+			return err
+		}
+	}
+	for _, role := range []pb.ParticipantRole{source, target} {
+		s, ok, err := selectSide(tx, row.No, role)
+		if err != nil {
+			return err
+		}
+		if ok && s.State != pb.RouteState_ROUTE_STATE_REMOVED {
+			if err := r.askRemoval(tx, &s, row.ID, provisioned); err != nil {
+				return err
+			}
+		}
+		if ok {
+			if err := r.clearAlertIfWell(tx, s.Daemon.No); err != nil {
+				return err
+			}
+		}
+	}
+	return r.settle(tx, row.No)
 }
 
 // askRemoval has the side's daemon remove it, unless it was asked and has not answered.
@@ -443,7 +447,7 @@ func (r *Routes) settle(tx *store.Tx, routeNo int64) error {
 		}
 	}
 	tx.Hint(func() { r.o.Hub.Wake(archive.RouteKey(routeNo)) })
-	return nil
+	return r.replaceDropped(tx, &row, f)
 }
 
 // turn reports whether the source has left a probe file that the target has not been asked to read.
