@@ -82,6 +82,9 @@ func (a *API) planRestore(c *call, in shape.RestoreRequest) (r *copies.Restorati
 	}
 	r, err = a.Archive.Copies.PlanRestore(c.Context(), copies.RestoreWish{Path: in.Path, From: in.From.ID(), To: in.To.ID(), Root: in.Root, At: at,
 		Beside: in.Beside, Delete: in.Delete})
+	if err == nil && in.Beside {
+		r.Warnings = append(r.Warnings, "the new directory is not backed up, so move what you want to keep out of it, and then delete it")
+	}
 	return r, at, err
 }
 

@@ -179,7 +179,7 @@ func (w *world) plan(p *Policy) Plan {
 	plan.sort()
 	plan.Notes = append(pl.notes(len(plan.Decisions)), append(privateNotes(plan.Decisions), sharedNotes(plan.Decisions)...)...)
 	plan.Notes.Add(append(hours.Warnings(pl.p.Rule.Hours), archive.KeepFreeWarnings(pl.p.Rule.KeepFree)...)...)
-	plan.Problems = pl.badPaths(plan.Decisions)
+	plan.Problems = append(pl.badPaths(plan.Decisions), w.uncopiedRestores(p)...)
 	plan.Notes.Add(plan.Problems...)
 	if p.ReviewIgnore {
 		plan.Notes.Add(IconAdvice)
