@@ -93,6 +93,7 @@ func TestARenamedDirectoryIsBackedUpAgain(t *testing.T) {
 	r.write("Photos/2024/a.jpg", "edited")
 	r.awaits("signalbox folders list --rescan; signalbox versions list Photos", "1 old version")
 	r.awaits("signalbox folders list --rescan", "copied and verified")
+	r.says("signalbox policies update ~/Photos --keep-free 64MiB --enable --yes")
 	r.says("mv Photos Pictures")
 	r.awaits("signalbox folders list --rescan", "renamed or moved")
 	r.awaits("signalbox status --json", "renamed or moved")
@@ -102,6 +103,8 @@ func TestARenamedDirectoryIsBackedUpAgain(t *testing.T) {
 	said := r.says(add+" --take-over", "is being backed up", "signalbox folders remove")
 	r.awaits("signalbox folders list --rescan", "copied and verified")
 	r.says(printed(said, "signalbox folders remove")+" --yes", "is no longer backed up")
+	r.says("signalbox policies show ~/Pictures --json", "67108864")
+	r.says("signalbox versions restore ~/Pictures/2024/a.jpg --yes", "with the old path")
 	if status := r.says("signalbox status"); strings.Contains(strings.ToLower(status), "photos") {
 		t.Error(status)
 	}

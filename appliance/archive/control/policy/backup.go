@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -170,7 +171,7 @@ func (s *Service) BackupDisks(ctx context.Context, b *Backup, source, target uui
 }
 
 // SaveBackup creates and enables the policy of a backup. One that exists keeps its settings, and follows daemons that were replaced.
-// A new one lets its destination be away for as long as the others there do.
+// A new one lets its destination be away for as long as the others there do, and keeps as much free there.
 func (s *Service) SaveBackup(ctx context.Context, b Backup, source, target uuid.UUID, by string) (id uuid.UUID, err error) {
 	on := []Place{{Daemon: target, Root: b.From.RootID()}}
 	err = s.update(ctx, func(tx *store.Tx, w *world) (err error) {
@@ -178,7 +179,8 @@ func (s *Service) SaveBackup(ctx context.Context, b Backup, source, target uuid.
 			return err
 		}
 		p := w.backup(b)
-		r := Rule{Selection: batch.Selection{All: true, Exclude: []string{b.ownFiles()}}, Copies: 2, Refresh: true, MaxAway: w.maxAway(b.To)}
+		r := Rule{Selection: batch.Selection{All: true, Exclude: []string{b.ownFiles()}}, Copies: 2, Refresh: true, MaxAway: w.maxAway(b.To),
+			KeepFree: w.largestReserve(b.To)}
 		enabled := p == nil || p.Enabled
 		if p == nil {
 			if p, err = w.newPolicy(tx, w.freeName(b.From.DaemonName()), by); err != nil {
@@ -202,6 +204,15 @@ func (s *Service) SaveBackup(ctx context.Context, b Backup, source, target uuid.
 		return save(ctx, tx, p)
 	})
 	return id, err
+}
+
+// largestReserve is the KeepFree of the backup to a destination that leaves most free there; 0 if there are none.
+func (w *world) largestReserve(to archive.Directory) uint64 {
+	others := w.backupsTo(to)
+	if len(others) == 0 {
+		return 0
+	}
+	return slices.MaxFunc(others, func(a, b *Policy) int { return cmp.Compare(a.Rule.keepFree(), b.Rule.keepFree()) }).Rule.KeepFree
 }
 
 // backup is the policy between the same two directories; nil if there is none.
