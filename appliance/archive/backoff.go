@@ -33,3 +33,6 @@ func (b Backoff) Delay(n int, random float64) time.Duration {
 	d = max(min(d, b.Cap), 0)
 	return time.Duration(float64(d) * (0.5 + 0.5*Clamp(random)))
 }
+
+// InvitationLifetime is how long a link to join the server can be used.
+const InvitationLifetime = 15 * time.Minute

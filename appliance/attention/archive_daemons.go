@@ -46,10 +46,16 @@ func (d *daemonFacts) awayKey() string { return "away-" + d.ID.String() }
 // until the backup is too old or its machine is seen running.
 func (v survey) offlineDaemon(f *archiveFacts, d *daemonFacts) {
 	c := Concern{ID: d.ID, Name: d.Name, Since: d.OfflineAt, Detail: d.CutOff}
+	if d.Refusal.Cause != "" {
+		c.Detail = "it is refused: " + d.Refusal.Why
+	}
 	c.plural = "{n} archive daemons are offline: {names}"
 	v.addEntry(condition.DaemonOffline, c)
+	if d.Refusal.Cause != "" {
+		c.causes = append(c.causes, probedCase(condition.DaemonRefused))
+	}
 	isMachineUp := v.isMachineUp(f, d)
-	if isMachineUp {
+	if isMachineUp && d.Refusal.Cause == "" {
 		c.headline = d.Name + " is not backed up: its daemon has stopped, although " + d.machine() + " is running"
 		c.plural = "{n} directories are not backed up, because their daemons have stopped: {names}"
 	}

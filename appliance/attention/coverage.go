@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/agent/broker"
+	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/room/bridge"
@@ -43,6 +44,7 @@ var gapKinds = []Gap{
 		Next: "signalbox notifications rules list"},
 	{Kind: "broker_unreachable", Text: "Queues{in} whose broker could not be read at the last attempt, and its events", Next: "signalbox brokers show"},
 	{Kind: "unheard", Text: "Workers{in} that have not been heard since a restart of Signalbox or a gap in Celery's events", Next: "signalbox workers"},
+	{Kind: "daemons_unheard", Text: "Archive daemons that have lost their connection, and do not count as offline yet", Next: "signalbox daemons list"},
 	{Kind: "tasks", Text: "Tasks and workers{in}: the broker is connected without its events, and no agent has connected",
 		Next: "signalbox brokers show"},
 	{Kind: "events", Text: "Celery's events{in}: the broker is connected, but no worker's events come from it", Next: "signalbox brokers show"},
@@ -85,6 +87,9 @@ func (s *Service) coverage(ctx context.Context, q Query, found *Result) Coverage
 	projects, err := s.src.Access.ListProjects(ctx, false)
 	if err == nil {
 		err = s.src.Store.View(ctx, func(tx store.Reader) error { return t.read(survey{Service: s, query: q, tx: tx}, projects) })
+	}
+	if err == nil && t.daemons > 0 {
+		err = t.readConnections(ctx, s.src.Archive.Daemons)
 	}
 	if err != nil {
 		t.gaps["unknown"] = nil
@@ -189,6 +194,15 @@ func (t *tally) readServer(v survey) error {
 		t.gaps["server_alerts"] = nil
 	default: // nothing notifies, so no project needs naming
 		t.gaps["alerts"] = nil
+	}
+	return err
+}
+
+// readConnections finds the daemons of which nothing is known yet, as after a restart: they may be gone, or about to be refused.
+func (t *tally) readConnections(ctx context.Context, from *registry.Registry) error {
+	daemons, err := from.Daemons(ctx)
+	if slices.ContainsFunc(daemons, func(d registry.Daemon) bool { return d.Online && !d.Attached }) {
+		t.gaps["daemons_unheard"] = nil
 	}
 	return err
 }

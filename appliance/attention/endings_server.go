@@ -25,6 +25,7 @@ var serverEnders = map[*condition.Condition]ender{
 	condition.HeartbeatFailing: recoveredAs("heartbeats reach the monitor again"),
 	condition.Drill:            recoveredAs("the last backup has passed its restore test"),
 
+	condition.DaemonRefused: removedAs("", "The daemons have connected, or have stopped trying."),
 	condition.LimitUnset:    removedAs("a size limit for history is chosen", ""),
 	condition.WorkHeld:      removedAs("no work is held any more", "All of it was run or skipped."),
 	condition.KeyUnreviewed: removedAs("", "The key was reviewed or revoked, or it has expired."),

@@ -269,4 +269,10 @@ var (
 		Cause:  "an agent's clock differs too much from the server's",
 		Doctor: Doctor{Check: "clock", Level: "problem"},
 	})
+	DaemonRefused = declare(Condition{
+		Name: "daemon_refused", Level: Failing, Scope: Server, CatchAllsOnly: true,
+		Title:  "the server refuses archive daemons",
+		Remedy: "signalbox folders list",
+		Cause:  "an archive daemon keeps trying to connect with the token of another server, or with another version of the protocol",
+	})
 )

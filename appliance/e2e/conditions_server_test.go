@@ -17,8 +17,10 @@ import (
 	"signalbox/appliance/ops/recovery/litestream"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/archiveclient"
 	"signalbox/transport/s3/s3test"
 	"signalbox/transport/sim/agentclient"
+	"signalbox/transport/sim/archivesim"
 )
 
 var serverCases = map[*condition.Condition]conditionCase{
@@ -208,6 +210,18 @@ var serverCases = map[*condition.Condition]conditionCase{
 			r.advance(12 * time.Second)
 			_ = ws.Abort()
 			r.Eventually("the session's end", func() bool { return statusOf(r.Server).Sessions.WS == 0 })
+		})
+	},
+	condition.DaemonRefused: func(r *conditionRig) func() {
+		r.start()
+		m := r.NewMachine("stranger")
+		token := filepath.Join(m.Dir, "other.token")
+		must(r.t, os.WriteFile(token, []byte(strings.Repeat("t", 40)), 0o600))
+		return r.repeating(func() {
+			dialer := testkit.Must(archiveclient.New(archiveclient.Options{URL: "ws" + strings.TrimPrefix(r.URL(), "http") + "/daemon/v2", TokenFile: token}))
+			if _, err := archivesim.Connect(r.t.Context(), archivesim.Options{ID: m.ID, Name: m.Name, Dialer: dialer}); err == nil {
+				r.t.Fatal("the daemon was accepted")
+			}
 		})
 	},
 	condition.Clock: func(r *conditionRig) func() {

@@ -25,6 +25,9 @@ type Reason struct {
 // CauseClock is the cause of refusing a frame that is well signed, but at a time too far from ours.
 const CauseClock = "clock"
 
+// CauseToken is the cause of refusing a peer whose token the server does not accept.
+const CauseToken = "token"
+
 // Refusal is one time that a peer was turned away.
 type Refusal struct {
 	Reason
@@ -169,6 +172,25 @@ func (b *Book) LastOf(peer uuid.UUID, since time.Time) (last Refusal, found bool
 	}
 	return list[0], true
 }
+
+// Lately returns the newest refusal of each peer that gave its id, if that was within the span.
+func (b *Book) Lately(within time.Duration) map[uuid.UUID]Refusal {
+	if b == nil {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	latest := map[uuid.UUID]Refusal{}
+	for peer, list := range b.peers {
+		if peer != uuid.Nil && len(list) > 0 && b.age(list[0]) <= within {
+			latest[peer] = list[0]
+		}
+	}
+	return latest
+}
+
+// At is when it happened.
+func (r Refusal) At() time.Time { return r.at }
 
 func (b *Book) recent(peer uuid.UUID, within time.Duration) []Refusal {
 	if b == nil {

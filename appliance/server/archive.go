@@ -157,6 +157,7 @@ func (p *archiveControl) buildRegistry() error {
 		Hub:         p.hub,
 		Observer:    p.metrics.conn,
 		Listener:    p.localListener(),
+		Refused:     p.refused,
 		Limits: &pb.Limits{
 			MaxEnvelopeBytes:     uint32(c.MaxEnvelopeSize.Bytes()),
 			MaxChunkEntries:      uint32(c.MaxChunkEntries),

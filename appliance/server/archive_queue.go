@@ -31,6 +31,7 @@ func (p *archiveControl) buildQueue() {
 		Copies:    p.copies,
 		Listener:  p.localListener(),
 		Attached:  p.daemons.Attached,
+		RefusalOf: p.daemons.RefusalOf,
 		NotifyHeld: func(tx *store.Tx, held *policy.Policy, folder string) error {
 			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name+" ("+folder+")"))
 		},

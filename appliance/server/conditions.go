@@ -76,6 +76,7 @@ func probes(b *base, s *services) []attention.Probe {
 		{Condition: condition.SyncedFolder, Check: conclusive(b.noticed(doctor.Synced))},
 		{Condition: condition.TLS, Check: sentence(s.certificates.Trouble)},
 		{Condition: condition.Clock, Check: s.agents.checkClocks},
+		{Condition: condition.DaemonRefused, Check: s.archive.checkRefusals},
 	}
 	for _, row := range condition.All() {
 		hasProbe := slices.ContainsFunc(list, func(p attention.Probe) bool { return p.Condition == row })

@@ -34,6 +34,8 @@ func showProblems(o *cli.Options, s shape.Status) error {
 		o.Out.Text("A broker cannot be read: see `signalbox brokers show`.")
 	case shape.HasUnheardWorkers(s.NotWatched):
 		o.Out.Text("Waiting to hear from workers: see `signalbox workers`.")
+	case shape.HasUnheardDaemons(s.NotWatched):
+		o.Out.Text("Waiting to hear from archive daemons: see `signalbox daemons list`.")
 	default:
 		o.Out.Text("All clear.")
 	}

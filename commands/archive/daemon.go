@@ -163,8 +163,12 @@ database, trash that the daemon has no record of, and old versions kept by refre
 
 func showDaemonStatus(o *cli.Options, s daemonhost.Status) error {
 	return o.Print(cli.Doc("daemon", s), func() error {
+		connection := s.Connection
+		if s.Refusal != "" {
+			connection += "; refused by the server: " + cli.OneLine(s.Refusal)
+		}
 		err := o.Out.Facts([2]string{"Client ID", s.ClientID}, [2]string{"State epoch", s.StateEpoch}, [2]string{"Control", s.Control},
-			[2]string{"Connection", s.Connection}, [2]string{"Generation", fmt.Sprint(s.Generation)},
+			[2]string{"Connection", connection}, [2]string{"Generation", fmt.Sprint(s.Generation)},
 			[2]string{"Inventory revision", fmt.Sprint(s.InventoryRevision)}, [2]string{"Events to deliver", fmt.Sprint(s.OutboxDepth)},
 			[2]string{"Busy workers", fmt.Sprint(s.BusyWorkers)})
 		if err != nil {

@@ -2,11 +2,13 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
 	"signalbox/appliance/kit/human"
@@ -24,7 +26,7 @@ func newDaemonCheckCommand(opts *cli.Options, load func() (*daemonconfig.Config,
 		Short: "Check the daemon's configuration, roots, token file and server connection; exit code 1 when something is wrong",
 		Long: `Check everything a daemon needs before it runs: the configuration file, the token file and its mode, every root (owner, space,
 what its file system can do), shared outboxes, the key and the port for routes, and whether the server responds. The token
-itself is not sent, so a running daemon is not disturbed. Roots that were never used are not marked.
+itself is not sent, but a running daemon is asked whether the server accepts it. Roots that were never used are not marked.
 
 It runs a test job: a few small files are copied, verified and evicted in scratch directories of the roots, by the code that runs
 real jobs, and removed again.
@@ -41,11 +43,34 @@ management. To test a path it briefly writes a small file there.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Minute)
 			defer cancel()
-			return showDaemonCheck(opts, daemonhost.Inspect(ctx, c, !offline))
+			findings := daemonhost.Inspect(ctx, c, !offline)
+			if !offline {
+				findings = append(findings, inspectConnection(ctx, c)...)
+			}
+			return showDaemonCheck(opts, findings)
 		},
 	}
 	cmd.Flags().BoolVar(&offline, "offline", false, "do not contact the server or the torrent client")
 	return cmd
+}
+
+// inspectConnection asks the running daemon, because only that has presented the token. It finds nothing if none runs.
+func inspectConnection(ctx context.Context, c *daemonconfig.Config) []daemonhost.Finding {
+	s, err := daemonhost.ReadStatus(ctx, daemonSocket(c))
+	f := daemonhost.Finding{Subject: "connection", OK: true}
+	switch {
+	case errors.Is(err, daemonhost.ErrNotRunning):
+		return nil
+	case err != nil:
+		f.Warning, f.Text = true, "the running daemon cannot be asked: "+err.Error()
+	case s.Connection == string(daemon.Registered):
+		f.Text = "the daemon runs, and the server has accepted it"
+	case s.Refusal != "":
+		f.OK, f.Text = false, "the server refuses this daemon: "+s.Refusal+"; for what to do, run `signalbox status` on the server"
+	default:
+		f.Warning, f.Text = true, "the daemon runs, but is not connected; it tries again within a minute"
+	}
+	return []daemonhost.Finding{f}
 }
 
 func showDaemonCheck(o *cli.Options, list []daemonhost.Finding) error {

@@ -136,8 +136,7 @@ func (j *join) locate(flag string) (err error) {
 	if j.existing, err = loadDaemonConfig(j.Options, j.file); err != nil {
 		return err
 	}
-	servers := slices.Concat(j.link.Servers(), j.link.LoopbackServers(host)) // the daemon may be older than the server's TLS
-	sameServer := slices.ContainsFunc(servers, func(base string) bool { return archivejoin.ControlURL(base) == j.existing.Control })
+	sameServer := j.isServerOf(j.existing)
 	if !sameServer || given != "" && given != j.existing.Name {
 		hint := "name another file with --config"
 		if j.end.path() != "" {
@@ -150,6 +149,13 @@ func (j *join) locate(flag string) (err error) {
 	}
 	j.in.name = j.existing.Name
 	return nil
+}
+
+// isServerOf reports whether a daemon connects to an address of the link's server.
+func (j *join) isServerOf(c *daemonconfig.Config) bool {
+	host, _ := os.Hostname()                                                 // without one, the other addresses remain
+	servers := slices.Concat(j.link.Servers(), j.link.LoopbackServers(host)) // the daemon may be older than the server's TLS
+	return slices.ContainsFunc(servers, func(base string) bool { return archivejoin.ControlURL(base) == c.Control })
 }
 
 // run gets the token and leaves a configuration that has passed its checks.
@@ -305,11 +311,16 @@ func (j *join) redeem(ctx context.Context, server *archivejoin.Server, clientID,
 	if err := json.Unmarshal(body, &got); err != nil || got.Token == "" {
 		return fmt.Errorf("unexpected response; is %s a Signalbox server?", server.URL)
 	}
-	if saved, _ := input.ReadFile(tokenFile, cli.MaxSecretFile); strings.TrimSpace(saved) == got.Token {
+	saved := savedToken(tokenFile)
+	if saved == got.Token {
 		return nil
 	}
 	if err := fsync.Replace(tokenFile, []byte(got.Token+"\n")); err != nil {
 		return err
+	}
+	if saved != "" && j.existing != nil {
+		j.Out.Say("warning: daemon %s had the token of another server, or an old one, and now belongs to this server. "+
+			"The other server can no longer use it; to move it back, start that server and set it up there again.", j.in.name)
 	}
 	j.say("%s handed over the token that all its daemons share; keep %s secret", server.URL, tokenFile)
 	return nil

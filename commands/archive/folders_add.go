@@ -52,7 +52,7 @@ backups of many directories and machines.
 For a directory of this machine it starts a daemon, as a systemd service of your user. For one of another machine it prints the
 command to run there, and waits for up to 15 minutes. A daemon serves only the directory that was named on its own machine.
 
-Repeat the command if a step fails, if the daemons have stopped, or to change --max-away.
+Repeat the command if a step fails, if the daemons have stopped or are refused, or to change --max-away.
 After a dead disk or a reinstall, or for a directory that was renamed or moved, add --take-over.`,
 		Example: `  signalbox folders add ~/Documents --to /mnt/backup
   signalbox folders add ~/Documents --to /media/ana/usb --max-away 30d
@@ -112,6 +112,9 @@ func (a *folderAdd) run(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := a.takeBackDaemons(ctx); err != nil {
+		return err
+	}
 	setup, err := a.request(ctx)
 	if err != nil {
 		return err
@@ -142,7 +145,7 @@ func (a *folderAdd) request(ctx context.Context) (setup shape.FolderSetup, err e
 	err = a.client.Post(ctx, foldersPath, body, &setup)
 	if setup.Stage == shape.SetupWaiting && setup.ID != nil && !a.takeOver { // --max-away is set, so nobody need switch the other machine on
 		setup.Waiting = slices.DeleteFunc(setup.Waiting, func(d shape.AwaitedDaemon) bool {
-			return d.Destination && d.ID != nil && !a.has(a.to)
+			return d.Destination && d.ID != nil && !d.WrongToken && !a.has(a.to)
 		})
 		if len(setup.Waiting) == 0 {
 			setup.Stage = shape.SetupDone
@@ -223,7 +226,7 @@ func (a *folderAdd) connect(ctx context.Context, d shape.AwaitedDaemon, local bo
 	switch {
 	case d.ID == nil && local:
 		return a.joinHere(ctx, d)
-	case d.ID == nil:
+	case d.ID == nil, d.WrongToken && !local:
 		return a.inviteThere(ctx, d)
 	}
 	if c, err := a.localDaemon(d.Name); local && err == nil && c.ClientID == *d.ID {
@@ -241,11 +244,15 @@ func (a *folderAdd) invite(ctx context.Context, name, address string) (inv shape
 }
 
 func (a *folderAdd) inviteThere(ctx context.Context, d shape.AwaitedDaemon) error {
-	inv, err := a.invite(ctx, d.Name, a.address)
+	name, flags := d.Name, ""
+	if d.ID != nil { // the server makes no link for a name that it knows, but lets that daemon use one without a name
+		name, flags = "", " --name "+cli.ShellQuote(d.Name)
+	}
+	inv, err := a.invite(ctx, name, a.address)
 	if err != nil {
 		return err
 	}
-	command := "signalbox daemon join " + cli.ShellQuote(cli.OneLine(inv.Link)) + " " + d.JoinFlag() + " " + cli.ShellQuote(d.Directory.Path)
+	command := "signalbox daemon join " + cli.ShellQuote(cli.OneLine(inv.Link)) + " " + d.JoinFlag() + " " + cli.ShellQuote(d.Directory.Path) + flags
 	if a.takeOver {
 		command += " --take-over"
 	}

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/refusal"
 	"signalbox/transport/api/shape"
 )
 
@@ -157,6 +158,7 @@ func daemonOf(daemons []registry.Daemon, dir archive.Directory, destination bool
 		}
 		if d.Name == awaited.Name {
 			awaited.ID = new(d.ID.String())
+			awaited.WrongToken = d.Refusal.Cause == refusal.CauseToken
 		}
 	}
 	setup.Waiting = append(setup.Waiting, awaited)

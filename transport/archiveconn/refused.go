@@ -15,7 +15,7 @@ func (v *Server) noteRefusal(client, remote string, d *pb.ErrorDetail) {
 	case pb.ErrorCode_ERROR_CODE_UNAVAILABLE: // our failure, and logged as one
 		return
 	case pb.ErrorCode_ERROR_CODE_UNAUTHENTICATED:
-		why = refusal.Reason{Cause: "token", Why: "its token is not one that the server accepts",
+		why = refusal.Reason{Cause: refusal.CauseToken, Why: "its token is not one that the server accepts",
 			Remedy: "Put the server's token into the daemon's token_file, or the old one into archive.previous_tokens."}
 	case pb.ErrorCode_ERROR_CODE_VERSION_MISMATCH, pb.ErrorCode_ERROR_CODE_UNSUPPORTED:
 		why = refusal.Reason{Cause: "version", Why: "it speaks another version of the protocol",

@@ -43,11 +43,16 @@ func nowPage(v *visit) (*page, error) {
 		Watched     string
 		NotWatched  []shape.Gap
 		BrokerFails bool
-		Unheard     bool
+		Unheard     string // who has not been heard yet; "" if nobody
 	}
 	data.Watched, data.NotWatched = shape.WatchedText(a.Watched), a.NotWatched
 	data.BrokerFails = shape.HasUnreachableBroker(a.NotWatched)
-	data.Unheard = shape.HasUnheardWorkers(a.NotWatched)
+	switch {
+	case shape.HasUnheardWorkers(a.NotWatched):
+		data.Unheard = "workers"
+	case shape.HasUnheardDaemons(a.NotWatched):
+		data.Unheard = "archive daemons"
+	}
 	outages, failures := shape.SplitConcerns(a.Items)
 	data.Outages = v.outageList(outages, a.MoreOutages)
 	if err := data.read(v); err != nil {

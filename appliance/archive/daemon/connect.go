@@ -25,7 +25,9 @@ type ended struct {
 	registeredFor time.Duration
 	// retryAfter is control's lower bound for the next attempt.
 	retryAfter time.Duration
-	err        error
+	// refusal is the reason that control gave for not registering the daemon.
+	refusal string
+	err     error
 }
 
 // connections keeps a connection until the run ends: it retries for ever, whatever the reason (archive 2.5).
@@ -33,7 +35,7 @@ func (d *Daemon) connections() {
 	for n := 0; d.ctx.Err() == nil; n++ {
 		d.setState(Dialing)
 		e := d.connect(d.ctx)
-		d.setState(Waiting)
+		d.setWaiting(e.refusal)
 		r := d.reconnect()
 		if e.registeredFor > 0 && e.registeredFor >= r.StableReset {
 			n = 0
@@ -49,6 +51,12 @@ func (d *Daemon) connections() {
 func (d *Daemon) setState(s State) {
 	d.mu.Lock()
 	d.state = s
+	d.mu.Unlock()
+}
+
+func (d *Daemon) setWaiting(refusal string) {
+	d.mu.Lock()
+	d.state, d.refusal = Waiting, refusal
 	d.mu.Unlock()
 }
 
@@ -88,7 +96,8 @@ func (d *Daemon) connect(ctx context.Context) ended {
 	stop()
 	if r := answer.GetRegisterRejected(); r != nil {
 		d.tell(Notice{What: WhatRefused, Code: r.GetError().GetCode(), Err: errors.New(r.GetError().GetMessage())})
-		return ended{retryAfter: max(r.GetRetryAfter().AsDuration(), r.GetError().GetRetryAfter().AsDuration())}
+		return ended{retryAfter: max(r.GetRetryAfter().AsDuration(), r.GetError().GetRetryAfter().AsDuration()),
+			refusal: r.GetError().GetMessage()}
 	}
 	date.Corroborate(d.o.Clock, answer.GetSentAt().AsTime())
 	s, err := d.registered(ctx, conn, answer)

@@ -90,6 +90,7 @@ type Daemon struct {
 	mu        sync.Mutex
 	session   *session // the registered connection, nil while there is none
 	state     State
+	refusal   string                      // the server's reason for refusing the last attempt to connect; "" if it did not
 	confirmed map[uuid.UUID]*session      // leases confirmed to this process, and by which connection last
 	quiet     map[uuid.UUID]time.Duration // until when, by Clock.Elapsed
 	runners   map[uuid.UUID]*runner
@@ -261,6 +262,7 @@ type Status struct {
 	ClientID          uuid.UUID
 	Epoch             uuid.UUID
 	Connection        State
+	Refusal           string // why the server refused the last attempt to connect; "" if it did not
 	Generation        uint64
 	InventoryRevision uint64
 	OutboxDepth       uint64
@@ -312,6 +314,9 @@ func (d *Daemon) Status(ctx context.Context) (Status, error) {
 	})
 	d.mu.Lock()
 	s.Connection, s.BusyWorkers = d.state, len(d.runners)
+	if d.state != Registered {
+		s.Refusal = d.refusal
+	}
 	for _, r := range d.hashing {
 		s.Reading = append(s.Reading, r.Reading)
 	}

@@ -55,6 +55,7 @@ type AwaitedDaemon struct {
 	Directory   Directory `json:"directory"`
 	Destination bool      `json:"destination"`
 	ID          *string   `json:"id" doc:"Null until it has joined"`
+	WrongToken  bool      `json:"wrong_token,omitempty" doc:"The server refuses its token, so it must join again"`
 }
 
 // JoinFlag is the flag of signalbox daemon join that takes its directory.

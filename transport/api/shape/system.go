@@ -153,6 +153,11 @@ func HasUnheardWorkers(gaps []Gap) bool {
 	return slices.ContainsFunc(gaps, func(g Gap) bool { return g.Kind == "unheard" })
 }
 
+// HasUnheardDaemons reports whether it is too soon to know that all archive daemons will connect again.
+func HasUnheardDaemons(gaps []Gap) bool {
+	return slices.ContainsFunc(gaps, func(g Gap) bool { return g.Kind == "daemons_unheard" })
+}
+
 // OpenFailures counts all open failure groups, listed or not.
 type OpenFailures struct {
 	Failing       int       `json:"failing"`

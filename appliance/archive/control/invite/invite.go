@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/access"
+	"signalbox/appliance/archive"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
@@ -23,7 +24,7 @@ import (
 )
 
 // Lifetime is how long a code works.
-const Lifetime = 15 * time.Minute
+const Lifetime = archive.InvitationLifetime
 
 // Service creates and redeems invitations. Safe for concurrent use.
 type Service struct {

@@ -80,7 +80,7 @@ func (j *backupJudge) awayAdvice() (list []string) {
 	if why := j.listener.CutsOff(j.target.Remote); why != "" {
 		return append(list, b.To.Machine+" cannot connect: "+why)
 	}
-	if away.Since.IsZero() || away.Excused(j.now) {
+	if away.Since.IsZero() || away.Excused(j.now) || j.refused.state != "" {
 		return list
 	}
 	if away.Allowed == 0 && !j.hasDestinationStopped() {

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/refusal"
 )
 
 // What a backup says while one of its daemons has stopped, or its directory is missing.
@@ -11,6 +13,26 @@ import (
 // hasDestinationStopped reports a destination without a daemon on a machine that is running.
 func (j *backupJudge) hasDestinationStopped() bool {
 	return !j.target.Online && !j.target.Away.Disk && j.isOnline(j.p.Rule.Backup.To.Machine)
+}
+
+// refusedEnd reports a daemon that runs, and that the server turns away. Unlike one that is off, it never comes back by itself.
+func (s *Service) refusedEnd(b *Backup, source, target *batch.Machine) finding {
+	if s.o.RefusalOf == nil {
+		return finding{}
+	}
+	for _, end := range []struct {
+		dir    archive.Directory
+		daemon *batch.Machine
+	}{{b.To, target}, {b.From, source}} {
+		switch r := s.o.RefusalOf(archive.DaemonRef{No: end.daemon.No, ID: end.daemon.ID}); r.Cause {
+		case "":
+		case refusal.CauseToken:
+			return atRisk(b.AddCommand(), "the daemon of %s is refused: %s", end.dir, r.Why)
+		default:
+			return atRisk("signalbox daemons show "+end.daemon.Name, "the daemon of %s is refused: %s", end.dir, r.Why)
+		}
+	}
+	return finding{}
 }
 
 // unconnected are the ends whose daemons have no connection. They count as online until the threshold, also after the server's start.
@@ -29,6 +51,9 @@ func (j *backupJudge) unconnected() (list []archive.Directory) {
 
 // noteUnconnected corrects a status that would claim work which no daemon is there to do.
 func (j *backupJudge) noteUnconnected(s *BackupStatus) {
+	if j.refused.state != "" {
+		return
+	}
 	ends := j.unconnected()
 	if len(ends) > 0 && s.State == BackupCopying {
 		s.State, s.Reason = BackupWaiting, "the daemon of "+ends[0].String()+" is not connected"

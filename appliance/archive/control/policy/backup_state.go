@@ -99,6 +99,7 @@ func (s *Service) Backups(ctx context.Context, fresh bool) (list []BackupStatus,
 		j := w.judge(p, w.plan(p))
 		j.behind = slices.ContainsFunc(backlogs, func(b Backlog) bool { return b.No == p.No })
 		j.failedChecks, j.listener, j.isAttached = failedChecks, s.o.Listener, s.o.Attached
+		j.refused = s.refusedEnd(p.Rule.Backup, j.source, j.target)
 		status := j.status()
 		if status.State == BackupSafe {
 			status.AsOf = batch.Earlier(asked[j.source.No], asked[j.target.No])
@@ -128,6 +129,7 @@ type backupJudge struct {
 	behind         bool
 	listener       registry.LocalListener
 	isAttached     func(daemonNo int64) bool // may be nil
+	refused        finding                   // about a daemon that the server turns away
 	failedChecks   map[int64]error           // by daemon, of the check that a user has just asked for
 }
 
@@ -218,6 +220,8 @@ func (j *backupJudge) stopped() finding {
 func (j *backupJudge) unreachable() finding {
 	b, listed := j.p.Rule.Backup, j.listed[j.source.No]
 	switch excused := j.target.Away.Excused(j.now); {
+	case j.refused.state != "":
+		return j.refused
 	case j.source.Away.Disk:
 		return atRisk("signalbox daemons show "+j.source.Name,
 			"the directory is gone or was replaced, its disk is not mounted, or its .archive-control was deleted")

@@ -20,6 +20,7 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/sliced"
 	"signalbox/appliance/kit/wake"
+	"signalbox/appliance/refusal"
 	"signalbox/store"
 )
 
@@ -38,6 +39,8 @@ type Options struct {
 	Listener      registry.LocalListener
 	// Attached reports whether a daemon has a connection now. May be nil.
 	Attached func(daemonNo int64) bool
+	// RefusalOf says why the server turns a daemon away. May be nil.
+	RefusalOf func(archive.DaemonRef) refusal.Refusal
 	// NotifyHeld reports a refresh that waits for approval to the rules for one trigger.
 	NotifyHeld func(tx *store.Tx, p *Policy, folder string) error
 	Trouble    func(error)

@@ -272,8 +272,9 @@ func DaemonCapabilities(tx store.Reader, daemonNo int64) ([]string, error) {
 	return store.Column[string](tx, `SELECT name FROM daemon_capabilities WHERE daemon_no = ? ORDER BY name`, daemonNo)
 }
 
-// wasInvited reports whether a daemon has redeemed an invitation of this database.
-func wasInvited(tx store.Reader, id uuid.UUID) (invited bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_invitations WHERE daemon_id = ?)`, id).Scan(&invited)
+// wasInvitedAfter reports whether a daemon has redeemed an invitation that this database made after a time.
+func wasInvitedAfter(tx store.Reader, id uuid.UUID, t time.Time) (invited bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_invitations WHERE daemon_id = ? AND expires_at > ?)`,
+		id, t.Add(archive.InvitationLifetime).UnixMicro()).Scan(&invited)
 	return invited, err
 }

@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/input"
 	"signalbox/appliance/kit/wake"
+	"signalbox/appliance/refusal"
 	"signalbox/store"
 )
 
@@ -64,6 +65,7 @@ type Options struct {
 	ServerID, ServerEpoch uuid.UUID
 	Liveness              Liveness
 	Listener              LocalListener
+	Refused               *refusal.Book // of the daemons; may be nil
 	// Limits is what control offers; unset fields take the defaults of the protocol.
 	Limits *pb.Limits
 	// Capabilities are those that control is willing to use; nil: all it knows.

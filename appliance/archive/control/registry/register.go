@@ -180,6 +180,7 @@ func (r *Registry) admit(tx *store.Tx, q Request, in parsed) (d Daemon, found Ro
 	if err := noteReturn(tx, &d); err != nil {
 		return d, found, err
 	}
+	lastRegistered := d.RegisteredAt
 	r.describe(&d, q, in, now)
 	if isNew {
 		err = insertDaemon(tx, &d)
@@ -190,8 +191,8 @@ func (r *Registry) admit(tx *store.Tx, q Request, in parsed) (d Daemon, found Ro
 		return d, found, err
 	}
 	news := found
-	if isNew && found.Control { // a daemon that was invited here remembers its former server, which says nothing about this database
-		invited, err := wasInvited(tx, d.ID)
+	if found.Control { // a daemon that was invited here remembers its former server, which says nothing about this database
+		invited, err := wasInvitedAfter(tx, d.ID, lastRegistered)
 		if err != nil {
 			return d, found, err
 		}

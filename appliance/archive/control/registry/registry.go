@@ -256,6 +256,7 @@ func byID(tx store.Reader, id uuid.UUID) (Daemon, error) {
 // freshen adds what only memory knows.
 func (r *Registry) freshen(d *Daemon) {
 	d.CutOff = r.opts.Listener.CutsOff(d.Remote)
+	d.Refusal = r.RefusalOf(d.Ref())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := r.live[d.No]

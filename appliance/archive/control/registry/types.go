@@ -7,6 +7,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/refusal"
 )
 
 // Daemon is what control knows of a daemon.
@@ -45,6 +46,8 @@ type Daemon struct {
 	Problem string
 	// CutOff says why the server's listener keeps it from connecting. It is set with Attached.
 	CutOff string
+	// Refusal is why the server turns it away; zero if it does not. It is set with Attached.
+	Refusal refusal.Refusal
 }
 
 // Ref names the daemon.
