@@ -76,6 +76,7 @@ func (s twoServers) dropsUnknownRoutes(home string) {
 	files, _ := filepath.Glob(home + "/signalbox-daemon/*/daemon.toml")
 	for _, file := range files {
 		c := testkit.Must(daemonconfig.Load(file))
+		s.awaits(home, "signalbox daemon status --json --config "+file, `"jobs":[]`) // the other server would report one as failed
 		if strings.Contains(c.Name, "thesis") {
 			query := shape.InventoryRequest{Scope: "routes"}
 			testkit.NoError(s.t, s.mistake.target().API(s.t.Context(), "POST", "/daemons/"+c.ClientID+"/inventory", nil, query, new(any)))
@@ -107,7 +108,7 @@ func TestThePrintedCommandTakesDaemonsBackFromAnotherServer(t *testing.T) {
 			s.run(home, add(music)+mistaken+wrong, "had the token of another server")
 			if mistaken != "" {
 				writeRestingFile(t, thesis+"/old/meanwhile")
-				s.awaits(home, "signalbox folders list --rescan"+wrong+" --json", "copied and verified")
+				machines{t, s.mistake}.awaitsCopies(home, disk+"/desk", thesis, music)
 			}
 			s.dropsUnknownRoutes(home)
 			s.mistake.stop()
