@@ -41,7 +41,7 @@ func (p *archiveControl) checkRefusals(ctx context.Context) (f attention.Finding
 			who = "Each of " + human.Count(len(strangers), "daemon") + " that this server does not know"
 		}
 		note(latest, who, "If you usually start the server in another directory, stop it and start it there: this one keeps its data in "+
-			p.cfg.DataDir+". Otherwise set the daemon up again with `signalbox folders add` or `signalbox daemons invite`, or stop it.")
+			p.cfg.DataDir+". Otherwise set the daemon up again with `signalbox folders add DIRECTORY --to DESTINATION`, or stop it.")
 	}
 	f.Text, f.Remedy = strings.Join(texts, " "), strings.Join(remedies, " ")
 	return f, err

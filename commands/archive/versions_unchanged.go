@@ -42,7 +42,7 @@ func (u unchangedRestore) explain(ctx context.Context, o *cli.Options, c *cli.Cl
 		o.Out.Say("`signalbox versions list %s` lists the older versions", path)
 	case until.IsZero():
 		o.Out.Say("there is no older version under this path; if the backed-up directory was renamed or moved, " +
-			"run `signalbox versions list` with the old path")
+			"run `signalbox versions list PATH` with the old path")
 	default:
 		o.Out.Say("for the previous version, run: signalbox versions restore %s --as-of %s%s", path, until.Local().Format(time.RFC3339Nano), u.flags)
 	}
