@@ -1,19 +1,26 @@
 package e2e
 
 import (
+	"strings"
 	"testing"
 
 	"signalbox/transport/api/shape"
 )
 
-func TestABackupIsNotSafeWhileItHasARestoreBeside(t *testing.T) {
+func TestABackupIsNotSafeOnceARestoreBesideIsEdited(t *testing.T) {
 	r := newBackupRig(t)
 	s := r.folder("desk", "/home/Thesis")
-	s.shell(t, `mkdir chapters notes; echo one > chapters/1; echo two > chapters/2; echo note > notes/a`)
+	s.shell(t, `mkdir chapters notes; echo one > chapters/1; echo two > chapters/2; echo note > notes/a; echo loose > loose`)
 	s.Start()
 	r.add(s, true)
 	r.are(verified)
 	r.restoreDirectory(shape.NewRestore{Path: s.path, Beside: true})
+	r.idle()
+	r.are(verified)
+	if advice := strings.Join(r.onlyFolder().Advice, "\n"); !strings.Contains(advice, "is not backed up") {
+		t.Errorf("the advice is %q", advice)
+	}
+
 	s.shell(t, `cd restored-*; echo rewritten > chapters/1`)
 	r.neverSafe = true
 	r.are(`at_risk: "restored-`)

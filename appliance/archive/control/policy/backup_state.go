@@ -153,7 +153,8 @@ func atRisk(next, format string, args ...any) finding {
 }
 
 func (j *backupJudge) status() BackupStatus {
-	s := BackupStatus{Policy: j.p, Advice: slices.Concat(j.missingAdvice(), j.awayAdvice())}
+	_, restores := j.uncopiedRestores(j.p)
+	s := BackupStatus{Policy: j.p, Advice: slices.Concat(j.missingAdvice(), j.awayAdvice(), restores)}
 	for _, d := range j.plan.Decisions {
 		if !d.Dropped {
 			s.Bytes += d.Bytes
@@ -346,6 +347,7 @@ func (j *backupJudge) pending() finding {
 	b := j.p.Rule.Backup
 	list := j.decisions(func(d *Decision) bool { return d.Verdict != Met })
 	unlisted := j.listed[j.source.No].IsZero() || j.listed[j.target.No].IsZero() || j.unhashed[j.source.No].Others > 0
+	unlisted = unlisted || slices.ContainsFunc(j.unhashed[j.source.No].Named, copies.IsSideRestore)
 	if len(j.plan.Decisions) == 0 { // it is empty, and the backup may not be
 		unlisted = unlisted || j.unhashed[j.target.No].Others > 0
 	}
