@@ -56,7 +56,8 @@ func TestSecretsAreMaskedAtIngest(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t, frozen(), configure(unlimited))
 	ws := dial(t, s.Mint("worker").Config)
-	for i, text := range leakyTexts {
+	const resetLink = "cannot send https://shop.test/accounts/reset/MQ/hunter2-0f3a9c1d7be24856a1c0d9e8f7b6a5c4/"
+	for i, text := range append([]string{resetLink}, leakyTexts...) {
 		sendTaskEvent(t, ws, s.Now(), "task.retried", fmt.Sprint("bad", i), map[string]any{"reason": text})
 		sendTaskEvent(t, ws, s.Now(), "task.failed", fmt.Sprint("bad", i), failureSaying(text))
 		sendTaskEvent(t, ws, s.Now(), "task.succeeded", fmt.Sprint("good", i), map[string]any{"result": text})

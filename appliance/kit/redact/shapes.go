@@ -58,7 +58,7 @@ func isToken(word string) bool {
 // looksRandom tells a key from a name such as sk-learn-contrib-lightning.
 func looksRandom(word string) bool {
 	const longestWord = 15
-	for part := range strings.FieldsFuncSeq(word, func(r rune) bool { return r == '-' || r == '_' }) {
+	for part := range strings.FieldsFuncSeq(word, isWordSeparator) {
 		if len(part) > longestWord && strings.ContainsAny(part, digits) {
 			return true
 		}

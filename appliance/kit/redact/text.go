@@ -74,6 +74,7 @@ type scanner struct {
 	isSource     bool   // line is source code in a traceback, where only string literals can be secrets
 	openQuote    byte   // of the string literal being read in source code
 	passwordFlag string // of the last program that line named; see passwordFlags
+	linkUntil    int    // where the last link ends whose path says that it has a token
 	inPrivateKey bool   // an earlier line began a PEM block
 }
 
@@ -81,7 +82,7 @@ type scanner struct {
 type span struct{ from, to int }
 
 func (s *scanner) scanLine() {
-	s.openQuote, s.passwordFlag = 0, ""
+	s.openQuote, s.passwordFlag, s.linkUntil = 0, "", 0
 	for i := s.mask(s.privateKeyLine()); i < len(s.line); {
 		if !wordBytes[s.line[i]] {
 			i = s.skipPunctuation(i)
@@ -89,6 +90,9 @@ func (s *scanner) scanLine() {
 		}
 		word := span{i, wordEnd(s.line, i)}
 		found := s.byShape(word)
+		if found.to == 0 && isAny(s.line, i-1, "/=") {
+			found = s.linkToken(word)
+		}
 		if found.to == 0 {
 			found = s.byName(word)
 		}

@@ -55,6 +55,12 @@ var examples = []string{
 	`<password>«a b»</password> CREATE USER a PASSWORD '«x»' IDENTIFIED BY '«y»'`,
 	`provided: «sk-proj-Abcdefghij0123456789», «eyJhbGci.eyJzdWIi.c2ln»`,
 	`url: /services/T01/B02/«abcdefghij0123456789» /api/webhooks/12/«abcdefghij0123456789» /bot12:«abcdefghij0123456789»/send`,
+	`SMTPDataError('cannot send https://shop.test/accounts/reset/MQ/«cx4k2p-0f3a9c1d7be24856a1c0d9e8f7b6a5c4»/ to the user')`,
+	`https://shop.test/neues-kennwort/NDI/«cx4k2p-0f3a9c1d7be24856a1c0d9e8f7b6a5c4»/ /accounts/password/reset/key/«1-cx4k2p-0f3a9c1d7be24856a1c0»/`,
+	`Open https://h/accounts/confirm-email/«MQ:1tAbCd:Zx9-Qw_3rTy7UiOpAsDfGh»/. Or /verify/«ImFAYi5jIg.Z3AbCd.q1w2e3r4t5y6u7i8».`,
+	`https://h/#/invite/«3f2a9c1d-7be2-4856-a1c0-d9e8f7b6a5c4»?lang=de https://h/resetPassword?u=7&t=«KsYzQwRtPlMnBvXcGhJk»`,
+	`url: /hooks/«x7k2m9q4w8e5r1t6y3u0i9o8p7» /activate/«M2YyYTljMWQtN2JlMi00ODU2LWExYzAtZDllOGY3YjZhNWM0»/«cx4k2p-0f3a9c1d7be24856a1c0»`,
+	`next=https%3A%2F%2Fh%2Freset%2FMQ%2F«cx4k2p-0f3a9c1d7be24856a1c0»%2F&a=b`,
 	"-----BEGIN RSA PRIVATE KEY-----\n«MIIE+/»\n«AB==»\n-----END RSA PRIVATE KEY-----\nValueError",
 	`'-----BEGIN PRIVATE KEY-----«\nMIIE\n»-----END PRIVATE KEY-----'`,
 	frame + `connect("https://h/?token=«abc»", password="«x»", token=token)` + "\nE: token=«abc»\n",
@@ -78,6 +84,10 @@ var examples = []string{
 	`--password is required; use --token-file /etc/t or --no-password app; ssh -p 22`,
 	`Basic authentication failed: Bearer realm="api"`,
 	`task app.refresh_token: 3rd failure`,
+	`https://api.test/orders/3f2a9c1d-7be2-4856-a1c0-d9e8f7b6a5c4/confirm /reset/ failed for /users/0f3a9c1d7be24856a1c0`,
+	`https://login.test/3f2a9c1d-7be2-4856-a1c0-d9e8f7b6a5c4/v2 /password/reset-instructions-sent/ /verify/CheckBillingAddress/2027-01-04T10:00`,
+	`/srv/invitations/0f3a9c1d7be24856a1c0.pdf /srv/recovery/backup-2027-01-04`,
+	`https://signalbox.test/console/p/login/tasks/celery/3f2a9c1d-7be2-4856-a1c0-d9e8f7b6a5c4`,
 }
 
 var unmarked = strings.NewReplacer("«", "", "»", "")
@@ -142,7 +152,7 @@ func BenchmarkText(b *testing.B) {
 	r := newTestRedactor(b)
 	for name, part := range map[string]string{"traceback": frame + "result = self.run(order, retries=3)\n", "dict": "{'status': 'sent', 'n': 12}, ",
 		"urls": "a://b:c/", "labels": "password:", "brackets": "token: {", "escapes": `\`, "quotes": `token':`, "pem": "-----BEGIN ",
-		"encoded": "a%3A%2F%2Fb%3Ac%2F", "percents": "%3D%252525"} {
+		"links": "/reset/a.a=", "encoded": "a%3A%2F%2Fb%3Ac%2F", "percents": "%3D%252525"} {
 		text := strings.Repeat(part, 1<<18/len(part))
 		b.Run(name, func(b *testing.B) {
 			b.SetBytes(int64(len(text)))
