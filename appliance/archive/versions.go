@@ -28,6 +28,21 @@ func IsAsOriginal(id string) bool { return IsAsOf(id) && strings.HasSuffix(id, o
 // Latest is a time as of which a folder is as it is now, whatever the clocks say.
 var Latest = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
 
+// IsLatest reports an ID of AsOf or AsOriginal for Latest.
+func IsLatest(id string) bool {
+	_, at := ParseAsOf(id)
+	return at.Equal(Latest)
+}
+
+// Redated is an ID of AsOf or AsOriginal for another time.
+func Redated(id string, at time.Time) string {
+	resourceID, _ := ParseAsOf(id)
+	if IsAsOriginal(id) {
+		return AsOriginal(resourceID, at)
+	}
+	return AsOf(resourceID, at)
+}
+
 // DetailFirstCopied is in the details of the error about a folder that had no copy yet at a time.
 const DetailFirstCopied = "first_copied"
 

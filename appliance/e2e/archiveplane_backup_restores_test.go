@@ -266,3 +266,38 @@ func TestARestoreDoublesNoMailThatWasReadOrFlagged(t *testing.T) {
 		}
 	}
 }
+
+// TestARestoreBringsWhatItsPreviewShowedAlthoughTheBackupGoesOn lets the backup change the copy while the user reads the preview.
+func TestARestoreBringsWhatItsPreviewShowedAlthoughTheBackupGoesOn(t *testing.T) {
+	for name, c := range map[string]struct {
+		mishap string
+		delete bool
+	}{
+		"a held folder takes a new file":    {mishap: `rm letters/[1-9].txt`},
+		"the new file is to go":             {mishap: `rm letters/[1-9].txt`, delete: true},
+		"a refresh takes the mishap itself": {mishap: `rm letters/1.txt; echo slip >> letters/2.txt`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, s := backedUp(t, twoFolders+`; ln letters/6.txt letters/link; chmod 600 letters/2.txt`)
+			want := originalRoot(t, s.path)
+			r.Do("PATCH", "/archive/queue", fields{"paused": true}, 200, nil)
+			s.Stop()
+			s.shell(t, c.mishap+`; echo new > letters/new.txt`)
+			s.Start()
+			r.Eventually("the refresh to be queued", func() bool {
+				r.Do("POST", "/archive/folders/check", nil, 200, nil)
+				return r.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'queued'`) == 1
+			})
+			b := r.previewDirectory(shape.NewRestore{Path: s.path, Delete: c.delete})
+
+			r.passes(time.Second)
+			r.Do("PATCH", "/archive/queue", fields{"paused": false}, 200, nil)
+			r.awaitFile(r.to.path + "/desk/docs/letters/new.txt")
+			r.runRestore(b)
+			if !c.delete {
+				s.shell(t, `rm letters/new.txt`)
+			}
+			sameRoot(t, s.path, want, "--omit-dir-times")
+		})
+	}
+}

@@ -20,6 +20,13 @@ import (
 // restoreDirectory runs the restore of a whole directory to its end, and returns its preview.
 func (r *archiveRig) restoreDirectory(request shape.NewRestore) (b shape.Batch) {
 	r.t.Helper()
+	b = r.previewDirectory(request)
+	r.runRestore(b)
+	return b
+}
+
+func (r *archiveRig) previewDirectory(request shape.NewRestore) (b shape.Batch) {
+	r.t.Helper()
 	var made shape.Restore
 	r.Do("POST", "/archive/restores", request, 202, &made)
 	at := "/batches/" + made.Batch.ID
@@ -27,6 +34,13 @@ func (r *archiveRig) restoreDirectory(request shape.NewRestore) (b shape.Batch) 
 		r.Do("GET", at, nil, 200, &b)
 		return b.State != "previewing"
 	})
+	return b
+}
+
+// runRestore starts the newest batch, and waits until all of it is done.
+func (r *archiveRig) runRestore(b shape.Batch) {
+	r.t.Helper()
+	at := "/batches/" + b.ID
 	r.Do("POST", at+"/start", fields{}, 200, nil)
 	const items = `SELECT count(*) FROM archive_batch_items WHERE batch_no = (SELECT max(batch_no) FROM archive_batches) AND state IN `
 	r.Eventually("the restore", func() bool { return r.Count(items+`('queued', 'running')`) == 0 })
@@ -35,7 +49,6 @@ func (r *archiveRig) restoreDirectory(request shape.NewRestore) (b shape.Batch) 
 		r.Do("GET", at+"/items", nil, 200, &page)
 		r.t.Fatalf("the restore has left something out: %v", page.Items)
 	}
-	return b
 }
 
 // sameRoot is sameTree for a root.

@@ -233,12 +233,13 @@ func TestFoldersThatANewMachineHasMadeAreRestoredToo(t *testing.T) {
 	desk = m.add()
 	m.run(desk, add+" --take-over --data-dir "+server.dir, "is being backed up")
 	listed(desk, "waits for your approval")
-	if said := m.run(desk, "signalbox versions restore desk:"+mail+" --yes --watch --data-dir "+server.dir, "finished"); strings.Contains(said, "left out") {
-		t.Error(said)
+	said, err := m.on(desk, "signalbox versions restore desk:"+mail+" --yes --watch --data-dir "+server.dir).CombinedOutput()
+	if err != nil || !bytes.Contains(said, []byte("finished")) || bytes.Contains(said, []byte("left out")) {
+		t.Fatalf("the restore: %v\n%s", err, said)
 	}
 	for _, name := range append(old, "cur/4") {
 		if got, err := os.ReadFile(mail + "/" + name); string(got) != name {
-			t.Errorf("%s has %q: %v", name, got, err)
+			t.Fatalf("%s has %q: %v; the restore said:\n%s", name, got, err, said)
 		}
 	}
 	listed(desk, "copied and verified")

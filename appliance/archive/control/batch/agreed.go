@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"signalbox/appliance/archive/control/preflight"
@@ -28,6 +29,9 @@ type Agreed struct {
 
 	WarningCodes []string `json:"warning_codes,omitempty"` // absent or empty in rows of older versions
 
+	PreviewedAt time.Time `json:"previewed_at,omitzero"` // absent in rows of older versions
+	Repeated    bool      `json:"repeated,omitempty"`    // of a restore: its first job came too late for its preview
+
 	Group []string `json:"group,omitempty"` // of a move: the resources that share files with it
 
 	Approved bool `json:"approved,omitempty"` // a policy's refresh that a user has approved
@@ -44,7 +48,7 @@ func (a Agreed) takesNoJob() bool { return a.Removal || a.Links != nil || a.Root
 func agreedOf(p *preflight.Preview) Agreed {
 	s := &p.Summary
 	a := Agreed{SourceRev: p.SourceRev, TargetRev: p.TargetRev, Files: s.Requested, Carried: s.TransferBytes, LeftOut: s.LeftOut,
-		Dropped: s.DroppedPieces, Needs: s.Needs, Warnings: p.Warnings, WarningCodes: p.WarningCodes}
+		Dropped: s.DroppedPieces, Needs: s.Needs, Warnings: p.Warnings, WarningCodes: p.WarningCodes, PreviewedAt: p.CreatedAt}
 	if s.Refresh != nil {
 		a.Trashed = s.Refresh.TrashBytes
 	}

@@ -99,7 +99,8 @@ type jobFacts struct {
 	operation pb.JobOperation
 	state     pb.JobState
 	wait      pb.WaitReason
-	detail    string // of its wait or its error
+	detail    string       // of its wait or its error
+	code      pb.ErrorCode // of its error
 	committed bool
 	intent    decide.Intent
 	followUp  int64 // the eviction that it went on with
@@ -112,7 +113,7 @@ func selectJob(tx store.Reader, no int64) (j jobFacts, err error) {
 	if err == nil && j.detail == "" {
 		failure := &pb.ErrorDetail{}
 		_, err = archive.ReadStored(raw, failure)
-		j.detail = failure.GetMessage()
+		j.detail, j.code = failure.GetMessage(), failure.GetCode()
 	}
 	return j, err
 }

@@ -298,6 +298,8 @@ func (q *Queue) settle(ctx context.Context) error {
 // follow brings a running item up to its job, and reports whether that changed it.
 func (it *Item) follow(j jobFacts, now time.Time) bool {
 	switch {
+	case j.state == pb.JobState_JOB_STATE_FAILED && it.mayRepeat(j):
+		it.State, it.JobNo, it.Agreed.Repeated = Queued, 0, true
 	case j.state == pb.JobState_JOB_STATE_FAILED:
 		it.end(Failed, j.detail, now)
 		if it.Request.EvictAfter && j.operation == evictJob {
@@ -320,6 +322,13 @@ func (it *Item) follow(j jobFacts, now time.Time) bool {
 		return false
 	}
 	return true
+}
+
+// mayRepeat gives a restore of the latest backup a second job, since a policy can change the copy just after the fresh preview too.
+// That job must again stay within what was agreed.
+func (it *Item) mayRepeat(j jobFacts) bool {
+	isStale := j.code == pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT && !j.committed
+	return isStale && archive.IsLatest(it.Request.ResourceID) && !it.Agreed.Repeated
 }
 
 func (it *Item) end(state ItemState, detail string, now time.Time) {

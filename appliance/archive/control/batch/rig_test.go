@@ -91,6 +91,7 @@ func nameIn(req job.Request) string { return strings.TrimPrefix(req.ResourceID, 
 func (p peers) Try(_ context.Context, req job.Request) (preflight.Preview, error) {
 	v := preflight.Preview{ID: uuid.New(), SourceRev: "one", State: preflight.Passed, Summary: preflight.Summary{Requested: 1, RequestedBytes: 100, TransferBytes: 100,
 		Needs: []preflight.Need{{Daemon: "attic", RootID: "films", Kind: "content", Bytes: 100, FreeBytes: 1 << 30}}}}
+	v.CreatedAt = p.clock.Now()
 	if p.tamper != nil {
 		p.tamper(nameIn(req), &v)
 	}

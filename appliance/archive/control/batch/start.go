@@ -55,6 +55,9 @@ func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, 
 		return q.setBack(ctx, it, d)
 	}
 	p, err := q.freshPreview(ctx, b, req)
+	if err == nil && it.backupHasMovedOn(&p) {
+		p, err = q.previewAsAgreed(ctx, b, it, req, p)
+	}
 	if err != nil {
 		return q.setBack(ctx, it, detailOf(err))
 	}
@@ -82,6 +85,23 @@ func (q *Queue) start(ctx context.Context, b *Batch, it *Item, req job.Request, 
 		return q.setBack(ctx, it, &pb.ErrorDetail{Code: pb.ErrorCode_ERROR_CODE_BUSY, Retryable: true, Message: fault.Message(errUnwanted)})
 	}
 	return q.setBack(ctx, it, detailOf(err)) // changes nothing if the job was made after all
+}
+
+// backupHasMovedOn reports a restore of the latest backup whose copy is no longer as the user saw it. Policies go on refreshing a copy,
+// and add new files even to a held one.
+func (it *Item) backupHasMovedOn(fresh *preflight.Preview) bool {
+	return archive.IsLatest(it.Request.ResourceID) && fresh.SourceRev != it.Agreed.SourceRev && !it.Agreed.PreviewedAt.IsZero()
+}
+
+// previewAsAgreed looks in the versions for the state that the user agreed to restore. Clocks may differ, so only the revision shows
+// that it is found. If it is not, the latest preview stands.
+func (q *Queue) previewAsAgreed(ctx context.Context, b *Batch, it *Item, req job.Request, latest preflight.Preview) (preflight.Preview, error) {
+	req.ResourceID = archive.Redated(req.ResourceID, it.Agreed.PreviewedAt)
+	then, err := q.freshPreview(ctx, b, req)
+	if err != nil || then.Error.GetRetryable() || then.SourceRev == it.Agreed.SourceRev {
+		return then, err
+	}
+	return latest, nil
 }
 
 // agreedNow is what a fresh preview says. A folder as of an earlier time stays the same while jobs move its files to the versions.

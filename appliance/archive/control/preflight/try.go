@@ -32,6 +32,7 @@ func (p *Preflight) Try(ctx context.Context, req job.Request) (Preview, error) {
 	case <-ctx.Done():
 		return Preview{}, fault.Wrap(fault.Canceled, context.Cause(ctx), "the preview was ended")
 	}
+	begun := p.o.Clock.Now()
 	collector := &collector{Preflight: p, patient: true}
 	defer collector.close()
 	f, detail, err := collector.collectPatiently(ctx, o)
@@ -41,7 +42,7 @@ func (p *Preflight) Try(ctx context.Context, req job.Request) (Preview, error) {
 	if hasPlan(detail) {
 		detail = cmp.Or(checkDefinitionSize(f, draft(f)), detail)
 	}
-	v := Preview{Operation: req.Operation, State: Failed, Error: detail}
+	v := Preview{Operation: req.Operation, State: Failed, Error: detail, CreatedAt: begun}
 	if f.SourceTree != nil {
 		v.Name = f.SourceTree.Header.GetResource().GetIdentity().GetDisplayName()
 	}
