@@ -12,6 +12,12 @@ import (
 )
 
 func TestADiskThatRansomwareReachedIsNotRestoredFrom(t *testing.T) {
+	t.Parallel()
+	t.Run("seen together with the source", func(t *testing.T) { ransomwareReachesTheDisk(t, false) })
+	t.Run("seen after the holds have begun", func(t *testing.T) { ransomwareReachesTheDisk(t, true) })
+}
+
+func ransomwareReachesTheDisk(t *testing.T, diskIsLate bool) {
 	const encrypt = `find . -type f | while read -r f; do head -c 3000 /dev/urandom > "$f.enc"; rm "$f"; done`
 	r, s, _ := withTwoDestinations(t, `mkdir book small; for i in $(seq 12); do seq $i 300 > book/c$i.txt; done
 		seq 301 > small/a.txt; seq 302 > small/b.txt; seq 303 > loose.txt`)
@@ -22,14 +28,24 @@ func TestADiskThatRansomwareReachedIsNotRestoredFrom(t *testing.T) {
 	before := shape.At(r.clock.Now())
 	r.passes(5 * time.Second)
 
+	if diskIsLate {
+		r.goesOffline(usb.machine)
+	} else {
+		usb.Stop()
+	}
 	s.Stop()
-	usb.Stop()
 	s.shell(t, encrypt+"; cd "+usb.path+"; "+encrypt)
 	_, err := daemonhost.Accept(s.Config, s.dir.RootID(), true)
 	must(t, err)
 	_, err = daemonhost.Accept(usb.Config, daemonconfig.DestinationID, true)
 	must(t, err)
 	s.Start()
+	if diskIsLate {
+		r.Eventually("the holds of the loose file", func() bool {
+			r.Do("POST", "/archive/folders/check", nil, 200, nil)
+			return r.Count(`SELECT count(DISTINCT batch_no) FROM archive_held_changes`) == 2
+		})
+	}
 	usb.Start()
 	r.Eventually("the comparisons", func() bool {
 		r.Do("POST", "/archive/folders/check", nil, 200, nil)
@@ -67,4 +83,73 @@ func TestADiskThatRansomwareReachedIsNotRestoredFrom(t *testing.T) {
 		r.restoreDirectory(request)
 		sameRoot(t, s.path, want, "--omit-dir-times")
 	}
+}
+
+func TestAHoldWhoseCopyIsGoneEndsWhenTheOriginalIsBack(t *testing.T) {
+	t.Parallel()
+	const (
+		texts   = `for i in 1 2 3 4; do seq $i 300 > f$i.txt; done`
+		encrypt = `for f in $(find . -name 'f?.txt'); do head -c 3000 /dev/urandom > $f; done`
+		held    = "at_risk: an unusual change"
+	)
+	// attack has the disk lose its copies only after the holds have begun.
+	attack := func(t *testing.T, fill string, names ...string) (r *backupRig, s, nas *backupEnd, before shape.Timestamp) {
+		r, s, nas = withTwoDestinations(t, fill)
+		r.awaitOrigins(anyOrigin, names...)
+		before = r.aMomentPasses()
+		s.Stop()
+		s.shell(t, encrypt)
+		s.Start()
+		r.Eventually("the holds", func() bool { // the list shows those of a root before they are stored
+			r.Do("POST", "/archive/folders/check", nil, 200, nil)
+			return r.Count(`SELECT (SELECT count(*) FROM archive_held_changes) + (SELECT count(*) FROM archive_held_refreshes)`) == 2*len(names)
+		})
+		r.idle()
+		r.to.shell(t, `cd desk/docs; rm -r `+strings.Join(names, " "))
+		r.Eventually("the loss of the copies", func() bool {
+			r.Do("POST", "/archive/folders/check", nil, 200, nil)
+			return r.Count(`SELECT count(*) FROM daemon_resources r JOIN daemons d USING (daemon_no) WHERE d.name = ? AND r.absent = 0`, r.to.Name) == 0
+		})
+		return r, s, nas, before
+	}
+	// copiesAgain skips the pause after a copy has vanished. A retry ends no hold.
+	copiesAgain := func(r *backupRig) {
+		r.Eventually("the new copies", func() bool {
+			var list []shape.Folder
+			r.Do("POST", "/archive/policies/desk.docs-2/retry", fields{}, 200, nil)
+			r.Do("POST", "/archive/folders/check", nil, 200, &list)
+			return list[0].State == "safe" && list[1].State == "safe"
+		})
+	}
+	loose := []string{"f1.txt", "f2.txt", "f3.txt", "f4.txt"}
+
+	t.Run("of loose files that are restored", func(t *testing.T) {
+		r, s, _, before := attack(t, texts, loose...)
+		r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: before})
+		copiesAgain(r)
+		r.mirrors(s, "desk/docs")
+	})
+	t.Run("of loose files that are put back by hand", func(t *testing.T) {
+		r, s, _, _ := attack(t, texts, loose...)
+		s.shell(t, texts)
+		copiesAgain(r)
+		r.mirrors(s, "desk/docs")
+	})
+	t.Run("of a folder", func(t *testing.T) {
+		r, s, _, before := attack(t, `mkdir work; cd work; `+texts, "work")
+		r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: before})
+		copiesAgain(r)
+		r.mirrors(s, "desk/docs")
+	})
+	t.Run("but not after a restore from an encrypted copy", func(t *testing.T) {
+		r, s, nas, before := attack(t, texts, loose...)
+		nas.Stop()
+		nas.shell(t, `cd desk/docs; `+encrypt)
+		nas.Start()
+		r.online(nas.machine)
+		r.are(held, held)
+		r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: before, From: shape.UUID(nas.ID.String())})
+		r.idle()
+		r.are("at_risk: the copy was changed outside Signalbox", held)
+	})
 }

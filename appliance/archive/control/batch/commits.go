@@ -68,6 +68,13 @@ func (x Commits) RestoredAs(daemonNo int64, r *pb.ResourceRef) bool {
 	})
 }
 
+// CopiedBy reports a folder that a job had copied by a time, with the files that it has now.
+func (x Commits) CopiedBy(daemonNo int64, r *pb.ResourceRef, at time.Time) bool {
+	return slices.ContainsFunc(x.byName[r.GetIdentity().GetTreeFingerprint()], func(c *Commit) bool {
+		return c.SourceNo == daemonNo && c.From == r.GetResourceId() && !c.EndedAt.After(at)
+	})
+}
+
 // RenamedSince reports whether a later job has given the copy of a job another name.
 func (x Commits) RenamedSince(jobNo int64) bool { return x.nextRename(x.byJob[jobNo]) != nil }
 

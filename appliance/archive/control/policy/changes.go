@@ -29,6 +29,8 @@ type change struct {
 	since, at time.Time // when it first and last changed
 	unknown   bool      // how much was rewritten
 	awaited   bool      // that will end soon
+
+	uncopied *copies.Member // the source, if all its copies are gone
 }
 
 // passedRefresh has replaced files in the copy of a small folder, or taken garbled ones, without approval.
@@ -113,13 +115,14 @@ func (pl *planner) compareWithCopies(c *change, source copies.Member, rows []*co
 		rewritten = func(r *copies.Relation) int { return r.Garbled }
 	}
 	var nearest *copies.Relation
-	isEqual, hasSameBytes := false, false
+	isEqual, hasSameBytes, hasCopy := false, false, false
 	for _, row := range rows {
 		copied := pl.folders.byID[spot{row.CopyDaemonNo, row.CopyResourceID}]
 		if copied.Copy == nil {
 			c.awaited = c.awaited || mayBeHashing(pl.unhashed[row.CopyDaemonNo], row.CopyResourceID)
 			continue
 		}
+		hasCopy = true
 		r := source.Content.Relation(pl.p.No, source.Copy, copied.Copy)
 		isGarbled := r != nil && r.Outside.Garbled.Count > 0
 		if copied.Content == source.Content {
@@ -135,6 +138,9 @@ func (pl *planner) compareWithCopies(c *change, source copies.Member, rows []*co
 		case nearest == nil || rewritten(r) < rewritten(nearest):
 			nearest = r
 		}
+	}
+	if !hasCopy && !c.awaited {
+		c.uncopied = &source
 	}
 	isEqual = isEqual || hasSameBytes && nearest == nil && !c.awaited
 	switch {

@@ -128,8 +128,14 @@ func (pl *planner) addNewFiles(c *copies.Content, s *Step, h *HeldRefresh) bool 
 	return !known || s.Bytes <= room // a lack of space must not hide the hold
 }
 
+// isPutBack reports a source that has left the held content for a state that was backed up before the hold. That ends a hold whose
+// copy is gone: no comparison could end it, and it forbids a new copy. A restore alone proves too little, as its copy may be encrypted.
+func (w *world) isPutBack(source copies.Member, heldContent string, heldAt time.Time) bool {
+	return source.Content.Key != heldContent && w.commits.CopiedBy(source.Copy.DaemonNo, source.Copy.Summary.GetResource(), heldAt)
+}
+
 // endObsoleteHolds takes out of the world, and returns, the holds that have nothing left to refresh: the copy equals the source
-// again, the source or the target daemon is gone, or an approved refresh is no longer needed.
+// again, the source or the target daemon is gone, the copy is gone and the source put back, or an approved refresh is no longer needed.
 func (w *world) endObsoleteHolds(p *Policy) (ended []*HeldRefresh) {
 	if len(w.refreshHolds) == 0 {
 		return nil
@@ -157,6 +163,10 @@ func (w *world) endObsoleteHolds(p *Policy) (ended []*HeldRefresh) {
 		}
 		at := w.destination(p, p.source(c).Location(), w.machines[h.targetNo])
 		if _, found := w.planner(p).collision(c, at); found { // no approval would let it run
+			return true
+		}
+		hasCopy := w.occupant(h.targetNo, at.Path).Copy != nil
+		if !hasCopy && w.isPutBack(copies.Member{Content: c, Copy: p.source(c)}, h.content, h.Since) {
 			return true
 		}
 		if _, pending := w.comparing[c.Key]; pending {

@@ -79,6 +79,8 @@ func (pl *planner) followHeld(c *change) {
 	isSame, isGone := h.content == c.content, c.content == ""
 	switch {
 	case !found:
+	case c.uncopied != nil && pl.isPutBack(*c.uncopied, h.content, h.since):
+		delete(pl.heldChanges, of)
 	case c.unknown:
 		c.awaited = c.awaited && !h.isOpen()
 	case h.approved && isSame && (c.rewritten > 0 || isGone && pl.now.Sub(c.at) < copies.DeletionKept):
