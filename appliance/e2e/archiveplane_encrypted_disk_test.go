@@ -153,3 +153,39 @@ func TestAHoldWhoseCopyIsGoneEndsWhenTheOriginalIsBack(t *testing.T) {
 		r.are("at_risk: the copy was changed outside Signalbox", held)
 	})
 }
+
+func TestAFirstCopyOfWhatAnotherBackupHoldsIsNotSafe(t *testing.T) {
+	t.Parallel()
+	const (
+		held    = "at_risk: an unusual change"
+		encrypt = `for f in $(find . -name 'f?.txt'); do head -c 3000 /dev/urandom > $f; done`
+	)
+	for name, enter := range map[string]string{"loose files": ``, "a folder": `mkdir work; cd work; `} {
+		fill := enter + `for i in 1 2 3 4; do seq $i 300 > f$i.txt; done`
+		t.Run(name+" on a disk that was emptied", func(t *testing.T) {
+			r, s, _ := withTwoDestinations(t, fill)
+			r.aMomentPasses()
+			r.goesOffline(s.machine)
+			r.to.shell(t, `cd desk/docs; rm -r *`)
+			r.Eventually("the loss of the copies", func() bool {
+				r.Do("POST", "/archive/folders/check", nil, 200, nil)
+				return r.Count(`SELECT count(*) FROM daemon_resources r JOIN daemons d USING (daemon_no) WHERE d.name = ? AND r.absent = 0`, r.to.Name) == 0
+			})
+			s.shell(t, encrypt)
+			s.Start()
+			r.are(held, "at_risk: its copy of ")
+			r.approveAll("desk.docs")
+			r.are(verified, verified)
+		})
+		t.Run(name+" that a user has approved for one backup", func(t *testing.T) {
+			r, s, _ := withTwoDestinations(t, fill)
+			r.aMomentPasses()
+			s.Stop()
+			s.shell(t, encrypt)
+			s.Start()
+			r.are(held, held)
+			r.approveAll("desk.docs-2")
+			r.are(held, verified)
+		})
+	}
+}

@@ -133,7 +133,7 @@ func SelectCommits(tx store.Reader) (Commits, error) {
 			raw       []byte
 			step      pb.StepEvidence
 		)
-		if err := row.Scan(&c.JobNo, &c.Job, &operation, &c.SourceNo, &c.TargetNo, &c.From, &raw, &c.EndedAt); err != nil {
+		if err := row.Scan(&c.JobNo, &c.Job, &operation, &c.SourceNo, &c.TargetNo, &c.From, &raw, &c.EndedAt, &c.IsRefresh); err != nil {
 			return err
 		}
 		if operation == evictJob {
@@ -146,7 +146,7 @@ func SelectCommits(tx store.Reader) (Commits, error) {
 		}
 		return err
 	}, `SELECT j.job_no, j.id, j.operation, j.source_daemon_no, j.target_daemon_no, coalesce(j.request ->> 'resource_id', ''), e.evidence,
-			j.ended_at
+			j.ended_at, j.request -> 'refresh' IS NOT NULL
 		FROM archive_jobs j LEFT JOIN archive_evidence e ON e.job_no = j.job_no AND e.step = ?
 		WHERE j.placeholder = 0 AND (j.`+jobsql.TransferOrAdopt+` AND j.`+jobsql.Completed+`
 			OR j.`+jobsql.Evict+` AND j.committed = 1 AND j.`+jobsql.OpenOrCompleted+`)

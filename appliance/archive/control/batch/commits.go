@@ -18,6 +18,7 @@ type Commit struct {
 	From               string          // id of the resource at the source
 	Copy               *pb.ResourceRef // at the target
 	EndedAt            time.Time
+	IsRefresh          bool
 }
 
 // Commits finds commits by their content.

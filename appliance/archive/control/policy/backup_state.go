@@ -160,7 +160,7 @@ func (j *backupJudge) status() BackupStatus {
 			s.Bytes += d.Bytes
 		}
 	}
-	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unchecked, j.unmet, j.garbled, j.emptied, j.pending, j.unproven, j.reread, j.unrecorded, j.unconfirmed, j.safe} {
+	for _, check := range []func() finding{j.lost, j.stopped, j.unreachable, j.unchecked, j.unmet, j.garbled, j.doubted, j.emptied, j.pending, j.unproven, j.reread, j.unrecorded, j.unconfirmed, j.safe} {
 		if f := check(); f.state != "" {
 			s.State, s.Reason, s.Next = f.state, f.reason, f.next
 			break
