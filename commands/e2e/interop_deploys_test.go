@@ -284,7 +284,11 @@ func (d *deployment) verdictOn(t *truth, task shape.Task) string {
 // compare waits until every task is right, since verdicts on missing tasks take minutes.
 func (d *deployment) compare() {
 	var counts map[string]int
-	d.within(8*time.Minute, "every task equals the log or says what is unknown", func() (bool, any) {
+	verdictTime := 8 * time.Minute
+	if !d.agents { // Celery's events show a worker that is killed in its shutdown as one that still finishes its tasks
+		verdictTime += 30 * time.Minute
+	}
+	d.within(verdictTime, "every task equals the log or says what is unknown", func() (bool, any) {
 		counts = map[string]int{}
 		tasks, wrong := d.tasks(), map[string]string{}
 		for id, t := range d.truths() {

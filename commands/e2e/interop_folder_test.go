@@ -22,13 +22,13 @@ func TestInteropFoldersWithAReleasedDaemon(t *testing.T) {
 		for _, end := range []string{"box", "nas"} {
 			t.Run(release+" at "+end, func(t *testing.T) {
 				t.Parallel()
-				followFolder(t, map[string]string{end: releasedBinary(t, release)})
+				followFolder(t, map[string]string{end: releasedBinary(t, release)}, release == "4ac1d0cb")
 			})
 		}
 	}
 }
 
-func followFolder(t *testing.T, binaries map[string]string) {
+func followFolder(t *testing.T, binaries map[string]string, listsVersions bool) {
 	control := newProcess(t, buildBinary(t))
 	control.start()
 	var box, nas *daemonProcess
@@ -87,7 +87,9 @@ func followFolder(t *testing.T, binaries map[string]string) {
 	if !has(nas, "photos/notes.txt", "somebody else's") || !has(nas, "photos/.DS_Store", "") {
 		t.Error("a stray file was removed, or litter was copied")
 	}
-	if listed := run("versions list photos"); binaries["nas"] == "" && strings.Count(listed, `"job_id"`) != 2 || !strings.Contains(listed, "too old") {
+	listed := run("versions list photos")
+	isCopyAsked := listsVersions || binaries["nas"] == ""
+	if isCopyAsked && strings.Count(listed, `"job_id"`) != 2 || strings.Contains(listed, "too old") == listsVersions {
 		t.Errorf("versions: %s", listed)
 	}
 }
