@@ -189,7 +189,10 @@ func TestSoakOnASmallDisk(t *testing.T) {
 		go func(ctx context.Context) {
 			served <- errors.Join(others.talk(ctx, 2*time.Second), others.archive(ctx, round), others.command(ctx, round), others.read(ctx, round), r.signIn())
 		}(t.Context())
-		for once := true; once || len(served) == 0; once = false {
+		// A fast machine can store tasks quicker than they are deleted, by more than this disk has to spare for a backup.
+		// So once enough is stored, the backups get a steady load instead of a flood.
+		isFlood := pruned < fills*size || time.Since(begun) < length
+		for once := true; once || isFlood && len(served) == 0; once = false {
 			r.await("events are taken", func() bool {
 				taken := r.offer(fmt.Sprint("open-", open))
 				if !taken {
