@@ -332,10 +332,14 @@ func (d *deployment) checkAlerts() {
 	d.add()
 	victim := d.fleet[len(d.fleet)-1]
 	victim.killWithChildren()
+	outage := victim.name + " is offline"
+	if !d.agents {
+		outage = victim.name + " has stopped responding"
+	}
 	var page shape.Page[shape.Notification]
 	d.within(2*patience, "the outage has alerted", func() (bool, any) {
 		d.look(&page, "notifications", "list", "--limit", "1000")
-		return slices.ContainsFunc(page.Items, func(n shape.Notification) bool { return strings.Contains(n.Subject, victim.name+" is offline") }), page.Items
+		return slices.ContainsFunc(page.Items, func(n shape.Notification) bool { return strings.Contains(n.Subject, outage) }), page.Items
 	})
 	byTrigger := map[string]int{}
 	for _, n := range page.Items {
@@ -344,7 +348,11 @@ func (d *deployment) checkAlerts() {
 		if n.Trigger == "resolved" || n.Trigger == "closed" { // its alert is in the list too
 			continue
 		}
-		if !isAboutTasks && n.Trigger != "system_trouble" && !strings.Contains(n.Subject, victim.name+" is offline") {
+		// Until its verdict, a task that was killed in a shutdown looks like one that holds the shutdown up.
+		if n.Trigger == "task_hanging" && !d.agents && d.killed[workerName.FindString(n.Subject)] {
+			continue
+		}
+		if !isAboutTasks && n.Trigger != "system_trouble" && !strings.Contains(n.Subject, outage) {
 			d.t.Errorf("a false alarm: %s", n.Subject)
 		}
 		if worker := workerName.FindString(n.Subject); n.Trigger == "task_lost" && worker != "" && !d.killed[worker] {
