@@ -264,7 +264,7 @@ func (r *Registry) freshen(d *Daemon) {
 		return
 	}
 	d.Attached, d.Problem = m.sender != nil, m.problem
-	if m.dirty {
+	if m.beat > 0 { // also if it has been written, because the row may have been read before that
 		d.LastSeenAt, d.ClockSkew = m.seen.At, m.seen.ClockSkew
 	}
 }
