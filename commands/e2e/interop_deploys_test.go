@@ -348,8 +348,7 @@ func (d *deployment) checkAlerts() {
 		if n.Trigger == "resolved" || n.Trigger == "closed" { // its alert is in the list too
 			continue
 		}
-		// Until its verdict, a task that was killed in a shutdown looks like one that holds the shutdown up.
-		if n.Trigger == "task_hanging" && !d.agents && d.killed[workerName.FindString(n.Subject)] {
+		if n.Trigger == "task_hanging" && strings.Contains(n.Subject, "or was killed") && d.killed[workerName.FindString(n.Subject)] {
 			continue
 		}
 		if !isAboutTasks && n.Trigger != "system_trouble" && !strings.Contains(n.Subject, outage) {

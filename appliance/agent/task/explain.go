@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/appliance/kit/truncate"
@@ -252,6 +253,8 @@ func (e *explanation) started() {
 	switch {
 	case e.missing.reason == workerStopping:
 		e.conclude(WaitsForResult, "Its worker %s is shutting down, and reports results only when its last task has ended.", w.Name)
+		e.say("It may also have been killed since. Without a result, the task is reported as lost %s after the shutdown began.",
+			human.Span(stoppingGrace))
 		if e.now.Sub(e.missing.StartedAt) >= StallAfter {
 			e.Advice = endShutdownAdvice
 		}

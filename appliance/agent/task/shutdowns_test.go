@@ -199,8 +199,12 @@ func TestTheTaskOfALongShutdownHasAdvice(t *testing.T) {
 	r, w := newBusyRig(t)
 	w.shutsDown()
 	r.run(6 * time.Minute)
-	if e := testkit.Must(r.records.ExplainTask(t.Context(), 1, "celery", "runs")); !strings.Contains(e.Advice, "If it hangs") {
+	e := testkit.Must(r.records.ExplainTask(t.Context(), 1, "celery", "runs"))
+	if !strings.Contains(e.Advice, "If it hangs") {
 		t.Errorf("advice: %q", e.Advice)
+	}
+	if !strings.Contains(strings.Join(e.Sentences, " "), "may also have been killed") {
+		t.Errorf("it does not allow for a kill: %q", e.Sentences)
 	}
 }
 
