@@ -21,20 +21,49 @@ func TestARenamedFileIsNotTakenForAnotherOfItsSizeAndTime(t *testing.T) {
 }
 
 func TestALostCopyOfAnOldNameIsNotTakenForALostFile(t *testing.T) {
-	r, s := backedUp(t, twoFolders+`; echo a > a.txt; echo bb > b.txt`)
+	r, s := backedUp(t, twoFolders+`; echo a > a.txt; echo bb > b.txt; echo ccc > c.txt`)
 	alerts := r.catchAll()
 	r.unplug()
 	r.are("at_risk: the destination's disk is not mounted")
-	s.shell(t, `mv a.txt renamed.txt; mv b.txt letters/`)
+	s.shell(t, `mv a.txt renamed.txt; mv b.txt letters/; rm c.txt`)
 	r.isQuietAbout(alerts, "lost")
 	r.are("at_risk: the destination's disk is not mounted")
 	_, err := daemonhost.Accept(r.to.Config, daemonconfig.DestinationID, true)
 	must(t, err)
-	r.are(`lost: the backup no longer has "a.txt" and 1 more, which had been renamed, moved or deleted in the directory`)
+	r.are(`lost: the backup no longer has "c.txt", which had been renamed, moved or deleted in the directory`)
 	if next := r.onlyFolder().Next; next == nil || *next != "signalbox policies forget desk.docs" {
 		t.Errorf("the next step is %v", next)
 	}
 	r.Do("POST", "/archive/policies/desk.docs/forget", fields{}, 200, nil)
 	r.are(verified)
+	r.mirrors(s, "desk/docs")
+}
+
+func TestTheOldCopyOfAMovedFileMayBeDeleted(t *testing.T) {
+	r, s := backedUp(t, twoFolders+`; echo a > a.txt; echo bb > b.txt`)
+	alerts := r.catchAll()
+	r.follows(s, `mv a.txt letters/; cp b.txt taxes/other.txt; rm b.txt`)
+	r.to.shell(t, `cd `+r.to.path+`/desk/docs; rm a.txt b.txt`)
+	r.Eventually("the check of the destination's disk", func() bool {
+		if f := r.onlyFolder(); f.State == "lost" {
+			t.Fatal(f.Reason)
+		}
+		return r.Count(`SELECT count(*) FROM archive_absences`) == 0
+	})
+	r.are(verified)
+	r.isQuietAbout(alerts, "lost")
+	r.mirrors(s, "desk/docs")
+}
+
+func TestAFileIsLostUntilItsBytesAreFound(t *testing.T) {
+	r, s := backedUp(t, twoFolders+`; echo a > a.txt`)
+	alerts := r.catchAll()
+	r.follows(s, `echo b > letters/a.txt; touch -r a.txt letters/a.txt; rm a.txt`)
+	r.to.shell(t, `rm `+r.to.path+`/desk/docs/a.txt`)
+	r.are(`lost: the backup no longer has "a.txt"`)
+	r.tells(alerts, "a.txt")
+	r.are(`lost: the backup no longer has "a.txt"`)
+
+	r.follows(s, `echo a > taxes/found.txt`)
 	r.mirrors(s, "desk/docs")
 }

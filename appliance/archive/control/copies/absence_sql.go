@@ -41,6 +41,23 @@ func selectAbsencesOf(tx store.Reader, daemonNo int64) ([]*absence, error) {
 	return queryAbsences(tx, `WHERE daemon_no = ?`, daemonNo)
 }
 
+// selectGoneOrDue reads those that are gone, or that their daemon is about to check.
+func selectGoneOrDue(tx store.Reader) ([]*absence, error) {
+	return queryAbsences(tx, `WHERE state = 'gone' OR due = ?`, int(dueNow))
+}
+
+// selectFormerSources reads the places from which policies have kept an absent copy, and which its content is known to have left.
+func selectFormerSources(tx store.Reader, a *absence) ([]place, error) {
+	return store.All(tx, func(row *store.Row) (p place, err error) {
+		err = row.Scan(&p.daemonNo, &p.resource)
+		return p, err
+	}, `SELECT DISTINCT daemon_no, resource_id FROM archive_comparisons c
+		WHERE copy_daemon_no = ? AND copy_resource_id = ? AND content = ? AND policy_no <> 0 AND job_no = 0
+			AND NOT EXISTS (SELECT 1 FROM daemon_resources r WHERE r.daemon_no = c.daemon_no AND r.resource_id = c.resource_id AND r.absent = 0)
+			AND NOT EXISTS (SELECT 1 FROM archive_absences a WHERE a.daemon_no = c.daemon_no AND a.resource_id = c.resource_id AND a.state <> 'gone')`,
+		a.daemonNo, a.resource, a.key)
+}
+
 // tracingDaemons are those that can be asked about their disks now.
 const tracingDaemons = `FROM daemons d WHERE online = 1 AND forgotten_at IS NULL
 	AND EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name = '` + archive.CapTrace + `')`

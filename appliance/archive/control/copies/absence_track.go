@@ -237,6 +237,9 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 	if err != nil {
 		return err
 	}
+	if a.isTree() && (state == gone || state == noLoss) { // findMoved may have waited for this verdict
+		s.mayCompare(tx)
+	}
 	tx.Hint(func() { s.o.Hub.Wake(AbsencesKey{}) })
 	return s.weighAbsences(tx, a.key)
 }
@@ -452,6 +455,7 @@ func (s *Service) trace(ctx context.Context, daemon uuid.UUID, waiting bool) err
 	}); err != nil {
 		return err
 	}
+	_ = s.findMovedFirst(ctx, now) // A failure must not hide a loss. RunComparisons tries again, and reports it.
 	for list := append(now, later...); len(list) > 0; {
 		q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES}
 		for len(list) > 0 && len(q.ResourceIds) < tracesPerQuery && proto.Size(q) < traceBytes {

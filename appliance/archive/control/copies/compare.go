@@ -80,14 +80,23 @@ func (s *Service) Compare(ctx context.Context) error {
 	return err
 }
 
-// compareDue returns how many are left for later. Unless somebody waits, a folder whose daemon could not answer is left alone for a while.
-func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err error) {
+func (s *Service) startComparing(ctx context.Context) error {
 	select {
 	case s.comparing <- struct{}{}:
-		defer func() { <-s.comparing }()
+		return nil
 	case <-ctx.Done():
-		return 0, fault.Wrap(fault.Canceled, context.Cause(ctx), "stopped waiting for the comparison of folders")
+		return fault.Wrap(fault.Canceled, context.Cause(ctx), "stopped waiting for the comparison of folders")
 	}
+}
+
+func (s *Service) stopComparing() { <-s.comparing }
+
+// compareDue returns how many are left for later. Unless somebody waits, a folder whose daemon could not answer is left alone for a while.
+func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err error) {
+	if err := s.startComparing(ctx); err != nil {
+		return 0, err
+	}
+	defer s.stopComparing()
 	c := &comparer{Service: s, awaited: awaited}
 	if left, err = c.listPastEvictions(ctx); err != nil {
 		return left, err
@@ -125,7 +134,8 @@ func (s *Service) compareDue(ctx context.Context, awaited bool) (left int, err e
 			return left, err
 		}
 	}
-	return left, nil
+	unread, err := c.findMoved(ctx)
+	return left + unread, err
 }
 
 // dueComparison is a wish whose folders are listed in other states than it was made of.

@@ -112,6 +112,8 @@ func Comparisons(tx store.Reader) ([]*Comparison, error) { return selectComparis
 // Conditions on a row r of daemon_resources.
 const (
 	sqlAnyFolder = `1`
+	sqlNotRotten = `NOT EXISTS (SELECT 1 FROM archive_copies x WHERE x.daemon_no = r.daemon_no AND x.resource_id = r.resource_id
+		AND x.rotten_since IS NOT NULL)`
 	// sqlComparable: it has a namesake at another daemon, or is part of a comparison.
 	sqlComparable = `(r.name IN (SELECT name FROM daemon_resources WHERE absent = 0 GROUP BY name HAVING min(daemon_no) < max(daemon_no))
 		OR EXISTS (SELECT 1 FROM archive_comparisons x WHERE x.daemon_no = r.daemon_no AND x.resource_id = r.resource_id)

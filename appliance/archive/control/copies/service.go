@@ -61,6 +61,7 @@ type Service struct {
 	comparing chan struct{}             // held while folders are compared
 	fetches   map[place]listingAttempts // under comparing: of trees that daemons could not give
 	searches  map[place]*search         // under comparing: those that need another pass
+	moved     movedSearch               // under comparing
 	unlisted  []*unlistedEviction       // under comparing: those that are still to be tried
 }
 
