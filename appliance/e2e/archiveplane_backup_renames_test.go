@@ -67,3 +67,14 @@ func TestAFileIsLostUntilItsBytesAreFound(t *testing.T) {
 	r.follows(s, `echo a > taxes/found.txt`)
 	r.mirrors(s, "desk/docs")
 }
+
+func TestAMovedFolderIsLostOnlyIfItsBytesAre(t *testing.T) {
+	r, s := backedUp(t, twoFolders+`; mkdir bills x y z; echo 1 > bills/1; echo 2 > bills/2; echo x > x/x; echo y > y/y; echo z > z/z`)
+	r.follows(s, `mv taxes letters/2020; mkdir letters/bills; echo 1 > letters/bills/1; echo 3 > letters/bills/2; rm -r bills`)
+	r.are(verified + `; only the backup has "bills" and 1 more`)
+	r.to.shell(t, `cd `+r.to.path+`/desk/docs; rm -r taxes bills`)
+	r.are(`lost: the backup no longer has "bills", which had been`)
+
+	r.follows(s, `echo 2 > letters/bills/2`)
+	r.mirrors(s, "desk/docs")
+}

@@ -3,8 +3,10 @@ package copies
 import (
 	"context"
 	"errors"
+	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
@@ -14,27 +16,62 @@ import (
 	"signalbox/store"
 )
 
-// A policy keeps the copy of a loose file that has left its source, also if the file was only moved into a folder. A daemon cannot
-// trace that copy to the folder's, which is another inode. So when it goes too, the server looks for its bytes.
+// A policy keeps the copy of a loose file or folder that has left its source, also if that was only moved into another folder. A daemon
+// cannot trace the old copy to the new one, which has other inodes. So when it goes too, the server looks for its bytes.
 
-// oldCopy is the absent copy of a loose file that has left its source.
+// oldCopy is the absent copy of a loose file or folder that has left its source.
 type oldCopy struct {
 	place
 	source          place
 	key, name, root string
-	bytes           uint64
+	size            extent
+}
+
+// extent rules most parts of a folder out before any is hashed.
+type extent struct{ files, bytes uint64 }
+
+func extentOf(files []folder.File) extent {
+	e := extent{files: uint64(len(files))}
+	for _, f := range files {
+		e.bytes += f.Size
+	}
+	return e
+}
+
+// partsOf yields the path and the files of each file and directory in a folder.
+func partsOf(l *folder.Listing) iter.Seq2[string, []folder.File] {
+	firstFrom := func(path string) int {
+		i, _ := slices.BinarySearchFunc(l.Files, path, func(f folder.File, path string) int { return strings.Compare(f.Path, path) })
+		return i
+	}
+	return func(yield func(string, []folder.File) bool) {
+		for i, f := range l.Files {
+			if !yield(f.Path, l.Files[i:i+1]) {
+				return
+			}
+		}
+		for _, d := range l.Directories {
+			// "0" follows "/", so all paths in the directory sort between the two.
+			if !yield(d.Path, l.Files[firstFrom(d.Path+"/"):firstFrom(d.Path+"0")]) {
+				return
+			}
+		}
+	}
 }
 
 // mayBeIn leaves out the other roots of the copy's daemon, which may belong to other backups.
 func (o oldCopy) mayBeIn(f *listedFolder) bool {
 	isBeside := f.daemon.No == o.daemonNo && f.summary.GetContentRootId() == o.root
-	return (isBeside || f.daemon.No == o.source.daemonNo) && f.summary.GetLogicalBytes() >= o.bytes
+	return (isBeside || f.daemon.No == o.source.daemonNo) && f.summary.GetLogicalBytes() >= o.size.bytes
 }
 
-// hasBytesOf goes by the key, which covers the name, the size and the digest of a loose file.
-func (o oldCopy) hasBytesOf(f folder.File) bool {
+// hasBytesOf reports whether the part of a folder at path would have the copy's key under the copy's name. The key covers the path, size
+// and digest of each file. A listing lacks what the key has of a link, so a part with one never matches.
+func (o oldCopy) hasBytesOf(path string, files []folder.File) bool {
 	t := torrent.NewTreeFingerprint()
-	t.File(o.name, f.Size, f.Digest)
+	for _, f := range files {
+		t.File(o.name+strings.TrimPrefix(f.Path, path), f.Size, f.Digest)
+	}
 	sum, err := t.Sum()
 	return err == nil && KeyOf(&pb.ResourceIdentity{TreeFingerprint: sum}) == o.key
 }
@@ -56,10 +93,10 @@ func (s *movedSearch) want(list []oldCopy) {
 	}
 }
 
-// oldCopies returns those among some absences. It leaves out evicted files, which have a search of their own.
+// oldCopies returns those among some absences. It leaves out evicted content, which has a search of their own.
 func oldCopies(tx store.Reader, absences []*absence) (list []oldCopy, err error) {
 	for _, a := range absences {
-		if !a.isTree() || a.was.GetFileCount() != 1 {
+		if !a.isTree() || a.was.GetFileCount() == 0 {
 			continue
 		}
 		checks, err := selectEvictedChecks(tx, a.place)
@@ -75,7 +112,7 @@ func oldCopies(tx store.Reader, absences []*absence) (list []oldCopy, err error)
 		}
 		for _, source := range sources {
 			list = append(list, oldCopy{place: a.place, source: source, key: a.key, name: inventory.NameOf(a.was),
-				root: a.was.GetContentRootId(), bytes: a.was.GetLogicalBytes()})
+				root: a.was.GetContentRootId(), size: extent{uint64(a.was.GetFileCount()), a.was.GetLogicalBytes()}})
 		}
 	}
 	return list, nil
@@ -148,10 +185,10 @@ func (s *movedSearch) resume(tx store.Reader) (unseen []*listedFolder, err error
 }
 
 func (c *comparer) findMovedIn(ctx context.Context, f *listedFolder) error {
-	bySize := map[uint64][]oldCopy{}
+	bySize := map[extent][]oldCopy{}
 	for o := range c.moved.wanted {
 		if o.mayBeIn(f) {
-			bySize[o.bytes] = append(bySize[o.bytes], o)
+			bySize[o.size] = append(bySize[o.size], o)
 		}
 	}
 	if len(bySize) == 0 {
@@ -170,9 +207,9 @@ func (c *comparer) findMovedIn(ctx context.Context, f *listedFolder) error {
 		return err
 	}
 	found := map[oldCopy]bool{}
-	for _, file := range loaded.Files {
-		for _, o := range bySize[file.Size] {
-			if o.hasBytesOf(file) && !folder.IsDiscarded(file.Path, false) {
+	for path, files := range partsOf(&loaded.Listing) {
+		for _, o := range bySize[extentOf(files)] {
+			if o.hasBytesOf(path, files) && !folder.IsDiscarded(path, files[0].Path != path) {
 				found[o] = true
 			}
 		}
