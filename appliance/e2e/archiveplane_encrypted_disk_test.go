@@ -160,21 +160,25 @@ func TestAFirstCopyOfWhatAnotherBackupHoldsIsNotSafe(t *testing.T) {
 		held    = "at_risk: an unusual change"
 		encrypt = `for f in $(find . -name 'f?.txt'); do head -c 3000 /dev/urandom > $f; done`
 	)
+	for name, attack := range map[string]string{"in place": encryptInPlace, "and renamed": encryptRenamed} {
+		t.Run("too few for a hold of the emptied disk, encrypted "+name, func(t *testing.T) {
+			r, s, _ := withTwoDestinations(t, `mkdir work; seq 301 > work/f1.txt; seq 302 > work/f2.txt`)
+			r.isEmptiedBefore(s, attack)
+			r.are(held, "at_risk: its copy of ")
+			r.approveAll("desk.docs")
+			r.are(verified, verified)
+		})
+	}
 	for name, enter := range map[string]string{"loose files": ``, "a folder": `mkdir work; cd work; `} {
 		fill := enter + `for i in 1 2 3 4; do seq $i 300 > f$i.txt; done`
 		t.Run(name+" on a disk that was emptied", func(t *testing.T) {
 			r, s, _ := withTwoDestinations(t, fill)
-			r.aMomentPasses()
-			r.goesOffline(s.machine)
-			r.to.shell(t, `cd desk/docs; rm -r *`)
-			r.Eventually("the loss of the copies", func() bool {
-				r.Do("POST", "/archive/folders/check", nil, 200, nil)
-				return r.Count(`SELECT count(*) FROM daemon_resources r JOIN daemons d USING (daemon_no) WHERE d.name = ? AND r.absent = 0`, r.to.Name) == 0
-			})
-			s.shell(t, encrypt)
-			s.Start()
-			r.are(held, "at_risk: its copy of ")
+			r.isEmptiedBefore(s, encrypt)
+			r.are(held, held)
+			r.newestBackup("desk.docs-2")
 			r.approveAll("desk.docs")
+			r.are(verified, held)
+			r.approveAll("desk.docs-2")
 			r.are(verified, verified)
 		})
 		t.Run(name+" that a user has approved for one backup", func(t *testing.T) {

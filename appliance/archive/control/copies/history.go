@@ -80,6 +80,12 @@ func HistoryOfCopy(tx store.Reader, at Location) (*folder.History, error) {
 	return &m.History, nil
 }
 
+// IsListed reports whether the inventory has a folder at the location.
+func (l Location) IsListed(tx store.Reader) (bool, error) {
+	_, listed, err := selectSummary(tx, l.place())
+	return listed, err
+}
+
 // DisksOf lists what a folder is stored on.
 func DisksOf(tree *pb.ContentTree) []string {
 	d := tree.GetDisks()

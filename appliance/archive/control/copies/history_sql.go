@@ -25,6 +25,16 @@ func selectMirror(tx store.Reader, m *Mirror) (err error) {
 	return err
 }
 
+// BackupHistories reads what all backups remember of a folder, whether or not they still have it. Their copies have the folder's path.
+func BackupHistories(tx store.Reader, source Location) ([]*folder.History, error) {
+	return store.All(tx, func(row *store.Row) (*folder.History, error) {
+		var paths []byte
+		err := row.Scan(&paths)
+		return &folder.History{Mirrored: folder.ParsePathSet(paths)}, err
+	}, `SELECT m.paths FROM daemons d CROSS JOIN archive_mirrors m ON m.daemon_no = d.daemon_no
+		WHERE m.path = ? AND m.source_daemon_no = ? AND m.source_dir = ?`, source.Path, source.DaemonNo, path.Dir(source.Path))
+}
+
 func selectAnyMirror(tx store.Reader, at Location, sourceNo int64) (found bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_mirrors WHERE daemon_no = ? AND path = ? AND source_daemon_no = ?)`,
 		at.DaemonNo, at.Path, sourceNo).Scan(&found)

@@ -7,7 +7,7 @@ import (
 )
 
 // doubted reports a first copy of files that another backup of the directory holds because they look encrypted. This backup had no
-// copy to compare them with, as when ransomware has emptied its disk, so its own guard could not object.
+// copy to compare them with, and they were too few for uncopiedRisk, or no history has their class.
 func (j *backupJudge) doubted() finding {
 	for _, other := range j.whole.backups() {
 		if other.No == j.p.No || !other.Enabled || other.Rule.Backup.From != j.p.Rule.Backup.From {

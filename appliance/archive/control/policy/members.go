@@ -96,8 +96,10 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 		if k.policyNo != p.No {
 			continue
 		}
+		// The hold of a folder's present state also stands for the earlier one, so that its approval settles both.
+		isHeld := atSource[m.resourceID] && len(w.refreshHolds[sourceResource{p.No, m.resourceID}]) > 0
 		switch c := listed[k.content]; {
-		case c == nil && (hashing || len(w.absent[k.content]) > 0 || w.beingEvicted(k.content)), c != nil && p.source(c) != nil:
+		case c == nil && (hashing || len(w.absent[k.content]) > 0 && !isHeld || w.beingEvicted(k.content)), c != nil && p.source(c) != nil:
 			continue
 		case c == nil, atSource[m.resourceID], w.stillHas(p, m, c), w.wasGivenUp(c, sourceNo):
 			m = member{} // it is gone everywhere and dismissed, edited into other content, no longer selected, or evicted

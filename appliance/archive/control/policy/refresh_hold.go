@@ -195,12 +195,16 @@ func (w *world) endObsoleteHolds(p *Policy) (ended []*HeldRefresh) {
 
 // Review implements batch.Warden.
 func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight.Preview) (held bool, err error) {
-	if dropped, err := s.dropIfColliding(ctx, it, preview); err != nil || dropped || !it.Request.Refresh {
+	if dropped, err := s.dropIfColliding(ctx, it, preview); err != nil || dropped {
 		return dropped, err
+	}
+	if !it.Request.Refresh && preview.Baseline.Garbled.Count == 0 {
+		return false, nil
 	}
 	h := &HeldRefresh{sourceResource: sourceResource{it.BatchNo, it.Request.ResourceID}, targetNo: it.TargetNo, Since: s.o.Clock.Now()}
 	content := copies.KeyOf(preview.Draft.GetSource().GetIdentity())
 	var judged *Policy
+	var uncopied string
 	err = s.o.Store.View(ctx, func(tx store.Reader) error {
 		w, err := loadPolicies(tx)
 		if err != nil {
@@ -211,7 +215,10 @@ func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight
 			return nil // it was removed with its queue, so the item cannot start
 		}
 		h = cmp.Or(w.refreshHold(h.sourceResource, h.targetNo), h)
-		h.takesNew, h.takenSince = false, time.Time{}
+		h.Why, h.takesNew, h.takenSince = "", false, time.Time{}
+		if uncopied, err = uncopiedRisk(tx, judged, h, preview); err != nil || !it.Request.Refresh {
+			return err
+		}
 		source, target := w.nameOf(it.Request.Source), w.nameOf(it.Request.Target)
 		if h.Why, err = evictedFiles(tx, h, &preview.Baseline, source, target); err != nil || h.Why != "" {
 			return err
@@ -231,6 +238,9 @@ func (s *Service) Review(ctx context.Context, it *batch.Item, preview *preflight
 		h.Why, err = refreshRisk(tx, &rule, it.SourceNo, h, preview)
 		return err
 	})
+	if uncopied != "" { // they are the new files that a hold would let pass
+		h.Why, h.takesNew = joinReasons(uncopied, h.Why), false
+	}
 	if err != nil || h.Why == "" {
 		return false, err
 	}

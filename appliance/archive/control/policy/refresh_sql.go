@@ -54,6 +54,16 @@ func deleteRefreshHolds(tx *store.Tx, policyNo int64) error {
 	return err
 }
 
+// selectGarbledBeside counts the garbled files that a policy's previews of other folders have found without a copy since a time. It
+// stops once they are enough for a hold.
+func selectGarbledBeside(tx store.Reader, p *Policy, resourceID string, since time.Time) (files int, err error) {
+	err = tx.QueryRow(`SELECT coalesce(sum(files), 0) FROM (
+		SELECT DISTINCT request ->> 'resource_id', summary ->> '$.baseline.garbled.count' AS files FROM archive_previews
+		WHERE created_at > ? AND files > 0 AND request ->> '$.origin.policy' = ? AND request ->> 'resource_id' <> ?
+		ORDER BY preview_no DESC LIMIT ?)`, since, p.ID.String(), resourceID, fewGarbled).Scan(&files)
+	return files, err
+}
+
 // pastTransfer is a completed transfer to a copy.
 type pastTransfer struct {
 	jobNo      int64

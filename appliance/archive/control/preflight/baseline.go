@@ -27,6 +27,8 @@ type Baseline struct {
 	Truncated []string `json:"truncated,omitempty"`
 	// Altered lists the first new files that look like a gone one under another name, but for their bytes.
 	Altered []Alteration `json:"altered,omitempty"`
+	// Garbled are the files that a backup's destination lacks, and that no longer look like what was backed up.
+	Garbled folder.Group `json:"garbled,omitzero"`
 	// Conflicts are the files of unknown origin that a policy's refresh replaces.
 	Conflicts folder.Group `json:"conflicts,omitzero"`
 	// Leftovers are those that it removes (folder.History.IsLeftover).
@@ -63,6 +65,7 @@ func baselineOf(f *Facts) (b Baseline) {
 	if d != nil {
 		b.Disks = &Disks{RootMark: d.GetRootMark(), RootFingerprint: d.GetRootFingerprint(), Mounts: d.GetMounts()}
 	}
+	b.Garbled = f.garbledWithoutCopy()
 	if f.compared == nil {
 		return b
 	}

@@ -34,6 +34,8 @@ type folderFacts struct {
 	mustReadAll        bool            // as previewed; evictions and the age of the copy's last reading go by the preview
 	narrowed           bool            // the definition requests only what has changed
 	deferred           uint64          // files that are left for the next job
+
+	backedUp map[string][]*folder.History // by the name of the folder; nil unless the job is a backup's
 }
 
 // withFolders reports a job on a folder between daemons that both have archive.CapFolders.
@@ -124,10 +126,11 @@ func (p *collector) history(ctx context.Context, f *Facts) error {
 			return err
 		}
 		f.mirror, err = known.LoadMirror(tx, f.Source.Ref.No, f.Resource, at, there.GetResource().GetResourceId())
-		if err == nil {
-			f.mirror.IsBackup = f.ofBackup
+		if err != nil || !f.ofBackup {
+			return err
 		}
-		return err
+		f.mirror.IsBackup = true
+		return f.readBackedUp(tx)
 	})
 }
 

@@ -128,6 +128,7 @@ func (c *comparison) onlyAtSource(f File) {
 		c.mirrored.Add(f.Path)
 		c.keepClass(f.Path)
 	}
+	c.keepFormerClasses(f)
 	switch {
 	case c.ignores(f):
 	case !c.fits(f):

@@ -40,6 +40,18 @@ func (c *comparison) keepClass(path string) {
 	}
 }
 
+// keepFormerClasses carries over those of the files that a random one may be named after. Neither side may have them any more.
+func (c *comparison) keepFormerClasses(f File) {
+	if c.source.state(f).Class != sniff.Random {
+		return
+	}
+	for _, former := range sniff.WithoutSuffixes(f.Path) {
+		if _, stays := Find(c.source.Files, former); !stays {
+			c.keepClass(former)
+		}
+	}
+}
+
 // keepGarbled remembers a file that only the copy has in that state, in case the source gets the same bytes later.
 func (c *comparison) keepGarbled(copied File) {
 	if c.isGarbledOutside(copied, c.copy.state(copied)) {
