@@ -41,6 +41,7 @@ func (r *gapDeathRig) startTask() {
 	r.broker.Publish(r.worker, "task-received", map[string]any{"uuid": "t", "name": "shop.charge"})
 	r.broker.Publish(r.worker, "task-started", map[string]any{"uuid": "t"})
 	r.until("the task", func() bool { return r.Count(`SELECT count(*) FROM tasks WHERE state = 'started'`) == 1 })
+	r.until("a heartbeat that counts it", func() bool { return r.Count(`SELECT count(*) FROM workers WHERE active_tasks = 1`) == 1 })
 	r.passInSteps(3, 5*time.Second)
 }
 
