@@ -3,6 +3,7 @@ package attention
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -58,6 +59,15 @@ func (v survey) absences(ctx context.Context, f *archiveFacts) error {
 		return err
 	}
 	sums, err := v.src.Archive.Copies.Alerts(ctx)
+	if err != nil || len(sums) == 0 {
+		return err
+	}
+	var losses []copies.Loss
+	if v.watching || slices.ContainsFunc(sums, func(s copies.AlertSum) bool { return s.Alert == copies.AlertLost }) {
+		if losses, err = v.src.Archive.Copies.Losses(ctx); err != nil {
+			return err
+		}
+	}
 	for _, s := range sums {
 		if s.Repeated {
 			continue
@@ -74,14 +84,13 @@ func (v survey) absences(ctx context.Context, f *archiveFacts) error {
 		} else if s.Eviction != nil {
 			c.Detail += ". " + blameEviction(s.Eviction, &c)
 		}
+		if s.Alert == copies.AlertLost && areEarlierVersions(losses, f.daemonByID(s.DaemonID)) {
+			c.Detail += ". Only earlier versions are lost: the source has later ones"
+		}
 		v.addEntry(row, c)
 	}
-	if err != nil || !v.watching || len(sums) == 0 {
-		return err
-	}
-	losses, err := v.src.Archive.Copies.Losses(ctx)
-	if err != nil {
-		return err
+	if !v.watching {
+		return nil
 	}
 	for _, x := range losses {
 		row, c := loss(f.daemon(x.DaemonNo), x)
@@ -89,6 +98,9 @@ func (v survey) absences(ctx context.Context, f *archiveFacts) error {
 			if c.follows, err = v.rootOutages(ctx, f.daemon(x.DaemonNo)); err != nil {
 				return err
 			}
+		}
+		if x.LaterAt != 0 {
+			asEarlierVersion(&c, f.daemon(x.DaemonNo), f.daemon(x.LaterAt))
 		}
 		if x.Eviction != nil {
 			c.explanation = blameEviction(x.Eviction, &c)
@@ -100,6 +112,18 @@ func (v survey) absences(ctx context.Context, f *archiveFacts) error {
 		v.addCase(row, c)
 	}
 	return nil
+}
+
+// areEarlierVersions reports that all content which is lost at a daemon has a later version at its source.
+func areEarlierVersions(losses []copies.Loss, d *daemonFacts) bool {
+	return !slices.ContainsFunc(losses, func(x copies.Loss) bool { return x.DaemonNo == d.No && x.Alert == copies.AlertLost && x.LaterAt == 0 })
+}
+
+// asEarlierVersion rewords a loss, because a user who still has the folder would take "is lost" for a false alarm.
+func asEarlierVersion(c *Concern, d, source *daemonFacts) {
+	c.headline = "an earlier version of " + c.headline
+	c.plural = "earlier versions of {n} items are lost: their last copies are gone from " + d.Name + " ({names})"
+	c.Detail += " " + source.Name + " has a version that was changed since. If that is all you need, end this with `signalbox copies dismiss`."
 }
 
 // blameEviction says how to undo an eviction that has taken another client's files. If that is certain, it is the next step.

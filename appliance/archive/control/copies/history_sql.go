@@ -35,6 +35,16 @@ func BackupHistories(tx store.Reader, source Location) ([]*folder.History, error
 		WHERE m.path = ? AND m.source_daemon_no = ? AND m.source_dir = ?`, source.Path, source.DaemonNo, path.Dir(source.Path))
 }
 
+// selectMirrorSources lists the folders that have written to a copy, as far as their places are known.
+func selectMirrorSources(tx store.Reader, at Location) ([]Location, error) {
+	return store.All(tx, func(row *store.Row) (source Location, err error) {
+		var dir string
+		err = row.Scan(&source.DaemonNo, &dir)
+		source.Path = path.Join(dir, path.Base(at.Path))
+		return source, err
+	}, `SELECT source_daemon_no, source_dir FROM archive_mirrors WHERE daemon_no = ? AND path = ? AND source_dir <> ''`, at.DaemonNo, at.Path)
+}
+
 func selectAnyMirror(tx store.Reader, at Location, sourceNo int64) (found bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_mirrors WHERE daemon_no = ? AND path = ? AND source_daemon_no = ?)`,
 		at.DaemonNo, at.Path, sourceNo).Scan(&found)

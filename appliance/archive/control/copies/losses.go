@@ -25,6 +25,7 @@ type Loss struct {
 	// MayBeMoved: it has only just gone, or its daemon is still hashing folders that may turn out to be it.
 	MayBeMoved bool
 	Eviction   *NearbyEviction // nil: none explains it
+	LaterAt    int64           // the daemon that has a later version of lost content; 0: none
 }
 
 // Losses returns what Alerts sums up.
@@ -59,14 +60,49 @@ func (s *Service) Losses(ctx context.Context) (list []Loss, err error) {
 			if err != nil {
 				return err
 			}
+			laterAt, err := laterVersionAt(tx, a)
+			if err != nil {
+				return err
+			}
 			age := tx.Now().Sub(a.since).Abs()
 			isRecent := age < tidyTime || a.isTree() && hashing[a.daemonNo] && age < maxSearchWait
 			list = append(list, Loss{Alert: a.alert, DaemonNo: a.daemonNo, Key: a.key, Name: inventory.NameOf(a.was), Gone: a.state == gone,
-				Since: a.since, Restore: jobs[a.key], MayBeMoved: a.state == gone && isRecent, Eviction: eviction})
+				Since: a.since, Restore: jobs[a.key], MayBeMoved: a.state == gone && isRecent, Eviction: eviction, LaterAt: laterAt})
 		}
 		return nil
 	})
 	return list, err
+}
+
+// laterVersionAt finds the source of a lost copy, if the folder was edited there. One that was deleted or evicted there has no later
+// version, even if its name is in use again.
+func laterVersionAt(tx store.Reader, a *absence) (daemonNo int64, err error) {
+	if a.alert != AlertLost || !a.isTree() {
+		return 0, nil
+	}
+	for _, hasLeftSource := range []func() (bool, error){
+		func() (bool, error) { return outlivesSource(tx, a) },
+		func() (bool, error) { return keepsWatchedEviction(tx, a.place) },
+		func() (bool, error) { return keepsUnwatchedEviction(tx, a.place) },
+	} {
+		if left, err := hasLeftSource(); err != nil || left {
+			return 0, err
+		}
+	}
+	sources, err := selectMirrorSources(tx, Location{a.daemonNo, FolderPath(a.was)})
+	if err != nil || len(sources) != 1 {
+		return 0, err
+	}
+	source := sources[0].place()
+	absences, err := selectAbsences(tx, a.key)
+	if err != nil || slices.ContainsFunc(absences, func(b *absence) bool { return b.place == source }) {
+		return 0, err
+	}
+	now, listed, err := selectSummary(tx, source)
+	if err != nil || !listed || !intact(now) {
+		return 0, err
+	}
+	return source.daemonNo, nil
 }
 
 // Sequel is what has become of a copy that had an alert.

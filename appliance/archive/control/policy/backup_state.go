@@ -196,7 +196,8 @@ func (j *backupJudge) lost() finding {
 	if len(list) == 0 {
 		return finding{}
 	}
-	if name := list[0].Name; len(j.folders.byName[name]) > 0 {
+	wasCopied := slices.ContainsFunc(j.absent[list[0].Key], func(a copies.Absence) bool { return a.DaemonNo == j.target.No })
+	if name := list[0].Name; len(j.folders.byName[name]) > 0 && !wasCopied {
 		return finding{BackupLost, "the last changes to " + named(name, len(list)) + " were deleted before they were copied; an earlier version is left",
 			j.policyCommand("forget")}
 	}

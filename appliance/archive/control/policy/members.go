@@ -96,10 +96,12 @@ func (w *world) track(p *Policy) (changes []memberChange) {
 		if k.policyNo != p.No {
 			continue
 		}
-		// The hold of a folder's present state also stands for the earlier one, so that its approval settles both.
-		isHeld := atSource[m.resourceID] && len(w.refreshHolds[sourceResource{p.No, m.resourceID}]) > 0
+		// The policy keeps the present state of an edited folder, also if the earlier one has lost its copies. Their loss has its own alert.
+		wasLostAtSource := m.dropped || slices.ContainsFunc(w.absent[k.content], func(a copies.Absence) bool { return a.DaemonNo == sourceNo })
+		isHeld := len(w.refreshHolds[sourceResource{p.No, m.resourceID}]) > 0
+		isSuperseded := atSource[m.resourceID] && (isHeld || !wasLostAtSource)
 		switch c := listed[k.content]; {
-		case c == nil && (hashing || len(w.absent[k.content]) > 0 && !isHeld || w.beingEvicted(k.content)), c != nil && p.source(c) != nil:
+		case c == nil && (hashing || len(w.absent[k.content]) > 0 && !isSuperseded || w.beingEvicted(k.content)), c != nil && p.source(c) != nil:
 			continue
 		case c == nil, atSource[m.resourceID], w.stillHas(p, m, c), w.wasGivenUp(c, sourceNo):
 			m = member{} // it is gone everywhere and dismissed, edited into other content, no longer selected, or evicted
