@@ -271,6 +271,8 @@ func (d *deployment) verdictOn(t *truth, task shape.Task) string {
 		return "equal"
 	case saysUnknown && (t.excused || !d.stream): // an agent drops the ends of its own shutdown
 		return "says unknown"
+	case saysUnknown && t.state == "retry": // it never ran again, and the log cannot show which killed worker had prefetched it
+		return "says unknown"
 	case t.excused && task.State == "failure" && lostRedis.MatchString(cli.Text(task.Exception)+cli.Text(task.Traceback)):
 		return "equal"
 	case task.State == "" && t.excused:
