@@ -200,7 +200,12 @@ func checkTrashName(p *Peer, dir string, s *File) *pb.ErrorDetail {
 // copyToMove has a move within one file system copy its files, unless the operator chose otherwise: linked ones would have two
 // names, and not be given up. A refusal would also hit two mounts of one file system, between which no link can be made.
 func (f *Facts) copyToMove() {
-	if f.copiesToMove = f.EvictAfter && !f.ChoseStage && !f.AllowLibraryLinks && f.sharesBytes(); f.copiesToMove {
+	if !f.EvictAfter || f.ChoseStage || f.AllowLibraryLinks || !f.mayShareBytes() {
+		return
+	}
+	// In doubt it copies, because a busy disk can look like two at the preview and like one at the start.
+	outbox := f.outboxRoot()
+	if f.copiesToMove = mayShareFilesystem(outbox, f.receiveRoot(), f.deltaBytes(outbox)); f.copiesToMove {
 		f.Policies.StageMethods = slices.DeleteFunc(f.Policies.StageMethods, func(m pb.MaterializeMethod) bool {
 			return m == pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK
 		})

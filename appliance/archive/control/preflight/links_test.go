@@ -45,3 +45,23 @@ func TestWhichHardLinksARepairReaches(t *testing.T) {
 		}
 	}
 }
+
+func TestAMoveCopiesUnlessItsDisksAreKnownToDiffer(t *testing.T) {
+	for name, c := range map[string]struct {
+		sourceFree, targetFree, targetSize uint64
+		copies                             bool
+	}{
+		"an idle disk":             {1 << 39, 1 << 39, 1 << 40, true},
+		"a busy disk":              {1 << 39, 1<<39 - 10<<30, 1 << 40, true},
+		"a full disk and its twin": {0, 1 << 39, 1 << 40, false},
+		"disks of two sizes":       {1 << 39, 1 << 39, 1 << 41, false},
+	} {
+		f := good()
+		from, to := f.outboxRoot(), f.receiveRoot()
+		from.TotalBytes, from.FreeBytes, to.TotalBytes, to.FreeBytes = 1<<40, c.sourceFree, c.targetSize, c.targetFree
+		f.EvictAfter = true
+		if f.copyToMove(); f.copiesToMove != c.copies {
+			t.Errorf("%s: it copies: %t", name, f.copiesToMove)
+		}
+	}
+}

@@ -29,6 +29,17 @@ func (f *Facts) sparseKept(e *pb.StorageEntry) bool {
 // links, carried by hard links where outbox and receive root are on one file system, and not copied into their place. No
 // message says whether roots of two daemons are on one file system; the same size with the same room left does.
 func (f *Facts) sharesBytes() bool {
+	if !f.mayShareBytes() {
+		return false
+	}
+	from, to := f.outboxRoot(), f.receiveRoot()
+	apart := max(from.GetFreeBytes(), to.GetFreeBytes()) - min(from.GetFreeBytes(), to.GetFreeBytes())
+	// The free space of a busy disk differs between two queries. A policy's copy would not count if linked, so the size decides.
+	return f.OfPolicy || apart <= max(from.GetTotalBytes()/1000, 64<<20)
+}
+
+// mayShareBytes is sharesBytes without regard to the free space.
+func (f *Facts) mayShareBytes() bool {
 	if f.Operation != transfer || f.stageMethod() != pb.MaterializeMethod_MATERIALIZE_METHOD_HARDLINK || !f.bringsLinkable() ||
 		!f.Route.shared() {
 		return false
@@ -38,10 +49,8 @@ func (f *Facts) sharesBytes() bool {
 	default:
 		return false
 	}
-	from, to := f.outboxRoot(), f.receiveRoot()
-	apart := max(from.GetFreeBytes(), to.GetFreeBytes()) - min(from.GetFreeBytes(), to.GetFreeBytes())
-	// The free space of a busy disk differs between two queries. A policy's copy would not count if linked, so the size decides.
-	return from.GetTotalBytes() != 0 && from.GetTotalBytes() == to.GetTotalBytes() && (f.OfPolicy || apart <= max(from.GetTotalBytes()/1000, 64<<20))
+	size := f.outboxRoot().GetTotalBytes()
+	return size != 0 && size == f.receiveRoot().GetTotalBytes()
 }
 
 // shared reports whether the files would come over a shared directory. Every other way makes copies of them.
