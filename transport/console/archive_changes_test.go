@@ -35,16 +35,17 @@ func TestChangedAndTouchedCopiesAreExplained(t *testing.T) {
 		})
 	}
 
-	file := r.attic.Path(appliancetest.ContentRoot, "holiday/beach/2.jpg")
+	// The page names the first touched file, and all are touched if the source removes its links to them late.
+	file := r.attic.Path(appliancetest.ContentRoot, "holiday/beach/1.jpg")
 	was, err := os.Stat(file)
 	must(err)
-	must(os.WriteFile(file+".new", bytes.Repeat([]byte("b"), 1024), 0o644))
+	must(os.WriteFile(file+".new", bytes.Repeat([]byte("a"), 2048), 0o644))
 	must(os.Chtimes(file+".new", time.Time{}, was.ModTime()))
 	must(os.Rename(file+".new", file))
 	listed("(touched)")
-	r.get(content.path).shows("by its job", "touched since", "holiday/beach/2.jpg has a new inode or ctime", "Next scrub Queued")
+	r.get(content.path).shows("by its job", "touched since", "holiday/beach/1.jpg has a new inode or ctime", "Next scrub Queued")
 
 	must(os.Chtimes(file, time.Time{}, time.Unix(1e9, 0)))
 	listed("(changed)")
-	r.get(content.path).shows("Changed since it was verified", "holiday/beach/2.jpg was modified or missing", "Next scrub Queued").lacks("by its job")
+	r.get(content.path).shows("Changed since it was verified", "holiday/beach/1.jpg was modified or missing", "Next scrub Queued").lacks("by its job")
 }
