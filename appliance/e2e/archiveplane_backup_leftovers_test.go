@@ -23,15 +23,21 @@ import (
 // approveAll approves the held refreshes of a backup.
 func (r *backupRig) approveAll(policy string) {
 	r.t.Helper()
-	var plan shape.PolicyPlan
-	r.Do("POST", "/archive/policies/"+policy+"/dry-run", nil, 200, &plan)
-	var previews []string
-	for _, item := range plan.Items {
-		for _, h := range item.Held {
-			previews = append(previews, h.PreviewID)
+	r.Eventually("an approval of the current previews", func() bool {
+		var plan shape.PolicyPlan
+		r.Do("POST", "/archive/policies/"+policy+"/dry-run", nil, 200, &plan)
+		var previews []string
+		for _, item := range plan.Items {
+			for _, h := range item.Held {
+				previews = append(previews, h.PreviewID)
+			}
 		}
-	}
-	r.Do("POST", "/archive/policies/"+policy+"/approve", fields{"previews": previews}, 200, nil)
+		status, body := r.Admin("POST", "/archive/policies/"+policy+"/approve", fields{"previews": previews})
+		if status != 200 && status != 409 { // 409: a hold was judged again meanwhile, and has a new preview
+			r.t.Fatalf("the approval was answered with %d: %s", status, body)
+		}
+		return status == 200
+	})
 }
 
 // seedByRsync makes the copy that a user has before Signalbox.
