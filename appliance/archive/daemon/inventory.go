@@ -403,7 +403,13 @@ func (d *Daemon) treeAt(ctx context.Context, q *pb.InventoryQuery, at place) (*b
 			return tree, nil
 		}
 	}
-	tree, err := d.o.Inventory.ContentTree(ctx, id, backend.TreeOptions{CachedOnly: true, Pin: true})
+	return d.hashedTree(ctx, id, backend.TreeOptions{Pin: true})
+}
+
+// hashedTree fails with BUSY for content that must be read first, and starts that reading, so that a later query succeeds.
+func (d *Daemon) hashedTree(ctx context.Context, id string, o backend.TreeOptions) (*backend.Tree, error) {
+	o.CachedOnly = true
+	tree, err := d.o.Inventory.ContentTree(ctx, id, o)
 	if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_BUSY {
 		d.identify(Reading{ResourceID: id})
 	}

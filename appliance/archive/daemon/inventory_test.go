@@ -239,6 +239,20 @@ func TestContentTreeStream(t *testing.T) {
 	})
 }
 
+func TestASharingQueryHasTouchedContentHashed(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newRig(t)
+		r.content.trees = map[string]*backend.Tree{"films": tree("films", &files{})}
+		r.content.busy, r.content.hashed = map[string]bool{"films": true}, make(chan string, 1)
+		r.start()
+		c := query(pb.InventoryScope_INVENTORY_SCOPE_SHARING, func(q *pb.InventoryQuery) { q.ResourceIds = []string{"films"} })
+		if e := lastOf(r.accept().answer(c)).GetError(); e.GetCode() != pb.ErrorCode_ERROR_CODE_BUSY {
+			t.Fatalf("while it is not hashed: %v", e)
+		}
+		await(t, "the hashing", r.content.hashed)
+	})
+}
+
 func TestChangesWhileATreeIsTold(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)

@@ -33,7 +33,7 @@ func (d *Daemon) sharing(ctx context.Context, q *pb.InventoryQuery) (l listing, 
 
 // markFiles begins with the largest files, which other torrents are most likely to have.
 func (d *Daemon) markFiles(ctx context.Context, resourceID string) (*pb.Sharing, error) {
-	tree, err := d.o.Inventory.ContentTree(ctx, resourceID, backend.TreeOptions{CachedOnly: true, NoSharers: true})
+	tree, err := d.hashedTree(ctx, resourceID, backend.TreeOptions{NoSharers: true})
 	if err != nil {
 		return nil, err
 	}

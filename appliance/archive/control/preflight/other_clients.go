@@ -25,9 +25,10 @@ const (
 
 // otherClientFacts are what is known of the torrents that other daemons have on the source's machine.
 type otherClientFacts struct {
-	otherClient otherTorrent // zero: none would lose a file, as far as is known
-	unsearched  string       // why a client's files were not compared with the source's; "": all were
-	unreachable string       // a daemon that is online and cannot use its client; "": none
+	otherClient otherTorrent    // zero: none would lose a file, as far as is known
+	searchBusy  *pb.ErrorDetail // of a daemon that can compare the files later; nil: none
+	unsearched  string          // why a client's files were not compared with the source's; "": all were
+	unreachable string          // a daemon that is online and cannot use its client; "": none
 }
 
 // otherTorrent would lose files by the eviction.
@@ -169,6 +170,9 @@ func (p *collector) askSharing(ctx context.Context, f *Facts, peer *Peer, q *pb.
 		f.unreachable = peer.Name
 		return nil, clientIsDown(peer.Name), err
 	}
+	if d.GetCode() == pb.ErrorCode_ERROR_CODE_BUSY {
+		f.searchBusy = d
+	}
 	if answer == nil {
 		return nil, fmt.Sprintf("daemon %s could not check its files", peer.Name), err
 	}
@@ -286,6 +290,9 @@ func checkOtherClient(f *Facts) *pb.ErrorDetail {
 	switch {
 	case f.isAttended():
 		return nil
+	case f.searchBusy != nil && !f.otherClient.isCertain():
+		// Names and sizes are a poor substitute for a response that is about to come.
+		return f.searchBusy
 	case f.otherClient.daemon == "" && f.unreachable != "" && f.Operation == evict:
 		// The client may have got a cross-seed since its last list.
 		return failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "start that client, or evict by hand "+term.ByEviction,
