@@ -51,7 +51,7 @@ const CapMounts = "inventory.mounts"
 // CapSharing gates the queries by which one daemon finds its torrents that use the files of another.
 const CapSharing = "content.sharing"
 
-// CapBesideTorrents gates trees that have torrents below them. An older control's policies would evict those.
+// CapBesideTorrents gates trees that have other resources below them. An older control's policies would evict those.
 const CapBesideTorrents = "content.beside_torrents"
 
 // CapFolders gates jobs on folders that are in use, renames, folders of more than 200,000 files, and purges that are proven file

@@ -31,3 +31,23 @@ func TestABackupIsNotSafeOnceARestoreBesideIsEdited(t *testing.T) {
 	r.are(verified)
 	r.mirrors(s, "desk/Thesis")
 }
+
+func TestABackupIsNotSafeOnceAFileIsAddedToARestoreBeside(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/home/Thesis")
+	s.shell(t, `mkdir chapters; echo one > chapters/1`)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.restoreDirectory(shape.NewRestore{Path: s.path, Beside: true})
+	r.idle()
+	r.are(verified)
+
+	s.shell(t, `cd restored-*; echo new > summary`)
+	r.neverSafe = true
+	r.are(`at_risk: "restored-`)
+
+	r.neverSafe = false
+	s.shell(t, `mv restored-*/summary .`)
+	r.are(verified)
+}

@@ -1187,7 +1187,7 @@ type ResourceSummary struct {
 	AttributesRevision string `protobuf:"bytes,71,opt,name=attributes_revision,json=attributesRevision,proto3" json:"attributes_revision,omitempty"`
 	// Of a plain tree: a hash over the RootLinks that name it. Empty or 64 lowercase hex digits. Only with content.whole_directory.
 	LinksRevision string `protobuf:"bytes,72,opt,name=links_revision,json=linksRevision,proto3" json:"links_revision,omitempty"`
-	// A plain tree with torrents below it, whose files are no part of it. Listed only to a control that accepts content.beside_torrents.
+	// A plain tree with other resources below it, whose files are no part of it. Listed only to a control that accepts content.beside_torrents.
 	HoldsTorrents bool `protobuf:"varint,73,opt,name=holds_torrents,json=holdsTorrents,proto3" json:"holds_torrents,omitempty"`
 	// The file systems other than its root's that its files lie on, at most 16. Sent only to a control that accepts inventory.mounts.
 	Mounts        []*Mount `protobuf:"bytes,74,rep,name=mounts,proto3" json:"mounts,omitempty"`

@@ -171,8 +171,8 @@ type Tree struct {
 	// Others are the directories and what cannot be carried, sorted by path, with the indices that follow those of Files. They
 	// are no part of identity, content revision and totals. nil: the backend tells of none.
 	Others FileList
-	// HoldsTorrents: the content of torrents lies below its directory, and is no part of it.
-	HoldsTorrents bool
+	// HoldsOthers: other resources lie below its directory, and are no part of it.
+	HoldsOthers bool
 	// Odd is why a peer without archive.CapTree cannot be told of this tree; nil if it can.
 	Odd error
 	// FinalPath gives the path below the content root that a complete file has, by its place in Files; nil: the entry's own, below

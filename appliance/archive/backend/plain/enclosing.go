@@ -2,13 +2,8 @@ package plain
 
 import "strings"
 
-// enclosing collects, for each directory at the top of a root, the resources that lie below it.
-type enclosing map[place]*enclosed
-
-type enclosed struct {
-	paths      map[string]bool // below the root
-	hasTorrent bool
-}
+// enclosing collects, for each directory at the top of a root, the paths of the resources that lie below it.
+type enclosing map[place]map[string]bool
 
 func (e enclosing) add(r *resource) {
 	if r.root < 0 {
@@ -17,20 +12,18 @@ func (e enclosing) add(r *resource) {
 	name, _, _ := strings.Cut(r.top(), "/")
 	p := place{r.root, name}
 	if e[p] == nil {
-		e[p] = &enclosed{paths: map[string]bool{}}
+		e[p] = map[string]bool{}
 	}
-	e[p].paths[r.top()] = true
-	e[p].hasTorrent = e[p].hasTorrent || r.torrent != nil
+	e[p][r.top()] = true
 }
 
-// leftOut returns what the tree of a directory with torrents below it leaves to other resources; nil if it has none below it, or
-// is a resource already.
+// leftOut returns what the tree of a directory leaves to other resources; nil if it has none below it, or is a resource already.
 func (e enclosing) leftOut(top place) map[string]bool {
-	if below := e[top]; below != nil && below.hasTorrent && !below.paths[top.dir] {
-		return below.paths
+	if e[top][top.dir] {
+		return nil
 	}
-	return nil
+	return e[top]
 }
 
-// holdsTorrents reports a tree that consists of the files beside torrents.
-func (r *resource) holdsTorrents() bool { return r.leftOut != nil }
+// holdsOthers reports a tree that consists of the files beside other resources: torrents, and trees that a job has put there.
+func (r *resource) holdsOthers() bool { return r.leftOut != nil }

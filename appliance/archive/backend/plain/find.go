@@ -68,8 +68,8 @@ func (r *resource) isWanted(w backend.Wanted) bool {
 }
 
 // isNoContent reports a tree that is gone since the root was read, or is empty and nobody's own: lost+found,
-// or a directory that only holds torrents.
+// or a directory that only holds other resources.
 func (r *resource) isNoContent(s *snapshot, err error) bool {
-	needsFiles := r.top() == "lost+found" || r.holdsTorrents()
+	needsFiles := r.top() == "lost+found" || r.holdsOthers()
 	return r.torrent == nil && (beneath.IsNotFound(err) || err == nil && needsFiles && len(s.files) == 0)
 }

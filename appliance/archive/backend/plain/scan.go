@@ -34,7 +34,7 @@ type resource struct {
 	link    bool        // a symbolic link there
 	asOf    time.Time   // of a folder as it was; zero: as it is
 
-	leftOut map[string]bool // of a tree with torrents below it: the places of other resources, below the root
+	leftOut map[string]bool // of a tree with other resources below it: their places, below the root
 
 	// Of a folder as its original was.
 	storedAs string                      // its present name, if name is an earlier one
@@ -129,7 +129,7 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 	}
 	for _, p := range tops {
 		r := &resource{id: treeID(b.o.Roots[p.root].ID, p.dir), root: p.root, name: p.dir, leftOut: maps.Clone(below.leftOut(p))}
-		if occupied[p] && !r.holdsTorrents() {
+		if occupied[p] && !r.holdsOthers() {
 			continue
 		}
 		if err := add(r, nil, nil); err != nil {

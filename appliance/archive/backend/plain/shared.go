@@ -53,7 +53,7 @@ func (b *Backend) sharedWith(ctx context.Context, s *snapshot) ([]string, error)
 }
 
 func (r *resource) overlapsOther(other *resource) bool {
-	return other.id != r.id && other.root >= 0 && !r.holdsTorrents() && !other.holdsTorrents() && overlap(other, r)
+	return other.id != r.id && other.root >= 0 && !r.holdsOthers() && !other.holdsOthers() && overlap(other, r)
 }
 
 // overlap reports whether the places of two resources are the same or one inside the other.

@@ -52,7 +52,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	if r.root >= 0 {
 		m.ContentRootId, m.RelativeDir = b.o.Roots[r.root].ID, r.dir
 	}
-	m.HoldsTorrents = r.holdsTorrents()
+	m.HoldsTorrents = r.holdsOthers()
 	sum := summary{message: m}
 	if r.torrent != nil {
 		if mi, err := b.metainfo(r.torrent); err == nil {

@@ -138,7 +138,7 @@ func (w walker) addDir(ctx context.Context, dir *diskFile) error {
 }
 
 func (w walker) addChild(ctx context.Context, p string) error {
-	if w.res.holdsTorrents() && w.res.leftOut[w.res.onDisk(p)] {
+	if w.res.holdsOthers() && w.res.leftOut[w.res.onDisk(p)] {
 		return nil
 	}
 	if pathrule.CheckSpelled(p) != nil { // only a length can be wrong with what a file system gave

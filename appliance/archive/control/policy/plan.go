@@ -493,7 +493,7 @@ func (pl *planner) due(c *copies.Content) (bool, string) {
 	case source.Summary.GetPartialSelection():
 		return false, "policies do not evict a torrent of which only some files are selected"
 	case source.Summary.GetHoldsTorrents():
-		return false, "policies do not evict the files beside torrents"
+		return false, "policies do not evict the files beside torrents or transferred folders"
 	case !source.Sound():
 		return false, "it is not intact, so the copies cannot be checked against it"
 	case slices.ContainsFunc(c.Held, func(r *copies.Relation) bool { return r.Captured.Count == r.Same }):

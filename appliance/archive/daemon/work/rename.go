@@ -28,7 +28,7 @@ func (w *Worker) prepareRename(ctx context.Context, t *daemon.Task) (*pb.VerifyE
 	if err != nil {
 		return nil, err
 	}
-	if tree.Header.GetTorrent() != nil || tree.Files.Len() == 0 || len(tree.Header.GetSharedWith()) > 0 || tree.HoldsTorrents {
+	if tree.Header.GetTorrent() != nil || tree.Files.Len() == 0 || len(tree.Header.GetSharedWith()) > 0 || tree.HoldsOthers {
 		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "only a folder whose files no torrent uses can be renamed")
 	}
 	old := path.Join(tree.Location.Dir, top(tree.Files.Entry(0).GetPath()))
