@@ -3,6 +3,8 @@ package e2e
 import (
 	"os"
 	"testing"
+
+	"signalbox/transport/api/shape"
 )
 
 // transferInto copies the new folder "holiday" from the target into the source's directory "photos".
@@ -35,7 +37,7 @@ func (r folderRig) copiesANewPhoto() {
 	r.quiet()
 }
 
-func TestFilesBesideATransferredFolderAreCopied(t *testing.T) {
+func TestFilesBesideATransferredFolderAreCopiedAndRestored(t *testing.T) {
 	r := startFolderRig(t, true)
 	r.transferInto()
 	must(t, os.RemoveAll(r.to.at("holiday")))
@@ -45,6 +47,11 @@ func TestFilesBesideATransferredFolderAreCopied(t *testing.T) {
 
 	r.copiesANewPhoto()
 	sameTree(t, r.to.at("photos/holiday"), r.from.at("photos/holiday"))
+
+	must(t, os.RemoveAll(r.from.at("photos")))
+	r.restoreDirectory(shape.NewRestore{Path: r.from.at("")})
+	r.has(r.from, "photos/new.jpg", "new")
+	r.has(r.from, "photos/holiday/a", "beach")
 }
 
 func TestAFolderIsStillCopiedAfterATransferIntoIt(t *testing.T) {

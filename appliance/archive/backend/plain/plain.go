@@ -17,7 +17,7 @@
 //
 // A top-level entry of a root in which no torrent was found is a resource of its own. Its identity is the tree
 // fingerprint; it needs the digest of every file, so it is known once ContentTree or Check has read them, and as long as
-// the hash cache knows the files. A top-level directory with torrents somewhere below is a resource of its other files,
+// the hash cache knows the files. A top-level directory with resources somewhere below is a resource of its other files,
 // if it has any.
 //
 // Only regular files and symbolic links count for the identity. Directories, and what cannot be carried (special files, and
