@@ -302,6 +302,9 @@ func TestAChangeReadsOnlyWhatChanged(t *testing.T) {
 		r.from.put("big/00.jpg", text)
 		r.plans("big met")
 	}
+	// Both the daemon and the server's hourly work would have begun a scrub by then.
+	r.anHourPasses()
+	r.plans("big met")
 	if again := scrubbed(); again != once {
 		t.Errorf("an edit has had the source scrubbed again: %s after %s", again, once)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/control/copies"
 )
 
@@ -201,8 +202,12 @@ func (x Copy) CorruptFiles() (names []string) {
 	return names
 }
 
-// ScrubQueued reports a copy that is to be read again because of a change, and whose daemon has not begun to.
+// ScrubQueued reports a copy that is to be read again because of a change, and whose daemon has not begun to. Of a changed folder
+// only its daemon knows that: it queues no scrub for the edits of a source.
 func (x Copy) ScrubQueued() bool {
+	if x.Change() == string(copies.Changed) && archive.IsFolderID(x.ResourceID) {
+		return false
+	}
 	return x.SinceRead != nil && x.Complete && x.RottenFiles == 0 && (x.Scrub == nil || !x.Scrub.Running)
 }
 

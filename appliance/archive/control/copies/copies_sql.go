@@ -279,17 +279,22 @@ func selectOverdue(tx store.Reader, daemonNo int64, before time.Time, limit int)
 // job that will read it. An order that brought no report is repeated.
 func selectDueSources(tx store.Reader, daemonNo int64, due time.Time, limit int) (ids []string, err error) {
 	err = store.Each(tx, func(row *store.Row) error {
-		var b []byte
-		if err := row.Scan(&b); err != nil {
+		var summary, report []byte
+		if err := row.Scan(&summary, &report); err != nil {
+			return err
+		}
+		told, err := readReport(report)
+		// An edit ends the verification, but the daemon still scrubs the folder by the age of its last scrub.
+		if err != nil || told.GetEndedAt().AsTime().After(due.Add(-grace)) {
 			return err
 		}
 		m := &pb.ResourceSummary{}
-		_, err := archive.ReadStored(b, m)
+		_, err = archive.ReadStored(summary, m)
 		if err == nil && readable(m) && len(ids) < limit {
 			ids = append(ids, m.GetResource().GetResourceId())
 		}
 		return err
-	}, `SELECT r.summary FROM daemon_resources r LEFT JOIN archive_copies c USING (daemon_no, resource_id)
+	}, `SELECT r.summary, c.report FROM daemon_resources r LEFT JOIN archive_copies c USING (daemon_no, resource_id)
 		WHERE r.daemon_no = ?1 AND r.absent = 0 AND c.rotten_since IS NULL AND substr(coalesce(c.verified_key, ''), 6) <> `+digestOf+`
 			AND coalesce(c.scrubbed_at, 0) < ?3 AND coalesce(c.ordered_at, 0) < iif(c.report IS NULL, ?4, ?3)
 			AND iif(substr(c.sent_key, 6) = `+digestOf+`, c.sent_at < ?2,

@@ -23,12 +23,15 @@ func TestSourcesAreScrubbedBeforeTheirProofExpires(t *testing.T) {
 		sent, scrubbed int // days ago; 0: never
 		keptBy         int
 		single, coming bool
+		edited         bool
 		want           bool
 	}{
 		{name: "carried long ago", sent: 82, want: true},
 		{name: "carried lately", sent: 80, keptBy: policy},
 		{name: "its daemon scrubs it by itself", sent: 200, scrubbed: 30},
 		{name: "its daemon has lost the record", sent: 200, scrubbed: 83, want: true},
+		{name: "edited since its daemon scrubbed it", scrubbed: 30, edited: true, keptBy: policy},
+		{name: "edited, and its daemon has lost the record", scrubbed: 83, edited: true, keptBy: policy, want: true},
 		{name: "counted by a policy", keptBy: policy, want: true},
 		{name: "about to be copied", keptBy: policy, single: true},
 		{name: "still downloading", keptBy: policy, coming: true},
@@ -54,7 +57,11 @@ func TestSourcesAreScrubbedBeforeTheirProofExpires(t *testing.T) {
 			})
 		}
 		if c.scrubbed > 0 {
-			r.report(&pb.CopyReport{Resource: ref, ReadAt: timestamppb.New(ago(c.scrubbed))})
+			at := timestamppb.New(ago(c.scrubbed))
+			r.report(&pb.CopyReport{Resource: ref, ReadAt: at, EndedAt: at})
+		}
+		if c.edited {
+			r.write(func(tx *store.Tx) error { return endReadings(tx, place{1, ref.ResourceId}, time.Now()) })
 		}
 		if c.keptBy > 0 {
 			run(`INSERT INTO archive_policy_content (batch_no, content, resource_id, dropped) VALUES (?, ?, ?, 0)`, c.keptBy, KeyOf(ref.Identity), ref.ResourceId)
@@ -67,7 +74,7 @@ func TestSourcesAreScrubbedBeforeTheirProofExpires(t *testing.T) {
 			run(`UPDATE daemon_resources SET summary = ? WHERE daemon_no = 1 AND resource_id = ?`, b, ref.ResourceId)
 		}
 	}
-	for _, want := range []int{3, 0} {
+	for _, want := range []int{4, 0} {
 		if n, err := r.OrderOverdue(t.Context()); n != want || err != nil {
 			t.Errorf("ordered %d, want %d: %v", n, want, err)
 		}

@@ -262,7 +262,7 @@ func (s *Scrubber) check(ctx context.Context, m *pb.ResourceSummary) (*reading, 
 		switch r.become(d.state, d.path); {
 		case d.state != asRead && !whole(m) && isTorrent:
 			r.Queued = ""
-		case d.state == changed && r.inUse():
+		case r.isEdited(m):
 		case d.state != asRead && d.digest != r.Queued:
 			r.Queued, r.due = d.digest, true
 		case d.state == asRead && !isTorrent && archive.Identified(id) && r.Whole && r.bytes <= m.GetLogicalBytes():

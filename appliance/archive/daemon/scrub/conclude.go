@@ -74,6 +74,7 @@ func (p *pass) putReading(tx *store.Tx, d difference) error {
 	if err != nil {
 		return err
 	}
+	r.Sent = r.Sent || p.Sent
 	r.renew(backend.Location{RootID: p.Root, Dir: p.Dir}, p.Selection, !p.Partial, d)
 	if err := p.storeReading(tx, r); err != nil {
 		return err

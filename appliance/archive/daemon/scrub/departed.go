@@ -37,7 +37,7 @@ func (s *Scrubber) noteDeparted(ctx context.Context, c *record, tree *backend.Tr
 		return err
 	}
 	// A source is left to its policy, which renames the copies and then compares them with it.
-	if neverRead := r.Root == ""; neverRead || r.inUse() {
+	if neverRead := r.Root == ""; neverRead {
 		return nil
 	}
 	// The policy does neither for a folder that is known to be corrupt, and a repair needs the copies under the same name.

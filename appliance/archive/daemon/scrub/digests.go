@@ -131,14 +131,26 @@ func (s *Scrubber) StagedFolder(ctx context.Context, tree *backend.Tree, sent fu
 		// The edits are why the job runs, so they are not reported.
 		maps.DeleteFunc(c.Findings, func(path string, f finding) bool { return !archive.IsRot(f.Kind) && f.Kind != found[path].Kind })
 		findings, c.Gone = c.Findings, false
+		isFirst := tree.IsFolder() && !c.Sent
+		c.Sent = tree.IsFolder()
 		if !c.pending.changes() {
-			return c.Tree != fingerprint, nil
+			return isFirst || c.Tree != fingerprint, nil
 		}
 		c.keepPlace(place)
 		return true, nil
 	})
-	if err != nil || len(findings) == 0 {
+	if err != nil {
 		return err
+	}
+	if err := refuseCorrupt(tree, findings, sent); err != nil {
+		return err
+	}
+	return s.settleEdits(ctx, tree)
+}
+
+func refuseCorrupt(tree *backend.Tree, findings map[string]finding, sent func(index uint32) bool) error {
+	if len(findings) == 0 {
+		return nil
 	}
 	for _, e := range regularFiles(tree) {
 		if sent(e.GetIndex()) && archive.IsRot(findings[e.GetPath()].Kind) {

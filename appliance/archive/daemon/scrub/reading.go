@@ -58,8 +58,16 @@ type readingState struct {
 	Received bool `json:"received,omitempty"`
 }
 
-// inUse reports a folder that is only a source. Edits are its owner's daily work, so they are no reason to read all of it again.
-func (r *readingState) inUse() bool { return r.Sent && !r.Received }
+// inUse reports a folder that is only a source, and has not been missing. Edits are its owner's daily work, so they are no reason to
+// read all of it again.
+func (r *readingState) inUse() bool { return r.Sent && !r.Received && r.missingAt.IsZero() }
+
+// isEdited reports such a folder that is listed with other content, or not hashed yet. The job that sends the edits settles them;
+// none would come for a folder whose content is the same.
+func (r *readingState) isEdited(m *pb.ResourceSummary) bool {
+	tree := m.GetResource().GetIdentity().GetTreeFingerprint()
+	return r.inUse() && r.State == changed && (tree == "" || tree != r.Tree)
+}
 
 // readFile is a regular file that is not empty.
 type readFile struct {
@@ -129,20 +137,37 @@ func (s *Scrubber) Staged(ctx context.Context, tree *backend.Tree, sent func(ind
 func (s *Scrubber) recordReading(ctx context.Context, tree *backend.Tree, read map[string]beneath.Stat, proven bool) error {
 	id := tree.Header.GetResource().GetResourceId()
 	_, err := s.revise(ctx, id, func(r *reading) (bool, error) {
-		if tree.State != nil {
-			r.Sent, r.Received = r.Sent || !proven, r.Received || proven
-		}
-		if !proven && r.version > 0 && (r.Whole || r.State != asRead) && (!r.inUse() || r.State != changed) {
+		r.Received = r.Received || proven && tree.IsFolder()
+		if !proven && r.version > 0 && (r.Whole || r.State != asRead) {
 			return false, nil
 		}
-		whole := true
-		d, err := s.compare(tree.Location.RootID, func(do func(readFile) error) (err error) {
-			whole, err = s.access(ctx).merge(r).follow(tree, read, proven, do)
-			return err
-		})
-		r.renew(tree.Location, tree.SelectionToken(), whole, d)
-		return true, err
+		return true, s.followTree(ctx, r, tree, read, proven)
 	})
+	return err
+}
+
+// settleEdits takes the edited files of a source into its reading, as the backend has hashed them for a job.
+func (s *Scrubber) settleEdits(ctx context.Context, tree *backend.Tree) error {
+	_, err := s.revise(ctx, tree.Header.GetResource().GetResourceId(), func(r *reading) (bool, error) {
+		if r.version == 0 || !tree.IsFolder() {
+			return false, nil
+		}
+		r.Sent = true
+		if !r.inUse() || r.State != changed {
+			return false, nil
+		}
+		return true, s.followTree(ctx, r, tree, nil, false)
+	})
+	return err
+}
+
+func (s *Scrubber) followTree(ctx context.Context, r *reading, tree *backend.Tree, read map[string]beneath.Stat, proven bool) error {
+	whole := true
+	d, err := s.compare(tree.Location.RootID, func(do func(readFile) error) (err error) {
+		whole, err = s.access(ctx).merge(r).follow(tree, read, proven, do)
+		return err
+	})
+	r.renew(tree.Location, tree.SelectionToken(), whole, d)
 	return err
 }
 

@@ -159,6 +159,59 @@ func TestStagingDoesNotMakeAChangeRight(t *testing.T) {
 	})
 }
 
+func TestAnEditOfASourceQueuesNoScrub(t *testing.T) {
+	edit := func(r *rig) { r.flip("films/b", 0, time.Hour) }
+	for name, c := range map[string]struct {
+		do       func(r *rig, id string)
+		isQueued bool
+	}{
+		"edited":  {do: func(r *rig, _ string) { edit(r) }},
+		"deleted": {do: func(r *rig, _ string) { r.must(os.Remove(filepath.Join(r.dir, "films/b"))) }},
+		"touched": {do: func(r *rig, _ string) { r.link("films/b") }, isQueued: true},
+		"the same bytes under another mtime": {isQueued: true, do: func(r *rig, _ string) {
+			r.must(os.Chtimes(filepath.Join(r.dir, "films/b"), time.Time{}, time.Unix(1e9, 0)))
+		}},
+		"seen missing": {isQueued: true, do: func(r *rig, _ string) {
+			away := filepath.Join(r.torrents, "away")
+			r.must(os.Rename(filepath.Join(r.dir, "films"), away))
+			r.listed(false)
+			r.must(os.Rename(away, filepath.Join(r.dir, "films")))
+			edit(r)
+		}},
+		"also a copy": {isQueued: true, do: func(r *rig, id string) {
+			r.must(r.Verified(r.t.Context(), r.hashed(id), nil))
+			edit(r)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(r *rig) {
+				r.ack.ScrubHours = "02:00-03:00 UTC"
+				id := r.films()
+				r.must(r.send(r.hashed(id)))
+				r.scrubbed(id)
+				r.lists(asRead, "")
+				c.do(r, id)
+				r.listed(false)
+				tree := r.hashed(id)
+				r.reads.Store(0)
+				if r.listed(false).GetReadState() == asRead {
+					r.t.Fatal("the difference is not listed")
+				}
+				r.after(3*time.Hour, id)
+				if n := r.reads.Load(); n > 0 != c.isQueued {
+					r.t.Fatalf("%d files were read", n)
+				}
+				r.must(r.send(tree))
+				r.lists(asRead, "")
+				r.reads.Store(0)
+				if r.after(100*day, id); r.reads.Load() == 0 {
+					r.t.Error("it is not scrubbed by age")
+				}
+			})
+		})
+	}
+}
+
 func TestRoutineListingsLetDisksSleep(t *testing.T) {
 	bubble(t, func(r *rig) {
 		id := r.films()

@@ -45,6 +45,8 @@ type state struct {
 	Suspects map[string]suspect `json:"suspects,omitempty"`
 	// Source: control has sent suspects, so the folder has a copy that a refresh compares it with.
 	Source bool `json:"source,omitempty"`
+	// Sent: a job has copied the folder from here. A reading that is made later takes this over.
+	Sent bool `json:"sent,omitempty"`
 
 	Versions oldVersions `json:"versions,omitzero"`
 }
