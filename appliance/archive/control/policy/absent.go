@@ -74,6 +74,16 @@ func (pl *planner) cause(c *copies.Content) string {
 	return strings.Join(parts, "; ")
 }
 
+// checkingDaemon returns a daemon that is about to say whether its copy is gone or has only moved; nil if there is none.
+func (pl *planner) checkingDaemon(absent []copies.Absence) *batch.Machine {
+	for _, a := range absent {
+		if m := pl.machines[a.DaemonNo]; a.Checking && m != nil && m.Online {
+			return m
+		}
+	}
+	return nil
+}
+
 // lost decides about the members that no daemon lists any more, and whose absence nobody has dismissed.
 func (pl *planner) lost(decided map[string]bool) (list []Decision) {
 	for key, absent := range pl.absent {
@@ -81,6 +91,9 @@ func (pl *planner) lost(decided map[string]bool) (list []Decision) {
 			continue
 		}
 		d := pl.missed(key, absent[0].Name)
+		if m := pl.checkingDaemon(absent); m != nil && d.Verdict == Unmet {
+			d.Verdict, d.Why = Waiting, "daemon "+m.Name+" no longer lists it, and is checking its disk"
+		}
 		if d.Verdict == Unmet {
 			cause := pl.cause(&copies.Content{Key: key})
 			if cause == "" { // its daemons have yet to check their disks

@@ -46,6 +46,18 @@ func TestPlanNamesAbsentCopies(t *testing.T) {
 			s.track(s.policies[0])
 			s.absent[s.film.Key][0].State = copies.Gone
 		}, "unmet - its files are gone from attic: no copy"},
+		{"gone at the target while the source is checked", func(s *scene) {
+			s.absentAt(attic, copies.Gone)
+			s.absentAt(box, "")
+			s.absent[s.film.Key][1].Checking = true
+		}, "waiting - daemon box no longer lists it, and is checking its disk"},
+		{"checked everywhere", func(s *scene) {
+			s.attempts = nil
+			for i, no := range []int64{attic, box} {
+				s.absentAt(no, "")
+				s.absent[s.film.Key][i].Checking = true
+			}
+		}, "waiting - daemon attic no longer lists it, and is checking its disk"},
 
 		{"resized at the source", func(s *scene) { s.absentAt(box, copies.Lacking) }, "unmet - files are missing or resized at box: 1 of 2 copies"},
 		{"and dismissed", func(s *scene) { s.film.At(box).Complete, s.attempts = false, nil }, "unmet - the copy at box is incomplete: 1 of 2 copies"},
