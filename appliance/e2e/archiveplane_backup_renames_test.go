@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"testing"
+	"time"
 
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
@@ -11,7 +12,12 @@ func TestARenamedFileIsNotTakenForAnotherOfItsSizeAndTime(t *testing.T) {
 	r, s := backedUp(t, twoFolders+`; for f in a b c d e f; do echo $f > $f.txt; done; touch -d '2026-06-01 12:00:00.123456' *.txt`)
 	alerts := r.catchAll()
 	s.shell(t, `rm a.txt`)
-	r.are(verified + `; only the backup has "a.txt"`)
+	r.Eventually("the deletion to be noticed", func() bool {
+		r.passes(5 * time.Second)
+		r.Do("POST", "/archive/folders/check", nil, 200, nil)
+		return r.Count(`SELECT count(*) FROM archive_policy_content WHERE dropped`) == 1
+	})
+	r.are(verified)
 	for _, f := range []string{"b", "c", "d"} {
 		r.follows(s, `mv `+f+`.txt `+f+`2.txt`)
 		s.shell(t, `cmp `+f+`2.txt `+r.to.path+`/desk/docs/`+f+`2.txt`)

@@ -84,6 +84,11 @@ func (pl *planner) checkingDaemon(absent []copies.Absence) *batch.Machine {
 	return nil
 }
 
+// isListed reports content that some daemon still has, which no check can find lost.
+func (pl *planner) isListed(key string) bool {
+	return slices.ContainsFunc(pl.contents, func(c *copies.Content) bool { return c.Key == key && len(c.Copies) > 0 })
+}
+
 // lost decides about the members that no daemon lists any more, and whose absence nobody has dismissed.
 func (pl *planner) lost(decided map[string]bool) (list []Decision) {
 	for key, absent := range pl.absent {
@@ -91,7 +96,7 @@ func (pl *planner) lost(decided map[string]bool) (list []Decision) {
 			continue
 		}
 		d := pl.missed(key, absent[0].Name)
-		if m := pl.checkingDaemon(absent); m != nil && d.Verdict == Unmet {
+		if m := pl.checkingDaemon(absent); m != nil && d.Verdict == Unmet && !pl.isListed(key) {
 			d.Verdict, d.Why = Waiting, "daemon "+m.Name+" no longer lists it, and is checking its disk"
 		}
 		if d.Verdict == Unmet {
