@@ -202,10 +202,11 @@ func (x Copy) CorruptFiles() (names []string) {
 	return names
 }
 
-// ScrubQueued reports a copy that is to be read again because of a change, and whose daemon has not begun to. Of a changed folder
-// only its daemon knows that: it queues no scrub for the edits of a source.
+// ScrubQueued reports a copy that is to be read again because of a change, and whose daemon has not begun to. A changed folder
+// that was scrubbed before may be a source, for whose edits its daemon queues nothing.
 func (x Copy) ScrubQueued() bool {
-	if x.Change() == string(copies.Changed) && archive.IsFolderID(x.ResourceID) {
+	wasScrubbed := x.Scrub != nil && x.Scrub.EndedAt != nil
+	if wasScrubbed && x.Change() == string(copies.Changed) && archive.IsFolderID(x.ResourceID) {
 		return false
 	}
 	return x.SinceRead != nil && x.Complete && x.RottenFiles == 0 && (x.Scrub == nil || !x.Scrub.Running)
