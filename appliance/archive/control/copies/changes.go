@@ -13,7 +13,7 @@ import (
 // Change is how the files of a copy differ from those that were last read back; "" if they do not, or nobody has read them.
 type Change string
 
-// The changes. Both queue a scrub.
+// The changes. Both queue a scrub, except for the edits of a folder that is only a source.
 const (
 	// Changed: a file has another size or mtime, the copy was seen missing, or a step found other bytes. The reading no longer counts.
 	Changed Change = "changed"
