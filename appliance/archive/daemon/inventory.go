@@ -151,7 +151,7 @@ func (t *stream) answer(ctx context.Context) error {
 	}
 	end := min(l.n, place.offset+int(max(t.query.GetPageSize(), 1)))
 	if len(l.resources) > 0 {
-		if err := t.s.d.examine(ctx, l.resources[place.offset:end], t.query); err != nil {
+		if err := t.s.examine(ctx, l.resources[place.offset:end], t.query); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/store"
@@ -24,6 +25,8 @@ type Scrubs interface {
 	// Check replaces the summaries of copies that were read by ones that say how their files differ since, and queues scrubs of
 	// those that do. For a routine query it may go by what it has seen lately.
 	Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error
+	// AwaitReports returns when control has stored the findings of the last scrubs of the listed folders. It relies on Report.
+	AwaitReports(ctx context.Context, list []*pb.ResourceSummary) error
 	// Accepted returns, by path, the digests that have replaced others under the same size and mtime on purpose.
 	Accepted(ctx context.Context, resourceID string) (map[string]string, error)
 	// Report tells of every copy, and then of each change, until ctx ends or tell fails. tell returns when control has stored
@@ -58,9 +61,9 @@ func isRoutine(q *pb.InventoryQuery) bool {
 	return q.GetPurpose() == pb.InventoryPurpose_INVENTORY_PURPOSE_JOB_MONITORING && len(q.GetResourceIds()) == 0
 }
 
-// examine holds listed resources against the disk.
-func (d *Daemon) examine(ctx context.Context, list []*pb.ResourceSummary, q *pb.InventoryQuery) error {
-	routine := isRoutine(q)
+// examine holds listed resources against the disk, and lets the reports of their scrubs go first.
+func (s *session) examine(ctx context.Context, list []*pb.ResourceSummary, q *pb.InventoryQuery) error {
+	d, routine := s.d, isRoutine(q)
 	if doubter, ok := d.o.Inventory.(Doubter); ok {
 		if err := doubter.Doubt(ctx, list, routine); err != nil {
 			return err
@@ -69,7 +72,10 @@ func (d *Daemon) examine(ctx context.Context, list []*pb.ResourceSummary, q *pb.
 	if d.o.Scrubs == nil {
 		return nil
 	}
-	return d.o.Scrubs.Check(ctx, list, routine)
+	if err := d.o.Scrubs.Check(ctx, list, routine); err != nil || !s.accepts(archive.CapScrub) {
+		return err
+	}
+	return d.o.Scrubs.AwaitReports(ctx, list)
 }
 
 // accepted is Scrubs.Accepted for a daemon that may have no scrubs.

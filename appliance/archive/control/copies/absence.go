@@ -63,8 +63,8 @@ type sighting struct {
 	searching bool
 	// onlyAlert: nothing else reports the files that it loses.
 	onlyAlert bool
-	// scrubMissed: its last scrub found files removed.
-	scrubMissed bool
+	// scrubbedChanges: its last scrub found files edited or removed, and has recorded a version other than the absent one.
+	scrubbedChanges bool
 }
 
 // intact reports a resource that has all of its selected files.
@@ -145,7 +145,7 @@ func (a *absence) lacksFiles(see sighting) bool {
 	if state := see.listed.GetReadState(); state != stateAsRead && state != stateTouched {
 		return true
 	}
-	return see.onlyAlert && (a.state == lacking || see.scrubMissed)
+	return see.onlyAlert && (a.state == lacking || see.scrubbedChanges)
 }
 
 // judgeByDisk is for a copy that is not listed, or listed without anything usable.

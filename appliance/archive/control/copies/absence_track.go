@@ -183,9 +183,7 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 				return err
 			}
 		}
-		see.scrubMissed = slices.ContainsFunc(report.GetFindings(), func(f *pb.FileFinding) bool {
-			return f.GetKind() == pb.FindingKind_FINDING_KIND_REMOVED
-		})
+		see.scrubbedChanges = report.GetEditedCount() > 0 && KeyOf(report.GetResource().GetIdentity()) != a.key
 	}
 	vacated := a.isTree() && (!listed || !hasTree(now))
 	if vacated {

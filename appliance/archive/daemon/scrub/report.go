@@ -38,9 +38,21 @@ func (s *Scrubber) toTell(ids ...string) {
 	poke(s.changes)
 }
 
-func (s *Scrubber) nextToTell() (string, bool) {
+// nextToTell adds the copy to told if a list waits for its report.
+func (s *Scrubber) nextToTell(told *[]awaited) (string, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.awaited) > 0 {
+		id := s.awaited[0].id
+		for _, a := range s.awaited {
+			if a.id == id {
+				*told = append(*told, a)
+			}
+		}
+		s.awaited = slices.DeleteFunc(s.awaited, func(a awaited) bool { return a.id == id })
+		delete(s.untold, id)
+		return id, true
+	}
 	for id := range s.untold {
 		delete(s.untold, id)
 		return id, true
@@ -63,11 +75,12 @@ func (s *Scrubber) Report(ctx context.Context, client string, tell func(*pb.Copy
 		return err
 	}
 	for {
-		m, err := s.gather(ctx, client)
+		m, told, err := s.gather(ctx, client)
 		if err != nil {
 			return err
 		}
 		if len(m.Copies) == 0 {
+			s.release(told) // their records are gone
 			select {
 			case <-s.changes:
 				continue
@@ -78,15 +91,16 @@ func (s *Scrubber) Report(ctx context.Context, client string, tell func(*pb.Copy
 		if _, err := tell(m); err != nil {
 			return err
 		}
+		s.release(told)
 		s.forgetGone(ctx, m)
 	}
 }
 
-// gather makes a message of what is untold.
-func (s *Scrubber) gather(ctx context.Context, client string) (*pb.CopyReports, error) {
-	m := &pb.CopyReports{}
+// gather makes a message of what is untold, and returns the reports in it that lists wait for.
+func (s *Scrubber) gather(ctx context.Context, client string) (m *pb.CopyReports, told []awaited, err error) {
+	m = &pb.CopyReports{}
 	for size := 0; size < messageBytes && len(m.Copies) < valid.MaxReports; {
-		id, ok := s.nextToTell()
+		id, ok := s.nextToTell(&told)
 		if !ok {
 			break
 		}
@@ -99,7 +113,7 @@ func (s *Scrubber) gather(ctx context.Context, client string) (*pb.CopyReports, 
 			}
 			return err
 		}); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if c != nil {
 			r := c.report(client)
@@ -109,7 +123,7 @@ func (s *Scrubber) gather(ctx context.Context, client string) (*pb.CopyReports, 
 			m.Copies, size = append(m.Copies, r), size+sizeOf(r)
 		}
 	}
-	return m, nil
+	return m, told, nil
 }
 
 func (s *Scrubber) forgetGone(ctx context.Context, told *pb.CopyReports) {

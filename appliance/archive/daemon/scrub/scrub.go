@@ -64,17 +64,19 @@ type Scrubber struct {
 	// departures is raised whenever more files have left their paths.
 	departures atomic.Int64
 
-	mu       sync.Mutex
-	settings *settings     // nil until control has told them
-	steps    int           // at work
-	calmAt   time.Duration // when, by Clock.Elapsed, the last of them has been over for long enough
-	stop     func()        // interrupts the scrub at work
-	untold   map[string]bool
-	reads    string                   // the resource of the scrub at work
-	checked  map[string]time.Duration // when, by Clock.Elapsed, each copy was last compared with its reading
-	compared map[string]comparison    // what the digests of each plain tree were last compared for
-	searched map[string]comparison    // for which departures each one was last searched
-	left     map[string]bool          // resources that the daemon hashes for somebody who may wait
+	mu        sync.Mutex
+	settings  *settings     // nil until control has told them
+	steps     int           // at work
+	calmAt    time.Duration // when, by Clock.Elapsed, the last of them has been over for long enough
+	stop      func()        // interrupts the scrub at work
+	untold    map[string]bool
+	awaited   []awaited
+	delivered map[string]time.Time     // when the scrub of each folder ended whose report a list has last waited for
+	reads     string                   // the resource of the scrub at work
+	checked   map[string]time.Duration // when, by Clock.Elapsed, each copy was last compared with its reading
+	compared  map[string]comparison    // what the digests of each plain tree were last compared for
+	searched  map[string]comparison    // for which departures each one was last searched
+	left      map[string]bool          // resources that the daemon hashes for somebody who may wait
 }
 
 var _ daemon.Scrubs = (*Scrubber)(nil)
@@ -105,7 +107,8 @@ const (
 func New(o Options) *Scrubber {
 	return &Scrubber{o: o, process: rand.Int64(), limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
 		calmAt: o.Clock.Elapsed(), stop: func() {}, untold: map[string]bool{}, left: map[string]bool{},
-		checked: map[string]time.Duration{}, compared: map[string]comparison{}, searched: map[string]comparison{}}
+		checked: map[string]time.Duration{}, compared: map[string]comparison{}, searched: map[string]comparison{},
+		delivered: map[string]time.Time{}}
 }
 
 func poke(c chan struct{}) {
