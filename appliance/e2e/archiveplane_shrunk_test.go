@@ -122,3 +122,20 @@ func TestAnEarlierEditDoesNotMakeLitterAMissingFile(t *testing.T) {
 	r.settles("Camera single, Camera single", r.nas, r.vault)
 	r.alarms(0, 0)
 }
+
+func TestAFolderUnderTheNameOfARenamedBackupIsNoBackup(t *testing.T) {
+	r := copiedByHand(t)
+	r.whileAway(func() { r.rename(r.to, "Camera", "Old") })
+	r.whileAway(func() { r.to.fill("Camera/new", 2) })
+	for _, c := range r.copiesNow(r.vault).Items {
+		if c.Files == 2 {
+			r.Do("POST", "/copies/"+c.Key+"/scrub", fields{}, 202, nil)
+		}
+	}
+	r.Eventually("the new folder to count as read", func() bool {
+		r.copiesNow(r.vault)
+		return r.Count(`SELECT count(*) FROM archive_copies WHERE verified_job_no IS NOT NULL AND whole_at > coalesce(verified_at, 0)`) > 0
+	})
+	r.whileAway(func() { must(t, os.Remove(r.to.at("Camera/new/00.jpg"))) })
+	r.neverAlarmed()
+}

@@ -223,6 +223,11 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 			s.mayCompare(tx)
 		}
 	}
+	if vacated && see.trace.GetMoved() {
+		if err := markVacated(tx, a.place); err != nil {
+			return err
+		}
+	}
 	switch {
 	case state == noLoss:
 		err = deleteAbsence(tx, a, see.trace.GetMoved())

@@ -313,6 +313,11 @@ func (k *checker) explain(tx *store.Tx, absences []*absence, s *search, movedByt
 	if err != nil {
 		return err
 	}
+	if slices.ContainsFunc(absences, s.renamed) {
+		if err := markVacated(tx, k.at); err != nil {
+			return err
+		}
+	}
 	for _, a := range absences {
 		switch {
 		case !s.renamed(a) && movedBytes+bytesOf(k.copied.Files) < a.was.GetLogicalBytes(): // its other files may be lost
