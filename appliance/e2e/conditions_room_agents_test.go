@@ -144,5 +144,6 @@ func TestALoopEndsWhenTheAgentsStopAndNotWhenAPersonPosts(t *testing.T) {
 	a.stop()
 	r.wantTitles(opening)
 	r.repeat = nil
+	a.finish()
 	r.wantTitles(opening, "recovered Resolved: the agents in ops have stopped addressing each other")
 }

@@ -120,6 +120,16 @@ func (a talk) turn(i int) {
 	a.want(200, a.agents[i%2], fmt.Sprintf(`POST /agents/$%s/ops/post_message {"body":"@%s over"}`, a.agents[i%2], a.agents[1-i%2]))
 }
 
+// finish has each agent receive a last message, so that none is waiting when the clock ends their connections.
+func (a talk) finish() {
+	streams := []*liveBody{a.connect(a.agents[0], a.room), a.connect(a.agents[1], a.room)}
+	for i, stream := range streams {
+		from, body := a.agents[1-i], "@"+a.agents[i]+" goodbye"
+		a.want(200, from, fmt.Sprintf(`POST /agents/$%s/ops/post_message {"body":%q}`, from, body))
+		stream.until(body)
+	}
+}
+
 func (a talk) stop() { testkit.Must(a.Say(uuid.MustParse(a.ids[a.room]), "enough")) }
 
 func deadRunner(r *conditionRig) func() {
