@@ -13,6 +13,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/daemonhost"
+	"signalbox/transport/api/shape"
 )
 
 // lateFindings loses the reports of scrubs that have found something while isLosing is set. The daemon repeats them.
@@ -127,15 +128,31 @@ func TestAFolderUnderTheNameOfARenamedBackupIsNoBackup(t *testing.T) {
 	r := copiedByHand(t)
 	r.whileAway(func() { r.rename(r.to, "Camera", "Old") })
 	r.whileAway(func() { r.to.fill("Camera/new", 2) })
+	r.readsPlaceOfBackup()
+	r.whileAway(func() { must(t, os.Remove(r.to.at("Camera/new/00.jpg"))) })
+	r.neverAlarmed()
+}
+
+func TestABackupThatIsRenamedBackIsWatchedAgain(t *testing.T) {
+	r := copiedByHand(t)
+	r.whileAway(func() { r.to.put("Camera/.DS_Store", "view") })
+	r.whileAway(func() { r.rename(r.to, "Camera", "Old") })
+	r.whileAway(func() { r.rename(r.to, "Old", "Camera") })
+	r.readsPlaceOfBackup()
+	r.whileAway(func() { r.removePictures(1) })
+	r.alertsOnce()
+}
+
+// readsPlaceOfBackup scrubs the target, and waits until the folder that is where the job put its copy counts as read.
+func (r folderRig) readsPlaceOfBackup() {
+	r.t.Helper()
 	for _, c := range r.copiesNow(r.vault).Items {
-		if c.Files == 2 {
-			r.Do("POST", "/copies/"+c.Key+"/scrub", fields{}, 202, nil)
+		if slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Daemon == r.to.Name }) {
+			r.Do("POST", "/copies/"+c.Key+"/scrub", fields{"daemon": r.vault.ID}, 202, nil)
 		}
 	}
-	r.Eventually("the new folder to count as read", func() bool {
+	r.Eventually("the folder to count as read", func() bool {
 		r.copiesNow(r.vault)
 		return r.Count(`SELECT count(*) FROM archive_copies WHERE verified_job_no IS NOT NULL AND whole_at > coalesce(verified_at, 0)`) > 0
 	})
-	r.whileAway(func() { must(t, os.Remove(r.to.at("Camera/new/00.jpg"))) })
-	r.neverAlarmed()
 }

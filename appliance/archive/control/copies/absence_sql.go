@@ -92,7 +92,7 @@ func insertAbsence(tx *store.Tx, a *absence) error {
 	}
 	return exec(tx, `INSERT INTO archive_absences (daemon_no, resource_id, content, summary, archived, state, due, alert, since)
 		VALUES (?1, ?2, ?3, ?4, EXISTS (SELECT 1 FROM archive_copies WHERE daemon_no = ?1 AND resource_id = ?2
-			AND (verified_key = ?3 OR whole_at IS NOT NULL AND verified_job_no IS NOT NULL AND NOT vacated OR NOT ?5 AND origin_daemon_no <> 0
+			AND (verified_key = ?3 OR whole_at IS NOT NULL AND verified_job_no IS NOT NULL AND vacated_key IN ('', ?3) OR NOT ?5 AND origin_daemon_no <> 0
 				OR ?5 AND EXISTS (SELECT 1 FROM archive_jobs WHERE job_no = verified_job_no AND instr(definition, ?7) > 0))
 			AND NOT EXISTS (SELECT 1 FROM archive_jobs j CROSS JOIN archive_comparisons m ON m.copy_daemon_no = j.source_daemon_no
 				WHERE j.job_no = verified_job_no AND m.daemon_no = ?1 AND m.resource_id = ?2 AND m.policy_no <> 0)),
@@ -111,8 +111,9 @@ func disownAbsence(tx *store.Tx, a *absence) error {
 }
 
 // markVacated keeps a folder that takes the name of a renamed one from counting as the copy of its job, once a scrub has read it.
-func markVacated(tx *store.Tx, p place) error {
-	return exec(tx, `UPDATE archive_copies SET vacated = 1 WHERE daemon_no = ? AND resource_id = ?`, p.daemonNo, p.resource)
+func markVacated(tx *store.Tx, a *absence) error {
+	return exec(tx, `UPDATE archive_copies SET vacated_key = ? WHERE daemon_no = ? AND resource_id = ? AND vacated_key = ''`,
+		a.key, a.daemonNo, a.resource)
 }
 
 // deleteAbsence deletes one. If its files live on under another name, so do those of the copies that waited for it to be decided.

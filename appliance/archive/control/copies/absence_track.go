@@ -224,7 +224,7 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 		}
 	}
 	if vacated && see.trace.GetMoved() {
-		if err := markVacated(tx, a.place); err != nil {
+		if err := markVacated(tx, a); err != nil {
 			return err
 		}
 	}

@@ -181,7 +181,7 @@ func putReading(tx *store.Tx, p place, r reading) error {
 	return exec(tx, `INSERT INTO archive_copies (daemon_no, resource_id, verified_key, verified_at, verified_job_no, verified_files, verified_bytes)
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
 		ON CONFLICT DO UPDATE SET verified_key = ?3, verified_at = ?4, verified_job_no = ?5, verified_files = ?6, verified_bytes = ?7, changed = 0,
-			vacated = 0 WHERE verified_key <> ?3 OR verified_bytes <= ?7`, p.daemonNo, p.resource, r.key, r.at, r.jobNo, r.files, r.bytes)
+			vacated_key = '' WHERE verified_key <> ?3 OR verified_bytes <= ?7`, p.daemonNo, p.resource, r.key, r.at, r.jobNo, r.files, r.bytes)
 }
 
 // putSent notes that the bytes of a reading at a target all came from a source. A part does not replace more of the same content.

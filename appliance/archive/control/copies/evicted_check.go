@@ -313,8 +313,8 @@ func (k *checker) explain(tx *store.Tx, absences []*absence, s *search, movedByt
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(absences, s.renamed) {
-		if err := markVacated(tx, k.at); err != nil {
+	if i := slices.IndexFunc(absences, s.renamed); i >= 0 {
+		if err := markVacated(tx, absences[i]); err != nil {
 			return err
 		}
 	}

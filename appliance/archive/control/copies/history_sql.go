@@ -151,7 +151,8 @@ func moveFolder(tx *store.Tx, from, to place, fromPath, toPath string) error {
 // noteWhole notes the latest reading that covers all files of a folder as it is listed.
 func noteWhole(tx *store.Tx, p place, key string, files uint32) error {
 	const latest = `max(iif(verified_key = ?3 AND verified_files >= ?4, verified_at, 0), iif(report_key = ?3, coalesce(scrubbed_at, 0), 0))`
-	return exec(tx, `UPDATE archive_copies SET whole_at = `+latest+` WHERE daemon_no = ?1 AND resource_id = ?2 AND `+latest+` > coalesce(whole_at, 0)`,
+	return exec(tx, `UPDATE archive_copies SET whole_at = `+latest+`, vacated_key = iif(vacated_key = ?3, '', vacated_key)
+		WHERE daemon_no = ?1 AND resource_id = ?2 AND `+latest+` > coalesce(whole_at, 0)`,
 		p.daemonNo, p.resource, key, int64(files))
 }
 
