@@ -2,6 +2,7 @@ package appliancetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -120,9 +121,43 @@ func (m *Machine) Put(root, name string, content []byte) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		m.t.Fatal(err)
 	}
-	if err := os.WriteFile(path, content, 0o644); err != nil {
+	if m.putNew(path, content) {
+		return
+	}
+	if err := overwrite(path, content); err != nil {
 		m.t.Fatal(err)
 	}
+}
+
+// putNew makes a file appear whole, and reports false if the name is taken or on another file system. A daemon that saw the file
+// empty first would count two edits, and set it aside as one that keeps changing.
+func (m *Machine) putNew(path string, content []byte) bool {
+	if _, err := os.Lstat(path); err == nil {
+		return false
+	}
+	draft := filepath.Join(m.Dir, "draft-"+uuid.NewString())
+	defer os.Remove(draft)
+	return os.WriteFile(draft, content, 0o644) == nil && os.Rename(draft, path) == nil
+}
+
+// overwrite keeps the inode, as os.WriteFile does, but does not empty the file first.
+func overwrite(path string, content []byte) (err error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	before, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if _, err := f.Write(content); err != nil {
+		return err
+	}
+	if size := int64(len(content)); size < before.Size() || size == 0 {
+		return f.Truncate(size)
+	}
+	return nil
 }
 
 // Start starts the daemon, which is stopped with the test, and returns when the server has attached its new connection.

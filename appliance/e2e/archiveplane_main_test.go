@@ -428,6 +428,7 @@ func (r *archiveRig) scenes(list ...func(*archiveRig)) {
 		r.rest()
 		r.wipe(r.nas)
 		r.wipe(r.vault)
+		r.copiesNow(r.nas, r.vault) // or the daemons take the next scene's files for further edits of the last one's
 	}
 }
 
