@@ -46,13 +46,27 @@ func (f *Facts) undoesEmptying() bool {
 // needsNoFiles reports a job that has work to do although it requests no file.
 func (f *Facts) needsNoFiles() bool { return f.copiesOnlyDirectories() || f.undoesEmptying() }
 
+// whyNoFiles names an entry that the daemon cannot carry, because its user sees files where the tree has none.
+func (t *Tree) whyNoFiles() (why, next string) {
+	for e := range t.entries {
+		switch {
+		case e.isBusy():
+			return fmt.Sprintf(": %s keeps changing", quote(e.Path)), stopWriter
+		case e.Kind == kindUncarried && why == "":
+			why = fmt.Sprintf(": %s (%s)", quote(e.Path), e.extra().Note)
+		}
+	}
+	return why, ""
+}
+
 // checkBare refuses what cannot be done with a link or with a tree without files.
 func checkBare(f *Facts) *pb.ErrorDetail {
 	name := quote(f.SourceTree.top())
 	switch {
 	case len(f.SourceTree.Files) == 0 && !f.needsNoFiles():
-		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "",
-			fmt.Sprintf("%s at daemon %s holds no files that can be copied", name, f.Source.Name), "daemon", f.Source.Name)
+		why, next := f.SourceTree.whyNoFiles()
+		return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, next,
+			fmt.Sprintf("%s at daemon %s holds no files that can be copied%s", name, f.Source.Name, why), "daemon", f.Source.Name)
 	case !f.SourceTree.isLink():
 	case f.Operation == evict || f.EvictAfter:
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "",
