@@ -1584,7 +1584,7 @@ CREATE TABLE archive_copies (
   whole_at         INTEGER,                     -- of a folder: every file was read at this time or later, whatever was added since
   source_attributes TEXT   NOT NULL DEFAULT '', -- of a folder: the folder.AttributeSum that its last transfer has given it; '': not known
   versions_corrupt_since INTEGER,               -- its report has corrupt old versions
-  vacated_key      TEXT    NOT NULL DEFAULT '', -- the content of the job's folder when it was renamed, until that is read here again
+  vacated_key      TEXT    NOT NULL DEFAULT '', -- the content of the job's folder when it was renamed or deleted, until that is read here again
   PRIMARY KEY (daemon_no, resource_id)
 ) STRICT, WITHOUT ROWID;
 

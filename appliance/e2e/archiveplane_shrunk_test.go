@@ -133,6 +133,30 @@ func TestAFolderUnderTheNameOfARenamedBackupIsNoBackup(t *testing.T) {
 	r.neverAlarmed()
 }
 
+func TestAFolderUnderTheNameOfADeletedBackupIsNoBackup(t *testing.T) {
+	r := copiedByHand(t)
+	r.whileAway(func() { must(t, os.RemoveAll(r.to.at("Camera"))) })
+	r.alertsOnce()
+	r.dismissMissing()
+	r.whileAway(func() { r.to.fill("Camera/new", 2) })
+	r.readsPlaceOfBackup()
+	r.whileAway(func() { must(t, os.Remove(r.to.at("Camera/new/00.jpg"))) })
+	r.alarms(0, 0)
+}
+
+func TestADeletedBackupThatIsPutBackIsWatchedAgain(t *testing.T) {
+	r := copiedByHand(t)
+	outside := r.to.Path("elsewhere", "")
+	r.whileAway(func() { r.to.put("Camera/.DS_Store", "view") })
+	r.whileAway(func() { must(t, os.Rename(r.to.at("Camera"), outside)) })
+	r.alertsOnce()
+	r.dismissMissing()
+	r.whileAway(func() { must(t, os.Rename(outside, r.to.at("Camera"))) })
+	r.readsPlaceOfBackup()
+	r.whileAway(func() { r.removePictures(1) })
+	r.alertsOnce()
+}
+
 func TestABackupThatIsRenamedBackIsWatchedAgain(t *testing.T) {
 	r := copiedByHand(t)
 	r.whileAway(func() { r.to.put("Camera/.DS_Store", "view") })

@@ -110,7 +110,7 @@ func disownAbsence(tx *store.Tx, a *absence) error {
 	return exec(tx, `UPDATE archive_absences SET archived = 0 WHERE daemon_no = ? AND resource_id = ? AND content = ?`, a.daemonNo, a.resource, a.key)
 }
 
-// markVacated keeps a folder that takes the name of a renamed one from counting as the copy of its job, once a scrub has read it.
+// markVacated keeps a folder that takes the name of a renamed or deleted one from counting as the copy of its job once it is scrubbed.
 func markVacated(tx *store.Tx, a *absence) error {
 	return exec(tx, `UPDATE archive_copies SET vacated_key = ? WHERE daemon_no = ? AND resource_id = ? AND vacated_key = ''`,
 		a.key, a.daemonNo, a.resource)

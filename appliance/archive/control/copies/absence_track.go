@@ -223,7 +223,8 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 			s.mayCompare(tx)
 		}
 	}
-	if vacated && see.trace.GetMoved() {
+	deleted := state == gone && a.state != gone
+	if vacated && (deleted || see.trace.GetMoved()) {
 		if err := markVacated(tx, a); err != nil {
 			return err
 		}
