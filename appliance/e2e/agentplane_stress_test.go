@@ -81,8 +81,10 @@ func reconnects(t *testing.T, polling bool) {
 	for i := range n {
 		s.Issue(m, "cancel-task", cancelFields(fmt.Sprint("t-", i)))
 	}
+	// A new worker process has the server repeat the cancels, in commands of its own.
+	const issuedHere = "command_no IN (SELECT min(command_no) FROM commands GROUP BY target_id)"
 	s.Eventually("the end of every command", func() bool {
-		return s.Count("SELECT count(*) FROM commands WHERE status = 'completed'") == n
+		return s.Count("SELECT count(*) FROM commands WHERE status = 'completed' AND "+issuedHere) == n
 	})
 	cancel()
 	wg.Wait()
