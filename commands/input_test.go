@@ -67,7 +67,7 @@ func TestWhatIsTypedAndPipedArrivesOrIsRefused(t *testing.T) {
 		"people create a@example.com --password", "people create a@example.com --name " + latin, "apikeys create k --scope " + latin,
 		"notifications channels create c --kind webhook --url-file -",
 		"schedules create s --args " + latin, "roomagents policy bot --file -", "status --api-key-file DIR/text --server " + url} {
-		p.run(line, latin, cli.ExitUsage, "must be valid UTF-8 text: at line 1, column 3 it looks like Windows-1252")
+		p.run(line, latin, cli.ExitUsage, "must be valid UTF-8 text: at line 1, column 3 it has another encoding")
 	}
 
 	p.run("people create a@example.com --password", "\uFEFFPaßwort geheim 1\r\n", cli.ExitOK)

@@ -18,7 +18,7 @@ func TestLeftoversOfEnvFilesAreRefusedByName(t *testing.T) {
 		"SIGNALBOX_DATA_DIR=/data # the disk":                               "a comment",
 		"SIGNALBOX_DATA_DIR=~/data":                                         "has a ~",
 		"SIGNALBOX_DATA_DIR=$HOME/data":                                     "has a $",
-		"SIGNALBOX_DATA_DIR=/d\xe4ten":                                      "Windows-1252",
+		"SIGNALBOX_DATA_DIR=/d\xe4ten":                                      "another encoding",
 		"\uFEFFSIGNALBOX_DATA_DIR=/data":                                    "SIGNALBOX_DATA_DIR: has a byte order mark",
 		"SIGNALBOX_SERVER_ADMIN_SOCKET='/s'":                                "server.admin_socket: has a quotation mark",
 		"SIGNALBOX_CONFIG=box.toml\r":                                       "carriage return",

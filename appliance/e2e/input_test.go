@@ -72,7 +72,7 @@ func TestBodiesAreReadAlikeOnEverySurface(t *testing.T) {
 				t.Errorf("%s%s is not stored: %q", c.surface, name, answer)
 			}
 		}
-		for name, want := range map[string]string{" Gr\xfc\xdfe": "it looks like Windows-1252", ` \ud83d`: "lone surrogate"} {
+		for name, want := range map[string]string{" Gr\xfc\xdfe": "it has another encoding", ` \ud83d`: "lone surrogate"} {
 			if answer := post(c.path, with(name)); !strings.Contains(answer, want) {
 				t.Errorf("%s, %q: got %q, want %s", c.surface, name, answer, want)
 			}

@@ -5,7 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/transform"
@@ -15,22 +15,31 @@ import (
 type Lines struct {
 	in    *bufio.Reader
 	limit int
-	read  int    // lines so far
-	mark  string // the byte order mark of UTF-16; empty for UTF-8
-	end   string // a line feed in the text's encoding
+	read  int // lines so far
+	utf16 bool
 }
 
 // NewLines reads lines of at most limit bytes from r.
 func NewLines(r io.Reader, limit int) *Lines {
-	return &Lines{in: bufio.NewReader(r), limit: limit, end: "\n"}
+	return &Lines{in: bufio.NewReader(r), limit: limit}
 }
 
 // Next returns the next line without its end, or io.EOF after the last. It refuses what Read refuses.
 func (l *Lines) Next() (string, error) {
-	line := []byte(l.mark)
-	for len(line)%len(l.end) != 0 || !bytes.HasSuffix(line, []byte(l.end)) {
+	if l.read == 0 && !l.utf16 {
+		first, err := l.in.Peek(1)
+		if err != nil {
+			return "", err
+		}
+		// The decoder waits for three bytes, which the answer "y" never sends. So it only gets what cannot be UTF-8.
+		if l.utf16 = first[0] >= 0xFE; l.utf16 {
+			l.in = bufio.NewReader(transform.NewReader(l.in, fromUTF16()))
+		}
+	}
+	var line []byte
+	for !bytes.HasSuffix(line, []byte{'\n'}) {
 		b, err := l.in.ReadByte()
-		if err == io.EOF && len(line) > len(l.mark) {
+		if err == io.EOF && len(line) > 0 {
 			break
 		}
 		if err != nil {
@@ -39,20 +48,13 @@ func (l *Lines) Next() (string, error) {
 		if line = append(line, b); len(line) > l.limit {
 			return "", &TooLargeError{int64(l.limit)}
 		}
-		switch {
-		case l.read > 0:
-		case string(line) == "\xff\xfe":
-			l.mark, l.end = string(line), "\n\x00"
-		case string(line) == "\xfe\xff":
-			l.mark, l.end = string(line), "\x00\n"
-		}
 	}
-	text, err := Decode(line)
+	text, err := checked(line, !l.utf16 && utf8.Valid(line))
 	if bad, ok := errors.AsType[*EncodingError](err); ok {
 		bad.At.Line += l.read
 	}
 	l.read++
-	return strings.TrimRight(string(text), "\r\n"), err
+	return string(bytes.TrimRight(text, "\r\n")), err
 }
 
 // Keys passes on what is typed at a terminal in raw mode, and fails at the first key that is not UTF-8. The line editor
@@ -66,7 +68,7 @@ type keys struct{ checked io.Reader }
 func (k keys) Read(p []byte) (int, error) {
 	n, err := k.checked.Read(p)
 	if errors.Is(err, encoding.ErrInvalidUTF8) {
-		err = errors.New("the terminal must send valid UTF-8 text: it looks set to Latin-1 or another code page")
+		err = errors.New("the terminal must send valid UTF-8 text: set its encoding to UTF-8")
 	}
 	return n, err
 }

@@ -9,11 +9,12 @@ package input
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 const byteOrderMark = "\uFEFF"
@@ -29,39 +30,38 @@ func placeAfter(text []byte) Place {
 	return Place{Line: bytes.Count(text, []byte{'\n'}) + 1, Column: utf8.RuneCount(last) + 1}
 }
 
-// EncodingError says where bytes stop being text, and what they probably are.
-type EncodingError struct {
-	At    Place
-	Guess string
-}
+// EncodingError says where bytes stop being text.
+type EncodingError struct{ At Place }
 
 func (e *EncodingError) Error() string {
-	return fmt.Sprintf("must be valid UTF-8 text: at %s it looks like %s", e.At, e.Guess)
+	return fmt.Sprintf("must be valid UTF-8 text: at %s it has another encoding or a NUL byte; convert it to UTF-8", e.At)
 }
+
+// fromUTF16 converts text that starts with the byte order mark of UTF-16, and passes all else on.
+func fromUTF16() transform.Transformer { return unicode.BOMOverride(transform.Nop) }
 
 // Decode returns data as UTF-8 without a byte order mark. It reads UTF-8, and UTF-16 that starts with a mark; anything else
 // is an *EncodingError. Line ends stay as they are, and plain UTF-8 is not copied.
 func Decode(data []byte) ([]byte, error) {
-	var err error
-	switch {
-	case hasPrefix(data, "\xff\xfe\x00\x00", "\x00\x00\xfe\xff"):
-		err = &EncodingError{Place{1, 1}, "UTF-32"}
-	case hasPrefix(data, "\xff\xfe"):
-		data, err = fromUTF16(data[2:], binary.LittleEndian)
-	case hasPrefix(data, "\xfe\xff"):
-		data, err = fromUTF16(data[2:], binary.BigEndian)
+	wasUTF8 := utf8.Valid(data)
+	if !wasUTF8 {
+		data, _, _ = transform.Bytes(fromUTF16(), data) // it replaces what it cannot read, and never fails
 	}
-	if err != nil {
-		return nil, err
+	return checked(data, wasUTF8)
+}
+
+// checked drops byte order marks, of which a tool may have added a second. It refuses NUL, because UTF-16 without a mark is
+// otherwise valid UTF-8 as long as its letters are English. Unless the text came as UTF-8, U+FFFD marks what could not be read.
+func checked(text []byte, wasUTF8 bool) ([]byte, error) {
+	text = bytes.TrimLeft(text, byteOrderMark)
+	at := bytes.IndexByte(text, 0)
+	if !wasUTF8 {
+		at = bytes.IndexAny(text, "\x00\uFFFD") // which also finds invalid bytes
 	}
-	// A tool that adds a mark does not always look whether there is one.
-	for hasPrefix(data, byteOrderMark) {
-		data = data[len(byteOrderMark):]
+	if at >= 0 {
+		return nil, &EncodingError{placeAfter(text[:at])}
 	}
-	if err := check(data); err != nil {
-		return nil, err
-	}
-	return data, nil
+	return text, nil
 }
 
 // Text is Decode with every CRLF turned into LF.
@@ -72,69 +72,13 @@ func Text(data []byte) (string, error) {
 
 // Check returns an *EncodingError unless s is UTF-8 text. It is for what arrives as a string: an argument, a variable, a
 // parameter of a URL.
-func Check(s string) error { return check([]byte(s)) }
+func Check(s string) error {
+	_, err := checked([]byte(s), utf8.ValidString(s))
+	return err
+}
 
 // WithoutMark drops the byte order mark of a string that another program has read from a file.
 func WithoutMark(s string) string { return strings.TrimLeft(s, byteOrderMark) }
-
-// check also refuses NUL: UTF-16 without a mark is otherwise valid UTF-8 as long as its letters are English.
-func check(data []byte) error {
-	if utf8.Valid(data) && bytes.IndexByte(data, 0) < 0 {
-		return nil
-	}
-	for at := 0; ; {
-		r, size := utf8.DecodeRune(data[at:])
-		if r == 0 || r == utf8.RuneError && size == 1 {
-			return &EncodingError{placeAfter(data[:at]), guess(data, at)}
-		}
-		at += size
-	}
-}
-
-func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
-	out := make([]byte, 0, len(data)/2)
-	for ; len(data) >= 2; data = data[2:] {
-		r := rune(order.Uint16(data))
-		if utf16.IsSurrogate(r) {
-			if len(data) < 4 {
-				break
-			}
-			if r = utf16.DecodeRune(r, rune(order.Uint16(data[2:]))); r == utf8.RuneError {
-				break
-			}
-			data = data[2:]
-		}
-		out = utf8.AppendRune(out, r)
-	}
-	if len(data) > 0 {
-		return nil, &EncodingError{placeAfter(out), "UTF-16 with half a character"}
-	}
-	return out, nil
-}
-
-// guess names the encoding of data, which is UTF-8 text up to the offset.
-func guess(data []byte, at int) string {
-	rest := data[at:]
-	zeros := bytes.Count(data, []byte{0})
-	switch {
-	case hasPrefix(data, "\x1f\x8b", "PK\x03\x04"):
-		return "a compressed file or an office document"
-	case hasPrefix(data, "\xff\xfe", "\xfe\xff"):
-		return "UTF-16"
-	case zeros > 1 && zeros*4 >= len(data) && !bytes.Contains(data, []byte{0, 0, 0}):
-		return "UTF-16 without a byte order mark"
-	case zeros > 0:
-		return "binary data, with a NUL byte"
-	case len(rest) > 1 && !utf8.FullRune(rest):
-		return "UTF-8 that is cut off inside a character"
-	case utf8.RuneCount(data[:at]) < at:
-		return "UTF-8 mixed with another encoding"
-	case len(rest) >= 4 && rest[1]&rest[2]&rest[3] >= utf8.RuneSelf:
-		// Western words seldom have four accented letters in a row.
-		return "a code page such as Windows-1251, GBK or Shift JIS"
-	}
-	return "Windows-1252 or Latin-1"
-}
 
 func hasPrefix(data []byte, prefixes ...string) bool {
 	for _, p := range prefixes {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -31,23 +32,23 @@ func TestTextIsReadHoweverItWasSaved(t *testing.T) {
 	}
 }
 
-func TestOtherEncodingsAreRefusedWithPlaceAndGuess(t *testing.T) {
-	for _, c := range []struct{ saved, place, guess string }{
-		{"hello\r\nGr\xfc\xdfe", "line 2, column 3", "Windows-1252"},
-		{"caf\xe9", "line 1, column 4", "Windows-1252"},
-		{"\xcf\xf0\xe8\xe2\xe5\xf2", "line 1, column 1", "a code page such as Windows-1251"},
-		{"ü and \xfc too", "line 1, column 7", "UTF-8 mixed"},
-		{"a\xe2\x82", "line 1, column 2", "UTF-8 that is cut off"},
-		{asUTF16("hello", binary.LittleEndian), "line 1, column 2", "UTF-16 without a byte order mark"},
-		{asUTF16("hello", binary.BigEndian), "line 1, column 1", "UTF-16 without a byte order mark"},
-		{"\xff\xfea\x00b", "line 1, column 2", "UTF-16 with half"},
-		{"\xff\xfea\x00\x3d\xd8b\x00", "line 1, column 2", "UTF-16 with half"},
-		{"\xff\xfe\x00\x00a\x00\x00\x00", "line 1, column 1", "UTF-32"},
-		{"\x1f\x8b\x08\x00", "line 1, column 2", "a compressed file"},
-		{"one\x00two", "line 1, column 4", "binary data"},
+func TestOtherEncodingsAreRefusedWithTheirPlace(t *testing.T) {
+	for _, c := range []struct{ saved, place string }{
+		{"hello\r\nGr\xfc\xdfe", "line 2, column 3"},
+		{"caf\xe9", "line 1, column 4"},
+		{"\xcf\xf0\xe8\xe2\xe5\xf2", "line 1, column 1"},
+		{"ü and \xfc too", "line 1, column 7"},
+		{"a\xe2\x82", "line 1, column 2"},
+		{asUTF16("hello", binary.LittleEndian), "line 1, column 2"},
+		{asUTF16("hello", binary.BigEndian), "line 1, column 1"},
+		{"\xff\xfea\x00b", "line 1, column 2"},
+		{"\xff\xfea\x00\x3d\xd8b\x00", "line 1, column 2"},
+		{"\xff\xfe\x00\x00a\x00\x00\x00", "line 1, column 1"},
+		{"\x1f\x8b\x08\x00", "line 1, column 2"},
+		{"one\x00two", "line 1, column 4"},
 	} {
-		if got, err := Text([]byte(c.saved)); got != "" || err == nil || !strings.Contains(err.Error(), c.place+" it looks like "+c.guess) {
-			t.Errorf("%q is %q, %v; want %s, %s", c.saved, got, err, c.place, c.guess)
+		if got, err := Text([]byte(c.saved)); got != "" || err == nil || !strings.Contains(err.Error(), c.place+" ") {
+			t.Errorf("%q is %q, %v; want %s", c.saved, got, err, c.place)
 		}
 	}
 }
@@ -91,7 +92,7 @@ func FuzzText(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		text, err := Decode(data)
-		if err != nil {
+		if err != nil || strings.Contains(string(text), "\uFFFD") {
 			return
 		}
 		again, err := Decode([]byte(asUTF16("\uFEFF"+string(text), binary.BigEndian)))
@@ -126,8 +127,17 @@ func TestLinesAreReadHoweverTheyWereSaved(t *testing.T) {
 	}
 }
 
+func TestAShortAnswerIsReadWhileThePipeStaysOpen(t *testing.T) {
+	for _, answer := range []string{"y\n", asUTF16("\uFEFFy\n", binary.LittleEndian)} {
+		open := io.MultiReader(strings.NewReader(answer), iotest.ErrReader(errors.New("read on")))
+		if got, err := NewLines(open, 64).Next(); got != "y" || err != nil {
+			t.Errorf("%q: got %q, %v", answer, got, err)
+		}
+	}
+}
+
 func TestKeysOfAnotherEncodingEndTheReading(t *testing.T) {
-	if got, err := io.ReadAll(Keys(strings.NewReader("ü\x1b[A\xfc\r"))); string(got) != "ü\x1b[A" || !strings.Contains(fmt.Sprint(err), "Latin-1") {
+	if got, err := io.ReadAll(Keys(strings.NewReader("ü\x1b[A\xfc\r"))); string(got) != "ü\x1b[A" || !strings.Contains(fmt.Sprint(err), "UTF-8") {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
