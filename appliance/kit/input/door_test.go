@@ -33,7 +33,7 @@ var ownReaders = map[string][]string{
 	"carries files byte for byte":                         {"appliance/ops/recovery:unpack", "appliance/ops/recovery/rebuild:contentOf"},
 	"git or Syncthing reads these files as bytes":         {"commands/archive:readIgnoreFile", "commands/archive:ignoreIn"},
 	"copies files into a release":                         {"commands/release/image:newImage", "commands/release/notices:write"},
-	"a protocol fixes the bytes": {"transport/agentconn", "transport/agentwire", "transport/sim/roomclient", "transport/brokerread",
+	"a protocol fixes the bytes": {"appliance/kit/rawjson", "transport/agentconn", "transport/agentwire", "transport/sim/roomclient", "transport/brokerread",
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink",
 		"transport/chat/matrix:exchange", "commands/admin:refuseOwnFile"},
 	"reads what Signalbox or the kernel wrote": {"appliance/archive/files/beneath:NewWatch",

@@ -3,9 +3,10 @@ package input
 import (
 	"errors"
 	"fmt"
-	"math/big"
 	"regexp"
 	"strings"
+
+	"github.com/dustin/go-humanize"
 )
 
 // ErrSizeComma refuses "1,500GB", which is a thousand times more in some countries than in others.
@@ -14,36 +15,29 @@ var ErrSizeComma = errors.New("must be a size without a comma, such as 1.5GiB or
 var (
 	errSize = errors.New("must be a size such as 500MB or 1.5GiB")
 
-	sizeForm = regexp.MustCompile(`^\+?(\d{1,40}(?:\.\d{1,40})?|\.\d{1,40})[\s\pZ]*(?:([kmgtpe])(i?))?(b?)$`)
+	sizeForm = regexp.MustCompile(`(?i)^\+?(\d{1,40}[\s\pZ]*b?|[\d.]{1,80}[\s\pZ]*[kmgtpe](i?b?))$`)
 	bitRate  = regexp.MustCompile(`(?:[KMGT]i?b|(?i:bits?)|bps)$`)
 )
 
 // Size reads a number of bytes, with an optional unit in any case. kB, MB and so on are powers of 1000; KiB, Ki and K are powers
-// of 1024, as for df and rsync. A fraction of a byte is rounded up, because 0 often means "no limit".
+// of 1024, as for df and rsync.
 func Size(text string) (int64, error) {
 	if strings.Contains(text, ",") {
 		return 0, ErrSizeComma
 	}
-	m := sizeForm.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
+	m := sizeForm.FindStringSubmatch(strings.TrimSpace(text))
 	if m == nil {
 		return 0, errSize
 	}
-	number, prefix, base := m[1], m[2], big.NewRat(1024, 1)
-	if prefix == "" && strings.Contains(number, ".") {
+	text = m[1]
+	if m[2] == "" && strings.ContainsAny(text, "kmgtpeKMGTPE") {
+		text += "i" // to the library, a bare K is 1000
+	}
+	n, err := humanize.ParseBigBytes(text)
+	switch {
+	case err != nil, n.Sign() == 0 && strings.ContainsAny(text, "123456789"): // 0 often means "no limit"
 		return 0, errSize
-	}
-	if m[3]+m[4] == "b" {
-		base.SetInt64(1000)
-	}
-	size, _ := new(big.Rat).SetString(number)    // sizeForm has checked it
-	for range strings.Index(" kmgtpe", prefix) { // 0 without a prefix
-		size.Mul(size, base)
-	}
-	n := new(big.Int).Quo(size.Num(), size.Denom())
-	if !size.IsInt() {
-		n.Add(n, big.NewInt(1))
-	}
-	if !n.IsInt64() {
+	case !n.IsInt64():
 		return 0, errors.New("must be a size below 8EiB")
 	}
 	return n.Int64(), nil

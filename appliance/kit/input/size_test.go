@@ -12,13 +12,13 @@ import (
 func TestSize(t *testing.T) {
 	for text, want := range map[string]int64{"0": 0, "10": 10, "010": 10, "+7B": 7, "10GB": 1e10, " 10 GB ": 1e10, "10gb": 1e10, "10\u00a0GB": 1e10,
 		"10G": 10 << 30, "10Gi": 10 << 30, "1.5GiB": 3 << 29, "1.0 GiB": 1 << 30, ".5k": 512, "1KB": 1000, "2TB": 2e12, "4.35MB": 4350000,
-		"0.0001kB": 1, "9223372036854775807": math.MaxInt64} {
+		"4.1MB": 4100000, "2e": 2 << 60, "9223372036854775807": math.MaxInt64} {
 		if got, err := Size(text); got != want || err != nil {
 			t.Errorf("%q: %d, %v; want %d", text, got, err, want)
 		}
 	}
 	for text, want := range map[string]string{"": "such as", "GiB": "such as", "-1": "such as", "1.5": "such as", "1e3": "such as", "10%": "such as",
-		"1iB": "such as", "1.000.000kB": "such as", "1GB/s": "such as", "1,5GiB": "comma", "1,500": "comma", "8EiB": "below"} {
+		"1iB": "such as", "0.0001kB": "such as", "1.000.000kB": "such as", "1GB/s": "such as", "1,5GiB": "comma", "1,500": "comma", "8EiB": "below"} {
 		if _, err := Size(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}

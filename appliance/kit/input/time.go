@@ -11,16 +11,10 @@ import (
 // ErrTime is the refusal of a text that is not a time, or names a day or an hour that does not exist.
 var ErrTime = errors.New("must be an ISO 8601 time such as 2027-06-01T08:00:00+02:00 or 2027-06-01T06:00Z")
 
-var (
-	// timeParts splits a time into date, time of day and offset.
-	timeParts = regexp.MustCompile(`^([\dW-]+)(?:(?:T| +)([\d:.,]+) ?(Z|UTC|GMT|[+-][\d:]+)?)?$`)
+// dayZero is the day on which package time puts a time of day without a date.
+var dayZero = time.Date(0, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-	calendarDate = regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d|\d{8})$`)
-	ordinalDate  = regexp.MustCompile(`^\d{4}-\d{3}$`)
-	weekDate     = regexp.MustCompile(`^(\d{4})-?W(\d\d)-?([1-7])$`)
-	timeOfDay    = regexp.MustCompile(`^(\d\d)(?::?(\d\d)(?::?(\d\d)(?:[.,](\d+))?)?)?$`)
-	zoneOffset   = regexp.MustCompile(`^([+-])([01]\d|2[0-3])(?::?([0-5]\d))?$`)
-)
+var weekDate = regexp.MustCompile(`^(\d{4})-?W(\d\d)-?([1-7])$`)
 
 // Time reads an ISO 8601 time and returns it in UTC. A time without an offset is UTC.
 func Time(text string) (time.Time, error) {
@@ -34,19 +28,25 @@ func Time(text string) (time.Time, error) {
 // Date and time are joined by T or a space and may be written without hyphens and colons. Seconds, minutes or the whole
 // time of day may be left out. The offset is Z, UTC, +02, +0200 or +02:00. Case does not matter.
 func WallTime(text string) (t time.Time, zoned bool, err error) {
-	text = strings.ReplaceAll(strings.TrimSpace(text), "\u2212", "-") // the standard's own minus sign
-	m := timeParts.FindStringSubmatch(strings.ToUpper(text))
-	if m == nil {
+	text = strings.ToUpper(strings.ReplaceAll(strings.TrimSpace(text), "\u2212", "-")) // the standard's own minus sign
+	clock, zone := "00:00:00", "Z"
+	if i := strings.IndexAny(text, "T "); i >= 0 {
+		text, clock = text[:i], text[i+1:]
+	}
+	if i := strings.IndexAny(clock, "Z+-UG"); i >= 0 {
+		clock, zone, zoned = clock[:i], clock[i:], true
+	}
+	midnight, dateOK := date(text)
+	if rest, ok := strings.CutPrefix(clock, "24"); ok && strings.Trim(rest, "0:., ") == "" { // the end of the day
+		clock, midnight = "00"+rest, midnight.Add(day)
+	}
+	c, clockOK := parse(strings.TrimSpace(clock), "15:04:05", "15:04", "15", "150405", "1504")
+	z, zoneOK := parse(zone, "Z07:00", "Z0700", "Z07", "Z07:00:00", "UTC", "GMT")
+	_, ahead := z.Zone()
+	if !dateOK || !clockOK || !zoneOK || midnight.Year() < 1 || max(ahead, -ahead) >= 24*60*60 {
 		return time.Time{}, false, ErrTime
 	}
-	midnight, dateOK := date(m[1])
-	clock, clockOK := sinceMidnight(m[2])
-	ahead, offsetOK := offset(m[3])
-	t = midnight.Add(clock - ahead)
-	if !dateOK || !clockOK || !offsetOK || midnight.Year() < 1 {
-		return time.Time{}, false, ErrTime
-	}
-	return t, m[3] != "", nil
+	return midnight.Add(c.Sub(dayZero) - time.Duration(ahead)*time.Second), zoned, nil
 }
 
 // AsOf reads the time of which a state is wanted. A date stands for its end, and a time without an offset is in the given zone.
@@ -70,14 +70,19 @@ func AsOfNear(text string, now time.Time) (time.Time, error) {
 	return AsOf(text, now.Location())
 }
 
+// parse reads text by the first layout that fits.
+func parse(text string, layouts ...string) (time.Time, bool) {
+	for _, layout := range layouts {
+		if t, err := time.ParseInLocation(layout, text, time.UTC); err == nil {
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}
+
 func date(text string) (time.Time, bool) {
-	switch {
-	case calendarDate.MatchString(text):
-		t, err := time.Parse("20060102", strings.ReplaceAll(text, "-", ""))
-		return t, err == nil
-	case ordinalDate.MatchString(text):
-		t, err := time.Parse("2006-002", text)
-		return t, err == nil
+	if !strings.Contains(text, "W") { // package time has no layout for weeks
+		return parse(text, time.DateOnly, "20060102", "2006-002")
 	}
 	m := weekDate.FindStringSubmatch(text)
 	if m == nil {
@@ -91,38 +96,7 @@ func date(text string) (time.Time, bool) {
 	return t, year == fourth.Year()
 }
 
-func sinceMidnight(text string) (time.Duration, bool) {
-	if text == "" {
-		return 0, true
-	}
-	if strings.IndexByte(text, ':') == 1 {
-		text = "0" + text
-	}
-	m := timeOfDay.FindStringSubmatch(text)
-	if m == nil {
-		return 0, false
-	}
-	hour, minute, second := number(m[1]), number(m[2]), number(m[3])
-	d := time.Duration(hour*3600+minute*60+second)*time.Second + time.Duration(number((m[4] + "000000000")[:9]))
-	return d, minute < 60 && second < 60 && d <= day // 24:00 is the end of the day
-}
-
-func offset(text string) (time.Duration, bool) {
-	if !strings.ContainsAny(text, "+-") {
-		return 0, true
-	}
-	m := zoneOffset.FindStringSubmatch(text)
-	if m == nil {
-		return 0, false
-	}
-	d := time.Duration(number(m[2])*60+number(m[3])) * time.Minute
-	if m[1] == "-" {
-		d = -d
-	}
-	return d, true
-}
-
-// number reads the few digits that a pattern has matched; none are 0.
+// number reads the few digits that a pattern has matched.
 func number(digits string) int {
 	n, _ := strconv.Atoi(digits)
 	return n

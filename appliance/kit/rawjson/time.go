@@ -1,7 +1,9 @@
 package rawjson
 
 import (
+	"cmp"
 	"errors"
+	"regexp"
 	"time"
 )
 
@@ -28,99 +30,16 @@ func ParseTimeOrUTC(s string) (time.Time, error) {
 	return t, nil
 }
 
+// timeForm is the protocol's grammar, which is narrower than what package time takes.
+var timeForm = regexp.MustCompile(`^([\d-]{10}T\d\d:\d\d:\d\d(?:\.\d{1,9})?)(Z|([+-](?:[01]\d|2[0-3]))(?::?([0-5]\d))?)?$`)
+
 func parseTime(s string) (t time.Time, zoned, ok bool) {
-	const shape = "0000-00-00T00:00:00"
-	if len(s) < len(shape) {
+	m := timeForm.FindStringSubmatch(s)
+	if m == nil {
 		return time.Time{}, false, false
 	}
-	for i := range len(shape) {
-		if shape[i] == '0' && (s[i] < '0' || s[i] > '9') || shape[i] != '0' && s[i] != shape[i] {
-			return time.Time{}, false, false
-		}
-	}
-	year, month, day := number(s[:4]), number(s[5:7]), number(s[8:10])
-	hour, minute, sec := number(s[11:13]), number(s[14:16]), number(s[17:19])
-	if year < 1 || month < 1 || month > 12 || day < 1 || hour > 23 || minute > 59 || sec > 59 {
-		return time.Time{}, false, false
-	}
-	nanos, rest, ok := fraction(s[len(shape):])
-	if !ok {
-		return time.Time{}, false, false
-	}
-	var offset time.Duration
-	if zoned = rest != ""; zoned {
-		if offset, ok = zone(rest); !ok {
-			return time.Time{}, false, false
-		}
-	}
-	t = time.Date(year, time.Month(month), day, hour, minute, sec, nanos, time.UTC)
-	if t.Day() != day { // 30 February rolls over into March
-		return time.Time{}, false, false
-	}
-	return t.Add(-offset), zoned, true
-}
-
-// number reads digits that were checked before.
-func number(s string) int {
-	n := 0
-	for i := range len(s) {
-		n = n*10 + int(s[i]-'0')
-	}
-	return n
-}
-
-func leadingDigits(s string) int {
-	n := 0
-	for n < len(s) && '0' <= s[n] && s[n] <= '9' {
-		n++
-	}
-	return n
-}
-
-// fraction reads an optional ".fffffffff" of one to nine digits.
-func fraction(s string) (nanos int, rest string, ok bool) {
-	if s == "" || s[0] != '.' {
-		return 0, s, true
-	}
-	s = s[1:]
-	n := leadingDigits(s)
-	if n == 0 || n > 9 {
-		return 0, s, false
-	}
-	nanos = number(s[:n])
-	for range 9 - n {
-		nanos *= 10
-	}
-	return nanos, s[n:], true
-}
-
-// zone reads Z, ±HH:MM, ±HHMM or ±HH.
-func zone(s string) (offset time.Duration, ok bool) {
-	if s == "Z" {
-		return 0, true
-	}
-	if len(s) < 3 || s[0] != '+' && s[0] != '-' || leadingDigits(s[1:3]) != 2 {
-		return 0, false
-	}
-	minutes := 0
-	if rest := s[3:]; rest != "" {
-		if rest[0] == ':' {
-			rest = rest[1:]
-		}
-		if len(rest) != 2 || leadingDigits(rest) != 2 {
-			return 0, false
-		}
-		minutes = number(rest)
-	}
-	hours := number(s[1:3])
-	if hours > 23 || minutes > 59 {
-		return 0, false
-	}
-	offset = time.Duration(hours)*time.Hour + time.Duration(minutes)*time.Minute
-	if s[0] == '-' {
-		offset = -offset
-	}
-	return offset, true
+	t, err := time.Parse(time.RFC3339, m[1]+cmp.Or(m[3], "+00")+":"+cmp.Or(m[4], "00"))
+	return t.UTC(), m[2] != "", err == nil && t.Year() > 0
 }
 
 // AppendTime appends an instant as frames carry it: UTC, six fraction digits, or none when the microseconds are zero
