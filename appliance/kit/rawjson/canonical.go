@@ -3,6 +3,7 @@ package rawjson
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json/jsontext"
 	"math"
 	"slices"
 	"strings"
@@ -103,6 +104,7 @@ type writer struct {
 	doc     *Doc
 	entries []entry
 	arena   []byte // decoded keys
+	scratch []byte // the string that is spelled anew
 }
 
 // maxPooledEntries bounds the scratch memory kept for reuse.
@@ -118,8 +120,8 @@ func newWriter(d *Doc) *writer {
 
 func (w *writer) free() {
 	w.doc = nil
-	if cap(w.entries) > maxPooledEntries || cap(w.arena) > maxPooledEntries {
-		w.entries, w.arena = nil, nil
+	if cap(w.entries) > maxPooledEntries || cap(w.arena)+cap(w.scratch) > maxPooledEntries {
+		w.entries, w.arena, w.scratch = nil, nil, nil
 	}
 	w.entries, w.arena = w.entries[:0], w.arena[:0]
 	writerPool.Put(w)
@@ -179,7 +181,7 @@ func (w *writer) collect(idx uint32) {
 		e := entry{keyNode: k, off: inText}
 		if n.escaped() {
 			e.off = uint32(len(w.arena))
-			w.arena = appendDecoded(w.arena, text[n.start+1:n.end-1])
+			w.arena = w.doc.appendDecoded(w.arena, n)
 			e.end = uint32(len(w.arena))
 			e.prefix = prefixOf(w.arena[e.off:])
 		} else if int(n.start)+9 <= len(text) {
@@ -301,64 +303,16 @@ func (w *writer) str(dst []byte, n *node) []byte {
 	if !n.recode() {
 		return append(dst, w.doc.b[n.start:n.end]...)
 	}
-	body := w.doc.b[n.start+1 : n.end-1]
-	dst = append(dst, '"')
-	for {
-		i := bytes.IndexByte(body, '\\')
-		if i < 0 {
-			dst = append(dst, body...)
-			return append(dst, '"')
-		}
-		dst = append(dst, body[:i]...)
-		r, size := unescape(body[i:])
-		if r < utf8.RuneSelf {
-			dst = appendASCII(dst, byte(r))
-		} else {
-			dst = utf8.AppendRune(dst, r)
-		}
-		body = body[i+size:]
-	}
-}
-
-const hexDigits = "0123456789abcdef"
-
-// appendASCII appends one ASCII character of a string, escaped when the canonical form asks for it.
-func appendASCII(dst []byte, c byte) []byte {
-	switch c {
-	case '"', '\\':
-		return append(dst, '\\', c)
-	case '\b':
-		return append(dst, '\\', 'b')
-	case '\t':
-		return append(dst, '\\', 't')
-	case '\n':
-		return append(dst, '\\', 'n')
-	case '\f':
-		return append(dst, '\\', 'f')
-	case '\r':
-		return append(dst, '\\', 'r')
-	}
-	if c < 0x20 {
-		return append(dst, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&15])
-	}
-	return append(dst, c)
+	w.scratch = w.doc.appendDecoded(w.scratch[:0], n)
+	return AppendString(dst, view(w.scratch))
 }
 
 // AppendString appends s as a quoted JSON string in canonical spelling. Invalid UTF-8 becomes U+FFFD, so that the result
 // is always a valid token.
 func AppendString(dst []byte, s string) []byte {
 	if !utf8.ValidString(s) {
-		s = strings.ToValidUTF8(s, "\uFFFD")
+		s = strings.ToValidUTF8(s, "\uFFFD") // one for a run of bad bytes, as in what is stored; jsontext writes one for each
 	}
-	dst = append(dst, '"')
-	from := 0
-	for i := 0; i < len(s); i++ {
-		if c := s[i]; c < 0x20 || c == '"' || c == '\\' {
-			dst = append(dst, s[from:i]...)
-			dst = appendASCII(dst, c)
-			from = i + 1
-		}
-	}
-	dst = append(dst, s[from:]...)
-	return append(dst, '"')
+	dst, _ = jsontext.AppendQuote(dst, s)
+	return dst
 }

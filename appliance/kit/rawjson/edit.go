@@ -60,6 +60,6 @@ func (e *editor) key(n *node) []byte {
 	if !n.escaped() {
 		return body
 	}
-	e.scratch = appendDecoded(e.scratch[:0], body)
+	e.scratch = e.doc.appendDecoded(e.scratch[:0], n)
 	return e.scratch
 }

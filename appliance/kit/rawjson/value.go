@@ -1,10 +1,9 @@
 package rawjson
 
 import (
-	"bytes"
+	"encoding/json/jsontext"
 	"iter"
 	"strconv"
-	"unicode/utf8"
 )
 
 // Value is one value of a Doc. It is small and passed by value. The zero Value is a missing one: every method may be
@@ -98,7 +97,7 @@ func (v Value) Str() (value string, ok bool) {
 	if !n.escaped() {
 		return string(v.doc.b[n.start+1 : n.end-1]), true
 	}
-	return string(appendDecoded(nil, v.doc.b[n.start+1:n.end-1])), true
+	return string(v.doc.appendDecoded(nil, n)), true
 }
 
 // AppendStr appends the decoded bytes of a string; ok is false, and dst unchanged, for any other kind.
@@ -107,14 +106,13 @@ func (v Value) AppendStr(dst []byte) (out []byte, ok bool) {
 		return dst, false
 	}
 	n := v.node()
-	body := v.doc.b[n.start+1 : n.end-1]
 	if !n.escaped() {
-		return append(dst, body...), true
+		return append(dst, v.doc.key(n)...), true
 	}
-	return appendDecoded(dst, body), true
+	return v.doc.appendDecoded(dst, n), true
 }
 
-// StrEqual reports whether the value is a string that decodes to s. It does not allocate.
+// StrEqual reports whether the value is a string that decodes to s.
 func (v Value) StrEqual(s string) bool {
 	return v.Kind() == String && v.doc.keyEqual(v.node(), s)
 }
@@ -229,71 +227,17 @@ func (d *Doc) key(n *node) []byte {
 	if !n.escaped() {
 		return body
 	}
-	return appendDecoded(make([]byte, 0, len(body)), body)
+	return d.appendDecoded(nil, n)
 }
 
-// keyEqual compares the decoded string node with s without allocating.
+// keyEqual compares the decoded string node with s. An escape takes at most six bytes for each that it stands for, so a long
+// key is not decoded for every short one that is sought.
 func (d *Doc) keyEqual(n *node, s string) bool {
-	body := d.b[n.start+1 : n.end-1]
-	if !n.escaped() {
-		return string(body) == s
-	}
-	if len(s) > len(body) { // decoding never grows a string
-		return false
-	}
-	for len(body) > 0 {
-		if body[0] != '\\' {
-			if len(s) == 0 || s[0] != body[0] {
-				return false
-			}
-			body, s = body[1:], s[1:]
-			continue
-		}
-		var buf [utf8.UTFMax]byte
-		r, n := unescape(body)
-		c := utf8.AppendRune(buf[:0], r)
-		if len(s) < len(c) || s[:len(c)] != string(c) {
-			return false
-		}
-		body, s = body[n:], s[len(c):]
-	}
-	return s == ""
+	return int(n.end-n.start-2) <= 6*len(s) && string(d.key(n)) == s
 }
 
-// unescape decodes the escape at the start of b, which the parser has checked, and returns its length in bytes.
-func unescape(b []byte) (r rune, n int) {
-	switch b[1] {
-	case 'b':
-		return '\b', 2
-	case 'f':
-		return '\f', 2
-	case 'n':
-		return '\n', 2
-	case 'r':
-		return '\r', 2
-	case 't':
-		return '\t', 2
-	case 'u':
-	default:
-		return rune(b[1]), 2
-	}
-	high := hex4(b, 2)
-	if 0xD800 <= high && high < 0xDC00 {
-		return rune(0x10000 + (high-0xD800)<<10 + (hex4(b, 8) - 0xDC00)), 12
-	}
-	return rune(high), 6
-}
-
-// appendDecoded appends the content of a string token, given without its quotes.
-func appendDecoded(dst, body []byte) []byte {
-	for {
-		i := bytes.IndexByte(body, '\\')
-		if i < 0 {
-			return append(dst, body...)
-		}
-		dst = append(dst, body[:i]...)
-		r, n := unescape(body[i:])
-		dst = utf8.AppendRune(dst, r)
-		body = body[i+n:]
-	}
+// appendDecoded appends the content of a string node.
+func (d *Doc) appendDecoded(dst []byte, n *node) []byte {
+	dst, _ = jsontext.AppendUnquote(dst, d.b[n.start:n.end]) // Parse has checked it
+	return dst
 }
