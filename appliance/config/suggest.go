@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/kit/pattern"
 	"signalbox/appliance/kit/typo"
 )
 
@@ -17,14 +18,9 @@ func sortedKeys[V any](m map[string]V) []string {
 	return out
 }
 
-// matches reports whether name is one of patterns, where a trailing * stands for any ending.
+// matches reports whether name is one of patterns, where * stands for any text.
 func matches(patterns []string, name string) bool {
-	for _, p := range patterns {
-		if prefix, ok := strings.CutSuffix(p, "*"); ok && strings.HasPrefix(name, prefix) || p == name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(patterns, func(p string) bool { return pattern.Matches(p, name) })
 }
 
 // suggest returns "; did you mean X?" for the nearest candidate, or nothing when none is near.

@@ -1,38 +1,18 @@
 // Package pattern matches names against what people type into rules.
 package pattern
 
-import "unicode/utf8"
+import (
+	"path"
+	"strings"
+)
+
+// literal leaves only * and ? special. A slash becomes NUL in pattern and name, because path.Match would stop a star at it. And it tries
+// what follows a star at every byte, so ? must refuse the U+FFFD that it reads in the middle of a character.
+var literal = strings.NewReplacer(`\`, `\\`, `[`, `\[`, "/", "\x00", "?", "[^\uFFFD]")
 
 // Matches reports whether the whole name fits the pattern, in which * stands for any text and ? for one character. The empty
 // pattern fits every name.
 func Matches(pattern, name string) bool {
-	if pattern == "" {
-		return true
-	}
-	star, mark := -1, 0
-	p, n := 0, 0
-	for n < len(name) {
-		_, size := utf8.DecodeRuneInString(name[n:])
-		switch {
-		case p < len(pattern) && pattern[p] == '*':
-			star, mark = p, n
-			p++
-		case p < len(pattern) && pattern[p] == '?':
-			p++
-			n += size
-		case p < len(pattern) && pattern[p] == name[n]:
-			p++
-			n++
-		case star >= 0:
-			_, size := utf8.DecodeRuneInString(name[mark:])
-			mark += size
-			p, n = star+1, mark
-		default:
-			return false
-		}
-	}
-	for p < len(pattern) && pattern[p] == '*' {
-		p++
-	}
-	return p == len(pattern)
+	ok, _ := path.Match(literal.Replace(pattern), strings.ReplaceAll(name, "/", "\x00")) // an escaped pattern cannot be malformed
+	return ok || pattern == ""
 }
