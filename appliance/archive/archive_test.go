@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -180,31 +179,6 @@ func TestIdentities(t *testing.T) {
 	}
 	if archive.Identified(id("", "", "")) || !archive.Identified(id("", "", "3")) {
 		t.Error("an identity needs one of the three")
-	}
-}
-
-func TestBackoff(t *testing.T) {
-	t.Parallel()
-	b := archive.Backoff{Initial: archive.ReconnectInitial, Cap: archive.ReconnectCap}
-	want := []time.Duration{1, 2, 4, 8, 16, 32, 60, 60}
-	for n, d := range want {
-		d *= time.Second
-		if got := b.Delay(n, 1); got != d {
-			t.Errorf("delay %d is %s, want %s", n, got, d)
-		}
-		if got := b.Delay(n, 0); got != d/2 {
-			t.Errorf("the shortest delay %d is %s, want %s", n, got, d/2)
-		}
-	}
-	if got := b.Delay(math.MaxInt32, 0.5); got != 45*time.Second {
-		t.Errorf("after very many: %s", got)
-	}
-	if got := (archive.Backoff{Initial: time.Hour, Cap: time.Minute}).Delay(0, 1); got != time.Minute {
-		t.Errorf("above the cap: %s", got)
-	}
-	huge := archive.Backoff{Initial: math.MaxInt64/2 + 1, Cap: math.MaxInt64}
-	if got := huge.Delay(5, 0); got <= 0 {
-		t.Errorf("overflow: %s", got)
 	}
 }
 

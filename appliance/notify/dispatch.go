@@ -310,7 +310,7 @@ func reached(before []string, err error) []string {
 // keep writes an outcome down, again and again while the database is in trouble: a message whose attempt is not recorded
 // would be sent again at once. When ctx ends it gives the write a moment more.
 func (s *Service) keep(ctx context.Context, fn func(*store.Tx) error) {
-	for pause := storePause; ; pause = min(2*pause, maxStorePause) {
+	for n := 0; ; n++ {
 		write, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxStorePause)
 		err := s.st.Update(write, "notification attempt", fn)
 		cancel()
@@ -318,6 +318,6 @@ func (s *Service) keep(ctx context.Context, fn func(*store.Tx) error) {
 			return
 		}
 		s.opts.Observer.NotifyTrouble("record an attempt", err)
-		loop.Sleep(ctx, s.opts.Clock, pause)
+		loop.Sleep(ctx, s.opts.Clock, loop.Backoff{Initial: storePause, Cap: maxStorePause}.Delay(n))
 	}
 }

@@ -11,8 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/loop"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -149,10 +151,9 @@ func sameCopy(x *shape.Copy) func(shape.Copy) bool {
 // watchScrubs waits until each of the copies has been read since it was as given, and shows the content.
 func watchScrubs(ctx context.Context, o *cli.Options, c *cli.Client, content *shape.Content, before []shape.Copy) error {
 	var now cli.Record[shape.Content]
-	for pause := o.RetryDelay; ; pause = min(2*pause, 8*o.RetryDelay) {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+	pauses := loop.Backoff{Initial: o.RetryDelay, Cap: 8 * o.RetryDelay}
+	for n := 0; ; n++ {
+		if !loop.Sleep(ctx, clock.System(), pauses.Delay(n)) {
 			return ctx.Err()
 		}
 		now = cli.Record[shape.Content]{}

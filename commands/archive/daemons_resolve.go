@@ -8,7 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -123,7 +125,8 @@ func jobResource(ctx context.Context, o *cli.Options, c *cli.Client, daemon shap
 		return found, err
 	}
 	deadline := time.Now().Add(wait)
-	for pause := o.RetryDelay; ; pause = min(2*pause, 20*o.RetryDelay) {
+	pauses := loop.Backoff{Initial: o.RetryDelay, Cap: 20 * o.RetryDelay}
+	for n := 0; ; n++ {
 		a, askErr := askInventory(ctx, o, c, daemon, shape.InventoryRequest{Scope: "resources", Name: arg}, time.Until(deadline))
 		switch {
 		case askErr == nil, fault.Is(askErr, fault.Invalid): // an older server does not know the question
@@ -134,12 +137,10 @@ func jobResource(ctx context.Context, o *cli.Options, c *cli.Client, daemon shap
 			exit := cli.Exitf(cli.ExitTimeout, "daemon %s has not read %s within %s", daemon.Name, arg, wait)
 			exit.Hint = "it is still reading: try again later, or with a longer --wait"
 			return shape.Named{}, exit
-		case pause == o.RetryDelay:
+		case n == 0:
 			o.Out.Say("waiting until %s has read %s", cli.OneLine(daemon.Name), cli.OneLine(arg))
 		}
-		select {
-		case <-time.After(min(pause, time.Until(deadline))):
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, clock.System(), min(pauses.Delay(n), time.Until(deadline))) {
 			return shape.Named{}, ctx.Err()
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -36,12 +38,8 @@ func awaitHashed(ctx context.Context, o *cli.Options, c *cli.Client, daemon shap
 		}
 		return wait - time.Since(start)
 	}
-	for pause := 100 * time.Millisecond; list.isIncomplete() && left() > 0; pause = min(2*pause, restPatience) {
-		select {
-		case <-ctx.Done():
-			return list
-		case <-time.After(min(pause, left())):
-		}
+	pauses := loop.Backoff{Initial: 100 * time.Millisecond, Cap: restPatience}
+	for n := 0; list.isIncomplete() && left() > 0 && loop.Sleep(ctx, clock.System(), min(pauses.Delay(n), left())); n++ {
 		if _, err := queryInventory(ctx, c, daemon, shape.InventoryRequest{Scope: "resources"}, left()); err != nil {
 			return list
 		}

@@ -19,7 +19,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -75,8 +77,8 @@ type Stream struct {
 // connection is an error only while nothing has been reached yet. It returns ctx.Err() when ctx ended it.
 func (s *Stream) Run(ctx context.Context, handle func(*StreamRecord) error) error {
 	reached := false
-	delay := s.Delay
-	for {
+	pauses := loop.Backoff{Initial: s.Delay, Cap: s.Delay * slowestRetry}
+	for n := 0; ; n++ {
 		before := s.Cursor
 		connected, err := s.once(ctx, handle)
 		reached = reached || connected
@@ -91,12 +93,12 @@ func (s *Stream) Run(ctx context.Context, handle func(*StreamRecord) error) erro
 			return err
 		}
 		if s.Cursor != before || connected {
-			delay = s.Delay
+			n = 0
 		}
 		if reached && s.Cursor == "" && s.Opened == nil {
 			s.Notice("gap: the server sent no starting cursor; records are missed until the stream reconnects")
 		}
-		pause := delay/2 + rand.N(delay/2+1)
+		pause := pauses.Jittered(n, rand.Float64())
 		var api *APIError
 		if errors.As(err, &api) && api.Fault.Retry > pause {
 			pause = api.Fault.Retry
@@ -105,14 +107,9 @@ func (s *Stream) Run(ctx context.Context, handle func(*StreamRecord) error) erro
 			err = errors.New("the server ended the stream")
 		}
 		s.Notice("%v; reconnecting in %s", err, pause.Round(time.Millisecond))
-		timer := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if !loop.Sleep(ctx, clock.System(), pause) {
 			return ctx.Err()
-		case <-timer.C:
 		}
-		delay = min(delay*2, s.Delay*slowestRetry)
 	}
 }
 

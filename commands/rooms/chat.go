@@ -15,7 +15,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/loop"
 	"signalbox/commands/cli"
 )
 
@@ -299,7 +301,7 @@ const saysPerLine = 8
 
 // sayUntilSure says a line once, however often it has to ask: each try carries the same request id.
 func sayUntilSure(ctx context.Context, o *cli.Options, sp speaker, line string) (position int64, err error) {
-	id, delay := uuid.NewString(), o.RetryDelay
+	id, pauses := uuid.NewString(), loop.Backoff{Initial: o.RetryDelay, Cap: time.Minute}
 	for try := 1; ; try++ {
 		p, err := sp.say(ctx, line, "", id)
 		if err == nil {
@@ -309,13 +311,8 @@ func sayUntilSure(ctx context.Context, o *cli.Options, sp speaker, line string) 
 		if !unsure(err) || try == saysPerLine {
 			return 0, err
 		}
-		timer := time.NewTimer(delay)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if !loop.Sleep(ctx, clock.System(), pauses.Delay(try-1)) {
 			return 0, ctx.Err()
-		case <-timer.C:
 		}
-		delay *= 2
 	}
 }

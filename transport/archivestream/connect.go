@@ -10,14 +10,13 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon/work"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/term"
 )
 
-// Waits of a source between two tries to reach the target or the relay. The longest is shorter than a target waits for it.
-const (
-	firstRetry = 100 * time.Millisecond
-	lastRetry  = 10 * time.Second
-)
+// redial lies between two tries of a source to reach the target or the relay. Its cap is shorter than a target waits for it.
+var redial = loop.Backoff{Initial: 100 * time.Millisecond, Cap: 10 * time.Second}
 
 type dialFunc func(ctx context.Context) (net.Conn, error)
 
@@ -115,12 +114,12 @@ func (n *Node) relay(route *pb.Route) dialFunc {
 func (n *Node) Offer(ctx context.Context, route *pb.Route, way pb.RouteWay) {
 	var streams sync.WaitGroup
 	defer streams.Wait()
-	retry, told := firstRetry, ""
+	failures, told := 0, ""
 	for ctx.Err() == nil {
 		began := time.Now()
 		serve, err := n.standBy(ctx, route, way)
 		if err == nil || time.Since(began) > n.o.Timeout {
-			retry, told = firstRetry, ""
+			failures, told = 0, ""
 		}
 		if err == nil {
 			streams.Go(serve)
@@ -130,8 +129,8 @@ func (n *Node) Offer(ctx context.Context, route *pb.Route, way pb.RouteWay) {
 			told = reason(err)
 			n.o.Trouble(route.GetRouteId(), way, err)
 		}
-		pause(ctx, retry)
-		retry = min(2*retry, lastRetry)
+		loop.Sleep(ctx, clock.System(), redial.Delay(failures))
+		failures++
 	}
 }
 

@@ -17,7 +17,9 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 )
 
 const (
@@ -101,7 +103,7 @@ func (n *Node) Serve(ctx context.Context, listener net.Listener) error {
 		case errors.Is(err, net.ErrClosed):
 			return err
 		default: // out of file descriptors, for one
-			pause(ctx, time.Second)
+			loop.Sleep(ctx, clock.System(), time.Second)
 		}
 	}
 }
@@ -217,13 +219,5 @@ func (n *Node) Drop(routeID string) {
 	defer n.mu.Unlock()
 	for _, l := range n.streams[routeID] {
 		l.close(cut(errors.New("the route has changed")))
-	}
-}
-
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }

@@ -26,11 +26,8 @@ import (
 	"signalbox/appliance/kit/loop"
 )
 
-// The pause after a failed order doubles between these. Let's Encrypt allows five failures an hour.
-const (
-	firstPause = 2 * time.Minute
-	lastPause  = 2 * time.Hour
-)
+// reorder is the pause after a failed order. Let's Encrypt allows five failures an hour.
+var reorder = loop.Backoff{Initial: 2 * time.Minute, Cap: 2 * time.Hour}
 
 // ACMEOptions say which names to order where.
 type ACMEOptions struct {
@@ -147,7 +144,7 @@ func (a *ACME) get(host string, hello *tls.ClientHelloInfo) (*tls.Certificate, e
 // run orders at once if a certificate is missing or due, and from then on whenever it is.
 func (a *ACME) run(ctx context.Context, host string) {
 	var notBefore time.Time
-	pause := firstPause
+	failures := 0
 	loop.Loop{Clock: a.Clock, Turn: func(ctx context.Context, _ bool) (time.Time, error) {
 		due := notBefore
 		if pair := a.name(host).pair; pair != nil && renewAt(pair.Leaf).After(due) {
@@ -159,10 +156,10 @@ func (a *ACME) run(ctx context.Context, host string) {
 		}
 		if pair, err := a.renew(ctx, host); err == nil {
 			// To a clock that is far ahead, the new one is due as well.
-			notBefore, pause = now.Add(min(margin(pair.Leaf), day)), firstPause
+			notBefore, failures = now.Add(min(margin(pair.Leaf), day)), 0
 		} else {
 			asked, _ := acme.RateLimit(err)
-			notBefore, pause = a.Clock.Now().Add(max(pause, min(asked, 7*day))), min(2*pause, lastPause)
+			notBefore, failures = a.Clock.Now().Add(max(reorder.Delay(failures), min(asked, 7*day))), failures+1
 		}
 		return now, nil
 	}}.Run(ctx)

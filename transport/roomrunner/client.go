@@ -15,7 +15,6 @@ import (
 )
 
 const (
-	firstRetry       = 100 * time.Millisecond
 	transferAttempts = 3
 	transferTimeout  = 30 * time.Minute
 )
@@ -38,7 +37,8 @@ func hasEnded(err error) bool {
 
 // call repeats an idempotent request until the server accepts or refuses it.
 func (r *runner) call(ctx context.Context, method, path string, body any, h http.Header, out any) error {
-	for pause := firstRetry; ; pause = min(2*pause, pollEvery) {
+	pauses := loop.Backoff{Initial: 100 * time.Millisecond, Cap: pollEvery}
+	for n := 0; ; n++ {
 		attempt, cancel := context.WithTimeout(ctx, r.RequestTimeout)
 		err := r.Client.Do(attempt, method, path, body, h, out)
 		cancel()
@@ -46,10 +46,10 @@ func (r *runner) call(ctx context.Context, method, path string, body any, h http
 		if err == nil || refusal(err) != nil || errors.As(err, &untrusted) || ctx.Err() != nil {
 			return err
 		}
-		if pause == firstRetry {
+		if n == 0 {
 			r.Log.Warn().Err(err).Msg("request failed; retrying")
 		}
-		if !loop.Sleep(ctx, clock.System(), pause) {
+		if !loop.Sleep(ctx, clock.System(), pauses.Delay(n)) {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/room"
 	"signalbox/store"
@@ -22,8 +23,7 @@ const (
 	recoveryCodes = 10
 	// After freeGuesses wrong codes in a row each further one doubles the wait, from a minute to about 17 hours. The count is
 	// the person's and is stored, because six digits would not withstand guesses from many addresses.
-	freeGuesses  = 5
-	maxDoublings = 10
+	freeGuesses = 5
 )
 
 // factor is a person's authenticator app.
@@ -44,7 +44,8 @@ func (f factor) wait(now time.Time) time.Duration {
 	if f.failures < freeGuesses {
 		return 0
 	}
-	return f.failedAt.Add(time.Minute << min(f.failures-freeGuesses, maxDoublings)).Sub(now)
+	pauses := loop.Backoff{Initial: time.Minute, Cap: 1024 * time.Minute}
+	return f.failedAt.Add(pauses.Delay(f.failures - freeGuesses)).Sub(now)
 }
 
 // NewSeed makes the key that a person gives their authenticator app. Nothing is stored before EnableTwoFactor.

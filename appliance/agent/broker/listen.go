@@ -14,8 +14,7 @@ import (
 	"signalbox/store"
 )
 
-// The pause between two attempts to subscribe doubles, up to the interval of the counts.
-const firstPause = time.Second
+var resubscribe = loop.Backoff{Initial: time.Second, Cap: Interval}
 
 // Subscription receives Celery's events. Its errors are in our own words, and complete "the broker …". Next is used by one goroutine,
 // and the other methods by another.
@@ -174,7 +173,7 @@ func (s *Service) startListener(b *Broker) *listener {
 	go func() {
 		defer close(l.done)
 		stored := ""
-		for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, Interval) {
+		for n := 0; ctx.Err() == nil; n++ {
 			began := s.o.Clock.Elapsed()
 			heardUntil, problem := s.listen(ctx, b, tried)
 			switch {
@@ -188,9 +187,9 @@ func (s *Service) startListener(b *Broker) *listener {
 			}
 			tried()
 			if s.o.Clock.Elapsed()-began > Interval {
-				pause = firstPause
+				n = 0
 			}
-			loop.Sleep(ctx, s.o.Clock, pause)
+			loop.Sleep(ctx, s.o.Clock, resubscribe.Delay(n))
 		}
 	}()
 	return l

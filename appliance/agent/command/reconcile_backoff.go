@@ -1,12 +1,13 @@
 package command
 
-import "time"
+import (
+	"time"
 
-// How long a task is left alone after an answer that did not end it: the time doubles with each such answer.
-const (
-	reconcileAgain    = 10 * time.Minute
-	reconcileAgainMax = 6 * time.Hour
+	"signalbox/appliance/kit/loop"
 )
+
+// reconcileAgain is how long a task is left alone after each answer that did not end it.
+var reconcileAgain = loop.Backoff{Initial: 10 * time.Minute, Cap: 6 * time.Hour}
 
 // ReconcileWait is how long a started task is not asked about. It is stored with the task, so a restart does not begin it
 // anew. The zero value is a task that nobody has answered for.
@@ -19,7 +20,7 @@ type ReconcileWait struct {
 // over reports whether the task may be asked about.
 func (w ReconcileWait) over(startedAt, now time.Time) bool {
 	// A time that lies beyond the longest wait was set by a clock that was ahead.
-	return !w.Run.Equal(startedAt) || !w.Until.After(now) || w.Until.After(now.Add(reconcileAgainMax))
+	return !w.Run.Equal(startedAt) || !w.Until.After(now) || w.Until.After(now.Add(reconcileAgain.Cap))
 }
 
 // next is the wait after one more answer that left the task started.
@@ -27,9 +28,5 @@ func (w ReconcileWait) next(startedAt, now time.Time) ReconcileWait {
 	if !w.Run.Equal(startedAt) {
 		w.Answers = 0
 	}
-	wait := reconcileAgain
-	for n := 0; n < w.Answers && wait < reconcileAgainMax; n++ {
-		wait = min(2*wait, reconcileAgainMax)
-	}
-	return ReconcileWait{Run: startedAt, Answers: w.Answers + 1, Until: now.Add(wait)}
+	return ReconcileWait{Run: startedAt, Answers: w.Answers + 1, Until: now.Add(reconcileAgain.Delay(w.Answers))}
 }

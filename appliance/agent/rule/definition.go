@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/input"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/trigger"
 )
 
@@ -314,9 +315,5 @@ func (d *Definition) period() time.Duration { return lengthOf(cmp.Or(d.For, d.Wi
 
 // wait is the back-off before the retry with this number.
 func (d *Definition) wait(attempt int) time.Duration {
-	wait := lengthOf(d.Backoff)
-	for ; attempt > 1 && wait < maxBackoff; attempt-- {
-		wait *= 2
-	}
-	return min(wait, maxBackoff)
+	return loop.Backoff{Initial: lengthOf(d.Backoff), Cap: maxBackoff}.Delay(attempt - 1)
 }

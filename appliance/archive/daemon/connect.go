@@ -40,7 +40,7 @@ func (d *Daemon) connections() {
 		if e.registeredFor > 0 && e.registeredFor >= r.StableReset {
 			n = 0
 		}
-		delay := archive.Backoff{Initial: r.Initial, Cap: r.Cap}.Delay(n, d.o.Random())
+		delay := loop.Backoff{Initial: r.Initial, Cap: r.Cap}.Jittered(n, d.o.Random())
 		delay = max(delay, min(e.retryAfter, r.Cap))
 		if !loop.Sleep(d.ctx, d.o.Clock, delay) {
 			return

@@ -48,7 +48,7 @@ type routeKey struct {
 func (r *RouteRow) key() routeKey { return routeKey{id: r.ID, side: r.Side} }
 
 // Retries of probes, and looks at routes that are ready.
-var probeBackoff = archive.Backoff{Initial: time.Second, Cap: time.Minute}
+var probeBackoff = loop.Backoff{Initial: time.Second, Cap: time.Minute}
 
 const (
 	probePatience  = 4 // failed looks after which a route that was never ready is told to be degraded
@@ -153,10 +153,10 @@ func (d *Daemon) keepRoute(key routeKey, p *prober) {
 		if failures++; err == nil {
 			failures = 0
 			if p.lost > 0 { // the better way is often back soon
-				wait = probeBackoff.Delay(p.lost-1, d.o.Random())
+				wait = probeBackoff.Jittered(p.lost-1, d.o.Random())
 			}
 		} else {
-			wait = probeBackoff.Delay(failures-1, d.o.Random())
+			wait = probeBackoff.Jittered(failures-1, d.o.Random())
 		}
 		d.mu.Lock()
 		end := d.ctx.Err() != nil || done && !p.again

@@ -10,7 +10,6 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/kit/fault"
@@ -29,7 +28,7 @@ type runner struct {
 var errInterrupted = errors.New("the lease has ended")
 
 // Retries of clean-up and of steps whose result could not be stored.
-var retryBackoff = archive.Backoff{Initial: 5 * time.Second, Cap: 5 * time.Minute}
+var retryBackoff = loop.Backoff{Initial: 5 * time.Second, Cap: 5 * time.Minute}
 
 // kick has the job looked at: what its state and leases ask for is done.
 func (d *Daemon) kick(job uuid.UUID) {
@@ -82,7 +81,7 @@ func (d *Daemon) run(job uuid.UUID, r *runner) {
 			if fault.Is(err, fault.Unavailable) { // no event can be stored, so only the log can say it
 				d.tell(Notice{What: WhatStore, Job: job, Err: err})
 			}
-			loop.Sleep(ctx, d.o.Clock, retryBackoff.Delay(failures, d.o.Random()))
+			loop.Sleep(ctx, d.o.Clock, retryBackoff.Jittered(failures, d.o.Random()))
 			failures++
 		}
 		cancel(nil)

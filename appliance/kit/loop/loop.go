@@ -29,7 +29,7 @@ type Loop struct {
 func (l Loop) Run(ctx context.Context) {
 	timer := l.Clock.NewTimer(0)
 	defer timer.Stop()
-	pause, hinted := l.Pause, false
+	failures, hinted := 0, false
 	for ctx.Err() == nil {
 		timer.Stop()
 		next, err := l.Turn(ctx, hinted)
@@ -38,10 +38,10 @@ func (l Loop) Run(ctx context.Context) {
 			return
 		case err != nil:
 			l.Trouble(err)
-			timer.Reset(pause)
-			pause = min(2*pause, max(l.Pause, l.MaxPause))
+			timer.Reset(Backoff{l.Pause, max(l.Pause, l.MaxPause)}.Delay(failures))
+			failures++
 		default:
-			pause = l.Pause
+			failures = 0
 			if !next.IsZero() {
 				timer.ResetAt(next)
 			}

@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/fsync"
+	"signalbox/appliance/kit/loop"
 )
 
 const (
@@ -71,7 +72,7 @@ func (j *job) begin(now time.Time, every time.Duration) {
 }
 
 func (j *job) retry(every time.Duration) time.Duration {
-	return min(settle<<min(max(j.Tries-1, 0), 10), every, maxRetry)
+	return loop.Backoff{Initial: settle, Cap: min(every, maxRetry)}.Delay(j.Tries - 1)
 }
 
 // end takes the outcome of the run that began at began and took so long by a clock that does not jump.

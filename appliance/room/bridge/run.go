@@ -14,12 +14,10 @@ import (
 	"signalbox/store"
 )
 
-const (
-	firstPause = time.Second
-	maxPause   = 30 * time.Second
-	// doubtLasts is how long after a restore a notification or a client's request may repeat one that the channel has.
-	doubtLasts = time.Hour
-)
+// doubtLasts is how long after a restore a notification or a client's request may repeat one that the channel has.
+const doubtLasts = time.Hour
+
+var pauses = loop.Backoff{Initial: time.Second, Cap: 30 * time.Second}
 
 // Start must be called before anything is posted. It notices a restore, and encrypts tokens with the current master secret.
 func (s *Service) Start(ctx context.Context, epoch string) error {
@@ -77,7 +75,7 @@ func (s *Service) Run(ctx context.Context) {
 	s.setRunning(true)
 	defer s.setRunning(false)
 	open := map[int64]*connection{}
-	loop.Loop{Clock: s.o.Clock, Hint: changed.C(), Trouble: s.o.Trouble, Pause: firstPause, MaxPause: maxPause,
+	loop.Loop{Clock: s.o.Clock, Hint: changed.C(), Trouble: s.o.Trouble, Pause: pauses.Initial, MaxPause: pauses.Cap,
 		Turn: func(ctx context.Context, _ bool) (time.Time, error) { return time.Time{}, s.reconcile(ctx, open) }}.Run(ctx)
 	for _, c := range open {
 		c.close()
@@ -150,18 +148,18 @@ func (c *connection) close() {
 }
 
 func (c *connection) receiveAll(ctx context.Context) {
-	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+	for n := 0; ctx.Err() == nil; n++ {
 		connected, err := c.receive(ctx)
 		c.setConnected(0)
 		if connected {
-			pause = firstPause
+			n = 0
 		}
 		if err != nil && ctx.Err() == nil {
 			_ = c.update(ctx, func(tx *store.Tx) error { // the next attempt repeats it
 				return errors.Join(c.markBehind(tx, c.bridge, true), setBridgeError(tx, c.bridge, describe(err)))
 			})
 		}
-		loop.Sleep(ctx, c.o.Clock, max(pause, retryAfter(err)))
+		loop.Sleep(ctx, c.o.Clock, max(pauses.Delay(n), retryAfter(err)))
 	}
 }
 

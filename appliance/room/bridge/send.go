@@ -36,14 +36,14 @@ type delivery struct {
 func (c *connection) sendAll(ctx context.Context, p Pair) {
 	queued := c.o.Hub.Watch(outboxKey{p.no})
 	defer queued.Stop()
-	for pause := firstPause; ctx.Err() == nil; {
+	for failures := 0; ctx.Err() == nil; {
 		found, err := c.sendNext(ctx, p)
 		switch {
 		case err != nil:
-			loop.Sleep(ctx, c.o.Clock, max(pause, retryAfter(err)))
-			pause = min(2*pause, maxPause)
+			loop.Sleep(ctx, c.o.Clock, max(pauses.Delay(failures), retryAfter(err)))
+			failures++
 		case found:
-			pause = firstPause
+			failures = 0
 		default:
 			loop.Wait(ctx, c.o.Clock, nil, queued.C(), nil)
 		}

@@ -41,7 +41,8 @@ func (e *Editor) Run(ctx context.Context, c clock.Clock, trouble func(error)) {
 		began := c.Elapsed()
 		waiting, err := e.Sweep(ctx)
 		rested := c.Elapsed() + min(restFactor*(c.Elapsed()-began), maxRest)
-		for pause := time.Second; waiting && err == nil && loop.Sleep(ctx, c, pause); pause = min(2*pause, maxLogPause) {
+		pauses := loop.Backoff{Initial: time.Second, Cap: maxLogPause}
+		for n := 0; waiting && err == nil && loop.Sleep(ctx, c, pauses.Delay(n)); n++ {
 			waiting, err = e.Sweep(ctx)
 		}
 		rest := rested - c.Elapsed()

@@ -12,6 +12,8 @@ import (
 
 	api "github.com/slack-go/slack"
 
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/room/bridge/chat"
 	"signalbox/transport/neterr"
 )
@@ -113,17 +115,8 @@ func patiently[T any](ctx context.Context, call func() (T, error)) (T, error) {
 		if waits == maxRateLimitWaits {
 			return result, refusal("ratelimited")
 		}
-		if err := pause(ctx, limit.RetryAfter); err != nil {
-			return result, err
+		if !loop.Sleep(ctx, clock.System(), limit.RetryAfter) {
+			return result, ctx.Err()
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
 	}
 }

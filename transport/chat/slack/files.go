@@ -15,6 +15,8 @@ import (
 
 	api "github.com/slack-go/slack"
 
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/appliance/room/bridge/chat"
 )
@@ -84,7 +86,8 @@ func (s *Service) findUpload(ctx context.Context, self account, m chat.Outgoing)
 
 // awaitShare returns the id of a file's message, which Slack posts once it has scanned the file.
 func (s *Service) awaitShare(ctx context.Context, channelID, fileID string) (string, error) {
-	for wait := 100 * time.Millisecond; wait < 10*time.Second; wait *= 2 {
+	pauses := loop.Backoff{Initial: 100 * time.Millisecond, Cap: 10 * time.Second}
+	for n := range 7 {
 		file, err := s.file(ctx, fileID)
 		if err != nil {
 			return "", err
@@ -93,8 +96,8 @@ func (s *Service) awaitShare(ctx context.Context, channelID, fileID string) (str
 		if len(shares) > 0 {
 			return shares[0].Timestamp, nil
 		}
-		if err := pause(ctx, wait); err != nil {
-			return "", err
+		if !loop.Sleep(ctx, clock.System(), pauses.Delay(n)) {
+			return "", ctx.Err()
 		}
 	}
 	return "", errors.New("the file is still being processed by Slack")

@@ -314,7 +314,7 @@ func (c *Client) moveTo(s *Stream, cursor int64) {
 // pacer decides what follows an ending (rooms J.4).
 type pacer struct {
 	cfg       *Config
-	pause     time.Duration // of the last attempt; 0: none
+	failures  int
 	fastUntil time.Time
 }
 
@@ -355,12 +355,11 @@ func (p *pacer) decide(e *Ending, declared []string, lasted time.Duration, began
 		e.Pause = p.jitter(fastLow, fastHigh)
 		return
 	}
-	if lasted >= steadyAfter || p.pause == 0 {
-		p.pause = firstPause
-	} else {
-		p.pause = min(2*p.pause, maxPause)
+	if lasted >= steadyAfter {
+		p.failures = 0
 	}
-	e.Pause = p.pause
+	e.Pause = loop.Backoff{Initial: firstPause, Cap: maxPause}.Delay(p.failures)
+	p.failures++
 }
 
 func (p *pacer) jitter(low, high time.Duration) time.Duration {

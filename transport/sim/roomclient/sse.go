@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"signalbox/appliance/kit/loop"
 )
 
 const (
@@ -113,7 +115,7 @@ func (s *Stream) sendBeats(generation int64) {
 	c := s.cfg.clock()
 	timer := c.NewTimer(0)
 	defer timer.Stop()
-	pause := beatInterval
+	pauses, failures := loop.Backoff{Initial: beatInterval, Cap: maxPause}, 0
 	for {
 		select {
 		case <-s.ctx.Done():
@@ -133,15 +135,15 @@ func (s *Stream) sendBeats(generation int64) {
 		switch {
 		case err == nil:
 			s.alive.Add(1)
-			pause = beatInterval
+			failures = 0
 			timer.Reset(beatInterval)
 			continue
 		case errors.As(err, &refused) && refused.Status < 500:
 			s.beatRefused(refused)
 			return
 		}
-		timer.Reset(pause)
-		pause = min(2*pause, maxPause)
+		timer.Reset(pauses.Delay(failures))
+		failures++
 	}
 }
 

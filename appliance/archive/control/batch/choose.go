@@ -22,12 +22,12 @@ const (
 	patience = 10 * time.Minute
 	// hashedInTime is more than a disk gives within patience: nobody is kept waiting for that.
 	hashedInTime = 100 << 30
-	// firstPause and longestPause lie between two questions meanwhile.
-	firstPause   = 50 * time.Millisecond
-	longestPause = 15 * time.Second
 	// maxMisses is after how many names that it does not know a daemon is asked for no more.
 	maxMisses = 50
 )
+
+// askAgain lies between two questions to a daemon that is still reading.
+var askAgain = loop.Backoff{Initial: 50 * time.Millisecond, Cap: 15 * time.Second}
 
 func (p *previewer) ask(ctx context.Context, filter *pb.ResourceFilter, purpose pb.InventoryPurpose) error {
 	_, wait, err := p.o.Inventory.Query(ctx, p.source.ID, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_RESOURCES, Filter: filter}, purpose)
@@ -76,8 +76,8 @@ func (p *previewer) chosen(ctx context.Context) ([]choice, error) {
 func (p *previewer) awaitChosen(ctx context.Context) ([]choice, error) {
 	until := p.o.Clock.Now().Add(patience)
 	chosen, err := p.chosen(ctx)
-	for delay := firstPause; err == nil && worthWaiting(chosen) && p.o.Clock.Now().Before(until); delay = min(2*delay, longestPause) {
-		loop.Sleep(ctx, p.o.Clock, delay)
+	for n := 0; err == nil && worthWaiting(chosen) && p.o.Clock.Now().Before(until); n++ {
+		loop.Sleep(ctx, p.o.Clock, askAgain.Delay(n))
 		chosen, err = p.chosen(ctx)
 	}
 	names := unlisted(p.wish.Selection, chosen)
@@ -173,16 +173,15 @@ func unlisted(s Selection, chosen []choice) (names []string) {
 // awaitReading asks for each name, which a daemon answers with BUSY for as long as it reads content of that name. It
 // is for older daemons, and for what a list had no room to name.
 func (p *previewer) awaitReading(ctx context.Context, names []string, until time.Time) error {
-	delay := firstPause
-	for misses := 0; len(names) > 0 && misses < maxMisses && p.o.Clock.Now().Before(until); {
+	for n, misses := 0, 0; len(names) > 0 && misses < maxMisses && p.o.Clock.Now().Before(until); {
 		var failed *inventory.QueryError
 		err := p.ask(ctx, &pb.ResourceFilter{Text: names[0]}, pb.InventoryPurpose_INVENTORY_PURPOSE_PREFLIGHT)
 		switch {
 		case err == nil:
 			names, misses = names[1:], misses+1
 		case errors.As(err, &failed) && failed.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_BUSY:
-			loop.Sleep(ctx, p.o.Clock, delay)
-			delay, misses = min(2*delay, longestPause), 0
+			loop.Sleep(ctx, p.o.Clock, askAgain.Delay(n))
+			n, misses = n+1, 0
 		default:
 			return err
 		}

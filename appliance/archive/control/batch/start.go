@@ -15,11 +15,12 @@ import (
 	"signalbox/appliance/archive/control/preflight"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 
 // putOff is how long an item waits whose preview said "not now".
-var putOff = archive.Backoff{Initial: 30 * time.Second, Cap: time.Hour}
+var putOff = loop.Backoff{Initial: 30 * time.Second, Cap: time.Hour}
 
 var (
 	errNotNow   = fault.New(fault.Conflict, "the item may no longer start")
@@ -192,7 +193,7 @@ func (q *Queue) setBack(ctx context.Context, it *Item, d *pb.ErrorDetail) error 
 		case d.GetDetails()["check"] == "1": // a daemon has just gone, which the board tells and sees the end of
 			return nil
 		default:
-			it.Detail, it.RetryAt = d.GetMessage(), now.Add(putOff.Delay(it.Tries, 1))
+			it.Detail, it.RetryAt = d.GetMessage(), now.Add(putOff.Delay(it.Tries))
 			it.Tries++
 			it.Holder, _ = uuid.Parse(d.GetDetails()["job_id"]) // none unless a job is in the way
 		}

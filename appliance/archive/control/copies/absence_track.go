@@ -424,7 +424,7 @@ func (s *Service) RunTraces(ctx context.Context) error {
 			resume := loop.Idle(s.o.Clock)
 			wg.Wait()
 			resume()
-			return s.o.Clock.Now().Add(askAgain.Delay(retries, 0.99)), errors.Join(slices.DeleteFunc(failures, unanswered)...)
+			return s.o.Clock.Now().Add(askAgain.Delay(retries)), errors.Join(slices.DeleteFunc(failures, unanswered)...)
 		}}.Run(ctx)
 	return nil
 }

@@ -69,7 +69,7 @@ func (s *Service) RunComparisons(ctx context.Context) error {
 				return next, err
 			}
 			retries++
-			return s.o.Clock.Now().Add(askAgain.Delay(retries-1, 0.99)), err
+			return s.o.Clock.Now().Add(askAgain.Delay(retries - 1)), err
 		}}.Run(ctx)
 	return nil
 }
@@ -449,7 +449,7 @@ func (c *comparer) fetch(ctx context.Context, f *listedFolder) error {
 		delete(c.fetches, at)
 		return nil
 	}
-	c.fetches[at] = listingAttempts{count: tries.count + 1, notBefore: now + askAgain.Delay(tries.count, 0.5)}
+	c.fetches[at] = listingAttempts{count: tries.count + 1, notBefore: now + askAgain.Jittered(tries.count, 0.5)}
 	var refused *inventory.QueryError
 	if errors.As(err, &refused) && refused.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 		return firstError(c.relist(ctx, f), errChanged)

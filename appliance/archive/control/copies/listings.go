@@ -14,7 +14,7 @@ import (
 )
 
 // listAgain is the pause before a daemon is asked again whose listing has failed.
-var listAgain = archive.Backoff{Initial: 5 * time.Second, Cap: 5 * time.Minute}
+var listAgain = loop.Backoff{Initial: 5 * time.Second, Cap: 5 * time.Minute}
 
 // listingState is how current the inventory of an online daemon is.
 type listingState struct {
@@ -78,7 +78,7 @@ func (s *Service) listDue(ctx context.Context, before map[int64]listingAttempts)
 					return before, next, err
 				}
 			}
-			a.notBefore = elapsed + listAgain.Delay(a.count, 0.99)
+			a.notBefore = elapsed + listAgain.Delay(a.count)
 			a.count++
 		}
 		after[d.daemon.No], pause = a, min(pause, a.notBefore-elapsed)

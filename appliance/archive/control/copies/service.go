@@ -126,7 +126,7 @@ func (s *Service) Run(ctx context.Context) error {
 }
 
 // askAgain is the pause after a daemon could not answer. Each question has it list all its content.
-var askAgain = archive.Backoff{Initial: time.Second, Cap: 5 * time.Minute}
+var askAgain = loop.Backoff{Initial: time.Second, Cap: 5 * time.Minute}
 
 // catchUp asks each daemon one question at a time, so that previews keep their places in its queue.
 func (s *Service) catchUp(ctx context.Context, hinted bool) (next time.Time, err error) {
@@ -150,7 +150,7 @@ func (s *Service) catchUp(ctx context.Context, hinted bool) (next time.Time, err
 	resume()
 	for _, failure := range failures {
 		if unanswered(failure) {
-			next = s.o.Clock.Now().Add(askAgain.Delay(s.retries, 0.99))
+			next = s.o.Clock.Now().Add(askAgain.Delay(s.retries))
 		} else if failure != nil {
 			err = failure
 		}

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
 
@@ -202,7 +203,7 @@ func (jt *jobTx) timeOf(was Job, c cause) error {
 
 // delay is how long a job waits after so many failures in a row: doubling up to the longest, without chance.
 func (e *Engine) delay(failures int, longest time.Duration) time.Duration {
-	return archive.Backoff{Initial: e.o.RetryFirst, Cap: longest}.Delay(max(failures-1, 0), 1)
+	return loop.Backoff{Initial: e.o.RetryFirst, Cap: longest}.Delay(failures - 1)
 }
 
 func waitText(d *pb.ErrorDetail) string { return d.GetMessage() }

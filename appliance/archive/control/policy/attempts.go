@@ -209,7 +209,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 		return outcome{}, false
 	}
 	o := problemf("its last %s failed: %s", archive.Word(operation), last.detail)
-	o.retryAt = last.endedAt.Add(afterFailure.Delay(n-1, 1))
+	o.retryAt = last.endedAt.Add(afterFailure.Delay(n - 1))
 	if last.state != batch.Failed {
 		n -= failures // they brought nothing that the target could have lost
 		o = problemf("its last %s succeeded, but the inventories do not show it", archive.Word(operation))
@@ -224,7 +224,7 @@ func (pl *planner) held(c *copies.Content, operation pb.JobOperation, targetNo i
 			o = problemf("something at %s keeps changing or removing its files; they are copied again after a pause, or at once with "+
 				term.RetryPolicy, pl.machines[targetNo].Name)
 		}
-		o.retryAt = last.endedAt.Add(afterSuccess.Delay(n-1, 1))
+		o.retryAt = last.endedAt.Add(afterSuccess.Delay(n - 1))
 	}
 	return o, pl.now.Before(o.retryAt)
 }

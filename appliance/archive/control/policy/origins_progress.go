@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/loop"
 )
 
 // A restore needs the records of a root as it needs the copies. So a backup is not safe without them, and their failure is an alert.
@@ -22,7 +23,7 @@ const (
 	recordWait = 3 * time.Second
 )
 
-var afterFailedRecord = archive.Backoff{Initial: 10 * time.Second, Cap: originsPause}
+var afterFailedRecord = loop.Backoff{Initial: 10 * time.Second, Cap: originsPause}
 
 // recordFailure is the tries of one record that have failed in a row; zero if the last has succeeded.
 type recordFailure struct {
@@ -34,7 +35,7 @@ type recordFailure struct {
 // try makes the record, unless it has failed too recently. It returns when the next turn is due: for another try, or at once to report a
 // failure or its end.
 func (f *recordFailure) try(now time.Time, record func() error) (next time.Time) {
-	retryAt := f.at.Add(afterFailedRecord.Delay(f.tries-1, 1))
+	retryAt := f.at.Add(afterFailedRecord.Delay(f.tries - 1))
 	if f.tries > 0 && now.Before(retryAt) && !now.Before(f.at) { // the clock may have been set back
 		return retryAt
 	}

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/archive/control/job"
 	"signalbox/appliance/kit/hours"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/loop"
 	"signalbox/appliance/term"
 )
 
@@ -95,9 +96,9 @@ const (
 )
 
 var (
-	afterFailure = archive.Backoff{Initial: 15 * time.Minute, Cap: day}
+	afterFailure = loop.Backoff{Initial: 15 * time.Minute, Cap: day}
 	// afterSuccess keeps a policy from carrying the same bytes over and over to where something removes them.
-	afterSuccess = archive.Backoff{Initial: settling, Cap: 7 * day}
+	afterSuccess = loop.Backoff{Initial: settling, Cap: 7 * day}
 )
 
 // planner plans for one policy.

@@ -11,21 +11,22 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/loop"
 )
 
 const (
 	// askTimes is how often a question is asked whose answer was cut off.
 	askTimes = 2
-	// patience is how long a preview waits in all for a daemon that reads content before it can answer, and longestWait
-	// how long at a time.
-	patience    = 10 * time.Minute
-	longestWait = 15 * time.Second
+	// patience is how long a preview waits in all for a daemon that reads content before it can answer.
+	patience = 10 * time.Minute
 )
+
+var whileBusy = loop.Backoff{Initial: time.Second, Cap: 15 * time.Second}
 
 // ask asks a daemon for the preflight and waits. A cut-off answer is asked for once more.
 func (p *collector) ask(ctx context.Context, peer *Peer, q *pb.InventoryQuery) (inventory.Result, *pb.ErrorDetail, error) {
 	waited := time.Duration(0)
-	for n, delay := 1, time.Second; ; {
+	for n, rests := 1, 0; ; {
 		res, failed, err := p.once(ctx, peer, q)
 		if failed == nil || err != nil {
 			return res, nil, err
@@ -35,11 +36,11 @@ func (p *collector) ask(ctx context.Context, peer *Peer, q *pb.InventoryQuery) (
 			n++
 			continue
 		case p.patient && waited < patience && code == pb.ErrorCode_ERROR_CODE_BUSY:
+			delay := whileBusy.Delay(rests)
 			if err := p.rest(ctx, delay); err != nil {
 				return res, nil, err
 			}
-			waited += delay
-			delay = min(2*delay, longestWait)
+			waited, rests = waited+delay, rests+1
 			continue
 		}
 		return res, failed, nil

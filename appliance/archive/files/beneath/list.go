@@ -11,6 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/kit/clock"
+	"signalbox/appliance/kit/loop"
 )
 
 // Entry is one name in a directory. Type holds only type bits: 0 for a regular file, fs.ModeDir, fs.ModeSymlink, or
@@ -151,15 +153,14 @@ func (r *Root) removeDir(ctx context.Context, name string, depth int) error {
 // removeEmptied removes a directory whose names were all unlinked, and keeps trying for about four seconds while it is not empty.
 // FUSE and network file systems keep an unlinked file until they learn of its last close, which can be after close has returned.
 func (r *Root) removeEmptied(ctx context.Context, name string) error {
-	const longestPause = 3 * time.Second
-	for pause := time.Millisecond; ; pause *= 2 {
+	const retries = 12
+	pauses := loop.Backoff{Initial: time.Millisecond, Cap: 2 * time.Second}
+	for n := 0; ; n++ {
 		err := r.Rmdir(name)
-		if CodeOf(err) != PathConflict || pause > longestPause {
+		if CodeOf(err) != PathConflict || n == retries {
 			return ignoreNotFound(err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !loop.Sleep(ctx, clock.System(), pauses.Delay(n)) {
 			return ctx.Err()
 		}
 	}
