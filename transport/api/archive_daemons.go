@@ -240,10 +240,7 @@ func (a *API) storageOf(c *call, d *registry.Daemon) ([]shape.Storage, error) {
 }
 
 func (a *API) listStorage(c *call, q shape.StorageQuery) ([]shape.Storage, error) {
-	id, err := c.pathID("id")
-	if err != nil {
-		return nil, err
-	}
+	id := c.id("id")
 	d, err := a.Archive.Daemons.Daemon(c.Context(), id)
 	if err != nil {
 		return nil, err

@@ -89,10 +89,7 @@ func (a *API) jobTimeline(c *call, query deferred[shape.ArchivePageQuery]) (out 
 	if err := checks.err(); err != nil {
 		return out, err
 	}
-	id, err := c.pathID("id")
-	if err != nil {
-		return out, err
-	}
+	id := c.id("id")
 	entries, _, err := a.Archive.Jobs.Timeline(c.Context(), id, strconv.FormatInt(at.seq, 10), limit)
 	if out.Items = each(entries, a.showEntry); len(entries) == limit {
 		out.NextCursor = &out.Items[limit-1].Cursor
@@ -113,10 +110,7 @@ func (a *API) cancelJob(c *call, in shape.JobReason) (shape.JobDetail, error) {
 }
 
 func (a *API) restoreJob(c *call, in shape.JobReason) (out shape.JobDetail, err error) {
-	id, err := c.pathID("id")
-	if err != nil {
-		return out, err
-	}
+	id := c.id("id")
 	d, err := a.Archive.Jobs.Show(c.Context(), id)
 	if err != nil {
 		return out, err
@@ -144,10 +138,7 @@ func (a *API) resolveJob(c *call, in shape.JobResolution) (shape.JobDetail, erro
 
 // changeJob applies a change to the job of the path and returns the result.
 func (a *API) changeJob(c *call, apply func(uuid.UUID) error) (out shape.JobDetail, err error) {
-	id, err := c.pathID("id")
-	if err != nil {
-		return out, err
-	}
+	id := c.id("id")
 	if err := apply(id); err != nil {
 		return out, err
 	}

@@ -81,7 +81,7 @@ func policyRule(in shape.PolicyRule, checks *checks) (policy.Rule, error) {
 			r.GiveUp.Retention = new(duration(*g.RetentionSeconds))
 		}
 	}
-	arrangeRuleProblems(checks)
+	shortenRuleFields(checks)
 	return r, checks.err()
 }
 

@@ -38,10 +38,7 @@ func (a *API) previewJob(c *call, q shape.WaitQuery, body deferred[shape.NewPrev
 }
 
 func (a *API) getPreview(c *call, q shape.WaitQuery) (out shape.Preview, err error) {
-	id, err := c.pathID("id")
-	if err != nil {
-		return out, err
-	}
+	id := c.id("id")
 	return a.awaitPreview(c, id, q.Wait.Duration())
 }
 
@@ -66,10 +63,7 @@ func (a *API) awaitPreview(c *call, id uuid.UUID, wait time.Duration) (out shape
 }
 
 func (a *API) listPreviewFiles(c *call, q shape.PreviewFilesQuery) (out shape.Page[shape.PlannedFile], err error) {
-	id, err := c.pathID("id")
-	if err != nil {
-		return out, err
-	}
+	id := c.id("id")
 	limit := a.pageLimit(q.Limit)
 	files, err := a.Archive.Previews.Files(c.Context(), id, q.Cursor.Or(-1), limit, q.Change.Split()...)
 	if out.Items = each(files, showPlanned); len(files) == limit {

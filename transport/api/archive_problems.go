@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -13,12 +12,8 @@ func hasProblemAt(k *checks, prefix string) bool {
 	return slices.ContainsFunc(k.Problems, func(p bind.Problem) bool { return strings.HasPrefix(p.Field, prefix) })
 }
 
-// arrangeRuleProblems keeps the released form of errors: give_up comes last, and the fields inside select and give_up lack "rule.".
-func arrangeRuleProblems(k *checks) {
-	rank := func(p bind.Problem) int {
-		return strings.Count(p.Field, "rule.give_up") + strings.Count(p.Field, "rule.give_up.ratio")
-	}
-	slices.SortStableFunc(k.Problems, func(p, q bind.Problem) int { return cmp.Compare(rank(p), rank(q)) })
+// shortenRuleFields names the fields inside select and give_up as the service does, without "rule.".
+func shortenRuleFields(k *checks) {
 	for i, p := range k.Problems {
 		if strings.HasPrefix(p.Field, "rule.select.") || strings.HasPrefix(p.Field, "rule.give_up.") {
 			k.Problems[i].Field = strings.TrimPrefix(p.Field, "rule.")

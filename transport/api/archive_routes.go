@@ -47,7 +47,7 @@ func daemonRoutes() []route {
 			about: "List the files of a resource. `entries` is `files` (the default, with links), `noted` (those that have a note or " +
 				"cannot be transferred) or `all` (with directories). 404 until the `content_tree` was queried; 409 if it changed " +
 				"between two pages."},
-		route{at: "GET /daemons/{id:late-uuid}/storage", id: "listStorage",
+		route{at: "GET /daemons/{id:uuid}/storage", id: "listStorage",
 			op:    withQuery[shape.StorageQuery, []shape.Storage]((*API).listStorage),
 			about: "List the roots of a daemon. `history` has the days with a report, oldest first."},
 		route{at: "GET /alerts", id: "listAlerts", op: withQuery[shape.AlertsQuery, []shape.Alert]((*API).listAlerts),
@@ -66,11 +66,11 @@ func archiveRouteRoutes() []route {
 			about:  "Create a route between two daemons and probe it. 409 if the name is taken or a daemon does not support the route."},
 		route{at: "GET /routes/{id}", id: "getRoute", op: withQuery[shape.WaitQuery, shape.RouteDetail]((*API).getRoute),
 			about: "Get a route by id or name. `wait` waits for a running probe."},
-		route{at: "PATCH /routes/{id:late-uuid}", id: "updateRoute",
+		route{at: "PATCH /routes/{id:uuid}", id: "updateRoute",
 			op: withBoth[shape.WaitQuery, deferred[shape.RouteLimits], shape.RouteDetail]((*API).setRoute),
 			about: "Change the limits of a route. At least one is required; null removes it. `wait` waits until both daemons have the " +
 				"change. 409 if the target does not support limits."},
-		route{at: "POST /routes/{id:late-uuid}/test", id: "testRoute", op: withQuery[shape.WaitQuery, shape.RouteDetail]((*API).testRoute),
+		route{at: "POST /routes/{id:uuid}/test", id: "testRoute", op: withQuery[shape.WaitQuery, shape.RouteDetail]((*API).testRoute),
 			status: 202,
 			about:  "Probe a route again. `wait` waits for the result. 409 while the previous probe is running."},
 		route{at: "DELETE /routes/{id:uuid}", id: "removeRoute", op: noInput[none]((*API).removeRoute),
@@ -85,10 +85,10 @@ func jobRoutes() []route {
 			op: withBoth[shape.WaitQuery, deferred[shape.NewPreview], shape.Preview]((*API).previewJob), also: []int{202},
 			about: "Preview a job. 202 while the preview runs. If it fails with `error.details.consent`, that names the field which " +
 				"allows the job: `leave_out` or `allow_unchecked`."},
-		route{at: "GET /job-previews/{id:late-uuid}", id: "getJobPreview", op: withQuery[shape.WaitQuery, shape.Preview]((*API).getPreview),
+		route{at: "GET /job-previews/{id:uuid}", id: "getJobPreview", op: withQuery[shape.WaitQuery, shape.Preview]((*API).getPreview),
 			also:  []int{202},
 			about: "Get a preview. 202 while it runs."},
-		route{at: "GET /job-previews/{id:late-uuid}/files", id: "listPreviewFiles",
+		route{at: "GET /job-previews/{id:uuid}/files", id: "listPreviewFiles",
 			op:    withQuery[shape.PreviewFilesQuery, shape.Page[shape.PlannedFile]]((*API).listPreviewFiles),
 			about: "List the files of a preview by index."},
 		route{at: "POST /jobs", id: "startJob", op: withBody[shape.NewJob, shape.JobDetail]((*API).startJob), status: 201,
@@ -97,10 +97,10 @@ func jobRoutes() []route {
 			about: "List jobs, newest first."},
 		route{at: "GET /jobs/{id:uuid}", id: "getJob", op: noInput[shape.JobDetail]((*API).getJob),
 			about: "Get a job. Messages of the daemon protocol keep its field names, with enums as words and durations in seconds."},
-		route{at: "GET /jobs/{id:late-uuid}/timeline", id: "getJobTimeline",
+		route{at: "GET /jobs/{id:uuid}/timeline", id: "getJobTimeline",
 			op: withQuery[deferred[shape.ArchivePageQuery], shape.Page[shape.JobEntry]]((*API).jobTimeline), also: []int{409},
 			about: "List the events of a job, oldest first. Their cursors also work on its stream."},
-		route{at: "GET /jobs/{id:late-uuid}/stream", id: "streamJob", op: withQuery[shape.StreamQuery, written[none]]((*API).streamJob),
+		route{at: "GET /jobs/{id:uuid}/stream", id: "streamJob", op: withQuery[shape.StreamQuery, written[none]]((*API).streamJob),
 			forms: []content{asStream(shape.JobRecord{}, shape.GapRecord{})}, also: []int{429},
 			about: "Stream the changes of a job. Sends the current job, a record for each event or progress report, and `end` once the " +
 				"job has ended."},
@@ -112,17 +112,17 @@ func jobRoutes() []route {
 				"command_line or absent; `id` is a command line's first argument. The `code` of the summary is the wait reason or the " +
 				"state; that of the next action is `nothing` if no user is needed; others are daemon_offline, wait_detail, " +
 				"returns_to, side or empty."},
-		route{at: "POST /jobs/{id:late-uuid}/cancel", id: "cancelJob", op: withBody[shape.JobReason, shape.JobDetail]((*API).cancelJob),
+		route{at: "POST /jobs/{id:uuid}/cancel", id: "cancelJob", op: withBody[shape.JobReason, shape.JobDetail]((*API).cancelJob),
 			bodyOptional: true,
 			about:        "Cancel a job. A committed move keeps both copy and source; see `cancel_effect`. 409 if its state does not allow it."},
-		route{at: "POST /jobs/{id:late-uuid}/restore", id: "restoreJob", op: withBody[shape.JobReason, shape.JobDetail]((*API).restoreJob),
+		route{at: "POST /jobs/{id:uuid}/restore", id: "restoreJob", op: withBody[shape.JobReason, shape.JobDetail]((*API).restoreJob),
 			bodyOptional: true,
 			about: "Restore evicted content from the trash. The job ends as cancelled. For a refresh, start and return a job " +
 				"that undoes it and the later refreshes of that copy. 409 if there is nothing to restore."},
-		route{at: "POST /jobs/{id:late-uuid}/retry", id: "retryJob", op: withBody[shape.JobRetry, shape.JobDetail]((*API).retryJob),
+		route{at: "POST /jobs/{id:uuid}/retry", id: "retryJob", op: withBody[shape.JobRetry, shape.JobDetail]((*API).retryJob),
 			bodyOptional: true,
 			about:        "Retry a waiting job and allow more attempts. 409 if its state does not allow it."},
-		route{at: "POST /jobs/{id:late-uuid}/resolve", id: "resolveJob", op: withBody[shape.JobResolution, shape.JobDetail]((*API).resolveJob),
+		route{at: "POST /jobs/{id:uuid}/resolve", id: "resolveJob", op: withBody[shape.JobResolution, shape.JobDetail]((*API).resolveJob),
 			bodyOptional: true,
 			about:        "Resolve a held job. 409 if it is not held."},
 	)

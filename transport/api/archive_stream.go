@@ -23,10 +23,7 @@ type jobStream struct {
 
 // streamJob answers with the changes of a job: those of its story, and of its progress, until it has ended.
 func (a *API) streamJob(c *call, q shape.StreamQuery) (out written[none], err error) {
-	id, err := c.pathID("id")
-	if err != nil {
-		return out, err
-	}
+	id := c.id("id")
 	return out, a.withStream(c.w, c, q.Follows(), func(ctx context.Context, s *stream) error {
 		js := &jobStream{stream: s, jobs: a.Archive.Jobs, id: id}
 		watch, change, err := js.begin(ctx, a.positionOf(q.Cursor))

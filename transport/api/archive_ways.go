@@ -129,10 +129,7 @@ func routeChange(in shape.RouteLimits, checks *checks) (c ways.Change) {
 }
 
 func (a *API) setRoute(c *call, q shape.WaitQuery, body deferred[shape.RouteLimits]) (out shape.RouteDetail, err error) {
-	id, err := c.pathID("id")
-	if err != nil {
-		return out, err
-	}
+	id := c.id("id")
 	in, checks := body.decode()
 	change, facts := routeChange(in, checks), map[string]any{}
 	if change.Bandwidth != nil {
@@ -156,10 +153,7 @@ func (a *API) setRoute(c *call, q shape.WaitQuery, body deferred[shape.RouteLimi
 }
 
 func (a *API) testRoute(c *call, q shape.WaitQuery) (out shape.RouteDetail, err error) {
-	id, err := c.pathID("id")
-	if err != nil {
-		return out, err
-	}
+	id := c.id("id")
 	if err := a.Archive.Routes.Test(a.audited(c, "route.test", "route", nil), id); err != nil {
 		return out, err
 	}

@@ -46,14 +46,7 @@ func automationRoutes() []route {
 func (c *call) ruleChange() (rule.Change, error) {
 	var in shape.AutomationPatch
 	checks := c.decode(inBody, &in)
-	inRuleOrder(checks.Result)
 	return in.Given(), checks.err()
-}
-
-// inRuleOrder reports a rule's unknown fields after its other problems, as released.
-func inRuleOrder(r *bind.Result) *bind.Result {
-	reportLast(r, unknownFieldsOf[shape.AutomationPatch](r)...)
-	return r
 }
 
 func unlessZero(t time.Time) *shape.Time { return maybe(optional.Of(t)) }
@@ -136,7 +129,7 @@ func (a *API) importAutomation(c *call, _ deferred[shape.AutomationImport]) (out
 				break
 			}
 			var entry shape.AutomationPatch
-			checks.addNested(name, inRuleOrder(bind.Body(item, &entry, false)))
+			checks.addNested(name, bind.Body(item, &entry, false))
 			set.Rules = append(set.Rules, entry.Given())
 		}
 	})

@@ -29,7 +29,7 @@ func bulkRetryRoutes() []route {
 		route{at: "GET " + base + "/{id:uuid}", id: "getBulkRetry", op: noInput[shape.BulkRetry]((*API).getBulkRetry),
 			about: "Get a bulk retry. `status` and `completed` say whether the tasks were queued again; " +
 				"`succeeded` and the counts after it say what became of them."},
-		route{at: "GET " + base + "/{id:late-uuid}/tasks", id: "listBulkRetryTasks",
+		route{at: "GET " + base + "/{id:uuid}/tasks", id: "listBulkRetryTasks",
 			op: withQuery[shape.BulkTasksQuery, paged[shape.BulkTask]]((*API).bulkRetryTasks), about: "List a bulk retry's tasks by position."},
 		route{at: "POST " + base + "/{id:uuid}/cancel", id: "cancelBulkRetry", op: noInput[shape.BulkRetry]((*API).cancelBulkRetry),
 			about: "Cancel a bulk retry. Retries that were already delivered to an agent continue. 409 if it has finished."},
@@ -171,10 +171,7 @@ func showBulkTask(t *bulkretry.TaskRow) shape.BulkTask {
 
 // bulkRetryTasks pages by position, which the cursor carries as a time of so many microseconds.
 func (a *API) bulkRetryTasks(c *call, q shape.BulkTasksQuery) (out paged[shape.BulkTask], err error) {
-	id, err := c.pathID("id") // this route reports a bad query before a bad id
-	if err != nil {
-		return out, err
-	}
+	id := c.id("id")
 	return lister[bulkretry.TaskRow, shape.BulkTask]{
 		read: func(p agent.Page) ([]bulkretry.TaskRow, error) {
 			after := 0

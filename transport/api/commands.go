@@ -38,7 +38,7 @@ func showCommand(c *command.Command) shape.Command {
 }
 
 func (a *API) listCommands(c *call, query deferred[shape.CommandsQuery]) (out paged[shape.Command], err error) {
-	q, err := query.getSearch()
+	q, err := query.get()
 	if err != nil {
 		return out, err
 	}

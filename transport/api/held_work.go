@@ -72,9 +72,6 @@ func (a *API) listHeld(c *call, q shape.HeldQuery) (out shape.Held, err error) {
 // heldIDs reads which items a request is about; nil means all.
 func heldIDs(body deferred[shape.HeldSelection]) (map[uuid.UUID]bool, error) {
 	in, checks := body.decode()
-	if i := slices.IndexFunc(checks.Problems, problemOf("ids", "all")); i > 0 {
-		checks.Problems = slices.Concat(checks.Problems[i:], checks.Problems[:i]) // as released: unknown fields come last
-	}
 	if in.All == (len(in.IDs) > 0) {
 		checks.Bad("ids", "give either ids or all: true")
 	}

@@ -183,7 +183,6 @@ func (a *API) createChannel(c *call, body deferred[shape.NewChannel]) (out shape
 	in, checks := body.decode()
 	n := notify.NewChannel{Name: in.Name, Kind: notify.Kind(in.Kind), IsEnabled: in.IsEnabled == nil || *in.IsEnabled}
 	n.Settings = a.channelSettings(checks, n.Kind, in.Settings)
-	reportLast(checks.Result, "is_enabled")
 	if err := checks.err(); err != nil {
 		return out, err
 	}

@@ -158,7 +158,7 @@ func (rt route) describeParameters(schemas *openapi.Schemas) (list []openapi.Par
 	for segment := range strings.SplitSeq(rt.path, "/") {
 		if name := strings.Trim(segment, "{}"); name != segment {
 			s := &openapi.Schema{Type: "string"}
-			if slices.Contains(rt.uuids, name) || strings.Contains(rt.at, "{"+name+":late-uuid}") {
+			if slices.Contains(rt.uuids, name) {
 				s.Format = "uuid"
 			}
 			list = append(list, openapi.Parameter{Name: name, In: "path", Required: true, Schema: s})

@@ -72,7 +72,7 @@ func eventFilter(q shape.EventFilter) task.EventFilter {
 }
 
 func (a *API) listEvents(c *call, query deferred[shape.EventsQuery]) (out paged[shape.Event], err error) {
-	q, err := query.getSearch()
+	q, err := query.get()
 	if err != nil {
 		return out, err
 	}
@@ -134,7 +134,6 @@ func (a *API) bulkDelete(c *call, body deferred[shape.DeleteTasks]) (out shape.D
 	if in.State != nil && !slices.Contains(task.States(), *in.State) {
 		checks.Bad("filter_state", "must be one of %v", task.States())
 	}
-	checks.reportLast("filter_state", "filter_name", "filter_queue", "filter_since", "filter_until")
 	if err := checks.err(); err != nil {
 		return out, err
 	}

@@ -57,12 +57,6 @@ func (k *checks) addNested(name string, found *bind.Result) {
 	}
 }
 
-// reportLast moves the problems of these fields to the end, in this order, where a route was released with another order than
-// that of its struct.
-func reportLast(r *bind.Result, fields ...string) {
-	slices.SortStableFunc(r.Problems, func(a, b bind.Problem) int { return slices.Index(fields, a.Field) - slices.Index(fields, b.Field) })
-}
-
 // unknownFieldsOf names the problems that are about no field of T.
 func unknownFieldsOf[T any](r *bind.Result) (names []string) {
 	for _, p := range r.Problems {

@@ -5,8 +5,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// Rows with a plain /rooms/{id} report other mistakes before a malformed room id, so they leave that check to inRoom.
-
 func roomsRoutes() []route {
 	return section{title: "Rooms", where: everywhere, resource: roomsResource, readResource: access.PublicRooms,
 		readers: access.Viewer, writers: access.Operator}.of(
@@ -27,33 +25,33 @@ func roomsRoutes() []route {
 			about: "Unarchive a room. Idempotent."},
 		route{at: "DELETE /rooms/{id:uuid}", id: "deleteRoom", op: noInput[none]((*API).deleteRoom),
 			about: "Delete a room and its history."},
-		route{at: "POST /rooms/{id:late-uuid}/agents", id: "addAgentsToRoom",
+		route{at: "POST /rooms/{id:uuid}/agents", id: "addAgentsToRoom",
 			op: withBody[deferred[shape.AddRoomAgents], shape.RoomDetail]((*API).inviteAgents), lenient: true,
 			about: "Add agents to a room. Existing members stay, and get the `alias` and `listening` of the request."},
-		route{at: "PATCH /rooms/{id:late-uuid}/agents/{agent:uuid}", id: "updateAgentInRoom",
+		route{at: "PATCH /rooms/{id:uuid}/agents/{agent:uuid}", id: "updateAgentInRoom",
 			op: withBody[deferred[shape.RoomMemberPatch], shape.RoomDetail]((*API).patchMember), lenient: true,
 			about: "Update an agent's settings in a room. At least one field is required."},
-		route{at: "DELETE /rooms/{id:late-uuid}/agents/{agent:uuid}", id: "removeAgentFromRoom", op: noInput[none]((*API).removeAgent),
+		route{at: "DELETE /rooms/{id:uuid}/agents/{agent:uuid}", id: "removeAgentFromRoom", op: noInput[none]((*API).removeAgent),
 			about: "Remove an agent from a room. Its pending events from the room are dropped, and no gap is reported."},
-		route{at: "POST /rooms/{id:late-uuid}/people", id: "addUsersToRoom",
+		route{at: "POST /rooms/{id:uuid}/people", id: "addUsersToRoom",
 			op:      withBody[shape.AddRoomUsers, shape.RoomDetail]((*API).addPeople),
 			lenient: true, about: "Add users to a room."},
-		route{at: "DELETE /rooms/{id:late-uuid}/people/{person:uuid}", id: "removeUserFromRoom", op: noInput[none]((*API).removePerson),
+		route{at: "DELETE /rooms/{id:uuid}/people/{person:uuid}", id: "removeUserFromRoom", op: noInput[none]((*API).removePerson),
 			about: "Remove a user from a room."},
 		route{at: "GET /rooms/{id:uuid}/roles", id: "listRoomRoles", op: noInput[[]shape.Role]((*API).listRoles),
 			about: "List a room's roles and their holders."},
-		route{at: "POST /rooms/{id:late-uuid}/roles", id: "createRoomRole", op: withBody[shape.NewRoomRole, shape.Role]((*API).defineRole),
+		route{at: "POST /rooms/{id:uuid}/roles", id: "createRoomRole", op: withBody[shape.NewRoomRole, shape.Role]((*API).defineRole),
 			status: 201, lenient: true, about: "Create a role. 409 if the name is taken."},
-		route{at: "PATCH /rooms/{id:late-uuid}/roles/{role}", id: "updateRoomRole",
+		route{at: "PATCH /rooms/{id:uuid}/roles/{role}", id: "updateRoomRole",
 			op:      withBody[shape.RoomRolePatch, shape.Role]((*API).editRole),
 			lenient: true, about: "Update a role."},
 		route{at: "DELETE /rooms/{id:uuid}/roles/{role}", id: "deleteRoomRole", op: noInput[none]((*API).deleteRole),
 			about: "Delete a role. Its holders lose it."},
 		route{at: "GET /rooms/{id:uuid}/links", id: "listRoomLinks", op: noInput[[]shape.Link]((*API).listLinks),
 			about: "List a room's links."},
-		route{at: "POST /rooms/{id:late-uuid}/links", id: "createRoomLink", op: withBody[shape.NewRoomLink, shape.Link]((*API).addLink),
+		route{at: "POST /rooms/{id:uuid}/links", id: "createRoomLink", op: withBody[shape.NewRoomLink, shape.Link]((*API).addLink),
 			status: 201, lenient: true, about: "Link a room to another. If the link exists, its label is replaced."},
-		route{at: "DELETE /rooms/{id:late-uuid}/links/{target:uuid}", id: "deleteRoomLink", op: noInput[none]((*API).removeLink),
+		route{at: "DELETE /rooms/{id:uuid}/links/{target:uuid}", id: "deleteRoomLink", op: noInput[none]((*API).removeLink),
 			about: "Delete a link."},
 		route{at: "GET /rooms/{id:uuid}/export", id: "exportRoom", op: noInput[written[none]]((*API).exportRoom),
 			forms: []content{asFile("application/zip")}, also: []int{429},
@@ -67,7 +65,7 @@ func roomsRoutes() []route {
 func saidRoutes() []route {
 	return section{title: "Messages", where: everywhere, resource: roomsResource, readResource: access.PublicRooms,
 		readers: access.Viewer, writers: access.Operator}.of(
-		route{at: "GET /rooms/{id:late-uuid}/messages", id: "listMessages",
+		route{at: "GET /rooms/{id:uuid}/messages", id: "listMessages",
 			op:    withQuery[deferred[shape.MessagesQuery], shape.ItemPage]((*API).listItems),
 			about: "List a room's messages, oldest first. Without `after` or `before`, returns the newest page."},
 		route{at: "POST /rooms/{id:uuid}/media", id: "uploadMedia",
@@ -86,7 +84,7 @@ func saidRoutes() []route {
 			about: "Post a message. A non-personal key posts as the operator user. A `body` that starts with `!` is a command. 200 for a " +
 				"repeated request; 403 if the sender is not in the room; 409 if the room is archived or `request_id` was used for " +
 				"another message."},
-		route{at: "GET /rooms/{id:late-uuid}/messages/stream", id: "streamMessages",
+		route{at: "GET /rooms/{id:uuid}/messages/stream", id: "streamMessages",
 			op:    withQuery[shape.MessageStreamQuery, written[none]]((*API).streamItems),
 			forms: []content{asStream(shape.ItemRecord{}, shape.GapRecord{})}, about: "Stream a room's messages."},
 		route{at: "GET /rooms/{id:uuid}/runs", id: "listRoomRuns", op: noInput[[]shape.RoomRun]((*API).listRoomRuns),

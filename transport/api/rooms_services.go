@@ -33,10 +33,7 @@ type RoomServices struct {
 
 // inRoom finds the room of the path.
 func (a *API) inRoom(c *call) (ctx context.Context, by room.Actor, r room.Room, err error) {
-	id, err := c.pathID("id")
-	if err != nil {
-		return nil, by, r, err
-	}
+	id := c.id("id")
 	if ctx, by, err = a.actor(c); err != nil {
 		return ctx, by, r, err
 	}

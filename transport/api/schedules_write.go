@@ -78,7 +78,6 @@ func (a *API) patchSchedule(c *call, body deferred[shape.SchedulePatch]) (out sh
 		checks.Problems = slices.DeleteFunc(checks.Problems, func(p bind.Problem) bool { return slices.Contains(unknown, p.Field) })
 		checks.Problems = slices.Insert(checks.Problems, 0, bind.Problem{Field: "scheduler", Rule: "cannot be changed"})
 	}
-	reportLast(checks.Result, "task_name", "priority", "is_enabled", "source", "kind", "day_rule", "catch_up", "queue", "external_id", "source_hash")
 	if err := checks.err(); err != nil {
 		return out, err
 	}

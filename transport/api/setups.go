@@ -29,15 +29,15 @@ func setupRoutes() []route {
 	return section{title: "Setups", where: everywhere, readers: access.Admin, writers: access.Admin}.of(
 		route{at: "GET /api-keys/{id:uuid}/setups", id: "listAPIKeySetups", op: list((*API).keyName),
 			where: own, resource: "auth", about: "List what an API key set up." + listed},
-		route{at: "POST /api-keys/{id:late-uuid}/setups/disable", id: "disableAPIKeySetups", op: disable((*API).keyName),
+		route{at: "POST /api-keys/{id:uuid}/setups/disable", id: "disableAPIKeySetups", op: disable((*API).keyName),
 			where: own, resource: "auth", about: "Disable what an API key set up." + disabled},
 		route{at: "GET /people/{id:uuid}/setups", id: "listUserSetups", op: list((*API).personName),
 			resource: "users", about: "List what a user set up." + listed},
-		route{at: "POST /people/{id:late-uuid}/setups/disable", id: "disableUserSetups", op: disable((*API).personName),
+		route{at: "POST /people/{id:uuid}/setups/disable", id: "disableUserSetups", op: disable((*API).personName),
 			resource: "users", about: "Disable what a user set up." + disabled},
 		route{at: "GET /registration-keys/{id:uuid}/setups", id: "listRegistrationKeySetups", op: list((*API).registrationKeyName),
 			resource: roomsResource, about: "List what a registration key set up." + listed},
-		route{at: "POST /registration-keys/{id:late-uuid}/setups/disable", id: "disableRegistrationKeySetups",
+		route{at: "POST /registration-keys/{id:uuid}/setups/disable", id: "disableRegistrationKeySetups",
 			op:       disable((*API).registrationKeyName),
 			resource: roomsResource, about: "Disable what a registration key set up." + disabled},
 	)
@@ -147,10 +147,7 @@ func showSetup(who access.Principal, it *maker.Setup) shape.Setup {
 
 // setups returns the response for the subject of the path, and the items of it.
 func (find subjectFinder) setups(a *API, c *call) (out shape.Setups, items []maker.Setup, err error) {
-	id, err := c.pathID("id") // disable reports a bad body before a bad id
-	if err != nil {
-		return out, nil, err
-	}
+	id := c.id("id")
 	if out.Name, err = find(a, c, id); err != nil {
 		return out, nil, err
 	}

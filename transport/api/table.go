@@ -21,8 +21,7 @@ const (
 
 // route is one row of the table that the server, the OpenAPI document and the reference are made from.
 type route struct {
-	// at is the method and the path below Prefix. {name:uuid} must be a UUID. So must {name:late-uuid}, but the handler checks it,
-	// because the route was released reporting other errors first.
+	// at is the method and the path below Prefix. {name:uuid} must be a UUID.
 	at    string
 	id    string // operationId: generated clients name their methods after it, so it never changes
 	about string // Markdown; the first sentence is the summary
@@ -69,14 +68,12 @@ type section struct {
 	enabled          func(*API) error // refuses every request if the plane is turned off; may be nil
 }
 
-var parameterTypes = strings.NewReplacer(":uuid}", "}", ":late-uuid}", "}")
-
 // of completes the section's rows.
 func (s section) of(rows ...route) []route {
 	for i := range rows {
 		rt := &rows[i]
 		rt.section = &s
-		rt.method, rt.path, _ = strings.Cut(parameterTypes.Replace(rt.at), " ")
+		rt.method, rt.path, _ = strings.Cut(strings.ReplaceAll(rt.at, ":uuid}", "}"), " ")
 		for segment := range strings.SplitSeq(rt.at, "/") {
 			if name, ok := strings.CutSuffix(segment, ":uuid}"); ok {
 				rt.uuids = append(rt.uuids, name[1:])

@@ -39,7 +39,6 @@ func (a *API) listTasks(c *call, query deferred[shape.TasksQuery]) (out paged[sh
 	if q.Sort == "slowest" && !checks.Has("since") {
 		checks.Bad("sort", "slowest needs since")
 	}
-	checks.reportLast("limit", "format", "fields", "brief", "partial")
 	if err := checks.err(); err != nil {
 		return out, err
 	}
