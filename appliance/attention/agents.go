@@ -93,7 +93,7 @@ func (v survey) describeOfflineAgent(a *awaitedAgent, c *Concern) error {
 		c.causes, c.catchAllDelay = append(c.causes, v.refusalCase(broker.Celery)), 3*checkEvery
 	}
 	c.explanation = "It was last seen at " + cmp.Or(a.lastSeenAt, a.offlineAt).UTC().Format(time.RFC3339) + "."
-	c.leads, c.atOnce, c.reword = true, true, asReleased(c.explanation, a.offlineAt, a.id)
+	c.leads, c.atOnce = true, true
 	c.links = map[string]string{"agent": a.name, "offline_since": a.offlineAt.UTC().Format(time.RFC3339)}
 	v.describeRefusal(a.id, a.offlineAt, c)
 	return v.describeDeadBeat(a, c)

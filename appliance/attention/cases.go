@@ -50,7 +50,7 @@ type alerting struct {
 	links         map[string]string // further data of its messages
 	notTo         uuid.UUID         // see notify.Occurrence
 	catchAllsOnly bool              // see the row's field
-	// reword changes what rules for one trigger get, where a release has fixed other words or fields.
+	// reword changes what rules for one trigger get.
 	reword   func(*notify.Occurrence)
 	complete func(store.Reader, *notify.Case) error // see notify.Case
 }
@@ -81,11 +81,6 @@ func (v survey) addUnlisted(row *condition.Condition, c Concern) {
 		v.found.cases = append(v.found.cases, c)
 		v.found.forAutomation = append(v.found.forAutomation, c)
 	}
-}
-
-// asReleased gives rules for one trigger the detail, the time and the group that they have always had.
-func asReleased(detail string, at time.Time, id uuid.UUID) func(*notify.Occurrence) {
-	return func(o *notify.Occurrence) { o.Detail, o.At, o.GroupKey = detail, at, id.String() }
 }
 
 // addCase adds a case that has no entry of its own in the list. Automation rules do not act on it.
@@ -160,7 +155,7 @@ func (c *Concern) occurrence() notify.Occurrence {
 	switch c.Condition.Scope {
 	case condition.Project:
 		o.ProjectNo, o.Name, o.Title = c.projectNo, c.Name, c.Title
-		o.Detail = c.Detail + "\nNext step: `" + c.Next + "`"
+		o.Detail = cmp.Or(c.Detail, c.explanation) + "\nNext step: `" + c.Next + "`"
 		o.GroupKey, o.NotTo = c.Key, c.notTo
 	case condition.Archive:
 		o.Label = c.Name

@@ -2,7 +2,6 @@ package attention
 
 import (
 	"slices"
-	"strings"
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/condition"
@@ -30,7 +29,6 @@ func (v survey) queues() error {
 
 		c.pending, c.atOnce = !confirmed[q.ID], true
 		c.explanation = "The tasks wait until a worker consumes their queue: start one, or check its list of queues."
-		c.reword = asReleased(strings.ToUpper(c.Detail[:1])+c.Detail[1:]+".", v.tx.Now(), q.ID)
 		c.links = map[string]string{"queue": q.Name, "engine": q.Engine}
 		c.causes, err = v.outagesBehindQueue(q.Engine, q.Name)
 		if err != nil {

@@ -39,7 +39,6 @@ func (v survey) schedulesWithGaps() (listed map[int64]bool, err error) {
 			Title: s.Explained.Title(s.Name), Detail: s.Explained.Why, Next: s.Explained.Trigger, Count: int64(s.Missing), Since: s.Since}
 		c.links = scheduleLinks(&s.Schedule, s.Explained.ScheduledFor)
 		c.causes = []notify.CaseID{v.brokerCase(s.Engine), v.refusalCase(s.Engine)}
-		c.reword = asReleased(s.Explained.String(), v.tx.Now(), s.ID)
 		v.add(condition.ScheduleOverdue, c)
 	}
 	return listed, err
@@ -119,7 +118,6 @@ func (v survey) overdueCases(overdue []schedule.Schedule) error {
 		}
 		c.Title, c.Detail, c.Next = explained.Title(s.Name), explained.Why, explained.Trigger
 		c.links = scheduleLinks(s, explained.ScheduledFor)
-		c.reword = asReleased(explained.String(), v.tx.Now(), s.ID)
 		v.addUnlisted(condition.ScheduleOverdue, c)
 	}
 	return nil

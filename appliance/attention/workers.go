@@ -66,7 +66,6 @@ func (v survey) downWorker(w *task.Worker) error {
 	}
 	c.links = map[string]string{"worker": w.Name, "engine": w.Engine, "reason": string(w.OfflineReason),
 		"offline_since": w.OfflineSince.UTC().Format(time.RFC3339)}
-	c.reword = asReleased(c.explanation, *w.OfflineSince, w.ID)
 	agentID, err := selectAgentOfWorker(v.tx, w.ID)
 	if err != nil {
 		return err
