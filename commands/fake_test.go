@@ -105,6 +105,7 @@ func (f *fakeServer) handler(keyed bool) http.Handler {
 		f.requests = append(f.requests, r.Method+" "+r.URL.Path)
 		refuse := f.refuse
 		f.mu.Unlock()
+		w.Header().Set("X-Signalbox-Version", "test")
 		if refuse != nil {
 			w.Header().Set("Retry-After", refuse.retry)
 			f.fail(w, *refuse)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -46,6 +47,28 @@ func TestFamiliarWordsSuggestACommand(t *testing.T) {
 		}
 		if cmd, rest, err := root.Find(strings.Fields(strings.Split(want, ",")[0])); err != nil || cmd.ParseFlags(rest) != nil || cmd.Flags().NArg() > 0 {
 			t.Errorf("%q is not a command", want)
+		}
+	}
+}
+
+func TestAServerOfAnotherVersionIsReportedOnce(t *testing.T) {
+	t.Parallel()
+	local := []string{"--data-dir", appliancetest.Start(t).Config.DataDir}
+	silent := httptest.NewServer(http.NotFoundHandler())
+	defer silent.Close()
+	for _, c := range []struct {
+		version string
+		server  []string
+		want    string
+	}{
+		{"test", local, ""},
+		{"9.9.9", local, "warning: the server is version test and this program is 9.9.9"},
+		{"9.9.9", []string{"--server", silent.URL}, "warning: the server does not report its version"},
+	} {
+		var out, talk strings.Builder
+		Execute(t.Context(), append([]string{"projects", "show"}, c.server...), cli.Stdio{Out: &out, Err: &talk}, cli.Assets{Version: c.version})
+		if said := talk.String(); !strings.HasPrefix(said, c.want) || strings.Count(said, "warning") != min(len(c.want), 1) {
+			t.Errorf("%s with %q says %q, want %q", c.version, c.server, said, c.want)
 		}
 	}
 }

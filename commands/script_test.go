@@ -158,7 +158,7 @@ func scriptRunTo(ts *testscript.TestScript, args []string, stdout, stderr io.Wri
 			return io.NopCloser(strings.NewReader(typed)), nil
 		}
 	}
-	opts := cli.NewOptions(stdio, cli.Assets{Version: "1.2.3", ExampleConfig: "data_dir = \"signalbox-data\"\n"})
+	opts := cli.NewOptions(stdio, cli.Assets{Version: "test", ExampleConfig: "data_dir = \"signalbox-data\"\n"})
 	opts.RetryDelay = time.Millisecond
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()

@@ -34,7 +34,7 @@ func serveForTest(t testing.TB, data string) (url string) {
 	done := make(chan int, 1)
 	go func() {
 		opts := cli.NewOptions(cli.Stdio{In: strings.NewReader(""), Out: in, Err: &talk, Env: []string{"SIGNALBOX_DATA_DIR=" + data}},
-			cli.Assets{Schema: string(schema), Version: "1.2.3"})
+			cli.Assets{Schema: string(schema), Version: "test"})
 		code := execute(ctx, opts, []string{"serve", "--listen", "127.0.0.1:0", "--log-level", "warn"})
 		_ = in.Close()
 		done <- code

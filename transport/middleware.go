@@ -34,6 +34,7 @@ func Chain(h http.Handler, around ...Middleware) http.Handler {
 type Front struct {
 	Log     zerolog.Logger
 	Metrics *Metrics
+	Version string    // of the program, for HeaderVersion
 	Hosts   []string  // allowed Host names; empty allows every one
 	Trusted *Networks // proxies whose X-Forwarded-For is believed; nil is none
 	Bodies  *Bodies   // nil leaves bodies unbounded
@@ -53,7 +54,7 @@ func (f Front) Wrap(h http.Handler) http.Handler {
 	if trusted == nil {
 		trusted = &Networks{}
 	}
-	around = append(around, ClientAddresses(trusted))
+	around = append(around, ClientAddresses(trusted), f.tellVersion)
 	if f.Bodies != nil {
 		around = append(around, f.Bodies.Middleware)
 	}
@@ -61,6 +62,18 @@ func (f Front) Wrap(h http.Handler) http.Handler {
 		around = append(around, f.tellAnswer)
 	}
 	return Chain(h, around...)
+}
+
+// HeaderVersion lets the command line notice a server of another version.
+const HeaderVersion = "X-Signalbox-Version"
+
+func (f Front) tellVersion(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/api/") {
+			w.Header().Set(HeaderVersion, f.Version)
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 func (f Front) tellAnswer(next http.Handler) http.Handler {

@@ -89,6 +89,7 @@ func (a *Appliance) adminFront() transport.Front {
 	return transport.Front{
 		Log:          a.logOf("http"),
 		Metrics:      a.doors.metrics,
+		Version:      a.version,
 		Bodies:       transport.NewBodies(a.bodyLimit, a.isUpload),
 		WriteTimeout: a.writeTimeout,
 	}

@@ -24,6 +24,7 @@ import (
 	"signalbox/appliance/ops/doctor"
 	"signalbox/appliance/server"
 	"signalbox/store"
+	"signalbox/transport"
 	"signalbox/transport/api/shape"
 )
 
@@ -43,9 +44,9 @@ type Client struct {
 	Hint        string // what to do when it cannot be reached
 	Token       string // API key; empty over the unix socket
 	Timeout     time.Duration
-	ignored     func(fields string) // receives the value of shape.IgnoredFieldsHeader
-	beforeWrite func()              // may be nil
-	err         error               // see Err
+	inspect     func(*http.Response) // sees every response; may be nil
+	beforeWrite func()               // may be nil
+	err         error                // see Err
 }
 
 // Client opens a client of the server that the flags and the environment name. If they are wrong, each request and each
@@ -102,7 +103,7 @@ func (o *Options) SocketClient() (*Client, error) {
 		Target:  path,
 		Hint:    "is `signalbox serve` running? Name another data directory with --data-dir, a remote server with --server",
 		Timeout: o.RequestTimeout,
-		ignored: o.warnOfIgnoredFields,
+		inspect: o.warnOfOtherVersion,
 	}
 	if dirs := o.serversElsewhere(); len(dirs) > 0 && o.chosenDataDir() == "" {
 		c.Hint = "a server is running in another directory; add " + DataDirChoice(dirs)
@@ -153,7 +154,7 @@ func (o *Options) RemoteClient(origin, server string) (*Client, error) {
 		Hint:    "check the address, and that `signalbox serve` listens there",
 		Token:   token,
 		Timeout: o.RequestTimeout,
-		ignored: o.warnOfIgnoredFields,
+		inspect: o.warnOfOtherVersion,
 	}, nil
 }
 
@@ -329,16 +330,31 @@ func (c *Client) Send(ctx context.Context, method, path string, query url.Values
 	if err != nil {
 		return nil, c.TransportError(ctx, err)
 	}
-	if fields := resp.Header.Get(shape.IgnoredFieldsHeader); fields != "" {
-		c.ignored(fields)
+	if c.inspect != nil {
+		c.inspect(resp)
 	}
 	return resp, nil
 }
 
-// warnOfIgnoredFields warns once, although paging and polling repeat a request.
-func (o *Options) warnOfIgnoredFields(fields string) {
-	if _, warned := o.ignoredFields.LoadOrStore(fields, true); !warned {
-		o.Out.Say("warning: the server ignored %s; it may be older than this program", OneLine(fields))
+// warnOfOtherVersion is all that the command line does about a server of another version.
+func (o *Options) warnOfOtherVersion(resp *http.Response) {
+	ours, theirs := o.Assets.Version, resp.Header.Get(transport.HeaderVersion)
+	switch {
+	case ours == "" || theirs == ours:
+	case theirs != "":
+		o.warnOnce("the server is version " + theirs + " and this program is " + ours + "; use the same version, or commands may fail")
+	case resp.StatusCode < 300 || resp.StatusCode == http.StatusNotFound: // other errors may be a proxy's
+		o.warnOnce("the server does not report its version, so it may be older than this program (" + ours + "), and commands may fail")
+	}
+	if fields := resp.Header.Get(shape.IgnoredFieldsHeader); fields != "" {
+		o.warnOnce("the server ignored " + fields + "; it may be older than this program")
+	}
+}
+
+// warnOnce is for warnings that paging and polling would repeat.
+func (o *Options) warnOnce(text string) {
+	if _, warned := o.warned.LoadOrStore(text, true); !warned {
+		o.Out.Say("warning: %s", OneLine(text))
 	}
 }
 

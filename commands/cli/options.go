@@ -26,10 +26,10 @@ type Options struct {
 	Out    *Printer
 	GOOS   string
 
-	ignoredFields *sync.Map  // lists of ignored fields that a warning has named
-	announced     *sync.Once // see announceService
-	search        *serverSearch
-	Running       *cobra.Command
+	warned    *sync.Map  // see warnOnce
+	announced *sync.Once // see announceService
+	search    *serverSearch
+	Running   *cobra.Command
 
 	JSON           bool
 	ConfigFile     string
@@ -45,7 +45,7 @@ type Options struct {
 
 // NewOptions returns the options for one run of the command line.
 func NewOptions(stdio Stdio, assets Assets) *Options {
-	opts := &Options{Stdio: stdio, Assets: assets, Now: time.Now, RetryDelay: 500 * time.Millisecond, ignoredFields: &sync.Map{},
+	opts := &Options{Stdio: stdio, Assets: assets, Now: time.Now, RetryDelay: 500 * time.Millisecond, warned: &sync.Map{},
 		announced: &sync.Once{}, search: &serverSearch{}, GOOS: runtime.GOOS}
 	opts.Out = &Printer{Stdio: stdio, opts: opts}
 	return opts
