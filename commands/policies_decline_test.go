@@ -12,7 +12,7 @@ func TestADeclinedUpdateChangesNothing(t *testing.T) {
 	r := newPolicyRig(t, "app/a.txt")
 	r.NewMachine("attic").Start()
 	r.policies(createPolicy, "", false)
-	r.Eventually("the copy", func() bool { return strings.Contains(r.policies("show p --refresh", "", false), "1 met") })
+	r.Eventually("the copy", func() bool { return strings.Contains(r.policies("show p --rescan", "", false), "1 done") })
 	const row = "SELECT rule || revision || enabled || coalesce(interrupted_at, '') || (SELECT count(*) FROM archive_routes) FROM archive_policies"
 	before := r.Text(row)
 	for flags, shown := range map[string]string{

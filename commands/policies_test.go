@@ -68,7 +68,7 @@ func TestPolicyTakesTheIgnoreFileOfAMac(t *testing.T) {
 	if said := r.policies(createPolicy+" --ignore-file -", file, false); !strings.Contains(said, "warning: --ignore-file: line 3 is skipped") {
 		t.Error(said)
 	}
-	r.Eventually("the copy", func() bool { return strings.Contains(r.policies("show p --refresh", "", false), "1 met") })
+	r.Eventually("the copy", func() bool { return strings.Contains(r.policies("show p --rescan", "", false), "1 done") })
 	for name, want := range map[string]bool{"b.tmp": false, "src/Icon/index.js": true, "Icon\r": false, "caf\xe9": false} {
 		if _, err := os.Stat(r.nas.Path(appliancetest.ContentRoot, "app/"+name)); (err == nil) != want {
 			t.Errorf("%q: copied is not %v", name, want)

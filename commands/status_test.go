@@ -14,7 +14,7 @@ import (
 func TestStatusListsWhatNeedsAttention(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"degraded":[],"attention_truncated":true,"attention":[
+		fmt.Fprint(w, `{"degraded":[],"outages_truncated":true,"attention":[
 			{"name":"nas","title":"archive daemon 3f2b is offline","next":"signalbox daemons show 3f2b"}]}`)
 	}))
 	defer server.Close()

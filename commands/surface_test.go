@@ -17,30 +17,11 @@ func TestPublicSurface(t *testing.T) {
 	appliancetest.Surface(t, "flags", surfaceOf(newRootCommand(cli.NewOptions(cli.Stdio{}, cli.Assets{}))))
 }
 
-// releasedName is the name under which a command was promised, if it still answers to it.
-func releasedName(cmd *cobra.Command) string {
-	for _, former := range []string{"people", "mint", "mend", "rehearse"} {
-		if cmd.HasAlias(former) {
-			return former
-		}
-	}
-	return cmd.Name()
-}
-
-func releasedPath(cmd *cobra.Command) string {
-	if !cmd.HasParent() {
-		return cmd.Name()
-	}
-	return releasedPath(cmd.Parent()) + " " + releasedName(cmd)
-}
-
 func surfaceOf(cmd *cobra.Command) []string {
-	path := releasedPath(cmd)
+	path := cmd.CommandPath()
 	lines := []string{path}
-	for _, name := range append([]string{cmd.Name()}, cmd.Aliases...) {
-		if name != releasedName(cmd) {
-			lines = append(lines, path+" alias "+name)
-		}
+	for _, name := range cmd.Aliases {
+		lines = append(lines, path+" alias "+name)
 	}
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		lines = append(lines, fmt.Sprintf("%s --%s=%s", path, f.Name, f.DefValue))

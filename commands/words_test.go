@@ -6,19 +6,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-
 	"signalbox/appliance/appliancetest"
 	"signalbox/commands/archive"
 	"signalbox/commands/cli"
 )
 
 // onScreen runs a command and returns all that it printed, with single spaces.
-func onScreen(t *testing.T, s *appliancetest.Server, terminal bool, args ...string) string {
+func onScreen(t *testing.T, s *appliancetest.Server, args ...string) string {
 	t.Helper()
 	var said bytes.Buffer
-	stdio := cli.Stdio{Out: &said, Err: &said, IsTerminal: terminal, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}
+	stdio := cli.Stdio{Out: &said, Err: &said, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}
 	if code := Execute(t.Context(), args, stdio, cli.Assets{}); code != cli.ExitOK {
 		t.Fatalf("%q: exit code %d: %s", args, code, &said)
 	}
@@ -38,32 +35,27 @@ func TestBothKindsOfLostTasksAreShownAsLost(t *testing.T) {
 		return strings.Join(slices.DeleteFunc([]string{"t-died", "t-away", "t-runs"}, func(id string) bool { return !strings.Contains(out, id) }), " ")
 	}
 	for state, want := range map[string]struct{ listed, retried string }{
-		"lost":                   {"t-died t-away", "t-died"}, // a released script must not retry a task that may still run
+		"lost":                   {"t-died t-away", "t-died"}, // a task whose outcome is unknown may still run
 		"all_lost":               {"t-died t-away", "t-died t-away"},
 		"lost (worker died)":     {"t-died", "t-died"},
 		"lost (outcome unknown)": {"t-away", "t-away"},
 		"orphaned":               {"t-away", "t-away"},
 	} {
-		if got := taken(onScreen(t, s, true, "tasks", "list", "--state", state)); got != want.listed {
+		if got := taken(onScreen(t, s, "tasks", "list", "--state", state)); got != want.listed {
 			t.Errorf("--state %q lists %q, want %q", state, got, want.listed)
 		}
-		if got := taken(onScreen(t, s, false, "tasks", "list", "--state", state)); got != want.retried {
-			t.Errorf("--state %q lists %q in a pipe, want %q", state, got, want.retried)
-		}
-		if got := taken(onScreen(t, s, true, "bulk-retries", "start", "--dry-run", "--state", state)); got != want.retried {
+		if got := taken(onScreen(t, s, "bulk-retries", "start", "--dry-run", "--state", state)); got != want.retried {
 			t.Errorf("--state %q retries %q, want %q", state, got, want.retried)
 		}
 	}
-	for _, c := range []struct{ line, terminal, pipe string }{
-		{"tasks list", "t-died job lost (worker died)", "t-died job started (lost)"},
-		{"tasks show t-away", "lost (outcome unknown)", "started (orphaned)"},
-		{"tasks count", "started 3 lost 2 total 3", "started 3 lost 1 orphaned 1 total 3"},
-		{"tasks count --state lost", "lost 2 total 2", "lost 1 total 1"},
+	for line, want := range map[string]string{
+		"tasks list":               "t-died job lost (worker died)",
+		"tasks show t-away":        "lost (outcome unknown)",
+		"tasks count":              "started 3 lost 2 total 3",
+		"tasks count --state lost": "lost 2 total 2",
 	} {
-		for terminal, want := range map[bool]string{true: c.terminal, false: c.pipe} {
-			if got := onScreen(t, s, terminal, strings.Fields(c.line)...); !strings.Contains(got, want) {
-				t.Errorf("%s: want %q in %q", c.line, want, got)
-			}
+		if got := onScreen(t, s, strings.Fields(line)...); !strings.Contains(got, want) {
+			t.Errorf("%s: want %q in %q", line, want, got)
 		}
 	}
 }
@@ -72,10 +64,10 @@ func TestAPolicysItemsAreDoneOrBlocked(t *testing.T) {
 	r := newPolicyRig(t, "app/a")
 	r.policies(createPolicy, "", false)
 	r.Eventually("the copy", func() bool {
-		return strings.Contains(onScreen(t, r.Server, true, "policies", "show", "p", "--rescan"), "0 blocked, 0 due, 0 waiting, 1 done")
+		return strings.Contains(onScreen(t, r.Server, "policies", "show", "p", "--rescan"), "0 blocked, 0 due, 0 waiting, 1 done")
 	})
-	for verdict, listed := range map[string]bool{"done": true, "met": true, "blocked": false, "unmet": false} {
-		if got := onScreen(t, r.Server, true, "policies", "show", "p", "--verdict", verdict); strings.Contains(got, "NEXT STEP") != listed {
+	for verdict, listed := range map[string]bool{"done": true, "blocked": false} {
+		if got := onScreen(t, r.Server, "policies", "show", "p", "--verdict", verdict); strings.Contains(got, "NEXT STEP") != listed {
 			t.Errorf("--verdict %s: %s", verdict, got)
 		}
 	}
@@ -87,15 +79,4 @@ func TestAShownVerdictSelectsAllThatItStandsFor(t *testing.T) {
 			t.Errorf("%s selects %q, want %q: %v", word, got, want, err)
 		}
 	}
-}
-
-func TestRefreshIsOnlyAHiddenAliasOfRescan(t *testing.T) {
-	walk(Tree(), func(cmd *cobra.Command) {
-		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			updatesCopies := cmd.LocalFlags().Lookup("refresh-limit") != nil
-			if f.Name == "refresh" && !updatesCopies && (!f.Hidden || cmd.LocalFlags().Lookup("rescan") == nil) {
-				t.Errorf("%s offers --refresh; use --rescan", cmd.CommandPath())
-			}
-		})
-	})
 }

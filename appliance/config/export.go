@@ -17,7 +17,7 @@ func Export(c *Config) map[string]string {
 
 // Import is the reverse of Export. It reads no file.
 func Import(settings map[string]string) (*Config, error) {
-	l := newLoader(nil, retiredKeys()...)
+	l := newLoader(nil)
 	for _, path := range sortedKeys(settings) {
 		b := l.byPath[path]
 		if b == nil {

@@ -45,9 +45,8 @@ func (k Key) Section() string {
 func (k Key) Name() string { return k.Path[strings.LastIndexByte(k.Path, '.')+1:] }
 
 // Keys lists every setting in the order of the example file.
-func Keys() []Key { return keysOf(bind(Default())) }
-
-func keysOf(bound []binding) []Key {
+func Keys() []Key {
+	bound := bind(Default())
 	out := make([]Key, len(bound))
 	for i, b := range bound {
 		out[i] = b.Key

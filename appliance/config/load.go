@@ -36,11 +36,7 @@ type LoadOptions struct {
 // Every problem is collected; the error is then an *InvalidError and the configuration is nil. Warnings are returned
 // either way. The Origins tell where each value came from.
 func Load(opts LoadOptions) (*Config, *Origins, []Warning, error) {
-	return load(opts, retiredKeys())
-}
-
-func load(opts LoadOptions, retired []binding) (*Config, *Origins, []Warning, error) {
-	l := newLoader(opts.Env, retired...)
+	l := newLoader(opts.Env)
 	if file := opts.File; file != "" {
 		l.readFile(file)
 	} else if file = l.env["SIGNALBOX_CONFIG"]; file != "" {
@@ -49,7 +45,6 @@ func load(opts LoadOptions, retired []binding) (*Config, *Origins, []Warning, er
 	l.applyZ4J()
 	l.applyEnv(opts.KnownEnv)
 	l.applyFlags(opts.Flags)
-	l.warnOfRetired(retired)
 	if opts.Rehearsal || IsRehearsal(l.cfg.DataDir) {
 		l.confineToRehearsal(opts.Flags)
 	}
@@ -78,12 +73,12 @@ type loader struct {
 	warnings []Warning
 }
 
-func newLoader(env []string, retired ...binding) *loader {
+func newLoader(env []string) *loader {
 	l := &loader{
 		cfg: Default(), byPath: map[string]*binding{}, env: map[string]string{},
 		origins: Origins{map[string]Origin{}}, unread: map[string]bool{},
 	}
-	l.keys = append(bind(l.cfg), retired...)
+	l.keys = bind(l.cfg)
 	for i := range l.keys {
 		l.byPath[l.keys[i].Path] = &l.keys[i]
 	}

@@ -24,7 +24,7 @@ func isStorageKey(path string) bool { return strings.HasPrefix(path, "offsite.")
 // ReadStorageOverrides reads a configuration file, which may be "", and then the variables.
 func ReadStorageOverrides(file string, env []string) (StorageOverrides, error) {
 	o := StorageOverrides{Origins: map[string]Origin{}, settings: map[string]string{}}
-	l := newLoader(env, retiredKeys()...)
+	l := newLoader(env)
 	if file != "" {
 		l.readFile(file)
 	}

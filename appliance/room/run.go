@@ -102,8 +102,8 @@ type RunReport struct {
 	ID     uuid.UUID  `json:"run_id"`
 	Reason RunFailure `json:"reason"`
 	Detail string     `json:"detail,omitempty"` // for the agent's owner
-	// ProcessesGone says that the runner has evidence that no process of the run is left. Older runners never send it.
+	// ProcessesGone says that the runner has evidence that no process of the run is left.
 	ProcessesGone bool `json:"processes_gone,omitempty"`
-	// NeedsMention says that the program takes no follow-ups, as when it has not read its input. Older runners never send it.
+	// NeedsMention says that the program takes no follow-ups, as when it has not read its input.
 	NeedsMention bool `json:"needs_mention,omitempty"`
 }

@@ -19,16 +19,12 @@ func TestPublicSurface(t *testing.T) {
 	t.Parallel()
 	a := appliancetest.Start(t).Appliance()
 	appliancetest.Surface(t, "keys", append(serverKeys(), tomlKeys(reflect.TypeFor[daemonconfig.Config](), "daemon ")...))
-	if t.Failed() {
-		t.Log("a key of the server goes away by way of retiredKeys in appliance/config/retired.go")
-	}
 	appliancetest.Surface(t, "routes", a.Patterns())
 	appliancetest.Surface(t, "metrics", ownMetrics(a.Collector()))
 }
 
-// serverKeys counts retired keys as present: a key that goes away fails the test until it is among them.
 func serverKeys() (lines []string) {
-	for _, k := range slices.Concat(config.Keys(), config.RetiredKeys()) {
+	for _, k := range config.Keys() {
 		lines = append(lines, fmt.Sprintf("server %s = %s", k.Path, k.Default))
 		for _, variable := range slices.Concat(k.Env, k.Z4J) {
 			lines = append(lines, fmt.Sprintf("server %s $%s", k.Path, variable))

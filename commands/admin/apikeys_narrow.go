@@ -101,7 +101,7 @@ func limitRooms(scopes []string, rooms string) ([]string, error) {
 	return scopes, nil
 }
 
-// limitNewKey applies --rooms in the client, because an older server would ignore a new field and create a key for all rooms.
+// limitNewKey turns --rooms into scopes, which is all that the API takes.
 func limitNewKey(key *shape.NewAPIKey, rooms string, bound bool) (err error) {
 	if bound && rooms != access.RoomsNone {
 		return cli.Usagef("--rooms: must be none with --bind, because rooms belong to no project")

@@ -21,14 +21,12 @@ var settingKeys = sync.OnceValue(config.Keys)
 // addSettingFlags defines the flags on cmd. The data directory has a global flag already.
 func addSettingFlags(s *cli.SettingFlags, cmd *cobra.Command) {
 	s.Given = map[string]string{}
-	present := settingKeys()
-	for i, key := range slices.Concat(present, config.RetiredKeys()) {
+	for _, key := range settingKeys() {
 		if key.Path == "data_dir" {
 			continue
 		}
 		define := func(value *settingFlag, name, usage string) {
 			flag := cmd.Flags().VarPF(value, name, "", usage)
-			flag.Hidden = i >= len(present)
 			if !slices.Contains(commonSettings, name) {
 				cli.MarkRare(flag)
 			}

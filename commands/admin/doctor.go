@@ -198,9 +198,7 @@ func silentServer(err error, m doctor.Machine) doctor.Result {
 	switch {
 	case errors.Is(err, os.ErrPermission):
 		return doctor.Server.Is(doctor.Warning, "This user may not ask the server: %v.", err).Do("Run this as the server's user, or as root.")
-	case errors.As(err, &refused) && refused.Status == http.StatusNotFound:
-		return doctor.Server.Is(doctor.Note, "The server that runs is older than this program.").Do("Restart it to finish the upgrade.")
-	case refused != nil, errors.Is(err, cli.ErrAnswerTimeout):
+	case errors.As(err, &refused), errors.Is(err, cli.ErrAnswerTimeout):
 		return doctor.Server.Is(doctor.Problem, "The server runs, but does not respond: %v.", err).Do("Check its log, and restart it.")
 	case len(m.Owned) == 0:
 		return doctor.Server.Is(doctor.Note, "No server runs here, and %s is not there yet.", m.Dir).Do("If you meant another, give `--data-dir` or `--config`.")

@@ -99,8 +99,7 @@ func showOutages(o *cli.Options, s shape.Status, outages []shape.Concern) error 
 		shown[c.Next] = true
 		rows = append(rows, []string{c.Title, cli.Dash(cli.Text(c.Name)), cli.Dash(o.Out.When(c.Since)), c.Next})
 	}
-	// An older server does not count failure groups, and does not say which part it has cut.
-	if s.MoreOutages || s.MoreAttention && s.Failures.Failing == 0 {
+	if s.MoreOutages {
 		rows = append(rows, []string{"and more", "-", "-", "signalbox workers; signalbox jobs list"})
 	}
 	return statusTable(o, rows, "NEEDS ATTENTION", "NAME", "SINCE", "NEXT")

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/truncate"
-	"signalbox/appliance/term"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
@@ -50,7 +48,7 @@ func showBatch(o *cli.Options, b *shape.Batch) error {
 		counts = strings.Replace(counts, "queued", "ready", 1)
 	}
 	if err := o.Out.Facts([2]string{"batch", b.ID}, [2]string{"title", b.Title}, [2]string{"state", batchState(b)}, [2]string{"items", counts},
-		[2]string{"to do", toDo}, [2]string{archiveLabel(o, "to carry"), carry}, [2]string{"to the target's trash", trash},
+		[2]string{"to do", toDo}, [2]string{"to transfer", carry}, [2]string{"to the target's trash", trash},
 		[2]string{"hours", cli.Text(b.Hours)},
 		[2]string{"next item", cli.Text(b.Waits)}, [2]string{"error", cli.Text(b.Error)}, [2]string{"started", o.Out.When(b.StartedAt)},
 		[2]string{"ended", o.Out.When(b.EndedAt)}); err != nil || b.State != "previewed" {
@@ -109,8 +107,8 @@ func awaitBatch(ctx context.Context, o *cli.Options, c *cli.Client, b *cli.Recor
 		line := batchCounts(&b.V)
 		if state == "previewing" {
 			line = fmt.Sprintf("batch %s: checked %d of %d", cli.ShortID(b.V.ID), b.V.Items-b.V.Counts["new"].Items, b.V.Items)
-		} else if why := cmp.Or(b.V.Reason, term.WaitReason(cli.Text(b.V.Waits))); why != "" && b.V.Counts["running"].Items == 0 {
-			line += ": " + why
+		} else if b.V.Reason != "" && b.V.Counts["running"].Items == 0 {
+			line += ": " + b.V.Reason
 		}
 		if line != told && b.V.Items > 0 {
 			told = line

@@ -28,7 +28,7 @@ type copiesView struct {
 }
 
 func (v *copiesView) add(cmd *cobra.Command) {
-	addRescan(cmd, &v.fresh.rescan, "rescan the content of all online daemons first")
+	cmd.Flags().BoolVar(&v.fresh.rescan, "rescan", false, "rescan the content of all online daemons first")
 	cli.DurationVar(cmd.Flags(), &v.fresh.wait, "wait", time.Minute, "how long to wait for each daemon, up to 2m")
 	cli.DurationVar(cmd.Flags(), &v.maxAge, "max-age", 0, "how long a verification stays valid; default archive.scrub_days")
 	cmd.Flags().BoolVar(&v.check, "check", false, "rescan, then exit with 1 unless all selected content is safe or still downloading and its daemons respond; kept content fails if you name it")
@@ -275,7 +275,7 @@ func printContents(o *cli.Options, p *cli.Page[shape.Content], t *shape.ContentT
 	return o.Print(doc, func() error {
 		var rows [][]string
 		for _, c := range cli.Values(p.Items) {
-			rows = append(rows, []string{c.Name, sizeText(c.Bytes), holders(&c), archiveLabel(o, c.Verdict), c.Reason, shortKey(c.Key)})
+			rows = append(rows, []string{c.Name, sizeText(c.Bytes), holders(&c), c.Label(), c.Reason, shortKey(c.Key)})
 		}
 		header := []string{"NAME", "SIZE", "WHERE", "VERDICT", "WHY", "KEY"}
 		if slices.ContainsFunc(cli.Values(p.Items), func(c shape.Content) bool { return c.Qualifier != "" }) {

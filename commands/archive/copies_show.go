@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -128,7 +127,7 @@ func showCopies(o *cli.Options, r cli.Record[shape.Content]) error {
 		c := &r.V
 		if err := o.Out.Facts([2]string{"name", c.Name}, [2]string{"key", c.Key},
 			[2]string{"size", sizeText(c.Bytes) + ", " + human.Count(uint64(c.Files), "file")},
-			[2]string{"verdict", archiveLabel(o, c.Verdict) + ": " + c.Reason}); err != nil {
+			[2]string{"verdict", c.Label() + ": " + c.Reason}); err != nil {
 			return err
 		}
 		var rows, findings [][]string
@@ -137,11 +136,11 @@ func showCopies(o *cli.Options, r cli.Record[shape.Content]) error {
 			if x.FreeBytes != nil {
 				free = sizeText(*x.FreeBytes)
 			}
-			rows = append(rows, []string{x.Daemon, cli.Dash(path.Join(x.Root, x.RelativeDir)), archiveLabel(o, copyState(x)), readBackText(o, x),
-				archiveLabel(o, scrubText(x)), free, o.Out.When(&x.SeenAt)})
+			rows = append(rows, []string{x.Daemon, cli.Dash(path.Join(x.Root, x.RelativeDir)), copyState(x), readBackText(o, x),
+				scrubText(x), free, o.Out.When(&x.SeenAt)})
 			if x.Scrub != nil {
 				for _, f := range x.Scrub.Findings {
-					findings = append(findings, []string{x.Daemon, archiveLabel(o, f.Kind), cmp.Or(f.Name, f.Path)})
+					findings = append(findings, []string{x.Daemon, f.Label(), f.Name})
 				}
 				if more := x.RottenFiles + int(x.Scrub.EditedFiles) - len(x.Scrub.Findings); more > 0 {
 					findings = append(findings, []string{x.Daemon, "-", fmt.Sprintf("and %d more", more)})
@@ -159,7 +158,7 @@ func showCopies(o *cli.Options, r cli.Record[shape.Content]) error {
 		for _, t := range []struct {
 			header []string
 			rows   [][]string
-		}{{[]string{"DAEMON", "WHERE", "COMPLETE", archiveLabel(o, "READ BACK"), "SCRUB", "FREE THERE", "AS OF"}, rows},
+		}{{[]string{"DAEMON", "WHERE", "COMPLETE", "VERIFIED", "SCRUB", "FREE THERE", "AS OF"}, rows},
 			{[]string{"DAEMON", "WAS IN", "ABSENT", "SINCE", "KEPT UNTIL"}, absent},
 			{[]string{"COPIES", "SHARE BYTES", "SHARE A DISK"}, pairs},
 			{[]string{"DAEMON", "FOUND", "FILE"}, findings}} {
@@ -208,13 +207,13 @@ func showCopies(o *cli.Options, r cli.Record[shape.Content]) error {
 func copyState(x *shape.Copy) string {
 	switch {
 	case x.RottenFiles > 0:
-		return "rotten"
+		return "corrupt"
 	case x.Verifying:
 		return "verifying"
 	case x.Downloading:
 		return "downloading"
 	case x.Claimed:
-		return "says its client"
+		return "according to its client"
 	case x.Complete:
 		return "yes"
 	}
@@ -244,13 +243,13 @@ func scrubText(x *shape.Copy) string {
 	case x.ScrubQueued():
 		return "queued"
 	case s == nil:
-		return "when asked"
+		return "on request"
 	case s.Problem != nil:
 		return "stuck: " + *s.Problem
 	case !s.Running:
-		return "by age"
+		return "periodic"
 	case s.TotalBytes == 0:
-		return "asked for"
+		return "requested"
 	default:
 		return percent(float64(s.DoneBytes) / float64(s.TotalBytes))
 	}

@@ -181,7 +181,7 @@ func fetchAlerts(ctx context.Context, c *cli.Client, cleared bool, limit int) (a
 	for q := (shape.AlertsQuery{Cleared: cleared, Limit: 500}); len(all) <= limit; q.Before = all[len(all)-1].V.ID {
 		var some []cli.Record[shape.Alert]
 		err = c.Get(ctx, "/alerts", bind.Values(q), &some)
-		if err != nil || len(some) == 0 || q.Before != 0 && some[0].V.ID >= q.Before { // an older server ignores before
+		if err != nil || len(some) == 0 {
 			break
 		}
 		all = append(all, some...)

@@ -129,7 +129,7 @@ func jobResource(ctx context.Context, o *cli.Options, c *cli.Client, daemon shap
 	for n := 0; ; n++ {
 		a, askErr := askInventory(ctx, o, c, daemon, shape.InventoryRequest{Scope: "resources", Name: arg}, time.Until(deadline))
 		switch {
-		case askErr == nil, fault.Is(askErr, fault.Invalid): // an older server does not know the question
+		case askErr == nil:
 			return findResource(ctx, o, c, daemon, arg, wait)
 		case a.Error == nil || a.Error.Code != "busy":
 			return shape.Named{}, askErr

@@ -104,7 +104,7 @@ hour, or now with --rescan.`,
 			return opts.Print(cli.Doc("folders", rows), func() error { return showFolders(opts, cli.Values(rows)) })
 		},
 	}
-	addRescan(cmd, &rescan, "check the directories for changes first")
+	cmd.Flags().BoolVar(&rescan, "rescan", false, "check the directories for changes first")
 	return cmd
 }
 

@@ -38,7 +38,7 @@ type freshness struct {
 }
 
 func (f *freshness) add(cmd *cobra.Command) {
-	addRescan(cmd, &f.rescan, "request a new report from the daemon")
+	cmd.Flags().BoolVar(&f.rescan, "rescan", false, "request a new report from the daemon")
 	cli.DurationVar(cmd.Flags(), &f.wait, "wait", time.Minute, "how long to wait for the daemon, up to 2m")
 }
 

@@ -71,11 +71,7 @@ are not plain text, links that point outside, and what cannot be transferred, su
 					return err
 				}
 				noted, err := readTree(ctx, c, daemon, resource, "noted", limit)
-				// An older server knows no notes: it refuses the selection, or answers with all files.
-				if fault.Is(err, fault.Invalid) {
-					return nil
-				}
-				if err != nil || len(noted.files) == 0 || noted.files[0].V.Note == nil {
+				if err != nil || len(noted.files) == 0 {
 					return err
 				}
 				opts.Out.Text("")

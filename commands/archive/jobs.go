@@ -73,7 +73,7 @@ func newJobsListCommand(opts *cli.Options) *cobra.Command {
 			Header: []string{"ID", "OPERATION", "TITLE", "DAEMONS", "STATE", "STEP", "DONE", "CREATED"},
 			Row: func(r shape.Job) []string {
 				title := shape.Qualified(truncate.FitRunes(r.Title, 40), qualifiers[r.ID])
-				return []string{r.ID, archiveLabel(opts, jobOperation(&r)), title, jobWay(&r), jobState(&r),
+				return []string{r.ID, jobOperation(&r), title, jobWay(&r), jobState(&r),
 					cli.Dash(cli.Text(r.Step)), percent(r.Progress.OverallFraction), opts.Out.When(&r.CreatedAt)}
 			},
 		}),
@@ -142,7 +142,7 @@ func showJob(o *cli.Options, j *shape.JobDetail) error {
 	if !j.Ended() {
 		moved = o.Out.When(j.Progress.MovedAt)
 	}
-	err := o.Out.Facts([2]string{"id", j.ID}, [2]string{"operation", archiveLabel(o, jobOperation(&j.Job))}, [2]string{"title", j.Title},
+	err := o.Out.Facts([2]string{"id", j.ID}, [2]string{"operation", jobOperation(&j.Job)}, [2]string{"title", j.Title},
 		[2]string{"daemons", jobWay(&j.Job)},
 		[2]string{"state", jobState(&j.Job)}, [2]string{"done", percent(j.Progress.OverallFraction)}, [2]string{"committed", cli.YesNo(j.Committed)},
 		[2]string{"resource", j.ResourceID}, [2]string{"route", cli.Text(j.RouteID)}, [2]string{"parent", cli.Text(j.ParentID)},
@@ -272,7 +272,7 @@ or restored from the trash. Any other job that is committed cannot be cancelled;
 			if err != nil {
 				return err
 			}
-			question := fmt.Sprintf("Cancel %s of %s, %s, %s done?", archiveTerm(jobOperation(&j.V.Job)),
+			question := fmt.Sprintf("Cancel %s of %s, %s, %s done?", jobOperation(&j.V.Job),
 				j.V.Title, jobWay(&j.V.Job), percent(j.V.Progress.OverallFraction))
 			if err := confirm.Ask(opts, question); err != nil {
 				return err
@@ -362,7 +362,7 @@ For an eviction there is a fourth option: jobs restore puts the content back fro
 			if special := resolutions[decision+" "+j.V.Operation]; special != "" {
 				meaning = special
 			}
-			question := fmt.Sprintf("Job %s is %s: %s of %s, %s. %s", cli.ShortID(j.V.ID), jobState(&j.V.Job), archiveTerm(jobOperation(&j.V.Job)),
+			question := fmt.Sprintf("Job %s is %s: %s of %s, %s. %s", cli.ShortID(j.V.ID), jobState(&j.V.Job), jobOperation(&j.V.Job),
 				j.V.Title, jobWay(&j.V.Job), meaning)
 			if err := confirm.Ask(opts, question); err != nil {
 				return err

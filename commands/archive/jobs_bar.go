@@ -101,7 +101,7 @@ func (p *panel) lines(j *shape.Job, now time.Time) []string {
 	if j.Step != nil {
 		step = strings.ToUpper(*j.Step)
 	}
-	head := fmt.Sprintf("%s  %s %s  %s", j.ID, archiveTerm(jobOperation(j)), cli.OneLine(j.Title), cli.OneLine(jobWay(j)))
+	head := fmt.Sprintf("%s  %s %s  %s", j.ID, jobOperation(j), cli.OneLine(j.Title), cli.OneLine(jobWay(j)))
 	out := []string{head, fmt.Sprintf("%-12s [%s] %7s  %s", "overall", bar(j.Progress.OverallFraction, cells, p.unicode), percent(j.Progress.OverallFraction), jobState(j))}
 	if step != "" && !j.Ended() {
 		out = append(out, fmt.Sprintf("%-12s [%s] %7s  step %d of %d", step, bar(j.Progress.Fraction, cells, p.unicode), percent(j.Progress.Fraction), j.StepNumber, j.Steps))

@@ -73,7 +73,7 @@ func plan(ctx context.Context, o *cli.Options, p *jobPlan, only bool, request fu
 		if err := o.Print(doc, nil); err != nil {
 			return err
 		}
-		return faultExit(preview.V.Error, "the %s cannot be done", archiveTerm(r.operation(&preview.V)))
+		return faultExit(preview.V.Error, "the %s cannot be done", r.operation(&preview.V))
 	}
 	if r.unchanged != nil && changesNoFile(&preview.V) && r.unchanged.explain(ctx, o, c, &preview.V) {
 		only = only || !p.confirm.Yes // with --yes, a script still gets the job that it may follow
@@ -219,7 +219,7 @@ func (r *jobRequest) operation(v *shape.Preview) string {
 		return "restore"
 	}
 	if r.begun != "" {
-		return "mend"
+		return "repair"
 	}
 	if r.body.Refresh {
 		return "refresh"
@@ -235,7 +235,7 @@ func showPreview(o *cli.Options, r *jobRequest, v *shape.Preview) error {
 	case "evict":
 		way = r.source.Name + ", kept by " + r.target.Name
 	}
-	facts := [][2]string{{"preview", v.ID}, {"operation", archiveLabel(o, r.operation(v))}, {"resource", r.resource.Name}, {"daemons", way}}
+	facts := [][2]string{{"preview", v.ID}, {"operation", r.operation(v)}, {"resource", r.resource.Name}, {"daemons", way}}
 	if r.restore != nil {
 		facts = append(facts, [2]string{"into", restoredInto(r.restore)})
 		if v.State == "passed" && v.Summary.Transfer == 0 {
@@ -266,8 +266,8 @@ func previewFacts(o *cli.Options, facts [][2]string, v *shape.Preview) error {
 	if v.Planned() {
 		facts = append(facts, refreshFacts(s.Refresh, s.LeftOut)...)
 		facts = append(facts, [2]string{"requested", amount(s.Requested, s.RequestedBytes)},
-			[2]string{archiveLabel(o, "to carry"), amount(s.Transfer, s.TransferBytes)},
-			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{archiveLabel(o, "made anew"), count(s.Synthesized)},
+			[2]string{"to transfer", amount(s.Transfer, s.TransferBytes)},
+			[2]string{"at the target already", amount(s.Present, s.PresentBytes)}, [2]string{"recreated", count(s.Synthesized)},
 			[2]string{"symbolic links", count(s.Symlinks)}, [2]string{"as hard links", count(s.HardLinks)}, [2]string{"left out", count(s.LeftOut)},
 			[2]string{"not requested", count(s.Omitted)}, [2]string{"staged by", words(s.StageMethod)}, [2]string{"put in place by", words(s.Materialize)})
 		facts = append(facts, arrivalFacts(s.Arrival)...)

@@ -30,16 +30,16 @@ func jobOperation(j *shape.Job) string {
 	case len(j.Undoes) > 0, archive.IsAsOf(j.ResourceID):
 		return "restore"
 	case j.Mend:
-		return "mend"
+		return "repair"
 	case j.Refresh:
 		return "refresh"
 	}
 	return j.Operation
 }
 
-// itemOperation tells a restore from the refresh or transfer that carries it out. A pipe gets the released text.
-func itemOperation(o *cli.Options, it *shape.BatchItem) string {
-	if o.Stdio.IsTerminal && archive.IsAsOf(cli.Text(it.ResourceID)) {
+// itemOperation tells a restore from the refresh or transfer that carries it out.
+func itemOperation(it *shape.BatchItem) string {
+	if archive.IsAsOf(cli.Text(it.ResourceID)) {
 		return "restore"
 	}
 	return it.Operation

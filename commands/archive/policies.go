@@ -146,13 +146,13 @@ func changePolicy(ctx context.Context, o *cli.Options, c *cli.Client, id, verb s
 	if err := c.Post(ctx, policyPath(id, verb), body, &p); err != nil {
 		return err
 	}
-	return o.Print(cli.Doc("policy", p), o.Out.Line("policy %s is %s", p.V.Name, archiveTerm(policyState(&p.V))))
+	return o.Print(cli.Doc("policy", p), o.Out.Line("policy %s is %s", p.V.Name, policyState(&p.V)))
 }
 
 func policyState(p *shape.ArchivePolicy) string {
 	switch {
 	case !p.Enabled:
-		return "a dry run"
+		return "disabled"
 	case p.Paused:
 		return "enabled, and its batch paused"
 	}
@@ -241,9 +241,9 @@ func newPoliciesListCommand(opts *cli.Options) *cobra.Command {
 				opts.SayIfReplaced()
 				return cli.FetchAll[shape.ArchivePolicy](cmd.Context(), c, policiesPath, nil)
 			},
-			Header: []string{"NAME", "IS", archiveLabel(opts, "UNMET"), "BATCH", "RULE"},
+			Header: []string{"NAME", "IS", "BLOCKED", "BATCH", "RULE"},
 			Row: func(p shape.ArchivePolicy) []string {
-				return []string{p.Name, archiveLabel(opts, policyState(&p)), cli.Itoa(p.Unmet), cli.ShortID(p.ID), p.Text}
+				return []string{p.Name, policyState(&p), cli.Itoa(p.Unmet), cli.ShortID(p.ID), p.Text}
 			},
 		}),
 	}
@@ -264,9 +264,9 @@ func newPoliciesShowCommand(opts *cli.Options) *cobra.Command {
 			_, err := policyPlan(ctx, opts, c, name, rescan, query, true)
 			return err
 		})
-	cmd.Flags().Var(&cli.OneOf{Into: &verdict, Words: shape.VerdictLabels(shape.PolicyVerdicts()), Released: shape.PolicyVerdicts()},
+	cmd.Flags().Var(&cli.OneOf{Into: &verdict, Words: shape.VerdictLabels(shape.PolicyVerdicts())},
 		"verdict", "only blocked, due, waiting or done")
-	addRescan(cmd, &rescan, "rescan the daemons' content first")
+	cmd.Flags().BoolVar(&rescan, "rescan", false, "rescan the daemons' content first")
 	f.AddLimit(cmd)
 	f.AddCursor(cmd, "continue from this cursor of an earlier list")
 	return cmd
@@ -293,9 +293,9 @@ func showPolicyPlan(o *cli.Options, v *shape.PolicyPlan) error {
 	p := &v.Policy
 	var counts []string
 	for _, verdict := range shape.PolicyVerdicts() {
-		counts = append(counts, fmt.Sprintf("%d %s", v.Counts[verdict], archiveLabel(o, verdict)))
+		counts = append(counts, fmt.Sprintf("%d %s", v.Counts[verdict], shape.VerdictLabel(verdict)))
 	}
-	facts := [][2]string{{"policy", p.Name}, {"is", archiveLabel(o, policyState(p))}, {"rule", p.Text}, {"hours", p.Rule.Hours},
+	facts := [][2]string{{"policy", p.Name}, {"is", policyState(p)}, {"rule", p.Text}, {"hours", p.Rule.Hours},
 		{"content", strings.Join(counts, ", ")}}
 	if p.Rule.Ignore != nil {
 		facts = append(facts, [2]string{"ignores", folder.ShowPattern(strings.Join(*p.Rule.Ignore, "  "))})
@@ -324,7 +324,7 @@ func showPolicyPlan(o *cli.Options, v *shape.PolicyPlan) error {
 			why += "; next try " + o.Out.Relative(d.RetryAt)
 		}
 		rows = append(rows, []string{shape.Qualified(truncate.FitRunes(d.Name, 50), d.Qualifier), sizeText(d.Bytes),
-			cli.Dash(strings.Join(d.At, ", ")), archiveLabel(o, d.Verdict), step, why})
+			cli.Dash(strings.Join(d.At, ", ")), d.Label(), step, why})
 	}
 	if len(rows) > 0 {
 		o.Out.Text("")

@@ -2,21 +2,16 @@ package archive
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-// confirmChange shows the dry run of a rule that is not saved yet, and asks. The plan is nil if the server is too old for that.
+// confirmChange shows the dry run of a rule that is not saved yet, and asks.
 func confirmChange(ctx context.Context, o *cli.Options, c *cli.Client, p *shape.ArchivePolicy, confirm *cli.Confirmation) (*shape.PolicyPlan, error) {
 	var plan shape.PolicyPlan
 	err := patiently(c).Post(ctx, policyPath(p.ID, "preview"), shape.ArchivePolicyChange{Rule: p.Rule}, &plan)
-	if api, ok := errors.AsType[*cli.APIError](err); ok && api.Status == http.StatusNotFound {
-		return nil, nil
-	}
 	if err != nil {
 		return nil, err
 	}

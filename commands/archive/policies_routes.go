@@ -2,8 +2,6 @@ package archive
 
 import (
 	"context"
-	"errors"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -35,9 +33,6 @@ func createPolicyRoutes(ctx context.Context, c *cli.Client, policy string) (rout
 // routePolicy gives a policy that was just saved its routes. One that does not work is reported, and the dry run shows the consequence.
 func routePolicy(ctx context.Context, o *cli.Options, c *cli.Client, id string) error {
 	routes, err := createPolicyRoutes(ctx, c, id)
-	if api, ok := errors.AsType[*cli.APIError](err); ok && api.Status == http.StatusNotFound { // an older server
-		return nil
-	}
 	if err == nil {
 		reportPolicyRoutes(o, &routes.V)
 	}

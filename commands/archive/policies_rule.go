@@ -36,12 +36,9 @@ type policyFlags struct {
 	given                                 func(flag string) bool
 }
 
-// oldPolicyFlags has the earlier spellings of flags, which keep working.
-var oldPolicyFlags = map[string]string{"evict": "give-up", "evict-after": "give-up-after", "evict-ratio": "give-up-ratio"}
-
 func (r *policyFlags) add(cmd *cobra.Command, opts *cli.Options) {
 	f := cmd.Flags()
-	r.given = func(flag string) bool { return f.Changed(flag) || f.Changed(oldPolicyFlags[flag]) }
+	r.given = f.Changed
 	f.StringVar(&r.from, "from", "", "the source daemon")
 	addSelection(cmd, &r.selection)
 	f.IntVar(&r.copies, "copies", 2, "how many copies to keep, including the source until it is evicted")
@@ -64,11 +61,6 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *cli.Options) {
 	f.StringVar(&r.keepFree, "keep-free", "", "space to leave free at targets, such as 10GiB (default 1GiB)")
 	f.StringVar(&r.hours, "hours", "", "start jobs only in these hours, such as 22:00-06:00")
 	cli.DurationVar(f, &r.every, "every", time.Hour, "how old the daemons' inventories may get, from 1m to 7d")
-	for name, old := range oldPolicyFlags {
-		alias := *f.Lookup(name)
-		alias.Name, alias.Usage, alias.Hidden = old, "same as --"+name, true
-		f.AddFlag(&alias)
-	}
 	for _, flag := range []string{"from", "on", "to"} {
 		_ = cmd.RegisterFlagCompletionFunc(flag, completeDaemons(opts))
 	}

@@ -140,5 +140,5 @@ func showWays(o *cli.Options, r shape.Route) error {
 		rows = append(rows, []string{w.Name, works, cli.Dash(whyNot(r, cli.Text(w.Reason)))})
 	}
 	o.Out.Text("")
-	return o.Out.Table([]string{archiveLabel(o, "WAY"), "WORKS", "WHY NOT"}, rows)
+	return o.Out.Table([]string{"TRANSPORT", "WORKS", "WHY NOT"}, rows)
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/kit/fault"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
@@ -44,9 +43,6 @@ func destinationsNamed(ctx context.Context, c *cli.Client, typed string) (found 
 		return []archive.Directory{d}, nil
 	}
 	rows, err := listFolders(ctx, c, false)
-	if fault.Is(err, fault.NotFound) { // an older server
-		return nil, nil
-	}
 	for _, f := range cli.Values(rows) {
 		to := archive.Directory(f.To)
 		fits := to.Machine == strings.ToLower(strings.TrimSuffix(typed, ":")) || to.Path == path.Clean(typedPath(typed))

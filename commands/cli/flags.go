@@ -30,9 +30,9 @@ type Filters struct {
 // AddState adds --state, which takes one of states.
 func (f *Filters) AddState(cmd *cobra.Command, states ...string) { f.AddStateOr(cmd, states, nil) }
 
-// AddStateOr is AddState for a list that also takes released words, which help does not name.
-func (f *Filters) AddStateOr(cmd *cobra.Command, states, released []string) {
-	cmd.Flags().Var(&OneOf{Into: &f.State, Words: states, Released: released, IsState: true}, "state", "only this state: "+strings.Join(states, ", "))
+// AddStateOr is AddState for a list that also takes the values of its JSON, which help does not name.
+func (f *Filters) AddStateOr(cmd *cobra.Command, states, values []string) {
+	cmd.Flags().Var(&OneOf{Into: &f.State, Words: states, Unlisted: values, IsState: true}, "state", "only this state: "+strings.Join(states, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("state", cobra.FixedCompletions(states, cobra.ShellCompDirectiveNoFileComp))
 }
 

@@ -10,8 +10,8 @@ import (
 type OneOf struct {
 	Into  *string
 	Words []string
-	// Released are further words that it takes, but does not offer.
-	Released []string
+	// Unlisted are further words that it takes, but does not offer.
+	Unlisted []string
 	// IsState also takes a state as a table shows it, with its reason, and by its name in another list.
 	IsState bool
 }
@@ -36,7 +36,7 @@ func (f *OneOf) Set(text string) error {
 
 // Match returns the word that the text stands for, or "".
 func (f *OneOf) Match(text string) string {
-	words := slices.Concat(f.Words, f.Released)
+	words := slices.Concat(f.Words, f.Unlisted)
 	if !f.IsState {
 		return spelledAs(words, text)
 	}

@@ -42,7 +42,7 @@ func TestADiskOutlivesItsServerAndIsReplaced(t *testing.T) {
 	run("policies list --json", `"max_away_seconds":2592000`)
 
 	testkit.NoError(t, os.Rename(usb, usb+".dead"))
-	run("folders list --refresh", "the destination is away")
+	run("folders list --rescan", "the destination is away")
 	run(add+" --max-away 0", "is being backed up")
 	accept := regexp.MustCompile("signalbox daemon accept .*").FindString(run("folders list", "--max-away 30d"))
 	run(add, "is not mounted")

@@ -122,7 +122,7 @@ func TestOneCommandOnEachMachineSetsUpABackup(t *testing.T) {
 		t.Error(err)
 	}
 	run(nas, line, "is being backed up") // and asks no more
-	run(nas, "signalbox folders list --refresh --data-dir "+server.dir, "desk:"+desk+"/My Documents")
+	run(nas, "signalbox folders list --rescan --data-dir "+server.dir, "desk:"+desk+"/My Documents")
 
 	// Another machine of the same name must not pass for this one.
 	other := appliancetest.ShortDir(t)
@@ -148,7 +148,7 @@ func TestANASIsAddedToAPlainServer(t *testing.T) {
 	arrives := func(copied string) {
 		t.Helper()
 		testkit.Eventually(t, copied, func() bool {
-			m.run(desk, "signalbox folders list --refresh"+local, docs)
+			m.run(desk, "signalbox folders list --rescan"+local, docs)
 			got, _ := os.ReadFile(copied)
 			return string(got) == filepath.Base(copied)
 		})
@@ -208,7 +208,7 @@ func TestFoldersThatANewMachineHasMadeAreRestoredToo(t *testing.T) {
 	listed := func(home string, wanted ...string) {
 		t.Helper()
 		testkit.Eventually(t, "the list to say "+strings.Join(wanted, " and "), func() bool {
-			list := m.run(home, "signalbox folders list --refresh --data-dir "+server.dir, mail)
+			list := m.run(home, "signalbox folders list --rescan --data-dir "+server.dir, mail)
 			return !slices.ContainsFunc(wanted, func(text string) bool { return !strings.Contains(list, text) })
 		})
 	}

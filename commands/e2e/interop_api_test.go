@@ -55,35 +55,3 @@ func TestInteropGeneratedClient(t *testing.T) {
 	r.says(cli.ExitOK, "Generated", "projects list")
 	r.eventually("the worker ran the task again", func() (bool, any) { return r.runs()["key"] == 2, r.runs() })
 }
-
-// Operators upgrade the server first and keep the old binary on their laptops.
-func TestInteropReleasedCommandLine(t *testing.T) {
-	t.Parallel()
-	released := releasedBinary(t, "a70228d")
-	r, failed := rigWithFailedTask(t)
-	r.server.binary = released // the server keeps running as it was started
-	for _, c := range [][2]string{
-		{"projects create shop --name Shop", "Shop"},
-		{"apikeys create ci --role viewer", "z4k_"},
-		{"tasks list --state failure --since 1h", failed.ID},
-		{"failures list", "app.once"},
-		{"bulk-retries start --engine celery --dry-run", "plan"},
-		{"tasks retry " + failed.ID + " --wait --agent " + agentName, "completed"},
-		{"events tail --since 1h --follow=false", "task.failed"},
-		{"schedules create nightly --engine celery --task app.add --every 24h --args [1,2] --queue slow", "slow"},
-		{"schedules update nightly --name weekly --every 168h", "weekly"},
-		{"notifications channels create ops --kind webhook --url " + r.server.baseURL() + "/hook", "ops"},
-		{"notifications rules create failures --trigger task_failed --group 15m --channel ops", "900"},
-		{"rules create backlog --trigger queue_deep --depth 9 --action tell --channel ops", "backlog"},
-		{"roomagents register listener", "SWITCH_API_TOKEN"},
-		{"rooms create plaza --agent listener", "listener"},
-		{"rooms say plaza hello", "hello"},
-		{"jobs list", "items"},
-		{"copies list", "items"},
-		{"audit list --action project", "project.created"},
-	} {
-		r.says(cli.ExitOK, c[1], "%s", c[0])
-	}
-	r.says(cli.ExitUsage, "--every", "schedules update weekly --every never")
-	r.says(cli.ExitNotFound, "not_found", "tasks list --project none")
-}

@@ -117,7 +117,7 @@ func (d desktop) isSafe() {
 	d.t.Helper()
 	d.until("signalbox folders list --rescan >list; cat list; grep -q 'safe as of' list")
 	d.sh(picturesAreCopied)
-	d.until("signalbox policies show keep --rescan >list; cat list; grep -q '0 unmet, 0 due, 0 waiting' list")
+	d.until("signalbox policies show keep --rescan >list; cat list; grep -q '0 blocked, 0 due, 0 waiting' list")
 	d.sh(documentsAreCopied)
 }
 
@@ -245,7 +245,7 @@ func (d desktop) rollBack() {
 
 	d.runnerAnswers("after the rollback")
 	d.sh("echo 'Dear Tom' | ana tee Documents/letters/tom.txt")
-	d.until("signalbox policies show keep --refresh\n" + documentsAreCopied)
+	d.until("signalbox policies show keep --rescan\n" + documentsAreCopied)
 	d.noUnitHasFailed("after the rollback")
 }
 

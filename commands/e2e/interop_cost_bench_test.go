@@ -101,7 +101,7 @@ func (l *libraries) fill(client *clienttest.Program, prefix string, size int) {
 // jobCost is in milliseconds, without what the processes use in as long a time with the queue paused.
 func (l *libraries) jobCost() map[string]float64 {
 	// A new policy lists all daemons a few times at growing intervals, which is no cost of a job. This puts the next time off.
-	l.run("policies", "show", "keep", "--refresh")
+	l.run("policies", "show", "keep", "--rescan")
 	first := l.copies(2) // prove the paths, and fill what the daemons remember
 	begun, before := time.Now(), l.cpu()
 	jobs := l.copies(first+12) - first

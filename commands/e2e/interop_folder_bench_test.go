@@ -82,7 +82,7 @@ func BenchmarkFolderOnDisks(b *testing.B) {
 			for name, d := range disks {
 				b.ReportMetric(float64(d.Flushes()-before[name]), name+"-flushes")
 			}
-			check := func() { f.run("policies", "show", "keep", "--refresh") }
+			check := func() { f.run("policies", "show", "keep", "--rescan") }
 			check()
 			b.ReportMetric(float64(f.directoriesOpened(f.to.path("content", "photos"), check)), "idle-target-opens")
 		})
@@ -191,7 +191,7 @@ func (f *folderBench) change(text string) {
 func (f *folderBench) measure(cause func()) (seconds, read float64) {
 	before, readBefore, jobs := f.cpu(), f.procSum("io", "rchar:"), len(f.jobs())
 	cause()
-	f.run("inventory", "resources", "nas", "--refresh")
+	f.run("inventory", "resources", "nas", "--rescan")
 	f.await(func() bool {
 		now := f.jobs()
 		return len(now) > jobs && now[0].State == "completed" && f.policyMet()

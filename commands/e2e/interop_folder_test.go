@@ -66,7 +66,7 @@ func followFolder(t *testing.T, binaries map[string]string, listsVersions bool) 
 		t.Helper()
 		plan := ""
 		if !testkit.Within(testkit.Timeout, func() bool {
-			plan = strings.Join(strings.Fields(run("policies show keep --refresh")), "")
+			plan = strings.Join(strings.Fields(run("policies show keep --rescan")), "")
 			return strings.Contains(plan, `"due":0,"met":1,"unmet":0,"waiting":0`) && has(nas, name, want)
 		}) {
 			t.Fatalf("%s is not %q at nas: %s", name, want, plan)

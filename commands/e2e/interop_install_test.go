@@ -38,7 +38,7 @@ func TestInteropPackage(t *testing.T) {
 		r.findsTheService()
 
 		r.sh("man signalbox | tr -s ' '", "\n 3 not found\n", "signalbox-serve(1)", "--data-dir string")
-		r.sh("man signalbox-agents-mint", "--brain-url", "signalbox agents create web-1 --json")
+		r.sh("man signalbox-agents-create", "--brain-url", "signalbox agents create web-1 --json")
 		r.sh("man signalbox-agents-create", "--brain-url")
 		r.same("zcat /usr/share/man/man1/signalbox*.gz | groff -k -man -ww -z -Tutf8", "")
 		r.sh("bash -c '. /usr/share/bash-completion/completions/signalbox; complete -p signalbox'", "__start_signalbox")

@@ -165,7 +165,7 @@ func (w *seedboxWorld) awaitVerdicts(l *seedboxLibrary, unsafe map[*release]stri
 	}
 	w.await(patience, fmt.Sprintf("all is safe but %v", want), func() (bool, any) {
 		var page shape.ContentPage
-		err := w.run(&page, "copies", "list", "--refresh", "--unsafe")
+		err := w.run(&page, "copies", "list", "--rescan", "--unsafe")
 		got := map[string]string{}
 		for _, c := range page.Items {
 			got[c.Key] = c.Verdict

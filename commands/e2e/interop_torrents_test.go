@@ -149,7 +149,7 @@ func (o *oddTorrent) seed(w *torrentWorld) (data int64) {
 // moveThroughKills runs the job, and kills one process after each fifth of the bytes.
 func (w *torrentWorld) moveThroughKills(o *oddTorrent, data int64) {
 	var started struct{ Job struct{ ID string } }
-	w.must(w.run(nil, "inventory", "resources", "nas", "--refresh"))
+	w.must(w.run(nil, "inventory", "resources", "nas", "--rescan"))
 	w.must(w.run(&started, "jobs", "transfer", "nas", o.name, "vault", "--keep-free", "1KiB", "--yes"))
 	job := &archiveCase{job: started.Job.ID}
 	defer func() {

@@ -51,7 +51,7 @@ func (f *bulkFilter) stateWord() string {
 	return cmp.Or(cli.MatchState(append(task.FilterWords(), task.FilterStates()...), f.state), f.state)
 }
 
-// chosenState keeps the released meaning of lost, so that no script starts to retry tasks that may still be running.
+// chosenState takes lost for the tasks whose worker died, because the others may still be running.
 func (f *bulkFilter) chosenState() string {
 	if f.stateWord() == task.Lost {
 		return task.Lost

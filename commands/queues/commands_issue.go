@@ -55,11 +55,16 @@ type issueFlags struct {
 }
 
 func (f *issueFlags) add(cmd *cobra.Command, opts *cli.Options, defaultAgent string) {
+	cmd.Flags().BoolVar(&f.wait, "wait", false, "wait for the result")
+	f.addWithoutWait(cmd, opts, defaultAgent)
+}
+
+// addWithoutWait is for a command that always waits.
+func (f *issueFlags) addWithoutWait(cmd *cobra.Command, opts *cli.Options, defaultAgent string) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.agent, "agent", "", "agent: name, id or unique id prefix (default: "+defaultAgent+")")
-	fs.BoolVar(&f.wait, "wait", false, "wait for the result")
 	cli.DurationVar(fs, &f.timeout, "timeout", time.Minute,
-		"how long --wait waits before exit code 7; the command continues. --deadline adds to the default")
+		"how long to wait for the result before exit code 7; the command continues. --deadline adds to the default")
 	cli.DurationVar(fs, &f.deadline, "deadline", 0, "time for an agent to receive the command, and again to respond; 1s to 24h (default: agent.command_timeout, 60s)")
 	_ = cmd.RegisterFlagCompletionFunc("agent", completeAgents(opts))
 }

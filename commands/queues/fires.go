@@ -209,7 +209,7 @@ what its buffered runs are waiting for.`,
 // runOutcome is the state of a scheduled run's task, as the list of tasks writes it.
 func runOutcome(o *cli.Options, state *string, lost bool) string {
 	if lost {
-		return lostState(o, task.Lost)
+		return task.LossLabel(task.Lost)
 	}
 	return cli.Text(state)
 }

@@ -124,7 +124,7 @@ func showTask(o *cli.Options, t shape.Task, related shape.TaskRelated, events []
 	if t.RuntimeMS != nil {
 		runtime = cli.Itoa(*t.RuntimeMS) + " ms"
 	}
-	state, tags, retryOf := taskState(o, t), "", ""
+	state, tags, retryOf := taskState(t), "", ""
 	if text := cli.JSONText(t.Tags); text != "[]" {
 		tags = text
 	}

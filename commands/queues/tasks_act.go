@@ -160,9 +160,6 @@ func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *s
 			warned.doubtful++
 		}
 		role := task.Role(related.WorkflowRole)
-		if role == "" && related.IsStep { // an older server
-			role = task.Step
-		}
 		if warning := role.Warning(); warning != "" {
 			warned.steps++
 			o.Out.Say("warning: %s %s", cli.OneLine(ref.String()), warning)

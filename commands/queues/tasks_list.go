@@ -77,10 +77,6 @@ func (f *taskFilters) query(ctx context.Context, o *cli.Options) (s *cli.Scope, 
 	s = o.Scope(ctx)
 	q.TaskFilter, q.Sort = f.text, f.sort
 	q.State, q.Since, q.Until = task.FilterState(f.State), shape.Timestamp(since), shape.Timestamp(until)
-	if f.State == task.Lost && (o.JSON || !o.Stdio.IsTerminal) { // a released script may retry what it lists
-		q.State = task.Lost
-		o.Out.Say("note: these are only the lost tasks whose worker died; --state %s adds those whose outcome is unknown", task.AllLost)
-	}
 	noteEmptyPeriod(o, q.Since, q.Until)
 	q.Failure, err = resolveFlag(ctx, s, "failure", f.group)
 	if err == nil {
@@ -112,7 +108,7 @@ func newTasksListCommand(opts *cli.Options) *cobra.Command {
 			},
 			Header: []string{"TASK", "NAME", "STATE", "QUEUE", "WORKER", "RECEIVED", "FINISHED", "RUNTIME", "ARGUMENTS"},
 			Row: func(t shape.Task) []string {
-				return []string{t.Engine + ":" + t.TaskID, t.Name, taskState(opts, t), cli.Dash(cli.Text(t.Queue)), cli.Dash(cli.Text(t.WorkerName)),
+				return []string{t.Engine + ":" + t.TaskID, t.Name, taskState(t), cli.Dash(cli.Text(t.Queue)), cli.Dash(cli.Text(t.WorkerName)),
 					opts.Out.When(t.ReceivedAt), opts.Out.When(t.FinishedAt), cli.Dash(taskRuntime(opts, t)), cli.Dash(taskArguments(t))}
 			},
 		}),
@@ -125,22 +121,14 @@ func newTasksListCommand(opts *cli.Options) *cobra.Command {
 	return cmd
 }
 
-// lostState is for tables. A pipe gets the released text, which scripts may compare.
-func lostState(o *cli.Options, loss string) string {
-	if o.Stdio.IsTerminal {
-		return task.LossLabel(loss)
-	}
-	return task.Started + " (" + loss + ")"
-}
-
-func taskState(o *cli.Options, t shape.Task) string {
+func taskState(t shape.Task) string {
 	switch {
 	case t.Undone != "":
 		return t.State + " (" + task.UndoneAs(t.Undone).Label() + ")"
 	case t.LostAt != nil:
-		return lostState(o, task.Lost)
+		return task.LossLabel(task.Lost)
 	case t.Orphaned:
-		return lostState(o, task.Orphaned)
+		return task.LossLabel(task.Orphaned)
 	case t.State == task.Unknown && t.StartedAt == nil:
 		return t.State + " (may not have run)"
 	case t.State == task.Unknown:
@@ -207,7 +195,7 @@ func newTasksCountCommand(opts *cli.Options) *cobra.Command {
 				progress(part.SearchedBackTo)
 			}
 			return opts.Print(cli.Doc("total", total).With("states", states), func() error {
-				return opts.Out.Table([]string{"STATE", "TASKS"}, append(countRows(opts, states), []string{"total", cli.Itoa(total)}))
+				return opts.Out.Table([]string{"STATE", "TASKS"}, append(countRows(states), []string{"total", cli.Itoa(total)}))
 			})
 		},
 	}
@@ -215,18 +203,10 @@ func newTasksCountCommand(opts *cli.Options) *cobra.Command {
 	return cmd
 }
 
-// countRows has one row for all lost tasks. A pipe gets the released rows, which scripts may compare.
-func countRows(o *cli.Options, counts map[string]int64) (rows [][]string) {
-	states := task.FilterStates()
-	if o.Stdio.IsTerminal {
-		states = task.ShownStates()
-	}
-	for _, state := range states {
-		n := counts[state]
-		if o.Stdio.IsTerminal {
-			n = task.CountWord(counts, state)
-		}
-		if n > 0 {
+// countRows has one row for all lost tasks.
+func countRows(counts map[string]int64) (rows [][]string) {
+	for _, state := range task.ShownStates() {
+		if n := task.CountWord(counts, state); n > 0 {
 			rows = append(rows, []string{state, cli.Itoa(n)})
 		}
 	}

@@ -68,8 +68,7 @@ warning. The exit code is 0 when the task was queued, however it ends; 1 when th
 		},
 	}
 	task.addFlags(cmd)
-	f.add(cmd, opts, "the only online one that can start the task")
-	_ = cmd.Flags().MarkHidden("wait") // it always waits
+	f.addWithoutWait(cmd, opts, "the only online one that can start the task")
 	cmd.Flags().StringVar(&f.idempotencyKey, "idempotency-key", "", "key that makes the request safe to repeat; 1 to 200 characters, unique in the project")
 	return cmd
 }

@@ -81,7 +81,7 @@ func showWorker(o *cli.Options, w shape.WorkerDetail, running []shape.Task, more
 	}
 	var started, registered, advice [][]string
 	for _, t := range running {
-		started = append(started, []string{t.Engine + ":" + t.TaskID, t.Name, o.Out.When(t.StartedAt), taskState(o, t)})
+		started = append(started, []string{t.Engine + ":" + t.TaskID, t.Name, o.Out.When(t.StartedAt), taskState(t)})
 	}
 	for _, name := range w.RegisteredTasks {
 		registered = append(registered, []string{name})

@@ -134,7 +134,7 @@ func TestKeyPages(t *testing.T) {
 	board.get("/projects").lacks("1 project.")
 
 	admin := signedIn(t, s, "admin")
-	for rooms, status := range map[string]int{"": 403, "true": 200} {
+	for rooms, status := range map[string]int{"": 403, "all": 200} {
 		made := admin.post("/keys/new", "name", "wall", "role", "viewer", "rooms", rooms).shows()
 		r, _ := http.NewRequest("GET", s.URL()+"/api/v1/rooms", nil)
 		r.Header.Set("Authorization", "Bearer "+regexp.MustCompile(`z4k_\S+`).FindString(made.text()))

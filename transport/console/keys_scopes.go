@@ -38,9 +38,6 @@ func (v *visit) typedScopes() []string {
 func (v *visit) newKeyScopes() ([]string, error) {
 	scopes, role := v.typedScopes(), access.Role(v.value("role"))
 	rooms, bound := cmp.Or(v.value("rooms"), access.RoomsNone), v.value("project_id") != ""
-	if rooms == "true" { // the field was a checkbox in 0.3.0
-		rooms = access.RoomsAll
-	}
 	switch {
 	case role.Rank() == 0: // the API reports it
 		return scopes, nil

@@ -1,7 +1,6 @@
 package roomrunner
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -111,7 +110,7 @@ func (j *job) variables() []string {
 		"ROOM_ID=" + in.RoomID.String(),
 		"ROOM_NAME=" + in.RoomName,
 		"ROOM_THREAD_ID=" + in.ThreadID.String(),
-		"ROOM_CONVERSATION_ID=" + cmp.Or(in.ConversationID, in.ThreadID).String(), // older servers send none
+		"ROOM_CONVERSATION_ID=" + in.ConversationID.String(),
 		"ROOM_MESSAGE_ID=" + m.ID.String(),
 		"ROOM_SENDER=" + m.Sender,
 		"ROOM_SENDER_ID=" + m.SenderID,

@@ -2,7 +2,6 @@ package roomrunner
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,12 +92,12 @@ func (r reply) withTextAttached(preview, maxFile int) reply {
 	return r
 }
 
-// maxText and maxFile are the server's limits. Older servers do not send them.
+// maxText and maxFile are the server's limits.
 func (j *job) maxText() int {
-	return max(0, min(cmp.Or(j.in.MaxReplyBytes, maxMessage), maxMessage)-noteBytes)
+	return max(0, min(j.in.MaxReplyBytes, maxMessage)-noteBytes)
 }
 
-func (j *job) maxFile() int { return int(min(cmp.Or(j.in.MaxFileBytes, maxAttached), maxAttached)) }
+func (j *job) maxFile() int { return int(min(j.in.MaxFileBytes, maxAttached)) }
 
 // collect reads the files that the command has left. It follows no link: a sandboxed command could otherwise have the runner
 // post a file that the command itself cannot read.

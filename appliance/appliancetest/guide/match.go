@@ -15,12 +15,9 @@ const (
 
 var (
 	id     = regexp.MustCompile(`\b(?:` + idPattern + `)\b`)
-	varies = regexp.MustCompile(`( ?… ?)|(\d{8}T\d{6})|(` + datePattern + `)|(` + timePattern + `)|` +
-		`\b(done)\b|\b(blocked)\b|\b(unverified)\b|(` + id.String() + `)`)
+	varies = regexp.MustCompile(`( ?… ?)|(\d{8}T\d{6})|(` + datePattern + `)|(` + timePattern + `)|(` + id.String() + `)`)
 	// variants has the replacement for each group of varies. Only ids are captured.
-	// A page shows the verdicts of a terminal, and the commands run in a pipe, where tables keep their released values.
-	variants = []string{`.*?`, `\d{8}T\d{6}`, datePattern, timePattern,
-		`(?:done|met)`, `(?:blocked|unmet)`, `(?:unverified|unread|unproven)`, `(` + idPattern + `)`}
+	variants = []string{`.*?`, `\d{8}T\d{6}`, datePattern, timePattern, `(` + idPattern + `)`}
 )
 
 // ids maps the example ids of a page to the real ones.

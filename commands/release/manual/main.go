@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -57,10 +56,8 @@ func writePages(dir string, cmd *cobra.Command) error {
 	if err := errors.Join(err, w.Close()); err != nil {
 		return err
 	}
-	for _, name := range slices.Compact([]string{pageName(cmd), formerPageName(cmd)}) {
-		if err := os.WriteFile(filepath.Join(dir, name+".1.gz"), packed.Bytes(), 0o644); err != nil {
-			return err
-		}
+	if err := os.WriteFile(filepath.Join(dir, pageName(cmd)+".1.gz"), packed.Bytes(), 0o644); err != nil {
+		return err
 	}
 	for _, sub := range subcommands(cmd) {
 		if err := writePages(dir, sub); err != nil {

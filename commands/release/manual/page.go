@@ -48,20 +48,6 @@ func page(cmd *cobra.Command) string {
 
 func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.CommandPath(), " ", "-") }
 
-// formerPageName is the name of the page in releases in which the command, or one above it, had another name.
-func formerPageName(cmd *cobra.Command) string {
-	if !cmd.HasParent() {
-		return cmd.Name()
-	}
-	name := cmd.Name()
-	for _, former := range []string{"people", "mint", "mend", "rehearse"} {
-		if cmd.HasAlias(former) {
-			name = former
-		}
-	}
-	return formerPageName(cmd.Parent()) + "-" + name
-}
-
 func subcommands(cmd *cobra.Command) []*cobra.Command {
 	return slices.DeleteFunc(slices.Clone(cmd.Commands()), func(sub *cobra.Command) bool { return !sub.IsAvailableCommand() })
 }

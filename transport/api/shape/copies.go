@@ -227,7 +227,6 @@ type Scrub struct {
 type Finding struct {
 	Path string `json:"path"`
 	Kind string `json:"kind" doc:"rotten (corrupt), unreadable, edited or removed"`
-	// Name is empty from older servers.
 	Name string `json:"name,omitempty" doc:"The absolute path at the daemon if its torrent client has renamed a corrupt file, otherwise path"`
 }
 

@@ -82,7 +82,7 @@ func Of(user string, get func(path string, query url.Values, out any) error) (Li
 		}
 	}
 	for _, k := range registrationKeys {
-		if theirs(k.Person) { // an older server ignores person_id
+		if theirs(k.Person) {
 			l.Keys = append(l.Keys, Key{Kind: RegistrationKey, ID: k.ID, Name: k.Label, CreatedAt: k.CreatedAt})
 		}
 	}

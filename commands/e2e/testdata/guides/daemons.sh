@@ -15,7 +15,7 @@ shorten_quiet_time() {
 await_listed() {
   local name
   for name in "${@:2}"; do
-    await_output "^$name .* yes " signalbox inventory resources "$1" --refresh
+    await_output "^$name .* yes " signalbox inventory resources "$1" --rescan
   done
 }
 
