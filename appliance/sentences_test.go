@@ -18,7 +18,6 @@ import (
 
 // mayMatchText lists the exceptions to TestNoCodeMatchesSentences, with reasons. A key is a path prefix or a quoted text.
 var mayMatchText = map[string]string{
-	"appliance/term/released.go":                "the table of released sentences",
 	"appliance/appliancetest/":                  "test tools",
 	"transport/chat/chattest/":                  "a test suite",
 	"transport/sim/":                            "test clients check the texts that protocols specify",
@@ -59,7 +58,6 @@ var (
 	templateAction   = regexp.MustCompile(`(?s)\{\{.*?\}\}`)
 	templateMatcher  = regexp.MustCompile(`\b(eq|ne|contains|has(Prefix|Suffix))\b`)
 	stringLiteral    = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
-	warningCode      = regexp.MustCompile(`^[a-z]+(_[a-z]+)+$`)
 	writesWayReasons = regexp.MustCompile(`^(transport/(rsync|archivestream)/|appliance/archive/daemon/route_)`)
 )
 
@@ -185,7 +183,6 @@ func TestNoCodeMatchesSentences(t *testing.T) {
 		}
 	}
 	t.Run("templates", checkTemplates)
-	t.Run("released table", func(t *testing.T) { checkReleasedTable(t, files) })
 	t.Run("literals", func(t *testing.T) { checkLiterals(t, files) })
 }
 
@@ -217,52 +214,10 @@ func checkTemplates(t *testing.T) {
 	}
 }
 
-// releasedReaders lists the files that may call each function of term/released.go: those that read what an earlier version wrote.
-var releasedReaders = map[string][]string{
-	"term.UpdateWording": {"transport/console/archive_words.go", "transport/console/now.go"}, // stored errors and reasons
-	"term.WarningCodes":  {"appliance/archive/control/preflight/previews_sql.go", "appliance/archive/control/batch/agreed.go"},
-	"term.HasWarning":    {"appliance/archive/control/batch/agreed.go"},
-	"term.WaitReason":    {"commands/archive/batches_show.go"}, // an older server's response
-}
-
-func checkReleasedTable(t *testing.T, files []goFile) {
-	table := files[slices.IndexFunc(files, func(f goFile) bool { return f.name == "appliance/term/released.go" })]
-	exported := map[string]bool{}
-	for _, decl := range table.syntax.Decls {
-		if f, ok := decl.(*ast.FuncDecl); ok && f.Name.IsExported() {
-			exported["term."+f.Name.Name] = true
-		}
-	}
-	written := map[string]bool{}
-	for _, f := range files {
-		ast.Inspect(f.syntax, func(n ast.Node) bool {
-			if e, ok := n.(*ast.SelectorExpr); ok {
-				if name := types.ExprString(e); exported[name] && !slices.Contains(releasedReaders[name], f.name) {
-					t.Errorf("%s uses %s, which is only for text of earlier versions", f.name, name)
-				}
-			}
-			return true
-		})
-		if f.pkg == "./appliance/archive/control/preflight" {
-			for _, text := range literals(f) {
-				written[text] = true
-			}
-		}
-	}
-	for _, text := range literals(table) {
-		if warningCode.MatchString(text) && !written[text] {
-			t.Errorf("no preview gives the code %s any more, but queued batches have stored it", text)
-		}
-	}
-}
-
-// checkLiterals keeps today's texts from being taken for released wording, or for markup by accident.
+// checkLiterals keeps today's texts from being taken for markup by accident.
 func checkLiterals(t *testing.T, files []goFile) {
 	for _, f := range files {
 		for _, text := range literals(f) {
-			if matchesPackage("./appliance/archive/...", f.pkg) && term.UpdateWording(text) != text {
-				t.Errorf("%s: write %q", f.name, term.UpdateWording(text))
-			}
 			if writesWayReasons.MatchString(f.name) && term.NameDaemons(text, "", "") != text {
 				t.Errorf("%s: a daemon's name would be put into %q; if that is meant, use term.TheSource, TheTarget or ThisDaemon", f.name, text)
 			}

@@ -19,7 +19,7 @@ import (
 //	a role name   one side of a route
 //	"quoted"      a user's name or path; hints and role names in it are not markup
 
-// Hints. If you reword one, add its old text to releasedHints.
+// Hints. If you reword one, stored texts show the old one as plain text.
 const (
 	LeaveOut           = " (--leave-out, leave_out)"
 	CopyBytes          = "--copy"

@@ -1,7 +1,6 @@
 // Package term lets the console and the command line present the server's sentences without depending on their wording.
 //
 // A [Sentence] gets its code and parts where it is made. Text that must travel as a plain string carries the markup of markup.go.
-// Only what earlier versions stored or send is recognised by its wording, in released.go.
 package term
 
 import (
@@ -141,6 +140,13 @@ func (l Sentences) Texts() []string { return l.each(Sentence.String) }
 
 // Codes returns the code of each sentence; never nil.
 func (l Sentences) Codes() []string { return l.each(func(s Sentence) string { return s.Code }) }
+
+// PadCodes returns one code for each text: "" where none was stored.
+func PadCodes(codes, texts []string) []string {
+	padded := make([]string, len(texts))
+	copy(padded, codes)
+	return padded
+}
 
 func (l Sentences) each(get func(Sentence) string) []string {
 	out := make([]string, len(l))

@@ -49,8 +49,8 @@ var pageTerms = map[string]string{
 
 func inQuotes(label string) string { return "“" + label + "”" }
 
-// inPageTerms puts a text about the archive, which an earlier version may have stored, in the console's words.
-func inPageTerms(x any) string { return term.ReplaceHints(term.UpdateWording(plain(x)), pageTerms) }
+// inPageTerms puts a text about the archive in the console's words.
+func inPageTerms(x any) string { return term.ReplaceHints(plain(x), pageTerms) }
 
 // roughAge drops the seconds of a long time, which would also change a live page at every render.
 func roughAge(p term.Part) string {

@@ -17,9 +17,6 @@ func TestSentencesOfTheArchiveInThePagesTerms(t *testing.T) {
 	const id = "01a2b009-4743-70a0-857c-717cd48ef66e"
 	for text, want := range map[string]string{
 		`file "a --copy" has 2 names; copy the bytes (--copy)`: `file "a --copy" has 2 names; copy the bytes (“` + labelCopyBytes + `”)`,
-		"Control does not know this job":                       "The server does not know this job",
-		"version control/a is rotten at control":               "version control/a is rotten at control",
-		"nas must have a copy":                                 "there must be a copy on nas",
 		"job " + id + " has it; `signalbox x job " + id + "`":  "job [" + id + "] has it; {signalbox x job " + id + "}",
 	} {
 		got := ""
@@ -76,14 +73,6 @@ func TestNoPreviewNamesAFlagOrACommand(t *testing.T) {
 		if _, ok := pageTerms[text]; !ok {
 			t.Errorf("pageTerms lacks %q", text)
 		}
-	}
-}
-
-func TestNowSaysServerForControl(t *testing.T) {
-	t.Parallel()
-	l := concernLine{Concern: shape.Concern{Of: new("job"), Detail: new("control and the daemons disagree")}}
-	if l.sayServer(); *l.Detail != "the server and the daemons disagree" {
-		t.Error(*l.Detail)
 	}
 }
 

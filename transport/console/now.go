@@ -9,7 +9,6 @@ import (
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/condition"
-	"signalbox/appliance/term"
 	"signalbox/transport/api/shape"
 )
 
@@ -99,18 +98,10 @@ func (v *visit) concernLines(a shape.Attention) concernLines {
 			v.leadIntoProject(&l, *c.Project)
 		} else {
 			v.leadElsewhere(&l)
-			l.sayServer()
 		}
 		out.Lines = append(out.Lines, l)
 	}
 	return out
-}
-
-// sayServer rewords what the archive tells of a job or a route. The other details may be a user's text.
-func (l *concernLine) sayServer() {
-	if of := plain(l.Of); l.Detail != nil && (of == "job" || of == "route") {
-		l.Detail = new(term.UpdateWording(*l.Detail))
-	}
 }
 
 // Counting reads a group's failures at every update of the page, so it stops at this many.

@@ -70,7 +70,7 @@ func (a Agreed) exceeded(fresh Agreed, refresh bool) string {
 		return "more would be left out"
 	}
 	for i, code := range fresh.WarningCodes {
-		if code != term.CodeGroup && !term.HasWarning(a.Warnings, a.WarningCodes, code) { // a new member loses nothing by the job
+		if code != term.CodeGroup && !slices.Contains(a.WarningCodes, code) { // a new member loses nothing by the job
 			return "there is a new warning: " + fresh.Warnings[i]
 		}
 	}
@@ -181,8 +181,8 @@ func sum(items []Item, queued map[string]uint64) Sums {
 			continue
 		}
 		s.Files, s.Carried, s.Trashed = s.Files+a.Files, s.Carried+a.Carried-a.Saved, s.Trashed+a.Trashed
-		for i, code := range term.WarningCodes(a.Warnings, a.WarningCodes) {
-			s.Warnings = remark(s.Warnings, code, it.Name, a.Warnings[i], code)
+		for i, code := range term.PadCodes(a.WarningCodes, a.Warnings) {
+			s.Warnings = remark(s.Warnings, cmp.Or(code, a.Warnings[i]), it.Name, a.Warnings[i], code)
 		}
 		for _, n := range a.Needs {
 			if n.Bytes == 0 {

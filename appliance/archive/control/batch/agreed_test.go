@@ -23,7 +23,7 @@ func TestAFreshPreviewMustStayWithinTheAgreedOne(t *testing.T) {
 		{func(*Agreed) {}, true, ""},
 		{func(a *Agreed) { a.Carried, a.TargetRev = 50, "more" }, false, ""},
 		{warns("holes_lost", "1 sparse file is filled with zeros"), false, ""},
-		{warns("target_directory_closed", "some directories are read-only"), false, ""},
+		{warns("target_directory_closed", "some directories are read-only"), false, "new warning"},
 		{func(a *Agreed) { a.SourceRev = "other" }, false, "changed at the source"},
 		{func(a *Agreed) { a.TargetRev = "other" }, true, "to be refreshed has changed"},
 		{func(a *Agreed) { a.Trashed = 1 }, true, "to be refreshed has changed"},
@@ -59,6 +59,14 @@ func TestSpaceAddsUp(t *testing.T) {
 	}
 	if len(s.Conflicts) != 1 || s.Conflicts[0].Items != 2 || s.Conflicts[0].First != "a" {
 		t.Errorf("conflicts: %+v", s.Conflicts)
+	}
+}
+
+func TestWarningsStoredWithoutACodeAreShownAsTheyAre(t *testing.T) {
+	item := Item{State: Queued, Agreed: Agreed{Warnings: []string{"2 files have holes", "3 symbolic links are left out"}}}
+	got := sum([]Item{item, item}, nil).Warnings
+	if len(got) != 2 || got[0].Items != 2 || got[1].Text != "3 symbolic links are left out" {
+		t.Errorf("%+v", got)
 	}
 }
 

@@ -167,7 +167,7 @@ func scanPreview(row *store.Row) (p Preview, err error) {
 	if err := store.FromJSON(warnings, &p.Warnings); err != nil {
 		return p, err
 	}
-	p.Summary, p.WarningCodes = stored.Summary, term.WarningCodes(p.Warnings, stored.WarningCodes)
+	p.Summary, p.WarningCodes = stored.Summary, term.PadCodes(stored.WarningCodes, p.Warnings)
 	p.Baseline = stored.Baseline
 	if draft != nil {
 		p.Draft = &pb.JobDefinition{}
