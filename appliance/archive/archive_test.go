@@ -188,10 +188,6 @@ func TestCapabilities(t *testing.T) {
 	if len(slices.Compact(slices.Sorted(slices.Values(all)))) != len(all) {
 		t.Error("a capability is listed twice")
 	}
-	link := archive.Link{Capabilities: []string{archive.CapSparse}}
-	if !link.Has(archive.CapSparse) || link.Has(archive.CapReflink) {
-		t.Error("the capabilities of a link")
-	}
 }
 
 // TestDigests: the attempt is no part of a command's payload, everything else is, and a digest does not depend on unknown

@@ -18,19 +18,10 @@ type Link struct {
 	Daemon       DaemonRef
 	Generation   int64
 	Minor        uint32     // negotiated
+	Mismatch     string     // why the connection carries only heartbeats; "" if it carries everything
 	Epoch        uuid.UUID  // of the daemon's state database
 	Limits       *pb.Limits // negotiated
 	Capabilities []string   // the intersection that control is willing to use
-}
-
-// Has reports whether the connection has the capability.
-func (l Link) Has(capability string) bool {
-	for _, c := range l.Capabilities {
-		if c == capability {
-			return true
-		}
-	}
-	return false
 }
 
 // Keys of the wake hub. Each is woken after the COMMIT of a change that its watchers must look at.

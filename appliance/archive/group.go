@@ -7,9 +7,6 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// CapGroups gates groups: torrents that share files by name or by hard link (archive 12).
-const CapGroups = "content.groups"
-
 // MaxGroupMembers is how many members of a group a message lists.
 const MaxGroupMembers = 100
 

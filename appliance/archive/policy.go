@@ -88,7 +88,7 @@ func KeepFreeWarnings(bytes uint64) []string {
 	return nil
 }
 
-// MaxFolderFiles is the most files of a folder. Without CapFolders it is MaxJobFiles.
+// MaxFolderFiles is the most files of a folder.
 const MaxFolderFiles = 2_000_000
 
 // MaxJobFiles is the most files that one transfer requests.

@@ -18,7 +18,7 @@ func AsOf(resourceID string, at time.Time) string {
 // originalSuffix ends the IDs of AsOriginal.
 const originalSuffix = "o"
 
-// AsOriginal is AsOf for a daemon with CapWholeDirectory, and shows the folder as its original was: under the name that it had then,
+// AsOriginal is like AsOf, but shows the folder as its original was: under the name that it had then,
 // and without files if its owner had emptied it.
 func AsOriginal(resourceID string, at time.Time) string { return AsOf(resourceID, at) + originalSuffix }
 

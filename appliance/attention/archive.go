@@ -155,7 +155,7 @@ func (v survey) shortfalls(ctx context.Context, f *archiveFacts, p *policy.Polic
 func (f *archiveFacts) outagesAt(numbers ...int64) (causes []notify.CaseID) {
 	for _, no := range numbers {
 		if d := f.daemon(no); d.No != 0 {
-			causes = append(causes, caseOf(condition.DaemonOffline, d.ID), caseOf(condition.DaemonPaused, d.ID))
+			causes = append(causes, caseOf(condition.DaemonOffline, d.ID), caseOf(condition.DaemonPaused, d.ID), caseOf(condition.DaemonVersion, d.ID))
 			causes = append(causes, d.storageOutages()...)
 		}
 	}

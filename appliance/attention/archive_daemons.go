@@ -33,12 +33,18 @@ func (v survey) daemons(_ context.Context, f *archiveFacts) error {
 			c.plural = "{n} backup disks have been away for too long: {names}"
 			v.add(condition.AwayTooLong, c)
 		}
+		if d.awaitsUpgrade() {
+			v.add(condition.DaemonVersion, Concern{ID: d.ID, Name: d.Name, Detail: d.Mismatch(), Since: d.OfflineAt})
+		}
 		if d.Paused { // also while it is offline, or each return would notify again
 			v.add(condition.DaemonPaused, Concern{ID: d.ID, Name: d.Name, Detail: "two databases use its id", Since: d.EpochSince})
 		}
 	}
 	return nil
 }
+
+// awaitsUpgrade leaves out a daemon that is online from before the server's own upgrade, since it may be restarting with the same one.
+func (d *daemonFacts) awaitsUpgrade() bool { return !d.Online && d.Mismatch() != "" }
 
 func (d *daemonFacts) awayKey() string { return "away-" + d.ID.String() }
 
@@ -50,12 +56,16 @@ func (v survey) offlineDaemon(f *archiveFacts, d *daemonFacts) {
 		c.Detail = "it is refused: " + d.Refusal.Why
 	}
 	c.plural = "{n} archive daemons are offline: {names}"
-	v.addEntry(condition.DaemonOffline, c)
+	if d.awaitsUpgrade() {
+		c.Detail, c.causes = d.Mismatch(), append(c.causes, caseOf(condition.DaemonVersion, d.ID))
+	} else {
+		v.addEntry(condition.DaemonOffline, c)
+	}
 	if d.Refusal.Cause != "" {
 		c.causes = append(c.causes, probedCase(condition.DaemonRefused))
 	}
 	isMachineUp := v.isMachineUp(f, d)
-	if isMachineUp && d.Refusal.Cause == "" {
+	if isMachineUp && d.Refusal.Cause == "" && !d.awaitsUpgrade() {
 		c.headline = d.Name + " is not backed up: its daemon has stopped, although " + d.machine() + " is running"
 		c.plural = "{n} directories are not backed up, because their daemons have stopped: {names}"
 	}

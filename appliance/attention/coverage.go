@@ -62,8 +62,6 @@ var gapKinds = []Gap{
 	{Kind: "sent", Text: "Tasks{in} that are lost before a worker receives them: no task-sent events come from the broker",
 		Next: "For Celery, turn on its events in Signalbox, and set task_send_sent_event = True in the application."},
 	{Kind: "refusals", Text: "Whether the broker{in} accepts new tasks: Signalbox lacks a permission or a setting to check that", Next: "signalbox brokers show"},
-	{Kind: "versions", Text: "Corruption in old versions of files: a daemon is too old to scrub them, and only a restore would notice",
-		Next: "Upgrade the archive daemons."},
 	{Kind: "room_agents", Text: "Room agents that are not always_on, or have not connected yet: one that stops is noticed only when a message waits for it",
 		Next: "signalbox roomagents list"},
 	{Kind: "bridges", Text: "Disabled chat bridges: no message crosses them", Next: "signalbox bridges list"},
@@ -168,13 +166,6 @@ func (t *tally) readServer(v survey) error {
 			return err
 		}
 		t.daemons = counts.Daemons
-		unread, err := keepsUnreadVersions(v.tx)
-		if err != nil {
-			return err
-		}
-		if unread {
-			t.gaps["versions"] = nil
-		}
 	}
 	if by := v.query.InRooms; by != nil && by.Admin {
 		if err := t.readRoomAgents(v); err != nil {

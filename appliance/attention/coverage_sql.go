@@ -7,7 +7,6 @@ import (
 	"signalbox/appliance/agent/broker"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/agent/task"
-	"signalbox/appliance/archive"
 	"signalbox/store"
 )
 
@@ -99,14 +98,6 @@ func selectSetup(tx store.Reader, projectNo int64) (s setup, err error) {
 	err = tx.QueryRow(sqlReporters, projectNo).Scan(&s.queues, &s.hasAgent, &s.hasBroker, &s.listens, &s.hearsWorkers, &s.usesCelery, &s.knowsBeat)
 	s.hearsWorkers = s.hearsWorkers || hasStreamWorker
 	return s, err
-}
-
-// keepsUnreadVersions reports versions that may lie at a daemon whose scrubs leave them out.
-func keepsUnreadVersions(tx store.Reader) (keeps bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM archive_policies WHERE enabled AND rule ->> 'refresh')
-		AND EXISTS (SELECT 1 FROM daemon_capabilities t WHERE t.name = ?1 AND NOT EXISTS (
-			SELECT 1 FROM daemon_capabilities v WHERE v.daemon_no = t.daemon_no AND v.name = ?2))`, archive.CapTree, archive.CapScrubVersions).Scan(&keeps)
-	return keeps, err
 }
 
 // hadWorkerWithoutAgent reports whether Celery's events were the only witness of a worker that had not gone by the time. The start of

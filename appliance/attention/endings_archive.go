@@ -59,6 +59,7 @@ var archiveEnders = map[*condition.Condition]ender{
 	condition.DaemonOffline: ofDaemon(archiveEnd.offline),
 	condition.AwayTooLong:   ofDaemon(archiveEnd.away),
 	condition.DaemonPaused:  ofDaemon(archiveEnd.pause),
+	condition.DaemonVersion: ofDaemon(archiveEnd.version),
 	condition.DaemonClock:   ofDaemon(archiveEnd.clock),
 	condition.StateMismatch: ofDaemon(archiveEnd.mismatch),
 	condition.TorrentClient: ofDaemon(archiveEnd.storage),
@@ -430,6 +431,13 @@ func wholeSource(p *policy.Policy, source *daemonFacts) string {
 	return source.Name + ":"
 }
 
+func (archiveEnd) version(_ context.Context, d *daemonFacts) (notify.Ending, error) {
+	if d.Mismatch() != "" {
+		return notKnownYet, nil
+	}
+	return recovered("archive daemon "+d.Name+" has the server's version", "Its jobs continue."), nil
+}
+
 func (archiveEnd) pause(_ context.Context, d *daemonFacts) (notify.Ending, error) {
 	return recovered("archive daemon "+d.Name+" gets jobs again", "Only one database has used its id for a while."), nil
 }
@@ -465,7 +473,7 @@ func (e archiveEnd) storage(ctx context.Context, d *daemonFacts) (notify.Ending,
 		return e.rootBack(ctx, d, root)
 	case d.Problem == "" && e.Key == d.clientKey():
 		return recovered(d.Name+" can use its torrent client again", ""), nil
-	case d.Problem == "" && isRoot: // a destination, or a daemon too old to name the root
+	case d.Problem == "" && isRoot: // a destination
 		return e.destinationBack(ctx, d)
 	case d.Problem == "":
 		return recovered(d.Name+" can use all of its roots again", ""), nil

@@ -73,7 +73,7 @@ var finders = []finder{
 	{rows: rows(condition.BackupStale), ask: withArchive(survey.staleBackups)},
 	{rows: rows(condition.FolderDeleted), ask: withArchive(survey.deletedFolders)},
 	{rows: rows(condition.PolicyMissing), ask: survey.unkeptCopies},
-	{rows: rows(condition.DaemonOffline, condition.AwayTooLong, condition.DaemonPaused), ask: withArchive(survey.daemons)},
+	{rows: rows(condition.DaemonOffline, condition.AwayTooLong, condition.DaemonPaused, condition.DaemonVersion), ask: withArchive(survey.daemons)},
 	{rows: rows(condition.TorrentClient, condition.ContentRoot), ask: withArchive(survey.storage)},
 	{rows: daemonAlertRows, ask: withArchive(survey.daemonAlerts)},
 	{rows: rows(condition.RouteBroken, condition.RouteQuarantined, condition.RouteFallback), ask: withArchive(survey.routes)},

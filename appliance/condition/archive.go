@@ -126,6 +126,12 @@ var (
 		Remedy: "signalbox daemons show {id}",
 		Cause:  "two databases use one daemon id",
 	})
+	DaemonVersion = declare(Condition{
+		Name: "daemon_version", Level: Failing, Scope: Archive, Of: "daemon", CatchAllsOnly: true, Reminds: true,
+		Title:  "archive daemon {id} has another version than the server",
+		Remedy: "signalbox daemons show {id}",
+		Cause:  "a daemon or the server [must be upgraded](archive-jobs.md#older-daemons); it stands for `daemon_offline` there",
+	})
 	DaemonOffline = declare(Condition{
 		Name: "daemon_offline", Level: Waiting, Scope: Archive, Of: "daemon", Trigger: "daemon_offline", Timing: WithCause, AllClear: true,
 		Title:  "archive daemon {id} is offline",

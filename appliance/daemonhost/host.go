@@ -291,16 +291,9 @@ func (h *Host) capabilities(ctx context.Context, list []string) ([]string, error
 	if err := measured.save(h.o.Config.DataDir); err != nil {
 		h.log.Warn().Err(err).Msg("the measurements of the roots were not saved")
 	}
-	for name, there := range map[string]bool{archive.CapSparse: sparse, archive.CapHardlink: hard, archive.CapReflink: clone, archive.CapRepairInPlace: true,
-		archive.CapAnyDate: true, archive.CapNotes: true, archive.CapTree: true, archive.CapTorrentState: true, archive.CapPartfileExplode: true,
-		archive.CapTrace: true, archive.CapSplitPool: splitPool, archive.CapAccept: true, archive.CapRootMark: true, archive.CapAttributes: true,
-		archive.CapRootPath: true, archive.CapClasses: true, archive.CapScrubVersions: true, archive.CapSharing: true,
-		archive.CapUnhashed: true, archive.CapBackendProblem: true, archive.CapRootProblem: true, archive.CapVerifyFromDisk: true,
-		archive.CapLimitAction: true, archive.CapReadState: true, archive.CapRestoreWarning: h.o.Config.Role != "target",
-		archive.CapLimitDeletion: h.o.Config.Backend.IsClient(), archive.CapSourceCheck: h.o.Config.Role != "target",
-		archive.CapGroups: true, archive.CapTorrentDetails: true, archive.CapExtendSelection: true, archive.CapDisks: true, archive.CapUndoRefresh: true,
-		archive.CapStartsWhole: h.o.Config.Backend.LibraryDir != "",
-		archive.CapEviction:    h.o.Config.Role != "target", archive.CapRestore: h.o.Config.Role != "target"} {
+	for name, there := range map[string]bool{archive.CapSparse: sparse, archive.CapHardlink: hard, archive.CapReflink: clone,
+		archive.CapPartfileExplode: true, archive.CapSplitPool: splitPool, archive.CapStartsWhole: h.o.Config.Backend.LibraryDir != "",
+		archive.CapEviction: h.o.Config.Role != "target", archive.CapRestore: h.o.Config.Role != "target"} {
 		if there {
 			list = append(list, name)
 		}
@@ -441,7 +434,7 @@ func (h *Host) notice(n daemon.Notice) {
 	case daemon.WhatDisconnected, daemon.WhatCommand, daemon.WhatCleanup, daemon.WhatInventory, daemon.WhatProtocol, daemon.WhatStepFailed,
 		daemon.WhatWayBroke:
 		level = zerolog.WarnLevel
-	case daemon.WhatRefused, daemon.WhatConflict, daemon.WhatHeld, daemon.WhatStore:
+	case daemon.WhatRefused, daemon.WhatMismatch, daemon.WhatConflict, daemon.WhatHeld, daemon.WhatStore:
 		level = zerolog.ErrorLevel
 	}
 	e := h.log.WithLevel(level)

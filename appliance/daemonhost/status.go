@@ -27,11 +27,13 @@ const SocketFile = daemonconfig.SocketFile
 
 // Status is what a daemon tells of itself.
 type Status struct {
-	ClientID          string      `json:"client_id"`
-	StateEpoch        string      `json:"state_epoch"`
-	Control           string      `json:"control"`
-	Connection        string      `json:"connection"`        // dialing, registered, waiting, or stopped
-	Refusal           string      `json:"refusal,omitempty"` // why the server refused the last attempt to connect
+	ClientID   string `json:"client_id"`
+	StateEpoch string `json:"state_epoch"`
+	Control    string `json:"control"`
+	Connection string `json:"connection"`        // dialing, registered, waiting, or stopped
+	Refusal    string `json:"refusal,omitempty"` // why the server refused the last attempt to connect
+	// Mismatch says which side must be upgraded, if the server has another version.
+	Mismatch          string      `json:"mismatch,omitempty"`
 	Generation        uint64      `json:"generation"`
 	InventoryRevision uint64      `json:"inventory_revision"`
 	OutboxDepth       uint64      `json:"outbox_depth"`
@@ -163,7 +165,7 @@ type ReadingLine struct {
 // statusOf puts the engine's status into words.
 func statusOf(s daemon.Status, control string, refused []error) Status {
 	out := Status{ClientID: s.ClientID.String(), StateEpoch: s.Epoch.String(), Control: control, Connection: string(s.Connection),
-		Refusal: s.Refusal, Generation: s.Generation, InventoryRevision: s.InventoryRevision, OutboxDepth: s.OutboxDepth, BusyWorkers: s.BusyWorkers,
+		Refusal: s.Refusal, Mismatch: s.Mismatch, Generation: s.Generation, InventoryRevision: s.InventoryRevision, OutboxDepth: s.OutboxDepth, BusyWorkers: s.BusyWorkers,
 		Jobs: []JobStatus{}, Closing: []string{}, Routes: []RouteLine{}, Reading: []ReadingLine{}, Refused: []string{}}
 	for _, err := range refused {
 		out.Refused = append(out.Refused, err.Error())

@@ -6,7 +6,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/api/shape"
 )
@@ -62,12 +61,6 @@ func TestPoliciesDoNotEvictFilesBesideATorrent(t *testing.T) {
 	})
 	r.plans("policies do not evict the files beside torrents")
 	r.has(r.from, "linux/notes.txt", "mine")
-}
-
-func TestAnOlderServerIsNotToldOfFilesBesideATorrent(t *testing.T) {
-	r := besideTorrentRig(t, func(r *folderRig) { r.from.Options.Dialer = lacking{r.from.Options.Dialer, archive.CapBesideTorrents} })
-	r.keeps(refreshing)
-	r.shows("pack safe")
 }
 
 func TestEvictingTheFilesBesideATorrentLeavesIt(t *testing.T) {

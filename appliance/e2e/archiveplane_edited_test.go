@@ -1,14 +1,12 @@
 package e2e
 
 import (
-	"database/sql"
 	"errors"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
-	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
@@ -75,23 +73,4 @@ func TestEvictKeepsAnEditedSource(t *testing.T) {
 	if s, there := r.state(q, "late"); there {
 		t.Errorf("the client has the torrent again, and may download over the edit: %+v", s)
 	}
-}
-
-func TestOlderDaemonEvictsOnlyOnConfirmation(t *testing.T) {
-	t.Parallel()
-	r := newArchiveRig(t)
-	r.start()
-	r.nas.Put("content", "films/a", noise(1, 1000))
-	db, err := sql.Open("sqlite", "file:"+r.DatabasePath()+"?_pragma=busy_timeout(120000)")
-	r.must(err)
-	_, err = db.Exec(`DELETE FROM daemon_capabilities WHERE name = ?`, archive.CapSourceCheck)
-	r.must(errors.Join(err, db.Close()))
-	move := map[string]any{"evict_after": true, "policies": map[string]any{"keep_free_bytes": 1, "trash_retention_seconds": 0, "stage_methods": []string{"copy"}}}
-	r.refused(r.preview(r.transfer("films", move)), "unsupported", "daemon nas is too old", "--allow-unchecked")
-	move["allow_unchecked"] = true
-	r.await(r.startJob(r.preview(r.transfer("films", move))).ID, "completed")
-	var page struct{ Items []archiveJob }
-	r.Do("GET", "/jobs?operation=evict", nil, 200, &page)
-	r.hurry(page.Items[0].ID, "completed")
-	sameListing(t, listing(t, r.nas.Path("content", "")), map[string]string{})
 }

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -11,9 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"signalbox/appliance/appliancetest/needs"
-	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/daemon"
 	"signalbox/transport/api/shape"
 )
 
@@ -199,64 +195,5 @@ func TestACopyThatCannotFollowIsRefreshedOnce(t *testing.T) {
 		t.Errorf("%d jobs, want the first copy and one refresh", jobs)
 	}
 	r.to.shell(t, `test -d photos/empty/theirs`)
-	r.quiet()
-}
-
-// released gives the connections of a daemon from before attributes were compared.
-type released struct{ daemon.Dialer }
-
-func (d released) Dial(ctx context.Context) (daemon.Conn, error) {
-	c, err := lacking{d.Dialer, "content.attributes"}.Dial(ctx)
-	return releasedConn{c}, err
-}
-
-type releasedConn struct{ daemon.Conn }
-
-func (c releasedConn) Send(ctx context.Context, e *pb.Envelope, lane daemon.Lane) error {
-	for _, r := range e.GetInventoryChunk().GetResources().GetEntries() {
-		r.AttributesRevision = ""
-	}
-	if h := e.GetInventoryChunk().GetContentTree().GetHeader(); h != nil {
-		h.AttributesRevision = ""
-	}
-	return c.Conn.Send(ctx, e, lane)
-}
-
-func TestAnUpgradeCatchesUpOnAttributesAndSendsNothing(t *testing.T) {
-	needs.Time(t)
-	var upgraded daemon.Dialer
-	r := startFolderRig(t, true, func(r *folderRig) {
-		upgraded = r.from.Options.Dialer
-		for _, h := range r.holders {
-			h.Options.Dialer = released{h.Options.Dialer}
-		}
-	})
-	r.between(r.from, r.to)
-	r.from.fill("photos", 5)
-	r.from.fill("shared", 5)
-	r.keeps(refreshing)
-	r.plans("photos met", "shared met")
-	r.whileStopped(func() { r.from.shell(t, `chmod 600 photos/* shared/*; mkdir photos/empty`) })
-	r.plans("photos met", "shared met")
-	r.to.shell(t, `ln shared/00.jpg .archive-control/snapshot`) // a new mode would take a new file
-	jobs, sent := r.transfers()
-	if jobs != 2 {
-		t.Fatalf("%d jobs before the upgrade", jobs)
-	}
-
-	r.whileStopped(func() {
-		r.restartWith(func() { r.Write(`UPDATE archive_copies SET source_attributes = ''`) }) // as the migration leaves it
-		r.online(r.vault)
-		r.from.Options.Dialer = upgraded
-	})
-	r.Eventually("the refresh", func() bool {
-		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
-		return r.Count(`SELECT count(*) FROM archive_jobs`) > jobs
-	})
-	r.plans("photos met", "shared met")
-	sameTree(t, r.to.at("photos"), r.from.at("photos"))
-	if jobs, now := r.transfers(); jobs != 3 || now != sent {
-		t.Errorf("%d jobs, and %d bytes were sent again", jobs, now-sent)
-	}
 	r.quiet()
 }

@@ -185,17 +185,11 @@ func (c lackingConn) Register(ctx context.Context, e *pb.Envelope) (*pb.Envelope
 	return c.Conn.Register(ctx, e)
 }
 
-func TestAnOlderTargetLeavesLinksAndEmptyDirectoriesMet(t *testing.T) {
+func TestATargetWithoutBareLeavesLinksAndEmptyDirectoriesMet(t *testing.T) {
 	r := startFolderRig(t, false, func(r *folderRig) { r.to.Options.Dialer = lacking{r.to.Options.Dialer, "content.bare"} })
 	r.from.shell(t, `mkdir empty; ln -s empty link`)
 	r.keeps(refreshing)
-	r.plans("empty met: not copied: daemon to is too old", "link met: not copied: daemon to is too old")
-
-	// A server that does not accept the capability is told of a link as before.
-	r.from.Stop()
-	r.from.Options.Dialer = lacking{r.from.Options.Dialer, "content.bare"}
-	r.from.Start()
-	r.plans("empty met: nothing to copy", "link met: not copied: link at the top of root from-content is a symbolic link")
+	r.plans("empty met: not copied: daemon to has a torrent client", "link met: not copied: daemon to has a torrent client")
 	r.quiet()
 }
 

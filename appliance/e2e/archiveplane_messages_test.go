@@ -1,11 +1,9 @@
 package e2e
 
 import (
-	"context"
 	"database/sql"
 	"errors"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,20 +12,16 @@ import (
 
 	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
-	"signalbox/appliance/archive"
-	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
-	"signalbox/appliance/archive/wire/frame"
 )
 
 func TestArchiveContentAsPeopleHaveIt(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
 	r := torrentRig(t, true)
-	r.scenes(sceneFileDates, sceneTorrentKnownAtTarget, scenePartOfATorrent, sceneDamagedNeighbour, sceneGrowingFile, sceneShareAway, sceneOlderPeers)
+	r.scenes(sceneFileDates, sceneTorrentKnownAtTarget, scenePartOfATorrent, sceneDamagedNeighbour, sceneGrowingFile, sceneShareAway)
 }
 
 func (r *archiveRig) must(err error) {
@@ -157,47 +151,6 @@ func sceneShareAway(r *archiveRig) {
 	r.must(os.Remove(link))
 	r.must(os.Symlink(r.nas.Path("outbox", ""), link))
 	route(`"ready":true`)
-}
-
-// sceneOlderPeers has a control that knows none of the newer capabilities, and must not be sent what they stand for.
-func sceneOlderPeers(r *archiveRig) {
-	r.nas.Stop()
-	r.episodes("zip")
-	r.nas.Put("content", "zip/a.srt", nil)
-	r.date(r.nas.Path("content", "zip/a"), 1980)
-	r.date(r.nas.Path("metainfo", "zip.torrent"), 1980)
-	r.nas.Options.Dialer = olderControl{Dialer: r.nas.Options.Dialer}
-	r.nas.onSend(func(_ *heldConn, e *pb.Envelope) bool {
-		text, _ := frame.Marshal(e)
-		for _, word := range []string{"1980-01-01T", "filesBeside", "touchedLast"} {
-			if strings.Contains(string(text), word) {
-				r.t.Errorf("sent %s", text)
-			}
-		}
-		return true
-	})
-	r.nas.Start()
-	r.shows(r.nas, "stopped_complete")
-	r.Do("POST", "/daemons/"+r.nas.ID.String()+"/inventory", map[string]any{"scope": "content_tree", "resource": r.resource(r.nas, "zip")}, 200, nil)
-}
-
-// olderControl takes the newer capabilities out of control's answer to a registration.
-type olderControl struct {
-	daemon.Dialer
-	daemon.Conn
-}
-
-func (o olderControl) Dial(ctx context.Context) (daemon.Conn, error) {
-	c, err := o.Dialer.Dial(ctx)
-	return &olderControl{Conn: c}, err
-}
-
-func (o olderControl) Register(ctx context.Context, e *pb.Envelope) (*pb.Envelope, error) {
-	e, err := o.Conn.Register(ctx, e)
-	if a := e.GetRegisterResponse(); a != nil {
-		a.Capabilities = slices.DeleteFunc(a.Capabilities, func(c string) bool { return c == archive.CapAnyDate || c == archive.CapNotes })
-	}
-	return e, err
 }
 
 // fillState leaves a daemon's database no room, not even in its log, and returns what makes room again.

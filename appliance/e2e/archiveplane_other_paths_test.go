@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
@@ -130,33 +129,6 @@ func TestAnotherClientsHardLinkHoldsNothingBack(t *testing.T) {
 
 func TestEvictionSaysWhenItCannotCompareAnotherClientsFiles(t *testing.T) {
 	const doubt = "of daemon second may use the same files; Signalbox cannot tell, because "
-	older := func(h *holder) { h.Options.Dialer = lacking{h.Options.Dialer, "content.sharing"} }
-	t.Run("older daemon with a symbolic link", func(t *testing.T) {
-		s := newApartSeedbox(t, func(s *apartSeedbox) { older(s.second) })
-		s.seedBySymlink("renamed")
-		s.wantWarning(doubt + "daemon second is too old")
-	})
-	t.Run("older source", func(t *testing.T) {
-		s := newApartSeedbox(t, func(s *apartSeedbox) {
-			older(s.from)
-			s.linkFilm(os.Link, "pack")
-		})
-		s.crossSeed(s.second.at(""), "pack")
-		s.wantWarning(doubt + "daemon from is too old")
-	})
-	t.Run("older daemon with its own files", func(t *testing.T) {
-		s := newApartSeedbox(t, func(s *apartSeedbox) {
-			older(s.second)
-			torrenttest.Lay(t, s.second.at("pack"), s.entries[:1])
-			must(t, os.Chtimes(s.second.at("pack/a.mkv"), time.Time{}, time.Unix(1_700_000_000, 0)))
-		})
-		s.crossSeed(s.second.at(""), "pack")
-		p := s.byHand()
-		s.warns(p, "the same files", false)
-		s.warns(p, "compared only by path, name and size, because daemon second is too old", true)
-		s.enablePolicy("keep", s.from.machine, s.to.machine, fields{"copies": 1, "give_up": fields{"allow_library_links": true}})
-		s.awaitEviction()
-	})
 	t.Run("FUSE", func(t *testing.T) {
 		needs.Linux(t)
 		needs.Root(t)

@@ -202,7 +202,7 @@ func (d *propDaemon) start() {
 	}
 	engine, err := daemon.New(context.Background(), daemon.Options{Name: d.name, Software: "test/1",
 		Role:         pb.ClientRole_CLIENT_ROLE_SOURCE_AND_TARGET,
-		Capabilities: []string{archive.CapEviction, archive.CapRestore, archive.CapSourceCheck, archive.CapHardlink, archive.CapSparse, archive.CapGroups},
+		Capabilities: []string{archive.CapEviction, archive.CapRestore, archive.CapHardlink, archive.CapSparse},
 		Store:        db, Dialer: d, Steps: &d.steps,
 		Inventory: &d.items, Roots: d.roots, Routes: map[pb.RouteKind]daemon.RouteKind{pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY: propRoute{}},
 		Workers: daemon.Workers{TransfersPerRoot: 3, VerifiesPerRoot: 3}, Clock: d.fleet.Clock, Hooks: daemon.Hooks{At: d.at}})

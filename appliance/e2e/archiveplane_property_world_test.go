@@ -352,7 +352,7 @@ func (s *propSteps) evidence(t *daemon.Task) *pb.StepEvidence {
 		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Materialize{Materialize: &pb.MaterializeEvidence{
 			ProvenanceSha256: propSum("provenance", t.Job.ID.String()), FilesCreated: 1}}}
 	case pb.JobStep_JOB_STEP_VERIFY:
-		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Verify{Verify: &pb.VerifyEvidence{Level: pb.VerifyLevel_VERIFY_LEVEL_STANDARD,
+		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Verify{Verify: &pb.VerifyEvidence{FromDisk: true, Level: pb.VerifyLevel_VERIFY_LEVEL_STANDARD,
 			FilesChecked: 1, BackendConfirmed: true, ManifestSha256: x.GetVerify().GetManifestSha256(), ContentRevision: propRevision(name),
 			VerifiedAt: timestamppb.New(s.w.clock.Now())}}}
 	case pb.JobStep_JOB_STEP_COMMIT:

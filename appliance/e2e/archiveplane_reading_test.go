@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -10,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	pb "signalbox/appliance/archive/archivepb"
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -381,32 +379,4 @@ func TestEarlierVerificationsAreJudgedByMtime(t *testing.T) {
 	r.is("unread [changed changed]")
 	r.scrubsBegin()
 	r.becomes("rotten [changed changed]")
-}
-
-// earlier gives the connections of a daemon from before readings were recorded.
-type earlier struct{ daemon.Dialer }
-
-func (e earlier) Dial(ctx context.Context) (daemon.Conn, error) {
-	c, err := e.Dialer.Dial(ctx)
-	return earlierConn{c}, err
-}
-
-type earlierConn struct{ daemon.Conn }
-
-func (c earlierConn) Send(ctx context.Context, e *pb.Envelope, lane daemon.Lane) error {
-	if m := e.GetRegisterRequest(); m != nil {
-		m.Capabilities = slices.DeleteFunc(slices.Clone(m.Capabilities), func(c string) bool { return c == "content.read_state" })
-	}
-	return c.Conn.Send(ctx, e, lane)
-}
-
-func TestAnOlderDaemonsCopyThatWasSeenMissingIsReadAgain(t *testing.T) {
-	t.Parallel()
-	r := newSafeRig(t, inClients, func(h *holder) { h.Options.Dialer = earlier{h.Options.Dialer} })
-	r.removeTorrent(r.to)
-	r.is("single []")
-	r.seed(r.to, "pack", torrenttest.V1, clienttest.Torrent{})
-	r.is("unread [ changed]")
-	r.scrubsBegin()
-	r.becomes("safe [ ]")
 }

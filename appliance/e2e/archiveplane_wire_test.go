@@ -19,8 +19,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid/validtest"
 	"signalbox/appliance/config"
@@ -186,7 +186,7 @@ func sceneUnknownStep(r *archiveRig) {
 			r.t.Error(err)
 		}
 		changed, v := frame.Decode([]byte(strings.Replace(compact(r.t, text), "JOB_STEP_STAGE", "JOB_STEP_TELEPORT", 1)), frame.Options{From: frame.FromControl,
-			Registered: true, Client: r.nas.ID.String(), PeerMinor: daemon.OwnMinor, OwnMinor: daemon.OwnMinor})
+			Registered: true, Client: r.nas.ID.String(), PeerMinor: archive.Minor, OwnMinor: archive.Minor})
 		if v != nil {
 			r.t.Error(v)
 			return true
@@ -272,7 +272,7 @@ func (r *archiveRig) registration(id string) string {
 	}
 	q := proto.CloneOf(validtest.Registration())
 	q.ClientId, q.Token, q.ActiveJobs = id, strings.TrimSpace(string(token)), nil
-	text, err := frame.Marshal(&pb.Envelope{EnvelopeId: uuid.NewString(), Version: &pb.ProtocolVersion{Major: 2}, SentAt: timestamppb.Now(), ClientId: id,
+	text, err := frame.Marshal(&pb.Envelope{EnvelopeId: uuid.NewString(), Version: &pb.ProtocolVersion{Major: 2, Minor: archive.Minor}, SentAt: timestamppb.Now(), ClientId: id,
 		Payload: &pb.Envelope_RegisterRequest{RegisterRequest: q}})
 	if err != nil {
 		r.t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
@@ -22,6 +23,7 @@ var daemonCases = map[*condition.Condition]conditionCase{
 		a.goesOffline(m)
 		return m.Start
 	}),
+	condition.DaemonVersion: perDaemon(notify.Recovered, func(a *archiveRig, m *machine) func() { return m.speaks(archive.Minor - 1) }),
 	condition.DaemonPaused: func(r *conditionRig) func() {
 		a := newArchiveRig(r.t, configure(func(c *config.Config) { c.Archive.StableReset = config.Duration(30 * time.Minute) }))
 		r.attachArchive(a)

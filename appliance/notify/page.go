@@ -74,7 +74,7 @@ func troublePage(data map[string]string) string {
 	case condition.CopyIncomplete:
 		return "/copies?missing=true" + copies
 	case condition.TorrentClient, condition.ContentRoot, condition.DaemonPaused, condition.DaemonClock, condition.StateMismatch,
-		condition.MoveUnfinished:
+		condition.MoveUnfinished, condition.DaemonVersion:
 		return "/daemons/" + url.PathEscape(data["daemon_id"])
 	}
 	switch {

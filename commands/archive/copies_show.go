@@ -234,8 +234,6 @@ func readBackText(o *cli.Options, x *shape.Copy) string {
 
 func scrubText(x *shape.Copy) string {
 	switch s := x.Scrub; {
-	case !x.CanScrub:
-		return "unable: upgrade the daemon"
 	case x.DiskAway:
 		return "disk away"
 	case !x.Online:

@@ -164,6 +164,9 @@ database, trash that the daemon has no record of, and old versions kept by refre
 func showDaemonStatus(o *cli.Options, s daemonhost.Status) error {
 	return o.Print(cli.Doc("daemon", s), func() error {
 		connection := s.Connection
+		if s.Mismatch != "" {
+			connection += "; " + s.Mismatch
+		}
 		if s.Refusal != "" {
 			connection += "; refused by the server: " + cli.OneLine(s.Refusal)
 		}

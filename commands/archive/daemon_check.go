@@ -65,6 +65,8 @@ func inspectConnection(ctx context.Context, c *daemonconfig.Config) []daemonhost
 		f.Warning, f.Text = true, "the running daemon cannot be asked: "+err.Error()
 	case s.Connection == string(daemon.Registered):
 		f.Text = "the daemon runs, and the server has accepted it"
+	case s.Mismatch != "":
+		f.OK, f.Text = false, s.Mismatch
 	case s.Refusal != "":
 		f.OK, f.Text = false, "the server refuses this daemon: "+s.Refusal+"; for what to do, run `signalbox status` on the server"
 	default:

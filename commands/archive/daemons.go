@@ -81,7 +81,7 @@ func showDaemon(o *cli.Options, d *shape.DaemonDetail) error {
 	}
 	err := o.Out.Facts([2]string{"name", d.Name}, [2]string{"id", d.ID}, [2]string{"state", d.State}, [2]string{"role", words(d.Role)},
 		[2]string{"software", d.Software}, [2]string{"protocol", d.Version}, [2]string{"from", d.Remote},
-		[2]string{"cannot connect", d.CutOff},
+		[2]string{"cannot connect", d.CutOff}, [2]string{"cannot work", d.Mismatch},
 		[2]string{"connected", cli.YesNo(d.Attached)}, [2]string{"registered", o.Out.When(&d.RegisteredAt)},
 		[2]string{"last seen", o.Out.When(&d.LastSeenAt)},
 		[2]string{"offline since", o.Out.When(d.OfflineAt)}, [2]string{"clock is off by", skew}, [2]string{"known since", o.Out.When(&d.FirstSeenAt)},

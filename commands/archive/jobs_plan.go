@@ -21,7 +21,7 @@ type jobPlan struct {
 	evictAfter, acceptDrop, stopped, start, libraryLinks, copies bool
 	parent                                                       string
 	retention, maxVerifyAge, wait                                time.Duration
-	listFiles, watch, leaveOut, refresh, unchecked, keepDir      bool
+	listFiles, watch, leaveOut, refresh, keepDir                 bool
 	confirm                                                      cli.Confirmation
 	given                                                        func(flag string) bool
 
@@ -104,7 +104,7 @@ func (p *jobPlan) addEviction(cmd *cobra.Command) {
 	cli.DurationVar(f, &p.maxVerifyAge, "max-verify-age", 0,
 		"maximum age of the target's verification at release and purge, from 1s to 24h (default 24h)")
 	f.BoolVar(&p.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
-	f.BoolVar(&p.unchecked, "allow-unchecked", false, "evict even if the source's daemon is too old to check for edits made since the copy")
+	f.Bool("allow-unchecked", false, "no effect: every daemon checks its source")
 }
 
 // checkEviction refuses those flags where they are out of range, or where nothing is given up.

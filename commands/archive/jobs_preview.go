@@ -36,11 +36,6 @@ func plan(ctx context.Context, o *cli.Options, p *jobPlan, only bool, request fu
 	}
 	// --yes is no consent to a loss, and whoever gives it wants no questions.
 	asks := !only && !p.confirm.Yes && o.Stdio.InIsTerminal
-	if preview.V.WantsUncheckedConsent() && asks {
-		if preview, err = consentUnchecked(ctx, o, c, p, r); err != nil {
-			return err
-		}
-	}
 	if preview.V.WantsConsent() && asks {
 		if preview, err = consent(ctx, o, c, p, r, &preview.V); err != nil {
 			return err

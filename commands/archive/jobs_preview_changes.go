@@ -95,13 +95,3 @@ func consent(ctx context.Context, o *cli.Options, c *cli.Client, p *jobPlan, r *
 	}
 	return v, err
 }
-
-// consentUnchecked asks whether a daemon may evict files that it cannot check, and makes the preview that lets it.
-func consentUnchecked(ctx context.Context, o *cli.Options, c *cli.Client, p *jobPlan, r *jobRequest) (v cli.Record[shape.Preview], err error) {
-	if err := p.confirm.Ask(o, fmt.Sprintf("Daemon %s is too old to check that its files are still those that were copied, so an edit made since "+
-		"may be deleted. Evict without the check?", r.source.Name)); err != nil {
-		return v, err
-	}
-	r.body.AllowUnchecked = true
-	return preview(ctx, o, c, r, p.wait)
-}

@@ -98,7 +98,7 @@ func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batch
 	return failures, err
 }
 
-// transferBack is the batch for torrents, and for the folders of older daemons.
+// transferBack is the batch for torrents, and for folders at daemons that keep no versions.
 func transferBack(s shape.Shipment, to shape.JobPeer, root string) shape.NewBatch {
 	body := shape.NewBatch{Operation: "transfer", Source: shape.UUID(s.From.DaemonID), Target: shape.UUID(to.DaemonID), LeaveOut: true}
 	body.Policies = &shape.JobPolicies{KeepFreeBytes: new(int64(archive.RestoreKeepFreeBytes))}

@@ -156,7 +156,7 @@ func waitQuery() url.Values {
 func (l *DaemonLoad) OpenRoutes(ctx context.Context) error {
 	return InParallel(ctx, len(l.pairs), benchParallel, func(ctx context.Context, i int) error {
 		p := l.pairs[i]
-		body := shape.NewRoute{Name: fmt.Sprintf("%s-route-%d", l.run, i+1),
+		body := shape.NewRoute{Name: fmt.Sprintf("%s-route-%d", l.run, i+1), Kind: "shared_directory",
 			Source: shape.UUID(p.source.ID().String()), SourceRoot: archivesim.OutboxRoot,
 			Target: shape.UUID(p.target.ID().String()), TargetRoot: archivesim.ReceiveRoot}
 		var r shape.RouteDetail

@@ -61,16 +61,12 @@ type cutWorld struct {
 }
 
 func newCutWorld(t *testing.T, binary, kind string) *cutWorld {
-	return newMixedCutWorld(t, binary, binary, kind)
-}
-
-func newMixedCutWorld(t *testing.T, binary, targetBinary, kind string) *cutWorld {
 	w := &cutWorld{archiveLoop: &archiveLoop{t: t, control: newProcess(t, binary)}}
 	w.control.args = append(quickArchive(), quickCommands()...)
 	w.server = w.control.onOwnDisk(kind)
 	w.control.start()
 	w.nas, w.source = daemonOnDisks(w.control, binary, "nas", kind, "outbox")
-	w.vault, w.target = daemonOnDisks(w.control, targetBinary, "vault", kind, "receive")
+	w.vault, w.target = daemonOnDisks(w.control, binary, "vault", kind, "receive")
 	w.targetContent = w.target.disks[0]
 	w.nas.start()
 	w.vault.start()

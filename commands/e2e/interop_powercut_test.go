@@ -148,27 +148,6 @@ func TestInteropPowerCutZeroedBlock(t *testing.T) {
 	})
 }
 
-// Release 0.4.0 verifies a corrupt copy from the cache, and the upgrade comes before the purge.
-func TestInteropPowerCutPendingPurge(t *testing.T) {
-	t.Parallel()
-	w := newMixedCutWorld(t, cutBinary(t), releasedBinary(t, "4ac1d0cb"), "ext4")
-	original := w.folder("photos")
-	job := w.transfer("photos")
-	w.targetContent.ZeroBlock(testkit.Must(os.ReadFile(w.vault.path("content", "photos/3"))))
-	eviction := w.pendingPurge("photos", job)
-	if shown := w.must("jobs show " + eviction); !strings.Contains(shown, "may have been read from memory") {
-		t.Errorf("no warning about the released daemon:\n%s", shown)
-	}
-	w.vault.stop()
-	w.vault.binary = w.control.binary
-	w.vault.start()
-	w.nas.start()
-	if w.awaitEviction("photos", "manual", "completed").State == "manual" {
-		w.settleEvictions()
-	}
-	w.intact(original, w.nas)
-}
-
 var callsItDamage = regexp.MustCompile(`(?i)damaged|corrupt|restore a backup|last copy|READ_ERROR|INTEGRITY`)
 
 func TestInteropPowerCutOfTheContentDisk(t *testing.T) {

@@ -63,8 +63,8 @@ func (a *API) listCopies(c *call, q shape.CopiesQuery) (out shape.ContentPage, e
 
 func showHolder(machine **copies.Machine) shape.Holder {
 	m := *machine
-	return shape.Holder{ID: m.ID.String(), Name: m.Name, Online: m.Online, CanScrub: m.CanScrub, ListedAt: instant(m.ListedAt),
-		MissesWrites: !m.ChecksFiles, Unhashed: m.Unhashed.Count(), Problem: optional.Of(m.Problem)}
+	return shape.Holder{ID: m.ID.String(), Name: m.Name, Online: m.Online, CanScrub: true, ListedAt: instant(m.ListedAt),
+		Unhashed: m.Unhashed.Count(), Problem: optional.Of(m.Problem)}
 }
 
 func (a *API) dismissContent(c *call) (none, error) {
@@ -182,7 +182,7 @@ func showCopies(list []*copies.Copy) []shape.Copy {
 }
 
 func showCopy(x *copies.Copy) shape.Copy {
-	out := shape.Copy{DaemonID: x.DaemonID.String(), Daemon: x.Daemon, Online: x.Online, CanScrub: x.CanScrub, ResourceID: x.ResourceID,
+	out := shape.Copy{DaemonID: x.DaemonID.String(), Daemon: x.Daemon, Online: x.Online, CanScrub: true, ResourceID: x.ResourceID,
 		DiskAway: x.Away.Disk,
 		Root:     x.Summary.GetContentRootId(), RelativeDir: x.Summary.GetRelativeDir(), FreeBytes: x.FreeBytes, SeenAt: shape.Time(x.SeenAt),
 		Complete: x.Complete, Verifying: x.Verifying, Downloading: x.Downloading(), Claimed: x.Claimed && x.Complete,

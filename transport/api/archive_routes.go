@@ -84,7 +84,7 @@ func jobRoutes() []route {
 		route{at: "POST /job-previews", id: "previewJob",
 			op: withBoth[shape.WaitQuery, deferred[shape.NewPreview], shape.Preview]((*API).previewJob), also: []int{202},
 			about: "Preview a job. 202 while the preview runs. If it fails with `error.details.consent`, that names the field which " +
-				"allows the job: `leave_out` or `allow_unchecked`."},
+				"allows the job: `leave_out`."},
 		route{at: "GET /job-previews/{id:uuid}", id: "getJobPreview", op: withQuery[shape.WaitQuery, shape.Preview]((*API).getPreview),
 			also:  []int{202},
 			about: "Get a preview. 202 while it runs."},

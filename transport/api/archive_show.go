@@ -63,7 +63,7 @@ func showDaemon(d *registry.Daemon) shape.Daemon {
 	return shape.Daemon{ID: d.ID.String(), Name: d.Name, State: state, Attached: d.Attached, Role: enumText(d.Role), Software: d.Software,
 		Version: versionText(d.Major, d.Negotiated), Capabilities: texts(d.Capabilities), Generation: d.Generation, StateEpoch: d.Epoch.String(),
 		Remote: d.Remote, ClockSkewMS: d.ClockSkew.Milliseconds(), RegisteredAt: shape.Time(d.RegisteredAt), LastSeenAt: shape.Time(d.LastSeenAt),
-		OfflineAt: instant(d.OfflineAt), FirstSeenAt: shape.Time(d.CreatedAt), CutOff: d.CutOff}
+		OfflineAt: instant(d.OfflineAt), FirstSeenAt: shape.Time(d.CreatedAt), CutOff: d.CutOff, Mismatch: d.Mismatch()}
 }
 
 func showAlert(a *registry.Alert) shape.Alert {

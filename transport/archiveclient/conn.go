@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/frame"
@@ -166,7 +167,7 @@ func (c *conn) protocolError(v *frame.Violation) []byte {
 	if !c.options.Registered {
 		return nil
 	}
-	b, err := frame.Marshal(&pb.Envelope{EnvelopeId: uuid.NewString(), Version: &pb.ProtocolVersion{Major: 2, Minor: c.options.OwnMinor},
+	b, err := frame.Marshal(&pb.Envelope{EnvelopeId: uuid.NewString(), Version: &pb.ProtocolVersion{Major: archive.Major, Minor: c.options.OwnMinor},
 		SentAt: timestamppb.Now(), ClientId: c.options.Client, ConnectionGeneration: c.number, CorrelationId: v.EnvelopeID, Payload: &pb.Envelope_ProtocolError{
 			ProtocolError: &pb.ProtocolError{Error: valid.Detail(v.Code, v.Error()), OffendingEnvelopeId: v.EnvelopeID, Fatal: true}}})
 	if err != nil {

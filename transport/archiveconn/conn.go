@@ -9,7 +9,6 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/command"
-	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/appliance/kit/fault"
@@ -45,9 +44,7 @@ func (c *conn) OnMessage(ctx context.Context, typ session.MessageType, data []by
 		m.violation(1)
 		return session.Fail(session.Protocol, errBinary)
 	}
-	f, violation := frame.Decode(data, frame.Options{From: frame.FromClient, Registered: true, Client: c.client,
-		PeerMinor: c.peerMinor, OwnMinor: registry.Minor, MaxChunkEntries: int(c.link.Limits.MaxChunkEntries),
-		MaxCursors: int(c.link.Limits.MaxActiveCursors)})
+	f, violation := c.decode(data)
 	if violation != nil {
 		m.violation(violation.Check)
 		return c.violated(violation)
@@ -66,6 +63,12 @@ func (c *conn) OnMessage(ctx context.Context, typ session.MessageType, data []by
 		return nil
 	}
 	return c.srv.send(c.session, c.to(e.EnvelopeId), answer)
+}
+
+func (c *conn) decode(data []byte) (*frame.Frame, *frame.Violation) {
+	return frame.Decode(data, frame.Options{From: frame.FromClient, Registered: true, Client: c.client,
+		PeerMinor: c.peerMinor, OwnMinor: archive.Minor, MaxChunkEntries: int(c.link.Limits.MaxChunkEntries),
+		MaxCursors: int(c.link.Limits.MaxActiveCursors)})
 }
 
 func (c *conn) to(answers string) envelope {

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/transport/session"
 )
@@ -26,7 +26,7 @@ func (v *Server) encode(to envelope, payload proto.Message) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &pb.Envelope{EnvelopeId: id.String(), Version: &pb.ProtocolVersion{Major: registry.Major, Minor: registry.Minor},
+	e := &pb.Envelope{EnvelopeId: id.String(), Version: &pb.ProtocolVersion{Major: archive.Major, Minor: archive.Minor},
 		SentAt: timestamppb.New(v.svc.Clock.Now()), ClientId: to.id.client, ConnectionGeneration: to.generation,
 		CorrelationId: to.id.envelope}
 	if err := put(e, payload); err != nil {

@@ -96,6 +96,15 @@ func (v *Server) registered(s *session.Session, e *pb.Envelope, reg *registry.Re
 	if !v.svc.Registry.Attach(link, closer{s}) {
 		return nil, session.Fail(session.Replaced, nil)
 	}
+	if link.Mismatch != "" {
+		v.svc.Log.Warn().Str("daemon", c.client).Str("software", req.Software).Uint32("minor", c.peerMinor).Msg(link.Mismatch)
+		idle := mismatched{c}
+		if err := idle.remind(); err != nil {
+			v.svc.Registry.Detach(link)
+			return nil, err
+		}
+		return idle, nil
+	}
 	c.start()
 	v.svc.Log.Info().Str("daemon", c.client).Int64("generation", link.Generation).Str("peer", s.Peer()).
 		Str("software", req.Software).Uint32("minor", link.Minor).Bool("takeover", reg.Takeover).Msg("daemon registered")
@@ -124,7 +133,7 @@ func (v *Server) reject(s *session.Session, to envelope, f *registry.Refusal) er
 	}
 	v.noteRefusal(to.id.client, s.Peer(), f.Detail)
 	if to.id.client != "" {
-		if err := v.send(s, to, f.Rejected(registry.Minor)); err != nil {
+		if err := v.send(s, to, f.Rejected()); err != nil {
 			return err
 		}
 	}

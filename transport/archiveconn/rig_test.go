@@ -338,14 +338,14 @@ func (r *rig) connect(id, epoch uuid.UUID, headers http.Header) *client {
 }
 
 func (c *client) request() *pb.RegisterRequest {
-	return &pb.RegisterRequest{ProtocolVersion: &pb.ProtocolVersion{Major: 2}, ClientId: c.id.String(), ClientName: "nas",
+	return &pb.RegisterRequest{ProtocolVersion: &pb.ProtocolVersion{Major: 2, Minor: archive.Minor}, ClientId: c.id.String(), ClientName: "nas",
 		Role: pb.ClientRole_CLIENT_ROLE_SOURCE_AND_TARGET, ConnectionInstanceId: uuid.NewString(), Capabilities: []string{"verify.pieces"},
 		Token: token, StateEpoch: c.epoch.String(), OfferedLimits: &pb.Limits{MaxEnvelopeBytes: 64 << 10, MaxChunkEntries: 50,
 			MaxOutboundEnvelopes: 64, MaxOutboundBytes: 1 << 20, MaxActiveCursors: 16}, Software: "test"}
 }
 
 func (c *client) envelope(change ...func(*pb.Envelope)) *pb.Envelope {
-	e := &pb.Envelope{EnvelopeId: uuid.NewString(), Version: &pb.ProtocolVersion{Major: 2}, SentAt: timestamppb.New(c.r.clock.Now()),
+	e := &pb.Envelope{EnvelopeId: uuid.NewString(), Version: &pb.ProtocolVersion{Major: 2, Minor: archive.Minor}, SentAt: timestamppb.New(c.r.clock.Now()),
 		ClientId: c.id.String(), ConnectionGeneration: c.generation}
 	for _, f := range change {
 		f(e)
@@ -414,7 +414,7 @@ func (c *client) read() *pb.Envelope {
 		c.t.Fatalf("read: %d, %v", typ, err)
 	}
 	f, v := frame.Decode(data, frame.Options{From: frame.FromControl, Registered: c.generation != 0, Client: c.id.String(),
-		PeerMinor: registry.Minor})
+		PeerMinor: archive.Minor})
 	if v != nil {
 		c.t.Fatalf("control sent a bad frame: %v", v)
 	}

@@ -7,31 +7,32 @@ import (
 	"github.com/gorilla/websocket"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/control/registry"
 )
 
-// Archive 2.1, 2.2: only a daemon that is ahead of control may send fields that control does not know.
+// Archive 2.1: a daemon of another minor registers, is told which side to upgrade, and has nothing but heartbeats acknowledged.
 func TestTheLowerMinorIsNegotiated(t *testing.T) {
 	r := newRig(t)
-	for _, minor := range []uint32{0, registry.Minor, registry.Minor + 1} {
+	for minor, advice := range map[uint32]string{0: "upgrade it", archive.Minor - 1: "upgrade it", archive.Minor + 1: "upgrade the server"} {
 		c := r.dial()
 		announce := func(e *pb.Envelope) { e.Version.Minor = minor }
 		request := c.request()
 		request.ProtocolVersion.Minor = minor
 		c.send(announce, func(e *pb.Envelope) { e.Payload = &pb.Envelope_RegisterRequest{RegisterRequest: request} })
 		response := c.read().GetRegisterResponse()
-		if got := response.GetNegotiatedVersion(); got.GetMajor() != 2 || got.GetMinor() != min(minor, registry.Minor) {
+		if got := response.GetNegotiatedVersion(); got.GetMajor() != 2 || got.GetMinor() != min(minor, archive.Minor) {
 			t.Fatalf("minor %d negotiated %v", minor, got)
 		}
 		c.generation = response.GetConnectionGeneration()
-
-		beat := string(c.frame(c.envelope(announce, heartbeat(1))))
-		c.raw(websocket.TextMessage, []byte(swap(`"sequence":"1"`, `"sequence":"1","novelty":1`)(beat)))
-		if minor <= registry.Minor {
-			c.wantViolation("")
-		} else if e := c.read(); e.GetHeartbeatAck() == nil {
-			t.Errorf("a newer daemon was answered %v", e)
+		if told := c.read().GetProtocolError(); told.GetFatal() || !strings.HasSuffix(told.GetError().GetMessage(), advice) {
+			t.Errorf("minor %d was told %v", minor, told)
+		}
+		c.send(announce, event(pb.JobEventKind_JOB_EVENT_KIND_STEP_STARTED, 1))
+		c.raw(websocket.TextMessage, []byte(`{"ofAnotherSchema":1}`))
+		c.send(announce, heartbeat(1))
+		if e := c.read(); e.GetHeartbeatAck() == nil {
+			t.Errorf("minor %d was answered %v", minor, e)
 		}
 	}
 }

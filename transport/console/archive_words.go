@@ -12,7 +12,6 @@ import (
 const (
 	labelCopyBytes     = "Copy the data instead of using hard links"
 	labelLibraryLinks  = "Also evict files that have hard links elsewhere"
-	labelUnchecked     = "Evict even if the daemon is too old to check for edits"
 	labelDir           = "Directory below that root"
 	labelLeaveStopped  = "Do not start torrents at the target"
 	labelStart         = "Start torrents at the target even if they are stopped at the source"
@@ -26,7 +25,6 @@ var pageTerms = map[string]string{
 	term.CopyBytesByPolicy:  inQuotes(labelCopyBytes),
 	term.CopyBytes:          inQuotes(labelCopyBytes),
 	term.LibraryLinks:       inQuotes(labelLibraryLinks),
-	term.AllowUnchecked:     inQuotes(labelUnchecked),
 	term.DropPieces:         inQuotes(labelAcceptDrop) + " and " + inQuotes(labelLeaveStopped),
 	term.LeaveStoppedPolicy: inQuotes(labelLeaveStopped),
 	term.KeepDir:            "enter it as " + inQuotes(labelDir),

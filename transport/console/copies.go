@@ -134,7 +134,7 @@ func contentPage(v *visit) (*page, error) {
 	if len(rottenCopies(c)) == 1 && (len(c.Copies) > 1 || strings.HasPrefix(c.Key, "tree:")) {
 		actions = append(actions, action{Label: "Preview repair", URL: here + "/mend", Post: true, Tone: "primary"})
 	}
-	if slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Online && x.CanScrub }) {
+	if slices.ContainsFunc(c.Copies, func(x shape.Copy) bool { return x.Online }) {
 		actions = append(actions, action{Label: "Scrub now", Icon: "shield-check", URL: here + "/scrub", Post: true})
 	}
 	if len(c.Copies) > 0 {

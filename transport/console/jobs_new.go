@@ -150,7 +150,6 @@ func giveUpFields() []field {
 	return []field{
 		{Name: "policies.trash_retention_seconds", Label: "Keep evicted content in the trash for", Placeholder: "7d", Help: "From 0s to 90d."},
 		{Name: "allow_library_links", Label: labelLibraryLinks + "; those links stay", Kind: "checkbox"},
-		{Name: "allow_unchecked", Label: labelUnchecked, Kind: "checkbox"},
 		{Name: "leave_out", Label: "Skip files that cannot be transferred; they stay at the source", Kind: "checkbox"},
 	}
 }
@@ -180,7 +179,7 @@ func (v *visit) jobOptions(givesUp bool) (*shape.NewPreview, *shape.JobDestinati
 		policies.TrashRetentionSeconds = new(shape.TrashRetention(a.seconds(name)))
 	}
 	body := &shape.NewPreview{Policies: policies.OrNil(), AcceptDrop: v.value("accept_drop") != "", LeaveOut: v.value("leave_out") != "",
-		AllowLibraryLinks: givesUp && v.value("allow_library_links") != "", AllowUnchecked: givesUp && v.value("allow_unchecked") != ""}
+		AllowLibraryLinks: givesUp && v.value("allow_library_links") != ""}
 	return body, destination, a.err
 }
 

@@ -302,7 +302,7 @@ type Command_CloseJob struct {
 }
 
 type Command_ScrubCopies struct {
-	// Has copies read back. Only for a client that announces content.scrub.
+	// Has copies read back.
 	ScrubCopies *ScrubCopies `protobuf:"bytes,30,opt,name=scrub_copies,json=scrubCopies,proto3,oneof"`
 }
 
@@ -945,7 +945,7 @@ type VerifyParams struct {
 	// The source has released its files, and control compares them with the copy one by one: the copy may have another identity by
 	// now. Only in an EVICT that requires content.folders.
 	Released bool `protobuf:"varint,60,opt,name=released,proto3" json:"released,omitempty"`
-	// The evidence is to say whether the disk was read. Set only for a client with verify.from_disk.
+	// Ignored. Stored commands may have it.
 	TakesFromDisk bool `protobuf:"varint,61,opt,name=takes_from_disk,json=takesFromDisk,proto3" json:"takes_from_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1126,7 +1126,7 @@ type PurgeParams struct {
 	ReleaseEvidenceSha256 string `protobuf:"bytes,1,opt,name=release_evidence_sha256,json=releaseEvidenceSha256,proto3" json:"release_evidence_sha256,omitempty"`
 	// Earliest time of the purge.
 	NotBefore *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
-	// A user has confirmed that files which cannot be checked are removed too. Set only for a client with resource.source_check.
+	// A user has confirmed that files which cannot be checked are removed too.
 	AllowUnchecked bool `protobuf:"varint,3,opt,name=allow_unchecked,json=allowUnchecked,proto3" json:"allow_unchecked,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1186,7 +1186,7 @@ func (x *PurgeParams) GetAllowUnchecked() bool {
 // RestoreParams are the parameters of RESTORE. It needs none: everything in the job's trash goes back.
 type RestoreParams struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The evidence may have a warning. Set only for a client with resource.restore_warning.
+	// Ignored. Stored commands may have it.
 	TakesWarning  bool `protobuf:"varint,1,opt,name=takes_warning,json=takesWarning,proto3" json:"takes_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

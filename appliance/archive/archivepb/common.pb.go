@@ -1203,9 +1203,9 @@ const (
 	InventoryScope_INVENTORY_SCOPE_STORAGE      InventoryScope = 5
 	// Only with content.versions.
 	InventoryScope_INVENTORY_SCOPE_VERSIONS InventoryScope = 6
-	// Only with content.origins.
+	// Only with content.versions.
 	InventoryScope_INVENTORY_SCOPE_ORIGINS InventoryScope = 7
-	// Only with content.sharing.
+	// Torrents that use the files of another daemon.
 	InventoryScope_INVENTORY_SCOPE_SHARING InventoryScope = 8
 )
 
@@ -1528,9 +1528,9 @@ const (
 	FileKind_FILE_KIND_REGULAR     FileKind = 1
 	FileKind_FILE_KIND_PADDING     FileKind = 2
 	FileKind_FILE_KIND_SYMLINK     FileKind = 3
-	// Only with content.tree. Never requested.
+	// Never requested.
 	FileKind_FILE_KIND_DIRECTORY FileKind = 4
-	// What cannot be carried, such as a socket or a file that cannot be read. Only with content.tree. Never requested.
+	// What cannot be carried, such as a socket or a file that cannot be read. Never requested.
 	FileKind_FILE_KIND_UNCARRIED FileKind = 5
 )
 
@@ -2661,7 +2661,7 @@ type ShareLimits struct {
 	SeedingMinutes *ShareLimit `protobuf:"bytes,2,opt,name=seeding_minutes,json=seedingMinutes,proto3" json:"seeding_minutes,omitempty"`
 	// Minutes without a peer that takes something.
 	IdleMinutes *ShareLimit `protobuf:"bytes,3,opt,name=idle_minutes,json=idleMinutes,proto3" json:"idle_minutes,omitempty"`
-	// What happens at the limit. This and the next field need backend.limit_action.
+	// What happens at the limit.
 	Action LimitAction `protobuf:"varint,4,opt,name=action,proto3,enum=archive_control.v1.LimitAction" json:"action,omitempty"`
 	// When the limit is reached.
 	Mode          LimitMode `protobuf:"varint,5,opt,name=mode,proto3,enum=archive_control.v1.LimitMode" json:"mode,omitempty"`

@@ -362,7 +362,7 @@ type Envelope_ProtocolError struct {
 }
 
 type Envelope_CopyReports struct {
-	// Client to a control that accepts content.scrub.
+	// Client to control.
 	CopyReports *CopyReports `protobuf:"bytes,44,opt,name=copy_reports,json=copyReports,proto3,oneof"`
 }
 

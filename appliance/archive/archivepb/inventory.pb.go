@@ -228,8 +228,7 @@ type FileEntry struct {
 	Present DiskPresence `protobuf:"varint,19,opt,name=present,proto3,enum=archive_control.v1.DiskPresence" json:"present,omitempty"`
 	// Revision of the resource the entry belongs to: 64 lowercase hex digits, equal to the part's.
 	ContentRevision string `protobuf:"bytes,20,opt,name=content_revision,json=contentRevision,proto3" json:"content_revision,omitempty"`
-	// Digest of a regular file of a plain tree: empty or 64 lowercase hex digits. This and the following fields are sent only
-	// to a control that accepts content.tree.
+	// Digest of a regular file of a plain tree: empty or 64 lowercase hex digits.
 	Sha256 string `protobuf:"bytes,21,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	// Of what is on disk.
 	Ownership *Ownership `protobuf:"bytes,22,opt,name=ownership,proto3" json:"ownership,omitempty"`
@@ -239,12 +238,12 @@ type FileEntry struct {
 	LinkGroup uint32 `protobuf:"varint,24,opt,name=link_group,json=linkGroup,proto3" json:"link_group,omitempty"`
 	// What a person should know of it, at most 256 bytes; for UNCARRIED the reason.
 	Note string `protobuf:"bytes,25,opt,name=note,proto3" json:"note,omitempty"`
-	// Its bytes replaced others of the same size and mtime on purpose. Sent only to a control that accepts content.accept.
+	// Its bytes replaced others of the same size and mtime on purpose.
 	Accepted bool `protobuf:"varint,26,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	// What the bytes of a regular file of a plain tree look like (archive 7.8); 0: not known. Sent only to a control that accepts
-	// content.classes, which takes a value that it does not know for 0.
+	// What the bytes of a regular file of a plain tree look like (archive 7.8); 0: not known. Control takes a value that it does not know for
+	// 0.
 	ContentClass uint32 `protobuf:"varint,27,opt,name=content_class,json=contentClass,proto3" json:"content_class,omitempty"`
-	// Of a folder as of a time; only with content.attributes.
+	// Of a folder as of a time.
 	OutsideChange OutsideChange `protobuf:"varint,70,opt,name=outside_change,json=outsideChange,proto3,enum=archive_control.v1.OutsideChange" json:"outside_change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -497,32 +496,29 @@ type ContentTree struct {
 	SharedWith []string `protobuf:"bytes,8,rep,name=shared_with,json=sharedWith,proto3" json:"shared_with,omitempty"`
 	// The backend can export the torrent file.
 	MetainfoAvailable bool `protobuf:"varint,9,opt,name=metainfo_available,json=metainfoAvailable,proto3" json:"metainfo_available,omitempty"`
-	// Up to 10 files in a torrent's directory that are not the torrent's. This and the next two fields are for messages only,
-	// and are sent only to a control that accepts inventory.notes.
+	// Up to 10 files in a torrent's directory that are not the torrent's. This and the next two fields are for messages only.
 	FilesBeside []string `protobuf:"bytes,10,rep,name=files_beside,json=filesBeside,proto3" json:"files_beside,omitempty"`
 	// How many such files there are.
 	FilesBesideCount uint32 `protobuf:"varint,11,opt,name=files_beside_count,json=filesBesideCount,proto3" json:"files_beside_count,omitempty"`
 	// The file whose bytes or attributes were changed last.
 	TouchedLast string `protobuf:"bytes,12,opt,name=touched_last,json=touchedLast,proto3" json:"touched_last,omitempty"`
-	// Hash over what content_revision leaves out of a plain tree: directories without their times, what cannot be carried,
-	// ownership, link texts and link groups. Empty or 64 lowercase hex digits; only with content.tree.
+	// Hash over what content_revision leaves out of a plain tree: directories without their times, what cannot be carried, ownership, link
+	// texts and link groups. Empty or 64 lowercase hex digits.
 	ShapeRevision string `protobuf:"bytes,13,opt,name=shape_revision,json=shapeRevision,proto3" json:"shape_revision,omitempty"`
-	// The torrent client will delete the files when the torrent reaches its share limit; only with backend.limit_deletion.
+	// The torrent client will delete the files when the torrent reaches its share limit.
 	DeletedAtLimit bool `protobuf:"varint,34,opt,name=deleted_at_limit,json=deletedAtLimit,proto3" json:"deleted_at_limit,omitempty"`
-	// Absent unless the files of a torrent are shared with other torrents or a trash; only with content.groups.
+	// Absent unless the files of a torrent are shared with other torrents or a trash.
 	Group *FileGroup `protobuf:"bytes,45,opt,name=group,proto3" json:"group,omitempty"`
-	// What a plain tree is stored on; only with content.disks.
+	// What a plain tree is stored on.
 	Disks *Disks `protobuf:"bytes,60,opt,name=disks,proto3" json:"disks,omitempty"`
 	// Equal for plain trees with equal entries, so that control need not fetch them again: empty or 64 lowercase hex digits. Only
 	// with content.folders.
 	EntriesSha256 string `protobuf:"bytes,61,opt,name=entries_sha256,json=entriesSha256,proto3" json:"entries_sha256,omitempty"`
-	// Of a folder as of a time: the last of the later jobs that logged neither directories nor attributes; absent if all did. Only
-	// with content.attributes.
+	// Of a folder as of a time: the last of the later jobs that logged neither directories nor attributes; absent if all did.
 	AttributesUnknownBefore *timestamppb.Timestamp `protobuf:"bytes,70,opt,name=attributes_unknown_before,json=attributesUnknownBefore,proto3" json:"attributes_unknown_before,omitempty"`
 	// As in ResourceSummary.
 	AttributesRevision string `protobuf:"bytes,71,opt,name=attributes_revision,json=attributesRevision,proto3" json:"attributes_revision,omitempty"`
-	// Of a folder as of a time: since when its daemon can tell the work of jobs from that of other programs; absent if it cannot. Only
-	// with content.attributes.
+	// Of a folder as of a time: since when its daemon can tell the work of jobs from that of other programs; absent if it cannot.
 	RecordedSince *timestamppb.Timestamp `protobuf:"bytes,72,opt,name=recorded_since,json=recordedSince,proto3" json:"recorded_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1147,20 +1143,19 @@ type ResourceSummary struct {
 	PartialSelection bool `protobuf:"varint,12,opt,name=partial_selection,json=partialSelection,proto3" json:"partial_selection,omitempty"`
 	// When the backend got it.
 	AddedAt *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=added_at,json=addedAt,proto3" json:"added_at,omitempty"`
-	// Entries that cannot be carried. This and the following fields are sent only to a control that accepts content.tree.
+	// Entries that cannot be carried.
 	UncarriedCount uint32 `protobuf:"varint,14,opt,name=uncarried_count,json=uncarriedCount,proto3" json:"uncarried_count,omitempty"`
 	// Entries with a note, those that cannot be carried included.
 	NotedCount uint32 `protobuf:"varint,15,opt,name=noted_count,json=notedCount,proto3" json:"noted_count,omitempty"`
 	// Why the resource is in state ERROR, at most 1024 bytes.
 	Problem string `protobuf:"bytes,16,opt,name=problem,proto3" json:"problem,omitempty"`
-	// The torrent's own limits. This and the following fields are sent only to a control that accepts backend.torrent_state.
+	// The torrent's own limits.
 	ShareLimits *ShareLimits `protobuf:"bytes,17,opt,name=share_limits,json=shareLimits,proto3" json:"share_limits,omitempty"`
 	// A torrent client has it stopped, or had when it came from there.
 	Stopped bool `protobuf:"varint,18,opt,name=stopped,proto3" json:"stopped,omitempty"`
 	// Absent where no torrent client counts. A change of it alone does not raise the inventory revision.
 	Seeding *SeedingFacts `protobuf:"bytes,19,opt,name=seeding,proto3" json:"seeding,omitempty"`
-	// How the files differ from those that were last read. This and the following fields are sent only to a control that accepts
-	// content.read_state.
+	// How the files differ from those that were last read.
 	ReadState ReadState `protobuf:"varint,30,opt,name=read_state,json=readState,proto3,enum=archive_control.v1.ReadState" json:"read_state,omitempty"`
 	// The first file in that state, as in FileEntry; may be empty.
 	ChangedPath string `protobuf:"bytes,31,opt,name=changed_path,json=changedPath,proto3" json:"changed_path,omitempty"`
@@ -1168,10 +1163,9 @@ type ResourceSummary struct {
 	ChangeId uint64 `protobuf:"varint,32,opt,name=change_id,json=changeId,proto3" json:"change_id,omitempty"`
 	// The latest time at which one of the files was written; absent if that is not known.
 	NewestMtime *timestamppb.Timestamp `protobuf:"bytes,33,opt,name=newest_mtime,json=newestMtime,proto3" json:"newest_mtime,omitempty"`
-	// Up to 100 torrents that shared a file with this one when the disk was last scanned; only with content.groups.
+	// Up to 100 torrents that shared a file with this one when the disk was last scanned.
 	GroupMembers []string `protobuf:"bytes,45,rep,name=group_members,json=groupMembers,proto3" json:"group_members,omitempty"`
-	// The hosts of a torrent's trackers, never their URLs: at most 64, of 1 to 253 bytes. This and the next three fields are sent
-	// only to a control that accepts inventory.torrent_details.
+	// The hosts of a torrent's trackers, never their URLs: at most 64, of 1 to 253 bytes.
 	Trackers []string `protobuf:"bytes,50,rep,name=trackers,proto3" json:"trackers,omitempty"`
 	// The torrent's private flag.
 	Privacy Privacy `protobuf:"varint,51,opt,name=privacy,proto3,enum=archive_control.v1.Privacy" json:"privacy,omitempty"`
@@ -1180,16 +1174,16 @@ type ResourceSummary struct {
 	Selection *IndexSet `protobuf:"bytes,52,opt,name=selection,proto3" json:"selection,omitempty"`
 	// Its torrent client has yet to download some of the selected bytes, whether it runs or is stopped.
 	Unfinished bool `protobuf:"varint,53,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
-	// Where to look for its files should it leave the list. Sent only to a control that accepts inventory.trace.
+	// Where to look for its files should it leave the list.
 	Footprint *Footprint `protobuf:"bytes,70,opt,name=footprint,proto3" json:"footprint,omitempty"`
-	// Of a plain tree: a hash over its shape_revision and the times of all entries. Empty or 64 lowercase hex digits. A change of
-	// times alone need not raise the inventory revision. Sent only to a control that accepts content.attributes.
+	// Of a plain tree: a hash over its shape_revision and the times of all entries. Empty or 64 lowercase hex digits. A change of times alone
+	// need not raise the inventory revision.
 	AttributesRevision string `protobuf:"bytes,71,opt,name=attributes_revision,json=attributesRevision,proto3" json:"attributes_revision,omitempty"`
-	// Of a plain tree: a hash over the RootLinks that name it. Empty or 64 lowercase hex digits. Only with content.whole_directory.
+	// Of a plain tree: a hash over the RootLinks that name it. Empty or 64 lowercase hex digits. Only with content.versions.
 	LinksRevision string `protobuf:"bytes,72,opt,name=links_revision,json=linksRevision,proto3" json:"links_revision,omitempty"`
-	// A plain tree with other resources below it, whose files are no part of it. Listed only to a control that accepts content.beside_torrents.
+	// A plain tree with other resources below it, whose files are no part of it.
 	HoldsTorrents bool `protobuf:"varint,73,opt,name=holds_torrents,json=holdsTorrents,proto3" json:"holds_torrents,omitempty"`
-	// The file systems other than its root's that its files lie on, at most 16. Sent only to a control that accepts inventory.mounts.
+	// The file systems other than its root's that its files lie on, at most 16.
 	Mounts        []*Mount `protobuf:"bytes,74,rep,name=mounts,proto3" json:"mounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1764,12 +1758,12 @@ type BackendTraits struct {
 	CategoryAsLabel bool `protobuf:"varint,10,opt,name=category_as_label,json=categoryAsLabel,proto3" json:"category_as_label,omitempty"`
 	// It is set to delete the files of a torrent that reaches a share limit, so a copy gets none there.
 	DeletesAtLimit bool `protobuf:"varint,11,opt,name=deletes_at_limit,json=deletesAtLimit,proto3" json:"deletes_at_limit,omitempty"`
-	// A torrent can have an action of its own at its share limit. This and the next field need backend.limit_action.
+	// A torrent can have an action of its own at its share limit.
 	LimitAction bool `protobuf:"varint,12,opt,name=limit_action,json=limitAction,proto3" json:"limit_action,omitempty"`
 	// A torrent can have a mode of its own for its share limits.
 	LimitMode bool `protobuf:"varint,13,opt,name=limit_mode,json=limitMode,proto3" json:"limit_mode,omitempty"`
-	// Categories whose own action at a share limit deletes files, whatever deletes_at_limit says. A subcategory that is in neither
-	// list inherits from its parent. This and the next field need backend.limit_deletion; names have 1 to 8192 bytes.
+	// Categories whose own action at a share limit deletes files, whatever deletes_at_limit says. A subcategory that is in neither list
+	// inherits from its parent. In this and the next field, names have 1 to 8192 bytes.
 	DeletingCategories []string `protobuf:"bytes,34,rep,name=deleting_categories,json=deletingCategories,proto3" json:"deleting_categories,omitempty"`
 	// Categories whose own action keeps the files.
 	KeepingCategories []string `protobuf:"bytes,35,rep,name=keeping_categories,json=keepingCategories,proto3" json:"keeping_categories,omitempty"`
@@ -1931,18 +1925,18 @@ type StorageEntry struct {
 	Writable bool `protobuf:"varint,7,opt,name=writable,proto3" json:"writable,omitempty"`
 	// What is wrong with it.
 	Error *ErrorDetail `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
-	// Why no torrent in this content root can be started now. Sent only to a control that accepts inventory.notes.
+	// Why no torrent in this content root can be started now.
 	CannotStart string `protobuf:"bytes,9,opt,name=cannot_start,json=cannotStart,proto3" json:"cannot_start,omitempty"`
-	// For a content root. Sent only to a control that accepts content.tree.
+	// For a content root.
 	Publishing *Publishing `protobuf:"bytes,10,opt,name=publishing,proto3" json:"publishing,omitempty"`
-	// For a content root of a torrent client. Sent only to a control that accepts backend.torrent_state.
+	// For a content root of a torrent client.
 	Backend *BackendTraits `protobuf:"bytes,11,opt,name=backend,proto3" json:"backend,omitempty"`
-	// For a content root, as in Disks. Sent only to a control that accepts inventory.root_mark.
+	// For a content root, as in Disks.
 	RootMark string `protobuf:"bytes,12,opt,name=root_mark,json=rootMark,proto3" json:"root_mark,omitempty"`
-	// For a content root, its absolute path as configured, spelled as in FileEntry; at most 4096 bytes. It only serves to understand the
-	// paths that users type. Sent only to a control that accepts inventory.root_path.
+	// For a content root, its absolute path as configured, spelled as in FileEntry; at most 4096 bytes. It only serves to understand the paths
+	// that users type.
 	Path string `protobuf:"bytes,13,opt,name=path,proto3" json:"path,omitempty"`
-	// For a content root, its own mode, owner and time. Sent only to a control that accepts content.whole_directory.
+	// For a content root, its own mode, owner and time.
 	Directory     *DirectoryState `protobuf:"bytes,14,opt,name=directory,proto3" json:"directory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2095,7 +2089,7 @@ type Publishing struct {
 	KeepsModes bool `protobuf:"varint,7,opt,name=keeps_modes,json=keepsModes,proto3" json:"keeps_modes,omitempty"`
 	// The file system has symbolic links.
 	SupportsSymlink bool `protobuf:"varint,8,opt,name=supports_symlink,json=supportsSymlink,proto3" json:"supports_symlink,omitempty"`
-	// The earliest modification time that it holds; absent if no limit is known. This and the next field need inventory.time_range.
+	// The earliest modification time that it holds; absent if no limit is known.
 	FirstMtime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=first_mtime,json=firstMtime,proto3" json:"first_mtime,omitempty"`
 	// The latest one.
 	LastMtime     *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_mtime,json=lastMtime,proto3" json:"last_mtime,omitempty"`
@@ -2224,7 +2218,7 @@ type InventoryQuery struct {
 	ExpectedRevision uint64 `protobuf:"varint,8,opt,name=expected_revision,json=expectedRevision,proto3" json:"expected_revision,omitempty"`
 	// For CONTENT_TREE only: revision the content must have, empty for any.
 	ExpectedContentRevision string `protobuf:"bytes,9,opt,name=expected_content_revision,json=expectedContentRevision,proto3" json:"expected_content_revision,omitempty"`
-	// None, or one for each of resource_ids: what to look for on disk. Only for a client that announces inventory.trace.
+	// None, or one for each of resource_ids: what to look for on disk.
 	Footprints []*Footprint `protobuf:"bytes,50,rep,name=footprints,proto3" json:"footprints,omitempty"`
 	// For VERSIONS only: the file or directory to list, as in FileEntry; empty for the whole folder.
 	Path string `protobuf:"bytes,60,opt,name=path,proto3" json:"path,omitempty"`
@@ -2235,11 +2229,11 @@ type InventoryQuery struct {
 	Record *OriginList `protobuf:"bytes,80,opt,name=record,proto3" json:"record,omitempty"`
 	// For STORAGE only: a folder that the client is to move to its trash first.
 	Trash *TrashRequest `protobuf:"bytes,81,opt,name=trash,proto3" json:"trash,omitempty"`
-	// For ORIGINS only: the time of each source_root; absent for the latest. Only with content.whole_directory.
+	// For ORIGINS only: the time of each source_root; absent for the latest. Only with content.versions.
 	AsOf *timestamppb.Timestamp `protobuf:"bytes,82,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
-	// For STORAGE only: a directory that the client is to change first. Only with content.whole_directory.
+	// For STORAGE only: a directory that the client is to change first. Only with content.versions.
 	SetDirectory *DirectoryRequest `protobuf:"bytes,83,opt,name=set_directory,json=setDirectory,proto3" json:"set_directory,omitempty"`
-	// For ORIGINS only: what the query is about instead. Only with content.whole_directory.
+	// For ORIGINS only: what the query is about instead. Only with content.versions.
 	Links *LinkRequest `protobuf:"bytes,84,opt,name=links,proto3" json:"links,omitempty"`
 	// For SHARING only: the files to look for; resource_ids are then the torrents that resemble their owner. Without it, the query
 	// asks for the marks of its one resource.
@@ -2756,7 +2750,6 @@ type InventoryChunk struct {
 	// Ends the answer. Only with last_chunk, without entries.
 	Error *ErrorDetail `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`
 	// What fits a RESOURCES query and is left out of its answer; on the last chunk of the last page only, and absent for nothing.
-	// Sent only to a control that accepts inventory.unhashed.
 	Unhashed *Unhashed `protobuf:"bytes,10,opt,name=unhashed,proto3" json:"unhashed,omitempty"`
 	// One for each footprint of the query; on the last chunk of the last page only.
 	Traces []*Trace `protobuf:"bytes,50,rep,name=traces,proto3" json:"traces,omitempty"`
@@ -3215,7 +3208,7 @@ type ContentTreePart struct {
 	Files []*FileEntry `protobuf:"bytes,2,rep,name=files,proto3" json:"files,omitempty"`
 	// Revision of the content, equal in all parts and in every entry: 64 lowercase hex digits.
 	ContentRevision string `protobuf:"bytes,3,opt,name=content_revision,json=contentRevision,proto3" json:"content_revision,omitempty"`
-	// In place of files: the binary encoding of a ContentTreePart that has only those. Only with inventory.packed_files.
+	// In place of files: the binary encoding of a ContentTreePart that has only those.
 	PackedFiles   []byte `protobuf:"bytes,4,opt,name=packed_files,json=packedFiles,proto3" json:"packed_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -56,7 +56,7 @@ type JobDefinition struct {
 	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	// Required for EVICT.
 	Eviction *EvictionBasis `protobuf:"bytes,14,opt,name=eviction,proto3" json:"eviction,omitempty"`
-	// Set when all participants announce content.tree. Without it a job knows nothing of directories, ownership and hard links.
+	// Always set by control. A stored job without it knows nothing of directories, ownership and hard links.
 	Tree          *TreePlan `protobuf:"bytes,15,opt,name=tree,proto3" json:"tree,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -216,8 +216,8 @@ type TreePlan struct {
 	IgnoredDirectories *IndexSet `protobuf:"bytes,61,opt,name=ignored_directories,json=ignoredDirectories,proto3" json:"ignored_directories,omitempty"`
 	// Makes an ADOPT give the folder this name, in the same directory, instead of reading it. One path component.
 	RenameTo string `protobuf:"bytes,62,opt,name=rename_to,json=renameTo,proto3" json:"rename_to,omitempty"`
-	// The directory above the part of a folder that a TRANSFER restores, as in FileEntry. It and those above it keep their own mode
-	// and owner if the target has them. Only with content.attributes.
+	// The directory above the part of a folder that a TRANSFER restores, as in FileEntry. It and those above it keep their own mode and owner
+	// if the target has them.
 	OuterDirectory string `protobuf:"bytes,70,opt,name=outer_directory,json=outerDirectory,proto3" json:"outer_directory,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -320,13 +320,11 @@ type Refresh struct {
 	ShapeRevision string `protobuf:"bytes,3,opt,name=shape_revision,json=shapeRevision,proto3" json:"shape_revision,omitempty"`
 	// Entries that are changed or gone at the source, directories too, by their index in the tree of the copy.
 	Retired *IndexSet `protobuf:"bytes,4,opt,name=retired,proto3" json:"retired,omitempty"`
-	// Makes the job a mend: these rotten files are what is retired, and the copy may be a torrent's, without a shape_revision.
-	// At most 200; only for clients that announce content.scrub.
+	// Makes the job a mend: these rotten files are what is retired, and the copy may be a torrent's, without a shape_revision. At most 200.
 	Mends []*FileFinding `protobuf:"bytes,5,rep,name=mends,proto3" json:"mends,omitempty"`
-	// Of a mend: the retired files whose inodes COMMIT overwrites if other names or resources use them. Only with
-	// content.repair_in_place.
+	// Of a mend: the retired files whose inodes COMMIT overwrites if other names or resources use them.
 	InPlace *IndexSet `protobuf:"bytes,6,opt,name=in_place,json=inPlace,proto3" json:"in_place,omitempty"`
-	// Makes an ADOPT restore the copy to its state before these refreshes: job IDs, oldest first. Only with content.undo_refresh.
+	// Makes an ADOPT restore the copy to its state before these refreshes: job IDs, oldest first.
 	Undoes        []string `protobuf:"bytes,20,rep,name=undoes,proto3" json:"undoes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -420,8 +418,7 @@ type EvictionBasis struct {
 	MaxVerifyAge *durationpb.Duration `protobuf:"bytes,2,opt,name=max_verify_age,json=maxVerifyAge,proto3" json:"max_verify_age,omitempty"`
 	// Release files that other names share.
 	AllowLibraryLinks bool `protobuf:"varint,3,opt,name=allow_library_links,json=allowLibraryLinks,proto3" json:"allow_library_links,omitempty"`
-	// Release a member of a group: files that another member uses stay in place, and the trash gets a hard link to them. Only
-	// for a source that announces content.groups.
+	// Release a member of a group: files that another member uses stay in place, and the trash gets a hard link to them.
 	Group         bool `protobuf:"varint,4,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -599,8 +596,7 @@ type TargetBaseline struct {
 	BackendHasResource bool `protobuf:"varint,4,opt,name=backend_has_resource,json=backendHasResource,proto3" json:"backend_has_resource,omitempty"`
 	// The destination's file system.
 	FilesystemProfile *FilesystemProfile `protobuf:"bytes,5,opt,name=filesystem_profile,json=filesystemProfile,proto3" json:"filesystem_profile,omitempty"`
-	// The other members of the torrent's group at the source. This and the next field are set only when all participants announce
-	// content.groups.
+	// The other members of the torrent's group at the source.
 	Group []*GroupMember `protobuf:"bytes,6,rep,name=group,proto3" json:"group,omitempty"`
 	// Torrents of the target that hold files of present. Such a file is linked unless it has its final name already.
 	HeldBy        []*GroupMember `protobuf:"bytes,7,rep,name=held_by,json=heldBy,proto3" json:"held_by,omitempty"`
@@ -828,7 +824,7 @@ type Destination struct {
 	Labels []string `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty"`
 	// Keep the resource's own directory layout.
 	PreserveLayout bool `protobuf:"varint,5,opt,name=preserve_layout,json=preserveLayout,proto3" json:"preserve_layout,omitempty"`
-	// The torrent's own limits. This and the next field are set only when all participants announce backend.torrent_state.
+	// The torrent's own limits.
 	ShareLimits *ShareLimits `protobuf:"bytes,6,opt,name=share_limits,json=shareLimits,proto3" json:"share_limits,omitempty"`
 	// It was stopped at the source. A backend that runs nothing keeps this for the next job.
 	Stopped       bool `protobuf:"varint,7,opt,name=stopped,proto3" json:"stopped,omitempty"`

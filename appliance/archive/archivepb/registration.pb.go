@@ -481,10 +481,9 @@ type Heartbeat struct {
 	OutboxDepth uint32 `protobuf:"varint,3,opt,name=outbox_depth,json=outboxDepth,proto3" json:"outbox_depth,omitempty"`
 	// Workers in use.
 	BusyWorkers uint32 `protobuf:"varint,4,opt,name=busy_workers,json=busyWorkers,proto3" json:"busy_workers,omitempty"`
-	// Why the torrent client cannot be used, at most 1024 bytes; empty: it can, or there is none. Sent only to a control that
-	// accepts backend.problem.
+	// Why the torrent client cannot be used, at most 1024 bytes; empty: it can, or there is none.
 	BackendProblem string `protobuf:"bytes,5,opt,name=backend_problem,json=backendProblem,proto3" json:"backend_problem,omitempty"`
-	// The problem is not the client's: a content root is gone, or is another directory. Needs backend.root_problem.
+	// The problem is not the client's: a content root is gone, or is another directory.
 	RootProblem   bool `protobuf:"varint,6,opt,name=root_problem,json=rootProblem,proto3" json:"root_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

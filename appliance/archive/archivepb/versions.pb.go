@@ -234,7 +234,7 @@ func (x *ExpireVersions) GetDeletedBefore() *timestamppb.Timestamp {
 	return nil
 }
 
-// TrashRequest moves a whole folder to the trash, where it stays like the old versions of a refresh. Only with content.trash.
+// TrashRequest moves a whole folder to the trash, where it stays like the old versions of a refresh. Only with content.versions.
 type TrashRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The folder; required.

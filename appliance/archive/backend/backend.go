@@ -132,8 +132,6 @@ type Listing struct {
 	// Resources are sorted by resource ID. client_id is empty: the daemon fills it in. A resource that is content without
 	// a torrent and has not been hashed yet has an identity with nothing but a display name; see TreeOptions.
 	Resources []*archivepb.ResourceSummary
-	// Odd has the IDs of the resources whose Tree.Odd is set.
-	Odd map[string]bool
 	// Former has, by ID, how content without a torrent was listed that has lost its identity only because ctimes have moved:
 	// all files have their names, sizes and mtimes still. It is no proof of the bytes.
 	Former map[string]*archivepb.ResourceSummary
@@ -173,8 +171,6 @@ type Tree struct {
 	Others FileList
 	// HoldsOthers: other resources lie below its directory, and are no part of it.
 	HoldsOthers bool
-	// Odd is why a peer without archive.CapTree cannot be told of this tree; nil if it can.
-	Odd error
 	// FinalPath gives the path below the content root that a complete file has, by its place in Files; nil: the entry's own, below
 	// Location.Dir.
 	FinalPath func(i int) string

@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid"
@@ -145,7 +144,7 @@ const packFrom = 100
 
 // pack gives the files of a part, which may be nil, their binary form, unless base64 makes that too long for the chunk.
 func (t *stream) pack(part *pb.ContentTreePart) error {
-	if len(part.GetFiles()) < packFrom || !t.s.accepts(archive.CapPackedFiles) {
+	if len(part.GetFiles()) < packFrom {
 		return nil
 	}
 	packed, err := frame.PackFiles(part.GetFiles())

@@ -3,20 +3,17 @@ package daemon
 import (
 	"testing"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/valid/validtest"
 )
 
-func TestFilesArePackedOnlyWhereThatIsAcceptedAndFits(t *testing.T) {
-	accepting := &session{accepted: []string{archive.CapPackedFiles}}
+func TestFilesArePackedOnlyWhereThatFits(t *testing.T) {
 	for what, c := range map[string]struct {
 		stream *stream
 		packed bool
 	}{
-		"accepted":         {&stream{s: accepting, size: 1 << 20}, true},
-		"an older control": {&stream{s: &session{}, size: 1 << 20}, false},
-		"longer than JSON": {&stream{s: accepting, size: 100}, false},
+		"fits":             {&stream{size: 1 << 20}, true},
+		"longer than JSON": {&stream{size: 100}, false},
 	} {
 		part := &pb.ContentTreePart{}
 		for i := range uint32(packFrom) {

@@ -63,13 +63,10 @@ func (s *session) reportClientBack() error {
 
 // backendProblem is what a heartbeat says of the disks or the torrent client, and whether a root is to blame.
 func (s *session) backendProblem() (problem string, ofRoot bool) {
-	if !s.accepts(archive.CapBackendProblem) {
-		return "", false
-	}
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()
-	if s.d.diskProblem != "" && s.accepts(archive.CapRootProblem) {
+	if s.d.diskProblem != "" {
 		return s.d.diskProblem, true
 	}
-	return s.d.clientProblem, s.d.rootProblem && s.accepts(archive.CapRootProblem)
+	return s.d.clientProblem, s.d.rootProblem
 }

@@ -40,7 +40,7 @@ func (d *Daemon) command(ctx context.Context, s *session, f *frame.Frame) error 
 		if err = apply(tx, out); err != nil {
 			return err
 		}
-		if out.Scrub != nil {
+		if out.Scrub != nil && d.o.Scrubs != nil {
 			if err = d.o.Scrubs.Order(tx, out.Scrub); err != nil {
 				return err
 			}

@@ -56,7 +56,7 @@ func (d *Daemon) setState(s State) {
 
 func (d *Daemon) setWaiting(refusal string) {
 	d.mu.Lock()
-	d.state, d.refusal = Waiting, refusal
+	d.state, d.refusal, d.mismatch = Waiting, refusal, ""
 	d.mu.Unlock()
 }
 
@@ -106,7 +106,14 @@ func (d *Daemon) connect(ctx context.Context) ended {
 		return ended{err: err}
 	}
 	begun := d.o.Clock.Elapsed()
-	err = s.serve(ctx)
+	if why := archive.Mismatch(d.o.Name, archive.Minor, answer.GetVersion().GetMinor()); why != "" {
+		d.tell(Notice{What: WhatMismatch, Generation: s.generation, Err: errors.New(why)})
+		err = s.awaitUpgrade(ctx, why)
+	} else {
+		d.probeWays()
+		d.tell(Notice{What: WhatConnected, Generation: s.generation})
+		err = s.serve(ctx)
+	}
 	d.tell(Notice{What: WhatDisconnected, Generation: s.generation, Err: err})
 	return ended{registeredFor: max(d.o.Clock.Elapsed()-begun, 1), err: err}
 }
@@ -158,7 +165,9 @@ func (d *Daemon) sentAt() *timestamppb.Timestamp {
 	return at
 }
 
-func ownVersion() *pb.ProtocolVersion { return &pb.ProtocolVersion{Major: 2, Minor: OwnMinor} }
+func ownVersion() *pb.ProtocolVersion {
+	return &pb.ProtocolVersion{Major: archive.Major, Minor: archive.Minor}
+}
 
 // registered takes in the answer of a successful registration. The generation is durable before the first envelope of the
 // connection is sent (archive 2.5).
@@ -186,15 +195,13 @@ func (d *Daemon) registered(ctx context.Context, conn Conn, e *pb.Envelope) (*se
 	d.mu.Lock()
 	d.id.Reconnect = r
 	d.mu.Unlock()
-	conn.Negotiated(Negotiated{Client: d.machine.ClientID, PeerMinor: e.GetVersion().GetMinor(), OwnMinor: OwnMinor,
+	conn.Negotiated(Negotiated{Client: d.machine.ClientID, PeerMinor: e.GetVersion().GetMinor(), OwnMinor: archive.Minor,
 		Generation: generation, Limits: limits})
 	s := &session{d: d, conn: conn, generation: generation, limits: limits, heartbeat: atLeast(l.GetHeartbeatInterval(), shortestBeat),
 		retry: atLeast(l.GetCommandRetry(), shortestBeat), flows: map[uuid.UUID]*flow{}, answered: map[string]bool{}, dirty: make(chan struct{}, 1),
-		routesDirty: make(chan struct{}, 1), accepted: a.GetCapabilities()}
+		routesDirty: make(chan struct{}, 1)}
 	orDefault(&s.heartbeat, archive.HeartbeatInterval)
 	orDefault(&s.retry, archive.CommandRetry)
-	d.probeWays()
-	d.tell(Notice{What: WhatConnected, Generation: generation})
 	return s, nil
 }
 

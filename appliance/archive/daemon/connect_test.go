@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/wire/valid"
@@ -225,4 +228,28 @@ func TestGenerationIsStoredBeforeTheFirstEnvelope(t *testing.T) {
 			t.Errorf("registration %v on generation %d", w.request, w.generation)
 		}
 	})
+}
+
+func TestAServerOfAnotherVersionIsWaitedFor(t *testing.T) {
+	for minor, advice := range map[uint32]string{archive.Minor - 1: "upgrade the server", archive.Minor + 1: "upgrade it"} {
+		t.Run(advice, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				r := newRig(t)
+				r.control.minor = minor
+				r.start()
+				w := r.accept()
+				w.push(&pb.Envelope{Payload: &pb.Envelope_Command{Command: query(storageScope, nil)}})
+				synctest.Wait()
+				s, err := r.d.Status(t.Context())
+				if err != nil || s.Connection != daemon.Waiting || !strings.HasSuffix(s.Mismatch, advice) || len(w.out) > 0 {
+					t.Errorf("minor %d: sent %d messages, status %+v, %v", minor, len(w.out), s, err)
+				}
+				r.control.minor = archive.Minor
+				r.restart()
+				if k := lastOf(r.accept().answer(query(storageScope, nil))); k.GetError() != nil {
+					t.Errorf("after the upgrade: %v", k)
+				}
+			})
+		})
+	}
 }

@@ -24,9 +24,6 @@ import (
 	"signalbox/store"
 )
 
-// OwnMinor is the minor version of the protocol that this program speaks; the major is 2.
-const OwnMinor = 1
-
 // Options are everything a daemon is made of. Store, Dialer, Steps and Inventory are required.
 type Options struct {
 	// Name is shown to people: 1–128 bytes. Software is this program's name and version.
@@ -91,6 +88,7 @@ type Daemon struct {
 	session   *session // the registered connection, nil while there is none
 	state     State
 	refusal   string                      // the server's reason for refusing the last attempt to connect; "" if it did not
+	mismatch  string                      // archive.Mismatch of the open connection
 	confirmed map[uuid.UUID]*session      // leases confirmed to this process, and by which connection last
 	quiet     map[uuid.UUID]time.Duration // until when, by Clock.Elapsed
 	runners   map[uuid.UUID]*runner
@@ -156,19 +154,16 @@ func (d *Daemon) capabilities() []string {
 		list = append(list, archive.RouteCapability(kind))
 	}
 	if len(d.o.Routes) > 0 {
-		list = append(list, archive.CapRouteProvisioning, archive.CapRouteLimits)
+		list = append(list, archive.CapRouteProvisioning)
 	}
 	if d.o.CreateRoot != nil {
 		list = append(list, archive.CapDestination)
 	}
-	if d.o.Scrubs != nil {
-		list = append(list, archive.CapScrub, archive.CapMounts)
-	}
 	if _, ok := d.o.Inventory.(backend.Folders); ok {
-		list = append(list, archive.CapFolders, archive.CapBare, archive.CapPackedFiles, archive.CapBesideTorrents, archive.CapTimeRange)
+		list = append(list, archive.CapFolders, archive.CapBare)
 	}
 	if _, ok := d.o.Inventory.(backend.Versioner); ok {
-		list = append(list, archive.CapVersions, archive.CapOrigins, archive.CapTrash, archive.CapWholeDirectory)
+		list = append(list, archive.CapVersions)
 	}
 	slices.Sort(list)
 	return slices.Compact(list)
@@ -259,10 +254,12 @@ const (
 
 // Status is what `daemon status` shows.
 type Status struct {
-	ClientID          uuid.UUID
-	Epoch             uuid.UUID
-	Connection        State
-	Refusal           string // why the server refused the last attempt to connect; "" if it did not
+	ClientID   uuid.UUID
+	Epoch      uuid.UUID
+	Connection State
+	Refusal    string // why the server refused the last attempt to connect; "" if it did not
+	// Mismatch says which side must be upgraded, while the daemon is connected to a server of another version.
+	Mismatch          string
 	Generation        uint64
 	InventoryRevision uint64
 	OutboxDepth       uint64
@@ -315,7 +312,7 @@ func (d *Daemon) Status(ctx context.Context) (Status, error) {
 	d.mu.Lock()
 	s.Connection, s.BusyWorkers = d.state, len(d.runners)
 	if d.state != Registered {
-		s.Refusal = d.refusal
+		s.Refusal, s.Mismatch = d.refusal, d.mismatch
 	}
 	for _, r := range d.hashing {
 		s.Reading = append(s.Reading, r.Reading)

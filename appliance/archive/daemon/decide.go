@@ -133,9 +133,6 @@ func Decide(c *pb.Command, f Facts) Outcome {
 	case *pb.Command_InventoryQuery:
 		return decideQuery(f)
 	case *pb.Command_ScrubCopies:
-		if !slices.Contains(f.Machine.Capabilities, archive.CapScrub) {
-			return rejected(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "this daemon does not scrub")
-		}
 		o := accepted()
 		o.Scrub = op.ScrubCopies
 		return o
@@ -350,7 +347,7 @@ func (f Facts) newJob(c *pb.Command, d *pb.JobDefinition, role pb.ParticipantRol
 		return refuse(invalid, "role: %s", why)
 	}
 	for _, name := range d.GetRequiredCapabilities() {
-		if !slices.Contains(f.Machine.Capabilities, name) {
+		if !slices.Contains(f.Machine.Capabilities, name) && !archive.EveryDaemonHas(name) {
 			return refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "the job requires %s, which this daemon does not have", name)
 		}
 	}

@@ -85,6 +85,7 @@ const (
 	WhatConnected    = "connected"
 	WhatDisconnected = "disconnected"
 	WhatRefused      = "registration refused"
+	WhatMismatch     = "the server has another version"
 	WhatCommand      = "command refused"
 	WhatConflict     = "command conflict"
 	WhatStepStarted  = "step started"

@@ -142,7 +142,6 @@ func (t *stream) answer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.s.fit(l.header)
 	if place.revision != 0 && place.shape != l.header.GetShapeRevision() {
 		return refuse(pb.ErrorCode_ERROR_CODE_STALE_REVISION, "the tree has changed since the page before")
 	}
@@ -157,16 +156,14 @@ func (t *stream) answer(ctx context.Context) error {
 	}
 	t.header = l.header
 	for i := place.offset; i < end; i++ {
-		entry := l.entry(i)
-		t.s.fit(entry)
-		if err := t.add(ctx, entry); err != nil {
+		if err := t.add(ctx, l.entry(i)); err != nil {
 			return err
 		}
 	}
 	if end < l.n {
 		return t.finish(ctx, pageToken(t.query, t.revision, end, l.header.GetShapeRevision()))
 	}
-	if len(l.unhashed) > 0 && t.s.accepts(archive.CapUnhashed) {
+	if len(l.unhashed) > 0 {
 		if err := t.leaveOut(ctx, l.unhashed); err != nil {
 			return err
 		}
@@ -230,7 +227,7 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 	d := t.s.d
 	switch t.query.GetScope() {
 	case pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
-		list, unhashed, err := d.matching(t.s.listable(resources), t.query, t.s.accepts(archive.CapTree))
+		list, unhashed, err := d.matching(resources, t.query)
 		return listing{n: len(list), entry: func(i int) proto.Message { return d.owned(list[i]) }, resources: list, unhashed: unhashed}, err
 	case pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE:
 		return t.tree(ctx, at)
@@ -285,11 +282,11 @@ func (d *Daemon) createRoot(q *pb.RootRequest) error {
 	return nil
 }
 
-// matching filters the resources; trees tells that control accepts archive.CapTree. Those that have no identity yet are
+// matching filters the resources. Those that have no identity yet are
 // identified in the background and set apart, unless something is wrong with them. A preview that looks for one by its name or ID
 // is BUSY, or it would take the place for free or the resource for gone. What is only read again is listed as it was, without a content
 // revision to vouch for its bytes. A preview does not get that, for something may be given up on its answer.
-func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool) (out, unhashed []*pb.ResourceSummary, err error) {
+func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery) (out, unhashed []*pb.ResourceSummary, err error) {
 	f := q.GetFilter()
 	text := strings.ToLower(f.GetText())
 	for _, r := range all.Resources {
@@ -303,7 +300,6 @@ func (d *Daemon) matching(all *backend.Listing, q *pb.InventoryQuery, trees bool
 			r.ContentRevision = ""
 		}
 		switch {
-		case !trees && (unread || all.Odd[id.GetResourceId()]):
 		case len(q.GetResourceIds()) > 0 && !slices.Contains(q.GetResourceIds(), id.GetResourceId()):
 		case text != "" && !strings.Contains(strings.ToLower(id.GetIdentity().GetDisplayName()), text):
 		case len(f.GetCategories()) > 0 && !slices.Contains(f.GetCategories(), r.GetCategory()):
@@ -339,21 +335,17 @@ func (d *Daemon) owned(r *pb.ResourceSummary) *pb.ResourceSummary {
 
 // tree reads one content tree. Content that would have to be hashed first is BUSY: it is hashed in the background.
 func (t *stream) tree(ctx context.Context, at place) (listing, error) {
-	d, q, trees := t.s.d, t.query, t.s.accepts(archive.CapTree)
+	d, q := t.s.d, t.query
 	id, most := q.GetResourceIds()[0], archive.MaxJobFiles
-	if t.s.accepts(archive.CapFolders) {
+	if _, ok := d.o.Inventory.(backend.Folders); ok {
 		most = archive.MaxFolderFiles
 	}
 	tree, err := d.treeAt(ctx, q, at)
 	if err != nil {
 		return listing{}, err
 	}
-	revision, name := tree.Header.GetContentRevision(), tree.Header.GetResource().GetIdentity().GetDisplayName()
+	revision := tree.Header.GetContentRevision()
 	switch want := q.GetExpectedContentRevision(); {
-	case !trees && tree.Odd != nil:
-		return listing{}, tree.Odd
-	case id == archive.LinkID(tree.Location.RootID, name) && !t.s.accepts(archive.CapBare):
-		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_PATH_UNSAFE, "%s", archive.LinkProblem(tree.Location.RootID, name))
 	case want != "" && want != revision:
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content is at revision %s, the query expects %s", revision, want)
 	case tree.Files.Len() > most:
@@ -388,7 +380,7 @@ func (t *stream) tree(ctx context.Context, at place) (listing, error) {
 		}
 		return tree.Others.Entry(i - files)
 	}}
-	if trees && tree.Others != nil {
+	if tree.Others != nil {
 		l.n += tree.Others.Len()
 	}
 	return l, nil

@@ -1,6 +1,7 @@
 package daemon_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -158,8 +159,8 @@ func (r *rig) register(w *wire) *wire {
 	r.control.generation++
 	w.generation = r.control.generation
 	w.answers <- w.envelope(&pb.Envelope{Payload: &pb.Envelope_RegisterResponse{RegisterResponse: &pb.RegisterResponse{
-		NegotiatedVersion: &pb.ProtocolVersion{Major: 2}, ConnectionGeneration: w.generation, ServerId: uuid.NewString(),
-		ServerEpoch: uuid.NewString(), ServerTime: timestamppb.New(r.clock.Now()), Capabilities: r.control.capabilities,
+		NegotiatedVersion: &pb.ProtocolVersion{Major: 2, Minor: archive.Minor}, ConnectionGeneration: w.generation, ServerId: uuid.NewString(),
+		ServerEpoch: uuid.NewString(), ServerTime: timestamppb.New(r.clock.Now()),
 		Limits: r.limits(), Liveness: &pb.LivenessSettings{
 			HeartbeatInterval: durationpb.New(15 * time.Second), OfflineThreshold: durationpb.New(45 * time.Second),
 			StableReset: durationpb.New(time.Minute), ReconnectInitial: durationpb.New(time.Second), ReconnectCap: durationpb.New(time.Minute),
@@ -202,7 +203,7 @@ type control struct {
 	generation    uint64
 	sawGeneration uint64
 	limits        *pb.Limits
-	capabilities  []string
+	minor         uint32      // 0: the daemon's own
 	silent        atomic.Bool // heartbeats are not acknowledged
 }
 
@@ -314,7 +315,7 @@ func (w *wire) Send(_ context.Context, e *pb.Envelope, _ daemon.Lane) error {
 	if most := int(w.limits().GetMaxEnvelopeBytes()); len(b) > most*9/10 {
 		w.t.Errorf("sent %d bytes, the limit is 90%% of %d", len(b), most)
 	}
-	f, v := frame.Decode(b, frame.Options{From: frame.FromClient, Registered: true, Client: self.String(), PeerMinor: daemon.OwnMinor, OwnMinor: daemon.OwnMinor,
+	f, v := frame.Decode(b, frame.Options{From: frame.FromClient, Registered: true, Client: self.String(), PeerMinor: archive.Minor, OwnMinor: archive.Minor,
 		MaxChunkEntries: int(w.limits().GetMaxChunkEntries())})
 	if v != nil {
 		w.t.Errorf("sent a frame that control refuses: %v\n%s", v, b)
@@ -347,7 +348,7 @@ func (w *wire) Receive() (*frame.Frame, error) {
 func (w *wire) Close(int, string) { w.once.Do(func() { close(w.closed) }) }
 
 func (w *wire) envelope(e *pb.Envelope) *pb.Envelope {
-	e.EnvelopeId, e.Version, e.SentAt = uuid.NewString(), &pb.ProtocolVersion{Major: 2}, timestamppb.New(epoch)
+	e.EnvelopeId, e.Version, e.SentAt = uuid.NewString(), &pb.ProtocolVersion{Major: 2, Minor: cmp.Or(w.control.minor, archive.Minor)}, timestamppb.New(epoch)
 	e.ClientId, e.ConnectionGeneration = self.String(), w.generation
 	return e
 }
@@ -359,7 +360,7 @@ func (w *wire) push(e *pb.Envelope) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	f, v := frame.Decode(b, frame.Options{From: frame.FromControl, Registered: true, Client: self.String()})
+	f, v := frame.Decode(b, frame.Options{From: frame.FromControl, Registered: true, PeerMinor: e.GetVersion().GetMinor(), OwnMinor: archive.Minor, Client: self.String()})
 	if v != nil {
 		w.t.Fatalf("the script sends a broken frame: %v\n%s", v, b)
 	}

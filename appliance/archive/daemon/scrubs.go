@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/store"
@@ -72,7 +71,7 @@ func (s *session) examine(ctx context.Context, list []*pb.ResourceSummary, q *pb
 	if d.o.Scrubs == nil {
 		return nil
 	}
-	if err := d.o.Scrubs.Check(ctx, list, routine); err != nil || !s.accepts(archive.CapScrub) {
+	if err := d.o.Scrubs.Check(ctx, list, routine); err != nil {
 		return err
 	}
 	return d.o.Scrubs.AwaitReports(ctx, list)
@@ -108,9 +107,6 @@ func (s *session) reportCopies() error {
 		m.Sequence = sequence
 		if m.Hardware != nil && len(m.Hardware.Roots) == 0 && s.d.diskIsAway() {
 			m.Hardware = nil // control keeps what it knows: the copies are still on that disk
-		}
-		for _, r := range m.GetCopies() {
-			s.fit(r)
 		}
 		for {
 			if err := s.send(s.ctx, &pb.Envelope{Payload: &pb.Envelope_CopyReports{CopyReports: m}}, Bulk, ""); err != nil {

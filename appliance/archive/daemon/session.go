@@ -7,7 +7,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/kit/date"
@@ -23,7 +22,6 @@ type session struct {
 	conn       Conn
 	generation uint64
 	limits     *pb.Limits
-	accepted   []string // the capabilities that control uses
 	heartbeat  time.Duration
 	retry      time.Duration // of unacknowledged events and route updates
 
@@ -56,15 +54,37 @@ func (s *session) serve(ctx context.Context) error {
 	s.group.Go(func() { s.end(s.reportDisks()) })
 	s.group.Go(s.pump)
 	s.group.Go(s.pumpRoutes)
-	if s.d.o.Scrubs != nil && s.accepts(archive.CapScrub) {
+	if s.d.o.Scrubs != nil {
 		s.reportsAcks = make(chan *pb.CopyReportsAck, 4)
 		s.group.Go(func() { s.end(s.reportCopies()) })
 	}
-	s.group.Go(func() { s.end(s.read()) })
+	s.group.Go(func() { s.end(s.read(s.handle)) })
 	<-s.ctx.Done()
 	s.d.mu.Lock()
 	s.d.session, s.d.state = nil, Waiting
 	s.d.mu.Unlock()
+	s.conn.Close(CloseNormal, "")
+	s.group.Wait()
+	return context.Cause(s.ctx)
+}
+
+// awaitUpgrade is serve for a server of another version: it only exchanges heartbeats, until an upgrade restarts one side. To the
+// daemon's jobs it is no connection.
+func (s *session) awaitUpgrade(ctx context.Context, why string) error {
+	s.ctx, s.end = context.WithCancelCause(ctx)
+	s.d.mu.Lock()
+	s.d.state, s.d.refusal, s.d.mismatch = Waiting, "", why
+	s.d.mu.Unlock()
+	s.group.Go(func() { s.end(s.beat()) })
+	s.group.Go(func() {
+		s.end(s.read(func(f *frame.Frame) error {
+			if f.Envelope.GetHeartbeatAck() == nil {
+				return nil
+			}
+			return s.handle(f)
+		}))
+	})
+	<-s.ctx.Done()
 	s.conn.Close(CloseNormal, "")
 	s.group.Wait()
 	return context.Cause(s.ctx)
@@ -81,7 +101,7 @@ func (s *session) send(ctx context.Context, e *pb.Envelope, lane Lane, correlati
 }
 
 // read handles what control sends.
-func (s *session) read() error {
+func (s *session) read(handle func(*frame.Frame) error) error {
 	for {
 		f, err := s.conn.Receive()
 		if err != nil {
@@ -94,7 +114,7 @@ func (s *session) read() error {
 			continue // of a replaced connection: dropped
 		}
 		date.Corroborate(s.d.o.Clock, f.Envelope.GetSentAt().AsTime())
-		if err := s.handle(f); err != nil {
+		if err := handle(f); err != nil {
 			return err
 		}
 	}

@@ -140,7 +140,7 @@ type NewPreview struct {
 	AcceptDrop        bool `json:"accept_drop,omitzero" doc:"Accept torrent pieces that cannot be verified"`
 	LeaveOut          bool `json:"leave_out,omitzero" doc:"Skip files that cannot be transferred"`
 	Refresh           bool `json:"refresh,omitzero" doc:"Makes a transfer update the copy at its destination"`
-	AllowUnchecked    bool `json:"allow_unchecked,omitzero" doc:"Evict even if the daemon is too old to check the source"`
+	AllowUnchecked    bool `json:"allow_unchecked,omitzero" doc:"No effect: every daemon checks its source"`
 
 	Files     []string  `json:"files,omitempty" check:"max=100" limit:"eachbytes=4096" doc:"Globs over whole paths; ** matches directories"`
 	Source    JobSource `json:"source" limit:"required"`
@@ -276,7 +276,7 @@ type NewBatch struct {
 	AllowLibraryLinks   bool              `json:"allow_library_links,omitzero"`
 	LeaveOut            bool              `json:"leave_out,omitzero"`
 	AcceptDrop          bool              `json:"accept_drop,omitzero"`
-	AllowUnchecked      bool              `json:"allow_unchecked,omitzero"`
+	AllowUnchecked      bool              `json:"allow_unchecked,omitzero" doc:"No effect: every daemon checks its source"`
 	Destination         *BatchDestination `json:"destination,omitzero"`
 	MaxVerifyAgeSeconds PositiveInt       `json:"max_verify_age_seconds,omitzero" limit:"min=1,max=86400"`
 }
@@ -284,7 +284,7 @@ type NewBatch struct {
 // BatchOptions returns a batch with the options that it shares with a single job.
 func (p NewPreview) BatchOptions() NewBatch {
 	return NewBatch{Policies: p.Policies, AllowLibraryLinks: p.AllowLibraryLinks, LeaveOut: p.LeaveOut, AcceptDrop: p.AcceptDrop,
-		AllowUnchecked: p.AllowUnchecked, MaxVerifyAgeSeconds: p.MaxVerifyAgeSeconds}
+		MaxVerifyAgeSeconds: p.MaxVerifyAgeSeconds}
 }
 
 // BatchDestination is where the items of a batch go on the target.

@@ -144,7 +144,7 @@ type Copy struct {
 	Daemon      string  `json:"daemon"`
 	Online      bool    `json:"online" doc:"False also while its disk is away"`
 	DiskAway    bool    `json:"disk_away,omitempty"`
-	CanScrub    bool    `json:"can_scrub"`
+	CanScrub    bool    `json:"can_scrub" doc:"Always true"`
 	ResourceID  string  `json:"resource_id"`
 	Root        string  `json:"root"`
 	RelativeDir string  `json:"relative_dir"`
@@ -279,8 +279,8 @@ type Holder struct {
 	ID           string  `json:"id"`
 	Name         string  `json:"name"`
 	Online       bool    `json:"online"`
-	CanScrub     bool    `json:"can_scrub"`
-	MissesWrites bool    `json:"misses_writes" doc:"Too old to notice writes since the last verification"`
+	CanScrub     bool    `json:"can_scrub" doc:"Always true"`
+	MissesWrites bool    `json:"misses_writes" doc:"Always false"`
 	ListedAt     *Time   `json:"listed_at" doc:"Time of its last full inventory"`
 	Unhashed     int     `json:"unhashed" doc:"Resources missing from that inventory"`
 	Problem      *string `json:"problem" doc:"Why it could not list its content, such as a torrent client that is down"`

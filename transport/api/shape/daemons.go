@@ -36,6 +36,7 @@ type Daemon struct {
 	LastSeenAt   Time     `json:"last_seen_at"`
 	OfflineAt    *Time    `json:"offline_at"`
 	FirstSeenAt  Time     `json:"first_seen_at"`
+	Mismatch     string   `json:"mismatch,omitempty" doc:"Which side must be upgraded, if it last registered with another version of the protocol; it is offline until then"`
 	CutOff       string   `json:"cut_off,omitempty" doc:"Why it cannot connect, if it came from another machine and the server listens only on loopback"`
 }
 

@@ -330,11 +330,6 @@ func (v *Preview) WantsConsent() bool {
 	return v.Error != nil && v.Error.Details["consent"] == "leave_out"
 }
 
-// WantsUncheckedConsent reports a preview that was refused because the source's daemon cannot check what it would evict.
-func (v *Preview) WantsUncheckedConsent() bool {
-	return v.Error != nil && v.Error.Details["consent"] == "allow_unchecked"
-}
-
 // PlannedFile is what a job would do to one file.
 type PlannedFile struct {
 	Index   uint32  `json:"index"`

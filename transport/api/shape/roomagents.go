@@ -85,7 +85,7 @@ type FailedRun struct {
 	MessageID string `json:"message_id"`
 	At        Time   `json:"at"`
 	Reason    string `json:"reason"`
-	Detail    string `json:"detail" doc:"The exit status and the end of the output, with secrets masked; older runners send none"`
+	Detail    string `json:"detail" doc:"The exit status and the end of the output, with secrets masked"`
 }
 
 // AgentRoom is a room of an agent, and what the agent hears there.

@@ -87,7 +87,7 @@ func Connect(ctx context.Context, o Options) (*Daemon, error) {
 	}
 	r := answer.GetRegisterResponse()
 	d.conn, d.generation, d.limits = conn, r.GetConnectionGeneration(), valid.LowerLimits(offer, r.GetLimits())
-	conn.Negotiated(daemon.Negotiated{Client: d.id, PeerMinor: answer.GetVersion().GetMinor(), OwnMinor: daemon.OwnMinor,
+	conn.Negotiated(daemon.Negotiated{Client: d.id, PeerMinor: answer.GetVersion().GetMinor(), OwnMinor: archive.Minor,
 		Generation: d.generation, Limits: d.limits})
 	d.ctx, d.end = context.WithCancelCause(context.Background())
 	beat := r.GetLiveness().GetHeartbeatInterval().AsDuration()
@@ -121,7 +121,9 @@ func (d *Daemon) Close() {
 	d.group.Wait()
 }
 
-func version() *pb.ProtocolVersion { return &pb.ProtocolVersion{Major: 2, Minor: daemon.OwnMinor} }
+func version() *pb.ProtocolVersion {
+	return &pb.ProtocolVersion{Major: archive.Major, Minor: archive.Minor}
+}
 
 func (d *Daemon) envelope(correlation string) *pb.Envelope {
 	return &pb.Envelope{EnvelopeId: uuid.NewString(), Version: version(), SentAt: timestamppb.Now(), ClientId: d.id,

@@ -257,7 +257,7 @@ func (d *Daemon) evidence(def *pb.JobDefinition, c *pb.Command) *pb.StepEvidence
 		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Materialize{Materialize: &pb.MaterializeEvidence{
 			ProvenanceSha256: sum("provenance", def.GetJobId()), Methods: map[string]uint32{"RENAME": files}, FilesCreated: files}}}
 	case pb.JobStep_JOB_STEP_VERIFY:
-		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Verify{Verify: &pb.VerifyEvidence{Level: def.GetPolicies().GetVerifyLevel(), FilesChecked: files,
+		return &pb.StepEvidence{Evidence: &pb.StepEvidence_Verify{Verify: &pb.VerifyEvidence{FromDisk: true, Level: def.GetPolicies().GetVerifyLevel(), FilesChecked: files,
 			BytesRead: bytes, BackendConfirmed: true, ManifestSha256: x.GetVerify().GetManifestSha256(), ContentRevision: sum("copy", def.GetJobId()),
 			VerifiedAt: timestamppb.Now()}}}
 	case pb.JobStep_JOB_STEP_COMMIT:

@@ -24,7 +24,7 @@ func (b *Backend) FindResources(ctx context.Context, w backend.Wanted) (*backend
 	b.mu.Lock()
 	memo, corrections, links := b.memo, b.corrections, b.links
 	b.mu.Unlock()
-	out, fresh := &backend.Listing{Odd: map[string]bool{}}, map[string]summary{}
+	out, fresh := &backend.Listing{}, map[string]summary{}
 	for _, r := range ix.order {
 		if !r.isWanted(w) {
 			continue
@@ -44,7 +44,7 @@ func (b *Backend) FindResources(ctx context.Context, w backend.Wanted) (*backend
 			return nil, err
 		}
 		sum.message.LinksRevision = links.revisions[r.id] // only a listing of all can tell what has become of them
-		fresh[r.id], out.Odd[r.id], out.Resources = sum, sum.odd, append(out.Resources, sum.message)
+		fresh[r.id], out.Resources = sum, append(out.Resources, sum.message)
 	}
 	out.Former = b.remember(fresh, corrections, false)
 	return out, nil

@@ -329,7 +329,7 @@ func (b *Backend) ambiguous(t *torrentRef, ties []place) error {
 
 // ListResources implements backend.Backend.
 func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
-	out := &backend.Listing{Odd: map[string]bool{}}
+	out := &backend.Listing{}
 	b.mu.Lock()
 	memo, corrections := b.memo, b.corrections
 	b.mu.Unlock()
@@ -349,9 +349,6 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 		}
 		fresh[r.id], files[r.id] = sum, s.fileKeys()
 		owners.Add(r.id, files[r.id])
-		if sum.odd {
-			out.Odd[r.id] = true
-		}
 		out.Resources = append(out.Resources, sum.message)
 		return nil
 	})

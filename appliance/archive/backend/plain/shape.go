@@ -11,7 +11,6 @@ import (
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
-	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/pathrule"
 )
@@ -139,31 +138,6 @@ func (s *snapshot) specialNote() (note string) {
 		}
 	}
 	return note
-}
-
-// odd implements backend.Tree.Odd.
-func (s *snapshot) odd() error {
-	if s.m != nil {
-		return nil
-	}
-	for f := range s.entries() {
-		switch f.kind {
-		case archivepb.FileKind_FILE_KIND_DIRECTORY:
-			continue
-		case archivepb.FileKind_FILE_KIND_UNCARRIED:
-			return backend.Fail("UNSUPPORTED_FORMAT", "%s cannot be copied: %s", shown(f.path), f.extra().reason).With("path", shown(f.path))
-		}
-		if err := pathrule.Check(pathrule.Raw(f.path)); err != nil {
-			return err
-		}
-		if f.kind == archivepb.FileKind_FILE_KIND_SYMLINK && pathrule.CheckSymlink(f.path, f.extra().target) != nil {
-			return backend.Fail("PATH_UNSAFE", "the symbolic link %q leads out of its tree", shown(f.path)).With("path", shown(f.path))
-		}
-	}
-	if len(s.files) == 0 {
-		return backend.Fail("RESOURCE_INCOMPLETE", "the directory %q holds no files", s.res.name).With("path", shown(s.res.name))
-	}
-	return nil
 }
 
 // entriesDigest is entries_sha256. Whatever an entry says of a file moves its ctime when it changes.

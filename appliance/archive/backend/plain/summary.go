@@ -29,7 +29,6 @@ type summary struct {
 	revision string // of the tree as far as it is known
 
 	shape   string
-	odd     bool
 	digests []uint32 // of a folder, see digestPrefix
 	message *archivepb.ResourceSummary
 	former  *archivepb.ResourceSummary // of a plain tree: the last message with an identity, unless it was written to since
@@ -65,7 +64,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		m.AddedAt = timestamppb.New(r.torrent.files[0].stat.Mtime())
 	}
 	if r.stray { // without an identity the daemon would try to read it after every listing
-		m.Resource.Identity.TreeFingerprint, sum.odd = archive.StrayFingerprint(r.id), true
+		m.Resource.Identity.TreeFingerprint = archive.StrayFingerprint(r.id)
 	}
 	if trouble != nil {
 		sum.fail(trouble)
@@ -109,7 +108,6 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		m.Problem = cmp.Or(s.busyNote(), s.specialNote())
 	}
 	sum.shape, m.AttributesRevision = s.shapeAndAttributes()
-	sum.odd = s.odd() != nil
 	if sum.known {
 		m.ContentRevision = sum.revision
 		if s.m == nil {

@@ -163,7 +163,7 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 	if !s.recordedSince.IsZero() {
 		h.RecordedSince = timestamppb.New(s.recordedSince)
 	}
-	tree := &backend.Tree{Header: h, HoldsOthers: s.res.holdsOthers(), Location: b.location(s.res), Digest: s.digest, Odd: s.odd(),
+	tree := &backend.Tree{Header: h, HoldsOthers: s.res.holdsOthers(), Location: b.location(s.res), Digest: s.digest,
 		Files:  &fileList{s: s, list: s.files, revision: h.ContentRevision},
 		Others: &fileList{s: s, list: s.others, first: len(s.files), revision: h.ContentRevision}}
 	if s.m == nil {

@@ -97,9 +97,6 @@ func TestOddEntriesAreListed(t *testing.T) {
 			if r := l.Resources[1]; r.ContentRevision != tree.Header.ContentRevision || r.NotedCount != 1 || (r.UncarriedCount == 1) != (c.kind == "uncarried") {
 				t.Errorf("listed as %v", r)
 			}
-			if tree.Odd == nil || !l.Odd[treeID("main", "t")] {
-				t.Error("an older control would be told of it")
-			}
 		})
 	}
 }
@@ -127,7 +124,7 @@ func TestOddTopsAreListed(t *testing.T) {
 	for _, name := range []string{`\xff`, "c:d", "empty", "run"} {
 		tree := d.read(t, name)
 		id := tree.Header.Resource.Identity.TreeFingerprint
-		if seen[id] || tree.Odd == nil || entriesOf(t, tree)[name] == nil {
+		if seen[id] || entriesOf(t, tree)[name] == nil {
 			t.Errorf("%s: %v", name, tree)
 		}
 		seen[id] = true
@@ -149,7 +146,6 @@ func TestShapeCoversWhatTheRevisionLeavesOut(t *testing.T) {
 	rewrite(t, top+"/z", nil)
 	must(t, os.Symlink("a", top+"/l"))
 	last := d.read(t, "t")
-	must(t, last.Odd)
 	for name, change := range map[string]func(){
 		"file mode":      func() { must(t, syscall.Chmod(top+"/d/b", 0o4711)) },
 		"directory mode": func() { must(t, syscall.Chmod(top+"/d", 0o1777)) },
@@ -277,7 +273,7 @@ func TestLinksAndSpecialFilesAtTheTopAreTold(t *testing.T) {
 	for _, r := range l.Resources[1:] {
 		id, name := r.Resource.ResourceId, r.Resource.Identity.DisplayName
 		isLink := name == "link"
-		if strings.Contains(r.Problem, "fifo") == isLink || archive.IsLink(r) != isLink || !l.Odd[id] || !archive.Identified(r.Resource.Identity) {
+		if strings.Contains(r.Problem, "fifo") == isLink || archive.IsLink(r) != isLink || !archive.Identified(r.Resource.Identity) {
 			t.Errorf("listed as %v", r)
 		}
 		if _, err := d.ContentTree(t.Context(), id, backend.TreeOptions{}); (err == nil) != isLink || !isLink && backend.Detail(err).Message != r.Problem {

@@ -17,21 +17,20 @@ import (
 
 // Machine is a daemon as the queue sees it.
 type Machine struct {
-	No      int64
-	ID      uuid.UUID
-	Name    string
-	Remote  string // the address from which it last connected
-	Online  bool   // and its disk is mounted
-	Away    copies.Away
-	Barred  bool // two databases answer to its id
-	Limit   int
-	Working int // jobs that count against the limit, whoever started them
-	Filling int // jobs that wait for space here, and count only against further jobs that write here
-	Open    int // all jobs that have not ended
-	Most    int // open jobs that it can have; 0: not known
-	// Unchecked: it is too old to check a source before it evicts it.
-	Unchecked bool
-	JoinedAt  time.Time
+	No       int64
+	ID       uuid.UUID
+	Name     string
+	Remote   string // the address from which it last connected
+	Online   bool   // and its disk is mounted
+	Away     copies.Away
+	Barred   bool // two databases answer to its id
+	Limit    int
+	Working  int // jobs that count against the limit, whoever started them
+	Filling  int // jobs that wait for space here, and count only against further jobs that write here
+	Open     int // all jobs that have not ended
+	Most     int // open jobs that it can have; 0: not known
+	JoinedAt time.Time
+	Mismatch string // as in archive.Link
 }
 
 // board is all that decides whether an item may start, at one moment.

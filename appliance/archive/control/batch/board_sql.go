@@ -27,18 +27,18 @@ func Machines(tx store.Reader) (map[int64]*Machine, error) {
 	all := map[int64]*Machine{}
 	return all, store.Each(tx, func(row *store.Row) error {
 		var raw []byte
+		var minor uint32
 		m, limits := &Machine{}, &pb.Limits{}
-		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Remote, &m.Online, &m.Barred, &raw, &m.Limit, &m.Unchecked, &m.JoinedAt); err != nil {
+		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Remote, &m.Online, &m.Barred, &raw, &m.Limit, &minor, &m.JoinedAt); err != nil {
 			return err
 		}
 		_, err := archive.ReadStored(raw, limits)
-		m.Away = away[m.No]
+		m.Away, m.Mismatch = away[m.No], archive.Mismatch(m.Name, minor, archive.Minor)
 		m.Online = m.Online && !m.Away.Disk
 		m.Most, all[m.No] = int(limits.GetMaxActiveCursors()), m
 		return err
-	}, `SELECT d.daemon_no, d.id, d.name, d.remote, d.online, d.paused, d.limits, coalesce(l.jobs, ?),
-		NOT EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name = ?), d.created_at
-		FROM daemons d LEFT JOIN archive_limits l USING (daemon_no) WHERE d.forgotten_at IS NULL`, DefaultLimit, archive.CapSourceCheck)
+	}, `SELECT d.daemon_no, d.id, d.name, d.remote, d.online, d.paused, d.limits, coalesce(l.jobs, ?), d.minor, d.created_at
+		FROM daemons d LEFT JOIN archive_limits l USING (daemon_no) WHERE d.forgotten_at IS NULL`, DefaultLimit)
 }
 
 // selectBoard leaves out the job exceptNo, which is being made.

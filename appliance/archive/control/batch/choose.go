@@ -12,7 +12,6 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/kit/loop"
 	"signalbox/store"
 )
@@ -112,29 +111,22 @@ func (p *previewer) gaps(tx store.Reader, listed []*pb.ResourceSummary) (list []
 	if err != nil {
 		return nil, err
 	}
-	can, err := registry.DaemonCapabilities(tx, p.source.No)
-	if err != nil {
-		return nil, err
-	}
-	for _, text := range s.Gaps(p.source.Name, slices.Contains(can, archive.CapUnhashed), u, listed) {
+	for _, text := range s.Gaps(p.source.Name, u, listed) {
 		list = append(list, Remark{Text: text})
 	}
 	return list, nil
 }
 
-// Gaps says what a daemon may have that is meant by the selection and cannot be chosen; tells is whether it has
-// archive.CapUnhashed. A line of names is never passed over in silence, and content without a torrent has no labels.
-func (s Selection) Gaps(daemon string, tells bool, u inventory.Unhashed, listed []*pb.ResourceSummary) (gaps []string) {
+// Gaps says what a daemon may have that is meant by the selection and cannot be chosen. A line of names is never passed over in
+// silence, and content without a torrent has no labels.
+func (s Selection) Gaps(daemon string, u inventory.Unhashed, listed []*pb.ResourceSummary) (gaps []string) {
 	if len(s.Names) > 0 {
 		return nil
 	}
 	switch {
 	case len(s.Trackers) > 0 && !slices.ContainsFunc(listed, func(r *pb.ResourceSummary) bool { return len(r.GetTrackers()) > 0 }):
-		gaps = append(gaps, fmt.Sprintf("daemon %s reports no trackers: it has no torrent with one, or must be upgraded", daemon))
+		gaps = append(gaps, fmt.Sprintf("daemon %s reports no trackers: it has no torrent with one", daemon))
 	case len(s.Labels)+len(s.Categories)+len(s.Trackers) > 0:
-	case !tells:
-		gaps = append(gaps, fmt.Sprintf("daemon %s is too old to report content that it has not hashed yet, which is left out; upgrade it",
-			daemon))
 	case u.Others > 0:
 		gaps = append(gaps, fmt.Sprintf("daemon %s has %d more resources to hash than it could name; they are left out until it has", daemon, u.Others))
 	}
@@ -171,7 +163,7 @@ func unlisted(s Selection, chosen []choice) (names []string) {
 }
 
 // awaitReading asks for each name, which a daemon answers with BUSY for as long as it reads content of that name. It
-// is for older daemons, and for what a list had no room to name.
+// is for what a list had no room to name.
 func (p *previewer) awaitReading(ctx context.Context, names []string, until time.Time) error {
 	for n, misses := 0, 0; len(names) > 0 && misses < maxMisses && p.o.Clock.Now().Before(until); {
 		var failed *inventory.QueryError

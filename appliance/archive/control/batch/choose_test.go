@@ -22,14 +22,13 @@ func TestEveryGapOfAPreviewIsAnnounced(t *testing.T) {
 			}
 		}
 	}
-	warned(r.preview("nas", "attic", nil), "nas is too old to report")
+	warned(r.preview("nas", "attic", nil))
 
 	// Too much to wait for; alpha has been listed since.
 	leftOut, err := archive.Stored(&pb.Unhashed{Count: 5, Resources: []*pb.UnhashedResource{
 		{ResourceId: "tree:1", Name: "huge", ContentRootId: "media", LogicalBytes: 1 << 40},
 		{ResourceId: r.resources[0].GetResource().GetResourceId(), Name: "alpha", ContentRootId: "media"}}})
 	r.must(err)
-	r.exec(`INSERT INTO daemon_capabilities VALUES (1, ?)`, archive.CapUnhashed)
 	r.exec(`INSERT INTO daemon_views VALUES (1, ?, x'', 1, 1, 1, 1, ?)`, int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES), leftOut)
 	r.resources = append(r.resources, resource("", "", "elsewhere"))
 	id := r.preview("nas", "attic", nil)

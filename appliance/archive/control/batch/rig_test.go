@@ -3,6 +3,7 @@ package batch
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -51,7 +52,7 @@ func newRig(t *testing.T, names []string) *rig {
 	for i, name := range []string{"nas", "attic", "cellar"} {
 		r.ids[name] = uuid.New()
 		r.exec(`INSERT INTO daemons (id, name, role, software, major, minor, negotiated_minor, limits, generation, generation_used, instance_id, state_epoch,
-			epoch_since, first_epoch, online, registered_at, last_seen_at, created_at) VALUES (?1, ?2, 3, '', 2, 0, 0, x'', 1, 1, ?1, ?1, 0, ?1, 1, 0, 0, 0)`, r.ids[name], name)
+			epoch_since, first_epoch, online, registered_at, last_seen_at, created_at) VALUES (?1, ?2, 3, '', 2, `+strconv.Itoa(archive.Minor)+`, 0, x'', 1, 1, ?1, ?1, 0, ?1, 1, 0, 0, 0)`, r.ids[name], name)
 		for to := range int64(3) {
 			r.routes = append(r.routes, route.View{Verdict: route.Verdict{Ready: true}, Route: route.Route{ID: uuid.New(), Name: "from-" + name,
 				Source: route.Daemon{Ref: archive.DaemonRef{No: int64(i) + 1}}, Target: route.Daemon{Ref: archive.DaemonRef{No: to + 1}}}})

@@ -132,7 +132,7 @@ func (r *rig) UnknownAck() {
 // register registers the rig's daemon once more.
 func (r *rig) register() archive.Link {
 	r.t.Helper()
-	reg, refusal := r.reg.Register(ctx, registry.Request{Register: &pb.RegisterRequest{ProtocolVersion: &pb.ProtocolVersion{Major: 2},
+	reg, refusal := r.reg.Register(ctx, registry.Request{Register: &pb.RegisterRequest{ProtocolVersion: &pb.ProtocolVersion{Major: 2, Minor: archive.Minor},
 		ClientId: r.peerID.String(), ClientName: "nas", Role: pb.ClientRole_CLIENT_ROLE_SOURCE, StateEpoch: r.peerEpoch.String(),
 		ConnectionInstanceId: uuid.NewString()}}, token)
 	if refusal != nil {

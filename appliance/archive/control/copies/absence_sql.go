@@ -59,8 +59,7 @@ func selectFormerSources(tx store.Reader, a *absence) ([]place, error) {
 }
 
 // tracingDaemons are those that can be asked about their disks now.
-const tracingDaemons = `FROM daemons d WHERE online = 1 AND forgotten_at IS NULL
-	AND EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name = '` + archive.CapTrace + `')`
+const tracingDaemons = `FROM daemons d WHERE online = 1 AND forgotten_at IS NULL`
 
 // selectDue takes them in random order, so that a limit starves none.
 func selectDue(tx store.Reader, daemon uuid.UUID, when due, limit int) ([]*absence, error) {

@@ -94,6 +94,7 @@ func TestWhatAnAbsenceIs(t *testing.T) {
 func TestACommittedCopyIsScrubbedBeforeItIsListed(t *testing.T) {
 	r := newRig(t)
 	r.hold(1)
+	r.secondGoesOffline()
 	key := KeyOf(r.ref(0, 0).Identity)
 	r.read(0, key, time.Now(), 2, 100)
 	r.write(func(tx *store.Tx) error {

@@ -200,13 +200,6 @@ func (s *Service) rejudge(tx *store.Tx, a *absence, see sighting) error {
 			return err
 		}
 	}
-	able, err := hasCapability(tx, a.daemonNo, archive.CapTrace)
-	if err != nil {
-		return err
-	}
-	if !able { // it may have been rolled back since it sent the footprint
-		a.was.Footprint = nil
-	}
 	state, due := a.judge(see)
 	if a.was.GetFootprint() == nil {
 		due = notDue

@@ -113,9 +113,5 @@ func (s *Service) toAccept(tx store.Reader, key string, daemon uuid.UUID) (*Copy
 	case !x.Online:
 		return nil, fault.New(fault.Unavailable, "daemon %s is offline", x.Daemon)
 	}
-	able, err := hasCapability(tx, x.DaemonNo, archive.CapAccept)
-	if err == nil && !able {
-		err = fault.New(fault.Conflict, "daemon %s does not announce %s; upgrade it, or give the files a new mtime and scrub again", x.Daemon, archive.CapAccept)
-	}
-	return x, err
+	return x, nil
 }

@@ -152,9 +152,6 @@ func (s *Service) orderAgain(tx *store.Tx, d archive.DaemonRef, ids []string, ma
 	if len(ids) == 0 {
 		return nil
 	}
-	if able, err := hasCapability(tx, d.No, archive.CapScrub); err != nil || !able {
-		return err
-	}
 	for some := range slices.Chunk(ids, perCommand) {
 		if err := s.order(tx, d, some, mark == restoredScrubOrdered); err != nil {
 			return err

@@ -38,7 +38,7 @@ func TestWhatEndsAReading(t *testing.T) {
 		since   Change
 		orders  int
 	}{
-		"an older daemon":             {after, &pb.ResourceSummary{}, Safe, "", 0},
+		"no read state":               {after, &pb.ResourceSummary{}, Safe, "", 0},
 		"no record, written before":   {after, &pb.ResourceSummary{NewestMtime: timestamppb.New(before)}, Safe, "", 0},
 		"no record, written after":    {after, &pb.ResourceSummary{NewestMtime: timestamppb.New(after)}, Unread, Changed, 1},
 		"as read, by a clock ahead":   {after, &pb.ResourceSummary{ReadState: stateAsRead, NewestMtime: timestamppb.New(after)}, Safe, "", 0},

@@ -100,7 +100,6 @@ type Copy struct {
 	Daemon     string
 	Online     bool // and its disk is mounted
 	Away       Away
-	CanScrub   bool
 	ResourceID string
 	Summary    *pb.ResourceSummary
 	SeenAt     time.Time // when the daemon told the summary

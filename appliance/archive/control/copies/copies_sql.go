@@ -15,17 +15,14 @@ func selectMachines(tx store.Reader) ([]*Machine, error) {
 	list, err := store.All(tx, func(row *store.Row) (*Machine, error) {
 		m := &Machine{hardware: &pb.Hardware{}, free: map[string]*uint64{}, roots: map[string]*pb.StorageEntry{}}
 		var hardware []byte
-		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Online, &m.CanScrub, &m.ChecksFiles, &m.ListedAt, &hardware, &m.joinedAt); err != nil {
+		if err := row.Scan(&m.No, &m.ID, &m.Name, &m.Online, &m.ListedAt, &hardware, &m.joinedAt); err != nil {
 			return nil, err
 		}
 		_, err := archive.ReadStored(hardware, m.hardware)
 		return m, err
-	}, `SELECT d.daemon_no, d.id, d.name, d.online,
-			EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name = ?),
-			EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name = ?), v.committed_at, h.hardware, d.created_at
+	}, `SELECT d.daemon_no, d.id, d.name, d.online, v.committed_at, h.hardware, d.created_at
 		FROM daemons d LEFT JOIN daemon_views v ON v.daemon_no = d.daemon_no AND v.scope = ? LEFT JOIN daemon_hardware h ON h.daemon_no = d.daemon_no
-		WHERE d.forgotten_at IS NULL ORDER BY d.name, d.daemon_no`, archive.CapScrub, archive.CapReadState,
-		int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES))
+		WHERE d.forgotten_at IS NULL ORDER BY d.name, d.daemon_no`, int32(pb.InventoryScope_INVENTORY_SCOPE_RESOURCES))
 	if err != nil {
 		return nil, err
 	}

@@ -102,7 +102,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// rig is a service with two daemons, of which the second is too old to scrub.
+// rig is a service with two daemons.
 type rig struct {
 	*Service
 	t     testing.TB
@@ -120,7 +120,7 @@ func newRig(t testing.TB) *rig {
 		OnRot:   func(*store.Tx, archive.DaemonRef, *pb.CopyReport) error { r.rots++; return nil }})
 	commands.Handle(archive.ScrubCopies, r.Service)
 	r.write(func(tx *store.Tx) error {
-		for no, name := range []string{"attic", "old"} {
+		for no, name := range []string{"attic", "cellar"} {
 			r.links = append(r.links, archive.Link{Daemon: archive.DaemonRef{No: int64(no + 1), ID: uuid.New()}})
 			if err := exec(tx, `INSERT INTO daemons (id, name, role, software, major, minor, negotiated_minor, limits, generation, generation_used,
 				instance_id, state_epoch, epoch_since, first_epoch, online, registered_at, last_seen_at, created_at)
@@ -133,7 +133,7 @@ func newRig(t testing.TB) *rig {
 				return err
 			}
 		}
-		return exec(tx, `INSERT INTO daemon_capabilities VALUES (1, ?)`, archive.CapScrub)
+		return nil
 	})
 	return r
 }
@@ -163,6 +163,10 @@ func (r *rig) hold(n int) {
 		}
 		return nil
 	})
+}
+
+func (r *rig) secondGoesOffline() {
+	r.write(func(tx *store.Tx) error { return exec(tx, `UPDATE daemons SET online = 0 WHERE daemon_no = 2`) })
 }
 
 func (r *rig) report(m *pb.CopyReport) {
@@ -270,12 +274,13 @@ func TestAClientsWordIsNoEvidence(t *testing.T) {
 func TestEverythingIsScrubbed(t *testing.T) {
 	r := newRig(t)
 	r.hold(perCommand + 1)
+	r.secondGoesOffline()
 	sweeps, err := r.ScrubAll(t.Context(), uuid.Nil, true)
 	if err != nil || len(sweeps) != 2 || sweeps[0].Copies != perCommand+1 || sweeps[0].Bytes != 100*(perCommand+1) || sweeps[1].Refusal == nil {
 		t.Fatalf("%+v, %v", sweeps, err)
 	}
-	if _, err := r.ScrubAll(t.Context(), r.links[1].Daemon.ID, true); !fault.Is(err, fault.Conflict) {
-		t.Errorf("of a daemon that is unable: %v", err)
+	if _, err := r.ScrubAll(t.Context(), r.links[1].Daemon.ID, true); !fault.Is(err, fault.Unavailable) {
+		t.Errorf("of a daemon that is offline: %v", err)
 	}
 	r.write(func(tx *store.Tx) error {
 		to, err := store.Column[int64](tx, `SELECT daemon_no FROM daemon_commands`)
@@ -284,22 +289,6 @@ func TestEverythingIsScrubbed(t *testing.T) {
 		}
 		return err
 	})
-}
-
-func TestOldDaemonsAreSaidToBeUnable(t *testing.T) {
-	r := newRig(t)
-	r.hold(1)
-	key := KeyOf(r.ref(0, 0).Identity)
-	if _, err := r.Scrub(t.Context(), key, r.links[1].Daemon.ID); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "old cannot scrub") {
-		t.Errorf("scrub: %v", err)
-	}
-	if ordered, err := r.Scrub(t.Context(), key, uuid.Nil); err != nil || len(ordered) != 1 {
-		t.Errorf("scrub of all: %v, %v", ordered, err)
-	}
-	r.report(&pb.CopyReport{Resource: r.ref(0, 0), RottenCount: 1})
-	if _, err := r.Mends(t.Context(), key, uuid.Nil, uuid.Nil); err == nil || !strings.Contains(err.Error(), "old cannot scrub") {
-		t.Errorf("mend: %v", err)
-	}
 }
 
 func TestCopiesWithoutARecordAreOrderedOnce(t *testing.T) {

@@ -19,12 +19,9 @@ type Machine struct {
 	ID       uuid.UUID
 	Name     string
 	Online   bool
-	CanScrub bool
-	// ChecksFiles: it notices files that were written since they were read.
-	ChecksFiles bool
-	ListedAt    time.Time          // when it last told all its resources; zero: never
-	Unhashed    inventory.Unhashed // only in a Page
-	Problem     string             // why its content could not be listed; only in a Page
+	ListedAt time.Time          // when it last told all its resources; zero: never
+	Unhashed inventory.Unhashed // only in a Page
+	Problem  string             // why its content could not be listed; only in a Page
 
 	Away Away
 
@@ -188,8 +185,8 @@ type arrival struct {
 func (r *row) copyAt(m *Machine, since time.Time, arriving map[arrival]bool) *Copy {
 	s := r.summary
 	x := &Copy{DaemonNo: m.No, DaemonID: m.ID, Daemon: m.Name, Online: m.Online && !m.Away.Disk, Away: m.Away,
-		CanScrub: m.CanScrub, ResourceID: s.GetResource().GetResourceId(),
-		Summary: s, SeenAt: r.seenAt, FreeBytes: m.free[s.GetContentRootId()], Damaged: int(r.report.GetRottenCount()), DamagedSince: r.rottenSince,
+		ResourceID: s.GetResource().GetResourceId(),
+		Summary:    s, SeenAt: r.seenAt, FreeBytes: m.free[s.GetContentRootId()], Damaged: int(r.report.GetRottenCount()), DamagedSince: r.rottenSince,
 		Report: r.report, identity: s.GetResource().GetIdentity(), hardware: m.hardware, origin: r.origin, linked: r.linked}
 	x.apartFrom = m.apartFrom[s.GetContentRootId()]
 	if x.Damaged > 0 {

@@ -106,8 +106,6 @@ func (c *Content) toMend(daemon uuid.UUID) (*Copy, error) {
 			next += ", and `signalbox jobs refresh SOURCE RESOURCE TARGET` undoes edits of the copy at TARGET"
 		}
 		return nil, fault.New(fault.Conflict, "no corrupt file is known there, so there is nothing to repair; %s", next)
-	case !rotten.CanScrub:
-		return nil, Unable(rotten.Daemon)
 	}
 	return rotten, nil
 }
@@ -129,11 +127,7 @@ func sources(rotten *Copy, others []*Copy, from uuid.UUID) (list []Mend, err err
 		err = fault.New(fault.Conflict, "must be another daemon that has a copy").At("from")
 	}
 	for _, x := range others {
-		switch {
-		case x.DaemonNo == rotten.DaemonNo || from != uuid.Nil && x.DaemonID != from:
-		case !x.CanScrub:
-			err = Unable(x.Daemon)
-		default:
+		if x.DaemonNo != rotten.DaemonNo && (from == uuid.Nil || x.DaemonID == from) {
 			list = append(list, Mend{rotten, x})
 		}
 	}

@@ -103,14 +103,9 @@ func (s *Service) takeGone(tx *store.Tx, at place) error {
 	return s.outdate(tx, at)
 }
 
-// Unable is the refusal of a daemon without archive.CapScrub.
-func Unable(daemon string) error {
-	return fault.New(fault.Conflict, "daemon %s cannot scrub or repair: it does not announce %s; upgrade it", daemon, archive.CapScrub)
-}
-
-// Scrub has the copies of some content read back at once: those of one daemon, or for uuid.Nil of all that are able and
+// Scrub has the copies of some content read back at once: those of one daemon, or for uuid.Nil of all that are
 // online. It returns those copies as they were before. NotFound: no such content or copy;
-// Conflict: none is able; Unavailable: none is online.
+// Unavailable: none is online.
 func (s *Service) Scrub(ctx context.Context, key string, daemon uuid.UUID) (ordered []*Copy, err error) {
 	err = s.store.Update(ctx, "scrub", func(tx *store.Tx) error {
 		c, err := s.find(tx, key, 0)
@@ -128,8 +123,6 @@ func (s *Service) Scrub(ctx context.Context, key string, daemon uuid.UUID) (orde
 		for _, x := range all {
 			switch {
 			case daemon != uuid.Nil && x.DaemonID != daemon:
-			case !x.CanScrub:
-				refusal = Unable(x.Daemon)
 			case !x.Online:
 				refusal = fault.New(fault.Unavailable, "daemon %s is offline", x.Daemon)
 			case x.Summary != nil && x.Summary.GetContentRootId() == "":
@@ -166,7 +159,7 @@ func (s *Service) Verify(ctx context.Context, d archive.DaemonRef, resourceIDs [
 func (s *Service) hashingCopies(tx *store.Tx, c *Content) (list []*Copy, err error) {
 	for _, a := range c.Absent {
 		if m := a.Machine; a.State == Hashing && err == nil {
-			x := &Copy{DaemonNo: m.No, DaemonID: m.ID, Daemon: m.Name, Online: m.Online, CanScrub: m.CanScrub, ResourceID: a.ResourceID, SeenAt: a.Since}
+			x := &Copy{DaemonNo: m.No, DaemonID: m.ID, Daemon: m.Name, Online: m.Online, ResourceID: a.ResourceID, SeenAt: a.Since}
 			if x.Report, err = Report(tx, m.No, a.ResourceID); err == nil {
 				err = s.outdate(tx, place{m.No, a.ResourceID})
 			}
@@ -219,8 +212,6 @@ func (s *Service) ScrubAll(ctx context.Context, daemon uuid.UUID, atOnce bool) (
 			switch {
 			case daemon != uuid.Nil && m.ID != daemon:
 				continue
-			case !m.CanScrub:
-				sweep.Refusal = Unable(m.Name)
 			case !m.Online:
 				sweep.Refusal = fault.New(fault.Unavailable, "daemon %s is offline", m.Name)
 			default:
@@ -276,7 +267,7 @@ const grace = 24 * time.Hour
 func (s Settings) scrubAge() time.Duration { return s.Age - s.Age/10 }
 
 // OrderOverdue has the copies scrubbed that their daemons keep no record of: those that no job made, such as sources, and
-// committed ones whose daemons were older or lost their database. From then on the daemons do it. It returns how many.
+// committed ones that predate scrubs or whose daemons lost their database. From then on the daemons do it. It returns how many.
 func (s *Service) OrderOverdue(ctx context.Context) (n int, err error) {
 	var machines []*Machine
 	if err := s.store.View(ctx, func(tx store.Reader) (err error) {
@@ -285,7 +276,7 @@ func (s *Service) OrderOverdue(ctx context.Context) (n int, err error) {
 	}); err != nil || s.o.Settings.Age == 0 {
 		return 0, err
 	}
-	for _, m := range slices.DeleteFunc(machines, func(m *Machine) bool { return !m.Online || !m.CanScrub }) {
+	for _, m := range slices.DeleteFunc(machines, func(m *Machine) bool { return !m.Online }) {
 		var ids []string
 		err := s.store.Update(ctx, "scrub overdue copies", func(tx *store.Tx) (err error) {
 			due := tx.Now().Add(-s.o.Settings.scrubAge())
@@ -328,6 +319,4 @@ func (s *Service) CommandExhausted(tx *store.Tx, row command.Row) error {
 }
 
 // MaySend implements command.Handler.
-func (s *Service) MaySend(_ store.Reader, link archive.Link, _ command.Row) (bool, error) {
-	return link.Has(archive.CapScrub), nil
-}
+func (s *Service) MaySend(store.Reader, archive.Link, command.Row) (bool, error) { return true, nil }

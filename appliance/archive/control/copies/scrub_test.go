@@ -39,6 +39,7 @@ func TestSourcesAreScrubbedBeforeTheirProofExpires(t *testing.T) {
 		{name: "nobody relies on it"},
 	}
 	r.hold(len(cases))
+	r.secondGoesOffline()
 	ago := func(days int) time.Time { return time.Now().Add(-time.Duration(days) * day) }
 	run := func(query string, args ...any) {
 		t.Helper()

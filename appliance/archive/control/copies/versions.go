@@ -114,7 +114,7 @@ func (k *Keeper) ResourceID() string { return k.Summary.GetResource().GetResourc
 // Versions asks a keeper for the old versions at or below its path.
 func (s *Service) Versions(ctx context.Context, k *Keeper) (list []*pb.FileVersion, err error) {
 	if !k.KeepsVersions {
-		return nil, fault.New(fault.Conflict, "daemon %s is too old to list versions; upgrade it", k.Daemon.Name)
+		return nil, fault.New(fault.Conflict, "daemon %s has a torrent client, and keeps no versions", k.Daemon.Name)
 	}
 	result, err := s.askKeeper(ctx, k, &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_VERSIONS, Path: k.Path})
 	if err != nil {

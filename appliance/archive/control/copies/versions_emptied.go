@@ -15,7 +15,7 @@ func (s *Service) chooseOriginals(ctx context.Context, c *catalog, r *Restoratio
 	can := map[*Machine]bool{}
 	for _, m := range c.machines {
 		var err error
-		if can[m], err = s.can(ctx, m, archive.CapWholeDirectory); err != nil {
+		if can[m], err = s.can(ctx, m, archive.CapVersions); err != nil {
 			return err
 		}
 	}

@@ -45,7 +45,7 @@ func (s *Service) addLinks(ctx context.Context, c *catalog, r *Restoration, w Re
 	ids, best := bestKeepers(r, w.At)
 	for _, id := range ids {
 		k := best[id]
-		knows, err := s.can(ctx, k.Daemon, archive.CapWholeDirectory)
+		knows, err := s.can(ctx, k.Daemon, archive.CapVersions)
 		if err != nil {
 			return err
 		}
@@ -66,12 +66,12 @@ func (s *Service) addLinks(ctx context.Context, c *catalog, r *Restoration, w Re
 		if len(links) == 0 {
 			continue
 		}
-		canMake, err := s.can(ctx, r.To, archive.CapWholeDirectory)
+		canMake, err := s.can(ctx, r.To, archive.CapVersions)
 		if err != nil {
 			return err
 		}
 		if !canMake {
-			warn("do not come back, because its daemon is too old; upgrade it")
+			warn("do not come back, because its daemon has a torrent client")
 			continue
 		}
 		if len(links) > archive.MaxRootLinks {

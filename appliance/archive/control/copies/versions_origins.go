@@ -32,16 +32,12 @@ func (s *Service) can(ctx context.Context, m *Machine, capability string) (can b
 func (s *Service) askOrigins(ctx context.Context, machines []*Machine, silent map[int64]bool, at time.Time) (map[Location]*pb.FolderOrigin, error) {
 	all := map[Location]*pb.FolderOrigin{}
 	for _, m := range machines {
-		can, err := s.can(ctx, m, archive.CapOrigins)
-		if err != nil {
-			return nil, err
-		}
-		knowsRoots, err := s.can(ctx, m, archive.CapWholeDirectory)
+		can, err := s.can(ctx, m, archive.CapVersions)
 		if err != nil {
 			return nil, err
 		}
 		q := &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ORIGINS}
-		if knowsRoots && !at.IsZero() {
+		if !at.IsZero() {
 			q.AsOf = timestamppb.New(at)
 		}
 		if can && m.Online && !silent[m.No] {

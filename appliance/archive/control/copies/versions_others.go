@@ -22,8 +22,8 @@ type PresentFolder struct {
 // addOthers lists the folders that a restore may have to remove. One without a copy counts only in a directory that the backup was made
 // of: whatever else the destination has is none of its business.
 func (s *Service) addOthers(ctx context.Context, c *catalog, r *Restoration, fit []*Keeper, w RestoreWish) error {
-	if can, err := s.can(ctx, r.To, archive.CapTrash); err != nil || !can {
-		r.Warnings = append(r.Warnings, "daemon "+r.To.Name+" is too old to remove whole folders and loose files; upgrade it")
+	if can, err := s.can(ctx, r.To, archive.CapVersions); err != nil || !can {
+		r.Warnings = append(r.Warnings, "daemon "+r.To.Name+" has a torrent client, and removes no whole folders or loose files")
 		return err
 	}
 	restored, own := map[string]bool{}, map[string]bool{}

@@ -197,7 +197,7 @@ func (s *Service) planFolder(ctx context.Context, c *catalog, r *Restoration, fi
 	case !fit[0].Daemon.Online:
 		return fault.New(fault.Unavailable, "daemon %s, which has the copy, is offline", fit[0].Daemon.Name)
 	case !fit[0].KeepsVersions:
-		return fault.New(fault.Conflict, "daemon %s is too old to restore versions; upgrade it", fit[0].Daemon.Name)
+		return fault.New(fault.Conflict, "daemon %s has a torrent client, and keeps no versions", fit[0].Daemon.Name)
 	}
 	if err := s.addFolder(ctx, c, r, fit, w); err != nil {
 		return err

@@ -50,7 +50,7 @@ func (c *catalog) addRoots(r *Restoration, fit []*Keeper, w RestoreWish) {
 		case o.GetSourceRoot() == nil:
 			warn(stays + "the backup lacks those of the original")
 		case there.GetDirectory() == nil:
-			warn(stays + "its daemon is too old; upgrade it")
+			warn(stays + "its daemon has not reported them")
 		case !w.Beside && !isHome && c.holdsOthers(Location{r.To.No, id}, fit):
 			warn(stays + "it has other content too")
 		case !w.Beside && !p.GetSetsOwner() && p.GetUid() != there.GetDirectory().GetOwnership().GetUid():

@@ -13,7 +13,7 @@ func LinkQuery(q *pb.LinkRequest) *pb.InventoryQuery {
 	return &pb.InventoryQuery{Scope: pb.InventoryScope_INVENTORY_SCOPE_ORIGINS, Links: q}
 }
 
-// Links asks a daemon with archive.CapWholeDirectory to list or recall those of a root, and waits for them.
+// Links asks a daemon with archive.CapVersions to list or recall those of a root, and waits for them.
 func (i *Inventory) Links(ctx context.Context, daemon uuid.UUID, q *pb.LinkRequest, purpose pb.InventoryPurpose) (list []*pb.RootLink, err error) {
 	_, wait, err := i.Query(ctx, daemon, LinkQuery(q), purpose)
 	if err != nil {

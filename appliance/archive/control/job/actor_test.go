@@ -54,10 +54,10 @@ func (a *actor) register() {
 }
 
 func (a *actor) tryRegister() error {
-	req := &pb.RegisterRequest{ProtocolVersion: &pb.ProtocolVersion{Major: 2}, ClientId: a.id.String(), ClientName: a.name,
+	req := &pb.RegisterRequest{ProtocolVersion: &pb.ProtocolVersion{Major: 2, Minor: archive.Minor}, ClientId: a.id.String(), ClientName: a.name,
 		Role: pb.ClientRole_CLIENT_ROLE_SOURCE_AND_TARGET, ConnectionInstanceId: uuid.NewString(), StateEpoch: a.epoch.String(),
 		OfferedLimits: &pb.Limits{MaxEnvelopeBytes: 1 << 20, MaxChunkEntries: 500, MaxOutboundEnvelopes: 256, MaxOutboundBytes: 8 << 20,
-			MaxActiveCursors: 256}, Software: "test", LastGeneration: a.last, Capabilities: []string{archive.CapRestore, archive.CapSourceCheck}}
+			MaxActiveCursors: 256}, Software: "test", LastGeneration: a.last, Capabilities: []string{archive.CapRestore}}
 	for _, p := range a.jobs {
 		if !p.ended {
 			req.ActiveJobs = append(req.ActiveJobs, proto.CloneOf(p.cursor))
@@ -68,7 +68,7 @@ func (a *actor) tryRegister() error {
 	}
 	got, refusal := a.r.reg.Register(a.r.ctx(), registry.Request{Register: req, Remote: "test"}, []byte(token))
 	if refusal != nil {
-		return errors.New(refusal.Rejected(0).GetError().GetMessage())
+		return errors.New(refusal.Rejected().GetError().GetMessage())
 	}
 	a.link, a.reply, a.last = got.Link, got.Response, uint64(got.Link.Generation)
 	a.sending = a.r.queue.Connect(a.link, func() {})
@@ -340,7 +340,8 @@ func (a *actor) evidence(jobID uuid.UUID, step pb.JobStep) *pb.StepEvidence {
 	case pb.JobStep_JOB_STEP_MATERIALIZE:
 		e.Evidence = &pb.StepEvidence_Materialize{Materialize: &pb.MaterializeEvidence{ProvenanceSha256: hex64, FilesCreated: 3}}
 	case pb.JobStep_JOB_STEP_VERIFY:
-		e.Evidence = &pb.StepEvidence_Verify{Verify: &pb.VerifyEvidence{Level: pb.VerifyLevel_VERIFY_LEVEL_STANDARD, FilesChecked: 3, BytesRead: 100}}
+		e.Evidence = &pb.StepEvidence_Verify{Verify: &pb.VerifyEvidence{Level: pb.VerifyLevel_VERIFY_LEVEL_STANDARD, FilesChecked: 3, BytesRead: 100,
+			FromDisk: !a.r.cachedReads}}
 	case pb.JobStep_JOB_STEP_COMMIT:
 		e.Evidence = &pb.StepEvidence_Commit{Commit: &pb.CommitEvidence{CommitId: uuid.NewString(), JobId: jobID.String(), ClientId: a.id.String(),
 			Resource: &pb.ResourceRef{ClientId: a.id.String(), ResourceId: "film-copy", Identity: &pb.ResourceIdentity{

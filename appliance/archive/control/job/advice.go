@@ -100,6 +100,11 @@ func (jt *jobTx) adviceWait(d Detail) (term.Sentence, error) {
 	j := &jt.row
 	switch j.Wait {
 	case waitOffline:
+		for _, s := range d.Participants {
+			if !s.Peer.Online && s.Peer.mismatch() != "" {
+				return jt.does("Upgrade the older side: %s. The job then continues.", "daemons show", s.Peer.ID.String()), nil
+			}
+		}
 		if who := jt.daemonIn(stateUnknown); who != "" {
 			return jt.does("Start the daemon or repair its connection: %s. The job continues when it has registered.", "daemons show", who), nil
 		}

@@ -343,20 +343,8 @@ func (jt *jobTx) execute(a decide.Execute) error {
 			return err
 		}
 	}
-	if verify := step.GetVerify(); verify != nil {
-		if verify.TakesFromDisk, err = peerHas(jt.rtx, jt.row.TargetNo, archive.CapVerifyFromDisk); err != nil {
-			return err
-		}
-	}
-	if restore := step.GetRestore(); restore != nil {
-		if restore.TakesWarning, err = peerHas(jt.rtx, jt.row.SourceNo, archive.CapRestoreWarning); err != nil {
-			return err
-		}
-	}
-	if purge := step.GetPurge(); purge != nil && jt.row.Asked().AllowUnchecked {
-		if purge.AllowUnchecked, err = peerHas(jt.rtx, jt.row.SourceNo, archive.CapSourceCheck); err != nil {
-			return err
-		}
+	if purge := step.GetPurge(); purge != nil {
+		purge.AllowUnchecked = jt.row.Asked().AllowUnchecked
 	}
 	return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_ExecuteStep{ExecuteStep: step}})
 }

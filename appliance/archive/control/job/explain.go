@@ -153,6 +153,8 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		case isTerminal(j.State) && (s.Closed || !s.Assigned):
 		case isTerminal(j.State) && !s.Peer.Online:
 			x.say("Daemon %s does not know yet that the job has ended: it is notified when it registers.", s.Peer.Name)
+		case !s.Peer.Online && s.Peer.mismatch() != "":
+			x.sayAs(term.CodeOffline, "Daemon%s.", strings.TrimPrefix(s.Peer.mismatch(), "daemon"))
 		case !s.Peer.Online && !isTerminal(j.State):
 			x.sayAs(term.CodeOffline, "Daemon %s is offline, last seen %s.", s.Peer.Name, archive.TimePart(s.Peer.LastSeenAt, now))
 		}

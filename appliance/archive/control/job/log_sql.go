@@ -12,7 +12,7 @@ import (
 	"signalbox/store"
 )
 
-const peerColumns = `daemon_no, id, name, generation, online, paused, limits, negotiated_minor, registered_at, last_seen_at,
+const peerColumns = `daemon_no, id, name, generation, online, paused, limits, minor, registered_at, last_seen_at,
 	generation_used, clock_skew_ms`
 
 func scanPeer(row *store.Row) (p Peer, err error) {

@@ -231,7 +231,7 @@ func (jt *jobTx) mayRestore() error {
 	if err := jt.view.MayRestore(); err != nil || jt.view.SourceRestores {
 		return err
 	}
-	return fault.New(fault.Conflict, "daemon %s does not offer %s: upgrade it, and ask again once it has connected",
+	return fault.New(fault.Conflict, "daemon %s does not offer %s: give it the role of a source again",
 		jt.peers[jt.row.SourceNo].Name, archive.CapRestore)
 }
 

@@ -101,9 +101,6 @@ func (jt *jobTx) targetChecked(found *pb.ErrorDetail, revision string) error {
 	case reread, found == nil && outdated:
 		ev.Reread = true
 	case found == nil:
-		if held, err := jt.holdUnchecked(); held || err != nil {
-			return err
-		}
 		if err := jt.entry(EntryKept, jt.row.TargetNo, 0, map[string]any{"content_revision": revision}); err != nil {
 			return err
 		}

@@ -3,7 +3,6 @@ package job
 import (
 	"fmt"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
 
@@ -12,12 +11,8 @@ func predatesDiskReads(e *pb.VerifyEvidence) bool {
 	return e != nil && !e.GetFromDisk() && e.GetCacheWarning() == ""
 }
 
-// verifyOutdated reports such evidence from a target that has been upgraded since. It justifies no removal, however young it is.
+// verifyOutdated reports such evidence. It justifies no removal, however young it is.
 func (jt *jobTx) verifyOutdated() (bool, error) {
-	upgraded, err := peerHas(jt.rtx, jt.row.TargetNo, archive.CapVerifyFromDisk)
-	if err != nil || !upgraded {
-		return false, err
-	}
 	proofs, err := jt.proofs()
 	return predatesDiskReads(proofs[pb.JobStep_JOB_STEP_VERIFY].evidence.GetVerify()), err
 }

@@ -38,23 +38,24 @@ const token = "a token of this test that is long enough"
 // rig is control without sockets: a real database, registry and queue, and a job engine whose background work the test
 // runs by hand (run).
 type rig struct {
-	t      testing.TB
-	db     *store.DB
-	clk    *clock.Fake
-	hub    *wake.Hub
-	reg    *registry.Registry
-	queue  *command.Queue
-	eng    *job.Engine
-	before storetest.Failpoint
-	after  storetest.Failpoint
-	seen   *counts
-	checks *preflight
-	stor   *storage
-	routes *routes
-	routeN int64
-	epoch  uuid.UUID
-	nas    *actor // source
-	vault  *actor // target
+	cachedReads bool // VERIFY gives the evidence of release 0.4.0
+	t           testing.TB
+	db          *store.DB
+	clk         *clock.Fake
+	hub         *wake.Hub
+	reg         *registry.Registry
+	queue       *command.Queue
+	eng         *job.Engine
+	before      storetest.Failpoint
+	after       storetest.Failpoint
+	seen        *counts
+	checks      *preflight
+	stor        *storage
+	routes      *routes
+	routeN      int64
+	epoch       uuid.UUID
+	nas         *actor // source
+	vault       *actor // target
 
 	originHold job.Hold // what the batch or policy of every job answers
 }

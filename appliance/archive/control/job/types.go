@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/decide"
 )
@@ -99,12 +100,14 @@ type Peer struct {
 	Online         bool
 	Paused         bool
 	Limits         []byte // pb.Limits as negotiated last
-	Minor          uint32
+	Minor          uint32 // advertised
 	RegisteredAt   time.Time
 	LastSeenAt     time.Time
 	GenerationUsed int64
 	ClockSkewMS    int64 // how far its clock is ahead; for explanations alone
 }
+
+func (p Peer) mismatch() string { return archive.Mismatch(p.Name, p.Minor, archive.Minor) }
 
 // Stored is one row of events.
 type Stored struct {

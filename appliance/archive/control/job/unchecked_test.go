@@ -1,7 +1,6 @@
 package job_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -19,33 +18,6 @@ func (r *rig) resumes(id uuid.UUID) {
 	r.nas.reconciles(resume)
 	r.vault.reconciles(resume)
 	r.proves(id)
-}
-
-// An evict from before the upgrade has no consent, and its daemon may not be upgraded yet when the retention ends.
-func TestPurgeAtAnOlderDaemonNeedsConfirmation(t *testing.T) {
-	t.Parallel()
-	for _, upgraded := range []bool{false, true} {
-		r := newRig(t)
-		id := r.released(time.Hour)
-		r.exec(`DELETE FROM daemon_capabilities WHERE name = '` + archive.CapSourceCheck + `'`)
-		r.pass(time.Hour)
-		if x := r.in(id, manual).Explanation; !strings.Contains(strings.Join(x.Sentences, " "), "daemon nas is too old to check") {
-			t.Fatalf("%+v", x)
-		}
-		r.nas.reconciles(hold)
-		r.vault.reconciles(hold)
-		if upgraded {
-			r.nas.register()
-		}
-		r.resumes(id)
-		// An older daemon does not know the field, and one that was upgraded is to check.
-		if purge := r.nas.one(archive.ExecuteStep).GetExecuteStep().GetPurge(); purge == nil || purge.GetAllowUnchecked() {
-			t.Errorf("upgraded %v: %v", upgraded, purge)
-		}
-		if confirmed := r.show(id).Asked().AllowUnchecked; confirmed == upgraded {
-			t.Errorf("upgraded %v, confirmed %v", upgraded, confirmed)
-		}
-	}
 }
 
 func TestResumeConfirmsOnlyWhatTheDaemonAsked(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/decide"
 	"signalbox/appliance/kit/fault"
@@ -94,13 +93,6 @@ func (jt *jobTx) undoRequest() (r Request, err error) {
 		return r, err
 	}
 	target := jt.peers[jt.row.TargetNo]
-	able, err := peerHas(jt.rtx, target.No, archive.CapUndoRefresh)
-	if err != nil {
-		return r, err
-	}
-	if !able {
-		return r, fault.New(fault.Conflict, "daemon %s is too old to undo a refresh: upgrade it, and ask again once it has connected", target.Name)
-	}
 	resource := jt.def.GetTree().GetRefresh().GetResourceId()
 	// Waiting would not do: a running refresh is missing from the list below, and an eviction would purge its trash first.
 	holder, err := selectHolder(jt.rtx, Reservation{DaemonNo: target.No, Kind: reserveResource, Name: resource})

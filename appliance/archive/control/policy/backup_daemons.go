@@ -15,15 +15,18 @@ func (j *backupJudge) hasDestinationStopped() bool {
 	return !j.target.Online && !j.target.Away.Disk && j.isOnline(j.p.Rule.Backup.To.Machine)
 }
 
-// refusedEnd reports a daemon that runs, and that the server turns away. Unlike one that is off, it never comes back by itself.
+// refusedEnd reports a daemon that the server turns away, or that has another version. Unlike one that is off, it never comes back by itself.
 func (s *Service) refusedEnd(b *Backup, source, target *batch.Machine) finding {
-	if s.o.RefusalOf == nil {
-		return finding{}
-	}
 	for _, end := range []struct {
 		dir    archive.Directory
 		daemon *batch.Machine
 	}{{b.To, target}, {b.From, source}} {
+		if !end.daemon.Online && end.daemon.Mismatch != "" {
+			return atRisk("signalbox daemons show "+end.daemon.Name, "%s", end.daemon.Mismatch)
+		}
+		if s.o.RefusalOf == nil {
+			continue
+		}
 		switch r := s.o.RefusalOf(archive.DaemonRef{No: end.daemon.No, ID: end.daemon.ID}); r.Cause {
 		case "":
 		case refusal.CauseToken:

@@ -14,7 +14,7 @@ const verifyAgain = 6 * time.Hour
 
 // isUnverified reports a copy that no job has made and nothing has read back, such as one by rsync or from an earlier server.
 func isUnverified(x *copies.Copy) bool {
-	return x != nil && x.ReadAt.IsZero() && x.Sound() && x.CanScrub
+	return x != nil && x.ReadAt.IsZero() && x.Sound()
 }
 
 // verifyAdopted has the destination of a backup read such copies back, since the backup is not safe before that.

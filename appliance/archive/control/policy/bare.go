@@ -37,7 +37,7 @@ func isBare(c *copies.Content) bool {
 func (pl *planner) bareObstacle(source *copies.Copy, target *batch.Machine) string {
 	name := inventory.NameOf(source.Summary)
 	if !pl.can(target.No, archive.CapBare) {
-		return fmt.Sprintf("daemon %s is too old for links and empty directories, or has a torrent client", target.Name)
+		return fmt.Sprintf("daemon %s has a torrent client, and takes no links or empty directories", target.Name)
 	}
 	at := pl.destination(pl.p, source.Location(), target)
 	if at.Path == "" {

@@ -99,10 +99,6 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	if o, waits := pl.awaitGroup(source); waits {
 		return o
 	}
-	if pl.machines[source.DaemonNo].Unchecked {
-		return problemf("the source is not evicted: daemon %s is too old to check that its files are still those that were copied; upgrade it, "+
-			"or evict by hand", source.Daemon)
-	}
 	if pl.purgedTorrents[spotOf(source)] {
 		return waitf("it was added again after its eviction, so the source stays until you evict it %s", term.ByEviction)
 	}

@@ -2,11 +2,9 @@ package policy
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
@@ -80,7 +78,7 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		for no := range w.machines {
 			can, err := registry.DaemonCapabilities(tx, no)
 			w.capabilities[no] = can
-			if err == nil && slices.Contains(can, archive.CapUnhashed) {
+			if err == nil {
 				w.unhashed[no], err = inventory.SelectUnhashed(tx, no)
 			}
 			if err != nil {

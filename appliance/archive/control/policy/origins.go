@@ -67,11 +67,8 @@ func (s *Service) recordOrigins(ctx context.Context, w *world) (next time.Time) 
 				roots: map[rootPair]*pb.RootOrigin{}, links: map[rootPair]recordedLinks{}}
 		}
 		recorded := s.origins[no]
-		var roots []rootNews
-		if w.can(no, archive.CapWholeDirectory) {
-			roots = slices.DeleteFunc(w.sourceRoots(all), func(n rootNews) bool { return !n.isListed })
-			next = batch.Earlier(next, s.recordLinks(ctx, w, w.machines[no], all, recorded.links))
-		}
+		roots := slices.DeleteFunc(w.sourceRoots(all), func(n rootNews) bool { return !n.isListed })
+		next = batch.Earlier(next, s.recordLinks(ctx, w, w.machines[no], all, recorded.links))
 		// A root cannot wait for the end of the jobs: their previews measure it anew.
 		rootsAreDue := slices.ContainsFunc(roots, func(n rootNews) bool { return !recorded.hasRoot(n) })
 		news := slices.Clone(all)
@@ -203,7 +200,7 @@ func (w *world) findOrigins() map[int64][]originNews {
 	}
 	for at := range w.folders.byCopy {
 		x := w.folders.byID[at].Copy
-		if x == nil || !x.Online || x.Away.Disk || !w.can(x.DaemonNo, archive.CapOrigins) || w.claims.Mixed[x.Location()] != "" {
+		if x == nil || !x.Online || x.Away.Disk || !w.can(x.DaemonNo, archive.CapVersions) || w.claims.Mixed[x.Location()] != "" {
 			continue
 		}
 		original, r := w.originalOf(x.Location())
@@ -214,10 +211,8 @@ func (w *world) findOrigins() map[int64][]originNews {
 			rootPath: w.rootAt(original).GetPath(), mark: w.rootAt(x.Location()).GetRootMark()}}
 		source := w.folders.byID[spot{r.DaemonNo, r.ResourceID}]
 		n.present = source.Copy != nil
-		if w.can(x.DaemonNo, archive.CapWholeDirectory) {
-			n.sourceMark = w.rootAt(original).GetRootMark()
-		}
-		if n.present && leftNothing(r) && w.can(x.DaemonNo, archive.CapWholeDirectory) {
+		n.sourceMark = w.rootAt(original).GetRootMark()
+		if n.present && leftNothing(r) {
 			if !source.Copy.Online || !w.isEmptied(r, source) { // the last record stays
 				continue
 			}

@@ -27,8 +27,6 @@ func (w *world) progressOf(n *originNews, fates sourceFates) progress {
 	r := n.comparison
 	of := sourceResource{r.PolicyNo, r.ResourceID}
 	switch {
-	case !w.can(n.copy.DaemonNo, archive.CapWholeDirectory):
-		return progressUnknown
 	case len(w.awaitingApproval(of)) > 0:
 		return progressHeld
 	case n.gone, n.emptiedAs != "", n.present && r.Lacking()+r.Deleted.Count == 0:
@@ -70,7 +68,7 @@ func (w *world) missingOriginals(p *Policy) (list []originNews) {
 	j := w.judge(p, Plan{})
 	isListed := !j.listed[j.source.No].IsZero() && j.unhashed[j.source.No].Others == 0
 	if !isListed || !j.source.Online || j.source.Away.Disk || !j.target.Online || j.target.Away.Disk ||
-		!j.can(j.target.No, archive.CapWholeDirectory) || j.lacksMostOfBackup() {
+		!j.can(j.target.No, archive.CapVersions) || j.lacksMostOfBackup() {
 		return nil
 	}
 	for at, m := range j.folders.byID {

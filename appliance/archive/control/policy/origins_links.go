@@ -49,7 +49,7 @@ func (w *world) linkNews(target *batch.Machine, origins []originNews) map[rootPa
 	all, policies := map[rootPair]*linkNews{}, map[rootPair]map[int64]bool{}
 	for _, n := range origins {
 		pair, no := n.rootPair(), n.original.DaemonNo
-		if n.comparison == nil || !w.machines[no].Online || !w.can(no, archive.CapWholeDirectory) || w.unhashed[no].Count() > 0 {
+		if n.comparison == nil || !w.machines[no].Online || !w.can(no, archive.CapVersions) || w.unhashed[no].Count() > 0 {
 			continue
 		}
 		if all[pair] == nil {

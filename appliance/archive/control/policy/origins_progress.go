@@ -75,9 +75,6 @@ type recordGap struct {
 
 // originsOf are the origins of a policy's copies at a target.
 func (w *world) originsOf(p *Policy, target *batch.Machine) []originNews {
-	if !w.can(target.No, archive.CapWholeDirectory) {
-		return nil
-	}
 	return slices.DeleteFunc(slices.Clone(w.origins()[target.No]), func(n originNews) bool {
 		return n.comparison == nil || n.comparison.PolicyNo != p.No
 	})

@@ -258,8 +258,7 @@ func (pl *planner) notes(covered int) term.Sentences {
 				listed = append(listed, x.Summary)
 			}
 		}
-		u, tells := pl.unhashed[source.No]
-		notes.Add(r.chosen().Gaps(source.Name, tells, u, listed)...)
+		notes.Add(r.chosen().Gaps(source.Name, pl.unhashed[source.No], listed)...)
 	}
 	notes = append(notes, pl.groupNotes()...)
 	if n := len(r.On) + len(pl.others); r.GiveUp != nil && n < r.Copies {
@@ -462,7 +461,7 @@ func (pl *planner) nothingSound(c *copies.Content) outcome {
 		case x.Downloading() && !pl.evicted(pl.p, c):
 			return downloading(x)
 		case s.GetPartialSelection() && s.GetSelection() == nil && s.GetCompletedSelectedBytes() == s.GetSelectedBytes():
-			return problemf("only some files are selected at %s, and its daemon does not report which; upgrade it, or copy them with "+
+			return problemf("only some files are selected at %s, too scattered for its daemon to report which; copy them with "+
 				"`signalbox jobs transfer SOURCE RESOURCE TARGET`", x.Daemon)
 		}
 	}

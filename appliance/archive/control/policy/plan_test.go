@@ -195,7 +195,6 @@ func TestPlan(t *testing.T) {
 		{"another policy's number", func(s *scene) { s.ripe(); s.policy(Rule{Source: idOf(box), Copies: 3}).Enabled = false }, Unmet, "-", "p2 keeps 3 copies, and 2 would stay"},
 		{"another policy's place", func(s *scene) { s.ripe(); s.policy(Rule{Source: idOf(attic), Copies: 1, On: at(box)}) }, Unmet, "-", "p2 requires a copy at box"},
 		{"another policy's copy first", func(s *scene) { s.ripe(); s.policy(Rule{Source: idOf(box), Copies: 1, On: at(shed)}) }, Waiting, "-", "until shed has"},
-		{"a daemon that cannot check its source", func(s *scene) { s.ripe(); s.machines[box].Unchecked = true }, Unmet, "-", "daemon box is too old to check"},
 		{"kept after the source", func(s *scene) { s.ripe(); s.giveUp(box); s.lose(cellar) }, Due, "transfer attic>cellar", "1 of 2"},
 		{"never back", func(s *scene) {
 			s.ripe()
@@ -335,9 +334,6 @@ func TestAPurgeIsJudgedAgain(t *testing.T) {
 
 func TestWhatIsNotHashedIsInThePlan(t *testing.T) {
 	s := newScene()
-	if notes := s.plan(s.policies[0]).Notes.Texts(); len(notes) != 1 || !strings.Contains(notes[0], "box is too old") {
-		t.Errorf("of a daemon that does not tell: %q", notes)
-	}
 	named := func(name string) *pb.ResourceSummary {
 		return &pb.ResourceSummary{ContentRootId: "media", Resource: &pb.ResourceRef{Identity: &pb.ResourceIdentity{DisplayName: name}}}
 	}

@@ -171,9 +171,8 @@ func (pl *restorePlanner) addIncomplete(r *Restoration, from *copies.Copy, root,
 	}
 }
 
-// servesLatest reports a copy whose daemon knows archive.Latest, which came with the paths of roots. An older one would restore hard
-// links as separate files.
-func (w *world) servesLatest(x *copies.Copy) bool { return w.rootAt(x.Location()).GetPath() != "" }
+// servesLatest reports a copy whose daemon knows archive.Latest.
+func (w *world) servesLatest(x *copies.Copy) bool { return w.can(x.DaemonNo, archive.CapVersions) }
 
 // addPartialFolders finds the folders whose lost files nobody is known to have deleted, such as one that was created again on a new disk.
 func (pl *restorePlanner) addPartialFolders(r *Restoration) {

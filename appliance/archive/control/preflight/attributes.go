@@ -10,7 +10,7 @@ import (
 
 // published foresees the ownership that the target gives an entry; setting names the key that decides its mode, if any.
 func (f *Facts) published(s *File) (o folder.Ownership, setting string) {
-	if !f.WithTree || f.restoresWithoutModes() {
+	if f.restoresWithoutModes() {
 		return o, ""
 	}
 	return folder.Published(f.contentRoot().GetPublishing(), s.folderKind(), s.Ownership)
@@ -37,7 +37,7 @@ func (f *Facts) attributesDiffer(s, t *File) bool {
 	}
 	p := f.contentRoot().GetPublishing()
 	return folder.TimesDiffer(s.Mtime, t.Mtime, p.GetKeepsModes()) ||
-		f.WithTree && folder.OwnershipDiffers(p, s.folderKind(), s.Ownership, t.Ownership)
+		folder.OwnershipDiffers(p, s.folderKind(), s.Ownership, t.Ownership)
 }
 
 // sourceAttributes is the folder.AttributeSum of a source whose attributes the job gives to all of its copy; "" for any other job.

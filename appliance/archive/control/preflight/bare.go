@@ -15,7 +15,7 @@ func (t *Tree) isLink() bool {
 
 // hasNoFiles reports a tree without files, or with only ignored ones where the job is to copy its directories all the same.
 func (f *Facts) hasNoFiles(t *Tree) bool {
-	passesIgnored := (f.Mirrors || f.AsOf) && f.Choice.everything() && f.Source.Has(archive.CapWholeDirectory) && f.Target.Has(archive.CapWholeDirectory)
+	passesIgnored := (f.Mirrors || f.AsOf) && f.Choice.everything() && f.Source.Has(archive.CapVersions) && f.Target.Has(archive.CapVersions)
 	for i := range t.Files {
 		if !passesIgnored || !f.ignores(&t.Files[i]) {
 			return false
@@ -40,7 +40,7 @@ func (f *Facts) copiesOnlyDirectories() bool {
 
 // undoesEmptying reports the undo of a restore that has left a folder without files.
 func (f *Facts) undoesEmptying() bool {
-	return len(f.Undoes) > 0 && f.SourceTree.plain() && len(f.SourceTree.Files) == 0 && f.Target.Has(archive.CapWholeDirectory)
+	return len(f.Undoes) > 0 && f.SourceTree.plain() && len(f.SourceTree.Files) == 0 && f.Target.Has(archive.CapVersions)
 }
 
 // needsNoFiles reports a job that has work to do although it requests no file.
@@ -72,7 +72,7 @@ func checkBare(f *Facts) *pb.ErrorDetail {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "",
 			fmt.Sprintf("%s at daemon %s is a symbolic link, which is never evicted", name, f.Source.Name), "daemon", f.Source.Name)
 	case !f.Target.Has(archive.CapBare):
-		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade that daemon",
+		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "choose a daemon without a torrent client",
 			fmt.Sprintf("%s is a symbolic link, which daemon %s cannot take", name, f.Target.Name), "daemon", f.Target.Name, "capability", archive.CapBare)
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 
 // Baseline is what a transfer of a plain tree started from. Policies judge later refreshes against it.
 type Baseline struct {
-	Disks     *Disks `json:"disks,omitempty"` // of the source; nil: its daemon is too old to report them
+	Disks     *Disks `json:"disks,omitempty"` // of the source; nil: unknown
 	CopyFiles int64  `json:"copy_files,omitempty"`
 	CopyBytes int64  `json:"copy_bytes,omitempty"`
 	// GitFiles and GitBytes are the part of the copy that is in .git directories.

@@ -42,7 +42,6 @@ var contentChecks = []check{
 	{13, "space at the target", []pb.JobOperation{transfer}, checkTargetSpace},
 	{14, "space at the source", []pb.JobOperation{transfer}, checkSourceSpace},
 	{15, "metainfo", []pb.JobOperation{transfer, adopt}, checkMetainfo},
-	{16, "dates", []pb.JobOperation{transfer}, checkDates},
 	{17, "start", []pb.JobOperation{transfer, adopt}, checkStart},
 	{18, "selection at the target", []pb.JobOperation{transfer}, checkSelection},
 	{19, "move", []pb.JobOperation{transfer}, checkMove},
@@ -75,6 +74,8 @@ func run(checks []check, f *Facts) *pb.ErrorDetail {
 func checkParticipants(f *Facts) *pb.ErrorDetail {
 	one := func(p *Peer, wrong pb.ClientRole, what string) *pb.ErrorDetail {
 		switch {
+		case !p.Online && p.Mismatch != "":
+			return failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "", p.Mismatch, "daemon", p.Name)
 		case !p.Online:
 			return failure(pb.ErrorCode_ERROR_CODE_UNAVAILABLE, "start it, or wait until it is back",
 				fmt.Sprintf("daemon %s is offline", p.Name), "daemon", p.Name)
@@ -106,20 +107,11 @@ func needed(f *Facts) (both, sourceOnly, targetOnly []string) {
 	if f.Operation == transfer && f.Policies.GetSparsePolicy() == pb.SparsePolicy_SPARSE_POLICY_REQUIRE {
 		both = append(both, archive.CapSparse)
 	}
-	if len(f.Undoes) > 0 {
-		both = append(both, archive.CapUndoRefresh)
-	}
-	if f.WithTree || f.Refresh {
-		both = append(both, archive.CapTree)
-	}
 	if f.RenameTo != "" {
 		both = append(both, archive.CapFolders)
 	}
 	if f.AsOf {
 		sourceOnly = append(sourceOnly, archive.CapVersions)
-	}
-	if f.Mend != "" {
-		both = append(both, archive.CapScrub)
 	}
 	if f.Operation == evict || f.EvictAfter {
 		sourceOnly = append(sourceOnly, archive.CapEviction)
@@ -170,11 +162,7 @@ func checkCapabilities(f *Facts) *pb.ErrorDetail {
 		for _, list := range side.list {
 			for _, c := range list {
 				if !side.p.Has(c) {
-					next := "use other options, or a daemon that has it"
-					if c == archive.CapTree || c == archive.CapScrub || c == archive.CapVersions {
-						next = "upgrade that daemon"
-					}
-					return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, next,
+					return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "use other options, or a daemon that has it",
 						fmt.Sprintf("daemon %s does not announce %s, which this job needs", side.p.Name, c), "daemon", side.p.Name, "capability", c)
 				}
 			}
@@ -228,10 +216,7 @@ func checkSource(f *Facts) *pb.ErrorDetail {
 	if !archive.Identified(f.SourceTree.Header.GetResource().GetIdentity()) {
 		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "", fmt.Sprintf("daemon %s gives the resource no identity", f.Source.Name))
 	}
-	if d := checkBare(f); d != nil {
-		return d
-	}
-	return checkOutdated(f)
+	return checkBare(f)
 }
 
 func checkTarget(f *Facts) *pb.ErrorDetail {
@@ -388,7 +373,7 @@ func checkRequested(f *Facts) *pb.ErrorDetail {
 				"index", fmt.Sprint(index))
 		case s.Kind == kindPadding:
 			return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "leave it out", fmt.Sprintf("file %d is padding", index), "path", s.Path)
-		case s.Kind == kindSymlink && f.WithTree:
+		case s.Kind == kindSymlink:
 			if f.Operation == transfer && !f.holdsSymlinks() {
 				return failure(pb.ErrorCode_ERROR_CODE_FILESYSTEM_LIMIT, "leave it out",
 					fmt.Sprintf("file %s is a symbolic link, which the file system of daemon %s cannot hold", quote(s.Path), f.Target.Name), "path", s.Path)
@@ -398,8 +383,7 @@ func checkRequested(f *Facts) *pb.ErrorDetail {
 					fmt.Sprintf("the symbolic link %s is missing at daemon %s", quote(s.Path), f.Source.Name), "path", s.Path)
 			}
 		case s.Kind != kindRegular:
-			return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "leave it out: symbolic links are not copied by older daemons",
-				fmt.Sprintf("file %s is a symbolic link", quote(s.Path)), "path", s.Path)
+			return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT, "leave it out", fmt.Sprintf("%s is not a regular file", quote(s.Path)), "path", s.Path)
 		case f.Operation == adopt && (s.Present != pb.DiskPresence_DISK_PRESENCE_FINAL_NAME && s.Logical > 0 || s.Disk != s.Logical):
 			return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "leave it out, or complete it first",
 				fmt.Sprintf("file %s has %d of %d bytes", quote(s.Path), s.Disk, s.Logical), "path", s.Path, "expected", fmt.Sprint(s.Logical), "found", fmt.Sprint(s.Disk))

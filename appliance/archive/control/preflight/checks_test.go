@@ -111,7 +111,7 @@ var variants = []variant{
 
 	{5, "no resource", good, func(f *Facts) { f.Resource = nil }, notFound, "seedbox does not have the resource"},
 	{5, "changed since the preview", good, func(f *Facts) { f.Previewed, f.PreviewedSource = true, revision2 }, staleFingerprint, "seedbox has changed since the preview"},
-	{5, "as previewed", good, func(f *Facts) { f.Previewed, f.PreviewedSource = true, revision1 }, ok, ""},
+	{5, "as previewed", good, func(f *Facts) { f.Previewed, f.PreviewedSource, f.PreviewedPlan = true, revision1, planDigest(f) }, ok, ""},
 	{5, "no identity", good, func(f *Facts) { f.SourceTree.Header.Resource.Identity = &pb.ResourceIdentity{DisplayName: "x"} }, unsupportedFormat, "no identity"},
 
 	{6, "target changed since the preview", good, func(f *Facts) {
@@ -121,7 +121,7 @@ var variants = []variant{
 	{6, "appeared since the preview", good, func(f *Facts) { atTarget(f, 1); f.Previewed, f.PreviewedSource = true, revision1 }, staleFingerprint, "nas"},
 	{6, "target as previewed", good, func(f *Facts) {
 		atTarget(f, 1)
-		f.Previewed, f.PreviewedSource, f.PreviewedTarget = true, revision1, revision2
+		f.Previewed, f.PreviewedSource, f.PreviewedTarget, f.PreviewedPlan = true, revision1, revision2, planDigest(f)
 	}, ok, ""},
 	{6, "identities disagree", good, func(f *Facts) {
 		atTarget(f, 1)
@@ -130,7 +130,10 @@ var variants = []variant{
 	}, resourceConflict, "differs in another"},
 	{6, "in another root", good, func(f *Facts) { atTarget(f, 1); f.TargetResource.ContentRootId = "old" }, resourceConflict, "root old, directory \"tv\"; adopt it"},
 	{6, "in another directory", good, func(f *Facts) { atTarget(f, 1); f.TargetResource.RelativeDir = "films" }, resourceConflict, "films"},
-	{6, "another selection", good, func(f *Facts) { atTarget(f, 1); f.TargetTree.Files[2].Selected = false }, resourceConflict, "e2.mkv\" is not wanted there"},
+	{6, "another selection", good, func(f *Facts) {
+		atTarget(f, 1)
+		f.TargetTree.Files[2].Selected, f.AcceptDrop = false, true
+	}, resourceConflict, "e2.mkv\" is not wanted there"},
 	{6, "selection of content that nobody manages", good, func(f *Facts) {
 		atTarget(f, 1)
 		f.TargetTree.Files[2].Selected = false
@@ -158,11 +161,6 @@ var variants = []variant{
 	}, unsafeState, "is in state CHECKING"},
 	{6, "source was edited", goodEviction, func(f *Facts) { f.SourceTree.Files[1].Completed = 99 }, staleFingerprint, "e1.mkv\" at daemon seedbox is not what was copied"},
 	{6, "source has grown", goodEviction, func(f *Facts) { f.SourceTree.Files[1].Disk++ }, staleFingerprint, "e1.mkv"},
-	{20, "source cannot be checked", goodEviction, func(f *Facts) { f.Source.Capabilities = drop(f.Source.Capabilities, archive.CapSourceCheck) },
-		unsupported, "daemon seedbox is too old to check"},
-	{20, "and that is confirmed", goodEviction, func(f *Facts) {
-		f.AllowUnchecked, f.Source.Capabilities = true, drop(f.Source.Capabilities, archive.CapSourceCheck)
-	}, ok, ""},
 	{6, "keeper lost it", goodEviction, func(f *Facts) { f.TargetTree = nil }, unsafeState, "nas no longer has the content"},
 	{6, "keeper has a part", goodEviction, func(f *Facts) { f.TargetTree.Files[1].Completed = 99 }, unsafeState, "e1.mkv\" is not complete at daemon nas"},
 	{6, "source has more than was requested", goodEviction, func(f *Facts) { f.Requested = archive.Span(0, 2) }, unsafeState, "e2.mkv"},
@@ -188,7 +186,6 @@ var variants = []variant{
 	{7, "nothing requested", good, func(f *Facts) { f.Requested = archive.IndexSet{} }, invalid, "no file is requested"},
 	{7, "index beyond the tree", good, func(f *Facts) { f.Requested = archive.Span(0, 4) }, invalid, "no file 3"},
 	{7, "padding", good, func(f *Facts) { f.SourceTree.Files[1].Kind = pb.FileKind_FILE_KIND_PADDING }, invalid, "file 1 is padding"},
-	{7, "symbolic link", good, func(f *Facts) { f.SourceTree.Files[1].Kind = pb.FileKind_FILE_KIND_SYMLINK }, unsupportedFormat, "e1.mkv\" is a symbolic link"},
 	{7, "incomplete", good, func(f *Facts) { f.SourceTree.Files[1].Completed = 99 }, resourceIncomplete, "e1.mkv\" is not complete at daemon seedbox: 99 of 100"},
 	{7, "not under its final name", good, func(f *Facts) { f.SourceTree.Files[1].Present = pb.DiskPresence_DISK_PRESENCE_INCOMPLETE_NAME }, resourceIncomplete, "e1.mkv"},
 	{7, "empty file", good, func(f *Facts) {
@@ -257,7 +254,7 @@ var variants = []variant{
 		f.Requested = archive.Indices(0)
 		explodes(f)
 		f.SourceTree.Files[1].Completed = 64
-	}, partfileMismatch, "e1.mkv"},
+	}, ok, ""},
 	{11, "both sides explode, a file far away is incomplete", good, func(f *Facts) {
 		f.Requested = archive.Indices(0)
 		explodes(f)

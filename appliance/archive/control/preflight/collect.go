@@ -48,7 +48,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 		MaxVerifyAge: o.request.MaxVerifyAge, AllowLibraryLinks: o.request.AllowLibraryLinks, LeaveOut: o.request.LeaveOut,
 		Refresh: o.request.Refresh, Mend: o.request.Mend, EvictAfter: o.request.EvictAfter, Unattended: o.jobNo != 0 && o.previewed == nil}
 	f.policy, f.fromCopy = o.request.Origin.Policy.String(), o.request.FromCopy
-	f.AllowUnchecked, f.AddOnly, f.OfPolicy = o.request.AllowUnchecked, o.request.AddOnly, o.request.Origin.Policy != uuid.Nil
+	f.AddOnly, f.OfPolicy = o.request.AddOnly, o.request.Origin.Policy != uuid.Nil
 	f.OfBatch = o.request.Origin.Batch != uuid.Nil
 	f.Undoes, f.cautions = o.request.Undoes, o.request.Warnings
 	f.Ignore, _ = folder.ParseIgnore(o.request.Ignore) // checked with the request
@@ -70,9 +70,8 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 		return f, asDetail(err), notOfJob(err)
 	}
 	asked := o.request.Policies
-	f.WithTree = f.outdated() == nil
 	if o.previewed != nil {
-		asked, f.WithTree = o.previewed.Draft.GetPolicies(), o.previewed.Draft.GetTree() != nil
+		asked = o.previewed.Draft.GetPolicies()
 	}
 	completePolicies(f, asked)
 	if d := run(registryChecks, f); d != nil {
@@ -274,10 +273,7 @@ func (p *collector) contents(ctx context.Context, f *Facts, o order) (*pb.ErrorD
 		if d, err := p.findMovedMail(ctx, f); d != nil || err != nil {
 			return d, err
 		}
-		if d, err := p.groupAtTarget(ctx, f); d != nil || err != nil {
-			return d, err
-		}
-		return p.sharers(ctx, f)
+		return p.groupAtTarget(ctx, f)
 	}
 	return nil, nil
 }
@@ -286,7 +282,7 @@ func (p *collector) requested(f *Facts, o order) (d *pb.ErrorDetail) {
 	named, patterns := o.request.Requested, o.patterns
 	switch v := o.previewed; {
 	case v == nil:
-	case f.WithTree && !v.Summary.ByIndex:
+	case !v.Summary.ByIndex:
 		named, patterns = nil, v.Summary.Patterns // chosen anew, and held against the preview by checkStated
 	default:
 		named = v.Draft.GetRequested()
@@ -295,7 +291,7 @@ func (p *collector) requested(f *Facts, o order) (d *pb.ErrorDetail) {
 	if f.Operation == evict && f.Choice.everything() && (!f.byDigest() || f.asInParent() && !f.parentChangesOnly && !f.OfPolicy) {
 		named = f.Parent.GetRequested()
 	}
-	f.Requested, d = choose(f.SourceTree, named, patterns, f.WithTree)
+	f.Requested, d = choose(f.SourceTree, named, patterns)
 	if f.AsOf && d.GetDetails()["pattern"] != "" {
 		if f.choseDirectory() { // an empty one, for which resolve finds a file
 			return nil

@@ -43,13 +43,13 @@ type comparison struct {
 	linkWarnings term.Sentences
 }
 
-// standing is the plain tree at the destination of a plain tree; nil: there is none, or no digests to compare it by.
+// standing is the plain tree at the destination of a plain tree; nil: there is none.
 func (f *Facts) standing() *Tree {
 	t := f.OccupantTree
 	if f.TargetTree != nil && f.atDestination(f.TargetResource) {
 		t = f.TargetTree
 	}
-	if !f.WithTree || !f.SourceTree.plain() || !t.plain() {
+	if !f.SourceTree.plain() || !t.plain() {
 		return nil
 	}
 	return t
@@ -353,7 +353,7 @@ func checkRefresh(f *Facts) *pb.ErrorDetail {
 	case f.compared == nil && f.OccupantTree == nil:
 		return failure(pb.ErrorCode_ERROR_CODE_NOT_FOUND, "copy it first, or name the place of the copy as the destination",
 			fmt.Sprintf("daemon %s has no copy to refresh under the name %s", f.Target.Name, place), "daemon", f.Target.Name)
-	case f.compared == nil || f.PlaceShared:
+	case f.compared == nil || len(f.compared.tree.Header.GetSharedWith()) > 0:
 		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "remove that torrent there, or copy to another destination",
 			fmt.Sprintf("a torrent of daemon %s uses the files of %s", f.Target.Name, place), "daemon", f.Target.Name)
 	case f.compared.tree.top() != f.SourceTree.top():

@@ -58,7 +58,7 @@ func pathFailure(err error, next string) *pb.ErrorDetail {
 // checkName asks whether the destination can hold a file of the source.
 func (f *Facts) checkName(path string, size uint64) error {
 	syntax := pathrule.Check
-	if f.WithTree && f.SourceTree.plain() {
+	if f.SourceTree.plain() {
 		syntax = pathrule.CheckSpelled
 	}
 	if err := cmp.Or(syntax(path), syntax(f.destinationPath(path))); err != nil {
@@ -167,8 +167,8 @@ func (f *Facts) partfile() (mode pb.PartfileMode, gaps int, d *pb.ErrorDetail) {
 	if len(list) == 0 {
 		return mode, 0, nil
 	}
-	// Signalbox's daemon calls a file complete only when it has found all its pieces, wherever their other bytes lie.
-	found := f.Source.Has(archive.CapTorrentState) && f.Source.Has(archive.CapPartfileExplode) &&
+	// A daemon calls a file complete only when it has found all its pieces, wherever their other bytes lie.
+	found := f.Source.Has(archive.CapPartfileExplode) &&
 		countFiles(f.SourceTree, func(s *File) bool { return s.Kind == kindRegular && f.Requested.Contains(s.Index) && !s.complete() }) == 0
 	if f.Operation == adopt {
 		if found && mode != pb.PartfileMode_PARTFILE_MODE_DROP && !f.AcceptDrop {

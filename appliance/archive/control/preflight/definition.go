@@ -32,7 +32,7 @@ func draft(f *Facts) *pb.JobDefinition {
 		content := f.contentRoot()
 		def.Baseline = &pb.TargetBaseline{Present: sent.Minus(f.delta()).Message(), FreeBytes: content.GetFreeBytes(),
 			BackendHasResource: f.TargetTree != nil, FilesystemProfile: proto.CloneOf(content.GetProfile())}
-		if f.Target.Has(archive.CapGroups) && f.Mend == "" {
+		if f.Mend == "" {
 			def.Baseline.Group, def.Baseline.HeldBy = f.members(), f.heldBy
 		}
 		if f.TargetTree != nil {
@@ -47,12 +47,10 @@ func draft(f *Facts) *pb.JobDefinition {
 			kept.Resource, kept.ContentRevision = proto.CloneOf(f.TargetTree.Header.GetResource()), f.TargetTree.Revision
 		}
 	}
-	if f.WithTree {
-		def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, Live: f.live(), RenameTo: f.RenameTo,
-			OuterDirectory: f.outerDirectory}
-		if f.allDirectories && !f.ignoredDirectories.Empty() {
-			def.Tree.IgnoredDirectories = f.ignoredDirectories.Message()
-		}
+	def.Tree = &pb.TreePlan{SourceShapeRevision: h.GetShapeRevision(), AllDirectories: f.allDirectories, Live: f.live(), RenameTo: f.RenameTo,
+		OuterDirectory: f.outerDirectory}
+	if f.allDirectories && !f.ignoredDirectories.Empty() {
+		def.Tree.IgnoredDirectories = f.ignoredDirectories.Message()
 	}
 	if len(f.Undoes) > 0 {
 		def.Tree = &pb.TreePlan{Refresh: &pb.Refresh{ResourceId: h.GetResource().GetResourceId(), ContentRevision: f.SourceTree.Revision,
@@ -84,14 +82,8 @@ func required(f *Facts) []string {
 	if f.SourceTree.isLink() || f.needsNoFiles() {
 		both = append(both, archive.CapBare)
 	}
-	if f.outerDirectory != "" {
-		both = append(both, archive.CapAttributes)
-	}
 	if f.extends() {
-		both = append(both, archive.CapExtendSelection)
-	}
-	if f.compared != nil && !f.compared.inPlace.Empty() {
-		both = append(both, archive.CapRepairInPlace)
+		both = append(both, archive.ExtendSelection)
 	}
 	if f.Operation == transfer {
 		mode, gaps, _ := f.partfile()
@@ -102,9 +94,6 @@ func required(f *Facts) []string {
 		case mode == pb.PartfileMode_PARTFILE_MODE_EXPLODE:
 			both = append(both, archive.CapPartfileExplode)
 		}
-	}
-	if f.Operation == transfer && f.Target.Has(archive.CapGroups) && len(f.members())+len(f.heldBy) > 0 {
-		both = append(both, archive.CapGroups)
 	}
 	slices.Sort(both)
 	return slices.Compact(both)

@@ -10,6 +10,6 @@
 // ends as passed or failed; one that the end of the process interrupts is failed by the next. Check is the preflight of a
 // job about to be assigned: everything is fetched afresh, and both content revisions must equal the previewed ones.
 //
-// Between daemons with archive.CapTree a plain tree is compared with its copy by path and digest. What is left out needs
+// A plain tree is compared with its copy by path and digest. What is left out needs
 // consent, and a preview that lacks only that keeps its plan. The job's plan must have the digest of the previewed one.
 package preflight

@@ -17,7 +17,7 @@ import (
 )
 
 // byDigest reports whether an eviction compares the files of both sides by path and digest.
-func (f *Facts) byDigest() bool { return f.WithTree && f.SourceTree.plain() }
+func (f *Facts) byDigest() bool { return f.SourceTree.plain() }
 
 // asInParent reports whether the source has the files that the parent job knew, so that its indices still hold.
 func (f *Facts) asInParent() bool {
@@ -63,11 +63,7 @@ func checkComparable(f *Facts) *pb.ErrorDetail {
 }
 
 func otherContent(f *Facts) *pb.ErrorDetail {
-	next := "compare both resources"
-	if old := f.outdated(); old != nil && f.SourceTree.plain() {
-		next += ", or upgrade daemon " + old.Name + " to have them compared file by file"
-	}
-	return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, next,
+	return failure(pb.ErrorCode_ERROR_CODE_RESOURCE_CONFLICT, "compare both resources",
 		fmt.Sprintf("what daemon %s would evict is not what the job has copied to daemon %s", f.Source.Name, f.Target.Name))
 }
 
@@ -126,15 +122,6 @@ func checkAsCopied(f *Facts, s *File) *pb.ErrorDetail {
 	}
 	return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "if it was edited, save the edited file elsewhere; then put the original back and evict again",
 		fmt.Sprintf("file %s at daemon %s is not what was copied: it does not match the torrent%s", quote(s.Path), f.Source.Name, doubt), "path", s.Path)
-}
-
-// unchecked reports a job that evicts, or ends in an evict, at a daemon that cannot prove its files to be those that were copied.
-func (f *Facts) unchecked() bool {
-	return (f.Operation == evict || f.EvictAfter) && !f.Source.Has(archive.CapSourceCheck)
-}
-
-func (f *Facts) uncheckedWarning() string {
-	return fmt.Sprintf("daemon %s is too old to check that its files are still those that were copied, so an edit made since may be deleted", f.Source.Name)
 }
 
 // checkRelease refuses what RELEASE would.
@@ -228,11 +215,6 @@ func checkMove(f *Facts) *pb.ErrorDetail {
 	if f.byDigest() {
 		return nil
 	}
-	if old := f.outdated(); old != nil && f.SourceTree.plain() && (f.Requested.Count() != uint64(len(f.SourceTree.Files)) || f.occupantHasMore()) {
-		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade that daemon, or "+term.CopyOnly,
-			fmt.Sprintf("daemon %s is too old to move a part of a directory, one with symbolic links, or one into a directory that holds more", old.Name),
-			"daemon", old.Name, "capability", archive.CapTree)
-	}
 	shared := f.gaps()
 	for i := range f.SourceTree.Files {
 		if s := &f.SourceTree.Files[i]; s.worthKeeping(shared) && !f.Requested.Contains(s.Index) {
@@ -245,11 +227,6 @@ func checkMove(f *Facts) *pb.ErrorDetail {
 			fmt.Sprintf("%d pieces cannot be verified at daemon %s, so the source cannot be evicted", gaps, f.Target.Name))
 	}
 	return nil
-}
-
-func (f *Facts) occupantHasMore() bool {
-	source := f.SourceTree.byPath()
-	return f.OccupantTree != nil && countFiles(f.OccupantTree, func(t *File) bool { return source.get(t.Path) == nil }) > 0
 }
 
 // worthKeeping reports whether a file has bytes beyond fragments of pieces that it shares with selected files. A small one

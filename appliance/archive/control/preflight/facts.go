@@ -25,7 +25,8 @@ type Peer struct {
 	Name         string
 	Role         pb.ClientRole
 	Online       bool
-	Paused       bool // two databases answer to its id: no new assignments
+	Paused       bool   // two databases answer to its id: no new assignments
+	Mismatch     string // as in archive.Link
 	Capabilities []string
 	Limits       *pb.Limits
 	ActiveJobs   int
@@ -81,7 +82,6 @@ type Facts struct {
 	Occupant      *pb.ResourceSummary
 	OccupantTree  *Tree
 	Eviction      *Eviction // the latest one for the plain tree at the destination
-	PlaceShared   bool      // another resource has its files in the copy that is to be refreshed
 	SourceStorage []*pb.StorageEntry
 	TargetStorage []*pb.StorageEntry
 
@@ -94,7 +94,6 @@ type Facts struct {
 	AcceptDrop                    bool
 	LeaveOut, Refresh, EvictAfter bool
 	AddOnly, OfPolicy, OfBatch    bool
-	WithTree                      bool // the job gets a TreePlan
 
 	// PreviewedSource and PreviewedTarget are the content revisions of the preview that the job was started from;
 	// Previewed reports whether there was one.
@@ -109,7 +108,6 @@ type Facts struct {
 	Commit            *pb.CommitEvidence
 	MaxVerifyAge      time.Duration
 	AllowLibraryLinks bool
-	AllowUnchecked    bool
 
 	groupFacts
 	folderFacts
@@ -143,7 +141,7 @@ func (f *Facts) requestedFiles(yield func(*File) bool) {
 
 // linked are the files of the delta that need no payload, for another name of theirs is present or carried.
 func (f *Facts) linked() archive.IndexSet {
-	if !f.WithTree || f.Operation != transfer {
+	if f.Operation != transfer {
 		return archive.IndexSet{}
 	}
 	present, have := f.present(), map[uint32]bool{}

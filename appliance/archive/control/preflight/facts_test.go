@@ -96,7 +96,7 @@ func goodAdoption() *Facts {
 func goodEviction() *Facts {
 	f := good()
 	f.Operation, f.Route, f.Destination = evict, nil, nil
-	f.Source.Capabilities = append(f.Source.Capabilities, archive.CapEviction, archive.CapSourceCheck)
+	f.Source.Capabilities = append(f.Source.Capabilities, archive.CapEviction)
 	f.SourceStorage, f.TargetStorage = nil, nil
 	f.TargetTree = aTree(nas, "r2", revision2)
 	f.TargetResource = &pb.ResourceSummary{Resource: f.TargetTree.Header.Resource, ContentRootId: "archive", RelativeDir: "tv"}

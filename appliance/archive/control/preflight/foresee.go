@@ -11,23 +11,6 @@ import (
 
 // These checks foresee what a daemon would refuse only when the bytes have been carried.
 
-// checkDates refuses old files where a daemon would take their manifest for invalid.
-func checkDates(f *Facts) *pb.ErrorDetail {
-	for _, p := range []*Peer{&f.Source, &f.Target} {
-		if p.Has(archive.CapAnyDate) {
-			continue
-		}
-		for s := range f.built {
-			if s.Mtime != 0 && s.Mtime < archive.EarliestClock*1e6 {
-				return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade that daemon, or leave the file out",
-					fmt.Sprintf("file %s is of %s, and daemon %s takes no date before 2000", quote(s.Path), dateText(s.Mtime), p.Name),
-					"path", s.Path, "daemon", p.Name, "capability", archive.CapAnyDate)
-			}
-		}
-	}
-	return nil
-}
-
 // checkEmptyFiles refuses an empty file that a torrent's client has not created: it counts as complete, but no step finds it.
 // Only the daemon of a client makes up for it, when it stages.
 func checkEmptyFiles(f *Facts) *pb.ErrorDetail {

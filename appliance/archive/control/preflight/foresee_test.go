@@ -3,7 +3,6 @@ package preflight
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -11,17 +10,14 @@ import (
 
 func TestLateRefusalsAreForeseen(t *testing.T) {
 	t.Parallel()
-	old, dropped, adopted := good(), good(), goodAdoption()
-	old.SourceTree.Files[1].Mtime = time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()
-	old.Source.Capabilities = append(old.Source.Capabilities, archive.CapAnyDate)
+	dropped, adopted := good(), goodAdoption()
 	dropped.Requested, dropped.AcceptDrop = archive.Indices(0), true
 	adopted.Requested, adopted.AcceptDrop = archive.Indices(0), true
 	adopted.SourceTree.Header.BackendState = pb.BackendState_BACKEND_STATE_STOPPED_INCOMPLETE
 	adopted.SourceTree.Files[2].Completed = 64
 	for want, f := range map[string]*Facts{
-		`"Show/e1.mkv" is of 1980-01-01 00:00:00 UTC, and daemon nas takes no date before 2000; upgrade`: old,
-		`"Show/e1.mkv", which is left out and shares a piece`:                                            dropped,
-		`"Show/e2.mkv", which is not complete; leave it stopped`:                                         adopted,
+		`"Show/e1.mkv", which is left out and shares a piece`:    dropped,
+		`"Show/e2.mkv", which is not complete; leave it stopped`: adopted,
 	} {
 		if got := conclude(f).GetMessage(); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
@@ -56,7 +52,7 @@ func TestTorrentThatWasCopiedWithoutItsLinksCanBeMended(t *testing.T) {
 	for _, c := range []struct{ selected, byIndex, requested bool }{{false, false, false}, {true, false, true}, {false, true, true}} {
 		f := good()
 		atTarget(f, 1)
-		f.WithTree, f.Choice.ByIndex = true, c.byIndex
+		f.Choice.ByIndex = c.byIndex
 		f.SourceTree.Files[2].Kind, f.TargetTree.Files[2].Kind, f.TargetTree.Files[2].Selected = kindSymlink, kindSymlink, c.selected
 		f.resolve()
 		if d := checkTarget(f); f.Requested.Contains(2) != c.requested || (d != nil) != c.byIndex {

@@ -100,7 +100,7 @@ func formerMembers(tx store.Reader, targetNo int64, resourceID string) (members 
 
 // groupAtTarget finds the requested files that members have at the target already. The target compares their digests.
 func (p *collector) groupAtTarget(ctx context.Context, f *Facts) (*pb.ErrorDetail, error) {
-	if !f.Source.Has(archive.CapGroups) || !f.Target.Has(archive.CapGroups) || f.TargetTree != nil && !f.extends() {
+	if f.TargetTree != nil && !f.extends() {
 		return nil, nil
 	}
 	// Read after the source's tree, so that a member which leaves meanwhile is in one of the two.
@@ -206,7 +206,7 @@ func (p *Preview) describeGroup(f *Facts) {
 			}
 		}
 		p.Summary.Group = append(p.Summary.Group, member)
-		if f.Target.Has(archive.CapGroups) && f.profile().GetSupportsHardlink() {
+		if f.profile().GetSupportsHardlink() {
 			p.shared[member.ResourceID] = files.Minus(f.held)
 		}
 	}
@@ -248,7 +248,7 @@ func (f *Facts) groupWarning() (out term.Sentences) {
 // when the job runs.
 func (f *Facts) sharedBytesAtTarget() string {
 	switch {
-	case !f.Target.Has(archive.CapGroups) || !f.profile().GetSupportsHardlink():
+	case !f.profile().GetSupportsHardlink():
 		return "daemon " + f.Target.Name + " cannot link them, so bytes under different names are stored twice"
 	case f.Target.Has(archive.CapSplitPool):
 		return "the shared bytes may be stored twice unless the mergerfs pool of daemon " + f.Target.Name + " is mounted with ignorepponrename=true"

@@ -12,8 +12,6 @@ func (f *Facts) whyNotInPlace(r *pb.FileFinding, good, corrupt *File) string {
 	// The margin covers file systems whose clocks are coarse.
 	soundAt := f.TargetReport.GetReadAt().AsTime().Add(-2 * time.Second).UnixMicro()
 	switch {
-	case !f.Source.Has(archive.CapRepairInPlace) || !f.Target.Has(archive.CapRepairInPlace):
-		return "a daemon is too old to repair them"
 	case r.GetKind() != pb.FindingKind_FINDING_KIND_ROTTEN || corrupt.Kind != kindRegular:
 		return "the disk cannot read the file"
 	case !f.TargetTree.plain() && corrupt.Mtime != good.Mtime && corrupt.Mtime > soundAt:

@@ -28,12 +28,10 @@ func TestWhichHardLinksARepairReaches(t *testing.T) {
 		}, "an edit"},
 		"unreadable": {func(_ *Facts, r *pb.FileFinding, _ *File) { r.Kind = pb.FindingKind_FINDING_KIND_UNREADABLE }, "cannot read"},
 		"read-only":  {func(_ *Facts, r *pb.FileFinding, _ *File) { r.Writable = false }, "could not write"},
-		"old source": {func(f *Facts, _ *pb.FileFinding, _ *File) { f.Source = Peer{} }, "too old"},
 	} {
 		file := File{Path: "a", Kind: kindRegular, Logical: 7, Links: 3, Mtime: day(1).UnixMicro(), Present: pb.DiskPresence_DISK_PRESENCE_FINAL_NAME}
 		finding := &pb.FileFinding{Path: "a", Kind: pb.FindingKind_FINDING_KIND_ROTTEN, Links: []string{"/torrents/a", "/tv/a"}, Writable: true}
-		peer := Peer{Capabilities: []string{archive.CapRepairInPlace}}
-		f := &Facts{Mend: "r", Source: peer, Target: peer, Requested: archive.Indices(0), SourceTree: &Tree{Files: []File{file}},
+		f := &Facts{Mend: "r", Requested: archive.Indices(0), SourceTree: &Tree{Files: []File{file}},
 			TargetTree: &Tree{Files: []File{file}}, TargetReport: &pb.CopyReport{Findings: []*pb.FileFinding{finding}}}
 		c.change(f, finding, &f.TargetTree.Files[0])
 		got, reached := f.mendComparison(), c.want == "repaired too"

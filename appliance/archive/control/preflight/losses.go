@@ -33,20 +33,6 @@ func (t *tally) add(s *File, code, format string, args ...any) {
 
 // losses tells where the result of a job will differ from its source.
 func losses(f *Facts) (out term.Sentences) {
-	if old := f.outdated(); old != nil && f.Operation == transfer && f.SourceTree.plain() {
-		code := "target_too_old"
-		if old == &f.Source {
-			code = "source_too_old"
-		}
-		out.Addf(code, "daemon %s is too old to keep empty directories, links, modes, owners and the times of directories; "+
-			"upgrade it to keep them", old.Name)
-	}
-	if f.unchecked() {
-		out.AddAs("edits_unchecked", f.uncheckedWarning())
-	}
-	if !f.WithTree {
-		return out
-	}
 	if first, text := f.omissions(); first != nil {
 		out.Addf(term.CodeLeftOut, "%s will be left out and will stay at daemon %s: %s", entryCount(len(f.leftOut)), f.Source.Name, text)
 	}

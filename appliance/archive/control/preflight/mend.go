@@ -81,10 +81,9 @@ func checkRot(f *Facts) *pb.ErrorDetail {
 	return nil
 }
 
-// fromCorruptTorrent reports a repair whose source is corrupt too, by daemons that leave the proof to the torrent's pieces.
+// fromCorruptTorrent reports a repair whose source is corrupt too, which leaves the proof to the torrent's pieces.
 func (f *Facts) fromCorruptTorrent() bool {
-	return f.Mend != "" && !f.SourceTree.plain() && f.SourceReport.GetRottenCount() > 0 &&
-		f.Source.Has(archive.CapRepairInPlace) && f.Target.Has(archive.CapRepairInPlace)
+	return f.Mend != "" && !f.SourceTree.plain() && f.SourceReport.GetRottenCount() > 0
 }
 
 // repairsDespite reports whether a repair can go on although the source has this finding. A file that the target keeps is not
@@ -105,7 +104,7 @@ func (f *Facts) mends() []*pb.FileFinding {
 	return archive.RottenFiles(f.TargetReport)
 }
 
-// mendsToSend leaves out what only reports carry, for the source may be too old to read it.
+// mendsToSend leaves out what only reports carry, which would only make the definition longer.
 func (f *Facts) mendsToSend() (list []*pb.FileFinding) {
 	for _, r := range f.mends() {
 		r = proto.CloneOf(r)

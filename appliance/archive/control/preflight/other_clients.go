@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	known "signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -105,8 +104,7 @@ func (p *collector) otherClients(ctx context.Context, f *Facts) ([]*Peer, error)
 				}
 				peers = append(peers, &peer)
 				isRecent := m.HasDescribedRoots() && p.o.Clock.Now().Sub(m.ListedAt).Abs() < recentList
-				canSearch := peer.Has(archive.CapSharing) && f.Source.Has(archive.CapSharing)
-				if m.Online && (!isRecent || f.isLastCheck() || f.Operation == evict && !canSearch) {
+				if m.Online && (!isRecent || f.isLastCheck()) {
 					outdated = append(outdated, &peer)
 				}
 			}
@@ -152,11 +150,8 @@ func (f *Facts) isLastCheck() bool {
 
 // askSharing sends a SHARING query. whyNot is "" if the daemon has answered.
 func (p *collector) askSharing(ctx context.Context, f *Facts, peer *Peer, q *pb.InventoryQuery) (answer *pb.Sharing, whyNot string, err error) {
-	switch {
-	case !peer.Online:
+	if !peer.Online {
 		return nil, fmt.Sprintf("daemon %s is offline", peer.Name), nil
-	case !peer.Has(archive.CapSharing):
-		return nil, fmt.Sprintf("daemon %s is too old to compare files", peer.Name), nil
 	}
 	q.Scope = pb.InventoryScope_INVENTORY_SCOPE_SHARING
 	result, d, err := p.ask(ctx, peer, q)

@@ -129,9 +129,6 @@ func plan(f *Facts, yield func(PlannedFile) bool) {
 		case s.Kind == kindUncarried:
 			p.Warning = s.extra().Note
 		case !f.takes(s):
-			if s.Kind == kindSymlink && !f.WithTree {
-				p.Warning = "symbolic links are not copied"
-			}
 		case f.Operation != transfer || present.Contains(s.Index) || s.Kind == kindDirectory:
 			p.Action, p.Method = pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET, pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT
 			if f.Operation == evict {
@@ -314,10 +311,6 @@ func warnings(f *Facts) (out term.Sentences) {
 	}
 	if why := f.contentRoot().GetCannotStart(); why != "" && f.starts() {
 		add("cannot_start", "daemon %s can start the torrent only if its client has it already: %s", f.Target.Name, why)
-	}
-	// A daemon from before CapNotes does not announce CapStartsWhole either.
-	if f.starts() && f.unselected() != nil && f.Target.Has(archive.CapExportMetainfo) && !f.Target.Has(archive.CapNotes) {
-		add("library_dir_unknown", "daemon %s is too old to tell whether it has a library_dir; if so, this job fails at its end without "+term.LeaveStopped, f.Target.Name)
 	}
 	if f.copiesToMove {
 		add("copied_not_linked", "daemons %s and %s seem to share a file system: the files are copied, because linked ones are evicted only with "+term.LibraryLinks,

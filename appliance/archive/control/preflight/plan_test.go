@@ -101,6 +101,7 @@ func TestDefinitions(t *testing.T) {
 		t.Errorf("dropped pieces: %v", d.GetPolicies())
 	}
 	explodes(f)
+	f.AcceptDrop = false
 	if d := draft(f); d.GetPolicies().GetPartfileMode() != pb.PartfileMode_PARTFILE_MODE_EXPLODE ||
 		!slices.Contains(d.GetRequiredCapabilities(), archive.CapPartfileExplode) {
 		t.Errorf("exploded pieces: %v", d)
@@ -164,12 +165,12 @@ func TestChooseFiles(t *testing.T) {
 		{[]string{"a/*.mkv", "x/*"}, archive.IndexSet{}, `"x/*" matches no file`},
 		{[]string{".pad/*"}, archive.IndexSet{}, "matches no file"},
 	} {
-		got, d := choose(tree, nil, test.patterns, false)
+		got, d := choose(tree, nil, test.patterns)
 		if !got.Equal(test.want) || (d == nil) != (test.fails == "") || !strings.Contains(d.GetMessage(), test.fails) {
 			t.Errorf("%q: %v, %v", test.patterns, got.Message(), d)
 		}
 	}
-	if got, d := choose(tree, archive.Indices(3).Message(), nil, false); d != nil || !got.Equal(archive.Indices(3)) {
+	if got, d := choose(tree, archive.Indices(3).Message(), nil); d != nil || !got.Equal(archive.Indices(3)) {
 		t.Errorf("named: %v, %v", got, d)
 	}
 	// A pattern of many "**" costs no more than the product of both lengths.

@@ -20,14 +20,15 @@ import (
 // selectPeer reads a daemon; jobNo is a job that is not counted among its active ones.
 func selectPeer(tx store.Reader, id uuid.UUID, jobNo int64) (p Peer, ok bool, err error) {
 	var limits []byte
-	err = tx.QueryRow(`SELECT daemon_no, id, name, role, online, paused, limits,
+	var minor uint32
+	err = tx.QueryRow(`SELECT daemon_no, id, name, role, online, paused, minor, limits,
 			(SELECT count(*) FROM archive_participants a WHERE a.daemon_no = d.daemon_no AND a.closed = 0 AND a.job_no <> ?)
 		FROM daemons d WHERE id = ? AND forgotten_at IS NULL`, jobNo, id).
-		Scan(&p.Ref.No, &p.Ref.ID, &p.Name, &p.Role, &p.Online, &p.Paused, &limits, &p.ActiveJobs)
+		Scan(&p.Ref.No, &p.Ref.ID, &p.Name, &p.Role, &p.Online, &p.Paused, &minor, &limits, &p.ActiveJobs)
 	if ok, err = store.Found(err); !ok {
 		return p, false, err
 	}
-	p.Limits = &pb.Limits{}
+	p.Limits, p.Mismatch = &pb.Limits{}, archive.Mismatch(p.Name, minor, archive.Minor)
 	if _, err := archive.ReadStored(limits, p.Limits); err != nil {
 		return p, false, err
 	}

@@ -41,9 +41,7 @@ func (f *Facts) takeRestoredDirectories() {
 	if len(ignored.Message().GetRanges()) <= f.rangeBudget()/rangeShares {
 		f.allDirectories, f.ignoredDirectories = true, ignored
 	}
-	if f.Source.Has(archive.CapAttributes) && f.Target.Has(archive.CapAttributes) {
-		f.outerDirectory = outer
-	}
+	f.outerDirectory = outer
 }
 
 // choseDirectory reports whether the choice has a directory of the source.
@@ -92,12 +90,7 @@ func (f *Facts) isOuter(s *File) bool { return strings.HasPrefix(f.outerDirector
 
 // unknownAttributes warns of a restore whose source does not know all that the folder was.
 func (f *Facts) unknownAttributes() (out term.Sentences) {
-	switch before := f.SourceTree.Header.GetAttributesUnknownBefore(); {
-	case !f.AsOf:
-	case !f.Source.Has(archive.CapAttributes):
-		out.Addf("versions_without_attributes", "daemon %s is too old to restore hard links, deleted empty directories, and the earlier modes, "+
-			"owners and times of directories; upgrade it", f.Source.Name)
-	case before != nil:
+	if before := f.SourceTree.Header.GetAttributesUnknownBefore(); f.AsOf && before != nil {
 		out.Addf("attributes_unknown", "until %s, daemon %s did not record directories or changes of modes, owners and times: they may be "+
 			"those of a later day, deleted directories get mode 0700, and empty ones may be missing or extra",
 			dateText(before.AsTime().UnixMicro()), f.Source.Name)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -93,7 +94,7 @@ func newRig(t testing.TB) *rig {
 	r := &rig{t: t, clock: clock.NewFake(begin)}
 	r.db = storetest.Open(t, r.clocked)
 	r.start()
-	r.s = r.daemon("seedbox", archive.CapHardlink, archive.CapEviction, archive.CapSourceCheck)
+	r.s = r.daemon("seedbox", archive.CapHardlink, archive.CapEviction)
 	r.n = r.daemon("nas", archive.CapHardlink)
 	r.s.roots = []*pb.StorageEntry{root("data", pb.RootKind_ROOT_KIND_CONTENT, "outbox"), root("outbox", pb.RootKind_ROOT_KIND_OUTBOX, "data")}
 	r.n.roots = []*pb.StorageEntry{root("archive", pb.RootKind_ROOT_KIND_CONTENT, "receive"), root("receive", pb.RootKind_ROOT_KIND_RECEIVE, "archive")}
@@ -190,7 +191,7 @@ func (r *rig) daemon(name string, caps ...string) *daemon {
 	if err := r.db.Update(ctx, "test", func(tx *store.Tx) error {
 		res, err := tx.Exec(`INSERT INTO daemons (id, name, role, software, major, minor, negotiated_minor, limits, generation,
 			generation_used, instance_id, state_epoch, epoch_since, first_epoch, online, registered_at, last_seen_at, created_at)
-			VALUES (?, ?, 3, 'test', 2, 0, 0, ?, 1, 1, ?, ?, 0, ?, 1, 0, 0, 0)`, d.link.Daemon.ID, name, limits, uuid.New(), d.link.Epoch, d.link.Epoch)
+			VALUES (?, ?, 3, 'test', 2, `+strconv.Itoa(archive.Minor)+`, 0, ?, 1, 1, ?, ?, 0, ?, 1, 0, 0, 0)`, d.link.Daemon.ID, name, limits, uuid.New(), d.link.Epoch, d.link.Epoch)
 		if err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // checkSilentChanges refuses to update a copy from files that have its size and mtime but other bytes, unless the copy is known to be
-// the side that changed. It needs no record at the source, whose daemon may be old or have lost its database (archive 11.6).
+// the side that changed. It needs no record at the source, whose daemon may have lost its database (archive 11.6).
 func (p *collector) checkSilentChanges(ctx context.Context, f *Facts) (*pb.ErrorDetail, error) {
 	if f.compared == nil || f.Mend != "" || f.AsOf || !f.Refresh && !f.AddOnly || len(f.silentChanges(nil)) == 0 {
 		return nil, nil
@@ -51,10 +51,8 @@ func (p *collector) checkSilentChanges(ctx context.Context, f *Facts) (*pb.Error
 		err = p.o.Suspect(ctx, f.Target.Ref, target.GetResourceId(), nil)
 	case !filled: // a copy that rsync has made may have been corrupt for years
 		next = "no checksum says which is right, so open both: if the source's is, delete the file at the copy; if not, restore it from the copy"
-	case f.Source.Has(archive.CapAccept):
-		err = p.o.Suspect(ctx, f.Source.Ref, source.GetResourceId(), files)
 	default:
-		next = fmt.Sprintf("upgrade daemon %s to repair or accept them, or give them a new mtime if they were edited", f.Source.Name)
+		err = p.o.Suspect(ctx, f.Source.Ref, source.GetResourceId(), files)
 	}
 	var names []string
 	for _, file := range files[:min(len(files), 3)] {

@@ -19,11 +19,8 @@ type omission struct {
 	why  string
 }
 
-// resolve decides, once both sides are known, what a job with a TreePlan takes and what it leaves out.
+// resolve decides, once both sides are known, what a job takes and what it leaves out.
 func (f *Facts) resolve() {
-	if !f.WithTree {
-		return
-	}
 	f.leftOut = map[uint32]omission{}
 	if f.Mend != "" {
 		if f.compared = f.mendComparison(); f.SourceTree.plain() { // a torrent's folders are those that the target's client has
@@ -230,10 +227,6 @@ const consentKey = archive.ConsentDetail
 
 // checkConsent is the last check, so that nobody agrees to a job that cannot be done.
 func checkConsent(f *Facts) *pb.ErrorDetail {
-	if f.unchecked() && !f.AllowUnchecked {
-		return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade it, or confirm with "+term.AllowUnchecked, f.uncheckedWarning(),
-			consentKey, archive.AllowUnchecked, "daemon", f.Source.Name, "capability", archive.CapSourceCheck)
-	}
 	if uint64(len(f.leftOut)) == f.differing.Count() || f.LeaveOut {
 		return nil
 	}
@@ -248,31 +241,3 @@ func checkConsent(f *Facts) *pb.ErrorDetail {
 }
 
 func entryCount(n int) string { return human.Plural(n, "entry", "entries") }
-
-// outdated is a participant without archive.CapTree; nil: there is none.
-func (f *Facts) outdated() *Peer {
-	for _, p := range []*Peer{&f.Source, &f.Target} {
-		if !p.Has(archive.CapTree) {
-			return p
-		}
-	}
-	return nil
-}
-
-// checkOutdated refuses the trees that daemons list only in jobs with a TreePlan.
-func checkOutdated(f *Facts) *pb.ErrorDetail {
-	old := f.outdated()
-	for _, t := range []*Tree{f.SourceTree, f.TargetTree, f.OccupantTree} {
-		if old == nil || !t.plain() || !f.SourceTree.plain() {
-			continue
-		}
-		for s := range t.entries {
-			if s.Kind == kindUncarried || s.Kind != kindDirectory && pathrule.Odd(s.Path) || s.extra().LeadsOut {
-				return failure(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "upgrade that daemon",
-					fmt.Sprintf("daemon %s is too old for content with %s (%s)", old.Name, quote(s.Path), s.extra().Note),
-					"path", s.Path, "daemon", old.Name, "capability", archive.CapTree)
-			}
-		}
-	}
-	return nil
-}

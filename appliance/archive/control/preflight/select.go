@@ -77,7 +77,7 @@ func splitPatterns(patterns []string) [][]string {
 // choose resolves what is requested: the set that was named, the files that fit a pattern, or every selected file. Padding
 // is never among the files that a pattern or the default chooses, and symbolic links only with links. A pattern that fits no
 // file is an error: it was meant to.
-func choose(t *Tree, named *pb.IndexSet, patterns []string, links bool) (archive.IndexSet, *pb.ErrorDetail) {
+func choose(t *Tree, named *pb.IndexSet, patterns []string) (archive.IndexSet, *pb.ErrorDetail) {
 	if named != nil {
 		set, err := archive.ReadIndexSet("requested", named)
 		if err != nil {
@@ -88,7 +88,7 @@ func choose(t *Tree, named *pb.IndexSet, patterns []string, links bool) (archive
 	split, used := splitPatterns(patterns), make([]bool, len(patterns))
 	var list []uint32
 	for f := range t.entries {
-		link := links && f.Kind == kindSymlink && f.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME
+		link := f.Kind == kindSymlink && f.Present == pb.DiskPresence_DISK_PRESENCE_FINAL_NAME
 		if f.Kind != kindRegular && f.Kind != kindUncarried && !link {
 			continue
 		}

@@ -10,11 +10,8 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 )
 
-// planDigest covers what a preview states beyond the two content revisions; "" for a job without a TreePlan.
+// planDigest covers what a preview states beyond the two content revisions.
 func planDigest(f *Facts) string {
-	if !f.WithTree {
-		return ""
-	}
 	h := sha256.New()
 	there, retired := f.TargetTree, archive.IndexSet{}
 	if c := f.compared; c != nil {
@@ -51,7 +48,7 @@ func planDigest(f *Facts) string {
 
 // checkStated makes sure that a job does what its preview stated.
 func checkStated(f *Facts) *pb.ErrorDetail {
-	if !f.Previewed || !f.WithTree {
+	if !f.Previewed {
 		return nil
 	}
 	if found := f.SourceTree.Header.GetShapeRevision(); found != f.PreviewedShape {

@@ -103,12 +103,6 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 	if asked.GetQuiesce() == 0 && f.sourceClient() != nil {
 		f.Policies.Quiesce = pb.QuiescePolicy_QUIESCE_POLICY_ALWAYS
 	}
-	if !f.Source.Has(archive.CapTorrentState) || !f.Target.Has(archive.CapTorrentState) {
-		if r.GetShareLimits() != nil {
-			f.unheld.Addf("limits_left_out", "daemon %s is too old to keep share limits; they are left out", f.Target.Name)
-		}
-		return
-	}
 	limits := proto.CloneOf(r.GetShareLimits())
 	if f.deletesAtLimit() {
 		limits = backend.NoLimits().Message()
@@ -133,15 +127,11 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 func (f *Facts) deletesAtLimit() bool {
 	c, category := f.targetClient(), f.Destination.GetCategory()
 	deletes, by := backend.DeletionOf(c).In(category)
-	switch {
-	case deletes:
+	if deletes {
 		if by != "" {
 			by = " in the category " + quote(by)
 		}
 		f.unheld.Addf("limits_removed", "%s deletes files when a share limit is reached%s, so the copy gets no limits there", f.targetText(), by)
-	case category != "" && c.GetLimitAction() && !f.Target.Has(archive.CapLimitDeletion):
-		f.unheld.Addf("deletion_unknown", "daemon %s is too old to tell whether %s deletes files at a share limit in the category %s; "+
-			"check that in the client, or upgrade the daemon", f.Target.Name, clientName(c), quote(category))
 	}
 	return deletes
 }
@@ -179,10 +169,6 @@ func (f *Facts) carryAction(l *backend.Limits) *backend.Limits {
 	}
 	note := f.unheld.Addf
 	c := f.targetClient()
-	if !f.Target.Has(archive.CapLimitAction) {
-		note("limit_options_left_out", "daemon %s is too old to keep the action and the mode of share limits; they are left out", f.Target.Name)
-		return l.Numbers()
-	}
 	if c == nil {
 		return l
 	}

@@ -13,8 +13,6 @@ import (
 // towardsClient are the facts of a transfer of a torrent with a state to a client that reads all again.
 func towardsClient() *Facts {
 	f := good()
-	f.Source.Capabilities = append(f.Source.Capabilities, archive.CapTorrentState)
-	f.Target.Capabilities = append(f.Target.Capabilities, archive.CapTorrentState)
 	f.TargetStorage[0].Backend = &pb.BackendTraits{Kind: "qbittorrent", Version: "4.5.2", Rereads: pb.Reread_REREAD_ALL, NoIdleLimit: true}
 	f.Resource.Category, f.Resource.Labels = "tv/", []string{"keep", "a,b"}
 	f.Resource.ShareLimits = &pb.ShareLimits{Ratio: &pb.ShareLimit{Unlimited: true}, IdleMinutes: &pb.ShareLimit{Value: 30}}
@@ -57,21 +55,17 @@ func TestCategoryDecidesWhetherTheCopyGetsLimits(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name, source, asked string
-		old, unlimited      bool
+		unlimited           bool
 		warning             string
 	}{
-		{"inherited", "tv/hd", "", false, true, `reached in the category "tv", so the copy gets no limits there`},
-		{"asked for", "films", "tv", false, true, `in the category "tv"`},
-		{"replaced", "tv", "films", false, false, ""},
-		{"overridden", "tv/keep", "", false, false, ""},
-		{"old daemon", "films", "", true, false, "too old to tell whether qBittorrent 5.3.0 deletes files"},
+		{"inherited", "tv/hd", "", true, `reached in the category "tv", so the copy gets no limits there`},
+		{"asked for", "films", "tv", true, `in the category "tv"`},
+		{"replaced", "tv", "films", false, ""},
+		{"overridden", "tv/keep", "", false, ""},
 	} {
 		f := towardsClient()
-		f.TargetStorage[0].Backend = &pb.BackendTraits{Kind: "qbittorrent", Version: "5.3.0", LimitAction: true}
-		if b := f.TargetStorage[0].Backend; !c.old {
-			f.Target.Capabilities = append(f.Target.Capabilities, archive.CapLimitDeletion)
-			b.DeletingCategories, b.KeepingCategories = []string{"tv"}, []string{"tv/keep"}
-		}
+		f.TargetStorage[0].Backend = &pb.BackendTraits{Kind: "qbittorrent", Version: "5.3.0", LimitAction: true,
+			DeletingCategories: []string{"tv"}, KeepingCategories: []string{"tv/keep"}}
 		f.Resource.Category, f.Destination.Category, f.Resource.Labels = c.source, c.asked, nil
 		f.carryState(nil)
 		said := strings.Join(f.unheld.Texts(), "\n")
@@ -111,17 +105,6 @@ func TestWhatAnUndoCannotBringBackIsSaidBeforehand(t *testing.T) {
 	}
 }
 
-// An older daemon would refuse a definition with fields that it does not know.
-func TestOlderTargetIsSentNoNewState(t *testing.T) {
-	t.Parallel()
-	f := towardsClient()
-	f.Resource.Stopped, f.Target.Capabilities, f.TargetStorage[0].Backend = true, good().Target.Capabilities, nil
-	f.carryState(nil)
-	if d := f.Destination; d.ShareLimits != nil || d.Stopped || d.Category != "tv/" || f.starts() || !strings.Contains(f.stateWarnings().Texts()[0], "too old") {
-		t.Errorf("destination %v, warnings %q", d, f.stateWarnings().Texts())
-	}
-}
-
 // A small file that nobody selected is complete by the pieces of its neighbours, and must not keep them from being given up.
 func TestFileOfFragmentsAloneIsNoLoss(t *testing.T) {
 	t.Parallel()
@@ -149,12 +132,9 @@ func TestActionAndModeOfLimitsAreCarriedOrSaid(t *testing.T) {
 		{"would delete", both, "remove_with_files", "stop all", "only stops it"},
 		{"no mode", &pb.BackendTraits{LimitAction: true}, "remove", "remove ", "cannot wait until all share limits"},
 		{"neither", &pb.BackendTraits{}, "super_seed", " ", "own action at its share limit (super seed)"},
-		{"old", both, "stop", " ", "too old to keep the action"},
 	} {
 		f := towardsClient()
-		if f.TargetStorage[0].Backend = c.target; c.name != "old" {
-			f.Target.Capabilities = append(f.Target.Capabilities, archive.CapLimitAction)
-		}
+		f.TargetStorage[0].Backend = c.target
 		f.Resource.Category, f.Resource.Labels = "", nil
 		f.Resource.ShareLimits = (&backend.Limits{Ratio: new(2.0), Action: c.action, Mode: backend.ModeAll}).Message()
 		f.carryState(nil)

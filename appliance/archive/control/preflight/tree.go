@@ -43,7 +43,7 @@ type File struct {
 	Accepted    bool // its bytes replaced others of the same size and mtime on purpose
 }
 
-// extras are what few entries have. Daemons with archive.CapTree tell them.
+// extras are what few entries have.
 type extras struct {
 	LinkText   string
 	Note       string

@@ -98,10 +98,9 @@ func (d *daemon) hold(words string) {
 	d.held["r1"] = &held{tree: t, summary: &pb.ResourceSummary{Resource: t.Resource, ContentRootId: d.roots[0].RootId, ContentRevision: sum}}
 }
 
-// treeRig has two daemons with archive.CapTree on two disks; target "" has no copy.
+// treeRig has two daemons on two disks; target "" has no copy.
 func treeRig(t *testing.T, source, target string) *rig {
 	r := newRig(t)
-	r.exec(`INSERT INTO daemon_capabilities (daemon_no, name) SELECT daemon_no, ? FROM daemons`, archive.CapTree)
 	r.n.roots[0].Publishing = &pb.Publishing{Uid: 1, Gids: []uint32{1}, KeepsModes: true, SupportsSymlink: true}
 	r.s.roots[1].TotalBytes *= 2
 	r.s.hold(source)

@@ -48,17 +48,10 @@ func (r *rig) arrange(names string) job.Request {
 			r.s.roots[1].TotalBytes = root.TotalBytes
 		case "read-only":
 			r.s.roots[0].Writable = false
-		case "shared", "snapshot":
-			at, dir := r.n.held["r1"].summary, "snapshots"
-			if name == "shared" {
-				dir = at.GetResource().GetIdentity().GetDisplayName()
-			}
-			r.n.put("other", at.GetContentRootId(), dir, tree("other", 1))
+		case "shared":
 			r.n.held["r1"].tree.SharedWith = []string{"other"}
 		case "torrent":
 			r.s.put("r1", "data", "", tree("T", 2))
-		case "old":
-			r.exec(`DELETE FROM daemon_capabilities WHERE daemon_no = ? AND name = ?`, r.n.link.Daemon.No, archive.CapTree)
 		case "evicting", "evicted":
 			r.exec(`INSERT INTO archive_jobs (job_no, id, operation, target_daemon_no, title, request, state, created_at)
 				VALUES (7, randomblob(16), 3, ?, '', '{}', iif(?, 90, 30), 0)`, r.n.link.Daemon.No, name == "evicted")
@@ -111,8 +104,6 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "directories that FAT confuses", source: "D/a=1 d/b=1 D/ d/ e/", with: "fat consent", delta: "D/a", bytes: 1,
 			changes: "left_out:d/b left_out:d left_out:e"},
 		{name: "nothing would be left", source: "l>a", with: "fat consent", refusal: "no symbolic links"},
-		{name: "old daemon", source: "a=1 l>a", with: "old", delta: "a", bytes: 1, warning: "nas is too old"},
-		{name: "old daemon, odd tree", source: "a=1 s!socket", with: "old consent", refusal: "upgrade"},
 
 		{name: "refresh", source: "a=1 b=22 c=3,m600 l>b n=4 e/", target: "a=1 b=2 c=3 d/g=5 l>a d/", with: "refresh", delta: "b l n", bytes: 3,
 			changes: "changed:b attributes:c changed:l new:n new:e gone:d/g gone:d", retired: "b d/g l d"},
@@ -136,9 +127,7 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "an empty source empties nothing", target: "a=1", with: "refresh", refusal: "holds no files"},
 		{name: "no copy", source: "a=1", with: "refresh", refusal: "no copy to refresh"},
 		{name: "refresh of a torrent", with: "torrent refresh", refusal: "is a torrent"},
-		{name: "a snapshot has links to the copy", source: "a=1", target: "a=1", with: "refresh snapshot"},
 		{name: "a torrent uses the copy", source: "a=1", target: "a=2", with: "refresh shared", refusal: "uses the files"},
-		{name: "refresh at an old daemon", source: "a=1", target: "a=2", with: "refresh old", refusal: "upgrade"},
 		{name: "an evict rests on the copy", source: "a=1", target: "b=2", with: "refresh evicting", refusal: "must stay as it is"},
 		{name: "adding under an evict", source: "a=1", target: "b=2", with: "evicting", delta: "a", bytes: 1, warning: "rests on the copy"},
 		{name: "gone because it was moved", source: "a=1", target: "a=1 b=2", with: "refresh evicted", changes: "gone:b", retired: "b", warning: "nowhere else"},
@@ -151,7 +140,6 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "move of half a link group", source: "a=1,h1 b=1,h1", files: "a", with: "move", refusal: "--allow-library-links"},
 		{name: "move from a read-only root", source: "a=1", with: "move read-only", refusal: "cannot write"},
 		{name: "move of a part of a torrent", with: "torrent move first", refusal: "would be lost"},
-		{name: "move of a part to an old daemon", source: "a=1 b=2", with: "move first old", refusal: "upgrade"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -206,7 +194,6 @@ func TestJobDoesWhatItsPreviewStated(t *testing.T) {
 		{name: "shape of the copy", target: "a=1 b=2,m600", refusal: "since the preview"},
 		{name: "a name outside the copy", target: "a=1,n1 b=2", refusal: "since the preview"},
 		{name: "file_mode", with: "file_mode", refusal: "since the preview"},
-		{name: "a downgrade", with: "old", refusal: "upgrade"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

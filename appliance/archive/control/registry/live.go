@@ -56,7 +56,7 @@ func (r *Registry) Heartbeat(ctx context.Context, link archive.Link, hb *pb.Hear
 	if arm {
 		r.rearm()
 	}
-	if !stored || clockFixed {
+	if link.Mismatch == "" && (!stored || clockFixed) {
 		if err := r.store.Update(ctx, "archive.used", func(tx *store.Tx) error {
 			if err := r.Fence(tx, link); err != nil {
 				return err
@@ -198,18 +198,10 @@ func (r *Registry) nextTime() (next time.Time) {
 // markOffline releases the generation of a daemon that was silent too long and moves its jobs, in one transaction. The
 // socket, if there is one, is closed after it.
 func (r *Registry) markOffline(ctx context.Context, m *member, now time.Time) {
-	no, generation := m.link.Daemon.No, m.link.Generation
-	marked := false
+	no, marked := m.link.Daemon.No, false
 	err := r.store.Update(ctx, "archive.offline", func(tx *store.Tx) (err error) {
-		if marked, err = SetOffline(tx, no, generation); err != nil || !marked {
-			return err
-		}
-		for _, hook := range r.hooks.OnOffline {
-			if err := hook(tx, no); err != nil {
-				return err
-			}
-		}
-		return nil
+		marked, err = r.release(tx, m.link)
+		return err
 	})
 	if err != nil {
 		r.mu.Lock()
@@ -234,6 +226,19 @@ func (r *Registry) markOffline(ctx context.Context, m *member, now time.Time) {
 		r.opts.Observer.MarkedOffline()
 		r.changed(no)
 	}
+}
+
+// release makes the daemon of a link offline, unless it is already or has a newer link.
+func (r *Registry) release(tx *store.Tx, link archive.Link) (done bool, err error) {
+	if done, err = SetOffline(tx, link.Daemon.No, link.Generation); err != nil || !done {
+		return false, err
+	}
+	for _, hook := range r.hooks.OnOffline {
+		if err := hook(tx, link.Daemon.No); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // resume ends a pause once one epoch was stable.

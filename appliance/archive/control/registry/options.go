@@ -15,12 +15,6 @@ import (
 	"signalbox/store"
 )
 
-// Major is the protocol major that this control speaks, Minor the highest minor.
-const (
-	Major = 2
-	Minor = 1
-)
-
 // Liveness are the settings that daemons are told at registration. Zero fields take the defaults of the protocol.
 type Liveness struct {
 	HeartbeatInterval    time.Duration // 15 s
@@ -70,7 +64,6 @@ type Options struct {
 	Limits *pb.Limits
 	// Capabilities are those that control is willing to use; nil: all it knows.
 	Capabilities []string
-	Minor        uint32 // highest minor spoken; 0: the constant Minor
 	Clock        clock.Clock
 	Hub          *wake.Hub // woken with archive.DaemonKey after changes of a daemon, archive.DaemonsKey after those of any daemon or alert
 	Observer     Observer  // may be nil

@@ -43,8 +43,8 @@ type Refusal struct {
 }
 
 // Rejected is the message that tells the peer.
-func (f *Refusal) Rejected(minor uint32) *pb.RegisterRejected {
-	m := &pb.RegisterRejected{Error: f.Detail, SupportedMajor: Major, SupportedMinorMax: minor}
+func (f *Refusal) Rejected() *pb.RegisterRejected {
+	m := &pb.RegisterRejected{Error: f.Detail, SupportedMajor: archive.Major, SupportedMinorMax: archive.Minor}
 	if f.RetryAfter > 0 {
 		m.RetryAfter = durationpb.New(f.RetryAfter)
 	}
@@ -84,8 +84,8 @@ const defaultCursors = 256
 // database under ctx. Exactly one result is not nil.
 func (r *Registry) Register(ctx context.Context, q Request, token []byte) (*Registration, *Refusal) {
 	req := q.Register
-	if v := req.GetProtocolVersion(); v.GetMajor() != Major {
-		return nil, r.refuse(pb.ErrorCode_ERROR_CODE_VERSION_MISMATCH, "the server speaks major version %d, the daemon %d", Major,
+	if v := req.GetProtocolVersion(); v.GetMajor() != archive.Major {
+		return nil, r.refuse(pb.ErrorCode_ERROR_CODE_VERSION_MISMATCH, "the server speaks major version %d, the daemon %d", archive.Major,
 			v.GetMajor())
 	}
 	if !r.Authentic(token) {
@@ -109,6 +109,11 @@ func (r *Registry) Register(ctx context.Context, q Request, token []byte) (*Regi
 		cursors, err := r.tellRegistered(tx, link, req.ActiveJobs, found)
 		if err != nil {
 			return err
+		}
+		if link.Mismatch != "" { // offline, it passes no fence: nothing is sent to it or believed, and its jobs wait
+			if _, err := r.release(tx, link); err != nil {
+				return err
+			}
 		}
 		reg = &Registration{Link: link, Found: found, Response: r.response(&d, link, tx.Now(), cursors)}
 		// Also when nobody knows whether the generation was issued: whoever held the one before must not go on as if nothing
@@ -209,7 +214,7 @@ func (r *Registry) describe(d *Daemon, q Request, in parsed, now time.Time) {
 	req := q.Register
 	d.Name, d.Role, d.Software, d.Remote = req.ClientName, req.Role, req.Software, q.Remote
 	d.Major, d.Minor = req.ProtocolVersion.GetMajor(), req.ProtocolVersion.GetMinor()
-	d.Negotiated = min(r.opts.Minor, d.Minor)
+	d.Negotiated = min(archive.Minor, d.Minor)
 	d.Limits = lower(r.opts.Limits, limitsOf(req.OfferedLimits))
 	d.Capabilities = slices.Compact(slices.Sorted(slices.Values(req.Capabilities)))
 	d.Instance = in.instance
@@ -300,7 +305,7 @@ func (r *Registry) tellRegistered(tx *store.Tx, link archive.Link, cursors []*pb
 func (r *Registry) response(d *Daemon, link archive.Link, now time.Time, cursors []*pb.JobCursor) *pb.RegisterResponse {
 	l := r.opts.Liveness
 	return &pb.RegisterResponse{
-		NegotiatedVersion:    &pb.ProtocolVersion{Major: Major, Minor: d.Negotiated},
+		NegotiatedVersion:    &pb.ProtocolVersion{Major: archive.Major, Minor: d.Negotiated},
 		ConnectionGeneration: uint64(d.Generation),
 		ServerId:             r.opts.ServerID.String(),
 		ServerEpoch:          r.opts.ServerEpoch.String(),

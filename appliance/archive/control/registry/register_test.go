@@ -24,16 +24,14 @@ func TestFirstRegistration(t *testing.T) {
 	r := newRig(t, func(o *registry.Options) {
 		o.Capabilities = []string{"verify.pieces", "route.shared_directory", "content.sparse"}
 		o.Limits = &pb.Limits{MaxEnvelopeBytes: 2 << 20, MaxChunkEntries: 100}
-		o.Minor = 7
 	})
 	p := r.peer()
 	cursor := &pb.JobCursor{JobId: uuid.NewString(), Revision: 3}
 	reg := p.register(func(q *pb.RegisterRequest) {
-		q.ProtocolVersion.Minor = 4
 		q.ActiveJobs = []*pb.JobCursor{cursor}
 	})
 	res := reg.Response
-	want := &pb.RegisterResponse{NegotiatedVersion: &pb.ProtocolVersion{Major: 2, Minor: 4}, ConnectionGeneration: 1,
+	want := &pb.RegisterResponse{NegotiatedVersion: &pb.ProtocolVersion{Major: 2, Minor: archive.Minor}, ConnectionGeneration: 1,
 		ServerId: r.opts.ServerID.String(), ServerEpoch: r.opts.ServerEpoch.String(), ServerTime: res.ServerTime, Liveness: res.Liveness,
 		Limits: &pb.Limits{MaxEnvelopeBytes: 1 << 20, MaxChunkEntries: 100, MaxOutboundEnvelopes: 256, MaxOutboundBytes: 8 << 20,
 			MaxActiveCursors: 256}, Capabilities: []string{"route.shared_directory", "verify.pieces"},
@@ -52,13 +50,13 @@ func TestFirstRegistration(t *testing.T) {
 		t.Errorf("server time %v", res.ServerTime.AsTime())
 	}
 	link := reg.Link
-	if link.Generation != 1 || link.Daemon.ID != p.id || link.Daemon.No == 0 || link.Minor != 4 || link.Epoch != p.epoch ||
+	if link.Generation != 1 || link.Daemon.ID != p.id || link.Daemon.No == 0 || link.Minor != archive.Minor || link.Epoch != p.epoch ||
 		!slices.Equal(link.Capabilities, res.Capabilities) {
 		t.Errorf("link %+v", link)
 	}
 	d := r.daemon(p.id)
 	if !d.Online || d.Attached || d.Name != "nas" || d.Generation != 1 || d.GenerationUsed != 0 || d.Remote != "192.0.2.1" ||
-		!slices.Equal(d.Capabilities, []string{"future.thing", "route.shared_directory", "verify.pieces"}) || d.Minor != 4 {
+		!slices.Equal(d.Capabilities, []string{"future.thing", "route.shared_directory", "verify.pieces"}) || d.Minor != archive.Minor {
 		t.Errorf("stored %+v", d)
 	}
 	if len(r.alerts()) != 0 {
@@ -104,7 +102,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		if strings.Contains(refusal.Detail.Message, string(token)) {
 			t.Errorf("%s: the token is in the answer", name)
 		}
-		if m := refusal.Rejected(3); m.SupportedMajor != 2 || m.SupportedMinorMax != 3 || m.Error == nil {
+		if m := refusal.Rejected(); m.SupportedMajor != 2 || m.SupportedMinorMax != archive.Minor || m.Error == nil {
 			t.Errorf("%s: %v", name, m)
 		}
 	}

@@ -69,9 +69,6 @@ func New(store store.Lane, o Options) *Registry {
 	if o.Observer == nil {
 		o.Observer = nobody{}
 	}
-	if o.Minor == 0 {
-		o.Minor = Minor
-	}
 	if o.Capabilities == nil {
 		o.Capabilities = archive.Capabilities()
 	}
@@ -115,7 +112,7 @@ func (r *Registry) Start(ctx context.Context) error {
 
 // link is the connection that the row describes.
 func (r *Registry) link(d *Daemon) archive.Link {
-	return archive.Link{Daemon: d.Ref(), Generation: d.Generation, Minor: d.Negotiated, Epoch: d.Epoch, Limits: d.Limits,
+	return archive.Link{Daemon: d.Ref(), Generation: d.Generation, Minor: d.Negotiated, Mismatch: d.Mismatch(), Epoch: d.Epoch, Limits: d.Limits,
 		Capabilities: r.willing(d.Capabilities)}
 }
 
@@ -173,7 +170,7 @@ func (r *Registry) Current(daemonNo int64) (link archive.Link, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := r.live[daemonNo]
-	if m == nil || m.lapsed {
+	if m == nil || m.lapsed || m.link.Mismatch != "" {
 		return archive.Link{}, false
 	}
 	return m.link, true

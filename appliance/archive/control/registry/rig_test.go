@@ -134,7 +134,7 @@ type peer struct {
 func (r *rig) peer() *peer { return &peer{r: r, id: uuid.New(), epoch: uuid.New()} }
 
 func (p *peer) request(change ...func(*pb.RegisterRequest)) *pb.RegisterRequest {
-	q := &pb.RegisterRequest{ProtocolVersion: &pb.ProtocolVersion{Major: 2}, ClientId: p.id.String(), ClientName: "nas",
+	q := &pb.RegisterRequest{ProtocolVersion: &pb.ProtocolVersion{Major: 2, Minor: archive.Minor}, ClientId: p.id.String(), ClientName: "nas",
 		Role: pb.ClientRole_CLIENT_ROLE_SOURCE_AND_TARGET, ConnectionInstanceId: uuid.NewString(),
 		Capabilities: []string{"route.shared_directory", "verify.pieces", "future.thing"}, StateEpoch: p.epoch.String(),
 		OfferedLimits: &pb.Limits{MaxEnvelopeBytes: 1 << 20, MaxChunkEntries: 500, MaxOutboundEnvelopes: 256, MaxOutboundBytes: 8 << 20,

@@ -53,6 +53,9 @@ type Daemon struct {
 // Ref names the daemon.
 func (d Daemon) Ref() archive.DaemonRef { return archive.DaemonRef{No: d.No, ID: d.ID} }
 
+// Mismatch is archive.Mismatch for the version with which it registered last.
+func (d Daemon) Mismatch() string { return archive.Mismatch(d.Name, d.Minor, archive.Minor) }
+
 // Owner is what a fence looks at.
 type Owner struct {
 	Generation int64

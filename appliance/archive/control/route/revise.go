@@ -34,14 +34,6 @@ func validLimits(o *pb.RouteOptions) error {
 	return nil
 }
 
-// keepsLimits refuses limits that the target, which carries, would take and ignore.
-func keepsLimits(t Daemon, o *pb.RouteOptions) error {
-	if (o.GetBandwidthBytesPerSecond() != 0 || o.GetSchedule() != "") && !has(t.Capabilities, archive.CapRouteLimits) {
-		return fault.New(fault.Conflict, "daemon %s does not support bandwidth limits or hours (UNSUPPORTED); upgrade it", t.Name).At("target")
-	}
-	return nil
-}
-
 // Change is what an operator changes of a route; nil leaves a setting as it is.
 type Change struct {
 	Bandwidth *uint64 // bytes per second; 0: no limit
@@ -70,13 +62,6 @@ func (r *Routes) Set(ctx context.Context, id uuid.UUID, c Change) error {
 			o.Schedule = *c.Hours
 		}
 		if err := validLimits(o); err != nil {
-			return err
-		}
-		t, _, err := selectDaemon(tx, row.Target.Ref.ID)
-		if err != nil {
-			return err
-		}
-		if err := keepsLimits(t, o); err != nil {
 			return err
 		}
 		if err := audit.RecordAct(ctx, tx, id.String()); err != nil {

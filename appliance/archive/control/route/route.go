@@ -73,11 +73,8 @@ func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
 		return uuid.Nil, err
 	}
 	id := uuid.New()
+	n.Kind = n.kind()
 	err := r.store.Update(ctx, "create route", func(tx *store.Tx) error {
-		n, err := withKind(tx, n)
-		if err != nil {
-			return err
-		}
 		k := kinds[n.Kind]
 		s, err := daemonFor(tx, "source", n.Source, pb.ClientRole_CLIENT_ROLE_TARGET, k)
 		if err != nil {
@@ -85,9 +82,6 @@ func (r *Routes) Create(ctx context.Context, n New) (uuid.UUID, error) {
 		}
 		t, err := daemonFor(tx, "target", n.Target, pb.ClientRole_CLIENT_ROLE_SOURCE, k)
 		if err != nil {
-			return err
-		}
-		if err := keepsLimits(t, n.Options); err != nil {
 			return err
 		}
 		sourceRoot, err := rootFor(tx, "source_root", s, n.SourceRoot, pb.RootKind_ROOT_KIND_OUTBOX)

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/uuid"
-
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/kit/fault"
@@ -24,26 +22,15 @@ func offered() string {
 	return strings.Join(names, ", ")
 }
 
-// withKind chooses the kind where the operator has not.
-func withKind(tx store.Reader, n New) (New, error) {
-	if n.Kind != pb.RouteKind_ROUTE_KIND_UNSPECIFIED {
-		return n, nil
+// kind is the one that the operator has chosen, or else the default.
+func (n New) kind() pb.RouteKind {
+	switch {
+	case n.Kind != pb.RouteKind_ROUTE_KIND_UNSPECIFIED:
+		return n.Kind
+	case n.SharedMarker != "" && n.Rsync == nil: // who names a share means it
+		return pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY
 	}
-	if n.SharedMarker != "" && n.Rsync == nil { // who names a share means it
-		n.Kind = pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY
-		return n, nil
-	}
-	n.Kind = pb.RouteKind_ROUTE_KIND_AUTOMATIC
-	for _, id := range []uuid.UUID{n.Source, n.Target} {
-		d, _, err := selectDaemon(tx, id)
-		if err != nil {
-			return n, err
-		}
-		if !has(d.Capabilities, archive.CapRouteAutomatic) && n.Rsync == nil {
-			n.Kind = pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY
-		}
-	}
-	return n, nil
+	return pb.RouteKind_ROUTE_KIND_AUTOMATIC
 }
 
 // waysFor lists the ways of a new route: rsync only where a login is given.

@@ -8,7 +8,6 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/route"
-	"signalbox/appliance/kit/fault"
 )
 
 const (
@@ -17,7 +16,7 @@ const (
 )
 
 func (d *daemon) upgrade() {
-	for _, c := range []string{archive.CapRouteAutomatic, archive.CapRouteDirect, archive.CapRouteRelayed, archive.CapRouteLimits} {
+	for _, c := range []string{archive.CapRouteAutomatic, archive.CapRouteDirect, archive.CapRouteRelayed} {
 		d.r.exec(`INSERT INTO daemon_capabilities (daemon_no, name) VALUES (?, ?)`, d.link.Daemon.No, c)
 	}
 }
@@ -77,12 +76,6 @@ func TestKindThatIsNotNamed(t *testing.T) {
 	const shared, automatic = pb.RouteKind_ROUTE_KIND_SHARED_DIRECTORY, pb.RouteKind_ROUTE_KIND_AUTOMATIC
 	r := newRig(t)
 	r.s.upgrade()
-	if m := r.createAny(func(n *route.New) { n.Name = "with an old daemon" }); m.Kind != shared || m.Options != nil || m.Ways != nil {
-		t.Error(m)
-	}
-	if err := r.routes.Set(ctx, r.id, route.Change{Hours: new("22:00-06:00")}); !fault.Is(err, fault.Conflict) {
-		t.Errorf("hours for a target that would ignore them: %v", err)
-	}
 	r.t_.upgrade()
 	if m := r.createAny(func(n *route.New) { n.Name, n.SharedMarker = "with a marker", "nfs" }); m.Kind != shared {
 		t.Error(m)

@@ -168,7 +168,7 @@ func TestPurgeHoldsForAnEditAndRestoreBringsItBack(t *testing.T) {
 				same(t, "trash", listing(t, r.inTrash("")), trash)
 
 				r.params[restore] = func() *pb.ExecuteStepCommand {
-					return &pb.ExecuteStepCommand{Step: restore, Params: &pb.ExecuteStepCommand_Restore{Restore: &pb.RestoreParams{TakesWarning: true}}}
+					return &pb.ExecuteStepCommand{Step: restore, Params: &pb.ExecuteStepCommand_Restore{Restore: &pb.RestoreParams{}}}
 				}
 				r.steps(restore)
 				if back := fileNames(listing(t, r.src.paths["content"])); len(back) != len(files) || !hasTag(t, r.src.at("content", "shows")) {

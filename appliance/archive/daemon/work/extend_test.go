@@ -32,7 +32,7 @@ func extending(t *testing.T, meanwhile func(*rig)) *rig {
 	policies := r.def.Policies
 	r.transfer("shows", 0, 3)
 	there := r.tree(r.dst, r.resource).Header
-	r.def.Policies, r.def.RequiredCapabilities = policies, []string{archive.CapExtendSelection}
+	r.def.Policies, r.def.RequiredCapabilities = policies, []string{archive.ExtendSelection}
 	r.def.Tree = &pb.TreePlan{SourceShapeRevision: r.tree(r.src, r.resource).Header.GetShapeRevision(),
 		Refresh: &pb.Refresh{ResourceId: r.resource, ContentRevision: there.GetContentRevision(), ShapeRevision: there.GetShapeRevision()}}
 	return r

@@ -64,7 +64,7 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 	if err != nil && backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 		err = failure(pb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE, "all that was in the trash is back, but the content or its torrent file is missing")
 	}
-	if err == nil && t.Execute.GetRestore().GetTakesWarning() {
+	if err == nil {
 		e.Warning = archive.Clip(warning, valid.MaxDetailValue)
 	}
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Restore{Restore: e}}, err

@@ -43,11 +43,7 @@ func (w *Worker) verify(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, 
 	if err != nil {
 		return nil, err
 	}
-	if t.Execute.GetVerify().GetTakesFromDisk() {
-		e.FromDisk = e.CacheWarning == "" && !renames(t.Job)
-	} else {
-		e.CacheWarning = ""
-	}
+	e.FromDisk = e.CacheWarning == "" && !renames(t.Job)
 	e.Level, e.VerifiedAt = t.Job.Definition.GetPolicies().GetVerifyLevel(), timestamppb.New(w.o.Clock.Now())
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Verify{Verify: e}}, nil
 }

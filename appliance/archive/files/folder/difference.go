@@ -115,7 +115,7 @@ type Difference struct {
 	Renamed bool `json:"renamed,omitempty"`
 	// SameDisks: the source is known to be on the disks that it was copied from.
 	SameDisks bool `json:"same_disks,omitempty"`
-	// Blind: a daemon is too old to report digests, so nothing else is known.
+	// Blind: a tree lacks digests, so nothing else is known.
 	Blind bool `json:"blind,omitempty"`
 }
 

@@ -84,7 +84,7 @@ type Listing struct {
 	Skipped     []Skip
 	// Captured has the times of the files that are captures, by path.
 	Captured map[string]time.Time
-	// Blind: its daemon is too old to report digests.
+	// Blind: its tree lacks digests.
 	Blind bool
 }
 

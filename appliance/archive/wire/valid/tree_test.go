@@ -7,7 +7,7 @@ import (
 	"signalbox/appliance/archive/wire/valid/validtest"
 )
 
-// treeSamples hold the fields that only peers with content.tree exchange.
+// treeSamples hold the fields of whole trees.
 func treeSamples() map[string]proto.Message {
 	own := &pb.Ownership{Mode: 0o2750, Uid: 1000, Gid: 100}
 	file, link := validtest.File(0), validtest.File(1)

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"signalbox/appliance/appliancetest/testkit"
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/plain"
@@ -25,7 +24,7 @@ import (
 )
 
 // withTrees connects a daemon that has read three real directories: plain, one with a pipe, and one it may not enter.
-func withTrees(t *testing.T, accepted ...string) (w *wire, dir string, ids map[string]string) {
+func withTrees(t *testing.T) (w *wire, dir string, ids map[string]string) {
 	dir, ids = t.TempDir(), map[string]string{}
 	root := beneathtest.Open(t, dir, beneathtest.Always(beneath.OpReadDir, "private", syscall.EACCES))
 	for _, name := range []string{"plain", "piped", "private"} {
@@ -49,7 +48,6 @@ func withTrees(t *testing.T, accepted ...string) (w *wire, dir string, ids map[s
 		}
 	}
 	r := newRig(t)
-	r.control.capabilities = accepted
 	r.options.Inventory, r.options.Publishing = b, &pb.Publishing{FileMode: 0o640}
 	r.options.Roots = []daemon.Root{{ID: "content", Kind: pb.RootKind_ROOT_KIND_CONTENT, Open: func() (*beneath.Root, error) { return root, nil }}}
 	r.start()
@@ -60,30 +58,9 @@ func (w *wire) treePage(id string, size uint32, token string) *pb.InventoryChunk
 	return lastOf(w.answer(query(treeScope, func(q *pb.InventoryQuery) { q.ResourceIds, q.PageSize, q.PageToken = []string{id}, size, token })))
 }
 
-func TestAnOlderControlHearsNothingOfTrees(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w, _, ids := withTrees(t)
-		if l := lastOf(w.answer(query(resourcesScope, nil))).GetResources().GetEntries(); len(l) != 1 || l[0].Resource.ResourceId != ids["plain"] {
-			t.Errorf("%v", l)
-		}
-		part := w.treePage(ids["plain"], 10, "").GetContentTree()
-		if len(part.GetFiles()) != 3 || part.Header.ShapeRevision != "" || slices.ContainsFunc(part.Files, func(f *pb.FileEntry) bool {
-			return f.Sha256+f.LinkText != "" || f.Ownership != nil || f.LinkGroup != 0
-		}) {
-			t.Errorf("%v", part)
-		}
-		if k := w.treePage(ids["piped"], 10, ""); k.GetError().GetCode() != pb.ErrorCode_ERROR_CODE_UNSUPPORTED_FORMAT {
-			t.Errorf("%v", k)
-		}
-		if e := lastOf(w.answer(query(storageScope, nil))).GetStorage().GetEntries()[0]; e.Publishing != nil {
-			t.Errorf("%v", e)
-		}
-	})
-}
-
 func TestTreesAreToldAsTheyAre(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		w, dir, ids := withTrees(t, archive.CapTree)
+		w, dir, ids := withTrees(t)
 		var got []string
 		for _, r := range lastOf(w.answer(query(resourcesScope, nil))).GetResources().GetEntries() {
 			got = append(got, fmt.Sprintf("%s %d %t", r.Resource.Identity.DisplayName, r.UncarriedCount, r.Problem != ""))
@@ -114,31 +91,26 @@ func TestTreesAreToldAsTheyAre(t *testing.T) {
 	})
 }
 
-func TestOnlyANewControlHearsTheRangeOfTimes(t *testing.T) {
-	for capability, want := range map[string]int64{archive.CapNotes: 0, archive.CapTimeRange: math.MaxInt32} {
-		t.Run(capability, func(t *testing.T) {
-			dir := t.TempDir()
-			beneathtest.MountShortTimes(t, dir)
-			bubble(t, func(t *testing.T) {
-				root := beneathtest.Open(t, dir)
-				r := newRig(t)
-				r.control.capabilities = []string{archive.CapTree, capability}
-				r.options.Publishing = &pb.Publishing{}
-				r.options.Inventory = testkit.Must(plain.New(plain.Options{Roots: []plain.Root{{ID: "content", Dir: root}}}))
-				r.options.Roots = []daemon.Root{{ID: "content", Kind: pb.RootKind_ROOT_KIND_CONTENT, Open: func() (*beneath.Root, error) { return root, nil }}}
-				r.start()
-				p := lastOf(r.accept().answer(query(storageScope, nil))).GetStorage().GetEntries()[0].GetPublishing()
-				if p == nil || p.GetLastMtime().GetSeconds() != want || (p.FirstMtime == nil) != (want == 0) {
-					t.Errorf("with %s: %v", capability, p)
-				}
-			})
-		})
-	}
+func TestStorageHasTheRangeOfTimes(t *testing.T) {
+	dir := t.TempDir()
+	beneathtest.MountShortTimes(t, dir)
+	bubble(t, func(t *testing.T) {
+		root := beneathtest.Open(t, dir)
+		r := newRig(t)
+		r.options.Publishing = &pb.Publishing{}
+		r.options.Inventory = testkit.Must(plain.New(plain.Options{Roots: []plain.Root{{ID: "content", Dir: root}}}))
+		r.options.Roots = []daemon.Root{{ID: "content", Kind: pb.RootKind_ROOT_KIND_CONTENT, Open: func() (*beneath.Root, error) { return root, nil }}}
+		r.start()
+		p := lastOf(r.accept().answer(query(storageScope, nil))).GetStorage().GetEntries()[0].GetPublishing()
+		if p == nil || p.GetLastMtime().GetSeconds() != math.MaxInt32 || p.FirstMtime == nil {
+			t.Errorf("%v", p)
+		}
+	})
 }
 
 func TestPreviewWaitsForAResourceThatIsReadAgain(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		w, dir, ids := withTrees(t, archive.CapTree)
+		w, dir, ids := withTrees(t)
 		if err := os.WriteFile(dir+"/piped/new", []byte("new"), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -153,7 +125,7 @@ func TestPreviewWaitsForAResourceThatIsReadAgain(t *testing.T) {
 
 func TestWhatIsOnlyReadAgainStaysListed(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		w, dir, ids := withTrees(t, archive.CapTree)
+		w, dir, ids := withTrees(t)
 		root := beneathtest.Open(t, dir)
 		touch := func() {
 			synctest.Wait() // for the reading that the question before began
