@@ -1,6 +1,6 @@
 #!/bin/bash
 # Usage: record.sh BINARY DIRECTORY
-# Has a released binary fill the databases of a server and two daemons, and stores them in DIRECTORY. See README.md.
+# Has a released binary fill the databases of a server and its daemons and back up a folder, and stores all that in DIRECTORY. See README.md.
 set -euo pipefail
 binary=$(realpath "$1")
 out=$(realpath -m "$2")
@@ -8,9 +8,15 @@ listen=127.0.0.1:${PORT:-17741}
 chat_port=${CHAT_PORT:-17742}
 top=$(git -C "$(dirname "$0")" rev-parse --show-toplevel)
 work=/tmp/signalbox-example # ends up in the databases
-mkdir "$work"
+disk=/dev/shm/signalbox-example # a backup needs another file system
+mkdir "$work" "$disk"
 cd "$work"
-trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
+stop_folder_daemons() {
+  for socket in signalbox-daemon/*/daemon-state/daemon.sock; do
+    curl -s --unix-socket "$socket" -X POST http://daemon/stop || true # it answers by ending
+  done
+}
+trap 'stop_folder_daemons; kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work" "$disk"' EXIT
 
 sb() { "$binary" "$@"; }
 shows() { sb "${@:2}" | grep -iE "$1"; }
@@ -50,7 +56,7 @@ def add(a, b):
 def connect():
     raise ConnectionError("no route to postgres://app:example-password@db/shop")
 PYTHON
-python3 -m venv venv
+"${PYTHON:-python3}" -m venv venv
 venv/bin/pip install --quiet --no-compile 'z4j-celery==1.13.*' 'celery[redis]' packaging
 redis-server --port 0 --unixsocket "$work/redis.sock" --save '' &
 await test -e redis.sock
@@ -166,7 +172,7 @@ versioned() { sb inventory tree nas code --refresh && cmp {nas,attic}/media/code
 await versioned
 await test ! -e nas/media/camera/1.jpg
 
-python3 -m venv synapse
+"${PYTHON:-python3}" -m venv synapse
 synapse/bin/pip install --quiet --no-compile -r "$top/transport/chat/matrix/matrixtest/requirements.txt"
 cat >synapse.yaml <<YAML
 server_name: chat.test
@@ -196,6 +202,52 @@ await shows 'hello from Matrix' rooms tail plaza --last 3 --follow=false
 sb bridges disable team
 sb rooms say plaza 'This waits for the bridge.'
 
+# What 0.5.0 added: sealed arguments, and the backup of a directory.
+sb schedules create report --engine celery --task tasks.add --cron '0 5 1 * *' --kwargs '{"password": "example-password"}' --disabled
+mkdir -p Documents/{taxes/2025,letters,drafts,empty} generations
+echo 'a first CV' >Documents/cv.txt
+echo 'buy milk' >Documents/todo.txt
+seq 2000 >Documents/taxes/2025/receipts.csv
+echo 'nothing to declare' >Documents/taxes/2025/return.txt
+for name in ann ben cem dora emil fay gus 'Grüße 🚂'; do
+  echo "Dear $name" >"Documents/letters/$name.txt"
+done
+echo 'an idea' >Documents/drafts/idea.txt
+chmod 600 Documents/taxes/2025/return.txt
+ln -s 2025/return.txt Documents/taxes/latest
+# Without a PATH it finds no systemd, and starts the daemons itself.
+HOME=$work PATH='' "$binary" folders add Documents --to "$disk" --machine desk --separate-disks
+copied() {
+  sb folders list --rescan
+  # The copy keeps a folder or a loose file that was deleted.
+  [ -z "$(diff -rq --no-dereference -x .archive-control Documents "$disk/desk/Documents" 2>&1 | sed "\\|^Only in $disk/desk/Documents:|d")" ] &&
+    shows 'safe as of' folders list
+}
+# generation keeps what the directory has now, under a time at which its backup had the same.
+generation() {
+  await copied
+  sleep 2
+  local kept
+  kept=generations/$(date -u +%Y-%m-%dT%H:%M:%SZ)
+  mkdir "$kept"
+  cp -a Documents/* "$kept"
+  sleep 2
+}
+generation
+echo 'a better CV' >Documents/cv.txt
+echo 'Yours, Ana' >>Documents/letters/ann.txt
+generation
+rm Documents/letters/ben.txt
+mv Documents/taxes/2025/{receipts,expenses}.csv
+echo 'Dear Hal' >Documents/letters/hal.txt
+generation
+echo 'the best CV' >Documents/cv.txt
+echo 'PS: see you soon' >>Documents/letters/ann.txt
+rm -r Documents/todo.txt Documents/drafts
+generation
+sb versions list "desk:$work/Documents"
+await test -s "$disk/desk/Documents/.archive-control/origins.json"
+
 packed() {
   python3 -c '
 import sqlite3, sys
@@ -210,6 +262,7 @@ kept commands issue retry-task --agent web-1 --engine celery --task-id urgent
 # A server started on these files must call nobody.
 sb notifications channels disable ops
 sb notifications channels disable mail
+stop_folder_daemons
 kill "${daemons[@]}" "$server"
 wait "${daemons[@]}" "$server"
 
@@ -217,3 +270,9 @@ mkdir -p "$out"
 gzip -9n <signalbox-data/signalbox.db >"$out/server.db.gz"
 gzip -9n <nas-state/daemon.db >"$out/daemon-source.db.gz"
 gzip -9n <attic-state/daemon.db >"$out/daemon-target.db.gz"
+for state in signalbox-daemon/*/daemon-state; do
+  await test ! -e "$state/daemon.db-wal"
+done
+# A reserve is megabytes of nothing, which a daemon makes anew.
+tar --format=posix --xattrs --exclude='*.log' --exclude='*reserve' -czf "$out/folder-backup.tar.gz" \
+  -C / "${work#/}"/{Documents,generations,signalbox-daemon,signalbox-data/{daemon.token,rooms.stamp}} "${disk#/}"
