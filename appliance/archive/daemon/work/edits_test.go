@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
@@ -329,40 +328,23 @@ func (r *rig) releasedByOlderDaemon() {
 	}, release))
 }
 
-func TestPurgeProvesTheTrashOfAnOlderDaemon(t *testing.T) {
-	for _, version := range []torrenttest.Version{0, torrenttest.V1, torrenttest.Hybrid} {
+func TestTrashWithoutDigestsIsHeldAndCanBeRestored(t *testing.T) {
+	for _, version := range []torrenttest.Version{0, torrenttest.V1} {
 		r := evicting(t, version)
 		r.releasedByOlderDaemon()
-		r.steps(purge)
-		r.close()
-		r.noLeftovers()
-
-		r = evicting(t, version)
-		r.releasedByOlderDaemon()
-		writeTag(t, r.inTrash(tagged(version)))
 		trash := listing(t, r.inTrash(""))
 		_, err := r.run(purge)
-		if hold := new(daemon.Held); !errors.As(err, &hold) || !strings.Contains(hold.Detail.GetMessage(), tagged(version)) {
-			t.Errorf("version %v: %v", version, err)
+		if hold := new(daemon.Held); !errors.As(err, &hold) || !strings.Contains(hold.Detail.GetMessage(), "Restore the job") {
+			t.Fatal(err)
 		}
 		same(t, "trash", listing(t, r.inTrash("")), trash)
+		r.steps(restore)
+		if _, err := os.Stat(r.src.at("content", tagged(version))); err != nil {
+			t.Error(err)
+		}
+		r.close()
+		r.noLeftovers()
 	}
-}
-
-func TestPurgeOfAPartThatAnOlderDaemonReleasedNeedsConfirmation(t *testing.T) {
-	r := evicting(t, 0)
-	r.def.Requested = archive.Span(0, 2).Message()
-	r.releasedByOlderDaemon()
-	_, err := r.run(purge)
-	if hold := new(daemon.Held); !errors.As(err, &hold) || hold.Detail.GetDetails()[archive.ConsentDetail] != archive.AllowUnchecked {
-		t.Fatal(err)
-	}
-	confirmed := r.command(purge)
-	confirmed.GetPurge().AllowUnchecked = true
-	r.params[purge] = func() *pb.ExecuteStepCommand { return confirmed }
-	r.steps(purge)
-	r.close()
-	r.noLeftovers()
 }
 
 func TestReleaseHoldsForAFileEditedAfterItsRecord(t *testing.T) {

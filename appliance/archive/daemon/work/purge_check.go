@@ -27,9 +27,6 @@ func inTrash(e daemon.JournalEntry) bool { return e.Index != thing && e.State ==
 // RESTORE can still bring everything back. The move into the trash has changed every ctime and could hide a write, so each file
 // is read once here; the state that it then had is journaled, and a later pass or PURGE reads only what was touched since.
 func (w *Worker) checkTrash(ctx context.Context, t *daemon.Task, files []daemon.JournalEntry) error {
-	if err := w.proveOlderTrash(ctx, t, files); err != nil {
-		return err
-	}
 	for range trashPasses {
 		due, err := w.touchedInTrash(ctx, t, files)
 		if err != nil || len(due) == 0 {
@@ -70,6 +67,10 @@ func (w *Worker) touchedInTrash(ctx context.Context, t *daemon.Task, files []dae
 		st, there, err := found(r, f.TempName)
 		if err != nil {
 			return nil, err
+		}
+		if there && f.SHA256 == "" {
+			return nil, held(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, fmt.Sprintf("version 0.2.0 or earlier put %s into the trash without a digest, so it "+
+				"may differ from the copy; nothing was deleted. Restore the job and evict again", f.Name), "path", f.Name)
 		}
 		if there && !untouched(*f, st) {
 			due = slices.Grow(due, len(files)-i) // only once: in the first pass, all are due
