@@ -1710,11 +1710,11 @@ CREATE TABLE archive_evicted_checks (
   resource_id TEXT    NOT NULL,
   copy_state  TEXT    NOT NULL, -- of the folder that was checked; '' if it was not there
   search_from INTEGER,          -- missing files are looked for in folders with this changed_query or a later one; -1: after a full list
-  past        TEXT    NOT NULL DEFAULT '' CHECK (past IN ('', 'unchecked', 'dismissed')), -- until the first check after an upgrade
   missing     BLOB    NOT NULL, -- folder.Encode
   dismissed   BLOB    NOT NULL, -- folder.Encode: those of the missing files that raise no alert
   share       BLOB,             -- folder.Encode: the files that belong to this folder; NULL: all
-  edits       BLOB    NOT NULL DEFAULT x'' -- folder.Encode: the files that have taken the places of evicted ones
+  edits       BLOB    NOT NULL DEFAULT x'', -- folder.Encode: the files that have taken the places of evicted ones
+  is_first    INTEGER NOT NULL DEFAULT 0 -- the eviction is from before such checks, and has had none yet
 ) STRICT;
 
 CREATE INDEX archive_evicted_checks_by_job ON archive_evicted_checks (job_no);
@@ -2504,11 +2504,6 @@ CREATE TABLE notification_subjects (
   PRIMARY KEY (notification_no, subject)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX notification_subjects_by_subject ON notification_subjects (channel_no, subject, notification_no);
-
--- Has a row from the upgrade to the ledger until the cases from before it are taken over.
-CREATE TABLE notification_upgrade (
-  upgraded_at INTEGER NOT NULL
-) STRICT;
 
 -- Pages of the console that somebody has given a name.
 CREATE TABLE saved_views (

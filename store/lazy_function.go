@@ -36,6 +36,11 @@ func openLazyConn(ctx context.Context, path string, r role) (*conn, error) {
 	if err := own.RegisterScalarFunction(latestFunction, 3, sight.latest); err != nil {
 		return nil, fmt.Errorf("open database %s: %w", path, err)
 	}
+	if r == roleWriter {
+		for name, fn := range scriptFunctions {
+			own.MustRegisterScalarFunction(name, anyArguments, fn)
+		}
+	}
 	c, err := connect(ctx, sql.OpenDB(connector{own, dsn(path, r)}), path, r)
 	if err == nil {
 		c.lazy = sight

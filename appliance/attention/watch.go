@@ -44,8 +44,7 @@ type Watcher struct {
 // watchedRow is what the watcher remembers of a condition. Its times are by Clock.Elapsed.
 type watchedRow struct {
 	firstSeen         map[string]time.Duration // of each case; nil before the first check
-	firstCheck        time.Duration
-	isStale           bool // there was a commit since it was read
+	isStale           bool                     // there was a commit since it was read
 	readAt, notBefore time.Duration
 	failure           error // of its last check
 }
@@ -154,9 +153,6 @@ func (w *Watcher) record(ctx context.Context, row *condition.Condition, found *R
 func (w *Watcher) standing(ctx context.Context, row *condition.Condition, found *Result, open []notify.Subject, now time.Duration) (
 	state notify.Standing, err error) {
 	x := w.rows[row]
-	if x.firstSeen == nil {
-		x.firstCheck = now
-	}
 	seen := map[string]time.Duration{}
 	convert := func(concerns []Concern) (cases []*notify.Case) {
 		for i := range concerns {
@@ -210,7 +206,7 @@ func (w *Watcher) track(found *Concern, seen map[string]time.Duration, now time.
 		dueAt = max(dueAt, w.standstill.endedAt+w.service.src.OfflineGrace)
 	}
 	c := found.asCase()
-	c.Due, c.Carried = now >= dueAt && !found.pending, first == x.firstCheck
+	c.Due = now >= dueAt && !found.pending
 	if !c.Due {
 		x.readAt = min(x.readAt, dueAt)
 	}

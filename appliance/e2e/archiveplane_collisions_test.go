@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/jobsql"
 	"signalbox/appliance/daemonconfig"
+	"signalbox/store/migrations"
 	"signalbox/transport/api/shape"
 )
 
@@ -212,11 +213,21 @@ func TestCollisionByAManualJobIsNamed(t *testing.T) {
 	r.copyEquals("pics", "2025-pics")
 }
 
+// migrate runs scripts that change only rows on the database of the stopped server.
+func (r folderRig) migrate(names ...string) {
+	for _, name := range names {
+		script, err := migrations.FS.ReadFile(name)
+		must(r.t, err)
+		onDatabase(r.t, r.DatabasePath(), string(script))
+	}
+}
+
 // asReleased restarts the server with the histories as 0.4.0 kept them: one for each source daemon.
 func (r folderRig) asReleased(more string) {
 	r.restartWith(func() {
 		onDatabase(r.t, r.DatabasePath(), `UPDATE OR REPLACE archive_mirrors SET source_dir = ''; DELETE FROM archive_mixed_copies;
 			INSERT INTO meta VALUES ('watch_past_evictions', x'');`+more)
+		r.migrate("0122_source_paths.sql", "0123_evictions_by_hand.sql")
 	})
 	r.online(r.from.machine)
 	r.online(r.to.machine)

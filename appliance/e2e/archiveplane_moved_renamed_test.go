@@ -193,9 +193,6 @@ func TestALossFromBeforeTheUpgradeIsReportedOnce(t *testing.T) {
 		r.whileAway(func() { r.removePictures(1) })
 		r.upgraded("")
 		r.alertsOnce()
-		r.dismissMissing()
-		r.upgraded("")
-		r.alarms(0, 0)
 	})
 }
 

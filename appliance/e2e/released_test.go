@@ -67,6 +67,11 @@ var intendedChanges = map[string][]string{
 		// Ignore patterns select other files now, so these comparisons are made again.
 		`UPDATE archive_comparisons SET copy_state = '' WHERE policy_no <> 0 AND job_no = 0 AND difference -> 'ignored' IS NOT NULL`,
 	},
+	"schema-120/server.db.gz": {
+		// These only marked what 0.5.0 had yet to take over from earlier releases.
+		`DROP TABLE notification_upgrade; ALTER TABLE archive_evicted_checks DROP COLUMN past`,
+		`UPDATE archive_policies SET rule = json_remove(rule, '$.git_patterns')`,
+	},
 }
 
 func TestReleasedDatabasesOpenWhole(t *testing.T) {

@@ -35,10 +35,9 @@ type alert struct {
 
 	ended, stillOpen []*entry
 
-	parts      []*alert // of a summary
-	inProject  string   // slug, of a part in a summary that covers several projects
-	followUps  int
-	fromBefore bool // its trouble is older than the ledger
+	parts     []*alert // of a summary
+	inProject string   // slug, of a part in a summary that covers several projects
+	followUps int
 }
 
 // all returns the parts of a summary, or the alert itself.

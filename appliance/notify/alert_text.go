@@ -171,8 +171,6 @@ func (a *alert) summaryTitle() string {
 		what = " alerts are closed: "
 	case a.trigger() == Resolved:
 		what = " problems are over: "
-	case a.parts[0].fromBefore:
-		what = " problems from before the upgrade: "
 	}
 	return strconv.Itoa(len(titles)) + what + strings.Join(titles, "; ")
 }

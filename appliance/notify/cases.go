@@ -36,7 +36,6 @@ type Case struct {
 	// Tentative keeps a case that is due from needs_attention rules, because it may yet pass by itself.
 	Tentative bool
 	Over      bool // it has ended, and is reported only to a channel that has missed it
-	Carried   bool // it was there at this process's first check
 
 	Causes []CaseID // any one of them explains it
 	// CoveredBy are those of the causes whose alert leaves nothing to add. To needs_attention rules, a case that remains then

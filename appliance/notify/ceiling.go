@@ -22,14 +22,11 @@ func (o *outlet) applyCeiling(alerts []*alert) []*alert {
 	isOld := func(at time.Duration) bool { return o.elapsed-at >= ceilingTime }
 	o.sentTrouble = slices.DeleteFunc(o.sentTrouble, isOld)
 	o.sentOthers = slices.DeleteFunc(o.sentOthers, isOld)
-	var old, trouble, others []*alert
+	var trouble, others []*alert
 	for _, a := range alerts {
-		switch {
-		case a.fromBefore:
-			old = append(old, a)
-		case a.isTrouble():
+		if a.isTrouble() {
 			trouble = append(trouble, a)
-		default:
+		} else {
 			others = append(others, a)
 		}
 	}
@@ -39,7 +36,7 @@ func (o *outlet) applyCeiling(alerts []*alert) []*alert {
 	}
 	left := ceiling - len(o.sentTrouble) - len(o.sentOthers) - len(send)
 	rest, _ := o.limit(others, maxAtOnce-len(send), left, o.sentOthers)
-	return appendSummary(append(send, rest...), old)
+	return append(send, rest...)
 }
 
 // limit sums up or holds back the alerts that exceed what is left of the ceiling. Sent has the times of earlier ones of their kind.

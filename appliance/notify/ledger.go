@@ -77,7 +77,6 @@ type muting struct {
 type ledger struct {
 	accounts   map[int64]*account // by the number of the channel
 	stale      atomic.Bool        // the table may differ
-	upgradedAt time.Time          // zero once the cases from before the ledger are taken over
 	isRestored bool               // and the channels have yet to learn of it
 	restoreDue time.Duration      // by Clock.Elapsed: when they do
 
@@ -93,10 +92,6 @@ func (l *ledger) account(channelNo int64) *account {
 
 func (l *ledger) load(tx store.Reader) error {
 	stored, err := selectEntries(tx)
-	if err != nil {
-		return err
-	}
-	l.upgradedAt, err = selectUpgrade(tx)
 	if err != nil {
 		return err
 	}

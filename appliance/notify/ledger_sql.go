@@ -2,7 +2,6 @@ package notify
 
 import (
 	"encoding/json"
-	"time"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
@@ -62,16 +61,6 @@ func canSend(tx store.Reader, ruleNo, channelNo int64) (found bool, err error) {
 	return found, err
 }
 
-func selectUpgrade(tx store.Reader) (at time.Time, err error) {
-	err = tx.QueryRow(`SELECT upgraded_at FROM notification_upgrade`).Scan(&at)
-	return at, store.NoRowIsZero(err)
-}
-
-func deleteUpgrade(tx *store.Tx) error {
-	_, err := tx.Exec(`DELETE FROM notification_upgrade`)
-	return err
-}
-
 func selectRestored(tx store.Reader) (isRestored bool, err error) {
 	_, isRestored, err = store.MetaNumber(tx, "restore_unreported")
 	return isRestored, err
@@ -82,13 +71,4 @@ func putRestored(tx *store.Tx) error { return store.SetMetaNumber(tx, "restore_u
 func deleteRestored(tx *store.Tx) error {
 	_, err := tx.Exec(`DELETE FROM meta WHERE key = 'restore_unreported'`)
 	return err
-}
-
-// wasSent looks in the delivery history for a message about the case, from between its beginning and the time.
-func wasSent(tx store.Reader, channelNo int64, c *Case, until time.Time) (found bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM notifications WHERE channel_no = ?1 AND created_at BETWEEN ?2 AND ?3 AND trigger = ?4
-		AND state <> 'dead' AND (trigger <> 'system_trouble' OR coalesce(body ->> '$.data.condition', ?5) = ?5)
-		AND (instr(body, ?6) OR ?7 <> '' AND instr(body ->> 'text', ?7)))`,
-		channelNo, c.Since.Add(-time.Minute), until, c.Row.Trigger, c.Row.Name, c.ID.String(), c.Wording.Name).Scan(&found)
-	return found, err
 }

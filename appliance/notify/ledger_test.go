@@ -446,28 +446,3 @@ func TestWhatAChannelHasMissedIsSentOnceItWorks(t *testing.T) {
 		}
 	}
 }
-
-func TestAnUpgradeRepeatsNothingAndSumsUpTheRest(t *testing.T) {
-	g := newLedgerRig(t)
-	for _, key := range []string{"reported", "second", "third"} {
-		g.begin(condition.WorkerOffline, key).Carried = true
-	}
-	g.update(func(tx *store.Tx) error {
-		_, err := tx.Exec(`INSERT INTO notifications (id, project_no, channel_no, trigger, subject, body, collected, state, expires_at, created_at,
-			ended_at) VALUES (randomblob(16), ?1, (SELECT channel_no FROM notification_channels WHERE id = ?2), 'worker_offline', '[one] earlier', '{"text":"worker reported is offline"}', 1, 'delivered', ?3, ?3, ?3)`,
-			g.project.No, g.ops.ID, tx.Now())
-		if err != nil {
-			return err
-		}
-		_, err = tx.Exec(`INSERT INTO notification_upgrade VALUES (?)`, tx.Now().Add(time.Second))
-		return err
-	})
-	g.restart()
-	g.want(aCheck, "earlier")
-	g.begin(condition.AgentOffline, "new")
-	g.want(aCheck, "new")
-	g.want(10*time.Minute, "2 problems from before the upgrade: second; third")
-	g.restart()
-	g.end("reported")
-	g.want(10*time.Minute, "Resolved: reported")
-}

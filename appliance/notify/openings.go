@@ -172,7 +172,7 @@ func (o *outlet) muting(c *Case) (CaseID, bool) {
 	return last.cause, recovers
 }
 
-// gathered leaves out the news whose group is still growing, or that waits for the summary after an upgrade.
+// gathered leaves out the news whose group is still growing.
 func (o *outlet) gathered(news []*Case, gathering map[string]bool) []*Case {
 	dueSince := map[CaseID]time.Duration{}
 	for _, c := range news {
@@ -187,7 +187,7 @@ func (o *outlet) gathered(news []*Case, gathering map[string]bool) []*Case {
 	}
 	o.dueSince = dueSince
 	return slices.DeleteFunc(news, func(c *Case) bool {
-		return o.route(c).interval() > 0 && (gathering[c.Group] || o.isFromBefore(c) && !o.upgradeSettled())
+		return o.route(c).interval() > 0 && gathering[c.Group]
 	})
 }
 
@@ -328,7 +328,7 @@ func (c *Case) followUpTime(way route) time.Duration {
 
 // newOpening begins a message that opens an incident or, if there is a last entry, follows that up.
 func (o *outlet) newOpening(rule *IndexRow, c *Case, last *entry) *alert {
-	a := &alert{to: o, rule: rule, phase: Opened, incident: mustID(), fromBefore: o.isFromBefore(c)}
+	a := &alert{to: o, rule: rule, phase: Opened, incident: mustID()}
 	if last == nil {
 		return a
 	}

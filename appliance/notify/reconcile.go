@@ -47,7 +47,6 @@ func (s *Service) Reconcile(ctx context.Context, found map[*condition.Condition]
 		}
 		o.reconcile()
 	}
-	r.finishUpgrade()
 	r.reportRestore(outlets)
 	if err := r.write(ctx); err != nil {
 		return err
@@ -75,7 +74,6 @@ func (r *round) gather(of func(Standing) []*Case) caseSet {
 }
 
 func (o *outlet) reconcile() {
-	o.takeOverOldCases()
 	alerts := append(o.openings(), o.closings()...)
 	alerts = o.applyCeiling(alerts)
 	if reminder := o.reminder(); reminder != nil {

@@ -74,8 +74,7 @@ type Service struct {
 	index  index
 	direct directSends
 
-	started time.Duration // by Clock.Elapsed
-	ledger  ledger
+	ledger ledger
 }
 
 // New makes a Service. Start must be called before the first Collect. upkeep runs retention.
@@ -99,7 +98,7 @@ func New(st, upkeep store.Lane, kinds []ChannelKind, box *secret.Sealer, log *au
 		o.Jitter = randomJitter
 	}
 	return &Service{st: st, upkeep: upkeep, kinds: kinds, box: box, log: log, hub: hub, opts: o,
-		started: o.Clock.Elapsed(), ledger: ledger{accounts: map[int64]*account{}},
+		ledger:   ledger{accounts: map[int64]*account{}},
 		backlogs: map[queueKey]*backlog{}, automates: func(string) bool { return false }}
 }
 

@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"path"
 	"strings"
@@ -24,7 +25,7 @@ func (l Location) Dir() (root, dir string) {
 	return root, dir
 }
 
-func (l Location) place() place { return place{l.DaemonNo, releasedFolderID(l.Path)} }
+func (l Location) place() place { return place{l.DaemonNo, l.ResourceID()} }
 
 // linkPlace is the place of a symbolic link at the location.
 func (l Location) linkPlace() place { return place{l.DaemonNo, l.LinkID()} }
@@ -36,7 +37,10 @@ func (l Location) LinkID() string {
 }
 
 // ResourceID is that of a folder at the location.
-func (l Location) ResourceID() string { return releasedFolderID(l.Path) }
+func (l Location) ResourceID() string {
+	sum := sha256.Sum256([]byte(strings.Replace(l.Path, "/", "\x00", 1)))
+	return fmt.Sprintf("tree:%x", sum[:20])
+}
 
 // Summary describes a folder at the location, whether or not one is there.
 func (l Location) Summary() *pb.ResourceSummary {

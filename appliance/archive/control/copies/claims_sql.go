@@ -9,13 +9,10 @@ import (
 const selectClaim = `SELECT m.daemon_no, m.path, m.source_daemon_no, m.source_dir, d.name, m.disks
 	FROM archive_mirrors m CROSS JOIN daemons d ON d.daemon_no = m.source_daemon_no`
 
-// scanClaim leaves the source's path empty if it is not known.
 func scanClaim(row *store.Row) (c Claim, err error) {
 	var dir string
 	err = row.Scan(&c.Copy.DaemonNo, &c.Copy.Path, &c.Source.DaemonNo, &dir, &c.SourceDaemon, &c.disks)
-	if dir != "" {
-		c.Source.Path = path.Join(dir, path.Base(c.Copy.Path))
-	}
+	c.Source.Path = path.Join(dir, path.Base(c.Copy.Path))
 	return c, err
 }
 

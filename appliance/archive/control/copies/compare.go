@@ -278,9 +278,6 @@ func (c *comparer) compare(ctx context.Context, d dueComparison) error {
 		difference.Adopted, mirror.Adopted = false, false
 	}
 	difference.Renamed = terms.Renamed
-	if d.rule.Evicts && !d.rule.GitPatterns {
-		difference.NoLongerIgnored = folder.NoLongerIgnored(d.rule.Ignore, source.Files)
-	}
 	if difference.Busy.Count > 0 {
 		difference.BusySince = cmp.Or(d.busySince, c.o.Clock.Now())
 	} else if difference.Lacking() > 0 { // a restarted daemon lists a busy file like any other at first

@@ -210,8 +210,6 @@ type policyTerms struct {
 	Evicts  bool
 	// IsBackup: `folders add` has made it, so it has never evicted anything.
 	IsBackup bool
-	// GitPatterns is as in policy.Rule.
-	GitPatterns bool
 }
 
 func selectPolicyTerms(tx store.Reader) (map[int64]policyTerms, error) {
@@ -220,14 +218,14 @@ func selectPolicyTerms(tx store.Reader) (map[int64]policyTerms, error) {
 		var no int64
 		var terms policyTerms
 		var text string
-		if err := row.Scan(&no, &text, &terms.Refresh, &terms.Evicts, &terms.IsBackup, &terms.GitPatterns); err != nil {
+		if err := row.Scan(&no, &text, &terms.Refresh, &terms.Evicts, &terms.IsBackup); err != nil {
 			return err
 		}
 		err := store.FromJSON(text, &terms.Ignore)
 		all[no] = terms
 		return err
 	}, `SELECT batch_no, coalesce(rule -> 'ignore', '[]'), coalesce(rule ->> 'refresh', 0), rule ->> 'give_up' IS NOT NULL,
-		rule ->> 'backup' IS NOT NULL, coalesce(rule ->> 'git_patterns', 0) FROM archive_policies`)
+		rule ->> 'backup' IS NOT NULL FROM archive_policies`)
 }
 
 // selectRoot is nil if the daemon has not reported the root.

@@ -32,7 +32,7 @@ type evictedCheck struct {
 	watched    bool   // a policy reports its losses
 	alerts     bool   // files are missing whose loss is not dismissed
 	searchFrom int64  // the missing files are in no folder that changed before this query; or searchAll, or searchNone
-	past       pastLoss
+	isFirst    bool   // the eviction is from before such checks, and has had none yet
 }
 
 // expectEvicted starts to check the files that an eviction of a folder has released.
@@ -41,7 +41,7 @@ func expectEvicted(tx *store.Tx, j *proven) error {
 	if !plain(kept.GetIdentity()) {
 		return nil
 	}
-	return insertEvictedCheck(tx, j.no, kept, "")
+	return insertEvictedCheck(tx, j.no, kept, false)
 }
 
 // evictedStateOf is for the copy of an absence, which is listed in copyState, or not at all for "".
@@ -209,7 +209,7 @@ func (k *checker) settle(tx *store.Tx, s *search) error {
 			if o.at != k.at {
 				movedBytes += bytesOf(o.files)
 			}
-			if o.alerts() && !sh.watched && (o.at != k.at || sh.past != "") {
+			if o.alerts() && !sh.watched && (o.at != k.at || sh.isFirst) {
 				lacking[o.at] = true
 			}
 			if err := insertOutcome(tx, sh.jobNo, o); err != nil {
@@ -246,9 +246,9 @@ func (k *checker) settle(tx *store.Tx, s *search) error {
 // divide gives each file of a share to the folder that has it. The others stay, or go to the heir if the share has left the folder.
 func (k *checker) divide(tx store.Reader, sh *share, here *finder, s *search, heir *candidate) (map[place]*outcome, error) {
 	lacked := k.lacks(sh, here)
-	rest, restState, restIn := k.at, k.copied.state, k.copied
+	rest, restState := k.at, k.copied.state
 	if heir != nil && len(lacked) == len(sh.expected) && (s.vacated || slices.ContainsFunc(lacked, s.isFound)) {
-		rest, restState, restIn = heir.place(), stateOfFolder(heir.summary), &loadedFolder{}
+		rest, restState = heir.place(), stateOfFolder(heir.summary)
 	}
 	outcomes := map[place]*outcome{}
 	for _, f := range sh.files {
@@ -282,10 +282,7 @@ func (k *checker) divide(tx store.Reader, sh *share, here *finder, s *search, he
 		return outcomes, nil
 	}
 	alerting := without(o.missing, func(f folder.File) bool { return !sh.matters(f) })
-	if sh.past == pastDismissed {
-		alerting = except(alerting, dismissedBefore(o.missing, sh.expected, restIn))
-	}
-	if sh.past != "" || rest != k.at { // they may have been evicted onward under the folder's new name
+	if sh.isFirst || rest != k.at { // they may have been evicted onward under the folder's new name
 		var err error
 		if alerting, err = sh.notEvictedFromDaemon(tx, alerting); err != nil {
 			return nil, err

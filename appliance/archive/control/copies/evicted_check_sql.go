@@ -1,8 +1,6 @@
 package copies
 
 import (
-	"time"
-
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
@@ -21,10 +19,10 @@ const sqlSearchNone = `9223372036854775807`
 func queryEvictedChecks(tx store.Reader, and string, args ...any) ([]evictedCheck, error) {
 	return store.All(tx, func(row *store.Row) (e evictedCheck, err error) {
 		err = row.Scan(&e.jobNo, &e.source.daemonNo, &e.source.resource, &e.name, &e.copy.daemonNo, &e.copy.resource, &e.copyState,
-			&e.alerts, &e.searchFrom, &e.past, &e.watched)
+			&e.alerts, &e.searchFrom, &e.isFirst, &e.watched)
 		return e, err
 	}, `SELECT f.job_no, f.daemon_no, f.resource_id, j.title, k.daemon_no, k.resource_id, k.copy_state,
-			length(k.missing) > length(k.dismissed), coalesce(k.search_from, `+sqlSearchNone+`), k.past, `+sqlWatched+` `+sqlChecks+` AND `+and, args...)
+			length(k.missing) > length(k.dismissed), coalesce(k.search_from, `+sqlSearchNone+`), k.is_first, `+sqlWatched+` `+sqlChecks+` AND `+and, args...)
 }
 
 // selectEvictedChecks reads those whose files are expected at a place.
@@ -67,19 +65,18 @@ func selectOnline(tx store.Reader, daemonNo int64) (d archive.DaemonRef, online 
 }
 
 // insertEvictedCheck expects the files of an eviction in the copy that it has verified.
-func insertEvictedCheck(tx *store.Tx, jobNo int64, kept *pb.ResourceRef, past pastLoss) error {
-	return exec(tx, `INSERT INTO archive_evicted_checks (job_no, daemon_no, resource_id, copy_state, missing, dismissed, past, search_from)
-		SELECT job_no, target_daemon_no, ?2, ?3, x'', x'', ?4, iif(?4 = '' OR EXISTS (SELECT 1 FROM daemon_resources
+func insertEvictedCheck(tx *store.Tx, jobNo int64, kept *pb.ResourceRef, isFirst bool) error {
+	return exec(tx, `INSERT INTO archive_evicted_checks (job_no, daemon_no, resource_id, copy_state, missing, dismissed, is_first, search_from)
+		SELECT job_no, target_daemon_no, ?2, ?3, x'', x'', ?4, iif(NOT ?4 OR EXISTS (SELECT 1 FROM daemon_resources
 			WHERE daemon_no = target_daemon_no AND resource_id = ?2 AND absent = 0), NULL, -1)
 		FROM archive_jobs WHERE job_no = ?1 AND target_daemon_no IS NOT NULL
 			AND NOT EXISTS (SELECT 1 FROM archive_evicted_checks WHERE job_no = ?1)`,
-		jobNo, kept.GetResourceId(), folderState(kept.GetIdentity(), 0, 0), string(past))
+		jobNo, kept.GetResourceId(), folderState(kept.GetIdentity(), 0, 0), isFirst)
 }
 
 // uncheckedEviction was made before evicted files were checked.
 type uncheckedEviction struct {
 	jobNo    int64
-	at       time.Time
 	kept     *pb.ResourceRef
 	keeperNo int64
 }
@@ -88,26 +85,14 @@ func selectUncheckedEvictions(tx store.Reader) ([]uncheckedEviction, error) {
 	return store.All(tx, func(row *store.Row) (e uncheckedEviction, err error) {
 		var stored []byte
 		def := &pb.JobDefinition{}
-		if err = row.Scan(&e.jobNo, &e.at, &e.keeperNo, &stored); err == nil {
+		if err = row.Scan(&e.jobNo, &e.keeperNo, &stored); err == nil {
 			_, err = archive.ReadStored(stored, def)
 		}
 		e.kept = def.GetEviction().GetTargetCommit().GetResource()
 		return e, err
-	}, `SELECT j.job_no, j.created_at, j.target_daemon_no, j.definition FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
+	}, `SELECT j.job_no, j.target_daemon_no, j.definition FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
 		WHERE f.part = 0 AND `+sqlReleased+` AND j.target_daemon_no IS NOT NULL
 			AND NOT EXISTS (SELECT 1 FROM archive_evicted_checks k WHERE k.job_no = j.job_no)`)
-}
-
-// selectDismissals reads when each key was last dismissed. Only the audit log has that of earlier versions.
-func selectDismissals(tx store.Reader) (map[string]time.Time, error) {
-	all := map[string]time.Time{}
-	return all, store.Each(tx, func(row *store.Row) error {
-		var key string
-		var at time.Time
-		err := row.Scan(&key, &at)
-		all[key] = at
-		return err
-	}, `SELECT coalesce(target_id, ''), max(occurred_at) FROM audit_log WHERE action = 'content.dismiss' AND outcome = 'allow' GROUP BY 1`)
 }
 
 // startSearches has the evicted files looked for that were expected in a folder which has left its place.

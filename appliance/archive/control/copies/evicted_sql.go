@@ -1,7 +1,6 @@
 package copies
 
 import (
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/jobsql"
@@ -115,32 +114,4 @@ func selectLackingEvictions(tx store.Reader) ([]string, error) {
 		return key, err
 	}, `SELECT DISTINCT g.content FROM archive_given_up g CROSS JOIN archive_comparisons c USING (content, job_no)
 		CROSS JOIN archive_jobs j USING (job_no) WHERE c.behind_since IS NOT NULL AND `+sqlReleased)
-}
-
-// selectEvictionsByHand reads the definitions of those of folders, by job.
-func selectEvictionsByHand(tx store.Reader) (map[int64]*pb.JobDefinition, error) {
-	all := map[int64]*pb.JobDefinition{}
-	return all, store.Each(tx, func(row *store.Row) error {
-		var jobNo int64
-		var stored []byte
-		if err := row.Scan(&jobNo, &stored); err != nil {
-			return err
-		}
-		all[jobNo] = &pb.JobDefinition{}
-		_, err := archive.ReadStored(stored, all[jobNo])
-		return err
-	}, `SELECT j.job_no, j.definition FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
-		WHERE f.part = 0 AND `+sqlReleased+` AND `+SQLByHand)
-}
-
-// metaPastEvictions is set by the migration from release 0.4.0.
-const metaPastEvictions = "watch_past_evictions"
-
-func selectPastEvictionsDue(tx store.Reader) (due bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM meta WHERE key = ?)`, metaPastEvictions).Scan(&due)
-	return due, err
-}
-
-func finishPastEvictions(tx *store.Tx) error {
-	return exec(tx, `DELETE FROM meta WHERE key = ?`, metaPastEvictions)
 }

@@ -126,6 +126,6 @@ func (c *comparer) storeReleased(ctx context.Context, e *unlistedEviction, files
 			}
 		}
 		tx.Hint(func() { c.o.Hub.Wake(ComparisonsKey{}) })
-		return insertEvictedCheck(tx, e.jobNo, e.def.GetEviction().GetTargetCommit().GetResource(), pastUnchecked)
+		return insertEvictedCheck(tx, e.jobNo, e.def.GetEviction().GetTargetCommit().GetResource(), true)
 	})
 }

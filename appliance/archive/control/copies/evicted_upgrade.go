@@ -8,41 +8,8 @@ import (
 	"signalbox/store"
 )
 
-// watchPastEvictions has policies check the files that users evicted under release 0.4.0, whose copy is their only one. It runs
-// once, so that it does not undo a later `policies forget`.
-func (s *Service) watchPastEvictions(ctx context.Context) error {
-	var due bool
-	err := s.store.View(ctx, func(tx store.Reader) (err error) {
-		due, err = selectPastEvictionsDue(tx)
-		return err
-	})
-	if err != nil || !due {
-		return err
-	}
-	return s.store.Update(ctx, "watch earlier evictions", func(tx *store.Tx) error {
-		definitions, err := selectEvictionsByHand(tx)
-		if err != nil {
-			return err
-		}
-		for jobNo, def := range definitions {
-			if err := watchEviction(tx, jobNo, def); err != nil {
-				return err
-			}
-		}
-		return finishPastEvictions(tx)
-	})
-}
-
-// pastLoss is what a user knows of the losses of an eviction that an earlier version did not check. It is "" after the first check.
-type pastLoss string
-
-// Values of archive_evicted_checks.past.
-const (
-	pastUnchecked pastLoss = "unchecked"
-	pastDismissed pastLoss = "dismissed" // a user has dismissed an alert about its copy
-)
-
-// checkPastEvictions has the copies checked that have changed since an eviction of an earlier version.
+// checkPastEvictions has the copies checked that have changed since an eviction of an earlier version. A script cannot do
+// this, since it depends on the stored lists of files.
 func (s *Service) checkPastEvictions(ctx context.Context) error {
 	var list []uncheckedEviction
 	err := s.store.View(ctx, func(tx store.Reader) (err error) {
@@ -53,16 +20,8 @@ func (s *Service) checkPastEvictions(ctx context.Context) error {
 		return err
 	}
 	return s.store.Update(ctx, "check earlier evictions", func(tx *store.Tx) error {
-		dismissals, err := selectDismissals(tx)
-		if err != nil {
-			return err
-		}
 		for _, e := range list {
-			past := pastUnchecked
-			if at, ok := dismissals[KeyOf(e.kept.GetIdentity())]; ok && !at.Before(e.at) {
-				past = pastDismissed
-			}
-			if err := insertEvictedCheck(tx, e.jobNo, e.kept, past); err != nil {
+			if err := insertEvictedCheck(tx, e.jobNo, e.kept, true); err != nil {
 				return err
 			}
 		}
@@ -94,7 +53,7 @@ func noteUnlistedPast(tx *store.Tx, e uncheckedEviction) error {
 	}
 	var files []folder.File
 	for _, s := range shares {
-		if s.past != pastUnchecked || s.watched {
+		if !s.isFirst || s.watched {
 			continue
 		}
 		left, err := s.notEvictedFromDaemon(tx, without(s.expected, anonymous))
@@ -133,17 +92,4 @@ func (k *checker) notePastLoss(tx *store.Tx, absences []*absence) error {
 		}
 	}
 	return nil
-}
-
-// dismissedBefore returns the missing files that an alert of an earlier version can have been about. That noticed a folder which was
-// gone or had shrunk, and no overwritten files.
-func dismissedBefore(missing, expected []folder.File, copied *loadedFolder) []folder.File {
-	if len(missing) == len(expected) {
-		return missing
-	}
-	paths := make(map[string]bool, len(copied.Files))
-	for _, f := range copied.Files {
-		paths[f.Path] = true
-	}
-	return without(missing, func(f folder.File) bool { return paths[f.Path] })
 }

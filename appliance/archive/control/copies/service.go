@@ -75,12 +75,6 @@ func New(store store.Lane, o Options) *Service {
 
 // Start learns from the jobs of a database that kept less about copies.
 func (s *Service) Start(ctx context.Context) error {
-	if err := s.upgradeClaims(ctx); err != nil {
-		return err
-	}
-	if err := s.watchPastEvictions(ctx); err != nil {
-		return err
-	}
 	if err := s.checkPastEvictions(ctx); err != nil {
 		return err
 	}

@@ -81,8 +81,9 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 	if o, stays := pl.staysRestored(source); stays {
 		return o
 	}
-	if o, stays := pl.formerlyIgnored(c); stays {
-		return o
+	if pl.p.Rule.ReviewEvictions && !isTorrent(c) {
+		return problemf("the source is not evicted: since the upgrade, the ignore patterns apply neither inside .git nor with ? or […] to "+
+			"letters such as é; check them, and run `signalbox policies enable %s`", pl.p.Name)
 	}
 	if pl.clockBehind {
 		o := waitf("the source stays while the server's clock is behind")
@@ -233,7 +234,7 @@ func (pl *planner) admits(c *copies.Content, it *batch.Item) bool {
 		if _, held := pl.heldAfterRestore(c); held {
 			return false
 		}
-		if _, stays := pl.formerlyIgnored(c); stays {
+		if pl.p.Rule.ReviewEvictions && !isTorrent(c) {
 			return false
 		}
 		obstacle, unread := pl.spare(c, pl.p.source(c))

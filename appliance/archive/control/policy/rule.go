@@ -75,8 +75,8 @@ type Rule struct {
 	MaxAway time.Duration `json:"max_away,omitempty"`
 	// Groups is set by enabling the policy, see takesGroups.
 	Groups bool `json:"groups,omitempty"`
-	// GitPatterns is set by saving or enabling the policy. Its owner has then seen what Ignore means today, see formerlyIgnored.
-	GitPatterns bool `json:"git_patterns,omitempty"`
+	// ReviewEvictions is set by the upgrade from 0.4.0, under which Ignore left out more. Saving or enabling the policy clears it.
+	ReviewEvictions bool `json:"review_evictions,omitempty"`
 	// Backup is set only by SaveBackup.
 	Backup *Backup `json:"backup,omitempty"`
 }

@@ -232,7 +232,7 @@ func (w *world) completeRule(p *Policy, r *Rule) error {
 			return fault.Field(r.fieldOf(i), "there is no daemon %s", place.Daemon)
 		}
 	}
-	r.GitPatterns = true
+	r.ReviewEvictions = false
 	return nil
 }
 
@@ -325,7 +325,7 @@ func (s *Service) Enable(ctx context.Context, ref string, revision int64, by str
 }
 
 func enable(tx *store.Tx, p *Policy, by string) error {
-	p.Enabled, p.Rule.Groups, p.Rule.GitPatterns = true, true, true
+	p.Enabled, p.Rule.Groups, p.Rule.ReviewEvictions = true, true, false
 	p.InterruptedAt = time.Time{}
 	return batch.RunAs(tx, p.No, by)
 }

@@ -74,9 +74,6 @@ type Difference struct {
 	Skipped Group `json:"skipped,omitzero"` // the source's daemon cannot copy them
 	Unfit   Group `json:"unfit,omitzero"`   // the copy's file system cannot store them
 
-	// NoLongerIgnored is known only under a policy of release 0.4.0 that evicts.
-	NoLongerIgnored Group `json:"no_longer_ignored,omitzero"`
-
 	// Captured are those of the same files that are in use, each with the time of its capture.
 	Captured Group `json:"captured,omitzero"`
 	// Unreadable are those of the skipped entries that the source's daemon is denied, or that its disk fails to read.
