@@ -56,12 +56,8 @@ func EveryDaemonHas(required string) bool {
 		"content.undo_refresh", "content.repair_in_place"}, required)
 }
 
-// ConsentDetail is the detail of an error that names the consent which would lift it. AllowUnchecked is the consent to evict a
-// source that cannot be checked.
-const (
-	ConsentDetail  = "consent"
-	AllowUnchecked = "allow_unchecked"
-)
+// ConsentDetail is the detail of an error that names the consent which would lift it.
+const ConsentDetail = "consent"
 
 // EarliestClock is 2000-01-01 in Unix seconds. No clock may tell an earlier time.
 const EarliestClock = 946_684_800

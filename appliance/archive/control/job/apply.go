@@ -343,9 +343,6 @@ func (jt *jobTx) execute(a decide.Execute) error {
 			return err
 		}
 	}
-	if purge := step.GetPurge(); purge != nil {
-		purge.AllowUnchecked = jt.row.Asked().AllowUnchecked
-	}
 	return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_ExecuteStep{ExecuteStep: step}})
 }
 

@@ -294,11 +294,6 @@ func (e *Engine) decision(ctx context.Context, id uuid.UUID, ev decide.Event, c 
 				return err
 			}
 		}
-		if ev == (decide.OperatorResume{}) {
-			if err := jt.confirmUnchecked(); err != nil {
-				return err
-			}
-		}
 		if err := jt.advance(ev, c); err != nil {
 			return err
 		}

@@ -89,8 +89,6 @@ type Request struct {
 	// MaxVerifyAge and AllowLibraryLinks are of the eviction basis; 0 means 24 h.
 	MaxVerifyAge      time.Duration
 	AllowLibraryLinks bool
-	// AllowUnchecked is the consent to evict a source that its daemon cannot check against what was copied.
-	AllowUnchecked bool
 	// EvictAfter makes a TRANSFER a move: when it is complete, an EVICT of the source follows.
 	EvictAfter bool
 	// AcceptDrop says that the operator accepts boundary pieces that nobody can verify (PartfileMode DROP).
@@ -149,7 +147,6 @@ type requestJSON struct {
 	Parent            *uuid.UUID      `json:"parent,omitempty"`
 	MaxVerifySeconds  int64           `json:"max_verify_seconds,omitempty"`
 	AllowLibraryLinks bool            `json:"allow_library_links,omitempty"`
-	AllowUnchecked    bool            `json:"allow_unchecked,omitempty"`
 	EvictAfter        bool            `json:"evict_after,omitempty"`
 	AcceptDrop        bool            `json:"accept_drop,omitempty"`
 	LeaveOut          bool            `json:"leave_out,omitempty"`
@@ -174,7 +171,7 @@ func (r Request) MarshalJSON() ([]byte, error) {
 	out := requestJSON{Operation: r.Operation.String(), Source: r.Source, Target: r.Target, ResourceID: r.ResourceID,
 		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
-		AllowUnchecked: r.AllowUnchecked, AddOnly: r.AddOnly, FromCopy: r.FromCopy,
+		AddOnly: r.AddOnly, FromCopy: r.FromCopy,
 		Selection: r.Selection, ForAttributes: r.ForAttributes, Mirrors: r.Mirrors, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
 		Ignore: r.Ignore, KeepOthers: r.KeepOthers, OfBackup: r.OfBackup, RenameTo: r.RenameTo, Warnings: r.Warnings}
 	var err error
@@ -207,7 +204,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 		return fault.Field("operation", "%q is not a job operation", in.Operation)
 	}
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
-		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowUnchecked: in.AllowUnchecked,
+		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks,
 		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly, FromCopy: in.FromCopy,
 		Ignore: in.Ignore, KeepOthers: in.KeepOthers, OfBackup: in.OfBackup, RenameTo: in.RenameTo, Warnings: in.Warnings,
 		Selection: in.Selection, ForAttributes: in.ForAttributes, Mirrors: in.Mirrors, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}

@@ -189,3 +189,9 @@ func (jt *jobTx) alarm(kind archive.AlertKind, daemonNo int64, detail string) er
 	return jt.e.people.Tell(jt.tx, jt.row.ID, kind, jt.does("%s says why; ", "jobs explain").Then(jt.does("%s restores the content.", "jobs restore")).String()+
 		" `signalbox daemons alerts list` names the content and its machines, also of other jobs.")
 }
+
+// purgeCameLate reports that a PURGE has just stopped to have the copy proven again. It does so after every long reading of the
+// trash, and the next one goes on from there: nobody needs to be notified.
+func (jt *jobTx) purgeCameLate(out decide.Outcome) bool {
+	return out.Job.Code == pb.ErrorCode_ERROR_CODE_TIMEOUT && out.Job.Failures > jt.view.Failures
+}

@@ -253,3 +253,18 @@ func TestEditedTrashIsExplainedFirst(t *testing.T) {
 		t.Errorf("%s %q", x.Summary, x.Sentences)
 	}
 }
+
+func TestLongReadingOfTheTrashNotifiesNobody(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	id := r.released(time.Hour)
+	r.pass(time.Hour)
+	r.nas.accept(r.nas.one(archive.ExecuteStep))
+	r.clk.Advance(10 * time.Minute)
+	r.nas.does(id, failedEvent, failing(pb.ErrorCode_ERROR_CODE_TIMEOUT))
+	r.alerted(id, 0)
+	r.pass(time.Minute)
+	r.nas.step(id, purge)
+	r.in(id, completed)
+	r.alerted(id, 0)
+}
