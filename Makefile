@@ -15,8 +15,8 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@latest
 ACTIONLINT  := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-BUF         := github.com/bufbuild/buf/cmd/buf@v1.75.0
-NATS_SERVER := github.com/nats-io/nats-server/v2@v2.14.8
+BUF         := github.com/bufbuild/buf/cmd/buf@v1.76.0
+NATS_SERVER := github.com/nats-io/nats-server/v2@v2.15.4
 
 # Installing a tool asks the module proxy even when it is cached, and that request sometimes times out.
 TOOLS        := $(CURDIR)/bin/tools
@@ -190,7 +190,7 @@ bench:
 	SIGNALBOX_NATS_SERVER=$(CURDIR)/bin/nats-server $(GO) test -run '^$$' -bench . -benchtime $(BENCHTIME) -benchmem ./...
 	$(GO) test -tags interop -run '^$$' -bench 'ConsoleInBrowser|JobInALibrary|BesideFlower|BesideRsync|MemoryOfALargeFolder' -benchtime 1x -timeout 0 ./commands/e2e
 
-## screenshots: every page of the console with sample data, into dist/screenshots; needs chromium, Node.js 20 and npm.
+## screenshots: every page of the console with sample data, into dist/screenshots; needs chromium, Node.js 26 and npm.
 ## Fewer: PAGES='^tasks|now' (names of pictures) or PAGES='/rooms /search?q=mail' (paths), WIDTHS='390 1280', SCHEMES=dark.
 ## Others: DATA=empty, busy or hostile, ROLE=viewer. SERVE=1 takes none and keeps the sample server running.
 screenshots:
@@ -217,7 +217,7 @@ lint:
 	@$(call install_tool,$(STATICCHECK))
 	$(TOOLS)/staticcheck -tags interop ./...
 
-## lint-scripts: JavaScript, Python and shell; needs Node.js 20 and Python 3 with venv
+## lint-scripts: JavaScript, Python and shell; needs Node.js 26 and Python 3.15 with venv
 lint-scripts:
 	.ci/lint/run
 

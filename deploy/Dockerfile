@@ -1,7 +1,7 @@
 # Signalbox in an image that holds only the binary and its licence notices. Build it from the top of the source tree:
 #   docker build -f deploy/Dockerfile -t signalbox .
 # `make image` writes the same image without an engine.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

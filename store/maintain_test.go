@@ -324,6 +324,6 @@ func TestDriverAndItsLibraryArePinnedTogether(t *testing.T) {
 }
 
 const (
-	pinnedSQLite = "v1.62.0"
+	pinnedSQLite = "v1.64.0"
 	pinnedLibc   = "v1.80.1" // from the go.mod of pinnedSQLite
 )

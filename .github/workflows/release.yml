@@ -31,7 +31,7 @@ jobs:
           fi
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
       - run: make vuln packages packages-mac image

@@ -21,7 +21,7 @@ import (
 	"signalbox/transport/sim/agentclient"
 )
 
-const litestreamVersion = "v0.5.18"
+const litestreamVersion = "v0.5.22"
 
 // TestInteropLitestream runs Litestream by hand beside a server under load, both killed, and the
 // replica restored. It holds an unbroken beginning of what was acknowledged, and at least what it was seen to have.

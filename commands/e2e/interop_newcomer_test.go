@@ -4,12 +4,10 @@ package e2e
 
 import (
 	"os"
-	"path/filepath"
 	"testing"
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/browser"
-	"signalbox/appliance/appliancetest/usercache"
 )
 
 // TestInteropNewcomer pastes the console's example into a shell. That installs the published Celery agent anew each time, as
@@ -20,13 +18,8 @@ func TestInteropNewcomer(t *testing.T) {
 	r.server.start()
 	var link any
 	(&proxied{t: t, server: r.server}).cli(&link, "console", "link")
-	python, err := usercache.BasePython()
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := "PATH=" + filepath.Dir(python) + ":" + os.Getenv("PATH")
 	browser.Run(t, "newcomer.js", link, browser.Favours{"paste": func(args []string) any {
-		r.startDaemon("example", "sh", append(os.Environ(), path, "TMPDIR="+r.dir, "Z4J_HOME="+r.dir+"/z4j"), "-c", args[0])
+		r.startDaemon("example", "sh", append(os.Environ(), "TMPDIR="+r.dir, "Z4J_HOME="+r.dir+"/z4j"), "-c", args[0])
 		return nil
 	}})
 }

@@ -13,12 +13,12 @@ func TestVendoredFiles(t *testing.T) {
 	t.Parallel()
 	var known []string
 	for _, library := range []struct{ name, files, version, licenceFile, licence, digest string }{
-		{"htmx.org", "asset/vendor/h*.js", `version="4.0.1"`, "asset/vendor/htmx.LICENSE", "Zero-Clause BSD",
-			"67819886f447a52d8271cd5ea029a4f551527b1d89eb60297b40aa66bfe489f7"},
+		{"htmx.org", "asset/vendor/h*.js", `version="4.0.2"`, "asset/vendor/htmx.LICENSE", "Zero-Clause BSD",
+			"2756d7f8a4c8c19291626ca75f0897e1b23835d25ca8335fbf26220e7b426560"},
 		{"uplot", "asset/vendor/uPlot.*min.*", "(v1.6.32)", "asset/vendor/uPlot.LICENSE", "MIT License",
 			"3c193a43b36c48095cacacbf6beac6ab33ea0d3474cc3ec5f3c6885d8f74b00d"},
-		{"lucide-static", "icon/*.svg", "lucide-static v1.94.0", "icon/LICENSE", "ISC License",
-			"b06cedb10f2254c7bb937cfdc342fabdfd37a529c9c322f7e8467f1218462415"},
+		{"lucide-static", "icon/*.svg", "lucide-static v1.99.0", "icon/LICENSE", "ISC License",
+			"c6dddeb0d236a459639bc948e1810c7c713f48c527729438a3ef8c6532186b80"},
 	} {
 		var text []byte
 		for _, file := range embedded(library.files) {

@@ -142,7 +142,7 @@ func installModules(scripts string) (string, error) {
 	npm := exec.Command("npm", "ci", "--ignore-scripts", "--engine-strict", "--no-audit", "--no-fund", "--no-update-notifier")
 	npm.Dir = partial
 	if out, err := npm.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("npm ci (needs npm and Node.js 20 or later): %w\n%s", err, out)
+		return "", fmt.Errorf("npm ci (needs npm and Node.js 26 or later): %w\n%s", err, out)
 	}
 	if err := os.Rename(partial, dir); err != nil && !os.IsExist(err) { // another test was faster
 		return "", err

@@ -10,7 +10,7 @@ import (
 func TestAnOverflowIsFoundOnlyWhereItIsOne(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.CopyFS(".", fstest.MapFS{
-		"go.mod": {Data: []byte("module m\ngo 1.26")},
+		"go.mod": {Data: []byte("module m\ngo 1.27")},
 		"m.go":   {Data: []byte("package m\nfunc f() int { return 1 << 40 }")},
 	}); err != nil {
 		t.Fatal(err)

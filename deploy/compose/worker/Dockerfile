@@ -1,5 +1,5 @@
 # An example of a Celery worker with the z4j agent. Put your own application in its place.
-FROM python:3.11-slim
+FROM python:3.15-slim
 WORKDIR /app
 COPY requirements.txt .
 # A volume made from /buffer keeps its owner.

@@ -25,7 +25,7 @@ type node struct {
 func main() {
 	trees := map[string]node{}
 	for _, text := range os.Args[1:] {
-		if e, err := parser.ParseExpr(text); err != nil {
+		if e, err := parser.NewParser(parser.Options{}).ParseExpr(text); err != nil {
 			trees[text] = node{Kind: "error", Name: err.Error()}
 		} else {
 			trees[text] = tree(e)
