@@ -15,11 +15,11 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@latest
 ACTIONLINT  := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-BUF         := github.com/bufbuild/buf/cmd/buf@v1.76.0
 NATS_SERVER := github.com/nats-io/nats-server/v2@v2.15.4
 
 # Installing a tool asks the module proxy even when it is cached, and that request sometimes times out.
 TOOLS        := $(CURDIR)/bin/tools
+NPM_TOOLS    := .ci/lint/node_modules
 install_tool  = for try in 1 2 3; do GOBIN=$(TOOLS) $(GO) install $1 && exit 0; done; exit 1
 
 # `make test` leaves these packages out: nearly each of their tests starts a whole server or daemon, or in the last one loads
@@ -218,8 +218,11 @@ lint:
 	$(TOOLS)/staticcheck -tags interop ./...
 
 ## lint-scripts: JavaScript, Python and shell; needs Node.js 26 and Python 3.15 with venv
-lint-scripts:
+lint-scripts: $(NPM_TOOLS)
 	.ci/lint/run
+
+$(NPM_TOOLS): .ci/lint/package-lock.json
+	cd .ci/lint && npm ci --loglevel=error --prefer-offline --ignore-scripts --no-audit --no-fund
 
 lint-workflows:
 	@$(call install_tool,$(ACTIONLINT))
@@ -232,29 +235,26 @@ tidy:
 vuln:
 	$(GO) run $(GOVULNCHECK) ./...
 
-# The schema of the archive plane. buf comes from the Go module proxy and is built once into Go's cache.
+# The schema of the archive plane. buf comes from npm, because compiling it takes minutes.
 PROTO     := appliance/archive/proto
 ARCHIVEPB := appliance/archive/archivepb
 RELEASED  := released/archive_control.v1.binpb
-
-.PHONY: buf
-buf:
-	@$(call install_tool,$(BUF))
+BUF       := $(CURDIR)/$(NPM_TOOLS)/.bin/buf
 
 ## proto: regenerate the Go code of the schema
-proto: buf
-	cd $(PROTO) && $(TOOLS)/buf format -w && $(TOOLS)/buf generate -o ../archivepb
+proto: $(NPM_TOOLS)
+	cd $(PROTO) && $(BUF) format -w && $(BUF) generate -o ../archivepb
 
 ## proto-lint: style of the schema, compatibility with the released one, and whether the generated code fits
-proto-lint: buf
-	cd $(PROTO) && $(TOOLS)/buf format -d --exit-code && $(TOOLS)/buf lint && $(TOOLS)/buf breaking --against $(RELEASED)
-	@out=$$(mktemp -d) && trap 'rm -rf "$$out"' EXIT && (cd $(PROTO) && $(TOOLS)/buf generate -o "$$out") && \
+proto-lint: $(NPM_TOOLS)
+	cd $(PROTO) && $(BUF) format -d --exit-code && $(BUF) lint && $(BUF) breaking --against $(RELEASED)
+	@out=$$(mktemp -d) && trap 'rm -rf "$$out"' EXIT && (cd $(PROTO) && $(BUF) generate -o "$$out") && \
 	for f in "$$out"/*.pb.go $(ARCHIVEPB)/*.pb.go; do n=$$(basename $$f); cmp -s "$$out/$$n" "$(ARCHIVEPB)/$$n" || \
 	  { echo "$(ARCHIVEPB)/$$n does not fit the schema: run make proto"; exit 1; }; done
 
 ## proto-release: make the present schema the one that later schemas are compared with; part of every release
 proto-release: proto-lint
-	cd $(PROTO) && $(TOOLS)/buf build --exclude-source-info -o $(RELEASED)
+	cd $(PROTO) && $(BUF) build --exclude-source-info -o $(RELEASED)
 
 clean:
 	rm -rf bin dist
