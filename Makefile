@@ -53,7 +53,7 @@ REPORT := $(GO) run ./appliance/appliancetest/report
 GOTEST := $(GO) test -vet=off
 SUITE   = -json -parallel $$((2 * $$(nproc 2>/dev/null || sysctl -n hw.ncpu || echo 2))) -run '$(RUN)' -skip ^TestKillLoop
 
-# No package's quick tests take two minutes. One that hangs must end soon, with its stacks, and not use up CI's hour in silence.
+# No package's quick tests take two minutes. One that hangs must end soon, with its stacks, and not use up CI's time in silence.
 # At full length, or under the race detector, appliance/e2e alone can take over an hour.
 patience = -timeout $(if $(filter -short,$1),10m,$(if $(SIGNALBOX_LONG)$(PLAIN),4h,60m))
 
@@ -133,7 +133,12 @@ stress:
 	@while :; do :; done & hog=$$!; trap 'kill $$hog' EXIT; trap 'exit 1' HUP INT TERM; \
 	for round in $$(seq $(ROUNDS)); do $(call suite,$(call with_tests,./appliance/e2e/... ./commands/e2e),-count=1) || exit; done
 
+# The race detector needs its own build of every package. CI therefore takes the write path and the sessions of each plane.
+RACE_SAMPLE := ./store $(addprefix ./appliance/,kit/loop/... kit/wake agent/command room/connection room/feed archive/daemon) \
+  $(addprefix ./transport/,session agentconn roomconn archiveconn)
+
 ## race: the packages of `make test` under the race detector, or those of PKG; without the slow tests unless PLAIN=None; needs a C compiler
+race: PKG ?= $(if $(SIGNALBOX_SAMPLE),$(RACE_SAMPLE))
 race: slow = $(if $(PLAIN)$(PKG),,$(call with_tests,$(SLOW_PACKAGES)))
 race: length = $(if $(PLAIN),,-short)
 race:
@@ -149,8 +154,13 @@ soak:
 	SIGNALBOX_SOAK=$(SOAK) SIGNALBOX_CLIENTS=$(CLIENTS) $(GO) test -count=1 -timeout 0 \
 	  -run '^(TestSoak|TestSoakOnASmallDisk|TestAFullDiskIsLeftAgain|TestRestartUnderManyClients)$$' -v ./commands/e2e
 
+# Every test run plays the seeds of all fuzz targets. CI mutates only those of the parsers that peers reach first.
+FUZZ_SAMPLE := transport/agentwire transport/roomconn appliance/archive/wire/frame appliance/archive/files/bencode \
+  appliance/kit/rawjson appliance/kit/redact appliance/kit/input
+
 ## fuzz: every fuzz target; fuzz/DIR for one package, -j for several at once
-fuzz: $(patsubst %/,fuzz/%,$(sort $(dir $(shell grep -rl --include='*_test.go' '^func Fuzz' appliance commands store transport))))
+fuzz: $(patsubst %/,fuzz/%,$(sort $(dir $(shell grep -rl --include='*_test.go' '^func Fuzz' \
+  $(if $(SIGNALBOX_SAMPLE),$(FUZZ_SAMPLE),appliance commands store transport)))))
 
 # Coverage guidance recompiles most packages, so it is used only when FUZZTIME is given. Go scans all counters after each input,
 # which for a whole program takes longer than the input, so only the package and the parsers that packages share are counted.
@@ -202,16 +212,12 @@ static: fmt vet lint lint-scripts lint-workflows proto-lint tidy
 fmt:
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
 
-# Compiling for another platform takes minutes even without optimisation, so armv7 is only type-checked until a release.
-# Until then, vet for macOS also leaves out the packages whose files it has just seen for Linux.
-UNOPTIMISED  := -gcflags='all=-N -l -dwarf=false'
-MAC_PACKAGES  = $(if $(SIGNALBOX_LONG),./...,$(addprefix ./,$(sort $(dir $(shell git grep -lE '^//go:build.*(darwin|!linux)' -- '*.go'; git ls-files '*_darwin*.go')))))
+# Compiling for another platform takes minutes, so macOS and armv7 are only type-checked until a release.
+vet_for = $(if $(SIGNALBOX_LONG),GOOS=$1 GOARCH=$2 $(GO) vet ./...,GOGC=100 $(GO) run ./appliance/appliancetest/typecheck $1 $2)
 vet:
 	$(GO) vet -tags interop ./...
-	GOGC=100 $(GO) run ./appliance/appliancetest/typecheck darwin arm64
-	GOOS=darwin GOARCH=arm64 $(GO) vet $(UNOPTIMISED) $(MAC_PACKAGES)
-	GOOS=darwin GOARCH=arm64 $(GO) build $(UNOPTIMISED) -ldflags '-s -w' -o /dev/null .
-	$(if $(SIGNALBOX_LONG),GOOS=linux GOARCH=arm GOARM=7 $(GO) vet ./...,GOGC=100 $(GO) run ./appliance/appliancetest/typecheck linux arm)
+	$(call vet_for,darwin,arm64)
+	$(call vet_for,linux,arm)
 
 lint:
 	@$(call install_tool,$(STATICCHECK))

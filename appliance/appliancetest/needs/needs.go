@@ -1,10 +1,12 @@
-// Package needs skips tests that the machine cannot run. It imports nothing of Signalbox, so every test can use it.
+// Package needs skips tests that the machine cannot run. It imports nothing of the product, so every test can use it.
 package needs
 
 import (
 	"os"
 	"runtime"
 	"testing"
+
+	"signalbox/appliance/appliancetest/sweep"
 )
 
 // LinuxReason is what Linux logs. The report counts these tests without listing them.
@@ -39,6 +41,18 @@ func Time(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip(TimeReason)
+	}
+}
+
+// WholeSuiteReason is what WholeSuite logs. The report counts these tests without listing them.
+const WholeSuiteReason = "not in the sample"
+
+// WholeSuite leaves a costly test out of the sample that CI runs. Another test of its kind must stay in the sample.
+// `make test-all`, `make interop` and `make release-check` run it.
+func WholeSuite(t testing.TB) {
+	t.Helper()
+	if sweep.IsSample() {
+		t.Skip(WholeSuiteReason)
 	}
 }
 

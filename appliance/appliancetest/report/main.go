@@ -91,6 +91,8 @@ type report struct {
 	skipped []string // each with its reason
 	leftOut leftOut
 
+	unsampled []string // left out of CI's sample
+
 	packages, packagesDone int
 }
 
@@ -144,6 +146,8 @@ func (r *report) noteSkip(end event, name string) {
 		r.leftOut.slow = appendNew(r.leftOut.slow, name)
 	case because(needs.RootReason):
 		r.leftOut.root = appendNew(r.leftOut.root, name)
+	case because(needs.WholeSuiteReason):
+		r.unsampled = appendNew(r.unsampled, name)
 	case !because(needs.LinuxReason):
 		r.skipped = append(r.skipped, fmt.Sprintf("%s %s: %s", end.Package, end.Test, r.lastWords(end)))
 	}
@@ -215,6 +219,9 @@ func (r *report) sum() {
 	}
 	if n := len(r.leftOut.root); n > 0 {
 		fmt.Fprintf(r.out, "skipped for want of root, wholly or in part: %d of the tests\n", n)
+	}
+	if n := len(r.unsampled); n > 0 {
+		fmt.Fprintf(r.out, "not in the sample, wholly or in part: %d of the tests; `make release-check` runs them\n", n)
 	}
 	for _, name := range r.failed {
 		fmt.Fprintln(r.out, "FAILED", name)

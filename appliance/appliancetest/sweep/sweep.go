@@ -1,12 +1,15 @@
-// Package sweep sizes the tests of very many cases: a sample under the race detector, where each case costs several times as much
-// and the hundredth shows no race that the first did not; short for each change; long before a release.
+// Package sweep sizes the tests of very many cases: a sample in CI and under the race detector, where time is short; whole in
+// `make test-all`; long before a release.
 package sweep
 
 import "os"
 
-// Size returns sample where SIGNALBOX_SAMPLE is set, as by `make race`, and whole otherwise, as in `make test-all`.
+// IsSample reports whether SIGNALBOX_SAMPLE is set, as by .ci/run and `make race`.
+func IsSample() bool { return os.Getenv("SIGNALBOX_SAMPLE") != "" }
+
+// Size returns sample in a sample, and whole otherwise.
 func Size[T any](sample, whole T) T {
-	if os.Getenv("SIGNALBOX_SAMPLE") != "" {
+	if IsSample() {
 		return sample
 	}
 	return whole
@@ -15,7 +18,7 @@ func Size[T any](sample, whole T) T {
 // IsLong reports whether SIGNALBOX_LONG is set, as by `make trials` and `make release-check`.
 func IsLong() bool { return os.Getenv("SIGNALBOX_LONG") != "" }
 
-// Length returns long before a release, and short for each change.
+// Length returns long before a release, and short otherwise.
 func Length[T any](short, long T) T {
 	if IsLong() {
 		return long
