@@ -243,6 +243,8 @@ type FileEntry struct {
 	// What the bytes of a regular file of a plain tree look like (archive 7.8); 0: not known. Control takes a value that it does not know for
 	// 0.
 	ContentClass uint32 `protobuf:"varint,27,opt,name=content_class,json=contentClass,proto3" json:"content_class,omitempty"`
+	// It is UNCARRIED because it is being written.
+	Busy bool `protobuf:"varint,28,opt,name=busy,proto3" json:"busy,omitempty"`
 	// Of a folder as of a time.
 	OutsideChange OutsideChange `protobuf:"varint,70,opt,name=outside_change,json=outsideChange,proto3,enum=archive_control.v1.OutsideChange" json:"outside_change,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -466,6 +468,13 @@ func (x *FileEntry) GetContentClass() uint32 {
 		return x.ContentClass
 	}
 	return 0
+}
+
+func (x *FileEntry) GetBusy() bool {
+	if x != nil {
+		return x.Busy
+	}
+	return false
 }
 
 func (x *FileEntry) GetOutsideChange() OutsideChange {
@@ -1184,7 +1193,9 @@ type ResourceSummary struct {
 	// A plain tree with other resources below it, whose files are no part of it.
 	HoldsTorrents bool `protobuf:"varint,73,opt,name=holds_torrents,json=holdsTorrents,proto3" json:"holds_torrents,omitempty"`
 	// The file systems other than its root's that its files lie on, at most 16.
-	Mounts        []*Mount `protobuf:"bytes,74,rep,name=mounts,proto3" json:"mounts,omitempty"`
+	Mounts []*Mount `protobuf:"bytes,74,rep,name=mounts,proto3" json:"mounts,omitempty"`
+	// A plain tree that is listed without bytes because its files are being written.
+	AllBusy       bool `protobuf:"varint,75,opt,name=all_busy,json=allBusy,proto3" json:"all_busy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1448,6 +1459,13 @@ func (x *ResourceSummary) GetMounts() []*Mount {
 		return x.Mounts
 	}
 	return nil
+}
+
+func (x *ResourceSummary) GetAllBusy() bool {
+	if x != nil {
+		return x.AllBusy
+	}
+	return false
 }
 
 // Mount is a file system that is mounted below a content root. The root's RootDisk says nothing about it.
@@ -3414,7 +3432,7 @@ var File_archive_control_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a archive_control/v1/origins.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xfb\a\n" +
+	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a archive_control/v1/origins.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8f\b\n" +
 	"\tFileEntry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
@@ -3451,7 +3469,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"link_group\x18\x18 \x01(\rR\tlinkGroup\x12\x12\n" +
 	"\x04note\x18\x19 \x01(\tR\x04note\x12\x1a\n" +
 	"\baccepted\x18\x1a \x01(\bR\baccepted\x12#\n" +
-	"\rcontent_class\x18\x1b \x01(\rR\fcontentClass\x12H\n" +
+	"\rcontent_class\x18\x1b \x01(\rR\fcontentClass\x12\x12\n" +
+	"\x04busy\x18\x1c \x01(\bR\x04busy\x12H\n" +
 	"\x0eoutside_change\x18F \x01(\x0e2!.archive_control.v1.OutsideChangeR\routsideChangeJ\x06\b\x84\a\x10\xe8\a\"\x9d\b\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
@@ -3513,7 +3532,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\tallocated\x18\x04 \x01(\x04R\tallocated\x12\x18\n" +
 	"\apadding\x18\x05 \x01(\x04R\apadding\x12\x1d\n" +
 	"\n" +
-	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xce\v\n" +
+	"file_count\x18\x06 \x01(\x04R\tfileCountJ\x06\b\x84\a\x10\xe8\a\"\xe9\v\n" +
 	"\x0fResourceSummary\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
 	"\x10content_revision\x18\x02 \x01(\tR\x0fcontentRevision\x12#\n" +
@@ -3553,7 +3572,8 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x13attributes_revision\x18G \x01(\tR\x12attributesRevision\x12%\n" +
 	"\x0elinks_revision\x18H \x01(\tR\rlinksRevision\x12%\n" +
 	"\x0eholds_torrents\x18I \x01(\bR\rholdsTorrents\x121\n" +
-	"\x06mounts\x18J \x03(\v2\x19.archive_control.v1.MountR\x06mountsJ\x06\b\x84\a\x10\xe8\a\"\x87\x01\n" +
+	"\x06mounts\x18J \x03(\v2\x19.archive_control.v1.MountR\x06mounts\x12\x19\n" +
+	"\ball_busy\x18K \x01(\bR\aallBusyJ\x06\b\x84\a\x10\xe8\a\"\x87\x01\n" +
 	"\x05Mount\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\x04R\x06device\x12\x16\n" +

@@ -126,6 +126,6 @@ func (s *snapshot) setAsideDamaged() {
 		}
 	}
 	if len(damaged) > 0 {
-		s.setAside(damaged, folder.NoteVersionLost)
+		s.setAside(damaged, extras{reason: folder.NoteVersionLost})
 	}
 }

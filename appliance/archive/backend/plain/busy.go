@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -23,7 +22,7 @@ type unit struct {
 	path     string
 	database bool
 	busy     bool   // a part keeps changing, or the database is open
-	skipped  string // the note of a part that is not carried
+	skipped  extras // of a part that is not carried
 }
 
 // entry finds a regular file, carried or not.
@@ -42,7 +41,7 @@ func (s *snapshot) units() (list []unit) {
 		if database, ok := folder.DatabaseOf(f.path); ok {
 			candidates[database] = true
 		}
-		if f.rare != nil && strings.HasPrefix(f.rare.reason, folder.NoteBusy) {
+		if f.extra().busy {
 			candidates[f.path] = true
 		}
 	}
@@ -61,11 +60,11 @@ func (s *snapshot) units() (list []unit) {
 			delete(candidates, part)
 			f := s.entry(part)
 			if f != nil && f.kind == archivepb.FileKind_FILE_KIND_UNCARRIED {
-				u.skipped = cmp.Or(u.skipped, f.extra().reason)
+				u.skipped = cmp.Or(u.skipped, f.extra())
 			}
 		}
-		u.busy = strings.HasPrefix(u.skipped, folder.NoteBusy) || u.database && s.root.InUse(name)
-		if u.busy || u.database && u.skipped != "" {
+		u.busy = u.skipped.busy || u.database && s.root.InUse(name)
+		if u.busy || u.database && u.skipped.reason != "" {
 			list = append(list, u)
 		}
 	}
@@ -79,10 +78,10 @@ func isPartOfDatabase(root *beneath.Root, name string) bool {
 	return isCompanion && capture.IsDatabase(root, database) && (name == database+folder.SHM || root.InUse(database))
 }
 
-// busyNote is that of the first file that is left out as busy; "" if none is. It tells a folder of logs from an emptied one.
+// busyNote is that of the first file that is left out as busy; "" if none is.
 func (s *snapshot) busyNote() string {
 	for _, f := range s.others {
-		if f.rare != nil && strings.HasPrefix(f.rare.reason, folder.NoteBusy) {
+		if f.extra().busy {
 			return archive.Clip(f.rare.reason, 512)
 		}
 	}
@@ -151,14 +150,14 @@ func (u unit) hide(changes map[string]*diskFile) {
 func (u unit) withoutCapture(s *snapshot, changes map[string]*diskFile, failure error) {
 	why := u.skipped
 	if failure != nil && why == keepsChanging {
-		why = folder.NoteBusy + " it keeps changing, and cannot be captured: " + shown(failure.Error())
+		why = leftAsBusy("it keeps changing, and cannot be captured: " + shown(failure.Error()))
 	}
-	if failure != nil && why == "" && u.database && u.path == s.res.name { // its WAL is not copied with it
-		why = folder.NoteBusy + " it is open, and cannot be captured: " + shown(failure.Error())
+	if failure != nil && why.reason == "" && u.database && u.path == s.res.name { // its WAL is not copied with it
+		why = leftAsBusy("it is open, and cannot be captured: " + shown(failure.Error()))
 	}
 	for _, part := range u.parts() {
 		f := s.entry(part)
-		if f != nil && why != "" {
+		if f != nil && why.reason != "" {
 			changes[part] = f.uncarried(why)
 		}
 	}

@@ -32,7 +32,11 @@ type extras struct {
 	reason string // why it is not carried, or not what it leads to
 	group  uint32 // of hard links in a plain tree; 0: none
 	sparse bool
+	busy   bool // it is not carried because it is being written
 }
+
+// leftAsBusy are the extras of a file that is not carried because it is being written.
+func leftAsBusy(why string) extras { return extras{reason: "busy: " + why, busy: true} }
 
 func (f *diskFile) extra() extras {
 	if f.rare == nil {
@@ -65,6 +69,6 @@ func (s *snapshot) setExtra(i int, x extras) {
 }
 
 // uncarried is the entry of a regular file that is left out.
-func (f *diskFile) uncarried(why string) *diskFile {
-	return &diskFile{path: f.path, kind: archivepb.FileKind_FILE_KIND_UNCARRIED, logical: f.logical, there: true, stat: f.stat, rare: &extras{reason: why}}
+func (f *diskFile) uncarried(why extras) *diskFile {
+	return &diskFile{path: f.path, kind: archivepb.FileKind_FILE_KIND_UNCARRIED, logical: f.logical, there: true, stat: f.stat, rare: &why}
 }

@@ -105,7 +105,8 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	m.NewestMtime = newest.Message()
 	m.NotedCount, m.UncarriedCount = s.countNotes()
 	if sum.known && t.Logical == 0 {
-		m.Problem = cmp.Or(s.busyNote(), s.specialNote())
+		busy := s.busyNote()
+		m.AllBusy, m.Problem = busy != "", cmp.Or(busy, s.specialNote())
 	}
 	sum.shape, m.AttributesRevision = s.shapeAndAttributes()
 	if sum.known {

@@ -228,6 +228,7 @@ func (l *fileList) Entry(i int) *archivepb.FileEntry {
 		LinkText:        f.extra().text,
 		LinkGroup:       f.extra().group,
 		Note:            f.note(),
+		Busy:            f.extra().busy,
 		OutsideChange:   l.s.outside[f.path],
 	}
 	if f.there {

@@ -10,7 +10,6 @@ import (
 
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/verify"
 )
 
@@ -18,11 +17,12 @@ const (
 	// restTime is how long a file that was set aside must stay unchanged before it is part of its folder again.
 	restTime = time.Minute
 	// maxStrikes is how often in a row hashing may be overtaken by writes. Once is an edit.
-	maxStrikes    = 2
-	maxStates     = 8
-	maxWatched    = 1000
-	keepsChanging = folder.NoteBusy + " it keeps changing, and is copied after a minute without changes, or captured after 10 minutes"
+	maxStrikes = 2
+	maxStates  = 8
+	maxWatched = 1000
 )
+
+var keepsChanging = leftAsBusy("it keeps changing, and is copied after a minute without changes, or captured after 10 minutes")
 
 // unrest sets aside the files that change faster than they can be hashed or sent, so that one log does not keep its whole folder
 // from having an identity.
@@ -134,7 +134,7 @@ func writeKey(st beneath.Stat) hashcache.Key {
 }
 
 // setAside moves files, given by their ascending places, to the entries that are not carried.
-func (s *snapshot) setAside(places []int, why string) {
+func (s *snapshot) setAside(places []int, why extras) {
 	kept := s.files[:0]
 	for i, f := range s.files {
 		if len(places) == 0 || places[0] != i {

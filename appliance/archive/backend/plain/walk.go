@@ -74,7 +74,7 @@ func (w walker) add(ctx context.Context, f *diskFile) (err error) {
 		return w.addDir(ctx, f)
 	case f.stat.Mode.IsRegular():
 		if err := w.unreadable[hashcache.KeyOf(f.stat)]; err != nil {
-			return w.leave(f, whyUnreadable(f, err))
+			return w.leave(f, extras{reason: whyUnreadable(f, err)})
 		}
 		if w.aside != nil && w.aside(f.path, f.stat) {
 			return w.leave(f, keepsChanging)
@@ -89,12 +89,12 @@ func (w walker) add(ctx context.Context, f *diskFile) (err error) {
 			return err
 		}
 		if pathrule.CheckLinkText(text) != nil {
-			return w.leave(f, "a symbolic link whose text is too long")
+			return w.leave(f, extras{reason: "a symbolic link whose text is too long"})
 		}
 		f.kind, f.known = archivepb.FileKind_FILE_KIND_SYMLINK, true
 		f.setExtra(w.resolve(f.path, text))
 	default:
-		return w.leave(f, specialKind(f.stat))
+		return w.leave(f, extras{reason: specialKind(f.stat)})
 	}
 	f.selected = true
 	return w.addFile(new(*f))
@@ -142,7 +142,7 @@ func (w walker) addChild(ctx context.Context, p string) error {
 		return nil
 	}
 	if pathrule.CheckSpelled(p) != nil { // only a length can be wrong with what a file system gave
-		return w.leave(&diskFile{path: shortened(p)}, "its path or name is too long, and is shortened here")
+		return w.leave(&diskFile{path: shortened(p)}, extras{reason: "its path or name is too long, and is shortened here"})
 	}
 	f := diskFile{path: p}
 	err := w.add(ctx, &f)
@@ -150,7 +150,7 @@ func (w walker) addChild(ctx context.Context, p string) error {
 	case beneath.IsNotFound(err):
 		return nil // gone since its directory was read
 	case verify.IsUnreadable(err), beneath.CodeOf(err) == beneath.PathUnsafe:
-		return w.leave(&f, whyUnreadable(&f, err))
+		return w.leave(&f, extras{reason: whyUnreadable(&f, err)})
 	}
 	return err
 }
@@ -163,9 +163,9 @@ func shortened(p string) string {
 }
 
 // leave enters something that cannot be carried.
-func (w walker) leave(f *diskFile, why string) error {
+func (w walker) leave(f *diskFile, why extras) error {
 	f.kind = archivepb.FileKind_FILE_KIND_UNCARRIED
-	f.setExtra(extras{reason: why})
+	f.setExtra(why)
 	if f.there && f.stat.Mode.IsRegular() {
 		f.logical = f.stat.Size
 	}

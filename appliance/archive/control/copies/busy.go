@@ -2,16 +2,14 @@ package copies
 
 import (
 	"slices"
-	"strings"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/inventory"
-	"signalbox/appliance/archive/files/folder"
 )
 
 // AllBusy reports a folder that is listed without bytes because its files are being written.
 func AllBusy(s *pb.ResourceSummary) bool {
-	return s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && strings.HasPrefix(s.GetProblem(), folder.NoteBusy)
+	return s.GetBackendState() != pb.BackendState_BACKEND_STATE_ERROR && s.GetAllBusy()
 }
 
 // onlySpecial reports a folder of nothing but pipes, sockets and devices. One whose files cannot be read has no problem in its summary.

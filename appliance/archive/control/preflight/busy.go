@@ -3,7 +3,6 @@ package preflight
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -59,9 +58,7 @@ func (f *Facts) omitWholeDatabases() {
 const stopWriter = "stop the program that writes to it, and try again a minute later"
 
 // isBusy reports a file that its daemon has set aside because it keeps changing.
-func (f *File) isBusy() bool {
-	return f.Kind == kindUncarried && strings.HasPrefix(f.extra().Note, folder.NoteBusy)
-}
+func (f *File) isBusy() bool { return f.extra().Busy }
 
 // checkBusyFiles refuses a restore that has to replace or delete a file which the daemon has set aside. Without that file, the folder
 // would be half restored.

@@ -48,6 +48,7 @@ type extras struct {
 	LinkText   string
 	Note       string
 	Outside    pb.OutsideChange
+	Busy       bool
 	LeadsOut   bool // a symbolic link that leaves its tree
 	HardLinked bool // a symbolic link with several names
 }
@@ -66,7 +67,7 @@ func fileOf(e *pb.FileEntry) File {
 		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse(), Accepted: e.GetAccepted(),
 		LinkGroup: e.GetLinkGroup(), Class: sniff.ClassOf(e.GetContentClass())}
 	x := extras{LinkText: e.GetLinkText(), Note: e.GetNote(), LeadsOut: e.GetLinkText() != "" && e.GetSymlinkTarget() == ""}
-	x.Outside = e.GetOutsideChange()
+	x.Outside, x.Busy = e.GetOutsideChange(), e.GetBusy()
 	if f.Kind == kindSymlink { // it holds no bytes that other names would keep
 		x.HardLinked, f.Links = f.Links > 1, 0
 	}

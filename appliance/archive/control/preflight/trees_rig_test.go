@@ -43,7 +43,7 @@ func entry(word string) *pb.FileEntry {
 			e.SymlinkTarget = path.Join(path.Dir(e.Path), rest)
 		}
 	case '!':
-		e.Kind, e.Note = pb.FileKind_FILE_KIND_UNCARRIED, rest
+		e.Kind, e.Note, e.Busy = pb.FileKind_FILE_KIND_UNCARRIED, rest, rest == "busy"
 	default:
 		e.Kind = pb.FileKind_FILE_KIND_DIRECTORY
 	}

@@ -93,7 +93,7 @@ func TestTransferOfAPlainTree(t *testing.T) {
 		{name: "too early a time", source: "a=1", with: "one-time", delta: "a", bytes: 1, warning: "no modification time before"},
 		{name: "set-ID", source: "a=1,u2,m4755", delta: "a", bytes: 1, warning: "set-ID"},
 
-		{name: "its only file keeps changing", source: "a!busy:", refusal: `"T/a" keeps changing; stop the program`},
+		{name: "its only file keeps changing", source: "a!busy", refusal: `"T/a" keeps changing; stop the program`},
 		{name: "its only file cannot be read", source: "d/ d/a!unreadable", refusal: `can be copied: "T/d/a" (unreadable)`},
 		{name: "no consent", source: `a=1 s\x0a!socket`, refusal: `"T/s\x0a" (socket)`, changes: `left_out:s\x0a`},
 		{name: "consent", source: "a=1 s!socket", with: "consent", delta: "a", bytes: 1, changes: "left_out:s", warning: "(socket)"},

@@ -2,13 +2,8 @@ package folder
 
 import "strings"
 
-// The codes in the notes of busy files are part of the protocol (archive 10.5).
-const (
-	// NoteBusy begins the note of an entry that is not carried because it is being written.
-	NoteBusy = "busy:"
-	// NoteCaptured is the note of a regular file that is served as it was at its mtime.
-	NoteCaptured = "captured"
-)
+// NoteCaptured is the note of a regular file that is served as it was at its mtime (archive 10.5).
+const NoteCaptured = "captured"
 
 // The suffixes of the files that SQLite keeps beside a database.
 const (

@@ -94,7 +94,7 @@ func (c *comparison) mirrorDirectories() {
 
 func (c *comparison) skip(s Skip) {
 	c.Skipped.Add(s.Path+": "+s.Why, 0)
-	if strings.HasPrefix(s.Why, NoteBusy) {
+	if s.Busy {
 		c.Busy.Add(s.Path, 0)
 	}
 	if strings.HasPrefix(s.Why, NoteUnreadable) || strings.HasPrefix(s.Why, NoteUnreadableDirectory) {
@@ -196,7 +196,7 @@ func (c *comparison) inBoth(f, copied File) {
 			c.Captured.Add(f.Path+" as of "+capturedAt.Format("2006-01-02 15:04 UTC"), f.Size)
 		}
 	case captured && c.terms.AddOnly:
-		c.skip(Skip{f.Path, NoteBusy + " it keeps changing, and the policy does not refresh copies"})
+		c.skip(Skip{Path: f.Path, Why: "busy: it keeps changing, and the policy does not refresh copies", Busy: true})
 	case !c.fits(f):
 		c.unfit(f)
 	default:

@@ -15,7 +15,7 @@ func listing(text string) *Listing {
 		if name, content, regular := strings.Cut(entry, "="); regular {
 			l.Files = append(l.Files, File{Path: name, Size: uint64(len(content)), Digest: sha256.Sum256([]byte(content))})
 		} else {
-			l.Skipped = append(l.Skipped, Skip{strings.TrimSuffix(entry, "!"), "a FIFO"})
+			l.Skipped = append(l.Skipped, Skip{Path: strings.TrimSuffix(entry, "!"), Why: "a FIFO"})
 		}
 	}
 	Sort(l.Files)

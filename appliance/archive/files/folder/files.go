@@ -67,7 +67,10 @@ const (
 )
 
 // Skip is an entry that its daemon cannot copy.
-type Skip struct{ Path, Why string }
+type Skip struct {
+	Path, Why string
+	Busy      bool // it is being written
+}
 
 // Dir is a directory of a folder; the top has the path "".
 type Dir struct {
@@ -112,7 +115,7 @@ func (l *Listing) Add(e *pb.FileEntry) {
 	f, isBlind := readFile(e)
 	switch e.GetKind() {
 	case pb.FileKind_FILE_KIND_UNCARRIED:
-		l.Skipped = append(l.Skipped, Skip{f.Path, e.GetNote()})
+		l.Skipped = append(l.Skipped, Skip{f.Path, e.GetNote(), e.GetBusy()})
 		return
 	case pb.FileKind_FILE_KIND_DIRECTORY:
 		l.Directories = append(l.Directories, Dir{f.Path, AttributesOf(e)})
