@@ -24,7 +24,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # upgrade tests build earlier releases
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:

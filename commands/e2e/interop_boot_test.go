@@ -44,9 +44,6 @@ const (
 // formerDeb is the package as that release built it, with its own units and scripts.
 func formerDeb(t *testing.T) string {
 	t.Helper()
-	if err := haveFirstRelease(); err != nil {
-		t.Skip("NOT TESTED: ", err)
-	}
 	const name = "/signalbox_" + formerVersion + "_amd64.deb"
 	dir, err := usercache.Dir("deb-"+formerCommit, func(dir string) error {
 		source := t.TempDir()
