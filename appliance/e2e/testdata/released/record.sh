@@ -103,7 +103,7 @@ daemon() {
 daemon nas --role source --outbox outbox=nas/out
 daemon attic --role target --receive receive=attic/in --shared outbox=nas/out
 sb routes create nas-to-attic --from nas --to attic
-await sb inventory tree nas holiday --refresh
+await sb inventory tree nas holiday --rescan
 sb jobs transfer nas holiday attic --keep-free 1KiB --yes --watch
 await sb jobs evict nas holiday --allow-library-links --retention 168h --yes
 await shows "waiting|purge" jobs list --open
@@ -122,7 +122,7 @@ for name in letters slides; do
   mkdir "nas/media/$name"
   seq 500 | sed "s/^/$name /" >"nas/media/$name/all.txt"
 done
-await sb inventory tree nas slides --refresh
+await sb inventory tree nas slides --rescan
 sb batches transfer nas attic --path media/letters --keep-free 1KiB --yes --watch
 as_key policies create slides --from nas --path media/slides --copies 2 --on attic --keep-free 1KiB
 as_key policies enable slides --yes
@@ -147,7 +147,7 @@ sb rooms edit-message ops:1 '@triage status of main?'
 kill "$runner"
 as_key policies update slides --refresh --enable --yes
 echo 'one more' >>nas/media/slides/all.txt
-refreshed() { sb inventory tree nas slides --refresh && cmp {nas,attic}/media/slides/all.txt; }
+refreshed() { sb inventory tree nas slides --rescan && cmp {nas,attic}/media/slides/all.txt; }
 await refreshed
 await shows 'completed.*refresh|refresh.*completed' jobs list
 venv/bin/python -c 'from tasks import add; [add.delay(n, 1) for n in range(400)]'
@@ -162,13 +162,13 @@ mkdir nas/media/{code,camera}
 echo 'first draft' | tee nas/media/code/{a.txt,b.tmp}
 echo 'a picture' >nas/media/camera/1.jpg
 printf '*.tmp\nIcon\r\r\n' >ignore
-await sb inventory tree nas code --refresh
+await sb inventory tree nas code --rescan
 sb policies create code --from nas --path media/code --copies 2 --on attic --keep-free 1KiB --refresh --keep-versions 90d \
   --ignore-file ignore --enable --yes
 sb policies create camera --from nas --path media/camera --copies 1 --on attic --keep-free 1KiB --evict --enable --yes
 await test -e attic/media/code/a.txt
 echo 'the second draft' >nas/media/code/a.txt
-versioned() { sb inventory tree nas code --refresh && cmp {nas,attic}/media/code/a.txt; }
+versioned() { sb inventory tree nas code --rescan && cmp {nas,attic}/media/code/a.txt; }
 await versioned
 await test ! -e nas/media/camera/1.jpg
 
