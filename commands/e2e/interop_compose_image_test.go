@@ -34,7 +34,7 @@ func (s *composeStack) baseImage(name string) *containerImage {
 	case "python":
 		venv := filepath.Dir(filepath.Dir(s.tools.python))
 		i.borrowed = []string{venv, s.run(s.tools.python, "-c", "import sys; print(sys.base_prefix)")}
-		i.env = []string{"PATH=" + venv + "/bin:" + path, "LANG=C.UTF-8"}
+		i.env = []string{"PATH=" + venv + "/bin:" + path, "LANG=C.UTF-8", "PYTHONTZPATH=/usr/share/zoneinfo"}
 	default:
 		s.t.Fatalf("nothing stands in for the image %s", name)
 	}

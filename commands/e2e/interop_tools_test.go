@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/appliancetest/usercache"
 )
 
@@ -68,7 +69,8 @@ func (r *rig) newCertificate() (certFile, keyFile string) {
 	leaf := &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "signalbox"},
 		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(24 * time.Hour), KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
-	leafDER := r.sign(leaf, ca, leafKey, caKey)
+	// Only the parsed CA has its key identifier, without which Python refuses what it signs.
+	leafDER := r.sign(leaf, testkit.Must(x509.ParseCertificate(caDER)), leafKey, caKey)
 	keyDER, err := x509.MarshalPKCS8PrivateKey(leafKey)
 	if err != nil {
 		r.t.Fatal(err)
