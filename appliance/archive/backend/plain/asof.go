@@ -113,7 +113,7 @@ func (s *snapshot) addOld(ctx context.Context, name string, changes []versions.V
 			return walker{snapshot: s}.add(ctx, &diskFile{path: name})
 		}
 	}
-	return walker{snapshot: s}.leave(&diskFile{path: name}, folder.NoteVersionLost)
+	return walker{snapshot: s}.leave(&diskFile{path: name}, extras{reason: folder.NoteVersionLost})
 }
 
 // setAsideDamaged leaves out the versions that no longer have the bytes with which they were retired.

@@ -80,7 +80,7 @@ func (s *snapshot) addMissing(missing []*versions.Entry) error {
 			isDir[name] = wantDirs
 			if wantDirs {
 				s.addDirectory(name, pastDirectories{attributes: map[string]versions.Attributes{name: e.Attributes}}, e.Attributes)
-			} else if err := (walker{snapshot: s}).leave(&diskFile{path: name}, folder.NoteRemovedOutside); err != nil {
+			} else if err := (walker{snapshot: s}).leave(&diskFile{path: name}, extras{reason: folder.NoteRemovedOutside}); err != nil {
 				return err
 			}
 		}
