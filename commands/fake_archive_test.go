@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -48,13 +49,9 @@ func (a *fakeArchive) job(id, state string) object {
 // tell adds a record to the stream of a job: the job with these fields changed, and an entry unless event is empty.
 func (a *fakeArchive) tell(id, kind, event string, detail, change object, more bool) {
 	j := find(a.jobs, "id", id)
-	for k, v := range change {
-		j[k] = v
-	}
+	maps.Copy(j, change)
 	shown := object{}
-	for k, v := range j {
-		shown[k] = v
-	}
+	maps.Copy(shown, j)
 	rec := object{"type": kind, "entry": nil, "job": shown, "more": more}
 	if event != "" {
 		rec["entry"] = object{"cursor": "", "at": now(), "event": event, "state": j["state"], "daemon": "nas", "command_id": nil, "detail": detail}

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"maps"
 	"net/http"
 	"strconv"
 	"strings"
@@ -38,9 +39,7 @@ func named(o object) object { return object{"id": o["id"], "name": o["name"]} }
 // showAgent is an agent as answers show it.
 func (r *fakeRooms) showAgent(a object) object {
 	out := object{"connections": 0, "status": "no_session", "deaf": []object{{"code": "not_connected", "text": "it has no live connection"}}}
-	for k, v := range a {
-		out[k] = v
-	}
+	maps.Copy(out, a)
 	out["reacts_to"], out["owner_only"] = "nobody", a["policy"] != nil
 	out["addressable"], out["open_command"] = "owner", "signalbox roomagents policy "+a["name"].(string)+" --open"
 	if a["policy"] == nil {
@@ -252,9 +251,7 @@ func (f *fakeServer) roomAgentRoutes(locked lockedRoute, one oneRoute) {
 			"created_at": now(), "revoked_at": nil}
 		r.keys = append(r.keys, k)
 		shown := object{"key": "rk_" + secretText()}
-		for name, v := range k {
-			shown[name] = v
-		}
+		maps.Copy(shown, k)
 		answer(w, 201, shown)
 	})
 	locked("DELETE /registration-keys/{id}", func(w http.ResponseWriter, req *http.Request) {
@@ -391,9 +388,7 @@ func (f *fakeServer) roomsRoutes(locked lockedRoute, one oneRoute) {
 			f.notFound(w, "role")
 			return
 		}
-		for k, v := range readBody(req) {
-			role[k] = v
-		}
+		maps.Copy(role, readBody(req))
 		answer(w, 200, role)
 	})
 	one("GET /rooms/{id}/links", &r.rooms, "room", func(w http.ResponseWriter, _ *http.Request, room object) { answer(w, 200, room["links"]) })

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"maps"
 	"net/http"
 	"strings"
 
@@ -109,9 +110,7 @@ func (f *fakeServer) serverRoutes(locked lockedRoute) {
 			"project_id": body["project_id"], "created_at": now(), "expires_at": nil, "last_used_at": nil}
 		f.keys = append(f.keys, k)
 		shown := object{"token": "z4k_" + secretText()}
-		for name, v := range k {
-			shown[name] = v
-		}
+		maps.Copy(shown, k)
 		answer(w, 201, shown)
 	})
 	locked("DELETE /api-keys/{id}", func(w http.ResponseWriter, r *http.Request) {
@@ -148,9 +147,7 @@ func (f *fakeServer) projectRoutes(locked lockedRoute, inProject projectRoute) {
 			f.notFound(w, "project")
 			return
 		}
-		for k, v := range readBody(r) {
-			p[k] = v
-		}
+		maps.Copy(p, readBody(r))
 		answer(w, 200, p)
 	})
 	inProject("DELETE ", func(w http.ResponseWriter, _ *http.Request, p object) {

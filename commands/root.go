@@ -113,8 +113,7 @@ func checkUsage(cmd *cobra.Command) {
 // wordArgsError says which argument is missing or too much, by the names in the command's usage line; another mistake
 // stays as it is.
 func wordArgsError(cmd *cobra.Command, args []string, err error) error {
-	var usage *cli.UsageError
-	if errors.As(err, &usage) {
+	if _, ok := errors.AsType[*cli.UsageError](err); ok {
 		return err
 	}
 	path := pathOf(cmd)

@@ -50,8 +50,7 @@ func mapError(err error) error {
 	if err == nil {
 		return nil
 	}
-	var f *fault.Error
-	if errors.As(err, &f) {
+	if _, ok := errors.AsType[*fault.Error](err); ok {
 		return err
 	}
 	if errors.Is(err, sql.ErrNoRows) {
@@ -60,8 +59,7 @@ func mapError(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return fault.Wrap(fault.Canceled, err, "the request was cancelled by its caller")
 	}
-	var s *sqlite.Error
-	if errors.As(err, &s) {
+	if s, ok := errors.AsType[*sqlite.Error](err); ok {
 		if isIOError(s.Code()) {
 			return diskFailure(err)
 		}
@@ -114,8 +112,7 @@ func codeMessage(code fault.Code) string {
 
 // sqliteCode returns the extended result code in err's chain, 0 when there is none.
 func sqliteCode(err error) int {
-	var s *sqlite.Error
-	if errors.As(err, &s) {
+	if s, ok := errors.AsType[*sqlite.Error](err); ok {
 		return s.Code()
 	}
 	return 0

@@ -155,8 +155,7 @@ type cappedBody struct {
 // Read passes bytes through.
 func (b cappedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	var over *http.MaxBytesError
-	if errors.As(err, &over) {
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		refused := b.limit.exceeded(reasonStreamed)
 		refused.Err = err
 		return n, refused

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -164,9 +165,7 @@ type Command struct {
 func (s *Server) Issue(m *Minted, route string, fields map[string]any) Command {
 	s.t.Helper()
 	body := map[string]any{"agent_id": m.ID.String()}
-	for k, v := range fields {
-		body[k] = v
-	}
+	maps.Copy(body, fields)
 	status, answer := s.Admin("POST", "/projects/"+m.Project+"/commands/"+route, body)
 	var c Command
 	switch status {

@@ -41,8 +41,7 @@ func problems(t *testing.T, opts LoadOptions) []string {
 	if c != nil || o != nil {
 		t.Error("a configuration came with an error")
 	}
-	var invalid *InvalidError
-	if !errors.As(err, &invalid) {
+	if _, ok := errors.AsType[*InvalidError](err); !ok {
 		t.Fatalf("error of type %T", err)
 	}
 	text := err.Error()

@@ -290,8 +290,7 @@ func (c *Config) resolve(dir string) []config.Problem {
 
 // decodeProblems turns what the decoder found into problems with their places.
 func decodeProblems(data []byte, name string, err error) []config.Problem {
-	var strict *toml.StrictMissingError
-	if errors.As(err, &strict) {
+	if strict, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 		var out []config.Problem
 		for _, e := range strict.Errors {
 			row, _ := e.Position()
@@ -300,8 +299,7 @@ func decodeProblems(data []byte, name string, err error) []config.Problem {
 		return out
 	}
 	place := name
-	var decode *toml.DecodeError
-	if errors.As(err, &decode) {
+	if decode, ok := errors.AsType[*toml.DecodeError](err); ok {
 		row, col := decode.Position()
 		place = fmt.Sprintf("%s:%d:%d", name, row, col)
 		if key := strings.Join(decode.Key(), "."); key != "" {

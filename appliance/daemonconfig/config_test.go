@@ -52,8 +52,8 @@ func TestRenderNamesEveryKey(t *testing.T) {
 	text := string(daemonconfig.Render(e))
 	var walk func(reflect.Type)
 	walk = func(typ reflect.Type) {
-		for i := range typ.NumField() {
-			f := typ.Field(i)
+		for f := range typ.Fields() {
+			f := f
 			switch {
 			case !f.IsExported():
 			case f.Type.Kind() == reflect.Struct:

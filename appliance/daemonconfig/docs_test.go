@@ -58,8 +58,8 @@ func TestDocsTellDefaults(t *testing.T) {
 // keys lists the keys of a section in the order of its fields; a list of tables has the keys of one of them.
 func keys(section reflect.Type, prefix string) []string {
 	var out []string
-	for i := range section.NumField() {
-		f := section.Field(i)
+	for f := range section.Fields() {
+		f := f
 		if !f.IsExported() {
 			continue
 		}

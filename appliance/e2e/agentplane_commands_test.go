@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -138,9 +139,7 @@ func TestRetryGoesToASessionThatStatesTheContract(t *testing.T) {
 
 func withAgent(m *appliancetest.Minted, fields map[string]any) map[string]any {
 	body := map[string]any{"agent_id": m.ID.String()}
-	for k, v := range fields {
-		body[k] = v
-	}
+	maps.Copy(body, fields)
 	return body
 }
 

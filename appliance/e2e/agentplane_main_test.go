@@ -91,8 +91,7 @@ func closed(t *testing.T, ws *agentclient.WS) int {
 	t.Helper()
 	for {
 		_, _, err := ws.Conn().ReadMessage()
-		var ce *websocket.CloseError
-		if errors.As(err, &ce) {
+		if ce, ok := errors.AsType[*websocket.CloseError](err); ok {
 			return ce.Code
 		}
 		if err != nil {

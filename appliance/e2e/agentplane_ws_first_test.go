@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,9 +18,7 @@ import (
 // hello builds the text of a hello; payload replaces or adds members by their JSON text, "" removes one.
 func hello(payload map[string]string) string {
 	fields := map[string]string{"protocol_version": `"2"`, "agent_version": `"1.13.0"`, "framework": `"bare"`}
-	for k, v := range payload {
-		fields[k] = v
-	}
+	maps.Copy(fields, payload)
 	var b strings.Builder
 	for k, v := range fields {
 		if v == "" {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"maps"
 	"os"
 	"reflect"
 	"strings"
@@ -94,9 +95,7 @@ func (r *clientRig) between(from, to *holder) {
 func (r *clientRig) copying(name string, policies map[string]any) archivePreview {
 	r.t.Helper()
 	all := map[string]any{"keep_free_bytes": 1, "stage_methods": []string{"copy_sparse"}}
-	for k, v := range policies {
-		all[k] = v
-	}
+	maps.Copy(all, policies)
 	return r.preview(r.transfer(name, map[string]any{"destination": map[string]any{"root": r.vault.Name + "-content"}, "policies": all}))
 }
 

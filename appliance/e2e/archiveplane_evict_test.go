@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,9 +38,7 @@ func (r *archiveRig) evict(parent, name string, more map[string]any) map[string]
 	r.t.Helper()
 	request := map[string]any{"operation": "evict", "source": map[string]any{"daemon": r.nas.ID, "resource": r.resource(r.nas, name)},
 		"target": map[string]any{"daemon": r.vault.ID}, "parent_job": parent, "policies": map[string]any{"trash_retention_seconds": 3600}}
-	for k, v := range more {
-		request[k] = v
-	}
+	maps.Copy(request, more)
 	return request
 }
 

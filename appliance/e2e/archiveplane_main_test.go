@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -290,9 +291,7 @@ func (r *archiveRig) transfer(name string, more map[string]any) map[string]any {
 	request := map[string]any{"operation": "transfer", "source": map[string]any{"daemon": r.nas.ID, "resource": r.resource(r.nas, name)},
 		"target": map[string]any{"daemon": r.vault.ID}, "route": r.route, "destination": map[string]any{"root": "vault-content"},
 		"policies": map[string]any{"keep_free_bytes": 1}}
-	for k, v := range more {
-		request[k] = v
-	}
+	maps.Copy(request, more)
 	return request
 }
 

@@ -253,8 +253,7 @@ func (p *peer) closed() (code int, before string) {
 	for {
 		_, text, err := p.ReadMessage()
 		before += string(text)
-		var ce *websocket.CloseError
-		if errors.As(err, &ce) {
+		if ce, ok := errors.AsType[*websocket.CloseError](err); ok {
 			return ce.Code, before
 		}
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"mime/multipart"
 	"net/http"
 	"slices"
@@ -397,9 +398,7 @@ func TestRoomRouteRefusals(t *testing.T) {
 	profile := object{"connection_model": "always_on"}
 	register := func(key *secret.Text, fields object) ask {
 		body := object{"name": "fresh", "description": "", "integration_profile": profile}
-		for k, v := range fields {
-			body[k] = v
-		}
+		maps.Copy(body, fields)
 		return ask{method: "POST", path: "/agents", body: body, key: key}
 	}
 	upload := func(roomID string, files ...[]byte) ask {

@@ -61,8 +61,7 @@ func (s *Service) judge(out *Outgoing, err error) outcome {
 	jitter, msg := s.opts.Jitter(), describe(err)
 	o := outcome{name: OutcomeFailed, wait: backoff(out.Attempts+1, maxBackoff, jitter),
 		pause: backoff(out.Channel.Failures+1, maxPause, jitter), error: &msg, reached: reached(out.Reached, err)}
-	var e *SendError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*SendError](err); ok {
 		o.answered = e.Partial && e.RetryAfter == 0
 		if e.Permanent {
 			o.name, o.answered = OutcomeDead, true

@@ -37,8 +37,7 @@ func (r *Refused) Unwrap() error { return fault.New(r.Class, "%s", r.Message) }
 
 // RefusedCode returns the code of a refusal, "" for other errors.
 func RefusedCode(err error) string {
-	var r *Refused
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*Refused](err); ok {
 		return r.Code
 	}
 	return ""

@@ -28,11 +28,11 @@ func (s *sshFlags) login() (*shape.NewSSHLogin, error) {
 	if *s == (sshFlags{}) {
 		return nil, nil
 	}
-	at := strings.LastIndexByte(s.address, '@')
-	if at < 0 {
+	user, address, found := strings.CutLast(s.address, "@")
+	if !found {
 		return nil, cli.Usagef("--ssh: must be USER@HOST[:PORT], such as me@seedbox.example.org:2222")
 	}
-	l := &shape.NewSSHLogin{User: s.address[:at], Host: s.address[at+1:], Port: 22, Key: s.key}
+	l := &shape.NewSSHLogin{User: user, Host: address, Port: 22, Key: s.key}
 	if host, port, err := net.SplitHostPort(l.Host); err == nil {
 		if l.Port, err = strconv.Atoi(port); err != nil || l.Port < 1 || l.Port > 65535 {
 			return nil, cli.Usagef("--ssh: the port must be 1 to 65535, got %q; a path belongs in the target's [[ssh_key]]", port)

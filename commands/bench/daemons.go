@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -343,9 +344,7 @@ func (l *DaemonLoad) Close() error {
 	defer cancel()
 	l.mu.Lock()
 	left := make(map[string]chan pb.JobState, len(l.open))
-	for id, end := range l.open {
-		left[id] = end
-	}
+	maps.Copy(left, l.open)
 	l.mu.Unlock()
 	var errs []error
 	for id := range left {

@@ -384,15 +384,13 @@ func (c *Client) Refusal(resp *http.Response, body []byte) error {
 // TransportError tells a caller that gave up from a server that is not there.
 func (c *Client) TransportError(ctx context.Context, err error) error {
 	// The target is named by the message already; what is left of the chain is the reason.
-	var wrapped *url.Error
-	if errors.As(err, &wrapped) {
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		err = wrapped.Err
 	}
 	var op *net.OpError
 	if errors.As(err, &op) && op.Op == "dial" {
 		err = op.Err
-		var call *os.SyscallError
-		if errors.As(err, &call) {
+		if call, ok := errors.AsType[*os.SyscallError](err); ok {
 			err = call.Err
 		}
 	}

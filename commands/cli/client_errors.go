@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -78,12 +79,7 @@ func DecodeError(resp *http.Response, body []byte) *APIError {
 }
 
 func known(code fault.Code) bool {
-	for _, c := range fault.All() {
-		if c == code {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(fault.All(), code)
 }
 
 func codeOfStatus(status int) fault.Code {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"net/url"
 	"os"
@@ -129,9 +130,7 @@ func (o *Options) LoadConfig(s *SettingFlags) (*config.Config, *config.Origins, 
 func (o *Options) ConfigSources(s *SettingFlags) config.LoadOptions {
 	flags := map[string]string{}
 	if s != nil {
-		for path, text := range s.Given {
-			flags[path] = text
-		}
+		maps.Copy(flags, s.Given)
 	}
 	if dir := o.chosenDataDir(); dir != "" {
 		flags["data_dir"] = dir

@@ -115,8 +115,7 @@ func (s *Stream) Run(ctx context.Context, handle func(*StreamRecord) error) erro
 
 // worthReconnecting tells passing trouble from a refusal that will be the same next time.
 func worthReconnecting(err error) bool {
-	var unreachable *UnreachableError
-	if errors.As(err, &unreachable) {
+	if _, ok := errors.AsType[*UnreachableError](err); ok {
 		return true
 	}
 	var api *APIError

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
@@ -165,9 +166,7 @@ func (l *retryLedger) serve(ctx context.Context, cfg agentclient.Config) {
 	defer s.Abort()
 	l.mu.Lock()
 	said := make(map[string]string, len(l.said))
-	for id, result := range l.said {
-		said[id] = result
-	}
+	maps.Copy(said, l.said)
 	l.mu.Unlock()
 	for id, result := range said {
 		if s.SendJSON(agentwire.TypeCommandResult, id, result) != nil {

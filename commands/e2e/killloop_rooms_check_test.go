@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"database/sql"
+	"maps"
 	"testing"
 
 	"github.com/google/uuid"
@@ -74,9 +75,7 @@ func (l *roomLedger) checkRestart(t *testing.T, db *ledgerDB) {
 	t.Helper()
 	l.mu.Lock()
 	known := map[string]string{}
-	for body, id := range l.acked {
-		known[body] = id
-	}
+	maps.Copy(known, l.acked)
 	cursors := make([]int64, len(l.receivers))
 	for i, r := range l.receivers {
 		cursors[i] = r.cursor

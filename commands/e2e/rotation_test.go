@@ -32,8 +32,7 @@ func TestRotation(t *testing.T) {
 		t.Helper()
 		out, err := p.cli(args...)
 		if err != nil {
-			var exit *exec.ExitError
-			if errors.As(err, &exit) {
+			if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 				err = fmt.Errorf("%w: %s", err, exit.Stderr)
 			}
 			t.Fatalf("%v: %v: %s", args, err, out)

@@ -146,8 +146,7 @@ func jsonOrTOML(path, text string) ([]byte, error) {
 		if strings.EqualFold(filepath.Ext(path), ".json") || looksLikeJSON.MatchString(text) {
 			return nil, notJSON
 		}
-		var at *toml.DecodeError
-		if errors.As(err, &at) {
+		if at, ok := errors.AsType[*toml.DecodeError](err); ok {
 			row, col := at.Position()
 			err = fmt.Errorf("line %d, column %d: %s", row, col, config.TOMLMistake([]byte(text), err))
 		}

@@ -138,15 +138,15 @@ func decodeScheduleCursor(s string) (name string, id uuid.UUID) {
 	if b, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(s, "=")); err == nil {
 		text = string(b)
 	}
-	at := strings.LastIndexByte(text, '|')
-	if at < 1 || len(text)-at-1 != 32 {
+	name, hexID, _ := strings.CutLast(text, "|")
+	if name == "" || len(hexID) != 32 {
 		return "", uuid.Nil
 	}
-	id, err := uuid.Parse(text[at+1:])
+	id, err := uuid.Parse(hexID)
 	if err != nil {
 		return "", uuid.Nil
 	}
-	return text[:at], id
+	return name, id
 }
 
 func (a *API) listSchedules(c *call, q shape.SchedulesQuery) (shape.Page[shape.Schedule], error) {

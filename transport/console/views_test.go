@@ -11,8 +11,7 @@ import (
 func TestEveryViewCompiles(t *testing.T) {
 	c := &Console{assets: loadAssets}
 	for _, view := range c.parseViews().Templates() {
-		var broken *template.Error
-		if errors.As(view.Execute(io.Discard, nil), &broken) {
+		if broken, ok := errors.AsType[*template.Error](view.Execute(io.Discard, nil)); ok {
 			t.Error(broken)
 		}
 	}

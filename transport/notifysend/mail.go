@@ -296,8 +296,7 @@ var enhancedCode = regexp.MustCompile(`^[45]\.\d{1,3}\.\d{1,3}\b`)
 func mailError(ctx context.Context, doing string, err error) *notify.SendError {
 	const who = "the mail server"
 	code, enhanced := 0, ""
-	var reply *textproto.Error
-	if errors.As(err, &reply) {
+	if reply, ok := errors.AsType[*textproto.Error](err); ok {
 		code, enhanced = reply.Code, enhancedCode.FindString(reply.Msg)
 	}
 	if code < 400 || code > 599 {

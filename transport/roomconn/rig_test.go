@@ -343,8 +343,7 @@ func (r *rig) ended(s *roomclient.Stream) roomclient.Closed {
 	r.t.Helper()
 	for {
 		_, err := s.Next(r.ctx)
-		var c *roomclient.Closed
-		if errors.As(err, &c) {
+		if c, ok := errors.AsType[*roomclient.Closed](err); ok {
 			return *c
 		}
 		if err != nil {
@@ -467,8 +466,7 @@ func (r *rig) status(a room.Agent, method, path, body string) (int, string) {
 	r.t.Helper()
 	var out json.RawMessage
 	err := r.config(a).Do(r.ctx, method, "/agents/"+a.ID.String()+path, []byte(body), nil, &out)
-	var refused *roomclient.StatusError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*roomclient.StatusError](err); ok {
 		return refused.Status, string(refused.Body)
 	}
 	if err != nil {

@@ -105,8 +105,7 @@ func text(p *multipart.Part, limit int64) (string, error) {
 }
 
 func broken(err error) error {
-	var known *fault.Error
-	if errors.As(err, &known) {
+	if _, ok := errors.AsType[*fault.Error](err); ok {
 		return err
 	}
 	return fault.Wrap(fault.Invalid, err, "body: broke off or is no multipart/form-data")

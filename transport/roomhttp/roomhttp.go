@@ -34,12 +34,10 @@ var statuses = map[fault.Code]int{fault.Invalid: http.StatusBadRequest}
 
 // Status is the HTTP status of an error, and of a refused frame (rooms B.3).
 func Status(err error) int {
-	var shape *ShapeError
-	if errors.As(err, &shape) {
+	if _, ok := errors.AsType[*ShapeError](err); ok {
 		return http.StatusUnprocessableEntity
 	}
-	var e *fault.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*fault.Error](err); ok {
 		if s, ok := statuses[e.Code]; ok {
 			return s
 		}
@@ -62,16 +60,13 @@ func Detail(err error) any {
 	if errors.As(err, &own) {
 		return own.Detail()
 	}
-	var refused *room.Refused
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*room.Refused](err); ok {
 		return refusedDetail{refused.Code, refused.Message}
 	}
-	var shape *ShapeError
-	if errors.As(err, &shape) {
+	if shape, ok := errors.AsType[*ShapeError](err); ok {
 		return []map[string]string{{"msg": shape.Msg}}
 	}
-	var e *fault.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*fault.Error](err); ok {
 		return e.Msg
 	}
 	return "internal error"
@@ -102,8 +97,7 @@ func WriteErrorJSON(w http.ResponseWriter, r *http.Request, err error) {
 func ReadJSON(r *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
-		var known *fault.Error
-		if errors.As(err, &known) {
+		if _, ok := errors.AsType[*fault.Error](err); ok {
 			return nil, err
 		}
 		return nil, fault.Wrap(fault.Canceled, err, "the body broke off")

@@ -410,9 +410,7 @@ func (c *session) startNotifying(ctx context.Context) error {
 		return nil
 	}
 	c.notifying = true
-	c.srv.running.Add(1)
-	go func() {
-		defer c.srv.running.Done()
+	c.srv.running.Go(func() {
 		defer r.Close()
 		for cursor := o.Cursor; ; {
 			select {
@@ -422,7 +420,7 @@ func (c *session) startNotifying(ctx context.Context) error {
 				cursor = c.tell(r, cursor)
 			}
 		}
-	}()
+	})
 	return nil
 }
 

@@ -126,8 +126,7 @@ func errorText(err error) string {
 	if detail, ok := roomhttp.Detail(err).(string); ok {
 		return detail
 	}
-	var refused *room.Refused
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*room.Refused](err); ok {
 		return refused.Message
 	}
 	return fault.Message(err)

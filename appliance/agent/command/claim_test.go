@@ -431,9 +431,7 @@ func TestManyClaimersTakeEachCommandOnce(t *testing.T) {
 	taken := map[uuid.UUID]int{}
 	var wg sync.WaitGroup
 	for i := range claimers {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			p := r.peer([]agent.Transport{agent.WebSocket, agent.LongPoll}[i%2])
 			p.Session = fmt.Sprint(i)
 			for {
@@ -452,7 +450,7 @@ func TestManyClaimersTakeEachCommandOnce(t *testing.T) {
 					return
 				}
 			}
-		}()
+		})
 	}
 	wg.Wait()
 	for id, n := range taken {

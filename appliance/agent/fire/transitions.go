@@ -1,6 +1,7 @@
 package fire
 
 import (
+	"slices"
 	"time"
 
 	"signalbox/appliance/kit/optional"
@@ -38,12 +39,7 @@ func Statuses() []Status {
 
 // Valid reports whether it is one of the statuses.
 func (s Status) Valid() bool {
-	for _, known := range Statuses() {
-		if s == known {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(Statuses(), s)
 }
 
 // Finished reports whether the status ends a fire as far as the circuit breaker is concerned.

@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"sync"
 	"time"
 
@@ -165,9 +166,7 @@ func show(tx store.Reader, row Schedule) (Shown, error) {
 func (s *Schedules) record(tx *store.Tx, who access.Principal, action string, row *Schedule, more map[string]any) error {
 	id := row.ID.String()
 	meta := map[string]any{"name": row.Name, "scheduler": row.Scheduler}
-	for k, v := range more {
-		meta[k] = v
-	}
+	maps.Copy(meta, more)
 	return s.log.Append(tx, who.Did(audit.Entry{ProjectNo: row.ProjectNo, Action: action, TargetType: "schedule",
 		TargetID: &id, Metadata: metadata(meta)}))
 }

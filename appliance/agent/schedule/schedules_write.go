@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"context"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -59,10 +60,8 @@ func allowed(p access.Project, scheduler string) error {
 	if scheduler == Own || p.AllowedSchedulers == nil {
 		return nil
 	}
-	for _, name := range p.AllowedSchedulers {
-		if name == scheduler {
-			return nil
-		}
+	if slices.Contains(p.AllowedSchedulers, scheduler) {
+		return nil
 	}
 	return fault.Field("scheduler", "must be %s or one of the project's allowed_schedulers", Own)
 }

@@ -107,11 +107,10 @@ func readHeartbeat(p rawjson.Value) Heartbeat {
 		if n++; n > maxHealthKeys {
 			break
 		}
-		dot := strings.LastIndexByte(string(key), '.')
-		if dot <= 0 || v.Kind() != rawjson.String {
+		engine, what, found := strings.CutLast(string(key), ".")
+		if !found || engine == "" || v.Kind() != rawjson.String {
 			continue
 		}
-		engine, what := string(key[:dot]), string(key[dot+1:])
 		if truncate.Runes(engine, maxEngineChars) != engine {
 			continue
 		}

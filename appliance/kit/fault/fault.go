@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 )
@@ -114,8 +115,7 @@ func (e *Error) At(field string) *Error {
 
 // FieldOf returns the field that an error is about, if any, and the message without the field's name.
 func FieldOf(err error) (field, rule string) {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		detail, _ := e.Details["field"].(string)
 		field = cmp.Or(detail, e.field)
 	}
@@ -138,9 +138,7 @@ func HasReason(err error, reason string) bool {
 // With returns the error with one more detail.
 func (e *Error) With(key string, value any) *Error {
 	d := make(map[string]any, len(e.Details)+1)
-	for k, v := range e.Details {
-		d[k] = v
-	}
+	maps.Copy(d, e.Details)
 	d[key] = value
 	c := *e
 	c.Details = d
@@ -152,8 +150,7 @@ func CodeOf(err error) Code {
 	if err == nil {
 		return ""
 	}
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
 	}
 	return Internal
@@ -164,8 +161,7 @@ func Is(err error, code Code) bool { return err != nil && CodeOf(err) == code }
 
 // Message returns the text a stranger may read.
 func Message(err error) string {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Msg
 	}
 	return "internal error"

@@ -2,6 +2,7 @@ package connection
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -35,7 +36,7 @@ func TestRoomsOfAnOpenInOrder(t *testing.T) {
 			for i, n := range tc.held {
 				place[string(rune('a'+i))] = ref(n).ID
 			}
-			if _, err := g.Place(1, "c1", ptr(s.Generation()), place); err != nil {
+			if _, err := g.Place(1, "c1", new(s.Generation()), place); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -56,12 +57,7 @@ func TestRoomsOfAnOpenInOrder(t *testing.T) {
 }
 
 func contains(ids []uuid.UUID, id uuid.UUID) bool {
-	for _, x := range ids {
-		if x == id {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(ids, id)
 }
 
 // Vector 15.
@@ -105,13 +101,13 @@ func TestChangesThatCancelOutAreNoFrame(t *testing.T) {
 	g := newRig(t)
 	s := g.attach(1, "c1", ScopeSingle, 1)
 	woken := g.woken["c1"]
-	if _, err := g.Subscribe(t.Context(), 1, "c1", ptr(s.Generation()), ref(2).ID, false); err != nil {
+	if _, err := g.Subscribe(t.Context(), 1, "c1", new(s.Generation()), ref(2).ID, false); err != nil {
 		t.Fatal(err)
 	}
 	if g.woken["c1"] != woken+1 {
 		t.Fatal("a claim made by a request does not wake the stream")
 	}
-	if _, err := g.Subscribe(t.Context(), 1, "c1", ptr(s.Generation()), ref(1).ID, false); err != nil {
+	if _, err := g.Subscribe(t.Context(), 1, "c1", new(s.Generation()), ref(1).ID, false); err != nil {
 		t.Fatal(err)
 	}
 	if p := s.Pass(); p.Changed {
@@ -129,7 +125,7 @@ func TestRoomReleased(t *testing.T) {
 	g := newRig(t)
 	loser := g.attach(1, "c1", ScopeAll, 1, 2)
 	taker := g.attach(1, "c2", ScopeSingle)
-	gen := ptr(taker.Generation())
+	gen := new(taker.Generation())
 	if _, err := g.Connect(1, "c1", "s1", ref(1).ID); err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +134,7 @@ func TestRoomReleased(t *testing.T) {
 		t.Fatal(sub, err)
 	}
 	// Back without a session, and lost again: the loss that names a session stays.
-	if _, err := g.Subscribe(t.Context(), 1, "c1", ptr(loser.Generation()), ref(1).ID, true); err != nil {
+	if _, err := g.Subscribe(t.Context(), 1, "c1", new(loser.Generation()), ref(1).ID, true); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := g.Subscribe(t.Context(), 1, "c2", gen, ref(1).ID, true); err != nil {
@@ -150,7 +146,7 @@ func TestRoomReleased(t *testing.T) {
 		t.Fatalf("got %+v", p)
 	}
 	old := request(1, "c3", ScopeSingle, 3)
-	old.Declared = Declaration{Speaks: ptr(5)}
+	old.Declared = Declaration{Speaks: new(5)}
 	s, err := g.try(old)
 	if err != nil {
 		t.Fatal(err)
@@ -170,7 +166,7 @@ func TestPlacements(t *testing.T) {
 	if _, err := g.Connect(1, "c2", "other", ref(2).ID); err != nil {
 		t.Fatal(err)
 	}
-	gen := ptr(s.Generation())
+	gen := new(s.Generation())
 	done, err := g.Place(1, "c1", gen, map[string]uuid.UUID{"s1": ref(1).ID, "s2": ref(2).ID})
 	if err != nil || !reflect.DeepEqual(done.Rooms, refIDs(1, 2)) || len(done.Released) != 1 ||
 		done.Released[0].ConnectionID != "c2" ||
@@ -202,7 +198,7 @@ func TestALapsedHolderLosesWithoutBeingEvicted(t *testing.T) {
 	s := g.attach(1, "c2", ScopeSingle)
 	g.pass(2 * time.Second)
 	g.clock.Advance(2 * time.Second)
-	sub, err := g.Subscribe(t.Context(), 1, "c2", ptr(s.Generation()), ref(1).ID, false)
+	sub, err := g.Subscribe(t.Context(), 1, "c2", new(s.Generation()), ref(1).ID, false)
 	if err != nil || sub.Evicted != "" || sub.Warning != "" {
 		t.Fatal(sub, err)
 	}
@@ -221,7 +217,7 @@ func TestHold(t *testing.T) {
 	if s.Held() || !s.Covers(1) {
 		t.Fatal("the first claim ends the hold")
 	}
-	if _, err := g.Unsubscribe(1, "c1", ptr(s.Generation()), ref(1).ID); err != nil {
+	if _, err := g.Unsubscribe(1, "c1", new(s.Generation()), ref(1).ID); err != nil {
 		t.Fatal(err)
 	}
 	if s.Held() {
@@ -281,7 +277,7 @@ func TestCursor(t *testing.T) {
 	if i := s.Info(); i.Cursor != 10 || i.Processed != 0 || i.Beats != 2 {
 		t.Fatalf("got %+v", i)
 	}
-	rooms, read, err := g.Beat(1, "c1", 8, ptr(s.Generation()))
+	rooms, read, err := g.Beat(1, "c1", 8, new(s.Generation()))
 	if err != nil || read != 10 || rooms == nil || s.Info().Processed != 8 {
 		t.Fatal(rooms, read, err)
 	}

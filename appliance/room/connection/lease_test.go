@@ -189,7 +189,7 @@ func TestBaselines(t *testing.T) {
 	if _, known := s.Baseline(2); known {
 		t.Error("a room that is not covered has a baseline")
 	}
-	if _, err := g.Subscribe(t.Context(), 1, "c1", ptr(s.Generation()), ref(2).ID, false); err != nil {
+	if _, err := g.Subscribe(t.Context(), 1, "c1", new(s.Generation()), ref(2).ID, false); err != nil {
 		t.Fatal(err)
 	}
 	want("subscribed: the cursor then", 2, 45, true)
@@ -242,7 +242,7 @@ func TestDeliveries(t *testing.T) {
 	if g.Deliveries(1, 2000) != nil || g.Deliveries(9, 1) != nil {
 		t.Fatal("something about nothing")
 	}
-	for n := int64(0); n < 3*ringSize; n++ {
+	for n := range int64(3 * ringSize) {
 		s.Delivered(2000+2*n, 2000+2*n, 1) // holes: nothing merges
 	}
 	if n := len(g.agentOf(1).ring.runs); n != ringSize {

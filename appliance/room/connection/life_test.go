@@ -36,12 +36,12 @@ func TestTakeover(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.attach(1, "c2", ScopeSingle, 2)
-	if _, err := g.Subscribe(t.Context(), 1, "c2", ptr(g.generation.Load()), ref(1).ID, true); err != nil {
+	if _, err := g.Subscribe(t.Context(), 1, "c2", new(g.generation.Load()), ref(1).ID, true); err != nil {
 		t.Fatal(err)
 	}
 	before := g.woken["c1"]
 	q := request(1, "c1", ScopeAll)
-	q.StartHead, q.After, q.Filter, q.SpawnCapable, q.ExpectedGeneration = false, 4, FilterAddressed, true, ptr(first.Generation())
+	q.StartHead, q.After, q.Filter, q.SpawnCapable, q.ExpectedGeneration = false, 4, FilterAddressed, true, new(first.Generation())
 	second, err := g.try(q)
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +91,7 @@ func TestASelfTakeoverReleasesNothing(t *testing.T) {
 		refIDs(3)) {
 		t.Fatal(done, err)
 	}
-	if rooms, err := g.Unsubscribe(1, "c1", ptr(s.Generation()), ref(2).ID); err != nil || !reflect.DeepEqual(rooms, refIDs(3)) {
+	if rooms, err := g.Unsubscribe(1, "c1", new(s.Generation()), ref(2).ID); err != nil || !reflect.DeepEqual(rooms, refIDs(3)) {
 		t.Fatal(rooms, err)
 	}
 }
@@ -138,7 +138,7 @@ func TestLapseBoundaries(t *testing.T) {
 	}
 	// A stale generation does not keep it from coming back (rooms B.2).
 	q := request(1, "c1", ScopeSingle, 1)
-	q.ExpectedGeneration = ptr(int64(1))
+	q.ExpectedGeneration = new(int64(1))
 	if _, err := g.try(q); err != nil {
 		t.Fatal(err)
 	}
@@ -485,7 +485,7 @@ func TestAStaleGenerationIsRefusedWhileDetached(t *testing.T) {
 	first := g.attach(1, "c", ScopeSingle, 1)
 	first.Detach()
 	q := request(1, "c", ScopeSingle)
-	q.ExpectedGeneration = ptr(first.Generation())
+	q.ExpectedGeneration = new(first.Generation())
 	second, err := g.try(q)
 	if err != nil {
 		t.Fatal(err)
@@ -498,7 +498,7 @@ func TestAStaleGenerationIsRefusedWhileDetached(t *testing.T) {
 	if i, _ := g.Get("c"); i.Generation != before.Generation || i.Attached {
 		t.Errorf("changed %+v to %+v", before, i)
 	}
-	q.ExpectedGeneration = ptr(second.Generation())
+	q.ExpectedGeneration = new(second.Generation())
 	if _, err := g.try(q); err != nil {
 		t.Errorf("the current one: %v", err)
 	}

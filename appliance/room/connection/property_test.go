@@ -98,10 +98,10 @@ func (w *walk) gen(id string) *int64 {
 	case 0:
 		return nil
 	case 1:
-		return ptr(w.m.gen - int64(w.rnd.IntN(4)))
+		return new(w.m.gen - int64(w.rnd.IntN(4)))
 	}
 	if c := w.m.conns[id]; c != nil {
-		return ptr(c.gen)
+		return new(c.gen)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func (w *walk) open() {
 	q.StartHead, q.After = false, int64(w.rnd.IntN(5))
 	q.Declared = Declaration{}
 	if revision > 0 {
-		q.Declared = Declaration{Speaks: &revision, Accepts: ptr(1)}
+		q.Declared = Declaration{Speaks: &revision, Accepts: new(1)}
 	}
 	if w.rnd.IntN(2) == 0 {
 		q.ExpectedGeneration = w.gen(q.ConnectionID)

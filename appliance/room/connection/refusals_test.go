@@ -50,12 +50,12 @@ func TestRefusedOpensChangeNothing(t *testing.T) {
 		{"3 no id", func(q *Request) { q.ConnectionID = "" }, "validation_error", "connection_id"},
 		{"4 scope", func(q *Request) { q.Scope = "multi" }, "validation_error", `"multi"`},
 		{"5 filter", func(q *Request) { q.Filter = "some" }, "validation_error", `"some"`},
-		{"7 protocol", func(q *Request) { q.Declared = Declaration{Speaks: ptr(10), Accepts: ptr(10)} }, "incompatible",
+		{"7 protocol", func(q *Request) { q.Declared = Declaration{Speaks: new(10), Accepts: new(10)} }, "incompatible",
 			"upgrade Signalbox"},
 		{"8 another agent's id", func(q *Request) { q.ConnectionID = "d1" }, "conflict", "not open"},
-		{"9 stale generation", func(q *Request) { q.ExpectedGeneration = ptr(c1.Generation() - 1) }, "taken_over", "generation"},
+		{"9 stale generation", func(q *Request) { q.ExpectedGeneration = new(c1.Generation() - 1) }, "taken_over", "generation"},
 		{"9 before 11", func(q *Request) {
-			q.ExpectedGeneration = ptr(c1.Generation() + 99)
+			q.ExpectedGeneration = new(c1.Generation() + 99)
 			q.Rooms = refIDs(7)
 		}, "taken_over", "generation"},
 		{"10 one too many", func(q *Request) { q.ConnectionID = "new" }, "conflict", "32"},
@@ -85,7 +85,7 @@ func TestRefusedOpensChangeNothing(t *testing.T) {
 func TestRefusedRequestsChangeNothing(t *testing.T) {
 	t.Parallel()
 	g, c1 := scene(t)
-	gen, stale := ptr(c1.Generation()), ptr(c1.Generation()-1)
+	gen, stale := new(c1.Generation()), new(c1.Generation()-1)
 	subscribe := func(id string, generation *int64, n int64, takeover bool) func() error {
 		return func() error {
 			_, err := g.Subscribe(t.Context(), 1, id, generation, ref(n).ID, takeover)
@@ -105,7 +105,7 @@ func TestRefusedRequestsChangeNothing(t *testing.T) {
 		}
 	}
 	info, _ := g.Get("c4")
-	c4 := ptr(info.Generation)
+	c4 := new(info.Generation)
 	for _, tc := range []struct {
 		name string
 		do   func() error
@@ -209,7 +209,7 @@ func TestRefusedRoomsAskWhetherTheyExistOnlyThen(t *testing.T) {
 	t.Parallel()
 	g, c1 := scene(t)
 	g.exists = nil
-	if _, err := g.Subscribe(t.Context(), 1, "c1", ptr(c1.Generation()), ref(7).ID, false); !fault.Is(err, fault.Forbidden) {
+	if _, err := g.Subscribe(t.Context(), 1, "c1", new(c1.Generation()), ref(7).ID, false); !fault.Is(err, fault.Forbidden) {
 		t.Fatalf("got %v", err)
 	}
 }
@@ -222,19 +222,19 @@ func TestNegotiate(t *testing.T) {
 		remedy          string
 	}{
 		{nil, nil, 9, ""},
-		{nil, ptr(9), 9, ""},
-		{ptr(8), ptr(1), 8, ""},
-		{ptr(1), ptr(1), 1, ""},
-		{ptr(7), nil, 7, ""},
-		{ptr(10), ptr(1), 9, ""},
-		{ptr(9), ptr(9), 9, ""},
-		{ptr(1), ptr(-3), 1, ""},
-		{ptr(10), ptr(10), 0, "update switch-core"},
-		{ptr(10), nil, 0, "update switch-core"},
-		{ptr(5), ptr(6), 0, "update switch-core"},
-		{ptr(0), ptr(0), 0, "update the Switch agent runtime"},
-		{ptr(0), nil, 0, "update the Switch agent runtime"},
-		{ptr(-1), ptr(-9), 0, "update the Switch agent runtime"},
+		{nil, new(9), 9, ""},
+		{new(8), new(1), 8, ""},
+		{new(1), new(1), 1, ""},
+		{new(7), nil, 7, ""},
+		{new(10), new(1), 9, ""},
+		{new(9), new(9), 9, ""},
+		{new(1), new(-3), 1, ""},
+		{new(10), new(10), 0, "update switch-core"},
+		{new(10), nil, 0, "update switch-core"},
+		{new(5), new(6), 0, "update switch-core"},
+		{new(0), new(0), 0, "update the Switch agent runtime"},
+		{new(0), nil, 0, "update the Switch agent runtime"},
+		{new(-1), new(-9), 0, "update the Switch agent runtime"},
 	} {
 		got, err := Negotiate(Declaration{Speaks: tc.speaks, Accepts: tc.accepts}, "1.2.3")
 		if got != tc.inForce {

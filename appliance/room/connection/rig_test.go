@@ -93,12 +93,13 @@ func (g *rig) pass(d time.Duration) {
 	}
 }
 
-func ptr[T any](v T) *T { return &v }
+//go:fix inline
+func ptr[T any](v T) *T { return new(v) }
 
 func request(agentNo int64, id string, scope Scope, rooms ...int64) Request {
 	return Request{AgentNo: agentNo, AgentID: uuid.UUID{0: byte(agentNo)}, AgentName: fmt.Sprintf("agent-%d", agentNo),
 		ConnectionID: id, Transport: WebSocket, Scope: scope, Filter: FilterAll, StartHead: true, Rooms: refIDs(rooms...),
-		Declared: Declaration{Speaks: ptr(8), Accepts: ptr(1)}}
+		Declared: Declaration{Speaks: new(8), Accepts: new(1)}}
 }
 
 func (g *rig) try(q Request) (*Stream, error) {
@@ -202,8 +203,7 @@ func classify(err error) string {
 	if code := room.RefusedCode(err); code != "" {
 		return code
 	}
-	var inc *Incompatible
-	if errors.As(err, &inc) {
+	if _, ok := errors.AsType[*Incompatible](err); ok {
 		return "incompatible"
 	}
 	return string(fault.CodeOf(err))

@@ -231,7 +231,7 @@ func TestEveryChangeWakesWhomItConcerns(t *testing.T) {
 	} {
 		g := newRig(t)
 		s := g.attach(1, "c1", ScopeAll, 1)
-		gen := ptr(g.attach(1, "c2", ScopeSingle).Generation())
+		gen := new(g.attach(1, "c2", ScopeSingle).Generation())
 		s.Pass()
 		woken := g.woken["c1"]
 		do(g, gen)

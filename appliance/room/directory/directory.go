@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -98,9 +99,7 @@ const (
 func (d *Directory) record(ctx context.Context, tx *store.Tx, by room.Actor, action, targetType string, target uuid.UUID,
 	metadata map[string]any) error {
 	meta := map[string]any{"actor": string(by.Kind), "actor_name": by.Name}
-	for k, v := range metadata {
-		meta[k] = v
-	}
+	maps.Copy(meta, metadata)
 	b, err := json.Marshal(meta)
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "encode audit metadata of %s", action)

@@ -267,4 +267,5 @@ func (r *rig) audited(action string) (meta map[string]any) {
 	return meta
 }
 
-func p[T any](v T) *T { return &v }
+//go:fix inline
+func p[T any](v T) *T { return new(v) }

@@ -157,8 +157,8 @@ func TestUpdate(t *testing.T) {
 	r.ok("group", err)
 	watch := r.hub.Watch(timeline.PersonKey{PersonNo: r.ann.No})
 	defer watch.Stop()
-	got, err := r.Update(r.ctx(), r.bob.Actor(), made.ID, directory.RoomChange{Name: p("lair"), Description: p("x"),
-		Instructions: p("y"), Channel: p(room.ChannelPrivate), InternalOnly: p(true), Group: p("forest")})
+	got, err := r.Update(r.ctx(), r.bob.Actor(), made.ID, directory.RoomChange{Name: new("lair"), Description: new("x"),
+		Instructions: new("y"), Channel: p(room.ChannelPrivate), InternalOnly: new(true), Group: new("forest")})
 	r.ok("update", err)
 	if got.Name != "lair" || got.Description != "x" || got.Instructions != "y" || got.Channel != room.ChannelPrivate ||
 		!got.InternalOnly || got.GroupID != g.ID || got.GroupName != "forest" || got.CastRevision == made.CastRevision {
@@ -170,19 +170,19 @@ func TestUpdate(t *testing.T) {
 		t.Error("a person in the room was not told that it changed")
 	}
 	r.unchanged("no change", func() {
-		_, err := r.Update(r.ctx(), r.ann.Actor(), made.ID, directory.RoomChange{Name: p("lair")})
+		_, err := r.Update(r.ctx(), r.ann.Actor(), made.ID, directory.RoomChange{Name: new("lair")})
 		r.ok("update", err)
 	})
-	got, err = r.Update(r.ctx(), r.ann.Actor(), made.ID, directory.RoomChange{Group: p(""), WriteVisibility: p(room.Private)})
+	got, err = r.Update(r.ctx(), r.ann.Actor(), made.ID, directory.RoomChange{Group: new(""), WriteVisibility: p(room.Private)})
 	if err != nil || got.GroupNo != 0 || got.WriteVisibility != room.Private {
 		t.Errorf("out of the group: %+v %v", got, err)
 	}
 	r.unchanged("refusals", func() {
-		_, err := r.Update(r.ctx(), r.bob.Actor(), made.ID, directory.RoomChange{Name: p("mine")})
+		_, err := r.Update(r.ctx(), r.bob.Actor(), made.ID, directory.RoomChange{Name: new("mine")})
 		r.wants("no writer", err, fault.Forbidden, "lair")
-		_, err = r.Update(r.ctx(), r.ann.Actor(), uuid.New(), directory.RoomChange{Name: p("mine")})
+		_, err = r.Update(r.ctx(), r.ann.Actor(), uuid.New(), directory.RoomChange{Name: new("mine")})
 		r.wants("unknown", err, fault.NotFound, "room")
-		_, err = r.Update(r.ctx(), r.ann.Actor(), made.ID, directory.RoomChange{Name: p("")})
+		_, err = r.Update(r.ctx(), r.ann.Actor(), made.ID, directory.RoomChange{Name: new("")})
 		r.wants("no name", err, fault.Invalid, "name")
 		_, err = r.Update(r.ctx(), r.ann.Actor(), made.ID, directory.RoomChange{ReadVisibility: p(room.Visibility("odd"))})
 		r.wants("visibility", err, fault.Invalid, "read_visibility")

@@ -26,14 +26,14 @@ func TestRoles(t *testing.T) {
 	}
 	r.connect(r.fox, "c1", made.ID)
 	r.ok("assume", r.conns.AssumeRole(r.fox.No, "c1", made.ID, role.Name, true))
-	got, err := r.EditRole(r.ctx(), r.ann.Actor(), made.ID, "lead", directory.RoleChange{Instructions: p("on"), Exclusive: p(false)})
+	got, err := r.EditRole(r.ctx(), r.ann.Actor(), made.ID, "lead", directory.RoleChange{Instructions: new("on"), Exclusive: new(false)})
 	if err != nil || got.Instructions != "on" || got.Exclusive || got.Name != "Lead" {
 		t.Errorf("edit: %+v %v", got, err)
 	}
 	if held := r.conns.RoleHolders(made.No); held[r.fox.No] != "Lead" {
 		t.Errorf("an edit that is no rename ended a lease: %v", held)
 	}
-	_, err = r.EditRole(r.ctx(), r.ann.Actor(), made.ID, "lead", directory.RoleChange{Name: p("boss")})
+	_, err = r.EditRole(r.ctx(), r.ann.Actor(), made.ID, "lead", directory.RoleChange{Name: new("boss")})
 	r.ok("rename", err)
 	if held := r.conns.RoleHolders(made.No); len(held) != 0 {
 		t.Errorf("held after a rename: %v", held)
@@ -50,7 +50,7 @@ func TestRoles(t *testing.T) {
 		_, err := r.EditRole(r.ctx(), r.ann.Actor(), made.ID, "nothing", directory.RoleChange{})
 		r.wants("edit", err, fault.NotFound, `role "nothing"`)
 		r.wants("delete", r.DeleteRole(r.ctx(), r.ann.Actor(), made.ID, "nothing"), fault.NotFound, `role "nothing"`)
-		_, err = r.EditRole(r.ctx(), r.ann.Actor(), made.ID, "boss", directory.RoleChange{Name: p("boss")})
+		_, err = r.EditRole(r.ctx(), r.ann.Actor(), made.ID, "boss", directory.RoleChange{Name: new("boss")})
 		r.ok("edit to the same", err)
 	})
 	r.ok("delete", r.DeleteRole(r.ctx(), r.ann.Actor(), made.ID, "Boss"))
@@ -112,7 +112,7 @@ func TestReferences(t *testing.T) {
 	if list, err := r.References(r.ctx(), r.owls); err != nil || len(list) != 0 {
 		t.Errorf("a stranger lists %v %v", list, err)
 	}
-	got, err := r.UpdateReference(r.ctx(), r.ann.Actor(), ref.ID, directory.ReferenceChange{Value: p("https://new")})
+	got, err := r.UpdateReference(r.ctx(), r.ann.Actor(), ref.ID, directory.ReferenceChange{Value: new("https://new")})
 	if err != nil || got.Value != "https://new" || got.Name != "wiki" {
 		t.Errorf("update: %+v %v", got, err)
 	}
@@ -127,7 +127,7 @@ func TestReferences(t *testing.T) {
 		_, err = r.Reference(r.ctx(), r.owls, ref.ID)
 		r.wants("read", err, fault.NotFound, "not found")
 		r.wants("attach", r.Attach(r.ctx(), r.owls, den.ID, ref.ID), fault.NotFound, "not found")
-		_, err = r.UpdateReference(r.ctx(), r.owls, ref.ID, directory.ReferenceChange{Value: p("x")})
+		_, err = r.UpdateReference(r.ctx(), r.owls, ref.ID, directory.ReferenceChange{Value: new("x")})
 		r.wants("update", err, fault.NotFound, "not found")
 		r.wants("delete", r.DeleteReference(r.ctx(), r.owls, ref.ID), fault.NotFound, "not found")
 		r.wants("unknown", r.Attach(r.ctx(), r.ann.Actor(), den.ID, uuid.New()), fault.NotFound, "reference")
@@ -173,14 +173,14 @@ func TestDocuments(t *testing.T) {
 	if got, err := r.Document(r.ctx(), r.foxs, doc.ID); err != nil || got.Content != whole || got.CreatedBy != r.owl.ID || got.Room.ID != shut.ID {
 		t.Errorf("read: %v", err)
 	}
-	got, err := r.UpdateDocument(r.ctx(), r.owls, doc.ID, directory.DocumentChange{Content: p("short"), Name: p("note")})
+	got, err := r.UpdateDocument(r.ctx(), r.owls, doc.ID, directory.DocumentChange{Content: new("short"), Name: new("note")})
 	if err != nil || got.Content != "short" || got.Size != 5 || got.Name != "note" {
 		t.Errorf("update: %+v %v", got, err)
 	}
 	r.unchanged("refusals", func() {
 		_, err := r.CreateDocument(r.ctx(), r.owls, shut.ID, directory.NewDocument{Name: "big", Content: whole + "x"})
 		r.wants("over 1 MiB", err, fault.Invalid, "content")
-		_, err = r.UpdateDocument(r.ctx(), r.owls, doc.ID, directory.DocumentChange{Content: p(whole + "x")})
+		_, err = r.UpdateDocument(r.ctx(), r.owls, doc.ID, directory.DocumentChange{Content: new(whole + "x")})
 		r.wants("update over 1 MiB", err, fault.Invalid, "content")
 		_, err = r.CreateDocument(r.ctx(), r.owls, shut.ID, directory.NewDocument{Name: "x", Content: "a\xff"})
 		r.wants("no UTF-8", err, fault.Invalid, "content")
@@ -190,7 +190,7 @@ func TestDocuments(t *testing.T) {
 		r.wants("a person's own", err, fault.Invalid, "scope")
 		_, err = r.CreateDocument(r.ctx(), r.loner.Actor(), shut.ID, directory.NewDocument{Name: "x"})
 		r.wants("a stranger", err, fault.NotFound, "not found")
-		_, err = r.UpdateDocument(r.ctx(), r.owls, peoples.ID, directory.DocumentChange{Name: p("x")})
+		_, err = r.UpdateDocument(r.ctx(), r.owls, peoples.ID, directory.DocumentChange{Name: new("x")})
 		r.wants("not its maker", err, fault.Forbidden, "rules")
 		_, err = r.Document(r.ctx(), r.foxs, own.ID)
 		r.wants("another's own", err, fault.NotFound, "document")
@@ -199,7 +199,7 @@ func TestDocuments(t *testing.T) {
 	})
 	r.ok("delete by the owner of the room", r.DeleteDocument(r.ctx(), r.ann.Actor(), own.ID))
 	r.ok("remove", r.Remove(r.ctx(), r.ann.Actor(), shut.ID, r.owl.ID))
-	_, err = r.UpdateDocument(r.ctx(), r.owls, doc.ID, directory.DocumentChange{Name: p("x")})
+	_, err = r.UpdateDocument(r.ctx(), r.owls, doc.ID, directory.DocumentChange{Name: new("x")})
 	r.wants("the maker that left", err, fault.NotFound, "document")
 }
 
@@ -209,9 +209,9 @@ func TestGroups(t *testing.T) {
 	g, err := r.CreateGroup(r.ctx(), r.foxs, directory.NewGroup{Name: "forest", Description: "d"})
 	r.ok("create", err)
 	shut := r.private("shut")
-	_, err = r.Update(r.ctx(), r.ann.Actor(), shut.ID, directory.RoomChange{Group: p(g.ID.String())})
+	_, err = r.Update(r.ctx(), r.ann.Actor(), shut.ID, directory.RoomChange{Group: new(g.ID.String())})
 	r.ok("put in", err)
-	for by, want := range map[*room.Actor]int{p(r.ann.Actor()): 1, &r.owls: 0} {
+	for by, want := range map[*room.Actor]int{new(r.ann.Actor()): 1, &r.owls: 0} {
 		got, rooms, err := r.Group(r.ctx(), *by, "forest")
 		if err != nil || got.ID != g.ID || len(rooms) != want {
 			t.Errorf("%s sees %v %v %v", by.Name, got, rooms, err)

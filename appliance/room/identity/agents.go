@@ -2,6 +2,7 @@ package identity
 
 import (
 	"context"
+	"maps"
 
 	"github.com/google/uuid"
 
@@ -164,9 +165,7 @@ func (d *Identity) recordAgent(ctx context.Context, tx *store.Tx, by room.Actor,
 	if a.OwnerNo != 0 {
 		meta["owner_id"] = a.OwnerID.String()
 	}
-	for k, v := range more {
-		meta[k] = v
-	}
+	maps.Copy(meta, more)
 	return d.record(ctx, tx, by, action, "room_agent", a.ID, meta)
 }
 

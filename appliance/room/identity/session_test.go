@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -83,9 +84,7 @@ func TestForgedCookiesAreRefused(t *testing.T) {
 	key := secret.SessionKey(master("a").Reveal()).Reveal()
 	with := func(method jwt.SigningMethod, key any, change func(jwt.MapClaims)) string {
 		c := jwt.MapClaims{}
-		for k, v := range claims {
-			c[k] = v
-		}
+		maps.Copy(c, claims)
 		change(c)
 		text, err := jwt.NewWithClaims(method, c).SignedString(key)
 		if err != nil {
@@ -98,9 +97,7 @@ func TestForgedCookiesAreRefused(t *testing.T) {
 		t.Fatalf("what the test signs itself is not accepted: %v", err)
 	}
 	other := map[string]any{}
-	for k, v := range claims {
-		other[k] = v
-	}
+	maps.Copy(other, claims)
 	other["sub"] = bob.ID.String()
 	for name, token := range map[string]string{
 		"empty":             "",

@@ -142,8 +142,7 @@ func (s *source) Read(p []byte) (int, error) {
 		}
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		var known *fault.Error
-		if errors.As(err, &known) {
+		if _, ok := errors.AsType[*fault.Error](err); ok {
 			s.err = err
 		} else {
 			s.err = fault.Wrap(fault.Invalid, err, "files: the upload broke off")

@@ -21,8 +21,8 @@ const (
 )
 
 var (
-	held int32       // the methods of atomic.Int32 are compiled with the detector
-	kept [32]uintptr // lists of free blocks by the bit length of their size, linked by their first word
+	held atomic.Int32 // the methods of atomic.Int32 are compiled with the detector
+	kept [32]uintptr  // lists of free blocks by the bit length of their size, linked by their first word
 
 	methods = sqlite3.Tsqlite3_mem_methods{
 		FxMalloc:   address(malloc),
@@ -93,12 +93,12 @@ func realloc(tls *libc.TLS, p uintptr, n int32) uintptr {
 }
 
 func lock() {
-	for !atomic.CompareAndSwapInt32(&held, 0, 1) {
+	for !held.CompareAndSwap(0, 1) {
 		runtime.Gosched()
 	}
 }
 
-func unlock() { atomic.StoreInt32(&held, 0) }
+func unlock() { held.Store(0) }
 
 func word(p uintptr) *uintptr { return *(**uintptr)(unsafe.Pointer(&p)) }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
 	"path"
@@ -315,9 +316,7 @@ func (m *mirror) update(dec *json.Decoder, peer *torrenthttp.Peer) error {
 	for _, hash := range removed {
 		delete(m.torrents, hash)
 	}
-	for hash, i := range changed {
-		m.torrents[hash] = i
-	}
+	maps.Copy(m.torrents, changed)
 	return nil
 }
 

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -231,9 +232,7 @@ func (q *Queue) underWay() (checking map[int64]lane, previewing map[int64]bool) 
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	checking, previewing = map[int64]lane{}, map[int64]bool{}
-	for no, l := range q.checking {
-		checking[no] = l
-	}
+	maps.Copy(checking, q.checking)
 	for no := range q.previewing {
 		previewing[no] = true
 	}

@@ -3,6 +3,7 @@ package decide
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/google/uuid"
@@ -48,19 +49,11 @@ func (db *controlDB) clone() controlDB {
 		out.job = &j
 	}
 	out.commands, out.status, out.attempts = map[uuid.UUID]*wireCommand{}, map[uuid.UUID]Command{}, map[uuid.UUID]int{}
-	for id, c := range db.commands {
-		out.commands[id] = c
-	}
-	for id, c := range db.status {
-		out.status[id] = c
-	}
-	for id, n := range db.attempts {
-		out.attempts[id] = n
-	}
+	maps.Copy(out.commands, db.commands)
+	maps.Copy(out.status, db.status)
+	maps.Copy(out.attempts, db.attempts)
 	out.evidence = map[pb.JobStep]*pb.StepEvidence{}
-	for s, e := range db.evidence {
-		out.evidence[s] = e
-	}
+	maps.Copy(out.evidence, db.evidence)
 	out.events, out.aside = slices.Clone(db.events), slices.Clone(db.aside)
 	return out
 }

@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -97,9 +98,7 @@ type storedCommand struct {
 
 func (db modelDB) clone() modelDB {
 	out := modelDB{epoch: db.epoch, lastGen: db.lastGen, commands: map[uuid.UUID]storedCommand{}, retired: map[uuid.UUID]bool{}}
-	for id, c := range db.commands {
-		out.commands[id] = c
-	}
+	maps.Copy(out.commands, db.commands)
 	for id := range db.retired {
 		out.retired[id] = true
 	}
@@ -107,9 +106,7 @@ func (db modelDB) clone() modelDB {
 		j := *db.job
 		j.leases, j.outbox = slices.Clone(j.leases), slices.Clone(j.outbox)
 		j.stepEnded = map[pb.JobStep]*pb.StepEvidence{}
-		for s, e := range db.job.stepEnded {
-			j.stepEnded[s] = e
-		}
+		maps.Copy(j.stepEnded, db.job.stepEnded)
 		out.job = &j
 	}
 	return out

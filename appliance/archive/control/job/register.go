@@ -2,6 +2,7 @@ package job
 
 import (
 	"math"
+	"slices"
 	"strconv"
 
 	"signalbox/appliance/archive"
@@ -94,10 +95,8 @@ func (e *Engine) OnRegister(rtx *store.Tx, link archive.Link, cursors []*pb.JobC
 }
 
 func appendNew(list []int64, no int64) []int64 {
-	for _, n := range list {
-		if n == no {
-			return list
-		}
+	if slices.Contains(list, no) {
+		return list
 	}
 	return append(list, no)
 }

@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,12 +35,7 @@ type Peer struct {
 
 // Has reports whether the daemon announced the capability.
 func (p *Peer) Has(capability string) bool {
-	for _, c := range p.Capabilities {
-		if c == capability {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(p.Capabilities, capability)
 }
 
 // RouteFacts are what checks look at of a route.

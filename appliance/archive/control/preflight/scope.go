@@ -170,8 +170,7 @@ func (f *Facts) omitUnfit() {
 
 // unfit tells why the target cannot hold an entry. folded has the paths that it holds so far, as it reads them.
 func (f *Facts) unfit(s *File, folded map[string]string) (omission, bool) {
-	var broken *pathrule.Error
-	if errors.As(f.checkName(s.Path, s.Logical), &broken) {
+	if broken, ok := errors.AsType[*pathrule.Error](f.checkName(s.Path, s.Logical)); ok {
 		return omission{broken.Code, broken.Rule}, true
 	}
 	if !pathrule.Folds(f.profile()) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -162,12 +163,7 @@ func daemonFor(tx *store.Tx, field string, id uuid.UUID, wrong pb.ClientRole, k 
 }
 
 func has(list []string, s string) bool {
-	for _, have := range list {
-		if have == s {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(list, s)
 }
 
 // rootFor checks a root against the daemon's storage as far as it is known, or finds the only one of the kind.

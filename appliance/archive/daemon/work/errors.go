@@ -34,8 +34,7 @@ func outcome(err error) error {
 	case backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_INTERNAL:
 		return &daemon.StepError{Detail: backend.Detail(err), Err: err}
 	}
-	var rule *valid.Error
-	if errors.As(err, &rule) {
+	if rule, ok := errors.AsType[*valid.Error](err); ok {
 		return &daemon.StepError{Detail: rule.Detail(), Err: err}
 	}
 	return err
@@ -43,8 +42,7 @@ func outcome(err error) error {
 
 // detailOf is what the error of a step that fails would be reported as; nil for one without a code.
 func detailOf(err error) *pb.ErrorDetail {
-	var step *daemon.StepError
-	if errors.As(outcome(err), &step) {
+	if step, ok := errors.AsType[*daemon.StepError](outcome(err)); ok {
 		return step.Detail
 	}
 	return nil

@@ -64,8 +64,7 @@ func (e *Error) Details() map[string]string {
 	if e.From != "" {
 		d["from"] = e.From
 	}
-	var errno syscall.Errno
-	if errors.As(e.Err, &errno) {
+	if errno, ok := errors.AsType[syscall.Errno](e.Err); ok {
 		d["errno"] = strconv.Itoa(int(errno))
 	}
 	if e.Code == PermissionDenied {
@@ -82,8 +81,7 @@ func CodeOf(err error) Code {
 	if err == nil {
 		return 0
 	}
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
 	}
 	return Internal

@@ -54,15 +54,15 @@ func PayloadName(index uint32) string { return valid.PayloadName(index) }
 
 // ParseJobDir reads the last component of a job directory's path.
 func ParseJobDir(name string) (jobID string, attempt uint32, ok bool) {
-	i := strings.LastIndexByte(name, '-')
-	if i < 0 || !valid.IsUUID(name[:i]) {
+	jobID, number, _ := strings.CutLast(name, "-")
+	if !valid.IsUUID(jobID) {
 		return "", 0, false
 	}
-	n, err := strconv.ParseUint(name[i+1:], 10, 32)
-	if err != nil || n == 0 || strconv.FormatUint(n, 10) != name[i+1:] {
+	n, err := strconv.ParseUint(number, 10, 32)
+	if err != nil || n == 0 || strconv.FormatUint(n, 10) != number {
 		return "", 0, false
 	}
-	return name[:i], uint32(n), true
+	return jobID, uint32(n), true
 }
 
 // temporary matches names that this product, rsync and Syncthing give to files in the making and to their own things.

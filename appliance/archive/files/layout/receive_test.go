@@ -317,8 +317,7 @@ func TestValidateManifest(t *testing.T) {
 		}
 		err := layout.ValidateManifest(m, e)
 		got := beneath.CodeOf(err)
-		var rule *pathrule.Error
-		if errors.As(err, &rule) {
+		if rule, ok := errors.AsType[*pathrule.Error](err); ok {
 			got = rule.Code
 		}
 		if got != c.code || err == nil || !strings.Contains(err.Error(), c.text) {

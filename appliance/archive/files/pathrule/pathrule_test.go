@@ -19,8 +19,7 @@ const (
 )
 
 func code(err error) pb.ErrorCode {
-	var e *pathrule.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*pathrule.Error](err); ok {
 		return e.Code
 	}
 	return 0
@@ -64,8 +63,7 @@ func TestSyntax(t *testing.T) {
 		if code(err) != notSafe || !strings.Contains(err.Error(), rule) {
 			t.Errorf("%q: %v, want %q", bad, err, rule)
 		}
-		var e *pathrule.Error
-		if errors.As(err, &e) {
+		if e, ok := errors.AsType[*pathrule.Error](err); ok {
 			for key, value := range e.Details() {
 				if len(value) > 1024 || !utf8.ValidString(value) {
 					t.Errorf("%q: detail %s is %q", bad, key, value)

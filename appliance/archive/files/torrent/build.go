@@ -322,8 +322,7 @@ func checkPath(path string) error { return pathError(path, pathrule.Check(path))
 
 // pathError says which file of the torrent breaks which rule.
 func pathError(path string, err error) error {
-	var broken *pathrule.Error
-	if errors.As(err, &broken) {
+	if broken, ok := errors.AsType[*pathrule.Error](err); ok {
 		return unsafePath("PATH_UNSAFE", path, broken.Rule)
 	}
 	return err

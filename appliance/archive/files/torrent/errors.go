@@ -30,8 +30,7 @@ func unsafePath(code, path, rule string) *fault.Error {
 
 // malformed gives a syntax error the protocol's code. Errors that are faults already pass as they are.
 func malformed(err error) error {
-	var f *fault.Error
-	if errors.As(err, &f) {
+	if _, ok := errors.AsType[*fault.Error](err); ok {
 		return err
 	}
 	var b *bencode.Error

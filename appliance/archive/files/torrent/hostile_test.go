@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -238,12 +239,7 @@ func TestCoverage(t *testing.T) {
 		"last piece number there": {[]torrent.PieceSpan{u(0, math.MaxUint32), r(math.MaxUint32, math.MaxUint32)}, nil, []torrent.Gap{{Piece: math.MaxUint32, File: 0, For: 1}}},
 	} {
 		stored := func(p uint32) bool {
-			for _, s := range c.stored {
-				if s == p {
-					return true
-				}
-			}
-			return false
+			return slices.Contains(c.stored, p)
 		}
 		if got := torrent.Coverage(c.files, stored); fmt.Sprint(got) != fmt.Sprint(c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)

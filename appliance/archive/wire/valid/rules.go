@@ -2,6 +2,7 @@ package valid
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -189,8 +190,7 @@ func (c *checker) path(field, s string) { c.pathRule(field, pathrule.Check(s)) }
 func (c *checker) spelled(field, s string) { c.pathRule(field, pathrule.CheckSpelled(s)) }
 
 func (c *checker) pathRule(field string, err error) {
-	var broken *pathrule.Error
-	if errors.As(err, &broken) {
+	if broken, ok := errors.AsType[*pathrule.Error](err); ok {
 		c.failAs(broken.Code, field, broken.Rule)
 	}
 }
@@ -233,11 +233,9 @@ func (c *checker) capabilities(field string, list []string) {
 			c.fail(field+"["+itoa(i)+"]", "must be lowercase words of a-z, 0-9 and _ joined by dots, at most 64 bytes")
 			return
 		}
-		for _, earlier := range list[:i] {
-			if earlier == s {
-				c.fail(field+"["+itoa(i)+"]", "must not be in the list twice")
-				return
-			}
+		if slices.Contains(list[:i], s) {
+			c.fail(field+"["+itoa(i)+"]", "must not be in the list twice")
+			return
 		}
 	}
 }

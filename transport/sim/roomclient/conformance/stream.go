@@ -135,8 +135,7 @@ func (t *trial) ending(dial dialer, by *agent, o roomclient.Open, rule, what str
 		t.broken(what, err)
 	}
 	if c.Refused == nil && c.Code == 0 {
-		var status *roomclient.StatusError
-		if errors.As(err, &status) { // a client cannot read it there
+		if status, ok := errors.AsType[*roomclient.StatusError](err); ok { // a client cannot read it there
 			t.fail("B.3", "%s: refused by failing the upgrade, with %d", what, status.Status)
 		}
 		t.broken(what, err)

@@ -181,8 +181,7 @@ func (t *trial) op(by *agent, connectionID, name string, args, result any) {
 }
 
 func (t *trial) answeredInstead(rule, what string, err error) {
-	var refused *roomclient.StatusError
-	if errors.As(err, &refused) {
+	if _, ok := errors.AsType[*roomclient.StatusError](err); ok {
 		t.fail(rule, "%s: %v", what, err)
 	}
 	t.broken(what, err)
