@@ -3,6 +3,7 @@ package fire_test
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
@@ -10,7 +11,6 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/appliancetest/testkit"
 )
 
 // issuedOf are the slots of a schedule that have a command, in the order of issue.
@@ -91,41 +91,42 @@ func TestReplayGoesOnInTheNextTurn(t *testing.T) {
 // A slot that comes due while older ones of its schedule wait for room does not overtake them; other schedules do.
 func TestSlotsKeepTheirOrder(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.agent("a", agent.Offline, "celery")
-	s, other, skip := r.schedule("report", "celery", schedule.FireAll), r.schedule("other", "celery", schedule.FireAll),
-		r.schedule("skip", "celery", schedule.Skip)
-	r.slots(s, 201)
-	r.run()
-	r.online(a)
-	issued := func() int { return len(r.issuedOf(s)) }
-	testkit.Eventually(t, "issued commands", func() bool { return issued() == 200 })
-	next := r.slot(s, start.Add(201*time.Minute))
-	if f := r.want(next.FireID, fire.Buffered); !next.Buffered || f.CommandID != nil {
-		t.Errorf("%+v", next)
-	}
-	for _, free := range []schedule.Schedule{other, skip} {
-		r.want(r.slot(free, start.Add(201*time.Minute)).FireID, fire.Delivered)
-	}
-	by := r.start(schedule.NewFire{Schedule: s, Origin: schedule.OriginTrigger, ScheduledFor: r.clock.Now(), FireID: uuid.New()})
-	r.want(by.FireID, fire.Delivered) // somebody asks for it now
-	for _, f := range r.commands()[:20] {
-		r.answer(*f.CommandID, `{"status":"success"}`)
-	}
-	r.await(next.FireID, fire.Delivered)
-	slots := slices.DeleteFunc(r.issuedOf(s), func(at time.Time) bool { return at.Equal(r.clock.Now()) })
-	if len(slots) != 201 || !slices.IsSortedFunc(slots, time.Time.Compare) {
-		t.Errorf("%d slots, in order %v", len(slots), slices.IsSortedFunc(slots, time.Time.Compare))
-	}
-	// What was buffered without an agent is followed by what comes due once there is one again, without a wait for the interval.
-	r.exec(`UPDATE agents SET state = 'offline', offline_since = 1 WHERE agent_no = ?`, a.No)
-	older := r.slot(s, start.Add(202*time.Minute))
-	r.want(older.FireID, fire.Buffered)
-	r.exec(`UPDATE agents SET state = 'online', offline_since = NULL WHERE agent_no = ?`, a.No) // before anybody was told
-	newer := r.slot(s, start.Add(203*time.Minute))
-	r.await(older.FireID, fire.Delivered)
-	r.await(newer.FireID, fire.Delivered)
-	if slots := r.issuedOf(s); !slices.Equal(slots[len(slots)-2:], []time.Time{start.Add(202 * time.Minute), start.Add(203 * time.Minute)}) {
-		t.Errorf("in the end %v", slots[len(slots)-2:])
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		a := r.agent("a", agent.Offline, "celery")
+		s, other, skip := r.schedule("report", "celery", schedule.FireAll), r.schedule("other", "celery", schedule.FireAll),
+			r.schedule("skip", "celery", schedule.Skip)
+		r.slots(s, 201)
+		r.run()
+		r.online(a)
+		r.awaitBuffered(1)
+		next := r.slot(s, start.Add(201*time.Minute))
+		if f := r.want(next.FireID, fire.Buffered); !next.Buffered || f.CommandID != nil {
+			t.Errorf("%+v", next)
+		}
+		for _, free := range []schedule.Schedule{other, skip} {
+			r.want(r.slot(free, start.Add(201*time.Minute)).FireID, fire.Delivered)
+		}
+		by := r.start(schedule.NewFire{Schedule: s, Origin: schedule.OriginTrigger, ScheduledFor: r.clock.Now(), FireID: uuid.New()})
+		r.want(by.FireID, fire.Delivered) // somebody asks for it now
+		for _, f := range r.commands()[:20] {
+			r.answer(*f.CommandID, `{"status":"success"}`)
+		}
+		r.await(next.FireID, fire.Delivered)
+		slots := slices.DeleteFunc(r.issuedOf(s), func(at time.Time) bool { return at.Equal(r.clock.Now()) })
+		if len(slots) != 201 || !slices.IsSortedFunc(slots, time.Time.Compare) {
+			t.Errorf("%d slots, in order %v", len(slots), slices.IsSortedFunc(slots, time.Time.Compare))
+		}
+		// What was buffered without an agent is followed by what comes due once there is one again, without a wait for the interval.
+		r.exec(`UPDATE agents SET state = 'offline', offline_since = 1 WHERE agent_no = ?`, a.No)
+		older := r.slot(s, start.Add(202*time.Minute))
+		r.want(older.FireID, fire.Buffered)
+		r.exec(`UPDATE agents SET state = 'online', offline_since = NULL WHERE agent_no = ?`, a.No) // before anybody was told
+		newer := r.slot(s, start.Add(203*time.Minute))
+		r.await(older.FireID, fire.Delivered)
+		r.await(newer.FireID, fire.Delivered)
+		if slots := r.issuedOf(s); !slices.Equal(slots[len(slots)-2:], []time.Time{start.Add(202 * time.Minute), start.Add(203 * time.Minute)}) {
+			t.Errorf("in the end %v", slots[len(slots)-2:])
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
@@ -12,7 +13,6 @@ import (
 	"signalbox/appliance/agent"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/store"
 )
 
@@ -29,40 +29,42 @@ func TestReplayByCatchUp(t *testing.T) {
 	} {
 		t.Run(string(tc.catchUp), func(t *testing.T) {
 			t.Parallel()
-			r := newRig(t)
-			a := r.agent("a", agent.Offline, "celery")
-			s := r.schedule("report", "celery", tc.catchUp)
-			ids := make([]uuid.UUID, 5) // buffered out of order: the order of replay is that of the slots
-			for _, at := range []int{3, 1, 4, 0, 2} {
-				ids[at] = r.slot(s, start.Add(time.Duration(at)*time.Minute)).FireID
-			}
-			r.run()
-			r.online(a)
-			testkit.Eventually(t, "pending fires", func() bool { return r.count(`SELECT count(*) FROM pending_fires`) == 0 })
-			for i, id := range ids {
-				if slices.Contains(tc.want, i) {
-					if f := r.want(id, fire.Delivered); f.CommandID == nil || f.ErrorCode != nil {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t)
+				a := r.agent("a", agent.Offline, "celery")
+				s := r.schedule("report", "celery", tc.catchUp)
+				ids := make([]uuid.UUID, 5) // buffered out of order: the order of replay is that of the slots
+				for _, at := range []int{3, 1, 4, 0, 2} {
+					ids[at] = r.slot(s, start.Add(time.Duration(at)*time.Minute)).FireID
+				}
+				r.run()
+				r.online(a)
+				r.awaitBuffered(0)
+				for i, id := range ids {
+					if slices.Contains(tc.want, i) {
+						if f := r.want(id, fire.Delivered); f.CommandID == nil || f.ErrorCode != nil {
+							t.Errorf("slot %d: %+v", i, f)
+						}
+						continue
+					}
+					if f := r.want(id, fire.BufferExpired); text(f.ErrorCode) != fire.CodeCatchUp || f.FinishedAt == nil {
 						t.Errorf("slot %d: %+v", i, f)
 					}
-					continue
 				}
-				if f := r.want(id, fire.BufferExpired); text(f.ErrorCode) != fire.CodeCatchUp || f.FinishedAt == nil {
-					t.Errorf("slot %d: %+v", i, f)
+				var order []int
+				for _, f := range r.commands() {
+					order = append(order, slices.Index(ids, f.FireID))
 				}
-			}
-			var order []int
-			for _, f := range r.commands() {
-				order = append(order, slices.Index(ids, f.FireID))
-			}
-			if !slices.Equal(order, tc.want) {
-				t.Errorf("issued in the order %v, want %v", order, tc.want)
-			}
-			if n := r.count(`SELECT count(*) FROM audit_log WHERE action = 'schedule.fire.buffer_expired'`); n != 0 {
-				t.Errorf("%d audit rows of an expiry", n)
-			}
-			if r.count(`SELECT consecutive_failures FROM schedules`) != 0 {
-				t.Error("what is dropped counts as a failure")
-			}
+				if !slices.Equal(order, tc.want) {
+					t.Errorf("issued in the order %v, want %v", order, tc.want)
+				}
+				if n := r.count(`SELECT count(*) FROM audit_log WHERE action = 'schedule.fire.buffer_expired'`); n != 0 {
+					t.Errorf("%d audit rows of an expiry", n)
+				}
+				if r.count(`SELECT consecutive_failures FROM schedules`) != 0 {
+					t.Error("what is dropped counts as a failure")
+				}
+			})
 		})
 	}
 }
@@ -101,129 +103,147 @@ func (r *rig) commands() (fires []fire.Fire) {
 
 func TestTheNewestFireIsThatOfTheWholeBuffer(t *testing.T) { // and not of one batch
 	t.Parallel()
-	r := newRig(t)
-	a := r.agent("a", agent.Offline, "celery")
-	one, all := r.schedule("one", "celery", schedule.FireOne), r.schedule("all", "celery", schedule.FireAll)
-	r.slots(one, 260)
-	r.slot(all, start.Add(90*time.Minute+30*time.Second))
-	r.run()
-	r.online(a)
-	testkit.Eventually(t, "pending fires", func() bool { return r.count(`SELECT count(*) FROM pending_fires`) == 0 })
-	got := r.commands()
-	if len(got) != 2 || got[0].ScheduleID != all.ID || got[1].ScheduleID != one.ID || !got[1].ScheduledFor.Equal(start.Add(259*time.Minute)) {
-		t.Errorf("%+v", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		a := r.agent("a", agent.Offline, "celery")
+		one, all := r.schedule("one", "celery", schedule.FireOne), r.schedule("all", "celery", schedule.FireAll)
+		r.slots(one, 260)
+		r.slot(all, start.Add(90*time.Minute+30*time.Second))
+		r.run()
+		r.online(a)
+		r.awaitBuffered(0)
+		got := r.commands()
+		if len(got) != 2 || got[0].ScheduleID != all.ID || got[1].ScheduleID != one.ID || !got[1].ScheduledFor.Equal(start.Add(259*time.Minute)) {
+			t.Errorf("%+v", got)
+		}
+	})
 }
 
 func TestReplayKeepsToTheWindow(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.agent("a", agent.Offline, "celery")
-	s := r.schedule("report", "celery", schedule.FireAll)
-	r.slots(s, 203)
-	r.run()
-	r.online(a)
-	issued := func() int { return r.count(`SELECT count(*) FROM fires WHERE command_no IS NOT NULL`) }
-	testkit.Eventually(t, "issued commands", func() bool { return issued() >= 200 })
-	if n := r.count(`SELECT count(*) FROM pending_fires`); n != 3 {
-		t.Fatalf("%d left, want 3", n)
-	}
-	// Each command that ends makes room for the next, without waiting for the interval.
-	for i, f := range r.commands()[:3] {
-		r.answer(*f.CommandID, `{"status":"success"}`)
-		testkit.Eventually(t, "issued commands", func() bool { return issued() == 201+i })
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		a := r.agent("a", agent.Offline, "celery")
+		s := r.schedule("report", "celery", schedule.FireAll)
+		r.slots(s, 203)
+		r.run()
+		r.online(a)
+		r.awaitBuffered(3)
+		if n := len(r.commands()); n != 200 {
+			t.Fatalf("%d commands, want 200", n)
+		}
+		// Each command that ends makes room for the next, without waiting for the interval.
+		for i, f := range r.commands()[:3] {
+			r.answer(*f.CommandID, `{"status":"success"}`)
+			r.awaitBuffered(2 - i)
+			if n := len(r.commands()); n != 201+i {
+				t.Fatalf("%d commands, want %d", n, 201+i)
+			}
+		}
+	})
 }
 
 func TestReplayOnTheEventOfAnAgent(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a, lp := r.agent("ws", agent.Offline, "celery"), r.agent("lp", agent.Online)
-	s := r.schedule("report", "celery", schedule.FireAll)
-	r.run()
-	first := r.slot(s, start)
-	// No agent can: nothing happens, and an agent that lists another engine changes nothing.
-	r.agent("rq", agent.Online, "rq")
-	r.hub.Wake(agent.AgentsOnline(r.project.No))
-	r.want(first.FireID, fire.Buffered)
-	r.online(a)
-	f := r.await(first.FireID, fire.Delivered)
-	r.answer(*f.CommandID, `{"status":"success"}`)
-	r.want(first.FireID, fire.AckedSuccess)
-	// Declaring the engine of a long-poll agent is such an event too.
-	r.exec(`UPDATE agents SET state = 'offline', offline_since = 1 WHERE agent_no = ?`, a.No)
-	second := r.slot(s, start.Add(time.Minute))
-	r.want(second.FireID, fire.Buffered)
-	r.declare(lp, "celery")
-	f = r.await(second.FireID, fire.Delivered)
-	if cmd := r.command(*f.CommandID); cmd.AgentNo != lp.No {
-		t.Errorf("went to %d", cmd.AgentNo)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		a, lp := r.agent("ws", agent.Offline, "celery"), r.agent("lp", agent.Online)
+		s := r.schedule("report", "celery", schedule.FireAll)
+		r.run()
+		first := r.slot(s, start)
+		// No agent can: nothing happens, and an agent that lists another engine changes nothing.
+		r.agent("rq", agent.Online, "rq")
+		r.hub.Wake(agent.AgentsOnline(r.project.No))
+		r.await(first.FireID, fire.Buffered)
+		r.online(a)
+		f := r.await(first.FireID, fire.Delivered)
+		r.answer(*f.CommandID, `{"status":"success"}`)
+		r.want(first.FireID, fire.AckedSuccess)
+		// Declaring the engine of a long-poll agent is such an event too.
+		r.exec(`UPDATE agents SET state = 'offline', offline_since = 1 WHERE agent_no = ?`, a.No)
+		second := r.slot(s, start.Add(time.Minute))
+		r.await(second.FireID, fire.Buffered)
+		r.declare(lp, "celery")
+		f = r.await(second.FireID, fire.Delivered)
+		if cmd := r.command(*f.CommandID); cmd.AgentNo != lp.No {
+			t.Errorf("went to %d", cmd.AgentNo)
+		}
+	})
 }
 
 func TestReplayAfterARestart(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.agent("a", agent.Offline, "celery")
-	s := r.schedule("report", "celery", schedule.FireAll)
-	got := r.slot(s, start)
-	r.exec(`UPDATE agents SET state = 'online', offline_since = NULL WHERE agent_no = ?`, a.No) // while nobody looked
-	r.build()
-	r.run()
-	r.await(got.FireID, fire.Delivered)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		a := r.agent("a", agent.Offline, "celery")
+		s := r.schedule("report", "celery", schedule.FireAll)
+		got := r.slot(s, start)
+		r.exec(`UPDATE agents SET state = 'online', offline_since = NULL WHERE agent_no = ?`, a.No) // while nobody looked
+		r.build()
+		r.run()
+		r.await(got.FireID, fire.Delivered)
+	})
 }
 
 func TestTheSweepFindsWhatNoHintTold(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.agent("a", agent.Offline, "celery")
-	s := r.schedule("report", "celery", schedule.FireAll)
-	r.run()
-	got := r.slot(s, start)
-	r.clock.BlockUntil(1)
-	r.exec(`UPDATE agents SET state = 'online', offline_since = NULL WHERE agent_no = ?`, a.No) // without a wake
-	r.want(got.FireID, fire.Buffered)
-	r.clock.Advance(10 * time.Second)
-	r.await(got.FireID, fire.Delivered)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		a := r.agent("a", agent.Offline, "celery")
+		s := r.schedule("report", "celery", schedule.FireAll)
+		r.run()
+		got := r.slot(s, start)
+		synctest.Wait()
+		r.exec(`UPDATE agents SET state = 'online', offline_since = NULL WHERE agent_no = ?`, a.No) // without a wake
+		r.await(got.FireID, fire.Buffered)
+		r.clock.Advance(10 * time.Second)
+		r.await(got.FireID, fire.Delivered)
+	})
 }
 
 func TestNothingBufferedCostsNothing(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	r.agent("a", agent.Online, "celery")
-	s := r.schedule("report", "celery", schedule.FireAll)
-	r.run()
-	views := func() int { v, _ := r.st.both(); return v }
-	testkit.Eventually(t, "a scan", func() bool { return views() >= 3 }) // the look at the start
-	before := views()
-	for i := range 5 {
-		r.answer(*r.slot(s, start.Add(time.Duration(i)*time.Minute)).CommandID, `{"status":"success"}`)
-		r.hub.Wake(agent.AgentsOnline(r.project.No))
-		r.clock.Advance(time.Minute)
-	}
-	if after := views(); after != before {
-		t.Errorf("%d reads while nothing was buffered", after-before)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.agent("a", agent.Online, "celery")
+		s := r.schedule("report", "celery", schedule.FireAll)
+		r.run()
+		views := func() int { v, _ := r.st.both(); return v }
+		before := views()
+		for i := range 5 {
+			r.answer(*r.slot(s, start.Add(time.Duration(i)*time.Minute)).CommandID, `{"status":"success"}`)
+			r.hub.Wake(agent.AgentsOnline(r.project.No))
+			r.clock.Advance(time.Minute)
+			synctest.Wait()
+		}
+		if after := views(); after != before {
+			t.Errorf("%d reads while nothing was buffered", after-before)
+		}
+	})
 }
 
 // News of other fires, however often, does not hold up the look at the interval.
 func TestNewsDoesNotHoldUpTheSweep(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.agent("a", agent.Offline, "celery")
-	got := r.slot(r.schedule("report", "celery", schedule.FireAll), start)
-	r.run()
-	r.clock.BlockUntil(1)
-	r.exec(`UPDATE agents SET state = 'online', offline_since = NULL WHERE agent_no = ?`, a.No) // without a wake
-	views := func() int { v, _ := r.st.both(); return v }
-	for i := range 4 {
-		r.clock.Advance(4 * time.Second)
-		before := views()
-		r.slot(r.schedule(fmt.Sprint("s", i), fmt.Sprint("engine", i), schedule.FireAll), start)
-		testkit.Eventually(t, "a scan", func() bool { return views() > before })
-		r.clock.BlockUntil(1) // the turn is over
-	}
-	r.await(got.FireID, fire.Delivered)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		a := r.agent("a", agent.Offline, "celery")
+		got := r.slot(r.schedule("report", "celery", schedule.FireAll), start)
+		r.run()
+		r.exec(`UPDATE agents SET state = 'online', offline_since = NULL WHERE agent_no = ?`, a.No) // without a wake
+		views := func() int { v, _ := r.st.both(); return v }
+		for i := range 4 {
+			r.clock.Advance(4 * time.Second)
+			synctest.Wait()
+			before := views()
+			r.slot(r.schedule(fmt.Sprint("s", i), fmt.Sprint("engine", i), schedule.FireAll), start)
+			synctest.Wait()
+			if views() == before {
+				t.Fatal("the news caused no scan")
+			}
+		}
+		r.await(got.FireID, fire.Delivered)
+	})
 }
 
 func TestBufferingManyAsksOnce(t *testing.T) {
@@ -249,50 +269,54 @@ func TestBufferingManyAsksOnce(t *testing.T) {
 
 func TestExpiry(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	s := r.schedule("report", "celery", schedule.FireAll)
-	r.run()
-	first := r.slot(s, start)
-	r.clock.Advance(time.Hour)
-	second := r.slot(s, start.Add(time.Hour))
-	r.clock.BlockUntil(1)
-	r.clock.Advance(retention - time.Hour - time.Microsecond)
-	if n, err := r.fires.Expired(context.Background()); n != 0 || err != nil {
-		t.Fatal(n, err)
-	}
-	r.want(first.FireID, fire.Buffered)
-	r.clock.Advance(time.Microsecond) // exactly at expires_at
-	f := r.await(first.FireID, fire.BufferExpired)
-	if text(f.ErrorCode) != fire.CodeExpired || !f.FinishedAt.Equal(start.Add(retention)) || f.AckedAt != nil {
-		t.Errorf("%+v", f)
-	}
-	r.want(second.FireID, fire.Buffered)
-	var result, outcome, target, meta string
-	if err := r.db.View(context.Background(), func(tx store.Reader) error {
-		return tx.QueryRow(`SELECT result, outcome, target_id, metadata FROM audit_log WHERE action = 'schedule.fire.buffer_expired'`).
-			Scan(&result, &outcome, &target, &meta)
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if result != "expired" || outcome != "failure" || target != s.ID.String() {
-		t.Errorf("%s %s %s %s", result, outcome, target, meta)
-	}
-	// An agent that comes at the moment of the expiry comes too late, and takes the next.
-	r.clock.Advance(time.Hour - time.Microsecond)
-	r.online(r.agent("a", agent.Offline, "celery"))
-	r.await(second.FireID, fire.Delivered)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		s := r.schedule("report", "celery", schedule.FireAll)
+		r.run()
+		first := r.slot(s, start)
+		r.clock.Advance(time.Hour)
+		second := r.slot(s, start.Add(time.Hour))
+		synctest.Wait()
+		r.clock.Advance(retention - time.Hour - time.Microsecond)
+		if n, err := r.fires.Expired(context.Background()); n != 0 || err != nil {
+			t.Fatal(n, err)
+		}
+		r.want(first.FireID, fire.Buffered)
+		r.clock.Advance(time.Microsecond) // exactly at expires_at
+		f := r.await(first.FireID, fire.BufferExpired)
+		if text(f.ErrorCode) != fire.CodeExpired || !f.FinishedAt.Equal(start.Add(retention)) || f.AckedAt != nil {
+			t.Errorf("%+v", f)
+		}
+		r.want(second.FireID, fire.Buffered)
+		var result, outcome, target, meta string
+		if err := r.db.View(context.Background(), func(tx store.Reader) error {
+			return tx.QueryRow(`SELECT result, outcome, target_id, metadata FROM audit_log WHERE action = 'schedule.fire.buffer_expired'`).
+				Scan(&result, &outcome, &target, &meta)
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if result != "expired" || outcome != "failure" || target != s.ID.String() {
+			t.Errorf("%s %s %s %s", result, outcome, target, meta)
+		}
+		// An agent that comes at the moment of the expiry comes too late, and takes the next.
+		r.clock.Advance(time.Hour - time.Microsecond)
+		r.online(r.agent("a", agent.Offline, "celery"))
+		r.await(second.FireID, fire.Delivered)
+	})
 }
 
 func TestAnExpiredFireIsNotReplayed(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.agent("a", agent.Offline, "celery")
-	s := r.schedule("report", "celery", schedule.FireAll)
-	got := r.slot(s, start)
-	r.clock.Advance(retention)
-	r.online(a)
-	r.run()
-	r.await(got.FireID, fire.BufferExpired)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		a := r.agent("a", agent.Offline, "celery")
+		s := r.schedule("report", "celery", schedule.FireAll)
+		got := r.slot(s, start)
+		r.clock.Advance(retention)
+		r.online(a)
+		r.run()
+		r.await(got.FireID, fire.BufferExpired)
+	})
 }
 
 func TestAClockThatWasAheadHoldsNoFireForEver(t *testing.T) {
@@ -314,23 +338,25 @@ func TestAClockThatWasAheadHoldsNoFireForEver(t *testing.T) {
 
 func TestManyGroups(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	var ids []uuid.UUID
-	for i := range 12 {
-		s := r.schedule(fmt.Sprint("s", i), fmt.Sprint("engine", i%4), schedule.FireAll)
-		ids = append(ids, r.slot(s, start).FireID)
-	}
-	r.run()
-	r.online(r.agent("a", agent.Offline, "engine1", "engine3"))
-	for i, id := range ids {
-		if i%2 == 1 {
-			r.await(id, fire.Delivered)
-		} else {
-			r.want(id, fire.Buffered)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		var ids []uuid.UUID
+		for i := range 12 {
+			s := r.schedule(fmt.Sprint("s", i), fmt.Sprint("engine", i%4), schedule.FireAll)
+			ids = append(ids, r.slot(s, start).FireID)
 		}
-	}
-	notes, _, err := r.fires.AgentNotes(context.Background(), r.project.No, r.agent("lp", agent.Online).ID)
-	if err != nil || len(notes) != 3 { // the inventory, and two engines
-		t.Error(notes, err)
-	}
+		r.run()
+		r.online(r.agent("a", agent.Offline, "engine1", "engine3"))
+		for i, id := range ids {
+			if i%2 == 1 {
+				r.await(id, fire.Delivered)
+			} else {
+				r.await(id, fire.Buffered)
+			}
+		}
+		notes, _, err := r.fires.AgentNotes(context.Background(), r.project.No, r.agent("lp", agent.Online).ID)
+		if err != nil || len(notes) != 3 { // the inventory, and two engines
+			t.Error(notes, err)
+		}
+	})
 }

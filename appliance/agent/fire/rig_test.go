@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
@@ -14,7 +15,6 @@ import (
 	"signalbox/appliance/agent/command"
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
-	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/rawjson"
@@ -259,17 +259,27 @@ func (r *rig) command(id uuid.UUID) command.Command {
 	return c
 }
 
-// run starts the replay worker; it ends with the test.
+// run starts the replay worker and lets it take its first turn. It needs a synctest bubble, and ends with the test.
 func (r *rig) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { defer close(done); r.fires.Run(ctx) }()
 	r.t.Cleanup(func() { cancel(); <-done })
+	synctest.Wait()
 }
 
-// await waits until a fire has a status.
+// await checks the status of a fire once the replay worker is idle.
 func (r *rig) await(id uuid.UUID, s fire.Status) fire.Fire {
 	r.t.Helper()
-	testkit.Eventually(r.t, "status "+string(s), func() bool { return r.get(id).Status == s })
-	return r.get(id)
+	synctest.Wait()
+	return r.want(id, s)
+}
+
+// awaitBuffered checks how many fires are buffered once the replay worker is idle.
+func (r *rig) awaitBuffered(want int) {
+	r.t.Helper()
+	synctest.Wait()
+	if got := r.count(`SELECT count(*) FROM pending_fires`); got != want {
+		r.t.Fatalf("%d fires are buffered, want %d", got, want)
+	}
 }

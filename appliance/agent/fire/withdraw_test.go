@@ -2,6 +2,7 @@ package fire_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"signalbox/appliance/access"
@@ -34,42 +35,46 @@ func (r *rig) take(a agent.Agent, limit int) []command.Claimed {
 
 func TestDisablingLeavesBufferedFiresAndCountsThem(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	a := r.agent("web", agent.Offline, "celery")
-	s := r.schedule("s", "celery", schedule.FireAll)
-	fires := r.slots(s, 2)
-	got, err := r.schedules().SetEnabled(t.Context(), access.LocalPrincipal(), r.project.No, s.ID, false)
-	if err != nil || got.OpenRuns != (schedule.OpenRuns{Waiting: 2}) {
-		t.Errorf("open runs: %+v, %v", got.OpenRuns, err)
-	}
-	r.online(a)
-	r.run()
-	r.await(fires[1].FireID, fire.Delivered)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		a := r.agent("web", agent.Offline, "celery")
+		s := r.schedule("s", "celery", schedule.FireAll)
+		fires := r.slots(s, 2)
+		got, err := r.schedules().SetEnabled(t.Context(), access.LocalPrincipal(), r.project.No, s.ID, false)
+		if err != nil || got.OpenRuns != (schedule.OpenRuns{Waiting: 2}) {
+			t.Errorf("open runs: %+v, %v", got.OpenRuns, err)
+		}
+		r.online(a)
+		r.run()
+		r.await(fires[1].FireID, fire.Delivered)
+	})
 }
 
 func TestWithdrawingDropsBufferedFires(t *testing.T) {
 	t.Parallel()
-	for _, tripped := range []bool{false, true} {
-		r := newRig(t)
-		a := r.agent("web", agent.Offline, "celery")
-		stopped, other := r.schedule("stopped", "celery", schedule.FireAll), r.schedule("other", "celery", schedule.FireAll)
-		dropped, kept := r.slots(stopped, 2), r.slot(other, start.Add(time.Hour))
-		if tripped {
-			r.exec(`UPDATE schedules SET is_enabled = 0, next_run_at = NULL, disabled_reason = 'circuit breaker' WHERE schedule_no = ?`, stopped.No)
-		}
-		r.withdraw(stopped)
-		r.online(a)
-		r.run()
-		r.await(kept.FireID, fire.Delivered)
-		for _, f := range dropped {
-			if got := r.want(f.FireID, fire.BufferExpired); *got.ErrorCode != "schedule_disabled" || got.FinishedAt == nil {
-				t.Errorf("%+v", got)
+	synctest.Test(t, func(t *testing.T) {
+		for _, tripped := range []bool{false, true} {
+			r := newRig(t)
+			a := r.agent("web", agent.Offline, "celery")
+			stopped, other := r.schedule("stopped", "celery", schedule.FireAll), r.schedule("other", "celery", schedule.FireAll)
+			dropped, kept := r.slots(stopped, 2), r.slot(other, start.Add(time.Hour))
+			if tripped {
+				r.exec(`UPDATE schedules SET is_enabled = 0, next_run_at = NULL, disabled_reason = 'circuit breaker' WHERE schedule_no = ?`, stopped.No)
+			}
+			r.withdraw(stopped)
+			r.online(a)
+			r.run()
+			r.await(kept.FireID, fire.Delivered)
+			for _, f := range dropped {
+				if got := r.want(f.FireID, fire.BufferExpired); *got.ErrorCode != "schedule_disabled" || got.FinishedAt == nil {
+					t.Errorf("%+v", got)
+				}
+			}
+			if n := r.count(`SELECT count(*) FROM pending_fires`); n != 0 {
+				t.Errorf("%d fires are buffered", n)
 			}
 		}
-		if n := r.count(`SELECT count(*) FROM pending_fires`); n != 0 {
-			t.Errorf("%d fires are buffered", n)
-		}
-	}
+	})
 }
 
 // TestStoppedScheduleSendsNoCommand has one command that was sent without an acknowledgement, which a restart would send again, and

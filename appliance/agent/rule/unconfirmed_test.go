@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"signalbox/appliance/agent/command"
@@ -19,24 +20,26 @@ func (r *rig) leaveUnconfirmed(c command.Command) {
 
 func TestBulkRetryCountsIndeterminateRetriesAsUnconfirmed(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	r.fail("a", "b")
-	id := testkit.Must(r.requestBulk(``)).BulkRetry.Parent.ID
-	r.supply()
-	children := r.claim(2)
-	r.leaveUnconfirmed(children[0])
-	r.refuse(children[1], "no such task")
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
-	running.Go(func() { _ = r.bulk.Run(t.Context()) })
-	var parent command.Command
-	testkit.Eventually(t, "the bulk retry fails", func() bool {
-		parent = testkit.Must(r.bulk.Get(t.Context(), r.project.No, id)).Parent
-		return parent.Status == command.Failed
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.fail("a", "b")
+		id := testkit.Must(r.requestBulk(``)).BulkRetry.Parent.ID
+		r.supply()
+		children := r.claim(2)
+		r.leaveUnconfirmed(children[0])
+		r.refuse(children[1], "no such task")
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		running.Go(func() { _ = r.bulk.Run(t.Context()) })
+		synctest.Wait()
+		parent := testkit.Must(r.bulk.Get(t.Context(), r.project.No, id)).Parent
+		if parent.Status != command.Failed {
+			t.Fatalf("the bulk retry is %s", parent.Status)
+		}
+		r.expectSays(*parent.Error, "not retried", false)
+		r.expectSays(*parent.Error, "1 unconfirmed, 1 failed", true)
+		r.expectSays(string(parent.Result), `"failed":2`, true)
 	})
-	r.expectSays(*parent.Error, "not retried", false)
-	r.expectSays(*parent.Error, "1 unconfirmed, 1 failed", true)
-	r.expectSays(string(parent.Result), `"failed":2`, true)
 }
 
 func TestBulkCommandCallsIndeterminateRetriesUnconfirmed(t *testing.T) {

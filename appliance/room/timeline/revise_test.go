@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/google/uuid"
 
@@ -35,7 +35,12 @@ type editRig struct {
 }
 
 func newEditRig(t *testing.T) *editRig {
-	r := &editRig{runRig: newRunRig(t)}
+	t.Parallel()
+	return buildEditRig(t)
+}
+
+func buildEditRig(t *testing.T) *editRig {
+	r := &editRig{runRig: buildRunRig(t)}
 	r.dir = filepath.Dir(r.db.Path())
 	var err error
 	r.files, err = media.New(ctx, r.db, media.Options{Dir: filepath.Join(r.dir, "media"), Reserve: -1})
@@ -165,75 +170,79 @@ func TestAFileGoesWithTheLastMessageThatHasIt(t *testing.T) {
 }
 
 func TestAnErasureThatAReaderBlocksIsReportedAndFinishedLater(t *testing.T) {
-	r := newEditRig(t)
-	id := r.say(r.in, r.ann, pasted).Item.ID
-	r.must(r.db.View(ctx, func(tx store.Reader) error {
-		r.must(tx.QueryRow(`SELECT count(*) FROM room_items`).Scan(new(int)))
-		out, err := r.editor.Delete(ctx, r.ann, id)
-		if !out.Item.Erasing || out.EraseErr != nil {
-			t.Errorf("%+v", out)
-		}
-		return err
-	}))
-	r.editor = revision.New(r.db, r.log, r.files) // as after a restart
-	r.eraseInBackground()
-	r.awaitErased(0)
-	r.onDisk(pasted, false)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := buildEditRig(t)
+		id := r.say(r.in, r.ann, pasted).Item.ID
+		r.must(r.db.View(ctx, func(tx store.Reader) error {
+			r.must(tx.QueryRow(`SELECT count(*) FROM room_items`).Scan(new(int)))
+			out, err := r.editor.Delete(ctx, r.ann, id)
+			if !out.Item.Erasing || out.EraseErr != nil {
+				t.Errorf("%+v", out)
+			}
+			return err
+		}))
+		r.editor = revision.New(r.db, r.log, r.files) // as after a restart
+		r.eraseInBackground()
+		r.awaitErased(0)
+		r.onDisk(pasted, false)
+	})
 }
 
 func (r *editRig) eraseInBackground() {
 	running, stop := context.WithCancel(ctx)
 	var background sync.WaitGroup
-	background.Go(func() { r.editor.Run(running, stoppedWatch{clock.System()}, func(err error) { r.t.Error(err) }) })
+	background.Go(func() { r.editor.Run(running, clock.System(), func(err error) { r.t.Error(err) }) })
 	r.t.Cleanup(background.Wait)
 	r.t.Cleanup(stop)
 }
 
-// stoppedWatch makes work seem to take no time, so that no rest follows it.
-type stoppedWatch struct{ clock.Clock }
-
-func (stoppedWatch) Elapsed() time.Duration { return 0 }
-
 func (r *editRig) awaitErased(index int) {
 	r.t.Helper()
-	testkit.Eventually(r.t, "the erasure", func() bool { return !r.items(r.in)[index].Erasing })
+	synctest.Wait()
+	if r.items(r.in)[index].Erasing {
+		r.t.Fatalf("item %d is not erased yet", index)
+	}
 }
 
 func TestALongHistoryIsErasedInTheBackgroundOnceForMany(t *testing.T) {
-	r := newEditRig(t)
-	other := r.room(room.ChannelPublic, r.ann)
-	r.exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 600)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := buildEditRig(t)
+		other := r.room(room.ChannelPublic, r.ann)
+		r.exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 600)
 		INSERT INTO room_items (room_no, position, id, kind, sender_kind, sender_no, sender_id, sender_name, body, automatic, created_at)
 		SELECT ?, i, randomblob(16), 'message', 'person', 1, '', 'Ann', hex(zeroblob(1500)), 0, i FROM n`, other.No)
-	postAndDelete := func() {
-		id := r.post(timeline.Draft{Actor: r.ann, RoomID: r.in.ID, Body: pasted, Attachments: r.upload("file", pasted)}).Item.ID
-		for range 2 {
-			testkit.Must(r.editor.Delete(ctx, r.ann, id))
+		postAndDelete := func() {
+			id := r.post(timeline.Draft{Actor: r.ann, RoomID: r.in.ID, Body: pasted, Attachments: r.upload("file", pasted)}).Item.ID
+			for range 2 {
+				testkit.Must(r.editor.Delete(ctx, r.ann, id))
+			}
 		}
-	}
-	var seen int64
-	openPageGets := func(erasing bool) {
-		p := testkit.Must(r.log.Page(ctx, r.in.No, timeline.Range{Forward: true, From: 8, Limit: 20, RevisedAfter: &seen}))
-		if len(p.Revised) != 8 || slices.ContainsFunc(p.Revised, func(it room.Item) bool { return it.Erasing != erasing }) {
-			t.Fatalf("want erasing %t: %+v", erasing, p.Revised)
+		var seen int64
+		openPageGets := func(erasing bool) {
+			p := testkit.Must(r.log.Page(ctx, r.in.No, timeline.Range{Forward: true, From: 8, Limit: 20, RevisedAfter: &seen}))
+			if len(p.Revised) != 8 || slices.ContainsFunc(p.Revised, func(it room.Item) bool { return it.Erasing != erasing }) {
+				t.Fatalf("want erasing %t: %+v", erasing, p.Revised)
+			}
+			seen = p.Revision
+			r.onDisk(pasted, erasing)
 		}
-		seen = p.Revision
-		r.onDisk(pasted, erasing)
-	}
-	for range 8 {
-		postAndDelete()
-	}
-	openPageGets(true)
-	testkit.Must(r.editor.Sweep(ctx))
-	openPageGets(false)
-	r.erased(r.editor.Delete(ctx, r.ann, r.items(r.in)[0].ID))
+		for range 8 {
+			postAndDelete()
+		}
+		openPageGets(true)
+		testkit.Must(r.editor.Sweep(ctx))
+		openPageGets(false)
+		r.erased(r.editor.Delete(ctx, r.ann, r.items(r.in)[0].ID))
 
-	r.eraseInBackground()
-	for i := range 3 {
-		postAndDelete()
-		r.awaitErased(8 + i)
-		r.onDisk(pasted, false)
-	}
+		r.eraseInBackground()
+		for i := range 3 {
+			postAndDelete()
+			r.awaitErased(8 + i)
+			r.onDisk(pasted, false)
+		}
+	})
 }
 
 func TestAnEditDuringAnErasureGetsItsOwn(t *testing.T) {

@@ -22,6 +22,11 @@ type runRig struct {
 
 func newRunRig(t *testing.T) *runRig {
 	t.Parallel()
+	return buildRunRig(t)
+}
+
+// buildRunRig does not call t.Parallel, which a synctest bubble forbids.
+func buildRunRig(t *testing.T) *runRig {
 	r := &runRig{rig: newRig(t, timeline.Options{})}
 	r.ann, r.ben = r.person("Ann"), r.person("Ben")
 	r.bot, r.peer = r.agent("bot", r.ann), r.agent("peer", r.ann)
