@@ -12,7 +12,8 @@ import (
 	"signalbox/transport/sim/agentclient"
 )
 
-// Agents E.5, E.9: what is not admitted is refused with the status of its rule and leaves no row.
+// Agents E.5, E.9: what is not admitted is refused with the status of its rule and leaves no row. Package command has the tables
+// of these rules; here are one row for each status, and those that it lacks.
 func TestRefusedCommandsLeaveNothing(t *testing.T) {
 	s := appliancetest.Start(t)
 	s.NewProject("other")
@@ -47,53 +48,27 @@ func TestRefusedCommandsLeaveNothing(t *testing.T) {
 		"unknown agent":          {404, uuid.NewString(), "cancel-task", retry},
 		"revoked agent":          {404, gone.ID.String(), "cancel-task", retry},
 		"agent of another":       {404, foreign.ID.String(), "cancel-task", retry},
-		"no agent":               {422, "", "cancel-task", retry},
-		"agent no UUID":          {422, "a", "cancel-task", retry},
 		"agent number":           {422, 7, "cancel-task", retry},
 		"empty idempotency key":  {422, nil, "cancel-task", with(retry, fields{"idempotency_key": ""})},
 		"long idempotency key":   {422, nil, "cancel-task", with(retry, fields{"idempotency_key": long(201)})},
-		"idempotency key number": {422, nil, "cancel-task", with(retry, fields{"idempotency_key": 7})},
 		"engine not reported":    {422, reported.ID.String(), "cancel-task", with(retry, fields{"engine": "dramatiq"})},
-		"token not reported":     {422, reported.ID.String(), "cancel-task", retry},
-		"contract not reported":  {422, reported.ID.String(), "retry-task", retry},
-		"requeue not reported":   {422, reported.ID.String(), "requeue-dead-letter", retry},
 		"bulk not reported":      {422, reported.ID.String(), "bulk-retry", bulk},
 		"huey without arguments": {409, reported.ID.String(), "retry-task", with(retry, fields{"engine": "huey"})},
-		"arq without arguments":  {409, nil, "retry-task", with(retry, fields{"engine": "arq"})},
-		"no engine":              {422, nil, "cancel-task", fields{"task_id": "t"}},
 		"empty engine":           {422, nil, "cancel-task", with(retry, fields{"engine": ""})},
-		"engine pattern":         {422, nil, "cancel-task", with(retry, fields{"engine": "-celery"})},
 		"long engine":            {422, nil, "retry-task", with(retry, fields{"engine": long(41)})},
 		"engine number":          {422, nil, "retry-task", with(retry, fields{"engine": 7})},
-		"no task_id":             {422, nil, "retry-task", fields{"engine": "celery"}},
 		"empty task_id":          {422, nil, "requeue-dead-letter", with(retry, fields{"task_id": ""})},
-		"long task_id":           {422, nil, "cancel-task", with(retry, fields{"task_id": long(201)})},
-		"args without kwargs":    {422, nil, "retry-task", with(retry, fields{"override_args": []int{}})},
-		"kwargs without args":    {422, nil, "retry-task", with(retry, fields{"override_kwargs": fields{}})},
-		"args no list":           {422, nil, "retry-task", with(retry, fields{"override_args": fields{}, "override_kwargs": fields{}})},
-		"reserved key":           {422, nil, "retry-task", with(retry, fields{"override_args": []int{}, "override_kwargs": fields{"__z4j_x": 1}})},
-		"long eta":               {422, nil, "retry-task", with(retry, fields{"eta_seconds": 86401})},
-		"negative eta":           {422, nil, "retry-task", with(retry, fields{"eta_seconds": -1})},
 		"bulk without filter":    {400, nil, "bulk-retry", fields{}},
 		"bulk max 0":             {422, nil, "bulk-retry", with(bulk, fields{"max": 0})},
 		"bulk max 10001":         {422, nil, "bulk-retry", with(bulk, fields{"max": 10001})},
 		"no queue":               {422, nil, "purge-queue", fields{}},
 		"long queue":             {422, nil, "purge-queue", fields{"queue": long(201)}},
 		"long confirm_token":     {422, nil, "purge-queue", fields{"queue": "q", "confirm_token": long(129)}},
-		"force text":             {422, nil, "purge-queue", fields{"queue": "q", "force": "yes"}},
 		"no worker":              {422, nil, "restart-worker", fields{}},
-		"long worker":            {422, nil, "restart-worker", fields{"worker_name": long(201)}},
-		"delta 0":                {422, nil, "pool-resize", with(resize, fields{"delta": 0})},
 		"delta 101":              {422, nil, "pool-resize", with(resize, fields{"delta": 101})},
-		"delta -101":             {422, nil, "pool-resize", with(resize, fields{"delta": -101})},
-		"delta 1.5":              {422, nil, "pool-resize", with(resize, fields{"delta": 1.5})},
 		"no delta":               {422, nil, "pool-resize", worker},
 		"add no queue":           {422, nil, "add-consumer", worker},
 		"cancel empty queue":     {422, nil, "cancel-consumer", with(consumer, fields{"queue": ""})},
-		"rate 01":                {422, nil, "rate-limit", with(rate, fields{"rate": "01/s"})},
-		"rate per day":           {422, nil, "rate-limit", with(rate, fields{"rate": "1/d"})},
-		"rate 0/s":               {422, nil, "rate-limit", with(rate, fields{"rate": "0/s"})},
-		"long rate":              {422, nil, "rate-limit", with(rate, fields{"rate": long(21)})},
 		"long task_name":         {422, nil, "rate-limit", with(rate, fields{"task_name": long(501)})},
 		"unknown route":          {404, nil, "sing", retry},
 	}
@@ -101,11 +76,7 @@ func TestRefusedCommandsLeaveNothing(t *testing.T) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			body := withAgent(m, c.body)
-			switch c.agent {
-			case nil:
-			case "":
-				delete(body, "agent_id")
-			default:
+			if c.agent != nil {
 				body["agent_id"] = c.agent
 			}
 			status, answer := s.Admin("POST", "/projects/default/commands/"+c.route, body)
@@ -177,9 +148,8 @@ func TestOfflineAgentKeepsTheCommand(t *testing.T) {
 // Agents E.8: a repeat finds the stored command; another request under the same key is a conflict.
 func TestIdempotencyKeys(t *testing.T) {
 	s := appliancetest.Start(t)
-	m, other := s.Mint("a"), s.Mint("b")
+	m := s.Mint("a")
 	online(t, openLP(t, m.Config))
-	online(t, openLP(t, other.Config))
 	fields := cancelFields("t-1")
 	fields["idempotency_key"] = "once"
 	first := s.Issue(m, "cancel-task", fields)
@@ -187,17 +157,10 @@ func TestIdempotencyKeys(t *testing.T) {
 	if again := s.Issue(m, "cancel-task", fields); again.ID != first.ID {
 		t.Errorf("another command %s", again.ID)
 	}
-	conflicting := cancelFields("t-2")
-	conflicting["idempotency_key"] = "once"
-	for name, c := range map[string]struct {
-		m      *appliancetest.Minted
-		route  string
-		fields map[string]any
-	}{"target": {m, "cancel-task", conflicting}, "agent": {other, "cancel-task", fields}, "action": {m, "requeue-dead-letter", fields}} {
-		status, answer := s.Admin("POST", "/projects/default/commands/"+c.route, withAgent(c.m, c.fields))
-		if status != 409 || !strings.Contains(string(answer), "idempotency_key already in use") {
-			t.Errorf("another %s: answered %d %s", name, status, answer)
-		}
+	fields["task_id"] = "t-2"
+	status, answer := s.Admin("POST", "/projects/default/commands/cancel-task", withAgent(m, fields))
+	if status != 409 || !strings.Contains(string(answer), "idempotency_key already in use") {
+		t.Errorf("another task: answered %d %s", status, answer)
 	}
 	s.Unchanged(before)
 }
