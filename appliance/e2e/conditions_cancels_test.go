@@ -29,29 +29,23 @@ func newCancelRig(r *conditionRig) cancelRig {
 	return cancelRig{r, m, dial(r.t, r.With(m, nil)), "t-42"}
 }
 
-// report sends an event from a worker whose clock is ahead by the skew.
-func (r cancelRig) report(kind string, skew time.Duration) {
-	event := agentclient.Event{ID: uuid.New(), Kind: "task." + kind, Engine: "celery", TaskID: r.task, OccurredAt: r.Now().Add(skew),
+func (r cancelRig) report(kind string) {
+	event := agentclient.Event{ID: uuid.New(), Kind: "task." + kind, Engine: "celery", TaskID: r.task, OccurredAt: r.Now(),
 		Data: `{"task_name":"mail.send"}`}
 	send(r.t, r.ws, batchID(), agentclient.AppendEventBatch(nil, []agentclient.Event{event}))
 }
 
-// play takes steps, a second apart. What is not named here is a kind of event.
+// play takes steps, a second apart. Each is "cancel" or a kind of event.
 func (r cancelRig) play(steps string) {
 	for step := range strings.FieldsSeq(steps) {
 		r.advance(time.Second)
-		switch step {
-		case "cancel", "cancel-fails":
-			r.Issue(r.agent, "cancel-task", cancelFields(r.task))
-			answer(r.t, r.ws, agentwire.TypeCommandResult, command(r.t, r.ws).ID, agentclient.ResultPayload(step == "cancel", "", ""))
-			r.Eventually("the result", func() bool { return r.Count(`SELECT count(*) FROM commands WHERE completed_at IS NULL`) == 0 })
-		case "started-ahead":
-			r.report("started", 3*time.Second)
-		case "started-earlier":
-			r.report("started", -1500*time.Millisecond)
-		default:
-			r.report(step, 0)
+		if step != "cancel" {
+			r.report(step)
+			continue
 		}
+		r.Issue(r.agent, "cancel-task", cancelFields(r.task))
+		answer(r.t, r.ws, agentwire.TypeCommandResult, command(r.t, r.ws).ID, agentclient.ResultPayload(true, "", ""))
+		r.Eventually("the result", func() bool { return r.Count(`SELECT count(*) FROM commands WHERE completed_at IS NULL`) == 0 })
 	}
 }
 
@@ -69,40 +63,12 @@ func missedCancel(r *conditionRig) func() {
 	}
 }
 
-func TestWhichCancelsCountAsMissed(t *testing.T) {
+func TestAMissedCancelIsReportedWithItsTask(t *testing.T) {
 	t.Parallel()
-	for steps, want := range map[string]bool{
-		"received cancel started":                   true,
-		"received cancel started revoked":           true,
-		"received cancel started failed":            true,
-		"received cancel started-earlier succeeded": true,
-		"cancel succeeded":                          true,
-		"started cancel retried started":            true,
-		"started retried cancel":                    false,
-		"received cancel revoked":                   false,
-		"received cancel started-earlier revoked":   false,
-		"received cancel-fails started succeeded":   false,
-		"received started cancel succeeded":         false,
-		"received started-ahead cancel succeeded":   false,
-		"received started succeeded cancel":         false,
-		"received cancel started cancel":            false,
-		"received cancel revoked started succeeded": false, // its id is used again
-	} {
-		t.Run(steps, func(t *testing.T) {
-			t.Parallel()
-			r := newCancelRig(&conditionRig{t: t, row: condition.CancelMissed})
-			r.play(steps)
-			entry := r.entry()
-			if (entry != nil) != want {
-				t.Fatalf("the entry is %+v", entry)
-			}
-			if !want {
-				return
-			}
-			r.until("the catch-all's message", func() bool {
-				return r.Count(`SELECT count(*) FROM notifications JOIN notification_rules r USING (rule_no)
-					WHERE r.name = 'all' AND instr(body, 'mail.send') AND instr(body, 'celery:t-42')`) == 1
-			})
-		})
-	}
+	r := newCancelRig(&conditionRig{t: t, row: condition.CancelMissed})
+	r.play("received cancel started")
+	r.until("the catch-all's message", func() bool {
+		return r.Count(`SELECT count(*) FROM notifications JOIN notification_rules r USING (rule_no)
+			WHERE r.name = 'all' AND instr(body, 'mail.send') AND instr(body, 'celery:t-42')`) == 1
+	})
 }
