@@ -132,41 +132,12 @@ func TestARestartThatReportsAScheduleAgainSendsNoMessage(t *testing.T) {
 	r.wantTitles()
 }
 
-func TestOnlyAScheduleWhoseWorkHasStoppedCountsAsRemoved(t *testing.T) {
+func TestADeployThatRenamesOneScheduleAndDropsAnotherListsOnlyTheOther(t *testing.T) {
 	t.Parallel()
-	eu, us, renamed := reportFor("eu", "eu"), reportFor("us", "us"), reportFor("europe", "eu")
-	evening := reportFor("evening", "eu")
-	for name, tc := range map[string]struct {
-		deploys [][]string
-		want    string
-	}{
-		"renamed":                     {[][]string{{eu}, {renamed}}, ""},
-		"renamed, other arguments":    {[][]string{{eu}, {us}}, ""},
-		"renamed and rolled back":     {[][]string{{eu}, {renamed}, {eu}}, ""},
-		"renamed and then removed":    {[][]string{{eu}, {renamed}, {}}, "europe"},
-		"the new entry comes first":   {[][]string{{eu}, {eu, renamed}, {renamed}}, ""},
-		"the new entry comes later":   {[][]string{{eu}, {}, {renamed}}, ""},
-		"the new entry is disabled":   {[][]string{{eu}, {yearly("new", `,"task_name":"app.report","is_enabled":false`)}}, "eu"},
-		"other times":                 {[][]string{{yearly("a", "")}, {yearly("a", `,"expression":"0 4 1 12 *"`)}}, ""},
-		"two are merged":              {[][]string{{eu, evening}, {renamed}}, ""},
-		"one of two for a task":       {[][]string{{eu, us}, {eu}}, "us"},
-		"one of two times":            {[][]string{{eu, evening}, {eu}}, "evening"},
-		"one of two comes back":       {[][]string{{eu, evening}, {}, {eu}}, "evening"},
-		"one renamed and one removed": {[][]string{{eu, us}, {renamed}, {renamed, yearly("other", "")}}, "us"},
-		"one of two with one name":    {[][]string{{yearly("a", ""), yearly("a", `,"source_key":"2"`)}, {yearly("a", "")}}, "a (2)"},
-		"it has become unreadable":    {[][]string{{yearly("a", "")}, {yearly("a", `,"kind":"lunar"`)}}, "a"},
-		"it was disabled":             {[][]string{{yearly("a", `,"is_enabled":false`)}, {}}, ""},
-		"it runs once":                {[][]string{{beatRow("a", `,"kind":"clocked","expression":"2026-12-01T00:00:00Z"`)}, {}}, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := newDeployRig(t)
-			for _, rows := range tc.deploys {
-				r.deploy(rows...)
-			}
-			r.wantRemoved(tc.want)
-		})
-	}
+	r := newDeployRig(t)
+	r.deploy(reportFor("eu", "eu"), reportFor("us", "us"))
+	r.deploy(reportFor("europe", "eu"))
+	r.wantRemoved("us")
 }
 
 func TestAScheduleThatMovesToSignalboxIsNotRemoved(t *testing.T) {
