@@ -12,19 +12,16 @@ import (
 	"signalbox/transport/sim/agentclient"
 )
 
+// One row for each role. Package rule has the table of which task has which.
 func TestARetriedFirstStepIsNotDone(t *testing.T) {
 	const marked = `Traceback (most recent call last):\n  (later steps did not run)\n  File \"shop.py\", line 1, in reserve\nKeyError`
 	const broken, doubt = "1 retry did not continue a workflow", "1 retry may have left a workflow unfinished"
 	listedAs := map[string]string{broken: "workflow_not_continued", doubt: "workflow_may_be_unfinished"}
 	last := strings.Replace(marked, "later steps did not run", "no steps follow", 1)
-	longCause := "OSError: " + strings.Repeat("x ", 200) // a cause that was never raised has no frames above it
 	for _, c := range []struct {
 		name, traceback      string
-		parent               string
 		runs                 int
 		runsSend, retrySends bool
-		runsAreSent          bool   // the earlier runs are later steps of other chains
-		runsAlone            int    // follow those
 		failureSends         bool   // as it does with link_error
 		before, after        string // the role
 		undone               string
@@ -32,19 +29,7 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 		{name: "marked", traceback: marked, runs: 5, retrySends: true, before: "step", after: "step", undone: broken},
 		{name: "chain", runs: 1, runsSend: true, before: "likely_step", after: "likely_step", undone: doubt},
 		{name: "own body", runs: 1, runsSend: true, retrySends: true, before: "likely_step", after: "standalone"},
-		{name: "sent by another", parent: "order", before: "step", after: "step", undone: broken},
-		{name: "last step", parent: "order", traceback: last, before: "standalone", after: "standalone"},
 		{name: "error callback", failureSends: true, traceback: last, before: "standalone", after: "standalone"},
-		{name: "error callback, unmarked", failureSends: true, before: "likely_step", after: "likely_step", undone: doubt},
-		{name: "error callback of a chain", failureSends: true, traceback: marked, before: "step", after: "step", undone: broken},
-		{name: "elsewhere in the middle", runs: 3, runsSend: true, runsAreSent: true, before: "likely_step", after: "likely_step", undone: doubt},
-		{name: "elsewhere the last", runs: 3, runsAreSent: true, before: "unknown", after: "unknown"},
-		{name: "seldom in a chain", runs: 1, runsSend: true, runsAlone: 21, before: "likely_step", after: "likely_step", undone: doubt},
-		{name: "masked", traceback: "[REDACTED]", before: "likely_step", after: "likely_step", undone: doubt},
-		{name: "masked, own body", traceback: "[REDACTED]", retrySends: true, before: "likely_step", after: "likely_step", undone: doubt},
-		{name: "masked line", traceback: `[REDACTED]\n  (no steps follow)\nKeyError`, before: "standalone", after: "standalone"},
-		{name: "long cause", traceback: longCause + `\n  (later steps did not run)\nKeyError`, before: "step", after: "step", undone: broken},
-		{name: "cut", traceback: longCause + `\n[... traceback truncated ...]`, before: "likely_step", after: "likely_step", undone: doubt},
 		{name: "usually alone", runs: 5, before: "unknown", after: "unknown"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -54,20 +39,10 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 			ws := dial(t, web)
 			run := func(id, end, traceback string, sends bool) {
 				received := fmt.Sprintf(`"task_name":"reserve","args":[%q],"kwargs":{}`, id)
-				root := id
-				switch {
-				case id == "first" && c.parent != "":
-					root = c.parent
-				case strings.HasPrefix(id, "earlier") && c.runsAreSent:
-					root = id + "-order"
-				}
-				if root != id {
-					received += fmt.Sprintf(`,"parent_task_id":%q,"root_task_id":%[1]q`, root)
-				}
 				sendEvent(t, ws, r.event("celery", "task.received", id, "{"+received+"}"))
 				sendEvent(t, ws, r.event("celery", end, id, `{"task_name":"reserve","exception":"KeyError","traceback":"`+traceback+`"}`))
 				if sends {
-					child := fmt.Sprintf(`{"task_name":"ship","parent_task_id":%q,"root_task_id":%q}`, id, root)
+					child := fmt.Sprintf(`{"task_name":"ship","parent_task_id":%q,"root_task_id":%[1]q}`, id)
 					sendEvent(t, ws, r.event("celery", "task.received", id+"-ship", child))
 					sendEvent(t, ws, r.event("celery", "task.succeeded", id+"-ship", child))
 				}
@@ -87,7 +62,7 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 						IsStep bool   `json:"is_step"`
 					}
 					r.Do("GET", "/projects/default/tasks/celery/"+id+"/related", nil, http.StatusOK, &related)
-					if related.IsStep && role == "standalone" && c.parent == "" && id == "first" {
+					if related.IsStep && role == "standalone" && id == "first" {
 						t.Errorf("%s: rules take %s for a step", when, id)
 					}
 					if related.Role != role {
@@ -97,9 +72,6 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 			}
 			for i := range c.runs {
 				run(fmt.Sprint("earlier", i), "task.succeeded", "", c.runsSend)
-			}
-			for i := range c.runsAlone {
-				run(fmt.Sprint("alone", i), "task.succeeded", "", false)
 			}
 			run("first", "task.failed", c.traceback, c.failureSends)
 			r.pass(time.Minute)
