@@ -34,7 +34,7 @@ func torrentStateSamples() map[string]proto.Message {
 		"seeded resource": &pb.ResourceSummary{Resource: resource, ShareLimits: limits, Stopped: true,
 			Seeding: &pb.SeedingFacts{Ratio: 1.5, Seconds: 60, UploadedBytes: 1000}},
 		"unfinished selection": &pb.ResourceSummary{Resource: resource, Trackers: []string{"tracker.invalid"}, Privacy: pb.Privacy_PRIVACY_PRIVATE,
-			PartialSelection: true, Selection: &pb.IndexSet{Ranges: []*pb.IndexRange{{First: 1, Last: 2}}}, Unfinished: true, HoldsTorrents: true},
+			PartialSelection: true, Selection: &pb.IndexSet{Ranges: []*pb.IndexRange{{First: 1, Last: 2}}}, Unfinished: true, HoldsTorrents: true, AllBusy: true},
 		"resource on another mount": &pb.ResourceSummary{Resource: resource,
 			Mounts: []*pb.Mount{{Path: "nas", Device: 64, Drives: []string{"sdb"}, Remote: true, Encloses: true}}},
 		"changed resource": &pb.ResourceSummary{Resource: resource, ReadState: pb.ReadState_READ_STATE_CHANGED, ChangedPath: "a/b", ChangeId: 7,

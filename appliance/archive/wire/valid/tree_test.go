@@ -13,7 +13,7 @@ func treeSamples() map[string]proto.Message {
 	file, link := validtest.File(0), validtest.File(1)
 	file.Path, file.Sha256, file.Ownership, file.LinkGroup, file.Note = `photos/Icon\x0d`, validtest.Hash(1), own, 1, "an odd name"
 	file.Accepted, file.OutsideChange = true, pb.OutsideChange_OUTSIDE_CHANGE_EDITED
-	file.ContentClass = 1
+	file.ContentClass, file.Busy = 1, true
 	link.Kind, link.LinkText = pb.FileKind_FILE_KIND_SYMLINK, "/etc/localtime"
 	tree := validtest.Tree()
 	tree.ShapeRevision, tree.DeletedAtLimit = validtest.Hash(2), true
