@@ -116,13 +116,15 @@ GUARDS := ImportsPointOneWay SQLStandsInSQLFiles TestsRecompileLittle NoCodeMatc
   EveryViewCompiles VendoredFiles SentencesOfTheArchive NoPreviewNames ToldCommandsExist ExamplesParse ExampleFile \
   Docs Reference\b ReferenceIsUpToDate .*Documented .*InTheManual TheManualHasTheTable ManualLinksResolve .*ListsEveryPage \
   CitationsNameHeadings SourceNamesPagesThatExist UsersPagesNameNoTests
-packages_with = $(or $(dir $(shell git grep --untracked -lE '^func Test$1' -- '*_test.go')),$(error GUARDS: no test matches $1))
+packages_with = $(or $(dir $(shell git grep --untracked -lE '^func Test$1' -- '*_test.go')),$(error no test matches $1))
+packages_of   = $(addprefix ./,$(sort $(foreach test,$1,$(call packages_with,$(test)))))
+any_test      = ^Test($(subst $(space),|,$1))
 space := $() $()
 
 ## guards: the rules of the tree, and all golden and generated files
-guards: RUN = ^Test($(subst $(space),|,$(GUARDS)))
+guards: RUN = $(call any_test,$(GUARDS))
 guards:
-	@$(call suite,$(addprefix ./,$(sort $(foreach guard,$(GUARDS),$(call packages_with,$(guard))))))
+	@$(call suite,$(call packages_of,$(GUARDS)))
 
 # CI runs what an earlier run left out, and nothing twice. The report writes the file LIST.
 test-listed:
@@ -170,12 +172,17 @@ fuzz/%:
 	@$(IN_MEMORY) FUZZTIME=$(or $(FUZZTIME),1000x) CORPUS="$$($(GO) env GOCACHE)/fuzz/signalbox/$*" $(GOTEST) -v -count=1 -timeout 0 \
 	  -exec "'$(CURDIR)/.ci/fuzz-targets'" $(if $(FUZZTIME),$(foreach p,$(PARSERS) ./$*,-gcflags=$p=-d=libfuzzer)) ./$*
 
+# CI meets each kind of peer once, except those that it would have to compile: earlier releases, Litestream, Pebble and nfpm.
+# Each word is a test's name after "TestInterop".
+INTEROP_SAMPLE := Effects EffectsOnRQ Beat CeleryEventsOnRedis BrokerRabbitMQ CanonicalAgreesWithPython Guides ConsolePages \
+  Proxies Notifications Provider Synapse RealS3 QBittorrent Transmission TorrentMovesBetweenRealClients SSHRoute PowerCutLoop Units
+interop_tests = $(if $(SIGNALBOX_SAMPLE),$(INTEROP_SAMPLE:%=Interop%\b),Interop)
+
 ## interop: the real binary with Celery, proxies, mail servers, torrent clients and Chromium; the short form of trials
 interop:
 	SIGNALBOX_FUZZ_CASES=$(FUZZ_CASES) SIGNALBOX_INTEROP_OUTAGE=$(OUTAGE) SIGNALBOX_PROXY_IDLE=$(PROXY_IDLE) \
-	  $(REPORT) $(GOTEST) -json -tags interop -count=1 -parallel 8 -timeout $(if $(SIGNALBOX_LONG),4h,40m) -run '^TestInterop' \
-	  ./commands/e2e ./commands ./appliance/e2e/... ./appliance/archive/backend/client ./appliance/ops/backup/offsite \
-	  ./transport/agentwire ./transport/chat/matrix ./transport/rsync ./transport/sso
+	  $(REPORT) $(GOTEST) -json -tags interop -count=1 -parallel 8 -timeout $(if $(SIGNALBOX_LONG),4h,40m) \
+	  -run '$(call any_test,$(interop_tests))' $(call packages_of,$(interop_tests))
 
 ## emulate: the journey of each plane with the binaries for arm64 and armv7, and far times and offsets; needs qemu-user
 emulate: emulate/arm64 emulate/armv7

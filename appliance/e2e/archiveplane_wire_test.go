@@ -271,7 +271,8 @@ func (r *archiveRig) registration(id string) string {
 	}
 	q := proto.CloneOf(validtest.Registration())
 	q.ClientId, q.Token, q.ActiveJobs = id, strings.TrimSpace(string(token)), nil
-	text, err := frame.Marshal(&pb.Envelope{EnvelopeId: uuid.NewString(), Version: &pb.ProtocolVersion{Major: 2, Minor: archive.Minor}, SentAt: timestamppb.Now(), ClientId: id,
+	q.ProtocolVersion.Minor = archive.Minor
+	text, err := frame.Marshal(&pb.Envelope{EnvelopeId: uuid.NewString(), Version: q.ProtocolVersion, SentAt: timestamppb.Now(), ClientId: id,
 		Payload: &pb.Envelope_RegisterRequest{RegisterRequest: q}})
 	if err != nil {
 		r.t.Fatal(err)

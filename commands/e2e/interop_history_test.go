@@ -6,14 +6,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/usercache"
 )
 
 // releasedBinary is the binary of a release, built once into the user's cache. It needs git's whole history.
 func releasedBinary(t *testing.T, commit string) string {
 	t.Helper()
-	needs.WholeSuite(t) // the build takes minutes
 	dir, err := usercache.Dir("binary-"+commit, func(dir string) error {
 		source := t.TempDir()
 		onHost(t, "git", "-C", "../..", "archive", "--output", source+"/source.tar", commit)

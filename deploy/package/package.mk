@@ -15,7 +15,7 @@ RELEASE           := $(DIST)/release
 $(if $(filter-out amd64 arm64 armv7,$(ARCHES)),$(error ARCHES may name amd64, arm64 and armv7, got '$(ARCHES)'))
 $(if $(filter-out deb rpm apk tar.gz sbom,$(FORMATS)),$(error FORMATS may name deb, rpm, apk, tar.gz and sbom, got '$(FORMATS)'))
 
-NFPM        := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
+NFPM        := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 CYCLONEDX   := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 
 .PHONY: all cross cross-mac install uninstall packages packages-mac image release-folder FORCE
