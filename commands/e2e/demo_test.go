@@ -194,6 +194,7 @@ func TestDemo(t *testing.T) {
 }
 
 func TestDemosRunSideBySideAndLeaveNothing(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	binary, dir := buildBinary(t), appliancetest.ShortDir(t)

@@ -111,6 +111,7 @@ func TestAPlainServeNamesTheFlagsThatANASNeeds(t *testing.T) {
 }
 
 func TestALocalBackupOutlivesAStartWithoutTLS(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	server := newProcess(t, buildBinary(t))

@@ -121,6 +121,7 @@ func TestARenamedDirectoryIsBackedUpAgain(t *testing.T) {
 }
 
 func TestADirectoryIsRenamedAfterItsRemovalAndBack(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newPhotosRig(t, soonOffline...)
 	to := " --separate-disks --take-over --to " + r.usb
 	r.says("signalbox folders remove Photos --yes; mv Photos Pictures", "is no longer backed up")
@@ -156,6 +157,7 @@ func TestADeletedDirectoryIsRestored(t *testing.T) {
 }
 
 func TestTheListSaysHowToStartDaemonsAfterAReboot(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newPhotosRig(t, soonOffline...)
 	r.server.stop()
 	r.stopDaemons(r.home)
@@ -190,6 +192,7 @@ func TestDeletedFilesAreListedAndFoundByARelativePath(t *testing.T) {
 }
 
 func TestAnInterruptedRemovalIsRepeated(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newPhotosRig(t, soonOffline...)
 	r.says("signalbox folders add ~ --to "+r.usb, "overlaps", "signalbox folders remove")
 	r.says("signalbox backup ~/Photos", "signalbox folders add")

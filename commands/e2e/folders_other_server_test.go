@@ -88,6 +88,7 @@ func (s twoServers) dropsUnknownRoutes(home string) {
 var printedAdd = regexp.MustCompile("signalbox folders add [^`\n]*")
 
 func TestThePrintedCommandTakesDaemonsBackFromAnotherServer(t *testing.T) {
+	needs.WholeSuite(t)
 	for name, mistaken := range map[string]string{"a failed setup": "", "a finished setup": " --separate-disks"} {
 		t.Run(name, func(t *testing.T) {
 			s := newTwoServers(t)
@@ -134,6 +135,7 @@ func TestThePrintedCommandTakesDaemonsBackFromAnotherServer(t *testing.T) {
 }
 
 func TestARefusedDaemonOfAnotherMachineIsInvitedAgain(t *testing.T) {
+	needs.WholeSuite(t)
 	s := newTwoServers(t)
 	desk, nas, disk, docs := s.add(), s.add(), onAnotherDevice(t, s.server.dir), appliancetest.ShortDir(t)+"/docs"
 	setUp := func(at *process) string {

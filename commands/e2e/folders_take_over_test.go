@@ -17,6 +17,7 @@ import (
 
 // TestThePrintedCommandResumesASecondDestination loses the directory and the daemons' files, and keeps the server.
 func TestThePrintedCommandResumesASecondDestination(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	server := newProcess(t, buildBinary(t))
@@ -45,6 +46,7 @@ func TestThePrintedCommandResumesASecondDestination(t *testing.T) {
 
 // TestARefusedTakeOverChangesNothing has the server on a third machine, so that it can miss each end.
 func TestARefusedTakeOverChangesNothing(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	server := newProcess(t, buildBinary(t))

@@ -219,6 +219,7 @@ func TestRehearsalBesideProduction(t *testing.T) {
 
 // Production is down, so its port and socket are free, and every request to its peers is the clone's.
 func TestStagingCloneWithProductionsSettings(t *testing.T) {
+	needs.WholeSuite(t)
 	p := startProduction(t)
 	p.stop()
 	clone := newProcess(t, p.binary)

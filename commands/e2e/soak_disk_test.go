@@ -175,6 +175,7 @@ func TestAFullDiskIsLeftAgain(t *testing.T) {
 // TestSoakOnASmallDisk stores more than its file system holds; with SIGNALBOX_SOAK, at least three times as much and for that
 // long. All planes are served meanwhile, backups are made, and only history is deleted.
 func TestSoakOnASmallDisk(t *testing.T) {
+	needs.WholeSuite(t)
 	size, fills, length := int64(192<<20), int64(1), soakLength(t, 0)
 	if length > 0 {
 		size, fills = (256+16*int64(length.Minutes()))<<20, 3 // what is never deleted grows too

@@ -72,6 +72,7 @@ func TestTenThousandResources(t *testing.T) {
 }
 
 func TestTwoHundredThousandFiles(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	const dirsOf, perDir = 200, 1000
 	d := setup(t, nil)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 )
@@ -65,6 +66,7 @@ func corrupt(report *pb.CopyReport) (paths []string) {
 }
 
 func TestMovedFilesAreStillScrubbedByAge(t *testing.T) {
+	needs.WholeSuite(t)
 	for name, c := range map[string]struct {
 		do           func(r *rig)
 		folder, file string
@@ -165,6 +167,7 @@ func TestALookalikeOfADeletedFolderIsLeftAlone(t *testing.T) {
 }
 
 func TestACorruptFolderThatNoJobMadeIsFollowed(t *testing.T) {
+	needs.WholeSuite(t)
 	bubble(t, func(r *rig) {
 		r.album()
 		r.move("2024", "first")

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
@@ -128,6 +129,7 @@ func TestRefreshKilledAtEveryPoint(t *testing.T) {
 }
 
 func TestRefreshFailsAtEveryPoint(t *testing.T) {
+	needs.WholeSuite(t)
 	atEveryPoint(t, func(stop *stopper) *rig {
 		r, had := refreshing(t)
 		stop.once = true
@@ -145,6 +147,7 @@ func TestRefreshFailsAtEveryPoint(t *testing.T) {
 }
 
 func TestRefreshCancelledAtEveryPoint(t *testing.T) {
+	needs.WholeSuite(t)
 	atEveryPoint(t, func(stop *stopper) *rig {
 		r, had := refreshing(t)
 		if _, stopped := r.until(stop, []pb.JobStep{materialize, verifying}); !stopped {

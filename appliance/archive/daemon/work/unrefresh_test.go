@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/layout"
@@ -28,6 +29,7 @@ func undoing(t *testing.T) (r *rig, had map[string]line, trash string) {
 }
 
 func TestUndoOfARefreshKilledAtEveryPoint(t *testing.T) {
+	needs.WholeSuite(t)
 	atEveryPoint(t, func(stop *stopper) *rig {
 		r, had, trash := undoing(t)
 		r.survive(stop, materialize, verifying, commit)
@@ -44,6 +46,7 @@ func TestUndoOfARefreshKilledAtEveryPoint(t *testing.T) {
 }
 
 func TestUndoOfARefreshCancelledAtEveryPoint(t *testing.T) {
+	needs.WholeSuite(t)
 	atEveryPoint(t, func(stop *stopper) *rig {
 		r, had, _ := undoing(t)
 		refreshed := r.dst.portrait()
