@@ -93,6 +93,7 @@ func TestVectorsPassARunningServer(t *testing.T) {
 
 // The negative checks of agents C.9.
 func TestVectorsFailWhenChanged(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	for name, c := range map[string]struct{ nonce, frame string }{
 		"another session":    {"Zk3rT0Qw9yXbN7uLs2Vd4B", vectorV2},

@@ -35,6 +35,7 @@ type backupEnd struct {
 }
 
 func newBackupRig(t *testing.T) *backupRig {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := &backupRig{archiveRig: newArchiveRig(t)}

@@ -41,6 +41,7 @@ func (r *archiveRig) startBatch(operation, name string) string {
 }
 
 func TestBatchSaysThatAFullTrashStopsItsEvictions(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	const advice = "raise archive.max_active_jobs"
@@ -75,6 +76,7 @@ func TestBatchSaysThatAFullTrashStopsItsEvictions(t *testing.T) {
 }
 
 func TestStatusLeavesOutABatchWhoseWaitEndsSoon(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newSmallTrashRig(t)

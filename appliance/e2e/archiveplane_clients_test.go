@@ -20,6 +20,7 @@ import (
 
 // TestTorrentGoesThroughEveryPairOfBackends moves one torrent with a selection on a way that has each of the nine pairs once.
 func TestTorrentGoesThroughEveryPairOfBackends(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)

@@ -38,6 +38,7 @@ func onEachFormat(t *testing.T, test func(*drawerRig)) {
 }
 
 func newDrawerRig(t *testing.T, format beneathtest.Format) *drawerRig {
+	needs.WholeSuite(t)
 	disk := beneathtest.NewUSB(t, format)
 	r := &drawerRig{clientRig: newClientRig(t), disk: disk}
 	r.from, r.usb = r.holder("from", nil), r.holder("usb", nil)

@@ -65,6 +65,7 @@ func (r *safeRig) hasEpisodes(selected ...int) {
 }
 
 func TestMoreFilesAreSelected(t *testing.T) {
+	needs.WholeSuite(t)
 	for name, kind := range map[string]holding{"clients": inClients, "directory": toADirectory} {
 		t.Run(name, func(t *testing.T) { moreFilesAreSelected(t, func() *safeRig { return twoDisks(t, kind) }) })
 	}

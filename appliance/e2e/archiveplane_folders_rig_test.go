@@ -30,6 +30,7 @@ func newSharedFolderRig(t *testing.T) folderRig {
 }
 
 func startFolderRig(t *testing.T, shared bool, prepare ...func(*folderRig)) folderRig {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := folderRig{&safeRig{clientRig: newClientRig(t)}}
 	r.from = r.holder("from", nil)

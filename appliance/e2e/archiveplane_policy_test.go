@@ -138,6 +138,7 @@ func TestPolicyDoesNotBelieveAClient(t *testing.T) {
 }
 
 func TestPolicyTakes500Paths(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)

@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
 
 func TestPolicySaysThatAFullTrashStopsItsEvictions(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := &clientRig{archiveRig: newSmallTrashRig(t), routes: map[[2]*holder]string{}}
 	from, to := r.mocked("from", "qbittorrent 5.0.4"), r.mocked("to", "qbittorrent 5.0.4")

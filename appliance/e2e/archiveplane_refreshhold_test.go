@@ -18,6 +18,7 @@ import (
 type mirrorRig struct{ *safeRig }
 
 func newMirrorRig(t *testing.T, copies int) mirrorRig {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := mirrorRig{&safeRig{clientRig: newClientRig(t)}}
 	r.from, r.to = r.holder("from", nil), r.holder("to", nil)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
@@ -14,6 +15,7 @@ import (
 
 // One row for each role. Package rule has the table of which task has which.
 func TestARetriedFirstStepIsNotDone(t *testing.T) {
+	needs.WholeSuite(t)
 	const marked = `Traceback (most recent call last):\n  (later steps did not run)\n  File \"shop.py\", line 1, in reserve\nKeyError`
 	const broken, doubt = "1 retry did not continue a workflow", "1 retry may have left a workflow unfinished"
 	listedAs := map[string]string{broken: "workflow_not_continued", doubt: "workflow_may_be_unfinished"}

@@ -18,6 +18,7 @@ import (
 // Most repairs of a server come with a restart, so the new process never sees the trouble. Where it has evidence of the recovery,
 // the all-clear does not wait.
 func TestARepairWithARestartGetsItsAllClear(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	afterRestart := func(r *conditionRig) func() {

@@ -44,6 +44,7 @@ func TestEveryConditionHasACase(t *testing.T) {
 
 // The catch-all "all" is there from the start, and its receiver fails until the end. The catch-all "late" is made during the trouble.
 func TestEveryConditionNotifiesOnceAndEnds(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	for row, cause := range conditionCases() {

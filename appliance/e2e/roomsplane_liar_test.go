@@ -228,6 +228,7 @@ func number(v any) int64 {
 
 // The runner must find what a server does wrong, and name the rule: otherwise what it passes means nothing.
 func TestConformanceFindsViolations(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	s := appliancetest.Start(t, frozen())
 	payload := func(data fields) fields { return data["payload"].(fields) }

@@ -249,6 +249,7 @@ func TestReceiptsOfADeletedAgentAreRemoved(t *testing.T) {
 }
 
 func TestOrdinaryUseOfMCPCausesNoNotice(t *testing.T) {
+	needs.WholeSuite(t)
 	cases := map[string]func(*mentionRig){
 		"one mention and one post": func(r *mentionRig) {
 			r.receives("@bot one")

@@ -27,6 +27,7 @@ import (
 
 // Each attempt goes on from the files as they were in the middle of the one before, which is what kill -9 leaves.
 func TestReleasedServersSurviveAKillAtEveryCommit(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	files, _ := filepath.Glob(releasedDir + "/*/server.db.gz")
