@@ -1,7 +1,11 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"io/fs"
+	"os"
 	"strings"
 	"testing"
 
@@ -63,4 +67,40 @@ func TestADaemonOfAnotherVersionGetsNoJobUntilTheUpgrade(t *testing.T) {
 		upgrade()
 	}
 	r.await(r.startJob(r.preview(request)).ID, "completed")
+}
+
+func TestAJobOfAnOlderDaemonCanBeCancelled(t *testing.T) {
+	t.Parallel()
+	r := newArchiveRig(t)
+	r.start()
+	r.nas.Put("content", "films/a", noise(1, 1000))
+	staging := r.nas.hold("stage: before the manifest")
+	j := r.run("films", nil)
+	staging.await()
+	upgrade := r.vault.speaks(archive.Minor - 1)
+	staging.release()
+	r.await(j.ID, "waiting")
+	r.Do("POST", "/jobs/"+j.ID+"/cancel", nil, 200, nil)
+	upgrade()
+	r.await(j.ID, "cancelled")
+	r.clean()
+	if _, err := os.Lstat(r.vault.Path("content", "films")); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the target has a copy: %v", err)
+	}
+	if got, err := os.ReadFile(r.nas.Path("content", "films/a")); !bytes.Equal(got, noise(1, 1000)) {
+		t.Errorf("the source has changed: %v", err)
+	}
+}
+
+func TestABackupIsAtRiskUntilItsDaemonIsUpgraded(t *testing.T) {
+	r := newBackupRig(t)
+	docs := r.folder("desk", "/home/Documents")
+	docs.Put("content", "2025/letter", []byte("text"))
+	docs.Start()
+	r.add(docs, true)
+	r.are(verified)
+	upgrade := docs.speaks(archive.Minor - 1)
+	r.are("at_risk: " + archive.Mismatch(docs.Name, archive.Minor-1, archive.Minor))
+	upgrade()
+	r.are(verified)
 }
