@@ -182,6 +182,7 @@ func otherValue(b binding) string {
 	case "offsite.endpoint", "oidc.issuer":
 		return "https://s3.example.com"
 	case "offsite.encryption_key":
+		//lint:ignore SA1019 The setting takes this form of key.
 		key, _ := age.GenerateX25519Identity()
 		return key.String()
 	case "server.tls":

@@ -93,9 +93,6 @@ func (g *rig) pass(d time.Duration) {
 	}
 }
 
-//go:fix inline
-func ptr[T any](v T) *T { return new(v) }
-
 func request(agentNo int64, id string, scope Scope, rooms ...int64) Request {
 	return Request{AgentNo: agentNo, AgentID: uuid.UUID{0: byte(agentNo)}, AgentName: fmt.Sprintf("agent-%d", agentNo),
 		ConnectionID: id, Transport: WebSocket, Scope: scope, Filter: FilterAll, StartHead: true, Rooms: refIDs(rooms...),

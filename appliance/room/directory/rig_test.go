@@ -267,5 +267,4 @@ func (r *rig) audited(action string) (meta map[string]any) {
 	return meta
 }
 
-//go:fix inline
 func p[T any](v T) *T { return new(v) }

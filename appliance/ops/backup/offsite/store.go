@@ -57,6 +57,7 @@ var ErrDamaged = errors.New("is missing, damaged or forged")
 
 // NewKey makes an encryption key. It does not derive from the master secret, so that backups outlast a rotation.
 func NewKey() secret.Text {
+	//lint:ignore SA1019 This is the documented form of the key. The public half, which a quantum attack needs, is never shown or stored.
 	identity, _ := age.GenerateX25519Identity() // crypto/rand never fails
 	return secret.NewText(identity.String())
 }
