@@ -171,6 +171,9 @@ func (d *eventDecoder) decode(v rawjson.Value) (ev ingestEvent, ok bool) {
 		ev.Kind = kindUnknown
 	}
 	ev.known = ev.Kind != kindUnknown
+	if ev.isStopped(data) {
+		ev.Kind = kindRevoked
+	}
 	vanished := ev.isVanishedJob(data)
 	if vanished {
 		ev.Kind = kindUnknown

@@ -15,6 +15,16 @@ func (ev *ingestEvent) isVanishedJob(data rawjson.Value) bool {
 	return ev.Engine == engine.RQ && ev.Kind == kindFailed && ev.TaskID != "" && data.Get("exception").StrEqual("")
 }
 
+// stopMarks are the whole exception that an agent reports for a task that somebody has stopped with its engine's own means: RQ's
+// stop command, and dramatiq-abort. The engines write these texts themselves, and the agents send no other sign.
+var stopMarks = map[string]string{engine.RQ: "Job stopped by user, work-horse terminated.", engine.Dramatiq: "Abort: "}
+
+// isStopped recognises a failure that is a cancel.
+func (ev *ingestEvent) isStopped(data rawjson.Value) bool {
+	mark, ok := stopMarks[ev.Engine]
+	return ok && ev.Kind == kindFailed && data.Get("exception").StrEqual(mark)
+}
+
 // undelayQueue names the queue of a Dramatiq message that waits for its time, which Dramatiq keeps under a second name.
 func (ev *ingestEvent) undelayQueue() {
 	if ev.Engine == engine.Dramatiq {

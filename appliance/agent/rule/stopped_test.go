@@ -1,0 +1,24 @@
+package rule
+
+import (
+	"testing"
+	"time"
+)
+
+func TestWorkThatWasStoppedOnPurposeIsNoFailure(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule()
+	for id, exception := range map[string]string{"rq:stopped": "Job stopped by user, work-horse terminated.", "dramatiq:aborted": "Abort: ",
+		"rq:quoted": "ValueError: Job stopped by user, work-horse terminated.", "dramatiq:own": "Abort: out of stock"} {
+		r.report(r.failure(id, "mail.send", "mail", exception, "")...)
+	}
+	r.pass(time.Minute)
+	if got := *r.claim(1)[0].TargetID; got != "rq:quoted" {
+		t.Errorf("the rule retried %s", got)
+	}
+	revoked := r.count(`SELECT count(*) FROM tasks WHERE state = 'revoked' AND task_id IN ('stopped', 'aborted')`)
+	if failures := r.count(`SELECT count(*) FROM failures`); revoked != 2 || failures != 2 {
+		t.Errorf("%d tasks are revoked and %d have failed, want 2 and 2", revoked, failures)
+	}
+}
