@@ -32,7 +32,7 @@ func (f *bulkFilter) add(cmd *cobra.Command) {
 	fs.StringVar(&f.queue, "queue", "", "only tasks of this queue")
 	fs.StringVar(&f.name, "name", "", "only tasks of this name")
 	fs.StringVar(&f.worker, "worker", "", "only tasks that ran on this worker")
-	fs.StringVar(&f.search, "search", "", "only tasks whose id or name contains this")
+	fs.StringVar(&f.search, "search", "", "only tasks whose name or id contains this, or whose UUID begins with it")
 	fs.StringVar(&f.words, "words", "", wordsUsage)
 	fs.StringVar(&f.containing, "containing", "", "only tasks whose arguments or result contain this")
 	fs.StringVar(&f.priority, "priority", "", "only tasks of this priority: critical, high, normal, low")

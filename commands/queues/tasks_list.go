@@ -31,7 +31,7 @@ func (f *taskFilters) add(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.text.Name, "name", "", "only this task name")
 	fs.StringVar(&f.text.Words, "words", "", wordsUsage)
-	fs.StringVar(&f.text.Search, "search", "", "only tasks whose id or name contains this")
+	fs.StringVar(&f.text.Search, "search", "", "only tasks whose name or id contains this, or whose UUID begins with it")
 	fs.StringVar(&f.text.Containing, "containing", "", "only tasks whose arguments or result contain this; slower than --words")
 	fs.StringVar(&f.text.Queue, "queue", "", "only this queue")
 	fs.StringVar(&f.text.Worker, "worker", "", "only this worker")

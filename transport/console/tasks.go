@@ -234,7 +234,7 @@ func (v *visit) taskFilters() (filters, error) {
 	}
 	fields := []field{
 		{Name: "words", Kind: "search"},
-		{Name: "search", Label: "Name or ID", Kind: "search", Placeholder: "Any part"},
+		{Name: "search", Label: "Name or ID", Kind: "search"},
 		{Name: "containing", Label: "Args or result", Kind: "search", Placeholder: "Any part"},
 		oneOf("state", "State", task.Failure, task.Lost, task.WorkerDied, task.WorkerWentAway, task.Success, task.Started, task.Received,
 			task.Retry, task.Revoked, task.Pending, task.Unknown, task.MayNotHaveRun),

@@ -51,7 +51,7 @@ type Filter struct {
 	State      string    // or Lost
 	Priority   string
 	Name       string
-	Search     string // part of the name or of the task id, ASCII letters without regard to case
+	Search     string // see matchNameOrID; ASCII letters without regard to case
 	Containing string // the same for arguments and result, as JSON text
 	Queue      string
 	Worker     string

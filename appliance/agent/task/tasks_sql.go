@@ -163,13 +163,7 @@ AND f.event_no = e.event_no AND f.failure_group_no = `+sqlGroupNo+` WHERE e.task
 	q.Equal("t.queue", f.Queue)
 	q.Equal("t.worker_name", f.Worker)
 	if f.Search != "" {
-		like := "%" + likeEscaper.Replace(f.Search) + "%"
-		const part = `t.name LIKE ? ESCAPE '\' OR t.task_id LIKE ? ESCAPE '\'`
-		if strings.Contains(f.Search, ":") { // joining the two costs a fifth of a search
-			q.And(`(`+part+` OR t.engine || ':' || t.task_id = ?)`, like, like, f.Search)
-		} else {
-			q.And(`(`+part+`)`, like, like)
-		}
+		matchNameOrID(q, f.Search)
 	}
 	if f.Containing != "" {
 		var conds []string
