@@ -84,7 +84,7 @@ func (s *Service) show(tx store.Reader, r Rule) (out Shown, err error) {
 	if out.MadeByName, err = access.NameOf(tx, r.MadeBy); err != nil {
 		return out, err
 	}
-	if out.Acted, _, err = actedSince(tx, r.No, tx.Now().Add(-time.Hour)); err != nil {
+	if out.Acted, err = actedSince(tx, r.No, tx.Now().Add(-time.Hour)); err != nil {
 		return out, err
 	}
 	if out.LastRunAt, err = lastRunAt(tx, r.No); err != nil {

@@ -144,7 +144,7 @@ func TestFloodOfSkippedRunsSpendsTheBudget(t *testing.T) {
 	r.exec(`WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < ?4)
 		INSERT INTO automation_runs (id, project_no, rule_no, rule_name, action, engine, subject, target, depth, step, repeats, reason, state,
 		outcome, created_at, ended_at) SELECT randomblob(16), ?1, ?2, 'r', 'retry', 'rq', '', i, 0, 0, 0, '', 'skipped', '', ?3, ?3 FROM n`,
-		r.project.No, made.No, start, freeSkips)
+		r.project.No, made.No, start, freeSkips+maxQueuedRetries)
 	r.fail("t0", "t1", "t2")
 	r.pass(time.Minute)
 	r.claim(1)

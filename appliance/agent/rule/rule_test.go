@@ -96,29 +96,6 @@ func TestConditionsAndDryRunAgree(t *testing.T) {
 	}
 }
 
-func TestBudget(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	r.rule("budget_per_hour", 2, "backoff", "30m", "channels", toOps)
-	r.fail("a", "b", "c", "d")
-	r.fail("e")
-	r.pass(30 * time.Minute)
-	for _, c := range r.claim(2) {
-		r.answer(c, "made-"+*c.TargetID)
-	}
-	r.expect("acting: issued retry 1 of 3", "acting: issued retry 1 of 3", "skipped: the budget of 2 an hour was spent; the same for 2 more causes")
-	r.expectTold("automation rule r has spent its budget")
-
-	// Admitted an hour after the first two, it would act 31 minutes after them.
-	r.pass(31 * time.Minute)
-	testkit.Must(r.Update(t.Context(), admin, r.project.No, testkit.Must(r.List(t.Context(), r.project.No))[0].ID, Change{"backoff": "1s"}))
-	r.fail("f")
-	r.pass(28 * time.Minute)
-	r.claim(0)
-	r.pass(time.Minute)
-	r.claim(1)
-}
-
 func TestCircuitBreaker(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

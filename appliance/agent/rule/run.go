@@ -175,7 +175,7 @@ func (t turn) take() error {
 	})
 }
 
-// act calls do once the maker's rights and the budget allow it. Runs were admitted within the budget, but their waits differ.
+// act calls do once the maker's rights and the budget allow it.
 func (t turn) act(do func(who access.Principal) error) error {
 	who, err := maker(t.tx, t.rule)
 	if refused(err) {
@@ -187,12 +187,12 @@ func (t turn) act(do func(who access.Principal) error) error {
 	if err != nil {
 		return err
 	}
-	n, first, err := actedSince(t.tx, t.rule.No, t.tx.Now().Add(-time.Hour))
+	freeAt, err := budgetFreeAt(t.tx, t.rule)
 	if err != nil {
 		return err
 	}
-	if n >= t.rule.BudgetPerHour {
-		return t.wait(first.Add(time.Hour), fmt.Sprintf("waiting for the budget of %d an hour", t.rule.BudgetPerHour))
+	if now := t.tx.Now(); freeAt.After(now) { // every waiting run looks when there is room for one, so not more than once a minute
+		return t.wait(later(freeAt, now.Add(time.Minute)), fmt.Sprintf("waiting for the budget of %d an hour", t.rule.BudgetPerHour))
 	}
 	return do(who)
 }
@@ -356,6 +356,11 @@ func (t turn) issue(action string, payload []byte, onlyWitness bool, since time.
 // since is from when the run could have acted.
 func (t turn) withAgent(action string, onlyWitness bool, since time.Time, do func(access.Principal, uuid.UUID) error) error {
 	return t.act(func(who access.Principal) error {
+		freeAt, err := budgetFreeAt(t.tx, t.rule)
+		if err != nil {
+			return err
+		}
+		since := later(since, freeAt)
 		agents, err := t.o.Commands.AbleIn(t.tx, t.run.ProjectNo, action, t.run.Engine)
 		if err != nil {
 			return err

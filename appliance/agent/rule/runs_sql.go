@@ -19,7 +19,7 @@ FROM automation_runs u`
 	sqlOpenRuns = sqlRuns + ` INDEXED BY automation_runs_due WHERE u.due_at IS NOT NULL AND u.rule_no = ?`
 	sqlBeyond   = sqlRuns + ` WHERE u.rule_no = ? AND u.created_at > ? AND u.repeats > 0 LIMIT 1`
 	sqlAdmitted = `SELECT count(*), count(*) FILTER (WHERE state = 'skipped') FROM automation_runs WHERE rule_no = ? AND created_at > ?`
-	sqlActed    = `SELECT count(*), min(acted_at) FROM automation_runs WHERE rule_no = ? AND acted_at > ?`
+	sqlActed    = `SELECT count(*) FROM automation_runs WHERE rule_no = ? AND acted_at > ?`
 )
 
 func scanRun(row *store.Row) (u Run, err error) {
@@ -95,9 +95,24 @@ func admittedSince(tx store.Reader, ruleNo int64, since time.Time) (n int, err e
 	return n - min(skipped, freeSkips), err
 }
 
-func actedSince(tx store.Reader, ruleNo int64, since time.Time) (n int, first time.Time, err error) {
-	err = tx.QueryRow(sqlActed, ruleNo, since).Scan(&n, &first)
-	return n, first, err
+// waitingBefore counts the runs from before the time that have yet to act.
+func waitingBefore(tx store.Reader, ruleNo int64, before time.Time) (n int, err error) {
+	err = tx.QueryRow(`SELECT count(*) FROM automation_runs INDEXED BY automation_runs_due
+WHERE due_at IS NOT NULL AND rule_no = ? AND state = 'waiting' AND created_at <= ?`, ruleNo, before).Scan(&n)
+	return n, err
+}
+
+func actedSince(tx store.Reader, ruleNo int64, since time.Time) (n int, err error) {
+	err = tx.QueryRow(sqlActed, ruleNo, since).Scan(&n)
+	return n, err
+}
+
+// budgetFreeAt is since or from when the rule's budget has room for an action.
+func budgetFreeAt(tx store.Reader, r *Rule) (time.Time, error) {
+	var actedAt time.Time
+	err := tx.QueryRow(`SELECT acted_at FROM automation_runs WHERE rule_no = ? AND acted_at IS NOT NULL ORDER BY acted_at DESC LIMIT 1 OFFSET ?`,
+		r.No, r.BudgetPerHour-1).Scan(&actedAt)
+	return actedAt.Add(time.Hour), store.NoRowIsZero(err)
 }
 
 // insertRun adds nothing for a failure that has a retry run.

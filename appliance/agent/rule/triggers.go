@@ -255,7 +255,10 @@ func (x *firing) see(engine, subject string, note func(*watch) bool) (fires bool
 	return fires, putWatch(x.tx, x.rule.No, engine, subject, w)
 }
 
-// fire stores a run, unless the budget is spent or the failure has one.
+// maxQueuedRetries is how many retries may wait beyond a rule's budget. Other actions do not wait, since they answer a state that passes.
+const maxQueuedRetries = 1000
+
+// fire stores a run, unless the budget has no room for it or the failure has one.
 func (x *firing) fire(run Run) (err error) {
 	if x.spent == nil {
 		if err := x.followClock(x.tx); err != nil {
@@ -264,6 +267,13 @@ func (x *firing) fire(run Run) (err error) {
 		n, err := admittedSince(x.tx, x.rule.No, x.tx.Now().Add(-time.Hour))
 		if err != nil {
 			return err
+		}
+		if x.rule.Action == Retry {
+			older, err := waitingBefore(x.tx, x.rule.No, x.tx.Now().Add(-time.Hour))
+			if err != nil {
+				return err
+			}
+			n += older - maxQueuedRetries
 		}
 		x.spent = &n
 	}
@@ -308,6 +318,9 @@ func (x *firing) close() error {
 	}
 	run.repeats += x.beyond
 	run.Outcome = fmt.Sprintf("the budget of %d an hour was spent", x.rule.BudgetPerHour)
+	if x.rule.Action == Retry {
+		run.Outcome += ", and too many retries were waiting for it"
+	}
 	if run.repeats > 1 {
 		run.Outcome += "; the same for " + human.Plural(run.repeats-1, "more cause", "more causes")
 	}
