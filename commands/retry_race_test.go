@@ -3,7 +3,6 @@ package commands
 import (
 	"bytes"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,7 +11,7 @@ import (
 	"signalbox/commands/cli"
 )
 
-func TestOnlyOneOfSimultaneousRetriesIsSentWithoutAWarning(t *testing.T) {
+func TestOnlyOneOfSimultaneousRetriesIsSent(t *testing.T) {
 	t.Parallel()
 	s := appliancetest.Start(t)
 	m := s.Mint("web")
@@ -23,21 +22,20 @@ func TestOnlyOneOfSimultaneousRetriesIsSentWithoutAWarning(t *testing.T) {
 	s.CeleryWorker(m, "w@vm")
 
 	for i := range 5 {
-		var unwarned atomic.Int32
+		var sent atomic.Int32
 		var users sync.WaitGroup
 		for range 4 {
 			users.Go(func() {
 				var out, talk bytes.Buffer
 				stdio := cli.Stdio{Out: &out, Err: &talk, Env: []string{"SIGNALBOX_DATA_DIR=" + s.Config.DataDir}}
-				Execute(t.Context(), []string{"tasks", "retry", fmt.Sprint("celery:r", i)}, stdio, cli.Assets{})
-				if !strings.Contains(talk.String(), "warning") && !strings.Contains(out.String(), "skipped") {
-					unwarned.Add(1)
+				if Execute(t.Context(), []string{"tasks", "retry", fmt.Sprint("celery:r", i)}, stdio, cli.Assets{}) != cli.ExitConflict {
+					sent.Add(1)
 				}
 			})
 		}
 		users.Wait()
-		if n := unwarned.Load(); n != 1 {
-			t.Errorf("%d retries of task %d were sent without a warning", n, i)
+		if n := sent.Load(); n != 1 {
+			t.Errorf("%d retries of task %d were sent", n, i)
 		}
 	}
 }

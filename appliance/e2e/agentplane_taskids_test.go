@@ -45,7 +45,11 @@ func TestEveryRouteTakesEveryFormOfATaskID(t *testing.T) {
 			}
 			for _, engine := range []any{nil, "celery"} {
 				for _, route := range []string{"retry-task", "cancel-task"} {
-					expect("POST", base+"/commands/"+route, fields{"agent_id": one.ID, "engine": engine, "task_id": form}, `"target_id":"celery:`+id+`"`)
+					body := fields{"agent_id": one.ID, "engine": engine, "task_id": form}
+					if route == "retry-task" {
+						body["again"] = true
+					}
+					expect("POST", base+"/commands/"+route, body, `"target_id":"celery:`+id+`"`)
 					if c := command(t, ws); !strings.Contains(string(c.Parameters), named) {
 						t.Errorf("%s of %s sent %s", route, form, c.Parameters)
 					}

@@ -45,7 +45,8 @@ func reportFailure(t *testing.T, s *appliancetest.Server, ws *agentclient.WS, en
 
 func retryWith(t *testing.T, s *appliancetest.Server, m *appliancetest.Minted, want int, id, members string) string {
 	t.Helper()
-	return askProject(t, s, want, "POST", "/commands/retry-task", fmt.Sprintf(`{"agent_id":%q,"engine":"celery","task_id":%q,%s}`, m.ID, id, members))
+	body := fmt.Sprintf(`{"agent_id":%q,"engine":"celery","task_id":%q,"again":true,%s}`, m.ID, id, members)
+	return askProject(t, s, want, "POST", "/commands/retry-task", body)
 }
 
 func overrides(args, kwargs string) string {

@@ -98,7 +98,7 @@ func (r *rig) retriesWithRecordedArguments() {
 		})
 	}
 	awaitSuccesses(1)
-	r.says(cli.ExitFailed, "ignore_result", "tasks retry celery:%s --wait", queued.TaskID)
-	r.says(cli.ExitOK, `"override_args":[2,3]`, "tasks retry celery:%s --wait --recorded-arguments", queued.TaskID)
+	r.says(cli.ExitFailed, "ignore_result", "tasks retry celery:%s --again --wait", queued.TaskID)
+	r.says(cli.ExitOK, `"override_args":[2,3]`, "tasks retry celery:%s --again --wait --recorded-arguments", queued.TaskID)
 	awaitSuccesses(2)
 }

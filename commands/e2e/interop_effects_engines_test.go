@@ -84,7 +84,7 @@ func TestInteropEffectsOnRQ(t *testing.T) {
 	bad := r.submitWork("rq", "bad", queue)
 	// The server may not have heard of the job's latest failure yet, and would skip it as retried.
 	const bulk = "commands issue bulk-retry --skip-retried=false --yes"
-	for i, line := range []string{"tasks retry %s --delay 0s", "dead-letters requeue %s", bulk + " --task-id %s"} {
+	for i, line := range []string{"tasks retry %s --again --delay 0s", "dead-letters requeue %s --again", bulk + " --task-id %s"} {
 		r.awaitOutput(strings.TrimPrefix(bad, "rq:"), "commands issue dlq-list --engine rq --wait")
 		r.says(cli.ExitOK, "completed", line+" --wait", bad)
 		r.awaitRuns("bad", i+2)

@@ -44,7 +44,7 @@ func TestInteropARetryKeepsWhatTheSenderAskedFor(t *testing.T) {
 	r.mentions("This task would run after the `expires` time", "tasks retry "+offer.ID)
 
 	r.awaitOutput("hidden", "tasks show "+login.ID)
-	r.says(cli.ExitOK, "completed", "tasks retry %s --wait", login.ID)
+	r.says(cli.ExitOK, "completed", "tasks retry %s --again --wait", login.ID)
 	r.awaitOutput(`"total":2`, "tasks count --name app.add --state success")
 	r.worker.stop()
 	r.server.stop()

@@ -291,7 +291,7 @@ func (r *rig) checkRetry() {
 	if ran := r.executions(result.NewTaskID); len(ran) != 1 || len(ran[0].Args) != 1 || ran[0].Args[0] != 41.0 {
 		r.t.Errorf("the retried task ran as %+v", ran)
 	}
-	refused := r.issue(cli.ExitFailed, "retry-task", "--task-id", failed.ID)
+	refused := r.issue(cli.ExitFailed, "retry-task", "--task-id", failed.ID, "--again")
 	if refused.Command.Status != "failed" || !strings.Contains(text(refused.Command.Error), "override_args") {
 		r.t.Errorf("a retry without arguments ended as %s: %s", refused.Command.Status, text(refused.Command.Error))
 	}

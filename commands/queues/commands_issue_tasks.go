@@ -55,6 +55,11 @@ type retryFlags struct {
 	args, kwargs cli.JSONFlag
 	delay        time.Duration
 	recorded     bool
+	again        bool
+}
+
+func addAgainFlag(cmd *cobra.Command, again *bool) {
+	cmd.Flags().BoolVar(again, "again", false, "run the task even if its work is done or under way, or may be")
 }
 
 func (f *retryFlags) add(cmd *cobra.Command) {
@@ -64,13 +69,14 @@ func (f *retryFlags) add(cmd *cobra.Command) {
 	cli.DurationVar(cmd.Flags(), &f.delay, "delay", 0, "run it this much later, whole seconds up to 24h")
 	cmd.Flags().BoolVar(&f.recorded, "recorded-arguments", false,
 		"if Celery has not kept the task's arguments, use the recorded ones unless they are masked or truncated")
+	addAgainFlag(cmd, &f.again)
 	cmd.MarkFlagsRequiredTogether("args", "kwargs")
 	cmd.MarkFlagsMutuallyExclusive("args", "recorded-arguments")
 }
 
 func (f *retryFlags) fill(cmd *cobra.Command, body *shape.RetryTask) error {
 	body.OverrideArgs, body.OverrideKwargs = f.args.Raw, f.kwargs.Raw
-	body.RecordedArguments = f.recorded
+	body.RecordedArguments, body.Again = f.recorded, f.again
 	if cmd.Flags().Changed("delay") {
 		if f.delay < 0 || f.delay > 24*time.Hour || f.delay%time.Second != 0 {
 			return cli.Usagef("--delay: must be whole seconds between 0s and 24h, got %s", human.Duration(f.delay))
@@ -115,13 +121,17 @@ func cancelTaskVerb() issueVerb {
 
 func requeueDeadLetterVerb() issueVerb {
 	var ref TaskRef
+	var again bool
 	return issueVerb{
 		use: "requeue-dead-letter", short: "Put a dead-lettered task back on its queue",
 		example: "  signalbox commands issue requeue-dead-letter --agent web-1 --engine rq --task-id 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait",
-		flags:   ref.add,
-		expand:  ref.expand,
+		flags: func(cmd *cobra.Command) {
+			ref.add(cmd)
+			addAgainFlag(cmd, &again)
+		},
+		expand: ref.expand,
 		request: func(*cobra.Command) (issueRequest, error) {
-			return issueRequest{route: "requeue-dead-letter", body: ref.body(), task: &ref}, nil
+			return issueRequest{route: "requeue-dead-letter", body: &shape.RequeueTask{TaskCommand: *ref.body(), Again: again}, task: &ref}, nil
 		},
 	}
 }

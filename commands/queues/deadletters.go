@@ -108,5 +108,6 @@ func newDeadLettersRequeueCommand(opts *cli.Options) *cobra.Command {
 		},
 	}
 	b.add(cmd, opts)
+	addAgainFlag(cmd, &b.again)
 	return cmd
 }

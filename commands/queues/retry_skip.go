@@ -48,7 +48,7 @@ func skippedLines(skipped []shape.SkippedTasks) (lines []string) {
 		}
 	}
 	if inDoubt {
-		lines = append(lines, "check those in your application's records, and retry the ones that did not run with `signalbox tasks retry TASK`",
+		lines = append(lines, "check those in your application's records, and retry the ones that did not run with `signalbox tasks retry TASK --again`",
 			"only if none of them ran, add --skip-unconfirmed=false")
 	}
 	if redelivered {

@@ -43,24 +43,18 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 		if ends.Missing || ends.Started+ends.NotStarted > 1 { // one unknown task has its own warning
 			opts.Out.Say("warning: %s", ends.Warning())
 		}
-		if len(tasks) > 1 && b.retry.OverrideArgs == nil {
+		isList := len(tasks) > 1 && b.retry.OverrideArgs == nil
+		if isList && !b.retry.Again {
 			b.retry.SkipRetried, b.retry.SkipUnconfirmed = skip.Retried, skip.Unconfirmed
+		}
+		if !skip.Retried || !skip.Unconfirmed { // either asks for one kind of repeat, and the other kind is still skipped
+			b.retry.Again, b.retry.SkipRetried, b.retry.SkipUnconfirmed = true, skip.Retried, skip.Unconfirmed
 		}
 		refs := make([]TaskRef, len(tasks))
 		for i, t := range tasks {
 			refs[i] = TaskRef{t.Engine, t.TaskID}
 		}
-		canAsk := opts.Stdio.InIsTerminal || confirm.Yes
-		if len(tasks) == 1 && !canAsk && b.retry.OverrideArgs == nil && b.idempotencyKey == "" && skip.Retried && isRepaired(ctx, s, tasks[0]) {
-			b.retry.SkipRetried = true
-			opts.Out.Say("%s has a retry that is in progress or has succeeded; to run it once more, add --yes", cli.OneLine(refs[0].String()))
-		}
-		warned := warnBeforeRetry(ctx, s, opts, b.retry, refs...)
-		// A colleague may retry it at this very moment, so the server checks again. A key's replay must have the first request's options.
-		if len(tasks) == 1 && warned.untouched == 1 && b.retry.OverrideArgs == nil && b.idempotencyKey == "" {
-			b.retry.SkipRetried, b.retry.SkipUnconfirmed = skip.Retried, skip.Unconfirmed
-		}
-		question := warned.question()
+		question := warnBeforeRetry(ctx, s, opts, b.retry, refs...).question()
 		if question == "" || !opts.Stdio.InIsTerminal {
 			return nil
 		}
@@ -70,10 +64,9 @@ func newTasksRetryCommand(opts *cli.Options) *cobra.Command {
 		Use:   "retry TASK...",
 		Short: "Run tasks again",
 		Long: "Run tasks again. To choose them by a filter, see bulk-retries. A Celery retry runs the task alone, without the rest\n" +
-			"of its chain or chord. A known step gets a warning, and on a terminal you are asked. So does a task that has no known end,\n" +
-			"has succeeded, was cancelled, or was or may have been retried; of several tasks without --args, those are skipped\n" +
-			"by default, unless they are lost or unknown. Without a terminal or --yes, so is a single task whose retry is in progress\n" +
-			"or has succeeded." + taskBatchLong,
+			"of its chain or chord. A known step gets a warning, and on a terminal you are asked. So does a task that has no known end\n" +
+			"or was cancelled. A task whose work is done or under way, or may be, is refused without --again. Of several tasks\n" +
+			"without --args, those are skipped, like cancelled and already retried ones." + taskBatchLong,
 		Example: `  signalbox tasks retry celery:3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --wait
   signalbox tasks retry 3f1c2d4e-0b0e-4b7e-9c58-5a1d0d1b7f10 --args '[1]' --kwargs '{}' --deadline 10m --json`,
 		Args: cobra.MinimumNArgs(1),
@@ -99,38 +92,12 @@ func fetchRelated(ctx context.Context, s *cli.Scope, task TaskRef) (related shap
 	return related
 }
 
-// isRepaired reports whether another retry would repeat the work of one. A script may still retry until it works, or run a successful
-// task again and again.
-func isRepaired(ctx context.Context, s *cli.Scope, t taskOutcome) bool {
-	related := fetchRelated(ctx, s, TaskRef{t.Engine, t.TaskID})
-	hasFailed := slices.ContainsFunc(related.Attempts, func(a shape.TaskAttempt) bool { return a.State == task.Failure })
-	if t.end.Succeeded && !hasFailed {
-		return false
-	}
-	state, outcome := task.RetryState(related.RetryState), task.Outcome(related.RetryOutcome)
-	switch {
-	case state == task.Retried:
-		return outcome == task.OutcomeSucceeded || outcome == task.OutcomeRunning
-	case state == task.TaskSucceeded, state == task.TaskUnfinished && !t.end.Missing: // some engines retry under the same id
-		return len(related.Retries) > 0
-	}
-	return state == task.RetryInProgress
-}
-
 // warnedTasks counts the tasks that got a warning before their retry.
-type warnedTasks struct {
-	retried, others, doubtful, steps int
-
-	untouched int // those that are known to need no warning about an earlier retry
-}
+type warnedTasks struct{ doubtful, steps int }
 
 // question is what a terminal asks about them; "" is nothing.
 func (w warnedTasks) question() string {
 	switch {
-	case w.others > 0:
-		return fmt.Sprintf("Run %s once more?", human.Count(w.retried+w.others, "task"))
-	case w.retried > 0:
-		return fmt.Sprintf("Run %s once more?", human.Count(w.retried, "retried task"))
 	case w.doubtful > 0:
 		return fmt.Sprintf("Retry %s anyway?", human.Count(w.doubtful, "task"))
 	case w.steps > 0:
@@ -139,20 +106,15 @@ func (w warnedTasks) question() string {
 	return ""
 }
 
-// warnBeforeRetry says what a retry of the tasks would run twice or leave undone, and counts those that got a warning.
+// warnBeforeRetry names the risks of a retry that the server does not refuse, and counts those that got a warning.
 func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *shape.RetryTask, refs ...TaskRef) (warned warnedTasks) {
 	caveat := ""
 	for _, ref := range refs {
 		related := fetchRelated(ctx, s, ref)
-		switch {
-		case !retry.SkipRetried && warnIfRetried(o, ref, related):
-			warned.retried++
-		case warnUnlessSkipped(o, ref, retry, task.RetryState(related.RetryState)):
-			warned.others++
-		case task.RetryState(related.RetryState) == task.NotRetried:
-			warned.untouched++
-		}
 		warnings := task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk && retry.OverrideArgs == nil, related.OtherQueue)
+		if state := task.RetryState(related.RetryState); state.NeverSkipped() || state == task.TaskCancelled && !retry.SkipRetried {
+			warnings = slices.Insert(warnings, 0, state.Warning())
+		}
 		for _, warning := range warnings {
 			o.Out.Say("warning: %s: %s", cli.OneLine(ref.String()), cli.OneLine(warning))
 		}
@@ -172,42 +134,6 @@ func warnBeforeRetry(ctx context.Context, s *cli.Scope, o *cli.Options, retry *s
 		o.Out.Say("note: %s", caveat)
 	}
 	return warned
-}
-
-// warnIfRetried reports a retry of the task that is under way or has made a new task. One that kept the id says nothing about the
-// failure that the task has now.
-func warnIfRetried(o *cli.Options, ref TaskRef, related shape.TaskRelated) bool {
-	if task.RetryState(related.RetryState) == task.TaskRanAgain { // its retries were of another run
-		return false
-	}
-	for _, r := range related.Retries {
-		if made := cli.Text(r.NewTaskID); made != "" && made != ref.TaskID {
-			o.Out.Say("warning: %s was retried already, as %s; this runs it once more", cli.OneLine(ref.String()), cli.OneLine(made))
-			return true
-		}
-		if !command.Status(r.Status).Terminal() {
-			o.Out.Say("warning: a retry of %s is in progress; with this one it runs twice", cli.OneLine(ref.String()))
-			return true
-		}
-	}
-	if task.RetryState(related.RetryState) == task.Retried {
-		o.Out.Say("warning: %s was retried already; this runs it once more", cli.OneLine(ref.String()))
-		return true
-	}
-	return false
-}
-
-// warnUnlessSkipped reports any other reason why the task may run twice.
-func warnUnlessSkipped(o *cli.Options, ref TaskRef, retry *shape.RetryTask, state task.RetryState) bool {
-	skipped := retry.SkipRetried
-	if state.InDoubt() {
-		skipped = retry.SkipUnconfirmed
-	}
-	if skipped && !state.NeverSkipped() || state.Warning() == "" {
-		return false
-	}
-	o.Out.Say("warning: %s: %s", cli.OneLine(ref.String()), state.Warning())
-	return true
 }
 
 func newTasksCancelCommand(opts *cli.Options) *cobra.Command {
@@ -240,6 +166,7 @@ type taskBatch struct {
 	things, done string           // as in "2 of 3 tasks were not retried"
 	engine       string           // of bare ids
 	retry        *shape.RetryTask // the options of retry_task; nil for other actions
+	again        bool             // of requeue_dead_letter
 	// check, if set, may stop the batch once its tasks are known.
 	check func(context.Context, *cli.Scope, []taskOutcome) error
 }
@@ -284,6 +211,8 @@ func (b *taskBatch) run(cmd *cobra.Command, o *cli.Options, args []string) error
 		req := issueRequest{route: spec.Route, body: task}
 		if b.retry != nil {
 			b.retry.TaskCommand, req.body = *task, b.retry
+		} else if b.again {
+			req.body = &shape.RequeueTask{TaskCommand: *task, Again: true}
 		}
 		c, away, err := postCommand(ctx, s, t.agentID, req, b.issueFlags)
 		switch {

@@ -65,7 +65,7 @@ type wsConn struct {
 	deferred deferredFrames
 	space    chan struct{}              // receives when the worker has taken frames
 	idle     chan struct{}              // closed when the worker ends; non-nil while it works
-	unacked  map[string]command.Claimed // redeliverable commands handed over and not acked, by frame id
+	unacked  map[string]command.Claimed // commands that are safe to repeat, handed over and not acked, by frame id
 }
 
 func newWSConn(w *WebSocket, s *session.Session, id agent.Identity, h *agentwire.Hello, sessionID uuid.UUID) *wsConn {
@@ -312,10 +312,10 @@ func (c *wsConn) over(cmd command.Claimed) bool {
 	return cmd.Command.TimeoutAt.Before(c.ws.clock.Now())
 }
 
-// sendCommand sends a claimed command and remembers it until it is acknowledged if it may be handed over again.
+// sendCommand sends a claimed command and remembers it until it is acknowledged if another session may get it.
 func (c *wsConn) sendCommand(cmd command.Claimed, payload []byte) error {
 	id := cmd.Command.ID.String()
-	if command.Redeliverable(cmd.Command.Action) {
+	if command.SafeToRepeat(cmd.Command.Action) {
 		c.mu.Lock()
 		if c.unacked == nil {
 			c.unacked = map[string]command.Claimed{}
@@ -336,7 +336,7 @@ func (c *wsConn) sendCommand(cmd command.Claimed, payload []byte) error {
 }
 
 // OnClose waits for what was received to be stored, leaves the slot, and gives back the commands that the peer never
-// acknowledged, that may be handed over again and whose time is not over.
+// acknowledged, that are safe to repeat and whose time is not over.
 func (c *wsConn) OnClose(ctx context.Context, closed session.Closed) {
 	if closed.Reason == session.Oversize {
 		c.refused(frameTooLarge(c.ws.opts.MaxFrame))

@@ -23,7 +23,7 @@ func issueRoutes() []route {
 			about: "Issue a command with any action. The action's role applies, and bulk actions count towards the bulk rate limit."},
 		issueRoute[shape.RetryTask]("retry-task", "retryTask", "Retry a task."),
 		issueRoute[shape.TaskCommand]("cancel-task", "cancelTask", "Cancel a task."),
-		issueRoute[shape.TaskCommand]("requeue-dead-letter", "requeueDeadLetter", "Requeue a dead letter."),
+		issueRoute[shape.RequeueTask]("requeue-dead-letter", "requeueDeadLetter", "Requeue a dead letter."),
 		issueRoute[shape.BulkRetryCommand]("bulk-retry", "issueBulkRetry", "Retry matching tasks with a single command. "+
 			"A filter with `task_ids` gets 410: use `bulk-retry-requests` instead.", 400, 410),
 		issueRoute[shape.PurgeQueue]("purge-queue", "purgeQueue", "Delete every message in a queue."),

@@ -68,7 +68,7 @@ func proposedRequest(p *proposal.Proposal, key string) (path string, body any) {
 	switch p.Action {
 	case proposal.Retry:
 		return project + "/commands/retry-task", shape.RetryTask{TaskCommand: command, RecordedArguments: p.RecordedArguments(),
-			SkipRetried: true, SkipUnconfirmed: skipUnconfirmed}
+			SkipRetried: true, SkipUnconfirmed: skipUnconfirmed, Again: !skipUnconfirmed}
 	case proposal.Cancel:
 		return project + "/commands/cancel-task", command
 	case proposal.BulkRetry:

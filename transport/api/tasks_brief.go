@@ -46,7 +46,7 @@ func (a *API) taskRelated(c *call) (out shape.TaskRelated, err error) {
 		AttemptsAmbiguous: rel.Attempts.Ambiguous, IsStep: rel.IsStep, Expired: rel.Expired, RetryState: string(rel.RetryStatus.Risk()),
 		CancelNote: rel.CancelNote, PastExpiry: rel.PastExpiry, ArgumentsAtRisk: rel.ArgumentsAtRisk, OtherQueue: rel.OtherQueue,
 		WorkflowRole: string(rel.Role),
-		RetryOutcome: string(rel.Work.Outcome), LastTaskID: rel.Work.LastTaskID}
+		RetryOutcome: string(rel.Work.Outcome), LastTaskID: rel.Work.LastTaskID, NeedsAgain: rel.RetryStatus.Repeats(rel.Work) != task.NotRetried}
 	for _, a := range rel.Attempts.List {
 		out.Attempts = append(out.Attempts, shape.TaskAttempt{Number: a.Number, State: a.State, WorkerName: optional.Of(a.Worker),
 			StartedAt: maybe(a.StartedAt), FinishedAt: maybe(a.FinishedAt), RuntimeMS: a.RuntimeMS, Error: a.Error})

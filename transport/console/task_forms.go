@@ -1,8 +1,10 @@
 package console
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -156,7 +158,9 @@ func retryTaskForm(v *visit) (*form, error) {
 	}
 	arguments := retryArgumentsOf(t, command.LacksArguments(plain(last.Error)))
 	f.Verb, f.Text, f.Fields = "Retry task", []string{retryEffect(t, last, task.RetryState(related.RetryState)), arguments.advice}, arguments.fields()
-	f.Fields = append(f.Fields, field{Name: "seen", Kind: "hidden", Value: related.RetryState})
+	if related.NeedsAgain {
+		f.Fields = append(f.Fields, field{Name: "again", Kind: "checkbox", Label: "Run it again, even if that does its work twice"})
+	}
 	f.Warnings = task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk, related.OtherQueue)
 	if caveat := retryCaveat(task.Role(related.WorkflowRole)); caveat != "" {
 		f.Text = slices.Insert(f.Text, 1, caveat)
@@ -167,11 +171,11 @@ func retryTaskForm(v *visit) (*form, error) {
 		if err != nil {
 			return nil, err
 		}
-		// A dialog that had no warning does not cover a retry that a colleague has made since it was opened.
-		if seen := task.RetryState(v.value("seen")); (seen == task.NotRetried || seen == task.TaskResendUnknown) && body.OverrideArgs == nil {
-			body.SkipRetried, body.SkipUnconfirmed = true, true
-		}
+		body.Again = v.value("again") != ""
 		_, err = o.issue(body)
+		if fault.Details(err)["error"] == command.NeedsAgain {
+			return nil, fault.Field("again", "nothing was retried, because the work may be done already: tick this to run it anyway")
+		}
 		return goTo(f.Cancel), err // the task's page follows the retry, also into a second command
 	}
 	return f, nil
@@ -199,23 +203,43 @@ func retryEffect(t shape.Task, last *shape.TaskRetry, state task.RetryState) str
 
 // retryArguments is the part of the dialog about arguments. Left as they are, the agent looks up the original ones.
 type retryArguments struct {
-	args, kwargs string // as the form shows them
-	needed       bool   // the agent cannot look them up
-	fallback     bool   // the recorded ones may stand in
-	secretsKept  bool
-	advice       string
+	args, kwargs         string // as the form shows them
+	argsNote, kwargsNote string
+	needed               bool // the agent cannot look them up
+	fallback             bool // the recorded ones may stand in
+	secretsKept          bool
+	advice               string
+}
+
+// editable is a recorded list or object as JSON that survives a page, which replaces control characters; "" for anything else.
+func editable(raw json.RawMessage) string {
+	if bytes.IndexAny(raw, "[{") != 0 {
+		return ""
+	}
+	var text strings.Builder
+	for _, r := range string(raw) {
+		if visible(r) == r {
+			text.WriteRune(r)
+		} else {
+			fmt.Fprintf(&text, `\u%04x`, r)
+		}
+	}
+	return text.String()
+}
+
+// notEditableNote keeps an empty field from being taken for a task without such arguments.
+func notEditableNote(raw json.RawMessage) string {
+	var text string
+	if json.Unmarshal(raw, &text) != nil || slices.Contains([]string{"", "()", "[]", "{}"}, text) {
+		return ""
+	}
+	return "Recorded only as text, so enter these in full if you fill in either field: " + text
 }
 
 func retryArgumentsOf(t shape.Task, refused bool) retryArguments {
-	editable := func(raw json.RawMessage) string {
-		const most = 1000 // both must fit into the form's body, escaped
-		if text := string(raw); strings.IndexAny(text, "[{") == 0 && len(text) <= most && readable(text) == text {
-			return text
-		}
-		return ""
-	}
 	a := retryArguments{args: editable(t.Args), kwargs: editable(t.Kwargs), secretsKept: t.SecretsKept,
 		advice: "It keeps its arguments unless you change them here."}
+	a.argsNote, a.kwargsNote = notEditableNote(t.Args), notEditableNote(t.Kwargs)
 	switch e := engine.Of(t.Engine); {
 	case e.Retry == engine.ByReference && !e.ReportsArgs:
 	case e.Retry != engine.ByReference:
@@ -243,11 +267,13 @@ func recordedArgumentsField() field {
 
 func (a retryArguments) fields() []field {
 	fields := []field{
-		{Name: "override_args", Label: "Arguments", Kind: "textarea", Value: a.args, Placeholder: "A JSON list, such as [42] or []", Required: a.needed},
+		{Name: "override_args", Label: "Arguments", Kind: "textarea", Value: a.args, Placeholder: "A JSON list, such as [42] or []", Required: a.needed,
+			Help: a.argsNote},
 		{Name: "override_kwargs", Label: "Keyword arguments", Kind: "textarea", Value: a.kwargs,
-			Placeholder: `A JSON object, such as {"user": 7} or {}`, Required: a.needed},
+			Placeholder: `A JSON object, such as {"user": 7} or {}`, Required: a.needed, Help: a.kwargsNote},
 	}
 	switch {
+	case a.kwargsNote != "":
 	case a.secretsKept:
 		fields[1].Help = "Leave [REDACTED] as it is, and the worker gets the real value."
 	case strings.Contains(a.args+a.kwargs, "[REDACTED"):

@@ -54,7 +54,10 @@ type ActionSpec struct {
 	ForScheduler  bool // the adapter is the payload's scheduler, not an engine
 	RetryFamily   bool // needs the retry contract of the receiver for the engine
 	Redeliverable bool // may be handed over again after a delivery of unknown outcome
-	Doc           string
+	// StartsRun limits that to the session that claimed the command. It submits a task, and only the process that has done so
+	// recognizes a repeat.
+	StartsRun bool
+	Doc       string
 }
 
 // retryByReference is the capability token of the retry contract.
@@ -69,6 +72,7 @@ var (
 	fieldDelta    = ActionField{Name: "delta", Kind: KindInt, Required: true, Min: 1, Max: 100, Doc: "processes to add or remove"}
 	fieldTaskName = ActionField{Name: "task_name", Kind: KindString, Required: true, Min: 1, Max: task.MaxName, Doc: "task name"}
 	fieldSched    = ActionField{Name: "scheduler", Kind: KindString, Required: true, Min: 1, Max: 200, Doc: "scheduler adapter"}
+	fieldAgain    = ActionField{Name: "again", Kind: KindBool, Doc: "run the task even if its work is done or under way, or may be"}
 	fieldSchedID  = ActionField{Name: "schedule_id", Kind: KindString, Required: true, Min: 1, Max: 200, Doc: "schedule id"}
 )
 
@@ -86,6 +90,7 @@ var actionTable = []ActionSpec{
 			{Name: "override_args", Kind: KindList, Default: "null", Doc: "positional arguments instead of the original ones, at most 64 KiB; needs override_kwargs"},
 			{Name: "override_kwargs", Kind: KindObject, Default: "null", Doc: "keyword arguments instead of the original ones, at most 64 KiB; needs override_args"},
 			{Name: fieldRecorded, Kind: KindBool, Doc: "if Celery has not kept the original arguments, issue a second command with the recorded ones"},
+			fieldAgain,
 			{Name: fieldSkipRetried, Kind: KindBool, Doc: "skip the task if a user cancelled it, or its retry is in progress or was confirmed"},
 			{Name: fieldSkipUnconfirmed, Kind: KindBool, Doc: "skip the task if it may have been retried"},
 			{Name: "original_had_args", Kind: KindBool, Default: "null", Doc: "whether the original had arguments; taken from the stored task when absent"},
@@ -98,7 +103,7 @@ var actionTable = []ActionSpec{
 		Doc: "revoke a task", Fields: []ActionField{fieldEngine, fieldTaskID}},
 	{Name: "requeue_dead_letter", TargetType: "task", TargetField: "task", Route: "requeue-dead-letter", Role: access.Operator,
 		EnginePath: "engine", EngineRequired: true, Capability: "requeue_dead_letter",
-		Doc: "put a dead letter back into its queue", Fields: []ActionField{fieldEngine, fieldTaskID}},
+		Doc: "put a dead letter back into its queue", Fields: []ActionField{fieldEngine, fieldTaskID, fieldAgain}},
 	{Name: "bulk_retry", TargetType: "bulk", Route: "bulk-retry", Role: access.Operator, Bulk: true, EnginePath: "filter.engine",
 		EngineRequired: true, Capability: "bulk_retry", RetryFamily: true,
 		Doc: "retry many tasks chosen by a filter",
@@ -155,7 +160,7 @@ var actionTable = []ActionSpec{
 			{Name: "limit", Kind: KindInt, Default: "100", Min: 1, Max: 200, Doc: "most entries"},
 			{Name: "cursor", Kind: KindString, Default: "null", Max: 200, Pattern: `^[\x20-\x7e]*$`, Doc: "cursor of the page before"}}},
 	{Name: "schedule.fire", TargetType: "schedule", TargetField: "schedule_id", Role: access.Operator, EnginePath: "engine",
-		Redeliverable: true, Open: true, Doc: "fire a schedule", Fields: []ActionField{fieldSchedID, fieldAnyOf}},
+		Redeliverable: true, StartsRun: true, Open: true, Doc: "fire a schedule", Fields: []ActionField{fieldSchedID, fieldAnyOf}},
 	scheduleAction("schedule.trigger_now", "fire a schedule of an adapter now", true),
 	scheduleAction("schedule.trigger_now.via_scheduler", "fire a schedule now through its scheduler", true),
 	scheduleAction("schedule.enable", "enable a schedule of an adapter", true),
@@ -172,7 +177,7 @@ var actionTable = []ActionSpec{
 func scheduleAction(name, doc string, redeliverable bool) ActionSpec {
 	verb := strings.Split(name, ".")[1]
 	return ActionSpec{Name: name, TargetType: "schedule", TargetField: "schedule_id", Role: access.Operator, EnginePath: "engine",
-		Capability: verb, ForScheduler: true, Redeliverable: redeliverable, Doc: doc,
+		Capability: verb, ForScheduler: true, Redeliverable: redeliverable, StartsRun: verb == "trigger_now", Doc: doc,
 		Fields: []ActionField{fieldSched, fieldSchedID, fieldAnyOf}}
 }
 
@@ -202,11 +207,14 @@ func Redeliverable(action string) bool {
 	return ok && a.Redeliverable
 }
 
-// RedeliverableActions returns the closed list of agents E.6.
-func RedeliverableActions() []string {
+// SafeToRepeat reports whether any session may get a command of the action after a delivery of unknown outcome.
+func SafeToRepeat(action string) bool { return Redeliverable(action) && !actionIndex[action].StartsRun }
+
+// actionsWhere lists the names of the actions that pass a test.
+func actionsWhere(test func(action string) bool) []string {
 	var names []string
 	for i := range actionTable {
-		if actionTable[i].Redeliverable {
+		if test(actionTable[i].Name) {
 			names = append(names, actionTable[i].Name)
 		}
 	}

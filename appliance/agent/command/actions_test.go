@@ -25,7 +25,7 @@ func TestClosedLists(t *testing.T) {
 	t.Parallel()
 	want := []string{"cancel_task", "reconcile_task", "schedule.disable", "schedule.enable", "schedule.fire", "schedule.resync",
 		"schedule.trigger_now", "schedule.trigger_now.via_scheduler"}
-	got := RedeliverableActions()
+	got := actionsWhere(Redeliverable)
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
 		t.Errorf("redeliverable: %v", got)

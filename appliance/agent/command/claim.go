@@ -104,7 +104,7 @@ func (c *Commands) deliverable(ctx context.Context, p agent.Peer, r ClaimRequest
 		}
 		now := tx.Now()
 		q := Deliverable{AgentNo: p.AgentNo, RetryEngines: r.RetryEngines, Serves: r.Serves, Leaves: r.leaves, Limit: r.Limit, Redispatch: r.Redispatch,
-			SentAfter: now.Add(-c.opts.RedispatchWindow), SentUpTo: now.Add(-c.opts.RedispatchMinInterval)}
+			Session: p.Session, SentAfter: now.Add(-c.opts.RedispatchWindow), SentUpTo: now.Add(-c.opts.RedispatchMinInterval)}
 		if rows, err = selectDeliverable(tx, q); err != nil || len(rows) > 0 || !r.Redispatch {
 			return err
 		}
@@ -218,6 +218,9 @@ func (c *Commands) claimAsRead(tx *store.Tx, p agent.Peer, cmd Command) (cl Clai
 	if cmd.Status == Pending {
 		next, err = cmd.Claim(now, c.opts.Timeout)
 	} else {
+		if may, err := mayGetAgain(tx, no, p.Session, now.Add(-c.opts.RedispatchWindow)); err != nil || !may {
+			return Claimed{}, false, err
+		}
 		event = EventRedelivered
 		next, err = cmd.Redispatch(now, c.opts.RedispatchWindow, c.opts.RedispatchMinInterval)
 	}
@@ -242,7 +245,7 @@ func (c *Commands) claimAsRead(tx *store.Tx, p agent.Peer, cmd Command) (cl Clai
 		return Claimed{}, false, err
 	}
 	transport := p.Transport
-	once := transport == agent.WebSocket && !Redeliverable(cmd.Action)
+	once := transport == agent.WebSocket && !SafeToRepeat(cmd.Action)
 	tx.AfterCommit(func() {
 		if once {
 			c.flight.add(p.AgentNo, no)
@@ -296,7 +299,7 @@ func (c *Commands) MarkSent(ctx context.Context, deliveries ...int64) error {
 
 // SendFailed records that the frame of a claim could not be sent (agents E.6). A redeliverable command that has
 // not moved on meanwhile goes back to pending and wakes the agent's sessions; any other stays dispatched until its
-// result or its deadline. reason is for people.
+// result or its deadline. Unless the command is SafeToRepeat, the caller must know that its frame never left. reason is for people.
 func (c *Commands) SendFailed(ctx context.Context, cl Claimed, reason string) error {
 	reason = truncate.Runes(reason, maxErrorRunes)
 	c.flight.remove(cl.Command.AgentNo, cl.Command.No) // nobody can answer it

@@ -45,8 +45,21 @@ const OpenCommands = `status IN ('pending', 'dispatched')`
 // ActiveCommands are the open commands that are not held after a restore.
 const ActiveCommands = OpenCommands + ` AND NOT on_hold`
 
-// redeliverable is agent.RedeliverableActions as an SQL list.
-var redeliverable = sqlList(RedeliverableActions())
+// Lists of actions, for IN.
+var (
+	redeliverable = sqlList(actionsWhere(Redeliverable))
+	safeToRepeat  = sqlList(actionsWhere(SafeToRepeat))
+)
+
+// sqlMayGetAgain holds if a session may get a dispatched command once more: for a run, no delivery went elsewhere or before the
+// redispatch window. Its parameters are the session and the start of that window. Processes without a nonce share the empty session.
+var sqlMayGetAgain = `(action IN ` + safeToRepeat + ` OR action IN ` + redeliverable + ` AND NOT EXISTS (SELECT 1 FROM deliveries d
+	WHERE d.command_no = commands.command_no AND (d.session_id IS NOT nullif(?, '') OR d.claimed_at < ?)))`
+
+func mayGetAgain(tx store.Reader, commandNo int64, session string, windowStart time.Time) (may bool, err error) {
+	err = tx.QueryRow(`SELECT `+sqlMayGetAgain+` FROM commands WHERE command_no = ?`, session, windowStart, commandNo).Scan(&may)
+	return may, err
+}
 
 // sqlList quotes names of our own, which hold no quotes.
 func sqlList(names []string) string {
@@ -157,8 +170,9 @@ func selectDeliverable(tx store.Reader, q Deliverable) ([]DeliverableRow, error)
 	}
 	return queryDeliverable(tx, out, `SELECT command_no, status FROM commands WHERE agent_no = ? AND `+ActiveCommands+`
 		AND parent_no IS NULL AND timeout_at >= ?
-		AND (status = 'pending' OR (? AND dispatched_at BETWEEN ? AND ? AND action IN `+redeliverable+`))`+sqlServed,
-		q.AgentNo, tx.Now(), q.Redispatch, q.SentAfter, q.SentUpTo, session, session, q.Serves == nil, session, q.Limit-len(out))
+		AND (status = 'pending' OR (? AND dispatched_at BETWEEN ? AND ? AND `+sqlMayGetAgain+`))`+sqlServed,
+		q.AgentNo, tx.Now(), q.Redispatch, q.SentAfter, q.SentUpTo, q.Session, q.SentAfter,
+		session, session, q.Serves == nil, session, q.Limit-len(out))
 }
 
 // pendingBeside reports whether another command waits for the agent.
@@ -217,11 +231,11 @@ func renewFires(tx *store.Tx, deadline time.Time) error {
 	return err
 }
 
-// strandedCommands lists dispatched, unacked commands of redeliverable actions whose deadline lies ahead of now and whose
+// strandedCommands lists dispatched, unacked commands that are safe to repeat, whose deadline lies ahead of now and whose
 // last hand-over was to a WebSocket session.
 func strandedCommands(tx store.Reader, now time.Time, limit int) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT c.command_no FROM commands c WHERE `+ActiveCommands+` AND c.status = 'dispatched'
-		AND c.timeout_at >= ? AND c.acked_at IS NULL AND c.action IN `+redeliverable+`
+		AND c.timeout_at >= ? AND c.acked_at IS NULL AND c.action IN `+safeToRepeat+`
 		AND (SELECT d.transport FROM deliveries d WHERE d.command_no = c.command_no ORDER BY d.attempt DESC LIMIT 1) = 'ws'
 		ORDER BY c.timeout_at LIMIT ?`, now, limit)
 }

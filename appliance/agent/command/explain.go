@@ -254,12 +254,20 @@ func (e *explanation) judgeRedispatch(s SessionInfo) (eligible bool, reason stri
 		return false, e.cmd.Action + " is delivered at most once"
 	case s.Transport != agent.LongPoll:
 		return false, "commands are redelivered only over long-poll"
+	case !e.mayGetAgain(s):
+		return false, "a run is sent again only to the session that claimed it"
 	case !ok || until.Before(e.now):
 		return false, "the redelivery window has closed"
 	case due.After(e.now):
 		return false, "another delivery is due at " + e.when(due)
 	}
 	return true, "its next poll gets the command again"
+}
+
+// mayGetAgain is the part of sqlMayGetAgain that is about the session.
+func (e *explanation) mayGetAgain(s SessionInfo) bool {
+	wentElsewhere := func(d Delivery) bool { return d.Session != s.Session || s.Session == "" }
+	return s.Transport == agent.LongPoll && (SafeToRepeat(e.cmd.Action) || !slices.ContainsFunc(e.deliveries, wentElsewhere))
 }
 
 // redispatch is the span in which a poll gets a dispatched command again; ok is false when the deadline comes first.
@@ -269,6 +277,9 @@ func (e *explanation) redispatch() (due, until time.Time, ok bool) {
 	}
 	due = e.cmd.DispatchedAt.Add(e.minInterval)
 	until = e.cmd.DispatchedAt.Add(e.window)
+	if !SafeToRepeat(e.cmd.Action) && len(e.deliveries) > 0 {
+		until = e.deliveries[0].ClaimedAt.Add(e.window)
+	}
 	if until.After(e.cmd.TimeoutAt) {
 		until = e.cmd.TimeoutAt
 	}

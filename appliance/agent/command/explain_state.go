@@ -146,6 +146,8 @@ func (e *explanation) again() {
 	}
 	due, until, ok := e.redispatch()
 	switch {
+	case !SafeToRepeat(e.cmd.Action) && !slices.ContainsFunc(e.sessions, e.mayGetAgain):
+		e.say("No other session will get it, because that could run its task twice.")
 	case !ok:
 		e.say("It will not be sent again: its deadline comes before another delivery would be due.")
 	case until.Before(e.now):
@@ -162,7 +164,7 @@ func (e *explanation) again() {
 // nextRedelivery announces another delivery when a long-poll session is there to get it.
 func (e *explanation) nextRedelivery(at *time.Time) {
 	for _, s := range e.sessions {
-		if s.Transport == agent.LongPoll && e.agent.RevokedAt == nil && e.agent.ProjectActive {
+		if e.mayGetAgain(s) && e.agent.RevokedAt == nil && e.agent.ProjectActive {
 			e.out.Next = NextStep{What: "a long poll gets it again", At: at}
 			return
 		}
@@ -236,7 +238,7 @@ func (e *explanation) afterwards(d *Delivery) {
 		return
 	}
 	switch {
-	case e.cmd.Action == "schedule.fire" && d != nil: // only the process that got it would recognize a repeat
+	case Redeliverable(e.cmd.Action) && !e.cmd.mayRequeue():
 		e.say("Check whether the task ran before you run it again.")
 	case Redeliverable(e.cmd.Action) && e.cmd.IdempotencyKey != nil:
 		e.say("Repeating the request under its idempotency key puts it back into the queue.")

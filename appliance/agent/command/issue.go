@@ -39,8 +39,8 @@ type IssueRequest struct {
 	ParentNo int64
 	// Timeout sets the command's deadline, in whole seconds up to MaxTimeout; 0 leaves it to the setting.
 	Timeout time.Duration
-	// Probed says that the caller has just asked the result backend about the missing task that it retries.
-	Probed bool
+	// Checked says that the caller has just made sure that its task needs the retry, and for a missing task has asked the result backend.
+	Checked bool
 }
 
 // MaxTimeout is the longest deadline that a request may ask for.
@@ -66,8 +66,8 @@ func (i Issued) Warning() string {
 //
 // Errors: Invalid for a request that breaks a rule of the actions table or that the agent's reported inventory cannot
 // serve, Forbidden for a role below the action's, NotFound for an unknown or revoked agent, Conflict for a retry without
-// arguments on an engine that needs them and for an idempotency key in use, AgentOffline when the command was stored
-// but nobody is there to take it. Only AgentOffline returns the command beside the error.
+// arguments on an engine that needs them, for one that may repeat work and for an idempotency key in use, AgentOffline when the
+// command was stored but nobody is there to take it. Only AgentOffline returns the command beside the error.
 func (c *Commands) Issue(ctx context.Context, p access.Principal, r IssueRequest) (Issued, error) {
 	if err := c.resolveTargets(ctx, &r); err != nil {
 		return Issued{}, err
@@ -241,7 +241,7 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 			return Issued{}, err
 		}
 	}
-	if cmd.Status == Pending && cmd.OfLostTask && !d.req.Probed {
+	if cmd.Status == Pending && cmd.OfLostTask && !d.req.Checked {
 		taskID, _ := d.doc.Root().Get("task_id").Str()
 		if err := c.probeBefore(tx, cmd, taskID); err != nil {
 			return Issued{}, err
@@ -354,7 +354,7 @@ func replayOf(stored Command, now time.Time, window time.Duration) replayAction 
 	default:
 		return replayReturn
 	}
-	if Redeliverable(stored.Action) {
+	if stored.mayRequeue() {
 		return replayRevert
 	}
 	return replayReturn

@@ -253,18 +253,20 @@ func TestRepeatOfEachStatus(t *testing.T) {
 	}
 }
 
-func TestRepeatedFireIsTakenOver(t *testing.T) {
+func TestRepeatedFireIsTakenOverIfItWasNeverSent(t *testing.T) {
 	t.Parallel()
 	r := newCommandRig(t)
 	other := r.addAgent(r.project, "worker-2", agent.Online)
 	if _, err := r.keyed(r.agent, "schedule.fire", `{"schedule_id":"s","fired_at":"a"}`); err != nil {
 		t.Fatal(err)
 	}
-	r.claimOne(r.peer(agent.WebSocket))
 	if c := r.replayed(other, "schedule.fire", `{"schedule_id":"s","fired_at":"b"}`); c.AgentID != r.agent.ID {
-		t.Error("taken over while in flight")
+		t.Error("taken over while pending")
 	}
-	r.clock.Advance(time.Minute)
+	r.clock.Advance(2 * time.Minute)
+	if _, err := r.cmds.SweepTimeouts(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	c := r.replayed(other, "schedule.fire", `{"schedule_id":"s","fired_at":"c"}`)
 	if stored := r.get(c); stored.AgentID != other.ID || stored.Status != command.Pending {
 		t.Errorf("stored %+v", stored)

@@ -12,7 +12,7 @@ import (
 // rescueReason is what the ledger says of a hand-over that the end of the process cut off.
 const rescueReason = "the server ended before the agent acknowledged"
 
-// Rescue gives back, at start, the redeliverable commands that the last run had handed to WebSocket sessions and that no
+// Rescue gives back, at start, the commands that are safe to repeat, that the last run had handed to WebSocket sessions and that no
 // agent acknowledged: those sessions are gone, and a connection only takes what is pending. It returns how many. Fires that
 // were still pending get a new deadline too, or the time down would be taken from their agent's time to come back. Every
 // other command stays with its deadline, for it may have run.

@@ -85,20 +85,20 @@ func missingArgumentsError(tx store.Reader, cmd Command, agentsError *string) (s
 	if t.neverStarted {
 		return neverStartedError(recorded.Obstacle), nil
 	}
-	if recorded.Obstacle == nil && !allowsRecorded(cmd) {
+	if recorded.Obstacle == nil && !payloadFlag(cmd.Payload, fieldRecorded) {
 		return *withAdvice(agentsError) + ". To retry with the arguments that Signalbox has recorded, add --recorded-arguments", nil
 	}
 	return *withAdvice(agentsError) + obstacleSentence(recorded.Obstacle), nil
 }
 
-// allowsRecorded reports whether a retry falls back on the recorded arguments by itself.
-func allowsRecorded(cmd Command) bool {
-	doc, err := rawjson.Parse(cmd.Payload)
+// payloadFlag reports whether a field of a stored payload is true.
+func payloadFlag(payload []byte, name string) bool {
+	doc, err := rawjson.Parse(payload)
 	if err != nil {
 		return false
 	}
 	defer doc.Release()
-	return isTrue(doc.Root().Get(fieldRecorded))
+	return isTrue(doc.Root().Get(name))
 }
 
 // recordIsMasked reports whether the command is a retry that may use recorded arguments, but those have a mask that cannot be undone.

@@ -96,7 +96,7 @@ func TestRetryPriorityThatTheAgentWouldDropIsRefused(t *testing.T) {
 		{"huey", "5", false},
 	} {
 		_, err := r.cmds.Issue(t.Context(), r.by, r.request("retry_task",
-			fmt.Sprintf(`{"engine":%q,"task_id":"t","priority":%q,"override_args":[],"override_kwargs":{}}`, tc.engine, tc.priority)))
+			fmt.Sprintf(`{"engine":%q,"task_id":"t","again":true,"priority":%q,"override_args":[],"override_kwargs":{}}`, tc.engine, tc.priority)))
 		if (err != nil) != tc.refused || tc.refused && fault.Details(err)["field"] != "priority" {
 			t.Errorf("%+v: %v", tc, err)
 		}

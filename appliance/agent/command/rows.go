@@ -105,6 +105,7 @@ type Deliverable struct {
 	// Redispatch includes dispatched rows of redeliverable actions whose last hand-over lies in [SentAfter, SentUpTo].
 	Redispatch          bool
 	SentAfter, SentUpTo time.Time
+	Session             string // that asks; see sqlMayGetAgain
 }
 
 // DeliverableRow is one row that a session may try to claim.

@@ -27,29 +27,39 @@ const (
 	succeededWhileWaiting = "the task succeeded while it waited in this bulk retry"
 )
 
-// refuseSecondRetry refuses a retry whose author could not know that it is no longer needed: a rule may act at any moment, and a
-// bulk retry chose its tasks when it started. A single retry with arguments of its own is other work, and passes.
+// NeedsAgain is the detail "error" of a retry that was refused because it may repeat work.
+const NeedsAgain = "needs_again"
+
+// refuseSecondRetry refuses the retry of a task whose work is done or under way, or may be, unless the request says "again". Other
+// arguments make no difference: a corrected order is still the same order.
 func (d *draft) refuseSecondRetry(tx store.Reader, projectNo int64) error {
-	root := d.doc.Root()
-	isOtherWork := !root.Get("override_args").IsAbsent() && d.req.ParentNo == 0
-	if d.spec.Name != "retry_task" || isOtherWork || isTrue(root.Get(fieldSkipRetried)) {
+	if d.spec.TargetField != "task" || !d.spec.RetryFamily && d.spec.Name != "requeue_dead_letter" {
 		return nil
 	}
-	taskID, _ := root.Get("task_id").Str()
-	target := task.RetryTarget{ProjectNo: projectNo, Engine: payloadEngine(root), TaskID: taskID}
-	rule, err := target.RetryingRule(tx)
-	if rule != "" {
-		return fault.New(fault.Conflict, "automation rule %s has retried this failure already: retry the task that it made, or give arguments", rule).
-			With("error", "retried_by_rule")
+	root := d.doc.Root()
+	target := task.RetryTarget{ProjectNo: projectNo, Engine: payloadEngine(root), TaskID: stringOf(root.Get("task_id"))}
+	if d.req.ParentNo != 0 {
+		why, err := childObstacle(tx, target, d.req.ParentNo, 0)
+		if err != nil || why == "" {
+			return err
+		}
+		return fault.New(fault.Conflict, "%s", why)
 	}
-	if err != nil || d.req.ParentNo == 0 {
+	if d.req.Checked || isTrue(root.Get(fieldAgain.Name)) {
+		return nil
+	}
+	status, err := target.FullStatus(tx, 0)
+	skip := task.Skip{Retried: isTrue(root.Get(fieldSkipRetried)), Unconfirmed: isTrue(root.Get(fieldSkipUnconfirmed))}
+	if err != nil || status.SkipReasonByID(skip) != task.NotRetried { // skipRetried will cancel it
 		return err
 	}
-	why, err := childObstacle(tx, target, d.req.ParentNo, 0)
-	if err != nil || why == "" {
+	work, err := target.Work(tx, status)
+	reason := status.Repeats(work)
+	if err != nil || reason == task.NotRetried {
 		return err
 	}
-	return fault.New(fault.Conflict, "%s", why)
+	return fault.New(fault.Conflict, "%s:%s was not retried. %s To retry it anyway, add --again (API: again)", target.Engine, target.TaskID,
+		reason.Warning()).With("error", NeedsAgain).With("retry_state", string(reason))
 }
 
 // childObstacle says why a bulk retry must not send the retry of a task now; "" if it may. Its options cover only the retries and
@@ -134,8 +144,9 @@ func withdrawSkipped(tx *store.Tx, cmd *Command, targets []task.RetryTarget, at 
 	if err != nil || skip == (task.Skip{}) && at == atIssue {
 		return targets, err
 	}
+	guarded := at == atClaim && cmd.Action == "retry_task" && cmd.RuleName == nil && !payloadFlag(cmd.Payload, fieldAgain.Name)
 	var resent map[task.RetryTarget]task.Resend
-	if skip.Unconfirmed {
+	if skip.Unconfirmed || guarded {
 		resent, err = task.FindResent(tx, targets...)
 		if err != nil {
 			return nil, err
@@ -151,6 +162,10 @@ func withdrawSkipped(tx *store.Tx, cmd *Command, targets []task.RetryTarget, at 
 			status.BeforeRestore, status.Held = false, false
 		}
 		reason := status.SkipReasonByID(skip)
+		if reason == task.NotRetried && guarded { // the work may have been done while the command waited
+			status.Retried, status.InProgress, status.Waiting = false, false, false // such retries have failed, or gave way to this one
+			reason = status.SkipReasonByID(task.SkipAll)
+		}
 		if reason == task.NotRetried && at == atClaim && status.Cancelled { // no option covers a cancel that came after the command
 			reason = task.TaskCancelled
 		}

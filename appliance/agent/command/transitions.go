@@ -86,6 +86,11 @@ func (c Command) Revert(now time.Time, timeout time.Duration) (Command, error) {
 	return c, nil
 }
 
+// mayRequeue reports whether a repeat of its request may put the command back into the queue, where any session can claim it.
+func (c Command) mayRequeue() bool {
+	return SafeToRepeat(c.Action) || Redeliverable(c.Action) && c.DispatchedAt == nil
+}
+
 // Ack records that the agent has accepted the command. changed is false for a repeat and in every terminal status.
 func (c Command) Ack(now time.Time) (next Command, changed bool) {
 	if c.Status.Terminal() || c.AckedAt != nil {

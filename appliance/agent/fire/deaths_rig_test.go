@@ -71,13 +71,14 @@ func (r *reaper) afterwards([]string) error {
 // world is a rig with the scheduler and the service of schedules, in a process that can die.
 type world struct {
 	*rig
-	death  *reaper
-	sched  *schedule.Schedules
-	runner *schedule.Scheduler
-	worker agent.Agent
-	every  schedule.Schedule // every minute
-	fire   schedule.Fired    // what the step is about
-	claims map[uuid.UUID]map[uuid.UUID]bool
+	claimed command.Claimed
+	death   *reaper
+	sched   *schedule.Schedules
+	runner  *schedule.Scheduler
+	worker  agent.Agent
+	every   schedule.Schedule // every minute
+	fire    schedule.Fired    // what the step is about
+	claims  map[uuid.UUID]map[uuid.UUID]bool
 }
 
 func newWorld(t *testing.T) *world {

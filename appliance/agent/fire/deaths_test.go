@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/agent/fire"
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/kit/fault"
 )
 
@@ -136,16 +137,9 @@ var writes = []write{
 			}
 			return err
 		}},
-	{name: "the frame could not be signed", agent: agent.Online, given: (*world).fired, writes: 2, want: map[fire.Status]int{fire.Failed: 1},
-		step: func(w *world) error {
-			got, err := w.claim()
-			for _, c := range got.Claimed {
-				if err = w.cmds.SignFailed(ctx, c); err != nil {
-					return err
-				}
-			}
-			return err
-		}, others: `SELECT consecutive_failures FROM schedules`},
+	{name: "the frame could not be signed", agent: agent.Online, writes: 1, want: map[fire.Status]int{fire.Failed: 1},
+		given: func(w *world) { w.fired(); w.claimed = testkit.Must(w.claim()).Claimed[0] },
+		step:  func(w *world) error { return w.cmds.SignFailed(ctx, w.claimed) }, others: `SELECT consecutive_failures FROM schedules`},
 	{name: "the agent accepts", agent: agent.Online, given: handedOver, step: (*world).ack, writes: 1, want: map[fire.Status]int{fire.Delivered: 1}},
 	{name: "success", agent: agent.Online, given: handedOver, step: result(success), writes: 1, want: map[fire.Status]int{fire.AckedSuccess: 1},
 		others: `SELECT consecutive_failures = 0 FROM schedules`},

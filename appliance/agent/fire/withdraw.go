@@ -19,8 +19,8 @@ func (f *Fires) DropBuffered(tx *store.Tx, scheduleNo int64) error {
 	return err
 }
 
-// CancelUnacknowledged implements schedule.Starter. A command that was sent would be sent again until it is acknowledged; if it has
-// arrived after all, its result still corrects the fire.
+// CancelUnacknowledged implements schedule.Starter. A command that was sent may be sent to its session again; if it has
+// arrived, its result still corrects the fire.
 func (f *Fires) CancelUnacknowledged(tx *store.Tx, scheduleNo int64, why string) error {
 	commands, err := unacknowledgedCommands(tx, scheduleNo)
 	for i := 0; err == nil && i < len(commands); i++ {

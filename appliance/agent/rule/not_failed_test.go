@@ -27,7 +27,7 @@ func TestSingleRetryOfATaskThatHasNotFailedRunsWithAWarning(t *testing.T) {
 	r.receive("waits", "done")
 	r.reach("done", "started", "succeeded")
 	for id, warning := range map[string]string{"waits": "has not ended", "done": "succeeded"} {
-		issued := r.issueOnce("retry_task", `{"engine":"celery","task_id":"`+id+`"}`)
+		issued := r.issueOnce("retry_task", `{"engine":"celery","task_id":"`+id+`","again":true}`)
 		r.expectSays(issued.Warning(), warning, true)
 	}
 	r.claim(2)

@@ -35,7 +35,7 @@ func failedFor(t *testing.T, retrier, ref string) *rig {
 func (r *rig) issueRetry(ref string) {
 	engine, id, _ := strings.Cut(ref, ":")
 	testkit.Must(r.o.Commands.Issue(r.t.Context(), admin, command.IssueRequest{ProjectNo: r.project.No, AgentID: r.worker.ID, Action: "retry_task",
-		Payload: fmt.Appendf(nil, `{"engine":%q,"task_id":%q}`, engine, id)}))
+		Payload: fmt.Appendf(nil, `{"engine":%q,"task_id":%q,"again":true}`, engine, id)}))
 }
 
 func (r *rig) bulkRequest(ref string) bulkretry.Request {

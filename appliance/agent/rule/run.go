@@ -400,7 +400,7 @@ func (t turn) withAgent(action string, onlyWitness bool, since time.Time, do fun
 
 func (t turn) issueTo(who access.Principal, agentID uuid.UUID, action string, payload []byte, what string) error {
 	issued, err := t.o.Commands.IssueIn(t.tx, who, command.IssueRequest{ProjectNo: t.run.ProjectNo, AgentID: agentID, Action: action, Payload: payload,
-		Probed: true})
+		Checked: true})
 	if refused(err) {
 		return t.fail(fault.Message(err))
 	}

@@ -68,7 +68,7 @@ type Related struct {
 	RetryOf     *RetryCommand  // the retry that made it
 	Retries     []RetryCommand // newest first
 	RetryStatus RetryStatus
-	Work        Work   // see workOfRetried
+	Work        Work   // see RetryTarget.Work
 	CancelNote  string // see Cancel.note
 	Attempts    Attempts
 	IsStep      bool // see SQLIsStep
@@ -129,7 +129,7 @@ func (r *Records) RelatedTo(ctx context.Context, projectNo int64, engine, taskID
 		if err != nil {
 			return err
 		}
-		if rel.Work, err = workOfRetried(tx, RetryTarget{projectNo, t.Engine, t.TaskID}, rel.RetryStatus); err != nil {
+		if rel.Work, err = (RetryTarget{projectNo, t.Engine, t.TaskID}).Work(tx, rel.RetryStatus); err != nil {
 			return err
 		}
 		terms, err := RetryTarget{projectNo, t.Engine, t.TaskID}.Terms(tx)

@@ -95,7 +95,7 @@ func (r *Records) ExplainTask(ctx context.Context, projectNo int64, engine, task
 		if err != nil {
 			return err
 		}
-		if e.work, err = workOfRetried(tx, RetryTarget{projectNo, e.Task.Engine, e.Task.TaskID}, e.retries); err != nil {
+		if e.work, err = (RetryTarget{projectNo, e.Task.Engine, e.Task.TaskID}).Work(tx, e.retries); err != nil {
 			return err
 		}
 		e.cancel, err = CancelOf(tx, projectNo, e.Task.Engine, e.Task.TaskID)

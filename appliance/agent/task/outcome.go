@@ -31,8 +31,8 @@ type Work struct {
 	RetriedStep bool // the original is a known or likely step of a workflow, which its retry does not continue
 }
 
-// workOfRetried is zero for a task that has no retry, and none under way.
-func workOfRetried(tx store.Reader, t RetryTarget, s RetryStatus) (Work, error) {
+// Work is zero for a task that has no retry, and none under way.
+func (t RetryTarget) Work(tx store.Reader, s RetryStatus) (Work, error) {
 	if !s.Retried && !s.InProgress && !s.Waiting && !s.Unconfirmed {
 		return Work{}, nil
 	}

@@ -142,6 +142,14 @@ func (s RetryStatus) SkipReasonByID(skip Skip) RetryState {
 	return reason
 }
 
+// Repeats says why a retry would or may do the task's work a second time, or is NotRetried. Retries that have all failed are no
+// reason, and neither is a cancel.
+func (s RetryStatus) Repeats(w Work) RetryState {
+	s.Retried = s.Retried && w.Outcome != OutcomeFailedAgain && w.Outcome != OutcomeRevoked
+	s.Cancelled = false
+	return s.SkipReasonByID(SkipAll)
+}
+
 // Risk says why a retry of the task may run it twice or against a cancel, or is NotRetried.
 func (s RetryStatus) Risk() RetryState {
 	reason := s.SkipReasonByID(SkipAll)

@@ -112,11 +112,3 @@ func (t RetryTarget) StatusAmong(tx store.Reader, from, except int64) (s RetrySt
 	err = tx.QueryRow(sqlRetryStatusAmong, t.ProjectNo, t.Engine, t.TaskID, from, store.OrNull(except)).Scan(s.Columns()...)
 	return s, err
 }
-
-// RetryingRule names the automation rule that is retrying the task's failure or has retried it; "" for none.
-func (t RetryTarget) RetryingRule(tx store.Reader) (name string, err error) {
-	err = tx.QueryRow(`SELECT u.rule_name FROM tasks t CROSS JOIN task_retries x ON `+sqlOfThisFailure+`
-CROSS JOIN automation_commands uc ON uc.command_no = x.command_no CROSS JOIN automation_runs u ON u.run_no = uc.run_no
-WHERE t.project_no = ? AND t.engine = ? AND t.task_id = ? AND `+sqlSent+` LIMIT 1`, t.ProjectNo, t.Engine, t.TaskID).Scan(&name)
-	return name, store.NoRowIsZero(err)
-}

@@ -52,7 +52,7 @@ func (s *Shop) FillTasks() {
 
 	// The server keeps a command for an agent that is away, and says so with 503.
 	status, answer := s.request("POST", project+"/commands/retry-task",
-		object{"agent_id": away.id, "engine": "rq", "task_id": exported.ID, "timeout_seconds": 6 * 3600})
+		object{"agent_id": away.id, "engine": "rq", "task_id": exported.ID, "again": true, "timeout_seconds": 6 * 3600})
 	if status != http.StatusServiceUnavailable && status != http.StatusAccepted {
 		s.t.Fatalf("the command that is to wait: answered %d: %s", status, answer)
 	}

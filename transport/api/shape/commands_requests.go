@@ -51,15 +51,22 @@ type TaskTarget struct {
 	TaskID string `json:"task_id" limit:"required,min=1,max=200" doc:"The id in its engine, ENGINE:TASK_ID, or the task's id"`
 }
 
-// TaskCommand cancels a task or requeues a dead letter.
+// TaskCommand cancels a task.
 type TaskCommand struct {
 	CommandOptions
 	TaskTarget
 }
 
+// RequeueTask puts a dead letter back on its queue.
+type RequeueTask struct {
+	TaskCommand
+	Again bool `json:"again,omitzero" doc:"Run the task even if its work is done or under way, or may be. Otherwise that is refused with 409"`
+}
+
 // RetryTask runs a task again.
 type RetryTask struct {
 	TaskCommand
+	Again             bool            `json:"again,omitzero" doc:"Run the task even if its work is done or under way, or may be. Otherwise that is refused with 409"`
 	TaskName          string          `json:"task_name,omitzero" limit:"max=500" doc:"Default: from the stored task"`
 	OverrideArgs      json.RawMessage `json:"override_args,omitzero" limit:"type=array,bytes=65536" doc:"Needs override_kwargs"`
 	OverrideKwargs    json.RawMessage `json:"override_kwargs,omitzero" limit:"type=object,bytes=65536" doc:"Needs override_args"`
@@ -153,7 +160,7 @@ type BulkRetryFilter struct {
 	TaskIDs       []string  `json:"task_ids,omitzero" limit:"min=1,max=10000,each=200"`
 	Worker        string    `json:"worker,omitzero" limit:"min=1,max=500"`
 	Priority      string    `json:"priority,omitzero" limit:"enum=critical|high|normal|low"`
-	Search        string    `json:"search,omitzero" limit:"min=1,max=500" doc:"Part of the name or task id"`
+	Search        string    `json:"search,omitzero" limit:"min=1,max=500" doc:"Part of the name or task id. A UUID matches from its beginning, and a number in another id only as a whole"`
 	Containing    string    `json:"containing,omitzero" limit:"min=1,max=500" doc:"Part of the arguments or result"`
 	Words         string    `json:"words,omitzero" limit:"min=1,max=500" doc:"Words of the name, arguments, result, errors or tracebacks. Takes -word, OR, \"a phrase\", prefix*, *part*"`
 	Failure       UUID      `json:"failure,omitzero" doc:"Id of a failure group"`

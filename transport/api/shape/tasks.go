@@ -216,6 +216,7 @@ type TaskRelated struct {
 	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, resent, maybe_resent, resend_unknown, returned, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`
 	CancelNote string `json:"cancel_note,omitempty" doc:"When the task was cancelled, and whether it ran all the same"`
 
+	NeedsAgain   bool   `json:"needs_again,omitzero" doc:"A retry may repeat its work, and is refused without again"`
 	RetryOutcome string `json:"retry_outcome,omitempty" doc:"What has become of its retries and of theirs: succeeded, failed_again, still_running, unknown or revoked"`
 	LastTaskID   string `json:"last_task_id,omitempty" doc:"The task that shows retry_outcome"`
 

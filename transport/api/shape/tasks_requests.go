@@ -50,7 +50,7 @@ type TaskFilter struct {
 	State      string    `json:"state" check:"enum=pending|received|started|success|failure|retry|revoked|rejected|unknown|all_lost|lost|orphaned|may_not_have_run" doc:"lost and orphaned select among the started tasks, and all_lost selects both; may_not_have_run selects the unknown ones that were never seen starting, or whose next attempt is lost"`
 	Priority   string    `json:"priority" check:"enum=critical|high|normal|low"`
 	Name       string    `json:"name" check:"min=1,max=500"`
-	Search     string    `json:"search" check:"min=1,max=500" doc:"Part of the name or task id"`
+	Search     string    `json:"search" check:"min=1,max=500" doc:"Part of the name or task id. A UUID matches from its beginning, and a number in another id only as a whole"`
 	Containing string    `json:"containing" check:"min=1,max=500" doc:"Part of the arguments or result"`
 	Words      string    `json:"words" check:"min=1,max=500" doc:"Words of the name, arguments, result, errors or tracebacks. Takes -word, OR, \"a phrase\", prefix*, *part*. Indexed, unlike search and containing"`
 	Queue      string    `json:"queue" check:"min=1,max=200"`
