@@ -105,8 +105,8 @@ To back up your own files, see "signalbox folders add".`,
   signalbox backup "/backup/signalbox-$(date +%F).db" --json`,
 		Args: oneBackupFile,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if word := args[0]; isNearVerify(cmd, word) {
-				return cli.Usagef("%q is not a command; did you mean verify? To copy the database to a file of that name, write ./%s", word, word)
+			if err := refuseCommandAsFile(cmd, args[0]); err != nil {
+				return err
 			}
 			path, err := filepath.Abs(args[0])
 			if err != nil {
@@ -114,9 +114,6 @@ To back up your own files, see "signalbox folders add".`,
 			}
 			u, err := newUpkeep(opts, cmd)
 			if err != nil {
-				return err
-			}
-			if err := confirmCommandAsFile(opts, args[0]); err != nil {
 				return err
 			}
 			var r shape.Backup
@@ -155,21 +152,25 @@ func oneBackupFile(_ *cobra.Command, args []string) error {
 	return cli.WithHint(cli.Usagef("backup takes only FILE; unexpected argument %q", args[1]), notYourFiles)
 }
 
-// confirmCommandAsFile asks on a terminal before a word that sounds like a command becomes a file. A script gets its file, and the hint.
-func confirmCommandAsFile(o *cli.Options, word string) error {
+// refuseCommandAsFile refuses a word that is meant as a command: a copy under that name and exit code 0 would pass for its result.
+func refuseCommandAsFile(backup *cobra.Command, word string) error {
 	var meant string
 	switch strings.ToLower(word) {
-	case "list", "ls", "show", "status":
+	case "list", "ls", "show", "get", "status", "info":
 		meant = "`signalbox backups list` (the server's database), or `signalbox folders list` (your files, after `signalbox folders add DIR --to DIR`)"
-	case "now", "create", "new", "run":
+	case "now", "create", "new", "add", "make", "run", "start":
 		meant = "`signalbox backups create` (the server's database), or `signalbox folders add DIR --to DIR` (your files)"
-	case "help", "download":
+	case "restore":
+		meant = "`signalbox restore FILE` (the server's database), or `signalbox versions restore PATH` (your files)"
+	case "help", "download", "replicate", "take-over", "check", "test", "delete", "remove", "rm", "prune", "schedule", "enable", "disable", "stop":
 		meant = "`signalbox backups --help`"
 	default:
-		return nil
+		if !isNearVerify(backup, word) {
+			return nil
+		}
+		meant = "verify"
 	}
-	o.Out.Say("%q is a file name here; did you mean %s?", word, meant)
-	return new(cli.Confirmation).AskIfAttended(o, false, "Copy the database to the file ./"+word+"?")
+	return cli.Usagef("%q is not a command; did you mean %s? To copy the database to a file of that name, write ./%s", word, meant, word)
 }
 
 // checkCopyIsHere looks for the copy that a server has reported, whose file systems need not be the caller's. systemd gives it
@@ -187,8 +188,8 @@ func checkCopyIsHere(o *cli.Options, path string) error {
 	return nil
 }
 
-// isNearVerify tells a mistyped verify, whose copy and exit code 0 would pass for a verified backup. Words with anything but
-// letters are files, and so are short ones, which cobra would take for the command's beginning.
+// isNearVerify tells a mistyped verify. Words with anything but letters are files, and so are short ones, which cobra would take for
+// the command's beginning.
 func isNearVerify(backup *cobra.Command, word string) bool {
 	notLetter := func(r rune) bool { return !unicode.IsLetter(r) }
 	return len(word) >= len("verify")-1 && !strings.ContainsFunc(word, notLetter) && slices.Contains(backup.SuggestionsFor(word), "verify")
