@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -33,13 +34,13 @@ type LoadOptions struct {
 }
 
 // Load builds the configuration: defaults, then the file, then Z4J_ variables, then SIGNALBOX_ variables, then flags.
+// The ListenerFile supplies what those leave unset.
 // Every problem is collected; the error is then an *InvalidError and the configuration is nil. Warnings are returned
 // either way. The Origins tell where each value came from.
 func Load(opts LoadOptions) (*Config, *Origins, []Warning, error) {
 	l := newLoader(opts.Env)
-	if file := opts.File; file != "" {
-		l.readFile(file)
-	} else if file = l.env["SIGNALBOX_CONFIG"]; file != "" {
+	if file := cmp.Or(opts.File, l.env["SIGNALBOX_CONFIG"]); file != "" {
+		l.origins.hasFile = true
 		l.readFile(file)
 	}
 	l.applyZ4J()
@@ -47,6 +48,8 @@ func Load(opts LoadOptions) (*Config, *Origins, []Warning, error) {
 	l.applyFlags(opts.Flags)
 	if opts.Rehearsal || IsRehearsal(l.cfg.DataDir) {
 		l.confineToRehearsal(opts.Flags)
+	} else {
+		l.recallListener()
 	}
 	l.problems = append(l.problems, validate(l.cfg, &l.origins, l.unread)...)
 	l.warnings = append(l.warnings, review(l.cfg, &l.origins)...)
@@ -76,7 +79,7 @@ type loader struct {
 func newLoader(env []string) *loader {
 	l := &loader{
 		cfg: Default(), byPath: map[string]*binding{}, env: map[string]string{},
-		origins: Origins{map[string]Origin{}}, unread: map[string]bool{},
+		origins: Origins{byPath: map[string]Origin{}}, unread: map[string]bool{},
 	}
 	l.keys = bind(l.cfg)
 	for i := range l.keys {

@@ -8,6 +8,7 @@ type OriginKind int
 // The layers, from the weakest to the strongest.
 const (
 	FromDefault OriginKind = iota
+	FromMemory             // see ListenerFile
 	FromFile
 	FromEnv
 	FromFlag
@@ -22,7 +23,7 @@ type Origin struct {
 	Line int
 }
 
-// String writes "default", "file:line", "env NAME" or "flag --name".
+// String writes "default", "remembered in file", "file:line", "env NAME" or "flag --name".
 func (o Origin) String() string {
 	switch o.Kind {
 	case FromFile:
@@ -30,6 +31,8 @@ func (o Origin) String() string {
 			return fmt.Sprintf("%s:%d", o.Name, o.Line)
 		}
 		return o.Name
+	case FromMemory:
+		return "remembered in " + o.Name
 	case FromEnv:
 		return "env " + o.Name
 	case FromFlag:
@@ -39,7 +42,10 @@ func (o Origin) String() string {
 }
 
 // Origins remembers for each key where its value came from.
-type Origins struct{ byPath map[string]Origin }
+type Origins struct {
+	byPath  map[string]Origin
+	hasFile bool // a configuration file was read
+}
 
 // Of returns the origin of the key at path. A nil Origins says default for every key.
 func (o *Origins) Of(path string) Origin {

@@ -78,7 +78,7 @@ func (o StorageOverrides) Import(settings map[string]string) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	problems := slices.DeleteFunc(validate(c, &Origins{o.Origins}, nil), func(p Problem) bool { return !isStorageKey(p.Path) })
+	problems := slices.DeleteFunc(validate(c, &Origins{byPath: o.Origins}, nil), func(p Problem) bool { return !isStorageKey(p.Path) })
 	if len(problems) > 0 {
 		return nil, &InvalidError{problems}
 	}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"net"
 
 	"signalbox/appliance/archive/control/registry"
@@ -20,20 +19,4 @@ func (b *base) localListener() registry.LocalListener {
 		l.Flags += " --server-tls internal"
 	}
 	return l
-}
-
-// warnOfCutOffDaemons is for a start without the flags of the last one.
-func (a *Appliance) warnOfCutOffDaemons(ctx context.Context) {
-	if !a.cfg.Archive.Enabled {
-		return
-	}
-	daemons, err := a.services.archive.daemons.Daemons(ctx)
-	if err != nil {
-		a.log.Warn().Err(err).Msg("could not check whether the daemons can reach the server")
-	}
-	for _, d := range daemons {
-		if d.CutOff != "" {
-			a.log.Warn().Msg("daemon " + d.Name + " cannot connect: " + d.CutOff)
-		}
-	}
 }

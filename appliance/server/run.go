@@ -27,7 +27,6 @@ func (a *Appliance) Run(ctx context.Context, ready func()) error {
 	if ready != nil {
 		ready()
 	}
-	a.warnOfCutOffDaemons(ctx)
 	var failure error
 	select {
 	case <-ctx.Done():

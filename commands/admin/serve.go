@@ -33,6 +33,9 @@ signal ends it at once. SIGHUP reloads the log level, the TLS files, the allowli
 Without any configuration it listens on loopback and keeps everything in the data directory: database, generated secrets,
 the first admin API key (admin.key), the admin socket, and, while it is ready, addresses.json.
 
+Flags that open the server to other machines over TLS are remembered in listener.json there, for later starts without them.
+The configuration and other flags win over that file.
+
 The first start of a new version may migrate the database. It takes a snapshot first, logs its progress every 5 s, and may
 be killed at any moment.
 
@@ -67,13 +70,17 @@ type serving struct {
 }
 
 func runServe(ctx context.Context, opts *cli.Options, how serving) error {
-	cfg, _, warnings, err := config.Load(how.sources)
+	cfg, origins, warnings, err := config.Load(how.sources)
 	if err != nil {
 		return &cli.UsageError{Err: err}
 	}
 	log, level := server.NewLogger(opts.Stdio.Err, cfg.Log, opts.Stdio.IsTerminal)
 	for _, w := range warnings {
 		log.Warn().Msg(w.String())
+	}
+	if recalled := config.Recalled(cfg, origins); recalled != nil {
+		log.Warn().Strs("settings", recalled).Msg("using the address and TLS settings of an earlier start; to forget them, delete " +
+			filepath.Join(cfg.DataDir, config.ListenerFile))
 	}
 	if err := refuseSecondServer(ctx, opts, cfg); err != nil {
 		return err
@@ -91,6 +98,9 @@ func runServe(ctx context.Context, opts *cli.Options, how serving) error {
 		return errors.Join(explainStart(ctx, opts, err, cfg), greeting.keepForLater())
 	}
 	defer a.Close() // Run has closed it already, unless it panicked
+	if err := config.RememberListener(cfg, origins); err != nil {
+		log.Warn().Err(err).Msg("the address and TLS settings were not saved, so give their flags again at the next start")
+	}
 	if !how.signalsHandled {
 		var stop context.CancelFunc
 		ctx, stop = cli.HandleSignals(ctx, log, func() { reload(how.sources, a, log) })

@@ -99,10 +99,6 @@ func TestAPlainServeNamesTheFlagsThatANASNeeds(t *testing.T) {
 
 	server.start()
 	const flags = "--server-tls internal`"
-	testkit.Eventually(t, "the warning", func() bool {
-		log, _ := os.ReadFile(server.log.Name())
-		return strings.Count(string(log), "daemon "+name+" cannot connect") == 1 && strings.Contains(string(log), flags)
-	})
 	if list := m.run(home, "signalbox folders list"+local, flags); strings.Contains(list, "--max-away") {
 		t.Error(list)
 	}
