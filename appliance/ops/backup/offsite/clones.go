@@ -1,6 +1,7 @@
 package offsite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +41,7 @@ func (s *state) begin(dataDir string, now time.Time) {
 // Close notes a clean stop, after which the data directory can be moved without an alert.
 func (o *Ownership) Close() { o.update(func(s *state) { s.Running = false }) }
 
-// Cloned reports whether another server uses this one's claim. Nothing shows which of them is production, so both go on.
+// Cloned reports whether another server uses this one's claim.
 func (o *Ownership) Cloned() bool { return o.state.get().cloneTrouble() != "" }
 
 func (s state) cloneTrouble() string {
@@ -51,8 +52,8 @@ func (s state) cloneTrouble() string {
 	if evidence == "" || s.ReplacedBy.ID != "" {
 		return ""
 	}
-	return fmt.Sprintf("Another server uploads under this one's claim (%s). One is a clone or a reverted snapshot of the other, and both may "+
-		"be running the schedules. Off-site backups are not pruned until you run `signalbox backups take-over` on the one to keep.", evidence)
+	return fmt.Sprintf("Another server uploads under this one's claim (%s). One is a clone or a reverted snapshot of the other, and the one "+
+		"that started last stops its schedules. Off-site backups are not pruned until you run `signalbox backups take-over` on the one to keep.", evidence)
 }
 
 // ensureHistory gives a server that is new, or comes from version 0.3.0, the history that its claim implies.
@@ -115,6 +116,9 @@ func (o *Ownership) compareHistories(ctx context.Context, found owners) error {
 		}
 		s.compare(s.others(found.histories))
 	})
+	if o.Replaced() {
+		o.endTerm()
+	}
 	if !known && o.Cloned() {
 		o.log.Error().Msg(o.state.get().cloneTrouble())
 	}
@@ -135,11 +139,21 @@ func (s *state) compare(others []History) {
 	for _, other := range others {
 		if other.Claim.object() == s.Claim.object() {
 			s.Clone = other.Server
+			h.yieldTo(other)
 		}
 		if h.Writing != 0 && other.Writing == h.Writing && !slices.Contains(h.Mixed, h.Writing) {
 			h.revise()
 			h.Mixed = union(h.Mixed, h.Writing)
 		}
+	}
+}
+
+// yieldTo leaves the work to the server that was running first. The other learns of that from the bucket, so its restart does not
+// stop it too.
+func (h *History) yieldTo(other History) {
+	if !h.Yielded && !other.Yielded && cmp.Or(h.Server.Started.Compare(other.Server.Started), cmp.Compare(h.ID, other.ID)) > 0 {
+		h.revise()
+		h.Yielded = true
 	}
 }
 

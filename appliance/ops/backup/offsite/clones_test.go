@@ -70,6 +70,9 @@ func clones(f *fixture) {
 		testkit.NoError(f, c.up.turn(f.Context()))
 		m.checks(cloneAlert)
 		c.checks(cloneAlert)
+		if m.own.Replaced() == c.own.Replaced() {
+			f.Errorf("both or neither run the schedules: %q", m.own.Trouble())
+		}
 		if m.start().turn(cloneAlert); m.up.Status().Last.Day() != 2 || !m.up.Status().Backups[0].Foreign {
 			f.Errorf("the clone's backup counts as this server's: %+v", m.up.Status())
 		}
@@ -84,6 +87,25 @@ func clones(f *fixture) {
 			f.Error("the clone goes on after the take-over")
 		}
 		m.start().checks("")
+	}
+}
+
+func aCloneLeavesTheWorkToTheOriginal(f *fixture) {
+	m := f.machine("e").start()
+	m.clock.Advance(time.Hour)
+	c := m.imaged().start()
+	m.checks(cloneAlert)
+	c.checks(cloneAlert)
+	if m.own.term.Err() != nil || c.own.term.Err() == nil {
+		f.Fatalf("the original: %q; the clone: %q", m.own.Trouble(), c.own.Trouble())
+	}
+	m.clock.Advance(time.Hour)
+	if m.start().own.Replaced() || !c.start().own.Replaced() {
+		f.Fatalf("after a restart, the original: %q; the clone: %q", m.own.Trouble(), c.own.Trouble())
+	}
+	c.takesOver()
+	if c.own.term.Err() != nil || c.own.Replaced() || m.own.check(f.Context()) == nil {
+		f.Errorf("after a take-over, the original: %q; the clone: %q", m.own.Trouble(), c.own.Trouble())
 	}
 }
 

@@ -31,8 +31,8 @@ const (
 
 var errReplaced = errors.New("another server has taken over")
 
-// Ownership knows whether another server has replaced this one. Only an authentic claim says so, never an outage, and only
-// TakeOver undoes it. Safe for concurrent use.
+// Ownership knows whether another server has replaced this one. Only an authentic claim or a clone says so, never an outage, and
+// only TakeOver undoes it. Safe for concurrent use.
 type Ownership struct {
 	store *Store
 	state *stateFile
@@ -94,17 +94,24 @@ func (o *Ownership) beginTerm() {
 }
 
 // Replaced reports whether the server must not act by itself.
-func (o *Ownership) Replaced() bool { return o.state.get().ReplacedBy.ID != "" }
+func (o *Ownership) Replaced() bool {
+	s := o.state.get()
+	return s.ReplacedBy.ID != "" || s.History.Yielded
+}
 
 // Trouble says why the server has stopped acting by itself; "" if it has not.
 func (o *Ownership) Trouble() string {
-	by := o.state.get().ReplacedBy
-	if by.ID == "" {
+	const stopped = "This one has stopped its backups, schedules, rules, policies and purges. Shut it down, or stop the other one and " +
+		"run `signalbox backups take-over` here."
+	if !o.Replaced() {
 		return ""
 	}
-	return fmt.Sprintf("Another server has taken over: %s has owned the off-site backups since %s. This one has stopped its backups, "+
-		"schedules, rules, policies and purges. Shut it down, or stop the other one and run `signalbox backups take-over` here.",
-		cmp.Or(by.Host, "it"), by.At.Format(timeLayout))
+	by := o.state.get().ReplacedBy
+	if by.ID == "" {
+		return "This server is a clone or a reverted snapshot of one that started earlier, and that may still be running. " + stopped
+	}
+	return fmt.Sprintf("Another server has taken over: %s has owned the off-site backups since %s. %s",
+		cmp.Or(by.Host, "it"), by.At.Format(timeLayout), stopped)
 }
 
 // While wraps background work that two servers must not both do. It is cancelled when the server is replaced, and called again
@@ -161,7 +168,7 @@ func (o *Ownership) Run(ctx context.Context) error {
 func (o *Ownership) check(ctx context.Context) error {
 	o.deciding.Lock()
 	defer o.deciding.Unlock()
-	if o.Replaced() {
+	if o.state.get().ReplacedBy.ID != "" {
 		return errors.Join(errReplaced, o.state.save())
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -293,7 +300,7 @@ func (o *Ownership) TakeOver(ctx context.Context, record func(from Owner) error)
 			from = last
 		}
 	}
-	if from.ID == "" && o.Cloned() {
+	if from.ID == "" && (o.Cloned() || s.History.Yielded) {
 		from = own
 		from.Host = cmp.Or(s.Clone.Host, own.Host)
 	}
@@ -314,10 +321,10 @@ func (o *Ownership) TakeOver(ctx context.Context, record func(from Owner) error)
 	err = o.state.update(func(s *state) {
 		s.Claim, s.ReplacedBy = own, Owner{}
 		s.History.Disowned = union(s.History.Disowned, s.Strays...)
-		s.Clone, s.Strays = Server{}, nil
+		s.Clone, s.Strays, s.History.Yielded = Server{}, nil, false
 		s.Expected = nil // the other server may have pruned
 	})
-	if s.ReplacedBy.ID != "" {
+	if s.ReplacedBy.ID != "" || s.History.Yielded {
 		o.beginTerm()
 	}
 	if o.store != nil {

@@ -45,6 +45,7 @@ func runSuite(t *testing.T, server *s3test.Server) {
 		"replaced":               replacedDuringAnUpload,
 		"take-over":              takeOver,
 		"clones":                 clones,
+		"a clone yields":         aCloneLeavesTheWorkToTheOriginal,
 		"not a clone":            restartsAndMovesAreNoClones,
 		"pruning beside a clone": pruningBesideAClone,
 		"shared replica":         sharedReplica,
