@@ -87,7 +87,7 @@ func TestAnOldKitRevertsNoSettings(t *testing.T) {
 	}
 
 	m := newSpareMachine(t)
-	said := m.says("recover --yes "+kit, "from the backup", "sign_in.passwords")
+	said := m.says("recover --yes --take-over "+kit, "from the backup", "sign_in.passwords")
 	if strings.Contains(said, "stale") || strings.Contains(said, token) {
 		t.Errorf("recover said: %s", said)
 	}
@@ -98,9 +98,9 @@ func TestAnOldKitRevertsNoSettings(t *testing.T) {
 	m.serve()
 	m.says("pruning show", "not paused", "365")
 
-	newSpareMachine(t).says("recover --yes "+kit+" --from "+earlier, "may be stale", "may be newer")
+	newSpareMachine(t).says("recover --yes --take-over "+kit+" --from "+earlier, "may be stale", "may be newer")
 	m = newSpareMachine(t)
-	m.says("recover --yes "+s.savedKit()+" --from "+earlier, "may be stale", "the kit is newer")
+	m.says("recover --yes --take-over "+s.savedKit()+" --from "+earlier, "may be stale", "the kit is newer")
 	if m.settings().SignIn.Passwords {
 		t.Error("an old backup reverted the settings of a newer kit")
 	}

@@ -10,6 +10,7 @@ import (
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
+	"signalbox/commands/cli"
 	"signalbox/transport/s3/s3test"
 )
 
@@ -88,53 +89,31 @@ func TestAbandonedBackupsOnADisk(t *testing.T) {
 	s.says("backups verify "+bad, bad+" restores")
 	s.NewProject("afterwards")
 	s.newBackup()
-	recovers(t, kit, "afterwards")
+	newSpareMachine(t).exits(cli.ExitConflict, "recover --yes "+kit, "responds right now; nothing was changed")
+	recovers(t, kit+" --take-over", "afterwards")
 }
 
-func TestARestoreNamesWhatWorksAgain(t *testing.T) {
+func TestARestoreKeepsMessagesDeleted(t *testing.T) {
 	s := newServerShell(t, func(*config.Config) {})
-	for _, name := range []string{"early", "late", "stays"} {
-		s.says("apikeys create "+name+" --role viewer --scope tasks:read --scope schedules:read", name)
-	}
-	s.says("apikeys revoke early --yes", "revoked")
-	file := path.Join(t.TempDir(), "monday.db")
-	s.says("backup "+file, file)
-	s.says("apikeys revoke late --yes", "revoked")
-	s.says("apikeys narrow stays --scope tasks:read --yes", "tasks:read")
-	s.Stop()
-	out := s.says("restore --yes "+file, "# late", "api_key.narrowed stays")
-	if strings.Count(out, "signalbox apikeys revoke") != 1 {
-		t.Fatalf("want one command in %s", out)
-	}
-	_, rest, _ := strings.Cut(out, "once more signalbox ")
-	command, _, _ := strings.Cut(rest, " #")
-	s.Restart()
-	s.says(command+" --yes", "revoked")
-}
-
-func TestARestoreNamesTheMessagesThatAreBack(t *testing.T) {
-	s := newServerShell(t, func(*config.Config) {})
-	s.says("rooms create plaza", "plaza")
+	s.uploadHello()
 	s.says("rooms create attic", "attic")
-	for _, text := range []string{"hunter1", "hunter2", "hunter3", "hunter4"} {
+	message := func(where string) string {
+		return s.Text("SELECT 'plaza:' || position FROM room_items WHERE " + where)
+	}
+	for _, text := range []string{"hunter1", "hunter2", "hunter3"} {
 		s.says("rooms say plaza " + text)
 	}
-	s.says("rooms delete-message plaza:1 --yes", "[deleted]")
-	s.says("rooms edit-message plaza:4 early", "early")
-	file := path.Join(t.TempDir(), "monday.db")
-	s.says("backup "+file, file)
-	s.says("rooms delete-message plaza:2 --yes", "[deleted]")
-	s.says("rooms edit-message plaza:3 hunter5", "edited")
-	s.says("rooms say plaza hunter6")
-	s.says("rooms delete-message plaza:5 --yes", "[deleted]")
+	s.says("rooms delete-message --yes "+message("body = 'hunter1'"), "[deleted]")
+	s.says("rooms edit-message "+message("body = 'hunter2'")+" early", "early")
+	file := s.newBackup()
+	s.says("rooms delete-message --yes "+message("attachments IS NOT NULL"), "[deleted]")
+	s.says("rooms edit-message "+message("body = 'hunter3'")+" corrected", "edited")
 	s.says("rooms delete attic --yes")
 	s.Stop()
-	out := s.says("restore --yes "+file, "# plaza:2", "TEXT # plaza:3", "room.deleted attic")
-	if strings.Count(out, "# plaza:") != 2 || strings.Contains(out, "hunter") {
-		t.Fatalf("want two messages and no text in %s", out)
-	}
-	_, rest, _ := strings.Cut(out, "signalbox rooms delete-message ")
-	id, _, _ := strings.Cut(rest, " #")
+	s.says("restore --yes "+file, ": 1 deleted message, 1 edited message", "room.deleted attic")
 	s.Restart()
-	s.says("rooms delete-message "+id+" --yes", "2 Operator: [deleted]")
+	if log := s.Text("SELECT group_concat(concat(body, attachments)) FROM room_items WHERE kind = 'message'"); log != "[deleted],[deleted],early,corrected" {
+		t.Error(log)
+	}
+	s.Eventually("the attachment is erased", func() bool { return !cli.Exists(path.Join(s.Config.DataDir, "media", helloFile)) })
 }

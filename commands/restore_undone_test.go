@@ -12,7 +12,8 @@ import (
 	"signalbox/commands/cli"
 )
 
-func TestASecondRestoreListsWhatTheFirstOneKept(t *testing.T) {
+func TestASecondRestoreCarriesOverWhatTheFirstOneKept(t *testing.T) {
+	const review = "signalbox db review"
 	s := newServerShell(t, func(*config.Config) {})
 	tooEarly := s.newBackup()
 	s.says("apikeys create leaked --role admin --out " + filepath.Join(t.TempDir(), "key"))
@@ -20,18 +21,21 @@ func TestASecondRestoreListsWhatTheFirstOneKept(t *testing.T) {
 	s.says("apikeys revoke leaked --yes", "revoked")
 	s.Stop()
 
-	s.omits("restore --yes "+tooEarly, "be listed")
+	s.omits("restore --yes "+tooEarly, review)
 	s.Restart()
 	s.Stop()
-	if said := s.says("restore --yes "+right, "signalbox apikeys revoke", "# leaked"); strings.Contains(said, "be listed") {
-		t.Errorf("the list is said to be incomplete: %s", said)
-	}
+	s.says("restore --yes "+right, "carried over from the former database: 1 revoked API key")
+	s.Restart()
+	s.omits("status", review)
+	s.Stop()
 
 	s.says("restore --yes " + tooEarly)
 	for _, kept := range testkit.Must(filepath.Glob(filepath.Join(s.Config.DataDir, "*.before-restore-*"))) {
 		testkit.NoError(t, os.Remove(kept))
 	}
-	s.says("restore --yes "+right, "cannot all be listed")
+	s.says("restore --yes "+right, "may work again", review)
+	s.Restart()
+	s.says("status", review)
 }
 
 func TestABackupThatFailsItsChecksumIsNeitherRestoredNorRehearsed(t *testing.T) {
@@ -70,11 +74,7 @@ func TestARestoreListsEveryChangeThatItUndoes(t *testing.T) {
 	s.exits(cli.ExitOK, "rooms remove plaza bot", "")
 	s.exits(cli.ExitOK, "notifications channels update ops --url https://new.example.com/hook", "")
 	s.Stop()
-	said := s.says("restore --yes "+file, "room.updated hr", "room_agent.policy.changed bot", "room.agent_removed plaza bot",
-		"notification.channel.updated ops")
-	if strings.Count(said, "also undone") != 4 {
-		t.Errorf("want four changes in: %s", said)
-	}
+	s.says("restore --yes "+file, "1 addressing policy, 1 room that was made private, 1 removed room member", "notification.channel.updated ops")
 }
 
 func TestARestoreWithoutTheConfigurationAbandonsNewerBackups(t *testing.T) {

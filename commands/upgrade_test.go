@@ -62,8 +62,7 @@ func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 	expect(t, "", cli.ExitNotFound, "no snapshot", back...)
 	expect(t, "", cli.ExitConflict, "no place for the copy", "upgrade", "rehearse", "--copy-dir", filepath.Join(r.dir, "missing"))
 	expect(t, "", cli.ExitOK, `schema: +7 to \d+, migrated without error\ntime: .*space: +\S+ .iB, .*free: `, "upgrade", "rehearse")
-	const loss = `You lose everything since \w+day \d\d:\d\d .*: 2 agents, .*These will work again: 1 revoked agent\.` +
-		`.*Removed scopes return to 1 API key\.`
+	const loss = `You lose everything since \w+day \d\d:\d\d .*: 2 agents, .*Revoked access stays revoked`
 	t.Run("upgraded", func(t *testing.T) {
 		serveAgain(t, r.dir)
 		var agents struct{ Items []struct{ ID string } }
@@ -80,7 +79,7 @@ func TestUpgradeIsRehearsedAndTakenBack(t *testing.T) {
 	})
 	expect(t, "", cli.ExitUsage, loss+".*Confirm with --yes", back...)
 	expect(t, "n\n", cli.ExitFailed, loss+".*nothing changed", back...)
-	expect(t, "y\n", cli.ExitOK, loss+`.*Roll back\?.*"schema_version": 7\s.*"before_upgrade":.*"agents": 2,`, append(back, "--json")...)
+	expect(t, "y\n", cli.ExitOK, loss+`.*Roll back\?.*1 narrowed API key, 1 revoked agent.*"schema_version": 7\s.*"before_upgrade":.*"agents": 2,`, append(back, "--json")...)
 	expect(t, "y\n", cli.ExitNotFound, "no snapshot of an earlier schema", back...)
 	expect(t, "", cli.ExitOK, "manual, abandoned", "backups", "list")
 }
@@ -101,7 +100,7 @@ func TestADryRunNamesTheRulesThatTheUpgradeChanges(t *testing.T) {
 	}
 }
 
-func TestARollbackNamesWhatIsBack(t *testing.T) {
+func TestARollbackNamesWhatItCarriesOver(t *testing.T) {
 	t.Parallel()
 	r := &run{dir: appliancetest.ShortDir(t)}
 	releasedDataDir(t, r.dir)
@@ -117,6 +116,6 @@ func TestARollbackNamesWhatIsBack(t *testing.T) {
 		runJSON(t, r, cli.ExitOK, &agents, "agents", "list")
 		runJSON(t, r, cli.ExitOK, &struct{}{}, "agents", "revoke", agents.Items[0].ID, "--yes")
 	})
-	want := "signalbox agents revoke " + agents.Items[0].ID + ".*signalbox rooms delete-message .*# " + message
+	const want = "carried over from the former database: .*1 revoked agent, .*1 deleted message"
 	printed(t, r, cli.ExitOK, want, "upgrade", "rollback", "--yes")
 }

@@ -42,7 +42,7 @@ type Restored struct {
 // refused and nothing changes; so is a database that cannot be replaced (Conflict).
 // The former database is kept beside the new one together with its log. The restored
 // database has a new epoch. A crash leaves the old database or the new one in place, each whole.
-func Restore(ctx context.Context, from, to string, now time.Time) (r Restored, err error) {
+func Restore(ctx context.Context, from, to string, now time.Time, edits ...Edit) (r Restored, err error) {
 	to, err1 := filepath.Abs(to)
 	from, err2 := filepath.Abs(from)
 	if err := errors.Join(err1, err2); err != nil {
@@ -56,7 +56,7 @@ func Restore(ctx context.Context, from, to string, now time.Time) (r Restored, e
 		return r, err
 	}
 	defer target.Close()
-	return serverFormat.restoreLocked(ctx, from, to, now, nil)
+	return serverFormat.restoreLocked(ctx, from, to, now, nil, edits)
 }
 
 // Target is the place of a database, locked for a restore that has more steps than the database's own.
@@ -83,20 +83,24 @@ func LockTarget(path string) (*Target, error) {
 }
 
 // Restore is the function Restore under the target's lock.
-func (t *Target) Restore(ctx context.Context, from string, now time.Time) (Restored, error) {
+func (t *Target) Restore(ctx context.Context, from string, now time.Time, edits ...Edit) (Restored, error) {
 	if err := serverFormat.checkSource(from, t.path); err != nil {
 		return Restored{}, err
 	}
-	return serverFormat.restoreLocked(ctx, from, t.path, now, nil)
+	return serverFormat.restoreLocked(ctx, from, t.path, now, nil, edits)
 }
 
 // Close gives the lock back.
 func (t *Target) Close() { t.lock.release() }
 
-// restoreLocked is Restore for the holder of the lock. The statements of adapt run on the copy.
-func (f Format) restoreLocked(ctx context.Context, from, to string, now time.Time, adapt []string) (r Restored, err error) {
+// restoreLocked is Restore for the holder of the lock. The statements of adapt run on the copy, and then the edits.
+func (f Format) restoreLocked(ctx context.Context, from, to string, now time.Time, adapt []string, edits []Edit) (r Restored, err error) {
 	tmp, stamp := to+suffixRestoring, now.UTC().Format(restoreStamp)
-	if r, err = f.takeCopy(ctx, from, tmp, adapt); err != nil {
+	r, err = f.takeCopy(ctx, from, tmp, adapt)
+	for i := 0; i < len(edits) && err == nil; i++ {
+		err = edits[i].apply(ctx, tmp, to, now)
+	}
+	if err != nil {
 		removeCopy(tmp)
 		return Restored{}, fmt.Errorf("restore %s: %w", from, err)
 	}

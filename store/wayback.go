@@ -138,11 +138,8 @@ func (f Format) objectsOfOthers(ctx context.Context, snapshot, schema string) ([
 }
 
 // Tally asks how many rows of a table have a value in Column that the snapshot's row of the same number does not have.
-// With an id these are the new rows; with a time such as revoked_at and Known, the rows that were marked since.
-type Tally struct {
-	Table, Column string
-	Known         bool // count only rows that the snapshot has too
-}
+// With an id these are the new rows.
+type Tally struct{ Table, Column string }
 
 // Count answers the tallies in their order. It fails when a database cannot be read, or lacks a table or column.
 func (w *WayBack) Count(ctx context.Context, tallies []Tally) ([]int64, error) {
@@ -153,12 +150,8 @@ func (w *WayBack) Count(ctx context.Context, tallies []Tally) ([]int64, error) {
 	defer func() { _ = present.close() }()
 	counts := make([]int64, len(tallies))
 	for i, t := range tallies {
-		join := "LEFT JOIN"
-		if t.Known {
-			join = "JOIN"
-		}
-		query := fmt.Sprintf("SELECT count(*) FROM main.%[1]s n %[3]s snapshot.%[1]s s ON s.rowid = n.rowid "+
-			"WHERE n.%[2]s IS NOT NULL AND s.%[2]s IS NOT n.%[2]s", quoteName(t.Table), quoteName(t.Column), join)
+		query := fmt.Sprintf("SELECT count(*) FROM main.%[1]s n LEFT JOIN snapshot.%[1]s s ON s.rowid = n.rowid "+
+			"WHERE n.%[2]s IS NOT NULL AND s.%[2]s IS NOT n.%[2]s", quoteName(t.Table), quoteName(t.Column))
 		if err := present.sc.QueryRowContext(ctx, query).Scan(&counts[i]); err != nil {
 			return nil, fmt.Errorf("count %s: %w", t.Table, mapError(err))
 		}
@@ -208,7 +201,7 @@ func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, 
 func (w *WayBack) Busy() error { return w.busy }
 
 // Take restores the snapshot as Restore does, and migrates nothing.
-func (w *WayBack) Take(ctx context.Context, now time.Time) (Restored, error) {
+func (w *WayBack) Take(ctx context.Context, now time.Time, edits ...Edit) (Restored, error) {
 	if w.busy != nil {
 		return Restored{}, w.busy
 	}
@@ -217,7 +210,7 @@ func (w *WayBack) Take(ctx context.Context, now time.Time) (Restored, error) {
 		kind, name, _ := strings.Cut(object, " ")
 		drops = append(drops, "DROP "+kind+" IF EXISTS "+quoteName(name))
 	}
-	return w.format.restoreLocked(ctx, w.Snapshot.Path, w.path, now, append(drops, w.Adapt...))
+	return w.format.restoreLocked(ctx, w.Snapshot.Path, w.path, now, append(drops, w.Adapt...), edits)
 }
 
 // Close gives the lock back.

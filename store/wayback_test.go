@@ -99,8 +99,8 @@ func TestWayBackCountsBesideAServerAndLeavesOutTablesOfOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	counts, err := served.Count(t.Context(), []Tally{{Table: "a", Column: "id"}, {Table: "a", Column: "x", Known: true}, {Table: "kids", Column: "a"}})
-	if err != nil || !slices.Equal(counts, []int64{2, 1, 0}) {
+	counts, err := served.Count(t.Context(), []Tally{{Table: "a", Column: "id"}, {Table: "kids", Column: "a"}})
+	if err != nil || !slices.Equal(counts, []int64{2, 0}) {
 		t.Errorf("counted %v, %v", counts, err)
 	}
 	if _, err := served.Take(t.Context(), time.Now()); !InUse(err) {

@@ -123,6 +123,13 @@ var (
 		Doctor: Doctor{Check: "offsite", Level: "problem"},
 		Gauge:  Gauge{"signalbox_server_replaced", "1 from when another server has taken over until `signalbox backups take-over`."},
 	})
+	LostChanges = declare(Condition{
+		Name: "lost_changes", Level: AtRisk, Scope: Server, CatchAllsOnly: true,
+		Title:  "the database has lost changes, so revoked access may work again",
+		Remedy: "signalbox db review",
+		Cause:  "the database went back to an earlier state, by a restore or a fault, and no admin has [reviewed access](../backups.md#review-access) since",
+		Doctor: Doctor{Check: "server", Level: "problem"},
+	})
 	WorkHeld = declare(Condition{
 		Name: "work_held", Level: Held, Scope: Server, Kind: "work_held",
 		Title:  "work is held after a restore",

@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/notify"
 	"signalbox/appliance/ops/doctor"
 	"signalbox/appliance/ops/recovery/litestream"
+	"signalbox/appliance/server"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/archiveclient"
@@ -123,6 +124,12 @@ var serverCases = map[*condition.Condition]conditionCase{
 		r.start(func(c *config.Config) { c.Offsite = bucket.Config() })
 		r.whileDown(func() { claimElsewhere(r.t, r.Server) })
 		return r.calling("POST", takeOverPath, nil)
+	},
+	condition.LostChanges: func(r *conditionRig) func() {
+		r.start()
+		r.whileDown(func() { must(r.t, os.Remove(filepath.Join(r.Config.DataDir, server.StampFile))) })
+		r.ends = notify.Removed
+		return r.calling("POST", reviewPath, nil)
 	},
 	condition.WorkHeld: func(r *conditionRig) func() {
 		r.start()

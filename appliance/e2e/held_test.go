@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/config"
 	"signalbox/appliance/held"
+	"signalbox/appliance/ops/recovery"
 	"signalbox/appliance/server"
 	"signalbox/store"
 	"signalbox/store/storetest"
@@ -34,8 +35,14 @@ func backUpServer(t *testing.T, s *appliancetest.Server) string {
 
 func restoreFile(t *testing.T, s *appliancetest.Server, file string) {
 	t.Helper()
-	_, err := store.Restore(context.Background(), file, s.DatabasePath(), s.Now())
+	restoreCarrying(t, s, file)
+}
+
+func restoreCarrying(t *testing.T, s *appliancetest.Server, file string) (c recovery.Carryover) {
+	t.Helper()
+	_, err := store.Restore(context.Background(), file, s.DatabasePath(), s.Now(), c.Apply)
 	must(t, err)
+	return c
 }
 
 func restoreServer(t *testing.T, s *appliancetest.Server, file string) {

@@ -38,7 +38,8 @@ func buildConditions(_ context.Context, b *base, s *services) (plane, error) {
 	}
 	if b.demo == nil && !b.cfg.Rehearsal() {
 		src.Probes = append(src.Probes, adviceProbes(s.backups)...)
-		src.Probes = append(src.Probes, attention.Probe{Condition: condition.HeartbeatFailing, Check: s.checkHeartbeat})
+		src.Probes = append(src.Probes, attention.Probe{Condition: condition.HeartbeatFailing, Check: s.checkHeartbeat},
+			attention.Probe{Condition: condition.LostChanges, Check: conclusive(b.checkLoss), Reads: true})
 	}
 	if b.cfg.Archive.Enabled {
 		src.Archive = &attention.Archive{Daemons: s.archive.daemons, Routes: s.archive.routes, Jobs: s.archive.jobs, Copies: s.archive.copies,

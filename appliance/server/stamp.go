@@ -11,7 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"signalbox/appliance/attention"
 	"signalbox/appliance/held"
+	"signalbox/appliance/ops/recovery"
 	"signalbox/appliance/room/feed"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
@@ -21,14 +23,9 @@ import (
 // and stop, and while the data change. A database with a lower count than the file was put back (rooms N.5).
 const StampFile = "rooms.stamp"
 
-// stampContent is the content of the file.
-type stampContent struct {
-	Database string `json:"database"` // epoch of the database, which a copy made by backup does not have
-	Count    int64  `json:"starts"`
-}
-
 // noticeRestore notices a database that was restored and gives it a new epoch, and room agents new numbers; buildHeld then
-// holds what came due. It must end before anybody reads the epoch.
+// holds what came due. Unless a restore has carried the revocations over, that needs attention.
+// It must end before anybody reads the epoch.
 //
 // The order makes a crash anywhere harmless: the decision to recover is durable before the first step, the count
 // is raised when all is done, and the file is written last. A crash before that may have the next start do it
@@ -48,11 +45,18 @@ func (p *rooms) noticeRestore(ctx context.Context, f *feed.Feed) error {
 	}
 	why := restoredBecause(p.db.Epoch(), inside, beside)
 	if p.restored {
-		why = "the server was started with --restored"
+		why = "The server was started with --restored."
 	}
 	if why != "" {
 		p.log.Warn().Str("because", why).Msg("the database was restored: clients that resume from a cursor are notified of a gap")
-		if err := p.db.Update(ctx, "note restore", held.NoteRestore); err != nil {
+		if err := p.db.Update(ctx, "note restore", func(tx *store.Tx) error {
+			if p.restored || !accountsFor(inside.CarriedFrom, beside) {
+				if err := recovery.NoteLoss(tx, why); err != nil {
+					return err
+				}
+			}
+			return held.NoteRestore(tx)
+		}); err != nil {
 			return err
 		}
 		if err := p.db.Update(ctx, "note open mentions", timeline.NoteOpenMentions); err != nil {
@@ -95,7 +99,7 @@ func (s *stamp) raise(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	s.count++
-	if err := writeStamp(s.path, stampContent{Database: s.db.Epoch(), Count: s.count}); err != nil {
+	if err := writeStamp(s.path, recovery.Stamp{Epoch: s.db.Epoch(), Count: s.count}); err != nil {
 		return 0, fmt.Errorf("stamp of the database: %w", err)
 	}
 	s.changes = changes
@@ -104,24 +108,44 @@ func (s *stamp) raise(ctx context.Context) (int, error) {
 
 // restoredBecause says why the database must have been restored, "" when it was not. beside is nil when there is no file.
 // The database may be ahead of the file by the count that a crash kept from writing it.
-func restoredBecause(epoch string, inside storedStamp, beside *stampContent) string {
+func restoredBecause(epoch string, inside storedStamp, beside *recovery.Stamp) string {
 	switch {
 	case beside == nil && !inside.Used:
 		return "" // a first start, or the one after a first start that was killed
 	case beside == nil:
-		return StampFile + " is not beside it"
-	case beside.Database != epoch:
-		return "it is a copy, or another database"
+		return "The file " + StampFile + " is missing, so the database may be an older copy."
+	case beside.Epoch != epoch && inside.Count == 0 && !inside.Used:
+		return "The database was missing or empty, so the server has begun a new one."
+	case beside.Epoch != epoch:
+		return "The database was restored or replaced."
 	case beside.Count > inside.Count:
-		return "it is older than the one that was here"
+		return "The database lacks its last changes: its write-ahead log was lost or damaged, or an older file was put in its place."
 	default:
 		return ""
 	}
 }
 
+// accountsFor reports whether a restore has carried its revocations over from the database that last ran here, in its last state.
+func accountsFor(carriedFrom recovery.Stamp, beside *recovery.Stamp) bool {
+	return beside != nil && carriedFrom.Epoch == beside.Epoch && carriedFrom.Count >= beside.Count
+}
+
+func (b *base) checkLoss(ctx context.Context) (f attention.Finding, err error) {
+	err = b.db.View(ctx, func(tx store.Reader) (err error) {
+		if f.Text, err = recovery.Loss(tx); err != nil || f.Text == "" {
+			return err
+		}
+		f.Text += " Acknowledged data may be gone, and revoked keys, disabled users and deleted messages may be back."
+		f.Remedy = "Check who has access, repeat what was undone, and run `signalbox db review`."
+		f.Since, err = held.RestoredAt(tx)
+		return err
+	})
+	return f, err
+}
+
 // readStamp returns nil when there is no file, or none that says anything: then the database counts as restored,
 // which costs a gap and never an event.
-func readStamp(path string) (*stampContent, error) {
+func readStamp(path string) (*recovery.Stamp, error) {
 	content, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -129,15 +153,15 @@ func readStamp(path string) (*stampContent, error) {
 	if err != nil {
 		return nil, err
 	}
-	var s stampContent
-	if json.Unmarshal(content, &s) != nil || s.Database == "" || s.Count < 0 {
+	var s recovery.Stamp
+	if json.Unmarshal(content, &s) != nil || s.Epoch == "" || s.Count < 0 {
 		return nil, nil
 	}
 	return &s, nil
 }
 
 // writeStamp replaces the file durably, and removes what a crash within an earlier attempt has left.
-func writeStamp(path string, s stampContent) error {
+func writeStamp(path string, s recovery.Stamp) error {
 	content, err := json.Marshal(s)
 	if err != nil {
 		return err

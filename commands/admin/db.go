@@ -17,10 +17,10 @@ import (
 func NewDBCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "db",
-		Short:   "Check or vacuum the database",
+		Short:   "Check or vacuum the database, or confirm a review after it lost changes",
 		Example: "  signalbox db check",
 	}
-	cmd.AddCommand(newDBCheckCommand(opts), newDBVacuumCommand(opts))
+	cmd.AddCommand(newDBCheckCommand(opts), newDBVacuumCommand(opts), newDBReviewCommand(opts))
 	return cmd
 }
 

@@ -23,6 +23,7 @@ func NewRecoverCommand(opts *cli.Options) *cobra.Command {
 		which    copyFlags
 		confirm  cli.Confirmation
 		rehearse rehearsal
+		takeOver bool
 	)
 	cmd := &cobra.Command{
 		Use:   "recover KIT",
@@ -47,7 +48,8 @@ _SECRET_ACCESS_KEY, _ENDPOINT or _BUCKET, or put [offsite] into the file that --
 
 The copy is checked before you are asked to confirm. Whatever is replaced stays under another name. If the command is
 interrupted, run it again; the server does not start until it has finished. It records the new owner in the off-site store,
-so an old server that still runs stops its uploads, schedules and policies.`,
+so an old server that still runs stops its uploads, schedules and policies. If that server responds, the command refuses
+unless you add --take-over.`,
 		Example: `  signalbox recover kit.age
   signalbox recover kit.age --rehearse
   signalbox recover kit.age --rehearse --check < passphrase.txt
@@ -77,7 +79,7 @@ so an old server that still runs stops its uploads, schedules and policies.`,
 			if plan.Rehearse {
 				return rehearse.run(cmd.Context(), opts, plan)
 			}
-			plan.Replacing = func(p rebuild.Predecessor) { warnOfPredecessor(cmd.Context(), opts, p) }
+			plan.Replacing = func(p rebuild.Predecessor) error { return checkPredecessor(cmd.Context(), opts, p, takeOver) }
 			plan.Confirm = func(s rebuild.Source) error {
 				return confirm.Ask(opts, fmt.Sprintf("%s Replace the server on %s with one in %s, and lose %s?",
 					recoveryVerdict(s), plan.Kit.Host, plan.DataDir, lostSince(opts, s)))
@@ -95,6 +97,7 @@ so an old server that still runs stops its uploads, schedules and policies.`,
 	cmd.Flags().StringVar(&which.plan.Backup, "backup", "", "ID or file name of the backup to take, as \"backups list\" shows it")
 	cmd.Flags().StringVar(&which.plan.From, "from", "", "backup, directory of backups, or local copy of the bucket to take instead of those that the kit names")
 	cmd.Flags().BoolVar(&which.plan.Replace, "replace", false, "replace a database that holds data; it is kept under another name")
+	cmd.Flags().BoolVar(&takeOver, "take-over", false, "recover although the server to be replaced still responds")
 	return cmd
 }
 
@@ -140,8 +143,7 @@ func showRecovered(ctx context.Context, o *cli.Options, plan rebuild.Options, r 
 		return o.Out.Facts(facts...)
 	})
 	err = cmp.Or(err, sayHeld(o, due))
-	o.Out.Say("keys, agents and users that were revoked or disabled since then work again: revoke or disable them once more")
-	o.Out.Say(asInTheBackup)
+	sayCarried(o, r.Carried)
 	if !r.Claimed {
 		o.Out.Say("keep the old server off: nothing tells it of this one, and both would run the schedules")
 	}

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"crypto/tls"
-	"fmt"
 	"net"
 	"net/http"
 	"os"
@@ -16,18 +15,22 @@ import (
 // probeTimeout is how long a lost machine can delay its recovery.
 const probeTimeout = 3 * time.Second
 
-// warnOfPredecessor never calls a server dead: an idle one leaves no trace in the bucket, and may be out of this machine's reach.
-func warnOfPredecessor(ctx context.Context, o *cli.Options, p rebuild.Predecessor) {
-	state := fmt.Sprintf("was active %s ago and may still be running", max(o.Now().Sub(p.LastActive), 0).Round(time.Second))
-	address := respondingAddress(ctx, p)
-	if address != "" {
-		state = "is running: " + address + " responds right now"
-	}
+// checkPredecessor refuses to replace a server that responds, unless takeOver is set. It never calls one dead: an idle one leaves no
+// trace in the bucket, and may be out of this machine's reach.
+func checkPredecessor(ctx context.Context, o *cli.Options, p rebuild.Predecessor, takeOver bool) error {
 	effect := "Nothing tells it of this recovery, so both would run the schedules"
 	if p.Stops {
 		effect = "After this recovery it will stop its schedules, rules, policies and backups"
 	}
-	o.Out.Say("warning: the server on %s %s. %s. To practise without that, use --rehearse", cli.OneLine(p.Host), cli.OneLine(state), effect)
+	if address := respondingAddress(ctx, p); address != "" && !takeOver {
+		refusal := cli.Exitf(cli.ExitConflict, "the server on %s is running: %s responds right now; nothing was changed",
+			cli.OneLine(p.Host), cli.OneLine(address))
+		refusal.Hint = "to practise, add --rehearse; to replace that server, stop it first, or add --take-over"
+		return refusal
+	}
+	o.Out.Say("warning: the server on %s was active %s ago and may still be running. %s. To practise without that, use --rehearse",
+		cli.OneLine(p.Host), max(o.Now().Sub(p.LastActive), 0).Round(time.Second), effect)
+	return nil
 }
 
 // respondingAddress tries the server's admin socket if this is its machine, and then the address of its clients.
@@ -57,7 +60,7 @@ func respondingAddress(ctx context.Context, p rebuild.Predecessor) string {
 	if err != nil {
 		return ""
 	}
-	// The request holds no secret, and its response only words a warning.
+	// The request holds no secret, and its response can only refuse the recovery.
 	probe := http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	response, err := probe.RoundTrip(request)
 	if err != nil {

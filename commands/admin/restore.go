@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/installed"
+	"signalbox/appliance/ops/recovery"
 	"signalbox/appliance/ops/recovery/rebuild"
 	"signalbox/appliance/server"
 	"signalbox/commands/cli"
@@ -41,7 +42,8 @@ bucket or the Litestream replica. Copies newer than the restored one count as ab
 
 The current database is kept beside the new one as signalbox.db.before-restore-<time>; remove it when you no longer need
 it. A crash at any moment leaves the one or the other in place. Whatever was acknowledged after the backup is gone from
-the new one. That includes revocations: repeat them for keys, agents and users that you revoked or disabled since.
+the new one, except that revoked access stays revoked and deleted messages stay deleted. Those are read from the current
+database, so leave it in place even if it is damaged.
 
 What came due after the backup may have run already: scheduled runs, open commands, retries, evictions and purges. It is
 listed, and the server holds it until you run or skip it with ` + "`signalbox held`" + `.
@@ -124,7 +126,8 @@ func restoreCopy(ctx context.Context, opts *cli.Options, u *localUpkeep, confirm
 	if err := confirm.Ask(opts, fmt.Sprintf("Restore %s over %s?", from.Name, database)); err != nil {
 		return err
 	}
-	r, err := store.Restore(ctx, from.File, database, opts.Now())
+	var carried recovery.Carryover
+	r, err := store.Restore(ctx, from.File, database, opts.Now(), carried.Apply)
 	if err != nil {
 		return cli.InUse(err, "stop the server first; nothing was changed")
 	}
@@ -139,7 +142,7 @@ func restoreCopy(ctx context.Context, opts *cli.Options, u *localUpkeep, confirm
 	if len(due.Due) > 0 && !due.CanHold {
 		opts.Out.Say("the version that wrote this backup cannot hold work and would run it again: start this version, not that one")
 	}
-	sayUndone(ctx, opts, r)
+	sayCarried(opts, carried)
 	sayAfterRestore(opts, u, fit != nil)
 	for _, path := range from.AttachmentsOf {
 		if err := restoreAttachments(ctx, opts, u, path); err != nil {

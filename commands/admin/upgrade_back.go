@@ -11,8 +11,8 @@ import (
 
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/ops/recovery"
 	"signalbox/appliance/ops/recovery/rebuild"
-	"signalbox/appliance/server"
 	"signalbox/commands/cli"
 	"signalbox/store"
 	"signalbox/transport/api/shape"
@@ -36,11 +36,6 @@ var losses = []struct {
 	{"room_items", "item in rooms", "items in rooms", store.Tally{Table: "room_items", Column: "id"}},
 	{"archive_jobs", "archive job", "archive jobs", store.Tally{Table: "archive_jobs", Column: "id"}},
 	{"audit_rows", "audit row", "audit rows", store.Tally{Table: "audit_log", Column: "occurred_at"}},
-	{"revoked_agents", "revoked agent", "revoked agents", store.Tally{Table: "agents", Column: "revoked_at", Known: true}},
-	{"revoked_api_keys", "revoked API key", "revoked API keys", store.Tally{Table: "api_keys", Column: "revoked_at", Known: true}},
-	{"revoked_registration_keys", "revoked registration key", "revoked registration keys",
-		store.Tally{Table: "registration_keys", Column: "revoked_at", Known: true}},
-	{"disabled_people", "disabled user", "disabled users", store.Tally{Table: "people", Column: "disabled_at", Known: true}},
 }
 
 type wayBackResult struct {
@@ -101,7 +96,8 @@ func rollBack(o *cli.Options, cmd *cobra.Command, confirm cli.Confirmation) erro
 	if err := confirm.Ask(o, "Roll back?"); err != nil {
 		return err
 	}
-	r, err := w.Take(ctx, o.Now())
+	var carried recovery.Carryover
+	r, err := w.Take(ctx, o.Now(), carried.Apply)
 	if err != nil {
 		return err
 	}
@@ -110,7 +106,7 @@ func rollBack(o *cli.Options, cmd *cobra.Command, confirm cli.Confirmation) erro
 		LostSince: shape.Time(w.Snapshot.Taken), Lost: lost, Dropped: cli.NonNil(w.Drops)}), due.doc()); err != nil {
 		return err
 	}
-	sayUndone(ctx, o, r)
+	sayCarried(o, carried)
 	o.Out.Say("install the version that ran before the upgrade, run its `config check`, and start it; a newer one would upgrade again")
 	return nil
 }
@@ -130,35 +126,19 @@ func sayLosses(ctx context.Context, o *cli.Options, w *store.WayBack) map[string
 			return err
 		})
 	}
-	var narrowed int
-	if err == nil {
-		err = w.ReadBoth(ctx, func(tx store.Reader) (err error) {
-			narrowed, err = server.NarrowedAfterSnapshot(tx)
-			return err
-		})
-	}
 	if err != nil {
 		o.Out.Say("You lose everything since %s. It cannot be counted: %s", since, cli.OneLine(err.Error()))
 		return nil
 	}
 	lost := map[string]int64{}
-	var added, shutOut []string
+	var added []string
 	for i, l := range losses {
-		switch lost[l.key] = counts[i]; {
-		case counts[i] == 0:
-		case l.tally.Known:
-			shutOut = append(shutOut, human.Plural(int(counts[i]), l.one, l.many))
-		default:
+		if lost[l.key] = counts[i]; counts[i] > 0 {
 			added = append(added, human.Plural(int(counts[i]), l.one, l.many))
 		}
 	}
 	o.Out.Say("You lose everything since %s: %s.", since, strings.Join(append(added, "every change to what was there before"), ", "))
-	if len(shutOut) > 0 {
-		o.Out.Say("These will work again: %s. Revoke or disable them again.", strings.Join(shutOut, ", "))
-	}
-	if narrowed > 0 {
-		o.Out.Say("Removed scopes return to %s. Revoke or replace the keys that you narrowed.", human.Plural(narrowed, "API key", "API keys"))
-	}
+	o.Out.Say("Revoked access stays revoked, and deleted messages stay deleted.")
 	if lost["archive_jobs"] > 0 {
 		o.Out.Say("What archive jobs copied, moved or deleted stays as it is on the disks.")
 	}

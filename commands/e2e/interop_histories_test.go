@@ -66,7 +66,7 @@ func besideAClone(w *installation) {
 	clone.start()
 	w.change(p, "precious")
 	w.change(clone, "junk")
-	w.backUp(clone)
+	w.alerts(clone, "This server is a clone")
 	p.stop()
 	p.start() // instead of waiting a minute for its next check
 	for _, each := range []*process{p, clone} {
@@ -153,7 +153,7 @@ func (w *installation) lose(all ...*process) {
 func (w *installation) recovered(args ...string) *process {
 	w.t.Helper()
 	p := newProcess(w.t, w.production.binary)
-	p.prints("recovered", append([]string{"recover", w.kit, w.litestream, "--yes"}, args...)...)
+	p.prints("recovered", append([]string{"recover", w.kit, w.litestream, "--yes", "--take-over"}, args...)...)
 	p.start()
 	return p
 }

@@ -208,9 +208,10 @@ func TestRehearsalBesideProduction(t *testing.T) {
 		t.Errorf("--check with a damaged backup: %v: %s", err, out)
 	}
 
-	// A real recovery says what it will do, and so does the server that it replaces.
+	// A real recovery spares a server that responds. Otherwise it says what it will do, and so does the server that it replaces.
 	successor := newProcess(t, p.binary)
-	successor.fails("responds right now. After this recovery it will stop", "recover "+p.kit)
+	successor.fails("responds right now; nothing was changed", "recover --yes "+p.kit)
+	successor.fails("After this recovery it will stop", "recover --take-over "+p.kit)
 	p.kill(0)
 	successor.prints("ago and may still be running", "recover", p.kit, "--yes")
 	p.start()

@@ -10,13 +10,15 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// recoveryRoutes are kept to the admin socket: the master secret would outlast the API key that fetched it.
+// recoveryRoutes keep the kit to the admin socket: the master secret would outlast the API key that fetched it.
 func recoveryRoutes() []route {
 	return section{title: "Server", where: everywhere, resource: "home", readers: access.Admin, writers: access.Admin}.of(
 		route{at: "POST /recovery-kit", id: "exportRecoveryKit", op: withBody[shape.ExportRecoveryKit, shape.RecoveryKit]((*API).exportKit),
 			local: true, about: "Export the encrypted recovery kit. See [recovery](backups.md#save-the-recovery-kit)."},
 		route{at: "POST /recovery-kit/saved", id: "confirmRecoveryKit", op: withBody[shape.SavedRecoveryKit, shape.RecoveryStatus]((*API).confirmKit),
 			local: true, about: "Record that an exported kit was saved."},
+		route{at: "POST /db/review", id: "confirmAccessReview", op: noInput[none]((*API).confirmReview),
+			about: "Record that [access was reviewed](backups.md#review-access) after the database lost changes. 409 if no review is due."},
 	)
 }
 
@@ -30,6 +32,10 @@ func (a *API) confirmKit(c *call, in shape.SavedRecoveryKit) (shape.RecoveryStat
 		return shape.RecoveryStatus{}, err
 	}
 	return a.RecoveryStatus(c.Context())
+}
+
+func (a *API) confirmReview(c *call) (none, error) {
+	return none{}, a.Recovery.NoteReviewed(c.Context(), c.who)
 }
 
 // RecoveryStatus is that part of the status, for a page that needs no more of it.

@@ -255,6 +255,9 @@ func (v *visit) leadElsewhere(l *concernLine) {
 	case l.Key == pruningConcern && v.may(http.MethodPost, resumePruningPath):
 		l.URL = v.url("system")
 		l.Actions = append(l.Actions, v.resumePruningAction())
+	case l.Key == lostChangesConcern && v.may(http.MethodPost, reviewAccessPath):
+		l.URL = v.url("system")
+		l.Actions = append(l.Actions, action{Label: "Review access…", URL: v.url("system", "review")})
 	case of == "bridge":
 		if v.may(http.MethodGet, "/bridges") {
 			l.leadTo("View bridges", v.url("bridges"))

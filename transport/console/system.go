@@ -15,6 +15,7 @@ func systemRoutes() []route {
 		show("/system", systemPage),
 		dialog("/system/limit", historyLimitForm),
 		dialog("/system/pruning", resumePruningForm),
+		dialog("/system/review", reviewAccessForm),
 		dialog("/system/recovery-kit", askingAgain(recoveryKitForm)),
 		dialog("/system/backup", backupForm),
 		dialog("/system/download", askingAgain(downloadBackupForm)),

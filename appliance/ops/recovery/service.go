@@ -110,3 +110,20 @@ func (s *Service) Status(ctx context.Context) (Status, error) {
 	}
 	return status, nil
 }
+
+// NoteReviewed ends the request to review access after a Loss. Conflict if there is none.
+func (s *Service) NoteReviewed(ctx context.Context, who access.Principal) error {
+	return s.Store.Update(ctx, "note reviewed access", func(tx *store.Tx) error {
+		how, err := Loss(tx)
+		if err != nil {
+			return err
+		}
+		if how == "" {
+			return fault.New(fault.Conflict, "no lost changes are waiting for a review")
+		}
+		if err := deleteLoss(tx); err != nil {
+			return err
+		}
+		return access.Record(tx, s.Log, who, "access.reviewed", 0, "database", "signalbox", map[string]any{"reason": how})
+	})
+}

@@ -1,71 +1,48 @@
 package recovery
 
 import (
-	"context"
-	"slices"
 	"time"
 
 	"signalbox/store"
 )
 
-// Undone compares a restored database with those that may hold later changes. The one that it has replaced is not enough: after a
-// restore that went too far back, the changes are in the one that the earlier restore has kept.
-type Undone struct {
-	restored string
-	last     time.Time // of the restored audit log
-	former   []string  // oldest first
-	// Continued says that one of the former databases goes on from the restored one. Otherwise changes may be missing.
-	Continued bool
+// Change is an audited act that has altered or removed something, or changed what runs unattended.
+type Change struct {
+	At             time.Time
+	Action, Target string
 }
 
-// UndoneBy finds the former databases of a restore.
-func UndoneBy(ctx context.Context, r store.Restored) (u Undone, err error) {
-	u.restored = r.Path
-	err = store.ReadCopy(ctx, r.Path, func(tx store.Reader) error {
-		return store.NoRowIsZero(tx.QueryRow(`SELECT occurred_at FROM audit_log ORDER BY occurred_at DESC LIMIT 1`).Scan(&u.last))
-	})
-	if err != nil {
-		return u, err
-	}
-	kept, err := store.KeptSince(r.Path, u.last)
-	if err != nil {
-		return u, err
-	}
-	if r.Kept != "" && !slices.Contains(kept, r.Kept) { // the clock is behind
-		kept = append(kept, r.Kept)
-	}
-	for _, path := range kept {
-		var continues bool
-		unreadable := store.ReadCopy(ctx, path, func(tx store.Reader) error {
-			return tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM audit_log WHERE occurred_at = ?)`, u.last).Scan(&continues)
-		})
-		if unreadable != nil {
-			err = unreadable
-			continue
-		}
-		u.former = append(u.former, path)
-		u.Continued = u.Continued || continues || u.last.IsZero()
-	}
-	return u, err
-}
+// changingVerbs end the names of the actions that alter or remove something. A list of whole names would miss the next action that is added.
+var changingVerbs = []string{"archived", "changed", "deleted", "detached", "disable", "disabled", "edited", "ended", "handed_over",
+	"limit", "narrowed", "remove", "removed", "renewed", "revoked", "rotated", "set", "unlinked", "unpaired", "update", "updated"}
 
-// fromFormer joins what each former database returns, without repeats.
-func fromFormer[T comparable](ctx context.Context, u Undone, read func(store.Reader) ([]T, error)) (all []T, err error) {
-	seen := map[T]bool{}
-	for _, path := range u.former {
-		err := store.ReadCopy(ctx, path, func(tx store.Reader) error {
-			list, err := read(tx)
-			for _, one := range list {
-				if !seen[one] {
-					seen[one] = true
-					all = append(all, one)
-				}
-			}
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
+// otherChanges have no such verb.
+const otherChanges = `'schedule.created', 'schedule.enabled', 'rule.created', 'command.issue.cancel_task', 'archive.policy.create',
+	'archive.policy.enable'`
+
+// notUndone are carried over.
+const notUndone = `'api_key.revoked', 'api_key.narrowed', 'agent.token.revoked', 'registration_key.revoked', 'invitation.revoked',
+	'person.disabled', 'person.password.set', 'person.recovery_codes.renewed', 'person.two_factor.disabled', 'person.sso.unlinked',
+	'person.sessions.ended', 'session.ended', 'membership.revoked', 'room_agent.rotated', 'room_agent.handed_over', 'room_grant.revoked',
+	'room.agent_removed', 'room.person_removed', 'room_message.deleted', 'room_message.edited', 'bridge.message.deleted'`
+
+// sqlTarget prefers a name to an ID, and adds whom or what the change was about. Every released schema has these tables.
+const sqlTarget = `coalesce(metadata ->> 'name', metadata ->> 'target_id',
+		(SELECT name FROM former.rooms WHERE id = unhex(target_id, '-')), (SELECT name FROM former.room_agents WHERE id = unhex(target_id, '-')),
+		(SELECT email FROM former.people WHERE id = unhex(target_id, '-')), target_id, '')
+	|| coalesce(' ' || iif(action GLOB 'room.*', coalesce(metadata ->> 'person', metadata ->> 'agent', metadata ->> 'fields'), NULL), '')`
+
+// selectChanges lists those of the former database after a time. It leaves out the cancels that the server repeated by itself, which
+// have no user.
+func selectChanges(tx store.Reader, after time.Time) ([]Change, error) {
+	changes := `action IN (` + otherChanges + `)`
+	for _, verb := range changingVerbs {
+		changes += ` OR action GLOB '*[._]` + verb + `'`
 	}
-	return all, nil
+	return store.All(tx, func(row *store.Row) (c Change, err error) {
+		err = row.Scan(&c.At, &c.Action, &c.Target)
+		return c, err
+	}, `SELECT occurred_at, action, `+sqlTarget+` FROM former.audit_log
+		WHERE occurred_at > coalesce(?, 0) AND outcome = 'allow' AND (`+changes+`) AND action NOT IN (`+notUndone+`)
+		AND NOT (action = 'command.issue.cancel_task' AND user_id IS NULL) ORDER BY audit_no`, after)
 }

@@ -46,8 +46,8 @@ type Options struct {
 	Choose func([]History) (string, error)
 	// Confirm is called with the checked copy, before anything is changed. A rehearsal does not ask.
 	Confirm func(Source) error
-	// Replacing is called just before Confirm; it may be nil.
-	Replacing func(Predecessor)
+	// Replacing is called just before Confirm, and can refuse too; it may be nil.
+	Replacing func(Predecessor) error
 	// Step is called between the steps that change something; it may be nil.
 	Step func()
 }
@@ -61,6 +61,7 @@ type Result struct {
 	Settings           Settings
 	Database           string
 	MissingAttachments int
+	Carried            recovery.Carryover
 	Claimed            bool // the off-site store names this server as its owner
 }
 
@@ -170,13 +171,19 @@ func (r *run) prepare(ctx context.Context, marker string) (file string, err erro
 		return file, nil
 	}
 	if r.Replacing != nil {
-		r.Replacing(r.predecessor())
+		if err := r.Replacing(r.predecessor()); err != nil {
+			return "", err
+		}
 	}
 	return file, r.Confirm(r.Source)
 }
 
 func (r *run) install(ctx context.Context, target *store.Target, file string) error {
-	restored, err := target.Restore(ctx, file, r.Now)
+	var edits []store.Edit
+	if !r.Rehearse { // which shows the copy as it is
+		edits = append(edits, r.Carried.Apply)
+	}
+	restored, err := target.Restore(ctx, file, r.Now, edits...)
 	if err != nil {
 		return err
 	}

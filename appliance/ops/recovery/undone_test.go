@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/appliancetest/testkit"
@@ -23,8 +24,8 @@ func TestARestoreNamesWhatWillRunAsBefore(t *testing.T) {
 		}))
 	}
 	record("schedule.created", "billing")
-	r := store.Restored{Path: db.Path() + ".backup", Kept: db.Path()}
-	testkit.NoError(t, db.Backup(t.Context(), r.Path))
+	backup := db.Path() + ".backup"
+	testkit.NoError(t, db.Backup(t.Context(), backup))
 	record("schedule.triggered", "billing")
 	record("schedule.deleted", "billing")
 	record("bridge.guests.set", "team")
@@ -36,25 +37,15 @@ func TestARestoreNamesWhatWillRunAsBefore(t *testing.T) {
 		}))
 	}
 
+	testkit.NoError(t, db.Close())
+	var carried recovery.Carryover
+	testkit.Must(store.Restore(t.Context(), backup, db.Path(), time.Now(), carried.Apply))
 	var got []string
-	for _, c := range testkit.Must(testkit.Must(recovery.UndoneBy(t.Context(), r)).Changes(t.Context())) {
+	for _, c := range carried.Undone {
 		got = append(got, c.Action+" "+c.Target)
 	}
 	want := []string{"schedule.deleted billing", "bridge.guests.set team", "archive.policy.disable move", "command.issue.cancel_task celery:void"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-func TestMessagesOfADatabaseFromBeforeTheyCouldChange(t *testing.T) {
-	db := storetest.Open(t)
-	testkit.NoError(t, db.Update(t.Context(), "test", func(tx *store.Tx) error {
-		_, err := tx.Exec(`ALTER TABLE room_items RENAME COLUMN deleted_at TO unknown`)
-		return err
-	}))
-	undone := testkit.Must(recovery.UndoneBy(t.Context(), store.Restored{Path: db.Path(), Kept: db.Path()}))
-	got, err := undone.Messages(t.Context())
-	if err != nil || len(got) > 0 {
-		t.Errorf("got %v, %v", got, err)
 	}
 }
