@@ -1,10 +1,12 @@
 package copies
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/store"
 )
@@ -203,7 +205,7 @@ func (k *checker) settle(tx *store.Tx, s *search) error {
 			return err
 		}
 		for _, o := range outcomes {
-			if k.copy == nil && len(absences) == 0 && !sh.watched {
+			if k.copy == nil && len(absences) == 0 && !sh.watched && !sh.isFirst {
 				o.dismissed = o.missing // the folder's going was dismissed or concerns nobody, so another may take its name
 			}
 			if o.at != k.at {
@@ -228,7 +230,7 @@ func (k *checker) settle(tx *store.Tx, s *search) error {
 		}
 	}
 	if lacking[k.at] {
-		if err := k.notePastLoss(tx, absences); err != nil {
+		if err := k.noteUnseenLoss(tx, absences, shares[0]); err != nil {
 			return err
 		}
 	}
@@ -241,6 +243,34 @@ func (k *checker) settle(tx *store.Tx, s *search) error {
 		return k.rejudgeAt(tx, k.at, sighting{})
 	}
 	return k.review(tx, k.at, keyOfSummary(k.copy.summary), sighting{})
+}
+
+// noteUnseenLoss raises the alert about files that a first check has found nowhere. The server did not see them go, so the copy may
+// have no absence yet.
+func (k *checker) noteUnseenLoss(tx *store.Tx, absences []*absence, sh *share) error {
+	if k.copy != nil {
+		return noteLoss(tx, k.copy, "")
+	}
+	if len(absences) == 0 {
+		j, err := selectProven(tx, sh.jobNo)
+		if err != nil {
+			return err
+		}
+		bytes := bytesOf(sh.expected)
+		was := &pb.ResourceSummary{Resource: j.def.GetEviction().GetTargetCommit().GetResource(), FileCount: uint32(len(sh.expected)),
+			LogicalBytes: bytes, SelectedBytes: bytes, CompletedSelectedBytes: bytes}
+		absences = []*absence{{place: k.at, key: keyOfSummary(was), was: was, state: unlisted}}
+	}
+	for _, a := range absences {
+		if a.state != unlisted || a.was.GetFootprint() != nil { // its daemon can check the disk
+			continue
+		}
+		a.state = gone
+		if err := cmp.Or(insertAbsence(tx, a), updateAbsence(tx, a), k.weighAbsences(tx, a.key)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // divide gives each file of a share to the folder that has it. The others stay, or go to the heir if the share has left the folder.

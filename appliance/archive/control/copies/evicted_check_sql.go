@@ -74,27 +74,6 @@ func insertEvictedCheck(tx *store.Tx, jobNo int64, kept *pb.ResourceRef, isFirst
 		jobNo, kept.GetResourceId(), folderState(kept.GetIdentity(), 0, 0), isFirst)
 }
 
-// uncheckedEviction was made before evicted files were checked.
-type uncheckedEviction struct {
-	jobNo    int64
-	kept     *pb.ResourceRef
-	keeperNo int64
-}
-
-func selectUncheckedEvictions(tx store.Reader) ([]uncheckedEviction, error) {
-	return store.All(tx, func(row *store.Row) (e uncheckedEviction, err error) {
-		var stored []byte
-		def := &pb.JobDefinition{}
-		if err = row.Scan(&e.jobNo, &e.keeperNo, &stored); err == nil {
-			_, err = archive.ReadStored(stored, def)
-		}
-		e.kept = def.GetEviction().GetTargetCommit().GetResource()
-		return e, err
-	}, `SELECT j.job_no, j.target_daemon_no, j.definition FROM archive_evicted_files f CROSS JOIN archive_jobs j USING (job_no)
-		WHERE f.part = 0 AND `+sqlReleased+` AND j.target_daemon_no IS NOT NULL
-			AND NOT EXISTS (SELECT 1 FROM archive_evicted_checks k WHERE k.job_no = j.job_no)`)
-}
-
 // startSearches has the evicted files looked for that were expected in a folder which has left its place.
 func startSearches(tx *store.Tx, at place) (some bool, err error) {
 	res, err := tx.Exec(`UPDATE archive_evicted_checks SET search_from = -1

@@ -75,9 +75,6 @@ func New(store store.Lane, o Options) *Service {
 
 // Start learns from the jobs of a database that kept less about copies.
 func (s *Service) Start(ctx context.Context) error {
-	if err := s.checkPastEvictions(ctx); err != nil {
-		return err
-	}
 	var steps []done
 	err := s.store.View(ctx, func(tx store.Reader) (err error) {
 		if s.unlisted, err = selectUnlistedEvictions(tx); err == nil {
