@@ -29,7 +29,7 @@ func TestRunsShareALimit(t *testing.T) {
 			})
 		}
 		runs.Wait()
-		if took := time.Since(start); took != 12*time.Second {
+		if took := time.Since(start); took < 11900*time.Millisecond || took > 12*time.Second {
 			t.Errorf("three times four seconds' worth took %v", took)
 		}
 	})

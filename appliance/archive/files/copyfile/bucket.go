@@ -2,36 +2,51 @@ package copyfile
 
 import (
 	"context"
-	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
 )
 
+// burst is small, so that time which nobody has used is not saved up.
+const burst = 1 << 10
+
 // Bucket limits bytes per second over all who share it. A nil *Bucket does not limit. Safe for concurrent use.
 type Bucket struct {
-	clock clock.Clock
-	mu    sync.Mutex
-	rate  int64
-	free  time.Duration // when, by Clock.Elapsed, what was granted so far is used up
-
-	parts []*Bucket // of All; it then has no rate of its own
+	clock  clock.Clock
+	limits []*rate.Limiter
 }
 
-// NewBucket returns a limit of rate bytes per second; a rate of 0 does not limit.
-func NewBucket(c clock.Clock, rate int64) *Bucket {
-	return &Bucket{clock: c, rate: rate, free: c.Elapsed()}
+// NewBucket returns a limit in bytes per second; 0 does not limit.
+func NewBucket(c clock.Clock, perSecond int64) *Bucket {
+	return &Bucket{c, []*rate.Limiter{rate.NewLimiter(limitOf(perSecond), burst)}}
+}
+
+func limitOf(perSecond int64) rate.Limit {
+	if perSecond <= 0 {
+		return rate.Inf
+	}
+	return rate.Limit(perSecond)
 }
 
 // All returns a limit that keeps to others, which stay shared with whoever else has them.
-func All(parts ...*Bucket) *Bucket { return &Bucket{parts: parts} }
+func All(parts ...*Bucket) *Bucket {
+	all := &Bucket{}
+	for _, p := range parts {
+		if p != nil && p.clock != nil {
+			all.clock, all.limits = p.clock, append(all.limits, p.limits...)
+		}
+	}
+	return all
+}
 
 // Step is how many bytes to read at a time: few enough under a low limit for progress to move several times a second.
 func (b *Bucket) Step() int {
 	const least, most = 16 << 10, 1 << 20
-	if rate := b.Rate(); rate > 0 {
-		return int(min(max(rate/4, least), most))
+	if perSecond := b.Rate(); perSecond > 0 {
+		return int(min(max(perSecond/4, least), most))
 	}
 	return most
 }
@@ -41,55 +56,35 @@ func (b *Bucket) Rate() int64 {
 	if b == nil {
 		return 0
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	rate := b.rate
-	for _, p := range b.parts {
-		if r := p.Rate(); r > 0 && (rate == 0 || r < rate) {
-			rate = r
-		}
+	lowest := rate.Inf
+	for _, l := range b.limits {
+		lowest = min(lowest, l.Limit())
 	}
-	return rate
+	if lowest == rate.Inf {
+		return 0
+	}
+	return int64(lowest)
 }
 
-// SetRate changes the limit for what is granted from now on.
-func (b *Bucket) SetRate(rate int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.rate = rate
-}
+// SetRate changes the limit of a NewBucket.
+func (b *Bucket) SetRate(perSecond int64) { b.limits[0].SetLimitAt(b.now(), limitOf(perSecond)) }
 
-// Wait blocks until n bytes may be used: those granted before have had their time. It returns the cause when ctx ends
-// first; the bytes then count as used.
+// now runs on evenly when the machine's clock is set.
+func (b *Bucket) now() time.Time { return time.Unix(0, 0).Add(b.clock.Elapsed()) }
+
+// Wait blocks until the first of n bytes may be used. It returns the cause when ctx ends first; the bytes then count as used.
 func (b *Bucket) Wait(ctx context.Context, n int) error {
-	if b == nil {
+	if b.Rate() == 0 {
 		return nil
 	}
-	if b.clock == nil {
-		for _, p := range b.parts {
-			if err := p.Wait(ctx, n); err != nil {
-				return err
-			}
+	now, wait := b.now(), time.Duration(0)
+	for _, l := range b.limits {
+		wait = max(wait, l.ReserveN(now, min(n, burst)).DelayFrom(now))
+		for left := n - burst; left > 0; left -= burst { // a reservation cannot exceed the burst
+			l.ReserveN(now, min(left, burst))
 		}
-		return nil
 	}
-	b.mu.Lock()
-	now := b.clock.Elapsed()
-	if b.rate <= 0 {
-		b.free = now
-		b.mu.Unlock()
-		return nil
-	}
-	wait := b.free - now
-	if wait < 0 {
-		wait, b.free = 0, now
-	}
-	b.free += time.Duration(float64(n) / float64(b.rate) * float64(time.Second))
-	b.mu.Unlock()
-	if wait == 0 {
-		return nil
-	}
-	if !loop.Sleep(ctx, b.clock, wait) {
+	if wait > 0 && !loop.Sleep(ctx, b.clock, wait) {
 		return context.Cause(ctx)
 	}
 	return nil

@@ -14,20 +14,20 @@ import (
 
 func TestBucketHoldsTheRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := copyfile.NewBucket(clock.System(), 1000)
+		b := copyfile.NewBucket(clock.System(), 4<<10)
 		start := time.Now()
 		for range 10 {
-			if err := b.Wait(t.Context(), 500); err != nil {
+			if err := b.Wait(t.Context(), 2<<10); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if took := time.Since(start); took != 4500*time.Millisecond {
-			t.Errorf("5000 bytes at 1000/s took %v", took)
+			t.Errorf("20 KiB at 4 KiB/s took %v", took)
 		}
 		time.Sleep(time.Hour) // time nobody used is not saved up
 		start = time.Now()
 		for range 3 {
-			if err := b.Wait(t.Context(), 1000); err != nil {
+			if err := b.Wait(t.Context(), 4<<10); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -61,13 +61,13 @@ func TestBucketHoldsTheRate(t *testing.T) {
 
 func TestBucketDoesNotWaitForAClockThatWasSetBack(t *testing.T) {
 	c := clock.NewFake(time.Now())
-	b := copyfile.NewBucket(c, 1000)
-	must(t, b.Wait(t.Context(), 1000))
+	b := copyfile.NewBucket(c, 4<<10)
+	must(t, b.Wait(t.Context(), 4<<10))
 	c.Step(-time.Hour)
 	c.Advance(time.Second)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // any wait would fail
-	must(t, b.Wait(ended, 1000))
+	must(t, b.Wait(ended, 4<<10))
 }
 
 func TestCopyUnderALimit(t *testing.T) {
@@ -91,17 +91,17 @@ func TestCopyUnderALimit(t *testing.T) {
 
 func TestBothKeepsTheLowerRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		slow, fast := copyfile.NewBucket(clock.System(), 1000), copyfile.NewBucket(clock.System(), 4000)
+		slow, fast := copyfile.NewBucket(clock.System(), 4<<10), copyfile.NewBucket(clock.System(), 16<<10)
 		for _, b := range []*copyfile.Bucket{copyfile.All(slow, fast), copyfile.All(fast, slow), copyfile.All(nil, slow)} {
 			time.Sleep(time.Hour)
 			start := time.Now()
 			for range 5 {
-				if err := b.Wait(t.Context(), 1000); err != nil {
+				if err := b.Wait(t.Context(), 4<<10); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if took := time.Since(start); took != 4*time.Second || b.Rate() != 1000 {
-				t.Errorf("5000 bytes at %d/s took %v", b.Rate(), took)
+			if took := time.Since(start); took != 4*time.Second || b.Rate() != 4<<10 {
+				t.Errorf("20 KiB at %d/s took %v", b.Rate(), took)
 			}
 		}
 	})
