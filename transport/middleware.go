@@ -35,6 +35,7 @@ type Front struct {
 	Log     zerolog.Logger
 	Metrics *Metrics
 	Version string    // of the program, for HeaderVersion
+	APIFrom *Networks // the API's allowlist: no other address learns the version; nil allows every one
 	Hosts   []string  // allowed Host names; empty allows every one
 	Trusted *Networks // proxies whose X-Forwarded-For is believed; nil is none
 	Bodies  *Bodies   // nil leaves bodies unbounded
@@ -69,7 +70,7 @@ const HeaderVersion = "X-Signalbox-Version"
 
 func (f Front) tellVersion(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/api/") {
+		if strings.HasPrefix(r.URL.Path, "/api/") && (f.APIFrom == nil || f.APIFrom.Allows(ClientAddr(r.Context()))) {
 			w.Header().Set(HeaderVersion, f.Version)
 		}
 		next.ServeHTTP(w, r)

@@ -82,6 +82,7 @@ func (a *Appliance) front() transport.Front {
 		}
 	}
 	f.Hosts, f.Trusted = a.cfg.Server.ServedHosts(), transport.NewNetworks(a.cfg.Server.TrustedProxies)
+	f.APIFrom = a.doors.api.networks
 	return f
 }
 
