@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/printable"
 )
 
 // maxSubject is the longest subject, in characters.
@@ -120,6 +121,8 @@ func encodeBody(subject string, b *body) (string, []byte, error) {
 	if b.Data == nil {
 		b.Data = map[string]string{}
 	}
+	// People read these, and any task or peer may have written parts of them.
+	subject, b.Subject, b.Text = printable.Text(subject), printable.Text(b.Subject), printable.Text(b.Text)
 	text, err := json.Marshal(b)
 	if err != nil {
 		return "", nil, fault.Wrap(fault.Internal, err, "encode a notification")

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/printable"
 	"signalbox/transport/api/agentenv"
 )
 
@@ -27,7 +28,7 @@ func OneLine(s string) string {
 		switch {
 		case r == '\n' || r == '\t' || r == '\r' || r == '\u2028' || r == '\u2029': // the last two separate lines and paragraphs
 			return ' '
-		case r < 0x20 || (r >= 0x7f && r < 0xa0), r >= '\u202a' && r <= '\u202e', r >= '\u2066' && r <= '\u2069':
+		case printable.Rune(r) != r:
 			return '?'
 		}
 		return r

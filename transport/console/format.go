@@ -7,13 +7,13 @@ import (
 	"reflect"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/dustin/go-humanize"
 
 	"signalbox/appliance/access"
 	"signalbox/appliance/kit/human"
+	"signalbox/appliance/kit/printable"
 	"signalbox/appliance/kit/truncate"
 	"signalbox/transport"
 	"signalbox/transport/api/shape"
@@ -137,16 +137,7 @@ func indentJSON(x any) (string, error) {
 	return buf.String(), nil
 }
 
-// visible replaces the characters with which one text could hide or reorder the text around it.
-func visible(r rune) rune {
-	overrides := r >= '\u202a' && r <= '\u202e' || r >= '\u2066' && r <= '\u2069'
-	if overrides || unicode.IsControl(r) && r != '\n' && r != '\t' && r != '\r' {
-		return unicode.ReplacementChar
-	}
-	return r
-}
-
-func withoutControls(html []byte) []byte { return bytes.Map(visible, html) }
+func withoutControls(html []byte) []byte { return bytes.Map(printable.Rune, html) }
 
 // readable is a value as a page shows it.
-func readable(x any) string { return strings.Map(visible, plain(x)) }
+func readable(x any) string { return printable.Text(plain(x)) }

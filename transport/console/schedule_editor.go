@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/optional"
+	"signalbox/appliance/kit/printable"
 	"signalbox/transport/api/bind"
 	"signalbox/transport/api/shape"
 )
@@ -164,7 +165,7 @@ func editableJSON(raw json.RawMessage) string {
 	}
 	var b strings.Builder
 	for _, r := range text {
-		if visible(r) == r {
+		if printable.Rune(r) == r {
 			b.WriteRune(r)
 		} else {
 			fmt.Fprintf(&b, `\u%04x`, r)
