@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"io"
 	"net"
 	"net/http"
@@ -132,8 +133,25 @@ func (s *Server) decodeBody(r *http.Request) error {
 		if body, err = input.Decode(body); err != nil {
 			return fault.Field("body", "%v", err)
 		}
+		if err := checkBatch(body); err != nil {
+			return err
+		}
 	}
 	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	return nil
+}
+
+// maxBatch limits the messages of a batch, because the SDK runs all of them at once and each may have a large result.
+const maxBatch = 20
+
+func checkBatch(body []byte) error {
+	if !bytes.HasPrefix(bytes.TrimSpace(body), []byte("[")) {
+		return nil
+	}
+	var first [maxBatch + 1]json.RawMessage // the decoder drops the rest
+	if json.Unmarshal(body, &first) != nil || first[maxBatch] != nil {
+		return fault.Field("body", "a batch must be a JSON array of at most %d messages", maxBatch)
+	}
 	return nil
 }
 
