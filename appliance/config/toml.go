@@ -27,6 +27,10 @@ func (l *loader) readFile(path string) {
 // applyTOML decodes the whole document first, so a syntax error changes nothing, and then sets key by key, so that
 // every wrong value is reported and not only the first.
 func (l *loader) applyTOML(name string, data []byte) {
+	if err := CheckTOMLLimits(data); err != nil {
+		l.problem(name, "", "%s", err)
+		return
+	}
 	var doc map[string]any
 	if err := toml.Unmarshal(data, &doc); err != nil {
 		place := name

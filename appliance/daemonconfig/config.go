@@ -213,6 +213,9 @@ func Load(file string) (*Config, error) {
 // Parse is Load for a text: name stands for the file in messages, dir is what relative paths are relative to.
 func Parse(data []byte, name, dir string) (*Config, error) {
 	data, err := input.Decode(data)
+	if err == nil {
+		err = config.CheckTOMLLimits(data)
+	}
 	if err != nil {
 		return nil, &config.InvalidError{Problems: []config.Problem{{Path: name, Msg: err.Error()}}}
 	}

@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"signalbox/appliance/agent/schedule"
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/input"
 	"signalbox/commands/cli"
@@ -76,16 +78,36 @@ func (f *scheduleFile) unpack(data []byte) error {
 			return fmt.Errorf("%q is neither source nor schedules", key)
 		}
 	}
-	if json.Unmarshal(list, &f.schedules) != nil || f.schedules == nil {
-		return errors.New("must be an object with the list schedules, each of them an object")
-	}
-	// A copy of a reported schedule would no longer follow its agent's reports.
-	f.schedules = slices.DeleteFunc(f.schedules, func(s map[string]json.RawMessage) bool { return stringIn(s["reported_by"]) != "" })
-	for _, s := range f.schedules {
-		maps.DeleteFunc(s, func(key string, _ json.RawMessage) bool { return slices.Contains(printedOnly, key) })
+	if err := f.readList(list); err != nil {
+		return err
 	}
 	if top["source"] != nil && json.Unmarshal(top["source"], &f.source) != nil {
 		return errors.New("source: must be a string")
+	}
+	return nil
+}
+
+// readList decodes one schedule at a time, so that a list that is too long is refused before it fills the memory.
+func (f *scheduleFile) readList(list []byte) error {
+	errForm := errors.New("must be an object with the list schedules, each of them an object")
+	d := json.NewDecoder(bytes.NewReader(list))
+	if first, _ := d.Token(); first != json.Delim('[') {
+		return errForm
+	}
+	f.schedules = []map[string]json.RawMessage{}
+	for d.More() {
+		var s map[string]json.RawMessage
+		if d.Decode(&s) != nil {
+			return errForm
+		}
+		if stringIn(s["reported_by"]) != "" { // a copy of it would no longer follow its agent's reports
+			continue
+		}
+		if len(f.schedules) == schedule.MaxImport {
+			return fmt.Errorf("schedules: must have at most %d entries", schedule.MaxImport)
+		}
+		maps.DeleteFunc(s, func(key string, _ json.RawMessage) bool { return slices.Contains(printedOnly, key) })
+		f.schedules = append(f.schedules, s)
 	}
 	return nil
 }
@@ -137,25 +159,37 @@ var looksLikeJSON = regexp.MustCompile(`^(?:\s|#.*\n)*(?:[{/]|\[\s*[{/\]])`)
 
 // jsonOrTOML reads JSON or TOML. A text that is neither is told the mistake of the format that it was meant to be.
 func jsonOrTOML(path, text string) ([]byte, error) {
-	data, notJSON := input.JSON([]byte(text))
+	source := []byte(text)
+	data, notJSON := input.JSON(source)
 	if notJSON == nil {
 		return data, nil
 	}
-	table := map[string]any{}
-	if err := toml.Unmarshal([]byte(text), &table); err != nil {
+	table, err := readTOML(source)
+	if err != nil {
 		if strings.EqualFold(filepath.Ext(path), ".json") || looksLikeJSON.MatchString(text) {
 			return nil, notJSON
 		}
-		if at, ok := errors.AsType[*toml.DecodeError](err); ok {
-			row, col := at.Position()
-			err = fmt.Errorf("line %d, column %d: %s", row, col, config.TOMLMistake([]byte(text), err))
-		}
-		return nil, fmt.Errorf("is not TOML: %w", err)
+		return nil, err
 	}
 	if _, err := keepFloats("", table); err != nil {
 		return nil, err
 	}
 	return cli.Marshal(table)
+}
+
+func readTOML(source []byte) (map[string]any, error) {
+	if err := config.CheckTOMLLimits(source); err != nil {
+		return nil, err
+	}
+	table := map[string]any{}
+	if err := toml.Unmarshal(source, &table); err != nil {
+		if at, ok := errors.AsType[*toml.DecodeError](err); ok {
+			row, col := at.Position()
+			err = fmt.Errorf("line %d, column %d: %s", row, col, config.TOMLMistake(source, err))
+		}
+		return nil, fmt.Errorf("is not TOML: %w", err)
+	}
+	return table, nil
 }
 
 // keepFloats spells the floats in a TOML value so that they stay floats: encoding/json writes 2.0 as 2, which a Python task

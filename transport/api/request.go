@@ -98,7 +98,7 @@ func (c *call) ignoreBody() error {
 	if err != nil {
 		return err
 	}
-	if doc, err := rawjson.Parse(text); err == nil {
+	if doc, err := rawjson.ParseAtMost(text, input.MaxValues); err == nil {
 		defer doc.Release()
 		c.reportIgnored(bind.Body(doc.Root(), &none{}, true).Ignored)
 	}
@@ -114,7 +114,7 @@ func (c *call) parseBody() (*rawjson.Doc, error) {
 	if len(text) == 0 && c.route.bodyOptional {
 		text = []byte("{}")
 	}
-	doc, err := rawjson.Parse(text)
+	doc, err := rawjson.ParseAtMost(text, input.MaxValues)
 	if err != nil {
 		return nil, invalidBody("json_invalid", "must be a JSON object: "+err.Error())
 	}

@@ -8,6 +8,10 @@ import (
 	"signalbox/appliance/kit/rawjson"
 )
 
+// MaxValues limits the values of a JSON text, member names counted. Its size alone is no limit: a tiny value takes many times its
+// length in memory.
+const MaxValues = 1_000_000
+
 // JSONError says where a text stops being JSON, and why.
 type JSONError struct {
 	At   Place
@@ -23,7 +27,7 @@ func JSON(data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	doc, err := rawjson.Parse(data)
+	doc, err := rawjson.ParseAtMost(data, MaxValues)
 	if syntax, ok := errors.AsType[*rawjson.SyntaxError](err); ok {
 		at := min(syntax.Offset, len(data))
 		return nil, &JSONError{placeAfter(data[:at]), mistake(data, at, syntax.Rule)}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
+	"strconv"
 	"unicode/utf8"
 )
 
@@ -61,7 +62,7 @@ type parser struct {
 	rule  string
 }
 
-const tooMany = "more values than are allowed here"
+func (p *parser) tooMany(i int) int { return p.fail(i, "more than "+strconv.Itoa(p.limit)+" values") }
 
 func (p *parser) fail(at int, rule string) int {
 	p.errAt, p.rule = at, rule
@@ -141,7 +142,7 @@ func (p *parser) array(start, depth int) int {
 			return -1
 		}
 		if len(p.nodes) > p.limit {
-			return p.fail(i, tooMany)
+			return p.tooMany(i)
 		}
 		count++
 		i = p.space(i)
@@ -178,7 +179,7 @@ func (p *parser) object(start, depth int) int {
 			return -1
 		}
 		if len(p.nodes) > p.limit {
-			return p.fail(i, tooMany)
+			return p.tooMany(i)
 		}
 		count++
 		i = p.space(i)
