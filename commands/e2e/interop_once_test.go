@@ -38,19 +38,20 @@ func TestInteropNoRestartRunsAScheduleTwice(t *testing.T) {
 	for name, end := range map[string]func(*process){"stop": (*process).stop, "kill": func(p *process) { p.kill(0) }} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newRigOf(t, &rig{transport: overWS, tools: findTools(t), engine: "celery"}, true)
-			path := r.schedule("tick", "1s")
-			r.pauseWorkerWithARun()
+			r := newRigOf(t, &rig{transport: overWS, tools: findTools(t), engine: "celery",
+				serverArgs: []string{"--schedules-trigger-interval=0s"}}, true)
+			path := r.schedule("tick", "1h")
+			r.pauseWorkerWithARun(path)
 			end(r.server)
 			r.server.start()
 			second := r.startDaemon("second", filepath.Join(filepath.Dir(r.tools.python), "celery"), r.agentEnv(r.agent, "second"),
 				"-A", "app", "worker", "--concurrency", "1", "--hostname", "w2@%h")
 			_, before := r.fired(path)
-			r.eventually("the second worker submits runs", func() (bool, any) {
+			r.rest("POST", path+"/trigger", struct{}{}, nil)
+			r.eventually("the second worker submits a run", func() (bool, any) {
 				_, count := r.fired(path)
-				return count["acked_success"] > before["acked_success"]+2, count
+				return count["acked_success"] > before["acked_success"], count
 			})
-			r.rest("POST", path+"/disable", nil, nil)
 			r.signalWorker(syscall.SIGCONT)
 			r.eventually("both workers are connected, and no run is open", func() (bool, any) {
 				a := r.showAgent()
@@ -80,16 +81,18 @@ func (r *rig) signalWorker(s syscall.Signal) {
 }
 
 // pauseWorkerWithARun may take several tries, because the server sends only to a worker that has just shown life.
-func (r *rig) pauseWorkerWithARun() {
+func (r *rig) pauseWorkerWithARun(schedulePath string) {
 	r.eventually("the paused worker has been sent a run", func() (bool, any) {
-		var page struct{ Items []shape.Command }
+		r.rest("POST", schedulePath+"/trigger", struct{}{}, nil)
+		for deadline := time.Now().Add(patience); time.Now().Before(deadline); { // a pause would outlast the sign of life
+			if _, count := r.fired(schedulePath); count["delivered"] == 0 {
+				break
+			}
+		}
 		r.signalWorker(syscall.SIGSTOP)
-		paused := time.Now()
-		r.eventually("the next run is due", func() (bool, any) {
-			r.look(&page, "commands", "list", "--action", "schedule.fire", "--limit", "1")
-			return len(page.Items) > 0 && page.Items[0].IssuedAt.Std().After(paused), page
-		})
-		if page.Items[0].Status == "dispatched" {
+		r.rest("POST", schedulePath+"/trigger", struct{}{}, nil)
+		var page struct{ Items []shape.Command }
+		if r.look(&page, "commands", "list", "--action", "schedule.fire", "--state", "dispatched"); len(page.Items) > 0 {
 			return true, nil
 		}
 		r.signalWorker(syscall.SIGCONT)

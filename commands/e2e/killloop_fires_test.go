@@ -27,7 +27,7 @@ type fireLedger struct {
 func TestKillLoopFires(t *testing.T) {
 	kills := fewerKills(t)
 	p := newProcess(t, buildBinary(t))
-	p.args = []string{"--agent-rate-limits=false", "--agent-command-timeout=20s", "--schedules-grace=1h"}
+	p.args = []string{"--agent-rate-limits=false", "--agent-command-timeout=10s", "--schedules-grace=1h"}
 	p.start()
 	const schedules = 5
 	for i := range schedules {
