@@ -1,8 +1,12 @@
 package rule
 
 import (
+	"io/fs"
 	"testing"
 	"time"
+
+	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/store/migrations"
 )
 
 func TestWorkThatWasStoppedOnPurposeIsNoFailure(t *testing.T) {
@@ -20,5 +24,19 @@ func TestWorkThatWasStoppedOnPurposeIsNoFailure(t *testing.T) {
 	revoked := r.count(`SELECT count(*) FROM tasks WHERE state = 'revoked' AND task_id IN ('stopped', 'aborted')`)
 	if failures := r.count(`SELECT count(*) FROM failures`); revoked != 2 || failures != 2 {
 		t.Errorf("%d tasks are revoked and %d have failed, want 2 and 2", revoked, failures)
+	}
+}
+
+func TestJobsThatWereStoppedBeforeTheUpgradeAreNotRetried(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.rule()
+	r.fail("rq:stopped", "rq:failed")
+	r.exec(`UPDATE tasks SET exception = 'Job stopped by user, work-horse terminated.' WHERE task_id = 'stopped'`)
+	script := testkit.Must(fs.Glob(migrations.FS, "*_stopped_jobs.sql"))[0]
+	r.exec(string(testkit.Must(migrations.FS.ReadFile(script))))
+	r.pass(time.Minute)
+	if got := *r.claim(1)[0].TargetID; got != "rq:failed" {
+		t.Errorf("the rule retried %s", got)
 	}
 }
