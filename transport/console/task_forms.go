@@ -159,6 +159,7 @@ func retryTaskForm(v *visit) (*form, error) {
 	arguments := retryArgumentsOf(t, command.LacksArguments(plain(last.Error)))
 	f.Verb, f.Text, f.Fields = "Retry task", []string{retryEffect(t, last, task.RetryState(related.RetryState)), arguments.advice}, arguments.fields()
 	if related.NeedsAgain {
+		f.CLI += " --again"
 		f.Fields = append(f.Fields, field{Name: "again", Kind: "checkbox", Label: "Run it again, even if that does its work twice"})
 	}
 	f.Warnings = task.RetryWarnings(related.PastExpiry, related.ArgumentsAtRisk, related.OtherQueue)
