@@ -46,6 +46,11 @@ func (f failure) Error() string { return strings.ReplaceAll(string(f), "_", " ")
 func (j *job) execute(ctx context.Context) (out reply, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, j.Timeout, failure(room.RunTimedOut))
 	defer cancel()
+	if j.MayRun != nil {
+		if err := j.MayRun(ctx); err != nil {
+			return out, err
+		}
+	}
 	scratch, err := os.MkdirTemp("", "signalbox-run-")
 	if err != nil {
 		return out, err

@@ -37,6 +37,9 @@ type Options struct {
 	RequestTimeout time.Duration
 	Version        string
 	Log            zerolog.Logger
+
+	// MayRun is asked before each run, which fails with its error. It may be nil.
+	MayRun func(context.Context) error
 }
 
 type runner struct {
