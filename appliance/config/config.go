@@ -127,7 +127,7 @@ type Log struct {
 type Secrets struct {
 	// Secret is the current master secret; when empty the appliance mints one into secret.key in the data directory.
 	Secret Secret `toml:"secret"`
-	// PreviousSecrets are still accepted, newest first, and never used for new material.
+	// PreviousSecrets are still accepted, and never used for new material.
 	PreviousSecrets []Secret `toml:"previous_secrets"`
 }
 
@@ -228,7 +228,7 @@ type Agent struct {
 func Default() *Config {
 	return &Config{
 		DataDir: "signalbox-data",
-		SignIn:  SignIn{Passwords: true},
+		SignIn:  SignIn{Passwords: true, SuspendAfter: Duration(30 * 24 * time.Hour)},
 		Server: Server{
 			Listen:          "127.0.0.1:7700",
 			ACMEDirectory:   letsEncrypt,

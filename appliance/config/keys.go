@@ -214,7 +214,7 @@ func bindSecret(s *Secrets) []binding {
 			"Set it, best by SIGNALBOX_SECRET_FILE, to keep it apart from the data.",
 			short("SIGNALBOX_SECRET"), z4j("Z4J_SECRET"), secret),
 		key("secret.previous_secrets", secretsValue(&s.PreviousSecrets),
-			"Previous master secrets, newest first; tokens and API keys made under them stay valid, and their audit rows verify.",
+			"Previous master secrets; tokens and API keys made under them stay valid, and their audit rows verify.",
 			"Move the old secret here when you rotate; drop it once no token, API key or kept audit row depends on it.",
 			short("SIGNALBOX_PREVIOUS_SECRETS"), z4j("Z4J_PREVIOUS_SECRETS"), secret),
 	}

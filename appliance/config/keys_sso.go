@@ -59,7 +59,7 @@ func bindSignIn(s *SignIn) []binding {
 			"Turn it off once everybody uses single sign-on."),
 		key("sign_in.suspend_after", durationValue{&s.SuspendAfter, 0, 3650 * 24 * time.Hour},
 			"Suspend linked users, with their keys and room agents, after this long without a single sign-on; 0 means never.",
-			"Choose more than the longest holiday, such as 45d, and at least 2d."),
+			"Their next sign-in lifts it. Choose more than the longest holiday, and at least 2d."),
 	}
 }
 

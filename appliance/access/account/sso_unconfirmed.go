@@ -11,7 +11,7 @@ import (
 // SuspendUnconfirmed suspends the users whom no provider has confirmed within the limit. Silence may also be an outage or a
 // holiday, so it spares the last admin.
 func (s *Service) SuspendUnconfirmed(ctx context.Context) (suspended int, err error) {
-	if s.p.SuspendAfter == 0 {
+	if s.p.SuspendAfter == 0 || len(s.p.SSO) == 0 {
 		return 0, nil
 	}
 	next := func(tx store.Reader) (room.Person, error) {
