@@ -118,8 +118,7 @@ CREATE TABLE api_keys (
   expires_at   INTEGER,
   last_used_at INTEGER,
   revoked_at   INTEGER,
-  person_no    INTEGER REFERENCES people (person_no), -- whose rights bound the key; NULL: nobody's
-  unreviewed   INTEGER NOT NULL DEFAULT 0   -- from a release that gave keys private rooms without saying so
+  person_no    INTEGER REFERENCES people (person_no) -- whose rights bound the key; NULL: nobody's
 ) STRICT;
 
 -- ---------------------------------------------------------------------------------------------------------------------

@@ -11,7 +11,7 @@ import (
 	"signalbox/store"
 )
 
-// NarrowAPIKey replaces a key's scopes by some that they imply, and marks it as reviewed. It never widens a key, because whoever
+// NarrowAPIKey replaces a key's scopes by some that they imply. It never widens a key, because whoever
 // holds the token was not trusted with more. NotFound for a key that the principal may not revoke.
 func (d *Directory) NarrowAPIKey(ctx context.Context, who Principal, id uuid.UUID, scopes []string) (k APIKey, err error) {
 	if len(scopes) == 0 {

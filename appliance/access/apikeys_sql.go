@@ -98,29 +98,14 @@ func revokeAPIKey(tx *store.Tx, id uuid.UUID) (bool, error) {
 	return res.RowsAffected() > 0, err
 }
 
-// setAPIKeyScopes also marks the key as reviewed, and reports whether either changed it.
+// setAPIKeyScopes reports whether the key had other scopes.
 func setAPIKeyScopes(tx *store.Tx, id uuid.UUID, scopes []string) (bool, error) {
 	list, err := JSONList(scopes)
 	if err != nil {
 		return false, err
 	}
-	res, err := tx.Exec(`UPDATE api_keys SET scopes = ?1, unreviewed = 0 WHERE id = ?2 AND (scopes <> ?1 OR unreviewed)`, list, id)
+	res, err := tx.Exec(`UPDATE api_keys SET scopes = ?1 WHERE id = ?2 AND scopes <> ?1`, list, id)
 	return res.RowsAffected() > 0, err
-}
-
-// UnreviewedKey reads everybody's private rooms, and comes from a release that did not say so.
-type UnreviewedKey struct {
-	ID   uuid.UUID
-	Name string
-}
-
-// UnreviewedKeys returns those that are still valid, oldest first.
-func UnreviewedKeys(tx store.Reader) ([]UnreviewedKey, error) {
-	return store.List(tx, func(row *store.Row) (k UnreviewedKey, err error) {
-		err = row.Scan(&k.ID, &k.Name)
-		return k, err
-	}, `SELECT id, name FROM api_keys WHERE unreviewed AND revoked_at IS NULL AND (expires_at IS NULL OR expires_at > ?)
-		ORDER BY api_key_no`, tx.Now())
 }
 
 // apiKeysMadeBy returns the ids of the keys that a key made, whatever their state.

@@ -44,10 +44,11 @@ func AllScopes() []string {
 	return append(out, scopePublicRooms, scopeAll)
 }
 
-// DefaultScopes are the scopes of a key that asks for none: what its role is for. nil for an unknown role.
+// DefaultScopes are the scopes of a key that asks for none: what its role is for. Only an admin's include private rooms. nil for an
+// unknown role.
 func DefaultScopes(r Role) []string {
 	read := []string{"home:read", "projects:read", "tasks:read", "workers:read", "queues:read", "agents:read",
-		"commands:read", "schedules:read", "rooms:read", "archive:read", "notifications:read"}
+		"commands:read", "schedules:read", scopePublicRooms, "archive:read", "notifications:read"}
 	switch r {
 	case Viewer:
 		return read
@@ -83,18 +84,20 @@ func (r Role) atLeast(need Role) bool {
 	return need.Rank() > 0 && r.Rank() >= need.Rank()
 }
 
-// hasScope reports whether the scopes grant access to the resource: write implies read, admin:* implies all.
+// hasScope reports whether the scopes grant access to the resource: admin:* implies all, and write implies read, except in rooms.
 func hasScope(scopes []string, resource string, write bool) bool {
-	if alias, ok := resourceAliases[resource]; ok {
-		resource = alias
-	}
-	if slices.Contains(scopes, scopeAll) || slices.Contains(scopes, resource+":write") {
+	resource = ScopeResource(resource)
+	switch {
+	case slices.Contains(scopes, scopeAll):
 		return true
+	case write:
+		return slices.Contains(scopes, resource+":write")
+	case resource == PublicRooms:
+		return slices.Contains(scopes, scopePublicRooms) || slices.Contains(scopes, scopeAllRooms)
+	case resource == "rooms":
+		return slices.Contains(scopes, scopeAllRooms)
 	}
-	if resource == PublicRooms && hasScope(scopes, "rooms", write) {
-		return true
-	}
-	return !write && slices.Contains(scopes, resource+":read")
+	return slices.Contains(scopes, resource+":read") || slices.Contains(scopes, resource+":write")
 }
 
 // Authorize decides whether a principal may read or write a resource (agents H.1). project is the project acted
@@ -139,6 +142,9 @@ func (g Grant) allows(resource string, write bool, minRole Role) error {
 		return needsRole(minRole)
 	case write && !g.Role.atLeast(Operator):
 		return needsRole(Operator)
+	case resource == "rooms" && minRole == Admin && !hasScope(g.Scopes, resource, false):
+		// An agent's key, a registration key and a bridge all lead into private rooms.
+		return fault.New(fault.Forbidden, "this also needs the scope %s", scopeAllRooms)
 	}
 	return nil
 }

@@ -26,8 +26,9 @@ type Membership struct {
 	CreatedAt, UpdatedAt time.Time
 }
 
+// grant includes rooms:read, so that members can let their keys read the rooms that they are in.
 func (m Membership) grant() Grant {
-	return Grant{ProjectID: m.ProjectID, Role: m.Role, Scopes: DefaultScopes(m.Role)}
+	return Grant{ProjectID: m.ProjectID, Role: m.Role, Scopes: withAllRooms(DefaultScopes(m.Role))}
 }
 
 // MayGiveMembership decides whether a principal may give, or take away, the role in a project; nil is all projects.

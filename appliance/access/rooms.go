@@ -8,10 +8,13 @@ import (
 	"signalbox/appliance/kit/fault"
 )
 
-// PublicRooms is the resource of routes that can leave private rooms out. It is read-only, and the scopes of rooms imply it.
+// PublicRooms is the resource of routes that can leave private rooms out. It is read-only, and rooms:read implies it.
 const PublicRooms = "public-rooms"
 
-const scopePublicRooms = PublicRooms + ":read"
+const (
+	scopePublicRooms = PublicRooms + ":read"
+	scopeAllRooms    = "rooms:read"
+)
 
 // The choices of LimitRooms.
 const (
@@ -25,10 +28,8 @@ const (
 func LimitRooms(scopes []string, rooms string) ([]string, error) {
 	others := slices.DeleteFunc(slices.Clone(scopes), func(s string) bool { return s == scopePublicRooms || strings.HasPrefix(s, "rooms:") })
 	switch {
-	case rooms == RoomsAll && hasScope(scopes, "rooms", false):
-		return scopes, nil
 	case rooms == RoomsAll:
-		return append(others, "rooms:read"), nil
+		return withAllRooms(scopes), nil
 	case rooms != RoomsNone && rooms != RoomsPublic:
 		return nil, fault.Field("rooms", "must be none, public or all")
 	case slices.Contains(scopes, scopeAll):
@@ -39,6 +40,13 @@ func LimitRooms(scopes []string, rooms string) ([]string, error) {
 		return nil, fault.Field("rooms", "must leave the key at least one scope")
 	}
 	return others, nil
+}
+
+func withAllRooms(scopes []string) []string {
+	if hasScope(scopes, "rooms", false) {
+		return scopes
+	}
+	return append(slices.DeleteFunc(slices.Clone(scopes), func(s string) bool { return s == scopePublicRooms }), scopeAllRooms)
 }
 
 // PublicRoomsOnly reports whether private rooms are hidden from the principal, whoever it acts as in rooms.

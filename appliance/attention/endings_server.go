@@ -29,7 +29,6 @@ var serverEnders = map[*condition.Condition]ender{
 	condition.LimitUnset:    removedAs("a size limit for history is chosen", ""),
 	condition.LostChanges:   removedAs("an admin has reviewed access", "The changes that were lost stay lost."),
 	condition.WorkHeld:      removedAs("no work is held any more", "All of it was run or skipped."),
-	condition.KeyUnreviewed: removedAs("", "The key was reviewed or revoked, or it has expired."),
 	condition.MasterSecret:  removedAs("", "The master secret is back or no longer needed, or its loss was accepted."),
 
 	condition.OtherWriter:   notSeenLately,

@@ -20,7 +20,6 @@ func rows(c ...*condition.Condition) []*condition.Condition { return c }
 // finders cover every row that has no Probe.
 var finders = []finder{
 	{rows: rows(condition.WorkHeld), ask: survey.heldWork, filters: true},
-	{rows: rows(condition.KeyUnreviewed), read: survey.keys},
 	{rows: rows(condition.UserSuspended), read: survey.suspendedUsers},
 	{rows: rows(condition.BridgeFailing), read: survey.bridges},
 

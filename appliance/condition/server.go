@@ -182,14 +182,6 @@ var (
 		Cause:  "a certificate is missing, or its [renewal](../tls.md#monitor-renewal) is overdue",
 		Doctor: Doctor{Check: "tls", Level: "warning"},
 	})
-	KeyUnreviewed = declare(Condition{
-		Name: "key_reads_private_rooms", Level: Waiting, Scope: Server, Resource: "auth", AdminOnly: true,
-		Title:  "API key {id} can read everybody's private rooms and direct chats",
-		Plural: "{n} API keys can read everybody's private rooms and direct chats: {names}",
-		Remedy: "signalbox apikeys narrow {id} --rooms public",
-		Cause:  "a key from before 0.4.0 has not been [reviewed](../security.md#narrow-an-api-key)",
-		Kind:   "key_reads_private_rooms", Of: "api_key",
-	})
 	// Not AdminOnly, which would silence the rules of the very admin who is suspended.
 	UserSuspended = declare(Condition{
 		Name: "user_suspended", Level: Waiting, Scope: Server,

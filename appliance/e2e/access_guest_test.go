@@ -282,7 +282,7 @@ func TestUpgradeMakesNobodyAGuestAndMarksWhoCameByARoom(t *testing.T) {
 	if strings.Count(list, `"id"`) != 2 || strings.Count(list, `"role":"user"`) != 2 || !strings.Contains(list, r.ids["guest"]) {
 		t.Errorf("want guest and early, both users: %s", list)
 	}
-	r.want(200, "guest", `PATCH /gateway/rooms/$other {"description":"x"}`)
+	r.want(200, "guest", `POST /gateway/rooms/$other/agents {"agent_ids":["$ann_bot"]}`)
 }
 
 func TestPromotingAGuest(t *testing.T) {
@@ -305,7 +305,7 @@ func TestPromotingAGuest(t *testing.T) {
 	if got := r.submit("ann", "/people/$guest/promote").StatusCode; got != 303 {
 		t.Errorf("promoting: %d", got)
 	}
-	r.want(200, "guest", `PATCH /gateway/rooms/$other {"description":"x"}`)
+	r.want(200, "guest", `POST /gateway/rooms/$other/agents {"agent_ids":["$ann_bot"]}`)
 	r.contains("local", "GET /api/v1/audit?action=person.role.changed", `"from":"guest"`, `"to":"user"`, `"user_id":"$ann"`)
 }
 
@@ -339,6 +339,7 @@ func TestChangedInstructionsAreShownWithTheirAuthor(t *testing.T) {
 	t.Parallel()
 	r := newGuestRig(t)
 	r.apiKey("deploy", "local", `"role":"operator"`)
+	r.want(200, "local", `POST /api/v1/rooms/$plaza/people {"person_ids":["$hidden"],"manager":true}`)
 	stream := r.connect("ann_bot", "plaza")
 	for _, c := range []struct{ caller, line, notice string }{
 		{"hidden", `PATCH /gateway/rooms/$plaza {"instructions":"one"}`, "hidden changed the room's instructions."},

@@ -58,9 +58,9 @@ func (r *accessRig) everyCaller() map[string]string {
 		}
 	}
 	for name, scopes := range scoped {
-		words := strings.Replace(strings.Join(scopes, " "), "rooms:write", "rooms:write public-rooms:read", 1)
-		key(name, `"role":"admin","scopes":["`+strings.Join(scopes, `","`)+`"]`,
-			admin+words+" "+strings.ReplaceAll(words, ":write", ":read")+everywhere)
+		words := strings.Join(scopes, " ")
+		implied := strings.ReplaceAll(strings.Replace(words, "rooms:write", "", 1), ":write", ":read")
+		key(name, `"role":"admin","scopes":["`+strings.Join(scopes, `","`)+`"]`, admin+words+" "+implied+everywhere)
 	}
 	r.create("default", "local", "GET /api/v1/projects/default")
 	r.create("other", "local", `POST /api/v1/projects {"slug":"other","name":"Other"}`)
@@ -78,7 +78,7 @@ func (r *accessRig) everyCaller() map[string]string {
 	r.person("disabled", "admin")
 	r.create("plaza", "local", `POST /api/v1/rooms {"name":"plaza"}`)
 	r.accept("guest", r.invite("local", "guest", `"room_id":"$plaza"`))
-	r.keyOf("guest", `"rooms:write"`)
+	r.keyOf("guest", `"rooms:read","rooms:write"`)
 	has["guest"], has["guest_key"] = "person guest", admin+"guest public-rooms:read rooms:read rooms:write"+everywhere
 	r.create("registrant", "ann", `POST /gateway/api-keys {"label":""}`)
 	r.create("registrant of disabled", "disabled", `POST /gateway/api-keys {"label":""}`)

@@ -2,13 +2,8 @@ package e2e
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
@@ -27,7 +22,7 @@ func (r *accessRig) roomWithContent(name, fields string) {
 		`","request_id":"1","upload_ids":["`+uploads.IDs[0]+`"]}`)
 }
 
-// A shared key, a member's and a room admin's ask every route. Each acts as somebody who is in all the rooms.
+// Shared keys with their role's default scopes, a member's key and a room admin's ask every route. Each acts as somebody who is in all the rooms.
 func TestPublicRoomsScopeOnEveryRoute(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
@@ -37,8 +32,8 @@ func TestPublicRoomsScopeOnEveryRoute(t *testing.T) {
 	r.person("root", "admin")
 	r.keyOf("ann", scopes)
 	r.keyOf("root", scopes)
-	r.apiKey("wall", "local", `"role":"viewer","scopes":[`+scopes+`]`)
-	r.apiKey("released", "local", `"role":"viewer"`)
+	r.apiKey("wall", "local", `"role":"viewer"`)
+	r.apiKey("reader", "local", `"role":"viewer","scopes":["rooms:read",`+scopes+`]`)
 	r.apiKey("writer", "local", `"role":"operator"`)
 	r.roomWithContent("ops", "")
 	r.roomWithContent("board", `,"write_visibility":"private"`)
@@ -55,10 +50,10 @@ func TestPublicRoomsScopeOnEveryRoute(t *testing.T) {
 	r.want(200, "local", `POST /api/v1/rooms/$layoffs_room/agents {"agent_ids":["$root_bot"]}`)
 	r.connect("root_bot", "layoffs_room")
 	for _, route := range []string{"rooms", "room-messages?q=word", "attention", "unread", "connections", "rooms/$ops/links"} {
-		r.contains("released", "GET /api/v1/"+route, "layoffs_room")
+		r.contains("reader", "GET /api/v1/"+route, "layoffs_room")
 	}
 
-	for _, caller := range []string{"wall", "ann_key", "root_key"} {
+	for _, caller := range []string{"wall", "writer", "ann_key", "root_key"} {
 		keepsSecrets := func(what, body string) {
 			for _, s := range secrets {
 				if strings.Contains(body, s) {
@@ -69,6 +64,9 @@ func TestPublicRoomsScopeOnEveryRoute(t *testing.T) {
 		r.alsoInTheConsole(caller)
 		for _, line := range r.readsOutsideProjects() {
 			if caller != "wall" && strings.Contains(line, "/console/") { // pages only call the API, so one key is enough
+				continue
+			}
+			if caller == "writer" && strings.Contains(line, "/resolve?kind=room") { // it finds the rooms in which it can post
 				continue
 			}
 			ids := []string{"ops"}
@@ -159,47 +157,4 @@ func TestNarrowingNeverWidens(t *testing.T) {
 	r.want(403, "key", `POST /api/v1/api-keys {"name":"wider","scopes":["rooms:read"]}`)
 	r.want(204, "local", "DELETE /api/v1/api-keys/$key")
 	r.want(409, "local", narrow(`"auth:read"`))
-}
-
-func TestUpgradeAsksAboutKeysThatReadPrivateRooms(t *testing.T) {
-	t.Parallel()
-	c, path := releasedConfig(t)
-	must(t, os.Rename(unpackReleased(t, "schema-56/server.db.gz", c.DataDir), path))
-	r := newAccessRig(t, serveReleased(t, c))
-	r.apiKey("viewer", "local", `"role":"viewer"`)
-	r.apiKey("root", "local", `"role":"admin"`)
-	r.alsoInTheConsole("root")
-	asked := func(caller string) int {
-		return strings.Count(r.want(200, caller, "GET /api/v1/attention"), `"trigger":"key_reads_private_rooms"`)
-	}
-	if asked("root") != 1 || asked("viewer") != 0 {
-		t.Fatalf("an admin is asked about %d keys, a viewer about %d", asked("root"), asked("viewer"))
-	}
-	r.ids["wall"] = uuid.MustParse(r.Text(`SELECT hex(id) FROM api_keys WHERE name = 'wall'`)).String()
-	r.contains("root", "GET /console/", "API key wall can read", "/keys/$wall/narrow")
-	kept := r.Text(`SELECT scopes FROM api_keys WHERE name = 'wall'`)
-	r.contains("root", `POST /api/v1/api-keys/$wall/narrow {"scopes":`+kept+`}`, `"reads_private_rooms":true`)
-	if asked("root") != 0 {
-		t.Error("a key that was kept on purpose still needs attention")
-	}
-}
-
-func TestNoRecipeMakesAKeyForPrivateRooms(t *testing.T) {
-	t.Parallel()
-	recipe := regexp.MustCompile(`signalbox apikeys create [a-z].*`)
-	limited := regexp.MustCompile(`--bind|--scope|--rooms (none|public)`)
-	private := regexp.MustCompile(`[ ,](rooms|admin):`)
-	for _, glob := range []string{"README.md", "docs/*.md", "docs/*/*.md", "commands/admin/apikeys*.go", "transport/console/view/*.html"} {
-		files, err := filepath.Glob("../../" + glob)
-		must(t, err)
-		for _, file := range files {
-			text, err := os.ReadFile(file)
-			must(t, err)
-			for _, line := range recipe.FindAll(text, -1) {
-				if !limited.Match(line) || private.Match(line) {
-					t.Errorf("%s: %s", file, line)
-				}
-			}
-		}
-	}
 }

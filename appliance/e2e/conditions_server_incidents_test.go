@@ -147,9 +147,9 @@ func TestTheRemedyForARuleAndChannelWithoutAnOwnerWorks(t *testing.T) {
 
 func TestARestoreSaysWhatIsOpenNow(t *testing.T) {
 	t.Parallel()
-	r := &conditionRig{t: t, row: condition.KeyUnreviewed}
-	cure := unreviewedKey(r)
-	const opening = "opened API key .* can read everybody's private rooms and direct chats"
+	r := &conditionRig{t: t, row: condition.UserSuspended}
+	cure := suspendedUser(r)
+	const opening = "opened user .* is suspended, with their keys and room agents"
 	r.wantTitles(opening)
 	withTrouble := backUpServer(t, r.Server)
 	cure()
@@ -159,7 +159,7 @@ func TestARestoreSaysWhatIsOpenNow(t *testing.T) {
 
 	r.step = 30 * time.Second
 	restoreServer(t, r.Server, withTrouble)
-	const stillOpen = "restored Signalbox was restored from a backup; open now: API key .* can read .*"
+	const stillOpen = "restored Signalbox was restored from a backup; open now: user .* is suspended.*"
 	r.wantTitles(opening, closing, stillOpen)
 
 	restoreServer(t, r.Server, calm)

@@ -71,10 +71,10 @@ var serverCases = map[*condition.Condition]conditionCase{
 	},
 	condition.CheckFailed: func(r *conditionRig) func() {
 		r.start()
-		cure := r.breakKeyCheck()
+		cure := r.breakUserCheck()
 		r.restart = func() { // a start refuses the changed schema
 			r.whileDown(cure)
-			r.breakKeyCheck()
+			r.breakUserCheck()
 		}
 		return cure
 	},
@@ -180,18 +180,7 @@ var serverCases = map[*condition.Condition]conditionCase{
 		r.step = time.Minute
 		return func() { monitor.become(http.StatusOK, nil) }
 	},
-	condition.KeyUnreviewed: unreviewedKey,
-	condition.UserSuspended: func(r *conditionRig) func() {
-		r.start()
-		suspend := func(name string) func() {
-			var user struct{ ID string }
-			r.Do("POST", "/people", map[string]any{"name": name, "email": name + "@example.org"}, http.StatusCreated, &user)
-			r.editDatabase(`UPDATE people SET suspension = 'not_allowed', disabled_at = created_at, agents_suspended = 1 WHERE name = '` + name + `'`)
-			return r.calling("POST", "/people/"+user.ID+"/disable", nil)
-		}
-		r.ends, r.second = notify.Removed, func() func() { return suspend("fay") }
-		return suspend("eve")
-	},
+	condition.UserSuspended: suspendedUser,
 	condition.OtherWriter: func(r *conditionRig) func() {
 		r.start()
 		return r.repeating(func() { r.writeBeside(`REPLACE INTO meta VALUES ('theirs', randomblob(8))`) })
@@ -243,16 +232,16 @@ var serverCases = map[*condition.Condition]conditionCase{
 	},
 }
 
-func unreviewedKey(r *conditionRig) func() {
+func suspendedUser(r *conditionRig) func() {
 	r.start()
-	create := func(name string) func() {
-		var key struct{ ID string }
-		r.Do("POST", "/api-keys", map[string]any{"name": name, "role": "viewer"}, http.StatusCreated, &key)
-		r.editDatabase(`UPDATE api_keys SET unreviewed = 1 WHERE name = '` + name + `'`) // as the migration does
-		return r.calling("POST", "/api-keys/"+key.ID+"/narrow", map[string]any{"scopes": []string{"tasks:read"}})
+	suspend := func(name string) func() {
+		var user struct{ ID string }
+		r.Do("POST", "/people", map[string]any{"name": name, "email": name + "@example.org"}, http.StatusCreated, &user)
+		r.editDatabase(`UPDATE people SET suspension = 'not_allowed', disabled_at = created_at, agents_suspended = 1 WHERE name = '` + name + `'`)
+		return r.calling("POST", "/people/"+user.ID+"/disable", nil)
 	}
-	r.ends, r.second = notify.Removed, func() func() { return create("kiosk") }
-	return create("wall")
+	r.ends, r.second = notify.Removed, func() func() { return suspend("fay") }
+	return suspend("eve")
 }
 
 func behindProxy(path, header string) conditionCase {
@@ -289,9 +278,9 @@ func (r *conditionRig) writeBeside(statement string) {
 	onDatabase(r.t, r.DatabasePath()+"?_pragma=busy_timeout(120000)", statement)
 }
 
-func (r *conditionRig) breakKeyCheck() (repair func()) {
-	r.writeBeside(`ALTER TABLE api_keys RENAME COLUMN unreviewed TO gone`)
-	return func() { r.writeBeside(`ALTER TABLE api_keys RENAME COLUMN gone TO unreviewed`) }
+func (r *conditionRig) breakUserCheck() (repair func()) {
+	r.writeBeside(`ALTER TABLE people RENAME COLUMN suspension TO gone`)
+	return func() { r.writeBeside(`ALTER TABLE people RENAME COLUMN gone TO suspension`) }
 }
 
 func (r *conditionRig) saveKit() {

@@ -19,10 +19,10 @@ import (
 
 func TestAFailedCheckEndsNothing(t *testing.T) {
 	t.Parallel()
-	r := &conditionRig{t: t, row: condition.KeyUnreviewed}
-	unreviewedKey(r)
+	r := &conditionRig{t: t, row: condition.UserSuspended}
+	suspendedUser(r)
 	r.awaitAlert()
-	repair := r.breakKeyCheck()
+	repair := r.breakUserCheck()
 	r.NewProject("a-commit")
 	r.wantAlerts(1)
 	if r.gauge() != -1 || !hasTrouble(r.Server, "check_failed") {
@@ -77,8 +77,8 @@ func TestLaterRulesLearnOfAConditionOnce(t *testing.T) {
 
 func TestARuleWithoutOwnerGetsAdminsConditionsOnceItIsSaved(t *testing.T) {
 	t.Parallel()
-	r := &conditionRig{t: t, row: condition.KeyUnreviewed}
-	unreviewedKey(r)
+	r := &conditionRig{t: t, row: condition.RecoveryKit}
+	serverCases[r.row](r)
 	r.editDatabase(`UPDATE notification_rules SET made_by = ''; DELETE FROM notification_cases; DELETE FROM notifications; DELETE FROM notification_groups`)
 	r.wantAlerts(0)
 	id := uuid.MustParse(r.Text(`SELECT hex(id) FROM notification_rules WHERE name = 'own'`))
@@ -126,8 +126,8 @@ func TestABucketThatIsReachedSoonAfterAStartIsNoIncident(t *testing.T) {
 
 func TestTheWatcherLeavesAnIdleServerIdle(t *testing.T) {
 	t.Parallel()
-	r := &conditionRig{t: t, row: condition.KeyUnreviewed}
-	unreviewedKey(r)
+	r := &conditionRig{t: t, row: condition.UserSuspended}
+	suspendedUser(r)
 	r.awaitAlert()
 	// The server is idle once its background workers have had their first round, whose commits the watcher follows.
 	r.Eventually("five minutes without a read", func() bool {

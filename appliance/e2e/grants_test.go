@@ -76,6 +76,8 @@ func TestGrantsAreGivenByAdminsOfWhatIsGranted(t *testing.T) {
 	byAnn(403, ":archive", "$ops")
 	byAnn(404, "default", "$den")
 	r.contains("local", "GET /api/v1/room-grants", "[]")
+	byAnn(403, "default", "$ops") // every user may join it, and she cannot change that
+	r.want(200, "local", `PATCH /api/v1/rooms/$ops {"write_visibility":"private"}`)
 	byAnn(303, "default", "$ops")
 
 	r.create("hidden", "local", granting("default", `den","$den`))

@@ -20,7 +20,7 @@ func newTeamRig(t *testing.T, options ...appliancetest.Option) teamRig {
 	r.ids["p"], r.ids["n"] = "/api/v1/projects/default", "/api/v1/projects/default/notifications"
 	for _, name := range []string{"ann", "ben"} {
 		r.person(name, "user")
-		r.keyOf(name, `"rooms:write","notifications:write","commands:write","tasks:read","home:read"`)
+		r.keyOf(name, `"rooms:read","rooms:write","notifications:write","commands:write","tasks:read","home:read"`)
 		r.headers[name] = r.headers[name+"_key"]
 	}
 	r.create("ops", "ann", `POST /api/v1/rooms {"name":"ops","read_visibility":"private","write_visibility":"private",

@@ -58,12 +58,12 @@ var intendedChanges = map[string][]string{
 		`UPDATE archive_batches SET started_by = created_by WHERE operation = 'policy'`,
 		withoutToldAt, withoutOfflineTold,
 	},
-	"schema-56/server.db.gz": {movedToTaskRetries, withoutToldAt, withoutOfflineTold},
+	"schema-56/server.db.gz": {movedToTaskRetries, withoutToldAt, withoutOfflineTold, roomsClosed},
 	"schema-79/server.db.gz": {
 		movedToTaskRetries,
 		// TestAnUpgradeKeepsWhatWasReported checks that these rows arrive in the ledger.
 		`DROP TABLE notification_conditions; DROP TABLE notification_deferrals; DROP TABLE archive_policy_reported`,
-		withoutToldAt, withoutOfflineTold,
+		withoutToldAt, withoutOfflineTold, roomsClosed, bridgedClosed, withoutUnreviewed,
 		// Ignore patterns select other files now, so these comparisons are made again.
 		`UPDATE archive_comparisons SET copy_state = '' WHERE policy_no <> 0 AND job_no = 0 AND difference -> 'ignored' IS NOT NULL`,
 	},
@@ -71,6 +71,7 @@ var intendedChanges = map[string][]string{
 		// These only marked what 0.5.0 had yet to take over from earlier releases.
 		`DROP TABLE notification_upgrade; ALTER TABLE archive_evicted_checks DROP COLUMN past`,
 		`UPDATE archive_policies SET rule = json_remove(rule, '$.git_patterns')`,
+		roomsClosed, bridgedClosed, withoutUnreviewed,
 	},
 }
 

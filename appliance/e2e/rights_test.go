@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/access"
 	"signalbox/appliance/appliancetest"
 	"signalbox/transport/sim/roomclient"
 )
@@ -36,7 +37,8 @@ func newRightsRig(t *testing.T) *rightsRig {
 	r.bot = enlist(r.Server, "bot")
 	r.room = seats(r.Server, "plaza", r.bot)
 	r.NewProject("shop")
-	r.Do("POST", "/api-keys", map[string]any{"name": "reader", "role": "viewer", "expires_in_days": 1}, http.StatusCreated, &r.key)
+	r.Do("POST", "/api-keys", map[string]any{"name": "reader", "role": "viewer", "expires_in_days": 1,
+		"scopes": append(access.DefaultScopes(access.Viewer), "rooms:read")}, http.StatusCreated, &r.key)
 	return r
 }
 

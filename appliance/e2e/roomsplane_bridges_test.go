@@ -121,6 +121,9 @@ func TestAgentsSeeTheBridge(t *testing.T) {
 	bot := s.RoomAgent("bot")
 	ops := s.Room("ops", bot)
 	p := pairSlack(t, s, ops)
+	if who := s.Text(`SELECT write_visibility FROM rooms WHERE name = 'ops'`); who != "private" {
+		t.Errorf("joining the room of a private channel is %s", who)
+	}
 	open := roomclient.Current(uuid.NewString())
 	open.Scope = "all"
 	stream := testkit.Must(roomclient.Dial(limit(t), &bot, open))

@@ -102,6 +102,9 @@ func (s *Service) CreateChannel(ctx context.Context, who access.Principal, proje
 		if err := insertChannel(tx, m.Channel); err != nil {
 			return taken(err, "channel", n.Name)
 		}
+		if err := s.adopt(ctx, tx, who, &m.Channel); err != nil {
+			return err
+		}
 		return s.record(tx, who, "notification.channel.created", projectNo, "notification_channel", id,
 			map[string]any{"name": n.Name, "kind": n.Kind, "target": m.Channel.Target})
 	})
@@ -154,6 +157,9 @@ func (s *Service) UpdateChannel(ctx context.Context, who access.Principal, proje
 			c.Sealed, c.Target, fields = m.Channel.Sealed, m.Channel.Target, append(fields, "settings")
 			if !next.keepsOwner {
 				c.SettingsBy = who.ID
+			}
+			if err := s.adopt(ctx, tx, who, &c); err != nil {
+				return err
 			}
 		}
 		c.UpdatedAt = tx.Now()

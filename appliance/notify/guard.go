@@ -18,6 +18,8 @@ import (
 type Guard interface {
 	// Resolve replaces the names in checked settings with ids, and refuses as Allow does.
 	Resolve(ctx context.Context, who access.Principal, s Settings) error
+	// Adopt readies the destination in the transaction that saves the settings.
+	Adopt(ctx context.Context, tx *store.Tx, who access.Principal, s Settings) error
 	// Allow refuses somebody who may not send to the destination.
 	Allow(tx store.Reader, who access.Principal, s Settings) error
 	// MayRead reports whether somebody may read the message at its destination.
@@ -38,6 +40,19 @@ func (t Trigger) MayRead(who access.Principal, project uuid.UUID) error {
 		return fault.Wrap(fault.Forbidden, err, "no permission to read the source of %s: %s", t, fault.Message(err))
 	}
 	return nil
+}
+
+// adopt tells the guard of a channel, if it has one, that its settings are being saved.
+func (s *Service) adopt(ctx context.Context, tx *store.Tx, who access.Principal, c *Channel) error {
+	kind, err := s.kindOf(c)
+	if err != nil || kind.Guard == nil {
+		return err
+	}
+	settings, ok := kind.open(s.box, c)
+	if !ok {
+		return fault.New(fault.Conflict, "channel %s: %s", c.Name, unreadable)
+	}
+	return kind.Guard.Adopt(ctx, tx, who, settings)
 }
 
 // mayUse refuses somebody who may not send messages of these triggers through a guarded channel.

@@ -78,8 +78,6 @@ func troublePage(data map[string]string) string {
 		return "/daemons/" + url.PathEscape(data["daemon_id"])
 	}
 	switch {
-	case data["api_key_id"] != "":
-		return "/keys?private_rooms=true"
 	case data["job_id"] != "":
 		return "/jobs/" + url.PathEscape(data["job_id"])
 	case data["batch_id"] != "":

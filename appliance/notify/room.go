@@ -21,7 +21,7 @@ func RoomKind() ChannelKind {
 	return ChannelKind{
 		Name: "room",
 		Fields: []Field{
-			{Name: "room", Required: true, Help: "name or id of a room that you are in"},
+			{Name: "room", Required: true, Help: "name or id of a room that you are in; from then on, only its managers add members"},
 			{Name: "mention", Help: "name or id of an agent in the room, which messages address; under a needs_attention rule only those about failed tasks"},
 		},
 		Check: func(s Settings) (Checked, error) {

@@ -27,7 +27,7 @@ type Actor struct {
 	Admin   bool  // those rights are an admin's (rooms A.6)
 	Guest   bool  // they are a guest's: see permission.go
 
-	PublicOnly bool // acts through a key for public rooms, which overrides being an admin, an owner or a member
+	PublicOnly bool // acts through a key without rooms:read, which overrides being an admin, an owner or a member, except to post
 }
 
 // Platform is the server itself.

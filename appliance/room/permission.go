@@ -8,11 +8,11 @@ import "signalbox/appliance/kit/fault"
 // MayRead reports whether the actor may know of the room without being in it.
 func (r Room) MayRead(a Actor) bool { return r.allows(a, r.ReadVisibility) }
 
-// MayWrite reports whether the actor may edit, invite and attach.
-func (r Room) MayWrite(a Actor) bool { return r.allows(a, r.WriteVisibility) }
+// MayWrite reports whether the actor may join, invite and attach.
+func (r Room) MayWrite(a Actor) bool { return !r.ClosedTo(a) && r.allows(a, r.WriteVisibility) }
 
 // MayDelete reports whether the actor may delete.
-func (r Room) MayDelete(a Actor) bool { return r.allows(a, Private) }
+func (r Room) MayDelete(a Actor) bool { return !r.ClosedTo(a) && r.allows(a, Private) }
 
 func (r Room) allows(a Actor, v Visibility) bool {
 	return !a.Guest && !r.HiddenFrom(a) && (a.Admin || v == Public || r.OwnerNo != 0 && a.OwnerNo == r.OwnerNo)
@@ -24,13 +24,13 @@ func (r Room) HiddenFrom(a Actor) bool {
 }
 
 // ClosedTo reports whether the actor's key rules the room's messages out. Only members read messages, so they are public only
-// where every user may join.
+// where every user may join. Such a key cannot change the room either, or it could open it or let its holder in.
 func (r Room) ClosedTo(a Actor) bool {
 	return r.HiddenFrom(a) || a.PublicOnly && r.WriteVisibility != Public
 }
 
 // ErrClosed is the response where ClosedTo holds for a room that is not hidden.
-var ErrClosed = fault.New(fault.Forbidden, "not every user may join this room, so reading its messages needs the scope rooms:read")
+var ErrClosed = fault.New(fault.Forbidden, "not every user may join this room, so a key needs the scope rooms:read to read or manage it")
 
 // ErrGuest is the response to a guest who tries to create or change something.
 var ErrGuest = fault.New(fault.Forbidden, "a guest can only read and post in their rooms; an admin can promote them to user")

@@ -44,7 +44,9 @@ func poster(tx store.Reader, who access.Principal) (room.Actor, error) {
 			return room.Actor{}, fault.Wrap(fault.Forbidden, err, "no permission to post in rooms: %s", fault.Message(err))
 		}
 	}
-	return actorInRooms(tx, who)
+	by, err := actorInRooms(tx, who)
+	by.Admin = by.Admin && !who.PublicRoomsOnly() // such a key posts only as a member
+	return by, err
 }
 
 func actorInRooms(tx store.Reader, who access.Principal) (room.Actor, error) {
@@ -117,6 +119,16 @@ func (c *roomChannel) Resolve(ctx context.Context, who access.Principal, s notif
 		s["mention"], s["target"] = a.ID.String(), r.Name+", mentioning "+a.Name
 		return mayAddress(cast, by, a)
 	})
+}
+
+// Adopt implements notify.Guard. Alerts quote tasks and files, which not every user who could join the room may read.
+func (c *roomChannel) Adopt(ctx context.Context, tx *store.Tx, who access.Principal, s notify.Settings) error {
+	by, err := poster(tx, who)
+	if err != nil {
+		return err
+	}
+	ctx = room.WithOrigin(ctx, room.Origin{Principal: who.ID, SourceIP: who.SourceIP, UserAgent: who.UserAgent})
+	return c.rooms.directory.RestrictJoining(ctx, tx, by, settingID(s, "room"))
 }
 
 // Allow implements notify.Guard.

@@ -156,7 +156,7 @@ func (p *rooms) buildServices(ctx context.Context) (err error) {
 		Hub:     p.hub,
 	})
 	p.timeline.UseDirectory(p.directory)
-	p.grants = grant.New(p.db, p.auditLog)
+	p.grants = grant.New(p.db, p.auditLog, p.directory)
 	if _, err := p.identity.Operator(ctx); err != nil {
 		return err
 	}

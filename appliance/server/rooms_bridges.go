@@ -54,6 +54,7 @@ func (p *rooms) buildBridges(ctx context.Context) ([]prometheus.Collector, error
 		Audit:         p.auditLog,
 		Hub:           p.hub,
 		Clock:         clock.System(), // a service's pauses pass in real time
+		Rooms:         p.directory,
 		Timeline:      p.timeline,
 		Editor:        p.editor,
 		Media:         p.media,

@@ -46,7 +46,7 @@ func newAPIKeysCreateCommand(opts *cli.Options) *cobra.Command {
 
 With --bind the key works in one project only: the one of --project, or the default project.
 
-Without --bind, --scope or --rooms, a key of any role can read private rooms and direct chats.`,
+Only an admin key reads private rooms and direct chats, unless you add --rooms all or the scope rooms:read.`,
 		Example: `  signalbox apikeys create ci --role operator --rooms none --expires-in-days 90 --out ci.key
   signalbox apikeys create dashboards --role viewer --project payments --bind --json`,
 		Args: cobra.ExactArgs(1),
@@ -113,12 +113,7 @@ func newAPIKeysListCommand(opts *cli.Options) *cobra.Command {
   signalbox apikeys list --revoked --json`,
 		RunE: cli.RunList(opts, cli.Listing[shape.APIKey]{
 			Fetch: func(cmd *cobra.Command, _ []string) (*cli.Page[shape.APIKey], error) {
-				c := opts.Client()
-				keys, err := cli.FetchAll[shape.APIKey](cmd.Context(), c, "/api-keys", bind.Values(q))
-				if err == nil && !q.PrivateRooms && !opts.JSON {
-					notePrivateReaders(opts, keys.Items)
-				}
-				return keys, err
+				return cli.FetchAll[shape.APIKey](cmd.Context(), opts.Client(), "/api-keys", bind.Values(q))
 			},
 			Header: []string{"NAME", "PREFIX", "ROLE", "PROJECT", "CREATED", "EXPIRES", "LAST USED", "ID"},
 			Row: func(k shape.APIKey) []string {

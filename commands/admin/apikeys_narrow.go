@@ -25,8 +25,7 @@ func newAPIKeysNarrowCommand(opts *cli.Options) *cobra.Command {
 		Long: `Reduce the scopes of an API key. It takes effect at once, and scopes cannot be added again.
 The keys that it created keep their scopes.
 
-With --rooms none or public the key cannot post in rooms, and neither can the notification channels that it set up.
---rooms all keeps its access, and removes the key from the list of what needs attention.`,
+With --rooms none or public the key cannot post in rooms, and neither can the notification channels that it set up.`,
 		Example: `  signalbox apikeys narrow wall-display --rooms public --yes
   signalbox apikeys narrow deploy --scope projects:read,schedules:write --yes`,
 		Args: cobra.ExactArgs(1),
@@ -48,7 +47,7 @@ With --rooms none or public the key cannot post in rooms, and neither can the no
 				}
 			}
 			if slices.Contains(key.Scopes, "rooms:write") && !slices.Contains(scopes, "rooms:write") {
-				opts.Out.Say("warning: the key will no longer be able to post in rooms, even public ones; --rooms all keeps that")
+				opts.Out.Say("warning: the key will no longer be able to post in rooms, even public ones; to keep that, list its scopes with --scope and include rooms:write")
 			}
 			question := fmt.Sprintf("Limit API key %s to %s? Scopes cannot be added again.", cli.OneLine(key.Name), strings.Join(scopes, ", "))
 			if err := confirm.Ask(opts, question); err != nil {
@@ -57,9 +56,6 @@ With --rooms none or public the key cannot post in rooms, and neither can the no
 			var k cli.Record[shape.APIKey]
 			if err := c.Post(cmd.Context(), cli.APIPath("api-keys", key.ID, "narrow"), shape.NarrowAPIKey{Scopes: scopes}, &k); err != nil {
 				return err
-			}
-			if k.V.ReadsPrivateRooms {
-				opts.Out.Say("warning: the key can still read private rooms and direct chats")
 			}
 			doc := cli.Doc("api_key", k)
 			return opts.Print(doc, opts.Out.Line("API key %s now has the scopes %s", cli.OneLine(k.V.Name), strings.Join(k.V.Scopes, ", ")))

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -24,19 +23,5 @@ func warnOfWideKey(o *cli.Options, cmd *cobra.Command, k shape.MintedAPIKey, sco
 	}
 	if cmd.Flags().Changed("project") && !bound {
 		o.Out.Say("warning: the key works in all projects: --project limits it only with --bind")
-	}
-}
-
-// notePrivateReaders writes to stderr, so that the table keeps the columns that scripts read.
-func notePrivateReaders(o *cli.Options, keys []cli.Record[shape.APIKey]) {
-	var names []string
-	for _, k := range keys {
-		if k.V.ReadsPrivateRooms {
-			names = append(names, k.V.Name)
-		}
-	}
-	if len(names) > 0 {
-		o.Out.Say("Keys that can read private rooms and direct chats: %s. Limit one with: signalbox apikeys narrow KEY --rooms public",
-			cli.OneLine(strings.Join(names, ", ")))
 	}
 }

@@ -39,7 +39,8 @@ func newRoomGrantsAddCommand(opts *cli.Options) *cobra.Command {
 		Use:   "add AGENT",
 		Short: "Grant an agent a project or the archive",
 		Long: `Give an agent read-only MCP tools for the project, or with --archive for the archive, in the rooms that you name.
-Members of those rooms can learn whatever the agent can read, including task arguments, results and file names.`,
+Members of those rooms can learn whatever the agent can read, including task arguments, results and file names. From then on,
+only their owners, managers and admins can add members.`,
 		Example: `  signalbox roomagents grants add build-bot --project default --room ops
   signalbox roomagents grants add build-bot --archive --room ops --room media`,
 		Args:              cobra.ExactArgs(1),

@@ -70,13 +70,13 @@ func newRoomsListCommand(opts *cli.Options) *cobra.Command {
 	return cmd
 }
 
-// visibility says who beside the owner may read and write.
+// visibility says who beside the owner may see the room and join it.
 func visibility(r shape.Room) string {
 	switch {
 	case r.ReadVisibility != "public":
 		return "owner"
 	case r.WriteVisibility != "public":
-		return "all, owner edits"
+		return "all, by invitation"
 	}
 	return "all"
 }
@@ -209,9 +209,9 @@ func (f *roomFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.instructions, "instructions", "", "instructions sent to agents when they connect to the room; @FILE reads a file")
 	cmd.Flags().StringVar(&f.group, "group", "", "name or id of an existing group; agents create groups with create_room_group; \"\": none")
 	cmd.Flags().Var(&cli.OneOf{Into: &f.read, Words: visibilities}, "read",
-		"who may read: public or private (the owner and admins); a new room is public")
+		"who may read: public or private (its members and admins); a new room is public, unless it is channel_private")
 	cmd.Flags().Var(&cli.OneOf{Into: &f.write, Words: visibilities}, "write",
-		"who may change it and invite, not who may post: public or private; a new room is public")
+		"who may join it and invite, not who may post: public or private (its owner, managers and admins)")
 	_ = cmd.RegisterFlagCompletionFunc("read", cobra.FixedCompletions(visibilities, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("write", cobra.FixedCompletions(visibilities, cobra.ShellCompDirectiveNoFileComp))
 }
@@ -238,7 +238,7 @@ func newRoomsCreateCommand(opts *cli.Options) *cobra.Command {
 
 Agents receive every message from now on; each agent's own policy decides who may address it (rooms policy).`,
 		Example: `  signalbox rooms create plaza --agent build-bot --agent review-bot
-  signalbox rooms create ops --type channel_private --read private --write private --person ben@example.com
+  signalbox rooms create ops --type channel_private --person ben@example.com
   signalbox rooms create docs --instructions @docs-room.md --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -274,7 +274,7 @@ Agents receive every message from now on; each agent's own policy decides who ma
 	}
 	flags.add(cmd)
 	cmd.Flags().Var(&cli.OneOf{Into: &flags.channel, Words: channels}, "type",
-		strings.Join(channels, " or ")+", as reported to agents; --read decides who may read (default channel_public)")
+		strings.Join(channels, " or ")+", which only its members and admins can see (default channel_public)")
 	cmd.Flags().StringArrayVar(&agents, "agent", nil, "agent to invite: name, id or unique id prefix; repeatable")
 	cmd.Flags().StringArrayVar(&people, "person", nil, "user to add: email, name, id or unique id prefix; repeatable")
 	cmd.Flags().BoolVar(&listening, "listening", false, "notify the agents when somebody joins")

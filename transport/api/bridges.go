@@ -15,7 +15,7 @@ import (
 
 func bridgeRoutes() []route {
 	return section{title: "Bridges", where: everywhere, resource: roomsResource, readers: access.Viewer, writers: access.Admin}.of(
-		route{at: "GET /bridges", id: "listBridges", op: noInput[[]shape.Bridge]((*API).listBridges),
+		route{at: "GET /bridges", id: "listBridges", op: noInput[[]shape.Bridge]((*API).listBridges), resource: access.PublicRooms,
 			about: "List bridges with their state and backlog. Users other than admins of rooms get those of the rooms that they can see."},
 		route{at: "GET /rooms/{id:uuid}/bridge-preview", id: "previewBridge", op: noInput[shape.BridgePreview]((*API).previewBridge),
 			role: access.Admin, about: "Show what a paired channel's members could learn. 422 for a room that cannot be bridged."},

@@ -94,6 +94,9 @@ func (rt route) authorize(who access.Principal, project uuid.UUID) error {
 	if who.Kind == access.KindPerson && rt.personal() {
 		return nil
 	}
+	if rt.forWriters && mayInRooms(who, true, access.Operator) == nil {
+		return nil
+	}
 	var at *uuid.UUID
 	switch rt.where {
 	case anywhere:

@@ -13,7 +13,7 @@ func mentionChannelRoutes() []route {
 		route{at: "PUT /mention-channel", id: "setMentionChannel",
 			op: withBody[deferred[shape.SetMentionChannel], shape.MadeChannel]((*API).setMentionChannel),
 			about: "Send the caller's mentions to a channel. It replaces the previous one, and reaches only public addresses unless " +
-				"`room.notify_private_addresses` is on."},
+				"`room.notify_private_addresses` is on. A key also needs `rooms:read`."},
 		route{at: "DELETE /mention-channel", id: "deleteMentionChannel", op: noInput[none]((*API).deleteMentionChannel),
 			about: "Delete the caller's channel and its notifications. Idempotent."},
 		route{at: "POST /mention-channel/test", id: "testMentionChannel", also: []int{404, 429},
@@ -38,6 +38,9 @@ func (a *API) getMentionChannel(c *call) (out shape.MentionChannel, err error) {
 }
 
 func (a *API) setMentionChannel(c *call, body deferred[shape.SetMentionChannel]) (out shape.MadeChannel, err error) {
+	if err := mayInRooms(c.who, false, access.Viewer); err != nil { // a mention names its room and sender
+		return out, err
+	}
 	in, checks := body.decode()
 	settings := a.channelSettings(checks, notify.Kind(in.Kind), in.Settings)
 	if err := checks.err(); err != nil {

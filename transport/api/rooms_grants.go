@@ -16,7 +16,7 @@ func grantRoutes() []route {
 		route{at: "POST /room-grants", id: "createRoomGrants", op: withBody[shape.NewRoomGrants, []shape.RoomGrant]((*API).createGrants),
 			status: 201,
 			about: "Let a room agent read a project or the archive. Idempotent. Returns one [grant](room-approvals.md#grant-read-access) for each room, whose " +
-				"members can learn what the agent can. The archive needs an admin of all projects. A key also needs `rooms:read` in all " +
+				"members can learn what the agent can. Its `write_visibility` becomes private. The archive needs an admin of all projects. A key also needs `rooms:read` in all " +
 				"projects, and the scopes that it grants."},
 		route{at: "DELETE /room-grants/{id:uuid}", id: "revokeRoomGrant", op: noInput[none]((*API).revokeGrant),
 			about: "Revoke a grant. The agent's next call is refused, in open sessions too."},

@@ -158,7 +158,7 @@ func (a *API) speaker(c *call, as string) (context.Context, room.Actor, error) {
 		return ctx, by, fault.New(fault.Forbidden, "people and their keys speak only for themselves").At("as")
 	}
 	if err := mayInRooms(c.who, true, access.Admin); err != nil {
-		return ctx, by, fault.Wrap(fault.Forbidden, err, "only an admin speaks for others").At("as")
+		return ctx, by, fault.Wrap(fault.Forbidden, err, "only an admin speaks for others: %s", fault.Message(err)).At("as")
 	}
 	p, err := a.personNamed(ctx, as)
 	if err == nil && p.DisabledAt != nil {

@@ -10,11 +10,11 @@ import (
 
 // uploadMedia keeps files for a message that names them in upload_ids, all or none.
 func (a *API) uploadMedia(c *call, _ deferred[shape.MediaUpload]) (out shape.Uploads, err error) {
-	ctx, by, r, err := a.inRoom(c)
+	ctx, by, err := a.actor(c)
 	if err != nil {
 		return out, err
 	}
-	up, err := a.Rooms.Media.Begin(ctx, by, r.ID)
+	up, err := a.Rooms.Media.Begin(ctx, by, c.id("id"))
 	if err != nil {
 		return out, err
 	}

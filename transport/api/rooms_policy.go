@@ -120,7 +120,10 @@ func (a *API) match(c *call, kind string, m *matcher) error {
 		for i := range rooms {
 			m.add(rooms[i].ID.String(), rooms[i].Name, rooms[i].Name)
 		}
-		return err
+		if err != nil || !by.PublicOnly || mayInRooms(c.who, true, access.Operator) != nil {
+			return err
+		}
+		return a.matchPostable(ctx, by, m)
 	case "room_agent":
 		return a.eachRoomAgent(ctx, by, func(ag *room.Agent) error {
 			m.add(ag.ID.String(), ag.Name, ag.Name)
@@ -156,6 +159,18 @@ func (a *API) match(c *call, kind string, m *matcher) error {
 		}
 		return err
 	}
+}
+
+// matchPostable finds the private rooms in which a key may only post. It takes no prefix of an id, which would list their names.
+func (a *API) matchPostable(ctx context.Context, by room.Actor, m *matcher) error {
+	rooms, err := a.Rooms.Directory.RoomsOfPerson(ctx, by.No, true)
+	m.hex = ""
+	for _, r := range rooms {
+		if r.HiddenFrom(by) {
+			m.add(r.ID.String(), r.Name, r.Name)
+		}
+	}
+	return err
 }
 
 // errNoConnection is an id that no live connection has.

@@ -62,7 +62,8 @@ func TestNoRoleInProjectsOpensAPrivateRoom(t *testing.T) {
 		outsider.gets(403, "DELETE", "/room-agents/"+bot, "")
 	}
 
-	g.caller("local").key(`{"name":"nobody's","role":"viewer"}`).gets(200, "GET", "/rooms/"+den+"/messages", "", "whisper")
+	g.caller("local").key(`{"name":"wall","role":"viewer"}`).gets(404, "GET", "/rooms/"+den+"/messages", "")
+	g.caller("local").key(`{"name":"nobody's","role":"viewer","scopes":["rooms:read"]}`).gets(200, "GET", "/rooms/"+den+"/messages", "", "whisper")
 	g.ok(200, "PUT", "/people/"+root.id+"/role", `{"role":"admin"}`, nil)
 	key.gets(200, "GET", "/rooms/"+den+"/messages", "", "whisper")
 }

@@ -8,9 +8,10 @@ import (
 func roomsRoutes() []route {
 	return section{title: "Rooms", where: everywhere, resource: roomsResource, readResource: access.PublicRooms,
 		readers: access.Viewer, writers: access.Operator}.of(
-		route{at: "GET /resolve", id: "resolveName", op: withQuery[shape.ResolveNameQuery, shape.Matches]((*API).resolveNamed),
+		route{at: "GET /resolve", id: "resolveName", op: withQuery[shape.ResolveNameQuery, shape.Matches]((*API).resolveNamed), forWriters: true,
 			about: "Look up a room, room agent, user, connection or registration key. Returns at most 10 matches; id prefixes count only " +
-				"if nothing matches in full. Users match in any case. Registration keys need the admin role."},
+				"if nothing matches in full. Users match in any case. Registration keys need the admin role. The scope `rooms:write` is " +
+				"enough too, and also finds the private rooms in which the key can post."},
 		route{at: "GET /rooms", id: "listRooms", op: withQuery[shape.RoomsQuery, []shape.Room]((*API).listRooms),
 			about: "List rooms by name."},
 		route{at: "POST /rooms", id: "createRoom", op: withBody[shape.NewRoom, shape.RoomDetail]((*API).createRoom),
@@ -18,7 +19,7 @@ func roomsRoutes() []route {
 			about: "Create a room. The caller owns it and is a member. A non-personal key acts as the operator user."},
 		route{at: "GET /rooms/{id:uuid}", id: "getRoom", op: noInput[shape.RoomDetail]((*API).getRoom), about: "Get a room."},
 		route{at: "PATCH /rooms/{id:uuid}", id: "updateRoom", op: withBody[shape.RoomPatch, shape.RoomDetail]((*API).updateRoom),
-			lenient: true, about: "Update a room."},
+			lenient: true, about: "Update a room. This is for its owner, its managers and admins, as are its roles and archiving."},
 		route{at: "POST /rooms/{id:uuid}/archive", id: "archiveRoom", op: noInput[shape.RoomDetail]((*API).archiveRoom),
 			about: "Archive a room. Idempotent. It accepts no more messages."},
 		route{at: "POST /rooms/{id:uuid}/unarchive", id: "unarchiveRoom", op: noInput[shape.RoomDetail]((*API).unarchiveRoom),

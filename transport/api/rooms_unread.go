@@ -107,9 +107,9 @@ func standing(by room.Actor, r *room.Room, people []room.PersonMember) shape.Sta
 	s := shape.Standing{PersonID: by.ID.String(), Name: by.Name, MayDelete: r.MayDelete(by), Manages: r.MayDelete(by)}
 	for i := range people {
 		if m := &people[i]; m.Person.No == by.No {
-			s.Member, s.Manages = true, s.Manages || m.Manager
+			s.Member, s.Manages = true, s.Manages || m.Manager && !r.ClosedTo(by)
 		}
 	}
-	s.MayChange = s.Manages || r.MayWrite(by)
+	s.MayChange, s.MayInvite = s.Manages, s.Manages || r.MayWrite(by)
 	return s
 }

@@ -96,11 +96,12 @@ func mayCall(rt route, role access.Role, scopes []string, bound bool) bool {
 		resource = "tasks"
 	} else if resource == "rules" {
 		resource = "commands"
-	} else if resource == "public-rooms" {
-		resource = "rooms"
 	}
-	scoped := slices.Contains(scopes, "admin:*") || slices.Contains(scopes, resource+":write") ||
-		!rt.write && slices.Contains(scopes, resource+":read")
+	has := func(scope string) bool { return slices.Contains(scopes, "admin:*") || slices.Contains(scopes, scope) }
+	scoped := has(resource+":write") || !rt.write && has(resource+":read")
+	if resource == "rooms" && (!rt.write || rt.role == access.Admin || rt.id == "setMentionChannel") {
+		scoped = scoped && has("rooms:read")
+	}
 	able := map[access.Role][]access.Role{
 		access.Viewer:   {access.Viewer, access.Auditor, access.Operator, access.Admin},
 		access.Operator: {access.Operator, access.Admin},

@@ -113,7 +113,7 @@ func TestShapes(t *testing.T) {
 			t.Errorf("GET %s:\n got %s\nwant %s", path, got, want)
 		}
 	}
-	if got := keys(t, key.body); got != "id name prefix role scopes project_id created_by created_at expires_at last_used_at reads_private_rooms token warning" {
+	if got := keys(t, key.body); got != "id name prefix role scopes project_id created_by created_at expires_at last_used_at reads_private_rooms token" {
 		t.Errorf("new API key: %s", got)
 	}
 	if got := keys(t, minted.body); got != "agent token hmac_secret" {

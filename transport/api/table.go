@@ -35,6 +35,8 @@ type route struct {
 	bulk     bool        // counts in the bulk bucket
 	local    bool        // for the machine's own administrator alone, on the admin socket
 
+	forWriters bool // a read that a key with only rooms:write needs too
+
 	// find looks up what the path names before query and body are read, so that 403 and 404 come before 422.
 	find func(*API, *call) error
 

@@ -13,6 +13,9 @@ import (
 
 // keyLimits describes a key's scopes, unless they are its role's.
 func keyLimits(k shape.APIKey) string {
+	if slices.Equal(k.Scopes, slices.Sorted(slices.Values(access.DefaultScopes(access.Role(k.Role))))) {
+		return ""
+	}
 	for rooms, text := range map[string]string{access.RoomsAll: "", access.RoomsPublic: "public rooms only", access.RoomsNone: "without rooms"} {
 		usual, err := access.LimitRooms(access.DefaultScopes(access.Role(k.Role)), rooms)
 		slices.Sort(usual)
@@ -78,7 +81,7 @@ func narrowKeyForm(v *visit) (*form, error) {
 		}}
 	if k.ReadsPrivateRooms {
 		rooms := keyRoomsField(access.RoomsPublic)
-		rooms.Help = "Overrides the scopes of rooms below. To post in rooms, a key and the notification channels that it set up need all rooms."
+		rooms.Help = "Overrides the scopes of rooms below. With No rooms or Public rooms, neither the key nor the notification channels that it set up can post."
 		f.Fields = slices.Insert(f.Fields, 0, rooms)
 	}
 	made := v.keysMadeBy(keys, id)

@@ -23,7 +23,7 @@ func TestKeysAndPrivateChats(t *testing.T) {
 	made := create("viewer", "all").shows(warning)
 	wall := signedInWithKey(t, r.s, made.capture(token))
 	wall.get(chat).shows("Chat with help-bot")
-	admin.get("/keys").shows("public rooms only", "without rooms")
+	admin.get("/keys").shows("without rooms")
 	admin.get("/keys?private_rooms=true").shows("viewer-all", "reads private rooms").lacks("viewer-public", "viewer-none")
 	narrow := made.capture(`(/keys/[\w-]+/narrow)`)
 	scopes := admin.get(narrow).capture(`(agents:read [^<]+)`)

@@ -268,11 +268,6 @@ func (v *visit) leadElsewhere(l *concernLine) {
 		if v.may(http.MethodGet, path("people", l.ID)) {
 			l.leadTo("View user", v.url("people", l.ID))
 		}
-	case of == "api_key":
-		l.URL = query(v.url("keys"), "private_rooms", true)
-		if v.may(http.MethodPost, path("api-keys", l.ID, "narrow")) {
-			l.Actions = append(l.Actions, action{Label: "Review…", URL: v.url("keys", l.ID, "narrow")})
-		}
 	case l.Position > 0:
 		l.leadTo("Review", fmt.Sprintf("%s#%d", v.url("rooms", l.RoomID), l.Position))
 	case of == "room":

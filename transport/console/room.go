@@ -82,7 +82,7 @@ func roomPage(v *visit) (*page, error) {
 		r.Agents = append(r.Agents, hearing{ID: m.AgentID, Name: m.Name, URL: v.url("room-agents", m.AgentID), Alias: m.Alias, Role: m.Role,
 			ReactsTo: m.ReactsTo, Reasons: m.Deaf})
 	}
-	if v.mayChange(r.RoomDetail) {
+	if v.mayInvite(r.RoomDetail) {
 		r.Add = []action{{Label: "Add", URL: v.roomURL("agents", "new"), Icon: "plus"}}
 	}
 	if r.Runs, err = v.roomRuns(); err != nil {
@@ -110,7 +110,7 @@ func roomPage(v *visit) (*page, error) {
 	if r.ArchivedAt != nil {
 		p.Lead = "This room is archived. Nobody can post in it."
 	}
-	if v.mayChange(r.RoomDetail) {
+	if v.mayInvite(r.RoomDetail) {
 		p.Actions = []action{{Label: "Invite", URL: v.roomURL("people", "new"), Icon: "users"}}
 	}
 	if !r.Chat && len(r.Members)+len(r.People) > 1 && v.may(http.MethodPost, "/rooms") {
@@ -155,10 +155,13 @@ func (v *visit) maySay(r shape.RoomDetail) bool {
 	return r.You.Member && r.ArchivedAt == nil && v.may(http.MethodPost, v.roomAPI("messages"))
 }
 
-// mayChange reports whether the visitor may change the room's members and roles now.
-func (v *visit) mayChange(r shape.RoomDetail) bool {
-	return r.You.MayChange && r.ArchivedAt == nil && v.may(http.MethodPatch, v.roomAPI())
+// mayInvite reports whether the visitor may join the room and add members now.
+func (v *visit) mayInvite(r shape.RoomDetail) bool {
+	return r.You.MayInvite && r.ArchivedAt == nil && v.may(http.MethodPatch, v.roomAPI())
 }
+
+// mayChange reports whether the visitor may change the room's settings, agents and roles now.
+func (v *visit) mayChange(r shape.RoomDetail) bool { return r.You.MayChange && v.mayInvite(r) }
 
 // say posts a message. A script is told its position, which addressed agents are not listening, and which mentions reach nobody.
 func say(v *visit) (*page, error) {

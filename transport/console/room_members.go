@@ -36,7 +36,7 @@ func (v *visit) addToRoom(userID string, manager bool) error {
 
 // addPeopleForm adds somebody who has an account at once, and makes a link for anybody else.
 func addPeopleForm(v *visit) (*form, error) {
-	r, err := v.roomToChange()
+	r, err := v.roomIf(v.mayInvite)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func removePersonForm(v *visit) (*form, error) {
 }
 
 func addAgentsForm(v *visit) (*form, error) {
-	r, err := v.roomToChange()
+	r, err := v.roomIf(v.mayInvite)
 	if err != nil {
 		return nil, err
 	}

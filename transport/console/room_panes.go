@@ -88,7 +88,7 @@ func (v *visit) roomPane(r shape.RoomDetail, q shape.MessagesQuery, read int64) 
 	if p.Log.Through < p.Log.Head {
 		p.Newer = query(v.here(), "thread", p.Log.Thread, "after", p.Log.Through)
 	}
-	if !r.You.Member && v.mayChange(r) {
+	if !r.You.Member && v.mayInvite(r) {
 		p.Join = []action{{Label: "Join this room", URL: v.roomURL("join"), Post: true, Tone: "primary"}}
 	}
 	return p, nil

@@ -43,10 +43,10 @@ func roomSettingsPage(v *visit) (*page, error) {
 	}
 	data := struct {
 		shape.RoomDetail
-		Agents              []agentSetting
-		MayChange, MayLeave bool
-		MayExport           bool
-	}{RoomDetail: r, MayChange: v.mayChange(r), MayLeave: v.may(http.MethodPatch, v.roomAPI())}
+		Agents               []agentSetting
+		MayChange, MayLeave  bool
+		MayInvite, MayExport bool
+	}{RoomDetail: r, MayChange: v.mayChange(r), MayInvite: v.mayInvite(r), MayLeave: v.may(http.MethodPatch, v.roomAPI())}
 	data.MayExport = r.You.Member || v.who.RoomAdmin || !v.who.Personal()
 	var policies shape.RoomPolicies
 	var agents []shape.RoomAgent
@@ -92,7 +92,7 @@ func roomFields(r shape.Room) []field {
 		{Name: "read_visibility", Label: "Visible to", Kind: "radio", Value: r.ReadVisibility, Options: []option{
 			{"public", "Everybody but guests of other rooms", "They see its name and members, and may join it unless you say otherwise under More options."},
 			{"private", "Its members and admins", "Also their agents, and the API keys for all rooms that they create."}}},
-		{Name: "write_visibility", Label: "Who may join it and change it", Kind: "radio", Value: r.WriteVisibility, Advanced: true,
+		{Name: "write_visibility", Label: "Who may join it and invite", Kind: "radio", Value: r.WriteVisibility, Advanced: true,
 			Options: []option{{"public", "Everybody who can see it, except guests", ""}, {"private", "Its owner, its managers and admins", ""}}},
 		{Name: "instructions", Label: "Instructions for agents", Kind: "textarea", Value: r.Instructions, Advanced: true,
 			Help: "An agent reads them when it connects to the room. Changes are announced in the room."},
@@ -120,13 +120,15 @@ func newRoomForm(v *visit) (*form, error) {
 }
 
 // roomToChange is the room of the path, for a dialog that changes it.
-func (v *visit) roomToChange() (shape.RoomDetail, error) {
+func (v *visit) roomToChange() (shape.RoomDetail, error) { return v.roomIf(v.mayChange) }
+
+func (v *visit) roomIf(may func(shape.RoomDetail) bool) (shape.RoomDetail, error) {
 	r, err := v.room()
 	switch {
 	case err != nil:
 	case r.ArchivedAt != nil:
 		err = fault.New(fault.Conflict, "this room is archived")
-	case !v.mayChange(r):
+	case !may(r):
 		err = fault.New(fault.Forbidden, "only the room's owner, its managers or an admin may change it")
 	}
 	return r, err

@@ -101,7 +101,7 @@ func newRig(t *testing.T, change ...func(*roommcp.Options)) *rig {
 		f(&o)
 	}
 	r.server = roommcp.New(roommcp.Services{Identity: r.people, Operations: r.table(), Connections: r.conns, Feed: r.feed,
-		Receipts: r.log, Grants: grant.New(r.db, log), Granted: func() []roommcp.GrantedTool { return nil }}, o)
+		Receipts: r.log, Grants: grant.New(r.db, log, r.rooms), Granted: func() []roommcp.GrantedTool { return nil }}, o)
 	mux := http.NewServeMux()
 	r.server.Routes(mux)
 	metrics, err := transport.NewMetrics(prometheus.NewRegistry())

@@ -210,11 +210,16 @@ func inRooms(tx store.Reader, who access.Principal, write bool, role access.Role
 			return room.Actor{}, err
 		}
 	}
-	if !who.Personal() {
-		return room.Platform(), nil
+	by := room.Platform()
+	if who.Personal() {
+		p, err := identity.PersonByID(tx, who.PersonID)
+		if err != nil {
+			return room.Actor{}, err
+		}
+		by = p.Actor()
 	}
-	p, err := identity.PersonByID(tx, who.PersonID)
-	return p.Actor(), err
+	by.PublicOnly = who.PublicRoomsOnly()
+	return by, nil
 }
 
 func (s *Service) recordInvitation(ctx context.Context, tx *store.Tx, by, action string, l Link) error {

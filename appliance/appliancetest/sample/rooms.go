@@ -37,6 +37,7 @@ func (s *Shop) FillRooms() {
 	}
 	releases := room("releases", "What ships today, and what holds it up", build.AgentID, review.AgentID)
 	s.Call("POST", "/room-grants", object{"agent_id": build.AgentID, "room_ids": []string{releases}, "project": "default"}, nil)
+	s.Call("PATCH", "/rooms/"+releases, object{"write_visibility": "public"}, nil) // the grant closed it, and viewers' keys visit it
 	support := room("support", "Questions from customers")
 	s.Call("POST", "/rooms/"+room("summer-sale", "Planning for July")+"/archive", nil, nil)
 	s.Call("POST", "/rooms/"+releases+"/roles", object{"name": "shipper", "instructions": s.text("Tag the release once main is green."), "exclusive": true}, nil)

@@ -20,6 +20,7 @@ import (
 	"signalbox/appliance/kit/wake"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge/chat"
+	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/media"
 	"signalbox/appliance/room/revision"
 	"signalbox/appliance/room/timeline"
@@ -103,6 +104,7 @@ type Options struct {
 	Audit    *audit.Log
 	Hub      *wake.Hub
 	Clock    clock.Clock // of pauses between attempts
+	Rooms    *directory.Directory
 	Timeline *timeline.Timeline
 	Editor   *revision.Editor
 	Media    *media.Media

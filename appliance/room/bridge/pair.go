@@ -119,6 +119,11 @@ func (s *Service) storePair(ctx context.Context, tx *store.Tx, by room.Actor, b 
 	if err != nil || old != nil && !old.Broken {
 		return err
 	}
+	if channel.Private {
+		if err := s.o.Rooms.RestrictJoining(ctx, tx, by, roomID); err != nil {
+			return err
+		}
+	}
 	notice := fmt.Sprintf("%s paired this room with %s on %s. Its members can read what is posted here from now on.",
 		by.Name, channel.Name, s.o.Adapters[b.Kind].Title)
 	switch {

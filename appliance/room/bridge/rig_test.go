@@ -119,7 +119,7 @@ func (r *rig) build(options ...storetest.Option) *identity.Identity {
 	open := func(_ string, c bridge.Credentials) (chat.Service, error) {
 		return session{r.outside, c.Token.Reveal()}, nil
 	}
-	r.o = bridge.Options{Store: r.db, Sealer: must(secret.NewSealer(master("a"))), Audit: audits, Hub: hub, Clock: clk, Timeline: log,
+	r.o = bridge.Options{Store: r.db, Sealer: must(secret.NewSealer(master("a"))), Audit: audits, Hub: hub, Clock: clk, Rooms: r.rooms, Timeline: log,
 		Editor: revision.New(r.db, log, files), Media: files, Adapters: map[string]bridge.Adapter{"chat": {Title: "Chat", Open: open}},
 		Count: func(string, string) {}, Trouble: func(err error) { r.t.Log(err) }}
 	r.Service = bridge.New(r.o)

@@ -6,7 +6,6 @@
 package directory
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -137,72 +136,6 @@ func roomFor(tx store.Reader, id uuid.UUID) (room.Room, error) {
 		err = room.NotFound(id)
 	}
 	return r, err
-}
-
-// Readable is roomFor for somebody who may read the room: by the ownership rule (rooms A.6), or by being in it. To others
-// it is not there. Whatever names a room in a refusal finds it this way first.
-func Readable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
-	r, err := roomFor(tx, id)
-	if err != nil || r.MayRead(by) {
-		return r, err
-	}
-	in, err := isIn(tx, r.No, by)
-	if err == nil && (!in || r.HiddenFrom(by)) {
-		err = room.NotFound(id)
-	}
-	return r, err
-}
-
-// writable is Readable for somebody who may write to the room: by the ownership rule (rooms A.6), or as its manager.
-func writable(tx store.Reader, by room.Actor, id uuid.UUID) (room.Room, error) {
-	r, err := Readable(tx, by, id)
-	if err != nil {
-		return r, err
-	}
-	ok, err := mayWrite(tx, by, r)
-	if err == nil && !ok {
-		err = cmp.Or[error](room.RefuseGuest(by),
-			fault.New(fault.Forbidden, "room %q may be changed only by its owner, its managers or an admin", r.Name))
-	}
-	return r, err
-}
-
-func mayWrite(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
-	if r.MayWrite(by) {
-		return true, nil
-	}
-	return isManager(tx, by, r)
-}
-
-// MayManage reports whether the actor decides about the people in the room: owner, admin or manager. A visibility that lets
-// everybody write is not enough.
-func MayManage(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
-	if r.MayDelete(by) {
-		return true, nil
-	}
-	return isManager(tx, by, r)
-}
-
-func isManager(tx store.Reader, by room.Actor, r room.Room) (bool, error) {
-	if by.OwnerNo == 0 {
-		return false, nil
-	}
-	_, manager, err := personIn(tx, r.No, by.OwnerNo)
-	return manager, err
-}
-
-// isIn reports whether the actor, or the person whose rights it has, is in the room.
-func isIn(tx store.Reader, roomNo int64, by room.Actor) (bool, error) {
-	if by.Kind == room.KindAgent {
-		if in, err := agentIn(tx, roomNo, by.No); err != nil || in {
-			return in, err
-		}
-	}
-	if by.OwnerNo == 0 {
-		return false, nil
-	}
-	in, _, err := personIn(tx, roomNo, by.OwnerNo)
-	return in, err
 }
 
 // notArchived refuses what an archived room does not take.

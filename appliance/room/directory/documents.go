@@ -108,7 +108,7 @@ func inOrWriter(tx store.Reader, by room.Actor, r room.Room) error {
 	return err
 }
 
-// UpdateDocument changes a document: the agent that made it may, and who may write to the room.
+// UpdateDocument changes a document: the agent that made it may, and who manages the room.
 func (d *Directory) UpdateDocument(ctx context.Context, by room.Actor, id uuid.UUID, c DocumentChange) (doc Document, err error) {
 	err = d.st.Update(ctx, "update room document", func(tx *store.Tx) error {
 		if doc, err = ownDocument(tx, by, id); err != nil {
@@ -166,7 +166,7 @@ func ownDocument(tx store.Reader, by room.Actor, id uuid.UUID) (Document, error)
 	if err != nil || maker && in {
 		return doc, err
 	}
-	may, err := mayWrite(tx, by, r)
+	may, err := MayManage(tx, by, r)
 	if err != nil {
 		return doc, err
 	}
@@ -175,7 +175,7 @@ func ownDocument(tx store.Reader, by room.Actor, id uuid.UUID) (Document, error)
 	}
 	if !may {
 		err = fault.New(fault.Forbidden,
-			"document %q may be changed only by the agent that made it, and by who may change its room", doc.Name)
+			"document %q may be changed only by the agent that made it, and by who manages its room", doc.Name)
 	}
 	return doc, err
 }
@@ -192,7 +192,7 @@ func (d *Directory) Documents(ctx context.Context, by room.Actor, id uuid.UUID) 
 		if err != nil {
 			return err
 		}
-		may, err := mayWrite(tx, by, r)
+		may, err := MayManage(tx, by, r)
 		if err != nil {
 			return err
 		}
@@ -217,7 +217,7 @@ func (d *Directory) Document(ctx context.Context, by room.Actor, id uuid.UUID) (
 		if err != nil {
 			return named(err, "document %s", id)
 		}
-		may, err := mayWrite(tx, by, r)
+		may, err := MayManage(tx, by, r)
 		if err == nil && !doc.shownTo(by, may) {
 			err = fault.New(fault.NotFound, "document %s not found", id)
 		}
@@ -230,8 +230,8 @@ func (d *Directory) Document(ctx context.Context, by room.Actor, id uuid.UUID) (
 }
 
 // shownTo reports whether the actor sees a document of a room that it may read: an agent's own only that agent, and people
-// who may write to the room.
-func (doc Document) shownTo(by room.Actor, mayWrite bool) bool {
+// who manage the room.
+func (doc Document) shownTo(by room.Actor, manages bool) bool {
 	own := by.Kind == room.KindAgent && doc.CreatedBy == by.ID
-	return doc.Scope == ScopeRoom || own || by.Kind != room.KindAgent && mayWrite
+	return doc.Scope == ScopeRoom || own || by.Kind != room.KindAgent && manages
 }

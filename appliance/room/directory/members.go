@@ -215,7 +215,7 @@ func (d *Directory) InviteAgent(ctx context.Context, by room.Actor, id uuid.UUID
 }
 
 // Remove ends an agent's membership; what waited for it of the room goes without a gap, and so do its claim, placement
-// and lease there (rooms C.7). Whoever may write to the room may do it, and the agent's owner. NotFound when it is no member.
+// and lease there (rooms C.7). Whoever manages the room may do it, and the agent's owner. NotFound when it is no member.
 func (d *Directory) Remove(ctx context.Context, by room.Actor, id, agentID uuid.UUID) error {
 	return d.st.Update(ctx, "remove agent from room", func(tx *store.Tx) error {
 		r, m, err := d.memberFor(tx, by, id, agentID)
@@ -260,7 +260,7 @@ func (d *Directory) AgentDeleted(tx *store.Tx, agentNo int64) error {
 	return nil
 }
 
-// memberFor finds a member that the actor may change: with write access to the room, or as the agent's owner or itself.
+// memberFor finds a member that the actor may change: as one who manages the room, or as the agent's owner or itself.
 // An owner may do that in a room it cannot see, and learns nothing from a refusal there.
 func (d *Directory) memberFor(tx store.Reader, by room.Actor, id, agentID uuid.UUID) (_ room.Room, _ room.Member, err error) {
 	defer func() {
@@ -279,7 +279,7 @@ func (d *Directory) memberFor(tx store.Reader, by room.Actor, id, agentID uuid.U
 	if err != nil {
 		return r, room.Member{}, named(err, "agent %s", agentID)
 	}
-	may, err := mayWrite(tx, by, r)
+	may, err := MayManage(tx, by, r)
 	if err != nil {
 		return r, room.Member{}, err
 	}

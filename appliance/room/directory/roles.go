@@ -71,7 +71,7 @@ func insertRole(tx *store.Tx, r room.Room, n NewRole, field string) error {
 // DefineRole adds a role to a room.
 func (d *Directory) DefineRole(ctx context.Context, by room.Actor, id uuid.UUID, n NewRole) (role room.RoleDef, err error) {
 	err = d.st.Update(ctx, "define role", func(tx *store.Tx) error {
-		r, err := writable(tx, by, id)
+		r, err := editable(tx, by, id)
 		if err != nil {
 			return err
 		}
@@ -97,7 +97,7 @@ func (d *Directory) DefineRole(ctx context.Context, by room.Actor, id uuid.UUID,
 func (d *Directory) EditRole(ctx context.Context, by room.Actor, id uuid.UUID, name string,
 	c RoleChange) (role room.RoleDef, err error) {
 	err = d.st.Update(ctx, "edit role", func(tx *store.Tx) error {
-		r, err := writable(tx, by, id)
+		r, err := editable(tx, by, id)
 		if err != nil {
 			return err
 		}
@@ -142,7 +142,7 @@ func (d *Directory) EditRole(ctx context.Context, by room.Actor, id uuid.UUID, n
 // DeleteRole removes a role and ends its leases.
 func (d *Directory) DeleteRole(ctx context.Context, by room.Actor, id uuid.UUID, name string) error {
 	return d.st.Update(ctx, "delete role", func(tx *store.Tx) error {
-		r, err := writable(tx, by, id)
+		r, err := editable(tx, by, id)
 		if err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ type NewRoom struct {
 	Name, Description, Instructions string
 	Channel                         room.ChannelType // "": channel_public; of a chat it follows from the agents
 	Chat                            bool             // a person's own chat with agents (rooms I): private, direct with one agent
-	ReadVisibility, WriteVisibility room.Visibility  // "": public, private for a chat
+	ReadVisibility, WriteVisibility room.Visibility  // "": public, but private for a chat or a private channel
 	InternalOnly                    bool
 	Group                           string // id or name of a room group; "": none
 	Agents                          []Invitation
@@ -71,9 +71,7 @@ func (n *NewRoom) room(by room.Actor) (r room.Room, err error) {
 	if err := checkRoomTexts(r); err != nil {
 		return r, err
 	}
-	otherwise := room.Public
 	if n.Chat {
-		otherwise = room.Private
 		if n.Channel != "" {
 			return r, fault.Field("channel_type", "is not chosen for a chat")
 		}
@@ -81,8 +79,15 @@ func (n *NewRoom) room(by room.Actor) (r room.Room, err error) {
 	} else if r.Channel, err = openChannel(n.Channel); err != nil {
 		return r, err
 	}
+	otherwise := room.Private
+	if r.Channel == room.ChannelPublic {
+		otherwise = room.Public
+	}
 	if err := checkVisibility(&r.ReadVisibility, &r.WriteVisibility, otherwise); err != nil {
 		return r, err
+	}
+	if r.ClosedTo(by) {
+		return r, room.ErrClosed
 	}
 	if by.OwnerNo == 0 && !by.Admin && r.WriteVisibility != room.Public {
 		return r, fault.Field("write_visibility", "must be public in a room that nobody owns: its maker has no owner")
@@ -276,7 +281,7 @@ type RoomChange struct {
 func (d *Directory) Update(ctx context.Context, by room.Actor, id uuid.UUID, c RoomChange) (room.Room, error) {
 	var r room.Room
 	err := d.st.Update(ctx, "update room", func(tx *store.Tx) (err error) {
-		if r, err = writable(tx, by, id); err != nil {
+		if r, err = editable(tx, by, id); err != nil {
 			return err
 		}
 		old := r
@@ -316,12 +321,16 @@ func (c *RoomChange) apply(tx *store.Tx, by room.Actor, r *room.Room) (fields []
 			set(f.name)
 		}
 	}
+	read, write := r.ReadVisibility, r.WriteVisibility
 	if c.Channel != nil && *c.Channel != r.Channel {
 		if r.Chat {
 			return nil, fault.Field("channel_type", "of a chat does not change")
 		}
 		if r.Channel, err = openChannel(*c.Channel); err != nil {
 			return nil, err
+		}
+		if r.Channel == room.ChannelPrivate {
+			r.ReadVisibility, r.WriteVisibility = room.Private, room.Private
 		}
 		set("channel_type")
 	}
@@ -338,7 +347,6 @@ func (c *RoomChange) apply(tx *store.Tx, by room.Actor, r *room.Room) (fields []
 		}
 		set("turn_limit")
 	}
-	read, write := r.ReadVisibility, r.WriteVisibility
 	if c.ReadVisibility != nil {
 		r.ReadVisibility = *c.ReadVisibility
 		set("read_visibility")
@@ -349,6 +357,9 @@ func (c *RoomChange) apply(tx *store.Tx, by room.Actor, r *room.Room) (fields []
 	}
 	if err := checkVisibility(&r.ReadVisibility, &r.WriteVisibility, ""); err != nil {
 		return nil, err
+	}
+	if r.ClosedTo(by) {
+		return nil, room.ErrClosed
 	}
 	if (read != r.ReadVisibility || write != r.WriteVisibility) && !r.MayDelete(by) {
 		return nil, fault.New(fault.Forbidden, "only the owner of room %q or an admin may change its visibility", r.Name)
@@ -383,7 +394,7 @@ func (d *Directory) setArchived(ctx context.Context, by room.Actor, id uuid.UUID
 	}
 	var r room.Room
 	err := d.st.Update(ctx, op, func(tx *store.Tx) (err error) {
-		if r, err = writable(tx, by, id); err != nil || archived == (r.ArchivedAt != nil) {
+		if r, err = editable(tx, by, id); err != nil || archived == (r.ArchivedAt != nil) {
 			return err
 		}
 		now := tx.Now()
@@ -412,6 +423,9 @@ func (d *Directory) Delete(ctx context.Context, by room.Actor, id uuid.UUID) err
 		r, err := Readable(tx, by, id)
 		if err != nil {
 			return err
+		}
+		if r.ClosedTo(by) {
+			return room.ErrClosed
 		}
 		if !r.MayDelete(by) {
 			return fault.New(fault.Forbidden, "room %q may be deleted only by its owner or an admin", r.Name)

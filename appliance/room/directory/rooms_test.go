@@ -157,7 +157,7 @@ func TestUpdate(t *testing.T) {
 	r.ok("group", err)
 	watch := r.hub.Watch(timeline.PersonKey{PersonNo: r.ann.No})
 	defer watch.Stop()
-	got, err := r.Update(r.ctx(), r.bob.Actor(), made.ID, directory.RoomChange{Name: new("lair"), Description: new("x"),
+	got, err := r.Update(r.ctx(), r.ann.Actor(), made.ID, directory.RoomChange{Name: new("lair"), Description: new("x"),
 		Instructions: new("y"), Channel: p(room.ChannelPrivate), InternalOnly: new(true), Group: new("forest")})
 	r.ok("update", err)
 	if got.Name != "lair" || got.Description != "x" || got.Instructions != "y" || got.Channel != room.ChannelPrivate ||
@@ -173,7 +173,7 @@ func TestUpdate(t *testing.T) {
 		_, err := r.Update(r.ctx(), r.ann.Actor(), made.ID, directory.RoomChange{Name: new("lair")})
 		r.ok("update", err)
 	})
-	got, err = r.Update(r.ctx(), r.ann.Actor(), made.ID, directory.RoomChange{Group: new(""), WriteVisibility: p(room.Private)})
+	got, err = r.Update(r.ctx(), r.ann.Actor(), made.ID, directory.RoomChange{Group: new(""), ReadVisibility: p(room.Public)})
 	if err != nil || got.GroupNo != 0 || got.WriteVisibility != room.Private {
 		t.Errorf("out of the group: %+v %v", got, err)
 	}
@@ -190,8 +190,10 @@ func TestUpdate(t *testing.T) {
 		r.wants("channel", err, fault.Invalid, "channel_type")
 	})
 	open := r.room("open", "fox")
+	_, err = r.AddPeople(r.ctx(), r.ann.Actor(), open.ID, []directory.Introduction{{PersonID: r.bob.ID, Manager: true}})
+	r.ok("manager", err)
 	_, err = r.Update(r.ctx(), r.bob.Actor(), open.ID, directory.RoomChange{WriteVisibility: p(room.Private)})
-	r.wants("visibility by a writer who does not own", err, fault.Forbidden, "visibility")
+	r.wants("visibility by a manager who does not own", err, fault.Forbidden, "visibility")
 }
 
 func TestArchive(t *testing.T) {

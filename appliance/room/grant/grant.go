@@ -36,10 +36,13 @@ type Grant struct {
 type Service struct {
 	st    store.Lane
 	audit *audit.Log
+	rooms *directory.Directory
 }
 
 // New returns the service.
-func New(st store.Lane, log *audit.Log) *Service { return &Service{st: st, audit: log} }
+func New(st store.Lane, log *audit.Log, rooms *directory.Directory) *Service {
+	return &Service{st: st, audit: log, rooms: rooms}
+}
 
 // ErrMissing refuses an agent what it was not granted. It does not tell whether a project exists.
 var ErrMissing = fault.New(fault.Forbidden, "you have no grant for that in this room; an admin can add one")
@@ -107,6 +110,9 @@ func (s *Service) Give(ctx context.Context, who access.Principal, by room.Actor,
 			if at := slices.IndexFunc(had, matching(g.Room.No, g.ProjectID)); at >= 0 {
 				out = append(out, had[at])
 				continue
+			}
+			if err := s.rooms.RestrictJoining(ctx, tx, by, id); err != nil {
+				return err
 			}
 			g.ID, g.AgentID, g.AgentName, g.CreatedBy, g.CreatedAt = uuid.New(), q.Agent.ID, q.Agent.Name, who.ID, tx.Now()
 			if err := insertGrant(tx, q.Agent.No, g); err != nil {

@@ -160,9 +160,6 @@ func memberRoom(tx store.Reader, by room.Actor, roomID uuid.UUID) (int64, error)
 	if err != nil {
 		return 0, err
 	}
-	if closed, err := selectClosed(tx, no, by); err != nil || closed {
-		return 0, cmp.Or(err, room.RefuseOutsider(tx, by, roomID, room.ErrClosed))
-	}
 	in, err := selectMember(tx, no, by.Kind, by.No)
 	if err == nil && !in {
 		err = room.RefuseOutsider(tx, by, roomID, fault.New(fault.Forbidden, "room %s: you are not a member of it", roomID))
@@ -170,10 +167,22 @@ func memberRoom(tx store.Reader, by room.Actor, roomID uuid.UUID) (int64, error)
 	return no, err
 }
 
+// readerRoom is memberRoom for downloads, since a key may post where it may not read.
+func readerRoom(tx store.Reader, by room.Actor, roomID uuid.UUID) (int64, error) {
+	no, err := memberRoom(tx, by, roomID)
+	if err != nil {
+		return 0, err
+	}
+	if closed, err := selectClosed(tx, no, by); err != nil || closed {
+		return 0, cmp.Or(err, room.RefuseOutsider(tx, by, roomID, room.ErrClosed))
+	}
+	return no, nil
+}
+
 // Member is the number of the room when the actor is in it; NotFound for a room it cannot see, else Forbidden.
 func (m *Media) Member(ctx context.Context, by room.Actor, roomID uuid.UUID) (no int64, err error) {
 	err = m.st.View(ctx, func(tx store.Reader) error {
-		no, err = memberRoom(tx, by, roomID)
+		no, err = readerRoom(tx, by, roomID)
 		return err
 	})
 	return no, err
@@ -209,7 +218,7 @@ func (f *File) Read(p []byte) (int, error) {
 func (m *Media) Open(ctx context.Context, by room.Actor, roomID uuid.UUID, key string) (*File, error) {
 	var rec Record
 	err := m.st.View(ctx, func(tx store.Reader) error {
-		no, err := memberRoom(tx, by, roomID)
+		no, err := readerRoom(tx, by, roomID)
 		if err != nil {
 			return err
 		}

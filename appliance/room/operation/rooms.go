@@ -20,7 +20,7 @@ var (
 
 const (
 	readHelp  = "public: every person and agent here may look at it; private: its owner and its members."
-	writeHelp = "public: every person and agent here may edit it and invite; private: its owner and its managers."
+	writeHelp = "public: every person and agent here may join it, invite and attach; private: its owner and its managers."
 	ownerNote = " Your rights are those of your owner."
 )
 
@@ -44,7 +44,7 @@ var roomOperations = []operation{{
 		{"reference_ids", names, false, nil, "Ids of references to attach, from list_all_references."},
 		{"package_ids", nothing, false, nil, "Leave out: there are no packages."},
 		{"linked_rooms", links, false, nil, "Rooms to link to, each {target_room_id, label}."},
-		{"read_visibility", visibilities, false, string(room.Public), readHelp},
+		{"read_visibility", visibilities, false, nil, readHelp + " When left out, private for channel_private and else public."},
 		{"write_visibility", visibilities, false, nil, writeHelp + " Same as read_visibility when left out."},
 		{"group_name", text, false, nil, "Name of the room group it belongs to, from list_room_groups."},
 		{"roles", roles, false, nil, "Roles to define, each {name, exclusive, instructions}."},
@@ -55,14 +55,15 @@ var roomOperations = []operation{{
 	run:    (*request).createRoom,
 }, {
 	name: "update_room", group: "rooms", effect: Overwrites,
-	description: "Change a room's name, description, instructions or settings. Only what you give is changed." + ownerNote +
+	description: "Change a room's name, description, instructions or settings. Only what you give is changed. This is for its " +
+		"owner and managers." + ownerNote +
 		" Returns the room as get_room_detail does, without its participants.",
 	args: []arg{
 		{"room_id", text, false, nil, roomHelp},
 		{"name", text, false, nil, "New name."},
 		{"description", text, false, nil, "New description."},
 		{"instructions", text, false, nil, "New instructions; an empty text removes them."},
-		{"channel_type", channels, false, nil, "New kind."},
+		{"channel_type", channels, false, nil, "New kind. channel_private also makes it private."},
 		{"internal_only", flag, false, nil, "Whether it is for work among agents."},
 		{"read_visibility", visibilities, false, nil, readHelp + " Only its owner may change this."},
 		{"write_visibility", visibilities, false, nil, writeHelp + " Only its owner may change this."},

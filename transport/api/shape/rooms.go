@@ -153,8 +153,9 @@ type Standing struct {
 	PersonID  string `json:"person_id"`
 	Name      string `json:"name"`
 	Member    bool   `json:"member"`
-	MayChange bool   `json:"may_change"`
-	Manages   bool   `json:"manages" doc:"May add and remove users"`
+	MayChange bool   `json:"may_change" doc:"May edit and archive the room, and change its roles"`
+	MayInvite bool   `json:"may_invite" doc:"May join, and add users and agents"`
+	Manages   bool   `json:"manages" doc:"May remove users and make managers"`
 	MayDelete bool   `json:"may_delete"`
 }
 

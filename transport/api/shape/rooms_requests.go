@@ -20,9 +20,9 @@ type NewRoom struct {
 	Name            string `json:"name" check:"required" limit:"min=1,max=200"`
 	Description     string `json:"description,omitzero" limit:"max=4096"`
 	Instructions    string `json:"instructions,omitzero" limit:"max=65536" doc:"Sent to agents when they connect to the room"`
-	ChannelType     string `json:"channel_type,omitzero" limit:"enum=channel_public|channel_private"`
+	ChannelType     string `json:"channel_type,omitzero" limit:"enum=channel_public|channel_private" doc:"With channel_private, both visibilities default to private"`
 	ReadVisibility  string `json:"read_visibility,omitzero" limit:"enum=public|private"`
-	WriteVisibility string `json:"write_visibility,omitzero" limit:"enum=public|private" doc:"Must be private if read_visibility is"`
+	WriteVisibility string `json:"write_visibility,omitzero" limit:"enum=public|private" doc:"Who may join, invite and attach. Must be private if read_visibility is"`
 	Group           string `json:"group,omitzero" limit:"max=200" doc:"Id or name of an existing room group"`
 	RequestID       string `json:"request_id,omitzero" limit:"bytes=200" doc:"Idempotency key"`
 	Listening       bool   `json:"listening,omitzero" doc:"Notify the agents when somebody joins"`
@@ -38,7 +38,7 @@ type RoomPatch struct {
 	Instructions    *string `json:"instructions,omitzero" limit:"max=65536"`
 	Group           *string `json:"group,omitzero" limit:"max=200" doc:"Id or name of an existing room group; empty for none"`
 	ReadVisibility  *string `json:"read_visibility,omitzero" limit:"enum=public|private"`
-	WriteVisibility *string `json:"write_visibility,omitzero" limit:"enum=public|private" doc:"Must be private if read_visibility is"`
+	WriteVisibility *string `json:"write_visibility,omitzero" limit:"enum=public|private" doc:"Who may join, invite and attach. Must be private if read_visibility is"`
 	TurnLimit       *int    `json:"turn_limit,omitzero" limit:"min=0,max=10000" doc:"How often agents may address each other before a person must post; 0 for no limit"`
 }
 
