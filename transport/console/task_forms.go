@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/agent/engine"
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/printable"
 	"signalbox/transport/api/shape"
 )
 
@@ -219,7 +220,7 @@ func editable(raw json.RawMessage) string {
 	}
 	var text strings.Builder
 	for _, r := range string(raw) {
-		if visible(r) == r {
+		if printable.Rune(r) == r {
 			text.WriteRune(r)
 		} else {
 			fmt.Fprintf(&text, `\u%04x`, r)
