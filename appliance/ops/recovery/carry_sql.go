@@ -105,8 +105,8 @@ func sqlAdminUsers(db string) string {
 
 // sqlAdminKey holds for the API keys of a database that may do everything. A user's key may do only what the user may.
 func (f former) sqlAdminKey(db string) string {
-	where := f.words.Replace(`role = 'admin' AND project_no IS NULL AND revoked_at IS NULL AND coalesce(expires_at > NOW, 1)
-		AND 'admin:*' IN (SELECT value FROM json_each(scopes))`)
+	where := fmt.Sprintf(`role = 'admin' AND project_no IS NULL AND revoked_at IS NULL AND coalesce(expires_at > %d, 1)
+		AND 'admin:*' IN (SELECT value FROM json_each(scopes))`, f.Now().UnixMicro())
 	if f.has(db + ".api_keys.person_no") {
 		where += ` AND person_no IS NULL`
 	}
