@@ -72,19 +72,22 @@ func TestAnOutdatedSchedulerAdapterIsAcceptedAndLogged(t *testing.T) {
 	}
 }
 
-// Agents L: no delivery has a protocol marker that would tie it to one session.
-func TestAScheduledRunIsRedeliveredToAnotherSession(t *testing.T) {
+// Agents L: no delivery has a protocol marker, and a run is tied to its session all the same.
+func TestAScheduledRunIsRedeliveredOnlyToItsSession(t *testing.T) {
 	t.Parallel()
 	s, m, first := redispatching(t)
 	s.Do("PUT", "/projects/default/agents/"+m.ID.String()+"/declared-engines", fields{"engines": []string{"celery"}}, http.StatusOK, nil)
 	run := trigger(s, scheduled(s, "celery"))
 	second := openLP(t, m.Config)
-	for _, session := range []*agentclient.LP{first, second} {
-		got, err := session.Poll(t.Context(), 0, 50)
+	for range 2 {
+		got, err := first.Poll(t.Context(), 0, 50)
 		if err != nil || len(got) != 1 || got[0].ID != *run.CommandID || got[0].ClaimToken != nil {
 			t.Fatalf("polled %+v, %v", got, err)
 		}
 		s.Clock.Advance(11 * time.Second)
+		if got, err := second.Poll(t.Context(), 0, 50); err != nil || len(got) != 0 {
+			t.Fatalf("another session polled %+v, %v", got, err)
+		}
 	}
 	_, err := second.Upload(t.Context(), agentclient.Outgoing{Type: agentwire.TypeCommandResult, ID: *run.CommandID,
 		Payload: []byte(`{"delivery_claim_token":"never issued","error":null,"result":{},"status":"success"}`)})
