@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -148,12 +150,13 @@ func TestTheRemedyForARuleAndChannelWithoutAnOwnerWorks(t *testing.T) {
 func TestARestoreSaysWhatIsOpenNow(t *testing.T) {
 	t.Parallel()
 	r := &conditionRig{t: t, row: condition.UserSuspended}
-	cure := suspendedUser(r)
+	suspendedUser(r)
 	const opening = "opened user .* is suspended, with their keys and room agents"
 	r.wantTitles(opening)
 	withTrouble := backUpServer(t, r.Server)
-	cure()
-	const closing = "removed Closed: .*"
+	eve := r.Text(`SELECT lower(hex(id)) FROM people WHERE name = 'eve'`)
+	r.Do("POST", "/people/"+uuid.MustParse(eve).String()+"/enable", nil, http.StatusOK, nil) // a restore undoes that, and not a disabling
+	const closing = "recovered Resolved: .*"
 	r.wantTitles(opening, closing)
 	calm := backUpServer(t, r.Server)
 
