@@ -32,7 +32,7 @@ with_tests     = $(shell $(GO) list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{
 PACKAGES    = $(if $(PKG),$(shell $(GO) list -e $(PKG)),$(call with_tests,$(SLOW_PACKAGES) ./...))
 SAMPLE     ?= 1
 ROUNDS     ?= 3
-KILLS      ?= 32
+KILLS      ?= $(if $(SIGNALBOX_SAMPLE),16,32)
 SOAK       ?= 1h
 CLIENTS    ?= 1000
 FUZZ_CASES ?= 20000
@@ -174,7 +174,7 @@ fuzz/%:
 
 # CI meets each kind of peer once, except those that it would have to compile: earlier releases, Litestream, Pebble and nfpm.
 # Each word is a test's name after "TestInterop".
-INTEROP_SAMPLE := Effects EffectsOnRQ Beat CeleryEventsOnRedis BrokerRabbitMQ CanonicalAgreesWithPython Guides ConsolePages \
+INTEROP_SAMPLE := Effects EffectsOnRQ CeleryEventsOnRedis BrokerRabbitMQ CanonicalAgreesWithPython Guides ConsolePages \
   Proxies Notifications Provider Synapse RealS3 QBittorrent Transmission TorrentMovesBetweenRealClients SSHRoute PowerCutLoop Units
 interop_tests = $(if $(SIGNALBOX_SAMPLE),$(INTEROP_SAMPLE:%=Interop%\b),Interop)
 

@@ -11,12 +11,14 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
 )
 
 // With Celery the worker that takes a task reports its name and queue, and every worker its end. Either may be first.
 func TestAFailureBeforeItsNameReachesEachRuleOnce(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	event := func(kind, task string, second int, data string) agentclient.Event {
 		return agentclient.Event{ID: uuid.New(), Kind: kind, Engine: "celery", TaskID: task,

@@ -64,6 +64,7 @@ func (r *archiveRig) neverAlarmed() {
 }
 
 func TestLostContent(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/transport/api/shape"
 )
@@ -46,6 +47,7 @@ func TestALostCopyUnderAPolicySendsOneAlert(t *testing.T) {
 }
 
 func TestAFailedJobOfAPolicySendsOneAlert(t *testing.T) {
+	needs.WholeSuite(t)
 	r, alerts := newPolicyAlerts(t)
 	alerts.channel("team", "project_admin", "system_trouble")
 	r.to.onStep(pb.JobStep_JOB_STEP_MATERIALIZE, func(c *pb.Command) {
@@ -128,6 +130,7 @@ func TestOnlyTheOfflineTargetOfAPolicySendsAnAlert(t *testing.T) {
 }
 
 func TestASourceThatIsOffForANightIsNoIncident(t *testing.T) {
+	needs.WholeSuite(t)
 	r, alerts := newPolicyAlerts(t)
 	alerts.channel("offline", "local", "daemon_offline")
 	r.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
@@ -155,6 +158,7 @@ func TestASourceThatIsOffForANightIsNoIncident(t *testing.T) {
 }
 
 func TestJobsThatFailOneAfterTheOtherAreNoBurst(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()
@@ -187,6 +191,7 @@ func TestAFolderThatIsMovedInTwoStepsIsNoLoss(t *testing.T) {
 }
 
 func TestADiskThatMayBeAwayBreaksNoRoute(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()

@@ -13,6 +13,7 @@ import (
 )
 
 func TestABackupWithFilesThatItsDiskCannotStoreIsAtRisk(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	disk, mount := beneathtest.NewUSB(t, beneathtest.ExFAT), t.TempDir()

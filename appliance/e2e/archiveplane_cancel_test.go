@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // stopRig has one resource at nas, and checks that a stop keeps it there.
@@ -124,6 +126,7 @@ func (r *stopRig) purgeWaits(id, why, code, command string) {
 
 // TestLateCancelOfAMove cancels when the target has recorded its commit and the server does not know yet.
 func TestLateCancelOfAMove(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for name, cancel := range map[string]func(r *stopRig, id string, g *gate){
 		"twice": func(r *stopRig, id string, g *gate) {
@@ -164,6 +167,7 @@ func TestLateCancelOfAMove(t *testing.T) {
 
 // TestCancelReachesTheEvictOfAMove cancels the transfer, or the evict, when the copy is complete.
 func TestCancelReachesTheEvictOfAMove(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, point := range []string{"release: before the record", "release: after the record"} {
 		for _, operation := range []string{"transfer", "evict"} {
@@ -197,6 +201,7 @@ func TestCancelReachesTheEvictOfAMove(t *testing.T) {
 }
 
 func TestStoppedBatchEvictsNothing(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	t.Run("cancelled during the copy", func(t *testing.T) {
 		r := newStopRig(t)
@@ -260,6 +265,7 @@ func TestStoppedBatchEvictsNothing(t *testing.T) {
 }
 
 func TestStoppedPolicyEvictsNothing(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	disable := func(r *stopRig) { r.Do("POST", stopPolicy+"/disable", map[string]any{}, 200, nil) }
 	change := func(r *stopRig) { r.Do("PUT", stopPolicy, map[string]any{"rule": r.policyRule(nil)}, 200, nil) }

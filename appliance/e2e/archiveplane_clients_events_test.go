@@ -48,6 +48,7 @@ func towards(t *testing.T, start clientStarter) (r *clientRig, from, to *holder,
 }
 
 func TestJobOutlivesAKilledClient(t *testing.T) {
+	needs.WholeSuite(t)
 	eachMockOf(t, jobOutlivesAKilledClient, "transmission 3.00", "transmission 4.1.4")
 }
 
@@ -178,6 +179,7 @@ func clientThatForgetsACopyBeforeItIsListed(t *testing.T, start clientStarter) {
 }
 
 func TestSetLocationDuringTheRetention(t *testing.T) {
+	needs.WholeSuite(t)
 	eachMockOf(t, setLocationDuringTheRetention, "qbittorrent 5.3.0")
 }
 

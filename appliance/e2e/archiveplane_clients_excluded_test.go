@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
@@ -54,6 +55,7 @@ func (r *clientRig) startUntil(to *holder, moment func(*holder) bool) (job strin
 }
 
 func TestExcludedFileSurvivesARestart(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for name, moment := range excludedMoments {
 		t.Run(name, func(t *testing.T) {
@@ -73,6 +75,7 @@ func TestExcludedFileSurvivesARestart(t *testing.T) {
 }
 
 func TestExcludedFileGoesWithACancel(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for name, moment := range excludedMoments {
 		t.Run(name, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/backend"
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -47,6 +48,7 @@ func TestMoveIntoADeletingCategoryWithExcludedNames(t *testing.T) {
 }
 
 func TestSourceStaysWhileTheTargetIsSetToDeleteItsCopy(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r, from, to := twoQBittorrents(t)
 	p := r.seed(from, "pack", torrenttest.V1, inHD)
@@ -85,6 +87,7 @@ func TestSourceStaysWhileTheTargetIsSetToDeleteItsCopy(t *testing.T) {
 }
 
 func TestCommitComparesTheClientWithThePlan(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	priority := func(id, priority string) func(*testing.T, *holder, pack) {
 		return func(t *testing.T, h *holder, p pack) {

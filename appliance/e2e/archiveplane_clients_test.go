@@ -53,6 +53,7 @@ func TestTorrentGoesThroughEveryPairOfBackends(t *testing.T) {
 
 // TestTorrentsOfEveryVersionTowardsClients has whole torrents, which a client need not read again, and one that is stopped.
 func TestTorrentsOfEveryVersionTowardsClients(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)
@@ -169,6 +170,7 @@ func (r *clientRig) askToCancel(id string) {
 
 // TestRunningSourceRunsAgain stops a seeding torrent for STAGE and RELEASE, and lets each of them end badly.
 func TestRunningSourceRunsAgain(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)

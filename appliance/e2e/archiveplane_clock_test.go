@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/api/shape"
 )
 
@@ -103,6 +104,7 @@ func TestADaemonWithItsClockFarBehindKeepsItsTrash(t *testing.T) {
 }
 
 func TestDaemonsFollowAConfirmedEarlierDate(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := startClockArchive(t)
 	r.rebootWith(-200 * oneDay)

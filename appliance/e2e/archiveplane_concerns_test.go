@@ -24,6 +24,7 @@ func (r *archiveRig) listed(trigger, id string, want bool) {
 
 // TestArchiveConcerns: what needs a person is told when it begins, and is in the status while it lasts.
 func TestArchiveConcerns(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r, h := newArchiveRig(t), newHook(t)

@@ -27,6 +27,7 @@ func TestArchiveContent(t *testing.T) {
 
 // TestArchiveDestination has names at the destination that jobs must not touch.
 func TestArchiveDestination(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)

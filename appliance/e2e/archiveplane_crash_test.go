@@ -306,6 +306,7 @@ func TestArchiveControlRestarts(t *testing.T) {
 
 // TestArchiveDaemonRestarts restarts the daemon at work in the middle of each step.
 func TestArchiveDaemonRestarts(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
@@ -364,6 +365,7 @@ func TestArchiveCancel(t *testing.T) {
 
 // TestArchiveDisconnects cuts the connections in the middle of each step: it goes on, and is not done again.
 func TestArchiveDisconnects(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()

@@ -110,6 +110,7 @@ func moreFilesAreSelected(t *testing.T, rig func() *safeRig) {
 }
 
 func TestLinkedTwinsAreExtendedOnce(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := twoDisks(t, inClients)

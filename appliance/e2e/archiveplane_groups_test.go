@@ -207,6 +207,7 @@ func TestBatchMovesAWholeGroup(t *testing.T) {
 }
 
 func TestBatchKeepsAGroupOfWhichAMemberFails(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	g := mockedGroup(t, "qbittorrent 5.0.4")
@@ -232,6 +233,7 @@ func TestBatchKeepsAGroupOfWhichAMemberFails(t *testing.T) {
 
 // TestGroupIsRememberedAfterAPurge moves the members one by one, each after the last has gone for good.
 func TestGroupIsRememberedAfterAPurge(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	g := mockedGroup(t, "qbittorrent 5.0.4")
@@ -251,6 +253,7 @@ func TestGroupIsRememberedAfterAPurge(t *testing.T) {
 
 // TestGroupSurvivesCancelsAndKills interrupts the jobs of members where they touch each other's files, and restores in both orders.
 func TestGroupSurvivesCancelsAndKills(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	g := mockedGroup(t, "transmission 4.0.6")
@@ -327,6 +330,7 @@ func TestGroupKeepsItsLimits(t *testing.T) {
 
 // TestLinkingKeepsMembersVerified: a new hard link moves the ctime of a file, which would otherwise cost a second reading.
 func TestLinkingKeepsMembersVerified(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	linkingKeepsMembersVerified(t, mockedGroup(t, "qbittorrent 5.0.4"))
@@ -352,6 +356,7 @@ func linkingKeepsMembersVerified(t *testing.T, g *crossSeeds) {
 
 // TestPolicyTakesGroupsOnceConfirmed starts with a policy as the last release stored it.
 func TestPolicyTakesGroupsOnceConfirmed(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	g := mockedGroup(t, "transmission 4.0.6")

@@ -172,6 +172,7 @@ func TestArchivePurgeStopsWithItsTargetsSocket(t *testing.T) {
 }
 
 func TestArchiveForgottenTrash(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	for _, database := range []string{"lost", "older"} {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/api/shape"
 )
 
@@ -23,6 +24,7 @@ func (r *safeRig) scrubFindsRot(h *holder) shape.Content {
 }
 
 func TestMendReplacesOnlyWhatItsPreviewSaw(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name               string

@@ -18,6 +18,7 @@ import (
 )
 
 func TestArchiveContentAsPeopleHaveIt(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := torrentRig(t, true)

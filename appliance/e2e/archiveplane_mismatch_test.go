@@ -1,8 +1,13 @@
 package e2e
 
-import "testing"
+import (
+	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
+)
 
 func TestAMismatchThatAStepFindsEndsTheVerification(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name            string

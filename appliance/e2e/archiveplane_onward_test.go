@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
@@ -12,6 +13,7 @@ import (
 // TestMovedContentIsCopiedOnward moves a torrent from a to b, and copies it on while a has it in the trash. The copy at b, which
 // the purge rests on, can be neither evicted nor taken for proven meanwhile.
 func TestMovedContentIsCopiedOnward(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := newClientRig(t)
 	a, b, c := r.mocked("a", "qbittorrent 5.3.0"), r.mocked("b", "qbittorrent 5.3.0"), r.mocked("c", "transmission 4.1.4")

@@ -87,6 +87,7 @@ func (c *heldConn) command(id string, change func(*pb.Command)) *pb.Command {
 
 // TestArchiveWaits has jobs wait for what is not shown elsewhere, and reads what operators are told.
 func TestArchiveWaits(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
@@ -75,6 +76,7 @@ func TestEvictionSuspectsTheTorrentsOfAClientThatIsDown(t *testing.T) {
 
 // The client may have got a cross-seed since its last list.
 func TestPolicyWaitsForAnotherClientThatIsDown(t *testing.T) {
+	needs.WholeSuite(t)
 	s := newApartSeedbox(t, func(*apartSeedbox) {})
 	start := s.stopClient(s.second)
 	s.warns(s.byHand(), "daemon second cannot use its torrent client", true)
@@ -92,6 +94,7 @@ func TestPolicyWaitsForAnotherClientThatIsDown(t *testing.T) {
 }
 
 func TestPurgeWaitsForAClientThatSeedsOutsideItsRoots(t *testing.T) {
+	needs.WholeSuite(t)
 	s := newApartSeedbox(t, func(*apartSeedbox) {})
 	alerts := s.catchAll()
 	hash := s.seedOutsideRoots()

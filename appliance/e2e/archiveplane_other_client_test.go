@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
@@ -79,6 +80,7 @@ func (r *archiveRig) awaitEviction() string {
 var evictsAtOnce = map[string]any{"copies": 1, "give_up": map[string]any{}}
 
 func TestPolicyLeavesFilesThatAnotherClientSeeds(t *testing.T) {
+	needs.WholeSuite(t)
 	s := newSeedbox(t)
 	hash := s.crossSeed(s.pack.entries...)
 	s.enablePolicy("keep", s.from.machine, s.to.machine, evictsAtOnce)
@@ -115,6 +117,7 @@ func TestAnotherClientsFilesInTheSameFolderHoldNothingBack(t *testing.T) {
 }
 
 func TestAlertNamesTheEvictionThatTookAnotherClientsFiles(t *testing.T) {
+	needs.WholeSuite(t)
 	s := newSeedbox(t)
 	alerts := s.catchAll()
 	s.crossSeed(s.pack.entries...)
@@ -147,6 +150,7 @@ func TestAlertNamesTheEvictionThatTookAnotherClientsFiles(t *testing.T) {
 
 // The paths differ, as they do with symbolic links or containers. The test removes the files that the eviction would have taken.
 func TestAlertNamesAPurgedEvictionOfTheSameName(t *testing.T) {
+	needs.WholeSuite(t)
 	s := newSeedbox(t)
 	alerts := s.catchAll()
 	entry := s.pack.entries[0]

@@ -89,6 +89,7 @@ func (s *apartSeedbox) wantWarning(words string) {
 }
 
 func TestEvictionSeesAnotherClientUnderOtherPaths(t *testing.T) {
+	needs.WholeSuite(t)
 	const uses = "of daemon second uses the same files"
 	t.Run("link to a file", func(t *testing.T) {
 		s := newApartSeedbox(t, func(*apartSeedbox) {})
@@ -128,6 +129,7 @@ func TestAnotherClientsHardLinkHoldsNothingBack(t *testing.T) {
 }
 
 func TestEvictionSaysWhenItCannotCompareAnotherClientsFiles(t *testing.T) {
+	needs.WholeSuite(t)
 	const doubt = "of daemon second may use the same files; Signalbox cannot tell, because "
 	t.Run("FUSE", func(t *testing.T) {
 		needs.Linux(t)
@@ -163,6 +165,7 @@ func TestEvictionSaysWhenItCannotCompareAnotherClientsFiles(t *testing.T) {
 
 // The source has no torrent client, and more files than a search takes.
 func TestEvictionOfALargeFolderSeesAnotherClient(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)

@@ -6,12 +6,14 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/wire/frame"
 )
 
 // The source removes the links that it staged only after the transfer has ended, and after it has acknowledged that.
 func TestAMoveWaitsForItsOwnLinksToGo(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, late := range []string{"the removal", "the close"} {
 		t.Run(late, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
@@ -28,6 +29,7 @@ const (
 )
 
 func TestRetryLeavesWhatAUserHasRestored(t *testing.T) {
+	needs.WholeSuite(t)
 	r, from, to := newPolicyClients(t)
 	had := listing(t, from.Path("content", ""))
 	r.enablePolicy("keep", from.machine, to.machine, evictsAtOnce)
@@ -44,6 +46,7 @@ func TestRetryLeavesWhatAUserHasRestored(t *testing.T) {
 }
 
 func TestPolicyLeavesATorrentThatAUserHasTransferredBack(t *testing.T) {
+	needs.WholeSuite(t)
 	r, from, to := newPolicyClients(t)
 	r.enablePolicy("keep", from.machine, to.machine, fields{"copies": 1, "give_up": fields{"retention_seconds": 3600}})
 	id := r.awaitEviction()
@@ -80,6 +83,7 @@ func TestPolicyLeavesAFolderThatAUserHasTransferredBack(t *testing.T) {
 }
 
 func TestPolicyMissesALostCopyAfterARestore(t *testing.T) {
+	needs.WholeSuite(t)
 	r, from, to := newPolicyClients(t)
 	had := listing(t, from.Path("content", ""))
 	r.enablePolicy("keep", from.machine, to.machine, evictsAtOnce)
@@ -159,6 +163,7 @@ func TestPolicyLeavesTheRestoreOfAnEvictionByHand(t *testing.T) {
 }
 
 func TestPolicyLeavesATorrentThatAUserHasAddedAgain(t *testing.T) {
+	needs.WholeSuite(t)
 	r, from, to := newPolicyClients(t)
 	r.enablePolicy("keep", from.machine, to.machine, fields{"copies": 1, "give_up": fields{"retention_seconds": 3600}})
 	id := r.awaitEviction()

@@ -38,6 +38,7 @@ func TestAPolicyThatCanCopyNothingNeedsAttention(t *testing.T) {
 }
 
 func TestReleasedPoliciesAreMarkedForReview(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	const fixture = "schema-56/server.db.gz"

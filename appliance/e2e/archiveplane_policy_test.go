@@ -74,6 +74,7 @@ func TestPolicyBetweenTorrentClients(t *testing.T) {
 // TestPolicyDoesNotBelieveAClient takes a file from a copy that the eviction does not rest on, and whose client goes on saying
 // 100 %: before the source is given up, and again before its trash is emptied.
 func TestPolicyDoesNotBelieveAClient(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newClientRig(t)

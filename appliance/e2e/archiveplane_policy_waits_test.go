@@ -52,6 +52,7 @@ func TestPolicySaysWhatTheQueueWaitsFor(t *testing.T) {
 }
 
 func TestAllowingLibraryLinksEndsThePauseAfterTheirRefusal(t *testing.T) {
+	needs.WholeSuite(t)
 	r, from, to := newPolicyClients(t)
 	must(t, os.Link(from.Path("content", "pack/c"), from.Path("content", "library")))
 	r.enablePolicy("keep", from.machine, to.machine, evictsAtOnce)

@@ -15,6 +15,7 @@ import (
 )
 
 func TestRepairReachesLinksOnMergerfs(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	// The content lands on the second disk.
 	for trashDisk, name := range []string{"trash on another disk", "trash on the same disk"} {
@@ -55,6 +56,7 @@ func pooledGroup(t *testing.T) (g *crossSeeds, disks []string) {
 }
 
 func TestLinkingKeepsMembersVerifiedOnMergerfs(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	g, disks := pooledGroup(t)
 	linkingKeepsMembersVerified(t, g)
@@ -72,6 +74,7 @@ func TestLinkingKeepsMembersVerifiedOnMergerfs(t *testing.T) {
 }
 
 func TestJobWarnsOfLinksThatAPoolForbids(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	g, disks := pooledGroup(t)
 	plan := (&safeRig{clientRig: g.clientRig, from: g.from, to: g.to}).keepTwo(func(*shape.PolicyRule) {})
@@ -95,6 +98,7 @@ func TestJobWarnsOfLinksThatAPoolForbids(t *testing.T) {
 
 // The files of an unmounted disk stay in the copy, and in its trash if a user approves the refresh all the same.
 func TestPolicyRefreshKeepsTheFilesOfAnUnmountedDisk(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	for _, kind := range []string{"inside the folder", "branch of a pool"} {

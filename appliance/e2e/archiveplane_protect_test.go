@@ -66,6 +66,7 @@ func (r *safeRig) hasVerdict(name, verdict string) (c shape.Content) {
 }
 
 func TestPolicyKeepsASelection(t *testing.T) {
+	needs.WholeSuite(t)
 	for name, kind := range map[string]holding{"client": inClients, "directory": toADirectory} {
 		t.Run(name, func(t *testing.T) { policyKeepsASelection(t, kind) })
 	}
@@ -146,6 +147,7 @@ func policySelectsByTracker(t *testing.T, kind holding) {
 }
 
 func TestPolicyKeepsAFolderThatIsEditedAndDropped(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := &safeRig{clientRig: newClientRig(t)}
@@ -208,6 +210,7 @@ func TestPolicyKeepsAFolderThatIsEditedAndDropped(t *testing.T) {
 }
 
 func TestPolicyNamesAbsentCopies(t *testing.T) {
+	needs.WholeSuite(t)
 	for _, end := range []string{"dismiss", "forget"} {
 		t.Run(end, func(t *testing.T) { policyNamesAbsentCopies(t, end) })
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	torrents "signalbox/appliance/archive/backend/client"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
@@ -225,6 +226,7 @@ func torrentAddedAgain(t *testing.T, kind holding) {
 }
 
 func TestANewMtimeEndsAVerificationAndANewLinkDoesNot(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, kind := range []holding{inClients, toADirectory, withoutTorrent} {
 		t.Run(string(kind), func(t *testing.T) {
@@ -281,6 +283,7 @@ func TestOverwrittenDirectoriesAreNotSafe(t *testing.T) {
 
 // A job links files at the source, on their way and into their place, and removes its links after the commit.
 func TestAJobsOwnLinksTouchNoCopy(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, methods := range [][2]string{{"copy", "hardlink"}, {"copy", "rename"}, {"copy", "copy"}, {"hardlink", "rename"}} {
 		t.Run(fmt.Sprint(methods), func(t *testing.T) {
@@ -303,6 +306,7 @@ func TestAJobsOwnLinksTouchNoCopy(t *testing.T) {
 }
 
 func TestATouchedCopyJustifiesNoEvict(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	t.Run("by policy", func(t *testing.T) {
 		t.Parallel()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/api/shape"
 )
 
@@ -34,6 +35,7 @@ func (r *safeRig) flip(h *holder, name string, offset int) (corrupt []byte) {
 }
 
 func TestCorruptCopiesRepairEachOther(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name   string

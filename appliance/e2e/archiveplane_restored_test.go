@@ -5,10 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/api/shape"
 )
 
 func TestRepairFromARestoredCopy(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, kind := range []holding{inClients, withoutTorrent} {
 		t.Run(string(kind), func(t *testing.T) { repairFromARestoredCopy(t, kind) })

@@ -17,6 +17,7 @@ import (
 )
 
 func TestRouteFindsItsWay(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -181,6 +182,7 @@ func TestShareAndStreamGoOnWithEachOthersFiles(t *testing.T) {
 
 // TestRouteOutlivesRestartsAndKeys: one job goes on while each party restarts, the daemons without their keys.
 func TestRouteOutlivesRestartsAndKeys(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, way := range []string{"source_dials", "relayed"} {
 		t.Run(way, func(t *testing.T) {

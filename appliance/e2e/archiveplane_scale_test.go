@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -78,6 +79,7 @@ func (w *heapWatch) above(base int64) (grown int64, looks int) {
 // while the memory of both ends stays within the limits of archive 5.2. Not parallel: the heap must be its own.
 // Under the race detector the whole of it takes minutes on a busy machine; there it tells a tenth.
 func TestScaleOfDaemons(t *testing.T) {
+	needs.WholeSuite(t)
 	part := sweep.Length(10, 1) // each change takes a tenth of the resources and files
 	resources, files := 10_000/part, archive.MaxJobFiles/part
 	const (

@@ -148,6 +148,7 @@ func TestArchiveRotIsToldAndMended(t *testing.T) {
 
 // TestRotIsMendedInTorrentClients mends a whole torrent and one with a selection in each client, while they seed.
 func TestRotIsMendedInTorrentClients(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := newClientRig(t)
 	q, tr := r.mocked("q", "qbittorrent 5.0.4"), r.mocked("t", "transmission 4.0.6")

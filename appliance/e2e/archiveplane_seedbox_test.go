@@ -36,6 +36,7 @@ func (r *safeRig) plansForPack(want string) {
 }
 
 func TestAListedTorrentWithoutFilesRaisesAnAlert(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	for _, end := range []string{"removed", "dismissed", "put back"} {
@@ -66,6 +67,7 @@ func TestAListedTorrentWithoutFilesRaisesAnAlert(t *testing.T) {
 }
 
 func TestADeletedTorrentDoesNotSeedInAnotherClient(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := &safeRig{clientRig: beforeScrubHours(t)}

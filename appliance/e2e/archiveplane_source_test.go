@@ -22,6 +22,7 @@ import (
 // TestArchiveSourceProperties has a source edited, emptied, overwritten and corrupted in a random order, under a policy that refreshes
 // two copies. Edits must reach the copies unattended. Nothing else may, and each disaster must be reported until a user has dealt with it.
 func TestArchiveSourceProperties(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	eachPropertySeed(t, 1, sweep.Length[uint64](1, 20), func(t *testing.T, seed uint64) {
@@ -84,6 +85,7 @@ func TestArchiveSourceProperties(t *testing.T) {
 }
 
 func TestRotAtTheSourceStaysThere(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for name, also := range map[string]func(r *sourceRig){
 		"after chmod":      (*sourceRig).chmod,
@@ -184,6 +186,7 @@ func TestRefreshStillReplacesRotInTheCopy(t *testing.T) {
 }
 
 func TestContentOnlyInTheTrashOfARefresh(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)

@@ -49,6 +49,7 @@ func (m *machine) database() string { return m.Path("state", daemonhost.Database
 // TestArchiveDaemonDatabaseDeleted: archive 9 row 13. Before a COMMIT is out the daemon is told the job and the route again, and the step
 // is made again; behind it a person decides. Nothing that the lost database had made is removed by itself.
 func TestArchiveDaemonDatabaseDeleted(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
@@ -214,6 +215,7 @@ func TestArchiveDaemonDatabaseRestored(t *testing.T) {
 // TestArchiveControlDatabaseRestored: archive 9 row 11. Control comes with a copy of its database from before the commit; the job is
 // known, or a daemon has to tell of it.
 func TestArchiveControlDatabaseRestored(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	for _, known := range []bool{true, false} {

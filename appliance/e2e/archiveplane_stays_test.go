@@ -40,6 +40,7 @@ func TestCopiesStaySafeWithoutARequest(t *testing.T) {
 
 // The steps are those that the reasons name, one after the other.
 func TestDroppedContentGoesToAMachineThatJoinsLater(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := &safeRig{clientRig: newClientRig(t)}

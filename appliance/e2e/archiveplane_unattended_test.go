@@ -28,6 +28,7 @@ func (r *archiveRig) statusSays(words string) bool {
 
 // The disk of the only copy is unmounted below its root, while the source is in the trash and due to be purged.
 func TestUnattendedServerAndAnUnmountedDisk(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)
@@ -105,6 +106,7 @@ func TestATorrentClientThatIsBack(t *testing.T) {
 }
 
 func TestStatusDropsFailuresThatWereRedone(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	r := newArchiveRig(t)

@@ -17,6 +17,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/config"
 	"signalbox/appliance/server"
@@ -239,6 +240,7 @@ func TestBrokerOfAProjectsAdmin(t *testing.T) {
 
 // The heartbeats are those that the published agents send while Redis is down.
 func TestAgentsReportTheirBroker(t *testing.T) {
+	needs.WholeSuite(t)
 	const (
 		celeryWorks = `"celery.broker_connected":"True","celery.worker_details":"{\"w1\":{}}"`
 		timedOut    = `"error":"provider timed out"`

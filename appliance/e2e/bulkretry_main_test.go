@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
@@ -117,6 +118,7 @@ func (w *worker) await(t *testing.T, n int) {
 
 // Agents E.9: 500 failed tasks, the server restarted in the middle: each is retried exactly once.
 func TestBulkRetryGoesOnThroughARestart(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	s := appliancetest.Start(t, configure(unlimited))
 	m := s.Mint("a")

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
@@ -121,6 +122,7 @@ func (r *clockRig) report(worker string, tasks int) {
 }
 
 func TestAClockFarBehindRepeatsAndLosesNothing(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		wrong time.Time

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/condition"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/sim/agentclient"
@@ -114,6 +115,7 @@ func TestTwoBeatsAreOneMessageThatEndsWhenASlotHasRunOnce(t *testing.T) {
 }
 
 func TestAScheduleIsNotDoubledOnHalfOfTheEvidence(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		prepare func(*beatsRig)

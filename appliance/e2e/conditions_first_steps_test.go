@@ -137,6 +137,7 @@ func TestARetriedFirstStepIsNotDone(t *testing.T) {
 }
 
 func TestARetriedLostStepIsNoAllClear(t *testing.T) {
+	needs.WholeSuite(t)
 	const (
 		step     = `,"parent_task_id":"render","root_task_id":"render"`
 		lost     = `lost_run = started_at, lost_at = started_at, lost_reason = 'worker_restarted'`

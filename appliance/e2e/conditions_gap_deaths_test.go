@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
@@ -97,6 +98,7 @@ func TestAWorkerThatVanishesInARestartIsReported(t *testing.T) {
 }
 
 func TestADeployInARestartIsSilentUnlessATaskWasRunning(t *testing.T) {
+	needs.WholeSuite(t)
 	for _, successor := range []string{"pay@vm", "pay@other"} {
 		t.Run("idle/"+successor, func(t *testing.T) {
 			r := newGapDeathRig(t)
@@ -136,6 +138,7 @@ func TestATaskThatEndsInARestartOnALivingWorkerIsNotReported(t *testing.T) {
 }
 
 func TestAWorkerThatIsUnheardSinceAGapIsNoAllClear(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := &conditionRig{t: t, row: condition.WorkerOffline}
 	r.start()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/transport/api/shape"
@@ -68,6 +69,7 @@ func (r *conditionRig) loseTasks(b *appliancetest.CeleryBroker, ids ...string) {
 }
 
 func TestEachLossOfWaitingTasksNotifiesTheCatchAllOnce(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := &conditionRig{t: t, row: condition.TaskLost}
 	r.start()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/appliance/notify"
@@ -64,6 +65,7 @@ func (q *busyQueue) startsNightly(took time.Duration) {
 }
 
 func TestAQueueThatFallsBehindIsOneIncident(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	q := newBusyQueue(t)
 	q.startsNightly(3 * time.Second)
@@ -122,6 +124,7 @@ func (r *conditionRig) retryFor(minutes int, name string, report func(...agentcl
 }
 
 func TestRetriesWithoutASuccessAreOneIncident(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := &conditionRig{t: t, row: condition.FailureSurge, ends: notify.Recovered}
 	r.start(agentsMayPause)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/condition"
 	"signalbox/appliance/config"
 	"signalbox/transport/agentwire"
@@ -128,6 +129,7 @@ func (r *conditionRig) scheduleEvery(name, every, catchUp string) string {
 func (r *conditionRig) stopFor(d time.Duration) { r.whileDown(func() { r.advance(d) }) }
 
 func TestSlotsThatTheServerMissedAreReported(t *testing.T) {
+	needs.WholeSuite(t)
 	for name, c := range map[string]struct {
 		every, catchUp string
 		before, down   time.Duration

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 )
 
 func TestAWorkerThatEndsInAShutdownDoesNotHideItsQueue(t *testing.T) {
@@ -70,6 +71,7 @@ func (r gapRig) wantGapMessages(want ...string) {
 const missedThreeHours = "Celery's events were missed for 3h…the server was not running…check your application's logs"
 
 func TestEventsMissedWhileTheServerWasDownAreOneMessage(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newGapRig(t)
 	r.missEventsFor(2 * time.Hour)
 	r.wantGapMessages() // no worker was known
@@ -91,6 +93,7 @@ func TestEventsMissedWhileTheServerWasDownAreOneMessage(t *testing.T) {
 }
 
 func TestAGapIsNotReportedAgainWhateverChangesAfterIt(t *testing.T) {
+	needs.WholeSuite(t)
 	for name, change := range map[string]func(gapRig){
 		"an agent comes and goes": func(r gapRig) {
 			ws := r.CeleryWorker(r.Mint("web"), "w@vm")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // wantInResponse checks the text of a response to the admin.
@@ -22,6 +23,7 @@ func wantInResponse(t *testing.T, s *appliancetest.Server, method, path string, 
 }
 
 func TestHeldJobLeavesTheListWhenItsDaemonHasDoneIt(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, c := range []struct{ backup, then string }{
 		{"retention", "purged"}, {"retention", "put back"}, {"verify", "purged"}, {"verify", "released"},

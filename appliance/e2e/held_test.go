@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 	"signalbox/appliance/held"
 	"signalbox/appliance/ops/recovery"
@@ -195,6 +196,7 @@ func TestRestoreHoldsScheduledRuns(t *testing.T) {
 
 // A start that ends after any of its commits leaves the rest to the next one.
 func TestRestoreHoldsAfterAnInterruptedStart(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	s := appliancetest.Start(t, frozen())
 	addSchedule(s, "once", "clocked", s.Now().Add(time.Hour), "fire_one_missed")
@@ -347,6 +349,7 @@ func TestHeldWorkNeedsPermissions(t *testing.T) {
 }
 
 func TestRestoreHoldsPurges(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, verb := range []string{"run", "skip"} {
 		t.Run(verb, func(t *testing.T) {
@@ -386,6 +389,7 @@ func TestRestoreHoldsPurges(t *testing.T) {
 
 // The backup knows nothing of the content, which the policy has evicted and a person has brought back since.
 func TestRestoreHoldsEvictionsOfPolicies(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	r := newArchiveRig(t)
 	r.start()
@@ -435,6 +439,7 @@ func TestRestoreHoldsEvictionsOfPolicies(t *testing.T) {
 }
 
 func TestRestoreHoldsAnEvictionThatHadBegun(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	for _, verb := range []string{"run", "skip"} {
 		t.Run(verb, func(t *testing.T) {

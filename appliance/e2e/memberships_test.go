@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"signalbox/appliance/appliancetest/needs"
 )
 
 // newMemberRig is a rightsRig whose key belongs to ann: a viewer of all projects, who is in the room.
@@ -19,6 +21,7 @@ func newMemberRig(t *testing.T) *rightsRig {
 }
 
 func TestStreamEndsWithTheRightOfItsPerson(t *testing.T) {
+	needs.WholeSuite(t)
 	leave := byOperator("DELETE", "/rooms/{room}/people/{person}", nil)
 	for op, change := range map[string]func(*rightsRig){
 		"remove membership":       byOperator("DELETE", "/memberships/{person}", nil),

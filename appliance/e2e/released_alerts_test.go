@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/config"
 )
 
 // 0.4.0 had reported a failing channel and a room agent. Its other alerts never arrived, and its agent left with the server.
 func TestAnUpgradeKeepsWhatWasReported(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	c, _ := releasedConfig(t)
 	unpackReleased(t, "schema-79/server.db.gz", c.DataDir, `UPDATE notification_rules SET is_enabled = trigger = 'needs_attention'`,

@@ -8,6 +8,7 @@ import (
 )
 
 func TestReleasedCopiesFindTheirSources(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	const fixture = "schema-79/server.db.gz"

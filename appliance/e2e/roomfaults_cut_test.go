@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/config"
 )
@@ -85,6 +86,7 @@ func TestCutAtEveryByte(t *testing.T) {
 // TestRandomCutsUnderLoad lets every connection of a client end somewhere while messages come in, and its handler fail
 // now and then: an event whose handling failed comes again, no other does, and none is missing.
 func TestRandomCutsUnderLoad(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	posts := sweep.Size(130, 400)
 	overBoth(t, func(t *testing.T, sse bool) {
@@ -140,6 +142,7 @@ func TestRandomCutsUnderLoad(t *testing.T) {
 // TestCutsPastRetention posts more than is kept while the client is away: it is told of a gap that ends where what is
 // kept begins, and reads on from there.
 func TestCutsPastRetention(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	const kept = 64
 	s := appliancetest.Start(t, configure(func(c *config.Config) { unlimited(c); c.Room.RetainedEvents = kept }))

@@ -60,6 +60,7 @@ func TestRoomVectors(t *testing.T) {
 
 // Vector 25, and all others with the socket alone.
 func TestRoomVectorsWithoutSSE(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) { c.Room.SSE = false }))
 	conform(t, s, conformance.Options{Key: registrationKey(s)})
@@ -67,6 +68,7 @@ func TestRoomVectorsWithoutSSE(t *testing.T) {
 
 // The vectors with two agents that exist, which the operator has opened.
 func TestRoomVectorsWithKnownAgents(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	s := appliancetest.Start(t, frozen())
 	a, b := enlist(s, "first"), enlist(s, "second")

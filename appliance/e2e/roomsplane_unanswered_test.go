@@ -147,6 +147,7 @@ func runMentionCases(t *testing.T, cases map[string]func(*mentionRig)) {
 }
 
 func TestSendersLearnOfMentionsThatAnMCPHostLeftOpen(t *testing.T) {
+	needs.WholeSuite(t)
 	runMentionCases(t, map[string]func(*mentionRig){
 		"two mentions and one post": func(r *mentionRig) {
 			r.receives("@bot one", "@bot two")

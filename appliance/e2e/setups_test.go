@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest"
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/store/migrations"
 	"signalbox/transport/api/shape"
 )
@@ -268,6 +269,7 @@ func TestUpgradeRecoversMakersFromTheAuditLog(t *testing.T) {
 }
 
 func TestARevokedKeysPolicyIsNamedAndStopped(t *testing.T) {
+	needs.WholeSuite(t)
 	t.Parallel()
 	a := newArchiveRig(t)
 	a.start()

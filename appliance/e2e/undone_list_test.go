@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/transport/agentwire"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sim/agentclient"
@@ -145,6 +146,7 @@ func (r *conditionRig) entriesWith(title string) []shape.Concern {
 }
 
 func TestAKilledWorkersAlertAccountsForEveryTaskThatItHeld(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newCatchAllRig(t, agentsMayPause)
 	m := r.Mint("prod")
 	ws := r.CeleryWorker(m, "w@vm")

@@ -37,6 +37,7 @@ func TestBenchDaemonsWithAServerOfItsOwn(t *testing.T) {
 
 // An interrupt of the real program, while daemons are at work, takes down the server that it started.
 func TestBenchDaemonsStopsItsServerAfterAnInterrupt(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.TimeUnlessRace(t)
 	t.Parallel()
 	dir := appliancetest.ShortDir(t)

@@ -17,6 +17,7 @@ import (
 
 // TestADiskOutlivesItsServerAndIsReplaced has daemons that keep their state while the server is lost.
 func TestADiskOutlivesItsServerAndIsReplaced(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	server := newProcess(t, buildBinary(t))
@@ -61,6 +62,7 @@ func TestADiskOutlivesItsServerAndIsReplaced(t *testing.T) {
 }
 
 func TestASetupWaitsForADaemonThatIsStarting(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	server := newProcess(t, buildBinary(t))

@@ -17,6 +17,7 @@ import (
 
 // TestAFileIsRestoredAfterItsBadVersionWasBackedUp also types paths as a newcomer does.
 func TestAFileIsRestoredAfterItsBadVersionWasBackedUp(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	server := newProcess(t, buildBinary(t))

@@ -89,6 +89,7 @@ func printed(text, begins string) string {
 }
 
 func TestARenamedDirectoryIsBackedUpAgain(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newPhotosRig(t, soonOffline...)
 	r.write("Photos/2024/a.jpg", "edited")
 	r.awaits("signalbox folders list --rescan; signalbox versions list Photos", "1 old version")
@@ -134,6 +135,7 @@ func TestADirectoryIsRenamedAfterItsRemovalAndBack(t *testing.T) {
 }
 
 func TestADeletedDirectoryIsRestored(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newPhotosRig(t)
 	r.says("rm -r Photos")
 	r.says("signalbox versions restore ~/Photos/2024/a.jpg --yes", "is missing", "not mounted", "mkdir -p")
@@ -174,6 +176,7 @@ func TestTheListSaysHowToStartDaemonsAfterAReboot(t *testing.T) {
 }
 
 func TestDeletedFilesAreListedAndFoundByARelativePath(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newPhotosRig(t)
 	r.says("rm Photos/loose.jpg Photos/2024/b.jpg")
 	r.awaits("signalbox folders list --rescan >/dev/null; signalbox versions list Photos", "2 old versions")

@@ -132,6 +132,7 @@ func TestOneCommandOnEachMachineSetsUpABackup(t *testing.T) {
 
 // TestANASIsAddedToAPlainServer begins as a newcomer does, with a plain serve and a second disk, and then does what it is told.
 func TestANASIsAddedToAPlainServer(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	server := newProcess(t, buildBinary(t))
@@ -190,6 +191,7 @@ func TestANASIsAddedToAPlainServer(t *testing.T) {
 
 // TestFoldersThatANewMachineHasMadeAreRestoredToo has only the disk left, and a mail client that starts before the restore.
 func TestFoldersThatANewMachineHasMadeAreRestoredToo(t *testing.T) {
+	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
 	server := newProcess(t, buildBinary(t))

@@ -126,6 +126,7 @@ func (r *diskRig) finish(open int64) {
 }
 
 func TestAFullDiskIsLeftAgain(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newDiskRig(t, 256<<20, "--backup-every=0")
 	limit := func(size string) bool { _, err := r.cli("disk", "limit", size, "--yes"); return err == nil }
 	reserved := func() bool { n := r.bytes(".reserve") >> 20; return n >= 12 && n <= 16 } // a sixteenth of the disk
