@@ -110,7 +110,8 @@ func TestInteropConsoleScenes(t *testing.T) {
 				s.shop.FillRooms()
 				play("phone.js#contentFirst", "pages.js#overlays", "pages.js#formsWithoutScripts", "retry.js#byKeyboard", "tasks.js#runAndSchedule",
 					"access.js#keyRevoked", "access.js#rightsTakenAway", "access.js#otherOrigin",
-					"live.js#sevenTabs", "live.js#updatesDisturbNothing", "live.js#backAndForward", "live.js#silent", "live.js#restored")
+					"live.js#sevenTabs", "live.js#updatesDisturbNothing", "live.js#backAndForward",
+					"leftovers.js#ticks", "leftovers.js#choicesAndDrafts", "live.js#silent", "live.js#restored")
 			}
 			if whole || way == prefixKept { // nginx answers for the dead server
 				if !whole {
