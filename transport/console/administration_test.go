@@ -47,7 +47,7 @@ func TestProjectPages(t *testing.T) {
 	edit := []string{"name", "Store", "slug", "store", "environment", "staging", "timezone", "Europe/Berlin", "retention_days", "7"}
 	admin.post("/p/shop/edit", edit...).is(422, "older than 7 days", "Type “shop” to confirm", "signalbox projects update shop")
 	admin.post("/p/shop/edit", append(edit, "confirm", "shop")...).shows("store · staging · Europe/Berlin · 7 days").lacks("Sells things")
-	admin.post("/p/store/edit", edit...).shows("Saved Store")
+	admin.post("/p/store/edit", edit...).shows("Nothing was changed")
 	archived := admin.post("/p/store/archive").shows("Store archived")
 	viewer.get("/projects").shows().lacks("Store", "Edit", "New project", "Members")
 	viewer.get("/p/default/edit").is(403)

@@ -61,7 +61,9 @@ func (e automationEditor) Blank(name string) field {
 func definitionOf(typed url.Values, chosen func(name string) bool) (body shape.AutomationPatch, err error) {
 	trigger := typed.Get("trigger")
 	action := cmp.Or(typed.Get("action_"+trigger), rule.Actions(trigger)[0])
-	body.Action = bind.Set(&action)
+	if chosen("trigger") || chosen("action_"+trigger) {
+		body.Action = bind.Set(&action)
+	}
 	for _, f := range rule.Fields() {
 		text := strings.TrimSpace(typed.Get(f.Name))
 		switch {
@@ -88,7 +90,7 @@ func definitionOf(typed url.Values, chosen func(name string) bool) (body shape.A
 // dryRun replays the last week to what is typed. A definition that is refused is an answer, not an error.
 func (v *visit) dryRun(typed url.Values) (dryRun, error) {
 	d := dryRun{Slug: v.project.Slug}
-	body, err := definitionOf(typed, func(string) bool { return true })
+	body, err := definitionOf(typed, everyField)
 	if err == nil {
 		body.Name = bind.Set(new("dry run"))
 		err = v.call(http.MethodPost, v.api("rules:dry-run"), body.AsNew(), &d.RuleDryRun)
@@ -205,9 +207,7 @@ func newAutomationForm(v *visit) (*form, error) {
 		return nil, err
 	}
 	f.Title, f.Verb, f.Cancel, f.CLI = "New automation rule", "Create rule", v.projectURL("automation"), v.automationExample()
-	f.Do = func() (*page, error) {
-		return v.saveAutomation(http.MethodPost, v.api("rules"), func(string) bool { return true })
-	}
+	f.Do = func() (*page, error) { return v.saveAutomation(http.MethodPost, v.api("rules"), everyField) }
 	return f, nil
 }
 
@@ -227,6 +227,7 @@ func editAutomationForm(v *visit) (*form, error) {
 	}
 	f.Title, f.Verb, f.Cancel = "Edit "+d.Name, "Save rule", v.projectURL("automation", r.ID)
 	f.CLI = v.cli("rules", "update", short(r.ID), "--budget-per-hour", d.BudgetPerHour)
+	f.SavesUnedited = true // the rule then acts with the visitor's permissions
 	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {
 		return v.saveAutomation(http.MethodPatch, v.api("rules", r.ID), edited)

@@ -141,7 +141,7 @@ func daemonLimitForm(v *visit) (*form, error) {
 		return nil, fault.New(fault.NotFound, "there is no such daemon")
 	}
 	m := q.Machines[i]
-	return &form{Title: "Limit of " + m.Name, Verb: "Save", Cancel: v.url("batches"), CLI: cli("batches", "limit", m.DaemonID, m.Limit),
+	f := &form{Title: "Limit of " + m.Name, Verb: "Save", Cancel: v.url("batches"), CLI: cli("batches", "limit", m.DaemonID, m.Limit),
 		Fields: []field{{Name: "jobs", Label: "Concurrent jobs", Kind: "number", Value: plain(m.Limit), Required: true,
 			Help: "0 to 32. Jobs that you start individually count, but are never held back."}},
 		Do: func() (*page, error) {
@@ -151,5 +151,7 @@ func daemonLimitForm(v *visit) (*form, error) {
 				return nil, a.err
 			}
 			return done(v.url("batches"), "The limit is saved."), v.call(http.MethodPut, path("daemons", m.DaemonID, "limit"), body, nil)
-		}}, nil
+		}}
+	f.trackEdits(v)
+	return f, nil
 }

@@ -163,6 +163,7 @@ func allowBridgeForm(v *visit) (*form, error) {
 		CLI: cli("bridges", "allow", b.Name, a.Name),
 		Fields: []field{{Name: "allowed", Kind: "checkbox", Label: "Also people without a linked account", Value: tickedIf(allowsGuests(b, a.ID)),
 			Help: "Everyone in the paired channels can then start its runs and learn whatever it can read. Its policy applies too."}}}
+	f.trackEdits(v)
 	f.Do = func() (*page, error) {
 		method := http.MethodDelete
 		if v.value("allowed") == "true" {

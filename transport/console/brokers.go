@@ -47,6 +47,12 @@ func newBrokerForm(v *visit) (*form, error) {
 		field{Name: "engine", Label: "Engine", Kind: "select", Options: engines, Value: engines[0].Value},
 		field{Required: true, Help: "As in Celery's broker_url: redis://, rediss://, sentinel://, amqp:// or amqps://."})
 	f.Title, f.Verb = "Connect a broker", "Connect"
+	f.Do = func() (*page, error) {
+		if slices.ContainsFunc(all.Items, func(b shape.Broker) bool { return b.Engine == v.value("engine") }) {
+			return nil, fault.New(fault.Conflict, "this engine has a broker already: edit that one")
+		}
+		return v.saveBroker(shape.Broker{}, everyField)
+	}
 	return f, nil
 }
 
@@ -55,9 +61,14 @@ func editBrokerForm(v *visit) (*form, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := v.brokerForm(b, b.Events != nil || v.value("events") != "", field{Name: "engine", Kind: "hidden", Value: b.Engine},
-		field{Help: "Leave empty to keep " + b.Target + " and its password."})
+	f := v.brokerForm(b, b.Events != nil, field{Name: "engine", Kind: "hidden", Value: b.Engine},
+		field{Help: "Leave empty to keep " + b.Target + " and its password.", Revision: revisionAt(b.UpdatedAt)})
 	f.Title, f.Verb = "Edit the "+b.Engine+" broker", "Save"
+	edited := f.trackEdits(v)
+	if i := slices.IndexFunc(f.Fields, func(x field) bool { return x.Name == "events" }); i >= 0 && v.URL.Query().Get("events") != "" {
+		f.Fields[i].Value = "true" // the link proposes this edit
+	}
+	f.Do = func() (*page, error) { return v.saveBroker(b, edited) }
 	return f, nil
 }
 
@@ -79,28 +90,28 @@ func (v *visit) brokerForm(b shape.Broker, events bool, choice, url field) *form
 				"with recognizable secrets and email addresses masked."})
 		f.CLI = v.cli("brokers", "set", "--events")
 	}
-	f.Do = func() (*page, error) {
-		body := shape.SetBroker{Engine: v.value("engine"), URL: v.secret("url").Reveal(), CA: v.value("ca"), KeyPrefix: new(v.value("key_prefix")),
-			Separator: new(v.value("separator")), Queues: []string{}}
-		if body.Engine == engine.Celery {
-			body.Events = new(v.value("events") != "")
-		}
-		for line := range strings.Lines(v.lines("queues")) {
-			if name := strings.TrimSpace(line); name != "" {
-				body.Queues = append(body.Queues, name)
-			}
-		}
-		var saved shape.Broker
-		err := v.call(http.MethodPost, v.api("brokers"), body, &saved)
-		switch {
-		case saved.Error != nil, saved.Events != nil && saved.Events.Problem != nil:
-			return goTo(f.Cancel), err // which shows the error
-		case saved.Events != nil && b.Events == nil:
-			return done(v.projectURL("workers"), "Listening to "+saved.Target+". Workers appear within seconds."), err
-		}
-		return done(f.Cancel, "Connected to "+saved.Target+"."), err
-	}
 	return f
+}
+
+// saveBroker sends the chosen fields of the form. was is zero for a new broker.
+func (v *visit) saveBroker(was shape.Broker, chosen func(name string) bool) (*page, error) {
+	body := shape.SetBroker{Engine: v.value("engine"), URL: v.secret("url").Reveal(), CA: v.value("ca"),
+		KeyPrefix: ifEdited(chosen("key_prefix"), v.value("key_prefix")), Separator: ifEdited(chosen("separator"), v.value("separator"))}
+	if body.Engine == engine.Celery {
+		body.Events = ifEdited(chosen("events"), v.value("events") != "")
+	}
+	if chosen("queues") {
+		body.Queues = append([]string{}, v.lineValues("queues")...)
+	}
+	var saved shape.Broker
+	err := v.call(http.MethodPost, v.api("brokers"), body, &saved)
+	switch {
+	case saved.Error != nil, saved.Events != nil && saved.Events.Problem != nil:
+		return goTo(v.projectURL("queues")), err // which shows the error
+	case saved.Events != nil && was.Events == nil:
+		return done(v.projectURL("workers"), "Listening to "+saved.Target+". Workers appear within seconds."), err
+	}
+	return done(v.projectURL("queues"), "Connected to "+saved.Target+"."), err
 }
 
 func removeBrokerForm(v *visit) (*form, error) {

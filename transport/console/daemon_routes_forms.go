@@ -81,8 +81,8 @@ func routeLimitsForm(v *visit) (*form, error) {
 	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {
 		body, err := v.routeLimits(edited)
-		if err != nil || body == (shape.RouteLimits{}) {
-			return goTo(f.Cancel), err
+		if err != nil {
+			return nil, err
 		}
 		var saved shape.RouteDetail
 		err = v.call(http.MethodPatch, path("routes", r.ID), body, &saved)

@@ -28,6 +28,8 @@ type form struct {
 
 	// Do acts on what was sent. If it fails, the form is shown again as it was filled in, with the error at its field.
 	Do func() (*page, error)
+	// SavesUnedited is for a form with trackEdits whose Do has an effect even if no field was changed.
+	SavesUnedited bool
 
 	// A form with more than fields has a view of its own, which gets the form and uses "form-fields" and "form-buttons".
 	View   string
@@ -37,6 +39,8 @@ type form struct {
 
 	// Filled in by dialog.
 	Action, RequestID, Error string
+	// Filled in by trackEdits.
+	hasConflict, isUnedited bool
 }
 
 // field is one input. With the name of the API's field it gets the API's errors.
@@ -53,6 +57,10 @@ type field struct {
 	Advanced     bool // folded under "More options"
 	Torrents     bool // means something only with a torrent client
 	Error        string
+
+	// These are for trackEdits.
+	Setting  string // shared by fields that only make sense together, so that a change to one is a change to all
+	Revision string // of a stored value that is never shown: changes whenever that does
 }
 
 type option struct{ Value, Label, Help string }
@@ -110,6 +118,9 @@ func dialog(path string, build func(*visit) (*form, error)) route {
 			return f.page(), nil
 		},
 		post: once(func(v *visit) (*page, error) {
+			if v.PostForm.Has(shownField) {
+				defer v.lockEdits()()
+			}
 			f, err := v.prepare(build)
 			if err != nil {
 				return nil, err
@@ -151,8 +162,13 @@ func (v *visit) requestID() string {
 }
 
 func (f *form) submit(v *visit) (*page, error) {
-	if f.Do == nil {
+	switch {
+	case f.Do == nil:
 		return nil, fault.New(fault.Conflict, "nothing was changed")
+	case f.hasConflict:
+		return nil, fault.New(fault.Conflict, "nothing was saved, because your changes conflict with newer ones")
+	case f.isUnedited && !f.SavesUnedited:
+		return done(f.Cancel, "Nothing was changed."), nil
 	}
 	for _, field := range f.Fields {
 		if field.Kind == "checkbox" || field.Kind == "checkboxes" {

@@ -32,7 +32,8 @@ func (v *visitor) fillIn(p seen, pairs ...string) seen {
 				value = m[1]
 			}
 		}
-		if !strings.Contains(control[0], `type="checkbox"`) || strings.Contains(control[0], " checked") {
+		isChoice := strings.Contains(control[0], `type="checkbox"`) || strings.Contains(control[0], `type="radio"`)
+		if !isChoice || strings.Contains(control[0], " checked") {
 			values.Add(controlName.FindStringSubmatch(control[0])[1], html.UnescapeString(value))
 		}
 	}

@@ -177,10 +177,12 @@ func (v *visit) membershipOfQuery() (m shape.Membership, back string, err error)
 
 func changeRoleForm(v *visit) (*form, error) {
 	m, back, err := v.membershipOfQuery()
-	return &form{Title: "Role of " + m.Name + " in " + v.placeOfRole(m.ProjectSlug), Fields: []field{memberRoleField(m.Role)},
+	f := &form{Title: "Role of " + m.Name + " in " + v.placeOfRole(m.ProjectSlug), Fields: []field{memberRoleField(m.Role)},
 		Text: []string{"The change applies at once, also to the API keys they created."}, Verb: "Change role", Cancel: back,
 		Do: func() (*page, error) { return v.setMembership(plain(m.ProjectSlug), m.PersonID, back) },
-	}, err
+	}
+	f.trackEdits(v)
+	return f, err
 }
 
 func removeMemberForm(v *visit) (*form, error) {

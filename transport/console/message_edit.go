@@ -68,12 +68,14 @@ func editMessageForm(v *visit) (*form, error) {
 	if err == nil && !m.MayEdit {
 		err = fault.New(fault.Forbidden, "you can edit only your own messages, in a room that is not archived")
 	}
-	return &form{Title: "Edit message", Verb: "Save", Cancel: m.back, Text: m.warnings,
+	f := &form{Title: "Edit message", Verb: "Save", Cancel: m.back, Text: m.warnings,
 		Fields: []field{{Name: "body", Label: "Text", Kind: "textarea", Value: m.Body,
 			Help: "The old text is erased. Adding a mention does not address an agent."}},
 		Do: func() (*page, error) {
 			return m.apply(v, http.MethodPatch, shape.MessagePatch{Body: v.lines("body")}, "Message edited.")
-		}}, err
+		}}
+	f.trackEdits(v)
+	return f, err
 }
 
 func deleteMessageForm(v *visit) (*form, error) {

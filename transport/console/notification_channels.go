@@ -256,23 +256,21 @@ func editChannelForm(v *visit) (*form, error) {
 	f := &form{Title: "Edit " + c.Name, View: "channel-editor", Data: c.Destination(), Verb: "Save channel",
 		Fields: []field{{Name: "name", Label: "Name", Value: c.Name, Required: true}, enabled},
 		Cancel: v.projectURL("notifications", "channels"), CLI: v.cli("notifications", "channels", "update", short(c.ID), "--name", c.Name)}
-	edited := f.trackEdits(v)
+	revision := revisionAt(c.UpdatedAt)
 	var names []string
 	for _, setting := range channelSettings(c.Kind) {
+		setting.Revision = revision
 		f.Fields = append(f.Fields, unchangedIfEmpty(setting))
 		names = append(names, strings.TrimPrefix(setting.Name, "settings."))
 	}
-	f.Fields = append(f.Fields, field{Name: "replace", Label: "Remove the settings that I left empty", Kind: "checkbox", Advanced: true})
+	f.Fields = append(f.Fields, field{Name: "replace", Label: "Remove the settings that I left empty", Kind: "checkbox", Advanced: true,
+		Revision: revision})
+	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {
-		var body shape.ChannelPatch
+		body := shape.ChannelPatch{Name: ifEdited(edited("name"), v.value("name")),
+			IsEnabled: ifEdited(edited("is_enabled"), v.value("is_enabled") != "")}
 		if v.value("replace") == "" {
 			body.KeepSettings = names
-		}
-		if edited("name") {
-			body.Name = new(v.value("name"))
-		}
-		if edited("is_enabled") {
-			body.IsEnabled = new(v.value("is_enabled") != "")
 		}
 		return v.saveChannel(http.MethodPatch, v.api("notifications", "channels", c.ID), f, &body, &body.Settings)
 	}

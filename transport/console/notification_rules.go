@@ -158,7 +158,7 @@ func newRuleForm(v *visit) (*form, error) {
 	f := v.ruleForm(s, &r)
 	f.Title, f.Verb, f.CLI = "Add a rule", "Add rule", s.RuleExample
 	f.Do = func() (*page, error) {
-		return v.saveRule(http.MethodPost, v.api("notifications", "rules"), func(string) bool { return true })
+		return v.saveRule(http.MethodPost, v.api("notifications", "rules"), everyField)
 	}
 	return f, nil
 }
@@ -186,6 +186,7 @@ func editRuleForm(v *visit) (*form, error) {
 	}
 	f := v.ruleForm(s, r)
 	f.Title, f.Verb, f.CLI = "Edit "+r.Name, "Save rule", v.cli("notifications", "rules", "update", r.Name, "--trigger", r.Trigger)
+	f.SavesUnedited = r.Trigger == trigger.NeedsAttention // see saveRule
 	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {
 		return v.saveRule(http.MethodPatch, v.api("notifications", "rules", r.ID), edited)

@@ -244,7 +244,7 @@ func promoteGuest(v *visit) (*page, error) {
 
 func personRoomsForm(v *visit) (*form, error) {
 	p, back, err := v.personOfPath()
-	return &form{Title: "Role of " + p.Name + " in rooms", Verb: "Change role", Cancel: back, CLI: cli("users", "role", p.Email, p.Role),
+	f := &form{Title: "Role of " + p.Name + " in rooms", Verb: "Change role", Cancel: back, CLI: cli("users", "role", p.Email, p.Role),
 		Fields: []field{{Name: "role", Label: "Role", Kind: "radio", Value: p.Role, Required: true, Options: []option{
 			{"guest", "Guest", "Reads and posts in the rooms they are in, and changes nothing. Their room agents stop working."},
 			{"user", "User", "Sees public rooms and their own."},
@@ -253,7 +253,9 @@ func personRoomsForm(v *visit) (*form, error) {
 			return done(back, p.Name+" now has the "+v.value("role")+" role in rooms."),
 				v.call(http.MethodPut, path("people", p.ID, "role"), shape.SetUserRole{Role: v.value("role")}, nil)
 		},
-	}, cmp.Or(err, v.managesRoomAdmins(p.ID))
+	}
+	f.trackEdits(v)
+	return f, cmp.Or(err, v.managesRoomAdmins(p.ID))
 }
 
 func handOverForm(v *visit) (*form, error) {

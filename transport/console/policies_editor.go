@@ -35,13 +35,19 @@ func policyEditor(v *visit) (*form, error) {
 		return f, nil
 	}
 	f.Verb, f.Fields = "Save and show the dry run", append(f.Fields, policyFields(p.Rule, daemons)...)
+	edited := everyField
+	if method == http.MethodPut {
+		edited = f.trackEdits(v)
+	}
 	f.Do = func() (*page, error) {
 		rule, err := v.policyRule(p.Rule)
 		if err != nil {
 			return nil, err
 		}
 		warning := ""
-		if v.PostForm.Has("rule.ignore") {
+		if !edited("rule.ignore") {
+			rule.Ignore = p.Rule.Ignore
+		} else if v.PostForm.Has("rule.ignore") {
 			rule.Ignore = new([]string)
 			*rule.Ignore, warning = typedPatterns(v.PostForm.Get("rule.ignore"), optional.Value(p.Rule.Ignore))
 		}

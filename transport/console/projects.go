@@ -84,21 +84,7 @@ func projectFields(p shape.Project) []field {
 	}
 }
 
-func (v *visit) saveProject(method, api, verb string) (*page, error) {
-	days, err := v.wholeDays("retention_days")
-	if err != nil {
-		return nil, err
-	}
-	in := shape.NewProject{Slug: v.value("slug"), Name: v.value("name"), Description: optional.Of(v.value("description")),
-		Environment: v.value("environment"), Timezone: v.value("timezone"), RetentionDays: days}
-	var body any = in
-	if method == http.MethodPatch { // the edit form requires every field but the description
-		if days != nil && *days == v.project.RetentionDays {
-			days = nil // sending it would stop the project from following the server's retention
-		}
-		body = shape.ProjectPatch{Slug: &in.Slug, Name: &in.Name, Description: bind.Set(in.Description), Environment: &in.Environment,
-			Timezone: &in.Timezone, RetentionDays: days}
-	}
+func (v *visit) saveProject(method, api, verb string, body any) (*page, error) {
 	var p shape.Project
 	if err := v.call(method, api, body, &p); err != nil {
 		return nil, err
@@ -121,15 +107,36 @@ func (v *visit) wholeDays(name string) (*int, error) {
 func newProjectForm(v *visit) (*form, error) {
 	return &form{Title: "New project", Fields: projectFields(shape.Project{}), Verb: "Create project", Cancel: v.url("projects"),
 		CLI: cli("projects", "create", "payments"),
-		Do:  func() (*page, error) { return v.saveProject(http.MethodPost, "/projects", "Created") },
+		Do: func() (*page, error) {
+			days, err := v.wholeDays("retention_days")
+			if err != nil {
+				return nil, err
+			}
+			return v.saveProject(http.MethodPost, "/projects", "Created", shape.NewProject{Slug: v.value("slug"), Name: v.value("name"),
+				Description: optional.Of(v.value("description")), Environment: v.value("environment"), Timezone: v.value("timezone"),
+				RetentionDays: days})
+		},
 	}, v.need(http.MethodPost, "/projects")
 }
 
 func editProjectForm(v *visit) (*form, error) {
 	p := v.project
 	f := &form{Title: "Edit " + p.Name, Fields: projectFields(p), Verb: "Save changes", Cancel: v.url("projects"),
-		CLI: cli("projects", "update", p.Slug, "--name", p.Name),
-		Do:  func() (*page, error) { return v.saveProject(http.MethodPatch, v.api(), "Saved") }}
+		CLI: cli("projects", "update", p.Slug, "--name", p.Name)}
+	edited := f.trackEdits(v)
+	f.Do = func() (_ *page, err error) {
+		text := func(name string) *string { return ifEdited(edited(name), v.value(name)) }
+		body := shape.ProjectPatch{Slug: text("slug"), Name: text("name"), Environment: text("environment"), Timezone: text("timezone")}
+		if edited("description") {
+			body.Description = bind.Set(optional.Of(v.value("description")))
+		}
+		if edited("retention_days") {
+			if body.RetentionDays, err = v.wholeDays("retention_days"); err != nil {
+				return nil, err
+			}
+		}
+		return v.saveProject(http.MethodPatch, v.api(), "Saved", body)
+	}
 	// The form comes back with this question when it is sent with fewer days.
 	if days, _ := strconv.Atoi(v.PostForm.Get("retention_days")); days > 0 && days < p.KeptDays() {
 		f.Confirm, f.Danger = p.Slug, true

@@ -160,14 +160,18 @@ func (v *visit) memberToChange() (shape.Member, error) {
 
 func memberAgentForm(v *visit) (*form, error) {
 	m, err := v.memberToChange()
-	return &form{Title: m.Name + " in this room", Verb: "Save", Cancel: v.roomURL("settings"),
+	f := &form{Title: m.Name + " in this room", Verb: "Save", Cancel: v.roomURL("settings"),
 		Fields: []field{{Name: "alias", Label: "Alias", Value: plain(m.Alias), Help: "Another name to mention it by, here."},
-			{Name: "listening", Label: "Notify it when somebody joins", Kind: "checkbox", Value: tickedIf(m.Listening)}},
-		Do: func() (*page, error) {
-			alias := strings.TrimPrefix(v.value("alias"), "@")
-			body := shape.RoomMemberPatch{Alias: bind.Set(optional.Of(alias)), Listening: new(v.value("listening") != "")}
-			return done(v.roomURL("settings"), "Saved."), v.call(http.MethodPatch, v.roomAPI("agents", m.AgentID), body, nil)
-		}}, err
+			{Name: "listening", Label: "Notify it when somebody joins", Kind: "checkbox", Value: tickedIf(m.Listening)}}}
+	edited := f.trackEdits(v)
+	f.Do = func() (*page, error) {
+		body := shape.RoomMemberPatch{Listening: ifEdited(edited("listening"), v.value("listening") != "")}
+		if edited("alias") {
+			body.Alias = bind.Set(optional.Of(strings.TrimPrefix(v.value("alias"), "@")))
+		}
+		return done(v.roomURL("settings"), "Saved."), v.call(http.MethodPatch, v.roomAPI("agents", m.AgentID), body, nil)
+	}
+	return f, err
 }
 
 func removeAgentForm(v *visit) (*form, error) {

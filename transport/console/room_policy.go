@@ -102,6 +102,10 @@ func policyForm(v *visit) (*form, error) {
 	if r := v.URL.Query().Get("room"); r != "" {
 		f.Cancel = v.url("rooms", r, "settings")
 	}
+	for i := range f.Fields {
+		f.Fields[i].Setting = "policy"
+	}
+	f.trackEdits(v)
 	f.Do = func() (*page, error) { return v.saveAddressing(a.ID, f.Cancel) }
 	return f, nil
 }

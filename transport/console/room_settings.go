@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -142,17 +141,17 @@ func editRoomForm(v *visit) (*form, error) {
 	edited := f.trackEdits(v)
 	f.Do = func() (*page, error) {
 		read, write := v.roomVisibility()
-		body := shape.RoomPatch{Name: new(v.value("name")), Description: new(v.value("description")),
-			ReadVisibility: optional.Of(read), WriteVisibility: optional.Of(write)}
+		body := shape.RoomPatch{Name: ifEdited(edited("name"), v.value("name")),
+			Description:     ifEdited(edited("description"), v.value("description")),
+			Instructions:    ifEdited(edited("instructions"), v.value("instructions")),
+			ReadVisibility:  ifEdited(read != "" && read != r.ReadVisibility, read),
+			WriteVisibility: ifEdited(write != "" && write != r.WriteVisibility, write)}
 		if edited("turn_limit") {
 			limit, err := strconv.Atoi(cmp.Or(v.value("turn_limit"), "0"))
 			if err != nil {
 				return nil, fault.Field("turn_limit", "must be a whole number")
 			}
 			body.TurnLimit = &limit
-		}
-		if edited("instructions") { // otherwise the room would be notified of a change that the visitor did not make
-			body.Instructions = new(v.value("instructions"))
 		}
 		return done(v.roomURL("settings"), "Saved."), v.call(http.MethodPatch, v.roomAPI(), body, nil)
 	}
@@ -193,17 +192,18 @@ func roleForm(v *visit) (*form, error) {
 	f.Fields = []field{{Name: "name", Label: "Name", Value: role.Name, Required: true},
 		{Name: "instructions", Label: "Instructions for its holder", Kind: "textarea", Value: role.Instructions},
 		{Name: "exclusive", Label: "Only one agent at a time", Kind: "checkbox", Value: tickedIf(role.Exclusive)}}
-	edited := f.trackEdits(v)
+	edited := everyField
+	if role.Name != "" {
+		edited = f.trackEdits(v)
+	}
 	f.Do = func() (*page, error) {
 		in := shape.NewRoomRole{Name: v.value("name"), Instructions: v.value("instructions"), Exclusive: v.value("exclusive") != ""}
 		saved := done(v.roomURL("settings"), "Role saved.")
 		if role.Name == "" {
 			return saved, v.call(http.MethodPost, v.roomAPI("roles"), in, nil)
 		}
-		patch := shape.RoomRolePatch{Name: &in.Name, Exclusive: &in.Exclusive}
-		if edited("instructions") {
-			patch.Instructions = &in.Instructions
-		}
+		patch := shape.RoomRolePatch{Name: ifEdited(edited("name"), in.Name), Exclusive: ifEdited(edited("exclusive"), in.Exclusive),
+			Instructions: ifEdited(edited("instructions"), in.Instructions)}
 		return saved, v.call(http.MethodPatch, v.roomAPI("roles", role.Name), patch, nil)
 	}
 	return f, err

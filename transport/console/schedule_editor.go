@@ -136,8 +136,7 @@ func (v *visit) scheduleForm(s *shape.Schedule, engines []string) (*form, error)
 		return nil, err
 	}
 	next, err := v.typedRuns(s.ID)
-	kind := field{Name: "kind", Label: "Repeat", Kind: "select", Value: s.Kind, Options: kindOptions}
-	kind.offer(s.Kind)
+	kind := field{Name: "kind", Label: "Repeat", Kind: "select", Value: s.Kind, Options: kindOptions, Setting: "timing"}
 	return &form{View: "schedule-editor", Data: scheduleEditor{query(v.projectURL("schedules", "preview"), "schedule_id", s.ID), next,
 		s.ID == "" && v.Method == http.MethodGet},
 		Fields: []field{
@@ -148,7 +147,7 @@ func (v *visit) scheduleForm(s *shape.Schedule, engines []string) (*form, error)
 			{Name: "args", Label: "Arguments", Kind: "textarea", Value: editableJSON(s.Args), Placeholder: argsExample},
 			{Name: "kwargs", Label: "Keyword arguments", Kind: "textarea", Value: editableJSON(s.Kwargs), Placeholder: kwargsExample},
 			kind,
-			{Name: "expression", Label: "Timing", Value: s.Expression, Required: true,
+			{Name: "expression", Label: "Timing", Value: s.Expression, Required: true, Setting: "timing",
 				Help: "Cron: 30 1 * * * (minute, hour, day, month, weekday) or @daily. Interval: 15m. Once: 2030-06-01 08:00."},
 			{Name: "timezone", Label: "Time zone", Value: s.Timezone, Required: true, Help: "Such as UTC, Europe/Berlin or America/New_York."},
 			{Name: "catch_up", Label: "After downtime", Kind: "select", Value: s.CatchUp, Options: catchUpOptions, Advanced: true},
@@ -177,10 +176,7 @@ func editableJSON(raw json.RawMessage) string {
 // typedSchedule reads the chosen fields of the form.
 func (v *visit) typedSchedule(chosen func(name string) bool) (p shape.SchedulePatch, err error) {
 	text := func(name string) *string {
-		if v.PostForm.Has(name) && chosen(name) {
-			return new(v.value(name))
-		}
-		return nil
+		return ifEdited(v.PostForm.Has(name) && chosen(name), v.value(name))
 	}
 	arguments := func(name, empty, example string) json.RawMessage {
 		value := text(name)

@@ -26,6 +26,8 @@ func historyLimitForm(v *visit) (*form, error) {
 			return done(v.url("system"), "Saved the size limit."), v.call(http.MethodPut, path, shape.SetHistoryLimit{Limit: v.value("limit")}, nil)
 		},
 	}
+	f.SavesUnedited = plain(h.Limit) == "" // "auto" is then only a proposal
+	f.trackEdits(v)
 	// The form comes back with this question when it is sent with less than the database has.
 	if v.PostForm.Has("limit") {
 		var effect shape.HistoryLimitEffect
