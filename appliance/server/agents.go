@@ -20,6 +20,7 @@ import (
 	"signalbox/appliance/agent/task"
 	"signalbox/appliance/agent/trend"
 	"signalbox/appliance/kit/secret"
+	"signalbox/appliance/kit/sliced"
 	"signalbox/appliance/notify"
 	"signalbox/appliance/refusal"
 	"signalbox/transport/agentconn"
@@ -59,8 +60,9 @@ type agents struct {
 		schedules *schedule.Schedules
 	}
 
-	arguments *argument.Sealer
-	resealer  *argument.Resealer
+	arguments     *argument.Sealer
+	resealer      *sliced.Rewrite
+	historyMasker *sliced.Rewrite
 
 	websocket *agentconn.WebSocket
 	longpoll  *agentconn.LongPoll

@@ -5,12 +5,14 @@ import (
 	"fmt"
 
 	"signalbox/appliance/agent/argument"
+	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/redact"
 	"signalbox/appliance/kit/secret"
 	"signalbox/appliance/kit/sliced"
 )
 
-// resealSlicesAtStart bounds how long a start waits for stored arguments to be sealed. A worker does the rest.
-const resealSlicesAtStart = 50
+// rewriteSlicesAtStart bounds how long a start waits for stored secrets to be sealed or masked. Workers do the rest.
+const rewriteSlicesAtStart = 50
 
 // buildArguments makes the sealer of secret arguments, and applies it to what an earlier release or master secret has left.
 func (p *agents) buildArguments(ctx context.Context) error {
@@ -19,19 +21,27 @@ func (p *agents) buildArguments(ctx context.Context) error {
 		return fmt.Errorf("key of task arguments: %w", err)
 	}
 	p.arguments = argument.NewSealer(box, p.redactor)
-	settings := fmt.Sprintf("%q %q", p.master.AuditKeys().Fingerprints(), p.cfg.Agent.RedactionExtraKeyPatterns)
-	p.resealer = &argument.Resealer{DB: p.db, Sealer: p.arguments, Settings: settings}
-	for range resealSlicesAtStart {
-		_, more, err := p.resealer.Slice(ctx)
+	p.resealer = &sliced.Rewrite{DB: p.db, Name: "sealed_arguments", Passes: p.arguments.Passes(),
+		Settings: fmt.Sprintf("%s %q %q", redact.Revision, p.master.AuditKeys().Fingerprints(), p.cfg.Agent.RedactionExtraKeyPatterns)}
+	// New patterns do not start this again: masking cannot be undone, and a mistyped pattern would destroy the history.
+	p.historyMasker = &sliced.Rewrite{DB: p.db, Name: "masked_history", Passes: task.MaskHistory(p.redactor, p.arguments),
+		Settings: redact.Revision}
+	p.beginRewrite(ctx, p.resealer)
+	p.beginRewrite(ctx, p.historyMasker)
+	return nil
+}
+
+func (p *agents) beginRewrite(ctx context.Context, r *sliced.Rewrite) {
+	for range rewriteSlicesAtStart {
+		_, more, err := r.Slice(ctx)
 		if err != nil {
-			p.log.Warn().Err(err).Msg("secrets in stored task arguments not encrypted; it will be tried again")
-			break
+			p.log.Warn().Err(err).Msg("secrets in stored tasks not encrypted or masked; it will be tried again")
+			return
 		}
 		if !more {
-			break
+			return
 		}
 	}
-	return nil
 }
 
 func (p *agents) resealArguments(ctx context.Context) (int, error) {

@@ -53,12 +53,15 @@ func (p *agents) workers(own *offsite.Ownership) []worker {
 		{"event retention", retentionEvery, p.pruning.Guard(p.pruneRecords)},
 		{"event packing", time.Minute, func(ctx context.Context) (int, error) {
 			// In turns, or packing could store a copy of an event that it has read before the masking.
-			masked, err := sliced.Paced(ctx, p.clock, p.upkeep.records.MaskEarlierTasks)
-			if err != nil {
-				return masked, err
+			total := 0
+			for _, slice := range []sliced.Slice[int]{p.historyMasker.Slice, p.upkeep.records.MaskEarlierTasks, p.upkeep.records.PackEvents} {
+				n, err := sliced.Paced(ctx, p.clock, slice)
+				total += n
+				if err != nil {
+					return total, err
+				}
 			}
-			packed, err := sliced.Paced(ctx, p.clock, p.upkeep.records.PackEvents)
-			return masked + packed, err
+			return total, nil
 		}},
 		{"argument encryption", time.Minute, p.resealArguments},
 		{"command retention", retentionEvery, p.pruning.Guard(func(ctx context.Context) (int, error) {

@@ -1,23 +1,19 @@
 package argument
 
-import (
-	"encoding/json"
-
-	"signalbox/store"
-)
+import "signalbox/store"
 
 // table says how to read the arguments of one table as a command's payload.
 type table struct {
 	name, key         string
 	payload, reported string // expressions
 
-	// onlyKeys is for tasks. They are too many to read or wipe, and are masked once, as they arrive, so only a new master secret changes them.
+	// onlyKeys is for tasks. They are too many to read or wipe at each change of the settings. task.MaskHistory masks them.
 	onlyKeys bool
 }
 
 const sqlColumnsAsPayload = `'{"args":' || args || ',"kwargs":' || kwargs || '}'`
 
-// tables are in the order in which arguments pass through them, so that none slips past the Resealer.
+// tables are in the order in which arguments pass through them, so that none slips past the passes.
 var tables = []table{
 	{name: "schedules", key: "schedule_no", payload: sqlColumnsAsPayload, reported: `reported_by IS NOT NULL`},
 	{name: "pending_fires", key: "pending_fire_no", payload: `payload`, reported: `0`},
@@ -49,23 +45,5 @@ func (t table) update(tx *store.Tx, r storedRow) error {
 		return err
 	}
 	_, err := tx.Exec(`UPDATE `+t.name+` SET payload = ?, sealed = ? WHERE `+t.key+` = ?`, string(r.payload), r.sealed, r.no)
-	return err
-}
-
-// selectProgress returns the zero progress if there is none that can be used.
-func selectProgress(tx store.Reader) (p progress, err error) {
-	var text []byte
-	err = tx.QueryRow(`SELECT value FROM meta WHERE key = 'sealed_arguments'`).Scan(&text)
-	if err != nil || json.Unmarshal(text, &p) != nil {
-		return progress{}, store.NoRowIsZero(err)
-	}
-	return p, nil
-}
-
-func putProgress(tx *store.Tx, p progress) error {
-	text, err := json.Marshal(p)
-	if err == nil {
-		_, err = tx.Exec(`REPLACE INTO meta (key, value) VALUES ('sealed_arguments', ?)`, text)
-	}
 	return err
 }

@@ -180,13 +180,13 @@ func TestRuleLeavesATaskWhoseExpiryWasLostInAGap(t *testing.T) {
 
 func TestARetryShowsNoMoreOfItsArgumentsThanTheOriginal(t *testing.T) {
 	t.Parallel()
-	exact := object{"args": []string{"Tr0ub4dor"}, "kwargs": object{"pin": "Tr0ub4dor"}}
-	text := object{"args": "('Tr0ub4dor',)", "kwargs": "{'pin': 'Tr0ub4dor'}"}
+	exact := object{"args": []string{"Tr0ub4dor"}, "kwargs": object{"code": "Tr0ub4dor"}}
+	text := object{"args": "('Tr0ub4dor',)", "kwargs": "{'code': 'Tr0ub4dor'}"}
 	for name, c := range map[string]struct{ original, retry object }{
-		"argsrepr, by the agent": {object{"args": "('***',)", "kwargs": "{'pin': '***'}"}, exact},
-		"argsrepr, by events":    {object{"args": "('***',)", "kwargs": "{'pin': '***'}"}, text},
+		"argsrepr, by the agent": {object{"args": "('***',)", "kwargs": "{'code': '***'}"}, exact},
+		"argsrepr, by events":    {object{"args": "('***',)", "kwargs": "{'code': '***'}"}, text},
 		"keep_kwargs":            {object{"args": "[REDACTED]", "kwargs": object{}}, text},
-		"redact_kwargs":          {object{"args": []int{}, "kwargs": object{"pin": "[REDACTED]"}}, text},
+		"redact_kwargs":          {object{"args": []int{}, "kwargs": object{"code": "[REDACTED]"}}, text},
 	} {
 		for _, resultFirst := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, ", result first: ", resultFirst), func(t *testing.T) {

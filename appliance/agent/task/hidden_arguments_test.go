@@ -67,7 +67,7 @@ func TestArgumentsThatTheSenderHidAreNotKept(t *testing.T) {
 func TestCelerysOwnRetryShowsNoMoreThanTheFirstAttempt(t *testing.T) {
 	t.Parallel()
 	const secret = "Tr0ub4dor"
-	const exact = `"args":["bob","Tr0ub4dor"],"kwargs":{"pin":"Tr0ub4dor"}`
+	const exact = `"args":["bob","Tr0ub4dor"],"kwargs":{"code":"Tr0ub4dor"}`
 	for name, c := range map[string]struct{ order, byAgent string }{
 		"events only":            {"sent received | resent retried | again", ""},
 		"events only, one batch": {"sent received resent retried again", ""},
@@ -85,7 +85,7 @@ func TestCelerysOwnRetryShowsNoMoreThanTheFirstAttempt(t *testing.T) {
 				if batch == "agent" {
 					f.send(&reporter{name: "w"}, []string{event("task.received", "t", f.clock.Now().Sub(ingestStart), `{"task_name":"job",`+c.byAgent+`}`)})
 				} else {
-					l.hearAttempts(batch, "('bob', <hidden>)", "{'pin': '***'}")
+					l.hearAttempts(batch, "('bob', <hidden>)", "{'code': '***'}")
 				}
 			}
 			stored := f.text(`SELECT args || kwargs FROM tasks`) + f.text(`SELECT group_concat(payload) FROM events`)
@@ -142,9 +142,9 @@ func (l *listening) reportAttempts(f *fleet, steps []string, pause time.Duration
 		kind, isAgents := strings.CutPrefix(step, "agent:")
 		switch {
 		case !isAgents:
-			heard = append(heard, l.attemptEvent(step, id, "('bob', <hidden>)", "{'pin': '***'}"))
+			heard = append(heard, l.attemptEvent(step, id, "('bob', <hidden>)", "{'code': '***'}"))
 		case kind == "received":
-			const data = `{"task_name":"job","args":["bob","Tr0ub4dor"],"kwargs":{"pin":"Tr0ub4dor"}}`
+			const data = `{"task_name":"job","args":["bob","Tr0ub4dor"],"kwargs":{"code":"Tr0ub4dor"}}`
 			reported = append(reported, event("task.received", id, f.clock.Now().Sub(ingestStart), data))
 		default:
 			reported = append(reported, event("task."+kind, id, f.clock.Now().Sub(ingestStart), `{"worker":"w"}`))
@@ -188,7 +188,7 @@ func (l *listening) attemptEvent(step, taskID, argsrepr, kwargsrepr string) task
 	e.Args, e.Kwargs = argsrepr, kwargsrepr
 	if kind, isRetry := map[string]string{"resent": "sent", "again": "received"}[step]; isRetry {
 		e = taskEvent(kind, taskID, "w")
-		e.Args, e.Kwargs, e.Retries = "('bob', 'Tr0ub4dor')", "{'pin': 'Tr0ub4dor'}", 1
+		e.Args, e.Kwargs, e.Retries = "('bob', 'Tr0ub4dor')", "{'code': 'Tr0ub4dor'}", 1
 	}
 	l.serial++
 	e.Clock, e.At = l.serial, l.g.clock.Now()

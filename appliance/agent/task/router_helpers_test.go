@@ -117,7 +117,7 @@ func newIngestRig(t testing.TB, opts ...storetest.Option) *ingestRig {
 	g.backlog = task.NewBacklog(g.clock, func() bool { return g.holding })
 	var err error
 	g.router, err = task.NewRouter(g.db, g.cmds, g.hub,
-		task.RouterOptions{Clock: g.clock, Observer: g.seen, Backlog: g.backlog, ExtraPatterns: []string{"^iban$"}})
+		task.RouterOptions{Clock: g.clock, Observer: g.seen, Backlog: g.backlog, ExtraPatterns: []string{"^kdnr$"}})
 	if err != nil {
 		t.Fatal(err)
 	}

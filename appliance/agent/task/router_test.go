@@ -31,7 +31,7 @@ func TestDispatchStoresAndProjects(t *testing.T) {
 	watch := g.hub.Watch(agent.ProjectEvents(1))
 	defer watch.Stop()
 	f := batch(t,
-		event("task.received", "t-1", 0, `{"task_name":"mail.send","queue":"q1","worker":"celery@a","args":[1.50],"kwargs":{"iban":"DE1","password":"x","n":2}}`),
+		event("task.received", "t-1", 0, `{"task_name":"mail.send","queue":"q1","worker":"celery@a","args":[1.50],"kwargs":{"kdnr":"DE1","password":"x","n":2}}`),
 		event("task.started", "t-1", 1500*time.Millisecond, `{"worker":"celery@a"}`),
 		`{"kind":"task.sent","engine":""}`, `7`,
 		event("task.succeeded", "t-1", 3*time.Second, `{"result":{"ok":1},"runtime_ms":1500,"priority":"high"}`),
@@ -43,13 +43,13 @@ func TestDispatchStoresAndProjects(t *testing.T) {
 	default:
 		t.Error("no hint after new events")
 	}
-	g.want("task", g.text(taskRow), `mail.send success high q1 celery@a [1.50] {"iban":"[REDACTED]","password":"[REDACTED]","n":2} {"ok":1} - 1500 0`)
+	g.want("task", g.text(taskRow), `mail.send success high q1 celery@a [1.50] {"kdnr":"[REDACTED]","password":"[REDACTED]","n":2} {"ok":1} - 1500 0`)
 	g.want("times", g.text(`SELECT (received_at - ?1) || ' ' || (started_at - ?1) || ' ' || (finished_at - ?1) FROM tasks`,
 		ingestStart.UnixMicro()), "0 1500000 3000000")
 	g.want("events", g.text(`SELECT kind || ' ' || coalesce(task_no, '-') || ' ' || (occurred_at - ?) FROM events ORDER BY event_no`,
 		ingestStart.UnixMicro()), "task.received 1 0 | task.started 1 1000000 | task.succeeded 1 3000000 | worker.offline - 4000000")
 	g.want("payload", g.text(`SELECT payload FROM events WHERE kind = 'task.received'`),
-		`{"task_name":"mail.send","queue":"q1","worker":"celery@a","args":[1.50],"kwargs":{"iban":"[REDACTED]","password":"[REDACTED]","n":2}}`)
+		`{"task_name":"mail.send","queue":"q1","worker":"celery@a","args":[1.50],"kwargs":{"kdnr":"[REDACTED]","password":"[REDACTED]","n":2}}`)
 	g.want("workers", g.text(`SELECT name || ' ' || state || ' ' || (last_heartbeat - ?) FROM workers ORDER BY name`,
 		ingestStart.UnixMicro()), "celery@a online 1500000 | celery@b offline 4000000")
 	g.want("queues", g.text(`SELECT engine || ' ' || name FROM queues`), "celery q1")

@@ -13,6 +13,7 @@ func TestACardIsMaskedOnlyIfItIsACardNumber(t *testing.T) {
 		`"4111111111111111"`:    true,
 		`"5555 5555 5555 4444"`: true,
 		`378282246310005`:       true,
+		`"7002123456789018"`:    true, // of an unknown issuer
 		`"4111111111111112"`:    false,
 		`18`:                    false,
 		`"visa"`:                false,
@@ -30,9 +31,6 @@ func TestACardIsMaskedOnlyIfItIsACardNumber(t *testing.T) {
 			if strings.Contains(got, printed) == isSecret {
 				t.Errorf("%s became %s", printed, got)
 			}
-		}
-		if text := "order=" + printed; r.Text(text) != text {
-			t.Errorf("%s was masked", text)
 		}
 	}
 }

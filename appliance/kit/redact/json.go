@@ -64,10 +64,11 @@ func (r *Redactor) AppendEvent(dst []byte, data rawjson.Value) (out []byte, chan
 	})
 }
 
-// HasSecretKey reports whether a member somewhere inside v is masked because of its key.
+// HasSecretKey reports whether a member somewhere inside v is masked because of its key. An IBAN does not count: it is no
+// credential, and a payment cannot be retried without it.
 func (r *Redactor) HasSecretKey(v rawjson.Value) (found bool) {
 	rawjson.AppendEdited(nil, v, func(key []byte, inner rawjson.Value) (string, bool) {
-		found = found || r.hides(key, inner)
+		found = found || r.hides(key, inner) && !r.verdict(key).iban
 		return "", false
 	})
 	return found
@@ -125,6 +126,9 @@ func (r *Redactor) byKeyAndValue() editor {
 		}
 		if v.Kind() == rawjson.Object && r.hasSecretInAKey(v) {
 			return r.maskKeys(v), true
+		}
+		if v.Kind() == rawjson.Int && cardEnd(string(v.Raw()), 0) != 0 {
+			return maskLiteral, true
 		}
 		return r.maskString(v)
 	}

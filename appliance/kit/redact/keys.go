@@ -12,6 +12,9 @@ import (
 	"sync/atomic"
 )
 
+// Revision must be raised when the rules mask more. What is stored is then masked again.
+const Revision = "2"
+
 // Mask stands in place of a secret. Agents use the same text.
 const Mask = MaskPrefix + "]"
 
@@ -24,10 +27,10 @@ var secretParts = []string{"password", "passwd", "passphrase", "secret", "token"
 	"creditcard", "cardnumber", "socialsecurity", "bearer"}
 
 // secretWords must be a whole word of the key: they are too short to be looked for inside other words.
-var secretWords = []string{"pass", "pwd", "auth", "jwt", "dsn", "ssn", "cvv", "cvc", "hmac"}
+var secretWords = []string{"pass", "pwd", "auth", "jwt", "dsn", "ssn", "cvv", "cvc", "hmac", "pin", "pincode", "otp", "totp"}
 
 // labelEndings are further names of secrets inside texts.
-var labelEndings = []string{"secretkey", "accountkey", "authkey", "credentials"}
+var labelEndings = []string{"secretkey", "accountkey", "authkey", "credentials", "pincode", "otpcode"}
 
 // The exceptions are listed word by word, so that a key nobody thought of stays masked.
 var (
@@ -60,6 +63,7 @@ type keyVerdict struct {
 	fact   bool // readable as a fact about a secret, which a collection of texts is not
 	label  bool // ends in the name of a secret, so it announces one even in a sentence: db_password, but not auth_service
 	card   bool // see cardWords
+	iban   bool // secret only because it ends in that word. A mistyped IBAN is not found by its form
 }
 
 // maxCachedKey is the longest key, in bytes, whose verdict is remembered.
@@ -102,8 +106,9 @@ func (r *Redactor) judge(key string) *keyVerdict {
 	words := splitKey(key)
 	named := namesSecret(words)
 	extra := slices.ContainsFunc(r.extra, func(re *regexp.Regexp) bool { return re.MatchString(key) })
-	return &keyVerdict{key: key, fact: named || slices.Contains(words, "tokens"), secret: extra || named && !describes(words),
-		label: extra || endsInSecret(words), card: mayNameCard(words)}
+	iban := !named && !extra && len(words) > 0 && words[len(words)-1] == "iban"
+	return &keyVerdict{key: key, fact: named || slices.Contains(words, "tokens"), secret: extra || iban || named && !describes(words),
+		label: extra || iban || endsInSecret(words), card: mayNameCard(words), iban: iban}
 }
 
 func endsInSecret(words []string) bool {

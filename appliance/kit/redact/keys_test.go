@@ -17,12 +17,12 @@ func newTestRedactor(t testing.TB, extra ...string) *Redactor {
 }
 
 func TestRedactKeys(t *testing.T) {
-	r := newTestRedactor(t, "internal_.*", "^iban$")
+	r := newTestRedactor(t, "internal_.*", "^kdnr$")
 	for key, want := range map[string]bool{
 		"password": true, "PASSWORD": true, "db_password": true, "dbPassword": true, "passwd": true, "pass": true,
 		"api_key": true, "api-key": true, "apiKey": true, "X-API-Key": true, "secret": true, "client_secret": true,
 		"token": true, "accessToken": true, "authorization": true, "auth": true, "x-auth": true, "Cookie": true,
-		"credentials": true, "private key": true, "ssn": true, "internal_note": true, "IBAN": true,
+		"credentials": true, "private key": true, "ssn": true, "internal_note": true, "KDNR": true,
 		"author": false, "authority": false, "className": false, "passenger": false, "bypass": false, "task_name": false,
 		"queue": false, "worker": false, "args": false, "kwargs": false, "result": false, "exception": false,
 		"traceback": false, "runtime_ms": false, "retry_count": false, "priority": false, "parent_task_id": false,
@@ -31,7 +31,7 @@ func TestRedactKeys(t *testing.T) {
 		"PGPASSWORD": true, "secretkey": true, "secretary_password": true, "count_token": true, "tokens": true, "token_account": true,
 		"tokens_by_type": true, "api_key_at": true, "password_reset_url": true, "password_hash": true, "auth_header": true,
 		"social_security_number": true, "internal_token_count": true, "tokenization_key": true, "tokenizerKey": true,
-		"key": false, "compassion": false, "ibans": false, "": false,
+		"key": false, "compassion": false, "kdnrs": false, "": false,
 	} {
 		for range 2 { // the second time from the cache
 			if got := r.verdict([]byte(key)).secret; got != want {

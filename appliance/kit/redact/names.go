@@ -219,12 +219,18 @@ func (s *scanner) labelled(word span, colon int) span {
 	text := s.of(value)
 	const shortestToken = 8
 	switch {
+	case isCodeName(name) && skip(text, 0, digits) == len(strings.TrimRight(text, ".")): // short, unlike other tokens
 	case isRemark(text), strings.HasSuffix(text, ":"),
 		!isPassword && len(text) < shortestToken && (isWord(text) || !strings.ContainsAny(text, lowercase)),
 		isWord(text) && isAny(s.line, value.to, blanks) && !isAny(s.line, wordEnd(s.line, value.to+1), ":"):
 		return span{}
 	}
 	return unquoted(s.line, at)
+}
+
+func isCodeName(name string) bool {
+	name = strings.ToLower(name)
+	return strings.HasSuffix(name, "pin") || strings.HasSuffix(name, "otp") || strings.HasSuffix(name, "code")
 }
 
 // headerEnd is the end of the line, or of the string in which a header is printed.

@@ -7,7 +7,7 @@ import (
 
 func TestRepr(t *testing.T) {
 	t.Parallel()
-	r, err := New([]string{"^iban$"})
+	r, err := New([]string{"^kdnr$"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -15,7 +15,7 @@ func TestRepr(t *testing.T) {
 		`(1, 'plain', None)`:                                           `(1, 'plain', None)`,
 		`{'user': 'bob', 'password': 'it\'s, s3cret}'}`:                `{'user': 'bob', 'password': 'X'}`,
 		`{'credentials': {'a': ['b', 'c']}, 'order': 7}`:               `{'credentials': 'X', 'order': 7}`,
-		`({'api_key': 12345, 'iban': 'DE02'},)`:                        `({'api_key': 'X', 'iban': 'X'},)`,
+		`({'api_key': 12345, 'kdnr': 'DE02'},)`:                        `({'api_key': 'X', 'kdnr': 'X'},)`,
 		`{'token_count': 3, 'token_usage': ['a']}`:                     `{'token_count': 3, 'token_usage': 'X'}`,
 		`{'dir': 'C:\', 'secret': 'abc'}`:                              `{'dir': 'C:\', 'secret': 'X'}`,
 		`{'n': 1, 'private_key': 'cut off here...`:                     `{'n': 1, 'private_key': 'X'`,

@@ -24,6 +24,9 @@ var notUsers = []string{"mailto", "sip", "email", "to", "from", "cc", "worker", 
 
 // byShape returns the secret that begins at a word or directly after it.
 func (s *scanner) byShape(word span) span {
+	if to := accountNumberEnd(s.line, word.from); to != 0 {
+		return span{word.from, to}
+	}
 	name, rest := s.of(word), s.line[word.to:]
 	switch {
 	case strings.HasPrefix(rest, "://"):

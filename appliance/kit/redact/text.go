@@ -94,7 +94,9 @@ func (s *scanner) scanLine() {
 			found = s.linkToken(word)
 		}
 		if found.to == 0 {
-			found = s.byName(word)
+			if found = s.byName(word); found.to != 0 { // an unquoted value would end at the first space between its groups
+				found.to = max(found.to, accountNumberEnd(s.line, found.from))
+			}
 		}
 		for i = word.to; i < found.from; {
 			i = s.skipPunctuation(i)

@@ -41,7 +41,7 @@ var examples = []string{
 	`{"credentials": «{"a": ["}"]}», "password hash": "«x»", "ok": true}`,
 	`ValueError('{\'password\': \'«a\\\'b»\', \'n\': 1}') "{\"token\":\"«x»\"}"`,
 	`{'password': '«cut here»[... 12 more bytes truncated]`,
-	`Config(user='bob', password='«x»', auth=«('a', 'b')», iban=«DE02», n=1)`,
+	`Config(user='bob', password='«x»', auth=«('a', 'b')», kdnr=«DE02», n=1)`,
 	`OrderedDict([('password', '«x»'), ('n', '1')]) env['TOKEN'] = '«x»'`,
 	`[['password', '«x»'], ['n', '1'], ['X-Api-Key', '«y»']] [["token","«z»"]]`,
 	`[{'name': 'DB_PASSWORD', 'value': '«a b»'}, {"Key": "token", "Value": "«x»"}] EnvVar(name='API_KEY', value='«x»')`,
@@ -93,7 +93,7 @@ var examples = []string{
 var unmarked = strings.NewReplacer("«", "", "»", "")
 
 func TestText(t *testing.T) {
-	r := newTestRedactor(t, "^iban$")
+	r := newTestRedactor(t, "^kdnr$")
 	for _, example := range examples {
 		want := regexp.MustCompile(`«.*?»`).ReplaceAllString(example, Mask)
 		for _, in := range []string{unmarked.Replace(example), want} { // stored text is masked again when it leaves

@@ -21,8 +21,10 @@ import (
 const (
 	// MaxEvents bounds the events of a block.
 	MaxEvents = 1024
-	// MaxPayloads bounds their payloads together, in bytes.
+	// MaxPayloads bounds the payloads of a new block together, in bytes.
 	MaxPayloads = 256 << 10
+	// maxMaskedPayloads bounds what is read. A block grows when short secrets in it are masked later.
+	maxMaskedPayloads = 8 * MaxPayloads
 	// maxHeads has room for the longest engine and task id in every event.
 	maxHeads = MaxEvents * 2048
 )
@@ -99,7 +101,7 @@ func DecodeHeads(heads []byte) ([]Event, error) {
 	for i := range events {
 		no, second, index = no+r.number(), second+r.number(), index+r.number()
 		events[i] = Event{Task: tasks[r.within(index, 0, len(tasks)-1)], No: no, Second: second, AgentNo: r.number(),
-			Kind: kinds[r.within(r.number(), 0, len(kinds)-1)], size: r.within(r.number(), 0, MaxPayloads)}
+			Kind: kinds[r.within(r.number(), 0, len(kinds)-1)], size: r.within(r.number(), 0, maxMaskedPayloads)}
 	}
 	if r.bad || len(r.rest) > 0 {
 		return nil, fmt.Errorf("%w: malformed list of events", ErrDamaged)
@@ -113,7 +115,7 @@ func Decode(heads, payloads []byte) ([]Event, error) {
 	if err != nil {
 		return nil, err
 	}
-	plain, err := expand(payloads, MaxPayloads)
+	plain, err := expand(payloads, maxMaskedPayloads)
 	if err != nil {
 		return nil, err
 	}

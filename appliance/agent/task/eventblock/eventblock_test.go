@@ -42,7 +42,7 @@ func TestDamageNeverGivesOtherEvents(t *testing.T) {
 			t.Errorf("cut to %d bytes: %v", n, err)
 		}
 	}
-	for _, n := range []int{len(samplePayloads) - 1, len(samplePayloads) + 1, MaxPayloads + 1} {
+	for _, n := range []int{len(samplePayloads) - 1, len(samplePayloads) + 1, maxMaskedPayloads + 1} {
 		if _, err := Decode(heads, compress(make([]byte, n))); !errors.Is(err, ErrDamaged) {
 			t.Errorf("payloads of %d bytes: %v", n, err)
 		}
