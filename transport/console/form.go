@@ -120,6 +120,9 @@ func dialog(path string, build func(*visit) (*form, error)) route {
 		post: once(func(v *visit) (*page, error) {
 			if v.PostForm.Has(shownField) {
 				defer v.lockEdits()()
+				if err := v.findProject(); err != nil { // it may have been edited during the wait
+					return nil, err
+				}
 			}
 			f, err := v.prepare(build)
 			if err != nil {
