@@ -57,7 +57,7 @@ func bridgesPage(v *visit) (*page, error) {
 	if err := v.get("/bridges", &data.Bridges); err != nil {
 		return nil, err
 	}
-	if err := v.get("/bridge-links", &links); err != nil {
+	if err := v.getIfAllowed("/bridge-links", &links); err != nil {
 		return nil, err
 	}
 	for _, l := range links {
