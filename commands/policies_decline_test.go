@@ -13,11 +13,11 @@ func TestADeclinedUpdateChangesNothing(t *testing.T) {
 	r.NewMachine("attic").Start()
 	r.policies(createPolicy, "", false)
 	r.Eventually("the copy", func() bool { return strings.Contains(r.policies("show p --rescan", "", false), "1 done") })
-	const row = "SELECT rule || revision || enabled || coalesce(interrupted_at, '') || (SELECT count(*) FROM archive_routes) FROM archive_policies"
+	const row = "SELECT rule || revision || enabled || (SELECT count(*) FROM archive_routes) FROM archive_policies"
 	before := r.Text(row)
 	for flags, shown := range map[string]string{
 		"--ignore *.tmp --enable": "*.tmp",
-		"--path nowhere":          "enable it anyway?",
+		"--path nowhere":          "Save the change anyway?",
 		"--evict --enable":        "evict at box",
 		"--on attic --enable":     "assumes a route from box to attic",
 		"--from attic --enable":   "attic",

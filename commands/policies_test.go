@@ -48,9 +48,9 @@ func TestPolicyUpdateAsksInATerminal(t *testing.T) {
 	r := newPolicyRig(t)
 	r.policies(createPolicy, "", false)
 	for _, c := range []struct{ flags, typed, said, state string }{
-		{"--refresh", "y\n", "enable it? [y/N]", "enabled AND interrupted_at IS NULL"},
-		{"--path nowhere", "y\n", "enable it anyway? [y/N]", "enabled AND interrupted_at IS NULL"},
-		{"--all --evict --yes", "y\n", "nothing happens until", "NOT enabled"},
+		{"--refresh", "y\n", "Save the change? [y/N]", "enabled AND revision = 2"},
+		{"--path nowhere", "y\n", "Save the change anyway? [y/N]", "enabled AND revision = 3"},
+		{"--all --evict --yes", "", "evict the source", "enabled AND revision = 4"},
 	} {
 		said := r.policies("update p "+c.flags, c.typed, true)
 		if !strings.Contains(said, c.said) || r.Count("SELECT count(*) FROM archive_policies WHERE "+c.state) != 1 {

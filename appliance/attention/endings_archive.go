@@ -109,7 +109,7 @@ func ofPolicy(end func(archiveEnd, context.Context, *policy.Policy) (notify.Endi
 		switch p := e.facts.policy(e.ID); {
 		case p.No == 0:
 			return removed("a policy was removed, and makes no more copies", noAllClear), nil
-		case !p.InterruptedAt.IsZero(): // it is being changed
+		case !p.InterruptedAt.IsZero(): // nobody has decided yet
 			return notKnownYet, nil
 		case !p.Enabled:
 			return removed("policy "+p.Name+" was disabled, and makes no more copies", noAllClear), nil

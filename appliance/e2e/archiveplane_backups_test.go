@@ -235,7 +235,10 @@ func TestTheStateOfABackupRestsOnEvidence(t *testing.T) {
 	var p shape.ArchivePolicy
 	r.Do("GET", policy, nil, 200, &p)
 	p.Rule.KeepVersionsSeconds = 86400
-	r.Do("PUT", policy, map[string]any{"rule": p.Rule}, 200, &p)
+	r.Do("PUT", policy, map[string]any{"rule": p.Rule}, 409, nil)
+	r.Do("PUT", policy, map[string]any{"rule": p.Rule, "confirm": true}, 200, &p)
+	r.are(verified)
+	r.Do("POST", policy+"/disable", "{}", 200, nil)
 	r.are("at_risk: the backup is turned off")
 
 	r.to.Stop()

@@ -303,6 +303,11 @@ func TestStoppedPolicyEvictsNothing(t *testing.T) {
 			t.Errorf("the dry run does not say what enabling deletes: %s", plan)
 		}
 		r.Do("POST", stopPolicy+"/enable", map[string]any{"revision": 1}, 200, nil)
+		r.awaitWait(evict, "retention")
+		if n := r.Count(`SELECT count(*) FROM archive_alerts WHERE cleared_at IS NULL`); n != 0 {
+			t.Errorf("%d alerts are open after the policy was enabled", n)
+		}
+		r.endRetention()
 		r.hurry(evict, "completed")
 	})
 	t.Run("changed during the retention", func(t *testing.T) {

@@ -27,7 +27,7 @@ func (r *safeRig) keepTwo(change func(*shape.PolicyRule)) (plan shape.PolicyPlan
 	if r.Count(`SELECT count(*) FROM archive_policies`) == 0 {
 		r.Do("POST", "/archive/policies", shape.NewArchivePolicy{Name: "keep", Rule: rule}, 201, nil)
 	} else {
-		r.Do("PUT", keepPolicy, shape.ArchivePolicyChange{Rule: rule}, 200, nil)
+		r.Do("PUT", keepPolicy, shape.ArchivePolicyChange{Rule: rule, Confirm: true}, 200, nil)
 	}
 	r.Do("POST", keepPolicy+"/dry-run", nil, 200, &plan)
 	return plan

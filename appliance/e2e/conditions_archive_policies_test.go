@@ -44,7 +44,9 @@ var policyCases = map[*condition.Condition]conditionCase{
 	},
 	condition.PolicyInterrupted: perPolicy(notify.Removed, func(a *archiveRig, name string) func() {
 		a.enablePolicy(name, a.nas, a.vault, selectsNothing)
-		a.changePolicy(name, func(*shape.PolicyRule) {})
+		a.restartWith(func() { // as an update under 0.5.0 left it
+			a.Write(`UPDATE archive_policies SET enabled = 0, interrupted_at = updated_at WHERE name = ?`, name)
+		})
 		return func() { a.Do("POST", "/archive/policies/"+name+"/disable", "{}", 200, nil) }
 	}),
 	condition.PolicyIgnoresIcon: perPolicy(notify.Recovered, func(a *archiveRig, name string) func() {

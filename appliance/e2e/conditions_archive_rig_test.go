@@ -215,5 +215,5 @@ func (r *archiveRig) changePolicy(name string, change func(*shape.PolicyRule)) {
 	var p shape.ArchivePolicy
 	r.Do("GET", "/archive/policies/"+name, nil, 200, &p)
 	change(&p.Rule)
-	r.Do("PUT", "/archive/policies/"+name, shape.ArchivePolicyChange{Rule: p.Rule}, 200, nil)
+	r.Do("PUT", "/archive/policies/"+name, shape.ArchivePolicyChange{Rule: p.Rule, Confirm: true}, 200, nil)
 }

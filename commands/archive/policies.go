@@ -31,7 +31,7 @@ func NewPoliciesCommand(opts *cli.Options) *cobra.Command {
 		Short: "Copy content and evict sources automatically",
 		Long: `Copy content and evict sources automatically.
 
-A new or changed policy is disabled, and its dry run shows what it would do and why. Once enabled, it queues jobs automatically.
+A new policy is disabled, and its dry run shows what it would do and why. Once enabled, it queues jobs automatically.
 Its items are a batch with the policy's id, so batches pause, order and items work on them.
 For a backup made with folders add, NAME can also be its directory, such as ~/Documents.`,
 		Example: `  signalbox policies create finished --from seedbox --path media/finished --copies 2 --on attic --evict-after 30d --evict-ratio 2
@@ -160,69 +160,21 @@ func policyState(p *shape.ArchivePolicy) string {
 }
 
 func newPoliciesWriteCommand(opts *cli.Options, create bool) *cobra.Command {
-	var (
-		flags            policyFlags
-		noRoutes, enable bool
-		confirm          cli.Confirmation
-	)
-	verb, short, example := "update", "Change a policy and show its dry run; it must be enabled again", " --copies 3"
+	w := &policyWrite{Options: opts}
+	cmd := policyCommand(opts, "update", "Change a policy; one that is enabled stays so", " --copies 3", w.update)
 	if create {
-		verb, short, example = "create", "Create a policy and the routes that it needs, and show its dry run", " --from seedbox --path media/finished --copies 2 --on attic"
+		cmd = policyCommand(opts, "create", "Create a policy and the routes that it needs, and show its dry run",
+			" --from seedbox --path media/finished --copies 2 --on attic", w.create)
 	}
-	cmd := policyCommand(opts, verb, short, example, func(ctx context.Context, c *cli.Client, name string) error {
-		unconfirmed := enable && !confirm.Yes && !opts.Stdio.InIsTerminal
-		if unconfirmed && create {
-			return cli.Usagef("--enable: without a terminal, confirm with --yes")
-		}
-		var p shape.ArchivePolicy
-		if !create {
-			if err := c.Get(ctx, policyPath(name), nil, &p); err != nil {
-				return err
-			}
-		}
-		was := p
-		if err := flags.apply(ctx, c, &p.Rule); err != nil {
-			return err
-		}
-		if unconfirmed && mayRemoveMore(&was, p.Rule) {
-			return cli.Usagef("--enable: the changed policy could evict or expire more, so nothing was changed; confirm its dry run in a terminal, or with --yes")
-		}
-		confirm.Yes = confirm.Yes || unconfirmed
-		opts.Warn(droppedPaths(was.Rule, p.Rule))
-		var agreed *shape.PolicyPlan
-		if asks := opts.Stdio.InIsTerminal && !confirm.Yes && (enable || was.Enabled && !opts.JSON); asks && !create {
-			var err error
-			if agreed, err = confirmChange(ctx, opts, c, &p, &confirm); err != nil {
-				return err
-			}
-		}
-		method, path, body := http.MethodPut, policyPath(p.ID), any(shape.ArchivePolicyChange{Rule: p.Rule})
-		if create {
-			method, path, body = http.MethodPost, policiesPath, shape.NewArchivePolicy{Name: name, Rule: p.Rule}
-		}
-		if err := c.Do(ctx, method, path, nil, body, &p); err != nil {
-			return err
-		}
-		if !noRoutes {
-			if err := routePolicy(ctx, opts, c, p.ID); err != nil {
-				sayDisabled(opts, &p)
-				return err
-			}
-		}
-		if agreed != nil {
-			return enableAsAgreed(ctx, opts, c, &p, agreed, &confirm)
-		}
-		return reviewSavedPolicy(ctx, opts, c, &p, enable, &confirm)
-	})
-	flags.add(cmd, opts)
-	cmd.Flags().BoolVar(&noRoutes, "no-routes", false, "do not create the routes that the policy lacks")
-	cmd.Flags().BoolVar(&enable, "enable", false, "after the dry run, ask whether to enable the policy")
-	confirm.Add(cmd)
+	w.flags.add(cmd, opts)
+	cmd.Flags().BoolVar(&w.noRoutes, "no-routes", false, "do not create the routes that the policy lacks")
+	cmd.Flags().BoolVar(&w.enable, "enable", false, "after the dry run, ask whether to enable the policy")
+	w.confirm.Add(cmd)
 	if create {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
 		_ = cmd.MarkFlagRequired("from")
 		cmd.Flag("from").Usage += " (required)"
-		opts.AddIfMissing(cmd, func(args []string) cli.Target { return policyTarget(opts, args[0], enable) })
+		opts.AddIfMissing(cmd, func(args []string) cli.Target { return policyTarget(opts, args[0], w.enable) })
 	}
 	return cmd
 }

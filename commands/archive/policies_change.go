@@ -3,59 +3,119 @@ package archive
 import (
 	"context"
 	"fmt"
+	"net/http"
 
+	"signalbox/appliance/kit/fault"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
 
-// confirmChange shows the dry run of a rule that is not saved yet, and asks.
-func confirmChange(ctx context.Context, o *cli.Options, c *cli.Client, p *shape.ArchivePolicy, confirm *cli.Confirmation) (*shape.PolicyPlan, error) {
-	var plan shape.PolicyPlan
-	err := patiently(c).Post(ctx, policyPath(p.ID, "preview"), shape.ArchivePolicyChange{Rule: p.Rule}, &plan)
-	if err != nil {
-		return nil, err
-	}
-	if !o.JSON {
-		plan.Policy.Enabled = p.Enabled // as it still is
-		if err := showPolicyPlan(o, &plan); err != nil {
-			return nil, err
-		}
-	}
-	return &plan, confirm.Ask(o, enableQuestion(o, &plan, "Save the change and enable it"))
+// policyWrite is `policies create` or `policies update`.
+type policyWrite struct {
+	*cli.Options
+	flags            policyFlags
+	noRoutes, enable bool
+	confirm          cli.Confirmation
 }
 
-// enableAsAgreed asks again only if the saved rule evicts more than its preview showed, which can lack comparisons.
-func enableAsAgreed(ctx context.Context, o *cli.Options, c *cli.Client, p *shape.ArchivePolicy, agreed *shape.PolicyPlan, confirm *cli.Confirmation) error {
-	if p.Rule.GiveUp == nil {
-		return enableSaved(ctx, o, c, p)
+// unattended reports that nobody can be asked, and nobody has agreed in advance.
+func (w *policyWrite) unattended() bool { return !w.confirm.Yes && !w.Stdio.InIsTerminal }
+
+func (w *policyWrite) create(ctx context.Context, c *cli.Client, name string) error {
+	if w.enable && w.unattended() {
+		return cli.Usagef("--enable: without a terminal, confirm with --yes")
 	}
-	plan, err := policyPlan(ctx, o, c, p.ID, true, shape.PolicyPlanQuery{}, false)
-	if err != nil {
-		sayDisabled(o, p)
+	var p shape.ArchivePolicy
+	if err := w.flags.apply(ctx, c, &p.Rule); err != nil {
 		return err
 	}
-	if evictions(plan) <= evictions(agreed) {
-		return enableSaved(ctx, o, c, p)
+	if err := c.Post(ctx, policiesPath, shape.NewArchivePolicy{Name: name, Rule: p.Rule}, &p); err != nil {
+		return err
 	}
-	o.Out.Say("warning: the change is saved, but it would evict more than was shown, so the policy stays disabled unless you confirm again")
-	return reviewSavedPolicy(ctx, o, c, p, true, confirm)
+	return w.review(ctx, c, &p)
 }
 
-func enableSaved(ctx context.Context, o *cli.Options, c *cli.Client, p *shape.ArchivePolicy) error {
-	err := enablePolicy(ctx, o, c, p)
+// update asks before it saves, so that declining changes nothing.
+func (w *policyWrite) update(ctx context.Context, c *cli.Client, name string) error {
+	var p shape.ArchivePolicy
+	if err := c.Get(ctx, policyPath(name), nil, &p); err != nil {
+		return err
+	}
+	old := p.Rule
+	if err := w.flags.apply(ctx, c, &p.Rule); err != nil {
+		return err
+	}
+	unconfirmed := cli.Usagef("the changed policy could evict or expire more, so nothing was changed; confirm its dry run in a terminal, or with --yes")
+	if w.enable && !p.Enabled && w.unattended() && (p.Rule.GiveUp != nil || p.Rule.KeepVersionsSeconds != 0) {
+		return unconfirmed
+	}
+	w.Warn(droppedPaths(old, p.Rule))
+	change := shape.ArchivePolicyChange{Rule: p.Rule, Confirm: w.confirm.Yes}
+	if w.Stdio.InIsTerminal && !w.confirm.Yes && (w.enable || p.Enabled) {
+		if err := w.confirmChange(ctx, c, &p); err != nil {
+			return err
+		}
+		change.Confirm = true
+	}
+	if err := c.Do(ctx, http.MethodPut, policyPath(p.ID), nil, change, &p); fault.Is(err, fault.Conflict) && !change.Confirm {
+		return unconfirmed
+	} else if err != nil {
+		return err
+	}
+	if change.Confirm && !w.confirm.Yes { // its dry run was shown already
+		if err := w.route(ctx, c, &p); err != nil {
+			return err
+		}
+		return enablePolicy(ctx, w.Options, c, &p)
+	}
+	w.confirm.Yes = true
+	return w.review(ctx, c, &p)
+}
+
+// confirmChange shows the dry run of a rule that is not saved yet, and asks.
+func (w *policyWrite) confirmChange(ctx context.Context, c *cli.Client, p *shape.ArchivePolicy) error {
+	var plan shape.PolicyPlan
+	if err := patiently(c).Post(ctx, policyPath(p.ID, "preview"), shape.ArchivePolicyChange{Rule: p.Rule}, &plan); err != nil {
+		return err
+	}
+	if !w.JSON {
+		plan.Policy.Enabled = p.Enabled // as it still is
+		if err := showPolicyPlan(w.Options, &plan); err != nil {
+			return err
+		}
+	}
+	verb := "Save the change"
+	if !p.Enabled {
+		verb += " and enable it"
+	}
+	return w.confirm.Ask(w.Options, enableQuestion(w.Options, &plan, verb))
+}
+
+func (w *policyWrite) route(ctx context.Context, c *cli.Client, p *shape.ArchivePolicy) error {
+	if w.noRoutes {
+		return nil
+	}
+	err := routePolicy(ctx, w.Options, c, p.ID)
 	if err != nil {
-		sayDisabled(o, p)
+		sayIfDisabled(w.Options, p)
 	}
 	return err
 }
 
-func evictions(plan *shape.PolicyPlan) (n int) {
-	for _, w := range plan.Work {
-		if w.Operation == "evict" {
-			n += w.Items
-		}
+// review gives a policy that was just saved its routes, shows its dry run, and enables it if that is wanted.
+func (w *policyWrite) review(ctx context.Context, c *cli.Client, p *shape.ArchivePolicy) error {
+	if err := w.route(ctx, c, p); err != nil {
+		return err
 	}
-	return n
+	plan, err := policyPlan(ctx, w.Options, c, p.ID, true, shape.PolicyPlanQuery{}, !w.enable || !w.JSON)
+	if err != nil || !w.enable {
+		sayIfDisabled(w.Options, p)
+		return err
+	}
+	if confirmPlan(w.Options, plan, &w.confirm) != nil {
+		return cli.Exitf(cli.ExitFailed, "not confirmed: the policy is saved, and disabled")
+	}
+	return enablePolicy(ctx, w.Options, c, p)
 }
 
 // enableQuestion prints the plan's problems, to which the question refers.

@@ -28,8 +28,8 @@ func policyRoutes() []route {
 			about: "Get a policy by id or name."},
 		route{at: "PUT /archive/policies/{id}", id: "replaceArchivePolicy",
 			op: withBody[deferred[shape.ArchivePolicyChange], shape.ArchivePolicy]((*API).replacePolicy), bodyOptional: true,
-			about: "Replace the rule of a policy. This disables it and increments its revision. If it was enabled, it needs attention " +
-				"until it is enabled or disabled."},
+			about: "Replace the rule of a policy and increment its revision. An enabled policy stays enabled. 409 if it could then evict " +
+				"or expire more, unless confirm is set."},
 		route{at: "DELETE /archive/policies/{id}", id: "removeArchivePolicy", op: noInput[none]((*API).removePolicy),
 			about: "Remove a policy. Copies stay. Its evictions are cancelled, or held if their content is already in the trash."},
 		route{at: "GET /archive/policies/{id}/plan", id: "getArchivePolicyPlan",
@@ -178,7 +178,7 @@ func (a *API) replacePolicy(c *call, body deferred[shape.ArchivePolicyChange]) (
 		return out, err
 	}
 	ctx := a.auditedPolicy(c, "update", map[string]any{"rule": ruleForAudit(&rule)})
-	if err := a.Archive.Policies.Replace(ctx, c.PathValue("id"), rule); err != nil {
+	if err := a.Archive.Policies.Replace(ctx, c.PathValue("id"), rule, in.Confirm, c.who.ID); err != nil {
 		return out, err
 	}
 	return a.getArchivePolicy(c)

@@ -155,9 +155,6 @@ func enablePolicyForm(v *visit) (*form, error) {
 	for _, note := range plan.MarkedNotes {
 		f.Text = append(f.Text, sentence(inPageWords(note)))
 	}
-	if p.InterruptedAt != nil {
-		f.Links = []link{{Label: "View the whole dry run", URL: f.Cancel}}
-	}
 	if len(plan.Problems) > 0 {
 		f.Verb = "Enable anyway"
 	}

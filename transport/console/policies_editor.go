@@ -29,7 +29,7 @@ func policyEditor(v *visit) (*form, error) {
 			return nil, err
 		}
 		method, at = http.MethodPut, v.policyPath()
-		f = &form{Title: "Edit " + p.Name, Cancel: v.url("policies", p.ID), Text: []string{"A changed policy is disabled until you enable it again."}}
+		f = &form{Title: "Edit " + p.Name, Cancel: v.url("policies", p.ID)}
 	} else if len(daemons) == 0 {
 		f.Fields, f.Text = nil, []string{"A policy keeps copies of what a daemon has. Connect one first."}
 		return f, nil
@@ -38,6 +38,10 @@ func policyEditor(v *visit) (*form, error) {
 	edited := everyField
 	if method == http.MethodPut {
 		edited = f.trackEdits(v)
+	}
+	if p.Enabled {
+		f.Verb, f.Text = "Save", []string{"The policy stays enabled. To see the dry run of a change before it takes effect, disable the policy first."}
+		f.Fields = append(f.Fields, field{Name: "confirm", Label: "Save even if the policy could then evict or expire more", Kind: "checkbox"})
 	}
 	f.Do = func() (*page, error) {
 		rule, err := v.policyRule(p.Rule)
@@ -51,7 +55,7 @@ func policyEditor(v *visit) (*form, error) {
 			rule.Ignore = new([]string)
 			*rule.Ignore, warning = typedPatterns(v.PostForm.Get("rule.ignore"), optional.Value(p.Rule.Ignore))
 		}
-		var body any = shape.ArchivePolicyChange{Rule: rule}
+		var body any = shape.ArchivePolicyChange{Rule: rule, Confirm: v.value("confirm") != ""}
 		if method == http.MethodPost {
 			body = shape.NewArchivePolicy{Name: v.value("name"), Rule: rule}
 		}
@@ -61,8 +65,8 @@ func policyEditor(v *visit) (*form, error) {
 		// The policy is saved in any case, and its page then shows the plan by what the daemons told last.
 		routes, _ := v.createPolicyRoutes(p.ID)
 		_ = v.call(http.MethodPost, apiQuery(path("archive", "policies", p.ID, "dry-run"), shape.PolicyPlanQuery{Limit: 1}), nil, nil)
-		if p.InterruptedAt != nil {
-			return done(v.url("policies", p.ID, "enable"), "Saved. "+warning+routes+"The policy copies nothing until you enable it again."), nil
+		if p.Enabled {
+			return done(v.url("policies", p.ID), strings.TrimSpace("Saved. "+warning+routes)), nil
 		}
 		return done(v.url("policies", p.ID), "Saved. "+warning+routes+"Review the dry run, then enable the policy."), nil
 	}

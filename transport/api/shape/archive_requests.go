@@ -332,7 +332,8 @@ type NewArchivePolicy struct {
 
 // ArchivePolicyChange replaces the rule of a policy.
 type ArchivePolicyChange struct {
-	Rule PolicyRule `json:"rule" check:"required"`
+	Rule    PolicyRule `json:"rule" check:"required"`
+	Confirm bool       `json:"confirm,omitzero" doc:"Save it even if the enabled policy could then evict or expire more"`
 }
 
 // PolicyRevision names the version of a policy to enable.

@@ -32,6 +32,7 @@ type Previews interface {
 
 // Jobs starts and stops jobs; *job.Engine is one.
 type Jobs interface {
+	RenewRetention(tx *store.Tx, policy uuid.UUID) error
 	Start(ctx context.Context, previewID uuid.UUID, o job.StartOptions, by job.By) (uuid.UUID, error)
 	StartEvict(ctx context.Context, jobNo int64) error
 	KeepSource(tx *store.Tx, jobNo int64, why string) (bool, error)

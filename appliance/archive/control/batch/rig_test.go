@@ -134,6 +134,8 @@ func (p peers) Start(ctx context.Context, preview uuid.UUID, o job.StartOptions,
 
 func (peers) StartEvict(context.Context, int64) error { return nil }
 
+func (peers) RenewRetention(*store.Tx, uuid.UUID) error { return nil }
+
 func (peers) KeepSource(*store.Tx, int64, string) (bool, error) { return false, nil }
 
 func (r *rig) must(err error) {

@@ -45,6 +45,11 @@ func (q *Queue) StopStanding(tx *store.Tx, batchNo int64, why string) error {
 	return Drop(tx, batchNo, 0)
 }
 
+// RenewRetention is job.Engine.RenewRetention.
+func (q *Queue) RenewRetention(tx *store.Tx, policy uuid.UUID) error {
+	return q.o.Jobs.RenewRetention(tx, policy)
+}
+
 // Hold says what keeps an evict of the queue from starting or from purging: a pause, or the rest of its group.
 func Hold(tx store.Reader, j *job.Job) (job.Hold, error) {
 	id := j.Asked().Origin.Batch

@@ -22,7 +22,7 @@ func (e *Engine) purgeHold(tx store.Reader, l *Listed) (Hold, error) {
 func (jt *jobTx) advicePurgeHold(h Hold) term.Sentence {
 	switch origin := jt.row.Asked().Origin; h.Code {
 	case PolicyDisabled:
-		return jt.does("To purge it, enable the policy: %s.", "policies enable", origin.Policy.String())
+		return jt.does("To purge it after another retention period, enable the policy: %s.", "policies enable", origin.Policy.String())
 	case BatchPaused:
 		return jt.does("To purge it, resume the batch: %s.", "batches resume", origin.Batch.String())
 	}

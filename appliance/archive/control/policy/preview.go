@@ -14,8 +14,9 @@ const unsavedNo = -1
 // Preview is a fresh Plan for a rule that is not saved. The policy goes on as it is.
 func (s *Service) Preview(ctx context.Context, ref string, r Rule) (v View, plan Plan, err error) {
 	var (
-		p     *Policy
-		saved Rule
+		p       *Policy
+		saved   Rule
+		enabled bool
 	)
 	propose := func(w *world) (_ *Policy, err error) {
 		if p, err = w.find(ref); err != nil {
@@ -25,7 +26,8 @@ func (s *Service) Preview(ctx context.Context, ref string, r Rule) (v View, plan
 		if err := w.completeRule(p, &next); err != nil {
 			return nil, err
 		}
-		saved, p.Rule, p.Enabled = p.Rule, next, false
+		saved, enabled = p.Rule, p.Enabled
+		p.Rule, p.Enabled = next, false
 		return p, nil
 	}
 	notes, err := s.lookForFound(ctx, propose)
@@ -43,8 +45,11 @@ func (s *Service) Preview(ctx context.Context, ref string, r Rule) (v View, plan
 		if v, err = viewOf(tx, w, p); err != nil {
 			return err
 		}
-		trash, err := trashNotes(tx, p)
-		notes = append(trash, notes...)
+		if !enabled {
+			var trash []string
+			trash, err = trashNotes(tx, p)
+			notes = append(trash, notes...)
+		}
 		if p.Rule.Source != saved.Source { // saving forgets what is known of the former source
 			p.No = unsavedNo
 		}

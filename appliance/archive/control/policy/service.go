@@ -236,7 +236,7 @@ func (w *world) completeRule(p *Policy, r *Rule) error {
 	return nil
 }
 
-// setRule makes the policy a dry run of the rule.
+// setRule gives the policy a rule, and forgets what was judged by the former one.
 func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 	if err := w.completeRule(p, &r); err != nil {
 		return err
@@ -252,11 +252,8 @@ func (s *Service) setRule(tx *store.Tx, w *world, p *Policy, r Rule) error {
 	if err := s.o.Copies.RenewComparisons(tx, p.No); err != nil {
 		return err
 	}
-	if p.Enabled {
-		p.InterruptedAt = tx.Now()
-	}
 	p.ReviewIgnore = p.ReviewIgnore && ignoresIcon(r.Ignore)
-	p.Rule, p.Enabled = r, false
+	p.Rule = r
 	p.Revision++
 	return batch.ResetStanding(tx, p.No, "policy "+p.Name, r.Hours)
 }
@@ -304,11 +301,22 @@ func (s *Service) endRest() {
 	}
 }
 
-// Replace gives a policy another rule, and makes it a dry run again, which stops it as Disable does.
-func (s *Service) Replace(ctx context.Context, ref string, r Rule) error {
+// Replace gives a policy another rule. One that is enabled stays so, and plans its jobs anew. Conflict: it could then evict or expire
+// more than so far, and that is not confirmed.
+func (s *Service) Replace(ctx context.Context, ref string, r Rule, confirmed bool, by string) error {
 	return s.change(ctx, ref, func(tx *store.Tx, w *world, p *Policy) error {
+		old := p.Rule
 		if err := s.setRule(tx, w, p, r); err != nil {
 			return err
+		}
+		if p.Enabled {
+			if err := enable(tx, p, by); err != nil {
+				return err
+			}
+			if !confirmed && p.Rule.mayRemoveMore(old) {
+				return fault.New(fault.Conflict, "the changed policy could evict or expire more, so the change must be confirmed; nothing was changed").
+					At("confirm")
+			}
 		}
 		return s.o.Queue.StopStanding(tx, p.No, "its policy was changed")
 	})
@@ -319,6 +327,11 @@ func (s *Service) Enable(ctx context.Context, ref string, revision int64, by str
 	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
 		if revision != p.Revision {
 			return fault.New(fault.Conflict, "the policy is at revision %d, not %d: look at its dry run again", p.Revision, revision)
+		}
+		if !p.Enabled {
+			if err := s.o.Queue.RenewRetention(tx, p.ID); err != nil {
+				return err
+			}
 		}
 		return enable(tx, p, by)
 	})

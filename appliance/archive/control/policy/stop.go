@@ -48,5 +48,5 @@ func trashNotes(tx store.Reader, p *Policy) ([]string, error) {
 	if n == 1 {
 		sources = "1 source"
 	}
-	return []string{"the policy has " + sources + " in the trash, where nothing is purged until it is enabled; restore first what you want to keep"}, nil
+	return []string{"the policy has " + sources + " in the trash; once it is enabled, what is overdue stays for another retention period and is then purged"}, nil
 }

@@ -1,0 +1,38 @@
+package policy
+
+import (
+	"testing"
+	"time"
+)
+
+func TestWhichChangesMayRemoveMore(t *testing.T) {
+	backup := Rule{Copies: 2, Refresh: true}
+	limited := Rule{Copies: 2, Refresh: true, KeepVersions: 30 * day}
+	evicting := Rule{Copies: 2, GiveUp: &GiveUp{Seeded: day}, Groups: true}
+	for name, c := range map[string]struct {
+		old    Rule
+		change func(*Rule)
+		want   bool
+	}{
+		"a backup gets more copies":      {backup, func(r *Rule) { r.Copies = 3 }, false},
+		"versions get a limit":           {backup, func(r *Rule) { r.KeepVersions = 90 * day }, true},
+		"a backup begins to evict":       {backup, func(r *Rule) { r.GiveUp = &GiveUp{} }, true},
+		"versions stay longer":           {limited, func(r *Rule) { r.KeepVersions = 60 * day }, false},
+		"versions stay shorter":          {limited, func(r *Rule) { r.KeepVersions = 29 * day }, true},
+		"deleted files get a limit":      {limited, func(r *Rule) { r.KeepDeleted = 90 * day }, true},
+		"a limited backup ignores more":  {limited, func(r *Rule) { r.Ignore = []string{"*.tmp"} }, false},
+		"a limited backup gets a path":   {limited, func(r *Rule) { r.Selection.Paths = []string{"docs"} }, true},
+		"an eviction is saved as it is":  {evicting, func(r *Rule) { r.On = []Place{} }, false},
+		"an eviction gets another pace":  {evicting, func(r *Rule) { r.Every, r.KeepFree = time.Minute, 1 }, false},
+		"an eviction comes sooner":       {evicting, func(r *Rule) { r.GiveUp = &GiveUp{} }, true},
+		"an eviction needs fewer copies": {evicting, func(r *Rule) { r.Copies = 1 }, true},
+		"an eviction ends":               {evicting, func(r *Rule) { r.GiveUp = nil }, false},
+		"an eviction takes groups":       {Rule{GiveUp: &GiveUp{}}, func(r *Rule) { r.Groups = true }, true},
+	} {
+		rule := c.old
+		c.change(&rule)
+		if got := rule.mayRemoveMore(c.old); got != c.want {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}
