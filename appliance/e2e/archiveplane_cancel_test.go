@@ -304,7 +304,7 @@ func TestStoppedPolicyEvictsNothing(t *testing.T) {
 		}
 		r.Do("POST", stopPolicy+"/enable", map[string]any{"revision": 1}, 200, nil)
 		r.awaitWait(evict, "retention")
-		if n := r.Count(`SELECT count(*) FROM archive_alerts WHERE cleared_at IS NULL`); n != 0 {
+		if n := r.Count(`SELECT count(*) FROM archive_alerts WHERE job_no IS NOT NULL AND cleared_at IS NULL`); n != 0 {
 			t.Errorf("%d alerts are open after the policy was enabled", n)
 		}
 		r.endRetention()

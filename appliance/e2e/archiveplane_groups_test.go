@@ -45,7 +45,7 @@ func seedGroup(r *clientRig, from, to *holder) *crossSeeds {
 	r.must(os.Link(from.Path("content", "pack/c"), from.Path("content", "linked/2")))
 	r.must(os.Link(from.Path("content", "pack/a ä.mkv"), from.Path("content", "linked/3")))
 	for name, raw := range map[string][]byte{
-		"twin": clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: "pack", Private: true}, p.entries),
+		"twin": clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: "pack", PieceBytes: 32 << 10}, p.entries),
 		"linked": clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: "linked"},
 			[]torrenttest.Entry{own, {Path: "2", Data: p.entries[2].Data}, {Path: "3", Data: p.entries[0].Data}}),
 	} {

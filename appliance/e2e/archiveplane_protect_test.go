@@ -126,16 +126,14 @@ func policySelectsByTracker(t *testing.T, kind holding) {
 	}
 	plan := r.keepTwo(byTracker)
 	if len(plan.Items) != 1 || !strings.Contains(plan.Policy.Text, "(tracker 127.0.0.1, except *sample)") ||
-		!strings.Contains(fmt.Sprint(plan.Notes), "1 private torrent would seed from two machines, such as film from from and to") {
+		!strings.Contains(fmt.Sprint(plan.Notes), "the copies of 1 private torrent stay stopped") {
 		t.Fatalf("dry run %+v", plan)
 	}
-	r.warns(r.copying("film", nil), "is private and would seed from both", true)
+	r.warns(r.copying("film", nil), "is private and seeds at daemon from, so it stays stopped", true)
+	r.warns(r.copying("film", map[string]any{"activation": "start"}), "is private and would seed from both", true)
 	r.warns(r.copying("film", map[string]any{"activation": "leave_stopped"}), "is private", false)
 	r.warns(r.copying("untracked", nil), "is private", false)
 
-	if plan = r.keepTwo(func(rule *shape.PolicyRule) { byTracker(rule); rule.LeaveStopped = true }); len(plan.Notes) > 0 {
-		t.Errorf("notes %q", plan.Notes)
-	}
 	r.enable(plan)
 	r.plans("film met: 2 copies")
 	r.holds(r.from, torrentState{Name: "film", Labels: []string{}})

@@ -25,6 +25,7 @@ const (
 	CopyBytes          = "--copy"
 	CopyBytesByPolicy  = "--copy (policies.stage_methods: copy_sparse)"
 	LibraryLinks       = "--allow-library-links"
+	AttributeLoss      = "--allow-attribute-loss"
 	DropPieces         = "DROP: --accept-drop --leave-stopped"
 	KeepDir            = "use --keep-dir"
 	LeaveStopped       = "--leave-stopped"
@@ -47,7 +48,8 @@ const (
 
 // Hints lists them all, the longer of two with the same prefix first.
 var Hints = []string{ApproveRefresh, KeepDir, LeaveOut, CopyBytesByPolicy, CopyBytes, LibraryLinks, DropPieces, LeaveStoppedPolicy, LeaveStopped,
-	Start, CopyOnly, RefreshAndGiveUp, ByEviction, Refresh, Restore, Scrub, RetryPolicy, RefreshPolicy, ForgetContent, Repair, RepairContent, Accept}
+	Start, CopyOnly, RefreshAndGiveUp, ByEviction, Refresh, Restore, Scrub, RetryPolicy, RefreshPolicy, ForgetContent, Repair, RepairContent, Accept,
+	AttributeLoss}
 
 // Role names stand for daemons in the reason why a transport does not work: its author, the target, does not know the source's
 // name. They are part of the daemons' protocol and cannot change.

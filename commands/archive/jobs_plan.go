@@ -19,6 +19,7 @@ type jobPlan struct {
 	verify, sparse, partfile, conflict, keepFree                 string
 	files, labels                                                []string
 	evictAfter, acceptDrop, stopped, start, libraryLinks, copies bool
+	attributeLoss                                                bool
 	parent                                                       string
 	retention, maxVerifyAge, wait                                time.Duration
 	listFiles, watch, leaveOut, refresh, keepDir                 bool
@@ -76,7 +77,7 @@ func (p *jobPlan) addFiles(cmd *cobra.Command) {
 	f.StringVar(&p.category, "category", "", "category in the target's torrent client; default: as at the source")
 	f.StringArrayVar(&p.labels, "label", nil, "label in the target's torrent client; repeatable; default: as at the source")
 	f.BoolVar(&p.stopped, "leave-stopped", false, "do not start it in the target's torrent client")
-	f.BoolVar(&p.start, "start", false, "start it there although it is stopped at the source")
+	f.BoolVar(&p.start, "start", false, "start it there although it is private, or stopped at the source")
 	p.word(cmd, &p.verify, "verify", "how much a verification reads", "quick", "standard", "strict")
 	p.word(cmd, &p.conflict, "on-conflict", "when a file's name is taken at the target", "fail", "adopt_identical")
 	cmd.MarkFlagsMutuallyExclusive("files", "indices")
@@ -104,12 +105,13 @@ func (p *jobPlan) addEviction(cmd *cobra.Command) {
 	cli.DurationVar(f, &p.maxVerifyAge, "max-verify-age", 0,
 		"maximum age of the target's verification at release and purge, from 1s to 24h (default 24h)")
 	f.BoolVar(&p.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
+	f.BoolVar(&p.attributeLoss, "allow-attribute-loss", false, "also evict files whose ACLs or extended attributes the copy lacks")
 	f.Bool("allow-unchecked", false, "no effect: every daemon checks its source")
 }
 
 // checkEviction refuses those flags where they are out of range, or where nothing is given up.
 func (p *jobPlan) checkEviction(evicts bool) error {
-	for _, flag := range []string{"retention", "max-verify-age", "allow-library-links", "allow-unchecked"} {
+	for _, flag := range []string{"retention", "max-verify-age", "allow-library-links", "allow-attribute-loss", "allow-unchecked"} {
 		if p.given(flag) && !evicts {
 			return cli.Usagef("--%s: is for a move; add --evict-after", flag)
 		}

@@ -41,7 +41,7 @@ func (p *jobPlan) fill(body *shape.NewPreview) error {
 	}
 	body.Policies, body.Files, body.Indices = policies.OrNil(), p.files, optional.Of(p.indices)
 	body.EvictAfter, body.Refresh, body.AcceptDrop, body.LeaveOut = p.evictAfter, p.refresh, p.acceptDrop, p.leaveOut
-	body.AllowLibraryLinks = p.libraryLinks
+	body.AllowLibraryLinks, body.AllowAttributeLoss = p.libraryLinks, p.attributeLoss
 	body.MaxVerifyAgeSeconds = shape.PositiveInt(p.maxVerifyAge / time.Second)
 	return nil
 }

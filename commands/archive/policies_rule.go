@@ -29,6 +29,7 @@ type policyFlags struct {
 	ignoreFile, keepVersions, keepDeleted string
 	options                               *cli.Options
 	giveUp, libraryLinks, refresh         bool
+	attributeLoss                         bool
 	leaveStopped                          bool
 	seeded, retention, every              time.Duration
 	maxAway                               time.Duration
@@ -49,6 +50,7 @@ func (r *policyFlags) add(cmd *cobra.Command, opts *cli.Options) {
 	f.Float64Var(&r.ratio, "evict-ratio", 0, "evict it only at this ratio or above; with --evict-after both must hold")
 	cli.DurationVar(f, &r.retention, "retention", 0, "how long evicted content stays in the source's trash, from 0s to 90d (default 7d)")
 	f.BoolVar(&r.libraryLinks, "allow-library-links", false, "also evict files that have hard links elsewhere; those links stay")
+	f.BoolVar(&r.attributeLoss, "allow-attribute-loss", false, "also evict files whose ACLs or extended attributes the copy lacks")
 	f.BoolVar(&r.refresh, "refresh", false, "update copies when the source changes; old versions stay in the target's trash")
 	f.StringVar(&r.refreshLimit, "refresh-limit", "", "hold refreshes that remove or replace more of a copy within a week, from 1% to 100% (default 30%)")
 	r.options = opts
@@ -194,8 +196,8 @@ func (r *policyFlags) applyGiveUp(rule *shape.PolicyRule) error {
 	}
 	g := rule.GiveUp
 	if g == nil {
-		if r.given("retention") || r.given("allow-library-links") {
-			return cli.Usagef("--retention and --allow-library-links are for a policy that evicts the source; add --evict")
+		if r.given("retention") || r.given("allow-library-links") || r.given("allow-attribute-loss") {
+			return cli.Usagef("--retention, --allow-library-links and --allow-attribute-loss are for a policy that evicts the source; add --evict")
 		}
 		return nil
 	}
@@ -211,6 +213,9 @@ func (r *policyFlags) applyGiveUp(rule *shape.PolicyRule) error {
 	}
 	if r.given("allow-library-links") {
 		g.AllowLibraryLinks = r.libraryLinks
+	}
+	if r.given("allow-attribute-loss") {
+		g.AllowAttributeLoss = r.attributeLoss
 	}
 	return nil
 }

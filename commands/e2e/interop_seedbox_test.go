@@ -138,7 +138,7 @@ func (w *seedboxWorld) seedLibrary() *seedboxLibrary {
 	film := files("film.mkv", "film.nfo")
 	limited := torrents.Settings{Category: "films", Limits: &backend.Limits{Ratio: new(2.0)}}
 	l.film = add(torrenttest.Options{Name: "Film (2020)"}, film, clienttest.Torrent{Settings: limited})
-	l.twin = add(torrenttest.Options{Name: "Film (2020)", PieceBytes: 32 << 10, Private: true}, film, clienttest.Torrent{})
+	l.twin = add(torrenttest.Options{Name: "Film (2020)", PieceBytes: 32 << 10}, film, clienttest.Torrent{})
 	crossSeeds := filepath.Join(qb.Downloads, "cross-seed")
 	for _, e := range film {
 		link(filepath.Join(qb.Downloads, "Film (2020)", e.Path), filepath.Join(crossSeeds, "Film.2020.1080p", e.Path))

@@ -110,7 +110,7 @@ func newOddTorrent(t *testing.T) *oddTorrent {
 	for i, name := range []string{"--delete", " leading blank", `$(id) ` + "`id`" + `; "a" 'b' & *?.mkv`, "100% {a,b} #1 +x=y", "Staffel 2/日本語 🎬.mkv", "Staffel 2/e\u0301.mkv", "a:b|c"} {
 		o.entries = append(o.entries, torrenttest.Entry{Path: name, Data: torrenttest.Bytes(byte(10+i), 2*mib)})
 	}
-	o.metainfo = clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: o.name, PieceBytes: 256 << 10, Private: true}, o.entries)
+	o.metainfo = clienttest.Untracked(torrenttest.Options{Version: torrenttest.V1, Name: o.name, PieceBytes: 256 << 10}, o.entries)
 	m, err := torrent.Parse(o.metainfo)
 	if err != nil {
 		t.Fatal(err)

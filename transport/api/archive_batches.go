@@ -76,7 +76,8 @@ func (a *API) previewBatch(c *call, body deferred[shape.NewBatch]) (out shape.Ba
 	in, checks := body.decode()
 	wish := batch.Wish{Operation: batch.Operation(in.Operation), Selection: selection(in.Select, "select", checks), Hours: in.Hours,
 		Job: job.Request{Source: in.Source.ID(), Target: in.Target.ID(), Route: in.Route.ID(), Policies: jobPolicies(in.Policies),
-			AllowLibraryLinks: in.AllowLibraryLinks, LeaveOut: in.LeaveOut, AcceptDrop: in.AcceptDrop,
+			AllowLibraryLinks: in.AllowLibraryLinks, AllowAttributeLoss: in.AllowAttributeLoss,
+			LeaveOut: in.LeaveOut, AcceptDrop: in.AcceptDrop,
 			MaxVerifyAge: time.Duration(in.MaxVerifyAgeSeconds) * time.Second}}
 	if d := in.Destination; d != nil {
 		wish.Dir, wish.Job.Destination = d.Dir, &pb.Destination{ContentRootId: d.Root, Category: d.Category, Labels: d.Labels}

@@ -76,7 +76,8 @@ func policyRule(in shape.PolicyRule, checks *checks) (policy.Rule, error) {
 		r.Ignore = texts(*in.Ignore)
 	}
 	if g := in.GiveUp; g != nil {
-		r.GiveUp = &policy.GiveUp{Seeded: duration(g.SeededSeconds), Ratio: g.Ratio, AllowLibraryLinks: g.AllowLibraryLinks}
+		r.GiveUp = &policy.GiveUp{Seeded: duration(g.SeededSeconds), Ratio: g.Ratio, AllowLibraryLinks: g.AllowLibraryLinks,
+			AllowAttributeLoss: g.AllowAttributeLoss}
 		if g.RetentionSeconds != nil {
 			r.GiveUp.Retention = new(duration(*g.RetentionSeconds))
 		}
@@ -101,7 +102,8 @@ func showPolicyRule(r *policy.Rule) shape.PolicyRule {
 	out.Select.ResourceFilter = shape.ResourceFilter{All: s.All, Labels: s.Labels, Categories: s.Categories, Paths: s.Paths, Trackers: s.Trackers,
 		Exclude: s.Exclude}
 	if g := r.GiveUp; g != nil {
-		out.GiveUp = &shape.PolicyGiveUp{SeededSeconds: int64(g.Seeded / time.Second), Ratio: g.Ratio, AllowLibraryLinks: g.AllowLibraryLinks}
+		out.GiveUp = &shape.PolicyGiveUp{SeededSeconds: int64(g.Seeded / time.Second), Ratio: g.Ratio, AllowLibraryLinks: g.AllowLibraryLinks,
+			AllowAttributeLoss: g.AllowAttributeLoss}
 		if g.Retention != nil {
 			n := int64(*g.Retention / time.Second)
 			out.GiveUp.RetentionSeconds = &n

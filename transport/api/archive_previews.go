@@ -76,7 +76,8 @@ func (a *API) listPreviewFiles(c *call, q shape.PreviewFilesQuery) (out shape.Pa
 func jobRequest(in shape.NewPreview, checks *checks) job.Request {
 	r := job.Request{Operation: shape.JobOperation(in.Operation).Proto(), Source: in.Source.Daemon.ID(), ResourceID: in.Source.Resource,
 		Target: in.Target.Daemon.ID(), Route: in.Route.ID(), Parent: in.ParentJob.ID(), Policies: jobPolicies(in.Policies),
-		EvictAfter: in.EvictAfter, AllowLibraryLinks: in.AllowLibraryLinks, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut,
+		EvictAfter: in.EvictAfter, AllowLibraryLinks: in.AllowLibraryLinks, AllowAttributeLoss: in.AllowAttributeLoss,
+		AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut,
 		Refresh: in.Refresh, MaxVerifyAge: time.Duration(in.MaxVerifyAgeSeconds) * time.Second}
 	if r.Operation == pb.JobOperation_JOB_OPERATION_ADOPT && !checks.Has("target") {
 		r.Target = r.Source

@@ -74,7 +74,7 @@ func TestATorrentIsStartedByItsBoxAndItsCopiesWearTheirBadges(t *testing.T) {
 		}
 	})
 	content := r.get("/copies/holiday").shows("nas complete according to its client")
-	r.preview(r.nas, "transfer", "copy", "true").shows("Stays stopped in", "(“Start torrents at the target even if they are stopped at the source” changes that)")
+	r.preview(r.nas, "transfer", "copy", "true").shows("Stays stopped in", "(“Start torrents at the target even if they are private, or stopped at the source” changes that)")
 
 	form := r.get("/jobs/new")
 	start := append(form.ticked("Start torrents at the target"), "copy", "true")

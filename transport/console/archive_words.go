@@ -12,9 +12,10 @@ import (
 const (
 	labelCopyBytes     = "Copy the data instead of using hard links"
 	labelLibraryLinks  = "Also evict files that have hard links elsewhere"
+	labelAttributeLoss = "Also evict files whose ACLs or extended attributes the copy lacks"
 	labelDir           = "Directory below that root"
 	labelLeaveStopped  = "Do not start torrents at the target"
-	labelStart         = "Start torrents at the target even if they are stopped at the source"
+	labelStart         = "Start torrents at the target even if they are private, or stopped at the source"
 	labelRefreshCopies = "Update copies when the source changes"
 	labelAcceptDrop    = "Accept torrent pieces that cannot be verified"
 )
@@ -25,6 +26,7 @@ var pageTerms = map[string]string{
 	term.CopyBytesByPolicy:  inQuotes(labelCopyBytes),
 	term.CopyBytes:          inQuotes(labelCopyBytes),
 	term.LibraryLinks:       inQuotes(labelLibraryLinks),
+	term.AttributeLoss:      inQuotes(labelAttributeLoss),
 	term.DropPieces:         inQuotes(labelAcceptDrop) + " and " + inQuotes(labelLeaveStopped),
 	term.LeaveStoppedPolicy: inQuotes(labelLeaveStopped),
 	term.KeepDir:            "enter it as " + inQuotes(labelDir),

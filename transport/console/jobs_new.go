@@ -150,6 +150,7 @@ func giveUpFields() []field {
 	return []field{
 		{Name: "policies.trash_retention_seconds", Label: "Keep evicted content in the trash for", Placeholder: "7d", Help: "From 0s to 90d."},
 		{Name: "allow_library_links", Label: labelLibraryLinks + "; those links stay", Kind: "checkbox"},
+		{Name: "allow_attribute_loss", Label: labelAttributeLoss, Kind: "checkbox"},
 		{Name: "leave_out", Label: "Skip files that cannot be transferred; they stay at the source", Kind: "checkbox"},
 	}
 }
@@ -179,7 +180,7 @@ func (v *visit) jobOptions(givesUp bool) (*shape.NewPreview, *shape.JobDestinati
 		policies.TrashRetentionSeconds = new(shape.TrashRetention(a.seconds(name)))
 	}
 	body := &shape.NewPreview{Policies: policies.OrNil(), AcceptDrop: v.value("accept_drop") != "", LeaveOut: v.value("leave_out") != "",
-		AllowLibraryLinks: givesUp && v.value("allow_library_links") != ""}
+		AllowLibraryLinks: givesUp && v.value("allow_library_links") != "", AllowAttributeLoss: givesUp && v.value("allow_attribute_loss") != ""}
 	return body, destination, a.err
 }
 

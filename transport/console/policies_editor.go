@@ -114,6 +114,7 @@ func policyFields(r shape.PolicyRule, daemons []option) []field {
 			{Name: "rule.give_up.retention_seconds", Label: "Keep evicted content in the trash for", Placeholder: "7d", Value: retention, Advanced: true},
 			{Name: "rule.give_up.allow_library_links", Label: labelLibraryLinks + "; those links stay", Kind: "checkbox",
 				Value: tickedIf(g.AllowLibraryLinks), Advanced: true},
+			{Name: "rule.give_up.allow_attribute_loss", Label: labelAttributeLoss, Kind: "checkbox", Value: tickedIf(g.AllowAttributeLoss), Advanced: true},
 			{Name: "rule.to", Label: "Further copies may go to", Kind: "checkboxes", Options: daemons, Values: ids(r.To), Help: "None means wherever a route leads.", Advanced: true},
 			{Name: "rule.refresh", Label: labelRefreshCopies, Kind: "checkbox", Value: tickedIf(r.Refresh), Advanced: true},
 			{Name: "rule.refresh_limit_percent", Label: "Hold updates above this percentage", Kind: "number", Placeholder: "30", Value: limit,
@@ -168,6 +169,7 @@ func (v *visit) policyRule(was shape.PolicyRule) (r shape.PolicyRule, err error)
 		return r, a.err
 	}
 	r.GiveUp = &shape.PolicyGiveUp{SeededSeconds: a.seconds("rule.give_up.seeded_seconds"), AllowLibraryLinks: v.value("rule.give_up.allow_library_links") != ""}
+	r.GiveUp.AllowAttributeLoss = v.value("rule.give_up.allow_attribute_loss") != ""
 	a.read("rule.give_up.ratio", "a number such as 1.5", func(text string) (err error) {
 		if r.GiveUp.Ratio, err = strconv.ParseFloat(text, 64); math.IsNaN(r.GiveUp.Ratio) || math.IsInf(r.GiveUp.Ratio, 0) {
 			return strconv.ErrRange

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"net/http"
 	"slices"
 	"testing"
 
@@ -20,10 +21,12 @@ func TestAnEditedPolicy(t *testing.T) {
 	r.get(at+"/enable").shows("selects nothing", "Enable anyway")
 	r.post(at+"/enable", "revision", "1")
 
-	r.post(at+"/edit", rule()...).shows("Enable keep?")
-	r.get("/").shows("was disabled by an update")
-	r.post(r.get(at).shows("An update has disabled").leads("Keep disabled"))
-	r.get("/").lacks("was disabled by an update")
+	limited := rule("rule.refresh", "true", "rule.keep_versions_seconds", "90d")
+	r.post(at+"/edit", limited...).is(http.StatusConflict, "could evict or expire more")
+	r.post(at+"/edit", append(limited, "confirm", "true")...).shows("Saved", "keep old versions for")
+	if r.s.Count(`SELECT count(*) FROM archive_policies WHERE enabled AND revision = 2`) != 1 {
+		t.Error("the policy is not enabled at its second revision")
+	}
 
 	for typed, want := range map[string][]string{
 		"*.tmp\nIcon\r\r\n":       {"*.tmp", "Icon\r"},

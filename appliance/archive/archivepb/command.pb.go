@@ -1187,7 +1187,9 @@ func (x *PurgeParams) GetAllowUnchecked() bool {
 type RestoreParams struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Ignored. Stored commands may have it.
-	TakesWarning  bool `protobuf:"varint,1,opt,name=takes_warning,json=takesWarning,proto3" json:"takes_warning,omitempty"`
+	TakesWarning bool `protobuf:"varint,1,opt,name=takes_warning,json=takesWarning,proto3" json:"takes_warning,omitempty"`
+	// Another daemon was last seen seeding the torrent. A private one then comes back stopped.
+	CopySeeds     bool `protobuf:"varint,2,opt,name=copy_seeds,json=copySeeds,proto3" json:"copy_seeds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1225,6 +1227,13 @@ func (*RestoreParams) Descriptor() ([]byte, []int) {
 func (x *RestoreParams) GetTakesWarning() bool {
 	if x != nil {
 		return x.TakesWarning
+	}
+	return false
+}
+
+func (x *RestoreParams) GetCopySeeds() bool {
+	if x != nil {
+		return x.CopySeeds
 	}
 	return false
 }
@@ -1563,9 +1572,11 @@ const file_archive_control_v1_command_proto_rawDesc = "" +
 	"\x17release_evidence_sha256\x18\x01 \x01(\tR\x15releaseEvidenceSha256\x129\n" +
 	"\n" +
 	"not_before\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tnotBefore\x12'\n" +
-	"\x0fallow_unchecked\x18\x03 \x01(\bR\x0eallowUncheckedJ\x06\b\x84\a\x10\xe8\a\"<\n" +
+	"\x0fallow_unchecked\x18\x03 \x01(\bR\x0eallowUncheckedJ\x06\b\x84\a\x10\xe8\a\"[\n" +
 	"\rRestoreParams\x12#\n" +
-	"\rtakes_warning\x18\x01 \x01(\bR\ftakesWarningJ\x06\b\x84\a\x10\xe8\a\"o\n" +
+	"\rtakes_warning\x18\x01 \x01(\bR\ftakesWarning\x12\x1d\n" +
+	"\n" +
+	"copy_seeds\x18\x02 \x01(\bR\tcopySeedsJ\x06\b\x84\a\x10\xe8\a\"o\n" +
 	"\x10CancelJobCommand\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12;\n" +
 	"\acleanup\x18\x02 \x01(\x0e2!.archive_control.v1.CleanupPolicyR\acleanupJ\x06\b\x84\a\x10\xe8\a\"\xd8\x02\n" +

@@ -2797,7 +2797,10 @@ type Ownership struct {
 	// Number of the owner.
 	Uid uint32 `protobuf:"varint,2,opt,name=uid,proto3" json:"uid,omitempty"`
 	// Number of the group.
-	Gid           uint32 `protobuf:"varint,3,opt,name=gid,proto3" json:"gid,omitempty"`
+	Gid uint32 `protobuf:"varint,3,opt,name=gid,proto3" json:"gid,omitempty"`
+	// Only in a manifest: the extended attributes, sorted by name. Each is its name, a zero byte, the length of its value in four bytes,
+	// big-endian, and the value. POSIX ACLs are among them as Linux gives them, and the group's bits of mode are then the mask.
+	Xattrs        []byte `protobuf:"bytes,4,opt,name=xattrs,proto3" json:"xattrs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2851,6 +2854,13 @@ func (x *Ownership) GetGid() uint32 {
 		return x.Gid
 	}
 	return 0
+}
+
+func (x *Ownership) GetXattrs() []byte {
+	if x != nil {
+		return x.Xattrs
+	}
+	return nil
 }
 
 var File_archive_control_v1_common_proto protoreflect.FileDescriptor
@@ -2929,11 +2939,12 @@ const file_archive_control_v1_common_proto_rawDesc = "" +
 	"\n" +
 	"ShareLimit\x12\x1c\n" +
 	"\tunlimited\x18\x01 \x01(\bR\tunlimited\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05valueJ\x06\b\x84\a\x10\xe8\a\"K\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05valueJ\x06\b\x84\a\x10\xe8\a\"c\n" +
 	"\tOwnership\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x03 \x01(\rR\x03gidJ\x06\b\x84\a\x10\xe8\a*\x9c\x01\n" +
+	"\x03gid\x18\x03 \x01(\rR\x03gid\x12\x16\n" +
+	"\x06xattrs\x18\x04 \x01(\fR\x06xattrsJ\x06\b\x84\a\x10\xe8\a*\x9c\x01\n" +
 	"\vLimitAction\x12\x1c\n" +
 	"\x18LIMIT_ACTION_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11LIMIT_ACTION_STOP\x10\x01\x12\x17\n" +

@@ -230,7 +230,7 @@ type FileEntry struct {
 	ContentRevision string `protobuf:"bytes,20,opt,name=content_revision,json=contentRevision,proto3" json:"content_revision,omitempty"`
 	// Digest of a regular file of a plain tree: empty or 64 lowercase hex digits.
 	Sha256 string `protobuf:"bytes,21,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	// Of what is on disk.
+	// Of what is on disk. If that has an ACL, the mode is the one that gives nobody more without it.
 	Ownership *Ownership `protobuf:"bytes,22,opt,name=ownership,proto3" json:"ownership,omitempty"`
 	// What a symbolic link of a plain tree says, spelled like a path. symlink_target is empty if it leads out of the tree.
 	LinkText string `protobuf:"bytes,23,opt,name=link_text,json=linkText,proto3" json:"link_text,omitempty"`
@@ -245,6 +245,10 @@ type FileEntry struct {
 	ContentClass uint32 `protobuf:"varint,27,opt,name=content_class,json=contentClass,proto3" json:"content_class,omitempty"`
 	// It is UNCARRIED because it is being written.
 	Busy bool `protobuf:"varint,28,opt,name=busy,proto3" json:"busy,omitempty"`
+	// Digest of its ACLs: empty or 16 lowercase hex digits.
+	AclDigest string `protobuf:"bytes,29,opt,name=acl_digest,json=aclDigest,proto3" json:"acl_digest,omitempty"`
+	// Digests of its other extended attributes: 16 lowercase hex digits each, without a separator.
+	XattrDigests string `protobuf:"bytes,30,opt,name=xattr_digests,json=xattrDigests,proto3" json:"xattr_digests,omitempty"`
 	// Of a folder as of a time.
 	OutsideChange OutsideChange `protobuf:"varint,70,opt,name=outside_change,json=outsideChange,proto3,enum=archive_control.v1.OutsideChange" json:"outside_change,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -475,6 +479,20 @@ func (x *FileEntry) GetBusy() bool {
 		return x.Busy
 	}
 	return false
+}
+
+func (x *FileEntry) GetAclDigest() string {
+	if x != nil {
+		return x.AclDigest
+	}
+	return ""
+}
+
+func (x *FileEntry) GetXattrDigests() string {
+	if x != nil {
+		return x.XattrDigests
+	}
+	return ""
 }
 
 func (x *FileEntry) GetOutsideChange() OutsideChange {
@@ -2110,7 +2128,11 @@ type Publishing struct {
 	// The earliest modification time that it holds; absent if no limit is known.
 	FirstMtime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=first_mtime,json=firstMtime,proto3" json:"first_mtime,omitempty"`
 	// The latest one.
-	LastMtime     *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_mtime,json=lastMtime,proto3" json:"last_mtime,omitempty"`
+	LastMtime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_mtime,json=lastMtime,proto3" json:"last_mtime,omitempty"`
+	// The file system stores POSIX ACLs.
+	KeepsAcls bool `protobuf:"varint,11,opt,name=keeps_acls,json=keepsAcls,proto3" json:"keeps_acls,omitempty"`
+	// It stores other extended attributes.
+	KeepsXattrs   bool `protobuf:"varint,12,opt,name=keeps_xattrs,json=keepsXattrs,proto3" json:"keeps_xattrs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2213,6 +2235,20 @@ func (x *Publishing) GetLastMtime() *timestamppb.Timestamp {
 		return x.LastMtime
 	}
 	return nil
+}
+
+func (x *Publishing) GetKeepsAcls() bool {
+	if x != nil {
+		return x.KeepsAcls
+	}
+	return false
+}
+
+func (x *Publishing) GetKeepsXattrs() bool {
+	if x != nil {
+		return x.KeepsXattrs
+	}
+	return false
 }
 
 // InventoryQuery asks for a part of the inventory.
@@ -3432,7 +3468,7 @@ var File_archive_control_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a archive_control/v1/origins.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8f\b\n" +
+	"\"archive_control/v1/inventory.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1carchive_control/v1/job.proto\x1a archive_control/v1/origins.proto\x1a\x1earchive_control/v1/route.proto\x1a!archive_control/v1/versions.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd3\b\n" +
 	"\tFileEntry\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x120\n" +
@@ -3470,7 +3506,10 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\x04note\x18\x19 \x01(\tR\x04note\x12\x1a\n" +
 	"\baccepted\x18\x1a \x01(\bR\baccepted\x12#\n" +
 	"\rcontent_class\x18\x1b \x01(\rR\fcontentClass\x12\x12\n" +
-	"\x04busy\x18\x1c \x01(\bR\x04busy\x12H\n" +
+	"\x04busy\x18\x1c \x01(\bR\x04busy\x12\x1d\n" +
+	"\n" +
+	"acl_digest\x18\x1d \x01(\tR\taclDigest\x12#\n" +
+	"\rxattr_digests\x18\x1e \x01(\tR\fxattrDigests\x12H\n" +
 	"\x0eoutside_change\x18F \x01(\x0e2!.archive_control.v1.OutsideChangeR\routsideChangeJ\x06\b\x84\a\x10\xe8\a\"\x9d\b\n" +
 	"\vContentTree\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.archive_control.v1.ResourceRefR\bresource\x12)\n" +
@@ -3631,7 +3670,7 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"\abackend\x18\v \x01(\v2!.archive_control.v1.BackendTraitsR\abackend\x12\x1b\n" +
 	"\troot_mark\x18\f \x01(\tR\brootMark\x12\x12\n" +
 	"\x04path\x18\r \x01(\tR\x04path\x12@\n" +
-	"\tdirectory\x18\x0e \x01(\v2\".archive_control.v1.DirectoryStateR\tdirectoryJ\x06\b\x84\a\x10\xe8\a\"\x82\x03\n" +
+	"\tdirectory\x18\x0e \x01(\v2\".archive_control.v1.DirectoryStateR\tdirectoryJ\x06\b\x84\a\x10\xe8\a\"\xc4\x03\n" +
 	"\n" +
 	"Publishing\x12\x1b\n" +
 	"\tfile_mode\x18\x01 \x01(\rR\bfileMode\x12%\n" +
@@ -3649,7 +3688,10 @@ const file_archive_control_v1_inventory_proto_rawDesc = "" +
 	"firstMtime\x129\n" +
 	"\n" +
 	"last_mtime\x18\n" +
-	" \x01(\v2\x1a.google.protobuf.TimestampR\tlastMtimeJ\x06\b\x84\a\x10\xe8\a\"\xa1\a\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\tlastMtime\x12\x1d\n" +
+	"\n" +
+	"keeps_acls\x18\v \x01(\bR\tkeepsAcls\x12!\n" +
+	"\fkeeps_xattrs\x18\f \x01(\bR\vkeepsXattrsJ\x06\b\x84\a\x10\xe8\a\"\xa1\a\n" +
 	"\x0eInventoryQuery\x12\x19\n" +
 	"\bquery_id\x18\x01 \x01(\tR\aqueryId\x128\n" +
 	"\x05scope\x18\x02 \x01(\x0e2\".archive_control.v1.InventoryScopeR\x05scope\x12>\n" +

@@ -57,7 +57,9 @@ type JobDefinition struct {
 	// Required for EVICT.
 	Eviction *EvictionBasis `protobuf:"bytes,14,opt,name=eviction,proto3" json:"eviction,omitempty"`
 	// Always set by control. A stored job without it knows nothing of directories, ownership and hard links.
-	Tree          *TreePlan `protobuf:"bytes,15,opt,name=tree,proto3" json:"tree,omitempty"`
+	Tree *TreePlan `protobuf:"bytes,15,opt,name=tree,proto3" json:"tree,omitempty"`
+	// The source stops the torrent once this TRANSFER has completed, because the target seeds it from then on.
+	StopSource    bool `protobuf:"varint,16,opt,name=stop_source,json=stopSource,proto3" json:"stop_source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -195,6 +197,13 @@ func (x *JobDefinition) GetTree() *TreePlan {
 		return x.Tree
 	}
 	return nil
+}
+
+func (x *JobDefinition) GetStopSource() bool {
+	if x != nil {
+		return x.StopSource
+	}
+	return false
 }
 
 // TreePlan is what a job does beyond the bytes of its files.
@@ -419,7 +428,10 @@ type EvictionBasis struct {
 	// Release files that other names share.
 	AllowLibraryLinks bool `protobuf:"varint,3,opt,name=allow_library_links,json=allowLibraryLinks,proto3" json:"allow_library_links,omitempty"`
 	// Release a member of a group: files that another member uses stay in place, and the trash gets a hard link to them.
-	Group         bool `protobuf:"varint,4,opt,name=group,proto3" json:"group,omitempty"`
+	Group bool `protobuf:"varint,4,opt,name=group,proto3" json:"group,omitempty"`
+	// Over the ACLs and extended attributes that the source had when they were compared with the copy: 64 lowercase hex digits, or
+	// empty if it had none.
+	XattrsSha256  string `protobuf:"bytes,5,opt,name=xattrs_sha256,json=xattrsSha256,proto3" json:"xattrs_sha256,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -480,6 +492,13 @@ func (x *EvictionBasis) GetGroup() bool {
 		return x.Group
 	}
 	return false
+}
+
+func (x *EvictionBasis) GetXattrsSha256() string {
+	if x != nil {
+		return x.XattrsSha256
+	}
+	return ""
 }
 
 // IndexSet is a set of file indices: sorted ranges that do not overlap.
@@ -2578,7 +2597,7 @@ var File_archive_control_v1_job_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\n" +
-	"\x1carchive_control/v1/job.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1earchive_control/v1/scrub.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa5\x06\n" +
+	"\x1carchive_control/v1/job.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1earchive_control/v1/scrub.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc6\x06\n" +
 	"\rJobDefinition\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12>\n" +
 	"\toperation\x18\x02 \x01(\x0e2 .archive_control.v1.JobOperationR\toperation\x12\"\n" +
@@ -2596,7 +2615,9 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\n" +
 	"created_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12=\n" +
 	"\beviction\x18\x0e \x01(\v2!.archive_control.v1.EvictionBasisR\beviction\x120\n" +
-	"\x04tree\x18\x0f \x01(\v2\x1c.archive_control.v1.TreePlanR\x04treeJ\x06\b\x84\a\x10\xe8\a\"\x87\x03\n" +
+	"\x04tree\x18\x0f \x01(\v2\x1c.archive_control.v1.TreePlanR\x04tree\x12\x1f\n" +
+	"\vstop_source\x18\x10 \x01(\bR\n" +
+	"stopSourceJ\x06\b\x84\a\x10\xe8\a\"\x87\x03\n" +
 	"\bTreePlan\x122\n" +
 	"\x15source_shape_revision\x18\x01 \x01(\tR\x13sourceShapeRevision\x12'\n" +
 	"\x0fall_directories\x18\x02 \x01(\bR\x0eallDirectories\x125\n" +
@@ -2614,12 +2635,13 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\aretired\x18\x04 \x01(\v2\x1c.archive_control.v1.IndexSetR\aretired\x125\n" +
 	"\x05mends\x18\x05 \x03(\v2\x1f.archive_control.v1.FileFindingR\x05mends\x127\n" +
 	"\bin_place\x18\x06 \x01(\v2\x1c.archive_control.v1.IndexSetR\ainPlace\x12\x16\n" +
-	"\x06undoes\x18\x14 \x03(\tR\x06undoesJ\x06\b\x84\a\x10\xe8\a\"\xe7\x01\n" +
+	"\x06undoes\x18\x14 \x03(\tR\x06undoesJ\x06\b\x84\a\x10\xe8\a\"\x8c\x02\n" +
 	"\rEvictionBasis\x12G\n" +
 	"\rtarget_commit\x18\x01 \x01(\v2\".archive_control.v1.CommitEvidenceR\ftargetCommit\x12?\n" +
 	"\x0emax_verify_age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\fmaxVerifyAge\x12.\n" +
 	"\x13allow_library_links\x18\x03 \x01(\bR\x11allowLibraryLinks\x12\x14\n" +
-	"\x05group\x18\x04 \x01(\bR\x05groupJ\x06\b\x84\a\x10\xe8\a\"J\n" +
+	"\x05group\x18\x04 \x01(\bR\x05group\x12#\n" +
+	"\rxattrs_sha256\x18\x05 \x01(\tR\fxattrsSha256J\x06\b\x84\a\x10\xe8\a\"J\n" +
 	"\bIndexSet\x126\n" +
 	"\x06ranges\x18\x01 \x03(\v2\x1e.archive_control.v1.IndexRangeR\x06rangesJ\x06\b\x84\a\x10\xe8\a\">\n" +
 	"\n" +

@@ -69,9 +69,9 @@ type Backend interface {
 	// TrashedEntry lists the files that RemoveEntry has put into the trash of the job, and changes nothing.
 	TrashedEntry(ctx context.Context, resourceID, job string) ([]Trashed, error)
 	// RestoreEntry takes RemoveEntry back, once the data is in its place again. It replaces nothing. A torrent that ran
-	// before the Quiesce that preceded RemoveEntry runs again. Repeating it is harmless. Settings that a client refuses do not
-	// fail it: the warning names them.
-	RestoreEntry(ctx context.Context, resourceID, job string) (warning string, err error)
+	// before the Quiesce that preceded RemoveEntry runs again, unless it is private and its copy seeds. Repeating it is
+	// harmless. Settings that a client refuses do not fail it: the warning names them.
+	RestoreEntry(ctx context.Context, resourceID, job string, copySeeds bool) (warning string, err error)
 
 	// MapPath turns a path as the backend names it into a content root and a path below it. The longest configured
 	// prefix wins; no mapping is PATH_UNMAPPED.

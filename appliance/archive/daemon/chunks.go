@@ -41,9 +41,9 @@ type stream struct {
 
 // entryBound is at least the jsonSize of a file. JSON can make six bytes of one.
 func entryBound(e *pb.FileEntry) int {
-	const names, numbers = 490, 390
+	const names, numbers = 525, 390
 	texts := len(e.GetPath()) + len(e.GetSymlinkTarget()) + len(e.GetLinkText()) + len(e.GetNote())
-	digests := len(e.GetSha256()) + len(e.GetPiecesRoot()) + len(e.GetContentRevision())
+	digests := len(e.GetSha256()) + len(e.GetPiecesRoot()) + len(e.GetContentRevision()) + len(e.GetAclDigest()) + len(e.GetXattrDigests())
 	return names + numbers + 6*texts + digests
 }
 

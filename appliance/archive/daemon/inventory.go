@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/wire/frame"
 	"signalbox/appliance/archive/wire/valid"
 	"signalbox/store"
@@ -110,7 +111,7 @@ func errorDetail(err error) *pb.ErrorDetail {
 // listing is what a query is answered with: entries by their place, all of one view.
 type listing struct {
 	n     int
-	entry func(i int) proto.Message
+	entry func(i int) (proto.Message, error)
 	// header is the tree's, for chunk 0.
 	header *pb.ContentTree
 	// resources are the entries of a list of resources, and unhashed what it leaves out.
@@ -156,7 +157,11 @@ func (t *stream) answer(ctx context.Context) error {
 	}
 	t.header = l.header
 	for i := place.offset; i < end; i++ {
-		if err := t.add(ctx, l.entry(i)); err != nil {
+		entry, err := l.entry(i)
+		if err != nil {
+			return err
+		}
+		if err := t.add(ctx, entry); err != nil {
 			return err
 		}
 	}
@@ -228,7 +233,7 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 	switch t.query.GetScope() {
 	case pb.InventoryScope_INVENTORY_SCOPE_RESOURCES:
 		list, unhashed, err := d.matching(resources, t.query)
-		return listing{n: len(list), entry: func(i int) proto.Message { return d.owned(list[i]) }, resources: list, unhashed: unhashed}, err
+		return listing{n: len(list), entry: func(i int) (proto.Message, error) { return d.owned(list[i]), nil }, resources: list, unhashed: unhashed}, err
 	case pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE:
 		return t.tree(ctx, at)
 	case pb.InventoryScope_INVENTORY_SCOPE_VERSIONS:
@@ -251,7 +256,7 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 			return listing{}, err
 		}
 		list := d.storage(ctx)
-		return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, nil
+		return listing{n: len(list), entry: func(i int) (proto.Message, error) { return list[i], nil }}, nil
 	}
 	var list []proto.Message
 	err := d.o.Store.View(ctx, func(tx store.Reader) (err error) {
@@ -265,7 +270,7 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 		}
 		return err
 	})
-	return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
+	return listing{n: len(list), entry: func(i int) (proto.Message, error) { return list[i], nil }}, err
 }
 
 // createRoot does what a query for the storage may ask for first.
@@ -369,21 +374,19 @@ func (t *stream) tree(ctx context.Context, at place) (listing, error) {
 	if len(accepted) > 0 {
 		header.EntriesSha256 = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, header.EntriesSha256, accepted)))
 	}
-	files := tree.Files.Len()
-	l := listing{n: files, header: header, entry: func(i int) proto.Message {
-		if i < files {
-			e := tree.Files.Entry(i)
-			if digest, ok := accepted[e.GetPath()]; ok {
-				e.Accepted = digest == e.GetSha256()
-			}
-			return e
+	var root *beneath.Root
+	if i := slices.IndexFunc(d.o.Roots, func(r Root) bool { return r.ID == tree.Location.RootID }); i >= 0 {
+		if root, err = d.o.Roots[i].Open(); err != nil {
+			return listing{}, err
 		}
-		return tree.Others.Entry(i - files)
-	}}
-	if tree.Others != nil {
-		l.n += tree.Others.Len()
 	}
-	return l, nil
+	return listing{n: tree.Len(), header: header, entry: func(i int) (proto.Message, error) {
+		e, err := tree.Listed(root, i)
+		if digest, ok := accepted[e.GetPath()]; ok {
+			e.Accepted = digest == e.GetSha256()
+		}
+		return e, err
+	}}, nil
 }
 
 // treeAt cuts all pages of a folder from one look at it, so that it may change meanwhile.

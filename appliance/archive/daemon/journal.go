@@ -20,7 +20,7 @@ type journal struct {
 // Bounds of an entry and of a page.
 const (
 	maxJournalName   = 4096
-	maxJournalDetail = 4 << 10
+	maxJournalDetail = 1 << 20 // it may hold the extended attributes of a name
 	journalPage      = 200
 )
 

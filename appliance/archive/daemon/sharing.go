@@ -28,7 +28,7 @@ func (d *Daemon) sharing(ctx context.Context, q *pb.InventoryQuery) (l listing, 
 	} else {
 		answer, err = d.searchFiles(ctx, q)
 	}
-	return listing{n: 1, entry: func(int) proto.Message { return answer }}, err
+	return listing{n: 1, entry: func(int) (proto.Message, error) { return answer, nil }}, err
 }
 
 // markFiles begins with the largest files, which other torrents are most likely to have.

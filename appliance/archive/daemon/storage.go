@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"io/fs"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -30,7 +31,11 @@ func directoryOf(root *beneath.Root) *pb.DirectoryState {
 	if err != nil || !mtime.IsValid() {
 		return nil
 	}
-	return &pb.DirectoryState{Ownership: &pb.Ownership{Mode: st.UnixMode & 0o7777, Uid: st.UID, Gid: st.GID}, Mtime: mtime}
+	set, err := root.Xattrs("")
+	if err != nil {
+		return nil
+	}
+	return &pb.DirectoryState{Ownership: &pb.Ownership{Mode: uint32(set.Narrow(fs.FileMode(st.UnixMode & 0o7777))), Uid: st.UID, Gid: st.GID}, Mtime: mtime}
 }
 
 // storage measures every root. A root that cannot be used carries its error.
@@ -93,6 +98,7 @@ func (d *Daemon) storage(ctx context.Context) []*pb.StorageEntry {
 func (d *Daemon) publishingOn(m *beneath.Measured) *pb.Publishing {
 	p := proto.CloneOf(d.o.Publishing)
 	p.SetsOwner, p.KeepsModes, p.SupportsSymlink = m.SetsOwner, m.KeepsModes, m.Symlinks
+	p.KeepsAcls, p.KeepsXattrs = m.KeepsACLs, m.KeepsXattrs
 	if !m.FirstMtime.IsZero() {
 		p.FirstMtime = timestamppb.New(m.FirstMtime)
 	}

@@ -28,7 +28,7 @@ func (d *Daemon) versions(ctx context.Context, q *pb.InventoryQuery) (listing, e
 		return listing{}, refuse(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "a daemon with a torrent client keeps no versions")
 	}
 	list, err := keeper.Versions(ctx, q.GetResourceIds()[0], q.GetPath())
-	return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
+	return listing{n: len(list), entry: func(i int) (proto.Message, error) { return list[i], nil }}, err
 }
 
 // origins records or lists where the copies came from.
@@ -39,7 +39,7 @@ func (d *Daemon) origins(ctx context.Context, q *pb.InventoryQuery) (listing, er
 	}
 	if q.GetLinks() != nil {
 		list, err := d.links(ctx, keeper, q.GetLinks())
-		return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
+		return listing{n: len(list), entry: func(i int) (proto.Message, error) { return list[i], nil }}, err
 	}
 	if q.GetRecord() != nil {
 		return listing{}, errors.Join(d.guardCopies(keeper, q.GetRecord().GetRoots()), keeper.RecordOrigins(ctx, q.GetRecord(), d.o.Clock.Now()))
@@ -49,7 +49,7 @@ func (d *Daemon) origins(ctx context.Context, q *pb.InventoryQuery) (listing, er
 		at = q.GetAsOf().AsTime()
 	}
 	list, err := keeper.Origins(ctx, at)
-	return listing{n: len(list), entry: func(i int) proto.Message { return list[i] }}, err
+	return listing{n: len(list), entry: func(i int) (proto.Message, error) { return list[i], nil }}, err
 }
 
 // links lists, records or makes those of a root.

@@ -183,7 +183,7 @@ func TestJournalOfAJob(t *testing.T) {
 		}
 		for name, e := range map[string]daemon.JournalEntry{"no name": {Step: verify, State: daemon.Intent},
 			"a long name":   {Step: verify, Name: strings.Repeat("n", 4097), State: daemon.Intent},
-			"a long detail": {Step: verify, Name: "n", Detail: make([]byte, 4097), State: daemon.Intent}} {
+			"a long detail": {Step: verify, Name: "n", Detail: make([]byte, 1<<20+1), State: daemon.Intent}} {
 			if err := j.Put(ctx, entries[0], e); err == nil {
 				t.Errorf("%s was taken", name)
 			}

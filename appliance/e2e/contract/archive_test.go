@@ -14,12 +14,12 @@ const (
 )
 
 var (
-	jobFields = "route max_verify_age_seconds allow_library_links accept_drop leave_out allow_unchecked" +
+	jobFields = "route max_verify_age_seconds allow_library_links allow_attribute_loss accept_drop leave_out allow_unchecked" +
 		under("destination", "root dir category labels") + under("policies", "verify_level sparse partfile conflict stage_methods "+
 		"materialize_methods quiesce activation keep_free_bytes trash_retention_seconds cleanup")
 	policyFields = under("rule", "refresh leave_stopped keep_free_bytes hours every_seconds") + under("rule.select", selectFields) +
 		under("rule.on.0", "daemon root") + under("rule.to.0", "daemon root") +
-		under("rule.give_up", "seeded_seconds ratio retention_seconds allow_library_links")
+		under("rule.give_up", "seeded_seconds ratio retention_seconds allow_library_links allow_attribute_loss")
 )
 
 // fillArchive completes one job and then stops the daemons, so that no outcome depends on how fast they work, and no route is dialled.

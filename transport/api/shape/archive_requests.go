@@ -135,12 +135,13 @@ type RouteLimits struct {
 type NewPreview struct {
 	Operation PreviewOperation `json:"operation" check:"required" limit:"enum=transfer|adopt|evict"`
 
-	EvictAfter        bool `json:"evict_after,omitzero" doc:"Makes a transfer a move"`
-	AllowLibraryLinks bool `json:"allow_library_links,omitzero" doc:"Also evict files that have hard links elsewhere"`
-	AcceptDrop        bool `json:"accept_drop,omitzero" doc:"Accept torrent pieces that cannot be verified"`
-	LeaveOut          bool `json:"leave_out,omitzero" doc:"Skip files that cannot be transferred"`
-	Refresh           bool `json:"refresh,omitzero" doc:"Makes a transfer update the copy at its destination"`
-	AllowUnchecked    bool `json:"allow_unchecked,omitzero" doc:"No effect: every daemon checks its source"`
+	EvictAfter         bool `json:"evict_after,omitzero" doc:"Makes a transfer a move"`
+	AllowLibraryLinks  bool `json:"allow_library_links,omitzero" doc:"Also evict files that have hard links elsewhere"`
+	AllowAttributeLoss bool `json:"allow_attribute_loss,omitzero" doc:"Also evict files whose ACLs or extended attributes the copy lacks"`
+	AcceptDrop         bool `json:"accept_drop,omitzero" doc:"Accept torrent pieces that cannot be verified"`
+	LeaveOut           bool `json:"leave_out,omitzero" doc:"Skip files that cannot be transferred"`
+	Refresh            bool `json:"refresh,omitzero" doc:"Makes a transfer update the copy at its destination"`
+	AllowUnchecked     bool `json:"allow_unchecked,omitzero" doc:"No effect: every daemon checks its source"`
 
 	Files     []string  `json:"files,omitempty" check:"max=100" limit:"eachbytes=4096" doc:"Globs over whole paths; ** matches directories"`
 	Source    JobSource `json:"source" limit:"required"`
@@ -274,6 +275,7 @@ type NewBatch struct {
 
 	Policies            *JobPolicies      `json:"policies,omitzero"`
 	AllowLibraryLinks   bool              `json:"allow_library_links,omitzero"`
+	AllowAttributeLoss  bool              `json:"allow_attribute_loss,omitzero"`
 	LeaveOut            bool              `json:"leave_out,omitzero"`
 	AcceptDrop          bool              `json:"accept_drop,omitzero"`
 	AllowUnchecked      bool              `json:"allow_unchecked,omitzero" doc:"No effect: every daemon checks its source"`
@@ -284,7 +286,7 @@ type NewBatch struct {
 // BatchOptions returns a batch with the options that it shares with a single job.
 func (p NewPreview) BatchOptions() NewBatch {
 	return NewBatch{Policies: p.Policies, AllowLibraryLinks: p.AllowLibraryLinks, LeaveOut: p.LeaveOut, AcceptDrop: p.AcceptDrop,
-		MaxVerifyAgeSeconds: p.MaxVerifyAgeSeconds}
+		AllowAttributeLoss: p.AllowAttributeLoss, MaxVerifyAgeSeconds: p.MaxVerifyAgeSeconds}
 }
 
 // BatchDestination is where the items of a batch go on the target.

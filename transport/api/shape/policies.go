@@ -10,10 +10,11 @@ type PolicyPlace struct {
 
 // PolicyGiveUp says when the source is evicted.
 type PolicyGiveUp struct {
-	SeededSeconds     int64   `json:"seeded_seconds,omitempty" check:"min=0" limit:"max=315360000"`
-	Ratio             float64 `json:"ratio,omitempty" limit:"min=0,max=10000"`
-	RetentionSeconds  *int64  `json:"retention_seconds,omitempty" check:"min=0" limit:"max=7776000"`
-	AllowLibraryLinks bool    `json:"allow_library_links,omitempty"`
+	SeededSeconds      int64   `json:"seeded_seconds,omitempty" check:"min=0" limit:"max=315360000"`
+	Ratio              float64 `json:"ratio,omitempty" limit:"min=0,max=10000"`
+	RetentionSeconds   *int64  `json:"retention_seconds,omitempty" check:"min=0" limit:"max=7776000"`
+	AllowLibraryLinks  bool    `json:"allow_library_links,omitempty"`
+	AllowAttributeLoss bool    `json:"allow_attribute_loss,omitempty"`
 }
 
 // PolicyRule is the definition of a policy, in requests and responses.

@@ -72,7 +72,7 @@ func (r *rig) settings() client.Settings {
 
 // restore takes the removal by "job" back, and wants no warning.
 func (r *rig) restore(s show) error {
-	warning, err := r.RestoreEntry(r.t.Context(), s.id, "job")
+	warning, err := r.RestoreEntry(r.t.Context(), s.id, "job", false)
 	if warning != "" {
 		r.t.Errorf("restored with the warning %q", warning)
 	}

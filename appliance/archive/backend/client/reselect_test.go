@@ -31,12 +31,12 @@ func interruptedRestore(t *testing.T, killAt func(file string, mtime time.Time) 
 		}
 		return ctx.Err() != nil
 	})
-	if _, err := r.RestoreEntry(ctx, s.id, "job"); err == nil {
+	if _, err := r.RestoreEntry(ctx, s.id, "job", false); err == nil {
 		t.Fatal("it was not interrupted")
 	}
 	r.p.Mock.Fail(nil)
 	return file, func() client.Torrent {
-		_, err := r.RestoreEntry(t.Context(), s.id, "job")
+		_, err := r.RestoreEntry(t.Context(), s.id, "job", false)
 		must(t, err)
 		return r.says(s)
 	}, same

@@ -145,7 +145,7 @@ func (b *Backend) TrashedEntry(_ context.Context, id, job string) (list []backen
 
 // RestoreEntry implements backend.Backend by the trash alone. The content is read, and the torrent is started if it ran and is
 // complete.
-func (b *Backend) RestoreEntry(ctx context.Context, id, job string) (warning string, err error) {
+func (b *Backend) RestoreEntry(ctx context.Context, id, job string, copySeeds bool) (warning string, err error) {
 	unlock, err := b.changing.Lock(ctx, id)
 	if err != nil {
 		return "", err
@@ -158,7 +158,7 @@ func (b *Backend) RestoreEntry(ctx context.Context, id, job string) (warning str
 	for _, f := range trashed { // the record before the others, which are nothing without it
 		r, _ := disk.FindRoot(b.o.Roots, f.RootID)
 		if record, _, _ := trashNames(id, job); f.Name == record {
-			if warning, err = b.restore(ctx, r, id, job); err != nil {
+			if warning, err = b.restore(ctx, r, id, job, copySeeds); err != nil {
 				return "", err
 			}
 		}
@@ -172,7 +172,7 @@ func (b *Backend) RestoreEntry(ctx context.Context, id, job string) (warning str
 	return warning, nil
 }
 
-func (b *Backend) restore(ctx context.Context, r Root, id, job string) (warning string, err error) {
+func (b *Backend) restore(ctx context.Context, r Root, id, job string, copySeeds bool) (warning string, err error) {
 	record, metainfo, parts := trashNames(id, job)
 	data, err := r.Dir.ReadFile(record, maxEntryBytes)
 	if err != nil {
@@ -199,7 +199,7 @@ func (b *Backend) restore(ctx context.Context, r Root, id, job string) (warning 
 	if v, err = b.add(ctx, v, e.Settings, nil); err != nil {
 		return "", err
 	}
-	if warning, err = b.retune(ctx, v, e); err != nil || !e.Running {
+	if warning, err = b.retune(ctx, v, e); err != nil || !e.Running || copySeeds && m.Private {
 		return warning, err
 	}
 	if _, err := b.activate(ctx, id, e.Forced); backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_RESOURCE_INCOMPLETE {

@@ -115,7 +115,7 @@ func TestRefusedSettingsAreNamedAndTheTorrentSeeds(t *testing.T) {
 		}
 		_, err := r.RemoveEntry(t.Context(), s.id, "job")
 		must(t, err)
-		warning, err := r.RestoreEntry(t.Context(), s.id, "job")
+		warning, err := r.RestoreEntry(t.Context(), s.id, "job", false)
 		if err != nil || !strings.HasSuffix(warning, lost) || r.says(s).Activity != client.Running || !strings.Contains(r.tuning(s), kept) {
 			t.Errorf("%q, %v: %+v %s", warning, err, r.says(s), r.tuning(s))
 		}

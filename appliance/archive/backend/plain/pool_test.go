@@ -51,7 +51,7 @@ func TestEntryIsTrashedAndRestoredOnAPool(t *testing.T) {
 		t.Fatalf("%v, %v", trashed, err)
 	}
 	checkAfter(t, base, 2, id, string(makeTorrent("s", 1)), "in the trash")
-	if _, err := b.RestoreEntry(t.Context(), id, "job"); err != nil {
+	if _, err := b.RestoreEntry(t.Context(), id, "job", false); err != nil {
 		t.Fatal(err)
 	}
 	if now := contents(t, base); !maps.Equal(now, had) {
@@ -81,7 +81,7 @@ func TestEntryIsMovedByCopyKilledAtEveryChange(t *testing.T) {
 		d := &dying{left: n}
 		for _, call := range []func(*Backend) error{
 			func(b *Backend) error { _, err := b.RemoveEntry(t.Context(), id, "job"); return err },
-			func(b *Backend) error { _, err := b.RestoreEntry(t.Context(), id, "job"); return err },
+			func(b *Backend) error { _, err := b.RestoreEntry(t.Context(), id, "job", false); return err },
 		} {
 			if call(reopen(t, base, beneathtest.All(d.hook, split))) != nil {
 				created = ""

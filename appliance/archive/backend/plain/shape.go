@@ -143,6 +143,7 @@ func (s *snapshot) specialNote() (note string) {
 // entriesDigest is entries_sha256. Whatever an entry says of a file moves its ctime when it changes.
 func (s *snapshot) entriesDigest() string {
 	h := sha256.New()
+	h.Write([]byte("with xattrs")) // the server must not go on using a tree that 0.5.0 has listed without them
 	var b []byte
 	for f := range s.entries() {
 		b = append(append(b[:0], f.path...), 0)

@@ -60,7 +60,7 @@ func (b *Backend) TrashedEntry(_ context.Context, id, job string) ([]backend.Tra
 }
 
 // RestoreEntry implements backend.Backend. The name of each file in the trash tells where it came from.
-func (b *Backend) RestoreEntry(ctx context.Context, id, job string) (warning string, err error) {
+func (b *Backend) RestoreEntry(ctx context.Context, id, job string, _ bool) (warning string, err error) {
 	b.change.Lock()
 	defer b.change.Unlock()
 	files, err := b.trashedFiles(id, job)

@@ -343,6 +343,11 @@ func (jt *jobTx) execute(a decide.Execute) error {
 			return err
 		}
 	}
+	if restore := step.GetRestore(); restore != nil {
+		if restore.CopySeeds, err = selectCopySeeds(jt.tx, jt.row.SourceNo, jt.def); err != nil {
+			return err
+		}
+	}
 	return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_ExecuteStep{ExecuteStep: step}})
 }
 

@@ -52,7 +52,7 @@ func (jt *jobTx) followUp() error {
 	}
 	next := Request{Operation: pb.JobOperation_JOB_OPERATION_EVICT, Source: req.Source, Target: req.Target,
 		ResourceID: req.ResourceID, Policies: req.Policies, Parent: jt.row.ID, MaxVerifyAge: req.MaxVerifyAge,
-		AllowLibraryLinks: req.AllowLibraryLinks, Origin: req.Origin}
+		AllowLibraryLinks: req.AllowLibraryLinks, AllowAttributeLoss: req.AllowAttributeLoss, Origin: req.Origin}
 	f, err := jt.e.create(jt.tx, newJob{request: next, sourceNo: jt.row.SourceNo, targetNo: jt.row.TargetNo, parentNo: jt.row.No,
 		title: jt.row.Title, by: jt.row.CreatedBy})
 	if err != nil {

@@ -89,6 +89,8 @@ type Request struct {
 	// MaxVerifyAge and AllowLibraryLinks are of the eviction basis; 0 means 24 h.
 	MaxVerifyAge      time.Duration
 	AllowLibraryLinks bool
+	// AllowAttributeLoss is the consent to an EVICT of ACLs and extended attributes that the copy lacks.
+	AllowAttributeLoss bool
 	// EvictAfter makes a TRANSFER a move: when it is complete, an EVICT of the source follows.
 	EvictAfter bool
 	// AcceptDrop says that the operator accepts boundary pieces that nobody can verify (PartfileMode DROP).
@@ -164,6 +166,8 @@ type requestJSON struct {
 	Undoes            uuid.UUIDs      `json:"undoes,omitempty"`
 	Warnings          []string        `json:"warnings,omitempty"`
 	Origin            Origin          `json:"origin,omitzero"`
+
+	AllowAttributeLoss bool `json:"allow_attribute_loss,omitempty"`
 }
 
 // MarshalJSON makes the stored form: snake case keys, enums by name, messages in the protobuf mapping.
@@ -171,7 +175,7 @@ func (r Request) MarshalJSON() ([]byte, error) {
 	out := requestJSON{Operation: r.Operation.String(), Source: r.Source, Target: r.Target, ResourceID: r.ResourceID,
 		Route: optional.Of(r.Route), Parent: optional.Of(r.Parent), MaxVerifySeconds: int64(r.MaxVerifyAge / time.Second),
 		AllowLibraryLinks: r.AllowLibraryLinks, EvictAfter: r.EvictAfter, AcceptDrop: r.AcceptDrop, LeaveOut: r.LeaveOut, Refresh: r.Refresh,
-		AddOnly: r.AddOnly, FromCopy: r.FromCopy,
+		AddOnly: r.AddOnly, FromCopy: r.FromCopy, AllowAttributeLoss: r.AllowAttributeLoss,
 		Selection: r.Selection, ForAttributes: r.ForAttributes, Mirrors: r.Mirrors, Mend: r.Mend, Undoes: r.Undoes, Origin: r.Origin,
 		Ignore: r.Ignore, KeepOthers: r.KeepOthers, OfBackup: r.OfBackup, RenameTo: r.RenameTo, Warnings: r.Warnings}
 	var err error
@@ -204,7 +208,7 @@ func (r *Request) UnmarshalJSON(b []byte) error {
 		return fault.Field("operation", "%q is not a job operation", in.Operation)
 	}
 	*r = Request{Operation: pb.JobOperation(op), Source: in.Source, Target: in.Target, ResourceID: in.ResourceID,
-		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks,
+		MaxVerifyAge: time.Duration(in.MaxVerifySeconds) * time.Second, AllowLibraryLinks: in.AllowLibraryLinks, AllowAttributeLoss: in.AllowAttributeLoss,
 		EvictAfter: in.EvictAfter, AcceptDrop: in.AcceptDrop, LeaveOut: in.LeaveOut, Refresh: in.Refresh, AddOnly: in.AddOnly, FromCopy: in.FromCopy,
 		Ignore: in.Ignore, KeepOthers: in.KeepOthers, OfBackup: in.OfBackup, RenameTo: in.RenameTo, Warnings: in.Warnings,
 		Selection: in.Selection, ForAttributes: in.ForAttributes, Mirrors: in.Mirrors, Mend: in.Mend, Undoes: in.Undoes, Origin: in.Origin}

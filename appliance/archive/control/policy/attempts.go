@@ -114,11 +114,11 @@ func (a attempt) ofOtherSelection(c *copies.Content) bool {
 	return x != nil && backend.SelectionToken(x.Summary) != a.selection
 }
 
-// outdated reports an attempt that was made with other ignore patterns, or without refreshing or library links, which the rule has
-// allowed since.
+// outdated reports an attempt that was made with other ignore patterns, or without refreshing, library links or a loss of
+// attributes, which the rule has allowed since.
 func (pl *planner) outdated(a attempt) bool {
 	if g := pl.p.Rule.GiveUp; a.operation == evict && a.state == batch.Failed {
-		return g != nil && g.AllowLibraryLinks && !a.allowsLinks
+		return g != nil && (g.AllowLibraryLinks && !a.allowsLinks || g.AllowAttributeLoss && !a.allowsLoss)
 	}
 	if !a.addOnly || !pl.p.Rule.Refresh {
 		return a.otherPatterns

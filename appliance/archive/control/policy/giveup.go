@@ -149,7 +149,7 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 				Policies: &pb.JobPolicies{Activation: pl.activation(unread, m.No)}}}}
 	}
 	req := job.Request{Operation: evict, Source: source.DaemonID, Target: keeper.DaemonID, ResourceID: source.ResourceID, Parent: basis.Job,
-		AllowLibraryLinks: g.AllowLibraryLinks}
+		AllowLibraryLinks: g.AllowLibraryLinks, AllowAttributeLoss: g.AllowAttributeLoss}
 	if !isTorrent(c) {
 		req.Ignore, req.LeaveOut = pl.p.Rule.Ignore, true
 	}

@@ -71,7 +71,7 @@ type Decision struct {
 	targetNo  int64        // that has no space
 	corrupt   bool         // one of its copies is
 	diskLost  bool         // its source's new disk lacks it
-	seeder    *copies.Copy // where it seeds already, if its step makes it seed at another daemon too
+	seeder    *copies.Copy // where it seeds already, if its step leaves it stopped for being private
 
 	behind *openTransfer // as in outcome
 }
@@ -323,7 +323,7 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		pl.bringing[spot{d.Step.Target.No, c.Key}] = d.Step.Request.Operation == transfer
 		pl.promised[spot{d.Step.Target.No, d.Step.Root}] += d.Step.Bytes
 		o.why += pl.countShared(c, d.Step)
-		d.seeder = pl.otherSeeder(c, d.Step)
+		d.seeder = pl.keepOneSeeder(c, d.Step)
 		o = pl.withDelay(o)
 	}
 	if source := pl.p.source(c); o.step != nil || o.why != "" && (source == nil || !source.Downloading()) {

@@ -79,7 +79,8 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 	return all, store.Each(tx, func(row *store.Row) error {
 		var a attempt
 		err := row.Scan(&a.key, &a.policyNo, &a.itemNo, &a.operation, &a.sourceNo, &a.targetNo, &a.resourceID, &a.state, &a.detail, &a.tries, &a.jobNo, &a.endedAt,
-			&a.addOnly, &a.refresh, &a.forAttributes, &a.selection, &a.deferred, &a.otherPatterns, &a.restored, &a.restoredNo, &a.allowsLinks)
+			&a.addOnly, &a.refresh, &a.forAttributes, &a.selection, &a.deferred, &a.otherPatterns, &a.restored, &a.restoredNo, &a.allowsLinks,
+			&a.allowsLoss)
 		all[a.key] = append(all[a.key], a)
 		return err
 	}, `SELECT i.content, i.batch_no, i.item_no, i.operation, i.source_daemon_no, i.target_daemon_no, i.request ->> 'resource_id',
@@ -91,7 +92,7 @@ func selectAttempts(tx store.Reader, key string) (map[string][]attempt, error) {
 					AND r.resource_id = i.request ->> 'resource_id' AND r.state = 'approved' AND r.decided_at >= j.created_at)),
 			i.content LIKE 'tree:%' AND i.`+jobsql.Transfer+` AND i.ended_at IS NOT NULL AND i.request -> 'ignore' IS NOT p.rule -> 'ignore',
 			`+sqlRestored+`, (SELECT coalesce(max(e.job_no), 0) FROM archive_jobs e WHERE e.parent_job_no = i.job_no AND e.restore <> 0),
-			coalesce(i.request ->> 'allow_library_links', 0)
+			coalesce(i.request ->> 'allow_library_links', 0), coalesce(i.request ->> 'allow_attribute_loss', 0)
 		FROM archive_policies p CROSS JOIN archive_batch_items i ON i.batch_no = p.batch_no LEFT JOIN archive_jobs j ON j.job_no = i.job_no
 		WHERE i.content <> '' AND (i.ended_at IS NULL OR coalesce(j.ended_at, i.ended_at) > p.forgiven_at) AND NOT `+jobsql.Undone+only+`
 			AND NOT (i.state = 'failed' AND i.job_no IS NULL AND EXISTS (SELECT 1 FROM archive_copies c

@@ -45,10 +45,11 @@ type Place struct {
 
 // GiveUp says when the source's copy is given up: when all conditions hold.
 type GiveUp struct {
-	Seeded            time.Duration  `json:"seeded,omitempty"`
-	Ratio             float64        `json:"ratio,omitempty"`
-	Retention         *time.Duration `json:"retention,omitempty"` // nil: as for any job
-	AllowLibraryLinks bool           `json:"allow_library_links,omitempty"`
+	Seeded             time.Duration  `json:"seeded,omitempty"`
+	Ratio              float64        `json:"ratio,omitempty"`
+	Retention          *time.Duration `json:"retention,omitempty"` // nil: as for any job
+	AllowLibraryLinks  bool           `json:"allow_library_links,omitempty"`
+	AllowAttributeLoss bool           `json:"allow_attribute_loss,omitempty"`
 }
 
 // Rule is what a policy says.

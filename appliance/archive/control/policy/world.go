@@ -98,6 +98,7 @@ type attempt struct {
 	selection          string          // as in job.Request
 	addOnly, refresh   bool
 	allowsLinks        bool  // as AllowLibraryLinks in job.Request
+	allowsLoss         bool  // as AllowAttributeLoss
 	forAttributes      bool  // as in job.Request
 	otherPatterns      bool  // it copied a folder by other ignore patterns than its policy has now
 	deferred           bool  // its job has left files for the next one, or their removal was approved only later

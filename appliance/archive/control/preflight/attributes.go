@@ -30,14 +30,14 @@ func (f *File) closedTo(p *pb.Publishing) bool {
 	return f.Kind == kindDirectory && o.Known && p.GetKeepsModes() && !p.GetSetsOwner() && o.UID != p.GetUid() && o.Mode&write == 0
 }
 
-// attributesDiffer reports whether t lacks a mode, owner or time of s that the target can keep.
+// attributesDiffer reports whether t lacks a mode, owner, time or extended attribute of s that the target can keep.
 func (f *Facts) attributesDiffer(s, t *File) bool {
 	if f.restoresWithoutModes() {
 		return false
 	}
 	p := f.contentRoot().GetPublishing()
 	return folder.TimesDiffer(s.Mtime, t.Mtime, p.GetKeepsModes()) ||
-		folder.OwnershipDiffers(p, s.folderKind(), s.Ownership, t.Ownership)
+		folder.OwnershipDiffers(p, s.folderKind(), s.Ownership, t.Ownership) || f.xattrsDiffer(s, t)
 }
 
 // sourceAttributes is the folder.AttributeSum of a source whose attributes the job gives to all of its copy; "" for any other job.

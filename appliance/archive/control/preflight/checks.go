@@ -46,6 +46,7 @@ var contentChecks = []check{
 	{18, "selection at the target", []pb.JobOperation{transfer}, checkSelection},
 	{19, "move", []pb.JobOperation{transfer}, checkMove},
 	{19, "number of files", []pb.JobOperation{transfer}, checkFileCount},
+	{19, "extended attributes", []pb.JobOperation{transfer, evict}, checkXattrs},
 	{20, "consent", all, checkConsent},
 }
 

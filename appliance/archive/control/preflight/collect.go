@@ -47,6 +47,7 @@ func (p *collector) collect(ctx context.Context, o order) (f *Facts, detail *pb.
 	f = &Facts{Operation: o.request.Operation, AcceptDrop: o.request.AcceptDrop, Parent: o.parent, Commit: o.commit,
 		MaxVerifyAge: o.request.MaxVerifyAge, AllowLibraryLinks: o.request.AllowLibraryLinks, LeaveOut: o.request.LeaveOut,
 		Refresh: o.request.Refresh, Mend: o.request.Mend, EvictAfter: o.request.EvictAfter, Unattended: o.jobNo != 0 && o.previewed == nil}
+	f.AllowAttributeLoss = o.request.AllowAttributeLoss
 	f.policy, f.fromCopy = o.request.Origin.Policy.String(), o.request.FromCopy
 	f.AddOnly, f.OfPolicy = o.request.AddOnly, o.request.Origin.Policy != uuid.Nil
 	f.OfBatch = o.request.Origin.Batch != uuid.Nil

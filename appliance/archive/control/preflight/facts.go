@@ -105,6 +105,8 @@ type Facts struct {
 	MaxVerifyAge      time.Duration
 	AllowLibraryLinks bool
 
+	AllowAttributeLoss bool // also of a move
+
 	groupFacts
 	folderFacts
 

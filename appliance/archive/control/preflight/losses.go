@@ -71,6 +71,9 @@ func losses(f *Facts) (out term.Sentences) {
 	out = append(out, f.unknownAttributes()...)
 	t.addSpared(f)
 	t.addUnkept(f)
+	for _, s := range f.losingXattrs() {
+		t.add(s, "xattrs_lost", "the ACLs or extended attributes at daemon %s are lost with the eviction", f.Source.Name)
+	}
 	t.addClosed(f)
 	for _, r := range t {
 		out.Addf(r.code, "%s (%s): %s", r.text, entryCount(r.count), some(r.paths, r.count))
@@ -173,6 +176,9 @@ func (t *tally) addLosses(f *Facts, s *File, linked bool) {
 	}
 	if p != nil && !p.GetKeepsModes() {
 		t.add(s, "no_modes", "the file system of daemon %s keeps neither modes nor owners", target)
+	}
+	if f.storable(s) != s.extra().Xattrs {
+		t.add(s, "no_xattrs", "daemon %s does not keep ACLs or extended attributes", target)
 	}
 	t.addFarTime(f, s)
 	o, setting := f.published(s)

@@ -100,6 +100,11 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 	if asked.GetActivation() == 0 && (r.GetStopped() || f.knownToClient() && f.TargetResource.GetStopped() && f.extends()) {
 		f.Policies.Activation = pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED
 	}
+	if asked.GetActivation() == 0 && f.seedsTwice() && !f.EvictAfter {
+		f.Policies.Activation = pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED
+		f.unheld.Addf("private_stays_stopped", "the torrent is private and seeds at daemon %s, so it stays stopped at daemon %s ("+term.Start+")",
+			f.Source.Name, f.Target.Name)
+	}
 	if asked.GetQuiesce() == 0 && f.sourceClient() != nil {
 		f.Policies.Quiesce = pb.QuiescePolicy_QUIESCE_POLICY_ALWAYS
 	}
@@ -249,12 +254,17 @@ func (f *Facts) arrival() *Arrival {
 
 func (f *Facts) knownToClient() bool { return f.targetClient() != nil && f.TargetTree != nil }
 
-// seedsTwice reports a private torrent that goes on seeding at the source and is handed to a client at the target.
+// seedsTwice reports a private torrent that seeds at the source and is to be started at the target, which its tracker may forbid.
 func (f *Facts) seedsTwice() bool {
+	const seeding = pb.BackendState_BACKEND_STATE_SEEDING
 	h := f.SourceTree.Header
-	return h.GetTorrent().GetPrivate() && h.GetBackendState() == pb.BackendState_BACKEND_STATE_SEEDING && !f.EvictAfter && f.Mend == "" &&
-		f.starts() && (f.sourceClient() != nil || f.Source.Has(archive.CapStartsWhole)) && (f.targetClient() != nil || f.Target.Has(archive.CapStartsWhole))
+	return h.GetTorrent().GetPrivate() && h.GetBackendState() == seeding && f.Mend == "" && f.starts() &&
+		(f.TargetTree == nil || f.TargetTree.Header.GetBackendState() != seeding) &&
+		(f.sourceClient() != nil || f.Source.Has(archive.CapStartsWhole)) && (f.targetClient() != nil || f.Target.Has(archive.CapStartsWhole))
 }
+
+// handsOver reports a transfer after which only the target is to seed. A policy starts such a torrent only to evict its source.
+func (f *Facts) handsOver() bool { return f.seedsTwice() && (f.EvictAfter || f.OfPolicy) }
 
 // stateWarnings are for a transfer.
 func (f *Facts) stateWarnings() (out term.Sentences) {
@@ -271,7 +281,7 @@ func (f *Facts) stateWarnings() (out term.Sentences) {
 	if n := f.newlySelected(); n > 0 {
 		add("extends_selection", "the selection at daemon %s grows by %s; partial files that are replaced go to its trash", f.Target.Name, human.Count(n, "file"))
 	}
-	if f.seedsTwice() {
+	if f.seedsTwice() && !f.handsOver() {
 		add("private_seeds_twice", "the torrent is private and would seed from both daemon %s and daemon %s, which its tracker may forbid; "+
 			"to avoid that, leave the copy stopped ("+term.LeaveStopped+")", f.Source.Name, f.Target.Name)
 	}

@@ -9,6 +9,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/sniff"
+	"signalbox/appliance/archive/files/xattr"
 )
 
 const (
@@ -47,6 +48,7 @@ type File struct {
 type extras struct {
 	LinkText   string
 	Note       string
+	Xattrs     xattr.Digests
 	Outside    pb.OutsideChange
 	Busy       bool
 	LeadsOut   bool // a symbolic link that leaves its tree
@@ -67,7 +69,7 @@ func fileOf(e *pb.FileEntry) File {
 		Kind: e.GetKind(), Present: e.GetPresent(), Selected: e.GetSelected(), Sparse: e.GetSparse(), Accepted: e.GetAccepted(),
 		LinkGroup: e.GetLinkGroup(), Class: sniff.ClassOf(e.GetContentClass())}
 	x := extras{LinkText: e.GetLinkText(), Note: e.GetNote(), LeadsOut: e.GetLinkText() != "" && e.GetSymlinkTarget() == ""}
-	x.Outside, x.Busy = e.GetOutsideChange(), e.GetBusy()
+	x.Outside, x.Busy, x.Xattrs = e.GetOutsideChange(), e.GetBusy(), xattr.DigestsOf(e)
 	if f.Kind == kindSymlink { // it holds no bytes that other names would keep
 		x.HardLinked, f.Links = f.Links > 1, 0
 	}

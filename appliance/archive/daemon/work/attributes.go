@@ -97,21 +97,23 @@ func (w *Worker) dressed(st beneath.Stat, source *pb.Ownership) bool {
 	return st.UID == uid && st.GID == gid && modeOf(st) == w.modeFor(st, source)
 }
 
-// dress gives a file, link or directory its owner, mode and time, as far as the daemon and the file system can, and describes
-// it. source and mtime are nil where they are not known. The caller makes sure that the inode is nobody else's.
+// dress gives a file, link or directory its owner, mode, extended attributes and time, as far as the daemon and the file system can,
+// and describes it. source and mtime are nil where they are not known. The caller makes sure that the inode is nobody else's.
 func (w *Worker) dress(r *beneath.Root, name string, source *pb.Ownership, mtime *timestamppb.Timestamp) (beneath.Stat, error) {
-	st, err := w.own(r, name, source) // first, because it clears the set-ID bits
+	st, err := w.own(r, name, source) // first, because it clears the set-ID bits and capabilities
 	if err != nil {
 		return st, err
 	}
-	if mode := w.modeFor(st, source); mode != modeOf(st) {
-		err := r.Chmod(name, mode)
-		if beneath.CannotKeep(err) && mode != mode.Perm() {
-			err = r.Chmod(name, mode.Perm())
-		}
-		if err != nil && !beneath.CannotKeep(err) {
-			return st, err
-		}
+	switch have, want, xerr := w.xattrsFor(r, name, st, source); {
+	case xerr != nil:
+		err = xerr
+	case !have.Meets(want):
+		err = setAccess(r, name, w.modeFor(st, source), want)
+	case w.modeFor(st, source) != modeOf(st):
+		err = setMode(r, name, w.modeFor(st, source))
+	}
+	if err != nil {
+		return st, err
 	}
 	if err := setTime(r, name, st, mtime); err != nil {
 		return st, err

@@ -152,7 +152,12 @@ func (m *build) one(ctx context.Context, f *target) error {
 		// An earlier job linked this inode under a name that is another file at the source by now.
 		return m.place(ctx, f, m.from, payload, copying(methods))
 	}
-	if source := f.file.GetOwnership(); source != nil && !(m.w.dressed(st, source) && st.Mtime().Equal(f.file.GetMtime().AsTime())) {
+	source := f.file.GetOwnership()
+	dressed, err := m.w.dressedFully(m.from, payload, st, source)
+	if err != nil {
+		return err
+	}
+	if source != nil && !(dressed && st.Mtime().Equal(f.file.GetMtime().AsTime())) {
 		if st.Nlink > 1 {
 			// The attributes must change, and not on an inode that may be the source's.
 			return m.place(ctx, f, m.from, payload, copying(methods))

@@ -3,6 +3,7 @@ package work
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/xattr"
 )
 
 // dressDir gives a directory that the job made the owner and mode of the one with this final name, whatever the umask is. It
@@ -18,7 +20,8 @@ import (
 func (m *build) dressDir(name, final string) (beneath.Stat, error) {
 	source := m.dirs[final].GetOwnership()
 	if source != nil {
-		source = &pb.Ownership{Mode: source.GetMode() | 0o700, Uid: source.GetUid(), Gid: source.GetGid()}
+		mode := xattr.Of(source).Narrow(fs.FileMode(source.GetMode())) // its ACLs come last too
+		source = &pb.Ownership{Mode: uint32(mode) | 0o700, Uid: source.GetUid(), Gid: source.GetGid()}
 	}
 	return m.w.dress(m.to, name, source, nil)
 }

@@ -1,15 +1,18 @@
 package work
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/xattr"
 )
 
 // formerStep is the step under which any job journals the attributes that it may have to give back to a name.
@@ -18,17 +21,30 @@ const formerStep = pb.JobStep_JOB_STEP_RESTORE
 // usable are the bits that a daemon which is not root needs to add names to its directory, or to take some away.
 const usable fs.FileMode = 0o700
 
-// former are the mode, owner and time that a name had before the job changed or removed it.
+// former are the mode, owner, time and extended attributes that a name had before the job changed or removed it.
 type former struct {
 	dir      bool
 	mode     fs.FileMode
 	uid, gid int        // below zero: not known
 	mtime    *time.Time // nil: it is not given back
+	xattrs   xattr.Set  // nil: they are not given back
 }
 
 func formerOf(st beneath.Stat) former {
 	mtime := st.Mtime()
-	return former{st.Mode.IsDir(), modeOf(st), int(st.UID), int(st.GID), &mtime}
+	return former{st.Mode.IsDir(), modeOf(st), int(st.UID), int(st.GID), &mtime, nil}
+}
+
+// formerAt is formerOf with the extended attributes.
+func formerAt(r *beneath.Root, name string, st beneath.Stat) (former, error) {
+	f := formerOf(st)
+	if isLink(st) {
+		return f, nil
+	}
+	set, err := r.Xattrs(name)
+	f.xattrs = xattr.Set{}
+	maps.Copy(f.xattrs, set)
+	return f, err
 }
 
 // detail is the form in the journal. The time is part of it because an entry's own holds only the years 1678 to 2262.
@@ -41,6 +57,9 @@ func (f former) detail() []byte {
 	if f.mtime != nil {
 		b = fmt.Appendf(b, " %d %d", f.mtime.Unix(), f.mtime.Nanosecond())
 	}
+	if f.xattrs != nil {
+		b = append(append(b, '\n'), f.xattrs.Encode()...)
+	}
 	return b
 }
 
@@ -48,7 +67,11 @@ func (f former) detail() []byte {
 func formerIn(e daemon.JournalEntry) (f former, ok bool) {
 	var kind string
 	sec, nsec := int64(0), e.MtimeNs // earlier versions wrote no other time
-	n, _ := fmt.Sscanf(string(e.Detail), "%s %o %d %d %d %d", &kind, &f.mode, &f.uid, &f.gid, &sec, &nsec)
+	line, encoded, found := bytes.Cut(e.Detail, []byte("\n"))
+	if found {
+		f.xattrs, _ = xattr.Decode(encoded)
+	}
+	n, _ := fmt.Sscanf(string(line), "%s %o %d %d %d %d", &kind, &f.mode, &f.uid, &f.gid, &sec, &nsec)
 	if n == 6 || nsec != 0 {
 		mtime := time.Unix(sec, nsec)
 		f.mtime = &mtime
@@ -75,16 +98,44 @@ func (f former) giveTo(r *beneath.Root, name string, st beneath.Stat) error {
 	if f.uid < 0 {
 		f.mode |= st.Special // what it has inherited stays
 	}
-	// A chown clears the set-ID bits of a file.
-	if !isLink(st) && (chown && !f.dir || modeOf(st) != f.mode) {
-		if err := unlessRefused(r.Chmod(name, f.mode)); err != nil {
-			return err
-		}
+	if err := f.giveAccessTo(r, name, st, chown); err != nil {
+		return err
 	}
 	if f.mtime == nil || f.mtime.Equal(st.Mtime()) {
 		return nil
 	}
 	return unlessRefused(r.SetTime(name, *f.mtime))
+}
+
+// giveAccessTo sets the mode and the extended attributes. A chown has cleared the set-ID bits of a file.
+func (f former) giveAccessTo(r *beneath.Root, name string, st beneath.Stat, chowned bool) error {
+	if isLink(st) {
+		return nil
+	}
+	if f.xattrs != nil {
+		if have, err := r.Xattrs(name); err != nil {
+			return err
+		} else if !have.Meets(f.xattrs) {
+			return setAccess(r, name, f.mode, f.xattrs)
+		}
+	}
+	if chowned && !f.dir || modeOf(st) != f.mode {
+		return unlessRefused(r.Chmod(name, f.mode))
+	}
+	return nil
+}
+
+// dressLike gives a copy the attributes of its original, which st describes.
+func dressLike(r *beneath.Root, original string, st beneath.Stat, name string) error {
+	was, err := formerAt(r, original, st)
+	if err != nil {
+		return err
+	}
+	now, err := r.Lstat(name)
+	if err != nil {
+		return err
+	}
+	return was.giveTo(r, name, now)
 }
 
 // unlessRefused drops the error of a file system or an account that cannot set a mode, an owner or a time: that is no reason to
@@ -97,8 +148,9 @@ func unlessRefused(err error) error {
 }
 
 // described is the entry that keeps the attributes of a name.
-func described(step pb.JobStep, rootID, name string, st beneath.Stat) daemon.JournalEntry {
-	return identify(daemon.JournalEntry{Step: step, Index: thing, RootID: rootID, Name: name, State: daemon.Intent, Detail: formerOf(st).detail()}, st)
+func described(step pb.JobStep, r *beneath.Root, rootID, name string, st beneath.Stat) (daemon.JournalEntry, error) {
+	was, err := formerAt(r, name, st)
+	return identify(daemon.JournalEntry{Step: step, Index: thing, RootID: rootID, Name: name, State: daemon.Intent, Detail: was.detail()}, st), err
 }
 
 // formers lists the entries of a step about the attributes of directories, or of files; each comes before what is below it.
@@ -156,7 +208,9 @@ func (w *Worker) unlock(ctx context.Context, job *daemon.Job, r *beneath.Root, r
 		}
 		e := known[dir]
 		if e.State != daemon.Intent || e.Inode != 0 && e.Inode != st.Ino {
-			e = described(formerStep, rootID, dir, st)
+			if e, err = described(formerStep, r, rootID, dir, st); err != nil {
+				return err
+			}
 			fresh = append(fresh, e)
 		}
 		all = append(all, e)

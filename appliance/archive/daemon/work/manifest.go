@@ -50,7 +50,9 @@ func (s *staging) describe(ctx context.Context) error {
 			m.Mtime = s.oldest()
 		}
 		if def.GetTree() != nil {
-			m.Ownership = f.GetOwnership()
+			if m.Ownership, err = s.ownership(f, s.tree.Files.DiskPath(i)); err != nil {
+				return err
+			}
 			if s.manifest.Torrent == nil {
 				m.LinkText, m.LinkGroup = f.GetLinkText(), f.GetLinkGroup()
 			}
@@ -70,9 +72,9 @@ func (s *staging) describe(ctx context.Context) error {
 	}
 	s.omitMountModes(ctx)
 	s.groupLinks()
-	s.manifest.Directories = s.directories()
 	s.meter = newMeter(s.t, len(s.manifest.Files), total, data)
-	return nil
+	s.manifest.Directories, err = s.directories()
+	return err
 }
 
 // oldest is the date for a file that has none: a new one would make Transmission 4 read all of the torrent.
@@ -97,19 +99,19 @@ func (s *staging) groupLinks() {
 		case first == nil:
 			s.firsts[f.GetLinkGroup()] = f
 		case f.GetAction() == pb.DeltaAction_DELTA_ACTION_PRESENT_AT_TARGET:
-			first.Payload = ""
+			first.Payload, f.Ownership = "", first.Ownership
 		default:
-			f.Payload = ""
+			f.Payload, f.Ownership = "", first.Ownership
 		}
 	}
 }
 
 // directories lists those above the files of the job, or all. Of the ones that no file needs, the preview has named those
 // that the target cannot hold, and they are left out.
-func (s *staging) directories() (list []*pb.ManifestDirectory) {
+func (s *staging) directories() (list []*pb.ManifestDirectory, err error) {
 	plan, profile := s.job.Definition.GetTree(), s.job.Definition.GetBaseline().GetFilesystemProfile()
 	if plan == nil || s.tree.Others == nil {
-		return nil
+		return nil, nil
 	}
 	needed, taken := map[string]bool{}, map[string]bool{}
 	for _, f := range s.manifest.Files {
@@ -132,11 +134,15 @@ func (s *staging) directories() (list []*pb.ManifestDirectory) {
 		}
 		if needed[d.GetPath()] || plan.GetAllDirectories() && fits(d.GetPath()) && !ignored.Contains(d.GetIndex()) {
 			listed[d.GetPath()] = true
-			list = append(list, &pb.ManifestDirectory{Path: d.GetPath(), Ownership: d.GetOwnership(), Mtime: d.GetMtime()})
+			o, err := s.ownership(d, s.tree.Others.DiskPath(i))
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, &pb.ManifestDirectory{Path: d.GetPath(), Ownership: o, Mtime: d.GetMtime()})
 		}
 	}
 	slices.SortFunc(list, func(a, b *pb.ManifestDirectory) int { return strings.Compare(a.GetPath(), b.GetPath()) })
-	return list
+	return list, nil
 }
 
 // finish fills in what is computed over all files.

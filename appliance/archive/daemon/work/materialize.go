@@ -143,6 +143,9 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 	if err := m.keepModes(); err != nil {
 		return nil, err
 	}
+	if err := m.keepACLs(); err != nil {
+		return nil, err
+	}
 	var data uint64
 	for _, f := range carried(m.manifest) {
 		if !want.Contains(f.GetIndex()) || f.GetKind() == pb.FileKind_FILE_KIND_PADDING {

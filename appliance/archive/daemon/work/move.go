@@ -34,19 +34,13 @@ func dropTemp(r *beneath.Root, name string) error {
 	return r.Unlink(name)
 }
 
-// duplicate copies a file or symbolic link to a temporary name, with its mode, owner and time.
+// duplicate copies a file or symbolic link to a temporary name, with its attributes.
 func (w *Worker) duplicate(ctx context.Context, r *beneath.Root, from, temp string) error {
 	st, err := r.Lstat(from)
 	if err != nil {
 		return err
 	}
-	dress := func() error {
-		now, err := r.Lstat(temp)
-		if err != nil {
-			return err
-		}
-		return formerOf(st).giveTo(r, temp, now)
-	}
+	dress := func() error { return dressLike(r, from, st, temp) }
 	if !isLink(st) {
 		_, err := copyfile.Copy(ctx, r, from, r, temp, copyfile.Options{Limit: w.o.Write, Dress: dress})
 		return err

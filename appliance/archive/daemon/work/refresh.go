@@ -153,7 +153,11 @@ func (m *build) toRetire(ctx context.Context, f *pb.FileEntry, name, digest stri
 	if digest, err = m.asScrubbed(ctx, f.GetPath(), name, st, digest); err != nil {
 		return err
 	}
-	e, r := described(retiredStep, m.toID, name, st), &m.refresh
+	e, err := described(retiredStep, m.to, m.toID, name, st)
+	if err != nil {
+		return err
+	}
+	r := &m.refresh
 	if e.TempName, err = trashName(m.job, name); err != nil {
 		return err
 	}
@@ -324,7 +328,7 @@ func (m *build) finishRefresh(ctx context.Context) error {
 	if !mirrors(m.job) {
 		return nil
 	}
-	files, before, err := m.toRedress()
+	files, before, err := m.toRedress(ctx)
 	if err != nil {
 		return err
 	}
@@ -352,7 +356,7 @@ func (m *build) finishRefresh(ctx context.Context) error {
 
 // toRedress lists one name of each inode that stayed and whose attributes differ, with the entries that can revert them. An
 // inode with a name outside the copy is also somebody else's, and must be right as it is.
-func (m *build) toRedress() (files []*target, before []daemon.JournalEntry, err error) {
+func (m *build) toRedress(ctx context.Context) (files []*target, before []daemon.JournalEntry, err error) {
 	names, listed := maps.Clone(m.refresh.inodes), map[uint64]bool{}
 	proof := &shapeProof{w: m.w, job: m.job, root: m.to, samples: map[sampleOf]beneath.Stat{}}
 	for _, f := range m.files {
@@ -370,7 +374,15 @@ func (m *build) toRedress() (files []*target, before []daemon.JournalEntry, err 
 			return nil, nil, staleCopy(f.final, f.final+" has changed since the preview")
 		}
 		mtime := f.file.GetMtime().AsTime()
-		if listed[st.Ino] || m.w.dressed(st, f.file.GetOwnership()) && st.Mtime().Equal(mtime) {
+		source, err := storable(ctx, m.to, f.file.GetOwnership())
+		if err != nil {
+			return nil, nil, err
+		}
+		dressed, err := m.w.dressedFully(m.to, f.final, st, source)
+		if err != nil {
+			return nil, nil, err
+		}
+		if listed[st.Ino] || dressed && st.Mtime().Equal(mtime) {
 			continue
 		}
 		if st.Nlink > names[st.Ino] {
@@ -380,7 +392,10 @@ func (m *build) toRedress() (files []*target, before []daemon.JournalEntry, err 
 			continue
 		}
 		listed[st.Ino] = true
-		e := described(formerStep, m.toID, f.final, st)
+		e, err := described(formerStep, m.to, m.toID, f.final, st)
+		if err != nil {
+			return nil, nil, err
+		}
 		e.MtimeNs = mtime.Unix()*1e9 + int64(mtime.Nanosecond()) // wraps as that of a Stat does
 		files, before = append(files, f), append(before, e)
 	}

@@ -138,6 +138,9 @@ func (w *Worker) proveSource(ctx context.Context, t *daemon.Task) (files []daemo
 	if err != nil {
 		return nil, at, err
 	}
+	if err := xattrsAsCompared(ctx, t.Job.Definition.GetEviction(), root, tree); err != nil {
+		return nil, at, err
+	}
 	if files, err = toRelease(t.Job, root, tree, g); err != nil {
 		return nil, at, err
 	}
@@ -213,9 +216,14 @@ func describeDirs(job *daemon.Job, root *beneath.Root, tree *backend.Tree, files
 		if err != nil {
 			return nil, err
 		}
-		if there {
-			out = append(out, described(pb.JobStep_JOB_STEP_RELEASE, tree.Location.RootID, dir, st))
+		if !there {
+			continue
 		}
+		e, err := described(pb.JobStep_JOB_STEP_RELEASE, root, tree.Location.RootID, dir, st)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, e)
 	}
 	return out, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -45,7 +46,7 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 	if err != nil {
 		return nil, err
 	}
-	warning, err := w.resume(ctx, t.Job, changed)
+	warning, err := w.resume(ctx, t.Job, changed, t.Execute.GetRestore().GetCopySeeds())
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +73,7 @@ func (w *Worker) restore(ctx context.Context, t *daemon.Task) (*pb.StepEvidence,
 
 // resume gives the restored content back to its backend, in the state that it had. A torrent with edited files is not given
 // back: a client would download the originals over them.
-func (w *Worker) resume(ctx context.Context, job *daemon.Job, changed []string) (warning string, err error) {
+func (w *Worker) resume(ctx context.Context, job *daemon.Job, changed []string, copySeeds bool) (warning string, err error) {
 	if len(changed) > 0 {
 		warning = fmt.Sprintf("%s is back with its changes%s, which the copy lacks", changed[0], othersToo(len(changed)))
 		if id := job.Definition.GetSource().GetIdentity(); id.GetInfohashV1() != "" || id.GetInfohashV2() != "" {
@@ -80,11 +81,14 @@ func (w *Worker) resume(ctx context.Context, job *daemon.Job, changed []string) 
 				w.trashPaths(job), nil
 		}
 	}
-	lost, err := w.restoreEntry(ctx, job)
+	lost, err := w.restoreEntry(ctx, job, copySeeds)
 	if err != nil {
 		return "", err
 	}
 	w.o.Reached("restore: entry")
+	if stopped, err := w.staysStopped(ctx, job, copySeeds); err != nil || stopped {
+		return strings.TrimSuffix(stoppedWarning+"; "+lost, "; "), err
+	}
 	if err := owe(ctx, job, true); err != nil {
 		return "", err
 	}
@@ -94,8 +98,8 @@ func (w *Worker) resume(ctx context.Context, job *daemon.Job, changed []string) 
 // warningEntry is the name of the journal entry that has in Detail what the backend has not taken back: it says so only once.
 const warningEntry = ".warning"
 
-func (w *Worker) restoreEntry(ctx context.Context, job *daemon.Job) (warning string, err error) {
-	if warning, err = w.o.Backend.RestoreEntry(ctx, job.Definition.GetSource().GetResourceId(), job.ID.String()); err != nil {
+func (w *Worker) restoreEntry(ctx context.Context, job *daemon.Job, copySeeds bool) (warning string, err error) {
+	if warning, err = w.o.Backend.RestoreEntry(ctx, job.Definition.GetSource().GetResourceId(), job.ID.String(), copySeeds); err != nil {
 		return "", err
 	}
 	const step = pb.JobStep_JOB_STEP_COMMIT // of which an eviction has no other entries
@@ -264,7 +268,7 @@ func (w *Worker) remakeDirs(ctx context.Context, job *daemon.Job, b *bin, releas
 	}
 	for _, e := range list {
 		want, _ := formerIn(e)
-		if err := b.root.Mkdir(e.Name, want.mode|usable); err != nil && !isTaken(err) {
+		if err := b.root.Mkdir(e.Name, want.xattrs.Narrow(want.mode)|usable); err != nil && !isTaken(err) {
 			return err
 		}
 	}
@@ -295,7 +299,10 @@ func (w *Worker) restoredDir(job *daemon.Job, b *bin, dir string, released daemo
 		return was, nil
 	case job.Definition.GetTree() != nil:
 		st, err := b.root.Lstat(path.Join(b.dir, dir))
-		return formerOf(st), err
+		if err != nil {
+			return was, err
+		}
+		return formerAt(b.root, path.Join(b.dir, dir), st)
 	}
 	return former{dir: true, mode: w.dirMode(), uid: -1, gid: -1}, nil
 }

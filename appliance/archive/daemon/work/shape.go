@@ -169,6 +169,10 @@ func (p *shapeProof) attributes(name string, st beneath.Stat, source *pb.Ownersh
 		}
 		mtime = nil // so that many files share a sample
 	}
+	have, want, err := p.w.xattrsFor(p.root, name, st, source)
+	if err != nil {
+		return err
+	}
 	sample, err := p.sample(st.Mode.Type(), source, mtime)
 	uid, gid := p.w.ownerFor(st, source)
 	switch mode := p.w.modeFor(st, source); {
@@ -177,7 +181,8 @@ func (p *shapeProof) attributes(name string, st beneath.Stat, source *pb.Ownersh
 	case !p.made(name) && st.UID != sample.UID && sample.UID != uid: // another user's, on a share that knows no privileges
 	case st.UID != uid && sample.UID == uid, st.GID != gid && sample.GID == gid:
 		return misshapen(name, "belongs to %d:%d and must belong to %d:%d", st.UID, st.GID, uid, gid)
-	case modeOf(st) != mode && modeOf(sample) == mode && (st.GID == sample.GID || st.Mode.Perm() != mode.Perm()): // set-group-ID depends on the group
+	case modeOf(st) != mode && modeOf(sample) == mode && (st.GID == sample.GID || st.Mode.Perm() != mode.Perm()) && // set-group-ID depends on the group
+		have.Narrow(modeOf(st)) != want.Narrow(mode): // only one of the two may have an ACL
 		return misshapen(name, "has mode %04o and must have %04o", st.UnixMode&0o7777, sample.UnixMode&0o7777)
 	case !onTime(st) && onTime(sample):
 		return misshapen(name, "has the time %s and must have %s", st.Mtime().Format(timeForm), mtime.AsTime().Format(timeForm))

@@ -17,6 +17,7 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/layout"
+	"signalbox/appliance/archive/files/xattr"
 )
 
 // stage makes the job directory in the outbox (archive 3.2, 7.1, 7.3). Every requested inode is read once, unless the backend has
@@ -334,7 +335,7 @@ func (s *staging) one(ctx context.Context, f *pb.ManifestFile, place int, method
 	}}
 	if source := f.GetOwnership(); source != nil {
 		// A target on this file system can then link the copy as it is. The job directory keeps other users out.
-		o.Mode = fs.FileMode(source.GetMode()).Perm() | 0o400
+		o.Mode = xattr.Of(source).Narrow(fs.FileMode(source.GetMode()).Perm()) | 0o400
 		o.Dress = func() error {
 			keeping := Worker{o: Options{Group: -1}, account: s.w.account} // the configured group is for what this daemon publishes
 			_, err := keeping.own(s.root, path.Join(s.dir, f.GetPayload()), source)

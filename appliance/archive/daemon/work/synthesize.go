@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -18,6 +19,7 @@ import (
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/files/layout"
 	"signalbox/appliance/archive/files/torrent"
+	"signalbox/appliance/archive/files/xattr"
 )
 
 // Files that no payload stands for and a torrent client needs all the same: padding, and files that are not requested but hold
@@ -46,6 +48,10 @@ func (m *build) toSynthesize(ctx context.Context, meta *torrent.Metainfo) ([]*ta
 	like := m.manifest.GetFiles()[max(0, slices.IndexFunc(m.manifest.GetFiles(), func(f *pb.ManifestFile) bool {
 		return f.GetKind() == pb.FileKind_FILE_KIND_REGULAR
 	}))]
+	ownership := proto.CloneOf(like.GetOwnership())
+	if ownership != nil { // its other attributes are about its content
+		ownership.Xattrs = xattr.Set{}.WithACLsOf(xattr.Of(ownership)).Encode()
+	}
 	var list []*target
 	byName := map[string]*target{}
 	file := func(i int, suffix string) *target {
@@ -53,7 +59,7 @@ func (m *build) toSynthesize(ctx context.Context, meta *torrent.Metainfo) ([]*ta
 		name := f.Path + suffix
 		if byName[name] == nil { // padding may share a name
 			byName[name] = &target{final: m.final(f.Path) + suffix, built: path.Join(m.work, name), file: &pb.ManifestFile{Index: uint32(i), Path: name,
-				Kind: pb.FileKind_FILE_KIND_REGULAR, Action: pb.DeltaAction_DELTA_ACTION_SYNTHESIZE, Ownership: like.GetOwnership(),
+				Kind: pb.FileKind_FILE_KIND_REGULAR, Action: pb.DeltaAction_DELTA_ACTION_SYNTHESIZE, Ownership: ownership,
 				Mtime: cmp.Or(like.GetMtime(), timestamppb.New(m.w.o.Clock.Now()))}}
 			list = append(list, byName[name])
 		}

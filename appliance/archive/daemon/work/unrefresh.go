@@ -138,13 +138,13 @@ func (m *build) reinstate(ctx context.Context, s *earlierState) error {
 // reinstateAttributes first journals the present attributes of the files; retire has done that for directories.
 func (m *build) reinstateAttributes(ctx context.Context, formers []daemon.JournalEntry) error {
 	var present []daemon.JournalEntry
-	err := m.w.visit(formers, func(_ *beneath.Root, e daemon.JournalEntry, was former, st beneath.Stat) error {
+	err := m.w.visit(formers, func(_ *beneath.Root, e daemon.JournalEntry, was former, st beneath.Stat) (err error) {
 		if !was.dir && was.mtime != nil {
-			e = described(formerStep, m.toID, e.Name, st)
+			e, err = described(formerStep, m.to, m.toID, e.Name, st)
 			e.MtimeNs = was.mtime.UnixNano()
 			present = append(present, e)
 		}
-		return nil
+		return err
 	})
 	if err != nil {
 		return err

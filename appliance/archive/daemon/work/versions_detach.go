@@ -110,13 +110,7 @@ func (w *Worker) detach(ctx context.Context, job *daemon.Job, root *beneath.Root
 
 // copyVersion clones the file where the file system can. It fails for one that was written to since it was retired.
 func (w *Worker) copyVersion(ctx context.Context, root *beneath.Root, e daemon.JournalEntry, st beneath.Stat, temp string) error {
-	dress := func() error {
-		now, err := root.Lstat(temp)
-		if err != nil {
-			return err
-		}
-		return formerOf(st).giveTo(root, temp, now)
-	}
+	dress := func() error { return dressLike(root, e.TempName, st, temp) }
 	options := copyfile.Options{SHA256: digestOf(e.SHA256), Limit: w.o.Write, Dress: dress}
 	_, err := copyfile.Place(ctx, root, e.TempName, root, temp, shareMethods[1:], options)
 	return err

@@ -23,6 +23,8 @@ const (
 	OpChmod     Op = "chmod"
 	OpChown     Op = "chown"
 	OpSetTime   Op = "utimens"
+	OpGetXattr  Op = "getxattr" // with the listxattr before it
+	OpSetXattr  Op = "setxattr" // or removexattr
 	OpSync      Op = "fsync"
 	OpSyncDir   Op = "fsync directory"
 	OpStatfs    Op = "statfs"
@@ -42,7 +44,8 @@ const (
 type Hook func(op Op, path string) error
 
 // reads lists the operations whose unexplained failure is a read error.
-var reads = map[Op]bool{OpOpen: true, OpRead: true, OpReadDir: true, OpStat: true, OpSeek: true, OpReadlink: true, OpStatfs: true}
+var reads = map[Op]bool{OpOpen: true, OpRead: true, OpReadDir: true, OpStat: true, OpSeek: true, OpReadlink: true, OpStatfs: true,
+	OpGetXattr: true}
 
 // makes lists the operations that add a name.
 var makes = map[Op]bool{OpCreate: true, OpMkdir: true, OpRename: true, OpLink: true, OpSymlink: true}

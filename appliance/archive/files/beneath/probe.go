@@ -20,6 +20,8 @@ type Measured struct {
 	DurableRename bool                  // a directory can be flushed
 	Symlinks      bool                  // symbolic links can be made
 	KeepsModes    bool                  // a file has the mode that it is given
+	KeepsACLs     bool                  // POSIX ACLs can be set
+	KeepsXattrs   bool                  // other extended attributes can be set
 	SetsOwner     bool                  // this process can give a file away, and still change and read it
 
 	// The range of modification times that it holds; zero where no limit was found.
@@ -95,7 +97,7 @@ func (r *Root) probe(ctx context.Context) (m *Measured, err error) {
 		return nil, err
 	}
 	for _, step := range []func() error{p.letterCase, p.normalForm, p.windowsNames, p.nameLength, p.links, p.symbolicLinks, p.ownership,
-		p.timeRange, p.rename, p.files} {
+		p.xattrs, p.timeRange, p.rename, p.files} {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}

@@ -299,7 +299,7 @@ func (r *Root) named(op Op, name string, call func(fd int, base string) error) e
 	if err != nil {
 		return err
 	}
-	if checked == "." && op != OpStat {
+	if checked == "." && op != OpStat && op != OpGetXattr {
 		return unsafePath(op, name, "not possible on the root itself")
 	}
 	if err := r.before(op, name); err != nil {

@@ -22,7 +22,7 @@ type unsynced struct {
 
 // note records an operation that has succeeded.
 func (u *unsynced) note(op Op, name string) {
-	attributes := op == OpChmod || op == OpChown || op == OpSetTime
+	attributes := op == OpChmod || op == OpChown || op == OpSetTime || op == OpSetXattr
 	if !attributes && !inParent[op] {
 		return
 	}

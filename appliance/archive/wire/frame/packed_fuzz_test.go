@@ -24,7 +24,7 @@ func setEveryField(t *testing.T, m protoreflect.Message) {
 			setEveryField(t, m.Mutable(fd).Message())
 			continue
 		}
-		for _, v := range []any{true, "x", int32(1), int64(1), uint32(1), uint64(1), protoreflect.EnumNumber(1)} {
+		for _, v := range []any{true, "x", []byte("x"), int32(1), int64(1), uint32(1), uint64(1), protoreflect.EnumNumber(1)} {
 			if reflect.TypeOf(v) == reflect.TypeOf(fd.Default().Interface()) {
 				m.Set(fd, protoreflect.ValueOf(v))
 			}

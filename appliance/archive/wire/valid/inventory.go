@@ -32,6 +32,8 @@ func (c *checker) file(m *pb.FileEntry) {
 	c.symlink(m.Kind, m.SymlinkTarget, m.LinkText)
 	c.hashOrEmpty("sha256", m.Sha256)
 	optional(c, "ownership", m.Ownership, (*checker).ownership)
+	c.hexOrEmpty("acl_digest", m.AclDigest, 16)
+	c.must(len(m.XattrDigests)%16 == 0 && isHex(m.XattrDigests, len(m.XattrDigests)), "xattr_digests", "must be 16 lowercase hex digits for each attribute")
 	c.size("note", m.Note, 0, MaxNote)
 	known(c, "present", m.Present, pb.DiskPresence_name)
 	known(c, "outside_change", m.OutsideChange, pb.OutsideChange_name)

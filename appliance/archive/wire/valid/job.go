@@ -70,6 +70,7 @@ func EvictionBasis(m *pb.EvictionBasis) error { return run(m, (*checker).evictio
 func (c *checker) eviction(m *pb.EvictionBasis) {
 	required(c, "target_commit", m.TargetCommit, (*checker).commitEvidence)
 	c.duration("max_verify_age", m.MaxVerifyAge, day)
+	c.hashOrEmpty("xattrs_sha256", m.XattrsSha256)
 }
 
 // TargetBaseline checks a baseline.

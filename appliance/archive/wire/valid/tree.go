@@ -5,6 +5,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/files/xattr"
 )
 
 // symlink checks where a SYMLINK leads: to a path inside the content, or wherever its text says.
@@ -26,7 +27,11 @@ func (c *checker) mode(field string, mode uint32) {
 	c.must(mode <= 0o7777, field, "must be at most 07777")
 }
 
-func (c *checker) ownership(m *pb.Ownership) { c.mode("mode", m.Mode) }
+func (c *checker) ownership(m *pb.Ownership) {
+	c.mode("mode", m.Mode)
+	_, ok := xattr.Decode(m.Xattrs)
+	c.must(ok, "xattrs", "must be names of 1 to 255 bytes, each with a value of at most 65536")
+}
 
 func (c *checker) publishing(m *pb.Publishing) {
 	c.mode("file_mode", m.FileMode)

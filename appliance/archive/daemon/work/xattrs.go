@@ -1,0 +1,144 @@
+package work
+
+import (
+	"context"
+	"io/fs"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/xattr"
+)
+
+// ownership is that of an entry of the source, with its ACLs and extended attributes.
+func (s *staging) ownership(e *pb.FileEntry, diskPath string) (*pb.Ownership, error) {
+	set, err := s.tree.Xattrs(s.content, e, diskPath)
+	if len(set) == 0 {
+		return e.GetOwnership(), err
+	}
+	o := proto.CloneOf(e.GetOwnership())
+	o.Xattrs = set.Encode()
+	return o, err
+}
+
+// carriesACLs is false where the configuration sets the mode: the target then decides who has access, also by a default ACL.
+func (w *Worker) carriesACLs(st beneath.Stat) bool {
+	if st.Mode.IsDir() {
+		return w.o.DirMode == 0
+	}
+	return w.o.FileMode == 0
+}
+
+// xattrsFor returns the attributes that a name has, and those that it is to have.
+func (w *Worker) xattrsFor(r *beneath.Root, name string, st beneath.Stat, source *pb.Ownership) (have, want xattr.Set, err error) {
+	if source == nil || isLink(st) {
+		return nil, nil, nil
+	}
+	have, err = r.Xattrs(name)
+	if want = xattr.Of(source); !w.carriesACLs(st) {
+		want = want.WithACLsOf(have)
+	}
+	return have, want, err
+}
+
+// dressedFully is dressed for the ACLs and extended attributes too.
+func (w *Worker) dressedFully(r *beneath.Root, name string, st beneath.Stat, source *pb.Ownership) (bool, error) {
+	have, want, err := w.xattrsFor(r, name, st, source)
+	return w.dressed(st, source) && have.Meets(want), err
+}
+
+// storable leaves out what the root's file system cannot store. Trying that in every refresh would touch the file, and have it read again.
+func storable(ctx context.Context, r *beneath.Root, source *pb.Ownership) (*pb.Ownership, error) {
+	if len(source.GetXattrs()) == 0 {
+		return source, nil
+	}
+	disk, err := r.Probe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o, set := proto.CloneOf(source), xattr.Of(source)
+	if !disk.KeepsXattrs {
+		set = xattr.Set{}.WithACLsOf(set)
+	}
+	if !disk.KeepsACLs {
+		o.Mode, set = uint32(set.Narrow(fs.FileMode(o.Mode))), set.WithACLsOf(nil)
+	}
+	o.Xattrs = set.Encode()
+	return o, nil
+}
+
+// setAccess gives a name its attributes and its mode, which depend on each other. If the ACL cannot be stored, the name gets a mode
+// that is no more open than the ACL.
+func setAccess(r *beneath.Root, name string, mode fs.FileMode, want xattr.Set) error {
+	have, err := r.SetXattrs(name, want)
+	if err != nil {
+		return err
+	}
+	if have[xattr.AccessACL] == "" {
+		mode = want.Narrow(mode)
+	}
+	return setMode(r, name, mode)
+}
+
+// setMode drops the set-ID and sticky bits where only they are refused.
+func setMode(r *beneath.Root, name string, mode fs.FileMode) error {
+	err := r.Chmod(name, mode)
+	if beneath.CannotKeep(err) && mode != mode.Perm() {
+		err = r.Chmod(name, mode.Perm())
+	}
+	return unlessRefused(err)
+}
+
+// keepACLs lets a restore leave the ACLs of the names that it overwrites, where the backup has none: its disk, or the version that
+// made it, may have been unable to store them.
+func (m *build) keepACLs() error {
+	if !restoresVersions(m.job) {
+		return nil
+	}
+	m.manifest = proto.CloneOf(m.manifest)
+	keep := func(name string, dir bool, o *pb.Ownership) error {
+		st, there, err := reached(m.to, name)
+		if !there || o == nil || isLink(st) || st.Mode.IsDir() != dir || xattr.Of(o).HasACL() {
+			return err
+		}
+		have, err := m.to.Xattrs(name)
+		o.Xattrs = xattr.Of(o).WithACLsOf(have).Encode()
+		if have.Narrow(st.Mode.Perm()) == fs.FileMode(o.Mode).Perm() {
+			o.Mode = o.Mode&^0o777 | uint32(st.Mode.Perm())
+		}
+		return err
+	}
+	for _, d := range m.manifest.GetDirectories() {
+		if err := keep(finalName(m.job, d.GetPath()), true, d.GetOwnership()); err != nil {
+			return err
+		}
+	}
+	for _, f := range m.manifest.GetFiles() {
+		if err := keep(m.final(f.GetPath()), false, f.GetOwnership()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// xattrsAsCompared refuses a source whose attributes are no longer those that the server has compared with the copy.
+func xattrsAsCompared(ctx context.Context, basis *pb.EvictionBasis, root *beneath.Root, tree *backend.Tree) error {
+	var sum xattr.Sum
+	for i := range tree.Len() {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		e, err := tree.Listed(root, i)
+		if err != nil {
+			return err
+		}
+		sum.Add(e.GetPath(), xattr.DigestsOf(e))
+	}
+	if sum.String() != basis.GetXattrsSha256() {
+		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "ACLs or extended attributes of the content have changed since the preview; "+
+			"nothing was evicted")
+	}
+	return nil
+}
