@@ -3,6 +3,7 @@ package e2e
 import (
 	"testing"
 
+	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/torrent/torrenttest"
 	"signalbox/transport/torrent/torrenthttp/clienttest"
 )
@@ -51,6 +52,7 @@ func TestUndoingTheMoveOfAPrivateTorrentLeavesOneSeeder(t *testing.T) {
 }
 
 func TestCancellingTheMoveOfAPrivateTorrentLeavesOneSeeder(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newPrivateRig(t)
 	g := r.from.hold("release: before the record")
 	r.startMove()
@@ -65,6 +67,7 @@ func TestCancellingTheMoveOfAPrivateTorrentLeavesOneSeeder(t *testing.T) {
 }
 
 func TestTheCopyOfAPrivateTorrentStaysStopped(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newPrivateRig(t)
 	copied := r.await(r.startJob(r.copying("film", nil)).ID, "completed")
 	r.rest()
@@ -76,6 +79,7 @@ func TestTheCopyOfAPrivateTorrentStaysStopped(t *testing.T) {
 }
 
 func TestAPolicyThatEvictsAtOnceHandsAPrivateTorrentOver(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newPrivateRig(t)
 	r.enablePolicy("keep", r.from.machine, r.to.machine, evictsAtOnce)
 	r.restores(r.awaitEviction(), r.had)

@@ -96,6 +96,7 @@ func TestACopyWithoutACLsIsNoMoreOpenAndItsSourceStays(t *testing.T) {
 }
 
 func TestAttributesThatChangeAfterTheCopyAreNotEvicted(t *testing.T) {
+	needs.WholeSuite(t)
 	r := newXattrRig(t, func(*xattrRig) {})
 	copies := fields{"keep_free_bytes": 1, "stage_methods": []string{"copy"}}
 	copied := r.await(r.run("docs", fields{"policies": copies}).ID, "completed")
