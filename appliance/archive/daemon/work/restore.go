@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -87,7 +86,10 @@ func (w *Worker) resume(ctx context.Context, job *daemon.Job, changed []string, 
 	}
 	w.o.Reached("restore: entry")
 	if stopped, err := w.staysStopped(ctx, job, copySeeds); err != nil || stopped {
-		return strings.TrimSuffix(stoppedWarning+"; "+lost, "; "), err
+		if lost != "" {
+			lost = "; " + lost
+		}
+		return stoppedWarning + lost, err
 	}
 	if err := owe(ctx, job, true); err != nil {
 		return "", err
