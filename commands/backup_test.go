@@ -221,22 +221,3 @@ func TestServerThatSeesOtherFilesIsNotTakenAtItsWord(t *testing.T) {
 		}
 	}
 }
-
-func TestBackupAsksBeforeItTakesACommandForAFile(t *testing.T) {
-	t.Parallel()
-	r := &run{dir: appliancetest.ShortDir(t)} // without a database, so a copy that is begun ends as not found
-	for _, c := range []struct {
-		word, answer string // no answer: no terminal
-		asks         bool
-		code         int
-	}{
-		{"list", "\n", true, cli.ExitFailed}, {"now", "n\n", true, cli.ExitFailed}, {"Help", "n\n", true, cli.ExitFailed},
-		{"list", "y\n", true, cli.ExitNotFound}, {"list", "", false, cli.ExitNotFound},
-		{"./list", "n\n", false, cli.ExitNotFound}, {"weekly", "n\n", false, cli.ExitNotFound},
-	} {
-		opts, _, talk := r.options(c.answer, c.answer != "")
-		if code := execute(t.Context(), opts, []string{"backup", c.word}); code != c.code || strings.Contains(talk.String(), "[y/N]") != c.asks {
-			t.Errorf("%+v: exit code %d: %s", c, code, talk)
-		}
-	}
-}

@@ -48,7 +48,7 @@ func TestBridgeCommands(t *testing.T) {
 		{line: scripted + " --if-missing", stdin: slacktest.BotToken + "\n", want: "warning: .* in #alerts stays there.*has been created"},
 		{line: create + " --if-missing", want: "already exists"},
 		{line: "rooms show ops", want: `bridged to: +#?alerts \(slack\)`},
-		{line: "rooms list", want: "all, bridged"},
+		{line: "rooms list", want: "all, by invitation, bridged"},
 		{line: "bridges pair team plaza news", exit: cli.ExitUsage, want: "files in plaza.*--yes"},
 		{line: "bridges pair team plaza alerts --yes", exit: cli.ExitConflict},
 		{line: "bridges pair team plaza news --yes", want: "plaza +#?news"},

@@ -83,6 +83,7 @@ func TestAStartWithoutThePreviousSecretIsReported(t *testing.T) {
 	wantReported(false)
 
 	s.Stop()
+	testkit.NoError(t, os.Remove(s.DatabasePath())) // otherwise the key would stay revoked
 	s.stdio.Env = append(s.stdio.Env, "SIGNALBOX_SECRET="+strings.Repeat("b", 32))
 	s.says("restore --yes "+backup, "need a previous master secret")
 	s.says("doctor", "need a previous master secret")

@@ -53,7 +53,7 @@ func TestPolicyBetweenTorrentClients(t *testing.T) {
 	plans("pack met 1 copy; the source stays: ratio 0 of 2 [from to]")
 	r.intact(to, pack)
 
-	r.Do("PUT", path, map[string]any{"rule": rule(2, map[string]any{})}, 200, nil)
+	r.Do("PUT", path, map[string]any{"rule": rule(2, map[string]any{}), "confirm": true}, 200, nil)
 	r.Do("POST", path+"/enable", map[string]any{"revision": 1}, 409, nil)
 	r.Do("POST", path+"/enable", map[string]any{"revision": 2}, 200, nil)
 	r.listed("system_trouble", p.ID, true)
@@ -61,7 +61,7 @@ func TestPolicyBetweenTorrentClients(t *testing.T) {
 		return slices.ContainsFunc(h.accepted(), func(m map[string]any) bool { return strings.Contains(fmt.Sprint(m["data"]), p.ID) })
 	})
 
-	r.Do("PUT", path, map[string]any{"rule": rule(1, map[string]any{})}, 200, nil)
+	r.Do("PUT", path, map[string]any{"rule": rule(1, map[string]any{}), "confirm": true}, 200, nil)
 	r.Do("POST", path+"/enable", map[string]any{"revision": 3}, 200, nil)
 	plans("pack met 1 copy [to]")
 	r.listed("system_trouble", p.ID, false)

@@ -71,6 +71,7 @@ func TestDryRunPromisesNoEvictionThatIsRefused(t *testing.T) {
 	r.awaitVerdict("pack met")
 	r.rest()
 	must(t, os.Link(from.Path("content", "pack/c"), from.Path("content", "library")))
+	r.Do("POST", "/archive/policies/keep/disable", nil, 200, nil)
 	r.changePolicy("keep", func(rule *shape.PolicyRule) { rule.GiveUp = &shape.PolicyGiveUp{} })
 	r.awaitVerdict(`pack unmet: its eviction would be refused: file "pack/c" has 2 names`)
 	r.changePolicy("keep", func(rule *shape.PolicyRule) { rule.GiveUp.AllowLibraryLinks = true })
