@@ -166,8 +166,8 @@ func TestARefusalComesAsTheTimeRunsOut(t *testing.T) {
 
 func TestJobsShareALimit(t *testing.T) {
 	bubble(t, "so low that only pings keep the streams", func(t *testing.T, r *rig) {
-		r.put("jobs/"+jobDir+"/payload/0", strings.Repeat("x", 1024))
-		r.sharing(t, 1024, 4)
+		r.put("jobs/"+jobDir+"/payload/0", strings.Repeat("x", 8<<10))
+		r.sharing(t, 8<<10, 4)
 	})
 	bubble(t, "of a megabyte", func(t *testing.T, r *rig) {
 		r.put("jobs/"+jobDir+"/payload/0", strings.Repeat("x", 4<<20))
