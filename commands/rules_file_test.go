@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,7 +9,9 @@ import (
 	"signalbox/appliance/agent/rule"
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
 )
 
 // commandsOnNewServer starts a server. Its result runs a command that must succeed, and returns its stdout.
@@ -42,6 +45,29 @@ func TestRulesExportOfAFullProjectImports(t *testing.T) {
 		if got := run("rules import -", run(export, "")); got != "0 different, 100 unchanged\n" {
 			t.Errorf("%s | rules import: %.500s", export, got)
 		}
+	}
+}
+
+// TestTheMostDotsThatRulesCanHoldImport exists because the limits of TOML count dots within strings too.
+func TestTheMostDotsThatRulesCanHoldImport(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	run := commandsOnNewServer(t)
+	dots := func(i int) string { return fmt.Sprintf("%s%02d", strings.Repeat(".", 98), i) }
+	var channels []string
+	for i := range 20 {
+		run("notifications channels create "+dots(i)+" --kind webhook --url https://hooks.invalid/ --disabled", "")
+		channels = append(channels, dots(i))
+	}
+	var rules []shape.RuleDefinition
+	for i := range rule.MaxRules {
+		text := strings.Repeat(".", 200)
+		rules = append(rules, shape.RuleDefinition{Name: dots(i), Trigger: "task_failed", Action: "tell", Failures: 2, Channels: channels,
+			Task: text, Queue: text, Engine: text, Exception: text, Message: text, BudgetPerHour: 1, StopAfter: 1})
+	}
+	run("rules import -", string(testkit.Must(json.Marshal(map[string]any{"rules": rules}))))
+	if got := run("rules import -", run("rules export", "")); got != "0 different, 100 unchanged\n" {
+		t.Errorf("%.500s", got)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 // A small file can be costly to read: the decoder's time grows with the square of the keys, and each key is stored with its whole path.
 const (
-	maxTOMLSeparators = 250_000
+	maxTOMLSeparators = 500_000 // more than the strings of the largest export of rules can hold
 	maxTOMLKeys       = 50_000
 	maxTOMLPath       = 1024
 )

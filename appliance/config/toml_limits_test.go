@@ -26,7 +26,7 @@ func TestTOMLLimits(t *testing.T) {
 		{"arrays", "a=" + strings.Repeat("[", 600) + strings.Repeat("]", 600), longKey},
 		{"most keys", keys(50_000), ""},
 		{"keys", keys(50_001), "at most 50000 keys"},
-		{"values", "a=[" + strings.Repeat("1,", 250_000) + "]", "at most 250000 commas"},
+		{"values", "a=[" + strings.Repeat("1,", 500_000) + "]", "at most 500000 commas"},
 		{"syntax error", "a = = 1", ""},
 	} {
 		err := CheckTOMLLimits([]byte(c.text))
