@@ -104,7 +104,7 @@ const (
 func (s Suspension) Explain() string {
 	return map[Suspension]string{
 		SuspendedNotAllowed:  "their last sign-in matched no allowed group or domain",
-		SuspendedUnconfirmed: "the provider has not confirmed them within sign_in.suspend_after",
+		SuspendedUnconfirmed: "their last single sign-on has expired (sign_in.suspend_after), and the next one renews it",
 	}[s]
 }
 

@@ -52,7 +52,8 @@ func accountPage(v *visit) (*page, error) {
 		Access    []string
 		Password  bool
 		SSO       []ssoRow
-	}{Visitor: me, Access: v.ownAccess(), Password: v.c.Accounts.UsesPassword(me.Person)}
+		Lease     string
+	}{Visitor: me, Access: v.ownAccess(), Password: v.c.Accounts.UsesPassword(me.Person), Lease: v.leaseTerms(me)}
 	p := &page{View: "account", Data: data, Title: "Account", Tabs: v.accountTabs()}
 	switch me.Session.Kind {
 	case account.OfPerson:

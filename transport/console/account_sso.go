@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/access/account"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
 	"signalbox/transport/api/shape"
 	"signalbox/transport/sso"
 )
@@ -19,6 +20,15 @@ func (c *Console) ssoMethods() (methods []option) {
 		methods = append(methods, option{Value: string(account.ByProxy), Label: "Proxy"})
 	}
 	return methods
+}
+
+// leaseTerms tells a linked user how long a single sign-on lasts; "" if it does not expire.
+func (v *visit) leaseTerms(me account.Visitor) string {
+	lease := v.c.Accounts.Lease()
+	if lease == 0 || !me.Person.HasSSO {
+		return ""
+	}
+	return "Use single sign-on at least every " + human.Span(lease) + ". Otherwise your API keys and room agents stop until you do."
 }
 
 type ssoRow struct{ Method, Name, Subject string }

@@ -128,7 +128,11 @@ func newKeyForm(v *visit) (*form, error) {
 		f.Fields = append(f.Fields, rooms)
 	}
 	if v.who.Personal() {
-		f.Text = []string{"The key can never do more than you can, and stops working if your account is disabled."}
+		me, err := v.me()
+		if err != nil {
+			return nil, err
+		}
+		f.Text = []string{"The key can never do more than you can, and stops working if your account is disabled. " + v.leaseTerms(me)}
 	}
 	if len(v.keyProjects()) == 0 {
 		return nil, fault.New(fault.Forbidden, "you need access to a project before you can create a key")

@@ -2,20 +2,29 @@ package account
 
 import (
 	"context"
+	"time"
 
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/store"
 )
 
-// SuspendUnconfirmed suspends the users whom no provider has confirmed within the limit. Silence may also be an outage or a
-// holiday, so it spares the last admin.
+// Lease is how long a single sign-on vouches for its user, with their keys and room agents; 0: for ever. A provider cannot be asked
+// later: a proxy has no way for that, and OpenID Connect refuses a removed user's refresh token exactly like an expired one.
+func (s *Service) Lease() time.Duration {
+	if len(s.p.SSO) == 0 {
+		return 0
+	}
+	return s.p.SuspendAfter
+}
+
+// SuspendUnconfirmed suspends the users whose Lease has expired. It spares the last admin, who may have to repair single sign-on.
 func (s *Service) SuspendUnconfirmed(ctx context.Context) (suspended int, err error) {
-	if s.p.SuspendAfter == 0 || len(s.p.SSO) == 0 {
+	if s.Lease() == 0 {
 		return 0, nil
 	}
 	next := func(tx store.Reader) (room.Person, error) {
-		return longestUnconfirmed(tx, s.p.SSO[ByOIDC].Issuer, s.p.SSO[ByProxy].Issuer, s.Passwords(), tx.Now().Add(-s.p.SuspendAfter))
+		return longestUnconfirmed(tx, s.p.SSO[ByOIDC].Issuer, s.p.SSO[ByProxy].Issuer, s.Passwords(), tx.Now().Add(-s.Lease()))
 	}
 	err = s.p.Store.View(ctx, func(tx store.Reader) error { // an idle server writes nothing
 		_, err := next(tx)
