@@ -83,8 +83,13 @@ func TestAStartWithoutThePreviousSecretIsReported(t *testing.T) {
 	wantReported(false)
 
 	s.Stop()
-	testkit.NoError(t, os.Remove(s.DatabasePath())) // otherwise the key would stay revoked
 	s.stdio.Env = append(s.stdio.Env, "SIGNALBOX_SECRET="+strings.Repeat("b", 32))
+	if said := s.says("restore --yes "+backup, "1 revoked API key"); strings.Contains(said, "previous master secret") {
+		t.Errorf("the key stays revoked, but restore says: %s", said)
+	}
+	for _, database := range testkit.Must(filepath.Glob(s.DatabasePath() + "*")) { // without these, the key comes back
+		testkit.NoError(t, os.Remove(database))
+	}
 	s.says("restore --yes "+backup, "need a previous master secret")
 	s.says("doctor", "need a previous master secret")
 }

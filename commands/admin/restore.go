@@ -15,6 +15,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/ops/backup"
 	"signalbox/appliance/ops/installed"
+	"signalbox/appliance/ops/mastersecret"
 	"signalbox/appliance/ops/recovery"
 	"signalbox/appliance/ops/recovery/rebuild"
 	"signalbox/appliance/server"
@@ -117,7 +118,7 @@ func restoreCopy(ctx context.Context, opts *cli.Options, u *localUpkeep, confirm
 	if err := backup.CheckBeforeRestore(ctx, from.File); err != nil {
 		return fmt.Errorf("restore %s: %w", from.Name, err)
 	}
-	fit := compareSecret(ctx, opts, u, from.File)
+	saySecretFit(ctx, opts, u, from.File)
 	if !confirm.Yes {
 		if err := previewHeld(ctx, opts, from.File); err != nil {
 			return err
@@ -132,6 +133,14 @@ func restoreCopy(ctx context.Context, opts *cli.Options, u *localUpkeep, confirm
 		return cli.InUse(err, "stop the server first; nothing was changed")
 	}
 	noteRestore(ctx, opts, u, from.Source)
+	var fit *shape.MasterSecret
+	if s, err := compareSecret(ctx, opts, u, r.Path); err == nil { // not the backup, since what stays revoked needs no secret
+		fit = new(api.MasterSecretOf(s))
+		if lost := s.Unaccepted(); s.Matches && lost > 0 {
+			opts.Out.Say("tokens, API keys or settings that need a previous master secret which this command does not see: %d; "+
+				"make sure that the server gets it", lost)
+		}
+	}
 	due := forecast(ctx, opts, r.Path, opts.Now())
 	if err := opts.ShowRestored(r, due.doc(), cli.Doc("master_secret", fit)); err != nil {
 		return err
@@ -152,49 +161,46 @@ func restoreCopy(ctx context.Context, opts *cli.Options, u *localUpkeep, confirm
 	return nil
 }
 
-// compareSecret says whether the master secret is the backup's; nil if it cannot tell. It refuses nothing: the secret may be lost,
-// or be put in place afterwards.
-func compareSecret(ctx context.Context, o *cli.Options, u *localUpkeep, file string) *shape.MasterSecret {
-	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	cfg, sources, place := *u.cfg, o.ConfigSources(nil), "place"
+// compareSecret compares a database with the master secrets that the server will have.
+func compareSecret(ctx context.Context, o *cli.Options, u *localUpkeep, file string) (s mastersecret.Status, err error) {
+	cfg, sources := *u.cfg, o.ConfigSources(nil)
 	service := restoredService(o, u)
 	if service != nil {
-		place = service.SecretFile
-		if err := unix.Access(place, unix.R_OK); err != nil {
-			o.Out.Say("the master secret was not compared with the backup: %s, which only root may read: %v", place, err)
-			return nil
+		if err := unix.Access(service.SecretFile, unix.R_OK); err != nil {
+			return s, fmt.Errorf("%s, which only root may read: %v", service.SecretFile, err)
 		}
 		o.AsUnit(service, &sources)
 	}
 	if all, _, _, err := config.Load(sources); err == nil { // the master secret may come from a variable
 		cfg.Secret = all.Secret
 	} else if service != nil {
-		o.Out.Say("the master secret was not compared with the backup: %v", err)
-		return nil
+		return s, err
 	}
-	s, err := server.CompareSecret(ctx, &cfg, file)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		o.Out.Say("the master secret was not compared with the backup: this command sees none; SIGNALBOX_SECRET_FILE names one")
-		return nil
+	if s, err = server.CompareSecret(ctx, &cfg, file); errors.Is(err, fs.ErrNotExist) {
+		err = errors.New("this command sees none; SIGNALBOX_SECRET_FILE names one")
+	}
+	return s, err
+}
+
+// saySecretFit refuses nothing: the secret may be lost, or be put in place afterwards.
+func saySecretFit(ctx context.Context, o *cli.Options, u *localUpkeep, file string) {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return
+	}
+	switch s, err := compareSecret(ctx, o, u, file); {
 	case err != nil:
 		o.Out.Say("the master secret was not compared with the backup: %v", err)
-		return nil
 	case s.Matches:
 		o.Out.Say("the master secret matches the backup")
-		if lost := s.Unaccepted(); lost > 0 {
-			o.Out.Say("tokens, API keys or settings that need a previous master secret which this command does not see: %d; "+
-				"make sure that the server gets it", lost)
-		}
 	default:
+		place := "place"
+		if service := restoredService(o, u); service != nil {
+			place = service.SecretFile
+		}
 		o.Out.Say("warning: the master secret does not match the backup (fingerprint %s, expected %s); credentials and settings "+
 			"that will not work: %d", s.Current, s.Expected, len(s.Lost))
 		o.Out.Say("put the right secret in %s before you start; if it is lost, start and run `signalbox secret accept-loss`", place)
 	}
-	fit := api.MasterSecretOf(s)
-	return &fit
 }
 
 // restoredService returns the installed service if the restore goes into its directory, and the user names no other secret.
