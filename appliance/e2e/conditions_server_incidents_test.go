@@ -162,12 +162,12 @@ func TestARestoreSaysWhatIsOpenNow(t *testing.T) {
 
 	r.step = 30 * time.Second
 	restoreServer(t, r.Server, withTrouble)
-	const stillOpen = "restored Signalbox was restored from a backup; open now: user .* is suspended.*"
+	const stillOpen = "restored Signalbox's database went back to an earlier state; open now: user .* is suspended.*"
 	r.wantTitles(opening, closing, stillOpen)
 
 	restoreServer(t, r.Server, calm)
 	r.Restart() // the message is not lost, and not repeated
-	const noneOpen = "restored Signalbox was restored from a backup; no problem is open now"
+	const noneOpen = "restored Signalbox's database went back to an earlier state; no problem is open now"
 	r.wantTitles(opening, closing, stillOpen, noneOpen)
 	r.Restart()
 	text := r.wantTitles(opening, closing, stillOpen, noneOpen)[3].text

@@ -133,7 +133,7 @@ func TestARestoreAnnouncesTheMentionsThatItDrops(t *testing.T) {
 	restoreServer(t, s, backUpServer(t, s))
 	for range 2 { // a later start does not repeat it
 		const notices = `SELECT count(*) FROM room_items n JOIN room_items root ON root.item_no = n.thread_root_no
-			WHERE n.body LIKE 'bot may have handled this before the server was restored%' AND root.body = '@bot deploy'`
+			WHERE n.body LIKE 'bot may have handled this before the server went back%' AND root.body = '@bot deploy'`
 		if n := s.Count(notices); n != 1 {
 			t.Fatalf("%d notices, want 1", n)
 		}

@@ -100,7 +100,7 @@ func (a *alert) takeOpenCases(tx store.Reader) error {
 
 func (a *alert) restoredBody() *body {
 	open, unknown := a.titlesByGroup(a.cases), a.unconfirmed()
-	title := "Signalbox was restored from a backup"
+	title := "Signalbox's database went back to an earlier state"
 	if len(open) > 0 {
 		title += "; open now: " + strings.Join(open, "; ")
 	}
@@ -111,7 +111,7 @@ func (a *alert) restoredBody() *body {
 		title += "; no problem is open now"
 	}
 	title = oneLine(cut(title, maxTitle))
-	const detail = "It does not know which alerts it sent after the backup was made, so those may get no all-clear. Go by this message instead."
+	const detail = "It does not know which alerts it has sent since then, so those may get no all-clear. Go by this message instead."
 	now, project := a.to.now.UTC(), bodyRef{a.rule.ProjectID.String(), a.rule.ProjectSlug}
 	b := &body{SchemaVersion: 1, ID: mustID().String(), Type: string(NeedsAttention), Timestamp: now, Project: project,
 		Rule: &bodyRef{a.rule.RuleID.String(), a.rule.RuleName}, Subject: cut("["+project.Name+"] "+title, maxSubject),

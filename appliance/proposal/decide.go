@@ -211,7 +211,7 @@ func (p *Proposal) closed() error {
 func (s *Service) checkStanding(tx store.Reader, p *Proposal) error {
 	switch {
 	case p.epoch != s.Epoch:
-		return fault.New(fault.Conflict, "the database was restored from a backup, so it may have run already")
+		return fault.New(fault.Conflict, "the database went back to an earlier state, so it may have run already")
 	case !tx.Now().Before(p.ExpiresAt):
 		return fault.New(fault.Conflict, "it has expired")
 	case p.deleted:

@@ -154,7 +154,7 @@ func TestRunnerFinishesRunsThatARestoreHasLost(t *testing.T) {
 		testkit.Must(pipe.WriteString("deployed " + order))
 		testkit.NoError(t, pipe.Close())
 	}
-	r.reply(thread, 1, "restored from a backup", "deployed "+inKeptThread)
+	r.reply(thread, 1, "went back to an earlier state", "deployed "+inKeptThread)
 	testkit.Eventually(t, "the room gets the result whose thread is lost", func() bool {
 		var page shape.ItemPage
 		r.api("GET", r.room+"/messages", nil, nil, &page)

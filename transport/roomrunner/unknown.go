@@ -15,7 +15,7 @@ import (
 const (
 	headerTxn = "X-Switch-Client-Txn-Id"
 
-	unknownNote    = "*(The server was restored from a backup while I was working on a request. This is its result.)*\n\n"
+	unknownNote    = "*(The server went back to an earlier state while I was working on a request. This is its result.)*\n\n"
 	unknownFailure = "The program did not succeed, and may have done some or all of the work. See the runner's log."
 )
 

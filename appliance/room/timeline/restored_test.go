@@ -23,7 +23,7 @@ func TestARestoreAnnouncesEachOpenMentionOnce(t *testing.T) {
 	}
 	for range 2 {
 		testkit.NoError(t, r.log.AnnounceRestored(ctx))
-		r.notices(1, "restored from a backup")
+		r.notices(1, "went back to an earlier state")
 		r.notices(1, "peer may have handled this")
 	}
 }

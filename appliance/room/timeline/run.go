@@ -46,7 +46,7 @@ var failureNotices = map[room.RunFailure]string{
 	room.RunRefused:     "finished, but the server refused its reply. Its owner can see why on the agent's page or in the runner's log.",
 }
 
-const restoredNotice = "may have handled this before the server was restored from a backup. Check that before you ask again."
+const restoredNotice = "may have handled this before the server went back to an earlier state. Check that before you ask again."
 
 // failureNotice does not call a run interrupted whose end a restore may have lost.
 func (r Run) failureNotice(reason room.RunFailure) string {

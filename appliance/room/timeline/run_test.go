@@ -182,7 +182,7 @@ func TestRunIsNotRepeatedAfterARestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.ask(r.ann, "@bot status")
-	r.notices(1, "restored from a backup")
+	r.notices(1, "went back to an earlier state")
 }
 
 func TestRunInProgressInABackupIsNotCalledInterrupted(t *testing.T) {
@@ -192,7 +192,7 @@ func TestRunInProgressInABackupIsNotCalledInterrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.poll(room.RunPoll{Starting: true})
-	r.notices(1, "restored from a backup")
+	r.notices(1, "went back to an earlier state")
 	r.notices(0, "interrupted")
 }
 
