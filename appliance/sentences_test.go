@@ -35,6 +35,7 @@ var mayMatchText = map[string]string{
 	"appliance/archive/daemon/steps.go":         "avoids repeating a cause, whatever the wording",
 	"appliance/agent/command/broker_error.go":   "errors of z4j's agents and their broker libraries",
 	"transport/certs/authority.go":              "a file header",
+	"appliance/server/rehearsal.go":             "the content of a file, for fsync.Replace",
 	"transport/console/pin.go":                  "HTML",
 	"transport/console/views.go":                "names of states",
 	"commands/admin/config.go":                  "names of the types of settings",

@@ -17,7 +17,8 @@ type batch struct {
 	rows    int
 	bytes   int64
 
-	storesLazy bool // some caller was not lazy or has changed a row, and so stored the lazy writes that waited
+	changesBefore int64 // writer.changes when the transaction began
+	storesLazy    bool  // some caller was not lazy or has changed a row, and so stored the lazy writes that waited
 }
 
 type outcome struct {
@@ -111,13 +112,16 @@ func (w *writer) runOne(r *request) error {
 }
 
 // enter opens the batch's transaction when there is none, and the caller's savepoint when it needs one.
-func (w *writer) enter(guarded bool) error {
+func (w *writer) enter(guarded bool) (err error) {
 	if !w.batch.open {
 		w.lost = false
 		if err := w.step(sqlBegin); err != nil {
 			return err
 		}
 		w.batch.open = true
+		if w.batch.changesBefore, err = w.changes(); err != nil {
+			return err
+		}
 	}
 	if guarded {
 		return w.step(sqlSavepoint)
@@ -268,9 +272,15 @@ func (w *writer) commit() error {
 			return fmt.Errorf("commit: %w", asWhole(mapError(err)))
 		}
 	}
-	_, err := w.conn.exec(sqlCommit)
-	if err == nil {
+	raised, err := w.raiseStamp()
+	if err != nil {
+		return fmt.Errorf("stamp: %w", asWhole(mapError(err)))
+	}
+	if _, err = w.conn.exec(sqlCommit); err == nil {
 		b.open = false
+		if raised {
+			w.writeStamp()
+		}
 		if h := w.hooks.AfterCommitBeforeReply; h != nil {
 			err = h(b.ops())
 		}

@@ -84,6 +84,7 @@ type checkpointer struct {
 	metrics *metrics
 	commits *atomic.Int64
 	resets  *atomic.Int64
+	stamped *atomic.Bool // see writer.stampSynced
 	hook    func(mode, result string)
 
 	passive, truncate backoff
@@ -109,7 +110,7 @@ func newCheckpointer(ctx context.Context, o Options, w *writer, m *metrics) (*ch
 	}
 	p.passive = backoff{clock: o.Upkeep, first: 2 * lookEvery, most: maxPassivePause}
 	p.truncate = backoff{clock: o.Upkeep, first: o.Limits.IdleAfter, most: maxTruncatePause}
-	w.onCommit, p.resets = p.notify, &w.resets
+	w.onCommit, p.resets, p.stamped = p.notify, &w.resets, &w.stampSynced
 	return p, nil
 }
 
@@ -247,6 +248,7 @@ func (p *checkpointer) checkpoint(mode string) error {
 	if err == nil {
 		err = p.conn.sc.QueryRowContext(background, "PRAGMA wal_checkpoint("+mode+")").Scan(&busy, &logged, &copied)
 	}
+	p.stamped.Store(false)
 	result := "complete"
 	switch {
 	case err != nil && sqliteCode(err)&codePrimaryMask == codeBusy:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
 	"strconv"
 	"sync"
@@ -79,6 +80,10 @@ type writer struct {
 	resets   atomic.Int64                  // any goroutine; counts what moves data_version by our own doing, and is odd meanwhile
 	lazy     atomic.Pointer[lazyWrites]    // any goroutine
 	onCommit func()
+
+	stamp       Stamp
+	stampFile   *os.File    // nil until DB.KeepStamp
+	stampSynced atomic.Bool // any goroutine; since the last checkpoint
 
 	lost     bool       // SQLite rolled the open transaction back by itself; set by the rollback hook
 	unserved int        // commits of callers since maintenance had its turn
@@ -223,6 +228,7 @@ func (w *writer) run() {
 				"%s", codeMessage(fault.Internal)))
 		}
 		w.watchdog.Stop()
+		_ = w.stampFile.Close() // it may be nil
 		close(w.done)
 	}()
 	for r := w.next(); r != nil; r = w.next() {

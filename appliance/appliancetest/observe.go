@@ -136,7 +136,7 @@ func column(db *sql.DB, query string, args ...any) (values []string, err error) 
 
 func digest(db *sql.DB, table string) (string, error) {
 	query := "SELECT * FROM " + table
-	if table == "meta" { // the stamp, packing and the date are written by their own timers
+	if table == "meta" { // the stamp follows any write, and packing and the date have their own timers
 		query += " WHERE key NOT IN ('rooms_starts', 'stamped_at', 'server_runs', 'events_packed', 'trusted_date')"
 	}
 	rows, err := db.Query(query)

@@ -66,7 +66,6 @@ func TestOrderOfStopAndStart(t *testing.T) {
 		"log: session closed", // of the worker and of the room agent
 		"log: session closed",
 		"write: rooms.keep_connections", // with the last cursors of their streams
-		"write: stamp",                  // covers every write before it
 		"log: stopped",
 	)
 

@@ -26,35 +26,29 @@ const (
 	AddressesFile = "addresses.json"
 )
 
-// replaceFile puts a file of mode 0600 in place whole or not at all: a crash leaves the old one or the new one.
-func replaceFile(path string, content []byte) error { return publish(path, content, os.Rename) }
-
-// createFile is replaceFile for a file that must not be there: fs.ErrExist when it is, and nothing has changed then.
-func createFile(path string, content []byte) error { return publish(path, content, os.Link) }
-
-// publish writes the content beside the path, makes it durable and gives it its name.
-func publish(path string, content []byte, name func(from, to string) error) error {
+// createFile puts a file of mode 0600 in place whole or not at all. If one is there, it returns fs.ErrExist and changes nothing.
+func createFile(path string, content []byte) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), temporary(path)) // 0600
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	defer os.Remove(tmp.Name()) // in vain once it has been renamed
+	defer os.Remove(tmp.Name())
 	if _, err := tmp.Write(content); err != nil {
 		return errors.Join(fmt.Errorf("write %s: %w", path, err), tmp.Close())
 	}
 	if err := errors.Join(tmp.Sync(), tmp.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	if err := name(tmp.Name(), path); err != nil {
+	if err := os.Link(tmp.Name(), path); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return fsync.Path(filepath.Dir(path))
 }
 
-// temporary is the pattern of the names that publish writes under.
+// temporary is the pattern of the names that createFile writes under.
 func temporary(path string) string { return "." + filepath.Base(path) + ".*.tmp" }
 
-// removeTemporary tidies what a crash within publish has left. The caller owns the directory.
+// removeTemporary tidies what a crash within createFile has left. The caller owns the directory.
 func removeTemporary(dir string) error {
 	var errs []error
 	for _, file := range []string{SecretFile, AdminKeyFile, offsite.KeyFile, AddressesFile} {
@@ -156,7 +150,7 @@ func writeAddresses(dir string, addresses map[string]string) error {
 	if err != nil {
 		return fmt.Errorf("encode addresses: %w", err)
 	}
-	// Without the two syncs of replaceFile, which a start would wait for: after a power cut the file means nothing anyway.
+	// Without the two syncs of fsync.Replace, which a start would wait for: after a power cut the file means nothing anyway.
 	path := filepath.Join(dir, AddressesFile)
 	tmp := filepath.Join(dir, strings.Replace(temporary(path), "*", "new", 1))
 	if err = os.WriteFile(tmp, append(content, '\n'), 0o600); err == nil {

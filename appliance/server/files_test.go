@@ -41,13 +41,8 @@ func TestFilesAreWholeAndLeaveNothingBehind(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	path := filepath.Join(dir, AddressesFile)
-	for _, content := range []string{"one", "two"} {
-		if err := replaceFile(path, []byte(content)); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := os.ReadFile(path); err != nil || string(got) != content {
-			t.Errorf("%q, %v", got, err)
-		}
+	if err := createFile(path, []byte("two")); err != nil {
+		t.Fatal(err)
 	}
 	if err := createFile(path, []byte("three")); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("create over a file: %v", err)

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/config"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/fsync"
 	"signalbox/appliance/ops/backup"
 	"signalbox/store"
 	"signalbox/transport"
@@ -28,7 +29,7 @@ Without this file it would run schedules and send notifications, as the original
 
 // MarkRehearsal makes a data directory a rehearsal for all later starts. The caller holds the database's lock.
 func MarkRehearsal(dataDir string) error {
-	return replaceFile(filepath.Join(dataDir, config.RehearsalFile), []byte(rehearsalNote))
+	return fsync.Replace(filepath.Join(dataDir, config.RehearsalFile), []byte(rehearsalNote))
 }
 
 // beginRehearsal marks the directory before anything else in it changes, and never while a server is using it.

@@ -42,7 +42,6 @@ type rooms struct {
 
 	metrics *roomMetrics
 	refused *refusal.Book
-	stamp   *stamp
 
 	feed        *feed.Feed
 	connections *connection.Registry
@@ -88,7 +87,6 @@ func buildRooms(ctx context.Context, b *base, s *services) (plane, error) {
 			{"mentions that wait for bridges", p.runHolds},
 		},
 		workers: []worker{
-			{"stamp", stampEvery, p.stamp.raise},
 			{"room event retention", eventSweepEvery, p.feed.Sweep},
 			{"room runs", timeline.RunSweepEvery, p.timeline.SweepRuns},
 			{"unanswered mentions", timeline.RunSweepEvery, p.sweepReceipts},
@@ -254,16 +252,11 @@ func (p *rooms) sweepMedia(ctx context.Context) (int, error) {
 	})
 }
 
-// close saves the connections and then raises the stamp, as far as they were built.
+// close saves the connections, if they were built.
 func (p *rooms) close(ctx context.Context) {
 	if p.connections != nil {
 		if err := p.connections.Close(ctx); err != nil {
 			p.log.Warn().Err(err).Msg("cannot save room connections at shutdown")
-		}
-	}
-	if p.stamp != nil {
-		if _, err := p.stamp.raise(ctx); err != nil { // a full disk is no reason to fail a stop
-			p.log.Warn().Err(err).Msg("cannot record the shutdown")
 		}
 	}
 }

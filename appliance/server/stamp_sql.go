@@ -10,7 +10,7 @@ type storedStamp struct {
 	Count int64 // 0: never counted
 	Used  bool  // it has held something that a cursor can point at
 
-	CarriedFrom recovery.Stamp
+	CarriedFrom store.Stamp
 }
 
 func selectStamp(tx store.Reader) (s storedStamp, err error) {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"database/sql"
 	"os"
 	"strings"
 	"testing"
@@ -16,12 +17,16 @@ func TestALostWriteAheadLogIsAnAlert(t *testing.T) {
 	p.start()
 	p.prints("plaza", "rooms", "create", "plaza")
 	p.stop()
-	// The server may empty its log into the database at any time, so the file from before stands in for one that the log never reached.
-	before := testkit.Must(os.ReadFile(p.dir + "/signalbox.db"))
 	p.start()
+	// A reader keeps the server from copying its log into the database, which it would do after two quiet seconds.
+	db := testkit.Must(sql.Open("sqlite", "file:"+p.dir+"/signalbox.db?mode=ro"))
+	defer db.Close()
+	reader := testkit.Must(db.BeginTx(t.Context(), nil))
+	testkit.NoError(t, reader.QueryRow("SELECT count(*) FROM rooms").Scan(new(int)))
+	before := testkit.Must(os.Stat(p.dir + "/signalbox.db-wal")).Size()
 	p.prints("", "rooms", "say", "plaza", "acknowledged")
 	p.kill(0)
-	testkit.NoError(t, os.Remove(p.dir+"/signalbox.db-wal"), os.WriteFile(p.dir+"/signalbox.db", before, 0o600))
+	testkit.NoError(t, reader.Rollback(), db.Close(), os.Truncate(p.dir+"/signalbox.db-wal", before)) // as it was before the message
 	p.start()
 	p.prints("write-ahead log was lost or damaged", "status")
 	p.prints("recorded", "db", "review", "--yes")

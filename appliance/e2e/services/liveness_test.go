@@ -178,8 +178,6 @@ func TestAnUncleanStopAndACrashLoopAreReportedAtOnceAndEndWithTheTotal(t *testin
 	want()
 
 	s.NewProject("last-write")
-	s.Clock.Advance(10 * time.Second)
-	s.Clock.Advance(0)
 	crash(s, 40*time.Minute)
 	const first = "[default] Signalbox stopped unexpectedly and was down for up to 40m"
 	want(first)

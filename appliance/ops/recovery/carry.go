@@ -45,7 +45,7 @@ func (c *Carryover) Apply(d *store.Draft) error {
 	if err != nil {
 		return err
 	}
-	var replaced Stamp
+	var replaced store.Stamp
 	continued := false
 	for _, path := range append(kept, d.Replaces) {
 		err := d.WithFormer(path, func() error {
@@ -69,11 +69,11 @@ func (c *Carryover) Apply(d *store.Draft) error {
 		}
 		c.Incomplete = cmp.Or(c.Incomplete, err)
 	}
-	if !continued || replaced == (Stamp{}) {
+	if !continued || replaced == (store.Stamp{}) {
 		c.Incomplete = cmp.Or(c.Incomplete, errNoFormer)
 	}
 	if c.Incomplete != nil || len(c.Admins) > 0 {
-		replaced = Stamp{}
+		replaced = store.Stamp{}
 	}
 	return putCarriedFrom(d, replaced)
 }

@@ -9,25 +9,19 @@ const (
 	metaLoss = "lost_changes"
 )
 
-// Stamp names a database and its state.
-type Stamp struct {
-	Epoch string `json:"database"` // which a copy made by backup does not have
-	Count int64  `json:"starts"`
-}
-
 // CarriedFrom is zero unless a restore has carried over all revocations, and has left nothing to review.
-func CarriedFrom(tx store.Reader) (Stamp, error) {
+func CarriedFrom(tx store.Reader) (store.Stamp, error) {
 	return selectStamp(tx, `SELECT CAST(value AS TEXT) FROM meta WHERE key = '`+metaCarriedFrom+`'`)
 }
 
 // selectFormerStamp looks through a restored database that was never started, which has no epoch, at the one that it replaced.
-func selectFormerStamp(tx store.Reader) (Stamp, error) {
+func selectFormerStamp(tx store.Reader) (store.Stamp, error) {
 	var unreviewed bool
 	if err := tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM former.meta WHERE key = ?)`, metaLoss).Scan(&unreviewed); err != nil {
-		return Stamp{}, err
+		return store.Stamp{}, err
 	}
 	if unreviewed {
-		return Stamp{}, errUnreviewed
+		return store.Stamp{}, errUnreviewed
 	}
 	return selectStamp(tx, `SELECT coalesce(
 		(SELECT json_object('database', lower(hex(e.value)), 'starts', CAST(n.value AS INTEGER)) FROM former.meta e, former.meta n
@@ -35,7 +29,7 @@ func selectFormerStamp(tx store.Reader) (Stamp, error) {
 		(SELECT CAST(value AS TEXT) FROM former.meta WHERE key = '`+metaCarriedFrom+`'), '{}')`)
 }
 
-func selectStamp(tx store.Reader, query string) (s Stamp, err error) {
+func selectStamp(tx store.Reader, query string) (s store.Stamp, err error) {
 	var text string
 	if err := tx.QueryRow(query).Scan(&text); err != nil {
 		return s, store.NoRowIsZero(err)
@@ -44,7 +38,7 @@ func selectStamp(tx store.Reader, query string) (s Stamp, err error) {
 	return s, err
 }
 
-func putCarriedFrom(d *store.Draft, s Stamp) error {
+func putCarriedFrom(d *store.Draft, s store.Stamp) error {
 	_, err := d.Exec(`REPLACE INTO meta (key, value) VALUES (?, CAST(json_object('database', ?, 'starts', ?) AS BLOB))`,
 		metaCarriedFrom, s.Epoch, s.Count)
 	return err
