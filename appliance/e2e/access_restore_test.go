@@ -149,6 +149,15 @@ func TestAccessAfterARestore(t *testing.T) {
 				t.Errorf("an old text is in the database, or a review is due: %+v", statusOf(r.Server).Attention)
 			}
 			r.contains("local", "POST /api/v1/db/check", `"ok":true`)
+			r.Restart()
+			for _, want := range [][3]string{{"leaked", "revoked API key"}, {"worker", "revoked agent"}, {"fired", "disabled user"},
+				{"stolen_session", "ended session"}, {"ann", "removed role", "default"}, {"ann", "removed room member", "vault"},
+				{"ann_bot", "removed room member", "vault"}, {"vault_secret", "deleted message"}} {
+				if n := r.Count(`SELECT count(*) FROM audit_log WHERE action = 'restore.carried_over' AND target_id = ?
+					AND metadata ->> 'change' = ? AND coalesce(metadata ->> 'in', '') = ?`, r.ids[want[0]], want[1], want[2]); n != 1 {
+					t.Errorf("%d audit rows for %q", n, want)
+				}
+			}
 		})
 	}
 }

@@ -63,6 +63,9 @@ func (p *rooms) noticeRestore(ctx context.Context, f *feed.Feed) error {
 			return err
 		}
 	}
+	if err := p.db.Update(ctx, "audit a restore", func(tx *store.Tx) error { return recovery.AuditCarried(tx, p.auditLog) }); err != nil {
+		return err
+	}
 	if err := f.Recover(ctx, why != ""); err != nil {
 		return fmt.Errorf("recover the numbering of room agents: %w", err)
 	}

@@ -21,6 +21,8 @@ type Carryover struct {
 	Undone []Change
 	// Incomplete says why revocations may be missing; nil if none are.
 	Incomplete error
+
+	rows []carried
 }
 
 // Count is the number of changes of one kind, with its name in the singular and the plural.
@@ -75,16 +77,17 @@ func (c *Carryover) Apply(d *store.Draft) error {
 	if c.Incomplete != nil || len(c.Admins) > 0 {
 		replaced = store.Stamp{}
 	}
-	return putCarriedFrom(d, replaced)
+	return errors.Join(putCarriedFrom(d, replaced), putUnaudited(d, c.rows))
 }
 
 // carry goes on after a failure, because a damaged table says nothing about the others.
 func (c *Carryover) carry(f former) (err error) {
 	before, err := selectAdmins(f)
 	for _, r := range carryRules {
-		n, failed := f.run(r)
+		rows, failed := f.run(r)
 		err = cmp.Or(err, failed)
-		c.count(r, n)
+		c.rows = append(c.rows, rows...)
+		c.count(r, len(rows))
 	}
 	if err != nil {
 		return err
@@ -105,7 +108,7 @@ func (c *Carryover) carry(f former) (err error) {
 }
 
 func (c *Carryover) count(r carryRule, n int) {
-	if n == 0 || r.one == "" {
+	if n == 0 {
 		return
 	}
 	if i := slices.IndexFunc(c.Carried, func(x Count) bool { return x.One == r.one }); i >= 0 {

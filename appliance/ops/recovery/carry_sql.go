@@ -57,12 +57,15 @@ func (f former) has(column string) bool {
 	return slices.Contains(f.columns, column) || slices.Contains(f.columns, "main."+column) && slices.Contains(f.columns, "former."+column)
 }
 
-func (f former) run(r carryRule) (changed int, err error) {
+func (f former) run(r carryRule) ([]carried, error) {
 	if r.needs != "" && !f.has(r.needs) {
-		return 0, nil
+		return nil, nil
 	}
-	res, err := f.Exec(f.words.Replace(r.statement))
-	return int(res.RowsAffected()), err
+	return store.All(f, func(row *store.Row) (c carried, err error) {
+		c.Change = r.one
+		err = row.Scan(&c.TargetType, &c.Target, &c.In)
+		return c, err
+	}, f.words.Replace(r.statement))
 }
 
 // copyRows takes the columns that both databases have. onConflict is IGNORE or REPLACE.
