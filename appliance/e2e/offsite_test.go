@@ -42,6 +42,34 @@ func hasTrouble(s *appliancetest.Server, name string) bool {
 	return slices.ContainsFunc(statusOf(s).Attention, func(c shape.Concern) bool { return c.Key == "trouble-"+name })
 }
 
+func TestARevertedSnapshotHoldsWhatCameDueAndGoesOn(t *testing.T) {
+	t.Parallel()
+	bucket := s3test.Mock(t)
+	s := appliancetest.Start(t, frozen(), configure(func(c *config.Config) { c.Offsite = bucket.Config() }))
+	addSchedule(s, "missed", "clocked", s.Now().Add(time.Minute), "fire_one_missed")
+	s.Stop()
+	snapshot := map[string][]byte{}
+	for _, name := range []string{server.DatabaseFile, server.StampFile, offsite.StateFile} {
+		path := filepath.Join(s.Config.DataDir, name)
+		snapshot[path] = testkit.Must(os.ReadFile(path))
+	}
+	s.Restart()
+	if s.Stop(); s.Count(`SELECT count(*) FROM meta WHERE key = 'lost_changes'`) > 0 {
+		t.Fatal("a restart counts as a loss")
+	}
+	for path, content := range snapshot {
+		must(t, os.WriteFile(path, content, 0o600))
+	}
+	s.Clock.Advance(time.Hour)
+	s.Restart()
+	newAccessRig(t, s).contains("local", "GET /api/v1/status", "trouble-lost_changes", "reverted snapshot", "1 item is held")
+	ws := dial(t, s.Mint("worker").Config)
+	settle(t, ws)
+	addSchedule(s, "new", "clocked", s.Now().Add(time.Second), "skip")
+	s.Clock.Advance(time.Second)
+	takesRuns(t, ws, "new")
+}
+
 func TestOffsiteBackupsOutlastAnOutageAndARotation(t *testing.T) {
 	t.Parallel()
 	bucket, logs := s3test.Mock(t), t.TempDir()

@@ -15,7 +15,7 @@ import (
 )
 
 // buildOwnership comes before the planes that act by themselves: they stop when another server has taken over.
-func buildOwnership(_ context.Context, b *base, s *services) (plane, error) {
+func buildOwnership(ctx context.Context, b *base, s *services) (plane, error) {
 	bucket, err := b.openBucket()
 	if err == nil {
 		s.ownership, err = offsite.NewOwnership(bucket, b.cfg.DataDir, b.clock, b.logOf("offsite"))
@@ -25,7 +25,9 @@ func buildOwnership(_ context.Context, b *base, s *services) (plane, error) {
 	}
 	var p plane
 	if bucket != nil {
-		p.prepare = func(ctx context.Context) error { s.ownership.Start(ctx); return nil }
+		if s.ownership.Start(ctx) {
+			b.wentBack = "The off-site backups know of activity that this server does not, so its disk is a reverted snapshot or a clone."
+		}
 		p.runners = []runner{{"ownership", s.ownership.Run}}
 		p.close = func(context.Context) {
 			s.ownership.Close()

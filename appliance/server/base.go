@@ -55,7 +55,7 @@ type base struct {
 	pruning   *pruning.Gate
 	swallowed *prometheus.CounterVec
 
-	restored     bool          // see Options
+	wentBack     string        // why the whole data directory is known to be from an earlier time; "" if it is not
 	demo         *console.Demo // see Options
 	command      string        // see Options
 	cheapHashes  bool          // see Options
@@ -83,11 +83,13 @@ func newBase(o Options) *base {
 		findings:  store.NewFindings(filepath.Join(o.Config.DataDir, DatabaseFile)),
 		swallowed: counter("z4j_swallowed_exceptions_total", "Failures that were not reported to their caller.", "module", "site"),
 
-		restored:     o.Restored,
 		demo:         o.Demo,
 		command:      o.Command,
 		cheapHashes:  o.CheapHashes,
 		writeTimeout: o.WriteTimeout,
+	}
+	if o.Restored {
+		b.wentBack = "The server was started with --restored."
 	}
 	b.effect.Store(o.Config)
 	b.readiness = transport.NewReadiness(b.checkDatabase)

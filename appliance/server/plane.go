@@ -23,8 +23,8 @@ func planes() []builder {
 	return []builder{
 		buildTLS,
 		buildNotifications,
-		buildOwnership,
-		buildStops, // reads the stamp before buildRooms raises it
+		buildOwnership, // may find that the disk went back, which buildRooms acts on
+		buildStops,     // reads the stamp before buildRooms raises it
 		buildAccess,
 		buildAgents,
 		buildRooms, // gives a restored database its new epoch, so whoever reads the epoch comes later

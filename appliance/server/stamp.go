@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -40,14 +41,11 @@ func (p *rooms) noticeRestore(ctx context.Context, f *feed.Feed) error {
 	}); err != nil {
 		return fmt.Errorf("stamp of the database: %w", err)
 	}
-	why := restoredBecause(p.db.Epoch(), inside, beside)
-	if p.restored {
-		why = "The server was started with --restored."
-	}
+	why := cmp.Or(p.wentBack, restoredBecause(p.db.Epoch(), inside, beside))
 	if why != "" {
 		p.log.Warn().Str("because", why).Msg("the database went back to an earlier state: clients that resume from a cursor are notified of a gap")
 		if err := p.db.Update(ctx, "note restore", func(tx *store.Tx) error {
-			if p.restored || !accountsFor(inside.CarriedFrom, beside) {
+			if p.wentBack != "" || !accountsFor(inside.CarriedFrom, beside) {
 				if err := recovery.NoteLoss(tx, why); err != nil {
 					return err
 				}

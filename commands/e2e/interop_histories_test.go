@@ -63,12 +63,12 @@ func afterADrill(w *installation) {
 
 func besideAClone(w *installation) {
 	p, clone := w.production, w.copied()
-	clone.start()
 	w.change(p, "precious")
+	p.stop() // or it would stop the clone's backups, sooner or later
+	clone.start()
 	w.change(clone, "junk")
-	w.alerts(clone, "This server is a clone")
-	p.stop()
-	p.start() // instead of waiting a minute for its next check
+	w.backUp(clone)
+	p.start()
 	for _, each := range []*process{p, clone} {
 		w.alerts(each, "Another server uploads under this one's claim")
 	}

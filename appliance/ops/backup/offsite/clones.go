@@ -52,8 +52,8 @@ func (s state) cloneTrouble() string {
 	if evidence == "" || s.ReplacedBy.ID != "" {
 		return ""
 	}
-	return fmt.Sprintf("Another server uploads under this one's claim (%s). One is a clone or a reverted snapshot of the other, and the one "+
-		"that started last stops its schedules. Off-site backups are not pruned until you run `signalbox backups take-over` on the one to keep.", evidence)
+	return fmt.Sprintf("Another server uploads under this one's claim (%s). One is a clone or a reverted snapshot of the other. If both "+
+		"are running, one stops its schedules. Off-site backups are not pruned until you run `signalbox backups take-over` on the one to keep.", evidence)
 }
 
 // ensureHistory gives a server that is new, or comes from version 0.3.0, the history that its claim implies.
@@ -139,7 +139,7 @@ func (s *state) compare(others []History) {
 	for _, other := range others {
 		if other.Claim.object() == s.Claim.object() {
 			s.Clone = other.Server
-			h.yieldTo(other)
+			h.settleWith(other)
 		}
 		if h.Writing != 0 && other.Writing == h.Writing && !slices.Contains(h.Mixed, h.Writing) {
 			h.revise()
@@ -148,12 +148,18 @@ func (s *state) compare(others []History) {
 	}
 }
 
-// yieldTo leaves the work to the server that was running first. The other learns of that from the bucket, so its restart does not
-// stop it too.
-func (h *History) yieldTo(other History) {
-	if !h.Yielded && !other.Yielded && cmp.Or(h.Server.Started.Compare(other.Server.Started), cmp.Compare(h.ID, other.ID)) > 0 {
+// settleWith leaves the work to the clone that was running first. The other stops only when that one has answered it in the bucket:
+// a reverted snapshot finds an earlier history there too, but no server behind it.
+func (h *History) settleWith(other History) {
+	isOwn := func(id string) bool { return id == h.ID || slices.Contains(h.Replaces, id) }
+	switch {
+	case h.Yielded || other.Yielded || slices.Contains(h.Outranks, other.ID):
+	case slices.ContainsFunc(other.Outranks, isOwn):
 		h.revise()
 		h.Yielded = true
+	case cmp.Or(h.Server.Started.Compare(other.Server.Started), cmp.Compare(h.ID, other.ID)) < 0:
+		h.revise()
+		h.Outranks = union(h.Outranks, other.ID)
 	}
 }
 

@@ -70,6 +70,7 @@ func clones(f *fixture) {
 		testkit.NoError(f, c.up.turn(f.Context()))
 		m.checks(cloneAlert)
 		c.checks(cloneAlert)
+		m.checks(cloneAlert) // in case the clone is the one that goes on
 		if m.own.Replaced() == c.own.Replaced() {
 			f.Errorf("both or neither run the schedules: %q", m.own.Trouble())
 		}
@@ -106,6 +107,26 @@ func aCloneLeavesTheWorkToTheOriginal(f *fixture) {
 	c.takesOver()
 	if c.own.term.Err() != nil || c.own.Replaced() || m.own.check(f.Context()) == nil {
 		f.Errorf("after a take-over, the original: %q; the clone: %q", m.own.Trouble(), c.own.Trouble())
+	}
+}
+
+func aServerThatOnlyLooksLikeACloneGoesOn(f *fixture) {
+	for name, snapshot := range map[string]func(*machine) *machine{"reverted": (*machine).imaged, "moved after a crash": (*machine).copied} {
+		m := newFixture(f.T, f.server).machine("e").start()
+		only := snapshot(m)
+		m.days(1)
+		only.clock.Advance(48 * time.Hour)
+		for range 2 {
+			only.start().checks(cloneAlert)
+		}
+		only.scheduled("afterwards")
+		only.turn(cloneAlert)
+		if only.own.term.Err() != nil {
+			f.Fatalf("%s: %s", name, only.own.Trouble())
+		}
+		if last := only.up.Status().Last; last.Before(m.clock.Now().Add(time.Hour)) {
+			f.Errorf("%s: its last backup in the bucket is from %v", name, last)
+		}
 	}
 }
 

@@ -27,7 +27,8 @@ type History struct {
 	Unsaved  bool     `json:"unsaved,omitempty"`  // the server's disk was full, so a restart forgets this ID
 	Claim    Owner    `json:"claim"`
 	Outlived int64    `json:"outlived,omitempty"` // generation of the claim that replaced the server while it was running
-	Yielded  bool     `json:"yielded,omitempty"`  // the server has stopped acting by itself, because it has a clone that started earlier
+	Outranks []string `json:"outranks,omitempty"` // IDs of histories of clones that started later, and are to stop acting by themselves
+	Yielded  bool     `json:"yielded,omitempty"`  // the server has stopped, because a clone has outranked it
 	Server   Server   `json:"server"`
 
 	Uploads   []string             `json:"uploads,omitempty"`   // IDs of the backups that it has begun to send

@@ -108,7 +108,7 @@ func (o *Ownership) Trouble() string {
 	}
 	by := o.state.get().ReplacedBy
 	if by.ID == "" {
-		return "This server is a clone or a reverted snapshot of one that started earlier, and that may still be running. " + stopped
+		return "This server is a clone of one that started earlier, and has heard from it. " + stopped
 	}
 	return fmt.Sprintf("Another server has taken over: %s has owned the off-site backups since %s. %s",
 		cmp.Or(by.Host, "it"), by.At.Format(timeLayout), stopped)
@@ -142,11 +142,15 @@ func runUntil(ctx, term context.Context, run func(context.Context) error) error 
 	return run(ctx)
 }
 
-// Start checks before any background work begins. Without a response the server goes on as what it was.
-func (o *Ownership) Start(ctx context.Context) {
+// Start checks before any background work begins. Without a response the server goes on as what it was. wentBack says that the bucket
+// has a history from this very data directory that the server knew nothing of.
+func (o *Ownership) Start(ctx context.Context) (wentBack bool) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
+	known := o.Cloned()
 	_ = o.check(ctx) // it keeps and logs its failure
+	s := o.state.get()
+	return !known && s.Clone.Home == s.History.Server.Home
 }
 
 // Run checks regularly until ctx ends.

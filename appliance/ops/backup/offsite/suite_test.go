@@ -46,6 +46,7 @@ func runSuite(t *testing.T, server *s3test.Server) {
 		"take-over":              takeOver,
 		"clones":                 clones,
 		"a clone yields":         aCloneLeavesTheWorkToTheOriginal,
+		"a revert goes on":       aServerThatOnlyLooksLikeACloneGoesOn,
 		"not a clone":            restartsAndMovesAreNoClones,
 		"pruning beside a clone": pruningBesideAClone,
 		"shared replica":         sharedReplica,

@@ -88,29 +88,33 @@ func TestAsksBeforeItTakesAClonesBackup(t *testing.T) {
 	l.Stop()
 	dir := filepath.Join(appliancetest.ShortDir(t), "clone")
 	testkit.NoError(t, exec.Command("cp", "-a", l.Config.DataDir, dir).Run())
+	l.Restart() // which gives it a history of its own
+	l.Stop()    // or it would stop the clone's backups, sooner or later
 	clone := appliancetest.Start(t, appliancetest.WithConfig(func(c *config.Config) {
 		c.DataDir, c.Offsite, c.Agent.DiskFreeWarning = dir, bucket.Config(), 0
 	}))
-	backUp(clone) // before production is back, because the one that starts last uploads nothing
-	l.Eventually("the upload", func() bool { return len(bucket.Names("/backups/")) > 0 })
-	clone.Stop()
-	known := bucket.Names("/owners/0/")
-	l.Restart()
-	l.Eventually("production's history", func() bool {
-		return slices.ContainsFunc(bucket.Names("/owners/0/"), func(name string) bool { return !slices.Contains(known, name) })
-	})
-	l.Stop()
-	testkit.NoError(t, errors.Join(os.RemoveAll(clone.Config.BackupDir()), os.RemoveAll(l.Config.BackupDir())))
+	clone.Mint("junk")
 	var offered []History
 	o := l.into(appliancetest.ShortDir(t))
 	o.Choose = func(all []History) (string, error) {
 		offered = all
 		return "", fs.ErrClosed
 	}
-	if r, err := Run(t.Context(), o); !errors.Is(err, fs.ErrClosed) || len(offered) != 1 || exists(r.Database) {
-		t.Fatalf("offered %+v: %v", offered, err)
+	for i, s := range []*appliancetest.Server{clone, l.Server} {
+		if s == l.Server {
+			l.Restart()
+		}
+		backUp(s)
+		l.Eventually("the upload", func() bool { return len(bucket.Names("/backups/")) > i })
+		l.Eventually("the alert", func() bool { return s.Metric("signalbox_offsite_failing") == 1 })
+		s.Stop()
+		testkit.NoError(t, os.RemoveAll(s.Config.BackupDir()))
+		if r, err := Run(t.Context(), o); !errors.Is(err, fs.ErrClosed) || len(offered) != i+1 || exists(r.Database) {
+			t.Fatalf("offered %+v: %v", offered, err)
+		}
 	}
-	o.Choose = func([]History) (string, error) { return offered[0].ID, nil }
+	production := slices.IndexFunc(offered, func(h History) bool { return !strings.Contains(h.Server, "copied") })
+	o.Choose = func([]History) (string, error) { return offered[production].ID, nil }
 	testkit.Must(Run(t.Context(), o))
 	l.start(o)
 }
