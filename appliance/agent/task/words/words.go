@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"hash/crc32"
 	"iter"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -88,6 +89,9 @@ func (t Text) append(field string, isJSON bool) Text {
 		switch {
 		case (r == 'T' || r == 't') && isAfterDate(s.text, field):
 			s.text = s.text.endWord()
+		case r == '-' && continuesUUID(field):
+			s.text = append(s.text.endWord(), strings.ToLower(field[:uuidMiddle])...)
+			field = field[uuidMiddle:]
 		case r >= utf8.RuneSelf && unicode.In(r, unicode.Letter, unicode.Digit, unicode.Mark):
 			for _, part := range norm.NFKD.String(string(r)) { // so that neither width nor composition matters
 				s.add(part)
@@ -111,6 +115,16 @@ func isAfterDate(before Text, after string) bool {
 		}
 	}
 	return true
+}
+
+// uuidMiddle is the length of a UUID's three short groups. They stay one word, because each alone is often somebody's order number.
+const uuidMiddle = len("0000-0000-0000")
+
+var uuidRest = regexp.MustCompile(`^(?:[[:xdigit:]]{4}-){3}[[:xdigit:]]{12}`)
+
+// continuesUUID reports whether the text is what follows a UUID's first dash.
+func continuesUUID(text string) bool {
+	return len(text) > uuidMiddle && text[uuidMiddle] == '-' && uuidRest.MatchString(text) // the first tests spare most dashes the last
 }
 
 // plainLetters are those that Unicode does not decompose.
@@ -201,10 +215,10 @@ func codeUnit(text string) (r rune, size int) {
 	return 0, 0
 }
 
-// Hashes yields the hash of each word. Different words may have the same.
+// Hashes yields the hash of each word, and for the middle of a UUID of each group. Different words may have the same.
 func (t Text) Hashes() iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
-		for word := range bytes.FieldsSeq(t) {
+		for word := range bytes.FieldsFuncSeq(t, func(r rune) bool { return r == ' ' || r == '-' }) {
 			if !yield(crc32.ChecksumIEEE(word)) {
 				return
 			}
