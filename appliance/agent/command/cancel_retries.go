@@ -1,10 +1,17 @@
 package command
 
 import (
+	"cmp"
+	"encoding/json"
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
+
+	"signalbox/appliance/access"
 	"signalbox/appliance/agent/task"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/optional"
 	"signalbox/appliance/kit/rawjson"
 	"signalbox/store"
 )
@@ -26,26 +33,24 @@ func taskOf(cmd Command, payload rawjson.Value) task.RetryTarget {
 
 // cancelRetries applies a user's new cancel to the retries of its task, and sets RetryNote and WithdrewRetry. It does not wait for
 // the agent's result, because a retry could go out first.
-func (c *Commands) cancelRetries(tx *store.Tx, cancel *Command, payload rawjson.Value) error {
-	target := taskOf(*cancel, payload)
+func (c *Commands) cancelRetries(tx *store.Tx, cancel *Command, d *draft) error {
+	target := taskOf(*cancel, d.doc.Root())
 	if err := target.MarkCancelled(tx, cancel.No); err != nil {
 		return err
 	}
-	if err := target.WatchForRun(tx); err != nil {
+	if err := target.WatchForRun(tx); err != nil || d.req.passedOn {
 		return err
 	}
 	chain, err := target.Chain(tx)
 	if err != nil {
 		return err
 	}
-	slug, err := selectSlug(tx, cancel.ProjectNo)
-	if err != nil {
-		return err
-	}
-	w := withdrawal{commands: c, tx: tx, projectSlug: slug}
+	w := withdrawal{commands: c, tx: tx}
 	for _, t := range chain {
 		if t.TaskID != target.TaskID {
-			w.noteQueued(t)
+			if err := w.cancelQueued(*cancel, t); err != nil {
+				return err
+			}
 		}
 		if err := w.withdrawRetriesOf(t.RetryTarget); err != nil {
 			return err
@@ -59,13 +64,46 @@ func (c *Commands) cancelRetries(tx *store.Tx, cancel *Command, payload rawjson.
 	return setWithdrewRetry(tx, cancel.No)
 }
 
+// passOn extends a user's cancel to a task that a retry has queued. It goes out in that user's name, so that it is repeated and
+// watched like their own.
+func (c *Commands) passOn(tx *store.Tx, cancel Command, agentID uuid.UUID, t task.RetryTarget) error {
+	payload, err := json.Marshal(map[string]string{"engine": t.Engine, "task_id": t.TaskID})
+	if err != nil {
+		return err
+	}
+	who := access.Principal{ID: optional.Value(cancel.IssuedBy), SourceIP: optional.Value(cancel.SourceIP), Role: access.Operator}
+	_, err = c.IssueIn(tx, who, IssueRequest{ProjectNo: t.ProjectNo, AgentID: agentID, Action: cancel.Action, Payload: payload,
+		Timeout: cancel.Timeout, passedOn: true})
+	return err
+}
+
+// cancelLateRetry is for a task that a retry has just queued. If a cancel came while the agent had that retry, it stops this task too.
+func (c *Commands) cancelLateRetry(tx *store.Tx, retry Command, of task.RetryTarget, newTaskID string) error {
+	cancelNo, err := of.CancelledBy(tx)
+	if err != nil || cancelNo == 0 {
+		return err
+	}
+	queued := of
+	queued.TaskID = cmp.Or(newTaskID, of.TaskID)
+	if err := queued.MarkCancelled(tx, cancelNo); err != nil {
+		return err
+	}
+	cancel, err := ByNo(tx, cancelNo)
+	if err == nil {
+		err = c.passOn(tx, cancel, retry.AgentID, queued)
+	}
+	if fault.Is(err, fault.NotFound) || fault.Is(err, fault.Invalid) {
+		return nil // the agent cannot take it, which must not cost its result
+	}
+	return err
+}
+
 // withdrawal stops the retries of cancelled tasks, and collects what the user must know about them.
 type withdrawal struct {
-	commands    *Commands
-	tx          *store.Tx
-	projectSlug string
-	notes       []string
-	withdrew    bool
+	commands *Commands
+	tx       *store.Tx
+	notes    []string
+	withdrew bool
 }
 
 func (w *withdrawal) withdrawRetriesOf(t task.RetryTarget) error {
@@ -148,27 +186,24 @@ func (w *withdrawal) noteWithdrawn(origin string) {
 }
 
 func (w *withdrawal) noteSent(retry Command) {
-	show := w.commandLine("commands show " + retry.ID.String())
+	state := "was already sent"
 	if retry.Status.Terminal() {
-		w.note("a retry" + originOf(retry) + " is " + task.MayHaveRun + ", and this cancel does not stop a new task that it made: see " + show)
-		return
+		state = "is " + task.MayHaveRun
 	}
-	w.note("a retry" + originOf(retry) + " was already sent and may still run: to stop it, cancel the task that " + show + " names")
+	w.note("a retry" + originOf(retry) + " " + state + ", and its task is cancelled only once an agent names it")
 }
 
-// noteQueued is for a task that a retry has made, which the agent's cancel does not reach because it has another id.
-func (w *withdrawal) noteQueued(t task.ChainTask) {
+// cancelQueued is for a task that a retry has made, which the first cancel does not reach because it has another id.
+func (w *withdrawal) cancelQueued(cancel Command, t task.ChainTask) error {
 	ref := t.Engine + ":" + t.TaskID
 	switch {
 	case t.State == task.Success:
 		w.note("its retry " + ref + " has already succeeded")
 	case !task.Terminal(t.State):
-		w.note("a retry was already queued, which this cancel does not stop: to stop it, run " + w.commandLine("tasks cancel "+ref))
+		w.note("its retry " + ref + " was already queued, and gets a cancel too")
+		return w.commands.passOn(w.tx, cancel, cancel.AgentID, t.RetryTarget)
 	}
-}
-
-func (w *withdrawal) commandLine(args string) string {
-	return "`signalbox " + args + " --project " + w.projectSlug + "`"
+	return nil
 }
 
 func (w *withdrawal) note(text string) {

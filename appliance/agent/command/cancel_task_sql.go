@@ -38,11 +38,6 @@ func setWithdrewRetry(tx *store.Tx, cancelNo int64) error {
 	return err
 }
 
-func selectSlug(tx store.Reader, projectNo int64) (slug string, err error) {
-	err = tx.QueryRow(`SELECT slug FROM projects WHERE project_no = ?`, projectNo).Scan(&slug)
-	return slug, err
-}
-
 func projectsWithCancels(tx store.Reader) ([]int64, error) {
 	return store.Column[int64](tx, `SELECT p.project_no FROM projects p WHERE p.is_active
 		AND EXISTS (SELECT 1 FROM commands c INDEXED BY commands_cancels WHERE c.project_no = p.project_no AND c.action = 'cancel_task')`)

@@ -41,6 +41,8 @@ type IssueRequest struct {
 	Timeout time.Duration
 	// Checked says that the caller has just made sure that its task needs the retry, and for a missing task has asked the result backend.
 	Checked bool
+
+	passedOn bool // see passOn
 }
 
 // MaxTimeout is the longest deadline that a request may ask for.
@@ -226,7 +228,7 @@ func (c *Commands) issue(tx *store.Tx, p access.Principal, d *draft, target Agen
 		return Issued{}, err
 	}
 	if cmd.Action == "cancel_task" && p.Kind != byServer.Kind { // the server only repeats a user's cancel
-		if err := c.cancelRetries(tx, &cmd, d.doc.Root()); err != nil {
+		if err := c.cancelRetries(tx, &cmd, d); err != nil {
 			return Issued{}, err
 		}
 	}

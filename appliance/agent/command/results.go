@@ -111,7 +111,7 @@ func (c *Commands) ApplyResult(tx *store.Tx, p agent.Peer, frameID string, paylo
 	}
 	withResult := cmd
 	withResult.Result = r.stored(cmd)
-	if err := reportRetries(tx, cmd, r); err != nil {
+	if err := c.reportRetries(tx, cmd, r); err != nil {
 		return err
 	}
 	if err := c.answered(tx, withResult, r.success, r.err); err != nil {

@@ -77,7 +77,7 @@ type retryOutcome struct {
 }
 
 // reportRetries records what an agent's result says about each task of its command.
-func reportRetries(tx *store.Tx, cmd Command, r resultFrame) error {
+func (c *Commands) reportRetries(tx *store.Tx, cmd Command, r resultFrame) error {
 	if !cmd.rerunsTasks() {
 		return nil
 	}
@@ -91,6 +91,11 @@ func reportRetries(tx *store.Tx, cmd Command, r resultFrame) error {
 		outcome := cmp.Or(named[t.TaskID], others)
 		if err := t.Report(tx, cmd.No, outcome.state, outcome.newTaskID); err != nil {
 			return err
+		}
+		if outcome.state == task.Retried && cmd.Status != Completed { // not for a repeat of the frame
+			if err := c.cancelLateRetry(tx, cmd, t, outcome.newTaskID); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package rule
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -8,7 +9,7 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 )
 
-const stopNewTask = "`signalbox tasks cancel celery:new --project plant`"
+const stopNewTask = "celery:new was already queued, and gets a cancel too"
 
 func newRigThatCancels(t *testing.T) *rig {
 	r := newRig(t)
@@ -23,6 +24,16 @@ func newRigWithCancelledFailure(t *testing.T) *rig {
 	r.cancelTask("t")
 	r.confirmCancel()
 	return r
+}
+
+// expectCancels takes the waiting commands, which must be the user's cancels of these tasks.
+func (r *rig) expectCancels(refs ...string) {
+	r.t.Helper()
+	for _, c := range r.claim(len(refs)) {
+		if c.Action != "cancel_task" || !slices.Contains(refs, *c.TargetID) || *c.IssuedBy != admin.ID {
+			r.t.Errorf("got %s of %s by %s, want cancels of %s", c.Action, *c.TargetID, *c.IssuedBy, refs)
+		}
+	}
 }
 
 func TestRuleSkipsATaskThatFailsAfterItsCancel(t *testing.T) {
@@ -139,13 +150,13 @@ func TestCancelWithdrawsThePendingRetryOfARetry(t *testing.T) {
 	r.expectPlanned(``, "")
 }
 
-func TestCancelNamesAQueuedRetryByHand(t *testing.T) {
+func TestCancelReachesAQueuedRetry(t *testing.T) {
 	t.Parallel()
 	r := newRigThatCancels(t)
 	r.fail("t")
 	r.retryAs("t", "new")
 	r.expectSays(r.cancelTask("t").Caveat(), stopNewTask, true)
-	r.confirmCancel()
+	r.expectCancels("celery:new", "celery:t")
 
 	r.reach("new", "received", "started", "succeeded")
 	r.expectSays(r.cancelTask("t").Caveat(), "its retry celery:new has already succeeded", true)
@@ -159,6 +170,8 @@ func TestCancelCoversARetryThatIsConfirmedLater(t *testing.T) {
 	r.cancelTask("t")
 	r.confirmCancel()
 	r.answer(retry, "new")
+	r.answer(retry, "new") // a repeat of the frame
+	r.expectCancels("celery:new")
 	r.fail("new")
 	r.pass(30 * time.Minute)
 	r.claim(0)

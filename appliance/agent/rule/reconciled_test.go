@@ -105,6 +105,10 @@ func TestAReconciledCancellationIsNotRetried(t *testing.T) {
 		if r.count(`SELECT count(*) FROM tasks WHERE state = ?`, state) != 1 {
 			t.Errorf("known %s: the task's state is not %s", known, state)
 		}
+		r.expectPlanned(``, "")
+		if state == "failure" {
+			r.expectPlanned(`,"skip_unconfirmed":false`, "t")
+		}
 	}
 }
 

@@ -118,7 +118,7 @@ func (t turn) settled(status task.RetryStatus) (string, error) {
 		return "the task is no longer lost: its state is " + now.state, nil
 	case t.rule.Trigger != TaskLost && now.state != task.Failure:
 		return "the task's state is " + now.state + " by now", nil
-	case now.state == task.Failure && now.mayBeRevoked:
+	case status.MaybeCancelled:
 		return "the result backend has no exception for it, so it may have been cancelled", nil
 	case now.isStep && t.rule.SkipSteps: // its parent was reported after its failure
 		return "it is or may be a step of a workflow", nil

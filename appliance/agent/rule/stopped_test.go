@@ -27,6 +27,31 @@ func TestWorkThatWasStoppedOnPurposeIsNoFailure(t *testing.T) {
 	}
 }
 
+func TestAnArqJobThatACancelAbortsIsNoFailure(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.exec(`UPDATE agents SET engine_adapters = '["arq"]', capabilities = '{"arq":["cancel_task"]}'`)
+	report := func(kind, id string) {
+		r.clock.Advance(time.Second)
+		r.report(r.event(kind, "arq:"+id, object{"task_name": "resize"}))
+	}
+	report("task.started", "aborted")
+	report("task.started", "broken")
+	r.issueOnce("cancel_task", `{"engine":"arq","task_id":"aborted"}`)
+	report("task.failed", "aborted")
+	report("task.failed", "broken")
+	revoked := r.count(`SELECT count(*) FROM tasks WHERE state = 'revoked' AND task_id = 'aborted'`)
+	if failures := r.count(`SELECT count(*) FROM failures`); revoked != 1 || failures != 1 {
+		t.Errorf("%d tasks are revoked and %d have failed, want 1 and 1", revoked, failures)
+	}
+
+	report("task.started", "aborted") // the application uses the id again
+	report("task.failed", "aborted")
+	if failures := r.count(`SELECT count(*) FROM failures`); failures != 2 {
+		t.Errorf("%d failures after a later run has failed, want 2", failures)
+	}
+}
+
 func TestJobsThatWereStoppedBeforeTheUpgradeAreNotRetried(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

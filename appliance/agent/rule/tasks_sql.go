@@ -17,14 +17,13 @@ type taskNow struct {
 	isStep               bool
 	lostRun              time.Time // the start that was lost; zero: it is not missing
 	isLost               bool      // or orphaned
-	mayBeRevoked         bool      // reconciliation found a failure without an exception
 }
 
 func selectTask(tx store.Reader, projectNo int64, engine, taskID string) (t taskNow, err error) {
 	err = tx.QueryRow(`SELECT task_no, state, coalesce(queue, ''), coalesce(worker_name, ''), finished_at, `+task.SQLIsStep+`,
-iif(`+task.SQLMissing+`, started_at, NULL), `+task.SQLMissing+` AND lost_at IS NOT NULL, backend_state IS 'failure' AND exception IS NULL
+iif(`+task.SQLMissing+`, started_at, NULL), `+task.SQLMissing+` AND lost_at IS NOT NULL
 FROM tasks t WHERE project_no = ? AND engine = ? AND task_id = ?`, projectNo, engine, taskID).
-		Scan(&t.no, &t.state, &t.queue, &t.worker, &t.finishedAt, &t.isStep, &t.lostRun, &t.isLost, &t.mayBeRevoked)
+		Scan(&t.no, &t.state, &t.queue, &t.worker, &t.finishedAt, &t.isStep, &t.lostRun, &t.isLost)
 	return t, err
 }
 

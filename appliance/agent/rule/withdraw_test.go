@@ -59,17 +59,16 @@ func TestCancelLeavesTheRetriesOfOtherTasks(t *testing.T) {
 	r.claim(1)
 }
 
-func TestCancelSaysHowToStopARetryThatWasSent(t *testing.T) {
+func TestCancelFollowsARetryThatWasSent(t *testing.T) {
 	t.Parallel()
 	r := newRigWithPendingRetry(t)
 	r.pass(time.Minute)
 	retry := r.claim(1)[0]
-	r.expectSays(r.cancelTask("t").Caveat(), "`signalbox commands show "+retry.ID.String()+" --project plant`", true)
+	r.expectSays(r.cancelTask("t").Caveat(), "was already sent", true)
 	if cancel := r.confirmCancel(); cancel.Status != command.Failed {
 		t.Errorf("the cancel is %s", cancel.Status)
 	}
 
 	r.answer(retry, "new")
-	r.pass(time.Second)
-	r.expectSays(r.cancelTask("t").Caveat(), "`signalbox tasks cancel celery:new --project plant`", true)
+	r.expectCancels("celery:new")
 }

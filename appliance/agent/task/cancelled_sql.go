@@ -59,15 +59,19 @@ func runsAfterCancels(tx store.Reader, projectNo int64, since time.Time) ([]Miss
 	}, sqlRunsAfterCancels, projectNo, since)
 }
 
-// passOnCancel extends a cancel to the task that a retry has made, if the cancel came while an agent had that retry.
-func (t RetryTarget) passOnCancel(tx *store.Tx, newTaskID string) error {
-	var cancelNo int64
-	err := tx.QueryRow(`SELECT command_no FROM cancelled_tasks WHERE project_no = ? AND engine = ? AND task_id = ?`,
-		t.ProjectNo, t.Engine, t.TaskID).Scan(&cancelNo)
-	if err != nil {
-		return store.NoRowIsZero(err)
-	}
-	return RetryTarget{t.ProjectNo, t.Engine, newTaskID}.MarkCancelled(tx, cancelNo)
+// CancelledBy returns the command that has cancelled the task; 0 if there is none.
+func (t RetryTarget) CancelledBy(tx store.Reader) (commandNo int64, err error) {
+	err = tx.QueryRow(`SELECT command_no FROM cancelled_tasks WHERE project_no = ? AND engine = ? AND task_id = ?`,
+		t.ProjectNo, t.Engine, t.TaskID).Scan(&commandNo)
+	return commandNo, store.NoRowIsZero(err)
+}
+
+// isRunCancelled reports whether the task is still in the run during which a user cancelled it.
+func (t RetryTarget) isRunCancelled(tx store.Reader) (is bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM cancelled_tasks x CROSS JOIN tasks t USING (project_no, engine, task_id)
+WHERE x.project_no = ? AND x.engine = ? AND x.task_id = ? AND t.state = 'started' AND t.started_at = x.known_start)`,
+		t.ProjectNo, t.Engine, t.TaskID).Scan(&is)
+	return is, err
 }
 
 // LiftCancels forgets the cancels of the tasks that a new command retries. A cancel that is found later is therefore newer than it.

@@ -25,6 +25,24 @@ func (ev *ingestEvent) isStopped(data rawjson.Value) bool {
 	return ok && ev.Kind == kindFailed && data.Get("exception").StrEqual(mark)
 }
 
+// revokeAborted corrects the failure that arq's agent reports for a job that a user's cancel has aborted. The event has no exception,
+// so an abort from outside Signalbox cannot be told from a failure.
+func (w *ingest) revokeAborted(events []waitingEvent) error {
+	for _, e := range events {
+		if e.ev.Engine != engine.Arq || e.ev.Kind != kindFailed {
+			continue
+		}
+		aborted, err := RetryTarget{e.ev.ProjectNo, e.ev.Engine, e.ev.TaskID}.isRunCancelled(w.tx)
+		if err != nil {
+			return err
+		}
+		if aborted {
+			e.ev.Kind, e.ev.task.Kind, e.ev.sighting.kind = kindRevoked, kindRevoked, stepRevoked
+		}
+	}
+	return nil
+}
+
 // undelayQueue names the queue of a Dramatiq message that waits for its time, which Dramatiq keeps under a second name.
 func (ev *ingestEvent) undelayQueue() {
 	if ev.Engine == engine.Dramatiq {

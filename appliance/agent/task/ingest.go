@@ -129,6 +129,9 @@ func (w *ingest) storeEvents() error {
 	if err := w.hideRetryArguments(events); err != nil {
 		return err
 	}
+	if err := w.revokeAborted(events); err != nil {
+		return err
+	}
 	if err := w.findOwnWorkers(events); err != nil {
 		return err
 	}

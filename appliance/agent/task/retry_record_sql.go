@@ -36,10 +36,7 @@ func (t RetryTarget) Report(tx *store.Tx, commandNo int64, state RetryState, new
 	if err := t.recordQueue(tx, commandNo); err != nil {
 		return err
 	}
-	if err := passOnHiddenArguments(tx, t.ProjectNo, t.Engine, newTaskID); err != nil {
-		return err
-	}
-	return t.passOnCancel(tx, newTaskID)
+	return passOnHiddenArguments(tx, t.ProjectNo, t.Engine, newTaskID)
 }
 
 // EndRetries gives a state to the tasks of a command for which no result has come.

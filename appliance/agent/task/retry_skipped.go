@@ -57,20 +57,21 @@ func (s Skipped) String() string {
 }
 
 var skipReasons = map[RetryState]string{
-	Retried:          "already retried",
-	RetryInProgress:  "whose retry is in progress",
-	RetryUnconfirmed: "whose retry is unconfirmed and may have run",
-	RetryHeld:        "whose retry was held after a restore and may have run",
-	RetryUnknown:     "from before a restore, which may have run or been retried since the backup",
-	TaskUnfinished:   "still waiting or running",
-	TaskSucceeded:    "that succeeded",
-	TaskCancelled:    "that a user cancelled",
-	TaskRedelivered:  "with acks_late or from a solo pool, which the broker delivers again unless it has lost its data",
-	TaskResent:       "for which a later task has the same name and arguments",
-	TaskMaybeResent:  "for which another task with matching arguments may be the same work",
-	TaskReturned:     "that ran to the end, and whose result Celery failed to store",
-	TaskPrefetched:   "that a worker has received, and that the broker delivers again if the worker is gone",
-	TaskRanAgain:     "that ran again under an id that was retried before, as new work or as a second delivery",
+	Retried:            "already retried",
+	RetryInProgress:    "whose retry is in progress",
+	RetryUnconfirmed:   "whose retry is unconfirmed and may have run",
+	RetryHeld:          "whose retry was held after a restore and may have run",
+	RetryUnknown:       "from before a restore, which may have run or been retried since the backup",
+	TaskUnfinished:     "still waiting or running",
+	TaskSucceeded:      "that succeeded",
+	TaskCancelled:      "that a user cancelled",
+	TaskRedelivered:    "with acks_late or from a solo pool, which the broker delivers again unless it has lost its data",
+	TaskResent:         "for which a later task has the same name and arguments",
+	TaskMaybeResent:    "for which another task with matching arguments may be the same work",
+	TaskReturned:       "that ran to the end, and whose result Celery failed to store",
+	TaskMaybeCancelled: "for which the result backend has no exception, as after a cancel",
+	TaskPrefetched:     "that a worker has received, and that the broker delivers again if the worker is gone",
+	TaskRanAgain:       "that ran again under an id that was retried before, as new work or as a second delivery",
 }
 
 func (g SkippedTasks) label() string {

@@ -42,6 +42,10 @@ const (
 	TaskPrefetched  RetryState = "prefetched"   // a Celery worker has received it, and acknowledges it only when it starts
 )
 
+// TaskMaybeCancelled is a failure without an exception that only the result backend has reported. Agents report a task that was
+// revoked outside Signalbox in the same way. It is not stored.
+const TaskMaybeCancelled RetryState = "maybe_cancelled"
+
 // TaskResendUnknown is ResendUnknown or ResendUnheard. It is not stored, and no option skips it.
 const TaskResendUnknown RetryState = "resend_unknown"
 
@@ -65,25 +69,26 @@ func UnconfirmedRetries(n int) string {
 
 // RetryStatus is all that is known about the retries of a task's present failure. Whatever counts, previews or sends retries asks it.
 type RetryStatus struct {
-	Waiting       bool // for its turn in a bulk retry
-	Held          bool
-	InProgress    bool
-	Retried       bool
-	Unconfirmed   bool
-	ByBulkOrRule  bool // InProgress or Retried, and not by a user's own command
-	BeforeRestore bool
-	Unfinished    bool
-	Succeeded     bool
-	SentAgain     bool   // by its application, since it failed
-	Cancelled     bool   // see RetryTarget.MarkCancelled
-	Redelivered   bool   // see TaskRedelivered
-	RanAgain      bool   // see TaskRanAgain
-	Resend        Resend // no query sets it: see FindResent
-	Returned      bool   // see TaskReturned
-	Prefetched    bool   // see TaskPrefetched
-	NoEnd         bool   // it is not known to have succeeded, failed or been revoked
-	Started       bool   // a start was seen
-	Missing       bool   // it is lost or orphaned
+	Waiting        bool // for its turn in a bulk retry
+	Held           bool
+	InProgress     bool
+	Retried        bool
+	Unconfirmed    bool
+	ByBulkOrRule   bool // InProgress or Retried, and not by a user's own command
+	BeforeRestore  bool
+	Unfinished     bool
+	Succeeded      bool
+	SentAgain      bool   // by its application, since it failed
+	Cancelled      bool   // see RetryTarget.MarkCancelled
+	Redelivered    bool   // see TaskRedelivered
+	RanAgain       bool   // see TaskRanAgain
+	Resend         Resend // no query sets it: see FindResent
+	Returned       bool   // see TaskReturned
+	MaybeCancelled bool   // see TaskMaybeCancelled
+	Prefetched     bool   // see TaskPrefetched
+	NoEnd          bool   // it is not known to have succeeded, failed or been revoked
+	Started        bool   // a start was seen
+	Missing        bool   // it is lost or orphaned
 }
 
 // Skip says which tasks a request leaves out.
@@ -119,6 +124,8 @@ func (s RetryStatus) SkipReason(skip Skip) RetryState {
 		return TaskRanAgain
 	case skip.Unconfirmed && s.Returned:
 		return TaskReturned
+	case skip.Unconfirmed && s.MaybeCancelled:
+		return TaskMaybeCancelled
 	case skip.Unconfirmed && s.Resend.State() != NotRetried:
 		return s.Resend.State()
 	case skip.Unconfirmed && s.Prefetched:
@@ -178,9 +185,10 @@ var retryWarnings = map[RetryState]string{
 	TaskMaybeResent:  "Another task with matching arguments may be the same work. " + checkForResend,
 	TaskResendUnknown: "Signalbox cannot tell whether it was sent again, because arguments are masked, unreadable or shared by many tasks, " +
 		"or because it has missed events since. " + checkForResend,
-	TaskReturned:     "This task ran to its end, and Celery only failed to store its result. Retrying does its work a second time.",
-	TaskEndUnknown:   "This task was seen to start and has no known end, so it may have run. Retrying may do its work a second time.",
-	TaskStartUnknown: "This task has no known end. " + NeverStartedWarning + " If it did run, retrying does its work a second time.",
+	TaskReturned:       "This task ran to its end, and Celery only failed to store its result. Retrying does its work a second time.",
+	TaskMaybeCancelled: "The result backend has no exception for this task, so somebody may have cancelled it.",
+	TaskEndUnknown:     "This task was seen to start and has no known end, so it may have run. Retrying may do its work a second time.",
+	TaskStartUnknown:   "This task has no known end. " + NeverStartedWarning + " If it did run, retrying does its work a second time.",
 	TaskRanAgain: "An earlier failure under this id was retried. If this run was new work, it has had no retry. " +
 		"If the broker delivered the old task again, a retry runs it twice.",
 }
@@ -207,7 +215,7 @@ func (s RetryState) LostByRestore() bool { return s == RetryUnknown || s == Retr
 // InDoubt reports whether Skip.Unconfirmed decides about a task in this state.
 func (s RetryState) InDoubt() bool {
 	return slices.Contains([]RetryState{RetryUnknown, RetryUnconfirmed, TaskRedelivered, TaskRanAgain, TaskResent, TaskMaybeResent,
-		TaskReturned, TaskPrefetched}, s)
+		TaskReturned, TaskMaybeCancelled, TaskPrefetched}, s)
 }
 
 // RetryCounts counts failed tasks by their state.
@@ -221,6 +229,9 @@ func (c RetryCounts) Doubts() string {
 	}
 	if n := c[TaskRanAgain]; n > 0 {
 		parts = append(parts, human.Count(n, "task")+" with this failure ran again after a retry, and had no new one.")
+	}
+	if n := c[TaskMaybeCancelled]; n > 0 {
+		parts = append(parts, human.Count(n, "task")+" with this failure may have been cancelled.")
 	}
 	if n := c[RetryUnknown] + c[RetryHeld]; n > 0 {
 		parts = append(parts, UnknownAfterRestore(n))

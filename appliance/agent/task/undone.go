@@ -122,7 +122,7 @@ func (u Undone) unfinished() int {
 
 func (u Undone) inDoubt() int {
 	return u.tasks[RetryUnconfirmed] + u.tasks[TaskRanAgain] + u.tasks[TaskMaybeResent] + u.tasks[RetryUnknown] + u.tasks[RetryHeld] +
-		u.retries[OutcomeUnknown]
+		u.tasks[TaskMaybeCancelled] + u.retries[OutcomeUnknown]
 }
 
 // Summary is "3 tasks are not done", and what else is open. It is "" only if all the work is known to be done, or was cancelled.

@@ -81,7 +81,7 @@ type BulkPlan struct {
 
 // SkippedTasks are the tasks that a retry leaves out for one reason.
 type SkippedTasks struct {
-	Reason  string   `json:"reason" doc:"retried, in_progress, unconfirmed, redelivered, ran_again, resent, maybe_resent, returned, prefetched, unfinished, succeeded, cancelled, or after a restore held or unknown"`
+	Reason  string   `json:"reason" doc:"retried, in_progress, unconfirmed, redelivered, ran_again, resent, maybe_resent, returned, maybe_cancelled, prefetched, unfinished, succeeded, cancelled, or after a restore held or unknown"`
 	Count   int      `json:"count"`
 	TaskIDs []string `json:"task_ids" doc:"The first 100"`
 	Summary string   `json:"summary"`

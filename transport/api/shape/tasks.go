@@ -213,7 +213,7 @@ type TaskRelated struct {
 	WorkflowRole string       `json:"workflow_role,omitempty" doc:"step, likely_step (it has sent a task without succeeding, other runs of its name have sent one, or its traceback is masked), standalone or unknown. A retry has that of its original"`
 	Expired      *bool        `json:"expired" doc:"Whether a revoked task expired; null if its agent does not report that"`
 
-	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, resent, maybe_resent, resend_unknown, returned, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`
+	RetryState string `json:"retry_state" doc:"Why a retry may run it twice or against a cancel: none, in_progress, retried, unconfirmed, redelivered, ran_again, resent, maybe_resent, resend_unknown, returned, maybe_cancelled, unfinished, succeeded, cancelled, end_unknown, start_unknown, or after a restore held or unknown"`
 	CancelNote string `json:"cancel_note,omitempty" doc:"When the task was cancelled, and whether it ran all the same"`
 
 	NeedsAgain   bool   `json:"needs_again,omitzero" doc:"A retry may repeat its work, and is refused without again"`
