@@ -431,6 +431,7 @@ CREATE INDEX commands_deadline ON commands (timeout_at) WHERE status IN ('pendin
 CREATE INDEX commands_by_project ON commands (project_no, command_no);
 CREATE INDEX commands_retries ON commands (project_no, target_id) WHERE action = 'retry_task';
 CREATE INDEX commands_cancels ON commands (project_no, target_id) WHERE action = 'cancel_task';
+CREATE INDEX commands_triggers ON commands (project_no, completed_at) WHERE action GLOB 'schedule.trigger_now*';
 -- Children of a bulk retry are claimed before anything else.
 CREATE INDEX commands_children ON commands (agent_no, issued_at, command_no) WHERE parent_no IS NOT NULL AND status = 'pending';
 

@@ -44,6 +44,7 @@ var finders = []finder{
 	{rows: rows(condition.RunsSkipped), read: survey.skippedRuns},
 	{rows: rows(condition.ScheduleRemoved), read: survey.removedSchedules},
 	{rows: rows(condition.ScheduleDoubled), read: survey.doubledSchedules},
+	{rows: rows(condition.TriggerUnconfirmed), read: survey.unconfirmedTriggers},
 	{rows: rows(condition.BrokerUnreachable), read: survey.brokers},
 	{rows: rows(condition.BrokerRefusing), read: survey.refusingBrokers},
 	{rows: rows(condition.FireBuffered), read: survey.fires},

@@ -84,6 +84,18 @@ func (v survey) overdueSchedules() error {
 	return nil
 }
 
+func (v survey) unconfirmedTriggers() error {
+	triggers, err := selectTimedOutTriggers(v.tx, v.project.No, v.tx.Now().Add(-overFor), v.limit())
+	for _, t := range triggers {
+		c := Concern{ID: t.id, Name: t.schedule, Since: t.at, Detail: "no agent took it, so its task was not submitted"}
+		if t.wasSent {
+			c.Detail = "an agent may have received it, so check whether the task ran before you trigger it again"
+		}
+		v.add(condition.TriggerUnconfirmed, c)
+	}
+	return err
+}
+
 func scheduleLinks(s *schedule.Schedule, slot time.Time) map[string]string {
 	return map[string]string{"schedule": s.Name, "scheduled_for": slot.UTC().Format(time.RFC3339)}
 }

@@ -1,5 +1,7 @@
 package condition
 
+import "time"
+
 // Outcomes of task queues, whatever their cause.
 var (
 	QueueStalled = declare(Condition{
@@ -65,5 +67,12 @@ var (
 		Plural: "{n} schedules run more than once: {names}",
 		Remedy: "signalbox schedules explain {id}",
 		Cause:  "[several Celery beats](schedules.md#doubled-schedules) send a schedule's task",
+	})
+	TriggerUnconfirmed = declare(Condition{
+		Name: "trigger_unconfirmed", Level: Failing, Scope: Project, Resource: "commands", Of: "command", CatchAllsOnly: true,
+		Lasts: 24 * time.Hour, Plural: "{n} triggers were not confirmed: {names}",
+		Title:  "the trigger of schedule {id} was not confirmed",
+		Remedy: "signalbox commands show {id}",
+		Cause:  "the [trigger of another scheduler's schedule](schedules.md#records-of-other-schedulers) timed out in the last 24 hours",
 	})
 )

@@ -135,6 +135,29 @@ var watchCases = map[*condition.Condition]conditionCase{
 	},
 	condition.ScheduleRemoved: removedSchedule,
 	condition.ScheduleDoubled: doubledSchedule,
+	condition.TriggerUnconfirmed: func(r *conditionRig) func() {
+		r.start()
+		r.ends = notify.Removed
+		m := r.Mint("beat")
+		trigger := func(name string) (*agentclient.WS, string) {
+			ws := dial(r.t, r.With(m, func(c *agentclient.Config) {
+				c.Schedulers, c.Capabilities = []string{"celery-beat"}, map[string][]string{"celery-beat": {"trigger_now"}}
+			}))
+			settle(r.t, ws)
+			r.Do("POST", "/projects/default/commands", map[string]any{"agent_id": m.ID, "action": "schedule.trigger_now",
+				"target_type": "schedule", "target_id": name,
+				"timeout_seconds": 10, "payload": map[string]any{"scheduler": "celery-beat", "schedule_id": name}}, http.StatusAccepted, nil)
+			return ws, command(r.t, ws).ID
+		}
+		return r.twice(func(name string) func() {
+			trigger(name)
+			r.advance(11 * time.Second)
+			return func() {
+				ws, id := trigger(name)
+				answer(r.t, ws, agentwire.TypeCommandResult, id, agentclient.ResultPayload(true, "{}", ""))
+			}
+		})
+	},
 	condition.RunsSkipped: func(r *conditionRig) func() {
 		r.start()
 		r.ends = notify.Expired
