@@ -100,6 +100,8 @@ func (r *rig) checkDeclaredSchedules() {
 	if r.cli(&doc, "schedules", "show", "mondays"); doc.Schedule.NextRunAt.Std().Weekday() != time.Monday || len(doc.Schedule.Notes) > 0 {
 		r.t.Errorf("Celery's Mondays became %+v", doc.Schedule)
 	}
+	r.mentions("stop that scheduler, then enable it", "status")
+	r.cli(&doc, "schedules", "enable", "unlucky")
 	if r.cli(&doc, "schedules", "show", "unlucky"); doc.Schedule.NextRunAt.Std().Format("Mon 2") != "Fri 13" {
 		r.t.Errorf("Celery's Friday the 13th became %+v", doc.Schedule)
 	}

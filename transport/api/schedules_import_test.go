@@ -71,3 +71,32 @@ func TestScheduleImportsOfThePublishedClients(t *testing.T) {
 	post(":import", `{"schedules":7}`, 422, "schedules: must be a list")
 	stored("a: signalbox 0 9 13 * 5 either", "e: signalbox 0 9 13 8 5 both", "f: signalbox 0 9 13 8 5 either")
 }
+
+func TestAnImportDoesNotRunWhatAnotherSchedulerMayRun(t *testing.T) {
+	t.Parallel()
+	g := newRig(t, func(o *Options) { o.DefaultPage, o.MaxPage = 10, 10 })
+	const base = "/projects/one/schedules"
+	entry := func(name, more string) string {
+		return `{"name":"` + name + `","kind":"cron","expression":"0 9 * * *","engine":"celery","task_name":"a.b","is_enabled":true,` + more + `}`
+	}
+	g.ok(201, "POST", base, entry("beats", `"scheduler":"celery-beat","args":[1]`), nil)
+	importAll := func(want ...string) (page shape.Page[shape.Schedule]) {
+		t.Helper()
+		g.ok(200, "POST", base+":import", `{"source":"git","schedules":[`+entry("twin", `"args":[1]`)+`,`+entry("new", `"args":[2]`)+`]}`, nil)
+		g.ok(200, "POST", base+":import", `{"schedules":[`+entry("copy", `"project_slug":"one","source":"imported_cron"`)+`]}`, nil)
+		g.ok(200, "GET", base, "", &page)
+		got := each(page.Items, func(s *shape.Schedule) string { return fmt.Sprint(s.Name, " ", s.IsEnabled, s.DisabledReason != nil) })
+		if !slices.Equal(got, want) {
+			t.Fatalf("stored are %q, want %q", got, want)
+		}
+		return page
+	}
+	held := []string{"beats true false", "copy false true", "new true false", "twin false true"}
+	importAll(held...)
+	for _, s := range importAll(held...).Items {
+		if !s.IsEnabled {
+			g.ok(200, "POST", base+"/"+s.ID+"/enable", "", nil)
+		}
+	}
+	importAll("beats true false", "copy true false", "new true false", "twin true false")
+}

@@ -29,6 +29,8 @@ type Import struct {
 	Declared bool
 	// ConfirmCount is the number of schedules that the caller means to delete; nil says nothing. See confirmed.
 	ConfirmCount *int
+
+	stored []Schedule // all of the project, read by plan
 }
 
 // ImportAction says what an import does with one schedule.
@@ -192,8 +194,11 @@ func (in *Import) confirmed(steps []step) error {
 type setKey struct{ scheduler, name string }
 
 // plan compares the set with what is there.
-func (in *Import) plan(tx store.Reader, p access.Project, sealer *argument.Sealer) ([]step, error) {
-	out := make([]step, len(in.Schedules))
+func (in *Import) plan(tx store.Reader, p access.Project, sealer *argument.Sealer) (out []step, err error) {
+	if in.stored, err = listSchedules(tx, p.No, Filter{}, Page{Limit: -1}); err != nil {
+		return nil, err
+	}
+	out = make([]step, len(in.Schedules))
 	held, prune := map[setKey]int{}, in.Prune
 	for i, d := range in.Schedules {
 		d.Source = cmp.Or(in.Source, d.Source)
@@ -213,6 +218,9 @@ func (in *Import) plan(tx store.Reader, p access.Project, sealer *argument.Seale
 		switch {
 		case err == nil:
 			st.Notes = st.Schedule.Notes(tx.Now()).Texts()
+			if st.Schedule.isHeldCopy() {
+				st.Notes = append(st.Notes, "It is disabled: "+copyReason+".")
+			}
 		case in.Declared && (fault.Is(err, fault.Invalid) || fault.Is(err, fault.Conflict)):
 			st.ImportChange = ImportChange{Action: ImportFail, Name: d.Name, Err: within(st.at, err)}
 			prune = false // it may be the successor of one that would go
@@ -223,21 +231,13 @@ func (in *Import) plan(tx store.Reader, p access.Project, sealer *argument.Seale
 	if !prune {
 		return out, nil
 	}
-	for page := (Page{Limit: 500}); ; {
-		rows, err := listSchedules(tx, p.No, Filter{Scheduler: in.scheduler(), Source: in.Source}, page)
-		if err != nil {
-			return nil, err
+	for _, row := range in.stored {
+		_, isInSet := held[setKey{row.Scheduler, row.Name}]
+		if row.Source == in.Source && cmp.Or(in.scheduler(), row.Scheduler) == row.Scheduler && !isInSet && !row.Reported() {
+			out = append(out, step{ImportChange: ImportChange{Action: ImportDelete, Name: row.Name, ID: &row.ID}, before: row})
 		}
-		for _, row := range rows {
-			if _, ok := held[setKey{row.Scheduler, row.Name}]; !ok && !row.Reported() {
-				out = append(out, step{ImportChange: ImportChange{Action: ImportDelete, Name: row.Name, ID: &row.ID}, before: row})
-			}
-		}
-		if len(rows) < page.Limit {
-			return out, nil
-		}
-		page.AfterName, page.AfterID = rows[len(rows)-1].Name, rows[len(rows)-1].ID
 	}
+	return out, nil
 }
 
 // compare checks one definition and decides what becomes of it.
@@ -260,6 +260,9 @@ func (in *Import) compare(tx store.Reader, p access.Project, sealer *argument.Se
 			return err
 		}
 		st.Action, st.Schedule = ImportCreate, row
+		if row.IsEnabled && in.isCopy(&row) {
+			st.holdCopy()
+		}
 		return cmp.Or(allowed(p, row.Scheduler), row.settle(nil, nil, tx.Now()))
 	case err != nil:
 		return err
@@ -280,7 +283,7 @@ func (in *Import) compare(tx store.Reader, p access.Project, sealer *argument.Se
 // update compares one definition with the schedule that is there.
 func (st *step) update(before Schedule, sealer *argument.Sealer, tx store.Reader) error {
 	row := st.def.schedule()
-	if st.def.IsEnabled == nil {
+	if st.def.IsEnabled == nil || before.isHeldCopy() {
 		row.IsEnabled = before.IsEnabled
 	}
 	if !before.Ours() && row.IsEnabled != before.IsEnabled {

@@ -60,6 +60,8 @@ type Definition struct {
 	Spec
 	Scheduler string // default: Own
 	IsEnabled *bool  // default: true; an import keeps the current value
+
+	disabledReason *string // see holdCopy
 }
 
 // Patch changes a schedule, but never its scheduler. Nil fields change nothing.
@@ -87,6 +89,7 @@ func (p *Patch) apply(s *Schedule) {
 // schedule fills the defaults in.
 func (d *Definition) schedule() Schedule {
 	s := Schedule{Spec: d.Spec, Scheduler: d.Scheduler, IsEnabled: d.IsEnabled == nil || *d.IsEnabled}
+	s.DisabledReason = d.disabledReason
 	s.Expression, s.Timezone = untab(s.Expression), zoneName(s.Timezone)
 	orDefault(&s.Scheduler, Own)
 	orDefault(&s.Timezone, "UTC")
