@@ -2,12 +2,16 @@ package e2e
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/appliancetest"
 	"signalbox/transport/api/shape"
+	"signalbox/transport/sim/agentclient"
 )
 
 func newRoomsRig(t *testing.T) *accessRig {
@@ -182,4 +186,35 @@ func TestNobodyJoinsARoomThatGetsAProjectsData(t *testing.T) {
 	r.wantVisibility("spared", "public/public")
 	r.counts(1, "notification_channels")
 	r.counts(1, "room_grants")
+}
+
+// Eve has no role in any project.
+func TestAlertsKeepTheirDetailsFromThoseWhoMayNotReadThem(t *testing.T) {
+	t.Parallel()
+	r := newRoomsRig(t)
+	r.ids["n"] = "/api/v1/projects/default/notifications"
+	r.create("ops", "local", `POST /api/v1/rooms {"name":"ops"}`)
+	r.want(200, "eve", "POST /console/rooms/$ops/join")
+	r.create("team", "local", `POST $n/channels {"name":"team","kind":"room","settings":{"room":"ops"}}`)
+	r.want(201, "local", `POST $n/rules {"name":"failures","trigger":"task_failed","channels":["$team"]}`)
+	ws, sent := dial(t, r.With(r.Mint("worker"), nil)), 0
+	posts := func(want string) {
+		t.Helper()
+		sent++
+		send(t, ws, batchID(), agentclient.AppendEventBatch(nil, []agentclient.Event{{ID: uuid.New(), Kind: "task.failed", Engine: "celery",
+			TaskID: uuid.NewString(), OccurredAt: r.Now(), Data: fmt.Sprintf(`{"exception":"Declined: order 1003","task_name":"charge%d"}`, sent)}}))
+		r.Eventually("the delivery", func() bool { return r.Count(`SELECT count(*) FROM notifications WHERE state = 'delivered'`) == sent })
+		got := r.Text(`SELECT body FROM room_items WHERE request_id GLOB 'notification:*' ORDER BY position DESC LIMIT 1`)
+		if !strings.Contains(got, want) || strings.Contains(got, "order 1003") != (want == "order 1003") {
+			t.Errorf("posted %q, want %q", got, want)
+		}
+	}
+	posts("eve may not read them")
+	r.want(200, "local", `POST /api/v1/rooms/$ops/agents {"agent_ids":["$ann_bot"]}`)
+	r.want(200, "local", `POST /api/v1/projects/default/memberships {"person":"$eve","role":"viewer"}`)
+	posts("ann may not read them")
+	r.want(200, "local", `POST /api/v1/projects/default/memberships {"person":"$ann","role":"viewer"}`)
+	posts("order 1003")
+	r.want(200, "local", `PATCH /api/v1/rooms/$ops {"write_visibility":"public"}`)
+	posts("every user may join")
 }

@@ -102,6 +102,12 @@ func (m Message) Post() (Post, error) {
 	return p, err
 }
 
+// WithoutDetails leaves only what kind of message it is, and puts the reason in place of the rest.
+func (p Post) WithoutDetails(why string) Post {
+	p.Headline, p.Quote, p.Page = cmp.Or(headlines[p.Trigger], "Notification"), "The details are left out, because "+why+".", "/"
+	return p
+}
+
 // setIncident is for a message of the ledger, whose first line says what has happened.
 func (p *Post) setIncident(b *body, phase Phase) {
 	title, rest, _ := strings.Cut(p.Quote, "\n")

@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/notify"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/bridge"
+	"signalbox/appliance/room/directory"
 	"signalbox/appliance/room/identity"
 	"signalbox/appliance/room/timeline"
 	"signalbox/store"
@@ -171,26 +172,26 @@ func (c *roomChannel) MayRead(tx store.Reader, who access.Principal, s notify.Se
 	return timeline.Notified(tx, timeline.Notification{ID: n.ID, RoomID: roomID})
 }
 
-// send checks the owner's permissions in the transaction that posts.
+// send checks the permissions of the owner and the readers in the transaction that posts.
 func (c *roomChannel) send(ctx context.Context, s notify.Settings, m notify.Message) error {
-	p, err := m.Post()
+	whole, err := m.Post()
 	if err != nil {
 		return err
 	}
-	n := timeline.Notification{ID: m.ID, RoomID: settingID(s, "room"), Topic: p.Topic, Joins: p.Joins, InChannel: p.InChannel, IsEnd: p.IsEnd,
-		Headline: p.Headline, Quote: p.Quote}
-	pages := c.rooms.cfg.Server.PublicURL + console.Prefix
-	n.Link, n.RoomLink = pages+p.Page, pages+"/rooms/"+n.RoomID.String()
-	if p.Mentions {
-		n.Mention = settingID(s, "mention")
-	}
 	return c.rooms.db.Update(ctx, "notify a room", func(tx *store.Tx) error {
+		n := timeline.Notification{ID: m.ID, RoomID: settingID(s, "room")}
 		if posted, err := timeline.Notified(tx, n); posted || err != nil { // whatever has changed since
 			return err
 		}
-		owner, err := c.owner(tx, m.Owner, p, n.RoomID)
+		owner, p, err := c.admit(tx, s, m.Owner, whole)
 		if err != nil {
 			return undeliverable(err)
+		}
+		n.Topic, n.Joins, n.InChannel, n.IsEnd, n.Headline, n.Quote = p.Topic, p.Joins, p.InChannel, p.IsEnd, p.Headline, p.Quote
+		pages := c.rooms.cfg.Server.PublicURL + console.Prefix
+		n.Link, n.RoomLink = pages+p.Page, pages+"/rooms/"+n.RoomID.String()
+		if p.Mentions {
+			n.Mention = settingID(s, "mention")
 		}
 		if err := c.rooms.timeline.Notify(tx, owner, n); err != nil || p.FailingBridge == uuid.Nil {
 			return err
@@ -204,9 +205,12 @@ func (c *roomChannel) revise(ctx context.Context, s notify.Settings, owner strin
 	roomID := settingID(s, "room")
 	return c.rooms.db.Update(ctx, "revise notifications", func(tx *store.Tx) error {
 		for _, r := range revisions {
-			_, err := c.owner(tx, owner, r.Post, roomID)
+			_, p, err := c.admit(tx, s, owner, r.Post)
 			if _, isRefused := errors.AsType[*notify.SendError](undeliverable(err)); isRefused {
 				continue
+			}
+			if p != r.Post { // the old line stays, since the new one has details
+				r.Headline = ""
 			}
 			if err == nil {
 				err = c.rooms.timeline.ReviseHeadline(tx, roomID, r.Topic, r.Mark, r.Headline)
@@ -222,19 +226,49 @@ func (c *roomChannel) revise(ctx context.Context, s notify.Settings, owner strin
 	})
 }
 
-// owner returns the channel's owner, if they still may read the source and post in the room.
-func (c *roomChannel) owner(tx store.Reader, principal string, p notify.Post, roomID uuid.UUID) (by room.Actor, err error) {
-	who, err := access.PrincipalByID(tx, principal)
+// admit returns the channel's owner, if they still may read the source and post in the room, and as much of the post as the room may get.
+func (c *roomChannel) admit(tx store.Reader, s notify.Settings, owner string, p notify.Post) (by room.Actor, _ notify.Post, err error) {
+	who, err := access.PrincipalByID(tx, owner)
 	if err != nil {
-		return by, err
+		return by, p, err
 	}
 	if err := p.Trigger.MayRead(who, p.Project); err != nil {
-		return by, err
+		return by, p, err
 	}
-	if by, err = poster(tx, who); err == nil {
-		_, err = c.mayPost(tx, by, roomID)
+	if by, err = poster(tx, who); err != nil {
+		return by, p, err
 	}
-	return by, err
+	if _, err := c.mayPost(tx, by, settingID(s, "room")); err != nil || p.Trigger == notify.Custom { // a user's own words have no source
+		return by, p, err
+	}
+	p, err = forReaders(tx, s, p)
+	return by, p, err
+}
+
+// forReaders withholds the details if they would reach a user who may not read their source. The room still learns that something
+// has happened. The channel's owner has chosen the mentioned agent, so its owner does not count.
+func forReaders(tx store.Reader, s notify.Settings, p notify.Post) (notify.Post, error) {
+	r, err := directory.Readable(tx, room.Platform(), settingID(s, "room"))
+	if err != nil {
+		return p, err
+	}
+	if r.WriteVisibility == room.Public {
+		return p.WithoutDetails("every user may join this room; make its write visibility private"), nil
+	}
+	readers, err := directory.ReadersByMembership(tx, r.No, settingID(s, "mention"))
+	if err != nil {
+		return p, err
+	}
+	for _, reader := range readers {
+		who, err := access.PersonPrincipal(tx, reader.ID)
+		if err != nil {
+			return p, err
+		}
+		if p.Trigger.MayRead(who, p.Project) != nil {
+			return p.WithoutDetails(reader.Name + " may not read them; give them a role, or remove them and their agents from this room"), nil
+		}
+	}
+	return p, nil
 }
 
 // undeliverable makes a refusal final. Any other error is the database's, and the message is tried again.

@@ -17,7 +17,7 @@ DELETE FROM notification_cases WHERE condition = 'key_reads_private_rooms';
 UPDATE rooms SET read_visibility = 'private', write_visibility = 'private' WHERE channel_type = 'channel_private';
 
 -- Not every user may read alerts, what a grant shows or a private channel. The settings of a notification channel are encrypted,
--- so one that has not posted yet is known only by the name in its target.
+-- so one that has not posted yet is known only by the name in its target. A room that this misses gets alerts without details.
 UPDATE rooms SET write_visibility = 'private'
 WHERE write_visibility = 'public' AND (
   room_no IN (SELECT room_no FROM room_grants UNION SELECT room_no FROM bridge_pairs WHERE is_private)

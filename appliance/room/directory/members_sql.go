@@ -3,6 +3,8 @@ package directory
 import (
 	"strings"
 
+	"github.com/google/uuid"
+
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/room"
 	"signalbox/appliance/room/identity"
@@ -93,6 +95,16 @@ func peopleIn(tx store.Reader, roomNo int64) ([]room.PersonMember, error) {
 		return m, nil
 	}, `SELECT `+identity.PersonColumns+`, `+managerSQL+`, m.joined_position, m.joined_at
 		FROM room_people m JOIN people p ON p.person_no = m.person_no WHERE m.room_no = ? ORDER BY p.name, p.person_no`, roomNo)
+}
+
+// ReadersByMembership returns the users who read a room's messages only because they are in it, or own an agent in it other than
+// the given one. Admins of rooms read every room, and built-in users are nobody.
+func ReadersByMembership(tx store.Reader, roomNo int64, except uuid.UUID) ([]room.Person, error) {
+	return identity.QueryPeople(tx, `SELECT `+identity.PersonColumns+` FROM people p
+		WHERE p.kind = 'person' AND p.role <> 'admin' AND p.disabled_at IS NULL AND p.person_no IN (
+			SELECT person_no FROM room_people WHERE room_no = ?1
+			UNION SELECT a.owner_no FROM room_members m JOIN room_agents a USING (room_agent_no) WHERE m.room_no = ?1 AND a.id <> ?2)
+		ORDER BY p.person_no`, roomNo, except)
 }
 
 // peopleOf returns the numbers of the people in the room.
