@@ -52,7 +52,7 @@ run again by accident, such as a deploy.
 
 The agent's SWITCH_ variables come from --env-file or the environment. COMMAND gets a token for its run instead ($ROOM_TOKEN,
 for $ROOM_MCP_URL), and runs as you, in the current directory. If you can administer the server on this machine, so can COMMAND.
-An agent with a grant is therefore refused there, unless you add --trusted.`,
+The runner therefore refuses to start there, unless you add --trusted.`,
 		Example: `  signalbox roomagents run --env-file bot.env -- ./answer.sh
   signalbox roomagents run --env-file bot.env --concurrency 1 -- ollama run --nowordwrap llama3.2`,
 		Args: cobra.MinimumNArgs(1),
@@ -69,7 +69,7 @@ An agent with a grant is therefore refused there, unless you add --trusted.`,
 			}
 			defer r.Client.HTTP.CloseIdleConnections()
 			if !r.trusted {
-				if err := r.guardApprovals(cmd.Context(), opts); err != nil {
+				if err := r.guardServer(cmd.Context(), opts); err != nil {
 					return err
 				}
 			}
@@ -84,7 +84,7 @@ An agent with a grant is therefore refused there, unless you add --trusted.`,
 	f.StringArrayVar(&r.pass, "env", nil, "name of a variable to pass on to the command (repeatable)")
 	f.StringVar(&r.input, "input", "text", "format of the command's stdin: text or json")
 	f.BoolVar(&r.RequireMention, "require-mention", false, "ignore replies without a mention, even if the command reads its stdin")
-	f.BoolVar(&r.trusted, "trusted", false, "run an agent with a grant although the command could administer the server; never for a model")
+	f.BoolVar(&r.trusted, "trusted", false, "run the command although it could administer the server; never for a model")
 	f.IntVar(&r.Concurrency, "concurrency", 4, "most commands running at once; a thread or direct chat has one at a time")
 	f.IntVar(&r.MaxTurns, "max-turns", 10, "most runs that other agents can start in a room until a user addresses the agent or writes in the thread")
 	cli.DurationVar(f, &r.Timeout, "timeout", 10*time.Minute, "time limit of one run")

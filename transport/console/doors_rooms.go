@@ -122,7 +122,7 @@ func (d *roomAgentSetup) writeLines() error {
 	if d.Reach.PEM != "" {
 		run += " --ca-file signalbox-ca.pem"
 	}
-	d.Runner = "(umask 077; cat > " + file + ") <<'END'\n" + d.Switch + "END\n" + run + " -- echo Hello"
+	d.Runner = "(umask 077; cat > " + file + ") <<'END'\n" + d.Switch + "END\n" + run + " --trusted -- echo Hello"
 	d.RunnerWithKey = run + " --env ANTHROPIC_API_KEY -- ./answer.sh"
 	return err
 }

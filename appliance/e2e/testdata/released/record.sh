@@ -138,7 +138,7 @@ await shows ConnectionError failures list
 sb roomagents register triage --model always_on --open --out triage.env
 sb rooms create ops --agent triage
 sb roomagents grants add triage --project default --room ops
-"$binary" roomagents run --env-file triage.env -- echo 'All green.' &
+"$binary" roomagents run --env-file triage.env --trusted -- echo 'All green.' &
 runner=$!
 await shows triage connections list
 sb rooms say ops '@triage status?'
