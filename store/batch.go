@@ -77,7 +77,7 @@ func (w *writer) runOne(r *request) error {
 	b := &w.batch
 	// The first caller needs no savepoint: with nothing before it, its failure rolls the transaction back.
 	guarded := len(b.applied) > 0
-	tx := &Tx{reader: reader{c: w.conn, now: w.now(), lost: w.isLost}}
+	tx := &Tx{reader: reader{c: w.conn, now: w.now(), lost: w.isLost}, caller: r.caller}
 	err := w.enter(guarded)
 	if err == nil {
 		err = w.callWithLazyWrites(tx, r)

@@ -14,9 +14,10 @@ import (
 // goroutine. It reads what it and the callers before it wrote.
 type Tx struct {
 	reader
-	after []hook
-	atEnd []func() error
-	local []any
+	caller context.Context // only for its values; nil for a deferred write
+	after  []hook
+	atEnd  []func() error
+	local  []any
 
 	isLazy         bool // Refresh and ExecLazily write to memory
 	hasChanged     bool // Exec has changed a row
@@ -110,6 +111,14 @@ func (tx *Tx) Hint(fn func()) {
 // AtEnd has fn called when the transaction's function has returned without an error, inside the transaction: its error is
 // that of the transaction. fn must not call AtEnd.
 func (tx *Tx) AtEnd(fn func() error) { tx.atEnd = append(tx.atEnd, fn) }
+
+// Value returns a value of the context that Update was given, or nil.
+func (tx *Tx) Value(key any) any {
+	if tx.caller == nil {
+		return nil
+	}
+	return tx.caller.Value(key)
+}
 
 // Local returns the transaction's one value of type T, and whether it is new: for what a part gathers and writes in AtEnd.
 func Local[T any](tx *Tx) (v *T, fresh bool) {

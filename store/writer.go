@@ -44,6 +44,7 @@ const (
 // request is one Update on its way through the writer, or one piece of maintenance.
 type request struct {
 	op     string
+	caller context.Context // see Tx.Value
 	fn     func(*Tx) error
 	raw    func(*conn) error // maintenance outside any transaction; then fn is nil
 	delay  time.Duration     // how long it may wait for a shared commit; see DB.Defer
@@ -132,6 +133,7 @@ func (w *writer) newRequest(op string, fn func(*Tx) error, raw func(*conn) error
 
 func (w *writer) send(ctx context.Context, lane chan *request, r *request) error {
 	op := r.op
+	r.caller = ctx
 	if f := w.fatal.Load(); f != nil {
 		return f
 	}
@@ -168,7 +170,7 @@ func (w *writer) await(ctx context.Context, r *request, suspect chan struct{}) e
 	for {
 		select {
 		case err := <-r.done:
-			r.fn, r.raw = nil, nil
+			r.fn, r.raw, r.caller = nil, nil, nil
 			w.pool.Put(r)
 			return err
 		case <-cancel:

@@ -36,6 +36,9 @@ func (l *Log) Append(tx *store.Tx, e Entry) error {
 	}
 	k := l.keys.current()
 	r.No, r.At, r.KeyID = no+1, tx.Now(), k.id
+	if err := checkWatch(tx, &r); err != nil {
+		return err
+	}
 	r.Mac = k.mac(&r, prev)
 	if err := insertAudit(tx, &r); err != nil {
 		return err

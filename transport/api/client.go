@@ -75,6 +75,11 @@ func (c *Client) Call(ctx context.Context, prove Proof, method, path string, bod
 	return answer.decode(c.serve(answer, r, prove), out)
 }
 
+// Watch is audit.Bound.Watch, for a caller whose writes depend on what it reads first.
+func (c *Client) Watch(ctx context.Context) (_ context.Context, end func() (overtaken bool), err error) {
+	return c.api.Audit.Watch(ctx)
+}
+
 // Upload is Call with the body of a request that is still arriving, over the connection of w. Nothing is written to w.
 func (c *Client) Upload(w http.ResponseWriter, r *http.Request, prove Proof, path string, out any) error {
 	answer := &kept{header: http.Header{}, over: w}

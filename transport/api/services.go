@@ -130,6 +130,7 @@ type AuditLog interface {
 	List(ctx context.Context, f audit.Filter, before int64, limit int) ([]audit.Record, error)
 	Append(ctx context.Context, e audit.Entry) error
 	Verify(ctx context.Context) (audit.Report, error)
+	Watch(ctx context.Context) (_ context.Context, end func() (overtaken bool), err error)
 }
 
 // System tells how the process and its store are.

@@ -57,8 +57,7 @@ type Console struct {
 	ssoSteps *transport.RateBucket
 	streams  *live.Hub
 
-	openingChat sync.Mutex     // held from looking for a direct chat to creating it
-	editing     [64]sync.Mutex // see lockEdits
+	openingChat sync.Mutex // held from looking for a direct chat to creating it
 
 	// These are made at the first visit, so that a server that nobody looks at pays nothing for them.
 	client func() *api.Client

@@ -108,6 +108,21 @@ func (f *form) Unfold() bool {
 
 // dialog is a form and its action. build runs for both, and must change nothing.
 func dialog(path string, build func(*visit) (*form, error)) route {
+	save := func(v *visit) (*page, error) {
+		f, err := v.prepare(build)
+		if err != nil {
+			return nil, err
+		}
+		p, err := f.submit(v)
+		if err == nil || fault.CodeOf(err) == fault.Internal {
+			return p, err
+		}
+		f.refill(v)
+		f.blame(err)
+		p = f.page()
+		p.Status = transport.ClassOf(err).Status
+		return p, nil
+	}
 	return route{
 		path: path,
 		get: func(v *visit) (*page, error) {
@@ -119,24 +134,9 @@ func dialog(path string, build func(*visit) (*form, error)) route {
 		},
 		post: once(func(v *visit) (*page, error) {
 			if v.PostForm.Has(shownField) {
-				defer v.lockEdits()()
-				if err := v.findProject(); err != nil { // it may have been edited during the wait
-					return nil, err
-				}
+				return v.saveEdits(save)
 			}
-			f, err := v.prepare(build)
-			if err != nil {
-				return nil, err
-			}
-			p, err := f.submit(v)
-			if err == nil || fault.CodeOf(err) == fault.Internal {
-				return p, err
-			}
-			f.refill(v)
-			f.blame(err)
-			p = f.page()
-			p.Status = transport.ClassOf(err).Status
-			return p, nil
+			return save(v)
 		}),
 	}
 }

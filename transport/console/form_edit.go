@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"hash/crc32"
 	"net/http"
 	"net/url"
 	"slices"
@@ -145,11 +144,27 @@ func (v *visit) setValues(name string, values []string) {
 	}
 }
 
-// lockEdits makes two visitors who save one form at the same moment take turns, so that the second sees the change of the first.
-func (v *visit) lockEdits() (unlock func()) {
-	lock := &v.c.editing[crc32.ChecksumIEEE([]byte(v.URL.Path))%uint32(len(v.c.editing))]
-	lock.Lock()
-	return lock.Unlock
+// editAttempts bounds saveEdits. Each attempt that fails has let another change through.
+const editAttempts = 3
+
+// saveEdits calls save, which reads what is stored and then writes. If another write comes between the two, from a form or the API,
+// it starts again, so that trackEdits sees that change too.
+func (v *visit) saveEdits(save handler) (*page, error) {
+	sent := v.Request
+	for attempt := 1; ; attempt++ {
+		ctx, end, err := v.c.client().Watch(sent.Context())
+		if err != nil {
+			return nil, err
+		}
+		v.Request = sent.Clone(ctx) // trackEdits changes the values
+		var p *page
+		if err = v.findProject(); err == nil { // it was read before the watch began
+			p, err = save(v)
+		}
+		if overtaken := end(); !overtaken || attempt == editAttempts {
+			return p, err
+		}
+	}
 }
 
 // everyField stands in for the test of trackEdits in a form that creates something.

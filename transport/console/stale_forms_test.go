@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/transport/chat/slack/slacktest"
 )
 
 // staleForm is a form that is opened several times before anybody saves it.
@@ -29,8 +30,12 @@ func (c staleForm) check(t *testing.T, v *visitor) {
 			t.Errorf("%s, %s: stored %q, want %q", c.path, when, got, want)
 		}
 	}
-	opened := v.get(c.path).shows()
+	const audited = `SELECT count(*) FROM audit_log`
+	opened, rows := v.get(c.path).shows(), v.s.Count(audited)
 	v.fillIn(opened, c.theirs...).shows()
+	if v.s.Count(audited) == rows {
+		t.Errorf("%s: the change has no audit row, so a form that is being saved would not notice it", c.path)
+	}
 	expect("after the first change", c.want[0])
 	v.fillIn(opened).shows()
 	expect("after saving no change", c.want[0])
@@ -140,6 +145,30 @@ func TestStaleFormsOfProjects(t *testing.T) {
 	if got := fmt.Sprint(statuses); strings.Count(got, "200") != 1 || strings.Count(got, "409") != 3 {
 		t.Errorf("statuses %s", got)
 	}
+
+	// The API's change stays: either it comes last, or the form has a conflict with it.
+	for i := range 20 {
+		opened, name := v.get(p+"edit"), fmt.Sprint("api ", i)
+		saving.Go(func() { v.fillIn(opened, "name", fmt.Sprint("form ", i)) })
+		s.Do("PATCH", "/projects/default", map[string]any{"name": name}, http.StatusOK, nil)
+		saving.Wait()
+		if got := s.Text(`SELECT name FROM projects`); got != name {
+			t.Fatalf("%q has replaced %q", got, name)
+		}
+	}
+}
+
+func TestStaleFormsOfBridges(t *testing.T) {
+	t.Parallel()
+	workspace := slacktest.Start(t)
+	workspace.AddChannel("alerts", false)
+	s := appliancetest.Start(t)
+	ops := s.Room("ops", s.RoomAgent("bot")).String()
+	v := adminAccount(t, s, "ada@example.com")
+	v.post("/bridges/new?kind=slack&room="+ops, "name", "team", "url", workspace.Options().URL, "token", slacktest.BotToken,
+		"app_token", slacktest.AppToken, "channel", "alerts").shows()
+	allow := v.get("/room-agents/bot").first(`href="/console(/bridges/[^"]+)"`)
+	staleForm{allow, pair("allowed", "true"), nil, nil, `SELECT CAST(count(*) AS TEXT) FROM bridge_agents`, []string{"1", "1"}}.check(t, v)
 }
 
 func TestStaleFormsOfTheArchive(t *testing.T) {
