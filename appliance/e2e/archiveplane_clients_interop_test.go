@@ -50,6 +50,24 @@ func torrentMovesBetweenRealClients(t *testing.T, suite string) {
 	}
 }
 
+func TestInteropPrivateTorrentHasOneSeeder(t *testing.T) {
+	t.Parallel()
+	pair := func(from, to string) pairing {
+		return func(r *clientRig) (*holder, *holder) {
+			installed := func(kind string) func(*machine) *clienttest.Program {
+				return func(m *machine) *clienttest.Program {
+					return clienttest.Real(r.t, kind, clienttest.Options{Downloads: m.Path("content", "")})
+				}
+			}
+			return r.holder("from", installed(from)), r.holder("to", installed(to))
+		}
+	}
+	toTransmission, toQBittorrent := pair(clienttest.QBittorrent, clienttest.Transmission), pair(clienttest.Transmission, clienttest.QBittorrent)
+	t.Run("move and undo", func(t *testing.T) { newPrivateRig(t, toQBittorrent).movesAndComesBack() })
+	t.Run("forced", func(t *testing.T) { newPrivateRig(t, toTransmission).isForcedToSeed() })
+	t.Run("policy", func(t *testing.T) { newPrivateRig(t, toTransmission).isEvictedByAPolicyLater() })
+}
+
 func eachReal(t *testing.T, kind string, suites []string, test func(*testing.T, clientStarter)) {
 	for _, suite := range suites {
 		t.Run(kind+"/"+cmp.Or(suite, "installed"), func(t *testing.T) {

@@ -125,8 +125,7 @@ func policySelectsByTracker(t *testing.T, kind holding) {
 		rule.Select.ResourceFilter = shape.ResourceFilter{Trackers: []string{announce}, Exclude: []string{"*sample"}}
 	}
 	plan := r.keepTwo(byTracker)
-	if len(plan.Items) != 1 || !strings.Contains(plan.Policy.Text, "(tracker 127.0.0.1, except *sample)") ||
-		!strings.Contains(fmt.Sprint(plan.Notes), "the copies of 1 private torrent stay stopped") {
+	if len(plan.Items) != 1 || !strings.Contains(plan.Policy.Text, "(tracker 127.0.0.1, except *sample)") {
 		t.Fatalf("dry run %+v", plan)
 	}
 	r.warns(r.copying("film", nil), "is private and seeds at daemon from, so it stays stopped", true)

@@ -126,3 +126,35 @@ func TestAttributesThatChangeAfterTheCopyAreNotEvicted(t *testing.T) {
 		t.Errorf("the undone refresh has left\n%s\nwant\n%s", got, r.was)
 	}
 }
+
+func TestAPurgeDeletesNoLastAttributes(t *testing.T) {
+	needs.WholeSuite(t)
+	const strip = "setfacl -Rb docs && setfattr -x user.tag docs/private && setfattr -x user.note docs/sub && chmod u+w docs/sub/read-only && " +
+		"setfattr -x user.raw docs/sub/read-only && setfattr -x user.empty docs/sub/read-only"
+	for name, c := range map[string]struct{ before, atCopy, inTrash, held string }{
+		"the copy has other rights":   {atCopy: "setfacl -m u:4343:r docs/denied && setfattr -n user.tag -v blue docs/private"},
+		"the copy has lost its ACLs":  {atCopy: "setfacl -Rb docs", held: "has lost ACLs or extended attributes"},
+		"the copy has lost a tag":     {atCopy: "setfattr -x user.note docs/sub", held: "has lost ACLs or extended attributes"},
+		"the eviction knew of no tag": {before: strip, inTrash: "setfattr -n user.tag -v red .archive-control/trash/*/docs/plain", held: "never compared"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newXattrRig(t, func(r *xattrRig) { r.sh(r.nas, c.before) })
+			r.run("docs", fields{"evict_after": true, "policies": retainedFor(3600)})
+			evict := r.awaitEviction()
+			r.sh(r.vault, c.atCopy)
+			r.sh(r.nas, c.inTrash)
+			r.endRetention()
+			if c.held == "" {
+				r.hurry(evict, "completed")
+				return
+			}
+			r.hurry(evict, "manual")
+			r.explained(evict, c.held)
+			r.Do("POST", "/jobs/"+evict+"/restore", fields{}, 200, nil)
+			r.await(evict, "cancelled")
+			if got := r.attributes(r.nas); !strings.Contains(got, "user.tag=0x726564") {
+				t.Errorf("the restore has brought back\n%s", got)
+			}
+		})
+	}
+}

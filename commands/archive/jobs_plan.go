@@ -232,6 +232,7 @@ was adopted elsewhere name all three: SOURCE RESOURCE --job JOB.` + confirmLong,
 	f := cmd.Flags()
 	f.StringVar(&p.parent, "job", "", "the completed job that made the remaining copy")
 	f.BoolVar(&p.leaveOut, "leave-out", false, "skip what the target lacks; it stays at the source")
+	f.BoolVar(&p.stopped, "leave-stopped", false, "do not start the copy of a private torrent afterwards")
 	p.addPatterns(cmd)
 	p.addEviction(cmd)
 	p.addCommon(cmd, preview)

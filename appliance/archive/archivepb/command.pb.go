@@ -942,6 +942,8 @@ type VerifyParams struct {
 	ManifestSha256 string `protobuf:"bytes,1,opt,name=manifest_sha256,json=manifestSha256,proto3" json:"manifest_sha256,omitempty"`
 	// Digest of the evidence of MATERIALIZE; empty for EVICT.
 	MaterializeEvidenceSha256 string `protobuf:"bytes,2,opt,name=materialize_evidence_sha256,json=materializeEvidenceSha256,proto3" json:"materialize_evidence_sha256,omitempty"`
+	// Start the torrent after the reading. Only in an EVICT with start_copy, after its RELEASE.
+	Start bool `protobuf:"varint,3,opt,name=start,proto3" json:"start,omitempty"`
 	// The source has released its files, and control compares them with the copy one by one: the copy may have another identity by
 	// now. Only in an EVICT that requires content.folders.
 	Released bool `protobuf:"varint,60,opt,name=released,proto3" json:"released,omitempty"`
@@ -993,6 +995,13 @@ func (x *VerifyParams) GetMaterializeEvidenceSha256() string {
 		return x.MaterializeEvidenceSha256
 	}
 	return ""
+}
+
+func (x *VerifyParams) GetStart() bool {
+	if x != nil {
+		return x.Start
+	}
+	return false
 }
 
 func (x *VerifyParams) GetReleased() bool {
@@ -1556,10 +1565,11 @@ const file_archive_control_v1_command_proto_rawDesc = "" +
 	"\x11MaterializeParams\x12'\n" +
 	"\x0fmanifest_sha256\x18\x01 \x01(\tR\x0emanifestSha256\x124\n" +
 	"\x16adopt_content_revision\x18\x02 \x01(\tR\x14adoptContentRevision\x12\x17\n" +
-	"\ajob_dir\x18\x03 \x01(\tR\x06jobDirJ\x06\b\x84\a\x10\xe8\a\"\xc3\x01\n" +
+	"\ajob_dir\x18\x03 \x01(\tR\x06jobDirJ\x06\b\x84\a\x10\xe8\a\"\xd9\x01\n" +
 	"\fVerifyParams\x12'\n" +
 	"\x0fmanifest_sha256\x18\x01 \x01(\tR\x0emanifestSha256\x12>\n" +
-	"\x1bmaterialize_evidence_sha256\x18\x02 \x01(\tR\x19materializeEvidenceSha256\x12\x1a\n" +
+	"\x1bmaterialize_evidence_sha256\x18\x02 \x01(\tR\x19materializeEvidenceSha256\x12\x14\n" +
+	"\x05start\x18\x03 \x01(\bR\x05start\x12\x1a\n" +
 	"\breleased\x18< \x01(\bR\breleased\x12&\n" +
 	"\x0ftakes_from_disk\x18= \x01(\bR\rtakesFromDiskJ\x06\b\x84\a\x10\xe8\a\"L\n" +
 	"\fCommitParams\x124\n" +

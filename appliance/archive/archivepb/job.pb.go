@@ -57,9 +57,7 @@ type JobDefinition struct {
 	// Required for EVICT.
 	Eviction *EvictionBasis `protobuf:"bytes,14,opt,name=eviction,proto3" json:"eviction,omitempty"`
 	// Always set by control. A stored job without it knows nothing of directories, ownership and hard links.
-	Tree *TreePlan `protobuf:"bytes,15,opt,name=tree,proto3" json:"tree,omitempty"`
-	// The source stops the torrent once this TRANSFER has completed, because the target seeds it from then on.
-	StopSource    bool `protobuf:"varint,16,opt,name=stop_source,json=stopSource,proto3" json:"stop_source,omitempty"`
+	Tree          *TreePlan `protobuf:"bytes,15,opt,name=tree,proto3" json:"tree,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -197,13 +195,6 @@ func (x *JobDefinition) GetTree() *TreePlan {
 		return x.Tree
 	}
 	return nil
-}
-
-func (x *JobDefinition) GetStopSource() bool {
-	if x != nil {
-		return x.StopSource
-	}
-	return false
 }
 
 // TreePlan is what a job does beyond the bytes of its files.
@@ -431,7 +422,13 @@ type EvictionBasis struct {
 	Group bool `protobuf:"varint,4,opt,name=group,proto3" json:"group,omitempty"`
 	// Over the ACLs and extended attributes that the source had when they were compared with the copy: 64 lowercase hex digits, or
 	// empty if it had none.
-	XattrsSha256  string `protobuf:"bytes,5,opt,name=xattrs_sha256,json=xattrsSha256,proto3" json:"xattrs_sha256,omitempty"`
+	XattrsSha256 string `protobuf:"bytes,5,opt,name=xattrs_sha256,json=xattrsSha256,proto3" json:"xattrs_sha256,omitempty"`
+	// The target starts the torrent once the source has released it.
+	StartCopy bool `protobuf:"varint,6,opt,name=start_copy,json=startCopy,proto3" json:"start_copy,omitempty"`
+	// How many ACLs the released entries have, unless their loss was accepted. The purge needs as many at the copy.
+	AclCount uint64 `protobuf:"varint,7,opt,name=acl_count,json=aclCount,proto3" json:"acl_count,omitempty"`
+	// The same for their other extended attributes.
+	XattrCount    uint64 `protobuf:"varint,8,opt,name=xattr_count,json=xattrCount,proto3" json:"xattr_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +496,27 @@ func (x *EvictionBasis) GetXattrsSha256() string {
 		return x.XattrsSha256
 	}
 	return ""
+}
+
+func (x *EvictionBasis) GetStartCopy() bool {
+	if x != nil {
+		return x.StartCopy
+	}
+	return false
+}
+
+func (x *EvictionBasis) GetAclCount() uint64 {
+	if x != nil {
+		return x.AclCount
+	}
+	return 0
+}
+
+func (x *EvictionBasis) GetXattrCount() uint64 {
+	if x != nil {
+		return x.XattrCount
+	}
+	return 0
 }
 
 // IndexSet is a set of file indices: sorted ranges that do not overlap.
@@ -2597,7 +2615,7 @@ var File_archive_control_v1_job_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\n" +
-	"\x1carchive_control/v1/job.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1earchive_control/v1/scrub.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc6\x06\n" +
+	"\x1carchive_control/v1/job.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\x1earchive_control/v1/scrub.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa5\x06\n" +
 	"\rJobDefinition\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12>\n" +
 	"\toperation\x18\x02 \x01(\x0e2 .archive_control.v1.JobOperationR\toperation\x12\"\n" +
@@ -2615,9 +2633,7 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\n" +
 	"created_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\tcreatedAt\x12=\n" +
 	"\beviction\x18\x0e \x01(\v2!.archive_control.v1.EvictionBasisR\beviction\x120\n" +
-	"\x04tree\x18\x0f \x01(\v2\x1c.archive_control.v1.TreePlanR\x04tree\x12\x1f\n" +
-	"\vstop_source\x18\x10 \x01(\bR\n" +
-	"stopSourceJ\x06\b\x84\a\x10\xe8\a\"\x87\x03\n" +
+	"\x04tree\x18\x0f \x01(\v2\x1c.archive_control.v1.TreePlanR\x04treeJ\x06\b\x84\a\x10\xe8\a\"\x87\x03\n" +
 	"\bTreePlan\x122\n" +
 	"\x15source_shape_revision\x18\x01 \x01(\tR\x13sourceShapeRevision\x12'\n" +
 	"\x0fall_directories\x18\x02 \x01(\bR\x0eallDirectories\x125\n" +
@@ -2635,13 +2651,18 @@ const file_archive_control_v1_job_proto_rawDesc = "" +
 	"\aretired\x18\x04 \x01(\v2\x1c.archive_control.v1.IndexSetR\aretired\x125\n" +
 	"\x05mends\x18\x05 \x03(\v2\x1f.archive_control.v1.FileFindingR\x05mends\x127\n" +
 	"\bin_place\x18\x06 \x01(\v2\x1c.archive_control.v1.IndexSetR\ainPlace\x12\x16\n" +
-	"\x06undoes\x18\x14 \x03(\tR\x06undoesJ\x06\b\x84\a\x10\xe8\a\"\x8c\x02\n" +
+	"\x06undoes\x18\x14 \x03(\tR\x06undoesJ\x06\b\x84\a\x10\xe8\a\"\xe9\x02\n" +
 	"\rEvictionBasis\x12G\n" +
 	"\rtarget_commit\x18\x01 \x01(\v2\".archive_control.v1.CommitEvidenceR\ftargetCommit\x12?\n" +
 	"\x0emax_verify_age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\fmaxVerifyAge\x12.\n" +
 	"\x13allow_library_links\x18\x03 \x01(\bR\x11allowLibraryLinks\x12\x14\n" +
 	"\x05group\x18\x04 \x01(\bR\x05group\x12#\n" +
-	"\rxattrs_sha256\x18\x05 \x01(\tR\fxattrsSha256J\x06\b\x84\a\x10\xe8\a\"J\n" +
+	"\rxattrs_sha256\x18\x05 \x01(\tR\fxattrsSha256\x12\x1d\n" +
+	"\n" +
+	"start_copy\x18\x06 \x01(\bR\tstartCopy\x12\x1b\n" +
+	"\tacl_count\x18\a \x01(\x04R\baclCount\x12\x1f\n" +
+	"\vxattr_count\x18\b \x01(\x04R\n" +
+	"xattrCountJ\x06\b\x84\a\x10\xe8\a\"J\n" +
 	"\bIndexSet\x126\n" +
 	"\x06ranges\x18\x01 \x03(\v2\x1e.archive_control.v1.IndexRangeR\x06rangesJ\x06\b\x84\a\x10\xe8\a\">\n" +
 	"\n" +

@@ -194,7 +194,7 @@ func (d *Daemon) perform(ctx context.Context, w *work) error {
 // job builds what a worker knows of its job.
 func (d *Daemon) job(w *work) *Job {
 	j := &Job{ID: w.row.ID, ClientID: d.id.ClientID, Definition: w.row.Definition, Digest: w.row.Digest, Role: w.row.Role,
-		Committed: w.row.Committed, Completed: w.row.State == pb.JobState_JOB_STATE_COMPLETED, Record: w.record, Journal: &journal{d: d, job: w.row.ID}}
+		Committed: w.row.Committed, Record: w.record, Journal: &journal{d: d, job: w.row.ID}}
 	if w.route != nil {
 		j.Route, j.RouteSide = w.route.Route, w.route.Side
 	}

@@ -46,8 +46,6 @@ type Job struct {
 	Role   pb.ParticipantRole
 	// Committed is the commit flag when the call began.
 	Committed bool
-	// Completed reports that the server has closed the job as completed.
-	Completed bool
 	// Route is this daemon's side of the job's route; nil for jobs without one and for a route that is not there.
 	Route *pb.Route
 	// RouteSide is the side that this daemon has of Route.

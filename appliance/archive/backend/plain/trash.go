@@ -60,15 +60,16 @@ func (b *Backend) TrashedEntry(_ context.Context, id, job string) ([]backend.Tra
 }
 
 // RestoreEntry implements backend.Backend. The name of each file in the trash tells where it came from.
-func (b *Backend) RestoreEntry(ctx context.Context, id, job string, _ bool) (warning string, err error) {
+func (b *Backend) RestoreEntry(ctx context.Context, id, job string, copySeeds bool) (warning string, err error) {
 	b.change.Lock()
 	defer b.change.Unlock()
 	files, err := b.trashedFiles(id, job)
 	if err != nil {
 		return "", err
 	}
+	stopped := copySeeds && b.o.Library != nil && slices.ContainsFunc(files, trashedFile.isPrivateTorrent)
 	for _, f := range slices.Backward(files) { // sidecars before their torrents, and the library, which others watch, last
-		if err := b.untrash(f, id, job); err != nil {
+		if err := b.untrash(f, id, job, stopped); err != nil {
 			return "", err
 		}
 	}
@@ -76,14 +77,28 @@ func (b *Backend) RestoreEntry(ctx context.Context, id, job string, _ bool) (war
 	return "", err
 }
 
-func (b *Backend) untrash(f trashedFile, id, job string) error {
+// isPrivateTorrent is false for a file that cannot be read, which untrash reports.
+func (f trashedFile) isPrivateTorrent() bool {
+	data, _ := f.dir.ReadFile(f.Name, torrent.MaxMetainfoBytes)
+	m, err := torrent.Parse(data)
+	return err == nil && m.Private
+}
+
+// untrash puts a file back. A torrent that is to stay stopped is not handed to the library again.
+func (b *Backend) untrash(f trashedFile, id, job string, stopped bool) error {
 	data, err := f.dir.ReadFile(f.Name, torrent.MaxMetainfoBytes)
 	if err != nil {
 		return err
 	}
 	from, name := formerName(path.Base(f.Name), id, data)
 	to := map[string]*beneath.Root{fromRoot.String(): f.dir, fromMetainfo.String(): b.o.Metainfo, fromLibrary.String(): b.o.Library}[from]
-	if to == nil {
+	switch {
+	case stopped && path.Ext(name) == ".active":
+		return f.dir.Unlink(f.Name)
+	case stopped && from == fromLibrary.String():
+		home, _ := disk.FindRoot(b.o.Roots, f.RootID)
+		from, to = fromRoot.String(), cmp.Or(home.Dir, b.o.Roots[0].Dir)
+	case to == nil:
 		return backend.Fail("NOT_FOUND", "%s came from backend.%s_dir, which is not configured any more", shown(name), shown(from))
 	}
 	if from == fromRoot.String() {

@@ -10,7 +10,7 @@ import (
 // one needs its own.
 
 // PurgeDue reports whether the retention is over and the trash is still to be emptied.
-func (j *Job) PurgeDue() bool { return j.Step() == purge && j.RetentionOver }
+func (j *Job) PurgeDue() bool { return j.Step() == purge && j.RetentionOver && !j.StartsCopy }
 
 // AwaitsTargetCheck reports whether only the answer to CheckTarget stands between the job and its PURGE.
 func (j *Job) AwaitsTargetCheck() bool {

@@ -112,6 +112,9 @@ func NextStep(j *Job) (pb.JobStep, pb.ParticipantRole, bool) {
 	if step == noStep {
 		return noStep, 0, false
 	}
+	if step == purge && j.StartsCopy {
+		step = verify
+	}
 	return step, j.executor(step), true
 }
 

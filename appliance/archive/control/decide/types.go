@@ -136,6 +136,7 @@ type Job struct {
 	// Facts that the caller looks up before each call.
 	RetentionOver  bool   // EVICT: the time before PURGE is over
 	VerifyFresh    bool   // EVICT: the VERIFY evidence is younger than max_verify_age
+	StartsCopy     bool   // EVICT: the source is released, and a VERIFY has yet to start the torrent at the target
 	CopyLent       bool   // EVICT: a transfer is reading the copy that stays
 	SourceRestores bool   // EVICT: the source offers RESTORE
 	RouteDown      bool   // the step TRANSFER is still to come and the route is not ready for it

@@ -343,10 +343,16 @@ func (jt *jobTx) execute(a decide.Execute) error {
 			return err
 		}
 	}
-	if restore := step.GetRestore(); restore != nil {
-		if restore.CopySeeds, err = selectCopySeeds(jt.tx, jt.row.SourceNo, jt.def); err != nil {
+	if verify := step.GetVerify(); verify != nil {
+		verify.Start = jt.view.StartsCopy
+	}
+	if restore := step.GetRestore(); restore != nil { // The target is not asked, because a restore must work without it.
+		seeders, err := Seeders(jt.tx, jt.def.GetSource().GetResourceId())
+		if err != nil {
 			return err
 		}
+		delete(seeders, jt.row.SourceNo)
+		restore.CopySeeds = len(seeders) > 0 || jt.def.GetEviction().GetStartCopy()
 	}
 	return jt.enqueue(a.Role, a.Expected, jt.row.Digest, &pb.Command{Operation: &pb.Command_ExecuteStep{ExecuteStep: step}})
 }

@@ -192,10 +192,10 @@ func (jt *jobTx) happened(p *Participant, m *pb.JobEvent) error {
 func (jt *jobTx) foresee(step pb.JobStep) {
 	switch step {
 	case pb.JobStep_JOB_STEP_VERIFY:
-		jt.view.VerifyFresh = verifyAge(jt.def) > 0
+		jt.view.VerifyFresh, jt.view.StartsCopy = verifyAge(jt.def) > 0, false
 	case pb.JobStep_JOB_STEP_RELEASE:
 		jt.row.RetainUntil = jt.tx.Now().Add(retention(jt.def))
-		jt.view.RetentionOver = retention(jt.def) <= 0
+		jt.view.RetentionOver, jt.view.StartsCopy = retention(jt.def) <= 0, jt.def.GetEviction().GetStartCopy()
 	}
 }
 
@@ -219,7 +219,7 @@ func (jt *jobTx) progressed(m *pb.JobEvent) (before *pb.Progress, err error) {
 		jt.row.MovedAt = jt.tx.Now()
 	}
 	fraction := next.GetFractionComplete()
-	if m.GetStep() == pb.JobStep_JOB_STEP_VERIFY && jt.view.PurgeDue() && !isProgress(m.GetKind()) {
+	if m.GetStep() == pb.JobStep_JOB_STEP_VERIFY && jt.view.Step() == pb.JobStep_JOB_STEP_PURGE && !isProgress(m.GetKind()) {
 		fraction = 0 // the reading before the PURGE has ended, and the step itself is still to come
 	}
 	jt.row.Permille = int(archive.OverallPermille(jt.row.Operation, jt.row.Position, fraction))

@@ -81,6 +81,9 @@ func (jt *jobTx) tellOf(x *telling, d Detail) (err error) {
 		if jt.view.PurgeDue() && slices.Contains(jt.actors(stateRunning), roleTarget) {
 			x.Summary = term.Say("The retention is over: the target verifies its copy again before the trash is purged.")
 		}
+		if jt.view.StartsCopy && jt.view.Restore == decide.NoRestore {
+			x.Summary = term.Say("The source is in the trash: the target verifies its copy again, and then starts the private torrent.")
+		}
 		if behind, until, ok := jt.awaitsSourceClock(d); ok {
 			x.Summary, x.waitsFor = term.Say("Step %s waits for the clock of daemon %s.", step, jt.peers[j.SourceNo].Name), "time"
 			x.say("That clock is %s behind the server's, or the server's is ahead. By the daemon's the retention ends %s.",
@@ -229,7 +232,7 @@ func (jt *jobTx) explainWait(x *telling, d Detail, now time.Time) {
 	if j.Failures > 0 && j.Kept != statePreflight && d.Step != 0 {
 		step := d.Step
 		for _, c := range jt.view.Commands { // before a PURGE it may be the target's VERIFY
-			if c.Kind == archive.ExecuteStep && jt.view.PurgeDue() {
+			if c.Kind == archive.ExecuteStep && d.Step == pb.JobStep_JOB_STEP_PURGE {
 				step = c.Step
 			}
 		}

@@ -210,6 +210,11 @@ func (jt *jobTx) lookUp(v *decide.Job) error {
 		outdated, err = jt.verifyOutdated()
 		v.VerifyFresh = !outdated
 	}
+	if err == nil && jt.def.GetEviction().GetStartCopy() {
+		var released Proof
+		released, ok, err = selectProof(jt.rtx, jt.row.No, int32(pb.JobStep_JOB_STEP_RELEASE))
+		v.StartsCopy = ok && verified.CommandNo < released.CommandNo
+	}
 	if err == nil && v.RetentionOver {
 		_, v.CopyLent, err = selectBorrower(jt.rtx, jt.row.No, jt.row.TargetNo)
 	}

@@ -1,24 +1,31 @@
 package job
 
 import (
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/store"
 )
 
-// selectCopySeeds reports whether the torrent of an eviction was started at its target, or was last listed as seeding at any daemon but
-// its source. The target is not asked, because a restore must work without it.
-func selectCopySeeds(tx store.Reader, sourceNo int64, def *pb.JobDefinition) (bool, error) {
-	const seeding = pb.BackendState_BACKEND_STATE_SEEDING
-	seeds := def.GetEviction().GetTargetCommit().GetActivationState() == seeding
-	err := store.Each(tx, func(row *store.Row) error {
-		var stored []byte
-		if err := row.Scan(&stored); err != nil {
+// Seeders are the names, by number, of the daemons that last listed a torrent as running in their client or as handed to a watch
+// directory. A daemon with neither lists it as seeding too, once it was started there.
+func Seeders(tx store.Reader, resourceID string) (map[int64]string, error) {
+	seeders := map[int64]string{}
+	return seeders, store.Each(tx, func(row *store.Row) error {
+		var (
+			no     int64
+			name   string
+			stored []byte
+		)
+		if err := row.Scan(&no, &name, &stored); err != nil {
 			return err
 		}
 		summary, err := parse(stored, &pb.ResourceSummary{})
-		seeds = seeds || summary.GetBackendState() == seeding
+		if archive.Runs(summary.GetBackendState()) {
+			seeders[no] = name
+		}
 		return err
-	}, `SELECT r.summary FROM daemons d CROSS JOIN daemon_resources r ON r.daemon_no = d.daemon_no AND r.resource_id = ?
-		WHERE d.daemon_no <> ? AND d.forgotten_at IS NULL AND r.absent = 0`, def.GetSource().GetResourceId(), sourceNo)
-	return seeds, err
+	}, `SELECT d.daemon_no, d.name, r.summary FROM daemons d CROSS JOIN daemon_resources r ON r.daemon_no = d.daemon_no AND r.resource_id = ?
+		WHERE d.forgotten_at IS NULL AND r.absent = 0
+		AND EXISTS (SELECT 1 FROM daemon_capabilities c WHERE c.daemon_no = d.daemon_no AND c.name IN (?, ?))`,
+		resourceID, archive.CapAddVerified, archive.CapStartsWhole)
 }

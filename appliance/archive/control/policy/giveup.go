@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
@@ -149,12 +150,13 @@ func (pl *planner) giveUp(c *copies.Content) outcome {
 				Policies: &pb.JobPolicies{Activation: pl.activation(unread, m.No)}}}}
 	}
 	req := job.Request{Operation: evict, Source: source.DaemonID, Target: keeper.DaemonID, ResourceID: source.ResourceID, Parent: basis.Job,
-		AllowLibraryLinks: g.AllowLibraryLinks, AllowAttributeLoss: g.AllowAttributeLoss}
+		AllowLibraryLinks: g.AllowLibraryLinks, AllowAttributeLoss: g.AllowAttributeLoss,
+		Policies: &pb.JobPolicies{Activation: pl.activation(keeper, keeper.DaemonNo)}}
 	if !isTorrent(c) {
 		req.Ignore, req.LeaveOut = pl.p.Rule.Ignore, true
 	}
 	if g.Retention != nil {
-		req.Policies = &pb.JobPolicies{TrashRetention: durationpb.New(*g.Retention)}
+		req.Policies.TrashRetention = durationpb.New(*g.Retention)
 	}
 	stay := c.IndependentAmong(func(x *copies.Copy) bool { return x.DaemonNo != source.DaemonNo })
 	return outcome{why: fmt.Sprintf("%s; %s will stay", why, copiesText(stay)),
@@ -177,10 +179,15 @@ func (pl *planner) staysRestored(source *copies.Copy) (outcome, bool) {
 }
 
 // keepers are the copies that an eviction may rest on. It reserves one until its purge, so the daemons that the policy names come
-// first, then its other targets, and of those the ones that are not allowed to be away.
+// first, then its other targets, and of those the ones that are not allowed to be away. Before all that comes a daemon that can take
+// over the seeding of a private torrent.
 func (pl *planner) keepers(c *copies.Content, source *copies.Copy) []*copies.Copy {
 	list := slices.DeleteFunc(slices.Clone(c.Copies), func(x *copies.Copy) bool { return x.DaemonNo == source.DaemonNo || !x.Sound() || !x.Online })
+	mayBePrivate := isTorrent(c) && source.Summary.GetPrivacy() != pb.Privacy_PRIVACY_PUBLIC
 	for _, worse := range []func(*copies.Copy) bool{
+		func(x *copies.Copy) bool {
+			return mayBePrivate && !pl.hasClient(x.DaemonNo) && !pl.can(x.DaemonNo, archive.CapStartsWhole)
+		},
 		func(x *copies.Copy) bool { return !pl.p.Rule.names(x.DaemonID) },
 		func(x *copies.Copy) bool { return !isTorrent(c) && !pl.mayCopyTo(pl.p, pl.machines[x.DaemonNo]) },
 		func(x *copies.Copy) bool { return x.Away.Allowed > 0 },

@@ -64,14 +64,13 @@ type Decision struct {
 	comparing bool // it waits for its comparisons
 	postponed bool // its step is not queued yet
 	lacksCopy bool
-	member    member       // as the plan had it, which may not be stored yet
-	byHand    bool         // a user has evicted it
-	unplaced  bool         // the check by content has found a problem with its evicted files that no job can fix
-	kind      TroubleKind  // if its problem says so
-	targetNo  int64        // that has no space
-	corrupt   bool         // one of its copies is
-	diskLost  bool         // its source's new disk lacks it
-	seeder    *copies.Copy // where it seeds already, if its step leaves it stopped for being private
+	member    member      // as the plan had it, which may not be stored yet
+	byHand    bool        // a user has evicted it
+	unplaced  bool        // the check by content has found a problem with its evicted files that no job can fix
+	kind      TroubleKind // if its problem says so
+	targetNo  int64       // that has no space
+	corrupt   bool        // one of its copies is
+	diskLost  bool        // its source's new disk lacks it
 
 	behind *openTransfer // as in outcome
 }
@@ -178,7 +177,7 @@ func (w *world) plan(p *Policy) Plan {
 		d.Lost, d.member = pl.isLost(d), pl.members[heldKey{p.No, d.Key}]
 	}
 	plan.sort()
-	plan.Notes = append(pl.notes(len(plan.Decisions)), append(privateNotes(plan.Decisions), sharedNotes(plan.Decisions)...)...)
+	plan.Notes = append(pl.notes(len(plan.Decisions)), sharedNotes(plan.Decisions)...)
 	plan.Notes.Add(append(hours.Warnings(pl.p.Rule.Hours), archive.KeepFreeWarnings(pl.p.Rule.KeepFree)...)...)
 	changedRestores, _ := w.uncopiedRestores(p)
 	plan.Problems = append(pl.badPaths(plan.Decisions), changedRestores...)
@@ -234,39 +233,6 @@ func (w *world) hashingAt(m *batch.Machine, name string) bool {
 }
 
 // notes tell now what would otherwise show only when seeding is over, or never.
-func (pl *planner) notes(covered int) term.Sentences {
-	r, notes := &pl.p.Rule, term.Sentences{}
-	for _, m := range pl.daemonsOf(r) {
-		if at := pl.listed[m.No]; at.IsZero() {
-			notes = append(notes, term.Say("daemon %s has not reported its inventory yet", m.Name))
-		} else if m.Away.Disk {
-			notes = append(notes, term.Say("the disk of daemon %s is away; its inventory is as of %s", m.Name, archive.TimePart(at, pl.now)))
-		} else if !m.Online {
-			notes = append(notes, term.Say("daemon %s is offline; its inventory is as of %s", m.Name, archive.TimePart(at, pl.now)))
-		}
-	}
-	if covered == 0 {
-		notes = append(notes, term.Say("daemon %s lists nothing that matches", pl.nameOf(r.Source)))
-	}
-	if covered == 0 && r.GiveUp != nil { // as after the loss of the server's database
-		notes = append(notes, term.Say("it does not check folders that were evicted before it existed; keep those with a policy from the daemon that has them"))
-	}
-	if source := pl.machine(r.Source); source.No != 0 {
-		var listed []*pb.ResourceSummary
-		for _, c := range pl.contents {
-			if x := c.At(source.No); x != nil && !pl.dropped(pl.p, c) {
-				listed = append(listed, x.Summary)
-			}
-		}
-		notes.Add(r.chosen().Gaps(source.Name, pl.unhashed[source.No], listed)...)
-	}
-	notes = append(notes, pl.groupNotes()...)
-	if n := len(r.On) + len(pl.others); r.GiveUp != nil && n < r.Copies {
-		notes = append(notes, term.Say("no source can be evicted: %s must stay, and the other daemons can hold %d", copiesText(r.Copies), n))
-	}
-	return notes
-}
-
 // outcome is what one question of the planner comes to.
 type outcome struct {
 	step    *Step
@@ -323,7 +289,6 @@ func (pl *planner) decide(c *copies.Content) Decision {
 		pl.bringing[spot{d.Step.Target.No, c.Key}] = d.Step.Request.Operation == transfer
 		pl.promised[spot{d.Step.Target.No, d.Step.Root}] += d.Step.Bytes
 		o.why += pl.countShared(c, d.Step)
-		d.seeder = pl.keepOneSeeder(c, d.Step)
 		o = pl.withDelay(o)
 	}
 	if source := pl.p.source(c); o.step != nil || o.why != "" && (source == nil || !source.Downloading()) {

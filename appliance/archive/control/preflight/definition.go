@@ -28,7 +28,7 @@ func draft(f *Facts) *pb.JobDefinition {
 	}
 	switch f.Operation {
 	case transfer:
-		def.RouteId, def.StopSource = f.Route.Message.GetRouteId(), f.handsOver() && f.sourceClient() != nil
+		def.RouteId = f.Route.Message.GetRouteId()
 		content := f.contentRoot()
 		def.Baseline = &pb.TargetBaseline{Present: sent.Minus(f.delta()).Message(), FreeBytes: content.GetFreeBytes(),
 			BackendHasResource: f.TargetTree != nil, FilesystemProfile: proto.CloneOf(content.GetProfile())}
@@ -41,7 +41,10 @@ func draft(f *Facts) *pb.JobDefinition {
 	case evict:
 		def.ParentJobId = f.ParentID
 		def.Eviction = &pb.EvictionBasis{TargetCommit: proto.CloneOf(f.Commit), MaxVerifyAge: durationpb.New(f.MaxVerifyAge),
-			AllowLibraryLinks: f.AllowLibraryLinks, Group: f.releasedGroup() != nil, XattrsSha256: f.sourceXattrs()}
+			AllowLibraryLinks: f.AllowLibraryLinks, Group: f.releasedGroup() != nil, XattrsSha256: f.sourceXattrs(), StartCopy: f.startsCopy()}
+		if !f.AllowAttributeLoss {
+			def.Eviction.AclCount, def.Eviction.XattrCount = countXattrs(f.taken)
+		}
 		if kept := def.Eviction.TargetCommit; f.byDigest() && !archive.IdentityMatch(kept.GetResource().GetIdentity(), f.TargetTree.Header.GetResource().GetIdentity()) {
 			// VERIFY reads every byte and holds it against this fingerprint, which proves the digests that omitUnkept has compared.
 			kept.Resource, kept.ContentRevision = proto.CloneOf(f.TargetTree.Header.GetResource()), f.TargetTree.Revision

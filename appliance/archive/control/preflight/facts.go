@@ -120,6 +120,9 @@ type Facts struct {
 	copiesToMove bool           // copyToMove has changed the policies
 	unheld       term.Sentences // what carryState has left out
 
+	seeders map[int64]string // of a private torrent, as job.Seeders gives them
+	awaits  string           // the seeder for which keepOneSeeder leaves the copy stopped
+
 	// Set by resolve.
 	leftOut        map[uint32]omission // by index at the source
 	policy         string              // id of the one that wants the job

@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -51,7 +52,7 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 	case tree.Header.GetBackendState() == pb.BackendState_BACKEND_STATE_MOVING:
 		return failure(pb.ErrorCode_ERROR_CODE_BUSY, "", fmt.Sprintf("the torrent client of daemon %s is moving the files", peer.Name)), nil
 	case len(evicted) > 0:
-		return stillHolds(peer.Name, tree, evicted), nil
+		return cmp.Or(stillHolds(peer.Name, tree, evicted), stillHasXattrs(peer.Name, tree, def.GetEviction())), nil
 	}
 	if def.GetTree() != nil && tree.plain() {
 		// The indices are the source's. That this fingerprint holds every released file was proven before the job began.
@@ -63,6 +64,9 @@ func (p *Preflight) CheckKept(ctx context.Context, target job.Peer, def *pb.JobD
 			"or added since the eviction began", peer.Name)), nil
 	}
 	if d == nil {
+		if d := stillHasXattrs(peer.Name, tree, def.GetEviction()); d != nil {
+			return d, nil
+		}
 		return p.stillAsRead(ctx, &peer, kept.GetResourceId(), tree)
 	}
 	if d.GetDetails()["path"] != "" || d.GetDetails()[job.DetailReread] != "" {

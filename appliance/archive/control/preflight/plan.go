@@ -290,6 +290,7 @@ func warnings(f *Facts) (out term.Sentences) {
 	out = append(out, f.otherClientWarning()...)
 	out = append(out, f.restoreWarnings()...)
 	out = append(out, f.keptBranchWarning()...)
+	out = append(out, f.privateWarnings()...)
 	add := out.Addf
 	unasked := func(s *File) bool {
 		return !f.AsOf && !f.Requested.Contains(s.Index) && f.leftOut[s.Index] == omission{} && f.deferred == 0 && !f.ignores(s)

@@ -100,11 +100,6 @@ func (f *Facts) carryState(asked *pb.JobPolicies) {
 	if asked.GetActivation() == 0 && (r.GetStopped() || f.knownToClient() && f.TargetResource.GetStopped() && f.extends()) {
 		f.Policies.Activation = pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED
 	}
-	if asked.GetActivation() == 0 && f.seedsTwice() && !f.EvictAfter {
-		f.Policies.Activation = pb.ActivationPolicy_ACTIVATION_POLICY_LEAVE_STOPPED
-		f.unheld.Addf("private_stays_stopped", "the torrent is private and seeds at daemon %s, so it stays stopped at daemon %s ("+term.Start+")",
-			f.Source.Name, f.Target.Name)
-	}
 	if asked.GetQuiesce() == 0 && f.sourceClient() != nil {
 		f.Policies.Quiesce = pb.QuiescePolicy_QUIESCE_POLICY_ALWAYS
 	}
@@ -246,25 +241,13 @@ func (f *Facts) arrival() *Arrival {
 	}
 	d := f.Destination
 	a := &Arrival{Client: clientName(f.targetClient()), Category: d.GetCategory(), Labels: d.GetLabels(),
-		ShareLimits: backend.LimitsOf(d.GetShareLimits()), Started: f.starts()}
+		ShareLimits: backend.LimitsOf(d.GetShareLimits()), Started: f.starts() || f.startsAfterMove()}
 	a.RereadBytes, _ = f.rereads()
 	a.RereadSeconds = a.RereadBytes / rereadRate
 	return a
 }
 
 func (f *Facts) knownToClient() bool { return f.targetClient() != nil && f.TargetTree != nil }
-
-// seedsTwice reports a private torrent that seeds at the source and is to be started at the target, which its tracker may forbid.
-func (f *Facts) seedsTwice() bool {
-	const seeding = pb.BackendState_BACKEND_STATE_SEEDING
-	h := f.SourceTree.Header
-	return h.GetTorrent().GetPrivate() && h.GetBackendState() == seeding && f.Mend == "" && f.starts() &&
-		(f.TargetTree == nil || f.TargetTree.Header.GetBackendState() != seeding) &&
-		(f.sourceClient() != nil || f.Source.Has(archive.CapStartsWhole)) && (f.targetClient() != nil || f.Target.Has(archive.CapStartsWhole))
-}
-
-// handsOver reports a transfer after which only the target is to seed. A policy starts such a torrent only to evict its source.
-func (f *Facts) handsOver() bool { return f.seedsTwice() && (f.EvictAfter || f.OfPolicy) }
 
 // stateWarnings are for a transfer.
 func (f *Facts) stateWarnings() (out term.Sentences) {
@@ -281,10 +264,6 @@ func (f *Facts) stateWarnings() (out term.Sentences) {
 	if n := f.newlySelected(); n > 0 {
 		add("extends_selection", "the selection at daemon %s grows by %s; partial files that are replaced go to its trash", f.Target.Name, human.Count(n, "file"))
 	}
-	if f.seedsTwice() && !f.handsOver() {
-		add("private_seeds_twice", "the torrent is private and would seed from both daemon %s and daemon %s, which its tracker may forbid; "+
-			"to avoid that, leave the copy stopped ("+term.LeaveStopped+")", f.Source.Name, f.Target.Name)
-	}
 	if f.knownToClient() {
 		add("torrent_exists", "%s has the torrent already: its category, labels and share limits stay as they are there", f.targetText())
 		return out
@@ -300,7 +279,7 @@ func (f *Facts) stateWarnings() (out term.Sentences) {
 	if category := f.Destination.GetCategory(); category != "" && c.GetCategoryAsLabel() {
 		add("category_as_label", "%s has no categories: the torrent gets the label %s", f.targetText(), quote(backend.CategoryLabel+category))
 	}
-	if c.GetKind() == "transmission" && !f.starts() {
+	if c.GetKind() == "transmission" && !f.starts() && !f.startsAfterMove() {
 		add("saved_late", "%s saves a stopped torrent only after some minutes; if it crashes before that, check the copy's location and settings there",
 			f.targetText())
 	}

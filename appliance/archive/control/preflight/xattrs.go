@@ -2,6 +2,7 @@ package preflight
 
 import (
 	"fmt"
+	"iter"
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/xattr"
@@ -88,4 +89,24 @@ func (f *Facts) sourceXattrs() string {
 		sum.Add(s.Path, s.extra().Xattrs)
 	}
 	return sum.String()
+}
+
+func countXattrs(entries iter.Seq[*File]) (acls, others uint64) {
+	for e := range entries {
+		d := e.extra().Xattrs
+		if others += uint64(d.CountOthers()); d.ACL != "" {
+			acls++
+		}
+	}
+	return acls, others
+}
+
+// stillHasXattrs keeps the trash if the copy was stripped of attributes, as by a move to another disk with `rsync -a`. It only counts,
+// because a user who gives the copy other rights or tags has lost nothing.
+func stillHasXattrs(daemon string, tree *Tree, basis *pb.EvictionBasis) *pb.ErrorDetail {
+	if acls, others := countXattrs(tree.entries); acls >= basis.GetAclCount() && others >= basis.GetXattrCount() {
+		return nil
+	}
+	return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "", fmt.Sprintf("the copy at daemon %s has lost ACLs or extended attributes since "+
+		"the eviction began", daemon))
 }

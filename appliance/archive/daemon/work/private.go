@@ -11,16 +11,17 @@ import (
 
 // A private tracker may ban an account that seeds one torrent from two machines.
 
-// stopSource ends the seeding of a torrent that a completed transfer has started at its target. The eviction that follows may take
-// hours, wait for a person, or never come.
-func (w *Worker) stopSource(ctx context.Context, job *daemon.Job) error {
-	if !job.Completed || job.Role != pb.ParticipantRole_PARTICIPANT_ROLE_SOURCE || !job.Definition.GetStopSource() {
+// handOver starts the copy of an eviction whose source has released the torrent. Before that it only checks that it could, while
+// the eviction can still fail without a trace.
+func (w *Worker) handOver(ctx context.Context, t *daemon.Task, resource string, tree *backend.Tree) error {
+	if !t.Job.Definition.GetEviction().GetStartCopy() {
 		return nil
 	}
-	if err := w.o.Backend.Quiesce(ctx, job.Definition.GetSource().GetResourceId()); backend.CodeOf(err) != pb.ErrorCode_ERROR_CODE_NOT_FOUND {
-		return err
+	if !t.Execute.GetVerify().GetStart() {
+		return w.mayActivate(ctx, t, resource, tree)
 	}
-	return nil
+	_, err := w.o.Backend.Activate(ctx, resource)
+	return err
 }
 
 const stoppedWarning = "the torrent is private and its copy seeds, so it is stopped here; to seed from here again, stop the copy and start this one"
@@ -31,7 +32,7 @@ func (w *Worker) staysStopped(ctx context.Context, job *daemon.Job, copySeeds bo
 		return false, nil
 	}
 	about, err := w.o.Backend.Describe(ctx)
-	if err != nil || !about.Client {
+	if err != nil || !about.Client && !w.o.StartsWhole {
 		return false, err
 	}
 	raw, err := w.o.Backend.Metainfo(ctx, job.Definition.GetSource().GetResourceId())

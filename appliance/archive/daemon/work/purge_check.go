@@ -73,6 +73,9 @@ func (w *Worker) touchedInTrash(ctx context.Context, t *daemon.Task, files []dae
 				"may differ from the copy; nothing was deleted. Restore the job and evict again", f.Name), "path", f.Name)
 		}
 		if there && !untouched(*f, st) {
+			if err := noUncomparedXattrs(t.Job.Definition.GetEviction(), r, *f, st); err != nil {
+				return nil, err
+			}
 			due = slices.Grow(due, len(files)-i) // only once: in the first pass, all are due
 			due = append(due, touchedFile{f, r, st})
 		}

@@ -59,9 +59,6 @@ func (w *Worker) closeJob(ctx context.Context, job *daemon.Job) error {
 	if err := w.removeEmptiedTrash(ctx, job); err != nil {
 		return err
 	}
-	if err := w.stopSource(ctx, job); err != nil {
-		return err
-	}
 	return w.followSourceLinks(ctx, job)
 }
 

@@ -295,7 +295,10 @@ func (w *Worker) verifyTree(ctx context.Context, t *daemon.Task, resource string
 			noteProven(t.Job, root, tree, result)
 		}
 	}
-	return e, w.verified(ctx, again, content, result)
+	if err := w.verified(ctx, again, content, result); err != nil {
+		return nil, err
+	}
+	return e, w.handOver(ctx, t, resource, again)
 }
 
 // heldContent says what of a resource is to be proven.

@@ -8,6 +8,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/daemon"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/xattr"
 )
@@ -141,4 +142,17 @@ func xattrsAsCompared(ctx context.Context, basis *pb.EvictionBasis, root *beneat
 			"nothing was evicted")
 	}
 	return nil
+}
+
+// noUncomparedXattrs holds the purge of a file with attributes if its eviction knew of none, as those of 0.5.0 did: the copy lacks them.
+func noUncomparedXattrs(basis *pb.EvictionBasis, r *beneath.Root, e daemon.JournalEntry, st beneath.Stat) error {
+	if basis.GetXattrsSha256() != "" || !st.Mode.IsRegular() || basis.GetAllowLibraryLinks() && st.Nlink > 1 {
+		return nil
+	}
+	set, err := r.Xattrs(e.TempName)
+	if err != nil || len(set) == 0 {
+		return err
+	}
+	return held(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, e.Name+" in the trash has an ACL or extended attributes that were never compared with "+
+		"the copy; nothing was deleted. Restore the job and evict again", "path", e.Name)
 }

@@ -42,6 +42,9 @@ func (s Set) Digests() (d Digests) {
 // DigestsOf reads those of an entry of a content tree.
 func DigestsOf(e *pb.FileEntry) Digests { return Digests{e.GetAclDigest(), e.GetXattrDigests()} }
 
+// CountOthers is the number of attributes that are no ACL.
+func (d Digests) CountOthers() int { return len(d.Others) / digestDigits }
+
 // Covers reports whether nothing of source is lost if only d remains.
 func (d Digests) Covers(source Digests) bool {
 	for rest := source.Others; len(rest) >= digestDigits; rest = rest[digestDigits:] {

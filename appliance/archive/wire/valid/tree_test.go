@@ -22,7 +22,6 @@ func treeSamples() map[string]proto.Message {
 	refresh.Tree = &pb.TreePlan{SourceShapeRevision: validtest.Hash(2), AllDirectories: true, KeptDirectoriesSha256: validtest.Hash(5),
 		Refresh: &pb.Refresh{ResourceId: "tree:1", ContentRevision: validtest.Hash(3), ShapeRevision: validtest.Hash(4), Retired: refresh.Requested, InPlace: refresh.Requested,
 			Mends: []*pb.FileFinding{validtest.Finding()}}}
-	refresh.StopSource = true
 	manifest := validtest.Manifest()
 	manifest.Torrent = nil
 	manifest.Directories = []*pb.ManifestDirectory{{Path: "photos", Ownership: own, Mtime: file.Mtime}}
@@ -34,8 +33,9 @@ func treeSamples() map[string]proto.Message {
 		"content root": &pb.StorageEntry{RootId: "films", RootKind: pb.RootKind_ROOT_KIND_CONTENT, Publishing: &pb.Publishing{KeepsAcls: true, KeepsXattrs: true, FileMode: 0o644,
 			DirectoryMode: 0o755, Uid: 1000, Gids: []uint32{100}, SetsOwner: true, FixedGroup: true, KeepsModes: true, SupportsSymlink: true,
 			FirstMtime: proto.CloneOf(file.Mtime), LastMtime: proto.CloneOf(file.Mtime)}},
-		"restore":   &pb.RestoreParams{CopySeeds: true},
-		"eviction":  &pb.EvictionBasis{TargetCommit: validtest.Definition().GetEviction().GetTargetCommit(), XattrsSha256: validtest.Hash(6)},
+		"restore": &pb.RestoreParams{CopySeeds: true},
+		"eviction": &pb.EvictionBasis{TargetCommit: validtest.Definition().GetEviction().GetTargetCommit(), XattrsSha256: validtest.Hash(6),
+			StartCopy: true, AclCount: 1, XattrCount: 2},
 		"refreshed": &pb.MaterializeEvidence{ProvenanceSha256: validtest.Hash(5), FilesRetired: 1, RetiredBytes: 2},
 	}
 }
