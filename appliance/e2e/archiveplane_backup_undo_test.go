@@ -128,6 +128,7 @@ func TestATakeOverSaysWhatTheDirectoryLacks(t *testing.T) {
 	r.tells(alerts, "the directory is no longer connected")
 
 	s = r.folder("desk", "/docs")
+	r.Do("POST", "/daemons/"+s.ID.String()+"/admit", nil, 204, nil)
 	s.Start()
 	r.to = nas
 	r.add(s, true)

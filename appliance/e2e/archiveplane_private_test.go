@@ -201,7 +201,7 @@ func TestAPrivateTorrentIsHandedOverToATargetThatWasAway(t *testing.T) {
 	r.to.Stop()
 	g.release()
 	r.Eventually("the release", func() bool { return r.Count(`SELECT count(retain_until) FROM archive_jobs`) == 1 })
-	r.Restart()
+	r.restartWith(func() {})
 	r.to.Start()
 	r.awaitWait(evict.ID, "retention")
 	r.seedsOnlyAt(r.to)

@@ -29,7 +29,7 @@ A daemon is listed once it has registered. It is named by its name, its id or a 
   signalbox daemons alerts list`,
 	}
 	cmd.AddCommand(newDaemonsListCommand(opts), newDaemonsShowCommand(opts), newDaemonsInviteCommand(opts),
-		newDaemonsForgetCommand(opts), newDaemonsAlertsCommand(opts))
+		newDaemonsAdmitCommand(opts), newDaemonsForgetCommand(opts), newDaemonsAlertsCommand(opts))
 	return cmd
 }
 
@@ -151,8 +151,9 @@ func newDaemonsForgetCommand(opts *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forget DAEMON",
 		Short: "Remove an unused daemon from the list",
-		Long: `Remove an unused daemon and its inventory from the list. It must be offline, and no active job or route may use it.
-Its past jobs are kept. It can register again.`,
+		Long: `Remove an unused daemon and its inventory from the list. No active job or route may use it. Its past jobs are kept.
+
+The daemon is refused from then on. Since it still has the token, every new daemon then needs "daemons invite" or "daemons admit".`,
 		Example: `  signalbox daemons forget old-nas --yes
   signalbox daemons forget 5d0c --yes --json`,
 		Args:              cobra.ExactArgs(1),

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
 	"signalbox/commands/cli"
@@ -47,4 +48,26 @@ earlier one. With the built-in CA, the link pins that CA, so no certificate has 
 	}
 	cmd.Flags().StringVar(&address, "address", "", "the server as the machine reaches it, HOST[:PORT] or a URL (default: server.public_url, or the server's host name)")
 	return cmd
+}
+
+func newDaemonsAdmitCommand(opts *cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use:   "admit CLIENT_ID",
+		Short: "Let in a daemon that has the token and is refused",
+		Long: `Let in a daemon that has the token and is refused. Once a daemon was forgotten, the token alone admits no daemon that is new,
+forgotten or has lost its database. Take the id from client_id in that daemon's configuration. A daemon that joins with a link
+does not need this.`,
+		Example: `  signalbox daemons admit 5d0c7a52-3f1e-4b8a-9c64-0e2d1f7b8a93`,
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := uuid.Parse(args[0])
+			if err != nil {
+				return cli.Usagef("CLIENT_ID: must be the whole client_id of the daemon's configuration")
+			}
+			if err := opts.Client().Post(cmd.Context(), cli.APIPath("daemons", id.String(), "admit"), nil, nil); err != nil {
+				return err
+			}
+			return opts.Print(cli.Doc("daemon_id", id).With("admitted", true), opts.Out.Line("daemon %s is let in at its next attempt", id))
+		},
+	}
 }

@@ -5,21 +5,15 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/daemonconfig"
-	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/loop"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/shape"
 )
-
-// offlinePatience is how long the server may take to see that a stopped daemon is offline.
-const offlinePatience = 2 * time.Minute
 
 func newFoldersRemoveCommand(opts *cli.Options) *cobra.Command {
 	var (
@@ -185,28 +179,14 @@ func removeRoutesOf(ctx context.Context, c *cli.Client, daemon, busy string) err
 
 // retireDaemon has the server forget a daemon, which it would otherwise report as offline. One of this machine is stopped first.
 func retireDaemon(ctx context.Context, o *cli.Options, c *cli.Client, id string, dir shape.Directory) error {
-	name, stopped := archive.Directory(dir).DaemonName(), false
-	if local, err := daemonconfig.Load(configOf(o.Stdio.Getenv("HOME"), name)); err == nil && local.ClientID == id {
-		if err := stopDaemon(ctx, local, true); err != nil {
-			return err
-		}
-		o.Out.Say("stopped its daemon; waiting for the server to notice")
-		stopped = true
+	name := archive.Directory(dir).DaemonName()
+	if local, err := daemonconfig.Load(configOf(o.Stdio.Getenv("HOME"), name)); err != nil || local.ClientID != id {
+		o.Out.Say("its daemon is no longer needed; stop the service signalbox-daemon-%s on %s", name, dir.Machine)
+	} else if err := stopDaemon(ctx, local, true); err != nil {
+		return err
 	}
-	patient, cancel := context.WithTimeout(ctx, offlinePatience)
-	defer cancel()
-	for {
-		err := c.Do(ctx, http.MethodDelete, cli.APIPath("daemons", id), nil, nil, nil)
-		if fault.Is(err, fault.NotFound) {
-			return nil
-		}
-		if !fault.Is(err, fault.Conflict) {
-			return err
-		}
-		if !stopped || !loop.Sleep(patient, clock.System(), time.Second) {
-			o.Out.Say("its daemon is still online; stop the service signalbox-daemon-%s on %s, and a minute later run: signalbox daemons forget %[1]s --yes",
-				name, dir.Machine)
-			return nil
-		}
+	if err := c.Do(ctx, http.MethodDelete, cli.APIPath("daemons", id), nil, nil, nil); !fault.Is(err, fault.NotFound) {
+		return err
 	}
+	return nil
 }

@@ -131,7 +131,7 @@ func (a *folderAdd) confirmForgetting(ctx context.Context, earlier []earlierDaem
 	return a.checkForgettable(ctx, earlier)
 }
 
-// checkForgettable refuses what the server would refuse only after the routes are removed.
+// checkForgettable spares a daemon that is online, and refuses what the server would refuse only after the routes are removed.
 func (a *folderAdd) checkForgettable(ctx context.Context, earlier []earlierDaemon) error {
 	for _, d := range earlier {
 		var known knownDaemon

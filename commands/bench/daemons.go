@@ -80,10 +80,17 @@ func NewDaemonLoad(b *DaemonOptions, target Target, tokenFile, caFile string) (*
 // Connect registers all daemons.
 func (l *DaemonLoad) Connect(ctx context.Context) (*RegistrationsResult, error) {
 	l.daemons = make([]*archivesim.Daemon, l.b.Daemons)
+	ids := make([]uuid.UUID, len(l.daemons))
+	for i := range ids { // a server that has forgotten the daemons of an earlier run takes no others by the token alone
+		ids[i] = uuid.New()
+		if err := l.Target.API.post(ctx, "/daemons/"+ids[i].String()+"/admit", nil, nil); err != nil {
+			return nil, err
+		}
+	}
 	var each histogram
 	begun := time.Now()
 	err := InParallel(ctx, len(l.daemons), benchRegistering, func(ctx context.Context, i int) error {
-		o := archivesim.Options{ID: uuid.New(), Name: fmt.Sprintf("%s-%d", l.run, i+1), Dialer: l.dialer, Recorder: l.Recorder,
+		o := archivesim.Options{ID: ids[i], Name: fmt.Sprintf("%s-%d", l.run, i+1), Dialer: l.dialer, Recorder: l.Recorder,
 			Content: archivesim.Content{Resources: l.b.Entries, Files: 3, Tree: l.b.Files}, Progress: l.b.Progress, Window: l.b.Window}
 		if i%2 == 1 { // a target
 			o.Closed = l.jobClosed

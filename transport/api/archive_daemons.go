@@ -56,6 +56,10 @@ func (a *API) getDaemon(c *call) (out shape.DaemonDetail, err error) {
 		Views: each(views, showView), Storage: storage, Notes: a.Refused.Daemons.Explain(id, d.Name)}, nil
 }
 
+func (a *API) admitDaemon(c *call) (none, error) {
+	return none{}, a.Archive.Invitations.Admit(a.audited(c, "daemon.admit", "daemon", nil), c.id("id"), c.who.ID)
+}
+
 func (a *API) forgetDaemon(c *call) (none, error) {
 	return none{}, a.Archive.Daemons.Forget(a.audited(c, "daemon.forget", "daemon", nil), c.id("id"))
 }

@@ -25,7 +25,11 @@ func daemonRoutes() []route {
 		route{at: "GET /daemons/{id:uuid}", id: "getDaemon", op: noInput[shape.DaemonDetail]((*API).getDaemon),
 			about: "Get a daemon with its alerts and storage."},
 		route{at: "DELETE /daemons/{id:uuid}", id: "forgetDaemon", op: noInput[none]((*API).forgetDaemon), role: access.Admin,
-			about: "Forget a daemon. 409 while it is online, or an active job or a route uses it. It can register again."},
+			about: "Forget a daemon. 409 while an active job or a route uses it. It is refused from then on, and so is every new daemon " +
+				"that was neither invited nor admitted."},
+		route{at: "POST /daemons/{id:uuid}/admit", id: "admitDaemon", op: noInput[none]((*API).admitDaemon), role: access.Admin,
+			about: "Admit a daemon by its client ID. Once a daemon was forgotten, one that is new, forgotten or has lost its database " +
+				"needs this or an invitation."},
 		route{at: "POST /daemon-token", id: "showDaemonToken", op: noInput[shape.DaemonToken]((*API).showDaemonToken),
 			role:  access.Admin,
 			about: "Get the token that all daemons authenticate with. Audited."},

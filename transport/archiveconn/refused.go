@@ -17,6 +17,9 @@ func (v *Server) noteRefusal(client, remote string, d *pb.ErrorDetail) {
 	case pb.ErrorCode_ERROR_CODE_UNAUTHENTICATED:
 		why = refusal.Reason{Cause: refusal.CauseToken, Why: "its token is not one that the server accepts",
 			Remedy: "Put the server's token into the daemon's token_file, or the old one into archive.previous_tokens."}
+	case pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED:
+		why = refusal.Reason{Cause: "uninvited", Why: d.Message,
+			Remedy: "Stop it. If it is yours and is to be used, run `signalbox daemons admit " + client + "`."}
 	case pb.ErrorCode_ERROR_CODE_VERSION_MISMATCH, pb.ErrorCode_ERROR_CODE_UNSUPPORTED:
 		why = refusal.Reason{Cause: "version", Why: "it speaks another version of the protocol",
 			Remedy: "Run the same version of Signalbox on both sides."}

@@ -139,7 +139,7 @@ func (v *Server) reject(s *session.Session, to envelope, f *registry.Refusal) er
 	}
 	e := &session.CloseError{Reason: session.Refused, Code: 4400, Text: "protocol violation", Err: errors.New(label(code))}
 	switch code {
-	case pb.ErrorCode_ERROR_CODE_UNAUTHENTICATED:
+	case pb.ErrorCode_ERROR_CODE_UNAUTHENTICATED, pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED:
 		e.Code, e.Text = 4401, "token refused"
 	case pb.ErrorCode_ERROR_CODE_VERSION_MISMATCH, pb.ErrorCode_ERROR_CODE_UNSUPPORTED:
 		e.Code, e.Text = 4406, "version or feature not supported"

@@ -63,6 +63,7 @@ var archiveRoutes = []route{
 	{request: "GET /daemons/{source}/storage", query: "days"},
 	{request: "PUT /daemons/{source}/limit", body: `{"jobs":2}`},
 	{request: "POST /daemon-invitations", body: `{"name":"pi"}`, fields: "address"},
+	{request: "POST /daemons/{source}/admit"},
 	{request: "GET /copies", query: "text daemon verdict missing max_age_seconds cursor limit"},
 	{request: "GET /copies/{content}", query: "max_age_seconds"},
 	{request: "POST /copies/scrub", body: `{}`, fields: "daemon in_hours", refused: 503},

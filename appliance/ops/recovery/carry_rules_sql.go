@@ -29,6 +29,9 @@ const (
 	sqlProjectOfRole = `(SELECT slug FROM main.projects p WHERE p.project_no = memberships.project_no)`
 	sqlRoomOfPerson  = `(SELECT name FROM main.rooms r WHERE r.room_no = room_people.room_no)`
 	sqlReturningItem = ` RETURNING 'room_message', (SELECT id FROM main.room_items i WHERE i.item_no = revised.item_no), NULL`
+	// sqlDaemon are the columns that a daemon cannot be without.
+	sqlDaemon = `id, name, role, software, major, minor, negotiated_minor, limits, generation, generation_used, instance_id, state_epoch,
+		epoch_since, first_epoch, online, registered_at, last_seen_at, created_at, forgotten_at`
 )
 
 var carryRules = append(accessRules, messageRules...)
@@ -47,6 +50,11 @@ var accessRules = []carryRule{
 	{"revoked registration key", "revoked registration keys", "", `UPDATE main.registration_keys AS x SET revoked_at = f.revoked_at
 		FROM former.registration_keys f WHERE f.id = x.id AND f.revoked_at IS NOT NULL AND x.revoked_at IS NULL` +
 		returning("registration_key")},
+	// One that joined after the backup is carried over too, because it knows the token.
+	{"removed daemon", "removed daemons", "daemons.forgotten_at", `INSERT INTO main.daemons (` + sqlDaemon + `)
+		SELECT ` + sqlDaemon + ` FROM former.daemons WHERE forgotten_at IS NOT NULL
+		ON CONFLICT (id) DO UPDATE SET forgotten_at = excluded.forgotten_at, online = 0
+		WHERE forgotten_at IS NULL AND excluded.forgotten_at > registered_at` + returning("daemon")},
 
 	{"", "", "people.suspension", `UPDATE main.people AS x SET suspension = f.suspension FROM former.people f
 		WHERE` + sqlNewer + `AND f.disabled_at IS NOT NULL`},

@@ -88,6 +88,20 @@ func (s *Service) Create(ctx context.Context, name, by string) (inv Invitation, 
 	return inv, err
 }
 
+// Admit invites a daemon that has the token already. It lasts until that daemon has registered.
+func (s *Service) Admit(ctx context.Context, daemon uuid.UUID, by string) error {
+	return s.Store.Update(ctx, "admit daemon", func(tx *store.Tx) error {
+		r := row{id: uuid.New(), madeBy: by}
+		if err := insert(tx, r, s.hash(secret.NewText(rand.Text())), tx.Now().Add(Lifetime)); err != nil {
+			return err
+		}
+		if err := claim(tx, r.id, Machine{ID: daemon}); err != nil {
+			return err
+		}
+		return audit.RecordAct(ctx, tx, daemon.String())
+	})
+}
+
 func checkFree(tx store.Reader, name string, self uuid.UUID) error {
 	names, err := selectNames(tx, self)
 	if slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) }) {

@@ -272,9 +272,14 @@ func DaemonCapabilities(tx store.Reader, daemonNo int64) ([]string, error) {
 	return store.Column[string](tx, `SELECT name FROM daemon_capabilities WHERE daemon_no = ? ORDER BY name`, daemonNo)
 }
 
-// wasInvitedAfter reports whether a daemon has redeemed an invitation that this database made after a time.
+// wasInvitedAfter reports whether a daemon was admitted after a time, or has redeemed an invitation that this database made after it.
 func wasInvitedAfter(tx store.Reader, id uuid.UUID, t time.Time) (invited bool, err error) {
 	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemon_invitations WHERE daemon_id = ? AND expires_at > ?)`,
 		id, t.Add(archive.InvitationLifetime).UnixMicro()).Scan(&invited)
 	return invited, err
+}
+
+func anyForgotten(tx store.Reader) (found bool, err error) {
+	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM daemons WHERE forgotten_at IS NOT NULL)`).Scan(&found)
+	return found, err
 }

@@ -105,7 +105,7 @@ type Why int
 const (
 	// Replaced: a newer registration of the daemon was committed.
 	Replaced Why = iota + 1
-	// Lapsed: no heartbeat for the offline threshold.
+	// Lapsed: no heartbeat for the offline threshold, or the daemon was forgotten.
 	Lapsed
 )
 

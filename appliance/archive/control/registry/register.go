@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"crypto/subtle"
 	"errors"
@@ -126,6 +127,8 @@ func (r *Registry) Register(ctx context.Context, q Request, token []byte) (*Regi
 	case err == nil:
 		r.opts.Observer.Registered(reg.Takeover)
 		return reg, nil
+	case fault.Is(err, fault.Forbidden):
+		return nil, r.refuse(pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED, "%s", fault.Message(err))
 	case fault.Is(err, fault.TooLarge):
 		return nil, r.refuse(pb.ErrorCode_ERROR_CODE_LIMIT_EXCEEDED, "%s", fault.Message(err))
 	}
@@ -160,6 +163,13 @@ func (r *Registry) admit(tx *store.Tx, q Request, in parsed) (d Daemon, found Ro
 	if err != nil && !isNew {
 		return d, found, err
 	}
+	invited, err := wasInvitedAfter(tx, in.id, cmp.Or(d.ForgottenAt, d.RegisteredAt))
+	if err == nil && !invited {
+		err = checkUninvited(tx, &d, in.epoch)
+	}
+	if err != nil {
+		return d, found, err
+	}
 	most := uint32(defaultCursors)
 	if !isNew {
 		most = d.Limits.GetMaxActiveCursors()
@@ -185,7 +195,6 @@ func (r *Registry) admit(tx *store.Tx, q Request, in parsed) (d Daemon, found Ro
 	if err := noteReturn(tx, &d); err != nil {
 		return d, found, err
 	}
-	lastRegistered := d.RegisteredAt
 	r.describe(&d, q, in, now)
 	if isNew {
 		err = insertDaemon(tx, &d)
@@ -196,14 +205,23 @@ func (r *Registry) admit(tx *store.Tx, q Request, in parsed) (d Daemon, found Ro
 		return d, found, err
 	}
 	news := found
-	if found.Control { // a daemon that was invited here remembers its former server, which says nothing about this database
-		invited, err := wasInvitedAfter(tx, d.ID, lastRegistered)
-		if err != nil {
-			return d, found, err
-		}
-		news.Control = !invited
-	}
+	news.Control = found.Control && !invited // an invited daemon remembers its former server, which says nothing about this database
 	return d, found, r.alert(tx, &d, change, news, last)
+}
+
+// checkUninvited makes the removal of a daemon take effect, although it still has the token and knows the ids of its peers. From the
+// first removal on, a daemon needs the epoch of its state database too, which no other daemon is told. d is zero for a new one.
+func checkUninvited(tx store.Reader, d *Daemon, epoch uuid.UUID) error {
+	if !d.ForgottenAt.IsZero() {
+		return fault.New(fault.Forbidden, "it was removed from this server, and has not been admitted again")
+	}
+	if d.Epoch == epoch {
+		return nil
+	}
+	if removed, err := anyForgotten(tx); err != nil || !removed {
+		return err
+	}
+	return fault.New(fault.Forbidden, "it is new or has a new state database, and must be admitted because a removed daemon knows the token too")
 }
 
 // maxGeneration keeps generations, which only ever grow, within an int64 whatever a daemon claims.

@@ -399,7 +399,6 @@ func TestForget(t *testing.T) {
 	other.register()
 	reg := p.register()
 	no := reg.Link.Daemon.No
-	wantFault(t, r.reg.Forget(ctx, p.id), fault.Conflict) // online
 	wantFault(t, r.reg.Forget(ctx, uuid.New()), fault.NotFound)
 	exec := func(query string, args ...any) {
 		t.Helper()
@@ -407,7 +406,6 @@ func TestForget(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	exec(`UPDATE daemons SET online = 0 WHERE daemon_no = ?`, no)
 	exec(`INSERT INTO archive_routes (id, name, kind, source_daemon_no, target_daemon_no, route, state, created_at, updated_at)
 		VALUES (?, 'nas to attic', 10, ?, ?, x'', 30, 0, 0)`, uuid.New(), no, other.register().Link.Daemon.No)
 	if err := r.reg.Forget(ctx, p.id); !fault.Is(err, fault.Conflict) || !strings.Contains(err.Error(), "nas to attic") {
@@ -427,7 +425,15 @@ func TestForget(t *testing.T) {
 	if list, err := r.reg.Daemons(ctx); err != nil || len(list) != 1 || list[0].ID != other.id {
 		t.Fatalf("%v, %v", list, err)
 	}
+	wantFault(t, r.fence(reg.Link), fault.Stale)
 	p.last = 1
+	const denied = pb.ErrorCode_ERROR_CODE_PERMISSION_DENIED
+	p.refused(denied, token)
+	r.peer().refused(denied, token)
+	p.refused(denied, token, func(q *pb.RegisterRequest) { q.ClientId = other.id.String() })
+	other.register()
+	exec(`INSERT INTO daemon_invitations (id, code_hash, name, made_by, expires_at, daemon_id) VALUES (?1, zeroblob(32), '', 'local', ?2, ?1)`,
+		p.id, r.clock.Now().Add(archive.InvitationLifetime+time.Second))
 	if again := p.register(); again.Link.Generation != 2 || again.Link.Daemon.No != no || again.Found.Control {
 		t.Errorf("%+v", again)
 	}

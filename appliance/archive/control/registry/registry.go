@@ -266,16 +266,13 @@ func (r *Registry) freshen(d *Daemon) {
 	}
 }
 
-// Forget hides a daemon that is no longer used. Conflict while it is online or an active job or a route names it. Its
-// history stays, and so does its number; when it registers again it is known again.
+// Forget hides a daemon that is no longer used. Conflict while an active job or a route names it. Its history stays, and so
+// does its number. It is disconnected, and refused until it is invited again.
 func (r *Registry) Forget(ctx context.Context, id uuid.UUID) error {
 	return r.store.Update(ctx, "archive.forget", func(tx *store.Tx) error {
 		d, err := byID(tx, id)
 		if err != nil {
 			return err
-		}
-		if d.Online {
-			return fault.New(fault.Conflict, "daemon %s is online; stop it, and wait until it is shown offline", d.Name)
 		}
 		uses, err := selectUses(tx, d.No)
 		switch {
@@ -287,6 +284,9 @@ func (r *Registry) Forget(ctx context.Context, id uuid.UUID) error {
 		case len(uses.Routes) > 0:
 			return fault.New(fault.Conflict, "daemon %s is named by routes, first %q; remove them before you forget it", d.Name,
 				uses.Routes[0])
+		}
+		if _, err := r.release(tx, r.link(&d)); err != nil {
+			return err
 		}
 		for _, hook := range r.hooks.OnForget {
 			if err := hook(tx, d.No); err != nil {
@@ -301,8 +301,12 @@ func (r *Registry) Forget(ctx context.Context, id uuid.UUID) error {
 		}
 		tx.AfterCommit(func() {
 			r.mu.Lock()
+			defer r.mu.Unlock()
+			if m := r.live[d.No]; m != nil && m.sender != nil {
+				m.sender.Close(Lapsed)
+			}
+			delete(r.live, d.No)
 			delete(r.stable, d.No)
-			r.mu.Unlock()
 		})
 		tx.Hint(func() { r.changed(d.No) })
 		return nil
