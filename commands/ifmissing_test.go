@@ -24,6 +24,7 @@ trends trigger unarchive unlink unpair update vacuum verify version watch`)
 var repeatable = map[string]string{
 	"backups create":   "a backup has no name, and each run is meant to make one",
 	"daemons invite":   "a new link replaces the earlier one; daemon join creates the daemon",
+	"daemons admit":    "admitting a daemon twice changes nothing",
 	"folders add":      "keeps a backup that exists",
 	"policies routes":  "creates only the routes that are missing",
 	"rooms invite":     "keeps existing members",
