@@ -199,11 +199,10 @@ func TestAnInterruptedRemovalIsRepeated(t *testing.T) {
 	r := newPhotosRig(t, soonOffline...)
 	r.says("signalbox folders add ~ --to "+r.usb, "overlaps", "signalbox folders remove")
 	r.says("signalbox backup ~/Photos", "signalbox folders add")
-	remove := r.on(r.home, "signalbox folders remove "+r.home+"/Photos --yes --data-dir "+r.server.dir)
-	testkit.NoError(t, remove.Start())
+	// A removal does this before it retires the daemon.
+	r.says("signalbox policies remove ~/Photos --yes")
+	r.says(`for id in $(signalbox routes list | awk 'NR > 1 {print $1}'); do signalbox routes remove "$id" --yes; done`, "removed")
 	r.awaits("signalbox folders list", "no directory is backed up")
-	_ = remove.Process.Kill()
-	_ = remove.Wait()
 
 	r.says("signalbox folders remove "+r.usb+" --yes", "no such backup")
 	r.says("signalbox folders remove Photos --yes", "is no longer backed up")

@@ -34,6 +34,7 @@ func treeSamples() map[string]proto.Message {
 			DirectoryMode: 0o755, Uid: 1000, Gids: []uint32{100}, SetsOwner: true, FixedGroup: true, KeepsModes: true, SupportsSymlink: true,
 			FirstMtime: proto.CloneOf(file.Mtime), LastMtime: proto.CloneOf(file.Mtime)}},
 		"restore": &pb.RestoreParams{CopySeeds: true},
+		"start":   &pb.VerifyParams{Start: true},
 		"eviction": &pb.EvictionBasis{TargetCommit: validtest.Definition().GetEviction().GetTargetCommit(), XattrsSha256: validtest.Hash(6),
 			StartCopy: true, AclCount: 1, XattrCount: 2},
 		"refreshed": &pb.MaterializeEvidence{ProvenanceSha256: validtest.Hash(5), FilesRetired: 1, RetiredBytes: 2},
