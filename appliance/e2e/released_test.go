@@ -71,6 +71,8 @@ var intendedChanges = map[string][]string{
 		// These only marked what 0.5.0 had yet to take over from earlier releases.
 		`DROP TABLE notification_upgrade; ALTER TABLE archive_evicted_checks DROP COLUMN past`,
 		`UPDATE archive_policies SET rule = json_remove(rule, '$.git_patterns')`,
+		// No update disables a policy any more.
+		`ALTER TABLE archive_policies DROP COLUMN interrupted_at`,
 		roomsClosed, bridgedClosed, withoutUnreviewed,
 	},
 }
