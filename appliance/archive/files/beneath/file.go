@@ -138,6 +138,18 @@ func (f *File) Sync() error {
 	return nil
 }
 
+// TryLock takes a lock that lasts until the file is closed. It reports false if another open file has it, also in this process.
+func (f *File) TryLock() (bool, error) {
+	err := retryErr(func() error { return unix.Flock(f.fd, unix.LOCK_EX|unix.LOCK_NB) })
+	if err == unix.EWOULDBLOCK {
+		return false, nil
+	}
+	return err == nil, f.wrap(OpOpen, err)
+}
+
+// Unlock releases that lock. Closing does too, but later if a fork shares the descriptor.
+func (f *File) Unlock() { _ = unix.Flock(f.fd, unix.LOCK_UN) }
+
 // Stat describes the open file.
 func (f *File) Stat() (Stat, error) {
 	if err := f.root.before(OpStat, f.name); err != nil {

@@ -10,14 +10,19 @@ func (r *Root) InUse(name string) bool {
 		return false
 	}
 	defer f.Close()
+	return f.InUse()
+}
+
+// InUse is Root.InUse for a file that is open for reading only.
+func (f *File) InUse() bool {
 	fd := uintptr(f.fd)
 	lock := unix.Flock_t{Type: unix.F_WRLCK}
 	if err := unix.FcntlFlock(fd, unix.F_OFD_GETLK, &lock); err == nil && lock.Type != unix.F_UNLCK {
 		return true
 	}
-	_, err = unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_RDLCK)
+	_, err := unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_RDLCK)
 	if err == nil {
 		_, _ = unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_UNLCK) // closing releases it too, but later if a fork shares the descriptor
 	}
-	return err == unix.EAGAIN && !r.Remote() // NFS and SMB refuse leases for other reasons too
+	return err == unix.EAGAIN && !f.root.Remote() // NFS and SMB refuse leases for other reasons too
 }

@@ -2,12 +2,15 @@ package beneath
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"signalbox/appliance/archive/files/pathrule"
 )
@@ -98,4 +101,37 @@ func foreignMounts(table, top string) (names []string) {
 func (r *Root) MountedAt(name string) (device uint64, remote bool) {
 	dir := pathrule.Raw(r.Path(name))
 	return deviceOf(dir), mayBeRemote(dir)
+}
+
+// MountIdentities identifies what is mounted at each mount point below the root that is not skipped, and under "" the mount that the
+// root lies on. An identity outlasts a reboot. Two disks get the same one only if their file system does not date its directories.
+func (r *Root) MountIdentities(skip func(name string) bool) (map[string]string, error) {
+	table, err := readMountTable()
+	if err != nil {
+		return nil, err
+	}
+	top, points := resolvedDir(r.dir), map[string]string{}
+	for _, point := range mountPoints(table) { // the root's own mount is the last of those above it
+		if strings.HasPrefix(top, strings.TrimSuffix(point, "/")+"/") {
+			points[""] = point
+		} else if name, inside := strings.CutPrefix(point, top); inside && !skip(pathrule.Spell(name)) {
+			points[pathrule.Spell(name)] = point
+		}
+	}
+	identities := map[string]string{}
+	for name, point := range points {
+		fd, err := unix.Open(point, oPath|unix.O_CLOEXEC, 0)
+		if err != nil {
+			continue
+		}
+		var fs unix.Statfs_t
+		if unix.Fstatfs(fd, &fs) == nil {
+			identities[name] = fmt.Sprintf("type %x", uint32(fs.Type))
+			if slices.Contains(keepsInodes, uint32(fs.Type)) && ownCache(fd) == "" { // a RAM disk is born at each boot
+				identities[name] += fmt.Sprintf(" born %d", birth(fd))
+			}
+		}
+		unix.Close(fd)
+	}
+	return identities, nil
 }

@@ -31,6 +31,7 @@ type Root struct {
 	fsType       uint32 // statfs's magic number
 	numbersNames bool
 	pooled       bool // it lies on mergerfs
+	isSub        bool // see Sub
 
 	unsynced unsynced
 	wasGone  atomic.Bool // the last answer of diskGone
@@ -71,12 +72,7 @@ func Open(dir string, o Options) (*Root, error) {
 	}
 	r.handle, r.fd, r.dev, r.ino = os.NewFile(uintptr(fd), dir), fd, uint64(st.Dev), st.Ino
 	r.walk = !r.hasOpenat2()
-	var fs unix.Statfs_t
-	if unix.Fstatfs(fd, &fs) == nil {
-		r.fsType = uint32(fs.Type)
-	}
-	r.numbersNames = slices.Contains(fat, r.fsType) || r.countsLookups()
-	r.pooled = r.poolOption("srcmounts") != ""
+	r.examineFileSystem()
 	if r.inside = r; o.StateDir == "" {
 		return r, nil
 	}
@@ -91,6 +87,15 @@ func Open(dir string, o Options) (*Root, error) {
 			Err: fmt.Errorf("the state directory is on another file system than %s; is that mounted?", dir)}, outer.Close())
 	}
 	return outer, nil
+}
+
+func (r *Root) examineFileSystem() {
+	var fs unix.Statfs_t
+	if unix.Fstatfs(r.fd, &fs) == nil {
+		r.fsType = uint32(fs.Type)
+	}
+	r.numbersNames = slices.Contains(fat, r.fsType) || r.countsLookups()
+	r.pooled = r.poolOption("srcmounts") != ""
 }
 
 // Inside returns the root without its state directory: ControlDir is what everybody sees under that name. It is closed with r.
@@ -299,7 +304,7 @@ func (r *Root) named(op Op, name string, call func(fd int, base string) error) e
 	if err != nil {
 		return err
 	}
-	if checked == "." && op != OpStat && op != OpGetXattr {
+	if checked == "." && !r.isSub && op != OpStat && op != OpGetXattr {
 		return unsafePath(op, name, "not possible on the root itself")
 	}
 	if err := r.before(op, name); err != nil {
@@ -313,7 +318,9 @@ func (r *Root) named(op Op, name string, call func(fd int, base string) error) e
 	if err := retryErr(func() error { return call(fd, base) }); err != nil {
 		return r.fail(op, name, err)
 	}
-	r.unsynced.note(op, name)
+	if !r.isSub {
+		r.unsynced.note(op, name)
+	}
 	return nil
 }
 

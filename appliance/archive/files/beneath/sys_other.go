@@ -46,3 +46,6 @@ func (*Watch) Close() {}
 
 // InUse has no evidence here.
 func (r *Root) InUse(string) bool { return false }
+
+// InUse has no evidence here.
+func (f *File) InUse() bool { return false }

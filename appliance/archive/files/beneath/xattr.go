@@ -90,7 +90,7 @@ func (r *Root) SetXattrs(name string, want xattr.Set) (xattr.Set, error) {
 	}
 	for _, attr := range []string{xattr.DefaultACL, xattr.AccessACL} {
 		if have[attr] != "" {
-			if err := r.byPath(OpSetXattr, name, func(path string) error { return unix.Lremovexattr(path, attr) }); err != nil && !CannotKeep(err) {
+			if err := r.RemoveXattr(name, attr); err != nil && !CannotKeep(err) {
 				return nil, err
 			}
 		}
@@ -101,6 +101,11 @@ func (r *Root) SetXattrs(name string, want xattr.Set) (xattr.Set, error) {
 		}
 	}
 	return r.Xattrs(name)
+}
+
+// RemoveXattr removes one extended attribute.
+func (r *Root) RemoveXattr(name, attr string) error {
+	return r.byPath(OpSetXattr, name, func(path string) error { return unix.Lremovexattr(path, attr) })
 }
 
 // putXattr ignores a refusal. ext4 answers ENOSPC to attributes that exceed one block.
