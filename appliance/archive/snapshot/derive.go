@@ -1,0 +1,173 @@
+package snapshot
+
+import (
+	"fmt"
+
+	"signalbox/appliance/archive/files/pathrule"
+)
+
+// merge makes a tree of the entries that pick returns for each name of two trees of the directory dir. nil leaves the name out.
+func (f *forest) merge(dir string, first, second Hash, pick func(path string, a, b *Entry) (*Entry, error)) (Hash, error) {
+	left, right := f.cursor(first), f.cursor(second)
+	out := treeWriter{forest: f, known: map[Hash]bool{first: true, second: true}}
+	for _, c := range []*cursor{left, right} {
+		if c.betweenPages() {
+			if err := c.nextPage(); err != nil {
+				return Hash{}, err
+			}
+		}
+		for _, h := range c.pages {
+			out.known[h] = true
+		}
+	}
+	for {
+		a, b, err := step(left, right)
+		if err != nil {
+			return Hash{}, err
+		}
+		if a == nil && b == nil {
+			return out.finish(), nil
+		}
+		e, err := pick(join(dir, nameOf(a, b)), a, b)
+		if err != nil {
+			return Hash{}, err
+		}
+		if e != nil {
+			out.add(e)
+		}
+	}
+}
+
+// withTree returns a copy of a directory's entry that has another tree.
+func withTree(dir *Entry, tree Hash) *Entry {
+	e := *dir
+	e.Hash = tree
+	return &e
+}
+
+// pathSet has true for each of some paths, and false for the directories above them.
+type pathSet map[string]bool
+
+func (s pathSet) add(path string) {
+	s[path] = true
+	for path != "" {
+		if path, _ = split(path); !s[path] {
+			s[path] = false
+		}
+	}
+}
+
+// covers reports a path of the set, or one below it.
+func (s pathSet) covers(path string) bool {
+	for len(s) > 0 && !s[path] && path != "" {
+		path, _ = split(path)
+	}
+	return s[path]
+}
+
+// parsePaths checks paths that a user has named. None means everything.
+func parsePaths(paths []string) (pathSet, error) {
+	set := pathSet{}
+	if len(paths) == 0 {
+		set.add("")
+	}
+	for _, path := range paths {
+		if path != "" {
+			if err := pathrule.CheckSpelled(path); err != nil {
+				return nil, fmt.Errorf("paths: %w", err)
+			}
+		}
+		set.add(path)
+	}
+	return set, nil
+}
+
+// graft returns base with what donor has at the paths. Where donor has nothing, neither has the result.
+func (f *forest) graft(dir string, base, donor Hash, paths pathSet) (Hash, error) {
+	if selected, above := paths[dir]; selected {
+		return donor, nil
+	} else if !above {
+		return base, nil
+	}
+	return f.merge(dir, base, donor, func(path string, a, b *Entry) (*Entry, error) {
+		if selected, above := paths[path]; selected {
+			return b, nil
+		} else if !above {
+			return a, nil
+		}
+		tree, err := f.graft(path, a.tree(), b.tree(), paths)
+		switch {
+		case a.isDir():
+			return withTree(a, tree), err
+		case tree != Hash{}:
+			return withTree(b, tree), err
+		}
+		return a, err
+	})
+}
+
+// overlay returns top with the entries of bottom whose paths it leaves free.
+func (f *forest) overlay(top, bottom Hash) (Hash, error) {
+	if top == (Hash{}) {
+		return bottom, nil
+	}
+	if bottom == (Hash{}) || bottom == top {
+		return top, nil
+	}
+	return f.merge("", top, bottom, func(_ string, a, b *Entry) (*Entry, error) {
+		if a == nil {
+			return b, nil
+		}
+		if !a.isDir() {
+			return a, nil
+		}
+		tree, err := f.overlay(a.Hash, b.tree())
+		return withTree(a, tree), err
+	})
+}
+
+// withEvicted returns a snapshot's tree with the evicted files whose paths are free. Of two with one path it takes the later.
+func (f *forest) withEvicted(s *Snapshot) (tree Hash, err error) {
+	if s == nil {
+		return Hash{}, nil
+	}
+	tree = s.Tree
+	for i := len(s.Evictions) - 1; i >= 0 && err == nil; i-- {
+		tree, err = f.overlay(tree, s.Evictions[i].Tree)
+	}
+	return tree, err
+}
+
+// deletedFiles returns the part of was whose paths are gone from is, without the files that were merely renamed.
+func (f *forest) deletedFiles(was, is Hash) (Hash, error) {
+	var arrived table[struct{}]
+	err := f.changes("", was, is, func(_ string, a, b *Entry) error {
+		if b.hasContent() && (a == nil || a.Hash != b.Hash) {
+			arrived.add(keyOf(b.Hash), struct{}{})
+		}
+		return nil
+	})
+	if err != nil {
+		return Hash{}, err
+	}
+	return f.vanished(was, is, &arrived)
+}
+
+func (f *forest) vanished(was, is Hash, arrived *table[struct{}]) (Hash, error) {
+	if was == is || was == (Hash{}) {
+		return Hash{}, nil
+	}
+	return f.merge("", was, is, func(_ string, a, b *Entry) (*Entry, error) {
+		if a.isDir() {
+			tree, err := f.vanished(a.Hash, b.tree(), arrived)
+			if tree == (Hash{}) {
+				return nil, err
+			}
+			return withTree(a, tree), err
+		}
+		if a == nil || b != nil && b.Kind == a.Kind || arrived.get(keyOf(a.Hash)) != nil {
+			return nil, nil
+		}
+		return a, nil
+	})
+}

@@ -1,0 +1,83 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Evict lists some paths of the newest snapshot as evicted, so that they stay in every later one. It first reads them from the disk.
+// The source may release them once it has checked that it still has the eviction's tree. Repeating an ID changes nothing.
+func (b *Backup) Evict(ctx context.Context, id string, paths []string) (*Result, error) {
+	selected, err := parsePaths(paths)
+	if err != nil {
+		return nil, err
+	}
+	return b.amend(ctx, func(s *session, next *Snapshot) error {
+		if slices.ContainsFunc(next.Evictions, func(e Eviction) bool { return e.ID == id }) {
+			return nil
+		}
+		if next.Pinned != 0 {
+			return errors.New("nothing is evicted while a large change waits for approval")
+		}
+		s.forest.tolerate = nil
+		if err := s.checkEvictable(next, selected); err != nil {
+			return err
+		}
+		tree, err := s.forest.graft("", Hash{}, next.Tree, selected)
+		if err != nil {
+			return err
+		}
+		next.Evictions = append(slices.Clip(next.Evictions), Eviction{ID: id, Time: next.Time, Tree: tree})
+		return s.forest.walk(tree, func(path string, e *Entry) error {
+			if e.hasContent() {
+				if _, err := s.locateSound(e.Hash, e.Size, nil); err != nil {
+					return fmt.Errorf("%s: %w", path, err)
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// checkEvictable refuses paths that the snapshot does not have as the source has them.
+func (s *session) checkEvictable(snap *Snapshot, selected pathSet) error {
+	if snap.UnreadCount > len(snap.Unread) {
+		return fmt.Errorf("%d paths could not be read", snap.UnreadCount)
+	}
+	for _, p := range snap.Unread {
+		if _, above := selected[p.Path]; above || selected.covers(p.Path) {
+			return fmt.Errorf("%s could not be read", p.Path)
+		}
+	}
+	if corrupt, err := s.forest.graft("", Hash{}, snap.Corrupt, selected); err != nil || corrupt != (Hash{}) {
+		return cmp.Or(err, errors.New("some of these files are corrupt at the source"))
+	}
+	return s.forest.requirePaths(snap.Tree, selected)
+}
+
+// requirePaths fails with ErrNoPath unless the tree has each.
+func (f *forest) requirePaths(tree Hash, paths pathSet) error {
+	for path, named := range paths {
+		if !named || path == "" {
+			continue
+		}
+		if e, err := f.lookup(tree, path); e == nil {
+			return cmp.Or(err, fmt.Errorf("%s: %w", path, ErrNoPath))
+		}
+	}
+	return nil
+}
+
+// ErrNoPath is in the chain when a snapshot lacks a path that was asked for.
+var ErrNoPath = errors.New("the snapshot has no such path")
+
+// Forget ends an eviction. Its files that the source lacks count as deleted from then on.
+func (b *Backup) Forget(ctx context.Context, id string) (*Result, error) {
+	return b.amend(ctx, func(_ *session, next *Snapshot) error {
+		next.Evictions = slices.DeleteFunc(slices.Clone(next.Evictions), func(e Eviction) bool { return e.ID == id })
+		return nil
+	})
+}

@@ -1,0 +1,269 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"signalbox/appliance/archive/files/beneath"
+)
+
+// Retention says how long history is kept. Zero is for ever.
+type Retention struct {
+	Versions time.Duration // from the time of the snapshot that follows
+	Deleted  time.Duration // for the last version of a deleted file, from the time when it was found deleted
+}
+
+// Expired is what an expiry has removed.
+type Expired struct {
+	Records []uint64
+	Files   int
+	Bytes   int64
+}
+
+// Expire removes the records that the retention no longer keeps, and then the contents that only they named. It needs no free space.
+// It removes no record while a large change waits for approval, or while the clock is behind the newest snapshot. It
+// does nothing at all while a record or a tree is unreadable.
+func (b *Backup) Expire(ctx context.Context, keep Retention) (*Expired, error) {
+	s, err := b.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer s.end()
+	s.forest.tolerate = nil
+	records, err := readRecords(s.root, s.records, liveExtension)
+	if err != nil || s.newest == nil {
+		return &Expired{}, err
+	}
+	due := map[uint64]bool{}
+	if s.newest.Pinned == 0 && !s.now.Before(s.newest.written()) {
+		due = keep.due(records, s.now)
+	}
+	e := &expiry{session: s, livePages: map[Hash]bool{{}: true}}
+	for _, record := range records {
+		if !due[record.Number] {
+			if err := e.mark(record); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if err := e.inventoryPlainCopy(); err != nil {
+		return nil, err
+	}
+	if err := e.removeRecords(due); err != nil {
+		return nil, err
+	}
+	return &e.done, e.sweep()
+}
+
+func (keep Retention) due(records []*Snapshot, now time.Time) map[uint64]bool {
+	isOlder := func(t time.Time, limit time.Duration) bool { return limit > 0 && now.Sub(t) > limit }
+	due := map[uint64]bool{}
+	var previous *Snapshot
+	for _, r := range records {
+		if r.Deleted {
+			due[r.Number] = isOlder(r.written(), keep.Deleted)
+			continue
+		}
+		if previous != nil { // a clock that was behind has dated r too early
+			due[previous.Number] = isOlder(r.written(), keep.Versions) && isOlder(previous.written(), keep.Versions)
+		}
+		previous = r
+	}
+	return due
+}
+
+// expiry is one run of Expire.
+type expiry struct {
+	*session
+	livePages    map[Hash]bool
+	liveContents table[struct{}]
+	done         Expired
+}
+
+// visitOnce visits the files of a tree, but for those in the pages that seen has, to which it adds.
+func (f *forest) visitOnce(tree Hash, seen map[Hash]bool, visit func(*Entry) error) error {
+	if seen[tree] {
+		return nil
+	}
+	page, err := f.page(tree)
+	if err != nil {
+		return err
+	}
+	seen[tree] = true
+	if err := eachChild(page, func(child Hash) error { return f.visitOnce(child, seen, visit) }); err != nil {
+		return err
+	}
+	var e Entry
+	for d := (decoder{rest: page[1:]}); page[0] == entriesPage && d.rest != ""; {
+		if err := d.entry(&e); err != nil {
+			return err
+		}
+		if e.hasContent() {
+			if err := visit(&e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (e *expiry) mark(record *Snapshot) error {
+	for _, tree := range record.trees() {
+		err := e.forest.visitOnce(tree, e.livePages, func(file *Entry) error {
+			if !e.isLive(file.Hash) {
+				e.liveContents.add(keyOf(file.Hash), struct{}{})
+			}
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("nothing expires, because snapshot %d cannot be read: %w", record.Number, err)
+		}
+	}
+	return nil
+}
+
+func (e *expiry) isLive(h Hash) bool { return e.liveContents.get(keyOf(h)) != nil }
+
+// inventoryPlainCopy finishes an interrupted switch, which needs the snapshot before the newest. Otherwise it writes nothing.
+func (e *expiry) inventoryPlainCopy() error {
+	if marker, err := e.lstat(switchingFile); err != nil {
+		return err
+	} else if marker != nil {
+		if _, _, err := e.settle(); err != nil {
+			return err
+		}
+	}
+	return e.search(searchedAll)
+}
+
+// removeRecords renames them, so that a later run knows what is left to sweep.
+func (e *expiry) removeRecords(due map[uint64]bool) error {
+	for i, name := range e.records {
+		if name.is(liveExtension) && due[name.number()] {
+			e.records[i] = recordName(strings.TrimSuffix(string(name), liveExtension) + goneExtension)
+			if err := e.root.Replace(name.path(), e.records[i].path()); err != nil {
+				return err
+			}
+			e.done.Records = append(e.done.Records, name.number())
+		}
+	}
+	_, err := e.root.SyncDir(recordsDir)
+	return err
+}
+
+// sweep unlinks only contents that an expired record names. Whatever else lies in the history stays, so the loss of records costs
+// no file.
+func (e *expiry) sweep() error {
+	gone, err := readRecords(e.root, e.records, goneExtension)
+	if err != nil && !errors.Is(err, ErrDamaged) {
+		return err
+	}
+	seen := maps.Clone(e.livePages)
+	for _, record := range gone {
+		for _, tree := range record.trees() {
+			if err := e.forest.visitOnce(tree, seen, e.sweepContent); err != nil && !errors.Is(err, ErrDamaged) {
+				return err
+			}
+		}
+	}
+	if err := e.sweepIncoming(); err != nil {
+		return err
+	}
+	for _, dir := range []string{HistoryDir, incomingDir} {
+		if _, err := e.removeEmptyDirs(dir); err != nil {
+			return err
+		}
+	}
+	if err := e.flush(); err != nil {
+		return err
+	}
+	for _, name := range e.records {
+		if name.is(goneExtension) {
+			if err := e.unlink(name.path()); err != nil {
+				return err
+			}
+		}
+	}
+	return e.sweepPages()
+}
+
+// sweepContent unlinks the files in the history that have a content. Of one that is still named it keeps a file that it has read.
+func (e *expiry) sweepContent(file *Entry) error {
+	for found := true; found; {
+		var err error
+		if found, err = e.identify(file.Hash, file.Size); err != nil {
+			return err
+		}
+	}
+	paths := slices.DeleteFunc(e.leads(&e.spare, file.Hash), func(path string) bool { return !strings.HasPrefix(path, HistoryDir) })
+	if e.isLive(file.Hash) && len(paths) > 0 {
+		others := append(e.leads(&e.shown, file.Hash), paths...)
+		if len(others) == 1 {
+			return nil
+		}
+		if h, err := e.reread(others[0]); h != file.Hash {
+			return err
+		}
+		paths = slices.DeleteFunc(paths, func(path string) bool { return path == others[0] })
+	}
+	for _, path := range paths {
+		if err := e.remove(path, file.Hash, file.Size); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *expiry) remove(path string, h Hash, size int64) error {
+	st, err := e.lstat(path)
+	if err != nil {
+		return err
+	}
+	if has, err := e.has(path, st, h, size); !has {
+		return err
+	}
+	e.stamps.withdraw(stampOf(path, *st))
+	e.done.Files, e.done.Bytes = e.done.Files+1, e.done.Bytes+size
+	return e.unlink(path)
+}
+
+// sweepIncoming removes what runs before the newest snapshot have fetched and no record names. What came later lets a run resume.
+func (e *expiry) sweepIncoming() error {
+	return ignoreAbsent(e.root.ReadDir(incomingDir, func(run beneath.Entry) error {
+		if recordName(run.Name).number() > e.newest.Number {
+			return nil
+		}
+		return e.sweepArrivals(join(incomingDir, run.Name))
+	}))
+}
+
+func (e *expiry) sweepArrivals(dir string) error {
+	return e.root.ReadDir(dir, func(found beneath.Entry) error {
+		path := join(dir, found.Name)
+		if found.Type.IsDir() {
+			return e.sweepArrivals(path)
+		}
+		if h, err := e.reread(path); err != nil || e.isLive(h) || h == (Hash{}) {
+			return err
+		}
+		return e.unlink(path)
+	})
+}
+
+func (e *expiry) sweepPages() error {
+	return ignoreAbsent(e.root.ReadDir(treesDir, func(shard beneath.Entry) error {
+		dir := join(treesDir, shard.Name)
+		return ignoreAbsent(e.root.ReadDir(dir, func(page beneath.Entry) error {
+			var h Hash
+			if h.UnmarshalText([]byte(page.Name)) != nil || e.livePages[h] {
+				return nil
+			}
+			return e.unlink(join(dir, page.Name))
+		}))
+	}))
+}

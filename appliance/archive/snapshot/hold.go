@@ -1,0 +1,89 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+)
+
+const (
+	// DefaultChangeLimit is the percentage of files that may lose their content at once.
+	DefaultChangeLimit = 30
+	// fewFiles may always lose theirs: in a small directory, ordinary work changes any share.
+	fewFiles = 10
+)
+
+// pinFor applies the one rule about large changes. It returns the number of the shown snapshot if a large share of its files have
+// contents that next lacks, and otherwise 0.
+func (s *session) pinFor(shown, next *Snapshot) (uint64, error) {
+	if shown == nil {
+		return 0, nil
+	}
+	limit := int64(cmp.Or(s.backup.ChangeLimit, DefaultChangeLimit))
+	isLarge := func(lost int64) bool {
+		return lost*100 > limit*shown.Files && (lost > fewFiles || next.Tree == Hash{})
+	}
+	var replaced table[struct{}]
+	err := s.forest.changes("", shown.Tree, next.Tree, func(_ string, was, is *Entry) error {
+		if was.hasContent() && (is == nil || is.Hash != was.Hash) {
+			replaced.add(keyOf(was.Hash), struct{}{})
+		}
+		return nil
+	})
+	for _, tree := range next.trees() {
+		if err != nil || !isLarge(int64(replaced.len)) {
+			return 0, err
+		}
+		err = s.forest.walk(tree, func(_ string, e *Entry) error {
+			for found := e.hasContent(); found; {
+				_, found = replaced.pop(keyOf(e.Hash))
+			}
+			return nil
+		})
+	}
+	if err != nil || !isLarge(int64(replaced.len)) {
+		return 0, err
+	}
+	return shown.Number, nil
+}
+
+// ErrNoSnapshot is the error of a backup that has none, or not the one that was asked for.
+var ErrNoSnapshot = errors.New("there is no such snapshot")
+
+// Approve accepts the large change that the user has seen in a snapshot, and moves the plain copy on. If later snapshots have another
+// large change, that one is pinned instead.
+func (b *Backup) Approve(ctx context.Context, seen uint64) (*Result, error) {
+	return b.amend(ctx, func(s *session, next *Snapshot) error {
+		if next.Pinned == 0 || seen <= next.Pinned {
+			return nil
+		}
+		approved, err := s.snapshotUpTo(seen)
+		if err != nil || approved == nil || approved.Number != seen {
+			return cmp.Or(err, ErrNoSnapshot)
+		}
+		next.Pinned, err = s.pinFor(approved, next)
+		return err
+	})
+}
+
+// amend writes a snapshot that has the newest one's state, and a decision of the user about it.
+func (b *Backup) amend(ctx context.Context, decide func(s *session, next *Snapshot) error) (*Result, error) {
+	s, err := b.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer s.end()
+	if s.newest == nil {
+		return nil, ErrNoSnapshot
+	}
+	before, actual, err := s.settle()
+	if err != nil {
+		return nil, err
+	}
+	next := s.successor()
+	if err := decide(s, next); err != nil {
+		return nil, err
+	}
+	r := &Result{Unread: next.Unread}
+	return r, s.conclude(r, next, before, actual)
+}

@@ -1,0 +1,169 @@
+package snapshot
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive/files/beneath"
+)
+
+// Reader reads a backup from its destination alone, also while a run changes it. It writes nothing there, and is an Origin.
+// One goroutine uses it at a time.
+type Reader struct {
+	root *beneath.Root
+	w    *workdir // nil until a content is needed
+}
+
+// NewReader makes one. The caller must close it.
+func NewReader(root *beneath.Root) *Reader { return &Reader{root: root} }
+
+// Close releases the directories that it has open.
+func (r *Reader) Close() {
+	if r.w != nil {
+		r.w.close()
+	}
+	r.w = nil
+}
+
+func (r *Reader) forest(ctx context.Context) *forest { return newForest(ctx, r.root, treesDir) }
+
+func (r *Reader) workdir(ctx context.Context) *workdir {
+	if r.w == nil {
+		r.w = &workdir{root: r.root, stamps: loadStamps(r.root, stampsFile), areas: []string{HistoryDir, incomingDir, SetAsideDir}}
+		r.w.stamps.name = ""
+	}
+	r.w.ctx = ctx
+	return r.w
+}
+
+// Records returns the snapshots and the records of deleted files, the oldest first. With ErrDamaged it still returns the readable ones.
+func (r *Reader) Records() ([]*Snapshot, error) { return r.records(liveExtension) }
+
+// Snapshots is Records without those of deleted files.
+func (r *Reader) Snapshots() ([]*Snapshot, error) { return r.records(snapshotSuffix) }
+
+func (r *Reader) records(suffix string) ([]*Snapshot, error) {
+	names, err := listRecords(r.root)
+	if err != nil {
+		return nil, err
+	}
+	return readRecords(r.root, names, suffix)
+}
+
+// AsOf returns the last of some snapshots that was taken by a time; nil if there is none.
+func AsOf(snapshots []*Snapshot, t time.Time) *Snapshot {
+	for _, s := range slices.Backward(snapshots) {
+		if !s.Time.After(t) {
+			return s
+		}
+	}
+	return nil
+}
+
+// List visits the entries of one tree, in the order of their names. An entry is valid until visit returns.
+func (r *Reader) List(ctx context.Context, tree Hash, visit func(*Entry) error) error {
+	return r.forest(ctx).compare("", Hash{}, tree, func(_ string, _, e *Entry) error { return visit(e) })
+}
+
+// Lookup returns nil if the tree has no such path.
+func (r *Reader) Lookup(ctx context.Context, tree Hash, path string) (*Entry, error) {
+	return r.forest(ctx).lookup(tree, path)
+}
+
+// Change is the difference at one path. Its entries are valid until the visit returns.
+type Change struct {
+	Path    string
+	Was, Is *Entry // nil: there is none
+	// RenamedFrom is a path that has lost the content which this one has got.
+	RenamedFrom string
+}
+
+// Diff visits every path whose entries differ between two trees, but for directories that differ only below.
+func (r *Reader) Diff(ctx context.Context, was, is Hash, visit func(Change) error) error {
+	return r.forest(ctx).diff(was, is, visit)
+}
+
+func (f *forest) diff(was, is Hash, visit func(Change) error) error {
+	var left inventory
+	err := f.changes("", was, is, func(path string, a, b *Entry) error {
+		if a.hasContent() && (b == nil || b.Hash != a.Hash) {
+			left.shown.add(keyOf(a.Hash), left.location(path))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return f.changes("", was, is, func(path string, a, b *Entry) error {
+		c := Change{Path: path, Was: a, Is: b}
+		if a.isDir() && b.isDir() && a.Attrs == b.Attrs {
+			return nil
+		}
+		if b.hasContent() && (a == nil || a.Hash != b.Hash) {
+			if from, found := left.shown.pop(keyOf(b.Hash)); found {
+				c.RenamedFrom = left.path(from)
+			}
+		}
+		return visit(c)
+	})
+}
+
+// Version is one content that a path has had.
+type Version struct {
+	Entry
+	Record *Snapshot // the first that names it
+	Tree   Hash      // of that record, to restore it from
+}
+
+// Versions returns the contents of a path in some records, in their order, and so those of deleted and evicted files too.
+func (r *Reader) Versions(ctx context.Context, records []*Snapshot, path string) (versions []Version, err error) {
+	f := r.forest(ctx)
+	evictions := map[Hash]bool{}
+	for _, record := range records {
+		for i, tree := range record.trees() {
+			if evictions[tree] {
+				continue
+			}
+			evictions[tree] = i > 0
+			e, err := f.lookup(tree, path)
+			if err != nil {
+				return nil, err
+			}
+			if e == nil || e.isDir() {
+				continue
+			}
+			known := versions
+			if i == 0 && !record.Deleted { // a snapshot that returns to an earlier content is a version again
+				known = versions[max(0, len(versions)-1):]
+			}
+			if !slices.ContainsFunc(known, func(v Version) bool { return v.Hash == e.Hash && v.Target == e.Target }) {
+				versions = append(versions, Version{*e, record, tree})
+			}
+		}
+	}
+	return versions, nil
+}
+
+// Pages implements Origin.
+func (r *Reader) Pages(ctx context.Context, hashes []Hash) ([][]byte, error) {
+	return r.forest(ctx).sendPages(hashes)
+}
+
+// Send implements Origin.
+func (r *Reader) Send(ctx context.Context, files []Wanted, receive func(Wanted, Content) error) error {
+	if slices.ContainsFunc(files, func(file Wanted) bool { return file.Verify }) {
+		r.Close() // a run may have moved the content while we searched
+	}
+	w := r.workdir(ctx)
+	return sendFiles(ctx, files, func(file Wanted) (*beneath.File, error) {
+		if file.Verify {
+			return w.openContent(file)
+		}
+		st, err := w.lstat(file.Path)
+		if has, _ := w.has(file.Path, st, file.Hash, file.Size); has && err == nil && !isOurs(file.Path) {
+			return w.root.Open(file.Path)
+		}
+		return w.openContent(file)
+	}, receive)
+}

@@ -1,0 +1,219 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"syscall"
+
+	"signalbox/appliance/archive/files/beneath"
+)
+
+const (
+	// A batch is flushed and read back as one. An interruption costs no more than reading it again.
+	batchFiles = 2048
+	batchBytes = 1 << 30
+
+	// reserveBytes stay free for the trees, directories and records of a run, so that a full disk still gets a snapshot of what fits.
+	reserveBytes = 4 << 20
+	blockBytes   = 4096
+)
+
+type sender func(ctx context.Context, files []Wanted, receive func(Wanted, Content) error) error
+
+// originError is a failure on the other side of a copy, which says nothing about our disk.
+type originError struct{ error }
+
+func (e originError) Unwrap() error { return e.error }
+
+// sink takes the bytes of one file.
+type sink struct {
+	file      *beneath.File
+	size, end int64
+	err       error
+}
+
+func (s *sink) WriteAt(data []byte, offset int64) (n int, err error) {
+	if offset < s.end || offset > s.size-int64(len(data)) {
+		return 0, errors.New("the origin sent bytes out of order, or beyond the file's end")
+	}
+	s.end = offset + int64(len(data))
+	n, s.err = s.file.WriteAt(data, offset)
+	return n, s.err
+}
+
+// write makes a new private file. It leaves nothing if it fails.
+func (w *workdir) write(path string, file Wanted, c Content) error {
+	var f *beneath.File
+	err := w.change(path, func(dir *beneath.Root, name string) (err error) {
+		f, err = dir.Create(name, 0o600)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	out := sink{file: f, size: file.Size}
+	if err = c.CopyTo(&out); err != nil && out.err == nil {
+		err = originError{err}
+	} else if err == nil && out.end < file.Size {
+		err = f.Truncate(file.Size)
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		_ = w.unlink(path)
+	}
+	return err
+}
+
+// receive stores contents as spare files, each flushed and read back, and notes those that fail.
+func (w *workdir) receive(send sender, files []Wanted, failed problems) error {
+	if len(files) == 0 {
+		return nil
+	}
+	w.batches++
+	dir := join(w.incoming, strconv.Itoa(w.batches))
+	if err := w.makePrivateDir(dir); err != nil {
+		return err
+	}
+	total, free, err := w.root.Space()
+	if err != nil {
+		return err
+	}
+	room := int64(free) - w.keepFree - reserveBytes
+	var written []int
+	next := 0
+	err = send(w.ctx, files, func(_ Wanted, c Content) error {
+		if next++; next > len(files) {
+			return errors.New("the origin sent more files than were requested")
+		}
+		file, needs := files[next-1], max(0, c.DataBytes())+blockBytes
+		if needs > room && total > 0 { // some network file systems report no size
+			return failed.note(file.Path, &beneath.Error{Code: beneath.NoSpace, Op: beneath.OpCreate, Path: file.Path, Err: syscall.ENOSPC})
+		}
+		err := w.write(join(dir, strconv.Itoa(next-1)), file, c)
+		if err == nil {
+			written, room = append(written, next-1), room-needs
+		} else if _, theirs := errors.AsType[originError](err); theirs && w.ctx.Err() == nil {
+			failed.add(unreadProblem(file.Path, err))
+			return nil
+		}
+		return failed.note(file.Path, err)
+	})
+	if err == nil && next < len(files) {
+		err = errors.New("the origin sent fewer files than were requested")
+	}
+	if err != nil {
+		return err
+	}
+	reading := w.root.ReadBackOwn(len(written))
+	for _, i := range written {
+		if err := w.accept(reading, join(dir, strconv.Itoa(i)), files[i], failed); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// accept reads a new file back. One with other bytes is no content of any snapshot, and is removed.
+func (w *workdir) accept(reading *beneath.ReadBack, path string, file Wanted, failed problems) error {
+	h, st, err := w.hashFromDisk(reading, path)
+	if err != nil {
+		return err
+	}
+	if h != file.Hash {
+		return errors.Join(failed.note(file.Path, ErrChanged), w.unlink(path))
+	}
+	w.stamps.put(stampOf(path, *st), stamped{hash: h})
+	w.record(path, h)
+	return nil
+}
+
+// makePrivateDir makes a directory that passes no ACL on to the files in it.
+func (w *workdir) makePrivateDir(path string) error {
+	if err := w.mkdirAll(path); err != nil {
+		return err
+	}
+	dir, name, err := w.at(path)
+	if err == nil {
+		_, err = dir.SetXattrs(name, nil)
+	}
+	return err
+}
+
+// fetch gets the contents that changing the tree was into is needs, and returns the files that it could not get.
+func (w *workdir) fetch(f *forest, from Origin, was, is Hash) (problems, error) {
+	failed, err := w.fetchOnce(f, from, was, is, false)
+	if err == nil && len(failed) > 0 { // another path may have the same content, and another reading the right bytes
+		return w.fetchOnce(f, from, was, is, true)
+	}
+	return failed, err
+}
+
+func (w *workdir) fetchOnce(f *forest, from Origin, was, is Hash, again bool) (problems, error) {
+	var batch []Wanted
+	var bytes int64
+	failed, requested := problems{}, map[Hash]bool{}
+	err := f.changes("", was, is, func(path string, old, e *Entry) error {
+		if !e.hasContent() || old != nil && old.Hash == e.Hash || requested[e.Hash] && !again {
+			return nil
+		}
+		if held, err := w.holds(e); held || err != nil {
+			return err
+		}
+		batch, requested[e.Hash] = append(batch, Wanted{Path: path, Hash: e.Hash, Size: e.Size, Verify: again}), true
+		if bytes += min(e.Size, batchBytes); len(batch) < batchFiles && bytes < batchBytes {
+			return nil
+		}
+		full := batch
+		batch, bytes = batch[:0], 0
+		clear(requested)
+		return w.receive(from.Send, full, failed)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return failed, w.receive(from.Send, batch, failed)
+}
+
+// pageStore writes the pages of trees beside a forest's others.
+type pageStore struct {
+	w       *workdir
+	forest  *forest
+	written []Hash
+}
+
+func (s *pageStore) put(h Hash, page []byte) error {
+	s.written = append(s.written, h)
+	return s.w.writeFile(s.forest.pagePath(h), page)
+}
+
+// keep stores the pages of a tree that are only in memory.
+func (s *pageStore) keep(tree Hash) error {
+	page, made := s.forest.made[tree]
+	if !made {
+		return nil
+	}
+	if _, err := s.forest.storedPage(tree); errors.Is(err, ErrDamaged) {
+		if err := s.put(tree, []byte(page)); err != nil {
+			return err
+		}
+	} else if err != nil {
+		return err
+	}
+	delete(s.forest.made, tree)
+	return eachChild(page, s.keep)
+}
+
+// readBack makes the new pages durable, and checks them on the disk.
+func (s *pageStore) readBack() error {
+	reading := s.w.root.ReadBackOwn(len(s.written))
+	for _, want := range s.written {
+		if h, _, err := s.w.hashFromDisk(reading, s.forest.pagePath(want)); err != nil {
+			return err
+		} else if h != want {
+			return fmt.Errorf("%w: %s has other bytes than were written", ErrDamaged, s.forest.pagePath(want))
+		}
+	}
+	s.written = nil
+	return nil
+}

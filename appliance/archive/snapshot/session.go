@@ -1,0 +1,212 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"signalbox/appliance/archive/files/beneath"
+)
+
+// ErrLocked is the error of a change to a backup that another is changing.
+var ErrLocked = errors.New("another run is writing this backup")
+
+// Backup is the destination of one source, for changing it. Its methods exclude each other, also between processes.
+type Backup struct {
+	Root *beneath.Root
+	// KeepFree is how many bytes of the disk no content may take.
+	KeepFree int64
+	// ChangeLimit is the percentage of files that may lose their content before the plain copy stops following; 0: DefaultChangeLimit.
+	ChangeLimit int
+	// Ignore is that of the source's scans. It applies to the files that the first run finds in the destination.
+	Ignore func(path string, isDir bool) bool
+	// Now is the clock that dates snapshots; nil: time.Now.
+	Now func() time.Time
+}
+
+// session is one operation that changes a backup.
+type session struct {
+	*workdir
+	backup  *Backup
+	forest  *forest
+	pages   pageStore
+	lock    *beneath.File
+	now     time.Time
+	records []recordName
+	newest  *Snapshot // nil: there is none
+
+	setAside []string
+	damage   error // the first damaged tree or record that was passed over
+}
+
+func (b *Backup) begin(ctx context.Context) (s *session, err error) {
+	s = &session{backup: b, forest: newForest(ctx, b.Root, treesDir), now: time.Now(),
+		workdir: &workdir{ctx: ctx, root: b.Root, areas: []string{HistoryDir, SetAsideDir}, keepFree: b.KeepFree}}
+	if b.Now != nil {
+		s.now = b.Now()
+	}
+	s.now, s.pages = s.now.UTC(), pageStore{w: s.workdir, forest: s.forest}
+	s.forest.tolerate = s.noteDamage
+	if err := s.takeLock(); err != nil {
+		s.close()
+		return nil, err
+	}
+	s.stamps = loadStamps(b.Root, stampsFile)
+	if s.records, err = listRecords(b.Root); err == nil {
+		s.newest, err = s.snapshotUpTo(s.nextNumber())
+	}
+	if err == nil {
+		s.incoming = join(incomingDir, fmt.Sprintf("%d-%s", s.nextNumber(), rand.Text()[:8]))
+		err = s.resetInventory()
+	}
+	if err != nil {
+		s.end()
+		return nil, err
+	}
+	return s, nil
+}
+
+// resetInventory forgets all but the contents that have arrived.
+func (s *session) resetInventory() error {
+	s.inventory = inventory{}
+	s.stamps.forgetSeen()
+	return s.survey(incomingDir)
+}
+
+func (s *session) noteDamage(err error) {
+	if s.damage == nil {
+		s.damage = err
+	}
+}
+
+func (s *session) takeLock() (err error) {
+	if s.lock, err = s.root.OpenWrite(lockFile); beneath.IsNotFound(err) {
+		if _, err := s.root.MkdirAll(recordsDir, 0o700); err != nil {
+			return err
+		}
+		if s.lock, err = s.root.Create(lockFile, 0o600); beneath.CodeOf(err) == beneath.PathConflict {
+			return ErrLocked
+		}
+	}
+	if err != nil {
+		return err
+	}
+	locked, err := s.lock.TryLock()
+	if !locked {
+		s.lock.Close()
+		return cmp.Or(err, ErrLocked)
+	}
+	return nil
+}
+
+func (s *session) end() {
+	s.stamps.save(s.searched == searchedAll)
+	s.close()
+	s.lock.Unlock()
+	s.lock.Close()
+}
+
+func (s *session) nextNumber() uint64 {
+	if len(s.records) == 0 {
+		return 1
+	}
+	return s.records[len(s.records)-1].number() + 1
+}
+
+// snapshotUpTo returns the last readable snapshot whose number is at most n; nil if there is none.
+func (s *session) snapshotUpTo(n uint64) (*Snapshot, error) {
+	for _, name := range slices.Backward(s.records) {
+		if name.is(snapshotSuffix) && name.number() <= n {
+			snap, err := readRecord(s.root, name)
+			if !errors.Is(err, ErrDamaged) {
+				return snap, err
+			}
+			s.noteDamage(err)
+		}
+	}
+	return nil, nil
+}
+
+// shownFor returns the snapshot that the plain copy shows while snap is the newest.
+func (s *session) shownFor(snap *Snapshot) (*Snapshot, error) {
+	if snap == nil || snap.Pinned == 0 {
+		return snap, nil
+	}
+	pinned, err := s.snapshotUpTo(snap.Pinned)
+	return cmp.Or(pinned, snap), err
+}
+
+func (s *session) append(record *Snapshot) error {
+	record.Format, record.Number = format, s.nextNumber()
+	name, err := s.writeRecord(record)
+	s.records = append(s.records, name)
+	return err
+}
+
+// commit writes a snapshot whose contents are all here, after the record of what it has lost.
+func (s *session) commit(next *Snapshot) error {
+	was, err := s.forest.withEvicted(s.newest)
+	if err != nil {
+		return err
+	}
+	is, err := s.forest.withEvicted(next)
+	if err != nil {
+		return err
+	}
+	deleted := &Snapshot{Time: next.Time, Deleted: true}
+	if deleted.Tree, err = s.forest.deletedFiles(was, is); err != nil {
+		return err
+	}
+	if err := s.writeFile(switchingFile, nil); err != nil {
+		return err
+	}
+	if err := s.makeDurable(append(next.trees(), deleted.Tree)); err != nil {
+		return err
+	}
+	if s.newest != nil {
+		next.Parent, deleted.Parent, deleted.Attrs = s.newest.Number, s.newest.Number, s.newest.Attrs
+	}
+	if deleted.Tree != (Hash{}) {
+		if err := s.count(deleted); err != nil {
+			return err
+		}
+		if err := s.append(deleted); err != nil {
+			return err
+		}
+	}
+	if err := s.append(next); err != nil {
+		return err
+	}
+	s.newest = next
+	return nil
+}
+
+// makeDurable puts some trees, and all else that was written, on the disk.
+func (s *session) makeDurable(trees []Hash) error {
+	for _, tree := range trees {
+		if err := s.pages.keep(tree); err != nil {
+			return err
+		}
+	}
+	if err := s.root.FlushDisk(); err != nil { // a killed run may have left trees and renames in the cache only
+		return err
+	}
+	if err := s.pages.readBack(); err != nil {
+		return err
+	}
+	return s.flush()
+}
+
+func (s *session) count(record *Snapshot) error {
+	record.Files, record.Bytes = 0, 0
+	return s.forest.walk(record.Tree, func(_ string, e *Entry) error {
+		if e.Kind == File {
+			record.Files, record.Bytes = record.Files+1, record.Bytes+e.Size
+		}
+		return nil
+	})
+}

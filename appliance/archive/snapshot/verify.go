@@ -1,0 +1,227 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive/files/beneath"
+)
+
+// Damage is what a verification has found.
+type Damage struct {
+	// Files has each content that is lost, under one of its paths in the newest record that names it, and each tree that is.
+	Files []Problem
+	// Records are the numbers of those that need any of it.
+	Records []uint64
+	// Corrupt has the files on the destination whose bytes have changed, also where another still has the content.
+	Corrupt []string
+}
+
+// verification reads each content once, however many records name it.
+type verification struct {
+	*workdir
+	forest  *forest
+	corrupt func(path string) error // nil: corrupt files are only listed
+
+	soundPages map[Hash]bool
+	sound      table[bool]
+	lost       problems
+	damage     Damage
+}
+
+func (v *verification) run(records []*Snapshot) (*Damage, error) {
+	v.soundPages, v.lost = map[Hash]bool{{}: true}, problems{}
+	if err := v.search(searchedAll); err != nil {
+		return nil, err
+	}
+	for _, record := range slices.Backward(records) {
+		whole := true
+		for _, tree := range record.trees() {
+			sound, err := v.page("", tree)
+			if err != nil {
+				return nil, err
+			}
+			whole = whole && sound
+		}
+		if !whole {
+			v.damage.Records = append(v.damage.Records, record.Number)
+		}
+	}
+	slices.Reverse(v.damage.Records)
+	v.damage.Files = v.lost.sorted()
+	return &v.damage, nil
+}
+
+func (v *verification) page(dir string, h Hash) (sound bool, err error) {
+	if sound, seen := v.soundPages[h]; seen {
+		return sound, nil
+	}
+	defer func() { v.soundPages[h] = sound }()
+	if onDisk, err := v.reread(v.forest.pagePath(h)); err != nil {
+		return false, err
+	} else if onDisk != h {
+		v.lost.add(Problem{Path: dir, Cause: Damaged, Detail: "its tree " + h.String() + " is lost"})
+		delete(v.forest.cached, h)
+		return false, nil
+	}
+	page, err := v.forest.page(h)
+	if err != nil {
+		return false, err
+	}
+	listed, err := listedPages(page)
+	sound = true
+	note := func(ok bool, err error) error {
+		sound = sound && ok
+		return err
+	}
+	for i := 0; i < len(listed) && err == nil; i++ {
+		err = note(v.page(dir, listed[i]))
+	}
+	if listed != nil || err != nil {
+		return sound, err
+	}
+	err = v.forest.compare(dir, Hash{}, h, func(path string, _, e *Entry) error {
+		if e.hasContent() {
+			return note(v.content(path, e))
+		}
+		return note(v.page(path, e.tree()))
+	})
+	return sound, err
+}
+
+// content reads every file that should have it.
+func (v *verification) content(path string, e *Entry) (sound bool, err error) {
+	if known := v.sound.get(keyOf(e.Hash)); known != nil {
+		return *known, nil
+	}
+	for _, at := range append(v.leads(&v.shown, e.Hash), v.leads(&v.spare, e.Hash)...) {
+		if err := v.read(at, e.Hash, &sound); err != nil {
+			return false, err
+		}
+	}
+	if !sound {
+		if sound, err = v.identify(e.Hash, e.Size); err != nil {
+			return false, err
+		}
+	}
+	if v.sound.add(keyOf(e.Hash), sound); !sound {
+		return false, v.lost.note(path, errNowhere)
+	}
+	return true, nil
+}
+
+func (v *verification) read(path string, want Hash, sound *bool) error {
+	found, err := v.reread(path)
+	if err != nil || found == want {
+		*sound = *sound || found == want
+		return err
+	}
+	if st, err := v.lstat(path); st == nil { // a run has moved it
+		return ignoreAbsent(err)
+	}
+	v.damage.Corrupt = append(v.damage.Corrupt, path)
+	if v.corrupt == nil {
+		return nil
+	}
+	return v.corrupt(path)
+}
+
+// Verify reads the trees and contents of some records from the disk.
+func (r *Reader) Verify(ctx context.Context, records []*Snapshot) (*Damage, error) {
+	r.Close()
+	damage, err := (&verification{workdir: r.workdir(ctx), forest: r.forest(ctx)}).run(records)
+	if err == nil && len(damage.Files) > 0 { // a run may have moved contents meanwhile
+		r.Close()
+		damaged := slices.DeleteFunc(slices.Clone(records), func(s *Snapshot) bool { return !slices.Contains(damage.Records, s.Number) })
+		again, err := (&verification{workdir: r.workdir(ctx), forest: r.forest(ctx)}).run(damaged)
+		if err != nil {
+			return nil, err
+		}
+		damage.Files, damage.Records = again.Files, again.Records
+	}
+	return damage, err
+}
+
+// Scrub verifies the whole backup, and sets corrupt files aside. It then fetches what is lost from some origins, such as a scan of
+// the source or other destinations, and repairs the plain copy. It returns the corrupt files, and the damage that is left.
+func (b *Backup) Scrub(ctx context.Context, origins ...Origin) (*Damage, error) {
+	s, err := b.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer s.end()
+	records, unreadable := readRecords(s.root, s.records, liveExtension)
+	if unreadable != nil && !errors.Is(unreadable, ErrDamaged) || s.newest == nil {
+		return &Damage{}, unreadable
+	}
+	if _, _, err := s.settle(); err != nil {
+		return nil, err
+	}
+	if err := s.resetInventory(); err != nil {
+		return nil, err
+	}
+	damage, err := (&verification{workdir: s.workdir, forest: s.forest, corrupt: s.setAsideCorrupt}).run(records)
+	if err != nil {
+		return nil, err
+	}
+	damaged := slices.DeleteFunc(records, func(r *Snapshot) bool { return !slices.Contains(damage.Records, r.Number) })
+	if err := s.repair(damaged, origins); err != nil {
+		return nil, err
+	}
+	if len(damaged) > 0 {
+		left, err := (&verification{workdir: s.workdir, forest: s.forest}).run(damaged)
+		if err != nil {
+			return nil, err
+		}
+		damage.Files, damage.Records = left.Files, left.Records
+	}
+	return damage, unreadable
+}
+
+func (s *session) setAsideCorrupt(path string) error {
+	if strings.HasPrefix(path, SetAsideDir) {
+		return nil
+	}
+	_, err := s.moveInto(s.setAsideDir(), strings.TrimPrefix(path, beneath.ControlDir+"/"), func(to string) error { return s.rename(path, to) })
+	return problems{}.note(path, err) // its stamp has its true hash now, so it passes for nothing where it is
+}
+
+// repair takes from each origin what it has. One that lacks a tree or a content is no failure.
+func (s *session) repair(records []*Snapshot, origins []Origin) error {
+	if err := s.resetInventory(); err != nil {
+		return err
+	}
+	if err := s.search(searchedAll); err != nil {
+		return err
+	}
+	for _, from := range origins {
+		for _, record := range slices.Backward(records) {
+			for _, tree := range record.trees() {
+				if err := s.forest.pull(from, tree, s.pages.put); err != nil && !errors.Is(err, ErrDamaged) {
+					return err
+				}
+				if _, err := s.fetch(s.forest, from, Hash{}, tree); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	if err := s.makeDurable(nil); err != nil {
+		return err
+	}
+	v, actual, err := s.settle()
+	if err != nil {
+		return err
+	}
+	if _, err := s.show(v, actual, v); err != nil {
+		return err
+	}
+	for _, record := range slices.Backward(records) {
+		if err := s.shelve(record); err != nil {
+			return err
+		}
+	}
+	return nil
+}
