@@ -10,6 +10,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/pathrule"
 )
 
 // kind is the first byte of a frame (archive 6.5).
@@ -27,6 +28,10 @@ const (
 	kindKept                   // the bytes in doubt, up to offset, are right
 	kindData                   // bytes of the file at offset
 	kindEnd                    // the file is whole, and has offset bytes
+	kindPage                   // asks an origin for the page with this hash, from offset on
+	kindWant                   // asks an origin for a content, from offset on
+	kindGo                     // ends a batch of those two
+	kindBegin                  // begins the response to one; offset: about so many bytes are data
 )
 
 // Bounds of the protocol. With them a peer cannot make a stream take more than about 20 MiB.
@@ -43,6 +48,7 @@ const (
 var bodyBytes = [...][2]uint32{
 	kindHello: {1, maxText}, kindOK: {}, kindFail: {0, maxText}, kindPing: {}, kindOpen: {0, maxText}, kindCredit: {},
 	kindGet: {1, maxText}, kindCheck: {checkBytes + 1, maxText}, kindKept: {}, kindData: {1, maxData}, kindEnd: {},
+	kindPage: {sha256.Size, sha256.Size}, kindWant: {wantBytes + 1, wantBytes + pathrule.MaxPath}, kindGo: {}, kindBegin: {},
 }
 
 // header stands before each body.
@@ -69,7 +75,7 @@ func (h header) with(b []byte, body string) []byte {
 func parseHeader(b *[headerBytes]byte) (header, error) {
 	k, offset, length := kind(b[0]), binary.BigEndian.Uint64(b[5:]), binary.BigEndian.Uint32(b[13:])
 	switch {
-	case k < kindHello || k > kindEnd:
+	case k < kindHello || k > kindBegin:
 		return header{}, violation("a frame of the unknown kind %d", k)
 	case length < bodyBytes[k][0] || length > bodyBytes[k][1]:
 		return header{}, violation("a frame of kind %d with %d bytes", k, length)

@@ -1,4 +1,4 @@
-// Package archivestream carries job directories between archive daemons that share no directory (archive 6.5).
+// Package archivestream carries job directories and backups between archive daemons that share no directory (archive 6.5).
 //
 // The target always asks and the source always answers, over one TLS 1.3 stream for each job. Who has opened the
 // connection under it depends on the way: the target, the source, or both towards control's relay. Either end accepts only
@@ -17,6 +17,7 @@ import (
 
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/snapshot"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
 	"signalbox/appliance/kit/loop"
@@ -39,6 +40,9 @@ type Options struct {
 	// Allow returns the outbox root if the route's target may read the directories of the job, or the route's probe file when
 	// jobID is empty. The target is told the error.
 	Allow func(ctx context.Context, routeID, jobID string) (*beneath.Root, error)
+	// Origin returns the trees and contents that the route's target may read under an ID, for one stream, which then calls done.
+	// The target is told the error. nil: there are none.
+	Origin func(ctx context.Context, routeID, id string) (origin snapshot.Origin, done func(), err error)
 	// Relay opens a connection to control's relay.
 	Relay func(ctx context.Context, routeID string) (net.Conn, error)
 	// Dial opens a connection to an address of another daemon; nil: by TCP.

@@ -55,6 +55,10 @@ func (n *Node) serve(routeID string, l *link, first header) {
 	}
 	o := &outbox{link: l, routeID: routeID, requests: make(chan request, maxAsked), turn: make(chan struct{}, 1)}
 	o.credit.more = make(chan struct{})
+	if id, isOrigin := strings.CutPrefix(string(name), originPrefix); isOrigin {
+		n.serveOrigin(o, id)
+		return
+	}
 	jobID, attempt, ok := layout.ParseJobDir(string(name))
 	if ok {
 		o.dir = layout.JobDir(jobID, attempt)

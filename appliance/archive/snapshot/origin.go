@@ -26,6 +26,8 @@ type Wanted struct {
 	Path string
 	Hash Hash
 	Size int64
+	// Room is what the receiver has left. It takes no content that has more data, so an origin need not send that.
+	Room int64
 	// Verify has the origin read the file before it sends it, because an earlier attempt brought other bytes.
 	Verify bool
 }

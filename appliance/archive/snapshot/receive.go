@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"syscall"
 
@@ -79,15 +80,22 @@ func (w *workdir) receive(send sender, files []Wanted, failed problems) error {
 	if err != nil {
 		return err
 	}
-	room := int64(free) - w.keepFree - reserveBytes
+	room := int64(min(free, math.MaxInt64)) - w.keepFree - reserveBytes
+	if total == 0 { // some network file systems report no size
+		room = math.MaxInt64
+	}
+	for i := range files {
+		files[i].Room = room
+	}
 	var written []int
 	next := 0
 	err = send(w.ctx, files, func(_ Wanted, c Content) error {
 		if next++; next > len(files) {
 			return errors.New("the origin sent more files than were requested")
 		}
-		file, needs := files[next-1], max(0, c.DataBytes())+blockBytes
-		if needs > room && total > 0 { // some network file systems report no size
+		file := files[next-1]
+		needs := min(max(0, c.DataBytes()), file.Size) + blockBytes
+		if needs > room {
 			return failed.note(file.Path, &beneath.Error{Code: beneath.NoSpace, Op: beneath.OpCreate, Path: file.Path, Err: syscall.ENOSPC})
 		}
 		err := w.write(join(dir, strconv.Itoa(next-1)), file, c)
