@@ -134,6 +134,20 @@ func fileMode(bits uint32) fs.FileMode {
 	return mode
 }
 
+// prepareDir comes before any change of a directory's entries. One that becomes private must be so before it gets new files.
+func (c *checkout) prepareDir(path string, st *beneath.Stat, was, is *Entry) (err error) {
+	if is.isDir() && (was == nil || was.suspect || was.Mode != is.Mode || was.UID != is.UID || was.GID != is.GID || was.Xattrs != is.Xattrs) {
+		if err := c.setAttrs(path, path, st, is); err != nil {
+			return err
+		}
+		c.stamps.withdraw(stampOf(path, *st))
+		if st, err = c.lstat(path); st == nil {
+			return err
+		}
+	}
+	return c.makeWritable(path, st)
+}
+
 // makeWritable lets us change the entries of a directory. It gets its own mode back afterwards.
 func (w *workdir) makeWritable(path string, st *beneath.Stat) error {
 	if isRoot || st.Mode&0o700 == 0o700 {

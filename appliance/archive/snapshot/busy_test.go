@@ -90,6 +90,7 @@ func TestFilesThatChangeBetweenScanAndTransfer(t *testing.T) {
 	}
 	wantClean(t, busyRun(2))
 	wantFiles(t, r.dst, "state", "2", "log", "first line", "temp", "temp2", "twin-a", "twin", "twin-b", "twin")
+	r.rest()
 	for range 3 {
 		r.runSafely()
 	}
@@ -109,4 +110,46 @@ func TestWritesThroughAMappingAreFound(t *testing.T) {
 		r.runSafely()
 		wantFiles(t, r.dst, "mapped", text)
 	}
+}
+
+// closedThenCrashed backs up a database with one row, and leaves it with a second row in its log.
+func closedThenCrashed(t *testing.T, r *rig, checkpoint bool) *Snapshot {
+	live := t.TempDir()
+	db := openDatabase(t, live+"/app.db", "wal")
+	testkit.Must(db.Exec("INSERT INTO rows VALUES (1)"))
+	testkit.NoError(t, db.Close())
+	command(t, "cp", live+"/app.db", r.src)
+	s := r.runSafely()
+	db = openDatabase(t, live+"/app.db", "wal")
+	if checkpoint {
+		testkit.Must(db.Exec("CREATE TABLE more (n); PRAGMA wal_checkpoint(TRUNCATE)"))
+		command(t, "cp", live+"/app.db", r.src)
+	}
+	testkit.Must(db.Exec("INSERT INTO rows VALUES (2)"))
+	command(t, "cp", live+"/app.db-wal", r.src)
+	return s
+}
+
+func TestARestoreDropsALaterLogOfAnUnchangedDatabase(t *testing.T) {
+	r := newRig(t)
+	s := closedThenCrashed(t, r, false)
+	wantProblems(t, r.restore("1", RestoreOptions{Tree: s.Tree, Paths: []string{"app.db"}}))
+	wantRows(t, r.src+"/app.db", 1)
+}
+
+func TestADatabaseThatIsNotRestoredKeepsItsLog(t *testing.T) {
+	r := newRig(t)
+	s := closedThenCrashed(t, r, true)
+	testkit.NoError(t, os.Remove(r.dst+"/app.db"))
+	wantProblems(t, r.restore("1", RestoreOptions{Tree: s.Tree, Paths: []string{"app.db"}}), "damaged app.db")
+	wantRows(t, r.src+"/app.db", 2)
+}
+
+func TestARestoreLeavesAJournalThatIsNoDatabases(t *testing.T) {
+	r := newRig(t)
+	r.write("travel", "old", "travel-journal", "dear diary")
+	s := r.runSafely()
+	r.write("travel", "new")
+	wantProblems(t, r.restore("1", RestoreOptions{Tree: s.Tree, Paths: []string{"travel"}}))
+	wantFiles(t, r.src, "travel", "old", "travel-journal", "dear diary")
 }

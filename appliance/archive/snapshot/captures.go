@@ -6,6 +6,7 @@ import (
 
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/capture"
+	"signalbox/appliance/archive/files/folder"
 )
 
 // MaxCaptureBytes is the size of the largest file that is captured.
@@ -13,13 +14,8 @@ const MaxCaptureBytes = 256 << 20
 
 const captureAttempts = 5
 
-// The files that SQLite keeps beside a database. Its capture has all that they add.
-const (
-	walSuffix     = "-wal"
-	journalSuffix = "-journal"
-)
-
-var companionSuffixes = []string{walSuffix, journalSuffix, "-shm"}
+// companionSuffixes name the files that SQLite keeps beside a database. Its capture has all that they add.
+var companionSuffixes = []string{folder.WAL, folder.Journal, folder.SHM}
 
 // captures holds copies of busy files, named by their hashes, from one scan to the next.
 type captures struct {
@@ -32,13 +28,13 @@ func (s *scanner) captureIfKnownBusy(dir *listing, path string, st beneath.Stat,
 	if s.captures == nil {
 		return false, nil
 	}
-	if (dir.has(e.Name+walSuffix) || dir.has(e.Name+journalSuffix)) && capture.IsDatabase(dir.Root, e.Name) {
+	if (dir.has(e.Name+folder.WAL) || dir.has(e.Name+folder.Journal)) && capture.IsDatabase(dir.Root, e.Name) {
 		return s.captureDatabase(dir, path, st, e)
 	}
 	if !s.captures.source.busy[path] {
 		return false, nil
 	}
-	unchanged, err := s.capture(dir, stampOf(path, st), e)
+	unchanged, err := s.capture(dir, e, st)
 	if unchanged {
 		delete(s.captures.source.busy, path)
 	}
@@ -56,7 +52,7 @@ func (s *scanner) captureWhileWritten(dir *listing, path string, st beneath.Stat
 		return errors.Join(err, readErr)
 	}
 	if r.changed {
-		if _, err := s.capture(dir, stampOf(path, st), e); err == nil {
+		if _, err := s.capture(dir, e, st); err == nil {
 			return nil
 		}
 	}
@@ -66,14 +62,14 @@ func (s *scanner) captureWhileWritten(dir *listing, path string, st beneath.Stat
 // captureDatabase takes a database and its companions as one. If it cannot, it takes none of them while a program has them open, and
 // otherwise leaves them to be taken as they lie.
 func (s *scanner) captureDatabase(dir *listing, path string, st beneath.Stat, e *Entry) (captured bool, err error) {
-	stamp, taken := stampOf(path, st), *e
-	if wal, err := dir.Lstat(e.Name + walSuffix); err == nil && wal.Size > 0 {
-		stamp = combine(stamp, stampOf(path, wal))
+	parts, taken := []beneath.Stat{st}, *e
+	if wal, err := dir.Lstat(e.Name + folder.WAL); err == nil && wal.Size > 0 {
+		parts = append(parts, wal)
 		if logged := attrsOf(wal); logged.Mtime().After(e.Mtime()) { // so that new bytes never come under an old time
 			taken.MtimeSec, taken.MtimeNsec = logged.MtimeSec, logged.MtimeNsec
 		}
 	}
-	if _, err = s.capture(dir, stamp, &taken); err != nil && !dir.InUse(e.Name) {
+	if _, err = s.capture(dir, &taken, parts...); err != nil && !dir.InUse(e.Name) {
 		return false, nil
 	}
 	if dir.covered == nil {
@@ -92,10 +88,12 @@ func (s *scanner) captureDatabase(dir *listing, path string, st beneath.Stat, e 
 	return true, nil
 }
 
-// capture gives e the content of a copy, and leaves it alone if it fails. It takes the last scan's copy if the stamp is unchanged.
-func (s *scanner) capture(dir *listing, stamp key, e *Entry) (unchanged bool, err error) {
-	state := s.captures.source.state
-	stamp = combine(key{}, stamp)
+// capture gives e the content of a copy, and leaves it alone if it fails. It takes the last scan's copy if no part has changed.
+func (s *scanner) capture(dir *listing, e *Entry, parts ...beneath.Stat) (unchanged bool, err error) {
+	state, stamp, settled := s.captures.source.state, key{}, true
+	for _, part := range parts {
+		stamp, settled = combine(stamp, stampOf(join(dir.path, e.Name), part)), settled && isSettled(part)
+	}
 	known, _ := s.stamps.get(stamp)
 	st, err := state.Lstat(join(capturesDir, known.hash.String()))
 	if unchanged = err == nil && !mayBeMapped(dir, e.Name); !unchanged {
@@ -105,7 +103,9 @@ func (s *scanner) capture(dir *listing, stamp key, e *Entry) (unchanged bool, er
 		if err != nil {
 			return false, err
 		}
-		s.stamps.put(stamp, known)
+		if settled {
+			s.stamps.put(stamp, known)
+		}
 	}
 	e.Hash, e.Size = known.hash, st.Size
 	s.captures.kept[e.Hash.String()], s.scan.captured[join(dir.path, e.Name)] = true, e.Hash

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
 )
 
 // checkout changes a workdir from showing one tree to showing another. It visits only the paths where they differ, and there goes by
@@ -19,10 +20,14 @@ type checkout struct {
 	retired string // the area for the files of was
 	foreign string // the area for what other programs have put at our paths
 
-	failed   problems
-	setAside []string
-	links    *hardLinks
-	copies   []pendingCopy
+	// returning is the area from which an undo takes back the very file that a path had.
+	returning string
+
+	failed     problems
+	lackedRoom bool // to take something away
+	setAside   []string
+	links      *hardLinks
+	copies     []pendingCopy
 }
 
 // pendingCopy is a file whose content lies only at paths that keep it.
@@ -33,12 +38,15 @@ type pendingCopy struct {
 
 // run clears every path before it fills any, so that swaps and renames need no order. Directories get their times last.
 func (c *checkout) run() error {
-	if c.failed == nil {
-		c.failed = problems{}
+	if err := c.withdrawPathStamps(); err != nil {
+		return err
 	}
 	was, is := &Entry{Kind: Dir, Hash: c.was}, &Entry{Kind: Dir, Hash: c.is, Attrs: c.attrs}
 	if err := c.clear("", was, is); err != nil {
 		return err
+	}
+	for _, p := range c.failed {
+		c.lackedRoom = c.lackedRoom || p.Cause == NoRoom
 	}
 	if err := c.fill("", was, is); err != nil {
 		return err
@@ -52,10 +60,39 @@ func (c *checkout) run() error {
 	return c.flush()
 }
 
+// withdrawPathStamps matters where stamps go by paths. After a crash, the stamp of a replaced file would pass for its successor's if
+// both have one size and time.
+func (c *checkout) withdrawPathStamps() error {
+	if !c.root.NumbersNames() {
+		return nil
+	}
+	var stamps []key
+	err := c.forest.changes("", c.was, c.is, func(path string, was, is *Entry) error {
+		if !was.hasContent() || is != nil && is.Hash == was.Hash {
+			return nil
+		}
+		st, err := c.lstat(path)
+		if st != nil {
+			stamps = append(stamps, stampOf(path, *st))
+		}
+		return ignoreAbsent(err)
+	})
+	return cmp.Or(err, c.stamps.withdrawFromLog(stamps))
+}
+
+// hasFailed is true for the logs of a database that a restore has had to leave, too.
+func (c *checkout) hasFailed(path string) bool {
+	p, failed := c.failed[path]
+	if database, isLog := folder.DatabaseOf(path); !failed && isLog && c.exact {
+		p, failed = c.failed[database]
+	}
+	return failed && p.Cause != Inexact
+}
+
 // each visits the differing entries of one directory, but for those that have failed before.
 func (c *checkout) each(dir string, was, is Hash, visit func(path string, was, is *Entry) error) error {
 	return c.forest.compare(dir, was, is, func(path string, a, b *Entry) error {
-		if p, failed := c.failed[path]; failed && p.Cause != Inexact {
+		if c.hasFailed(path) {
 			return nil
 		}
 		return c.failed.note(path, visit(path, a, b))
@@ -112,11 +149,20 @@ func (c *checkout) clear(path string, was, is *Entry) error {
 
 func (c *checkout) clearDir(path string, st *beneath.Stat, was, is *Entry) error {
 	if was.tree() != is.tree() {
-		if err := c.makeWritable(path, st); err != nil {
+		if err := c.prepareDir(path, st, was, is); err != nil {
 			return err
 		}
-		if err := c.each(path, was.tree(), is.tree(), c.clear); err != nil {
-			return err
+		// Names that go come first: a file system that ignores case finds their files under a new spelling too.
+		for _, gone := range []bool{true, false} {
+			err := c.each(path, was.tree(), is.tree(), func(path string, was, is *Entry) error {
+				if gone != (is == nil) {
+					return nil
+				}
+				return c.clear(path, was, is)
+			})
+			if err != nil {
+				return err
+			}
 		}
 	}
 	if is.isDir() || is == nil && !was.isDir() {
@@ -154,7 +200,7 @@ func (c *checkout) retire(path string, st *beneath.Stat, e *Entry) error {
 		return err
 	})
 	if err == nil {
-		c.record(to, e.Hash)
+		c.recordMove(path, to, e.Hash)
 	}
 	return err
 }
@@ -221,8 +267,7 @@ func (c *checkout) place(path string, e *Entry) (placed bool, err error) {
 	if e.hasContent() {
 		var from string
 		var st *beneath.Stat
-		// A spare file of an adopted copy may have names that are not ours.
-		if from, st, err = c.locate(e.Hash, e.Size); err != nil || !isOurs(from) || st.Nlink > 1 {
+		if from, st, err = c.spareFor(path, e); from == "" {
 			return false, err
 		}
 		err = c.moveIn(from, path, st, e)
@@ -235,6 +280,22 @@ func (c *checkout) place(path string, e *Entry) (placed bool, err error) {
 	return err == nil, err
 }
 
+// spareFor returns a file that may become the one at a path; "" if there is none.
+func (c *checkout) spareFor(path string, e *Entry) (string, *beneath.Stat, error) {
+	if c.returning != "" {
+		own := join(c.returning, path)
+		st, _ := c.lstat(own)
+		if has, _ := c.has(own, st, e.Hash, e.Size); has {
+			return own, st, nil
+		}
+	}
+	from, st, err := c.locate(e.Hash, e.Size)
+	if err != nil || c.tableFor(from) != &c.spare || st.Nlink > 1 { // it would share its inode with names that are not ours
+		return "", nil, err
+	}
+	return from, st, nil
+}
+
 // moveIn gives a spare file its attributes before its name, so that nobody sees it without them.
 func (c *checkout) moveIn(from, path string, st *beneath.Stat, e *Entry) error {
 	if err := c.setAttrs(from, path, st, e); err != nil {
@@ -244,8 +305,7 @@ func (c *checkout) moveIn(from, path string, st *beneath.Stat, e *Entry) error {
 	if err != nil {
 		return err
 	}
-	c.forget(from, e.Hash)
-	c.record(path, e.Hash)
+	c.recordMove(from, path, e.Hash)
 	if after.Dev != st.Dev {
 		return c.dress(path, after, e)
 	}

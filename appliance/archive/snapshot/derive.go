@@ -1,7 +1,9 @@
 package snapshot
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"signalbox/appliance/archive/files/pathrule"
 )
@@ -138,34 +140,47 @@ func (f *forest) withEvicted(s *Snapshot) (tree Hash, err error) {
 	return tree, err
 }
 
-// deletedFiles returns the part of was whose paths are gone from is, without the files that were merely renamed.
-func (f *forest) deletedFiles(was, is Hash) (Hash, error) {
-	var arrived table[struct{}]
-	err := f.changes("", was, is, func(_ string, a, b *Entry) error {
+// deletedFiles returns the trees of what next no longer names under its path: the files that have left the source, unless they were
+// renamed or evicted, and those of each eviction that was forgotten.
+func (f *forest) deletedFiles(parent, next *Snapshot) (trees []Hash, err error) {
+	var stays table[struct{}]
+	noteArrival := func(_ string, a, b *Entry) error {
 		if b.hasContent() && (a == nil || a.Hash != b.Hash) {
-			arrived.add(keyOf(b.Hash), struct{}{})
+			stays.add(keyOf(b.Hash), struct{}{})
 		}
 		return nil
-	})
-	if err != nil {
-		return Hash{}, err
 	}
-	return f.vanished(was, is, &arrived)
+	err = f.changes("", parent.Tree, next.Tree, noteArrival)
+	for _, evicted := range next.evictedTrees() {
+		err = cmp.Or(err, f.changes("", Hash{}, evicted, noteArrival))
+	}
+	left, failure := f.subtract(parent.Tree, next.Tree, func(a, b *Entry) bool {
+		return b != nil && b.Kind == a.Kind || stays.get(keyOf(a.Hash)) != nil
+	})
+	trees, err = append(trees, left), cmp.Or(err, failure)
+	for _, evicted := range parent.evictedTrees() {
+		if !slices.Contains(next.evictedTrees(), evicted) {
+			left, failure := f.subtract(evicted, next.Tree, func(a, b *Entry) bool { return b != nil && b.Hash == a.Hash && b.Target == a.Target })
+			trees, err = append(trees, left), cmp.Or(err, failure)
+		}
+	}
+	return slices.DeleteFunc(trees, func(tree Hash) bool { return tree == Hash{} }), err
 }
 
-func (f *forest) vanished(was, is Hash, arrived *table[struct{}]) (Hash, error) {
-	if was == is || was == (Hash{}) {
+// subtract returns the files and links of a tree that do not stay, with the directories above them. b is the entry of other at the path.
+func (f *forest) subtract(tree, other Hash, stays func(a, b *Entry) bool) (Hash, error) {
+	if tree == other || tree == (Hash{}) {
 		return Hash{}, nil
 	}
-	return f.merge("", was, is, func(_ string, a, b *Entry) (*Entry, error) {
+	return f.merge("", tree, other, func(_ string, a, b *Entry) (*Entry, error) {
 		if a.isDir() {
-			tree, err := f.vanished(a.Hash, b.tree(), arrived)
-			if tree == (Hash{}) {
+			below, err := f.subtract(a.Hash, b.tree(), stays)
+			if below == (Hash{}) {
 				return nil, err
 			}
-			return withTree(a, tree), err
+			return withTree(a, below), err
 		}
-		if a == nil || b != nil && b.Kind == a.Kind || arrived.get(keyOf(a.Hash)) != nil {
+		if a == nil || stays(a, b) {
 			return nil, nil
 		}
 		return a, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -22,16 +23,16 @@ func (b *Backup) Evict(ctx context.Context, id string, paths []string) (*Result,
 		if next.Pinned != 0 {
 			return errors.New("nothing is evicted while a large change waits for approval")
 		}
-		s.forest.tolerate = nil
-		if err := s.checkEvictable(next, selected); err != nil {
+		f := s.forest.with(nil)
+		if err := f.checkEvictable(next, selected); err != nil {
 			return err
 		}
-		tree, err := s.forest.graft("", Hash{}, next.Tree, selected)
+		tree, err := f.graft("", Hash{}, next.Tree, selected)
 		if err != nil {
 			return err
 		}
 		next.Evictions = append(slices.Clip(next.Evictions), Eviction{ID: id, Time: next.Time, Tree: tree})
-		return s.forest.walk(tree, func(path string, e *Entry) error {
+		return f.walk(tree, func(path string, e *Entry) error {
 			if e.hasContent() {
 				if _, err := s.locateSound(e.Hash, e.Size, nil); err != nil {
 					return fmt.Errorf("%s: %w", path, err)
@@ -43,7 +44,7 @@ func (b *Backup) Evict(ctx context.Context, id string, paths []string) (*Result,
 }
 
 // checkEvictable refuses paths that the snapshot does not have as the source has them.
-func (s *session) checkEvictable(snap *Snapshot, selected pathSet) error {
+func (f *forest) checkEvictable(snap *Snapshot, selected pathSet) error {
 	if snap.UnreadCount > len(snap.Unread) {
 		return fmt.Errorf("%d paths could not be read", snap.UnreadCount)
 	}
@@ -52,20 +53,28 @@ func (s *session) checkEvictable(snap *Snapshot, selected pathSet) error {
 			return fmt.Errorf("%s could not be read", p.Path)
 		}
 	}
-	if corrupt, err := s.forest.graft("", Hash{}, snap.Corrupt, selected); err != nil || corrupt != (Hash{}) {
+	if corrupt, err := f.graft("", Hash{}, snap.Corrupt, selected); err != nil || corrupt != (Hash{}) {
 		return cmp.Or(err, errors.New("some of these files are corrupt at the source"))
 	}
-	return s.forest.requirePaths(snap.Tree, selected)
+	return f.requirePaths(snap.Tree, selected)
 }
 
 // requirePaths fails with ErrNoPath unless the tree has each.
 func (f *forest) requirePaths(tree Hash, paths pathSet) error {
-	for path, named := range paths {
-		if !named || path == "" {
-			continue
-		}
-		if e, err := f.lookup(tree, path); e == nil {
-			return cmp.Or(err, fmt.Errorf("%s: %w", path, ErrNoPath))
+	lacking := maps.Clone(paths)
+	part, err := f.graft("", Hash{}, tree, paths)
+	if err != nil {
+		return err
+	}
+	if err := f.walk(part, func(path string, _ *Entry) error {
+		delete(lacking, path)
+		return nil
+	}); err != nil {
+		return err
+	}
+	for path, named := range lacking {
+		if named && path != "" {
+			return fmt.Errorf("%s: %w", path, ErrNoPath)
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,13 @@ func (b *Backup) Expire(ctx context.Context, keep Retention) (*Expired, error) {
 	if s.newest.Pinned == 0 && !s.now.Before(s.newest.written()) {
 		due = keep.due(records, s.now)
 	}
+	leaving, err := s.leaving()
+	if err != nil {
+		return nil, err
+	}
+	for _, number := range leaving { // the next run needs it, to know which files of the plain copy are ours
+		due[number] = false
+	}
 	e := &expiry{session: s, livePages: map[Hash]bool{{}: true}}
 	for _, record := range records {
 		if !due[record.Number] {
@@ -51,7 +59,7 @@ func (b *Backup) Expire(ctx context.Context, keep Retention) (*Expired, error) {
 			}
 		}
 	}
-	if err := e.inventoryPlainCopy(); err != nil {
+	if err := e.takeInventory(); err != nil {
 		return nil, err
 	}
 	if err := e.removeRecords(due); err != nil {
@@ -82,6 +90,7 @@ type expiry struct {
 	*session
 	livePages    map[Hash]bool
 	liveContents table[struct{}]
+	swept        table[struct{}]
 	done         Expired
 }
 
@@ -95,21 +104,7 @@ func (f *forest) visitOnce(tree Hash, seen map[Hash]bool, visit func(*Entry) err
 		return err
 	}
 	seen[tree] = true
-	if err := eachChild(page, func(child Hash) error { return f.visitOnce(child, seen, visit) }); err != nil {
-		return err
-	}
-	var e Entry
-	for d := (decoder{rest: page[1:]}); page[0] == entriesPage && d.rest != ""; {
-		if err := d.entry(&e); err != nil {
-			return err
-		}
-		if e.hasContent() {
-			if err := visit(&e); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return eachName(page, func(child Hash) error { return f.visitOnce(child, seen, visit) }, visit)
 }
 
 func (e *expiry) mark(record *Snapshot) error {
@@ -129,16 +124,17 @@ func (e *expiry) mark(record *Snapshot) error {
 
 func (e *expiry) isLive(h Hash) bool { return e.liveContents.get(keyOf(h)) != nil }
 
-// inventoryPlainCopy finishes an interrupted switch, which needs the snapshot before the newest. Otherwise it writes nothing.
-func (e *expiry) inventoryPlainCopy() error {
-	if marker, err := e.lstat(switchingFile); err != nil {
+// takeInventory leaves out what other programs have added to the plain copy: no record may come to rely on that.
+func (e *expiry) takeInventory() error {
+	shown, err := e.shownFor(e.newest)
+	if err != nil {
 		return err
-	} else if marker != nil {
-		if _, _, err := e.settle(); err != nil {
-			return err
-		}
 	}
-	return e.search(searchedAll)
+	tree, err := e.forest.withEvicted(shown)
+	if err == nil {
+		_, err = e.checkAll(tree)
+	}
+	return cmp.Or(err, e.search(searchedAreas))
 }
 
 // removeRecords renames them, so that a later run knows what is left to sweep.
@@ -194,6 +190,10 @@ func (e *expiry) sweep() error {
 
 // sweepContent unlinks the files in the history that have a content. Of one that is still named it keeps a file that it has read.
 func (e *expiry) sweepContent(file *Entry) error {
+	if e.swept.get(keyOf(file.Hash)) != nil || e.spare.get(keyOf(file.Hash)) == nil && e.unknown.len == 0 {
+		return nil
+	}
+	e.swept.add(keyOf(file.Hash), struct{}{})
 	for found := true; found; {
 		var err error
 		if found, err = e.identify(file.Hash, file.Size); err != nil {
@@ -235,7 +235,7 @@ func (e *expiry) remove(path string, h Hash, size int64) error {
 // sweepIncoming removes what runs before the newest snapshot have fetched and no record names. What came later lets a run resume.
 func (e *expiry) sweepIncoming() error {
 	return ignoreAbsent(e.root.ReadDir(incomingDir, func(run beneath.Entry) error {
-		if recordName(run.Name).number() > e.newest.Number {
+		if leadingNumber(run.Name) > e.newest.Number {
 			return nil
 		}
 		return e.sweepArrivals(join(incomingDir, run.Name))

@@ -35,6 +35,12 @@ func newForest(ctx context.Context, root *beneath.Root, dir string) *forest {
 	return &forest{ctx: ctx, root: root, dir: dir, made: map[Hash]string{}, cached: map[Hash]string{}}
 }
 
+// with returns a forest of the same pages that tolerates damage in another way; nil: not at all.
+func (f forest) with(tolerate func(error)) *forest {
+	f.tolerate = tolerate
+	return &f
+}
+
 func (f *forest) pagePath(h Hash) string {
 	name := h.String()
 	return f.dir + "/" + name[:1] + "/" + name
@@ -72,7 +78,7 @@ func (f *forest) storedPage(h Hash) (string, error) {
 	return page, err
 }
 
-const maxCachedBytes = 16 << 20
+const maxCachedBytes = 4 << 20
 
 func (f *forest) readPage(h Hash) (string, error) {
 	page, err := f.root.ReadFile(f.pagePath(h), MaxPageBytes)

@@ -331,33 +331,98 @@ func TestDiff(t *testing.T) {
 	wantEqual(t, "changes", found, "deleted true false ", "edited true true ", "new-name false true old-name", "old-name true false ")
 }
 
-func TestACopyOfACopyHasItsSnapshots(t *testing.T) {
-	r, second := newRig(t), newRig(t)
-	replicate := func() *Snapshot {
-		return wantClean(t, testkit.Must(second.backup.Replicate(t.Context(), r.records(), r.reader())))
+func TestExpiryDoesNotRelyOnAUsersOwnFile(t *testing.T) {
+	r := newRig(t)
+	r.write("report", "draft", "other", "1")
+	r.runSafely()
+	r.remove("report")
+	r.runSafely()
+	put(t, r.dst, "recovered report", "draft") // copied out of the history by hand
+	r.expire(keepOnlyDeleted)
+	testkit.NoError(t, os.Remove(r.dst+"/recovered report"))
+	r.wantUndamaged()
+}
+
+func TestTheVersionBeforeRotStaysPinned(t *testing.T) {
+	for name, then := range map[string]func(r *rig) error{
+		"chmod":      func(r *rig) error { return os.Chmod(r.src+"/photo", 0o600) },
+		"cache lost": func(r *rig) error { return r.source.state.Unlink(sourceStamps) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.write("photo", "good")
+			r.rest()
+			r.runSafely()
+			rot(t, r.source.root, "photo", "evil", r.source.state, sourceStamps)
+			r.rest()
+			if wantClean(t, r.take(r.scan(ScanOptions{Scrub: true}))).Corrupt == (Hash{}) {
+				t.Fatal("no rot was found")
+			}
+			testkit.NoError(t, then(r))
+			r.runSafely()
+			r.expire(keepOnlyDeleted)
+			r.wantVersion("photo", "good")
+		})
 	}
-	r.write("a", "one", "film", "evicted")
-	first, before := r.runSafely(), preserve(t, r.src)
-	if copied := replicate(); !copied.Time.Equal(first.Time) {
-		t.Errorf("the copy is dated %v", copied.Time)
-	}
+}
+
+func evictedAndReused(t *testing.T) *rig {
+	r := newRig(t)
+	r.write("film", "evicted", "other", "1")
+	r.runSafely()
 	testkit.Must(r.backup.Evict(t.Context(), "job", []string{"film"}))
 	r.remove("film")
-	r.write("brief", "came and went")
 	r.runSafely()
-	r.remove("brief")
-	r.write("a", "two")
+	r.write("film", "reused")
 	r.runSafely()
-	r.expire(Retention{Versions: time.Nanosecond})
-	put(t, r.dst, "foreign", "not in any snapshot")
+	return r
+}
 
-	newest := replicate()
-	wantFiles(t, second.dst, "a", "two", "film", "evicted")
-	wantSame(t, "the first snapshot", before, second.extract(second.records()[0]))
-	wantEqual(t, "versions", second.versions("brief"), "came and went")
-	testkit.NoError(t, os.Remove(second.dst+"/a"))
-	if replicate().Number != newest.Number {
-		t.Error("a snapshot was copied twice")
+func TestAFileDeletedFromAnEvictedPathKeepsItsLastVersion(t *testing.T) {
+	r := evictedAndReused(t)
+	r.remove("film")
+	r.runSafely()
+	r.expire(keepOnlyDeleted)
+	r.wantVersion("film", "reused")
+}
+
+func TestAForgottenFileWhosePathIsReusedCountsAsDeleted(t *testing.T) {
+	r := evictedAndReused(t)
+	testkit.Must(r.backup.Forget(t.Context(), "job"))
+	r.expire(keepOnlyDeleted)
+	r.wantVersion("film", "evicted")
+}
+
+func TestADecisionDoesNotMakeAnOldScanLookFresh(t *testing.T) {
+	r := newRig(t)
+	r.write("film", "1", "other", "2")
+	scanned := r.runSafely()
+	r.now = r.now.AddDate(0, 3, 0)
+	if s := testkit.Must(r.backup.Evict(t.Context(), "job", []string{"film"})).Snapshot; !s.CompleteAt.Equal(scanned.CompleteAt) {
+		t.Errorf("complete at %v, but last scanned at %v", s.CompleteAt, scanned.CompleteAt)
 	}
-	wantFiles(t, second.dst, "a", "two", "film", "evicted")
+}
+
+func TestExpiringIdenticalFilesTakesLinearWork(t *testing.T) {
+	cost := func(n int) (stats int) {
+		r := newRigAt(t, t.TempDir(), t.TempDir(), func(op beneath.Op, _ string) error {
+			if op == beneath.OpStat {
+				stats++
+			}
+			return nil
+		})
+		r.backup.ChangeLimit = 100
+		for i := range n {
+			r.write(fmt.Sprint("modules/LICENSE", i), "MIT")
+		}
+		r.runSafely()
+		r.remove("modules")
+		r.runSafely()
+		stats = 0
+		r.expire(keepNothing)
+		return stats
+	}
+	if small, large := cost(50), cost(200); large > 8*small {
+		t.Errorf("50 files cost %d stats, 200 cost %d", small, large)
+	}
 }

@@ -23,6 +23,7 @@ type inventory struct {
 	names   []byte            // each ends with NUL
 
 	searched searchDepth
+	pinned   string // an area whose files are not spare; "": none
 }
 
 // location is a path in eight bytes, since an inventory may have millions.
@@ -35,8 +36,7 @@ const (
 	searchedAll
 )
 
-func (v *inventory) location(path string) location {
-	dir, name := split(path)
+func (v *inventory) number(dir string) uint32 {
 	number, known := v.numbers[dir]
 	if !known {
 		if v.numbers == nil {
@@ -45,7 +45,12 @@ func (v *inventory) location(path string) location {
 		dir, number = strings.Clone(dir), uint32(len(v.dirs))
 		v.dirs, v.numbers[dir] = append(v.dirs, dir), number
 	}
-	at := location{number, uint32(len(v.names))}
+	return number
+}
+
+func (v *inventory) location(path string) location {
+	dir, name := split(path)
+	at := location{v.number(dir), uint32(len(v.names))}
 	v.names = append(append(v.names, name...), 0)
 	return at
 }
@@ -59,15 +64,37 @@ func isOurs(path string) bool { return strings.HasPrefix(path, beneath.ControlDi
 
 func sizeKey(size int64) key { return keyOf(sha256.Sum256(strconv.AppendInt(nil, size, 10))) }
 
+func (v *inventory) tableFor(path string) *table[location] {
+	if isOurs(path) && (v.pinned == "" || !strings.HasPrefix(path, v.pinned)) {
+		return &v.spare
+	}
+	return &v.shown
+}
+
 // record notes where a content lies.
 func (v *inventory) record(path string, h Hash) {
-	switch {
-	case h == emptyContent:
-	case isOurs(path):
-		v.spare.add(keyOf(h), v.location(path))
-	default:
-		v.shown.add(keyOf(h), v.location(path))
+	if h != emptyContent {
+		v.tableFor(path).add(keyOf(h), v.location(path))
 	}
+}
+
+// recordMove takes the name of the old row over where it can, so that moving a million files takes no more memory.
+func (v *inventory) recordMove(from, to string, h Hash) {
+	at, known := v.forget(from, h)
+	dir, name := split(to)
+	if _, old := split(from); !known || old != name {
+		v.record(to, h)
+		return
+	}
+	v.tableFor(to).add(keyOf(h), location{v.number(dir), at.name})
+}
+
+// forget drops the newest lead to a content if that is the path. Others are dropped when they are followed.
+func (v *inventory) forget(path string, h Hash) (location, bool) {
+	if at := v.tableFor(path).get(keyOf(h)); at == nil || v.path(*at) != path {
+		return location{}, false
+	}
+	return v.tableFor(path).pop(keyOf(h))
 }
 
 func (v *inventory) lists(h Hash) bool {
@@ -270,15 +297,6 @@ func (w *workdir) locateSound(h Hash, size int64, corrupt func(path string) erro
 				return "", err
 			}
 		}
-	}
-}
-
-// forget drops the lead that locate has just returned.
-func (w *workdir) forget(path string, h Hash) {
-	if isOurs(path) {
-		w.spare.pop(keyOf(h))
-	} else {
-		w.shown.pop(keyOf(h))
 	}
 }
 

@@ -174,7 +174,7 @@ func (f *forest) pull(from Origin, tree Hash, keep func(Hash, []byte) error) err
 		} else if err != nil {
 			return err
 		}
-		return eachChild(page, visit)
+		return eachName(page, visit, nil)
 	}
 	if err := visit(tree); err != nil {
 		return err
@@ -187,7 +187,7 @@ func (f *forest) pull(from Origin, tree Hash, keep func(Hash, []byte) error) err
 			return err
 		}
 		for i, h := range hashes {
-			if err := errors.Join(eachChild(string(pages[i]), visit), keep(h, pages[i])); err != nil {
+			if err := errors.Join(eachName(string(pages[i]), visit, nil), keep(h, pages[i])); err != nil {
 				return err
 			}
 		}
@@ -205,27 +205,24 @@ func requestPages(ctx context.Context, from Origin, hashes []Hash) ([][]byte, er
 	return pages, err
 }
 
-// eachChild visits the pages that a page names.
-func eachChild(page string, visit func(Hash) error) error {
+// eachName visits the pages that a page names and, if file is set, its files that have a content.
+func eachName(page string, child func(Hash) error, file func(*Entry) error) error {
 	pages, err := listedPages(page)
 	if err != nil || page == "" {
 		return errMalformed
 	}
 	var e Entry
-	for d := (decoder{rest: page[1:]}); page[0] == entriesPage && d.rest != ""; {
-		if err := d.entry(&e); err != nil {
-			return err
-		}
-		if e.tree() != (Hash{}) {
+	for d := (decoder{rest: page[1:]}); page[0] == entriesPage && d.rest != "" && err == nil; {
+		if err = d.entry(&e); e.tree() != (Hash{}) {
 			pages = append(pages, e.Hash)
+		} else if err == nil && e.hasContent() && file != nil {
+			err = file(&e)
 		}
 	}
-	for _, h := range pages {
-		if err := visit(h); err != nil {
-			return err
-		}
+	for i := 0; i < len(pages) && err == nil; i++ {
+		err = child(pages[i])
 	}
-	return nil
+	return err
 }
 
 // validate refuses a tree that no scan can have made. It passes over what the valid tree known has too.

@@ -19,7 +19,7 @@ func FuzzPage(f *testing.F) {
 	f.Fuzz(func(t *testing.T, page []byte) {
 		trees, tree := newForest(t.Context(), nil, ""), Hash(sha256.Sum256(page))
 		trees.made[tree] = string(page)
-		_ = eachChild(string(page), func(Hash) error { return nil })
+		_ = eachName(string(page), func(Hash) error { return nil }, nil)
 		if trees.validate(Hash{}, tree) != nil {
 			return
 		}

@@ -2,6 +2,8 @@ package snapshot
 
 import (
 	"cmp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"signalbox/appliance/archive/files/beneath"
@@ -14,15 +16,16 @@ type view struct {
 	tree     Hash      // with the evicted files, and without what the file system cannot hold
 }
 
-func (s *session) viewFor(newest *Snapshot) (v view, err error) {
+// viewOf returns the view while a snapshot is the newest.
+func (s *session) viewOf(newest *Snapshot) (v view, err error) {
+	disk, err := s.root.Probe(s.ctx) // also before the first snapshot, which may fill the disk
+	if err != nil {
+		return v, err
+	}
 	if v.snapshot, err = s.shownFor(newest); v.snapshot == nil {
 		return v, err
 	}
 	if v.tree, err = s.forest.withEvicted(v.snapshot); err != nil {
-		return v, err
-	}
-	disk, err := s.root.Probe(s.ctx)
-	if err != nil {
 		return v, err
 	}
 	p := disk.Profile
@@ -98,37 +101,73 @@ func (s *session) check(dir string, tree Hash) (Hash, error) {
 	})
 }
 
-// settle finishes an interrupted switch of the plain copy, and then checks it. It returns what the copy should show, and what it does.
-func (s *session) settle() (v view, actual Hash, err error) {
-	if v, err = s.viewFor(s.newest); err != nil {
-		return v, actual, err
-	}
-	if actual, err = s.check("", v.tree); err != nil {
-		return v, actual, err
-	}
-	if marker, err := s.lstat(switchingFile); marker == nil || s.newest == nil {
-		return v, actual, err
-	}
-	previous, err := s.snapshotUpTo(s.newest.Number - 1)
-	if err != nil {
-		return v, actual, err
-	}
-	before, err := s.viewFor(previous)
-	if err != nil {
-		return v, actual, err
-	}
-	if _, err := s.show(before, before.tree, v); err != nil {
-		return v, actual, err
-	}
+func leavingFile(number uint64) string { return join(leavingDir, strconv.FormatUint(number, 10)) }
+
+// leaving returns the snapshots that the plain copy has not left completely.
+func (s *session) leaving() (numbers []uint64, err error) {
+	err = s.root.ReadDir(leavingDir, func(e beneath.Entry) error {
+		if n := leadingNumber(e.Name); n > 0 && s.newest != nil && n != cmp.Or(s.newest.Pinned, s.newest.Number) {
+			numbers = append(numbers, n)
+		}
+		return nil
+	})
+	slices.Sort(numbers)
+	return numbers, ignoreAbsent(err)
+}
+
+// checkAll is check for the whole plain copy.
+func (s *session) checkAll(tree Hash) (Hash, error) {
 	s.shown = table[location]{}
-	actual, err = s.check("", v.tree)
-	return v, actual, err
+	actual, err := s.check("", tree)
+	s.checked = err == nil
+	return actual, err
+}
+
+// settle finishes the switches of the plain copy that were interrupted, and then checks it. It returns what the copy should show, and
+// what it does.
+func (s *session) settle() (v view, actual Hash, err error) {
+	if v, err = s.viewOf(s.newest); err != nil {
+		return v, actual, err
+	}
+	numbers, err := s.leaving()
+	if err != nil {
+		return v, actual, err
+	}
+	for _, n := range numbers {
+		if err := s.finishLeaving(n, v); err != nil {
+			return v, actual, err
+		}
+	}
+	if actual, err = s.checkAll(v.tree); err != nil || s.newest == nil {
+		return v, actual, err
+	}
+	return v, actual, s.shelve(s.newest)
+}
+
+func (s *session) finishLeaving(number uint64, after view) error {
+	left, err := s.snapshotUpTo(number)
+	if err != nil {
+		return err
+	}
+	if left == nil || left.Number != number {
+		return s.unlink(leavingFile(number))
+	}
+	left.Pinned = 0 // an approval can pin a snapshot that had pinned another
+	before, err := s.viewOf(left)
+	if err == nil {
+		_, err = s.checkAll(after.tree)
+	}
+	if err == nil {
+		_, err = s.show(before, before.tree, after)
+	}
+	return err
 }
 
 // show brings the plain copy from the view before, of which it has the tree actual, to another. It returns what it could not show.
 func (s *session) show(before view, actual Hash, after view) (problems, error) {
+	left := cmp.Or(before.snapshot, after.snapshot)
 	c := &checkout{workdir: s.workdir, forest: s.forest, was: actual, is: after.tree, attrs: after.snapshot.Attrs,
-		retired: cmp.Or(before.snapshot, after.snapshot).historyDir(), foreign: s.setAsideDir()}
+		retired: left.historyDir(), foreign: s.setAsideDir(), failed: problems{}}
 	err := c.run()
 	if s.setAside = append(s.setAside, c.setAside...); err != nil {
 		return nil, err
@@ -136,10 +175,10 @@ func (s *session) show(before view, actual Hash, after view) (problems, error) {
 	if err := s.shelve(s.newest); err != nil {
 		return nil, err
 	}
-	if marker, err := s.lstat(switchingFile); marker == nil {
-		return c.failed, err
+	if left.Number == after.snapshot.Number || c.lackedRoom {
+		return c.failed, nil
 	}
-	return c.failed, s.unlink(switchingFile)
+	return c.failed, ignoreAbsent(s.unlink(leavingFile(left.Number)))
 }
 
 func (s *session) setAsideDir() string { return join(SetAsideDir, s.now.Format(timeName)) }
@@ -157,12 +196,7 @@ func (s *session) shelve(record *Snapshot) error {
 			if held, err := s.holds(e); !held {
 				return err
 			}
-			for _, from := range s.leads(&s.spare, e.Hash) {
-				if err := s.shelveFile(from, record.historyDir(), path, e); err != nil {
-					return problems{}.note(path, err) // it is as safe where it is
-				}
-			}
-			return nil
+			return ignoreProblem(s.shelveFile(record.historyDir(), path, e)) // it is as safe where it is
 		})
 		if err != nil {
 			return err
@@ -174,12 +208,9 @@ func (s *session) shelve(record *Snapshot) error {
 	return s.flush()
 }
 
-func (s *session) shelveFile(from, area, path string, e *Entry) error {
+func (s *session) shelveFile(area, path string, e *Entry) error {
+	from, st, err := s.follow(&s.spare, e.Hash, e.Size)
 	if !strings.HasPrefix(from, incomingDir) {
-		return nil
-	}
-	st, err := s.lstat(from)
-	if st == nil {
 		return err
 	}
 	if err := s.root.SetTime(from, e.Mtime()); err != nil && !beneath.CannotKeep(err) {
@@ -190,7 +221,7 @@ func (s *session) shelveFile(from, area, path string, e *Entry) error {
 		return err
 	})
 	if err == nil {
-		s.record(to, e.Hash)
+		s.recordMove(from, to, e.Hash)
 	}
 	return err
 }

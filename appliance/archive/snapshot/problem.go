@@ -50,6 +50,9 @@ func problemOf(path string, err error) (Problem, bool) {
 	return p, p.Cause != ""
 }
 
+// ignoreProblem drops an error that is about one path.
+func ignoreProblem(err error) error { return problems{}.note("", err) }
+
 // problems has the first problem of each path.
 type problems map[string]Problem
 

@@ -119,13 +119,15 @@ type Version struct {
 // Versions returns the contents of a path in some records, in their order, and so those of deleted and evicted files too.
 func (r *Reader) Versions(ctx context.Context, records []*Snapshot, path string) (versions []Version, err error) {
 	f := r.forest(ctx)
-	evictions := map[Hash]bool{}
+	var current Version
+	searched := map[Hash]bool{} // each snapshot repeats the trees that are no states
 	for _, record := range records {
-		for i, tree := range record.trees() {
-			if evictions[tree] {
+		for _, tree := range record.trees() {
+			isState := tree == record.Tree && !record.Deleted
+			if searched[tree] && !isState {
 				continue
 			}
-			evictions[tree] = i > 0
+			searched[tree] = true
 			e, err := f.lookup(tree, path)
 			if err != nil {
 				return nil, err
@@ -133,12 +135,12 @@ func (r *Reader) Versions(ctx context.Context, records []*Snapshot, path string)
 			if e == nil || e.isDir() {
 				continue
 			}
-			known := versions
-			if i == 0 && !record.Deleted { // a snapshot that returns to an earlier content is a version again
-				known = versions[max(0, len(versions)-1):]
-			}
-			if !slices.ContainsFunc(known, func(v Version) bool { return v.Hash == e.Hash && v.Target == e.Target }) {
+			same := func(v Version) bool { return v.Hash == e.Hash && v.Target == e.Target }
+			if isState && !same(current) || !slices.ContainsFunc(versions, same) { // a return to an earlier content is a version again
 				versions = append(versions, Version{*e, record, tree})
+			}
+			if isState {
+				current.Entry = *e
 			}
 		}
 	}

@@ -16,9 +16,8 @@ const (
 	batchFiles = 2048
 	batchBytes = 1 << 30
 
-	// reserveBytes stay free for the trees, directories and records of a run, so that a full disk still gets a snapshot of what fits.
-	reserveBytes = 4 << 20
-	blockBytes   = 4096
+	// blockBytes is more than any file system adds to a file.
+	blockBytes = 1 << 20
 )
 
 type sender func(ctx context.Context, files []Wanted, receive func(Wanted, Content) error) error
@@ -66,6 +65,17 @@ func (w *workdir) write(path string, file Wanted, c Content) error {
 	return err
 }
 
+// room is how many bytes contents may take. A reserve stays for the trees, directories and records of a run, so that a full disk still
+// gets a snapshot of what fits.
+func (w *workdir) room() (int64, error) {
+	total, free, err := w.root.Space()
+	if total == 0 { // some network file systems report no size
+		return math.MaxInt64, err
+	}
+	reserve := min(max(total/200, 4<<20), 256<<20)
+	return int64(min(free, math.MaxInt64)) - w.keepFree - int64(reserve), err
+}
+
 // receive stores contents as spare files, each flushed and read back, and notes those that fail.
 func (w *workdir) receive(send sender, files []Wanted, failed problems) error {
 	if len(files) == 0 {
@@ -76,13 +86,9 @@ func (w *workdir) receive(send sender, files []Wanted, failed problems) error {
 	if err := w.makePrivateDir(dir); err != nil {
 		return err
 	}
-	total, free, err := w.root.Space()
+	room, err := w.room()
 	if err != nil {
 		return err
-	}
-	room := int64(min(free, math.MaxInt64)) - w.keepFree - reserveBytes
-	if total == 0 { // some network file systems report no size
-		room = math.MaxInt64
 	}
 	for i := range files {
 		files[i].Room = room
@@ -94,13 +100,18 @@ func (w *workdir) receive(send sender, files []Wanted, failed problems) error {
 			return errors.New("the origin sent more files than were requested")
 		}
 		file := files[next-1]
-		needs := min(max(0, c.DataBytes()), file.Size) + blockBytes
+		needs := min(max(1, c.DataBytes()), file.Size)
+		if needs > room { // the estimate errs towards less
+			if room, err = w.room(); err != nil {
+				return err
+			}
+		}
 		if needs > room {
 			return failed.note(file.Path, &beneath.Error{Code: beneath.NoSpace, Op: beneath.OpCreate, Path: file.Path, Err: syscall.ENOSPC})
 		}
 		err := w.write(join(dir, strconv.Itoa(next-1)), file, c)
 		if err == nil {
-			written, room = append(written, next-1), room-needs
+			written, room = append(written, next-1), room-needs-blockBytes
 		} else if _, theirs := errors.AsType[originError](err); theirs && w.ctx.Err() == nil {
 			failed.add(unreadProblem(file.Path, err))
 			return nil
@@ -148,33 +159,50 @@ func (w *workdir) makePrivateDir(path string) error {
 	return err
 }
 
-// fetch gets the contents that changing the tree was into is needs, and returns the files that it could not get.
-func (w *workdir) fetch(f *forest, from Origin, was, is Hash) (problems, error) {
-	failed, err := w.fetchOnce(f, from, was, is, false)
-	if err == nil && len(failed) > 0 { // another path may have the same content, and another reading the right bytes
-		return w.fetchOnce(f, from, was, is, true)
+// fetch gets the contents of a tree that lie nowhere yet, and returns the files that it could not get.
+func (w *workdir) fetch(f *forest, from Origin, tree Hash) (problems, error) {
+	return w.fetchTwice(f, from, Hash{}, tree, func(_ string, e *Entry, batch map[key]bool, failed problems) (bool, error) {
+		if failed == nil && batch[keyOf(e.Hash)] {
+			return false, nil
+		}
+		held, err := w.holds(e)
+		if !held {
+			batch[keyOf(e.Hash)] = true
+		}
+		return !held, err
+	})
+}
+
+// need decides whether a file is requested. It can note in batch what is on its way. failed is set in the second attempt.
+type need func(path string, e *Entry, batch map[key]bool, failed problems) (bool, error)
+
+// fetchTwice tries again because another path may have the same content, and another reading the right bytes.
+func (w *workdir) fetchTwice(f *forest, from Origin, was, is Hash, needs need) (problems, error) {
+	failed, err := w.fetchOnce(f, from, was, is, needs, nil)
+	if err == nil && len(failed) > 0 {
+		return w.fetchOnce(f, from, was, is, needs, failed)
 	}
 	return failed, err
 }
 
-func (w *workdir) fetchOnce(f *forest, from Origin, was, is Hash, again bool) (problems, error) {
+func (w *workdir) fetchOnce(f *forest, from Origin, was, is Hash, needs need, failedBefore problems) (problems, error) {
 	var batch []Wanted
 	var bytes int64
-	failed, requested := problems{}, map[Hash]bool{}
+	failed, noted := problems{}, map[key]bool{}
 	err := f.changes("", was, is, func(path string, old, e *Entry) error {
-		if !e.hasContent() || old != nil && old.Hash == e.Hash || requested[e.Hash] && !again {
+		if !e.hasContent() || old != nil && old.Hash == e.Hash {
 			return nil
 		}
-		if held, err := w.holds(e); held || err != nil {
+		if needed, err := needs(path, e, noted, failedBefore); !needed || err != nil {
 			return err
 		}
-		batch, requested[e.Hash] = append(batch, Wanted{Path: path, Hash: e.Hash, Size: e.Size, Verify: again}), true
+		batch = append(batch, Wanted{Path: path, Hash: e.Hash, Size: e.Size, Verify: failedBefore != nil})
 		if bytes += min(e.Size, batchBytes); len(batch) < batchFiles && bytes < batchBytes {
 			return nil
 		}
 		full := batch
 		batch, bytes = batch[:0], 0
-		clear(requested)
+		clear(noted)
 		return w.receive(from.Send, full, failed)
 	})
 	if err != nil {
@@ -209,7 +237,7 @@ func (s *pageStore) keep(tree Hash) error {
 		return err
 	}
 	delete(s.forest.made, tree)
-	return eachChild(page, s.keep)
+	return eachName(page, s.keep, nil)
 }
 
 // readBack makes the new pages durable, and checks them on the disk.

@@ -22,8 +22,8 @@ const (
 	incomingDir = backupDir + "/incoming"
 	stampsFile  = backupDir + "/stamps"
 	lockFile    = backupDir + "/lock"
-	// switchingFile exists from before a snapshot is written until the plain copy has followed it.
-	switchingFile = backupDir + "/switching"
+	// leavingDir has an empty file for each snapshot, by its number, of which the plain copy may still show files that it should not.
+	leavingDir = backupDir + "/leaving"
 
 	// HistoryDir has the contents that the plain copy does not show, each under the time of a snapshot and its path in that.
 	HistoryDir = beneath.ControlDir + "/history"
@@ -57,12 +57,18 @@ type Snapshot struct {
 	Evictions []Eviction `json:"evictions,omitempty"`
 	// Pinned is the earlier snapshot that the plain copy stays at, because so much has changed since; 0 if it shows this one.
 	Pinned uint64 `json:"pinned,omitempty"`
-	// Upstream is the number of the record that this one was replicated from, or the last one that its parents were.
-	Upstream uint64 `json:"upstream,omitempty"`
+	// Upstream has the numbers of the last records that were replicated from another destination.
+	Upstream Upstream `json:"upstream,omitzero"`
 	// Replicated is when this destination got the record, if Time is another's. Expiry goes by it.
 	Replicated time.Time `json:"replicated,omitzero"`
 	// Deleted marks a record that is no state. Its tree has the last versions of files that were found deleted at its time.
 	Deleted bool `json:"deleted,omitempty"`
+}
+
+// Upstream says how far a copy of a copy has got.
+type Upstream struct {
+	Snapshot uint64 `json:"snapshot"`
+	Deleted  uint64 `json:"deleted"`
 }
 
 // Eviction is a set of files that were removed from the source because the backup has them.
@@ -73,8 +79,9 @@ type Eviction struct {
 }
 
 // trees returns all that the record names.
-func (s *Snapshot) trees() []Hash {
-	trees := []Hash{s.Tree, s.Corrupt}
+func (s *Snapshot) trees() []Hash { return append([]Hash{s.Tree, s.Corrupt}, s.evictedTrees()...) }
+
+func (s *Snapshot) evictedTrees() (trees []Hash) {
 	for _, e := range s.Evictions {
 		trees = append(trees, e.Tree)
 	}
@@ -96,12 +103,14 @@ const (
 
 type recordName string
 
-func (n recordName) number() uint64 {
-	digits, _, _ := strings.Cut(string(n), "-")
+// leadingNumber is 0 for a name that has none.
+func leadingNumber(name string) uint64 {
+	digits, _, _ := strings.Cut(name, "-")
 	number, _ := strconv.ParseUint(digits, 10, 64)
 	return number
 }
 
+func (n recordName) number() uint64        { return leadingNumber(string(n)) }
 func (n recordName) is(suffix string) bool { return strings.HasSuffix(string(n), suffix) }
 func (n recordName) path() string          { return join(recordsDir, string(n)) }
 

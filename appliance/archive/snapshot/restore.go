@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/capture"
+	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/pathrule"
 )
 
@@ -19,15 +21,17 @@ const RestoresDir = beneath.ControlDir + "/restores"
 
 // The names in a restore's directory.
 const (
-	replacedDir = "replaced"
-	undoneDir   = "undone" // the restored files, after the restore was undone
-	planFile    = "plan.json"
+	replacedDir     = "replaced"
+	undoneDir       = "undone" // the restored files, after the restore was undone
+	restoreTrees    = "trees"
+	restoreIncoming = "incoming"
+	planFile        = "plan.json"
 )
 
 // RestoreOptions say what to bring back.
 type RestoreOptions struct {
 	Tree  Hash  // of a snapshot, an eviction or a record of deleted files
-	Attrs Attrs // of the directory itself; they apply unless Paths is set
+	Attrs Attrs // of the directory itself; they apply unless they are zero or Paths is set
 	// Paths limits the restore to some files and directories.
 	Paths []string
 	// Delete also takes away the files there that the tree lacks, unless they are ignored.
@@ -47,20 +51,21 @@ type Restore struct {
 	stamps *stamps
 	from   Origin
 	pages  map[Hash]string
-	unread []Problem
+	unread problems
 }
 
 // PlanRestore compares the directory with a tree of the origin. It reads the files, since one that has rotted looks unchanged.
 func (s *Source) PlanRestore(ctx context.Context, from Origin, o RestoreOptions) (*Restore, error) {
-	return planRestore(ctx, s.root, loadStamps(s.state, sourceStamps), from, o)
+	sc := newScanner(ctx, s.root, loadStamps(s.state, sourceStamps), ScanOptions{Scrub: true})
+	sc.skipDev, sc.skipIno = s.state.Identity()
+	return planRestore(sc, from, o)
 }
 
-func planRestore(ctx context.Context, root *beneath.Root, stamps *stamps, from Origin, o RestoreOptions) (*Restore, error) {
+func planRestore(sc *scanner, from Origin, o RestoreOptions) (*Restore, error) {
 	selected, err := parsePaths(o.Paths)
 	if err != nil {
 		return nil, err
 	}
-	sc := newScanner(ctx, root, stamps, ScanOptions{Ignore: o.Ignore, Scrub: true})
 	f := sc.forest
 	wanted, err := f.pullSelected(from, o.Tree, selected)
 	if err != nil {
@@ -75,19 +80,67 @@ func planRestore(ctx context.Context, root *beneath.Root, stamps *stamps, from O
 			sc.only.add(path + suffix)
 		}
 	}
+	sc.Ignore = func(path string, isDir bool) bool { // what will be replaced must be known, so that it can be put back
+		if o.Ignore == nil || !o.Ignore(path, isDir) {
+			return false
+		}
+		e, _ := f.lookup(wanted, path)
+		return e == nil
+	}
 	present, err := sc.run()
 	if err != nil {
 		return nil, err
 	}
-	r := &Restore{root: root, stamps: stamps, from: from, pages: f.made, unread: present.Unread}
+	r := &Restore{root: sc.root, stamps: sc.stamps, from: from, pages: f.made, unread: problems{}}
+	if r.Was.Attrs, r.Is.Attrs = present.Attrs, present.Attrs; selected[""] && o.Attrs != (Attrs{}) {
+		r.Is.Attrs = o.Attrs
+	}
 	if r.Was.Tree, err = f.overlay(present.Corrupt, present.Tree); err != nil {
 		return nil, err
 	}
-	if r.Was.Attrs, r.Is.Attrs = present.Attrs, present.Attrs; selected[""] {
-		r.Is.Attrs = o.Attrs
+	if wanted, err = r.planUnread(f, wanted, present.Unread); err != nil {
+		return nil, err
 	}
-	r.Is.Tree, err = f.restoredTree(r.Was.Tree, wanted, selected, o.Delete)
-	return r, err
+	return r, r.planTree(f, wanted, selected, o.Delete)
+}
+
+// planUnread leaves out what could not be read, but for files that are wanted: those are replaced. It returns what is still wanted.
+func (r *Restore) planUnread(f *forest, wanted Hash, unread []Problem) (Hash, error) {
+	replaced := pathSet{}
+	for _, p := range unread {
+		e, err := f.lookup(wanted, p.Path)
+		if err != nil {
+			return Hash{}, err
+		}
+		if st, err := r.root.Lstat(p.Path); err == nil && st.Mode.IsRegular() && e.hasContent() {
+			replaced.add(p.Path)
+		} else {
+			r.unread.add(p)
+		}
+	}
+	files, err := f.graft("", Hash{}, wanted, replaced)
+	if err == nil {
+		files, err = f.withUnknownContents(files)
+	}
+	if err == nil {
+		r.Was.Tree, err = f.overlay(r.Was.Tree, files)
+	}
+	if err != nil {
+		return Hash{}, err
+	}
+	return f.graft("", wanted, Hash{}, r.unread.paths())
+}
+
+// withUnknownContents gives the files of a tree a hash that nothing has, so that an undo does not take their successors away.
+func (f *forest) withUnknownContents(tree Hash) (Hash, error) {
+	return f.merge("", tree, Hash{}, func(_ string, e, _ *Entry) (*Entry, error) {
+		if !e.isDir() {
+			e.Hash = Hash{1}
+			return e, nil
+		}
+		below, err := f.withUnknownContents(e.Hash)
+		return withTree(e, below), err
+	})
 }
 
 // pullSelected fetches only the part of a tree at some paths into memory, and returns that part.
@@ -103,45 +156,33 @@ func (f *forest) pullSelected(from Origin, tree Hash, selected pathSet) (Hash, e
 	})
 }
 
-// restoredTree is what a directory has after a restore.
-func (f *forest) restoredTree(present, wanted Hash, selected pathSet, remove bool) (is Hash, err error) {
-	if is = wanted; !remove {
-		if is, err = f.overlay(wanted, present); err != nil {
-			return Hash{}, err
+// planTree works out what the directory has after the restore.
+func (r *Restore) planTree(f *forest, wanted Hash, selected pathSet, remove bool) (err error) {
+	is := wanted
+	if !remove {
+		if is, err = f.overlay(wanted, r.Was.Tree); err != nil {
+			return err
 		}
 	}
-	if is, err = f.graft("", present, is, selected); err != nil {
-		return Hash{}, err
+	if is, err = f.graft("", r.Was.Tree, is, selected); err != nil {
+		return err
 	}
-	logs, err := f.staleLogs(present, is)
-	if err != nil {
-		return Hash{}, err
-	}
-	return f.graft("", is, wanted, logs)
-}
-
-// staleLogs returns the files beside each replaced one that SQLite would apply to it.
-func (f *forest) staleLogs(present, is Hash) (pathSet, error) {
-	candidates, stale := map[string][]string{}, pathSet{}
-	err := f.walk(present, func(path string, e *Entry) error {
-		for _, suffix := range companionSuffixes {
-			if database, found := strings.CutSuffix(path, suffix); found && e.Kind == File {
-				candidates[database] = append(candidates[database], path)
-			}
+	logs := pathSet{} // SQLite would apply them to the restored database
+	err = f.walk(r.Was.Tree, func(path string, _ *Entry) error {
+		database, isLog := folder.DatabaseOf(path)
+		if !isLog {
+			return nil
 		}
-		return nil
+		restored, err := f.lookup(wanted, database)
+		if _, absent := r.root.Lstat(database); restored.hasContent() && (absent != nil || capture.IsDatabase(r.root, database)) {
+			logs.add(path)
+		}
+		return err
 	})
-	if err != nil || len(candidates) == 0 {
-		return stale, err
+	if err == nil {
+		r.Is.Tree, err = f.graft("", is, wanted, logs)
 	}
-	return stale, f.changes("", present, is, func(path string, a, b *Entry) error {
-		if b.hasContent() && (a == nil || *a != *b) {
-			for _, log := range candidates[path] {
-				stale.add(log)
-			}
-		}
-		return nil
-	})
+	return err
 }
 
 // Changes visits what Apply would do.
@@ -159,20 +200,34 @@ func (r *Restore) Apply(ctx context.Context, id string) ([]Problem, error) {
 	c := newRestoreCheckout(ctx, r.root, r.stamps, dir, r.plan, replacedDir)
 	defer c.close()
 	defer r.stamps.save(false)
-	maps.Copy(c.forest.made, r.pages)
+	return r.apply(c, dir)
+}
+
+// apply fetches a file for each path, also where contents are equal, so that a lack of room shows before anything is replaced.
+func (r *Restore) apply(c *checkout, dir string) (_ []Problem, err error) {
+	if r.pages == nil {
+		return nil, errors.New("the restore was applied already")
+	}
+	c.forest.made, r.pages = r.pages, nil
 	if err := c.savePlan(dir, r.plan); err != nil {
 		return nil, err
 	}
-	return r.apply(c)
-}
-
-func (r *Restore) apply(c *checkout) (_ []Problem, err error) {
-	if c.failed, err = c.fetch(c.forest, r.from, c.was, c.is); err != nil {
+	clear(c.forest.made)
+	groups := map[groupKey]bool{}
+	c.failed, err = c.fetchTwice(c.forest, r.from, c.was, c.is, func(path string, e *Entry, _ map[key]bool, failed problems) (bool, error) {
+		if _, hasFailed := failed[path]; failed != nil {
+			return hasFailed || !c.lists(e.Hash), nil
+		}
+		isFurtherName := groups[groupOf(e)]
+		if e.LinkGroup != 0 {
+			groups[groupOf(e)] = true
+		}
+		return !isFurtherName, nil
+	})
+	if err != nil {
 		return nil, err
 	}
-	for _, p := range r.unread {
-		c.failed.add(p)
-	}
+	maps.Copy(c.failed, r.unread)
 	return c.restore()
 }
 
@@ -184,8 +239,9 @@ func restoreDir(id string) (string, error) {
 }
 
 func newRestoreCheckout(ctx context.Context, root *beneath.Root, stamps *stamps, dir string, p plan, keepIn string) *checkout {
-	w := &workdir{ctx: ctx, root: root, stamps: stamps, exact: true, incoming: join(dir, "incoming/"+rand.Text()[:8]), areas: []string{dir}}
-	return &checkout{workdir: w, forest: newForest(ctx, root, join(dir, "trees")), was: p.Was.Tree, is: p.Is.Tree, attrs: p.Is.Attrs,
+	w := &workdir{ctx: ctx, root: root, stamps: stamps, exact: true, incoming: join(dir, join(restoreIncoming, rand.Text()[:8])), areas: []string{dir},
+		inventory: inventory{pinned: join(dir, keepIn)}}
+	return &checkout{workdir: w, forest: newForest(ctx, root, join(dir, restoreTrees)), was: p.Was.Tree, is: p.Is.Tree, attrs: p.Is.Attrs,
 		retired: join(dir, keepIn), foreign: join(dir, keepIn), failed: problems{}}
 }
 
@@ -233,6 +289,7 @@ func (s *Source) Undo(ctx context.Context, id string) ([]Problem, error) {
 	c := newRestoreCheckout(ctx, s.root, loadStamps(s.state, sourceStamps), dir, plan{Was: p.Is, Is: p.Was}, undoneDir)
 	defer c.close()
 	defer c.stamps.save(false)
+	c.returning = join(dir, replacedDir)
 	if err := c.forest.validate(c.was, c.is); err != nil {
 		return nil, err
 	}
@@ -255,22 +312,24 @@ func Extract(ctx context.Context, from Origin, o RestoreOptions, into *beneath.R
 	if err := into.ReadDir("", func(beneath.Entry) error { return fmt.Errorf("%s is not empty", into.Dir()) }); err != nil {
 		return nil, err
 	}
-	r, err := planRestore(ctx, into, &stamps{}, from, o)
+	r, err := planRestore(newScanner(ctx, into, &stamps{}, ScanOptions{}), from, o)
 	if err != nil {
 		return nil, err
 	}
 	c := newRestoreCheckout(ctx, into, r.stamps, beneath.ControlDir, r.plan, replacedDir)
 	defer c.close()
-	c.forest.made = r.pages
-	failed, err := r.apply(c)
+	failed, err := r.apply(c, beneath.ControlDir)
 	if err != nil {
 		return nil, err
 	}
 	if st, err := c.lstat(""); st == nil || c.makeWritable("", st) != nil {
 		return failed, err
 	}
-	if isEmpty, err := c.removeEmptyDirs(beneath.ControlDir); isEmpty && err == nil {
-		_ = c.rmdir(beneath.ControlDir)
+	for _, name := range []string{restoreTrees, restoreIncoming, planFile} {
+		if err := into.RemoveAll(ctx, join(beneath.ControlDir, name)); err != nil {
+			return nil, err
+		}
 	}
+	_ = c.rmdir(beneath.ControlDir) // it stays if another program has written into our way meanwhile
 	return failed, c.failed.note("", c.dressAt("", &Entry{Kind: Dir, Attrs: c.attrs}))
 }

@@ -5,9 +5,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 )
 
@@ -109,4 +112,76 @@ func TestRestoresThatAreRefused(t *testing.T) {
 		t.Error("a directory with files is extracted into")
 	}
 	wantEqual(t, "an extracted directory", []int{len(testkit.Must(os.ReadDir(r.extract(s))))}, 1)
+}
+
+func TestAnUndoLeavesWhatTheRestoreDidNotTouch(t *testing.T) {
+	r := newRig(t)
+	r.write("locked/a", "old", "b", "old")
+	s := r.runSafely()
+	r.write("locked/a", "new work", "b", "new")
+	readable := r.source
+	r.source = NewSource(beneathtest.Open(t, r.src, beneathtest.Always(beneath.OpReadDir, "locked", syscall.EACCES)), readable.state)
+	wantProblems(t, r.restore("1", RestoreOptions{Tree: s.Tree, Attrs: s.Attrs}), "unreadable locked")
+	wantProblems(t, testkit.Must(readable.Undo(t.Context(), "1")))
+	wantFiles(t, r.src, "locked/a", "new work", "b", "new")
+}
+
+func TestAnUndoPutsBackAnIgnoredFile(t *testing.T) {
+	r := newRig(t)
+	r.write(".env", "old")
+	s := r.runSafely()
+	r.write(".env", "new")
+	ignore := func(path string, _ bool) bool { return path == ".env" }
+	wantProblems(t, r.restore("1", RestoreOptions{Tree: s.Tree, Attrs: s.Attrs, Ignore: ignore}))
+	wantProblems(t, testkit.Must(r.source.Undo(t.Context(), "1")))
+	wantFiles(t, r.src, ".env", "new")
+}
+
+func TestAnUndoRejoinsAHardLink(t *testing.T) {
+	r := newRig(t)
+	r.write("library/film", "old")
+	testkit.NoError(t, os.Link(r.src+"/library/film", r.src+"/seeding"))
+	s := r.runSafely()
+	r.write("library/film", "new")
+	wantProblems(t, r.restore("1", RestoreOptions{Tree: s.Tree, Paths: []string{"library"}}))
+	wantProblems(t, testkit.Must(r.source.Undo(t.Context(), "1")))
+	if !os.SameFile(testkit.Must(os.Stat(r.src+"/library/film")), testkit.Must(os.Stat(r.src+"/seeding"))) {
+		t.Error("the two names are separate files")
+	}
+}
+
+func TestAFileWithABadSectorCanBeRestored(t *testing.T) {
+	r := newRig(t)
+	r.write("photo", "good")
+	s := r.runSafely()
+	bad := testkit.Must(os.Stat(r.src + "/photo"))
+	r.source = NewSource(beneathtest.Open(t, r.src, func(op beneath.Op, path string) error {
+		if st, err := os.Stat(filepath.Join(r.src, path)); op == beneath.OpRead && err == nil && os.SameFile(st, bad) {
+			return syscall.EIO
+		}
+		return nil
+	}), r.source.state)
+	wantProblems(t, r.restore("1", RestoreOptions{Tree: s.Tree, Paths: []string{"photo"}}))
+}
+
+func TestARestoreWithoutRoomLeavesNoPathEmpty(t *testing.T) {
+	r := newRigAt(t, beneathtest.Tmpfs(t, 9<<20), t.TempDir())
+	twin := strings.Repeat("1", 3<<20)
+	r.write("a", twin, "b", twin)
+	s := r.runSafely()
+	r.write("a", "new a", "b", "new b")
+	wantProblems(t, r.restore("1", RestoreOptions{Tree: s.Tree, Attrs: s.Attrs}), "no_room b")
+	wantFiles(t, r.src, "a", twin, "b", "new b")
+}
+
+func TestARestoreLeavesTheStateDirectory(t *testing.T) {
+	r := newRig(t)
+	testkit.NoError(t, os.Mkdir(r.src+"/state", 0o700))
+	r.source = NewSource(r.source.root, beneathtest.Open(t, r.src+"/state"))
+	r.write("a", "one")
+	r.rest()
+	s := r.runSafely()
+	wantProblems(t, r.restore("1", RestoreOptions{Tree: s.Tree, Attrs: s.Attrs, Delete: true}))
+	_, err := os.Stat(r.src + "/state")
+	testkit.NoError(t, err)
 }

@@ -311,3 +311,17 @@ func (r *rig) runCounting() (*Result, []string) {
 	testkit.NoError(r.t, err)
 	return result, from.sent
 }
+
+var keepOnlyDeleted = Retention{Versions: time.Nanosecond}
+
+func (r *rig) wantUndamaged() {
+	r.t.Helper()
+	wantProblems(r.t, testkit.Must(r.reader().Verify(r.t.Context(), r.records())).Files)
+}
+
+func (r *rig) wantVersion(path, text string) {
+	r.t.Helper()
+	if found := r.versions(path); !slices.Contains(found, text) {
+		r.t.Fatalf("%s has the versions %q, and not %q", path, found, text)
+	}
+}

@@ -234,12 +234,14 @@ func (s *scanner) file(dir *listing, path string, st beneath.Stat, e *Entry) (co
 			return Hash{}, err
 		}
 	}
-	if captured, err := s.captureIfKnownBusy(dir, path, st, e); captured || err != nil {
-		return Hash{}, err
+	found, isCorrupt := s.stamps.get(corruptStamp(stamp))
+	if !isCorrupt {
+		if captured, err := s.captureIfKnownBusy(dir, path, st, e); captured || err != nil {
+			return Hash{}, err
+		}
 	}
 	if isKnown && !s.Scrub {
 		e.Hash = known.hash
-		found, _ := s.stamps.get(corruptStamp(stamp))
 		return found.hash, nil
 	}
 	r, err := s.read(dir, path, st)
@@ -264,11 +266,11 @@ type reading struct {
 	hash    Hash
 	changed bool // while it was read
 	inUse   bool // a program may write it through a mapping, which moves no time
-	settled bool // any later write moves its ctime
+	settled bool // before it was read
 }
 
 func (s *scanner) read(dir *listing, path string, st beneath.Stat) (r reading, err error) {
-	r.settled = time.Since(time.Unix(0, st.CtimeNS)).Abs() > clockTick(st)
+	r.settled = isSettled(st)
 	f, err := s.open(dir, path)
 	if err != nil {
 		return r, err
@@ -298,10 +300,12 @@ func (s *scanner) open(dir *listing, path string) (openFile, error) {
 	return dir.Open(name)
 }
 
-// clockTick is how long two writes can get the same ctime: a tick of the kernel, or two seconds on FAT and some shares.
-func clockTick(st beneath.Stat) time.Duration {
-	if st.CtimeNS%int64(10*time.Millisecond) == 0 {
-		return 2 * time.Second
+// isSettled reports that any later write moves a file's ctime. Two writes get the same within a tick of the kernel, or within two
+// seconds on FAT and some shares.
+func isSettled(st beneath.Stat) bool {
+	tick := 10 * time.Millisecond
+	if st.CtimeNS%int64(tick) == 0 {
+		tick = 2 * time.Second
 	}
-	return 10 * time.Millisecond
+	return time.Since(time.Unix(0, st.CtimeNS)).Abs() > tick
 }

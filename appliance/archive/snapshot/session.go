@@ -39,6 +39,7 @@ type session struct {
 	records []recordName
 	newest  *Snapshot // nil: there is none
 
+	checked  bool // the inventory has the plain copy
 	setAside []string
 	damage   error // the first damaged tree or record that was passed over
 }
@@ -72,7 +73,7 @@ func (b *Backup) begin(ctx context.Context) (s *session, err error) {
 
 // resetInventory forgets all but the contents that have arrived.
 func (s *session) resetInventory() error {
-	s.inventory = inventory{}
+	s.inventory, s.checked = inventory{}, false
 	s.stamps.forgetSeen()
 	return s.survey(incomingDir)
 }
@@ -104,7 +105,7 @@ func (s *session) takeLock() (err error) {
 }
 
 func (s *session) end() {
-	s.stamps.save(s.searched == searchedAll)
+	s.stamps.save(s.searched >= searchedAreas && s.checked)
 	s.close()
 	s.lock.Unlock()
 	s.lock.Close()
@@ -141,40 +142,36 @@ func (s *session) shownFor(snap *Snapshot) (*Snapshot, error) {
 }
 
 func (s *session) append(record *Snapshot) error {
+	if err := s.count(record); err != nil {
+		return err
+	}
 	record.Format, record.Number = format, s.nextNumber()
 	name, err := s.writeRecord(record)
 	s.records = append(s.records, name)
 	return err
 }
 
-// commit writes a snapshot whose contents are all here, after the record of what it has lost.
+// commit writes a snapshot whose contents are all here, after the records of what it has lost.
 func (s *session) commit(next *Snapshot) error {
-	was, err := s.forest.withEvicted(s.newest)
-	if err != nil {
-		return err
-	}
-	is, err := s.forest.withEvicted(next)
-	if err != nil {
-		return err
-	}
-	deleted := &Snapshot{Time: next.Time, Deleted: true}
-	if deleted.Tree, err = s.forest.deletedFiles(was, is); err != nil {
-		return err
-	}
-	if err := s.writeFile(switchingFile, nil); err != nil {
-		return err
-	}
-	if err := s.makeDurable(append(next.trees(), deleted.Tree)); err != nil {
-		return err
-	}
+	var deleted []Hash
 	if s.newest != nil {
-		next.Parent, deleted.Parent, deleted.Attrs = s.newest.Number, s.newest.Number, s.newest.Attrs
-	}
-	if deleted.Tree != (Hash{}) {
-		if err := s.count(deleted); err != nil {
+		var err error
+		if deleted, err = s.forest.deletedFiles(s.newest, next); err != nil {
 			return err
 		}
-		if err := s.append(deleted); err != nil {
+		next.Parent = s.newest.Number
+		if shown := cmp.Or(s.newest.Pinned, s.newest.Number); shown != next.Pinned {
+			if err := s.writeFile(leavingFile(shown), nil); err != nil {
+				return err
+			}
+		}
+	}
+	if err := s.makeDurable(append(next.trees(), deleted...)); err != nil {
+		return err
+	}
+	for _, tree := range deleted {
+		if err := s.append(&Snapshot{Deleted: true, Time: next.Time, Replicated: next.Replicated, Parent: next.Parent,
+			State: State{Tree: tree, Attrs: s.newest.Attrs}}); err != nil {
 			return err
 		}
 	}

@@ -39,8 +39,8 @@ type stamped struct {
 	attrs uint32 // the attrsSum of the entry that it was read as or made from; 0: unknown
 }
 
-// stamps spares reading files that have not changed. It is a cache: it lies in a log that is never synced, and any failure to read or
-// write that only costs time.
+// stamps spares reading files that have not changed. It is a cache: it lies in a log, and a failure to read or write that only
+// costs time.
 type stamps struct {
 	root    *beneath.Root
 	name    string // of the log; "": it is not written
@@ -109,23 +109,53 @@ func (s *stamps) put(k key, v stamped) {
 
 func (s *stamps) withdraw(k key) { s.put(k, stamped{}) }
 
+// withdrawFromLog makes sure that no later operation has some stamps. This one keeps them.
+func (s *stamps) withdrawFromLog(keys []key) error {
+	if s.name == "" || len(keys) == 0 {
+		return nil
+	}
+	for _, k := range keys {
+		s.pending = appendStamp(s.pending, k, stamped{})
+	}
+	if s.append() && s.sync() == nil {
+		return nil
+	}
+	s.logged = 0
+	if err := s.root.Unlink(s.name); err != nil {
+		return ignoreAbsent(err)
+	}
+	dir, _ := split(s.name)
+	_, err := s.root.SyncDir(dir)
+	return err
+}
+
+func (s *stamps) sync() error {
+	f, err := s.root.OpenWrite(s.name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return f.Sync()
+}
+
 // append writes the pending records to the log.
-func (s *stamps) append() {
+func (s *stamps) append() (written bool) {
 	records := s.pending
 	if s.pending = s.pending[:0]; s.name == "" || len(records) == 0 {
-		return
+		return false
 	}
 	f, err := s.root.OpenWrite(s.name)
 	if beneath.IsNotFound(err) {
 		f, err = s.root.Create(s.name, 0o600)
 	}
 	if err != nil {
-		return
+		return false
 	}
 	defer f.Close()
-	if _, err := f.WriteAt(records, s.logged*stampRecord); err == nil {
+	if _, err = f.WriteAt(records, s.logged*stampRecord); err == nil {
 		s.logged += int64(len(records) / stampRecord)
 	}
+	return err == nil
 }
 
 // save writes the log anew once a third of it is outdated. With sawAll, the stamps that this operation has not met are outdated too.

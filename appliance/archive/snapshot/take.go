@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 
 	"fmt"
@@ -47,12 +48,63 @@ func (b *Backup) Take(ctx context.Context, state State, from Origin, o TakeOptio
 	if err := s.adopt(); err != nil {
 		return nil, err
 	}
-	next := s.successor()
-	next.State = state
-	if !o.AcceptMounts && s.newest != nil {
-		next.State = expectMounts(state, s.newest.Mounts)
+	if err := s.pullState(state, from); err != nil {
+		return nil, err
 	}
-	return s.take(next, from, nil)
+	next := s.successor()
+	if next.State = state; s.newest != nil {
+		if !o.AcceptMounts {
+			next.State = expectMounts(state, s.newest.Mounts)
+		}
+		if err := s.forest.inherit(&next.State, s.newest.State); err != nil {
+			return nil, err
+		}
+	}
+	before, actual, err := s.settle()
+	if err != nil {
+		return nil, err
+	}
+	r := &Result{}
+	if r.Unread, err = s.fetchContents(next, from); err != nil {
+		return nil, err
+	}
+	if len(r.Unread) == 0 {
+		next.CompleteAt = next.Time
+	}
+	if next.Pinned, err = s.pinFor(before.snapshot, next); err != nil {
+		return nil, err
+	}
+	return r, s.conclude(r, next, before, actual)
+}
+
+// inherit gives a state its parent's version of what could not be read, and of the files that still have the bytes that a scrub had
+// found corrupt. The source knows those only until their ctimes move.
+func (f *forest) inherit(state *State, parent State) error {
+	earlier, corrupt := pathSet{}, pathSet{}
+	for _, p := range state.Unread {
+		earlier.add(p.Path)
+	}
+	if earlier[""] {
+		state.Attrs = parent.Attrs
+	}
+	err := f.walk(parent.Corrupt, func(path string, was *Entry) error {
+		if was.isDir() {
+			return nil
+		}
+		is, err := f.lookup(state.Tree, path)
+		if earlier.covers(path) || is != nil && is.Hash == was.Hash && is.Mtime().Equal(was.Mtime()) {
+			earlier.add(path)
+			corrupt.add(path)
+		}
+		return err
+	})
+	if err == nil {
+		state.Corrupt, err = f.graft("", state.Corrupt, parent.Corrupt, corrupt)
+	}
+	if err == nil {
+		state.Tree, err = f.graft("", state.Tree, parent.Tree, earlier)
+	}
+	return err
 }
 
 // successor begins the next snapshot as a copy of the newest.
@@ -91,53 +143,20 @@ func (s *session) adopt() error {
 		return err
 	}
 	maps.Copy(s.forest.made, found.pages)
-	first := &Snapshot{Time: s.now, State: State{Tree: found.Tree, Attrs: found.Attrs}}
-	if err := s.count(first); err != nil {
-		return err
-	}
-	return s.commit(first)
-}
-
-// take completes next and makes it the newest snapshot. The origin has its trees, and those of the evictions evicted.
-func (s *session) take(next *Snapshot, from Origin, evicted []Eviction) (*Result, error) {
-	if err := s.pullTrees(next, from); err != nil {
-		return nil, err
-	}
-	before, actual, err := s.settle()
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range evicted {
-		if err := s.fetchEviction(e, from); err != nil {
-			return nil, err
-		}
-	}
-	r := &Result{}
-	if r.Unread, err = s.fetchContents(next, from); err != nil {
-		return nil, err
-	}
-	if next.Pinned, err = s.pinFor(before.snapshot, next); err != nil {
-		return nil, err
-	}
-	return r, s.conclude(r, next, before, actual)
+	return s.commit(&Snapshot{Time: s.now, State: State{Tree: found.Tree, Attrs: found.Attrs}})
 }
 
 // conclude writes next if it says anything new, and has the plain copy follow.
 func (s *session) conclude(r *Result, next *Snapshot, before view, actual Hash) (err error) {
 	if r.Recorded = s.newest == nil || !sameState(s.newest, next); r.Recorded {
-		if next.UnreadCount == 0 {
-			next.CompleteAt = next.Time
-		}
-		if err = s.count(next); err == nil {
-			err = s.commit(next)
-		}
+		err = s.commit(next)
 	} else if len(s.pages.written) > 0 {
 		err = s.makeDurable(nil)
 	}
 	if err != nil {
 		return err
 	}
-	after, err := s.viewFor(s.newest)
+	after, err := s.viewOf(s.newest)
 	if err != nil {
 		return err
 	}
@@ -156,15 +175,15 @@ func sameState(a, b *Snapshot) bool {
 		maps.Equal(a.Mounts, b.Mounts) && a.UnreadCount == b.UnreadCount && slices.EqualFunc(a.Unread, b.Unread, samePath)
 }
 
-// pullTrees gets the trees of a record, also where ours are damaged, and refuses it unless a scan can have made it.
-func (s *session) pullTrees(record *Snapshot, from Origin) error {
-	if err := record.Attrs.validate(); err != nil {
+// pullState gets the trees of a state, also where ours are damaged, and refuses it unless a scan can have made it.
+func (s *session) pullState(state State, from Origin) error {
+	if err := state.Attrs.validate(); err != nil {
 		return fmt.Errorf("the directory is invalid: %w", err)
 	}
-	if err := s.pullTree(record.Tree, from); err != nil {
+	if err := s.pullTree(state.Tree, from); err != nil {
 		return err
 	}
-	return s.pullTree(record.Corrupt, from)
+	return s.pullTree(state.Corrupt, from)
 }
 
 func (s *session) pullTree(tree Hash, from Origin) error {
@@ -178,68 +197,53 @@ func (s *session) pullTree(tree Hash, from Origin) error {
 	return s.forest.validate(known, tree)
 }
 
-// fetchContents gets what next needs. Where it cannot, and where the scan could not read, next gets its parent's version.
+// fetchContents gets what next needs. Where it cannot, next gets its parent's version. It returns all that next has not read.
 func (s *session) fetchContents(next *Snapshot, from Origin) ([]Problem, error) {
-	parent := &Snapshot{Attrs: next.Attrs}
-	if s.newest != nil {
-		parent = s.newest
-	}
-	unread := problems{}
-	for _, p := range next.Unread {
-		unread.add(p)
-	}
-	if _, all := unread[""]; all {
-		next.Attrs = parent.Attrs
-	}
-	tree, err := s.forest.graft("", next.Tree, parent.Tree, unread.paths())
+	unread, err := s.fetch(s.forest, from, next.Tree)
 	if err != nil {
 		return nil, err
 	}
-	failed, err := s.fetch(s.forest, from, Hash{}, tree)
-	if err != nil {
+	if next.Tree, err = s.forest.graft("", next.Tree, cmp.Or(s.newest, &Snapshot{}).Tree, unread.paths()); err != nil {
 		return nil, err
 	}
-	if next.Tree, err = s.forest.graft("", tree, parent.Tree, failed.paths()); err != nil {
-		return nil, err
-	}
-	failedCorrupt, err := s.fetch(s.forest, from, Hash{}, next.Corrupt)
+	failedCorrupt, err := s.fetch(s.forest, from, next.Corrupt)
 	if err != nil {
 		return nil, err
 	}
 	if next.Corrupt, err = s.forest.graft("", next.Corrupt, Hash{}, failedCorrupt.paths()); err != nil {
 		return nil, err
 	}
-	maps.Copy(unread, failed)
 	maps.Copy(unread, failedCorrupt)
+	for _, p := range next.Unread {
+		unread[p.Path] = p
+	}
 	all := unread.sorted()
 	next.Unread, next.UnreadCount = all[:min(len(all), maxUnread)], len(all)
 	return all, nil
 }
 
 // findDamage lists the files of the newest snapshot whose contents are nowhere.
-func (s *session) findDamage(r *Result) error {
-	damaged, evicted := problems{}, problems{}
-	for i, tree := range s.newest.trees() {
-		list := damaged
-		if i >= len(s.newest.trees())-len(s.newest.Evictions) {
-			list = evicted
-		}
-		if err := s.findMissing(tree, list); err != nil {
-			return err
-		}
+func (s *session) findDamage(r *Result) (err error) {
+	if r.Damaged, err = s.findMissing(s.newest.Tree, s.newest.Corrupt); err == nil {
+		r.DamagedEvicted, err = s.findMissing(s.newest.evictedTrees()...)
 	}
-	r.Damaged, r.DamagedEvicted = damaged.sorted(), evicted.sorted()
-	return nil
+	return err
 }
 
-func (s *session) findMissing(tree Hash, missing problems) error {
-	defer func() { s.forest.tolerate = s.noteDamage }()
-	s.forest.tolerate = func(err error) { _ = missing.note("", err) }
-	return s.forest.walk(tree, func(path string, e *Entry) error {
-		if !e.hasContent() || s.lists(e.Hash) {
-			return nil
+func (s *session) findMissing(trees ...Hash) ([]Problem, error) {
+	missing := problems{}
+	f := s.forest.with(func(err error) { _ = missing.note("", err) })
+	for _, tree := range trees {
+		err := f.walk(tree, func(path string, e *Entry) error {
+			if !e.hasContent() || s.lists(e.Hash) {
+				return nil
+			}
+			_, _, err := s.locate(e.Hash, e.Size)
+			return missing.note(path, err)
+		})
+		if err != nil {
+			return nil, err
 		}
-		_, _, err := s.locate(e.Hash, e.Size)
-		return missing.note(path, err)
-	})
+	}
+	return missing.sorted(), nil
 }

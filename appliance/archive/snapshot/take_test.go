@@ -16,7 +16,6 @@ import (
 
 	"signalbox/appliance/appliancetest/kernel"
 	"signalbox/appliance/appliancetest/needs"
-	"signalbox/appliance/appliancetest/sweep"
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -243,7 +242,7 @@ func TestAnInterruptedFirstRunResumes(t *testing.T) {
 	r := newRig(t)
 	r.writeMany("docs", 5, "first")
 	scan := r.scan(ScanOptions{})
-	broken := r.backupAt(r.dst, beneathtest.Always(beneath.OpCreate, switchingFile, syscall.ENODEV))
+	broken := r.backupAt(r.dst, beneathtest.Always(beneath.OpCreate, recordsDir+"/new", syscall.ENODEV))
 	if _, err := broken.Take(t.Context(), scan.State, scan, TakeOptions{}); err == nil {
 		t.Fatal("the run was not interrupted")
 	}
@@ -251,77 +250,6 @@ func TestAnInterruptedFirstRunResumes(t *testing.T) {
 	result, sent := r.runCounting()
 	wantClean(t, result)
 	wantEqual(t, "sent", sent)
-}
-
-func TestAFullDestinationTakesWhatFitsAndStillRestoresAndExpires(t *testing.T) {
-	r := newRigAt(t, t.TempDir(), beneathtest.Tmpfs(t, 8<<20))
-	r.write("old", strings.Repeat("1", 1<<20))
-	r.runSafely()
-	r.write("large", strings.Repeat("2", 6<<20), "old", "small now")
-	result := r.run()
-	wantProblems(t, result.Unread, "no_room large")
-	if err := os.WriteFile(r.dst+"/filler", make([]byte, 8<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
-		t.Fatal(err)
-	}
-	r.backup = r.backupAt(r.dst)
-	wantFiles(t, r.extract(result.Snapshot), "old", "small now")
-	if freed := r.expire(keepNothing); freed.Files != 1 || freed.Bytes != 1<<20 {
-		t.Errorf("%+v", freed)
-	}
-}
-
-func TestAttributesAndNamesOutliveAFileSystemThatLacksThem(t *testing.T) {
-	needs.Time(t)
-	for _, format := range sweep.Size(beneathtest.Formats[1:2], beneathtest.Formats[1:]) {
-		t.Run(format.Name, func(t *testing.T) {
-			dst := t.TempDir()
-			usb := beneathtest.NewUSB(t, format)
-			usb.Plug(dst)
-			m := newModel(t, 3, dst)
-			m.write("Readme", "upper", "README", "lower", "what?.txt", "refused", "ARCHIV~1/x", "short", ".Archive-Control/y", "folded")
-			for step := range 4 {
-				scan := m.change(40)
-				wantClean(t, m.take(scan))
-				testkit.NoError(t, m.backup.Root.Close())
-				usb.Unplug()
-				usb.Plug(dst)
-				m.backup.Root = beneathtest.Open(t, dst)
-				if again := m.take(scan); wantClean(t, again) != nil && again.Recorded {
-					t.Fatalf("step %d was recorded twice", step)
-				}
-			}
-			m.wantRestorable("from "+format.Name, 4)
-			m.expire(keepNothing)
-			m.wantRestorable("after expiry", 1)
-		})
-	}
-}
-
-func TestThePlainCopyGetsNoPrivileges(t *testing.T) {
-	r := newRig(t)
-	r.write("tool", "program")
-	testkit.NoError(t, os.Chmod(r.src+"/tool", 0o755|os.ModeSetuid|os.ModeSetgid))
-	s := r.runSafely()
-	if mode := testkit.Must(os.Stat(r.dst + "/tool")).Mode(); mode != 0o755 {
-		t.Errorf("the copy has mode %v", mode)
-	}
-	wantSame(t, "the restore", r.src, r.extract(s))
-}
-
-func TestACopyThatLacksAnACLOrAGroupIsNoMoreOpen(t *testing.T) {
-	needs.Root(t)
-	r := newRig(t)
-	r.write("with-acl", "one", "of-a-group", "two")
-	testkit.NoError(t, os.Chmod(r.src+"/with-acl", 0o600), os.Chmod(r.src+"/of-a-group", 0o640), os.Chown(r.src+"/of-a-group", 7, 7))
-	command(t, "setfacl", "-m", "u:1001:rw", r.src+"/with-acl")
-	r.backup = r.backupAt(r.dst, beneathtest.Always(beneath.OpSetXattr, "", syscall.EOPNOTSUPP), beneathtest.Always(beneath.OpChown, "", syscall.EPERM))
-	s := r.runSafely()
-	for _, name := range []string{"with-acl", "of-a-group"} {
-		if mode := testkit.Must(os.Stat(filepath.Join(r.dst, name))).Mode(); mode != 0o600 {
-			t.Errorf("%s has mode %v", name, mode)
-		}
-	}
-	wantSame(t, "the restore", r.src, r.extract(s))
 }
 
 // forged is an origin that makes its trees by hand.
@@ -377,7 +305,7 @@ func TestOneRunWritesAtATime(t *testing.T) {
 	r := newRig(t)
 	r.write("a", "one")
 	other, asked := r.backupAt(r.dst), false
-	r.backup = r.backupAt(r.dst, beneathtest.At(beneath.OpCreate, switchingFile, 1, func(string) error {
+	r.backup = r.backupAt(r.dst, beneathtest.At(beneath.OpCreate, recordsDir+"/new", 1, func(string) error {
 		_, err := other.Expire(t.Context(), keepNothing)
 		asked = errors.Is(err, ErrLocked)
 		return nil

@@ -185,7 +185,7 @@ func (s *session) setAsideCorrupt(path string) error {
 		return nil
 	}
 	_, err := s.moveInto(s.setAsideDir(), strings.TrimPrefix(path, beneath.ControlDir+"/"), func(to string) error { return s.rename(path, to) })
-	return problems{}.note(path, err) // its stamp has its true hash now, so it passes for nothing where it is
+	return ignoreProblem(err) // its stamp has its true hash now, so it passes for nothing where it is
 }
 
 // repair takes from each origin what it has. One that lacks a tree or a content is no failure.
@@ -202,7 +202,7 @@ func (s *session) repair(records []*Snapshot, origins []Origin) error {
 				if err := s.forest.pull(from, tree, s.pages.put); err != nil && !errors.Is(err, ErrDamaged) {
 					return err
 				}
-				if _, err := s.fetch(s.forest, from, Hash{}, tree); err != nil {
+				if _, err := s.fetch(s.forest, from, tree); err != nil {
 					return err
 				}
 			}
