@@ -161,12 +161,19 @@ func programs(b *testing.B, p *twoProcesses, src string) []program {
 		}
 	}
 	mirror, linked, archive := b.TempDir(), b.TempDir(), ""
+	local := snapshot.NewSource(beneathtest.Open(b, src), beneathtest.Open(b, b.TempDir()))
+	localBackup := &snapshot.Backup{Root: beneathtest.Open(b, b.TempDir())}
 	all := []program{{"signalbox", func(int) { p.run() }, func() {
 		must(b, snapshot.NewReader(p.backup.Root).Diff(b.Context(), snapshot.Hash{}, p.newest.Tree, func(c snapshot.Change) error {
 			_, err := fmt.Fprintln(io.Discard, c.Path, c.Is.Size, c.Is.Mtime())
 			return err
 		}))
-	}, p.extract}, {
+	}, p.extract}, {name: "one-process", backUp: func(int) {
+		scan := testkit.Must(local.Scan(b.Context(), snapshot.ScanOptions{}))
+		if result := testkit.Must(localBackup.Take(b.Context(), scan.State, scan, snapshot.TakeOptions{})); !result.Safe() {
+			b.Fatalf("%+v", result)
+		}
+	}}, {
 		name:    "rsync",
 		backUp:  func(int) { run("rsync", "-a", "--delete", src+"/", mirror) },
 		restore: func(into string) { run("rsync", "-a", mirror+"/", into) },
@@ -202,7 +209,7 @@ func writeRandomly(b *testing.B, random *rand.ChaCha8, path string, size uint64)
 }
 
 // BenchmarkSnapshotsBesidePeers is the processor time of a first backup, of one after an edit, of a listing and of a restore, beside
-// rsync, and restic and Borg if they are installed. Those work on local disks. It runs once.
+// rsync, and restic and Borg if they are installed. Those work on local disks, as Signalbox does in the row one-process. It runs once.
 func BenchmarkSnapshotsBesidePeers(b *testing.B) {
 	for _, c := range []struct {
 		name                 string
@@ -220,6 +227,7 @@ func BenchmarkSnapshotsBesidePeers(b *testing.B) {
 			for _, prog := range programs(b, p, src) {
 				measure := func(step string, runs int, do func()) {
 					syscall.Sync()
+					must(b, exec.Command("tar", "-cf", "/dev/zero", "-C", src, ".").Run()) // every program finds the source in the cache
 					b.ReportMetric(p.seconds(do)/float64(runs), step+"-"+prog.name+"-s")
 				}
 				measure("first", 1, func() { prog.backUp(0) })

@@ -208,3 +208,18 @@ func TestAPrivateDirectoryIsClosedBeforeItIsFilled(t *testing.T) {
 		t.Error("everybody could read home/secret during the run")
 	}
 }
+
+func TestNewFilesAreReadBackFromTheDisk(t *testing.T) {
+	for name, size := range map[string]int{"small": 4096, "large": 1 << 20} {
+		disk := beneathtest.NewDisk(t, "ext4", filepath.Join(t.TempDir(), "disk"))
+		text := "first block" + strings.Repeat("x", size)
+		r := newRigAt(t, t.TempDir(), disk.Dir, beneathtest.At(beneath.OpOpen, incomingDir+"/*/*/*", 1, func(string) error {
+			disk.ZeroBlock([]byte(text))
+			return nil
+		}))
+		r.write(name, text)
+		result, sent := r.runCounting()
+		wantEqual(t, "sent", sent, name, name)
+		wantClean(t, result)
+	}
+}

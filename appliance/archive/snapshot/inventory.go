@@ -165,12 +165,8 @@ func (w *workdir) hashFromDisk(reading *beneath.ReadBack, path string) (Hash, *b
 		return Hash{}, nil, err
 	}
 	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return Hash{}, nil, err
-	}
-	h, err := hashFile(w.ctx, f, st.Size)
-	return h, &st, err
+	h, err := hashFile(w.ctx, f, f.Opened.Size)
+	return h, &f.Opened, err
 }
 
 // reread hashes a file whatever its stamp says. One that cannot be read gets the zero hash, and so matches nothing.

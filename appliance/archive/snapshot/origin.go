@@ -62,8 +62,13 @@ func readRange(ctx context.Context, f io.ReaderAt, from, to int64, each func(dat
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		data := (*buf)[:min(bufferBytes, to-from)]
-		if _, err := f.ReadAt(data, from); err == io.EOF {
+		data, err := (*buf)[:min(bufferBytes, to-from)], error(nil)
+		if uncached, ok := f.(*beneath.Uncached); ok { // its ReadAt would copy everything once more
+			data, err = uncached.Read(*buf, from, len(data))
+		} else {
+			_, err = f.ReadAt(data, from)
+		}
+		if err == io.EOF {
 			return ErrChanged
 		} else if err != nil {
 			return err

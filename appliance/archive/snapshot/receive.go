@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"syscall"
 
@@ -15,6 +16,8 @@ const (
 	// A batch is flushed and read back as one. An interruption costs no more than reading it again.
 	batchFiles = 2048
 	batchBytes = 1 << 30
+
+	readsAtOnce = 128
 
 	// blockBytes is more than any file system adds to a file.
 	blockBytes = 1 << 20
@@ -93,7 +96,7 @@ func (w *workdir) receive(send sender, files []Wanted, failed problems) error {
 	for i := range files {
 		files[i].Room = room
 	}
-	var written []int
+	var written []arrival
 	next := 0
 	err = send(w.ctx, files, func(_ Wanted, c Content) error {
 		if next++; next > len(files) {
@@ -109,9 +112,10 @@ func (w *workdir) receive(send sender, files []Wanted, failed problems) error {
 		if needs > room {
 			return failed.note(file.Path, &beneath.Error{Code: beneath.NoSpace, Op: beneath.OpCreate, Path: file.Path, Err: syscall.ENOSPC})
 		}
-		err := w.write(join(dir, strconv.Itoa(next-1)), file, c)
+		at := join(dir, strconv.Itoa(next))
+		err := w.write(at, file, c)
 		if err == nil {
-			written, room = append(written, next-1), room-needs-blockBytes
+			written, room = append(written, arrival{file, at}), room-needs-blockBytes
 		} else if _, theirs := errors.AsType[originError](err); theirs && w.ctx.Err() == nil {
 			failed.add(unreadProblem(file.Path, err))
 			return nil
@@ -125,25 +129,43 @@ func (w *workdir) receive(send sender, files []Wanted, failed problems) error {
 		return err
 	}
 	reading := w.root.ReadBackOwn(len(written))
-	for _, i := range written {
-		if err := w.accept(reading, join(dir, strconv.Itoa(i)), files[i], failed); err != nil {
+	for part := range slices.Chunk(written, readsAtOnce) {
+		if err := w.accept(reading, part, failed); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// accept reads a new file back. One with other bytes is no content of any snapshot, and is removed.
-func (w *workdir) accept(reading *beneath.ReadBack, path string, file Wanted, failed problems) error {
-	h, st, err := w.hashFromDisk(reading, path)
-	if err != nil {
-		return err
+// arrival is a file that is written and not yet read back.
+type arrival struct {
+	Wanted
+	at string
+}
+
+// accept reads new files back. One with other bytes is no content of any snapshot, and is removed.
+func (w *workdir) accept(reading *beneath.ReadBack, files []arrival, failed problems) error {
+	var open []*beneath.Uncached
+	for _, file := range files {
+		f, err := reading.OpenNew(file.at)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		open = append(open, f)
 	}
-	if h != file.Hash {
-		return errors.Join(failed.note(file.Path, ErrChanged), w.unlink(path))
+	for i, file := range files {
+		h, err := hashFile(w.ctx, open[i], open[i].Opened.Size)
+		if err == nil && h != file.Hash {
+			err = errors.Join(failed.note(file.Path, ErrChanged), w.unlink(file.at))
+		} else if err == nil {
+			w.stamps.put(stampOf(file.at, open[i].Opened), stamped{hash: h})
+			w.record(file.at, h)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	w.stamps.put(stampOf(path, *st), stamped{hash: h})
-	w.record(path, h)
 	return nil
 }
 

@@ -55,6 +55,33 @@ func (b *ReadBack) warn(why string) {
 
 // Open syncs and opens a regular file.
 func (b *ReadBack) Open(name string) (*Uncached, error) {
+	u, err := b.open(name)
+	if err == nil {
+		u.bypassCache()
+	}
+	return u, err
+}
+
+// OpenNew is Open for a private file that the caller has just written, so that no process can keep its pages in the cache. The disk
+// starts on a small one at once: opening many before reading any spares a wait for each.
+func (b *ReadBack) OpenNew(name string) (*Uncached, error) {
+	u, err := b.open(name)
+	if err != nil {
+		return nil, err
+	}
+	if u.Opened.Size > aheadBytes {
+		u.bypassCache()
+		return u, nil
+	}
+	u.dropCached()
+	u.ahead = true
+	readAhead(u.fd)
+	return u, nil
+}
+
+const aheadBytes = 64 << 10
+
+func (b *ReadBack) open(name string) (*Uncached, error) {
 	f, err := b.root.Open(name)
 	if err != nil {
 		return nil, err
@@ -70,9 +97,7 @@ func (b *ReadBack) Open(name string) (*Uncached, error) {
 		_ = f.Close()
 		return nil, err
 	}
-	u := &Uncached{File: f, reading: b, size: st.Size}
-	u.bypassCache()
-	return u, nil
+	return &Uncached{File: f, reading: b, Opened: st}, nil
 }
 
 // examine goes by the file and not by the root, because other file systems may be mounted below that.

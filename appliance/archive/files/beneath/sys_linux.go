@@ -79,6 +79,8 @@ func ownCache(fd int) string {
 
 func stopReadahead(fd int) { _ = unix.Fadvise(fd, 0, 0, unix.FADV_RANDOM) }
 
+func readAhead(fd int) { _ = unix.Fadvise(fd, 0, 0, unix.FADV_WILLNEED) }
+
 func dropPages(fd int, off, n int64) { _ = unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) }
 
 func freshStat(fd int, base string) (Stat, error) {

@@ -29,6 +29,7 @@ func copyFileRange(int, int, int64, int) (int, error)   { return 0, unix.ENOSYS 
 func setTimes(int, string, [2]timespec) error           { return unix.ENOSYS }
 func ownCache(int) string                               { return "" }
 func stopReadahead(int)                                 {}
+func readAhead(int)                                     {}
 func dropPages(int, int64, int64)                       {}
 func freshStat(int, string) (Stat, error)               { return Stat{}, unix.ENOSYS }
 

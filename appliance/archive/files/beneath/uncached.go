@@ -14,9 +14,10 @@ const block = 4096
 // Uncached reads what the medium holds of a file, and not what the kernel remembers of it. It belongs to one goroutine.
 type Uncached struct {
 	*File
+	Opened  Stat // the file when it was opened
 	reading *ReadBack
-	size    int64 // when it was opened
 	direct  bool
+	ahead   bool // the cache has only what was read since the file was opened
 
 	buf      *[]byte // of windows; nil before the first ReadAt
 	window   []byte  // what ReadAt has read ahead
@@ -26,15 +27,19 @@ type Uncached struct {
 // bypassCache also drops the cached pages, because some file systems accept O_DIRECT and use them all the same: btrfs for compressed
 // files, ext4 with data=journal.
 func (u *Uncached) bypassCache() {
+	u.dropCached()
+	u.direct = true
+	if _, err := unix.FcntlInt(uintptr(u.fd), unix.F_SETFL, oDirect); err != nil {
+		u.buffered()
+	}
+}
+
+func (u *Uncached) dropCached() {
 	dropPages(u.fd, 0, 0)
 	_ = u.root.onBranches(u.name, func(fd int) error {
 		dropPages(fd, 0, 0)
 		return nil
 	})
-	u.direct = true
-	if _, err := unix.FcntlInt(uintptr(u.fd), unix.F_SETFL, oDirect); err != nil {
-		u.buffered()
-	}
 }
 
 // buffered falls back on dropping the cached pages before each read, which misses those that another process has mapped.
@@ -65,14 +70,14 @@ func (u *Uncached) ReadAt(p []byte, off int64) (n int, err error) {
 }
 
 func (u *Uncached) moveWindow(to int64) (err error) {
-	if to >= u.size {
+	if to >= u.Opened.Size {
 		return io.EOF
 	}
 	if u.buf == nil {
 		u.buf = windows.Get().(*[]byte)
 	}
 	u.windowAt = to
-	u.window, err = u.Read(*u.buf, to, int(min(windowBytes, u.size-to)))
+	u.window, err = u.Read(*u.buf, to, int(min(windowBytes, u.Opened.Size-to)))
 	return err
 }
 
@@ -99,7 +104,7 @@ func (u *Uncached) Read(buf []byte, off int64, n int) ([]byte, error) {
 	skip := int(off % block)
 	from, buf := off-int64(skip), buf[:(skip+n+block-1)/block*block]
 	for have := 0; have < skip+n; {
-		if !u.direct {
+		if !u.direct && !u.ahead {
 			dropPages(u.fd, from, int64(len(buf)))
 		}
 		got, err := retry(func() (int, error) { return unix.Pread(u.fd, buf[have:], from+int64(have)) })
@@ -114,7 +119,7 @@ func (u *Uncached) Read(buf []byte, off int64, n int) ([]byte, error) {
 			have += got
 		}
 	}
-	if !u.direct {
+	if !u.direct && !u.ahead {
 		dropPages(u.fd, from, int64(len(buf))) // nobody else is waiting for these pages
 	}
 	return buf[skip : skip+n], nil
