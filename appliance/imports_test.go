@@ -72,7 +72,7 @@ var arrows = []arrow{
 	within("archive", ". wire/... files/... backend/...", "control/... daemon/..."),
 	within("archive", ". wire/... files/beneath files/torrent control/decide", "files/layout"),
 	within("archive", "files/pathrule", "wire/frame files/beneath"),
-	{from: "./appliance/archive/snapshot", not: "./store/... ./appliance/archive/control/... ./appliance/archive/daemon/..."},
+	{from: "./appliance/archive/snapshot/...", not: "./store/... ./appliance/archive/control/... ./appliance/archive/daemon/..."},
 	within("archive", "daemon/...", "control/..."),
 	within("archive", "control/...", "daemon/..."),
 	within("archive/control", "registry", "command inventory route job preflight"),

@@ -47,7 +47,7 @@ var ownReaders = map[string][]string{
 		"appliance/ops/backup/offsite:readState", "appliance/archive/files/versions:readState",
 		"appliance/ops/backup/offsite:Get", "appliance/archive/files/beneath:readMountTable",
 		"appliance/ops/pruning:Open", "appliance/ops/pruning:selectDate", "appliance/daemonhost:loadDate", "transport/roomrunner:readProcess",
-		"commands/archive:renewCA", "commands/archive:enableUnit"},
+		"commands/archive:renewCA", "commands/archive:enableUnit", "appliance/archive/snapshot/migrate:decodeState"},
 }
 
 func TestNothingReadsInputByItself(t *testing.T) {
