@@ -76,7 +76,7 @@ func (c *checkout) setAttrs(at, path string, st *beneath.Stat, e *Entry) error {
 		if !c.exact {
 			delete(want, capabilities)
 		}
-		if len(want) > 0 || !c.justArrived(at) {
+		if len(want) > 0 || !e.hasContent() || !c.justArrived(at) {
 			have, failure := replaceXattrs(dir, name, want)
 			if try("extended attributes", failure); !have.Meets(want) {
 				lost = cmp.Or(lost, "extended attributes")
@@ -96,7 +96,7 @@ func (c *checkout) setAttrs(at, path string, st *beneath.Stat, e *Entry) error {
 
 // justArrived reports a file that can have no extended attributes yet. After a failure it may have got those of another entry.
 func (c *checkout) justArrived(path string) bool {
-	return strings.HasPrefix(path, c.incoming) && len(c.failed) == 0
+	return len(c.failed) == 0 && (strings.HasPrefix(path, c.incoming) || c.movedIn != "" && strings.HasPrefix(path, c.movedIn))
 }
 
 func (c *checkout) modeFor(e *Entry) uint32 {

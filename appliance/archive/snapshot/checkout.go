@@ -20,11 +20,9 @@ type checkout struct {
 	retired string // the area for the files of was
 	foreign string // the area for what other programs have put at our paths
 
-	// returning is the area from which an undo takes back the very file that a path had.
-	returning string
-
 	failed     problems
-	lackedRoom bool // to take something away
+	lackedRoom bool   // to take something away
+	movedIn    string // the staged directory that is being filled, with a slash
 	setAside   []string
 	links      *hardLinks
 	copies     []pendingCopy
@@ -233,7 +231,10 @@ func (c *checkout) fill(path string, was, is *Entry) error {
 	case err != nil:
 		return err
 	case is.Kind == Dir:
-		if err := c.mkdirAll(path); err != nil {
+		if st == nil && c.staged != "" && c.is == c.stagedTree && c.movedIn == "" && c.moveDirIn(path, is) {
+			c.movedIn = path + "/"
+			defer func() { c.movedIn = "" }()
+		} else if err := c.mkdirAll(path); err != nil {
 			return err
 		}
 		return c.each(path, was.tree(), is.Hash, c.fill)
@@ -259,6 +260,22 @@ func (c *checkout) fill(path string, was, is *Entry) error {
 	return nil
 }
 
+// moveDirIn takes a directory as it was staged. If it cannot, the files are placed one by one.
+func (c *checkout) moveDirIn(path string, e *Entry) (moved bool) {
+	if c.rename(join(c.staged, path), path) != nil {
+		return false
+	}
+	c.close()
+	c.renameDir(join(c.staged, path), path)
+	_ = c.forest.changes(path, Hash{}, e.Hash, func(below string, _, e *Entry) error { // a stale lead only costs a search
+		if e.isDir() {
+			c.renameDir(join(c.staged, below), below)
+		}
+		return nil
+	})
+	return true
+}
+
 // place makes a file from what lies ready: another name of it, or a spare file. It is false if the content must be copied first.
 func (c *checkout) place(path string, e *Entry) (placed bool, err error) {
 	if linked, err := c.link(path, e); linked || err != nil {
@@ -282,8 +299,8 @@ func (c *checkout) place(path string, e *Entry) (placed bool, err error) {
 
 // spareFor returns a file that may become the one at a path; "" if there is none.
 func (c *checkout) spareFor(path string, e *Entry) (string, *beneath.Stat, error) {
-	if c.returning != "" {
-		own := join(c.returning, path)
+	if c.staged != "" {
+		own := join(c.staged, path)
 		st, _ := c.lstat(own)
 		if has, _ := c.has(own, st, e.Hash, e.Size); has {
 			return own, st, nil

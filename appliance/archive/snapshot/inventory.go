@@ -91,10 +91,20 @@ func (v *inventory) recordMove(from, to string, h Hash) {
 
 // forget drops the newest lead to a content if that is the path. Others are dropped when they are followed.
 func (v *inventory) forget(path string, h Hash) (location, bool) {
-	if at := v.tableFor(path).get(keyOf(h)); at == nil || v.path(*at) != path {
-		return location{}, false
+	for _, leads := range []*table[location]{&v.spare, &v.shown} {
+		if at := leads.get(keyOf(h)); at != nil && v.path(*at) == path {
+			return leads.pop(keyOf(h))
+		}
 	}
-	return v.tableFor(path).pop(keyOf(h))
+	return location{}, false
+}
+
+// renameDir keeps the leads to the files in one directory true.
+func (v *inventory) renameDir(from, to string) {
+	if number, known := v.numbers[from]; known {
+		v.dirs[number] = to
+		delete(v.numbers, from)
+	}
 }
 
 func (v *inventory) lists(h Hash) bool {

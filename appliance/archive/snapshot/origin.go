@@ -30,6 +30,8 @@ type Wanted struct {
 	Room int64
 	// Verify has the origin read the file before it sends it, because an earlier attempt brought other bytes.
 	Verify bool
+
+	stage bool // see workdir.staged
 }
 
 // Content is the response to it. It is valid until receive returns.

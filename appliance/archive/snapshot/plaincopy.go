@@ -28,11 +28,15 @@ func (s *session) viewOf(newest *Snapshot) (v view, err error) {
 	if v.tree, err = s.forest.withEvicted(v.snapshot); err != nil {
 		return v, err
 	}
-	p := disk.Profile
-	if pathrule.Folds(p) || p.GetWindowsNames() || p.GetMaxNameBytes() < pathrule.MaxComponent || !disk.Symlinks || !s.keepsLinks(disk) {
+	if !s.storesAll(disk) {
 		v.tree, err = s.storable("", v.tree, disk)
 	}
 	return v, err
+}
+
+func (s *session) storesAll(disk *beneath.Measured) bool {
+	p := disk.Profile
+	return !pathrule.Folds(p) && !p.GetWindowsNames() && p.GetMaxNameBytes() >= pathrule.MaxComponent && disk.Symlinks && s.keepsLinks(disk)
 }
 
 func (s *session) keepsLinks(disk *beneath.Measured) bool {

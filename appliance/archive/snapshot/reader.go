@@ -30,7 +30,8 @@ func (r *Reader) forest(ctx context.Context) *forest { return newForest(ctx, r.r
 
 func (r *Reader) workdir(ctx context.Context) *workdir {
 	if r.w == nil {
-		r.w = &workdir{root: r.root, stamps: loadStamps(r.root, stampsFile), areas: []string{HistoryDir, incomingDir, SetAsideDir}}
+		r.w = &workdir{root: r.root, stamps: loadStamps(r.root, stampsFile),
+			areas: []string{HistoryDir, incomingDir, SetAsideDir, beneath.ControlDir + "/trash"}} // a migration empties the last
 		r.w.stamps.name = ""
 	}
 	r.w.ctx = ctx

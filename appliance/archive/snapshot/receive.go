@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"syscall"
 
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/pathrule"
 )
 
 const (
@@ -86,7 +88,7 @@ func (w *workdir) receive(send sender, files []Wanted, failed problems) error {
 	}
 	w.batches++
 	dir := join(w.incoming, strconv.Itoa(w.batches))
-	if err := w.makePrivateDir(dir); err != nil {
+	if err := errors.Join(w.makePrivateDir(w.incoming), w.mkdirAll(dir)); err != nil {
 		return err
 	}
 	room, err := w.room()
@@ -113,6 +115,9 @@ func (w *workdir) receive(send sender, files []Wanted, failed problems) error {
 			return failed.note(file.Path, &beneath.Error{Code: beneath.NoSpace, Op: beneath.OpCreate, Path: file.Path, Err: syscall.ENOSPC})
 		}
 		at := join(dir, strconv.Itoa(next))
+		if file.stage {
+			at = cmp.Or(w.stagedPath(file.Path), at)
+		}
 		err := w.write(at, file, c)
 		if err == nil {
 			written, room = append(written, arrival{file, at}), room-needs-blockBytes
@@ -135,6 +140,16 @@ func (w *workdir) receive(send sender, files []Wanted, failed problems) error {
 		}
 	}
 	return nil
+}
+
+// stagedPath makes the directories above it. It is "" if there can be no such path.
+func (w *workdir) stagedPath(path string) string {
+	at := join(w.staged, path)
+	parent, _ := split(at)
+	if len(at) >= pathrule.MaxPath || w.open[0].path != parent && w.mkdirAll(parent) != nil {
+		return ""
+	}
+	return at
 }
 
 // arrival is a file that is written and not yet read back.
@@ -181,6 +196,12 @@ func (w *workdir) makePrivateDir(path string) error {
 	return err
 }
 
+// stage has the next fetch of a tree lay its files out under their paths. The file system must take each name as it is.
+func (w *workdir) stage(tree Hash) {
+	w.batches++
+	w.staged, w.stagedTree = join(w.incoming, strconv.Itoa(w.batches)), tree
+}
+
 // fetch gets the contents of a tree that lie nowhere yet, and returns the files that it could not get.
 func (w *workdir) fetch(f *forest, from Origin, tree Hash) (problems, error) {
 	return w.fetchTwice(f, from, Hash{}, tree, func(_ string, e *Entry, batch map[key]bool, failed problems) (bool, error) {
@@ -210,7 +231,7 @@ func (w *workdir) fetchTwice(f *forest, from Origin, was, is Hash, needs need) (
 func (w *workdir) fetchOnce(f *forest, from Origin, was, is Hash, needs need, failedBefore problems) (problems, error) {
 	var batch []Wanted
 	var bytes int64
-	failed, noted := problems{}, map[key]bool{}
+	failed, noted, stage := problems{}, map[key]bool{}, failedBefore == nil && w.staged != "" && is == w.stagedTree
 	err := f.changes("", was, is, func(path string, old, e *Entry) error {
 		if !e.hasContent() || old != nil && old.Hash == e.Hash {
 			return nil
@@ -218,7 +239,8 @@ func (w *workdir) fetchOnce(f *forest, from Origin, was, is Hash, needs need, fa
 		if needed, err := needs(path, e, noted, failedBefore); !needed || err != nil {
 			return err
 		}
-		batch = append(batch, Wanted{Path: path, Hash: e.Hash, Size: e.Size, Verify: failedBefore != nil})
+		batch = append(batch, Wanted{Path: path, Hash: e.Hash, Size: e.Size, Verify: failedBefore != nil,
+			stage: stage && e.LinkGroup == 0})
 		if bytes += min(e.Size, batchBytes); len(batch) < batchFiles && bytes < batchBytes {
 			return nil
 		}

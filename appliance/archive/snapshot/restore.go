@@ -213,6 +213,9 @@ func (r *Restore) apply(c *checkout, dir string) (_ []Problem, err error) {
 		return nil, err
 	}
 	clear(c.forest.made)
+	if !c.root.NumbersNames() {
+		c.stage(c.is)
+	}
 	groups := map[groupKey]bool{}
 	c.failed, err = c.fetchTwice(c.forest, r.from, c.was, c.is, func(path string, e *Entry, _ map[key]bool, failed problems) (bool, error) {
 		if _, hasFailed := failed[path]; failed != nil {
@@ -289,7 +292,7 @@ func (s *Source) Undo(ctx context.Context, id string) ([]Problem, error) {
 	c := newRestoreCheckout(ctx, s.root, loadStamps(s.state, sourceStamps), dir, plan{Was: p.Is, Is: p.Was}, undoneDir)
 	defer c.close()
 	defer c.stamps.save(false)
-	c.returning = join(dir, replacedDir)
+	c.staged = join(dir, replacedDir) // each path gets the very file back that it had
 	if err := c.forest.validate(c.was, c.is); err != nil {
 		return nil, err
 	}

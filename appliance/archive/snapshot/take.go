@@ -203,6 +203,9 @@ func (s *session) pullTree(tree Hash, from Origin) error {
 
 // fetchContents gets what next needs. Where it cannot, next gets its parent's version. It returns all that next has not read.
 func (s *session) fetchContents(next *Snapshot, from Origin) ([]Problem, error) {
+	if disk, err := s.root.Probe(s.ctx); err == nil && s.storesAll(disk) {
+		s.stage(next.Tree)
+	}
 	unread, err := s.fetch(s.forest, from, next.Tree)
 	if err != nil {
 		return nil, err
@@ -210,6 +213,7 @@ func (s *session) fetchContents(next *Snapshot, from Origin) ([]Problem, error) 
 	if next.Tree, err = s.forest.graft("", next.Tree, cmp.Or(s.newest, &Snapshot{}).Tree, unread.paths()); err != nil {
 		return nil, err
 	}
+	s.stagedTree = next.Tree
 	failedCorrupt, err := s.fetch(s.forest, from, next.Corrupt)
 	if err != nil {
 		return nil, err

@@ -18,10 +18,13 @@ type workdir struct {
 	stamps *stamps
 	inventory
 
-	incoming string   // this operation's directory for contents that have arrived and have no place yet
-	batches  int      // in it
-	areas    []string // the directories of contents that are not shown
-	keepFree int64
+	incoming string // this operation's directory for contents that have arrived and have no place yet
+	batches  int    // in it
+	// staged has the files that were fetched for stagedTree under their paths, so that a new directory is one rename.
+	staged     string
+	stagedTree Hash
+	areas      []string // the directories of contents that are not shown
+	keepFree   int64
 	// exact is set for a restore. A plain copy gets no privileges from its source, and stays readable for its daemon.
 	exact bool
 
