@@ -3,7 +3,6 @@ package snapshot
 import (
 	"context"
 	"slices"
-	"time"
 
 	"signalbox/appliance/archive/files/beneath"
 )
@@ -50,16 +49,6 @@ func (r *Reader) records(suffix string) ([]*Snapshot, error) {
 		return nil, err
 	}
 	return readRecords(r.root, names, suffix)
-}
-
-// AsOf returns the last of some snapshots that was taken by a time; nil if there is none.
-func AsOf(snapshots []*Snapshot, t time.Time) *Snapshot {
-	for _, s := range slices.Backward(snapshots) {
-		if !s.Time.After(t) {
-			return s
-		}
-	}
-	return nil
 }
 
 // List visits the entries of one tree, in the order of their names. An entry is valid until visit returns.

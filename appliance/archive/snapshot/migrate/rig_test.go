@@ -81,8 +81,13 @@ func (r *rig) reader() *snapshot.Reader {
 
 func (r *rig) records() []*snapshot.Snapshot { return testkit.Must(r.reader().Records()) }
 
-func (r *rig) asOf(at time.Time) *snapshot.Snapshot {
-	return snapshot.AsOf(testkit.Must(r.reader().Snapshots()), at)
+func (r *rig) asOf(at time.Time) (last *snapshot.Snapshot) {
+	for _, s := range testkit.Must(r.reader().Snapshots()) {
+		if !s.Time.After(at) {
+			last = s
+		}
+	}
+	return last
 }
 
 func (r *rig) extract(tree snapshot.Hash, a snapshot.Attrs) string {
