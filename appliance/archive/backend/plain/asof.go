@@ -12,6 +12,7 @@ import (
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/versions"
+	"signalbox/appliance/archive/files/xattr"
 )
 
 // oldVersion is a file of a folder as of a time that no longer is the present one.
@@ -87,8 +88,21 @@ func (s *snapshot) rewind(ctx context.Context) error {
 		}
 	}
 	s.addDirectories(dirs)
+	s.closeWithoutACLs()
 	s.groupLinks()
 	return nil
+}
+
+// closeWithoutACLs narrows the former modes of the names that have lost their ACLs. An ACL's mask must not become the group's rights.
+func (s *snapshot) closeWithoutACLs() {
+	for name, was := range s.former {
+		if was.ACLBits == 0 {
+			continue
+		}
+		if present, _ := s.root.Xattrs(s.diskName(&diskFile{path: name})); present[xattr.AccessACL] == "" {
+			was.Mode &^= was.ACLBits
+		}
+	}
 }
 
 // addOld enters the version that the first of a path's changes has retired. An undo may have moved it back since, so that it is a

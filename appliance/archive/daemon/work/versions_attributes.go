@@ -81,7 +81,8 @@ func (f former) attributes() *versions.Attributes {
 			mode |= bit
 		}
 	}
-	return &versions.Attributes{Mode: mode, UID: uint32(f.uid), GID: uint32(f.gid), Mtime: f.mtime.UTC()}
+	return &versions.Attributes{Mode: mode, UID: uint32(f.uid), GID: uint32(f.gid), Mtime: f.mtime.UTC(),
+		ACLBits: uint32(f.mode &^ f.xattrs.Narrow(f.mode))}
 }
 
 // addLinks completes the names of each file, of which the journal has only one.
@@ -131,7 +132,7 @@ func (all formerNames) dropUnchanged(now *pb.FileEntry) {
 	if was == nil || now.GetKind() == pb.FileKind_FILE_KIND_UNCARRIED {
 		return
 	}
-	if was.Mode == o.GetMode() && was.UID == o.GetUid() && was.GID == o.GetGid() && was.Mtime.Equal(now.GetMtime().AsTime()) {
+	if was.ACLBits == 0 && was.Mode == o.GetMode() && was.UID == o.GetUid() && was.GID == o.GetGid() && was.Mtime.Equal(now.GetMtime().AsTime()) {
 		delete(all, below)
 	}
 }

@@ -58,6 +58,8 @@ type Attributes struct {
 	UID   uint32    `json:"uid"`
 	GID   uint32    `json:"gid"`
 	Mtime time.Time `json:"mtime"`
+	// ACLBits are those of Mode that would give somebody too much without the ACL, of which a log has no copy.
+	ACLBits uint32 `json:"acl_bits,omitempty"`
 }
 
 // AttributesOf returns those of a file on disk.
@@ -89,11 +91,15 @@ func formersByPath(list []Former) Formers {
 
 // set enters the attributes of was, unless is still has them. is may be nil.
 func (all Formers) set(was, is *Entry) {
-	if is != nil && is.Attributes.Equal(was.Attributes) {
+	former := was.Attributes
+	if journaled := all[was.Path]; journaled != nil { // a state knows no ACLs
+		former.ACLBits = journaled.ACLBits
+	}
+	if is != nil && former.ACLBits == 0 && is.Attributes.Equal(former) {
 		delete(all, was.Path)
 		return
 	}
-	all[was.Path] = &was.Attributes
+	all[was.Path] = &former
 }
 
 // Sorted lists them as a log does.
