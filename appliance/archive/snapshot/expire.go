@@ -194,11 +194,8 @@ func (e *expiry) sweepContent(file *Entry) error {
 		return nil
 	}
 	e.swept.add(keyOf(file.Hash), struct{}{})
-	for found := true; found; {
-		var err error
-		if found, err = e.identify(file.Hash, file.Size); err != nil {
-			return err
-		}
+	if err := e.identifyAll(file.Hash, file.Size); err != nil {
+		return err
 	}
 	paths := slices.DeleteFunc(e.leads(&e.spare, file.Hash), func(path string) bool { return !strings.HasPrefix(path, HistoryDir) })
 	if e.isLive(file.Hash) && len(paths) > 0 {

@@ -234,6 +234,14 @@ func (w *workdir) identify(h Hash, size int64) (found bool, err error) {
 	return false, nil
 }
 
+func (w *workdir) identifyAll(h Hash, size int64) error {
+	for {
+		if found, err := w.identify(h, size); !found {
+			return err
+		}
+	}
+}
+
 // holds reports a content that need not be fetched. It walks the history only if the cache has seen the content, so it can miss
 // one after the cache was lost.
 func (w *workdir) holds(e *Entry) (bool, error) {

@@ -1,6 +1,10 @@
 package snapshot
 
-import "signalbox/appliance/archive/files/beneath"
+import (
+	"cmp"
+
+	"signalbox/appliance/archive/files/beneath"
+)
 
 // groupKey has the hash too, because a file can change between the readings of two of its names.
 type groupKey struct {
@@ -75,7 +79,11 @@ func (c *checkout) linksFit(path string, st *beneath.Stat, e *Entry) (fits bool,
 
 // otherName returns another path of the same inode that the workdir knows; "" if there is none.
 func (c *checkout) otherName(path string, st *beneath.Stat, h Hash) (string, *beneath.Stat, error) {
-	if err := c.findLinks(); err != nil {
+	// An interrupted checkout may have retired one of the names.
+	if err := cmp.Or(c.findLinks(), c.search(searchedAreas)); err != nil {
+		return "", nil, err
+	}
+	if err := c.identifyAll(h, st.Size); err != nil {
 		return "", nil, err
 	}
 	for _, other := range append(c.leads(&c.spare, h), c.leads(&c.shown, h)...) {

@@ -238,7 +238,7 @@ func TestPowerCuts(t *testing.T) {
 				what := fmt.Sprint("cut ", round)
 				scan := m.change(1 + m.IntN(40))
 				if cutDuring(250, m.taking(scan)) {
-					if snapshots := testkit.Must(m.reader().Snapshots()); snapshots[len(snapshots)-1].Tree != scan.Tree {
+					if snapshots := testkit.Must(m.reader().Snapshots()); len(snapshots) == 0 || snapshots[len(snapshots)-1].Tree != scan.Tree {
 						t.Fatalf("%s: the snapshot that the run has reported is gone", what)
 					}
 				}

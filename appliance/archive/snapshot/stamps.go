@@ -117,8 +117,10 @@ func (s *stamps) withdrawFromLog(keys []key) error {
 	for _, k := range keys {
 		s.pending = appendStamp(s.pending, k, stamped{})
 	}
-	if s.append() && s.sync() == nil {
-		return nil
+	if s.append() {
+		if f, err := s.root.ReadBack().Open(s.name); err == nil { // that syncs it
+			return f.Close()
+		}
 	}
 	s.logged = 0
 	if err := s.root.Unlink(s.name); err != nil {
@@ -127,15 +129,6 @@ func (s *stamps) withdrawFromLog(keys []key) error {
 	dir, _ := split(s.name)
 	_, err := s.root.SyncDir(dir)
 	return err
-}
-
-func (s *stamps) sync() error {
-	f, err := s.root.OpenWrite(s.name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return f.Sync()
 }
 
 // append writes the pending records to the log.
