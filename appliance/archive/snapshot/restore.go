@@ -252,15 +252,18 @@ func (c *checkout) savePlan(dir string, p plan) error {
 	if st, err := c.lstat(join(dir, planFile)); st != nil || err != nil {
 		return cmp.Or(err, fmt.Errorf("id: %s exists already", dir))
 	}
-	pages := pageStore{w: c.workdir, forest: c.forest}
+	pages, temp := pageStore{w: c.workdir, forest: c.forest}, join(dir, planFile+".new")
 	text, err := json.Marshal(p)
-	if err := errors.Join(err, pages.keep(p.Was.Tree), pages.keep(p.Is.Tree), c.writeFile(join(dir, planFile), text)); err != nil {
+	if err := errors.Join(err, pages.keep(p.Was.Tree), pages.keep(p.Is.Tree), c.writeFile(temp, text)); err != nil {
 		return err
 	}
-	if _, _, err := c.hashFromDisk(c.root.ReadBack(), join(dir, planFile)); err != nil {
+	if _, _, err := c.hashFromDisk(c.root.ReadBack(), temp); err != nil {
 		return err
 	}
-	return pages.readBack()
+	if err := pages.readBack(); err != nil {
+		return err
+	}
+	return cmp.Or(c.rename(temp, join(dir, planFile)), c.flush())
 }
 
 // restore runs the checkout, and tidies up.
