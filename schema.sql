@@ -1839,6 +1839,7 @@ CREATE TABLE archive_policies (
   updated_at  INTEGER NOT NULL,
   restored_at INTEGER,                      -- of a restore of the database, until the source has listed its content since
   troubles    TEXT    NOT NULL DEFAULT '{}', -- JSON: the unmet content, by kind of reason
+  interrupted_at INTEGER,                   -- when an update disabled it, until a user enables or disables it
   review_ignore  INTEGER NOT NULL DEFAULT 0 -- it has a pattern that 0.4.0 may have misread
 ) STRICT;
 

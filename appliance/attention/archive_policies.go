@@ -193,7 +193,11 @@ func restoreCommand(p *policy.Policy, name string) string {
 
 func (v survey) policiesToReview(_ context.Context, f *archiveFacts) error {
 	for _, p := range f.policies {
-		if p.Enabled && p.ReviewIgnore {
+		switch {
+		case !p.InterruptedAt.IsZero():
+			v.add(condition.PolicyInterrupted, Concern{Key: "interrupted-" + p.ID.String(), ID: p.ID, Name: p.Name, Since: p.InterruptedAt,
+				Detail: "enable it again, or disable it to confirm that it stays off"})
+		case p.Enabled && p.ReviewIgnore:
 			v.add(condition.PolicyIgnoresIcon, Concern{Key: "icon-" + p.ID.String(), ID: p.ID, Name: p.Name, Detail: policy.IconAdvice})
 		}
 	}

@@ -47,6 +47,7 @@ var archiveEnders = map[*condition.Condition]ender{
 	condition.RefreshHeld:       ofPolicy(archiveEnd.shortfall),
 	condition.PolicyBehind:      ofPolicy(archiveEnd.backlog),
 	condition.BackupStale:       ofPolicy(archiveEnd.staleBackup),
+	condition.PolicyInterrupted: ofPolicy(archiveEnd.interruption),
 	condition.PolicyIgnoresIcon: ofPolicy(archiveEnd.ignoredIcon),
 	condition.PolicyMissing:     ofDaemon(archiveEnd.unkept),
 
@@ -103,6 +104,8 @@ func ofPolicy(end func(archiveEnd, context.Context, *policy.Policy) (notify.Endi
 		switch p := e.facts.policy(e.ID); {
 		case p.No == 0:
 			return removed("a policy was removed, and makes no more copies", noAllClear), nil
+		case !p.InterruptedAt.IsZero(): // nobody has decided yet
+			return notKnownYet, nil
 		case !p.Enabled:
 			return removed("policy "+p.Name+" was disabled, and makes no more copies", noAllClear), nil
 		default:
@@ -330,6 +333,10 @@ func (e archiveEnd) staleBackup(_ context.Context, p *policy.Policy) (notify.End
 		return removed("policy "+p.Name+" has checked "+source.Name+" again, but is blocked", p.UnmetWhy), nil
 	}
 	return recovered("policy "+p.Name+" has checked the files of "+source.Name+" again", "It copies what has changed."), nil
+}
+
+func (archiveEnd) interruption(_ context.Context, p *policy.Policy) (notify.Ending, error) {
+	return recovered("policy "+p.Name+" is enabled again", ""), nil
 }
 
 func (archiveEnd) ignoredIcon(_ context.Context, p *policy.Policy) (notify.Ending, error) {

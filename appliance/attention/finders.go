@@ -68,7 +68,7 @@ var finders = []finder{
 	{rows: rows(condition.BatchFailed), ask: withArchive(survey.batches)},
 	{rows: rows(condition.BatchStalled), ask: survey.stalledBatches},
 	{rows: rows(condition.PolicyUnmet, condition.RefreshHeld), ask: withArchive(survey.policies)},
-	{rows: rows(condition.PolicyIgnoresIcon), ask: withArchive(survey.policiesToReview)},
+	{rows: rows(condition.PolicyInterrupted, condition.PolicyIgnoresIcon), ask: withArchive(survey.policiesToReview)},
 	{rows: rows(condition.PolicyBehind), ask: withArchive(survey.backlogs)},
 	{rows: rows(condition.BackupStale), ask: withArchive(survey.staleBackups)},
 	{rows: rows(condition.FolderDeleted), ask: withArchive(survey.deletedFolders)},

@@ -42,16 +42,20 @@ func TestReleasedPoliciesAreMarkedForReview(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
 	const fixture = "schema-56/server.db.gz"
+	const updated = `UPDATE archive_policies SET enabled = 0, rule = json_remove(rule, '$.groups') WHERE name = 'slides';`
 	for _, c := range []struct{ change, want string }{
-		{`SELECT 1`, "0"},
-		{`UPDATE archive_policies SET rule = json_set(rule, '$.ignore', json_array('*.tmp', 'Icon')) WHERE name = 'slides'`, "1"},
+		{`SELECT 1`, "0 0"},
+		{updated, "1 0"},
+		{updated + `DELETE FROM audit_log`, "1 0"},
+		{updated + `UPDATE audit_log SET action = 'archive.policy.disable' WHERE action = 'archive.policy.enable'`, "0 0"},
+		{`UPDATE archive_policies SET rule = json_set(rule, '$.ignore', json_array('*.tmp', 'Icon')) WHERE name = 'slides'`, "0 1"},
 	} {
 		path := unpackReleased(t, fixture, t.TempDir(), c.change)
 		upgradeReleased(t, fixture, path)
 		db, err := sql.Open("sqlite", path)
 		must(t, err)
 		var got string
-		must(t, db.QueryRow(`SELECT sum(review_ignore) FROM archive_policies`).Scan(&got))
+		must(t, db.QueryRow(`SELECT count(interrupted_at) || ' ' || sum(review_ignore) FROM archive_policies`).Scan(&got))
 		must(t, db.Close())
 		if got != c.want {
 			t.Errorf("%s: got %s, want %s", c.change, got, c.want)
@@ -124,4 +128,14 @@ func TestARepositoryIsCopiedWholeWhateverItsIgnoreFileSays(t *testing.T) {
 	r.has(r.to, "paper/a.idx", "")
 	git(r.to.at("paper"), "fsck")
 	git(r.to.at("paper"), "log", "fix/logs")
+}
+
+func TestABackupThatAnEarlierUpdateDisabledStaysAnAlert(t *testing.T) {
+	needs.Time(t)
+	c, _ := releasedConfig(t)
+	unpackReleased(t, "schema-120/server.db.gz", c.DataDir,
+		`UPDATE archive_policies SET enabled = 0, interrupted_at = updated_at WHERE rule ->> '$.backup' IS NOT NULL`)
+	if _, status := serveReleased(t, c).Admin("GET", "/status", nil); !strings.Contains(string(status), "policy_interrupted") {
+		t.Errorf("%s", status)
+	}
 }

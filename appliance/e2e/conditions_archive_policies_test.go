@@ -42,6 +42,13 @@ var policyCases = map[*condition.Condition]conditionCase{
 		r.second = func() func() { return encrypt("music") }
 		return encrypt("films")
 	},
+	condition.PolicyInterrupted: perPolicy(notify.Removed, func(a *archiveRig, name string) func() {
+		a.enablePolicy(name, a.nas, a.vault, selectsNothing)
+		a.restartWith(func() { // as an update under 0.5.0 left it
+			a.Write(`UPDATE archive_policies SET enabled = 0, interrupted_at = updated_at WHERE name = ?`, name)
+		})
+		return func() { a.Do("POST", "/archive/policies/"+name+"/disable", "{}", 200, nil) }
+	}),
 	condition.PolicyIgnoresIcon: perPolicy(notify.Recovered, func(a *archiveRig, name string) func() {
 		ignore := func(revision int, patterns ...string) {
 			a.changePolicy(name, func(rule *shape.PolicyRule) { rule.Ignore = &patterns })

@@ -115,7 +115,7 @@ func showPolicyRule(r *policy.Rule) shape.PolicyRule {
 func showArchivePolicy(v *policy.View) shape.ArchivePolicy {
 	out := shape.ArchivePolicy{ID: v.ID.String(), Name: v.Name, Enabled: v.Enabled, Paused: v.Paused, Revision: v.Revision, Text: v.Text, Rule: showPolicyRule(&v.Rule),
 		Daemons: map[string]string{}, Unmet: v.Unmet, UnmetWhy: optional.Of(v.UnmetWhy), UnmetSince: instant(v.UnmetSince), CreatedAt: shape.Time(v.CreatedAt),
-		UpdatedAt: shape.Time(v.UpdatedAt), CreatedBy: v.CreatedBy}
+		UpdatedAt: shape.Time(v.UpdatedAt), CreatedBy: v.CreatedBy, InterruptedAt: instant(v.InterruptedAt)}
 	for id, name := range v.Names {
 		out.Daemons[id.String()] = name
 	}

@@ -285,7 +285,7 @@ func (v *visit) leadElsewhere(l *concernLine) {
 		l.leadTo("View copies", query(v.url("copies"), "missing", "true", "daemon", l.ID))
 	case of == "batch":
 		l.leadTo("See why", query(v.url("batches", l.ID), "state", "failed"))
-	case l.Condition == condition.PolicyIgnoresIcon.Name:
+	case l.Condition == condition.PolicyInterrupted.Name, l.Condition == condition.PolicyIgnoresIcon.Name:
 		l.leadTo("Review", v.url("policies", l.ID))
 	case of == "policy":
 		l.leadTo("See why", query(v.url("policies", l.ID), "verdict", shape.VerdictLabel("unmet")))

@@ -94,6 +94,9 @@ func policyPage(v *visit) (*page, error) {
 	if p.Enabled {
 		actions[0] = action{Label: "Disable", Icon: "pause", URL: here + "/disable", Post: true}
 	}
+	if p.InterruptedAt != nil {
+		actions = append(actions, action{Label: "Keep disabled", Icon: "pause", URL: here + "/disable", Post: true})
+	}
 	actions = append(actions, action{Label: "Rescan", Icon: "rotate-cw", URL: here + "/dry-run", Post: true},
 		action{Label: "Edit…", Icon: "pencil", URL: here + "/edit"}, action{Label: "Remove…", Icon: "trash-2", URL: here + "/remove"})
 	var remedies []action

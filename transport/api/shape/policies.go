@@ -55,6 +55,8 @@ type ArchivePolicy struct {
 	CreatedBy  string            `json:"created_by"`
 	CreatedAt  Time              `json:"created_at"`
 	UpdatedAt  Time              `json:"updated_at"`
+
+	InterruptedAt *Time `json:"interrupted_at,omitempty" doc:"When an update under 0.5.0 disabled it; absent once it is enabled or disabled"`
 }
 
 // JobPolicy is the policy that made a job. The job's own created_by is whoever had enabled the policy.

@@ -18,12 +18,12 @@ func selectPolicies(tx store.Reader) ([]*Policy, error) {
 	return store.All(tx, func(row *store.Row) (*Policy, error) {
 		p, rule, troubles := &Policy{}, "", ""
 		if err := row.Scan(&p.No, &p.ID, &p.Name, &rule, &p.Revision, &p.Enabled, &p.Unmet, &p.UnmetWhy, &p.UnmetSince, &p.CreatedAt,
-			&p.UpdatedAt, &p.CreatedBy, &troubles, &p.ReviewIgnore); err != nil {
+			&p.UpdatedAt, &p.CreatedBy, &troubles, &p.InterruptedAt, &p.ReviewIgnore); err != nil {
 			return nil, err
 		}
 		return p, cmp.Or(store.FromJSON(rule, &p.Rule), store.FromJSON(troubles, &p.troubles))
 	}, `SELECT batch_no, b.id, p.name, p.rule, p.revision, p.enabled, p.unmet, p.unmet_why, p.unmet_since, b.created_at, p.updated_at,
-		b.created_by, p.troubles, p.review_ignore
+		b.created_by, p.troubles, p.interrupted_at, p.review_ignore
 		FROM archive_policies p JOIN archive_batches b USING (batch_no) ORDER BY batch_no`)
 }
 
@@ -43,8 +43,8 @@ func putPolicy(tx *store.Tx, p *Policy) error {
 	}
 	_, err = tx.Exec(`INSERT INTO archive_policies (batch_no, name, rule, revision, enabled, unmet, unmet_why, unmet_since, updated_at, troubles)
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10) ON CONFLICT (batch_no) DO UPDATE SET rule = ?3, revision = ?4, enabled = ?5, unmet = ?6,
-		unmet_why = ?7, unmet_since = ?8, updated_at = ?9, troubles = ?10, review_ignore = ?11`,
-		p.No, p.Name, rule, p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.UpdatedAt, troubles, p.ReviewIgnore)
+		unmet_why = ?7, unmet_since = ?8, updated_at = ?9, troubles = ?10, interrupted_at = ?11, review_ignore = ?12`,
+		p.No, p.Name, rule, p.Revision, p.Enabled, p.Unmet, p.UnmetWhy, p.UnmetSince, p.UpdatedAt, troubles, p.InterruptedAt, p.ReviewIgnore)
 	return err
 }
 

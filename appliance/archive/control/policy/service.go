@@ -339,6 +339,7 @@ func (s *Service) Enable(ctx context.Context, ref string, revision int64, by str
 
 func enable(tx *store.Tx, p *Policy, by string) error {
 	p.Enabled, p.Rule.Groups, p.Rule.ReviewEvictions = true, true, false
+	p.InterruptedAt = time.Time{}
 	return batch.RunAs(tx, p.No, by)
 }
 
@@ -347,6 +348,7 @@ func enable(tx *store.Tx, p *Policy, by string) error {
 func (s *Service) Disable(ctx context.Context, ref string) error {
 	return s.change(ctx, ref, func(tx *store.Tx, _ *world, p *Policy) error {
 		p.Enabled = false
+		p.InterruptedAt = time.Time{}
 		return s.o.Queue.StopStanding(tx, p.No, "its policy was disabled")
 	})
 }
