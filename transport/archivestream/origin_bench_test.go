@@ -138,7 +138,7 @@ func (p *twoProcesses) run() {
 }
 
 func (p *twoProcesses) extract(dir string) {
-	reader, into := snapshot.NewReader(p.backup.Root), testkit.Must(beneath.Open(dir, beneath.Options{}))
+	reader, into := snapshot.NewReader(p.backup.Root, ""), testkit.Must(beneath.Open(dir, beneath.Options{}))
 	defer into.Close()
 	defer reader.Close()
 	if failed := testkit.Must(snapshot.Extract(p.b.Context(), reader, snapshot.RestoreOptions{Tree: p.newest.Tree}, into)); len(failed) > 0 {
@@ -164,7 +164,7 @@ func programs(b *testing.B, p *twoProcesses, src string) []program {
 	local := snapshot.NewSource(beneathtest.Open(b, src), beneathtest.Open(b, b.TempDir()))
 	localBackup := &snapshot.Backup{Root: beneathtest.Open(b, b.TempDir())}
 	all := []program{{"signalbox", func(int) { p.run() }, func() {
-		must(b, snapshot.NewReader(p.backup.Root).Diff(b.Context(), snapshot.Hash{}, p.newest.Tree, func(c snapshot.Change) error {
+		must(b, snapshot.NewReader(p.backup.Root, "").Diff(b.Context(), snapshot.Hash{}, p.newest.Tree, func(c snapshot.Change) error {
 			_, err := fmt.Fprintln(io.Discard, c.Path, c.Is.Size, c.Is.Mtime())
 			return err
 		}))

@@ -115,7 +115,7 @@ func TestABackupAndItsRestoreOutlastCutStreams(t *testing.T) {
 		t.Errorf("%d bytes came", received)
 	}
 
-	reader, into := snapshot.NewReader(r.backup.Root), t.TempDir()
+	reader, into := snapshot.NewReader(r.backup.Root, ""), t.TempDir()
 	defer reader.Close()
 	r.served, r.cutAfter = reader, 0 // a reader serves one stream at a time
 	origin := r.direct().Origin(r.route, "run", nil)
@@ -159,7 +159,7 @@ func TestARunWithoutItsStreamRecordsNothing(t *testing.T) {
 	r.cutAfter = 100 << 10 // less than a frame, so that no stream brings any of the file
 	_, err = r.take(t.Context(), state, "run")
 	failsWith(t, err, "TRANSFER_INTERRUPTED", "the stream ended")
-	if records := testkit.Must(snapshot.NewReader(r.backup.Root).Records()); len(records) > 0 {
+	if records := testkit.Must(snapshot.NewReader(r.backup.Root, "").Records()); len(records) > 0 {
 		t.Errorf("%+v", records[0])
 	}
 }

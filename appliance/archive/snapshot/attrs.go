@@ -34,7 +34,7 @@ func (c *checkout) dressAt(path string, e *Entry) error {
 
 // dress gives something that has the entry's content its attributes too.
 func (c *checkout) dress(path string, st *beneath.Stat, e *Entry) error {
-	if c.dressed(path, st, e) {
+	if c.isShared(path) || c.dressed(path, st, e) {
 		return nil
 	}
 	if err := c.setAttrs(path, path, st, e); err != nil {
@@ -103,9 +103,9 @@ func (c *checkout) modeFor(e *Entry) uint32 {
 	switch {
 	case c.exact:
 		return e.Mode
-	case e.Kind == Dir && !isRoot:
+	case e.Kind == Directory && !isRoot:
 		return e.Mode | 0o500
-	case e.Kind == Dir:
+	case e.Kind == Directory:
 		return e.Mode
 	case !isRoot:
 		return e.Mode&^(setUID|setGID) | 0o400
@@ -136,6 +136,9 @@ func fileMode(bits uint32) fs.FileMode {
 
 // prepareDir comes before any change of a directory's entries. One that becomes private must be so before it gets new files.
 func (c *checkout) prepareDir(path string, st *beneath.Stat, was, is *Entry) (err error) {
+	if c.isShared(path) {
+		return nil
+	}
 	if is.isDir() && (was == nil || was.suspect || was.Mode != is.Mode || was.UID != is.UID || was.GID != is.GID || was.Xattrs != is.Xattrs) {
 		if err := c.setAttrs(path, path, st, is); err != nil {
 			return err

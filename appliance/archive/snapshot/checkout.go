@@ -39,7 +39,7 @@ func (c *checkout) run() error {
 	if err := c.withdrawPathStamps(); err != nil {
 		return err
 	}
-	was, is := &Entry{Kind: Dir, Hash: c.was}, &Entry{Kind: Dir, Hash: c.is, Attrs: c.attrs}
+	was, is := &Entry{Kind: Directory, Hash: c.was}, &Entry{Kind: Directory, Hash: c.is, Attrs: c.attrs}
 	if err := c.clear("", was, is); err != nil {
 		return err
 	}
@@ -173,6 +173,11 @@ func (c *checkout) clearDir(path string, st *beneath.Stat, was, is *Entry) error
 	if is == nil { // what other programs have added stays, unless it is in the way
 		return nil
 	}
+	if c.occupied != nil {
+		if err := c.refuseTaken(path); err != nil {
+			return err
+		}
+	}
 	return c.moveAside(path, nil)
 }
 
@@ -230,7 +235,7 @@ func (c *checkout) fill(path string, was, is *Entry) error {
 	switch {
 	case err != nil:
 		return err
-	case is.Kind == Dir:
+	case is.Kind == Directory:
 		if st == nil && c.staged != "" && c.is == c.stagedTree && c.movedIn == "" && c.moveDirIn(path, is) {
 			c.movedIn = path + "/"
 			defer func() { c.movedIn = "" }()

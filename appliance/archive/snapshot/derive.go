@@ -128,16 +128,40 @@ func (f *forest) overlay(top, bottom Hash) (Hash, error) {
 	})
 }
 
-// withEvicted returns a snapshot's tree with the evicted files whose paths are free. Of two with one path it takes the later.
-func (f *forest) withEvicted(s *Snapshot) (tree Hash, err error) {
-	if s == nil {
-		return Hash{}, nil
+// stack overlays trees, the last on top. It does so by halves, since a snapshot may have thousands of evictions.
+func (f *forest) stack(trees []Hash) (Hash, error) {
+	if len(trees) == 1 {
+		return trees[0], nil
 	}
-	tree = s.Tree
-	for i := len(s.Evictions) - 1; i >= 0 && err == nil; i-- {
-		tree, err = f.overlay(tree, s.Evictions[i].Tree)
+	bottom, err := f.stack(trees[:len(trees)/2])
+	if err != nil {
+		return Hash{}, err
 	}
-	return tree, err
+	top, err := f.stack(trees[len(trees)/2:])
+	if err != nil {
+		return Hash{}, err
+	}
+	return f.overlay(top, bottom)
+}
+
+// carry returns a tree with what its parent has at the paths that are outside.
+func (f *forest) carry(dir string, tree, parent Hash, outside func(path string, isDir bool) bool) (Hash, error) {
+	if tree == parent {
+		return tree, nil
+	}
+	return f.merge(dir, tree, parent, func(path string, a, b *Entry) (*Entry, error) {
+		e := cmp.Or(a, b)
+		if outside(path, e.isDir()) {
+			return b, nil
+		} else if !e.isDir() {
+			return a, nil
+		}
+		below, err := f.carry(path, a.tree(), b.tree(), outside)
+		if a == nil && below == (Hash{}) {
+			return nil, err
+		}
+		return withTree(e, below), err
+	})
 }
 
 // deletedFiles returns the trees of what next no longer names under its path: the files that have left the source, unless they were
@@ -151,7 +175,9 @@ func (f *forest) deletedFiles(parent, next *Snapshot) (trees []Hash, err error) 
 		return nil
 	}
 	err = f.changes("", parent.Tree, next.Tree, noteArrival)
+	kept := map[Hash]bool{}
 	for _, evicted := range next.evictedTrees() {
+		kept[evicted] = true
 		err = cmp.Or(err, f.changes("", Hash{}, evicted, noteArrival))
 	}
 	left, failure := f.subtract(parent.Tree, next.Tree, func(a, b *Entry) bool {
@@ -159,7 +185,7 @@ func (f *forest) deletedFiles(parent, next *Snapshot) (trees []Hash, err error) 
 	})
 	trees, err = append(trees, left), cmp.Or(err, failure)
 	for _, evicted := range parent.evictedTrees() {
-		if !slices.Contains(next.evictedTrees(), evicted) {
+		if !kept[evicted] {
 			left, failure := f.subtract(evicted, next.Tree, func(a, b *Entry) bool { return b != nil && b.Hash == a.Hash && b.Target == a.Target })
 			trees, err = append(trees, left), cmp.Or(err, failure)
 		}

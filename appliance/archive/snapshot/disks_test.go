@@ -97,7 +97,7 @@ func TestASwitchThatFoundNoRoomIsFinishedLater(t *testing.T) {
 	r.write("edited", "new")
 	roomy := r.backup
 	r.backup = r.backupAt(r.dst, func(op beneath.Op, path string) error {
-		if op == beneath.OpMkdir && strings.HasPrefix(path, HistoryDir) {
+		if op == beneath.OpMkdir && strings.HasPrefix(path, plain.historyDir) {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -119,7 +119,7 @@ func TestADiskThatFilledDuringACommitStillExpires(t *testing.T) {
 	r.runSafely()
 	r.write("a", "three")
 	scan := r.scan(ScanOptions{})
-	filling := r.backupAt(r.dst, beneathtest.At(beneath.OpCreate, recordsDir+"/new", 1, func(string) error {
+	filling := r.backupAt(r.dst, beneathtest.At(beneath.OpCreate, plain.recordsDir+"/new", 1, func(string) error {
 		_ = os.WriteFile(r.dst+"/filler", make([]byte, 8<<20), 0o600)
 		return nil
 	}))
@@ -157,7 +157,7 @@ func onExFAT(t *testing.T, hooks ...beneath.Hook) *rig {
 func TestAKillOnExFATMislabelsNoVersion(t *testing.T) {
 	var armed, dead bool
 	r := onExFAT(t, func(op beneath.Op, path string) error {
-		if dead = dead || armed && op == beneath.OpUnlink && strings.HasPrefix(path, leavingDir); dead {
+		if dead = dead || armed && op == beneath.OpUnlink && strings.HasPrefix(path, plain.leavingDir); dead {
 			return syscall.ENODEV
 		}
 		return nil
@@ -213,7 +213,7 @@ func TestNewFilesAreReadBackFromTheDisk(t *testing.T) {
 	for name, size := range map[string]int{"small": 4096, "large": 1 << 20} {
 		disk := beneathtest.NewDisk(t, "ext4", filepath.Join(t.TempDir(), "disk"))
 		text := "first block" + strings.Repeat("x", size)
-		r := newRigAt(t, t.TempDir(), disk.Dir, beneathtest.At(beneath.OpOpen, incomingDir+"/*/*/*", 1, func(string) error {
+		r := newRigAt(t, t.TempDir(), disk.Dir, beneathtest.At(beneath.OpOpen, plain.incomingDir+"/*/*/*", 1, func(string) error {
 			disk.ZeroBlock([]byte(text))
 			return nil
 		}))

@@ -39,9 +39,9 @@ type Kind byte
 
 // The kinds. Sockets, pipes and devices have no content, and are not recorded.
 const (
-	File    Kind = 'f'
-	Dir     Kind = 'd'
-	Symlink Kind = 'l'
+	File      Kind = 'f'
+	Directory Kind = 'd'
+	Symlink   Kind = 'l'
 )
 
 // Xattrs are extended attributes, ACLs among them, as xattr.Set encodes them.
@@ -112,7 +112,7 @@ type Entry struct {
 
 // The next three methods take nil for a name that does not exist.
 
-func (e *Entry) isDir() bool { return e != nil && e.Kind == Dir }
+func (e *Entry) isDir() bool { return e != nil && e.Kind == Directory }
 
 // hasContent is false for an empty file, which can be made from its entry.
 func (e *Entry) hasContent() bool { return e != nil && e.Kind == File && e.Size > 0 }
@@ -145,7 +145,7 @@ func kindOf(st beneath.Stat) Kind {
 	case 0:
 		return File
 	case fs.ModeDir:
-		return Dir
+		return Directory
 	case fs.ModeSymlink:
 		return Symlink
 	}

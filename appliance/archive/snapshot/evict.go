@@ -83,10 +83,44 @@ func (f *forest) requirePaths(tree Hash, paths pathSet) error {
 // ErrNoPath is in the chain when a snapshot lacks a path that was asked for.
 var ErrNoPath = errors.New("the snapshot has no such path")
 
-// Forget ends an eviction. Its files that the source lacks count as deleted from then on.
-func (b *Backup) Forget(ctx context.Context, id string) (*Result, error) {
-	return b.amend(ctx, func(_ *session, next *Snapshot) error {
-		next.Evictions = slices.DeleteFunc(slices.Clone(next.Evictions), func(e Eviction) bool { return e.ID == id })
-		return nil
-	})
+// Evicted is an eviction that has relied on another destination.
+type Evicted struct {
+	ID    string
+	Paths []string
+}
+
+// updateEvictions makes new ones of what the backup has at their paths, and ends those that are forgotten. An eviction of which it has
+// nothing is listed too, so that a file which reuses the path never passes for it.
+func (s *session) updateEvictions(next, shown *Snapshot, o TakeOptions) error {
+	known := map[string]bool{}
+	for _, e := range next.Evictions {
+		known[e.ID] = true
+	}
+	next.Evictions = slices.Clone(next.Evictions)
+	for _, e := range o.Evicted {
+		if known[e.ID] {
+			continue
+		}
+		selected, err := parsePaths(e.Paths)
+		if err != nil || len(e.Paths) == 0 {
+			return cmp.Or(err, fmt.Errorf("paths: eviction %s has none", e.ID))
+		}
+		var newest, pinned Hash
+		if shown != nil {
+			newest, err = s.forest.graft("", Hash{}, s.newest.Tree, selected)
+		}
+		if shown != nil && err == nil {
+			pinned, err = s.forest.graft("", Hash{}, shown.Tree, selected)
+		}
+		tree, failure := s.forest.overlay(newest, pinned)
+		if err := cmp.Or(err, failure); err != nil {
+			return err
+		}
+		next.Evictions, known[e.ID] = append(next.Evictions, Eviction{ID: e.ID, Time: next.Time, Tree: tree}), true
+	}
+	for _, id := range o.Forget {
+		delete(known, id)
+	}
+	next.Evictions = slices.DeleteFunc(next.Evictions, func(e Eviction) bool { return !known[e.ID] })
+	return nil
 }

@@ -36,7 +36,7 @@ func (b *Backup) Expire(ctx context.Context, keep Retention) (*Expired, error) {
 	}
 	defer s.end()
 	s.forest.tolerate = nil
-	records, err := readRecords(s.root, s.records, liveExtension)
+	records, err := s.readRecords(s.records, liveExtension)
 	if err != nil || s.newest == nil {
 		return &Expired{}, err
 	}
@@ -126,13 +126,12 @@ func (e *expiry) isLive(h Hash) bool { return e.liveContents.get(keyOf(h)) != ni
 
 // takeInventory leaves out what other programs have added to the plain copy: no record may come to rely on that.
 func (e *expiry) takeInventory() error {
-	shown, err := e.shownFor(e.newest)
-	if err != nil {
-		return err
+	v, err := e.wholeView(e.newest)
+	if err = cmp.Or(err, e.yield(&v, nil)); err == nil { // probing the disk would need room
+		v.tree, err = e.forest.graft("", Hash{}, v.tree, e.claims)
 	}
-	tree, err := e.forest.withEvicted(shown)
 	if err == nil {
-		_, err = e.checkAll(tree)
+		_, err = e.checkAll(v.tree)
 	}
 	return cmp.Or(err, e.search(searchedAreas))
 }
@@ -142,20 +141,20 @@ func (e *expiry) removeRecords(due map[uint64]bool) error {
 	for i, name := range e.records {
 		if name.is(liveExtension) && due[name.number()] {
 			e.records[i] = recordName(strings.TrimSuffix(string(name), liveExtension) + goneExtension)
-			if err := e.root.Replace(name.path(), e.records[i].path()); err != nil {
+			if err := e.root.Replace(e.recordPath(name), e.recordPath(e.records[i])); err != nil {
 				return err
 			}
 			e.done.Records = append(e.done.Records, name.number())
 		}
 	}
-	_, err := e.root.SyncDir(recordsDir)
+	_, err := e.root.SyncDir(e.recordsDir)
 	return err
 }
 
 // sweep unlinks only contents that an expired record names. Whatever else lies in the history stays, so the loss of records costs
 // no file.
 func (e *expiry) sweep() error {
-	gone, err := readRecords(e.root, e.records, goneExtension)
+	gone, err := e.readRecords(e.records, goneExtension)
 	if err != nil && !errors.Is(err, ErrDamaged) {
 		return err
 	}
@@ -170,7 +169,7 @@ func (e *expiry) sweep() error {
 	if err := e.sweepIncoming(); err != nil {
 		return err
 	}
-	for _, dir := range []string{HistoryDir, incomingDir} {
+	for _, dir := range []string{e.historyDir, e.incomingDir} {
 		if _, err := e.removeEmptyDirs(dir); err != nil {
 			return err
 		}
@@ -180,7 +179,7 @@ func (e *expiry) sweep() error {
 	}
 	for _, name := range e.records {
 		if name.is(goneExtension) {
-			if err := e.unlink(name.path()); err != nil {
+			if err := e.unlink(e.recordPath(name)); err != nil {
 				return err
 			}
 		}
@@ -197,7 +196,7 @@ func (e *expiry) sweepContent(file *Entry) error {
 	if err := e.identifyAll(file.Hash, file.Size); err != nil {
 		return err
 	}
-	paths := slices.DeleteFunc(e.leads(&e.spare, file.Hash), func(path string) bool { return !strings.HasPrefix(path, HistoryDir) })
+	paths := slices.DeleteFunc(e.leads(&e.spare, file.Hash), func(path string) bool { return !strings.HasPrefix(path, e.historyDir) })
 	if e.isLive(file.Hash) && len(paths) > 0 {
 		others := append(e.leads(&e.shown, file.Hash), paths...)
 		if len(others) == 1 {
@@ -231,11 +230,11 @@ func (e *expiry) remove(path string, h Hash, size int64) error {
 
 // sweepIncoming removes what runs before the newest snapshot have fetched and no record names. What came later lets a run resume.
 func (e *expiry) sweepIncoming() error {
-	return ignoreAbsent(e.root.ReadDir(incomingDir, func(run beneath.Entry) error {
+	return ignoreAbsent(e.root.ReadDir(e.incomingDir, func(run beneath.Entry) error {
 		if leadingNumber(run.Name) > e.newest.Number {
 			return nil
 		}
-		return e.sweepArrivals(join(incomingDir, run.Name))
+		return e.sweepArrivals(join(e.incomingDir, run.Name))
 	}))
 }
 
@@ -253,8 +252,8 @@ func (e *expiry) sweepArrivals(dir string) error {
 }
 
 func (e *expiry) sweepPages() error {
-	return ignoreAbsent(e.root.ReadDir(treesDir, func(shard beneath.Entry) error {
-		dir := join(treesDir, shard.Name)
+	return ignoreAbsent(e.root.ReadDir(e.treesDir, func(shard beneath.Entry) error {
+		dir := join(e.treesDir, shard.Name)
 		return ignoreAbsent(e.root.ReadDir(dir, func(page beneath.Entry) error {
 			var h Hash
 			if h.UnmarshalText([]byte(page.Name)) != nil || e.livePages[h] {

@@ -123,7 +123,7 @@ func TestExpiry(t *testing.T) {
 	r.runSafely()
 	r.write("edited", "e2", "moved", "r2")
 	r.runSafely()
-	history := filepath.Join(r.dst, HistoryDir)
+	history := filepath.Join(r.dst, plain.historyDir)
 	put(t, history, "notes.txt", "not ours")
 
 	wantEqual(t, "expired for ever", r.expire(Retention{}).Records)
@@ -139,14 +139,14 @@ func TestExpiry(t *testing.T) {
 	wantEqual(t, "the last version", r.versions("dir/deleted"), "d2")
 	r.expire(Retention{Deleted: 30 * day})
 	wantEqual(t, "history", texts(t, history), "not ours")
-	wantEqual(t, "trees", []int{len(files(t, filepath.Join(r.dst, treesDir)))}, 1)
+	wantEqual(t, "trees", []int{len(files(t, filepath.Join(r.dst, plain.treesDir)))}, 1)
 	wantSame(t, "the plain copy", r.src, r.dst)
 }
 
 func TestNothingExpiresWhileSomethingIsUnreadable(t *testing.T) {
 	for name, damage := range map[string]func(r *rig, kept *Snapshot) string{
 		"a tree":   func(r *rig, kept *Snapshot) string { return r.reader().forest(t.Context()).pagePath(kept.Tree) },
-		"a record": func(r *rig, _ *Snapshot) string { return testkit.Must(listRecords(r.backup.Root))[1].path() },
+		"a record": func(r *rig, _ *Snapshot) string { return plain.recordPath(testkit.Must(r.reader().listRecords())[1]) },
 	} {
 		r := newRig(t)
 		r.write("a", "one")
@@ -156,7 +156,7 @@ func TestNothingExpiresWhileSomethingIsUnreadable(t *testing.T) {
 		if _, err := r.backup.Expire(t.Context(), keepNothing); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: %v", name, err)
 		}
-		wantEqual(t, name, texts(t, filepath.Join(r.dst, HistoryDir)), "one")
+		wantEqual(t, name, texts(t, filepath.Join(r.dst, plain.historyDir)), "one")
 		r.write("a", "three")
 		if result := r.run(); !result.Safe() {
 			t.Errorf("%s stops the backup: %+v", name, result)
@@ -171,10 +171,10 @@ func TestLostRecordsCostNoFile(t *testing.T) {
 		r.write("a", text)
 		r.runSafely()
 	}
-	testkit.NoError(t, os.RemoveAll(filepath.Join(r.dst, backupDir)))
+	testkit.NoError(t, os.RemoveAll(filepath.Join(r.dst, Dir(""))))
 	r.runSafely()
 	r.expire(keepNothing)
-	wantEqual(t, "history", texts(t, filepath.Join(r.dst, HistoryDir)), "one")
+	wantEqual(t, "history", texts(t, filepath.Join(r.dst, plain.historyDir)), "one")
 }
 
 func TestEvictedFilesStayUntilTheyAreForgotten(t *testing.T) {
@@ -199,7 +199,7 @@ func TestEvictedFilesStayUntilTheyAreForgotten(t *testing.T) {
 	} else {
 		t.Errorf("%+v", result)
 	}
-	wantClean(t, testkit.Must(r.backup.Forget(t.Context(), "job")))
+	wantClean(t, r.runWith(TakeOptions{Forget: []string{"job"}}))
 	wantSame(t, "the plain copy", r.src, r.dst)
 	r.expire(Retention{Versions: time.Nanosecond})
 	wantEqual(t, "a forgotten file", r.versions("films/4"), "film4")
@@ -223,7 +223,7 @@ func TestAnEvictionReadsItsFilesFromTheDisk(t *testing.T) {
 	r := newRig(t)
 	r.write("film", "good", "other", "text")
 	r.runSafely()
-	rot(t, r.backup.Root, "film", "evil", r.backup.Root, stampsFile)
+	rot(t, r.backup.Root, "film", "evil", r.backup.Root, plain.stampsFile)
 	for path, want := range map[string]error{"film": ErrDamaged, "absent": ErrNoPath} {
 		if _, err := r.backup.Evict(t.Context(), "job", []string{path}); !errors.Is(err, want) || len(r.records()) != 1 {
 			t.Errorf("%s: %v", path, err)
@@ -262,8 +262,8 @@ func TestAScrubRepairsFromTheSourceAndAnotherDisk(t *testing.T) {
 	other.runSafely()
 	r.write("edited", "new")
 	r.runSafely()
-	for name, text := range map[string]string{"current": "evil", second.historyDir() + "/edited": "bad", first.historyDir() + "/lost": "only rot!"} {
-		rot(t, r.backup.Root, name, text, r.backup.Root, stampsFile)
+	for name, text := range map[string]string{"current": "evil", dated(plain.historyDir, second.Time) + "/edited": "bad", dated(plain.historyDir, first.Time) + "/lost": "only rot!"} {
+		rot(t, r.backup.Root, name, text, r.backup.Root, plain.stampsFile)
 	}
 	put(t, r.dst, r.reader().forest(t.Context()).pagePath(second.Tree), "garbage")
 
@@ -278,7 +278,7 @@ func TestAScrubRepairsFromTheSourceAndAnotherDisk(t *testing.T) {
 	wantEqual(t, "damaged records", left.Records, first.Number)
 	wantSame(t, "the plain copy", r.src, r.dst)
 	wantFiles(t, r.extract(second), "current", "good", "edited", "old", "lost", "replaced")
-	wantEqual(t, "set aside", texts(t, filepath.Join(r.dst, SetAsideDir)), "bad", "evil", "only rot!")
+	wantEqual(t, "set aside", texts(t, filepath.Join(r.dst, plain.setAsideDir)), "bad", "evil", "only rot!")
 }
 
 func TestAReaderWritesNothingAndNeedsNoCache(t *testing.T) {
@@ -388,7 +388,7 @@ func TestAFileDeletedFromAnEvictedPathKeepsItsLastVersion(t *testing.T) {
 
 func TestAForgottenFileWhosePathIsReusedCountsAsDeleted(t *testing.T) {
 	r := evictedAndReused(t)
-	testkit.Must(r.backup.Forget(t.Context(), "job"))
+	r.runWith(TakeOptions{Forget: []string{"job"}})
 	r.expire(keepOnlyDeleted)
 	r.wantVersion("film", "evicted")
 }

@@ -3,21 +3,12 @@ package snapshot
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/json"
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
 
 	"signalbox/appliance/archive/files/beneath"
 )
 
-// Importer gives a destination that has no records a history of the files that lie in it. It holds the backup's lock until Close.
-type Importer struct {
-	s          *session
-	firstNames map[Hash]string // of pages
-}
+// Importer gives a backup a history of files that lie in its root. It holds the backup's lock until Close.
+type Importer struct{ s *session }
 
 // Import begins that.
 func (b *Backup) Import(ctx context.Context) (*Importer, error) {
@@ -26,22 +17,19 @@ func (b *Backup) Import(ctx context.Context) (*Importer, error) {
 		return nil, err
 	}
 	s.forest.tolerate = nil
-	return &Importer{s, map[Hash]string{}}, nil
+	return &Importer{s}, nil
 }
 
 // Close releases the lock.
 func (im *Importer) Close() { im.s.end() }
 
-// HasRecords reports a destination into which nothing can be imported any more.
-func (im *Importer) HasRecords() bool { return len(im.s.records) > 0 }
-
-// Scan reads a directory of the destination past the cache, and returns its entry and what could not be read.
+// Scan reads a directory of the root past the cache, and returns its entry and what could not be read.
 func (im *Importer) Scan(dir string, o ScanOptions) (*Entry, []Problem, error) {
 	st, err := im.s.root.Lstat(dir)
 	if err != nil {
 		return nil, nil, err
 	}
-	sc, top := newScanner(im.s.ctx, im.s.root, im.s.stamps, o), &Entry{Kind: Dir, Attrs: attrsOf(st)}
+	sc, top := newScanner(im.s.ctx, im.s.root, im.s.stamps, o), &Entry{Kind: Directory, Attrs: attrsOf(st)}
 	sc.forest, sc.readBack = im.s.forest, im.s.root.ReadBackOwn(beneath.ManyFiles)
 	_, err = sc.directory(dir, top)
 	return top, sc.unread.sorted(), err
@@ -52,142 +40,59 @@ func (im *Importer) Changes(was, is Hash, visit func(path string, was, is *Entry
 	return im.s.forest.changes("", was, is, visit)
 }
 
-// Edits has, by path, functions that get a copy of an entry and return the one to take its place; nil stands for none. Those below a
-// directory run first, and make it without attributes if it is missing.
-type Edits map[string]func(*Entry) *Entry
-
-// Edit stores an edited tree. It reads only the pages that change, so a long history of a large directory stays cheap.
-func (im *Importer) Edit(tree Hash, edits Edits) (Hash, error) {
-	tree, err := im.edit(tree, edits)
-	if err != nil {
-		return Hash{}, err
+// Edit stores a tree in which each of some sorted names has the entry that edit returns for a copy of its own; nil stands for none.
+func (im *Importer) Edit(tree Hash, names []string, edit func(name string, e *Entry) (*Entry, error)) (Hash, error) {
+	wanted := treeWriter{forest: im.s.forest}
+	for _, name := range names {
+		wanted.add(&Entry{Name: name, Kind: Symlink})
 	}
-	return tree, im.s.pages.keep(tree)
+	tree, err := im.s.forest.merge("", tree, wanted.finish(), func(name string, e, isWanted *Entry) (_ *Entry, err error) {
+		if isWanted == nil {
+			return e, nil
+		} else if e != nil {
+			e = new(*e)
+		}
+		if e, err = edit(name, e); e != nil {
+			e = new(*e)
+			e.Name = name
+		}
+		return e, err
+	})
+	return tree, cmp.Or(err, im.s.pages.keep(tree))
 }
 
-func (im *Importer) edit(tree Hash, edits Edits) (Hash, error) {
-	below := map[string]Edits{}
-	for path, edit := range edits {
-		name, rest, isDeeper := strings.Cut(path, "/")
-		if below[name] == nil {
-			below[name] = Edits{}
-		}
-		if isDeeper {
-			below[name][rest] = edit
-		}
+// Commit adds records, and claims some paths. The first records of a backup appear with one rename. Pinned counts from 1 among them.
+func (im *Importer) Commit(records []*Snapshot, paths []string) error {
+	s, final, claims := im.s, im.s.recordsDir, pathSet{}
+	for _, path := range paths {
+		claims.add(path)
 	}
-	pages, err := im.pagesOf(tree)
-	if err != nil {
-		return Hash{}, err
-	}
-	names, out := slices.Sorted(maps.Keys(below)), treeWriter{forest: im.s.forest}
-	for i, page := range pages {
-		n := len(names)
-		if i+1 < len(pages) {
-			n, _ = slices.BinarySearch(names, im.firstNames[pages[i+1]])
-		}
-		if n == 0 && out.entries == 0 {
-			out.pages = append(out.pages, page)
-			continue
-		}
-		entries := map[string]*Entry{}
-		err := im.s.forest.compare("", Hash{}, page, func(name string, _, e *Entry) error {
-			entries[name] = new(*e)
-			return nil
-		})
-		for j := 0; j < n && err == nil; j++ {
-			entries[names[j]], err = im.editEntry(entries[names[j]], edits[names[j]], below[names[j]])
-		}
-		if err != nil {
-			return Hash{}, err
-		}
-		for _, name := range slices.Sorted(maps.Keys(entries)) {
-			if entries[name] != nil {
-				e := *entries[name]
-				e.Name = name
-				out.add(&e)
-			}
-		}
-		names = names[n:]
-	}
-	return out.finish(), nil
-}
-
-func (im *Importer) editEntry(e *Entry, edit func(*Entry) *Entry, below Edits) (*Entry, error) {
-	if len(below) > 0 {
-		switch tree, err := im.edit(e.tree(), below); {
-		case err != nil:
-			return nil, err
-		case e.isDir():
-			e.Hash = tree
-		case tree != Hash{}:
-			e = &Entry{Kind: Dir, Hash: tree}
-		}
-	}
-	if edit != nil {
-		e = edit(e)
-	}
-	return e, nil
-}
-
-// pagesOf returns the pages with the entries of a tree, and notes their first names if there are several.
-func (im *Importer) pagesOf(tree Hash) ([]Hash, error) {
-	c := im.s.forest.cursor(tree)
-	if tree != (Hash{}) {
-		if err := c.nextPage(); err != nil {
-			return nil, err
-		}
-	}
-	if len(c.pages) == 0 {
-		return []Hash{tree}, nil
-	}
-	for _, page := range c.pages {
-		if _, known := im.firstNames[page]; !known {
-			first, err := im.s.forest.cursor(page).peek()
-			if first == nil {
-				return nil, cmp.Or(err, errMalformed)
-			}
-			im.firstNames[page] = strings.Clone(first.Name)
-		}
-	}
-	return c.pages, nil
-}
-
-// Commit numbers the records from 1, and makes all appear with one rename. Their trees must come from Edit.
-func (im *Importer) Commit(records []*Snapshot) error {
-	const staged = recordsDir + ".new"
-	s, parent := im.s, &Snapshot{}
-	if err := s.root.RemoveAll(s.ctx, staged); err != nil {
-		return err
-	}
-	written := map[string]Hash{}
-	for i, r := range records {
-		r.Format, r.Number, r.Parent = format, uint64(i+1), parent.Number
-		known, suffix := Hash{}, deletedSuffix
-		if !r.Deleted {
-			known, suffix, parent = parent.Tree, snapshotSuffix, r
-		}
-		text, err := json.MarshalIndent(r, "", " ")
-		path := join(staged, recordPrefix(r.Number, text)+suffix)
-		if err := cmp.Or(err, r.Attrs.validate(), s.forest.validate(known, r.Tree), s.writeFile(path, text)); err != nil {
+	if len(s.records) == 0 {
+		s.recordsDir += ".new"
+		if err := s.root.RemoveAll(s.ctx, s.recordsDir); err != nil {
 			return err
 		}
-		written[path] = sha256.Sum256(text)
 	}
-	if err := s.makeDurable(nil); err != nil {
+	if err := cmp.Or(s.claim(claims, true), s.makeDurable(nil)); err != nil {
 		return err
 	}
-	reading := s.root.ReadBackOwn(len(written))
-	for path, want := range written {
-		if h, _, err := s.hashFromDisk(reading, path); h != want {
-			return cmp.Or(err, fmt.Errorf("%w: %s has other bytes than were written", ErrDamaged, path))
+	parent := cmp.Or(s.newest, &Snapshot{})
+	for _, r := range records {
+		if r.Parent = parent.Number; !r.Deleted {
+			if err := s.forest.validate(parent.Tree, r.Tree); err != nil {
+				return err
+			}
+			parent = r
+		}
+		if err := cmp.Or(r.Attrs.validate(), s.append(r)); err != nil {
+			return err
 		}
 	}
-	if err := s.rmdir(recordsDir); ignoreAbsent(err) != nil {
+	if s.recordsDir == final {
+		return nil
+	}
+	if err := s.rmdir(final); ignoreAbsent(err) != nil {
 		return err
 	}
-	if err := s.root.RenameDir(staged, recordsDir); err != nil {
-		return err
-	}
-	return s.flush()
+	return cmp.Or(s.root.RenameDir(s.recordsDir, final), s.flush())
 }

@@ -123,7 +123,7 @@ func (w *workdir) survey(path string) error {
 		switch {
 		case w.ctx.Err() != nil:
 			return context.Cause(w.ctx)
-		case child == beneath.ControlDir:
+		case child == beneath.ControlDir || !isOurs(child) && w.isTaken(child):
 			return nil
 		case e.Type.IsDir():
 			return w.survey(child)

@@ -77,7 +77,7 @@ func (m *model) expiring(keep Retention) func() error {
 // wantRestorable has rsync judge the last snapshots, and verifies all records.
 func (m *model) wantRestorable(what string, last int) {
 	m.t.Helper()
-	reader := NewReader(m.backup.Root)
+	reader := NewReader(m.backup.Root, m.backup.Name)
 	defer reader.Close()
 	snapshots := testkit.Must(reader.Snapshots())
 	for _, s := range snapshots[max(0, len(snapshots)-last):] {
@@ -126,7 +126,7 @@ func TestModel(t *testing.T) {
 				case 0:
 					scan = m.change(m.IntN(10))
 				case 1:
-					_ = os.Remove(filepath.Join(m.dst, stampsFile))
+					_ = os.Remove(filepath.Join(m.dst, plain.stampsFile))
 				case 2:
 					m.killed(1+m.IntN(30), m.expiring(Retention{Versions: 6 * time.Hour, Deleted: 12 * time.Hour}))
 				}
@@ -137,7 +137,7 @@ func TestModel(t *testing.T) {
 		m.wantRestorable("at the end", 100)
 		m.expire(keepNothing)
 		m.wantRestorable("after expiry", 100)
-		wantFiles(t, filepath.Join(m.dst, HistoryDir))
+		wantFiles(t, filepath.Join(m.dst, plain.historyDir))
 	})
 }
 
@@ -182,7 +182,7 @@ func TestAKillAtEachWriteOfAnExpiry(t *testing.T) {
 			}
 			m.wantRestorable(fmt.Sprint("kill at write ", n), 3)
 			m.expire(keepNothing)
-			wantFiles(t, filepath.Join(m.dst, HistoryDir))
+			wantFiles(t, filepath.Join(m.dst, plain.historyDir))
 		}
 		t.Logf("an expiry has about %d writes", n-1)
 	})

@@ -98,7 +98,7 @@ func (d *decoder) entry(e *Entry) error {
 	switch e.Kind {
 	case Symlink:
 		e.Target = d.text()
-	case Dir:
+	case Directory:
 		e.Hash = d.hash()
 	case File:
 		e.Hash, e.Size, e.LinkGroup = d.hash(), int64(d.number(math.MaxInt64)), d.number(math.MaxUint64)

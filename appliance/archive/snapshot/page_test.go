@@ -10,7 +10,7 @@ import (
 func FuzzPage(f *testing.F) {
 	page := []byte{entriesPage}
 	for _, e := range []Entry{{Name: "a", Kind: File, Hash: Hash{1}, Size: 5, LinkGroup: 7, Attrs: Attrs{Mode: 0o644, MtimeSec: -1}},
-		{Name: "b", Kind: Dir}, {Name: "c", Kind: Symlink, Target: "a"}} {
+		{Name: "b", Kind: Directory}, {Name: "c", Kind: Symlink, Target: "a"}} {
 		page = appendEntry(page, &e)
 	}
 	f.Add(page)

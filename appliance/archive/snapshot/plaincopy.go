@@ -13,23 +13,47 @@ import (
 // view is what the plain copy should show.
 type view struct {
 	snapshot *Snapshot // nil: nothing
-	tree     Hash      // with the evicted files, and without what the file system cannot hold
+	tree     Hash      // with the evicted files, and without what the file system cannot hold or others have
+	claims   pathSet   // that it needs
+	taken    problems
 }
 
-// viewOf returns the view while a snapshot is the newest.
+// wholeView returns the view while a snapshot is the newest, if nothing is in its way.
+func (s *session) wholeView(newest *Snapshot) (v view, err error) {
+	v = view{snapshot: newest, claims: pathSet{}, taken: problems{}}
+	if newest == nil {
+		return v, nil
+	}
+	if newest.Pinned != 0 {
+		pinned, err := s.snapshotUpTo(newest.Pinned)
+		if v.snapshot = cmp.Or(pinned, newest); err != nil {
+			return v, err
+		}
+	}
+	trees := append(v.snapshot.evictedTrees(), v.snapshot.Tree)
+	v.tree, err = s.forest.stack(trees)
+	return v, err
+}
+
+// viewOf leaves out of that what cannot be shown.
 func (s *session) viewOf(newest *Snapshot) (v view, err error) {
 	disk, err := s.root.Probe(s.ctx) // also before the first snapshot, which may fill the disk
 	if err != nil {
 		return v, err
 	}
-	if v.snapshot, err = s.shownFor(newest); v.snapshot == nil {
-		return v, err
-	}
-	if v.tree, err = s.forest.withEvicted(v.snapshot); err != nil {
-		return v, err
-	}
-	if !s.storesAll(disk) {
+	if v, err = s.wholeView(newest); err == nil && !s.storesAll(disk) {
 		v.tree, err = s.storable("", v.tree, disk)
+	}
+	if err == nil {
+		err = s.yield(&v, disk.Profile)
+	}
+	return v, err
+}
+
+// claimedView leaves out, too, where the plain copy has not begun to show the snapshot.
+func (s *session) claimedView(newest *Snapshot) (v view, err error) {
+	if v, err = s.viewOf(newest); err == nil {
+		v.tree, err = s.forest.graft("", Hash{}, v.tree, s.claims)
 	}
 	return v, err
 }
@@ -105,11 +129,13 @@ func (s *session) check(dir string, tree Hash) (Hash, error) {
 	})
 }
 
-func leavingFile(number uint64) string { return join(leavingDir, strconv.FormatUint(number, 10)) }
+func (d destination) leavingFile(number uint64) string {
+	return join(d.leavingDir, strconv.FormatUint(number, 10))
+}
 
 // leaving returns the snapshots that the plain copy has not left completely.
 func (s *session) leaving() (numbers []uint64, err error) {
-	err = s.root.ReadDir(leavingDir, func(e beneath.Entry) error {
+	err = s.root.ReadDir(s.leavingDir, func(e beneath.Entry) error {
 		if n := leadingNumber(e.Name); n > 0 && s.newest != nil && n != cmp.Or(s.newest.Pinned, s.newest.Number) {
 			numbers = append(numbers, n)
 		}
@@ -130,7 +156,7 @@ func (s *session) checkAll(tree Hash) (Hash, error) {
 // settle finishes the switches of the plain copy that were interrupted, and then checks it. It returns what the copy should show, and
 // what it does.
 func (s *session) settle() (v view, actual Hash, err error) {
-	if v, err = s.viewOf(s.newest); err != nil {
+	if v, err = s.claimedView(s.newest); err != nil {
 		return v, actual, err
 	}
 	numbers, err := s.leaving()
@@ -154,10 +180,10 @@ func (s *session) finishLeaving(number uint64, after view) error {
 		return err
 	}
 	if left == nil || left.Number != number {
-		return s.unlink(leavingFile(number))
+		return s.unlink(s.leavingFile(number))
 	}
 	left.Pinned = 0 // an approval can pin a snapshot that had pinned another
-	before, err := s.viewOf(left)
+	before, err := s.claimedView(left)
 	if err == nil {
 		_, err = s.checkAll(after.tree)
 	}
@@ -171,7 +197,7 @@ func (s *session) finishLeaving(number uint64, after view) error {
 func (s *session) show(before view, actual Hash, after view) (problems, error) {
 	left := cmp.Or(before.snapshot, after.snapshot)
 	c := &checkout{workdir: s.workdir, forest: s.forest, was: actual, is: after.tree, attrs: after.snapshot.Attrs,
-		retired: left.historyDir(), foreign: s.setAsideDir(), failed: problems{}}
+		retired: dated(s.historyDir, left.Time), foreign: dated(s.setAsideDir, s.now), failed: problems{}}
 	err := c.run()
 	if s.setAside = append(s.setAside, c.setAside...); err != nil {
 		return nil, err
@@ -182,14 +208,12 @@ func (s *session) show(before view, actual Hash, after view) (problems, error) {
 	if left.Number == after.snapshot.Number || c.lackedRoom {
 		return c.failed, nil
 	}
-	return c.failed, ignoreAbsent(s.unlink(leavingFile(left.Number)))
+	return c.failed, ignoreAbsent(s.unlink(s.leavingFile(left.Number)))
 }
-
-func (s *session) setAsideDir() string { return join(SetAsideDir, s.now.Format(timeName)) }
 
 // shelve moves the contents of a record that have arrived, and that the plain copy has not taken, into the history.
 func (s *session) shelve(record *Snapshot) error {
-	if isEmpty, err := s.removeEmptyDirs(incomingDir); isEmpty || err != nil {
+	if isEmpty, err := s.removeEmptyDirs(s.incomingDir); isEmpty || err != nil {
 		return err
 	}
 	for _, tree := range record.trees() {
@@ -200,13 +224,13 @@ func (s *session) shelve(record *Snapshot) error {
 			if held, err := s.holds(e); !held {
 				return err
 			}
-			return ignoreProblem(s.shelveFile(record.historyDir(), path, e)) // it is as safe where it is
+			return ignoreProblem(s.shelveFile(dated(s.historyDir, record.Time), path, e)) // it is as safe where it is
 		})
 		if err != nil {
 			return err
 		}
 	}
-	if _, err := s.removeEmptyDirs(incomingDir); err != nil {
+	if _, err := s.removeEmptyDirs(s.incomingDir); err != nil {
 		return err
 	}
 	return s.flush()
@@ -214,7 +238,7 @@ func (s *session) shelve(record *Snapshot) error {
 
 func (s *session) shelveFile(area, path string, e *Entry) error {
 	from, st, err := s.follow(&s.spare, e.Hash, e.Size)
-	if !strings.HasPrefix(from, incomingDir) {
+	if !strings.HasPrefix(from, s.incomingDir) {
 		return err
 	}
 	if err := s.root.SetTime(from, e.Mtime()); err != nil && !beneath.CannotKeep(err) {

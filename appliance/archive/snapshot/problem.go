@@ -20,6 +20,7 @@ const (
 	NoRoom       Cause = "no_room"
 	NotStored    Cause = "not_stored" // the file system refuses the name, the size or the change
 	Damaged      Cause = "damaged"    // the backup has lost the content
+	Taken        Cause = "taken"      // a torrent or another backup has the path in the plain copy
 	Inexact      Cause = "inexact"    // the file is restored, but not with all its attributes
 )
 
@@ -41,6 +42,8 @@ func problemOf(path string, err error) (Problem, bool) {
 		p.Cause = Busy
 	case errors.Is(err, ErrDamaged):
 		p.Cause = Damaged
+	case errors.Is(err, errTaken):
+		p.Cause = Taken
 	case code == beneath.NoSpace:
 		p.Cause = NoRoom
 	case slices.Contains([]beneath.Code{beneath.PermissionDenied, beneath.FilesystemLimit, beneath.PathUnsafe, beneath.PathConflict,

@@ -10,12 +10,14 @@ import (
 // Reader reads a backup from its destination alone, also while a run changes it. It writes nothing there, and is an Origin.
 // One goroutine uses it at a time.
 type Reader struct {
-	root *beneath.Root
-	w    *workdir // nil until a content is needed
+	destination
+	w *workdir // nil until a content is needed
 }
 
 // NewReader makes one. The caller must close it.
-func NewReader(root *beneath.Root) *Reader { return &Reader{root: root} }
+func NewReader(root *beneath.Root, name string) *Reader {
+	return &Reader{destination: newDestination(root, name)}
+}
 
 // Close releases the directories that it has open.
 func (r *Reader) Close() {
@@ -25,12 +27,12 @@ func (r *Reader) Close() {
 	r.w = nil
 }
 
-func (r *Reader) forest(ctx context.Context) *forest { return newForest(ctx, r.root, treesDir) }
+func (r *Reader) forest(ctx context.Context) *forest { return newForest(ctx, r.disk, r.treesDir) }
 
 func (r *Reader) workdir(ctx context.Context) *workdir {
 	if r.w == nil {
-		r.w = &workdir{root: r.root, stamps: loadStamps(r.root, stampsFile),
-			areas: []string{HistoryDir, incomingDir, SetAsideDir, beneath.ControlDir + "/trash"}} // a migration empties the last
+		r.w = &workdir{root: r.disk, stamps: loadStamps(r.disk, r.stampsFile),
+			areas: []string{r.historyDir, r.incomingDir, r.setAsideDir, beneath.ControlDir + "/trash"}} // a migration empties the last
 		r.w.stamps.name = ""
 	}
 	r.w.ctx = ctx
@@ -44,11 +46,11 @@ func (r *Reader) Records() ([]*Snapshot, error) { return r.records(liveExtension
 func (r *Reader) Snapshots() ([]*Snapshot, error) { return r.records(snapshotSuffix) }
 
 func (r *Reader) records(suffix string) ([]*Snapshot, error) {
-	names, err := listRecords(r.root)
+	names, err := r.listRecords()
 	if err != nil {
 		return nil, err
 	}
-	return readRecords(r.root, names, suffix)
+	return r.readRecords(names, suffix)
 }
 
 // List visits the entries of one tree, in the order of their names. An entry is valid until visit returns.

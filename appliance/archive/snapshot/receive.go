@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -288,10 +287,8 @@ func (s *pageStore) keep(tree Hash) error {
 func (s *pageStore) readBack() error {
 	reading := s.w.root.ReadBackOwn(len(s.written))
 	for _, want := range s.written {
-		if h, _, err := s.w.hashFromDisk(reading, s.forest.pagePath(want)); err != nil {
+		if err := s.w.confirm(reading, s.forest.pagePath(want), want); err != nil {
 			return err
-		} else if h != want {
-			return fmt.Errorf("%w: %s has other bytes than were written", ErrDamaged, s.forest.pagePath(want))
 		}
 	}
 	s.written = nil

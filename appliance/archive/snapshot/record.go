@@ -14,25 +14,6 @@ import (
 	"signalbox/appliance/archive/files/beneath"
 )
 
-// The names in a destination.
-const (
-	backupDir   = beneath.ControlDir + "/backup"
-	recordsDir  = backupDir + "/snapshots"
-	treesDir    = backupDir + "/trees"
-	incomingDir = backupDir + "/incoming"
-	stampsFile  = backupDir + "/stamps"
-	lockFile    = backupDir + "/lock"
-	// leavingDir has an empty file for each snapshot, by its number, of which the plain copy may still show files that it should not.
-	leavingDir = backupDir + "/leaving"
-
-	// HistoryDir has the contents that the plain copy does not show, each under the time of a snapshot and its path in that.
-	HistoryDir = beneath.ControlDir + "/history"
-	// SetAsideDir has what other programs have written into the plain copy, and what has rotted there. Nothing expires from it.
-	SetAsideDir = beneath.ControlDir + "/set-aside"
-
-	timeName = "2006-01-02T150405Z" // has no character that FAT refuses
-)
-
 const (
 	format         = 1
 	maxRecordBytes = 64 << 20
@@ -91,8 +72,6 @@ func (s *Snapshot) evictedTrees() (trees []Hash) {
 // written is by this destination's clock.
 func (s *Snapshot) written() time.Time { return cmp.Or(s.Replicated, s.Time) }
 
-func (s *Snapshot) historyDir() string { return join(HistoryDir, s.Time.UTC().Format(timeName)) }
-
 // A record's file is named NUMBER-CHECKSUM.KIND.json. The name of an expired one is as long, so that the rename needs no room.
 const (
 	snapshotSuffix = ".snapshot.json"
@@ -112,15 +91,17 @@ func leadingNumber(name string) uint64 {
 
 func (n recordName) number() uint64        { return leadingNumber(string(n)) }
 func (n recordName) is(suffix string) bool { return strings.HasSuffix(string(n), suffix) }
-func (n recordName) path() string          { return join(recordsDir, string(n)) }
 
 func recordPrefix(number uint64, text []byte) string {
 	return fmt.Sprintf("%08d-%.8x", number, sha256.Sum256(text))
 }
 
 // listRecords returns them in the order of their numbers.
-func listRecords(root *beneath.Root) (names []recordName, err error) {
-	err = root.ReadDir(recordsDir, func(e beneath.Entry) error {
+func (d destination) listRecords() (names []recordName, err error) {
+	if err := checkName(d.name); err != nil {
+		return nil, err
+	}
+	err = d.disk.ReadDir(d.recordsDir, func(e beneath.Entry) error {
 		if name := recordName(e.Name); name.number() > 0 && (name.is(liveExtension) || name.is(goneExtension)) {
 			names = append(names, name)
 		}
@@ -133,32 +114,33 @@ func listRecords(root *beneath.Root) (names []recordName, err error) {
 	return names, err
 }
 
-func readRecord(root *beneath.Root, name recordName) (*Snapshot, error) {
-	text, err := root.ReadFile(name.path(), maxRecordBytes)
+func (d destination) readRecord(name recordName) (*Snapshot, error) {
+	path := d.recordPath(name)
+	text, err := d.disk.ReadFile(path, maxRecordBytes)
 	if beneath.CodeOf(err) == beneath.ReadError {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	} else if err != nil {
 		return nil, err
 	}
 	if !strings.HasPrefix(string(name), recordPrefix(name.number(), text)) {
-		return nil, fmt.Errorf("%w: %s has other bytes than were written", ErrDamaged, name.path())
+		return nil, fmt.Errorf("%w: %s has other bytes than were written", ErrDamaged, path)
 	}
 	s := &Snapshot{}
 	if err := json.Unmarshal(text, s); s.Format > format {
-		return nil, fmt.Errorf("%s has format %d, and this version reads %d: upgrade Signalbox", name.path(), s.Format, format)
+		return nil, fmt.Errorf("%s has format %d, and this version reads %d: upgrade Signalbox", path, s.Format, format)
 	} else if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrDamaged, name.path(), err)
+		return nil, fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
 	}
 	return s, nil
 }
 
 // readRecords reads those that have a suffix. It returns the others beside the errors of damaged ones.
-func readRecords(root *beneath.Root, names []recordName, suffix string) (records []*Snapshot, damage error) {
+func (d destination) readRecords(names []recordName, suffix string) (records []*Snapshot, damage error) {
 	for _, name := range names {
 		if !name.is(suffix) {
 			continue
 		}
-		switch s, err := readRecord(root, name); {
+		switch s, err := d.readRecord(name); {
 		case err == nil:
 			records = append(records, s)
 		case errors.Is(err, ErrDamaged):
@@ -171,28 +153,42 @@ func readRecords(root *beneath.Root, names []recordName, suffix string) (records
 }
 
 // writeRecord makes a record appear whole, and durably.
-func (w *workdir) writeRecord(s *Snapshot) (recordName, error) {
-	text, err := json.MarshalIndent(s, "", " ")
+func (s *session) writeRecord(record *Snapshot) (recordName, error) {
+	text, err := json.MarshalIndent(record, "", " ")
 	if err != nil {
 		return "", err
 	}
+	name := recordName(recordPrefix(record.Number, text) + snapshotSuffix)
+	if record.Deleted {
+		name = recordName(recordPrefix(record.Number, text) + deletedSuffix)
+	}
+	return name, s.publish(s.recordPath(name), text)
+}
+
+// publish gives a small file its name once it has been read back, and makes that durable.
+func (w *workdir) publish(path string, text []byte) error {
 	if len(text) > maxRecordBytes {
-		return "", fmt.Errorf("the snapshot's record would have more than %d bytes", maxRecordBytes)
+		return fmt.Errorf("%s would have more than %d bytes", path, maxRecordBytes)
 	}
-	name, temp := recordName(recordPrefix(s.Number, text)+snapshotSuffix), join(recordsDir, "new")
-	if s.Deleted {
-		name = recordName(recordPrefix(s.Number, text) + deletedSuffix)
-	}
+	dir, _ := split(path)
+	temp := join(dir, "new")
 	if err := w.writeFile(temp, text); err != nil {
-		return "", err
+		return err
 	}
-	if h, _, err := w.hashFromDisk(w.root.ReadBack(), temp); err != nil {
-		return "", err
-	} else if h != sha256.Sum256(text) {
-		return "", fmt.Errorf("%w: %s has other bytes than were written", ErrDamaged, temp)
+	if err := w.confirm(w.root.ReadBack(), temp, sha256.Sum256(text)); err != nil {
+		return err
 	}
-	if err := w.rename(temp, name.path()); err != nil {
-		return "", err
+	if err := w.root.Replace(temp, path); err != nil {
+		return err
 	}
-	return name, w.flush()
+	return w.flush()
+}
+
+// confirm reads a file of our own back.
+func (w *workdir) confirm(reading *beneath.ReadBack, path string, want Hash) error {
+	h, _, err := w.hashFromDisk(reading, path)
+	if err == nil && h != want {
+		return fmt.Errorf("%w: %s has other bytes than were written", ErrDamaged, path)
+	}
+	return err
 }

@@ -16,16 +16,22 @@ func (b *Backup) Replicate(ctx context.Context, records []*Snapshot, from Origin
 		return nil, err
 	}
 	defer s.end()
-	if err := s.adopt(); err != nil {
+	last := len(records) - 1
+	for last >= 0 && records[last].Deleted {
+		last--
+	}
+	if last < 0 {
+		return nil, ErrNoSnapshot
+	}
+	if err := s.pullState(records[last].State, from); err != nil {
+		return nil, err
+	}
+	if err := s.adopt(records[last].Tree); err != nil {
 		return nil, err
 	}
 	x := &replication{session: s, from: from, isFirst: s.newest == nil}
 	if s.newest != nil {
 		x.reached = s.newest.Upstream
-	}
-	last := len(records) - 1
-	for last >= 0 && records[last].Deleted {
-		last--
 	}
 	for i, theirs := range records[:last+1] {
 		switch {
@@ -41,9 +47,6 @@ func (b *Backup) Replicate(ctx context.Context, records []*Snapshot, from Origin
 		if err != nil {
 			return nil, fmt.Errorf("snapshot %d: %w", theirs.Number, err)
 		}
-	}
-	if r == nil {
-		return nil, ErrNoSnapshot
 	}
 	r.Unread = append(r.Unread, x.behind...)
 	return r, nil

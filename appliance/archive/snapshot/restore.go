@@ -252,18 +252,12 @@ func (c *checkout) savePlan(dir string, p plan) error {
 	if st, err := c.lstat(join(dir, planFile)); st != nil || err != nil {
 		return cmp.Or(err, fmt.Errorf("id: %s exists already", dir))
 	}
-	pages, temp := pageStore{w: c.workdir, forest: c.forest}, join(dir, planFile+".new")
+	pages := pageStore{w: c.workdir, forest: c.forest}
 	text, err := json.Marshal(p)
-	if err := errors.Join(err, pages.keep(p.Was.Tree), pages.keep(p.Is.Tree), c.writeFile(temp, text)); err != nil {
+	if err := errors.Join(err, pages.keep(p.Was.Tree), pages.keep(p.Is.Tree), pages.readBack(), c.flush()); err != nil {
 		return err
 	}
-	if _, _, err := c.hashFromDisk(c.root.ReadBack(), temp); err != nil {
-		return err
-	}
-	if err := pages.readBack(); err != nil {
-		return err
-	}
-	return cmp.Or(c.rename(temp, join(dir, planFile)), c.flush())
+	return c.publish(join(dir, planFile), text)
 }
 
 // restore runs the checkout, and tidies up.
@@ -337,5 +331,5 @@ func Extract(ctx context.Context, from Origin, o RestoreOptions, into *beneath.R
 		}
 	}
 	_ = c.rmdir(beneath.ControlDir) // it stays if another program has written into our way meanwhile
-	return failed, c.failed.note("", c.dressAt("", &Entry{Kind: Dir, Attrs: c.attrs}))
+	return failed, c.failed.note("", c.dressAt("", &Entry{Kind: Directory, Attrs: c.attrs}))
 }

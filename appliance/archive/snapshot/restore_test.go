@@ -70,7 +70,7 @@ func TestAFileStaysIfItsOldVersionIsLost(t *testing.T) {
 	s := r.runSafely()
 	r.write("a", "new")
 	r.runSafely()
-	testkit.NoError(t, os.RemoveAll(filepath.Join(r.dst, HistoryDir)))
+	testkit.NoError(t, os.RemoveAll(filepath.Join(r.dst, plain.historyDir)))
 	wantProblems(t, r.restore("1", RestoreOptions{Tree: s.Tree, Attrs: s.Attrs}), "damaged a")
 	wantFiles(t, r.src, "a", "new")
 }

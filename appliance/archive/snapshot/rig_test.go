@@ -19,6 +19,9 @@ import (
 	"signalbox/appliance/archive/files/beneath/beneathtest"
 )
 
+// plain has the paths of the backup without a name.
+var plain = newDestination(nil, "")
+
 // rig is a source and its destination.
 type rig struct {
 	t        testing.TB
@@ -102,6 +105,14 @@ func (r *rig) run() *Result {
 	return r.take(r.scan(ScanOptions{}))
 }
 
+func (r *rig) runWith(o TakeOptions) *Result {
+	r.t.Helper()
+	scan := r.scan(ScanOptions{})
+	result, err := r.backup.Take(r.t.Context(), scan.State, scan, o)
+	testkit.NoError(r.t, err)
+	return result
+}
+
 // runSafely fails unless nothing at all went wrong.
 func (r *rig) runSafely() *Snapshot {
 	r.t.Helper()
@@ -117,7 +128,7 @@ func wantClean(t testing.TB, result *Result) *Snapshot {
 }
 
 func (r *rig) reader() *Reader {
-	reader := NewReader(r.backup.Root)
+	reader := NewReader(r.backup.Root, r.backup.Name)
 	r.t.Cleanup(reader.Close)
 	return reader
 }
@@ -132,7 +143,7 @@ func (r *rig) records() []*Snapshot {
 // extract restores a record into a new directory.
 func (r *rig) extract(s *Snapshot, paths ...string) string {
 	r.t.Helper()
-	dir, reader := tempDir(r.t), NewReader(r.backup.Root)
+	dir, reader := tempDir(r.t), NewReader(r.backup.Root, r.backup.Name)
 	defer reader.Close()
 	into := testkit.Must(beneath.Open(dir, beneath.Options{}))
 	defer into.Close()

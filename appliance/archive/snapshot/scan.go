@@ -55,7 +55,7 @@ func (s *scanner) run() (*Scan, error) {
 	if err != nil {
 		return nil, err
 	}
-	top := Entry{Kind: Dir, Attrs: attrsOf(st)}
+	top := Entry{Kind: Directory, Attrs: attrsOf(st)}
 	if s.scan.Corrupt, err = s.directory("", &top); err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func (s *scanner) entry(dir *listing, e *Entry) (corrupt Hash, err error) {
 	}
 	e.Kind, e.Attrs = kindOf(st), attrsOf(st)
 	switch e.Kind {
-	case Dir:
+	case Directory:
 		return s.directory(path, e)
 	case Symlink:
 		e.Target, err = dir.Readlink(e.Name)

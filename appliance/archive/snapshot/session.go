@@ -18,6 +18,11 @@ var ErrLocked = errors.New("another run is writing this backup")
 // Backup is the destination of one source, for changing it. Its methods exclude each other, also between processes.
 type Backup struct {
 	Root *beneath.Root
+	// Name tells the backups of one root apart. The backup "" has a root of its own; a named one shares it with anything else.
+	// The caller lets one backup of a root write at a time.
+	Name string
+	// Occupied reports a path that is another's, such as a torrent, with all below it; nil: none is.
+	Occupied func(path string) bool
 	// KeepFree is how many bytes of the disk no content may take.
 	KeepFree int64
 	// ChangeLimit is the percentage of files that may lose their content before the plain copy stops following; 0: DefaultChangeLimit.
@@ -31,6 +36,7 @@ type Backup struct {
 // session is one operation that changes a backup.
 type session struct {
 	*workdir
+	destination
 	backup  *Backup
 	forest  *forest
 	pages   pageStore
@@ -39,14 +45,20 @@ type session struct {
 	records []recordName
 	newest  *Snapshot // nil: there is none
 
-	checked  bool // the inventory has the plain copy
+	claims   pathSet
+	outside  func(path string, isDir bool) bool // nil: the run covers everything
+	checked  bool                               // the inventory has the plain copy
 	setAside []string
 	damage   error // the first damaged tree or record that was passed over
 }
 
 func (b *Backup) begin(ctx context.Context) (s *session, err error) {
-	s = &session{backup: b, forest: newForest(ctx, b.Root, treesDir), now: time.Now(),
-		workdir: &workdir{ctx: ctx, root: b.Root, areas: []string{HistoryDir, SetAsideDir}, keepFree: b.KeepFree}}
+	if err := checkName(b.Name); err != nil {
+		return nil, err
+	}
+	d := newDestination(b.Root, b.Name)
+	s = &session{backup: b, destination: d, forest: newForest(ctx, b.Root, d.treesDir), now: time.Now(),
+		workdir: &workdir{ctx: ctx, root: b.Root, areas: []string{d.historyDir, d.setAsideDir}, keepFree: b.KeepFree}}
 	if b.Now != nil {
 		s.now = b.Now()
 	}
@@ -56,12 +68,9 @@ func (b *Backup) begin(ctx context.Context) (s *session, err error) {
 		s.close()
 		return nil, err
 	}
-	s.stamps = loadStamps(b.Root, stampsFile)
-	if s.records, err = listRecords(b.Root); err == nil {
-		s.newest, err = s.snapshotUpTo(s.nextNumber())
-	}
-	if err == nil {
-		s.incoming = join(incomingDir, fmt.Sprintf("%d-%s", s.nextNumber(), rand.Text()[:8]))
+	s.stamps = loadStamps(b.Root, s.stampsFile)
+	if err = cmp.Or(s.findNewest(), s.meetNeighbours()); err == nil {
+		s.incoming = join(s.incomingDir, fmt.Sprintf("%d-%s", s.nextNumber(), rand.Text()[:8]))
 		err = s.resetInventory()
 	}
 	if err != nil {
@@ -71,11 +80,18 @@ func (b *Backup) begin(ctx context.Context) (s *session, err error) {
 	return s, nil
 }
 
+func (s *session) findNewest() (err error) {
+	if s.records, err = s.listRecords(); err == nil {
+		s.newest, err = s.snapshotUpTo(s.nextNumber())
+	}
+	return err
+}
+
 // resetInventory forgets all but the contents that have arrived.
 func (s *session) resetInventory() error {
 	s.inventory, s.checked = inventory{}, false
 	s.stamps.forgetSeen()
-	return s.survey(incomingDir)
+	return s.survey(s.incomingDir)
 }
 
 func (s *session) noteDamage(err error) {
@@ -85,11 +101,11 @@ func (s *session) noteDamage(err error) {
 }
 
 func (s *session) takeLock() (err error) {
-	if s.lock, err = s.root.OpenWrite(lockFile); beneath.IsNotFound(err) {
-		if _, err := s.root.MkdirAll(recordsDir, 0o700); err != nil {
+	if s.lock, err = s.root.OpenWrite(s.lockFile); beneath.IsNotFound(err) {
+		if _, err := s.root.MkdirAll(s.recordsDir, 0o700); err != nil {
 			return err
 		}
-		if s.lock, err = s.root.Create(lockFile, 0o600); beneath.CodeOf(err) == beneath.PathConflict {
+		if s.lock, err = s.root.Create(s.lockFile, 0o600); beneath.CodeOf(err) == beneath.PathConflict {
 			return ErrLocked
 		}
 	}
@@ -122,7 +138,7 @@ func (s *session) nextNumber() uint64 {
 func (s *session) snapshotUpTo(n uint64) (*Snapshot, error) {
 	for _, name := range slices.Backward(s.records) {
 		if name.is(snapshotSuffix) && name.number() <= n {
-			snap, err := readRecord(s.root, name)
+			snap, err := s.readRecord(name)
 			if !errors.Is(err, ErrDamaged) {
 				return snap, err
 			}
@@ -130,15 +146,6 @@ func (s *session) snapshotUpTo(n uint64) (*Snapshot, error) {
 		}
 	}
 	return nil, nil
-}
-
-// shownFor returns the snapshot that the plain copy shows while snap is the newest.
-func (s *session) shownFor(snap *Snapshot) (*Snapshot, error) {
-	if snap == nil || snap.Pinned == 0 {
-		return snap, nil
-	}
-	pinned, err := s.snapshotUpTo(snap.Pinned)
-	return cmp.Or(pinned, snap), err
 }
 
 func (s *session) append(record *Snapshot) error {
@@ -161,7 +168,7 @@ func (s *session) commit(next *Snapshot) error {
 		}
 		next.Parent = s.newest.Number
 		if shown := cmp.Or(s.newest.Pinned, s.newest.Number); shown != next.Pinned {
-			if err := s.writeFile(leavingFile(shown), nil); err != nil {
+			if err := s.writeFile(s.leavingFile(shown), nil); err != nil {
 				return err
 			}
 		}

@@ -3,7 +3,6 @@ package snapshot
 import (
 	"cmp"
 	"context"
-
 	"fmt"
 	"maps"
 	"slices"
@@ -37,6 +36,12 @@ func (r *Result) Safe() bool { return len(r.Unread) == 0 && len(r.Damaged) == 0 
 type TakeOptions struct {
 	// AcceptMounts takes what is mounted now in the place of what the last snapshot has recorded.
 	AcceptMounts bool
+	// Outside reports a path that the run does not cover. It keeps what the last snapshot has there; nil: there is none.
+	Outside func(path string, isDir bool) bool
+	// Evicted become evictions before the state applies, unless their IDs are known. Nothing is read for them.
+	Evicted []Evicted
+	// Forget has the IDs of evictions that end. Their files that the source lacks count as deleted from then on.
+	Forget []string
 }
 
 // Take records a state, unless the newest snapshot has it, and repairs the plain copy. If the destination has files before its first
@@ -47,23 +52,22 @@ func (b *Backup) Take(ctx context.Context, state State, from Origin, o TakeOptio
 		return nil, err
 	}
 	defer s.end()
-	if err := s.adopt(); err != nil {
-		return nil, err
-	}
+	s.outside = o.Outside
 	if err := s.pullState(state, from); err != nil {
 		return nil, err
 	}
+	if err := s.adopt(state.Tree); err != nil {
+		return nil, err
+	}
 	next := s.successor()
-	if next.State = state; s.newest != nil {
-		if !o.AcceptMounts {
-			next.State = expectMounts(state, s.newest.Mounts)
-		}
-		if err := s.forest.inherit(&next.State, s.newest.State); err != nil {
-			return nil, err
-		}
+	if next.State, err = s.complete(state, next.State, o.AcceptMounts); err != nil {
+		return nil, err
 	}
 	before, actual, err := s.settle()
 	if err != nil {
+		return nil, err
+	}
+	if err := s.updateEvictions(next, before.snapshot, o); err != nil {
 		return nil, err
 	}
 	r := &Result{}
@@ -119,33 +123,66 @@ func (s *session) successor() *Snapshot {
 	return next
 }
 
-// expectMounts makes each mount unreadable that is gone or replaced, so that its files do not count as deleted.
-func expectMounts(state State, expected map[string]string) State {
+// complete adds to a state what its scan has not covered or could not read. A mount that is gone or replaced is unreadable, so that
+// its files do not count as deleted. The disk of the directory itself is for the caller to guard.
+func (s *session) complete(state, parent State, acceptMounts bool) (_ State, err error) {
 	found := state.Mounts
-	state.Mounts = map[string]string{}
+	state.Mounts, state.Unread = map[string]string{}, slices.Clone(state.Unread)
 	maps.Copy(state.Mounts, found)
-	for path, identity := range expected {
-		if found[path] != identity {
+	for path, identity := range parent.Mounts {
+		if path != "" && found[path] != identity && (!acceptMounts || s.isOutside(path)) {
 			state.Mounts[path] = identity
-			state.Unread = append(slices.Clip(state.Unread), Problem{Path: path, Cause: MountMissing})
+			state.Unread = append(state.Unread, Problem{Path: path, Cause: MountMissing})
 		}
 	}
-	return state
+	if s.outside != nil {
+		if state.Tree, err = s.forest.carry("", state.Tree, parent.Tree, s.outside); err == nil {
+			state.Corrupt, err = s.forest.carry("", state.Corrupt, parent.Corrupt, s.outside)
+		}
+	}
+	if err == nil && s.newest != nil {
+		err = s.forest.inherit(&state, parent)
+	}
+	return state, err
 }
 
-// adopt records the files that lie in the destination, such as a copy by rsync, so that they are neither fetched nor lost.
-func (s *session) adopt() error {
+// isOutside is for a path of unknown kind. In doubt it is covered, so that its problem is reported.
+func (s *session) isOutside(path string) bool {
+	for isDir := false; s.outside != nil && path != ""; path, _ = split(path) {
+		if s.outside(path, true) && s.outside(path, isDir) {
+			return true
+		}
+		isDir = true
+	}
+	return false
+}
+
+// adopt records the files that lie in the destination, such as a copy by rsync, so that they are neither fetched nor lost. A named
+// backup takes only those under the names at the top of its first tree.
+func (s *session) adopt(first Hash) error {
 	if s.newest != nil {
 		return nil
 	}
-	sc := newScanner(s.ctx, s.root, s.stamps, ScanOptions{Ignore: s.backup.Ignore})
+	sc := newScanner(s.ctx, s.root, s.stamps, ScanOptions{Ignore: func(path string, isDir bool) bool {
+		return s.isTaken(path) || s.outside != nil && s.outside(path, isDir) || s.backup.Ignore != nil && s.backup.Ignore(path, isDir)
+	}})
+	if s.name != "" {
+		var err error
+		if sc.only, err = s.forest.topNames(first); err != nil {
+			return err
+		}
+	}
 	sc.readBack = s.root.ReadBackOwn(beneath.ManyFiles)
 	found, err := sc.run()
 	if err != nil || found.Tree == (Hash{}) {
 		return err
 	}
 	maps.Copy(s.forest.made, found.pages)
-	return s.commit(&Snapshot{Time: s.now, State: State{Tree: found.Tree, Attrs: found.Attrs}})
+	adopted := &Snapshot{Time: s.now, State: State{Tree: found.Tree, Attrs: found.Attrs}}
+	if _, err := s.claimFor(adopted); err != nil {
+		return err
+	}
+	return s.commit(adopted)
 }
 
 // conclude writes next if it says anything new, and has the plain copy follow.
@@ -158,7 +195,7 @@ func (s *session) conclude(r *Result, next *Snapshot, before view, actual Hash) 
 	if err != nil {
 		return err
 	}
-	after, err := s.viewOf(s.newest)
+	after, err := s.claimFor(s.newest)
 	if err != nil {
 		return err
 	}
@@ -166,6 +203,11 @@ func (s *session) conclude(r *Result, next *Snapshot, before view, actual Hash) 
 	if err != nil {
 		return err
 	}
+	leaving, err := s.leaving()
+	if err := cmp.Or(err, s.claim(after.claims, err != nil || len(leaving) > 0)); err != nil {
+		return err
+	}
+	maps.Copy(notShown, after.taken)
 	r.Snapshot, r.NotShown, r.SetAside = s.newest, notShown.sorted(), s.setAside
 	if r.HistoryDamage = s.damage; s.readBack != nil {
 		r.CacheWarning = s.readBack.Warning()
@@ -225,7 +267,7 @@ func (s *session) fetchContents(next *Snapshot, from Origin) ([]Problem, error) 
 	for _, p := range next.Unread {
 		unread[p.Path] = p
 	}
-	all := unread.sorted()
+	all := slices.DeleteFunc(unread.sorted(), func(p Problem) bool { return s.isOutside(p.Path) })
 	next.Unread, next.UnreadCount = all[:min(len(all), maxUnread)], len(all)
 	return all, nil
 }

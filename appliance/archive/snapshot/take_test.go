@@ -62,7 +62,7 @@ func TestOneEditInALargeDirectoryStoresLittle(t *testing.T) {
 	r := newRig(t)
 	r.writeMany(".", 3000, "first")
 	r.runSafely()
-	size := func() int { return len(strings.Join(texts(t, filepath.Join(r.dst, treesDir)), "")) }
+	size := func() int { return len(strings.Join(texts(t, filepath.Join(r.dst, plain.treesDir)), "")) }
 	before := size()
 	r.write("1500", "edited")
 	_, sent := r.runCounting()
@@ -97,8 +97,8 @@ func TestOldVersionsArePlainPrivateFilesUnderTheirTimeAndPath(t *testing.T) {
 	r.runSafely()
 	r.write("taxes/2026.txt", "final")
 	r.runSafely()
-	wantFiles(t, filepath.Join(r.dst, HistoryDir), "2027-01-01T010000Z/taxes/2026.txt", "draft")
-	if mode := testkit.Must(os.Stat(filepath.Join(r.dst, HistoryDir))).Mode().Perm(); mode != 0o700 {
+	wantFiles(t, filepath.Join(r.dst, plain.historyDir), "2027-01-01T010000Z/taxes/2026.txt", "draft")
+	if mode := testkit.Must(os.Stat(filepath.Join(r.dst, plain.historyDir))).Mode().Perm(); mode != 0o700 {
 		t.Errorf("the history has mode %o", mode)
 	}
 }
@@ -189,7 +189,7 @@ func TestAMissingMountIsUnreadable(t *testing.T) {
 	wantFiles(t, r.dst, "note", "edited")
 }
 
-func TestAnUnmountedSourceDeletesNothing(t *testing.T) {
+func TestANewDiskAtTheSourceIsALargeChange(t *testing.T) {
 	src := filepath.Join(t.TempDir(), "disk")
 	beneathtest.NewDisk(t, "ext4", src)
 	r := newRigAt(t, src, t.TempDir())
@@ -197,7 +197,9 @@ func TestAnUnmountedSourceDeletesNothing(t *testing.T) {
 	r.runSafely()
 	testkit.NoError(t, r.source.root.Close(), kernel.Detach(src))
 	r.source = NewSource(beneathtest.Open(t, src), r.source.state)
-	wantProblems(t, r.run().Unread, "mount_missing ")
+	if s := r.runSafely(); s.Pinned != 1 {
+		t.Errorf("pinned %d", s.Pinned)
+	}
 	wantFiles(t, r.dst, "a", "one")
 }
 
@@ -219,7 +221,7 @@ func TestThePlainCopyIsRepairedAndOtherProgramsLoseNothing(t *testing.T) {
 	wantEqual(t, "sent", sent, "deleted", "dir/a", "edited")
 	wantEqual(t, "set aside", result.SetAside, "dir", "edited")
 	r.expire(keepNothing)
-	wantEqual(t, "set aside", texts(t, filepath.Join(r.dst, SetAsideDir)), "ONE", "in the way")
+	wantEqual(t, "set aside", texts(t, filepath.Join(r.dst, plain.setAsideDir)), "ONE", "in the way")
 	testkit.NoError(t, os.Remove(r.dst+"/thumbnail"))
 	r.runSafely()
 	wantSame(t, "the plain copy", r.src, r.dst)
@@ -242,7 +244,7 @@ func TestAnInterruptedFirstRunResumes(t *testing.T) {
 	r := newRig(t)
 	r.writeMany("docs", 5, "first")
 	scan := r.scan(ScanOptions{})
-	broken := r.backupAt(r.dst, beneathtest.Always(beneath.OpCreate, recordsDir+"/new", syscall.ENODEV))
+	broken := r.backupAt(r.dst, beneathtest.Always(beneath.OpCreate, plain.recordsDir+"/new", syscall.ENODEV))
 	if _, err := broken.Take(t.Context(), scan.State, scan, TakeOptions{}); err == nil {
 		t.Fatal("the run was not interrupted")
 	}
@@ -265,18 +267,18 @@ func forged(t *testing.T, entries ...Entry) *Scan {
 func TestInvalidTreesAreRefused(t *testing.T) {
 	file := func(name string) Entry { return Entry{Name: name, Kind: File, Hash: emptyContent} }
 	for name, entries := range map[string][]Entry{
-		"the parent":           {{Name: "..", Kind: Dir}},
+		"the parent":           {{Name: "..", Kind: Directory}},
 		"a slash":              {file("../outside")},
 		"no name":              {file("")},
 		"a NUL":                {file(`a\x00b`)},
-		"our own directory":    {{Name: beneath.ControlDir, Kind: Dir}},
-		"a name twice":         {{Name: "a", Kind: Symlink, Target: "/tmp"}, {Name: "a", Kind: Dir}},
+		"our own directory":    {{Name: beneath.ControlDir, Kind: Directory}},
+		"a name twice":         {{Name: "a", Kind: Symlink, Target: "/tmp"}, {Name: "a", Kind: Directory}},
 		"names out of order":   {file("b"), file("a")},
 		"an unknown kind":      {{Name: "a", Kind: 'x'}},
 		"a link to nothing":    {{Name: "a", Kind: Symlink}},
 		"a size without bytes": {{Name: "a", Kind: File, Hash: emptyContent, Size: 5}},
-		"a mode with a type":   {{Name: "a", Kind: Dir, Attrs: Attrs{Mode: 0o100644}}},
-		"a missing tree":       {{Name: "a", Kind: Dir, Hash: Hash{1}}},
+		"a mode with a type":   {{Name: "a", Kind: Directory, Attrs: Attrs{Mode: 0o100644}}},
+		"a missing tree":       {{Name: "a", Kind: Directory, Hash: Hash{1}}},
 	} {
 		r, scan := newRig(t), forged(t, entries...)
 		if _, err := r.backup.Take(t.Context(), scan.State, scan, TakeOptions{}); err == nil || len(r.records()) > 0 {
@@ -305,7 +307,7 @@ func TestOneRunWritesAtATime(t *testing.T) {
 	r := newRig(t)
 	r.write("a", "one")
 	other, asked := r.backupAt(r.dst), false
-	r.backup = r.backupAt(r.dst, beneathtest.At(beneath.OpCreate, recordsDir+"/new", 1, func(string) error {
+	r.backup = r.backupAt(r.dst, beneathtest.At(beneath.OpCreate, plain.recordsDir+"/new", 1, func(string) error {
 		_, err := other.Expire(t.Context(), keepNothing)
 		asked = errors.Is(err, ErrLocked)
 		return nil

@@ -152,7 +152,7 @@ func (b *Backup) Scrub(ctx context.Context, origins ...Origin) (*Damage, error) 
 		return nil, err
 	}
 	defer s.end()
-	records, unreadable := readRecords(s.root, s.records, liveExtension)
+	records, unreadable := s.readRecords(s.records, liveExtension)
 	if unreadable != nil && !errors.Is(unreadable, ErrDamaged) || s.newest == nil {
 		return &Damage{}, unreadable
 	}
@@ -181,10 +181,10 @@ func (b *Backup) Scrub(ctx context.Context, origins ...Origin) (*Damage, error) 
 }
 
 func (s *session) setAsideCorrupt(path string) error {
-	if strings.HasPrefix(path, SetAsideDir) {
+	if strings.HasPrefix(path, s.setAsideDir) || !isOurs(path) && !s.claims.covers(path) {
 		return nil
 	}
-	_, err := s.moveInto(s.setAsideDir(), strings.TrimPrefix(path, beneath.ControlDir+"/"), func(to string) error { return s.rename(path, to) })
+	_, err := s.moveInto(dated(s.setAsideDir, s.now), strings.TrimPrefix(path, beneath.ControlDir+"/"), func(to string) error { return s.rename(path, to) })
 	return ignoreProblem(err) // its stamp has its true hash now, so it passes for nothing where it is
 }
 

@@ -17,6 +17,7 @@ type workdir struct {
 	root   *beneath.Root
 	stamps *stamps
 	inventory
+	neighbours
 
 	incoming string // this operation's directory for contents that have arrived and have no place yet
 	batches  int    // in it

@@ -66,8 +66,11 @@ func (m *migration) evictions() ([]snapshot.Eviction, error) {
 		}
 	}
 	var doubtful []*version
-	for _, id := range m.facts.DoubtfulJobs {
-		for _, v := range cmp.Or(m.jobs[id], &job{}).versions {
+	for _, id := range slices.Sorted(maps.Keys(m.jobs)) {
+		if slices.Contains(m.facts.KnownJobs, id) {
+			continue
+		}
+		for _, v := range m.jobs[id].versions {
 			if v.Size > 0 && !m.evicted[fileOf(v.path, v.Entry)] {
 				doubtful = append(doubtful, v)
 			}

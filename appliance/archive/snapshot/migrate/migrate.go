@@ -3,6 +3,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -16,16 +17,28 @@ import (
 	"signalbox/appliance/archive/snapshot"
 )
 
-// Facts is what only the server's database knows of a destination.
+// Source is the content root that folders came from. The zero value stands for an unknown one.
+type Source struct{ Daemon, Root, Path string }
+
+// Facts is what only the server's database knows of a root. Paths are below that.
 type Facts struct {
+	// Sources has those of the folders, by their paths. The root's origins fill in the rest.
+	Sources map[string]Source
+	// Name returns that of a source's backup. It is "" for a root that is one backup's own, which then takes every folder; so is nil.
+	Name func(Source) string
+	// Mirrored are the folders that a policy with --refresh keeps.
+	Mirrored []string
+	// Held are the folders whose refresh waits for approval.
+	Held []string
 	// Evictions are files of which the source may have no copy: evicted ones, those of held removals, and doubtful ones.
 	Evictions []Eviction
-	// DoubtfulJobs are those of Jobs of whose versions the server cannot tell whether they were evicted.
-	DoubtfulJobs []string
-	// Held is set while a refresh waits for approval.
-	Held bool
-	// Foreign are paths below the root that belong to no backup, such as torrents. They are neither read nor recorded.
+	// KnownJobs are those of which the server can tell which versions were evicted, or whose versions a user has released.
+	// The versions of any other are doubtful.
+	KnownJobs []string
+	// Foreign are paths that belong to no backup, such as torrents. They are neither read nor recorded.
 	Foreign []string
+	// Now dates what has no time of its own; zero: the clock does.
+	Now time.Time
 }
 
 // Eviction becomes one of the newest snapshot. Files that cannot share a tree go into further ones, named ID-2 and so on.
@@ -41,44 +54,52 @@ type File struct {
 	Hash snapshot.Hash
 }
 
-// Result is what a migration has found. It is empty if the destination had records already.
+// Result is what a migration has found.
 type Result struct {
-	Records int
-	// Missing are the files of Facts.Evictions that the destination lacks.
+	Backups []Backup
+	// Missing are the files of Facts.Evictions that the root lacks.
 	Missing []File
-	// Unnamed are the paths, in snapshot.HistoryDir, of what lay in the trash and was no sound version. Nothing expires them.
+	// Unnamed are the paths, in a history, of what lay in the trash and was no sound version. Nothing expires them.
 	Unnamed []string
 }
 
-// Run migrates a destination, or finishes an interrupted call. It must succeed before anything else writes the backup, and no job of
-// the earlier release may be open there. If it fails before the records appear, it has written only in .archive-control/backup.
-func Run(ctx context.Context, b *snapshot.Backup, facts Facts) (*Result, error) {
-	im, err := b.Import(ctx)
+// Backup is one that a migration has made.
+type Backup struct {
+	Name    string
+	Source  Source
+	Records int
+}
+
+// Pending reports a root that Run has work in.
+func Pending(root *beneath.Root) (bool, error) {
+	jobs, err := listJobs(root)
+	return len(jobs) > 0, err
+}
+
+// Run migrates a root, or finishes an interrupted call. It must succeed before anything else writes a backup there, and no job of
+// the earlier release may be open there. If it fails before the records appear, it has written only in the backups' own directories.
+func Run(ctx context.Context, root *beneath.Root, facts Facts) (*Result, error) {
+	im, err := (&snapshot.Backup{Root: root}).Import(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer im.Close()
-	m := &migration{Importer: im, root: b.Root, facts: facts, now: time.Now().UTC(), dirs: map[string]snapshot.Attrs{},
+	m := &migration{Importer: im, root: root, facts: facts, now: cmp.Or(facts.Now, time.Now()).UTC(), dirs: map[string]snapshot.Attrs{},
 		groups: map[beneath.FileID]uint64{}, folders: map[string]*folder{}, moments: map[time.Time]*moment{},
 		found: map[File]*version{}, evicted: map[File]bool{}, unnamed: map[File]*version{}}
-	if b.Now != nil {
-		m.now = b.Now().UTC()
-	}
-	if m.jobs, err = listJobs(b.Root); err != nil {
+	if m.jobs, err = listJobs(root); err != nil {
 		return nil, err
 	}
-	if !im.HasRecords() {
+	records, err := snapshot.NewReader(root, "").Records()
+	if err != nil {
+		return nil, err
+	}
+	if len(records) == 0 {
 		if err := m.run(); err != nil {
 			return nil, fmt.Errorf("the backup is not migrated: %w", err)
 		}
 	}
 	return &m.result, m.moveTrash()
-}
-
-// Jobs lists the refreshes that have old versions at a destination.
-func Jobs(root *beneath.Root) ([]string, error) {
-	jobs, err := listJobs(root)
-	return slices.Sorted(maps.Keys(jobs)), err
 }
 
 type migration struct {
@@ -133,13 +154,13 @@ func (m *migration) run() error {
 		newest--
 	}
 	records[newest].Evictions = evictions
-	if m.facts.Held || slices.ContainsFunc(m.origins, func(o *origin) bool { return !o.HeldSince.IsZero() }) {
+	if len(m.facts.Held) > 0 || slices.ContainsFunc(m.origins, func(o *origin) bool { return !o.HeldSince.IsZero() }) {
 		pinning := *records[newest]
 		pinning.Pinned = uint64(newest + 1)
 		records = append(records, &pinning)
 	}
-	m.result.Records = len(records)
-	return m.Commit(records)
+	m.result.Backups = []Backup{{Records: len(records)}}
+	return m.Commit(records, nil)
 }
 
 // scan visits all below a directory, and returns what it could not read.
@@ -192,7 +213,7 @@ func (m *migration) scanPlainCopy() error {
 		} else if !strings.Contains(name, "/") {
 			unknown[name] = &folder{path: name, entry: e}
 		}
-		if e.Kind == snapshot.Dir {
+		if e.Kind == snapshot.Directory {
 			m.dirs[name] = e.Attrs
 		} else {
 			m.notice(&version{Entry: e, path: name})
@@ -243,7 +264,7 @@ func (m *migration) scanTrash() error {
 			if first, _, _ := strings.Cut(name, "/"); first == beneath.ControlDir {
 				return
 			}
-			if j.entries[name] = e; e.Kind == snapshot.Dir {
+			if j.entries[name] = e; e.Kind == snapshot.Directory {
 				return
 			}
 			c, isLogged := changes[name]
@@ -297,7 +318,7 @@ func (m *migration) moveTrash() error {
 	if len(m.jobs) == 0 {
 		return nil
 	}
-	if _, err := m.root.MkdirAll(snapshot.HistoryDir, 0o700); err != nil {
+	if _, err := m.root.MkdirAll(snapshot.HistoryDir(""), 0o700); err != nil {
 		return err
 	}
 	for _, j := range m.jobs {
@@ -306,7 +327,7 @@ func (m *migration) moveTrash() error {
 			return err
 		}
 	}
-	for _, dir := range []string{beneath.ControlDir, snapshot.HistoryDir, trashDir} {
+	for _, dir := range []string{beneath.ControlDir, snapshot.HistoryDir(""), trashDir} {
 		if _, err := m.root.SyncDir(dir); err != nil {
 			return err
 		}

@@ -52,7 +52,7 @@ func TestEveryTimeRestoresAsBefore(t *testing.T) {
 			if damage := testkit.Must(r.reader().Verify(t.Context(), r.records())); len(damage.Files)+len(damage.Corrupt) > 0 {
 				t.Errorf("%+v", damage)
 			}
-			if again := r.migrate(Facts{Held: true}); again.Records > 0 {
+			if again := r.migrate(Facts{}); len(again.Backups) > 0 {
 				t.Error("it was migrated twice")
 			}
 		})
@@ -118,9 +118,8 @@ func TestFactsOutlastRunsAndExpiry(t *testing.T) {
 	r := released(t)
 	testkit.NoError(t, os.Mkdir(r.dst+"/sorted", 0o755), os.Rename(r.dst+"/drafts/idea.txt", r.dst+"/sorted/idea.txt"))
 	todo, ben, absent := file("todo.txt", "buy milk\n"), file("letters/ben.txt", "Dear ben\n"), file("gone.txt", "gone")
-	jobs := testkit.Must(Jobs(r.backup().Root))
-	jobs = slices.DeleteFunc(jobs, func(id string) bool { return texts(t, r.control("trash/"+id))["cv.txt"] == "" })
-	result := r.migrate(Facts{Held: true, DoubtfulJobs: jobs, Evictions: []Eviction{
+	jobs := slices.DeleteFunc(r.jobs(), func(id string) bool { return texts(t, r.control("trash/"+id))["cv.txt"] != "" })
+	result := r.migrate(Facts{Held: []string{"letters"}, KnownJobs: jobs, Evictions: []Eviction{
 		{ID: "a", Time: later, Files: []File{todo, file("drafts/idea.txt", "an idea\n"), absent}},
 		{ID: "b", Time: later, Files: []File{{Hash: ben.Hash}}}}})
 	var ids []string
@@ -207,7 +206,7 @@ func TestDamageChangesNothing(t *testing.T) {
 		name := r.glob(c.pattern)[0]
 		put(t, name, strings.Replace(string(testkit.Must(os.ReadFile(name))), c.old, c.new, 1))
 		before := r.listing()
-		if _, err := Run(t.Context(), r.backup(), Facts{}); err == nil || !strings.Contains(err.Error(), name+" is damaged") {
+		if _, err := r.run(Facts{}); err == nil || !strings.Contains(err.Error(), name+" is damaged") {
 			t.Errorf("%s: %v", c.new, err)
 		}
 		if !slices.Equal(before, r.listing()) || len(r.records()) > 0 {
@@ -221,12 +220,12 @@ func TestOnlyUnreadableFilesOfTheBackupStopIt(t *testing.T) {
 		r := released(t)
 		put(t, r.dst+"/letters/thumbs.db", "added")
 		put(t, r.dst+"/lost+found", "added")
-		_, err := Run(t.Context(), r.backup(func(op beneath.Op, at string) error {
+		_, err := r.run(Facts{}, func(op beneath.Op, at string) error {
 			if op == beneath.OpOpen && filepath.Base(at) == name {
 				return syscall.EACCES
 			}
 			return nil
-		}), Facts{})
+		})
 		if (err != nil) != stops || (len(r.records()) == 0) != stops || stops && !strings.Contains(err.Error(), name+" cannot be read") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -239,7 +238,7 @@ func TestACopyWithoutAnyRecordIsOneSnapshot(t *testing.T) {
 	for _, name := range []string{r.src + "/docs/a", r.dst + "/docs/a", r.dst + "/torrent/b"} {
 		put(t, name, filepath.Base(name))
 	}
-	if result := r.migrate(Facts{Foreign: []string{"torrent"}}); result.Records != 1 || r.asOf(later).Files != 1 {
+	if result := r.migrate(Facts{Foreign: []string{"torrent"}}); result.Backups[0].Records != 1 || r.asOf(later).Files != 1 {
 		t.Errorf("%+v", r.records())
 	}
 	if _, sent := r.take(); len(sent) > 0 || texts(t, r.dst)["torrent/b"] != "b" {
@@ -272,7 +271,7 @@ func TestAKillAtEachWrite(t *testing.T) {
 			killed = false
 			r := released(t)
 			before := r.listing()
-			_, err := Run(t.Context(), r.backup(killAt(n)), Facts{})
+			_, err := r.run(Facts{}, killAt(n))
 			switch got := string(testkit.Must(json.Marshal(r.records()))); {
 			case got == "null" && slices.Equal(before, r.listing()):
 			case got != want:

@@ -184,7 +184,7 @@ type job struct {
 func (j *job) trash() string { return path.Join(trashDir, j.id) }
 
 func (j *job) history() string {
-	return path.Join(snapshot.HistoryDir, j.began.Format("2006-01-02T150405Z-")+j.id)
+	return path.Join(snapshot.HistoryDir(""), j.began.Format("2006-01-02T150405Z-")+j.id)
 }
 
 func listJobs(root *beneath.Root) (map[string]*job, error) {

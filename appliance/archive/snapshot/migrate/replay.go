@@ -83,7 +83,7 @@ func (m *migration) replay() ([]*snapshot.Snapshot, error) {
 			}
 		}
 		var err error
-		if folders, err = m.Edit(folders, snapshot.Edits(all)); err != nil {
+		if folders, err = m.edit(folders, all); err != nil {
 			return nil, err
 		}
 		if err := r.advance(at, now, folders); err != nil {
@@ -127,11 +127,11 @@ func (r *replayer) advance(at time.Time, now *moment, bare snapshot.Hash) error 
 	if err := r.addDeleted(at, gone, dirs); err != nil {
 		return err
 	}
-	all := snapshot.Edits{}
+	all := edits{}
 	for name, e := range changed {
 		all[name] = func(was *snapshot.Entry) *snapshot.Entry { return r.finish(name, was, e) }
 	}
-	if r.state.Tree, err = r.Edit(r.state.Tree, all); err != nil {
+	if r.state.Tree, err = r.edit(r.state.Tree, all); err != nil {
 		return err
 	}
 	if now.root != nil {
@@ -158,7 +158,7 @@ func (r *replayer) relink(now *moment, bare snapshot.Hash) (map[string]*snapshot
 		r.links[l.Path] = l
 		r.firsts[l.SameAs]++
 	}
-	entries, look := map[string]*snapshot.Entry{}, snapshot.Edits{}
+	entries, look := map[string]*snapshot.Entry{}, edits{}
 	for _, l := range slices.Concat(now.ended, now.begun) {
 		for _, name := range []string{l.Path, cmp.Or(l.SameAs, l.Path)} {
 			look[name] = func(e *snapshot.Entry) *snapshot.Entry {
@@ -167,7 +167,7 @@ func (r *replayer) relink(now *moment, bare snapshot.Hash) (map[string]*snapshot
 			}
 		}
 	}
-	_, err := r.Edit(bare, look)
+	_, err := r.edit(bare, look)
 	return entries, err
 }
 
@@ -251,5 +251,5 @@ func (m *migration) treeOf(files map[string]*snapshot.Entry, dirs map[string]sna
 		all.set(name, e)
 		all.ensureParents(name, dirs, e.Attrs)
 	}
-	return m.Edit(snapshot.Hash{}, snapshot.Edits(all))
+	return m.edit(snapshot.Hash{}, all)
 }

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"cmp"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -25,11 +26,47 @@ var lost = &snapshot.Entry{Kind: snapshot.File}
 func isLost(e *snapshot.Entry) bool {
 	return e != nil && e.Kind == snapshot.File && e.Hash == lost.Hash
 }
-func isDir(e *snapshot.Entry) bool  { return e != nil && e.Kind == snapshot.Dir }
+func isDir(e *snapshot.Entry) bool  { return e != nil && e.Kind == snapshot.Directory }
 func isFile(e *snapshot.Entry) bool { return e != nil && !isDir(e) && !isLost(e) }
 
-// edits adds to snapshot.Edits.
-type edits snapshot.Edits
+// edits has, by path, functions that get a copy of an entry and return the one to take its place; nil stands for none. Those below a
+// directory run first, and make it without attributes if it is missing.
+type edits map[string]func(*snapshot.Entry) *snapshot.Entry
+
+// edit stores an edited tree.
+func (m *migration) edit(tree snapshot.Hash, all edits) (snapshot.Hash, error) {
+	if len(all) == 0 {
+		return tree, nil
+	}
+	below := map[string]edits{}
+	for name, edit := range all {
+		first, rest, isDeeper := strings.Cut(name, "/")
+		if below[first] == nil {
+			below[first] = edits{}
+		}
+		if isDeeper {
+			below[first][rest] = edit
+		}
+	}
+	return m.Edit(tree, slices.Sorted(maps.Keys(below)), func(name string, e *snapshot.Entry) (*snapshot.Entry, error) {
+		var inside snapshot.Hash
+		if isDir(e) {
+			inside = e.Hash
+		}
+		switch inside, err := m.edit(inside, below[name]); {
+		case err != nil:
+			return nil, err
+		case isDir(e):
+			e.Hash = inside
+		case inside != snapshot.Hash{}:
+			e = &snapshot.Entry{Kind: snapshot.Directory, Hash: inside}
+		}
+		if edit := all[name]; edit != nil {
+			e = edit(e)
+		}
+		return e, nil
+	})
+}
 
 // then runs after the earlier edits of the path.
 func (all edits) then(name string, edit func(*snapshot.Entry) *snapshot.Entry) {
@@ -53,7 +90,7 @@ func (all edits) set(name string, to *snapshot.Entry) {
 func (all edits) setAttrs(name string, ofDir bool, a attrs) {
 	all.then(name, func(e *snapshot.Entry) *snapshot.Entry {
 		if e == nil && ofDir {
-			e = &snapshot.Entry{Kind: snapshot.Dir}
+			e = &snapshot.Entry{Kind: snapshot.Directory}
 		}
 		if e != nil && isDir(e) == ofDir {
 			a.onto(&e.Attrs)
@@ -76,7 +113,7 @@ func (all edits) remove(name string, ofDir bool) {
 func (all edits) ensureDir(name string, known map[string]snapshot.Attrs, neighbour snapshot.Attrs) {
 	neighbour.Mode, neighbour.Xattrs = 0o700, ""
 	all.then(name, func(e *snapshot.Entry) *snapshot.Entry {
-		if e = cmp.Or(e, &snapshot.Entry{Kind: snapshot.Dir}); isDir(e) && e.Attrs == (snapshot.Attrs{}) {
+		if e = cmp.Or(e, &snapshot.Entry{Kind: snapshot.Directory}); isDir(e) && e.Attrs == (snapshot.Attrs{}) {
 			e.Attrs = cmp.Or(known[name], neighbour)
 		}
 		return e
@@ -164,7 +201,7 @@ func (m *migration) editFolder(entry *snapshot.Entry, all edits) (edited *snapsh
 	}
 	wrap := edits{}
 	wrap.set(top, entry)
-	tree, err := m.Edit(snapshot.Hash{}, snapshot.Edits(wrap))
+	tree, err := m.edit(snapshot.Hash{}, wrap)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +209,7 @@ func (m *migration) editFolder(entry *snapshot.Entry, all edits) (edited *snapsh
 		edited = e
 		return e
 	})
-	_, err = m.Edit(tree, snapshot.Edits(all))
+	_, err = m.edit(tree, all)
 	return edited, err
 }
 

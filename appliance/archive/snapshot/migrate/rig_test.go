@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -66,15 +67,27 @@ func (r *rig) backup(hooks ...beneath.Hook) *snapshot.Backup {
 	return &snapshot.Backup{Root: beneathtest.Open(r.t, r.dst, hooks...), Now: func() time.Time { return r.now }}
 }
 
+// run takes every job for known, unless the facts name some.
+func (r *rig) run(facts Facts, hooks ...beneath.Hook) (*Result, error) {
+	if facts.Now = r.now; facts.KnownJobs == nil {
+		facts.KnownJobs = r.jobs()
+	}
+	return Run(r.t.Context(), r.backup(hooks...).Root, facts)
+}
+
+func (r *rig) jobs() []string {
+	return slices.Sorted(maps.Keys(testkit.Must(listJobs(r.backup().Root))))
+}
+
 func (r *rig) migrate(facts Facts) *Result {
 	r.t.Helper()
-	result, err := Run(r.t.Context(), r.backup(), facts)
+	result, err := r.run(facts)
 	testkit.NoError(r.t, err)
 	return result
 }
 
 func (r *rig) reader() *snapshot.Reader {
-	reader := snapshot.NewReader(beneathtest.Open(r.t, r.dst))
+	reader := snapshot.NewReader(beneathtest.Open(r.t, r.dst), "")
 	r.t.Cleanup(reader.Close)
 	return reader
 }
