@@ -2,6 +2,7 @@ package archive
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -89,3 +90,10 @@ var wayTexts = map[pb.RouteWay]string{
 
 // WayText names a way for people.
 func WayText(way pb.RouteWay) string { return wayTexts[way] }
+
+// StreamWays returns those of some ways on which the daemons talk to each other, as backups need.
+func StreamWays(ways []pb.RouteWay) []pb.RouteWay {
+	return slices.DeleteFunc(slices.Clone(ways), func(way pb.RouteWay) bool {
+		return way == pb.RouteWay_ROUTE_WAY_SHARED_DIRECTORY || way == pb.RouteWay_ROUTE_WAY_RSYNC_SSH
+	})
+}

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/archive/control/route"
 	"signalbox/appliance/condition"
@@ -200,7 +201,7 @@ func (d *daemonFacts) place(root string) string {
 // drawerAdvice is for a daemon that only keeps copies, since nothing tells Signalbox that its disk is meant to be unplugged.
 func (f *archiveFacts) drawerAdvice(d *daemonFacts) string {
 	var commands []string
-	var backup *policy.Backup
+	var backup *backups.Directories
 	for _, p := range f.policiesOf(d) {
 		if p.Rule.Source == d.ID {
 			return ""

@@ -23,6 +23,7 @@ import (
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/backend/plain"
 	"signalbox/appliance/archive/daemon"
+	"signalbox/appliance/archive/daemon/backups"
 	"signalbox/appliance/archive/daemon/scrub"
 	"signalbox/appliance/archive/daemon/work"
 	"signalbox/appliance/archive/files/beneath"
@@ -82,6 +83,7 @@ type Host struct {
 	engine     *daemon.Daemon
 	content    *content
 	scrubs     *scrub.Scrubber
+	backups    *backups.Service
 	driver     driver // nil without a torrent client
 	streams    *streams
 }
@@ -150,6 +152,7 @@ func (h *Host) build(ctx context.Context, again bool) (err error) {
 		return err
 	}
 	h.scrubs = h.scrubber(h.content.Backend)
+	h.backups = h.newBackups()
 	list, shares := h.roots.engineRoots()
 	var createRoot func(*pb.RootRequest) error
 	if c.Destination != "" {
@@ -157,7 +160,8 @@ func (h *Host) build(ctx context.Context, again bool) (err error) {
 	}
 	h.engine, err = daemon.New(ctx, daemon.Options{Name: c.Name, Software: "signalbox/" + h.o.Version, Role: roles[c.Role], Capabilities: capabilities,
 		Store: h.db, Dialer: dialer, Steps: diskSteps{h.worker(h.content.Backend, publish), h}, Inventory: h.content.inventory, Scrubs: h.scrubs, Roots: list,
-		Routes: h.routeKinds(list, shares), Devices: h.roots.devices, CreateRoot: createRoot, CheckDisks: h.awaitDiskCheck,
+		Backups: h.backups,
+		Routes:  h.routeKinds(list, shares), Devices: h.roots.devices, CreateRoot: createRoot, CheckDisks: h.awaitDiskCheck,
 		Workers: daemon.Workers{TransfersPerRoot: c.Work.TransfersPerRoot, VerifiesPerRoot: c.Work.VerifiesPerRoot}, Clock: h.o.Clock,
 		CannotStart: h.cannotStart, Client: h.content.client, Publishing: publish, Notify: h.notice, Hooks: h.o.Hooks})
 	if err == nil && (again || h.roots.absent != nil) {
@@ -228,7 +232,7 @@ func (h *Host) worker(content backend.Backend, p *pb.Publishing) *work.Worker {
 	return work.New(work.Options{Name: c.Name, Carriers: h.carriers(), Roots: h.roots, Backend: content, Clock: h.o.Clock, Cache: h.hashCache(),
 		Read: copyfile.NewBucket(h.o.Clock, c.Work.ReadRate.Bytes()), ReadRate: c.Work.ReadRate.Bytes(), Write: copyfile.NewBucket(h.o.Clock, rate),
 		FileMode: o.FileMode, DirMode: o.DirMode, Group: o.Group, StartsWhole: c.Backend.LibraryDir != "", Reached: h.o.Reached,
-		Committed: h.scrubs.Committed, Readings: h.scrubs})
+		Committed: h.scrubs.Committed, Readings: h.scrubs, Evicting: h.backups.Evict})
 }
 
 // bits reads octal permission bits; 0 for daemonconfig.KeepMode.

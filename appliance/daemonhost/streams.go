@@ -13,6 +13,7 @@ import (
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/snapshot"
 	"signalbox/appliance/daemonconfig"
 	"signalbox/transport/archivestream"
 )
@@ -58,6 +59,9 @@ func (h *Host) newStreams(id uuid.UUID) (*streams, error) {
 		},
 		Allow: func(ctx context.Context, route, job string) (*beneath.Root, error) {
 			return h.engine.Outbox(ctx, route, job)
+		},
+		Origin: func(ctx context.Context, route, id string) (snapshot.Origin, func(), error) {
+			return h.backups.Origin(ctx, route, id)
 		},
 		Relay: func(ctx context.Context, route string) (net.Conn, error) {
 			dialer, err := newDialer(h.o.Config)

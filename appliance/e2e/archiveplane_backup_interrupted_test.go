@@ -115,20 +115,3 @@ func TestAFullDestinationHoldsUpNoOther(t *testing.T) {
 	_, err := os.Stat(s.path + "/2026/b")
 	must(t, err)
 }
-
-func TestABackupThatWaitsForAnInterruptedRestoreSaysSo(t *testing.T) {
-	r, s, _ := withTwoDestinations(t, somePictures)
-	usb := r.to
-	r.askOnce(s, new(int64(30*24*3600)), 200)
-	for _, policy := range []string{"desk.docs", "desk.docs-2"} {
-		r.Do("POST", "/archive/policies/"+policy+"/disable", fields{}, 200, nil)
-	}
-	s.shell(t, `rm 2026/1`)
-	r.interrupts(usb, func() {
-		r.Do("POST", r.previewsWhile(shape.NewRestore{Path: s.path, From: shape.UUID(usb.ID.String())}, func() {})+"/start", fields{}, 200, nil)
-	})
-	s.shell(t, `echo new > 2026/a`)
-	r.Do("POST", "/archive/policies/desk.docs/enable", `{"revision":1}`, 200, nil)
-	r.are(`at_risk: "2026" cannot be copied yet: job `, "at_risk")
-	r.awaitShortfalls("blocked", 1)
-}

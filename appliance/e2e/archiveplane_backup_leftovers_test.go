@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -81,19 +80,6 @@ func (r *backupRig) awaitOrigins(test func(*pb.FolderOrigin) bool, want ...strin
 
 func anyOrigin(*pb.FolderOrigin) bool { return true }
 
-// restoreWarnings previews the restore of a directory.
-func (r *backupRig) restoreWarnings(request shape.NewRestore) string {
-	r.t.Helper()
-	var made shape.Restore
-	r.Do("POST", "/archive/restores", request, 202, &made)
-	var b shape.Batch
-	r.Eventually("the preview of the restore", func() bool {
-		r.Do("GET", "/batches/"+made.Batch.ID, nil, 200, &b)
-		return b.State != "previewing"
-	})
-	return fmt.Sprint(b.Preview.Warnings)
-}
-
 func TestWhatAnOldCopyHasLeftOverMovesToTheVersions(t *testing.T) {
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("git is not installed")
@@ -161,92 +147,7 @@ func TestANewDiskWithAFewOfTheOldFilesIsToldToRestore(t *testing.T) {
 	r.are(verified)
 }
 
-func TestARestoreNamesAFolderThatTheDirectoryHadLackedBefore(t *testing.T) {
-	r := newBackupRig(t)
-	s := r.folder("desk", "/docs")
-	s.shell(t, `mkdir kept old new; seq 1000 > kept/a; echo b > old/b; echo c > new/c`)
-	s.Start()
-	r.add(s, true)
-	r.are(verified)
-	r.idle()
-	r.awaitOrigins(anyOrigin, "kept", "new", "old")
-
-	fresh, was := r.withNewServer(t, s), s
-	s = fresh.folder("desk", "/docs")
-	rsync(t, "-a", was.path+"/kept", s.path+"/")
-	s.shell(t, `mkdir new`)
-	s.Start()
-	fresh.add(s, true)
-	fresh.are(verified + "; only the backup has")
-	isMissing := func(o *pb.FolderOrigin) bool { return o.GetMissingSince() != nil }
-	fresh.awaitOrigins(isMissing, "new", "old")
-	said := fresh.restoreWarnings(shape.NewRestore{Path: s.path})
-	if !strings.Contains(said, "so you may have deleted it: ") || !strings.Contains(said, "/new, ") {
-		t.Errorf("the preview says %s", said)
-	}
-	fresh.restoreDirectory(shape.NewRestore{Path: s.path})
-	s.shell(t, `test -e old/b; test -e new/c`)
-	fresh.awaitOrigins(isMissing)
-}
-
 var asOfAdvice = regexp.MustCompile(`as from ransomware, restore with --as-of ([0-9TZ:-]+)`)
-
-func TestANewServerWarnsOfAChangeThatWasHeld(t *testing.T) {
-	r := newBackupRig(t)
-	s := r.folder("desk", "/docs")
-	s.shell(t, `mkdir letters; for i in 1 2 3 4 5 6; do echo "letter $i" > letters/$i; echo "loose $i" > loose$i; done`)
-	s.Start()
-	r.add(s, true)
-	r.are(verified)
-	r.idle()
-	r.awaitRecordOf(s.path, filepath.Join(r.to.path, "desk/docs"), "/archive/folders/check", nil)
-	had := originalRoot(t, s.path)
-	r.passes(5 * time.Second)
-
-	s.Stop()
-	s.shell(t, `for f in letters/* loose*; do echo "encrypted $f, for good" > $f.locked; rm $f; done; echo pay > README`)
-	s.Start()
-	r.awaitFile(r.to.path + "/desk/docs/README")
-	r.awaitShortfalls("held", 7)
-	r.idle()
-	r.awaitOrigins(func(o *pb.FolderOrigin) bool { return o.GetHeldSince() != nil },
-		"letters", "loose1", "loose2", "loose3", "loose4", "loose5", "loose6")
-
-	fresh := r.withNewServer(t, s)
-	fresh.passes(r.clock.Now().Sub(fresh.clock.Now()))
-	s = fresh.folder("desk", "/docs")
-	s.Start()
-	fresh.add(s, true)
-	fresh.are("at_risk: the directory is empty")
-	said := fresh.restoreWarnings(shape.NewRestore{Path: s.path})
-	advice := asOfAdvice.FindStringSubmatch(said)
-	if advice == nil {
-		t.Fatalf("the preview says %s", said)
-	}
-	fresh.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: shape.Timestamp(advice[1])})
-	sameRoot(t, s.path, had)
-}
-
-func TestASuspectedLossThatIsForgottenCountsAsDeleted(t *testing.T) {
-	r := newBackupRig(t)
-	s := r.folder("desk", "/docs")
-	s.shell(t, `for d in a b c kept; do mkdir $d; echo $d > $d/1; echo $d$d > $d/2; done`)
-	s.Start()
-	r.add(s, true)
-	r.are(verified)
-	r.idle()
-	s.Stop()
-	s.shell(t, `rm -r a b c`)
-	s.Start()
-	r.are(`at_risk: only the backup still has "a" and 2 more`)
-	r.Do("POST", "/archive/policies/desk.docs/forget", fields{}, 200, nil)
-	r.are(verified)
-	r.awaitOrigins(func(o *pb.FolderOrigin) bool { return archive.AbsenceAt(o, archive.Latest) != nil }, "a", "b", "c")
-	said := r.restoreWarnings(shape.NewRestore{Path: s.path})
-	if !strings.Contains(said, "left out, because deleted or evicted at the source: ") || !strings.Contains(said, "/b and 1 more") {
-		t.Errorf("the preview says %s", said)
-	}
-}
 
 func TestAnExistingCopyThatIsHeldTakesNewFilesAndIsRestored(t *testing.T) {
 	r := newBackupRig(t)

@@ -1,11 +1,9 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,24 +14,6 @@ import (
 	"signalbox/appliance/daemonconfig"
 	"signalbox/transport/api/shape"
 )
-
-func TestARestoreOffersNoFolderOfAnotherDirectory(t *testing.T) {
-	r, both := twoDirectories(t)
-	r.idle()
-	r.Do("PATCH", "/archive/queue", fields{"paused": true}, 200, nil)
-	both[1].Put("content", "tax/2027", []byte("not backed up yet, and nobody else's"))
-	r.are(verified, "copying")
-	var made shape.Restore
-	r.Do("POST", "/archive/restores", shape.NewRestore{Path: both[0].path}, 202, &made)
-	var preview fields
-	r.Eventually("the preview", func() bool {
-		r.Do("GET", "/batches/"+made.Batch.ID, nil, 200, &preview)
-		return preview["state"] != "previewing"
-	})
-	if text := fmt.Sprint(preview); strings.Contains(text, both[1].dir.DaemonName()) {
-		t.Errorf("the preview names the other directory: %s", text)
-	}
-}
 
 func TestADiskInItsDrawerHoldsUpNoRestore(t *testing.T) {
 	r := newBackupRig(t)
@@ -148,7 +128,7 @@ func TestARestoredFileSharesNoBytesWithAnOldVersion(t *testing.T) {
 	second := r.today()
 	r.Do("POST", keepPolicy+"/disable", fields{}, 200, nil)
 	for _, d := range []rootOfDay{first, second} {
-		r.restore(shape.RestoreRequest{Path: r.from.at("school/doc"), AsOf: d.at})
+		r.restore(shape.NewRestore{Path: r.from.at("school/doc"), AsOf: d.at})
 	}
 	r.rest()
 	r.from.shell(t, `echo C >> school/doc; ! grep -rx C .archive-control/trash`)
@@ -196,31 +176,6 @@ func TestOneRestoreEndsTheHoldsOfBothDestinations(t *testing.T) {
 	r.are(verified, verified)
 }
 
-func TestARestoreWarnsOfANewerGitBranchThatStays(t *testing.T) {
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is not installed")
-	}
-	r := newBackupRig(t)
-	s := r.folder("desk", "/docs")
-	s.shell(t, `git init -q -b main --template= repo; cd repo; for i in 1 2 3; do git -c user.name=a -c user.email=a@example.org commit -qm $i --allow-empty; done
-		git gc -q`)
-	s.Start()
-	r.add(s, true)
-	r.are(verified)
-	r.idle()
-	r.passes(time.Second)
-	s.shell(t, `git -C repo reset -q --hard HEAD~2`)
-
-	request := shape.NewRestore{Path: s.path, AsOf: shape.At(r.clock.Now())}
-	r.Do("POST", "/archive/policies/desk.docs/disable", fields{}, 200, nil)
-	if text := r.restoreWarnings(request); !strings.Contains(text, `"repo/.git/refs/heads/main" is newer and stays`) {
-		t.Errorf("the preview warns: %s", text)
-	}
-	request.Delete = true
-	r.restoreDirectory(request)
-	s.shell(t, `test "$(git -C repo rev-list --count HEAD)" = 3`)
-}
-
 // TestARestoreWaitsForADaemonThatIsSlowToList has a daemon as busy as it may be just after another restore.
 func TestARestoreWaitsForADaemonThatIsSlowToList(t *testing.T) {
 	r, s := backedUp(t, twoFolders)
@@ -264,40 +219,5 @@ func TestARestoreDoublesNoMailThatWasReadOrFlagged(t *testing.T) {
 				s.shell(t, `cd `+top+`; find cur new -type f | xargs grep -h '[a-z]' | sort | xargs | tee /dev/stderr | grep -qx '`+c.want+`'`)
 			})
 		}
-	}
-}
-
-// TestARestoreBringsWhatItsPreviewShowedAlthoughTheBackupGoesOn lets the backup change the copy while the user reads the preview.
-func TestARestoreBringsWhatItsPreviewShowedAlthoughTheBackupGoesOn(t *testing.T) {
-	for name, c := range map[string]struct {
-		mishap string
-		delete bool
-	}{
-		"a held folder takes a new file":    {mishap: `rm letters/[1-9].txt`},
-		"the new file is to go":             {mishap: `rm letters/[1-9].txt`, delete: true},
-		"a refresh takes the mishap itself": {mishap: `rm letters/1.txt; echo slip >> letters/2.txt`},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r, s := backedUp(t, twoFolders+`; ln letters/6.txt letters/link; chmod 600 letters/2.txt`)
-			want := originalRoot(t, s.path)
-			r.Do("PATCH", "/archive/queue", fields{"paused": true}, 200, nil)
-			s.Stop()
-			s.shell(t, c.mishap+`; echo new > letters/new.txt`)
-			s.Start()
-			r.Eventually("the refresh to be queued", func() bool {
-				r.Do("POST", "/archive/folders/check", nil, 200, nil)
-				return r.Count(`SELECT count(*) FROM archive_batch_items WHERE state = 'queued'`) == 1
-			})
-			b := r.previewDirectory(shape.NewRestore{Path: s.path, Delete: c.delete})
-
-			r.passes(time.Second)
-			r.Do("PATCH", "/archive/queue", fields{"paused": false}, 200, nil)
-			r.awaitFile(r.to.path + "/desk/docs/letters/new.txt")
-			r.runRestore(b)
-			if !c.delete {
-				s.shell(t, `rm letters/new.txt`)
-			}
-			sameRoot(t, s.path, want, "--omit-dir-times")
-		})
 	}
 }

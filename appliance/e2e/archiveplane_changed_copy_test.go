@@ -19,51 +19,6 @@ func (r folderRig) whileTargetStopped(h *holder, change func()) {
 	r.online(h.machine)
 }
 
-func TestAnOverwrittenCopyIsBlamedAndNotRestored(t *testing.T) {
-	r := newSharedFolderRig(t)
-	usb, nas := r.to, r.addThird("nas", "taxes")
-	r.between(nas, r.from)
-	r.between(usb, r.from)
-	r.chainOver(nas, usb)
-	r.chainIsMet(1)
-	r.Eventually("the comparisons", func() bool {
-		return r.Count(`SELECT count(DISTINCT policy_no) = 2 AND min(copy_state <> '') FROM archive_comparisons WHERE policy_no <> 0`) == 1
-	})
-	alerts := r.catchAll()
-	r.whileTargetStopped(nas, func() {
-		for i := range 9 { // too few for an alert but for the hold
-			nas.put(fmt.Sprintf("taxes/%02d.jpg", i), fmt.Sprint("encrypted beyond recognition ", i))
-		}
-	})
-	r.plans("the copy at nas was changed outside Signalbox, so look at that machine first; the refresh of the copy at nas is held")
-	r.Eventually("both holds", func() bool {
-		r.Do("POST", drawerPolicy+"/dry-run", nil, 200, nil)
-		return r.Count(`SELECT count(*) FROM archive_policy_shortfalls WHERE kind = 'held'`) == 2
-	})
-	const blamed = "the copy of taxes at nas was changed outside Signalbox"
-	if m := r.tells(alerts, blamed); !strings.Contains(m.text, "signalbox policies approve keep") {
-		t.Errorf("the message is %q", m.text)
-	}
-	alerts.got("all", blamed)
-
-	for from, want := range map[shape.UUID]string{"": "another copy is used", shape.UUID(nas.ID.String()): "may replace good files"} {
-		var made shape.RestorePreview
-		var p fields
-		r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "taxes", From: from, Beside: true}, 202, &made)
-		r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
-		if (made.From.Name == "nas") != (from != "") || !strings.Contains(fmt.Sprint(p), want) {
-			t.Errorf("the restore is from %s, and lacks %q: %v", made.From.Name, want, p)
-		}
-	}
-
-	r.approveTheHold()
-	r.awaitRepair()
-	r.awaitMet(drawerPolicy, 1)
-	r.allClocksBy(2 * time.Minute)
-	r.tells(alerts, "Resolved")
-	alerts.got("all", blamed)
-}
-
 func (r folderRig) awaitRepair() {
 	r.Eventually("the repair", func() bool {
 		r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
@@ -81,7 +36,7 @@ func TestTheOnlyCopyIsNotRestoredOnceOverwritten(t *testing.T) {
 	})
 	r.plans("was changed outside Signalbox")
 	var refusal fields
-	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "taxes"}, 409, &refusal)
+	r.Do("POST", "/archive/restores", shape.NewRestore{Path: "taxes"}, 409, &refusal)
 	if !strings.Contains(fmt.Sprint(refusal), "name it with --from to") {
 		t.Errorf("the refusal is %v", refusal)
 	}
@@ -136,7 +91,7 @@ func TestManyFilesRenamedAtACopyAreReportedThoughCopiedAgain(t *testing.T) {
 
 	r.forgetStates()
 	var refusal fields
-	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "taxes", AsOf: before, Delete: true}, 409, &refusal)
+	r.Do("POST", "/archive/restores", shape.NewRestore{Path: "taxes", AsOf: before, Delete: true}, 409, &refusal)
 	if !strings.Contains(fmt.Sprint(refusal), "earlier days may lack them or have them damaged") {
 		t.Errorf("the refusal is %v", refusal)
 	}

@@ -98,7 +98,7 @@ func TestCollisionOfTwoRootsIsHeld(t *testing.T) {
 	pics, docs := listing(t, r.from.Path("pics", "2025")), listing(t, r.from.Path("docs", "2025"))
 	must(t, os.RemoveAll(r.from.Path("pics", "2025")))
 	r.plans(held[0], held[1], "2025 met: deleted", "notes.txt met", "other met")
-	r.restore(shape.RestoreRequest{Path: "2025"})
+	r.restore(shape.NewRestore{Path: "2025"})
 	sameListing(t, listing(t, r.from.Path("pics", "2025")), pics)
 	sameListing(t, listing(t, r.from.Path("docs", "2025")), docs)
 	r.plans(held...)
@@ -161,7 +161,7 @@ func TestAFolderThatMovesToAnotherRootKeepsItsCopy(t *testing.T) {
 	must(t, os.Remove(r.from.Path("pics", "2025/fromdocs0")))
 	r.plans("2025 met")
 	r.copyEquals("pics", "2025")
-	r.restore(shape.RestoreRequest{Path: "2025/fromdocs0"})
+	r.restore(shape.NewRestore{Path: "2025/fromdocs0"})
 	if got := listing(t, r.from.Path("pics", "2025")); len(got) != 4 {
 		t.Errorf("restored elsewhere: %v", got)
 	}
@@ -241,7 +241,7 @@ func TestCollisionFromBeforeTheUpgrade(t *testing.T) {
 	r.plans("may have files of both", "no version expires", "other met")
 	r.from.Put("pics", "2025/new", []byte("new"))
 	r.plans("may have files of both", "may have files of both", "other met")
-	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "2025"}, 422, nil)
+	r.Do("POST", "/archive/restores", shape.NewRestore{Path: "2025"}, 422, nil)
 
 	must(t, os.Rename(r.from.Path("docs", "2025"), r.from.Path("docs", "2025-docs")))
 	r.onlyOtherVersionsExpire("2025 met", "2025-docs met", "other met")

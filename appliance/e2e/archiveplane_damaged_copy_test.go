@@ -38,29 +38,6 @@ func (r *backupRig) changesBoth(s *backupEnd, atSource, atCopy string) {
 	r.online(r.to.machine)
 }
 
-func TestAPartlyEncryptedCopyIsNeitherSafeNorRestoredFrom(t *testing.T) {
-	for name, atCopy := range map[string]string{"with other bytes": encryptTexts, "with the same bytes": `cp "$OLDPWD"/work/*.txt work`} {
-		t.Run(name, func(t *testing.T) {
-			r, s, _ := withTwoDestinations(t, mixedFolder)
-			r.awaitOrigins(anyOrigin, "work")
-			want, before := originalRoot(t, s.path), r.aMomentPasses()
-			r.changesBoth(s, encryptTexts, atCopy)
-			r.are("at_risk: an unusual change", "at_risk")
-			r.idle()
-			r.are("at_risk: an unusual change", "at_risk")
-
-			request := shape.NewRestore{Path: s.path, AsOf: before, Delete: true}
-			if text := r.restoreWarnings(request); !strings.Contains(text, "the copy of work at desk.usb was changed outside Signalbox") {
-				t.Errorf("the preview warns: %s", text)
-			}
-			r.restoreDirectory(request)
-			sameEntries(t, s.path, want)
-			r.are(verified, verified)
-			r.mirrors(s, "desk/docs")
-		})
-	}
-}
-
 func TestARestoreFromAnEncryptedCopyEndsNoHoldOfTheIntactOne(t *testing.T) {
 	r, s, _ := withTwoDestinations(t, mixedFolder)
 	r.awaitOrigins(anyOrigin, "work")

@@ -107,7 +107,7 @@ func TestDamageToEvictedFilesIsNotCopiedOnward(t *testing.T) {
 		_, err := os.Stat(r.to.at("old/03.jpg"))
 		return err == nil && r.Count(`SELECT count(*) FROM archive_jobs WHERE `+jobsql.Transfer+` AND ended_at IS NULL`) == 0
 	})
-	r.restore(shape.RestoreRequest{Path: "old/01.jpg", From: shape.UUID(r.usb.ID.String()), To: shape.UUID(r.to.ID.String())})
+	r.restore(shape.NewRestore{Path: "old/01.jpg", From: shape.UUID(r.usb.ID.String()), To: shape.UUID(r.to.ID.String())})
 	r.allMet()
 	r.has(r.to, "old/01.jpg", "the picture old1")
 	r.has(r.to, "old/03.jpg", "the picture old3")
@@ -132,7 +132,7 @@ func TestAnApprovedChangeToEvictedFilesEndsTheAlert(t *testing.T) {
 
 	// Only the last copy has a version of the removed file.
 	r.between(r.usb, r.from)
-	r.restore(shape.RestoreRequest{Path: "old/03.jpg"})
+	r.restore(shape.NewRestore{Path: "old/03.jpg"})
 	r.has(r.from, "old/03.jpg", "the picture old3")
 }
 

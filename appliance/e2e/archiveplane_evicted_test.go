@@ -70,7 +70,7 @@ func TestEvictedFilesFollowTheSourceOnceRestored(t *testing.T) {
 	r.rest()
 	r.keeps(func(rule *shape.PolicyRule) { rule.Copies, rule.Refresh, rule.GiveUp = 2, true, nil })
 
-	r.restore(shape.RestoreRequest{Path: "project"})
+	r.restore(shape.NewRestore{Path: "project"})
 	must(t, os.Remove(r.from.at("project/02.jpg")))
 	r.from.put("project/01.jpg", "edited")
 	r.plans("project met: 2 copies")
@@ -84,12 +84,12 @@ func TestEvictedFilesFollowTheSourceOnceRestored(t *testing.T) {
 func TestEvictedFilesStayProtectedUnlessRestoredInPlace(t *testing.T) {
 	r := evictedByHand(t, "01.jpg", "02.jpg")
 	r.plans("Camera met", "Camera met")
-	r.restore(shape.RestoreRequest{Path: "Camera/01.jpg"})
+	r.restore(shape.NewRestore{Path: "Camera/01.jpg"})
 	r.from.put("Camera/01.jpg", "edited")
 	r.plans("Camera met: evicted at from", "Camera met: 2 copies")
 	r.has(r.to, "Camera/01.jpg", "edited")
 
-	r.restore(shape.RestoreRequest{Path: "Camera/02.jpg", Beside: true})
+	r.restore(shape.NewRestore{Path: "Camera/02.jpg", Beside: true})
 	r.from.put("Camera/02.jpg", "another picture")
 	r.plans("has evicted files under the names of 1 file (Camera/02.jpg)", "Camera met")
 	r.has(r.to, "Camera/02.jpg", "the picture Camera2")

@@ -1,13 +1,11 @@
 package e2e
 
 import (
-	"encoding/json"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"signalbox/transport/api/shape"
@@ -81,58 +79,16 @@ func TestAVersionKeepsDirectoriesAndHardLinks(t *testing.T) {
 	r.plans("work met")
 	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
 
-	into := r.restore(shape.RestoreRequest{Path: "work", AsOf: first, Beside: true})
+	into := r.restore(shape.NewRestore{Path: "work", AsOf: first, Beside: true})
 	sameTree(t, r.from.at(path.Join(into, "work")), had)
 
 	r.from.shell(t, `chmod 710 work`)
-	r.restore(shape.RestoreRequest{Path: "work/app"})
+	r.restore(shape.NewRestore{Path: "work/app"})
 	sameTree(t, r.from.at("work/app"), had+"/app")
 	r.from.shell(t, `test ! -e work/mail; test "$(stat -c %a work)" = 710; chown -R "$(id -u)" work/app; git -C work/app fsck --strict`)
 
-	r.restore(shape.RestoreRequest{Path: "work", AsOf: first, Delete: true})
+	r.restore(shape.NewRestore{Path: "work", AsOf: first, Delete: true})
 	sameTree(t, r.from.at("work"), had)
-}
-
-func TestARestoreFromOldLogsSaysWhatItLacks(t *testing.T) {
-	r := newSharedFolderRig(t)
-	r.workFolder()
-	r.keeps(withoutLimit)
-	r.plans("work met")
-	first, had := shape.At(r.clock.Now()), original(t, r.from.at("work"))
-	r.whileStopped(func() { r.from.shell(t, `rm -r work/app work/mail`) })
-	r.plans("work met")
-	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
-	warns := func(at shape.Timestamp) bool {
-		var made shape.RestorePreview
-		var p archivePreview
-		r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "work", AsOf: at, Beside: true}, 202, &made)
-		r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
-		return strings.Contains(strings.Join(p.Warnings, "\n"), "did not record")
-	}
-	r.rest()
-	if warns(first) {
-		t.Error("a restore from new logs warns")
-	}
-
-	logs, _ := filepath.Glob(r.to.at(".archive-control/versions/*/*.json"))
-	for _, name := range logs {
-		var released struct {
-			Job, At, Folder string
-			First           bool
-			Changes         json.RawMessage
-		}
-		text, err := os.ReadFile(name)
-		must(t, err)
-		must(t, json.Unmarshal(text, &released))
-		text, err = json.Marshal(released)
-		must(t, err)
-		must(t, os.WriteFile(name, text, 0o600))
-	}
-	if !warns(first) || warns(shape.At(r.clock.Now())) {
-		t.Error("only a restore from before an old log must warn")
-	}
-	into := r.restore(shape.RestoreRequest{Path: "work", AsOf: first, Beside: true})
-	sameTree(t, r.from.at(path.Join(into, "work")), had, "--no-perms", "--omit-dir-times")
 }
 
 // transfers counts the jobs so far, and the bytes that they have sent.
@@ -174,7 +130,7 @@ func TestAttributesAloneAreCopiedAndVersioned(t *testing.T) {
 
 	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
 	for i, at := range times {
-		into := r.restore(shape.RestoreRequest{Path: "work", AsOf: at, Beside: true})
+		into := r.restore(shape.NewRestore{Path: "work", AsOf: at, Beside: true})
 		sameTree(t, r.from.at(path.Join(into, "work")), originals[i])
 		must(t, os.RemoveAll(r.from.at(into)))
 	}

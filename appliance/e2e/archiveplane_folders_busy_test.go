@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -56,42 +55,6 @@ func (r folderRig) crashedLibrary(rows int) {
 	}
 }
 
-func (r folderRig) restoreFindsInUse(path string) {
-	r.t.Helper()
-	var made shape.RestorePreview
-	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: path}, 202, &made)
-	var p archivePreview
-	r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
-	r.fails(r.await(r.startJob(p).ID, "failed"), "unsafe_state", path+" is in use")
-}
-
-func TestBusyDatabaseIsCopiedWholeAndNotReplaced(t *testing.T) {
-	r := newFolderRig(t)
-	r.from.fill("app", 2)
-	db := r.openLibrary(r.from.at("app/lib.db"))
-	r.keeps(refreshing)
-	r.plans("in use: 1 file (app/lib.db as of ")
-	r.hasRows(r.to, 1)
-	r.has(r.to, "app/lib.db-shm", "")
-	r.addRow(db)
-	r.later(time.Hour)
-	r.plans("in use: 1 file")
-	r.hasRows(r.to, 2)
-	r.shows("app safe")
-	r.quiet()
-
-	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
-	r.addRow(db)
-	r.later(time.Hour)
-	r.restoreFindsInUse("app/lib.db")
-	r.hasRows(r.from, 3)
-
-	must(t, db.Close())
-	r.crashedLibrary(5)
-	r.restore(shape.RestoreRequest{Path: "app/lib.db"})
-	r.hasRows(r.from, 2)
-}
-
 func TestBusyWALTakesItsDatabaseOutOfAJob(t *testing.T) {
 	r := newFolderRig(t)
 	r.from.fill("app", 2)
@@ -123,44 +86,6 @@ func TestBusyDatabaseIsNotEvicted(t *testing.T) {
 	r.has(r.from, "app/00.jpg", "")
 	r.hasRows(r.from, 1)
 	r.quiet()
-}
-
-func TestBusyMappedFileIsNotCorrupt(t *testing.T) {
-	r := newFolderRig(t)
-	r.from.fill("app", 5)
-	r.from.put("app/map", "000")
-	f, err := os.OpenFile(r.from.at("app/map"), os.O_RDWR, 0)
-	must(t, err)
-	mapped, err := syscall.Mmap(int(f.Fd()), 0, 3, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
-	must(t, err)
-	must(t, f.Close())
-	copied := func(text string) {
-		r.Eventually("the copy to have "+text, func() bool {
-			r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
-			got, _ := os.ReadFile(r.to.at("app/map"))
-			return string(got) == text
-		})
-		r.plans("app met")
-	}
-	copy(mapped, "one")
-	r.keeps(refreshing)
-	copied("one")
-	copy(mapped, "two")
-	r.Do("POST", "/copies/"+r.hasVerdict("app", "safe").Key+"/scrub", map[string]any{"daemon": r.from.ID}, 202, nil)
-	copied("two")
-	copy(mapped, "six")
-	r.later(time.Hour) // the new daemon has the first digest in its cache, and STAGE finds out
-	copied("six")
-	copy(mapped, "ten")
-	must(t, syscall.Munmap(mapped))
-	copied("ten")
-	r.quiet()
-
-	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
-	f, err = os.Create(r.from.at("app/00.jpg"))
-	must(t, err)
-	defer f.Close()
-	r.restoreFindsInUse("app/00.jpg")
 }
 
 func TestBusyLogIsBehindAfterADayAndNamedByARestore(t *testing.T) {

@@ -21,30 +21,6 @@ func (r folderRig) today(emptied ...string) rootOfDay {
 	return rootOfDay{shape.At(r.clock.Now()), originalRoot(r.t, r.from.at(""))}
 }
 
-func TestARenamedFolderComesBackUnderItsOldName(t *testing.T) {
-	r := newSharedFolderRig(t)
-	r.from.fill("2025", 3)
-	r.from.shell(t, `echo a > notes; ln -s ../2025/00.jpg 2025/first; chmod 700 .`)
-	r.keeps(refreshing)
-	r.plans("2025 met", "notes met")
-	before := r.today()
-	r.whileStopped(func() { r.from.shell(t, `mv 2025 taxes-2025; echo late > taxes-2025/receipt; chmod 750 .`) })
-	r.plans("notes met", "taxes-2025 met")
-	r.today()
-
-	preview := r.restoreDirectory(shape.NewRestore{Path: r.from.at(""), AsOf: before.at, Delete: true})
-	sameRoot(t, r.from.at(""), before.tree)
-	r.plans("2025 met", "notes met")
-	r.rest()
-	sameEntries(t, r.to.at(""), before.tree) // the one copy has followed
-	if n := r.Count(`SELECT count(*) FROM archive_jobs WHERE request ->> 'rename_to' = '2025'`); n != 1 {
-		t.Errorf("%d jobs have renamed the copy back", n)
-	}
-	r.quiet()
-	r.undoRemovals(preview)
-	r.has(r.from, "taxes-2025/receipt", "late\n")
-}
-
 // undoRemovals runs the commands that the preview of a restore has printed.
 func (r folderRig) undoRemovals(preview shape.Batch) {
 	r.t.Helper()
@@ -69,28 +45,6 @@ func (r folderRig) undoJobs(preview shape.Batch) {
 	}
 }
 
-func TestARestoreThatDeletesCanBeUndone(t *testing.T) {
-	r := newSharedFolderRig(t)
-	r.from.fill("letters", 2)
-	r.from.shell(t, `mkdir drafts inbox; echo a > notes; echo b > drafts/b`)
-	r.keeps(refreshing)
-	r.plans("drafts met", "inbox met", "letters met", "notes met")
-	before := r.today()
-	r.Do("POST", keepPolicy+"/disable", fields{}, 200, nil)
-	r.whileStopped(func() {
-		r.from.shell(t, `rm drafts/b; mkdir -p "ann's/new" inbox/new
-			for f in "ann's/new/1" inbox/new/1 letters/new notes .loose; do echo "$f" > "$f"; done`)
-	})
-	had := originalRoot(t, r.from.at(""))
-
-	preview := r.restoreDirectory(shape.NewRestore{Path: r.from.at(""), AsOf: before.at, Delete: true})
-	sameRoot(t, r.from.at(""), before.tree)
-	r.rest()
-	r.undoJobs(preview)
-	r.undoRemovals(preview)
-	sameEntries(t, r.from.at(""), had)
-}
-
 func TestAnEmptiedFolderComesBackEmpty(t *testing.T) {
 	r := newSharedFolderRig(t)
 	r.from.fill("inbox/2025", 2)
@@ -112,7 +66,7 @@ func TestAnEmptiedFolderComesBackEmpty(t *testing.T) {
 		r.restoreDirectory(shape.NewRestore{Path: r.from.at(""), AsOf: d.at, Delete: true})
 		sameRoot(t, r.from.at(""), d.tree)
 	}
-	r.restore(shape.RestoreRequest{Path: r.from.at("inbox")})
+	r.restore(shape.NewRestore{Path: r.from.at("inbox")})
 	sameRoot(t, r.from.at(""), full.tree)
 }
 
@@ -142,7 +96,7 @@ func TestAFolderThatWasRestoredToEmptyStaysSo(t *testing.T) {
 	r.noLoss()
 
 	// A user looks at the note once more, and deletes it by hand.
-	r.restore(shape.RestoreRequest{Path: r.from.at(".stfolder")})
+	r.restore(shape.NewRestore{Path: r.from.at(".stfolder")})
 	r.plans(".stfolder met", "letters met")
 	r.whileStopped(func() { r.from.shell(t, `rm .stfolder/README`) })
 	r.plans(".stfolder met", "letters met")

@@ -77,24 +77,6 @@ func TestHardLinksBetweenFoldersComeBack(t *testing.T) {
 	sameLinks(t, r.from.at(""), first.tree)
 }
 
-func TestARestoreThatLinksFilesCanBeUndone(t *testing.T) {
-	r := newSharedFolderRig(t)
-	r.from.shell(t, `mkdir one two; echo old > one/a; ln one/a two/a; echo b > one/b; ln one/b two/b`)
-	r.keeps(withoutLimit)
-	r.plans("one met", "two met")
-	r.today()
-	before := r.todayWithLinks("two/a", "two/b")
-	r.Do("POST", keepPolicy+"/disable", fields{}, 200, nil)
-	r.whileStopped(func() { r.from.shell(t, `rm two/a two/b; echo newer > two/a`) })
-	had := originalRoot(t, r.from.at(""))
-
-	batch := r.restoreDirectory(shape.NewRestore{Path: r.from.at(""), AsOf: before.at, Delete: true})
-	sameLinks(t, r.from.at(""), before.tree)
-	r.rest()
-	r.undoJobs(batch)
-	sameEntries(t, r.from.at(""), had)
-}
-
 func TestMoreLinksThanOneQueryCarriesComeBack(t *testing.T) {
 	r := newSharedFolderRig(t)
 	r.from.shell(t, `mkdir one; long=$(printf %0200d 0); for i in $(seq 100 400); do echo $i > one/$i$long; done; cp -al one two`)

@@ -43,7 +43,7 @@ func TestCorruptBytesAreNoVersion(t *testing.T) {
 	}
 	r.from.put("photos/02.jpg", "edited")
 	r.plans("photos met")
-	r.restore(shape.RestoreRequest{Path: "photos", AsOf: first})
+	r.restore(shape.NewRestore{Path: "photos", AsOf: first})
 	had["01.jpg"] = "edited" // its version of that time is damaged
 	sameListing(t, listing(t, r.from.at("photos")), had)
 }
@@ -56,7 +56,7 @@ func TestARestoreBesideIsNeitherCopiedNorMissed(t *testing.T) {
 	first := shape.At(r.clock.Now())
 	r.from.put("photos/00.jpg", "edited")
 	r.plans("photos met")
-	into := r.restore(shape.RestoreRequest{Path: "photos", AsOf: first, Beside: true})
+	into := r.restore(shape.NewRestore{Path: "photos", AsOf: first, Beside: true})
 	r.shows("photos safe", "photos single")
 	r.plans("photos met")
 	must(t, os.RemoveAll(r.from.at(into)))
@@ -73,7 +73,7 @@ func TestARestoreBesideBelongsToTheOwnerOfItsDirectory(t *testing.T) {
 	r.keeps(refreshing)
 	r.plans("photos met")
 	must(t, os.Chown(r.from.at(""), 1234, 5678))
-	st, err := os.Stat(r.from.at(r.restore(shape.RestoreRequest{Path: "photos/00.jpg", Beside: true})))
+	st, err := os.Stat(r.from.at(r.restore(shape.NewRestore{Path: "photos/00.jpg", Beside: true})))
 	must(t, err)
 	if owner := st.Sys().(*syscall.Stat_t); owner.Uid != 1234 || owner.Gid != 5678 || st.Mode().Perm()&0o700 != 0o700 {
 		t.Errorf("it has owner %d:%d and mode %s", owner.Uid, owner.Gid, st.Mode())
@@ -87,7 +87,7 @@ func TestASourceStaysASourceAfterARestore(t *testing.T) {
 	r.plans("photos met")
 	r.from.put("photos/00.jpg", "edited")
 	r.plans("photos met")
-	r.restore(shape.RestoreRequest{Path: "photos/00.jpg"})
+	r.restore(shape.NewRestore{Path: "photos/00.jpg"})
 	r.plans("photos met")
 	must(t, os.Remove(r.from.at("photos/01.jpg")))
 	r.Eventually("the deletion to reach the copy", func() bool {
@@ -207,11 +207,11 @@ func TestARestoreTakesTheCopyThatWasUpdatedLast(t *testing.T) {
 	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
 	r.from.put("photos/00.jpg", "oops")
 	must(t, os.Remove(r.from.at("photos/new.jpg")))
-	r.restore(shape.RestoreRequest{Path: "photos/00.jpg"})
-	r.restore(shape.RestoreRequest{Path: "photos/new.jpg"})
+	r.restore(shape.NewRestore{Path: "photos/00.jpg"})
+	r.restore(shape.NewRestore{Path: "photos/new.jpg"})
 	r.has(r.from, "photos/00.jpg", "edited")
 	r.has(r.from, "photos/new.jpg", "new")
-	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "photos/never.jpg"}, 404, nil)
+	r.Do("POST", "/archive/restores", shape.NewRestore{Path: "photos/never.jpg"}, 404, nil)
 }
 
 func TestARestoreNeedsNoSpaceAtItsCopy(t *testing.T) {
@@ -219,7 +219,7 @@ func TestARestoreNeedsNoSpaceAtItsCopy(t *testing.T) {
 	r.from.fill("photos", 5)
 	r.keeps(refreshing)
 	r.plans("photos met")
-	r.restore(shape.RestoreRequest{Path: "photos", Beside: true})
+	r.restore(shape.NewRestore{Path: "photos", Beside: true})
 	if n := r.Count(`SELECT count(*) FROM archive_previews WHERE summary ->> 'stage_method' = 'COPY_SPARSE'`); n > 0 {
 		t.Error("the files were copied into the outbox")
 	}
@@ -310,7 +310,7 @@ func TestARestoreEndsTheFailuresOfTheEmptySource(t *testing.T) {
 	r.Eventually("the refresh to end", func() bool { return !items("queued")() })
 	var plan shape.SourceRestore
 	r.Do("POST", keepPolicy+"/restore", map[string]any{}, 200, &plan)
-	r.restore(shape.RestoreRequest{Path: "photos", From: shape.UUID(r.to.ID.String())})
+	r.restore(shape.NewRestore{Path: "photos", From: shape.UUID(r.to.ID.String())})
 	r.plans("photos met")
 
 	must(t, os.Remove(usb.at("photos/00.jpg")))

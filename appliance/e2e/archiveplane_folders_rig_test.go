@@ -12,6 +12,7 @@ import (
 
 	"signalbox/appliance/appliancetest"
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/kit/optional"
 	"signalbox/transport/api/shape"
 )
 
@@ -151,18 +152,9 @@ func (r folderRig) versions(path string) (page shape.VersionPage) {
 }
 
 // restore runs a restore to its end, and returns the directory that it went into.
-func (r folderRig) restore(request shape.RestoreRequest) (into string) {
+func (r folderRig) restore(request shape.NewRestore) (into string) {
 	r.t.Helper()
-	var made shape.RestorePreview
-	var p archivePreview
-	r.Eventually("no job of a policy to hold the folder", func() bool {
-		p = archivePreview{}
-		r.Do("POST", "/archive/versions/restore", request, 202, &made)
-		r.Do("GET", "/job-previews/"+made.ID+"?wait=60", nil, 200, &p)
-		return p.Error == nil || p.Error.Code != "busy"
-	})
-	r.await(r.startJob(p).ID, "completed")
-	return made.Into
+	return optional.Value(r.restoreDirectory(request).Beside)
 }
 
 // later moves all clocks. The daemons connect afresh, because the server takes them for offline after the jump.

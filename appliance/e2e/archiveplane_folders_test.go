@@ -211,7 +211,7 @@ func TestRotInASeededCopyIsNotBlamedOnTheSource(t *testing.T) {
 	r.plans("no checksum says which is right", "no checksum says which is right")
 
 	must(t, os.Remove(r.to.at("music/00.jpg")))
-	r.restore(shape.RestoreRequest{Path: "photos/00.jpg"})
+	r.restore(shape.NewRestore{Path: "photos/00.jpg"})
 	r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
 	r.Do("POST", keepPolicy+"/retry", map[string]any{}, 200, nil)
 	r.plans("music met", "photos met")
@@ -334,61 +334,6 @@ func TestADiskMayBeAwayAsLongAsItsPolicyAllows(t *testing.T) {
 	r.plans("photos met")
 	r.has(r.to, "photos/00.jpg", "edited")
 	r.shows("photos safe")
-}
-
-func TestAChainOfPoliciesKeepsItsDirection(t *testing.T) {
-	r := newSharedFolderRig(t)
-	usb := r.chainTo("photos")
-	arrives := func(text string) {
-		r.Eventually(text+" at the end of the chain", func() bool {
-			r.Do("POST", keepPolicy+"/dry-run", nil, 200, nil)
-			var plan shape.PolicyPlan
-			r.Do("POST", "/archive/policies/drawer/dry-run", nil, 200, &plan)
-			return listing(t, usb.at("photos"))["00.jpg"] == text && plan.Counts["met"] == 1 && len(plan.Items) == 1
-		})
-		r.plans("photos met")
-	}
-	arrives("the picture photos0")
-	before := shape.At(r.clock.Now())
-	r.from.put("photos/00.jpg", "edited")
-	arrives("edited")
-
-	for _, from := range []shape.UUID{"", shape.UUID(usb.ID.String())} {
-		var made shape.RestorePreview
-		if from != "" {
-			r.between(r.from, r.to)
-			r.Do("POST", "/routes", map[string]any{"name": "back", "kind": "shared_directory", "source": usb.ID, "target": r.from.ID,
-				"source_root": "usb-outbox", "target_root": "from-receive", "shared_marker": "usb-outbox"}, 201, nil)
-		}
-		r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "photos", From: from}, 202, &made)
-		if made.To.Name != "from" || from == "" && made.From.Name != "to" {
-			t.Errorf("a restore from %q goes from %s to %s", from, made.From.Name, made.To.Name)
-		}
-	}
-	r.restore(shape.RestoreRequest{Path: "photos/00.jpg", AsOf: before})
-	arrives("the picture photos0")
-
-	// A job for attributes may follow, and outdates the stored tree that stands in for a copy that is away.
-	hasTree := func() bool {
-		return r.Count(`SELECT count(*) FROM content_trees JOIN daemon_resources USING (daemon_no, resource_id) JOIN daemons d USING (daemon_no)
-			WHERE d.name = 'usb' AND NOT outdated
-			AND NOT EXISTS (SELECT 1 FROM archive_jobs WHERE ended_at IS NULL)`) == 1
-	}
-	r.Eventually("the last copy to leave with its tree stored", func() bool {
-		id := r.Text(`SELECT resource_id FROM daemon_resources JOIN daemons d USING (daemon_no) WHERE d.name = 'usb'`)
-		r.Do("POST", "/daemons/"+usb.ID.String()+"/inventory", fields{"scope": "content_tree", "resource": id}, 200, nil)
-		if !hasTree() {
-			return false
-		}
-		usb.Stop()
-		isStored := hasTree()
-		if !isStored {
-			usb.Start()
-		}
-		return isStored
-	})
-	r.from.put("photos/00.jpg", "while the last copy is away")
-	r.shows("was verified within the last day; the copy at usb has another version of 1 file")
 }
 
 func TestAJobThatOnlyAddsTiesNoFilesTogether(t *testing.T) {

@@ -17,40 +17,6 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-// restoreDirectory runs the restore of a whole directory to its end, and returns its preview.
-func (r *archiveRig) restoreDirectory(request shape.NewRestore) (b shape.Batch) {
-	r.t.Helper()
-	b = r.previewDirectory(request)
-	r.runRestore(b)
-	return b
-}
-
-func (r *archiveRig) previewDirectory(request shape.NewRestore) (b shape.Batch) {
-	r.t.Helper()
-	var made shape.Restore
-	r.Do("POST", "/archive/restores", request, 202, &made)
-	at := "/batches/" + made.Batch.ID
-	r.Eventually("the preview of the restore", func() bool {
-		r.Do("GET", at, nil, 200, &b)
-		return b.State != "previewing"
-	})
-	return b
-}
-
-// runRestore starts the newest batch, and waits until all of it is done.
-func (r *archiveRig) runRestore(b shape.Batch) {
-	r.t.Helper()
-	at := "/batches/" + b.ID
-	r.Do("POST", at+"/start", fields{}, 200, nil)
-	const items = `SELECT count(*) FROM archive_batch_items WHERE batch_no = (SELECT max(batch_no) FROM archive_batches) AND state IN `
-	r.Eventually("the restore", func() bool { return r.Count(items+`('queued', 'running')`) == 0 })
-	if r.Count(items+`('refused', 'failed')`) > 0 {
-		var page shape.Page[fields]
-		r.Do("GET", at+"/items", nil, 200, &page)
-		r.t.Fatalf("the restore has left something out: %v", page.Items)
-	}
-}
-
 // sameRoot is sameTree for a root.
 func sameRoot(t *testing.T, got, want string, flags ...string) {
 	t.Helper()

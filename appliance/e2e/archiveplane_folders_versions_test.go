@@ -29,24 +29,24 @@ func TestVersionsComeBack(t *testing.T) {
 	}
 	r.Do("POST", keepPolicy+"/disable", map[string]any{}, 200, nil)
 
-	into := r.restore(shape.RestoreRequest{Path: "photos", AsOf: first, Beside: true})
+	into := r.restore(shape.NewRestore{Path: "photos", AsOf: first, Beside: true})
 	sameListing(t, listing(t, r.from.at(into+"/photos")), had)
 	must(t, os.RemoveAll(r.from.at(into)))
 	if n := r.Count(`SELECT count(*) FROM audit_log WHERE action = 'route.create'`); n != 2 {
 		t.Errorf("%d routes are audited", n)
 	}
-	r.restore(shape.RestoreRequest{Path: "photos/01.jpg"})
+	r.restore(shape.NewRestore{Path: "photos/01.jpg"})
 	r.has(r.from, "photos/01.jpg", had["01.jpg"])
 	r.from.put("photos/new [1].jpg", "not saved yet")
-	r.restore(shape.RestoreRequest{Path: "photos/new [1].jpg"})
+	r.restore(shape.NewRestore{Path: "photos/new [1].jpg"})
 	r.has(r.from, "photos/new [1].jpg", "new")
 	if kept := fmt.Sprint(trash(t, r.from.machine)); !strings.Contains(kept, "not saved yet") {
 		t.Errorf("the restore has overwritten an edit; the trash has %s", kept)
 	}
-	r.restore(shape.RestoreRequest{Path: "photos", AsOf: first})
+	r.restore(shape.NewRestore{Path: "photos", AsOf: first})
 	r.has(r.from, "photos/00.jpg", had["00.jpg"])
 	r.has(r.from, "photos/new [1].jpg", "new")
-	r.restore(shape.RestoreRequest{Path: "photos", AsOf: first, Delete: true})
+	r.restore(shape.NewRestore{Path: "photos", AsOf: first, Delete: true})
 	sameListing(t, listing(t, r.from.at("photos")), had)
 }
 
@@ -91,7 +91,7 @@ func TestVersionsExpireOnlyAsThePolicySays(t *testing.T) {
 	if n := r.versions("photos").Total; n != 2 {
 		t.Errorf("%d versions are left while a refresh is held", n)
 	}
-	r.restore(shape.RestoreRequest{Path: "photos"})
+	r.restore(shape.NewRestore{Path: "photos"})
 	sameListing(t, listing(t, r.from.at("photos")), had)
 	expireTo(1 + len(had)) // the restore has kept what it replaced, at the source
 	keeping(2*day, 3*day)
@@ -165,5 +165,5 @@ func TestVersionsAreListedWhileTheCopyIsHashed(t *testing.T) {
 	if n := r.versions("photos").Total; n != 1 {
 		t.Errorf("%d versions, want 1", n)
 	}
-	r.Do("POST", "/archive/versions/restore", shape.RestoreRequest{Path: "photos", From: shape.UUID(r.to.ID.String())}, 202, nil)
+	r.Do("POST", "/archive/restores", shape.NewRestore{Path: "photos", From: shape.UUID(r.to.ID.String())}, 202, nil)
 }

@@ -156,10 +156,10 @@ func TestAHoldSaysWhatTheCopyTookBeforeIt(t *testing.T) {
 		t.Fatalf("the message is %q", held.text)
 	}
 
-	r.restore(shape.RestoreRequest{Path: "papers"})
+	r.restore(shape.NewRestore{Path: "papers"})
 	r.has(r.from, "papers/04.jpg", "encrypted beyond recognition papers4")
 	closed := r.tells(alerts, "Closed: the hold of papers has ended, but it may still have earlier damage")
-	r.restore(shape.RestoreRequest{Path: "papers", AsOf: shape.Timestamp(command.FindStringSubmatch(closed.text)[1])})
+	r.restore(shape.NewRestore{Path: "papers", AsOf: shape.Timestamp(command.FindStringSubmatch(closed.text)[1])})
 	r.has(r.from, "papers/04.jpg", "the picture papers4")
 }
 
@@ -173,9 +173,9 @@ func TestWhatPassedBeforeAHoldKeepsItOpen(t *testing.T) {
 	r.plansHeld(3, why, 0)
 	r.Eventually("the stored hold", func() bool { return r.Count(`SELECT count(*) FROM archive_policies WHERE unmet = 3`) == 1 })
 
-	r.restore(shape.RestoreRequest{Path: looseName(0)})
+	r.restore(shape.NewRestore{Path: looseName(0)})
 	r.plansHeld(2, why, 1)
-	r.restore(shape.RestoreRequest{Path: looseName(1)})
+	r.restore(shape.NewRestore{Path: looseName(1)})
 	r.plans("papers unmet: its copy was refreshed before", "0.txt met", "1.txt met")
 	r.approveTheHold()
 	r.allMet(3)
@@ -247,7 +247,7 @@ func TestManyDeletedLooseFilesAreReported(t *testing.T) {
 	}
 
 	for i := range 4 {
-		r.restore(shape.RestoreRequest{Path: looseName(i)})
+		r.restore(shape.NewRestore{Path: looseName(i)})
 	}
 	r.plans(append([]string{"met: deleted"}, slices.Repeat([]string{" met: "}, 9)...)...)
 	later := alertsOf(t, r.Server)

@@ -77,7 +77,7 @@ func TestADeletedOrEmptiedFolderIsReportedOnce(t *testing.T) {
 	r.quiet()
 
 	for _, name := range []string{"letters", "music"} {
-		r.restore(shape.RestoreRequest{Path: name})
+		r.restore(shape.NewRestore{Path: name})
 		r.has(r.from, name+"/01.jpg", "the picture "+name+"1")
 	}
 	r.copiesNow(r.from.machine)

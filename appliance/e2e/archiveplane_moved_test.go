@@ -158,6 +158,6 @@ func TestAnEditedEvictedFileIsRestoredFromTheOtherCopy(t *testing.T) {
 	if want := "`signalbox versions restore Camera/01.jpg --from usb --to to`"; !strings.Contains(advice, want) {
 		t.Fatalf("the policy says %s, want %s", advice, want)
 	}
-	r.restore(shape.RestoreRequest{Path: "Camera/01.jpg", From: shape.UUID(usb.ID.String()), To: shape.UUID(r.to.ID.String())})
+	r.restore(shape.NewRestore{Path: "Camera/01.jpg", From: shape.UUID(usb.ID.String()), To: shape.UUID(r.to.ID.String())})
 	r.has(r.to, "Camera/01.jpg", "the picture Camera1")
 }

@@ -27,7 +27,7 @@ func TestAnOldVersionSharesNoBytesWithALiveFile(t *testing.T) {
 	for _, live := range []string{"school/live", "other/live", "../live"} {
 		t.Run(live, func(t *testing.T) {
 			r := withLinkedEdit(t, `ln -f school/doc school/twin; ln school/doc `+live)
-			r.restore(shape.RestoreRequest{Path: r.from.at("school")})
+			r.restore(shape.NewRestore{Path: r.from.at("school")})
 			r.rest()
 			r.from.shell(t, `old=$(echo .archive-control/trash/*/school)
 				test "$(stat -c '%a %u %y' $old/doc)" = "$(stat -c '%a %u %y' `+live+`)"
@@ -48,7 +48,7 @@ func TestAnOldVersionThatStaysLinkedIsNoFaultOfTheDisk(t *testing.T) {
 		}
 		return nil
 	})
-	r.restore(shape.RestoreRequest{Path: r.from.at("school")})
+	r.restore(shape.NewRestore{Path: r.from.at("school")})
 	r.rest()
 	r.from.shell(t, `old=$(echo .archive-control/trash/*/school); test $old/doc -ef ../live
 		echo tagged > ../live; touch -d 2020-02-02 ../live; rm ../live

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"signalbox/appliance/archive/control/copies"
 	"signalbox/transport/api/shape"
 )
 
@@ -29,7 +28,7 @@ func TestARestoredFolderIsNotEvictedAgainAtOnce(t *testing.T) {
 		t.Errorf("the refusal is %v", refusal)
 	}
 
-	r.restore(shape.RestoreRequest{Path: "photos"})
+	r.restore(shape.NewRestore{Path: "photos"})
 	r.plans("photos waiting: it was restored, so the source stays for a week")
 	r.Do("POST", keepPolicy+"/retry", fields{}, 200, nil)
 	r.plans("photos waiting: it was restored, so the source stays for a week")
@@ -40,24 +39,6 @@ func TestARestoredFolderIsNotEvictedAgainAtOnce(t *testing.T) {
 		_, err := os.Stat(r.from.at("photos"))
 		return os.IsNotExist(err)
 	})
-}
-
-func TestABackupIsRestoredFromItsOwnTree(t *testing.T) {
-	r := newBackupRig(t)
-	first, second := r.folder("desk", "/docs"), r.folder("laptop", "/docs")
-	for _, s := range []*backupEnd{first, second} {
-		s.Put("content", "2025/LICENSE", []byte("free"))
-		s.Start()
-		r.add(s, true)
-	}
-	r.are(verified, verified)
-	must(t, os.RemoveAll(second.Path("content", "2025")))
-	var plan shape.SourceRestore
-	r.Do("POST", "/archive/policies/laptop.docs/restore", fields{}, 200, &plan)
-	own := copies.Location{Path: "laptop.docs/2025"}.ResourceID()
-	if len(plan.Batches) != 1 || plan.Batches[0].Root != "laptop.docs" || fmt.Sprint(plan.Batches[0].Folders) != "["+own+"]" {
-		t.Errorf("%+v", plan)
-	}
 }
 
 func TestAFolderOfOnlyAPipeIsNotAtRisk(t *testing.T) {

@@ -194,7 +194,7 @@ func TestAFolderThatWasMovedUneditedBelongsToItsNewRoot(t *testing.T) {
 	r.replaceDisk("pics", "pics", func() {})
 	r.plans("2025 unmet: from no longer has it: its root was accepted anew", "other met")
 	r.restoresOneFolderTo("pics")
-	r.restore(shape.RestoreRequest{Path: "2025"})
+	r.restore(shape.NewRestore{Path: "2025"})
 	sameListing(t, listing(t, r.from.Path("pics", "2025")), had)
 }
 
@@ -210,7 +210,7 @@ func TestARestoreNamesAFolderWhoseTwinHasSurvived(t *testing.T) {
 	if partial := r.restoration().Partial; len(partial) != 1 || !strings.Contains(partial[0], "signalbox versions restore 2025 --root pics") {
 		t.Errorf("the restore says %q", partial)
 	}
-	r.restore(shape.RestoreRequest{Path: "2025", Root: "pics"})
+	r.restore(shape.NewRestore{Path: "2025", Root: "pics"})
 	sameListing(t, listing(t, r.from.Path("pics", "2025")), listing(t, r.from.Path("docs", "2025")))
 	if partial := r.restoration().Partial; len(partial) != 0 {
 		t.Errorf("afterwards it says %q", partial)
@@ -268,7 +268,7 @@ func TestTheRestOfAPartlyEvictedFolderIsMissedOnANewDisk(t *testing.T) {
 	if partial := r.restoration().Partial; len(partial) != 1 || !strings.Contains(partial[0], lost) {
 		t.Errorf("the restore says %q", partial)
 	}
-	r.restore(shape.RestoreRequest{Path: "shoot"})
+	r.restore(shape.NewRestore{Path: "shoot"})
 	r.has(r.from, "shoot/03.jpg", "the picture shoot3")
 	r.plans("shoot met")
 }

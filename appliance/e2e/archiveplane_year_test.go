@@ -299,7 +299,7 @@ func (y *year) ransomware() {
 		y.Do("POST", keepPolicy+"/dry-run", nil, 200, &plan)
 		return len(plan.Items[0].Held) > 0
 	})
-	y.restore(shape.RestoreRequest{Path: y.at(folder)})
+	y.restore(shape.NewRestore{Path: y.at(folder)})
 	sameTree(y.t, y.at(folder), had, withoutLitter...)
 }
 

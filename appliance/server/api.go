@@ -110,6 +110,7 @@ func apiServices(b *base, s *services) api.Services {
 			Previews:  s.archive.preflight,
 			Batches:   s.archive.batches,
 			Policies:  s.archive.policies,
+			Backups:   s.archive.backups,
 			Token:     s.archive.token,
 
 			Invitations: s.archive.invitations,

@@ -11,6 +11,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	folders "signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/copies"
@@ -52,6 +53,7 @@ type archiveControl struct {
 	jobs      *job.Engine
 	batches   *batch.Queue
 	policies  *policy.Service
+	backups   *folders.Service
 }
 
 func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
@@ -91,6 +93,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 		Inventory: p.inventory,
 		Copies:    p.copies,
 		Routes:    p.routes,
+		Backups:   p.backups,
 		Hub:       p.hub,
 		Clock:     p.clock,
 		Log:       log,
@@ -124,6 +127,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"archive jobs", p.jobs.Run},
 			{"archive queue", s.ownership.While(p.batches.Run)},
 			{"archive policies", s.ownership.While(p.policies.Run)},
+			{"folder backups", s.ownership.While(p.backups.Run)},
 		},
 		workers: []worker{
 			{"inventory retention", retentionEvery, p.pruning.Guard(p.inventory.Prune)},
@@ -132,7 +136,7 @@ func buildArchive(ctx context.Context, b *base, s *services) (plane, error) {
 			{"preview retention", retentionEvery, p.pruning.Guard(p.preflight.Prune)},
 			{"batch retention", retentionEvery, p.pruning.Guard(p.batches.Prune)},
 			{"comparison retention", retentionEvery, p.pruning.Guard(p.copies.Prune)},
-			{"version retention", retentionEvery, p.pruning.Guard(p.policies.ExpireVersions)},
+			{"restore retention", retentionEvery, p.pruning.Guard(p.backups.Prune)},
 			{"policy item retention", retentionEvery, p.pruning.Guard(p.policies.Prune)},
 			{"daemon command retention", retentionEvery, p.pruning.Guard(p.pruneCommands)},
 		},

@@ -17,12 +17,17 @@ import (
 	"signalbox/store"
 )
 
+func (p *archiveControl) scrubSettings() copies.Settings {
+	c := p.cfg.Archive
+	return copies.Settings{Age: time.Duration(c.ScrubDays) * 24 * time.Hour, Rate: c.ScrubRate.Bytes(), Hours: c.ScrubHours}
+}
+
 // buildCopies makes the part that knows copies, with its metrics.
 func (p *archiveControl) buildCopies(log zerolog.Logger) {
 	c := p.cfg.Archive
 	scrubs := counter("signalbox_archive_scrubs_total", "Scrubs that have ended, by what they found: good, edited, rotten.", "result")
 	p.copies = copies.New(p.db, copies.Options{
-		Settings:  copies.Settings{Age: time.Duration(c.ScrubDays) * 24 * time.Hour, Rate: c.ScrubRate.Bytes(), Hours: c.ScrubHours},
+		Settings:  p.scrubSettings(),
 		Inventory: p.inventory,
 		Commands:  p.commands,
 		ListEvery: c.InventoryInterval.Std(),

@@ -1,6 +1,7 @@
 package server
 
 import (
+	folders "signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/policy"
 	"signalbox/appliance/condition"
@@ -20,6 +21,19 @@ func (p *archiveControl) buildQueue() {
 		Routes:    p.routes,
 		Trouble:   func(err error) { p.metrics.Trouble("queue", err) },
 	})
+	p.backups = folders.New(folders.Options{
+		Store:     p.db,
+		Clock:     p.clock,
+		Hub:       p.hub,
+		Inventory: p.inventory,
+		Routes:    p.routes,
+		Policies:  policy.ForBackups,
+		Scrubs:    p.scrubSettings(),
+		MayExpire: func() bool { return !p.pruning.Paused() },
+		Listener:  p.localListener(),
+		RefusalOf: p.daemons.RefusalOf,
+		Trouble:   func(err error) { p.metrics.Trouble("backups", err) },
+	})
 	p.policies = policy.New(policy.Options{
 		Store:     p.db,
 		Upkeep:    p.db.Upkeep(),
@@ -29,9 +43,7 @@ func (p *archiveControl) buildQueue() {
 		Inventory: p.inventory,
 		Routes:    p.routes,
 		Copies:    p.copies,
-		Listener:  p.localListener(),
-		Attached:  p.daemons.Attached,
-		RefusalOf: p.daemons.RefusalOf,
+		Backups:   p.backups,
 		NotifyHeld: func(tx *store.Tx, held *policy.Policy, folder string) error {
 			return p.notify.Began(tx, labelled(condition.RefreshHeld, held.ID, held.Name+" ("+folder+")"))
 		},

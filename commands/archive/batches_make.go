@@ -236,9 +236,6 @@ func startBatch(ctx context.Context, o *cli.Options, c *cli.Client, run *batchRu
 		}
 		question += " Each source is evicted once its copy is verified, and deleted " + when + "."
 	}
-	if b.V.Preview.Restore {
-		question = directoryQuestion(&b.V)
-	}
 	if err := run.confirm.Ask(o, question); err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ Each backup is a policy, so "signalbox policies update" changes its settings.`,
   signalbox folders add ~/Documents --to nas:/volume1/backup
   signalbox folders list`,
 	}
-	cmd.AddCommand(newFoldersAddCommand(opts), newFoldersListCommand(opts), newFoldersRemoveCommand(opts))
+	cmd.AddCommand(newFoldersAddCommand(opts), newFoldersListCommand(opts), newFoldersRunCommand(opts), newFoldersRemoveCommand(opts))
 	return cmd
 }
 
@@ -104,13 +104,13 @@ hour, or now with --rescan.`,
 			return opts.Print(cli.Doc("folders", rows), func() error { return showFolders(opts, cli.Values(rows)) })
 		},
 	}
-	cmd.Flags().BoolVar(&rescan, "rescan", false, "check the directories for changes first")
+	cmd.Flags().BoolVar(&rescan, "rescan", false, "back the directories up first, and wait up to 20 seconds for that")
 	return cmd
 }
 
 func listFolders(ctx context.Context, c *cli.Client, rescan bool) (rows []cli.Record[shape.Folder], err error) {
 	if rescan {
-		err = c.Post(ctx, foldersPath+"/check", shape.NoFields{}, &rows)
+		err = c.Post(ctx, foldersPath+"/check", shape.FolderCheck{}, &rows)
 	} else {
 		err = c.Get(ctx, foldersPath, nil, &rows)
 	}

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"signalbox/appliance/archive"
-	"signalbox/appliance/archive/control/policy"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/daemonhost"
 	"signalbox/commands/cli"
 	"signalbox/transport/api/bind"
@@ -91,11 +91,11 @@ func (a *folderAdd) checkOverlap(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var others []policy.Backup
+	var others []backups.Directories
 	for _, f := range cli.Values(rows) {
-		others = append(others, policy.Backup{From: archive.Directory(f.From), To: archive.Directory(f.To)})
+		others = append(others, backups.Directories{From: archive.Directory(f.From), To: archive.Directory(f.To)})
 	}
-	return (&policy.Backup{From: a.from, To: a.to}).CheckBeside(others)
+	return (&backups.Directories{From: a.from, To: a.to}).CheckBeside(others)
 }
 
 // earlierDaemons are those of the two directories that are not connected, and that this command cannot start.

@@ -34,9 +34,7 @@ type jobRequest struct {
 	body           shape.NewPreview
 	source, target shape.Named
 	resource       shape.Named
-	begun          string // in place of body: the preview that the server has begun for a repair or a restore
-	restore        *shape.RestorePreview
-	unchanged      *unchangedRestore
+	begun          string // in place of body: the preview that the server has begun for a repair
 }
 
 func newJobsPreviewCommand(opts *cli.Options) *cobra.Command {

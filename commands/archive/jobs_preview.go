@@ -70,9 +70,6 @@ func plan(ctx context.Context, o *cli.Options, p *jobPlan, only bool, request fu
 		}
 		return faultExit(preview.V.Error, "the %s cannot be done", r.operation(&preview.V))
 	}
-	if r.unchanged != nil && changesNoFile(&preview.V) && r.unchanged.explain(ctx, o, c, &preview.V) {
-		only = only || !p.confirm.Yes // with --yes, a script still gets the job that it may follow
-	}
 	if only {
 		return o.Print(doc, nil)
 	}
@@ -166,8 +163,6 @@ func question(r *jobRequest, p *jobPlan, v *shape.Preview) string {
 	}
 	q := fmt.Sprintf("Copy %s from %s to %s?", what, r.source.Name, r.target.Name)
 	switch {
-	case r.restore != nil:
-		q = versionQuestion(r, v)
 	case r.begun != "":
 		q = mendQuestion(r, v)
 	case s.Refresh != nil:
@@ -210,9 +205,6 @@ func plannedTable(o *cli.Options, files []cli.Record[shape.PlannedFile]) error {
 
 // operation is the word that was typed. To the server a refresh is a transfer.
 func (r *jobRequest) operation(v *shape.Preview) string {
-	if r.restore != nil {
-		return "restore"
-	}
 	if r.begun != "" {
 		return "repair"
 	}
@@ -231,12 +223,6 @@ func showPreview(o *cli.Options, r *jobRequest, v *shape.Preview) error {
 		way = r.source.Name + ", kept by " + r.target.Name
 	}
 	facts := [][2]string{{"preview", v.ID}, {"operation", r.operation(v)}, {"resource", r.resource.Name}, {"daemons", way}}
-	if r.restore != nil {
-		facts = append(facts, [2]string{"into", restoredInto(r.restore)})
-		if v.State == "passed" && v.Summary.Transfer == 0 {
-			facts = append(facts, [2]string{"note", "these files have the same bytes already; `signalbox versions list PATH` shows earlier ones for --as-of"})
-		}
-	}
 	return previewFacts(o, facts, v)
 }
 

@@ -23,7 +23,7 @@ func newJobsRestoreCommand(opts *cli.Options) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "restore JOB|SOURCE [RESOURCE]",
-		Short: "Restore evicted content from the source's trash, or undo a refresh",
+		Short: "Restore evicted content from the source's trash, or undo a refresh or a restore",
 		Long: `Restore evicted content from the source's trash, at any time before it is purged. The job may be waiting or held,
 and its target may be offline. From then on the job purges nothing; it ends as cancelled when every file is back.
 
@@ -32,7 +32,9 @@ Name the eviction by its job, or by source and resource as for jobs evict.
 Nothing is replaced: when the name of a file is taken, the job is held. Move that file away and restore again.
 
 For a refresh, a new job restores the copy to its state before it, which also undoes later refreshes. Newer versions go to the
-target's trash, and the source is not touched. Name the refresh by its job, or the last one by its target and resource.`,
+target's trash, and the source is not touched. Name the refresh by its job, or the last one by its target and resource.
+
+For the ID that versions restore has printed, it puts back the files that were replaced.`,
 		Example: `  signalbox jobs restore nas shows --watch
   signalbox jobs restore 0193a2b4c5d6 --reason 'the disk of attic failed' --yes --json`,
 		Args:              cobra.RangeArgs(1, 2),
@@ -41,7 +43,15 @@ target's trash, and the source is not touched. Name the refresh by its job, or t
 			ctx := cmd.Context()
 			c, j, err := jobToRestore(ctx, opts, args)
 			if err != nil {
-				return err
+				r, found := findRestore(ctx, opts, args)
+				if !found {
+					return err
+				}
+				if err := confirm.Ask(opts, "Undo the restore of "+r.V.Path+"? The files that it replaced come back, and those that it brought "+
+					"move to .archive-control/restores."); err != nil {
+					return err
+				}
+				return turnRestore(ctx, opts, opts.Client(), r.V.ID, "undo", watch)
 			}
 			if err := confirm.Ask(opts, restoreQuestion(&j.V.Job)); err != nil {
 				return err

@@ -29,7 +29,7 @@ func newJobsWatchCommand(opts *cli.Options) *cobra.Command {
 		Short: "Follow a job to its end: progress bars, or one line for each change",
 		Long: `Follow a job to its end. On a terminal it is drawn with bars of the job and of its step, bytes, rate and time left; elsewhere each
 change of state or step is a line, and each tenth of the job. With --cursor every command and response gets a line too.
-A lost connection is resumed, and nothing is missed.
+A lost connection is resumed, and nothing is missed. The ID of a restore works too.
 
 The exit code shows the outcome: 0 completed, 1 failed or cancelled, 5 held for a decision (see jobs explain). Interrupting is a
 normal end, too: exit code 0, and the job continues.`,
@@ -40,7 +40,14 @@ normal end, too: exit code 0, and the job continues.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, id, err := Find(cmd.Context(), opts, KindJob, args[0])
 			if err != nil {
-				return err
+				r, found := findRestore(cmd.Context(), opts, args)
+				if !found {
+					return err
+				}
+				if err := awaitRestore(cmd.Context(), opts, opts.Client(), &r, 0); err != nil {
+					return err
+				}
+				return endRestore(opts, r)
 			}
 			return showStream(cmd.Context(), opts, newWatcher(opts, cursor != ""), c, id.ID, cursor, follow, noGoal)
 		},

@@ -40,7 +40,7 @@ gets only the files that it lacks.` + confirmLong
 	return cmd
 }
 
-// runShipments runs a plan without the copies that were tried, and adds to those. All folders make one restore.
+// runShipments runs a plan without the copies that were tried, and adds to those.
 func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batchRun, plan shape.SourceRestore, root string,
 	tried map[[2]string]bool) (failures []string, err error) {
 	// After a failure, the other copies can still come.
@@ -51,7 +51,6 @@ func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batch
 		}
 		return err
 	}
-	restore, folderHint := shape.NewRestore{To: shape.UUID(plan.To.DaemonID)}, ""
 	for _, s := range plan.Batches {
 		untried := slices.DeleteFunc(slices.Clone(s.Resources), func(id string) bool { return tried[[2]string{s.From.Name, id}] })
 		if len(untried) == 0 {
@@ -64,38 +63,24 @@ func runShipments(ctx context.Context, o *cli.Options, c *cli.Client, run *batch
 		} else if root != "" && into != root {
 			o.Warn([]string{fmt.Sprintf("some folders did not come from root %s, and return to their own root %s", root, into)})
 		}
-		s.Resources = nil
+		s.Resources = untried
 		for _, id := range untried {
 			tried[[2]string{s.From.Name, id}] = true
-			if slices.Contains(s.Folders, id) {
-				restore.Folders = append(restore.Folders, shape.RestoreFolder{From: shape.UUID(s.From.DaemonID), ResourceID: id, Root: into})
-				folderHint = cmp.Or(folderHint, hint)
-			} else {
-				s.Resources = append(s.Resources, id)
-			}
-		}
-		if len(s.Resources) == 0 {
-			continue
 		}
 		if err := note(runBatch(ctx, o, c, run, nil, "/batches", transferBack(s, plan.To, into)), "from "+s.From.Name+": ", hint); err != nil {
 			return nil, err
 		}
 	}
-	for _, f := range plan.Incomplete {
-		if key := [2]string{f.From.Name, f.Text}; !tried[key] {
+	for _, body := range plan.Restores {
+		if key := [2]string{"", body.Path}; !tried[key] {
 			tried[key] = true
-			restore.Folders = append(restore.Folders, shape.RestoreFolder{From: shape.UUID(f.From.DaemonID), ResourceID: f.ResourceID, Root: f.Root, AddOnly: true})
+			r := restoreRun{batchRun: *run, wait: defaultPreviewWait}
+			if err := note(r.restore(ctx, o, c, body), "", ""); err != nil {
+				return nil, err
+			}
 		}
 	}
-	if len(restore.Folders) == 0 {
-		return failures, nil
-	}
-	var made shape.Restore
-	if err := patiently(c).Post(ctx, "/archive/restores", restore, &made); err != nil {
-		return nil, err
-	}
-	err = note(restoreDirectory(ctx, o, c, run, made.Batch.ID), "", folderHint)
-	return failures, err
+	return failures, nil
 }
 
 // transferBack is the batch for torrents, and for folders at daemons that keep no versions.
@@ -132,7 +117,7 @@ func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batc
 		if err != nil {
 			return err
 		}
-		if len(r.V.Batches)+len(r.V.Unavailable)+len(r.V.Incomplete) == 0 {
+		if len(r.V.Batches)+len(r.V.Unavailable)+len(r.V.Restores) == 0 {
 			failures = nil
 		}
 		before := len(tried)
@@ -148,11 +133,7 @@ func restoreSource(ctx context.Context, o *cli.Options, c *cli.Client, run *batc
 	if len(r.V.Unavailable) > 0 {
 		failures = append(failures, "no daemon that is online has an intact copy of "+strings.Join(r.V.Unavailable, ", "))
 	}
-	for _, text := range r.V.Partial {
-		if !slices.ContainsFunc(r.V.Incomplete, func(f shape.IncompleteFolder) bool { return f.Text == text }) {
-			failures = append(failures, text)
-		}
-	}
+	failures = append(failures, r.V.Partial...)
 	if len(failures)+len(tried) == 0 && len(r.V.Unknown) > 0 {
 		return cli.Exitf(cli.ExitFailed, "nothing was restored, and %s may have lost content: %s", cli.OneLine(r.V.To.Name),
 			cli.OneLine(strings.Join(r.V.Unknown, "; ")))

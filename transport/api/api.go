@@ -65,7 +65,6 @@ type API struct {
 	streams *places    // of streams and exports
 	verify  sync.Mutex // one audit verification at a time
 	upkeep  sync.Mutex // one piece of upkeep of the database at a time
-	routing sync.Mutex // keeps two policies from creating the same route
 }
 
 // New returns the surface. It starts nothing.

@@ -10,6 +10,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
 	"signalbox/appliance/archive/control/inventory"
@@ -31,8 +32,8 @@ func folderRoutes() []route {
 	return archiveSection("Folders").of(
 		route{at: "GET /archive/folders", id: "listFolders", op: noInput[[]shape.Folder]((*API).listFolders),
 			about: "List the directories that are backed up, with their states, based on the daemons' last reports."},
-		route{at: "POST /archive/folders/check", id: "checkFolders", op: withBody[shape.NoFields, []shape.Folder]((*API).checkFolders),
-			bodyOptional: true, about: "Check the directories for changes now, and list them."},
+		route{at: "POST /archive/folders/check", id: "checkFolders", op: withBody[shape.FolderCheck, []shape.Folder]((*API).checkFolders),
+			bodyOptional: true, about: "Back the directories up now, wait up to 20 seconds for that, and list them."},
 		route{at: "POST /archive/folders", id: "addFolder", op: withBody[deferred[shape.NewFolder], shape.FolderSetup]((*API).addFolder),
 			bodyOptional: true,
 			about: "Set up the backup of a directory as far as possible; repeat the request until `stage` is `done`. Each daemon that it waits " +
@@ -40,21 +41,28 @@ func folderRoutes() []route {
 	)
 }
 
-func showFolder(s *policy.BackupStatus) shape.Folder {
-	b := s.Policy.Rule.Backup
-	return shape.Folder{ID: s.Policy.ID.String(), Policy: s.Policy.Name, From: shape.Directory(b.From), To: shape.Directory(b.To),
-		State: string(s.State), AsOf: instant(s.AsOf), Reason: s.Reason, Next: optional.Of(s.Next), Restore: optional.Of(s.Restore), Advice: texts(s.Advice),
-		Bytes: s.Bytes}
+func showFolder(s *backups.Status) shape.Folder {
+	d := s.Policy.Directories
+	return shape.Folder{ID: s.Policy.ID.String(), Policy: s.Policy.Name, From: shape.Directory(d.From), To: shape.Directory(d.To),
+		State: string(s.State), AsOf: instant(s.AsOf), Running: s.Running, Reason: s.Reason, Next: optional.Of(s.Next), Restore: optional.Of(s.Restore),
+		Advice: texts(s.Advice), Bytes: uint64(s.Newest.Bytes)}
 }
 
 func (a *API) listFolders(c *call) ([]shape.Folder, error) {
-	list, err := a.Archive.Policies.Backups(c.Context(), false)
+	list, err := a.Archive.Backups.Statuses(c.Context())
+	list = slices.DeleteFunc(list, func(s backups.Status) bool { return s.Policy.Directories == nil })
+	slices.SortFunc(list, func(a, b backups.Status) int { return cmp.Compare(a.Policy.No, b.Policy.No) })
 	return each(list, showFolder), err
 }
 
-func (a *API) checkFolders(c *call, _ shape.NoFields) ([]shape.Folder, error) {
-	list, err := a.Archive.Policies.Backups(c.Context(), true)
-	return each(list, showFolder), err
+func (a *API) checkFolders(c *call, in shape.FolderCheck) ([]shape.Folder, error) {
+	ids := shape.IDs(in.IDs)
+	if err := a.Archive.Backups.Check(c.Context(), func(b *backups.Backup) bool {
+		return b.Policy.Directories != nil && (len(ids) == 0 || slices.Contains(ids, b.Policy.ID))
+	}); err != nil {
+		return nil, err
+	}
+	return a.listFolders(c)
 }
 
 func bindDirectory(field string, in shape.Directory, checks *checks) archive.Directory {
@@ -74,7 +82,7 @@ func bindDirectory(field string, in shape.Directory, checks *checks) archive.Dir
 
 func (a *API) addFolder(c *call, body deferred[shape.NewFolder]) (out shape.FolderSetup, err error) {
 	in, checks := body.decode()
-	b := policy.Backup{From: bindDirectory("from", in.From, checks), To: bindDirectory("to", in.To, checks), SeparateDisks: in.SeparateDisks}
+	b := backups.Directories{From: bindDirectory("from", in.From, checks), To: bindDirectory("to", in.To, checks), SeparateDisks: in.SeparateDisks}
 	if err := checks.err(); err != nil {
 		return out, err
 	}
@@ -89,7 +97,7 @@ func (a *API) addFolder(c *call, body deferred[shape.NewFolder]) (out shape.Fold
 }
 
 // setUpFolderWithMaxAway changes an existing backup first, because its destination is most likely away just now.
-func (a *API) setUpFolderWithMaxAway(c *call, b policy.Backup, maxAway time.Duration) (out shape.FolderSetup, err error) {
+func (a *API) setUpFolderWithMaxAway(c *call, b backups.Directories, maxAway time.Duration) (out shape.FolderSetup, err error) {
 	ctx := a.auditedPolicy(c, "update", map[string]any{"to": b.To.String(), "max_away_seconds": int64(maxAway / time.Second)})
 	existing, err := a.Archive.Policies.FindBackup(ctx, b)
 	if err == nil && existing != nil {
@@ -109,7 +117,7 @@ func (a *API) setUpFolderWithMaxAway(c *call, b policy.Backup, maxAway time.Dura
 }
 
 // setUpFolder does without the destination's disk if changed, which may be nil, is the backup between the present daemons.
-func (a *API) setUpFolder(c *call, b policy.Backup, changed *policy.Policy) (out shape.FolderSetup, err error) {
+func (a *API) setUpFolder(c *call, b backups.Directories, changed *policy.Policy) (out shape.FolderSetup, err error) {
 	daemons, err := a.Archive.Daemons.Daemons(c.Context())
 	if err != nil {
 		return out, err
@@ -166,7 +174,7 @@ func daemonOf(daemons []registry.Daemon, dir archive.Directory, destination bool
 }
 
 // prepareRoots has the destination create the backup's root, and reports whether both daemons list that root.
-func (a *API) prepareRoots(ctx context.Context, b policy.Backup, source, target *registry.Daemon) (ready bool, err error) {
+func (a *API) prepareRoots(ctx context.Context, b backups.Directories, source, target *registry.Daemon) (ready bool, err error) {
 	root := b.From.RootID()
 	if !slices.Contains(target.Capabilities, archive.CapDestination) {
 		return false, fault.New(fault.Conflict, "daemon %s has no destination in its configuration", target.Name)

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/google/uuid"
@@ -48,31 +47,13 @@ func (a *API) createPolicyRoutes(c *call, _ shape.NoFields) (out shape.PolicyRou
 	return out, nil
 }
 
-// ensureRoute returns a route between the daemons, a ready one if possible. It creates one only where there is none: a second
-// would bypass the kind and the limits that a user chose for the first.
+// ensureRoute is Routes.Ensure, with an audit entry for a new route.
 func (a *API) ensureRoute(c *call, source, target *batch.Machine) (id uuid.UUID, created bool, err error) {
-	a.routing.Lock()
-	defer a.routing.Unlock()
-	all, err := a.Archive.Routes.List(c.Context(), false)
-	taken := map[string]bool{}
-	for _, r := range all {
-		if taken[r.Name] = true; r.Source.Ref.No == source.No && r.Target.Ref.No == target.No && (id == uuid.Nil || r.Verdict.Ready) {
-			id = r.ID
-		}
-	}
-	if err != nil || id != uuid.Nil {
-		return id, false, err
-	}
-	stem := archive.AutoRouteName(source.Name, target.Name)
-	n := ways.New{Name: stem, Source: source.ID, Target: target.ID}
-	for i := 2; taken[n.Name]; i++ {
-		n.Name = fmt.Sprintf("%s-%d", stem, i)
-	}
+	n := ways.New{Name: archive.AutoRouteName(source.Name, target.Name), Source: source.ID, Target: target.ID}
 	a.Archive.learnRoots(c.Context(), n)
 	meta := map[string]any{"name": n.Name}
 	if policy := c.PathValue("id"); policy != "" {
 		meta["policy"] = policy
 	}
-	id, err = a.Archive.Routes.Create(a.audited(c, "route.create", "route", meta), n)
-	return id, err == nil, err
+	return a.Archive.Routes.Ensure(a.audited(c, "route.create", "route", meta), n, false)
 }

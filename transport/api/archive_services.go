@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/copies"
@@ -45,6 +46,7 @@ type ArchiveInventory interface {
 // ArchiveRoutes keeps routes; *ways.Routes is one.
 type ArchiveRoutes interface {
 	Create(ctx context.Context, n ways.New) (uuid.UUID, error)
+	Ensure(ctx context.Context, n ways.New, needsStreams bool) (id uuid.UUID, created bool, err error)
 	List(ctx context.Context, removed bool) ([]ways.View, error)
 	Show(ctx context.Context, name string) (ways.View, []ways.Update, error)
 	Test(ctx context.Context, id uuid.UUID) error
@@ -94,6 +96,7 @@ type Archive struct {
 	Previews  ArchivePreviews
 	Batches   *batch.Queue
 	Policies  *policy.Service
+	Backups   *backups.Service
 	Token     secret.Text // of daemons
 
 	Invitations *invite.Service

@@ -1,12 +1,10 @@
 package api
 
 import (
-	"cmp"
-	"slices"
+	"math"
 	"strconv"
 
-	"signalbox/appliance/archive/control/copies"
-	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/transport/api/shape"
 )
 
@@ -15,12 +13,15 @@ func versionRoutes() []route {
 		route{at: "GET /archive/versions", id: "listVersions", op: withQuery[shape.VersionsQuery, shape.VersionPage]((*API).listVersions),
 			about: "List the old versions of a folder's files. The daemons are asked."},
 		route{at: "POST /archive/restores", id: "createRestore", op: withBody[shape.NewRestore, shape.Restore]((*API).createRestore), status: 202,
-			about: "Preview the restore of a file, a folder or a whole directory, and create its routes if there are none. No file changes " +
-				"until the preview is started as a job, or the batch is started."},
-		route{at: "POST /archive/versions/restore", id: "previewRestore",
-			op: withBody[shape.RestoreRequest, shape.RestorePreview]((*API).previewRestore), status: 202,
-			about: "Preview the restore of a folder or a part of it, and create its route if there is none. No file changes until the " +
-				"preview is started as a job."},
+			about: "Begin the preview of a restore, and create its routes if there are none. No file changes until it is started."},
+		route{at: "GET /archive/restores/{id}", id: "getRestore", op: withQuery[shape.WaitQuery, shape.Restore]((*API).getRestore),
+			about: "Get a restore. With `wait`, wait while it is previewing, running or undoing."},
+		route{at: "POST /archive/restores/{id}/start", id: "startRestore",
+			op: withBody[shape.NoFields, shape.Restore](restoreVerb("start", (*backups.Service).Start)), bodyOptional: true,
+			about: "Start a restore within a day of its preview, or try a failed one again."},
+		route{at: "POST /archive/restores/{id}/undo", id: "undoRestore",
+			op: withBody[shape.NoFields, shape.Restore](restoreVerb("undo", (*backups.Service).Undo)), bodyOptional: true,
+			about: "Put back what a restore has replaced. One that runs is stopped first."},
 		route{at: "POST /archive/policies/{id}/restore", id: "planSourceRestore",
 			op: withBody[shape.SourceRestoreRequest, shape.SourceRestore]((*API).planSourceRestore), bodyOptional: true,
 			about: "Find a copy of everything that a policy's source has lost, and create the routes back. Nothing is queued. " +
@@ -29,38 +30,18 @@ func versionRoutes() []route {
 }
 
 func (a *API) listVersions(c *call, q shape.VersionsQuery) (out shape.VersionPage, err error) {
-	found, err := a.Archive.Copies.Find(c.Context(), q.Path, q.Daemon.ID())
+	from, limit := int(min(max(q.Cursor.Or(0), 0), math.MaxInt32)), a.pageLimit(q.Limit)
+	all, err := a.Archive.Backups.Versions(c.Context(), q.Path, q.Daemon.ID(), from+limit)
 	if err != nil {
 		return out, err
 	}
-	all := []shape.FileVersion{}
-	out.Unasked = []string{}
-	for _, k := range found.Keepers {
-		list, err := a.Archive.Copies.History(c.Context(), k)
-		if fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Conflict) || fault.Is(err, fault.Stale) {
-			out.Unasked = slices.Compact(append(out.Unasked, fault.Message(err)))
-		} else if err != nil {
-			return out, err
-		}
-		for _, v := range list {
-			out.TotalBytes += v.GetBytes()
-			all = append(all, shape.FileVersion{Path: v.GetPath(), FullPath: k.FullPathOf(v.GetPath()), DaemonID: k.Daemon.ID.String(),
-				Daemon: k.Daemon.Name, Bytes: v.GetBytes(),
-				Mtime: stampOrNull(v.GetMtime()), Until: shape.Time(copies.Before(v.GetRetiredAt().AsTime())), Deleted: v.GetDeleted(), JobID: v.GetJobId()})
-		}
-	}
-	if len(all)+len(out.Unasked) == 0 {
-		if err := a.Archive.Copies.CheckExists(c.Context(), found.Keepers); err != nil {
-			return out, err
-		}
-	}
-	slices.SortStableFunc(all, func(a, b shape.FileVersion) int {
-		return cmp.Or(cmp.Compare(a.Path, b.Path), b.Until.Std().Compare(a.Until.Std()))
+	out.Total, out.TotalBytes, out.Unasked = int(all.Total), all.TotalBytes, texts(all.Unasked)
+	out.Items = each(all.First[min(from, len(all.First)):min(from+limit, len(all.First))], func(v *backups.Version) shape.FileVersion {
+		return shape.FileVersion{Path: v.GetPath(), FullPath: v.FullPath, DaemonID: v.Holder.ID.String(), Daemon: v.Holder.Name, Bytes: v.GetBytes(),
+			Mtime: stampOrNull(v.GetMtime()), Until: shape.Time(v.Until()), Deleted: v.GetDeleted()}
 	})
-	from, limit := int(min(max(q.Cursor.Or(0), 0), int64(len(all)))), a.pageLimit(q.Limit)
-	out.Total, out.Items = len(all), all[from:]
-	if len(out.Items) > limit {
-		out.Items, out.NextCursor = out.Items[:limit], new(strconv.Itoa(from+limit))
+	if from+limit < out.Total {
+		out.NextCursor = new(strconv.Itoa(from + limit))
 	}
 	return out, nil
 }

@@ -28,6 +28,8 @@ type conn struct {
 
 	watch   *wake.Watch
 	sending *command.Sending
+
+	disconnectBackups func()
 }
 
 // start lets commands flow. The answer to the registration is queued, so nothing can overtake it.
@@ -35,6 +37,20 @@ func (c *conn) start() {
 	c.sending = c.srv.svc.Commands.Connect(c.link, c.session.Wake)
 	c.watch = c.srv.svc.Hub.Notify(archive.DaemonKey(c.link.Daemon.No), c.session.Wake)
 	c.session.Pull(c)
+	c.disconnectBackups = c.srv.svc.Backups.Connect(c.link, c.call)
+}
+
+// call sends a request about a backup.
+func (c *conn) call(q *pb.BackupRequest) error {
+	data, err := c.srv.encode(c.to(""), q)
+	if err != nil {
+		return err
+	}
+	if len(data) > c.maxFrame {
+		return fault.New(fault.TooLarge, "a request has %d bytes, and %d were negotiated (archive.max_envelope_size)", len(data), c.maxFrame)
+	}
+	c.srv.svc.Metrics.sent(q)
+	return c.session.Send(data)
 }
 
 // OnMessage checks one frame and hands its payload on.
@@ -93,6 +109,9 @@ func (c *conn) dispatch(ctx context.Context, e *pb.Envelope) (proto.Message, err
 		return answer(v.svc.Routes.Update(ctx, c.link, p.RouteUpdate))
 	case *pb.Envelope_CopyReports:
 		return answer(v.svc.Copies.Reports(ctx, c.link, p.CopyReports))
+	case *pb.Envelope_BackupResponse:
+		v.svc.Backups.Respond(c.link, p.BackupResponse)
+		return nil, nil
 	case *pb.Envelope_ProtocolError:
 		v.svc.Log.Warn().Str("daemon", c.client).Str("code", label(p.ProtocolError.Error.GetCode())).
 			Str("envelope", p.ProtocolError.OffendingEnvelopeId).Bool("fatal", p.ProtocolError.Fatal).
@@ -215,6 +234,7 @@ func (c *conn) unsendable(ctx context.Context, one command.Claimed, size int, ca
 // OnClose ends what the socket had. The daemon stays online until the threshold.
 func (c *conn) OnClose(ctx context.Context, closed session.Closed) {
 	c.watch.Stop()
+	c.disconnectBackups()
 	c.srv.svc.Registry.Detach(c.link)
 	c.srv.svc.Inventory.OnDetach(c.link)
 	if err := c.srv.svc.Jobs.StopPurges(ctx, c.link); err != nil {

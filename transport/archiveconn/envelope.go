@@ -65,6 +65,8 @@ func put(e *pb.Envelope, payload proto.Message) error {
 		e.Payload = &pb.Envelope_RouteUpdateAck{RouteUpdateAck: m}
 	case *pb.CopyReportsAck:
 		e.Payload = &pb.Envelope_CopyReportsAck{CopyReportsAck: m}
+	case *pb.BackupRequest:
+		e.Payload = &pb.Envelope_BackupRequest{BackupRequest: m}
 	case *pb.ProtocolError:
 		e.Payload = &pb.Envelope_ProtocolError{ProtocolError: m}
 	default:

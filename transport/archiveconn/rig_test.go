@@ -23,6 +23,7 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/command"
 	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/wire/frame"
@@ -122,7 +123,7 @@ func newRig(t testing.TB, change ...func(*registry.Options)) *rig {
 		t.Fatal(err)
 	}
 	v := archiveconn.New(r.group, archiveconn.Services{Registry: tattling{r.registry, r.waiting}, Commands: r.queue, Jobs: r,
-		Inventory: r, Routes: r, Hub: r.hub, Clock: r.loops, Log: log, Metrics: r.counts})
+		Inventory: r, Routes: r, Backups: backups.New(backups.Options{Hub: r.hub}), Hub: r.hub, Clock: r.loops, Log: log, Metrics: r.counts})
 	mux := http.NewServeMux()
 	v.Routes(mux)
 	trusted := transport.NewNetworks([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}) // the test is a proxy: see dialFrom

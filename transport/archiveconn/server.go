@@ -72,6 +72,13 @@ type Copies interface {
 	Reports(ctx context.Context, link archive.Link, reports *pb.CopyReports) (*pb.CopyReportsAck, error)
 }
 
+// Backups makes calls about backups.
+type Backups interface {
+	// Connect is told how to reach a daemon until the function that it returns is called.
+	Connect(link archive.Link, send func(*pb.BackupRequest) error) (disconnect func())
+	Respond(link archive.Link, response *pb.BackupResponse)
+}
+
 // Routes takes what daemons tell of routes. A nil acknowledgement is none.
 type Routes interface {
 	Update(ctx context.Context, link archive.Link, update *pb.RouteUpdate) (*pb.RouteUpdateAck, error)
@@ -94,6 +101,7 @@ type Services struct {
 	Inventory Inventory
 	Routes    Routes
 	Copies    Copies
+	Backups   Backups
 	Hub       *wake.Hub
 	Clock     clock.Clock
 	Log       zerolog.Logger

@@ -92,7 +92,7 @@ type twoProcesses struct {
 	b        *testing.B
 	requests io.Writer
 	replies  *json.Decoder
-	way      *Way
+	node     *Node
 	route    *pb.Route
 	backup   *snapshot.Backup
 	newest   *snapshot.Snapshot
@@ -110,7 +110,7 @@ func startSource(b *testing.B, dir string) *twoProcesses {
 	var address string
 	must(b, p.replies.Decode(&address))
 	node, route := benchNode(target, address, nil)
-	p.way, p.route = node.Way(pb.RouteWay_ROUTE_WAY_TARGET_DIALS), route
+	p.node, p.route = node, route
 	return p
 }
 
@@ -129,7 +129,7 @@ func (p *twoProcesses) seconds(do func()) float64 {
 }
 
 func (p *twoProcesses) run() {
-	origin := p.way.Origin(p.route, "run", nil)
+	origin := p.node.Origin(p.route, []pb.RouteWay{pb.RouteWay_ROUTE_WAY_TARGET_DIALS}, "run", nil)
 	defer origin.Close()
 	result := testkit.Must(p.backup.Take(p.b.Context(), ask[snapshot.State](p, "scan"), origin, snapshot.TakeOptions{}))
 	if p.newest = result.Snapshot; !result.Safe() || len(result.NotShown) > 0 {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/copyfile"
 	"signalbox/appliance/archive/snapshot"
 )
@@ -15,7 +16,8 @@ import (
 // Origin is a snapshot.Origin at the source of a route. A stream that breaks after it has brought something is followed by a new one,
 // which goes on in the middle of the file. One goroutine uses it at a time.
 type Origin struct {
-	way    *Way
+	node   *Node
+	ways   []pb.RouteWay
 	route  *pb.Route
 	id     string
 	limits []*copyfile.Bucket
@@ -27,9 +29,20 @@ type Origin struct {
 
 var _ snapshot.Origin = (*Origin)(nil)
 
-// Origin returns the one that the source serves under an ID. It connects when it is first used. The caller closes it.
-func (w *Way) Origin(route *pb.Route, id string, limits []*copyfile.Bucket) *Origin {
-	return &Origin{way: w, route: route, id: id, limits: limits, buf: make([]byte, maxData)}
+// Origin returns the one that the source serves under an ID. It connects when it is first used, by the first of the ways that works.
+// The caller closes it.
+func (n *Node) Origin(route *pb.Route, ways []pb.RouteWay, id string, limits []*copyfile.Bucket) *Origin {
+	return &Origin{node: n, ways: ways, route: route, id: id, limits: limits, buf: make([]byte, maxData)}
+}
+
+func (o *Origin) open(ctx context.Context) (l *link, err error) {
+	err = backend.Fail("ROUTE_NOT_READY", "the route has no stream between the daemons")
+	for _, way := range o.ways {
+		if l, err = o.node.Way(way).open(ctx, o.route, originPrefix+o.id); err == nil || ctx.Err() != nil {
+			break
+		}
+	}
+	return l, err
 }
 
 // Close ends its stream.
@@ -172,7 +185,7 @@ func (r *response) ask() error {
 		return nil
 	}
 	if r.in == nil {
-		l, err := r.way.open(r.ctx, r.route, originPrefix+r.id)
+		l, err := r.open(r.ctx)
 		if err != nil {
 			return err
 		}

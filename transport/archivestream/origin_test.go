@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/testkit"
+	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -80,7 +81,7 @@ func (r *backupRig) scan() snapshot.State {
 }
 
 func (r *backupRig) take(ctx context.Context, state snapshot.State, id string) (*snapshot.Result, error) {
-	origin := r.direct().Origin(r.route, id, nil)
+	origin := r.target.Origin(r.route, []pb.RouteWay{pb.RouteWay_ROUTE_WAY_TARGET_DIALS}, id, nil)
 	defer origin.Close()
 	return r.backup.Take(ctx, state, origin, snapshot.TakeOptions{})
 }
@@ -118,7 +119,7 @@ func TestABackupAndItsRestoreOutlastCutStreams(t *testing.T) {
 	reader, into := snapshot.NewReader(r.backup.Root, ""), t.TempDir()
 	defer reader.Close()
 	r.served, r.cutAfter = reader, 0 // a reader serves one stream at a time
-	origin := r.direct().Origin(r.route, "run", nil)
+	origin := r.target.Origin(r.route, []pb.RouteWay{pb.RouteWay_ROUTE_WAY_TARGET_DIALS}, "run", nil)
 	defer origin.Close()
 	o := snapshot.RestoreOptions{Tree: result.Snapshot.Tree, Attrs: result.Snapshot.Attrs}
 	if failed, err := snapshot.Extract(t.Context(), origin, o, beneathtest.Open(t, into)); err != nil || len(failed) > 0 {

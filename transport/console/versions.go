@@ -40,11 +40,11 @@ func versionsPage(v *visit) (*page, error) {
 func restoreVersionForm(v *visit) (*form, error) {
 	daemons, err := v.daemonChoices()
 	f := &form{Title: "Restore", Verb: "Preview", Cancel: query(v.url("versions"), "path", v.value("path")),
-		Text: []string{"The preview changes no file. What a restore replaces moves to the trash."},
+		Text: []string{"The preview changes no file. What a restore replaces is kept, so you can undo it."},
 		Fields: []field{{Name: "path", Label: "Folder or file", Required: true, Help: "To restore only a part, add its path."},
 			{Name: "as_of", Label: "As of", Placeholder: "2026-06-01", Help: "A date or time in UTC, or yesterday. Leave empty for the latest version."},
 			{Name: "beside", Label: "Restore into a new directory beside the folder", Kind: "checkbox"},
-			{Name: "delete", Label: "Also move the files that did not exist then to the trash", Kind: "checkbox"},
+			{Name: "delete", Label: "Also take away the files that did not exist then", Kind: "checkbox"},
 			{Name: "from", Label: "From", Kind: "select", Options: append([]option{{Label: "Any copy"}}, daemons...), Advanced: true},
 			{Name: "to", Label: "To", Kind: "select", Options: append([]option{{Label: "The source"}}, daemons...), Advanced: true},
 			{Name: "root", Label: "Content root there", Advanced: true}}}
@@ -63,10 +63,46 @@ func restoreVersionForm(v *visit) (*form, error) {
 		if err := v.call(http.MethodPost, "/archive/restores", body, &made); err != nil {
 			return nil, err
 		}
-		if made.Batch != nil {
-			return goTo(v.url("batches", made.Batch.ID)), nil
-		}
-		return goTo(v.url("previews", made.Preview.ID)), nil
+		return goTo(v.url("restores", made.ID)), nil
 	}
 	return f, err
+}
+
+func restorePage(v *visit) (*page, error) {
+	var r shape.Restore
+	if err := v.get(path("archive", "restores", v.PathValue("id")), &r); err != nil {
+		return nil, err
+	}
+	here, all := v.url("restores", r.ID), r.Sum()
+	p := &page{View: "restore", Data: &r, Title: "Restore " + r.Path, Live: true, Crumbs: []link{{Label: "Versions", URL: query(v.url("versions"), "path", r.Path)}}}
+	switch r.State {
+	case "previewed":
+		p.Lead = "Nothing has changed yet. What the restore replaces or removes is kept, so you can undo it."
+		if all.Files() == 0 {
+			p.Lead = "These files equal the backup already. For an earlier state, choose one of the old versions."
+		}
+		if all.Files()+all.Touched > 0 {
+			p.Actions = v.ifOperates(action{Label: "Restore", Tone: "primary", URL: here + "/start", Post: true})
+		}
+	case "failed":
+		p.Actions = v.ifOperates(action{Label: "Retry", Icon: "rotate-cw", URL: here + "/start", Post: true}, action{Label: "Undo…", URL: here + "/undo"})
+	case "running", "completed":
+		p.Actions = v.ifOperates(action{Label: "Undo…", URL: here + "/undo"})
+	}
+	return p, nil
+}
+
+func startRestore(v *visit) (*page, error) {
+	id := v.PathValue("id")
+	return goTo(v.url("restores", id)), v.call(http.MethodPost, path("archive", "restores", id, "start"), nil, nil)
+}
+
+func undoRestoreForm(v *visit) (*form, error) {
+	id := v.PathValue("id")
+	return &form{Title: "Undo the restore", Verb: "Undo", Cancel: v.url("restores", id),
+		Text: []string{"This changes the files in the directory: those that the restore replaced or removed come back, and those that it brought " +
+			"move to .archive-control/restores there."},
+		Do: func() (*page, error) {
+			return goTo(v.url("restores", id)), v.call(http.MethodPost, path("archive", "restores", id, "undo"), nil, nil)
+		}}, nil
 }

@@ -59,6 +59,8 @@ type Envelope struct {
 	//	*Envelope_ProtocolError
 	//	*Envelope_CopyReports
 	//	*Envelope_CopyReportsAck
+	//	*Envelope_BackupRequest
+	//	*Envelope_BackupResponse
 	Payload       isEnvelope_Payload `protobuf_oneof:"payload"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -287,6 +289,24 @@ func (x *Envelope) GetCopyReportsAck() *CopyReportsAck {
 	return nil
 }
 
+func (x *Envelope) GetBackupRequest() *BackupRequest {
+	if x != nil {
+		if x, ok := x.Payload.(*Envelope_BackupRequest); ok {
+			return x.BackupRequest
+		}
+	}
+	return nil
+}
+
+func (x *Envelope) GetBackupResponse() *BackupResponse {
+	if x != nil {
+		if x, ok := x.Payload.(*Envelope_BackupResponse); ok {
+			return x.BackupResponse
+		}
+	}
+	return nil
+}
+
 type isEnvelope_Payload interface {
 	isEnvelope_Payload()
 }
@@ -371,6 +391,16 @@ type Envelope_CopyReportsAck struct {
 	CopyReportsAck *CopyReportsAck `protobuf:"bytes,45,opt,name=copy_reports_ack,json=copyReportsAck,proto3,oneof"`
 }
 
+type Envelope_BackupRequest struct {
+	// Control to client.
+	BackupRequest *BackupRequest `protobuf:"bytes,48,opt,name=backup_request,json=backupRequest,proto3,oneof"`
+}
+
+type Envelope_BackupResponse struct {
+	// Client to control.
+	BackupResponse *BackupResponse `protobuf:"bytes,49,opt,name=backup_response,json=backupResponse,proto3,oneof"`
+}
+
 func (*Envelope_RegisterRequest) isEnvelope_Payload() {}
 
 func (*Envelope_RegisterResponse) isEnvelope_Payload() {}
@@ -403,11 +433,15 @@ func (*Envelope_CopyReports) isEnvelope_Payload() {}
 
 func (*Envelope_CopyReportsAck) isEnvelope_Payload() {}
 
+func (*Envelope_BackupRequest) isEnvelope_Payload() {}
+
+func (*Envelope_BackupResponse) isEnvelope_Payload() {}
+
 var File_archive_control_v1_envelope_proto protoreflect.FileDescriptor
 
 const file_archive_control_v1_envelope_proto_rawDesc = "" +
 	"\n" +
-	"!archive_control/v1/envelope.proto\x12\x12archive_control.v1\x1a archive_control/v1/command.proto\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\"archive_control/v1/inventory.proto\x1a\x1carchive_control/v1/job.proto\x1a%archive_control/v1/registration.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1earchive_control/v1/scrub.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbc\v\n" +
+	"!archive_control/v1/envelope.proto\x12\x12archive_control.v1\x1a\x1farchive_control/v1/backup.proto\x1a archive_control/v1/command.proto\x1a\x1farchive_control/v1/common.proto\x1a\x1farchive_control/v1/errors.proto\x1a\"archive_control/v1/inventory.proto\x1a\x1carchive_control/v1/job.proto\x1a%archive_control/v1/registration.proto\x1a\x1earchive_control/v1/route.proto\x1a\x1earchive_control/v1/scrub.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd7\f\n" +
 	"\bEnvelope\x12\x1f\n" +
 	"\venvelope_id\x18\x01 \x01(\tR\n" +
 	"envelopeId\x12=\n" +
@@ -432,7 +466,9 @@ const file_archive_control_v1_envelope_proto_rawDesc = "" +
 	"\x10route_update_ack\x18% \x01(\v2\".archive_control.v1.RouteUpdateAckH\x00R\x0erouteUpdateAck\x12J\n" +
 	"\x0eprotocol_error\x18( \x01(\v2!.archive_control.v1.ProtocolErrorH\x00R\rprotocolError\x12D\n" +
 	"\fcopy_reports\x18, \x01(\v2\x1f.archive_control.v1.CopyReportsH\x00R\vcopyReports\x12N\n" +
-	"\x10copy_reports_ack\x18- \x01(\v2\".archive_control.v1.CopyReportsAckH\x00R\x0ecopyReportsAckB\t\n" +
+	"\x10copy_reports_ack\x18- \x01(\v2\".archive_control.v1.CopyReportsAckH\x00R\x0ecopyReportsAck\x12J\n" +
+	"\x0ebackup_request\x180 \x01(\v2!.archive_control.v1.BackupRequestH\x00R\rbackupRequest\x12M\n" +
+	"\x0fbackup_response\x181 \x01(\v2\".archive_control.v1.BackupResponseH\x00R\x0ebackupResponseB\t\n" +
 	"\apayloadJ\x06\b\x84\a\x10\xe8\aB1Z/signalbox/appliance/archive/archivepb;archivepbb\x06proto3"
 
 var (
@@ -468,6 +504,8 @@ var file_archive_control_v1_envelope_proto_goTypes = []any{
 	(*ProtocolError)(nil),         // 16: archive_control.v1.ProtocolError
 	(*CopyReports)(nil),           // 17: archive_control.v1.CopyReports
 	(*CopyReportsAck)(nil),        // 18: archive_control.v1.CopyReportsAck
+	(*BackupRequest)(nil),         // 19: archive_control.v1.BackupRequest
+	(*BackupResponse)(nil),        // 20: archive_control.v1.BackupResponse
 }
 var file_archive_control_v1_envelope_proto_depIdxs = []int32{
 	1,  // 0: archive_control.v1.Envelope.version:type_name -> archive_control.v1.ProtocolVersion
@@ -488,11 +526,13 @@ var file_archive_control_v1_envelope_proto_depIdxs = []int32{
 	16, // 15: archive_control.v1.Envelope.protocol_error:type_name -> archive_control.v1.ProtocolError
 	17, // 16: archive_control.v1.Envelope.copy_reports:type_name -> archive_control.v1.CopyReports
 	18, // 17: archive_control.v1.Envelope.copy_reports_ack:type_name -> archive_control.v1.CopyReportsAck
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	19, // 18: archive_control.v1.Envelope.backup_request:type_name -> archive_control.v1.BackupRequest
+	20, // 19: archive_control.v1.Envelope.backup_response:type_name -> archive_control.v1.BackupResponse
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_archive_control_v1_envelope_proto_init() }
@@ -500,6 +540,7 @@ func file_archive_control_v1_envelope_proto_init() {
 	if File_archive_control_v1_envelope_proto != nil {
 		return
 	}
+	file_archive_control_v1_backup_proto_init()
 	file_archive_control_v1_command_proto_init()
 	file_archive_control_v1_common_proto_init()
 	file_archive_control_v1_errors_proto_init()
@@ -525,6 +566,8 @@ func file_archive_control_v1_envelope_proto_init() {
 		(*Envelope_ProtocolError)(nil),
 		(*Envelope_CopyReports)(nil),
 		(*Envelope_CopyReportsAck)(nil),
+		(*Envelope_BackupRequest)(nil),
+		(*Envelope_BackupResponse)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -43,6 +43,8 @@ type Options struct {
 	Inventory  Inventory
 	// Scrubs may be nil: the daemon then reads nothing back.
 	Scrubs Scrubs
+	// Backups may be nil: the daemon then ignores calls about them.
+	Backups Backups
 	// Roots are the configured directories, for STORAGE answers.
 	Roots []Root
 	// CreateRoot creates a content root that the next Daemon has among its Roots; nil: there is no destination.

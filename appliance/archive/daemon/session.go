@@ -36,6 +36,8 @@ type session struct {
 	answered map[string]bool // command IDs of queries that this connection answers or has answered
 	queries  int             // inventory answers at work
 
+	calls sync.Map // the open ones about backups, by ID: their context.CancelFunc
+
 	beating        sync.Mutex // keeps heartbeats in sequence
 	reportedUsable bool       // the last one named no problem of the torrent client
 
@@ -137,6 +139,8 @@ func (s *session) handle(f *frame.Frame) error {
 		return s.routeAck(p.RouteUpdateAck)
 	case *pb.Envelope_CopyReportsAck:
 		s.reportsAck(p.CopyReportsAck)
+	case *pb.Envelope_BackupRequest:
+		s.call(p.BackupRequest)
 	case *pb.Envelope_ProtocolError:
 		e := p.ProtocolError.GetError()
 		err := fault.New(fault.Incompatible, "the server reports %s: %s", e.GetCode(), e.GetMessage())

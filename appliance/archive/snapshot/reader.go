@@ -53,6 +53,17 @@ func (r *Reader) records(suffix string) ([]*Snapshot, error) {
 	return r.readRecords(names, suffix)
 }
 
+// Numbers returns those of the snapshots, in order, without reading them.
+func (r *Reader) Numbers() (numbers []uint64, err error) {
+	names, err := r.listRecords()
+	for _, name := range names {
+		if name.is(snapshotSuffix) {
+			numbers = append(numbers, name.number())
+		}
+	}
+	return numbers, err
+}
+
 // List visits the entries of one tree, in the order of their names. An entry is valid until visit returns.
 func (r *Reader) List(ctx context.Context, tree Hash, visit func(*Entry) error) error {
 	return r.forest(ctx).compare("", Hash{}, tree, func(_ string, _, e *Entry) error { return visit(e) })

@@ -36,7 +36,9 @@ type RestoreOptions struct {
 	Paths []string
 	// Delete also takes away the files there that the tree lacks, unless they are ignored.
 	Delete bool
-	Ignore func(path string, isDir bool) bool
+	// AddOnly replaces nothing.
+	AddOnly bool
+	Ignore  func(path string, isDir bool) bool
 }
 
 // plan is a restore as two states of a directory. Undoing it is the same work with the two exchanged.
@@ -100,6 +102,11 @@ func planRestore(sc *scanner, from Origin, o RestoreOptions) (*Restore, error) {
 	}
 	if wanted, err = r.planUnread(f, wanted, present.Unread); err != nil {
 		return nil, err
+	}
+	if o.AddOnly {
+		if wanted, err = f.overlay(r.Was.Tree, wanted); err != nil {
+			return nil, err
+		}
 	}
 	return r, r.planTree(f, wanted, selected, o.Delete)
 }

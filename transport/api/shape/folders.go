@@ -19,11 +19,17 @@ type Folder struct {
 	To      Directory `json:"to"`
 	State   string    `json:"state" doc:"safe, copying, waiting, at_risk or lost"`
 	AsOf    *Time     `json:"as_of" doc:"Of a safe one: when it was last checked"`
+	Running bool      `json:"running" doc:"A run is under way, or has been asked for"`
 	Reason  string    `json:"reason"`
 	Next    *string   `json:"next" doc:"A command that helps"`
 	Restore *string   `json:"restore" doc:"While a change waits for approval: the command that undoes it"`
 	Advice  []string  `json:"advice" doc:"Sentences about a destination that is away, with the command for each case"`
 	Bytes   uint64    `json:"bytes"`
+}
+
+// FolderCheck chooses the backups to run.
+type FolderCheck struct {
+	IDs []UUID `json:"ids,omitempty" check:"max=100" doc:"Default: all"`
 }
 
 // NewFolder asks for the backup of a directory.

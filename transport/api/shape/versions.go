@@ -18,7 +18,6 @@ type FileVersion struct {
 	Mtime    *Time  `json:"mtime"`
 	Until    Time   `json:"until" doc:"The last time at which the copy had it; a restore as of this time brings it back"`
 	Deleted  bool   `json:"deleted" doc:"No other version took its place"`
-	JobID    string `json:"job_id" doc:"The refresh that made it an old version; empty for a loose file or a whole folder that was deleted"`
 }
 
 // VersionPage is a page of versions, by path and then the newest first.
@@ -29,61 +28,67 @@ type VersionPage struct {
 	Unasked    []string `json:"unasked" doc:"Why the versions of some copies are not listed"`
 }
 
-// RestoreRequest asks for the preview of a restore.
-type RestoreRequest struct {
-	Path   string    `json:"path" check:"required,max=4096" doc:"A folder, or a file or directory in it"`
-	AsOf   Timestamp `json:"as_of,omitzero" doc:"Default: the latest time at which the copy had the path"`
-	From   UUID      `json:"from,omitzero" doc:"The daemon with the copy; default: one that is online"`
-	To     UUID      `json:"to,omitzero" doc:"Default: the source of the copy"`
-	Root   string    `json:"root,omitzero" check:"max=128" doc:"The content root there; default: that of the folder, or the only one"`
-	Beside bool      `json:"beside,omitzero" doc:"Restore into a new directory beside the folder"`
-	Delete bool      `json:"delete,omitzero" doc:"In place: also move the files that did not exist then to the trash"`
-}
-
-// RestorePreview is the preview of a restore.
-type RestorePreview struct {
-	Preview
-	Path string  `json:"path"`
-	AsOf Time    `json:"as_of"`
-	From JobPeer `json:"from"`
-	To   JobPeer `json:"to"`
-	Root string  `json:"root,omitempty" doc:"The content root there, if it is known before the preview"`
-	Into string  `json:"into" doc:"The directory below the root; empty for its top"`
-}
-
-// NewRestore asks for the preview of any restore.
+// NewRestore asks for the preview of a restore.
 type NewRestore struct {
-	Path    string          `json:"path,omitzero" check:"max=4096" doc:"A file, a folder or a directory: absolute, or beginning with a root, a folder or DAEMON:"`
-	AsOf    Timestamp       `json:"as_of,omitzero" doc:"Default: the latest time at which the copy had the path"`
-	From    UUID            `json:"from,omitzero" doc:"The daemon with the copy; default: one that is online"`
-	To      UUID            `json:"to,omitzero" doc:"Default: the source of the copy"`
-	Root    string          `json:"root,omitzero" check:"max=128" doc:"The content root there; default: that of each folder, or the only one"`
-	Beside  bool            `json:"beside,omitzero" doc:"Restore into a new directory beside the folders"`
-	Delete  bool            `json:"delete,omitzero" doc:"In place: also move the files and folders that did not exist then to the trash"`
-	Folders []RestoreFolder `json:"folders,omitzero" check:"max=10000" doc:"In place of path: whole folders in their latest state, as a policy's restore names them"`
+	Path    string    `json:"path" check:"required,max=4096" doc:"A file or a directory: absolute, or beginning with a root, a folder or DAEMON:"`
+	AsOf    Timestamp `json:"as_of,omitzero" doc:"Default: the last snapshot that has the path. While a large change to it waits for approval, 409 names both times"`
+	From    UUID      `json:"from,omitzero" doc:"The daemon with the backup; default: the one with the latest snapshot"`
+	To      UUID      `json:"to,omitzero" doc:"Default: the source of the backup"`
+	Root    string    `json:"root,omitzero" check:"max=128" doc:"The content root there; default: that of the source, or the only one"`
+	Beside  bool      `json:"beside,omitzero" doc:"Restore into a new directory at the top of that root"`
+	Delete  bool      `json:"delete,omitzero" doc:"In place: also take away the files that did not exist then"`
+	AddOnly bool      `json:"add_only,omitzero" doc:"In place: add the files that are missing, and replace none"`
 }
 
-// RestoreFolder is one copy to restore.
-type RestoreFolder struct {
-	From       UUID   `json:"from" check:"required"`
-	ResourceID string `json:"resource_id" check:"required,max=160"`
-	Root       string `json:"root,omitzero" check:"max=128" doc:"The content root to restore it to; default: the only one"`
-	AddOnly    bool   `json:"add_only,omitzero" doc:"Add the files that the folder lacks there, and replace none"`
-}
-
-// IncompleteFolder is one that a restore of its missing files completes.
-type IncompleteFolder struct {
-	From       JobPeer `json:"from"`
-	ResourceID string  `json:"resource_id"`
-	Root       string  `json:"root"`
-	Text       string  `json:"text" doc:"Its sentence in partial"`
-}
-
-// Restore is a restore that waits for its confirmation. It has one of the two fields.
+// Restore brings files back from a backup.
 type Restore struct {
-	Preview *RestorePreview `json:"preview,omitempty" doc:"Of one folder or a part of it; start it with POST /jobs"`
-	Batch   *Batch          `json:"batch,omitempty" doc:"Of a directory, with an item for each folder; start it with POST /batches/{id}/start"`
+	ID        string        `json:"id"`
+	State     string        `json:"state" doc:"previewing, previewed, refused, running, completed, failed, undoing or undone"`
+	Path      string        `json:"path" doc:"As it was asked for"`
+	Beside    *string       `json:"beside" doc:"The name of the new directory; null in place"`
+	Delete    bool          `json:"delete"`
+	Parts     []RestorePart `json:"parts" doc:"One for each directory that is backed up"`
+	Warnings  []string      `json:"warnings"`
+	Error     *string       `json:"error" doc:"Why it has failed, or what it waits for"`
+	CreatedBy string        `json:"created_by"`
+	CreatedAt Time          `json:"created_at"`
 }
+
+// RestorePart is the restore of one directory, or of a path in it. Its counts are those of the preview.
+type RestorePart struct {
+	Name     string          `json:"name" doc:"With daemon and root"`
+	From     JobPeer         `json:"from"`
+	To       JobPeer         `json:"to"`
+	Root     string          `json:"root" doc:"The content root there"`
+	AsOf     Time            `json:"as_of" doc:"The time of the snapshot"`
+	Added    uint64          `json:"added"`
+	Replaced uint64          `json:"replaced"`
+	Removed  uint64          `json:"removed"`
+	Touched  uint64          `json:"touched" doc:"Directories, and files of which only attributes change"`
+	Bytes    uint64          `json:"bytes" doc:"To fetch"`
+	Changes  []RestoreChange `json:"changes" doc:"The first of those files, until it is started"`
+	Problems []string        `json:"problems" doc:"What it could not do"`
+}
+
+// RestoreChange is what happens to one file.
+type RestoreChange struct {
+	Path   string `json:"path"`
+	Change string `json:"change" doc:"added, replaced or removed"`
+	Bytes  uint64 `json:"bytes"`
+}
+
+// Sum adds up the counts of the parts.
+func (r *Restore) Sum() (all RestorePart) {
+	for _, p := range r.Parts {
+		all.Added, all.Replaced, all.Removed = all.Added+p.Added, all.Replaced+p.Replaced, all.Removed+p.Removed
+		all.Touched, all.Bytes = all.Touched+p.Touched, all.Bytes+p.Bytes
+		all.Changes, all.Problems = append(all.Changes, p.Changes...), append(all.Problems, p.Problems...)
+	}
+	return all
+}
+
+// Files counts those that the restore adds, replaces or removes.
+func (p RestorePart) Files() uint64 { return p.Added + p.Replaced + p.Removed }
 
 // SourceRestoreRequest asks what brings back the content that a policy's source has lost.
 type SourceRestoreRequest struct {
@@ -98,7 +103,7 @@ type SourceRestore struct {
 	Partial     []string   `json:"partial" doc:"Sentences that name what the batches do not bring back, such as the lost files of a folder that exists again"`
 	Unknown     []string   `json:"unknown" doc:"Sentences that say why the source may have lost more than the server knows of"`
 
-	Incomplete []IncompleteFolder `json:"incomplete" doc:"Those of partial that POST /archive/restores takes, with add_only"`
+	Restores []NewRestore `json:"restores" doc:"For POST /archive/restores: they bring back the folders that the policy backs up"`
 }
 
 // Shipment is the selection of a transfer batch.
@@ -106,7 +111,6 @@ type Shipment struct {
 	From      JobPeer  `json:"from"`
 	Root      string   `json:"root,omitempty" doc:"The content root that these folders came from; absent if it is not known or no longer exists"`
 	Resources []string `json:"resources"`
-	Folders   []string `json:"folders" doc:"Those of the resources that POST /archive/restores takes"`
 	Gaps      []string `json:"gaps" doc:"Sentences that name the files which are stale in these copies, or were never copied"`
 	MayLink   bool     `json:"may_link" doc:"The route could deliver hard links, so the batch should stage by copy_sparse"`
 }

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"signalbox/appliance/archive"
 )
 
 // keepsChanging sets a file aside although its ctime is long ago by the fake clock.
 func (d *dirs) keepsChanging(path string) {
 	now := d.clock.Now()
-	d.unrest.folder(treeID("main", "t")).aside[path] = lastWrite{seenAt: now, since: now}
+	d.unrest.folder(archive.FolderID("main", "t")).aside[path] = lastWrite{seenAt: now, since: now}
 }
 
 func TestACaptureIsRenewedAndRemoved(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
 )
 
@@ -16,7 +17,7 @@ var must = testkit.NoError
 
 func (d *dirs) read(t testing.TB, name string) *backend.Tree {
 	t.Helper()
-	tree, err := d.ContentTree(t.Context(), treeID("main", name), backend.TreeOptions{})
+	tree, err := d.ContentTree(t.Context(), archive.FolderID("main", name), backend.TreeOptions{})
 	must(t, err)
 	return tree
 }

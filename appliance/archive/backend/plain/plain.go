@@ -32,8 +32,6 @@ package plain
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"io/fs"
 	"path"
 	"sync"
@@ -210,16 +208,11 @@ func (b *Backend) root(id string) (Root, error) { return disk.FindRoot(b.o.Roots
 // torrentID and treeID make resource IDs.
 func torrentID(m *torrent.Metainfo) string { return disk.TorrentID(m.V1Hex(), m.V2Hex()) }
 
-func treeID(rootID, place string) string {
-	h := sha256.Sum256([]byte(rootID + "\x00" + place))
-	return "tree:" + hex.EncodeToString(h[:20])
-}
-
 func idOfTree(rootID, place string, st beneath.Stat) string {
 	if st.Mode&fs.ModeSymlink != 0 {
 		return archive.LinkID(rootID, place)
 	}
-	return treeID(rootID, place)
+	return archive.FolderID(rootID, place)
 }
 
 // join puts a directory and a name together; the directory may be empty.

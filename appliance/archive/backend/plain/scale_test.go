@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/needs"
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/torrent"
@@ -104,7 +105,7 @@ func TestTwoHundredThousandFiles(t *testing.T) {
 	}
 	before := heap()
 	start := time.Now()
-	tr, err := d.ContentTree(t.Context(), treeID("main", "big"), backend.TreeOptions{CachedOnly: true})
+	tr, err := d.ContentTree(t.Context(), archive.FolderID("main", "big"), backend.TreeOptions{CachedOnly: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +128,7 @@ func TestTwoHundredThousandFiles(t *testing.T) {
 	}
 	runtime.KeepAlive(tr)
 	write(t, filepath.Join(d.root, "big/one more than a torrent may have"), nil)
-	if tr, err = d.ContentTree(t.Context(), treeID("main", "big"), backend.TreeOptions{}); err != nil || tr.Files.Len() != torrent.MaxFiles+1 {
+	if tr, err = d.ContentTree(t.Context(), archive.FolderID("main", "big"), backend.TreeOptions{}); err != nil || tr.Files.Len() != torrent.MaxFiles+1 {
 		t.Errorf("with one more file: %v", err)
 	}
 }

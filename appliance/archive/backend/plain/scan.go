@@ -128,7 +128,7 @@ func (b *Backend) scan(ctx context.Context, look func(*resource, *snapshot, erro
 		}
 	}
 	for _, p := range tops {
-		r := &resource{id: treeID(b.o.Roots[p.root].ID, p.dir), root: p.root, name: p.dir, leftOut: maps.Clone(below.leftOut(p))}
+		r := &resource{id: archive.FolderID(b.o.Roots[p.root].ID, p.dir), root: p.root, name: p.dir, leftOut: maps.Clone(below.leftOut(p))}
 		if occupied[p] && !r.holdsOthers() {
 			continue
 		}

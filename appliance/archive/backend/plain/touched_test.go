@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
@@ -23,7 +24,7 @@ func TestLinksThatGoDuringAReadingFailNothing(t *testing.T) {
 			}
 			return nil
 		})
-		_, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{})
+		_, err := d.ContentTree(t.Context(), archive.FolderID("main", "t"), backend.TreeOptions{})
 		if times == 1 && err != nil || times > 1 && (err == nil || !backend.Detail(err).GetRetryable()) {
 			t.Errorf("touched %d times: %v", times, err)
 		}
@@ -36,7 +37,7 @@ func TestLinksThatGoDuringAReadingFailNothing(t *testing.T) {
 
 func TestLinksThatGoOneByOneAreNoWriter(t *testing.T) {
 	t.Parallel()
-	d, id := hooked(t), treeID("main", "t")
+	d, id := hooked(t), archive.FolderID("main", "t")
 	d.read(t, "t")
 	was := d.only(t)
 	for _, name := range []string{"t/a", "t/d/b", "t/z", "t/a", "t/d/b"} {

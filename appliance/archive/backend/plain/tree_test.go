@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
@@ -352,7 +353,7 @@ func TestFileThatChangesWhileItIsHashed(t *testing.T) {
 		o.Roots[0].Dir = r
 	})
 	write(t, filepath.Join(root, "t/f"), []byte("before"))
-	tr, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{})
+	tr, err := d.ContentTree(t.Context(), archive.FolderID("main", "t"), backend.TreeOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -403,7 +404,7 @@ func TestQuiesceNoticesChanges(t *testing.T) {
 		write(t, filepath.Join(d.root, "t/e"), []byte("x"))
 		write(t, filepath.Join(d.root, "t/f"), []byte("x"))
 		done := make(chan error)
-		go func() { done <- d.Quiesce(t.Context(), treeID("main", "t")) }()
+		go func() { done <- d.Quiesce(t.Context(), archive.FolderID("main", "t")) }()
 		d.clock.BlockUntil(1)
 		if err := change(filepath.Join(d.root, "t")); err != nil {
 			t.Fatal(err)
@@ -417,7 +418,7 @@ func TestQuiesceNoticesChanges(t *testing.T) {
 	write(t, filepath.Join(d.root, "t/e"), []byte("x"))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
-	go func() { done <- d.Quiesce(ctx, treeID("main", "t")) }()
+	go func() { done <- d.Quiesce(ctx, archive.FolderID("main", "t")) }()
 	d.clock.BlockUntil(1)
 	cancel()
 	if err := <-done; backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_CANCELLED {
@@ -432,7 +433,7 @@ func TestQuiesceNoticesWriters(t *testing.T) {
 	write(t, path, []byte("x"))
 	quiesce := func() error {
 		done := make(chan error)
-		go func() { done <- d.Quiesce(t.Context(), treeID("main", "t")) }()
+		go func() { done <- d.Quiesce(t.Context(), archive.FolderID("main", "t")) }()
 		d.clock.BlockUntil(1)
 		d.clock.Advance(5 * time.Second)
 		return <-done
@@ -471,7 +472,7 @@ func TestHashingWaitsForYoungFiles(t *testing.T) {
 	d.clock.Advance(time.Unix(0, st.CtimeNS).Sub(d.clock.Now()))
 	done := make(chan error)
 	go func() {
-		_, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{})
+		_, err := d.ContentTree(t.Context(), archive.FolderID("main", "t"), backend.TreeOptions{})
 		done <- err
 	}()
 	d.clock.BlockUntil(1)
@@ -479,7 +480,7 @@ func TestHashingWaitsForYoungFiles(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{CachedOnly: true}); err != nil {
+	if _, err := d.ContentTree(t.Context(), archive.FolderID("main", "t"), backend.TreeOptions{CachedOnly: true}); err != nil {
 		t.Error(err)
 	}
 }
@@ -504,7 +505,7 @@ func TestTimesInTheFutureAreTrustedOnceTheyStand(t *testing.T) {
 		read := func() error {
 			done := make(chan error)
 			go func() {
-				_, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{})
+				_, err := d.ContentTree(t.Context(), archive.FolderID("main", "t"), backend.TreeOptions{})
 				done <- err
 			}()
 			d.clock.BlockUntil(1)
@@ -514,11 +515,11 @@ func TestTimesInTheFutureAreTrustedOnceTheyStand(t *testing.T) {
 		if err := read(); err != nil {
 			t.Fatal(name, err)
 		}
-		if _, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{CachedOnly: true}); err != nil {
+		if _, err := d.ContentTree(t.Context(), archive.FolderID("main", "t"), backend.TreeOptions{CachedOnly: true}); err != nil {
 			t.Errorf("%s: it is read again: %v", name, err)
 		}
 		write(t, path, []byte("y")) // now its times are of today
-		if _, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{CachedOnly: true}); err == nil {
+		if _, err := d.ContentTree(t.Context(), archive.FolderID("main", "t"), backend.TreeOptions{CachedOnly: true}); err == nil {
 			t.Errorf("%s: the change was not seen", name)
 		}
 	}

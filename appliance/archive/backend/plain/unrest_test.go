@@ -7,6 +7,7 @@ import (
 	"os"
 	"testing"
 
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/verify"
 )
@@ -53,7 +54,7 @@ func TestRestoredFilesAreTakenBack(t *testing.T) {
 	t.Parallel()
 	d := setup(t, nil)
 	names := d.arriveSlowly(t)
-	d.TakeBack(treeID("main", "t"))
+	d.TakeBack(archive.FolderID("main", "t"))
 	if files := d.read(t, "t").Files.Len(); files != len(names) {
 		t.Errorf("%d files, want %d", files, len(names))
 	}
@@ -65,7 +66,7 @@ func TestOneEditUnderTwoReadersSetsNothingAside(t *testing.T) {
 	write(t, d.root+"/t/photo", []byte("before"))
 	var readers []*snapshot
 	for range maxStrikes {
-		s, err := d.current(t.Context(), treeID("main", "t"), true)
+		s, err := d.current(t.Context(), archive.FolderID("main", "t"), true)
 		must(t, err)
 		readers = append(readers, s)
 	}

@@ -208,7 +208,7 @@ func TestAnInodeIsReadOnce(t *testing.T) {
 	if e := entriesOf(t, tree); reads.Load() != 1 || e["t/a"].Sha256 != e["t/b"].Sha256 {
 		t.Errorf("%d reads: %v", reads.Load(), e)
 	}
-	c, err := d.Check(t.Context(), treeID("main", "t"), nil)
+	c, err := d.Check(t.Context(), archive.FolderID("main", "t"), nil)
 	if err != nil || c.Err != nil || reads.Load() != 2 || c.ContentRevision != tree.Header.ContentRevision {
 		t.Errorf("%d reads: %v, %v", reads.Load(), c, err)
 	}
@@ -218,11 +218,11 @@ func TestUnreadableFilesAreTriedAgain(t *testing.T) {
 	t.Parallel()
 	d := hooked(t, beneathtest.Fail(beneath.OpRead, "t/a", 1, syscall.EIO))
 	d.read(t, "t")
-	if tree, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{CachedOnly: true}); err != nil || tree.Files.Len() != 2 {
+	if tree, err := d.ContentTree(t.Context(), archive.FolderID("main", "t"), backend.TreeOptions{CachedOnly: true}); err != nil || tree.Files.Len() != 2 {
 		t.Fatal(tree, err)
 	}
 	d.clock.Advance(readAgainAfter)
-	_, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{CachedOnly: true})
+	_, err := d.ContentTree(t.Context(), archive.FolderID("main", "t"), backend.TreeOptions{CachedOnly: true})
 	if backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_BUSY || d.read(t, "t").Files.Len() != 3 {
 		t.Errorf("the file is still left out: %v", err)
 	}
@@ -232,7 +232,7 @@ func TestAReadingThatFailedIsTold(t *testing.T) {
 	t.Parallel()
 	d := hooked(t, beneathtest.Always(beneath.OpRead, "t/a", syscall.ESTALE))
 	code := func(cached bool) string {
-		_, err := d.ContentTree(t.Context(), treeID("main", "t"), backend.TreeOptions{CachedOnly: cached})
+		_, err := d.ContentTree(t.Context(), archive.FolderID("main", "t"), backend.TreeOptions{CachedOnly: cached})
 		return archive.Word(backend.CodeOf(err))
 	}
 	got := []string{code(false), d.only(t).Problem, code(true), code(true)}
@@ -279,7 +279,7 @@ func TestLinksAndSpecialFilesAtTheTopAreTold(t *testing.T) {
 		if _, err := d.ContentTree(t.Context(), id, backend.TreeOptions{}); (err == nil) != isLink || !isLink && backend.Detail(err).Message != r.Problem {
 			t.Errorf("the tree of %s: %v", name, err)
 		}
-		if _, err := d.ContentTree(t.Context(), treeID("main", name), backend.TreeOptions{}); backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_NOT_FOUND {
+		if _, err := d.ContentTree(t.Context(), archive.FolderID("main", name), backend.TreeOptions{}); backend.CodeOf(err) != archivepb.ErrorCode_ERROR_CODE_NOT_FOUND {
 			t.Errorf("the content that stood at %s: %v", name, err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/appliancetest/testkit"
+	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
@@ -60,7 +61,7 @@ func newWatchRig(t *testing.T, onlyCopies bool) *watchRig {
 			t.Error("a listing without digests was repeated")
 		}
 	}
-	testkit.Must(r.ContentTree(t.Context(), treeID("backup", "photos"), backend.TreeOptions{}))
+	testkit.Must(r.ContentTree(t.Context(), archive.FolderID("backup", "photos"), backend.TreeOptions{}))
 	r.walks()
 	return r
 }

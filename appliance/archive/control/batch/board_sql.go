@@ -43,11 +43,11 @@ func Machines(tx store.Reader) (map[int64]*Machine, error) {
 
 // selectBoard leaves out the job exceptNo, which is being made.
 func selectBoard(tx store.Reader, routes []route.View, exceptNo int64) (*board, error) {
-	paused, _, err := store.MetaNumber(tx, pausedKey)
+	paused, err := IsQueuePaused(tx)
 	if err != nil {
 		return nil, err
 	}
-	b := &board{now: tx.Now(), paused: paused != 0, routes: routes}
+	b := &board{now: tx.Now(), paused: paused, routes: routes}
 	if b.machines, err = Machines(tx); err != nil {
 		return nil, err
 	}
@@ -179,4 +179,10 @@ func selectRetry(tx store.Reader, batchNo int64, l lane) (at time.Time, err erro
 	err = tx.QueryRow(`SELECT min(retry_at) FROM archive_batch_items WHERE state = 'queued' AND batch_no = ? AND source_daemon_no = ?
 		AND target_daemon_no = ? AND operation = ? AND retry_at > ?`, batchNo, l.sourceNo, l.targetNo, int32(l.operation), tx.Now()).Scan(&at)
 	return at, err
+}
+
+// IsQueuePaused reports whether a user has paused all batches and policies.
+func IsQueuePaused(tx store.Reader) (bool, error) {
+	paused, _, err := store.MetaNumber(tx, pausedKey)
+	return paused != 0, err
 }

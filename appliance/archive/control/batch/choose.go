@@ -154,7 +154,7 @@ func unlisted(s Selection, chosen []choice) (names []string) {
 		}
 	}
 	for _, p := range s.Paths {
-		found := slices.ContainsFunc(chosen, func(c choice) bool { return c.resource != nil && Below(PathOf(c.resource), p) })
+		found := slices.ContainsFunc(chosen, func(c choice) bool { return c.resource != nil && archive.Below(PathOf(c.resource), p) })
 		if !found && strings.Contains(p, "/") {
 			names = append(names, path.Base(p))
 		}

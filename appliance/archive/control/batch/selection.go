@@ -60,11 +60,7 @@ func (s Selection) Validate() error {
 }
 
 func malformed(pattern string) bool {
-	return slices.ContainsFunc(segments(pattern), func(name string) bool { return name == "" || name == "." || name == ".." })
-}
-
-func segments(p string) []string {
-	return strings.Split(norm.NFC.String(strings.TrimRight(p, "/")), "/")
+	return slices.ContainsFunc(archive.Segments(pattern), func(name string) bool { return name == "" || name == "." || name == ".." })
 }
 
 // PathOf is where a resource lies: its root, its directory and its name.
@@ -75,7 +71,7 @@ func PathOf(r *pb.ResourceSummary) string {
 // Fits reports whether the resource fits all but the names. A torrent whose content is in no root fits nothing.
 func (s Selection) Fits(r *pb.ResourceSummary) bool {
 	return r.GetContentRootId() != "" && s.FitsTorrent(r) &&
-		(len(s.Paths) == 0 || Below(PathOf(r), s.Paths...)) && !s.Excludes(r) && (!copies.IsLitter(r) && !copies.IsSideRestore(r) || s.names(r))
+		(len(s.Paths) == 0 || archive.Below(PathOf(r), s.Paths...)) && !s.Excludes(r) && (!copies.IsLitter(r) && !copies.IsSideRestore(r) || s.names(r))
 }
 
 // names reports a resource that the selection chooses by its own name, as system litter and a restore beside a folder must be.
@@ -89,11 +85,11 @@ func (s Selection) Excludes(r *pb.ResourceSummary) bool {
 }
 
 func excludes(pattern string, r *pb.ResourceSummary) bool {
-	have, want := segments(PathOf(r)), segments(pattern)
+	have, want := archive.Segments(PathOf(r)), archive.Segments(pattern)
 	if len(want) > 1 {
-		return matchesPrefix(have, want)
+		return archive.MatchesPrefix(have, want)
 	}
-	return slices.ContainsFunc(have, func(name string) bool { return matchesPrefix([]string{name}, want) })
+	return slices.ContainsFunc(have, func(name string) bool { return archive.MatchesPrefix([]string{name}, want) })
 }
 
 func (s Selection) fitsTracker(host string) bool {
@@ -105,25 +101,6 @@ func (s Selection) FitsTorrent(r *pb.ResourceSummary) bool {
 	return (len(s.Labels) == 0 || slices.ContainsFunc(s.Labels, func(l string) bool { return slices.Contains(r.GetLabels(), l) })) &&
 		(len(s.Categories) == 0 || slices.Contains(s.Categories, r.GetCategory())) &&
 		(len(s.Trackers) == 0 || slices.ContainsFunc(r.GetTrackers(), s.fitsTracker))
-}
-
-// literal leaves * alone special: brackets and question marks are common in the names of releases.
-var literal = strings.NewReplacer(`\`, `\\`, `[`, `\[`, `?`, `\?`)
-
-// Below reports whether the place is at or below any of the patterns.
-func Below(place string, patterns ...string) bool {
-	have := segments(place)
-	return slices.ContainsFunc(patterns, func(p string) bool { return matchesPrefix(have, segments(p)) })
-}
-
-func matchesPrefix(have, want []string) bool {
-	return len(have) >= len(want) && slices.EqualFunc(have[:len(want)], want, func(name, pattern string) bool {
-		if !strings.Contains(pattern, "*") {
-			return name == pattern
-		}
-		ok, _ := path.Match(literal.Replace(pattern), name) // an escaped pattern cannot be malformed
-		return ok
-	})
 }
 
 // String says what is chosen: "label done, under media/tv".

@@ -11,29 +11,20 @@ import (
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
-	"signalbox/appliance/kit/fault"
-	"signalbox/appliance/kit/human"
 	"signalbox/store"
 )
 
-// Backup marks a policy that copies one directory into a root of its own at a destination, which is the only place of On.
-type Backup struct {
-	From archive.Directory `json:"from"`
-	To   archive.Directory `json:"to"`
-	// SeparateDisks was seen or said when it was set up. It counts while the daemons cannot tell, as of an unplugged disk after a reboot.
-	SeparateDisks bool `json:"separate_disks,omitempty"`
-}
-
 // ownFiles is the pattern that leaves archive.DaemonsDir out.
-func (b *Backup) ownFiles() string { return b.From.RootID() + "/" + archive.DaemonsDir }
+func ownFiles(d *backups.Directories) string { return d.From.RootID() + "/" + archive.DaemonsDir }
 
 // chosen is the selection without what no user has asked for, and which therefore need not match anything.
 func (r *Rule) chosen() batch.Selection {
 	s := r.Selection
 	if r.Backup != nil {
-		s.Exclude = slices.DeleteFunc(slices.Clone(s.Exclude), func(pattern string) bool { return pattern == r.Backup.ownFiles() })
+		s.Exclude = slices.DeleteFunc(slices.Clone(s.Exclude), func(pattern string) bool { return pattern == ownFiles(r.Backup) })
 	}
 	return s
 }
@@ -95,7 +86,7 @@ func filtered[T any](all map[string][]T, drop func(T) bool) map[string][]T {
 }
 
 // CheckBackup refuses a backup that would copy a destination, or the working files of another backup. Conflict names the other directory.
-func (s *Service) CheckBackup(ctx context.Context, b Backup) error {
+func (s *Service) CheckBackup(ctx context.Context, b backups.Directories) error {
 	policies, err := s.All(ctx)
 	if err != nil {
 		return err
@@ -103,8 +94,8 @@ func (s *Service) CheckBackup(ctx context.Context, b Backup) error {
 	return checkBackup(policies, b)
 }
 
-func checkBackup(policies []*Policy, b Backup) error {
-	var others []Backup
+func checkBackup(policies []*Policy, b backups.Directories) error {
+	var others []backups.Directories
 	for _, p := range policies {
 		if p.Rule.Backup != nil {
 			others = append(others, *p.Rule.Backup)
@@ -113,38 +104,9 @@ func checkBackup(policies []*Policy, b Backup) error {
 	return b.CheckBeside(others)
 }
 
-// CheckBeside is CheckBackup for a caller that has the list of backups.
-func (b *Backup) CheckBeside(others []Backup) error {
-	if b.From.Overlaps(b.To) {
-		return fault.Field("to", "must lie outside the directory that is backed up, and must not contain it")
-	}
-	for _, other := range others {
-		for _, ours := range []archive.Directory{b.From, b.To} {
-			if ours.Overlaps(other.From) && (ours != other.From || ours == b.To) {
-				return errBackedUp(ours, other.From, ours == b.From)
-			}
-			if ours.Overlaps(other.To) && (ours != other.To || ours == b.From) {
-				return fault.New(fault.Conflict, "%s overlaps %s, which holds backups", ours, other.To)
-			}
-		}
-	}
-	return nil
-}
-
-func errBackedUp(ours, other archive.Directory, isSource bool) error {
-	next := "choose a destination outside it"
-	switch {
-	case isSource && len(ours.Path) > len(other.Path):
-		next = "it needs no backup of its own"
-	case isSource:
-		next = "add the other directories one by one, or first run `signalbox folders remove " + human.ShellWord(other.String()) + "`"
-	}
-	return fault.New(fault.Conflict, "%s overlaps %s, which is already backed up; %s", ours, other, next)
-}
-
 // BackupDisks says whether the two ends of a backup share a disk; reported is false until their daemons have described them. What is
 // known of another directory on the source's disk holds for this one too. If the disks differ, that is set in b.
-func (s *Service) BackupDisks(ctx context.Context, b *Backup, source, target uuid.UUID) (same copies.Sharing, reported bool, err error) {
+func (s *Service) BackupDisks(ctx context.Context, b *backups.Directories, source, target uuid.UUID) (same copies.Sharing, reported bool, err error) {
 	from := copies.DaemonRoot{Daemon: source, Root: b.From.RootID()}
 	err = s.o.Store.View(ctx, func(tx store.Reader) (err error) {
 		same, reported, err = copies.SameDisk(tx, from, copies.DaemonRoot{Daemon: target, Root: from.Root})
@@ -172,14 +134,14 @@ func (s *Service) BackupDisks(ctx context.Context, b *Backup, source, target uui
 
 // SaveBackup creates and enables the policy of a backup. One that exists keeps its settings, and follows daemons that were replaced.
 // A new one lets its destination be away for as long as the others there do, and keeps as much free there.
-func (s *Service) SaveBackup(ctx context.Context, b Backup, source, target uuid.UUID, by string) (id uuid.UUID, err error) {
+func (s *Service) SaveBackup(ctx context.Context, b backups.Directories, source, target uuid.UUID, by string) (id uuid.UUID, err error) {
 	on := []Place{{Daemon: target, Root: b.From.RootID()}}
 	err = s.update(ctx, func(tx *store.Tx, w *world) (err error) {
 		if err := checkBackup(w.policies, b); err != nil {
 			return err
 		}
 		p := w.backup(b)
-		r := Rule{Selection: batch.Selection{All: true, Exclude: []string{b.ownFiles()}}, Copies: 2, Refresh: true, MaxAway: w.maxAway(b.To),
+		r := Rule{Selection: batch.Selection{All: true, Exclude: []string{ownFiles(&b)}}, Copies: 2, Refresh: true, MaxAway: w.maxAway(b.To),
 			KeepFree: w.largestReserve(b.To)}
 		enabled := p == nil || p.Enabled
 		if p == nil {
@@ -201,7 +163,10 @@ func (s *Service) SaveBackup(ctx context.Context, b Backup, source, target uuid.
 			}
 		}
 		tx.Hint(s.endRest)
-		return save(ctx, tx, p)
+		if err := save(ctx, tx, p); err != nil {
+			return err
+		}
+		return s.o.Backups.Keep(tx, p.No, []backups.Pair{{SourceRoot: on[0].Root, Target: target, TargetRoot: on[0].Root}})
 	})
 	return id, err
 }
@@ -216,7 +181,7 @@ func (w *world) largestReserve(to archive.Directory) uint64 {
 }
 
 // backup is the policy between the same two directories; nil if there is none.
-func (w *world) backup(b Backup) *Policy {
+func (w *world) backup(b backups.Directories) *Policy {
 	for _, p := range w.policies {
 		if other := p.Rule.Backup; other != nil && other.From == b.From && other.To == b.To {
 			return p

@@ -2,11 +2,11 @@ package policy
 
 import (
 	"context"
-	"path"
 	"slices"
 	"time"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
@@ -36,7 +36,7 @@ func (w *world) maxAway(to archive.Directory) (shortest time.Duration) {
 }
 
 // FindBackup returns the policy between the same two directories; nil if there is none.
-func (s *Service) FindBackup(ctx context.Context, b Backup) (p *Policy, err error) {
+func (s *Service) FindBackup(ctx context.Context, b backups.Directories) (p *Policy, err error) {
 	err = s.o.Store.View(ctx, func(tx store.Reader) error {
 		w, err := loadPolicies(tx)
 		if err == nil {
@@ -65,32 +65,4 @@ func (s *Service) SetMaxAway(ctx context.Context, to archive.Directory, d time.D
 		}
 		return nil
 	})
-}
-
-// MaxAwayCommand lets the destination stay in a drawer.
-func (b *Backup) MaxAwayCommand() string { return b.AddCommand() + " --max-away 30d" }
-
-// awayAdvice has the commands for a destination that is away without leave. None is the next step, because only the user knows why
-// it is away, and a disk that comes back needs none. A machine that the server has cut off gets that cause instead.
-func (j *backupJudge) awayAdvice() (list []string) {
-	b, away := j.p.Rule.Backup, j.target.Away
-	if why := j.listener.CutsOff(j.source.Remote); why != "" {
-		list = append(list, b.From.Machine+" cannot connect: "+why)
-	}
-	if why := j.listener.CutsOff(j.target.Remote); why != "" {
-		return append(list, b.To.Machine+" cannot connect: "+why)
-	}
-	if away.Since.IsZero() || away.Excused(j.now) || j.refused.state != "" {
-		return list
-	}
-	if away.Allowed == 0 && !j.hasDestinationStopped() {
-		first := j.backupsTo(b.To)[0].Rule.Backup // one command serves them all
-		list = append(list, "if "+b.To.String()+" is usually unplugged or off, run: "+first.MaxAwayCommand())
-	}
-	if away.Disk {
-		config := path.Join("~", archive.DaemonsDir, j.target.Name, "daemon.toml")
-		list = append(list, "when the disk of "+b.To.String()+" is back, its backups continue by themselves",
-			"if a new disk is mounted in its place, run on "+b.To.Machine+": signalbox daemon accept destination --empty --config "+config)
-	}
-	return list
 }

@@ -67,7 +67,6 @@ func (s *Service) load(ctx context.Context, first func(store.Reader, *world) err
 		if w, err = loadPolicies(tx); err != nil {
 			return err
 		}
-		w.confirmed = s.confirmed.Load()
 		w.clockBehind = date.Behind(s.o.Clock)
 		if err := first(tx, w); err != nil {
 			return err

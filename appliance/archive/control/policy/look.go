@@ -115,7 +115,7 @@ func (s *Service) lookForFound(ctx context.Context, find func(*world) (*Policy, 
 func (s *Service) stale(w *world) (daemons []*batch.Machine, next time.Time) {
 	for _, p := range w.policies {
 		for _, m := range w.daemonsOf(&p.Rule) {
-			if !p.Enabled || !m.Online || slices.Contains(daemons, m) {
+			if !p.Enabled || p.Rule.Backup != nil || !m.Online || slices.Contains(daemons, m) {
 				continue
 			}
 			at := lookAt(p, w.listed[m.No])
@@ -166,13 +166,6 @@ func (w *world) glances() (_ map[int64]*glance, next time.Time) {
 		for _, r := range u.Named {
 			if w.awaited(no, r) {
 				add(no, r.GetResource().GetResourceId(), w.listed[no])
-			}
-		}
-	}
-	for _, p := range w.backups() {
-		for _, x := range w.rereading(p) {
-			if p.Enabled {
-				add(x.DaemonNo, x.ResourceID, w.listed[x.DaemonNo])
 			}
 		}
 	}

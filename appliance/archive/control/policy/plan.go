@@ -179,8 +179,7 @@ func (w *world) plan(p *Policy) Plan {
 	plan.sort()
 	plan.Notes = append(pl.notes(len(plan.Decisions)), sharedNotes(plan.Decisions)...)
 	plan.Notes.Add(append(hours.Warnings(pl.p.Rule.Hours), archive.KeepFreeWarnings(pl.p.Rule.KeepFree)...)...)
-	changedRestores, _ := w.uncopiedRestores(p)
-	plan.Problems = append(pl.badPaths(plan.Decisions), changedRestores...)
+	plan.Problems = pl.badPaths(plan.Decisions)
 	plan.Notes.Add(plan.Problems...)
 	if p.ReviewIgnore {
 		plan.Notes.Add(IconAdvice)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/control/batch"
 )
@@ -51,7 +52,7 @@ func (pl *planner) badPath(source *batch.Machine, pattern string) string {
 		roots = append(roots, e.GetRootId())
 	}
 	first, _, _ := strings.Cut(pattern, "/")
-	if len(roots) == 0 || slices.ContainsFunc(roots, func(root string) bool { return batch.Below(root, first) }) {
+	if len(roots) == 0 || slices.ContainsFunc(roots, func(root string) bool { return archive.Below(root, first) }) {
 		return pl.insideFolder(source, pattern)
 	}
 	text := fmt.Sprintf("the path %q selects nothing, because it does not begin with a content root of daemon %s", pattern, source.Name)
@@ -98,7 +99,7 @@ func (pl *planner) unknownFolder(source *batch.Machine, pattern string, decision
 }
 
 func (w *world) listsBelow(m *batch.Machine, pattern string) bool {
-	below := func(r *pb.ResourceSummary) bool { return batch.Below(batch.PathOf(r), pattern) }
+	below := func(r *pb.ResourceSummary) bool { return archive.Below(batch.PathOf(r), pattern) }
 	for _, c := range w.contents {
 		for _, x := range c.Copies {
 			if x.DaemonNo == m.No && below(x.Summary) {

@@ -20,6 +20,7 @@ import (
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/kit/fault"
@@ -79,7 +80,7 @@ type Rule struct {
 	// ReviewEvictions is set by the upgrade from 0.4.0, under which Ignore left out more. Saving or enabling the policy clears it.
 	ReviewEvictions bool `json:"review_evictions,omitempty"`
 	// Backup is set only by SaveBackup.
-	Backup *Backup `json:"backup,omitempty"`
+	Backup *backups.Directories `json:"backup,omitempty"`
 }
 
 // Policy is one row of policies.

@@ -76,13 +76,8 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 	if daemons, next = s.stale(w); len(daemons) > 0 {
 		next = w.now.Add(firstLook)
 	}
-	rootsDue, err := s.recreateRoots(ctx, w)
-	if err != nil {
-		return next, err
-	}
-	next = batch.Earlier(next, rootsDue)
 	for _, p := range w.policies {
-		if !p.Enabled {
+		if !p.Enabled || p.Rule.Backup != nil {
 			continue
 		}
 		plan := w.plan(p)
@@ -93,13 +88,8 @@ func (s *Service) turn(ctx context.Context, wake func()) (next time.Time, err er
 		if err := s.carryOut(ctx, w, p, plan); err != nil {
 			return next, err
 		}
-		if err := s.verifyAdopted(ctx, w, p, plan); err != nil {
-			return next, err
-		}
 	}
 	next = batch.Earlier(next, s.glanceAt(ctx, w))
-	next = batch.Earlier(next, s.recordOrigins(ctx, w))
-	s.lookAndNote(ctx, s.unlistedRoots(w)) // the response wakes the next turn
 	s.rest(ctx, time.Duration(len(w.contents))*restEach)
 	return next, nil
 }

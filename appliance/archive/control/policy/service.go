@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
 
 	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/backups"
 	"signalbox/appliance/archive/control/batch"
 	"signalbox/appliance/archive/control/copies"
-	"signalbox/appliance/archive/control/registry"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/audit"
 	"signalbox/appliance/kit/clock"
@@ -20,7 +19,6 @@ import (
 	"signalbox/appliance/kit/human"
 	"signalbox/appliance/kit/sliced"
 	"signalbox/appliance/kit/wake"
-	"signalbox/appliance/refusal"
 	"signalbox/store"
 )
 
@@ -36,11 +34,7 @@ type Options struct {
 	Inventory     batch.Inventory
 	Routes        batch.Routes
 	Copies        *copies.Service
-	Listener      registry.LocalListener
-	// Attached reports whether a daemon has a connection now. May be nil.
-	Attached func(daemonNo int64) bool
-	// RefusalOf says why the server turns a daemon away. May be nil.
-	RefusalOf func(archive.DaemonRef) refusal.Refusal
+	Backups       *backups.Service
 	// NotifyHeld reports a refresh that waits for approval to the rules for one trigger.
 	NotifyHeld func(tx *store.Tx, p *Policy, folder string) error
 	Trouble    func(error)
@@ -51,8 +45,6 @@ type Service struct {
 	o       Options
 	changed chan struct{} // by a user, since the last rest
 
-	confirmed atomic.Pointer[confirmedRecords]
-
 	waits   waits
 	expired map[spot]time.Time // of ExpireVersions: when it last sent the order for a copy
 
@@ -60,19 +52,13 @@ type Service struct {
 	failedLook map[int64]time.Time
 	lastGlance map[int64]time.Time
 	watches    map[int64]*wake.Watch
-	origins    map[int64]*recordedOrigins
-
-	// Of Run's goroutine, by policy: the backups whose root was asked for, and the time before which it is not asked for again.
-	awaitedRoots map[int64]time.Time
-	verifying    map[spot]time.Time // the copies of backups that their daemons were asked to read back, and when
 }
 
 // New makes a Service, which becomes the warden of the queue. Run does its work.
 func New(o Options) *Service {
 	s := &Service{o: o, changed: make(chan struct{}, 1), expired: map[spot]time.Time{},
 		failedLook: map[int64]time.Time{}, lastGlance: map[int64]time.Time{}, watches: map[int64]*wake.Watch{},
-		verifying: map[spot]time.Time{}, awaitedRoots: map[int64]time.Time{}, origins: map[int64]*recordedOrigins{}}
-	s.publishRecords()
+	}
 	o.Queue.SetWarden(s)
 	return s
 }

@@ -135,13 +135,3 @@ func (w *world) awaitsRemovable(t *openTransfer) bool {
 	m := w.machines[t.targetNo]
 	return m != nil && !m.Online && m.Away.Allowed > 0
 }
-
-// interruptedCopy is the finding of a backup whose folders wait behind a transfer; zero if none does.
-func (j *backupJudge) interruptedCopy(list []Decision) finding {
-	list = slices.DeleteFunc(slices.Clone(list), func(d Decision) bool { return d.behind == nil })
-	if len(list) == 0 {
-		return finding{}
-	}
-	t := list[0].behind
-	return atRisk("signalbox jobs explain "+t.id.String(), "%s cannot be copied yet: %s", named(list[0].Name, len(list)), j.obstacleText(t))
-}

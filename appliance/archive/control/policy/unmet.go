@@ -212,20 +212,10 @@ func (d *Decision) summary() string {
 func (s *Service) recordUnmet(w *world, p *Policy, plan Plan, write func(func(*store.Tx, *Policy) error) error) error {
 	switch {
 	case w.machine(p.Rule.Source).No != 0:
-	case p.Rule.Backup != nil:
-		plan.Decisions = []Decision{{Verdict: Unmet, Why: w.withoutSource(p)}}
 	case len(plan.Decisions) == 0 || plan.Decisions[0].Verdict != Unmet:
 		plan.Decisions = append([]Decision{{Verdict: Unmet, Why: "its source is forgotten"}}, plan.Decisions...)
 	}
 	unmet := slices.DeleteFunc(slices.Clone(plan.Decisions), func(d Decision) bool { return d.Verdict != Unmet })
-	if b := p.Rule.Backup; b != nil && len(unmet) == 0 {
-		if f := w.judge(p, plan).emptied(); f.state != "" {
-			unmet = append(unmet, Decision{Verdict: Unmet, Why: f.reason + "; to bring it back, run `" + f.next + "`"})
-		}
-	}
-	if why := w.recordTrouble(p); why != "" && (len(unmet) == 0 || p.troubles[recordFailed].Count > 0) { // a full disk takes one alert
-		unmet = append(unmet, Decision{Verdict: Unmet, Why: why, kind: recordFailed})
-	}
 	for _, problem := range plan.Problems {
 		if !slices.ContainsFunc(unmet, func(d Decision) bool { return strings.HasSuffix(d.Why, problem) }) {
 			unmet = append(unmet, Decision{Verdict: Unmet, Why: problem, kind: wrongPath})

@@ -61,11 +61,8 @@ type world struct {
 	comparing    map[string]time.Time         // by key: since when the latest of its pending comparisons has been
 	unwished     []copies.Wish                // those that are still to be asked for
 
-	confirmed *confirmedRecords
-
 	// Made by the first look.
-	places          map[spot]copies.Member
-	originsByTarget map[int64][]originNews
+	places map[spot]copies.Member
 }
 
 type way struct{ from, to int64 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -43,6 +44,8 @@ type Options struct {
 type Routes struct {
 	store store.Lane
 	o     Options
+
+	ensuring sync.Mutex // so that two callers create one route
 }
 
 // NewRoutes makes them.

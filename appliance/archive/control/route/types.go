@@ -31,6 +31,9 @@ type Route struct {
 	Target    Daemon
 }
 
+// Streams reports whether the daemons can talk to each other over it, as backups need.
+func (r *Route) Streams() bool { return len(archive.StreamWays(r.Message.GetWays())) > 0 }
+
 // Daemon is what routes look at of a daemon.
 type Daemon struct {
 	Ref          archive.DaemonRef

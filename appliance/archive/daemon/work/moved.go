@@ -2,7 +2,9 @@ package work
 
 import (
 	"context"
+	"path"
 
+	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/daemon"
@@ -25,6 +27,9 @@ func (w *Worker) verifyHeld(ctx context.Context, t *daemon.Task) (*pb.VerifyEvid
 		if now != nil && now.Version() != tree.Version() {
 			return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "the copy changed while it was read"+between(tree, now))
 		}
+	}
+	if err == nil && t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT && archive.IsFolderID(resource) && w.o.Evicting != nil {
+		err = w.o.Evicting(ctx, t.Job.Definition.GetJobId(), tree.Location.RootID, path.Join(tree.Location.Dir, tree.Header.GetResource().GetIdentity().GetDisplayName()))
 	}
 	if err == nil || ended(ctx, err) || !tree.Header.GetMetainfoAvailable() {
 		return e, err

@@ -66,6 +66,8 @@ type Options struct {
 	// Committed is told of content that COMMIT has made count, and for each file of its tree whether VERIFY has read it, with
 	// its digest if the job knows one. May be nil.
 	Committed func(ctx context.Context, tree *backend.Tree, proven func(i int) (digest string, read bool)) error
+	// Evicting has the backups that show a verified copy keep it, since its source is about to go. May be nil.
+	Evicting func(ctx context.Context, jobID, rootID, path string) error
 	// Readings may be nil.
 	Readings Readings
 	// Reached is called at the named points of the work, for tests that end the process there; nil: nothing.

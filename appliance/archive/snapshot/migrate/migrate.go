@@ -25,7 +25,7 @@ type Facts struct {
 	// Sources has those of the folders, by their paths. The root's origins fill in the rest.
 	Sources map[string]Source
 	// Name returns that of a source's backup. It is "" for a root that is one backup's own, which then takes every folder; so is nil.
-	Name func(Source) string
+	Name func(Source) string `json:"-"`
 	// Mirrored are the folders that a policy with --refresh keeps.
 	Mirrored []string
 	// Held are the folders whose refresh waits for approval.

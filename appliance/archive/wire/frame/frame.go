@@ -54,7 +54,7 @@ type Frame struct {
 var directions = map[int32]Side{
 	16: FromClient, 17: FromControl, 18: FromControl, 20: FromClient, 21: FromControl, 24: FromControl, 25: FromClient,
 	28: FromClient, 29: FromControl, 30: FromClient, 32: FromClient, 36: FromClient, 37: FromControl,
-	40: FromClient | FromControl, 44: FromClient, 45: FromControl,
+	40: FromClient | FromControl, 44: FromClient, 45: FromControl, 48: FromControl, 49: FromClient,
 }
 
 const (

@@ -31,7 +31,7 @@ func options(e *pb.Envelope) frame.Options {
 	case *pb.Envelope_RegisterResponse, *pb.Envelope_RegisterRejected:
 		o.Registered = false
 	case *pb.Envelope_Heartbeat, *pb.Envelope_CommandAck, *pb.Envelope_JobEvent, *pb.Envelope_JobSnapshot, *pb.Envelope_InventoryChunk, *pb.Envelope_RouteUpdate,
-		*pb.Envelope_CopyReports:
+		*pb.Envelope_CopyReports, *pb.Envelope_BackupResponse:
 		o.From = frame.FromClient
 	}
 	return o

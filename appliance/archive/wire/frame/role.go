@@ -68,6 +68,10 @@ func payloadField(name []byte) int32 {
 		return 44
 	case "copyReportsAck", "copy_reports_ack":
 		return 45
+	case "backupRequest", "backup_request":
+		return 48
+	case "backupResponse", "backup_response":
+		return 49
 	}
 	return 0
 }

@@ -55,6 +55,10 @@ func (c *checker) payload(m *pb.Envelope) {
 		required(c, "copy_reports", p.CopyReports, (*checker).copyReports)
 	case *pb.Envelope_CopyReportsAck:
 		required(c, "copy_reports_ack", p.CopyReportsAck, (*checker).copyReportsAck)
+	case *pb.Envelope_BackupRequest:
+		required(c, "backup_request", p.BackupRequest, (*checker).backupRequest)
+	case *pb.Envelope_BackupResponse:
+		required(c, "backup_response", p.BackupResponse, (*checker).backupResponse)
 	default:
 		c.fail("payload", "is required")
 	}

@@ -35,7 +35,7 @@ func schema(f func(protoreflect.MessageDescriptor)) {
 		pb.File_archive_control_v1_common_proto, pb.File_archive_control_v1_errors_proto, pb.File_archive_control_v1_envelope_proto,
 		pb.File_archive_control_v1_registration_proto, pb.File_archive_control_v1_command_proto, pb.File_archive_control_v1_job_proto,
 		pb.File_archive_control_v1_inventory_proto, pb.File_archive_control_v1_route_proto, pb.File_archive_control_v1_manifest_proto,
-		pb.File_archive_control_v1_scrub_proto,
+		pb.File_archive_control_v1_scrub_proto, pb.File_archive_control_v1_backup_proto,
 	} {
 		for i := range file.Messages().Len() {
 			f(file.Messages().Get(i))

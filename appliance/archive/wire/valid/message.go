@@ -275,5 +275,5 @@ func Message(m proto.Message) error {
 	case *pb.FilesystemProfile, *pb.ContentTotals, *pb.JournalSummary, *pb.PartfileFormat, *pb.ManifestTotals, *pb.Trace:
 		return nil // every value of their fields is valid
 	}
-	return &Error{Code: pb.ErrorCode_ERROR_CODE_INTERNAL, Field: "message", Rule: "must be one of the schema"}
+	return backupMessage(m)
 }

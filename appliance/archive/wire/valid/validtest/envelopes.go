@@ -195,6 +195,10 @@ func Envelopes() map[string]*pb.Envelope {
 			TotalBytes: 2, RottenCount: 1, EditedCount: 1, Findings: []*pb.FileFinding{Finding()}, Problem: "the disk is away"}}}}})
 	add("copy_reports_ack", 5, &pb.Envelope{Payload: &pb.Envelope_CopyReportsAck{CopyReportsAck: &pb.CopyReportsAck{Sequence: 1, ScrubAge: seconds(3600),
 		ScrubRate: 1 << 20, ScrubHours: "22:00-06:00"}}})
+	for name, q := range backupRequests() {
+		add("backup_"+name, 5, &pb.Envelope{Payload: &pb.Envelope_BackupRequest{BackupRequest: q}})
+	}
+	add("backup_response", 5, &pb.Envelope{Payload: &pb.Envelope_BackupResponse{BackupResponse: backupResponse()}})
 	add("command_scrub", 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: command(&pb.Command{Operation: &pb.Command_ScrubCopies{
 		ScrubCopies: &pb.ScrubCopies{ResourceIds: []string{"torrent:1"}, AtOnce: true}}})}})
 	add("command_accept", 5, &pb.Envelope{Payload: &pb.Envelope_Command{Command: command(&pb.Command{Operation: &pb.Command_ScrubCopies{

@@ -1,0 +1,106 @@
+package backups
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/google/uuid"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/jobsql"
+	"signalbox/store"
+)
+
+func selectBackups(tx store.Reader) ([]*Backup, error) {
+	return store.All(tx, func(row *store.Row) (*Backup, error) {
+		b, progress := &Backup{}, ""
+		err := row.Scan(&b.No, &b.ID, &b.policyNo, &b.SourceRoot, &b.Replicates, &b.Upstream, &b.Target, &b.TargetRoot, &progress)
+		return b, cmp.Or(err, store.FromJSON(progress, &b.Progress))
+	}, `SELECT backup_no, id, batch_no, source_root, upstream IS NOT NULL, coalesce(upstream, ''), target, target_root, progress
+		FROM archive_backups ORDER BY backup_no`)
+}
+
+func insertBackup(tx *store.Tx, policyNo int64, p Pair) error {
+	_, err := tx.Exec(`INSERT INTO archive_backups (id, batch_no, source_root, upstream, target, target_root) VALUES (?, ?, ?, iif(?, ?, NULL), ?, ?)`,
+		uuid.New(), policyNo, p.SourceRoot, p.Replicates, p.Upstream, p.Target, p.TargetRoot)
+	return err
+}
+
+func deleteBackup(tx *store.Tx, no int64) error {
+	_, err := tx.Exec(`DELETE FROM archive_backups WHERE backup_no = ?`, no)
+	return err
+}
+
+// updateProgress changes what is stored now. A backup that was removed meanwhile is no error.
+func updateProgress(tx *store.Tx, id uuid.UUID, change func(*Progress) error) (p Progress, err error) {
+	var text string
+	if found, err := store.Found(tx.QueryRow(`SELECT progress FROM archive_backups WHERE id = ?`, id).Scan(&text)); !found {
+		return p, err
+	}
+	if err := store.FromJSON(text, &p); err != nil {
+		return p, err
+	}
+	if err := change(&p); err != nil {
+		return p, err
+	}
+	if text, err = store.JSONText(p); err == nil {
+		_, err = tx.Exec(`UPDATE archive_backups SET progress = ? WHERE id = ?`, text, id)
+	}
+	return p, err
+}
+
+func selectSnapshotNumbers(tx store.Reader, backupNo int64) ([]uint64, error) {
+	return store.Column[uint64](tx, `SELECT number FROM archive_snapshots WHERE backup_no = ? ORDER BY number`, backupNo)
+}
+
+// selectSnapshot is zero if there is no such row.
+func selectSnapshot(tx store.Reader, backupNo, number int64) (s Snapshot, err error) {
+	err = tx.QueryRow(`SELECT number, taken_at, files, bytes, pinned FROM archive_snapshots WHERE backup_no = ? AND number = ?`, backupNo, number).
+		Scan(&s.Number, &s.At, &s.Files, &s.Bytes, &s.Pinned)
+	return s, store.NoRowIsZero(err)
+}
+
+// putSnapshot writes nothing if the row is there already.
+func putSnapshot(tx *store.Tx, backupNo int64, s Snapshot) error {
+	_, err := tx.Exec(`INSERT INTO archive_snapshots (backup_no, number, taken_at, files, bytes, pinned) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
+		ON CONFLICT DO UPDATE SET taken_at = ?3, files = ?4, bytes = ?5, pinned = ?6 WHERE taken_at <> ?3`, backupNo, s.Number, s.At, s.Files, s.Bytes, s.Pinned)
+	return err
+}
+
+func deleteSnapshot(tx *store.Tx, backupNo int64, number uint64) error {
+	_, err := tx.Exec(`DELETE FROM archive_snapshots WHERE backup_no = ? AND number = ?`, backupNo, int64(number))
+	return err
+}
+
+// evictions are those from a backup's source that its destination has not been told of.
+type evictions struct {
+	evicted []*pb.EvictedFiles
+	undone  []string
+	through int64
+}
+
+// selectEvictions leaves those before a backup's first run to its migration.
+func selectEvictions(tx store.Reader, b *Backup) (e evictions, err error) {
+	if err := tx.QueryRow(`SELECT coalesce(max(job_no), 0) FROM archive_jobs`).Scan(&e.through); err != nil || b.Taken.At.IsZero() {
+		return e, err
+	}
+	err = store.Each(tx, func(row *store.Row) error {
+		var id uuid.UUID
+		var name, resourceID string
+		var isUndone bool
+		switch err := row.Scan(&id, &name, &resourceID, &isUndone); {
+		case err != nil:
+			return err
+		case isUndone:
+			e.undone = append(e.undone, id.String())
+		case resourceID == archive.FolderID(b.SourceRoot, name):
+			e.evicted = append(e.evicted, &pb.EvictedFiles{JobId: id.String(), Path: name})
+		}
+		return nil
+	}, `SELECT id, title, coalesce(request ->> 'resource_id', ''), undone FROM (
+			SELECT job_no, id, title, request, ended_at, restore = 2 OR committed = 0 AND (`+jobsql.Failed+` OR `+jobsql.Cancelled+`) AS undone
+			FROM archive_jobs WHERE `+jobsql.Evict+` AND source_daemon_no = ?1 AND request ->> 'resource_id' LIKE 'tree:%')
+		WHERE iif(undone, ended_at >= ?3, job_no > ?2) ORDER BY job_no`, b.From.No, b.EvictedThrough, b.Taken.At.Add(-time.Minute))
+	return e, err
+}

@@ -1,0 +1,183 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/archive/control/inventory"
+	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/kit/fault"
+	"signalbox/appliance/kit/human"
+	"signalbox/store"
+)
+
+// Request is what a user wants back.
+type Request struct {
+	Path     string
+	AsOf     time.Time // zero: the last backup
+	From, To uuid.UUID // may be uuid.Nil
+	Root     string    // at To; may be empty
+	Beside   bool
+	Delete   bool
+	AddOnly  bool
+}
+
+// Plan chooses a snapshot of each directory that a path means, and where its files go. It stores nothing.
+func (s *Service) Plan(ctx context.Context, q Request) (*Restore, error) {
+	c, err := s.loadCatalog(ctx, q.From)
+	if err != nil {
+		return nil, err
+	}
+	f, err := s.ask(ctx, c, q.Path, func() *pb.BackupQuery {
+		query := &pb.BackupQuery{Topic: pb.BackupTopic_BACKUP_TOPIC_PATH}
+		if !q.AsOf.IsZero() {
+			query.AsOf = timestamppb.New(q.AsOf)
+		}
+		return query
+	})
+	if err != nil {
+		return nil, err
+	}
+	byDirectory := map[string][]response{}
+	for _, r := range f.responses {
+		if name := r.fullPath(r.GetPath()); len(r.GetSnapshots()) > 0 {
+			byDirectory[name] = append(byDirectory[name], r)
+		}
+	}
+	names := slices.Sorted(maps.Keys(byDirectory))
+	r := &Restore{ID: uuid.New(), Plan: Plan{Path: q.Path, Delete: q.Delete, AddOnly: q.AddOnly, IsBeside: q.Beside}}
+	for _, why := range f.unasked {
+		r.Warnings = append(r.Warnings, "a backup that may be newer is left out: "+why)
+	}
+	for _, name := range names {
+		copies := byDirectory[name]
+		if len(names) > 1 && copies[0].path != "" {
+			return nil, fault.New(fault.Conflict, "%q fits several directories; name one of %s", archive.Clip(q.Path, 300), strings.Join(names, ", ")).At("path")
+		}
+		from, err := choose(name, copies)
+		if err != nil {
+			return nil, err
+		}
+		part, err := s.partOf(ctx, c, from, q)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(r.Parts, func(other *Part) bool { return other.To == part.To && other.Root == part.Root }) {
+			return nil, fault.New(fault.Conflict, "several directories would go into %s:%s; restore them one by one: %s", part.To.Name, part.Root, strings.Join(names, ", "))
+		}
+		r.Parts = append(r.Parts, part)
+		if b := from.backup; b != nil && !b.isCurrent() && q.AsOf.IsZero() && b.Newest.Pinned == 0 && !b.BehindSince.IsZero() {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("the backup of %s lacks changes that were found since %s", b.Source(), Moment(b.BehindSince)))
+		}
+	}
+	return r, nil
+}
+
+// choose takes the latest snapshot that any destination has, but one with known damage or without files only if there is no other.
+// While a large change waits for approval, only the user knows which side of it they want.
+func choose(name string, copies []response) (response, error) {
+	for _, r := range copies {
+		if both := r.GetSnapshots(); len(both) > 1 {
+			before, after := snapshotOf(both[0]), snapshotOf(both[1])
+			return r, fault.New(fault.Conflict, "many files of the directory were replaced or removed, so say which state of %s you want: "+
+				"--as-of %s is before that (%s), and --as-of %s is the newest (%s)", name, Moment(before.At), human.Count(before.Files, "file"),
+				Moment(after.At), human.Count(after.Files, "file")).At("as_of").With("pinned", Moment(before.At)).With("newest", Moment(after.At))
+		}
+	}
+	rank := func(r response) int {
+		b := r.backup
+		if r.GetSnapshots()[0].GetFiles() == 0 || b != nil && b.Problems[damaged].Count+b.lostVersions().Count > 0 {
+			return 0
+		}
+		return 1
+	}
+	return slices.MaxFunc(copies, func(a, b response) int {
+		return cmp.Or(rank(a)-rank(b), a.GetSnapshots()[0].GetTakenAt().AsTime().Compare(b.GetSnapshots()[0].GetTakenAt().AsTime()))
+	}), nil
+}
+
+func (s *Service) partOf(ctx context.Context, c *catalog, from response, q Request) (*Part, error) {
+	info := from.GetSnapshots()[0]
+	p := &Part{Name: from.fullPath(from.GetPath()), Path: from.GetPath(), From: Peer{from.daemon.ID, from.daemon.Name}, FromRoot: from.root,
+		Backup: from.name, Number: info.GetNumber(), TakenAt: info.GetTakenAt().AsTime(), Tree: info.GetTreeSha256()}
+	to, err := s.homeOf(c, from.held, q.To)
+	if err != nil {
+		return nil, err
+	}
+	p.To = Peer{to.ID, to.Name}
+	if p.Root, err = s.rootFor(ctx, to, from.held, q.Root); err != nil {
+		return nil, err
+	}
+	scope := &pb.BackupScope{Ignore: folder.LitterPatterns(), Excludes: []string{archive.DaemonsDir}, BesideTorrents: from.name != ""}
+	if b := from.backup; b != nil && !b.Replicates {
+		scope = b.scope(c.backups)
+	}
+	p.Scope, err = archive.Stored(scope)
+	return p, err
+}
+
+// homeOf is the daemon to restore to.
+func (s *Service) homeOf(c *catalog, h held, named uuid.UUID) (*batch.Machine, error) {
+	var home *batch.Machine
+	for _, m := range c.machines {
+		isSource := m.Name == h.source.GetDaemon() && (home == nil || s.isReady(m))
+		if m.ID == named || named == uuid.Nil && isSource {
+			home = m
+		}
+	}
+	d, isDirectory := archive.BackedUpDirectory(h.source.GetDaemon(), h.source.GetRootId(), h.source.GetDirectory())
+	switch {
+	case home == nil && named != uuid.Nil:
+		return nil, fault.New(fault.NotFound, "there is no daemon %s", named).At("to")
+	case home == nil && isDirectory:
+		return nil, fault.New(fault.Conflict, "no daemon serves %s; create the directory and run `signalbox folders add %s --to DESTINATION --take-over`, "+
+			"or name another daemon to restore to", d, human.ShellWord(d.String())).At("to")
+	case home == nil:
+		return nil, fault.New(fault.Conflict, "the daemon that had %s is not known; name the one to restore to", h.fullPath("")).At("to")
+	case home.Away.Disk && isDirectory && named == uuid.Nil:
+		return nil, fault.New(fault.Conflict, "%s is gone or was replaced; if its disk is not mounted, mount it; %s", d, d.IfDeleted())
+	case !s.isReady(home):
+		return nil, errAway(home)
+	}
+	return home, nil
+}
+
+// rootFor is the named one, or else that with the source's ID or path, or else the only one.
+func (s *Service) rootFor(ctx context.Context, to *batch.Machine, h held, named string) (string, error) {
+	if err := s.askForStorage(ctx, to, nil); err != nil {
+		return "", err
+	}
+	var ids []string
+	byPath := ""
+	err := s.o.Store.View(ctx, func(tx store.Reader) error {
+		list, err := inventory.SelectStorage(tx, to.No)
+		for _, e := range list {
+			if e.Entry.GetRootKind() == pb.RootKind_ROOT_KIND_CONTENT {
+				if ids = append(ids, e.Entry.GetRootId()); e.Entry.GetPath() == h.source.GetDirectory() {
+					byPath = e.Entry.GetRootId()
+				}
+			}
+		}
+		return err
+	})
+	switch wanted := cmp.Or(named, h.source.GetRootId(), h.root); {
+	case err != nil || slices.Contains(ids, wanted):
+		return wanted, err
+	case named == "" && byPath != "":
+		return byPath, nil
+	case named == "" && len(ids) == 1:
+		return ids[0], nil
+	}
+	return "", fault.Field("root", "must name one of the content roots of %s: %s", to.Name, strings.Join(ids, ", "))
+}

@@ -1,0 +1,420 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/fault"
+	"signalbox/store"
+)
+
+const (
+	// busyPause is how soon files that were in use are tried again.
+	busyPause = 10 * time.Minute
+	// fewChanged is how many files another program may change in a copy without an alert, as a media library does.
+	fewChanged = 10
+)
+
+// driveRun starts a backup's run if one is due, and otherwise returns when. It needs the lock.
+func (s *Service) driveRun(b *Backup, w *worker, all []*Backup) time.Time {
+	p := b.Policy
+	hasTarget, approved := s.isReady(b.To), b.approvedSnapshot(all)
+	if !p.Enabled || !s.isReady(b.From) && (approved == 0 || !hasTarget) || p.Paused && !w.wanted {
+		if w.wanted {
+			w.wanted = false
+			s.changed()
+		}
+		return time.Time{}
+	}
+	due, within := s.after(b.Scanned.At, p.Every), p.Hours
+	isUnchecked := w.checked != s.lineTo(b.To) || b.Taken.At.Before(b.Scanned.At) || b.Revision != p.Revision || b.AcceptMounts
+	switch {
+	case w.wanted || hasTarget && (approved != 0 || b.Failure.Transient && b.Failure.Count < patientTries):
+		due, within = time.Time{}, ""
+	case hasTarget && (isUnchecked || b.Failure.Count > 0):
+		due = time.Time{}
+	case hasTarget && b.Problems[busy].Count > 0:
+		due = s.after(b.Scanned.At, min(busyPause, p.Every))
+	}
+	r := &run{Service: s, Backup: new(*b), all: all, approved: approved, isWanted: w.wanted, busy: w.busy}
+	if hasTarget {
+		r.target = s.lineTo(b.To)
+	}
+	if w.run.cancel == nil && w.wanted {
+		w.wanted, w.run.failures = false, 0
+	}
+	return s.start(&w.run, due, within, b.From, b.To, r.do)
+}
+
+// approvedSnapshot is one that the destination is to accept; 0 if there is none. An approval at another destination counts once that
+// has scanned the source as lately, and has found no further large change.
+func (b *Backup) approvedSnapshot(all []*Backup) uint64 {
+	vouches := func(other *Backup) bool {
+		return other.No == b.ApprovedAt && other.Newest.Pinned == 0 && !other.Taken.At.Before(b.NewestAt)
+	}
+	if b.Approved == 0 && b.Newest.Pinned != 0 && slices.ContainsFunc(all, vouches) {
+		return uint64(b.Newest.Number)
+	}
+	return b.Approved
+}
+
+// run is one run of a backup: scan, transfer, commit.
+type run struct {
+	*Service
+	*Backup
+	all      []*Backup
+	target   *line // nil: the destination is away, so the run only scans
+	approved uint64
+	isWanted bool
+	busy     []string
+}
+
+func (r *run) destination() place { return place{r.To, r.TargetRoot, *r.Name} }
+
+func (r *run) do(ctx context.Context) error {
+	err := r.steps(ctx)
+	if ctx.Err() != nil || err == nil && (r.Failure.Count == 0 || r.target == nil) {
+		return err
+	}
+	return cmp.Or(r.update(ctx, r.Backup, func(_ *store.Tx, p *Progress) error {
+		if err == nil {
+			p.Failure = Failure{}
+		} else {
+			p.Failure = Failure{Count: p.Failure.Count + 1, Message: fault.Message(err), Transient: fault.Is(err, fault.Unavailable)}
+		}
+		return nil
+	}), err)
+}
+
+func (r *run) steps(ctx context.Context) error {
+	if r.target == nil {
+		return r.scanOnly(ctx)
+	}
+	source, err := r.prepare(ctx)
+	if err == nil && r.approved != 0 {
+		err = r.approve(ctx)
+	}
+	if !r.isReady(r.From) {
+		return err
+	}
+	var way passage
+	if err == nil {
+		way, err = r.passageOfBackup(ctx, r.Backup)
+	}
+	if err != nil {
+		return cmp.Or(r.scanOnly(ctx), err)
+	}
+	if !way.hours.Open(r.o.Clock.Now()) {
+		return cmp.Or(r.scanOnly(ctx), error(errClosed))
+	}
+	open, stop, err := way.hours.During(ctx, r.o.Clock)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	for hasNewBusy := true; hasNewBusy; {
+		if hasNewBusy, err = r.take(open, source, way); err != nil {
+			if open.Err() != nil {
+				return errClosed
+			}
+			return err
+		}
+	}
+	r.withWorker(r.ID, func(w *worker) { w.checked, w.busy = r.target, r.busy })
+	return r.expire(ctx)
+}
+
+var errClosed = fault.New(fault.Unavailable, "its route is closed at this hour")
+
+// prepare finds the backup at its destination, and returns what it is of.
+func (r *run) prepare(ctx context.Context) (source *pb.BackupSource, err error) {
+	stored, err := r.storedAt(ctx, r.To, r.TargetRoot, true)
+	if d := r.Policy.Directories; d != nil && detailOf(err).GetCode() == pb.ErrorCode_ERROR_CODE_PATH_UNMAPPED {
+		// A daemon writes only to a disk that was accepted on its machine. It connects anew with the root.
+		return nil, cmp.Or(r.askForStorage(ctx, r.To, d.RootRequest()), error(fault.New(fault.Unavailable, "the destination begins a new copy")))
+	}
+	if err == nil {
+		source, err = r.describeSource(ctx)
+	}
+	if err != nil || r.Name != nil {
+		return source, err
+	}
+	name := archive.BackupName(source)
+	for _, s := range stored {
+		was := s.GetSource()
+		if was.GetDaemon() == source.GetDaemon() && (was.GetRootId() == source.GetRootId() || was.GetDirectory() == source.GetDirectory()) {
+			name = s.GetName()
+		}
+	}
+	if r.Policy.Directories != nil {
+		name = ""
+	}
+	return source, r.update(ctx, r.Backup, func(_ *store.Tx, p *Progress) error {
+		p.Name = &name
+		return nil
+	})
+}
+
+func (r *run) describeSource(ctx context.Context) (source *pb.BackupSource, err error) {
+	if !r.Replicates {
+		err = r.o.Store.View(ctx, func(tx store.Reader) (err error) {
+			source, err = sourceOf(tx, r.From, r.SourceRoot)
+			return err
+		})
+		if d := r.Policy.Directories; d != nil && err == nil {
+			source.Directory = cmp.Or(source.Directory, d.From.Path)
+		}
+		return source, err
+	}
+	stored, err := r.storedAt(ctx, r.From, r.SourceRoot, true)
+	for _, s := range stored {
+		if s.GetName() == r.Upstream {
+			return s.GetSource(), nil
+		}
+	}
+	return nil, cmp.Or(err, error(fault.New(fault.Unavailable, "%s does not have the backup to copy yet", r.Source())))
+}
+
+// scope leaves out the backups in the source's root that the policy replicates to the same destination.
+func (b *Backup) scope(all []*Backup) *pb.BackupScope {
+	scope := scopeOf(b.Policy, b.SourceRoot)
+	for _, other := range all {
+		if other.Replicates && other.policyNo == b.policyNo && other.SourceRoot == b.SourceRoot && other.Target == b.Target {
+			scope.Replicated = append(scope.Replicated, other.Upstream)
+		}
+	}
+	return scope
+}
+
+// origin scans the source of a backup, or offers the backup that it replicates.
+func (s *Service) origin(ctx context.Context, b *Backup, all []*Backup, q *pb.ScanSource) (*pb.BackupOrigin, func(), error) {
+	if b.Replicates {
+		return s.offer(ctx, place{b.From, b.SourceRoot, b.Upstream}, q.RouteId, nil)
+	}
+	q.BackupId, q.Scope = b.ID.String(), b.scope(all)
+	for _, other := range all {
+		if other.From.No == b.From.No && other.No != b.No {
+			q.OtherBackupIds = append(q.OtherBackupIds, other.ID.String())
+		}
+	}
+	return s.serve(ctx, place{daemon: b.From, root: b.SourceRoot}, q.RouteId, &pb.BackupRequest{Operation: &pb.BackupRequest_Scan{Scan: q}})
+}
+
+// scan stores its result before anything is sent, so that the backup is not called safe meanwhile.
+func (r *run) scan(ctx context.Context, routeID string) (_ *pb.BackupOrigin, end func(), err error) {
+	began := r.o.Clock.Now()
+	// After a failure it is an ordinary scan, so that a laptop which never stays on for a whole scrub is still backed up.
+	isScrub := !r.isWanted && r.Failure.Count == 0 && r.isScrubDue(r.SourceVerifiedAt) && r.scrubHours().Open(began)
+	origin, end, err := r.origin(ctx, r.Backup, r.all, &pb.ScanSource{RouteId: routeID, Busy: r.busy, Scrub: isScrub})
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := r.update(ctx, r.Backup, func(_ *store.Tx, p *Progress) error {
+		p.Scanned = Reading{origin.GetStateSha256(), began}
+		if isScrub || p.SourceVerifiedAt.IsZero() {
+			p.SourceVerifiedAt = began
+		}
+		p.noteBacklog()
+		return nil
+	}); err != nil {
+		end()
+		return nil, nil, err
+	}
+	return origin, end, nil
+}
+
+func (p *Progress) noteBacklog() {
+	if p.isCurrent() {
+		p.BehindSince = time.Time{}
+	} else if p.BehindSince.IsZero() {
+		p.BehindSince = p.Scanned.At
+	}
+}
+
+// scanOnly finds out whether a destination that cannot be written lacks anything.
+func (r *run) scanOnly(ctx context.Context) error {
+	if !r.isWanted && r.after(r.Scanned.At, r.Policy.Every).After(r.o.Clock.Now()) {
+		return nil
+	}
+	_, end, err := r.scan(ctx, "")
+	if err == nil {
+		end()
+	}
+	return err
+}
+
+// take reports whether it has met busy files that another scan would capture.
+func (r *run) take(ctx context.Context, source *pb.BackupSource, way passage) (hasNewBusy bool, err error) {
+	origin, end, err := r.scan(ctx, way.routeID)
+	if err != nil {
+		return false, err
+	}
+	defer end()
+	var e evictions // read after the scan, so that they include all whose files it has missed
+	if err := r.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		e, err = selectEvictions(tx, r.Backup)
+		return err
+	}); err != nil {
+		return false, err
+	}
+	q := &pb.TakeSnapshot{Origin: origin, Source: source, Scope: r.scope(r.all), KeepFreeBytes: r.Policy.KeepFree, ChangeLimit: uint32(r.Policy.ChangeLimit),
+		AcceptMounts: r.AcceptMounts, Evicted: e.evicted, Forget: e.undone}
+	scanned := r.Scanned
+	report, err := r.write(ctx, &pb.BackupRequest{Operation: &pb.BackupRequest_Take{Take: q}}, func(p *Progress, report *pb.BackupReport) {
+		p.Taken, p.Revision, p.EvictedThrough, p.AcceptMounts = scanned, r.Policy.Revision, e.through, p.AcceptMounts && !q.AcceptMounts
+		p.VerifiedAt = cmp.Or(p.VerifiedAt, scanned.At)
+		if p.Problems = problemsOf(report.GetProblems()); p.Problems[setAside].Count >= fewChanged {
+			p.note(setAside, p.Problems[setAside])
+		}
+		if report.GetNewest().GetPinned() == 0 {
+			p.ApprovedAt = 0
+		}
+		p.noteBacklog()
+	})
+	for _, path := range report.GetBusy() {
+		if !slices.Contains(r.busy, path) && len(r.busy) < archive.MaxBusyPaths {
+			r.busy, hasNewBusy = append(slices.Clip(r.busy), path), true
+		}
+	}
+	return hasNewBusy, err
+}
+
+// note keeps a finding until a user dismisses it.
+func (p *Progress) note(kind pb.BackupProblemKind, found Problem) {
+	if p.Findings == nil {
+		p.Findings = Problems{}
+	}
+	p.Findings[kind] = found
+}
+
+func (r *run) approve(ctx context.Context) error {
+	q := &pb.BackupRequest{Operation: &pb.BackupRequest_Approve{Approve: &pb.ApproveSnapshot{Seen: r.approved, ChangeLimit: uint32(r.Policy.ChangeLimit)}}}
+	done := func(p *Progress, _ *pb.BackupReport) { p.Approved, p.ApprovedAt = 0, 0 }
+	_, err := r.write(ctx, q, done)
+	if fault.Is(err, fault.NotFound) { // the disk is another one
+		return r.update(ctx, r.Backup, func(_ *store.Tx, p *Progress) error {
+			done(p, nil)
+			return nil
+		})
+	}
+	r.isWanted = true // so that the other destinations need not wait for the next scan
+	return err
+}
+
+// expire runs once a day. Policies that write the same backup keep it for the longest of their times.
+func (r *run) expire(ctx context.Context) error {
+	versions, deleted := r.Policy.KeepVersions, r.Policy.KeepDeleted
+	longer := func(a, b time.Duration) time.Duration {
+		if a == 0 || b == 0 {
+			return 0
+		}
+		return max(a, b)
+	}
+	for _, other := range r.all {
+		if other.hasSourceOf(r.Backup) && other.Target == r.Target && other.TargetRoot == r.TargetRoot {
+			versions, deleted = longer(versions, other.Policy.KeepVersions), longer(deleted, other.Policy.KeepDeleted)
+		}
+	}
+	if versions == 0 || r.after(r.ExpiredAt, day).After(r.o.Clock.Now()) || !r.o.MayExpire() {
+		return nil
+	}
+	q := &pb.ExpireSnapshots{KeepVersions: durationpb.New(versions)}
+	if deleted > 0 {
+		q.KeepDeleted = durationpb.New(deleted)
+	}
+	_, err := r.write(ctx, &pb.BackupRequest{Operation: &pb.BackupRequest_Expire{Expire: q}}, func(p *Progress, _ *pb.BackupReport) {
+		p.ExpiredAt = r.o.Clock.Now()
+	})
+	if detailOf(err).GetCode() == pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE { // a scrub repairs the history, or names what is lost
+		return r.update(ctx, r.Backup, func(_ *store.Tx, p *Progress) error {
+			p.ExpiredAt, p.ScrubWanted = r.o.Clock.Now(), p.Findings[versionLost].Count == 0
+			return nil
+		})
+	}
+	return err
+}
+
+// write has the destination change the backup, and stores the result together with the rows of its snapshots.
+func (r *run) write(ctx context.Context, q *pb.BackupRequest, change func(*Progress, *pb.BackupReport)) (*pb.BackupReport, error) {
+	response, err := r.call(ctx, r.destination(), q)
+	if err != nil {
+		return nil, err
+	}
+	report, newest := response.GetReport(), r.Newest
+	if report.GetNewest() != nil {
+		newest = snapshotOf(report.GetNewest())
+	}
+	save := func(all []Snapshot) error {
+		return r.update(ctx, r.Backup, func(tx *store.Tx, p *Progress) (err error) {
+			if err := r.storeSnapshots(tx, newest, all, response.GetSnapshotsSha256()); err != nil {
+				return err
+			}
+			if newest.Number != p.Newest.Number || !newest.At.Equal(p.Newest.At) {
+				p.Newest, p.NewestAt = newest, r.Scanned.At
+			}
+			if p.PinnedSince = cmp.Or(p.PinnedSince, tx.Now()); newest.Pinned == 0 {
+				p.PinnedSince = time.Time{}
+			}
+			change(p, report)
+			p.Pinned, err = selectSnapshot(tx, r.No, newest.Pinned)
+			return err
+		})
+	}
+	if err := save(nil); !errors.Is(err, errOtherSnapshots) {
+		return report, err
+	}
+	all, err := r.listSnapshots(ctx, r.destination())
+	if err != nil {
+		return nil, err
+	}
+	return report, save(all)
+}
+
+var errOtherSnapshots = errors.New("the destination has other snapshots than the rows say")
+
+// storeSnapshots adds the newest, or with all replaces the rows. Without all it fails unless that gives the destination's digest.
+func (r *run) storeSnapshots(tx *store.Tx, newest Snapshot, all []Snapshot, digest string) error {
+	numbers, err := selectSnapshotNumbers(tx, r.No)
+	if err != nil {
+		return err
+	}
+	if all == nil {
+		known, err := selectSnapshot(tx, r.No, newest.Number)
+		if known.Number == 0 {
+			numbers = append(numbers, uint64(newest.Number))
+		}
+		if err != nil || archive.SnapshotsDigest(numbers) != digest || known.Number != 0 && !known.At.Equal(newest.At) {
+			return cmp.Or(err, errOtherSnapshots)
+		}
+		return putSnapshot(tx, r.No, newest)
+	}
+	kept := map[uint64]bool{}
+	for _, s := range all {
+		kept[uint64(s.Number)], err = true, cmp.Or(err, putSnapshot(tx, r.No, s))
+	}
+	for _, n := range numbers {
+		if !kept[n] {
+			err = cmp.Or(err, deleteSnapshot(tx, r.No, n))
+		}
+	}
+	return err
+}
+
+func (s *Service) listSnapshots(ctx context.Context, at place) ([]Snapshot, error) {
+	for all := []Snapshot{}; ; {
+		page, err := s.query(ctx, at, &pb.BackupQuery{Topic: pb.BackupTopic_BACKUP_TOPIC_SNAPSHOTS, Offset: uint64(len(all))})
+		for _, info := range page.GetSnapshots() {
+			all = append(all, snapshotOf(info))
+		}
+		if err != nil || len(page.GetSnapshots()) == 0 || uint64(len(all)) >= page.GetTotal() {
+			return all, err
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package backups
+
+import (
+	"context"
+	"time"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/kit/hours"
+	"signalbox/store"
+)
+
+// scrubAt is before the age runs out, so that a scrub has time to finish.
+func (s *Service) scrubAt(verified time.Time) time.Time {
+	return s.after(verified, s.o.Scrubs.Age/10*9)
+}
+
+func (s *Service) isScrubDue(verified time.Time) bool {
+	return s.o.Scrubs.Age > 0 && !verified.IsZero() && !s.scrubAt(verified).After(s.o.Clock.Now())
+}
+
+func (s *Service) scrubHours() hours.Hours {
+	h, _ := hours.Parse(s.o.Scrubs.Hours) // checked with the configuration
+	return h
+}
+
+// driveScrub starts the reading of a destination if that is due, and otherwise returns when. It needs the lock.
+func (s *Service) driveScrub(b *Backup, w *worker, all []*Backup) time.Time {
+	due, within := s.scrubAt(b.VerifiedAt), s.o.Scrubs.Hours
+	switch {
+	case b.VerifiedAt.IsZero() || !s.isReady(b.To):
+		return time.Time{}
+	case b.ScrubWanted:
+		due, within = time.Time{}, ""
+	case s.o.Scrubs.Age == 0:
+		return time.Time{}
+	}
+	own := new(*b)
+	return s.start(&w.scrub, due, within, b.To, b.To, func(ctx context.Context) error { return s.scrub(ctx, own, all) })
+}
+
+// scrub only reads, so that runs go on meanwhile, unless it finds something to repair.
+func (s *Service) scrub(ctx context.Context, b *Backup, all []*Backup) error {
+	began, at := s.o.Clock.Now(), place{b.To, b.TargetRoot, *b.Name}
+	q := &pb.ScrubBackup{}
+	r, err := s.call(ctx, at, &pb.BackupRequest{Operation: &pb.BackupRequest_Scrub{Scrub: q}})
+	if err == nil && len(r.GetReport().GetProblems()) > 0 {
+		var end func()
+		q.Origins, end = s.otherCopies(ctx, b, all)
+		q.Repair = true
+		r, err = s.call(ctx, at, &pb.BackupRequest{Operation: &pb.BackupRequest_Scrub{Scrub: q}})
+		end()
+		defer s.Retry(b) // a run says what the newest snapshot still lacks
+	}
+	if err != nil {
+		return err
+	}
+	found := problemsOf(r.GetReport().GetProblems())
+	return s.update(ctx, b, func(_ *store.Tx, p *Progress) error {
+		p.VerifiedAt, p.ScrubWanted = began, false
+		delete(p.Findings, versionLost)
+		for kind, problem := range found {
+			p.note(kind, problem)
+		}
+		return nil
+	})
+}
+
+// otherCopies serves the source and its other destinations to a backup's destination, as far as they can be reached.
+func (s *Service) otherCopies(ctx context.Context, b *Backup, all []*Backup) (origins []*pb.BackupOrigin, end func()) {
+	var ends []func()
+	add := func(origin *pb.BackupOrigin, end func(), err error) {
+		if err == nil {
+			origins, ends = append(origins, origin), append(ends, end)
+		}
+	}
+	if s.isReady(b.From) {
+		if way, err := s.passageOfBackup(ctx, b); err == nil {
+			add(s.origin(ctx, b, all, &pb.ScanSource{RouteId: way.routeID}))
+		}
+	}
+	for _, other := range all {
+		isReplica := other.Replicates && other.Policy.Source == b.Target && other.SourceRoot == b.TargetRoot && other.Upstream == *b.Name
+		if !other.hasSourceOf(b) && !isReplica || other.Name == nil || !s.isReady(other.To) || len(origins) == archive.MaxOrigins {
+			continue
+		}
+		if way, err := s.passageOf(ctx, other.To, b.To); err == nil {
+			add(s.offer(ctx, place{other.To, other.TargetRoot, *other.Name}, way.routeID, nil))
+		}
+	}
+	return origins, func() {
+		for _, end := range ends {
+			end()
+		}
+	}
+}

@@ -1,0 +1,357 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/control/copies"
+	"signalbox/appliance/kit/human"
+	"signalbox/store"
+)
+
+// State is the one answer about a backup.
+type State string
+
+// The states.
+const (
+	Safe    State = "safe"    // the last scan equals a snapshot that has no known damage
+	Copying State = "copying" // it does not yet, and nothing is wrong
+	Waiting State = "waiting" // the destination is away for no longer than the policy allows, or a daemon has just gone
+	AtRisk  State = "at_risk"
+	Lost    State = "lost" // neither end has something that was backed up
+)
+
+// Trouble says why a finding needs a user. One about a daemon or a disk that is away has none, since those have alerts of their own.
+type Trouble string
+
+// The troubles.
+const (
+	Held    Trouble = "held"
+	NoSpace Trouble = "space"
+	Failed  Trouble = "failed"
+	Changed Trouble = "changed" // another program, or the disk, has changed the copy
+	Blocked Trouble = "blocked"
+)
+
+// Finding is one thing to say about a backup.
+type Finding struct {
+	State   State // empty if it leaves the backup safe
+	Reason  string
+	Next    string // a command that helps; may be empty
+	Trouble Trouble
+	// Forgettable: Service.Forget ends it.
+	Forgettable bool
+}
+
+// Status is how a backup stands.
+type Status struct {
+	*Backup
+	Finding            // the worst
+	Troubles []Finding // all that need a user
+	AsOf     time.Time // of a safe one
+	Running  bool
+	Restore  string   // while a large change waits for approval: the command that undoes it
+	Advice   []string // commands that may help, each with its condition
+}
+
+// Statuses judges all backups, the oldest first.
+func (s *Service) Statuses(ctx context.Context) ([]Status, error) {
+	var list []Status
+	activity := s.Activity()
+	err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
+		list, err = s.StatusesIn(tx, activity)
+		return err
+	})
+	return list, err
+}
+
+// Activity is what this process does about each backup.
+type Activity map[uuid.UUID]activity
+
+type activity struct {
+	isRunning bool
+	checked   *line
+}
+
+// Activity must be read before the transaction of StatusesIn begins, so that a run which has ended is also stored.
+func (s *Service) Activity() Activity {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := Activity{}
+	for id, w := range s.workers {
+		all[id] = activity{s.ctx != nil && (w.wanted || w.run.cancel != nil), w.checked}
+	}
+	return all
+}
+
+// StatusesIn is Statuses within the caller's transaction.
+func (s *Service) StatusesIn(tx store.Reader, activity Activity) ([]Status, error) {
+	all, err := s.Load(tx)
+	if err != nil || len(all) == 0 {
+		return nil, err
+	}
+	restores, err := loadOpenRestores(tx)
+	list := make([]Status, len(all))
+	for i := 0; i < len(all) && err == nil; i++ {
+		b := all[i]
+		j := &judge{Service: s, Backup: b, all: all, now: tx.Now(), activity: activity[b.ID]}
+		if i := slices.IndexFunc(restores, func(r *Restore) bool { return r.isWriting(b.From.ID, b.SourceRoot) }); i >= 0 {
+			j.restore = restores[i]
+		}
+		j.sharing, _, err = copies.SameDisk(tx, copies.DaemonRoot{Daemon: b.From.ID, Root: b.SourceRoot}, copies.DaemonRoot{Daemon: b.Target, Root: b.TargetRoot})
+		list[i] = j.status()
+	}
+	return list, err
+}
+
+// judge words how a backup stands.
+type judge struct {
+	*Service
+	*Backup
+	activity
+	all      []*Backup
+	now      time.Time
+	sharing  copies.Sharing
+	restore  *Restore // that writes into the source
+	findings []Finding
+}
+
+func (j *judge) status() Status {
+	j.losses()
+	j.stopped()
+	j.unreachable()
+	j.largeChange()
+	j.failure()
+	j.unread()
+	j.damage()
+	j.pending()
+	j.unproven()
+	s := Status{Backup: j.Backup, Running: j.activity.isRunning || j.isRetrying(), Restore: j.undoCommand(), Advice: j.advice()}
+	s.Troubles = slices.DeleteFunc(slices.Clone(j.findings), func(f Finding) bool { return f.Trouble == "" })
+	if i := slices.IndexFunc(j.findings, func(f Finding) bool { return f.State != "" }); i >= 0 {
+		s.Finding = j.findings[i]
+		return s
+	}
+	s.Finding, s.AsOf = j.safe(), j.Scanned.At
+	return s
+}
+
+func (j *judge) add(state State, trouble Trouble, next, format string, args ...any) *Finding {
+	j.findings = append(j.findings, Finding{State: state, Trouble: trouble, Next: next, Reason: fmt.Sprintf(format, args...)})
+	return &j.findings[len(j.findings)-1]
+}
+
+func (b *Backup) policyCommand(verb string) string {
+	return "signalbox policies " + verb + " " + human.ShellWord(b.Policy.Name)
+}
+
+// String names the first path, and how many more there are.
+func (p Problem) String() string {
+	text := "the directory"
+	if len(p.First) > 0 && p.First[0] != "" {
+		text = `"` + p.First[0] + `"`
+	}
+	if p.Count > 1 {
+		text += fmt.Sprintf(" and %d more", p.Count-1)
+	}
+	return text
+}
+
+func (p Problem) because() string {
+	if p.Detail == "" {
+		return ""
+	}
+	return " (" + p.Detail + ")"
+}
+
+func (j *judge) losses() {
+	if p := j.Problems[damaged]; p.Count > 0 {
+		j.add(Lost, Blocked, "", "neither the directory nor its backup has an intact copy of %s", p)
+	}
+	if p := j.Problems[evictedLost]; p.Count > j.Dismissed[evictedLost] {
+		j.add(Lost, Blocked, j.policyCommand("forget"), "the backup no longer has %s, which was evicted from the directory", p).Forgettable = true
+	}
+}
+
+func (j *judge) largeChange() {
+	switch {
+	case j.Newest.Pinned == 0:
+	case j.approvedSnapshot(j.all) != 0:
+		j.add(Copying, "", "", "the copy is to follow the change that was approved")
+	case j.Newest.Files == 0:
+		j.add(AtRisk, Held, restoreCommand(j.Source()), "the directory is empty, and only the backup has its %s; if you have emptied it, run `%s`",
+			human.Count(j.Pinned.Files, "file"), j.policyCommand("approve"))
+	default:
+		j.add(AtRisk, Held, j.policyCommand("approve"), "many files were replaced or removed, and that waits for your approval; the copy stays as of %s, "+
+			"with %s, and the snapshot of %s has %s", Moment(j.Pinned.At), human.Count(j.Pinned.Files, "file"), Moment(j.Newest.At), human.Count(j.Newest.Files, "file"))
+	}
+}
+
+// Moment spells a time that --as-of takes back. It is rounded up, so that it includes a snapshot of that time.
+func Moment(t time.Time) string {
+	return t.Add(time.Millisecond - 1).Truncate(time.Millisecond).Local().Format("2006-01-02T15:04:05.999Z07:00")
+}
+
+// undoCommand is the same for all destinations that are there: it brings back the latest state that any of them has pinned.
+func (j *judge) undoCommand() string {
+	if j.HoldID() == uuid.Nil || j.Newest.Files == 0 {
+		return ""
+	}
+	best := j.Backup
+	for _, other := range j.all {
+		if other.hasSourceOf(j.Backup) && other.Newest.Pinned != 0 && j.isReady(other.To) && (other.Pinned.At.After(best.Pinned.At) || !j.isReady(best.To)) {
+			best = other
+		}
+	}
+	return restoreCommand(j.Source()) + " --as-of " + Moment(best.Pinned.At) + " --from " + human.ShellWord(best.Holder()) + " --delete"
+}
+
+// patientTries is how often a run may fail for a passing reason before a user is told.
+const patientTries = 4
+
+// isRetrying reports a run that has failed for a passing reason, and is about to be repeated.
+func (j *judge) isRetrying() bool {
+	f := j.Failure
+	return f.Transient && f.Count < patientTries && f.Message != errClosed.Msg && j.Policy.Enabled && !j.Policy.Paused && j.isReady(j.From) && j.isReady(j.To)
+}
+
+func (j *judge) failure() {
+	f := j.Failure
+	switch {
+	case f.Count == 0 || !j.Policy.Enabled || !j.isReady(j.From) || !j.isReady(j.To):
+	case f.Message == errClosed.Msg:
+		if !j.isCurrent() {
+			j.add(Waiting, "", "", "%s", f.Message)
+		}
+	case j.isRetrying():
+		j.add(Copying, "", "", "trying again: %s", f.Message)
+	default:
+		j.add(AtRisk, Failed, j.policyCommand("retry"), "the last run has failed: %s", f.Message)
+	}
+}
+
+// smallReserve is the space to keep free that is proposed for a nearly full disk.
+const smallReserve = 64 << 20
+
+// unread names what the newest snapshot has in an earlier version, or not at all.
+func (j *judge) unread() {
+	if p := j.Problems[mountMissing]; p.Count > 0 && !j.AcceptMounts {
+		j.add(AtRisk, Blocked, "", "the disk at %s is not mounted, or is another one, so the backup keeps its earlier files; if it is gone for good, run `%s`",
+			p, j.policyCommand("forget")).Forgettable = true
+	}
+	if p := j.Problems[noRoom]; p.Count > 0 && j.Policy.KeepFree > smallReserve {
+		j.add(AtRisk, NoSpace, fmt.Sprintf("%s --keep-free %dMiB", j.policyCommand("update"), smallReserve>>20),
+			"the destination has no space for %s beside the %s that stays free", p, human.Size(j.Policy.KeepFree))
+	} else if p.Count > 0 {
+		j.add(AtRisk, NoSpace, "", "the destination has no space for %s", p)
+	}
+	if p := j.Problems[unreadable]; p.Count > 0 {
+		j.add(AtRisk, Blocked, "", "%s cannot be read%s; give the daemon access, or add an ignore pattern to the policy", p, p.because())
+	}
+	if p := j.Problems[notStored]; p.Count > 0 {
+		j.add(AtRisk, Blocked, "", "the destination cannot store %s%s; use a Linux file system such as ext4 there, or add an ignore pattern to the policy",
+			p, p.because())
+	}
+	if p := j.Problems[busy]; p.Count > 0 && j.now.Sub(j.BehindSince) > day {
+		j.add(AtRisk, Blocked, "", "%s keeps changing, and has no current copy; back up a dump of it, and ignore the file", p)
+	}
+}
+
+// lostVersions are those that the last scrub could not repair, or else what the last run had to pass over.
+func (p *Progress) lostVersions() Problem {
+	if found := p.Findings[versionLost]; found.Count > 0 {
+		return found
+	}
+	return p.Problems[versionLost]
+}
+
+func (j *judge) damage() {
+	if p := j.Problems[corruptAtSource]; p.Count > 0 {
+		j.add(AtRisk, Blocked, restoreCommand(path.Join(j.Source(), p.First[0])), "%s has other bytes in the directory although nothing wrote it, so its "+
+			"disk may be failing; the backup keeps both versions, and restores the earlier", p)
+	}
+	forget := j.policyCommand("forget")
+	if p := j.lostVersions(); p.Count > j.Dismissed[versionLost] {
+		j.add("", Changed, forget, "the destination has lost an old version of %s%s", p, p.because()).Forgettable = true
+	}
+	for _, kind := range []pb.BackupProblemKind{corrupt, setAside} {
+		how := map[pb.BackupProblemKind]string{corrupt: "was corrupt, so check the destination's disk", setAside: "was changed outside Signalbox, so check that machine"}
+		if p := j.Findings[kind]; p.Count > 0 {
+			j.add("", Changed, forget, "the copy of %s %s; those bytes are in its .archive-control, under set-aside", p, how[kind]).Forgettable = true
+		}
+	}
+}
+
+// pending is about changes that are on their way.
+func (j *judge) pending() {
+	patience := max(day, 2*j.Policy.Every)
+	if j.Taken.State == "" || j.Policy.Hours != "" {
+		patience += 6 * day
+	}
+	away := j.To.Away
+	switch isUnchecked := j.isReady(j.To) && j.activity.isRunning && j.checked != j.lineTo(j.To); {
+	case j.restore != nil:
+		j.add(Waiting, "", "", "restore %s writes into the directory", human.ShortID(j.restore.ID.String()))
+	case j.isCurrent() && isUnchecked:
+		j.add(Copying, "", "", "checking the copy")
+	case j.isCurrent():
+	case !j.From.Online:
+		j.add(AtRisk, "", "", "%s went offline before all was copied", j.sourceMachine())
+	case away.Excused(j.now):
+		j.add(Waiting, "", "", "the destination is away, and lacks the latest changes; connect it within %s", human.FlooredSpan(away.Allowed-j.now.Sub(away.Since)))
+	case !j.isReady(j.From) || !j.isReady(j.To):
+		j.add(Waiting, "", "", "the daemon of %s is not connected", j.unconnected()[0])
+	case j.Policy.Paused && !j.activity.isRunning:
+		j.add(Waiting, "", "", "its policy, or the whole queue, is paused")
+	case !j.BehindSince.IsZero() && j.now.Sub(latest(j.BehindSince, away.BackAt)) > patience && len(j.findings) == 0:
+		j.add(AtRisk, Blocked, j.policyCommand("show"), "changes have waited %s for their copy", human.FlooredSpan(j.now.Sub(j.BehindSince)))
+	case j.Scanned.State == "":
+		j.add(Copying, "", "", "reading the directory")
+	case j.Scanned.State == j.Taken.State && j.Problems[busy].Count > 0:
+		j.add(Copying, "", "", "%s is in use, and is tried again soon", j.Problems[busy])
+	default:
+		j.add(Copying, "", "", "copying the latest changes")
+	}
+}
+
+// unproven is about a copy that may be no help when it is needed.
+func (j *judge) unproven() {
+	d, maxAge := j.Policy.Directories, max(copies.DefaultMaxAge, j.o.Scrubs.Age)
+	switch {
+	case d != nil && (j.sharing == copies.Yes || j.sharing == copies.Unknown && !d.SeparateDisks):
+		j.add(AtRisk, "", d.AddCommand(), "the directory and its backup are not known to be on different disks")
+	case j.sharing == copies.Yes:
+		j.add(AtRisk, Blocked, "", "the directory and its backup are on the same disk")
+	case !j.VerifiedAt.IsZero() && j.now.Sub(j.VerifiedAt) > maxAge:
+		j.add(AtRisk, "", "signalbox copies scrub --all --daemon "+human.ShellWord(j.To.Name), "the copy has not been verified for %s",
+			human.FlooredSpan(j.now.Sub(j.VerifiedAt)))
+	}
+}
+
+// safe names what the word does not cover.
+func (j *judge) safe() Finding {
+	f := Finding{State: Safe, Reason: "copied and verified"}
+	if j.Newest.Files == 0 {
+		f.Reason = "it has nothing to copy"
+	}
+	if p := j.Problems[notShown]; p.Count > 0 {
+		f.Reason += fmt.Sprintf("; the plain copy cannot show %s, which `signalbox versions restore` brings back", p)
+	}
+	for _, other := range j.findings {
+		f.Reason, f.Next = f.Reason+"; "+other.Reason, cmp.Or(f.Next, other.Next)
+	}
+	if !j.From.Online {
+		f.Reason += "; " + j.sourceMachine() + " is offline"
+	}
+	if !j.To.Online {
+		f.Reason += "; the destination is away"
+	}
+	return f
+}

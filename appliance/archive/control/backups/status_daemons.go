@@ -1,0 +1,167 @@
+package backups
+
+import (
+	"path"
+	"slices"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/archive/control/batch"
+	"signalbox/appliance/kit/human"
+	"signalbox/appliance/refusal"
+)
+
+// What a backup says while one of its daemons or disks is away.
+
+func (b *Backup) sourceMachine() string {
+	if d := b.Policy.Directories; d != nil {
+		return d.From.Machine
+	}
+	return b.From.Name
+}
+
+func (b *Backup) targetMachine() string {
+	if d := b.Policy.Directories; d != nil {
+		return d.To.Machine
+	}
+	return b.To.Name
+}
+
+func showCommand(m *batch.Machine) string { return "signalbox daemons show " + human.ShellWord(m.Name) }
+
+// addCommand starts the daemons of `folders add` again; "" for another policy.
+func (b *Backup) addCommand() string {
+	if d := b.Policy.Directories; d != nil {
+		return d.AddCommand()
+	}
+	return ""
+}
+
+func (j *judge) stopped() {
+	d := j.Policy.Directories
+	switch {
+	case !j.Policy.Enabled:
+		j.add(AtRisk, "", j.policyCommand("enable"), "the backup is turned off")
+	case j.From.No == 0 && d != nil:
+		add := d.AddCommand()
+		if d.To.Machine == d.From.Machine { // the destination's daemon has gone with the machine too
+			add += " --take-over"
+		}
+		j.add(AtRisk, Blocked, add, "the directory is no longer connected to its destination; if it lacks files, `%s` brings them back", d.RestoreCommand())
+	case j.From.No == 0 || j.To.No == 0:
+		j.add(AtRisk, Blocked, j.addCommand(), "one of its daemons is forgotten")
+	}
+}
+
+// refused reports a daemon that the server turns away, or that has another version. Unlike one that is off, it never comes back by itself.
+func (j *judge) refused() (f Finding) {
+	for _, end := range []struct {
+		place  string
+		daemon *batch.Machine
+	}{{j.Destination(), j.To}, {j.Source(), j.From}} {
+		f = Finding{State: AtRisk, Next: showCommand(end.daemon), Reason: end.daemon.Mismatch}
+		if !end.daemon.Online && f.Reason != "" {
+			return f
+		}
+		if r := j.o.RefusalOf(archive.DaemonRef{No: end.daemon.No, ID: end.daemon.ID}); r.Cause != "" {
+			if f.Reason = "the daemon of " + end.place + " is refused: " + r.Why; r.Cause == refusal.CauseToken && j.addCommand() != "" {
+				f.Next = j.addCommand()
+			}
+			return f
+		}
+	}
+	return Finding{}
+}
+
+func (j *judge) unreachable() {
+	isMissed := !j.To.Online && !j.To.Away.Excused(j.now)
+	switch refused := j.refused(); {
+	case refused.State != "":
+		j.findings = append(j.findings, refused)
+	case j.From.Away.Disk:
+		j.add(AtRisk, "", showCommand(j.From), "the directory is gone or was replaced, its disk is not mounted, or its .archive-control was deleted")
+	case isMissed && j.o.Listener.CutsOff(j.To.Remote) != "":
+		j.add(AtRisk, "", "", "the destination at %s is offline: the server accepts no other machines", j.targetMachine())
+	case isMissed && j.To.Away.Disk:
+		j.add(AtRisk, "", "", "the destination's disk is not mounted, or was replaced")
+	case isMissed && j.hasDestinationStopped():
+		j.add(AtRisk, "", j.addCommand(), "the destination's daemon is not running, although %s is online", j.targetMachine())
+	case isMissed:
+		j.add(AtRisk, "", "", "the destination at %s is offline", j.targetMachine())
+	case !j.From.Online && j.isOnline(j.sourceMachine()): // unlike on a machine that is off, the directory can change
+		j.add(AtRisk, "", j.addCommand(), "its daemon is not running, although %s is online", j.sourceMachine())
+	case !j.Scanned.At.IsZero() && j.now.Sub(j.Scanned.At) > j.Policy.MaxUnchecked:
+		j.add(AtRisk, "", "", "the directory has not been checked for %s", human.FlooredSpan(j.now.Sub(j.Scanned.At)))
+	}
+}
+
+// isOnline goes by the server itself, and by the daemons of `folders add`, whose machines are known.
+func (j *judge) isOnline(machine string) bool {
+	return j.Policy.Directories != nil && (machine == archive.ThisMachine() || slices.ContainsFunc(j.all, func(b *Backup) bool {
+		d := b.Policy.Directories
+		return d != nil && (d.From.Machine == machine && b.From.Online || d.To.Machine == machine && b.To.Online)
+	}))
+}
+
+// hasDestinationStopped reports a destination without a daemon on a machine that is running.
+func (j *judge) hasDestinationStopped() bool {
+	return !j.To.Online && !j.To.Away.Disk && j.isOnline(j.targetMachine())
+}
+
+// unconnected names the ends that can take no work.
+func (j *judge) unconnected() (places []string) {
+	if !j.isReady(j.From) {
+		places = append(places, j.Source())
+	}
+	if !j.isReady(j.To) {
+		places = append(places, j.Destination())
+	}
+	return places
+}
+
+// advice has a step for each cause, since only the user knows which it is.
+func (j *judge) advice() (list []string) {
+	d := j.Policy.Directories
+	if d == nil {
+		return nil
+	}
+	if about := d.From.String() + ": "; j.From.Away.Disk {
+		list = append(list, about+"if its disk is not mounted, mount it, and the backup continues", about+d.From.IfDeleted(), about+d.From.IfMoved())
+	}
+	if why := j.o.Listener.CutsOff(j.From.Remote); why != "" {
+		list = append(list, d.From.Machine+" cannot connect: "+why)
+	}
+	if why := j.o.Listener.CutsOff(j.To.Remote); why != "" {
+		return append(list, d.To.Machine+" cannot connect: "+why)
+	}
+	if j.refused().State != "" {
+		return list
+	}
+	list = append(list, j.awayAdvice(d)...)
+	for _, end := range []struct {
+		machine string
+		daemon  *batch.Machine
+	}{{d.From.Machine, j.From}, {d.To.Machine, j.To}} {
+		if end.daemon.Online && j.lineTo(end.daemon) == nil { // it counts as online until the threshold, also after the server's start
+			list = append(list, "if the daemons on "+end.machine+" have stopped, as after a restart without systemd, run there: "+d.AddCommand())
+		}
+	}
+	return slices.Compact(list)
+}
+
+// awayAdvice is for a destination that is away without leave.
+func (j *judge) awayAdvice(d *Directories) (list []string) {
+	away := j.To.Away
+	if away.Since.IsZero() || away.Excused(j.now) {
+		return nil
+	}
+	if away.Allowed == 0 && !j.hasDestinationStopped() {
+		first := j.all[slices.IndexFunc(j.all, func(b *Backup) bool { return b.Policy.Directories != nil && b.Policy.Directories.To == d.To })]
+		list = append(list, "if "+d.To.String()+" is usually unplugged or off, run: "+first.Policy.Directories.MaxAwayCommand()) // one command serves all
+	}
+	if away.Disk {
+		config := path.Join("~", archive.DaemonsDir, j.To.Name, "daemon.toml")
+		list = append(list, "when the disk of "+d.To.String()+" is back, its backups continue by themselves",
+			"if a new disk is mounted in its place, run on "+d.To.Machine+": signalbox daemon accept destination --empty --config "+config)
+	}
+	return list
+}

@@ -1,0 +1,59 @@
+package backups
+
+import (
+	"encoding/json"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/snapshot/migrate"
+)
+
+// migrate collects the parts of the facts, and with the last one turns the root's old versions into snapshots.
+func (c *call) migrate(q *pb.MigrateRoot) (*pb.BackupResponse, error) {
+	unlock, err := c.writers.Lock(c.ctx, "root "+c.q.GetRootId())
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	earlier, _ := c.facts.LoadAndDelete(c.q.GetRootId())
+	text, _ := earlier.([]byte)
+	if uint64(len(text)) < q.GetOffset() {
+		return nil, backend.Fail("BUSY", "the first facts for the migration are missing")
+	}
+	if text = append(text[:q.GetOffset()], q.GetFacts()...); !q.GetLast() {
+		c.facts.Store(c.q.GetRootId(), text)
+		return &pb.BackupResponse{}, nil
+	}
+	var facts migrate.Facts
+	if err := json.Unmarshal(text, &facts); err != nil {
+		return nil, err
+	}
+	torrents, err := c.torrents()
+	if err != nil {
+		return nil, err
+	}
+	for path := range torrents {
+		facts.Foreign = append(facts.Foreign, path)
+	}
+	facts.Name = func(s migrate.Source) string {
+		if c.o.IsOwnRoot(c.q.GetRootId()) {
+			return ""
+		}
+		return archive.BackupName(sourceOf(s))
+	}
+	result, err := migrate.Run(c.ctx, c.root, facts)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range result.Backups {
+		if err := writeSource(c.root, b.Name, sourceOf(b.Source)); err != nil {
+			return nil, err
+		}
+	}
+	return &pb.BackupResponse{}, nil
+}
+
+func sourceOf(s migrate.Source) *pb.BackupSource {
+	return &pb.BackupSource{Daemon: s.Daemon, RootId: s.Root, Directory: s.Path}
+}

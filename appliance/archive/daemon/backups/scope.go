@@ -1,0 +1,101 @@
+package backups
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/archive/snapshot"
+)
+
+// scope is the part of a root that a policy covers. Its methods are asked about a directory before its entries.
+type scope struct {
+	paths, excludes [][]string
+	depth           int // of the longest of those patterns
+	ignore          folder.Ignore
+	others          map[string]bool // the paths of torrents, and of replicated backups
+}
+
+// parseScope needs no look at the root.
+func parseScope(q *pb.BackupScope) (s *scope, err error) {
+	s = &scope{others: map[string]bool{}}
+	split := func(patterns []string) (all [][]string) {
+		for _, p := range patterns {
+			names := archive.Segments(p)
+			all, s.depth = append(all, names), max(s.depth, len(names))
+		}
+		return all
+	}
+	s.paths, s.excludes = split(q.GetPaths()), split(q.GetExcludes())
+	if s.ignore, err = folder.ParseIgnore(q.GetIgnore()); err != nil {
+		return nil, backend.Fail("INVALID_ARGUMENT", "ignore: %v", err)
+	}
+	return s, nil
+}
+
+// scopeOf is for the call's root as a source.
+func (c *call) scopeOf(q *pb.BackupScope) (*scope, error) {
+	s, err := parseScope(q)
+	if err != nil {
+		return nil, err
+	}
+	if q.GetBesideTorrents() {
+		if s.others, err = c.torrents(); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range q.GetReplicated() {
+		shown, err := snapshot.Shown(c.ctx, c.root, name)
+		if err != nil {
+			return nil, err
+		}
+		for _, top := range shown {
+			s.others[top] = true
+		}
+	}
+	return s, nil
+}
+
+// torrents returns their paths in the call's root.
+func (c *call) torrents() (map[string]bool, error) {
+	list, err := c.o.Content.ListResources(c.ctx)
+	if err != nil {
+		return nil, err
+	}
+	paths := map[string]bool{}
+	for _, r := range list.Resources {
+		id := r.GetResource().GetIdentity()
+		if r.GetContentRootId() == c.q.GetRootId() && id.GetInfohashV1()+id.GetInfohashV2() != "" {
+			paths[path.Join(r.GetRelativeDir(), id.GetDisplayName())] = true
+		}
+	}
+	return paths, nil
+}
+
+// isOutside reports a path that the policy does not select.
+func (s *scope) isOutside(name string, isDir bool) bool {
+	if strings.Count(name, "/") >= s.depth {
+		return false
+	}
+	have := archive.Segments(name)
+	covers := func(pattern []string) bool { return archive.MatchesPrefix(have, pattern) }
+	leadsTo := func(pattern []string) bool {
+		return covers(pattern) || isDir && archive.MatchesPrefix(have, pattern[:min(len(have), len(pattern))])
+	}
+	return slices.ContainsFunc(s.excludes, covers) || len(s.paths) > 0 && !slices.ContainsFunc(s.paths, leadsTo)
+}
+
+// ignores reports a path that a scan leaves out.
+func (s *scope) ignores(name string, isDir bool) bool {
+	if s.others[name] || s.isOutside(name, isDir) {
+		return true
+	}
+	if below := folder.Below(name); below != "" {
+		return s.ignore.Ignores(below, isDir)
+	}
+	return folder.IsLitter(name) && !slices.ContainsFunc(s.paths, func(pattern []string) bool { return pattern[0] == name })
+}

@@ -1,0 +1,193 @@
+package backups
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"signalbox/appliance/archive"
+	pb "signalbox/appliance/archive/archivepb"
+	"signalbox/appliance/archive/backend"
+	"signalbox/appliance/archive/backend/disk"
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/files/folder"
+	"signalbox/appliance/archive/snapshot"
+	"signalbox/appliance/archive/snapshot/migrate"
+	"signalbox/appliance/archive/wire/valid"
+	"signalbox/appliance/kit/date"
+)
+
+// write has the call's backup changed, while nothing else writes a backup in that root.
+func (c *call) write(change func(*snapshot.Backup) (*pb.BackupReport, error)) (*pb.BackupResponse, error) {
+	unlock, err := c.writers.Lock(c.ctx, "root "+c.q.GetRootId())
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if pending, err := migrate.Pending(c.root); err != nil {
+		return nil, err
+	} else if pending {
+		return nil, backend.Fail("BUSY", "the old versions in %s are not migrated yet", c.root.Dir())
+	}
+	b := &snapshot.Backup{Root: c.root, Name: c.q.GetName(), Now: c.o.Clock.Now}
+	if b.Name != "" {
+		torrents, err := c.torrents()
+		if err != nil {
+			return nil, err
+		}
+		b.Occupied = func(path string) bool { return torrents[path] }
+	}
+	report, err := change(b)
+	if err != nil {
+		return nil, err
+	}
+	numbers, err := snapshot.NewReader(c.root, b.Name).Numbers()
+	return &pb.BackupResponse{Report: report, SnapshotsSha256: archive.SnapshotsDigest(numbers)}, err
+}
+
+func (c *call) take(q *pb.TakeSnapshot) (*pb.BackupResponse, error) {
+	sc, err := parseScope(q.GetScope())
+	if err != nil {
+		return nil, err
+	}
+	o := snapshot.TakeOptions{AcceptMounts: q.GetAcceptMounts(), Forget: q.GetForget(), Outside: sc.isOutside}
+	for _, e := range q.GetEvicted() {
+		o.Evicted = append(o.Evicted, snapshot.Evicted{ID: e.GetJobId(), Paths: []string{e.GetPath()}})
+	}
+	return c.write(func(b *snapshot.Backup) (*pb.BackupReport, error) {
+		b.KeepFree, b.ChangeLimit, b.Ignore = int64(q.GetKeepFreeBytes()), int(q.GetChangeLimit()), sc.ignores
+		from, served, err := c.dial(q.GetOrigin())
+		if err != nil {
+			return nil, err
+		}
+		defer from.Close()
+		if err := writeSource(c.root, b.Name, q.GetSource()); err != nil {
+			return nil, err
+		}
+		if served.Records != nil {
+			return c.reportOf(b.Replicate(c.ctx, served.Records, from))
+		}
+		return c.reportOf(b.Take(c.ctx, served.State, from, o))
+	})
+}
+
+func (c *call) approve(q *pb.ApproveSnapshot) (*pb.BackupResponse, error) {
+	return c.write(func(b *snapshot.Backup) (*pb.BackupReport, error) {
+		b.ChangeLimit = int(q.GetChangeLimit())
+		return c.reportOf(b.Approve(c.ctx, q.GetSeen()))
+	})
+}
+
+func (c *call) expire(q *pb.ExpireSnapshots) (*pb.BackupResponse, error) {
+	return c.write(func(b *snapshot.Backup) (*pb.BackupReport, error) {
+		if date.Behind(c.o.Clock) {
+			return nil, nil
+		}
+		now := date.Cutoff(c.o.Clock, 0) // a clock that has jumped ahead is not believed
+		b.Now = func() time.Time { return now }
+		_, err := b.Expire(c.ctx, snapshot.Retention{Versions: q.GetKeepVersions().AsDuration(), Deleted: q.GetKeepDeleted().AsDuration()})
+		return nil, err
+	})
+}
+
+func (c *call) scrub(q *pb.ScrubBackup) (*pb.BackupResponse, error) {
+	if q.GetRepair() {
+		return c.write(func(b *snapshot.Backup) (*pb.BackupReport, error) {
+			var origins []snapshot.Origin
+			for _, o := range q.GetOrigins() {
+				if from, _, err := c.dial(o); err == nil { // the others may have all that is lost
+					defer from.Close()
+					origins = append(origins, from)
+				}
+			}
+			return damageReport(b.Scrub(c.ctx, origins...))
+		})
+	}
+	r := snapshot.NewReader(c.root, c.q.GetName())
+	defer r.Close()
+	records, unreadable := r.Records()
+	if unreadable != nil && !errors.Is(unreadable, snapshot.ErrDamaged) {
+		return nil, unreadable
+	}
+	damage, err := r.Verify(c.ctx, records)
+	if err != nil {
+		return nil, err
+	}
+	report, err := damageReport(damage, unreadable)
+	return &pb.BackupResponse{Report: report}, err
+}
+
+// Evict has the backup that shows a path keep it as evicted, so that the plain copy does not follow its removal from the source.
+// The job has read that copy already.
+func (s *Service) Evict(ctx context.Context, jobID, rootID, place string) error {
+	root, err := s.open(rootID)
+	if err != nil {
+		return err
+	}
+	names, err := snapshot.Names(root)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		shown, err := snapshot.Shown(ctx, root, name)
+		if err != nil {
+			return err
+		}
+		if !slices.Contains(shown, folder.Top(place)) {
+			continue
+		}
+		c := &call{Service: s, ctx: ctx, root: root, q: &pb.BackupRequest{RootId: rootID, Name: name}}
+		_, err = c.write(func(b *snapshot.Backup) (*pb.BackupReport, error) {
+			_, err := b.Evict(ctx, jobID, []string{place})
+			return nil, err
+		})
+		if err != nil && !errors.Is(err, snapshot.ErrNoPath) {
+			detail := detailOf(err)
+			return backend.Fail(strings.TrimPrefix(detail.GetCode().String(), "ERROR_CODE_"), "its backup cannot record the eviction: %s", detail.GetMessage())
+		}
+	}
+	return nil
+}
+
+// sourceFile says which directory a backup is of, so that a new server finds its history.
+const sourceFile = "source.json"
+
+type storedSource struct {
+	Daemon    string `json:"daemon"`
+	Root      string `json:"root"`
+	Directory string `json:"directory"`
+}
+
+const maxSourceBytes = 64 << 10
+
+// readSource is empty if the file is missing or damaged. The next run writes it again.
+func readSource(root *beneath.Root, name string) *pb.BackupSource {
+	var s storedSource
+	text, _ := root.ReadFile(path.Join(snapshot.Dir(name), sourceFile), maxSourceBytes)
+	_ = json.Unmarshal(text, &s)
+	source := &pb.BackupSource{Daemon: s.Daemon, RootId: s.Root, Directory: s.Directory}
+	if valid.Message(source) != nil {
+		return &pb.BackupSource{}
+	}
+	return source
+}
+
+func writeSource(root *beneath.Root, name string, source *pb.BackupSource) error {
+	if proto.Equal(readSource(root, name), source) {
+		return nil
+	}
+	text, err := json.MarshalIndent(storedSource{source.GetDaemon(), source.GetRootId(), source.GetDirectory()}, "", " ")
+	if err != nil {
+		return err
+	}
+	if _, err := root.MkdirAll(snapshot.Dir(name), 0o700); err != nil {
+		return err
+	}
+	return disk.PlaceFile(root, path.Join(snapshot.Dir(name), sourceFile), text, 0o600)
+}

@@ -1,0 +1,95 @@
+package archive
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"signalbox/appliance/archive"
+	"signalbox/appliance/kit/human"
+	"signalbox/commands/cli"
+	"signalbox/transport/api/shape"
+)
+
+func newFoldersRunCommand(opts *cli.Options) *cobra.Command {
+	var machine thisMachine
+	cmd := &cobra.Command{
+		Use:   "run [[MACHINE:]DIRECTORY]",
+		Short: "Back up now, and wait until that is done",
+		Long: `Back up one directory, or all, to each of its destinations now, and wait until that is done.
+
+The exit code is 0 only if every one of these backups is then safe, as of this run.`,
+		Example: `  signalbox folders run
+  signalbox folders run ~/Documents --json`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, c := cmd.Context(), opts.Client()
+			before, err := chooseFolders(ctx, c, &machine, args)
+			if err != nil {
+				return err
+			}
+			after, err := runFolders(ctx, opts, c, before)
+			if err != nil {
+				return err
+			}
+			if err := opts.Print(cli.Doc("folders", after), func() error { return showFolders(opts, cli.Values(after)) }); err != nil {
+				return err
+			}
+			unsafe := slices.DeleteFunc(before, func(was shape.Folder) bool {
+				return slices.ContainsFunc(cli.Values(after), func(is shape.Folder) bool {
+					return is.ID == was.ID && is.AsOf != nil && (was.AsOf == nil || is.AsOf.Std().After(was.AsOf.Std()))
+				})
+			})
+			if len(unsafe) > 0 {
+				return cli.Exitf(cli.ExitFailed, "%s as of now", human.Plural(len(unsafe), "backup is not safe", "backups are not safe"))
+			}
+			return nil
+		},
+	}
+	machine.addFlag(cmd)
+	return cmd
+}
+
+// chooseFolders returns the backups of the directory that is named, or all.
+func chooseFolders(ctx context.Context, c *cli.Client, machine *thisMachine, args []string) ([]shape.Folder, error) {
+	rows, err := listFolders(ctx, c, false)
+	all := cli.Values(rows)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(all) == 0:
+		return nil, cli.NotFound("no directory is backed up; add one with `signalbox folders add DIRECTORY --to DESTINATION`")
+	case len(args) == 0:
+		return all, nil
+	}
+	dir, err := machine.directory("DIRECTORY", args[0])
+	if err != nil {
+		return nil, err
+	}
+	if all = slices.DeleteFunc(all, func(f shape.Folder) bool { return archive.Directory(f.From) != dir }); len(all) == 0 {
+		return nil, cli.NotFound("%s is not backed up; `signalbox folders list` shows what is", dir)
+	}
+	return all, nil
+}
+
+// runFolders also waits while a run is being tried again.
+func runFolders(ctx context.Context, o *cli.Options, c *cli.Client, chosen []shape.Folder) (rows []cli.Record[shape.Folder], err error) {
+	var body shape.FolderCheck
+	for _, f := range chosen {
+		body.IDs = append(body.IDs, shape.UUID(f.ID))
+	}
+	for err = patiently(c).Post(ctx, foldersPath+"/check", body, &rows); err == nil; rows, err = listFolders(ctx, c, false) {
+		rows = slices.DeleteFunc(rows, func(f cli.Record[shape.Folder]) bool { return !slices.Contains(body.IDs, shape.UUID(f.V.ID)) })
+		if !slices.ContainsFunc(cli.Values(rows), func(f shape.Folder) bool { return f.Running }) {
+			break
+		}
+		select {
+		case <-time.After(o.RetryDelay):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return rows, err
+}
