@@ -20,8 +20,8 @@ var isRoot = os.Geteuid() == 0
 // dressed reports whether something is as we left it when we gave it the entry's attributes. Comparing the attributes themselves would
 // fail for ever on a file system that cannot keep them.
 func (w *workdir) dressed(path string, st *beneath.Stat, e *Entry) bool {
-	known, _ := w.stamps.get(stampOf(path, *st))
-	return known.attrs == attrsSum(e)
+	known, _ := w.stamps.Get(stampOf(path, *st))
+	return known.Attrs == attrsSum(e)
 }
 
 func (c *checkout) dressAt(path string, e *Entry) error {
@@ -40,9 +40,9 @@ func (c *checkout) dress(path string, st *beneath.Stat, e *Entry) error {
 	if err := c.setAttrs(path, path, st, e); err != nil {
 		return err
 	}
-	known := stamped{attrs: attrsSum(e)}
+	known := stamped{Attrs: attrsSum(e)}
 	if e.Kind == File {
-		known.hash = e.Hash
+		known.Hash = e.Hash
 	}
 	_, err := c.restamp(path, path, st, known)
 	return err
@@ -143,7 +143,7 @@ func (c *checkout) prepareDir(path string, st *beneath.Stat, was, is *Entry) (er
 		if err := c.setAttrs(path, path, st, is); err != nil {
 			return err
 		}
-		c.stamps.withdraw(stampOf(path, *st))
+		c.stamps.Withdraw(stampOf(path, *st))
 		if st, err = c.lstat(path); st == nil {
 			return err
 		}

@@ -94,20 +94,20 @@ func (s *scanner) capture(dir *listing, e *Entry, parts ...beneath.Stat) (unchan
 	for _, part := range parts {
 		stamp, settled = combine(stamp, stampOf(join(dir.path, e.Name), part)), settled && isSettled(part)
 	}
-	known, _ := s.stamps.get(stamp)
-	st, err := state.Lstat(join(capturesDir, known.hash.String()))
+	known, _ := s.stamps.Get(stamp)
+	st, err := state.Lstat(join(capturesDir, known.Hash.String()))
 	if unchanged = err == nil && !mayBeMapped(dir, e.Name); !unchanged {
-		if known.hash, err = s.takeCapture(dir, e.Name); err == nil {
-			st, err = state.Lstat(join(capturesDir, known.hash.String()))
+		if known.Hash, err = s.takeCapture(dir, e.Name); err == nil {
+			st, err = state.Lstat(join(capturesDir, known.Hash.String()))
 		}
 		if err != nil {
 			return false, err
 		}
 		if settled {
-			s.stamps.put(stamp, known)
+			s.stamps.Put(stamp, known)
 		}
 	}
-	e.Hash, e.Size = known.hash, st.Size
+	e.Hash, e.Size = known.Hash, st.Size
 	s.captures.kept[e.Hash.String()], s.scan.captured[join(dir.path, e.Name)] = true, e.Hash
 	return unchanged, nil
 }

@@ -75,7 +75,7 @@ func (c *checkout) withdrawPathStamps() error {
 		}
 		return ignoreAbsent(err)
 	})
-	return cmp.Or(err, c.stamps.withdrawFromLog(stamps))
+	return cmp.Or(err, c.stamps.WithdrawFromLog(stamps))
 }
 
 // hasFailed is true for the logs of a database that a restore has had to leave, too.
@@ -199,7 +199,7 @@ func (c *checkout) retire(path string, st *beneath.Stat, e *Entry) error {
 		}
 	}
 	to, err := c.moveInto(c.retired, path, func(to string) error {
-		_, err := c.move(path, to, st, stamped{hash: e.Hash})
+		_, err := c.move(path, to, st, stamped{Hash: e.Hash})
 		return err
 	})
 	if err == nil {
@@ -323,7 +323,7 @@ func (c *checkout) moveIn(from, path string, st *beneath.Stat, e *Entry) error {
 	if err := c.setAttrs(from, path, st, e); err != nil {
 		return err
 	}
-	after, err := c.move(from, path, st, stamped{e.Hash, attrsSum(e)})
+	after, err := c.move(from, path, st, stamped{Hash: e.Hash, Attrs: attrsSum(e)})
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/snapshot/table"
 )
 
 // merge makes a tree of the entries that pick returns for each name of two trees of the directory dir. nil leaves the name out.
@@ -167,10 +168,10 @@ func (f *forest) carry(dir string, tree, parent Hash, outside func(path string, 
 // deletedFiles returns the trees of what next no longer names under its path: the files that have left the source, unless they were
 // renamed or evicted, and those of each eviction that was forgotten.
 func (f *forest) deletedFiles(parent, next *Snapshot) (trees []Hash, err error) {
-	var stays table[struct{}]
+	var stays table.Table[struct{}]
 	noteArrival := func(_ string, a, b *Entry) error {
 		if b.hasContent() && (a == nil || a.Hash != b.Hash) {
-			stays.add(keyOf(b.Hash), struct{}{})
+			stays.Add(keyOf(b.Hash), struct{}{})
 		}
 		return nil
 	}
@@ -181,7 +182,7 @@ func (f *forest) deletedFiles(parent, next *Snapshot) (trees []Hash, err error) 
 		err = cmp.Or(err, f.changes("", Hash{}, evicted, noteArrival))
 	}
 	left, failure := f.subtract(parent.Tree, next.Tree, func(a, b *Entry) bool {
-		return b != nil && b.Kind == a.Kind || stays.get(keyOf(a.Hash)) != nil
+		return b != nil && b.Kind == a.Kind || stays.Get(keyOf(a.Hash)) != nil
 	})
 	trees, err = append(trees, left), cmp.Or(err, failure)
 	for _, evicted := range parent.evictedTrees() {

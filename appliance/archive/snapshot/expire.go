@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/snapshot/table"
 )
 
 // Retention says how long history is kept. Zero is for ever.
@@ -74,7 +75,7 @@ func (keep Retention) due(records []*Snapshot, now time.Time) map[uint64]bool {
 	var previous *Snapshot
 	for _, r := range records {
 		if r.Deleted {
-			due[r.Number] = isOlder(r.written(), keep.Deleted)
+			due[r.Number] = !r.Kept && isOlder(r.written(), keep.Deleted)
 			continue
 		}
 		if previous != nil { // a clock that was behind has dated r too early
@@ -89,8 +90,8 @@ func (keep Retention) due(records []*Snapshot, now time.Time) map[uint64]bool {
 type expiry struct {
 	*session
 	livePages    map[Hash]bool
-	liveContents table[struct{}]
-	swept        table[struct{}]
+	liveContents table.Table[struct{}]
+	swept        table.Table[struct{}]
 	done         Expired
 }
 
@@ -111,7 +112,7 @@ func (e *expiry) mark(record *Snapshot) error {
 	for _, tree := range record.trees() {
 		err := e.forest.visitOnce(tree, e.livePages, func(file *Entry) error {
 			if !e.isLive(file.Hash) {
-				e.liveContents.add(keyOf(file.Hash), struct{}{})
+				e.liveContents.Add(keyOf(file.Hash), struct{}{})
 			}
 			return nil
 		})
@@ -122,7 +123,7 @@ func (e *expiry) mark(record *Snapshot) error {
 	return nil
 }
 
-func (e *expiry) isLive(h Hash) bool { return e.liveContents.get(keyOf(h)) != nil }
+func (e *expiry) isLive(h Hash) bool { return e.liveContents.Get(keyOf(h)) != nil }
 
 // takeInventory leaves out what other programs have added to the plain copy: no record may come to rely on that.
 func (e *expiry) takeInventory() error {
@@ -189,10 +190,10 @@ func (e *expiry) sweep() error {
 
 // sweepContent unlinks the files in the history that have a content. Of one that is still named it keeps a file that it has read.
 func (e *expiry) sweepContent(file *Entry) error {
-	if e.swept.get(keyOf(file.Hash)) != nil || e.spare.get(keyOf(file.Hash)) == nil && e.unknown.len == 0 {
+	if e.swept.Get(keyOf(file.Hash)) != nil || e.spare.Get(keyOf(file.Hash)) == nil && e.unknown.Len() == 0 {
 		return nil
 	}
-	e.swept.add(keyOf(file.Hash), struct{}{})
+	e.swept.Add(keyOf(file.Hash), struct{}{})
 	if err := e.identifyAll(file.Hash, file.Size); err != nil {
 		return err
 	}
@@ -223,7 +224,7 @@ func (e *expiry) remove(path string, h Hash, size int64) error {
 	if has, err := e.has(path, st, h, size); !has {
 		return err
 	}
-	e.stamps.withdraw(stampOf(path, *st))
+	e.stamps.Withdraw(stampOf(path, *st))
 	e.done.Files, e.done.Bytes = e.done.Files+1, e.done.Bytes+size
 	return e.unlink(path)
 }

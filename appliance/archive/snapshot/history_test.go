@@ -11,6 +11,7 @@ import (
 	"signalbox/appliance/appliancetest/testkit"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/beneath/beneathtest"
+	"signalbox/appliance/archive/snapshot/stamp"
 )
 
 func TestTheRuleForLargeChanges(t *testing.T) {
@@ -104,7 +105,7 @@ func TestAnApprovalCoversOnlyWhatTheUserHasSeen(t *testing.T) {
 
 // versions returns the texts that a path has had.
 func (r *rig) versions(path string) (found []string) {
-	for _, v := range testkit.Must(r.reader().Versions(r.t.Context(), r.records(), path)) {
+	for _, v := range r.entriesOf(path) {
 		found = append(found, files(r.t, r.extract(&Snapshot{State: State{Tree: v.Tree}}, path))[path])
 	}
 	return found
@@ -207,16 +208,16 @@ func TestEvictedFilesStayUntilTheyAreForgotten(t *testing.T) {
 
 // rot changes a file's bytes, and has the cache in a directory take it for unchanged, as a failing disk would.
 func rot(t *testing.T, root *beneath.Root, name, text string, cacheRoot *beneath.Root, cacheName string) {
-	cache := loadStamps(cacheRoot, cacheName)
+	cache := stamp.Load[Hash](cacheRoot, cacheName)
 	before := testkit.Must(root.Lstat(name))
-	known, ok := cache.get(stampOf(name, before))
+	known, ok := cache.Get(stampOf(name, before))
 	if !ok {
 		t.Fatalf("%s has no stamp", name)
 	}
 	put(t, root.Dir(), name, text)
 	testkit.NoError(t, root.SetTime(name, before.Mtime()))
-	cache.put(stampOf(name, testkit.Must(root.Lstat(name))), known)
-	cache.append()
+	cache.Put(stampOf(name, testkit.Must(root.Lstat(name))), known)
+	cache.Append()
 }
 
 func TestAnEvictionReadsItsFilesFromTheDisk(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+
+	"signalbox/appliance/archive/snapshot/table"
 )
 
 const (
@@ -23,25 +25,25 @@ func (s *session) pinFor(shown, next *Snapshot) (uint64, error) {
 	isLarge := func(lost int64) bool {
 		return lost*100 > limit*shown.Files && (lost > fewFiles || next.Tree == Hash{})
 	}
-	var replaced table[struct{}]
+	var replaced table.Table[struct{}]
 	err := s.forest.changes("", shown.Tree, next.Tree, func(_ string, was, is *Entry) error {
 		if was.hasContent() && (is == nil || is.Hash != was.Hash) {
-			replaced.add(keyOf(was.Hash), struct{}{})
+			replaced.Add(keyOf(was.Hash), struct{}{})
 		}
 		return nil
 	})
 	for _, tree := range next.trees() {
-		if err != nil || !isLarge(int64(replaced.len)) {
+		if err != nil || !isLarge(int64(replaced.Len())) {
 			return 0, err
 		}
 		err = s.forest.walk(tree, func(_ string, e *Entry) error {
 			for found := e.hasContent(); found; {
-				_, found = replaced.pop(keyOf(e.Hash))
+				_, found = replaced.Pop(keyOf(e.Hash))
 			}
 			return nil
 		})
 	}
-	if err != nil || !isLarge(int64(replaced.len)) {
+	if err != nil || !isLarge(int64(replaced.Len())) {
 		return 0, err
 	}
 	return shown.Number, nil

@@ -61,7 +61,8 @@ func (im *Importer) Edit(tree Hash, names []string, edit func(name string, e *En
 	return tree, cmp.Or(err, im.s.pages.keep(tree))
 }
 
-// Commit adds records, and claims some paths. The first records of a backup appear with one rename. Pinned counts from 1 among them.
+// Commit adds records as they are, but for their numbers, and claims some paths.
+// The first records of a backup appear with one rename, and are numbered from 1.
 func (im *Importer) Commit(records []*Snapshot, paths []string) error {
 	s, final, claims := im.s, im.s.recordsDir, pathSet{}
 	for _, path := range paths {
@@ -78,13 +79,13 @@ func (im *Importer) Commit(records []*Snapshot, paths []string) error {
 	}
 	parent := cmp.Or(s.newest, &Snapshot{})
 	for _, r := range records {
-		if r.Parent = parent.Number; !r.Deleted {
+		if !r.Deleted {
 			if err := s.forest.validate(parent.Tree, r.Tree); err != nil {
 				return err
 			}
 			parent = r
 		}
-		if err := cmp.Or(r.Attrs.validate(), s.append(r)); err != nil {
+		if err := cmp.Or(r.Attrs.validate(), s.writeRecord(r)); err != nil {
 			return err
 		}
 	}

@@ -10,13 +10,14 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/snapshot/table"
 )
 
 // inventory says where contents were seen. A row is only a lead: whoever follows it checks the file's stamp.
 type inventory struct {
-	shown   table[location] // by hash: files that stay where they are
-	spare   table[location] // by hash: files that may be moved
-	unknown table[location] // by size: files that have no stamp
+	shown   table.Table[location] // by hash: files that stay where they are
+	spare   table.Table[location] // by hash: files that may be moved
+	unknown table.Table[location] // by size: files that have no stamp
 
 	dirs    []string
 	numbers map[string]uint32 // of dirs
@@ -64,7 +65,7 @@ func isOurs(path string) bool { return strings.HasPrefix(path, beneath.ControlDi
 
 func sizeKey(size int64) key { return keyOf(sha256.Sum256(strconv.AppendInt(nil, size, 10))) }
 
-func (v *inventory) tableFor(path string) *table[location] {
+func (v *inventory) tableFor(path string) *table.Table[location] {
 	if isOurs(path) && (v.pinned == "" || !strings.HasPrefix(path, v.pinned)) {
 		return &v.spare
 	}
@@ -74,7 +75,7 @@ func (v *inventory) tableFor(path string) *table[location] {
 // record notes where a content lies.
 func (v *inventory) record(path string, h Hash) {
 	if h != emptyContent {
-		v.tableFor(path).add(keyOf(h), v.location(path))
+		v.tableFor(path).Add(keyOf(h), v.location(path))
 	}
 }
 
@@ -86,14 +87,14 @@ func (v *inventory) recordMove(from, to string, h Hash) {
 		v.record(to, h)
 		return
 	}
-	v.tableFor(to).add(keyOf(h), location{v.number(dir), at.name})
+	v.tableFor(to).Add(keyOf(h), location{v.number(dir), at.name})
 }
 
 // forget drops the newest lead to a content if that is the path. Others are dropped when they are followed.
 func (v *inventory) forget(path string, h Hash) (location, bool) {
-	for _, leads := range []*table[location]{&v.spare, &v.shown} {
-		if at := leads.get(keyOf(h)); at != nil && v.path(*at) == path {
-			return leads.pop(keyOf(h))
+	for _, leads := range []*table.Table[location]{&v.spare, &v.shown} {
+		if at := leads.Get(keyOf(h)); at != nil && v.path(*at) == path {
+			return leads.Pop(keyOf(h))
 		}
 	}
 	return location{}, false
@@ -108,7 +109,7 @@ func (v *inventory) renameDir(from, to string) {
 }
 
 func (v *inventory) lists(h Hash) bool {
-	return v.shown.get(keyOf(h)) != nil || v.spare.get(keyOf(h)) != nil
+	return v.shown.Get(keyOf(h)) != nil || v.spare.Get(keyOf(h)) != nil
 }
 
 // survey enters the files below a directory. It reads none.
@@ -132,10 +133,10 @@ func (w *workdir) survey(path string) error {
 		if err != nil || !st.Mode.IsRegular() {
 			return ignoreAbsent(err)
 		}
-		if known, ok := w.stamps.get(stampOf(child, st)); ok {
-			w.record(child, known.hash)
+		if known, ok := w.stamps.Get(stampOf(child, st)); ok {
+			w.record(child, known.Hash)
 		} else {
-			w.unknown.add(sizeKey(st.Size), w.location(child))
+			w.unknown.Add(sizeKey(st.Size), w.location(child))
 		}
 		return nil
 	}))
@@ -193,8 +194,8 @@ func (w *workdir) reread(path string) (Hash, error) {
 		}
 	}
 	if st != nil {
-		if known, _ := w.stamps.get(stampOf(path, *st)); known.hash != h {
-			w.stamps.put(stampOf(path, *st), stamped{hash: h})
+		if known, _ := w.stamps.Get(stampOf(path, *st)); known.Hash != h {
+			w.stamps.Put(stampOf(path, *st), stamped{Hash: h})
 		}
 	}
 	return h, nil
@@ -206,14 +207,14 @@ func (w *workdir) has(path string, st *beneath.Stat, h Hash, size int64) (bool, 
 		return false, nil
 	}
 	stamp := stampOf(path, *st)
-	known, ok := w.stamps.get(stamp)
+	known, ok := w.stamps.Get(stamp)
 	if w.exact { // a source's cache has the earlier hash of a corrupt file
-		if found, isCorrupt := w.stamps.get(corruptStamp(stamp)); isCorrupt {
+		if found, isCorrupt := w.stamps.Get(corruptStamp(stamp)); isCorrupt {
 			known = found
 		}
 	}
 	if ok || size == 0 {
-		return size == 0 || known.hash == h, nil
+		return size == 0 || known.Hash == h, nil
 	}
 	found, err := w.reread(path)
 	return found == h, err
@@ -221,8 +222,8 @@ func (w *workdir) has(path string, st *beneath.Stat, h Hash, size int64) (bool, 
 
 // identify reads the files of a size that have no stamp, until one has the content.
 func (w *workdir) identify(h Hash, size int64) (found bool, err error) {
-	for w.unknown.len > 0 {
-		at, ok := w.unknown.pop(sizeKey(size))
+	for w.unknown.Len() > 0 {
+		at, ok := w.unknown.Pop(sizeKey(size))
 		if !ok {
 			break
 		}
@@ -245,7 +246,7 @@ func (w *workdir) identifyAll(h Hash, size int64) error {
 // holds reports a content that need not be fetched. It walks the history only if the cache has seen the content, so it can miss
 // one after the cache was lost.
 func (w *workdir) holds(e *Entry) (bool, error) {
-	if !w.lists(e.Hash) && w.searched == 0 && w.stamps.mayHaveUnseen(e.Hash) {
+	if !w.lists(e.Hash) && w.searched == 0 && w.stamps.MayHaveUnseen(e.Hash) {
 		if err := w.search(searchedAreas); err != nil {
 			return false, err
 		}
@@ -257,8 +258,8 @@ func (w *workdir) holds(e *Entry) (bool, error) {
 }
 
 // follow returns the first lead of a table that is still true, and drops those before it. It returns "" if there is none.
-func (w *workdir) follow(leads *table[location], h Hash, size int64) (string, *beneath.Stat, error) {
-	for at := leads.get(keyOf(h)); at != nil; at = leads.get(keyOf(h)) {
+func (w *workdir) follow(leads *table.Table[location], h Hash, size int64) (string, *beneath.Stat, error) {
+	for at := leads.Get(keyOf(h)); at != nil; at = leads.Get(keyOf(h)) {
 		path := w.path(*at)
 		st, err := w.lstat(path)
 		if ignoreAbsent(err) != nil {
@@ -267,7 +268,7 @@ func (w *workdir) follow(leads *table[location], h Hash, size int64) (string, *b
 		if has, err := w.has(path, st, h, size); has || err != nil {
 			return path, st, err
 		}
-		leads.pop(keyOf(h))
+		leads.Pop(keyOf(h))
 	}
 	return "", nil, nil
 }
@@ -277,7 +278,7 @@ var errNowhere = fmt.Errorf("%w: no file has this content", ErrDamaged)
 // locate finds a content wherever it lies, a spare file first.
 func (w *workdir) locate(h Hash, size int64) (string, *beneath.Stat, error) {
 	for {
-		for _, leads := range []*table[location]{&w.spare, &w.shown} {
+		for _, leads := range []*table.Table[location]{&w.spare, &w.shown} {
 			if path, st, err := w.follow(leads, h, size); path != "" || err != nil {
 				return path, st, err
 			}
@@ -315,8 +316,8 @@ func (w *workdir) locateSound(h Hash, size int64, corrupt func(path string) erro
 }
 
 // leads returns every path that a table has for a content.
-func (w *workdir) leads(t *table[location], h Hash) (paths []string) {
-	for at := range t.values(keyOf(h)) {
+func (w *workdir) leads(t *table.Table[location], h Hash) (paths []string) {
+	for at := range t.Values(keyOf(h)) {
 		paths = append(paths, w.path(at))
 	}
 	return paths

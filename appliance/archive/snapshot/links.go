@@ -128,7 +128,7 @@ func (c *checkout) link(path string, e *Entry) (linked bool, err error) {
 
 // relink adds or removes a name of the file at path. That moves its ctime, so its stamp is renewed.
 func (w *workdir) relink(path string, st *beneath.Stat, change func() error) error {
-	known, _ := w.stamps.get(stampOf(path, *st))
+	known, _ := w.stamps.Get(stampOf(path, *st))
 	if err := change(); err != nil {
 		return err
 	}

@@ -81,7 +81,11 @@ func (m *model) wantRestorable(what string, last int) {
 	defer reader.Close()
 	snapshots := testkit.Must(reader.Snapshots())
 	for _, s := range snapshots[max(0, len(snapshots)-last):] {
-		wantSame(m.t, fmt.Sprintf("%s: snapshot %d", what, s.Number), m.states[s.Tree], m.extract(s))
+		if state, isKnown := m.states[s.Tree]; isKnown {
+			wantSame(m.t, fmt.Sprintf("%s: snapshot %d", what, s.Number), state, m.extract(s))
+		} else if s.Number > 1 || m.backup.Name == "" { // the first run in a shared root adopts the directory above the torrent
+			m.t.Fatalf("%s: snapshot %d is no state of the source", what, s.Number)
+		}
 	}
 	damage := testkit.Must(reader.Verify(m.t.Context(), testkit.Must(reader.Records())))
 	if len(damage.Files)+len(damage.Corrupt) > 0 {

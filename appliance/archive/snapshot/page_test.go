@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"signalbox/appliance/archive/snapshot/table"
 )
 
 func FuzzPage(f *testing.F) {
@@ -38,18 +40,18 @@ func FuzzPage(f *testing.F) {
 
 func TestATableAgreesWithAMap(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	var rows table[int]
+	var rows table.Table[int]
 	want := map[key][]int{} // the newest first
 	for i := range 20_000 {
 		k := key{byte(random.IntN(256)), byte(random.IntN(8)), 0, 0, byte(random.IntN(2))}
 		if random.IntN(3) > 0 {
-			rows.add(k, i)
+			rows.Add(k, i)
 			want[k] = slices.Insert(want[k], 0, i)
-		} else if value, ok := rows.pop(k); ok != (len(want[k]) > 0) || ok && value != want[k][0] {
+		} else if value, ok := rows.Pop(k); ok != (len(want[k]) > 0) || ok && value != want[k][0] {
 			t.Fatalf("popped %d, %v of %v", value, ok, want[k])
 		} else if ok {
 			want[k] = want[k][1:]
 		}
-		wantEqual(t, "values", slices.Collect(rows.values(k)), want[k]...)
+		wantEqual(t, "values", slices.Collect(rows.Values(k)), want[k]...)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/snapshot/table"
 )
 
 // view is what the plain copy should show.
@@ -147,7 +148,7 @@ func (s *session) leaving() (numbers []uint64, err error) {
 
 // checkAll is check for the whole plain copy.
 func (s *session) checkAll(tree Hash) (Hash, error) {
-	s.shown = table[location]{}
+	s.shown = table.Table[location]{}
 	actual, err := s.check("", tree)
 	s.checked = err == nil
 	return actual, err
@@ -245,7 +246,7 @@ func (s *session) shelveFile(area, path string, e *Entry) error {
 		return err
 	}
 	to, err := s.moveInto(area, path, func(to string) error {
-		_, err := s.move(from, to, st, stamped{hash: e.Hash})
+		_, err := s.move(from, to, st, stamped{Hash: e.Hash})
 		return err
 	})
 	if err == nil {

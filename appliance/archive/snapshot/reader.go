@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/snapshot/stamp"
 )
 
 // Reader reads a backup from its destination alone, also while a run changes it. It writes nothing there, and is an Origin.
@@ -31,9 +32,9 @@ func (r *Reader) forest(ctx context.Context) *forest { return newForest(ctx, r.d
 
 func (r *Reader) workdir(ctx context.Context) *workdir {
 	if r.w == nil {
-		r.w = &workdir{root: r.disk, stamps: loadStamps(r.disk, r.stampsFile),
+		r.w = &workdir{root: r.disk, stamps: stamp.Load[Hash](r.disk, r.stampsFile),
 			areas: []string{r.historyDir, r.incomingDir, r.setAsideDir, beneath.ControlDir + "/trash"}} // a migration empties the last
-		r.w.stamps.name = ""
+		r.w.stamps.ReadOnly()
 	}
 	r.w.ctx = ctx
 	return r.w
@@ -64,11 +65,6 @@ func (r *Reader) Numbers() (numbers []uint64, err error) {
 	return numbers, err
 }
 
-// List visits the entries of one tree, in the order of their names. An entry is valid until visit returns.
-func (r *Reader) List(ctx context.Context, tree Hash, visit func(*Entry) error) error {
-	return r.forest(ctx).compare("", Hash{}, tree, func(_ string, _, e *Entry) error { return visit(e) })
-}
-
 // Lookup returns nil if the tree has no such path.
 func (r *Reader) Lookup(ctx context.Context, tree Hash, path string) (*Entry, error) {
 	return r.forest(ctx).lookup(tree, path)
@@ -91,7 +87,7 @@ func (f *forest) diff(was, is Hash, visit func(Change) error) error {
 	var left inventory
 	err := f.changes("", was, is, func(path string, a, b *Entry) error {
 		if a.hasContent() && (b == nil || b.Hash != a.Hash) {
-			left.shown.add(keyOf(a.Hash), left.location(path))
+			left.shown.Add(keyOf(a.Hash), left.location(path))
 		}
 		return nil
 	})
@@ -104,50 +100,12 @@ func (f *forest) diff(was, is Hash, visit func(Change) error) error {
 			return nil
 		}
 		if b.hasContent() && (a == nil || a.Hash != b.Hash) {
-			if from, found := left.shown.pop(keyOf(b.Hash)); found {
+			if from, found := left.shown.Pop(keyOf(b.Hash)); found {
 				c.RenamedFrom = left.path(from)
 			}
 		}
 		return visit(c)
 	})
-}
-
-// Version is one content that a path has had.
-type Version struct {
-	Entry
-	Record *Snapshot // the first that names it
-	Tree   Hash      // of that record, to restore it from
-}
-
-// Versions returns the contents of a path in some records, in their order, and so those of deleted and evicted files too.
-func (r *Reader) Versions(ctx context.Context, records []*Snapshot, path string) (versions []Version, err error) {
-	f := r.forest(ctx)
-	var current Version
-	searched := map[Hash]bool{} // each snapshot repeats the trees that are no states
-	for _, record := range records {
-		for _, tree := range record.trees() {
-			isState := tree == record.Tree && !record.Deleted
-			if searched[tree] && !isState {
-				continue
-			}
-			searched[tree] = true
-			e, err := f.lookup(tree, path)
-			if err != nil {
-				return nil, err
-			}
-			if e == nil || e.isDir() {
-				continue
-			}
-			same := func(v Version) bool { return v.Hash == e.Hash && v.Target == e.Target }
-			if isState && !same(current) || !slices.ContainsFunc(versions, same) { // a return to an earlier content is a version again
-				versions = append(versions, Version{*e, record, tree})
-			}
-			if isState {
-				current.Entry = *e
-			}
-		}
-	}
-	return versions, nil
 }
 
 // Pages implements Origin.

@@ -173,7 +173,7 @@ func (w *workdir) accept(reading *beneath.ReadBack, files []arrival, failed prob
 		if err == nil && h != file.Hash {
 			err = errors.Join(failed.note(file.Path, ErrChanged), w.unlink(file.at))
 		} else if err == nil {
-			w.stamps.put(stampOf(file.at, open[i].Opened), stamped{hash: h})
+			w.stamps.Put(stampOf(file.at, open[i].Opened), stamped{Hash: h})
 			w.record(file.at, h)
 		}
 		if err != nil {

@@ -44,6 +44,8 @@ type Snapshot struct {
 	Replicated time.Time `json:"replicated,omitzero"`
 	// Deleted marks a record that is no state. Its tree has the last versions of files that were found deleted at its time.
 	Deleted bool `json:"deleted,omitempty"`
+	// Kept marks such a record that never expires. A migration makes them of what the earlier release would not have expired either.
+	Kept bool `json:"kept,omitempty"`
 }
 
 // Upstream says how far a copy of a copy has got.
@@ -152,17 +154,19 @@ func (d destination) readRecords(names []recordName, suffix string) (records []*
 	return records, damage
 }
 
-// writeRecord makes a record appear whole, and durably.
-func (s *session) writeRecord(record *Snapshot) (recordName, error) {
+// writeRecord numbers a record, and makes it appear whole and durably.
+func (s *session) writeRecord(record *Snapshot) error {
+	record.Format, record.Number = format, s.nextNumber()
 	text, err := json.MarshalIndent(record, "", " ")
 	if err != nil {
-		return "", err
+		return err
 	}
 	name := recordName(recordPrefix(record.Number, text) + snapshotSuffix)
 	if record.Deleted {
 		name = recordName(recordPrefix(record.Number, text) + deletedSuffix)
 	}
-	return name, s.publish(s.recordPath(name), text)
+	s.records = append(s.records, name)
+	return s.publish(s.recordPath(name), text)
 }
 
 // publish gives a small file its name once it has been read back, and makes that durable.

@@ -110,7 +110,7 @@ func (x *replication) deleted(theirs *Snapshot) error {
 	if x.behind = lacking; err != nil || len(lacking) > 0 {
 		return err
 	}
-	record := &Snapshot{Deleted: true, Time: theirs.Time, Replicated: x.now, State: State{Attrs: theirs.Attrs}}
+	record := &Snapshot{Deleted: true, Kept: theirs.Kept, Time: theirs.Time, Replicated: x.now, State: State{Attrs: theirs.Attrs}}
 	if record.Tree, err = x.forest.graft("", theirs.Tree, Hash{}, lost); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"signalbox/appliance/archive/files/capture"
 	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/pathrule"
+	"signalbox/appliance/archive/snapshot/stamp"
 )
 
 // RestoresDir has a directory for each restore into a source, with the files that it has replaced. Nothing expires from it.
@@ -58,7 +59,7 @@ type Restore struct {
 
 // PlanRestore compares the directory with a tree of the origin. It reads the files, since one that has rotted looks unchanged.
 func (s *Source) PlanRestore(ctx context.Context, from Origin, o RestoreOptions) (*Restore, error) {
-	sc := newScanner(ctx, s.root, loadStamps(s.state, sourceStamps), ScanOptions{Scrub: true})
+	sc := newScanner(ctx, s.root, stamp.Load[Hash](s.state, sourceStamps), ScanOptions{Scrub: true})
 	sc.skipDev, sc.skipIno = s.state.Identity()
 	return planRestore(sc, from, o)
 }
@@ -206,7 +207,7 @@ func (r *Restore) Apply(ctx context.Context, id string) ([]Problem, error) {
 	}
 	c := newRestoreCheckout(ctx, r.root, r.stamps, dir, r.plan, replacedDir)
 	defer c.close()
-	defer r.stamps.save(false)
+	defer r.stamps.Save(false)
 	return r.apply(c, dir)
 }
 
@@ -293,9 +294,9 @@ func (s *Source) Undo(ctx context.Context, id string) ([]Problem, error) {
 	if err := json.Unmarshal(text, &p); err != nil {
 		return nil, fmt.Errorf("%s: %w", join(dir, planFile), err)
 	}
-	c := newRestoreCheckout(ctx, s.root, loadStamps(s.state, sourceStamps), dir, plan{Was: p.Is, Is: p.Was}, undoneDir)
+	c := newRestoreCheckout(ctx, s.root, stamp.Load[Hash](s.state, sourceStamps), dir, plan{Was: p.Is, Is: p.Was}, undoneDir)
 	defer c.close()
-	defer c.stamps.save(false)
+	defer c.stamps.Save(false)
 	c.staged = join(dir, replacedDir) // each path gets the very file back that it had
 	if err := c.forest.validate(c.was, c.is); err != nil {
 		return nil, err

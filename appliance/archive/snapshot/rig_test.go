@@ -336,3 +336,32 @@ func (r *rig) wantVersion(path, text string) {
 		r.t.Fatalf("%s has the versions %q, and not %q", path, found, text)
 	}
 }
+
+// version is one content that a path has had, and a tree that has it.
+type version struct {
+	*Entry
+	Record *Snapshot
+	Tree   Hash
+}
+
+// entriesOf returns the contents of a path in the order of the records. A return to an earlier content is a version again.
+func (r *rig) entriesOf(path string) (versions []version) {
+	current := version{Entry: &Entry{}}
+	for _, record := range r.records() {
+		for _, tree := range record.trees() {
+			e := testkit.Must(r.reader().Lookup(r.t.Context(), tree, path))
+			if e == nil || e.isDir() {
+				continue
+			}
+			isState := tree == record.Tree && !record.Deleted
+			same := func(v version) bool { return v.Hash == e.Hash && v.Target == e.Target }
+			if isState && !same(current) || !slices.ContainsFunc(versions, same) {
+				versions = append(versions, version{e, record, tree})
+			}
+			if isState {
+				current.Entry = e
+			}
+		}
+	}
+	return versions
+}

@@ -228,21 +228,21 @@ func corruptStamp(stamp key) key { return combine(stamp, key{}) }
 func (s *scanner) file(dir *listing, path string, st beneath.Stat, e *Entry) (corrupt Hash, err error) {
 	e.Size = st.Size
 	stamp := stampOf(path, st)
-	known, isKnown := s.stamps.get(stamp)
-	if known.attrs != attrsSum(e) { // otherwise it had none, and setting one would have moved the ctime
+	known, isKnown := s.stamps.Get(stamp)
+	if known.Attrs != attrsSum(e) { // otherwise it had none, and setting one would have moved the ctime
 		if err := readXattrs(dir.Root, e.Name, e); err != nil {
 			return Hash{}, err
 		}
 	}
-	found, isCorrupt := s.stamps.get(corruptStamp(stamp))
+	found, isCorrupt := s.stamps.Get(corruptStamp(stamp))
 	if !isCorrupt {
 		if captured, err := s.captureIfKnownBusy(dir, path, st, e); captured || err != nil {
 			return Hash{}, err
 		}
 	}
 	if isKnown && !s.Scrub {
-		e.Hash = known.hash
-		return found.hash, nil
+		e.Hash = known.Hash
+		return found.Hash, nil
 	}
 	r, err := s.read(dir, path, st)
 	if e.Hash = r.hash; r.changed || r.inUse {
@@ -251,12 +251,12 @@ func (s *scanner) file(dir *listing, path string, st beneath.Stat, e *Entry) (co
 	switch {
 	case err != nil:
 		return Hash{}, err
-	case isKnown && known.hash != e.Hash:
-		corrupt, e.Hash = e.Hash, known.hash
+	case isKnown && known.Hash != e.Hash:
+		corrupt, e.Hash = e.Hash, known.Hash
 	}
 	if r.settled {
-		s.stamps.put(stamp, stamped{e.Hash, attrsSum(e)})
-		s.stamps.put(corruptStamp(stamp), stamped{hash: corrupt})
+		s.stamps.Put(stamp, stamped{Hash: e.Hash, Attrs: attrsSum(e)})
+		s.stamps.Put(corruptStamp(stamp), stamped{Hash: corrupt})
 	}
 	return corrupt, nil
 }

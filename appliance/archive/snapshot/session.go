@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/snapshot/stamp"
 )
 
 // ErrLocked is the error of a change to a backup that another is changing.
@@ -68,7 +69,7 @@ func (b *Backup) begin(ctx context.Context) (s *session, err error) {
 		s.close()
 		return nil, err
 	}
-	s.stamps = loadStamps(b.Root, s.stampsFile)
+	s.stamps = stamp.Load[Hash](b.Root, s.stampsFile)
 	if err = cmp.Or(s.findNewest(), s.meetNeighbours()); err == nil {
 		s.incoming = join(s.incomingDir, fmt.Sprintf("%d-%s", s.nextNumber(), rand.Text()[:8]))
 		err = s.resetInventory()
@@ -90,7 +91,7 @@ func (s *session) findNewest() (err error) {
 // resetInventory forgets all but the contents that have arrived.
 func (s *session) resetInventory() error {
 	s.inventory, s.checked = inventory{}, false
-	s.stamps.forgetSeen()
+	s.stamps.ForgetSeen()
 	return s.survey(s.incomingDir)
 }
 
@@ -121,7 +122,7 @@ func (s *session) takeLock() (err error) {
 }
 
 func (s *session) end() {
-	s.stamps.save(s.searched >= searchedAreas && s.checked)
+	s.stamps.Save(s.searched >= searchedAreas && s.checked)
 	s.close()
 	s.lock.Unlock()
 	s.lock.Close()
@@ -148,14 +149,19 @@ func (s *session) snapshotUpTo(n uint64) (*Snapshot, error) {
 	return nil, nil
 }
 
+// append counts the files of a record, and writes it.
 func (s *session) append(record *Snapshot) error {
-	if err := s.count(record); err != nil {
+	record.Files, record.Bytes = 0, 0
+	err := s.forest.walk(record.Tree, func(_ string, e *Entry) error {
+		if e.Kind == File {
+			record.Files, record.Bytes = record.Files+1, record.Bytes+e.Size
+		}
+		return nil
+	})
+	if err != nil {
 		return err
 	}
-	record.Format, record.Number = format, s.nextNumber()
-	name, err := s.writeRecord(record)
-	s.records = append(s.records, name)
-	return err
+	return s.writeRecord(record)
 }
 
 // commit writes a snapshot whose contents are all here, after the records of what it has lost.
@@ -203,14 +209,4 @@ func (s *session) makeDurable(trees []Hash) error {
 		return err
 	}
 	return s.flush()
-}
-
-func (s *session) count(record *Snapshot) error {
-	record.Files, record.Bytes = 0, 0
-	return s.forest.walk(record.Tree, func(_ string, e *Entry) error {
-		if e.Kind == File {
-			record.Files, record.Bytes = record.Files+1, record.Bytes+e.Size
-		}
-		return nil
-	})
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/snapshot/stamp"
 )
 
 // The names in a source's state directory.
@@ -77,13 +78,13 @@ func (s *Scan) fileID(path string, h Hash) uint64 {
 
 // Scan describes the directory. It writes nothing there.
 func (s *Source) Scan(ctx context.Context, o ScanOptions) (*Scan, error) {
-	stamps := loadStamps(s.state, sourceStamps)
+	stamps := stamp.Load[Hash](s.state, sourceStamps)
 	sc := newScanner(ctx, s.root, stamps, o)
 	sc.captures = &captures{source: s, kept: map[string]bool{}}
 	sc.scan.source = s
 	sc.skipDev, sc.skipIno = s.state.Identity()
 	scan, err := sc.run()
-	if stamps.save(err == nil); err != nil {
+	if stamps.Save(err == nil); err != nil {
 		return nil, err
 	}
 	sc.captures.sweep()

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"signalbox/appliance/archive/files/beneath"
+	"signalbox/appliance/archive/snapshot/table"
 )
 
 // Damage is what a verification has found.
@@ -26,7 +27,7 @@ type verification struct {
 	corrupt func(path string) error // nil: corrupt files are only listed
 
 	soundPages map[Hash]bool
-	sound      table[bool]
+	sound      table.Table[bool]
 	lost       problems
 	damage     Damage
 }
@@ -93,7 +94,7 @@ func (v *verification) page(dir string, h Hash) (sound bool, err error) {
 
 // content reads every file that should have it.
 func (v *verification) content(path string, e *Entry) (sound bool, err error) {
-	if known := v.sound.get(keyOf(e.Hash)); known != nil {
+	if known := v.sound.Get(keyOf(e.Hash)); known != nil {
 		return *known, nil
 	}
 	for _, at := range append(v.leads(&v.shown, e.Hash), v.leads(&v.spare, e.Hash)...) {
@@ -106,7 +107,7 @@ func (v *verification) content(path string, e *Entry) (sound bool, err error) {
 			return false, err
 		}
 	}
-	if v.sound.add(keyOf(e.Hash), sound); !sound {
+	if v.sound.Add(keyOf(e.Hash), sound); !sound {
 		return false, v.lost.note(path, errNowhere)
 	}
 	return true, nil

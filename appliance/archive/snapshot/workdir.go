@@ -135,7 +135,7 @@ func (w *workdir) rename(from, to string) error {
 func (w *workdir) move(from, to string, st *beneath.Stat, known stamped) (*beneath.Stat, error) {
 	err := w.rename(from, to)
 	if beneath.IsCrossDevice(err) {
-		err, known.attrs = w.moveBetweenMounts(from, to, st, known.hash), 0
+		err, known.Attrs = w.moveBetweenMounts(from, to, st, known.Hash), 0
 	}
 	if err != nil {
 		return nil, err
@@ -168,9 +168,9 @@ func (w *workdir) restamp(from, to string, before *beneath.Stat, known stamped) 
 	}
 	stamp := stampOf(to, *after)
 	if before != nil && stampOf(from, *before) != stamp {
-		w.stamps.withdraw(stampOf(from, *before))
+		w.stamps.Withdraw(stampOf(from, *before))
 	}
-	w.stamps.put(stamp, known)
+	w.stamps.Put(stamp, known)
 	return after, nil
 }
 

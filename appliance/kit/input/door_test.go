@@ -36,7 +36,7 @@ var ownReaders = map[string][]string{
 	"a protocol fixes the bytes": {"appliance/kit/rawjson", "transport/agentconn", "transport/agentwire", "transport/sim/roomclient", "transport/brokerread",
 		"appliance/agent/command:filterValue", "appliance/agent/task:parseETA", "appliance/archive:Zone", "transport/archivestream:newLink",
 		"transport/chat/matrix:exchange", "commands/admin:refuseOwnFile"},
-	"reads what Signalbox or the kernel wrote": {"appliance/archive/snapshot:loadStamps", "appliance/archive/files/beneath:NewWatch",
+	"reads what Signalbox or the kernel wrote": {"appliance/archive/snapshot/stamp:Load", "appliance/archive/files/beneath:NewWatch",
 		"store", "appliance/archive:IsRestoredDir", "appliance/archive/backend/plain", "appliance/daemonhost:readKnown",
 		"appliance/daemonhost:readMeasurements", "appliance/archive/files/versions:LastLogged",
 		"appliance/ops/recovery/litestream:ReadState", "appliance/ops/backup:Restores", "appliance/ops/recovery/rebuild:newRestore",

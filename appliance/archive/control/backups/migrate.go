@@ -99,7 +99,7 @@ func (s *Service) migrationOf(m *batch.Machine, root string) *migration {
 func (s *Service) migrate(ctx context.Context, at place) error {
 	var facts migrate.Facts
 	if err := s.o.Store.View(ctx, func(tx store.Reader) (err error) {
-		facts, err = selectFacts(tx, at)
+		facts, err = factsOf(tx, at)
 		return err
 	}); err != nil {
 		return err

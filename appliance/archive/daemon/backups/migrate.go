@@ -42,16 +42,10 @@ func (c *call) migrate(q *pb.MigrateRoot) (*pb.BackupResponse, error) {
 		}
 		return archive.BackupName(sourceOf(s))
 	}
-	result, err := migrate.Run(c.ctx, c.root, facts)
-	if err != nil {
-		return nil, err
-	}
-	for _, b := range result.Backups {
-		if err := writeSource(c.root, b.Name, sourceOf(b.Source)); err != nil {
-			return nil, err
-		}
-	}
-	return &pb.BackupResponse{}, nil
+	facts.Made = func(b migrate.Backup) error { return writeSource(c.root, b.Name, sourceOf(b.Source)) }
+	facts.Now = c.o.Clock.Now()
+	_, err = migrate.Run(c.ctx, c.root, facts)
+	return &pb.BackupResponse{}, err
 }
 
 func sourceOf(s migrate.Source) *pb.BackupSource {

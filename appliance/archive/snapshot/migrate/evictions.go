@@ -21,7 +21,7 @@ func (m *migration) notice(v *version) {
 	}
 }
 
-// evictions returns the server's, then the folders that only their origins say are evicted, and then the doubtful versions.
+// evictions returns the server's, and then the folders that only their origins say are evicted.
 func (m *migration) evictions() ([]snapshot.Eviction, error) {
 	var all []snapshot.Eviction
 	add := func(id string, at time.Time, files []*version) (err error) {
@@ -42,15 +42,7 @@ func (m *migration) evictions() ([]snapshot.Eviction, error) {
 		return nil
 	}
 	for _, e := range m.facts.Evictions {
-		var files []*version
-		for _, f := range e.Files {
-			if v := cmp.Or(m.found[f], m.found[File{Hash: f.Hash}]); v != nil {
-				files = append(files, v)
-			} else {
-				m.result.Missing = append(m.result.Missing, f)
-			}
-		}
-		if err := add(e.ID, e.Time, files); err != nil {
+		if err := add(e.ID, e.Time, m.filesOf(e)); err != nil {
 			return nil, err
 		}
 	}
@@ -65,19 +57,76 @@ func (m *migration) evictions() ([]snapshot.Eviction, error) {
 			}
 		}
 	}
-	var doubtful []*version
-	for _, id := range slices.Sorted(maps.Keys(m.jobs)) {
-		if slices.Contains(m.facts.KnownJobs, id) {
+	return all, nil
+}
+
+// filesOf returns the files of an eviction that belong to this backup.
+func (m *migration) filesOf(e Eviction) (files []*version) {
+	for _, f := range e.Files {
+		if !m.part.isShown || m.homeOf(f.Path) != m.part {
 			continue
 		}
-		for _, v := range m.jobs[id].versions {
-			if v.Size > 0 && !m.evicted[fileOf(v.path, v.Entry)] {
-				doubtful = append(doubtful, v)
-			}
+		v := cmp.Or(m.found[f.File], m.found[File{Hash: f.Hash}])
+		if v == nil && f.ExpectedBytes > 0 {
+			m.result.Missing = append(m.result.Missing, f.File)
+			v = &version{path: f.Path, Entry: &snapshot.Entry{Kind: snapshot.File, Hash: f.Hash, Size: f.ExpectedBytes,
+				Attrs: snapshot.Attrs{Mode: 0o600, MtimeSec: e.Time.Unix()}}}
+		}
+		if v != nil {
+			files = append(files, v)
 		}
 	}
-	err := add("doubtful", m.now, doubtful)
-	return all, err
+	return files
+}
+
+// doubts tells what may be the last copy of a file that was evicted.
+type doubts struct {
+	contents           map[snapshot.Hash]bool
+	folders, knownJobs map[string]bool
+}
+
+func (m *migration) doubts() doubts {
+	return doubts{setOf(m.facts.Doubtful), setOf(m.facts.DoubtfulFolders), setOf(m.facts.KnownJobs)}
+}
+
+func (d doubts) has(v *version) bool {
+	name := v.path
+	for name != "." && !d.folders[name] {
+		name = path.Dir(name)
+	}
+	return v.Size > 0 && (name != "." || d.contents[v.Hash] || v.job != nil && !d.knownJobs[v.job.id])
+}
+
+// keepDoubtful names those files in records that never expire. Unlike an eviction, that does not bring them back into the plain copy.
+func (r *replayer) keepDoubtful() error {
+	doubts := r.doubts()
+	keep := func(at time.Time, candidates []*version) error {
+		files := map[string]*snapshot.Entry{}
+		for _, v := range candidates {
+			if doubts.has(v) && !r.evicted[fileOf(v.path, v.Entry)] {
+				files[v.path] = v.Entry
+				delete(r.unnamed, fileOf(v.path, v.Entry))
+			}
+		}
+		return r.addDeleted(at, files, r.dirs, true)
+	}
+	if !r.part.isShown { // nothing expires there
+		return nil
+	}
+	for _, j := range r.ownJobs() {
+		if err := keep(j.retired, j.versions); err != nil {
+			return err
+		}
+	}
+	var present []*version
+	for _, f := range r.folders {
+		files, err := r.filesNotEvicted(f)
+		if err != nil {
+			return err
+		}
+		present = append(present, slices.DeleteFunc(files, func(v *version) bool { return !doubts.has(v) })...)
+	}
+	return keep(r.facts.Now, present)
 }
 
 func (m *migration) filesNotEvicted(f *folder) (files []*version, err error) {

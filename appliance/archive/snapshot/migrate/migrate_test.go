@@ -27,6 +27,9 @@ func put(t *testing.T, name, text string) {
 	testkit.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(text), 0o644))
 }
 
+// moved are the names in the control directory that a migration changes.
+var moved = []string{"trash", "history", "versions", "origins.json", "source-roots.json", "links.json", "migrated"}
+
 func TestEveryTimeRestoresAsBefore(t *testing.T) {
 	for name, c := range map[string]struct {
 		rig        func(*testing.T) *rig
@@ -39,12 +42,12 @@ func TestEveryTimeRestoresAsBefore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := c.rig(t)
-			before, versions := r.listing("trash", "history"), r.versions()
+			before, versions := r.listing(moved...), r.versions()
 			if result := r.migrate(Facts{}); len(result.Unnamed) > 0 {
 				t.Errorf("no sound versions: %q", result.Unnamed)
 			}
-			if after := r.listing("trash", "history"); !slices.Equal(before, after) {
-				t.Errorf("the plain copy or a log has changed:\n%s\n%s", before, after)
+			if after := r.listing(moved...); !slices.Equal(before, after) {
+				t.Errorf("the plain copy has changed:\n%s\n%s", before, after)
 			}
 			testkit.NoError(t, os.Remove(r.control("trash"))) // so an earlier release has nothing to expire
 			r.wantReferences(c.references)
@@ -52,8 +55,11 @@ func TestEveryTimeRestoresAsBefore(t *testing.T) {
 			if damage := testkit.Must(r.reader().Verify(t.Context(), r.records())); len(damage.Files)+len(damage.Corrupt) > 0 {
 				t.Errorf("%+v", damage)
 			}
-			if again := r.migrate(Facts{}); len(again.Backups) > 0 {
+			if testkit.Must(Pending(r.backup().Root)) || r.migrate(Facts{}).Backups[0].Records > 0 {
 				t.Error("it was migrated twice")
+			}
+			if linked := command(t, "find", r.control("history"), "-type", "f", "-links", "+1", "-name", "c[ae]m.txt", "-o", "-name", "*.csv"); linked != "" {
+				t.Errorf("the history shares an inode with a renamed file: %s", linked)
 			}
 		})
 	}
@@ -98,7 +104,7 @@ func TestEachLimitKeepsItsMeaning(t *testing.T) {
 	}
 	testkit.Must(r.backup().Approve(t.Context(), r.asOf(later).Number))
 
-	last := []File{first("letters/ben.txt"), first("notes/old/e.txt"), first("drafts/idea.txt"), first("todo.txt"), first("inbox/scans/form.txt")}
+	last := []File{first("letters/ben.txt"), first("notes/old/e.txt")}
 	wantGone := func(files ...File) {
 		for _, f := range files {
 			if r.version(f) != nil {
@@ -111,7 +117,8 @@ func TestEachLimitKeepsItsMeaning(t *testing.T) {
 	wantGone(first("trips/rome.txt"), first("letters/cem.txt"), first("trips/2026/oslo.txt"))
 	r.expire(snapshot.Retention{Versions: time.Hour, Deleted: time.Hour})
 	wantGone(last...)
-	r.wantNamed(first("videos/sea.txt"), first("videos/snow.txt")) // only their origin says that they are evicted
+	r.wantNamed(first("drafts/idea.txt"), first("todo.txt"), first("inbox/scans/form.txt")) // the release kept such folders for ever
+	r.wantNamed(first("videos/sea.txt"), first("videos/snow.txt"))                          // only their origin says that they are evicted
 }
 
 func TestFactsOutlastRunsAndExpiry(t *testing.T) {
@@ -120,15 +127,15 @@ func TestFactsOutlastRunsAndExpiry(t *testing.T) {
 	todo, ben, absent := file("todo.txt", "buy milk\n"), file("letters/ben.txt", "Dear ben\n"), file("gone.txt", "gone")
 	jobs := slices.DeleteFunc(r.jobs(), func(id string) bool { return texts(t, r.control("trash/"+id))["cv.txt"] != "" })
 	result := r.migrate(Facts{Held: []string{"letters"}, KnownJobs: jobs, Evictions: []Eviction{
-		{ID: "a", Time: later, Files: []File{todo, file("drafts/idea.txt", "an idea\n"), absent}},
-		{ID: "b", Time: later, Files: []File{{Hash: ben.Hash}}}}})
+		{ID: "a", Time: later, Files: []EvictedFile{{File: todo}, {File: file("drafts/idea.txt", "an idea\n")}, {File: absent}}},
+		{ID: "b", Time: later, Files: []EvictedFile{{File: File{"elsewhere.txt", ben.Hash}}}}}})
 	var ids []string
 	newest := r.asOf(later)
 	for _, e := range newest.Evictions {
 		ids = append(ids, e.ID)
 	}
-	wantIDs := []string{"a", "b", "doubtful", "doubtful-2"}
-	if !slices.Equal(ids, wantIDs) || !slices.Equal(result.Missing, []File{absent}) || newest.Pinned != newest.Parent {
+	wantIDs := []string{"a", "b"}
+	if !slices.Equal(ids, wantIDs) || len(result.Missing) > 0 || newest.Pinned != newest.Parent {
 		t.Errorf("evictions %q, missing %v, pinned %d", ids, result.Missing, newest.Pinned)
 	}
 	if _, sent := r.take(); len(sent) > 0 {
@@ -139,6 +146,61 @@ func TestFactsOutlastRunsAndExpiry(t *testing.T) {
 		t.Error("nothing has expired")
 	}
 	r.wantNamed(todo, ben, file("sorted/idea.txt", "an idea\n"), file("cv.txt", "a first CV\n"), file("cv.txt", "a better CV\n"))
+}
+
+func TestEachRunReportsAnEvictedFileThatWasMissing(t *testing.T) {
+	r := released(t)
+	gone := file("letters/gone.txt", "gone")
+	result := r.migrate(Facts{Evictions: []Eviction{{ID: "a", Time: later, Files: []EvictedFile{{gone, 4}}}}})
+	scan := r.scan()
+	damaged := testkit.Must(r.backup().Take(t.Context(), scan.State, scan, snapshot.TakeOptions{})).DamagedEvicted
+	if !slices.Equal(result.Missing, []File{gone}) || len(damaged) != 1 || damaged[0].Path != gone.Path {
+		t.Errorf("missing %v, damaged %v", result.Missing, damaged)
+	}
+	put(t, r.dst+"/found/again.txt", "gone")
+	r.take()
+}
+
+func TestADoubtfulFolderKeepsEverything(t *testing.T) {
+	r := released(t)
+	r.migrate(Facts{DoubtfulFolders: []string{"letters"}})
+	testkit.NoError(t, os.Remove(r.src+"/letters/fay.txt"))
+	r.take()
+	r.now = r.now.Add(2 * time.Hour)
+	r.expire(snapshot.Retention{Versions: time.Hour, Deleted: time.Hour})
+	r.wantNamed(file("letters/fay.txt", "Dear fay\n"), file("letters/ben.txt", "Dear ben\n"), file("letters/ann.txt", "Dear ann\n"))
+	if shown := texts(t, r.dst); shown["letters/fay.txt"]+shown["letters/ben.txt"] != "" || r.version(file("cv.txt", "a first CV\n")) != nil {
+		t.Errorf("the plain copy has %q, or another folder's version has not expired", shown)
+	}
+}
+
+func TestRecordsThatDisagreeWithALogAreRefused(t *testing.T) {
+	r := released(t)
+	name := r.glob("versions/*/*16b1*.json")[0]
+	put(t, name, strings.Replace(string(testkit.Must(os.ReadFile(name))), `"changes":[`, `"changes":[{"path":"ann.txt","kind":"added"},`, 1))
+	testkit.NoError(t, os.Remove(filepath.Dir(name)+"/state"))
+	if _, err := r.run(Facts{}); err == nil || !strings.Contains(err.Error(), "disagree about "+r.dst+"/letters/ann.txt") || len(r.records()) > 0 {
+		t.Error(err)
+	}
+}
+
+// The earlier release has replaced a file after a rollback, and added and replaced another.
+func TestASecondUpgradeLosesNothing(t *testing.T) {
+	r := released(t)
+	r.migrate(Facts{})
+	r.take()
+	trash := r.control("trash/" + uuid.NewString())
+	put(t, trash+"/letters/new.txt", "between")
+	testkit.NoError(t, os.MkdirAll(trash+"/.archive-control/refresh", 0o700), os.Rename(r.dst+"/letters/fay.txt", trash+"/letters/fay.txt"))
+	for _, dir := range []string{r.src, r.dst} {
+		put(t, dir+"/letters/fay.txt", "edited")
+	}
+	if !testkit.Must(Pending(r.backup().Root)) || r.migrate(Facts{}).Backups[0].Records != 1 {
+		t.Fatal("it was not migrated again")
+	}
+	r.take()
+	r.wantNamed(file("letters/new.txt", "between"), file("letters/fay.txt", "Dear fay\n"), file("letters/fay.txt", "edited"))
+	r.wantReferences(4)
 }
 
 func TestWhatOtherProgramsWroteIsNoVersion(t *testing.T) {
@@ -194,7 +256,7 @@ func TestEarlierFormatsKeepEveryVersion(t *testing.T) {
 	}
 }
 
-func TestDamageChangesNothing(t *testing.T) {
+func TestDamageChangesNothingAndTheRestRestores(t *testing.T) {
 	for _, c := range []struct{ pattern, old, new string }{
 		{"versions/*/*16b1*.json", `true}`, `tr`},
 		{"versions/*/*16b1*.json", `"replaced"`, `"replacee"`},
@@ -211,6 +273,12 @@ func TestDamageChangesNothing(t *testing.T) {
 		}
 		if !slices.Equal(before, r.listing()) || len(r.records()) > 0 {
 			t.Errorf("%s: the destination has changed", c.new)
+		}
+		r.name = salvagePrefix + "backup"
+		r.wantNamed(r.versions()...)
+		testkit.NoError(t, os.Remove(name))
+		if r.migrate(Facts{}); len(r.records()) > 0 {
+			t.Errorf("%s: what was salvaged has outlasted the migration", c.new)
 		}
 	}
 }
@@ -263,7 +331,6 @@ func killAt(n int) beneath.Hook {
 
 func TestAKillAtEachWrite(t *testing.T) {
 	whole := released(t)
-	versions := whole.versions()
 	whole.migrate(Facts{})
 	want := string(testkit.Must(json.Marshal(whole.records())))
 	for n, killed := 1, true; killed; n += sweep.Length(23, 1) {
@@ -282,7 +349,7 @@ func TestAKillAtEachWrite(t *testing.T) {
 				t.Fatalf("after %v the records are %s", err, got)
 			}
 			testkit.NoError(t, os.Remove(r.control("trash")))
-			if len(r.glob("history/*/[a-z]*")) != len(versions) {
+			if !slices.Equal(r.history(), whole.history()) {
 				t.Fatalf("after %v the history is %q", err, r.glob("history/*/*"))
 			}
 			killed = err != nil
@@ -318,8 +385,8 @@ func TestALongHistoryOfALargeDirectory(t *testing.T) {
 	}
 	mail := testkit.Must(r.reader().Lookup(t.Context(), half.Tree, "mail"))
 	var names []string
-	testkit.NoError(t, r.reader().List(t.Context(), mail.Hash, func(e *snapshot.Entry) error {
-		names = append(names, e.Name)
+	testkit.NoError(t, r.reader().Diff(t.Context(), snapshot.Hash{}, mail.Hash, func(c snapshot.Change) error {
+		names = append(names, c.Path)
 		return nil
 	}))
 	if !slices.Equal(names, slices.Sorted(maps.Keys(texts(t, r.dst+"/mail")))) {

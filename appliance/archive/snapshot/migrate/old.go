@@ -26,16 +26,23 @@ import (
 // This file reads the formats of the earlier releases.
 
 const (
-	trashDir = beneath.ControlDir + "/trash"
-	logsDir  = beneath.ControlDir + "/versions"
+	trashDir    = beneath.ControlDir + "/trash"
+	logsDir     = beneath.ControlDir + "/versions"
+	originsFile = beneath.ControlDir + "/origins.json"
+	rootsFile   = beneath.ControlDir + "/source-roots.json"
+	linksFile   = beneath.ControlDir + "/links.json"
+	// retiredDir has those of the last four that were migrated. Nothing reads them again.
+	retiredDir = beneath.ControlDir + "/migrated"
 
 	added, replaced, deleted = "added", "replaced", "deleted"
 	repaired                 = "repaired" // the trash has what another program had written
 )
 
+var oldFiles = []string{logsDir, rootsFile, linksFile, originsFile}
+
 type old struct {
-	logs      map[string][]*log // by directory, the oldest first
-	origins   []*origin
+	logs      map[string][]*log      // by directory, the oldest first
+	origins   map[string]*origin     // by path
 	rootAttrs map[string][]rootAttrs // by source, like links
 	links     map[string][]*link
 }
@@ -78,10 +85,11 @@ func (a attrs) onto(to *snapshot.Attrs) {
 
 // origin is what the server has reported of a folder's source.
 type origin struct {
-	Path, Daemon string
-	SourceRoot   string    `json:"source_root_id"`
-	HeldSince    time.Time `json:"held_since"`
-	Absences     []*absence
+	Path, Daemon   string
+	SourceRoot     string    `json:"source_root_id"`
+	SourceRootPath string    `json:"source_root_path"`
+	HeldSince      time.Time `json:"held_since"`
+	Absences       []*absence
 }
 
 // absence is a time in which the source lacked a folder, or had only some empty directories of it.
@@ -111,31 +119,31 @@ type link struct {
 
 func logDirOf(folder string) string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(folder))) }
 
-func (o *old) read(root *beneath.Root) error {
+// read leaves out the files that are damaged, and returns the error of the first.
+func (o *old) read(root *beneath.Root) (damage error) {
 	var origins struct{ Entries []*origin }
-	err := cmp.Or(readJSON(root, beneath.ControlDir+"/origins.json", &origins, func() bool { return !slices.Contains(origins.Entries, nil) }),
-		readJSON(root, beneath.ControlDir+"/source-roots.json", &o.rootAttrs, nil), readJSON(root, beneath.ControlDir+"/links.json", &o.links, nil))
-	o.origins, o.logs = origins.Entries, map[string][]*log{}
-	dirs, listErr := list(root, logsDir, true)
-	if err = cmp.Or(err, listErr); err != nil {
-		return err
+	isBad := func(o *origin) bool { return o == nil || pathrule.CheckSpelled(o.Path) != nil }
+	damage = cmp.Or(readJSON(root, originsFile, &origins, func() bool { return !slices.ContainsFunc(origins.Entries, isBad) }),
+		readJSON(root, rootsFile, &o.rootAttrs, nil), readJSON(root, linksFile, &o.links, nil))
+	o.origins, o.logs = map[string]*origin{}, map[string][]*log{}
+	for _, entry := range slices.DeleteFunc(origins.Entries, isBad) {
+		o.origins[entry.Path] = entry
 	}
+	dirs, err := list(root, logsDir, true)
+	damage = cmp.Or(damage, err)
 	for _, dir := range dirs {
 		names, err := list(root, path.Join(logsDir, dir), false)
-		if err != nil {
-			return err
-		}
-		o.logs[dir] = nil // an adopted folder has only a state
-		for _, name := range names {
-			if l := (&log{name: name}); strings.HasSuffix(name, ".json") {
-				if err := readJSON(root, path.Join(logsDir, dir, name), l, l.isValid); err != nil {
-					return err
-				}
-				l.At, o.logs[dir] = l.At.UTC(), append(o.logs[dir], l)
+		o.logs[dir], damage = nil, cmp.Or(damage, err) // an adopted folder has only a state
+		for _, name := range slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".json") }) {
+			l := &log{name: name}
+			if err := readJSON(root, path.Join(logsDir, dir, name), l, l.isValid); err != nil {
+				damage = cmp.Or(damage, err)
+				continue
 			}
+			l.At, o.logs[dir] = l.At.UTC(), append(o.logs[dir], l)
 		}
 	}
-	return nil
+	return damage
 }
 
 // isValid holds a log against its name too, so that a damaged job or time cannot hide versions.
@@ -176,6 +184,7 @@ func list(root *beneath.Root, dir string, wantDirs bool) (names []string, err er
 // job is a refresh that has a trash.
 type job struct {
 	id             string
+	part           *part // nil: its trash is empty
 	began, retired time.Time
 	entries        map[string]*snapshot.Entry // of its trash
 	versions       []*version
@@ -184,7 +193,7 @@ type job struct {
 func (j *job) trash() string { return path.Join(trashDir, j.id) }
 
 func (j *job) history() string {
-	return path.Join(snapshot.HistoryDir(""), j.began.Format("2006-01-02T150405Z-")+j.id)
+	return path.Join(snapshot.HistoryDir(j.part.Name), j.began.Format("2006-01-02T150405Z-")+j.id)
 }
 
 func listJobs(root *beneath.Root) (map[string]*job, error) {
@@ -193,7 +202,7 @@ func listJobs(root *beneath.Root) (map[string]*job, error) {
 	for _, name := range names {
 		id, malformed := uuid.Parse(name)
 		mark, err := root.Lstat(path.Join(trashDir, name, beneath.ControlDir, "refresh"))
-		if malformed != nil || beneath.IsNotFound(err) { // the trash of an eviction has no mark
+		if malformed != nil || beneath.IsNotFound(err) { // evictions have no mark, and the refreshes of later releases another
 			continue
 		} else if err != nil {
 			return nil, err

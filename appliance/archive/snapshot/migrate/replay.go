@@ -17,6 +17,7 @@ type moment struct {
 	set          map[string]*snapshot.Entry
 	begun, ended []*link
 	root         *attrs
+	isKept       bool // a folder has left its source for good, and its copy was to stay for ever
 }
 
 func (m *migration) moment(at time.Time) *moment {
@@ -29,8 +30,10 @@ func (m *migration) moment(at time.Time) *moment {
 // addSources enters the links and the attributes of the directories that the folders came from.
 func (m *migration) addSources() {
 	sources := map[string]bool{}
-	for _, o := range m.origins {
-		sources[o.Daemon+":"+o.SourceRoot] = true
+	for name := range m.origins {
+		if o := m.originOf(name); o != nil {
+			sources[o.Daemon+":"+o.SourceRoot] = true
+		}
 	}
 	for source := range sources {
 		for _, l := range m.links[source] {
@@ -78,7 +81,7 @@ func (m *migration) replay() ([]*snapshot.Snapshot, error) {
 			all.ensureParents(name, m.dirs, e.Attrs)
 		}
 		if at.IsZero() { // nothing says since when there was this state
-			if at = m.now; len(times) > 1 {
+			if at = m.facts.Now; len(times) > 1 {
 				at = times[1].Add(-time.Second)
 			}
 		}
@@ -91,11 +94,33 @@ func (m *migration) replay() ([]*snapshot.Snapshot, error) {
 		}
 	}
 	if len(r.records) == 0 && len(m.unnamed)+len(m.evicted) > 0 {
-		r.records = append(r.records, &r.state)
+		r.records = append(r.records, new(r.state))
 	}
+	if err := r.keepDoubtful(); err != nil {
+		return nil, err
+	}
+	named := len(r.records)
 	err := r.nameTheRest()
-	slices.SortStableFunc(r.records, func(a, b *snapshot.Snapshot) int { return a.Time.Compare(b.Time) })
+	hasNoParent := setOf(r.records[named:])
+	slices.SortStableFunc(r.records, func(a, b *snapshot.Snapshot) int { return cmp.Or(a.Time.Compare(b.Time), rank(a)-rank(b)) })
+	var parent uint64
+	for i, record := range r.records {
+		if !hasNoParent[record] {
+			record.Parent = parent
+		}
+		if !record.Deleted {
+			parent = uint64(i + 1)
+		}
+	}
 	return r.records, err
+}
+
+// rank puts the files that were lost at a time before the snapshot that lacks them.
+func rank(record *snapshot.Snapshot) int {
+	if record.Deleted {
+		return 0
+	}
+	return 1
 }
 
 // advance writes the records of one moment.
@@ -124,7 +149,7 @@ func (r *replayer) advance(at time.Time, now *moment, bare snapshot.Hash) error 
 		return err
 	}
 	maps.DeleteFunc(gone, func(_ string, e *snapshot.Entry) bool { return arrived[e.Hash] }) // a rename deletes nothing
-	if err := r.addDeleted(at, gone, dirs); err != nil {
+	if err := r.addDeleted(at, gone, dirs, now.isKept); err != nil {
 		return err
 	}
 	all := edits{}
@@ -138,7 +163,7 @@ func (r *replayer) advance(at time.Time, now *moment, bare snapshot.Hash) error 
 		now.root.onto(&r.state.Attrs)
 	}
 	r.bare, r.state.Time, r.state.UnreadCount, r.state.Unread = bare, at, len(r.lost), r.someLost()
-	if len(r.lost) == 0 && !at.Equal(r.now) {
+	if len(r.lost) == 0 && !at.Equal(r.facts.Now) {
 		r.state.CompleteAt = at
 	}
 	isNews := r.state.Tree != before.Tree || r.state.UnreadCount != before.UnreadCount
@@ -215,9 +240,9 @@ func (r *replayer) someLost() (list []snapshot.Problem) {
 	return list
 }
 
-func (r *replayer) addDeleted(at time.Time, files map[string]*snapshot.Entry, dirs map[string]snapshot.Attrs) (err error) {
+func (r *replayer) addDeleted(at time.Time, files map[string]*snapshot.Entry, dirs map[string]snapshot.Attrs, isKept bool) (err error) {
 	if len(files) > 0 {
-		record := &snapshot.Snapshot{Time: at, Deleted: true}
+		record := &snapshot.Snapshot{Time: at, Deleted: true, Kept: isKept}
 		for _, e := range files {
 			count(record, e, 1)
 		}
@@ -229,15 +254,16 @@ func (r *replayer) addDeleted(at time.Time, files map[string]*snapshot.Entry, di
 
 // nameTheRest takes the versions that no snapshot has for last ones, such as those of a folder whose copy was removed.
 func (r *replayer) nameTheRest() error {
-	byJob := map[*job]map[string]*snapshot.Entry{}
-	for _, v := range r.unnamed {
-		if byJob[v.job] == nil {
-			byJob[v.job] = map[string]*snapshot.Entry{}
+	doubts := r.doubts()
+	for _, j := range r.ownJobs() {
+		files := map[string]*snapshot.Entry{}
+		for _, v := range j.versions {
+			if r.unnamed[fileOf(v.path, v.Entry)] == v {
+				files[v.path] = v.Entry
+			}
 		}
-		byJob[v.job][v.path] = v.Entry
-	}
-	for j, files := range byJob {
-		if err := r.addDeleted(j.retired, files, r.dirs); err != nil {
+		isKept := slices.ContainsFunc(j.versions, func(v *version) bool { return files[v.path] != nil && doubts.has(v) })
+		if err := r.addDeleted(j.retired, files, r.dirs, isKept); err != nil {
 			return err
 		}
 	}

@@ -158,7 +158,10 @@ func (m *migration) rewind(f *folder) error {
 			name = path.Join(path.Dir(f.path), path.Base(l.Folder))
 		}
 		shown := entry
-		if i := slices.IndexFunc(absences, func(a *absence) bool { return !at.Before(a.Since) && (a.Until.IsZero() || at.Before(a.Until)) }); i >= 0 {
+		if i := absenceAt(absences, at); i >= 0 {
+			if a := absences[i]; a.Until.IsZero() && at.Equal(a.Since) {
+				m.moment(at).isKept = true
+			}
 			left := edits{}
 			for _, d := range absences[i].Directories {
 				d.Ownership.Mtime = d.Mtime
@@ -178,6 +181,11 @@ func (m *migration) rewind(f *folder) error {
 		next = now
 	}
 	return nil
+}
+
+// absenceAt returns the index of the one that a time lies in; -1 if there is none.
+func absenceAt(absences []*absence, at time.Time) int {
+	return slices.IndexFunc(absences, func(a *absence) bool { return !at.Before(a.Since) && (a.Until.IsZero() || at.Before(a.Until)) })
 }
 
 // absences ends each time in which a folder was emptied at the first job that changed its files, since the server reported that later.
@@ -269,16 +277,21 @@ func (m *migration) discountOutside(f *folder) (*snapshot.Entry, error) {
 	for _, l := range f.logs {
 		newest = max(newest, l.name)
 	}
+	all := edits{}
 	state, err := readState(m.root, f.path, newest)
 	for _, p := range f.unread {
-		if state == nil || state[p.Path[len(f.path)+1:]] != nil {
-			return nil, m.unreadable(p)
+		below := p.Path[len(f.path)+1:]
+		if state == nil || state[below] != nil {
+			if all.set(path.Join(top, below), lost); !m.isSalvage {
+				return nil, m.unreadable(p)
+			}
 		}
 	}
-	if state == nil {
-		return f.entry, err
+	if err != nil && !m.isSalvage {
+		return nil, err
+	} else if state == nil {
+		return m.editFolder(f.entry, all)
 	}
-	all := edits{}
 	correct := func(below string, e *snapshot.Entry) error {
 		s, name := state[below], path.Join(top, below)
 		delete(state, below)

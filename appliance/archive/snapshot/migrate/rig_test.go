@@ -26,6 +26,7 @@ type rig struct {
 	src, dst   string
 	references string // has a directory for each of some times
 	now        time.Time
+	name       string // of the backup
 }
 
 func unpack(t *testing.T, file string) string {
@@ -39,16 +40,23 @@ func unpack(t *testing.T, file string) string {
 func released(t *testing.T) *rig {
 	top := unpack(t, "../../../e2e/testdata/released/schema-120/folder-backup.tar.gz")
 	home := top + "/tmp/signalbox-example"
-	return &rig{t, home + "/Documents", top + "/dev/shm/signalbox-example/desk/Documents", home + "/generations", later}
+	return &rig{t, home + "/Documents", top + "/dev/shm/signalbox-example/desk/Documents", home + "/generations", later, ""}
 }
 
 // recorded has the restores of release 0.5.0 as references. See testdata/record.sh.
 func recorded(t *testing.T, disk string) *rig {
 	top := unpack(t, "testdata/backup.tar.gz")
-	return &rig{t, top + "/Documents", top + "/disks/" + disk, top + "/restores/" + disk, later}
+	return &rig{t, top + "/Documents", top + "/disks/" + disk, top + "/restores/" + disk, later, ""}
 }
 
-// later is some days after both were recorded.
+// shared has two sources in one root. See testdata/record-shared.sh.
+func shared(t *testing.T) *rig {
+	top := unpack(t, "testdata/shared.tar.gz")
+	home := top + "/tmp/signalbox-shared"
+	return &rig{t, home + "/nas", top + "/dev/shm/signalbox-shared/pool", home + "/generations", later, ""}
+}
+
+// later is some days after they were recorded.
 var later = time.Date(2027, 1, 20, 0, 0, 0, 0, time.UTC)
 
 func command(t *testing.T, name string, args ...string) string {
@@ -64,7 +72,7 @@ func command(t *testing.T, name string, args ...string) string {
 }
 
 func (r *rig) backup(hooks ...beneath.Hook) *snapshot.Backup {
-	return &snapshot.Backup{Root: beneathtest.Open(r.t, r.dst, hooks...), Now: func() time.Time { return r.now }}
+	return &snapshot.Backup{Root: beneathtest.Open(r.t, r.dst, hooks...), Name: r.name, Now: func() time.Time { return r.now }}
 }
 
 // run takes every job for known, unless the facts name some.
@@ -87,7 +95,7 @@ func (r *rig) migrate(facts Facts) *Result {
 }
 
 func (r *rig) reader() *snapshot.Reader {
-	reader := snapshot.NewReader(beneathtest.Open(r.t, r.dst), "")
+	reader := snapshot.NewReader(beneathtest.Open(r.t, r.dst), r.name)
 	r.t.Cleanup(reader.Close)
 	return reader
 }
@@ -171,13 +179,13 @@ func texts(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// listing has every name that the earlier release has written, with its inode. A file's ctime shows any change.
+// listing has every name that the earlier release has written, with its inode, mode and time.
 func (r *rig) listing(skipped ...string) []string {
 	args := []string{r.dst, "-mindepth", "1"}
-	for _, name := range append(skipped, "backup") {
+	for _, name := range append(skipped, "backup", "backups") {
 		args = append(args, "-path", r.control(name), "-prune", "-o")
 	}
-	return slices.Sorted(strings.Lines(command(r.t, "find", append(args, "!", "-path", r.control(""), "-printf", "%P %i %C@\n")...)))
+	return slices.Sorted(strings.Lines(command(r.t, "find", append(args, "!", "-path", r.control(""), "-printf", "%P %i %m %T@\n")...)))
 }
 
 func (r *rig) control(name string) string { return filepath.Join(r.dst, beneath.ControlDir, name) }
@@ -201,6 +209,9 @@ func (r *rig) versions() (all []File) {
 	return all
 }
 
+// history returns the files in it.
+func (r *rig) history() []string { return slices.Sorted(maps.Keys(texts(r.t, r.control("history")))) }
+
 func file(name, text string) File { return File{name, sha256.Sum256([]byte(text))} }
 
 // wantNamed fails unless each file is listed under its path, and can be restored.
@@ -209,16 +220,23 @@ func (r *rig) wantNamed(files ...File) {
 	for _, f := range files {
 		if v := r.version(f); v == nil {
 			r.t.Errorf("no record names that version of %s", f.Path)
-		} else if got := file(f.Path, texts(r.t, r.extract(v.Tree, v.Record.Attrs))[f.Path]); got != f {
+		} else if got := file(f.Path, texts(r.t, r.extract(v.Tree, v.Attrs))[f.Path]); got != f {
 			r.t.Errorf("%s is restored with other bytes", f.Path)
 		}
 	}
 }
 
-func (r *rig) version(f File) *snapshot.Version {
-	for _, v := range testkit.Must(r.reader().Versions(r.t.Context(), r.records(), f.Path)) {
-		if fileOf(f.Path, &v.Entry) == f {
-			return &v
+// version returns a tree that has the file, as a state; nil if no record names it.
+func (r *rig) version(f File) *snapshot.State {
+	for _, record := range r.records() {
+		trees := []snapshot.Hash{record.Tree}
+		for _, e := range record.Evictions {
+			trees = append(trees, e.Tree)
+		}
+		for _, tree := range trees {
+			if e := testkit.Must(r.reader().Lookup(r.t.Context(), tree, f.Path)); isFile(e) && fileOf(f.Path, e) == f {
+				return &snapshot.State{Tree: tree, Attrs: record.Attrs}
+			}
 		}
 	}
 	return nil

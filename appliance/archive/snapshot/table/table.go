@@ -1,4 +1,5 @@
-package snapshot
+// Package table has a hash table for millions of rows.
+package table
 
 import (
 	"encoding/binary"
@@ -6,14 +7,12 @@ import (
 	"slices"
 )
 
-// key is half a SHA-256.
-type key [16]byte
+// Key is half a SHA-256.
+type Key [16]byte
 
-func keyOf(h Hash) key { return key(h[:]) }
-
-// table maps a key to values. With a million rows it takes half the memory of a Go map, and it never holds two copies while it grows.
+// Table maps a key to values. With a million rows it takes half the memory of a Go map, and it never holds two copies while it grows.
 // The zero value is empty.
-type table[V any] struct {
+type Table[V any] struct {
 	chunks  [][]row[V]
 	buckets []uint32 // each the first row of a chain; rows are numbered from 1
 	free    uint32   // the chain of removed rows
@@ -22,21 +21,24 @@ type table[V any] struct {
 }
 
 type row[V any] struct {
-	key   key
+	key   Key
 	next  uint32
 	value V
 }
 
 const chunkRows = 1024
 
-func (t *table[V]) row(n uint32) *row[V] { return &t.chunks[(n-1)/chunkRows][(n-1)%chunkRows] }
+func (t *Table[V]) row(n uint32) *row[V] { return &t.chunks[(n-1)/chunkRows][(n-1)%chunkRows] }
 
-func (t *table[V]) bucket(k key) *uint32 {
+func (t *Table[V]) bucket(k Key) *uint32 {
 	return &t.buckets[binary.LittleEndian.Uint32(k[:])&uint32(len(t.buckets)-1)]
 }
 
-// add keeps the earlier values of the key.
-func (t *table[V]) add(k key, value V) {
+// Len counts the rows.
+func (t *Table[V]) Len() int { return t.len }
+
+// Add keeps the earlier values of the key.
+func (t *Table[V]) Add(k Key, value V) {
 	if t.len == len(t.buckets) {
 		t.grow()
 	}
@@ -55,7 +57,7 @@ func (t *table[V]) add(k key, value V) {
 	t.len++
 }
 
-func (t *table[V]) grow() {
+func (t *Table[V]) grow() {
 	old := t.buckets
 	t.buckets = make([]uint32, max(chunkRows, 2*len(old)))
 	var chain []uint32
@@ -71,7 +73,7 @@ func (t *table[V]) grow() {
 }
 
 // link returns what points at the first row of the key; nil if it has none.
-func (t *table[V]) link(k key) *uint32 {
+func (t *Table[V]) link(k Key) *uint32 {
 	if t.len == 0 {
 		return nil
 	}
@@ -83,16 +85,16 @@ func (t *table[V]) link(k key) *uint32 {
 	return nil
 }
 
-// get returns the newest value of the key; nil if it has none.
-func (t *table[V]) get(k key) *V {
+// Get returns the newest value of the key; nil if it has none.
+func (t *Table[V]) Get(k Key) *V {
 	if link := t.link(k); link != nil {
 		return &t.row(*link).value
 	}
 	return nil
 }
 
-// pop removes the value that get returns.
-func (t *table[V]) pop(k key) (value V, ok bool) {
+// Pop removes the value that Get returns.
+func (t *Table[V]) Pop(k Key) (value V, ok bool) {
 	link := t.link(k)
 	if link == nil {
 		return value, false
@@ -104,9 +106,9 @@ func (t *table[V]) pop(k key) (value V, ok bool) {
 	return r.value, true
 }
 
-// all yields every row. The table must not change meanwhile.
-func (t *table[V]) all() iter.Seq2[key, *V] {
-	return func(yield func(key, *V) bool) {
+// All yields every row. The table must not change meanwhile.
+func (t *Table[V]) All() iter.Seq2[Key, *V] {
+	return func(yield func(Key, *V) bool) {
 		for _, n := range t.buckets {
 			for ; n != 0; n = t.row(n).next {
 				if r := t.row(n); !yield(r.key, &r.value) {
@@ -117,8 +119,8 @@ func (t *table[V]) all() iter.Seq2[key, *V] {
 	}
 }
 
-// values yields those of one key. The table must not change meanwhile.
-func (t *table[V]) values(k key) iter.Seq[V] {
+// Values yields those of one key. The table must not change meanwhile.
+func (t *Table[V]) Values(k Key) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		link := t.link(k)
 		for link != nil && *link != 0 {
