@@ -65,6 +65,11 @@ func (r *Reader) Numbers() (numbers []uint64, err error) {
 	return numbers, err
 }
 
+// List visits the entries of one tree, in the order of their names. An entry is valid until visit returns.
+func (r *Reader) List(ctx context.Context, tree Hash, visit func(*Entry) error) error {
+	return r.forest(ctx).compare("", Hash{}, tree, func(_ string, _, e *Entry) error { return visit(e) })
+}
+
 // Lookup returns nil if the tree has no such path.
 func (r *Reader) Lookup(ctx context.Context, tree Hash, path string) (*Entry, error) {
 	return r.forest(ctx).lookup(tree, path)

@@ -87,7 +87,9 @@ func Leftovers(root *beneath.Root, active func(jobID string) bool, each func(job
 
 // RefreshMark returns the path of the empty directory that tells the trash of a refresh, which holds old versions and is never
 // purged, from that of an eviction.
-func RefreshMark(jobID string) string { return TrashDir(jobID) + "/" + beneath.ControlDir + "/refreshed" }
+func RefreshMark(jobID string) string {
+	return TrashDir(jobID) + "/" + beneath.ControlDir + "/refreshed"
+}
 
 // Trashes calls each for the trash directory of every job below the root, in no order.
 func Trashes(root *beneath.Root, each func(jobID, name string) error) error {

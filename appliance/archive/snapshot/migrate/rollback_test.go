@@ -22,7 +22,12 @@ func TestARollback(t *testing.T) {
 	if binary == "" {
 		t.Skip("needs the path of that release's binary in SIGNALBOX_RELEASE_0_5_0")
 	}
+	t.Setenv("TMPDIR", "/dev/shm")
 	r := shared(t)
+	other := testkit.Must(os.MkdirTemp("/tmp", "")) // the release refreshes no copy on the disk of its source
+	t.Cleanup(func() { _ = os.RemoveAll(other) })
+	command(t, "tar", "-xpzf", "testdata/shared.tar.gz", "-C", other)
+	r.src = other + "/tmp/signalbox-shared/nas"
 	home, facts := filepath.Dir(r.src), Facts{Name: byRoot}
 	r.name, r.src, r.now = "of-photos", r.src+"/photos", time.Now()
 	r.migrate(facts)
@@ -31,8 +36,7 @@ func TestARollback(t *testing.T) {
 
 	listener := testkit.Must(net.Listen("tcp", "127.0.0.1:0"))
 	testkit.NoError(t, listener.Close())
-	top := strings.TrimSuffix(home, "/tmp/signalbox-shared")
-	moved := strings.NewReplacer("/tmp/signalbox-shared", home, "/dev/shm/signalbox-shared", top+"/dev/shm/signalbox-shared",
+	moved := strings.NewReplacer("/tmp/signalbox-shared", home, "/dev/shm/signalbox-shared", filepath.Dir(r.dst),
 		"127.0.0.1:17761", listener.Addr().String())
 	testkit.NoError(t, os.WriteFile(home+"/signalbox-data/secret.key", []byte("the-master-secret-of-the-released-fixtures\n"), 0o600),
 		os.Chmod(home+"/signalbox-data", 0o700))
@@ -72,7 +76,6 @@ func TestARollback(t *testing.T) {
 		return err != nil || strings.Contains(string(out), "trip")
 	}
 	refresh := func(name, text string) {
-		testkit.NoError(t, os.RemoveAll(r.src+"/trip/"+name)) // on one file system the copy is a hard link
 		put(t, r.src+"/trip/"+name, text)
 		serve(0, func() bool {
 			return texts(t, r.dst)["trip/"+name] == text && len(testkit.Must(filepath.Glob(r.control("versions/*/*.json")))) > 0 &&
