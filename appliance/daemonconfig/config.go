@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
@@ -20,6 +21,9 @@ import (
 
 // SocketFile is the socket in the data directory on which a running daemon tells its status.
 const SocketFile = "daemon.sock"
+
+// MaxSocketAddress is the longest path that fits into a socket address. Only Linux has a way around it.
+const MaxSocketAddress = len(syscall.RawSockaddrUnix{}.Path) - 1
 
 // maxFile bounds a file that is taken for a configuration.
 const maxFile = 256 << 10

@@ -103,8 +103,6 @@ func TestRules(t *testing.T) {
 			`that hold at least 0400, got "rw"`}},
 		{"search depth", change("search_depth = 3", "search_depth = 99"), []string{"backend.search_depth: must be 0 to 16, got 99"}},
 		{"rate", change(`read_rate = "0"`, `read_rate = "1"`), []string{"work.read_rate: must be 0 for no limit, or at least 64KiB a second"}},
-		{"no room for the socket", change(`data_dir = "state"`, `data_dir = "`+strings.Repeat("long/", 20)+`"`), []string{"data_dir: is too long: the status " +
-			"socket daemon.sock in it would have a path of 126 bytes, and at most 107 are possible"}},
 		{"workers", change("verifies_per_root = 1", "verifies_per_root = 0"), []string{"work.verifies_per_root: must be 1 to 16, got 0"}},
 		{"mode", change(`file_mode = "keep"`, `file_mode = "4755"`), []string{`publish.file_mode: must be "keep" or octal permission bits up to 0777 that hold at least 0400, got "4755"`}},
 		{"unreadable mode", change(`directory_mode = "keep"`, `directory_mode = "0055"`),

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,9 +32,8 @@ func (c *Config) problems() []config.Problem {
 		v.add("client_id", "must be a UUID in lower case, such as 0b5e7a4e-3c0f-4d8e-9a51-6f0c2d1e8b77; make one with signalbox daemon init")
 	}
 	v.require("data_dir", c.DataDir, "must be set: the directory of the daemon's database")
-	// A path of 107 bytes is the longest that a socket can have.
-	if n := len(filepath.Join(c.DataDir, SocketFile)); c.DataDir != "" && n > 107 {
-		v.add("data_dir", "is too long: the status socket %s in it would have a path of %d bytes, and at most 107 are possible", SocketFile, n)
+	if n := len(filepath.Join(c.DataDir, SocketFile)); n > MaxSocketAddress && runtime.GOOS != "linux" {
+		v.add("data_dir", "is too long: the status socket %s in it would have a path of %d bytes, and at most %d are possible", SocketFile, n, MaxSocketAddress)
 	}
 	v.require("token_file", c.TokenFile, "must be set: the file that holds the daemons' token")
 	if n := len(c.Name); n < 1 || n > 128 || !utf8.ValidString(c.Name) || strings.ContainsFunc(c.Name, unicode.IsControl) {

@@ -32,7 +32,6 @@ func prepareDestination(destination string, empty bool) error {
 	if err != nil {
 		return err
 	}
-	newReserve(destination).adjust(dir) // no daemon may be left to give it up
 	return dir.Close()
 }
 

@@ -55,17 +55,11 @@ func TestABlankDiskGetsItsDestination(t *testing.T) {
 }
 
 func TestAFullDestinationIsTakenOver(t *testing.T) {
-	t.Run("with its reserve", func(t *testing.T) { takeOverFull(t, 4<<20) })
-	t.Run("without", func(t *testing.T) { takeOverFull(t, 0) })
-}
-
-func takeOverFull(t *testing.T, reserved int) {
 	disk := t.TempDir()
 	beneathtest.MountTmpfs(t, disk, "size=8m")
 	lost := destinationAt(t, disk)
 	_, err := Accept(lost, daemonconfig.DestinationID, true)
 	must(t, errors.Join(err, markNewRoot(lost, &pb.RootRequest{RootId: "desk.docs", Machine: "desk", Directory: "docs"})))
-	must(t, os.WriteFile(newReserve(disk).path, make([]byte, reserved), 0o600))
 	if err := os.WriteFile(filepath.Join(disk, "filler"), make([]byte, 8<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("the disk is not full: %v", err)
 	}

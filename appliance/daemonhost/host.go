@@ -196,11 +196,9 @@ func (h *Host) backend() (*plain.Backend, error) {
 	}
 	o := plain.Options{MayBeEmpty: c.Destination != "", Cache: h.hashCache(), Clock: h.o.QuietWith, QuietTime: c.Backend.QuietTime.Std(), LibraryMode: uint32(mode),
 		SearchDepth: depth, CheckOpenFiles: c.Backend.CheckOpenFiles, Verify: verify.Options{BytesPerSecond: c.Work.ReadRate.Bytes()}}
-	o.OnlyCopies = c.Destination != ""
 	for _, r := range h.roots.list {
 		if r.Kind == daemonconfig.Content {
 			o.Roots = append(o.Roots, plain.Root{ID: r.ID, Dir: r.dir})
-			o.OnlyCopies = o.OnlyCopies && h.roots.inDestination[r.ID] != ""
 		}
 	}
 	for _, d := range []struct {
@@ -318,7 +316,7 @@ func (h *Host) Run(ctx context.Context, ready func()) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var err error
-	if h.status, err = serveStatus(ctx, filepath.Join(h.o.Config.DataDir, SocketFile), h.readStatus, func() { cancel(nil) }); err != nil {
+	if h.status, err = serveStatus(filepath.Join(h.o.Config.DataDir, SocketFile), h.readStatus, func() { cancel(nil) }); err != nil {
 		return err
 	}
 	defer h.status.close()

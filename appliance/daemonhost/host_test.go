@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -282,5 +283,33 @@ func TestTheOfflineCheckFindsWhatAStartRefuses(t *testing.T) {
 	}
 	if want := []string{"token_file", "backend.metainfo_dir", "backend.library_dir", "publish.group", "control"}; !slices.Equal(wrong, want) {
 		t.Errorf("wrong are %v, want %v", wrong, want)
+	}
+}
+
+func TestTheStatusSocketWorksUnderALongPath(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs /proc")
+	}
+	m := machine(t)
+	m.DataDir = filepath.Join(m.DataDir, strings.Repeat("long", 40))
+	mkdir(t, m.DataDir)
+	h, err := open(t, m, &bytes.Buffer{})
+	must(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	ready, done := make(chan struct{}), make(chan error, 1)
+	go func() { done <- h.Run(ctx, func() { close(ready) }) }()
+	select {
+	case <-ready:
+	case err := <-done:
+		t.Fatal(err)
+	}
+	socket := filepath.Join(m.DataDir, SocketFile)
+	if _, err := ReadStatus(t.Context(), socket); err != nil {
+		t.Error(err)
+	}
+	cancel()
+	must(t, <-done)
+	if _, err := ReadStatus(t.Context(), socket); !errors.Is(err, ErrNotRunning) {
+		t.Errorf("after the end: %v", err)
 	}
 }

@@ -2,6 +2,7 @@ package daemonhost
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -105,6 +106,6 @@ func inspectListen(c *daemonconfig.Config) (string, error) {
 
 // running reports whether the daemon of the configuration answers on its status socket.
 func running(c *daemonconfig.Config) bool {
-	conn, err := net.Dial("unix", filepath.Join(c.DataDir, SocketFile))
+	conn, err := dialSocket(context.Background(), filepath.Join(c.DataDir, SocketFile))
 	return err == nil && conn.Close() == nil
 }

@@ -27,8 +27,7 @@ type roots struct {
 	absent  error    // why a root was away when they were opened
 	gone    sync.Map // the IDs of those that were ever found away
 
-	inDestination map[string]string   // as in knownRoots
-	reserves      map[string]*reserve // by the ID of an outbox in the destination
+	inDestination map[string]string // as in knownRoots
 }
 
 type opened struct {
@@ -44,7 +43,7 @@ var kinds = map[daemonconfig.RootKind]pb.RootKind{
 
 // openRoots opens and claims every root. One that was used before may be away. With sameVolumes, so is one on another disk.
 func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook, sameVolumes bool) (r *roots, err error) {
-	r = &roots{shares: map[string]*share{}, reserves: map[string]*reserve{}}
+	r = &roots{shares: map[string]*share{}}
 	defer func() {
 		if err != nil {
 			r.close()
@@ -69,12 +68,7 @@ func openRoots(c *daemonconfig.Config, files func(root string) beneath.Hook, sam
 	if err := r.releaseWhenIdle(known); err != nil {
 		return r, err
 	}
-	for _, o := range r.list {
-		if o.Kind == daemonconfig.Outbox && c.InDestination(o.Root) {
-			r.reserves[o.ID] = newReserve(c.Destination)
-			_, _ = r.open(o) // before the roots are measured, which takes room too
-		}
-	}
+
 	for _, s := range c.Shared {
 		dir, err := openDir(fmt.Sprintf("shared %s", s.Marker), s.Path, hookOf(files, s.Marker))
 		r.shares[s.Marker] = &share{Share: s, machine: c.Name, hook: hookOf(files, s.Marker), dirs: []*beneath.Root{orAbsent(s.Path, dir, err)}}
@@ -264,9 +258,6 @@ func notFound(what, id string) error {
 // open verifies a root before a use.
 func (r *roots) open(o opened) (*beneath.Root, error) {
 	err := o.dir.Verify()
-	if reserve := r.reserves[o.ID]; reserve != nil && err == nil {
-		reserve.adjust(o.dir)
-	}
 	return o.dir, err
 }
 

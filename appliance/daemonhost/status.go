@@ -224,11 +224,11 @@ type statusServer struct {
 }
 
 // serveStatus listens on a socket that only the daemon's own user may use.
-func serveStatus(ctx context.Context, path string, read func(context.Context) (Status, error), stop func()) (*statusServer, error) {
+func serveStatus(path string, read func(context.Context) (Status, error), stop func()) (*statusServer, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("status socket: %w", err)
 	}
-	l, err := (&net.ListenConfig{}).Listen(ctx, "unix", path)
+	l, err := listenOnSocket(path)
 	if err != nil {
 		return nil, fmt.Errorf("status socket: %w", err)
 	}
@@ -262,7 +262,7 @@ var ErrNotRunning = errors.New("the daemon is not running")
 func socketClient(socket string, timeout time.Duration) *http.Client {
 	return &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "unix", socket)
+			return dialSocket(ctx, socket)
 		}}}
 }
 

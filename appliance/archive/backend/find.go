@@ -26,12 +26,6 @@ type Finder interface {
 	FindResources(ctx context.Context, w Wanted) (*Listing, error)
 }
 
-// Watcher is a Lister that can tell without its disks that a listing still holds.
-type Watcher interface {
-	// ListRoutinely returns an earlier result of list while nothing has changed, and calls list otherwise. No job may rest on it.
-	ListRoutinely(ctx context.Context, list func(context.Context) (*Listing, error)) (*Listing, error)
-}
-
 // Find lists at least the wanted resources, in the cheapest way that the backend has.
 func Find(ctx context.Context, b Lister, w Wanted) (*Listing, error) {
 	if f, ok := b.(Finder); ok {

@@ -2,11 +2,9 @@ package backend
 
 import (
 	"io/fs"
-	"path"
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/folder"
 	"signalbox/appliance/archive/files/xattr"
 )
 
@@ -16,9 +14,6 @@ func (t *Tree) Xattrs(root *beneath.Root, e *archivepb.FileEntry, name string) (
 	if kind := e.GetKind(); name == "" || e.GetOwnership() == nil ||
 		kind != archivepb.FileKind_FILE_KIND_REGULAR && kind != archivepb.FileKind_FILE_KIND_DIRECTORY {
 		return nil, nil
-	}
-	if e.GetNote() == folder.NoteCaptured { // a capture has only the bytes
-		name = path.Join(t.Location.Dir, e.GetPath())
 	}
 	set, err := root.Xattrs(name)
 	if beneath.IsNotFound(err) || beneath.CodeOf(err) == beneath.PathUnsafe {

@@ -261,8 +261,6 @@ func (d *Daemon) effects(s *session, c *pb.Command, job uuid.UUID, o Outcome) {
 		s.allow(job)
 	case archive.InventoryQuery, archive.RequestJobSnapshot:
 		s.answerQuery(c)
-	case archive.ExpireVersions:
-		d.expireVersions(c)
 	}
 	if o.Work {
 		d.kick(job)

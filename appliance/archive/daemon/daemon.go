@@ -164,9 +164,6 @@ func (d *Daemon) capabilities() []string {
 	if _, ok := d.o.Inventory.(backend.Folders); ok {
 		list = append(list, archive.CapFolders, archive.CapBare)
 	}
-	if _, ok := d.o.Inventory.(backend.Versioner); ok {
-		list = append(list, archive.CapVersions)
-	}
 	slices.Sort(list)
 	return slices.Compact(list)
 }

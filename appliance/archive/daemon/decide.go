@@ -136,11 +136,6 @@ func Decide(c *pb.Command, f Facts) Outcome {
 		o := accepted()
 		o.Scrub = op.ScrubCopies
 		return o
-	case *pb.Command_ExpireVersions:
-		if !slices.Contains(f.Machine.Capabilities, archive.CapVersions) {
-			return rejected(pb.ErrorCode_ERROR_CODE_UNSUPPORTED, "this daemon keeps no versions")
-		}
-		return accepted()
 	case *pb.Command_CreateRoute:
 		return decideCreateRoute(c, op.CreateRoute, f)
 	case *pb.Command_UpdateRoute:

@@ -190,7 +190,7 @@ func (t *stream) view(ctx context.Context, at place) (*backend.Listing, error) {
 	if list, err := t.find(ctx, at); list != nil || err != nil {
 		return list, err
 	}
-	list, revision, err := t.s.d.Rescan(ctx, isRoutine(t.query))
+	list, revision, err := t.s.d.Rescan(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -199,8 +199,8 @@ func (t *stream) view(ctx context.Context, at place) (*backend.Listing, error) {
 }
 
 // Rescan lists the backend's resources and raises the inventory revision when they differ from the last list (archive 5.4).
-func (d *Daemon) Rescan(ctx context.Context, routine bool) (*backend.Listing, uint64, error) {
-	list, err := d.listResources(ctx, routine)
+func (d *Daemon) Rescan(ctx context.Context) (*backend.Listing, uint64, error) {
+	list, err := d.listResources(ctx)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -236,20 +236,10 @@ func (t *stream) read(ctx context.Context, resources *backend.Listing, at place)
 		return listing{n: len(list), entry: func(i int) (proto.Message, error) { return d.owned(list[i]), nil }, resources: list, unhashed: unhashed}, err
 	case pb.InventoryScope_INVENTORY_SCOPE_CONTENT_TREE:
 		return t.tree(ctx, at)
-	case pb.InventoryScope_INVENTORY_SCOPE_VERSIONS:
-		return d.versions(ctx, t.query)
-	case pb.InventoryScope_INVENTORY_SCOPE_ORIGINS:
-		return d.origins(ctx, t.query)
 	case pb.InventoryScope_INVENTORY_SCOPE_SHARING:
 		return d.sharing(ctx, t.query)
 	case pb.InventoryScope_INVENTORY_SCOPE_STORAGE:
 		if err := t.s.checkDisks(ctx); err != nil {
-			return listing{}, err
-		}
-		if err := d.trashFolder(ctx, t.query.GetTrash()); err != nil {
-			return listing{}, err
-		}
-		if err := d.setDirectory(t.query.GetSetDirectory()); err != nil {
 			return listing{}, err
 		}
 		if err := d.createRoot(t.query.GetCreateRoot()); err != nil {
@@ -393,7 +383,7 @@ func (t *stream) tree(ctx context.Context, at place) (listing, error) {
 func (d *Daemon) treeAt(ctx context.Context, q *pb.InventoryQuery, at place) (*backend.Tree, error) {
 	id := q.GetResourceIds()[0]
 	if folders, ok := d.o.Inventory.(backend.Folders); ok && at.revision != 0 {
-		tree := folders.Pinned(id, backend.Version{Content: q.GetExpectedContentRevision(), Shape: at.shape}, backend.Passing)
+		tree := folders.Pinned(id, backend.Version{Content: q.GetExpectedContentRevision(), Shape: at.shape})
 		if tree != nil {
 			return tree, nil
 		}

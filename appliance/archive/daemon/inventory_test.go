@@ -277,7 +277,7 @@ func TestChangesWhileATreeIsTold(t *testing.T) {
 			r.content.mu.Lock()
 			r.content.token = "2"
 			r.content.mu.Unlock()
-			if _, _, err := r.d.Rescan(t.Context(), false); err != nil {
+			if _, _, err := r.d.Rescan(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}

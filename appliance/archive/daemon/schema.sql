@@ -190,15 +190,6 @@ CREATE TABLE copy_files (
 
 CREATE INDEX copy_files_accepted ON copy_files (resource_id) WHERE instr(files, '"a":true') > 0;
 
--- The new parts of a large folder wait here until one transaction puts them all in place.
-CREATE TABLE pending_copy_files (
-  process    INTEGER NOT NULL,
-  batch      INTEGER NOT NULL,
-  first_path TEXT    NOT NULL,
-  files      TEXT    NOT NULL,
-  PRIMARY KEY (process, batch, first_path)
-) STRICT;
-
 -- The last reading of each copy, and how its files have changed since (archive 11.4).
 CREATE TABLE readings (
   resource_id TEXT    PRIMARY KEY NOT NULL,
@@ -223,18 +214,3 @@ CREATE TABLE read_files (
 ) STRICT, WITHOUT ROWID;
 
 CREATE INDEX read_files_by_inode ON read_files (inode);
-
--- Recorded files that have left their paths. A folder in which they turn up inherits their digests, and is scrubbed (archive 11).
-CREATE TABLE departed_files (
-  sha256   TEXT    NOT NULL,
-  mtime_ns INTEGER NOT NULL,
-  path     TEXT    NOT NULL,
-  size     INTEGER NOT NULL,
-  inode    INTEGER NOT NULL, -- 0: not known
-  left_at  INTEGER NOT NULL,
-  PRIMARY KEY (sha256, mtime_ns, path)
-) STRICT, WITHOUT ROWID;
-
-CREATE INDEX departed_files_by_mtime ON departed_files (mtime_ns, size);
-
-CREATE INDEX departed_files_by_age ON departed_files (left_at);

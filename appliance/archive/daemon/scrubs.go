@@ -42,13 +42,8 @@ func (d *Daemon) giveWay(step pb.JobStep) (done func()) {
 }
 
 // listResources asks the backend.
-func (d *Daemon) listResources(ctx context.Context, routine bool) (*backend.Listing, error) {
+func (d *Daemon) listResources(ctx context.Context) (*backend.Listing, error) {
 	list := d.o.Inventory.ListResources
-	if watcher, ok := d.o.Inventory.(backend.Watcher); ok && routine {
-		list = func(ctx context.Context) (*backend.Listing, error) {
-			return watcher.ListRoutinely(ctx, d.o.Inventory.ListResources)
-		}
-	}
 	if d.o.Scrubs == nil {
 		return list(ctx)
 	}
@@ -85,15 +80,12 @@ func (d *Daemon) accepted(ctx context.Context, tree *backend.Tree) (map[string]s
 	return d.o.Scrubs.Accepted(ctx, tree.Header.GetResource().GetResourceId())
 }
 
-// Refreshing returns the resources in which a job may have exchanged files that it may still put back, and those that a job is renaming.
+// Refreshing returns the resources in which a job may have exchanged files that it may still put back.
 func Refreshing(tx store.Reader) (ids []string, err error) {
 	jobs, err := activeJobs(tx)
 	for _, j := range jobs {
 		if r := j.Definition.GetTree().GetRefresh(); r != nil && j.Role == pb.ParticipantRole_PARTICIPANT_ROLE_TARGET && j.CommitEvidenceSHA256 == "" {
 			ids = append(ids, r.GetResourceId())
-		}
-		if j.Definition.GetTree().GetRenameTo() != "" && j.CommitEvidenceSHA256 == "" {
-			ids = append(ids, j.Definition.GetSource().GetResourceId())
 		}
 	}
 	return ids, err

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"io/fs"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -22,20 +21,6 @@ type Root struct {
 	// Open returns the handle of the directory, verified: the same one as long as the directory is the same. The daemon
 	// does not close it. An error means that the root is not available now.
 	Open func() (*beneath.Root, error)
-}
-
-// directoryOf is nil if the root cannot be examined, which its other measurements report.
-func directoryOf(root *beneath.Root) *pb.DirectoryState {
-	st, err := root.Lstat("")
-	mtime := timestamppb.New(st.Mtime())
-	if err != nil || !mtime.IsValid() {
-		return nil
-	}
-	set, err := root.Xattrs("")
-	if err != nil {
-		return nil
-	}
-	return &pb.DirectoryState{Ownership: &pb.Ownership{Mode: uint32(set.Narrow(fs.FileMode(st.UnixMode & 0o7777))), Uid: st.UID, Gid: st.GID}, Mtime: mtime}
 }
 
 // storage measures every root. A root that cannot be used carries its error.
@@ -64,7 +49,6 @@ func (d *Daemon) storage(ctx context.Context) []*pb.StorageEntry {
 		if r.Kind == pb.RootKind_ROOT_KIND_CONTENT {
 			mark, _ := open[i].Mark() // a read-only root has none
 			e.RootMark = archive.Clip(mark, 64)
-			e.Directory = directoryOf(open[i])
 		}
 		if e.TotalBytes, e.FreeBytes, err = open[i].Space(); err == nil {
 			var m *beneath.Measured

@@ -10,8 +10,8 @@ import (
 	"sync"
 )
 
-// budget leaves room within 512 MiB for the program's code and for SQLite, which Go does not count.
-const budget = 336 << 20
+// budget leaves room within 256 MiB for the program's code and for SQLite, which Go does not count.
+const budget = 230 << 20
 
 var state struct {
 	sync.Mutex

@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/sniff"
 	"signalbox/appliance/kit/fault"
 )
 
@@ -42,8 +41,7 @@ const maxProofs = 4
 // Value is what is known about a file in the state of its key.
 type Value struct {
 	SHA256   [sha256.Size]byte
-	Digested bool        // SHA256 is known
-	Class    sniff.Class // of the bytes with that digest; earlier releases stored none
+	Digested bool // SHA256 is known
 	Proofs   []Proof
 }
 
@@ -59,9 +57,6 @@ func (v *Value) Proof(scope [sha256.Size]byte) (goodBytes int64, ok bool) {
 
 // Merge adds what a newer value knows.
 func (v Value) Merge(newer Value) Value {
-	if newer.Digested && (newer.SHA256 != v.SHA256 || newer.Class != sniff.Unknown) {
-		v.Class = newer.Class
-	}
 	if newer.Digested {
 		v.SHA256, v.Digested = newer.SHA256, true
 	}
@@ -83,7 +78,7 @@ const (
 func (v Value) Bytes() []byte {
 	b := []byte{format, 0}
 	if v.Digested {
-		b[1] = 1 | byte(v.Class)<<1
+		b[1] = 1
 		b = append(b, v.SHA256[:]...)
 	}
 	for _, p := range v.Proofs {
@@ -101,11 +96,11 @@ func Parse(b []byte) (Value, error) {
 		return v, bad
 	}
 	rest := b[2:]
-	if b[1] != 0 {
+	if b[1] != 0 { // earlier releases have used its other bits
 		if len(rest) < sha256.Size {
 			return v, bad
 		}
-		v.Digested, v.Class = true, sniff.Class(b[1]>>1)
+		v.Digested = true
 		rest = rest[copy(v.SHA256[:], rest):]
 	}
 	if len(rest)%proofSize != 0 || len(rest)/proofSize > maxProofs {

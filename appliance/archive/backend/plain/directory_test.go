@@ -48,7 +48,6 @@ func setup(t testing.TB, change func(*Options)) *dirs {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.captures.keepFree = 0 // these tests run on the machine's own disk, however full it is
 	d.Backend = b
 	return d
 }

@@ -211,7 +211,6 @@ func (b *Backend) learnDigests(ctx context.Context, s *snapshot, r *verify.Resul
 			sub.Files = append(sub.Files, *f)
 		}
 	}
-	defer b.share(s)
 	return b.learn(ctx, s, part, sub, false)
 }
 

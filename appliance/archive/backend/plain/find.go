@@ -22,7 +22,7 @@ func (b *Backend) FindResources(ctx context.Context, w backend.Wanted) (*backend
 		return nil, err
 	}
 	b.mu.Lock()
-	memo, corrections, links := b.memo, b.corrections, b.links
+	memo, corrections := b.memo, b.corrections
 	b.mu.Unlock()
 	out, fresh := &backend.Listing{}, map[string]summary{}
 	for _, r := range ix.order {
@@ -43,7 +43,6 @@ func (b *Backend) FindResources(ctx context.Context, w backend.Wanted) (*backend
 		if err != nil {
 			return nil, err
 		}
-		sum.message.LinksRevision = links.revisions[r.id] // only a listing of all can tell what has become of them
 		fresh[r.id], out.Resources = sum, append(out.Resources, sum.message)
 	}
 	out.Former = b.remember(fresh, corrections, false)

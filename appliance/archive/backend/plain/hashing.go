@@ -56,11 +56,6 @@ func (b *Backend) recall(ctx context.Context, s *snapshot) (missing []int, err e
 	var scope func(int) [sha256.Size]byte
 	if s.m != nil {
 		scope = s.scopes()
-	} else {
-		s.lineage.mu.Lock()
-		defer s.lineage.mu.Unlock()
-		s.inheritDigests()
-		defer b.lineages.publish(s)
 	}
 	var at []int
 	var keys []hashcache.Key
@@ -69,10 +64,9 @@ func (b *Backend) recall(ctx context.Context, s *snapshot) (missing []int, err e
 			if _, outdated := b.unrest.outdated.Load(keys[k]); outdated {
 				return
 			}
-			f := s.edit(at[k])
+			f := s.files[at[k]]
 			if scope == nil {
 				f.digest, f.known, f.completed = v.SHA256, v.Digested, f.logical
-				f.class = v.Class
 			} else {
 				f.completed, f.known = v.Proof(scope(at[k]))
 				f.digest = v.SHA256
@@ -89,9 +83,7 @@ func (b *Backend) recall(ctx context.Context, s *snapshot) (missing []int, err e
 	for i := range s.files {
 		f := s.files[i]
 		if !s.needed(i) {
-			if !f.known {
-				s.edit(i).known = true // nothing is there: 0 bytes are complete
-			}
+			f.known = true // nothing is there: 0 bytes are complete
 			continue
 		}
 		if f.known && s.m == nil {
@@ -138,7 +130,7 @@ func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, asked ba
 	}
 	done := total
 	done.Bytes, done.Files = 0, 0
-	for n, part := range s.parts(missing, total.TotalBytes) {
+	for _, part := range s.parts(missing, total.TotalBytes) {
 		o := b.o.Verify
 		o.PassUnreadable = s.m == nil
 		if rate := asked.BytesPerSecond; rate > 0 {
@@ -161,15 +153,10 @@ func (b *Backend) hash(ctx context.Context, s *snapshot, missing []int, asked ba
 			done.Bytes += s.files[i].logical
 		}
 		done.Files += len(part)
-		if n%sharedEvery == sharedEvery-1 {
-			b.share(s)
-		}
 	}
 	for i, first := range sameAs {
-		f, read := s.edit(i), s.files[first]
-		f.known, f.young, f.digest, f.class = read.known, read.young, read.digest, read.class
+		s.files[i].known, s.files[i].digest = s.files[first].known, s.files[first].digest
 	}
-	b.share(s)
 	return stale
 }
 
@@ -191,11 +178,7 @@ func (s *snapshot) oneNameEach(missing []int) (read []int, sameAs map[int]int) {
 	return read, sameAs
 }
 
-const (
-	partBytes = 4 << 30
-	// sharedEvery is after how many parts the entries are shared again. Until then, a listing makes its own of the files in them.
-	sharedEvery = 10
-)
+const partBytes = 4 << 30
 
 // parts cuts the work.
 func (s *snapshot) parts(missing []int, total int64) [][]int {
@@ -295,16 +278,12 @@ func (b *Backend) learn(ctx context.Context, s *snapshot, part []int, r *verify.
 		}
 		v := hashcache.Value{SHA256: got.SHA256, Digested: got.Digested}
 		corrected = corrected || scope == nil && f.digest != got.SHA256 && f.digest != [sha256.Size]byte{}
-		f = s.edit(i)
 		f.completed, f.known, f.digest = f.logical, true, got.SHA256
 		if scope != nil {
 			v.Proofs, f.completed = []hashcache.Proof{{Scope: scope(i), GoodBytes: got.GoodBytes}}, got.GoodBytes
-		} else {
-			v.Class, f.class = got.Class, got.Class
 		}
 		key := hashcache.KeyOf(f.stat)
-		f.young = !stood && !got.Stood && disk.Youth(key, got.OpenedAt) != 0
-		if !f.young {
+		if stood || got.Stood || disk.Youth(key, got.OpenedAt) == 0 {
 			proven = append(proven, hashcache.Entry{Key: key, Value: v})
 		}
 	}

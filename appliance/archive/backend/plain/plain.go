@@ -27,7 +27,7 @@
 //
 // Symbolic links are not followed. Names beginning with .archive-control at the top of a root are not content. Content is
 // only read. What this package writes is: torrent files, sidecars and markers of its own, by the atomic procedure, and
-// renames of torrent files into a trash area by RemoveEntry and back by RestoreEntry. It also keeps captures of busy files.
+// renames of torrent files into a trash area by RemoveEntry and back by RestoreEntry.
 package plain
 
 import (
@@ -56,8 +56,6 @@ type Options struct {
 	Roots []Root
 	// MayBeEmpty allows it to have no roots, as a destination has none before its first backup.
 	MayBeEmpty bool
-	// OnlyCopies says that nobody works in the roots, so that routine listings may rely on a watch. See ListRoutinely.
-	OnlyCopies bool
 	Metainfo   *beneath.Root // nil: none
 	Library    *beneath.Root // nil: Activate only records that a resource is active
 	// LibraryMode is the mode of torrent files in the library directory; 0: 0600. They may hold private announce keys.
@@ -87,19 +85,13 @@ type Backend struct {
 	change   sync.Mutex   // held while files of the backend's own are written or moved
 	hashing  disk.KeyLock // by resource: content is hashed by one call at a time
 	unrest   unrest
-	captures captures
 	pins     pins
-	lineages lineages
 	failures failures
-	watched  watched
-	incoming incomingLinks
 
-	mu        sync.Mutex
-	index     *index             // of the last scan; nil: none yet
-	memo      map[string]summary // by resource
-	refused   []error
-	listedAll bool // memo has every resource
-	links     rootLinks
+	mu      sync.Mutex
+	index   *index             // of the last scan; nil: none yet
+	memo    map[string]summary // by resource
+	refused []error
 
 	corrections int // counts the calls of forgetDigests
 }
@@ -115,7 +107,6 @@ const (
 var (
 	_ backend.Backend = (*Backend)(nil)
 	_ backend.Folders = (*Backend)(nil)
-	_ backend.Watcher = (*Backend)(nil)
 )
 
 // New makes a backend. It reads nothing yet.
@@ -146,8 +137,7 @@ func New(o Options) (*Backend, error) {
 	}
 	o.Verify = verify.Options{BytesPerSecond: o.Verify.BytesPerSecond, Readers: o.Verify.Readers,
 		BufferBytes: o.Verify.BufferBytes, Clock: o.Clock}
-	return &Backend{o: o, torrents: newTorrentCache(), memo: map[string]summary{}, failures: failures{of: map[string]failure{}},
-		captures: captures{keepFree: captureKeepsFree, of: map[string]map[string]*captured{}}}, nil
+	return &Backend{o: o, torrents: newTorrentCache(), memo: map[string]summary{}, failures: failures{of: map[string]failure{}}}, nil
 }
 
 // Describe implements backend.Backend. It fails with UNAVAILABLE when a root is not what it was when it was opened; the description

@@ -9,7 +9,6 @@ import (
 	"sort"
 	"strconv"
 	"strings"
-	"time"
 
 	"signalbox/appliance/archive"
 	"signalbox/appliance/archive/archivepb"
@@ -32,25 +31,16 @@ type resource struct {
 	problem error       // why it has no content tree: ambiguous places, or stray
 	stray   bool        // a special file at the top of a root, listed only to say that it is no content
 	link    bool        // a symbolic link there
-	asOf    time.Time   // of a folder as it was; zero: as it is
 
 	leftOut map[string]bool // of a tree with other resources below it: their places, below the root
 
-	// Of a folder as its original was.
-	storedAs string                      // its present name, if name is an earlier one
-	emptied  []*archivepb.DirectoryState // all that it had, if its owner had emptied it
 }
 
 // top is the path of the content below its root.
 func (r *resource) top() string { return r.onDisk(r.name) }
 
 // onDisk is where a path of its tree lies below the root.
-func (r *resource) onDisk(treePath string) string {
-	if r.storedAs != "" {
-		treePath = r.storedAs + treePath[len(r.name):]
-	}
-	return join(r.dir, treePath)
-}
+func (r *resource) onDisk(treePath string) string { return join(r.dir, treePath) }
 
 // index is the outcome of one scan.
 type index struct {
@@ -335,14 +325,11 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	b.mu.Unlock()
 	fresh := map[string]summary{}
 	owners, files := backend.Owners{}, map[string][]backend.FileKey{}
-	var linked linkFinder
 	ix, err := b.scan(ctx, func(r *resource, s *snapshot, err error) error {
 		if r.isNoContent(s, err) {
 			return nil
 		}
-		if err == nil {
-			linked.add(s)
-		}
+
 		sum, err := b.summarize(ctx, r, s, err, memo[r.id])
 		if err != nil {
 			return err
@@ -358,10 +345,8 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 	sort.Slice(out.Resources, func(i, j int) bool {
 		return out.Resources[i].GetResource().GetResourceId() < out.Resources[j].GetResource().GetResourceId()
 	})
-	links := b.rememberLinks(linked.links())
 	for id, sum := range fresh {
 		sum.message.GroupMembers = owners.Members(files[id], id)
-		sum.message.LinksRevision = links.revisions[id]
 	}
 	out.Former = b.remember(fresh, corrections, true)
 	h := sha256.New()
@@ -376,9 +361,7 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 		}
 	}
 	b.failures.keepOnly(ix)
-	b.lineages.keepOnly(ix)
 	b.unrest.keepOnly(ix, b.o.Clock.Now())
-	b.captures.sweep(ix, b.o.Roots)
 	b.pins.expire(b.o.Clock.Now())
 	out.Token = hexSum(h)
 	return out, nil
@@ -386,18 +369,6 @@ func (b *Backend) ListResources(ctx context.Context) (*backend.Listing, error) {
 
 // find returns a resource, from the last scan if that knows it.
 func (b *Backend) find(ctx context.Context, id string, rescan bool) (*resource, error) {
-	if present, at := archive.ParseAsOf(id); !at.IsZero() {
-		r, err := b.find(ctx, present, rescan)
-		if err != nil {
-			return nil, err
-		}
-		past := *r
-		past.id, past.asOf = id, at
-		if archive.IsAsOriginal(id) {
-			return &past, b.recallOriginal(ctx, &past)
-		}
-		return &past, nil
-	}
 	b.mu.Lock()
 	ix := b.index
 	b.mu.Unlock()

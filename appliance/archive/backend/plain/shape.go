@@ -3,7 +3,6 @@ package plain
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"fmt"
 	"iter"
 	"path"
 	"slices"
@@ -33,22 +32,14 @@ func (s *snapshot) entries() iter.Seq[*diskFile] {
 // groupLinks numbers the inodes that have several names in the tree. The numbers follow from the paths alone, so a faithful
 // copy has the same.
 func (s *snapshot) groupLinks() {
-	type inode struct {
-		key hashcache.Key
-		was string // of a folder as of a time: names whose logs disagree cannot be restored as one file
-	}
-	first := map[inode]int{}
+	first := map[hashcache.Key]int{}
 	groupOf := map[int]uint32{}
 	var groups uint32
 	for i, f := range s.files {
-		if f.kind != archivepb.FileKind_FILE_KIND_REGULAR || f.stat.Nlink < 2 || !s.linkIsCertain(f) {
+		if f.kind != archivepb.FileKind_FILE_KIND_REGULAR || f.stat.Nlink < 2 {
 			continue
 		}
-		key := inode{key: hashcache.KeyOf(f.stat)}
-		key.key.CtimeNS = 0 // a job may link the file between the looks at two of its names
-		if s.former != nil {
-			key.was = fmt.Sprint(s.attributes(f))
-		}
+		key := writeKey(f.stat) // a job may link the file between the looks at two of its names
 		other, seen := first[key]
 		if !seen {
 			first[key] = i
@@ -67,7 +58,7 @@ func (s *snapshot) setGroups(byPlace map[int]uint32) {
 	for i, f := range s.files {
 		x := f.extra()
 		x.group = byPlace[i]
-		s.setExtra(i, x)
+		f.setExtra(x)
 	}
 }
 
@@ -81,25 +72,9 @@ func (s *snapshot) shape() string {
 	for f := range s.entries() {
 		b = append(append(b[:0], f.path...), 0)
 		b = append(append(b, f.extra().text...), 0)
-		a := s.attributes(f)
-		for _, n := range [...]uint32{uint32(f.kind), f.stat.UnixMode&^0o7777 | a.Mode, a.UID, a.GID, f.extra().group} {
+		for _, n := range [...]uint32{uint32(f.kind), f.stat.UnixMode, f.stat.UID, f.stat.GID, f.extra().group} {
 			b = binary.BigEndian.AppendUint32(b, n)
 		}
-		h.Write(b)
-	}
-	return hexSum(h)
-}
-
-// attributesRevision adds the times to a shape.
-func (s *snapshot) attributesRevision(shape string) string {
-	if s.m != nil {
-		return ""
-	}
-	h := sha256.New()
-	h.Write([]byte(shape))
-	var b []byte
-	for f := range s.entries() {
-		b = binary.BigEndian.AppendUint64(b[:0], uint64(f.stat.MtimeNS))
 		h.Write(b)
 	}
 	return hexSum(h)
@@ -149,12 +124,6 @@ func (s *snapshot) entriesDigest() string {
 		b = append(append(b[:0], f.path...), 0)
 		b = append(append(b, f.extra().reason...), 0)
 		b = append(b, f.digest[:]...)
-		if was := s.former[f.path]; was != nil {
-			b = fmt.Append(b, *was)
-		}
-		if change := s.outside[f.path]; change != 0 {
-			b = append(b, byte(change))
-		}
 		h.Write(appendKey(b, hashcache.KeyOf(f.stat)))
 	}
 	return hexSum(h)

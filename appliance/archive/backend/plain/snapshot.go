@@ -6,13 +6,11 @@ import (
 	"encoding/binary"
 	"io/fs"
 	"strings"
-	"time"
 
 	"signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend/hashcache"
 	"signalbox/appliance/archive/files/beneath"
 	"signalbox/appliance/archive/files/torrent"
-	"signalbox/appliance/archive/files/versions"
 	"signalbox/appliance/kit/truncate"
 )
 
@@ -26,15 +24,6 @@ type snapshot struct {
 	others []*diskFile
 	// unreadable are the files that hashing found so. The next snapshot has them among the others.
 	unreadable map[hashcache.Key]error
-	old        map[string]oldVersion // by path: captures, or the versions of a folder as of a time
-	lineage    *lineage              // nil for a torrent
-
-	// Of a folder as of a time: the attributes that take the place of those on disk, by path, and the logs that were undone.
-	former map[string]*versions.Attributes
-	past   *versions.Past // nil for the last backup
-	// Of such a folder with a recorded state: since when it has one, and what other programs have done, by path.
-	recordedSince time.Time
-	outside       map[string]archivepb.OutsideChange
 }
 
 // snapshot looks at all files of a resource at a place.
@@ -46,16 +35,8 @@ func (b *Backend) snapshot(ctx context.Context, r *resource) (*snapshot, error) 
 	if r.root >= 0 {
 		s.root = b.o.Roots[r.root].Dir
 	}
-	if r.emptied != nil {
-		s.readEmptied()
-		return s, nil
-	}
 	if r.torrent == nil {
-		err := b.readTree(ctx, s)
-		if err == nil && !r.asOf.IsZero() {
-			err = s.rewind(ctx)
-		}
-		return s, err
+		return s, b.readTree(ctx, s)
 	}
 	m, err := b.metainfo(r.torrent)
 	if err != nil {
@@ -162,3 +143,6 @@ func appendKey(b []byte, k hashcache.Key) []byte {
 	}
 	return b
 }
+
+// diskName is where a file of the snapshot lies below the root.
+func (s *snapshot) diskName(f *diskFile) string { return s.res.onDisk(f.path) }

@@ -8,7 +8,6 @@ import (
 	"hash"
 	"maps"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"signalbox/appliance/archive"
@@ -29,7 +28,6 @@ type summary struct {
 	revision string // of the tree as far as it is known
 
 	shape   string
-	digests []uint32 // of a folder, see digestPrefix
 	message *archivepb.ResourceSummary
 	former  *archivepb.ResourceSummary // of a plain tree: the last message with an identity, unless it was written to since
 }
@@ -73,19 +71,19 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 	sum.stamp = s.stamp()
 	if last.known && last.stamp == sum.stamp {
 		sum.known, sum.complete, sum.identity, sum.totals, sum.revision = true, last.complete, last.identity, last.totals, last.revision
-		sum.written, sum.digests = last.written, last.digests
+		sum.written = last.written
 	} else {
 		missing, err := b.unhashed(ctx, s)
 		if err != nil {
 			return sum, err
 		}
-		sum.stamp, sum.written, sum.digests = s.stamp(), s.written(), s.digestPrefixes()
-		made, id, err := b.sumsOf(s)
+		sum.stamp, sum.written = s.stamp(), s.written()
+		id, err := s.identity()
 		if err != nil {
 			return sum, err
 		}
 		sum.known, sum.complete, sum.totals = len(missing) == 0, s.incomplete() < 0, s.totals()
-		sum.identity, sum.revision = id, made.revision
+		sum.identity, sum.revision = id, b.revision(s, id)
 	}
 	m.Resource.Identity = sum.identity
 	t := sum.totals
@@ -108,7 +106,7 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 		busy := s.busyNote()
 		m.AllBusy, m.Problem = busy != "", cmp.Or(busy, s.specialNote())
 	}
-	sum.shape, m.AttributesRevision = s.shapeAndAttributes()
+	sum.shape = s.shape()
 	if sum.known {
 		m.ContentRevision = sum.revision
 		if s.m == nil {
@@ -123,7 +121,6 @@ func (b *Backend) summarize(ctx context.Context, r *resource, s *snapshot, troub
 // forgetDigests is for a folder with a file that has other bytes in the same state, as after it was replaced on exFAT by one of the
 // same size and mtime. The hash cache must have the new digest by then.
 func (b *Backend) forgetDigests(id string) {
-	b.lineages.forget()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.corrections++
@@ -142,8 +139,7 @@ func (b *Backend) remember(fresh map[string]summary, corrections int, all bool) 
 	former := map[string]*archivepb.ResourceSummary{}
 	for id, sum := range fresh {
 		if last := b.memo[id]; !sum.known && last.former != nil && last.written == sum.written {
-			sum.former = proto.CloneOf(last.former)
-			sum.former.AttributesRevision = sum.message.GetAttributesRevision() // a chmod is why many are read again
+			sum.former = last.former
 			former[id] = sum.former
 			fresh[id] = sum
 		}
@@ -159,7 +155,7 @@ func (b *Backend) remember(fresh map[string]summary, corrections int, all bool) 
 			}
 		}
 	}
-	b.memo, b.listedAll = fresh, b.listedAll || all
+	b.memo = fresh
 	return former
 }
 
@@ -169,7 +165,7 @@ func (s *snapshot) identity() (*archivepb.ResourceIdentity, error) {
 		return s.m.Identity(), nil
 	}
 	fp, err := s.fingerprint()
-	return s.treeIdentity(fp), err
+	return &archivepb.ResourceIdentity{TreeFingerprint: fp, DisplayName: torrent.DisplayName(s.res.name)}, err
 }
 
 // totals adds up the tree. logical, selected and completed_selected leave padding out, which has its own sum; file_count

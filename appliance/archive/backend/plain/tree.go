@@ -25,13 +25,9 @@ func (b *Backend) ContentTree(ctx context.Context, id string, o backend.TreeOpti
 	if err != nil {
 		return nil, err
 	}
-	s.setAsideDamaged()
-	if err := s.discountOutside(); err != nil {
-		return nil, err
-	}
 	tree, err := b.tree(ctx, s)
 	if err == nil && o.Pin && s.m == nil {
-		b.pins.add(s, tree, b.o.Clock.Now())
+		b.pins.add(id, tree, b.o.Clock.Now())
 	}
 	return tree, err
 }
@@ -115,9 +111,7 @@ func (b *Backend) complete(ctx context.Context, s *snapshot, o backend.TreeOptio
 func (b *Backend) unhashed(ctx context.Context, s *snapshot) ([]int, error) {
 	missing, err := b.recall(ctx, s)
 	if err == nil && s.m == nil && b.unrest.settle(s, missing, b.o.Clock.Now()) {
-		if err := b.serveBusy(ctx, s); err != nil {
-			return nil, err
-		}
+		s.leaveOutDatabases()
 		return b.recall(ctx, s)
 	}
 	return missing, err
@@ -125,7 +119,7 @@ func (b *Backend) unhashed(ctx context.Context, s *snapshot) ([]int, error) {
 
 // tree makes the answer from a snapshot with all completion known.
 func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) {
-	sums, id, err := b.sumsOf(s)
+	id, err := s.identity()
 	if err != nil {
 		return nil, err
 	}
@@ -137,16 +131,14 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 		return nil, err
 	}
 	h := &archivepb.ContentTree{
-		Resource:           &archivepb.ResourceRef{ResourceId: s.res.id, Identity: id},
-		ContentRevision:    sums.revision,
-		Totals:             s.totals(),
-		BackendState:       s.res.state(s.incomplete() < 0),
-		SharedWith:         shared,
-		MetainfoAvailable:  s.m != nil,
-		ShapeRevision:      sums.shape,
-		AttributesRevision: sums.attributes,
-		EntriesSha256:      sums.entries,
-		TouchedLast:        s.touchedLast().path,
+		Resource:          &archivepb.ResourceRef{ResourceId: s.res.id, Identity: id},
+		ContentRevision:   b.revision(s, id),
+		Totals:            s.totals(),
+		BackendState:      s.res.state(s.incomplete() < 0),
+		SharedWith:        shared,
+		MetainfoAvailable: s.m != nil,
+		ShapeRevision:     s.shape(),
+		TouchedLast:       s.touchedLast().path,
 	}
 	if s.m != nil {
 		h.Torrent = s.m.Facts()
@@ -157,17 +149,11 @@ func (b *Backend) tree(ctx context.Context, s *snapshot) (*backend.Tree, error) 
 	} else if h.Disks, err = s.disks(); err != nil {
 		return nil, err
 	}
-	if s.past != nil && !s.past.UnknownBefore.IsZero() {
-		h.AttributesUnknownBefore = timestamppb.New(s.past.UnknownBefore)
-	}
-	if !s.recordedSince.IsZero() {
-		h.RecordedSince = timestamppb.New(s.recordedSince)
-	}
 	tree := &backend.Tree{Header: h, HoldsOthers: s.res.holdsOthers(), Location: b.location(s.res), Digest: s.digest,
 		Files:  &fileList{s: s, list: s.files, revision: h.ContentRevision},
 		Others: &fileList{s: s, list: s.others, first: len(s.files), revision: h.ContentRevision}}
 	if s.m == nil {
-		tree.State = s.state
+		tree.State, h.EntriesSha256 = s.state, s.entriesDigest()
 	}
 	return tree, nil
 }
@@ -188,7 +174,7 @@ func (s *snapshot) findHoles(ctx context.Context) error {
 		if x.sparse, err = disk.HasHole(s.root, s.diskName(f)); err != nil && !beneath.IsNotFound(err) {
 			return err
 		}
-		s.setExtra(i, x)
+		f.setExtra(x)
 	}
 	return nil
 }
@@ -229,12 +215,10 @@ func (l *fileList) Entry(i int) *archivepb.FileEntry {
 		LinkGroup:       f.extra().group,
 		Note:            f.note(),
 		Busy:            f.extra().busy,
-		OutsideChange:   l.s.outside[f.path],
 	}
 	if f.there {
-		a := l.s.attributes(f)
-		e.Mtime = timestamppb.New(a.Mtime)
-		e.Ownership = &archivepb.Ownership{Mode: a.Mode, Uid: a.UID, Gid: a.GID}
+		e.Mtime = timestamppb.New(f.stat.Mtime())
+		e.Ownership = &archivepb.Ownership{Mode: f.stat.UnixMode & 0o7777, Uid: f.stat.UID, Gid: f.stat.GID}
 	}
 	if f.there && f.stat.Mode.IsRegular() {
 		e.AllocatedBytes = uint64(f.stat.Allocated)
@@ -251,7 +235,6 @@ func (l *fileList) Entry(i int) *archivepb.FileEntry {
 		}
 	} else if f.kind == archivepb.FileKind_FILE_KIND_REGULAR {
 		e.Executable, e.Sha256 = e.GetOwnership().GetMode()&0o100 != 0, hex.EncodeToString(f.digest[:])
-		e.ContentClass = uint32(f.class)
 	}
 	return e
 }
@@ -274,7 +257,7 @@ func (b *Backend) Check(ctx context.Context, id string, progress func(verify.Pro
 	var part []int
 	for i := range s.files {
 		if s.needed(i) {
-			f := s.edit(i)
+			f := s.files[i]
 			f.known, f.completed = false, 0
 			part = append(part, i)
 		}

@@ -1,7 +1,6 @@
 package plain
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"maps"
 	"slices"
@@ -22,7 +21,7 @@ const (
 	maxWatched = 1000
 )
 
-var keepsChanging = leftAsBusy("it keeps changing, and is copied after a minute without changes, or captured after 10 minutes")
+var keepsChanging = leftAsBusy("it keeps changing, and is copied after a minute without changes")
 
 // unrest sets aside the files that change faster than they can be hashed or sent, so that one log does not keep its whole folder
 // from having an identity.
@@ -45,8 +44,7 @@ type folderUnrest struct {
 type lastWrite struct {
 	size, mtime int64
 	at, seenAt  time.Time
-	since       time.Time // when it was set aside
-	mapped      bool      // its writes do not move its mtime
+	mapped      bool // its writes do not move its mtime
 }
 
 func (u *unrest) folder(id string) *folderUnrest {
@@ -120,7 +118,7 @@ func (u *unrest) settle(s *snapshot, missing []int, now time.Time) bool {
 	}
 	f.strikes = 0
 	for _, i := range missing {
-		f.aside[s.files[i].path] = lastWrite{size: s.files[i].stat.Size, mtime: s.files[i].stat.MtimeNS, at: now, seenAt: now, since: now}
+		f.aside[s.files[i].path] = lastWrite{size: s.files[i].stat.Size, mtime: s.files[i].stat.MtimeNS, at: now, seenAt: now}
 	}
 	s.setAside(missing, keepsChanging)
 	return true
@@ -148,28 +146,12 @@ func (s *snapshot) setAside(places []int, why extras) {
 	s.groupLinks()
 }
 
-// SetAside implements backend.Folders.
-func (b *Backend) SetAside(id, path string) { b.unrest.add(id, path, false, b.o.Clock.Now()) }
-
 // SetAsideMapped implements backend.Folders.
 func (b *Backend) SetAsideMapped(id, path string) {
-	b.unrest.add(id, path, true, b.o.Clock.Now())
+	b.unrest.mu.Lock()
+	b.unrest.folder(id).aside[path] = lastWrite{at: b.o.Clock.Now(), mapped: true}
+	b.unrest.mu.Unlock()
 	b.forgetDigests(id)
-}
-
-func (u *unrest) add(id, path string, mapped bool, now time.Time) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	aside := u.folder(id).aside
-	was := aside[path]
-	aside[path] = lastWrite{size: -1, at: now, since: cmp.Or(was.since, now), mapped: mapped || was.mapped}
-}
-
-// lastWrite is zero for a file that is not set aside.
-func (u *unrest) lastWrite(id, path string) lastWrite {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.folder(id).aside[path]
 }
 
 // TakeBack implements backend.Folders.

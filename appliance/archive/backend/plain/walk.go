@@ -29,18 +29,11 @@ type walker struct {
 	unreadable map[hashcache.Key]error
 	aside      func(path string, st beneath.Stat) bool // may be nil
 	lstat      func(name string) (beneath.Stat, error) // for the entries of the directory at hand; nil: the root's
-	heir       *heir                                   // may be nil
 }
 
 // readTree lists a top-level entry without following links, sorted by path.
 func (b *Backend) readTree(ctx context.Context, s *snapshot) error {
-	now := b.o.Clock.Now()
-	present, _ := archive.ParseAsOf(s.res.id)
-	s.lineage = b.lineages.get(present, now)
-	s.lineage.mu.Lock()
-	defer s.lineage.mu.Unlock()
-	s.files = make([]*diskFile, 0, len(s.lineage.files))
-	w := walker{snapshot: s, unreadable: b.failures.get(s.res.id).files, aside: b.unrest.asideIn(s, now), heir: &heir{files: s.lineage.files}}
+	w := walker{snapshot: s, unreadable: b.failures.get(s.res.id).files, aside: b.unrest.asideIn(s, b.o.Clock.Now())}
 	if err := w.add(ctx, &diskFile{path: s.res.name}); err != nil {
 		return err
 	}
@@ -49,8 +42,8 @@ func (b *Backend) readTree(ctx context.Context, s *snapshot) error {
 	}
 	s.files, s.others = byPath(s.files), byPath(s.others)
 	s.groupLinks()
-	b.lineages.publish(s)
-	return b.serveBusy(ctx, s)
+	s.leaveOutDatabases()
+	return nil
 }
 
 // byPath sorts. A directory that changes while it is read may give a name twice.
@@ -78,9 +71,6 @@ func (w walker) add(ctx context.Context, f *diskFile) (err error) {
 		}
 		if w.aside != nil && w.aside(f.path, f.stat) {
 			return w.leave(f, keepsChanging)
-		}
-		if same := w.heir.inherit(f.path, f.stat); same != nil {
-			return w.addFile(same)
 		}
 		f.kind, f.logical, f.completed = archivepb.FileKind_FILE_KIND_REGULAR, f.stat.Size, f.stat.Size
 	case f.stat.Mode&fs.ModeSymlink != 0:

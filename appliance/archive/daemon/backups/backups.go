@@ -45,6 +45,8 @@ type Options struct {
 	// Dial reaches what a call serves at the source of a route.
 	Dial   func(ctx context.Context, routeID, callID string) (Stream, error)
 	Failed func(rootID string, err error)
+	// Covered is told which folders of a root a backup has, by their paths. Their files change without jobs.
+	Covered func(ctx context.Context, rootID string, has func(place string) bool) error
 }
 
 // Service is safe for concurrent use.

@@ -114,6 +114,9 @@ func (c *call) scan(q *pb.ScanSource) error {
 	if err != nil {
 		return err
 	}
+	if err := c.o.Covered(c.ctx, c.q.GetRootId(), func(place string) bool { return !sc.ignores(place, true) }); err != nil {
+		return err
+	}
 	source, done, err := c.source(q.GetBackupId())
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -70,17 +71,40 @@ func (c *call) take(q *pb.TakeSnapshot) (*pb.BackupResponse, error) {
 		if err := writeSource(c.root, b.Name, q.GetSource()); err != nil {
 			return nil, err
 		}
-		if served.Records != nil {
-			return c.reportOf(b.Replicate(c.ctx, served.Records, from))
-		}
-		return c.reportOf(b.Take(c.ctx, served.State, from, o))
+		return c.covering(func() (*snapshot.Result, error) {
+			if served.Records != nil {
+				return b.Replicate(c.ctx, served.Records, from)
+			}
+			return b.Take(c.ctx, served.State, from, o)
+		})
 	})
+}
+
+// covering runs a change of the plain copy. It reports the folders of that before, so that no scrub meets the change, and the new ones after.
+func (c *call) covering(change func() (*snapshot.Result, error)) (*pb.BackupReport, error) {
+	if err := c.reportShown(); err != nil {
+		return nil, err
+	}
+	result, err := change()
+	if err == nil {
+		err = c.reportShown()
+	}
+	return c.reportOf(result, err)
+}
+
+func (c *call) reportShown() error {
+	shown := sync.OnceValue(func() []string {
+		tops, _ := snapshot.Shown(c.ctx, c.root, c.q.GetName()) // the run reports a damaged backup
+		return tops
+	})
+	id := c.q.GetRootId()
+	return c.o.Covered(c.ctx, id, func(place string) bool { return c.o.IsOwnRoot(id) || slices.Contains(shown(), folder.Top(place)) })
 }
 
 func (c *call) approve(q *pb.ApproveSnapshot) (*pb.BackupResponse, error) {
 	return c.write(func(b *snapshot.Backup) (*pb.BackupReport, error) {
 		b.ChangeLimit = int(q.GetChangeLimit())
-		return c.reportOf(b.Approve(c.ctx, q.GetSeen()))
+		return c.covering(func() (*snapshot.Result, error) { return b.Approve(c.ctx, q.GetSeen()) })
 	})
 }
 

@@ -29,7 +29,6 @@ func amend(tx *store.Tx, id string, order *pb.ScrubCopies) error {
 	}
 	for _, f := range order.GetSuspects() {
 		c.Suspects[f.GetPath()] = suspect{Expected: f.GetSha256(), Found: f.GetFoundSha256()}
-		c.Source = true
 	}
 	if err := c.accept(accessIn(tx), int(order.GetAcceptCount())); err != nil {
 		return err

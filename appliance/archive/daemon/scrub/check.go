@@ -107,18 +107,13 @@ func (s *Scrubber) List(ctx context.Context, list func(context.Context) (*backen
 	if len(expected) == 0 {
 		return l, nil
 	}
-	for id := range expected {
-		if err := s.noteMissingFolder(ctx, id); err != nil {
-			return nil, err
-		}
-	}
 	return l, s.o.Store.Update(ctx, "scrub.missing", func(tx *store.Tx) error {
 		busy, err := daemon.Refreshing(tx)
 		if err != nil {
 			return err
 		}
 		for id, version := range expected {
-			if slices.Contains(busy, id) { // a job is renaming or refreshing it, and will bring its reading up to date
+			if slices.Contains(busy, id) { // a job is refreshing it, and will bring its reading up to date
 				continue
 			}
 			r, err := selectReading(tx, id)
@@ -158,9 +153,6 @@ func (s *Scrubber) recallIdentity(ctx context.Context, l *backend.Listing, m *pb
 // Check implements daemon.Scrubs.
 func (s *Scrubber) Check(ctx context.Context, list []*pb.ResourceSummary, routine bool) error {
 	for i, m := range list {
-		if err := s.inherit(ctx, m); err != nil {
-			return err
-		}
 		if err := s.compareListed(ctx, m); err != nil {
 			return err
 		}

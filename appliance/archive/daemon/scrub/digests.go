@@ -76,9 +76,6 @@ func (s *Scrubber) compareListed(ctx context.Context, m *pb.ResourceSummary) err
 		if err != nil {
 			return false, nil
 		}
-		if err := s.noteDeparted(ctx, c, tree); err != nil {
-			return false, err
-		}
 		find := tree.Places()
 		renames := swaps{stored: s.access(ctx).parts(c), tree: tree}
 		var failed error
@@ -120,11 +117,6 @@ func (s *Scrubber) StagedFolder(ctx context.Context, tree *backend.Tree, sent fu
 	err = s.reviseRecord(ctx, tree.Header.GetResource().GetResourceId(), func(c *record) (bool, error) {
 		fingerprint, found := c.Tree, maps.Clone(c.Findings)
 		f := follower{access: s.access(ctx), record: c, root: root, tree: tree}
-		place, err := c.trackPlace(f.access)
-		if err != nil {
-			return false, err
-		}
-		f.visit = place.visit
 		if _, err := f.follow(f.parts(c)); err != nil {
 			return false, err
 		}
@@ -136,7 +128,7 @@ func (s *Scrubber) StagedFolder(ctx context.Context, tree *backend.Tree, sent fu
 		if !c.pending.changes() {
 			return isFirst || c.Tree != fingerprint, nil
 		}
-		c.keepPlace(place)
+		c.Place = nil
 		return true, nil
 	})
 	if err != nil {
@@ -159,45 +151,6 @@ func refuseCorrupt(tree *backend.Tree, findings map[string]finding, sent func(in
 		}
 	}
 	return nil
-}
-
-// trackedPlace finds the file that a scrub is at in a new list of files.
-type trackedPlace struct {
-	file    *file // nil: no scrub is at one
-	visited int
-	place   int // -1: it is not in the list
-}
-
-func (c *record) trackPlace(a access) (*trackedPlace, error) {
-	t := &trackedPlace{place: -1}
-	if c.Place == nil {
-		return t, nil
-	}
-	i := 0
-	return t, a.eachFile(c, func(f *file) error {
-		if i == c.Place.File {
-			t.file = new(*f)
-		}
-		i++
-		return nil
-	})
-}
-
-func (t *trackedPlace) visit(f *file) {
-	if t.file != nil && *f == *t.file {
-		t.place = t.visited
-	}
-	t.visited++
-}
-
-// keepPlace lets a scrub go on after the list of files has changed. If it began again each time, it might never reach the end of a
-// large folder that is refreshed daily.
-func (c *record) keepPlace(t *trackedPlace) {
-	if t.place < 0 {
-		c.Place = nil
-		return
-	}
-	c.Place.File, c.Place.Spoilt = t.place, true
 }
 
 // reviseRecord stores what change makes of a record, unless a refresh is exchanging its files.

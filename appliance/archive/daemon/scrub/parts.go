@@ -9,12 +9,8 @@ import (
 	"signalbox/store"
 )
 
-const (
-	// partFiles is how many files of a folder make a new part. A part is cut again once it has twice as many.
-	partFiles = 1000
-	// pendingBytes of changed parts are held in memory. More wait in the database.
-	pendingBytes = 4 << 20
-)
+// partFiles is how many files of a folder make a new part. A part is cut again once it has twice as many.
+const partFiles = 1000
 
 // errReplaced ends the work on a record that somebody else has written meanwhile.
 var errReplaced = errors.New("the copy was committed again")
@@ -34,61 +30,31 @@ type pending struct {
 	replaceAll bool
 	emptied    []string
 	parts      []encodedPart
-	bytes      int
-	batch      batch // of the parts that wait in the database
-	waiting    int64 // how many do
 }
 
 type encodedPart struct{ from, files string }
 
-// batch names one rewrite of a record.
-type batch struct{ process, no int64 }
-
 func (p *pending) changes() bool {
-	return p.replaceAll || len(p.emptied) > 0 || len(p.parts) > 0 || p.waiting > 0
+	return p.replaceAll || len(p.emptied) > 0 || len(p.parts) > 0
 }
 
-// access reads and rewrites files a part at a time, so that a million of them never are in memory.
+// access reads and rewrites files a part at a time.
 type access struct {
-	view  func(func(store.Reader) error) error
-	spill func(*pending) error
+	view func(func(store.Reader) error) error
 }
 
-// access takes a transaction for each part. Whoever rewrites a record with it must call discard in the end.
+// access takes a transaction for each part.
 func (s *Scrubber) access(ctx context.Context) access {
 	return access{
-		view:  func(read func(store.Reader) error) error { return s.o.Store.View(ctx, read) },
-		spill: func(p *pending) error { return s.spill(ctx, p) },
+		view: func(read func(store.Reader) error) error { return s.o.Store.View(ctx, read) },
 	}
 }
 
 // accessIn works inside one transaction.
 func accessIn(tx store.Reader) access {
 	return access{
-		view:  func(read func(store.Reader) error) error { return read(tx) },
-		spill: func(*pending) error { return nil },
+		view: func(read func(store.Reader) error) error { return read(tx) },
 	}
-}
-
-func (s *Scrubber) spill(ctx context.Context, p *pending) error {
-	if p.batch.no == 0 {
-		p.batch = batch{s.process, s.batches.Add(1)}
-	}
-	if err := s.o.Store.Update(ctx, "scrub.pending", func(tx *store.Tx) error { return insertPending(tx, p.batch, p.parts) }); err != nil {
-		return err
-	}
-	p.waiting += int64(len(p.parts))
-	p.parts, p.bytes = nil, 0
-	return nil
-}
-
-// discard forgets the changes to a record's parts, whether they were stored or not.
-func (s *Scrubber) discard(ctx context.Context, c *record) {
-	if b := c.pending.batch; b.no != 0 {
-		// After a failure, the next start deletes them.
-		_ = s.o.Store.Update(context.WithoutCancel(ctx), "scrub.discard", func(tx *store.Tx) error { return deletePending(tx, b) })
-	}
-	c.pending = pending{}
 }
 
 // parts are the stored ones. They fail with errReplaced once the record has another version.
@@ -180,11 +146,7 @@ func (a access) replace(c *record, was, now part) error {
 		return err
 	}
 	p.parts = append(p.parts, encodedPart{now.from, string(text)})
-	p.bytes += len(text)
-	if p.bytes < pendingBytes {
-		return nil
-	}
-	return a.spill(p)
+	return nil
 }
 
 // rewrite has change work on a record, an empty one if there is none, and runs the put that it returns, unless that is nil. change
@@ -204,7 +166,6 @@ func (s *Scrubber) rewrite(ctx context.Context, id string, revision func(store.R
 		}); err != nil || before == "" {
 			return err
 		}
-		defer s.discard(ctx, c)
 		put, err := change(c)
 		if err != nil || put == nil {
 			return err

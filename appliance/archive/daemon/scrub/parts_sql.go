@@ -1,7 +1,6 @@
 package scrub
 
 import (
-	"signalbox/appliance/kit/fault"
 	"signalbox/store"
 )
 
@@ -32,11 +31,6 @@ func selectPart(tx store.Reader, id, from string) (files []file, err error) {
 	return files, err
 }
 
-func hasFiles(tx store.Reader, id string) (has bool, err error) {
-	err = tx.QueryRow(`SELECT EXISTS (SELECT 1 FROM copy_files WHERE resource_id = ?)`, id).Scan(&has)
-	return has, err
-}
-
 // selectAcceptedParts returns where the parts begin that have an accepted file.
 func selectAcceptedParts(tx store.Reader, id string) ([]string, error) {
 	return store.Column[string](tx, `SELECT first_path FROM copy_files INDEXED BY copy_files_accepted
@@ -61,34 +55,5 @@ func putFiles(tx *store.Tx, c *record) error {
 			return err
 		}
 	}
-	if p.waiting == 0 {
-		return nil
-	}
-	res, err := tx.Exec(`INSERT OR REPLACE INTO copy_files (resource_id, first_path, files)
-		SELECT ?, first_path, files FROM pending_copy_files WHERE process = ? AND batch = ?`, c.id, p.batch.process, p.batch.no)
-	if err == nil && res.RowsAffected() != p.waiting {
-		return fault.New(fault.Internal, "%d of %d new parts of the record of %s were found", res.RowsAffected(), p.waiting, c.id)
-	}
-	return err
-}
-
-func insertPending(tx *store.Tx, b batch, parts []encodedPart) error {
-	for _, part := range parts {
-		if _, err := tx.Exec(`INSERT INTO pending_copy_files (process, batch, first_path, files) VALUES (?, ?, ?, ?)`,
-			b.process, b.no, part.from, part.files); err != nil {
-			return err
-		}
-	}
 	return nil
-}
-
-func deletePending(tx *store.Tx, b batch) error {
-	_, err := tx.Exec(`DELETE FROM pending_copy_files WHERE process = ? AND batch = ?`, b.process, b.no)
-	return err
-}
-
-// deleteAbandoned deletes the parts that earlier processes have left waiting.
-func deleteAbandoned(tx *store.Tx, process int64) error {
-	_, err := tx.Exec(`DELETE FROM pending_copy_files WHERE process <> ?`, process)
-	return err
 }

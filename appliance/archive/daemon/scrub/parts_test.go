@@ -75,17 +75,9 @@ func TestRotIsFoundInEveryPartAfterTheFolderHasChanged(t *testing.T) {
 		r.scrubbed(id)
 		r.coversTree(r.hashed(id))
 
-		r.must(os.Rename(filepath.Join(r.dir, "photos"), filepath.Join(r.dir, "album")))
-		list, err := r.backend.ListResources(r.t.Context())
-		r.must(err)
-		r.flip("album/0/00000", 0, 0)
-		r.flip("album/34/03499", 0, 0)
-		renamed := list.Resources[0].GetResource().GetResourceId()
-		for range 2 {
-			r.must(r.Renamed(r.t.Context(), id, r.hashed(renamed)))
-		}
-		r.coversTree(r.hashed(renamed))
-		r.scrubbed(renamed, "album/0/00000 ROTTEN", "album/34/03499 ROTTEN")
+		r.flip("photos/0/00000", 0, 0)
+		r.flip("photos/34/03499", 0, 0)
+		r.scrubbed(id, "photos/0/00000 ROTTEN", "photos/34/03499 ROTTEN")
 	})
 }
 
@@ -114,31 +106,20 @@ func TestAScrubGoesOnInALaterPartAfterARestart(t *testing.T) {
 	})
 }
 
-func TestPartsThatWaitInTheDatabaseCountOnlyWithTheirRecord(t *testing.T) {
+func TestAFolderThatABackupHasIsForgotten(t *testing.T) {
 	bubble(t, func(r *rig) {
 		id := r.photos()
-		const accepted, waiting = `SELECT first_path FROM copy_files WHERE instr(files, '"a":true')`, `SELECT first_path FROM pending_copy_files`
-		acceptAll := func(c *record) {
-			r.must(r.access(r.t.Context()).edit(c, func(f *file) { f.Accepted = true }))
-			r.must(r.spill(r.t.Context(), &c.pending))
+		r.scrubbed(id)
+		root := r.hashed(id).Location.RootID
+		const known = `SELECT resource_id FROM copies UNION ALL SELECT resource_id FROM readings`
+		r.must(r.Forget(r.t.Context(), root, func(place string) bool { return place != "photos" }))
+		if len(r.column(known)) != 2 {
+			r.t.Fatal("a folder beside the backup is forgotten")
 		}
-		acceptAll(&record{id: id})
-		if len(r.column(waiting)) != 3 {
-			r.t.Fatal("no parts wait")
-		}
-		r.kill()
-		r.start()
-		if len(r.column(accepted))+len(r.column(waiting)) > 0 {
-			r.t.Error("the parts of a killed process are left")
-		}
-		r.must(r.reviseRecord(r.t.Context(), id, func(c *record) (bool, error) {
-			acceptAll(c)
-			return true, nil
-		}))
-		digests, err := r.Accepted(r.t.Context(), id)
-		r.must(err)
-		if len(digests) != 3500 || len(r.column(waiting)) > 0 {
-			r.t.Errorf("%d files are accepted, and %d parts wait", len(digests), len(r.column(waiting)))
+		r.must(r.Forget(r.t.Context(), root, func(place string) bool { return place == "photos" }))
+		r.flip(photo(7), 0, 0)
+		if got := r.after(time.Hour, id); !got.GetGone() || len(r.column(known)) > 0 {
+			r.t.Errorf("it is still known: %v", got)
 		}
 	})
 }

@@ -36,11 +36,8 @@ type pass struct {
 // scrub reads a copy until reading ends. What is wrong with the copy goes into its record; an error is the database's.
 func (s *Scrubber) scrub(ctx, reading context.Context, c *record) error {
 	p := &pass{Scrubber: s, record: c, storing: context.WithoutCancel(ctx), savedAt: s.o.Clock.Now()}
-	defer s.discard(ctx, c)
 	err := p.run(reading)
-	if err == nil {
-		err = p.readVersions(reading)
-	}
+
 	switch {
 	case errors.Is(err, errReplaced):
 		return nil
@@ -51,9 +48,6 @@ func (s *Scrubber) scrub(ctx, reading context.Context, c *record) error {
 	case reading.Err() != nil:
 		err = p.save(paused)
 	case errors.Is(err, errGone):
-		if err = s.noteDeparted(p.storing, c, nil); err != nil {
-			break
-		}
 		p.state, p.pending = state{V1: p.V1, V2: p.V2, Tree: p.Tree, Gone: true}, pending{replaceAll: true}
 		err = p.save(ended)
 	default:
@@ -129,11 +123,6 @@ func (p *pass) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if tree.Header.GetResource().GetIdentity().GetTreeFingerprint() != p.Tree {
-		if err := p.noteDeparted(ctx, p.record, tree); err != nil {
-			return err
-		}
-	}
 	return p.start(root, func(next *record, noteStat func(*file)) error {
 		next.Findings = map[string]finding{}
 		for path, f := range p.Findings {
@@ -160,7 +149,6 @@ func (p *pass) start(root *beneath.Root, list func(next *record, noteStat func(*
 	})
 	stats.Close()
 	if err != nil {
-		p.discard(p.storing, &next)
 		return err
 	}
 	*p.record = next
@@ -305,7 +293,7 @@ func (p *pass) save(how outcome) error {
 	})
 	if err == nil {
 		p.savedAt = p.o.Clock.Now()
-		p.discard(p.storing, p.record)
+		p.pending = pending{}
 	}
 	return err
 }

@@ -106,14 +106,6 @@ func putReadFiles(tx *store.Tx, r *reading) error {
 	return nil
 }
 
-// copyReadFiles gives a renamed folder the files of its old reading. name is its own, and disk its path below the root.
-func copyReadFiles(tx *store.Tx, oldID, id, name, disk string) error {
-	_, err := tx.Exec(`INSERT INTO read_files (resource_id, path, disk, size, mtime_ns, inode, ctime_ns)
-		SELECT ?1, ?2 || below, ?3 || below, size, mtime_ns, inode, ctime_ns
-		FROM (SELECT *, substr(path, instr(path || '/', '/')) AS below FROM read_files WHERE resource_id = ?4)`, id, name, disk, oldID)
-	return err
-}
-
 func deleteMissing(tx *store.Tx, before time.Time) error {
 	_, err := tx.Exec(`DELETE FROM readings WHERE missing_at < ?`, before)
 	return err

@@ -43,12 +43,8 @@ type state struct {
 	Place     *place             `json:"place,omitempty"` // of the scrub that has begun
 	// Suspects are the files, by path, that control found different in another copy. The next scrub takes them into the record.
 	Suspects map[string]suspect `json:"suspects,omitempty"`
-	// Source: control has sent suspects, so the folder has a copy that a refresh compares it with.
-	Source bool `json:"source,omitempty"`
 	// Sent: a job has copied the folder from here. A reading that is made later takes this over.
 	Sent bool `json:"sent,omitempty"`
-
-	Versions oldVersions `json:"versions,omitzero"`
 }
 
 type finding struct {
@@ -118,20 +114,6 @@ func (c *record) note(f *file, kind pb.FindingKind) {
 	c.Findings[f.Path] = finding{Kind: kind, SHA256: f.SHA256}
 }
 
-// Corrupt returns, by path, the digests that the corrupt files of a copy should have.
-func (s *Scrubber) Corrupt(ctx context.Context, id string) (map[string]string, error) {
-	digests := map[string]string{}
-	return digests, s.o.Store.View(ctx, func(tx store.Reader) error {
-		c, err := selectOrEmpty(tx, id)
-		for path, f := range c.Findings {
-			if archive.IsRot(f.Kind) && f.SHA256 != "" {
-				digests[path] = f.SHA256
-			}
-		}
-		return err
-	})
-}
-
 // Committed records a copy that a job has committed. proven tells which files of the tree the job has read back, with the
 // digest if it knows one. Repeating it is harmless.
 func (s *Scrubber) Committed(ctx context.Context, tree *backend.Tree, proven func(i int) (digest string, read bool)) error {
@@ -140,15 +122,7 @@ func (s *Scrubber) Committed(ctx context.Context, tree *backend.Tree, proven fun
 	if err != nil {
 		return err
 	}
-	var others []*record
-	discardOthers := func() {
-		for _, other := range others {
-			s.discard(ctx, other)
-		}
-	}
-	defer discardOthers()
 	return s.rewrite(ctx, id, selectRevision, func(c *record) (func(*store.Tx) error, error) {
-		discardOthers()
 		if c.Gone {
 			c.state = state{}
 		}
@@ -163,7 +137,8 @@ func (s *Scrubber) Committed(ctx context.Context, tree *backend.Tree, proven fun
 		if err != nil {
 			return nil, err
 		}
-		if others, err = s.repairedToo(ctx, id, root, repaired); err != nil {
+		others, err := s.repairedToo(ctx, id, root, repaired)
+		if err != nil {
 			return nil, err
 		}
 		// What a job has removed or replaced is no news to anybody.

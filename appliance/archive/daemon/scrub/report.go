@@ -156,7 +156,6 @@ func (c *record) report(client string) *pb.CopyReport {
 	if c.Place != nil {
 		r.DoneBytes = uint64(min(c.Place.Done, c.Bytes))
 	}
-	c.Versions.report(r)
 	rank := func(path string) int {
 		if archive.IsRot(c.Findings[path].Kind) {
 			return 0

@@ -9,10 +9,8 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	pb "signalbox/appliance/archive/archivepb"
@@ -59,10 +57,6 @@ type Scrubber struct {
 	limit   *copyfile.Bucket
 	work    chan struct{} // there may be something to read
 	changes chan struct{} // or to tell
-	process int64         // tells its pending parts from those that a crash has left
-	batches atomic.Int64
-	// departures is raised whenever more files have left their paths.
-	departures atomic.Int64
 
 	mu        sync.Mutex
 	settings  *settings     // nil until control has told them
@@ -75,7 +69,6 @@ type Scrubber struct {
 	reads     string                   // the resource of the scrub at work
 	checked   map[string]time.Duration // when, by Clock.Elapsed, each copy was last compared with its reading
 	compared  map[string]comparison    // what the digests of each plain tree were last compared for
-	searched  map[string]comparison    // for which departures each one was last searched
 	left      map[string]bool          // resources that the daemon hashes for somebody who may wait
 }
 
@@ -105,9 +98,9 @@ const (
 
 // New makes a Scrubber.
 func New(o Options) *Scrubber {
-	return &Scrubber{o: o, process: rand.Int64(), limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
+	return &Scrubber{o: o, limit: copyfile.NewBucket(o.Clock, o.ReadRate), work: make(chan struct{}, 1), changes: make(chan struct{}, 1),
 		calmAt: o.Clock.Elapsed(), stop: func() {}, untold: map[string]bool{}, left: map[string]bool{},
-		checked: map[string]time.Duration{}, compared: map[string]comparison{}, searched: map[string]comparison{},
+		checked: map[string]time.Duration{}, compared: map[string]comparison{},
 		delivered: map[string]time.Time{}}
 }
 
@@ -183,10 +176,7 @@ func (s *Scrubber) configure(ack *pb.CopyReportsAck) {
 
 // Run implements daemon.Scrubs.
 func (s *Scrubber) Run(ctx context.Context) {
-	err := s.o.Store.Update(ctx, "scrub.abandoned", func(tx *store.Tx) error { return deleteAbandoned(tx, s.process) })
-	if err != nil && ctx.Err() == nil {
-		s.o.Trouble(err)
-	}
+
 	loop.Loop{Clock: s.o.Clock, Hint: s.work, Turn: s.turn, Trouble: s.o.Trouble, Pause: time.Minute, MaxPause: lookEvery}.Run(ctx)
 }
 

@@ -103,15 +103,28 @@ func deleteGone(tx *store.Tx, id string) error {
 	return err
 }
 
-// handOver gives a renamed folder the age of its old record, and forgets that.
-func handOver(tx *store.Tx, oldID, id string) error {
-	_, err := tx.Exec(`UPDATE copies SET aged_from = coalesce((SELECT aged_from FROM copies WHERE resource_id = ?), aged_from)
-		WHERE resource_id = ?`, oldID, id)
-	if err == nil {
-		_, err = tx.Exec(`DELETE FROM copies WHERE resource_id = ?`, oldID)
+// placed is a folder with its path below its root.
+type placed struct{ id, place string }
+
+// selectFolders returns those of a root that have a record, unless a user waits for their scrub.
+func selectFolders(tx store.Reader, rootID string) ([]placed, error) {
+	return store.All(tx, func(row *store.Row) (f placed, err error) {
+		err = row.Scan(&f.id, &f.place)
+		return f, err
+	}, `SELECT resource_id, coalesce((state ->> 'dir') || '/', '') || coalesce(state ->> 'name', '') FROM copies
+		WHERE resource_id GLOB 'tree:*' AND state ->> 'root' = ? AND wanted < ?`, rootID, int(atOnce))
+}
+
+// forget leaves of a record what reports it as gone.
+func forget(tx *store.Tx, id string) error {
+	for _, statement := range []string{
+		`UPDATE copies SET version = version + 1, wanted = 0, state = '{"gone":true}' WHERE resource_id = ?`,
+		`DELETE FROM copy_files WHERE resource_id = ?`,
+		`DELETE FROM readings WHERE resource_id = ?`,
+	} {
+		if _, err := tx.Exec(statement, id); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		_, err = tx.Exec(`DELETE FROM readings WHERE resource_id = ?`, oldID)
-	}
-	return err
+	return nil
 }

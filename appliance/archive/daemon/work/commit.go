@@ -17,9 +17,6 @@ import (
 // commit makes the target's content count (archive 3.2, 3.7): the record first, durable, then what the backend is
 // asked to do, then the evidence. With a record from before it only rolls forward.
 func (w *Worker) commit(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
-	if renames(t.Job) {
-		return w.commitRename(ctx, t)
-	}
 	evidence, err := despiteRestart(ctx, w, t, w.commitOnce)
 	if err == nil {
 		w.o.Reached("commit: checked")
@@ -32,14 +29,13 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 		return nil, err
 	}
 	want := t.Execute.GetCommit().GetVerifyEvidenceSha256()
-	var checked *backend.Tree
+
 	if t.Job.Record == nil {
 		// First the wait for control, which may be long, then the checks, so that they are fresh when the record is written.
 		if err := t.Confirmed(ctx); err != nil {
 			return nil, err
 		}
-		var err error
-		if checked, err = w.mayCommit(ctx, t, want); err != nil {
+		if err := w.mayCommit(ctx, t, want); err != nil {
 			return nil, err
 		}
 	}
@@ -58,9 +54,6 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 	if err := w.repairInPlace(ctx, t); err != nil {
 		return nil, err
 	}
-	if err := w.detachVersions(ctx, t.Job); err != nil {
-		return nil, err
-	}
 	resource, err := w.targetResource(ctx, t.Job)
 	if err != nil {
 		return nil, err
@@ -76,11 +69,9 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 		}
 	}
 	w.o.Reached("commit: active")
-	tree := checked
-	if tree == nil || !live(t.Job) || mends(t.Job) { // Any other live job has changed nothing since.
-		if tree, err = w.treeOf(ctx, t, resource); err != nil {
-			return nil, err
-		}
+	tree, err := w.treeOf(ctx, t, resource)
+	if err != nil {
+		return nil, err
 	}
 	if state == pb.BackendState_BACKEND_STATE_UNSPECIFIED {
 		state = tree.Header.GetBackendState()
@@ -98,9 +89,6 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 	if extends(t.Job) && tree.Header.GetContentRevision() != reread {
 		return nil, failure(pb.ErrorCode_ERROR_CODE_BUSY, "the content has changed since it was read"+touched(tree))
 	}
-	if err := w.logChanges(ctx, t.Job, tree); err != nil { // while the record still says which old files were corrupt
-		return nil, err
-	}
 	if err := w.committed(ctx, t.Job, tree); err != nil {
 		return nil, err
 	}
@@ -111,45 +99,41 @@ func (w *Worker) commitOnce(ctx context.Context, t *daemon.Task) (*pb.StepEviden
 		ActivatedAt: timestamppb.New(w.o.Clock.Now()), ActivationState: state}}}, nil
 }
 
-// mayCommit checks what the commit rests on: this daemon's own verification, of the content as it is now. It returns that content.
-func (w *Worker) mayCommit(ctx context.Context, t *daemon.Task, want string) (*backend.Tree, error) {
+// mayCommit checks what the commit rests on: this daemon's own verification, of the content as it is now.
+func (w *Worker) mayCommit(ctx context.Context, t *daemon.Task, want string) error {
 	evidence, err := t.Job.Evidence(ctx, pb.JobStep_JOB_STEP_VERIFY)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if evidence == nil {
-		return nil, held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "this daemon has no record of the verification that the commit depends on")
+		return held(pb.ErrorCode_ERROR_CODE_STATE_LOST, "this daemon has no record of the verification that the commit depends on")
 	}
 	if got := archive.EvidenceDigest(evidence); got != want {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the commit refers to a verification that this daemon did not make",
+		return failure(pb.ErrorCode_ERROR_CODE_UNSAFE_STATE, "the commit refers to a verification that this daemon did not make",
 			"expected", want, "found", got)
 	}
 	if err := w.notStarted(ctx, t.Job); err != nil {
-		return nil, err
+		return err
 	}
 	resource, err := w.targetResource(ctx, t.Job)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	tree, err := w.treeOf(ctx, t, resource)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := w.asPlanned(ctx, t.Job, tree, failure); err != nil {
-		return nil, err
+		return err
 	}
-	if live(t.Job) {
-		if err := stillDelivered(ctx, t.Job, tree); err != nil {
-			return nil, err
-		}
-	} else if verified := evidence.GetVerify().GetContentRevision(); tree.Header.GetContentRevision() != verified {
-		return nil, failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since it was verified"+touched(tree), "expected", verified,
+	if verified := evidence.GetVerify().GetContentRevision(); tree.Header.GetContentRevision() != verified {
+		return failure(pb.ErrorCode_ERROR_CODE_STALE_FINGERPRINT, "the content has changed since it was verified"+touched(tree), "expected", verified,
 			"found", tree.Header.GetContentRevision())
 	}
 	if err := w.stillInShape(ctx, t.Job, evidence.GetVerify().GetManifestSha256()); err != nil {
-		return nil, err
+		return err
 	}
-	return tree, w.mayActivate(ctx, t, resource, tree)
+	return w.mayActivate(ctx, t, resource, tree)
 }
 
 // mayActivate checks what starting a torrent needs.

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"strings"
 
 	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
@@ -107,11 +106,6 @@ func inForce(e daemon.JournalEntry) bool {
 	return e.State == daemon.Intent || e.State == daemon.Built || e.State == daemon.Published
 }
 
-// isOuter reports a directory above the part of a folder that the job restores.
-func isOuter(job *daemon.Job, d *pb.ManifestDirectory) bool {
-	return strings.HasPrefix(job.Definition.GetTree().GetOuterDirectory()+"/", d.GetPath()+"/")
-}
-
 // finishDirs gives the directories that the job made their mode and time. That comes last, because a new name changes the time
 // and a read-only directory takes none. A directory that was there before keeps its mode and owner; it gets the source's time
 // only if the job has changed its own by adding a name.
@@ -145,7 +139,7 @@ func (m *build) finishDirs(ctx context.Context) error {
 			if err = m.job.Journal.Put(ctx, identify(e, st)); err == nil {
 				_, err = m.w.dress(m.to, name, d.GetOwnership(), d.GetMtime())
 			}
-		case changed[name] && !isOuter(m.job, d):
+		case changed[name]:
 			err = setTime(m.to, name, st, d.GetMtime())
 		}
 		if err != nil {

@@ -57,7 +57,6 @@ type fetching struct {
 	meter    *meter
 	flushing sync.WaitGroup
 	flushErr error
-	reused   struct{ files, bytes uint64 }
 }
 
 // fetch is TRANSFER over a carrier (archive 6.5). It goes on with what any earlier call has brought, by whatever way.
@@ -75,7 +74,7 @@ func (w *Worker) fetch(ctx context.Context, t *daemon.Task, c Carrier, limit *co
 	detail, err := f.carry(ctx, c, limit)
 	var e *pb.StepEvidence
 	if err == nil {
-		e, err = f.seal(detail + f.reusedText())
+		e, err = f.seal(detail)
 	}
 	if codeOf(err) == pb.ErrorCode_ERROR_CODE_WRITE_ERROR {
 		// The next attempt begins with new files (archive 9 row 43), also when ctx has ended: what could not be flushed may be lost
@@ -168,10 +167,7 @@ func (f *fetching) begin(ctx context.Context, read ReadFunc) (err error) {
 			m.filesDone, m.logical.done, m.data.done = uint32(files), uint64(logical), uint64(data)
 			m.report(m.filesDone == m.files)
 		}})
-	if err != nil {
-		return err
-	}
-	return f.reuse(ctx)
+	return err
 }
 
 // list returns payload and artifacts, and a meter for them.

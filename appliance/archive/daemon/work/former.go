@@ -153,11 +153,11 @@ func described(step pb.JobStep, r *beneath.Root, rootID, name string, st beneath
 	return identify(daemon.JournalEntry{Step: step, Index: thing, RootID: rootID, Name: name, State: daemon.Intent, Detail: was.detail()}, st), err
 }
 
-// formers lists the entries of a step about the attributes of directories, or of files; each comes before what is below it.
-func formers(ctx context.Context, job *daemon.Job, step pb.JobStep, dirs bool) (list []daemon.JournalEntry, err error) {
+// formers lists the entries of a step about the attributes of directories; each comes before what is below it.
+func formers(ctx context.Context, job *daemon.Job, step pb.JobStep) (list []daemon.JournalEntry, err error) {
 	err = job.Journal.List(ctx, func(e daemon.JournalEntry) bool {
 		if e.Index == thing && e.State != daemon.RolledBack {
-			if f, ok := formerIn(e); ok && f.dir == dirs {
+			if f, ok := formerIn(e); ok && f.dir {
 				list = append(list, e)
 			}
 		}
@@ -223,7 +223,7 @@ func (w *Worker) unlock(ctx context.Context, job *daemon.Job, r *beneath.Root, r
 
 // relock makes the directories read-only again that unlock found so.
 func (w *Worker) relock(ctx context.Context, job *daemon.Job) error {
-	dirs, err := formers(ctx, job, formerStep, true)
+	dirs, err := formers(ctx, job, formerStep)
 	if err != nil {
 		return err
 	}
@@ -250,21 +250,14 @@ func (f former) unlocked(st beneath.Stat) bool {
 	return f.mode&usable != usable && st.Mode.Perm() == f.mode.Perm()|usable
 }
 
-// coarsestTime is by how much a file system may round a time that it is given: FAT does.
-const coarsestTime = 2 * time.Second
-
-// revertOne gives a name its former attributes. The entry of a file has the time that the job meant to give it: a file that has
-// neither that nor its former one was written to since, and its time must go on telling so.
+// revertOne gives a directory its former attributes.
 func revertOne(r *beneath.Root, e daemon.JournalEntry, was former, st beneath.Stat) error {
-	if !was.dir && (e.Size != uint64(st.Size) || time.Duration(st.MtimeNS-e.MtimeNs).Abs() > coarsestTime) {
-		was.mtime = nil
-	}
 	return was.giveTo(r, e.Name, st)
 }
 
-// revert gives the directories, or the files, their former attributes, and ends their entries.
-func (w *Worker) revert(ctx context.Context, job *daemon.Job, dirs bool) error {
-	list, err := formers(ctx, job, formerStep, dirs)
+// revert gives the directories their former attributes, and ends their entries.
+func (w *Worker) revert(ctx context.Context, job *daemon.Job) error {
+	list, err := formers(ctx, job, formerStep)
 	if err != nil {
 		return err
 	}

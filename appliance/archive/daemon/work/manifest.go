@@ -67,10 +67,6 @@ func (s *staging) describe(ctx context.Context) error {
 		total += f.GetLogicalBytes()
 		data += dataOf(f)
 	}
-	if err := s.omitChanged(); err != nil {
-		return err
-	}
-	s.omitMountModes(ctx)
 	s.groupLinks()
 	s.meter = newMeter(s.t, len(s.manifest.Files), total, data)
 	s.manifest.Directories, err = s.directories()

@@ -140,14 +140,8 @@ func (w *Worker) openBuild(ctx context.Context, t *daemon.Task) (*build, error) 
 	if err := m.covered(meta); err != nil {
 		return nil, err
 	}
-	if err := m.keepModes(); err != nil {
-		return nil, err
-	}
-	if err := m.keepACLs(); err != nil {
-		return nil, err
-	}
 	var data uint64
-	for _, f := range carried(m.manifest) {
+	for _, f := range m.manifest.GetFiles() {
 		if !want.Contains(f.GetIndex()) || f.GetKind() == pb.FileKind_FILE_KIND_PADDING {
 			continue
 		}
@@ -282,11 +276,6 @@ const timeForm = "2006-01-02T15:04:05Z"
 // identical decides about a destination name that somebody else made.
 func (m *build) identical(ctx context.Context, f *target, st beneath.Stat) error {
 	conflict := func(why string) error {
-		if restoresVersions(m.job) { // the preview went by a capture of the file
-			if err := m.notInUse(f.final); err != nil {
-				return err
-			}
-		}
 		return failure(pb.ErrorCode_ERROR_CODE_PATH_CONFLICT, fmt.Sprintf("%s exists at the destination %s: %d bytes of %s there, %d bytes of %s in "+
 			"the job; nothing was written", f.final, why, st.Size, st.Mtime().Format(timeForm), f.file.GetLogicalBytes(),
 			f.file.GetMtime().AsTime().Format(timeForm)), "path", f.final, "expected", fmt.Sprint(f.file.GetLogicalBytes()), "found", fmt.Sprint(st.Size))

@@ -56,7 +56,7 @@ func (m *build) publish(ctx context.Context) error {
 	if err := m.finishDirs(ctx); err != nil {
 		return err
 	}
-	if err := m.finishRefresh(ctx); err != nil {
+	if err := m.finishRefresh(); err != nil {
 		return err
 	}
 	return m.to.SyncChanges(ctx) // here, so that a failure is rolled back

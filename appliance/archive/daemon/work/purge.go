@@ -258,7 +258,7 @@ func (w *Worker) purgeDirs(ctx context.Context, job *daemon.Job, files []daemon.
 			dirs[f.RootID][d] = true
 		}
 	}
-	released, err := formers(ctx, job, pb.JobStep_JOB_STEP_RELEASE, true)
+	released, err := formers(ctx, job, pb.JobStep_JOB_STEP_RELEASE)
 	if err != nil {
 		return err
 	}

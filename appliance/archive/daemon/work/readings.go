@@ -26,10 +26,6 @@ type Readings interface {
 	Staged(ctx context.Context, tree *backend.Tree, sent func(index uint32) bool) error
 	// StagedFolder is Staged for a plain tree. It fails if one of those files is corrupt.
 	StagedFolder(ctx context.Context, tree *backend.Tree, sent func(index uint32) bool) error
-	// Corrupt returns, by path, the digests that the corrupt files of a copy should have.
-	Corrupt(ctx context.Context, resourceID string) (map[string]string, error)
-	// Renamed is given a folder under its new name, with its ID from before.
-	Renamed(ctx context.Context, oldID string, tree *backend.Tree) error
 	// Relinked is given files before and after this daemon added or removed a name.
 	Relinked(ctx context.Context, before, after []hashcache.Key) error
 	// Unlinked is given files as they are after the source of their job removed its names.
@@ -57,7 +53,7 @@ func (w *Worker) verified(ctx context.Context, tree *backend.Tree, c verify.Cont
 // noteSent records the files of a torrent that is being sent: the VERIFY at the target counts as evidence for them too. Of a plain
 // tree it records the digests, which later tell corruption from edits.
 func (s *staging) noteSent(ctx context.Context) error {
-	if s.w.o.Readings == nil || archive.IsAsOf(s.job.Definition.GetSource().GetResourceId()) || !s.tree.Header.GetMetainfoAvailable() && !s.sendsFolder() {
+	if s.w.o.Readings == nil || !s.tree.Header.GetMetainfoAvailable() && !s.sendsFolder() {
 		return nil
 	}
 	want, err := requestedSet(s.job)

@@ -2,7 +2,6 @@ package work
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -43,10 +42,7 @@ func staleCopy(name, what string) error {
 // earlierCopy reads the tree that is to be refreshed, which must be the one that the preview spoke of.
 func (m *build) earlierCopy(ctx context.Context) (*backend.Tree, error) {
 	plan := refreshOf(m.job)
-	if tree := m.w.pinnedCopy(m.job, backend.LastUse); tree != nil && tree.Location.RootID == m.toID {
-		return tree, m.notShared(ctx, tree)
-	}
-	tree, err := m.w.o.Backend.ContentTree(ctx, plan.GetResourceId(), backend.TreeOptions{Thorough: mirrors(m.job), Pin: live(m.job)})
+	tree, err := m.w.o.Backend.ContentTree(ctx, plan.GetResourceId(), backend.TreeOptions{Thorough: mirrors(m.job)})
 	if err != nil {
 		if backend.CodeOf(err) == pb.ErrorCode_ERROR_CODE_NOT_FOUND {
 			err = staleCopy("", "the copy is gone since the preview")
@@ -89,14 +85,11 @@ func (m *build) openRefresh(ctx context.Context) error {
 		return err
 	}
 	m.refresh = refresh{names: map[string]bool{}, inodes: map[uint64]uint32{}}
-	notSent, spared := omittedUnits(m.manifest), 0
 	for _, list := range []backend.FileList{tree.Files, tree.Others} {
 		for i := 0; list != nil && i < list.Len(); i++ {
 			f := list.Entry(i)
 			name := m.final(f.GetPath())
-			if retired.Contains(f.GetIndex()) && notSent(f.GetPath()) {
-				spared++ // its old version stays in the copy
-			} else if retired.Contains(f.GetIndex()) {
+			if retired.Contains(f.GetIndex()) {
 				if err := m.toRetire(ctx, f, name, digestIn(tree, i, f)); err != nil {
 					return err
 				}
@@ -107,7 +100,7 @@ func (m *build) openRefresh(ctx context.Context) error {
 	}
 	m.noteStaying(tree, retired)
 	all := slices.Concat(m.refresh.files, m.refresh.dirs)
-	if uint64(len(all)+spared) != retired.Count() {
+	if uint64(len(all)) != retired.Count() {
 		return failure(pb.ErrorCode_ERROR_CODE_INVALID_ARGUMENT, "tree.refresh.retired must hold only indices that the copy has")
 	}
 	if extends(m.job) {
@@ -136,19 +129,12 @@ func digestIn(tree *backend.Tree, i int, f *pb.FileEntry) string {
 }
 
 func (m *build) toRetire(ctx context.Context, f *pb.FileEntry, name, digest string) error {
-	if isCaptured(f) {
-		return fileInUse(name, "nothing was replaced")
-	}
 	st, there, err := reached(m.to, name)
 	if err != nil {
 		return err
 	}
 	if !there {
 		return staleCopy(name, name+" is gone since the preview")
-	}
-	if live(m.job) && f.GetKind() == pb.FileKind_FILE_KIND_REGULAR &&
-		(uint64(st.Size) != f.GetDiskBytes() || !st.Mtime().Equal(f.GetMtime().AsTime())) {
-		return staleCopy(name, name+" has changed since the preview")
 	}
 	if digest, err = m.asScrubbed(ctx, f.GetPath(), name, st, digest); err != nil {
 		return err
@@ -323,92 +309,15 @@ func syncRetired(job *daemon.Job, r *beneath.Root, retired []daemon.JournalEntry
 	})
 }
 
-// finishRefresh gives the files and directories that stayed the mode, owner and time of the source.
-func (m *build) finishRefresh(ctx context.Context) error {
+// finishRefresh gives the directories that stayed the mode, owner and time of the source. A file with other attributes was replaced.
+func (m *build) finishRefresh() error {
 	if !mirrors(m.job) {
 		return nil
 	}
-	files, before, err := m.toRedress(ctx)
-	if err != nil {
-		return err
-	}
-	if err := putAll(ctx, m.job, before); err != nil {
-		return err
-	}
-	for _, f := range files {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if _, err := m.w.dress(m.to, f.final, f.file.GetOwnership(), f.file.GetMtime()); err != nil {
-			return err
-		}
-	}
 	for _, d := range slices.Backward(m.manifest.GetDirectories()) {
-		if isOuter(m.job, d) {
-			continue
-		}
 		if _, err := m.w.dress(m.to, finalName(m.job, d.GetPath()), d.GetOwnership(), d.GetMtime()); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// toRedress lists one name of each inode that stayed and whose attributes differ, with the entries that can revert them. An
-// inode with a name outside the copy is also somebody else's, and must be right as it is.
-func (m *build) toRedress(ctx context.Context) (files []*target, before []daemon.JournalEntry, err error) {
-	names, listed := maps.Clone(m.refresh.inodes), map[uint64]bool{}
-	proof := &shapeProof{w: m.w, job: m.job, root: m.to, samples: map[sampleOf]beneath.Stat{}}
-	for _, f := range m.files {
-		names[f.entry.Inode]++
-	}
-	for _, f := range m.files {
-		if f.entry.Method != pb.MaterializeMethod_MATERIALIZE_METHOD_ALREADY_PRESENT {
-			continue
-		}
-		st, unchanged, err := ours(m.to, f.final, f.entry)
-		if err != nil {
-			return nil, nil, err
-		}
-		if !unchanged {
-			return nil, nil, staleCopy(f.final, f.final+" has changed since the preview")
-		}
-		mtime := f.file.GetMtime().AsTime()
-		source, err := storable(ctx, m.to, f.file.GetOwnership())
-		if err != nil {
-			return nil, nil, err
-		}
-		dressed, err := m.w.dressedFully(m.to, f.final, st, source)
-		if err != nil {
-			return nil, nil, err
-		}
-		if listed[st.Ino] || dressed && st.Mtime().Equal(mtime) {
-			continue
-		}
-		if st.Nlink > names[st.Ino] {
-			if err := rightAsItIs(proof, f, st); err != nil {
-				return nil, nil, err
-			}
-			continue
-		}
-		listed[st.Ino] = true
-		e, err := described(formerStep, m.to, m.toID, f.final, st)
-		if err != nil {
-			return nil, nil, err
-		}
-		e.MtimeNs = mtime.Unix()*1e9 + int64(mtime.Nanosecond()) // wraps as that of a Stat does
-		files, before = append(files, f), append(before, e)
-	}
-	return files, before, nil
-}
-
-// rightAsItIs refuses a shared inode that differs in more than what the file system cannot keep. A new preview sees its other
-// name, and has the file carried again.
-func rightAsItIs(proof *shapeProof, f *target, st beneath.Stat) error {
-	err := proof.attributes(f.final, st, f.file.GetOwnership(), f.file.GetMtime())
-	var step *daemon.StepError
-	if errors.As(err, &step) && step.Detail.GetCode() == pb.ErrorCode_ERROR_CODE_INTEGRITY_FAILURE {
-		return staleCopy(f.final, f.final+" has got a hard link outside the copy since the preview, which must keep its mode, owner and time")
-	}
-	return err
 }

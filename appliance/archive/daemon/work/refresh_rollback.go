@@ -71,7 +71,7 @@ func (w *Worker) unretire(ctx context.Context, job *daemon.Job) error {
 	if err != nil {
 		return err
 	}
-	dirs, err := formers(ctx, job, retiredStep, true)
+	dirs, err := formers(ctx, job, retiredStep)
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (w *Worker) unretire(ctx context.Context, job *daemon.Job) error {
 	}
 	if len(blocked) > 0 {
 		// The entries stay in force for the next try.
-		all, err := formers(ctx, job, formerStep, true)
+		all, err := formers(ctx, job, formerStep)
 		if err == nil {
 			err = w.visit(all, revertOne)
 		}
@@ -110,7 +110,7 @@ func (w *Worker) unretire(ctx context.Context, job *daemon.Job) error {
 			"version stays at %s (%d in all; the others are back). Move it away and resume the job; if it was cancelled, abandon it", e.Name,
 			r.Path(e.TempName), len(blocked)), "path", e.Name)
 	}
-	if err := w.revert(ctx, job, true); err != nil {
+	if err := w.revert(ctx, job); err != nil {
 		return err
 	}
 	if err := removeEmpty(r, refreshTrash(job, back)); err != nil {

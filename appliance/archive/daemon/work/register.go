@@ -57,14 +57,9 @@ func (w *Worker) register(ctx context.Context, job *daemon.Job, a backend.Additi
 	if !known || e.State == daemon.RolledBack {
 		e = daemon.JournalEntry{Step: pb.JobStep_JOB_STEP_VERIFY, Index: thing, RootID: a.Location.RootID, Name: resourceEntry,
 			State: daemon.Intent, Method: newHere}
-		var id string
-		if live(job) { // MATERIALIZE has found that copy at the destination.
-			id = refreshOf(job).GetResourceId()
-		}
-		if id == "" {
-			if id, err = w.holding(ctx, a, meta); err != nil {
-				return "", err
-			}
+		id, err := w.holding(ctx, a, meta)
+		if err != nil {
+			return "", err
 		}
 		if id != "" {
 			e.Method = hadBefore

@@ -263,9 +263,6 @@ func toRelease(job *daemon.Job, r *beneath.Root, tree *backend.Tree, g group) ([
 		if !want.Contains(f.GetIndex()) || f.GetKind() == pb.FileKind_FILE_KIND_PADDING || name == "" || neverMade(f) {
 			continue
 		}
-		if isCaptured(f) {
-			return nil, fileInUse(f.GetPath(), "nothing was evicted")
-		}
 		st, there, err := found(r, name)
 		switch {
 		case err != nil:
@@ -344,7 +341,7 @@ func (w *Worker) forget(ctx context.Context, job *daemon.Job, resource string, e
 // trash renames the files into the job's trash area, one by one, and removes the directories that this emptied.
 func (w *Worker) trash(ctx context.Context, t *daemon.Task, r *beneath.Root, saveDir string, files []daemon.JournalEntry, e *pb.ReleaseEvidence) error {
 	meter := newMeter(t, len(files), total(files), 0)
-	all, err := formers(ctx, t.Job, pb.JobStep_JOB_STEP_RELEASE, true)
+	all, err := formers(ctx, t.Job, pb.JobStep_JOB_STEP_RELEASE)
 	if err != nil {
 		return err
 	}

@@ -214,7 +214,7 @@ func (w *Worker) putBack(ctx context.Context, t *daemon.Task, b *bin, journal en
 		w.o.Reached("restore: effect")
 		meter.file(journal[name].Size, 0)
 	}
-	if err := w.revert(ctx, t.Job, true); err != nil {
+	if err := w.revert(ctx, t.Job); err != nil {
 		return err
 	}
 	return syncDirs(b.root, func(each func(string)) {

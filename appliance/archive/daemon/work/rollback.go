@@ -116,15 +116,11 @@ func (w *Worker) rollback(ctx context.Context, job *daemon.Job) error {
 	if err != nil {
 		return err
 	}
-	dirs, err := formers(ctx, job, formerStep, true)
+	dirs, err := formers(ctx, job, formerStep)
 	if err != nil {
 		return err
 	}
 	if err := w.visit(dirs, unlockDir); err != nil {
-		return err
-	}
-	// Files first: a name that the job linked to one of them is known by the time that it had then.
-	if err := w.revert(ctx, job, false); err != nil {
 		return err
 	}
 	if err := w.rollbackNames(ctx, job); err != nil {
@@ -136,7 +132,7 @@ func (w *Worker) rollback(ctx context.Context, job *daemon.Job) error {
 		}
 		return w.unretire(ctx, job)
 	}
-	return w.revert(ctx, job, true)
+	return w.revert(ctx, job)
 }
 
 // rollbackNames takes back the names of MATERIALIZE. A payload that was renamed goes back to the job directory, so that a

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"time"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -53,7 +54,7 @@ func (w *Worker) proveShape(ctx context.Context, job *daemon.Job, root *beneath.
 		return err
 	}
 	p := &shapeProof{w, job, root, known, map[linkedAs]linkedName{}, map[sampleOf]beneath.Stat{}}
-	if err := p.directories(ctx, m.GetDirectories(), !modeless(job, m)); err != nil {
+	if err := p.directories(ctx, m.GetDirectories()); err != nil {
 		return err
 	}
 	adopted := map[uint32]bool{} // link groups whose inode was there before the job
@@ -97,7 +98,7 @@ func (p *shapeProof) stat(name string, kind fs.FileMode, what string) (beneath.S
 	return st, err
 }
 
-func (p *shapeProof) directories(ctx context.Context, dirs []*pb.ManifestDirectory, withModes bool) error {
+func (p *shapeProof) directories(ctx context.Context, dirs []*pb.ManifestDirectory) error {
 	seen := map[uint64]bool{} // where letter case does not count, two may be one, with the attributes of the first
 	for _, d := range dirs {
 		if err := ctx.Err(); err != nil {
@@ -105,7 +106,7 @@ func (p *shapeProof) directories(ctx context.Context, dirs []*pb.ManifestDirecto
 		}
 		name := finalName(p.job, d.GetPath())
 		st, err := p.stat(name, fs.ModeDir, "directory")
-		if err == nil && withModes && (p.made(name) && p.known[name].Inode == st.Ino || p.refreshed(st) && !isOuter(p.job, d)) && !seen[st.Ino] {
+		if err == nil && (p.made(name) && p.known[name].Inode == st.Ino || p.refreshed(st)) && !seen[st.Ino] {
 			err = p.attributes(name, st, d.GetOwnership(), nil)
 		}
 		if err != nil {
@@ -125,7 +126,7 @@ func (p *shapeProof) file(name string, f *pb.ManifestFile, adopted bool) error {
 		check = p.symlink
 	}
 	st, err := check(name, f)
-	if err != nil || f.GetOwnership() == nil || (adopted || !p.made(name)) && !p.refreshed(st) {
+	if err != nil || f.GetOwnership() == nil || adopted || !p.made(name) {
 		return err
 	}
 	return p.attributes(name, st, f.GetOwnership(), f.GetMtime())
@@ -157,6 +158,9 @@ func (p *shapeProof) regular(name string, f *pb.ManifestFile) (beneath.Stat, err
 	}
 	return st, nil
 }
+
+// coarsestTime is by how much a file system may round a time that it is given: FAT does.
+const coarsestTime = 2 * time.Second
 
 // attributes takes a difference for a fault only if a sample shows that the file system could have kept that attribute.
 func (p *shapeProof) attributes(name string, st beneath.Stat, source *pb.Ownership, mtime *timestamppb.Timestamp) error {

@@ -97,9 +97,6 @@ func (s *staging) run(ctx context.Context) error {
 	if err := s.files(ctx); err != nil {
 		return err
 	}
-	if err := s.omitWholeUnits(); err != nil {
-		return err
-	}
 	if err := s.linked.flush(ctx); err != nil {
 		return err
 	}
@@ -123,7 +120,7 @@ func (s *staging) run(ctx context.Context) error {
 // stillAsListed makes sure that nothing of the tree changed while it was read, and that nobody began to work on it (archive 9 rows
 // 17 and 19).
 func (s *staging) stillAsListed(ctx context.Context) error {
-	if live(s.job) {
+	if live(s.job) { // each file was checked as it was staged, and the others may change
 		return nil
 	}
 	again, err := s.w.treeOf(ctx, s.t, s.job.Definition.GetSource().GetResourceId())
@@ -157,13 +154,9 @@ func (s *staging) mark() error {
 // source looks at the content before anything is made.
 func (s *staging) source(ctx context.Context) error {
 	id := s.job.Definition.GetSource().GetResourceId()
-	def := s.job.Definition
-	tree := s.w.pinned(s.job, id, backend.Version{Content: def.GetSourceContentRevision(), Shape: def.GetTree().GetSourceShapeRevision()}, backend.Passing)
-	if tree == nil {
-		var err error
-		if tree, err = s.w.treeOf(ctx, s.t, id); err != nil {
-			return err
-		}
+	tree, err := s.w.treeOf(ctx, s.t, id)
+	if err != nil {
+		return err
 	}
 	if err := restful(tree.Header.GetBackendState()); err != nil {
 		return err
@@ -274,11 +267,9 @@ func (s *staging) stageBatch(ctx context.Context, files []*pb.ManifestFile, meth
 		if first := s.firsts[f.GetLinkGroup()]; first != nil && first != f {
 			s.fill(f, first.GetSha256(), 0, first.GetAllocatedBytes(), first.GetDataExtents())
 		}
-		if f.GetSha256() == "" && f.GetKind() == pb.FileKind_FILE_KIND_REGULAR && !omitted(f) {
+		if f.GetSha256() == "" && f.GetKind() == pb.FileKind_FILE_KIND_REGULAR {
 			e, err := s.one(ctx, f, s.place[f.GetIndex()], methods)
-			if s.changedMeanwhile(f, err) {
-				s.omit(f)
-			} else if err != nil {
+			if err != nil {
 				return err
 			}
 			if f.GetPayload() != "" {
@@ -409,9 +400,6 @@ func (s *staging) evidence() *pb.StepEvidence {
 	for _, f := range s.manifest.Files {
 		if f.GetPayload() != "" {
 			e.Methods[methodName(f.GetStageMethod())]++
-		}
-		if omitted(f) {
-			e.OmittedFiles++
 		}
 	}
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Stage{Stage: e}}

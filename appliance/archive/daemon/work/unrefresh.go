@@ -72,9 +72,6 @@ func (m *build) retireDisplaced(ctx context.Context, s *earlierState) error {
 	for _, list := range []backend.FileList{tree.Files, tree.Others} {
 		for i := range list.Len() {
 			f, name := list.Entry(i), list.DiskPath(i)
-			if isCaptured(f) {
-				name = path.Join(tree.Location.Dir, f.GetPath())
-			}
 			dir := f.GetKind() == pb.FileKind_FILE_KIND_DIRECTORY
 			if s.displaces(name, dir) && f.GetKind() != pb.FileKind_FILE_KIND_UNCARRIED {
 				if err := m.toRetire(ctx, f, name, digestIn(tree, i, f)); err != nil {
@@ -129,31 +126,12 @@ func (m *build) reinstate(ctx context.Context, s *earlierState) error {
 	if err := m.w.relock(ctx, m.job); err != nil {
 		return err
 	}
-	if err := m.reinstateAttributes(ctx, s.formers.sorted()); err != nil {
+	dirs := s.formers.sorted() // retire has journaled their present attributes
+	slices.Reverse(dirs)
+	if err := m.w.visit(dirs, revertOne); err != nil {
 		return err
 	}
 	return syncMoved(m.to, list)
-}
-
-// reinstateAttributes first journals the present attributes of the files; retire has done that for directories.
-func (m *build) reinstateAttributes(ctx context.Context, formers []daemon.JournalEntry) error {
-	var present []daemon.JournalEntry
-	err := m.w.visit(formers, func(_ *beneath.Root, e daemon.JournalEntry, was former, st beneath.Stat) (err error) {
-		if !was.dir && was.mtime != nil {
-			e, err = described(formerStep, m.to, m.toID, e.Name, st)
-			e.MtimeNs = was.mtime.UnixNano()
-			present = append(present, e)
-		}
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	if err := putAll(ctx, m.job, present); err != nil {
-		return err
-	}
-	slices.Reverse(formers)
-	return m.w.visit(formers, revertOne)
 }
 
 // syncMoved flushes the directories on both sides of the entries.

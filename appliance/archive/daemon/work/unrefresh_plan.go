@@ -21,7 +21,7 @@ type earlierState struct {
 	files    entries         // old versions; TempName is where they are in a trash
 	dirs     map[string]bool // directories that existed
 	added    map[string]bool // names that did not exist
-	formers  entries         // attributes of directories, and of files that stayed
+	formers  entries         // attributes of directories
 	warnings []string
 }
 
@@ -85,16 +85,9 @@ func (s *earlierState) addJournal(ctx context.Context, journal daemon.Journal) e
 		case s.decided(e.Name):
 		case e.Step == retiredStep && e.Index != thing:
 			s.files[e.Name] = e
-		case e.Step == formerStep && hasAttributes:
-			if was.dir {
-				s.dirs[e.Name] = true
-				e.Inode = 0 // a later refresh may have removed it
-			}
-			first, ok := s.formers[e.Name]
-			if ok {
-				e.Detail = first.Detail
-			}
-			s.formers[e.Name] = e
+		case e.Step == formerStep && hasAttributes && was.dir:
+			e.Inode = 0 // a later refresh may have removed it
+			s.dirs[e.Name], s.formers[e.Name] = true, e
 		}
 		return true
 	}, pb.JobStep_JOB_STEP_MATERIALIZE, retiredStep, formerStep)

@@ -32,18 +32,15 @@ import (
 func (w *Worker) verify(ctx context.Context, t *daemon.Task) (*pb.StepEvidence, error) {
 	var e *pb.VerifyEvidence
 	var err error
-	switch {
-	case t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER:
+	if t.Job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_TRANSFER {
 		e, err = despiteRestart(ctx, w, t, w.verifyReceived)
-	case renames(t.Job):
-		e, err = w.prepareRename(ctx, t)
-	default:
+	} else {
 		e, err = w.verifyHeld(ctx, t)
 	}
 	if err != nil {
 		return nil, err
 	}
-	e.FromDisk = e.CacheWarning == "" && !renames(t.Job)
+	e.FromDisk = e.CacheWarning == ""
 	e.Level, e.VerifiedAt = t.Job.Definition.GetPolicies().GetVerifyLevel(), timestamppb.New(w.o.Clock.Now())
 	return &pb.StepEvidence{Evidence: &pb.StepEvidence_Verify{Verify: e}}, nil
 }
@@ -118,9 +115,6 @@ func (w *Worker) verifyReceived(ctx context.Context, t *daemon.Task) (*pb.Verify
 	if err := w.confirm(ctx, t, tree, result, meta != nil, e); err != nil {
 		return nil, err
 	}
-	if live(t.Job) { // Other files may change until COMMIT.
-		e.ContentRevision = ""
-	}
 	if extends(t.Job) { // The reading of the old selection stays in force until COMMIT.
 		return e, nil
 	}
@@ -155,7 +149,7 @@ func (w *Worker) awaitAge(ctx context.Context, final func(string) string, root *
 // listed compares the backend's list of content without a torrent with the manifest: every file is there, of its kind.
 func listed(tree *backend.Tree, m *pb.TransferManifest) error {
 	find := tree.Places()
-	for _, f := range carried(m) {
+	for _, f := range m.GetFiles() {
 		i, there := find(f.GetPath())
 		if there {
 			e := tree.Files.Entry(i)
@@ -343,9 +337,6 @@ func sameTree(job *daemon.Job, root *beneath.Root, tree *backend.Tree, r *verify
 	fingerprint := torrent.NewTreeFingerprint()
 	for i := range tree.Files.Len() {
 		f := tree.Files.Entry(i)
-		if isCaptured(f) && job.Definition.GetOperation() == pb.JobOperation_JOB_OPERATION_EVICT {
-			return fileInUse(f.GetPath(), "the copy cannot be verified")
-		}
 		if f.GetKind() == pb.FileKind_FILE_KIND_SYMLINK {
 			fingerprint.Symlink(f.GetPath(), archive.LinkIdentity(f.GetSymlinkTarget(), f.GetLinkText()))
 		} else {
@@ -404,7 +395,7 @@ func readMetainfo(r *beneath.Root, dir string, m *pb.TransferManifest) ([]byte, 
 func manifestContent(job *daemon.Job, m *pb.TransferManifest, meta *torrent.Metainfo, final func(string) string) (verify.Content, func(int) string) {
 	if meta == nil {
 		var c verify.Content
-		files := carried(m)
+		files := m.GetFiles()
 		for _, f := range files {
 			c.Files = append(c.Files, verify.Entry{Path: f.GetPath(), Bytes: int64(f.GetLogicalBytes()), Symlink: f.GetKind() == pb.FileKind_FILE_KIND_SYMLINK})
 		}

@@ -92,38 +92,6 @@ func setMode(r *beneath.Root, name string, mode fs.FileMode) error {
 	return unlessRefused(err)
 }
 
-// keepACLs lets a restore leave the ACLs of the names that it overwrites, where the backup has none: its disk, or the version that
-// made it, may have been unable to store them.
-func (m *build) keepACLs() error {
-	if !restoresVersions(m.job) {
-		return nil
-	}
-	m.manifest = proto.CloneOf(m.manifest)
-	keep := func(name string, dir bool, o *pb.Ownership) error {
-		st, there, err := reached(m.to, name)
-		if !there || o == nil || isLink(st) || st.Mode.IsDir() != dir || xattr.Of(o).HasACL() {
-			return err
-		}
-		have, err := m.to.Xattrs(name)
-		o.Xattrs = xattr.Of(o).WithACLsOf(have).Encode()
-		if have.Narrow(st.Mode.Perm()) == fs.FileMode(o.Mode).Perm() {
-			o.Mode = o.Mode&^0o777 | uint32(st.Mode.Perm())
-		}
-		return err
-	}
-	for _, d := range m.manifest.GetDirectories() {
-		if err := keep(finalName(m.job, d.GetPath()), true, d.GetOwnership()); err != nil {
-			return err
-		}
-	}
-	for _, f := range m.manifest.GetFiles() {
-		if err := keep(m.final(f.GetPath()), false, f.GetOwnership()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // xattrsAsCompared refuses a source whose attributes are no longer those that the server has compared with the copy.
 func xattrsAsCompared(ctx context.Context, basis *pb.EvictionBasis, root *beneath.Root, tree *backend.Tree) error {
 	var sum xattr.Sum

@@ -111,8 +111,8 @@ func checkActions(m *pb.TransferManifest, exp Expect) error {
 			ok = requested && !transferred
 		case pb.DeltaAction_DELTA_ACTION_SYNTHESIZE:
 			ok = !requested
-		case pb.DeltaAction_DELTA_ACTION_OMIT: // a source that reads its own manifest back has no definition to compare with
-			ok = !requested || exp.Definition.GetTree().GetLive() || exp.Definition == nil && !isTorrent(m)
+		case pb.DeltaAction_DELTA_ACTION_OMIT:
+			ok = !requested
 		}
 		if !ok {
 			return invalid(ManifestFile, "files[%d].action: does not fit requested, baseline and delta", i)

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"signalbox/appliance/archive/files/sniff"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/loop"
@@ -27,25 +26,22 @@ func (r *run) stages(s segment) []stage {
 	return out
 }
 
-// digests computes the SHA-256 and the class of every file that is read in full.
+// digests computes the SHA-256  of every file that is read in full.
 func (r *run) digests() func(part) {
 	sum := sha256.New()
-	var sample sniff.Sample
 	return func(p part) {
 		if p.first {
 			sum.Reset()
-			sample.Reset()
 		}
 		if p.buf != nil {
 			sum.Write(p.buf.b[:p.n])
-			sample.Add(p.buf.b[:p.n])
 		}
 		if !p.whole {
 			return
 		}
 		f := &r.result.Files[p.file]
 		sum.Sum(f.SHA256[:0])
-		f.Digested, f.Class = true, sample.Class()
+		f.Digested = true
 		if !r.wanted(p.file) {
 			r.found(p.file)
 		}

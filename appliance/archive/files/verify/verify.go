@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/sniff"
 	"signalbox/appliance/archive/files/torrent"
 	"signalbox/appliance/kit/clock"
 	"signalbox/appliance/kit/fault"
@@ -125,8 +124,6 @@ type FileResult struct {
 	// SHA256 is the digest of the whole file; set when Digested.
 	SHA256   [sha256.Size]byte
 	Digested bool
-	// Class is what its bytes look like; set with SHA256.
-	Class sniff.Class
 	// GoodBytes counts the bytes in good pieces (completed_bytes); without a torrent, all bytes of a complete file.
 	GoodBytes int64
 	// Stat describes the file as it was read, and OpenedAt is when that began, by the clock of the options; both are zero

@@ -1,0 +1,3 @@
+DROP TABLE departed_files;
+
+DROP TABLE pending_copy_files;
