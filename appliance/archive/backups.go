@@ -21,11 +21,6 @@ func BackupName(source *pb.BackupSource) string {
 	return strings.TrimLeft(fmt.Sprintf("%s-%.3x", cutSlug(slug(strings.ToLower(both)), 40), sha256.Sum256([]byte(both))), "-")
 }
 
-// SnapshotsDigest stands for the numbers of a backup's snapshots, in order. By it the server finds out whether its rows are current.
-func SnapshotsDigest(numbers []uint64) string {
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, numbers)))
-}
-
 // Limits of the calls about backups.
 const (
 	MaxProblemPaths = 5

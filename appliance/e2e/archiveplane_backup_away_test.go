@@ -1,10 +1,10 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"signalbox/appliance/daemonconfig"
 	"signalbox/appliance/daemonhost"
@@ -27,7 +27,6 @@ func (r *backupRig) unplug() {
 
 func TestOneCheckNoticesADiskThatHasGoneOrIsBack(t *testing.T) {
 	r, _ := twoDirectories(t)
-	r.idle()
 	r.unplug()
 	f := r.onlyFolder()
 	advice := strings.Join(f.Advice, "\n")
@@ -44,7 +43,6 @@ func TestOneCheckNoticesADiskThatHasGoneOrIsBack(t *testing.T) {
 
 func TestASetupRightAfterANewDiskWasAcceptedSucceeds(t *testing.T) {
 	r, both := twoDirectories(t)
-	r.idle()
 	r.unplug()
 	r.askOnce(both[0], nil, 409)
 	_, err := daemonhost.Accept(r.to.Config, daemonconfig.DestinationID, true)
@@ -76,7 +74,6 @@ func TestAllBackupsToADestinationShareItsMaxAway(t *testing.T) {
 	r.add(both[0], true)
 	allow(3600, "desk.docs", "desk.pics", "desk.mail")
 	r.are(verified, verified, verified)
-	r.idle()
 
 	r.unplug()
 	away := verified + "; the destination is away"
@@ -89,33 +86,6 @@ func TestAllBackupsToADestinationShareItsMaxAway(t *testing.T) {
 	r.askOnce(both[0], new(int64(5)), 422)
 }
 
-func TestAFileThatBecomesAFolderIsAnEdit(t *testing.T) {
-	r, s, nas := withTwoDestinations(t, `mkdir other; echo other > other/a; seq 100 > notes`)
-	s.shell(t, `rm notes; mkdir notes; echo first > notes/1`)
-	r.awaitFile(nas.path + "/desk/docs/notes/1")
-	r.awaitFile(r.to.path + "/desk/docs/notes/1")
-	r.are(verified, verified)
-	var list fields
-	if r.Do("GET", "/archive/versions?path="+s.path+"/notes", nil, 200, &list); !strings.Contains(fmt.Sprint(list), "292") {
-		t.Errorf("the file of 292 bytes is no version: %v", list)
-	}
-}
-
-func TestManyFilesThatBecomeFoldersAreHeld(t *testing.T) {
-	r, s, nas := withTwoDestinations(t, `for i in 1 2 3 4 5 6; do seq $i 300 > f$i; done`)
-	s.Stop()
-	s.shell(t, `for f in f*; do rm $f; mkdir $f; head -c 2000 /dev/urandom > $f/locked; done`)
-	s.Start()
-	r.awaitShortfalls("held", 12)
-	for _, to := range []*backupEnd{nas, r.to} {
-		to.shell(t, `for i in 1 2 3 4 5 6; do test -f desk/docs/f$i; done`)
-	}
-	var list []shape.Folder
-	if r.Do("GET", "/archive/folders", nil, 200, &list); list[0].Restore == nil || list[1].Restore == nil || *list[0].Restore != *list[1].Restore {
-		t.Errorf("the destinations name different restores: %+v", list)
-	}
-}
-
 func TestADiskCatchesUpOnModesThatChangedWhileItWasAway(t *testing.T) {
 	r := newBackupRig(t)
 	s := r.folder("desk", "/docs")
@@ -124,7 +94,6 @@ func TestADiskCatchesUpOnModesThatChangedWhileItWasAway(t *testing.T) {
 	r.add(s, true)
 	r.askOnce(s, new(int64(30*24*3600)), 200)
 	r.are(verified)
-	r.idle()
 	r.unplug()
 	r.are(verified + "; the destination is away")
 	s.shell(t, `chmod 600 taxes/b loose; chmod 700 code`)
@@ -133,4 +102,39 @@ func TestADiskCatchesUpOnModesThatChangedWhileItWasAway(t *testing.T) {
 	must(t, os.Rename(r.to.path+".drawer", r.to.path))
 	r.are(verified)
 	r.mirrors(s, "desk/docs")
+}
+
+func TestADestinationThatMayBeAwayIsNoRisk(t *testing.T) {
+	t.Parallel()
+	for name, leave := range map[string]func(r *backupRig){
+		"offline": func(r *backupRig) { r.goesOffline(r.to.machine) },
+		"unplugged": func(r *backupRig) {
+			r.to.Stop()
+			must(r.t, os.Rename(r.to.path, r.to.path+".drawer"))
+			must(r.t, os.Mkdir(r.to.path, 0o755))
+			r.to.Start()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newBackupRig(t)
+			s := r.folder("desk", "/docs")
+			s.fill("the first version")
+			s.Start()
+			r.add(s, true)
+			r.changePolicy("desk.docs", func(rule *shape.PolicyRule) { rule.MaxAwaySeconds = 600 })
+			r.Do("POST", "/archive/policies/desk.docs/enable", `{"revision":2}`, 200, nil)
+			r.are(verified)
+			alerts := r.catchAll()
+			leave(r)
+			r.are(verified + "; the destination is away")
+			s.Put("content", "new/a", []byte("written meanwhile"))
+			r.are(`waiting: the destination is away, and lacks the latest changes; connect it within`)
+			r.passes(time.Minute)
+			alerts.got("all")
+
+			r.allClocksBy(10 * time.Minute)
+			r.are("at_risk: the destination")
+			r.tells(alerts, "has been away for")
+		})
+	}
 }

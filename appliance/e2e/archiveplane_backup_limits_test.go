@@ -12,7 +12,7 @@ import (
 	"signalbox/transport/api/shape"
 )
 
-func TestABackupWithFilesThatItsDiskCannotStoreIsAtRisk(t *testing.T) {
+func TestWhatTheDestinationCannotShowStillComesBack(t *testing.T) {
 	needs.WholeSuite(t)
 	needs.Time(t)
 	t.Parallel()
@@ -27,16 +27,12 @@ func TestABackupWithFilesThatItsDiskCannotStoreIsAtRisk(t *testing.T) {
 	s.Start()
 	r.add(s, true)
 	r.useReserve()
-	r.are(verified + ", except 1 file")
-
-	const mail = "mail/cur/1.desk:2,S"
-	s.Put("content", mail, []byte("a letter"))
-	r.are(`at_risk: "mail": the destination's file system cannot store 1 file (` + mail + ")")
-	must(t, os.Remove(s.Path("content", mail)))
+	s.Put("content", "mail/cur/1.desk:2,S", []byte("a letter"))
 	r.are(verified)
-
-	s.Put("content", "sent/cur/2.desk:2,S", []byte("a folder of nothing else"))
-	r.are(`at_risk: "sent"`)
+	had := s.remember(t)
+	s.shell(t, `rm -r mail`)
+	r.restoreDirectory(shape.NewRestore{Path: s.path})
+	s.equals(t, ".", had)
 }
 
 func TestASourceThatStopsOnTheServersMachineIsReported(t *testing.T) {
@@ -69,7 +65,7 @@ func TestANearlyFullDestinationOffersItsReserve(t *testing.T) {
 	s.fill("the first version")
 	s.Start()
 	r.add(s, true)
-	r.are(`at_risk: the destination has no space for "2025" beside the 1`)
+	r.are(`at_risk: the destination has no space for "2025/0" and 4 more beside the 1`)
 	r.useReserve()
 	r.are(verified)
 	r.mirrors(s, "desk/docs")
@@ -81,11 +77,8 @@ func (r *backupRig) useReserve() {
 	r.are("at_risk: the destination has no space")
 	var list []shape.Folder
 	r.Do("GET", "/archive/folders", nil, 200, &list)
-	if next := list[0].Next; next == nil || !strings.HasSuffix(*next, list[0].Policy+" --keep-free 64MiB --enable") {
+	if next := list[0].Next; next == nil || !strings.HasSuffix(*next, list[0].Policy+" --keep-free 64MiB") {
 		r.t.Fatalf("%+v", list[0])
 	}
 	r.changePolicy(list[0].Policy, func(rule *shape.PolicyRule) { rule.KeepFreeBytes = 64 << 20 })
-	var p shape.ArchivePolicy
-	r.Do("GET", "/archive/policies/"+list[0].Policy, nil, 200, &p)
-	r.Do("POST", "/archive/policies/"+p.Name+"/enable", shape.PolicyRevision{Revision: p.Revision}, 200, nil)
 }

@@ -1,14 +1,11 @@
 package e2e
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/appliance/archive/files/beneath/beneathtest"
 	"signalbox/transport/api/shape"
 )
 
@@ -63,35 +60,4 @@ func TestCostOfOneEdit(t *testing.T) {
 		}
 	}
 	t.Errorf("each edit took more than %d walks or %d commands", mostWalks, mostCommands)
-}
-
-func TestAnIdleDestinationIsLeftAlone(t *testing.T) {
-	r := newBackupRig(t)
-	if watch, err := beneath.NewWatch(t.Context(), beneathtest.Open(t, r.to.path)); err != nil {
-		t.Skip(err)
-	} else {
-		watch.Close()
-	}
-	r.to.Stop()
-	walks := countStats(r.to.machine, "2025/a")
-	r.to.Start()
-	s := r.folder("desk", "/docs")
-	s.Put("content", "2025/a", []byte("a"))
-	s.Start()
-	r.add(s, true)
-	r.are(verified)
-	r.Eventually("a check that examines no file", func() bool {
-		before := walks.Load()
-		r.are(verified)
-		return before > 0 && walks.Load() == before
-	})
-
-	copied := filepath.Join(r.to.path, "desk/docs/2025/a")
-	r.Do("PATCH", "/archive/queue", map[string]any{"paused": true}, 200, nil)
-	must(t, os.Remove(copied))
-	var list []shape.Folder
-	r.Do("POST", "/archive/folders/check", nil, 200, &list)
-	if list[0].State == "safe" {
-		t.Errorf("without its only file: %+v", list[0])
-	}
 }

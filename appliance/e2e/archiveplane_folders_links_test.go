@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -157,36 +156,4 @@ func TestAFolderWithOnlyAPipeLeftComesBackEmpty(t *testing.T) {
 	r.replaceDisk("content", "from-content", func() {})
 	r.restoreDirectory(shape.NewRestore{Path: r.from.at("")})
 	sameRoot(t, r.from.at(""), empty.tree, "--exclude=pipe")
-}
-
-func TestARestoredFolderThatIsMovedIsNotCalledDeleted(t *testing.T) {
-	r := newBackupRig(t)
-	s := r.folder("desk", "/docs")
-	for _, name := range []string{"2025/a", "2026/a", "private/a", "private/b"} {
-		s.Put("content", name, []byte(name))
-	}
-	s.Start()
-	r.add(s, true)
-	r.are(verified)
-	alerts := r.catchAll()
-	aside := s.Path("content", "../private")
-	must(t, os.Rename(s.Path("content", "private"), aside))
-	r.are(verified + `; only the backup has "private"`)
-	const deleted = "private (2 files) was deleted"
-	r.tells(alerts, deleted)
-	must(t, os.Rename(aside, s.Path("content", "private")))
-	r.Do("POST", "/archive/folders/check", nil, 200, nil)
-	r.tells(alerts, "Resolved: private is back")
-
-	must(t, os.Rename(s.Path("content", "private"), s.Path("content", "2026/private")))
-	r.Eventually("the copy", func() bool {
-		r.Do("POST", "/archive/folders/check", nil, 200, nil)
-		_, err := os.Stat(r.to.path + "/desk/docs/2026/private/b")
-		return err == nil
-	})
-	r.passes(3 * time.Minute)
-	if n := r.Count(`SELECT count(*) FROM meta WHERE key LIKE 'archive_deleted:%'`); n > 0 {
-		t.Errorf("%d deletions are remembered", n)
-	}
-	alerts.got("all", deleted)
 }

@@ -165,7 +165,7 @@ func (r *archiveRig) restartWith(down func()) {
 	r.Stop()
 	down()
 	r.Restart()
-	for _, m := range []*machine{r.nas, r.vault} {
+	for _, m := range r.machines {
 		m.wire.Retarget(strings.TrimPrefix(r.URL(), "http://"))
 		m.wire.CutAll()
 	}

@@ -9,7 +9,6 @@ import (
 
 	"signalbox/appliance/appliancetest/needs"
 	"signalbox/appliance/archive/files/beneath"
-	"signalbox/transport/api/shape"
 )
 
 // xattrRig has a folder at nas with ACLs and extended attributes, which the tools of Debian's acl and attr set and judge.
@@ -158,17 +157,4 @@ func TestAPurgeDeletesNoLastAttributes(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestOldVersionsWithoutTheirACLsAreNoMoreOpen(t *testing.T) {
-	needs.WholeSuite(t)
-	if _, err := exec.LookPath("setfacl"); err != nil {
-		t.Skip(err)
-	}
-	r, s := backedUp(t, `mkdir -p book/deleted book/kept; for i in 1 2 3 4 5 6; do seq $i 99 > book/$i; done; echo a > book/deleted/a
-		chmod 700 book/deleted book/kept; chmod 600 book/1; setfacl -m u:4242:rwx book/deleted book/kept; setfacl -m u:4242:rw book/1`)
-	then := r.aMomentPasses()
-	r.follows(s, `rm -r book/deleted; setfacl -b book/1; echo new > book/kept/new`)
-	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: then})
-	s.shell(t, `! getfacl book/deleted book/kept book/1 | grep '^group::r' >&2 && getfacl -n book/kept | grep -x user:4242:rwx`)
 }

@@ -101,6 +101,8 @@ const (
 	BackupProblemKind_BACKUP_PROBLEM_KIND_SET_ASIDE         BackupProblemKind = 11
 	BackupProblemKind_BACKUP_PROBLEM_KIND_CORRUPT           BackupProblemKind = 12
 	BackupProblemKind_BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE BackupProblemKind = 13
+	// A symbolic link at the top that leads out of the directory.
+	BackupProblemKind_BACKUP_PROBLEM_KIND_OUTWARD_LINK BackupProblemKind = 14
 )
 
 // Enum value maps for BackupProblemKind.
@@ -120,6 +122,7 @@ var (
 		11: "BACKUP_PROBLEM_KIND_SET_ASIDE",
 		12: "BACKUP_PROBLEM_KIND_CORRUPT",
 		13: "BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE",
+		14: "BACKUP_PROBLEM_KIND_OUTWARD_LINK",
 	}
 	BackupProblemKind_value = map[string]int32{
 		"BACKUP_PROBLEM_KIND_UNSPECIFIED":       0,
@@ -136,6 +139,7 @@ var (
 		"BACKUP_PROBLEM_KIND_SET_ASIDE":         11,
 		"BACKUP_PROBLEM_KIND_CORRUPT":           12,
 		"BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE": 13,
+		"BACKUP_PROBLEM_KIND_OUTWARD_LINK":      14,
 	}
 )
 
@@ -478,10 +482,12 @@ type BackupResponse struct {
 	TotalBytes uint64 `protobuf:"varint,10,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
 	// Of restore.
 	Restore *RestoreReport `protobuf:"bytes,11,opt,name=restore,proto3" json:"restore,omitempty"`
-	// Of take, approve and expire: a digest of the numbers of all snapshots.
+	// Of take, approve and expire: a digest of the list of snapshots.
 	SnapshotsSha256 string `protobuf:"bytes,12,opt,name=snapshots_sha256,json=snapshotsSha256,proto3" json:"snapshots_sha256,omitempty"`
 	// Of a query for a path: as the backup spells it.
-	Path          string `protobuf:"bytes,13,opt,name=path,proto3" json:"path,omitempty"`
+	Path string `protobuf:"bytes,13,opt,name=path,proto3" json:"path,omitempty"`
+	// With snapshots_sha256: that of the list without its last one.
+	EarlierSha256 string `protobuf:"bytes,14,opt,name=earlier_sha256,json=earlierSha256,proto3" json:"earlier_sha256,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -603,6 +609,13 @@ func (x *BackupResponse) GetSnapshotsSha256() string {
 func (x *BackupResponse) GetPath() string {
 	if x != nil {
 		return x.Path
+	}
+	return ""
+}
+
+func (x *BackupResponse) GetEarlierSha256() string {
+	if x != nil {
+		return x.EarlierSha256
 	}
 	return ""
 }
@@ -2103,7 +2116,7 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x05query\x18\x16 \x01(\v2\x1f.archive_control.v1.BackupQueryH\x00R\x05query\x12<\n" +
 	"\arestore\x18\x17 \x01(\v2 .archive_control.v1.RestoreFilesH\x00R\arestore\x12;\n" +
 	"\amigrate\x18\x18 \x01(\v2\x1f.archive_control.v1.MigrateRootH\x00R\amigrateB\v\n" +
-	"\toperationJ\x06\b\x84\a\x10\xe8\a\"\xe0\x04\n" +
+	"\toperationJ\x06\b\x84\a\x10\xe8\a\"\x87\x05\n" +
 	"\x0eBackupResponse\x12\x17\n" +
 	"\acall_id\x18\x01 \x01(\tR\x06callId\x125\n" +
 	"\x05error\x18\x02 \x01(\v2\x1f.archive_control.v1.ErrorDetailR\x05error\x12!\n" +
@@ -2119,7 +2132,8 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"totalBytes\x12;\n" +
 	"\arestore\x18\v \x01(\v2!.archive_control.v1.RestoreReportR\arestore\x12)\n" +
 	"\x10snapshots_sha256\x18\f \x01(\tR\x0fsnapshotsSha256\x12\x12\n" +
-	"\x04path\x18\r \x01(\tR\x04pathJ\x06\b\x84\a\x10\xe8\a\"\xa8\x01\n" +
+	"\x04path\x18\r \x01(\tR\x04path\x12%\n" +
+	"\x0eearlier_sha256\x18\x0e \x01(\tR\rearlierSha256J\x06\b\x84\a\x10\xe8\a\"\xa8\x01\n" +
 	"\vBackupScope\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x1a\n" +
 	"\bexcludes\x18\x02 \x03(\tR\bexcludes\x12\x16\n" +
@@ -2234,7 +2248,7 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x14BACKUP_TOPIC_BACKUPS\x10\x01\x12\x1a\n" +
 	"\x16BACKUP_TOPIC_SNAPSHOTS\x10\x02\x12\x15\n" +
 	"\x11BACKUP_TOPIC_PATH\x10\x03\x12\x19\n" +
-	"\x15BACKUP_TOPIC_VERSIONS\x10\x04*\x86\x04\n" +
+	"\x15BACKUP_TOPIC_VERSIONS\x10\x04*\xac\x04\n" +
 	"\x11BackupProblemKind\x12#\n" +
 	"\x1fBACKUP_PROBLEM_KIND_UNSPECIFIED\x10\x00\x12\"\n" +
 	"\x1eBACKUP_PROBLEM_KIND_UNREADABLE\x10\x01\x12\x1c\n" +
@@ -2250,7 +2264,8 @@ const file_archive_control_v1_backup_proto_rawDesc = "" +
 	"\x12!\n" +
 	"\x1dBACKUP_PROBLEM_KIND_SET_ASIDE\x10\v\x12\x1f\n" +
 	"\x1bBACKUP_PROBLEM_KIND_CORRUPT\x10\f\x12)\n" +
-	"%BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE\x10\r*t\n" +
+	"%BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE\x10\r\x12$\n" +
+	" BACKUP_PROBLEM_KIND_OUTWARD_LINK\x10\x0e*t\n" +
 	"\vRestoreStep\x12\x1c\n" +
 	"\x18RESTORE_STEP_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14RESTORE_STEP_PREVIEW\x10\x01\x12\x16\n" +

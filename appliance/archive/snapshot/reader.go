@@ -54,15 +54,15 @@ func (r *Reader) records(suffix string) ([]*Snapshot, error) {
 	return r.readRecords(names, suffix)
 }
 
-// Numbers returns those of the snapshots, in order, without reading them.
-func (r *Reader) Numbers() (numbers []uint64, err error) {
-	names, err := r.listRecords()
-	for _, name := range names {
+// Names returns those of the snapshots' records, in order, without reading them. Each has a checksum of its record.
+func (r *Reader) Names() (names []string, err error) {
+	all, err := r.listRecords()
+	for _, name := range all {
 		if name.is(snapshotSuffix) {
-			numbers = append(numbers, name.number())
+			names = append(names, string(name))
 		}
 	}
-	return numbers, err
+	return names, err
 }
 
 // List visits the entries of one tree, in the order of their names. An entry is valid until visit returns.

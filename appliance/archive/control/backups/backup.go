@@ -75,11 +75,15 @@ type Progress struct {
 	Revision    int64     `json:"revision,omitempty"` // of the policy at the last run
 	Failure     Failure   `json:"failure,omitzero"`
 
+	// Listed is the destination's digest of the snapshots that have rows.
+	Listed string   `json:"listed,omitempty"`
 	Newest Snapshot `json:"newest,omitzero"`
 	Pinned Snapshot `json:"pinned,omitzero"`
 	// PinnedSince is when a run first reported the large change, and NewestAt when the scan of Newest began.
 	PinnedSince time.Time `json:"pinned_since,omitzero"`
 	NewestAt    time.Time `json:"newest_at,omitzero"`
+	// LostHistory is the last snapshot that the destination had before it was emptied or replaced, until a user dismisses that.
+	LostHistory Snapshot `json:"lost_history,omitzero"`
 	// Problems are those of the last run. Findings are those of the last scrub, and what runs have set aside since a user last
 	// dismissed that.
 	Problems  Problems                        `json:"problems,omitempty"`
@@ -98,7 +102,9 @@ type Progress struct {
 	// VerifiedAt is when all of the destination was last read, and SourceVerifiedAt all of the source.
 	VerifiedAt       time.Time `json:"verified_at,omitzero"`
 	SourceVerifiedAt time.Time `json:"source_verified_at,omitzero"`
-	ScrubWanted      bool      `json:"scrub_wanted,omitempty"`
+	// Consulted are the other backups that the last repair could fetch from.
+	Consulted   []int64 `json:"consulted,omitempty"`
+	ScrubWanted bool    `json:"scrub_wanted,omitempty"`
 }
 
 // Reading is a state of a source, by its hash, and when its scan began.
@@ -162,6 +168,7 @@ const (
 	notShown        = pb.BackupProblemKind_BACKUP_PROBLEM_KIND_NOT_SHOWN
 	setAside        = pb.BackupProblemKind_BACKUP_PROBLEM_KIND_SET_ASIDE
 	corrupt         = pb.BackupProblemKind_BACKUP_PROBLEM_KIND_CORRUPT
+	outwardLink     = pb.BackupProblemKind_BACKUP_PROBLEM_KIND_OUTWARD_LINK
 	corruptAtSource = pb.BackupProblemKind_BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE
 )
 

@@ -73,6 +73,7 @@ func (s *Service) Forget(tx *store.Tx, policyNo int64) error {
 		return change(tx, b, func(p *Progress) {
 			p.AcceptMounts = p.Problems[mountMissing].Count > 0
 			p.Dismissed = map[pb.BackupProblemKind]uint64{evictedLost: p.Problems[evictedLost].Count, versionLost: p.lostVersions().Count}
+			p.LostHistory = Snapshot{}
 			delete(p.Findings, setAside)
 			delete(p.Findings, corrupt)
 		})

@@ -3,7 +3,6 @@ package backups
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -34,7 +33,7 @@ func (s *Service) driveRun(b *Backup, w *worker, all []*Backup) time.Time {
 		return time.Time{}
 	}
 	due, within := s.after(b.Scanned.At, p.Every), p.Hours
-	isUnchecked := w.checked != s.lineTo(b.To) || b.Taken.At.Before(b.Scanned.At) || b.Revision != p.Revision || b.AcceptMounts
+	isUnchecked := w.ran != s.lineTo(b.To) || b.Taken.At.Before(b.Scanned.At) || b.Revision != p.Revision || b.AcceptMounts
 	switch {
 	case w.wanted || hasTarget && (approved != 0 || b.Failure.Transient && b.Failure.Count < patientTries):
 		due, within = time.Time{}, ""
@@ -127,7 +126,7 @@ func (r *run) steps(ctx context.Context) error {
 			return err
 		}
 	}
-	r.withWorker(r.ID, func(w *worker) { w.checked, w.busy = r.target, r.busy })
+	r.withWorker(r.ID, func(w *worker) { w.checked, w.ran, w.busy = r.target, r.target, r.busy })
 	return r.expire(ctx)
 }
 
@@ -339,82 +338,4 @@ func (r *run) expire(ctx context.Context) error {
 		})
 	}
 	return err
-}
-
-// write has the destination change the backup, and stores the result together with the rows of its snapshots.
-func (r *run) write(ctx context.Context, q *pb.BackupRequest, change func(*Progress, *pb.BackupReport)) (*pb.BackupReport, error) {
-	response, err := r.call(ctx, r.destination(), q)
-	if err != nil {
-		return nil, err
-	}
-	report, newest := response.GetReport(), r.Newest
-	if report.GetNewest() != nil {
-		newest = snapshotOf(report.GetNewest())
-	}
-	save := func(all []Snapshot) error {
-		return r.update(ctx, r.Backup, func(tx *store.Tx, p *Progress) (err error) {
-			if err := r.storeSnapshots(tx, newest, all, response.GetSnapshotsSha256()); err != nil {
-				return err
-			}
-			if newest.Number != p.Newest.Number || !newest.At.Equal(p.Newest.At) {
-				p.Newest, p.NewestAt = newest, r.Scanned.At
-			}
-			if p.PinnedSince = cmp.Or(p.PinnedSince, tx.Now()); newest.Pinned == 0 {
-				p.PinnedSince = time.Time{}
-			}
-			change(p, report)
-			p.Pinned, err = selectSnapshot(tx, r.No, newest.Pinned)
-			return err
-		})
-	}
-	if err := save(nil); !errors.Is(err, errOtherSnapshots) {
-		return report, err
-	}
-	all, err := r.listSnapshots(ctx, r.destination())
-	if err != nil {
-		return nil, err
-	}
-	return report, save(all)
-}
-
-var errOtherSnapshots = errors.New("the destination has other snapshots than the rows say")
-
-// storeSnapshots adds the newest, or with all replaces the rows. Without all it fails unless that gives the destination's digest.
-func (r *run) storeSnapshots(tx *store.Tx, newest Snapshot, all []Snapshot, digest string) error {
-	numbers, err := selectSnapshotNumbers(tx, r.No)
-	if err != nil {
-		return err
-	}
-	if all == nil {
-		known, err := selectSnapshot(tx, r.No, newest.Number)
-		if known.Number == 0 {
-			numbers = append(numbers, uint64(newest.Number))
-		}
-		if err != nil || archive.SnapshotsDigest(numbers) != digest || known.Number != 0 && !known.At.Equal(newest.At) {
-			return cmp.Or(err, errOtherSnapshots)
-		}
-		return putSnapshot(tx, r.No, newest)
-	}
-	kept := map[uint64]bool{}
-	for _, s := range all {
-		kept[uint64(s.Number)], err = true, cmp.Or(err, putSnapshot(tx, r.No, s))
-	}
-	for _, n := range numbers {
-		if !kept[n] {
-			err = cmp.Or(err, deleteSnapshot(tx, r.No, n))
-		}
-	}
-	return err
-}
-
-func (s *Service) listSnapshots(ctx context.Context, at place) ([]Snapshot, error) {
-	for all := []Snapshot{}; ; {
-		page, err := s.query(ctx, at, &pb.BackupQuery{Topic: pb.BackupTopic_BACKUP_TOPIC_SNAPSHOTS, Offset: uint64(len(all))})
-		for _, info := range page.GetSnapshots() {
-			all = append(all, snapshotOf(info))
-		}
-		if err != nil || len(page.GetSnapshots()) == 0 || uint64(len(all)) >= page.GetTotal() {
-			return all, err
-		}
-	}
 }

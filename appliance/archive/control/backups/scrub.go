@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"signalbox/appliance/archive"
@@ -27,11 +28,14 @@ func (s *Service) scrubHours() hours.Hours {
 // driveScrub starts the reading of a destination if that is due, and otherwise returns when. It needs the lock.
 func (s *Service) driveScrub(b *Backup, w *worker, all []*Backup) time.Time {
 	due, within := s.scrubAt(b.VerifiedAt), s.o.Scrubs.Hours
+	isNew := func(other *Backup) bool { return !slices.Contains(b.Consulted, other.No) }
 	switch {
 	case b.VerifiedAt.IsZero() || !s.isReady(b.To):
 		return time.Time{}
 	case b.ScrubWanted:
 		due, within = time.Time{}, ""
+	case b.Findings[versionLost].Count > b.Dismissed[versionLost] && slices.ContainsFunc(s.others(b, all), isNew): // such as a disk that is back
+		due = time.Time{}
 	case s.o.Scrubs.Age == 0:
 		return time.Time{}
 	}
@@ -42,11 +46,11 @@ func (s *Service) driveScrub(b *Backup, w *worker, all []*Backup) time.Time {
 // scrub only reads, so that runs go on meanwhile, unless it finds something to repair.
 func (s *Service) scrub(ctx context.Context, b *Backup, all []*Backup) error {
 	began, at := s.o.Clock.Now(), place{b.To, b.TargetRoot, *b.Name}
-	q := &pb.ScrubBackup{}
+	q, others := &pb.ScrubBackup{}, s.others(b, all)
 	r, err := s.call(ctx, at, &pb.BackupRequest{Operation: &pb.BackupRequest_Scrub{Scrub: q}})
 	if err == nil && len(r.GetReport().GetProblems()) > 0 {
 		var end func()
-		q.Origins, end = s.otherCopies(ctx, b, all)
+		q.Origins, end = s.serveCopies(ctx, b, all, others)
 		q.Repair = true
 		r, err = s.call(ctx, at, &pb.BackupRequest{Operation: &pb.BackupRequest_Scrub{Scrub: q}})
 		end()
@@ -57,7 +61,10 @@ func (s *Service) scrub(ctx context.Context, b *Backup, all []*Backup) error {
 	}
 	found := problemsOf(r.GetReport().GetProblems())
 	return s.update(ctx, b, func(_ *store.Tx, p *Progress) error {
-		p.VerifiedAt, p.ScrubWanted = began, false
+		p.VerifiedAt, p.ScrubWanted, p.Consulted = began, false, nil
+		for _, other := range others {
+			p.Consulted = append(p.Consulted, other.No)
+		}
 		delete(p.Findings, versionLost)
 		for kind, problem := range found {
 			p.note(kind, problem)
@@ -66,8 +73,17 @@ func (s *Service) scrub(ctx context.Context, b *Backup, all []*Backup) error {
 	})
 }
 
-// otherCopies serves the source and its other destinations to a backup's destination, as far as they can be reached.
-func (s *Service) otherCopies(ctx context.Context, b *Backup, all []*Backup) (origins []*pb.BackupOrigin, end func()) {
+// others are the backups that may have what one has lost, and whose destinations are there.
+func (s *Service) others(b *Backup, all []*Backup) []*Backup {
+	others := slices.DeleteFunc(slices.Clone(all), func(other *Backup) bool {
+		isReplica := other.Replicates && other.Policy.Source == b.Target && other.SourceRoot == b.TargetRoot && other.Upstream == *b.Name
+		return !other.hasSourceOf(b) && !isReplica || other.Name == nil || !s.isReady(other.To)
+	})
+	return others[:min(len(others), archive.MaxOrigins-1)]
+}
+
+// serveCopies serves the source and some other backups to a backup's destination, as far as they can be reached.
+func (s *Service) serveCopies(ctx context.Context, b *Backup, all, others []*Backup) (origins []*pb.BackupOrigin, end func()) {
 	var ends []func()
 	add := func(origin *pb.BackupOrigin, end func(), err error) {
 		if err == nil {
@@ -79,11 +95,7 @@ func (s *Service) otherCopies(ctx context.Context, b *Backup, all []*Backup) (or
 			add(s.origin(ctx, b, all, &pb.ScanSource{RouteId: way.routeID}))
 		}
 	}
-	for _, other := range all {
-		isReplica := other.Replicates && other.Policy.Source == b.Target && other.SourceRoot == b.TargetRoot && other.Upstream == *b.Name
-		if !other.hasSourceOf(b) && !isReplica || other.Name == nil || !s.isReady(other.To) || len(origins) == archive.MaxOrigins {
-			continue
-		}
+	for _, other := range others {
 		if way, err := s.passageOf(ctx, other.To, b.To); err == nil {
 			add(s.offer(ctx, place{other.To, other.TargetRoot, *other.Name}, way.routeID, nil))
 		}

@@ -61,10 +61,11 @@ func New(o Options) *Service {
 
 // worker is what this process does about a backup or a restore. The service's lock guards it.
 type worker struct {
-	run, scrub task
-	wanted     bool     // a user waits for a run that begins after their request
-	checked    *line    // on which the destination has last checked its copy
-	busy       []string // paths to capture
+	run, scrub, check task
+	wanted            bool // a user waits for a run that begins after their request
+	// The destination has shown on the connection checked that it has its snapshots, and on ran has last compared its plain copy.
+	checked, ran *line
+	busy         []string // paths to capture
 }
 
 // task is work that has one goroutine at a time.
@@ -139,6 +140,7 @@ func (s *Service) turn(ctx context.Context) (next time.Time, err error) {
 	for _, b := range all {
 		known[b.ID] = true
 		w := s.workerOf(b.ID)
+		next = batch.Earlier(next, s.driveCheck(b, w))
 		// A scan would record a directory that is half restored.
 		if slices.ContainsFunc(restores, func(r *Restore) bool { return r.isWriting(b.From.ID, b.SourceRoot) }) {
 			w.run.stop()
@@ -150,6 +152,7 @@ func (s *Service) turn(ctx context.Context) (next time.Time, err error) {
 		if !known[id] {
 			w.run.stop()
 			w.scrub.stop()
+			w.check.stop()
 			delete(s.workers, id)
 		}
 	}

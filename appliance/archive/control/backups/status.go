@@ -172,6 +172,12 @@ func (p Problem) because() string {
 }
 
 func (j *judge) losses() {
+	if was := j.LostHistory; was.Files > 0 {
+		f := j.add("", Changed, j.policyCommand("forget"), "the destination has lost its snapshots up to %s, and has begun again", Moment(was.At))
+		if f.Forgettable = true; j.Newest.Files == 0 {
+			f.State, f.Reason = Lost, f.Reason+"; the directory is empty too"
+		}
+	}
 	if p := j.Problems[damaged]; p.Count > 0 {
 		j.add(Lost, Blocked, "", "neither the directory nor its backup has an intact copy of %s", p)
 	}
@@ -259,6 +265,11 @@ func (j *judge) unread() {
 		j.add(AtRisk, Blocked, "", "the destination cannot store %s%s; use a Linux file system such as ext4 there, or add an ignore pattern to the policy",
 			p, p.because())
 	}
+	if p := j.Problems[outwardLink]; p.Count > 0 && j.Newest.Files == 0 {
+		j.add(AtRisk, Blocked, "", "the directory has no file of its own: %s is a symbolic link, and what it leads to is not backed up; add that directory", p)
+	} else if p.Count > 0 {
+		j.add("", "", "", "%s is a symbolic link, and what it leads to is not backed up", p)
+	}
 	if p := j.Problems[busy]; p.Count > 0 && j.now.Sub(j.BehindSince) > day {
 		j.add(AtRisk, Blocked, "", "%s keeps changing, and has no current copy; back up a dump of it, and ignore the file", p)
 	}
@@ -296,14 +307,16 @@ func (j *judge) pending() {
 		patience += 6 * day
 	}
 	away := j.To.Away
-	switch isUnchecked := j.isReady(j.To) && j.activity.isRunning && j.checked != j.lineTo(j.To); {
+	switch {
 	case j.restore != nil:
 		j.add(Waiting, "", "", "restore %s writes into the directory", human.ShortID(j.restore.ID.String()))
-	case j.isCurrent() && isUnchecked:
+	case j.isCurrent() && j.To.Online && !j.isReady(j.To):
+		j.add(Waiting, "", "", "the daemon of %s is not connected", j.Destination())
+	case j.isCurrent() && j.To.Online && j.checked != j.lineTo(j.To):
 		j.add(Copying, "", "", "checking the copy")
 	case j.isCurrent():
 	case !j.From.Online:
-		j.add(AtRisk, "", "", "%s went offline before all was copied", j.sourceMachine())
+		j.add(AtRisk, "", "", "%s is offline, and the destination lacks some of its files", j.sourceMachine())
 	case away.Excused(j.now):
 		j.add(Waiting, "", "", "the destination is away, and lacks the latest changes; connect it within %s", human.FlooredSpan(away.Allowed-j.now.Sub(away.Since)))
 	case !j.isReady(j.From) || !j.isReady(j.To):

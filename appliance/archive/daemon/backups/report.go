@@ -2,6 +2,7 @@ package backups
 
 import (
 	"errors"
+	"path/filepath"
 	"slices"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -71,7 +72,16 @@ func (c *call) reportOf(r *snapshot.Result, err error) (*pb.BackupReport, error)
 	if r.HistoryDamage != nil {
 		all.add(pb.BackupProblemKind_BACKUP_PROBLEM_KIND_VERSION_LOST, "", r.HistoryDamage.Error())
 	}
-	err = snapshot.NewReader(c.root, c.q.GetName()).Diff(c.ctx, snapshot.Hash{}, r.Snapshot.Corrupt, func(change snapshot.Change) error {
+	reader := snapshot.NewReader(c.root, c.q.GetName())
+	if err := reader.List(c.ctx, r.Snapshot.Tree, func(e *snapshot.Entry) error {
+		if e.Kind == snapshot.Symlink && !filepath.IsLocal(e.Target) {
+			all.add(pb.BackupProblemKind_BACKUP_PROBLEM_KIND_OUTWARD_LINK, e.Name, "")
+		}
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	err = reader.Diff(c.ctx, snapshot.Hash{}, r.Snapshot.Corrupt, func(change snapshot.Change) error {
 		if change.Is.Kind == snapshot.File {
 			all.add(pb.BackupProblemKind_BACKUP_PROBLEM_KIND_CORRUPT_AT_SOURCE, change.Path, "")
 		}

@@ -2,8 +2,10 @@ package backups
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -12,7 +14,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"signalbox/appliance/archive"
 	pb "signalbox/appliance/archive/archivepb"
 	"signalbox/appliance/archive/backend"
 	"signalbox/appliance/archive/backend/disk"
@@ -48,8 +49,9 @@ func (c *call) write(change func(*snapshot.Backup) (*pb.BackupReport, error)) (*
 	if err != nil {
 		return nil, err
 	}
-	numbers, err := snapshot.NewReader(c.root, b.Name).Numbers()
-	return &pb.BackupResponse{Report: report, SnapshotsSha256: archive.SnapshotsDigest(numbers)}, err
+	names, err := snapshot.NewReader(c.root, b.Name).Names()
+	digest := func(names []string) string { return snapshot.Hash(sha256.Sum256(fmt.Append(nil, names))).String() }
+	return &pb.BackupResponse{Report: report, SnapshotsSha256: digest(names), EarlierSha256: digest(names[:max(len(names)-1, 0)])}, err
 }
 
 func (c *call) take(q *pb.TakeSnapshot) (*pb.BackupResponse, error) {
@@ -213,5 +215,10 @@ func writeSource(root *beneath.Root, name string, source *pb.BackupSource) error
 	if _, err := root.MkdirAll(snapshot.Dir(name), 0o700); err != nil {
 		return err
 	}
-	return disk.PlaceFile(root, path.Join(snapshot.Dir(name), sourceFile), text, 0o600)
+	file := path.Join(snapshot.Dir(name), sourceFile)
+	_ = root.Unlink(file + ".new") // a crash may have left it
+	if err := disk.WriteNew(root, file+".new", text, 0o600); err != nil {
+		return err
+	}
+	return root.Replace(file+".new", file)
 }

@@ -92,6 +92,7 @@ func (c *checker) backupResponse(m *pb.BackupResponse) {
 	each(c, "versions", m.Versions, (*checker).oldVersion)
 	optional(c, "restore", m.Restore, (*checker).restoreReport)
 	c.hashOrEmpty("snapshots_sha256", m.SnapshotsSha256)
+	c.hashOrEmpty("earlier_sha256", m.EarlierSha256)
 	c.spelledOrEmpty("path", m.Path)
 }
 

@@ -44,7 +44,7 @@ func backupResponse() *pb.BackupResponse {
 	problems := func() []*pb.BackupProblem {
 		return []*pb.BackupProblem{{Kind: pb.BackupProblemKind_BACKUP_PROBLEM_KIND_UNREADABLE, Count: 2, Paths: []string{"private"}, Detail: "permission denied"}}
 	}
-	return &pb.BackupResponse{CallId: UUID(60), Error: Failure(), StateSha256: Hash(30), SnapshotsSha256: Hash(32), Total: 1, TotalBytes: 12, Path: "cv.txt",
+	return &pb.BackupResponse{CallId: UUID(60), Error: Failure(), StateSha256: Hash(30), SnapshotsSha256: Hash(32), EarlierSha256: Hash(33), Total: 1, TotalBytes: 12, Path: "cv.txt",
 		Report:  &pb.BackupReport{Newest: snapshotInfo(), Problems: problems(), Busy: []string{"app.log"}},
 		Backups: []*pb.StoredBackup{{RootId: "archive", Name: "box-docs", Source: backupSource()}}, UnmigratedRootIds: []string{"old"},
 		Snapshots: []*pb.SnapshotInfo{snapshotInfo()},

@@ -1,0 +1,258 @@
+package e2e
+
+import (
+	"database/sql"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/transport/api/shape"
+)
+
+const (
+	twoFolders = `for d in letters taxes; do mkdir $d; for i in $(seq 12); do seq $i 99 | sed "s/^/$d/" > $d/$i.txt; done; done`
+	ransomware = `for f in */*.txt; do head -c 500 /dev/urandom > $f.locked; rm $f; done; echo pay > README`
+	isPinned   = "at_risk: many files were replaced or removed"
+)
+
+func TestCommitsAfterASmallerBranchOutliveTheDisk(t *testing.T) {
+	r, s := backedUp(t, `git init -q app; cd app; echo a > a; git add .; git commit -qm first; git branch small
+		for i in $(seq 80); do seq $i > f$i; done; git add .; git commit -qm large; git gc -q`)
+	s.shell(t, `git -C app checkout -q small`)
+	r.are(isPinned)
+	for _, commit := range []string{"one", "two"} {
+		s.shell(t, `cd app; echo `+commit+` >> a; git commit -qam `+commit)
+		r.are(isPinned)
+	}
+	had, last := s.remember(t), r.now()
+	s.shell(t, `rm -rf app`)
+	r.are("at_risk: the directory is empty")
+	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: last})
+	s.equals(t, ".", had)
+	if log := s.shell(t, `git -C app fsck 2>/dev/null; git -C app log --format=%s`); log != "two\none\nfirst" {
+		t.Errorf("git has the commits %q", log)
+	}
+}
+
+func TestOrdinaryWorkStopsNoBackup(t *testing.T) {
+	r, s := backedUp(t, twoFolders+`; for i in $(seq 60); do echo $i > letters/old$i; done
+		mkdir -p mail/cur scans; for i in 1 2 3 4 5 6 7 8; do echo mail $i > mail/cur/$i:2,S; echo scan $i > scans/$i.jpg; done
+		head -c 300000 /dev/urandom > vault.hc; git init -q --template= repo; git -C repo commit -q --allow-empty -m first`)
+	for _, work := range []struct{ what, script string }{
+		{"re-tagging scans", `for f in scans/*; do echo tagged >> $f; done`},
+		{"deleting old mail", `rm mail/cur/*`},
+		{"an edit that keeps size and time", `cp -p scans/1.jpg ../was; printf SCAN | dd of=scans/1.jpg conv=notrunc 2>&1; touch -r ../was scans/1.jpg`},
+		{"writing into a container", `cp -p vault.hc ../was; head -c 9000 /dev/urandom | dd of=vault.hc conv=notrunc 2>&1; touch -r ../was vault.hc`},
+		{"removing a repository", `rm -rf repo`},
+		{"renaming most files", `mv letters post`},
+		{"a file that becomes a folder", `rm vault.hc; mkdir vault.hc; echo a > vault.hc/a`},
+	} {
+		t.Log(work.what)
+		had, before := s.remember(t), r.now()
+		s.shell(t, work.script)
+		r.are(verified)
+		r.mirrors(s, "desk/docs")
+		beside := *r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: before, Beside: true}).Beside
+		s.equals(t, beside, had)
+		s.shell(t, `rm -rf `+beside)
+		r.are("")
+		r.approveIfHeld()
+	}
+}
+
+// approveIfHeld is for the removal of a restored directory, which is half of all files.
+func (r *backupRig) approveIfHeld() {
+	if r.onlyFolder().Restore != nil {
+		r.approve("desk.docs")
+	}
+	r.are(verified)
+}
+
+func TestAnOpenDatabaseComesBackWithAllItsRows(t *testing.T) {
+	r, s := backedUp(t, `echo a > a`)
+	open := func(path string) *sql.DB {
+		db, err := sql.Open("sqlite", path+"?_pragma=journal_mode(wal)&_pragma=wal_autocheckpoint(0)&_pragma=synchronous(off)")
+		must(t, err)
+		t.Cleanup(func() { db.Close() })
+		return db
+	}
+	db := open(s.path + "/notes.db")
+	_, err := db.Exec(`CREATE TABLE notes (n)`)
+	must(t, err)
+	for _, rows := range []int{39, 1222} {
+		_, err = db.Exec(`WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < ?) INSERT INTO notes SELECT n FROM s`, rows)
+		must(t, err)
+		r.are(verified)
+	}
+	beside := *r.restoreDirectory(shape.NewRestore{Path: s.path + "/notes.db", Beside: true}).Beside
+	var n int
+	if must(t, open(s.path+"/"+beside+"/notes.db").QueryRow(`SELECT count(*) FROM notes`).Scan(&n)); n != 1261 {
+		t.Errorf("%d of 1261 rows came back", n)
+	}
+}
+
+// asAdvised is the request for a command of versions restore.
+func asAdvised(t *testing.T, command string, s *backupEnd) shape.NewRestore {
+	words := strings.Fields(command)
+	if len(words) != 9 || words[3] != "'desk:/docs'" || words[4] != "--as-of" || words[8] != "--delete" {
+		t.Fatalf("the advice is %q", command)
+	}
+	return shape.NewRestore{Path: s.path, AsOf: shape.Timestamp(words[5]), Delete: true}
+}
+
+func TestTheAdviceAfterRansomwareEndsItAndKeepsTheLastWork(t *testing.T) {
+	r, s, nas := withTwoDestinations(t, twoFolders)
+	alerts := r.catchAll()
+	s.shell(t, `echo 'the last good work' >> taxes/1.txt`)
+	r.are(verified, verified)
+	good := s.remember(t)
+	s.shell(t, ransomware)
+	r.are(isPinned, isPinned)
+	encrypted := s.remember(t)
+	for _, to := range []*backupEnd{nas, r.to} {
+		to.equals(t, "desk/docs", good)
+	}
+	f := r.onlyFolder()
+	if m := r.tells(alerts, "on hold"); !strings.Contains(m.text, "signalbox versions restore") {
+		t.Errorf("the alert is %q", m.text)
+	}
+	if status, body := r.Admin("POST", "/archive/restores", shape.NewRestore{Path: s.path}); status != 409 || strings.Count(string(body), "--as-of") < 2 {
+		t.Errorf("without a time: %d %s", status, body)
+	}
+	restore := r.restoreDirectory(asAdvised(t, *f.Restore, s))
+	s.equals(t, ".", good)
+	r.Eventually("both backups to be safe without a check", func() bool {
+		var list []shape.Folder
+		r.Do("GET", "/archive/folders", nil, 200, &list)
+		return !slices.ContainsFunc(list, func(f shape.Folder) bool { return f.State != "safe" || f.Restore != nil || f.Next != nil })
+	})
+	r.tells(alerts, "Resolved")
+	r.turnRestore(restore.ID, "undo", "undone")
+	s.equals(t, ".", encrypted)
+}
+
+func TestOneApprovalReachesADiskThatWasAwayButCoversNoLaterDamage(t *testing.T) {
+	r, s, nas := withTwoDestinations(t, twoFolders)
+	r.to.Stop()
+	s.shell(t, `rm -r letters`)
+	r.are(isPinned, "")
+	r.approve("desk.docs")
+	r.are(verified, "")
+	r.to.Start()
+	r.are(verified, verified)
+	r.mirrors(s, "desk/docs")
+
+	s.shell(t, `mkdir new; for i in $(seq 40); do echo $i > new/$i.txt; done`)
+	r.are(verified, verified)
+	good := s.remember(t)
+	r.to.Stop()
+	s.shell(t, `rm new/1*.txt new/2*.txt`)
+	r.are(isPinned, "")
+	r.approve("desk.docs")
+	r.are(verified, "")
+	approved := s.remember(t)
+	s.shell(t, ransomware)
+	r.to.Start()
+	r.are(isPinned, isPinned)
+	r.are(isPinned, isPinned)
+	nas.equals(t, "desk/docs", approved)
+	r.to.equals(t, "desk/docs", good)
+}
+
+func TestARestoreBringsACLsAndExtendedAttributesBack(t *testing.T) {
+	r, s := backedUp(t, `mkdir private; echo a > private/a; ln private/a twin; ln -s private/a link; truncate -s 50M holes`)
+	s.shell(t, `chmod 600 twin; setfacl -m u:4242:rw twin; setfattr -n user.tag -v blue twin; setfacl -m d:u:4242:r private`)
+	r.are(verified)
+	had := s.remember(t)
+	s.shell(t, `rm -r private twin link holes`)
+	r.restoreDirectory(shape.NewRestore{Path: s.path})
+	s.equals(t, ".", had)
+	if blocks := s.shell(t, `stat -c %b holes`); blocks != "0" {
+		t.Errorf("the holes take %s blocks", blocks)
+	}
+}
+
+func TestASourceThatTakesNoWritesIsBackedUp(t *testing.T) {
+	r, s := backedUp(t, `echo a > a`)
+	s.beforeFiles(func(_ string, op beneath.Op, _ string) error {
+		if op == beneath.OpCreate || op == beneath.OpMkdir || op == beneath.OpWrite || op == beneath.OpLink {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	s.Restart()
+	s.shell(t, `echo b > b`)
+	r.online(s.machine)
+	r.are(verified)
+	r.mirrors(s, "desk/docs")
+}
+
+func TestEditsInARestoredDirectoryAreBackedUp(t *testing.T) {
+	r, s := backedUp(t, `echo first > cv.txt`)
+	beside := *r.restoreDirectory(shape.NewRestore{Path: s.path, Beside: true}).Beside
+	s.shell(t, `echo edited >> `+beside+`/cv.txt`)
+	r.are(verified)
+	r.mirrors(s, "desk/docs")
+}
+
+func TestADirectoryOfOnlyALinkIsNotSafe(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, `mkdir ../elsewhere; echo a > ../elsewhere/a; ln -s ../elsewhere photos`)
+	s.Start()
+	r.add(s, true)
+	r.are(`at_risk: the directory has no file of its own: "photos" is a symbolic link`)
+	s.shell(t, `echo b > b`)
+	r.are(verified + `; "photos" is a symbolic link, and what it leads to is not backed up`)
+}
+
+func TestLooseFilesAndListingsCostTheServerNoRows(t *testing.T) {
+	r, s := backedUp(t, `for i in $(seq 200); do echo $i > $i.txt; done`)
+	s.shell(t, `echo edited > 7.txt; rm 8.txt; mv 9.txt nine.txt`)
+	r.are(verified)
+	for _, table := range []string{"archive_jobs", "daemon_resources", "archive_batch_items"} {
+		if n := r.Count(`SELECT count(*) FROM ` + table); n > 0 {
+			t.Errorf("%s has %d rows", table, n)
+		}
+	}
+	if n := r.Count(`SELECT count(*) FROM archive_snapshots`); n != 2 {
+		t.Errorf("%d rows for 2 snapshots", n)
+	}
+	var writes atomic.Int64
+	r.to.beforeFiles(func(root string, op beneath.Op, _ string) error {
+		if root == s.dir.RootID() && slices.Contains([]beneath.Op{beneath.OpCreate, beneath.OpWrite, beneath.OpRename, beneath.OpUnlink, beneath.OpMkdir}, op) {
+			writes.Add(1)
+		}
+		return nil
+	})
+	commands := r.Count(`SELECT count(*) FROM daemon_commands`)
+	if got := r.versionsOf(s.path); !slices.Equal(got, []string{"7.txt 2", "8.txt 2 deleted"}) {
+		t.Errorf("the versions are %q", got)
+	}
+	if writes.Load() > 0 || r.Count(`SELECT count(*) FROM daemon_commands`) != commands {
+		t.Errorf("the listing has written %d times at the destination, or has stored commands", writes.Load())
+	}
+}
+
+func TestACopyByRsyncIsKeptAndNotSentAgain(t *testing.T) {
+	r := newBackupRig(t)
+	s := r.folder("desk", "/docs")
+	s.shell(t, twoFolders)
+	copied := r.to.path + "/desk/docs"
+	must(t, os.MkdirAll(copied, 0o755))
+	s.shell(t, `rsync -a --exclude=/.archive-control ./ `+copied+`; echo 'only here' > `+copied+`/old.txt`)
+	inode := r.to.shell(t, `stat -c %i desk/docs/taxes/3.txt`)
+	s.Start()
+	r.add(s, true)
+	r.are(verified)
+	r.mirrors(s, "desk/docs")
+	if r.to.shell(t, `stat -c %i desk/docs/taxes/3.txt`) != inode {
+		t.Error("an equal file was sent again")
+	}
+	r.restoreDirectory(shape.NewRestore{Path: s.path + "/old.txt"})
+	s.shell(t, `grep -q 'only here' old.txt`)
+}

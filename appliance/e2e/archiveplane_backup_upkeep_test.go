@@ -1,0 +1,134 @@
+package e2e
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"signalbox/appliance/archive/files/beneath"
+	"signalbox/transport/api/shape"
+)
+
+// daysPass with the daemons off.
+func (r *backupRig) daysPass(n int, ends ...*backupEnd) {
+	for _, end := range ends {
+		end.Stop()
+	}
+	for range n {
+		r.allClocksBy(24 * time.Hour)
+		r.Appliance().CheckConditions(r.t.Context())
+	}
+	for _, end := range ends {
+		end.Start()
+		r.online(end.machine)
+	}
+}
+
+func TestVersionsExpireAsThePolicySays(t *testing.T) {
+	r, s := backedUp(t, `echo 1 > cv.txt; echo gone > todo.txt`)
+	r.changePolicy("desk.docs", func(rule *shape.PolicyRule) { rule.KeepVersionsSeconds = 2 * 24 * 3600 })
+	s.shell(t, `echo 22 > cv.txt; rm todo.txt`)
+	r.are(verified)
+	r.daysPass(3, s, r.to)
+	s.shell(t, `echo 333 > cv.txt`)
+	r.are(verified)
+	r.Eventually("the expiry", func() bool {
+		return slices.Equal(r.versionsOf(s.path), []string{"cv.txt 3", "todo.txt 5 deleted"}) && r.Count(`SELECT count(*) FROM archive_snapshots`) == 2
+	})
+	r.restoreDirectory(shape.NewRestore{Path: s.path + "/todo.txt"})
+	s.shell(t, `grep -q gone todo.txt`)
+}
+
+func TestAScrubRepairsAnOldVersionFromTheOtherDisk(t *testing.T) {
+	r, s, nas := withTwoDestinations(t, `echo 'the first version' > cv.txt`)
+	alerts, first := r.catchAll(), r.now()
+	s.shell(t, `echo second > cv.txt`)
+	r.are(verified, verified)
+	nas.shell(t, `f=$(find desk/docs/.archive-control/history -name cv.txt); cp -p $f ../was; printf THE | dd of=$f conv=notrunc 2>&1; touch -r ../was $f`)
+	r.daysPass(82, s, nas, r.to)
+	r.are(verified+`; the copy of ".archive-control/history/`, verified)
+	r.tells(alerts, "desk:/docs")
+	r.to.Stop()
+	r.restoreDirectory(shape.NewRestore{Path: s.path, AsOf: first})
+	s.shell(t, `grep -q 'the first version' cv.txt`)
+	r.Do("POST", "/archive/policies/desk.docs/forget", "{}", 200, nil)
+	if f := r.onlyFolder(); f.Reason != "copied and verified" {
+		t.Errorf("%+v", f)
+	}
+}
+
+func TestACopyThatRansomwareHasReachedIsRepairedAndReported(t *testing.T) {
+	r, s := backedUp(t, twoFolders)
+	alerts := r.catchAll()
+	r.to.shell(t, `for f in desk/docs/*/*.txt; do head -c 500 /dev/urandom > $f; done`)
+	r.are(verified + `; the copy of "letters/1.txt" and 23 more was changed outside Signalbox`)
+	r.mirrors(s, "desk/docs")
+	if m := r.tells(alerts, "desk:/docs"); !strings.Contains(m.text, "changed outside Signalbox") {
+		t.Errorf("the alert is %q", m.text)
+	}
+}
+
+func TestARestoreOutlastsARestartOfTheServer(t *testing.T) {
+	r, s := backedUp(t, twoFolders)
+	had := s.remember(t)
+	s.shell(t, `for f in taxes/*; do echo edited >> $f; done; rm -r letters`)
+	edited := s.remember(t)
+	made := r.previewRestore(shape.NewRestore{Path: s.path})
+	reached, resume := make(chan struct{}), make(chan struct{})
+	var once sync.Once
+	s.beforeFiles(func(_ string, op beneath.Op, name string) error {
+		if op == beneath.OpRename && strings.Contains(name, "taxes/5") {
+			once.Do(func() {
+				close(reached)
+				<-resume
+			})
+		}
+		return nil
+	})
+	r.Do("POST", "/archive/restores/"+made.ID+"/start", nil, 200, nil)
+	<-reached
+	r.restartWith(func() { close(resume) })
+	if x := r.awaitRestore(made.ID); x.State != "completed" {
+		t.Fatalf("%+v", x)
+	}
+	s.equals(t, ".", had)
+	r.turnRestore(made.ID, "undo", "undone")
+	s.equals(t, ".", edited)
+}
+
+func TestATypedPathFindsItsBackupOrSaysWhyNot(t *testing.T) {
+	r, s := backedUp(t, "mkdir notes; echo 1 > notes/cafe\u0301.txt; echo 1 > 'back\\slash'")
+	first := r.now()
+	s.shell(t, `for f in notes/* back*; do echo 22 > "$f"; done; echo new > new.txt`)
+	r.are(verified)
+	for path, want := range map[string]int{s.path: 2, s.path + "/": 2, "desk.docs:": 2, "desk.docs/notes": 1, "notes": 1, "notes/caf\u00e9.txt": 1,
+		s.path + "/notes/../notes/": 1, `back\slash`: 1, "new.txt": 0} {
+		if got := r.versionsOf(path); len(got) != want {
+			t.Errorf("%s has the versions %q, want %d", path, got, want)
+		}
+	}
+	for want, request := range map[string]shape.NewRestore{
+		"there are backups of":      {Path: "/nowhere"},
+		"no snapshot has":           {Path: s.path + "/nothing"},
+		"did not exist at that":     {Path: s.path + "/new.txt", AsOf: first},
+		"the oldest is of":          {Path: s.path, AsOf: "2001-01-01T00:00:00Z"},
+		"outside its .archive-cont": {Path: s.path + "/.archive-control"},
+		"one of the content roots":  {Path: s.path, Root: "other"},
+	} {
+		if status, body := r.Admin("POST", "/archive/restores", request); status < 400 || !strings.Contains(string(body), want) {
+			t.Errorf("%+v: %d %s", request, status, body)
+		}
+	}
+}
+
+func TestAnEmptiedDestinationIsNotSafeWhileItsSourceIsOff(t *testing.T) {
+	r, s := backedUp(t, `echo a > a`)
+	r.goesOffline(s.machine)
+	r.are(verified + "; desk is offline")
+	r.to.Stop()
+	r.to.shell(t, `rm -r desk`)
+	r.to.Start()
+	r.are("at_risk: desk is offline, and the destination lacks some of its files")
+}
